@@ -5,36 +5,35 @@ import (
 	"fmt"
 )
 
-// Why an operation on a balance was refused. A refusal leaves it as it was.
+// Errors returned by the operations on a Balance. An operation that fails leaves the balance unchanged.
 var (
-	// ErrFunds: it would take more than is available.
+	// ErrFunds means that the operation needs more money than is available.
 	ErrFunds = errors.New("insufficient funds")
-	// ErrReservation: more would be released than is reserved, or a reservation
-	// would shrink. The caller's books are wrong.
+	// ErrReservation means that the operation would release more than is reserved, or would shrink a reservation. It
+	// indicates a bookkeeping error in the calling code.
 	ErrReservation = errors.New("not covered by the reservation")
-	// ErrNegative: a sum that has to be positive is not.
+	// ErrNegative means that an amount that must not be negative is negative.
 	ErrNegative = errors.New("negative amount")
 )
 
-// Balance is the money of one account in one currency. It is a value: each
-// operation returns the balance afterwards, or the unchanged one and an error.
+// Balance is the money of one account in one currency. It is a value type: each operation returns the new balance, or
+// the unchanged balance and an error.
 //
-// A call's money moves in two phases. Reserve sets aside what its first quota may
-// cost, and Extend raises that. In the end Release frees the reservation and Post
-// books the real cost. While anti-overdraft is on,
-// which it is unless Overdraft is set, what is available never goes below zero,
-// in whatever order the calls of an account do that.
+// A call is paid for in two phases. First, Reserve sets aside the cost of the call's first quota of talk time, and
+// Extend increases that reservation. When the call ends, Release frees the reservation and Post books the actual cost.
+// Unless Overdraft is set, the available amount never falls below zero, in whatever order the calls of an account
+// perform these steps.
 type Balance struct {
-	Funds     Amount // what the account has; negative is what it owes
+	Funds     Amount // money in the account; negative if the account is in debt
 	Credit    Amount // how far Funds may go below zero, never negative
 	Reserved  Amount // the sum of all reservations, never negative
-	Overdraft bool   // anti-overdraft is off: nothing is refused for lack of funds
+	Overdraft bool   // if true, no operation is rejected for lack of funds
 }
 
-// Available returns what can still be reserved: funds plus credit minus reservations. Where
-// that is no Amount it returns the nearest one.
+// Available returns the amount that can still be reserved: funds plus credit minus reservations. On overflow it returns
+// MaxAmount or -MaxAmount.
 func (b Balance) Available() Amount {
-	free, ok := b.Funds.Sub(b.Reserved) // Reserved >= 0: can only be too low
+	free, ok := b.Funds.Sub(b.Reserved) // Reserved >= 0, so the result can only overflow downward
 	if !ok {
 		return -MaxAmount
 	}
@@ -44,7 +43,7 @@ func (b Balance) Available() Amount {
 	return free
 }
 
-// Reserve sets a aside. Errors: ErrFunds, ErrNegative, ErrOverflow.
+// Reserve sets the amount a aside. The error wraps ErrFunds, ErrNegative or ErrOverflow.
 func (b Balance) Reserve(a Amount) (Balance, error) {
 	if a < 0 {
 		return b, fmt.Errorf("reserve %s: %w", a, ErrNegative)
@@ -60,9 +59,9 @@ func (b Balance) Reserve(a Amount) (Balance, error) {
 	return b, nil
 }
 
-// Extend raises one reservation from the amount that it has to the amount that it has
-// to have. Errors: as Reserve, and ErrReservation when to is below reserved or reserved was never
-// reserved.
+// Extend increases one reservation from its current amount, reserved, to the new amount, to. It returns the same errors
+// as Reserve. It returns ErrReservation if the new amount is lower than the current amount, or if the current amount is
+// negative or exceeds the balance's total reservations.
 func (b Balance) Extend(reserved, to Amount) (Balance, error) {
 	if reserved < 0 || reserved > b.Reserved || to < reserved {
 		return b, fmt.Errorf("extend a reservation of %s to %s: %w", reserved, to, ErrReservation)
@@ -79,8 +78,8 @@ func (b Balance) Release(reserved Amount) (Balance, error) {
 	return b, nil
 }
 
-// Post adds a, which may be negative, to the funds: one side of a transfer.
-// Errors: ErrFunds when a negative a takes more than is available, ErrOverflow.
+// Post books one side of a transfer by adding the amount a, which may be negative, to the funds. It returns ErrFunds if
+// a debit exceeds the available amount, and ErrOverflow if the result is out of range.
 func (b Balance) Post(a Amount) (Balance, error) {
 	if a < 0 && !b.Overdraft && -a > b.Available() {
 		return b, fmt.Errorf("take %s of %s: %w", -a, b.Available(), ErrFunds)
@@ -93,9 +92,8 @@ func (b Balance) Post(a Amount) (Balance, error) {
 	return b, nil
 }
 
-// Terms changes the credit and whether overdraft is allowed. Errors:
-// ErrNegative for the credit, ErrFunds when the new terms would leave less than
-// nothing available.
+// Terms changes the credit limit and whether overdraft is allowed. It returns ErrNegative if credit is negative, and
+// ErrFunds if overdraft is not allowed and the available amount would be negative.
 func (b Balance) Terms(credit Amount, overdraft bool) (Balance, error) {
 	after := b
 	after.Credit, after.Overdraft = credit, overdraft

@@ -1,14 +1,13 @@
-// Package billing is the arithmetic of money: amounts and prices, what a call
-// costs and how long funds last (Rate), which row of a rate table prices a
-// number (Tariff), and what may be reserved, settled and moved (Balance).
+// Package billing implements the arithmetic of money. It defines amounts and prices. It computes what a call costs and
+// how much talk time an amount pays for (Rate), finds the row of a rate table that prices a number (Tariff), and
+// decides how much money may be reserved, settled and transferred (Balance).
 //
-// Everything here is a pure function of values: no clock, no I/O, no floating
-// point, no package state. Sums never wrap: operations report overflow, and a
-// cost beyond MaxAmount is MaxAmount. The package owns no accounts and no rate
-// tables; the state machine keeps them and asks here what they mean.
+// All functions are pure: they use no clock, I/O, floating point or package state. Sums never wrap around: operations
+// report overflow, and costs are capped at MaxAmount. The package owns no accounts and no rate tables. The state
+// machine stores them and uses this package for its calculations.
 //
-// A call is priced in this order: talk time to whole seconds, minus free
-// seconds, minimum, increments, price, connect fee, and one rounding at the
+// A call is priced in this order: round the talk time to whole seconds, subtract the free seconds, apply the minimum
+// duration, round up to billing increments, multiply by the price, add the connect fee, and round the fee once at the
 // end.
 //
 //	rate := billing.Rate{Price: price, First: 30, Next: 6}
@@ -26,11 +25,11 @@ import (
 	"strings"
 )
 
-// ErrOverflow: a result does not fit an Amount.
+// ErrOverflow means that a result is outside the range of an Amount.
 var ErrOverflow = errors.New("amount out of range")
 
-// Amount is a sum of money in millionths of its currency's unit. The range is
-// symmetric: the most negative int64 is no Amount, so that each has a negative.
+// Amount is a sum of money in millionths of a currency unit. The most negative int64 is not a valid Amount, so every
+// Amount can be negated.
 type Amount int64
 
 // MaxAmount is the largest amount, about nine million million units.
@@ -42,16 +41,16 @@ const Unit Amount = 1_000_000
 // Price is what a minute costs, in billionths of the currency's unit.
 type Price int64
 
-// Decimals behind the point, by type.
+// Numbers of decimal places.
 const (
 	amountDecimals = 6
 	priceDecimals  = 9
-	shownDecimals  = 2 // at least, when printed
+	shownDecimals  = 2 // minimum number of decimals in printed values
 )
 
-// ParseAmount reads a decimal number such as "-12.5" or "0.0145": digits, a
-// point and digits, nothing else. Digits beyond the sixth decimal have to be
-// zero, so that nothing is ever lost by reading. The error names the text.
+// ParseAmount parses a decimal number such as "-12.5" or "0.0145": an optional minus sign, digits, and optionally a
+// point followed by more digits. Any digits after the sixth decimal must be zero, so that parsing never loses
+// precision. The error quotes the input.
 func ParseAmount(s string) (Amount, error) {
 	v, err := parseDecimal(s, amountDecimals)
 	if err != nil {
@@ -70,12 +69,12 @@ func ParsePrice(s string) (Price, error) {
 	return Price(v), nil
 }
 
-// String prints all decimals that are not trailing zeros, and at least two.
-// ParseAmount of it is the same amount.
+// String formats the amount with at least two decimals and no further trailing zeros. ParseAmount parses the result to
+// the same amount.
 func (a Amount) String() string { return formatDecimal(int64(a), amountDecimals) }
 
-// String prints all decimals that are not trailing zeros, and at least two.
-// ParsePrice of it is the same price.
+// String formats the price with at least two decimals and no further trailing zeros. ParsePrice parses the result to
+// the same price.
 func (p Price) String() string { return formatDecimal(int64(p), priceDecimals) }
 
 // MarshalText prints as String does; in JSON an amount is a string.
@@ -96,7 +95,7 @@ func (p *Price) UnmarshalText(text []byte) (err error) {
 	return err
 }
 
-// Add returns a+b, or false when that is no Amount.
+// Add returns a+b. It reports false on overflow.
 func (a Amount) Add(b Amount) (Amount, bool) {
 	sum := a + b
 	wrapped := (a >= 0) == (b >= 0) && (sum >= 0) != (a >= 0)
@@ -106,7 +105,7 @@ func (a Amount) Add(b Amount) (Amount, bool) {
 	return sum, true
 }
 
-// Sub returns a-b, or false when that is no Amount.
+// Sub returns a-b. It reports false on overflow.
 func (a Amount) Sub(b Amount) (Amount, bool) {
 	if b == math.MinInt64 {
 		return 0, false
@@ -114,7 +113,7 @@ func (a Amount) Sub(b Amount) (Amount, bool) {
 	return a.Add(-b)
 }
 
-// Mul returns a*n, or false when that is no Amount.
+// Mul returns a*n. It reports false on overflow.
 func (a Amount) Mul(n int64) (Amount, bool) {
 	if a == 0 || n == 0 {
 		return 0, true
@@ -126,11 +125,11 @@ func (a Amount) Mul(n int64) (Amount, bool) {
 	return product, true
 }
 
-// maxDecimalText is longer than any number that fits; what is longer is not
-// repeated in errors.
+// maxDecimalText limits the length of a number to be parsed. It exceeds the length of any number in range. Error
+// messages quote longer input only up to this length.
 const maxDecimalText = 64
 
-// parseDecimal reads a decimal number as an integer of the last decimal.
+// parseDecimal parses a decimal number and returns it multiplied by 10^decimals.
 func parseDecimal(s string, decimals int) (int64, error) {
 	if len(s) > maxDecimalText {
 		return 0, fmt.Errorf("%q...: %d characters", s[:maxDecimalText], len(s))
@@ -171,7 +170,7 @@ func parseDecimal(s string, decimals int) (int64, error) {
 	return v, nil
 }
 
-// formatDecimal prints an integer of the last decimal.
+// formatDecimal formats v divided by 10^decimals as a decimal number.
 func formatDecimal(v int64, decimals int) string {
 	sign, u := "", uint64(v)
 	if v < 0 {

@@ -6,17 +6,18 @@ import (
 	"time"
 )
 
-// Change is a price that comes into force while a call lasts, such as at the end of
-// the cheap hours. Each second is charged by the price at its beginning.
+// Change is a new price that takes effect during a call, for example at the end of off-peak hours. Each second is
+// charged at the price in effect at the start of that second.
 type Change struct {
-	After time.Duration // since the answer
+	After time.Duration // time from the answer until the new price applies
 	Price Price
 }
 
-// MaxChanges is how many changes one call sees. After the last one its price stays.
+// MaxChanges is the maximum number of price changes in one call. The last price applies for the rest of the call.
 const MaxChanges = 8
 
-// validateChanges names the first change that no rate may have.
+// validateChanges returns an error if there are too many price changes, if they are out of order, or if a price is
+// negative.
 func (r Rate) validateChanges() error {
 	if len(r.Changes) > MaxChanges {
 		return fmt.Errorf("%d changes of the price, at most %d", len(r.Changes), MaxChanges)
@@ -31,8 +32,8 @@ func (r Rate) validateChanges() error {
 	return nil
 }
 
-// Since returns the rate of a call of which a time has passed already, or that is
-// still to begin when the time is negative: its changes come sooner, or later.
+// Since returns the rate as seen from a point in the call that is later by passed. Price changes move earlier by that
+// duration, and changes that are already due are applied to Price. A negative duration moves the changes later.
 func (r Rate) Since(passed time.Duration) Rate {
 	if len(r.Changes) == 0 || passed == 0 {
 		return r
@@ -51,8 +52,8 @@ func (r Rate) Since(passed time.Duration) Rate {
 	return r
 }
 
-// Ceiling returns the rate with the highest price that is in force within a time:
-// what a call costs at most that is answered some time later.
+// Ceiling returns the rate with a constant price: the highest price that is in effect during the period within. The
+// result gives an upper bound on the price of a call that has yet to be answered.
 func (r Rate) Ceiling(within time.Duration) Rate {
 	for _, c := range r.Changes {
 		if c.After < within {
@@ -63,13 +64,13 @@ func (r Rate) Ceiling(within time.Duration) Rate {
 	return r
 }
 
-// second returns the first billed second that begins at a change or behind it.
+// second returns the index of the first billed second that starts at or after the price change c.
 func (r Rate) second(c Change) uint64 {
 	after := (c.After + time.Second - 1) / time.Second
 	return uint64(max(int64(after)-int64(r.Free), 0))
 }
 
-// talk returns what so many billed seconds cost, in 60ths of a billionth.
+// talk returns the cost of the given number of billed seconds, in 60ths of a billionth of a currency unit.
 func (r Rate) talk(seconds uint64) (sum wide) {
 	price, from := r.Price, uint64(0)
 	for _, c := range r.Changes {
@@ -83,11 +84,11 @@ func (r Rate) talk(seconds uint64) (sum wide) {
 	return sum.add(mul(uint64(max(price, 0)), seconds-from))
 }
 
-// enough seconds are Unlimited and any increment.
+// enough is a number of seconds that exceeds Unlimited plus any billing increment.
 const enough = 2 * int64(Unlimited/time.Second)
 
-// paid returns how many billed seconds a sum in 60ths of a billionth pays for, at
-// most enough.
+// paid returns the number of billed seconds that sum pays for, capped at the constant enough. The sum is in 60ths of a
+// billionth of a currency unit.
 func (r Rate) paid(sum wide) int64 {
 	price, from := r.Price, uint64(0)
 	for _, c := range r.Changes {

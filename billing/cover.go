@@ -2,12 +2,12 @@ package billing
 
 import "time"
 
-// Cover is how a call of any length is paid for: its beginning by seconds that
-// were bought ahead, the rest by money, as a call of its own. It is fixed at the
-// grant, so that what a call takes never depends on what others do.
+// Cover describes how a call of any length is paid for. Prepaid package seconds pay for the first part, and money pays
+// for the rest, which is priced like a separate call. The cover is fixed when talk time is granted, so the cost of a
+// call never depends on other calls.
 type Cover struct {
 	Prepaid time.Duration // whole seconds
-	Rate    Rate          // of the rest
+	Rate    Rate          // rate for the time after the prepaid seconds
 }
 
 // Split divides a call of duration d into what the prepaid seconds cover and the
@@ -25,15 +25,15 @@ func (c Cover) Cost(d time.Duration) Amount {
 	return c.Rate.Since(covered).Cost(rest)
 }
 
-// Billed returns the time that a call of duration d takes from both: prepaid
-// seconds to the second, and the increments of the rest.
+// Billed returns the total billed time of a call of duration d: the prepaid seconds used, plus the remaining time
+// rounded up to billing increments.
 func (c Cover) Billed(d time.Duration) time.Duration {
 	covered, rest := c.Split(d)
 	return covered + c.Rate.Billed(rest)
 }
 
-// Prepaid is the rate of seconds that were bought ahead, in a unit of which one
-// is a second: every second costs [Unit]. Its talk time is rounded as a call's is.
+// Prepaid returns a rate for counting package seconds as if they were money: each second costs one [Unit]. Talk time is
+// rounded to seconds in the same way as in r.
 func (r Rate) Prepaid() Rate {
 	const minute = 60
 	return Rate{Price: minute * Price(Unit) * pricesPerAmount, Rounding: Rounding{ThresholdMillis: r.Rounding.ThresholdMillis}}
@@ -42,10 +42,9 @@ func (r Rate) Prepaid() Rate {
 // pricesPerAmount converts prices, which are billionths, to amounts, which are millionths.
 const pricesPerAmount = 1000
 
-// SecondsOf returns the time that an amount of prepaid seconds is, and AmountOf
-// the amount that a time is.
+// SecondsOf converts an amount of package seconds to a duration, at one second per [Unit]. It is the inverse of
+// AmountOf.
 func SecondsOf(a Amount) time.Duration { return time.Duration(a/Unit) * time.Second }
 
-// AmountOf returns how much of prepaid seconds a time is: a unit for each whole
-// second.
+// AmountOf converts a duration to an amount of package seconds, at one [Unit] per whole second.
 func AmountOf(d time.Duration) Amount { return Amount(d/time.Second) * Unit }

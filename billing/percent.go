@@ -6,14 +6,14 @@ import (
 	"strings"
 )
 
-// Percent is a part of an amount, such as a tax or a commission, in millionths of a
-// percent. Its methods take amounts that are not negative.
+// Percent is a percentage, such as a tax rate or a commission, in millionths of a percent. Its methods expect
+// non-negative amounts.
 type Percent uint32
 
 // Whole is 100 %, the largest Percent.
 const Whole Percent = 100_000_000
 
-// ParsePercent reads such as "19", "7.7" or "8.875%".
+// ParsePercent parses a percentage from 0 to 100, such as "19", "7.7" or "8.875%".
 func ParsePercent(text string) (Percent, error) {
 	n, err := parseDecimal(strings.TrimSuffix(text, "%"), amountDecimals)
 	if err != nil || n < 0 || n > int64(Whole) {
@@ -34,7 +34,7 @@ func (p *Percent) UnmarshalText(text []byte) (err error) {
 	return err
 }
 
-// Of returns that part of an amount, rounded half up to a millionth.
+// Of returns p percent of the amount a, rounded half up to a millionth of a currency unit.
 func (p Percent) Of(a Amount) Amount {
 	if p == 0 || a <= 0 {
 		return 0
@@ -44,10 +44,10 @@ func (p Percent) Of(a Amount) Amount {
 	return Amount(n)
 }
 
-// Gross returns an amount with the part added to it, at most MaxAmount.
+// Gross returns net plus p percent of net, capped at MaxAmount.
 func (p Percent) Gross(net Amount) Amount { return net.Plus(p.Of(net)) }
 
-// Net returns the largest amount that is at most gross with the part added to it.
+// Net returns the largest amount n for which p.Gross(n) does not exceed gross.
 func (p Percent) Net(gross Amount) Amount {
 	if gross <= 0 {
 		return 0
@@ -57,7 +57,7 @@ func (p Percent) Net(gross Amount) Amount {
 	return Amount(n)
 }
 
-// Plus returns a+b, or the nearest Amount. It is for counters and limits; the ledger uses Add.
+// Plus returns a+b, or MaxAmount or -MaxAmount on overflow. It is meant for counters and limits; the ledger uses Add.
 func (a Amount) Plus(b Amount) Amount {
 	sum, ok := a.Add(b)
 	switch {

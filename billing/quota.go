@@ -19,8 +19,9 @@ type Quota struct {
 }
 
 // Next returns the quota that follows q when the call is paid in a single unit, either money or package seconds. The
-// argument free is how much may still be reserved, others is the number of the account's other live calls, and most is
-// the maximum call duration. It reports false if free does not pay for another billing increment.
+// argument free is how much may still be reserved, and is ignored if limited is false. The argument others is the
+// number of the account's other live calls, and most is the maximum call duration. Next reports false if free does not
+// pay for another billing increment.
 //
 // If the account has plenty of money, each quota takes a fraction of it, so that calls need few extensions and leave
 // enough for other calls. The quota is at least shortestQuota if every live call could have that much. Otherwise the

@@ -11,28 +11,27 @@ import (
 // Seconds is a length of time in a rate: increments, minimum, free time.
 type Seconds uint32
 
-// maxSeconds is the longest time that a rate may name.
+// maxSeconds is the upper limit for the increments, minimum duration and free time of a rate.
 const maxSeconds Seconds = 86_400
 
 // Duration returns s as a time.Duration.
 func (s Seconds) Duration() time.Duration { return time.Duration(s) * time.Second }
 
-// Unlimited is what Affords returns at most: longer than any call lasts, and
-// short enough that sums of it and of the times in a rate are safe. Calls that
-// are said to be longer are priced as if they were as long.
+// Unlimited is the longest duration that Affords returns. It is longer than any call, but short enough that adding the
+// durations in a rate to it cannot overflow. Longer durations are priced as Unlimited.
 const Unlimited = 1000 * time.Hour
 
-// Rate is all that the price of one call depends on. The state machine keeps the
-// one that was in force at the answer in the call.
+// Rate holds all terms that determine the cost of one call. The state machine stores in each call the rate that was in
+// effect when the call was answered.
 type Rate struct {
 	Price      Price   // per minute, not negative
 	ConnectFee Amount  // for each call of at least one second, not negative
 	First      Seconds // first increment; 0 means 1
 	Next       Seconds // every later increment; 0 means 1
-	Minimum    Seconds // billed at least, once anything is
+	Minimum    Seconds // minimum billed duration, if any time is billed at all
 	Free       Seconds // not billed, at the start of each call
 	Rounding   Rounding
-	Changes    []Change // of the price while the call lasts, by time; shared, never written to
+	Changes    []Change // price changes during the call, in time order; shared, read-only
 }
 
 // Equal reports whether two rates have the same terms.
@@ -41,7 +40,7 @@ func (r Rate) Equal(o Rate) bool {
 		r.Minimum == o.Minimum && r.Free == o.Free && r.Rounding == o.Rounding && slices.Equal(r.Changes, o.Changes)
 }
 
-// Validate names the first field that no rate may have.
+// Validate returns an error that describes the first invalid field, or nil if the rate is valid.
 func (r Rate) Validate() error {
 	switch {
 	case r.Price < 0:
@@ -63,10 +62,9 @@ func (r Rate) Validate() error {
 	return r.Rounding.validate()
 }
 
-// Billed returns the time that a call of duration d is billed for, in whole
-// increments: talk time to whole seconds, minus free seconds, the
-// minimum, increments. A call of zero seconds, or within its free seconds, is
-// billed for nothing.
+// Billed returns the billed duration of a call of duration d. It rounds the talk time to whole seconds, subtracts the
+// free seconds, applies the minimum, and rounds up to whole billing increments. It returns 0 for a call that lasts zero
+// seconds or ends within its free seconds.
 func (r Rate) Billed(d time.Duration) time.Duration {
 	talk := r.Rounding.seconds(d) - int64(r.Free)
 	if talk <= 0 {
@@ -75,23 +73,21 @@ func (r Rate) Billed(d time.Duration) time.Duration {
 	return time.Duration(r.round(talk)) * time.Second
 }
 
-// Through returns the end of the increment that d falls in, counted from the
-// answer as d is: what has been paid for once Cost(d) has. It is never below
-// the free seconds.
+// Through returns the talk time that Cost(d) pays for, which is the end of the billing increment that contains d. Both
+// durations are measured from the answer. The result is never less than the free seconds.
 func (r Rate) Through(d time.Duration) time.Duration {
 	return r.Free.Duration() + r.Billed(d)
 }
 
-// Cost returns what a call of duration d costs. The connect fee is due from the
-// first whole second, free or not. Cost never falls when d grows, and is
-// MaxAmount where it would be more.
+// Cost returns the cost of a call of duration d, capped at MaxAmount. The connect fee is charged if the call lasts at
+// least one second after rounding, even within the free seconds. The cost never decreases as d grows.
 func (r Rate) Cost(d time.Duration) Amount {
 	if r.Rounding.seconds(d) == 0 {
 		return 0
 	}
 	fee := r.exact(uint64(r.Billed(d) / time.Second))
 	unit := r.Rounding.unit()
-	if fee.hi >= unit/2 { // n would have 64 bits, one more than an Amount
+	if fee.hi >= unit/2 { // the quotient would not fit the 63 bits of an Amount
 		return MaxAmount
 	}
 	n, rest := bits.Div64(fee.hi, fee.lo, unit)
@@ -105,29 +101,28 @@ func (r Rate) Cost(d time.Duration) Amount {
 	return Amount(n * step)
 }
 
-// Unrounded prints what Cost rounds: the fee with nine decimals, cut off behind
-// them. Above nine thousand million units it prints the largest it can.
+// Unrounded formats the fee for a call of duration d before Cost rounds it, truncated to nine decimals. The result is
+// capped at about nine billion currency units.
 func (r Rate) Unrounded(d time.Duration) string {
 	if r.Rounding.seconds(d) == 0 {
 		return formatDecimal(0, priceDecimals)
 	}
 	fee := r.exact(uint64(r.Billed(d) / time.Second))
 	billionths := uint64(math.MaxInt64)
-	if fee.hi < 60/2 { // else they have 64 bits
+	if fee.hi < 60/2 { // otherwise the quotient would not fit an int64
 		billionths, _ = bits.Div64(fee.hi, fee.lo, 60)
 	}
 	return formatDecimal(int64(billionths), priceDecimals)
 }
 
-// Affords returns the longest duration that costs at most a: free seconds and
-// whole increments, so that a does not pay for one increment more. It is false
-// when a does not cover the connect fee and the first increment or the minimum.
-// What costs too little to count affords Unlimited.
+// Affords returns the longest duration that costs at most the amount a. The duration consists of the free seconds and
+// whole billing increments. Affords reports false if the amount does not cover the connect fee plus the first increment
+// or minimum duration. It returns at most Unlimited, for example if the price is zero.
 func (r Rate) Affords(a Amount) (time.Duration, bool) {
 	if a < 0 {
 		return 0, false
 	}
-	// The most that exact may be so that Cost still rounds to a at most.
+	// Find the largest unrounded fee that Cost still rounds to no more than a.
 	n := uint64(a) / r.Rounding.step()
 	most := mul(n, r.Rounding.unit()).add(wide{lo: r.Rounding.kept(n)})
 	fee := r.exact(0)
@@ -147,7 +142,8 @@ func (r Rate) Affords(a Amount) (time.Duration, bool) {
 	return min(r.Free.Duration()+time.Duration(talk)*time.Second, Unlimited), true
 }
 
-// round returns the whole increments that talk seconds fill, talk > 0.
+// round applies the minimum duration to talk and rounds it up to whole billing increments. The argument is in seconds
+// and must be positive.
 func (r Rate) round(talk int64) int64 {
 	first, next := r.increments()
 	talk = max(talk, int64(r.Minimum))
@@ -161,8 +157,8 @@ func (r Rate) increments() (first, next int64) {
 	return int64(max(r.First, 1)), int64(max(r.Next, 1))
 }
 
-// exact returns the fee for so many billed seconds before rounding, in 60ths
-// of a billionth: price × seconds + connect fee, without loss.
+// exact returns the unrounded fee for the given number of billed seconds: price × seconds + connect fee. The result is
+// in 60ths of a billionth of a currency unit, so that no precision is lost.
 func (r Rate) exact(seconds uint64) wide {
 	const perAmount = 60 * 1000
 	return r.talk(seconds).add(mul(uint64(max(r.ConnectFee, 0)), perAmount))
@@ -182,7 +178,7 @@ func (a wide) add(b wide) wide {
 	return wide{hi, lo}
 }
 
-// sub returns a-b, b not above a.
+// sub returns a-b. It requires b <= a.
 func (a wide) sub(b wide) wide {
 	lo, borrow := bits.Sub64(a.lo, b.lo, 0)
 	hi, _ := bits.Sub64(a.hi, b.hi, borrow)

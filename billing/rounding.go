@@ -8,30 +8,29 @@ import (
 // Rounding says how talk time and fees are rounded. The zero value is the
 // documented default: 50 ms, six decimals, half up.
 type Rounding struct {
-	// ThresholdMillis is the fraction of a second, in ms, from which hold
-	// time rounds up to the next second: by default 21.049 s are 21 s and
-	// 21.050 s are 22 s. 1 to 999; 0 is the default, 50.
+	// ThresholdMillis is the fraction of a second, in milliseconds, at which talk time is rounded up to the next
+	// second. The range is 1 to 999, and 0 selects the default of 50. With the default, 21.049 s is rounded to 21 s and
+	// 21.050 s to 22 s.
 	ThresholdMillis uint16
-	// Drop is the number of decimals of an Amount's six that a fee loses:
-	// 0 keeps them all, 2 leaves four, 6 leaves whole units.
+	// Drop is how many of an Amount's six decimals are rounded off a fee: 0 keeps all six, 2 leaves four, and 6 leaves
+	// whole units.
 	Drop uint8
-	// Mode says what becomes of the dropped part.
+	// Mode selects the direction in which fees are rounded.
 	Mode RoundingMode
 }
 
 // RoundingMode is one way to round a fee, which is never negative.
 type RoundingMode uint8
 
-// The modes. A replica that meets any other one treats it as HalfUp; Validate
-// keeps them out.
+// The rounding modes. Validate rejects any other value; calculations treat an unknown mode as HalfUp.
 const (
-	HalfUp   RoundingMode = iota // to the nearest, a tie up
+	HalfUp   RoundingMode = iota // to the nearest value; ties round up
 	Up                           // always up
 	Down                         // always down
 	HalfEven                     // to the nearest, a tie to the even neighbour
 )
 
-// modeNames are the modes in texts, in their order.
+// modeNames returns the names of the rounding modes, indexed by mode.
 func modeNames() [4]string { return [...]string{"half-up", "up", "down", "half-even"} }
 
 // String returns the name of the mode.
@@ -59,9 +58,9 @@ func (m *RoundingMode) UnmarshalText(text []byte) error {
 // defaultThresholdMillis is VOS3000's default.
 const defaultThresholdMillis = 50
 
-// NewRounding returns the rounding for explicit settings: the talk time's
-// threshold in ms (0 to 999; 0 bills every started millisecond as a second),
-// decimals of fees (0 to 6) and mode.
+// NewRounding returns a Rounding with the given settings, or an error if a setting is out of range. The argument
+// thresholdMillis (0 to 999) is the fraction of a second at which talk time is rounded up; with 0, a single millisecond
+// counts as a full second. The argument decimals (0 to 6) is the number of decimals that fees keep.
 func NewRounding(thresholdMillis, decimals int64, mode RoundingMode) (Rounding, error) {
 	if thresholdMillis < 0 || thresholdMillis > 999 {
 		return Rounding{}, fmt.Errorf("talk time precision %d ms: not within 0 to 999", thresholdMillis)
@@ -88,11 +87,11 @@ func (r Rounding) validate() error {
 	return nil
 }
 
-// unit returns the last decimal that a fee keeps in 60ths of a billionth.
+// unit returns the step to which fees are rounded, in 60ths of a billionth of a currency unit.
 func (r Rounding) unit() uint64 { return 60 * 1000 * r.step() }
 
-// kept returns the largest rest, below unit, that rounds n units and the rest
-// down to n.
+// kept returns the largest remainder for which a fee of n rounding steps plus that remainder is rounded down to n
+// steps. The result is less than r.unit().
 func (r Rounding) kept(n uint64) uint64 {
 	unit := r.unit() // even, so half of it is exact
 	switch r.Mode {
@@ -107,7 +106,7 @@ func (r Rounding) kept(n uint64) uint64 {
 	}
 }
 
-// step returns the last decimal that a fee keeps in millionths.
+// step returns the step to which fees are rounded, in millionths of a currency unit.
 func (r Rounding) step() uint64 {
 	step := uint64(1)
 	for range r.drop() {

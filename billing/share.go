@@ -20,7 +20,8 @@ type Share struct {
 // Pays reports whether the agent is a reseller, which pays for the call instead of earning a commission.
 func (h *Share) Pays() bool { return h.Commission == 0 }
 
-// SellerAmong returns the first reseller in shares, or "" if there is none and the house is the seller.
+// SellerAmong returns the first reseller in shares, or "" if there is none and the switch's operator sells the call
+// directly.
 func SellerAmong(shares []Share) string {
 	for i := range shares {
 		if shares[i].Pays() {
@@ -30,7 +31,7 @@ func SellerAmong(shares []Share) string {
 	return ""
 }
 
-// SharesSince returns a copy of shares whose price changes are measured from a point that is later by passed.
+// SharesSince returns a copy of shares with [Rate.Since] applied to each rate.
 func SharesSince(shares []Share, passed time.Duration) []Share {
 	shares = slices.Clone(shares)
 	for i := range shares {

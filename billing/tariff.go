@@ -7,19 +7,18 @@ import (
 	"unicode/utf8"
 )
 
-// MaxPrefix is the longest prefix of a tariff: the 15 digits of E.164 and as
-// many of technical prefixes before them.
+// MaxPrefix is the maximum length of a prefix in a tariff. It allows for the 15 digits of E.164 and a technical prefix
+// of similar length.
 const MaxPrefix = 32
 
-// Row is one row of a Tariff: numbers that begin with Prefix are priced by what
-// Value names, such as the index of a rate.
+// Row is one row of a Tariff. It maps the numbers that begin with Prefix to Value, which identifies their price, for
+// example as the index of a rate.
 type Row struct {
-	Prefix string // of 0-9 * #; empty matches every number
+	Prefix string // characters 0-9, * and #; empty matches every number
 	Value  uint32
 }
 
-// RowError says which row a tariff cannot be built from, counted from 0, and
-// why.
+// RowError describes an invalid row that prevents a tariff from being built. Rows are counted from 0.
 type RowError struct {
 	Row    int
 	Prefix string
@@ -30,15 +29,13 @@ func (e *RowError) Error() string {
 	return fmt.Sprintf("row %d, prefix %q: %s", e.Row, e.Prefix, e.Reason)
 }
 
-// Tariff finds the longest prefix of a number among up to millions. It is
-// immutable, and safe for concurrent use; its zero value has no rows.
+// Tariff finds the longest matching prefix of a number among up to millions of prefixes. It is immutable and safe for
+// concurrent use. Its zero value has no rows.
 //
-// It is a radix tree in one array. A node stands for a digit and the digits in
-// its label, which all prefixes below it share; the children of a node lie side
-// by side in the order of their digits, so that a bit for each digit that has
-// one and the index of the first are enough to find any. There are at most two
-// nodes a prefix, save for prefixes that differ only behind more digits than a
-// label holds.
+// A tariff is a radix tree stored in one array. Each node represents one digit followed by a label: the further digits
+// that all prefixes below the node share. The children of a node are adjacent and sorted by digit, so a bitmap of their
+// digits and the index of the first child are enough to find any child. There are at most two nodes per prefix, except
+// where a shared run of digits is too long for one label.
 type Tariff struct {
 	nodes []node // the root first; none when there are no rows
 	rows  int
@@ -48,12 +45,11 @@ type Tariff struct {
 type node struct {
 	shape uint64 // children, value flag, label; see the constants
 	first uint32 // index of the first child
-	value uint32 // of the prefix that ends here, if the flag says so
+	value uint32 // value of the prefix that ends here, if hasValue is set
 }
 
-// The parts of node.shape, from the lowest bit: 12 bits, one for each digit
-// that has a child; the value flag; 4 bits for the length of the label; the
-// label's digits, 4 bits each, its first the lowest.
+// Layout of node.shape, from the lowest bit: a 12-bit bitmap of the digits that have a child, the hasValue flag, 4 bits
+// for the length of the label, and then the label with 4 bits per digit, first digit lowest.
 const (
 	alphabet   = 12
 	hasValue   = 1 << alphabet
@@ -66,7 +62,7 @@ const (
 	childrenOf = 1<<alphabet - 1
 )
 
-// digit returns the rank of a character in the order of strings: # * 0 to 9.
+// digit returns the position of c in the sort order #, *, 0 to 9, or noDigit for any other character.
 func digit(c byte) uint64 {
 	switch {
 	case c-'0' <= 9:
@@ -85,8 +81,8 @@ func BuildTariff(rows []Row) (*Tariff, error) {
 	return BuildTariffOf(len(rows), func(i int) Row { return rows[i] }, nil)
 }
 
-// BuildTariffOf is [BuildTariff] for n rows that are kept in another form. It calls pause, which
-// may be nil, after each thousand or so of them.
+// BuildTariffOf is like [BuildTariff], but gets its n rows from the function row. If pause is not nil, it is called
+// about once every thousand rows.
 func BuildTariffOf(n int, row func(int) Row, pause func()) (*Tariff, error) {
 	b := treeBuilder{row: row, pause: pause}
 	for i := range n {
@@ -106,7 +102,7 @@ func BuildTariffOf(n int, row func(int) Row, pause func()) (*Tariff, error) {
 	return &Tariff{nodes: b.nodes, rows: n}, nil
 }
 
-// rowFault says what is wrong with row i behind the rows before it.
+// rowFault returns the reason why row i is invalid or out of order, or "" if the row is valid.
 func rowFault(row func(int) Row, i int) string {
 	prefix := row(i).Prefix
 	if len(prefix) > MaxPrefix {
@@ -141,8 +137,8 @@ func (b *treeBuilder) step() {
 	}
 }
 
-// resize moves the nodes one by one: nothing could interrupt a copy of all of them, and the garbage
-// collector would hold the whole program until it is over.
+// resize moves the nodes to a new array with capacity room. It copies them one by one because a bulk copy cannot be
+// preempted, and the garbage collector would stall the whole program until the copy ends.
 func (b *treeBuilder) resize(room int) {
 	nodes := make([]node, len(b.nodes), room)
 	for i, n := range b.nodes {
@@ -152,11 +148,11 @@ func (b *treeBuilder) resize(room int) {
 	b.nodes = nodes
 }
 
-// build fills node at for rows[lo:hi], which share their first depth digits. It
-// calls itself at most MaxPrefix deep, as depth grows each time.
+// build fills in b.nodes[at] and its subtree for rows lo to hi-1, which share their first depth digits. The recursion
+// is at most MaxPrefix levels deep, because depth grows with each call.
 func (b *treeBuilder) build(at, lo, hi, depth int) {
 	b.step()
-	// What the first and the last of sorted rows share, all share.
+	// The rows are sorted, so any prefix common to the first and last row is common to all rows.
 	head, tail := b.row(lo).Prefix, b.row(hi-1).Prefix
 	var n node
 	length := 0
@@ -172,7 +168,7 @@ func (b *treeBuilder) build(at, lo, hi, depth int) {
 		lo++
 	}
 
-	var ends [alphabet + 1]int // of each child's rows; the first element is lo
+	var ends [alphabet + 1]int // child i covers the rows from ends[i] to ends[i+1]-1
 	ends[0] = lo
 	children := 0
 	for start := lo; start < hi; start = ends[children] {
@@ -196,8 +192,8 @@ func (b *treeBuilder) build(at, lo, hi, depth int) {
 // Len returns the number of rows.
 func (t *Tariff) Len() int { return t.rows }
 
-// Lookup returns the value and the length of the longest prefix of number. A
-// character that no prefix may have ends the number.
+// Lookup returns the value and length of the longest prefix that matches number. Matching stops at the first character
+// other than 0-9, * and #.
 func (t *Tariff) Lookup(number string) (value uint32, prefixLen int, ok bool) {
 	s := t.Search()
 	for s.next != nil {
@@ -206,13 +202,13 @@ func (t *Tariff) Lookup(number string) (value uint32, prefixLen int, ok bool) {
 	return s.Result()
 }
 
-// Search is a descent in one tariff along a number. The zero Search finds nothing.
+// Search holds the state of the lookup of one number in one tariff. The zero Search finds nothing.
 type Search struct {
 	tariff *Tariff
 	next   *node // nil: the search is over
 	value  uint32
 	pos    uint8 // digits that have been looked at
-	length uint8 // of the longest prefix so far
+	length uint8 // length of the longest matching prefix so far
 	found  bool
 }
 
@@ -229,12 +225,13 @@ func (s *Search) Result() (value uint32, prefixLen int, ok bool) {
 	return s.value, int(s.length), s.found
 }
 
-// Depth returns how many digits have decided the result: it is that of all numbers which begin
-// with them. It is above the length of the number where more digits could lead to another one.
+// Depth returns how many leading digits of the number determined the result. All numbers that begin with these digits
+// have the same result. If appending digits to the number could change the result, the depth exceeds the number's
+// length.
 func (s *Search) Depth() int { return int(s.pos) }
 
-// LookupAll looks one number up in many tariffs. A look-up mostly waits for main memory, so they
-// descend abreast: the processor then fetches the nodes of one level all at once.
+// LookupAll looks up one number in many tariffs. A lookup spends most of its time waiting for main memory, so the
+// searches advance together, one tree level at a time. This lets the processor fetch their nodes in parallel.
 func LookupAll(searches []Search, number string) {
 	var level [32]node
 	for from := 0; from < len(searches); from += len(level) {
@@ -256,7 +253,7 @@ func LookupAll(searches []Search, number string) {
 	}
 }
 
-// enter follows the number through the next node, and chooses the child for the digit behind it.
+// enter matches the number against the label of node n, and then selects the child for the number's next digit.
 func (s *Search) enter(n node, number string) {
 	s.next = nil
 	pos, label := int(s.pos), n.shape>>labelAt
@@ -278,7 +275,7 @@ func (s *Search) enter(n node, number string) {
 	if s.pos++; pos == len(number) {
 		return
 	}
-	if bit := uint64(1) << digit(number[pos]); children&bit != 0 { // that of noDigit is no child's
+	if bit := uint64(1) << digit(number[pos]); children&bit != 0 { // the bit for noDigit is never set in children
 		s.next = &s.tariff.nodes[int(n.first)+bits.OnesCount64(children&(bit-1))]
 	}
 }

@@ -29,8 +29,9 @@ const (
 	IfCurrent              // the record must still have the revision that the author saw
 )
 
-// Change wraps an administrative command with its author and a precondition on the record that the author saw. Of two
-// concurrent changes to one record, either both take effect or one is rejected as a conflict.
+// Change wraps an administrative command with its author and a precondition, such as the revision of the record that
+// the author last read. If two changes to one record are concurrent, either both take effect or one is rejected as a
+// conflict.
 type Change struct {
 	By       access.Author
 	If       Precondition

@@ -20,8 +20,9 @@ import (
 	"tandem/fsm/rates"
 )
 
-// Limits on the results that are kept for retries. A command beyond maxResults is rejected with [core.Full]. Beyond
-// maxKeys, the token's oldest keys are dropped.
+// Limits on the command results that are kept so that a retry gets its original result. A command that would exceed
+// maxResults is rejected with [core.Full]. When an API token has more than maxKeys idempotency keys, its oldest keys
+// are dropped.
 const (
 	maxResults = 4_096  // per node; also the limit on its commands in flight
 	maxKeys    = 10_000 // idempotency keys per token
@@ -70,9 +71,12 @@ const (
 	refused
 )
 
-// admit checks a command against its node's idempotency window. Results are kept from the node's lowest unanswered
-// sequence number upwards. A command below that number, or from a fenced incarnation, is stale. A fact (EndFact) is the
-// exception: a peer's BYE is true whoever reports it, and a call can end only once (RULES.md, rule 1, 8).
+// admit decides from a command's sequence number whether the command is new, repeated or stale. For each node, results
+// are kept from the lowest sequence number that the node is still waiting for. A command is stale if its number is
+// lower, or if it comes from an incarnation of the node that has been fenced.
+//
+// An EndCall of type EndFact, which reports a peer's BYE, is never stale. The BYE happened no matter who reports it,
+// and a call can end only once (RULES.md, rules 1 and 4).
 func (s *State) admit(cmd *core.Command) (Result, verdict) {
 	o := &cmd.Origin
 	if o.Node == "" || o.Seq == 0 {
@@ -147,8 +151,8 @@ func (s *State) remember(key string, r adminResult) {
 	}
 }
 
-// forgetKey drops an idempotency key, unless the key was used again after this schedule entry was made. It also removes
-// the entry from the top of the token's schedule.
+// forgetKey drops the idempotency key named by due, unless the key has been stored again since due was scheduled. If
+// due is the oldest entry in the expiry schedule of the key's API token, forgetKey removes that entry too.
 func (s *State) forgetKey(due core.Due[string]) {
 	token := tokenOf(due.Key)
 	own := s.ix.keysOf[token]
@@ -169,7 +173,7 @@ func tokenOf(key string) string {
 	return token
 }
 
-// body applies the commands that nodes send automatically, and passes all other commands to setting.
+// body applies the commands that nodes send automatically, and passes all other commands to [State.setting].
 func (s *State) body(cmd *core.Command) Result {
 	switch b := cmd.Body.(type) {
 	case *calls.StartCall:
@@ -328,8 +332,8 @@ func (x *indexes) addKey(key string, at core.Time) {
 }
 
 // forbidden returns the reason why the originating node may not issue cmd, or "" if it may. A removed node may issue no
-// commands, and a node may not announce another node. A witness only stores and votes, so it may issue only NodeUp,
-// NodeDown and Tick.
+// commands, and a node may not send NodeUp for another node. A witness only stores and votes, so it may issue only
+// NodeUp, NodeDown and Tick.
 func (s *State) forbidden(cmd *core.Command) string {
 	from := cmd.Origin.Node
 	if from == "" {

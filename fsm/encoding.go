@@ -25,19 +25,19 @@ const (
 type frameKind uint8
 
 const (
-	frameResult frameKind = 2 + iota // 1 is the kind of a log entry, which package wire frames
+	frameResult frameKind = 2 + iota // package wire uses kind 1 for log entries
 	frameCDR
 	frameTransfer
 )
 
-const maxKey = 192 // idempotency keys: token/key
+const maxKey = 192 // maximum length of an idempotency key, whose form is "token/key"
 
 // ErrKind reports a well-formed command of a kind that this binary does not know.
 var ErrKind = errors.New("unknown kind of command")
 
 // AppendBody appends the encoding of a command's body and idempotency key to dst, in the order version, kind, key,
-// fields. This is the part of a command that its author knows; the proposing node adds the origin, age and deadline. If
-// a value is too long, the error names the command type and what exceeds its limit.
+// fields. The node that proposes the command adds the origin, age and deadline later. If a value is too long, the error
+// names the command type and the value that exceeds its limit.
 func AppendBody(dst []byte, key string, b core.Body) ([]byte, error) {
 	if b == nil {
 		return dst, fmt.Errorf("encode command without a body: %w", ErrKind)
@@ -73,8 +73,8 @@ func DecodeBody(b []byte) (key string, body core.Body, err error) {
 	return key, content, nil
 }
 
-// ageSize is the size in bytes of the age at the start of an encoded command. The size is fixed so that a retry changes
-// only these bytes (RULES.md, rule 4).
+// ageSize is the size in bytes of the Age field, which comes first in an encoded command. The size is fixed so that a
+// retry can update the age without changing any other byte (RULES.md, rule 4).
 const ageSize = 8
 
 // AppendCommand appends the encoding of a command to dst, in the order age, origin, deadline, body. If the command or a

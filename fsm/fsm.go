@@ -34,8 +34,8 @@ const Level uint16 = 1
 type Features struct {
 	// Level is the newest supported feature level. Zero means [Level].
 	Level uint16
-	// Since holds the level that introduced each kind of command that was added after level 1. Such a command must
-	// stay out of the log until its level is in force, because older programs cannot decode it.
+	// Since maps a kind of command to the feature level that it requires. Such a command must stay out of the log until
+	// the cluster has reached that level, because some nodes might be unable to decode it.
 	Since map[core.Kind]uint16
 }
 

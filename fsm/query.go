@@ -20,7 +20,7 @@ type Counts struct {
 	Calls, Ended, BlacklistEntries, Windows, Results, Keys, Members  int
 	Phones, Bindings                                                 int
 	CDRs, Transfers                                                  uint64 // latest sequence numbers
-	Evicted                                                          uint64 // fraud windows that this replica dropped to stay within limits
+	Evicted                                                          uint64 // dynamic blacklist counters that this replica evicted for lack of room
 }
 
 // Counts returns the number of records of each kind.

@@ -53,7 +53,8 @@ func Entities() []core.Entity {
 	return slices.DeleteFunc(slices.Clone(entities), func(e core.Entity) bool { return e.Path == "" })
 }
 
-// EntityOf returns the entity of a kind of subject, or nil if such subjects are not records of an entity.
+// EntityOf returns the description of the record type that k identifies, such as accounts. It returns nil if k does not
+// identify such a type.
 func EntityOf(k core.SubjectKind) *core.Entity {
 	if i := slices.IndexFunc(entities, func(e core.Entity) bool { return e.Kind == k }); i >= 0 {
 		return new(entities[i])

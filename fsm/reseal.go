@@ -88,7 +88,7 @@ func (s *State) resealOne(r *Resealed) (done bool) {
 	switch r.Keeper {
 	case KeeperPhone:
 		if p := s.Directory.EditPhone(s.tx, r.ID); p != nil {
-			p.Secrets = slices.Clone(p.Secrets) // views share the slice
+			p.Secrets = slices.Clone(p.Secrets) // copy first, because snapshots share the slice
 			for i := range p.Secrets {
 				if k := &p.Secrets[i]; bytes.Equal(k.HA1, []byte(r.Old)) {
 					k.HA1, done = []byte(r.New), true

@@ -141,5 +141,5 @@ func (s *State) restoreHeader(frames *wire.Reader) error {
 // if that generation has already begun, and returns [core.ErrGenerations] if there have been too many.
 func (s *State) BeginGeneration(number uint32) error { return s.env.Head.BeginGeneration(number) }
 
-// Serials returns the serial number converter for this state's CDRs and transfers.
+// Serials returns the converter between the sequence numbers and the serial numbers of this state's CDRs and transfers.
 func (s *State) Serials() core.Serials { return s.env.Head.Serials() }

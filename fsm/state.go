@@ -96,7 +96,7 @@ func blank(cfg Config) *State {
 	s.Exports = exports.New(env, s.Members, s.Ledger, s.Alarms)
 	s.Access = access.New(env, s.Rates, s.Ledger)
 
-	// These are the only ways in which a domain reaches a higher domain.
+	// A domain may not import the domains that are built on it. It reaches them only through these connections.
 	s.Members.Connect(s.Calls)
 	s.Rates.Connect(s.Access)
 	s.Ledger.Connect(s.Calls, s.Directory, s.Fraud)
@@ -153,8 +153,8 @@ func (s *State) Apply(index uint64, e Entry) Applied {
 // Notices returns the notices of the last entry. The slice is valid until the next call of Apply.
 func (s *State) Notices() []core.Notice { return s.tx.Notices }
 
-// expire removes expired records and books recurring charges, in bounded steps. Readers check a record's time
-// themselves, so nothing depends on the entry in which an expired record is removed.
+// expire removes expired records and posts recurring charges, doing a limited amount of work per log entry. Code that
+// reads a record checks the expiry time itself, so it does not matter which log entry removes an expired record.
 func (s *State) expire() {
 	s.Calls.Expire(s.tx)
 	s.Directory.Expire(s.tx)
@@ -189,8 +189,8 @@ func (s *State) reindex() {
 	s.keys.Each(func(k string, r *adminResult) { s.ix.addKey(k, r.At) })
 }
 
-// verify checks loaded records only for faults that would make Apply panic. [Restore] insists on nothing else, so that
-// a bug in a business rule cannot keep a cluster from starting.
+// verify checks loaded records only for faults that would make Apply panic. [Restore] makes no other checks on the
+// records, so that a bug in a business rule cannot keep a cluster from starting.
 func (s *State) verify() error {
 	return errors.Join(
 		s.env.Verify(), s.Members.Verify(), s.Lists.Verify(), s.Rates.Verify(), s.Ledger.Verify(), s.Directory.Verify(),

@@ -211,6 +211,7 @@ func TestInconsistentState(t *testing.T) {
 type flippingWriter struct{}
 
 func (flippingWriter) Write(b []byte) (int, error) {
+	//lint:ignore SA1023 Damaging the buffer is the purpose of this writer.
 	b[len(b)/2] ^= 1
 	return len(b), nil
 }

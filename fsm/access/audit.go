@@ -12,7 +12,8 @@ import (
 	"tandem/fsm/table"
 )
 
-// Limits on the audit trail. The oldest changes are dropped, so export them to keep them longer.
+// Limits on the size of the audit trail. When a limit is exceeded, the oldest changes are dropped. To keep changes
+// longer, export them.
 const (
 	maxTrail      = 20_000
 	maxTrailBytes = 32 << 20

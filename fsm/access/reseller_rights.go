@@ -21,8 +21,8 @@ const RoleAgent = "agent"
 // maxCustomers limits the records that may refer to one agent. It is checked when an agent's token adds a customer.
 const maxCustomers = 10_000
 
-// agentSettings lists the settings that a reseller may change in its customers' records. Only the house may change
-// routing.
+// agentSettings lists the settings that a reseller may change in its customers' records. Only the switch's operator may
+// change routing.
 var agentSettings = map[core.SubjectKind][]string{
 	core.SubjectAccount: {
 		"language", "time_zone", "address",
@@ -147,12 +147,12 @@ func (s *State) creationBeyond(a *ledger.Account, r core.Record) string {
 }
 
 // inNamespace reports whether an agent may use a name, which must start with the agent's ID and a dot. Names are
-// global, so an unrestricted agent could take a name that the house has used or is about to use.
+// global, so an unrestricted agent could take a name that the switch's operator has used or is about to use.
 func inNamespace(a *ledger.Account, name string) bool { return strings.HasPrefix(name, a.ID+".") }
 
-// notAllotted returns an error message if a record has a number or address that the house has not allotted to the
-// reseller, and "" otherwise. This matters because a phone receives all calls to its number, and a mapping gateway
-// claims all calls from its addresses.
+// notAllotted returns an error message if a record has a number or address that the switch's operator has not allotted
+// to the reseller, and "" otherwise. This matters because a phone receives all calls to its number, and a mapping
+// gateway claims all calls from its addresses.
 func notAllotted(a *ledger.Account, record core.Record) string {
 	switch r := record.(type) {
 	case *directory.Phone:
@@ -191,7 +191,7 @@ func (s *State) settingBeyondAgent(a *ledger.Account, b *core.Update) string {
 		case f.Name == "addrs" && notAllotted(a, b.Record) != "":
 			return notAllotted(a, b.Record)
 		case (f.Name == "port" || f.Name == "tech_prefix" || f.Name == "username") && notAllotted(a, old) != "":
-			return notAllotted(a, old) // these settings separate its calls from other gateways' at that address
+			return notAllotted(a, old) // these settings select among the gateways that share an address
 		case f.Name == "rate_table" && value != "" && value != a.RateTable &&
 			!s.ledger.InBranch(a.ID, s.AccountOf(core.Subject{Kind: core.SubjectRateTable, ID: value})):
 			return fmt.Sprintf("it has no rate table %q", value)

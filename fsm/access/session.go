@@ -42,7 +42,7 @@ func (s *Session) Fields(c *wire.Codec) {
 }
 
 // SignInFailures counts a user's failed sign-ins from one source. Lockouts apply per user and source, so that an
-// attacker cannot lock users out of their usual location.
+// attacker elsewhere cannot prevent users from signing in from their usual address.
 type SignInFailures struct {
 	Source string
 	Count  uint32

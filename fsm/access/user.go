@@ -28,7 +28,7 @@ type User struct {
 	ID           string
 	Name         string
 	Role         string
-	Account      string // RolePortal: the only visible account; RoleAgent: root of the branch
+	Account      string // the portal user's only account, or the agent that the user acts for
 	Password     string // argon2id hash, computed by the node that received the password
 	Disabled     bool
 	Networks     []core.Prefix // allowed source networks; empty means any

@@ -33,7 +33,7 @@ func AlarmStateNamed(name string) AlarmState {
 type Alarm struct {
 	ID       uint64 // sequential, without gaps
 	State    AlarmState
-	Cause    Symptom // first most severe symptom, kept after it clears; Group is the alarm's key
+	Cause    Symptom // most severe symptom, kept after it clears; its Group keys the alarm
 	Opened   core.Time
 	Until    core.Time // when a silence ends
 	By, Note string    // the operator who set the state, and the operator's note
@@ -101,7 +101,7 @@ type AlarmTotals struct {
 	Delivered                  uint64
 	DroppedSymptoms            uint64    // reports dropped because there were too many symptoms
 	DroppedDeliveries          uint64    // undelivered messages dropped to make room for newer messages
-	Backup                     core.Time // time of the last backup or, before the first, when monitoring began
+	Backup                     core.Time // time of the last backup; if none yet, when monitoring began
 }
 
 // Fields implements [core.Encodable].

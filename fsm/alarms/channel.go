@@ -79,8 +79,8 @@ func (c *Channel) IsMail() bool { return strings.HasPrefix(c.URL, "smtp") }
 // Server returns the scheme and host of the URL. It omits the path, because chat systems put a secret token there.
 func (c *Channel) Server() string { return core.ServerOf(c.URL) }
 
-// Sealed implements [core.SecretRecord]. The owner string includes the server, so that nobody can obtain the password
-// by pointing the channel at another server.
+// Sealed implements [core.SecretRecord]. The password is encrypted for an owner string that includes the server's name,
+// so nobody can obtain the password by pointing the channel at another server.
 func (c *Channel) Sealed() (owner string, secret *string) {
 	return "channel " + c.ID + " " + c.Server(), &c.Password
 }

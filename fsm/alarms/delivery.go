@@ -17,8 +17,8 @@ const (
 	// defaultDelay is how long a message waits before it is sent. It covers one round of OPTIONS checks, during which a
 	// carrier's gateways are found to be down one after another.
 	defaultDelay = 45 * time.Second
-	// attemptLease is the time after which a delivery attempt with no reported outcome is assumed to have died with its
-	// node. Senders time out sooner.
+	// attemptLease is how long a node has to report the outcome of a delivery attempt. After this time the node is
+	// assumed to have died, and the message is due again. The timeout for sending a message is shorter than this lease.
 	attemptLease = 90 * time.Second
 	// The delay after a failed attempt doubles from firstRetry up to lastRetry. Delivery is abandoned after
 	// deliveryPatience.

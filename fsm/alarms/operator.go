@@ -17,7 +17,7 @@ import (
 const ExternalAlarm = "external"
 
 const (
-	maxExternalAlarms = 200 // keeps another system from crowding out our own alarms
+	maxExternalAlarms = 200 // keeps external systems from crowding out the switch's own alarms
 	maxSilence        = 31 * 24 * time.Hour
 )
 
@@ -62,7 +62,7 @@ func (b *SetAlarm) apply(tx *core.Tx, s *State) core.Outcome {
 		return core.Outcome{}
 	}
 	s.moveAlarm(tx, a, b, symptoms)
-	s.reviewAlarms(tx) // the alarm may have existed only because it was silenced
+	s.reviewAlarms(tx) // closes the alarm if only the silence kept it open
 	return core.Outcome{}
 }
 

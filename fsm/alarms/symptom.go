@@ -145,8 +145,8 @@ func (s *State) putSymptom(y Symptom) bool {
 	y.Since, y.Reported, y.Gone, y.Confirmed = s.env.Now, s.env.Now, 0, false
 	switch old, count := s.symptoms.Get(y.SymptomKey), s.symptoms.Len(); {
 	case old != nil && old.Confirmed:
-		// The symptom stays in its alarm. If it is now more severe than the alarm has ever been, it must be confirmed
-		// again, which worsens the alarm.
+		// The symptom stays in its alarm. If it is now more severe than both its previous report and the alarm's cause,
+		// it is marked as unconfirmed. Confirming it again then records that the alarm has worsened.
 		y.Since, y.Group, y.Secondary = old.Since, old.Group, old.Secondary
 		y.Confirmed = y.Severity >= min(old.Severity, s.alarms.Get(y.Group).Cause.Severity)
 	case old != nil:
@@ -210,7 +210,7 @@ func (s *State) reviewAlarms(tx *core.Tx) {
 	for _, a := range s.List() {
 		symptoms, due := groups[a.Cause.Group], s.alarmDue(&a, s.env.Now)
 		switch {
-		case len(symptoms) == 0 && (a.State != AlarmSilenced || due): // a silence outlasts symptoms that come and go during a repair
+		case len(symptoms) == 0 && (a.State != AlarmSilenced || due): // keep a silenced alarm, since symptoms may return during a repair
 			s.moveAlarm(tx, a, &SetAlarm{State: AlarmClosed}, nil)
 		case due && a.State == AlarmSilenced:
 			s.moveAlarm(tx, a, &SetAlarm{State: AlarmOpen}, symptoms)

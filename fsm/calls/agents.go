@@ -36,15 +36,15 @@ func (r *CDR) Margin(agent string) (revenue, cost billing.Amount, involved bool)
 	return revenue, 0, false
 }
 
-// Revenue returns the house's revenue for a call, before tax. This is the fee of the topmost reseller, or of the
-// customer if there is no reseller, minus the commissions paid on that fee.
+// Revenue returns the revenue of the switch's operator for a call, before tax. This is the fee of the topmost reseller,
+// or of the customer if there is no reseller, minus the commissions paid on that fee.
 func (r *CDR) Revenue() billing.Amount {
 	revenue, _, _ := r.Margin("")
 	return revenue
 }
 
-// Buyer returns the account to which an agent sold the call. If agent is "", it returns the account that bought from
-// the house.
+// Buyer returns the account to which an agent sold the call. If agent is "", it returns the account that bought the
+// call directly from the switch's operator.
 func (r *CDR) Buyer(agent string) string {
 	buyer := r.Account
 	for i := 0; i < len(r.Agents) && r.Agents[i].Account != agent; i++ {
@@ -55,8 +55,8 @@ func (r *CDR) Buyer(agent string) string {
 	return buyer
 }
 
-// checkAgents prices a call for each agent above its account, and rejects the call if one of the resellers could not
-// make it itself.
+// checkAgents prices a call for each agent above the customer's account. It rejects the call if a reseller among them
+// is locked, has expired, may not call the number, or has reached its limit on concurrent calls or calls per second.
 func (s *admission) checkAgents(d *decision, _ *StartCall) {
 	if d.account.Agent == "" || d.free {
 		return
@@ -123,7 +123,8 @@ func (s *admission) priceAgents(d *decision, at core.Time) {
 	}
 }
 
-// houseRate returns the rate at which the house sells a call. A routing gateway's cost must be compared with this rate.
+// houseRate returns the rate that the switch's operator earns on a call: the rate of the topmost reseller, or the
+// customer's rate if there is no reseller. A routing gateway's cost must be compared with this rate.
 func (d *decision) houseRate() billing.Rate {
 	for _, h := range slices.Backward(d.agents) {
 		if h.Pays() {
@@ -194,8 +195,8 @@ func (s *cashier) reserveAgents(tx *core.Tx, c *Call) {
 	}
 }
 
-// answerAgents does for the resellers what answerAtHours does for the customer: it makes price changes count from the
-// answer and adjusts the reservations.
+// answerAgents updates the resellers' rates when a call is answered, so that their price changes are measured from the
+// answer, and adjusts their reservations. answerAtHours does the same for the customer.
 func (s *cashier) answerAgents(tx *core.Tx, c *Call) {
 	if slices.ContainsFunc(c.Agents, func(h billing.Share) bool { return len(h.Rate.Changes) > 0 }) {
 		c.Agents = billing.SharesSince(c.Agents, c.Answered.Sub(c.Started))

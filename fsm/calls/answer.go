@@ -33,7 +33,7 @@ func (s *State) present(id core.CallID, epoch core.Epoch) (*Call, Result) {
 	return c, Result{}
 }
 
-// Progress reports the first 18x of a candidate.
+// Progress reports the first 18x response from a candidate, which is a gateway or phone in the call's route plan.
 type Progress struct {
 	Call      core.CallID
 	Epoch     core.Epoch
@@ -107,7 +107,8 @@ type UpdateLegs struct {
 	DialogA     []byte
 	DialogB     []byte
 	Media       []byte
-	// Invite and Offer are as in [StartCall]. They are set for a call that was placed by a call control order.
+	// Invite and Offer are as in [StartCall]. They are set for a call that the switch originated through third-party
+	// call control.
 	Invite, Offer []byte
 }
 
@@ -216,7 +217,7 @@ func (s *State) AnswerCall(tx *core.Tx, cmd *core.Command, b *AnswerCall) Result
 	s.cashier.markLast(tx, c, c.LastGrant && !s.cashier.canReclaim(c))
 	s.cashier.reprice(tx, c)
 	r = Result{Grant: c.grant(c.Granted)}
-	if c.Control != nil && c.Granted > 0 { // a call that cannot pay its new price ends at once and replaces no party
+	if c.Control != nil && c.Granted > 0 { // a call that cannot pay its new price ends at once, so do not bridge it
 		s.followAnswer(tx, c.ID, *c.Control, c.Answered)
 	}
 	return r
@@ -318,7 +319,7 @@ func (s *cashier) reserveQuota(tx *core.Tx, c *Call) bool {
 	return true
 }
 
-const extendBefore = 8 * time.Second // minimum lead time; longer than the slowest election and takeover
+const extendBefore = 8 * time.Second // minimum time to extend before a grant ends; covers election and takeover
 
 // grant returns the Grant that tells a call's owner how long the call may last and when to extend it. The argument
 // newest is the length of the most recent quota.

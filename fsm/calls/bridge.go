@@ -81,7 +81,8 @@ func (s *State) followAnswer(tx *core.Tx, id core.CallID, k Control, at core.Tim
 	}
 }
 
-// bridge makes a call's pending call its peer, and releases the party or peer that is replaced.
+// bridge connects the call id to its pending call, which becomes the call's peer. It releases the party or previous
+// peer that the pending call replaces.
 func (s *State) bridge(tx *core.Tx, id core.CallID, at core.Time) {
 	c := s.live.Edit(id)
 	k := c.Controlled()
@@ -111,8 +112,9 @@ func (s *State) releaseCallee(tx *core.Tx, c *Call, at core.Time) *CDR {
 	return &r
 }
 
-// desert notifies the call id that the call by is gone. If by was its peer, the owner of id then ends the call. This is
-// left to the owner because it has the media statistics for the CDR.
+// desert tells the call identified by id that a related call, identified by the argument by, has ended or joined
+// another call. If the related call was the peer, the remaining call is marked so that its owner node ends it. Ending
+// it is left to the owner because the owner has the media statistics for the CDR.
 func (s *State) desert(tx *core.Tx, id, by core.CallID, at core.Time) {
 	if id == (core.CallID{}) {
 		return

@@ -77,7 +77,7 @@ type Call struct {
 	LastGrant   bool
 	MaxLength   time.Duration
 	MediaMode   directory.MediaMode    // as decided in the plan
-	Policy      directory.SourcePolicy // from the mapping gateway, as is NAT
+	Policy      directory.SourcePolicy // the mapping gateway's RTP source validation; NAT is also the gateway's
 	NAT         bool
 	Started     core.Time
 	Ringing     core.Time
@@ -96,16 +96,16 @@ type Call struct {
 	Flags       CallFlags
 	Profile     directory.Profile // profile of the ingress
 	ServiceAddr string            // service address in the call's Contact headers and SDP; empty: unknown
-	Prepaid     []ledger.Prepaid  // package time reserved; covers the start of Granted, before money does
-	RatePeriod  string            // rate's hours (empty: all); Rate.Changes count from Started until answered
+	Prepaid     []ledger.Prepaid  // reserved package time; pays for the first part of Granted
+	RatePeriod  string            // rate hours, empty if all; until the answer, Rate.Changes count from Started
 	Ported      Porting
-	GivenCaller string          // caller before the mapping gateway's dial plan, if the plan changed it
+	GivenCaller string          // caller number before the mapping gateway's dial plan, if rewritten
 	FraudRules  []string        // the fraud rules that count this call
 	Screened    billing.Amount  // how much of the fee the fraud rules have counted
 	TaxRate     billing.Percent // the account reserves this tax in addition to Reserved
 	Agents      []billing.Share
-	Rating      Rating   // kept only until the call is answered
-	Control     *Control // nil unless a call control order has affected the call
+	Rating      Rating   // data for pricing the call again; kept only until the answer
+	Control     *Control // nil unless third-party call control has affected the call
 }
 
 // Fields implements [core.Encodable].
@@ -202,9 +202,9 @@ type CallFlags uint8
 const (
 	FlagEmergency CallFlags = 1 << iota // emergency callee: skips the lock, money, limit and list checks
 	FlagWhite                           // caller or callee is white-listed: never counted by the blacklist
-	FlagSilent                          // the owner's last Beat reported that no RTP is arriving
+	FlagSilent                          // the owner's last heartbeat reported that no RTP is arriving
 	FlagUncounted                       // caller is anonymous or too short for the blacklist to count
-	FlagInbound                         // arrived over one of our own registrations; may reach only phones
+	FlagInbound                         // arrived over a registration with a carrier; may reach only phones
 )
 
 // Legs is a set of the legs of a call.

@@ -1,10 +1,11 @@
-// Package calls owns the live calls and writes their CDRs. It is the only package that combines the lower domains: it
-// admits and routes a call, reserves its money, and settles it.
+// Package calls owns the live calls and writes their CDRs. It is the only package that combines the lower domains of
+// the state machine, such as rates, ledger and directory: it admits and routes a call, reserves its money, and settles
+// it.
 //
-// A call passes through [StartCall], [AnswerCall], any number of [ExtendCall] and [EndCall]. [State] applies these
-// commands and keeps the records. It leaves the decision about a new call to its admission, and the money to its
-// cashier. The package never reads SIP or SDP: dialogs and media sessions are opaque bytes that another node needs for
-// a takeover.
+// A call passes through [StartCall], [AnswerCall], any number of [ExtendCall] commands, and [EndCall]. [State] applies
+// these commands and keeps the records. Its admission component decides whether to accept a new call, and its cashier
+// component handles the money. The package never parses SIP or SDP. It stores dialogs and media sessions as opaque
+// bytes, which another node needs in order to take over a call.
 package calls
 
 import (
@@ -30,7 +31,7 @@ type State struct {
 	ended     table.Table[core.CallID, tombstone]
 	externals table.Table[core.CallID, external]
 	sounds    table.Table[string, Sound]
-	cdrs      []CDR // written by the current entry
+	cdrs      []CDR // CDRs written by the log entry that is being applied
 
 	ix indexes
 }
@@ -42,9 +43,9 @@ type indexes struct {
 	served     map[process]int  // live call count by process
 	paidBy     callSets[string] // live calls by paying customer or reseller
 	surplus    map[string]*surplusIndex
-	starved    map[string]callSets[string] // calls on their last grant for lack of money, by reseller and customer
+	starved    map[string]callSets[string] // calls that lack the money for another quota, by reseller and customer
 	silent     callSets[core.NodeID]
-	lastGrants map[string]int         // number of live calls on their last grant, by account
+	lastGrants map[string]int         // number of live calls that cannot be extended, by account
 	pooled     map[string]int         // live call count by caller pool number
 	watched    map[fraud.WatchKey]int // live call count by fraud rule and account
 	ended      tombstoneQueue
@@ -52,7 +53,7 @@ type indexes struct {
 	externals  core.Schedule[core.CallID]
 }
 
-// domains are the lower parts of the state.
+// domains holds the other parts of the state machine that this package depends on.
 type domains struct {
 	env       *core.Env
 	members   *members.State
@@ -113,17 +114,20 @@ func (s *State) Reindex(tx *core.Tx) {
 	s.externals.Each(s.ix.addExternal)
 }
 
-// Expire does a bounded part of the work that has become due with the passing of log time.
+// Expire processes the records that have expired or become due at the current log time. Each invocation does a bounded
+// amount of work.
 func (s *State) Expire(_ *core.Tx) {
 	s.expireOrphans()
 	s.expireEnded()
 	s.ix.externals.Expire(s.env.Now, func(due core.Due[core.CallID]) bool { return s.externals.Remove(due.Key) })
 }
 
-// WantsTick reports whether any call is live or still remembered.
+// WantsTick reports whether log time must keep advancing, which is the case while there are live calls or tombstones of
+// recently ended calls.
 func (s *State) WantsTick() bool { return s.live.Len() > 0 || s.ended.Len() > 0 }
 
-// Bounds returns the usage of the limits that do not belong to an entity.
+// Bounds returns the current usage of the capacity limits in this package, other than the limits on the number of
+// configuration records.
 func (s *State) Bounds() []core.Bound {
 	return []core.Bound{{Name: "external_call", Used: s.externals.Len(), Most: maxExternals}}
 }

@@ -81,7 +81,7 @@ const (
 	ModePhone    BillingMode = 0
 	ModeMapping  BillingMode = 1
 	ModeExternal BillingMode = 8 // carried by another switch
-	ModeIllegal  BillingMode = 9 // our sub-code for illegal calls
+	ModeIllegal  BillingMode = 9 // an illegal call; this code is specific to Tandem
 )
 
 // CDR is the call detail record of one call or rejected attempt. It is written once and never changed. Times are in log
@@ -142,7 +142,7 @@ type CDR struct {
 	Owners       []Owner
 	Node         core.NodeID // the node that proposed the end of the call
 	Detail       string
-	ChargeSeq    uint64 // Seq of the fee's transfer, as CostSeq is of the cost's; 0: none
+	ChargeSeq    uint64 // Seq of the fee's ledger transfer (CostSeq: the cost's); 0: none
 	CostSeq      uint64
 	Link         core.Hash        // link in the hash chain over all CDRs; see Chain
 	At           core.Time        // log time when written; never decreases as Seq increases
@@ -154,7 +154,7 @@ type CDR struct {
 	Agents       []billing.Share
 	Ported       Porting
 	Skipped      []Skip      // the first matching gateways that were left out of the plan
-	Peer         core.CallID // the call that a callback or transfer connected it to, or was meant to
+	Peer         core.CallID // the other call of a callback or transfer, even if never connected
 }
 
 // Filed returns the time by which a CDR is stored and searched. This is normally the end of the call. For an external

@@ -57,10 +57,11 @@ func (s *State) write(tx *core.Tx, r *CDR) {
 	s.notifyEnd(tx, r)
 }
 
-// ExpectCDRs makes room for the CDRs of the current entry. CDRs are large, so a growing slice would be costly to copy.
+// ExpectCDRs preallocates room for n more CDRs from the current log entry. CDRs are large, so a growing slice would be
+// costly to copy.
 func (s *State) ExpectCDRs(_ *core.Tx, n int) { s.cdrs = slices.Grow(s.cdrs, n) }
 
-// TakeCDRs returns the CDRs that were written since the last call.
+// TakeCDRs returns the CDRs that were written since the previous invocation of TakeCDRs.
 func (s *State) TakeCDRs(_ *core.Tx) (written []CDR) {
 	written, s.cdrs = s.cdrs, nil
 	return written

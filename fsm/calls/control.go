@@ -12,15 +12,16 @@ import (
 // with its own routing decision, reservation and CDR, but without a caller's leg. Two calls that have one party each
 // can be bridged.
 
-// Control is the state that call control orders have set for a call. The call's owner makes the call match it.
+// Control is the desired state of a call, as set by third-party call control commands. The node that owns the call acts
+// on the call's legs and media to reach this state.
 type Control struct {
 	Vacant   Legs        // the side that has no party: it never had one, or a transfer released it
 	Peer     core.CallID // the call that replaces the vacant side once both calls are answered
 	Pending  core.CallID // the call that is being set up to become the peer
 	Keep     core.Party  // the party that stays when Pending is answered
 	Deserted core.Time   // when the peer ended or joined another call; this call must then end too
-	Settled  uint64      // Seq of the CDR written when the callee was released; the rest is free
-	Final    *CDR        // that CDR, kept so that a late BYE can amend it; never modified
+	Settled  uint64      // Seq of the CDR written when the callee was released; later time is free
+	Final    *CDR        // the CDR named by Settled, kept so a late BYE can amend it; read-only
 	Next     Dial        // callbacks only: the party to dial when this call is answered
 	Playback Playback
 }

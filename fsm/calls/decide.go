@@ -26,7 +26,7 @@ type admission struct {
 	calls   *State
 	cashier *cashier
 
-	decision  decision // scratch space, like the fields that follow
+	decision  decision // this field and the following fields are scratch space
 	selection route.Selection
 	routing   routing
 }
@@ -52,12 +52,12 @@ type decision struct {
 	call      core.CallID
 	node      core.NodeID               // the node that will dial
 	tx        *core.Tx                  // nil in a dry run, which counts nothing
-	dial      *Dial                     // the order that places the call; nil for an incoming INVITE
+	dial      *Dial                     // the request to originate the call; nil for an incoming INVITE
 	ingress   *directory.MappingGateway // nil: unknown source
 	phone     *directory.Phone          // the calling phone, if any; ingress is then derived from it
 	timed     *directory.TimeRule       // the mapping gateway's time rule in effect; nil: none
 	account   *ledger.Account
-	rawCaller string // as received, in the header that the mapping gateway takes it from
+	rawCaller string // as received in the header that the mapping gateway selects
 	rawCallee string
 	caller    string
 	callee    string
@@ -141,7 +141,8 @@ func (s *admission) checkEntry(d *decision, b *StartCall) {
 }
 
 // checkWhite sets FlagWhite if the caller or callee is on the white list. For a white-listed callee it discards any
-// routing number that the customer sent, because the listing does not cover that number.
+// number portability routing number that the customer sent, because the white list entry does not cover the routing
+// number.
 func (s *admission) checkWhite(d *decision) {
 	callee := s.lists.EitherListed(lists.Whitelist, d.givenCallee, d.callee)
 	if callee {
@@ -181,7 +182,7 @@ func (s *admission) checkDestination(d *decision, _ *StartCall) {
 }
 
 // checkLimits applies the limits on calls per second and on concurrent calls. The limits are exact across the cluster,
-// because all calls are counted here.
+// because the state machine counts the calls of all nodes.
 func (s *admission) checkLimits(d *decision, b *StartCall) {
 	a, g := d.account, d.ingress
 	if s.calls.live.Len() >= maxLiveCalls {

@@ -46,7 +46,8 @@ func (s *admission) countAttempt(d *decision) {
 	}
 }
 
-// tripsMalicious counts the attempt in one scope and reports whether the caller has reached the limit there.
+// tripsMalicious counts the call attempt toward the malicious caller limit, and reports whether the caller has reached
+// the limit. The scope is the ID of a routing gateway with its own blacklist, or "" for the whole cluster.
 func (s *admission) tripsMalicious(d *decision, scope string) (fraud.Evidence, bool) {
 	k, e, tripped := s.fraud.CountMalicious(d.tx, d.attempt(), scope)
 	if tripped {

@@ -81,8 +81,9 @@ func (s *admission) findIngress(d *decision, b *StartCall) {
 	}
 }
 
-// findPayer looks up the mapping gateway or phone that an order names. If the order names only an account, it uses an
-// empty mapping gateway without rules. It rejects the call with NotFound if a named record does not exist.
+// findPayer looks up the mapping gateway or phone that is named in the Dial of an originated call. If the Dial names
+// only an account, it uses an empty mapping gateway without rules. It rejects the call with NotFound if a named record
+// does not exist.
 func (s *admission) findPayer(d *decision) {
 	to := d.dial
 	if number, ok := strings.CutPrefix(to.Ingress, core.PhonePrefix); ok {

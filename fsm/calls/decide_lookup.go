@@ -9,10 +9,10 @@ import (
 	"tandem/fsm/number"
 )
 
-// LookupAnswer is the response of a lookup's server for one call.
+// LookupAnswer is the response of an external lookup server, such as a number portability database, for one call.
 type LookupAnswer struct {
 	Lookup  string
-	Callee  string // number queried; a dial plan may change during the query
+	Callee  string // number that was queried, in case a dial plan has changed since
 	Routing string // routing number; empty if the callee is not ported
 	Blocked bool
 	Failure string // why the query failed
@@ -86,9 +86,9 @@ func (s *admission) eachLookup(d *decision, f func(*directory.Lookup)) {
 	})
 }
 
-// applyLookups applies the first routing number that a lookup provides. That number replaces any routing number sent by
-// the customer, which could otherwise use it to choose the price. The call is rejected with NoRoute if a required
-// lookup failed, and with CalleeBlocked if a lookup blocks it and it is not whitelisted.
+// applyLookups applies the first routing number that a lookup provides. This number replaces any routing number sent by
+// the customer, so that the customer cannot choose the price. The call is rejected with NoRoute if a required lookup
+// failed. It is rejected with CalleeBlocked if a lookup blocks the call and the call is not white-listed.
 func (s *admission) applyLookups(d *decision, b *StartCall) {
 	routing := ""
 	s.eachLookup(d, func(l *directory.Lookup) {

@@ -37,9 +37,10 @@ func (b *DivertCall) Fields(c *wire.Codec) {
 	x.End()
 }
 
-// DivertCall plans a call again for a new number. The new number is subject to the same restrictions as a number that
-// the caller dials. The caller knows only the price of the dialled number and pays that price, so the new number must
-// not be more expensive, nor cost us more than the caller pays.
+// DivertCall routes a call again for a new number. The new number is subject to the same restrictions as a number that
+// the caller dials. The caller pays the price of the originally dialled number, which is the only price that it knows.
+// The new number must therefore not have a higher selling price, and the carrier's cost must not exceed what the caller
+// pays.
 func (s *State) DivertCall(_ *core.Tx, b *DivertCall) Result {
 	c, r := s.hunting(b.Call, b.Epoch, b.Candidate)
 	if c == nil {
@@ -52,7 +53,7 @@ func (s *State) DivertCall(_ *core.Tx, b *DivertCall) Result {
 	if d.code != core.OK {
 		return refuse(d.code, d.detail)
 	}
-	kept := c.Candidates[:b.Candidate+1] // keep their indexes, from which the names of legs are derived
+	kept := c.Candidates[:b.Candidate+1] // keep their indexes, from which Call-IDs and tags are derived
 	room := min(maxCandidates-len(kept), len(d.routes))
 	if room <= 0 {
 		return refuse(core.NoRoute, "the call has been sent on too often")
@@ -93,7 +94,7 @@ func (s *admission) beginDiversion(d *decision, c *Call, b *DivertCall) {
 	}
 	callee, err := number.Normalise(b.Callee)
 	if err == nil {
-		d.callee, err = callee.Whole(nil) // reject a local number: the same digits may be another global number
+		d.callee, err = callee.Whole(nil) // reject a local number, whose digits could be misread as a global number
 	}
 	d.givenCaller, d.givenCallee = c.givenCaller(), d.callee
 	switch {
@@ -108,7 +109,7 @@ func (s *admission) beginDiversion(d *decision, c *Call, b *DivertCall) {
 func (s *admission) diversion(c *Call, b *DivertCall) *decision {
 	d := &s.decision
 	s.beginDiversion(d, c, b)
-	s.checkWhite(d) // the white list may have had the former callee
+	s.checkWhite(d) // FlagWhite may have been set because of the previous callee
 	d.run(&StartCall{Answers: b.Answers}, s.applyLookups, s.checkDiverted, s.checkBlacklist, s.checkDestination, s.checkPrice, s.checkAgents, s.checkFraud)
 	if d.code != core.OK {
 		return d

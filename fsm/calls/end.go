@@ -10,14 +10,15 @@ import (
 	"tandem/fsm/core"
 )
 
-// EndKind says whether an EndCall reports a fact or a decision. A fact is final and is accepted from any epoch. A
-// decision needs the call's current epoch (RULES.md, rule 1).
+// EndKind says whether an EndCall reports a fact, such as a BYE from a party, or a decision of the switch. A fact is
+// final and is accepted from the call's current or any former owner. A decision must carry the call's current epoch, so
+// only the current owner can make it (RULES.md, rule 1).
 type EndKind uint8
 
 // The kinds of EndCall.
 const (
 	EndFact     EndKind = 1 // a peer's BYE, CANCEL or 481, received Command.Age ago
-	EndDecision EndKind = 2 // our decision: credit, limit, no proof of life, operator, failed setup
+	EndDecision EndKind = 2 // the switch ends it: no credit, limit, no proof of life, operator, failed setup
 	EndVoid     EndKind = 3 // the plan arrived too late and was never dialled
 )
 
@@ -121,7 +122,7 @@ type ending struct {
 	node      core.NodeID
 	detail    string
 	estimated bool
-	last      *Orphan // for the tombstone
+	last      *Orphan // data for notifying the legs, stored in the tombstone
 }
 
 // finish settles a call with the customer and the carrier, writes its CDR if one is required, and removes the call. It
@@ -138,7 +139,8 @@ func (s *State) finish(tx *core.Tx, c *Call, e ending) (cdr uint64, fee billing.
 	}
 	r := s.closeBooks(tx, c, e)
 	t := tombstone{Fee: r.Fee}
-	// A call affected by a call control order always gets a CDR, because the API client learns the outcome from it.
+	// A call that involved third-party call control always gets a CDR, because the API client learns the outcome from
+	// the CDR.
 	if c.Answered != 0 || c.Control != nil || e.reason == core.EndUnacknowledged ||
 		s.env.Params.RecordZero && (e.by != core.ByServer || s.env.Params.RecordHangUp) {
 		s.write(tx, &r)

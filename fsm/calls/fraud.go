@@ -23,7 +23,8 @@ func (s *State) watchStart(tx *core.Tx, c *Call) {
 	}
 }
 
-// watchEnd undoes watchStart, and counts whether the callee answered.
+// watchEnd undoes watchStart when a call ends. It also tells the dynamic blacklist whether the callee answered or let
+// the call ring out.
 func (s *State) watchEnd(tx *core.Tx, c *Call, e ending) {
 	if c.Flags&uncounted == 0 {
 		s.fraud.UncountLive(tx, c.Account, c.givenCaller())
@@ -57,8 +58,8 @@ func (s *State) recordScreening(tx *core.Tx, d *decision) {
 	}
 }
 
-// enforce opens an incident for a breach. If the rule blocks, the live calls that it covers are ended, because toll
-// fraud keeps calls up for hours.
+// enforce opens an incident for a breach of a fraud rule. If the rule's action blocks calls, enforce also ends the live
+// calls that the rule covers, because fraudulent calls often stay up for hours.
 func (s *State) enforce(tx *core.Tx, b fraud.Breach, by fraud.Attempt) {
 	var covered []core.CallID
 	if r := b.Rule; r.Action.Blocks() {
@@ -80,8 +81,9 @@ func (s *State) enforce(tx *core.Tx, b fraud.Breach, by fraud.Attempt) {
 	}
 }
 
-// screenTalk counts a live call's fee since the last check toward its fraud rules, and reports whether the call may
-// continue. This catches a few long calls, which exceed only the spending limit.
+// screenTalk adds the fee that a live call has accrued since the last check to the counters of its fraud rules, and
+// reports whether the call may continue. This detects fraud that uses only a few long calls, which exceed no limit
+// except the spending limit.
 func (s *State) screenTalk(tx *core.Tx, c *Call) bool {
 	if len(c.FraudRules) == 0 {
 		return true

@@ -9,8 +9,9 @@ import (
 )
 
 // SeizeGateway claims capacity at the next gateway during route failover. The call's owner sends it before dialling a
-// candidate that is [directory.Egress.Limited]; StartCall has already seized the first candidate. The result is OK,
-// with a new plan if the gateway has a caller pool, or GatewayLimit with the name of the limit in its detail.
+// candidate whose gateway has limits ([directory.Egress.Limited]). StartCall has already claimed capacity for the first
+// candidate. The result is OK, with a new plan if the gateway takes caller numbers from a pool. If the gateway has no
+// capacity, the result is GatewayLimit, and its detail names the limit.
 type SeizeGateway struct {
 	Call      core.CallID
 	Epoch     core.Epoch

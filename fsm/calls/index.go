@@ -107,7 +107,7 @@ func (x *indexes) removeSurplus(payer string, id core.CallID) {
 	}
 }
 
-// usePooled counts a call against the pool number that it uses at its current gateway.
+// usePooled counts a call against the caller pool number, if any, that it presents to its current gateway.
 func (x *indexes) usePooled(c *Call) {
 	if n := c.candidate().Pooled; n != "" {
 		x.pooled[n]++

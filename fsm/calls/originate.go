@@ -57,8 +57,8 @@ func (s *admission) dialQuestions(to *Dial, at core.Time) []Question {
 	return s.questions(s.startOf(to), to, at)
 }
 
-// following returns a copy of d in which a missing payer and caller number are taken from the party that the call is
-// placed for.
+// following returns a copy of d with defaults filled in. If d names no account, the given account pays, and the given
+// ingress is used unless d names its own. If d has no caller number, the given number is used.
 func (d Dial) following(account, ingress, number string) *Dial {
 	if d.Account == "" {
 		d.Account, d.Ingress = account, cmp.Or(d.Ingress, ingress)
@@ -71,7 +71,7 @@ func (d Dial) following(account, ingress, number string) *Dial {
 // an incoming INVITE.
 func (s *State) dial(tx *core.Tx, to *Dial, from *members.Address, control Control) Result {
 	d, start := s.admission.decideDial(tx, to, from)
-	if d.code == core.NotFound { // an error in the order, not a customer's call attempt
+	if d.code == core.NotFound { // an invalid API request, so it is not recorded as a call attempt
 		return refuse(d.code, d.detail)
 	}
 	r := s.carryOut(tx, &core.Command{Origin: core.Origin{Node: from.Owner, Incarnation: from.Incarnation}}, start, d)
@@ -115,8 +115,8 @@ func (s *State) newCallID() core.CallID {
 	}
 }
 
-// throughGateway reports whether the call's order names a routing gateway. Such a call leaves through that gateway even
-// if the callee is one of our phones.
+// throughGateway reports whether the call was originated with a specific routing gateway. Such a call leaves through
+// that gateway even if the callee is a phone of this switch.
 func (d *decision) throughGateway() bool { return d.dial != nil && d.dial.Gateway != "" }
 
 func (b *Play) apply(tx *core.Tx, s *State, _ core.NodeID) Result {
@@ -155,7 +155,8 @@ func (s *State) schedulePlayback(p Playback) (Playback, Result) {
 	return p, Result{}
 }
 
-// answeredCall returns a live, answered call that can accept call control orders, or nil and the rejection.
+// answeredCall returns a live, answered call that can accept third-party call control commands. Otherwise it returns
+// nil and the rejection.
 func (s *State) answeredCall(id core.CallID) (*Call, Result) {
 	switch c := s.live.Get(id); {
 	case c == nil:

@@ -19,9 +19,9 @@ func (s *State) measureFailures(tx *core.Tx, c *Call, next int, attempts []Attem
 		s.measureAttempt(tx, c, k, route.OutcomeOf(a.Status, a.PDD > 0), a)
 		switch g := s.directory.EditRoutingGateway(tx, k.Gateway); {
 		case g == nil:
-		case a.Status/100 == 3 && k.Profile.Redirect != directory.RedirectFail: // a redirect server has done its job
+		case a.Status/100 == 3 && k.Profile.Redirect != directory.RedirectFail: // a redirect is a normal response from a redirect server
 			g.Stall = route.Stall{}
-		case i > int(c.Candidate): // this candidate was dialled without a commit
+		case i > int(c.Candidate): // no command was committed for this attempt, so count it now
 			s.directory.CountAttempt(tx, g)
 		}
 	}

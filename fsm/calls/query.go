@@ -60,8 +60,8 @@ func (s *State) fundedBranch(tx *core.Tx, agent string) {
 	}
 }
 
-// Funded implements [ledger.Calls] and [directory.Calls]. It notifies the owners of calls that are on their last grant
-// that the account has received money.
+// Funded implements [ledger.Calls] and [directory.Calls]. It announces that the account has received money, so that
+// nodes can try again to extend calls that had run out of funds.
 func (s *State) Funded(tx *core.Tx, account string) {
 	if s.ix.lastGrants[account] > 0 {
 		tx.Emit(core.Event{Kind: core.EventAccountFunded, ID: account})

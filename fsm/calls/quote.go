@@ -24,14 +24,15 @@ func (o *offer) score() int64 {
 
 // quote is a carrier's offer, together with cached pointers to the carrier's prices.
 type quote struct {
-	serial uint64          // the selection that the offer was made for
+	serial uint64          // routing.serial of the route selection that the offer belongs to
 	moves  uint64          // routing.moves when vendor and search were looked up
 	vendor *ledger.Account // nil if the account does not exist
 	search rates.Search
 	offer
 }
 
-// quoteFor returns the quote of a gateway's carrier. Quote must have filled it in.
+// quoteFor returns the quote of a gateway's carrier. The quote is valid only after [routing.Quote] has been called for
+// the gateway.
 func (w *routing) quoteFor(g route.Ref) *quote { return &w.quotes[w.index.VendorOf[g]] }
 
 // quoteOne returns a carrier's quote outside of a route selection.
@@ -86,7 +87,8 @@ func (w *routing) lookUp(q *quote) {
 	}
 }
 
-// lookUpAll is like lookUp for several located quotes, whose rates it fetches together.
+// lookUpAll is like lookUp, but fetches the rates for several quotes in one batch. The quotes must have been prepared
+// by locate.
 func (w *routing) lookUpAll(quotes []*quote) {
 	var searches [rates.MaxSearches]*rates.Search
 	var prices [rates.MaxSearches]*rates.Priced

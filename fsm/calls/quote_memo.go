@@ -24,7 +24,7 @@ type quoteMemo struct {
 type destination struct {
 	next   [10]*destination
 	scores []memoScore // indexed by carrier; nil: no scores are known
-	offers []memoOffer // offers of the first chosen carriers that have a score
+	offers []memoOffer // cached offers of carriers that were chosen; at most maxMemoOffers
 }
 
 // memoScore is [offer.score] plus one, so that 0 means not cached.
@@ -152,8 +152,8 @@ func (w *routing) Quote(gateways []route.Ref) {
 	w.keepOffers(missing)
 }
 
-// keepOffers caches the offers that were just looked up for the given gateways in the recalled destination. An offer is
-// valid for the same numbers and the same time as its score.
+// keepOffers caches the offers that were just looked up for the given gateways in w.recalled, the cache's trie node for
+// the callee. An offer is valid for the same numbers and the same time as its score.
 func (w *routing) keepOffers(gateways []route.Ref) {
 	to := w.recalled
 	before := cap(to.offers)

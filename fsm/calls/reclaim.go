@@ -17,7 +17,8 @@ import (
 // gives the shortened call's owner time to learn of the change.
 const reclaimNotice = 2 * time.Second
 
-// surplus describes a call that has reserved money for a time later than when another call needs it.
+// surplus describes a call whose reservation reaches further into the future than that of a call that is short of
+// money. Part of this reservation can be reclaimed.
 type surplus struct {
 	call  *Call
 	needs time.Duration // the part of the call's grant that cannot be reclaimed
@@ -26,8 +27,9 @@ type surplus struct {
 // reclaimBatch is the number of calls compared at a time to decide which of them gives up money.
 const reclaimBatch = 8
 
-// surpluses returns the calls that could give money to the answered call poor because they share its payer, which is
-// the customer or a reseller. It returns up to limit answered calls and up to limit ringing calls.
+// surpluses returns the calls of the given payer from which money could be reclaimed for poor, an answered call that is
+// short of money. The payer is the customer or a reseller. It returns up to limit answered calls and up to limit
+// ringing calls.
 func (s *cashier) surpluses(poor *Call, payer string, limit int) (all []surplus) {
 	if poor.Granted >= poor.MaxLength {
 		return nil
@@ -49,7 +51,7 @@ func (s *cashier) surpluses(poor *Call, payer string, limit int) (all []surplus)
 	return all
 }
 
-// canReclaim reports whether any other call has reserved money that it could give to the call poor.
+// canReclaim reports whether money could be reclaimed from any other call for poor, a call that is short of money.
 func (s *cashier) canReclaim(poor *Call) bool {
 	for payer := range poor.payers {
 		if len(s.surpluses(poor, payer, 1)) > 0 {
@@ -75,8 +77,8 @@ func (c *Call) resized(payer string, talk time.Duration) (granted time.Duration,
 	return prepaid + paid, c.TaxRate.Gross(c.Reserved) - c.TaxRate.Gross(rate.Cost(paid))
 }
 
-// reclaimFor shortens the grants of other calls until the call poor can pay for its next billing increment, or nothing
-// more can be freed.
+// reclaimFor frees money for poor, a call that is short of money. It shortens the grants of other calls until that call
+// can pay for its next billing increment, or nothing more can be freed.
 func (s *cashier) reclaimFor(tx *core.Tx, poor *Call) {
 	for payer := range poor.payers {
 		free, limited := s.ledger.Spendable(s.ledger.FindAccount(payer))
@@ -94,8 +96,9 @@ func (s *cashier) reclaimFor(tx *core.Tx, poor *Call) {
 	}
 }
 
-// reclaimFrom tries to free the amount lacks from the given calls, and returns how much is still missing. The calls
-// with the largest surplus give first: half of the surplus if that is enough, and otherwise all of it.
+// reclaimFrom tries to free the missing amount, lacks, from the given calls, and returns how much is still missing. It
+// starts with the calls that have the largest surplus. It takes half of a call's surplus if that is enough, and
+// otherwise all of it.
 func (s *cashier) reclaimFrom(tx *core.Tx, all []surplus, payer string, lacks billing.Amount) billing.Amount {
 	slices.SortFunc(all, func(a, b surplus) int {
 		return cmp.Or(cmp.Compare(b.call.Granted-b.needs, a.call.Granted-a.needs), a.call.ID.Compare(b.call.ID))

@@ -46,7 +46,7 @@ type Grant struct {
 	For      time.Duration // total reserved talk time, counted from the answer
 	Until    core.Time     // answer time plus For; 0 while unanswered
 	Next     core.Time     // when ExtendCall is due; 0 means never (see Last)
-	Last     bool          // funds are exhausted; no ExtendCall until EventAccountFunded
+	Last     bool          // the call cannot be extended; wait for EventAccountFunded
 }
 
 // Fields implements [core.Encodable].
@@ -71,7 +71,7 @@ type Plan struct {
 	Skipped     []Skip
 	MaxDuration time.Duration // lowest duration limit of gateway, account and system
 	Media       directory.MediaMode
-	Source      directory.SourcePolicy // source policy of the ingress
+	Source      directory.SourcePolicy // RTP source validation on the caller's side
 	NAT         bool
 	Profile     directory.Profile // profile of the ingress
 	Ported      Porting
@@ -108,7 +108,7 @@ type Candidate struct {
 	CostPrefix string // rate table prefix that determined Cost
 	CostPeriod string // period that Cost applies to; empty means all hours
 	Priority   int32
-	Pooled     string // caller pool number from which Caller was derived
+	Pooled     string // number from the gateway's caller pool that Caller is based on
 }
 
 // Fields implements [core.Encodable].

@@ -21,12 +21,12 @@ type routing struct {
 	chosen      []choice
 	standing    [route.MaxCandidates]bool
 	unreachable []string      // gateways that the dialling node cannot reach, sorted
-	revenue     billing.Price // the house's selling price, as computed by route.PerMinute
+	revenue     billing.Price // the operator's selling price, as computed by route.PerMinute
 
 	serial uint64 // serial number of the current route selection
 
-	// Pointers to records are cached across calls. They stay valid until one of their tables moves a record, which
-	// changes moves.
+	// The following fields cache pointers to records across calls. The pointers stay valid until a table relocates a
+	// record in memory. The field moves counts these relocations.
 	index    *directory.RouteIndex
 	moves    uint64
 	gateways []bookmark // indexed by route.Ref
@@ -34,9 +34,9 @@ type routing struct {
 
 	memo     quoteMemo
 	recalled *destination // the callee's entry in memo; nil: no cost was requested yet
-	depth    int          // length of the prefix of recalled
+	depth    int          // number of callee digits that the trie node recalled covers
 	known    []memoScore  // scratch: a copy of the scores of recalled
-	missing  []route.Ref  // scratch: gateways that recalled has no data for
+	missing  []route.Ref  // scratch: gateways for which the cache has no data
 
 	// The last evaluated list of time rules and the rule in it that applies. They are cached because many gateways
 	// share the same list.

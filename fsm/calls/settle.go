@@ -8,7 +8,8 @@ import (
 	"tandem/fsm/ledger"
 )
 
-// sale is one step in the resale chain of a call, in which an account buys the call from a reseller or from the house.
+// sale is one step in the resale chain of a call, in which an account buys the call from a reseller or from the
+// switch's operator.
 type sale struct {
 	buyer  *ledger.Account // nil: the account has since been deleted or changed its currency
 	seller string
@@ -107,7 +108,7 @@ func (s *cashier) payCommission(tx *core.Tx, r *CDR, h *billing.Share, to sale, 
 	}
 }
 
-// oweVendor adjusts what the carrier is owed for a call to cost, plus tax.
+// oweVendor posts the transfers that bring the amount owed to the carrier for a call to the given cost, plus tax.
 func (s *cashier) oweVendor(tx *core.Tx, r *CDR, v *ledger.Account, kind ledger.TransferKind, cost billing.Amount) {
 	tax := r.CostTaxRate.Of(cost) - r.CostTax()
 	var err error
@@ -119,7 +120,7 @@ func (s *cashier) oweVendor(tx *core.Tx, r *CDR, v *ledger.Account, kind ledger.
 		r.CostSeq, err = s.ledger.Post(tx, r.transfer(kind, cost-r.Cost, v.Currency), costs, v.Book())
 	}
 	if err != nil {
-		r.note("cost: " + err.Error()) // e.g. the carrier was paid out before an amendment
+		r.note("cost: " + err.Error()) // e.g. the carrier's balance was paid out before the CDR was amended
 		return
 	}
 	r.Cost = cost

@@ -30,7 +30,7 @@ type Explanation struct {
 	Skipped    []Skip // gateways left out, each with the reason
 	Reserved   billing.Amount
 	Talk       time.Duration // talk time covered by the first quota
-	Affords    time.Duration // how long the call could last if no other call reserved more
+	Affords    time.Duration // maximum talk time if no other call reserves more money
 	Prepaid    time.Duration // the first part of Talk, paid by packages
 	MaxLength  time.Duration
 	Ported     Porting

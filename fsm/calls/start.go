@@ -28,8 +28,8 @@ type StartCall struct {
 	// Ingress is the mapping gateway, if it was identified by something other than its source address, such as a
 	// password. If it is empty, the source address identifies the gateway.
 	Ingress string
-	// Over is set if the call arrived over one of our own registrations. It names the routing gateway with which we are
-	// registered.
+	// Over is set if the call arrived over a registration that this switch holds with a carrier. It names the routing
+	// gateway of that registration.
 	Over string
 	// Answers holds the responses of the lookup servers; see [State.Questions].
 	Answers []LookupAnswer
@@ -232,7 +232,7 @@ type Refused struct {
 	Source core.Addr
 	Reason core.EndReason
 	Count  uint32
-	First  time.Duration // age of the first rejection, as Last is of the last
+	First  time.Duration // time since the first rejection; Last is the time since the last
 	Last   time.Duration
 	Caller string // Caller and Callee are from one sample call
 	Callee string
@@ -275,7 +275,7 @@ func (s *State) RefusedCalls(tx *core.Tx, cmd *core.Command, b *Refused) Result 
 	}
 	if illegal {
 		r.Mode = ModeIllegal
-	} else { // support searches for calls by number; invalid numbers stay empty
+	} else { // normalise the numbers so that the CDR is searchable; invalid ones stay empty
 		caller, _ := number.Normalise(b.Caller)
 		callee, _ := number.Normalise(b.Callee)
 		r.Caller, r.Callee = caller.Digits, callee.Digits
@@ -286,7 +286,7 @@ func (s *State) RefusedCalls(tx *core.Tx, cmd *core.Command, b *Refused) Result 
 	return Result{CDR: s.record(tx, r), Count: uint64(b.Count)}
 }
 
-// enter counts a call at its current egress.
+// enter adds a call to the live call counts of its current routing gateway or phone, and of its caller pool number.
 func (s *State) enter(tx *core.Tx, c *Call) {
 	s.directory.EnterEgress(tx, c.gateway())
 	s.ix.usePooled(c)

@@ -16,11 +16,12 @@ type surplusIndex struct {
 	keys              map[core.CallID]surplusKey
 }
 
-// surplusKey records that a call has reserved more money than it needs to talk up to any time before until.
+// surplusKey is a call's position in a surplusIndex. If the call's grant were shortened to end before the time until,
+// part of its reservation would be freed.
 type surplusKey struct {
 	call     core.CallID
 	answered bool
-	until    core.Time // for an unanswered call, a duration counted from zero
+	until    core.Time // for an unanswered call, an offset from the future answer
 }
 
 func latestFirst(a, b surplusKey) int {

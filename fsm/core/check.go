@@ -26,7 +26,8 @@ func MinNonEmpty(a, b string) string {
 	return a
 }
 
-// ErrChain reports that records differ from the records that the cluster wrote.
+// ErrChain reports a broken hash chain: CDRs or audit trail entries were altered or removed after the cluster wrote
+// them.
 var ErrChain = errors.New("broken chain of records")
 
 // Bound is a capacity limit of the state, together with its current usage.

@@ -47,7 +47,7 @@ const (
 	UnknownCall    // the call ended long ago or never existed
 	CallEnded      // the call has ended; Result.CDR identifies its CDR
 	StaleEpoch     // the call has another owner
-	StaleCommand   // below the idempotency window, from a fenced incarnation, or too late
+	StaleCommand   // Seq is below Origin.Low, the node was fenced, or the deadline passed
 	LostRace       // another candidate won, or the call was cancelled
 	NoFunds        // ExtendCall: no funds left; the current grant stays valid
 	NotFound       // administrative: the object does not exist
@@ -61,7 +61,7 @@ const (
 	Exists         // administrative: the object to be created already exists
 	Outdated       // administrative: the object changed since the author read it
 	FraudSuspected // a fraud rule rejects the call
-	Forbidden      // administrative: the object is outside the author's branch
+	Forbidden      // administrative: the reseller may not make this change
 )
 
 // LastCode is the newest code.

@@ -164,7 +164,7 @@ type Origin struct {
 	Node        NodeID
 	Incarnation uint64 // increases each time the node's process starts
 	Seq         uint64 // starts at 1 in each incarnation, without gaps
-	Low         uint64 // the node's lowest Seq still awaiting a result; older results are dropped
+	Low         uint64 // lowest Seq still awaiting a result; older results are dropped
 }
 
 // Fields implements [Encodable].

@@ -30,15 +30,15 @@ type Env struct {
 	referrers referrers
 }
 
-// NewEnv returns the environment of an empty state at feature level 1. The key is used for all hashes of the state.
+// NewEnv returns the environment of an empty state. The key is used for all hashes of the state.
 func NewEnv(hashKey [16]byte) *Env {
 	s := &Env{Head: Header{HashKey: hashKey, Level: 1}, Hasher: table.NewHasher(hashKey)}
 	s.params = table.Add(&s.Tables, ByName(recordParameter, (*parameter).Fields))
 	return s
 }
 
-// At returns a copy of the environment for a query at a later time. The log time of an idle cluster stands still, but
-// time rules and prices do not.
+// At returns a copy of the environment for a query at time t, or at the current log time if that is later. Log time
+// does not advance in an idle cluster, but a query must see the time rules and prices that apply at the actual time.
 func (s *Env) At(t Time) *Env {
 	r := *s
 	r.Now = max(s.Head.At, t)

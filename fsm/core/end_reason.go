@@ -66,7 +66,7 @@ const (
 	EndMalformed
 	EndOverload
 	EndOffline  // the called phone is not registered
-	EndRestored // live in the state that a restore started from; the end time is estimated
+	EndRestored // the call was live in a restored backup; the end time is estimated
 	// EndUnacknowledged means that the caller never acknowledged the answer. The INVITE may have been forged, so nobody
 	// is charged.
 	EndUnacknowledged

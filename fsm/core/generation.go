@@ -14,9 +14,9 @@ const maxGenerations = 4096
 // serialShift is the bit position of the generation in a serial number.
 const serialShift = 40
 
-// generation records the CDR and transfer sequence numbers at which the cluster was restored. The previous generation
-// may already have used higher sequence numbers, for records that this state does not contain: everything acknowledged
-// after the backup was lost.
+// generation marks a restore of the cluster from a backup. It records the last CDR and transfer sequence numbers in the
+// restored state. The previous generation may already have used higher sequence numbers for records that were written
+// after the backup and are now lost.
 type generation struct {
 	Number    uint32
 	CDRs      uint64 // sequence number of the previous generation's last CDR

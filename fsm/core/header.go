@@ -2,7 +2,7 @@ package core
 
 import "tandem/cluster/wire"
 
-// Header is the only record that is not in a table.
+// Header holds the global counters and keys of the replicated state. It is the only record that is not in a table.
 type Header struct {
 	HashKey   [16]byte
 	At        Time // log time of the last entry
@@ -41,8 +41,8 @@ func (h *Header) Fields(c *wire.Codec) {
 // MaxRemovals is the maximum number of removed node names that the state records.
 const MaxRemovals = 1000
 
-// Removal records a node that was removed from the cluster. The node's certificate is still valid and its disk could be
-// in anyone's hands, so its name is barred until an operator admits it again.
+// Removal records a node that was removed from the cluster. The node's certificate is still valid and could be
+// recovered from its disk, so no node may join under its name until an operator admits it again.
 type Removal struct {
 	Node NodeID
 	At   Time

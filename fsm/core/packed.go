@@ -8,8 +8,8 @@ import (
 )
 
 // Packed holds the canonical encoding of an immutable record that is rarely read. A nil value means no record. Each
-// ended call leaves two such records for up to a minute. Stored as structs, they would make up most of the garbage
-// collector's work, which delays calls.
+// ended call leaves two such records for up to a minute. If they were stored as structs, they would cause most of the
+// garbage collector's work, which would delay calls.
 type Packed[T any, P pointerTo[T]] []byte
 
 type pointerTo[T any] interface {

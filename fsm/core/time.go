@@ -66,14 +66,14 @@ func ParseDate(text string) (int32, error) {
 // LocalTime is a local time of the week: a day of the week and the minutes since midnight.
 type LocalTime struct {
 	Minute           int16
-	Today, Yesterday uint8 // 0: Monday; a special day has the weekday that it counts as
+	Today, Yesterday uint8 // weekdays, 0 is Monday; a calendar may treat a date as another weekday
 }
 
 // Today returns the day number of the current log time in the system time zone.
 func (s *Env) Today() int32 { return s.Params.Zone.Day(s.Now) }
 
-// LongestAge caps the age of a command. A greater age, from an outbox that was offline for that long, is
-// meaningless.
+// LongestAge is the upper limit applied to Command.Age. A greater age could only come from the outbox of a node that
+// was offline for that long, and is meaningless.
 const LongestAge = 366 * 24 * time.Hour
 
 // EventTime returns the time of the event that a command reports, which is the log time minus the command's age. The

@@ -28,7 +28,7 @@ func (tx *Tx) Notify(n Notice) { tx.Notices = append(tx.Notices, n) }
 // Outcome is the result of a command that does not concern a call. The zero value reports success.
 type Outcome struct {
 	Code   Code
-	Detail string // the reason for a rejection, for people
+	Detail string // human-readable reason for a rejection
 	Count  uint64 // a number whose meaning each command documents
 }
 

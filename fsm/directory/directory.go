@@ -47,7 +47,7 @@ type indexes struct {
 	sources      sourceIndex
 	routes       *RouteIndex         // nil until built on first use
 	plansIn      map[string]Plans    // dial plans by mapping gateway
-	out          map[string]Outlet   // by routing gateway
+	out          map[string]Outlet   // data derived from each routing gateway's settings, by gateway ID
 	plansTimed   map[string]Plans    // dial plans by time rule
 	plansToPhone map[string]Plans    // only for phones that have such dial plans
 	logins       map[string]string   // mapping gateway IDs by authentication user name
@@ -55,7 +55,7 @@ type indexes struct {
 	aliases      lists.Claims        // phones by their additional numbers
 	bound        map[string][]string // sorted binding IDs by phone number
 	expiring     core.Schedule[bindingKey]
-	meters       core.Schedule[meterKey] // one entry per meter, ordered by review time
+	meters       core.Schedule[meterKey] // one entry per quality meter, ordered by the time of its next review
 }
 
 // New returns an empty state and adds its tables to env.
@@ -92,7 +92,7 @@ func New(env *core.Env, members *members.State, lists *lists.State, rates *rates
 func (s *State) Connect(calls Calls) { s.calls = calls }
 
 // Reindex builds the indexes from the tables. It must be called after the tables have been loaded. The ledger must be
-// reindexed first, because phones add their monthly bookings to its schedule.
+// reindexed first, because phones add their monthly charges to the ledger's schedule.
 func (s *State) Reindex(tx *core.Tx) {
 	s.ix = indexes{
 		sources: sourceIndex{nets: map[core.Prefix][]source{}}, out: map[string]Outlet{},
@@ -179,7 +179,8 @@ func (s *State) CheckCounters(ingresses, egresses map[string]uint32) error {
 	return core.InvariantError(first)
 }
 
-// Expire does a bounded part of the work that has become due with the passing of log time.
+// Expire processes the records that have expired or become due at the current log time. Each invocation does a bounded
+// amount of work.
 func (s *State) Expire(tx *core.Tx) {
 	s.expireBindings(tx)
 	s.ix.meters.Expire(s.env.Now, s.reviewMeter)
@@ -188,7 +189,8 @@ func (s *State) Expire(tx *core.Tx) {
 // WantsTick reports whether a registration is waiting to expire.
 func (s *State) WantsTick() bool { return s.ix.expiring.Len() > 0 }
 
-// Bounds returns the usage of the limits that do not belong to an entity.
+// Bounds returns the current usage of the capacity limits in this package, other than the limits on the number of
+// configuration records.
 func (s *State) Bounds() []core.Bound {
 	return []core.Bound{
 		{Name: "phone_alias", Used: len(s.ix.aliases), Most: maxAllAliases},
@@ -196,9 +198,9 @@ func (s *State) Bounds() []core.Bound {
 	}
 }
 
-// Reader returns a shallow copy of the state that uses env and the given lower domains instead of the originals. It
-// lets one goroutine run the code of Apply as a query, at another log time. The copy must not be used to change records
-// or be kept beyond the query.
+// Reader returns a shallow copy of the state that uses env and the states passed as arguments instead of the originals.
+// One goroutine can use the copy to run the code of Apply as a read-only query at a different log time. The copy must
+// not be used to change records or be kept after the query.
 func (s *State) Reader(env *core.Env, lists *lists.State, rates *rates.State, ledger *ledger.State) *State {
 	r := *s
 	r.env, r.lists, r.rates, r.ledger = env, lists, rates, ledger

@@ -22,7 +22,7 @@ type Egress struct {
 	Source   SourcePolicy
 	NAT      bool
 	Limit    time.Duration // maximum talk time; 0 means no limit
-	Limited  bool          // route failover to it needs a SeizeGateway first
+	Limited  bool          // has limits, so route failover to it must first commit SeizeGateway
 	// The next three fields apply to phones. They hold the contact (the Request-URI), the path to it, and the flow over
 	// which it registered. State.FlowOwner tells which node can use the flow.
 	Contact string
@@ -32,8 +32,8 @@ type Egress struct {
 	Profile Profile
 }
 
-// LimitReached returns the limit that keeps a gateway from taking another call, or Usable. If the call is moving from
-// the gateway from, the line that it releases there counts as free.
+// LimitReached returns the limit that keeps gateway g from taking another call, or Usable. The argument from is the
+// gateway that the call is leaving, or nil. The capacity that the call releases at that gateway counts as free.
 func (s *State) LimitReached(g *RoutingGateway, timed *TimeRule, from *RoutingGateway) route.Reason {
 	switch lines := timed.Lines(g.MaxCalls); {
 	case timed != nil && timed.Closed:

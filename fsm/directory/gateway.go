@@ -59,8 +59,8 @@ type NumberRules struct {
 	CallerTable, CalleeTable string
 }
 
-// Restriction says whether calls with some property are the only calls allowed, are never allowed, or are not
-// restricted.
+// Restriction filters calls by a property, such as whether the callee is a phone of this switch. It allows all calls,
+// only calls with the property, or only calls without it.
 type Restriction uint8
 
 // The restrictions.

@@ -38,7 +38,7 @@ type MappingGateway struct {
 	TimeRules   []string
 
 	MaxCPSByIP       uint32
-	SameAreaRates    string // this and the next field select rate tables by jurisdiction
+	SameAreaRates    string // rate table for calls within one area, such as intrastate calls
 	UnknownAreaRates string
 
 	// The state machine maintains the following fields. An fsm.Put does not change them.
@@ -152,7 +152,7 @@ func (g *MappingGateway) countCall(now core.Time, from core.Addr) {
 		g.SecondSources = nil
 	}
 	if g.MaxCPSByIP > 0 && len(g.SecondSources) < maxSecondSources {
-		g.SecondSources = append(g.SecondSources, from) // safe: a snapshot reads only the earlier elements
+		g.SecondSources = append(g.SecondSources, from) // needs no copy: snapshots never read the appended element
 	}
 }
 
@@ -171,7 +171,8 @@ func (g *MappingGateway) SourceFull(now core.Time, from core.Addr) bool {
 	return calls >= g.MaxCPSByIP || len(g.SecondSources) == maxSecondSources
 }
 
-// IngressAt returns the mapping gateway that a call from an address to a number belongs to, or nil.
+// IngressAt returns the mapping gateway that matches a call's source address and callee number, or nil if no gateway
+// matches.
 func (s *State) IngressAt(from core.Addr, callee string) *MappingGateway {
 	return s.mappings.Get(s.ix.sources.find(from, callee))
 }
@@ -193,14 +194,14 @@ func (s *State) MappingGateways(after string, limit int) []MappingGateway {
 	return table.Page(s.mappings, after, limit)
 }
 
-// Ingress returns the mapping gateway that a call from the given address would belong to. The result may be used to
-// reject a call early, but never to grant anything.
+// Ingress returns a copy of the mapping gateway that matches a call's source address and callee number, and reports
+// whether there is a match. The result may be used to reject a call early, but never to authorise a call.
 func (s *State) Ingress(from core.Addr, callee string) (MappingGateway, bool) {
 	return table.Copy(s.mappings, s.ix.sources.find(from, callee))
 }
 
-// FindMappingGateway returns the stored mapping gateway, or nil. The caller must not change it or keep it beyond the
-// current entry.
+// FindMappingGateway returns the stored mapping gateway, or nil. The caller must not change the gateway or keep the
+// pointer after the current log entry has been applied.
 func (s *State) FindMappingGateway(id string) *MappingGateway { return s.mappings.Get(id) }
 
 // EditMappingGateway returns the stored mapping gateway for modification in place, or nil.

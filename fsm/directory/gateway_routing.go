@@ -33,7 +33,7 @@ type RoutingGateway struct {
 	Addrs       []core.Addr
 	Sources     []core.Prefix // additional networks that its requests may come from
 	Host        string        // host name that nodes resolve if Addrs is empty
-	Via         string        // "udp" (default) or "tcp"
+	Via         string        // "udp" (default), "tcp" or "tls"
 	Disabled    bool
 	MaxCalls    uint32 // concurrent calls; 0 means no limit
 	MaxCPS      uint32 // new calls per CPSPeriod; 0 means no limit
@@ -55,12 +55,12 @@ type RoutingGateway struct {
 	Login       Login
 	Note        string
 	Group       string
-	Reserve     uint32 // lines of the group to leave free for other gateways
+	Reserve     uint32 // concurrent calls of the group's limit to leave for other gateways
 	TimeRules   []string
 	Weight      uint32
-	MinMargin   int32 // percent
+	MinMargin   int32 // lowest acceptable margin, in percent of the selling price
 	AllowLoss   bool
-	MinASR      uint32 // percent
+	MinASR      uint32 // lowest acceptable answer-seizure ratio, in percent
 	MinACD      time.Duration
 	SuspendPoor bool
 	Pool        CallerPool
@@ -77,7 +77,7 @@ type RoutingGateway struct {
 	ASRBreaker   route.Breaker
 	ACDBreaker   route.Breaker
 	Stall        route.Stall
-	NextProbe    core.Time // when a tripped breaker next restores the rank for one call
+	NextProbe    core.Time // when a demoted gateway next gets one test call at its normal rank
 }
 
 // CallerPool is a set of numbers that a routing gateway sends instead of the caller's number.
@@ -235,8 +235,9 @@ func (b *GatewayHealth) Fields(c *wire.Codec) {
 	c.Extra().End()
 }
 
-// GatewayHealth excludes a routing gateway from call plans for the duration b.Out. If b.Out is not positive, it returns
-// the gateway to service and resets its breakers. It returns NotFound for an unknown gateway.
+// GatewayHealth excludes a routing gateway from routing for the duration b.Out. If b.Out is not positive, it returns
+// the gateway to service and resets the circuit breakers that demote the gateway for poor call quality. It returns
+// NotFound for an unknown gateway.
 func (s *State) GatewayHealth(tx *core.Tx, b *GatewayHealth) core.Outcome {
 	g := s.routings.Edit(b.Gateway)
 	if g == nil {
@@ -264,8 +265,8 @@ func (s *State) RoutingGateways(after string, limit int) []RoutingGateway {
 	return table.Page(s.routings, after, limit)
 }
 
-// FindRoutingGateway returns the stored routing gateway, or nil. The caller must not change it or keep it beyond the
-// current entry.
+// FindRoutingGateway returns the stored routing gateway, or nil. The caller must not change the gateway or keep the
+// pointer after the current log entry has been applied.
 func (s *State) FindRoutingGateway(id string) *RoutingGateway { return s.routings.Get(id) }
 
 // EditRoutingGateway returns the stored routing gateway for modification in place, or nil.

@@ -87,7 +87,7 @@ type Registered struct {
 	ServiceAddr string // service address from which the REGISTER is sent
 	Status      uint16 // final SIP status; 408: no response
 	Reason      string // reason for a failure
-	// Mark is the marker in the Contact that will be registered next. If it is set, the status fields are ignored.
+	// Mark is the token to put into the Contact of the next REGISTER. If Mark is set, the status fields are ignored.
 	Mark string
 }
 
@@ -105,8 +105,8 @@ func (b *Registered) Fields(c *wire.Codec) {
 	x.End()
 }
 
-// Registered records the result of a registration, or a new Contact mark. It rejects a late report with Conflict if the
-// reporting service address or node no longer registers with the gateway.
+// Registered records the result of a registration, or a new token for our Contact (see Registration.Mark). It rejects a
+// late report with Conflict if the reporting service address or node no longer registers with the gateway.
 func (s *State) Registered(tx *core.Tx, cmd *core.Command, b *Registered) core.Outcome {
 	g := s.routings.Edit(b.Gateway)
 	if g == nil {

@@ -47,7 +47,8 @@ var LookupEntity = core.Entity{
 // Subject implements [core.Record].
 func (l *Lookup) Subject() core.Subject { return core.Subject{Kind: core.SubjectLookup, ID: l.ID} }
 
-// Sealed returns the owner name under which the password is encrypted, and a pointer to the password field.
+// Sealed returns a pointer to the encrypted password, and the name that identifies this lookup when the password is
+// encrypted or decrypted.
 func (l *Lookup) Sealed() (owner string, secret *string) { return "lookup " + l.ID, &l.Password }
 
 // Describe implements [core.Record].

@@ -32,7 +32,7 @@ type Phone struct {
 	RateTable   string // if set, overrides the account's rate table
 	Routes      []string
 	DenyRoutes  bool        // treat Routes as a deny list instead of an allow list
-	Rules       NumberRules // apply to calls from the phone
+	Rules       NumberRules // number rules for calls from the phone
 	Media       MediaMode
 	Source      SourcePolicy
 	NAT         bool
@@ -142,8 +142,8 @@ const (
 	maxContacts     = 32 // per phone
 )
 
-// phoneNamed returns, for modification, the phone that an ingress or egress ID refers to, or nil if the ID does not
-// name a phone.
+// phoneNamed returns the phone for modification if id, the gateway ID of a call leg, is [core.PhonePrefix] followed by
+// the phone's number. Otherwise it returns nil.
 func (s *State) phoneNamed(id string) *Phone {
 	if n, ok := strings.CutPrefix(id, core.PhonePrefix); ok {
 		return s.phones.Edit(n)
@@ -235,7 +235,8 @@ func (s *State) PhoneOf(user string) (Phone, bool) { return table.Copy(s.phones,
 // Phones returns up to limit phones whose numbers sort after the given number, in order.
 func (s *State) Phones(after string, limit int) []Phone { return table.Page(s.phones, after, limit) }
 
-// FindPhone returns the stored phone, or nil. The caller must not change it or keep it beyond the current entry.
+// FindPhone returns the stored phone, or nil. The caller must not change the phone or keep the pointer after the
+// current log entry has been applied.
 func (s *State) FindPhone(id string) *Phone { return s.phones.Get(id) }
 
 // EditPhone returns the stored phone for modification in place, or nil.

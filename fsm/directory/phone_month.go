@@ -6,14 +6,15 @@ import (
 	"tandem/fsm/ledger"
 )
 
-// firstOfMonth is the anchor day for periods that follow calendar months. It is 1 January 1970.
+// firstOfMonth is the day number of 1 January 1970. Monthly periods that are counted from this day match calendar
+// months.
 const firstOfMonth = 0
 
 // monthly reports whether the phone has a monthly fee, minimum or maximum.
 func (p *Phone) monthly() bool { return p.MonthlyFee > 0 || p.MonthlyMin > 0 || p.MonthlyMax > 0 }
 
-// admitMonth starts tracking monthly usage when a phone gets monthly terms or moves to another account. No fee or
-// minimum applies to the rest of the current month.
+// admitMonth starts tracking monthly usage when a phone gets a monthly fee, minimum or maximum, or moves to another
+// account. No fee or minimum applies to the rest of the current month.
 func (s *State) admitMonth(tx *core.Tx, p, old *Phone) {
 	if old != nil && old.Account != p.Account {
 		s.closeMonth(tx, old)
@@ -32,8 +33,9 @@ func (s *State) scheduleMonthEnd(tx *core.Tx, p *Phone, today int32) {
 	p.MonthEnd = s.ledger.ScheduleBooking(tx, s.env.Params.Zone.Midnight(ledger.RentMonthly.After(firstOfMonth, today)), p.Subject())
 }
 
-// TurnMonth implements [ledger.Directory]. It closes a phone's month and starts the next month. It returns false and
-// does nothing if the phone's month does not end at the given time.
+// TurnMonth implements [ledger.Directory]. It charges any shortfall against the phone's minimum spend, starts the next
+// billing month and charges the monthly fee. It returns false and does nothing if the phone's billing month does not
+// end at the given time.
 func (s *State) TurnMonth(tx *core.Tx, number string, at core.Time) bool {
 	if p := s.phones.Get(number); p == nil || p.MonthEnd != at {
 		return false

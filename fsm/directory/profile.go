@@ -9,14 +9,14 @@ import (
 	"tandem/fsm/schema"
 )
 
-// Profile says how call control handles the signalling and media on a gateway's leg. Apply validates and stores the
-// profile and copies it into call plans, but itself uses only the settings that say where numbers come from. The zero
-// value selects the documented default for every setting.
+// Profile says how call control handles the signalling and media on a gateway's leg. The state machine validates and
+// stores the profile and copies it into call plans. The only settings that the state machine evaluates itself are those
+// that select the source of a call's numbers. The zero value selects the documented default for every setting.
 type Profile struct {
 	// Trusted means that the gateway may assert the caller's identity and also receives it (RFC 3325 section 2.3).
 	Trusted    bool
-	CallerFrom CallerSource // ingress only
-	CalleeFrom CalleeSource // ingress only
+	CallerFrom CallerSource // applies only to inbound trunks
+	CalleeFrom CalleeSource // applies only to inbound trunks
 	// Asserted, Preferred and RemoteParty control the P-Asserted-Identity, P-Preferred-Identity and Remote-Party-ID
 	// headers that are sent to an egress.
 	Asserted    IdentityMode
@@ -28,7 +28,7 @@ type Profile struct {
 	Reliable       Support       // reliable provisional responses (RFC 3262)
 	Timer          Support       // session timers (RFC 4028)
 	SessionExpires time.Duration // 0 means the system default
-	Redirect       RedirectMode  // egress only
+	Redirect       RedirectMode  // applies only to outbound trunks
 	Progress       time.Duration // timeout for an 18x after a 100; 0 means the ring timeout
 	Resend         string        // retransmission intervals in ms; see ParseResend
 	Causes         string        // mapping of failure causes; see ParseCauses
@@ -38,15 +38,15 @@ type Profile struct {
 	NoFax     bool // reject T.38
 	Interrupt InterruptMode
 
-	// These switches say whether hunting continues with the next candidate after the gateway has rung, sent SDP, sent
-	// RTP, reported busy or timed out.
+	// These switches say whether the next route is tried after the gateway has rung, sent SDP, sent RTP, reported busy
+	// or timed out.
 	AfterRing    Switch
 	AfterSDP     Switch
 	AfterRTP     Switch
 	AfterBusy    Switch
 	AfterTimeout Switch
-	// ErrorCodes lists additional final status codes after which hunting continues. A code with a minus sign stops
-	// hunting instead. For example: "404, -503".
+	// ErrorCodes lists additional final status codes after which the next route is tried. A code with a minus sign
+	// stops route failover instead. For example: "404, -503".
 	ErrorCodes string
 
 	SRTP SRTPMode
@@ -57,8 +57,8 @@ type Profile struct {
 	// Contexts gives the prefixes to add to local numbers, by phone-context (RFC 3966 section 5.1.5). See
 	// number.ParsePlaces for the syntax. It applies only to an ingress.
 	Contexts string
-	// Porting controls the use of a ported number's routing number (RFC 4694). At an ingress, the routing number
-	// determines route and price. At an egress, it is sent to the gateway.
+	// Porting controls the use of a ported number's routing number (RFC 4694). On an inbound trunk, the routing number
+	// determines route and price. On an outbound trunk, the routing number is sent to the gateway.
 	Porting    Switch
 	CallerName NameMode
 }
@@ -145,7 +145,7 @@ const (
 	SwitchOff
 )
 
-// Or reports whether the switch is on. For SwitchSystem it returns system.
+// Or reports whether the switch is on. For SwitchSystem it returns the argument, which is the system default.
 func (s Switch) Or(system bool) bool {
 	if s == SwitchSystem {
 		return system
@@ -253,7 +253,7 @@ type InterruptMode uint8
 
 // The interrupt modes.
 const (
-	InterruptBoth InterruptMode = iota // no RTP from both sides
+	InterruptBoth InterruptMode = iota // neither side sends RTP
 	InterruptNone
 	InterruptHere   // no RTP from this gateway
 	InterruptThere  // no RTP from the other side

@@ -124,8 +124,8 @@ func ParseCodecs(text string) ([]string, error) {
 	return codecs, nil
 }
 
-// ParseErrorCodes parses a list of final status codes, such as "404, -503". It returns the codes after which hunting
-// continues in on, and the codes with a minus sign, which stop hunting, in stop.
+// ParseErrorCodes parses a list of final status codes, such as "404, -503". The result on holds the codes after which
+// the next route is tried. The result stop holds the codes with a minus sign, which stop route failover.
 func ParseErrorCodes(text string) (on, stop []uint16, err error) {
 	for _, part := range split(text) {
 		number, minus := strings.CutPrefix(part, "-")

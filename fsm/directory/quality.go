@@ -23,7 +23,7 @@ type meterKey struct {
 
 // meter measures the recent call quality of a gateway.
 type meter struct {
-	Review core.Time // when the meter is deleted if it is empty by then
+	Review core.Time // when the meter is next checked, and deleted if it is empty
 	route.Meter
 }
 
@@ -48,7 +48,8 @@ func (s *State) destination(callee string) string {
 	return callee[:min(len(callee), int(s.env.Params.DestinationDigits))]
 }
 
-// CountAttempt records that a call was sent to gateway g. For a demoted gateway, this call is the probe call.
+// CountAttempt records that a call was sent to gateway g. If the gateway is demoted for poor quality, the call counts
+// as its periodic test call, and the next test call is scheduled.
 func (s *State) CountAttempt(_ *core.Tx, g *RoutingGateway) {
 	if s.env.Params.StallTime > 0 {
 		g.Stall.Attempt(s.env.Params.QualityCalls, s.env.Params.StallTime, int64(s.env.Now))
@@ -72,7 +73,7 @@ func (s *State) judgeGateway(id string, started core.Time, counts *route.Counts)
 	switch {
 	case counts.Ended > 0 && g.MinACD > 0:
 		g.ACDBreaker.Observe(int64(counts.Talk), int64(g.MinACD), s.env.Params.QualityCalls, int64(s.env.Now))
-	case counts.Ended == 0 && g.MinASR > 0 && int64(started) >= g.ASRBreaker.Since: // older calls say nothing about a recovery
+	case counts.Ended == 0 && g.MinASR > 0 && int64(started) >= g.ASRBreaker.Since: // ignore calls that began before the breaker tripped
 		g.ASRBreaker.Observe(int64(counts.ASR()), int64(g.MinASR), s.env.Params.QualityCalls, int64(s.env.Now))
 	}
 }

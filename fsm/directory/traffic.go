@@ -7,7 +7,8 @@ import (
 	"tandem/fsm/ledger"
 )
 
-// Calls is what package directory needs from the live calls, which are in a higher package.
+// Calls is the interface through which package directory reaches the live calls. They belong to package calls, which
+// this package may not import.
 type Calls interface {
 	// CountFrom returns the number of live calls from a mapping gateway or phone.
 	CountFrom(ingress string) uint32
@@ -17,7 +18,8 @@ type Calls interface {
 	Funded(tx *core.Tx, account string)
 }
 
-// EnterIngress counts a new call from a mapping gateway or phone. An empty ID stands for a call without an ingress.
+// EnterIngress counts a new call from a mapping gateway or phone. It does nothing if id is empty, which means that the
+// call comes from neither.
 func (s *State) EnterIngress(_ *core.Tx, id string, source core.Addr) {
 	if p := s.phoneNamed(id); p != nil {
 		p.LiveOut++
@@ -70,7 +72,8 @@ func (s *State) LeaveEgress(_ *core.Tx, id string) {
 	}
 }
 
-// Incompatible implements [ledger.Directory].
+// Incompatible implements [ledger.Directory]. It reports whether the gateway or phone identified by the argument by
+// would be invalid if its account had the settings in a.
 func (s *State) Incompatible(a *ledger.Account, by core.Subject) bool {
 	switch by.Kind {
 	case core.SubjectMapping:

@@ -14,7 +14,7 @@ type Letterhead struct {
 	Name    string
 	Address string
 	Footer  string
-	Logo    string // base64
+	Logo    string // base64-encoded image
 }
 
 // DefaultLetterhead is the ID of the operator's own letterhead.

@@ -30,9 +30,9 @@ type ReportSchedule struct {
 	// The state machine maintains the following fields. An fsm.Put does not change them.
 	Since       core.Time // mail that was due before this time is not sent
 	Done        Mailing   // latest finished mailing; all earlier ones are finished too
-	Wait        core.Time // end of the current claim, or of the delay after a failure
-	Claims      uint32    // number of claims on the mailing after Done
-	Error       string    // why the mailing after Done failed
+	Wait        core.Time // no node may claim the next mailing before this time
+	Claims      uint32    // how many times nodes have claimed the next mailing in order to send it
+	Error       string    // why the next mailing could not be sent
 	Sent        uint64
 	LastSent    core.Time
 	Undelivered []string // mails abandoned in the latest period, with the reasons
@@ -41,7 +41,7 @@ type ReportSchedule struct {
 // Mailing identifies one email of a report schedule.
 type Mailing struct {
 	Day     int32  // first day after the reported period, in days since 1970
-	Account string // for per-customer mail; empty: the period's only mail, or end of its mails
+	Account string // the customer; empty for a period's only mail, or after its last mail
 }
 
 func (m Mailing) after(o Mailing) bool {
@@ -140,7 +140,7 @@ func (s *State) admitReportSchedule(_ *core.Tx, r, old *ReportSchedule) core.Out
 	if r.Error != "" {
 		r.Wait = 0 // retry at once: the change may have fixed the error
 	}
-	r.Undelivered = nil // assume that the operator has dealt with them
+	r.Undelivered = nil // assume that the operator has dealt with the undelivered mail
 	return core.Outcome{}
 }
 
@@ -152,10 +152,10 @@ type MailingStep uint8
 
 // The mailing steps.
 const (
-	MailingClaim   MailingStep = iota // about to send; rejected if another node is sending or has sent it
+	MailingClaim   MailingStep = iota // reserves the mail for this node; rejected if already claimed or sent
 	MailingSent                       // the mail server has accepted the mail
 	MailingFailed                     // sending failed and will be retried
-	MailingSkipped                    // nothing to send or, if Error is set, abandoned
+	MailingSkipped                    // there was nothing to send or, if Error is set, sending was given up
 )
 
 // AdvanceMailing records a step in sending a scheduled report. A node claims a mailing before sending it, so that two

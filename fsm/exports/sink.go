@@ -116,8 +116,8 @@ func (k *Sink) Fields(c *wire.Codec) {
 	k.Progress.Fields(c)
 }
 
-// Sealed implements [core.SecretRecord]. The owner name includes the URL, so that nobody can obtain the password by
-// pointing the sink at their own server.
+// Sealed implements [core.SecretRecord]. The returned owner name is needed to decrypt the password. It includes the
+// URL, so that nobody can obtain the password by pointing the sink at their own server.
 func (k *Sink) Sealed() (owner string, secret *string) {
 	return "sink " + k.ID + " " + k.URL, &k.Password
 }

@@ -10,8 +10,9 @@ import (
 // SinkProgress records how far delivery to a sink has progressed. It is replicated, so that any node can continue the
 // delivery.
 type SinkProgress struct {
-	// Epoch is the time when the sink was created or its cursor was last set manually. Reports of deliveries that were
-	// in progress at that time are rejected. Because it is a time, it also increases across a restore.
+	// Epoch is the time when the sink was created or its cursor was last set manually. An [AdvanceSink] with a
+	// different epoch is rejected, because it reports a delivery that began before the change. Epoch is a time instead
+	// of a counter so that it still increases after a restore from backup.
 	Epoch core.Time
 	// Cursor is the sequence number of the last processed CDR or, for an events sink, a log index.
 	Cursor       uint64
@@ -64,8 +65,8 @@ func (b *AdvanceSink) Fields(c *wire.Codec) {
 	c.Extra().End()
 }
 
-// AdvanceSink moves a sink's cursor, or records a delivery error, as reported by the node from. A repeated error hands
-// the sink to the next node.
+// AdvanceSink moves a sink's cursor or records a delivery error. The argument from is the reporting node. If delivery
+// fails twice in a row, the next node takes over the sink.
 func (s *State) AdvanceSink(_ *core.Tx, from core.NodeID, b *AdvanceSink) core.Outcome {
 	k := s.sinks.Edit(b.Sink)
 	if k == nil {

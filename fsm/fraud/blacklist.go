@@ -65,7 +65,7 @@ func (s *State) UncountLive(_ *core.Tx, account, caller string) {
 }
 
 // CountAnswer counts a call that rang, and blocks the callee after too many unanswered calls in a row. An answered call
-// resets the count. The gateway is the call's egress, which may keep its own blacklist.
+// resets the count. The argument gateway is the call's routing gateway, which may have a blacklist of its own.
 func (s *State) CountAnswer(tx *core.Tx, a Attempt, gateway string, answered bool) {
 	if s.env.Params.NoAnswerLimit == 0 || !Countable(a.Callee) {
 		return
@@ -129,11 +129,11 @@ func (w windowStore) SetWindow(k Key, v Window) { w.s.windows.Put(k, v) }
 // DropWindow removes a window.
 func (w windowStore) DropWindow(k Key) { w.s.windows.Remove(k) }
 
-// counter returns the key under which a number's calls through an account are counted. If CrossAccount is set, all
-// accounts share one key.
+// counter returns the key under which the dynamic blacklist counts the calls of number n for an account. If the
+// CrossAccount parameter is set, all accounts share one key.
 func (s *State) counter(list BlacklistKind, scope, account, n string) Key {
 	if bare := number.Bare(n); Countable(bare) {
-		n = bare // otherwise, moving a * would make each attempt a different caller
+		n = bare // otherwise a caller could evade the count by inserting * or #
 	}
 	k := Key{List: uint8(list), Scope: scope, Account: account, Number: n}
 	if s.env.Params.CrossAccount {
@@ -142,8 +142,9 @@ func (s *State) counter(list BlacklistKind, scope, account, n string) Key {
 	return k
 }
 
-// CountMalicious counts a call attempt of a caller at one routing gateway, or everywhere if the scope is empty. At the
-// limit it blocks the caller in that scope and returns the key of the entry. With a nil tx it changes nothing.
+// CountMalicious counts a call attempt towards the caller's limit of attempts. The scope is the ID of a routing
+// gateway, or empty for the whole cluster. When the limit is reached, CountMalicious blocks the caller in that scope
+// and returns the key of the blacklist entry. With a nil tx it changes nothing.
 func (s *State) CountMalicious(tx *core.Tx, a Attempt, scope string) (k Key, e Evidence, tripped bool) {
 	k = s.counter(Malicious, scope, a.Account, a.Caller)
 	rule := Rule{Limit: s.env.Params.MaliciousLimit, Within: s.env.Params.MaliciousWindow, Spilled: s.spilled(k)}
@@ -154,7 +155,7 @@ func (s *State) CountMalicious(tx *core.Tx, a Attempt, scope string) (k Key, e E
 	}
 	if e, tripped = s.ix.watch.malicious.Count(windowStore{s, tx}, k, rule, int64(s.env.Now)); tripped {
 		s.blockNumber(k, e, s.env.Params.MaliciousExpire, a.Node, a.Callee)
-		if s.blacklist.Get(k) == nil { // the blacklist is full, so the count alone must keep the caller out
+		if s.blacklist.Get(k) == nil { // the blacklist is full, so keep the count to reject further attempts
 			s.spill(tx, k, int(e.Count-rule.Spilled))
 		}
 	}
@@ -168,7 +169,7 @@ func (s *State) blockNumber(k Key, e Evidence, lifetime time.Duration, by core.N
 	case old == nil && s.blacklist.Len() >= maxBlacklistEntries:
 		return // a full blacklist takes no new entries until old entries expire
 	case old != nil && (old.Until == 0 || old.Until > until):
-		return // keep a longer (usually manual) entry; rejected calls are counted too
+		return // never shorten an existing entry, which is usually a manual entry
 	}
 	b := BlacklistEntry{
 		Number: k.Number, List: BlacklistKind(k.List), Scope: k.Scope, Account: k.Account,
@@ -200,8 +201,8 @@ func (s *State) unlist(k Key) {
 const longestBlock = 100 * 365 * 24 * time.Hour
 
 // PutBlacklistEntry adds a manual entry to the dynamic blacklist, or extends an existing entry. Apply computes the
-// expiry time and ignores BlacklistEntry.Until. An address entry with Node set is not manual: it is an automatic ban by
-// the node that saw the wrong passwords, and keeps that node's evidence.
+// expiry time and ignores BlacklistEntry.Until. If the entry bans an address and its Node field is set, the entry is
+// not manual. It is an automatic ban by the node that saw wrong passwords, and it keeps that node's evidence.
 type PutBlacklistEntry struct {
 	BlacklistEntry BlacklistEntry
 	For            time.Duration // lifetime; 0: SS_SIP_DYNAMIC_BLACKLIST_EXPIRE

@@ -96,7 +96,7 @@ func (s *State) block(list BlacklistKind, scope, account, n string) (Key, bool) 
 // blocked returns the key of an unexpired blacklist entry for a number, either for the given account or for all
 // accounts.
 func (s *State) blocked(list BlacklistKind, scope, account, n string) (Key, bool) {
-	if n == "" { // anonymous
+	if n == "" { // an anonymous caller has no number to block
 		return Key{}, false
 	}
 	k := Key{List: uint8(list), Scope: scope, Account: account, Number: n}

@@ -5,9 +5,10 @@ import (
 	"tandem/fsm/table"
 )
 
-// When the exact windows or the blacklist have no room for a malicious caller, its attempts are counted in a sketch (an
-// approximate counter of fixed size), so that it cannot hide in a flood of other callers. The sketch may overcount, so
-// it is consulted only for accounts that have added to it.
+// Attempts are normally counted exactly, in one sliding window per caller. When there is no room for a caller's window
+// or blacklist entry, its attempts are counted in a sketch, an approximate counter of fixed size. A malicious caller
+// therefore cannot hide in a flood of other callers. The sketch may overcount, so it is consulted only for accounts
+// whose attempts have been added to it.
 
 // sketchPlace returns a caller's page in the sketch and the hash that selects its counters in that page. The hash is
 // keyed so that a caller cannot choose numbers that collide with another caller's.
@@ -16,8 +17,9 @@ func (s *State) sketchPlace(k Key) (page uint32, hash uint64) {
 	return uint32(sum.Hi % SketchPages), sum.Lo
 }
 
-// Spill counts in the sketch the attempts of a malicious caller whose exact window was dropped. Unanswered callees are
-// not counted: forgetting a callee only delays its block, and an answer must reset its count, which a sketch cannot do.
+// Spill adds a caller's attempts to the sketch when the caller's window is evicted. It ignores the windows of the
+// no-answer list. Losing such a window only delays the block of a callee, and an answered call must reset the count,
+// which a sketch cannot do.
 func (w windowStore) Spill(k Key, attempts int) { w.s.spill(w.tx, k, attempts) }
 
 func (s *State) spill(tx *core.Tx, k Key, attempts int) {

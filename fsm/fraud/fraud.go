@@ -21,9 +21,10 @@ import (
 	"time"
 )
 
-// Limits on the stored windows (RULES.md, rule 9). Below these limits, counts are exact. When a limit is reached, the
-// account with the most windows loses its longest-idle window, so a flood of random callers evicts only the windows of
-// its own account. The evicted count is passed to [Windows.Spill], which adds it to a sketch ([SketchPage]).
+// Limits on the stored windows (RULES.md, rule 9). A [Window] holds the recent events of one number, and counts are
+// exact as long as all windows fit. When a limit is reached, the account with the most windows loses its least recently
+// used window, so a flood of random callers evicts only the windows of its own account. The evicted count is passed to
+// [Windows.Spill], which adds it to an approximate counter ([SketchPage]).
 const (
 	// MaxWindows is the maximum number of windows in one list.
 	MaxWindows = 200_000
@@ -55,7 +56,7 @@ func (k Key) Compare(l Key) int {
 type Rule struct {
 	Limit   uint32        // count that trips the rule, at most MaxLimit; 0: off
 	Within  time.Duration // length of the sliding window; 0: events count until they are reset
-	Spilled uint32        // events of the current number that count but are not in its window
+	Spilled uint32        // additional events for the number being checked, taken from the sketch
 }
 
 // Evidence records why a rule tripped: Count events occurred in the period Within, the first at First and the last at
@@ -66,8 +67,8 @@ type Evidence struct {
 	First, Last  int64 // log time, microseconds
 }
 
-// Countable reports whether a number is counted at all. Short, empty and anonymous numbers are not, because too many
-// people share them (RULES.md, rule 9).
+// Countable reports whether the dynamic blacklist counts the calls of a number. It ignores short, empty and anonymous
+// numbers, because too many people share them (RULES.md, rule 9).
 func Countable(number string) bool { return len(number) > shortest }
 
 // shortest is a number of digits. The dynamic blacklist ignores numbers of this length or shorter.

@@ -56,8 +56,9 @@ func (k *WatchKey) Fields(c *wire.Codec) {
 	core.WireName(c, &k.Account)
 }
 
-// OpenIncident records a breach that the given call caused, with the number of live calls that are ended because of it.
-// It returns false, and records nothing, if the same incident is already open or there is no room for it.
+// OpenIncident records an incident for breach b, which the call by caused. The argument ended is the number of live
+// calls that are ended because of the breach. OpenIncident returns false, and records nothing, if the same incident is
+// already open or there is no room for it.
 func (s *State) OpenIncident(_ *core.Tx, b Breach, by Attempt, ended int) bool {
 	r, k := b.Rule, WatchKey{b.Rule.ID, by.Account}
 	if old := s.incidents.Get(k); old.Open(s.env.Now) && old.Action == r.Action || s.activity(k) == nil {

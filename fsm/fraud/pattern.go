@@ -28,8 +28,8 @@ const (
 	ShortCall = 10 * time.Second
 	// fewestEnded is the minimum number of ended calls for the percentage of unanswered calls to be meaningful.
 	fewestEnded = 20
-	// segments is the number of steps in which the window slides. One extra segment is kept, so counts are never too
-	// low: a call counts for the whole window and at most one step longer.
+	// segments is the number of time slices into which the sliding window is divided. One extra slice is kept, so
+	// counts are never too low: a call counts for the whole window and at most one slice longer.
 	segments = 6
 	// destinations are distinguished by their first three digits, the length of the longest country code.
 	destinationDigits, destinations = 3, 1000
@@ -45,7 +45,7 @@ type Activity struct {
 	recent [segments + 1]totals
 
 	last  string // the most recent callee
-	run   uint32 // length of the run of neighbouring numbers that ends with last
+	run   uint32 // consecutive callees so far that differ only in the last two digits
 	since int64  // time of the first call
 	known [destinations / 8]byte
 }
@@ -55,8 +55,8 @@ type totals struct {
 	spent                           billing.Amount
 }
 
-// Breach describes the limit that one more call would break, or returns "" if there is none. The argument live is the
-// number of the customer's live calls to these destinations.
+// Breach returns a description of the limit that one more call would exceed, or "" if the call is within all limits.
+// The argument live is the number of the customer's live calls to the destinations that the limits cover.
 func (a *Activity) Breach(l *Limits, now int64, callee string, live int) string {
 	switch sum := a.sum(l, now); {
 	case l.Parallel > 0 && live >= int(l.Parallel):

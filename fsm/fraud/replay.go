@@ -13,11 +13,11 @@ type Action uint8
 
 // The actions.
 const (
-	Block        Action = iota // end the customer's calls to these destinations and block them for a time
+	Block        Action = iota // end and temporarily block the customer's calls to the rule's destinations
 	Alarm                      // only report the breach
 	Limit                      // reject the calls that exceed the limit
 	BlockAccount               // like Block, but for all of the customer's calls
-	Forbid                     // reject every call to these destinations, regardless of limits
+	Forbid                     // reject every call to the rule's destinations, regardless of limits
 )
 
 // actionNames returns the names of the actions, indexed by [Action].
@@ -49,9 +49,9 @@ type Finding struct {
 	Fees     billing.Amount // total fees of the calls that would have been rejected
 }
 
-// Replay applies limits to past calls, which may be given in any order. A block stays in effect for the duration lasts.
-// The result underestimates the effect, because fees count only when a call ends, and live calls that a block would
-// have ended continue.
+// Replay reports the effect that the limits would have had on past calls, which may be given in any order. The argument
+// lasts is the duration of a block. The result underestimates the effect for two reasons: fees count only when a call
+// ends, and the replay does not end live calls when a block begins.
 func Replay(l *Limits, action Action, lasts time.Duration, calls []PastCall) (f Finding) {
 	var a Activity
 	var live []PastCall // sorted by end time

@@ -12,7 +12,7 @@ type Blacklist struct{ Malicious, NoAnswer, Concurrent ListRule }
 // ListRule is the rule of one list, and how long its entries last.
 type ListRule struct {
 	Rule
-	List  uint8 // as in [Key]
+	List  uint8 // a BlacklistKind
 	Lasts time.Duration
 }
 

@@ -117,9 +117,9 @@ func (s *State) AddDefaultRules(_ *core.Tx) {
 	}
 }
 
-// fraudLimits returns a rule's limits for an account, with defaults filled in. The default spending limit is in
-// BASE_CURRENCY and is converted to the account's currency if an exchange rate is known, because a limit of 25 yen
-// would not pay for a single call.
+// fraudLimits returns a rule's limits for an account, with defaults filled in. The default spending limit is 25 units
+// of BASE_CURRENCY. It is converted to the account's currency if an exchange rate is known, because a limit of 25 yen,
+// for example, would not pay for a single call.
 func (s *State) fraudLimits(r *FraudRule, account string) Limits {
 	l := r.Limits
 	if l == (Limits{Window: l.Window}) {
@@ -145,8 +145,8 @@ func (s *State) watchesAt(r *FraudRule, at core.Time) bool {
 	return r.Hours == "" || s.rates.InHours(r.Calendar, r.Hours, at)
 }
 
-// watchesCallee reports whether a callee is in a rule's class of destinations. A white-listed callee is exempt. A
-// white-listed caller is not, because anyone can send that caller's number.
+// watchesCallee reports whether a callee is among the destinations that a rule covers. Calls to a whitelisted callee
+// are exempt. Calls from a whitelisted caller are not exempt, because caller numbers can be spoofed.
 func (s *State) watchesCallee(r *FraudRule, callee, routing string, rate billing.Rate) bool {
 	template := r.HighRisk || len(r.Prefixes) == 0 && r.List == "" && r.MinPrice == 0 && len(r.Types) == 0
 	has := func(n string) bool {

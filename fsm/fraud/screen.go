@@ -30,8 +30,8 @@ type Breach struct {
 	Evidence string
 }
 
-// Screen evaluates the fraud rules, in order of their names, for a new call at the customer's rate. The map holds
-// the number of live calls that each rule counts for each account.
+// Screen evaluates the fraud rules for a new call, in order of their names. The argument rate is the customer's rate
+// for the call, and live holds the number of live calls for each pair of rule and account.
 func (s *State) Screen(a Attempt, rate *billing.Rate, live map[WatchKey]int) (v Screening) {
 	if i := s.incidents.Get(WatchKey{invalidCallsRule, a.Account}); i != nil {
 		v.reject(i.Rule, i.Evidence)
@@ -89,8 +89,8 @@ func (s *State) CountRejected(_ *core.Tx, account, rule string) {
 	}
 }
 
-// CountSpend adds to what an account has spent under the given fraud rules, and then calls exceeded for each rule whose
-// spending limit is exceeded.
+// CountSpend adds fee to an account's spending under each of the given fraud rules. It then calls the function exceeded
+// for each rule whose spending limit has been reached.
 func (s *State) CountSpend(_ *core.Tx, account string, rules []string, fee billing.Amount, exceeded func(Breach)) {
 	s.eachActivity(account, rules, func(_ *FraudRule, l Limits, a *Activity) { a.Spend(&l, int64(s.env.Now), fee) })
 	s.eachActivity(account, rules, func(r *FraudRule, l Limits, a *Activity) {
@@ -100,8 +100,8 @@ func (s *State) CountSpend(_ *core.Tx, account string, rules []string, fee billi
 	})
 }
 
-// CountEnded counts the end of a call under the given fraud rules, with the part of its fee that was not counted
-// before.
+// CountEnded counts the end of a call under the given fraud rules. The argument fee is the part of the call's fee that
+// [State.CountSpend] has not yet counted.
 func (s *State) CountEnded(_ *core.Tx, account string, rules []string, fee billing.Amount, talked time.Duration) {
 	s.eachActivity(account, rules, func(_ *FraudRule, l Limits, a *Activity) {
 		a.Spend(&l, int64(s.env.Now), fee)

@@ -79,7 +79,8 @@ func (s *State) Reindex(_ *core.Tx) {
 	s.reindexWatch()
 }
 
-// Expire does a bounded part of the work that has become due with the passing of log time.
+// Expire processes the records that have expired or become due at the current log time. Each invocation does a bounded
+// amount of work.
 func (s *State) Expire(_ *core.Tx) {
 	s.ix.sketch.Expire(s.env.Now, s.expireSketch)
 	s.ix.blacklist.Expire(s.env.Now, func(due core.Due[Key]) bool {
@@ -108,9 +109,9 @@ func (s *State) Bounds() []core.Bound {
 	}
 }
 
-// Reader returns a shallow copy of the state that uses env and the given lower domains instead of the originals. It
-// lets one goroutine run the code of Apply as a query, at another log time. The copy must not be used to change records
-// or be kept beyond the query.
+// Reader returns a shallow copy of the state that uses env and the states passed as arguments instead of the originals.
+// One goroutine can use the copy to run the code of Apply as a read-only query at a different log time. The copy must
+// not be used to change records or be kept after the query.
 func (s *State) Reader(env *core.Env, lists *lists.State, rates *rates.State, ledger *ledger.State, directory *directory.State) *State {
 	r := *s
 	r.env, r.lists, r.rates, r.ledger, r.directory = env, lists, rates, ledger, directory

@@ -103,7 +103,7 @@ func (t *Tracker) trim(ws Windows, q *queue, idle int64) {
 		t.dropOldest(ws, q)
 	}
 	for t.windows > t.bounds.windows || t.events > t.bounds.events {
-		if 2*q.windows <= t.windows { // in a flood, this account has most windows and the search is skipped
+		if 2*q.windows <= t.windows { // no search is needed if q has more than half of all windows
 			q = t.largest()
 		}
 		s, _ := q.oldest(ws)

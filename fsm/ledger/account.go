@@ -40,7 +40,7 @@ type Account struct {
 	AccessIPs   []core.Prefix // enforced when SS_ACCESS_IP_CHECK is 1; empty: any
 	RateTable   string
 	AllowDebt   bool           // calls continue when the money is used up (anti-overdraft off)
-	Advance     time.Duration  // talk time that a new call must be able to pay for; 0: one quota
+	Advance     time.Duration  // talk time that the balance must cover to start a call; 0: one quota
 	MaxSpend    billing.Amount // daily spending limit; 0: no limit
 	MaxCalls    uint32         // limit on concurrent calls; 0: no limit
 	MaxCPS      uint32         // limit on new calls per second, cluster-wide; 0: no limit
@@ -53,9 +53,9 @@ type Account struct {
 	MaxDuration time.Duration  // maximum call duration; 0: the system default
 	Note        string
 	Taxes       []billing.Tax
-	Agent       string // the agent whose customer this is; empty: a direct customer
+	Agent       string // the reseller or agent that owns this customer; empty: a direct customer
 	IsAgent     bool
-	Commission  billing.Percent // agents only: share of its customers' fees; 0: the agent is a reseller
+	Commission  billing.Percent // an agent's share of its customers' fees; 0 makes the agent a reseller
 	// The number prefixes and networks that a reseller's API token may assign, and how many changes it may make per
 	// day.
 	AgentNumbers  []string
@@ -76,10 +76,10 @@ type Account struct {
 	SecondWindow core.Time // start of the current second of the CPS counter
 	SecondCalls  uint32
 	InvalidCalls uint32    // number of consecutive invalid calls
-	Moved        core.Time // when Agent last changed
+	Moved        core.Time // when the account last moved to another reseller or agent
 	ChangesDay   int32
 	Changes      uint32    // changes that this agent made on the day ChangesDay
-	Spilled      core.Time // when its callers' attempts were last counted in the fraud sketch
+	Spilled      core.Time // when the dynamic blacklist last counted its calls approximately
 }
 
 var (
@@ -285,7 +285,8 @@ func (s *State) Accounts(after string, limit int) []Account {
 	return table.Page(s.accounts, after, limit)
 }
 
-// FindAccount returns the stored account, or nil. The caller must not change it or keep it beyond the current entry.
+// FindAccount returns the stored account, or nil. The caller must not change the account or keep the pointer after the
+// current log entry has been applied.
 func (s *State) FindAccount(id string) *Account { return s.accounts.Get(id) }
 
 // EditAccount returns the stored account for modification in place, or nil.

@@ -7,12 +7,14 @@ import (
 	"tandem/fsm/core"
 )
 
-// An agent is a customer that has customers of its own. There are two kinds. A reseller buys its customers' calls at
-// the prices of its own rate table and sells them at the prices of their rate tables. A commission agent buys nothing:
-// its customers pay the seller that the agent itself would pay, and the agent earns a share of those fees.
+// An agent is a customer that has customers of its own. There are two kinds of agent. A reseller pays for its
+// customers' calls at the prices of its own rate table, and charges each customer at the prices of that customer's rate
+// table. A commission agent does not pay for its customers' calls. Its customers pay the agent's own seller directly,
+// and the agent earns a share of those fees.
 //
-// Each seller has its own accounts in the ledger. The payments and charges of a reseller's customers never touch the
-// reseller's balance, so it cannot create money by crediting them.
+// A seller is either a reseller or the operator of the switch (the house). Each seller has its own accounts in the
+// ledger. The payments and charges of a reseller's customers never touch the reseller's balance, so a reseller cannot
+// create money by crediting its customers.
 
 // MaxAgents is the maximum number of agents between a customer and the house (the operator of the switch).
 const MaxAgents = 4
@@ -21,8 +23,8 @@ const MaxAgents = 4
 // earning a commission.
 func (a *Account) Resells() bool { return a.IsAgent && a.Commission == 0 }
 
-// CustomerSince returns when the account was created or last changed its agent. Earlier records under its name belong
-// to another seller or another account, and its current agents must not see them.
+// CustomerSince returns when the account was created or last moved to another agent. Earlier records with the same
+// account ID belong to another seller or to a deleted account, so the account's current agents must not see them.
 func (a *Account) CustomerSince() core.Time { return max(a.Created, a.Moved) }
 
 // AgentsOf yields the agents above an account, starting with the nearest.
@@ -100,8 +102,8 @@ func (s *State) admitBranch(a, old *Account) core.Outcome {
 	return s.checkOwnPrices(a, a.RateTable)
 }
 
-// checkOwnPrices rejects an agent's rate table for any account that is not below that agent. Otherwise the agent could
-// set the prices that it, or an account outside its branch, pays.
+// checkOwnPrices returns Invalid if the rate table belongs to an agent and account a is not a direct or indirect
+// customer of that agent. Otherwise an agent could set its own prices, or the prices of unrelated accounts.
 func (s *State) checkOwnPrices(a *Account, table string) core.Outcome {
 	if t := s.rates.FindRateTable(table); t != nil && t.Agent != "" && !s.InBranch(t.Agent, a.Agent) {
 		return core.Invalidf("rate_table", "%q belongs to agent %q, and is for its customers alone", table, t.Agent)

@@ -23,9 +23,9 @@ func (a *Account) Covers(amount billing.Amount) bool {
 	return amount == 0 || err == nil
 }
 
-// Collect moves t.Amount from an account to one of its seller's ledger accounts, recording any shortfall as arrears. A
-// negative amount moves the other way. It reports false, without moving anything, only if a balance would be out of
-// range.
+// Collect charges t.Amount to account a and credits it to the given ledger account of a's seller. Any part that the
+// account cannot pay is recorded as arrears. A negative amount moves the other way. Collect returns false, without
+// moving anything, only if a balance would be out of range.
 func (s *State) Collect(tx *core.Tx, a *Account, t Transfer, to Book) bool {
 	if _, err := to.balance.Post(t.Amount); err != nil {
 		return false

@@ -53,8 +53,8 @@ func (s *State) checkSellers() error {
 	return core.InvariantError(first)
 }
 
-// CheckAccounts verifies that each account has the given reservation and number of live calls. The error wraps
-// [core.ErrInvariant].
+// CheckAccounts verifies that each account's reserved amount and number of live calls match the given maps, which are
+// keyed by account ID. The error wraps [core.ErrInvariant].
 func (s *State) CheckAccounts(reserved map[string]billing.Amount, live map[string]uint32) error {
 	first := ""
 	s.accounts.Each(func(id string, a *Account) {
@@ -74,8 +74,8 @@ func (s *State) CheckAccounts(reserved map[string]billing.Amount, live map[strin
 	return core.InvariantError(first)
 }
 
-// CheckPurchases verifies that each purchase has the given reservation and is not overdrawn. It empties the map. The
-// error wraps [core.ErrInvariant].
+// CheckPurchases verifies that each purchase's reserved seconds match the map reserved, and that no purchase is
+// overdrawn. It deletes the entries that it has checked from the map. The error wraps [core.ErrInvariant].
 func (s *State) CheckPurchases(reserved map[PurchaseKey]billing.Amount) error {
 	first := ""
 	s.purchases.Each(func(k PurchaseKey, p *Purchase) {

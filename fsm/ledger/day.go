@@ -14,9 +14,9 @@ type Day struct {
 	Day           int32  // days since 1970-01-01
 	First         uint64 // First and Last are CDR sequence numbers; 0: no CDR was written
 	Last          uint64
-	FirstTransfer uint64 // the same for transfers
+	FirstTransfer uint64 // FirstTransfer and LastTransfer are transfer sequence numbers
 	LastTransfer  uint64
-	Link          core.Hash // hash chain link of the CDR Last
+	Link          core.Hash // value of the CDR hash chain after the day's last CDR
 }
 
 // Fields implements [core.Encodable].
@@ -48,8 +48,8 @@ func (s *State) Days() []Day {
 	return out
 }
 
-// Horizon returns the first UTC day whose CDRs and transfers are retained, and the link of the last CDR before that
-// day. Nodes need not fetch older records.
+// Horizon returns the first UTC day whose CDRs and transfers are retained, and the value of the CDR hash chain after
+// the last CDR before that day. Nodes need not fetch older records.
 func (s *State) Horizon() (day int32, before core.Hash) {
 	return s.env.Head.Horizon, s.env.Head.Forgotten
 }

@@ -2,25 +2,28 @@ package ledger
 
 import "tandem/fsm/core"
 
-// Calls is what the ledger needs from the live calls, which are in a higher package.
+// Calls is the interface through which the ledger reaches the live calls. They belong to package calls, which this
+// package may not import.
 type Calls interface {
 	// Funded is called when an account has more money available, so that its calls may ask for more talk time.
 	Funded(tx *core.Tx, account string)
-	// UsesAccount reports whether a live call is charged to the account or may be carried by it.
+	// UsesAccount reports whether a live call is charged to the account, or may be routed through it as a carrier.
 	UsesAccount(id string) bool
 }
 
-// Directory is what the ledger needs from gateways and phones, which are in a higher package.
+// Directory is the interface through which the ledger reaches gateways and phones. They belong to package directory,
+// which this package may not import.
 type Directory interface {
 	// Incompatible reports whether a gateway or phone that refers to an account would be invalid with the account's new
 	// settings.
 	Incompatible(a *Account, by core.Subject) bool
-	// TurnMonth books the end of a phone's month, as scheduled by [State.ScheduleBooking]. It returns false if that is
-	// not due.
+	// TurnMonth ends a phone's billing month and starts the next, as scheduled by [State.ScheduleBooking]. It returns
+	// false if the phone's month does not end at the given time.
 	TurnMonth(tx *core.Tx, number string, at core.Time) bool
 }
 
-// Fraud is what the ledger needs from the fraud rules, which are in a higher package.
+// Fraud is the interface through which the ledger reaches the fraud rules. They belong to package fraud, which this
+// package may not import.
 type Fraud interface {
 	// ForgetAccount is called when an account is deleted.
 	ForgetAccount(tx *core.Tx, id string)

@@ -31,7 +31,7 @@ type State struct {
 	purchases     table.Table[PurchaseKey, Purchase]
 	subscriptions table.Table[string, Subscription]
 	days          table.Table[int32, Day]
-	transfers     []Transfer // booked by the current entry
+	transfers     []Transfer // transfers posted by the log entry that is being applied
 	calls         Calls
 	directory     Directory
 	fraud         Fraud
@@ -42,12 +42,12 @@ type State struct {
 // indexes are derived from the tables. They are not part of a snapshot, so they must not depend on the order in which
 // the records were written.
 type indexes struct {
-	purchases     map[string][]uint64 // by account, in order of use
+	purchases     map[string][]uint64 // purchase IDs by account, in the order in which calls use them
 	lapses        core.Schedule[PurchaseKey]
 	payments      paymentIndex
 	sums          sums
-	subscriptions map[string][]string         // by account, in order of use
-	bookings      core.Schedule[core.Subject] // upcoming bookings of subscriptions and phones
+	subscriptions map[string][]string         // subscription IDs by account, sorted by priority
+	bookings      core.Schedule[core.Subject] // when the next billing period of each subscription or phone begins
 }
 
 // New returns an empty state and adds its tables to env.
@@ -83,7 +83,8 @@ func New(env *core.Env, rates *rates.State) *State {
 	return s
 }
 
-// Connect gives the state access to the higher domains. It must be called before any other method.
+// Connect gives the ledger access to the live calls, the directory and the fraud rules, whose packages it may not
+// import. It must be called before any other method.
 func (s *State) Connect(calls Calls, directory Directory, fraud Fraud) {
 	s.calls, s.directory, s.fraud = calls, directory, fraud
 }
@@ -113,7 +114,8 @@ func (s *State) Verify() error {
 	return nil
 }
 
-// Expire does a bounded part of the work that has become due with the passing of log time.
+// Expire processes the records that have expired or become due at the current log time. Each invocation does a bounded
+// amount of work.
 func (s *State) Expire(tx *core.Tx) {
 	s.ix.lapses.Expire(s.env.Now, s.lapsePurchase)
 	s.ix.bookings.Expire(s.env.Now, func(due core.Due[core.Subject]) bool { return s.bookDue(tx, due) })
@@ -122,9 +124,9 @@ func (s *State) Expire(tx *core.Tx) {
 // WantsTick reports whether a recurring charge is waiting for its time.
 func (s *State) WantsTick() bool { return s.ix.bookings.Len() > 0 }
 
-// Reader returns a shallow copy of the state that uses env and rates instead of the originals. It lets one goroutine
-// run the code of Apply as a query, at another log time. The copy must not be used to change records or be kept beyond
-// the query.
+// Reader returns a shallow copy of the state that uses env and rates instead of the originals. One goroutine can use
+// the copy to run the code of Apply as a read-only query at a different log time. The copy must not be used to change
+// records or be kept after the query.
 func (s *State) Reader(env *core.Env, rates *rates.State) *State {
 	r := *s
 	r.env, r.rates = env, rates

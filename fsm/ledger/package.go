@@ -14,8 +14,8 @@ import (
 	"tandem/fsm/table"
 )
 
-// Package is a product: either prepaid talk time that an account buys, or terms that it rents through a [Subscription].
-// Changing or deleting a package does not affect existing purchases.
+// Package is a product. An account either buys it once as prepaid talk time, or pays for it periodically through a
+// [Subscription]. Changing or deleting a package does not affect existing purchases.
 type Package struct {
 	ID        string
 	Name      string
@@ -99,7 +99,8 @@ func (s *State) admitPackage(_ *core.Tx, p, old *Package) core.Outcome {
 	return core.Outcome{}
 }
 
-// rented reports whether the package has terms that require a subscription.
+// rented reports whether the package requires a subscription, because it has a billing period, gift money, a minimum
+// spend or a rate table.
 func (p *Package) rented() bool {
 	return p.Period != RentOnce || p.Gift != 0 || p.MinSpend != 0 || p.RateTable != ""
 }
@@ -325,8 +326,8 @@ func (s *State) lapsePurchase(due core.Due[PurchaseKey]) bool {
 	return p != nil && s.lapse(p)
 }
 
-// dropUsed deletes the used-up purchases of an account once a late report about a call can no longer refund seconds to
-// them.
+// dropUsed deletes the used-up purchases of an account. It keeps a purchase for [core.TombstoneLifetime] after its last
+// use, because a late report of an earlier hang-up may still refund seconds to the purchase.
 func (s *State) dropUsed(account string) {
 	for _, id := range slices.Clone(s.ix.purchases[account]) {
 		k := PurchaseKey{account, id}

@@ -86,8 +86,8 @@ func (s *State) AvailableSeconds(account, callee string, at core.Time) (seconds 
 	return min(seconds, billing.AmountOf(maxPackageTime))
 }
 
-// ReserveSeconds reserves more package time for a call and returns all that the call has then reserved. The caller must
-// have checked with [State.AvailableSeconds] that the time is available.
+// ReserveSeconds reserves the additional package time wanted for a call, and returns the call's updated list of
+// reservations. The caller must have checked with [State.AvailableSeconds] that the time is available.
 func (s *State) ReserveSeconds(_ *core.Tx, account, callee string, at core.Time, reserved []Prepaid, wanted time.Duration) []Prepaid {
 	reserved = slices.Clone(reserved)
 	for p := range s.usable(account, callee, at) {
@@ -107,8 +107,8 @@ func (s *State) ReserveSeconds(_ *core.Tx, account, callee string, at core.Time,
 	return reserved
 }
 
-// UseSeconds releases the package time that a call has reserved, charges the talked time against it, and returns what
-// was charged to each package.
+// UseSeconds releases the package time that a call has reserved and deducts the call's talk time from the same
+// purchases. It returns the time charged to each purchase.
 func (s *State) UseSeconds(_ *core.Tx, by CallRef, reserved []Prepaid, talked time.Duration) (charged []Prepaid) {
 	for _, part := range reserved {
 		p := s.purchases.Edit(PurchaseKey{by.Account, part.Purchase})
@@ -128,8 +128,8 @@ func (s *State) UseSeconds(_ *core.Tx, by CallRef, reserved []Prepaid, talked ti
 	return charged
 }
 
-// RefundSeconds reduces the package time that a call was charged to the talked time, and returns what stays charged.
-// The error reports time that could not be moved back because a sum would overflow.
+// RefundSeconds refunds the package time that a call was charged in excess of its talk time, and returns the time that
+// remains charged to each purchase. It returns an error if a refund would overflow a balance.
 func (s *State) RefundSeconds(tx *core.Tx, by CallRef, charged []Prepaid, talked time.Duration) (kept []Prepaid, err error) {
 	kept = make([]Prepaid, 0, len(charged))
 	for _, part := range charged {

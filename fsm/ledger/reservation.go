@@ -43,7 +43,8 @@ func (s *State) CountDailySpend(_ *core.Tx, a *Account, fee billing.Amount) {
 	}
 }
 
-// ChangeReservation replaces one of an account's reservations by a larger one, and reports whether it can afford that.
+// ChangeReservation raises one of an account's reservations from the amount from to the amount to. It returns false and
+// changes nothing if the account cannot afford the increase.
 func (s *State) ChangeReservation(_ *core.Tx, account string, from, to billing.Amount) bool {
 	a := s.accounts.Edit(account)
 	reserved, err := a.Balance.Extend(from, to)

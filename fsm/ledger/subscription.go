@@ -29,7 +29,7 @@ type Subscription struct {
 	// The state machine maintains the following fields. An fsm.Put does not change them.
 	Status  SubscriptionStatus
 	Anchor  int32     // local day from which periods are counted
-	Due     core.Time // time of the next booking; 0 if there is none
+	Due     core.Time // when the next period begins or payment is retried; 0 means never
 	Current Usage     // usage in the current period, while active
 }
 
@@ -40,7 +40,7 @@ type Usage struct {
 	Minimum  billing.Amount
 	Spent    billing.Amount // fees, before tax
 	Gift     billing.Amount
-	Drawn    billing.Amount // fees and tax not paid by an earlier gift; may exceed Gift
+	Drawn    billing.Amount // fees and tax not covered by a higher-priority gift; may exceed Gift
 	Purchase uint64         // ID of the purchase that holds the period's talk time
 }
 
@@ -193,9 +193,9 @@ func (s *State) SellingPrice(a *Account, table, dialled string, at core.Time) (p
 	return p, ok
 }
 
-// CountForSubscriptions counts a call's charge towards the account's subscriptions: fee, without tax, towards minimum
-// spends, and gross, with tax, towards gifts. A refund is negative and counts only in the period in which its call was
-// charged.
+// CountForSubscriptions counts a call's charge towards the account's subscriptions. The amount fee, which excludes tax,
+// counts towards minimum spends. The amount gross, which includes tax, uses up gift money. A refund has negative
+// amounts, and counts only if the original charge, made at the time charged, belongs to the current period.
 func (s *State) CountForSubscriptions(_ *core.Tx, account string, fee, gross billing.Amount, charged core.Time) {
 	for _, id := range s.ix.subscriptions[account] {
 		if u := s.subscriptions.Get(id); u.Status != SubscriptionActive || charged < u.Current.Began {

@@ -7,9 +7,9 @@ import (
 	"tandem/fsm/core"
 )
 
-// Periodic bookings are not commands. The first log entry whose time has reached a booking's due time makes the booking
-// and advances the record's due time. Each booking therefore happens exactly once, whichever node is the leader at
-// midnight.
+// Recurring charges need no command. A charge is posted while applying the first log entry whose time has reached the
+// due time, and the due time is advanced in the same step. Each charge is therefore posted exactly once, no matter
+// which node is the leader at midnight.
 
 // RentPeriod is how often the price of a package is due.
 type RentPeriod uint8
@@ -45,8 +45,8 @@ func (p RentPeriod) After(anchor, today int32) int32 {
 // of TIME_ZONE does not create a period of a few hours between the old midnight and the new midnight.
 func (s *State) DueDay(due core.Time) int32 { return s.env.Params.Zone.Day(due.Add(12 * time.Hour)) }
 
-// ScheduleBooking schedules the next booking of a subscription or phone and returns due. If due is 0, nothing is
-// scheduled.
+// ScheduleBooking schedules the next change of billing period for a subscription or phone, and returns due. If due is
+// 0, nothing is scheduled.
 func (s *State) ScheduleBooking(_ *core.Tx, due core.Time, about core.Subject) core.Time {
 	if due != 0 {
 		s.ix.bookings.Add(due, about)
@@ -54,7 +54,8 @@ func (s *State) ScheduleBooking(_ *core.Tx, due core.Time, about core.Subject) c
 	return due
 }
 
-// bookDue makes a booking that is due. It returns false and does nothing if the schedule entry is stale.
+// bookDue closes the billing period of a subscription or phone and opens the next period. It returns false and does
+// nothing if the schedule entry is stale.
 func (s *State) bookDue(tx *core.Tx, due core.Due[core.Subject]) bool {
 	if due.Key.Kind == core.SubjectPhone {
 		return s.directory.TurnMonth(tx, due.Key.ID, due.At)
@@ -112,7 +113,7 @@ func (s *State) openPeriod(tx *core.Tx, u *Subscription, at core.Time) {
 		u.Status, end = SubscriptionEnded, 0
 	case u.Unpaid == UnpaidSkip:
 		u.Status = SubscriptionSkipped
-	default: // retried on payment, and daily for more credit or a lower price
+	default: // retry after a payment, and daily in case credit or price has changed
 		u.Status, end = SubscriptionWaiting, s.env.Params.Zone.Midnight(today+1)
 	}
 	if end != u.Due {

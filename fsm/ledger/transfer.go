@@ -52,10 +52,10 @@ type TransferKind uint8
 const (
 	TransferPayment TransferKind = 1 + iota
 	TransferAdjustment
-	TransferCharge // from a customer to revenue
-	TransferCost   // from cost to a carrier
+	TransferCharge // a call's fee, from the customer to the revenue account
+	TransferCost   // a call's cost, from the cost account to the carrier
 	TransferLoss
-	TransferAmendment // correction after an earlier end was reported for a settled call
+	TransferAmendment // correction when a settled call turns out to have ended earlier
 	TransferUse       // package seconds used by a call
 	TransferPackage   // a package's price, or the crediting of its seconds
 	TransferLapse     // package seconds or gift money that expired unused
@@ -95,8 +95,8 @@ func (s *State) HouseBook(_ *core.Tx, seller, house, currency string) Book {
 	return Book{name, s.house(name, currency)}
 }
 
-// bookName returns a seller's name for a house account. For example, "house:revenue" becomes "agent:north:revenue" for
-// the reseller "north".
+// bookName returns the name of a reseller's equivalent of a house account, or house itself if seller is empty. For
+// example, "house:revenue" becomes "agent:north:revenue" for the reseller "north".
 func bookName(seller, house string) string {
 	if seller == "" {
 		return house
@@ -152,7 +152,7 @@ func (s *State) transfer(t Transfer, debit, credit *billing.Balance) (uint64, er
 	return t.Seq, nil
 }
 
-// TakeTransfers returns the transfers that were booked since the last call.
+// TakeTransfers returns the transfers that were posted since TakeTransfers was last called.
 func (s *State) TakeTransfers(_ *core.Tx) (booked []Transfer) {
 	booked, s.transfers = s.transfers, nil
 	return booked
@@ -183,7 +183,7 @@ const (
 	HouseTax     = "house:tax" // tax collected from customers, less tax owed to carriers
 	houseGifts   = "house:gifts"
 	houseArrears = "house:arrears" // advances for charges that customers could not pay
-	houseIssued  = "house:issued"  // owes the package seconds that accounts hold
+	houseIssued  = "house:issued"  // source of the package seconds that are credited to accounts
 	houseUsed    = "house:used"    // receives the package seconds that calls have used
 )
 

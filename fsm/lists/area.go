@@ -17,7 +17,7 @@ type Area struct {
 	Prefixes  []string // sorted
 	Type      AreaType
 	Country   string
-	Locations string // number table that maps its numbers to a prefix of their home area
+	Locations string // number table that maps a number to a prefix of its home area
 	Note      string
 }
 
@@ -31,7 +31,7 @@ const (
 	AreaTollFree
 	AreaPremium
 	AreaSatellite
-	AreaEmergency // lists whole numbers, not prefixes, since such calls skip the money check
+	AreaEmergency // Prefixes holds whole numbers, because these calls skip the balance check
 )
 
 // Reach is a calling permission that says how far calls may go. Each value includes the values declared after it.
@@ -155,7 +155,7 @@ func (s *State) PlaceOf(n string) Place {
 	a, length := s.AreaOf(n)
 	if a != nil {
 		p.Area, p.Type = a.ID, a.Type
-		if length >= len(p.Country) { // an area for all of +1 does not make Jamaica domestic
+		if length >= len(p.Country) { // an area for all of +1 must not override the country of Jamaican numbers
 			p.Country = cmp.Or(a.Country, p.Country)
 		}
 		location, _ := s.TableValue(a.Locations, n)
@@ -192,8 +192,8 @@ func (r *Rights) Describe(d *schema.Description, first uint16) {
 	schema.Add(d, first+2, "deny_types", &r.DenyTypes, AreaTypes, "Types of areas that may not be called, such as premium,satellite")
 }
 
-// Check requires a home area for the local and domestic reaches. The area cannot be derived from the caller's number,
-// because an intruder can send any number.
+// Check returns an error if Reach is ReachLocal or ReachDomestic and HomeArea is empty. The home area cannot be derived
+// from the caller's number, because an intruder can send any number.
 func (r *Rights) Check() error {
 	if (r.Reach == ReachLocal || r.Reach == ReachDomestic) && r.HomeArea == "" {
 		return fmt.Errorf("home_area: the reach %s needs one", r.Reach)
@@ -201,5 +201,6 @@ func (r *Rights) Check() error {
 	return nil
 }
 
-// FindArea returns the stored area, or nil. The caller must not change it or keep it beyond the current entry.
+// FindArea returns the stored area, or nil. The caller must not change the area or keep the pointer after the current
+// log entry has been applied.
 func (s *State) FindArea(id string) *Area { return s.areas.Get(id) }

@@ -1,8 +1,8 @@
 // Package lists owns the sets of numbers and networks that operators maintain: number lists, number groups, imported
 // number tables, areas and network lists.
 //
-// It answers whether a number or address is in a set, and never decides what follows for a call. Packages directory,
-// fraud and calls ask their questions through [State].
+// It reports whether a number or address is in a set, but never decides how a call is handled. Packages directory,
+// fraud and calls query the sets through [State].
 package lists
 
 import (
@@ -83,10 +83,12 @@ func (s *State) Verify() error {
 	return nil
 }
 
-// Expire does a bounded part of the work that has become due with the passing of log time.
+// Expire processes the records that have expired or become due at the current log time. Each invocation does a bounded
+// amount of work.
 func (s *State) Expire(_ *core.Tx) { s.ix.numberImports.Expire(s.env.Now, s.expireNumberImport) }
 
-// Bounds returns the usage of the limits that do not belong to an entity.
+// Bounds returns the current usage of the capacity limits in this package, other than the limits on the number of
+// configuration records.
 func (s *State) Bounds() []core.Bound {
 	return []core.Bound{
 		{Name: "area_prefix", Used: len(s.ix.areas), Most: maxAreaPrefixes},
@@ -95,8 +97,8 @@ func (s *State) Bounds() []core.Bound {
 	}
 }
 
-// Reader returns a shallow copy of the state that takes the log time from env. It lets one goroutine run the code of
-// Apply as a query. The copy must not be used to change records or be kept beyond the query.
+// Reader returns a shallow copy of the state that takes the log time from env. One goroutine can use the copy to run
+// the code of Apply as a read-only query. The copy must not be used to change records or be kept after the query.
 func (s *State) Reader(env *core.Env) *State {
 	r := *s
 	r.env = env

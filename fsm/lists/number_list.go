@@ -73,7 +73,7 @@ func (s *State) growListed(n int) core.Outcome {
 
 // The names of the system-wide number lists.
 const (
-	EmergencyList = "emergency" // calls skip the lock, money, limit and list checks
+	EmergencyList = "emergency" // calls to these numbers skip the lock, balance, limit and list checks
 	Whitelist     = "whitelist" // overrides every blacklist
 )
 

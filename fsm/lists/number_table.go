@@ -143,7 +143,7 @@ func (s *State) ImportNumbers(_ *core.Tx, b *ImportNumbers) core.Outcome {
 	} else if s.ix.numberBytes-freed+len(b.Data) > maxNumberBytes {
 		r = core.Reject(core.Full, fmt.Sprintf("%d MiB in all versions of all number tables", maxNumberBytes>>20))
 	}
-	if first == (r.Code == core.OK) { // a first chunk replaces the staged version, and a rejected later chunk ends it
+	if first == (r.Code == core.OK) { // an accepted first chunk or a rejected later chunk discards the old import
 		s.dropNumbers(t.ID, &t.Staged)
 	}
 	if r.Code != core.OK {
@@ -185,7 +185,7 @@ type ActivateNumbers struct {
 	Table    string
 	Version  uint64
 	Rows     uint32 // expected row count of the version
-	Replaces uint64 // must be the active version, on which an update is based
+	Replaces uint64 // version that must be active now; detects concurrent updates
 }
 
 // Kind returns [core.KindActivateNumbers].

@@ -13,10 +13,10 @@ import (
 
 // Values of the Move setting, which says how a service address moves to the node that takes it over.
 const (
-	MoveBind     = "bind"     // default; every node can bind the address, as in 127/8
+	MoveBind     = "bind"     // default; every node can bind the address, such as 127.0.0.2
 	MoveNetlink  = "netlink"  // the node adds the address to its interface and announces it
 	MoveHook     = "hook"     // a program supplied by the operator moves the address
-	MoveReinvite = "reinvite" // cannot move; the failover target re-invites from its own address
+	MoveReinvite = "reinvite" // the address stays; the new node re-INVITEs calls to its own address
 )
 
 // ServiceAddress is a service address as given in a node's configuration.
@@ -40,7 +40,7 @@ type Address struct {
 	IP          string
 	Public      string
 	Move        string
-	Home        core.NodeID // node that configures it; if empty, it is removed after its last call
+	Home        core.NodeID // node that has it in its configuration; empty: removed after its last call
 	Owner       core.NodeID // empty if no node owns the address
 	Incarnation uint64      // incarnation of the owner
 	Epoch       core.Epoch  // increases whenever Owner or Incarnation changes
@@ -216,8 +216,8 @@ func (s *State) HandOver(tx *core.Tx, cmd *core.Command, b *HandOver) core.Outco
 		return core.Reject(core.Conflict, fmt.Sprintf("node %s is draining", b.To))
 	}
 	served := a.Owner == from.Node && a.Incarnation == from.Incarnation
-	// An address that cannot move may still be away from its home node, because it was movable earlier. It is allowed
-	// to return home.
+	// An address with MoveReinvite may be served by a node other than its home node, if it had another Move setting
+	// earlier. Such an address may still move back to its home node.
 	moves := a.Move != MoveReinvite || served && b.To == a.Home
 	if moves && !served {
 		return core.Reject(core.StaleEpoch, a.DescribeOwner())
@@ -267,5 +267,6 @@ func (s *State) OwnedAddresses(n core.NodeID, incarnation uint64) []Address {
 	})
 }
 
-// FindAddress returns the stored address, or nil. The caller must not change it or keep it beyond the current entry.
+// FindAddress returns the stored address, or nil. The caller must not change the address or keep the pointer after the
+// current log entry has been applied.
 func (s *State) FindAddress(id string) *Address { return s.addresses.Get(id) }

@@ -17,7 +17,7 @@ type Member struct {
 	Addresses   []ServiceAddress // service addresses in the node's configuration
 	Since       core.Time        // when Up last changed
 	LastBeat    core.Time
-	Low         uint64    // lower bound of the idempotency window
+	Low         uint64    // lowest command sequence number whose result is kept for retries
 	Joined      core.Time // time of the first NodeUp
 	Draining    bool      // the node gets no new work; see SetDrain
 	DrainBy     string    // who requested the drain
@@ -56,8 +56,8 @@ func (s *State) Count() int { return s.members.Len() }
 func (s *State) Member(id core.NodeID) (Member, bool) { return table.Copy(s.members, id) }
 
 // InCharge returns the node that runs cluster-wide tasks such as alarms and scheduled mail, or "" if there is none.
-// This is normally the leader. A witness has no keys and no records, so while a witness leads, it is the first node by
-// name that is up and is not a witness.
+// This is normally the leader. A witness has no keys and no records, so it cannot run these tasks. While a witness is
+// the leader, InCharge returns the first node by name that is up and is not a witness.
 func (s *State) InCharge(leader core.NodeID) core.NodeID {
 	if m := s.members.Get(leader); m == nil || !m.Witness {
 		return leader
@@ -70,10 +70,10 @@ func (s *State) InCharge(leader core.NodeID) core.NodeID {
 	return ""
 }
 
-// List returns all nodes that have ever been up, sorted by name.
+// List returns all members, whether they are up or down, sorted by name.
 func (s *State) List() []Member { return s.members.Page(nil, core.MaxMembers, nil) }
 
-// EachMember calls f for every node that has ever been up, in no particular order. f must not modify or retain its
+// EachMember calls f for every member, in no particular order. f must not modify or retain its
 // argument.
 func (s *State) EachMember(f func(*Member)) {
 	s.members.Each(func(_ core.NodeID, m *Member) { f(m) })
@@ -94,7 +94,8 @@ func (s *State) FullNodeAfter(n core.NodeID) (first core.NodeID) {
 	return first
 }
 
-// FindMember returns the stored member, or nil. The caller must not change it or keep it beyond the current entry.
+// FindMember returns the stored member, or nil. The caller must not change the member or keep the pointer after the
+// current log entry has been applied.
 func (s *State) FindMember(id core.NodeID) *Member { return s.members.Get(id) }
 
 // EditMember returns the stored member for modification in place, or nil.

@@ -23,7 +23,8 @@ type State struct {
 	calls     Calls
 }
 
-// Calls is what package members needs from the live calls, which are in a higher package.
+// Calls is the interface through which package members reaches the live calls. They belong to package calls, which this
+// package may not import.
 type Calls interface {
 	// CountOwned returns the number of live calls that a node owns.
 	CountOwned(core.NodeID) int

@@ -72,9 +72,9 @@ func (s *State) NodeUp(tx *core.Tx, b *NodeUp) core.Outcome {
 	return core.Outcome{}
 }
 
-// FencingVote is a member's statement that it has not answered a silent incarnation for long enough that the
-// incarnation's lease has expired, and that it will never answer that incarnation again. The vote counts only while the
-// process that cast it is the member's current incarnation and is up.
+// FencingVote is a member's promise never again to renew the lease of an unresponsive incarnation of another node. A
+// member votes only after it has stopped answering that incarnation for long enough that the lease has expired. The
+// fields identify the voter. The vote counts only while the voter is up and has not restarted.
 type FencingVote struct {
 	Node        core.NodeID
 	Incarnation uint64
@@ -154,8 +154,9 @@ func (s *State) failOver(tx *core.Tx) {
 	s.sweepAddresses(tx)
 }
 
-// strictFor is how long after the cluster grows a death needs fencing votes from all members that are up. During that
-// time, a node that does not yet know of the new member may still renew its lease with the old, smaller majority.
+// strictFor is the period after a new member joins in which declaring a node dead needs fencing votes from all other
+// members that are up. During this period, a node that does not yet know of the new member may still renew its lease
+// with the old, smaller majority.
 const strictFor = 10 * time.Second
 
 // votesNeeded returns the number of fencing votes needed to declare a node dead. Once that many other members have
@@ -247,7 +248,8 @@ func (s *State) SetDrain(tx *core.Tx, b *SetDrain) core.Outcome {
 // RemoveMember removes a node that is down and owns nothing. A node with that name cannot rejoin until [AdmitMember].
 type RemoveMember struct {
 	Node core.NodeID
-	// Welcome lets the node rejoin without [AdmitMember], as all nodes may when a new generation begins.
+	// Welcome lets the node rejoin without [AdmitMember]. This applies to all nodes after the cluster is restored from
+	// a backup.
 	Welcome bool
 }
 

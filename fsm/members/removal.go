@@ -22,8 +22,8 @@ func (s *State) findRemoval(id core.NodeID) (at int, found bool) {
 	return slices.BinarySearchFunc(s.env.Head.Removals, id, func(r core.Removal, id core.NodeID) int { return cmp.Compare(r.Node, id) })
 }
 
-// keepOut records the removal of a node. It replaces the list instead of modifying it in place, because views share the
-// list.
+// keepOut bars a removed node from rejoining. It replaces the list of removals instead of modifying it in place,
+// because snapshots share the list.
 func (s *State) keepOut(id core.NodeID) {
 	at, found := s.findRemoval(id)
 	if !found {

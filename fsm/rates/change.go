@@ -143,8 +143,8 @@ func (s *State) SetRate(tx *core.Tx, b *SetRate) core.Outcome {
 	return core.Outcome{Count: uint64(len(rows))}
 }
 
-// ExternalWindow is how long after its answer a call that another switch carried can still be charged. Rates that
-// have ended are kept for that long.
+// ExternalWindow is how long after its answer time a call that was handled by another switch can still be charged here.
+// Expired rates are kept for the same length of time.
 const ExternalWindow = 7 * 24 * time.Hour
 
 // withPast adds the recently ended rows of a prefix to its new rows, newest first, up to maxTimes rows in total. The
@@ -218,9 +218,10 @@ func (s *State) inherit(row *RateRow, given RateFields, old []RateRow, k core.Ve
 	}
 }
 
-// replaceRow returns the rows of a prefix after inserting row or, if end is set, after ending the rate of row's period
-// at row.From. An inserted row lasts until the next scheduled row. Ending a rate also removes the scheduled rows.
-// Expired rows are dropped. cut reports whether the period had a rate at or after row.From.
+// replaceRow returns the rows of a prefix after inserting row. The inserted row is valid until the next scheduled row
+// begins. If end is set, replaceRow inserts nothing: it ends the rate for row.Period at row.From and removes the later
+// rows for that period. Expired rows are always dropped. The result cut reports whether the period had a rate at or
+// after row.From.
 func replaceRow(old []RateRow, row RateRow, end bool, now core.Instant) (rows []RateRow, cut bool) {
 	for _, r := range old {
 		if r.ended(now) {

@@ -12,7 +12,7 @@ import (
 
 // Limits on imports.
 const (
-	maxBranchRateRows = 1_000_000 // summed over all versions of all rate tables in a reseller's branch
+	maxBranchRateRows = 1_000_000 // in all rate table versions of one reseller hierarchy
 	maxAbandoned      = 2         // unfinished imports per rate table; the oldest are dropped
 	maxChunks         = 1 << 16   // per version
 )
@@ -156,7 +156,7 @@ func (s *State) ImportRates(tx *core.Tx, b *ImportRates) core.Outcome {
 		s.discardImport(k)
 		return core.Reject(core.Full, fmt.Sprintf("%d rows in all rate tables", s.ix.rateRows))
 	case t.Agent != "" && s.resellers.BranchRateRows(t.Agent)+b.Rows.Len() > maxBranchRateRows:
-		s.dropUnfinished(t, 0) // unfinished imports would take the space from all later imports
+		s.dropUnfinished(t, 0) // free the space of unfinished imports, so that a later import can fit
 		return core.Reject(core.Full, fmt.Sprintf("%d rows in all versions of the rate tables of a reseller's branch", maxBranchRateRows))
 	case b.Rows.Len() == 0:
 		s.discardImport(k)

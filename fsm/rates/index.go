@@ -20,7 +20,7 @@ type RateChunks struct {
 	began   uint64
 	chunks  []PackedRates
 	changes []codeChange // sorted by prefix; not included in the index
-	now     core.Instant // rows that have ended by then are left out
+	now     core.Instant // rows that have expired by this time are left out
 }
 
 // codeChange holds the rows that have replaced the imported rows of a prefix.
@@ -35,7 +35,7 @@ type Index struct {
 	key    core.VersionKey
 	began  uint64
 	chunks []PackedRates
-	tariff *billing.Tariff // nil until built; lookups then search the chunks
+	tariff *billing.Tariff // prefix index; while it is nil, lookups search the chunks directly
 }
 
 // RateChunks returns the rows of a rate table version. It returns false if the version does not exist.
@@ -132,8 +132,8 @@ func BuildIndex(c RateChunks, pause func()) (*Index, error) {
 	return &Index{key: core.VersionKey{Table: c.Table, Version: c.Version}, began: c.began, chunks: c.chunks, tariff: tariff}, nil
 }
 
-// A value in the tariff packs the chunk index, a flag for a prefix with several rows, and the position of the prefix's
-// first row in the chunk.
+// The prefix index (Index.tariff) stores one 32-bit value per prefix. The upper 16 bits hold the chunk number. Bit 15
+// is set if the prefix has several rows. The lower 15 bits hold the position of the prefix's first row in the chunk.
 const (
 	chunkAt     = 16
 	severalRows = 1 << 15
@@ -223,9 +223,9 @@ type Priced struct {
 	Period  string
 }
 
-// Price returns the rate for number from the table's current version, and reports whether there is a rate. Price
-// changes during the call are timed from now. It may fill a cache, so outside Apply it must be called on a copy from
-// [State.Reader].
+// Price returns the rate for number from the table's current version, and reports whether there is a rate. If the price
+// changes during the call, the times of the changes assume that the call begins now. Price may fill a cache, so outside
+// Apply it must be called on a copy from [State.Reader].
 func (s *State) Price(table, number string) (Priced, bool) {
 	return s.PriceAt(table, number, s.env.Now)
 }

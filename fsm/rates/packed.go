@@ -96,7 +96,7 @@ func (r *packedRate) holds(at core.Instant) bool {
 	return r.from <= at && (r.until == 0 || at < r.until) && uint8(r.period) == 0
 }
 
-// terms is [RateRow.rate] without unpacking the texts.
+// terms stores the row's billing rate in *to. It is like [RateRow.rate], but avoids unpacking the row's strings.
 func (r *packedRate) terms(to *billing.Rate, rounding billing.Rounding) {
 	to.Price, to.ConnectFee, to.Rounding, to.Changes = r.price, r.connectFee, rounding, nil
 	to.First, to.Next = billing.Seconds(r.first), billing.Seconds(r.next)

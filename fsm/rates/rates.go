@@ -45,10 +45,11 @@ type indexes struct {
 	rateRows    int
 }
 
-// Resellers is what package rates needs to know about resellers, which are in a higher package.
+// Resellers is the interface through which package rates asks about resellers. They belong to packages that this
+// package may not import.
 type Resellers interface {
-	// OutsideReferrer names a record that uses the table but does not belong to a customer of the table's reseller, or
-	// "".
+	// OutsideReferrer returns the name of a record that uses the rate table but does not belong to a customer of the
+	// table's reseller. It returns "" if there is no such record.
 	OutsideReferrer(*RateTable) string
 	// BranchRateRows counts the rows of all rate tables in the hierarchy that a reseller belongs to.
 	BranchRateRows(agent string) int
@@ -102,7 +103,7 @@ func (s *State) Reindex(_ *core.Tx) {
 // Verify checks the loaded records for faults that would make Reindex or a command panic.
 func (s *State) Verify() error {
 	for _, k := range s.versions.Keys() {
-		// A rate whose period is unknown is never in force, which Apply can work with.
+		// Periods are not checked here. A rate with an unknown period never applies, but it cannot make Apply panic.
 		if err := s.verifyVersion(k, func(string) error { return nil }); err != nil {
 			return err
 		}
@@ -161,7 +162,8 @@ func (s *State) Check() error {
 	return nil
 }
 
-// Expire does a bounded part of the work that has become due with the passing of log time.
+// Expire processes the records that have expired or become due at the current log time. Each invocation does a bounded
+// amount of work.
 func (s *State) Expire(tx *core.Tx) {
 	s.ix.activation.Expire(s.env.Now, func(due core.Due[string]) bool { return s.activatePending(tx, due) })
 	s.ix.rateImports.Expire(s.env.Now, s.expireRateImport)
@@ -170,13 +172,14 @@ func (s *State) Expire(tx *core.Tx) {
 // WantsTick reports whether a version of a rate table is waiting for its effective time.
 func (s *State) WantsTick() bool { return s.ix.activation.Len() > 0 }
 
-// Bounds returns the usage of the limits that do not belong to an entity.
+// Bounds returns the current usage of the capacity limits in this package, other than the limits on the number of
+// configuration records.
 func (s *State) Bounds() []core.Bound {
 	return []core.Bound{{Name: "rate_row", Used: s.ix.rateRows, Most: maxRateRows}}
 }
 
-// Reader returns a shallow copy of the state that takes the log time from env. It lets one goroutine run the code of
-// Apply as a query. The copy must not be used to change records or be kept beyond the query.
+// Reader returns a shallow copy of the state that takes the log time from env. One goroutine can use the copy to run
+// the code of Apply as a read-only query. The copy must not be used to change records or be kept after the query.
 func (s *State) Reader(env *core.Env) *State {
 	r := *s
 	r.env, r.sharedIndexes = env, true

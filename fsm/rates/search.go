@@ -19,8 +19,8 @@ type Search struct {
 	rates *Index
 
 	Found bool // the last search found a price
-	// Every number that starts with the same Depth digits gets the same answer until the time Until. Until is 0 if
-	// that is not known.
+	// Depth and Until tell the caller how to cache the last result. The result holds for every number that starts with
+	// the same Depth digits, and is valid until the time Until. Until is 0 if the validity is unknown.
 	Depth int
 	Until core.Time
 }
@@ -47,9 +47,10 @@ func (s *State) PrepareSearch(q *Search, id string) bool {
 	return q.rates.tariff != nil
 }
 
-// SearchAll looks up the current price of a number in several tables and stores it in the corresponding element of
-// prices, without the table and area names. The tables of many carriers do not fit into any CPU cache, so their rows
-// are fetched together. It may fill a cache, so outside Apply it must be called on a copy from [State.Reader].
+// SearchAll looks up the current price of a number in the rate table of each search, and stores the price of all[i] in
+// prices[i], without the table and area names. It runs the searches together so that their memory accesses overlap,
+// because the tables of many carriers do not fit into the CPU cache. It may fill a cache, so outside Apply it must be
+// called on a copy from [State.Reader].
 func (s *State) SearchAll(all []*Search, number string, prices []*Priced) {
 	var searches [MaxSearches]billing.Search
 	var rows [MaxSearches]packedRate

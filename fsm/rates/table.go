@@ -20,7 +20,7 @@ type RateTable struct {
 	Currency string
 	Rounding billing.Rounding
 	Calendar string // defines periods and time zone; empty means TIME_ZONE
-	Split    bool   // charge each part of a call by its own period, not by the call's start
+	Split    bool   // change the price mid-call when the call crosses into another period
 	Agent    string // reseller that may change the rates
 	Layout   string // how to parse rate decks for this table; opaque to Apply
 
@@ -127,7 +127,7 @@ func (s *State) admitRateTable(_ *core.Tx, t, old *RateTable) core.Outcome {
 		return core.Reject(core.Conflict, fmt.Sprintf("rate table %q may have prices by the periods of calendar %q: it stays", t.ID, old.Calendar))
 	}
 	if old.Calendar != t.Calendar && !plant.On(plant.StaleImport) {
-		s.dropUnfinished(old, 0) // their periods were checked against the old calendar
+		s.dropUnfinished(old, 0) // unfinished imports were validated against the old calendar
 	}
 	return core.Outcome{}
 }
@@ -174,6 +174,6 @@ func (s *State) LookupRate(table, number string, at core.Time) (row RateRow, ver
 	return *found, version, true
 }
 
-// FindRateTable returns the stored rate table, or nil. The caller must not change it or keep it beyond the current
-// entry.
+// FindRateTable returns the stored rate table, or nil. The caller must not change the table or keep the pointer after
+// the current log entry has been applied.
 func (s *State) FindRateTable(id string) *RateTable { return s.tables.Get(id) }

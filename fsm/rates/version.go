@@ -39,7 +39,7 @@ func (t *RateTable) Activated(version uint64) bool {
 	return version == t.Active || version == t.Previous || t.pending(version) >= 0
 }
 
-// dropUnfinished deletes the table's unfinished imports, except for the newest keep of them.
+// dropUnfinished deletes the table's unfinished imports, oldest first, until at most keep imports remain.
 func (s *State) dropUnfinished(t *RateTable, keep int) {
 	all := slices.DeleteFunc(s.versionsOf(t.ID), func(k core.VersionKey) bool {
 		return t.Activated(k.Version)
@@ -71,8 +71,9 @@ type ActivateRates struct {
 	Version uint64
 	Rows    uint32    // how many rows the version must have
 	From    core.Time // when the version takes effect; 0 or a past time: now
-	// Since is the log index at which the rows were derived from the table's prices. If any price has changed after
-	// that index, the version is not activated. It is 0 if the rows do not depend on the existing prices.
+	// Since is set when the new rows were computed from the table's existing prices. It is the log index at which those
+	// prices were read. If any price has changed after that index, the activation is rejected. Since is 0 if the rows
+	// do not depend on the existing prices.
 	Since uint64
 	Memo  string // where the rows came from
 }
@@ -92,8 +93,8 @@ func (b *ActivateRates) Fields(c *wire.Codec) {
 	x.End()
 }
 
-// ActivateRates makes a completely imported version price new calls, either now or from a future time. Calls that are
-// already answered keep their rate.
+// ActivateRates puts a completely imported version into effect for new calls, either now or from a future time. Calls
+// that are already answered keep their rate.
 func (s *State) ActivateRates(tx *core.Tx, b *ActivateRates) core.Outcome {
 	t := s.tables.Get(b.Table)
 	if t == nil {
@@ -253,8 +254,9 @@ func (m moment) pick(rows []RateRow) (found *RateRow) {
 	return found
 }
 
-// changesOf returns the price changes that occur as a call of at most the given length crosses the period boundaries of
-// its rows. During hours that have no price, the previous price continues to apply.
+// changesOf returns the price changes during a call that starts at m with the given price and lasts at most longest.
+// The price changes when the call crosses into the period of another of the given rows. During hours that have no
+// price, the previous price continues to apply.
 func (m moment) changesOf(rows []RateRow, price billing.Price, longest core.Time) (changes []billing.Change) {
 	var all []core.Hours
 	for i := range rows {

@@ -5,11 +5,11 @@ import (
 	"sort"
 )
 
-// maxRun limits the length of a run of keys, and therefore the cost of inserting a key.
+// maxRun limits the length of each sorted slice (run) in [Ranks], and therefore the cost of inserting a key.
 const maxRun = 512
 
 // Ranks keeps the keys of a table sorted, so that the cost of reading a page depends on the size of the page and not on
-// the size of the table. The keys are stored in runs of limited length.
+// the size of the table. The keys are stored in a sequence of short sorted slices, called runs.
 type Ranks[K any] struct {
 	Order func(a, b K) int
 	runs  [][]K // no run is empty

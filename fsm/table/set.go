@@ -11,10 +11,10 @@ import (
 // Set holds all tables of a state. It is used by one goroutine at a time. The zero value is an empty set.
 type Set struct {
 	tables []shelf // ordered by kind
-	views  []*View // not yet released
+	views  []*View // views that have not been released yet
 }
 
-// shelf is a table without its key and value types.
+// shelf is the non-generic interface of a table. It lets a [Set] hold tables with different key and value types.
 type shelf interface {
 	freeze() frozenTable
 	thaw()
@@ -23,7 +23,7 @@ type shelf interface {
 	books
 }
 
-// books is the part of a table that serves hashes and snapshots.
+// books holds the methods of a table that are needed to hash it and to load it from a snapshot.
 type books interface {
 	Rehash(h *Hasher, parts int)
 	total(*Hasher) Sum128
@@ -31,7 +31,8 @@ type books interface {
 	number() Kind
 }
 
-// mergesPerEntry limits how many records return from an upper layer while one log entry is applied.
+// mergesPerEntry limits how many records are merged per log entry. Records that were written while a view existed are
+// kept in an upper layer of their table, and are merged into the lowest layer after the view is released.
 const mergesPerEntry = 512
 
 // Add adds an empty table to the set, which makes it part of the state's hash and snapshots.
@@ -69,7 +70,8 @@ func (s *Set) Tidy() {
 	}
 }
 
-// Rehash divides the changed records of each table into the given number of parts and hashes the oldest part.
+// Rehash updates each table's hash sum with the oldest 1/parts of the records that have changed since they were last
+// hashed. If parts is 1, it hashes all changed records.
 func (s *Set) Rehash(h *Hasher, parts int) {
 	for _, t := range s.tables {
 		t.Rehash(h, parts)
@@ -139,7 +141,8 @@ func (v *View) Write(w *wire.Writer) error {
 	return nil
 }
 
-// Sums returns the sum of all record hashes twice: computed from every record, and as the tables have maintained it.
+// Sums returns the sum of all record hashes, computed in two ways. The result full comes from hashing every record
+// again, and kept comes from the running sums that the tables maintain.
 func (v *View) Sums(h *Hasher) (full, kept Sum128) {
 	for _, t := range v.tables {
 		f, k := t.sums(h)

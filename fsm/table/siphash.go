@@ -30,8 +30,8 @@ func (s Sum128) Hash() (h [16]byte) {
 }
 
 // SipHash computes SipHash-2-4 with 128 bits of output (Aumasson and Bernstein 2012, and the authors' reference code
-// for the longer output). The hash is keyed because callers control strings that end up in records. With a public hash
-// function they could make two different states sum to the same value (RULES.md, rule 11).
+// for the longer output). The hash is keyed because remote SIP peers control strings that end up in records. With a
+// public hash function they could make two different states sum to the same value (RULES.md, rule 11).
 func SipHash(key [16]byte, p []byte) Sum128 {
 	k0, k1 := binary.LittleEndian.Uint64(key[:8]), binary.LittleEndian.Uint64(key[8:])
 	v0 := k0 ^ 0x736f6d6570736575

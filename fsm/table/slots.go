@@ -29,8 +29,8 @@ const (
 	slotsARecord = 2       // minimum number of slots per record
 )
 
-// hashKey hashes a key for use in slots. The seed is specific to this process, because callers choose some keys and
-// must not be able to cause collisions. Nothing outside the table depends on the hash.
+// hashKey hashes a key for use in slots. The seed is specific to this process, because remote SIP peers choose some
+// keys and must not be able to cause collisions. Nothing outside the table depends on the hash.
 func hashKey[K comparable](seed maphash.Seed, k K) uint64 {
 	return maphash.Comparable(seed, k) | occupied
 }
@@ -102,7 +102,7 @@ func vacate[K comparable, V any](table []slot[K, V], gap int) {
 // grow makes room for one more record and moves a few records from the old table.
 func (s *slots[K, V]) grow() {
 	if slotsARecord*(s.count+1) > len(s.table) {
-		s.move(len(s.old)) // does nothing unless the table has the minimum size
+		s.move(len(s.old)) // finish any earlier resize; only needed while the table is very small
 		s.table, s.old = make([]slot[K, V], max(2*len(s.table), fewestSlots)), s.table
 	}
 	s.move(movedAtOnce)

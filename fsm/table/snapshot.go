@@ -14,7 +14,7 @@ const FrameVersion = 1
 // ErrSnapshot is returned when a stream is not a complete, valid snapshot.
 var ErrSnapshot = errors.New("not a complete snapshot")
 
-// frozenTable is a table of a view.
+// frozenTable is the read-only form of a table that a [View] holds.
 type frozenTable interface {
 	write(*wire.Writer) error
 	sums(*Hasher) (full, kept Sum128)

@@ -34,7 +34,8 @@ type Table[K comparable, V any] interface {
 	// Moves returns the number of times that a record was added, copied or removed. While this number is unchanged, Get
 	// returns the same pointer for each key.
 	Moves() uint64
-	// Rehash updates the table's sum with the oldest 1/parts of the records written since they were last hashed.
+	// Rehash updates the table's hash sum with the records that have changed since they were last hashed. It handles
+	// the oldest 1/parts of these records, so a parts of 1 handles all of them.
 	Rehash(h *Hasher, parts int)
 	// Each calls f for every record, in no particular order. f must not write to the table, and its effect must not
 	// depend on the order.
@@ -61,9 +62,9 @@ type layered[K comparable, V any] struct {
 	count   int
 	moved   uint64          // see Table.Moves
 	sum     Sum128          // sum of all record hashes as of the last rehash
-	dirty   []K             // keys to rehash; may repeat or be removed; views share the array
+	dirty   []K             // keys to rehash, including duplicates and deleted keys; shared with views
 	ranks   *Ranks[K]       // nil unless the shape is paged
-	removed []*record[K, V] // removed in this entry and in no view; reusable after the entry
+	removed []*record[K, V] // records removed by the current log entry; reused after it ends
 	free    []*record[K, V] // records available for reuse, at most maxFree
 }
 
@@ -85,7 +86,7 @@ type Kind uint8
 
 type layer[K comparable, V any] struct {
 	slots[K, V]
-	keys []K // in upper layers: keys to merge, in the order written
+	keys []K // upper layers only: keys still to be merged down, oldest first
 }
 
 type record[K comparable, V any] struct {

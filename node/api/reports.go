@@ -180,7 +180,7 @@ func (x reports) file(ctx context.Context, in *exportReport) (*huma.StreamRespon
 	return &huma.StreamResponse{Body: func(ctx huma.Context) {
 		ctx.SetHeader("Content-Type", file.Type)
 		ctx.SetHeader("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": file.Name}))
-		_, _ = ctx.BodyWriter().Write(file.Data) // the client went away: nobody to tell
+		_, _ = ctx.BodyWriter().Write(file.Data) // fails only if the client has disconnected
 	}}, err
 }
 

@@ -27,7 +27,7 @@ func (y Symptom) Line() string {
 	return line
 }
 
-// AlarmPending is the state of an alarm that the cluster has not recorded.
+// AlarmPending is the state of an alarm that nodes have detected but that is not recorded in the replicated state.
 const AlarmPending = "pending"
 
 // Alarm groups the symptoms of one carrier, node or customer. The embedded Symptom is the main symptom.

@@ -12,7 +12,7 @@ import (
 const BackupType = "application/vnd.tandem.backup"
 
 // Backup downloads a backup of the cluster from the first node that responds and writes it to w. To check that the
-// backup is complete, verify its seal with backup.Read.
+// download is complete and intact, read it with backup.Read.
 func (c *Client) Backup(ctx context.Context, w io.Writer) error {
 	var last error
 	for _, base := range c.bases {

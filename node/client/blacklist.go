@@ -46,9 +46,9 @@ type BlacklistEntrySettings struct {
 // BlacklistQuery selects entries of the dynamic blacklist.
 type BlacklistQuery struct {
 	Page
-	List    string // empty: all
+	List    string // name of a list; empty selects all lists
 	Scope   string // routing gateway; empty: all
-	Account string // empty: all
+	Account string // account ID; empty selects all accounts
 }
 
 // At returns a copy of the query with its cursor set to cursor.
@@ -57,8 +57,8 @@ func (q BlacklistQuery) At(cursor string) BlacklistQuery {
 	return q
 }
 
-// NumberList is a named list of numbers, which must match in full. The list "whitelist" overrides every blacklist.
-// Numbers on the list "emergency" bypass account locks, balance checks, limits and lists.
+// NumberList is a named list of complete phone numbers, not prefixes. The list "whitelist" overrides every blacklist.
+// Numbers on the list "emergency" bypass account locks, balance checks, limits and other lists.
 type NumberList struct {
 	Name string `json:"name"`
 	NumberListSettings

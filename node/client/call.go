@@ -88,7 +88,7 @@ type Ended struct {
 	At    Time           `json:"at"`
 }
 
-// Attempt is one attempt to connect a call through a candidate of its routing plan.
+// Attempt is one attempt to connect a call through one of its routes.
 type Attempt struct {
 	Gateway string  `json:"gateway"`
 	Address string  `json:"address,omitempty"`

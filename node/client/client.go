@@ -47,8 +47,8 @@ const (
 
 // The values of [HeaderBatch].
 const (
-	BatchGoesOn = "more" // respond as soon as this change is committed
-	BatchEnds   = "end"  // this request, of any kind, waits for the preceding changes
+	BatchGoesOn = "more" // more changes follow; respond without waiting for all nodes
+	BatchEnds   = "end"  // respond once all nodes have applied the batch's changes
 )
 
 // Config holds the addresses of the API and the client's credentials and options.

@@ -65,7 +65,8 @@ type LedgerSum struct {
 	Sum      billing.Amount `json:"sum" doc:"Of clients, vendors and house: zero, always"`
 }
 
-// Member is a node, as gossip and the state machine see it.
+// Member describes a node, combining its liveness according to the gossip protocol with its record in the replicated
+// state.
 type Member struct {
 	Node        string   `json:"node"`
 	Address     string   `json:"address,omitempty"`

@@ -63,7 +63,7 @@ type DeckColumn struct {
 // ImportQuery holds the options for importing a rate deck into a rate table.
 type ImportQuery struct {
 	Mode   string // replace (default), update, close
-	From   string // effective time, see [RateChange]; empty: now, or the rows' own dates
+	From   string // effective time, see [RateChange]; default: now or each row's date
 	DryRun bool   // only report the changes or errors, without importing
 	Accept bool   // import even if over a fifth of the prefixes would lose their rate
 	Memo   string // where the file came from

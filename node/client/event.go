@@ -110,7 +110,7 @@ func (c *Client) follow(ctx context.Context, base string, q *EventQuery, yield f
 			id = value
 		case "data":
 			data = value
-		case "": // only the blank line shows that the message is complete
+		case "": // a blank line ends an event; only then is the event complete
 			if data != "" {
 				var e Event
 				if err := json.Unmarshal([]byte(data), &e); !yield(e, err) {

@@ -12,7 +12,8 @@ type FraudRule struct {
 	FraudRuleSettings
 }
 
-// NetworkList is a list of IP networks that serves as a feed of blocked networks or as a geofence.
+// NetworkList is a named list of IP networks. It is used to block those networks, or to restrict the networks that
+// calls may come from (a geofence).
 type NetworkList struct {
 	ID string `json:"id"`
 	NetworkListSettings

@@ -55,8 +55,8 @@ type Object struct {
 // MarshalJSON returns the object as the API returned it.
 func (o Object) MarshalJSON() ([]byte, error) { return o.JSON, nil }
 
-// read fills in the ID and the settings from o.JSON. If failed, the error of the request, is not nil, read returns it
-// with zero settings.
+// read fills in the ID and the settings from o.JSON. The argument failed is the error of the request that fetched the
+// object. If it is not nil, read returns that error and an object whose settings are all zero.
 func (o Object) read(e *core.Entity, failed error) (Object, error) {
 	o.Settings = e.Fields()
 	if failed != nil {

@@ -41,7 +41,7 @@ type Rate struct {
 type RateQuery struct {
 	Page
 	Table  string
-	Prefix string // only rates whose prefix starts with this; empty: all
+	Prefix string // selects prefixes that start with these digits; empty selects all
 }
 
 // At returns a copy of the query with its cursor set to cursor.

@@ -34,7 +34,8 @@ type Reconciliation struct {
 	Report      []byte           `json:"report,omitempty" doc:"All differences, as a file for the carrier"`
 }
 
-// FindingSum holds the totals of the calls with the same finding, such as "other price".
+// FindingSum holds the totals of the calls that have the same reconciliation result, such as "matched" or "other
+// price".
 type FindingSum struct {
 	Finding  string         `json:"finding" enum:"matched,only ours,only theirs,other duration,other price,total"`
 	Calls    int            `json:"calls"`

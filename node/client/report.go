@@ -28,7 +28,7 @@ type Party struct {
 	Name    string   `json:"name,omitempty"`
 	Address []string `json:"address,omitempty"`
 	Footer  string   `json:"footer,omitempty"`
-	Logo    string   `json:"-"` // base64
+	Logo    string   `json:"-"` // base64-encoded image
 }
 
 // ReportFact is one line of a report's header.

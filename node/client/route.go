@@ -68,7 +68,8 @@ func (c *Client) Simulate(ctx context.Context, s SimulateRequest) (out Simulatio
 	return out, r, err
 }
 
-// Measured holds a gateway's call statistics over the last SS_GATEWAY_ASR_RESERVE_TIME.
+// Measured holds a gateway's recent call statistics. The system parameter SS_GATEWAY_ASR_RESERVE_TIME sets the period
+// that they cover.
 type Measured struct {
 	Attempts uint32  `json:"attempts"`
 	ASR      uint32  `json:"asr" doc:"Answered attempts, in percent"`

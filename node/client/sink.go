@@ -17,7 +17,8 @@ const (
 	SinkPaused  = "paused"
 )
 
-// SinkStatus is the delivery status of a sink. For a sink of type hep, it covers only the node that responds.
+// SinkStatus is the delivery status of a sink. For a sink of type hep, which receives SIP messages, the status covers
+// only the node that responds.
 type SinkStatus struct {
 	State        string `json:"state" enum:"ok,failing,paused"`
 	Runner       string `json:"runner,omitempty" doc:"The node that delivers"`

@@ -2,8 +2,8 @@ package client
 
 import "context"
 
-// The roles of API tokens. Every role has read access. The operator, billing and routing roles may each change their
-// own area, and admin may change everything.
+// The roles of API tokens. Every role has read access. The operator, billing and routing roles may each change the
+// objects listed next to them, and admin may change everything.
 const (
 	RoleViewer   = "viewer"
 	RoleAuditor  = "auditor"  // also reads the audit trail, users and sessions

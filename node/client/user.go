@@ -59,7 +59,8 @@ type Authenticator struct {
 	QRCode []string `json:"qr_code" nullable:"false" doc:"The URI as rows of modules: 1 is dark, 0 light"`
 }
 
-// Enrolment confirms an [Authenticator].
+// Enrolment is a user's request to activate an [Authenticator], by sending a one-time code that was generated from its
+// key.
 type Enrolment struct {
 	Password string `json:"password" maxLength:"128"`
 	Secret   string `json:"secret" maxLength:"32"`

@@ -37,7 +37,7 @@ func (f *Agent) SyncAddresses(ctx context.Context) {
 		case !ok:
 			f.listeners.Leave(l, f.movedOn(l.IP))
 		case a.Public != l.Address.Public || a.Move != l.Address.Move:
-			f.listeners.Leave(l, false) // its home node restarted with a different configuration
+			f.listeners.Leave(l, false) // the address's home node restarted with a different configuration
 		case a.Epoch != l.Address.Epoch:
 			f.listeners.Leave(l, false) // the address moved away and back; this listener is stale
 		case l.Failed():
@@ -65,8 +65,8 @@ func (f *Agent) movedOn(ip netip.Addr) (moved bool) {
 	return moved
 }
 
-// handedOver reports whether the previous owner of an address is still running. That owner releases the address when it
-// sees the address on this node.
+// handedOver reports whether the previous owner of an address is still running. A running owner releases the address
+// itself, once this node has announced the address on the network.
 func (f *Agent) handedOver(ip netip.Addr) (handed bool) {
 	from := f.former[ip]
 	if from == "" || from == f.id {
@@ -92,8 +92,9 @@ func (f *Agent) takeListener(ctx context.Context, a members.Address) {
 	f.log.Info("service address opened", "ip", a.IP, "epoch", a.Epoch, "calls", calls, "took", time.Since(began))
 }
 
-// StandIn returns the address of this node on which the calls of ip continue, if ip is a service address that cannot
-// move.
+// StandIn returns this node's substitute for the service address ip, which belongs to another node and cannot move.
+// Calls from ip continue on the substitute, which is one of this node's own addresses. StandIn returns false if ip can
+// move, if this node owns ip, or if this node has no address of the same IP family.
 func (f *Agent) StandIn(ip netip.Addr) (own netip.Addr, ok bool) {
 	var a members.Address
 	f.cfg.State.View(func(s *fsm.State) { a, ok = s.Members.Address(ip.String()) })

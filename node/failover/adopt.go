@@ -114,8 +114,8 @@ func (f *Agent) CheckServed(ctx context.Context) {
 	}
 }
 
-// adoptListener adopts the calls of a service address and hangs up the orphans that a dead owner left. It returns the
-// number of adopted calls.
+// adoptListener adopts the calls of a service address. It also hangs up the orphans, which are ended calls whose legs
+// may not have received a BYE from the former owner. It returns the number of adopted calls.
 func (f *Agent) adoptListener(l *listener.Listener) int {
 	var mine []calls.Call
 	f.cfg.State.View(func(s *fsm.State) {

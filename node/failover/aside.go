@@ -15,18 +15,19 @@ import (
 // it serves and tells the other nodes that its incarnation has ended. They take over as if its process had died. The
 // node rejoins when its disk works again.
 const (
-	// diskPatience is how long a write may hang before the node steps aside. It is shorter than the commit timeout of
-	// an INVITE.
+	// diskPatience is how long a disk write may hang before the node gives up its addresses and calls to other nodes.
+	// It is shorter than the commit timeout of an INVITE.
 	diskPatience = 2 * time.Second
 	// diskPoll is how often the disk is checked for a hung write.
 	diskPoll = 250 * time.Millisecond
-	// asideFlush is how long the node waits for the pending commands of its calls to commit before it steps aside. If
-	// the node was the leader and has been replaced, it has only just learned who the new leader is.
+	// asideFlush is how long the node waits for the pending commands of its calls to commit before it steps aside (see
+	// [Agent.stepAside]). The wait is needed because a former leader has only just learned of the new leader to which
+	// it must send those commands.
 	asideFlush = 500 * time.Millisecond
 )
 
-// A disk that has hung twice will hang again, and callers hear the interruption each time. The node therefore waits
-// longer after each recurrence before it takes its addresses back.
+// A disk that has hung twice is likely to hang again, and callers hear an interruption each time their calls move. The
+// node therefore waits longer after each recurrence before it takes its addresses back.
 const (
 	// firstAway is how long the addresses stay on other nodes after the second hang. The delay doubles with each
 	// further hang, up to longestAway.
@@ -68,15 +69,15 @@ func (r *relapses) over(now time.Time) bool {
 	return now.Sub(r.last) >= r.away
 }
 
-// isStuck reports whether this node must step aside: its disk hangs, the disks of a majority of the members work, and a
-// failover target is available.
+// isStuck reports whether this node must give up its addresses and calls: its disk hangs, the disks of a majority of
+// the members work, and another node is available to take over.
 func (f *Agent) isStuck(ctx context.Context) bool {
 	hangs := func() bool { return f.cluster.DiskStalled() >= diskPatience }
 	if !hangs() || !f.cluster.OthersStore() || f.calls == nil {
 		return false
 	}
 	_, ok := f.target(ctx)
-	return ok && hangs() // check again: shared storage may have recovered for both nodes
+	return ok && hangs() // check again: the target may be ready only because shared storage recovered
 }
 
 // TakesCalls reports whether a new call can succeed on this node. A node whose disk hangs and that has no failover
@@ -96,7 +97,7 @@ func (f *Agent) stepAside(ctx context.Context) error {
 		f.calls.Flush(l.Calls)
 	}
 	f.await(ctx, asideFlush, func() (bool, error) {
-		_, err := f.calls.Served(ctx) // a barrier: each shard replies only after its flush
+		_, err := f.calls.Served(ctx) // waits until every shard of call control has processed the flush
 		return f.cluster.Unanswered() == 0, err
 	})
 	f.incarnation.Store(0)

@@ -80,8 +80,8 @@ func (f *Agent) setDrain(ctx context.Context, on bool) error {
 	return err
 }
 
-// drainStep returns what is left on this node. Addresses that cannot move are not counted: they stay here without
-// calls.
+// drainStep returns the progress of a drain: the calls, addresses and leadership that this node still has. Addresses
+// that cannot move are not counted, because they stay on this node after their calls have left.
 func (f *Agent) drainStep(ctx context.Context) (s DrainStep) {
 	f.cfg.State.View(func(st *fsm.State) {
 		s.Calls = len(st.Calls.OwnedCalls(f.id, f.cluster.Incarnation()))
@@ -101,8 +101,9 @@ func (f *Agent) drainStep(ctx context.Context) (s DrainStep) {
 	return s
 }
 
-// relayed returns the number of calls of other nodes that this process still relays. left reports whether that number
-// is zero and the process has released every movable address, which it keeps until the new owner has opened it.
+// relayed returns the number of calls that have moved to other nodes but whose media this process still relays. The
+// result left is true if that number is zero and the process has released every movable address. The process keeps an
+// address until the new owner has opened it.
 func (f *Agent) relayed(ctx context.Context) (calls int, left bool) {
 	if f.calls == nil {
 		return 0, true
@@ -116,8 +117,8 @@ func (f *Agent) relayed(ctx context.Context) (calls int, left bool) {
 // ErrNoTarget is returned when no other node can take over this node's addresses and calls.
 var ErrNoTarget = errors.New("no other node can take over")
 
-// targetPoll is how often a stopping node checks that a failover target exists. targetWait is how long it continues
-// without a target, because a lease is briefly in doubt while the leadership moves.
+// targetPoll is how often a stopping node checks that another node can take over. targetWait is how long the drain
+// continues while no node can. The wait is needed because a lease is briefly in doubt while the leadership moves.
 const (
 	targetPoll = 100 * time.Millisecond
 	targetWait = time.Second

@@ -35,9 +35,9 @@ type Config struct {
 	State      State
 	Commit     func(ctx context.Context, class cluster.Priority, key string, body core.Body) (fsm.Result, error)
 	CommitWait time.Duration               // how long an INVITE waits for its commit
-	Announced  func(context.Context)       // called when an incarnation is announced
+	Announced  func(context.Context)       // called when the node's NodeUp has been committed and applied locally
 	Opened     func()                      // called when a service address is open
-	LeaveAll   func(context.Context) error // makes the SyncAddresses goroutine release all addresses
+	LeaveAll   func(context.Context) error // asks the goroutine that runs SyncAddresses to release all addresses
 	Logger     *slog.Logger
 }
 
@@ -52,7 +52,7 @@ type Agent struct {
 
 	incarnation atomic.Uint64 // incarnation whose NodeUp was applied locally; 0 if none
 	fenced      chan struct{} // capacity 1; signals that this incarnation was declared dead
-	aside       atomic.Bool   // the node has stepped aside until its disk works
+	aside       atomic.Bool   // the node has given up its addresses and calls until its disk works
 	relapses    relapses      // history of disk hangs
 	moves       chan struct{} // capacity 1; wakes RunMoves
 	moving      sync.Mutex    // serializes hand-overs
@@ -60,7 +60,7 @@ type Agent struct {
 
 	// The fields below are used only by the goroutine that calls SyncAddresses and NotifyOrphans.
 	former   map[netip.Addr]core.NodeID // previous owner of each address
-	notified map[core.CallID]struct{}   // orphans that NotifyOrphans has already handled
+	notified map[core.CallID]struct{}   // ended calls that NotifyOrphans has already handled
 }
 
 // New returns an Agent. Call [Agent.Attach] before running it.
@@ -77,8 +77,8 @@ func (f *Agent) Attach(c *cluster.Cluster, calls *call.Control) {
 	f.handleReady()
 }
 
-// propose waits until the node is announced and then commits a command. Any result code other than OK is returned as an
-// error.
+// propose waits until the node's NodeUp has been applied locally and then commits a command. Any result code other than
+// OK is returned as an error.
 func (f *Agent) propose(ctx context.Context, body core.Body) (r fsm.Result, err error) {
 	if err = f.AwaitAnnounced(ctx); err == nil {
 		r, err = f.cfg.Commit(ctx, cluster.PriorityUrgent, "", body)
@@ -91,19 +91,19 @@ func (f *Agent) propose(ctx context.Context, body core.Body) (r fsm.Result, err 
 
 // Takeover holds the state and the counters of node failover on this node.
 type Takeover struct {
-	Serving   bool          // accepts calls: it is announced and holds a lease
-	Leased    bool          // holds its lease and may send to outside peers
-	LeaseLeft time.Duration // time left without renewal; negative if expired
+	Serving   bool          // the node accepts calls: it has joined and holds a lease
+	Leased    bool          // the node holds its lease and may send to outside peers
+	LeaseLeft time.Duration // time until the lease expires if not renewed; negative if expired
 	Draining  bool
 	Open      int // open service addresses
-	Leaving   int // addresses being given up, whose relays run for a grace period
+	Leaving   int // addresses being released, whose media is relayed for a grace period
 
 	Taken      uint64 // addresses opened
 	HandedOver uint64 // addresses given to another node
-	Declared   uint64 // incarnations of other nodes that this node declared dead
-	Fenced     uint64 // own incarnations that other nodes declared dead
-	Aside      uint64 // own incarnations that this node ended because its disk hung
-	Conflicts  uint64 // addresses that another host also answered for
+	Declared   uint64 // times that this node declared another node dead
+	Fenced     uint64 // times that other nodes declared this node dead
+	Aside      uint64 // times that this node gave up its calls because its disk hung
+	Conflicts  uint64 // address conflicts with other hosts
 }
 
 // Stats returns the agent's current status and its counters since the process started.

@@ -21,9 +21,9 @@ const (
 	announceWait = 5 * time.Second
 )
 
-// Run announces the node and keeps it announced. If the incarnation is declared dead while the process is paused or
-// partitioned, Run releases everything that the incarnation served and starts the next one (RULES.md, rule 14). It does
-// the same when the node's disk hangs.
+// Run announces the node to the cluster by committing a NodeUp, which starts an incarnation. If that incarnation is
+// declared dead while the process is paused or partitioned, Run releases all addresses and calls and starts the next
+// incarnation (RULES.md, rule 14). It does the same when the node's disk hangs.
 func (f *Agent) Run(ctx context.Context) error {
 	f.clearAddresses(ctx)
 	for {
@@ -51,8 +51,8 @@ func (f *Agent) Run(ctx context.Context) error {
 	}
 }
 
-// errOver means that the incarnation was declared dead. This can happen even before the node learns that it was
-// announced, if its process stalls for too long.
+// errOver means that the node's current incarnation was declared dead. If the process stalls for too long, this can
+// happen even before the node learns that its NodeUp was committed.
 var errOver = errors.New("this incarnation is over")
 
 // announce commits the node's own NodeUp, retrying on failure. The node serves nothing until that entry is applied

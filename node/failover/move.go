@@ -12,26 +12,27 @@ import (
 	"tandem/node/failover/listener"
 )
 
-// Timing of planned address moves. Callers notice only one retransmission: an INVITE that arrives while its address is
-// moving gets no response, and its retransmission 500 ms later (RFC 3261 section 17.1.1.2, Timer A) reaches the new
-// owner.
+// Timing of planned address moves. A move delays a new call by at most one retransmission: an INVITE that arrives while
+// its address is moving gets no response, and its retransmission 500 ms later (RFC 3261 section 17.1.1.2, Timer A)
+// reaches the new owner.
 const (
 	// settleTime is how long calls in setup are given to start ringing or be answered before their address moves. The
-	// failover target restarts any call that has not got that far.
+	// new owner restarts any call that is neither ringing nor answered by then.
 	settleTime = 200 * time.Millisecond
 	// flushTime is how long a move waits for the latest dialog and media state to commit.
 	flushTime = 100 * time.Millisecond
 	// settlePoll is the polling interval during settleTime and flushTime.
 	settlePoll = 5 * time.Millisecond
-	// handOverTime is the timeout for committing a move.
+	// handOverTime is the timeout for committing a move, and for asking a node whether it can take over.
 	handOverTime = time.Second
 
 	// moveEvery is how often a node checks whether it must hand over an address.
 	moveEvery = 500 * time.Millisecond
-	// homeStable is how long a node must have been up before it gets its address back. Otherwise a node in a crash loop
-	// would put its calls through a takeover at every crash.
+	// homeStable is how long a node must have been up before it gets its own address back. Otherwise the calls on that
+	// address would go through a takeover each time that a node in a crash loop fails.
 	homeStable = 5 * time.Second
-	// movePause is the delay between returning two addresses to their home nodes.
+	// movePause is the delay after one address is returned to the node that configured it, before the next address is
+	// returned.
 	movePause = time.Second
 )
 
@@ -54,8 +55,8 @@ func (f *Agent) handleReady() {
 	})
 }
 
-// RunMoves hands addresses over to other nodes: all addresses while this node drains, and otherwise the addresses whose
-// home node is back. It runs until ctx is done.
+// RunMoves hands addresses over to other nodes until ctx is done. While this node drains, it hands over all addresses.
+// Otherwise it returns each address that it took over to the node that configured it, once that node is up again.
 func (f *Agent) RunMoves(ctx context.Context) error {
 	t := time.NewTicker(moveEvery)
 	defer t.Stop()

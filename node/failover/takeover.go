@@ -36,8 +36,8 @@ func (f *Agent) Declare(d cluster.Death) {
 		"exited", d.Exited, "votes", len(d.FencingVotes), "index", r.Index)
 }
 
-// Peers returns the members in the form that leases need, sorted by ID. version is the log time of the latest change to
-// a member, which is the same on every replica and in every snapshot.
+// Peers returns the cluster members, sorted by ID, for use by the lease protocol. The result version is the log time of
+// the latest change to a member, which is the same on every replica and in every snapshot.
 func (f *Agent) Peers() (set []cluster.LeaseMember, version uint64) {
 	f.cfg.State.View(func(s *fsm.State) {
 		s.Members.EachMember(func(m *members.Member) {
@@ -49,8 +49,8 @@ func (f *Agent) Peers() (set []cluster.LeaseMember, version uint64) {
 	return set, version
 }
 
-// probeAfter is how long a process must have owned an address before a free port is evidence of its death. A failover
-// target needs a moment to open the address.
+// probeAfter is how long a process must have owned an address before an unbound SIP port on that address proves that
+// the process is dead. A new owner needs a moment to open its sockets.
 const probeAfter = 2 * time.Second
 
 // Probe reports whether a member's process has certainly exited. That is the case if the members share a kernel and the

@@ -64,7 +64,7 @@ func (m *Monitor) attempt(ctx context.Context, st *cluster.Status, d *alarms.Del
 		return err
 	}
 	var c alarms.Channel
-	m.cfg.Node.View(func(s *fsm.State) { // read after the commit to see all changes this message covers
+	m.cfg.Node.View(func(s *fsm.State) { // read after the commit, so the notification shows the alarm's latest state
 		c, _ = s.Alarms.Channel(d.Channel)
 		if n.Alarm = Find(s, d.Event.Alarm.ID); n.Alarm.ID == 0 {
 			n.Alarm = ShowEvent(&d.Event).Alarm
@@ -92,8 +92,9 @@ type isolation struct {
 	notified sync.Map // names of the channels that have accepted the message
 }
 
-// reportIsolation sends the alarm that quorum is lost. It is the only alarm that is not committed first, because
-// nothing can be committed. Every remaining node sends it to the channels in its last known state.
+// reportIsolation sends a notification that this node has lost the quorum. It is the only notification that is not
+// committed first, because nothing can be committed without a quorum. Every remaining node sends it to the channels in
+// its last known state.
 func (m *Monitor) reportIsolation(ctx context.Context, senders *sync.WaitGroup, st *cluster.Status, lost *isolation) {
 	if time.Since(lost.since) < time.Duration(lost.attempts+1)*isolationPatience {
 		return

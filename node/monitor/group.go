@@ -35,7 +35,8 @@ var checkScopes = map[alarm.Kind]scope{
 // that a gateway that stays down for weeks does not hide other problems.
 const aftermath = 30 * time.Minute
 
-// grouped limits the number of present symptoms per rule and assigns each symptom to its alarm group.
+// grouped limits the number of current symptoms per rule and assigns each symptom to the group that determines its
+// alarm. The argument present holds the current symptoms, and recorded holds the symptoms in the replicated state.
 func grouped(s *fsm.State, present, recorded []alarms.Symptom, now core.Time) []alarms.Symptom {
 	was := byKey(recorded)
 	present = bounded(present, was)
@@ -92,7 +93,7 @@ func ownGroup(s *fsm.State, y *alarms.Symptom) string {
 }
 
 // bounded keeps at most maxSubjects symptoms per rule and summarizes the rest in one further symptom. Symptoms that are
-// already recorded take precedence, or their alarms would close although nothing was fixed.
+// already in the replicated state are kept first. Otherwise their alarms would close although nothing was fixed.
 func bounded(present []alarms.Symptom, recorded map[alarms.SymptomKey]alarms.Symptom) (out []alarms.Symptom) {
 	var old, fresh []alarms.Symptom
 	for _, y := range present {
@@ -102,7 +103,7 @@ func bounded(present []alarms.Symptom, recorded map[alarms.SymptomKey]alarms.Sym
 			fresh = append(fresh, y)
 		}
 	}
-	count, rest := map[string]int{}, map[string]int{} // by kind: number of symptoms; index of the summary in out
+	count, rest := map[string]int{}, map[string]int{} // per kind: count of symptoms, and index of their summary in out
 	for _, y := range append(old, fresh...) {
 		switch count[y.Kind]++; {
 		case count[y.Kind] <= maxSubjects:

@@ -14,7 +14,7 @@ type Gauges map[string]float64
 type Host struct {
 	Proc           string                                 // mount point of procfs; empty if unavailable
 	Room           func() (free, total uint64, err error) // disk space of the data directory; may be nil
-	Unsettled      func() int                             // calls in the outbox; may be nil
+	Unsettled      func() int                             // number of ended calls that wait in the outbox; may be nil
 	RefusedSignIns func() uint64
 
 	mu   sync.Mutex // guards last

@@ -87,7 +87,8 @@ func pdd(t *stats.Totals) (sum float64, calls int64) {
 	return float64(t[stats.Delay]) / 1000, t[stats.Rung]
 }
 
-// failures returns the terms of the failure rate in percent, which is 100 minus the network effectiveness ratio (NER).
+// failures returns the numerator and denominator of the failure rate in percent. The failure rate is 100 minus the
+// network effectiveness ratio (NER).
 func failures(t *stats.Totals) (sum float64, calls int64) {
 	return 100 * float64(t[stats.Attempts]-t[stats.Answered]-t[stats.Declined]), t[stats.Attempts]
 }
@@ -106,8 +107,8 @@ func ratio(by stats.Dimension, of func(*stats.Totals) (sum float64, calls int64)
 	}
 }
 
-// drop returns the fraction by which the number of concurrent calls has fallen, or 0 if there were fewer than least
-// before.
+// drop returns the fraction by which the number of concurrent calls has fallen from before to now. It returns 0 if
+// before is less than the minimum, least.
 func drop(now, before, least float64) float64 {
 	if before < least {
 		return 0
@@ -115,12 +116,13 @@ func drop(now, before, least float64) float64 {
 	return 1 - now/before
 }
 
-// rise returns the fraction by which the number of concurrent calls has risen. A baseline below least, as for an idle
-// gateway, counts as least.
+// rise returns the fraction by which the number of concurrent calls has risen from before to now. If before is less
+// than the minimum, least, as for an idle gateway, the minimum is used instead.
 func rise(now, before, least float64) float64 { return now/max(before, least) - 1 }
 
-// swing returns a measure that compares the current number of answered calls with its average over the window, in
-// percent. The average is derived from the CDRs, so a new leader knows it immediately.
+// swing returns a measure that compares the current number of answered calls with the average over the rule's window.
+// The function share (drop or rise) computes the change, which is reported in percent. The average is derived from the
+// CDRs, so a new leader knows it immediately.
 func swing(by stats.Dimension, share func(now, before, least float64) float64) measure {
 	return func(ctx context.Context, v *survey, r *alarms.AlarmRule) (map[string]float64, error) {
 		traffic, err := v.ended(ctx, by, r.Window)
@@ -199,8 +201,8 @@ func restarts(_ context.Context, v *survey, r *alarms.AlarmRule) (map[string]flo
 	})
 }
 
-// addressesAway counts, for each node, its service addresses that it does not currently own. It skips nodes that an
-// operator has drained.
+// addressesAway counts, for each node, the service addresses in its configuration that it does not currently own. It
+// skips nodes that an operator has drained.
 func addressesAway(_ context.Context, v *survey, _ *alarms.AlarmRule) (map[string]float64, error) {
 	return v.inState(func(s *fsm.State, values map[string]float64) {
 		for _, a := range s.Members.Addresses() {

@@ -1,9 +1,10 @@
-// Package monitor evaluates the cluster's alarm rules and sends alarm notifications. On the node in charge, it collects
-// the findings of all nodes' checks (package alarm), measures the metrics that the rules refer to, and reports the
-// symptoms that differ from those in the replicated state.
+// Package monitor evaluates the cluster's alarm rules and sends alarm notifications. One node at a time does this work
+// for the whole cluster. That node collects the problems that the checks of all nodes have found (package alarm) and
+// measures the metrics that the rules refer to. Each resulting problem is called a symptom. The node commits the
+// symptoms that differ from the symptoms in the replicated state.
 //
-// The package never opens or closes an alarm, which Apply does, and it keeps no state that the next leader would need.
-// Every node runs a monitor:
+// The package never opens or closes an alarm; the state machine does that. The package also keeps no state that the
+// next leader would need. Every node runs a monitor:
 //
 //	err := monitor.New(cfg).Run(ctx)
 //
@@ -66,7 +67,8 @@ type Config struct {
 	Logger *slog.Logger
 }
 
-// Monitor does one node's share of monitoring the cluster.
+// Monitor evaluates alarm rules and sends notifications while its node is in charge of monitoring. Every node runs a
+// Monitor.
 type Monitor struct {
 	cfg      Config
 	measured time.Time // time of the last measurement; used only by evaluate
@@ -105,8 +107,9 @@ func (m *Monitor) Run(ctx context.Context) error {
 	}
 }
 
-// inCharge reports whether this node evaluates the rules and sends notifications for the cluster. If two nodes briefly
-// both think so, Apply merges their reports into one alarm and grants each delivery attempt to only one of them.
+// inCharge reports whether this node evaluates the rules and sends notifications for the cluster. It is harmless if two
+// nodes briefly consider themselves in charge: the state machine merges their reports into one alarm and grants each
+// delivery attempt to only one node.
 func (m *Monitor) inCharge(st *cluster.Status) (yes bool) {
 	m.cfg.Node.View(func(s *fsm.State) {
 		self, _ := s.Members.Member(core.NodeID(st.ID))
@@ -176,8 +179,8 @@ func (m *Monitor) installRules(ctx context.Context) error {
 	return m.commit(ctx, &alarms.InstallAlarmRules{Rules: missing})
 }
 
-// commit proposes a command with higher priority than new calls, so that an overload cannot suppress the alarm about
-// it.
+// commit proposes a command with a higher priority than new calls, so that the overload alarm can be committed even
+// during an overload.
 func (m *Monitor) commit(ctx context.Context, body core.Body) error {
 	r, err := m.cfg.Node.Propose(ctx, cluster.PriorityExtend, "", body)
 	if err == nil && r.Code != core.OK {
@@ -203,7 +206,8 @@ func checked(s *fsm.State, seen []alarm.Alarm, now core.Time) (wanted, critical 
 	return wanted, critical
 }
 
-// difference returns the changes to report so that the recorded symptoms match the present symptoms.
+// difference compares the present symptoms with the symptoms recorded in the replicated state. It returns the symptoms
+// that are new or have changed, and the keys of the recorded symptoms that have disappeared.
 func difference(present, recorded []alarms.Symptom, now core.Time) (changed []alarms.Symptom, absent []alarms.SymptomKey) {
 	was, is := byKey(recorded), byKey(present)
 	for _, y := range present {

@@ -24,8 +24,8 @@ const (
 	maxFindingText = 1024
 )
 
-// Peers collects the findings and gauges of all nodes, and serves those of this node to the others. It works without a
-// leader.
+// Peers collects the gauges and findings (the problems found by a node's checks) of all nodes. It also serves this
+// node's gauges and findings to the other nodes. It works without a leader.
 type Peers struct {
 	cluster *cluster.Cluster
 	list    *alarm.List
@@ -76,7 +76,8 @@ func (p *Peers) Gauges(ctx context.Context) map[string]Gauges {
 	return all
 }
 
-// ask sends an RPC to all other live nodes concurrently, and then calls each for every reply, in order of node name.
+// ask sends an RPC to all other live nodes concurrently. It then passes every reply or error to the callback each, in
+// order of node name.
 func (p *Peers) ask(ctx context.Context, st *cluster.Status, rpc string, each func(peer string, answer []byte, err error)) {
 	ctx, cancel := context.WithTimeout(ctx, peerWait)
 	defer cancel()
@@ -99,8 +100,8 @@ func (p *Peers) ask(ctx context.Context, st *cluster.Status, rpc string, each fu
 	}
 }
 
-// findingsOf decodes a peer's findings. Because they end up in the log and in email, it attributes them to that peer
-// only and drops findings of unknown checks.
+// findingsOf decodes the findings that a peer has sent. Findings end up in the Raft log and in email, so they are not
+// trusted: findingsOf attributes them to the sending peer only, and drops the findings of unknown checks.
 func findingsOf(peer string, answer []byte) (found []alarm.Alarm, _ error) {
 	in := wire.Decoder(answer)
 	wire.Slice(in, &found, maxFindings, finding)

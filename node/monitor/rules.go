@@ -22,7 +22,7 @@ const (
 	defaultWindow   = 15 * time.Minute
 	defaultMinCalls = 20
 	hysteresis      = 0.1              // as a fraction of the threshold
-	checkPatience   = 10 * time.Second // the For duration of the built-in rules for checks
+	checkPatience   = 10 * time.Second // how long a failed check must last before its alarm opens
 )
 
 // metric describes a value that alarm rules compare with a threshold. It also holds the defaults of the built-in rule
@@ -140,8 +140,8 @@ var metrics = map[string]metric{
 	},
 }
 
-// network returns a metric of a node's busiest network interface. The thresholds correspond to 80% of a gigabit link
-// carrying G.711.
+// network returns the description of a metric that measures a node's busiest network interface. The built-in thresholds
+// correspond to 80% of a gigabit link carrying G.711.
 func network(text string, threshold uint32) metric {
 	return metric{
 		measure: gauge, scope: ofNode, threshold: threshold, patience: 2 * time.Minute, severity: core.Minor,
@@ -154,8 +154,8 @@ func ReadyRules() (rules []alarms.AlarmRule) {
 	for _, k := range alarm.Kinds() {
 		rule := alarms.AlarmRule{ID: string(k.Kind), For: checkPatience}
 		if k.Kind == alarm.Quality {
-			// A dead gateway is demoted for poor quality before OPTIONS checks detect the outage. Wait longer, so that
-			// operators get only the more severe notification.
+			// A dead gateway is demoted for poor quality before the OPTIONS checks detect the outage. Delay the quality
+			// alarm, so that operators are notified only of the outage, which is more severe.
 			rule.For = 2 * time.Minute
 		}
 		rules = append(rules, rule)

@@ -16,7 +16,8 @@ import (
 // as pending. The list is therefore correct even without a quorum, when the state cannot change.
 func Current(s *fsm.State, seen []alarm.Alarm, now core.Time) []client.Alarm {
 	recorded := s.Alarms.Symptoms()
-	// Always include critical findings. They mark the cluster as degraded, and no rule may hide the reason.
+	// Always include critical findings, even if their rule is disabled. They mark the cluster as degraded, and
+	// operators must be able to see why.
 	wanted, critical := checked(s, seen, now)
 	symptoms := byKey(grouped(s, append(wanted, critical...), recorded, now))
 	cutOff := slices.ContainsFunc(seen, func(a alarm.Alarm) bool { return a.Kind == alarm.Lease })

@@ -1,7 +1,8 @@
-// Package cli holds what all commands of tandem share: the global flags, saved contexts, the connection to the API,
-// and the formats of results and errors.
+// Package cli holds the code that all tandem commands share: the global flags, saved contexts, the connection to the
+// API, and the formatting of results and errors.
 //
-// It defines no command. A command gets a [Session], and prints and reaches the cluster only through it.
+// It defines no commands. Each command receives a [Session], and uses only that session to print output and to reach
+// the cluster.
 package cli
 
 import (
@@ -25,18 +26,18 @@ import (
 
 // Session is one run of the program: its streams, its environment and its global flags.
 type Session struct {
-	Version     string // of the build
+	Version     string // the version of this build
 	In          io.Reader
 	Out, ErrOut io.Writer
 	Env         func(string) string
-	Terminal    bool // Out is a terminal
-	Keyboard    bool // In is a terminal
-	Unicode     bool // Out understands more than ASCII
+	Terminal    bool // whether Out is a terminal
+	Keyboard    bool // whether In is a terminal
+	Unicode     bool // whether Out can display non-ASCII characters
 	Flags       Flags
 }
 
-// Flags are the flags of all commands. Each may come from the environment
-// too: --addr from TANDEM_ADDR and so on; the flag wins.
+// Flags holds the global flags, which every command accepts. Each flag can also be set by an environment variable, for
+// example --addr by TANDEM_ADDR. The command line takes precedence over the environment.
 type Flags struct {
 	Set     *pflag.FlagSet
 	context string
@@ -52,7 +53,7 @@ type Flags struct {
 	UTC     bool
 
 	Format render.Format
-	lost   error // why there is no saved context: shown by commands that need a cluster
+	lost   error // error from loading the saved context; reported by commands that need a cluster
 }
 
 const (
@@ -60,7 +61,7 @@ const (
 	defaultTimeout = 15 * time.Second
 )
 
-// Bind defines the flags in fs.
+// Bind defines the global flags in fs.
 func (g *Flags) Bind(fs *pflag.FlagSet) {
 	g.Set = fs
 	fs.StringSliceVar(&g.Addrs, "addr", []string{defaultAddr}, "API of a node, HOST:PORT or URL; repeat for more, tried in order")
@@ -76,7 +77,8 @@ func (g *Flags) Bind(fs *pflag.FlagSet) {
 	fs.BoolVar(&g.UTC, "utc", false, "print times in UTC")
 }
 
-// Complete takes what is not on the command line from the environment.
+// Complete fills in the flags that are missing from the command line, first from the environment and then from the
+// saved context. It returns a usage error if an environment variable or the output format is invalid.
 func (g *Flags) Complete(env func(string) string) error {
 	var err error
 	g.Set.VisitAll(func(f *pflag.Flag) {
@@ -99,7 +101,8 @@ func (g *Flags) Complete(env func(string) string) error {
 	return nil
 }
 
-// Printer prints to the session's output as the flags say.
+// Printer returns a printer that writes to the session's output, with the format, colours and time zone that the flags
+// select.
 func (a *Session) Printer() render.Printer {
 	p := render.Printer{Out: a.Out, Format: a.Flags.Format, Zone: time.Local}
 	p.Color = a.Terminal && !a.Flags.noColor && a.Env("NO_COLOR") == ""
@@ -109,12 +112,12 @@ func (a *Session) Printer() render.Printer {
 	return p
 }
 
-// Client connects to the API as the flags say.
+// Client returns an API client that uses the addresses and the token from the global flags.
 func (a *Session) Client() (*client.Client, error) {
 	return a.ClientOf(a.Flags.Addrs, a.Flags.Token)
 }
 
-// ClientOf connects to the API at other addresses, or with another token, than the flags give.
+// ClientOf is like [Session.Client], but uses the given addresses and token instead of the values of the flags.
 func (a *Session) ClientOf(addrs []string, token string) (*client.Client, error) {
 	if a.Flags.lost != nil {
 		return nil, a.Flags.lost
@@ -130,7 +133,8 @@ func (a *Session) ClientOf(addrs []string, token string) (*client.Client, error)
 	return c, nil
 }
 
-// Transport sends requests to nodes whose certificates --ca has signed.
+// Transport returns an HTTP client that trusts the CA certificate in the --ca file. Without --ca, the client trusts the
+// system's CAs.
 func (a *Session) Transport() (*http.Client, error) {
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	if a.Flags.CA != "" {
@@ -147,8 +151,8 @@ func (a *Session) Transport() (*http.Client, error) {
 	return &http.Client{Transport: transport}, nil
 }
 
-// API wraps a command that talks to the API: it gets a client and a context that
-// ends with --timeout.
+// API adapts do for use as a command's RunE function. It passes do an API client and a context that expires after
+// --timeout.
 func (a *Session) API(do func(context.Context, *client.Client, []string) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
 		c, err := a.Client()
@@ -186,7 +190,8 @@ func names(commands []*cobra.Command) []string {
 	return out
 }
 
-// AliasFlags lets flags of a command be given under other names, which the help does not show.
+// AliasFlags adds alternative names for the flags of cmd. The map aliases maps each alternative name to the flag's real
+// name. The help text does not show the aliases.
 func AliasFlags(cmd *cobra.Command, aliases map[string]string) {
 	cmd.Flags().SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
 		return pflag.NormalizedName(cmp.Or(aliases[name], name))

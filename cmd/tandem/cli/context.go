@@ -14,15 +14,14 @@ import (
 	"github.com/pelletier/go-toml/v2"
 )
 
-// Context is a cluster that the command line knows by a name: what --addr, --token and
-// --ca would say.
+// Context is a saved set of values for --addr, --token and --ca, which lets the user refer to a cluster by name.
 type Context struct {
 	Addrs []string `toml:"addr" json:"addr"`
 	Token string   `toml:"token" json:"-"`
 	CA    string   `toml:"ca,omitempty" json:"ca,omitempty"`
 }
 
-// Contexts is the file of saved contexts. It holds tokens: only its owner can read it.
+// Contexts is the content of the file of saved contexts. The file contains tokens, so only its owner may read it.
 type Contexts struct {
 	Current  string             `toml:"current"`
 	Contexts map[string]Context `toml:"context"`
@@ -30,7 +29,8 @@ type Contexts struct {
 
 var errNoHome = errors.New("neither XDG_CONFIG_HOME nor HOME names a directory for saved contexts")
 
-// contextFile is where the contexts of this user are.
+// contextFile returns the path of the current user's file of saved contexts. It returns errNoHome if the environment
+// does not name an absolute configuration directory.
 func contextFile(env func(string) string) (string, error) {
 	dir := env("XDG_CONFIG_HOME")
 	if home := env("HOME"); dir == "" && home != "" {
@@ -42,7 +42,7 @@ func contextFile(env func(string) string) (string, error) {
 	return filepath.Join(dir, "tandem", "contexts.toml"), nil
 }
 
-// LoadContexts reads the saved contexts and returns the name of their file. A missing file holds no contexts.
+// LoadContexts reads the saved contexts and also returns the path of their file. A missing file is treated as empty.
 func LoadContexts(env func(string) string) (p Contexts, file string, err error) {
 	p.Contexts = map[string]Context{}
 	if file, err = contextFile(env); err != nil {
@@ -60,7 +60,8 @@ func LoadContexts(env func(string) string) (p Contexts, file string, err error) 
 	return p, file, err
 }
 
-// Save replaces the file whole, so that a crash leaves the old one or the new one.
+// Save writes the contexts to file. It replaces the file atomically, so that a crash leaves either the old or the new
+// version.
 func (p *Contexts) Save(file string) error {
 	text, err := toml.Marshal(p)
 	if err != nil {
@@ -69,7 +70,7 @@ func (p *Contexts) Save(file string) error {
 	if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
 		return err
 	}
-	fresh, err := os.CreateTemp(filepath.Dir(file), ".contexts") // mode 0600
+	fresh, err := os.CreateTemp(filepath.Dir(file), ".contexts") // CreateTemp uses mode 0600
 	if err != nil {
 		return err
 	}
@@ -83,16 +84,16 @@ func (p *Contexts) Save(file string) error {
 	return nil
 }
 
-// fromContext completes the flags that neither the command line nor the environment
-// gave. A context that was asked for by name has to be there.
+// fromContext fills in --addr, --token and --ca from the saved context, unless the command line or the environment has
+// set them. It returns an error if the selected context does not exist.
 func (g *Flags) fromContext(env func(string) string) error {
 	given := func(name string) bool { return g.Set.Changed(name) }
 	if g.context == "" && (given("addr") || given("token")) {
-		return nil // an explicit cluster overrides the saved one, whose token must not be sent elsewhere
+		return nil // explicit flags win; the saved token must not be sent to another cluster
 	}
 	p, _, err := LoadContexts(env)
 	if errors.Is(err, errNoHome) && g.context == "" {
-		return nil // a service, or a bare container
+		return nil // a system service or a minimal container may have no home directory
 	}
 	if err != nil {
 		return err
@@ -127,7 +128,7 @@ func listed(names []string) string {
 	return fmt.Sprint(names)
 }
 
-// Has returns a usage error unless a context of that name is saved.
+// Has returns a usage error if there is no saved context with the given name.
 func (p *Contexts) Has(name string) error {
 	if _, ok := p.Contexts[name]; !ok {
 		return &Failure{Code: ExitUsage, What: fmt.Sprintf("there is no context %q", name), Next: "tandem context list"}

@@ -19,29 +19,30 @@ import (
 	"tandem/node/host/setup"
 )
 
-// The exit codes.
+// Exit codes of the tandem program.
 const (
 	ExitOK          = 0
 	ExitFailed      = 1
 	ExitUsage       = 2
 	ExitUnreachable = 3
 	ExitNoLeader    = 4
-	ExitBreached    = 5 // a threshold
-	ExitRefused     = 6 // by a safety check: repeat with --yes
+	ExitBreached    = 5 // a threshold was breached
+	ExitRefused     = 6 // a safety check rejected the command; repeat it with --yes
 )
 
-// Failure is an error as people see it: what, why, next.
+// Failure is an error in the form that is shown to the user: what failed, why it failed, and what to do next. Code is
+// the program's exit code.
 type Failure struct {
 	Code int
-	What string // one line
-	Why  string // may be empty; several lines are allowed
-	Next string // a command, or what to look at
+	What string // what failed, in one line
+	Why  string // the cause; may be empty or have several lines
+	Next string // a command to run next, or something to check
 }
 
 // Error implements error.
 func (f *Failure) Error() string { return f.What }
 
-// Text prints the three parts.
+// Text formats What, Why and Next for display to the user.
 func (f *Failure) Text(p render.Printer) string {
 	var b strings.Builder
 	what, rest, _ := strings.Cut(f.What, "\n")
@@ -60,22 +61,23 @@ func (f *Failure) Text(p render.Printer) string {
 	return b.String()
 }
 
-// Refused is a command that needs --yes.
+// Refused returns the error for an action that the user must confirm with --yes. Its exit code is [ExitRefused].
 func Refused(what, why string) error {
 	return &Failure{Code: ExitRefused, What: "refusing to " + what, Why: why, Next: "repeat with --yes"}
 }
 
-// Usage reports err as a mistake in the command line.
+// Usage converts err into a usage error, which has the exit code [ExitUsage].
 func Usage(err error) *Failure {
 	what, more, _ := strings.Cut(err.Error(), "\n")
 	return &Failure{Code: ExitUsage, What: what, Why: strings.TrimSpace(more)}
 }
 
-// BadUsage is a mistake in a command line that only the command itself finds.
+// BadUsage returns a usage error with a formatted message. Commands use it for mistakes in the command line that the
+// flag parser cannot detect.
 func BadUsage(format string, args ...any) error { return Usage(fmt.Errorf(format, args...)) }
 
-// Explain finds the three parts of an error. What stands before a problem of the
-// API in the error's text says what was not done.
+// Explain converts any error into a [Failure], and adds a cause and a next step for the errors that it knows. If err
+// wraps an API problem, the text before the problem's message should say which action failed.
 func Explain(err error) *Failure {
 	var f *Failure
 	var problem *client.Problem
@@ -130,14 +132,14 @@ func Explain(err error) *Failure {
 	return &Failure{Code: ExitFailed, What: err.Error()}
 }
 
-// maxRows is how many wrong rows or fields are printed.
+// maxRows is the maximum number of invalid rows or fields that an error message lists.
 const maxRows = 20
 
-// ExplainProblem turns err, which wraps the API problem p, into a failure.
+// ExplainProblem converts err, which wraps the API problem p, into a [Failure].
 func ExplainProblem(err error, p *client.Problem) *Failure {
 	f := &Failure{Code: ExitFailed, What: err.Error(), Next: p.Hint}
 	if strings.Contains(p.Hint, "openapi.json") || p.Hint == client.GeneralHint(p.Status) {
-		f.Next = "" // for programs; people get the command's --help
+		f.Next = "" // this hint is meant for API clients; users have the command's --help
 	}
 	switch p.Code {
 	case client.CodeNoLeader, client.CodeTimeout, client.CodeBusy:
@@ -158,7 +160,7 @@ func ExplainProblem(err error, p *client.Problem) *Failure {
 		}
 		lines = append(lines, fieldText(e))
 	}
-	// One field error says what the detail says already.
+	// A single field error without a row number would only repeat the problem's detail.
 	if len(lines) > 1 || len(p.Errors) == 1 && p.Errors[0].Row > 0 {
 		f.Why = strings.Join(lines, "\n")
 	}
@@ -168,7 +170,8 @@ func ExplainProblem(err error, p *client.Problem) *Failure {
 	return f
 }
 
-// field is the name of a field without the part of the request that it came in.
+// field returns the field name in location without the prefix that names the part of the request. For example,
+// "body.name" becomes "name".
 func field(location string) string {
 	_, name, ok := strings.Cut(location, ".")
 	if !ok {
@@ -188,8 +191,9 @@ func fieldText(e client.FieldError) string {
 	return text + " " + e.Message
 }
 
-// Unpaid explains why money was not moved, or that it may have been: then another try has
-// to be the same, with its key.
+// Unpaid returns the error for a failed payment request. If the payment was certainly not made, it prefixes err with
+// what. If the outcome is unknown, it warns that the money may have been moved and suggests the command line in again,
+// which must repeat the same request with the same idempotency key.
 func Unpaid(what string, err error, again string) error {
 	if !client.InDoubt(err) {
 		return fmt.Errorf("%s: %w", what, err)
@@ -201,7 +205,7 @@ func Unpaid(what string, err error, again string) error {
 	}
 }
 
-// Once are the flags that make a payment the same one as before.
+// Once returns the --key and --memo flags that a retry needs in order to be recognised as the same payment.
 func Once(key, memo string) string {
 	flags := " --key " + settings.Quote(key)
 	if memo != "" {
@@ -210,7 +214,8 @@ func Once(key, memo string) string {
 	return flags
 }
 
-// NotFound takes a 404 out of an error when an object may be missing.
+// NotFound filters the error of a request for an object that may be missing. It returns true and nil if allowed is true
+// and err is a not-found error (404). Otherwise it returns false and err.
 func NotFound(err error, allowed bool) (bool, error) {
 	if allowed && IsNotFound(err) {
 		return true, nil
@@ -228,7 +233,8 @@ func IsNotFound(err error) bool {
 	return errors.As(err, &f) && strings.HasSuffix(f.What, "is not there")
 }
 
-// Exists refuses to create what is there.
+// Exists returns the error for an attempt to create an object that already exists. The argument next tells the user
+// what to do instead.
 func Exists(kind, id, next string) error {
 	return &Failure{Code: ExitFailed, What: fmt.Sprintf("%s %q is there already", kind, id), Why: "nothing was changed", Next: next}
 }

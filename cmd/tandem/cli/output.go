@@ -10,7 +10,7 @@ import (
 	"tandem/node/client"
 )
 
-// OrNothing leaves a length of time out when there is none.
+// OrNothing returns s, or nil if s is zero, so that the output omits a zero duration.
 func OrNothing(s client.Seconds) any {
 	if s == 0 {
 		return nil
@@ -18,7 +18,7 @@ func OrNothing(s client.Seconds) any {
 	return s
 }
 
-// OrNone leaves a number out when it is 0.
+// OrNone returns n, or nil if n is 0, so that the output omits a zero.
 func OrNone(n uint64) any {
 	if n == 0 {
 		return nil
@@ -26,17 +26,17 @@ func OrNone(n uint64) any {
 	return n
 }
 
-// Change is what a mutating command did: what changed, at which index, and how
-// to undo it.
+// Change describes the result of a command that modifies the cluster: what changed, at which log index, and how to undo
+// the change.
 type Change struct {
-	What    string            `json:"what"` // account "acme" created
+	What    string            `json:"what"` // a summary, for example: account "acme" created
 	Index   uint64            `json:"index"`
 	Changes []settings.Change `json:"changes,omitempty"`
 	Undo    string            `json:"undo,omitempty"`
-	Object  any               `json:"object,omitempty"` // the API's answer
+	Object  any               `json:"object,omitempty"` // the API's response
 }
 
-// Changed prints a change.
+// Changed prints c in the selected output format. It prints nothing if --quiet is set.
 func (a *Session) Changed(c Change) error {
 	p := a.Printer()
 	switch {
@@ -59,13 +59,12 @@ func (a *Session) Changed(c Change) error {
 	return err
 }
 
-// Unchanged says that nothing had to be done.
+// Unchanged tells the user that the command had nothing to change.
 func (a *Session) Unchanged(format string, args ...any) error {
 	return a.Say("%s: nothing to change\n", fmt.Sprintf(format, args...))
 }
 
-// Say prints a line for people, which --quiet and the formats for programs leave
-// out.
+// Say prints a message for the user. It prints nothing if --quiet is set or the output format is machine-readable.
 func (a *Session) Say(format string, args ...any) error {
 	if a.Flags.Quiet || a.Flags.Format != render.Table {
 		return nil
@@ -74,7 +73,7 @@ func (a *Session) Say(format string, args ...any) error {
 	return err
 }
 
-// changeLines prints what fields were and are, a line each.
+// changeLines formats the old and new value of each changed field, one field per line.
 func changeLines(changes []settings.Change) string {
 	var b strings.Builder
 	width := 0
@@ -95,7 +94,7 @@ func Shown(s string) string {
 	return s
 }
 
-// Count is a number of things: "1 node", "12 904 nodes".
+// Count formats n followed by the singular or plural of thing, for example "1 node" or "12 904 nodes".
 func Count[N int | uint64](n N, thing string) string {
 	if n != 1 {
 		thing += "s"
@@ -103,7 +102,8 @@ func Count[N int | uint64](n N, thing string) string {
 	return render.Group(fmt.Sprint(n)) + " " + thing
 }
 
-// Collect reads all items of a list, at most limit; 0: all.
+// Collect returns up to limit items from the iterator each, or all items if limit is 0. It stops at the first error and
+// returns that error.
 func Collect[T any](limit int, each func(func(T, error) bool)) ([]T, error) {
 	var out []T
 	for item, err := range each {
@@ -128,10 +128,11 @@ func Listing[T any](a *Session, items []T, limit int, columns []render.Column[T]
 	return err
 }
 
-// maxPage is the most items that the API gives at once.
+// maxPage is the maximum number of items that the API returns in one page.
 const maxPage = 1000
 
-// Page asks for as many items at once as will be printed.
+// Page returns the paging options for fetching limit items. It requests the API's largest page if limit is 0 (no limit)
+// or exceeds that page size.
 func Page(limit int) client.Page {
 	if limit <= 0 || limit > maxPage {
 		return client.Page{Limit: maxPage}
@@ -139,7 +140,7 @@ func Page(limit int) client.Page {
 	return client.Page{Limit: limit}
 }
 
-// Col is a column of a table.
+// Col returns a table column with the given heading, whose cells are computed by value.
 func Col[T any](head string, value func(T) any) render.Column[T] {
 	return render.Column[T]{Head: head, Value: value}
 }

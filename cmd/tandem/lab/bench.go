@@ -26,7 +26,7 @@ func (a commands) benchCommand() *cobra.Command {
 	each := f.Duration("each", 10*time.Second, "length of a step")
 	rounds := f.Int("rounds", 1, "go through the steps of calls so often and add them up, on a machine whose speed drifts")
 	talk := f.Duration("talk", time.Second, "talk time of each call")
-	cli.AliasFlags(cmd, map[string]string{"hold": "talk"}) // hold time, as VOS3000 says
+	cli.AliasFlags(cmd, map[string]string{"hold": "talk"}) // VOS3000 calls the talk time "hold time"
 	rtp := f.Bool("rtp", false, "with voice")
 	rates := f.Float64Slice("events", nil, "measure commands without calls at these rates, such as 300,1000,3000")
 	held := f.Int("held", 1000, "calls held at once to measure memory; 0: none")

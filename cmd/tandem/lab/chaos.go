@@ -51,7 +51,8 @@ func (a commands) chaosListCommand() *cobra.Command {
 	}
 }
 
-// chaosOptions say where the results go.
+// chaosOptions holds the flags of a chaos run: the result files, the overrides of the scenario, and the cluster to
+// test.
 type chaosOptions struct {
 	html, json, junit string
 	duration          time.Duration
@@ -138,7 +139,8 @@ func (a commands) chaosRun(ctx context.Context, name string, o chaosOptions) err
 	return a.chaosVerdict(result, o)
 }
 
-// chaosVerdict prints and writes what came out.
+// chaosVerdict prints the result of a chaos run and writes the requested report files. It returns an error with
+// [cli.ExitBreached] if a threshold was breached.
 func (a commands) chaosVerdict(r game.Result, o chaosOptions) error {
 	for _, file := range []struct {
 		name  string
@@ -169,7 +171,7 @@ func (a commands) chaosVerdict(r game.Result, o chaosOptions) error {
 	return nil
 }
 
-// marks are put before thresholds that were kept and breached.
+// marks returns the symbols that are printed before a threshold that was met (good) or breached (bad).
 func (a commands) marks(p render.Printer) (good, bad string) {
 	if a.Unicode {
 		return p.Good("✓"), p.Bad("✗")
@@ -185,14 +187,15 @@ func writeFile(name string, write func(io.Writer) error) error {
 	return errors.Join(write(f), f.Close())
 }
 
-// chaosDir is where runs write down what they may have broken.
+// chaosDir returns the directory in which chaos runs record the faults that may need to be undone. It creates the
+// directory if necessary.
 func chaosDir() (string, error) {
 	dir := filepath.Join(os.TempDir(), fmt.Sprintf("tandem-chaos.%d", os.Getuid()))
 	return dir, os.MkdirAll(dir, 0o700)
 }
 
-// withHealer starts a healer, which mends everything when this process ends without
-// release, or after the time limit.
+// withHealer starts a healer process, which undoes all faults when limit has passed, or when this process exits without
+// calling the returned release function.
 func withHealer(exe string, limit time.Duration) (*live.Safety, func(), error) {
 	dir, err := chaosDir()
 	if err != nil {
@@ -204,7 +207,7 @@ func withHealer(exe string, limit time.Duration) (*live.Safety, func(), error) {
 		return nil, nil, err
 	}
 	cmd := exec.Command(exe, "chaos", "healer", path)
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // Ctrl-C is for us
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // keep Ctrl-C from reaching the healer
 	alive, err := cmd.StdinPipe()
 	if err == nil {
 		err = cmd.Start()
@@ -213,7 +216,7 @@ func withHealer(exe string, limit time.Duration) (*live.Safety, func(), error) {
 		return nil, nil, errors.Join(fmt.Errorf("healer: %w", err), safety.Done())
 	}
 	return safety, func() {
-		_ = safety.Done() // the healer finds nothing to mend
+		_ = safety.Done() // leaves the healer no faults to undo
 		_ = alive.Close()
 		_ = cmd.Wait()
 	}, nil
@@ -226,7 +229,7 @@ func (a commands) chaosHealerCommand() *cobra.Command {
 	}
 }
 
-// runs lists the files of runs that have not ended well.
+// runs returns the files of the chaos runs that are still in progress or did not end cleanly.
 func runs() ([]string, error) {
 	dir, err := chaosDir()
 	if err != nil {

@@ -20,7 +20,7 @@ import (
 	"tandem/node/host/faults"
 )
 
-// stagingOptions say how a cluster is struck that others run.
+// stagingOptions holds the flags for injecting faults into an existing cluster that this command did not start.
 type stagingOptions struct {
 	on            bool
 	reason        string
@@ -38,7 +38,8 @@ func (o *stagingOptions) bind(f *pflag.FlagSet) {
 	f.Uint16Var(&o.port, "sip-port", 5060, "staging: where the nodes take calls")
 }
 
-// staging looks at the cluster that is to be struck; nil: one of our own is.
+// staging checks that the cluster at --addr allows fault injection, and returns the configuration for a run against
+// that cluster. It returns nil without --staging, in which case the run starts its own cluster.
 func (a commands) staging(ctx context.Context, o stagingOptions) (*game.Staging, error) {
 	if !o.on {
 		return nil, nil
@@ -80,8 +81,8 @@ func (a commands) staging(ctx context.Context, o stagingOptions) (*game.Staging,
 	return s, nil
 }
 
-// strikable asks each address which node it is, and whether it may be broken: with a
-// game without faults. All nodes of the cluster have to be among them.
+// strikable returns the nodes at the --addr addresses, sorted by name. It checks that each node allows fault injection
+// by sending it a game with no faults. It returns an error unless the addresses cover every node of the cluster.
 func (a commands) strikable(ctx context.Context, port uint16) ([]local.Member, error) {
 	var members []local.Member
 	var homes client.List[client.ServiceAddress]
@@ -121,7 +122,7 @@ func (a commands) strikable(ctx context.Context, port uint16) ([]local.Member, e
 	return members, nil
 }
 
-// healStaging ends every game at the nodes.
+// healStaging ends all chaos games on the nodes at --addr, which undoes their faults.
 func (a commands) healStaging(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, a.Flags.Timeout)
 	defer cancel()
@@ -141,7 +142,8 @@ func (a commands) healStaging(ctx context.Context) error {
 	return a.Say("healed %d nodes\n", len(a.Flags.Addrs))
 }
 
-// chaosFreezeCommand is how a node freezes itself: somebody else has to thaw it.
+// chaosFreezeCommand returns the hidden command that a node runs to freeze itself. A separate process is needed because
+// a stopped process cannot resume itself.
 func (a commands) chaosFreezeCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "freeze PID FOR", Args: cobra.ExactArgs(2), Hidden: true, Short: "Stop a process for a time",

@@ -23,7 +23,7 @@ func (a commands) demoCommand() *cobra.Command {
 	duration := f.Duration("duration", time.Minute, "of the whole demo")
 	cps := f.Float64("cps", 10, "new calls a second")
 	talk := f.Duration("talk", 4*time.Second, "talk time of each call")
-	cli.AliasFlags(cmd, map[string]string{"hold": "talk"}) // hold time, as VOS3000 says
+	cli.AliasFlags(cmd, map[string]string{"hold": "talk"}) // VOS3000 calls the talk time "hold time"
 	rates := f.Int("rates", 2000, "rows in each rate table")
 	keep := f.Bool("keep", false, "kill nothing and stay up until Ctrl-C, with a simulated day of history for the console")
 	dir := f.String("dir", "", "keep the nodes' files below this directory")
@@ -56,7 +56,7 @@ func (a commands) demoCommand() *cobra.Command {
 	return cmd
 }
 
-// minDemo leaves an election and a restart their time.
+// minDemo is the minimum duration of the demo. It allows enough time for a leader election and a node restart.
 const minDemo = 20 * time.Second
 
 func (a commands) verdict(v demo.Verdict, assert bool) error {

@@ -42,7 +42,7 @@ func (a commands) loadRunCommand() *cobra.Command {
 	f.IntVar(&o.calls, "calls", 100, "calls in all; 0: until interrupted")
 	f.IntVar(&o.most, "max-live", 0, "most calls at once; 0: no limit")
 	f.DurationVar(&o.talk, "talk", 10*time.Second, "talk time; 0: until the switch ends the call")
-	cli.AliasFlags(cmd, map[string]string{"hold": "talk"}) // hold time, as VOS3000 says
+	cli.AliasFlags(cmd, map[string]string{"hold": "talk"}) // VOS3000 calls the talk time "hold time"
 	f.StringVar(&o.caller, "caller", "", "number of all callers; default: another one each")
 	f.StringVar(&o.callee, "callee", "8613", "what called numbers begin with")
 	f.IntVar(&o.limits.failed, "max-failed", 0, "calls that may stay unanswered, be cut by the switch, or lose their BYE")
@@ -82,7 +82,7 @@ type loadOptions struct {
 type loadLimits struct {
 	failed     int
 	setup, gap time.Duration
-	loss       float64 // percent
+	loss       float64 // maximum RTP packet loss, in percent
 }
 
 func (o *loadOptions) bind(f *pflag.FlagSet) {
@@ -91,7 +91,7 @@ func (o *loadOptions) bind(f *pflag.FlagSet) {
 	f.BoolVar(&o.anywhere, "anywhere", false, "use addresses beyond loopback and network namespaces of their own")
 }
 
-// listenUDP opens the load's sockets.
+// listenUDP opens a UDP socket for the test callers or the test carrier.
 func listenUDP(a netip.AddrPort) (net.PacketConn, error) {
 	return net.ListenUDP("udp", net.UDPAddrFromAddrPort(a))
 }
@@ -139,7 +139,8 @@ func (a commands) loadRun(ctx context.Context, o loadOptions) error {
 	return nil
 }
 
-// judge holds a report against the limits that were set.
+// judge compares the report with the limits and returns one result per limit. The number of failed calls is always
+// checked; the other limits are checked only if they are set.
 func (l *loadLimits) judge(r load.Report) []game.Threshold {
 	failed := r.Failed() + r.Cut + r.ByesLost
 	out := []game.Threshold{{Name: "failed calls", Value: fmt.Sprint(failed), Limit: fmt.Sprintf("≤ %d", l.failed), OK: failed <= l.failed}}
@@ -182,7 +183,8 @@ func (o loadOptions) callers() (load.CallersConfig, error) {
 	return cfg, nil
 }
 
-// address reads an address that load may be sent from or to.
+// address parses text, the value of the named flag, as a source or destination of test traffic. It rejects a
+// non-loopback address unless --anywhere is set or the process has its own network namespace.
 func (o *loadOptions) address(flag, text string) (netip.AddrPort, error) {
 	a, err := netip.ParseAddrPort(text)
 	if err != nil {
@@ -197,15 +199,14 @@ func (o *loadOptions) address(flag, text string) (netip.AddrPort, error) {
 	return a, nil
 }
 
-// ownNetwork says whether this process has a network of its own: another one than
-// the first process of the machine.
+// ownNetwork reports whether this process runs in a different network namespace than process 1.
 func ownNetwork() bool {
 	own, err := os.Readlink("/proc/self/ns/net")
 	first, other := os.Readlink("/proc/1/ns/net")
 	return errors.Join(err, other) == nil && own != first
 }
 
-// startCarrier answers calls until stop is called.
+// startCarrier starts a test carrier, which answers calls until stop is called.
 func startCarrier(ctx context.Context, o loadOptions) (carrier *load.Carrier, stop func() error, err error) {
 	addr, err := o.address("carrier", o.carrier)
 	if err != nil {
@@ -215,7 +216,7 @@ func startCarrier(ctx context.Context, o loadOptions) (carrier *load.Carrier, st
 	if err != nil {
 		return nil, nil, err
 	}
-	// The carrier outlives an interrupt: calls in progress are still to be ended.
+	// The carrier keeps running after an interrupt, because the calls in progress still have to be ended.
 	running, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	done := make(chan error, 1)
 	go func() { done <- carrier.Run(running) }()
@@ -225,7 +226,7 @@ func startCarrier(ctx context.Context, o loadOptions) (carrier *load.Carrier, st
 	}, nil
 }
 
-// loadAnswer is a carrier by itself.
+// loadAnswer runs a test carrier without callers until ctx is done, and then prints the carrier's call counts.
 func (a commands) loadAnswer(ctx context.Context, o loadOptions) error {
 	carrier, stop, err := startCarrier(ctx, o)
 	if err != nil {
@@ -264,7 +265,8 @@ func reportColumns() []render.Column[load.Report] {
 	}
 }
 
-// refusals counts final statuses: "3 x 402, 1 x no answer".
+// refusals formats the number of unanswered calls for each final SIP status, for example "1 x silence, 3 x 402".
+// "silence" counts the calls that got no final response.
 func refusals(r load.Report) any {
 	var parts []string
 	for status, n := range r.Refused {

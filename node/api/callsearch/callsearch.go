@@ -1,6 +1,6 @@
 // Package callsearch matches live calls against search words and sorts the matches.
 //
-// It does not decide which side of a call the caller may search. Collect a [Match] for each matching call, then order
+// It does not decide which side of a call the API user may search. Collect a [Match] for each matching call, then order
 // the visible rows with [SortWindow].
 package callsearch
 
@@ -15,11 +15,11 @@ import (
 	"tandem/node/api/view"
 )
 
-// Batch is about as many calls as stay in the processor's first cache.
+// Batch is the approximate number of calls that fit in the processor's L1 cache.
 const Batch = 64
 
-// Prefetch reads what matching is about to need. A search mostly waits for memory, and in
-// so short a loop the processor waits for many calls at once. That halves its time.
+// Prefetch loads the fields that a search reads into the processor's cache. A search spends most of its time waiting
+// for memory, and this short loop lets the processor load many calls in parallel, which halves the search time.
 func Prefetch(calls []*calls.Call) {
 	sum := 0
 	for _, c := range calls {
@@ -40,8 +40,9 @@ func (a *Match) before(b *Match) bool {
 	return a.Started < b.Started || a.Started == b.Started && bytes.Compare(a.ID[:], b.ID[:]) < 0
 }
 
-// SortWindow puts into the places from up to until what a full sort would put there. It is a
-// quicksort that skips the partitions outside them, and so takes linear time for one screen.
+// SortWindow partially sorts m, so that the positions from (inclusive) to until (exclusive) hold the same matches as
+// after a full sort. It is a quicksort that skips the partitions outside that range, and so takes linear time for one
+// screen of rows.
 func SortWindow(m []Match, from, until int) {
 	if len(m) < 2 || until <= 0 || from >= len(m) {
 		return

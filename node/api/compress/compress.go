@@ -12,13 +12,13 @@ import (
 	"tandem/node/client"
 )
 
-// Handler shrinks the JSON that signed-in users read, since the console polls and may be
-// on a slow link. Programs are spared the CPU. The session is left out: its answer has a
-// secret, which the length of a compressed answer could give away. tickets is the prefix of the bearer tokens
-// of signed-in users.
+// Handler compresses the JSON responses to GET requests of signed-in users, because the console polls and may be on a
+// slow link. Responses to programs that use API tokens are not compressed, to save CPU time. The session response is
+// not compressed either, because it contains a secret that the compressed length could reveal. tickets is the prefix of
+// the bearer tokens of signed-in users.
 func Handler(next http.Handler, tickets string) http.Handler {
 	pool := &sync.Pool{New: func() any {
-		w, _ := gzip.NewWriterLevel(nil, gzip.BestSpeed) // the level is valid
+		w, _ := gzip.NewWriterLevel(nil, gzip.BestSpeed) // cannot fail, because the compression level is valid
 		return w
 	}}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -29,13 +29,14 @@ func Handler(next http.Handler, tickets string) http.Handler {
 		}
 		c := &compressor{ResponseWriter: w, pool: pool}
 		if next.ServeHTTP(c, r); c.gzip != nil {
-			_ = c.gzip.Close() // the client went away: nobody to tell
+			_ = c.gzip.Close() // fails only if the client has disconnected
 			pool.Put(c.gzip)
 		}
 	})
 }
 
-// compressor decides by the headers of an answer, so files and event streams pass as they are.
+// compressor is a ResponseWriter that compresses only successful JSON responses. It decides by the response headers, so
+// files and event streams pass through unchanged.
 type compressor struct {
 	http.ResponseWriter
 	pool *sync.Pool
@@ -59,5 +60,5 @@ func (c *compressor) Write(p []byte) (int, error) {
 	return c.ResponseWriter.Write(p)
 }
 
-// Unwrap is for [http.ResponseController].
+// Unwrap returns the underlying writer for [http.ResponseController].
 func (c *compressor) Unwrap() http.ResponseWriter { return c.ResponseWriter }

@@ -1,6 +1,6 @@
-// Package limit limits the request rates of the API's callers and counts the requests that met a limit.
+// Package limit limits the request rate of each API client and counts the requests that were rejected by a limit.
 //
-// Its counts belong to one node and are not replicated. Ask [Rates.Allow] before serving a request.
+// Its counters are local to one node and are not replicated. Call [Rates.Allow] before serving a request.
 package limit
 
 import (
@@ -15,21 +15,21 @@ import (
 	"tandem/node/api/problem"
 )
 
-// Rates are the request rates of tokens, users or sources on this node.
+// Rates limits the request rate of each token, user or source address on this node.
 type Rates struct {
 	rate  rate.Limit
 	burst int
 
-	mu sync.Mutex // of
+	mu sync.Mutex // guards the map below
 	of map[string]*rate.Limiter
 }
 
-// NewRates returns limits that give each caller the rate r and the given burst.
+// NewRates returns a limiter that allows each API client r requests per second, with the given burst size.
 func NewRates(r rate.Limit, burst int) *Rates {
 	return &Rates{rate: r, burst: burst, of: map[string]*rate.Limiter{}}
 }
 
-// Allow takes one request from a token's share.
+// Allow reports whether a request by the given token is within its rate limit, and if so counts the request.
 func (l *Rates) Allow(token string, now time.Time) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -44,21 +44,22 @@ func (l *Rates) Allow(token string, now time.Time) bool {
 	return one.AllowN(now, 1)
 }
 
-// Limited counts the requests that have met a limit: of their size, of their rate, or of the
-// state. The zero value is ready for use.
+// Limited counts the requests that were rejected because they were too large, exceeded a rate limit, or would have
+// exceeded a size limit of the replicated state. The zero value is ready for use.
 type Limited struct {
 	mu     sync.Mutex // guards counts
 	counts map[[2]string]uint64
 }
 
-// Totals returns the counts by operation and code of the problem.
+// Totals returns the counts, keyed by operation ID and problem code.
 func (l *Limited) Totals() map[[2]string]uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return maps.Clone(l.counts)
 }
 
-// Count counts p if it is a rejection by a limit.
+// Count records p for the operation op if p is a rejection by a limit (HTTP status 413, 429 or 507). It does nothing if
+// l is nil.
 func (l *Limited) Count(op *huma.Operation, p *problem.Error) {
 	if l == nil || p.Status != http.StatusRequestEntityTooLarge && p.Status != http.StatusTooManyRequests && p.Status != http.StatusInsufficientStorage {
 		return
@@ -71,5 +72,6 @@ func (l *Limited) Count(op *huma.Operation, p *problem.Error) {
 	l.counts[[2]string{op.OperationID, p.Code}]++
 }
 
-// maxLimited bounds the rates that are remembered. Beyond it all are forgotten.
+// maxLimited is the maximum number of callers whose request rates are tracked. When it is reached, all limiters are
+// discarded.
 const maxLimited = 10_000

@@ -15,28 +15,29 @@ import (
 	"tandem/node/client"
 )
 
-// Once says of an operation that it must not happen twice by a retry.
+// Once adds to an operation's description that it requires an Idempotency-Key, so that a retry does not execute it
+// twice.
 func Once(op huma.Operation) huma.Operation {
 	op.Description += "Needs an Idempotency-Key: a retry with the same key gets the first answer, another request with it is refused."
 	return op
 }
 
-// Tagged puts an operation into a section of the document.
+// Tagged returns op with the given tag, which selects the operation's section in the OpenAPI document.
 func Tagged(tag string, op huma.Operation) huma.Operation {
 	op.Tags = []string{tag}
 	return op
 }
 
-// What an operation's metadata says: the roles that may use it, and that its
-// answer is this node's own view, for which the leader need not be asked.
+// Keys of an operation's metadata. MetaRoles lists the roles that may use the operation. MetaLocal marks an operation
+// that answers from this node's own view, without asking the leader.
 const (
 	MetaRoles  = "roles"
 	MetaLocal  = "local"
-	MetaCookie = "cookie" // the cookie of a session is proof enough
+	MetaCookie = "cookie" // a session cookie is sufficient authentication
 )
 
-// Operation describes one operation: any of the roles may use it, and the
-// administrator; without roles everybody with a token may.
+// Operation describes an API operation that administrators and the given roles may use. If no roles are given, any
+// authenticated caller may use it.
 func Operation(api huma.API, method, path, id, summary string, roles ...string) huma.Operation {
 	schema := api.OpenAPI().Components.Schemas.Schema(reflect.TypeFor[client.Problem](), true, "Problem")
 	return huma.Operation{
@@ -50,12 +51,12 @@ func Operation(api huma.API, method, path, id, summary string, roles ...string) 
 	}
 }
 
-// Document is the OpenAPI document, made once.
+// Document is the OpenAPI document, rendered once as JSON.
 type Document struct{ json []byte }
 
 // NewDocument renders the document. Call it after all operations are registered.
 func NewDocument(o *huma.OpenAPI) (*Document, error) {
-	// huma's own error type is never sent: server.finish translates it.
+	// The API never sends huma's own error type, because server.finish converts it into a problem.
 	schemas := o.Components.Schemas.Map()
 	delete(schemas, "ErrorModel")
 	delete(schemas, "ErrorDetail")
@@ -63,13 +64,13 @@ func NewDocument(o *huma.OpenAPI) (*Document, error) {
 	return &Document{json: append(b, '\n')}, err
 }
 
-// Serve sends the document.
+// Serve writes the OpenAPI document as the HTTP response.
 func (d *Document) Serve(w http.ResponseWriter, _ *http.Request) {
 	w.Header().Set("Content-Type", "application/openapi+json")
-	_, _ = w.Write(d.json) // the client went away: nobody to tell
+	_, _ = w.Write(d.json) // fails only if the client has disconnected
 }
 
-// BodyOf describes a required request body.
+// BodyOf returns the description of a required request body with the given content type and schema.
 func BodyOf(contentType string, s *huma.Schema) *huma.RequestBody {
 	return &huma.RequestBody{Required: true, Content: map[string]*huma.MediaType{contentType: {Schema: s}}}
 }

@@ -14,14 +14,14 @@ import (
 	"tandem/node/client"
 )
 
-// BadField is a problem with one field of a request.
+// BadField returns a 422 problem for one invalid field of a request.
 func BadField(location, value, format string, args ...any) *Error {
 	var f Fields
 	f.Add(location, value, format, args...)
 	return f.refusal()
 }
 
-// Fields collects what is wrong with the fields of a request.
+// Fields collects the validation errors of a request's fields.
 type Fields struct{ errs []client.FieldError }
 
 // Add records that the field at location has an invalid value.
@@ -29,7 +29,7 @@ func (f *Fields) Add(location, value, format string, args ...any) {
 	f.errs = append(f.errs, client.FieldError{Location: location, Message: fmt.Sprintf(format, args...), Value: value})
 }
 
-// refusal returns what is wrong in all, or nil.
+// refusal returns a 422 problem that lists all invalid fields, or nil if there are none.
 func (f *Fields) refusal() *Error {
 	if len(f.errs) == 0 {
 		return nil
@@ -43,7 +43,7 @@ func (f *Fields) refusal() *Error {
 	return p
 }
 
-// Err returns the problem with all invalid fields, or nil if there is none.
+// Err returns a 422 problem that lists all invalid fields, or nil if no field is invalid.
 func (f *Fields) Err() error {
 	if p := f.refusal(); p != nil {
 		return p
@@ -51,8 +51,8 @@ func (f *Fields) Err() error {
 	return nil
 }
 
-// Error is a problem as handlers return it: huma takes status, content type
-// and headers from its methods.
+// Error is the error that API handlers return. Its methods give huma the status, content type and headers of the
+// response.
 type Error struct{ client.Problem }
 
 // Error implements error.
@@ -80,10 +80,10 @@ func (r *Error) WithHint(format string, args ...any) *Error {
 }
 
 const (
-	// MediaType is the content type of a problem.
+	// MediaType is the content type of a problem response.
 	MediaType = "application/problem+json"
-	// problemBase and the code make a problem's type, a reference that never
-	// changes (RFC 9457 section 3.1.1).
+	// problemBase, followed by the problem code, forms the type of a problem, which is a stable URI reference (RFC 9457
+	// section 3.1.1).
 	problemBase = "/problems/"
 )
 
@@ -95,12 +95,12 @@ func New(status int, code, format string, args ...any) *Error {
 	}}
 }
 
-// NotFound is a 404 for an object.
+// NotFound returns a 404 problem for the object that format and args describe.
 func NotFound(format string, args ...any) *Error {
 	return New(http.StatusNotFound, client.CodeNotFound, "%s is not there", fmt.Sprintf(format, args...))
 }
 
-// FromResult turns a refusal of the state machine into a problem.
+// FromResult converts the result of a command that the state machine rejected into a problem.
 func FromResult(r fsm.Result) *Error {
 	status := http.StatusConflict
 	switch r.Code {
@@ -134,7 +134,7 @@ func FromResult(r fsm.Result) *Error {
 		p.Detail = "a bound of the state is reached: " + detail
 		p.WithHint("delete what is not needed any more")
 	case core.Invalid:
-		// "field: reason" is how the state machine names what is wrong.
+		// The state machine reports an invalid field in the form "field: reason".
 		if field, reason, ok := strings.Cut(detail, ": "); ok && !strings.ContainsAny(field, " \"") {
 			p.Errors = []client.FieldError{{Location: "body." + field, Message: reason}}
 		}

@@ -9,10 +9,11 @@ import (
 	"tandem/node/client"
 )
 
-// Branch is the agent that an answer is redacted for.
+// Branch is the account ID of the reseller for which a response is redacted.
 type Branch string
 
-// Redact leaves out carriers, costs, the provider's notes, and all that is above the agent.
+// Redact removes from a response the carriers, the costs, the provider's notes, and everything above the reseller in
+// the account hierarchy. It returns an error for a type that it does not know.
 func (agent Branch) Redact(body any) (any, error) {
 	switch b := body.(type) {
 	case client.Account:
@@ -40,7 +41,7 @@ func (agent Branch) Redact(body any) (any, error) {
 	case client.List[client.Transfer]:
 		replaceEach(b.Items, Portal{}.transfer)
 	case client.List[client.CDR]:
-		b.Items = slices.DeleteFunc(b.Items, func(r client.CDR) bool { // of a customer's time with another seller
+		b.Items = slices.DeleteFunc(b.Items, func(r client.CDR) bool { // calls made while the customer had another seller
 			return !r.Answered.IsZero() && r.Account != string(agent) && agent.place(&r) < 0
 		})
 		replaceEach(b.Items, agent.cdr)
@@ -54,7 +55,7 @@ func (agent Branch) Redact(body any) (any, error) {
 	return body, nil
 }
 
-// Portal is the agent as a customer, who sees the customer's side of its calls.
+// Portal returns the reseller's view as a customer, which shows only the customer's side of its calls.
 func (agent Branch) Portal() Portal { return Portal{&ledger.Account{ID: string(agent)}} }
 
 func (Branch) account(a client.Account) client.Account {
@@ -80,7 +81,7 @@ func (Branch) gateway(g client.MappingGateway) client.MappingGateway {
 }
 
 func (Branch) payment(p client.PaymentRecord) client.PaymentRecord {
-	p.Actor = "" // half of a login
+	p.Actor = "" // a user name is half of the login credentials
 	return p
 }
 

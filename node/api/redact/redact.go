@@ -1,7 +1,7 @@
-// Package redact removes from the API's answers what resellers and portal users must not see.
+// Package redact removes from API responses the data that resellers and portal users must not see.
 //
 // It rejects every type that it does not list, so a new object stays hidden until it is added here. The API passes each
-// answer through [Branch.Redact] for a reseller and through [Portal.Redact] for a portal user.
+// response through [Branch.Redact] for a reseller and through [Portal.Redact] for a portal user.
 package redact
 
 import (
@@ -12,13 +12,13 @@ import (
 	"tandem/node/client"
 )
 
-// Portal is the account that a customer's or carrier's own people are confined to. This
-// file lists the objects and fields that they get, so whatever the API gains
-// stays hidden from them until it is added here.
+// Portal is the customer or carrier account to which a portal user is restricted. Its methods list the objects and
+// fields that the user may see, so anything new in the API stays hidden until it is added to them.
 type Portal struct{ *ledger.Account }
 
-// Redact leaves in an answer only the portal user's own side of the business. A customer learns nothing about
-// carriers and costs, and a carrier nothing about customers. It returns an error for a type that it does not know.
+// Redact removes from a response everything except the portal user's own side of the business. A customer sees nothing
+// about carriers and costs, and a carrier sees nothing about customers. Redact returns an error for a type that it does
+// not know.
 func (p Portal) Redact(body any) (any, error) {
 	switch b := body.(type) {
 	case client.Account:
@@ -71,7 +71,7 @@ func (Portal) phone(p client.Phone) client.Phone {
 
 func (p Portal) call(c client.Call) client.Call {
 	if p.Type == ledger.Vendor {
-		if c.Vendor != p.ID { // it has just hunted on to another carrier
+		if c.Vendor != p.ID { // the call has just failed over to another carrier
 			return client.Call{ID: c.ID, State: c.State}
 		}
 		return client.Call{
@@ -101,7 +101,7 @@ func (p Portal) cdr(r client.CDR) client.CDR {
 		out.Tax, out.TaxRate = r.Tax, r.TaxRate
 		return out
 	}
-	// The caller is left out: the record has the number even where it was withheld from the carrier.
+	// The calling number is omitted, because the CDR contains it even if it was withheld from the carrier.
 	out.Vendor, out.Egress, out.EgressAddr, out.SIPCallIDB, out.MediaB = r.Vendor, r.Egress, r.EgressAddr, r.SIPCallIDB, r.MediaB
 	out.Callee, out.SentCallee = r.SentCallee, r.SentCallee
 	out.CostRate, out.Cost, out.CostCurrency = r.CostRate, r.Cost, r.CostCurrency
@@ -119,6 +119,6 @@ func (p Portal) traffic(t client.Traffic) client.Traffic {
 }
 
 func (Portal) transfer(t client.Transfer) client.Transfer {
-	t.Actor = "" // half of a colleague's login
+	t.Actor = "" // a user name is half of the login credentials
 	return t
 }

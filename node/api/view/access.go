@@ -15,7 +15,8 @@ import (
 	"tandem/node/client"
 )
 
-// SettingChanges shows the settings that a change has touched.
+// SettingChanges lists the settings that a change affected, with their old and new values. withheld holds the numbers
+// of the fields whose values were not recorded because they are secret or too long.
 func SettingChanges(was, is schema.Fields, withheld []uint16) (out []client.FieldChange) {
 	text := func(f *schema.Field) string {
 		if !f.IsSet() {
@@ -36,7 +37,8 @@ func SettingChanges(was, is schema.Fields, withheld []uint16) (out []client.Fiel
 	return out
 }
 
-// AuditAction is what was done, in a word.
+// AuditAction returns the action of an audit entry for display: "create", "change", "remove", or else the command's
+// name as lower-case words.
 func AuditAction(a *access.Audited) string {
 	name := a.Action.String()
 	switch {
@@ -57,7 +59,8 @@ func AuditAction(a *access.Audited) string {
 	return words.String()
 }
 
-// CommandFields writes what a command says.
+// CommandFields adds the non-zero fields of a command to out as text, keyed by lower-case field name. It omits call IDs
+// and byte slices.
 func CommandFields(out map[string]string, command reflect.Value) {
 	for i := range command.NumField() {
 		v, name := command.Field(i), strings.ToLower(command.Type().Field(i).Name)
@@ -67,7 +70,7 @@ func CommandFields(out map[string]string, command reflect.Value) {
 				out[name] = x.String()
 			}
 			continue
-		case calls.Dial: // a callback has two
+		case calls.Dial: // a callback has two Dials, so their keys need a prefix
 			dial := map[string]string{}
 			CommandFields(dial, v)
 			for field, value := range dial {
@@ -88,7 +91,7 @@ func CommandFields(out map[string]string, command reflect.Value) {
 // AuditHash returns the hash of an audit entry in hexadecimal.
 func AuditHash(a *access.Audited) string { return fmt.Sprintf("%x", a.Hash()) }
 
-// Token converts an API token, without its secret.
+// Token converts an API token to its API representation, without the secret.
 func Token(t *access.Token) client.Token {
 	out := client.Token{ID: t.ID, Name: t.Name, Role: t.Role, Agent: t.Agent, Expires: Time(t.Expires), Created: Time(t.Created), Scopes: t.Scopes}
 	for _, network := range t.Networks {
@@ -97,7 +100,8 @@ func Token(t *access.Token) client.Token {
 	return out
 }
 
-// UserStatus adds to out what the state tracks about a user.
+// UserStatus adds a user's sign-in status to out: whether a password and TOTP are set, the last sign-in, and the
+// sources that are locked out.
 func UserStatus(st *fsm.State, u *access.User, out *client.User) {
 	out.HasPassword, out.HasTOTP, out.LastSignIn = u.Password != "", u.TOTP != "", Time(u.LastSignIn)
 	for _, f := range u.Failures {

@@ -8,7 +8,7 @@ import (
 	"tandem/node/client"
 )
 
-// Dialled is the candidate that rings or answered, or nil.
+// Dialled returns the route candidate that is being tried or has answered, or nil if there is none.
 func Dialled(c *calls.Call) *calls.Candidate {
 	if int(c.Candidate) < len(c.Candidates) && c.State != calls.CallStarting {
 		return &c.Candidates[c.Candidate]
@@ -16,7 +16,7 @@ func Dialled(c *calls.Call) *calls.Candidate {
 	return nil
 }
 
-// Egress is the routing gateway that rings or answered.
+// Egress returns the ID of the routing gateway that is being tried or has answered, or "" if there is none.
 func Egress(c *calls.Call) string {
 	if k := Dialled(c); k != nil {
 		return k.Gateway
@@ -24,7 +24,7 @@ func Egress(c *calls.Call) string {
 	return ""
 }
 
-// Call converts a live call.
+// Call converts a live call to its API representation, with the duration and cost up to the current log time.
 func Call(st *fsm.State, c *calls.Call) client.Call {
 	at := st.At()
 	out := client.Call{
@@ -57,7 +57,8 @@ func showOwners(list []calls.Owner) []client.Owner {
 	return out
 }
 
-// showControl adds what orders have made of a call.
+// showControl adds to out the state that results from call control commands: the bridged and pending calls, the only
+// remaining party, and the sound that is playing.
 func showControl(c *calls.Call, at core.Time, out *client.Call) {
 	k := c.Controlled()
 	out.Peer, out.Pending = CallID(k.Peer), CallID(k.Pending)
@@ -72,7 +73,7 @@ func showControl(c *calls.Call, at core.Time, out *client.Call) {
 	}
 }
 
-// CDR converts a CDR, without its profit.
+// CDR converts a CDR to its API representation. It does not fill in the profit.
 func CDR(r *calls.CDR, serials core.Serials) client.CDR {
 	out := client.CDR{
 		Seq: serials.CDR(r.Seq), Index: r.Index, Call: CallID(r.Call), Peer: CallID(r.Peer), Amends: serials.CDR(r.Amends), Mode: r.Mode.String(), Account: r.Account, Vendor: r.Vendor,
@@ -143,7 +144,7 @@ func showAttempts(list []calls.Attempt) []client.Attempt {
 	return out
 }
 
-// Sound describes a sound, without its audio.
+// Sound converts a sound to its API representation, without the audio data.
 func Sound(n *calls.Sound) client.Sound {
 	return client.Sound{ID: n.ID, Length: client.Seconds(n.Length())}
 }

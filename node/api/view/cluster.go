@@ -9,8 +9,8 @@ import (
 	"tandem/node/client"
 )
 
-// NoteOwners adds what operators want to know of who owns what: whatever is not
-// as on a quiet day.
+// NoteOwners adds to out the call counts and any unusual ownership: nodes that are down or draining, and service
+// addresses that are not on their home node.
 func NoteOwners(out *client.Status, st *fsm.State) {
 	for _, m := range st.Members.List() {
 		n := Node(st, &m)
@@ -31,7 +31,7 @@ func NoteOwners(out *client.Status, st *fsm.State) {
 	}
 }
 
-// Node converts a member of the cluster.
+// Node converts a cluster member to its API representation.
 func Node(st *fsm.State, m *members.Member) client.Node {
 	n := client.Node{
 		Node: string(m.Node), Up: m.Up, Since: Time(m.Since), Witness: m.Witness, Incarnation: m.Incarnation,
@@ -49,7 +49,7 @@ func Node(st *fsm.State, m *members.Member) client.Node {
 	return n
 }
 
-// Address converts a service address.
+// Address converts a service address to its API representation.
 func Address(a *members.Address) client.ServiceAddress {
 	return client.ServiceAddress{
 		IP: a.IP, Public: a.Public, Move: cmp.Or(a.Move, members.MoveBind), Home: string(a.Home), Owner: string(a.Owner),
@@ -57,12 +57,12 @@ func Address(a *members.Address) client.ServiceAddress {
 	}
 }
 
-// parameterKinds are the names of kinds, in the order of fsm's constants.
+// parameterKinds returns the names of the kinds of system parameters, indexed by the value of the kind's constant.
 func parameterKinds() []string {
 	return []string{"", "flag", "count", "time", "money", "choice", "lengths", "networks", "zone", "name", "order"}
 }
 
-// Parameter converts a system parameter with its current value.
+// Parameter converts a system parameter to its API representation, including its current value.
 func Parameter(st *fsm.State, p *core.Parameter) client.Parameter {
 	value, set := st.ParameterValue(p.Name)
 	if !set {

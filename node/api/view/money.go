@@ -14,7 +14,7 @@ import (
 	"tandem/node/client"
 )
 
-// Transfer converts a ledger transfer.
+// Transfer converts a ledger transfer to its API representation.
 func Transfer(t *ledger.Transfer, serials core.Serials) client.Transfer {
 	return client.Transfer{
 		Seq: serials.Transfer(t.Seq), At: Time(t.At), Index: t.Index, Kind: t.Kind.String(), Debit: t.Debit, Credit: t.Credit,
@@ -22,7 +22,7 @@ func Transfer(t *ledger.Transfer, serials core.Serials) client.Transfer {
 	}
 }
 
-// Purchase converts a purchased package.
+// Purchase converts a purchased package to its API representation.
 func Purchase(p *ledger.Purchase) client.Purchase {
 	return client.Purchase{
 		ID: p.ID, Package: p.Package, Left: client.Seconds(billing.SecondsOf(p.Balance.Funds)),
@@ -39,7 +39,7 @@ func showPrepaid(list []ledger.Prepaid) []client.PackageUse {
 	return out
 }
 
-// Payment converts a payment.
+// Payment converts a payment to its API representation.
 func Payment(p *ledger.Payment) client.PaymentRecord {
 	return client.PaymentRecord{
 		Number: p.Number, At: Time(p.At), Account: p.Account, Type: p.Type.String(), Amount: p.Amount, Currency: p.Currency,
@@ -47,7 +47,7 @@ func Payment(p *ledger.Payment) client.PaymentRecord {
 	}
 }
 
-// Rate converts a row of a rate table.
+// Rate converts a row of a rate table to its API representation.
 func Rate(r *rates.RateRow) client.Rate {
 	return client.Rate{
 		Prefix: r.Prefix, Area: r.Area, Price: r.Price, ConnectFee: r.ConnectFee,
@@ -56,7 +56,7 @@ func Rate(r *rates.RateRow) client.Rate {
 	}
 }
 
-// RatesCSV prints rows as an import reads them.
+// RatesCSV formats rate rows as CSV, in the format that a rate import accepts.
 func RatesCSV(rows iter.Seq[*rates.RateRow]) ([]byte, error) {
 	var b bytes.Buffer
 	w := csv.NewWriter(&b)

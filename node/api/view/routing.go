@@ -16,13 +16,12 @@ import (
 	"tandem/node/client"
 )
 
-// BlacklistKinds are the names of the dynamic lists, in the order of fsm's
-// constants.
+// BlacklistKinds returns the names of the dynamic blacklists, indexed by the value of the list's constant.
 func BlacklistKinds() []string {
 	return []string{"", client.ListMalicious, client.ListNoAnswer, client.ListConcurrent, client.ListAddress}
 }
 
-// BlacklistEntry converts an entry of a dynamic blacklist.
+// BlacklistEntry converts an entry of a dynamic blacklist to its API representation.
 func BlacklistEntry(b *fraud.BlacklistEntry) client.BlacklistEntry {
 	return client.BlacklistEntry{
 		Number: b.Number, List: b.List.String(), Scope: b.Scope, Account: b.Account, Manual: b.Manual,
@@ -31,7 +30,8 @@ func BlacklistEntry(b *fraud.BlacklistEntry) client.BlacklistEntry {
 	}
 }
 
-// RoutingStatus adds to out what the state tracks about a routing gateway.
+// RoutingStatus adds a routing gateway's status to out: its call counts, whether it has a password, until when and why
+// it is out of service, and its registration with the carrier.
 func RoutingStatus(_ *fsm.State, g *directory.RoutingGateway, out *client.RoutingGateway) {
 	out.Live, out.CallsTotal, out.HasPassword = g.Live, g.CallsTotal, g.Login.Password != ""
 	out.OutUntil, out.OutReason = Time(g.OutUntil), g.OutReason
@@ -40,14 +40,15 @@ func RoutingStatus(_ *fsm.State, g *directory.RoutingGateway, out *client.Routin
 	}
 }
 
-// PhoneStatus adds to out what the state tracks about a phone.
+// PhoneStatus adds a phone's status to out: whether it has a password for the current realm, its call counts, and its
+// spending for the month.
 func PhoneStatus(st *fsm.State, p *directory.Phone, out *client.Phone) {
 	out.HasPassword = slices.ContainsFunc(p.Secrets, func(k directory.Secret) bool { return k.Realm == st.Params().Realm })
 	out.LiveIn, out.LiveOut, out.CallsTotal = p.LiveIn, p.LiveOut, p.CallsTotal
 	out.MonthSpent = p.Month.Spent
 }
 
-// PhoneDetail adds to out the details of a phone that lists omit.
+// PhoneDetail adds to out the details that lists of phones omit: the phone's registered contacts and its bans.
 func PhoneDetail(st *fsm.State, p *directory.Phone, out *client.Phone) {
 	for _, b := range st.Directory.Bindings(p.Number) {
 		_, reachable := st.Directory.FlowOwner(b.Flow)
@@ -65,7 +66,7 @@ func showContact(b *directory.Binding, reachable bool) client.Contact {
 	}
 }
 
-// Trouble says why a gateway does not have its usual rank, or "".
+// Trouble returns the reason why a gateway does not have its usual position in the route order, or "" if it does.
 func Trouble(st *fsm.State, g *directory.RoutingGateway, now core.Time) string {
 	var nodes []string
 	st.Members.EachMember(func(m *members.Member) {
@@ -82,7 +83,7 @@ func Trouble(st *fsm.State, g *directory.RoutingGateway, now core.Time) string {
 	return g.Poor()
 }
 
-// Measured converts the measured quality of a routing gateway.
+// Measured converts the measured quality of a routing gateway to its API representation.
 func Measured(q *directory.Quality) client.Measured {
 	m := client.Measured{
 		Attempts: q.Attempts(), ASR: q.ASR(), ACD: client.Seconds(q.ACD().Round(time.Second)), PDD: client.Seconds(q.PDD().Round(time.Millisecond)),
@@ -91,7 +92,7 @@ func Measured(q *directory.Quality) client.Measured {
 	return m
 }
 
-// Simulation converts the explanation of how a call would be routed.
+// Simulation converts the explanation of how a call would be routed to its API representation.
 func Simulation(st *fsm.State, x *calls.Explanation) client.Simulation {
 	out := client.Simulation{
 		Code: x.Code.String(), Detail: x.Detail, SIPStatus: x.Refusal.Status, Ingress: x.Ingress, Account: x.Account,

@@ -4,7 +4,7 @@ import (
 	"tandem/fsm/schema"
 )
 
-// EntitySchema describes an entity to whoever makes forms of it.
+// EntitySchema describes an entity for clients that build forms.
 type EntitySchema struct {
 	Name   string        `json:"name" example:"routing gateway"`
 	Path   string        `json:"path" doc:"Of its collection" example:"/gateways/routing"`

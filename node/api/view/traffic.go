@@ -9,14 +9,15 @@ import (
 	"tandem/node/data/stats"
 )
 
-// TrafficStep is an item while it is being added up.
+// TrafficStep accumulates the totals for one row of traffic statistics.
 type TrafficStep struct {
 	stats.Totals
 	Failures      map[uint16]uint64
 	Revenue, Cost map[string]billing.Amount
 }
 
-// Increase adds by to an entry of a map, and creates the map if needed.
+// Increase adds the amount by to the entry for key in *m, and creates the map if needed. It does nothing if the amount
+// is 0.
 func Increase[K comparable, V uint64 | billing.Amount](m *map[K]V, key K, by V) {
 	if by == 0 {
 		return
@@ -27,7 +28,7 @@ func Increase[K comparable, V uint64 | billing.Amount](m *map[K]V, key K, by V) 
 	(*m)[key] += by
 }
 
-// Traffic returns the totals as a row that begins at from and covers length.
+// Traffic returns the totals as a row for the period that starts at the time from and has the given length.
 func (t *TrafficStep) Traffic(name string, from time.Time, length time.Duration) client.Traffic {
 	ratio := func(n uint64, of float64) float64 { return math.Round(float64(n)/max(of, 1)*1000) / 1000 }
 	attempts, answered := uint64(t.Totals[stats.Attempts]), uint64(t.Totals[stats.Answered])

@@ -1,7 +1,7 @@
 // Package view converts the records of the state machine into the objects that the API returns.
 //
-// It never changes the state and does not know who is asking; package redact removes what the caller must not see.
-// Call a function that takes an [fsm.State] only inside a view of the state.
+// It never changes the state and does not know who made the request; package redact removes the data that the user must
+// not see. Call a function that takes an [fsm.State] only while holding a read view of the state.
 package view
 
 import (
@@ -12,7 +12,7 @@ import (
 	"tandem/node/client"
 )
 
-// nameOf returns the name of a value, or its number.
+// nameOf returns names[i], or i in decimal if it is out of range.
 func nameOf(names []string, i int) string {
 	if i >= 0 && i < len(names) {
 		return names[i]
@@ -20,7 +20,7 @@ func nameOf(names []string, i int) string {
 	return strconv.Itoa(i)
 }
 
-// Time converts log time; 0 stays zero.
+// Time converts a log time to the API's time type. A log time of 0 becomes the zero time.
 func Time(t core.Time) client.Time {
 	if t == 0 {
 		return client.Time{}
@@ -28,7 +28,7 @@ func Time(t core.Time) client.Time {
 	return client.Time{Time: t.Std()}
 }
 
-// CallID prints a call's id; the zero id is empty.
+// CallID formats a call ID in hexadecimal. It returns "" for the zero ID.
 func CallID(id core.CallID) string {
 	if id == (core.CallID{}) {
 		return ""

@@ -43,7 +43,7 @@ type Client struct {
 	now     func() core.Time // returns the log time
 	vault   *vault.Vault
 	http    *http.Transport
-	cache   *lru.Cache                 // maps query to cached
+	cache   *lru.Cache                 // keys have type query, values have type cached
 	waiting chan struct{}              // semaphore with one slot per waiting call
 	jobs    chan func(context.Context) // never full, because each job holds a slot in waiting
 

@@ -23,7 +23,7 @@ type Config struct {
 	State   *replica.Replica
 	Cluster *cluster.Cluster
 	CDRs    *cdr.Store
-	Serving func() bool // reports whether the node is announced and holds its lease
+	Serving func() bool // reports whether the node is recorded as up and holds its lease
 	Propose func(ctx context.Context, class cluster.Priority, key string, body core.Body) (fsm.Result, error)
 	Logger  *slog.Logger
 }

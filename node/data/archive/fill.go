@@ -103,7 +103,8 @@ func (w wanted) part() wanted {
 	return w
 }
 
-// behind returns the remainder of s after its first rows entries, or the zero Span if nothing remains.
+// behind removes the given number of rows from the start of s and returns the remainder, or the zero Span if nothing
+// remains.
 func behind(s cdr.Span, rows int) cdr.Span {
 	if s.First += uint64(rows); s.First > s.Last {
 		return cdr.Span{}
@@ -162,8 +163,8 @@ func (k *Keeper) fillFrom(ctx context.Context, peer string, w wanted) (filled in
 	return filled + writing, err
 }
 
-// fetch fetches the next batch of a gap from peer, removes it from w and advances before to the link of its last CDR.
-// It returns more == false when the gap is complete or the peer has no further rows.
+// fetch fetches the next batch of missing rows from peer and removes their range from w. It sets *before to the hash
+// chain link of the last CDR fetched. The result more is false when the gap is filled or the peer has no further rows.
 func (k *Keeper) fetch(ctx context.Context, peer string, w *wanted, before *core.Hash) (l load, more bool, err error) {
 	for l.rows() < fillLoad {
 		if w.cdrs.Last == 0 && w.transfers.Last == 0 {
@@ -247,8 +248,8 @@ func (k *Keeper) linkBefore(ctx context.Context, gap cdr.Span) (before core.Hash
 }
 
 // verified returns the consecutive CDRs at the beginning of gap after checking them against the hash chain. The first
-// CDR must follow from the link before the gap. If the CDRs fill the whole gap, the stored CDR after the gap must
-// follow from them.
+// CDR must continue the chain from before, the link of the CDR that precedes the gap. If the CDRs fill the whole gap,
+// the stored CDR after the gap must continue their chain too.
 func (k *Keeper) verified(ctx context.Context, before core.Hash, gap cdr.Span, rows []calls.CDR) ([]calls.CDR, error) {
 	rows = unbroken(rows, gap, func(r *calls.CDR) uint64 { return r.Seq })
 	check := rows

@@ -44,8 +44,9 @@ func (k *Keeper) Retain(ctx context.Context) error {
 	}
 }
 
-// expire deletes the rows before the state machine's horizon. A store that was just opened does not know the horizon
-// and would otherwise report these rows as missing.
+// expire passes the retention horizon, the oldest CDR and transfer that the cluster retains, to the store, which
+// deletes older rows. A store that was just opened does not know the horizon and would otherwise report expired rows as
+// missing.
 func (k *Keeper) expire() {
 	var h cdr.Horizon
 	k.State.View(func(s *fsm.State) { h = Horizon(s) })
@@ -72,7 +73,8 @@ func Horizon(s *fsm.State) cdr.Horizon {
 	return h
 }
 
-// forget proposes to delete the days that are no longer needed. It does nothing unless this node is in charge.
+// forget proposes a command that deletes the days whose retention period has ended. It does nothing unless this node is
+// the one that runs cluster-wide tasks (see [replica.Replica.InCharge]).
 func (k *Keeper) forget(ctx context.Context) {
 	if k.Witness || !k.State.InCharge(k.Cluster.Status()) {
 		return
@@ -109,8 +111,9 @@ func firstKept(s *fsm.State) int32 {
 	return max(min(due, s.Exports.OldestUndeliveredDay()), due-retainGrace)
 }
 
-// incomplete reports whether any row is missing from this node's disk. A full disk leaves rows waiting to be written.
-// The cluster must not wait for those rows, because deleting old rows is what makes room for them.
+// incomplete reports whether any CDR or transfer is missing from this node's disk. It first waits up to retainWait for
+// queued rows to be written, and returns an error if they are not. The wait is limited because a full disk blocks those
+// writes, and only deleting old rows can make room for them.
 func (k *Keeper) incomplete(ctx context.Context) (bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, retainWait)
 	defer cancel()

@@ -68,7 +68,7 @@ type Head struct {
 // Manifest describes the contents of a backup. Changes that were acknowledged after Index are not included.
 type Manifest struct {
 	Head
-	Index     uint64    `json:"index"`    // log index of the newest entry in the backup
+	Index     uint64    `json:"index"`    // index of the last log entry that the backup includes
 	At        time.Time `json:"log_time"` // log time of the entry at Index
 	State     int64     `json:"state_bytes"`
 	CDRs      uint64    `json:"cdrs"` // number of CDRs

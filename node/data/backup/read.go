@@ -154,7 +154,8 @@ func (r *reader) endState() error {
 	return errors.Join(err, <-r.stateDone)
 }
 
-// flush passes the buffered CDRs and transfers to the sink if their number has reached least.
+// flush passes the buffered CDRs and transfers to the sink, unless there are fewer of them than the minimum given in
+// least.
 func (r *reader) flush(least int) error {
 	n := len(r.cdrs) + len(r.transfers)
 	if n == 0 || n < least {

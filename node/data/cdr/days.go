@@ -131,7 +131,8 @@ func (d *days) db(day string) (*bolt.DB, error) {
 // errDeleted means that a day was deleted after it was listed.
 var errDeleted = errors.New("day deleted")
 
-// listed is like db but is meant for readers: it returns errDeleted instead of creating a file.
+// listed returns a day's file for reading. Unlike db, it does not create the file, and returns errDeleted if the day no
+// longer exists.
 func (d *days) listed(day string) (*bolt.DB, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -172,7 +173,7 @@ const emptySize = 4 * 4096
 // sectorSize is damaged in some other way.
 const sectorSize = 512
 
-// removeTorn removes a file whose creation was cut short by a full disk. Such a file holds no rows, and bbolt would
+// removeTorn removes a day file whose creation was cut short by a full disk. Such a file holds no rows, and bbolt would
 // read beyond its end, which kills the process with SIGBUS.
 func removeTorn(path string) error {
 	if info, err := os.Stat(path); err == nil && info.Size() < emptySize && info.Size()%sectorSize == 0 {

@@ -31,7 +31,7 @@ const maxScanned = 200_000
 // Query selects CDRs. An empty field matches every CDR. Results are ordered newest first: by the day on which the call
 // ended, and within a day by sequence number.
 type Query struct {
-	From, To core.Time // From <= CDR.Filed() < To, usually the end time; 0: no bound
+	From, To core.Time // From <= CDR.Filed() < To (usually call end time); 0 means no bound
 	Account  string    // customer, reseller or carrier
 	Number   string    // normalised caller or callee
 	Part     string    // part of a raw, normalised or sent number; or a call ID or SIP Call-ID
@@ -86,8 +86,8 @@ func (s *Store) Search(ctx context.Context, q Query) (Page, error) {
 }
 
 // on returns the query to run on one day. A call that ended before midnight may have been settled after midnight, so
-// the sequence numbers of two days can overlap. The cursor therefore applies only to its own day, and older days are
-// read in full.
+// the sequence numbers of two days can overlap. The cursor Before therefore applies only to the day q.Day, and is
+// cleared for older days.
 func (q Query) on(day string) *Query {
 	if q.Day > day {
 		q.Before = 0
@@ -135,8 +135,9 @@ func (q *Query) sequences(tx *bolt.Tx) func() (uint64, bool) {
 	return indexWalk(tx.Bucket(bucketCDR), "", q.Before)
 }
 
-// indexWalk returns an iterator over the sequence numbers below before that the index b has for text, in descending
-// order. If text is empty, b must be keyed by sequence number alone. If before is 0, there is no upper bound.
+// indexWalk returns an iterator over the sequence numbers that the index b lists for text, in descending order. It
+// yields only numbers lower than the argument before, or all numbers if before is 0. If text is empty, b must be keyed
+// by sequence number alone.
 func indexWalk(b *bolt.Bucket, text string, before uint64) func() (uint64, bool) {
 	var prefix []byte
 	if text != "" {
@@ -195,9 +196,9 @@ func (s *Store) Get(ctx context.Context, seq uint64) (calls.CDR, bool, error) {
 	return rows[0], true, nil
 }
 
-// Ledger returns an account's transfers with sequence numbers below before, newest first. If before is 0, it starts at
-// the newest transfer. It also returns the cursor for the next page, which is 0 on the last page. The account is a
-// ledger name such as "client:acme".
+// Ledger returns a page of an account's transfers, newest first. The account is a ledger name such as "client:acme".
+// The argument before is the cursor: only transfers with lower sequence numbers are returned, and 0 starts at the
+// newest transfer. Ledger also returns the cursor for the next page, which is 0 on the last page.
 func (s *Store) Ledger(ctx context.Context, account string, before uint64, limit int) ([]ledger.Transfer, uint64, error) {
 	if limit <= 0 {
 		limit = DefaultLimit

@@ -39,10 +39,10 @@ const (
 type Position struct {
 	Generation uint32
 	Index      uint64 // index of a log entry
-	Count      uint32 // events of that entry that precede the position; 0 means all
+	Count      uint32 // how many of the entry's events precede the position; 0 means all
 }
 
-// String returns the id of the event before the position.
+// String formats the position as "generation-index-count", which is the ID of the event just before it.
 func (p Position) String() string { return fmt.Sprintf("%d-%d-%d", p.Generation, p.Index, p.Count) }
 
 // ParsePosition parses an event ID as formatted by [Position.String] and reports whether it is valid.
@@ -70,8 +70,8 @@ type Feed struct {
 	coder  *wire.Codec
 }
 
-// event stores a notice in encoded form. When notices were stored as strings, they made up half of the garbage
-// collector's marking work on a busy node.
+// event stores a notice of the state machine in encoded form. Separate strings for its fields would account for half of
+// the garbage collector's marking work on a busy node.
 type event struct {
 	id     Position
 	at     core.Time
@@ -219,7 +219,7 @@ func (r *ring) keep(notice []byte) []byte {
 
 func (r *ring) add(e event) {
 	if len(r.events) < maxKept {
-		if n := len(r.events); n == cap(r.events) { // grow in few steps, because each one blocks Apply
+		if n := len(r.events); n == cap(r.events) { // grow in large steps, because each reallocation blocks Apply
 			r.events = append(make([]event, 0, min(max(8*n, 8), maxKept)), r.events...)
 		}
 		r.events = append(r.events, e)

@@ -33,11 +33,11 @@ type Recovered struct {
 	Generation uint32          `json:"generation"`
 	Index      uint64          `json:"index"` // index at which the log continues
 	At         time.Time       `json:"log_time"`
-	Ended      int             `json:"calls_ended"` // live calls that were ended and charged up to their last proof of life
+	Ended      int             `json:"calls_ended"` // live calls ended, each charged until it was last known to be alive
 	Charged    []calls.CDR     `json:"-"`           // CDRs of the calls that were ended
 	Missing    []cdr.Span      `json:"records_missing,omitempty"`
 	Behind     int             `json:"records_behind"`          // records in the backup that are newer than its state and were dropped
-	Lost       []LostPayment   `json:"payments_lost,omitempty"` // lost payments found in the given old data directories
+	Lost       []LostPayment   `json:"payments_lost,omitempty"` // payments that exist only in the old nodes' data directories
 	Manifest   backup.Manifest `json:"manifest,omitzero"`
 }
 
@@ -113,7 +113,7 @@ func Recover(file config.Config, survivors []string, log *slog.Logger) (Recovere
 	}
 	r.out.Generation = r.id.Generation + 1
 	r.keep = true
-	if len(survivors) > 0 { // read them before changing anything, as one may be unusable
+	if len(survivors) > 0 { // read the directories before any change, as one may be unusable
 		last, _, err := r.transfersOf(file.Node.DataDir, math.MaxUint64)
 		if err == nil {
 			err = r.lost(survivors, last)

@@ -13,10 +13,10 @@ import (
 	"tandem/node/data/replica"
 )
 
-// successor is the state machine of a cluster's new generation. Before its first snapshot, it ends everything that
-// belonged to the old generation. Live calls are charged up to their last proof of life. All members are removed, so
-// that the first node alone is a majority; a node that returns joins as a new member. With no members left, the feature
-// level can safely be raised to the newest.
+// successor is the state machine of a cluster's new generation, which a restore or recovery creates. Before its first
+// snapshot, it ends everything that belonged to the old generation. Live calls are charged up to the last time they
+// were known to be alive. All members are removed, so that the first node alone is a majority; a node that returns
+// joins as a new member. With no members left, the feature level can safely be raised to the newest.
 type successor struct {
 	*replica.Replica
 	cdrs   *cdr.Store

@@ -39,8 +39,9 @@ const maxLost = 1 << 20
 // ErrNoSurvivor is returned for a directory that holds no node data.
 var ErrNoSurvivor = errors.New("holds no node's data")
 
-// lost searches the remaining data directories of the old generation for payments and adjustments after last, the last
-// transfer that the new generation has. A payment that is in none of the directories cannot be detected.
+// lost searches the remaining data directories of the old generation for payments and adjustments that the new
+// generation lacks, and adds them to r.out.Lost. last is the sequence number of the last transfer that the new
+// generation has. A payment that is in none of the directories cannot be detected.
 func (r *recovery) lost(survivors []string, last uint64) error {
 	found := map[uint64]LostPayment{}
 	for _, dir := range survivors {

@@ -19,7 +19,8 @@ type rateVersion struct {
 }
 
 // indexes is the queue of rate table versions that may need an index. Indexing a million rows takes several seconds, so
-// it is kept out of the node's reconciliation, which must be free to take over addresses.
+// it runs in its own goroutine. It must not delay the loop that acts on state changes, because that loop also takes
+// over service addresses.
 type indexes struct {
 	wake chan struct{} // capacity 1
 

@@ -22,7 +22,7 @@ func All[T any](page func(after string, limit int) []T, id func(T) string) []T {
 	}
 }
 
-// Prefix converts an core.Prefix to a netip.Prefix, unmapping IPv4 networks.
+// Prefix converts a core.Prefix to a netip.Prefix. An IPv4-mapped IPv6 network becomes an IPv4 network.
 func Prefix(p core.Prefix) netip.Prefix {
 	ip := netip.AddrFrom16(p.IP)
 	if ip.Is4In6() && p.Bits >= 96 {
@@ -31,12 +31,13 @@ func Prefix(p core.Prefix) netip.Prefix {
 	return netip.PrefixFrom(ip, int(p.Bits))
 }
 
-// AddrPort converts an core.Addr to a netip.AddrPort, unmapping IPv4 addresses.
+// AddrPort converts a core.Addr to a netip.AddrPort. An IPv4-mapped IPv6 address becomes an IPv4 address.
 func AddrPort(a core.Addr) netip.AddrPort {
 	return netip.AddrPortFrom(netip.AddrFrom16(a.IP).Unmap(), a.Port)
 }
 
-// InCharge reports whether [members.State.InCharge] selects the node whose status is st.
+// InCharge reports whether the node with status st is the one node that runs cluster-wide tasks, as selected by
+// [members.State.InCharge].
 func (r *Replica) InCharge(st cluster.Status) (yes bool) {
 	r.View(func(s *fsm.State) { yes = s.Members.InCharge(core.NodeID(st.Leader)) == core.NodeID(st.ID) })
 	return yes

@@ -27,11 +27,11 @@ type Replica struct {
 	Changes *Changes
 	Feed    *events.Feed                                         // receives the state machine's notices; may be nil
 	Applied func(index uint64, cmd *core.Command, r *fsm.Result) // called for each applied command; may be nil
-	Broken  atomic.Uint64                                        // number of snapshots whose recomputed hash differed from the running hash
+	Broken  atomic.Uint64                                        // snapshots whose recomputed hash differed from the incremental hash
 	// Inconsistent counts the snapshots that could be restored but break an invariant.
 	Inconsistent atomic.Uint64
 
-	flaw     atomic.Pointer[error] // see Inconsistency
+	flaw     atomic.Pointer[error] // invariants broken by the latest verified snapshot
 	log      *slog.Logger
 	cdrs     *cdr.Store
 	indexes  *indexes
@@ -129,10 +129,11 @@ func (r *Replica) Restore(from io.Reader) error {
 	return nil
 }
 
-// Verify implements cluster.Machine. It takes no lock, and needs as much memory as a second copy of the state.
+// Verify implements cluster.Machine. It restores a snapshot into a separate state, checks it and returns its hash. It
+// takes no lock, and needs as much memory as a second copy of the state.
 //
-// A state that can be restored but breaks an invariant passes, because a node can restart from it.
-// [Replica.Inconsistency] reports it.
+// A state that can be restored but breaks an invariant is not an error, because a node can restart from it.
+// [Replica.Inconsistency] reports the broken invariants.
 func (r *Replica) Verify(from io.Reader) ([16]byte, error) {
 	state, err := fsm.Restore(from)
 	if err != nil {
@@ -181,7 +182,7 @@ const snapshotSync = 30 * time.Second
 type snapshot struct {
 	view *fsm.View
 	of   *Replica
-	hash core.Hash // of the records in the view; set by WriteTo
+	hash core.Hash // hash of the records in the view; set by WriteTo
 }
 
 func (s *snapshot) WriteTo(w io.Writer) (int64, error) {
@@ -194,9 +195,9 @@ func (s *snapshot) WriteTo(w io.Writer) (int64, error) {
 	return s.view.WriteTo(w)
 }
 
-// verify recomputes the hash of all records and raises an alarm if it differs from the running hash. The running hash
-// is updated by the same code that it checks, so a missed update or a flipped bit would otherwise go unnoticed
-// (RULES.md, rule 11).
+// verify recomputes the hash of all records and raises an alarm if it differs from the hash that Apply maintains
+// incrementally. The incremental hash is updated by the same code that changes the records, so a missed update or a
+// flipped bit would otherwise go unnoticed (RULES.md, rule 11).
 func (s *snapshot) verify() {
 	full, kept := s.view.HashFull()
 	s.hash = full

@@ -14,10 +14,11 @@ import (
 	"tandem/fsm/core"
 )
 
-// A block holds the cells of one view for one period, sorted by key. It is written once, as chunks that are indexed by
-// the start of the period and the last key in the chunk. A cell is encoded as the length of the prefix that its key
-// shares with the previous key, the rest of the key, and its totals. A chunk consists of its cells (compressed if that
-// is worthwhile), a byte that says whether they are compressed, and a checksum.
+// A block holds the cells of one view for one period, sorted by key. A cell holds the totals for one combination of
+// names and currencies. A block is written once, as chunks that are indexed by the start of the period and the last key
+// in the chunk. A cell is encoded as the length of the prefix that its key shares with the previous key, the rest of
+// the key, and its totals. A chunk consists of its cells (compressed if that is worthwhile), a byte that says whether
+// they are compressed, and a checksum.
 
 // chunkSize is the size in bytes at which a chunk is closed. A query for one name reads about this much of each block.
 const chunkSize = 64 << 10

@@ -66,8 +66,8 @@ func appendCall(facts []fact, r *calls.CDR) []fact {
 	}}
 	call.countAttempts(int64(max(r.Aggregate, 1)), r.SIPStatus, r.PDD)
 	call.countAbuse(r)
-	// An unanswered call has no cost. Use the customer's currency as its cost currency, so that it shares a cell with
-	// most answered calls.
+	// An unanswered call has no cost. Use the customer's currency as its cost currency, so that it is summed under the
+	// same key as most answered calls.
 	if call.currency, call.costCurrency = r.Currency, r.Currency; r.Answered != 0 {
 		call.costCurrency = r.CostCurrency
 		call.countAnswer(r)

@@ -13,8 +13,8 @@ import (
 	"tandem/node/data/cdr"
 )
 
-// MaxRecount is the maximum number of rows that one query may count directly where no stored sums fit. Counting that
-// many rows takes a few seconds.
+// MaxRecount is the maximum number of CDRs or transfers that one query may read for the parts of its period that no
+// stored sums cover. Counting that many rows takes a few seconds.
 const MaxRecount = 2_000_000
 
 // ErrTooFine is returned for a query that would have to count more than [MaxRecount] rows.
@@ -26,7 +26,7 @@ type Query struct {
 	Cuts     []core.Time // ascending times between From and To that divide the period into steps
 	By       Dimension
 	Where    Dimension // dimension to filter by; All means no filter
-	Name     string    // name to select in the dimension Where
+	Name     string    // value that the dimension Where must have, such as an account ID
 	// EveryName selects all names in the dimension Where. Key.Selected then holds the name that the totals belong to.
 	EveryName bool
 	// Last is the sequence number of the last row to count in the period's last minute, so that the sums correspond to
@@ -38,8 +38,8 @@ func (q *Query) selects() bool { return q.Where != All && !q.EveryName }
 
 // Key identifies what a set of totals refers to.
 type Key struct {
-	Name                   string // name in the dimension By; empty if the calls have no such name
-	Selected               string // name in the dimension Where
+	Name                   string // value of the dimension By, such as an account ID; empty if there is none
+	Selected               string // value of the dimension Where
 	Step                   int
 	Day                    int32 // UTC day, counted from 1970-01-01
 	Currency, CostCurrency string
@@ -163,13 +163,15 @@ func (sc *scan) stepAt(t core.Time) (step int, end core.Time) {
 	return step, sc.To
 }
 
-// fits reports whether the query can use the sums for [from, to) as a whole.
+// fits reports whether the query can use the precomputed sums for [from, to) without splitting them. The interval must
+// lie within one step of the query, and the query's view must be stored.
 func (sc *scan) fits(from, to core.Time) bool {
 	_, end := sc.stepAt(from)
 	return sc.view.retention != retention{} && sc.From <= from && to <= end && (sc.Last == 0 || to <= floor(sc.To-1, minute))
 }
 
-// readOpen reads the open minute, whose sums are still in memory.
+// readOpen reads the newest minute, whose sums are still in memory. If the query cannot use those sums as a whole, it
+// records the minute's rows for recounting.
 func (sc *scan) readOpen(s *series, index int) {
 	if sc.fits(s.open.at, s.newest+1) {
 		sc.emitTable(s.open.at, &s.open.tables[index])
@@ -182,7 +184,8 @@ func (sc *scan) readOpen(s *series, index int) {
 	}
 }
 
-// readStored covers the time before the open minute with the coarsest blocks that fit.
+// readStored reads the stored sums for the time before the newest minute, using the longest periods that fit the query.
+// It records the remaining intervals in sc.edges for recounting.
 func (sc *scan) readStored(ctx context.Context, tx *bolt.Tx, open *period) error {
 	oldest, _ := tx.Bucket(bucketMinutes).Cursor().First()
 	if oldest == nil {
@@ -208,7 +211,8 @@ func (sc *scan) readStored(ctx context.Context, tx *bolt.Tx, open *period) error
 	return ctx.Err()
 }
 
-// coarsest returns the grain of the longest usable block that begins at t, or -1 if there is none.
+// coarsest returns the index in grains of the longest period that begins at t and whose stored sums the query can use,
+// or -1 if there is none.
 func (sc *scan) coarsest(t, now core.Time) int {
 	for g, length := range slices.Backward(grains[:]) {
 		if t%length == 0 && t+length <= now && sc.fits(t, t+length) && sc.view.keeps(g, t, now) {
@@ -218,8 +222,9 @@ func (sc *scan) coarsest(t, now core.Time) int {
 	return -1
 }
 
-// recount counts the rows of the edges, and returns ErrTooFine if there are more rows than budget. The rows of a single
-// account are found through an index. For any other query, the number of rows is known in advance and is checked first.
+// recount counts the rows in the parts of the period that no stored sums cover (sc.edges). It returns ErrTooFine if
+// there are more rows than budget. The rows of a single account are found through an index. For any other query, the
+// number of rows is known in advance and is checked first.
 func (sc *scan) recount(ctx context.Context, from source, budget int) error {
 	account, rows := "", 0
 	if slices.Contains([]Dimension{Customer, Carrier, Agent, Book}, sc.Where) && !sc.EveryName {

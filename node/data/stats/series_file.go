@@ -20,7 +20,8 @@ import (
 // file with a different version is rebuilt, after either an upgrade or a rollback.
 const format = 3
 
-// Buckets that a file contains in addition to the bucket for each view and grain.
+// Buckets that a file contains in addition to the buckets of sums, of which there is one for each view and period
+// length.
 var (
 	bucketMinutes  = []byte("minutes") // first sequence number of each minute that has rows
 	bucketProgress = []byte("progress")
@@ -163,8 +164,8 @@ func (s *series) save(ended []period, horizon uint64) error {
 	})
 }
 
-// saveMinute stores a minute, and builds the blocks of the longer periods that have ended by next, the start of the
-// next minute that has rows.
+// saveMinute stores the sums of a finished minute. It also builds the sums of each longer period (5 minutes, hour, day)
+// that has ended by the time next, which is the start of the next minute that has rows.
 func (s *series) saveMinute(tx *bolt.Tx, p *period, next core.Time) error {
 	for i, v := range s.views {
 		err := s.codec.writeBlock(tx.Bucket(v.bucket(0)), p.start(), &p.tables[i])
@@ -178,7 +179,7 @@ func (s *series) saveMinute(tx *bolt.Tx, p *period, next core.Time) error {
 	return tx.Bucket(bucketMinutes).Put(timeKey(p.start()), binary.BigEndian.AppendUint64(nil, p.first))
 }
 
-// thin drops the sums whose retention has run out between since and the start of the open minute.
+// thin deletes the sums whose retention period ended between the time since and the start of the newest minute.
 func (s *series) thin(tx *bolt.Tx, since core.Time) error {
 	now := s.open.start()
 	for _, v := range s.views {
@@ -209,7 +210,7 @@ func (s *series) expire(tx *bolt.Tx, horizon uint64) error {
 }
 
 // firstRow returns the first sequence number of the first stored minute that begins at or after t. If there is no such
-// minute, it returns the argument otherwise.
+// minute, it returns the default value given as its last argument.
 func firstRow(tx *bolt.Tx, t core.Time, otherwise uint64) uint64 {
 	if key, seq := tx.Bucket(bucketMinutes).Cursor().Seek(timeKey(t)); key != nil {
 		return binary.BigEndian.Uint64(seq)

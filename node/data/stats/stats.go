@@ -26,8 +26,8 @@ import (
 const (
 	// followEvery is how often new rows are counted when there are no queries.
 	followEvery = 5 * time.Second
-	// syncSteps is the number of steps of backlog that a report processes before it accepts a partial result. It
-	// amounts to about one second of work.
+	// syncSteps is the number of steps, each of up to stepRows uncounted rows, that a report processes before it
+	// accepts a partial result. It amounts to about one second of work.
 	syncSteps = 100
 )
 

@@ -19,7 +19,7 @@ const (
 	Carrier // the last carrier that the call was sent to
 	Gateway // counts every attempt, including those followed by route failover
 	Agent   // counts a call once for each reseller above its customer
-	Buyer   // the account that the operator (or, with Agent, that reseller) sold to
+	Buyer   // direct customer of the operator or, with Agent, of that reseller
 	Destination
 	Cause         // SIP status and end reason, such as "486 busy"
 	CallerCountry // country calling code
@@ -46,8 +46,8 @@ var grains = [...]core.Time{minute, 5 * minute, hour, day}
 
 func floor(t, grain core.Time) core.Time { return t - t%grain }
 
-// retention specifies how long the sums of each grain are kept. They are kept at least until they have been merged into
-// the next grain, and at most as long as the rows.
+// retention specifies how long the sums of each grain (period length) are kept. They are kept at least until they have
+// been merged into the next longer grain, and at most as long as the CDRs and transfers.
 type retention struct {
 	age [len(grains)]core.Time
 	// monthly is the finest grain whose sums are kept longer around the turn of a month, so that queries for whole
@@ -55,7 +55,8 @@ type retention struct {
 	monthly core.Time
 }
 
-// Retention policies. The more names a view has, the sooner its fine-grained sums are dropped.
+// Retention policies, named after the number of distinct values, such as customers or destinations, that a view has.
+// The more values a view has, the sooner its fine-grained sums are dropped.
 var (
 	few       = retention{[...]core.Time{8 * day, forever, forever, forever}, 5 * minute}
 	hundreds  = retention{[...]core.Time{25 * hour, 9 * day, forever, forever}, 5 * minute}
@@ -133,7 +134,8 @@ var ledgerViews = []view{{Book, Movement, hundreds}, {Book, Payment, few}}
 
 func (v *view) has(d Dimension) bool { return d == All || d == v.first || d == v.second }
 
-// unit returns the unit of the facts that the view counts.
+// unit returns what the view counts: a call once per reseller (Agent), attempts at gateways (Gateway), payments
+// (Payment), or whole CDRs and transfers (All).
 func (v *view) unit() Dimension {
 	for _, d := range [...]Dimension{Agent, Gateway, Payment} {
 		if v.has(d) {
@@ -143,9 +145,10 @@ func (v *view) unit() Dimension {
 	return All
 }
 
-// fact is the contribution of a row to the views that have the same unit.
+// fact holds the amounts that one CDR or transfer adds to the sums. A row can produce several facts, and a view counts
+// only the facts whose unit equals its own.
 type fact struct {
-	unit                   Dimension // All for the whole row; else one attempt (Gateway), Agent or Payment
+	unit                   Dimension // what is counted: All (the whole row), Gateway, Agent or Payment
 	names                  [dimensions]string
 	currency, costCurrency string
 	Totals

@@ -6,8 +6,8 @@ import (
 )
 
 const (
-	// MinThrottled is the rate of new calls per second up to which the Throttle rejects no call. A lower rate is no
-	// real load, so slow call setup at such a rate is not caused by the callers.
+	// MinThrottled is the rate of new calls per second up to which the Throttle rejects no call. If call setup is slow
+	// at such a low rate, the load is not the cause, and rejecting calls would not help.
 	MinThrottled = 100
 	// queueTarget is how much longer a call may wait under full load than on an idle cluster.
 	queueTarget = 30 * time.Millisecond
@@ -17,17 +17,19 @@ const (
 	queueSlack, slackUntil = 40 * time.Millisecond, 0.25
 	// maxBaseDelay is the upper limit for the estimated commit delay of an idle cluster.
 	maxBaseDelay = 200 * time.Millisecond
-	// minWindow is the number of calls that may always wait. maxBurst more calls may wait as long as the node is not
-	// overloaded.
+	// minWindow is the smallest window of a [Throttle], which is the number of calls that may wait for their first
+	// commit. Up to maxBurst calls beyond the window are admitted as long as the node is not overloaded.
 	minWindow, maxBurst = 8, 50
 	// standingAfter is how long a queue must persist to count as an overload rather than a slow write. Time during
 	// which the queue shrinks is subtracted.
 	standingAfter = 150 * time.Millisecond
-	// overAfter is the time without a rejection after which an overload is considered over. Close to the capacity an
-	// overload comes and goes, and treating each return as a new overload would let a queue build up for standingAfter.
+	// overAfter is how long the node must go without rejecting a call before an overload counts as ended. When the load
+	// is close to the capacity, overloads end and return frequently. Treating each return as a new overload would let a
+	// queue build up for standingAfter every time.
 	overAfter = 5 * time.Second
-	// idleAfter is how long an overloaded node must serve few calls before it uses their delay as the delay of an idle
-	// cluster. A shorter drop in the rate is caused by the overload itself.
+	// idleAfter is how long the rate of served calls must stay low on an overloaded node before the current commit
+	// delay is used to estimate the delay of an idle cluster. A shorter drop in the rate is caused by the overload
+	// itself.
 	idleAfter = 3 * time.Second
 	// sampleEvery is the interval at which rates are measured, and smoothOver is the period over which they are
 	// averaged.
@@ -49,14 +51,14 @@ type Throttle struct {
 	rate     float64       // calls served per second
 	demand   float64       // calls offered per second
 	base     time.Duration // commit delay of the idle cluster
-	standing time.Duration // time with a full window and no shrinking queue, despite commits
+	standing time.Duration // how long the window has been full and the queue not shrinking
 	sparse   time.Duration // how long the rate of served calls has been low
 	burst    float64       // calls admitted beyond the window and the usual rate
 	refused  time.Time     // when a call was last rejected
 	share    float64       // fraction of new calls that are rejected, 0 to 1
-	free     bucket        // admits calls beyond the window while demand is low
+	free     bucket        // token bucket that admits calls beyond the window while demand is low
 
-	// The current sample.
+	// The following fields describe the current measurement interval (see sampleEvery).
 	sampled           time.Time
 	waiting           int // calls waiting at the start of the sample
 	offered, admitted int

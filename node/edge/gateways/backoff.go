@@ -11,11 +11,11 @@ import (
 	"tandem/node/call"
 )
 
-// backoffs commits the Retry-After requests of routing gateways. It commits each request once, even though an
-// overloaded gateway repeats it with every call that it rejects. Requests from other peers, such as phones, are
-// ignored.
+// backoffs takes a routing gateway out of routing when it responds with Retry-After, by committing a GatewayHealth
+// command. It commits one command per back-off period, even though an overloaded gateway repeats Retry-After in every
+// rejection. Retry-After from other peers, such as phones, is ignored.
 type backoffs struct {
-	out     func(gateway string) (out, known bool) // reports whether the gateway is already backed off
+	out     func(gateway string) (out, known bool) // reports whether the gateway is already backed off, and whether it exists
 	propose call.Proposer
 	log     *slog.Logger
 
@@ -23,7 +23,8 @@ type backoffs struct {
 	under map[string]bool // gateways with a command in flight
 }
 
-// Backoff commits the back-off that a gateway has requested with Retry-After. It does not block.
+// Backoff takes a routing gateway out of routing for the time that the gateway has requested with Retry-After. It does
+// not wait for the commit.
 func (d *Directory) Backoff(gateway string, wait time.Duration) { d.backoffs.take(gateway, wait) }
 
 func (d *Directory) newBackoffs() *backoffs {

@@ -49,8 +49,8 @@ type Config struct {
 	Logger    *slog.Logger
 }
 
-// Directory holds this node's information about gateways that is not in the replicated state. The caller must run
-// Check, Names and Trunks.
+// Directory holds this node's information about gateways that is not in the replicated state. The caller must call the
+// Run methods of the fields Check, Names and Trunks.
 type Directory struct {
 	Check  *health.Checker
 	Names  *health.Resolver // nil if host names are not resolved
@@ -68,8 +68,8 @@ type owners struct {
 	ingress map[string][]netip.Prefix
 	egress  map[string][]netip.Prefix
 	names   map[netip.Addr]string // host name of each routing gateway address; "" if none
-	ours    map[netip.Addr]string // our host name towards each routing gateway address, if set
-	pinned  map[netip.Addr]string // IDs of routing gateways that require a fixed service address
+	ours    map[netip.Addr]string // host name that we present to each routing gateway address, if set
+	pinned  map[netip.Addr]string // by gateway address: IDs of gateways that require a fixed service address
 }
 
 // checkWait is the timeout of a health check. It is longer than a busy gateway takes to respond and shorter than the
@@ -133,7 +133,8 @@ func (d *Directory) Belongs(id string, ingress bool, ip netip.Addr) bool {
 }
 
 // NameAt returns the host name of the routing gateway at ip, or "". If several gateways share the address, it returns
-// the first name, so they must share a certificate or have certificates that list all their names.
+// the name of the first gateway that has one. Such gateways must therefore share a TLS certificate, or have
+// certificates that list all their names.
 func (d *Directory) NameAt(ip netip.Addr) string { return d.owners.Load().names[ip] }
 
 // IsEgress reports whether ip is the address of a routing gateway.
@@ -142,9 +143,9 @@ func (d *Directory) IsEgress(ip netip.Addr) bool {
 	return is
 }
 
-// Behind adapts cfg for a TLS connection to a next hop that a peer has named and that is not a gateway's address, such
-// as a server behind a carrier's dispatcher. The certificate is accepted if it is valid for the host name of any
-// routing gateway or for the next hop's own address.
+// Behind adapts cfg for a TLS connection to a next hop that is not a configured gateway address. A peer can name such a
+// hop in a SIP message, for example a server behind a carrier's dispatcher. The hop's certificate is accepted if it is
+// valid for the host name of any routing gateway or for the hop's own address.
 func (d *Directory) Behind(cfg *tls.Config) {
 	host, roots := cfg.ServerName, cfg.RootCAs
 	cfg.InsecureSkipVerify = true // verified below against several names

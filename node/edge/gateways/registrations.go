@@ -54,7 +54,7 @@ func (d *Directory) RefreshTrunks() {
 }
 
 // trunk returns the registration to maintain with gateway g from the service address at. It returns false if the
-// registrar's address, the listener or the Contact mark is not available yet.
+// registrar's address, the listener or the token for our Contact (see contactMark) is not available yet.
 func (d *Directory) trunk(g *directory.RoutingGateway, at members.Address) (t trunks.Trunk, ok bool) {
 	via, _ := sip.ParseTransport(viaOf(g))
 	ip := netip.MustParseAddr(at.IP)
@@ -93,14 +93,15 @@ const (
 	// random token called the mark. A registrar sends calls to the Contact URI unchanged (RFC 3261 section 16.6, step
 	// 2).
 	contactMark = "reg"
-	// markLifetime is how long a mark is used. A mark is sent unencrypted, so it must expire. It is not replaced more
-	// often because a registrar may mishandle any change of our Contact.
+	// markLifetime is how long the random token in our Contact (see contactMark) is used before it is replaced. The
+	// token is sent unencrypted, so it must expire. It is not replaced more often because a registrar may mishandle any
+	// change of our Contact.
 	markLifetime = 24 * time.Hour
-	// MarksEvery is how often marks are checked for expiry.
+	// MarksEvery is how often the random tokens in the Contacts of our outbound registrations are checked for expiry.
 	MarksEvery = time.Hour
 )
 
-// markNames returns the encoding of gateway IDs in Contact marks.
+// markNames returns the encoding of the gateway ID in the value of the contactMark parameter.
 func markNames() *base32.Encoding { return base32.StdEncoding.WithPadding(base32.NoPadding) }
 
 // markOf returns the value of the Contact parameter for a mark: the encoded gateway ID, a dot, and the mark.
@@ -108,8 +109,9 @@ func markOf(gateway, mark string) string {
 	return strings.ToLower(markNames().EncodeToString([]byte(gateway)) + "." + mark)
 }
 
-// renewMark commits a new random mark for a gateway. The mark is registered only after it is in the replicated state,
-// so that a node that takes over the address recognises the calls that carry it.
+// renewMark commits a new mark (the random token in our Contact) for a gateway. The new Contact is registered only
+// after the mark is in the replicated state, so that a node that takes over the address recognises the calls that carry
+// the mark.
 func (d *Directory) renewMark(gateway, service string) {
 	body := &directory.Registered{Gateway: gateway, ServiceAddr: service, Mark: rand.Text()}
 	now := time.Now()
@@ -120,10 +122,10 @@ func (d *Directory) renewMark(gateway, service string) {
 	})
 }
 
-// IngressOf identifies a call that arrives on one of our outbound registrations. It returns the mapping gateway that
-// the call belongs to and the routing gateway that we registered with, or empty strings for any other call. The mark
-// alone is no proof because it is sent unencrypted, so the call must also come from that routing gateway, unless
-// Login.Anywhere is set.
+// IngressOf identifies a call that arrives on one of our outbound registrations, by the token in its Request-URI (see
+// contactMark). It returns the mapping gateway that the call belongs to and the routing gateway that we registered
+// with, or empty strings for any other call. The token alone is no proof because it is sent unencrypted, so the call
+// must also come from that routing gateway, unless Login.Anywhere is set.
 func (d *Directory) IngressOf(req *sip.Request) (ingress, over string) {
 	if !strings.Contains(req.URI, contactMark+"=") {
 		return "", ""

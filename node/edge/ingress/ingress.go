@@ -36,8 +36,9 @@ var (
 	responseLine = []byte("SIP/2.0 ")
 )
 
-// Rate limits for phones, per second: REGISTER requests per IP address and calls per phone. All phones behind one
-// address register again after a power cut, and they retransmit the requests that are dropped.
+// Rate limits for phones, per second: REGISTER requests per IP address and calls per phone. After a power cut, all
+// phones that share an address register at the same time. A REGISTER above the limit is dropped, and the phone
+// retransmits it.
 const (
 	registersOfAddress = 100
 	callsOfPhone       = 10
@@ -51,15 +52,15 @@ type Filter struct {
 	Calls       *call.Control
 	Phones      *phones.Service
 	Gateways    *gateways.Directory
-	Open        *atomic.Bool // phones or gateways exist that may call from any address
+	Open        *atomic.Bool // true if any phone or gateway may call from any address
 	MaxCPS      int          // new calls per second; 0 means no limit
 	Serving     func() bool
 	CommitDelay func() (time.Duration, bool)
 	Logger      *slog.Logger
 }
 
-// Attach installs the filter in cfg, the configuration of the SIP endpoint of l, in front of the listener's call
-// control.
+// Attach installs the filter in cfg, which configures the SIP endpoint of l. Incoming messages then pass through the
+// filter before they reach the listener's call control.
 func (f *Filter) Attach(l *listener.Listener, cfg *sip.Config) (err error) {
 	a := &admitter{f: f, listener: l, next: l.Calls}
 	cfg.Handler, cfg.Gate, cfg.Room = a, a.gate, f.room
@@ -68,10 +69,10 @@ func (f *Filter) Attach(l *listener.Listener, cfg *sip.Config) (err error) {
 	return err
 }
 
-// gate reports whether a packet should be parsed. It drops packets that the listener's intake excludes and packets from
-// unknown sources. While the node is not serving, it drops everything except INVITEs, which are rejected later. The
-// sender retransmits a dropped packet, which then reaches the owner of the address. Packets from trusted networks pass,
-// and call control answers them.
+// gate reports whether a packet should be parsed. It drops packets that the listener does not currently accept (see
+// [listener.Listener.Intake]) and packets from unknown sources. While the node is not serving, it drops everything
+// except INVITEs, which are rejected later. The sender retransmits a dropped packet, which then reaches the node that
+// owns the address. Packets from trusted networks pass, and call control answers them.
 func (a *admitter) gate(src netip.AddrPort, packet []byte) bool {
 	f := a.f
 	isInvite := bytes.HasPrefix(packet, inviteLine)
@@ -94,9 +95,9 @@ func (a *admitter) gate(src netip.AddrPort, packet []byte) bool {
 	return false
 }
 
-// hears reports whether a packet that is not from a gateway may be from a phone. OPTIONS requests, which scanners use,
-// are dropped unless a phone is registered from the source. An unproven source must begin with a REGISTER or an INVITE.
-// Any message that may belong to a call passes.
+// hears reports whether a packet that is not from a gateway should be parsed because it may be from a phone. OPTIONS
+// requests, which scanners use, are dropped unless a phone is registered from the source. A source that has not
+// authenticated yet must begin with a REGISTER or an INVITE. Any message that may belong to a call passes.
 func (f *Filter) hears(src netip.AddrPort, packet []byte) bool {
 	switch {
 	case len(packet) == 0: // a new connection that has sent nothing yet

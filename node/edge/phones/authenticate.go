@@ -72,8 +72,8 @@ func (l *Listener) authenticate(req *sip.Request, tx *sip.ServerTx, how challeng
 	return "", false
 }
 
-// challenge sends a digest challenge. Responses to an unproven source are limited, so the request may be dropped
-// instead.
+// challenge sends a digest challenge. If the source has not authenticated yet (see [Service.Unproven]), responses to it
+// are rate-limited, and the request may be dropped instead.
 func (l *Listener) challenge(req *sip.Request, tx *sip.ServerTx, how challenge, stale bool) {
 	s := l.s
 	res := l.demand(req, how, stale)
@@ -143,8 +143,8 @@ const (
 )
 
 // barred returns the reason not to check a user's credentials from an address, or notBarred. Credentials are always
-// checked if the user has registered or authenticated from that address and port. A banned address gets an occasional
-// check, because some of its requests may have the right password.
+// checked if the user has registered or authenticated from that address and port. Credentials from a banned address are
+// still checked occasionally, because a legitimate phone may share the address with the attacker.
 func (s *Service) barred(from netip.AddrPort, user string) bar {
 	now := time.Now()
 	ofUser, all, at := false, false, false

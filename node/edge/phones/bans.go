@@ -32,12 +32,12 @@ type Stats struct {
 type limits struct {
 	tries    int // wrong passwords for one user from one source before a ban
 	suspend  time.Duration
-	failures int // users that may fail from one source before it is banned
+	failures int // users that may fail from one source before the source is banned
 	block    time.Duration
 }
 
-// Limits on the tracked sources and users. When a limit is reached, the least recently seen sources are forgotten, so a
-// distributed flood cannot improve the standing of any source.
+// Limits on the tracked sources and users. When the table of sources is full, the least recently seen sources are
+// forgotten. A source that keeps sending therefore cannot get its failures erased by a distributed flood.
 const (
 	maxSources = 50_000
 	maxUsers   = 64 // users tracked per source
@@ -58,18 +58,18 @@ type bans struct {
 
 	mu      sync.Mutex // guards the fields below
 	sources map[netip.Addr]*source
-	old     map[netip.Addr]*source // previous sources map; entries not seen again are dropped with it
-	guesses map[string]int         // wrong passwords by user, since the time in minute
+	old     map[netip.Addr]*source // previous generation of sources; discarded when sources fills up again
+	guesses map[string]int         // wrong passwords per user since the time in the field minute
 	minute  time.Time
-	missed  [2]map[uint64]struct{}        // dropped requests of unproven sources: current and previous set
-	calls   map[netip.Addr]*unprovenCalls // calls from unproven sources that may still authenticate
+	missed  [2]map[uint64]struct{}        // hashes of recent unauthenticated requests, to detect retransmissions
+	calls   map[netip.Addr]*unprovenCalls // challenged calls whose source has not authenticated yet
 }
 
 // source is the authentication history of an IPv4 address or an IPv6 network.
 type source struct {
 	proven time.Time // when the source last sent a correct password
-	spread time.Time // when the other nodes were last told that it is proven
-	next   time.Time // earliest time of the next response while it is unproven
+	spread time.Time // when the other nodes were last told that the source authenticated
+	next   time.Time // earliest time of the next response until the source authenticates
 	looked time.Time // when credentials were last checked despite a ban
 	credit int       // bytes received from the source minus bytes sent to it
 	users  map[string]*attempts
@@ -108,7 +108,8 @@ func (b *bans) of(a netip.Addr) *source {
 	return s
 }
 
-// known returns the record of an address, or nil. Unlike the method of, it neither creates nor refreshes the record.
+// known returns the record of an address, or nil. Unlike [bans.of], it neither creates the record nor marks it as
+// recently seen.
 func (b *bans) known(a netip.Addr) *source {
 	a = sip.Network(a)
 	if s := b.sources[a]; s != nil {
@@ -138,7 +139,7 @@ func (s *source) user(name string) *attempts {
 	return t
 }
 
-// good records a correct password and reports whether the other nodes must be told that the source is proven.
+// good records a correct password and reports whether the other nodes must be told that the source has authenticated.
 func (b *bans) good(from netip.AddrPort, user string, now time.Time) (tell bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -149,8 +150,8 @@ func (b *bans) good(from netip.AddrPort, user string, now time.Time) (tell bool)
 	return now.Sub(s.spread) > provenAgain
 }
 
-// failed counts a wrong password and returns the durations of the resulting bans, or 0 for no ban. The first ban
-// applies to this user at the address. The second applies to every user who has not authenticated from the address.
+// failed counts a wrong password and returns the durations of the resulting bans, or 0 for no ban. The ban ofUser
+// applies to this user at the address. The ban all applies to every user who has not authenticated from the address.
 func (b *bans) failed(a netip.Addr, user string, now time.Time, l limits) (ofUser, all time.Duration) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -207,7 +208,8 @@ func (b *bans) look(a netip.Addr, user string, now time.Time) bool {
 	return true
 }
 
-// lookAt is like look, for an address that is banned for all new users. It allows one check per askedEvery.
+// lookAt reports whether credentials are checked although the address is banned for all users that have not
+// authenticated from it. It allows one check per askedEvery.
 func (b *bans) lookAt(a netip.Addr, now time.Time) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()

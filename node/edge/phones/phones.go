@@ -46,10 +46,11 @@ type Config struct {
 	// Tell is called with a source that has sent a correct password, so that the other nodes can be told. It must not
 	// block. It may be nil if there are no other nodes.
 	Tell func(source netip.Addr)
-	// Unknown, if not nil, is called with the calls from unproven sources that never authenticated. It must not block.
+	// Unknown, if not nil, is called with a summary of the calls from a source that was challenged and did not
+	// authenticate in time. It must not block.
 	Unknown func(UnprovenCalls)
-	// Known reports whether a source counts as proven without authenticating, because it is a gateway or in a trusted
-	// network. If Known is nil, no source does.
+	// Known reports whether a source is a gateway or in a trusted network. Such a source is exempt from the limits on
+	// sources that have not authenticated. If Known is nil, no source is exempt.
 	Known func(source netip.Addr) bool
 	// Within reports whether the phone with the given number is within its rate limit for registrations. If Within is
 	// nil, there is no limit.
@@ -58,8 +59,8 @@ type Config struct {
 	// phones that give up on an algorithm they do not know. Credentials that use an algorithm that was not offered are
 	// also accepted.
 	Offered []auth.Algorithm
-	// Open decrypts an HA1 digest that the replicated state stores encrypted for its owner, which is "phone NUMBER" or
-	// "customer GATEWAY". If Open is nil, digests are not encrypted.
+	// Open decrypts an HA1 digest from the replicated state. The argument owner names the phone or mapping gateway that
+	// the digest was encrypted for, as "phone NUMBER" or "customer GATEWAY". If Open is nil, digests are not encrypted.
 	Open   func(owner string, sealed []byte) (ha1 []byte, ok bool)
 	Probe  Probe        // if nil, phones are not probed
 	Logger *slog.Logger // nil disables logging
@@ -159,7 +160,7 @@ func (l *Listener) Caller(req *sip.Request, tx *sip.ServerTx) (number, gateway s
 		g, _ := st.Directory.GatewayOf(user)
 		number, gateway = p.Number, g.ID
 	})
-	if number == "" && gateway == "" { // deleted a moment ago
+	if number == "" && gateway == "" { // the phone or gateway was deleted just after it authenticated
 		l.refuse(req, tx, req.Response(403, ""))
 		return "", "", false
 	}
@@ -187,7 +188,7 @@ func (l *Listener) Register(req *sip.Request, tx *sip.ServerTx) {
 		return
 	}
 	if reg.User != phone.Number && !strings.EqualFold(reg.User, cmp.Or(phone.User, phone.Number)) {
-		l.refuse(req, tx, req.Response(403, "")) // for another user (RFC 3261 section 10.3, step 3)
+		l.refuse(req, tx, req.Response(403, "")) // registers another user (RFC 3261 section 10.3, step 3)
 		return
 	}
 	body := l.command(req, &reg, phone.Number)
@@ -207,8 +208,8 @@ func (l *Listener) Register(req *sip.Request, tx *sip.ServerTx) {
 	}, func(r fsm.Result, err error) {
 		switch {
 		case errors.Is(err, cluster.ErrTimeout):
-			// Respond with 504 rather than 503, because a node may send 503 even without a lease. By now another node
-			// may own this address and may have answered the phone.
+			// Respond with 504 rather than 503. A node sends 503 even after it has lost its lease, but other responses
+			// only while it holds the lease. By now another node may own this address and may have answered the phone.
 			s.stats.Uncommitted.Add(1)
 			l.respond(req, tx, 504)
 		case err != nil:

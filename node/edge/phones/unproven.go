@@ -13,8 +13,8 @@ import (
 // from such an address, so two things must be prevented: forged requests must not make us send the address more bytes
 // than they contain, and they must not crowd out the genuine requests of the address.
 const (
-	// askedEvery is the minimum interval between two responses to an unproven source. Retransmissions are exempt,
-	// because phones send them and scanners do not.
+	// askedEvery is the minimum interval between two responses to an unproven source (see [Service.Unproven]).
+	// Retransmitted requests are exempt, because phones retransmit and scanners do not.
 	askedEvery = 3 * time.Second
 	// maxAdvance is how many bytes an unproven source may receive, in total, beyond the bytes that it has sent. The
 	// allowance is needed because a short REGISTER is smaller than its challenge.
@@ -91,14 +91,14 @@ func (s *Service) Proven(source netip.Addr) {
 	k.spread = k.proven
 }
 
-// resident reports whether a source counts as proven without a password, because a phone is registered there or the
-// source is known.
+// resident reports whether a source is treated as authenticated without a password, because a phone is registered there
+// or because the source is a gateway or in a trusted network.
 func (s *Service) resident(source netip.Addr) bool {
 	return s.watch.registeredAt(source) || s.cfg.Known != nil && s.cfg.Known(source)
 }
 
-// Unproven reports whether a source has not sent a correct password within provenFor, is not a known source, and has no
-// registered phone.
+// Unproven reports whether a source has yet to authenticate: it has not sent a correct password within provenFor, is
+// neither a gateway nor in a trusted network, and has no registered phone.
 func (s *Service) Unproven(source netip.Addr) bool {
 	return !s.resident(source) && !s.bans.proven(source, time.Now())
 }

@@ -265,7 +265,7 @@ func (r *Registrations) heard(k *registration, req *sip.Request, res *sip.Respon
 		return
 	}
 	k.turn, k.proved = 0, false
-	if k.leaving { // any response will do, as the registration expires by itself
+	if k.leaving { // an unregistration is not retried; the contact expires anyway
 		delete(r.kept, k.key)
 		return
 	}

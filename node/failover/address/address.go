@@ -28,7 +28,7 @@ const (
 	Bind     = "bind"     // every host already has the address, as on a loopback network
 	Netlink  = "netlink"  // the address is added to an interface and announced
 	Hook     = "hook"     // a script provided by the operator moves the address
-	Reinvite = "reinvite" // the address stays, and its calls get a re-INVITE instead
+	Reinvite = "reinvite" // the address cannot move; its calls are re-INVITEd to another node
 )
 
 // Mover adds and removes service addresses on this host, using one method of moving them. Its methods are idempotent
@@ -53,8 +53,8 @@ var ErrConflict = errors.New("address conflict")
 const (
 	// defaultHookTimeout is the timeout of a hook script if the configuration sets none.
 	defaultHookTimeout = 5 * time.Second
-	// yieldTime is the longest time for which an address is kept after a hand-over. It is longer than the new owner
-	// needs to open a thousand calls.
+	// yieldTime is the longest time for which the former owner keeps an address after a hand-over. It is longer than
+	// the new owner needs to adopt a thousand calls.
 	yieldTime = 500 * time.Millisecond
 )
 

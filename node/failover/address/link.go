@@ -32,8 +32,8 @@ const (
 const defendEvery = 10 * time.Second
 
 // announceAt returns the delays after which a newly added address is announced. The first announcement is immediate,
-// and the following ones are for hosts that missed it. The last is sent when the kernel of a frozen former owner is
-// certain to have dropped the address.
+// and the following announcements are for hosts that missed the first. The last is sent when the address has certainly
+// expired on the former owner's host, even if that owner's process is frozen.
 func announceAt() []time.Duration {
 	return []time.Duration{
 		0, 100 * time.Millisecond, 500 * time.Millisecond, time.Second, 1500 * time.Millisecond, 2 * time.Second,
@@ -56,7 +56,7 @@ func newLink(cfg Config) *link {
 
 // place returns the name of the interface for ip. One of the node's own service addresses goes to its configured
 // interface, if it has one. Any other address goes to the interface whose network contains it or, failing that, to the
-// interface configured for addresses of other networks.
+// default interface in the embedded Way.
 func (c *Config) place(ip netip.Addr) (string, error) {
 	all, err := Interfaces()
 	if err != nil {
@@ -202,14 +202,14 @@ type holding struct {
 	lapsed   bool // the node's lease was in doubt at the last check
 }
 
-// step sends any renewal or announcement that is due. It then listens for other hosts that claim the address until the
-// next one is due.
+// step renews and announces the address if either is due. Until the next renewal or announcement, it then listens for
+// other hosts that claim the address.
 func (h *holding) step(ctx context.Context) error {
 	now := time.Now()
 	if !h.leased() {
 		h.lapsed = true // without renewal, the kernel drops the address
 	} else {
-		if h.lapsed { // announce again: queries may have gone unanswered meanwhile
+		if h.lapsed { // announce again: ARP queries may have gone unanswered without the lease
 			h.lapsed, h.began, h.rounds = false, now, announceAt()
 		}
 		if now.Sub(h.renewed) >= renewEvery {
@@ -248,7 +248,7 @@ func (h *holding) contested(ctx context.Context, mac net.HardwareAddr) error {
 		return errors.Join(fmt.Errorf("%s is at %s: %w", h.ip, mac, ErrConflict), h.Remove(ctx, h.ip))
 	}
 	if h.moving(h.ip) {
-		return nil // Yield is about to be called
+		return nil // the claim is from the new owner; Yield will remove the address
 	}
 	if now := time.Now(); now.Sub(h.defended) >= defendEvery {
 		h.defended = now

@@ -27,10 +27,10 @@ import (
 // Intake selects which SIP messages a listener accepts.
 type Intake int32
 
-// During a hand-over, the intake is restricted in two steps.
+// The values of Intake. During a hand-over, a listener goes from TakesAll to TakesCalls and then to TakesNothing.
 const (
 	TakesAll     Intake = iota
-	TakesCalls          // messages of existing calls, but no INVITE
+	TakesCalls          // accepts messages of existing calls, but no INVITE
 	TakesNothing        // accepts nothing and sends nothing
 )
 
@@ -55,7 +55,7 @@ type Listener struct {
 
 	cancel  context.CancelFunc // stops the listener; set by start
 	unclaim context.CancelFunc // stops keeping the address on this host
-	stay    context.CancelFunc // cancels a Yield when the address returns; set by leave
+	stay    context.CancelFunc // cancels Mover.Yield if the address returns here; set by leave
 	gone    chan struct{}      // closed when the listener has released the address after leave
 	former  []*Listener        // earlier listeners of the same address that are still closing
 	done    chan struct{}      // closed when the listener has stopped completely
@@ -115,9 +115,9 @@ func (l *Listener) Intake() Intake { return Intake(l.intake.Load()) }
 // SetIntake sets which messages the listener accepts.
 func (l *Listener) SetIntake(to Intake) { l.intake.Store(int32(to)) }
 
-// CanSend reports whether messages may be sent from the address. Until the address is on this host, messages are
-// dropped and later retransmitted, because a send error from the kernel would end their transactions. During a
-// hand-over, the new owner retransmits them.
+// CanSend reports whether messages may be sent from the address. Until the address is on this host, outgoing messages
+// are dropped and later retransmitted, because a send error from the kernel would end their transactions. Messages are
+// also dropped at the end of a hand-over, and the new owner then retransmits them.
 func (l *Listener) CanSend() bool { return l.present.Load() && l.Intake() != TakesNothing }
 
 // Absence returns the reason why the address is not on this host. It returns "" if the address is present or is being
@@ -175,7 +175,7 @@ func (l *Listener) callsOpen(ctx context.Context) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	_, err := l.cfg.Calls.Needed(ctx) // a barrier: each shard replies only after its adoptions
+	_, err := l.cfg.Calls.Needed(ctx) // waits until every shard of call control has processed its adoptions
 	return err
 }
 
@@ -187,8 +187,8 @@ func (l *Listener) Failed() bool { return l.broken.Load() }
 const claimAgain = 100 * time.Millisecond
 
 // claim adds the address to this host and keeps it there until ctx is done. It does not remove the address when it
-// returns. After a hand-over, the previous owner relays media until the address arrives here, so claim first waits
-// until the calls are adopted.
+// returns. After a hand-over, claim waits until the calls are adopted before it adds the address. The previous owner
+// keeps relaying the media in the meantime.
 func (l *Listener) claim(ctx context.Context) {
 	if l.Handed && l.callsOpen(ctx) != nil || !l.vacated(ctx) {
 		return

@@ -30,8 +30,8 @@ const Watching = "watching"
 const (
 	// statusEvery is how often the node checks whether its status has changed.
 	statusEvery = 500 * time.Millisecond
-	// writeTimeout is how long a watchdog may leave a status unread before it is considered hung. Reading status
-	// updates is its only work.
+	// writeTimeout is how long a watchdog may leave a status update unread before it is considered hung. The timeout
+	// can be short because a watchdog has little else to do.
 	writeTimeout = time.Second
 	// firstPause and maxPause bound the backoff for restarting a watchdog that keeps dying. A watchdog that ran for
 	// steadyAfter did not fail at startup, so it resets the backoff.

@@ -46,7 +46,7 @@ func (p *process) wait(ctx context.Context) bool {
 		return false
 	}
 	ended := false
-	_ = raw.Read(func(fd uintptr) bool { // an error is the deadline, so the process is still running
+	_ = raw.Read(func(fd uintptr) bool { // an error means that ctx ended while the process was still running
 		ended = readable(int(fd))
 		return ended
 	})

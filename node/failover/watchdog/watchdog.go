@@ -59,8 +59,8 @@ const (
 	// releaseTimeout limits the wait for Release. The peers are notified even after a timeout, because the death is
 	// proven and the kernel drops the addresses by itself.
 	releaseTimeout = 200 * time.Millisecond
-	// withdrawTimeout limits the wait for Withdraw. It expires before an address returns to the node's next
-	// incarnation, 5 s after that incarnation starts, because a later withdrawal would remove the address again.
+	// withdrawTimeout limits the wait for Withdraw. A restarted node gets its addresses back after 5 s. The timeout is
+	// shorter than that, because a later withdrawal would remove an address from the restarted node.
 	withdrawTimeout = 4 * time.Second
 	// tellTimeout is how long the watchdog tries to notify all peers of the death. Peers that were not reached detect
 	// the death within that time through the expiry of the lease.

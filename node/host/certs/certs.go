@@ -18,19 +18,21 @@ import (
 	"tandem/node/host/config"
 )
 
-// Secure is SIP over TLS and over WebSocket on every service address. The zero
-// value: neither.
+// Secure holds the settings and certificates for SIP over TLS and SIP over WebSocket, which apply to every service
+// address. The zero value disables both transports.
 type Secure struct {
-	TLSPort uint16 // 0: no TLS
-	WebPort uint16 // 0: no WebSocket
-	Web     bool   // WebSocket over TLS (wss), else in clear (ws)
+	TLSPort uint16 // 0 disables TLS
+	WebPort uint16 // 0 disables WebSocket
+	Web     bool   // WebSocket uses TLS (wss) if true, and no encryption (ws) if false
 	Origins []string
-	// Certificate is shown on both sides of a connection, Peers are the authorities of
-	// peers that show one: trunks do, phones need not. nil: nobody's is believed.
+	// Certificate is presented on both incoming and outgoing connections. Peers holds the certificate authorities that
+	// verify the certificates of peers. Trunks present a certificate, but phones need not. If Peers is nil, incoming
+	// connections are verified only against the authorities in Trunks, and outgoing connections use the system's
+	// authorities unless the gateway has its own.
 	Certificate tls.Certificate
 	Peers       *x509.CertPool
-	Trunks      map[string]Trunk // by gateway
-	clients     *x509.CertPool   // Peers and those of all trunks; nil: none
+	Trunks      map[string]Trunk // keyed by gateway ID
+	clients     *x509.CertPool   // authorities from Peers and from all Trunks; nil if there are none
 }
 
 // Trunk holds the TLS settings of one gateway, which override the node's settings.
@@ -76,8 +78,9 @@ func Load(c *config.SIP) (s Secure, err error) {
 	return s, nil
 }
 
-// loadTrunks reads a directory: ID.crt and ID.key are the certificate that the gateway
-// of that name wants to see, ID.ca are the authorities of its own, which are added to all.
+// loadTrunks reads the TLS settings of individual gateways from a directory. For a gateway named ID, ID.crt and ID.key
+// hold the certificate and key that we present to that gateway. ID.ca holds the authorities that verify the gateway's
+// certificate; they are also added to the pool all.
 func loadTrunks(dir string, all *x509.CertPool) (map[string]Trunk, error) {
 	files, err := os.ReadDir(dir)
 	if err != nil {
@@ -113,8 +116,8 @@ func loadTrunks(dir string, all *x509.CertPool) (map[string]Trunk, error) {
 	return trunks, nil
 }
 
-// Server is the configuration of accepted connections. A certificate that is shown must be
-// good; a peer that shows none is known by its address or its password.
+// Server returns the TLS configuration for incoming connections. A client certificate is optional, but must be valid if
+// it is presented. A peer without a certificate is identified by its address or its password.
 func (s *Secure) Server() *tls.Config {
 	cfg := &tls.Config{Certificates: []tls.Certificate{s.Certificate}, MinVersion: tls.VersionTLS12}
 	if s.clients != nil {
@@ -123,8 +126,9 @@ func (s *Secure) Server() *tls.Config {
 	return cfg
 }
 
-// Client is the configuration of a connection to a peer. Its certificate has to carry the name
-// that its gateway has here, or its address if it has none (RFC 5922).
+// Client returns the TLS configuration for an outgoing connection, using the gateway's own settings t where they are
+// set. The peer's certificate must be valid for name, which is the gateway's configured host name or, if it has none,
+// its IP address (RFC 5922).
 func (s *Secure) Client(name string, t Trunk) *tls.Config {
 	return &tls.Config{
 		Certificates: []tls.Certificate{*cmp.Or(t.Certificate, &s.Certificate)}, RootCAs: cmp.Or(t.Peers, s.Peers),
@@ -132,13 +136,13 @@ func (s *Secure) Client(name string, t Trunk) *tls.Config {
 	}
 }
 
-// Certificate names a certificate that this node shows or relies on, and says when it expires.
+// Certificate holds the name and expiry time of a certificate that this node presents or trusts.
 type Certificate struct {
 	Name string // its purpose: "sip", "trunk telco", "cluster ca" or "cluster node"
 	Ends time.Time
 }
 
-// Certificates returns the certificates that the node shows to SIP peers.
+// Certificates returns the certificates that the node presents to SIP peers.
 func (s *Secure) Certificates() (all []Certificate) {
 	add := func(name string, c *tls.Certificate) {
 		if c == nil || len(c.Certificate) == 0 {
@@ -155,8 +159,8 @@ func (s *Secure) Certificates() (all []Certificate) {
 	return all
 }
 
-// Check says what is wrong with the certificates of SIP that a configuration
-// names: a file that cannot be read, a key that does not fit, one that has ended.
+// Check validates the SIP certificates that a configuration names. It returns an error if a file cannot be read, a key
+// does not match its certificate, or a certificate has expired.
 func Check(c config.Config, now time.Time) error {
 	s, err := Load(&c.SIP)
 	if err != nil {

@@ -81,9 +81,9 @@ func Located(name string, err error) *Error {
 	return &Error{File: name, Problem: err.Error()}
 }
 
-// inWords turns the decoder's "cannot decode TOML string into struct field
-// config.Cluster.Expect of type int" into "is of the kind string, want a whole
-// number".
+// inWords rewrites a type error of the TOML decoder in terms of the configuration file. For example, "cannot decode
+// TOML string into struct field config.Cluster.Expect of type int" becomes "is of the kind string, want a whole
+// number". Other messages are returned unchanged.
 func inWords(said string) string {
 	rest, ok := strings.CutPrefix(said, "cannot decode TOML ")
 	got, target, cut := strings.Cut(rest, " into ")

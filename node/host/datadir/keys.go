@@ -44,17 +44,17 @@ func parseKeys(name string, b []byte) (keys [][]byte, err error) {
 	return keys, nil
 }
 
-// NamesKey derives the key that is used to name calls from a cluster's original key. The name of a call cannot change,
-// so this key stays the same across key rotations. Because it is derived, it cannot decrypt the backups that were
-// encrypted with the original key.
+// NamesKey derives the naming key from a cluster's original key. The naming key is used to compute the Call-IDs and
+// tags of calls. These cannot change during a call, so the naming key stays the same across key rotations. It is a
+// one-way derivation, so it cannot decrypt the backups that were encrypted with the original key.
 func NamesKey(first []byte) []byte {
 	mac := hmac.New(sha256.New, first)
 	mac.Write([]byte("tandem names"))
 	return mac.Sum(nil)
 }
 
-// readSecrets reads the cluster's keys and the key that is used to name calls. The naming key has its own file after
-// the first key rotation; until then it is derived with NamesKey.
+// readSecrets reads the cluster's keys and the naming key, from which Call-IDs and tags are computed. The naming key
+// has its own file after the first key rotation; until then it is derived with NamesKey.
 func readSecrets(path func(name string) string) (naming []byte, keys [][]byte, err error) {
 	if keys, err = ReadKeys(path(FileClusterKey)); err != nil {
 		return nil, nil, err
@@ -69,7 +69,7 @@ func readSecrets(path func(name string) string) (naming []byte, keys [][]byte, e
 	return names[0], keys, nil
 }
 
-// Secrets returns the key that is used to name calls, and the cluster's keys, newest first.
+// Secrets returns the naming key, from which Call-IDs and tags are computed, and the cluster's keys, newest first.
 func (d Dir) Secrets() (naming []byte, keys [][]byte, err error) { return readSecrets(d.Path) }
 
 // Derive derives a 16-byte key for one purpose from the cluster's secret.

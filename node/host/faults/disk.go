@@ -9,9 +9,9 @@ import (
 	"tandem/cluster/outbox"
 )
 
-// write performs the write do with the active disk faults applied: the write may be slow, hang, fail with EIO, or fail
-// with ENOSPC. ENOSPC occurs only if grows is set, because overwriting data needs no space. The errors have the same
-// form as the operating system's.
+// write calls do, which writes to disk, with the active disk faults applied: the write may be slow, hang, fail with
+// EIO, or fail with ENOSPC. ENOSPC occurs only if grows is set, because overwriting data needs no space. The errors
+// have the same form as the operating system's.
 func (f *Faults) write(grows bool, do func() error) error {
 	for {
 		var slow time.Duration
@@ -35,7 +35,7 @@ func (f *Faults) write(grows bool, do func() error) error {
 			}
 		}, chaos.SlowDisk, chaos.HangDisk, chaos.FailDisk, chaos.FullDisk)
 		if hangs {
-			<-changed // closed at the latest when the game expires
+			<-changed // closed when the faults change, at the latest when they expire
 			continue
 		}
 		time.Sleep(slow)

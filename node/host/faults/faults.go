@@ -27,19 +27,19 @@ import (
 
 // Game is the set of faults that are currently injected into a cluster.
 type Game struct {
-	By     string // who requested the game
+	By     string // who requested the faults
 	Reason string
 	Until  time.Time // when the faults are removed automatically
 	Faults chaos.Schedule
 }
 
-// MaxFor is the longest duration for which a game can be started or extended in one request.
+// MaxFor is the longest time for which one request can inject or extend faults.
 const MaxFor = time.Minute
 
-// maxFaults is the maximum number of faults in a game.
+// maxFaults is the maximum number of faults in a [Game].
 const maxFaults = 64
 
-// ErrGame is wrapped by every error that rejects an invalid game.
+// ErrGame is wrapped by every error that rejects an invalid request to inject faults.
 var ErrGame = errors.New("not a game")
 
 // Faults is the fault injector of one node.
@@ -50,7 +50,7 @@ type Faults struct {
 	mu      sync.Mutex // guards the fields below
 	game    Game
 	heal    *time.Timer
-	changed chan struct{}     // closed and replaced whenever the game changes
+	changed chan struct{}     // closed and replaced whenever the set of faults changes
 	failed  map[string]bool   // one-time faults that have already occurred
 	names   map[string]string // member names by cluster address
 }
@@ -103,7 +103,7 @@ func (f *Faults) Play(g Game) error {
 	return nil
 }
 
-// expire removes all faults unless the game has been extended or replaced.
+// expire removes all faults, unless their deadline is no longer until because they have been extended or replaced.
 func (f *Faults) expire(until time.Time) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -119,7 +119,7 @@ func (f *Faults) set(g Game) {
 	f.changed = make(chan struct{})
 }
 
-// Playing returns the current game. The result has no faults if no game is running.
+// Playing returns the faults that are currently injected into the cluster. Its Faults field is empty if there are none.
 func (f *Faults) Playing() Game {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -137,7 +137,7 @@ func (f *Faults) mine(fn func(chaos.Fault), kinds ...chaos.Kind) {
 	}
 }
 
-// next returns a channel that is closed when the game next changes.
+// next returns a channel that is closed when the set of faults next changes.
 func (f *Faults) next() <-chan struct{} {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -22,7 +22,8 @@ type way struct {
 }
 
 // to returns the faults on the link to a peer, and a channel that is closed when they may have changed. Each node
-// applies faults only to the traffic that it sends, so cutting both directions takes both nodes.
+// applies faults only to the traffic that it sends, so a link is cut in both directions only if both nodes apply the
+// fault.
 func (f *Faults) to(peer string) (w way, changed <-chan struct{}) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

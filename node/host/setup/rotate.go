@@ -34,7 +34,7 @@ const (
 type Rotation struct {
 	root     string
 	old, new authority
-	names    []byte // contents of the key file from which call names are derived
+	names    []byte // contents of the key file for computing Call-IDs and tags
 }
 
 // authority holds the secrets in a cluster's directory: the CA and the contents of the gossip and cluster key files,
@@ -80,8 +80,8 @@ func Rotate(dir string, now time.Time) (*Rotation, error) {
 	return r, replace(filepath.Join(r.root, datadir.FileCA), slices.Concat(r.old.ca.CertPEM, r.new.ca.CertPEM))
 }
 
-// namesKey returns the contents of the key file from which call names are derived. The first rotation creates the file,
-// with a key derived from the cluster key.
+// namesKey returns the contents of the key file from which Call-IDs and tags are computed. Before the first rotation
+// the file does not exist, and the key is derived from the cluster key.
 func namesKey(root string) ([]byte, error) {
 	file, err := os.ReadFile(filepath.Join(root, datadir.FileNamesKey))
 	if !errors.Is(err, fs.ErrNotExist) {
@@ -120,7 +120,7 @@ func loadAuthority(dir string) (a authority, err error) {
 			return a, err
 		}
 	}
-	first, _ := pem.Decode(parts[0]) // during a rotation, the new CA follows the first certificate
+	first, _ := pem.Decode(parts[0]) // during a rotation, the file holds the current CA and then the new CA
 	if first == nil {
 		return a, pki.ErrNotPEM
 	}

@@ -10,16 +10,17 @@ import (
 )
 
 const (
-	// CallAlarmFor is how long an alarm about calls stays after the last of them.
+	// CallAlarmFor is how long an alarm about faulty calls stays raised after the last such call.
 	CallAlarmFor = 5 * time.Minute
-	// unacknowledgedAlarm is how many such calls of one gateway raise an alarm. A single one is
-	// a caller that has crashed.
+	// unacknowledgedAlarm is the number of calls without an ACK from one gateway that raises an alarm. A single such
+	// call is more likely caused by a caller that has crashed.
 	unacknowledgedAlarm = 3
-	// maxUnacknowledged bounds the gateways that are counted apart; the rest are "others".
+	// maxUnacknowledged is the maximum number of gateways that are counted separately. Further gateways are counted
+	// together as "others".
 	maxUnacknowledged = 200
 )
 
-// Unacknowledged counts the calls whose callers never acknowledged the answer, by gateway.
+// Unacknowledged counts, for each gateway, the answered calls for which the caller never sent an ACK.
 type Unacknowledged struct {
 	alarms *alarm.List
 
@@ -28,7 +29,7 @@ type Unacknowledged struct {
 	recent map[string]series
 }
 
-// series are calls with less than CallAlarmFor between them.
+// series counts consecutive unacknowledged calls that are less than CallAlarmFor apart.
 type series struct {
 	calls int
 	last  time.Time
@@ -39,7 +40,8 @@ func NewUnacknowledged(alarms *alarm.List) *Unacknowledged {
 	return &Unacknowledged{alarms: alarms, total: map[string]uint64{}, recent: map[string]series{}}
 }
 
-// Add counts a call.
+// Add counts a call from gateway for which the caller sent no ACK. It raises an alarm once the gateway has had
+// unacknowledgedAlarm such calls, each less than CallAlarmFor after the previous call.
 func (u *Unacknowledged) Add(gateway string) {
 	now := time.Now()
 	u.mu.Lock()
@@ -59,7 +61,7 @@ func (u *Unacknowledged) Add(gateway string) {
 	}
 }
 
-// Totals returns the counts since the start.
+// Totals returns the number of unacknowledged calls of each gateway since the process started.
 func (u *Unacknowledged) Totals() map[string]uint64 {
 	u.mu.Lock()
 	defer u.mu.Unlock()

@@ -1,8 +1,8 @@
-// Package checks finds what is wrong with one node and with what the node sees: its disk, lease, clock and
-// certificates, the other nodes, gateways, phones, fraud, low balances and losses.
+// Package checks detects problems from the point of view of one node. It checks the node's own disk, lease, clock and
+// certificates, as well as the other nodes, gateways, phones, fraud, low balances and losses.
 //
-// It only reports its findings to the node's [alarm.List] and never opens an alarm of the cluster; package monitor
-// does that. A node calls [Checker.Check] and [Checker.CheckLosses] periodically.
+// It only reports its findings to the node's local [alarm.List]. It never opens an alarm in the replicated state;
+// package monitor does that. A node calls [Checker.Check] and [Checker.CheckLosses] periodically.
 package checks
 
 import (
@@ -29,7 +29,7 @@ import (
 	"tandem/node/notify/alarm"
 )
 
-// Every is how often a node looks whether something is wrong with it.
+// Every is how often a node calls [Checker.Check].
 const Every = time.Second
 
 // How long a condition must last before it raises an alarm. These conditions are normal after a start and usually clear
@@ -51,8 +51,8 @@ const (
 const (
 	roomShare = 10
 	roomBytes = 2 << 30
-	// fullBytes is the free space below which the disk alarm is critical, because the log can then continue only in the
-	// space that it has set aside.
+	// fullBytes is the free space below which the disk alarm is critical, because the Raft log can then grow only into
+	// the disk space that it has reserved in advance.
 	fullBytes = 16 << 20
 )
 
@@ -85,7 +85,8 @@ type Checker struct {
 	balances balanceScan // used only by Check
 }
 
-// Check reports what is wrong with this node and what it sees of the others.
+// Check runs all checks except the check for losses, and reports the problems that it finds to c.Alarms. The checks
+// cover this node, the other nodes, gateways, phones and accounts.
 func (c *Checker) Check(context.Context) {
 	c.lookAtBusiness(&c.balances)
 	st := c.Cluster.Status()
@@ -254,8 +255,8 @@ func RoomIn(dir string) Room {
 	}
 }
 
-// unreachable returns an alarm for each service address that the replicated state assigns to this process but that does
-// not reach it. The kernel's view decides whether the address is really here.
+// unreachable returns an alarm for each service address that the replicated state assigns to this process but that
+// cannot receive traffic here. An address counts as present only if the kernel delivers its packets to this host.
 func (c *Checker) unreachable() (out []alarm.Alarm) {
 	if c.Gateways == nil || !c.Failover.Serving() {
 		return nil // a node that is not serving is covered by another alarm
@@ -282,7 +283,7 @@ func (c *Checker) unreachable() (out []alarm.Alarm) {
 	return out
 }
 
-// missingRows returns the number of CDRs and transfers that this node still has to fetch.
+// missingRows returns the number of CDRs and ledger transfers that this node still has to fetch from other nodes.
 func (c *Checker) missingRows() uint64 {
 	var counts fsm.Counts
 	c.Node.View(func(s *fsm.State) { counts = s.Counts() })

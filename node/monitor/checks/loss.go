@@ -22,7 +22,8 @@ const (
 	LossEvery = 20 * time.Second
 )
 
-// CheckLosses reports customers and vendors whose calls have lately cost more than they brought.
+// CheckLosses reports an alarm for each customer and carrier whose calls in the last lossWindow cost more than they
+// earned.
 func (c *Checker) CheckLosses(ctx context.Context) {
 	now := c.Node.LogTime()
 	q := stats.Query{To: core.Time(now.Std().Truncate(time.Minute).Add(time.Minute).UnixMicro())}

@@ -11,7 +11,8 @@ import (
 // maxGateways is the maximum number of gateways per role (mapping or routing) that get their own metrics.
 const maxGateways = 1000
 
-// state adds the metrics of the replicated state. It reads only counts, not individual records, except for gateways.
+// state adds the metrics of the replicated state. It reads each gateway's record, but only the counts of all other
+// kinds of records.
 func (s *scrape) state(from interface{ View(func(*fsm.State)) }) {
 	var n fsm.Counts
 	var bounds []core.Bound

@@ -9,7 +9,7 @@ const (
 	// BuildInfo is always 1. Its labels give the build version and the Go version.
 	BuildInfo = "tandem_build_info"
 
-	// Alarm is 1 for each problem that this node has detected. These are the problems that the node's status shows.
+	// Alarm is 1 for each problem that this node has detected. The node's status shows the same problems.
 	Alarm = "tandem_alarm"
 	// Alarms is the number of cluster alarms that are not closed, by severity and state.
 	Alarms = "tandem_cluster_alarms"
@@ -23,14 +23,14 @@ const (
 
 	// CallsActive is the number of calls that this node serves, in any state.
 	CallsActive = "tandem_calls_active"
-	// CallsPending is the number of INVITEs that are waiting for their first commit.
+	// CallsPending is the number of INVITEs whose StartCall command has not been committed yet.
 	CallsPending = "tandem_calls_pending"
 	// CallsTotal counts the calls on this node, by result.
 	CallsTotal = "tandem_calls_total"
 	// CallEventsTotal counts events during calls, by event.
 	CallEventsTotal = "tandem_call_events_total"
-	// RefusedEarlyTotal counts the calls and packets that this node's admission control rejected without a log entry,
-	// by reason.
+	// RefusedEarlyTotal counts the calls and packets that this node's admission control rejected before they reached
+	// the Raft log, by reason.
 	RefusedEarlyTotal = "tandem_refused_early_total"
 
 	// CallsUnacknowledgedTotal counts calls whose caller never acknowledged the answer, by gateway.
@@ -101,12 +101,12 @@ const (
 	LookupsTotal = "tandem_lookups_total"
 	// StateIndex is the index of the last log entry applied to the state.
 	StateIndex = "tandem_state_index"
-	// StateTime is log time, in seconds since 1970.
+	// StateTime is the time of the replicated state, as carried by the Raft log entries, in seconds since 1970.
 	StateTime = "tandem_state_time_seconds"
 	// BlacklistEntries is the number of entries in the dynamic blacklist.
 	BlacklistEntries = "tandem_blacklist_entries"
-	// BlacklistEvictedTotal counts the counting windows of the dynamic blacklist that were evicted to stay within the
-	// size limit.
+	// BlacklistEvictedTotal counts the time windows that were evicted to keep the dynamic blacklist within its size
+	// limit. The blacklist uses these windows to count recent events.
 	BlacklistEvictedTotal = "tandem_blacklist_evicted_windows_total"
 	// ClusterCallsActive is the number of live calls in the whole cluster.
 	ClusterCallsActive = "tandem_cluster_calls_active"
@@ -117,7 +117,8 @@ const (
 	// an invariant, by kind.
 	VerificationFailuresTotal = "tandem_verification_failures_total"
 
-	// Serving is 1 while this node accepts calls, which requires that it is announced and holds a lease.
+	// Serving is 1 while this node accepts calls. To accept calls, the node must have announced itself to the cluster
+	// and must hold a lease.
 	Serving = "tandem_serving"
 	// Draining is 1 while this node is draining.
 	Draining = "tandem_draining"
@@ -129,7 +130,8 @@ const (
 	LeasePingsTotal = "tandem_lease_pings_total"
 	// Addresses is the number of service addresses on this node, by state (open or leaving).
 	Addresses = "tandem_addresses"
-	// TakeoverEventsTotal counts node failover events that concern incarnations and service addresses, by event.
+	// TakeoverEventsTotal counts the node failover events that this node saw, by event. The events concern service
+	// addresses and incarnations (an incarnation is one run of a node, from its start to its death).
 	TakeoverEventsTotal = "tandem_takeover_events_total"
 
 	// RaftIsLeader is 1 on the leader.
@@ -187,7 +189,8 @@ const (
 	SinkFailing = "tandem_sink_failing"
 	// SinkDeliveredTotal counts the CDRs, events or SIP messages delivered to a sink.
 	SinkDeliveredTotal = "tandem_sink_delivered_total"
-	// SinkLostTotal counts the CDRs, gaps in events, or SIP messages that will never be delivered to a sink.
+	// SinkLostTotal counts the data that will never be delivered to a sink. Depending on the sink, it counts deleted
+	// CDRs, gaps in the event stream or dropped SIP messages.
 	SinkLostTotal = "tandem_sink_lost_total"
 	// OutboxDepth is the number of call settlements that are waiting for a leader.
 	OutboxDepth = "tandem_outbox_depth"

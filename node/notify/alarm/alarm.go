@@ -51,15 +51,16 @@ type Alarm struct {
 	// After is how long the problem must last before it is shown, so that a brief problem causes no alarm. The alarm
 	// must be raised again during this time.
 	After time.Duration
-	// For is how long the alarm stays if it is not raised again. Zero means until it is cleared.
+	// For is how long the alarm stays in the list after it was last raised. If For is zero, the alarm stays until it is
+	// cleared.
 	For time.Duration
 }
 
-// Size limits of a List. Alarms beyond them are not shown until others are cleared. The limit per kind keeps one kind
-// from crowding out the others.
+// Size limits of a List. Alarms that exceed these limits are not shown until other alarms are cleared. The limit per
+// kind keeps the alarms of one kind from filling the list.
 const (
 	maxAlarms = 1000
-	maxOfKind = 200 // per call of Report
+	maxOfKind = 200 // maximum number of alarms that one call of Report raises
 )
 
 type key struct {

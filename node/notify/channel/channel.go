@@ -20,7 +20,8 @@ import (
 	"tandem/node/notify/webhook"
 )
 
-// Opener creates the senders for channels.
+// Opener turns the settings of a notification channel into a mail server or a webhook endpoint, decrypting the
+// channel's password.
 type Opener struct {
 	Vault *vault.Vault
 	// Dial opens the connection to the server. If it is nil, a net.Dialer is used.
@@ -71,6 +72,6 @@ func (o Opener) Notify(ctx context.Context, c *alarms.Channel, n *client.Notific
 	return endpoint.Post(ctx, webhook.Message{ID: n.ID, Attempt: int(n.Attempt), ContentType: contentType, Body: body})
 }
 
-// Reason returns a sender's error as one short line. The error needs this cleanup because it may quote a hostile
-// server.
+// Reason returns a delivery error as one short line. The text is sanitized because the error may quote the reply of a
+// hostile server.
 func Reason(err error) string { return alarms.SymptomText(err.Error()) }

@@ -44,7 +44,7 @@ const (
 
 // Endpoint is the destination of webhook messages.
 type Endpoint struct {
-	URL string // errors show only the host, as chat systems put a token in the path
+	URL string // errors omit the path, which may contain a secret token
 	// Secret is the signing key: either any text, or "whsec_" followed by the key in base64. If Secret is empty,
 	// messages are not signed.
 	Secret string

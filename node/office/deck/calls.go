@@ -30,11 +30,11 @@ type Call struct {
 
 // CallOptions supplies the information that a carrier's CDR file does not give itself.
 type CallOptions struct {
-	Layout client.DeckLayout // sheet, separator, decimal sign and order of dates
+	Layout client.DeckLayout // sheet, cell separator, decimal separator and day/month order
 	// Columns maps field names to column titles. The fields are caller, callee, start, time, duration, cost and
 	// call-id.
 	Columns  map[string]string
-	Zone     *time.Location // used if neither a time nor its column title has a zone; nil: UTC
+	Zone     *time.Location // for times whose cell and column title name no zone; nil means UTC
 	Currency string         // a file that names another currency is rejected
 }
 
@@ -55,9 +55,9 @@ var callColumns = []struct {
 	{callID, "call-id", "sipcallid callid"},
 }
 
-// ReadCalls reads a carrier's CDR file in any format that [Read] accepts, calls each for every call, and returns how it
-// interpreted the file. It stops with an error at the first row that cannot be parsed, because the totals would be
-// wrong without that row.
+// ReadCalls reads a carrier's CDR file in any format that [Read] accepts and passes every call to the callback each. It
+// returns a description of how it interpreted the file. It stops with an error at the first row that cannot be parsed,
+// because the totals would be wrong without that row.
 func ReadCalls(file []byte, o CallOptions, each func(Call)) (client.DeckReading, error) {
 	source, head, err := open(file, finder{DeckLayout: &o.Layout, calls: &o})
 	if err != nil {
@@ -136,8 +136,8 @@ type callReader struct {
 	zone  *time.Location // used for times that have no zone
 }
 
-// learn examines a row to detect the number and date formats, and reports whether it needs more rows. In a month of
-// calls, the order of day and month becomes clear only on the 13th.
+// learn examines a row to detect the number and date formats, and reports whether it needs more rows. It may need many
+// rows: in a file that covers a month, dates show whether the day or the month comes first only from the 13th on.
 func (r *callReader) learn(line int, cells []string) (more bool) {
 	if line <= r.head.line {
 		return true

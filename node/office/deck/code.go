@@ -65,8 +65,8 @@ func codesOf(dst []string, cell, country string, d dash) ([]string, error) {
 	return dst, nil
 }
 
-// span returns the first and the last prefix of one list item in a cell. The argument behind reports whether the item
-// follows a country code from another column.
+// span returns the first and the last prefix of one list item in a cell. If behind is true, the country code is in a
+// separate column and is not part of the item.
 func span(part string, behind bool, d dash) (from, to string, err error) {
 	if scientific(part) {
 		return "", "", errScientific
@@ -92,8 +92,9 @@ func span(part string, behind bool, d dash) (from, to string, err error) {
 	return span2(a, b, d, behind)
 }
 
-// span2 decides whether a-b is a range or a country code with an area code. If the numbers alone do not decide this, it
-// uses d, the meaning of a dash in the whole file. It returns errDash if the meaning remains ambiguous.
+// span2 returns the first and the last prefix that the text "a-b" stands for. The text is either a range or a country
+// code with an area code. If both readings are possible, span2 uses d, the meaning of a dash in the rest of the file.
+// It returns errDash if the meaning remains ambiguous.
 func span2(a, b string, d dash, behind bool) (from, to string, err error) {
 	switch could := couldBe(a, b, behind); {
 	case could == dashRange, could == dashUnknown && d == dashRange:

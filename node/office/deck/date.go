@@ -20,7 +20,7 @@ var (
 	errZone      = errors.New("no time zone that is known here, such as UTC or GMT+2")
 )
 
-// stamp is a date and time as written in a file. If it has no time zone, the reader's zone applies.
+// stamp is a date and time as written in a file. If it has no time zone, the caller supplies a default zone.
 type stamp struct {
 	wall  time.Time      // the wall clock time, stored as if it were UTC
 	zone  *time.Location // nil if no time zone is given
@@ -192,7 +192,7 @@ var namedZones = map[string]int{
 func zoneIn(title string) (zone *time.Location, rest string) {
 	const longest = len(" (GMT + 05:30)")
 	for i := max(len(title)-longest, 0); i < len(title); i++ {
-		if strings.IndexByte(" (_", title[i]) >= 0 && strings.ContainsFunc(title[i:], unicode.IsLetter) { // require a letter, so that "Interval -1" has no zone
+		if strings.IndexByte(" (_", title[i]) >= 0 && strings.ContainsFunc(title[i:], unicode.IsLetter) { // require a letter, so "Interval -1" is not read as a UTC offset
 			if zone = zoneOf(title[i+1:]); zone != nil {
 				return zone, title[:i]
 			}
@@ -203,8 +203,8 @@ func zoneIn(title string) (zone *time.Location, rest string) {
 
 var (
 	zoneName = regexp.MustCompile(`(?:^|[^\pL])((?i:GMT|UTC)(?: ?[+-] ?\d\d?(?:[:.]?\d\d?)?)?|CES?T|EES?T|MSK|HKT|SGT|JST|[EP][SD]T)(?:[^\pL]|$)`)
-	// otherZone matches the time zones that are not accepted, because they are ambiguous or have rules on which nodes
-	// may disagree.
+	// otherZone matches the time zones that are not accepted. Their names are ambiguous, or nodes could disagree about
+	// their daylight saving rules.
 	otherZone = regexp.MustCompile(`\b([CMA][SD]T|[BI]ST|AE[SD]T|SAST|[EW]AT|WES?T|(Africa|America|Asia|Australia|Europe|Pacific|US)/\w+)\b`)
 )
 

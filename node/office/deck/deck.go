@@ -26,7 +26,7 @@ import (
 // Limits on the contents of a file. A file that exceeds a limit is rejected with an error that names the limit.
 const (
 	MaxRows     = 2_000_000 // prefixes, after ranges have been expanded
-	maxProblems = 1000      // problems that are listed; all problems are counted
+	maxProblems = 1000      // row errors that are listed; further errors are only counted
 	maxTitle    = 50        // rows above the header row
 	maxColumns  = 200
 	maxRange    = 10_000  // prefixes in one range
@@ -41,7 +41,8 @@ type Options struct {
 	Layout client.DeckLayout
 	Zone   core.Zone // used for dates that have no time zone
 	Now    core.Time // the current time; if 0, no date counts as a future date
-	// Dated means that the operator gives the effective date, so a date in a remark above the header row is not used.
+	// Dated is true if the operator has supplied the effective date. A date in a remark above the header row is then
+	// ignored.
 	Dated bool
 	// CodesOnly means that the file lists prefixes to take out of service and needs no prices.
 	CodesOnly bool
@@ -80,7 +81,7 @@ type Deck struct {
 	Problems []Problem    // up to 1,000 invalid rows, in row order
 	Begins   core.Instant // earliest effective date of any row; 0 if a row has no date
 
-	priceColumn string              // title of the price column that Merge compares
+	priceColumn string              // title of the price column, shown in Merge's list of price changes
 	blocks      []rates.PackedRates // the rows in the order of the file
 	order       []entry
 }
@@ -124,7 +125,8 @@ func unclear(format string, args ...any) error {
 	return fmt.Errorf("%w: %s", ErrDeck, fmt.Sprintf(format, args...))
 }
 
-// table yields the rows of a file with their line numbers. The cells are valid only until the next row is yielded.
+// table is an iterator over the rows of a file and their line numbers. The cells are valid only until the next row is
+// yielded.
 type table func(yield func(line int, cells []string) bool) error
 
 // Read parses a rate deck. An error concerns the file as a whole. Errors in individual rows are reported in
@@ -165,11 +167,12 @@ type reader struct {
 	area    string // area of the previous row, shared by adjacent rows
 	codes   []string
 	block   []rates.RateRow // rows that have not been packed yet
-	entries [][]entry       // per block: copying one growing slice would stall other goroutines
+	entries [][]entry       // one slice per block; copying one large slice would stall goroutines
 	rows    int
 	priced  [4]priced // scratch space for the current row
 	current Row
-	// expanded counts expanded prefixes, including the prefixes of invalid rows, which cost just as much to expand.
+	// expanded counts the prefixes produced by expanding lists and ranges. It includes the prefixes of invalid rows,
+	// because expanding them takes just as much work.
 	expanded int
 	// Values parsed for the previous row, cached because most rows repeat them.
 	counted counted
@@ -222,8 +225,8 @@ func (r *reader) read(source table) error {
 
 func (r *reader) full() bool { return max(r.rows, r.expanded) > r.o.MaxRows }
 
-// blockRows is the number of rows that are packed together, both here and in one log command. It is small so that calls
-// do not wait long for such a command.
+// blockRows is the number of rows in one packed block, both in a Deck and in a command for the Raft log. It is small so
+// that the commands of calls are not delayed for long by an import.
 const blockRows = 1024
 
 func (r *reader) add(row *Row) {
@@ -234,7 +237,7 @@ func (r *reader) add(row *Row) {
 	last := &r.entries[len(r.entries)-1]
 	*last = append(*last, entry{int32(r.rows), row.Line, row.Until, row.Close, row.end})
 	begins := row.From
-	if row.end == atEndDate { // the change that this row announces is its end date
+	if row.end == atEndDate { // a deletion takes effect at the row's end date
 		begins = max(row.From, row.Until)
 	}
 	if r.rows++; r.rows == 1 || begins < d.Begins {
@@ -324,8 +327,9 @@ func (r *reader) finish() {
 	slices.SortStableFunc(d.Problems, func(a, b Problem) int { return cmp.Compare(a.Row, b.Row) })
 }
 
-// moves reports whether a prefix is deleted only to continue under another area name, at the price in another row. That
-// row must take effect on the date of the deletion or on the last day of the deleted row.
+// moves reports whether two rows for the same prefix only move the prefix to another destination name. Carriers write
+// such a move as one row that deletes the prefix and another row that gives it a price. The priced row must take effect
+// on the date of the deletion or on the last day of the deleted row.
 func moves(deleted, priced *Row) bool {
 	const day = 25 * 60 * 60 // the longest day, in seconds, when daylight saving time ends
 	if !deleted.Close || deleted.end == blocked || priced.Close || priced.end == atEndDate || priced.From > deleted.From {
@@ -334,9 +338,9 @@ func moves(deleted, priced *Row) bool {
 	return priced.From == deleted.From || deleted.end == atEndDate && deleted.From-priced.From <= day
 }
 
-// follow ends the row before no later than the start of row, which has the same prefix and period. It returns false if
-// row starts at the same time and is therefore a duplicate or a contradiction. A contradiction is recorded as a
-// problem.
+// follow handles two consecutive rows with the same prefix and period. If row starts later, follow makes the earlier
+// row (before) expire no later than that start, and returns true. If both rows start at the same time, it returns
+// false. In that case it also records a problem if the terms of the rows differ.
 func (r *reader) follow(before, row *Row) bool {
 	if row.From > before.From {
 		if before.Until == 0 || before.Until > row.From {

@@ -16,13 +16,14 @@ const LastYear = 2099
 // firstYear is the first year in which a rate can expire. An earlier effective date is treated as no date.
 const firstYear = 2000
 
-// calendar holds the date information that applies to a whole rate deck. Unreadable information is an error only for a
-// row that needs it, because ignoring a date would make the row's rates take effect immediately.
+// calendar holds the effective date and the time zones that apply to a whole rate deck. If one of these values cannot
+// be parsed, an error is reported only when a row depends on it. The error cannot be ignored then, because the row's
+// rates would take effect immediately.
 type calendar struct {
 	zones     [2]namedZone // time zones of effective dates and of end dates
 	announced string       // effective date given above the heading; empty if none
-	wall      time.Time    // announced, parsed as wall-clock time
-	timed     bool         // announced includes a time of day
+	wall      time.Time    // the announced date, parsed as wall-clock time
+	timed     bool         // the announced date includes a time of day
 	remark    string       // the remark that contains the date
 	unread    error        // why the announced date cannot be used
 	used      bool
@@ -68,8 +69,8 @@ func (r *reader) dates(row *Row, cells []string) (f *failure) {
 	return nil
 }
 
-// date parses the field from or until with instant. It caches the last result, because most rows have the same dates as
-// the previous row.
+// date parses the effective date or the end date of a row, depending on f. It caches the last result, because most rows
+// have the same dates as the previous row.
 func (r *reader) date(f field, w written) (core.Instant, *failure) {
 	if undated(w.value) {
 		return 0, nil
@@ -99,7 +100,7 @@ func (r *reader) instant(f field, w written) (core.Instant, error) {
 		return 0, errors.New("a year from 2000 to 2099 is possible")
 	}
 	h, m, sec := s.wall.Clock()
-	switch exact := s.timed && s.zone != nil; { // the format of our own exports
+	switch exact := s.timed && s.zone != nil; { // a time with a zone, as in our own exports, is taken literally
 	case f != until:
 	case h == 23 && m == 59 && (sec == 59 || !exact):
 		s.wall = s.wall.Truncate(time.Minute).Add(time.Minute)

@@ -31,7 +31,7 @@ const (
 	days
 	period
 	change
-	peak    // price of the peak period; offPeak and weekend likewise
+	peak    // this and the next two fields are prices for time periods
 	offPeak //
 	weekend //
 	clock   // time of day of the effective date (from)
@@ -97,7 +97,7 @@ type heading struct {
 	own     bool     // the file is our own export, so values are taken literally
 	cents   bool
 	anyTime bool // ignore cells of the clock column that hold no time of day
-	partial bool // prefixes are titled as area codes and need the country code
+	partial bool // the prefix column has an area code title; country codes are separate
 	reading client.DeckReading
 }
 
@@ -218,7 +218,7 @@ func readHeading(line int, cells []string, l finder) (heading, error) {
 		return h, unclear("row %d has %q and %q: the table's layout has to say which is the code", line, h.name(code), h.name(areaCode))
 	}
 	if !h.has(code) || !h.has(price) && !h.has(peak) && !l.codesOnly {
-		h.score = min(h.score, 1) // other columns alone do not make a heading
+		h.score = min(h.score, 1) // a row without prefix and price titles is an unlikely heading
 		return h, unclear("no row names a column with codes and one with prices, such as %s; found %s: the table's layout can say which they are",
 			strings.Join(client.RateColumns[:3], ", "), clip(strings.Join(h.titles, ", ")))
 	}
@@ -226,8 +226,8 @@ func readHeading(line int, cells []string, l finder) (heading, error) {
 	return h, h.units()
 }
 
-// guess recognises date and increment columns by a part of their title. Ignoring such a column would silently change
-// what calls cost.
+// guess recognises the remaining date and increment columns by keywords in their titles. Ignoring such a column would
+// silently change what calls cost.
 func (h *heading) guess() {
 	for i, title := range h.titles {
 		word := plain(title)
@@ -253,7 +253,7 @@ func (h *heading) guess() {
 }
 
 // settle reassigns ambiguous columns to fields that are still missing. For example, the area code column becomes the
-// prefix column if the file has no other.
+// prefix column if the file has no prefix column.
 func (h *heading) settle() {
 	move := func(to, from field) {
 		if !h.has(to) && h.has(from) {
@@ -280,7 +280,7 @@ func weak(title string) bool {
 	return false
 }
 
-// fieldOf returns the field that has title as an alias, or none.
+// fieldOf returns the field that a column title stands for, or the constant none if the title is not a known alias.
 func fieldOf(names *[fields]string, title string) field {
 	word := plain(title)
 	if word == "" {

@@ -30,11 +30,11 @@ const (
 )
 
 // Merge applies the rate deck d to old, the sorted rows of a rate table. It returns the rows of a new table version
-// that begins at now, a summary of the changes, and the prefixes that lose their rate.
+// that begins at the time now, a summary of the changes, and the prefixes that lose their rate.
 //
-// No row of the deck takes effect before from. A prefix in the deck keeps its existing rates until its first date in
-// the deck, and from then on has only the deck's rates. The rows are returned in chunks that fit in one command each.
-// The rows of a prefix are never split across chunks.
+// No row of the deck takes effect earlier than the time from. A prefix in the deck keeps its existing rates until its
+// first date in the deck. After that date it has only the deck's rates. The rows are returned in chunks that fit in one
+// command each. The rows of a prefix are never split across chunks.
 func Merge(old iter.Seq[*rates.RateRow], d *Deck, mode Mode, now, from core.Instant) (chunks []rates.PackedRates, out client.Import, lost []string) {
 	m := merger{column: d.priceColumn, mode: mode, now: now, from: max(now, from), begins: max(now, from, d.Begins), weeks: weeks{}}
 	m.out.Moves, m.out.Tenfold, m.out.Lost = []client.PriceMove{}, []client.PriceMove{}, []string{}
@@ -107,7 +107,7 @@ type merger struct {
 	begins    core.Instant // when the earliest row of the deck takes effect
 	weeks     weeks
 	chunks    []rates.PackedRates
-	rows      []rates.RateRow // not packed yet
+	rows      []rates.RateRow // merged rows that have not been packed into a chunk yet
 	out       client.Import
 	lost      []string
 }
@@ -133,9 +133,9 @@ func (m *merger) code(was []rates.RateRow, says []Row) {
 	}
 }
 
-// shortest normalizes the sorted rows of a prefix in place so that they can be compared. It drops expired rows, clears
-// effective dates that have passed, and joins consecutive rows with identical terms if they meet at or after since. An
-// earlier boundary is kept, because a rate that is set later may end there.
+// shortest normalizes the sorted rows of a prefix in place so that they can be compared. It drops expired rows and
+// clears effective dates that have passed. It also joins consecutive rows with identical terms, unless their boundary
+// is earlier than the time since. Such a boundary is kept, because a rate that is set later may end there.
 func (m *merger) shortest(rows []rates.RateRow, since core.Instant) []rates.RateRow {
 	out := rows[:0]
 	for _, r := range rows {
@@ -191,10 +191,12 @@ func endBy(r rates.RateRow, latest core.Instant) core.Instant {
 	return min(cmp.Or(r.Until, latest), latest)
 }
 
-// takeOver returns when the sorted deck rows in says replace an existing row for the given period. If the deck has rows
-// for the same period, the result is their first date. Otherwise, an existing rate for all hours fills the gaps until
-// each of the deck's periods has begun. Any other rate ends when the first overlapping period begins or, if none
-// overlaps, at first, the earliest date in says.
+// takeOver returns the time at which an existing row for the given period expires because the deck replaces it. says
+// holds the deck's sorted rows for the prefix, and first is their earliest date.
+//
+//   - If the deck has rows for the same period, the existing row expires at the first date of those rows.
+//   - Otherwise, an existing row for all hours stays in effect until all of the deck's periods have begun.
+//   - Any other row expires when the first overlapping period begins, or at the time first if no period overlaps.
 func (m *merger) takeOver(says []Row, period string, first core.Instant) core.Instant {
 	last, shared := first, core.Instant(math.MaxUint32)
 	for i := range says {

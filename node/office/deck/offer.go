@@ -53,9 +53,9 @@ func (m Markup) raise(r rates.RateRow) (rates.RateRow, bool) {
 	return r, ok && feeOK && more <= maxPrice && fee <= maxConnectFee
 }
 
-// Offer returns the rows of a rate deck for a customer, starting with the heading. Each row is marked with its change
-// from before, the deck that the customer received last. A change takes effect at since unless its row has a later
-// effective date.
+// Offer returns the rows of a rate deck for a customer, starting with the heading. The argument before is the last deck
+// that the customer received, and each row says how it differs from that deck. A change takes effect at the time since,
+// unless its row has a later effective date.
 func Offer(rows iter.Seq[*rates.RateRow], before *Deck, currency string, since core.Instant) iter.Seq[[]any] {
 	return func(yield func([]any) bool) {
 		if !yield([]any{
@@ -102,8 +102,9 @@ type previousList struct {
 	deleted []int // one row index per prefix and period missing from the new deck
 }
 
-// advance moves past the prefix and period of the row to, or to the end if to is nil. It returns the customer's
-// previous rate for that prefix and period, or nil.
+// advance moves the cursor past all rows up to and including the prefix and period of the given row. It moves to the
+// end of the deck if the given row is nil. It returns the customer's previous rate for that prefix and period, or nil
+// if there was none.
 func (l *previousList) advance(to *rates.RateRow) (known *rates.RateRow) {
 	var last rates.RateRow // the row most recently added to deleted
 	for ; l.at < l.deck.Len(); l.at++ {

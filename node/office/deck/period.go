@@ -7,8 +7,9 @@ import (
 	"tandem/fsm/rates"
 )
 
-// weeks caches the minutes of the week that each period covers, keyed by the period's text. The result is nil for a
-// named period that only a calendar defines, and for new periods once the cache has maxWeeks entries.
+// weeks caches the minutes of the week that each rate period covers, keyed by the period's text. A lookup returns nil
+// for a named period, such as "peak", whose hours only a calendar defines. It also returns nil for any new period once
+// the cache has maxWeeks entries.
 type weeks map[string]*core.Week
 
 // maxWeeks limits the number of periods that one merge parses.
@@ -44,8 +45,9 @@ func (w weeks) overlap(a, b string) bool {
 	return false
 }
 
-// cover reports whether the periods in some include every minute of the periods in others. Two or more named periods,
-// such as peak and off-peak, are assumed to fill the week, unless they are merely a subset of others.
+// cover reports whether the periods in the first list include every minute of the periods in the second list. The hours
+// of named periods, such as peak and off-peak, are not known here. If a list has a named period, two or more periods in
+// the first list are assumed to fill the week, unless they are only a subset of the second list.
 func (w weeks) cover(some, others []string) bool {
 	if slices.Contains(some, "") || containsAll(some, others) {
 		return true
@@ -80,8 +82,9 @@ func containsAll(list, wanted []string) bool {
 	return !slices.ContainsFunc(wanted, func(s string) bool { return !slices.Contains(list, s) })
 }
 
-// losesHours reports whether a prefix with rates by period has no rate for some hours that had a rate before the merge.
-// It checks the current time and the end dates of the new rows.
+// losesHours reports whether the merge leaves a prefix without a rate during hours of the week that had a rate before.
+// It applies only to prefixes with time-of-day rates. It compares the old and new rows at the current time and at the
+// end dates of the new rows.
 func (m *merger) losesHours(was, now []rates.RateRow) bool {
 	byPeriod := func(r rates.RateRow) bool { return r.Period != "" }
 	if !slices.ContainsFunc(was, byPeriod) && !slices.ContainsFunc(now, byPeriod) {

@@ -41,9 +41,9 @@ func (r *reader) readCalendar() {
 	r.calendar = c
 }
 
-// datesBelow returns the remarks below the rates that give their effective date or time zone. Most dates in a footer
-// are about something else, so a date counts only if its remark consists of just a label and the date, and nothing
-// above the rates says when they take effect.
+// datesBelow returns the footer remarks that give the effective date or the time zone of the rates. Most dates in a
+// footer are about something else. A date is therefore accepted only if its remark consists of just a label and the
+// date, and no remark above the rates says when they take effect.
 func (r *reader) datesBelow() []string {
 	open := r.calendar.announced == "" && !slices.ContainsFunc(r.head.remarks, atOnce.MatchString)
 	return slices.DeleteFunc(r.footer, func(remark string) bool {
@@ -114,7 +114,8 @@ func (r *reader) hourOf(text string) namedZone {
 }
 
 // hasDateToCome reports whether a remark contains a future date that could be the deck's effective date. If labelled is
-// set, the remark follows a label, and the date may also be a spreadsheet serial number.
+// true, the previous remark had a label such as "Effective date", and the date may then also be a spreadsheet serial
+// number.
 func (r *reader) hasDateToCome(remark string, labelled bool) bool {
 	if r.o.Now == 0 || !labelled && !anyDate.MatchString(remark) {
 		return false
@@ -175,8 +176,8 @@ func (r *reader) announce(c *calendar, remark, label, text string) {
 	}
 }
 
-// meantAsDate reports whether unparsable text was meant as a date, unlike a sentence such as "valid 30 days from 1 May
-// 2027".
+// meantAsDate reports whether text, which could not be parsed, was nevertheless meant as a date. It returns false for a
+// sentence such as "valid 30 days from 1 May 2027".
 func meantAsDate(label, text string) bool {
 	first, _, _ := strings.Cut(text, " ")
 	return anyDate.MatchString(text) && !undated(first) && !timeSpan.MatchString(text) &&

@@ -68,7 +68,7 @@ func plainFormulas(text []byte) []byte {
 // lines returns a table that reads text as CSV with the given separator.
 func lines(text []byte, separator rune) table {
 	return func(yield func(int, []string) bool) error {
-		row := &io.LimitedReader{R: bytes.NewReader(text)} // each separator costs the CSV reader 40 bytes
+		row := &io.LimitedReader{R: bytes.NewReader(text)} // limit rows: the CSV reader allocates 40 bytes per separator
 		r := csv.NewReader(row)
 		r.Comma, r.FieldsPerRecord, r.ReuseRecord = separator, -1, true
 		for {

@@ -50,14 +50,14 @@ func styleOf(l client.DeckLayout, h heading, sample []sampled) style {
 			other = other || !strings.HasPrefix(strings.TrimLeft(at, "+0"), cc)
 		}
 	}
-	if s.dash == dashUnknown && seen[dashRange] != seen[dashJoined] { // otherwise the dash is mixed or unknown
+	if s.dash == dashUnknown && seen[dashRange] != seen[dashJoined] { // the sample shows only one of the two meanings of a dash
 		s.dash = dashRange
 		if seen[dashJoined] {
 			s.dash = dashJoined
 		}
 	}
-	// If every prefix begins with its country code, the prefixes are already complete. With only a few countries this
-	// may be a coincidence, so the column title decides.
+	// If every prefix begins with its country code, the country code must not be prepended again. With only one or two
+	// countries the match may be a coincidence, so it is then ignored if the column is titled as area codes.
 	s.full = len(countries) > 0 && !other && (!h.partial || len(countries) > 2)
 	return s
 }
@@ -70,10 +70,10 @@ func decimalOf(value string) byte {
 	switch {
 	case at < 0:
 		return 0
-	case point >= 0 && comma >= 0: // 1.234,56
-	case strings.Count(value, value[at:at+1]) > 1: // 1,234,567
+	case point >= 0 && comma >= 0: // as in 1.234,56: the last separator is the decimal separator
+	case strings.Count(value, value[at:at+1]) > 1: // as in 1,234,567: these are thousands separators
 		return 0
-	case len(value)-at == 4 && strings.TrimLeft(value[:at], "0") != "": // 1,234
+	case len(value)-at == 4 && strings.TrimLeft(value[:at], "0") != "": // as in 1,234: could be a decimal or a thousands separator
 		return 0
 	}
 	return value[at]
@@ -115,8 +115,8 @@ func (s *style) number(value string) (string, error) {
 	return strings.Replace(strings.ReplaceAll(value, groups, ""), ",", ".", 1), nil
 }
 
-// amount strips the currency symbol or code from a number. It also returns the currency if that is unambiguous, which
-// "$" is not.
+// amount strips the currency symbol or code from a number and returns both parts. The currency is empty if the symbol
+// is ambiguous, as "$" is.
 func amount(value string) (number, currency string) {
 	for sign, name := range map[string]string{"€": "EUR", "£": "GBP", "$": ""} {
 		if strings.Contains(value, sign) {

@@ -23,8 +23,9 @@ type Rules struct {
 	Time, Duration time.Duration
 	Cost           billing.Amount
 	Prefix         string // prefix that we add to the callee and that the carrier's file omits
-	// From and To bound the period, in Unix milliseconds. If To is 0, the period is unlimited. One of our calls that
-	// was answered outside the period can still be paired, but is not reported if the carrier's file lacks it.
+	// From and To bound the billing period, in Unix milliseconds. If To is 0, the period is unlimited. Our calls that
+	// were answered outside the period can still be paired with the carrier's calls, but they are not reported as
+	// missing from the carrier's file.
 	From, To int64
 }
 
@@ -60,7 +61,8 @@ func (k key) compare(o key) int {
 	return cmp.Or(cmp.Compare(k.answered, o.answered), cmp.Compare(k.place, o.place))
 }
 
-// unpairedBy returns the sorted keys of the calls that are not yet paired and for which text is not empty.
+// unpairedBy returns the sorted keys of the calls in l that are not yet paired. The function text selects the field to
+// sort by. Calls in which that field is empty are omitted.
 func (r *Report) unpairedBy(l *List, text func(Call) string) []key {
 	keys := make([]key, 0, l.count)
 	for i := range l.count {

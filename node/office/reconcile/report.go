@@ -88,7 +88,7 @@ func (r *Report) Differences(yield func(client.CallDifference) bool) {
 		c := cmp.Or(o.ours, o.theirs)
 		d := client.CallDifference{
 			Finding: o.finding.String(), Callee: c.Callee, CallID: c.CallID, Disputed: o.disputed(), Ours: side(&o.ours), Theirs: side(&o.theirs),
-			Caller: o.theirs.Caller, // our CDR has the caller even if it was withheld from the carrier
+			Caller: o.theirs.Caller, // not from our CDR, which may hold a number withheld from the carrier
 		}
 		if c.Answered != 0 {
 			d.At.Time = time.UnixMilli(c.Answered).UTC()

@@ -42,8 +42,9 @@ const longestCall = 24 * time.Hour
 // ErrTooMany is returned when a period has more calls than one comparison can handle.
 var ErrTooMany = fmt.Errorf("we have more than %d calls in the period", deck.MaxCalls)
 
-// Ours returns our records of the answered calls that a carrier carried in the period of the rules, widened by the time
-// tolerance. Amendments are applied. It returns ErrTooMany if there are more than deck.MaxCalls calls.
+// Ours returns our CDRs of the answered calls that a carrier carried between rules.From and rules.To. The period is
+// widened at both ends by the tolerance rules.Time. If a CDR was amended, its latest amendment is used. Ours returns
+// ErrTooMany if there are more than deck.MaxCalls calls.
 func Ours(ctx context.Context, store *cdr.Store, serials core.Serials, vendor string, rules Rules) (*List, error) {
 	from, to := core.Time(rules.From*1000).Add(-rules.Time), core.Time(rules.To*1000).Add(rules.Time)
 	callList, amended := new(List), map[uint64]calls.CDR{}

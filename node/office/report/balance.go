@@ -20,7 +20,7 @@ type book struct{ name, currency string }
 
 func bookOf(a *ledger.Account) book { return book{a.Type.String() + ":" + a.ID, a.Currency} }
 
-// turnover holds the closing balance of a book and its movements during the period.
+// turnover holds the closing balance of an account in one currency, and its movements during the period.
 type turnover struct {
 	closing billing.Amount
 	gained  map[string]billing.Amount // net change in the period, keyed by stats.Movement name
@@ -34,7 +34,7 @@ func (t *turnover) opening() billing.Amount {
 	return opening
 }
 
-// ledger maps books to their turnover.
+// turnovers holds the closing balance and movements of each account, by account and currency.
 type turnovers map[book]*turnover
 
 func (l turnovers) at(b book) *turnover {
@@ -44,8 +44,9 @@ func (l turnovers) at(b book) *turnover {
 	return l[b]
 }
 
-// readLedger returns the turnover of the selected account, or of all accounts if none is selected. Old transfers
-// expire, so balances are computed backwards from the current balances, which are all read at the same log index.
+// readLedger returns the balances and movements of the selected account, or of all accounts if none is selected.
+// Balances cannot be summed from the beginning, because old transfers expire. They are computed backwards from the
+// current balances, which are all read at the same log index.
 func (j *job) readLedger(ctx context.Context) (turnovers, error) {
 	l, q := turnovers{}, stats.Query{From: j.start(), By: stats.Movement, Where: stats.Book, EveryName: j.Account == "", Name: bookOf(&j.account).name}
 	j.State.View(func(s *fsm.State) {
@@ -71,7 +72,7 @@ func (j *job) readLedger(ctx context.Context) (turnovers, error) {
 	}
 	q.Cuts = []core.Time{j.end()}
 	err := j.Stats.Each(ctx, q, func(k stats.Key, t *stats.Totals) {
-		const isoCode = 3 // length of a currency code; package seconds use longer unit names
+		const isoCode = 3 // length of a currency code; skips the balances of package seconds
 		if len(k.Currency) != isoCode || len(l) > maxRows {
 			return
 		}

@@ -15,7 +15,8 @@ import (
 	"tandem/node/data/stats"
 )
 
-// breakdown describes a table of call statistics, with a row for each name or time step.
+// breakdown describes a table of call statistics. The table has one row per group, such as a customer, a destination or
+// an hour.
 type breakdown struct {
 	key, title    string // if empty, the key and title of the report are used
 	by            string // grouping of the rows; if empty, the query's grouping is used
@@ -71,8 +72,9 @@ func (b breakdown) addTotalled(ctx context.Context, j *job) (sheet, error) {
 	return totals, nil
 }
 
-// compare adds the values of a week earlier to the rows and columns, and returns the totals. It skips the comparison if
-// the period is eight days or longer, because the two periods would overlap, and if the earlier period had no calls.
+// compare adds the values of a week earlier to the rows, adds columns for these values, and returns the totals. It
+// skips the comparison if the period is eight days or longer, because the two periods would overlap. It also skips the
+// comparison if the earlier period had no calls.
 func (b *breakdown) compare(ctx context.Context, j *job, by grouping, rows sheet, times []time.Time) (sheet, error) {
 	if len(b.compared) == 0 || times[len(times)-1].Sub(times[0]) >= 8*day {
 		return rows.totals(), nil
@@ -106,8 +108,8 @@ func byGroup(a, b *sums) int {
 	return cmp.Or(cmp.Compare(a.step, b.step), cmp.Compare(a.name, b.name), cmp.Compare(a.currency, b.currency))
 }
 
-// telling returns the rows that have at least leastAttempts attempts and a nonzero value in some column, sorted by
-// group.
+// telling returns the rows that are worth showing, sorted by group. These are the rows with at least leastAttempts call
+// attempts and a nonzero value in some column.
 func (b *breakdown) telling(rows sheet) []*sums {
 	return slices.DeleteFunc(slices.SortedFunc(maps.Values(rows), byGroup), func(row *sums) bool {
 		return row.of[stats.Attempts] < b.leastAttempts || !slices.ContainsFunc(b.columns, func(c column) bool {

@@ -18,7 +18,7 @@ type column struct {
 	value      func(*sums) (numerator, denominator int64) // a denominator of 0 means no value
 }
 
-// exact is the decimals value of a money column, which is never rounded.
+// exact is the value of column.decimals that marks a money column. Amounts of money are never rounded.
 const exact = -1
 
 func count(key, title string, c stats.Counter) column {
@@ -64,8 +64,8 @@ func fraction(n, d int64, decimals int) string {
 	return big.NewRat(n, d).FloatString(decimals)
 }
 
-// newTable returns an empty table with the given column titles. The first texts columns hold text, and the rest are
-// numeric.
+// newTable returns an empty table with the given column titles. The argument texts is the number of leading columns
+// that hold text. The remaining columns are numeric.
 func newTable(key, title string, texts int, columns ...string) client.ReportTable {
 	t := client.ReportTable{Key: key, Title: title, Rows: [][]string{}}
 	for i, title := range columns {

@@ -118,8 +118,9 @@ func namedPeriod(name string, now time.Time) (period, bool) {
 	return period{from, now}, ok
 }
 
-// parseMoment parses a date, a time, or an age such as "24h". A time given as an age is rounded down to a boundary of
-// the stored sums: to the hour for ages of a day or more, otherwise to the minute.
+// parseMoment parses a date, a time, or an age such as "24h". Statistics are stored per time interval, so a time given
+// as an age is rounded down to the start of an interval. Ages of a day or more are rounded to the hour, and shorter
+// ages to the minute.
 func parseMoment(text string, now time.Time) (time.Time, bool) {
 	if age, err := time.ParseDuration(text); err == nil && age >= day {
 		return now.Add(-age).Truncate(time.Hour), true

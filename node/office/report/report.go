@@ -29,8 +29,8 @@ const maxRows = 100_000
 var (
 	// errTooLarge is returned when a table would have more than maxRows rows.
 	errTooLarge = errors.New("a report has at most 100,000 rows")
-	// ErrIncomplete is returned instead of balances that would be wrong because this node has not yet counted all
-	// records.
+	// ErrIncomplete is returned for a report with balances if this node's statistics do not yet include all CDRs and
+	// transfers. The balances would be wrong.
 	ErrIncomplete = errors.New("this node has not counted all records since the start of the period")
 )
 
@@ -49,7 +49,8 @@ type State interface{ View(func(*fsm.State)) }
 type Maker struct {
 	State State
 	Stats *stats.Store
-	// ForAgent excludes the time before the selected account was assigned to its current reseller.
+	// ForAgent is true if a reseller requests the report about one of its customers. The report then excludes the time
+	// before the selected account became a customer of its current reseller.
 	ForAgent bool
 }
 
@@ -67,8 +68,10 @@ type job struct {
 	out     *client.Report
 }
 
-// Make builds the report with the given name. It returns a *QueryError if the query is invalid. If this node has not
-// yet counted all records, the report is marked as partial, or Make returns ErrIncomplete if the report shows balances.
+// Make builds the report with the given name. It returns a *QueryError if the query is invalid.
+//
+// If this node's statistics do not yet include all CDRs and transfers, Make marks the report as partial. For a report
+// that shows balances, it returns ErrIncomplete instead.
 func (m Maker) Make(ctx context.Context, name string, q client.ReportQuery) (*client.Report, error) {
 	j, err := m.begin(name, q)
 	if err != nil {
@@ -147,7 +150,7 @@ func (m Maker) begin(name string, q client.ReportQuery) (_ *job, err error) {
 // belong to an earlier account with the same ID.
 func (j *job) start() core.Time { return max(logTime(j.from), j.account.Created) }
 
-// selections returns the call filters that are set in the query, as labelled facts.
+// selections returns the label and value of each filter that the query sets, such as the account or the gateway.
 func (j *job) selections() []client.ReportFact {
 	return slices.DeleteFunc([]client.ReportFact{
 		{Label: "Account", Value: j.Account}, {Label: "Agent", Value: j.Agent}, {Label: "Ingress", Value: j.Ingress},

@@ -59,7 +59,7 @@ func (j *job) summary(of *turnover) {
 		}
 		delete(rest, m.name)
 	}
-	for _, name := range slices.Sorted(maps.Keys(rest)) { // also show kinds of transfer that movements does not list
+	for _, name := range slices.Sorted(maps.Keys(rest)) { // also show kinds of transfer that have no predefined title
 		line(name, rest[name])
 	}
 	t.Totals = [][]string{{"Closing balance", of.closing.String()}}
@@ -90,8 +90,9 @@ func (j *job) payments(ctx context.Context, words language) error {
 	return nil
 }
 
-// calls adds a table of calls by destination. The CDRs differ from the ledger only if a transfer was rejected, for
-// example at the maximum balance. In that case an "Adjustments" row shows the difference.
+// calls adds a table of calls by destination. The total of the CDRs differs from the ledger only if the ledger rejected
+// a transfer, for example because the account had reached the maximum balance. In that case an "Adjustments" row shows
+// the difference.
 func (j *job) calls(ctx context.Context, of *turnover, words language) error {
 	b, net, tax, sign := bill(), stats.Charge, stats.Tax, billing.Amount(-1)
 	if j.account.Type == ledger.Vendor {

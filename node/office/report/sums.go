@@ -61,7 +61,7 @@ func (s sheet) totals() sheet {
 	return totals
 }
 
-// grouping is a way to divide calls into rows, either by the names in a dimension or by time steps.
+// grouping is a way to divide calls into rows, either by an attribute such as the customer or by time steps.
 type grouping struct {
 	title     string
 	dimension stats.Dimension

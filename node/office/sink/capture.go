@@ -15,8 +15,8 @@ import (
 
 const (
 	captureRetry = time.Second
-	// captureHealed is how long a capture must run without an error to count as working, because HEP has no
-	// acknowledgements.
+	// captureHealed is how long a SIP capture sink must run without an error before it is reported as working again.
+	// HEP has no acknowledgements that could prove a successful delivery.
 	captureHealed = 15 * time.Second
 )
 

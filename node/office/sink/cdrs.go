@@ -16,9 +16,11 @@ import (
 )
 
 const (
-	// cdrsEvery is the pause between CDR batches once a sink has caught up. It lets CDRs share a batch and its commit.
+	// cdrsEvery is the pause between CDR batches once a sink has caught up. During the pause CDRs accumulate, so that
+	// many of them need only one batch and one commit of the cursor.
 	cdrsEvery = time.Second
-	// inFlight is how far in the past the time of a CDR can be if this node has not applied the CDR yet.
+	// inFlight is the longest expected delay between the booking time of a CDR and the moment at which this node
+	// applies the CDR.
 	inFlight    = 10 * time.Second
 	defaultSlow = 5 * time.Second
 )
@@ -62,8 +64,8 @@ func (s *cdrStream) deliver(ctx context.Context, k *exports.Sink, attempt int) (
 	return step{cursor: cursor, delivered: len(batch.Records), more: cursor < last}, s.target.Write(ctx, batch)
 }
 
-// read returns the consecutive CDRs at the start of a span, stopping at the first CDR that this node lacks. It returns
-// an error if the span's first CDR is still missing after one retry.
+// read returns the CDRs in a range of sequence numbers, stopping before the first CDR that this node lacks. It returns
+// an error if the first CDR of the range is still missing after one retry.
 func (s *cdrStream) read(ctx context.Context, span cdr.Span) ([]calls.CDR, error) {
 	if span.First > span.Last {
 		return nil, nil
@@ -72,7 +74,7 @@ func (s *cdrStream) read(ctx context.Context, span cdr.Span) ([]calls.CDR, error
 	if err != nil {
 		return nil, err
 	}
-	slices.SortFunc(rows, func(a, b calls.CDR) int { return cmp.Compare(a.Seq, b.Seq) }) // the sequence ranges of days overlap around midnight
+	slices.SortFunc(rows, func(a, b calls.CDR) int { return cmp.Compare(a.Seq, b.Seq) }) // CDRs are stored by day, and their order can overlap at midnight
 	n := 0
 	for n < len(rows) && rows[n].Seq == span.First+uint64(n) {
 		n++
@@ -80,7 +82,7 @@ func (s *cdrStream) read(ctx context.Context, span cdr.Span) ([]calls.CDR, error
 	switch {
 	case n > 0:
 		return rows[:n], nil
-	case s.missed != span.First && sleep(ctx, firstRetry): // retry: the state counts a CDR just before the store has it
+	case s.missed != span.First && sleep(ctx, firstRetry): // retry: a new CDR reaches the store shortly after the state
 		s.missed = span.First
 		return s.read(ctx, span)
 	}
@@ -89,7 +91,7 @@ func (s *cdrStream) read(ctx context.Context, span cdr.Span) ([]calls.CDR, error
 
 func (s *cdrStream) close() {
 	if s.target != nil {
-		_ = s.target.Close() // everything counted as delivered has been acknowledged
+		_ = s.target.Close() // safe to ignore: all delivered CDRs were already acknowledged
 		s.target = nil
 	}
 }

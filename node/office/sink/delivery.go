@@ -41,7 +41,7 @@ type step struct {
 // delivery sends the batches of one sink and advances its cursor.
 type delivery struct {
 	cfg    *Config
-	sink   exports.Sink // its Progress is the last committed progress
+	sink   exports.Sink // sink.Progress mirrors the last committed progress report
 	stream stream
 	every  time.Duration
 }

@@ -14,8 +14,8 @@ import (
 
 const (
 	eventsEvery = 250 * time.Millisecond
-	// quietEntries is how many log entries without an event may pass before the cursor is advanced. Advancing it after
-	// every entry would loop forever, because that commit is itself an entry.
+	// quietEntries is the number of log entries without an event after which the sink's cursor is advanced anyway.
+	// Advancing the cursor after every entry would loop forever, because committing the cursor creates another entry.
 	quietEntries = 64
 )
 

@@ -41,8 +41,8 @@ type Node interface {
 	LogTime() core.Time
 }
 
-// Limits holds the restrictions set by the owner of the machine. They apply regardless of what is requested through the
-// API.
+// Limits holds the restrictions on sinks that the node's configuration sets. The settings of a sink, which come from
+// the API, cannot override them.
 type Limits struct {
 	Dir   string         // parent of each file sink's directory; empty disables file sinks
 	Allow []netip.Prefix // networks that sinks may connect to; see [target.Dialer]
@@ -62,7 +62,7 @@ type Config struct {
 	Logger *slog.Logger
 }
 
-// Service runs the sinks of one full node.
+// Service runs the sinks of one node. Witness nodes do not run a Service.
 type Service struct {
 	cfg      Config
 	workers  map[string]*worker // used only by Run

@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	alarmPatience = time.Minute // lets a database restart without raising an alarm
+	alarmPatience = time.Minute // delay of the alarm, long enough for a database to restart
 	alarmBacklog  = 100_000
 	alarmLostFor  = 24 * time.Hour
 )

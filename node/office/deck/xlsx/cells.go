@@ -66,8 +66,8 @@ func (r *row) cell(s *scanner) string {
 	return text
 }
 
-// columnOf returns the column number, from 1, of a cell reference such as AB12. It returns otherwise if the reference
-// has no column letters.
+// columnOf returns the column number, starting at 1, of a cell reference such as AB12. If the reference has no column
+// letters, it returns its second argument.
 func columnOf(reference []byte, otherwise int) (column int) {
 	for _, c := range reference {
 		if c >= 'A' && c <= 'Z' && column <= maxColumns {

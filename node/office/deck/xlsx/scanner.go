@@ -18,7 +18,7 @@ type scanner struct {
 	err    error
 
 	text       []byte // character data before the tag, still escaped
-	tag        []byte // between < and >
+	tag        []byte // the content of the current tag, between < and >
 	name       []byte
 	start, end bool // both are set for an empty element, neither for a comment
 }

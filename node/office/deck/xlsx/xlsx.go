@@ -1,5 +1,6 @@
 // Package xlsx streams the raw cells of a workbook (ECMA-376) as it decompresses the file. It keeps only the shared
-// strings in memory, and interprets neither cell formats nor formulas.
+// strings in memory, and interprets neither cell formats nor formulas. A "part" is one file in the workbook's ZIP
+// archive.
 //
 // The package exists because excelize, which writes our workbooks, holds a whole sheet in memory and takes five times
 // as long to read it: 13 s for a million rows. The tests compare the results of the two readers.
@@ -23,14 +24,15 @@ import (
 // Size limits for a workbook.
 const (
 	maxParts     = 1000
-	maxName      = 256       // bytes in the name of a part
+	maxName      = 256       // bytes in the name of a part (a file in the ZIP archive)
 	maxRelations = 1000      // relationships per part
 	maxRowText   = 128 << 10 // bytes per row; Excel allows 32,767 characters per cell
 	maxSheets    = 50
 	maxColumns   = 200     // highest column that may have a value
 	maxText      = 1 << 20 // bytes in a cell, a shared string, or a part that lists other parts
-	// maxPasses limits the total number of bytes read, as a multiple of the limit on the decompressed size. Without it,
-	// the work would be unbounded: any number of cells can refer to one long string, and all sheets to the same part.
+	// maxPasses limits the total number of bytes read, as a multiple of the limit on the decompressed size. Without
+	// this limit, a small file could cause unbounded work: any number of cells can refer to one long shared string, and
+	// all sheets can refer to the same file in the archive.
 	maxPasses = 4
 )
 

@@ -41,7 +41,8 @@ func As(format string, r *client.Report) (File, error) {
 }
 
 // CSV writes the column keys and the rows of each table. If the report has several tables, their titles and totals are
-// written too. A single table is meant for programs, which would mistake the totals for data rows.
+// written too. A report with a single table omits them, because it is usually read by programs, which would mistake the
+// totals for data rows.
 func CSV(out io.Writer, r *client.Report) error {
 	var lines [][]any
 	for i, t := range r.Tables {

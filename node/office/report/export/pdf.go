@@ -18,7 +18,7 @@ import (
 const (
 	margin                = 20.0
 	footHeight            = 26.0
-	padding               = 1.5 // at each side of a cell
+	padding               = 1.5 // space at the left and the right of each cell
 	logoWidth, logoHeight = 60.0, 18.0
 )
 
@@ -98,7 +98,8 @@ func (d *document) party(p *client.Party, x float64, s style) float64 {
 	return y
 }
 
-// heading draws the report's title, facts and notes, next to the recipient if there is one.
+// heading draws the report's title, its facts (labelled values such as the period) and its notes. They appear next to
+// the recipient's address if the report has a recipient.
 func (d *document) heading() {
 	const labelWidth = 27
 	r, x, end := d.report, margin, d.y

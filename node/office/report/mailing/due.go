@@ -29,8 +29,8 @@ func Due(s *fsm.State, schedule *exports.ReportSchedule) time.Time {
 	return nextRun(s, schedule).due
 }
 
-// nextRun returns the oldest period whose mail is not finished, so that periods missed while no node could send are
-// caught up.
+// nextRun returns the oldest reporting period whose mail has not all been sent. Reports that became due while no node
+// could send mail are therefore sent late rather than skipped.
 func nextRun(s *fsm.State, schedule *exports.ReportSchedule) run {
 	r := run{ReportSchedule: *schedule, zone: report.Location(s.Rates.ZoneOf(schedule.Calendar), s.At())}
 	done := time.Unix(0, 0).UTC().AddDate(0, 0, int(r.Done.Day))

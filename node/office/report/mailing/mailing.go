@@ -1,10 +1,12 @@
 // Package mailing sends scheduled reports by email.
 //
-// It stores nothing: the next mail to send is derived from the replicated state. The leader claims a mail in the log,
-// sends it, and commits that it was sent, even if the node has lost leadership by then. A change of leader therefore
-// neither loses nor duplicates a mail. A mail is sent twice only if the node dies or is cut off between the mail
-// server's acceptance and that commit, because SMTP offers no way to ask whether a message has arrived. The second copy
-// has the same Message-ID.
+// It stores nothing: the next mail to send is derived from the replicated state. The leader first commits a claim on
+// the mail, which keeps other nodes from sending it. It then sends the mail and commits that it was sent, even if the
+// node has lost leadership by then. A change of leader therefore neither loses nor duplicates a mail.
+//
+// A mail is sent twice only if the node dies or is cut off after the mail server has accepted the mail but before the
+// second commit. This cannot be avoided, because SMTP offers no way to ask whether a message has arrived. The second
+// copy has the same Message-ID.
 package mailing
 
 import (
@@ -59,8 +61,8 @@ type Sender struct {
 	Log      *slog.Logger
 }
 
-// SendDue sends all mail that is due, if this node is in charge. Schedules take turns, so that thousands of statements
-// do not delay the morning report.
+// SendDue sends all mail that is due, if this node is in charge. It sends one mail of each schedule in turn, so that
+// thousands of statements do not delay the morning report.
 func (s *Sender) SendDue(ctx context.Context) {
 	for progress := true; progress && ctx.Err() == nil; {
 		progress = false
@@ -110,7 +112,8 @@ func (s *Sender) advance(ctx context.Context, schedule *exports.ReportSchedule) 
 		return false // the period has not ended yet in the customer's time zone
 	}
 	message, err := s.compose(ctx, &r, &account)
-	// Compute the deadline before the claim, so that it falls within the mailing lease however long the claim takes.
+	// The claim reserves the mail for this node for exports.MailingLease. Compute the deadline for sending first, so
+	// that it passes before the claim expires, however long the claim takes to commit.
 	deadline := time.Now().Add(exports.MailingLease / 2)
 	claim, claimErr := s.Proposer.Propose(ctx, cluster.PriorityStart, "", new(step))
 	if claimErr != nil || claim.Code != core.OK {
@@ -141,8 +144,8 @@ func withGrace(parent context.Context) (context.Context, context.CancelFunc) {
 	}
 }
 
-// nextCustomer returns the next customer that is due a statement, or the zero Account if there is none. Customers of
-// resellers are skipped, because the mail would reveal the operator to them.
+// nextCustomer returns the next customer that should receive a statement, or the zero Account if there is none.
+// Customers of resellers are skipped, because the mail would tell them who operates the switch for their reseller.
 func (s *Sender) nextCustomer(r *run) (next ledger.Account) {
 	after, end := "", report.Midnight(r.end, r.zone)
 	if r.Done.Day == dayNumber(r.end) {
@@ -214,8 +217,8 @@ func hopeless(err error) bool {
 	return wrong || mail.Permanent(err) || errors.Is(err, errNoRecipient) || report.TooLarge(err) || errors.Is(err, export.ErrTooLong)
 }
 
-// conclude commits the outcome of a mail and reports whether the command was accepted. It retries until ctx ends, so
-// that it outlasts a leader election.
+// conclude commits the outcome of sending a mail and reports whether the command was accepted. It retries until ctx
+// ends, so that the outcome is not lost during a leader election.
 func (s *Sender) conclude(ctx context.Context, step exports.AdvanceMailing) bool {
 	for {
 		if r, err := s.Proposer.Propose(ctx, cluster.PriorityExtend, "", &step); err == nil && r.Code != core.StaleCommand {

@@ -43,7 +43,7 @@ type Config struct {
 
 // Exporter sends the messages of one node to one server.
 type Exporter struct {
-	// Sent and Dropped count messages.
+	// Sent and Dropped count the SIP messages that were written to the server and the messages that were discarded.
 	Sent, Dropped atomic.Uint64
 
 	cfg     Config

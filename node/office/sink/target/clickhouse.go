@@ -50,8 +50,8 @@ func (t *clickHouse) Write(ctx context.Context, b Batch) error {
 	return err
 }
 
-// run executes a statement. It returns a ClickHouse exception as an error, even if it came with status 200. The
-// response body of any other server is never included in the error.
+// run executes a statement. It returns a ClickHouse exception as an error, even if it came with status 200. A response
+// body that is not a ClickHouse exception is never quoted in the error, because it may come from some other server.
 func (t *clickHouse) run(ctx context.Context, sql []byte) (string, error) {
 	answer, err := t.post(ctx, t.url, "text/plain", sql)
 	if _, exception, ok := strings.Cut(answer, "DB::Exception: "); ok {

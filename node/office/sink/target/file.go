@@ -21,8 +21,9 @@ const (
 // files is a Target that writes one file for each UTC hour in which records were booked. A file is named NAME.part
 // while it grows. Once renamed to NAME it never changes, and collectors may remove it.
 //
-// Each record is in exactly one file. Lines count as written only when the checkpoint covers them. Data that a crash
-// leaves after the checkpoint is overwritten, and repeated records from before the checkpoint are dropped.
+// Each record is in exactly one file. To ensure this, a checkpoint file stores the ID of the last record written and
+// the size of the growing file. Any data that a crash leaves beyond that size is overwritten. Records up to that ID are
+// dropped if they are delivered again.
 type files struct {
 	dir    *os.Root
 	format format
@@ -64,7 +65,7 @@ func (f *files) resume(epoch int64) error {
 	if epoch > f.at.Epoch {
 		f.at.Epoch, f.at.Last = epoch, 0
 		if f.at.Name != "" && f.intact() != nil {
-			f.at.Name = "" // an operator replaces a damaged file by moving the cursor
+			f.at.Name = "" // abandon the damaged file; the operator has moved the cursor
 		}
 		return f.finish()
 	}
@@ -118,8 +119,8 @@ func (f *files) append(records []Record) (err error) {
 	return f.save()
 }
 
-// begin finishes the growing file and chooses the name of the file for a record's hour. If that hour may already have
-// had a file, the record's ID is added to the name.
+// begin finishes the growing file and chooses the name of the next file, which starts with the given record. The name
+// is the record's hour. If a file may already have been written for that hour, the record's ID is added to the name.
 func (f *files) begin(first *Record) error {
 	if err := f.finish(); err != nil {
 		return err
@@ -153,7 +154,7 @@ func (f *files) finish() error {
 		if err := f.writeAt(part, f.at.Size, nil); err != nil {
 			return err
 		}
-		f.at.Full = true // from now on, a missing .part file means renamed, not lost
+		f.at.Full = true // from now on, a missing .part file means that it was renamed
 		if err := f.save(); err != nil {
 			return err
 		}

@@ -38,7 +38,8 @@ func appendCSV(b []byte, r *Record) ([]byte, error) {
 	return b, nil
 }
 
-// isFormula reports whether a spreadsheet would evaluate s as a formula. Callers control some of the text in a record.
+// isFormula reports whether a spreadsheet would evaluate s as a formula. The check is needed because some of the text
+// in a CDR comes from the calling party and cannot be trusted.
 func isFormula(s string) bool {
 	return strings.IndexAny(s, "=+-@") == 0 && strings.Trim(s, "+-.0123456789") != ""
 }

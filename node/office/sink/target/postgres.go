@@ -46,7 +46,8 @@ func openPostgres(ctx context.Context, c Config) (Target, error) {
 	if p.conn, err = pgconn.ConnectConfig(ctx, config); err != nil {
 		return nil, causeOf(err)
 	}
-	// With a narrower encoding, a single unsupported character from a caller would block the sink.
+	// Require an encoding that accepts all characters. Otherwise a single unsupported character in a CDR, which a
+	// calling party can cause, would block the sink.
 	if encoding := p.conn.ParameterStatus("server_encoding"); encoding != "UTF8" && encoding != "SQL_ASCII" {
 		return nil, errors.Join(fmt.Errorf("the database's encoding is %s: create one with ENCODING 'UTF8'", encoding), p.Close())
 	}
@@ -84,7 +85,8 @@ func (p *postgres) Write(ctx context.Context, b Batch) error {
 	if _, err := p.conn.CopyFrom(ctx, bytes.NewReader(tabSeparated(b.Records, timeLayout)), sql("COPY $batch FROM STDIN")); err != nil {
 		return err
 	}
-	// Detect a table that is shared by two clusters. Each would silently drop records whose IDs the other has used.
+	// Detect a table that is shared by two clusters. Both clusters would use the same CDR IDs, and the insert below
+	// would silently drop one cluster's records as duplicates.
 	foreign, err := p.value(ctx, sql(fmt.Sprintf(
 		"SELECT min(id) FROM $batch b JOIN $table t USING (id) WHERE t.id BETWEEN %d AND %d AND t.call_id <> b.call_id",
 		b.Records[0].ID, b.Records[len(b.Records)-1].ID)))

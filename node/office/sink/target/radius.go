@@ -19,7 +19,7 @@ import (
 
 const (
 	radiusParallel = 16              // maximum number of concurrent requests
-	radiusRetry    = 2 * time.Second // RFC 5080 section 2.2.1
+	radiusRetry    = 2 * time.Second // retransmission interval, RFC 5080 section 2.2.1
 	radiusTimeout  = 7 * time.Second
 	maxAttribute   = 247 // maximum bytes in a vendor-specific attribute, RFC 2865 section 5.26
 )
@@ -43,7 +43,7 @@ const (
 type accounting struct{ Config }
 
 func (a accounting) Write(ctx context.Context, b Batch) error {
-	var queues [radiusParallel][]*Record // by session, so an amendment is sent after the CDR that it replaces
+	var queues [radiusParallel][]*Record // an amendment shares a queue with its original CDR, to keep order
 	for i := range b.Records {
 		q := &queues[b.Records[i].firstID()%radiusParallel]
 		*q = append(*q, &b.Records[i])

@@ -11,7 +11,7 @@ import (
 	"tandem/billing"
 )
 
-// Record is a CDR in the form that is sent to other systems. The columns table documents its fields.
+// Record is a CDR in the form that is sent to other systems. The variable columns describes each field.
 type Record struct {
 	ID, Amends                        uint64
 	Call, Mode                        string
@@ -174,8 +174,8 @@ func text(v any, layout string) string {
 	return fmt.Sprint(v)
 }
 
-// printable replaces control characters and invalid UTF-8. Callers control some of the text in a record, and one row
-// that a database rejects would block all later rows.
+// printable replaces control characters and invalid UTF-8. Some of the text in a CDR comes from the calling party and
+// cannot be trusted, and one row that a database rejects would block all later rows.
 func printable(s string) string {
 	return strings.Map(func(r rune) rune {
 		if unicode.IsControl(r) {

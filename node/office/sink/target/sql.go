@@ -12,7 +12,7 @@ import (
 //go:embed queries/*.sql
 var queries embed.FS
 
-// Queries returns the SQL of ten reports on a CDR table. The database is "postgres" or "clickhouse".
+// Queries returns ten SQL report queries for the given CDR table. The database is "postgres" or "clickhouse".
 func Queries(database, table string) (string, error) {
 	text, err := queries.ReadFile("queries/" + database + ".sql")
 	return strings.ReplaceAll(string(text), DefaultTable, table), err

@@ -48,7 +48,7 @@ type Config struct {
 
 	Dir    string // output directory of a file target
 	Format string // file format: "csv" (the default), "jsonl" or "pipe"
-	Epoch  int64  // an increase makes a file target accept records that it already wrote
+	Epoch  int64  // when it increases, a file target writes repeated records again
 }
 
 // DefaultTable is the table name used if a sink does not specify a table.
@@ -78,7 +78,7 @@ func Open(ctx context.Context, c Config) (Target, error) {
 // BatchSize returns the maximum number of records per batch for a type of target.
 func BatchSize(kind string) int {
 	switch kind {
-	case "webhook", "otlp", "radius": // web servers reject 1 MB bodies; RADIUS needs a round trip per record
+	case "webhook", "otlp", "radius": // web servers limit body size to 1 MB; RADIUS sends each record singly
 		return 250
 	}
 	return 4000
@@ -106,9 +106,10 @@ const dialTimeout = 5 * time.Second
 // metadataIPv6 is the address of the only well-known cloud metadata service that is not link-local.
 var metadataIPv6 = netip.MustParseAddr("fd00:ec2::254")
 
-// Dialer returns a dialer that connects only to the allowed networks. If allowed is empty, it rejects only multicast
-// addresses, and the link-local and metadata addresses at which cloud providers serve the machine's credentials. It
-// checks the address after name resolution, so DNS cannot be used to bypass the check.
+// Dialer returns a dialer that connects only to the allowed networks. If allowed is empty, it connects to any address
+// except multicast, link-local and cloud metadata addresses. Cloud providers serve the machine's credentials at
+// link-local and metadata addresses. The dialer checks the address after name resolution, so DNS cannot be used to
+// bypass the check.
 func Dialer(allowed []netip.Prefix) *net.Dialer {
 	return &net.Dialer{Timeout: dialTimeout, Control: func(_, address string, _ syscall.RawConn) error {
 		to, err := netip.ParseAddrPort(address)
