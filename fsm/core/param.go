@@ -60,7 +60,7 @@ type Parameter struct {
 // error wraps [ErrParameter].
 func LookupParameter(name string) (Parameter, error) {
 	key := strings.ToUpper(strings.TrimSpace(name))
-	for _, p := range Registry() {
+	for _, p := range registry {
 		if p.Name == key || slices.Contains(p.Aliases, key) {
 			return p, nil
 		}

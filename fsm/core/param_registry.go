@@ -8,7 +8,12 @@ import (
 
 // Registry returns the descriptions of all system parameters, sorted by name. Names, aliases and the Vendor defaults
 // come from VOS3000, except that names without the prefix SS_ or SERVER_ are specific to Tandem.
-func Registry() []Parameter {
+func Registry() []Parameter { return slices.Clone(registry) }
+
+// registry is built once, because applying one parameter looks up every parameter that has been set.
+var registry = sortedParameters()
+
+func sortedParameters() []Parameter {
 	all := slices.Concat(
 		billingParameters(), callParameters(), routingParameters(), sipParameters(),
 		securityParameters(), blacklistParameters(), clusterParameters(),
