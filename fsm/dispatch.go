@@ -37,7 +37,7 @@ func (s *State) command(cmd *core.Command) Result {
 		return s.stamp(calls.ResultOf(core.Reject(core.Conflict, why)))
 	}
 	if up, ok := cmd.Body.(*members.NodeUp); ok {
-		return s.stamp(s.fencing(up.Node, func() core.Outcome { return s.Members.NodeUp(s.tx, up) }))
+		return s.stamp(calls.ResultOf(s.fencing(up.Node, func() core.Outcome { return s.Members.NodeUp(s.tx, up) })))
 	}
 	first, verdict := s.admit(cmd)
 	switch verdict {
@@ -199,7 +199,7 @@ func (s *State) body(cmd *core.Command) Result {
 	case *directory.Registered:
 		return calls.ResultOf(s.Directory.Registered(s.tx, cmd, b))
 	case *members.NodeDown:
-		return s.fencing(b.Node, func() core.Outcome { return s.Members.NodeDown(s.tx, b) })
+		return calls.ResultOf(s.fencing(b.Node, func() core.Outcome { return s.Members.NodeDown(s.tx, b) }))
 	case *members.HandOver:
 		return calls.ResultOf(s.Members.HandOver(s.tx, cmd, b))
 	case *Reseal:
@@ -218,15 +218,15 @@ func (s *State) body(cmd *core.Command) Result {
 	return s.setting(cmd)
 }
 
-// fencing applies a change of membership. If the change ends an incarnation of the node, the results that were kept
-// for that incarnation are dropped.
-func (s *State) fencing(n core.NodeID, change func() core.Outcome) Result {
+// fencing applies a change of membership. If the change ends an incarnation of the node or removes the node, the
+// results that were kept for it are dropped. A node that is down can still have one: that of its own NodeDown.
+func (s *State) fencing(n core.NodeID, change func() core.Outcome) core.Outcome {
 	before, known := s.Members.Member(n)
 	o := change()
 	if after, _ := s.Members.Member(n); known && (before.Up && !after.Up || after.Incarnation != before.Incarnation) {
 		s.forget(&before, before.Low+maxResults)
 	}
-	return calls.ResultOf(o)
+	return o
 }
 
 // setting applies an administrative command and records changes of settings in the audit trail. Operators' commands
@@ -305,7 +305,7 @@ func (s *State) configuring(cmd *core.Command) core.Outcome {
 	case *members.SetDrain:
 		return s.Members.SetDrain(s.tx, b)
 	case *members.RemoveMember:
-		return s.Members.RemoveMember(s.tx, b)
+		return s.fencing(b.Node, func() core.Outcome { return s.Members.RemoveMember(s.tx, b) })
 	case *members.AdmitMember:
 		return s.Members.AdmitMember(s.tx, b.Node)
 	}

@@ -45,11 +45,11 @@ func (s *State) TurnMonth(tx *core.Tx, number string, at core.Time) bool {
 	if p.Month, p.MonthEnd = (ledger.Usage{}), 0; !p.monthly() {
 		return true
 	}
-	p.Month.Began = at
-	s.scheduleMonthEnd(tx, p, s.ledger.DueDay(at))
+	p.Month.Began, p.Month.Day = at, s.ledger.DueDay(at)
+	s.scheduleMonthEnd(tx, p, p.Month.Day)
 	if a := s.ledger.EditAccount(tx, p.Account); !a.Expired(at) {
 		p.Month.Minimum = p.MonthlyMin
-		s.ledger.ChargeFee(tx, a, ledger.TransferRent, p.MonthlyFee, s.ledger.PeriodMemo(p.Subject(), at))
+		s.ledger.ChargeFee(tx, a, ledger.TransferRent, p.MonthlyFee, ledger.PeriodMemo(p.Subject(), p.Month.Day))
 	}
 	s.calls.Funded(tx, p.Account)
 	return true
@@ -58,7 +58,7 @@ func (s *State) TurnMonth(tx *core.Tx, number string, at core.Time) bool {
 // closeMonth charges the shortfall if a phone has spent less than its monthly minimum.
 func (s *State) closeMonth(tx *core.Tx, p *Phone) {
 	if short := p.Month.Minimum - p.Month.Spent; short > 0 {
-		s.ledger.ChargeFee(tx, s.ledger.EditAccount(tx, p.Account), ledger.TransferMinimum, short, s.ledger.PeriodMemo(p.Subject(), p.Month.Began))
+		s.ledger.ChargeFee(tx, s.ledger.EditAccount(tx, p.Account), ledger.TransferMinimum, short, ledger.PeriodMemo(p.Subject(), p.Month.Day))
 	}
 }
 

@@ -37,6 +37,7 @@ type Subscription struct {
 // which it is charged.
 type Usage struct {
 	Began    core.Time
+	Day      int32 // the local day that names the period in the ledger, even if TIME_ZONE changes
 	Minimum  billing.Amount
 	Spent    billing.Amount // fees, before tax
 	Gift     billing.Amount
@@ -52,6 +53,7 @@ func (u *Usage) Fields(c *wire.Codec) {
 	wire.Int(c, &u.Gift)
 	wire.Int(c, &u.Drawn)
 	c.Uint(&u.Purchase)
+	core.WireInt32(c, &u.Day)
 	c.Extra().End()
 }
 

@@ -75,7 +75,7 @@ func (s *State) closePeriod(tx *core.Tx, u *Subscription) {
 	if u.Status != SubscriptionActive {
 		return
 	}
-	a, memo := s.accounts.Edit(u.Account), s.PeriodMemo(u.Subject(), u.Current.Began)
+	a, memo := s.accounts.Edit(u.Account), PeriodMemo(u.Subject(), u.Current.Day)
 	if p := s.purchases.Edit(PurchaseKey{a.ID, u.Current.Purchase}); p != nil {
 		s.endPurchase(p)
 	}
@@ -93,7 +93,7 @@ func (s *State) openPeriod(tx *core.Tx, u *Subscription, at core.Time) {
 	a, p := s.accounts.Edit(u.Account), s.packages.Get(u.Package)
 	today := s.DueDay(at)
 	if u.Status == SubscriptionPending || u.Status == SubscriptionWaiting {
-		today = s.env.Params.Zone.Day(at)
+		today = max(s.env.Params.Zone.Day(at), u.Anchor) // a change of TIME_ZONE must not bring a paid day back
 		u.Anchor = today
 	}
 	end := s.env.Params.Zone.Midnight(p.Period.After(u.Anchor, today))
@@ -105,8 +105,8 @@ func (s *State) openPeriod(tx *core.Tx, u *Subscription, at core.Time) {
 		if p.Period == RentOnce {
 			end = p.validUntil(at)
 		}
-		memo := s.PeriodMemo(u.Subject(), at)
-		u.Status, u.Current = SubscriptionActive, Usage{Began: at, Minimum: p.MinSpend}
+		memo := PeriodMemo(u.Subject(), today)
+		u.Status, u.Current = SubscriptionActive, Usage{Began: at, Day: today, Minimum: p.MinSpend}
 		s.ChargeFee(tx, a, TransferRent, rent, memo)
 		s.giveGifts(tx, u, a, p, end, memo)
 	case u.Unpaid == UnpaidCancel:
@@ -114,7 +114,7 @@ func (s *State) openPeriod(tx *core.Tx, u *Subscription, at core.Time) {
 	case u.Unpaid == UnpaidSkip:
 		u.Status = SubscriptionSkipped
 	default: // retry after a payment, and daily in case credit or price has changed
-		u.Status, end = SubscriptionWaiting, s.env.Params.Zone.Midnight(today+1)
+		u.Status, u.Anchor, end = SubscriptionWaiting, today, s.env.Params.Zone.Midnight(today+1)
 	}
 	if end != u.Due {
 		u.Due = s.ScheduleBooking(tx, end, u.Subject())
@@ -134,6 +134,6 @@ func (s *State) giveGifts(tx *core.Tx, u *Subscription, a *Account, p *Package, 
 }
 
 // PeriodMemo returns the ledger memo for a period, such as "phone 4420 from 2026-11-01".
-func (s *State) PeriodMemo(about core.Subject, began core.Time) string {
-	return about.Kind.String() + " " + about.ID + " from " + core.FormatDate(s.env.Params.Zone.Day(began))
+func PeriodMemo(about core.Subject, day int32) string {
+	return about.Kind.String() + " " + about.ID + " from " + core.FormatDate(day)
 }
