@@ -92,6 +92,9 @@ func (r *Replica) Apply(index uint64, at int64, envelopes []cluster.Envelope) ([
 	}
 	r.mu.Unlock()
 
+	if err := leftBehind(entry.Commands, applied.Results); err != nil {
+		return nil, fmt.Errorf("entry %d: %w", index, err)
+	}
 	if err := r.cdrs.Append(&applied); err != nil {
 		return nil, fmt.Errorf("entry %d: %w", index, err)
 	}
@@ -135,7 +138,7 @@ func (r *Replica) Restore(from io.Reader) error {
 // A state that can be restored but breaks an invariant is not an error, because a node can restart from it.
 // [Replica.Inconsistency] reports the broken invariants.
 func (r *Replica) Verify(from io.Reader) ([16]byte, error) {
-	state, err := fsm.Restore(from)
+	state, err := r.features.Restore(from)
 	if err != nil {
 		return [16]byte{}, err
 	}
@@ -268,4 +271,18 @@ func (c *Changes) Take() (events []core.Event, all bool) {
 	events, all = c.events, c.all
 	c.events, c.all = nil, false
 	return events, all
+}
+
+// leftBehind returns an error if the members have raised the feature level beyond this program. That happens when an
+// older program replays the log. Its state differs from theirs from that entry on, so the replica must stop.
+func leftBehind(commands []core.Command, results []fsm.Result) error {
+	for i := range commands {
+		if results[i].Code != core.Unsupported {
+			continue
+		}
+		if body, _, _ := fsm.Asked(&commands[i]); body.Kind() == core.KindRaiseFeatureLevel {
+			return fmt.Errorf("%s: start the newer program", results[i].Detail)
+		}
+	}
+	return nil
 }
