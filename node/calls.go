@@ -42,7 +42,7 @@ func (n *Node) openCalls() error {
 	if err != nil {
 		return err
 	}
-	n.lookups = lookup.New(n.replica, n.LogTime, n.vault)
+	n.lookups = lookup.New(n.replica, n.LogTime, n.vault, n.opts.Dial)
 	env := callEnvironment{n}
 	n.calls, err = call.New(call.Config{
 		Node: n.id, Key: datadir.Derive(n.opts.Secret, "identifiers"),

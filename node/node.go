@@ -89,7 +89,7 @@ type Options struct {
 	// Addresses are this node's home service addresses. The node also serves other nodes' addresses when those nodes
 	// cannot.
 	Addresses []Address
-	// Dial connects to mail servers and webhooks; nil: by the kernel's network.
+	// Dial connects to mail servers, webhooks and HTTP lookup servers; nil: by the kernel's network.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 	// Names resolves the host names of gateways; nil: they are not resolved.
 	Names health.Lookup

@@ -11,6 +11,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net"
 	"net/http"
 	"strings"
 	"sync"
@@ -68,15 +69,16 @@ type answer struct {
 	blocked bool
 }
 
-// New returns a Client. It queries servers only while [Client.Run] is running.
-func New(state *replica.Replica, now func() core.Time, passwords *vault.Vault) *Client {
+// New returns a Client. It queries servers only while [Client.Run] is running. It connects to HTTP servers through
+// dial, or through the kernel's network if dial is nil.
+func New(state *replica.Replica, now func() core.Time, passwords *vault.Vault, dial func(ctx context.Context, network, address string) (net.Conn, error)) *Client {
 	cache, _ := lru.New(maxCached) // fails only for a size below one
 	return &Client{
 		state: state, now: now, vault: passwords, cache: cache, counts: map[Outcome]uint64{},
 		waiting: make(chan struct{}, maxWaiting), jobs: make(chan func(context.Context), maxWaiting),
 		http: &http.Transport{
 			Proxy: http.ProxyFromEnvironment, MaxConnsPerHost: maxWaiting, MaxIdleConnsPerHost: maxWaiting, IdleConnTimeout: time.Minute,
-			TLSHandshakeTimeout: 5 * time.Second, MaxResponseHeaderBytes: maxAnswer,
+			TLSHandshakeTimeout: 5 * time.Second, MaxResponseHeaderBytes: maxAnswer, DialContext: dial,
 		},
 	}
 }
