@@ -5,7 +5,6 @@ package e2e_test
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net/netip"
 	"os"
 	"os/exec"
@@ -24,7 +23,7 @@ import (
 	"tandem/node/client"
 )
 
-// A live cluster is rolled from the program of the commit before to this one and
+// A live cluster is rolled from the previous program to this one and
 // back, under traffic: no call is lost, none fails, and the states stay the same.
 func TestRoll(t *testing.T) {
 	old, fresh := previous(t), build(t, "../../..", "next")
@@ -179,49 +178,30 @@ func (s *held) short(cps float64, skip func(netip.AddrPort) bool) func() []load.
 	}
 }
 
-// previous builds the program of the newest commit before this one that can be
-// built.
+// previous returns the program to upgrade from. That is the release named by TANDEM_E2E_FROM, or else this program
+// linked with another version.
 func previous(t *testing.T) string {
 	t.Helper()
-	const tries = 5
-	for n := 1; n <= tries; n++ {
-		dir := t.TempDir()
-		commit := fmt.Sprintf("HEAD~%d", n)
-		if from := os.Getenv("TANDEM_E2E_FROM"); from != "" {
-			commit = from
-		}
-		archive := exec.Command("sh", "-c", "git archive "+commit+" | tar -x -C "+dir)
-		archive.Dir = filepath.Join("..", "..", "..")
+	dir := "../../.."
+	if release := os.Getenv("TANDEM_E2E_FROM"); release != "" {
+		archive := exec.Command("sh", "-c", `git archive "$0" | tar -x -C "$1"`, release, t.TempDir())
+		archive.Dir, dir = dir, archive.Args[len(archive.Args)-1]
 		if out, err := archive.CombinedOutput(); err != nil {
-			t.Fatalf("sources of %s: %v\n%s", commit, err, out)
+			t.Fatalf("sources of %s: %v\n%s", release, err, out)
 		}
-		path, err := tryBuild(dir, filepath.Join(dir, "tandem-previous"), "previous")
-		if err == nil {
-			t.Logf("the program before is that of %s", commit)
-			return path
-		}
-		t.Logf("%s does not build: %v", commit, err)
 	}
-	t.Fatalf("none of the %d commits before builds", tries)
-	return ""
+	return build(t, dir, "previous")
 }
 
-// build makes the program of a source tree with a version of its own.
+// build links the program of a source tree with a version of its own.
 func build(t *testing.T, dir, version string) string {
 	t.Helper()
-	path, err := tryBuild(dir, filepath.Join(t.TempDir(), "tandem-"+version), version)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return path
-}
-
-func tryBuild(dir, path, version string) (string, error) {
-	cmd := exec.Command("go", "build", "-trimpath", "-o", path, "-ldflags", "-X main.version="+version, "./cmd/tandem")
+	path := filepath.Join(t.TempDir(), "tandem-"+version)
+	cmd := exec.Command("go", "build", "-trimpath", "-o", path, "-ldflags", "-s -w -X main.version="+version, "./cmd/tandem")
 	cmd.Dir = dir
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := cmd.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("go build: %w\n%s", err, out)
+		t.Fatalf("go build: %v\n%s", err, out)
 	}
-	return path, nil
+	return path
 }
