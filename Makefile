@@ -12,7 +12,7 @@ FUZZTIME    ?= 10s
 FUZZ        ?= ./...
 SEEDS       ?= 300
 HUNT        ?= 200
-RUNS        ?= 5000
+RUNS        ?= 1000
 CAPACITY    ?= 600
 SOAK        ?= 2h
 FROM        ?= 1
@@ -146,7 +146,7 @@ reports: ## all reports of a week of 200,000 calls against a recount; size and s
 	go test -run '^$$' -bench . -benchtime 1x -timeout 30m ./node/data/stats
 
 .PHONY: roll
-roll: build ## roll a live cluster from ROLL_FROM=TAG (default: the previous commit) and back, restart all nodes
+roll: build ## roll a live cluster from ROLL_FROM=TAG (default: this program) and back, restart all nodes
 	@.ci/timed roll env TANDEM_E2E_FROM=$(ROLL_FROM) TANDEM_E2E_FULL=1 go test -tags e2e -count=1 -v -timeout 20m -run 'TestRoll' ./cmd/tandem/e2e
 
 .PHONY: wiped
@@ -203,7 +203,7 @@ swarm: exact ## SEEDS=300 whole clusters in virtual time, from seed FROM=1, each
 	@.ci/timed swarm .ci/swarm bin/.exact/sim.plants $(FROM) $(SEEDS)
 
 .PHONY: alone
-alone: ## the state machine by itself: RUNS=5000 stories of random commands
+alone: ## the state machine by itself: RUNS=1000 stories of random commands
 	@go test -c -o bin/alone.test ./chaos
 	@.ci/timed alone bash -c 'cd chaos; for i in 0 1; do ../bin/alone.test -test.run AloneSwarm -seeds $$(($(RUNS) / 2)) -from $$((1 + i * $(RUNS) / 2)) & pids="$$pids $$!"; done; for p in $$pids; do wait $$p || exit 1; done'
 

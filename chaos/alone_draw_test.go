@@ -2,35 +2,80 @@ package chaos_test
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
-	"tandem/billing"
+	"tandem/chaos/workload"
 	"tandem/fsm"
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
-	"tandem/fsm/fraud"
+	"tandem/fsm/directory"
 	"tandem/fsm/ledger"
 	"tandem/fsm/members"
-	"tandem/fsm/rates"
+	"tandem/fsm/table"
 )
 
 // step lets one random thing happen.
 func (a *alone) step() {
 	switch n := a.dice.IntN(100); {
-	case n < 60:
+	case n < 58:
 		a.callStep()
-	case n < 72:
-		a.moneyStep()
-	case n < 84:
+	case n < 83:
+		a.adminStep()
+	case n < 89:
 		a.memberStep()
-	case n < 92 && len(a.sent) > 0: // a retry, or a duplicate on its way for long
+	case n < 94 && len(a.sent) > 0: // a retry, or a duplicate on its way for long
 		a.commit(a.sent[a.dice.IntN(len(a.sent))])
-	case n < 96:
-		a.at += core.Time(a.dice.IntN(int(20 * time.Second / time.Microsecond)))
-		a.do(&fsm.Tick{})
+	case n < 97:
+		a.passTime()
 	default:
-		a.do(&calls.Beat{Silent: a.calls[max(0, len(a.calls)-a.dice.IntN(3)):]})
+		a.reportStep()
 	}
+}
+
+func oneOf[T any](a *alone, of ...T) T { return of[a.dice.IntN(len(of))] }
+
+// passTime lets seconds pass, or sometimes so long that prices, periods and months change.
+func (a *alone) passTime() {
+	const day = 24 * time.Hour
+	most := oneOf(a, 20*time.Second, 20*time.Second, 20*time.Second, 20*time.Second, 5*time.Minute, day, 2*day, 40*day)
+	a.at = a.at.Add(time.Duration(a.dice.Int64N(int64(most))))
+	a.do(&fsm.Tick{})
+}
+
+// adminStep applies an operation of the workload. Calls that it places are treated like all others.
+func (a *alone) adminStep() {
+	for _, body := range a.admin.Next(a.state) {
+		var r fsm.Result
+		if _, pays := body.(*ledger.TopUp); pays || a.dice.IntN(2) == 0 {
+			r = a.do(body)
+		} else {
+			r = a.apply(core.Command{Body: body}) // without an origin, the twin can verify that a rejection changes nothing
+		}
+		if a.counts.commands++; r.Code == core.OK {
+			a.counts.accepted++
+		}
+		if r.Call != (core.CallID{}) {
+			a.calls = append(a.calls, r.Call)
+		}
+	}
+}
+
+// reportStep sends what nodes report about their surroundings.
+func (a *alone) reportStep() {
+	switch a.dice.IntN(2) {
+	case 0:
+		a.do(&calls.Beat{Silent: a.calls[max(0, len(a.calls)-a.dice.IntN(3)):], Unreachable: oneOf(a, nil, []string{"main"})})
+	default:
+		g, _ := a.state.Directory.RoutingGateway("redirect")
+		if from, ok := a.state.Directory.Registrant(&g); ok {
+			a.from(from.Owner, &directory.Registered{Gateway: g.ID, ServiceAddr: from.IP, Status: 200, Mark: oneOf(a, "", "mark")})
+		}
+	}
+}
+
+func (a *alone) live() []calls.Call {
+	return a.state.Calls.List(calls.CallFilter{}, core.CallID{}, table.MaxPage)
 }
 
 // someCall draws a call and the epoch that its sender believes in: sometimes an
@@ -40,11 +85,14 @@ func (a *alone) someCall() (c calls.Call, epoch core.Epoch) {
 		return c, 0
 	}
 	id := a.calls[max(0, len(a.calls)-1-a.dice.IntN(8))]
+	if live := a.live(); len(live) > 0 && a.dice.IntN(5) > 0 {
+		id = oneOf(a, live...).ID
+	}
 	c, ok := a.state.Calls.Call(id)
 	if !ok {
 		c.ID, c.Owner, c.Epoch = id, "n1", 1
 	}
-	if epoch = c.Epoch; epoch > 0 && a.dice.IntN(4) == 0 {
+	if epoch = c.Epoch; epoch > 0 && a.dice.IntN(8) == 0 {
 		epoch--
 	}
 	return c, epoch
@@ -57,55 +105,84 @@ func (a *alone) callStep() {
 	if c.Owner != "" && a.dice.IntN(6) > 0 {
 		node = c.Owner
 	}
-	switch n := a.dice.IntN(10); {
-	case n < 4 || len(a.calls) == 0:
-		var id core.CallID
-		for i := range id {
-			id[i] = byte(a.dice.Uint32())
-		}
-		a.calls = append(a.calls, id)
-		a.from(node, &calls.StartCall{
-			Call: id, Source: phone(a.dice.IntN(2)), SourceVia: "udp", Caller: fmt.Sprint(4420, a.dice.IntN(4)), Callee: fmt.Sprint(8613, a.dice.IntN(100)),
-			SIPCallID: fmt.Sprintf("%x", id[:6]), ServiceAddr: "10.0.9." + string(node[1:]),
-		})
-	case n < 5:
-		a.from(node, &calls.Progress{Call: c.ID, Epoch: epoch, Candidate: uint8(a.dice.IntN(2)), Status: 180})
+	candidate := uint8(a.dice.IntN(max(len(c.Candidates), 1)))
+	attempts := make([]calls.Attempt, candidate+1)
+	for i := range attempts {
+		attempts[i] = calls.Attempt{Status: oneOf[uint16](a, 503, 486, 408, 302), PDD: time.Duration(a.dice.IntN(3)) * time.Second}
+	}
+	switch n := a.dice.IntN(20); {
+	case n < 6 || len(a.calls) == 0:
+		a.startCall(node)
 	case n < 7:
-		a.from(node, &calls.AnswerCall{Call: c.ID, Epoch: epoch, Candidate: uint8(a.dice.IntN(2)), Codec: "PCMA"})
+		a.from(node, &calls.Progress{Call: c.ID, Epoch: epoch, Candidate: candidate, Status: 180, Attempts: attempts})
 	case n < 8:
+		a.from(node, oneOf[core.Body](a,
+			&calls.SeizeGateway{Call: c.ID, Epoch: epoch, Candidate: candidate, Attempts: attempts},
+			&calls.DivertCall{Call: c.ID, Epoch: epoch, Candidate: candidate, Callee: workload.Callee(0, a.dice.IntN(100))},
+			&calls.UpdateLegs{Call: c.ID, Epoch: epoch, Media: []byte("hold")}))
+	case n < 16 && c.State != calls.CallAnswered, n < 9:
+		a.from(node, &calls.AnswerCall{Call: c.ID, Epoch: epoch, Candidate: candidate, Codec: "PCMA", Attempts: attempts})
+	case n < 14:
 		a.from(node, &calls.ExtendCall{Call: c.ID, Epoch: epoch, QuotaSeq: c.QuotaSeq + 1})
 	default:
-		how := []calls.EndKind{calls.EndFact, calls.EndFact, calls.EndDecision, calls.EndVoid}[a.dice.IntN(4)]
-		by := core.ByCaller
+		how, by := oneOf(a, calls.EndFact, calls.EndFact, calls.EndDecision, calls.EndVoid), core.ByCaller
 		if how == calls.EndDecision {
 			by = core.ByServer
 		}
-		a.from(node, &calls.EndCall{Call: c.ID, Epoch: epoch, How: how, By: by, SIPStatus: 487})
+		a.from(node, &calls.EndCall{Call: c.ID, Epoch: epoch, How: how, By: by, SIPStatus: 487, Attempts: attempts})
 	}
 }
 
-// moneyStep pays, changes prices and blocks numbers.
-func (a *alone) moneyStep() {
-	account := []string{"acme", "blue"}[a.dice.IntN(2)]
-	version := 2 + a.index
-	switch a.dice.IntN(4) {
-	case 0:
-		a.do(&rates.ImportRates{Table: "sell", Version: version, Rows: rates.PackRates([]rates.RateRow{{
-			Prefix: "86", Price: billing.Price(1+a.dice.IntN(90)) * 1_000_000, First: 1, Next: 1,
-		}})})
-		a.do(&rates.ActivateRates{Table: "sell", Version: version, Rows: 1})
-	case 1:
-		a.do(&fraud.PutBlacklistEntry{BlacklistEntry: fraud.BlacklistEntry{Number: fmt.Sprint(4420, a.dice.IntN(4))}, For: 10 * time.Second})
-	default:
-		a.do(&ledger.TopUp{Account: account, Amount: billing.Amount(1 + a.dice.IntN(300_000)), Memo: fmt.Sprint("p", a.dice.IntN(60))})
+// serving returns a node that is up, if there is one.
+func (a *alone) serving() core.NodeID {
+	up := slices.DeleteFunc(a.state.Members.List(), func(m members.Member) bool { return !m.Up })
+	if len(up) == 0 {
+		return "n1"
+	}
+	return oneOf(a, up...).Node
+}
+
+// startCall begins a call of a customer's gateway or of a phone.
+func (a *alone) startCall(node core.NodeID) {
+	customer, n := a.dice.IntN(workload.Customers), a.dice.IntN(100)
+	b := &calls.StartCall{
+		Source: workload.Source(customer), SourceVia: "udp", Caller: workload.Caller(a.dice.IntN(7)), Callee: workload.Callee(customer, n),
+		ServiceAddr: "10.0.9." + string(node[1:]), Phone: oneOf(a, "", "", "", "", "", "", "4410001", "4410003"),
+	}
+	if address, _ := a.state.Members.Address(b.ServiceAddr); address.Owner != "" && a.dice.IntN(10) > 0 {
+		node = address.Owner
+	}
+	for i := range b.Call {
+		b.Call[i] = byte(a.dice.Uint32())
+	}
+	b.SIPCallID = fmt.Sprintf("%x", b.Call[:6])
+	for _, q := range a.state.Calls.Questions(b, a.at) {
+		b.Answers = append(b.Answers, calls.LookupAnswer{Lookup: q.ID, Callee: q.Callee, Routing: oneOf(a, "", "4930"), Blocked: a.dice.IntN(5) == 0})
+	}
+	a.calls = append(a.calls, b.Call)
+	if a.counts.calls++; a.from(node, b).Code == core.OK {
+		a.counts.admitted++
 	}
 }
 
-// memberStep lets nodes die, come back, drain and hand over.
+// memberStep lets nodes die, come back, drain, hand over and be replaced.
 func (a *alone) memberStep() {
 	node := nodesAlone[a.dice.IntN(len(nodesAlone))]
 	other := nodesAlone[a.dice.IntN(len(nodesAlone))]
-	switch a.dice.IntN(6) {
+	for _, m := range a.state.Members.List() {
+		if !m.Up && a.dice.IntN(4) > 0 {
+			other = m.Node
+		}
+	}
+	if m, _ := a.state.Members.Member(other); !m.Up {
+		if a.dice.IntN(4) == 0 && a.do(&members.RemoveMember{Node: other}).Code == core.OK {
+			a.do(&members.AdmitMember{Node: other})
+			delete(a.spot, "10.0.9."+string(other[1:])) // its address begins again with epoch 1
+		}
+		a.rise(other)
+		return
+	}
+	switch a.dice.IntN(5) {
 	case 0, 1:
 		down := &members.NodeDown{Node: node, Incarnation: a.incarnations[node], Exited: a.dice.IntN(2) == 0}
 		for _, n := range nodesAlone {
@@ -114,9 +191,9 @@ func (a *alone) memberStep() {
 			}
 		}
 		a.from(other, down)
-	case 2, 3:
+	case 2:
 		a.rise(node)
-	case 4:
+	case 3:
 		a.from(node, &members.HandOver{IP: "10.0.9." + string(other[1:]), To: nodesAlone[a.dice.IntN(3)]})
 	default:
 		a.do(&members.SetDrain{Node: node, On: a.dice.IntN(2) == 0, By: "ann"})

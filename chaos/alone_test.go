@@ -2,22 +2,22 @@ package chaos_test
 
 import (
 	"bytes"
+	"cmp"
 	"flag"
 	"fmt"
 	"math/rand/v2"
-	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"tandem/billing"
 	"tandem/chaos"
+	"tandem/chaos/workload"
 	"tandem/fsm"
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
-	"tandem/fsm/directory"
 	"tandem/fsm/ledger"
 	"tandem/fsm/members"
-	"tandem/fsm/rates"
 )
 
 var (
@@ -29,12 +29,14 @@ var (
 // applies the log, one that is restored from a snapshot now and then, and a model
 // of what they must answer.
 type alone struct {
-	dice  *rand.Rand
-	state *fsm.State
-	twin  *fsm.State // restored now and then
-	index uint64
-	at    core.Time
-	found []string
+	dice   *rand.Rand
+	admin  *workload.Generator
+	state  *fsm.State
+	twin   chaos.Twin
+	counts *totals
+	index  uint64
+	at     core.Time
+	found  []string
 
 	incarnations map[core.NodeID]uint64 // incarnations
 	seqs         map[core.NodeID]uint64
@@ -42,7 +44,6 @@ type alone struct {
 	replies      map[core.Origin]fsm.Result // first answers
 	paid         map[string]billing.Amount  // by account, what was acknowledged
 	calls        []core.CallID              // begun
-	epoch        map[core.CallID]core.Epoch // highest seen
 	spot         map[string]members.Address // last look at each service address
 	cdrs         map[core.CallID]int        // originals
 	final        chaos.Final
@@ -52,42 +53,34 @@ func (a *alone) bad(format string, args ...any) {
 	a.found = append(a.found, fmt.Sprintf("index %d: ", a.index)+fmt.Sprintf(format, args...))
 }
 
-// newAlone begins with three nodes, two customers, two carriers and rates.
-func newAlone(seed uint64) *alone {
-	key := [16]byte{byte(seed)}
+// totals counts what the stories of a swarm have achieved.
+type totals struct {
+	workload.Coverage
+	commands, accepted int // of the workload
+	calls, admitted    int
+}
+
+// newAlone begins with three nodes and the records of the workload.
+func newAlone(seed uint64, counts *totals) *alone {
 	a := &alone{
-		dice: rand.New(rand.NewPCG(seed, 2)), state: fsm.New(fsm.Config{HashKey: key}), twin: fsm.New(fsm.Config{HashKey: key}), at: bigBang,
-		incarnations: map[core.NodeID]uint64{}, seqs: map[core.NodeID]uint64{}, replies: map[core.Origin]fsm.Result{}, paid: map[string]billing.Amount{},
-		epoch: map[core.CallID]core.Epoch{}, spot: map[string]members.Address{}, cdrs: map[core.CallID]int{},
+		dice: rand.New(rand.NewPCG(seed, 2)), admin: workload.New(seed), counts: counts,
+		state: fsm.New(fsm.Config{HashKey: [16]byte{byte(seed)}}), at: core.Time(workload.Start().UnixMicro()),
+		incarnations: map[core.NodeID]uint64{}, seqs: map[core.NodeID]uint64{}, replies: map[core.Origin]fsm.Result{},
+		paid: map[string]billing.Amount{}, spot: map[string]members.Address{}, cdrs: map[core.CallID]int{},
 	}
+	a.twin = chaos.Twin{State: a.state, OnApply: counts.Add, Describe: workload.Describe}
 	for _, n := range nodesAlone {
 		a.rise(n)
 	}
-	for table, price := range map[string]billing.Price{"sell": 60_000_000, "buy": 30_000_000} {
-		a.do(&fsm.Put{Record: &rates.RateTable{ID: table, Currency: "USD"}})
-		a.do(&rates.ImportRates{Table: table, Version: 1, Rows: rates.PackRates([]rates.RateRow{{Prefix: "86", Price: price, First: 1, Next: 1}})})
-		a.do(&rates.ActivateRates{Table: table, Version: 1, Rows: 1})
-	}
-	for i, id := range []string{"acme", "blue"} {
-		a.do(&fsm.Put{Record: &ledger.Account{ID: id, Type: ledger.Client, Currency: "USD", RateTable: "sell"}})
-		a.do(&fsm.Put{Record: &directory.MappingGateway{ID: id + "-in", Account: id, Addrs: []core.Prefix{{IP: phone(i).IP, Bits: 128}}}})
-	}
-	for i, id := range []string{"telco", "other"} {
-		a.do(&fsm.Put{Record: &ledger.Account{ID: id, Type: ledger.Vendor, Currency: "USD", RateTable: "buy"}})
-		a.do(&fsm.Put{Record: &directory.RoutingGateway{ID: id + "-out", Account: id, Prefixes: []string{"86"}, Addrs: []core.Addr{phone(9 + i)}}})
+	for _, body := range a.admin.Setup() {
+		if r := a.apply(core.Command{Body: body}); r.Code != core.OK {
+			a.bad("setup: %+v: %s: %s", body, r.Code, r.Detail)
+		}
 	}
 	return a
 }
 
-// bigBang is when the log begins.
-const bigBang core.Time = 1e15
-
 var nodesAlone = []core.NodeID{"n1", "n2", "n3"}
-
-// phone is a signalling address.
-func phone(i int) core.Addr {
-	return core.Addr{IP: [16]byte{10: 0xff, 11: 0xff, 12: 10, 13: 0, 14: 2, 15: byte(i + 1)}, Port: 5060}
-}
 
 // rise announces a new incarnation of a node with its service address.
 func (a *alone) rise(n core.NodeID) {
@@ -100,7 +93,9 @@ func (a *alone) rise(n core.NodeID) {
 }
 
 // do commits a command of an operator.
-func (a *alone) do(body core.Body) fsm.Result { return a.from("n1", body) }
+func (a *alone) do(body core.Body) fsm.Result {
+	return a.from(a.serving(), body)
+}
 
 // from commits a command that a node proposes.
 func (a *alone) from(n core.NodeID, body core.Body) fsm.Result {
@@ -121,14 +116,8 @@ func (a *alone) from(n core.NodeID, body core.Body) fsm.Result {
 // model.
 func (a *alone) commit(cmd core.Command) fsm.Result {
 	before, doomed := a.look(cmd.Body), a.doomed(cmd.Body)
-	a.index++
 	a.at += core.Time(a.dice.IntN(200_000))
-	entry := fsm.Entry{At: a.at, Commands: []core.Command{cmd}}
-	applied, again := a.state.Apply(a.index, entry), a.twin.Apply(a.index, entry)
-	r := applied.Results[0]
-	if !bytes.Equal(fsm.AppendResult(nil, &r), fsm.AppendResult(nil, &again.Results[0])) {
-		a.bad("%T: %+v, and of a restored replica %+v", cmd.Body, r, again.Results[0])
-	}
+	r := a.apply(cmd)
 	a.repeated(cmd, r)
 	a.fenced(cmd, before, r)
 	if down, ok := cmd.Body.(*members.NodeDown); ok && doomed {
@@ -136,7 +125,6 @@ func (a *alone) commit(cmd core.Command) fsm.Result {
 			a.bad("%s was declared dead without proof: %+v", down.Node, down)
 		}
 	}
-	a.keep(applied)
 	a.owners()
 	if a.sent = append(a.sent, cmd); len(a.sent) > 15 {
 		a.sent = a.sent[1:]
@@ -144,20 +132,36 @@ func (a *alone) commit(cmd core.Command) fsm.Result {
 	if a.index%8 == 0 {
 		a.inspect()
 	}
-	if a.dice.IntN(25) == 0 {
+	if a.dice.IntN(40) == 0 {
 		a.restore()
 	}
 	return r
 }
 
-// inspect: the state is sound, and the twin has the same. States that have gone apart
-// stay so, and a look costs more than all else.
+// apply puts a command through the encoding and applies it to both replicas.
+func (a *alone) apply(cmd core.Command) fsm.Result {
+	encoded, err := fsm.AppendCommand(nil, &cmd)
+	if err == nil {
+		cmd, err = fsm.DecodeCommand(encoded)
+	}
+	if err != nil {
+		a.bad("%v", err)
+		return fsm.Result{Code: core.Invalid}
+	}
+	a.index++
+	entry := fsm.Entry{At: a.at, Commands: []core.Command{cmd}}
+	applied, err := a.twin.Apply(a.index, entry)
+	if err != nil {
+		a.bad("%s: %v", cmd.Body.Kind(), err)
+	}
+	a.keep(applied)
+	return applied.Results[0]
+}
+
+// inspect verifies the invariants of the state.
 func (a *alone) inspect() {
 	if err := a.state.Check(); err != nil {
 		a.bad("%v", err)
-	}
-	if a.state.Hash() != a.twin.Hash() {
-		a.bad("the hashes of a replica and a restored one differ")
 	}
 }
 
@@ -176,7 +180,7 @@ func (a *alone) repeated(cmd core.Command, r fsm.Result) {
 		return
 	}
 	a.replies[cmd.Origin] = r
-	if top, ok := cmd.Body.(*ledger.TopUp); ok && r.Code == core.OK {
+	if top, ok := cmd.Body.(*ledger.TopUp); ok && r.Code == core.OK && workload.IsPayment(top) {
 		if _, known := a.paid[top.Memo]; !known {
 			a.paid[top.Memo] = top.Amount
 		}
@@ -262,22 +266,11 @@ func (a *alone) owners() {
 	}
 }
 
-// restore replaces the twin by what a snapshot of it says.
+// restore replaces the twin by a copy from a new snapshot.
 func (a *alone) restore() {
-	a.inspect()
-	view := a.twin.Snapshot()
-	defer view.Release()
-	var b bytes.Buffer
-	if _, err := view.WriteTo(&b); err != nil {
-		a.bad("snapshot: %v", err)
-		return
+	if err := a.twin.Restore(); err != nil {
+		a.bad("%v", err)
 	}
-	twin, err := fsm.Restore(&b)
-	if err != nil {
-		a.bad("restore: %v", err)
-		return
-	}
-	a.twin = twin
 }
 
 // finish ends all calls and gives the books to the checkers.
@@ -285,10 +278,8 @@ func (a *alone) finish() []string {
 	for _, n := range nodesAlone {
 		a.rise(n)
 	}
-	for _, id := range a.calls {
-		if c, ok := a.state.Calls.Call(id); ok {
-			a.from(c.Owner, &calls.EndCall{Call: id, Epoch: c.Epoch, How: calls.EndFact, By: core.ByCaller})
-		}
+	for _, c := range a.live() {
+		a.from(c.Owner, &calls.EndCall{Call: c.ID, Epoch: c.Epoch, How: calls.EndFact, By: core.ByCaller})
 	}
 	payments := map[string]billing.Amount{}
 	for _, t := range a.final.Transfers {
@@ -302,8 +293,9 @@ func (a *alone) finish() []string {
 		}
 	}
 	a.inspect()
-	a.final.Reading = a.books()
-	for _, v := range chaos.Check(chaos.History{Finals: []chaos.Final{a.final}}) {
+	a.restore()
+	a.final.Reading = chaos.Reading{Node: "alone", Index: a.index, Accounts: chaos.Books(a.state)}
+	for _, v := range chaos.Check(chaos.History{Finals: []chaos.Final{a.final}, Limits: chaos.Limits{Emergency: workload.Emergency}}) {
 		if v.Check != "one CDR per call" { // nobody made these calls
 			a.found = append(a.found, v.String())
 		}
@@ -311,47 +303,29 @@ func (a *alone) finish() []string {
 	return a.found
 }
 
-// books reads the ledger.
-func (a *alone) books() chaos.Reading {
-	r := chaos.Reading{Node: "alone", Index: a.state.Index(), Hash: a.state.Hash()}
-	for _, acct := range a.state.Ledger.Accounts("", 100) {
-		kind := "client:"
-		if acct.Type == ledger.Vendor {
-			kind = "vendor:"
-		}
-		r.Accounts = append(r.Accounts, chaos.Account{Name: kind + acct.ID, Currency: acct.Currency, Balance: acct.Balance})
-	}
-	for _, h := range a.state.Ledger.Houses() {
-		r.Accounts = append(r.Accounts, chaos.Account{Name: h.Name, Currency: h.Currency, Balance: billing.Balance{Funds: h.Amount, Overdraft: true}})
-	}
-	return r
-}
-
-// TestAloneSwarm plays a story of random commands with each seed.
+// TestAloneSwarm plays a story of random commands with each seed. Together the stories must have every kind of
+// command and every entity accepted, unless they are too few for that.
 func TestAloneSwarm(t *testing.T) {
-	count := *seeds
-	if count == 0 && testing.Short() {
-		count = 60
-	} else if count == 0 {
-		count = 300
-	}
-	var lived time.Duration
+	const enough = 60
+	count := cmp.Or(*seeds, enough)
+	var counts totals
 	for seed := *from; seed < *from+count; seed++ {
-		a := newAlone(seed)
-		for range 150 {
+		a := newAlone(seed, &counts)
+		for range 300 {
 			a.step()
 		}
-		found := a.finish()
-		lived += a.at.Sub(bigBang)
-		if len(found) > 0 {
-			t.Errorf("repeat with: go test ./chaos -run TestAloneSwarm -from %d -seeds 1\n%s", seed, found[0])
-			if slices.Contains([]uint64{0, 1}, count) {
-				for _, f := range found[1:] {
-					t.Log(f)
-				}
-			}
-			return
+		if found := a.finish(); len(found) > 0 {
+			t.Fatalf("repeat with: go test ./chaos -run TestAloneSwarm -from %d -seeds 1\n%s", seed, strings.Join(found[:min(len(found), 5)], "\n"))
 		}
 	}
-	t.Logf("%d stories, %v of log time", count, lived)
+	t.Logf("%d stories; accepted: %d of %d administrative commands, %d of %d calls", count, counts.accepted, counts.commands, counts.admitted, counts.calls)
+	if count < enough {
+		return
+	}
+	if missing := counts.Missing(); len(missing) > 0 {
+		t.Errorf("never generated and accepted: %s; extend package chaos/workload", strings.Join(missing, ", "))
+	}
+	if counts.accepted < counts.commands*3/4 || counts.admitted < counts.calls/2 {
+		t.Error("too many commands are rejected for the stories to test much")
+	}
 }

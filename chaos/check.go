@@ -1,6 +1,7 @@
 package chaos
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -217,11 +218,17 @@ func checkDurations(h *History, bad report) {
 			}
 			c := byCall[call.ID][0]
 			least, most := call.Ended-call.Answered-slack, max(call.Ended, call.Released)-h.pickedUp(call)+slack
+			if call.Cut && c.Peer != (core.CallID{}) { // a transfer has released the caller, and the callee has talked on
+				most = max(most, h.calleeLeft(call)-h.pickedUp(call)+slack)
+			}
 			if c.Estimated {
 				least, most = 0, most+slackEstimated
 			}
 			if _, late := h.within(call.Answered, max(call.Ended, call.Released), anyWindow); c.EndedBy == core.ByServer && late {
 				least = 0 // voice ends with the money, the BYE waits for the commit
+			}
+			if c.Reason == core.EndTransferred {
+				least = 0 // the CDR ends when the callee is released, and the caller talks on in another call
 			}
 			if c.Duration < least || c.Duration > most {
 				bad("%s: CDR %d of call %s lasts %v, want %v to %v", f.Node, c.Seq, call.ID, c.Duration, least, most)
@@ -235,7 +242,7 @@ func checkDurations(h *History, bad report) {
 func (h *History) pickedUp(call Call) time.Duration {
 	at, seen := call.Answered, false
 	for _, l := range h.Legs {
-		if l.Callee == call.Callee && l.Answered >= call.Began && l.Answered <= at {
+		if l.Callee != "" && l.Callee == call.Callee && l.Answered >= call.Began && l.Answered <= at {
 			at, seen = l.Answered, true
 		}
 	}
@@ -243,6 +250,16 @@ func (h *History) pickedUp(call Call) time.Duration {
 		return at - slackAnswer
 	}
 	return at
+}
+
+// calleeLeft returns when the last leg of a call ended. If its legs are unknown, that is the end of the run.
+func (h *History) calleeLeft(call Call) (at time.Duration) {
+	for _, l := range h.Legs {
+		if l.Callee != "" && l.Callee == call.Callee {
+			at = max(at, l.Ended)
+		}
+	}
+	return cmp.Or(at, h.Finals[0].At)
 }
 
 // checkTopUps verifies that an acknowledged payment is there once, a refused one is not, and

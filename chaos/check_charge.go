@@ -39,7 +39,7 @@ func checkCharges(h *History, bad report) {
 				bad("%s: CDR %d has fee %v and cost %v, which is %v; moved were %v", f.Node, c.Seq, c.Fee, c.Cost, want, got)
 			}
 			latest[cmp.Or(c.Amends, c.Seq)] = want
-			checkPrices(f.Node, &c, bad)
+			checkPrices(f.Node, &c, c.Callee != "" && c.Callee == h.Limits.Emergency, bad)
 			delete(moved, c.Seq)
 		}
 		for _, seq := range slices.Sorted(maps.Keys(moved)) {
@@ -73,12 +73,15 @@ func (f *Final) movedByCDR(bad report) map[uint64]flows {
 }
 
 // checkPrices recomputes each level of a CDR. Talk time beyond the grant is not charged.
-func checkPrices(node string, c *calls.CDR, bad report) {
+func checkPrices(node string, c *calls.CDR, emergency bool, bad report) {
 	if c.Answered == 0 && (c.Fee != 0 || c.Cost != 0) {
 		bad("%s: CDR %d was not answered, its fee is %v and its cost %v", node, c.Seq, c.Fee, c.Cost)
 		return
 	}
 	level := func(account string, fee, price, reserved billing.Amount) {
+		if emergency {
+			price = min(price, reserved)
+		}
 		if fee > price || c.OverGrant == 0 && fee != price {
 			bad("%s: CDR %d has fee %v for %s, %v at its rate cost %v", node, c.Seq, fee, account, c.Duration, price)
 		}

@@ -95,6 +95,12 @@ func checkLegs(h *History, bad report) {
 	}
 	talking := map[string]Leg{}
 	for _, l := range h.Legs {
+		if l.Callee == "" {
+			if l.Ended == 0 {
+				bad("leg %s, which began at %v, is still there", l.ID, l.Began)
+			}
+			continue
+		}
 		c, ok := calls[l.Callee]
 		if !ok {
 			bad("leg %s to %s began at %v: nobody called that", l.ID, l.Callee, l.Began)

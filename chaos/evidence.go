@@ -8,7 +8,7 @@ import (
 // Leg is a call as the carrier saw it: one INVITE.
 type Leg struct {
 	ID       string // SIP Call-ID of the carrier's leg
-	Callee   string // called number
+	Callee   string // called number; empty: the leg cannot be matched with a call
 	Began    time.Duration
 	Answered time.Duration // 200 sent; 0: never
 	Ended    time.Duration // BYE, CANCEL or no ACK; 0: it was still there in the end
@@ -49,6 +49,8 @@ type Limits struct {
 	Gap      time.Duration // silence in any call that voice was sent in
 	Refusals []int         // statuses that callers get in peace, too
 	Cuts     bool          // calls may be ended by the switch: their money runs out
+	// Emergency is a number that is called even without money. Such a call pays what it could reserve.
+	Emergency string
 }
 
 // refusedInPeace says whether a status is one of the expected ones.

@@ -25,11 +25,18 @@ func (r *Recorder) Answer(a Answer) {
 	r.h.Answers = append(r.h.Answers, a)
 }
 
-// Replay feeds entries to a state machine, from the one behind its index to last, and compares
+// restoreEvery is the average number of entries between two restores in a replay. The log time picks the entries, so
+// that they differ between runs and are the same when a run is repeated.
+const restoreEvery = 128
+
+// checkEvery is the number of entries between two checks of the invariants, which cost far more than an entry.
+const checkEvery = 16
+
+// Replay feeds entries to a state machine and its restored copy, from the one behind its index to last, and compares
 // what comes out with the replies that clients got. Entry returns the entry at an index; ok is
 // false for one that is not a command's. Answers from before the state's index cannot be
 // compared and do not count.
-func Replay(state *fsm.State, entry func(index uint64) (e fsm.Entry, ok bool, err error), last uint64, replies []Answer) []Violation {
+func Replay(twin *Twin, entry func(index uint64) (e fsm.Entry, ok bool, err error), last uint64, replies []Answer) []Violation {
 	var found []Violation
 	bad := func(format string, args ...any) {
 		if len(found) < maxViolations {
@@ -40,7 +47,7 @@ func Replay(state *fsm.State, entry func(index uint64) (e fsm.Entry, ok bool, er
 	for _, a := range replies {
 		byIndex[a.Result.Index] = append(byIndex[a.Result.Index], a)
 	}
-	for i := state.Index() + 1; i <= last; i++ {
+	for i := twin.State.Index() + 1; i <= last; i++ {
 		e, ok, err := entry(i)
 		if err != nil {
 			bad("index %d: %v", i, err)
@@ -49,14 +56,20 @@ func Replay(state *fsm.State, entry func(index uint64) (e fsm.Entry, ok bool, er
 		if !ok {
 			continue
 		}
-		applied := state.Apply(i, e)
+		applied, err := twin.Apply(i, e)
+		if err == nil && (i == last || (i+uint64(e.At))%restoreEvery == 0) {
+			err = twin.Restore()
+		}
+		if err == nil && i%checkEvery == 0 {
+			err = twin.State.Check()
+		}
+		if err != nil {
+			bad("index %d: %v", i, err)
+		}
 		for _, a := range byIndex[i] {
 			if !slices.ContainsFunc(applied.Results, func(r fsm.Result) bool { return same(&r, &a.Result) }) {
 				bad("index %d: %s told a client %+v at %v, the log says otherwise: %+v", i, a.Node, a.Result, a.Ended, applied.Results)
 			}
-		}
-		if err := state.Check(); err != nil {
-			bad("index %d: %v", i, err)
 		}
 	}
 	checkOrder(replies, bad)

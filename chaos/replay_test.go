@@ -62,7 +62,7 @@ func TestReplay(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			entries, replies := paymentLog(t)
 			tc.plant(entries, replies)
-			found := chaos.Replay(fsm.New(fsm.Config{}), func(index uint64) (fsm.Entry, bool, error) {
+			found := chaos.Replay(&chaos.Twin{State: fsm.New(fsm.Config{})}, func(index uint64) (fsm.Entry, bool, error) {
 				e, ok := entries[index]
 				if !ok {
 					return e, false, errors.New("gone")

@@ -11,6 +11,7 @@ import (
 
 	"tandem/chaos"
 	"tandem/chaos/sim"
+	"tandem/chaos/workload"
 	"tandem/cmd/tandem/lab/load"
 	"tandem/fsm"
 	"tandem/fsm/calls"
@@ -22,13 +23,16 @@ import (
 // looks at the books all the time, and what the customers say in the evening.
 type day struct {
 	*exchange
-	seed    uint64
-	wire    sim.Link           // between the nodes and the world outside
-	limits  chaos.Limits       // what callers must bear in peace
-	errands []errand           // what people do beside calling
-	evening func()             // runs after the last call, if there is one
-	vendor  load.CarrierConfig // how the far end behaves
-	heard   *echoes            // what customers say again; nil: nobody counts
+	seed     uint64
+	wire     sim.Link           // between the nodes and the world outside
+	limits   chaos.Limits       // what callers must bear in peace
+	errands  []errand           // what people do beside calling
+	others   []errand           // further peers on the network, which stay until all calls are over
+	covered  *workload.Coverage // what the logs of the nodes hold
+	features fsm.Features       // of the program that replays the logs
+	evening  func()             // runs after the last call, if there is one
+	vendor   load.CarrierConfig // how the far end behaves
+	heard    *echoes            // what customers say again; nil: nobody counts
 
 	mu       sync.Mutex // guards what follows
 	struck   []chaos.Struck
@@ -44,7 +48,7 @@ type verdict struct {
 
 // newDay starts an exchange with money and routes, and with lines of a quality.
 func newDay(t *testing.T, seed uint64, wire sim.Link, tune ...func(*node.Options)) *day {
-	d := &day{exchange: newExchange(t, seed, tune...), seed: seed, wire: wire}
+	d := &day{exchange: newExchange(t, seed, tune...), seed: seed, wire: wire, covered: new(workload.Coverage)}
 	for _, s := range d.nodes {
 		for name, addr := range map[string]netip.Addr{"customer": customer, "carrier": carrier} {
 			outside := d.Net.Host(name, addr)
@@ -76,6 +80,9 @@ func (d *day) run(s chaos.Schedule, loads ...load.CallersConfig) {
 	})
 	beside.Go(func() { d.audit(ctx) })
 	beside.Go(func() { d.watch(ctx) })
+	for _, other := range d.others {
+		beside.Go(func() { other(ctx) })
+	}
 	stopErrands := d.startErrands()
 	phones := d.Net.Host("customer", customer).Start()
 	for i, cfg := range loads {

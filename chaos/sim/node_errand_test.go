@@ -39,10 +39,22 @@ func (d *day) startErrands() (stop func()) {
 	}
 }
 
-// commit asks one node after the other for a command, with the same key, until one
-// has acknowledged it. told is 0 when none has in so many tries.
+// commit proposes a command that must not be rejected. Acked is 0 if no node has acknowledged it in so many tries.
 func (d *day) commit(first int, key string, body core.Body, tries int) (asked, acked time.Duration) {
 	asked = time.Since(d.start)
+	r, answered := d.propose(first, key, body, tries)
+	if !answered {
+		return asked, 0
+	}
+	if r.Code != core.OK {
+		d.t.Errorf("%s: code %v: %s", key, r.Code, r.Detail)
+		return asked, 0
+	}
+	return asked, time.Since(d.start)
+}
+
+// propose sends a command to one node after the other, with the same key, until a node has answered it.
+func (d *day) propose(first int, key string, body core.Body, tries int) (_ fsm.Result, answered bool) {
 	for try := range tries {
 		at := d.nodes[(first+try)%len(d.nodes)]
 		n := at.running()
@@ -58,16 +70,11 @@ func (d *day) commit(first int, key string, body core.Body, tries int) (asked, a
 			continue
 		}
 		d.recorder.Answer(chaos.Answer{Began: begun, Ended: time.Since(d.start), Node: at.Host.Name(), Again: try > 0, Result: r})
-		switch r.Code {
-		case core.OK:
-			return asked, time.Since(d.start)
-		case core.StaleCommand:
-		default:
-			d.t.Errorf("%s: code %v: %s", key, r.Code, r.Detail)
-			return asked, 0
+		if r.Code != core.StaleCommand {
+			return r, true
 		}
 	}
-	return asked, 0
+	return fsm.Result{}, false
 }
 
 // stubborn is how often somebody asks who needs an answer: longer than any fault.

@@ -10,6 +10,7 @@ import (
 
 	"tandem/chaos"
 	"tandem/chaos/sim"
+	"tandem/chaos/workload"
 	"tandem/fsm"
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
@@ -83,12 +84,12 @@ func (d *day) replay() {
 		var index uint64
 		var want core.Hash
 		n.View(func(state *fsm.State) { index, want = state.Index(), state.Hash() })
-		state, err := begin(s.Incarnation().Volume)
+		state, err := begin(s.Incarnation().Volume, d.features)
 		if err != nil {
 			d.t.Errorf("%s: %v", s.Host.Name(), err)
 			continue
 		}
-		for _, v := range chaos.Replay(state, entries(s.Incarnation().Volume), index, replies) {
+		for _, v := range chaos.Replay(&chaos.Twin{State: state, Features: d.features, OnApply: d.covered.Add, Describe: workload.Describe}, entries(s.Incarnation().Volume), index, replies) {
 			d.t.Errorf("%s: %v", s.Host.Name(), v)
 		}
 		if got := state.Hash(); state.Index() != index || got != want {
@@ -101,7 +102,7 @@ func (d *day) replay() {
 const snapshotHead = 20
 
 // begin returns the state of the newest snapshot, or an empty one.
-func begin(v *sim.Volume) (*fsm.State, error) {
+func begin(v *sim.Volume, features fsm.Features) (*fsm.State, error) {
 	list, err := v.Snapshots().List()
 	if err != nil {
 		return nil, err
@@ -109,7 +110,7 @@ func begin(v *sim.Volume) (*fsm.State, error) {
 	if len(list) == 0 {
 		mac := hmac.New(sha256.New, []byte("a secret of thirty-two bytes or so"))
 		mac.Write([]byte("tandem state hash"))
-		return fsm.New(fsm.Config{HashKey: [16]byte(mac.Sum(nil)[:16])}), nil
+		return fsm.New(fsm.Config{HashKey: [16]byte(mac.Sum(nil)[:16]), Features: features}), nil
 	}
 	_, r, err := v.Snapshots().Open(list[0].ID)
 	if err != nil {
@@ -119,7 +120,7 @@ func begin(v *sim.Volume) (*fsm.State, error) {
 	if _, err := io.CopyN(io.Discard, r, snapshotHead); err != nil {
 		return nil, err
 	}
-	return fsm.Restore(r)
+	return features.Restore(r)
 }
 
 // entries reads the log of a disk.

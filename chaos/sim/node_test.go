@@ -1,6 +1,7 @@
 package sim_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,6 +25,7 @@ import (
 	"tandem/cluster/store"
 	"tandem/cmd/tandem/lab/load"
 	"tandem/fsm"
+	"tandem/fsm/calls"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/fsm/ledger"
@@ -137,13 +139,15 @@ type exchange struct {
 	start    time.Time
 	nodes    []*softswitch
 	recorder chaos.Recorder
-	cue      atomic.Pointer[cue] // of the first fault
-	blind    atomic.Bool         // nobody watches the owners any more
+	crash    string                     // part of the error with which one node must end by itself; empty: none may
+	serial   func(callee string) string // returns the part of a number by which a call is matched with its legs
+	cue      atomic.Pointer[cue]        // of the first fault
+	blind    atomic.Bool                // nobody watches the owners any more
 }
 
 // newExchange starts them; tune changes what a node is made of.
 func newExchange(t *testing.T, seed uint64, tune ...func(*node.Options)) *exchange {
-	x := &exchange{t: t, start: time.Now()}
+	x := &exchange{t: t, start: time.Now(), serial: func(callee string) string { return callee }}
 	x.World = &sim.World{Net: sim.New(sim.Config{Seed: seed, Trace: tracer(t), Tap: x.tap, Shared: loopback})}
 	var join []string
 	for _, a := range everyone {
@@ -311,36 +315,7 @@ func (x *exchange) traffic(cfg load.CallersConfig, s chaos.Schedule) load.Report
 
 // reading returns the ledger of a node, without the hash of its state.
 func (x *exchange) reading(name string, s *fsm.State) chaos.Reading {
-	r := chaos.Reading{At: time.Since(x.start), Node: name, Index: s.Index()}
-	for _, a := range s.Ledger.Accounts("", 100) {
-		kind := "client:"
-		if a.Type == ledger.Vendor {
-			kind = "vendor:"
-		}
-		r.Accounts = append(r.Accounts, chaos.Account{Name: kind + a.ID, Currency: a.Currency, Balance: a.Balance})
-		r.Accounts = append(r.Accounts, purchases(s, a.ID)...)
-	}
-	for _, h := range s.Ledger.Houses() {
-		r.Accounts = append(r.Accounts, chaos.Account{Name: h.Name, Currency: h.Currency, Balance: billing.Balance{Funds: h.Amount, Overdraft: true}})
-	}
-	return r
-}
-
-// purchases returns what an account has of packages, by package.
-func purchases(s *fsm.State, account string) []chaos.Account {
-	var out []chaos.Account
-	at := map[string]int{}
-	for _, p := range s.Ledger.Purchases(account) {
-		unit := ledger.PackageUnit(p.Package)
-		i, ok := at[unit]
-		if !ok {
-			i, at[unit] = len(out), len(out)
-			out = append(out, chaos.Account{Name: "client:" + account, Currency: unit})
-		}
-		out[i].Balance.Funds += p.Balance.Funds
-		out[i].Balance.Reserved += p.Balance.Reserved
-	}
-	return out
+	return chaos.Reading{At: time.Since(x.start), Node: name, Index: s.Index(), Accounts: chaos.Books(s)}
 }
 
 // finish reads everything from every node, stops them and checks the history.
@@ -363,9 +338,17 @@ func (x *exchange) finish() {
 		if err != nil {
 			x.t.Errorf("%s: %v", s.Host.Name(), err)
 		}
+		slices.SortStableFunc(f.CDRs, func(a, b calls.CDR) int { return cmp.Compare(a.Seq, b.Seq) }) // days overlap at midnight
 		x.recorder.Final(f)
 	}
-	for _, err := range x.Close() {
+	crashes := x.Close()
+	if x.crash != "" {
+		if len(crashes) == 0 || !strings.Contains(crashes[0].Error(), x.crash) {
+			x.t.Errorf("no node ended with %q: %v", x.crash, crashes)
+		}
+		crashes = crashes[min(len(crashes), 1):]
+	}
+	for _, err := range crashes {
 		x.t.Errorf("a node ended by itself: %v", err)
 	}
 	time.Sleep(3 * time.Minute)

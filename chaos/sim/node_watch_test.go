@@ -77,7 +77,7 @@ func (x *exchange) ended(o load.Outcome) { x.record(o, false) }
 func (x *exchange) record(o load.Outcome, lossy bool) {
 	c := chaos.Call{
 		ID: o.CallID, Node: o.Target.String(), Began: o.Start.Sub(x.start), Heard: time.Since(x.start),
-		Status: o.Status, Caller: o.Caller, Callee: o.Callee, Cut: o.Cut, ByeLost: o.ByeLost, Gap: o.Gap(),
+		Status: o.Status, Caller: o.Caller, Callee: x.serial(o.Callee), Cut: o.Cut, ByeLost: o.ByeLost, Gap: o.Gap(),
 	}
 	if o.Answered() {
 		c.Answered = c.Began + o.Setup
@@ -90,7 +90,7 @@ func (x *exchange) record(o load.Outcome, lossy bool) {
 
 // leg records a call as the carrier saw it.
 func (x *exchange) leg(o load.LegOutcome) {
-	l := chaos.Leg{ID: o.CallID, Callee: o.Callee, Began: o.Start.Sub(x.start)}
+	l := chaos.Leg{ID: o.CallID, Callee: x.serial(o.Callee), Began: o.Start.Sub(x.start)}
 	if !o.Answered.IsZero() {
 		l.Answered = o.Answered.Sub(x.start)
 	}

@@ -21,19 +21,20 @@ var folders = []string{
 // below itself; the row with the longest matching path binds. ARCHITECTURE.md
 // gives a reason for each row.
 var imports = map[string][]string{
-	"billing":      {},
-	"fsm":          {"billing", "cluster/wire", "chaos/plant"},
-	"cluster/wire": {},
-	"media":        {},
-	"sip":          {},
-	"cluster":      {"cluster/wire", "chaos/plant"},
-	"node":         {"fsm", "cluster/wire", "billing", "sip", "media", "cluster", "chaos", "chaos/plant"},
-	"chaos":        {"fsm", "billing"},
-	"chaos/plant":  {},
-	"chaos/sim":    {"chaos", "node", "cluster", "sip"},
-	"chaos/live":   {"chaos"},
-	"deploy/chaos": {},
-	"cmd":          {"node", "chaos", "chaos/live", "deploy/chaos", "fsm", "billing", "cmd/tandem/lab/load"},
+	"billing":        {},
+	"fsm":            {"billing", "cluster/wire", "chaos/plant"},
+	"cluster/wire":   {},
+	"media":          {},
+	"sip":            {},
+	"cluster":        {"cluster/wire", "chaos/plant"},
+	"node":           {"fsm", "cluster/wire", "billing", "sip", "media", "cluster", "chaos", "chaos/plant"},
+	"chaos":          {"fsm", "billing"},
+	"chaos/plant":    {},
+	"chaos/sim":      {"chaos", "chaos/workload", "node", "cluster", "sip"},
+	"chaos/workload": {"fsm", "billing"},
+	"chaos/live":     {"chaos"},
+	"deploy/chaos":   {},
+	"cmd":            {"node", "chaos", "chaos/live", "deploy/chaos", "fsm", "billing", "cmd/tandem/lab/load"},
 
 	"cmd/tandem/lab/load": {"media"},
 }

@@ -1,0 +1,189 @@
+package sim_test
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"tandem/chaos"
+	"tandem/chaos/workload"
+	"tandem/cmd/tandem/lab/load"
+	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
+	"tandem/fsm/ledger"
+)
+
+// TestProductSwarm runs a cluster for half a minute across midnight, with the records of package workload and one
+// to three faults. Four customers call while an administrator changes everything that can be changed.
+func TestProductSwarm(t *testing.T) {
+	swarm(t, 1, func(t *testing.T, seed uint64) { productDay(t, seed, new(workload.Coverage)) })
+}
+
+// TestProductCoverage verifies that the seeds of TestProductSwarm bring every kind of command and every entity into
+// the log of a cluster, where they are accepted. A few seeds are enough, and the test stops there.
+func TestProductCoverage(t *testing.T) {
+	var covered workload.Coverage
+	for seed := uint64(1); len(covered.Missing()) > 0 && !t.Failed(); seed++ {
+		if seed > 20 {
+			t.Fatalf("never generated and accepted: %s; extend package chaos/workload", strings.Join(covered.Missing(), ", "))
+		}
+		if seed > 1 {
+			t.Log("not accepted yet:", covered.Missing())
+		}
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			reseed(t, seed)
+			synctest.Test(t, func(t *testing.T) { productDay(t, seed, &covered) })
+		})
+	}
+}
+
+func productDay(t *testing.T, seed uint64, covered *workload.Coverage) {
+	time.Sleep(time.Until(workload.Start()))
+	d := newDay(t, seed, wires[seed%uint64(len(wires))].link)
+	d.covered, d.serial = covered, workload.Serial
+	d.limits = chaos.Limits{Refusals: []int{402, 403, 404, 480, 484, 486, 487, 503}, Cuts: true, Emergency: workload.Emergency}
+	d.vendor = load.CarrierConfig{Refuse: refuseSome, Talk: endOrdered}
+	generator := workload.New(seed)
+	for _, body := range generator.Setup() {
+		d.do(body)
+	}
+	d.others = []errand{d.phones, d.faultyCarrier}
+	d.errands = []errand{func(ctx context.Context) { d.administer(ctx, generator) }}
+	var loads []load.CallersConfig
+	for i, talk := range [workload.Customers]time.Duration{2 * time.Second, 7 * time.Second, 12 * time.Second, time.Second} {
+		loads = append(loads, load.CallersConfig{
+			CPS: 1, Calls: 25, Talk: talk, Change: 4 * time.Second, Caller: workload.Caller,
+			Callee: func(n int) string { return workload.Callee(i, n+int(seed%23)) },
+		})
+	}
+	plan := chaos.PlanConfig{Nodes: []string{"n1", "n2", "n3"}, Length: 25 * time.Second, Quiet: 5 * time.Second, Longest: 4 * time.Second}
+	if seed%8 == 2 {
+		plan.Kinds, plan.Length = []chaos.Kind{chaos.Remove}, 15*time.Second
+	}
+	d.run(chaos.Plan(seed, plan), loads...)
+	d.checkCuts()
+}
+
+// refuseSome lets the carrier reject the unassigned number, and find some callees busy.
+func refuseSome(callee string) int {
+	switch {
+	case strings.HasSuffix(callee, workload.Unassigned):
+		return 404
+	case strings.HasSuffix(callee, "7"):
+		return 486
+	}
+	return 0
+}
+
+// endOrdered lets the callee hang up where there may be no caller to do so.
+func endOrdered(callee string) time.Duration {
+	if workload.Serial(callee) == "" {
+		return 5 * time.Second
+	}
+	return 0
+}
+
+// administer applies an operation of the workload five times a second, each through another node. It gives up on a
+// command after a few tries, so faults also interrupt imports.
+func (d *day) administer(ctx context.Context, g *workload.Generator) {
+	for i := 0; ctx.Err() == nil; i++ {
+		var bodies []core.Body
+		if n := d.nodes[i%len(d.nodes)].running(); n != nil && n.Serving() {
+			n.View(func(s *fsm.State) { bodies = g.Next(s) })
+		}
+		for j, body := range bodies {
+			key := fmt.Sprintf("admin/%d-%d", i, j)
+			r, answered := d.propose(i, key, body, 3)
+			if top, ok := body.(*ledger.TopUp); ok && workload.IsPayment(top) {
+				paid := chaos.TopUp{Key: top.Memo, Account: "client:" + top.Account, Amount: top.Amount}
+				if answered && r.Code == core.OK {
+					paid.Outcome = chaos.Done
+				}
+				d.recorder.TopUp(paid)
+			}
+		}
+		time.Sleep(200 * time.Millisecond)
+	}
+}
+
+// phones answers the calls to the phones of the workload.
+func (d *day) phones(ctx context.Context) {
+	phones, err := load.NewCarrier(load.CarrierConfig{
+		Listen: d.Net.Host("phone", phoneAddr).Start().ListenPacket, Addr: at(phoneAddr, 5060), Talk: endOrdered,
+	})
+	if err == nil {
+		err = phones.Run(ctx)
+	}
+	if err != nil {
+		d.t.Errorf("phones: %v", err)
+	}
+}
+
+var faultyAddr = netip.MustParseAddr("10.0.2.4")
+
+// faultyCarrier completes no call. It redirects calls to France to London and fails on all others,
+// but it answers OPTIONS and REGISTER.
+func (d *day) faultyCarrier(ctx context.Context) {
+	conn, err := d.Net.Host("faulty", faultyAddr).Start().ListenPacket(at(faultyAddr, 5060))
+	if err != nil {
+		d.t.Error(err)
+		return
+	}
+	context.AfterFunc(ctx, func() { conn.Close() })
+	for buf := make([]byte, 4096); ; {
+		n, from, err := conn.ReadFrom(buf)
+		if err != nil {
+			return
+		}
+		head, _, _ := bytes.Cut(buf[:n], []byte("\r\n\r\n"))
+		lines := strings.Split(string(head), "\r\n")
+		reply := []string{"SIP/2.0 200 OK"}
+		if number, ok := strings.CutPrefix(lines[0], "INVITE sip:3312"); ok {
+			reply = []string{"SIP/2.0 302 Moved Temporarily", "Contact: <sip:4420" + number[:7] + "@example.com>"}
+		} else if strings.HasPrefix(lines[0], "INVITE") {
+			reply = []string{"SIP/2.0 503 Service Unavailable"}
+		} else if strings.HasPrefix(lines[0], "ACK") {
+			continue
+		}
+		for _, line := range lines[1:] {
+			if name, _, _ := strings.Cut(line, ":"); slices.Contains([]string{"Via", "From", "To", "Call-ID", "CSeq"}, name) {
+				reply = append(reply, line)
+			}
+		}
+		if _, err := conn.WriteTo([]byte(strings.Join(reply, "\r\n")+"\r\nContent-Length: 0\r\n\r\n"), from); err != nil {
+			return
+		}
+	}
+}
+
+// checkCuts verifies that the switch ended no call without a reason, and that enough calls were answered for the
+// run to test anything.
+func (d *day) checkCuts() {
+	d.t.Helper()
+	records := map[string]calls.CDR{}
+	for _, c := range d.recorder.History().Finals[0].CDRs {
+		records[c.SIPCallIDA] = c
+	}
+	answered := 0
+	for _, o := range d.outcomes {
+		if o.Answered() {
+			answered++
+		}
+		c := records[o.CallID]
+		ordered := []core.EndReason{core.EndCredit, core.EndLimit, core.EndOperator, core.EndBlocked, core.EndTransferred}
+		if o.Cut && c.EndedBy != core.ByCallee && !slices.Contains(ordered, c.Reason) && c.Peer == (core.CallID{}) {
+			d.t.Errorf("call %s was cut; CDR %d says that %v ended it: %v", o.CallID, c.Seq, c.EndedBy, c.Reason)
+		}
+	}
+	d.t.Logf("%d of %d calls were answered", answered, len(d.outcomes))
+	if answered < len(d.outcomes)/10 {
+		d.t.Error("too few calls were answered")
+	}
+}

@@ -1,0 +1,66 @@
+package workload
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+
+	"tandem/fsm"
+	"tandem/fsm/access"
+	"tandem/fsm/calls"
+	"tandem/fsm/ledger"
+	"tandem/fsm/number"
+	"tandem/fsm/schema"
+	"tandem/fsm/table"
+)
+
+// Describe asks a state what an operator can ask about the records of the workload, and returns one answer per line.
+// Many answers come from indexes, which the state's hash does not cover and a restore has to rebuild.
+func Describe(s *fsm.State) string {
+	var out strings.Builder
+	say := func(answers ...any) { fmt.Fprintln(&out, answers...) }
+	describeRecords(s, say)
+	describeCalls(s, say)
+	now := s.At()
+	say(s.Bounds(), s.Ledger.Sums(), s.Ledger.Days(), s.Exports.OldestUndeliveredDay())
+	s.Ledger.LowBalances("", func(a *ledger.Account) { say("low balance", a.ID) })
+	for _, g := range s.Directory.RoutingGateways("", table.MaxPage) {
+		say(g.ID, s.Directory.Qualities(g.ID, now))
+	}
+	for _, t := range s.Rates.RateTables("", table.MaxPage) {
+		say(t.ID, s.Rates.RateVersions(t.ID))
+		say(s.Rates.LookupRate(t.ID, "4420", now))
+	}
+	for _, p := range s.Directory.Phones("", table.MaxPage) {
+		say(p.Number, s.Directory.Bindings(p.Number))
+	}
+	say(s.Directory.NumberOwners(number.Range{First: "4410000", Last: "4410009"}, "", table.MaxPage))
+	say(s.Fraud.Incidents(now), s.Fraud.BlacklistEntriesOf(Caller(1)), s.Alarms.AlarmsDue(now), s.Alarms.FailedDeliveries())
+	trail := s.Access.Trail(0, 10, func(*access.Audited) bool { return true })
+	say(access.VerifyTrail(trail))
+	return out.String()
+}
+
+func describeRecords(s *fsm.State, say func(...any)) {
+	for _, e := range fsm.Entities() {
+		for _, r := range s.Records(&e, "", table.MaxPage) {
+			settings, err := json.Marshal(schema.Of(r).Export())
+			say(r.Subject(), s.Access.Revision(r.Subject()), string(settings), err)
+		}
+		say(len(s.RecordsOf("acme", &e, "", table.MaxPage)), len(s.Access.BranchRecords("north", &e, "", table.MaxPage)))
+	}
+}
+
+// describeCalls simulates some calls of each customer.
+func describeCalls(s *fsm.State, say func(...any)) {
+	for customer := range Customers {
+		for n := range 3 {
+			callee := Callee(customer, int(s.Index())+n)
+			x := s.Calls.Simulate(calls.StartCall{Source: Source(customer), Caller: Caller(n), Callee: callee}, "n1", s.At())
+			explanation, err := json.Marshal(x)
+			say(callee, string(explanation), err)
+			facts, err := json.Marshal(s.Directory.NumberFacts(callee))
+			say(callee, string(facts), err)
+		}
+	}
+}

@@ -1,0 +1,108 @@
+package workload
+
+import (
+	"fmt"
+
+	"tandem/fsm"
+	"tandem/fsm/access"
+	"tandem/fsm/alarms"
+	"tandem/fsm/core"
+	"tandem/fsm/exports"
+	"tandem/fsm/table"
+)
+
+// This file holds the operations of users, alarms, sinks and mailings. Some of their commands normally come from a
+// node's background work. In a simulated cluster they compete with that work, as a second node would.
+
+func (g *Generator) signIn(s *fsm.State) []core.Body {
+	session := access.Session{ID: fmt.Sprint(g.unique()), From: pick(g, "10.0.2.8", "10.0.2.7"), Agent: "browser"}
+	out := []core.Body{&access.SignIn{
+		User: "ann", Source: session.From, Verified: !g.oneIn(3), TOTPStep: g.unique(), Session: session,
+		Revision: s.Access.Revision(core.Subject{Kind: core.SubjectUser, ID: "ann"}),
+	}}
+	if u, _ := s.Access.User("ann"); len(u.Sessions) > 0 {
+		old := pick(g, u.Sessions...).ID
+		out = append(out, &access.TouchSession{User: "ann", Session: old}, &access.EndSession{User: "ann", Session: old})
+	}
+	return out
+}
+
+func (g *Generator) manageUser(s *fsm.State) []core.Body {
+	return append(g.authored(s, "", &access.UnlockUser{User: "ann", RemoveTOTP: true}),
+		&access.EnrolTOTP{User: "ann", Key: []byte("key"), Step: g.unique()})
+}
+
+// reseal replaces secrets, as the rotation of the cluster's key does.
+func (g *Generator) reseal(s *fsm.State) []core.Body {
+	sealed := fmt.Sprint("sealed-", g.unique())
+	u, _ := s.Access.User("ann")
+	b := &fsm.Reseal{Secrets: []fsm.Resealed{{Keeper: fsm.KeeperUser, ID: "ann", Old: u.TOTP, New: sealed}}}
+	for _, r := range s.SecretRecords() {
+		_, secret := r.Sealed()
+		b.Secrets = append(b.Secrets, fsm.Resealed{Keeper: fsm.KeeperRecord, Entity: r.Subject().Kind, ID: r.Subject().ID, Old: *secret, New: sealed})
+	}
+	return []core.Body{b}
+}
+
+func (g *Generator) reportSymptoms(*fsm.State) []core.Body {
+	key := func() alarms.SymptomKey { return alarms.SymptomKey{Kind: "probe", Subject: pick(g, "main", "backup")} }
+	severity := pick(g, core.Warning, core.Major, core.Critical)
+	return []core.Body{
+		&alarms.InstallAlarmRules{Rules: []alarms.AlarmRule{{ID: "probe"}}},
+		&alarms.ReportSymptoms{
+			Present: []alarms.Symptom{{SymptomKey: key(), Group: pick(g, "carriers", "others"), Secondary: g.oneIn(3), Severity: severity, Text: "fails"}},
+			Absent:  []alarms.SymptomKey{key()},
+		},
+		&alarms.RaiseAlarm{Subject: pick(g, "power", "cooling"), Severity: severity, Text: "fails"},
+	}
+}
+
+func (g *Generator) handleAlarm(s *fsm.State) (out []core.Body) {
+	for _, a := range s.Alarms.List() {
+		if g.oneIn(2) {
+			state := pick(g, alarms.AlarmOpen, alarms.AlarmAcknowledged, alarms.AlarmSilenced, alarms.AlarmClosed)
+			out = append(out, &alarms.SetAlarm{ID: a.ID, State: state, For: g.seconds(10), By: "ann"})
+		}
+	}
+	return append(out, &alarms.Redeliver{Channel: "hook", Discard: g.oneIn(2)})
+}
+
+// deliver attempts to deliver an alarm message, and reports success or failure.
+func (g *Generator) deliver(s *fsm.State) []core.Body {
+	all := s.Alarms.Deliveries(0, table.MaxPage)
+	if len(all) == 0 {
+		return nil
+	}
+	d := pick(g, all...)
+	return []core.Body{
+		&alarms.Deliver{ID: d.ID, Attempt: d.Attempts + 1},
+		&alarms.Deliver{ID: d.ID, Attempt: d.Attempts + 1, Done: true, Error: pick(g, "", "timeout")},
+	}
+}
+
+// advanceSink reports a delivery of CDRs or its failure, and then moves the cursor as an operator can.
+func (g *Generator) advanceSink(s *fsm.State) []core.Body {
+	k, ok := s.Exports.Sink("billing")
+	if !ok {
+		return nil
+	}
+	p, backlog := k.Progress, s.Exports.SinkBacklog(&k)
+	return []core.Body{
+		&exports.AdvanceSink{Sink: k.ID, Epoch: p.Epoch, From: p.Cursor, To: p.Cursor + backlog, Delivered: backlog, Error: pick(g, "", "", "timeout")},
+		&exports.SeekSink{Sink: k.ID, Next: 1 + g.dice.Uint64N(p.Cursor+backlog+1)},
+	}
+}
+
+// advanceMailing claims the next scheduled report and reports what became of it.
+func (g *Generator) advanceMailing(s *fsm.State) (out []core.Body) {
+	for _, r := range s.Exports.ReportSchedules() {
+		claim := exports.AdvanceMailing{Schedule: r.ID, Mailing: exports.Mailing{Day: r.Done.Day + 1}}
+		end := claim
+		end.Step, end.Claim = pick(g, exports.MailingSent, exports.MailingFailed, exports.MailingSkipped), r.Claims+1
+		if end.Step != exports.MailingSent {
+			end.Error = "timeout"
+		}
+		out = append(out, &claim, &end)
+	}
+	return out
+}
