@@ -34,13 +34,15 @@ const Level uint16 = 1
 type Features struct {
 	// Level is the newest supported feature level. Zero means [Level].
 	Level uint16
-	// Since maps a kind of command to the feature level that it requires. Such a command must stay out of the log until
-	// the cluster has reached that level, because some nodes might be unable to decode it.
+	// Since overrides [core.Kind.Level] for some kinds of command.
 	Since map[core.Kind]uint16
 }
 
 // Newest returns the newest supported feature level.
 func (f Features) Newest() uint16 { return cmp.Or(f.Level, Level) }
+
+// Requires returns the feature level that the cluster must have reached before a kind of command may be proposed.
+func (f Features) Requires(k core.Kind) uint16 { return cmp.Or(f.Since[k], k.Level()) }
 
 // Entry is one log entry: a batch of commands and the log time at which they are applied.
 type Entry struct {

@@ -92,6 +92,21 @@ func TestUnfinishedNumberImportLeavesNothing(t *testing.T) {
 	}
 }
 
+// The first single rate of a table gets a version that is numbered by the log index. An import may have that number.
+func TestFirstRateLeavesImportAlone(t *testing.T) {
+	s := fsm.New(fsm.Config{})
+	for _, b := range []core.Body{
+		&fsm.Put{Record: &rates.RateTable{ID: "new", Currency: "USD"}},
+		&rates.ImportRates{Table: "new", Version: 3, Rows: rates.PackRates([]rates.RateRow{{Prefix: "44", Price: 1}})},
+		&rates.SetRate{Table: "new", Row: rates.RateRow{Prefix: "49", Price: 1}},
+		&rates.ActivateRates{Table: "new", Version: 3, Rows: 1},
+	} {
+		if r := s.Apply(s.Index()+1, fsm.Entry{Commands: []core.Command{{Body: b}}}).Results[0]; r.Code != core.OK {
+			t.Fatalf("%s: %s", b.Kind(), r.Detail)
+		}
+	}
+}
+
 // restored returns a copy of a state that has gone through a snapshot.
 func restored(t *testing.T, s *fsm.State) *fsm.State {
 	t.Helper()

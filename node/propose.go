@@ -29,7 +29,7 @@ type proposer struct {
 // tooNew rejects a command whose feature level is not in force yet, because nodes that run an older version could not
 // decode it (RULES.md, rule 10).
 func (p proposer) tooNew(body core.Body) (r fsm.Result, refused bool) {
-	needed := p.features.Since[body.Kind()]
+	needed := p.features.Requires(body.Kind())
 	if needed <= 1 {
 		return r, false
 	}

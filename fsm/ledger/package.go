@@ -244,6 +244,9 @@ func (s *State) BuyPackage(tx *core.Tx, b *BuyPackage) core.Outcome {
 	if gross := a.chargeTax().Gross(p.Price); gross > p.Price && !a.Covers(gross) {
 		return core.Reject(core.Conflict, fmt.Sprintf("account %q cannot pay %s, the price with tax", a.ID, gross))
 	}
+	if _, err := a.Balance.Post(-p.Price); err != nil { // checked before the steps below change anything
+		return core.Reject(core.Conflict, a.ledger()+": "+err.Error())
+	}
 	if r := s.roomFor(a, p); r.Code != core.OK {
 		return r
 	}

@@ -181,6 +181,9 @@ func (s *State) change(k core.VersionKey, prefix string, rows []RateRow) {
 // added to it. It returns the version number.
 func (s *State) emptyVersion(table string) uint64 {
 	k := core.VersionKey{Table: table, Version: s.env.Index}
+	for s.versions.Get(k) != nil { // an import may have chosen the same number
+		k.Version++
+	}
 	s.versions.Put(k, rateVersion{Began: s.env.Index, At: s.env.Now})
 	s.promote(table, k.Version, s.env.Now)
 	return k.Version

@@ -200,7 +200,8 @@ func (s *State) RollbackRates(tx *core.Tx, b *RollbackRates) core.Outcome {
 	if t == nil {
 		return core.Reject(core.NotFound, fmt.Sprintf("rate table %q is not there", b.Table))
 	}
-	if b.Version == 0 || b.Version == t.Previous && b.Version != 0 {
+	i := t.pending(b.Version)
+	if b.Version == 0 || b.Version == t.Previous && i < 0 {
 		v := s.versions.Get(core.VersionKey{Table: t.ID, Version: t.Previous})
 		if v == nil {
 			return core.Reject(core.Conflict, fmt.Sprintf("rate table %q has no version before the one in force", t.ID))
@@ -209,7 +210,6 @@ func (s *State) RollbackRates(tx *core.Tx, b *RollbackRates) core.Outcome {
 		tx.Emit(core.Event{Kind: core.EventRates, ID: t.ID, Version: s.tables.Get(t.ID).Active})
 		return core.Outcome{Count: uint64(v.Rows)}
 	}
-	i := t.pending(b.Version)
 	if i < 0 {
 		return core.Reject(core.NotFound, fmt.Sprintf("rate table %q has no version %d to come", t.ID, b.Version))
 	}
@@ -217,7 +217,9 @@ func (s *State) RollbackRates(tx *core.Tx, b *RollbackRates) core.Outcome {
 	t.Pending, t.Changed = slices.Delete(slices.Clone(t.Pending), i, i+1), s.env.Index
 	k := core.VersionKey{Table: b.Table, Version: b.Version}
 	rows := s.versions.Get(k).Rows
-	s.dropVersion(k)
+	if b.Version != t.Previous { // the previous version stays available for a rollback
+		s.dropVersion(k)
+	}
 	tx.Emit(core.Event{Kind: core.EventConfig, ID: t.ID})
 	return core.Outcome{Count: uint64(rows)}
 }
