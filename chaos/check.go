@@ -218,7 +218,7 @@ func checkDurations(h *History, bad report) {
 			}
 			c := byCall[call.ID][0]
 			least, most := call.Ended-call.Answered-slack, max(call.Ended, call.Released)-h.pickedUp(call)+slack
-			if call.Cut && c.Peer != (core.CallID{}) { // a transfer has released the caller, and the callee has talked on
+			if c.Peer != (core.CallID{}) { // a transfer may have released the caller, and the callee talks on
 				most = max(most, h.calleeLeft(call)-h.pickedUp(call)+slack)
 			}
 			if c.Estimated {
