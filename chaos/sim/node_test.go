@@ -66,6 +66,9 @@ type softswitch struct {
 	home netip.Addr // its own service address
 	dir  string     // CDRs and outbox are files; each incarnation that follows a death has copies
 	tune func(*node.Options)
+
+	removed atomic.Bool // it has been taken out of the cluster at least once
+
 	mu   sync.Mutex // guards what follows, of the newest incarnation
 	inc  *sim.Incarnation
 	node *node.Node
@@ -195,6 +198,7 @@ func (x *exchange) of(m *sim.Machine) *softswitch {
 // it come back.
 func (x *exchange) remove(m *sim.Machine) {
 	name, ctx := m.Host.Name(), context.Background()
+	x.of(m).removed.Store(true)
 	var err error
 	for range 100 {
 		for _, s := range x.nodes {

@@ -10,6 +10,7 @@ import (
 	"tandem/chaos"
 	"tandem/cmd/tandem/lab/load"
 	"tandem/fsm"
+	"tandem/fsm/members"
 )
 
 // This file is what an outsider sees of an exchange: the wire, the phones, and who
@@ -45,9 +46,31 @@ func (x *exchange) tap(host string, src, dst netip.AddrPort, payload []byte) {
 // watchEvery is how exactly it is known when an address changed hands.
 const watchEvery = 5 * time.Millisecond
 
+// addressEpochs numbers the owners of each service address without ever starting anew. The state forgets the address
+// of a removed node, and its epochs begin with 1 again when the node rejoins.
+type addressEpochs map[string]struct {
+	newest members.Address
+	offset uint64
+}
+
+// of returns the epoch of an address, or 0 if a later owner is already known.
+func (all addressEpochs) of(x *exchange, a members.Address) uint64 {
+	e := all[a.IP]
+	if a.Since < e.newest.Since {
+		return 0
+	}
+	if a.Since > e.newest.Since && a.Epoch <= e.newest.Epoch && x.at(netip.MustParseAddr(a.IP)).removed.Load() {
+		e.offset += uint64(e.newest.Epoch)
+	}
+	e.newest = a
+	all[a.IP] = e
+	return e.offset + uint64(a.Epoch)
+}
+
 // watch notes who owns the service addresses.
 func (x *exchange) watch(ctx context.Context) {
 	seen := map[string]uint64{} // index of each node at the last look
+	epochs := addressEpochs{}
 	defer x.blind.Store(true)
 	for last, now := time.Duration(0), time.Since(x.start); ctx.Err() == nil; last, now = now, time.Since(x.start) {
 		for _, s := range x.nodes {
@@ -61,7 +84,7 @@ func (x *exchange) watch(ctx context.Context) {
 				}
 				seen[s.Host.Name()] = state.Index()
 				for _, a := range state.Members.Addresses() {
-					x.recorder.Grant(chaos.Grant{From: last, At: now, Subject: a.IP, Node: string(a.Owner), Epoch: uint64(a.Epoch)})
+					x.recorder.Grant(chaos.Grant{From: last, At: now, Subject: a.IP, Node: string(a.Owner), Epoch: epochs.of(x, a)})
 				}
 			})
 		}
