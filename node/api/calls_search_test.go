@@ -11,7 +11,7 @@ import (
 func TestSortWindow(t *testing.T) {
 	const size, window = 100, 7
 	at := func(place int) callsearch.Match {
-		return callsearch.Match{core.Time(place / 3), core.CallID{byte(place)}}
+		return callsearch.Match{Started: core.Time(place / 3), ID: core.CallID{byte(place)}}
 	}
 	for from := range size {
 		var matches []callsearch.Match
