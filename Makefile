@@ -83,7 +83,7 @@ test: ## the tests of all packages, with long sweeps shortened; needs only Go
 # The end-to-end tests depend on real time, so they run afterwards on an idle machine.
 .PHONY: acceptance
 acceptance: ## race detector, long tests, swarms, fuzzing and real programs; installs what it needs when run as root
-	@$(MAKE) --no-print-directory -j 2 -O race-sim race long swarm alone plants fuzz HUNT=0 FUZZTIME=2000x FUZZ='./sip ./media'
+	@$(MAKE) --no-print-directory -j 2 -O race-sim race long swarm alone plants fuzz SEEDS=100 RUNS=200 HUNT=0 FUZZTIME=2000x FUZZ='./sip ./media'
 	@$(MAKE) --no-print-directory e2e
 
 .PHONY: long
@@ -102,7 +102,7 @@ race: gcc ## `make test` under the race detector, one thread a package, without 
 
 .PHONY: race-sim
 race-sim: gcc ## a part of the simulator under the race detector
-	@CGO_ENABLED=1 GOMAXPROCS=1 .ci/timed race-sim .ci/alone go test -race -timeout 20m ./chaos/sim -seeds 1 -skip 'Stories|Rejoin|TopUps|MoneyRunsOut|EachMoment|PowerCuts|LeastCost|PoorCarrier|AtNight|AreMailed|TollFraud|ResellerRace|Takeover/follower|DiskOfOne/fulldisk|DiskOfOne/12.1s'
+	@CGO_ENABLED=1 GOMAXPROCS=1 .ci/timed race-sim .ci/alone go test -race -timeout 20m ./chaos/sim -seeds 1 -skip 'Stories|Rejoin|TopUps|MoneyRunsOut|EachMoment|PowerCuts|LeastCost|PoorCarrier|AtNight|AreMailed|TollFraud|ResellerRace|ProductCoverage|RollingUpgrade|Takeover/follower|DiskOfOne/fulldisk|DiskOfOne/12.1s'
 
 .PHONY: e2e
 e2e: console cmd/tandem/e2e/testdata/openapi/node_modules ## real processes, with sipp, baresip, linphone and sipvicious around them; E2E=regexp

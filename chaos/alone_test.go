@@ -307,7 +307,11 @@ func (a *alone) finish() []string {
 // command and every entity accepted, unless they are too few for that.
 func TestAloneSwarm(t *testing.T) {
 	const enough = 60
-	count := cmp.Or(*seeds, enough)
+	count := uint64(enough)
+	if testing.Short() {
+		count = 5
+	}
+	count = cmp.Or(*seeds, count)
 	var counts totals
 	for seed := *from; seed < *from+count; seed++ {
 		a := newAlone(seed, &counts)

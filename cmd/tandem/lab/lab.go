@@ -1,7 +1,7 @@
 // Package lab holds the commands that test a cluster: demo, load, chaos and bench.
 //
-// It only reads flags and prints results, and leaves the actual work to its sub-packages. The program adds [Commands]
-// to its command tree.
+// It reads flags and prints results. It never places calls or injects faults itself, because its sub-packages do that
+// work. The program adds [Commands] to its command tree.
 package lab
 
 import (
