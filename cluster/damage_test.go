@@ -29,7 +29,7 @@ func (d *damaged) Clear() error {
 
 func (d *damaged) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	if slices.Contains(d.ids, id) {
-		return nil, nil, errors.New("damaged")
+		return nil, nil, cluster.ErrCorrupt
 	}
 	return d.Snapshots.Open(id)
 }
@@ -84,6 +84,9 @@ func TestDamagedSnapshots(t *testing.T) {
 				l.restart(n)
 				if p := l.peer(n.id); p == nil || p.Voter != s.votes {
 					t.Errorf("it starts as %+v", p)
+				}
+				if err := n.cluster().Status().BadSnapshot; s.votes && !errors.Is(err, cluster.ErrBadSnapshot) {
+					t.Errorf("the damaged snapshot is not reported: %v", err)
 				}
 				l.propose(l.leader(), "last")
 				l.equal(201)

@@ -9,8 +9,11 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// ErrBadSnapshot means that a new snapshot was discarded because it could not be restored.
+// ErrBadSnapshot means that the newest snapshot could not be restored.
 var ErrBadSnapshot = errors.New("the new snapshot cannot be restored")
+
+// ErrCorrupt is the error that a store wraps when its data on the disk is damaged.
+var ErrCorrupt = errors.New("checksum mismatch")
 
 // draft is a snapshot sink whose content can be read before Close makes it a snapshot. The sinks of [Config.Snapshots]
 // must implement it.
@@ -43,7 +46,18 @@ func (v *verifier) Create(version raft.SnapshotVersion, index, term uint64,
 	return &verifiedSink{draft: d, store: v}, nil
 }
 
-// err returns why the latest snapshot was discarded, or nil if it was good.
+// Open implements raft.SnapshotStore. A snapshot that was damaged on the disk after its verification counts as a failed
+// verification, until the next good snapshot replaces it.
+func (v *verifier) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
+	meta, in, err := v.SnapshotStore.Open(id)
+	if errors.Is(err, ErrCorrupt) {
+		v.failures.Add(1)
+		v.last.Store(new(fmt.Errorf("%w: %w", ErrBadSnapshot, err)))
+	}
+	return meta, in, err
+}
+
+// err returns why the latest snapshot is unusable, or nil if it is good.
 func (v *verifier) err() error {
 	if err := v.last.Load(); err != nil {
 		return *err

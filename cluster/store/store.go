@@ -16,11 +16,13 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"tandem/cluster"
 )
 
 var (
 	// ErrCorrupt means that a value is not what was written.
-	ErrCorrupt = errors.New("checksum mismatch")
+	ErrCorrupt = cluster.ErrCorrupt
 	// ErrInUse means that another process has the files open.
 	ErrInUse = errors.New("in use by another process")
 )

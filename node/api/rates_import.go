@@ -311,7 +311,12 @@ func (s ratesAPI) importVersion(ctx context.Context, in *importRates, last *rate
 		if i == 0 {
 			key = in.Key + "/0"
 		}
-		if err := s.insist(ctx, key, chunk); err != nil {
+		err := s.insist(ctx, key, chunk)
+		if err == nil && i == 0 && !s.hasVersion(in.ID, last.Version) {
+			// The key returned the result of an earlier attempt, whose version has been discarded since.
+			err = s.insist(ctx, "", chunk)
+		}
+		if err != nil {
 			return fsm.Result{}, err
 		}
 		<-pace.C
@@ -321,6 +326,12 @@ func (s ratesAPI) importVersion(ctx context.Context, in *importRates, last *rate
 			WithHint("tandem rate table rm %s", in.ID)
 	}
 	return s.commit(ctx, in.Key+"/activate", last)
+}
+
+// hasVersion reports whether this node's replica holds a version of a rate table, complete or not.
+func (s ratesAPI) hasVersion(id string, version uint64) (found bool) {
+	s.cfg.State.View(func(st *fsm.State) { _, found = st.Rates.RateChunks(id, version) })
+	return found
 }
 
 const (
