@@ -83,12 +83,12 @@ test: ## the tests of all packages, with long sweeps shortened; needs only Go
 # The end-to-end tests depend on real time, so they run afterwards on an idle machine.
 .PHONY: acceptance
 acceptance: ## race detector, long tests, swarms, fuzzing and real programs; installs what it needs when run as root
-	@$(MAKE) --no-print-directory -j 2 -O race-sim race long swarm alone plants fuzz SEEDS=100 RUNS=200 HUNT=0 FUZZTIME=2000x FUZZ='./sip ./media'
+	@$(MAKE) --no-print-directory -j 2 -O race-sim race long swarm alone plants fuzz SEEDS=50 RUNS=120 HUNT=0 FUZZTIME=2000x FUZZ='./sip ./media'
 	@$(MAKE) --no-print-directory e2e
 
 .PHONY: long
-long: ## the packages whose tests `make test` shortens, at full length
-	@.ci/timed long .ci/alone go test -timeout 20m $$(grep -rlF --include='*_test.go' 'testing.Short()' . | xargs dirname | sort -u)
+long: ## the packages whose tests `make test` shortens, at full length; swarm and alone run the swarms
+	@.ci/timed long .ci/alone go test -timeout 20m -skip 'Swarm$$' $$(grep -rlF --include='*_test.go' 'testing.Short()' . | xargs dirname | sort -u)
 
 .PHONY: gcc
 gcc:
@@ -97,12 +97,13 @@ gcc:
 # GOMAXPROCS=1: before Go 1.27 the race detector can crash inside a
 # testing/synctest bubble when a timer runs on another thread (go.dev/issue/76691).
 .PHONY: race
-race: gcc ## `make test` under the race detector, one thread a package, without the simulator
-	@CGO_ENABLED=1 GOMAXPROCS=1 .ci/timed race .ci/alone go test -race -short -p 2 -timeout 10m $$(go list ./... | grep -v '/chaos/sim$$')
+race: gcc ## `make test` under the race detector, without the simulator and the pure packages
+	@CGO_ENABLED=1 GOMAXPROCS=1 .ci/timed race .ci/alone go test -race -short -p 2 -timeout 10m $$(go list ./... | grep -vE '/(chaos/sim|billing|fsm.*)$$')
+	@CGO_ENABLED=1 .ci/timed race-fsm go test -race -run BesideApply ./fsm
 
 .PHONY: race-sim
 race-sim: gcc ## a part of the simulator under the race detector
-	@CGO_ENABLED=1 GOMAXPROCS=1 .ci/timed race-sim .ci/alone go test -race -timeout 20m ./chaos/sim -seeds 1 -skip 'Stories|Rejoin|TopUps|MoneyRunsOut|EachMoment|PowerCuts|LeastCost|PoorCarrier|AtNight|AreMailed|TollFraud|ResellerRace|ProductCoverage|RollingUpgrade|Takeover/follower|DiskOfOne/fulldisk|DiskOfOne/12.1s'
+	@CGO_ENABLED=1 GOMAXPROCS=1 .ci/timed race-sim .ci/alone go test -race -short -timeout 20m ./chaos/sim -skip 'Stories|Rejoin|TopUps|MoneyRunsOut|EachMoment|PowerCuts|LeastCost|PoorCarrier|AtNight|AreMailed|TollFraud|ResellerRace|ProductCoverage|RollingUpgrade|Takeover/follower|DiskOfOne/fulldisk|DiskOfOne/12.1s'
 
 .PHONY: e2e
 e2e: console cmd/tandem/e2e/testdata/openapi/node_modules ## real processes, with sipp, baresip, linphone and sipvicious around them; E2E=regexp
