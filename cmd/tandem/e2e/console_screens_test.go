@@ -17,6 +17,7 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"tandem/cmd/tandem/lab/load"
+	"tandem/node/client"
 )
 
 // consoleScreens has the address of each screen, and a text that shows that its data has come.
@@ -116,7 +117,23 @@ func showcase(t *testing.T) (_ *browser, password string) {
 	if said == nil || !demo.running() {
 		t.Fatal(printed)
 	}
+	awaitHistory(t, regexp.MustCompile(`TANDEM_TOKEN=(\S+)`).FindStringSubmatch(printed)[1])
 	return newBrowser(t, said[1], said[2], said[3]), said[3]
+}
+
+// awaitHistory waits until every node of the demo has copied the CDRs of the simulated day. While a node is copying
+// them, a search on a slow machine can take longer than the console waits.
+func awaitHistory(t *testing.T, token string) {
+	for _, addr := range []string{"127.0.0.11:8443", "127.0.0.12:8443", "127.0.0.13:8443"} {
+		c, err := client.New(client.Config{Addrs: []string{addr}, Token: token})
+		if err != nil {
+			t.Fatal(err)
+		}
+		within(t, 3*time.Minute, addr+" has all CDRs", func() (bool, string) {
+			page, err := c.CDRs(t.Context(), client.CDRQuery{})
+			return err == nil && !page.Partial, fmt.Sprint("partial: ", page.Partial, ", error: ", err)
+		})
+	}
 }
 
 // inspect looks at the screen in both themes and at several widths.
