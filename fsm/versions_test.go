@@ -112,7 +112,7 @@ func example(e *core.Entity, f *schema.Field) string {
 		"sink node": "", "sink subject": "", "sink format": "", "sink slow": "", "sink topics": "",
 		"area type": "mobile", "ranges": "4410-4419", "deny_pairs": "44:49", "inbound_caller_plan": "44:0", "inbound_callee_plan": "44:0",
 		"duration_spread": "10", "lookup url": "enum://192.0.2.53/e164.example", "lookup timeout": "1",
-		"user role": "portal", "user password": "",
+		"user role": "portal", "user password": "", "clear_at": "19", "report schedule report": "traffic",
 	}
 	for _, name := range []string{e.Name() + " " + f.Name, f.Name} {
 		if text, ok := special[name]; ok {
