@@ -83,7 +83,7 @@ test: ## the tests of all packages, with long sweeps shortened; needs only Go
 # The end-to-end tests depend on real time, so they run afterwards on an idle machine.
 .PHONY: acceptance
 acceptance: ## race detector, long tests, swarms, fuzzing and real programs; installs what it needs when run as root
-	@$(MAKE) --no-print-directory -j 2 -O race-sim race long swarm alone plants fuzz SEEDS=50 RUNS=120 HUNT=0 FUZZTIME=2000x FUZZ='./sip ./media'
+	@$(MAKE) --no-print-directory -j 2 -O race-sim race long swarm alone plants fuzz SEEDS=50 LONG=5 RUNS=120 HUNT=0 FUZZTIME=2000x FUZZ='./sip ./media'
 	@$(MAKE) --no-print-directory e2e
 
 .PHONY: long
