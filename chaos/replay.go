@@ -32,7 +32,7 @@ const restoreEvery = 128
 // checkEvery is the number of entries between two checks of the invariants, which cost far more than an entry.
 const checkEvery = 16
 
-// Replay feeds entries to a state machine and its restored copy, from the one behind its index to last, and compares
+// Replay feeds entries to a state machine and its restored copy, from the entry after its index to last, and compares
 // what comes out with the replies that clients got. Entry returns the entry at an index; ok is
 // false for one that is not a command's. Answers from before the state's index cannot be
 // compared and do not count.

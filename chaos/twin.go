@@ -19,7 +19,7 @@ import (
 // like the original, which has never been restored.
 type Twin struct {
 	State *fsm.State
-	// Features are those of the program that restores the copy.
+	// Features lists the features of the program that restores the copy.
 	Features fsm.Features
 	// OnApply is called with each entry and its results. It may be nil.
 	OnApply func(fsm.Entry, []fsm.Result)

@@ -142,7 +142,7 @@ type exchange struct {
 	start    time.Time
 	nodes    []*softswitch
 	recorder chaos.Recorder
-	crash    string                     // part of the error with which one node must end by itself; empty: none may
+	crash    string                     // part of the error with which one node must exit; if empty, no node may exit
 	serial   func(callee string) string // returns the part of a number by which a call is matched with its legs
 	cue      atomic.Pointer[cue]        // of the first fault
 	blind    atomic.Bool                // nobody watches the owners any more

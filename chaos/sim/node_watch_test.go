@@ -46,7 +46,7 @@ func (x *exchange) tap(host string, src, dst netip.AddrPort, payload []byte) {
 // watchEvery is how exactly it is known when an address changed hands.
 const watchEvery = 5 * time.Millisecond
 
-// addressEpochs numbers the owners of each service address without ever starting anew. The state forgets the address
+// addressEpochs numbers the owners of each service address and never restarts the count. The state forgets the address
 // of a removed node, and its epochs begin with 1 again when the node rejoins.
 type addressEpochs map[string]struct {
 	newest members.Address

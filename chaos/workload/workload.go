@@ -5,7 +5,7 @@
 // their calls. It reads the state before each operation, so that most commands are accepted. A new entity needs a
 // line in the catalog, and a new kind of command needs an operation; [Coverage] reports what is missing.
 //
-// The generator never applies a command and never judges a result. A test applies the commands of [Generator.Setup]
+// The generator never applies a command and never checks a result. A test applies the commands of [Generator.Setup]
 // to a new cluster, and then those of [Generator.Next] between its calls and faults.
 package workload
 

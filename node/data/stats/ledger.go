@@ -10,7 +10,7 @@ import (
 	"tandem/node/data/cdr"
 )
 
-// Names in the [Movement] dimension for the transfers that belong to CDRs.
+// These constants are the names under which the [Movement] dimension reports the transfers that belong to CDRs.
 const (
 	CallCharges = "calls"
 	CallTaxes   = "call tax"

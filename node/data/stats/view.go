@@ -11,7 +11,7 @@ import (
 // Dimension is an attribute by which sums are grouped or filtered.
 type Dimension uint8
 
-// The dimensions. Book and the dimensions after it apply to transfers, and the others apply to calls.
+// Statistics are grouped by these dimensions. Book and the later ones apply to transfers, and the others to calls.
 const (
 	All      Dimension = iota
 	Customer           // the account that placed the call
