@@ -127,6 +127,28 @@ func TestAckMissing(t *testing.T) {
 		}
 		w.over()
 	})
+	bubble(t, "a re-INVITE overtakes the caller's ACK", "10", func(t *testing.T, w *world) {
+		w.lose(func(from, _ netAddrPort, raw []byte) bool {
+			return from.String() == callerAddr && hasPrefix(raw, "ACK")
+		})
+		w.caller.call("4420")
+		settle()
+		w.one.says(200, true)
+		settle()
+		w.caller.asks(sip.INVITE, sdp(callerAddr, 40010, 2))
+		settle()
+		if w.one.count(sip.INVITE) != 2 {
+			t.Fatalf("the re-INVITE did not reach the callee; the caller got %v", w.caller.answers())
+		}
+		w.one.says(200, true)
+		settle()
+		if a := w.caller.answers(); a[len(a)-1].Status != 200 {
+			t.Errorf("answers: %v", a)
+		}
+		w.caller.sendBye()
+		settle()
+		w.over()
+	})
 	bubble(t, "the callee's is lost, and a re-INVITE is under way", "10", func(t *testing.T, w *world) {
 		w.loseOnce(gwOneAddr, "ACK ")
 		w.caller.call("4420")

@@ -61,7 +61,14 @@ func (l *leg) request(now time.Time, ev request) {
 		l.setup.prack(now, ev)
 	case sip.BYE:
 		l.teardown.bye(now, ev)
-	case sip.INVITE, sip.UPDATE:
+	case sip.INVITE:
+		// A peer sends a re-INVITE only after it has received our 200, so the re-INVITE stands in for an ACK that is
+		// lost or late (RFC 5407 section 3.1.4). It cannot replace an ACK that has to carry the answer to our offer.
+		if l.phase == talking && !l.acked && !l.setup.late && l.setup.answer == nil {
+			l.acknowledged(now)
+		}
+		l.offers.receive(now, ev)
+	case sip.UPDATE:
 		l.offers.receive(now, ev)
 	case sip.INFO:
 		l.info(ev)
@@ -153,8 +160,14 @@ func (l *leg) takeAck(now time.Time, ev request) {
 	if silent && !l.hangup { // RFC 3261 section 13.2.1: nobody shall pay for a call without media
 		l.teardown.decide(now, core.EndMalformed)
 	}
+	l.acknowledged(now)
+}
+
+// acknowledged resumes everything that had to wait until the peer had received our 2xx.
+func (l *leg) acknowledged(now time.Time) {
+	l.acked = true
 	l.offers.ackCame(now)
-	if l.takeover.displaced != nil && l.phase == talking && other.moved && l.moves == 0 {
+	if l.takeover.displaced != nil && l.phase == talking && l.other().moved && l.moves == 0 {
 		l.takeover.moveDue(now) // a caller keeps to the SDP of an 18x, which may name the lost address
 	}
 	if l.hangup {
