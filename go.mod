@@ -5,8 +5,10 @@ go 1.26.0
 require (
 	codeberg.org/go-pdf/fpdf v0.12.0 // statements
 	github.com/anishathalye/porcupine v1.3.1 // tests: linearizability
+	github.com/aws/aws-sdk-go-v2 v1.49.0 // recordings to S3 storage; only its request signer
 	github.com/chromedp/cdproto v0.161.4 // tests: downloads in Chromium
 	github.com/chromedp/chromedp v0.24.8 // tests: the console in Chromium
+	github.com/cilium/ebpf v0.22.0 // the RTP relay in the kernel
 	github.com/coreos/go-systemd/v22 v22.7.0 // readiness and watchdog
 	github.com/cpuguy83/go-md2man/v2 v2.0.6 // man pages
 	github.com/danielgtaylor/huma/v2 v2.37.2 // HTTP API, OpenAPI 3.1
@@ -34,7 +36,8 @@ require (
 	github.com/shopspring/decimal v1.6.0 // tests: oracle of money
 	github.com/spf13/cobra v1.10.2 // command line
 	github.com/spf13/pflag v1.0.10 // command line: flag values
-	github.com/vishvananda/netlink v1.3.1 // service addresses on interfaces
+	github.com/thesyncim/gopus v0.1.2 // Opus
+	github.com/vishvananda/netlink v1.3.1 // service addresses on interfaces; routes of the RTP relay in the kernel
 	github.com/wneessen/go-mail v0.8.1 // sends mail
 	github.com/xuri/excelize/v2 v2.11.1 // price lists in workbooks
 	go.etcd.io/bbolt v1.5.0 // log, outbox, CDRs
@@ -51,6 +54,7 @@ require (
 require github.com/klauspost/compress v1.20.1
 
 require (
+	github.com/aws/smithy-go v1.28.11 // indirect
 	github.com/beorn7/perks v1.0.1 // indirect
 	github.com/cespare/xxhash/v2 v2.3.0 // indirect
 	github.com/fatih/color v1.13.0 // indirect

@@ -9,8 +9,8 @@ import (
 var (
 	// ErrFunds means that the operation needs more money than is available.
 	ErrFunds = errors.New("insufficient funds")
-	// ErrReservation means that the operation would release more than is reserved, or would shrink a reservation. It
-	// indicates a bookkeeping error in the calling code.
+	// ErrReservation means that the operation would release more than is reserved, or would shrink a reservation. The
+	// error indicates a bookkeeping error in the calling code.
 	ErrReservation = errors.New("not covered by the reservation")
 	// ErrNegative means that an amount that must not be negative is negative.
 	ErrNegative = errors.New("negative amount")
@@ -33,7 +33,7 @@ type Balance struct {
 // Available returns the amount that can still be reserved: funds plus credit minus reservations. On overflow it returns
 // MaxAmount or -MaxAmount.
 func (b Balance) Available() Amount {
-	free, ok := b.Funds.Sub(b.Reserved) // Reserved >= 0, so the result can only overflow downward
+	free, ok := b.Funds.Sub(b.Reserved) // Reserved is never negative, so only a negative overflow is possible
 	if !ok {
 		return -MaxAmount
 	}
@@ -43,25 +43,25 @@ func (b Balance) Available() Amount {
 	return free
 }
 
-// Reserve sets the amount a aside. The error wraps ErrFunds, ErrNegative or ErrOverflow.
+// Reserve reserves the given amount. The error wraps ErrFunds, ErrNegative or ErrOverflow.
 func (b Balance) Reserve(a Amount) (Balance, error) {
 	if a < 0 {
 		return b, fmt.Errorf("reserve %s: %w", a, ErrNegative)
 	}
 	if !b.Overdraft && a > b.Available() {
-		return b, fmt.Errorf("reserve %s of %s: %w", a, b.Available(), ErrFunds)
+		return b, fmt.Errorf("cannot reserve %s with %s available: %w", a, b.Available(), ErrFunds)
 	}
 	reserved, ok := b.Reserved.Add(a)
 	if !ok {
-		return b, fmt.Errorf("reserve %s beside %s: %w", a, b.Reserved, ErrOverflow)
+		return b, fmt.Errorf("cannot reserve %s in addition to %s: %w", a, b.Reserved, ErrOverflow)
 	}
 	b.Reserved = reserved
 	return b, nil
 }
 
-// Extend increases one reservation from its current amount, reserved, to the new amount, to. It returns the same errors
-// as Reserve. It returns ErrReservation if the new amount is lower than the current amount, or if the current amount is
-// negative or exceeds the balance's total reservations.
+// Extend raises one reservation from its current amount (reserved) to a new amount (to). It returns ErrReservation if
+// the new amount is lower, or if the current amount is negative or exceeds the balance's total reservations. It can
+// also return the errors of Reserve.
 func (b Balance) Extend(reserved, to Amount) (Balance, error) {
 	if reserved < 0 || reserved > b.Reserved || to < reserved {
 		return b, fmt.Errorf("extend a reservation of %s to %s: %w", reserved, to, ErrReservation)
@@ -69,7 +69,7 @@ func (b Balance) Extend(reserved, to Amount) (Balance, error) {
 	return b.Reserve(to - reserved)
 }
 
-// Release frees a reservation without a charge. Errors: ErrReservation.
+// Release frees a reserved amount without charging it. It returns ErrReservation if the amount is not reserved.
 func (b Balance) Release(reserved Amount) (Balance, error) {
 	if reserved < 0 || reserved > b.Reserved {
 		return b, fmt.Errorf("release %s of %s: %w", reserved, b.Reserved, ErrReservation)
@@ -78,11 +78,11 @@ func (b Balance) Release(reserved Amount) (Balance, error) {
 	return b, nil
 }
 
-// Post books one side of a transfer by adding the amount a, which may be negative, to the funds. It returns ErrFunds if
-// a debit exceeds the available amount, and ErrOverflow if the result is out of range.
+// Post books one side of a transfer by adding the given amount, which may be negative, to the funds. It returns
+// ErrFunds if a debit exceeds the available amount, and ErrOverflow if the result is out of range.
 func (b Balance) Post(a Amount) (Balance, error) {
 	if a < 0 && !b.Overdraft && -a > b.Available() {
-		return b, fmt.Errorf("take %s of %s: %w", -a, b.Available(), ErrFunds)
+		return b, fmt.Errorf("cannot debit %s with %s available: %w", -a, b.Available(), ErrFunds)
 	}
 	funds, ok := b.Funds.Add(a)
 	if !ok {
@@ -92,8 +92,8 @@ func (b Balance) Post(a Amount) (Balance, error) {
 	return b, nil
 }
 
-// Terms changes the credit limit and whether overdraft is allowed. It returns ErrNegative if credit is negative, and
-// ErrFunds if overdraft is not allowed and the available amount would be negative.
+// Terms returns the balance with a new credit limit and overdraft setting. It returns ErrNegative if the credit limit
+// is negative. It returns ErrFunds if overdraft is not allowed and the available amount would become negative.
 func (b Balance) Terms(credit Amount, overdraft bool) (Balance, error) {
 	after := b
 	after.Credit, after.Overdraft = credit, overdraft
@@ -101,7 +101,7 @@ func (b Balance) Terms(credit Amount, overdraft bool) (Balance, error) {
 		return b, fmt.Errorf("credit %s: %w", credit, ErrNegative)
 	}
 	if !overdraft && after.Available() < 0 {
-		return b, fmt.Errorf("credit %s leaves %s available: %w", credit, after.Available(), ErrFunds)
+		return b, fmt.Errorf("a credit limit of %s would leave %s available: %w", credit, after.Available(), ErrFunds)
 	}
 	return after, nil
 }

@@ -16,7 +16,7 @@ func TestBalance(t *testing.T) {
 		name   string
 		before balance
 		do     func(balance) (balance, error)
-		after  balance // unchanged when err is set
+		after  balance // expected balance; unchanged if err is set
 		err    error
 	}{
 		{"hold all that is available", client, func(b balance) (balance, error) { return b.Reserve(12 * unit) },

@@ -32,7 +32,7 @@ var ErrOverflow = errors.New("amount out of range")
 // Amount can be negated.
 type Amount int64
 
-// MaxAmount is the largest amount, about nine million million units.
+// MaxAmount is the largest amount, about 9.2 trillion currency units.
 const MaxAmount Amount = math.MaxInt64
 
 // Unit is one unit of a currency.
@@ -41,7 +41,7 @@ const Unit Amount = 1_000_000
 // Price is what a minute costs, in billionths of the currency's unit.
 type Price int64
 
-// Numbers of decimal places.
+// The number of decimal places in amounts and prices.
 const (
 	amountDecimals = 6
 	priceDecimals  = 9
@@ -59,8 +59,7 @@ func ParseAmount(s string) (Amount, error) {
 	return Amount(v), nil
 }
 
-// ParsePrice reads a price per minute as ParseAmount reads an amount, with up
-// to nine decimals.
+// ParsePrice parses a price per minute. The syntax is the same as for ParseAmount, but up to nine decimals are allowed.
 func ParsePrice(s string) (Price, error) {
 	v, err := parseDecimal(s, priceDecimals)
 	if err != nil {
@@ -77,19 +76,19 @@ func (a Amount) String() string { return formatDecimal(int64(a), amountDecimals)
 // the same price.
 func (p Price) String() string { return formatDecimal(int64(p), priceDecimals) }
 
-// MarshalText prints as String does; in JSON an amount is a string.
+// MarshalText formats the amount like String, so an amount is a string in JSON.
 func (a Amount) MarshalText() ([]byte, error) { return []byte(a.String()), nil }
 
-// UnmarshalText reads as ParseAmount does.
+// UnmarshalText parses an amount with ParseAmount.
 func (a *Amount) UnmarshalText(text []byte) (err error) {
 	*a, err = ParseAmount(string(text))
 	return err
 }
 
-// MarshalText prints as String does; in JSON a price is a string.
+// MarshalText formats the price like String, so a price is a string in JSON.
 func (p Price) MarshalText() ([]byte, error) { return []byte(p.String()), nil }
 
-// UnmarshalText reads as ParsePrice does.
+// UnmarshalText parses a price with ParsePrice.
 func (p *Price) UnmarshalText(text []byte) (err error) {
 	*p, err = ParsePrice(string(text))
 	return err
@@ -125,31 +124,31 @@ func (a Amount) Mul(n int64) (Amount, bool) {
 	return product, true
 }
 
-// maxDecimalText limits the length of a number to be parsed. It exceeds the length of any number in range. Error
-// messages quote longer input only up to this length.
+// maxDecimalText is the maximum length of the text of a decimal number. Every valid number is shorter. Error messages
+// truncate longer input to this length.
 const maxDecimalText = 64
 
 // parseDecimal parses a decimal number and returns it multiplied by 10^decimals.
 func parseDecimal(s string, decimals int) (int64, error) {
 	if len(s) > maxDecimalText {
-		return 0, fmt.Errorf("%q...: %d characters", s[:maxDecimalText], len(s))
+		return 0, fmt.Errorf("%q... is too long (%d characters)", s[:maxDecimalText], len(s))
 	}
 	digits, negative := strings.CutPrefix(s, "-")
 	whole, fraction, point := strings.Cut(digits, ".")
 	for _, c := range digits {
 		if c != '.' && (c < '0' || c > '9') {
-			return 0, fmt.Errorf("%q: only digits and one decimal point, not %q", s, c)
+			return 0, fmt.Errorf("%q may contain only digits and one decimal point, not %q", s, c)
 		}
 	}
 	switch {
 	case whole == "":
-		return 0, fmt.Errorf("%q: a digit has to come first", s)
+		return 0, fmt.Errorf("%q must start with a digit, as in 0.05", s)
 	case point && fraction == "":
-		return 0, fmt.Errorf("%q: no digit behind the point", s)
+		return 0, fmt.Errorf("%q has no digit after the decimal point", s)
 	case strings.Contains(fraction, "."):
-		return 0, fmt.Errorf("%q: two decimal points", s)
+		return 0, fmt.Errorf("%q has two decimal points", s)
 	case len(strings.TrimRight(fraction, "0")) > decimals:
-		return 0, fmt.Errorf("%q: more than %d decimals", s, decimals)
+		return 0, fmt.Errorf("%q has more than %d decimals", s, decimals)
 	}
 	var v int64
 	for i := range len(whole) + decimals {

@@ -29,19 +29,19 @@ func TestParseAmount(t *testing.T) {
 		{text: "-9223372036854.775807", want: -billing.MaxAmount},
 		{text: "9223372036854.775808", err: `amount "9223372036854.775808": amount out of range`},
 		{text: "99999999999999999999", err: `amount "99999999999999999999": amount out of range`},
-		{text: "0,0145", err: `amount "0,0145": only digits and one decimal point, not ','`},
-		{text: "1e-3", err: `amount "1e-3": only digits and one decimal point, not 'e'`},
-		{text: "+1", err: `amount "+1": only digits and one decimal point, not '+'`},
-		{text: " 1", err: `amount " 1": only digits and one decimal point, not ' '`},
-		{text: "--1", err: `amount "--1": only digits and one decimal point, not '-'`},
-		{text: "0x1", err: `amount "0x1": only digits and one decimal point, not 'x'`},
-		{text: "1，5", err: `amount "1，5": only digits and one decimal point, not '，'`},
-		{text: "1.2.3", err: `amount "1.2.3": two decimal points`},
-		{text: "1.0000001", err: `amount "1.0000001": more than 6 decimals`},
-		{text: ".5", err: `amount ".5": a digit has to come first`},
-		{text: "5.", err: `amount "5.": no digit behind the point`},
-		{text: "-", err: `amount "-": a digit has to come first`},
-		{text: "", err: `amount "": a digit has to come first`},
+		{text: "0,0145", err: `amount "0,0145" may contain only digits and one decimal point, not ','`},
+		{text: "1e-3", err: `amount "1e-3" may contain only digits and one decimal point, not 'e'`},
+		{text: "+1", err: `amount "+1" may contain only digits and one decimal point, not '+'`},
+		{text: " 1", err: `amount " 1" may contain only digits and one decimal point, not ' '`},
+		{text: "--1", err: `amount "--1" may contain only digits and one decimal point, not '-'`},
+		{text: "0x1", err: `amount "0x1" may contain only digits and one decimal point, not 'x'`},
+		{text: "1，5", err: `amount "1，5" may contain only digits and one decimal point, not '，'`},
+		{text: "1.2.3", err: `amount "1.2.3" has two decimal points`},
+		{text: "1.0000001", err: `amount "1.0000001" has more than 6 decimals`},
+		{text: ".5", err: `amount ".5" must start with a digit, as in 0.05`},
+		{text: "5.", err: `amount "5." has no digit after the decimal point`},
+		{text: "-", err: `amount "-" must start with a digit, as in 0.05`},
+		{text: "", err: `amount "" must start with a digit, as in 0.05`},
 	}
 	for _, tt := range tests {
 		t.Run(tt.text, func(t *testing.T) {
@@ -60,7 +60,7 @@ func TestParseAmount(t *testing.T) {
 	if _, err := billing.ParseAmount("9223372036854.775808"); !errors.Is(err, billing.ErrOverflow) {
 		t.Errorf("%v is not ErrOverflow", err)
 	}
-	if _, err := billing.ParsePrice("1,5"); err == nil || err.Error() != `price "1,5": only digits and one decimal point, not ','` {
+	if _, err := billing.ParsePrice("1,5"); err == nil || err.Error() != `price "1,5" may contain only digits and one decimal point, not ','` {
 		t.Errorf("price error %v", err)
 	}
 }
@@ -104,7 +104,7 @@ func TestJSON(t *testing.T) {
 	}
 }
 
-// TestPrintAndParse: text and value are the same, by an exact library too.
+// TestPrintAndParse checks that formatting and parsing preserve a value, and that an exact decimal library agrees.
 func TestPrintAndParse(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		a := drawAmount(t, "amount")
@@ -139,7 +139,7 @@ func FuzzParseAmount(f *testing.F) {
 	})
 }
 
-// drawAmount draws from all amounts, often near the limits and near zero.
+// drawAmount returns a random amount, often one near the limits or near zero.
 func drawAmount(t *rapid.T, label string) billing.Amount {
 	limit := int64(billing.MaxAmount)
 	return billing.Amount(rapid.OneOf(
@@ -151,7 +151,7 @@ func drawAmount(t *rapid.T, label string) billing.Amount {
 	).Draw(t, label))
 }
 
-// TestCheckedArithmetic compares with integers that have no limit.
+// TestCheckedArithmetic compares the overflow-checked operations with arbitrary-precision integers.
 func TestCheckedArithmetic(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		a, b := drawAmount(t, "a"), drawAmount(t, "b")
@@ -174,8 +174,8 @@ func TestCheckedArithmetic(t *testing.T) {
 	})
 }
 
-// TestLimits pins the ends of the range, which random amounts rarely meet: the
-// most negative int64 is no amount, neither as a result nor as an operand.
+// TestLimits checks the ends of the range, which random amounts rarely reach. The most negative int64 is not a valid
+// amount, either as a result or as an operand.
 func TestLimits(t *testing.T) {
 	const none, most = billing.Amount(math.MinInt64), billing.MaxAmount
 	add, sub := billing.Amount.Add, billing.Amount.Sub

@@ -7,19 +7,17 @@ import (
 	"slices"
 )
 
-// ErrBook: a book was asked for an account or reservation that it does not have, or
-// to open one that it has.
+// ErrBook means that an account or reservation was not found, or that one to be created already exists.
 var ErrBook = errors.New("not in the books")
 
-// Transfer moves money from one account to another of the same currency. The
-// sum over both stays what it was.
+// Transfer moves money from one account to another of the same currency. The sum of both balances does not change.
 type Transfer struct {
 	From, To string
 	Amount   Amount // not negative
 }
 
-// Post returns both balances after the transfer, or both unchanged and an
-// error: ErrNegative, ErrFunds, ErrOverflow.
+// Post returns both balances after the transfer. On error (ErrNegative, ErrFunds or ErrOverflow), it returns them
+// unchanged.
 func (t Transfer) Post(from, to Balance) (Balance, Balance, error) {
 	if t.Amount < 0 {
 		return from, to, fmt.Errorf("transfer %s: %w", t.Amount, ErrNegative)
@@ -35,10 +33,9 @@ func (t Transfer) Post(from, to Balance) (Balance, Balance, error) {
 	return paid, received, nil
 }
 
-// Book is a whole ledger of one currency, for those who check one: tests and
-// models replay into it what a ledger claims to have done, and compare. The
-// state machine keeps its own accounts. Accounts open empty, so the sum of all
-// funds is zero, always; money comes in from an account with overdraft.
+// Book is a model of a complete ledger in one currency. Tests replay a ledger's operations into it and compare the
+// results. The state machine does not use it. Accounts open empty, so the sum of all funds is always zero. Money enters
+// from an account that may be overdrawn.
 type Book struct {
 	accounts     map[string]Balance
 	reservations map[string]reservation
@@ -68,10 +65,10 @@ func (b *Book) Open(account string, credit Amount, overdraft bool) error {
 	return nil
 }
 
-// Balance returns an account's balance; one that is not open has none.
+// Balance returns an account's balance, or the zero balance if the account does not exist.
 func (b *Book) Balance(account string) Balance { return b.accounts[account] }
 
-// Transfer posts t. Errors: ErrBook, and as Transfer.Post.
+// Transfer posts t. It returns ErrBook or an error of Transfer.Post.
 func (b *Book) Transfer(t Transfer) error {
 	if t.From == t.To {
 		return fmt.Errorf("transfer from %q to itself: %w", t.From, ErrBook)
@@ -91,8 +88,8 @@ func (b *Book) Transfer(t Transfer) error {
 	return nil
 }
 
-// Reserve sets money of an account aside under a new key, such as a call's id.
-// Errors: ErrBook, and as Balance.Reserve.
+// Reserve sets money of an account aside under a new key, such as a call's ID. It returns ErrBook or an error of
+// Balance.Reserve.
 func (b *Book) Reserve(key, account string, a Amount) error {
 	if _, ok := b.reservations[key]; ok {
 		return fmt.Errorf("reserve %q again: %w", key, ErrBook)
@@ -108,8 +105,7 @@ func (b *Book) Reserve(key, account string, a Amount) error {
 	return nil
 }
 
-// Extend raises a reservation to a larger amount. Errors: ErrBook, and as
-// Balance.Extend.
+// Extend raises a reservation to a larger amount. It returns ErrBook or an error of Balance.Extend.
 func (b *Book) Extend(key string, to Amount) error {
 	h, ok := b.reservations[key]
 	if !ok {
@@ -123,8 +119,8 @@ func (b *Book) Extend(key string, to Amount) error {
 	return nil
 }
 
-// Settle ends a reservation: its cost goes to the payee, the rest is free again.
-// Errors: ErrBook, ErrNegative, ErrReservation when the cost exceeds the reservation, and as Balance.Post.
+// Settle ends a reservation by paying the cost to the payee and releasing the rest. It returns ErrReservation if the
+// cost exceeds the reservation. It may also return ErrBook, ErrNegative or an error of Balance.Post.
 func (b *Book) Settle(key, payee string, cost Amount) error {
 	h, ok := b.reservations[key]
 	if !ok || h.account == payee {
@@ -170,16 +166,15 @@ func (b *Book) Release(key string) error {
 	return nil
 }
 
-// Check returns what is wrong with the book, all of it: the funds do not sum
-// up to zero, an account's Reserved is not the sum of its reservations, or less than
-// nothing is available where anti-overdraft is on.
+// Check returns all inconsistencies in the book. The funds must sum to zero, each account's Reserved must be the sum of
+// its reservations, and an account without overdraft must not have a negative available amount.
 func (b *Book) Check() error {
 	reserved := map[string]Amount{}
 	for _, h := range b.reservations {
-		reserved[h.account] += h.amount // at most the account's Reserved, which is an Amount
+		reserved[h.account] += h.amount // cannot overflow, because the sum is at most the account's Reserved
 	}
 	var faults []error
-	var sum Amount // wraps on the way, but whole numbers that sum up to 0 wrap back
+	var sum Amount // partial sums may wrap around, but a total of 0 is still computed correctly
 	for _, name := range slices.Sorted(maps.Keys(b.accounts)) {
 		balance := b.accounts[name]
 		sum += balance.Funds

@@ -10,8 +10,8 @@ import (
 	"tandem/billing"
 )
 
-// TestBookOfOneCall follows the money of one call: cash to client, client to
-// revenue, cost to vendor.
+// TestBookOfOneCall follows the money of one call: from cash to the customer, from the customer to revenue, and from
+// the cost account to the carrier.
 func TestBookOfOneCall(t *testing.T) {
 	book := billing.NewBook()
 	steps := []struct {
@@ -79,9 +79,8 @@ func TestBookRefusesUnknownNames(t *testing.T) {
 	}
 }
 
-// TestMoneyIsConserved runs random operations and checks after each: the sum
-// over all accounts is zero, holds add up, nobody is below his limit, and a
-// refused operation has changed nothing.
+// TestMoneyIsConserved runs random operations. After each, it checks that all accounts sum to zero, that the
+// reservations add up, that no account is below its limit, and that a rejected operation has changed nothing.
 func TestMoneyIsConserved(t *testing.T) {
 	accounts := []string{"client:1", "client:2", "vendor:1", "house:cash", "house:revenue"}
 	rapid.Check(t, func(t *rapid.T) {

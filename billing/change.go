@@ -20,20 +20,21 @@ const MaxChanges = 8
 // negative.
 func (r Rate) validateChanges() error {
 	if len(r.Changes) > MaxChanges {
-		return fmt.Errorf("%d changes of the price, at most %d", len(r.Changes), MaxChanges)
+		return fmt.Errorf("the price changes %d times during a call, but the limit is %d", len(r.Changes), MaxChanges)
 	}
 	last := time.Duration(0)
 	for _, c := range r.Changes {
 		if c.After <= last || c.Price < 0 {
-			return fmt.Errorf("change to %s after %s: out of order or negative", c.Price, c.After)
+			return fmt.Errorf("the price change to %s after %s is negative or out of order", c.Price, c.After)
 		}
 		last = c.After
 	}
 	return nil
 }
 
-// Since returns the rate as seen from a point in the call that is later by passed. Price changes move earlier by that
-// duration, and changes that are already due are applied to Price. A negative duration moves the changes later.
+// Since returns the rate for the remainder of a call that has already lasted for the given duration. In the result,
+// Price is the price in effect at that point, and later price changes are timed from that point. A negative duration
+// postpones the price changes.
 func (r Rate) Since(passed time.Duration) Rate {
 	if len(r.Changes) == 0 || passed == 0 {
 		return r
@@ -52,8 +53,9 @@ func (r Rate) Since(passed time.Duration) Rate {
 	return r
 }
 
-// Ceiling returns the rate with a constant price: the highest price that is in effect during the period within. The
-// result gives an upper bound on the price of a call that has yet to be answered.
+// Ceiling returns a copy of the rate with one constant price, which is the highest price that applies during the given
+// period from the start of the call. The result is an upper bound on the price of a call that has not been answered
+// yet.
 func (r Rate) Ceiling(within time.Duration) Rate {
 	for _, c := range r.Changes {
 		if c.After < within {
@@ -64,7 +66,7 @@ func (r Rate) Ceiling(within time.Duration) Rate {
 	return r
 }
 
-// second returns the index of the first billed second that starts at or after the price change c.
+// second returns how many seconds of a call are billed before the price change c takes effect.
 func (r Rate) second(c Change) uint64 {
 	after := (c.After + time.Second - 1) / time.Second
 	return uint64(max(int64(after)-int64(r.Free), 0))
@@ -84,11 +86,12 @@ func (r Rate) talk(seconds uint64) (sum wide) {
 	return sum.add(mul(uint64(max(price, 0)), seconds-from))
 }
 
-// enough is a number of seconds that exceeds Unlimited plus any billing increment.
+// enough is a number of seconds that is greater than the billed duration of any call. It exceeds Unlimited plus any
+// billing increment.
 const enough = 2 * int64(Unlimited/time.Second)
 
-// paid returns the number of billed seconds that sum pays for, capped at the constant enough. The sum is in 60ths of a
-// billionth of a currency unit.
+// paid returns how many billed seconds the given sum of money pays for. The unit of the sum is 1e-9/60 of a currency
+// unit. The result is capped at a value longer than any real call.
 func (r Rate) paid(sum wide) int64 {
 	price, from := r.Price, uint64(0)
 	for _, c := range r.Changes {
@@ -100,7 +103,7 @@ func (r Rate) paid(sum wide) int64 {
 		sum = sum.sub(cost)
 		price, from = c.Price, at
 	}
-	if sum.hi >= uint64(max(price, 0)) { // price 0, or more seconds than 64 bits hold
+	if sum.hi >= uint64(max(price, 0)) { // the price is 0, or the number of seconds would overflow 64 bits
 		return enough
 	}
 	n, _ := bits.Div64(sum.hi, sum.lo, uint64(price))

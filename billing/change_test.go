@@ -9,8 +9,8 @@ import (
 	"tandem/billing"
 )
 
-// What a call costs does not depend on the time from which its changes count, and
-// never more than its ceiling.
+// The cost of a call must not depend on the time from which its price changes are measured, and must never exceed the
+// cost at the rate's highest price.
 func TestSince(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		r := drawRate(t)
@@ -22,7 +22,7 @@ func TestSince(t *testing.T) {
 		passed := time.Duration(rapid.IntRange(0, 20_000).Draw(t, "passed")) * time.Second
 		talk := time.Duration(rapid.IntRange(1, 20_000).Draw(t, "talk")) * time.Second
 		rest := r.Since(passed).Cost(talk)
-		if d := r.Cost(passed+talk) - r.Cost(passed) - rest; d < -1 || d > 1 { // each is rounded
+		if d := r.Cost(passed+talk) - r.Cost(passed) - rest; d < -1 || d > 1 { // allow for the rounding of each cost
 			t.Fatalf("%+v: %s behind %s cost %s, in all %s", r, talk, passed, rest, r.Cost(passed+talk))
 		}
 		if back := r.Since(-passed).Since(passed); back.Cost(talk) != r.Cost(talk) {

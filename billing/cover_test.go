@@ -32,7 +32,7 @@ func TestCover(t *testing.T) {
 	}
 }
 
-// TestPrepaidRate: a second costs a unit, and units pay for as many seconds.
+// TestPrepaidRate checks that a package second costs one unit, and that n units pay for n seconds.
 func TestPrepaidRate(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		r := Rate{Rounding: Rounding{ThresholdMillis: uint16(rapid.IntRange(0, 999).Draw(t, "hold"))}}.Prepaid()

@@ -17,7 +17,7 @@ const Whole Percent = 100_000_000
 func ParsePercent(text string) (Percent, error) {
 	n, err := parseDecimal(strings.TrimSuffix(text, "%"), amountDecimals)
 	if err != nil || n < 0 || n > int64(Whole) {
-		return 0, fmt.Errorf("percent %.32q: want 0 to 100 with at most %d decimals", text, amountDecimals)
+		return 0, fmt.Errorf("invalid percentage %.32q: use 0 to 100 with at most %d decimals", text, amountDecimals)
 	}
 	return Percent(n), nil
 }

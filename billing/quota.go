@@ -2,10 +2,11 @@ package billing
 
 import "time"
 
-// Lengths of quotas (RULES.md, rule 3).
+// Limits on the length of a quota, which is the talk time that a call reserves money for (RULES.md, rule 3).
 const (
-	// shortestQuota outlasts a node failover. A quota is shorter only if money is short.
-	shortestQuota = 15 * time.Second
+	// ShortestQuota is the minimum talk time that is reserved for a call at a time, if the account can pay for it. It
+	// is long enough for the call to continue through a node failover.
+	ShortestQuota = 15 * time.Second
 	// LongestQuota is the most talk time that one quota adds, unless a single billing increment is longer.
 	LongestQuota = 300 * time.Second
 )
@@ -18,14 +19,16 @@ type Quota struct {
 	Last     bool          // no further billing increment can be granted
 }
 
-// Next returns the quota that follows q when the call is paid in a single unit, either money or package seconds. The
-// argument free is how much may still be reserved, and is ignored if limited is false. The argument others is the
-// number of the account's other live calls, and most is the maximum call duration. Next reports false if free does not
-// pay for another billing increment.
+// Next returns the quota of talk time that follows q, for a call that is paid only with money or only with package
+// seconds. It reports false if the account cannot pay for another billing increment. The arguments are:
 //
-// If the account has plenty of money, each quota takes a fraction of it, so that calls need few extensions and leave
-// enough for other calls. The quota is at least shortestQuota if every live call could have that much. Otherwise the
-// money is shared equally, down to the last increment.
+//   - free: the amount that may still be reserved. It is ignored if limited is false.
+//   - others: the number of the account's other live calls.
+//   - most: the maximum call duration.
+//
+// If the account has plenty of money, each quota reserves a fraction of that money, so that calls need few extensions
+// and leave enough for other calls. The quota is at least ShortestQuota if the money is enough to give that much to
+// every live call. Otherwise the money is shared equally among the calls, in whole billing increments.
 func (q Quota) Next(r Rate, free Amount, limited bool, others uint32, most time.Duration) (Quota, bool) {
 	most = r.Through(most)
 	if q.Granted >= most {
@@ -37,15 +40,15 @@ func (q Quota) Next(r Rate, free Amount, limited bool, others uint32, most time.
 	}
 	shares := Amount(others) + 1
 	to := q.Afford(r, free/(2*shares), longest)
-	if to < q.Granted+shortestQuota {
-		enough := r.Through(q.Granted + shortestQuota)
+	if to < q.Granted+ShortestQuota {
+		enough := r.Through(q.Granted + ShortestQuota)
 		if price := r.Cost(enough) - q.Reserved; price <= free/shares {
 			to = max(to, min(enough, longest))
 		} else {
 			to = q.Afford(r, free/shares, longest)
 		}
 	}
-	if to <= q.Granted { // the last increments go to the call that asks first
+	if to <= q.Granted { // if money is too scarce to share, the first call to ask gets one more billing increment
 		to = q.step(r)
 	}
 	n := Quota{Granted: to, Reserved: r.Cost(to)}
@@ -56,7 +59,8 @@ func (q Quota) Next(r Rate, free Amount, limited bool, others uint32, most time.
 	return n, true
 }
 
-// Afford returns the total talk time that the current reservation plus sum pays for, up to longest.
+// Afford returns the total talk time that the call could pay for if the given amount were added to its reserved money.
+// The result never exceeds the given maximum duration.
 func (q Quota) Afford(r Rate, sum Amount, longest time.Duration) time.Duration {
 	total, ok := q.Reserved.Add(sum)
 	if !ok {
@@ -72,8 +76,8 @@ func (q Quota) Afford(r Rate, sum Amount, longest time.Duration) time.Duration {
 // step returns the end of the next billing increment.
 func (q Quota) step(r Rate) time.Duration { return r.Through(q.Granted + time.Second) }
 
-// floor rounds d down to the end of a billing increment, but returns at least one increment more than is already
-// granted.
+// floor rounds the talk time d down to the end of a billing increment. However, it never returns less than the talk
+// time already granted plus one increment.
 func (q Quota) floor(r Rate, d time.Duration) time.Duration {
 	end := r.Through(d)
 	if end <= d {
@@ -85,7 +89,8 @@ func (q Quota) floor(r Rate, d time.Duration) time.Duration {
 	return max(end, q.step(r))
 }
 
-// Means holds the package seconds and money that an account has available for the next quota of a call.
+// Means holds the funds from which an account can pay for a call's next period of talk time: seconds from its packages,
+// and money.
 type Means struct {
 	Seconds Amount // package seconds that are valid for the callee
 	Money   Amount // before tax
@@ -93,10 +98,9 @@ type Means struct {
 	Others  uint32 // number of the account's other live calls
 }
 
-// Follow is like [Quota.Next], but draws on everything that the account has: first package seconds, then money. It
-// returns the next quota and reports whether more time was granted. Once a call has reserved money it gets no more
-// package seconds, so that it spends seconds and money in the order in which they were granted (RULES.md, rule 3). A
-// free call uses no package seconds.
+// Follow computes a call's next quota of talk time, and reports whether more time was granted. It uses the account's
+// package seconds first, and then its money. Once a call has reserved money, it gets no more package seconds, because
+// both must be spent in the order in which they were granted (RULES.md, rule 3). A free call uses no package seconds.
 func (q Quota) Follow(r Rate, m Means, most time.Duration) (Quota, bool) {
 	n := q
 	if q.Granted == q.Prepaid && m.Seconds > 0 && r.Cost(Unlimited) > 0 {
@@ -104,7 +108,7 @@ func (q Quota) Follow(r Rate, m Means, most time.Duration) (Quota, bool) {
 		now := Quota{Granted: q.Prepaid, Reserved: unit.Cost(q.Prepaid)}
 		if p, ok := now.Next(unit, m.Seconds, true, m.Others, most); ok {
 			n = Quota{Granted: p.Granted, Prepaid: p.Granted, Last: p.Granted >= most}
-			if n.Last || n.Granted >= q.Granted+shortestQuota {
+			if n.Last || n.Granted >= q.Granted+ShortestQuota {
 				return n, true
 			}
 		}

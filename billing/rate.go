@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// Seconds is a length of time in a rate: increments, minimum, free time.
+// Seconds is a duration in a rate, such as a billing increment, the minimum duration or the free time.
 type Seconds uint32
 
 // maxSeconds is the upper limit for the increments, minimum duration and free time of a rate.
@@ -17,19 +17,19 @@ const maxSeconds Seconds = 86_400
 // Duration returns s as a time.Duration.
 func (s Seconds) Duration() time.Duration { return time.Duration(s) * time.Second }
 
-// Unlimited is the longest duration that Affords returns. It is longer than any call, but short enough that adding the
-// durations in a rate to it cannot overflow. Longer durations are priced as Unlimited.
+// Unlimited is the longest duration that Affords returns. It is longer than any call, but short enough that a rate's
+// increments and free time can be added to it without overflow. Longer durations are priced as Unlimited.
 const Unlimited = 1000 * time.Hour
 
 // Rate holds all terms that determine the cost of one call. The state machine stores in each call the rate that was in
 // effect when the call was answered.
 type Rate struct {
 	Price      Price   // per minute, not negative
-	ConnectFee Amount  // for each call of at least one second, not negative
-	First      Seconds // first increment; 0 means 1
-	Next       Seconds // every later increment; 0 means 1
+	ConnectFee Amount  // charged once for each call of at least one second; not negative
+	First      Seconds // first billing increment; 0 means 1 second
+	Next       Seconds // each later billing increment; 0 means 1 second
 	Minimum    Seconds // minimum billed duration, if any time is billed at all
-	Free       Seconds // not billed, at the start of each call
+	Free       Seconds // time at the start of each call that is not billed
 	Rounding   Rounding
 	Changes    []Change // price changes during the call, in time order; shared, read-only
 }
@@ -44,16 +44,16 @@ func (r Rate) Equal(o Rate) bool {
 func (r Rate) Validate() error {
 	switch {
 	case r.Price < 0:
-		return fmt.Errorf("price %s: negative", r.Price)
+		return fmt.Errorf("price %s must not be negative", r.Price)
 	case r.ConnectFee < 0:
-		return fmt.Errorf("connect fee %s: negative", r.ConnectFee)
+		return fmt.Errorf("connect fee %s must not be negative", r.ConnectFee)
 	}
 	for _, t := range []struct {
 		name  string
 		value Seconds
 	}{{"first increment", r.First}, {"next increment", r.Next}, {"minimum", r.Minimum}, {"free seconds", r.Free}} {
 		if t.value > maxSeconds {
-			return fmt.Errorf("%s %d s: more than %d", t.name, t.value, maxSeconds)
+			return fmt.Errorf("%s of %d s exceeds the limit of %d s", t.name, t.value, maxSeconds)
 		}
 	}
 	if err := r.validateChanges(); err != nil {
@@ -73,8 +73,8 @@ func (r Rate) Billed(d time.Duration) time.Duration {
 	return time.Duration(r.round(talk)) * time.Second
 }
 
-// Through returns the talk time that Cost(d) pays for, which is the end of the billing increment that contains d. Both
-// durations are measured from the answer. The result is never less than the free seconds.
+// Through rounds the talk time d up to the end of its billing increment. The result is the longest talk time that costs
+// no more than d. It is never less than the rate's free seconds.
 func (r Rate) Through(d time.Duration) time.Duration {
 	return r.Free.Duration() + r.Billed(d)
 }
@@ -101,8 +101,8 @@ func (r Rate) Cost(d time.Duration) Amount {
 	return Amount(n * step)
 }
 
-// Unrounded formats the fee for a call of duration d before Cost rounds it, truncated to nine decimals. The result is
-// capped at about nine billion currency units.
+// Unrounded returns the fee for a call of duration d as a decimal string, without the rounding that Cost applies. The
+// result is truncated to nine decimals and capped at about nine billion currency units.
 func (r Rate) Unrounded(d time.Duration) string {
 	if r.Rounding.seconds(d) == 0 {
 		return formatDecimal(0, priceDecimals)
@@ -115,14 +115,14 @@ func (r Rate) Unrounded(d time.Duration) string {
 	return formatDecimal(int64(billionths), priceDecimals)
 }
 
-// Affords returns the longest duration that costs at most the amount a. The duration consists of the free seconds and
-// whole billing increments. Affords reports false if the amount does not cover the connect fee plus the first increment
-// or minimum duration. It returns at most Unlimited, for example if the price is zero.
+// Affords returns the longest duration that costs at most the given amount. The duration consists of the free seconds
+// and whole billing increments. Affords reports false if the amount does not cover the connect fee plus the first
+// increment or minimum duration. It returns at most Unlimited, for example if the price is zero.
 func (r Rate) Affords(a Amount) (time.Duration, bool) {
 	if a < 0 {
 		return 0, false
 	}
-	// Find the largest unrounded fee that Cost still rounds to no more than a.
+	// Find the largest unrounded fee whose rounded value does not exceed the amount a.
 	n := uint64(a) / r.Rounding.step()
 	most := mul(n, r.Rounding.unit()).add(wide{lo: r.Rounding.kept(n)})
 	fee := r.exact(0)
@@ -164,7 +164,7 @@ func (r Rate) exact(seconds uint64) wide {
 	return r.talk(seconds).add(mul(uint64(max(r.ConnectFee, 0)), perAmount))
 }
 
-// wide is an unsigned integer of 128 bits: price × seconds needs 98 of them.
+// wide is a 128-bit unsigned integer. The product of a price and a number of seconds needs up to 98 bits.
 type wide struct{ hi, lo uint64 }
 
 func mul(a, b uint64) wide {

@@ -155,7 +155,7 @@ func TestRoundingModeText(t *testing.T) {
 		}
 	}
 	var mode billing.RoundingMode
-	const want = `rounding mode "bankers": not one of ["half-up" "up" "down" "half-even"]`
+	const want = `unknown rounding mode "bankers": use one of ["half-up" "up" "down" "half-even"]`
 	if err := mode.UnmarshalText([]byte("bankers")); err == nil || err.Error() != want {
 		t.Errorf("error %v, want %q", err, want)
 	}
@@ -166,17 +166,17 @@ func TestRateValidate(t *testing.T) {
 		rate billing.Rate
 		err  string
 	}{
-		{billing.Rate{Price: -1}, "price -0.000000001: negative"},
-		{billing.Rate{ConnectFee: -1}, "connect fee -0.000001: negative"},
-		{billing.Rate{First: 86_401}, "first increment 86401 s: more than 86400"},
-		{billing.Rate{Next: 86_401}, "next increment 86401 s: more than 86400"},
-		{billing.Rate{Minimum: 86_401}, "minimum 86401 s: more than 86400"},
-		{billing.Rate{Free: 86_401}, "free seconds 86401 s: more than 86400"},
-		{billing.Rate{Changes: []billing.Change{{}}}, "change to 0.00 after 0s: out of order or negative"},
-		{billing.Rate{Changes: make([]billing.Change, 9)}, "9 changes of the price, at most 8"},
-		{billing.Rate{Rounding: billing.Rounding{ThresholdMillis: 1000}}, "talk time precision 1000 ms: more than 999"},
-		{billing.Rate{Rounding: billing.Rounding{Drop: 7}}, "fee precision: 7 decimals dropped of 6"},
-		{billing.Rate{Rounding: billing.Rounding{Mode: 4}}, "rounding mode mode-4: unknown"},
+		{billing.Rate{Price: -1}, "price -0.000000001 must not be negative"},
+		{billing.Rate{ConnectFee: -1}, "connect fee -0.000001 must not be negative"},
+		{billing.Rate{First: 86_401}, "first increment of 86401 s exceeds the limit of 86400 s"},
+		{billing.Rate{Next: 86_401}, "next increment of 86401 s exceeds the limit of 86400 s"},
+		{billing.Rate{Minimum: 86_401}, "minimum of 86401 s exceeds the limit of 86400 s"},
+		{billing.Rate{Free: 86_401}, "free seconds of 86401 s exceeds the limit of 86400 s"},
+		{billing.Rate{Changes: []billing.Change{{}}}, "the price change to 0.00 after 0s is negative or out of order"},
+		{billing.Rate{Changes: make([]billing.Change, 9)}, "the price changes 9 times during a call, but the limit is 8"},
+		{billing.Rate{Rounding: billing.Rounding{ThresholdMillis: 1000}}, "talk time precision 1000 ms must be between 0 and 999"},
+		{billing.Rate{Rounding: billing.Rounding{Drop: 7}}, "invalid fee precision: cannot drop 7 of 6 decimals"},
+		{billing.Rate{Rounding: billing.Rounding{Mode: 4}}, "unknown rounding mode mode-4"},
 	}
 	for _, tt := range tests {
 		if err := tt.rate.Validate(); err == nil || err.Error() != tt.err {
@@ -194,9 +194,9 @@ func TestNewRounding(t *testing.T) {
 		{50, 6, billing.Rounding{ThresholdMillis: 50}, ""},
 		{0, 4, billing.Rounding{ThresholdMillis: 1, Drop: 2}, ""},
 		{999, 0, billing.Rounding{ThresholdMillis: 999, Drop: 6}, ""},
-		{1000, 6, billing.Rounding{}, "talk time precision 1000 ms: not within 0 to 999"},
-		{50, 7, billing.Rounding{}, "fee precision 7: not within 0 to 6 decimals"},
-		{50, -1, billing.Rounding{}, "fee precision -1: not within 0 to 6 decimals"},
+		{1000, 6, billing.Rounding{}, "talk time precision 1000 ms must be between 0 and 999"},
+		{50, 7, billing.Rounding{}, "fee precision 7 must be between 0 and 6 decimals"},
+		{50, -1, billing.Rounding{}, "fee precision -1 must be between 0 and 6 decimals"},
 	}
 	for _, tt := range tests {
 		got, err := billing.NewRounding(tt.reserved, tt.decimals, billing.HalfUp)
@@ -209,7 +209,7 @@ func TestNewRounding(t *testing.T) {
 	}
 }
 
-// drawRate draws valid rates, plain and absurd ones.
+// drawRate returns a random valid rate, either ordinary or extreme.
 func drawRate(t *rapid.T) billing.Rate {
 	seconds := func(label string) billing.Seconds {
 		return billing.Seconds(rapid.OneOf(
@@ -220,7 +220,8 @@ func drawRate(t *rapid.T) billing.Rate {
 	money := func(label string) int64 {
 		return rapid.OneOf(
 			rapid.Int64Range(0, 100),
-			rapid.Map(rapid.Int64Range(0, 100), func(n int64) int64 { return n * 500_000 }), // ties
+			// prices that cause ties in rounding
+			rapid.Map(rapid.Int64Range(0, 100), func(n int64) int64 { return n * 500_000 }),
 			rapid.Int64Range(0, 2_000_000_000),
 			rapid.Int64Range(0, int64(billing.MaxAmount)),
 		).Draw(t, label)
@@ -249,8 +250,8 @@ func drawRate(t *rapid.T) billing.Rate {
 	return rate
 }
 
-// exactTalk is 60 times what so many billed seconds cost: each by the price at its
-// beginning.
+// exactTalk returns 60 times the cost of the given number of billed seconds. Each second is charged at the price in
+// effect when it begins.
 func exactTalk(r billing.Rate, billed int64) decimal.Decimal {
 	price, from, sum := r.Price, int64(0), decimal.Zero
 	add := func(to int64) {
@@ -258,7 +259,7 @@ func exactTalk(r billing.Rate, billed int64) decimal.Decimal {
 		from = to
 	}
 	for _, c := range r.Changes {
-		at := c.After.Milliseconds() / 1000 // after the answer, as billed seconds are after the free ones
+		at := c.After.Milliseconds() / 1000 // seconds since the answer; the free seconds are subtracted below
 		if c.After%time.Second > 0 {
 			at++
 		}
@@ -269,7 +270,7 @@ func exactTalk(r billing.Rate, billed int64) decimal.Decimal {
 	return sum
 }
 
-// exactCost computes a cost as the vendor's manual words it, in exact decimals.
+// exactCost computes a cost in exact decimals, following the wording of the VOS3000 manual.
 func exactCost(r billing.Rate, talk time.Duration) decimal.Decimal {
 	threshold := int64(r.Rounding.ThresholdMillis)
 	if threshold == 0 {
@@ -324,7 +325,7 @@ func TestCostIsExact(t *testing.T) {
 	})
 }
 
-// TestAffordsIsExact: Cost(Affords(a)) <= a < Cost(Affords(a) + 1 increment).
+// TestAffordsIsExact checks that Cost(Affords(a)) <= a < Cost(Affords(a) + 1 increment).
 func TestAffordsIsExact(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		rate := drawRate(t)
@@ -333,7 +334,7 @@ func TestAffordsIsExact(t *testing.T) {
 			rapid.Int64Range(0, 1_000_000_000),
 			rapid.Int64Range(0, int64(billing.MaxAmount)-1),
 		).Draw(t, "amount"))
-		// What some time costs, and a little less, are the interesting amounts.
+		// The interesting amounts are the exact cost of some duration, and amounts just below that cost.
 		if rapid.Bool().Draw(t, "at a step") {
 			talk := time.Duration(rapid.IntRange(0, 7200).Draw(t, "talk")) * time.Second
 			a = min(rate.Cost(talk), billing.MaxAmount-1)
@@ -364,8 +365,8 @@ func checkAffords(t *rapid.T, rate billing.Rate, a billing.Amount) {
 	}
 }
 
-// TestCostNeverFalls: what Affords rests on, and what has been paid with an
-// increment.
+// TestCostNeverFalls checks that a longer call never costs less, which Affords relies on. It also checks that the cost
+// stays the same until the end of a billing increment.
 func TestCostNeverFalls(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		rate := drawRate(t)

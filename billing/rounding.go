@@ -5,21 +5,22 @@ import (
 	"time"
 )
 
-// Rounding says how talk time and fees are rounded. The zero value is the
-// documented default: 50 ms, six decimals, half up.
+// Rounding says how talk time and fees are rounded. The zero value selects the defaults. Talk time is then rounded up
+// to a whole second if its fraction is 50 ms or more, and rounded down otherwise. Fees are rounded half up to six
+// decimals.
 type Rounding struct {
 	// ThresholdMillis is the fraction of a second, in milliseconds, at which talk time is rounded up to the next
 	// second. The range is 1 to 999, and 0 selects the default of 50. With the default, 21.049 s is rounded to 21 s and
 	// 21.050 s to 22 s.
 	ThresholdMillis uint16
-	// Drop is how many of an Amount's six decimals are rounded off a fee: 0 keeps all six, 2 leaves four, and 6 leaves
-	// whole units.
+	// Drop is the number of decimals that rounding removes from a six-decimal fee. For example, 0 keeps all six
+	// decimals, 2 keeps four, and 6 rounds to whole currency units.
 	Drop uint8
 	// Mode selects the direction in which fees are rounded.
 	Mode RoundingMode
 }
 
-// RoundingMode is one way to round a fee, which is never negative.
+// RoundingMode is a method of rounding a fee. Fees are never negative.
 type RoundingMode uint8
 
 // The rounding modes. Validate rejects any other value; calculations treat an unknown mode as HalfUp.
@@ -27,7 +28,7 @@ const (
 	HalfUp   RoundingMode = iota // to the nearest value; ties round up
 	Up                           // always up
 	Down                         // always down
-	HalfEven                     // to the nearest, a tie to the even neighbour
+	HalfEven                     // to the nearest value; ties round to the even value
 )
 
 // modeNames returns the names of the rounding modes, indexed by mode.
@@ -52,10 +53,10 @@ func (m *RoundingMode) UnmarshalText(text []byte) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("rounding mode %q: not one of %q", text, modeNames())
+	return fmt.Errorf("unknown rounding mode %q: use one of %q", text, modeNames())
 }
 
-// defaultThresholdMillis is VOS3000's default.
+// defaultThresholdMillis is the default threshold for rounding talk time up to a second. VOS3000 has the same default.
 const defaultThresholdMillis = 50
 
 // NewRounding returns a Rounding with the given settings, or an error if a setting is out of range. The argument
@@ -63,10 +64,10 @@ const defaultThresholdMillis = 50
 // counts as a full second. The argument decimals (0 to 6) is the number of decimals that fees keep.
 func NewRounding(thresholdMillis, decimals int64, mode RoundingMode) (Rounding, error) {
 	if thresholdMillis < 0 || thresholdMillis > 999 {
-		return Rounding{}, fmt.Errorf("talk time precision %d ms: not within 0 to 999", thresholdMillis)
+		return Rounding{}, fmt.Errorf("talk time precision %d ms must be between 0 and 999", thresholdMillis)
 	}
 	if decimals < 0 || decimals > amountDecimals {
-		return Rounding{}, fmt.Errorf("fee precision %d: not within 0 to %d decimals", decimals, amountDecimals)
+		return Rounding{}, fmt.Errorf("fee precision %d must be between 0 and %d decimals", decimals, amountDecimals)
 	}
 	r := Rounding{ThresholdMillis: uint16(max(thresholdMillis, 1)), Drop: uint8(amountDecimals - decimals), Mode: mode}
 	return r, r.validate()
@@ -78,11 +79,11 @@ func (r Rounding) Decimals() int { return amountDecimals - int(r.drop()) }
 func (r Rounding) validate() error {
 	switch {
 	case r.ThresholdMillis > 999:
-		return fmt.Errorf("talk time precision %d ms: more than 999", r.ThresholdMillis)
+		return fmt.Errorf("talk time precision %d ms must be between 0 and 999", r.ThresholdMillis)
 	case r.Drop > amountDecimals:
-		return fmt.Errorf("fee precision: %d decimals dropped of %d", r.Drop, amountDecimals)
+		return fmt.Errorf("invalid fee precision: cannot drop %d of %d decimals", r.Drop, amountDecimals)
 	case r.Mode > HalfEven:
-		return fmt.Errorf("rounding mode %s: unknown", r.Mode)
+		return fmt.Errorf("unknown rounding mode %s", r.Mode)
 	}
 	return nil
 }
@@ -90,8 +91,8 @@ func (r Rounding) validate() error {
 // unit returns the step to which fees are rounded, in 60ths of a billionth of a currency unit.
 func (r Rounding) unit() uint64 { return 60 * 1000 * r.step() }
 
-// kept returns the largest remainder for which a fee of n rounding steps plus that remainder is rounded down to n
-// steps. The result is less than r.unit().
+// kept returns the rounding threshold for a fee that consists of n whole rounding steps plus a remainder. The fee is
+// rounded down if the remainder is at most this threshold, and up otherwise. The threshold is less than one step.
 func (r Rounding) kept(n uint64) uint64 {
 	unit := r.unit() // even, so half of it is exact
 	switch r.Mode {

@@ -8,8 +8,8 @@ import (
 // Par is the number 1 as a [Price]: the exchange rate of a currency to itself.
 const Par Price = 1_000_000_000
 
-// Scale returns v × by / per, rounded half away from zero. It is false when by is negative,
-// per is not positive, or the result is out of range.
+// Scale multiplies v by the second argument, divides by the third, and rounds half away from zero. It reports false if
+// the multiplier is negative, the divisor is not positive, or the result is out of range.
 func Scale[T Amount | Price](v T, by, per Price) (T, bool) {
 	if by < 0 || per <= 0 {
 		return 0, false

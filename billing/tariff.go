@@ -41,9 +41,9 @@ type Tariff struct {
 	rows  int
 }
 
-// node is one node of the tree, 16 bytes.
+// node is one node of the prefix tree in which rates are looked up. It takes 16 bytes.
 type node struct {
-	shape uint64 // children, value flag, label; see the constants
+	shape uint64 // child bitmap, hasValue flag and label, packed as the constants below describe
 	first uint32 // index of the first child
 	value uint32 // value of the prefix that ends here, if hasValue is set
 }
@@ -58,7 +58,7 @@ const (
 	digitBits  = 4
 	digitMask  = 1<<digitBits - 1
 	maxLabel   = (64 - labelAt) / digitBits
-	noDigit    = digitMask // what digit returns for other characters
+	noDigit    = digitMask // the result of the function digit for a character that is not 0-9, * or #
 	childrenOf = 1<<alphabet - 1
 )
 
@@ -81,8 +81,8 @@ func BuildTariff(rows []Row) (*Tariff, error) {
 	return BuildTariffOf(len(rows), func(i int) Row { return rows[i] }, nil)
 }
 
-// BuildTariffOf is like [BuildTariff], but gets its n rows from the function row. If pause is not nil, it is called
-// about once every thousand rows.
+// BuildTariffOf builds a tariff from n rows, which it reads through a callback instead of from a slice. The optional
+// second callback, pause, is called about once every thousand rows. See [BuildTariff] for the details.
 func BuildTariffOf(n int, row func(int) Row, pause func()) (*Tariff, error) {
 	b := treeBuilder{row: row, pause: pause}
 	for i := range n {
@@ -106,23 +106,23 @@ func BuildTariffOf(n int, row func(int) Row, pause func()) (*Tariff, error) {
 func rowFault(row func(int) Row, i int) string {
 	prefix := row(i).Prefix
 	if len(prefix) > MaxPrefix {
-		return fmt.Sprintf("%d characters, at most %d", len(prefix), MaxPrefix)
+		return fmt.Sprintf("too long: %d characters, but the limit is %d", len(prefix), MaxPrefix)
 	}
 	for j, c := range prefix {
 		if c >= utf8.RuneSelf || digit(byte(c)) == noDigit {
-			return fmt.Sprintf("character %d is %q, not one of 0-9 * #", j+1, c)
+			return fmt.Sprintf("character %d is %q, but only 0-9, * and # are allowed", j+1, c)
 		}
 	}
 	if i == 0 || row(i-1).Prefix < prefix {
 		return ""
 	}
 	if row(i-1).Prefix == prefix {
-		return "the same prefix as the row before"
+		return "the previous row has the same prefix"
 	}
-	return fmt.Sprintf("out of order behind %q", row(i-1).Prefix)
+	return fmt.Sprintf("not sorted: must come before %q", row(i-1).Prefix)
 }
 
-// treeBuilder appends nodes for sorted, valid rows.
+// treeBuilder builds the prefix tree of a tariff. The rows must be sorted and valid.
 type treeBuilder struct {
 	row   func(int) Row
 	pause func()
@@ -137,8 +137,8 @@ func (b *treeBuilder) step() {
 	}
 }
 
-// resize moves the nodes to a new array with capacity room. It copies them one by one because a bulk copy cannot be
-// preempted, and the garbage collector would stall the whole program until the copy ends.
+// resize moves the tree's nodes to a new array with the given capacity. It copies the nodes one by one, because a bulk
+// copy cannot be preempted and the garbage collector would stall the whole program until the copy ends.
 func (b *treeBuilder) resize(room int) {
 	nodes := make([]node, len(b.nodes), room)
 	for i, n := range b.nodes {
@@ -205,14 +205,14 @@ func (t *Tariff) Lookup(number string) (value uint32, prefixLen int, ok bool) {
 // Search holds the state of the lookup of one number in one tariff. The zero Search finds nothing.
 type Search struct {
 	tariff *Tariff
-	next   *node // nil: the search is over
+	next   *node // next tree node to visit; nil when the search has finished
 	value  uint32
-	pos    uint8 // digits that have been looked at
+	pos    uint8 // number of digits examined so far
 	length uint8 // length of the longest matching prefix so far
 	found  bool
 }
 
-// Search returns a search for [LookupAll].
+// Search prepares a lookup in this tariff, to be run by [LookupAll].
 func (t *Tariff) Search() Search {
 	if len(t.nodes) == 0 {
 		return Search{}
@@ -220,14 +220,14 @@ func (t *Tariff) Search() Search {
 	return Search{tariff: t, next: &t.nodes[0]}
 }
 
-// Result returns what [Tariff.Lookup] would have returned.
+// Result returns the outcome of a finished search, in the same form as [Tariff.Lookup].
 func (s *Search) Result() (value uint32, prefixLen int, ok bool) {
 	return s.value, int(s.length), s.found
 }
 
-// Depth returns how many leading digits of the number determined the result. All numbers that begin with these digits
-// have the same result. If appending digits to the number could change the result, the depth exceeds the number's
-// length.
+// Depth returns how many leading digits of the phone number decided the result of the prefix search. Every number that
+// begins with these digits gets the same result. If more digits could still change the result, Depth is greater than
+// the length of the number.
 func (s *Search) Depth() int { return int(s.pos) }
 
 // LookupAll looks up one number in many tariffs. A lookup spends most of its time waiting for main memory, so the
@@ -253,7 +253,8 @@ func LookupAll(searches []Search, number string) {
 	}
 }
 
-// enter matches the number against the label of node n, and then selects the child for the number's next digit.
+// enter performs one step of a search in the prefix tree. It compares the number with the digits stored in node n, and
+// then selects the child node for the number's next digit.
 func (s *Search) enter(n node, number string) {
 	s.next = nil
 	pos, label := int(s.pos), n.shape>>labelAt

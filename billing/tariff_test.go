@@ -78,11 +78,11 @@ func TestTariffRefusesRows(t *testing.T) {
 		row  int
 		text string
 	}{
-		{"letter", []billing.Row{{Prefix: "1"}, {Prefix: "12a"}}, 1, `row 1, prefix "12a": character 3 is 'a', not one of 0-9 * #`},
-		{"plus", []billing.Row{{Prefix: "+49"}}, 0, `row 0, prefix "+49": character 1 is '+', not one of 0-9 * #`},
-		{"twice", []billing.Row{{Prefix: "49"}, {Prefix: "49"}}, 1, `row 1, prefix "49": the same prefix as the row before`},
-		{"order", []billing.Row{{Prefix: "5"}, {Prefix: "49"}}, 1, `row 1, prefix "49": out of order behind "5"`},
-		{"length", []billing.Row{{Prefix: strings.Repeat("1", 33)}}, 0, `row 0, prefix "` + strings.Repeat("1", 33) + `": 33 characters, at most 32`},
+		{"letter", []billing.Row{{Prefix: "1"}, {Prefix: "12a"}}, 1, `row 1, prefix "12a": character 3 is 'a', but only 0-9, * and # are allowed`},
+		{"plus", []billing.Row{{Prefix: "+49"}}, 0, `row 0, prefix "+49": character 1 is '+', but only 0-9, * and # are allowed`},
+		{"twice", []billing.Row{{Prefix: "49"}, {Prefix: "49"}}, 1, `row 1, prefix "49": the previous row has the same prefix`},
+		{"order", []billing.Row{{Prefix: "5"}, {Prefix: "49"}}, 1, `row 1, prefix "49": not sorted: must come before "5"`},
+		{"length", []billing.Row{{Prefix: strings.Repeat("1", 33)}}, 0, `row 0, prefix "` + strings.Repeat("1", 33) + `": too long: 33 characters, but the limit is 32`},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -95,11 +95,10 @@ func TestTariffRefusesRows(t *testing.T) {
 	}
 }
 
-// TestTariffIsLongestPrefix compares with a search through all rows.
+// TestTariffIsLongestPrefix compares lookups with a linear search through all rows.
 func TestTariffIsLongestPrefix(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		// Few characters and long texts make prefixes of prefixes, long
-		// labels and wide nodes likely.
+		// Long strings over a small alphabet make nested prefixes, long labels and nodes with many children likely.
 		text := rapid.OneOf(
 			rapid.StringMatching(`[0-9*#]{0,4}`),
 			rapid.StringMatching(`[1#]{0,32}`),
@@ -121,7 +120,7 @@ func TestTariffIsLongestPrefix(t *testing.T) {
 		numbers := append(slices.Clone(prefixes), rapid.SliceOfN(text, 1, 20).Draw(t, "numbers")...)
 		for _, number := range numbers {
 			var want []billing.Row
-			for _, row := range slices.Backward(rows) { // longer ones sort behind their prefixes
+			for _, row := range slices.Backward(rows) { // search backwards, because a row sorts after its own prefixes
 				if strings.HasPrefix(number, row.Prefix) {
 					want = append(want, row)
 				}
@@ -135,7 +134,7 @@ func TestTariffIsLongestPrefix(t *testing.T) {
 	})
 }
 
-// checkDepth verifies that LookupAll finds what Lookup finds for all numbers that begin alike.
+// checkDepth verifies that the result of LookupAll holds for all numbers that share the first Depth digits.
 func checkDepth(t *rapid.T, tariff *billing.Tariff, number string, others []string) {
 	searches := []billing.Search{tariff.Search()}
 	billing.LookupAll(searches, number)
@@ -148,12 +147,12 @@ func checkDepth(t *rapid.T, tariff *billing.Tariff, number string, others []stri
 	}
 }
 
-// worldRows returns n distinct rows with the shape of a carrier's A-Z list: 5
-// to 9 digits long, long ones below short ones.
+// worldRows returns n distinct rows that resemble a carrier's A-Z rate deck. The prefixes have 5 to 9 digits, and long
+// prefixes extend short ones.
 func worldRows(n int) []billing.Row {
 	rng := rand.New(rand.NewPCG(1, 2))
-	// Integers sort faster than strings. Filled up with zeros to nine digits,
-	// with the length behind them, they have the order of the prefixes.
+	// Integers sort faster than strings. A prefix that is padded with zeros to nine digits and followed by its length
+	// sorts in the same order as the string.
 	keys := make([]uint64, 0, n)
 	for len(keys) < n {
 		for range n - len(keys) {
@@ -197,8 +196,8 @@ func randomNumbers(n int) []string {
 	return numbers
 }
 
-// TestTariffMemory holds a million prefixes to 64 MB, even when all are of the
-// full length and share no more than a million of them must.
+// TestTariffMemory checks that a million prefixes take at most 64 MB, even if all have the maximum length and share as
+// few digits as possible.
 func TestTariffMemory(t *testing.T) {
 	const count, limit = 1_000_000, 64_000_000
 	rng := rand.New(rand.NewPCG(5, 6))
@@ -219,7 +218,7 @@ func TestTariffMemory(t *testing.T) {
 	runtime.KeepAlive(rows)
 }
 
-// heap returns the bytes that are in use.
+// heap returns the number of bytes in use on the heap.
 func heap() int64 {
 	runtime.GC()
 	var m runtime.MemStats

@@ -15,16 +15,18 @@ import (
 	"tandem/fsm/table"
 )
 
-// step lets one random thing happen.
+// step performs one random action.
 func (a *alone) step() {
 	switch n := a.dice.IntN(100); {
+	case n < 4:
+		oneOf(a, a.referStep, a.menuStep, a.forwardStep, a.voicemailStep)()
 	case n < 58:
 		a.callStep()
 	case n < 83:
 		a.adminStep()
 	case n < 89:
 		a.memberStep()
-	case n < 94 && len(a.sent) > 0: // a retry, or a duplicate on its way for long
+	case n < 94 && len(a.sent) > 0: // a retry, or a long-delayed duplicate
 		a.commit(a.sent[a.dice.IntN(len(a.sent))])
 	case n < 97:
 		a.passTime()
@@ -35,7 +37,7 @@ func (a *alone) step() {
 
 func oneOf[T any](a *alone, of ...T) T { return of[a.dice.IntN(len(of))] }
 
-// passTime lets seconds pass, or sometimes so long that prices, periods and months change.
+// passTime advances the time by seconds, or sometimes far enough for prices, periods and months to change.
 func (a *alone) passTime() {
 	const day = 24 * time.Hour
 	most := oneOf(a, 20*time.Second, 20*time.Second, 20*time.Second, 20*time.Second, 5*time.Minute, day, 2*day, 40*day)
@@ -61,9 +63,15 @@ func (a *alone) adminStep() {
 	}
 }
 
-// reportStep sends what nodes report about their surroundings.
+// reportStep sends one of the reports that nodes make about their environment.
 func (a *alone) reportStep() {
-	switch a.dice.IntN(2) {
+	switch a.dice.IntN(3) {
+	case 2:
+		source, _ := core.ParseIP(oneOf(a, "10.0.3.1", "10.0.3.2", "10.0.2.1"))
+		a.do(&directory.BindGateway{
+			User: oneOf(a, "gw1", "gw1", "bleu"), Mapping: true, Routing: true, Source: core.Addr{IP: source, Port: 1719}, Port: 1720,
+			Action: oneOf(a, directory.Bind, directory.Bind, directory.Renew, directory.Unbind), For: time.Minute,
+		})
 	case 0:
 		a.do(&calls.Beat{Silent: a.calls[max(0, len(a.calls)-a.dice.IntN(3)):], Unreachable: oneOf(a, nil, []string{"main"})})
 	default:
@@ -78,8 +86,7 @@ func (a *alone) live() []calls.Call {
 	return a.state.Calls.List(calls.CallFilter{}, core.CallID{}, table.MaxPage)
 }
 
-// someCall draws a call and the epoch that its sender believes in: sometimes an
-// old one.
+// someCall picks a random call, and the epoch to send with a command for it. The epoch is sometimes outdated.
 func (a *alone) someCall() (c calls.Call, epoch core.Epoch) {
 	if len(a.calls) == 0 {
 		return c, 0
@@ -98,7 +105,7 @@ func (a *alone) someCall() (c calls.Call, epoch core.Epoch) {
 	return c, epoch
 }
 
-// callStep lets something happen in a call.
+// callStep applies a random event to a call.
 func (a *alone) callStep() {
 	node := nodesAlone[a.dice.IntN(len(nodesAlone))]
 	c, epoch := a.someCall()
@@ -142,7 +149,7 @@ func (a *alone) serving() core.NodeID {
 	return oneOf(a, up...).Node
 }
 
-// startCall begins a call of a customer's gateway or of a phone.
+// startCall starts a call from a customer's gateway or from a phone.
 func (a *alone) startCall(node core.NodeID) {
 	customer, n := a.dice.IntN(workload.Customers), a.dice.IntN(100)
 	b := &calls.StartCall{
@@ -165,7 +172,7 @@ func (a *alone) startCall(node core.NodeID) {
 	}
 }
 
-// memberStep lets nodes die, come back, drain, hand over and be replaced.
+// memberStep applies a random membership event: a node dies, returns, drains, hands over or is replaced.
 func (a *alone) memberStep() {
 	node := nodesAlone[a.dice.IntN(len(nodesAlone))]
 	other := nodesAlone[a.dice.IntN(len(nodesAlone))]
@@ -177,12 +184,12 @@ func (a *alone) memberStep() {
 	if m, _ := a.state.Members.Member(other); !m.Up {
 		if a.dice.IntN(4) == 0 && a.do(&members.RemoveMember{Node: other}).Code == core.OK {
 			a.do(&members.AdmitMember{Node: other})
-			delete(a.spot, "10.0.9."+string(other[1:])) // its address begins again with epoch 1
+			delete(a.spot, "10.0.9."+string(other[1:])) // the epoch of its address restarts at 1
 		}
 		a.rise(other)
 		return
 	}
-	switch a.dice.IntN(5) {
+	switch a.dice.IntN(6) {
 	case 0, 1:
 		down := &members.NodeDown{Node: node, Incarnation: a.incarnations[node], Exited: a.dice.IntN(2) == 0}
 		for _, n := range nodesAlone {
@@ -195,6 +202,13 @@ func (a *alone) memberStep() {
 		a.rise(node)
 	case 3:
 		a.from(node, &members.HandOver{IP: "10.0.9." + string(other[1:]), To: nodesAlone[a.dice.IntN(3)]})
+	case 4:
+		voters := a.state.Members.Voters()
+		change := &members.ChangeVoters{Version: voters.Version}
+		if !voters.Changing {
+			change.Node, change.Vote = node, !slices.Contains(voters.Names, node)
+		}
+		a.from(other, change)
 	default:
 		a.do(&members.SetDrain{Node: node, On: a.dice.IntN(2) == 0, By: "ann"})
 	}

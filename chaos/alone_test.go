@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -25,9 +26,8 @@ var (
 	from  = flag.Uint64("from", 1, "the first of them")
 )
 
-// alone is the state machine by itself under random commands: a replica that
-// applies the log, one that is restored from a snapshot now and then, and a model
-// of what they must answer.
+// alone tests the state machine without a cluster, under random commands. It has a replica that applies the log, a
+// second replica that is occasionally restored from a snapshot, and a model of the expected results.
 type alone struct {
 	dice   *rand.Rand
 	admin  *workload.Generator
@@ -38,14 +38,14 @@ type alone struct {
 	at     core.Time
 	found  []string
 
-	incarnations map[core.NodeID]uint64 // incarnations
+	incarnations map[core.NodeID]uint64
 	seqs         map[core.NodeID]uint64
-	sent         []core.Command             // the newest, to be repeated
-	replies      map[core.Origin]fsm.Result // first answers
-	paid         map[string]billing.Amount  // by account, what was acknowledged
-	calls        []core.CallID              // begun
-	spot         map[string]members.Address // last look at each service address
-	cdrs         map[core.CallID]int        // originals
+	sent         []core.Command             // the newest commands, kept for retries
+	replies      map[core.Origin]fsm.Result // the first result of each command
+	paid         map[string]billing.Amount  // acknowledged payments, by account
+	calls        []core.CallID              // calls that were started
+	spot         map[string]members.Address // last observed state of each service address
+	cdrs         map[core.CallID]int        // number of original CDRs of each call
 	final        chaos.Final
 }
 
@@ -53,14 +53,14 @@ func (a *alone) bad(format string, args ...any) {
 	a.found = append(a.found, fmt.Sprintf("index %d: ", a.index)+fmt.Sprintf(format, args...))
 }
 
-// totals counts what the stories of a swarm have achieved.
+// totals accumulates statistics over all seeds of a random test.
 type totals struct {
 	workload.Coverage
-	commands, accepted int // of the workload
+	commands, accepted int // commands of the workload
 	calls, admitted    int
 }
 
-// newAlone begins with three nodes and the records of the workload.
+// newAlone returns a state machine with three nodes and the workload's records.
 func newAlone(seed uint64, counts *totals) *alone {
 	a := &alone{
 		dice: rand.New(rand.NewPCG(seed, 2)), admin: workload.New(seed), counts: counts,
@@ -89,6 +89,7 @@ func (a *alone) rise(n core.NodeID) {
 	ip := "10.0.9." + string(n[1:])
 	a.from(n, &members.NodeUp{
 		Node: n, Incarnation: a.incarnations[n], Level: fsm.Level, Addresses: []members.ServiceAddress{{IP: ip, Public: ip, Move: "bind"}},
+		Voters: nodesAlone,
 	})
 }
 
@@ -112,8 +113,7 @@ func (a *alone) from(n core.NodeID, body core.Body) fsm.Result {
 	return a.commit(cmd)
 }
 
-// commit applies one command on both replicas and holds the answer against the
-// model.
+// commit applies one command to both replicas and compares the result with the model.
 func (a *alone) commit(cmd core.Command) fsm.Result {
 	before, doomed := a.look(cmd.Body), a.doomed(cmd.Body)
 	a.at += core.Time(a.dice.IntN(200_000))
@@ -138,7 +138,7 @@ func (a *alone) commit(cmd core.Command) fsm.Result {
 	return r
 }
 
-// apply puts a command through the encoding and applies it to both replicas.
+// apply encodes and decodes a command, and applies it to both replicas.
 func (a *alone) apply(cmd core.Command) fsm.Result {
 	encoded, err := fsm.AppendCommand(nil, &cmd)
 	if err == nil {
@@ -165,13 +165,12 @@ func (a *alone) inspect() {
 	}
 }
 
-// repeated: a command that comes again gets its first answer or none, and a
-// payment is made once.
+// repeated checks that a repeated command gets its first result or none, and that a payment is booked only once.
 func (a *alone) repeated(cmd core.Command, r fsm.Result) {
 	first, again := a.replies[cmd.Origin]
 	if again && r.Code != core.StaleCommand && !bytes.Equal(fsm.AppendResult(nil, &r), fsm.AppendResult(nil, &first)) {
 		switch cmd.Body.(type) {
-		case *calls.EndCall, *members.NodeUp: // accepted from whoever is down, too
+		case *calls.EndCall, *members.NodeUp: // also accepted from a node that is down
 		default:
 			a.bad("%T came again and got %+v, first it was %+v", cmd.Body, r, first)
 		}
@@ -187,7 +186,7 @@ func (a *alone) repeated(cmd core.Command, r fsm.Result) {
 	}
 }
 
-// look returns the call that a command is about, as it is before.
+// look returns the call that a command refers to, as it is before the command is applied.
 func (a *alone) look(body core.Body) (c calls.Call) {
 	switch b := body.(type) {
 	case *calls.Progress:
@@ -202,24 +201,24 @@ func (a *alone) look(body core.Body) (c calls.Call) {
 	return c
 }
 
-// doomed says whether a command declares a node dead that lives, without proof:
-// nobody has seen its process end, and fewer than a majority fencing vote.
+// doomed reports whether a command declares a live node dead without proof: the node's exit was not observed, and there
+// are fencing votes from fewer than half of the voters.
 func (a *alone) doomed(body core.Body) bool {
 	down, ok := body.(*members.NodeDown)
 	if !ok || down.Exited {
 		return false
 	}
-	from := map[core.NodeID]bool{}
+	from, voters := map[core.NodeID]bool{}, a.state.Members.Voters().Names
 	for _, p := range down.FencingVotes {
-		if m, ok := a.state.Members.Member(p.Node); ok && m.Up && m.Incarnation == p.Incarnation && p.Node != down.Node {
+		if m, ok := a.state.Members.Member(p.Node); ok && m.Up && m.Incarnation == p.Incarnation && p.Node != down.Node && slices.Contains(voters, p.Node) {
 			from[p.Node] = true
 		}
 	}
 	m, ok := a.state.Members.Member(down.Node)
-	return ok && m.Up && m.Incarnation == down.Incarnation && len(from) < 2
+	return ok && m.Up && m.Incarnation == down.Incarnation && 2*len(from) < len(voters)
 }
 
-// fenced: who does not own a call decides nothing about it.
+// fenced checks that a node cannot change a call that it does not own.
 func (a *alone) fenced(cmd core.Command, c calls.Call, r fsm.Result) {
 	var epoch core.Epoch
 	switch b := cmd.Body.(type) {
@@ -241,7 +240,7 @@ func (a *alone) fenced(cmd core.Command, c calls.Call, r fsm.Result) {
 	}
 }
 
-// keep collects records and counts the originals of each call.
+// keep collects CDRs and counts the original CDRs of each call.
 func (a *alone) keep(applied fsm.Applied) {
 	a.final.CDRs = append(a.final.CDRs, applied.CDRs...)
 	a.final.Transfers = append(a.final.Transfers, applied.Transfers...)
@@ -254,7 +253,7 @@ func (a *alone) keep(applied fsm.Applied) {
 	}
 }
 
-// owners: epochs of addresses only grow, and change with the owner.
+// owners checks that the epoch of an address never decreases, and changes whenever the owner changes.
 func (a *alone) owners() {
 	for _, addr := range a.state.Members.Addresses() {
 		old, ok := a.spot[addr.IP]
@@ -266,18 +265,20 @@ func (a *alone) owners() {
 	}
 }
 
-// restore replaces the twin by a copy from a new snapshot.
+// restore replaces the second replica with a copy that is restored from a new snapshot.
 func (a *alone) restore() {
 	if err := a.twin.Restore(); err != nil {
 		a.bad("%v", err)
 	}
 }
 
-// finish ends all calls and gives the books to the checkers.
+// finish ends all calls and passes the ledger and the CDRs to the checkers.
 func (a *alone) finish() []string {
 	for _, n := range nodesAlone {
 		a.rise(n)
 	}
+	a.at = a.at.Add(5 * time.Second)
+	a.do(&fsm.Tick{}) // dials the callbacks that have been requested
 	for _, c := range a.live() {
 		a.from(c.Owner, &calls.EndCall{Call: c.ID, Epoch: c.Epoch, How: calls.EndFact, By: core.ByCaller})
 	}
@@ -296,15 +297,15 @@ func (a *alone) finish() []string {
 	a.restore()
 	a.final.Reading = chaos.Reading{Node: "alone", Index: a.index, Accounts: chaos.Books(a.state)}
 	for _, v := range chaos.Check(chaos.History{Finals: []chaos.Final{a.final}, Limits: chaos.Limits{Emergency: workload.Emergency}}) {
-		if v.Check != "one CDR per call" { // nobody made these calls
+		if v.Check != "one CDR per call" { // the history has no callers for these CDRs
 			a.found = append(a.found, v.String())
 		}
 	}
 	return a.found
 }
 
-// TestAloneSwarm plays a story of random commands with each seed. Together the stories must have every kind of
-// command and every entity accepted, unless they are too few for that.
+// TestAloneSwarm applies a sequence of random commands for each seed. If there are enough seeds, every kind of command
+// and every entity must be accepted at least once.
 func TestAloneSwarm(t *testing.T) {
 	const enough = 60
 	count := uint64(enough)

@@ -1,12 +1,12 @@
-// Package chaos says what can go wrong, what was seen from outside while it did,
-// and what must hold nevertheless: faults and schedules, histories, checkers.
+// Package chaos defines faults and their schedules, the history that outside observers record during a run, and the
+// checkers that verify the product's guarantees against that history.
 //
-// Everything here is a value. The package never kills, cuts or delays anything
-// itself: chaos/sim applies a [Schedule] to a cluster in one process, chaos/live
-// to real ones, and both hand the [History] of the run to [Check].
+// Everything here is a plain value. The package never kills, cuts or delays anything itself. Package chaos/sim applies
+// a [Schedule] to a cluster in one process, and chaos/live applies it to real processes. The [History] of either run is
+// passed to [Check].
 //
 //	plan := chaos.Plan(7, chaos.PlanConfig{Nodes: []string{"n1", "n2", "n3"}})
-//	fmt.Println(plan)              // a fault a line; ParseSchedule reads it back
+//	fmt.Println(plan)              // one fault per line; ParseSchedule reads it back
 //	...
 //	for _, v := range chaos.Check(history) {
 //		t.Error(v)

@@ -13,7 +13,7 @@ import (
 	"tandem/fsm/ledger"
 )
 
-// Violation is a promise that a history shows to be broken.
+// Violation describes a guarantee that was broken in a run.
 type Violation struct {
 	Check string
 	Text  string
@@ -21,19 +21,17 @@ type Violation struct {
 
 func (v Violation) String() string { return v.Check + ": " + v.Text }
 
-// maxViolations bounds what one checker reports: after that many a history has
-// no more to tell.
+// maxViolations is the maximum number of violations that one checker reports in full. It only counts the rest.
 const maxViolations = 20
 
-// Slack is how far a record may be from what was seen on the wire.
+// Tolerances for the difference between a CDR's duration and the duration seen on the wire.
 const (
-	slack          = time.Second      // of a duration
-	slackAnswer    = 4 * time.Second  // more, where the callee's 200 was not seen: ours waits for a commit
-	slackEstimated = 10 * time.Second // more, of a call that was charged to its last proof of life
+	slack          = time.Second      // for every call
+	slackAnswer    = 4 * time.Second  // added if the callee's 200 was not seen, because ours waits for a commit
+	slackEstimated = 10 * time.Second // added for a call that was charged up to its last sign of activity
 )
 
-// checkers are all that Check runs. Each holds on a history by itself and needs
-// no cluster.
+// checkers lists the checkers that Check runs. Each needs only the history, not a running cluster.
 var checkers = []struct {
 	name string
 	run  func(*History, report)
@@ -58,11 +56,10 @@ var checkers = []struct {
 	{"tariffs", checkTariffs},
 }
 
-// report notes what a checker found.
+// report records a violation that a checker has found.
 type report func(format string, args ...any)
 
-// Check holds a history against every promise and returns those that are
-// broken, nothing if all is well.
+// Check runs all checkers on a history and returns the violations, or nil if there are none.
 func Check(h History) []Violation {
 	var found []Violation
 	for _, c := range checkers {
@@ -79,7 +76,7 @@ func Check(h History) []Violation {
 	return found
 }
 
-// readings yields all readings, those of the end included.
+// readings yields all ledger readings of the run, including the final readings.
 func (h *History) readings(yield func(*Reading) bool) {
 	for i := range h.Readings {
 		if !yield(&h.Readings[i]) {
@@ -93,13 +90,13 @@ func (h *History) readings(yield func(*Reading) bool) {
 	}
 }
 
-// where names a reading in a report.
+// where returns the node, log index and time at which the ledger was read, for use in an error message.
 func (r *Reading) where() string {
 	return fmt.Sprintf("%s at index %d, %v", r.Node, r.Index, r.At)
 }
 
-// checkConservation verifies that money is neither made nor lost. Funds sum to zero in each
-// currency at every index, and in the end are what the transfers say.
+// checkConservation verifies that money is neither created nor lost. Funds must sum to zero in each currency at every
+// log index, and the final funds must match the transfers.
 func checkConservation(h *History, bad report) {
 	for r := range h.readings {
 		sums := map[string]billing.Amount{}
@@ -130,8 +127,7 @@ func checkConservation(h *History, bad report) {
 	}
 }
 
-// checkLimits verifies that no account that must not overdraw ever does, reservations
-// included.
+// checkLimits verifies that an account without overdraft is never overdrawn, even when its reservations are counted.
 func checkLimits(h *History, bad report) {
 	for r := range h.readings {
 		for _, a := range r.Accounts {
@@ -143,7 +139,7 @@ func checkLimits(h *History, bad report) {
 	}
 }
 
-// checkReservations verifies that when all calls are over nothing is reserved.
+// checkReservations verifies that no money is reserved after all calls have ended.
 func checkReservations(h *History, bad report) {
 	for _, f := range h.Finals {
 		for _, a := range f.Accounts {
@@ -170,8 +166,8 @@ func checkSequence(h *History, bad report) {
 	}
 }
 
-// originals returns the CDRs of a node by the customer's Call-ID. Amendments are
-// left out, and refusals that a node made by itself, which have no Call-ID.
+// originals returns a node's CDRs by the customer's Call-ID. It omits amendments, external charges, and calls that a
+// node rejected locally, which have no Call-ID.
 func (f *Final) originals() map[string][]calls.CDR {
 	byCall := map[string][]calls.CDR{}
 	for _, c := range f.CDRs {
@@ -182,8 +178,8 @@ func (f *Final) originals() map[string][]calls.CDR {
 	return byCall
 }
 
-// checkCDRs verifies that an answered call has exactly one CDR, which says so; a refused one
-// at most one, which does not; and there is no CDR without a call.
+// checkCDRs verifies that an answered call has exactly one CDR, which records the answer. An unanswered call may have
+// at most one CDR, which must have no charge. Every CDR must belong to a call.
 func checkCDRs(h *History, bad report) {
 	for _, f := range h.Finals {
 		byCall := f.originals()
@@ -197,7 +193,9 @@ func checkCDRs(h *History, bad report) {
 				bad("%s: call %s was answered by %s at %v and has no CDR", f.Node, call.ID, call.Node, call.Answered)
 			case call.Answered != 0 && cdrs[0].Answered == 0:
 				bad("%s: CDR %d says that call %s was not answered", f.Node, cdrs[0].Seq, call.ID)
-			case call.Answered == 0 && len(cdrs) == 1 && cdrs[0].Fee != 0:
+			case call.Answered == 0 && len(cdrs) == 1 && cdrs[0].Fee != 0 && cdrs[0].Reason != core.EndUnacknowledged:
+				// An unanswered call must not be charged. The exception is a call that ended with EndUnacknowledged: a
+				// caller that sends no ACK still pays if it uses a password, TCP or TLS.
 				bad("%s: CDR %d charges %v for call %s, which was not answered", f.Node, cdrs[0].Seq, cdrs[0].Fee, call.ID)
 			}
 		}
@@ -207,8 +205,8 @@ func checkCDRs(h *History, bad report) {
 	}
 }
 
-// checkDurations verifies that a CDR's duration is what the wire saw: from the callee's 200 to
-// the first BYE that reached a node.
+// checkDurations verifies that a CDR's duration matches the time seen on the wire, from the callee's 200 to the first
+// BYE that reached a node.
 func checkDurations(h *History, bad report) {
 	for _, f := range h.Finals {
 		byCall := f.originals()
@@ -218,27 +216,41 @@ func checkDurations(h *History, bad report) {
 			}
 			c := byCall[call.ID][0]
 			least, most := call.Ended-call.Answered-slack, max(call.Ended, call.Released)-h.pickedUp(call)+slack
-			if c.Peer != (core.CallID{}) { // a transfer may have released the caller, and the callee talks on
+			if c.Peer != (core.CallID{}) { // after a transfer, the callee may talk on without the caller
 				most = max(most, h.calleeLeft(call)-h.pickedUp(call)+slack)
 			}
 			if c.Estimated {
 				least, most = 0, most+slackEstimated
 			}
 			if _, late := h.within(call.Answered, max(call.Ended, call.Released), anyWindow); c.EndedBy == core.ByServer && late {
-				least = 0 // voice ends with the money, the BYE waits for the commit
+				least = 0 // media stops when the money runs out, but the BYE waits for the commit
 			}
 			if c.Reason == core.EndTransferred {
 				least = 0 // the CDR ends when the callee is released, and the caller talks on in another call
 			}
-			if c.Duration < least || c.Duration > most {
-				bad("%s: CDR %d of call %s lasts %v, want %v to %v", f.Node, c.Seq, call.ID, c.Duration, least, most)
+			if c.Duration < least || f.shortest(&c) > most {
+				bad("%s: CDR %d of call %s lasts %v, want %v to %v (%v, by %v); the caller saw %+v",
+					f.Node, c.Seq, call.ID, c.Duration, least, most, c.Reason, c.EndedBy, call)
 			}
 		}
 	}
 }
 
-// pickedUp is when the callee's 200 came, at the earliest. The caller's waits for a
-// commit, and if its sender dies before it leaves, for a failover target and a majority.
+// shortest returns the shortest talk time among the CDR c and the CDRs that amend it. An amendment shortens a call when
+// an earlier BYE is committed only after the switch has already ended the call (RULES.md, rule 1).
+func (f *Final) shortest(c *calls.CDR) time.Duration {
+	d := c.Duration
+	for i := range f.CDRs {
+		if f.CDRs[i].Amends == c.Seq {
+			d = min(d, f.CDRs[i].Duration)
+		}
+	}
+	return d
+}
+
+// pickedUp returns the earliest time at which the callee's 200 may have reached the switch. The caller gets its own 200
+// later, because the switch first commits the answer. If the node dies in between, the caller also has to wait for the
+// node failover.
 func (h *History) pickedUp(call Call) time.Duration {
 	at, seen := call.Answered, false
 	for _, l := range h.Legs {
@@ -252,7 +264,8 @@ func (h *History) pickedUp(call Call) time.Duration {
 	return at
 }
 
-// calleeLeft returns when the last leg of a call ended. If its legs are unknown, that is the end of the run.
+// calleeLeft returns when the last leg of a call ended. If the history has no legs for the call, it returns the end of
+// the run.
 func (h *History) calleeLeft(call Call) (at time.Duration) {
 	for _, l := range h.Legs {
 		if l.Callee != "" && l.Callee == call.Callee {
@@ -262,8 +275,8 @@ func (h *History) calleeLeft(call Call) (at time.Duration) {
 	return cmp.Or(at, h.Finals[0].At)
 }
 
-// checkTopUps verifies that an acknowledged payment is there once, a refused one is not, and
-// one in doubt is there once or not at all.
+// checkTopUps verifies that an acknowledged payment is booked exactly once, a rejected payment is not booked, and a
+// payment with an unknown outcome is booked at most once.
 func checkTopUps(h *History, bad report) {
 	for _, f := range h.Finals {
 		payments := map[string][]ledger.Transfer{}

@@ -7,8 +7,8 @@ import (
 	"tandem/fsm/core"
 )
 
-// checkAgreement verifies that all nodes have the same state at the same index, and in the end
-// the same records.
+// checkAgreement verifies that all nodes have the same state at the same index, and end with the same CDRs and
+// transfers.
 func checkAgreement(h *History, bad report) {
 	first := map[uint64]*Reading{}
 	for r := range h.readings {
@@ -37,7 +37,7 @@ func checkAgreement(h *History, bad report) {
 	}
 }
 
-// differ says where two lists of records part.
+// differ describes the first difference between two lists, or returns "" if they are equal.
 func differ[T any](a, b []T) string {
 	for i := range min(len(a), len(b)) {
 		if !reflect.DeepEqual(a[i], b[i]) {

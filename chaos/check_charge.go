@@ -11,10 +11,10 @@ import (
 	"tandem/fsm/ledger"
 )
 
-// flows are what clients and vendors have gained by one record, by their ledger names.
+// flows maps the name of a ledger account to the net amount that the account gained from one CDR.
 type flows map[string]billing.Amount
 
-// flowsOf returns what a CDR says that its call has moved, with taxes and commissions.
+// flowsOf returns the amounts that a call should have moved according to its CDR, including taxes and commissions.
 func flowsOf(c *calls.CDR) flows {
 	f := flows{"client:" + c.Account: -c.Fee - c.Tax(), "vendor:" + c.Vendor: c.Cost + c.CostTax()}
 	for _, h := range c.Agents {
@@ -23,8 +23,8 @@ func flowsOf(c *calls.CDR) flows {
 	return f
 }
 
-// checkCharges verifies that each CDR charges the client and its resellers and pays the vendor once, by
-// its rates; an amendment moves the differences; and nothing else does.
+// checkCharges verifies that each CDR charges the customer and its resellers, and credits the carrier, exactly once and
+// at the CDR's rates. An amendment must move only the differences, and no transfer may refer to a missing CDR.
 func checkCharges(h *History, bad report) {
 	for _, f := range h.Finals {
 		moved, latest := f.movedByCDR(bad), map[uint64]flows{}
@@ -72,9 +72,10 @@ func (f *Final) movedByCDR(bad report) map[uint64]flows {
 	return moved
 }
 
-// checkPrices recomputes each level of a CDR. Talk time beyond the grant is not charged.
+// checkPrices recomputes the charges of a CDR for the customer and for each reseller above it. Only the talk time that
+// the call's reservation covered is charged.
 func checkPrices(node string, c *calls.CDR, emergency bool, bad report) {
-	if c.Answered == 0 && (c.Fee != 0 || c.Cost != 0) {
+	if c.Answered == 0 && (c.Fee != 0 || c.Cost != 0 && c.Unsold == 0) {
 		bad("%s: CDR %d was not answered, its fee is %v and its cost %v", node, c.Seq, c.Fee, c.Cost)
 		return
 	}
@@ -89,22 +90,23 @@ func checkPrices(node string, c *calls.CDR, emergency bool, bad report) {
 			bad("%s: CDR %d has fee %v for %s, reserved were %v", node, c.Seq, fee, account, reserved)
 		}
 	}
-	level(c.Account, c.Fee, c.Cover().Cost(c.Duration), c.Reserved)
+	level(c.Account, c.Fee, c.Cover().Cost(c.Relayed()), c.Reserved)
 	paid := c.Fee
 	for _, h := range c.Agents {
-		if level(h.Account, h.Fee, h.Rate.Cost(c.Duration), h.Reserved); h.Earned != h.Commission.Of(paid) {
+		if level(h.Account, h.Fee, h.Rate.Cost(c.Relayed()), h.Reserved); h.Earned != h.Commission.Of(paid) {
 			bad("%s: CDR %d gives %s a commission of %v, which is not %v %% of %v", node, c.Seq, h.Account, h.Earned, h.Commission, paid)
 		}
 		if h.Commission == 0 {
 			paid = h.Fee
 		}
 	}
-	if cost := c.CostRate.Cost(c.Duration); c.Cost != cost {
+	if cost := c.CostRate.Cost(c.CarrierTime()); c.Cost != cost {
 		bad("%s: CDR %d has cost %v, %v at the vendor's rate cost %v", node, c.Seq, c.Cost, c.Duration, cost)
 	}
 }
 
-// checkBookings verifies that no period of a subscription or a phone is booked twice. The memo names it.
+// checkBookings verifies that no period of a subscription or a phone is booked twice. The transfer's memo identifies
+// the period.
 func checkBookings(h *History, bad report) {
 	for _, f := range h.Finals {
 		seen := map[ledger.Transfer]bool{}

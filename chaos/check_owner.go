@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// checkOwners verifies that a service address has one owner at any time. Nobody sends SIP from
-// an address that is granted to another node, by true time and from the moment on at which
-// some node knew of it for sure; and an epoch never has two owners.
+// checkOwners verifies that a service address has only one owner at a time. An address changes its owner as soon as any
+// node applies the new assignment. From then on, the old owner must not send SIP from the address. Each epoch (the
+// number of an assignment) must have only one owner. All times are true times, not the nodes' clock readings.
 func checkOwners(h *History, bad report) {
 	grants := map[string][]Grant{}
 	for _, g := range h.Grants {
@@ -24,19 +24,23 @@ func checkOwners(h *History, bad report) {
 	for _, s := range h.Speeches {
 		list, ok := grants[s.Addr]
 		if !ok {
-			continue // not an address that moves
+			continue // this address never moves between nodes
 		}
 		i := slices.IndexFunc(list, func(g Grant) bool { return g.At > s.At })
 		if i < 0 {
 			i = len(list)
 		}
 		switch {
-		case i < len(list) && list[i].Node == s.Node && list[i].From <= s.At: // applied a moment ago
+		case i < len(list) && list[i].Node == s.Node && list[i].From <= s.At: // the assignment was applied a moment ago
 		case 0 < i && i < len(list) && list[i].From <= s.At && list[i].Epoch > list[i-1].Epoch+1:
-			// Somebody had it so shortly that nobody saw who: a failover target whose first act was
-			// to send it home.
+			// The test did not record which node owned the address at this time, so accept the message. This happens
+			// when a node takes over an address and immediately returns it to its home node.
 		case i == 0:
 			bad("%v: %s says %q from %s, which nobody had yet", s.At, s.Node, s.What, s.Addr)
+		case s.Bye && slices.ContainsFunc(list[:i], func(g Grant) bool { return g.Node == s.Node }):
+			// A node that no longer owns a call may still forward and answer a BYE that it has received (RULES.md, rule
+			// 1). This check therefore ignores BYEs. If a node sends a BYE of its own, checkSurvival reports a dropped
+			// call.
 		case list[i-1].Node != s.Node:
 			g := list[i-1]
 			bad("%v: %s says %q in call %s from %s, which is %s's since %v (epoch %d)", s.At, s.Node, s.What, s.Call, s.Addr, g.Node, g.At, g.Epoch)
@@ -44,9 +48,9 @@ func checkOwners(h *History, bad report) {
 	}
 }
 
-// checkSurvival verifies that an answered call is never cut and its BYE is answered, whichever
-// node dies, unless there was no majority for longer than money is reserved or a BYE is
-// repeated.
+// checkSurvival verifies that the switch never drops an answered call and always answers its BYE, whichever node dies.
+// Calls are exempt if the cluster lost its majority for so long that their reserved talk time ran out, or that their
+// BYE timed out.
 func checkSurvival(h *History, bad report) {
 	long := func(atLeast time.Duration) func(Window) bool {
 		return func(w Window) bool { return w.Lost && w.To-w.From > atLeast }
@@ -66,12 +70,12 @@ func checkSurvival(h *History, bad report) {
 }
 
 const (
-	reservedAtLeast = 8 * time.Second  // talk time in a reservation at any time (RULES.md, rule 3)
+	reservedAtLeast = 8 * time.Second  // minimum reserved talk time at any moment (RULES.md, rule 3)
 	byeRepeated     = 32 * time.Second // RFC 3261 section 17.1.2.2: Timer F
-	legLinger       = 32 * time.Second // from the caller's end to the callee's
+	legLinger       = 32 * time.Second // how long the callee's leg may outlast the caller's
 )
 
-// checkGaps verifies that nobody is silent for longer than the scenario allows.
+// checkGaps verifies that no call is silent for longer than the scenario allows.
 func checkGaps(h *History, bad report) {
 	if h.Limits.Gap == 0 {
 		return
@@ -84,8 +88,8 @@ func checkGaps(h *History, bad report) {
 	}
 }
 
-// checkLegs verifies that no leg rings or talks when its caller is long gone, and nobody talks
-// to two callees.
+// checkLegs verifies that no carrier leg rings or stays up long after its caller has gone, and that no call is
+// connected to two callees.
 func checkLegs(h *History, bad report) {
 	calls := map[string]Call{}
 	for _, c := range h.Calls {
@@ -122,7 +126,7 @@ func checkLegs(h *History, bad report) {
 	}
 }
 
-// checkLiveness verifies that every call is answered outside the windows of faults.
+// checkLiveness verifies that every call is answered, except during faults and the recovery from them.
 func checkLiveness(h *History, bad report) {
 	if h.Windows == nil {
 		return
@@ -140,12 +144,11 @@ func checkLiveness(h *History, bad report) {
 	}
 }
 
-// silentAtMost is how long a caller may wait for a final status: Timer B, and as
-// long as a takeover lasts.
+// silentAtMost is how long a caller may have to wait for a final status: Timer B plus the time for a takeover.
 const silentAtMost = 40 * time.Second
 
-// minorityAnswers is how soon a node without a majority refuses, and how long
-// after it lost it.
+// minorityAnswers is a time limit for a node that is cut off from the majority of the cluster. The node has this long
+// to notice that it is cut off. From then on, it must reject each new call within the same time.
 const minorityAnswers = time.Second
 
 // checkMinority verifies that running nodes without a majority refuse calls within a second.

@@ -7,60 +7,64 @@ import (
 	"tandem/billing"
 )
 
-// Wish is something that clients switch on and off.
+// Wish says what a test client has requested for a phone number: that it be blocked, or that it be registered.
 type Wish uint8
 
-// The wishes: a caller is blocked, a phone is registered.
+// The changes that a test client can request: blocking a caller, or registering a phone.
 const (
 	Blocked Wish = iota
 	Registered
 )
 
-// Term is the period for which a client has blocked or registered a number, as the client saw
-// it.
+// Term is the period in which a number was blocked or a phone was registered, as observed by the test client that
+// requested it.
 type Term struct {
 	Wish         Wish
 	Number       string
-	Asked, Set   time.Duration // first asked for, and acknowledged; Set 0: never
-	Undo, Lifted time.Duration // the same of its end; 0: never
+	Asked, Set   time.Duration // when first requested, and when acknowledged (0: never)
+	Undo, Lifted time.Duration // when ending the term was first requested, and when acknowledged (0: never)
 }
 
-// Tariff is a version of a rate table that a client activated.
+// Tariff describes the activation of a rate table version by a test client.
 type Tariff struct {
 	Table       string
 	Version     uint64
 	Price       billing.Price
-	Asked, Done time.Duration // first asked for, and acknowledged; Done 0: never
+	Asked, Done time.Duration // when first requested, and when acknowledged (0: never)
 }
 
-// Term records a term when it is over, or in the end.
+// Term records the period during which a number was blocked or a phone was registered. Call it when the period ends, or
+// when the test run ends.
 func (r *Recorder) Term(t Term) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.h.Terms = append(r.h.Terms, t)
 }
 
-// Tariff records an activation when it was acknowledged or given up.
+// Tariff records the activation of a rate table version. Call it when the cluster has acknowledged the activation, or
+// when the request has timed out.
 func (r *Recorder) Tariff(t Tariff) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.h.Tariffs = append(r.h.Tariffs, t)
 }
 
-// spread is how soon all nodes in peace know what was acknowledged.
+// spread is the time within which all nodes of a healthy cluster know of an acknowledged change.
 const spread = time.Second
 
-// refusals are the statuses that calls get for what is set, or is not.
+// refusals holds the SIP status for a call from a blocked caller, and for a call to an unregistered phone.
 var refusals = map[Wish]int{Blocked: 403, Registered: 480}
 
-// holds says whether a term is in force all the time from begin to end, whatever
-// happened meanwhile, and whether it can be at any time of it.
+// holds reports whether the block or registration t was in force between begin and end. The first result is true if t
+// was certainly in force for the whole interval. The second result is true if t may have been in force at some moment.
 func (t *Term) holds(begin, end time.Duration) (surely, perhaps bool) {
 	surely = t.Set != 0 && t.Set < begin && (t.Undo == 0 || end < t.Undo)
 	return surely, t.Asked < end && (t.Lifted == 0 || begin < t.Lifted)
 }
 
-// held is holds of all terms of a number.
+// held reports whether a number was blocked, or a phone was registered, during a time interval. The argument w selects
+// which of the two to check. The first result is true if a single block or registration certainly lasted for the whole
+// interval. The second result is true if one may have been in force at any moment of the interval.
 func (h *History) held(w Wish, number string, begin, end time.Duration) (surely, perhaps bool) {
 	for i := range h.Terms {
 		if t := &h.Terms[i]; t.Wish == w && t.Number == number {
@@ -71,9 +75,11 @@ func (h *History) held(w Wish, number string, begin, end time.Duration) (surely,
 	return surely, perhaps
 }
 
-// checkTerms verifies that a number is refused exactly while it is blocked, and that a phone
-// is reached exactly while it is registered, whatever dies. What goes through the log holds
-// from its acknowledgement on; a refusal may come from a node that has not applied it yet.
+// checkTerms verifies that blocking and registration take effect even when nodes die. A number must be rejected if and
+// only if it is blocked. A phone must be reachable if and only if it is registered.
+//
+// Once a change has been acknowledged, the cluster must not admit any call that the change forbids. The opposite case
+// is tolerated briefly: a node that has not applied the change yet may reject a call that the change allows.
 func checkTerms(h *History, bad report) {
 	known := func(w Wish, number string) bool {
 		return slices.ContainsFunc(h.Terms, func(t Term) bool { return t.Wish == w && t.Number == number })
@@ -98,8 +104,8 @@ func checkTerms(h *History, bad report) {
 	}
 }
 
-// checkTariffs verifies that a call is priced by the version that was in force when it began,
-// by the order in which activations were asked for and acknowledged.
+// checkTariffs verifies that each call is priced by the rate table version that was in force when it began. It derives
+// that version from the times at which activations were requested and acknowledged.
 func checkTariffs(h *History, bad report) {
 	for _, f := range h.Finals {
 		byCall := f.originals()

@@ -14,8 +14,8 @@ import (
 	"tandem/fsm/ledger"
 )
 
-// healthy is a history with nothing wrong: a payment, a call of one minute, a
-// refused call, and two nodes that agree.
+// healthy returns a history without violations: a payment, a one-minute call, a rejected call, and two nodes that
+// agree.
 func healthy() chaos.History {
 	rate := billing.Rate{Price: 60_000_000, First: 1, Next: 1} // 0.06 a minute
 	cost := billing.Rate{Price: 30_000_000, First: 1, Next: 1}
@@ -58,7 +58,7 @@ func healthy() chaos.History {
 			{At: time.Second, Node: "n1", Addr: "10.0.9.1", Call: "call-1", What: "SIP/2.0 100 Trying"},
 			{At: 12 * time.Second, Node: "n2", Addr: "10.0.9.1", Call: "call-1", What: "SIP/2.0 200 OK"},
 			{At: 40 * time.Second, Node: "n1", Addr: "10.0.9.1", Call: "call-1", What: "BYE"},
-			{At: 29998 * time.Millisecond, Node: "n3", Addr: "10.0.9.1"}, // in epoch 3, which nobody has seen
+			{At: 29998 * time.Millisecond, Node: "n3", Addr: "10.0.9.1"}, // in epoch 3, which was never observed
 			{At: 40 * time.Second, Node: "n3", Addr: "10.0.0.3", Call: "call-3", What: "OPTIONS"},
 		},
 		Windows: []chaos.Window{{From: 10 * time.Second, To: 13 * time.Second}},
@@ -90,8 +90,7 @@ func TestHealthyHistory(t *testing.T) {
 	}
 }
 
-// TestCheckersFind plants one fault of each sort and wants the right checker to
-// say so.
+// TestCheckersFind introduces one violation of each kind, and expects the right checker to report it.
 func TestCheckersFind(t *testing.T) {
 	both := func(h *chaos.History, edit func(*chaos.Final)) {
 		for i := range h.Finals {
@@ -197,14 +196,15 @@ func TestCheckersFind(t *testing.T) {
 
 func TestLateBye(t *testing.T) {
 	h := healthy()
-	h.Calls[0].Ended -= 20 * time.Second // and was sent again until somebody answered
+	h.Calls[0].Ended -= 20 * time.Second // the BYE was retransmitted until a node answered
 	h.Calls[0].Released = h.Calls[0].Ended + 21*time.Second
 	if found := chaos.Check(h); found != nil {
 		t.Errorf("%v", found)
 	}
 }
 
-// The callee has answered, and his 200 waits for a majority: he is paid from then on.
+// The callee has answered, but the 200 to the caller waits for a majority. The call's duration counts from the callee's
+// answer.
 func TestLateAnswer(t *testing.T) {
 	h := healthy()
 	h.Calls[0].Answered += 10 * time.Second
@@ -215,7 +215,7 @@ func TestLateAnswer(t *testing.T) {
 
 func TestEstimatedDuration(t *testing.T) {
 	h := healthy()
-	h.Calls[0].Ended += 20 * time.Second // charged to the last proof of life
+	h.Calls[0].Ended += 20 * time.Second // charged up to the last sign of activity
 	for i := range h.Finals {
 		h.Finals[i].CDRs[0].Estimated = true
 	}
@@ -224,7 +224,7 @@ func TestEstimatedDuration(t *testing.T) {
 	}
 }
 
-// Money ends while the log waits for its disk: the record says so, the BYE comes later.
+// The money runs out while the log waits for its disk. The CDR ends at that time, but the BYE is sent later.
 func TestLateCut(t *testing.T) {
 	h := healthy()
 	h.Calls[0].Ended, h.Calls[0].Cut = 70*time.Second, true

@@ -8,55 +8,59 @@ import (
 // Leg is a call as the carrier saw it: one INVITE.
 type Leg struct {
 	ID       string // SIP Call-ID of the carrier's leg
-	Callee   string // called number; empty: the leg cannot be matched with a call
+	Callee   string // called number
 	Began    time.Duration
-	Answered time.Duration // 200 sent; 0: never
-	Ended    time.Duration // BYE, CANCEL or no ACK; 0: it was still there in the end
+	Answered time.Duration // when the 200 was sent; 0: never
+	Ended    time.Duration // time of the BYE, CANCEL or ACK timeout; 0: still up when the run ended
 }
 
-// Speech is one SIP message that a node sent, as a tap on the wire saw it leave.
-// Time is the true one, whatever the node's clocks say.
+// Speech is one SIP message that a node sent, as captured on the network. The field At is measured by the test, so a
+// wrong clock on the node does not affect it.
 type Speech struct {
 	At   time.Duration
 	Node string
-	Addr string // service address that it came from
+	Addr string // service address from which the message was sent
 	Call string // Call-ID
 	What string // start line
+	Bye  bool   // the message is a BYE or the 200 to a BYE
 }
 
-// Grant is an owner of a service address: the first node applied it after From,
-// and not after At.
+// Grant records that a service address was assigned to a node. The exact time of the assignment is unknown, but it lies
+// between Grant.From and Grant.At.
 type Grant struct {
 	From    time.Duration
 	At      time.Duration
 	Subject string // service address
-	Node    string // empty: nobody's
+	Node    string // empty if the address has no owner
 	Epoch   uint64
 }
 
-// Window is a time in which less may be promised than in peace: a fault and
-// what the cluster is given to recover from it.
+// Window is a period in which some guarantees are relaxed. It covers a fault and the time allowed for recovery.
 type Window struct {
 	From, To time.Duration
-	// Lost says that no majority can meet in it: nobody may grant anything.
+	// Lost is true if no majority of the nodes can communicate, so that nothing may be committed.
 	Lost bool
-	// Alive says that all nodes run in it, so that each must say what is wrong.
+	// Alive is true if all nodes are running during this period. In that case every call must get a response, even if
+	// it is a rejection.
 	Alive bool
 }
 
-// Limits are goals that a scenario sets; what is zero is not checked.
+// Limits are the goals that a scenario sets. A zero field is not checked.
 type Limits struct {
-	Gap      time.Duration // silence in any call that voice was sent in
-	Refusals []int         // statuses that callers get in peace, too
-	Cuts     bool          // calls may be ended by the switch: their money runs out
-	// Emergency is a number that is called even without money. Such a call pays what it could reserve.
+	Gap      time.Duration // longest allowed silence in a call with voice
+	Refusals []int         // statuses that callers may get even without a fault
+	Cuts     bool          // the switch may end calls, because their money runs out
+	// Emergency is a number that can be called even without money. The charge for such a call is capped at the amount
+	// that could be reserved for it.
 	Emergency string
 }
 
-// refusedInPeace says whether a status is one of the expected ones.
+// refusedInPeace reports whether the scenario allows calls to be rejected with the given SIP status even when no fault
+// is active.
 func (l *Limits) refusedInPeace(status int) bool { return slices.Contains(l.Refusals, status) }
 
-// within returns the first window that touches a span of time and fits.
+// within returns the first time window in the test's history that overlaps the given period and that the callback
+// accepts.
 func (h *History) within(from, to time.Duration, fits func(Window) bool) (Window, bool) {
 	for _, w := range h.Windows {
 		if w.From <= to && from <= w.To && fits(w) {
@@ -68,21 +72,21 @@ func (h *History) within(from, to time.Duration, fits func(Window) bool) (Window
 
 func anyWindow(Window) bool { return true }
 
-// Leg records a leg when it is over, or in the end.
+// Leg adds a call leg to the history of the test run. It is called when the leg ends or the run ends.
 func (r *Recorder) Leg(l Leg) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.h.Legs = append(r.h.Legs, l)
 }
 
-// Speech records a message on the wire.
+// Speech adds a sent network message to the history of the test run.
 func (r *Recorder) Speech(s Speech) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.h.Speeches = append(r.h.Speeches, s)
 }
 
-// Grant records a change of owner, as of the first node that has applied it.
+// Grant records a change of a service address's owner, at the time when the first node applied it.
 func (r *Recorder) Grant(g Grant) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -97,7 +101,8 @@ func (r *Recorder) Grant(g Grant) {
 	r.h.Grants = append(r.h.Grants, g)
 }
 
-// Promise sets the windows of the run and its limits.
+// Promise tells the recorder the pass criteria of a test run: the limits that the run must meet, and the periods in
+// which the cluster's guarantees are relaxed.
 func (r *Recorder) Promise(windows []Window, limits Limits) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

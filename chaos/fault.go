@@ -10,54 +10,52 @@ import (
 	"time"
 )
 
-// Kind is a way to fail.
+// Kind is a kind of fault.
 type Kind string
 
-// The kinds of fault. Those that have a duration end after Fault.For; without
-// one they last to the end of the run.
+// The kinds of fault. A fault that has a duration ends after Fault.For. If For is zero, it lasts to the end of the run.
 const (
 	Kill      Kind = "kill"      // SIGKILL; started again after For
-	Restart   Kind = "restart"   // stopped in good order and started again after For
-	Power     Kind = "power"     // kill, and the disk loses what was not synced
-	Vanish    Kind = "vanish"    // the machine falls silent; started again after For
+	Restart   Kind = "restart"   // stopped gracefully and started again after For
+	Power     Kind = "power"     // killed, and the disk loses unsynced writes
+	Vanish    Kind = "vanish"    // the machine stops responding; started again after For
 	Pause     Kind = "pause"     // SIGSTOP, and SIGCONT after For
-	Suspend   Kind = "suspend"   // the machine sleeps and then goes on where it was
-	Partition Kind = "partition" // between groups: n1|n2,n3; a node in two of them is a bridge
-	Cut       Kind = "cut"       // one way: n1>n2
-	Loss      Kind = "loss"      // chance for packets from and to the nodes
-	Dup       Kind = "dup"       // chance for datagrams to arrive twice
-	Reorder   Kind = "reorder"   // chance for datagrams to be overtaken
-	Delay     Kind = "delay"     // added to each packet from and to the nodes
-	SlowDisk  Kind = "slowdisk"  // each write to the log takes so long
+	Suspend   Kind = "suspend"   // the machine is suspended, and resumes after For
+	Partition Kind = "partition" // between groups, as in n1|n2,n3; a node in two groups reaches both
+	Cut       Kind = "cut"       // blocks one direction, as in n1>n2
+	Loss      Kind = "loss"      // probability of losing packets from and to the nodes
+	Dup       Kind = "dup"       // probability that a datagram arrives twice
+	Reorder   Kind = "reorder"   // probability that a datagram arrives out of order
+	Delay     Kind = "delay"     // delays each packet from and to the nodes
+	SlowDisk  Kind = "slowdisk"  // each write to the log is delayed by Size
 	HangDisk  Kind = "hangdisk"  // writes do not return until For is over
 	FailDisk  Kind = "faildisk"  // the next write to the log fails
-	FullDisk  Kind = "fulldisk"  // there is no room for anything new
-	LieDisk   Kind = "liedisk"   // what is written is lost when the power fails, which it does in the end
-	Corrupt   Kind = "corrupt"   // killed; a byte of the log is another one when it starts again
+	FullDisk  Kind = "fulldisk"  // writes fail for lack of space
+	LieDisk   Kind = "liedisk"   // fsync does nothing, and a power cut after For loses the writes
+	Corrupt   Kind = "corrupt"   // killed, and restarted with a damaged byte in its log
 	Transfer  Kind = "transfer"  // leadership is handed over
 	Remove    Kind = "remove"    // taken out of the cluster; comes back as a new member after For
-	Clock     Kind = "clock"     // the wall clock is off by so much
-	Drift     Kind = "drift"     // the boot clock gains so much in each second
+	Clock     Kind = "clock"     // the wall clock is off by Size
+	Drift     Kind = "drift"     // the boot clock gains Size per second
 )
 
-// The names that a target may use instead of a node's: who that is is decided
-// when the fault strikes.
+// Roles that a target may use instead of a node's name. A role is resolved when the fault is injected.
 const (
 	Leader   = "leader"
-	Follower = "follower" // the first of them
+	Follower = "follower" // the first running node that is not the leader
 	All      = "all"
 )
 
-// shape is the form in which faults of a kind are written.
+// shape describes the syntax of one kind of fault.
 type shape struct {
-	chance bool // has an amount between 0 and 1
-	size   bool // has an amount of time
-	groups bool // target: two groups or more
-	way    bool // target: one node > another
+	chance bool // takes a probability between 0 and 1
+	size   bool // takes an amount of time
+	groups bool // the target is two or more groups, such as n1|n2,n3
+	way    bool // the target is a direction, such as n1>n2
 	sudden bool // has no duration
 }
 
-// shapes lists all kinds.
+// shapes lists every kind of fault and the parameters that it takes.
 var shapes = map[Kind]shape{
 	Kill: {}, Restart: {}, Power: {}, Vanish: {}, Pause: {}, Suspend: {}, HangDisk: {},
 	FullDisk: {}, LieDisk: {}, Corrupt: {}, Remove: {},
@@ -68,18 +66,18 @@ var shapes = map[Kind]shape{
 	FailDisk: {sudden: true}, Transfer: {sudden: true},
 }
 
-// Fault is one thing that goes wrong.
+// Fault is one failure to inject.
 type Fault struct {
-	At     time.Duration // after the start of the run
+	At     time.Duration // time since the start of the run
 	Kind   Kind
-	Groups [][]string    // whom it hits: one group; for Partition two or more; for Cut the source and the destination
-	Chance float64       // Loss, Dup, Reorder
-	Size   time.Duration // Delay, SlowDisk, Clock
+	Groups [][]string    // targets: one group; two or more for Partition; source and destination for Cut
+	Chance float64       // used by Loss, Dup and Reorder
+	Size   time.Duration // used by Delay, SlowDisk and Clock
 	For    time.Duration // 0: to the end of the run
 }
 
-// Between says whether the fault lies on the way from one node to another. Groups must have
-// names, not roles. A node in two groups of a partition is a bridge: it still reaches both.
+// Between reports whether the fault affects traffic from one node to another. The fault's Groups must list nodes by
+// name, not by role. If a network partition lists a node in two groups, the node can reach both groups.
 func (f Fault) Between(from, to string) bool {
 	if from == to {
 		return false
@@ -105,10 +103,10 @@ func (f Fault) Between(from, to string) bool {
 	return false
 }
 
-// ErrFault is wrapped by every error about the text of a fault.
+// ErrFault is wrapped by every error from parsing a fault.
 var ErrFault = errors.New("not a fault")
 
-// name is a node's name or a role.
+// name matches a valid fault target: a node name, or a role such as "leader".
 var name = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]*$`)
 
 // String writes the fault as ParseFault reads it, such as
@@ -140,8 +138,8 @@ func (f Fault) String() string {
 	return strings.Join(words, " ")
 }
 
-// ParseFault reads one fault: time, kind, target, amount if the kind has one,
-// and how long.
+// ParseFault parses one fault. The text has the time, the kind, the target, an amount if the kind takes one, and an
+// optional duration, such as "30s loss all 0.05 for 20s".
 func ParseFault(text string) (Fault, error) {
 	f, err := parseFault(strings.Fields(text))
 	if err != nil {
@@ -173,7 +171,7 @@ func parseFault(words []string) (f Fault, err error) {
 		if s.chance {
 			f.Chance, err = chance(words[0])
 		} else {
-			f.Size, err = time.ParseDuration(words[0]) // a clock may be slow
+			f.Size, err = time.ParseDuration(words[0]) // may be negative, for a slow clock
 		}
 		if err != nil {
 			return f, err
@@ -190,7 +188,7 @@ func parseFault(words []string) (f Fault, err error) {
 	return f, err
 }
 
-// target reads whom a fault hits.
+// target parses the nodes that a fault affects.
 func target(word string, s shape) ([][]string, error) {
 	separator := "|"
 	if s.way {
@@ -226,7 +224,7 @@ func duration(word string) (time.Duration, error) {
 func chance(word string) (float64, error) {
 	c, err := strconv.ParseFloat(word, 64)
 	if err != nil || !(c > 0 && c <= 1) {
-		return 0, fmt.Errorf("%s is no chance between 0 and 1", word)
+		return 0, fmt.Errorf("%s is not a probability between 0 and 1", word)
 	}
 	return c, nil
 }

@@ -10,18 +10,18 @@ import (
 	"tandem/fsm/ledger"
 )
 
-// Outcome is what a client knows of an operation.
+// Outcome is the result of an operation, as far as the client knows.
 type Outcome uint8
 
-// The outcomes. What was not answered may have happened or not.
+// The outcomes. An operation without a response is Unknown: it may or may not have taken effect.
 const (
 	Unknown Outcome = iota
 	Done
 	Refused
 )
 
-// History is what was seen from outside of a cluster in one run. Times are
-// since the start of the run.
+// History holds everything that was observed from outside a cluster during one run. Times are measured from the start
+// of the run.
 type History struct {
 	Calls    []Call
 	Legs     []Leg
@@ -34,54 +34,53 @@ type History struct {
 	Readings []Reading
 	Finals   []Final
 
-	Windows []Window // in which less may be promised, in order of time
+	Windows []Window // periods of relaxed guarantees, in order of time
 	Limits  Limits
 }
 
-// Call is a call as customer and carrier saw it.
+// Call describes a call as the customer and the carrier saw it.
 type Call struct {
 	ID       string // SIP Call-ID of the customer's leg
-	Node     string // asked first
+	Node     string // the first node that the caller tried
 	Began    time.Duration
-	Answered time.Duration // 200 and ACK seen; 0: never
-	Ended    time.Duration // first BYE was sent; 0: its end was not seen
-	Released time.Duration // the BYE was answered: it had arrived by then; 0: as Ended
-	Heard    time.Duration // the customer's last word: final status or end; 0: not known
-	Status   int           // final status to the customer; 0: none came
-	Caller   string        // number that called
-	Callee   string        // called number; one that is called once joins the call with its legs
-	Cut      bool          // the switch ended it
+	Answered time.Duration // when the 200 and its ACK were seen; 0: never
+	Ended    time.Duration // when the first BYE was sent; 0: the end was not seen
+	Released time.Duration // when the BYE was answered; 0: same as Ended
+	Heard    time.Duration // when the customer saw the final status or the end; 0: unknown
+	Status   int           // final SIP status that the customer received; 0: none
+	Caller   string        // caller's number
+	Callee   string        // called number; if it is unique, it links the call to its legs
+	Cut      bool          // the switch ended the call
 	ByeLost  bool          // the customer's BYE was not answered with 200
-	Gap      time.Duration // longest silence between two packets of voice; 0: no voice
+	Gap      time.Duration // longest time between two RTP packets; 0: no RTP
 }
 
-// TopUp is a payment that a client asked for.
+// TopUp is a payment that a test client requested.
 type TopUp struct {
-	Key     string // comes back as the memo of the transfer
+	Key     string // appears as the memo of the ledger transfer
 	Account string // name in the ledger, such as client:acme
 	Amount  billing.Amount
 	Outcome Outcome
 }
 
-// Reading is the ledger as one node showed it at one index, in the middle of
-// the run.
+// Reading holds the ledger balances that one node reported at one log index during the run.
 type Reading struct {
 	At       time.Duration
 	Node     string
 	Index    uint64
-	Hash     core.Hash // of the state at Index; zero: not taken
+	Hash     core.Hash // hash of the state at Index; zero if not taken
 	Accounts []Account
 }
 
-// Account is the balance of one account of the ledger, the house's included.
+// Account is the balance of one ledger account, which may be one of the operator's own accounts.
 type Account struct {
 	Name     string // client:ID, vendor:ID, house:cash, ...
 	Currency string
 	Balance  billing.Balance
 }
 
-// Final is all that a node has after the run, when the cluster has healed and
-// everything was read from it. Transfers and CDRs are complete from sequence 1.
+// Final is a node's data at the end of a chaos run, after the cluster has recovered. It includes every ledger transfer
+// and CDR, starting at sequence number 1.
 type Final struct {
 	Reading
 	Transfers []ledger.Transfer
@@ -94,28 +93,28 @@ type Recorder struct {
 	h  History
 }
 
-// Call records a call when it is over.
+// Call adds a finished call to the test's history.
 func (r *Recorder) Call(c Call) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.h.Calls = append(r.h.Calls, c)
 }
 
-// TopUp records a payment when it was answered or given up.
+// TopUp records a payment, after the cluster has responded or the client has stopped waiting.
 func (r *Recorder) TopUp(t TopUp) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.h.TopUps = append(r.h.TopUps, t)
 }
 
-// Reading records a poll.
+// Reading adds one observation of the ledger to the history of the test run.
 func (r *Recorder) Reading(p Reading) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.h.Readings = append(r.h.Readings, p)
 }
 
-// Final records what a node has in the end.
+// Final records a node's data at the end of the run.
 func (r *Recorder) Final(f Final) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

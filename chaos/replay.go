@@ -10,11 +10,11 @@ import (
 	"tandem/fsm"
 )
 
-// Answer is the result of a command as a client got it from a node.
+// Answer records the result that a node returned to a test client for one command.
 type Answer struct {
 	Began, Ended time.Duration
 	Node         string
-	Again        bool // a repetition: its index may be older than its beginning
+	Again        bool // this is a retry, so an earlier attempt may have applied the command
 	Result       fsm.Result
 }
 
@@ -25,17 +25,16 @@ func (r *Recorder) Answer(a Answer) {
 	r.h.Answers = append(r.h.Answers, a)
 }
 
-// restoreEvery is the average number of entries between two restores in a replay. The log time picks the entries, so
-// that they differ between runs and are the same when a run is repeated.
+// restoreEvery is the average number of entries between two snapshot restores in a replay. Log time decides at which
+// entries a restore happens, so the choice varies between runs but is reproducible.
 const restoreEvery = 128
 
 // checkEvery is the number of entries between two checks of the invariants, which cost far more than an entry.
 const checkEvery = 16
 
-// Replay feeds entries to a state machine and its restored copy, from the entry after its index to last, and compares
-// what comes out with the replies that clients got. Entry returns the entry at an index; ok is
-// false for one that is not a command's. Answers from before the state's index cannot be
-// compared and do not count.
+// Replay applies the log entries that a [Twin] has not yet applied, up to the given last index. It checks that the
+// result of each replayed command matches the reply that the client received. The function argument reads one entry,
+// and returns false if the entry holds no commands.
 func Replay(twin *Twin, entry func(index uint64) (e fsm.Entry, ok bool, err error), last uint64, replies []Answer) []Violation {
 	var found []Violation
 	bad := func(format string, args ...any) {
@@ -76,17 +75,17 @@ func Replay(twin *Twin, entry func(index uint64) (e fsm.Entry, ok bool, err erro
 	return found
 }
 
-// same compares results as they are written.
+// same compares two results by their encodings.
 func same(a, b *fsm.Result) bool {
 	return bytes.Equal(fsm.AppendResult(nil, a), fsm.AppendResult(nil, b))
 }
 
-// checkOrder verifies that a command that was asked for after another had been answered stands
-// behind it in the log.
+// checkOrder verifies that the log respects real-time order: a command that was submitted after another command's
+// result had arrived must come later in the log.
 func checkOrder(replies []Answer, bad report) {
 	byEnd := slices.SortedFunc(slices.Values(replies), func(a, b Answer) int { return cmp.Compare(a.Ended, b.Ended) })
 	byBegin := slices.SortedFunc(slices.Values(replies), func(a, b Answer) int { return cmp.Compare(a.Began, b.Began) })
-	var newest Answer // of those that had ended
+	var newest Answer // highest index among the answers that have ended
 	for _, a := range byBegin {
 		for len(byEnd) > 0 && byEnd[0].Ended < a.Began {
 			if byEnd[0].Result.Index > newest.Result.Index {

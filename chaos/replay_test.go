@@ -14,7 +14,7 @@ import (
 	"tandem/fsm/members"
 )
 
-// ledger is a log of payments and what the state machine answered.
+// ledger is a log of payments, with the state machine's results.
 func paymentLog(t *testing.T) (entries map[uint64]fsm.Entry, replies []chaos.Answer) {
 	t.Helper()
 	state, entries := fsm.New(fsm.Config{}), map[uint64]fsm.Entry{}
@@ -37,8 +37,7 @@ func paymentLog(t *testing.T) (entries map[uint64]fsm.Entry, replies []chaos.Ans
 	return entries, replies
 }
 
-// TestReplay: a log agrees with what clients were told, and the replay says where
-// it does not.
+// TestReplay checks that a replay accepts a log that matches the clients' results, and reports any mismatch.
 func TestReplay(t *testing.T) {
 	for _, tc := range []struct {
 		name  string

@@ -9,10 +9,10 @@ import (
 	"time"
 )
 
-// Schedule is what goes wrong in a run, in order of time.
+// Schedule lists the faults of a run, in order of time.
 type Schedule []Fault
 
-// String writes a fault a line.
+// String returns one fault per line.
 func (s Schedule) String() string {
 	var b strings.Builder
 	for _, f := range s {
@@ -21,8 +21,8 @@ func (s Schedule) String() string {
 	return b.String()
 }
 
-// ParseSchedule reads a fault a line; empty lines and what follows a # do not
-// count. The error names the line.
+// ParseSchedule parses one fault per line. It ignores empty lines and comments, which start with #. An error includes
+// the line number.
 func ParseSchedule(text string) (Schedule, error) {
 	var s Schedule
 	number := 0
@@ -42,19 +42,17 @@ func ParseSchedule(text string) (Schedule, error) {
 	return s, nil
 }
 
-// PlanConfig bounds what Plan invents. The zero value of all but Nodes is the
-// documented default.
+// PlanConfig limits the schedules that Plan generates. All fields except Nodes have defaults.
 type PlanConfig struct {
-	Nodes   []string      // of the cluster; at least two
-	Kinds   []Kind        // to choose from; empty: all that need no operator and end no process by intent
-	Length  time.Duration // of the run; zero: 2 min
-	Quiet   time.Duration // after each fault, for the cluster to recover; zero: 10 s
-	Longest time.Duration // of a fault; zero: 10 s
+	Nodes   []string      // names of the cluster's nodes; at least two
+	Kinds   []Kind        // empty: all but FailDisk, FullDisk, LieDisk, Corrupt and Remove
+	Length  time.Duration // duration of the run; zero: 2 min
+	Quiet   time.Duration // recovery time after each fault; zero: 10 s
+	Longest time.Duration // maximum duration of a fault; zero: 10 s
 }
 
-// Plan invents a schedule from a seed. Faults do not overlap, so that a cluster
-// of three has its majority back between them, and the last one has ended a
-// Quiet before the end of the run.
+// Plan generates a schedule from a seed. Faults do not overlap, so that a cluster of three regains its majority between
+// them. The last fault ends at least cfg.Quiet before the end of the run.
 func Plan(seed uint64, cfg PlanConfig) Schedule {
 	cfg.Length = cmp.Or(cfg.Length, 2*time.Minute)
 	cfg.Quiet = cmp.Or(cfg.Quiet, 10*time.Second)
@@ -79,12 +77,11 @@ func Plan(seed uint64, cfg PlanConfig) Schedule {
 	}
 }
 
-// maxDrift is the most that a boot clock gains or loses in a second, in
-// nanoseconds: far worse than any quartz, and what a lease of 800 ms against
-// fencing votes of 950 ms must bear.
+// maxDrift is the most that a boot clock gains or loses per second, in nanoseconds. This is far worse than any real
+// quartz. It tests that a node's lease (800 ms) ends before the other nodes vote to replace the node (950 ms).
 const maxDrift = 50_000_000
 
-// invent throws the dice for one fault.
+// invent generates one random fault.
 func invent(dice *rand.Rand, cfg PlanConfig) Fault {
 	f := Fault{Kind: cfg.Kinds[dice.IntN(len(cfg.Kinds))]}
 	s := shapes[f.Kind]

@@ -15,21 +15,24 @@ import (
 	"tandem/fsm/table"
 )
 
-// Twin applies a log to a state and to a copy that was restored from a snapshot. It verifies that the copy behaves
-// like the original, which has never been restored.
+// Twin applies the same log to two states: an original, and a copy that was restored from a snapshot. It verifies that
+// the copy behaves like the original, which has never been restored.
 type Twin struct {
 	State *fsm.State
-	// Features lists the features of the program that restores the copy.
+	// Features is the feature level that the restored copy of the state supports. Set it to simulate restoring a
+	// snapshot with a particular version of Tandem.
 	Features fsm.Features
 	// OnApply is called with each entry and its results. It may be nil.
 	OnApply func(fsm.Entry, []fsm.Result)
-	// Describe returns answers to queries, one per line, which must be the same after a restore. It may be nil.
+	// Describe runs queries against a state and returns one answer per line. The original and the restored copy must
+	// give the same answers. It may be nil.
 	Describe func(*fsm.State) string
 
 	restored *fsm.State // nil before the first call of Restore
 }
 
-// Apply applies an entry to both states and returns what the original decided. The error says how the copy differs.
+// Apply applies a log entry to the original state and to its copy restored from a snapshot. It returns the results from
+// the original, and an error if the copy has diverged.
 func (t *Twin) Apply(index uint64, e fsm.Entry) (fsm.Applied, error) {
 	applied := t.State.Apply(index, e)
 	if t.OnApply != nil {
@@ -39,7 +42,8 @@ func (t *Twin) Apply(index uint64, e fsm.Entry) (fsm.Applied, error) {
 		return applied, nil
 	}
 	if len(e.Commands) == 1 && leavesNothing(&e.Commands[0], &applied.Results[0]) {
-		// The copy does not see the command, so the hashes will differ if it has changed the original.
+		// Check that a rejected command changes nothing: the second state machine skips the command, so the two state
+		// hashes will differ if the command changed the first.
 		t.restored.Apply(index, fsm.Entry{At: e.At})
 		return applied, nil
 	}
@@ -56,20 +60,24 @@ func (t *Twin) Apply(index uint64, e fsm.Entry) (fsm.Applied, error) {
 	return applied, nil
 }
 
-// leavesNothing reports whether a command was rejected and must not have changed the state. The results of numbered and
-// keyed commands are remembered. A failed sign-in is counted, a rejected call order writes a CDR, and a rejected part of
-// an import discards the import.
+// leavesNothing reports whether a command was rejected and must have left the state unchanged. It returns false in the
+// four cases in which a rejection does change the state:
+//   - The result is stored if the command has a sequence number or an idempotency key.
+//   - A failed sign-in is counted.
+//   - A CDR is written for a rejected call.
+//   - An import is discarded if one of its chunks is rejected.
 func leavesNothing(cmd *core.Command, r *fsm.Result) bool {
 	switch body, _, _ := fsm.Asked(cmd); body.Kind() {
-	case core.KindSignIn, core.KindOriginate, core.KindTransferCall,
+	case core.KindSignIn, core.KindStartCall, core.KindOriginate, core.KindTransferCall,
 		core.KindImportRates, core.KindActivateRates, core.KindImportNumbers, core.KindActivateNumbers:
 		return false
 	}
 	return r.Code != core.OK && cmd.Origin.Seq == 0 && cmd.Key == ""
 }
 
-// Restore replaces the copy by a new one from a snapshot of the original. It returns an error if the snapshot cannot
-// be restored, or if either copy has another hash than the original or breaks an invariant.
+// Restore takes a snapshot of the original state, and replaces the copy with a state restored from that snapshot. It
+// returns an error if the restore fails. It also returns an error if the old or the new copy differs from the original
+// or breaks an invariant.
 func (t *Twin) Restore() error {
 	if err := t.compare(); err != nil {
 		return err
@@ -104,7 +112,7 @@ func (t *Twin) compare() error {
 	return t.restored.Check()
 }
 
-// Books returns all balances of a state: those of accounts, of their packages and of the house.
+// Books returns all balances of a state: accounts, their packages, and the operator's own accounts.
 func Books(s *fsm.State) (all []Account) {
 	for _, a := range s.Ledger.Accounts("", table.MaxPage) {
 		name := "client:" + a.ID

@@ -6,24 +6,24 @@ import (
 	"time"
 )
 
-// Struck is a fault as it happened: its roles are names.
+// Struck is a fault as it was injected, with its roles resolved to node names.
 type Struck struct {
 	Fault
 	From, To time.Duration // since the start of the run
 }
 
-// effect is what a kind of fault does to the promises.
+// effect describes how a kind of fault is expected to disrupt the cluster. The chaos tests tolerate that disruption.
 type effect uint8
 
 const (
-	harmless effect = iota // nothing may be worse: clocks
-	downs                  // the nodes serve nothing while it lasts
-	parts                  // nodes do not hear each other while it lasts
-	worsens                // calls may be late or fail while it lasts
-	startles               // only its beginning is felt
+	harmless effect = iota // no guarantee is relaxed, as for clock faults
+	downs                  // the affected nodes serve nothing during the fault
+	parts                  // nodes cannot reach each other during the fault
+	worsens                // calls may be delayed or fail during the fault
+	startles               // calls are affected only at the start of the fault
 )
 
-// effects has an entry for each kind that is not harmless.
+// effects maps each kind of fault to its effect on the cluster. Harmless kinds are not listed.
 var effects = map[Kind]effect{
 	Kill: downs, Restart: downs, Power: downs, Vanish: downs, Pause: downs, Suspend: downs,
 	LieDisk: downs, Corrupt: downs, Remove: downs,
@@ -32,9 +32,10 @@ var effects = map[Kind]effect{
 	FailDisk: downs, Transfer: startles,
 }
 
-// Windows says when a cluster of these nodes may promise less, and what: from
-// each fault on for as long as recovery takes, or until it ends if nobody has a
-// majority meanwhile; and again for recovery when it ends.
+// Windows returns the periods in which a cluster is allowed to miss its guarantees because of the given faults. For
+// most faults there are two periods, which begin at the fault's start and at its end. Each lasts for the given recovery
+// time. If a fault degrades the network or a disk, or leaves the cluster without a majority, the whole duration of the
+// fault is included too.
 func Windows(struck []Struck, nodes []string, recovery time.Duration) []Window {
 	var found []Window
 	var times []time.Duration
@@ -68,11 +69,11 @@ func Windows(struck []Struck, nodes []string, recovery time.Duration) []Window {
 	return found
 }
 
-// view is who runs and who hears whom at some time.
+// view is a snapshot of which nodes are running and which pairs of nodes can reach each other.
 type view struct {
 	nodes []string
 	down  map[string]bool
-	deaf  map[[2]string]bool // the second does not hear the first
+	deaf  map[[2]string]bool // messages from the first node do not reach the second
 }
 
 func look(struck []Struck, nodes []string, at time.Duration) view {
@@ -95,7 +96,7 @@ func look(struck []Struck, nodes []string, at time.Duration) view {
 	return v
 }
 
-// part cuts the ways that a fault lies on.
+// part records which nodes cannot reach which other nodes during a network fault.
 func (v *view) part(f Fault) {
 	for _, a := range v.nodes {
 		for _, b := range v.nodes {
@@ -106,7 +107,7 @@ func (v *view) part(f Fault) {
 	}
 }
 
-// majority says whether some node hears, and is heard by, enough others.
+// majority reports whether some node has two-way contact with a majority of the nodes, counting itself.
 func (v *view) majority() bool {
 	return slices.ContainsFunc(v.nodes, func(a string) bool {
 		meets := 0

@@ -9,7 +9,7 @@ import (
 	"tandem/chaos"
 )
 
-// TestWindows: what may be promised less, and when, follows from the faults.
+// TestWindows checks which guarantees each fault relaxes, and for how long.
 func TestWindows(t *testing.T) {
 	for _, tc := range []struct{ faults, want string }{
 		{"10s kill n1 for 5s", "10-13 15-18"},
@@ -20,7 +20,7 @@ func TestWindows(t *testing.T) {
 		{"10s power all for 5s", "10-13 10-15!dead 15-18"},
 		{"10s partition n1|n2,n3 for 10s", "10-13 20-23"},
 		{"10s partition n1|n2|n3 for 10s", "10-13 10-20! 20-23"},
-		{"10s partition n1,n2|n2,n3 for 10s", "10-13 20-23"}, // n2 is a bridge
+		{"10s partition n1,n2|n2,n3 for 10s", "10-13 20-23"}, // n2 reaches both groups
 		{"10s cut n1>n2 for 10s", "10-13 20-23"},
 		{"10s cut n1>n2 for 10s\n10s cut n3>n2 for 10s\n10s cut n1>n3 for 10s", "10-13 10-13 10-13 10-20! 20-23 20-23 20-23"},
 		{"10s kill n1 for 10s\n12s partition n2|n3 for 2s", "10-13 12-14 12-14!dead 14-17 20-23"},

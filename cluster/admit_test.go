@@ -10,7 +10,7 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// certified is a connection whose other end has proven its name.
+// certified is a connection to an authenticated peer.
 type certified struct {
 	net.Conn
 	name string
@@ -18,8 +18,8 @@ type certified struct {
 
 func (c certified) Peer() string { return c.name }
 
-// TestNobodySpeaksForAnother: the report of a node's exit, and all else, is taken
-// only from a connection with that node's certificate.
+// TestNobodySpeaksForAnother checks that any message in a node's name, including the report of its exit, is accepted
+// only on a connection with that node's certificate.
 func TestNobodySpeaksForAnother(t *testing.T) {
 	r := newRPC(hello{node: "n3", cluster: "c", generation: 2}, nil, slog.New(slog.DiscardHandler))
 	for _, c := range []struct {
@@ -39,7 +39,7 @@ func TestNobodySpeaksForAnother(t *testing.T) {
 	}
 }
 
-// directory is a network that says whose certificate is shown at each address.
+// directory is a fake network that defines which node's certificate is presented at each address.
 type directory struct {
 	Network
 	at map[string]string
@@ -50,7 +50,7 @@ func (d directory) Dial(_ context.Context, addr string, _ Proto) (net.Conn, erro
 	return certified{conn, d.at[addr]}, nil
 }
 
-// A removed node keeps the gossip key, and can say that a member is anywhere.
+// A removed node still has the gossip key, so it can announce a false address for any member.
 func TestGossipAloneMovesNobody(t *testing.T) {
 	c := &Cluster{
 		gossip: &gossip{members: map[string]member{}, notify: func(Event) {}},
@@ -69,7 +69,7 @@ func TestGossipAloneMovesNobody(t *testing.T) {
 	}
 }
 
-// backlog is a listener with one connection of each of some nodes.
+// backlog is a fake listener with one pending connection from each of several nodes.
 type backlog struct {
 	net.Listener
 	peers []string

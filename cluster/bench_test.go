@@ -18,13 +18,14 @@ import (
 	"tandem/cluster/pki"
 	"tandem/cluster/store"
 	"tandem/cluster/transport"
+	"tandem/cluster/voting"
 )
 
-// counter is a machine that counts commands, each once: one that is repeated
-// through an election may reach the log again.
+// counter is a state machine that counts commands. It ignores duplicates, because a command that is retried during an
+// election may reach the log twice.
 type counter struct {
 	n    atomic.Int64
-	seen map[string]map[uint64]bool // by node, of one incarnation
+	seen map[string]map[uint64]bool // by node; assumes one incarnation per node
 }
 
 func (c *counter) Apply(_ uint64, _ int64, commands []cluster.Envelope) ([][]byte, error) {
@@ -128,7 +129,7 @@ func startReal(tb testing.TB, size int, edit func(*cluster.Config)) ([]*cluster.
 	return nodes, counters
 }
 
-// TestRealCluster: TLS, UDP gossip with a keyring and files, on loopback.
+// TestRealCluster runs a cluster on loopback with real TLS, encrypted UDP gossip and files.
 func TestRealCluster(t *testing.T) {
 	nodes, counters := startReal(t, 3, func(*cluster.Config) {})
 	ctx := context.Background()
@@ -147,65 +148,64 @@ func TestRealCluster(t *testing.T) {
 	}
 }
 
-// TestRealCampaign: over real connections a survivor that hears of the leader's
-// exit leads at once. The leader lives on, so that nobody would stand for election
-// otherwise.
+// TestRealCampaign checks over real connections that the survivors elect a leader as soon as they are notified of the
+// leader's exit. The old leader actually stays alive, so its heartbeats prevent an election by timeout.
 func TestRealCampaign(t *testing.T) {
 	incarnations := make([]atomic.Uint64, 3)
 	nodes, _ := startReal(t, 3, func(c *cluster.Config) {
-		c.Peers = func() ([]cluster.LeaseMember, uint64) { return census(incarnations) }
+		c.Peers = func() voting.Roster { return census(incarnations) }
 	})
 	for i, c := range nodes {
 		incarnations[i].Store(c.Incarnation())
 		c.Announced()
 	}
-	held := func() bool {
-		return !slices.ContainsFunc(nodes, func(c *cluster.Cluster) bool { return !c.Lease() })
-	}
-	for begin := time.Now(); !held(); time.Sleep(time.Millisecond) {
-		if time.Since(begin) > 10*time.Second {
-			t.Fatal("no leases")
+	// agreed waits until all nodes know the same leader of a term after the given term.
+	agreed := func(after uint64) cluster.Status {
+		for begin := time.Now(); time.Since(begin) < 30*time.Second; time.Sleep(time.Millisecond) {
+			first := nodes[0].Status()
+			differs := func(c *cluster.Cluster) bool {
+				s := c.Status()
+				return s.Leader != first.Leader || s.Term != first.Term
+			}
+			if first.Leader != "" && first.Term > after && !slices.ContainsFunc(nodes, differs) {
+				return first
+			}
 		}
+		t.Fatalf("no leader after term %d", after)
+		return cluster.Status{}
 	}
-	old := nodes[0].Status().Leader
-	dead := slices.IndexFunc(nodes, func(c *cluster.Cluster) bool { return c.Status().ID == old })
+	old := agreed(0)
+	dead := slices.IndexFunc(nodes, func(c *cluster.Cluster) bool { return c.Status().ID == old.Leader })
 	start := time.Now()
 	for i, c := range nodes {
-		if i != dead { // it is alive, and finds itself replaced
-			c.Exited(old, incarnations[dead].Load())
+		if i != dead {
+			c.Exited(old.Leader, incarnations[dead].Load())
 		}
 	}
-	target := nodes[(dead+1)%3]
-	for leader := old; leader == old || leader == ""; leader = target.Status().Leader {
-		if time.Since(start) > 30*time.Second {
-			t.Fatal("no other leader")
-		}
-		time.Sleep(100 * time.Microsecond)
-	}
-	t.Log("another leader after", time.Since(start))
-	if _, err := target.Propose(t.Context(), cluster.Command{Body: []byte("x")}); err != nil {
+	t.Log("leader", agreed(old.Term).Leader, "followed", old.Leader, "after", time.Since(start))
+	if _, err := nodes[(dead+1)%3].Propose(t.Context(), cluster.Command{Body: []byte("x")}); err != nil {
 		t.Error(err)
 	}
-	t.Log("commit after", time.Since(start))
 }
 
 // census is a fixed set of members for nodes n1, n2 and so on.
-func census(incarnations []atomic.Uint64) (set []cluster.LeaseMember, version uint64) {
+func census(incarnations []atomic.Uint64) (r voting.Roster) {
 	for i := range incarnations {
-		set = append(set, cluster.LeaseMember{ID: fmt.Sprintf("n%d", i+1), Incarnation: incarnations[i].Load(), Up: true})
+		id := fmt.Sprintf("n%d", i+1)
+		r.Members, r.Voters = append(r.Members, voting.Member{ID: id, Incarnation: incarnations[i].Load(), Up: true}), append(r.Voters, id)
 	}
-	return set, 1
+	return r
 }
 
-// BenchmarkLease measures what leases cost five idle nodes in one process, with
-// real TLS: CPU of all nodes in a second, without leases and with them.
+// BenchmarkLease measures the CPU time per second of five idle nodes, with and without leases. The nodes run in one
+// process and use real TLS.
 func BenchmarkLease(b *testing.B) {
 	for _, leases := range []bool{false, true} {
 		b.Run(fmt.Sprint(leases), func(b *testing.B) {
 			incarnations := make([]atomic.Uint64, 5)
 			nodes, _ := startReal(b, 5, func(c *cluster.Config) {
 				if leases {
-					c.Peers = func() ([]cluster.LeaseMember, uint64) { return census(incarnations) }
+					c.Peers = func() voting.Roster { return census(incarnations) }
 				}
 			})
 			for i, c := range nodes {
@@ -228,13 +228,13 @@ func BenchmarkLease(b *testing.B) {
 	b.Run("asking", func(b *testing.B) {
 		incarnations := make([]atomic.Uint64, 1)
 		nodes, _ := startReal(b, 1, func(c *cluster.Config) {
-			c.Peers = func() ([]cluster.LeaseMember, uint64) { return census(incarnations) }
+			c.Peers = func() voting.Roster { return census(incarnations) }
 		})
 		incarnations[0].Store(nodes[0].Incarnation())
 		time.Sleep(time.Second)
 		for b.Loop() {
 			if !nodes[0].Lease() {
-				b.Fatal("a node by itself has no lease")
+				b.Fatal("a single node has no lease")
 			}
 		}
 	})
@@ -248,8 +248,8 @@ func cpu() time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// BenchmarkCommit measures commits through three nodes in one process with real
-// TLS and files: alone, and from many proposers spread over all nodes.
+// BenchmarkCommit measures commits on three nodes in one process, with real TLS and files. It runs with a single
+// proposer, and with many proposers spread over all nodes.
 func BenchmarkCommit(b *testing.B) {
 	nodes, _ := startReal(b, 3, func(*cluster.Config) {})
 	body := make([]byte, 300)
@@ -277,8 +277,8 @@ func BenchmarkCommit(b *testing.B) {
 	}
 }
 
-// BenchmarkStream measures latency and CPU at a steady rate of commands, spread
-// over all nodes: b.N commands, none waits for another.
+// BenchmarkStream measures latency and CPU use while b.N commands are submitted at a steady rate to all nodes. No
+// command waits for the previous one.
 func BenchmarkStream(b *testing.B) {
 	nodes, _ := startReal(b, 3, func(*cluster.Config) {})
 	body := make([]byte, 300)

@@ -14,21 +14,24 @@ import (
 	"tandem/cluster/wire"
 )
 
-// A leader that has died for certain is replaced without waiting for the election timeout: one
-// survivor is asked to campaign at once, which takes 1.3 ms instead of 0.8 s. It must be one,
-// since two split the vote, and the best, since voters refuse who lacks entries that they
-// have.
+// When the leader is known to be dead, it is replaced without waiting for the election timeout. One survivor is asked
+// to campaign at once, so the election takes 1.3 ms instead of 0.8 s. Only one survivor may campaign, because two would
+// split the vote. The candidate must have the most complete log, because a voter rejects any candidate whose log is
+// behind its own.
 const (
 	rankName     = "cluster.rank"
 	campaignName = "cluster.campaign"
-	// rankTimeout bounds the comparison of the survivors' logs.
+	// When the leader dies, the surviving nodes compare their Raft logs to choose a candidate. rankTimeout is the
+	// timeout of the first try. A busy node may answer too late, so there are up to rankTries tries, and the timeout
+	// doubles each time.
 	rankTimeout = 50 * time.Millisecond
+	rankTries   = 6
 )
 
-// candidate is what is compared.
+// candidate describes the Raft log of a surviving node. It is used to choose the node that starts a leader election.
 type candidate struct {
 	ID       string
-	LastTerm uint64 // of its newest entry
+	LastTerm uint64 // term of its newest entry
 	Last     uint64 // index of its newest entry
 	Witness  bool
 }
@@ -40,14 +43,14 @@ func (k *candidate) code(c *wire.Codec) {
 	c.Bool(&k.Witness)
 }
 
-// behind says whether k's log ends before o's: then o's vote is refused to k.
+// behind reports whether k's log ends before o's log. In that case, node o would not vote for node k.
 func (k candidate) behind(o candidate) bool {
 	return cmp.Or(cmp.Compare(k.LastTerm, o.LastTerm), cmp.Compare(k.Last, o.Last)) < 0
 }
 
-// choose returns the survivor that should campaign among voters of raft: one that
-// a majority can elect, a full node rather than a witness, then the one with the
-// longest log, then the first by name. Empty: nobody can be elected.
+// choose returns the surviving node that should start a leader election, or "" if none could win a majority of the
+// given number of voters. Among the nodes that could win, it prefers a full node to a witness, then the longest log,
+// then the name that sorts first.
 func choose(survivors []candidate, voters int) string {
 	var able []candidate
 	for _, k := range survivors {
@@ -80,21 +83,20 @@ func choose(survivors []candidate, voters int) string {
 	}).ID
 }
 
-// candidate describes this node.
+// candidate describes this node as a candidate for the election.
 func (c *Cluster) candidate() candidate {
 	k := candidate{ID: c.cfg.ID, Last: c.raft.LastIndex(), Witness: c.cfg.Witness}
-	k.LastTerm, _ = strconv.ParseUint(c.raft.Stats()["last_log_term"], 10, 64) // raft writes a number there
+	k.LastTerm, _ = strconv.ParseUint(c.raft.Stats()["last_log_term"], 10, 64) // Raft always writes a valid number there
 	return k
 }
 
-// succeed lets the best survivor follow a leader that has died. The first
-// survivor sees to it, the next ones in turn if that was in vain.
+// succeed arranges the election of a new leader if the dead node was the leader. The surviving voters try in name order.
+// The first acts at once, and each later node acts only if no election has started in the meantime.
 func (fd *detector) succeed(dead string) {
 	term := fd.c.raft.CurrentTerm()
 	info, _ := fd.c.leader.get()
 	now := fd.c.cfg.Boot()
-	m := fd.lease.members()
-	place := slices.Index(fd.lease.fresh(now, m, dead), fd.c.cfg.ID)
+	place := slices.Index(fd.lease.fresh(now, fd.c.roster(), dead), fd.c.cfg.ID)
 	if info.id != dead || place < 0 {
 		return
 	}
@@ -107,24 +109,31 @@ func (fd *detector) succeed(dead string) {
 	fd.lease.mu.Unlock()
 	go func() {
 		defer fd.probing.Done()
-		if (place == 0 || fd.rest(time.Duration(place)*turn)) && fd.c.leaderless(dead, term) {
-			fd.elect(dead, term, m)
+		if place > 0 && !fd.rest(time.Duration(place)*turn) {
+			return
+		}
+		for try := 0; try < rankTries && fd.c.leaderless(dead, term); try++ {
+			if fd.elect(dead, term, rankTimeout<<try) || !fd.rest(probeEvery) {
+				return
+			}
 		}
 	}()
 }
 
-// leaderless says whether nobody has followed a leader of a term yet.
+// leaderless reports whether a dead leader has not been replaced yet. That is the case if Raft is still in the dead
+// leader's term and knows no other leader.
 func (c *Cluster) leaderless(dead string, term uint64) bool {
 	_, id := c.raft.LeaderWithID()
 	return c.raft.CurrentTerm() == term && (id == "" || string(id) == dead)
 }
 
-// elect compares the survivors' logs and lets the best one campaign.
-func (fd *detector) elect(dead string, term uint64, m membership) {
-	ctx, cancel := context.WithTimeout(context.Background(), rankTimeout)
+// elect compares the Raft logs of the surviving nodes and lets the most up-to-date node start a leader election. It
+// reports whether an election has started.
+func (fd *detector) elect(dead string, term uint64, timeout time.Duration) bool {
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	var mu sync.Mutex
-	survivors := []candidate{fd.c.candidate()}
+	var survivors []candidate
 	voters := 0
 	var all sync.WaitGroup
 	for _, s := range fd.c.servers() {
@@ -133,13 +142,17 @@ func (fd *detector) elect(dead string, term uint64, m membership) {
 			continue
 		}
 		voters++
-		if id == dead || id == fd.c.cfg.ID {
+		if id == dead {
 			continue
 		}
 		all.Go(func() {
 			var k candidate
-			b, err := fd.lease.rpc.call(ctx, string(s.Address), rankName, nil)
-			if err == nil && decoded(b, k.code) == nil && k.ID == id {
+			if id == fd.c.cfg.ID {
+				k = fd.c.candidate()
+			} else if b, err := fd.lease.rpc.call(ctx, string(s.Address), rankName, nil); err != nil || decoded(b, k.code) != nil {
+				return
+			}
+			if k.ID == id {
 				mu.Lock()
 				defer mu.Unlock()
 				survivors = append(survivors, k)
@@ -157,15 +170,17 @@ func (fd *detector) elect(dead string, term uint64, m membership) {
 		_, err = fd.lease.rpc.call(ctx, addr, campaignName, encoded(call.code))
 	}
 	fd.c.log.Info("leader is dead", "node", dead, "term", term, "campaigns", best, "err", err)
+	return best != "" && err == nil
 }
 
-// serveRank tells what this node would bring to an election.
+// serveRank responds with the position of this node's newest log entry.
 func (c *Cluster) serveRank(context.Context, string, []byte) ([]byte, error) {
 	k := c.candidate()
 	return encoded(k.code), nil
 }
 
-// serveCampaign hears from another survivor that this node is the best one.
+// serveCampaign starts a Raft election at the request of another node. After the leader has died, the surviving nodes
+// send this request to the node with the most complete log.
 func (c *Cluster) serveCampaign(_ context.Context, _ string, b []byte) ([]byte, error) {
 	var s summons
 	if err := decoded(b, s.code); err != nil {
@@ -174,7 +189,7 @@ func (c *Cluster) serveCampaign(_ context.Context, _ string, b []byte) ([]byte, 
 	return nil, c.campaign(s)
 }
 
-// summons asks for a campaign against a leader that died.
+// summons asks a node to start an election, in order to replace the leader that died in the given term.
 type summons struct {
 	Dead string
 	Term uint64
@@ -185,10 +200,9 @@ func (s *summons) code(c *wire.Codec) {
 	c.Uint(&s.Term)
 }
 
-var errNoCampaign = errors.New("there is another leader or term, or this node has campaigned already")
+var errNoCampaign = errors.New("the term or leader has changed, or this node has already started an election")
 
-// campaign makes this node's raft stand for election at once, past the vote
-// before the vote; at most once in a term.
+// campaign makes this node start an election at once, skipping PreVote. It does so at most once per term.
 func (c *Cluster) campaign(s summons) error {
 	fd := c.detector
 	fit := c.raft.State() == raft.Follower && c.leaderless(s.Dead, s.Term)

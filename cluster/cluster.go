@@ -1,25 +1,22 @@
-// Package cluster is consensus and membership: it makes one ordered, durable,
-// replicated log out of several processes and feeds it to a state machine that
-// it knows only as a [Machine].
+// Package cluster provides consensus and membership. It maintains one ordered, durable, replicated log across several
+// processes, and feeds the log to a state machine that it knows only as a [Machine].
 //
-// It owns raft (elections, replication, snapshots), memberlist (who is there),
-// the way of a command from any node to the leader and of its result back,
-// log time, linearizable reads, membership changes, leases, the evidence that a
-// member is dead, backups and new generations, and the rpc that nodes use among
-// themselves. It never looks into a command, never decides about money, and
-// never opens a socket: connections come in through a [Network], disks through
-// raft's store interfaces.
+// The package owns Raft (elections, replication, snapshots), gossip by memberlist, the forwarding of commands to the
+// leader and of their results back, log time, linearizable reads, membership changes, leases, failure detection,
+// backups, new generations, and RPCs between nodes. It never looks into a command, never decides about money, and never
+// opens a socket. Connections come from a [Network], and disks are reached through Raft's store interfaces.
 //
 //	c, err := cluster.Open(cluster.Config{ID: "n1", Network: net, Machine: m, ...})
 //	c.Handle("cdr.fill", fill)        // before Run
 //	go c.Run(ctx)                     // returns after everything has stopped
 //	r, err := c.Propose(ctx, cluster.Command{Priority: cluster.PriorityStart, Body: b})
-//	c.Announced()                     // the state has the node's own announcement
+//	c.Announced()                     // once the node's own NodeUp is applied
 //	if c.Lease() { ... }              // before anything is sent to the outside
 //
-// Sub-packages: pki (certificates), transport (the [Network] of production:
-// one TLS port and UDP gossip), store (raft's log and values), outbox
-// (settlements that wait for a leader).
+// The sub-packages are pki (certificates), transport (the production [Network], with one TLS port and UDP gossip),
+// store (Raft's log and stable values), voting (the rules for voters and leases), outbox (settlements that wait for a
+// leader), queue (the order of waiting commands), pace (when batches are sent and timers fire) and gate (when Raft's
+// requests are sent).
 package cluster
 
 import (
@@ -31,6 +28,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"tandem/cluster/gate"
 
 	"github.com/hashicorp/raft"
 )
@@ -61,23 +60,24 @@ type Cluster struct {
 	lease     *lease
 	detector  *detector
 
-	joined                            atomic.Bool
-	clockWrong, diskHangs             atomic.Bool
-	diverged, theirs                  atomic.Bool // the others contradict this node's state; theirs is to come
+	joined                atomic.Bool
+	clockWrong, diskHangs atomic.Bool
+	// "diverged" is set when other nodes have found that the state of this node differs from theirs. "theirs" is set if
+	// the next snapshot received from another node must be saved to a file, so that the two states can be compared.
+	diverged, theirs                  atomic.Bool
 	hashAlarms, clockAlarms, electing atomic.Uint64
 
-	mu       sync.Mutex           // guards what follows
-	differed map[string]uint64    // newest index at which a node's state differed
-	healthy  map[string]time.Time // since when a member of raft has been healthy
+	mu       sync.Mutex           // guards the fields below
+	differed map[string]uint64    // by node: newest index at which its state differed from ours
+	healthy  map[string]time.Time // since when each Raft member has been healthy
 
-	ready   chan struct{} // closed when all parts are there
+	ready   chan struct{} // closed when all parts are assembled
 	dead    chan struct{} // closed when the process must end
 	once    sync.Once     // closes dead
-	deadErr error         // why, set before dead is closed
+	deadErr error         // why the process must end; set before dead is closed
 }
 
-// Open starts raft and gossip. Run must be called once afterwards, it also
-// stops them.
+// Open starts Raft and gossip. The caller must then call Run exactly once, because only Run stops them.
 func Open(cfg Config) (*Cluster, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -106,7 +106,8 @@ func Open(cfg Config) (*Cluster, error) {
 	c.lease = newLease(c)
 	c.detector = newDetector(c, c.lease)
 	c.disk = newDiskMonitor(cfg.Log, cfg.Disk, c.fatal)
-	c.replica = &replica{machine: cfg.Machine, clock: c.clock, fatal: c.fatal, self: raft.ServerID(cfg.ID), member: c.becameMember, absent: c.lease.suspend, receive: c.receiving}
+	c.replica = &replica{machine: cfg.Machine, clock: c.clock, machineTime: cfg.machineTime, fatal: c.fatal,
+		self: raft.ServerID(cfg.ID), member: c.becameMember, absent: c.lease.suspend, receive: c.receiving}
 	if err := c.inquire(empty); err != nil {
 		c.rpc.close(nil)
 		return nil, err
@@ -133,10 +134,11 @@ func Open(cfg Config) (*Cluster, error) {
 	return c, nil
 }
 
-// assemble makes the parts that need raft and gossip.
+// assemble creates the parts that depend on Raft and gossip.
 func (c *Cluster) assemble() {
 	c.sequencer = &sequencer{
-		raft: c.raft, raftEnd: c.raftEnd, clock: c.clock, median: c.median, survey: c.pingAll, wantsTick: c.cfg.Machine.WantsTick,
+		raft: c.raft, raftEnd: c.raftEnd, clock: c.clock, median: c.median, startClock: c.startClock,
+		survey: c.pingAll, wantsTick: c.cfg.Machine.WantsTick,
 		hint: c.link.hint, wake: make(chan struct{}, 1),
 	}
 	c.proposer = &proposer{
@@ -145,8 +147,8 @@ func (c *Cluster) assemble() {
 		open: map[uint64]*op{}, landed: map[*op]bool{}, low: 1, next: 1,
 	}
 	c.reader = &reader{ask: c.readIndex}
-	c.pilot = &pilot{c: c, healthy: map[string]time.Time{}}
-	// A node that has not joined yet asks how to, and announces itself.
+	c.pilot = &pilot{c: c}
+	// A node that has not joined yet needs these RPCs to join and to announce itself.
 	c.rpc.handle(pingName, NotJoined, c.servePing)
 	c.rpc.handle(whoisName, NotJoined, c.serveWhois)
 	c.rpc.handle(readmitName, NotJoined, c.serveReadmit)
@@ -162,6 +164,11 @@ func (c *Cluster) assemble() {
 
 // openRaft starts raft over the network and the stores.
 func (c *Cluster) openRaft(empty bool) error {
+	cached, err := raft.NewLogCache(logCache, c.disk)
+	if err != nil {
+		return err
+	}
+	held := gate.New(cached, c.cfg.Timing.Heartbeat/5) // Raft's longest interval between heartbeats
 	l, err := c.cfg.Network.Listen(ProtoRaft)
 	if err != nil {
 		return fmt.Errorf("listen for raft: %w", err)
@@ -172,15 +179,11 @@ func (c *Cluster) openRaft(empty bool) error {
 			Stream:  raftStream{&raftListener{Listener: l, addr: advertised(c.cfg.Advertise), conns: map[*raftConn]bool{}}, c.cfg.Network},
 			MaxPool: connPool, MaxRPCsInFlight: 1, Timeout: 2 * time.Second, Logger: logger,
 		}),
-		disk: c.disk, gate: newRaftGate(), self: raft.ServerID(c.cfg.ID), addr: raft.ServerAddress(c.cfg.Advertise),
-		peer: c.addrOf, voters: c.servers, hinted: map[string]*commitHint{},
+		disk: c.disk, gate: held, self: raft.ServerID(c.cfg.ID), addr: raft.ServerAddress(c.cfg.Advertise),
+		peer: c.addrOf, voters: c.servers, term: func() uint64 { return c.raft.CurrentTerm() }, hinted: map[string]*commitHint{},
 	}
 	if empty {
 		c.link.elects = c.elects
-	}
-	cached, err := raft.NewLogCache(logCache, c.disk)
-	if err != nil {
-		return errors.Join(err, c.link.Close())
 	}
 	rc := raft.DefaultConfig()
 	rc.LocalID = raft.ServerID(c.cfg.ID)
@@ -194,9 +197,9 @@ func (c *Cluster) openRaft(empty bool) error {
 	rc.SnapshotInterval = snapshotCheck
 	rc.Logger = logger
 	c.snapshots = &verifier{SnapshotStore: c.cfg.Snapshots, machine: c.cfg.Machine}
-	c.raft, err = raft.NewRaft(rc, c.replica, cached, stableMonitor{c.cfg.Stable, c.disk, c.cutOff}, c.snapshots, c.link)
+	c.raft, err = raft.NewRaft(rc, c.replica, gatedLog{cached, held}, stableMonitor{c.cfg.Stable, c.disk, c.cutOff}, c.snapshots, c.link)
 	if err != nil {
-		c.link.gate.close()
+		c.link.gate.Close()
 		return errors.Join(fmt.Errorf("start raft: %w", err), c.link.Close())
 	}
 	if err := c.raftEnd.attach(c.raft.GetConfiguration()); err != nil { // this future has no side effects
@@ -206,16 +209,16 @@ func (c *Cluster) openRaft(empty bool) error {
 }
 
 const (
-	// commitTimeout, or up to twice as long, is when followers learn what raft has committed for
-	// itself, and when it tries again after a failure; followers learn everything else by hints.
+	// commitTimeout is Raft's CommitTimeout. After a wait of between one and two such intervals, Raft retries a failed
+	// replication and sends its commit index to the followers. Followers depend on this only for Raft's internal
+	// entries. For entries with commands, the leader notifies them sooner (see commitHint).
 	commitTimeout = 100 * time.Millisecond
-	// snapshotCheck is how often raft looks whether enough entries have gathered.
+	// snapshotCheck is how often Raft checks whether there are enough new entries for a snapshot.
 	snapshotCheck = 30 * time.Second
 )
 
-// Run keeps the node a member until ctx ends, then hands leadership over, leaves
-// gossip and returns after all goroutines have ended. It returns early with an
-// error when the process must end.
+// Run keeps the node in the cluster until ctx ends. It then transfers the leadership, leaves gossip and waits for all
+// goroutines. It returns early with an error if the process must end.
 func (c *Cluster) Run(ctx context.Context) error {
 	work, stop := context.WithCancel(context.Background())
 	defer stop()
@@ -250,21 +253,21 @@ func (c *Cluster) Run(ctx context.Context) error {
 	return err
 }
 
-// handOver gives leadership away before a planned stop.
+// handOver transfers the leadership to another node before a planned stop.
 func (c *Cluster) handOver() {
-	if c.raft.State() != raft.Leader || len(c.Status().Peers) < 2 {
+	if c.raft.State() != raft.Leader || len(c.Voters()) < 2 {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), transferTimeout)
 	defer cancel()
 	if err := c.Transfer(ctx); err != nil {
-		c.log.Warn("leadership not handed over", "err", err)
+		c.log.Warn("leadership transfer failed", "err", err)
 	}
 }
 
 // closeRaft stops raft and its transport.
 func (c *Cluster) closeRaft() error {
-	c.link.gate.close()
+	c.link.gate.Close()
 	c.disk.close()
 	err := c.raft.Shutdown().Error()
 	close(c.raftEnd)
@@ -273,22 +276,23 @@ func (c *Cluster) closeRaft() error {
 	return errors.Join(err, c.link.Close())
 }
 
-// Incarnation is the number of this incarnation of the node; it grows with each Open.
+// Incarnation returns the number of the node's current incarnation, which identifies one run of the node. The number
+// grows with each Open and Renew.
 func (c *Cluster) Incarnation() uint64 { return c.incarnation.Load() }
 
-// fatal ends the node: the caller's Fatal usually ends the process.
+// fatal stops the node and calls [Config.Fatal], which usually ends the process.
 func (c *Cluster) fatal(err error) {
 	c.once.Do(func() {
 		c.deadErr = err
 		close(c.dead)
-		c.log.Error("node stops", "err", err)
+		c.log.Error("stopping after a fatal error", "err", err)
 		if c.cfg.Fatal != nil {
 			c.cfg.Fatal(err)
 		}
 	})
 }
 
-// cutOff ends the node after raft's own state could not be stored.
+// cutOff disconnects the node from its Raft peers and stops it, after Raft's term or vote could not be stored.
 func (c *Cluster) cutOff(err error) {
 	c.link.silence()
 	c.fatal(err)
@@ -296,7 +300,7 @@ func (c *Cluster) cutOff(err error) {
 
 // watchLeader follows raft's changes of leadership until ctx ends.
 func (c *Cluster) watchLeader(ctx context.Context) {
-	seen := make(chan raft.Observation, 1) // to wake; what is observed is asked for
+	seen := make(chan raft.Observation, 1) // only wakes the loop, which then asks Raft for the leader
 	o := raft.NewObserver(seen, false, func(o *raft.Observation) bool {
 		_, ok := o.Data.(raft.LeaderObservation)
 		return ok
@@ -309,9 +313,9 @@ func (c *Cluster) watchLeader(ctx context.Context) {
 			c.electing.Add(1)
 			c.leader.record(info.id, c.raft.CurrentTerm(), time.Now())
 			if info.id != c.cfg.ID {
-				c.link.gate.release()
+				c.link.gate.Release()
 			}
-			c.log.Debug("leader", "node", info.id)
+			c.log.Debug("leader changed", "node", info.id)
 			c.cfg.Notify(Event{Kind: EventLeader, Node: info.id, Text: info.addr})
 		}
 		select {

@@ -9,121 +9,124 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"tandem/cluster/voting"
 )
 
-// Config is what a node of the cluster is made of. All stores and the network
-// are opened by the caller and closed by it after Run has returned.
+// Config configures one node of the cluster. The caller opens the stores and the network, and closes them after Run has
+// returned.
 type Config struct {
-	// ID names the node for ever; certificates and the log carry it.
+	// ID is the node's permanent name. Certificates and log entries contain it.
 	ID string
-	// ClusterID and Generation say which cluster this is. A restore from a
-	// backup raises the generation; peers of another cluster or
-	// generation are refused.
+	// ClusterID and Generation identify the cluster. Restoring from a backup raises the generation. Peers of another
+	// cluster or generation are rejected.
 	ClusterID  string
 	Generation uint32
 
-	// Network gives authenticated connections. Advertise is the host:port at
-	// which peers reach this node through it.
+	// Network provides authenticated connections. Advertise is the host:port at which peers reach this node.
 	Network   Network
 	Advertise string
-	// Join lists the addresses of the other members; unreachable ones are retried.
-	// A node that was there from the beginning should name them too: it asks them
-	// at its start whether it may vote.
+	// Join lists the addresses of the other members. Unreachable addresses are retried. Founding members should list
+	// them too, because a node asks these peers at startup whether it may vote.
 	Join []string
-	// Expect is the number of voters that the first start of the whole cluster
-	// waits for. Zero: this node never bootstraps, it joins.
+	// Expect is the number of nodes that must be present before a new cluster is bootstrapped. If it is zero, this
+	// node never bootstraps and only joins.
 	Expect int
-	// Nonvoter keeps the node from ever being promoted.
+	// Nonvoter prevents the node from becoming a Raft voter. If it is already a voter, it hands that role to another
+	// node when possible.
 	Nonvoter bool
 
-	// Log, Stable and Snapshots are raft's stores. The sinks of Snapshots must also have the method
-	// ReadBack() (io.ReadCloser, error), because a snapshot is verified before it is kept.
+	// Log, Stable and Snapshots are the Raft library's stores. Each raft.SnapshotSink that the snapshot store creates
+	// must also have the method ReadBack() (io.ReadCloser, error), which is used to verify a new snapshot.
 	Log       raft.LogStore
 	Stable    raft.StableStore
 	Snapshots raft.SnapshotStore
-	// Disk is what every write to Log and Stable passes, to break them on purpose;
-	// grows says that it needs new room. Nil: nothing.
+	// Disk, if not nil, wraps every write to the Raft stores (the fields Log and Stable), so that tests can inject
+	// faults. Its first argument is true if the write needs more disk space.
 	Disk func(grows bool, write func() error) error
 	// Machine is the replicated state machine.
 	Machine Machine
-	// Check says whether a command's body can be decoded. It is asked before a
-	// command enters the log, by its node and by the leader, since an entry that
-	// no replica can decode stops them all. Nil: everything can.
+	// Check returns an error if a command's body cannot be decoded. Both the proposing node and the leader call it
+	// before a command enters the log, because an undecodable entry would stop all replicas. If Check is nil, every
+	// body is accepted.
 	Check func(body []byte) error
-	// Checkpoints returns the newest state hashes, newest first. Nil: hashes are
-	// not compared.
+	// Checkpoints returns the newest state hashes, newest first. If it is nil, hashes are not compared.
 	Checkpoints func() []Checkpoint
 
-	// Peers returns the replicated members, this node included, and a version that
-	// grows whenever a member comes or goes: the index of that entry. It is asked
-	// at each ping and must be cheap. Nil: no leases, and Lease is never true.
-	Peers func() (set []LeaseMember, version uint64)
-	// Standing says what a node is to the cluster, by the replicated state. It is asked
-	// at each request. Nil: all are full members (tests).
+	// Peers returns the members and voters in the replicated state. It is called many times per second and must be
+	// cheap. If it is nil, leases are disabled, and Lease always returns false.
+	Peers func() voting.Roster
+	// ChangeVoters commits a change to the list of Raft voters. The leader calls it repeatedly until the Peers callback
+	// shows the change. It is required if Peers is set and the voters can change.
+	ChangeVoters func(VoterChange)
+	// Standing returns a node's rights according to the replicated state. It is called for each request. If it is nil,
+	// all nodes are full members, which is useful in tests.
 	Standing func(node string) Standing
-	// Down is called, on a goroutine of its own, on the survivor whose turn it is
-	// to declare a member dead; again after a while as long as Peers says that it
-	// is up. Nil: deaths are only counted.
+	// Down is called in a new goroutine when this node should declare a member dead. The surviving nodes take turns to
+	// make this declaration. Down is called again at intervals for as long as Peers lists the member as up. If Down is
+	// nil, no deaths are declared.
 	Down func(Death)
-	// Probe says whether a member's process has ended for certain, as the kernel
-	// that both share knows. It is asked while the connection to that member is
-	// lost. Nil: the members do not share a kernel.
+	// Probe asks the kernel whether a member's process has ended, and returns true only if that is certain. It is
+	// called while the connection to that member is lost. It is nil unless the members run on the same machine.
 	Probe func(node string) bool
-	// Witness is a node that votes and fencing votes, and leads only if nobody else can.
+	// Witness marks a node that votes in elections and casts fencing votes, but leads only if no other node can.
 	Witness bool
-	// Build names the program. Only nodes of one build judge each other's state.
+	// Build identifies the program's build. When replicas diverge, a node replaces its own state only if other nodes
+	// with the same build agree that the state is wrong.
 	Build string
-	// Keep opens a file of that name for a copy of the state that differs from the
-	// others'. Nil: no copies are kept.
+	// Keep creates a file with the given name. It is used when this node's state differs from the other nodes' state
+	// and must be replaced. The node then saves copies of both the old and the new state. If Keep is nil, no copies are
+	// saved.
 	Keep func(name string) (io.WriteCloser, error)
 
-	// Wall is this node's wall clock; nil means time.Now. Everything but the
-	// slew of log time uses the monotonic clock.
+	// Wall is this node's wall clock; nil means time.Now. It is used to keep log time close to the real time. All other
+	// timing uses the monotonic clock.
 	Wall func() time.Time
-	// Boot is the time since the machine started, suspension included: leases are
-	// measured on it. Nil means CLOCK_BOOTTIME.
+	// MachineTime returns the state machine's current log time, in microseconds since 1970. A command can make the
+	// state machine's time jump forward, and later log entries then continue from the new time. The second result is
+	// true while the state has no members, as in a new or restored cluster. MachineTime may be nil.
+	MachineTime func() (at int64, founding bool)
+	// Boot returns the time since the machine started, including time spent suspended. Leases are measured on this
+	// clock. Nil means CLOCK_BOOTTIME.
 	Boot func() time.Duration
-	// Keyring holds the gossip keys, the first one encrypts. Empty: gossip is in
-	// the clear (tests only).
+	// Keyring holds the gossip keys. The first key encrypts. If it is empty, gossip is not encrypted (tests only).
 	Keyring [][]byte
-	// Timing is raft's and gossip's clockwork; the zero value is the default.
+	// Timing holds timeouts and snapshot intervals. The zero value selects the defaults.
 	Timing Timing
 
-	// Refusals counts unauthorized traffic to the cluster port; nil: the cluster makes one.
+	// Refusals counts unauthorized traffic to the cluster port. If it is nil, Open creates a counter.
 	Refusals *Refusals
 	// Logger may be nil.
 	Logger *slog.Logger
-	// Notify hears of alarms and changes of leadership. It must not block. May
-	// be nil.
+	// Notify receives alarms and changes of leadership. It must not block, and may be nil.
 	Notify func(Event)
-	// Fatal is called once when the process must end: a failed fsync, a disk
-	// that hung for a minute while the others' are healthy, or a committed entry
-	// that cannot be decoded. Nil: Run returns the error.
+	// Fatal is called once when the process must end: after a failed fsync, when the disk has hung for a minute while
+	// the other nodes' disks work, or when a committed entry cannot be decoded. If it is nil, Run just returns the
+	// error.
 	Fatal func(error)
 }
 
-// Timing holds the periods of consensus. Zero fields take the defaults.
+// Timing holds Raft's timeouts and snapshot intervals. Zero fields take the defaults.
 type Timing struct {
-	// Heartbeat and Election are raft's timeouts, 500 ms each: the lowest that
-	// held on a shared 2-core machine. Lease is 250 ms.
+	// Heartbeat and Election are Raft's timeouts. Both default to 500 ms, the lowest value that was stable on a shared
+	// 2-core machine. Lease is Raft's leader lease, and defaults to 250 ms.
 	Heartbeat, Election, Lease time.Duration
-	// Stable is how long a new node must have been healthy before it may vote:
-	// 10 s.
+	// Stable is how long a new node must have been healthy before it may vote. The default is 10 s.
 	Stable time.Duration
-	// SnapshotEntries is the number of entries between snapshots (50,000),
-	// TrailingLogs the number kept behind one (100,000).
+	// SnapshotEntries is the number of entries between snapshots (default 50,000). TrailingLogs is the number of
+	// entries that stay in the log after a snapshot (default 100,000).
 	SnapshotEntries, TrailingLogs uint64
 }
 
 // Errors of the package.
 var (
-	// ErrBusy means that priority class 3 is full: tell the outside to come back later.
+	// ErrBusy means that too many commands of the same priority are pending. The client should be asked to retry later.
 	ErrBusy = errors.New("cluster is busy")
-	// ErrTimeout means that the command was not committed before its time was
-	// up. It may still be, but not after its deadline in log time.
-	ErrTimeout = errors.New("no commit in time")
-	// ErrUnsent is the ErrTimeout of a command that never left this node: there was
-	// no leader to send it to, and it will not be committed.
+	// ErrTimeout means that the command was not committed in time. The command may still be applied later, until its
+	// deadline passes in log time.
+	ErrTimeout = errors.New("commit timed out")
+	// ErrUnsent is a kind of ErrTimeout. It means that the command never left this node, because there was no leader.
+	// The command will not be committed.
 	ErrUnsent = fmt.Errorf("%w: no leader to send it to", ErrTimeout)
 	// ErrClosed means that the node is stopping.
 	ErrClosed = errors.New("cluster is closed")
@@ -133,21 +136,20 @@ var (
 	ErrQuorum = errors.New("change would endanger the quorum")
 	// ErrWrongCluster means that the stores belong to another cluster, generation
 	// or node.
-	ErrWrongCluster = errors.New("stores belong to another cluster or node")
-	// ErrLostStores means that the cluster counts on this node's vote although its
-	// stores are empty or damaged, and no leader could be found that takes the vote
-	// away. Starting it might lose what was acknowledged.
-	ErrLostStores = errors.New("stores of a voter are lost and no leader readmits it")
-	// ErrDiverged ends a node that installs its state anew from a snapshot of
-	// another one.
-	ErrDiverged = errors.New("state differs from the others'")
-	// ErrTooLarge means that a command was applied and its result cannot travel.
+	ErrWrongCluster = errors.New("the data directory belongs to another cluster or node")
+	// ErrLostStores means that this node is a voter whose stores are empty or damaged, and that no leader could be
+	// found to demote it. Starting the node could lose acknowledged entries.
+	ErrLostStores = errors.New("this voter has lost its data, and no leader is available to readmit it")
+	// ErrDiverged means that the node has stopped because its state differs from that of the other nodes. The node will
+	// replace its state with a snapshot from another node.
+	ErrDiverged = errors.New("state differs from the other nodes' state")
+	// ErrTooLarge means that a command was applied, but its result is too large to be sent.
 	ErrTooLarge = errors.New("result is too large")
 	// ErrDuplicate means that another live node uses this node's name.
 	ErrDuplicate = errors.New("node name is in use by another live node")
 )
 
-// Validate names the first key that cannot be used.
+// Validate returns an error for the first invalid field.
 func (c Config) Validate() error {
 	switch {
 	case c.ID == "" || len(c.ID) > maxName:
@@ -173,11 +175,10 @@ func (c Config) Validate() error {
 	return nil
 }
 
-// maxName bounds the names of nodes and clusters: they travel in gossip, whose
-// metadata has 512 bytes.
+// maxName is the maximum length of a node or cluster name. The names must fit into gossip's 512 bytes of metadata.
 const maxName = 64
 
-// withDefaults fills in what was left zero.
+// withDefaults returns c with defaults in place of its zero fields.
 func (c Config) withDefaults() Config {
 	if c.Wall == nil {
 		c.Wall = time.Now
@@ -224,4 +225,13 @@ func (c Config) withDefaults() Config {
 		t.TrailingLogs = 100_000
 	}
 	return c
+}
+
+// machineTime returns the state machine's log time, and whether the cluster has no members yet. It returns 0 and false
+// if Config.MachineTime is nil.
+func (c *Config) machineTime() (at int64, founding bool) {
+	if c.MachineTime == nil {
+		return 0, false
+	}
+	return c.MachineTime()
 }

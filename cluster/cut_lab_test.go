@@ -5,9 +5,8 @@ import (
 	"time"
 )
 
-// TestNodeIsBackAfterALongCut: TCP with a kernel's patience sends again ever more
-// rarely, so a connection that lived through a cut stays silent long after it. A
-// node does not wait for that.
+// TestNodeIsBackAfterALongCut checks that a node reconnects promptly after a long network outage. TCP backs off its
+// retransmissions, so an old connection would stay silent long after the outage has ended.
 func TestNodeIsBackAfterALongCut(t *testing.T) {
 	bubble(t, 3, func(t *testing.T, l *lab) {
 		n := l.leader()

@@ -7,18 +7,17 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// damage says why raft cannot start from these stores: no snapshot can be read, or
-// the log does not go on from the one that can. Raft would panic at the first
-// entry that is missing.
+// damage returns an error if Raft cannot start from the stores: either no snapshot is readable, or the log does not
+// continue from the newest readable snapshot. Raft would panic at the first missing entry.
 //
-// An incarnation that ended while it took over a snapshot has left the log that it had before.
-// Raft goes on behind the snapshot, and a log has no gaps: that one is removed.
+// If the node stopped while installing a snapshot, its old log still exists and ends before the snapshot. This function
+// removes that log, because Raft appends entries after the snapshot and a log must have no gaps.
 func (c *Cluster) damage() error {
 	list, err := c.cfg.Snapshots.List()
 	if err != nil {
 		return err
 	}
-	var index uint64 // of the newest snapshot that can be read
+	var index uint64 // log index of the newest readable snapshot
 	var bad error
 	for _, m := range list {
 		_, in, err := c.cfg.Snapshots.Open(m.ID)

@@ -15,13 +15,13 @@ import (
 	"tandem/cluster"
 )
 
-// damaged are snapshots of which some cannot be read.
+// damaged is a snapshot store in which some snapshots cannot be read.
 type damaged struct {
 	*sim.Snapshots
 	ids []string
 }
 
-// Clear makes room for others, which may have the same names.
+// Clear deletes all snapshots and forgets which were damaged, because new snapshots may reuse their names.
 func (d *damaged) Clear() error {
 	d.ids = nil
 	return d.Snapshots.Clear()
@@ -34,15 +34,15 @@ func (d *damaged) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	return d.Snapshots.Open(id)
 }
 
-// TestDamagedSnapshots: a node goes on with the snapshot before a damaged one if its
-// log reaches that far back, and else with the state of the others, without a vote
-// until it has it. While nobody can give it one it does not start.
+// TestDamagedSnapshots checks that a node falls back to the previous snapshot if its log reaches back that far.
+// Otherwise it fetches the state of the other nodes, and does not vote until it has that state. It does not start while
+// no node can supply the state.
 func TestDamagedSnapshots(t *testing.T) {
 	for _, s := range []struct {
 		name     string
 		trailing uint64 // entries that stay in the log
-		spoiled  int    // snapshots
-		votes    bool   // when it starts
+		spoiled  int    // number of damaged snapshots
+		votes    bool   // whether the node is a voter when it starts
 	}{
 		{"the newest", 1000, 1, true},
 		{"the newest, and the log is short", 10, 1, false},
@@ -60,7 +60,7 @@ func TestDamagedSnapshots(t *testing.T) {
 				}
 				for i := range 200 {
 					if i == 100 {
-						time.Sleep(2 * time.Minute) // snapshots are looked for every 30 s and a bit
+						time.Sleep(2 * time.Minute) // Raft checks for a due snapshot about every 30 s
 					}
 					l.propose(l.leader(), fmt.Sprint(i))
 				}
@@ -99,8 +99,8 @@ func TestDamagedSnapshots(t *testing.T) {
 	}
 }
 
-// TestEndedWhileTakingOver: a node that ended when it had stored the others' snapshot, and
-// not yet removed its own log, goes on behind that snapshot.
+// TestEndedWhileTakingOver stops a node after it has stored the leader's snapshot, but before it has removed its old
+// log. The node must restart from that snapshot.
 func TestEndedWhileTakingOver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := emptyLab(t)
@@ -117,12 +117,12 @@ func TestEndedWhileTakingOver(t *testing.T) {
 		for i := range 100 {
 			l.propose(l.leader(), fmt.Sprint(i))
 		}
-		time.Sleep(2 * time.Minute) // snapshots are looked for every 30 s and a bit
+		time.Sleep(2 * time.Minute) // Raft checks for a due snapshot about every 30 s
 		take(t, l.leader().volume.Snapshots(), n.disk.Open().Snapshots())
 		if err := l.leader().c.Transfer(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(time.Minute) // now nobody knows any more how far the node was
+		time.Sleep(time.Minute) // the new leader does not know how far the node's log reached
 		l.restart(n)
 		l.propose(l.leader(), "last")
 		l.equal(102)

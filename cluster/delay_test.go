@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// What an election has held up says nothing about the load.
+// Commands that an election has delayed must not count towards the commit delay, which measures load.
 func TestDelaysLeaveElectionsOut(t *testing.T) {
 	var d delays
 	if _, ok := d.take(); ok {

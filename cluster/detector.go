@@ -6,94 +6,105 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"tandem/cluster/voting"
 )
 
-// How a member is found dead. A lost connection proves nothing: the process may
-// live behind a firewall that resets. Proof is the word of the watchdog on its own
-// machine, or of the kernel that both share ([Config.Probe]); without proof there
-// are fencing votes.
+// This file detects dead members. A lost connection is not enough, because the process may be alive behind a firewall
+// that resets connections. A death is certain if the watchdog on the member's machine reports it, or if both nodes run
+// on the same machine and its kernel confirms it ([Config.Probe]). Otherwise the surviving nodes must vote to declare
+// the member dead (fencing). Only Raft voters investigate and report deaths.
 const (
-	// turn is how long each survivor waits for those before it in rank.
+	// turn staggers the reactions to a node failure. The surviving nodes act in name order, and each node waits this
+	// much longer than the node before it.
 	turn = 150 * time.Millisecond
-	// askAgain is how soon the others are asked again whether they hear a silent
-	// member, askSeldom how often after askTries: it may be this node's link alone.
+	// askAgain is how often this node asks the other members whether they can still reach a silent member. After
+	// askTries rounds it asks only every askSeldom, because the fault is then probably in this node's own link to that
+	// member.
 	askAgain  = 50 * time.Millisecond
 	askSeldom = 500 * time.Millisecond
 	askTries  = 20
-	// voteTimeout bounds one round of questions.
+	// voteTimeout is the timeout for one round of vote requests.
 	voteTimeout = 200 * time.Millisecond
-	// tellAgain is how long after Down a member that is still up is reported again.
+	// tellAgain is how often a member's death is reported again, through [Config.Down], while the member is still
+	// listed as up.
 	tellAgain = 500 * time.Millisecond
-	// probeEvery and probes bound the probing after a connection was lost.
+	// After the connection to a member is lost, the member is probed repeatedly. These constants are the interval
+	// between the probes and their maximum number.
 	probeEvery = 10 * time.Millisecond
 	probes     = 100
-	// farewellTimeout bounds the goodbye of a node that stops.
+	// farewellTimeout is how long a stopping node tries to report its own exit.
 	farewellTimeout = 200 * time.Millisecond
 
 	voteName = "cluster.pledge"
 )
 
-// detector is the failure detector. It suspects the members that the lease no longer
-// answers, collects the evidence, and reports their deaths. The lease's loop drives it.
+// detector is the failure detector. Members ping each other regularly to renew their leases. If this node has answered
+// no ping from a member for a while, the detector suspects that the member is dead. It then collects evidence and
+// reports the death. The loop in lease.run drives the detector.
 type detector struct {
 	c       *Cluster
 	lease   *lease
 	quit    chan struct{}  // closed when the node stops
-	probing sync.WaitGroup // probes and elections
+	probing sync.WaitGroup // running probes and elections
 
-	// The lease's mutex guards what follows: a member must not vote against an
-	// incarnation while it answers one of its pings.
-	cases      map[incarnationID]*suspicion
+	// The fields below are guarded by the mutex of the lease. Because the mutex is shared, this node cannot vote to
+	// declare a member dead while it is answering a ping from the same member.
+	cases      map[voting.Process]*suspicion
 	dying      map[string]bool // members whose connection was lost and that are being probed
-	campaigned uint64          // newest term whose leader this node has campaigned against
+	campaigned uint64          // newest term in which this node campaigned to replace the leader
 
 	given, ungiven, exits, proposed, campaigns atomic.Uint64
 }
 
 func newDetector(c *Cluster, l *lease) *detector {
-	fd := &detector{c: c, lease: l, quit: make(chan struct{}), cases: map[incarnationID]*suspicion{}, dying: map[string]bool{}}
+	fd := &detector{c: c, lease: l, quit: make(chan struct{}), cases: map[voting.Process]*suspicion{}, dying: map[string]bool{}}
 	l.rpc.lost = fd.disconnected
 	return fd
 }
 
-// Death is the evidence against one incarnation of a member.
+// Death is the evidence that one incarnation of a member is dead.
 type Death struct {
 	Node         string
 	Incarnation  uint64
 	FencingVotes []FencingVote
-	Exited       bool // its process has ended for certain: no fencing votes are needed
+	Exited       bool // the process has certainly ended, so no fencing votes are needed
 }
 
-// suspicion is the case against one incarnation.
+// suspicion holds the progress of checking whether another node's process has died.
 type suspicion struct {
-	since  time.Duration // when this node had its first evidence
-	next   time.Duration // when to go on
+	since  time.Duration // when this node got the first evidence
+	next   time.Duration // when the next attempt is due
 	tries  int
 	exited bool
 	busy   bool
 }
 
-// advance goes on with every case that is due and says when to look again.
-func (fd *detector) advance(ctx context.Context, all *sync.WaitGroup, now time.Duration, m membership) (next time.Duration) {
+// advance updates the list of nodes that are suspected to have died, and starts the checks that are due. It returns the
+// time at which advance must be called again.
+func (fd *detector) advance(ctx context.Context, all *sync.WaitGroup, now time.Duration, m voting.Roster) (next time.Duration) {
 	next = now + pingLease
+	var suspects []voting.Process
 	fd.lease.mu.Lock()
 	for who := range fd.cases {
-		if !m.up(who) {
+		if !m.Up(who) {
 			delete(fd.cases, who)
 		}
 	}
-	for _, p := range m.set {
-		who := incarnationID{p.ID, p.Incarnation}
-		if p.Up && who != fd.lease.pingLog.self {
+	for _, p := range m.Members {
+		who := p.Process()
+		if p.Up && who != fd.lease.pingLog.Self() {
 			if at := fd.suspect(now, who); at > now {
 				next = min(next, at)
 			}
 		}
+		if fd.cases[who] != nil {
+			suspects = append(suspects, who)
+		}
 	}
 	fd.lease.mu.Unlock()
-	for _, p := range m.set {
-		who := incarnationID{p.ID, p.Incarnation}
-		place := slices.Index(fd.lease.fresh(now, m, who.node), fd.c.cfg.ID)
+	for _, who := range suspects {
+		place := slices.Index(fd.lease.fresh(now, m, who.Node), fd.c.cfg.ID)
 		fd.lease.mu.Lock()
 		d := fd.cases[who]
 		due := d != nil && !d.busy && fd.c.cfg.Down != nil && place >= 0 && !fd.lease.over
@@ -113,28 +124,29 @@ func (fd *detector) advance(ctx context.Context, all *sync.WaitGroup, now time.D
 	return next
 }
 
-// suspect opens the case of an incarnation that has been silent for long enough, closes
-// it when it is heard again, and says when to look again. Called with the lease's mutex held.
-func (fd *detector) suspect(now time.Duration, who incarnationID) (again time.Duration) {
+// suspect marks a member's process as possibly dead if it has sent no ping for long enough. It clears the mark when the
+// pings resume. It returns the time of the next check, or 0. The caller must hold the lease's mutex.
+func (fd *detector) suspect(now time.Duration, who voting.Process) (again time.Duration) {
 	d := fd.cases[who]
-	silent := fd.lease.pingLog.mayVote(now, who)
+	silent := fd.lease.pingLog.MayVote(now, who)
 	switch {
 	case silent && d == nil:
 		fd.cases[who] = &suspicion{since: now, next: now}
 	case !silent && d != nil && !d.busy:
 		delete(fd.cases, who)
 	case !silent:
-		return now + voteAfter - fd.lease.pingLog.silent(now, who)
+		return now + voting.VoteAfter - fd.lease.pingLog.Silent(now, who)
 	}
 	return 0
 }
 
-// investigate gathers the evidence for one death and reports it.
-func (fd *detector) investigate(ctx context.Context, who incarnationID, d *suspicion, m membership) {
+// investigate collects evidence that a suspected node is dead: either its process has exited, or enough voters agree.
+// If the evidence is sufficient, it reports the node as dead.
+func (fd *detector) investigate(ctx context.Context, who voting.Process, d *suspicion, m voting.Roster) {
 	fd.lease.mu.Lock()
 	exited := d.exited
 	fd.lease.mu.Unlock()
-	evidence := Death{Node: who.node, Incarnation: who.incarnation, Exited: exited}
+	evidence := Death{Node: who.Node, Incarnation: who.Incarnation, Exited: exited}
 	enough := exited
 	if !exited {
 		evidence.FencingVotes, enough = fd.gather(ctx, who, m)
@@ -142,14 +154,14 @@ func (fd *detector) investigate(ctx context.Context, who incarnationID, d *suspi
 	pause := tellAgain
 	if enough && ctx.Err() == nil {
 		fd.proposed.Add(1)
-		fd.c.log.Warn("member is dead", "node", who.node, "incarnation", who.incarnation, "exited", exited, "votes", len(evidence.FencingVotes))
+		fd.c.log.Warn("member is dead", "node", who.Node, "incarnation", who.Incarnation, "exited", exited, "votes", len(evidence.FencingVotes))
 		fd.c.cfg.Down(evidence)
 	} else if pause = askAgain; d.tries >= askTries {
 		pause = askSeldom
 	}
 	fd.lease.mu.Lock()
 	d.busy = false
-	if d.exited == exited { // else the proof came meanwhile: go on at once
+	if d.exited == exited { // otherwise proof of the exit has just arrived, so retry at once
 		d.next = fd.c.cfg.Boot() + pause
 	}
 	d.tries++
@@ -157,20 +169,20 @@ func (fd *detector) investigate(ctx context.Context, who incarnationID, d *suspi
 	fd.lease.poke()
 }
 
-// Exited tells that an incarnation of a member has ended for certain. If it led, this
-// node sees to it that the best survivor does.
+// Exited tells this node that an incarnation of a member has certainly ended. If that member was the leader, this node
+// arranges for the best surviving node to start an election.
 func (c *Cluster) Exited(node string, incarnation uint64) {
 	fd := c.detector
-	who := incarnationID{node, incarnation}
+	who := voting.Process{Node: node, Incarnation: incarnation}
 	if c.cfg.Peers == nil {
 		return
 	}
-	m := fd.lease.members()
+	m := fd.c.roster()
 	now := c.cfg.Boot()
 	fd.lease.mu.Lock()
 	d := fd.cases[who]
-	fresh := who != fd.lease.pingLog.self && (d == nil || !d.exited) && fd.lease.pingLog.fence(who)
-	if member, known := m.find(node); known && member.Incarnation > incarnation {
+	fresh := who != fd.lease.pingLog.Self() && (d == nil || !d.exited) && fd.lease.pingLog.Fence(who)
+	if member, known := m.Find(node); known && member.Incarnation > incarnation {
 		fresh = false // a later incarnation has been announced
 	}
 	if fresh {
@@ -189,7 +201,7 @@ func (c *Cluster) Exited(node string, incarnation uint64) {
 	fd.succeed(node)
 }
 
-// disconnected hears that the connection to a member was lost.
+// disconnected is called when the connection to a member is lost.
 func (fd *detector) disconnected(addr string) {
 	for _, m := range fd.c.gossip.all() {
 		if m.addr == addr {
@@ -198,18 +210,18 @@ func (fd *detector) disconnected(addr string) {
 	}
 }
 
-// probe finds out whether a member whose connection was lost has ended. It is
-// alive if it answers in the same incarnation.
+// probe checks whether a member's process has ended. It is called after the connection to that member was lost. The
+// process is alive if the member still answers and has not restarted.
 func (fd *detector) probe(node string) {
-	m := fd.lease.members()
-	peer, known := m.find(node)
+	m := fd.c.roster()
+	peer, known := m.Find(node)
 	fd.lease.mu.Lock()
 	start := known && peer.Up && !fd.dying[node] && !fd.lease.over
 	if start {
 		fd.dying[node] = true
 		fd.probing.Add(1)
 	}
-	self := fd.lease.pingLog.self
+	self := fd.lease.pingLog.Self()
 	fd.lease.mu.Unlock()
 	if !start {
 		return
@@ -234,7 +246,7 @@ func (fd *detector) probe(node string) {
 	}()
 }
 
-// rest waits, and says whether the node still runs.
+// rest waits for d. It returns false if the node stops meanwhile.
 func (fd *detector) rest(d time.Duration) bool {
 	select {
 	case <-fd.quit:

@@ -16,48 +16,47 @@ import (
 )
 
 const (
-	// muteAfter is how long a write to the log may hang before the node stops
-	// talking to raft's peers.
+	// muteAfter is how long a write to the log may hang before the node stops all Raft traffic.
 	muteAfter = time.Second
-	// exitAfter is how long it may hang, while a majority of the members reports
-	// healthy disks, before the process ends.
+	// exitAfter is how long a write to the log may hang before the process exits. It applies only while a majority of
+	// the members report healthy disks.
 	exitAfter = 60 * time.Second
-	// roomEvery is how often a write is tried again that found no room.
+	// roomEvery is how often a write is retried while the disk is full.
 	roomEvery = 250 * time.Millisecond
 	// logCache is the number of newest entries kept in memory for followers.
 	logCache = 512
 )
 
-// diskMonitor watches the writes to raft's log. A failed write ends the process:
-// after a failed fsync nobody knows what is on the disk. A write that finds no room
-// has changed nothing; it waits for room, which looks like a disk that hangs: the
-// node is mute, another one leads, and calls go on.
+// diskMonitor watches the writes to Raft's log. A failed write ends the process, because the contents of the disk are
+// unknown after a failed fsync. A write that fails because the disk is full has changed nothing, so it is retried until
+// there is space. Meanwhile the node behaves as if its disk were hanging: it stops its Raft traffic, another node
+// becomes the leader, and calls continue.
 type diskMonitor struct {
 	raft.LogStore
 	pass  func(grows bool, write func() error) error // see Config.Disk
 	fatal func(error)
-	full  atomic.Bool // a write waits for room
+	full  atomic.Bool // a write is waiting for disk space
 	quit  chan struct{}
 
-	mu     sync.Mutex  // guards what follows
-	writes []time.Time // when those began that are under way, oldest first
+	mu     sync.Mutex  // guards the fields below
+	writes []time.Time // start times of the writes in progress, oldest first
 }
 
 func newDiskMonitor(s raft.LogStore, pass func(bool, func() error) error, fatal func(error)) *diskMonitor {
 	return &diskMonitor{LogStore: s, pass: pass, fatal: fatal, quit: make(chan struct{})}
 }
 
-// close lets a write fail that waits for room. It is called once.
+// close aborts all writes that are waiting for free disk space. It must be called only once.
 func (g *diskMonitor) close() { close(g.quit) }
 
-// NoRoom says whether a write failed before anything was changed: the file could not
-// grow. An fsync that says so has lost what was written, like any that fails.
+// NoRoom reports whether err means that a write changed nothing, because the disk or the quota is full. It returns
+// false for an fsync error, because a failed fsync may have lost written data whatever its cause.
 func NoRoom(err error) bool {
 	var at *fs.PathError
 	return errors.As(err, &at) && at.Op != "sync" && (errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT))
 }
 
-// roomy repeats a write until it finds room.
+// roomy retries a write for as long as the disk is full.
 func (g *diskMonitor) roomy(grows bool, write func() error) error {
 	err := g.pass(grows, write)
 	if !NoRoom(err) {
@@ -77,7 +76,7 @@ func (g *diskMonitor) roomy(grows bool, write func() error) error {
 	}
 }
 
-// stalled is how long the oldest write that is under way has been going on.
+// stalled returns the age of the oldest write in progress, or 0.
 func (g *diskMonitor) stalled() time.Duration {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -115,7 +114,8 @@ func (g *diskMonitor) IsMonotonic() bool {
 	return ok && m.IsMonotonic()
 }
 
-// timed lets stalled see how long a write takes. Raft shortens its log beside others.
+// timed runs a write and records its start time, so that the method stalled can detect a hanging write. Writes can
+// overlap, because Raft compacts its log concurrently.
 func (g *diskMonitor) timed(grows bool, write func() error) error {
 	began := time.Now()
 	g.mu.Lock()
@@ -138,10 +138,9 @@ func (g *diskMonitor) watch(what string, grows bool, write func() error) error {
 	return err
 }
 
-// stableMonitor watches the writes of raft's term and votes. Raft panics when its
-// term cannot be stored, so it hears of no failure: fail cuts it off from all
-// peers first, so that a vote which is not on the disk reaches nobody, and ends
-// the process.
+// stableMonitor wraps the store for Raft's term and votes, and handles write errors, on which Raft would panic. After a
+// failed write, its fail callback disconnects all peers and then ends the process. Disconnecting first ensures that no
+// peer receives a vote that was not stored.
 type stableMonitor struct {
 	raft.StableStore
 	disk *diskMonitor

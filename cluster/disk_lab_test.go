@@ -8,9 +8,8 @@ import (
 	"tandem/cluster"
 )
 
-// TestTwoHangingDisks: a node whose disk hangs passes its commands on to who leads now,
-// not to an earlier leader whose disk hangs, too, and who does not know that he was
-// replaced.
+// TestTwoHangingDisks checks that a node whose disk hangs forwards its commands to the current leader. It must not use
+// an earlier leader whose disk also hangs and that does not know that it was replaced.
 func TestTwoHangingDisks(t *testing.T) {
 	bubble(t, 5, func(t *testing.T, l *lab) {
 		lead := func(n *labNode) {
@@ -32,7 +31,7 @@ func TestTwoHangingDisks(t *testing.T) {
 		old.hang(true)
 		old.c.Submit(cluster.Command{Body: []byte("stuck")}, func(cluster.Result, error) {})
 		time.Sleep(5 * time.Second)
-		for _, n := range []*labNode{l.nodes[1], l.nodes[3]} { // old would not even say that it leads
+		for _, n := range []*labNode{l.nodes[1], l.nodes[3]} { // the old leader would not even report that it leads
 			if n.c.Leads() {
 				if err := n.c.TransferTo(l.nodes[0].id, l.nodes[0].cfg.Advertise); err != nil {
 					t.Fatal(err)
@@ -54,8 +53,8 @@ func TestTwoHangingDisks(t *testing.T) {
 	})
 }
 
-// TestDeafLeader: a leader whose disk hangs while a link of its own is broken cannot even
-// give way. It finds out all the same who leads now, and that its disk hangs.
+// TestDeafLeader hangs the disk of a leader that also has a broken link, so that it cannot transfer the leadership. The
+// node must still find the new leader and raise the disk alarm.
 func TestDeafLeader(t *testing.T) {
 	leases(t, 5, func(t *testing.T, l *leaseLab) {
 		old, other := l.leader(), l.follower()

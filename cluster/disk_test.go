@@ -7,9 +7,8 @@ import (
 	"time"
 )
 
-// TestWritesBesideEachOther: a write that hangs is seen though another one, which began
-// before it, has ended: raft shortens its log while it writes, and a leader whose disk
-// hangs then has to be replaced as well.
+// TestWritesBesideEachOther checks that a hanging write is detected even after an earlier, overlapping write has
+// finished. Writes overlap when Raft compacts its log, and a leader whose disk hangs at that time must be replaced too.
 func TestWritesBesideEachOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newDiskMonitor(nil, func(_ bool, write func() error) error { return write() }, nil)

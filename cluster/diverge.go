@@ -7,28 +7,29 @@ import (
 	"io"
 )
 
-// A node whose state differs from the others' may be the one that is right: the
-// majority runs a newer program, and has a new error. So only nodes of one build
-// judge each other, at least two must agree against one, and what the judged one
-// gives up must not cost the quorum. Everything else is an alarm.
+// When a node's state differs from that of the other nodes, it is not always that node which is wrong: the majority may
+// run a newer build with a bug. A node therefore replaces its state only if both of these conditions hold. First, at
+// least two voters that run the same build as this node agree on a different state. Second, the cluster keeps its
+// quorum during the replacement. Otherwise the node only raises an alarm.
 
-// clearer is a snapshot store that can forget all it has.
+// clearer is a snapshot store that can delete all its snapshots.
 type clearer interface{ Clear() error }
 
-// keyReinstall marks stores whose state is to be replaced; its value says how far
-// that has come.
+// keyReinstall is a key in the stable store. It is set when the node's state must be replaced, and its value records
+// the progress of the replacement.
 const (
 	keyReinstall   = "tandem.reinstall"
 	reinstallAsked = 1 // the stores still hold the wrong state
-	reinstallBegun = 2 // they are empty, the others' state has not come yet
+	reinstallBegun = 2 // the stores are empty, and the new state has not arrived yet
 )
 
-// minJudges is how many others must agree.
-const minJudges = 2
+// minAgreeing is the number of other nodes that must agree on a different state hash before a node replaces its state.
+const minAgreeing = 2
 
-// contradicted returns the newest checkpoint at which others of this build agree
-// on another state than this node's, and the number of those who do. Those who
-// share this node's state count for it.
+// contradicted checks whether this node's state has diverged, by comparing state hashes at the newest checkpoint that
+// it shares with other nodes. The state has diverged if at least minAgreeing nodes agree on a different hash, and they
+// outnumber the nodes with this node's hash, itself included. In that case contradicted returns the checkpoint and the
+// number of nodes that agree on the different hash. Otherwise it returns zero values.
 func contradicted(own []Checkpoint, others [][]Checkpoint) (at Checkpoint, against int) {
 	for _, k := range own {
 		votes := map[[16]byte]int{}
@@ -44,25 +45,25 @@ func contradicted(own []Checkpoint, others [][]Checkpoint) (at Checkpoint, again
 		for _, n := range votes {
 			against = max(against, n)
 		}
-		if against >= minJudges && against > agree+1 {
+		if against >= minAgreeing && against > agree+1 {
 			return k, against
 		}
 		if len(votes) > 0 || agree > 0 {
-			return Checkpoint{}, 0 // older checkpoints say nothing new
+			return Checkpoint{}, 0 // only the newest common checkpoint counts
 		}
 	}
 	return Checkpoint{}, 0
 }
 
-// judgeSelf steps down if the others agree that this node's state is wrong, once
-// in a process.
-func (c *Cluster) judgeSelf(ctx context.Context) {
+// checkDivergence checks whether the other nodes agree that this node's state is wrong. If so, it gives up the
+// leadership, saves a copy of the state and reports EventDiverged. This happens at most once per process.
+func (c *Cluster) checkDivergence(ctx context.Context) {
 	if c.cfg.Checkpoints == nil || c.cfg.Build == "" || c.diverged.Load() {
 		return
 	}
 	var others [][]Checkpoint
-	for _, s := range c.servers() {
-		if rep, fresh := c.reports.fresh(string(s.ID)); fresh && string(s.ID) != c.cfg.ID && rep.Build == c.cfg.Build {
+	for _, id := range c.Voters() { // many non-voters may have copied the state of one faulty leader
+		if rep, fresh := c.reports.fresh(id); fresh && id != c.cfg.ID && rep.Build == c.cfg.Build {
 			others = append(others, rep.Checks)
 		}
 	}
@@ -71,20 +72,20 @@ func (c *Cluster) judgeSelf(ctx context.Context) {
 		return
 	}
 	c.diverged.Store(true)
-	c.log.Error("the others agree on another state than this node's", "index", at.Index, "others", against)
+	c.log.Error("this node's state differs from the state that the other nodes agree on", "index", at.Index, "others", against)
 	if _, leads := c.sequencer.leads(); leads {
 		brief, cancel := context.WithTimeout(ctx, transferTimeout)
 		defer cancel()
 		if err := c.Transfer(brief); err != nil {
-			c.log.Warn("leadership not handed over", "err", err)
+			c.log.Warn("leadership transfer failed", "err", err)
 		}
 	}
 	if c.cfg.Keep != nil {
 		if err := c.keep(ctx, fmt.Sprintf("state-%d-%s", at.Index, c.cfg.ID)); err != nil {
-			c.log.Error("copy of the state not kept", "err", err)
+			c.log.Error("saving a copy of the state failed", "err", err)
 		}
 	}
-	c.cfg.Notify(Event{Kind: EventDiverged, Node: c.cfg.ID, Text: fmt.Sprintf("%d others agree on another state at index %d", against, at.Index)})
+	c.cfg.Notify(Event{Kind: EventDiverged, Node: c.cfg.ID, Text: fmt.Sprintf("%d other nodes agree on a different state at index %d", against, at.Index)})
 }
 
 // keep copies the state of this node's replica into a file.
@@ -97,13 +98,12 @@ func (c *Cluster) keep(ctx context.Context, name string) error {
 	return errors.Join(err, w.Close())
 }
 
-// Reinstall ends the process with ErrDiverged; its next one throws the state away
-// and takes over that of the others. It is to be called after EventDiverged, when
-// the node has handed over what it serves. It is refused with ErrQuorum if the
-// others are too few without this node.
+// Reinstall stops the node with ErrDiverged. At its next start, the node discards its state and fetches the state of
+// the other nodes. Call it after EventDiverged, once the node has handed over its addresses and calls. It returns
+// ErrQuorum if too few healthy voters would remain without this node.
 func (c *Cluster) Reinstall() error {
 	if _, ok := c.cfg.Snapshots.(clearer); !ok {
-		return errors.New("reinstall: these snapshots cannot be thrown away")
+		return errors.New("reinstall: this snapshot store cannot be cleared")
 	}
 	if err := c.removable(c.cfg.ID, true); err != nil {
 		return fmt.Errorf("reinstall: %w", err)
@@ -115,10 +115,11 @@ func (c *Cluster) Reinstall() error {
 	return nil
 }
 
-// reinstall empties the stores if that was asked for, or if raft cannot start from
-// them: first the leader takes the vote away, which it refuses when it would cost
-// the quorum; then a node with a state goes on with it, and the next start asks
-// again. Term and vote stay.
+// reinstall deletes this node's Raft log and snapshots, if Reinstall requested it or if they are damaged. It keeps the
+// Raft term and vote.
+//
+// Before the deletion, the leader must demote this node to a nonvoter. The leader refuses if the cluster would lose its
+// quorum. In that case this node keeps its data, if the data is readable, and asks again at its next start.
 func (c *Cluster) reinstall() error {
 	b, err := stableGet(c.cfg.Stable, keyReinstall)
 	if err != nil {
@@ -131,26 +132,26 @@ func (c *Cluster) reinstall() error {
 		return nil
 	}
 	if damage != nil {
-		c.log.Error("the state cannot be read and is to be replaced by that of the others", "err", damage)
+		c.log.Error("the state cannot be read and will be replaced with the state of the other nodes", "err", damage)
 	}
 	if err := c.readmit(); err != nil {
 		if damage != nil {
 			return fmt.Errorf("%w: %w", damage, err)
 		}
-		c.log.Error("the state differs from the others' and is kept: it cannot be replaced now", "err", err)
+		c.log.Error("the state differs from the other nodes' state, but cannot be replaced now", "err", err)
 		return nil
 	}
 	return c.empty(asked)
 }
 
-// empty throws the state away. If it differs from the others', both are kept for later
-// analysis.
+// empty deletes the Raft log and the snapshots. Pass true if the reason is that this node's state differs from that of
+// the other nodes. The replacement state is then saved to a file when it arrives, for comparison with the old state.
 func (c *Cluster) empty(differs bool) error {
 	err := c.clearLog()
 	if err == nil {
 		s, ok := c.cfg.Snapshots.(clearer)
 		if !ok {
-			return errors.New("reinstall: these snapshots cannot be thrown away")
+			return errors.New("reinstall: this snapshot store cannot be cleared")
 		}
 		err = s.Clear()
 	}
@@ -164,26 +165,27 @@ func (c *Cluster) empty(differs bool) error {
 	return nil
 }
 
-// receiving is called with the state that comes from another node. The first one
-// after a reinstallation is kept beside the one that it replaces.
+// receiving wraps the reader of a snapshot that is about to be restored. If this node has asked for its diverged state
+// to be replaced, the snapshot is also copied to a file, so that the two states can be compared later. Call the
+// returned function after reading.
 func (c *Cluster) receiving(in io.Reader) (io.Reader, func()) {
 	if !c.theirs.Swap(false) {
 		return in, func() {}
 	}
 	if err := c.cfg.Stable.Set([]byte(keyReinstall), nil); err != nil {
-		c.log.Error("end of the reinstallation not stored", "err", err)
+		c.log.Error("recording the end of the state replacement failed", "err", err)
 	}
 	if c.cfg.Keep == nil {
 		return in, func() {}
 	}
 	w, err := c.cfg.Keep("state-of-others")
 	if err != nil {
-		c.log.Error("copy of the others' state not kept", "err", err)
+		c.log.Error("saving a copy of the other nodes' state failed", "err", err)
 		return in, func() {}
 	}
 	return io.TeeReader(in, w), func() {
 		if err := w.Close(); err != nil {
-			c.log.Error("copy of the others' state not kept", "err", err)
+			c.log.Error("saving a copy of the other nodes' state failed", "err", err)
 		}
 	}
 }

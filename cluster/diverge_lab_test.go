@@ -14,9 +14,9 @@ import (
 	"tandem/cluster"
 )
 
-// shelf keeps the copies of a node's state.
+// shelf stores the saved copies of a node's state.
 type shelf struct {
-	mu    sync.Mutex // guards what follows
+	mu    sync.Mutex // guards the fields below
 	files map[string]*bytes.Buffer
 }
 
@@ -32,7 +32,7 @@ type book struct{ *bytes.Buffer }
 
 func (book) Close() error { return nil }
 
-// diverge starts nodes of the given builds and spoils the state of one.
+// diverge starts nodes of the given builds and corrupts the state of one node.
 func diverge(t *testing.T, builds []string, leads bool, script func(l *lab, n *labNode, kept *shelf)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
@@ -74,8 +74,8 @@ func diverge(t *testing.T, builds []string, leads bool, script func(l *lab, n *l
 	})
 }
 
-// TestContradictedNodeReinstalls: it gives up leadership, keeps both states, and
-// comes back with that of the others, as a nonvoter at first.
+// TestContradictedNodeReinstalls checks that a node with a diverged state gives up the leadership and saves copies of
+// both states. It returns with the other nodes' state, at first as a nonvoter.
 func TestContradictedNodeReinstalls(t *testing.T) {
 	for _, leads := range []bool{true, false} {
 		t.Run(named(leads), func(t *testing.T) {
@@ -130,7 +130,8 @@ func TestContradictedNodeReinstalls(t *testing.T) {
 	}
 }
 
-// TestOtherBuildsDoNotJudge: with a newer program the majority may be wrong.
+// TestOtherBuildsDoNotJudge checks that nodes of another build cannot make a node discard its state, because a majority
+// that runs a newer build may be wrong.
 func TestOtherBuildsDoNotJudge(t *testing.T) {
 	diverge(t, []string{"a", "b", "b"}, false, func(l *lab, n *labNode, kept *shelf) {
 		for _, o := range l.nodes {
@@ -144,7 +145,7 @@ func TestOtherBuildsDoNotJudge(t *testing.T) {
 	})
 }
 
-// TestReinstallKeepsTheQuorum: with one node down the contradicted one stays.
+// TestReinstallKeepsTheQuorum checks that a diverged node keeps its state while another node is down.
 func TestReinstallKeepsTheQuorum(t *testing.T) {
 	diverge(t, []string{"a", "a", "a"}, false, func(l *lab, n *labNode, _ *shelf) {
 		for _, o := range l.nodes {
@@ -163,7 +164,7 @@ func TestReinstallKeepsTheQuorum(t *testing.T) {
 	})
 }
 
-// TestWitnessHandsOver: a witness leads only while no full node can.
+// TestWitnessHandsOver checks that a witness leads only while no full node can.
 func TestWitnessHandsOver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := emptyLab(t)
@@ -181,7 +182,7 @@ func TestWitnessHandsOver(t *testing.T) {
 				t.Fatal("the witness leads")
 			}
 			switch i {
-			case 0: // the other full node gets it
+			case 0: // the other full node becomes the leader
 				if err := lead.c.Transfer(context.Background()); err != nil {
 					t.Fatal(err)
 				}
@@ -189,7 +190,7 @@ func TestWitnessHandsOver(t *testing.T) {
 				if l.nodes[0].c.Leads() {
 					t.Error("leadership was handed to the witness")
 				}
-			case 1: // taken for a moment
+			case 1: // the witness leads only briefly
 				if err := lead.c.TransferTo(l.nodes[0].id, l.nodes[0].cfg.Advertise); err != nil {
 					t.Fatal(err)
 				}

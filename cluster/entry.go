@@ -5,26 +5,25 @@ import (
 	"fmt"
 	"time"
 
+	"tandem/cluster/queue"
 	"tandem/cluster/wire"
 )
 
 // A log entry is a list of envelopes in the framing of [wire.AppendEntry]. The node that proposes a command encodes its
 // envelope, and the leader copies the bytes.
 const (
-	// Bounds of an entry. Cost is per entry, not per command; beyond 32 KiB an
-	// AppendEntries of 64 entries would pass 2 MiB (raft has no byte limit).
-	maxEntryCommands = 128
-	maxEntryBytes    = 32 << 10
+	maxEntryCommands = queue.MaxItems
 
-	// MaxCommand bounds one command's body, which may fill an entry alone.
+	// MaxCommand is the maximum size of a command's body in bytes. A single command may fill a whole entry.
 	MaxCommand = maxEnvelope - envelopeHead
 
 	maxEnvelope  = wire.MaxCommand
-	envelopeHead = 256 // more than an envelope's head can take
+	envelopeHead = 256 // upper bound on the size of an envelope's header
 	ageSize      = 8
 )
 
-// head describes what lies between an envelope's age and its body.
+// head encodes or decodes the header fields of an envelope. An encoded envelope consists of Age, these fields, and
+// Body.
 func (e *Envelope) head(c *wire.Codec) {
 	c.String(&e.Node, maxName)
 	c.Uint(&e.Incarnation)
@@ -33,7 +32,7 @@ func (e *Envelope) head(c *wire.Codec) {
 	c.Int(&e.Deadline)
 }
 
-// encodeEnvelope returns the bytes of e: its age, its head and its body.
+// encodeEnvelope encodes the age, the header and the body of e.
 func encodeEnvelope(e Envelope) []byte {
 	b := make([]byte, 0, envelopeHead+len(e.Body))
 	c := wire.Encoder(binary.LittleEndian.AppendUint64(b, uint64(e.Age)))
@@ -56,7 +55,7 @@ func decodeEnvelope(b []byte) (e Envelope, err error) {
 	return e, nil
 }
 
-// decodeEntry reads an entry back.
+// decodeEntry decodes a log entry.
 func decodeEntry(b []byte) (at int64, envelopes []Envelope, err error) {
 	at, commands, err := wire.SplitEntry(b)
 	if err != nil {

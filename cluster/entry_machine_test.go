@@ -12,8 +12,8 @@ import (
 	"tandem/fsm/core"
 )
 
-// TestEntriesAreReadByTheStateMachine: the envelope is the head of fsm's
-// command, so that a log can be replayed without this package.
+// TestEntriesAreReadByTheStateMachine checks that package fsm can decode this package's envelopes, so that a log can be
+// replayed without this package.
 func TestEntriesAreReadByTheStateMachine(t *testing.T) {
 	body, err := fsm.AppendBody(nil, "token/key", &core.SetParameter{Name: "SS_X", Value: "1"})
 	if err != nil {

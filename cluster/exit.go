@@ -10,28 +10,27 @@ import (
 	"tandem/cluster/wire"
 )
 
-// exitedName is the rpc by which a node's watchdog tells that the node's
-// process has ended. Its request is an exited; only a connection with the
-// certificate of that same node may send it.
+// exitedName is the name of the RPC by which a watchdog reports that its node's process has ended. The node is
+// identified by the connection's certificate, so a watchdog cannot report the exit of another node.
 const exitedName = "cluster.exited"
 
-// exited is the proof that an incarnation of the sending node is over: the kernel said
-// so to a process on the same machine.
+// exited reports that an incarnation of the sending node has ended. The report counts as proof of death, because the
+// sender is a watchdog process on the same machine, which learned of the exit from the kernel.
 type exited struct {
 	Incarnation uint64
 }
 
 func (e *exited) code(c *wire.Codec) { c.Uint(&e.Incarnation) }
 
-// ExitNotifierConfig is what an ExitNotifier is made of.
+// ExitNotifierConfig configures an [ExitNotifier].
 type ExitNotifierConfig struct {
-	// ID, ClusterID and Generation are those of the node it speaks for.
+	// ID, ClusterID and Generation identify the watched node. The other nodes are notified when its process exits.
 	ID         string
 	ClusterID  string
 	Generation uint32
-	// Network only has to dial, with the node's certificate.
+	// Network is used only to dial. It must present the node's certificate.
 	Network Network
-	Logger  *slog.Logger // nil discards
+	Logger  *slog.Logger // nil disables logging
 }
 
 // ExitNotifier lets a watchdog report the exit of its node. It keeps a connection to each
@@ -40,7 +39,7 @@ type ExitNotifier struct {
 	rpc *rpc
 }
 
-// NewExitNotifier returns an ExitNotifier without connections. Close ends it.
+// NewExitNotifier returns an ExitNotifier that has no connections yet. The caller must call Close.
 func NewExitNotifier(cfg ExitNotifierConfig) *ExitNotifier {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
@@ -49,15 +48,14 @@ func NewExitNotifier(cfg ExitNotifierConfig) *ExitNotifier {
 	return &ExitNotifier{rpc: newRPC(self, cfg.Network, cfg.Logger)}
 }
 
-// Greet makes sure that there is a live connection to each of the peers, given by
-// their advertised addresses. The error joins those of the peers that could not
-// be reached before ctx ended.
+// Greet makes sure that there is a live connection to each of the peers, given by their advertised addresses. It
+// returns the joined errors of all peers that could not be reached before ctx ended.
 func (h *ExitNotifier) Greet(ctx context.Context, peers []string) error {
 	return each(peers, func(addr string) error {
 		_, err := h.rpc.call(ctx, addr, pingName, nil)
 		var answered RemoteError
 		if errors.As(err, &answered) {
-			return nil // whatever it says, it is there
+			return nil // even an error response shows that the peer is reachable
 		}
 		return err
 	})
@@ -73,10 +71,10 @@ func (h *ExitNotifier) Exited(ctx context.Context, incarnation uint64, peers []s
 	})
 }
 
-// Close ends all connections and waits.
+// Close closes all connections and waits for their goroutines.
 func (h *ExitNotifier) Close() { h.rpc.close(nil) }
 
-// each does something for all peers at the same time.
+// each calls do for all peers concurrently, and joins the errors.
 func each(peers []string, do func(addr string) error) error {
 	errs := make([]error, len(peers))
 	var all sync.WaitGroup
@@ -91,7 +89,7 @@ func each(peers []string, do func(addr string) error) error {
 	return errors.Join(errs...)
 }
 
-// serveExited hears from a member's watchdog that the member's process has ended.
+// serveExited handles the report that a member's process has ended.
 func (fd *detector) serveExited(_ context.Context, from string, b []byte) ([]byte, error) {
 	var e exited
 	if err := decoded(b, e.code); err != nil {
@@ -101,8 +99,8 @@ func (fd *detector) serveExited(_ context.Context, from string, b []byte) ([]byt
 	return nil, nil
 }
 
-// farewell tells all members that this incarnation is over: nothing of it will be sent
-// any more, and nobody has to wait for its lease to run out.
+// farewell tells all members that this node is stopping and that its process will send nothing more. The members can
+// then take over its calls without waiting for its lease to expire.
 func (l *lease) farewell() {
 	if l.c.cfg.Peers == nil {
 		return
@@ -110,7 +108,7 @@ func (l *lease) farewell() {
 	ctx, cancel := context.WithTimeout(context.Background(), farewellTimeout)
 	defer cancel()
 	var addrs []string
-	for _, p := range l.members().set {
+	for _, p := range l.c.roster().Members {
 		if addr, ok := l.c.addrOf(p.ID); ok && p.Up && p.ID != l.c.cfg.ID {
 			addrs = append(addrs, addr)
 		}
@@ -121,6 +119,6 @@ func (l *lease) farewell() {
 		return err
 	})
 	if err != nil {
-		l.c.log.Debug("farewell", "err", err)
+		l.c.log.Debug("announcing this node's exit failed", "err", err)
 	}
 }

@@ -8,35 +8,38 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// What the tests see of the inside. Those that run a whole cluster are external:
-// their world is package chaos/sim.
+// This file exports internals for the tests. Tests that run a whole cluster are in an external package, and use the
+// simulator in package chaos/sim.
 const (
 	Classes          = classes
 	MaxEntryCommands = maxEntryCommands
 	SlewDivisor      = slewDivisor
 )
 
-// Leads says whether this node gives log time and order to commands.
+// Leads reports whether this node is the leader and is ready to order commands.
 func (c *Cluster) Leads() bool {
 	_, ok := c.sequencer.leads()
 	return ok
 }
 
 // VerifyLeader asks a majority whether this node still leads.
-func (c *Cluster) VerifyLeader() error { return c.raft.VerifyLeader().Error() }
+func (c *Cluster) VerifyLeader() error {
+	defer c.link.gate.Hurry()()
+	return c.raft.VerifyLeader().Error()
+}
 
 // TransferTo hands leadership to one node.
 func (c *Cluster) TransferTo(id, addr string) error {
 	return c.raft.LeadershipTransferToServer(raft.ServerID(id), raft.ServerAddress(addr)).Error()
 }
 
-// RPC is one end of the calls between nodes, without a cluster around it.
+// RPC is an RPC endpoint without a cluster.
 type RPC struct {
 	rpc      *rpc
 	listener net.Listener
 }
 
-// ServeRPC starts an end of generation 1.
+// ServeRPC starts an RPC endpoint in generation 1.
 func ServeRPC(node, cluster string, n Network, handlers map[string]Handler) (*RPC, error) {
 	l, err := n.Listen(ProtoRPC)
 	if err != nil {
@@ -50,15 +53,15 @@ func ServeRPC(node, cluster string, n Network, handlers map[string]Handler) (*RP
 	return &RPC{r, l}, nil
 }
 
-// Close ends everything and waits.
+// Close stops the endpoint and waits for its goroutines.
 func (r *RPC) Close() { r.rpc.close(r.listener) }
 
-// Call asks the node at addr.
+// Call runs an RPC on the node at addr.
 func (r *RPC) Call(ctx context.Context, addr, name string, req []byte) ([]byte, error) {
 	return r.rpc.call(ctx, addr, name, req)
 }
 
-// Dial opens a connection that has not said hello.
+// Dial opens a connection without sending the hello frame.
 func (r *RPC) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	return r.rpc.network.Dial(ctx, addr, ProtoRPC)
 }
@@ -68,7 +71,7 @@ func (r *RPC) Pose(cluster string, generation uint32) {
 	r.rpc.self.cluster, r.rpc.self.generation = cluster, generation
 }
 
-// Judge says what the callers of this end are to the cluster. It is called before they are.
+// Judge sets the function that returns the standing of callers. It must be called before the first request.
 func (r *RPC) Judge(standing func(node string) Standing) { r.rpc.standing = standing }
 
 // HangUp closes the connections that this end serves.
@@ -91,5 +94,5 @@ var (
 	DecodeEntry    = decodeEntry
 )
 
-// CheckFuture is the check of raft's futures that Open makes.
+// CheckFuture runs the check that Open makes on Raft's futures.
 func CheckFuture(f raft.Future) error { return make(raftEnd).attach(f) }

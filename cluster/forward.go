@@ -11,7 +11,7 @@ import (
 
 const (
 	batchName = "cluster.batch"
-	// maxOutcome bounds one command's result.
+	// maxOutcome is the maximum size of one command's result, in bytes.
 	maxOutcome = 64 << 10
 )
 
@@ -21,8 +21,8 @@ func (r *request) code(c *wire.Codec) {
 	c.Borrow(&r.envelope, maxEnvelope)
 }
 
-// maxFlow bounds the name of a flow on its way; a longer one is cut, which only
-// costs fairness.
+// maxFlow is the maximum length of [Command.Flow] in a command that is forwarded to the leader. Longer flow names are
+// truncated. This is safe because they are used only for fair queueing.
 const maxFlow = 128
 
 func (o *outcome) code(c *wire.Codec) {
@@ -32,7 +32,7 @@ func (o *outcome) code(c *wire.Codec) {
 	c.Bytes(&o.data, maxOutcome)
 }
 
-// sendBatch brings a batch to the leader, which may be this node.
+// sendBatch sends a batch to the leader, which may be this node, and returns the outcomes.
 func (c *Cluster) sendBatch(ctx context.Context, leader leaderInfo, reqs []request) ([]outcome, error) {
 	if leader.id == c.cfg.ID {
 		return c.sequence(ctx, reqs)
@@ -54,8 +54,7 @@ func (c *Cluster) sendBatch(ctx context.Context, leader leaderInfo, reqs []reque
 	return out, d.Finish()
 }
 
-// serveBatch takes a batch of another node. A node that does not lead refuses:
-// forwarding is one hop.
+// serveBatch handles a batch from another node. A node that is not the leader rejects it rather than forward it again.
 func (c *Cluster) serveBatch(ctx context.Context, from string, b []byte) ([]byte, error) {
 	var reqs []request
 	d := wire.Decoder(b)
@@ -66,10 +65,10 @@ func (c *Cluster) serveBatch(ctx context.Context, from string, b []byte) ([]byte
 	for i := range reqs {
 		reqs[i].origin = from
 		e, err := decodeEnvelope(reqs[i].envelope)
-		if err == nil && e.Node != from { // owners are checked by the name in it
+		if err == nil && e.Node != from { // the state machine uses this name to check ownership
 			err = fmt.Errorf("command of %s", e.Node)
 		}
-		if err == nil && e.Seq == 0 { // the state machine would not ask who sends it
+		if err == nil && e.Seq == 0 { // without a sequence number, the sender would go unchecked
 			err = errors.New("command without a number")
 		}
 		if err == nil {
@@ -88,12 +87,12 @@ func (c *Cluster) serveBatch(ctx context.Context, from string, b []byte) ([]byte
 	return w.Buffer(), w.Err()
 }
 
-// sequence hands a batch to this node's sequencer and waits.
+// sequence passes a batch to this node's sequencer and waits for the outcomes.
 func (c *Cluster) sequence(ctx context.Context, reqs []request) ([]outcome, error) {
 	if len(reqs) == 0 {
 		return nil, nil
 	}
-	done := make(chan []outcome, 1) // one answer, perhaps after the wait was given up
+	done := make(chan []outcome, 1) // buffered, because the caller may have stopped waiting
 	if err := c.sequencer.add(reqs, func(out []outcome) { done <- out }); err != nil {
 		return nil, err
 	}

@@ -8,15 +8,16 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// raftEnd is closed when raft has stopped.
+// raftEnd is a channel that is closed when Raft has stopped.
 type raftEnd chan struct{}
 
-// await returns the error of a future. All futures are awaited through it: when raft stops, it
-// never answers those that are still in its queues, and whoever waits for one keeps the node from
-// ending. They have a field for this case, which raft 1.8 sets for its own and offers no way to
-// set. A goroutine that waited in the caller's place would stay for ever.
+// await waits for a Raft operation (a raft.Future) to finish and returns its error. Always use await rather than
+// waiting on the future directly.
+//
+// When Raft stops, queued futures never finish, so a direct wait would block the node's shutdown or leak a goroutine. A
+// future's ShutdownCh field solves this, but raft 1.8 has no API to set it, so await sets it by reflection.
 func (end raftEnd) await(f raft.Future) error {
-	_ = end.attach(f) // Open has checked the field. The futures that lack it hold an error that is already known.
+	_ = end.attach(f) // Open has checked that the field exists. Futures without it are already resolved.
 	return f.Error()
 }
 
@@ -37,9 +38,10 @@ func (end raftEnd) attach(f raft.Future) error {
 	return nil
 }
 
-// wait is await until ctx ends. The goroutine behind it ends with raft at the latest.
+// wait blocks until a Raft operation completes, Raft stops or ctx ends. It starts a goroutine, which exits when the
+// operation completes or Raft stops.
 func (c *Cluster) wait(ctx context.Context, f raft.Future) error {
-	done := make(chan error, 1) // one answer, perhaps after the wait was given up
+	done := make(chan error, 1) // buffered, because the caller may have stopped waiting
 	go func() { done <- c.raftEnd.await(f) }()
 	select {
 	case err := <-done:

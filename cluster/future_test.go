@@ -9,8 +9,8 @@ import (
 	"tandem/cluster"
 )
 
-// A leader stops although raft drops the entries that are committed and not applied yet. Whether
-// it does is left to chance, so the test is repeated.
+// A leader must stop even though Raft drops entries that are committed but not yet applied. Raft drops them only
+// sometimes, so the test is repeated.
 func TestLeaderStopsWithEntriesUnderWay(t *testing.T) {
 	for range 20 {
 		bubble(t, 1, func(t *testing.T, l *lab) {
@@ -30,7 +30,7 @@ func TestLeaderStopsWithEntriesUnderWay(t *testing.T) {
 	}
 }
 
-// Open must notice a version of raft whose futures cannot be ended.
+// Open must detect a version of Raft whose futures cannot be cancelled.
 func TestFutureWithoutShutdownField(t *testing.T) {
 	type (
 		removed struct{ raft.Future }

@@ -12,40 +12,39 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A cluster that was restored from a backup, or whose majority is lost, goes on
-// as a new generation of itself: numbers that were given out before may be given
-// out again, so whoever still belongs to the old one must not be believed. The
-// generation is the high part of every incarnation, and peers of another one are
-// refused in the handshake and in gossip.
+// A cluster gets a new generation number when it is restored from a backup or recovered after losing its majority. It
+// may then reuse IDs and sequence numbers that were issued before, so it must not trust nodes of the old generation.
+// The handshake and the gossip protocol therefore reject peers with a different generation number. The generation
+// number also forms the high bits of every incarnation number, which identifies one run of a node.
 
-// BackupHead says what a backup holds. Behind it come the machine's own bytes.
+// BackupHead is the header of a backup. The state machine's snapshot follows it.
 type BackupHead struct {
-	Index uint64 // of the newest entry in it
-	At    int64  // log time of that entry, in microseconds since 1970
+	Index uint64 // index of the newest log entry in the backup
+	At    int64  // log time of the newest entry, in microseconds since 1970
 }
 
-// Bytes returns the head as [ReadBackup] reads it.
+// Bytes encodes the header in the format that [ReadBackup] reads.
 func (h BackupHead) Bytes() []byte {
 	b := binary.BigEndian.AppendUint32(nil, snapshotMagic)
 	b = binary.BigEndian.AppendUint64(b, h.Index)
 	return binary.BigEndian.AppendUint64(b, uint64(h.At))
 }
 
-// ReadBackup reads the head of a backup; the machine's bytes follow in r.
+// ReadBackup reads the header of a backup. The state machine's snapshot follows in r.
 func ReadBackup(r io.Reader) (BackupHead, error) {
 	var head [snapshotHead]byte
 	if _, err := io.ReadFull(r, head[:]); err != nil {
 		return BackupHead{}, fmt.Errorf("snapshot head: %w", err)
 	}
 	if m := binary.BigEndian.Uint32(head[:]); m != snapshotMagic {
-		return BackupHead{}, fmt.Errorf("snapshot starts with %08x, not a snapshot of this program", m)
+		return BackupHead{}, fmt.Errorf("not a Tandem snapshot: it starts with %08x", m)
 	}
 	return BackupHead{Index: binary.BigEndian.Uint64(head[4:]), At: int64(binary.BigEndian.Uint64(head[12:]))}, nil
 }
 
-// Backup writes the state of this node's replica to w, as ReadBackup and Recover
-// read it. It holds everything that was committed and applied here before the
-// call: after a ReadIndex, all that was acknowledged anywhere.
+// Backup writes the state of this node's replica to w, in the format that ReadBackup and Recover read. The backup holds
+// every entry that this node applied before the call. Call ReadIndex first to include everything that any node has
+// acknowledged.
 func (c *Cluster) Backup(ctx context.Context, w io.Writer) (BackupHead, error) {
 	f := c.raft.Snapshot()
 	err := c.wait(ctx, f)
@@ -67,7 +66,7 @@ func (c *Cluster) Backup(ctx context.Context, w io.Writer) (BackupHead, error) {
 	return ReadBackup(&head)
 }
 
-// newestSnapshot opens the snapshot that holds all there is.
+// newestSnapshot opens the newest snapshot. Backup uses it when there are no entries after that snapshot.
 func (c *Cluster) newestSnapshot() (io.ReadCloser, error) {
 	list, err := c.cfg.Snapshots.List()
 	if err != nil {
@@ -77,13 +76,13 @@ func (c *Cluster) newestSnapshot() (io.ReadCloser, error) {
 		return nil, errors.New("there is nothing to back up yet")
 	}
 	if c.raft.Stats()["last_snapshot_index"] != strconv.FormatUint(list[0].Index, 10) {
-		return nil, errors.New("the newest snapshot is damaged, and an older one does not hold all there is")
+		return nil, errors.New("the newest snapshot is damaged, and older snapshots are incomplete")
 	}
 	_, in, err := c.cfg.Snapshots.Open(list[0].ID)
 	return in, err
 }
 
-// headReader keeps the head of what is written to it.
+// headReader keeps the first snapshotHead bytes that are written to it, and returns them from Read.
 type headReader struct{ head []byte }
 
 func (h *headReader) Write(b []byte) (int, error) {
@@ -100,44 +99,46 @@ func (h *headReader) Read(b []byte) (int, error) {
 	return n, nil
 }
 
-// Recovery is the start of a new generation by one node. Its stores are opened by
-// the caller; no node may be running on them.
+// Recovery describes how one node starts a new generation. The caller opens the stores, and no node may be running on
+// them.
 type Recovery struct {
-	// ID and ClusterID are the node's own, Advertise is where peers will reach it.
+	// ID and ClusterID identify the node and its cluster. Advertise is the address at which peers will reach it.
 	ID        string
 	ClusterID string
 	Advertise string
-	// Generation is the new one. It must be higher than that of the stores.
+	// Generation is the generation number that the cluster will have after the recovery. It must be higher than the
+	// number currently recorded in the Raft stores.
 	Generation uint32
 	Log        raft.LogStore
 	Stable     raft.StableStore
 	Snapshots  raft.SnapshotStore
-	// Machine gets the state, and its Snapshot is taken once at the end: what a new
-	// generation changes in the state is changed before or in it.
+	// Machine is the state machine into which Recover loads the state. Recover calls Machine.Snapshot once at the end,
+	// and the recovered cluster starts from that snapshot. Later changes to the state are not included.
 	Machine Machine
-	// Backup is what Cluster.Backup wrote; then the stores must be empty. Nil: the
-	// state is that of the stores, the newest snapshot and every entry of the log
-	// behind it. Some of those may never have been acknowledged.
+	// Backup is the output of [Cluster.Backup]. If it is set, the stores must be empty. If it is nil, the state is read
+	// from the stores: the newest snapshot and all log entries after it. Some of those entries may never have been
+	// acknowledged.
 	Backup io.Reader
-	// Again says that an earlier attempt may have ended before its caller could write the
-	// new generation down. Then it is done once more.
+	// Again allows Recover to run on stores that already belong to the new generation. Set it to retry a recovery that
+	// may have been interrupted after it changed the stores, but before the caller recorded the new generation.
 	Again  bool
-	Logger *slog.Logger // nil discards
+	Logger *slog.Logger // nil disables logging
 }
 
-// Validate names the first field that cannot be used.
+// Validate returns an error for the first invalid field.
 func (r Recovery) Validate() error {
 	return Config{ID: r.ID, ClusterID: r.ClusterID, Generation: r.Generation, Network: noNetwork{}, Advertise: r.Advertise,
 		Log: r.Log, Stable: r.Stable, Snapshots: r.Snapshots, Machine: r.Machine}.Validate()
 }
 
-// noNetwork stands for the network of a node that talks to nobody.
+// noNetwork is a placeholder that satisfies Config.Validate. It is never used.
 type noNetwork struct{ Network }
 
-// Recover makes the stores those of a cluster of one node in a new generation,
-// and returns the index at which it goes on. The node is then started with that
-// generation; the others come with empty stores and join it. A recovery that was
-// interrupted is begun again.
+// Recover rebuilds a cluster from one node. It rewrites the node's Raft stores so that the node is the only member,
+// under a new cluster generation number. It returns the index from which the log continues.
+//
+// Afterwards, start the node with the new generation number, and let the other nodes join it with empty stores. If
+// Recover is interrupted, it can be run again.
 func Recover(r Recovery) (index uint64, err error) {
 	if err := r.Validate(); err != nil {
 		return 0, err
@@ -148,7 +149,7 @@ func Recover(r Recovery) (index uint64, err error) {
 	if err := r.begin(); err != nil {
 		return 0, err
 	}
-	_, trans := raft.NewInmemTransport(raft.ServerAddress(r.Advertise)) // names addresses, carries nothing
+	_, trans := raft.NewInmemTransport(raft.ServerAddress(r.Advertise)) // used only to encode addresses
 	self := raft.Configuration{Servers: []raft.Server{
 		{Suffrage: raft.Voter, ID: raft.ServerID(r.ID), Address: raft.ServerAddress(r.Advertise)}}}
 	if r.Backup != nil {
@@ -166,13 +167,13 @@ func Recover(r Recovery) (index uint64, err error) {
 	}
 	list, err := r.Snapshots.List()
 	if err != nil || len(list) == 0 {
-		return 0, errors.Join(errors.New("the recovered state is not there"), err)
+		return 0, errors.Join(errors.New("recovered state not found"), err)
 	}
 	return list[0].Index, r.Stable.Set([]byte(keyRecovery), nil)
 }
 
-// begin checks that the stores are what they have to be and gives them to the new
-// generation: from now on no node starts on them until Recover has ended.
+// begin checks the Raft stores and marks them as belonging to the new cluster generation. From then on, no node can
+// start with these stores until Recover has finished.
 func (r Recovery) begin() error {
 	own := identity(r.ClusterID, r.Generation, r.ID)
 	begun, err := stableGet(r.Stable, keyRecovery)
@@ -197,16 +198,17 @@ func (r Recovery) begin() error {
 	return nil
 }
 
-// fits says why the stores cannot be recovered from or into.
+// fits returns an error if the node's Raft data does not allow this recovery. For example, a backup can be restored
+// only into an empty data directory.
 func (r Recovery) fits() error {
 	has, err := raft.HasExistingState(r.Log, r.Stable, r.Snapshots)
 	switch {
 	case err != nil:
 		return fmt.Errorf("read raft state: %w", err)
 	case r.Backup == nil && !has:
-		return errors.New("the stores are empty: there is nothing to recover")
+		return errors.New("the data directory is empty: there is nothing to recover")
 	case r.Backup != nil && has:
-		return errors.New("the stores are in use: a backup is restored into empty ones")
+		return errors.New("the data directory is in use: a backup can be restored only into an empty one")
 	}
 	b, err := stableGet(r.Stable, keyIdentity)
 	if err != nil {
@@ -220,13 +222,13 @@ func (r Recovery) fits() error {
 	if len(b) == 0 {
 		return nil
 	}
-	return fmt.Errorf("%w: they are %s's, which %s does not follow", ErrWrongCluster, b, identity(r.ClusterID, r.Generation, r.ID))
+	return fmt.Errorf("%w: the data belongs to %s, and %s is not its successor", ErrWrongCluster, b, identity(r.ClusterID, r.Generation, r.ID))
 }
 
-// plantTerm is the term of a state that comes from a backup.
+// plantTerm is the Raft term given to a state that is restored from a backup.
 const plantTerm = 1
 
-// plant puts a backup into empty stores as their snapshot.
+// plant writes a backup into empty stores as their first snapshot.
 func (r Recovery) plant(self raft.Configuration, trans raft.Transport) error {
 	var raw headReader
 	head, err := ReadBackup(io.TeeReader(r.Backup, &raw))
@@ -234,7 +236,7 @@ func (r Recovery) plant(self raft.Configuration, trans raft.Transport) error {
 		return err
 	}
 	if head.Index == 0 {
-		return errors.New("it is of index 0")
+		return errors.New("the snapshot has index 0")
 	}
 	sink, err := r.Snapshots.Create(raft.SnapshotVersionMax, head.Index, plantTerm, self, head.Index, trans)
 	if err != nil {
@@ -249,5 +251,5 @@ func (r Recovery) plant(self raft.Configuration, trans raft.Transport) error {
 	return r.Stable.SetUint64([]byte(keyTerm), plantTerm)
 }
 
-// keyTerm is where raft keeps its term.
+// keyTerm is the key under which Raft stores its current term.
 const keyTerm = "CurrentTerm"

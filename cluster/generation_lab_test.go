@@ -14,14 +14,13 @@ import (
 	"tandem/cluster/store"
 )
 
-// recovery is the recovery of a node of the lab.
+// recovery returns the Recovery configuration for a test node.
 func recovery(n *labNode, v *sim.Volume, generation uint32) cluster.Recovery {
 	return cluster.Recovery{ID: n.id, ClusterID: "test", Advertise: n.cfg.Advertise, Generation: generation,
 		Log: v, Stable: v, Snapshots: v.Snapshots(), Machine: &ledger{}}
 }
 
-// follow starts a cluster around the node that was recovered: the others join it
-// with empty disks.
+// follow starts the recovered node, and lets the other nodes join it with empty disks.
 func (l *lab) follow(first *labNode, generation uint32) {
 	for _, n := range l.nodes {
 		n.cfg.Generation = generation
@@ -48,8 +47,7 @@ func (l *lab) follow(first *labNode, generation uint32) {
 	l.propose(l.nodes[2], "together")
 }
 
-// TestLostQuorum: two of three disks are gone, the third one goes on in a new
-// generation with all that it has.
+// TestLostQuorum loses two of three disks. The third node continues in a new generation, with all its data.
 func TestLostQuorum(t *testing.T) {
 	bubble(t, 3, func(t *testing.T, l *lab) {
 		l.leader()
@@ -93,7 +91,7 @@ func TestLostQuorum(t *testing.T) {
 	})
 }
 
-// TestRestore: a backup of one cluster is the beginning of another generation.
+// TestRestore checks that a backup of a cluster can start a new generation.
 func TestRestore(t *testing.T) {
 	bubble(t, 3, func(t *testing.T, l *lab) {
 		l.leader()
@@ -109,7 +107,7 @@ func TestRestore(t *testing.T) {
 		if err != nil || head.Index < 20 || head.At == 0 {
 			t.Fatalf("backup %+v: %v", head, err)
 		}
-		again, err := n.c.Backup(context.Background(), new(bytes.Buffer)) // nothing new
+		again, err := n.c.Backup(context.Background(), new(bytes.Buffer)) // no new entries since the first backup
 		if err != nil || again != head {
 			t.Errorf("second backup %+v: %v", again, err)
 		}
@@ -144,7 +142,7 @@ func TestRestore(t *testing.T) {
 	})
 }
 
-// TestRestoreIntoFiles is TestRestore with the stores of production.
+// TestRestoreIntoFiles is like TestRestore, but uses the production stores.
 func TestRestoreIntoFiles(t *testing.T) {
 	var file bytes.Buffer
 	bubble(t, 1, func(t *testing.T, l *lab) {

@@ -20,55 +20,54 @@ import (
 )
 
 const (
-	// rejoinEvery is how often configured peers that are not members are asked
-	// again: memberlist never talks again to a node that it has declared dead, so
-	// the sides of a healed partition would stay apart.
+	// rejoinEvery is how often configured peers that are not live members are contacted again. Memberlist never
+	// contacts a node that it has declared dead, so the two sides of a healed partition would otherwise stay apart.
 	rejoinEvery = 5 * time.Second
-	// maxPackets is how many datagrams may wait for memberlist; more are dropped,
-	// as a socket would.
+	// maxPackets is how many datagrams may be queued for memberlist. Further datagrams are dropped.
 	maxPackets = 256
-	// leaveTimeout bounds the goodbye.
+	// leaveTimeout is the timeout for announcing in gossip that this node is leaving or has new metadata.
 	leaveTimeout = time.Second
 )
 
-// meta is what a member tells about itself in gossip.
+// meta is the metadata that a member publishes in gossip.
 type meta struct {
-	Expect int  `json:"e,omitempty"` // voters that it waits for
-	Empty  bool `json:"n,omitempty"` // it has no raft state at all
-	Joined bool `json:"j,omitempty"` // it was a member of raft once
-	Voter  bool `json:"v,omitempty"` // it may vote
+	Expect int  `json:"e,omitempty"` // number of nodes needed to bootstrap
+	Empty  bool `json:"n,omitempty"` // the member has no Raft state
+	Joined bool `json:"j,omitempty"` // the member has been in Raft's configuration before
+	Voter  bool `json:"v,omitempty"` // the member may vote
 }
 
-// member is another node, or this one, as gossip sees it.
+// member describes a node, possibly this one, according to gossip.
 type member struct {
 	id    string
 	addr  string
 	alive bool
 	since time.Time
 	meta  meta
-	// rumored is where gossip says that it has moved to. A removed node still has the gossip
-	// key, so addr follows only when the member's certificate was seen there.
+	// rumored is the member's new address according to gossip, not yet verified. A node that was removed from the
+	// cluster still has the gossip key and could announce a false address. The new address is therefore used only after
+	// the member has presented its certificate there.
 	rumored string
 }
 
-// gossip is this node's memberlist.
+// gossip runs the gossip protocol (package memberlist), through which this node learns about the other members.
 type gossip struct {
 	list   *memberlist.Memberlist
-	ring   *memberlist.Keyring // nil: gossip is in the clear
+	ring   *memberlist.Keyring // nil if gossip is not encrypted
 	self   string
 	log    *slog.Logger
 	notify func(Event)
 	stands func(node string) Standing
-	wake   chan struct{} // capacity 1: the members changed
+	wake   chan struct{} // capacity 1; signals that the members have changed
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	own     meta
 	members map[string]member
 	stopped bool
-	noting  sync.WaitGroup // calls of note that began before
+	noting  sync.WaitGroup // calls of note that began before stopped was set
 }
 
-// startGossip joins nobody yet.
+// startGossip starts memberlist without joining any peer.
 func startGossip(cfg Config, own meta, log *slog.Logger) (*gossip, error) {
 	g := &gossip{self: cfg.ID, log: log, notify: cfg.Notify, stands: cfg.Standing, own: own,
 		wake: make(chan struct{}, 1), members: map[string]member{}}
@@ -82,13 +81,14 @@ func startGossip(cfg Config, own meta, log *slog.Logger) (*gossip, error) {
 	mc.Transport = link
 	mc.BindAddr, mc.AdvertiseAddr = link.addr.Addr().String(), link.addr.Addr().String()
 	mc.BindPort, mc.AdvertisePort = int(link.addr.Port()), int(link.addr.Port())
-	// Death of a member is seen after 0.97 s (p50) with these.
-	mc.ProbeInterval, mc.ProbeTimeout = 200*time.Millisecond, 100*time.Millisecond
-	mc.SuspicionMult, mc.GossipInterval = 3, 100*time.Millisecond
+	// With these settings, gossip notices a dead member after about 2 s. Node failover does not wait for gossip, because
+	// it uses the leases.
+	mc.ProbeInterval, mc.ProbeTimeout = 500*time.Millisecond, 200*time.Millisecond
+	mc.SuspicionMult, mc.GossipInterval = 2, 200*time.Millisecond
 	mc.TCPTimeout = 2 * time.Second
-	// A node that moved is known at its new address after the second of these.
+	// Other nodes learn the new address of a moved node within PushPullInterval.
 	mc.DeadNodeReclaimTime, mc.PushPullInterval = time.Second, 10*time.Second
-	// Messages of a few dozen bytes: packing them took longer than all else that gossip does.
+	// Messages have only a few dozen bytes. Compressing them took more time than all the rest of gossip.
 	mc.EnableCompression = false
 	mc.Delegate, mc.Events, mc.Alive = g, g, g
 	mc.Logger = newGossipLogger(log, cfg.Refusals)
@@ -106,7 +106,7 @@ func startGossip(cfg Config, own meta, log *slog.Logger) (*gossip, error) {
 	return g, nil
 }
 
-// run keeps looking for the peers of the join list until ctx ends.
+// run keeps trying to contact the peers in [Config.Join] until ctx ends.
 func (g *gossip) run(ctx context.Context, join []string, known func() []string) {
 	g.rejoin(join)
 	t := time.NewTicker(rejoinEvery)
@@ -121,8 +121,8 @@ func (g *gossip) run(ctx context.Context, join []string, known func() []string) 
 	}
 }
 
-// rejoin asks those addresses that belong to no live member, all at once: one
-// that swallows packets must not hold up the others.
+// rejoin contacts the addresses that belong to no live member. It does so concurrently, so that an address that drops
+// packets does not delay the others.
 func (g *gossip) rejoin(addrs []string) {
 	var all sync.WaitGroup
 	defer all.Wait()
@@ -137,13 +137,13 @@ func (g *gossip) rejoin(addrs []string) {
 		up[a] = true
 		all.Go(func() {
 			if _, err := g.list.Join([]string{a}); err != nil {
-				g.log.Debug("peer not reached", "addr", a, "err", err)
+				g.log.Debug("peer is unreachable", "addr", a, "err", err)
 			}
 		})
 	}
 }
 
-// update changes what this node tells about itself.
+// update changes the metadata that this node publishes.
 func (g *gossip) update(m meta) {
 	g.mu.Lock()
 	same := g.own == m
@@ -153,7 +153,7 @@ func (g *gossip) update(m meta) {
 		return
 	}
 	if err := g.list.UpdateNode(leaveTimeout); err != nil {
-		g.log.Debug("gossip update", "err", err)
+		g.log.Debug("updating the gossip metadata failed", "err", err)
 	}
 }
 
@@ -169,8 +169,8 @@ func (g *gossip) all() []member {
 	return out
 }
 
-// rekey replaces the keys: the first one encrypts, all of them open. No moment is without
-// a key that the others know.
+// rekey replaces the gossip keys. The first key encrypts, and all keys decrypt. New keys are added before old keys are
+// removed, so gossip is never interrupted.
 func (g *gossip) rekey(keys [][]byte) error {
 	if g.ring == nil || len(keys) == 0 {
 		return errors.New("gossip has no keys")
@@ -183,7 +183,7 @@ func (g *gossip) rekey(keys [][]byte) error {
 	if err := g.ring.UseKey(keys[0]); err != nil {
 		return fmt.Errorf("gossip key: %w", err)
 	}
-	for _, old := range slices.Clone(g.ring.GetKeys()) { // RemoveKey shifts the original
+	for _, old := range slices.Clone(g.ring.GetKeys()) { // RemoveKey modifies the original slice
 		if !slices.ContainsFunc(keys, func(k []byte) bool { return bytes.Equal(k, old) }) {
 			if err := g.ring.RemoveKey(old); err != nil {
 				return fmt.Errorf("old gossip key: %w", err)
@@ -193,10 +193,10 @@ func (g *gossip) rekey(keys [][]byte) error {
 	return nil
 }
 
-// Rekey replaces the keys of gossip, as [Config.Keyring] has them.
+// Rekey replaces the gossip keys. They have the same format as [Config.Keyring].
 func (c *Cluster) Rekey(keys [][]byte) error { return c.gossip.rekey(keys) }
 
-// find returns a member.
+// find returns the gossip member with the given ID, and reports whether it is known.
 func (g *gossip) find(id string) (member, bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -204,7 +204,7 @@ func (g *gossip) find(id string) (member, bool) {
 	return m, ok
 }
 
-// confirm accepts that a member has moved to an address.
+// confirm records the new address of a member that has moved.
 func (g *gossip) confirm(id, addr string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -221,16 +221,16 @@ func (g *gossip) forget(id string) {
 	delete(g.members, id)
 }
 
-// stop ends gossip; polite says goodbye first, so that nobody has to suspect. Timers of
-// memberlist go on behind its end, but nobody hears of them any more.
+// stop ends gossip. If polite is true, it first announces that this node leaves, so that the other nodes need not
+// detect a failure. Memberlist's timers keep firing after its shutdown, but their events are ignored.
 func (g *gossip) stop(polite bool) {
 	if polite {
 		if err := g.list.Leave(leaveTimeout); err != nil {
-			g.log.Debug("leave gossip", "err", err)
+			g.log.Debug("leaving gossip failed", "err", err)
 		}
 	}
 	if err := g.list.Shutdown(); err != nil {
-		g.log.Debug("stop gossip", "err", err)
+		g.log.Debug("stopping gossip failed", "err", err)
 	}
 	g.mu.Lock()
 	g.stopped = true
@@ -238,8 +238,8 @@ func (g *gossip) stop(polite bool) {
 	g.noting.Wait()
 }
 
-// note records what memberlist says about a node. It is called with
-// memberlist's locks held and must not call back.
+// note records memberlist's information about a node. It is called with memberlist's locks held, so it must not call
+// memberlist.
 func (g *gossip) note(n *memberlist.Node, alive bool) {
 	m := member{id: n.Name, addr: n.Address(), alive: alive, since: time.Now()}
 	if len(n.Meta) > 0 {
@@ -277,12 +277,12 @@ func (g *gossip) note(n *memberlist.Node, alive bool) {
 	g.notify(Event{Kind: kind, Node: n.Name, Text: n.Address()})
 }
 
-// NotifyJoin implements memberlist.EventDelegate, as do the next two.
+// NotifyJoin and the next two methods implement memberlist.EventDelegate.
 func (g *gossip) NotifyJoin(n *memberlist.Node)   { g.note(n, true) }
 func (g *gossip) NotifyLeave(n *memberlist.Node)  { g.note(n, false) }
 func (g *gossip) NotifyUpdate(n *memberlist.Node) { g.note(n, true) }
 
-// NotifyAlive implements memberlist.AliveDelegate: nobody hears of a removed node.
+// NotifyAlive implements memberlist.AliveDelegate. It makes memberlist ignore removed nodes.
 func (g *gossip) NotifyAlive(n *memberlist.Node) error {
 	if n.Name != g.self && g.stands(n.Name) == Removed {
 		return ErrRemoved
@@ -290,13 +290,13 @@ func (g *gossip) NotifyAlive(n *memberlist.Node) error {
 	return nil
 }
 
-// NodeMeta implements memberlist.Delegate; the rest of it is not used.
+// NodeMeta implements memberlist.Delegate. The other methods of that interface are not used.
 func (g *gossip) NodeMeta(limit int) []byte {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	b, err := json.Marshal(g.own)
 	if err != nil || len(b) > limit {
-		panic("cluster: gossip metadata does not fit") // four small fields
+		panic("cluster: gossip metadata does not fit") // cannot happen with four small fields
 	}
 	return b
 }
@@ -305,7 +305,7 @@ func (g *gossip) GetBroadcasts(int, int) [][]byte { return nil }
 func (g *gossip) LocalState(bool) []byte          { return nil }
 func (g *gossip) MergeRemoteState([]byte, bool)   {}
 
-// gossipLink is memberlist's transport over a Network.
+// gossipLink implements memberlist's transport on top of a Network.
 type gossipLink struct {
 	network Network
 	addr    netip.AddrPort
@@ -313,15 +313,14 @@ type gossipLink struct {
 	l       net.Listener
 	packets chan *memberlist.Packet
 	streams chan net.Conn
-	open    context.Context // ends with Shutdown
+	open    context.Context // cancelled by Shutdown
 	shut    context.CancelFunc
 	dialing sync.RWMutex // held for reading by each dial, so that Shutdown can wait for them
 	once    sync.Once
 	readers sync.WaitGroup
 }
 
-// errGossipClosed is deliberately not a net.OpError: memberlist takes those for
-// the peer's failure.
+// errGossipClosed is deliberately not a net.OpError, which memberlist would treat as a failure of the peer.
 var errGossipClosed = errors.New("gossip is closed")
 
 func newGossipLink(n Network, advertise string) (*gossipLink, error) {
@@ -359,7 +358,7 @@ func (g *gossipLink) read() {
 			if errors.Is(err, net.ErrClosed) || errors.Is(err, io.EOF) {
 				return
 			}
-			continue // an ICMP error of an earlier packet
+			continue // an ICMP error caused by an earlier packet
 		}
 		p := &memberlist.Packet{Buf: bytes.Clone(buf[:n]), From: from, Timestamp: time.Now()}
 		select {
@@ -423,7 +422,7 @@ func (g *gossipLink) Shutdown() error {
 	return nil
 }
 
-// newGossipLogger turns memberlist's "[LEVEL] memberlist: text" into slog.
+// newGossipLogger returns a logger that converts memberlist's "[LEVEL] memberlist: text" lines to slog records.
 func newGossipLogger(l *slog.Logger, refusals *Refusals) *log.Logger {
 	if !l.Enabled(context.Background(), slog.LevelError) {
 		return log.New(io.Discard, "", 0)
@@ -443,7 +442,8 @@ func (g gossipLog) Write(b []byte) (int, error) {
 		level = slog.LevelWarn
 	}
 	_, text, _ = strings.Cut(text, "] ")
-	// A line about a bad message ends with its source. What comes before may quote the sender.
+	// A log line about a bad message ends with the message's source address. The text before the address may quote the
+	// sender, so only the last "from=" can be trusted.
 	if i := strings.LastIndex(text, "from="); i >= 0 && level == slog.LevelWarn {
 		if at, err := netip.ParseAddrPort(text[i+len("from="):]); err == nil {
 			g.refusals.Note(at.Addr(), strings.TrimSpace(text[:i]))

@@ -1,13 +1,13 @@
 package cluster
 
 import (
+	"context"
 	"time"
 
 	"github.com/hashicorp/raft"
 )
 
-// successor is the full voter that should lead instead of this node: healthy and
-// the least behind. Empty: there is none.
+// successor returns the voter that should lead instead of this node: the healthy full node with the longest log.
 func (c *Cluster) successor() (best raft.Server, found bool) {
 	var last uint64
 	for _, s := range c.servers() {
@@ -23,11 +23,17 @@ func (c *Cluster) successor() (best raft.Server, found bool) {
 	return best, found
 }
 
-// yield hands the leadership of a witness, or of a node whose state the others
-// contradict, to a full node that is caught up.
+// transferTo hands the leadership to a voter, and waits for the result.
+func (c *Cluster) transferTo(ctx context.Context, to raft.Server) error {
+	defer c.link.gate.Hurry()() // Raft waits for a round of replication, which may be an empty request
+	return c.wait(ctx, c.raft.LeadershipTransferToServer(to.ID, to.Address))
+}
+
+// yield transfers the leadership to an up-to-date full node in three cases: this node is a witness, it is configured as
+// a non-voter, or its state has diverged.
 func (p *pilot) yield() {
 	c := p.c
-	if !c.cfg.Witness && !c.diverged.Load() || time.Since(p.yielded) < yieldEvery {
+	if !c.cfg.Witness && !c.cfg.Nonvoter && !c.diverged.Load() || time.Since(p.yielded) < yieldEvery {
 		return
 	}
 	to, found := c.successor()
@@ -36,20 +42,20 @@ func (p *pilot) yield() {
 	}
 	heard, _, _ := c.lease.reach()
 	rep, _ := c.reports.get(string(to.ID))
-	fewer := rep.Reach != 0 && (int(rep.Reach) < heard || rep.at.Before(p.led)) // what it heard before says nothing
+	fewer := rep.Reach != 0 && (int(rep.Reach) < heard || rep.at.Before(p.led)) // or the successor's report is too old
 	if fewer && !c.diverged.Load() {
-		return // a member would lose its leader
+		return // some member could not reach the new leader
 	}
 	p.yielded = time.Now()
-	if err := c.raftEnd.await(c.raft.LeadershipTransferToServer(to.ID, to.Address)); err != nil {
-		c.log.Warn("leadership not handed over", "node", string(to.ID), "err", err)
+	if err := c.transferTo(context.Background(), to); err != nil {
+		c.log.Warn("leadership transfer failed", "node", string(to.ID), "err", err)
 	}
 }
 
-// yieldEvery bounds the attempts to hand leadership over.
+// yieldEvery is the minimum interval between attempts to transfer the leadership.
 const yieldEvery = 5 * time.Second
 
-// track keeps since when each member of raft has been healthy.
+// track records the time at which each Raft member last became healthy.
 func (c *Cluster) track() {
 	servers := c.servers()
 	now := time.Now()
@@ -71,7 +77,7 @@ func (c *Cluster) track() {
 	c.mu.Unlock()
 }
 
-// healthySince says since when a member of raft has been healthy.
+// healthySince returns the time since which a Raft member has been healthy.
 func (c *Cluster) healthySince(id string) (since time.Time, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -9,8 +9,8 @@ import (
 	"tandem/cluster"
 )
 
-// TestFollowerHearsOfItsCommitAtOnce: without the commit hint a follower would
-// learn of the commit after CommitTimeout.
+// TestFollowerHearsOfItsCommitAtOnce checks the commit hint. Without the hint, a follower would learn of its command's
+// commit only after CommitTimeout.
 func TestFollowerHearsOfItsCommitAtOnce(t *testing.T) {
 	bubble(t, 3, func(t *testing.T, l *lab) {
 		n := l.follower()
@@ -26,9 +26,8 @@ func TestFollowerHearsOfItsCommitAtOnce(t *testing.T) {
 	})
 }
 
-// TestAllHearWhenTheLogIsQuiet: those who wait for nothing learn of a commit as well,
-// without a next entry, whatever else was committed in the same moment. A failover target who
-// heard late would be silent for longer.
+// TestAllHearWhenTheLogIsQuiet checks that all followers learn of a commit promptly, even if they proposed nothing and
+// no further entry follows. A failover target that learned of it late would prolong the silence in calls.
 func TestAllHearWhenTheLogIsQuiet(t *testing.T) {
 	bubble(t, 3, func(t *testing.T, l *lab) {
 		time.Sleep(time.Second)

@@ -7,22 +7,24 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Keys in the stable store beside raft's own.
+// The keys under which this package saves its data in Raft's stable store.
 const (
 	keyIdentity    = "tandem.identity"
 	keyIncarnation = "tandem.incarnation"
 	keyJoined      = "tandem.joined"
-	keyRecovery    = "tandem.recovery" // the identity of a Recover that has not ended
+	keyRecovery    = "tandem.recovery" // the new identity, while Recover is in progress
 
-	// generationShift leaves room for the milliseconds of five centuries.
+	// generationShift is the bit offset of the cluster's generation within an incarnation number, which identifies one
+	// run of a node's process. The lower 44 bits hold a time in milliseconds, which is enough for five centuries.
 	generationShift = 44
 	maxGeneration   = 1<<(64-generationShift) - 1
 )
 
-// identify checks that the stores belong to this node, marks new ones, and
-// counts the node's lives. The incarnation's high part is the cluster's
-// generation. Its low part follows the wall clock's milliseconds, so that a node
-// that lost its disk comes back above its former lives.
+// identify checks that the Raft stores belong to this node, and marks new stores as belonging to it. It returns a new
+// incarnation number, which identifies this run of the node's process.
+//
+// The high bits of that number are the cluster's generation. The low bits are at least the wall clock in milliseconds,
+// so the number keeps rising even if the node loses its disk.
 func identify(cfg Config) (incarnation uint64, err error) {
 	own := identity(cfg.ClusterID, cfg.Generation, cfg.ID)
 	b, err := stableGet(cfg.Stable, keyRecovery)
@@ -39,7 +41,7 @@ func identify(cfg Config) (incarnation uint64, err error) {
 	if len(b) == 0 {
 		err = cfg.Stable.Set([]byte(keyIdentity), []byte(own))
 	} else if string(b) != own {
-		err = fmt.Errorf("%w: they are %s's, this is %s", ErrWrongCluster, b, own)
+		err = fmt.Errorf("%w: the data belongs to %s, but this node is %s", ErrWrongCluster, b, own)
 	}
 	if err != nil {
 		return 0, err
@@ -47,12 +49,13 @@ func identify(cfg Config) (incarnation uint64, err error) {
 	return nextIncarnation(cfg)
 }
 
-// identity names the owner of a node's stores.
+// identity identifies the node that owns a set of stores.
 func identity(clusterID string, generation uint32, node string) string {
 	return fmt.Sprintf("%s/%d/%s", clusterID, generation, node)
 }
 
-// nextIncarnation begins an incarnation.
+// nextIncarnation stores and returns a new incarnation number, which is higher than the previous number. The number
+// identifies one run of this node.
 func nextIncarnation(cfg Config) (uint64, error) {
 	b, err := stableGet(cfg.Stable, keyIncarnation)
 	if err != nil {
@@ -70,7 +73,7 @@ func nextIncarnation(cfg Config) (uint64, error) {
 	return next, nil
 }
 
-// neverStarted says whether the stores hold no raft state at all.
+// neverStarted reports whether the stores hold no Raft state.
 func neverStarted(cfg Config) (bool, error) {
 	has, err := raft.HasExistingState(cfg.Log, cfg.Stable, cfg.Snapshots)
 	if err != nil {
@@ -79,8 +82,8 @@ func neverStarted(cfg Config) (bool, error) {
 	return !has, nil
 }
 
-// stableGet reads a key; raft's contract for a missing one is either an empty
-// value or an error with this text.
+// stableGet reads a key, and returns an empty value if the key is missing. Raft allows a store to report a missing key
+// either with an empty value or with the error "not found".
 func stableGet(s raft.StableStore, key string) ([]byte, error) {
 	b, err := s.Get([]byte(key))
 	if err != nil && err.Error() != "not found" {
@@ -89,15 +92,14 @@ func stableGet(s raft.StableStore, key string) ([]byte, error) {
 	return b, nil
 }
 
-// wasMember says whether this node has seen itself in a committed configuration.
-// A node that was and is in none any more has been removed: it is not added
-// again by itself.
+// wasMember reports whether this node has ever been in a committed Raft configuration. A former member that is missing
+// from the current configuration has been removed, and is not added again automatically.
 func wasMember(s raft.StableStore) bool {
 	b, err := stableGet(s, keyJoined)
 	return err == nil && len(b) > 0
 }
 
-// becameMember notes that a committed configuration names this node.
+// becameMember records that this node is in a committed Raft configuration.
 func (c *Cluster) becameMember() {
 	if c.joined.Load() {
 		return

@@ -7,7 +7,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// TestWrongStores: a data directory of another node or cluster is refused.
+// TestWrongStores checks that the data directory of another node or cluster is rejected.
 func TestWrongStores(t *testing.T) {
 	cfg := Config{ID: "n1", ClusterID: "a", Generation: 1, Stable: raft.NewInmemStore()}.withDefaults()
 	first, err := identify(cfg)

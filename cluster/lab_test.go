@@ -22,11 +22,10 @@ import (
 	"tandem/cluster"
 )
 
-// ledger is a machine that remembers every body it applied, once per (node,
-// incarnation, seq), and answers with the body's place, or with nothing when it
-// came after its deadline.
+// ledger is a state machine that stores each command's body once per (node, incarnation, seq). The result of a command
+// is the position of its body, or empty if the command came after its deadline.
 type ledger struct {
-	mu     sync.Mutex // guards what follows
+	mu     sync.Mutex // guards the fields below
 	state  ledgerState
 	checks []cluster.Checkpoint
 	broken []byte // a body that cannot be decoded
@@ -36,7 +35,7 @@ type ledger struct {
 	roster roster
 	died   func(*cluster.Death)
 
-	slow atomic.Int64 // nanoseconds that an entry takes
+	slow atomic.Int64 // nanoseconds that it takes to apply an entry
 }
 
 type ledgerState struct {
@@ -62,7 +61,7 @@ func (l *ledger) Apply(index uint64, at int64, commands []cluster.Envelope) ([][
 		key := fmt.Sprintf("%s/%d/%d", c.Node, c.Incarnation, c.Seq)
 		place, seen := l.state.Seen[key]
 		if at > c.Deadline && !seen {
-			out = append(out, nil) // refused, as package fsm does
+			out = append(out, nil) // rejected, as in package fsm
 			continue
 		}
 		if !seen {
@@ -73,7 +72,7 @@ func (l *ledger) Apply(index uint64, at int64, commands []cluster.Envelope) ([][
 			}
 			l.state.Seen[key] = place
 			l.state.Hash = sha256.Sum256(append(l.state.Hash[:], c.Body...))
-			if d := l.roster.apply(index, at, c.Body); d != nil && l.died != nil {
+			if d := l.roster.apply(c.Body); d != nil && l.died != nil {
 				defer l.died(d)
 			}
 		}
@@ -153,7 +152,7 @@ type ledgerView struct {
 func (v *ledgerView) Hash() [16]byte { return v.hash }
 func (*ledgerView) Release()         {}
 
-// lab is a cluster under test, in the world of package sim.
+// lab is a cluster under test that runs in the simulator (package sim).
 type lab struct {
 	t     testing.TB
 	net   *sim.Net
@@ -161,13 +160,13 @@ type lab struct {
 	wg    sync.WaitGroup
 }
 
-// labNode is a node of the lab: what outlives its program, and its newest incarnation.
+// labNode is a node of the test cluster. It holds the data that survives restarts, and the newest incarnation.
 type labNode struct {
 	id            string
 	cfg           cluster.Config
 	host          *sim.Host
 	disk          *sim.Disk
-	mu            sync.Mutex // guards what follows
+	mu            sync.Mutex // guards the fields below
 	c             *cluster.Cluster
 	m             *ledger
 	incarnationID *sim.Process
@@ -176,14 +175,14 @@ type labNode struct {
 	ended         chan error
 	events        []cluster.Event
 	fatal         error
-	stable        *brittle // in front of its stable store, if it is to fail
+	stable        *brittle // wraps the stable store, to inject failures
 	spoiled       []string // snapshots that cannot be read
 	refusals      int
-	lease         *leaseLab              // of a lab with leases
-	probe         func(node string) bool // of later lives
+	lease         *leaseLab              // set if the cluster uses leases
+	probe         func(node string) bool // Config.Probe for later incarnations
 }
 
-// emptyLab is a network without nodes.
+// emptyLab returns a test network without nodes.
 func emptyLab(t testing.TB) *lab { return &lab{t: t, net: sim.New(sim.Config{})} }
 
 // newLab starts size nodes that bootstrap among themselves.
@@ -213,7 +212,7 @@ func (l *lab) add(expect int) *labNode {
 	return n
 }
 
-// move lets the next lives of a node run on the host at an address.
+// move makes the future incarnations of a node run on the host at the given address.
 func (l *lab) move(n *labNode, addr string) {
 	n.host = l.net.Host(addr, netip.MustParseAddr(addr))
 	n.cfg.Advertise = netip.AddrPortFrom(n.host.Addr(), labPort).String()
@@ -222,7 +221,7 @@ func (l *lab) move(n *labNode, addr string) {
 // labPort is where all nodes listen.
 const labPort = 7946
 
-// network is what a process sees of the lab.
+// network returns the simulated network of a process.
 func network(p *sim.Process) cluster.Network {
 	return sim.NewMember(p, labPort, cluster.ProtoRaft, cluster.ProtoRPC, cluster.ProtoGossip)
 }
@@ -248,6 +247,7 @@ func (l *lab) start(n *labNode) {
 		n.m.died = n.lease.died
 		cfg.Peers, cfg.Probe = n.m.peers, n.probe
 		cfg.Down = func(d cluster.Death) { n.lease.tell(n.cluster(), notice{Down: &d}) }
+		cfg.ChangeVoters = func(c cluster.VoterChange) { n.lease.tell(n.cluster(), notice{Change: &c}) }
 	}
 	cfg.Notify = func(e cluster.Event) {
 		n.mu.Lock()
@@ -272,7 +272,7 @@ func (l *lab) start(n *labNode) {
 	l.wg.Go(func() { ended <- c.Run(ctx) })
 }
 
-// refused opens a second incarnation of a node and returns why it does not start.
+// refused tries to open a node, and returns the error with which it fails to start.
 func refused(cfg cluster.Config, h *sim.Host, d *sim.Disk, spoiled ...string) error {
 	incarnationID := h.Start()
 	defer incarnationID.Kill()
@@ -284,7 +284,7 @@ func refused(cfg cluster.Config, h *sim.Host, d *sim.Disk, spoiled ...string) er
 	return err
 }
 
-// isolate cuts a node off from all others; l.net.Heal ends it.
+// isolate cuts a node off from all other nodes, until l.net.Heal is called.
 func (l *lab) isolate(n *labNode) {
 	var rest []*sim.Host
 	for _, other := range l.nodes {
@@ -295,7 +295,7 @@ func (l *lab) isolate(n *labNode) {
 	l.net.Partition([]*sim.Host{n.host}, rest)
 }
 
-// hang lets the writes of a node's disk hang, or go on.
+// hang makes the writes to a node's disk hang or, if on is false, resume.
 func (n *labNode) hang(on bool) { n.disk.Edit(func(f *sim.DiskFaults) { f.Hang = on }) }
 
 func (n *labNode) happened(kind cluster.EventKind) int {
@@ -310,7 +310,7 @@ func (n *labNode) happened(kind cluster.EventKind) int {
 	return count
 }
 
-// kill ends an incarnation without a word.
+// kill ends an incarnation abruptly, without notifying the other nodes.
 func (l *lab) kill(n *labNode) {
 	n.disk.Kill()
 	n.incarnationID.Kill()
@@ -323,7 +323,7 @@ func (l *lab) kill(n *labNode) {
 // restart begins the next incarnation.
 func (l *lab) restart(n *labNode) { l.start(n) }
 
-// close stops all nodes and sleeps off raft's waits that nothing cuts short.
+// close stops all nodes, and then sleeps until Raft's uninterruptible timers have expired.
 func (l *lab) close() {
 	for _, n := range l.nodes {
 		n.disk.Set(sim.DiskFaults{})
@@ -336,7 +336,7 @@ func (l *lab) close() {
 	l.net.Close()
 }
 
-// live returns the nodes that run.
+// live returns the running nodes.
 func (l *lab) live() []*labNode {
 	var out []*labNode
 	for _, n := range l.nodes {
@@ -373,7 +373,7 @@ func (l *lab) follower() *labNode {
 	return nil
 }
 
-// propose commits body from n and returns its place.
+// propose commits body through node n and returns the body's position in the ledger.
 func (l *lab) propose(n *labNode, body string) uint64 {
 	l.t.Helper()
 	r, err := n.c.Propose(context.Background(), cluster.Command{Priority: cluster.PriorityStart, Body: []byte(body)})
@@ -386,7 +386,7 @@ func (l *lab) propose(n *labNode, body string) uint64 {
 	return binary.BigEndian.Uint64(r.Data)
 }
 
-// equal waits until all live nodes hold the same bodies, want of them.
+// equal waits until all live nodes hold the same command bodies. The argument want is their expected number.
 func (l *lab) equal(want int) {
 	l.t.Helper()
 	var why string
@@ -414,7 +414,7 @@ func (l *lab) compare(want int) string {
 	return ""
 }
 
-// alive and cluster are live and c for goroutines beside the script.
+// alive and cluster are the goroutine-safe versions of the method live and the field c.
 func (l *lab) alive() []*labNode {
 	var out []*labNode
 	for _, n := range l.nodes {
@@ -433,7 +433,7 @@ func (n *labNode) cluster() *cluster.Cluster {
 
 func (n *labNode) stillAlive() bool { return n.cluster() != nil }
 
-// fenced says whether a member has refused this incarnation for good, once for each.
+// fenced reports whether the node has had a new EventFenced since the last call.
 func (n *labNode) fenced() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -9,21 +9,21 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// leaderInfo names a leader; the zero value is none.
+// leaderInfo identifies a leader. The zero value means that there is no leader.
 type leaderInfo struct {
 	id   string
 	addr string
 }
 
-// leaderWatch holds who leads and lets others wait for a change.
+// leaderWatch holds the current leader, and lets callers wait for a change.
 type leaderWatch struct {
-	again chan struct{} // capacity 1: it has to be found out anew
+	again chan struct{} // capacity 1; signals that the leader must be determined again
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	info    leaderInfo
-	changed chan struct{} // closed at the next change
-	history []Election    // replaced, never written to
-	lost    time.Time     // since when no leader is known; zero: one is, or none ever was
+	changed chan struct{} // closed at the next change of leader
+	history []Election    // the slice is replaced, never modified
+	lost    time.Time     // when the leader was lost; zero if a leader is known, or if there never was one
 }
 
 // Election is a change of the leader, as this node has seen it.
@@ -31,13 +31,13 @@ type Election struct {
 	At     time.Time
 	Term   uint64
 	Leader string
-	Gap    time.Duration // for how long this node knew no leader before
+	Gap    time.Duration // how long this node knew no leader before the election
 }
 
-// maxElections bounds the history; the oldest go.
+// maxElections is the length of the history. Older elections are dropped.
 const maxElections = 100
 
-// record adds a change of the leader to the history. An empty leader is the loss of one.
+// record adds a newly elected leader to the election history. An empty name means that the cluster has lost its leader.
 func (w *leaderWatch) record(leader string, term uint64, now time.Time) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -62,7 +62,7 @@ func newLeaderWatch() *leaderWatch {
 	return &leaderWatch{again: make(chan struct{}, 1), changed: make(chan struct{})}
 }
 
-// ask has the leader found out anew.
+// ask wakes the watchLeader goroutine, so that it checks again which node is the leader.
 func (w *leaderWatch) ask() {
 	select {
 	case w.again <- struct{}{}:
@@ -70,14 +70,14 @@ func (w *leaderWatch) ask() {
 	}
 }
 
-// get returns the leader and a channel that is closed when that is outdated.
+// get returns the leader, and a channel that is closed when the leader changes.
 func (w *leaderWatch) get() (leaderInfo, <-chan struct{}) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.info, w.changed
 }
 
-// set notes the leader and says whether it is another one.
+// set records the leader and reports whether it has changed.
 func (w *leaderWatch) set(info leaderInfo) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -90,8 +90,8 @@ func (w *leaderWatch) set(info leaderInfo) bool {
 	return true
 }
 
-// whileLeads derives a context that ends when the leader changes: nobody waits
-// for the answer of a leader that has been replaced. stop must be called.
+// whileLeads returns a context that ends when the leader changes, so that no caller waits for a response from a
+// replaced leader. The caller must call stop.
 func whileLeads(ctx context.Context, changed <-chan struct{}) (leading context.Context, stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var watching sync.WaitGroup
@@ -108,7 +108,7 @@ func whileLeads(ctx context.Context, changed <-chan struct{}) (leading context.C
 	}
 }
 
-// observe asks raft who leads.
+// observe asks Raft for the current leader.
 func observe(r *raft.Raft) leaderInfo {
 	addr, id := r.LeaderWithID()
 	return leaderInfo{id: string(id), addr: string(addr)}

@@ -7,82 +7,66 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/hashicorp/raft"
 	"golang.org/x/sys/unix"
 
 	"tandem/chaos/plant"
+	"tandem/cluster/pace"
+	"tandem/cluster/voting"
 	"tandem/cluster/wire"
 )
 
-// A lease is a node's permission to speak to the outside. It comes from a majority of the
-// members and not from the leader, so that an election costs no node its lease:
+// A lease is a node's permission to send messages to the outside. It is granted by a majority of the voters rather than
+// by the leader, so no node loses its lease in an election. Package voting holds the rules.
 //
-//   - A node pings all members each pingLease. It holds its lease for leaseFor
-//     from the sending of the newest ping that a majority, itself counted, has
-//     answered for this incarnation of it.
-//   - A member that has not answered an incarnation for voteAfter may cast a fencing
-//     vote: it will never answer it again. Any majority and any quorum of votes share a
-//     member, so with enough votes the lease has run out, whatever the node believes.
-//   - Both are measured on the boot clock, which counts suspension, each on one
-//     machine: clocks are never compared, only their rates matter.
+//   - Every node pings the voters every pingLease. Its lease lasts for voting.LeaseFor from the moment at which it sent
+//     the newest ping that a majority of the voters has answered for this incarnation. A voter counts itself.
+//   - A voter that has not answered an incarnation for voting.VoteAfter may cast a fencing vote, which is a promise never
+//     to answer that incarnation again. Any majority and any quorum of votes have a voter in common. So once there are
+//     enough votes, the lease has expired, whatever the node believes.
+//   - Each interval is measured on one machine's boot clock, which keeps counting during suspension. Clocks of
+//     different machines are never compared, so only their rates matter.
 //
-// An incarnation that was fenced or has exited never gets an answer again; the node
-// comes back under a higher one, by a new process or by Renew.
+// An incarnation that was fenced or has exited never gets an answer again. The node returns with a higher incarnation,
+// either as a new process or by calling Renew.
 const (
-	// leaseFor is how long a lease lasts from the sending of the ping.
-	leaseFor = 800 * time.Millisecond
-	// voteAfter is how long an incarnation must have had no answer. The difference to
-	// leaseFor covers clocks whose rates differ by parts in a hundred.
-	voteAfter = 950 * time.Millisecond
-	// pingLease is how often a member pings each other one.
+	// pingLease is how often a member pings each voter.
 	pingLease = 100 * time.Millisecond
-	// pulseTimeout is how long a ping is waited for.
+	// pulseTimeout is the timeout of a ping.
 	pulseTimeout = 300 * time.Millisecond
-	// pulsePatience is when a connection on which pings time out is given up: TCP
-	// repeats ever more rarely, a new connection gets through at once.
+	// pulsePatience is how long a connection must have been silent for a ping timeout to close it. Closing speeds up
+	// recovery from an outage: a new connection works at once, while the old one would still be in TCP's retransmission
+	// backoff.
 	pulsePatience = 250 * time.Millisecond
-	// maxPulses bounds the pings to one member that are on their way.
+	// maxPulses is the maximum number of outstanding pings to one member.
 	maxPulses = 4
-	// maxBehind is for how long a member may be behind what is committed, by more
-	// than behindSlack entries, and still answer: the state counts fencing votes more
-	// strictly for 10 s after a member came, until all have heard of it.
+	// maxBehind is how long a member may lag behind the Raft log before it stops answering lease pings. A member lags
+	// if more than behindSlack committed entries are waiting to be applied.
 	maxBehind   = 5 * time.Second
-	behindSlack = 8 // entries that raft makes for itself are never applied
-
-	// maxSize bounds the number of members that a ping may claim.
-	maxSize = 1 << 20
+	behindSlack = 8 // Raft's internal entries never advance the applied index
 
 	pulseName = "cluster.pulse"
 )
 
-// LeaseMember is a member as the replicated state has it.
-type LeaseMember struct {
-	ID          string
-	Incarnation uint64
-	Up          bool // this incarnation has not been declared dead
-	Witness     bool
-}
-
-// lease keeps this node's lease and answers for the others'.
+// lease maintains this node's lease, and answers the pings that renew the other members' leases.
 type lease struct {
 	c     *Cluster
-	rpc   *rpc // connections of its own, so that no ping waits behind a large message
+	rpc   *rpc // separate connections, so that no ping waits behind a large message
 	until atomic.Int64
-	wake  chan struct{} // capacity 1: something happened between two ticks
+	wake  chan struct{} // capacity 1; wakes the loop between two ticks
 
-	mu       sync.Mutex // guards what follows; never held while anybody else is asked
-	pingLog  *pingLog
-	voters   int
-	flying   map[string]int           // pings on their way, by member
-	seen     map[string]time.Duration // when a member was heard of last, either way
-	echoed   map[string]time.Duration // when it last answered a ping
-	holds    bool                     // as last reported
+	mu       sync.Mutex // guards the fields below; never held during RPCs or callbacks
+	pingLog  *voting.PingLog
+	roster   voting.Roster            // as of the last tick
+	flying   map[string]int           // outstanding pings, by member
+	seen     map[string]time.Duration // when each member last sent a ping or an answer
+	echoed   map[string]time.Duration // when each member last answered a ping
+	holds    bool                     // whether the node had a lease at the last report
 	fenced   bool                     // EventFenced was reported in this incarnation
-	over     bool                     // this incarnation has ended by itself: no lease any more
-	closing  bool                     // and it was the last one: the node is stopping
+	over     bool                     // the node has ended this incarnation, so its lease is not renewed
+	closing  bool                     // the node is stopping, so no incarnation follows
 	absent   bool                     // the state is being replaced
-	level    time.Duration            // what was committed then has been applied
-	target   uint64                   // what was committed at targetAt, to be applied
+	level    time.Duration            // all entries that were committed by this time have been applied locally
+	target   uint64                   // the commit index at targetAt; level advances once it is applied
 	targetAt time.Duration
 
 	lost, sent, answered, refused atomic.Uint64
@@ -91,21 +75,20 @@ type lease struct {
 func newLease(c *Cluster) *lease {
 	now := c.cfg.Boot()
 	l := &lease{c: c, rpc: newRPC(c.rpc.self, c.cfg.Network, c.log), wake: make(chan struct{}, 1),
-		pingLog: newPingLog(incarnationID{c.cfg.ID, c.Incarnation()}, now), level: now, targetAt: now,
+		pingLog: voting.NewPingLog(voting.Process{Node: c.cfg.ID, Incarnation: c.Incarnation()}, now), level: now, targetAt: now,
 		flying: map[string]int{}, seen: map[string]time.Duration{}, echoed: map[string]time.Duration{}}
 	l.rpc.patience = pulsePatience
 	return l
 }
 
-// members is what this node knows of all members now.
-func (l *lease) members() membership {
-	set, version := l.c.cfg.Peers()
+// version returns the newest version of the list of Raft voters that this node has seen.
+func (l *lease) version() uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return membership{set: set, version: version, voters: l.voters}
+	return l.pingLog.Version()
 }
 
-// run pings, watches this node's lease and the others' silence until ctx ends.
+// run sends pings, updates this node's lease and drives the failure detector until ctx ends.
 func (l *lease) run(ctx context.Context) {
 	if l.c.cfg.Peers == nil {
 		return
@@ -125,9 +108,9 @@ func (l *lease) run(ctx context.Context) {
 		now := l.c.cfg.Boot()
 		m := l.look(now)
 		if now >= ping {
-			ping = now + pingLease
-			for _, peer := range m.set {
-				l.pulse(ctx, &all, peer.ID, m)
+			ping = now + pace.Until(pingLease)
+			for _, voter := range m.Voters {
+				l.pulse(ctx, &all, voter, m)
 			}
 		}
 		l.publish(now, m)
@@ -139,32 +122,25 @@ func (l *lease) run(ctx context.Context) {
 	}
 }
 
-// look takes in what has changed in this node's own state.
-func (l *lease) look(now time.Duration) membership {
-	voters := 0
-	for _, s := range l.c.servers() {
-		if s.Suffrage == raft.Voter {
-			voters++
-		}
-	}
+// look updates the lease from this node's replicated state, and returns the members and voters.
+func (l *lease) look(now time.Duration) voting.Roster {
 	commit, applied := l.c.raft.CommitIndex(), l.c.replica.index()
-	set, version := l.c.cfg.Peers()
+	m := l.c.roster()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.voters = voters
 	if applied+behindSlack >= l.target {
 		l.level, l.target, l.targetAt = l.targetAt, commit, now
 	}
-	m := membership{set: set, version: version, voters: voters}
-	l.pingLog.tick(now, m)
+	l.roster = m
+	l.pingLog.Tick(now, m)
 	return m
 }
 
 // pulse sends one ping.
-func (l *lease) pulse(ctx context.Context, all *sync.WaitGroup, peer string, m membership) {
+func (l *lease) pulse(ctx context.Context, all *sync.WaitGroup, peer string, m voting.Roster) {
 	l.mu.Lock()
-	self := l.pingLog.self
-	send := peer != self.node && l.flying[peer] < maxPulses && !l.over && m.up(self)
+	self := l.pingLog.Self()
+	send := peer != self.Node && l.flying[peer] < maxPulses && !l.over && m.Up(self)
 	if send {
 		l.flying[peer]++
 	}
@@ -182,45 +158,44 @@ func (l *lease) pulse(ctx context.Context, all *sync.WaitGroup, peer string, m m
 	})
 }
 
-// ask sends a ping to a member and takes its answer into account. It says which
-// incarnation answered; zero: none.
-func (l *lease) ask(ctx context.Context, peer string, self incarnationID, known membership) (incarnation uint64) {
+// ask pings a member and records its answer. It returns the member's incarnation number, or 0 if there was no answer.
+func (l *lease) ask(ctx context.Context, peer string, self voting.Process, known voting.Roster) (incarnation uint64) {
 	addr, ok := l.c.addrOf(peer)
 	if !ok {
 		return 0
 	}
 	l.sent.Add(1)
 	sent := l.c.cfg.Boot()
-	p := pulse{Incarnation: self.incarnation, Version: known.version, Size: uint64(known.size())}
+	p := pulse{Incarnation: self.Incarnation, Version: known.Version}
 	b, err := l.rpc.call(ctx, addr, pulseName, p.encode())
 	var e echo
 	if err != nil || e.decode(b) != nil || e.Node != peer {
 		return 0
 	}
 	now := l.c.cfg.Boot()
-	m := l.members()
+	m := l.c.roster()
 	l.mu.Lock()
 	l.seen[peer], l.echoed[peer] = now, now
-	same := l.pingLog.self == self
-	if same && e.Verdict == verdictYes {
-		l.pingLog.confirm(peer, sent)
+	same := l.pingLog.Self() == self
+	if same && e.Verdict == voting.Yes {
+		l.pingLog.Confirm(peer, sent)
 	}
-	fenced := same && e.Verdict == verdictFenced && !l.fenced
+	fenced := same && e.Verdict == voting.Fenced && !l.fenced
 	l.fenced = l.fenced || fenced
 	l.mu.Unlock()
 	if fenced {
-		l.c.cfg.Notify(Event{Kind: EventFenced, Node: peer, Text: "answers this incarnation of the node no more"})
+		l.c.cfg.Notify(Event{Kind: EventFenced, Node: peer, Text: "no longer renews the lease of this incarnation of the node"})
 	}
 	l.publish(now, m)
 	return e.Incarnation
 }
 
-// publish makes the end of the lease known and reports its beginning and end.
-func (l *lease) publish(now time.Duration, m membership) {
+// publish updates the expiry time of the lease, and sends an event when the node gains or loses the lease.
+func (l *lease) publish(now time.Duration, m voting.Roster) {
 	l.mu.Lock()
 	var until time.Duration
 	if l.fit(now) {
-		until = l.pingLog.until(now, m)
+		until = l.pingLog.Until(now, m)
 	}
 	l.until.Store(int64(until))
 	holds := until > now
@@ -245,20 +220,27 @@ func (l *lease) serve(_ context.Context, from string, b []byte) ([]byte, error) 
 	if err := p.decode(b); err != nil {
 		return nil, err
 	}
-	e := echo{Node: l.c.cfg.ID, Verdict: verdictMute}
+	e := echo{Node: l.c.cfg.ID, Verdict: voting.Mute}
 	if l.c.cfg.Peers == nil {
 		return e.encode(), nil
 	}
-	m := l.members()
-	now := l.c.cfg.Boot() // after the state was read: what is answered is never older than it says
+	who := voting.Process{Node: from, Incarnation: p.Incarnation}
 	l.mu.Lock()
-	e.Incarnation = l.pingLog.self.incarnation
+	m := l.roster
+	current := m.Up(who) && m.Up(l.pingLog.Self())
+	l.mu.Unlock()
+	if !current { // reading all members for each ping would make a voter's work quadratic
+		m = l.c.roster()
+	}
+	now := l.c.cfg.Boot() // after reading the state, so that the answer is never recorded as too early
+	l.mu.Lock()
+	e.Incarnation = l.pingLog.Self().Incarnation
 	if l.fit(now) {
-		e.Verdict = l.pingLog.answer(now, incarnationID{from, p.Incarnation}, p.Version, int(min(p.Size, maxSize)), m)
+		e.Verdict = l.pingLog.Answer(now, who, p.Version, m)
 	}
 	l.seen[from] = now
 	l.mu.Unlock()
-	if e.Verdict == verdictYes {
+	if e.Verdict == voting.Yes {
 		l.answered.Add(1)
 	} else {
 		l.refused.Add(1)
@@ -266,13 +248,12 @@ func (l *lease) serve(_ context.Context, from string, b []byte) ([]byte, error) 
 	return e.encode(), nil
 }
 
-// fit says whether this node's state is good enough to hold a lease and to answer
-// for others'. Called with mu held.
+// fit reports whether this node's state is current enough to hold a lease and to answer pings. The caller must hold mu.
 func (l *lease) fit(now time.Duration) bool {
 	return !l.over && !l.absent && now-l.level <= maxBehind
 }
 
-// surrender ends the lease for good, before the node stops.
+// surrender permanently gives up the lease before the node stops.
 func (l *lease) surrender() {
 	l.mu.Lock()
 	l.over, l.closing = true, true
@@ -280,8 +261,8 @@ func (l *lease) surrender() {
 	l.mu.Unlock()
 }
 
-// Resign ends this node's present incarnation of its own will, after it has left all that it
-// served, and tells the others, who inherit that at once. Renew begins the next one.
+// Resign voluntarily ends this node's current incarnation, and tells the other members so that they can take over at
+// once. The node must already have stopped serving its addresses and calls. Renew begins the next incarnation.
 func (c *Cluster) Resign() {
 	c.lease.mu.Lock()
 	c.lease.over = true
@@ -290,17 +271,17 @@ func (c *Cluster) Resign() {
 	c.lease.farewell()
 }
 
-// suspend takes the lease away while this node's state is replaced as a whole.
-// What was answered before counts for nothing afterwards.
+// suspend withdraws the lease while this node's whole state is being replaced. To regain the lease afterwards, the node
+// needs new answers to its pings.
 func (l *lease) suspend(on bool) {
 	l.mu.Lock()
 	l.absent = on
-	clear(l.pingLog.answered)
+	l.pingLog.ForgetAnswers()
 	l.until.Store(0)
 	l.mu.Unlock()
 }
 
-// poke lets the loop look again at once.
+// poke wakes the loop in run.
 func (l *lease) poke() {
 	select {
 	case l.wake <- struct{}{}:
@@ -308,16 +289,16 @@ func (l *lease) poke() {
 	}
 }
 
-// fresh lists the members that are up and were heard of a moment ago, this node
-// included, sorted by name and without one that is in question.
-func (l *lease) fresh(now time.Duration, m membership, without string) []string {
+// fresh returns the sorted names of the voters that are up and that this node has heard from recently (within
+// freshFor). This node is included if it is a voter. The last argument names a member to leave out.
+func (l *lease) fresh(now time.Duration, m voting.Roster, without string) []string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	var out []string
-	for _, p := range m.set {
+	for _, p := range m.Members {
 		at, heard := l.seen[p.ID]
 		heard = heard && now-at <= freshFor
-		if p.Up && p.ID != without && (heard || p.ID == l.pingLog.self.node) && !l.pingLog.gone[incarnationID{p.ID, p.Incarnation}] {
+		if p.Up && p.ID != without && m.Votes(p.ID) && (heard || p.ID == l.pingLog.Self().Node) && !l.pingLog.Gone(p.Process()) {
 			out = append(out, p.ID)
 		}
 	}
@@ -325,15 +306,15 @@ func (l *lease) fresh(now time.Duration, m membership, without string) []string 
 	return out
 }
 
-// freshFor is how long ago a member may have been heard of to be a survivor.
+// freshFor is how recent the last contact with a member must be for that member to count as still running.
 const freshFor = 500 * time.Millisecond
 
-// Lease says whether this node may speak to the outside at this moment. It is
-// cheap enough to be asked for each message.
+// Lease reports whether this node holds its lease, which it needs in order to send messages outside the cluster. It is
+// cheap enough to call for each message.
 func (c *Cluster) Lease() bool { return c.LeaseLeft() > 0 || plant.On(plant.NoFencing) }
 
-// LeaseLeft is for how much longer Lease will be true if no further ping is
-// answered. Zero or less: it is not.
+// LeaseLeft returns how long the lease will last if no further ping is answered. It returns zero or less if the node
+// has no lease.
 func (c *Cluster) LeaseLeft() time.Duration {
 	until := time.Duration(c.lease.until.Load())
 	if until == 0 {
@@ -342,37 +323,26 @@ func (c *Cluster) LeaseLeft() time.Duration {
 	return until - c.cfg.Boot()
 }
 
-// Announced tells that this node's own state has applied the announcement of
-// its present incarnation. Before it the node answers no ping: it might have
-// voted in a former incarnation, which it does not remember, and only then does it
-// know from its state who has been declared dead.
+// Announced tells the cluster layer that this node has applied the NodeUp command for its current run (incarnation).
+// Until it is called, the node answers no lease pings. A restarted node has forgotten which members it voted to declare
+// dead, so it must first catch up with the replicated state.
 func (c *Cluster) Announced() {
 	c.lease.mu.Lock()
-	c.lease.pingLog.announce(c.cfg.Boot())
+	c.lease.pingLog.Announce(c.cfg.Boot())
 	c.lease.mu.Unlock()
 	c.lease.poke()
 }
 
-// Silent is for how long this node has not answered an incarnation of a member. A
-// network address must not be taken before 1.4 s (the kernel of a frozen machine
-// drops it by then), unless the process has exited.
-func (c *Cluster) Silent(node string, incarnation uint64) time.Duration {
-	c.lease.mu.Lock()
-	defer c.lease.mu.Unlock()
-	return c.lease.pingLog.silent(c.cfg.Boot(), incarnationID{node, incarnation})
-}
-
-// Renew begins a new incarnation of this node without a new process, after its present
-// one was declared dead, and returns the new incarnation. Commands that were
-// sent and not answered fail with ErrTimeout. The node announces the new
-// incarnation and then calls Announced.
+// Renew lets a node that was declared dead rejoin without restarting its process. It starts a new incarnation and
+// returns its number. Any command that still awaits a response fails with ErrTimeout. The caller must then announce the
+// new incarnation to the cluster and call Announced.
 func (c *Cluster) Renew() (incarnation uint64, err error) {
 	if incarnation, err = nextIncarnation(c.cfg); err != nil {
 		return 0, err
 	}
 	l := c.lease
 	l.mu.Lock()
-	l.pingLog = newPingLog(incarnationID{c.cfg.ID, incarnation}, c.cfg.Boot())
+	l.pingLog = voting.NewPingLog(voting.Process{Node: c.cfg.ID, Incarnation: incarnation}, c.cfg.Boot())
 	l.fenced, l.over = false, l.closing
 	l.until.Store(0)
 	l.mu.Unlock()
@@ -381,8 +351,8 @@ func (c *Cluster) Renew() (incarnation uint64, err error) {
 	return incarnation, nil
 }
 
-// systemBoot reads CLOCK_BOOTTIME. A system without it is none that leases can be
-// kept on: time stands still, and no lease is ever held.
+// systemBoot returns the time since the system booted (CLOCK_BOOTTIME), which is used to measure leases. It returns 0
+// if the system does not have that clock.
 func systemBoot() time.Duration {
 	var ts unix.Timespec
 	if err := unix.ClockGettime(unix.CLOCK_BOOTTIME, &ts); err != nil {
@@ -391,40 +361,38 @@ func systemBoot() time.Duration {
 	return time.Duration(ts.Nano())
 }
 
-// pulse is a ping.
+// pulse is the ping that a node sends to renew its lease.
 type pulse struct {
 	Incarnation uint64
-	Version     uint64 // of the members that the pinger knows
-	Size        uint64 // their number
+	Version     uint64 // version of the sender's list of voters
 }
 
 func (p *pulse) code(c *wire.Codec) {
 	c.Uint(&p.Incarnation)
 	c.Uint(&p.Version)
-	c.Uint(&p.Size)
 }
 
 func (p *pulse) encode() []byte        { return encoded(p.code) }
 func (p *pulse) decode(b []byte) error { return decoded(b, p.code) }
 
-// echo is the answer to a pulse.
+// echo is the response to a lease ping.
 type echo struct {
-	Node        string // who answers, in which incarnation
+	Node        string // the node that answers
 	Incarnation uint64
-	Verdict     verdict
+	Verdict     voting.Verdict
 }
 
 func (e *echo) code(c *wire.Codec) {
 	c.String(&e.Node, maxName)
 	c.Uint(&e.Incarnation)
-	wire.Enum(c, &e.Verdict, verdicts-1)
+	wire.Enum(c, &e.Verdict, voting.Fenced)
 }
 
 func (e *echo) encode() []byte        { return encoded(e.code) }
 func (e *echo) decode(b []byte) error { return decoded(b, e.code) }
 
-// encoded and decoded carry a message of a few fields. A newer program may say
-// more behind them.
+// encoded converts a small message to bytes, and the function below converts it back. Decoding ignores trailing bytes,
+// so that a newer version can append fields.
 func encoded(code func(*wire.Codec)) []byte {
 	w := wire.Encoder(nil)
 	code(w)

@@ -5,102 +5,104 @@ import (
 	"context"
 	"encoding/json"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"tandem/cluster"
+	"tandem/cluster/voting"
 )
 
-// notice is a command of the lab about a member, behind the mark "member:".
+// notice is a test command that changes a member's status. Its encoding starts with the prefix "member:".
 type notice struct {
-	Up   *cluster.LeaseMember `json:",omitempty"`
-	Down *cluster.Death       `json:",omitempty"`
+	Up     *voting.Member       `json:",omitempty"`
+	Voters []string             `json:",omitempty"` // the first voters, sent with Up
+	Change *cluster.VoterChange `json:",omitempty"`
+	Down   *cluster.Death       `json:",omitempty"`
 }
 
 const mark = "member:"
 
-// roster is what a ledger makes of the notices: package fsm in small.
-type roster struct {
-	set     []cluster.LeaseMember
-	version uint64
-	grown   int64 // log time of the newest member
-	deaths  int
-}
+// roster is the member list that the test state machine builds from notices. It is a small model of package fsm.
+type roster struct{ voting.Roster }
 
-// apply executes a notice and says whether it declared somebody dead.
-func (r *roster) apply(index uint64, at int64, body []byte) (dead *cluster.Death) {
+// apply executes a notice and reports whether it declared a member dead.
+func (r *roster) apply(body []byte) (dead *cluster.Death) {
 	text, ok := bytes.CutPrefix(body, []byte(mark))
 	var n notice
 	if !ok || json.Unmarshal(text, &n) != nil {
 		return nil
 	}
-	name := ""
-	if n.Up != nil {
-		name = n.Up.ID
-	} else {
-		name = n.Down.Node
-	}
-	i := slices.IndexFunc(r.set, func(m cluster.LeaseMember) bool { return m.ID == name })
 	switch {
-	case n.Up != nil && i < 0:
-		r.set = append(r.set, *n.Up)
-		r.version, r.grown = index, at
-	case n.Up != nil && r.set[i].Incarnation < n.Up.Incarnation:
-		r.set[i] = *n.Up
-		r.version = index
-	case n.Down != nil && i >= 0 && r.set[i].Up && r.set[i].Incarnation == n.Down.Incarnation && r.enough(n.Down, at):
-		r.set[i].Up = false
-		r.deaths++
+	case n.Up != nil:
+		if old, _ := r.Find(n.Up.ID); old.Incarnation < n.Up.Incarnation {
+			r.put(*n.Up)
+		}
+		if len(r.Voters) == 0 {
+			r.Voters, r.Version = n.Voters, 1
+		}
+	case n.Down != nil && r.Up(voting.Process{Node: n.Down.Node, Incarnation: n.Down.Incarnation}) && r.enough(n.Down):
+		r.put(voting.Member{ID: n.Down.Node, Incarnation: n.Down.Incarnation})
 		return n.Down
+	case n.Change == nil || n.Change.Version != r.Version:
+	case n.Change.Node == "":
+		r.Changing = false
+	case !r.Changing:
+		r.Voters = slices.DeleteFunc(slices.Clone(r.Voters), func(id string) bool { return id == n.Change.Node })
+		if n.Change.Vote {
+			r.Voters = append(r.Voters, n.Change.Node)
+		}
+		r.Version, r.Changing = r.Version+1, true
 	}
 	return nil
 }
 
-// enough counts the fencing votes of those that are up.
-func (r *roster) enough(d *cluster.Death, at int64) bool {
-	got, up := 0, 0
-	for _, m := range r.set {
-		if !m.Up || m.ID == d.Node {
-			continue
-		}
-		up++
-		if slices.Contains(d.FencingVotes, cluster.FencingVote{Node: m.ID, Incarnation: m.Incarnation}) {
+// put adds or replaces a member, without changing the list that earlier callers of peers have.
+func (r *roster) put(m voting.Member) {
+	r.Members = append(slices.DeleteFunc(slices.Clone(r.Members), func(old voting.Member) bool { return old.ID == m.ID }), m)
+	slices.SortFunc(r.Members, func(a, b voting.Member) int { return strings.Compare(a.ID, b.ID) })
+}
+
+// enough counts the fencing votes of the voters that are up.
+func (r *roster) enough(d *cluster.Death) bool {
+	got := 0
+	for _, v := range d.FencingVotes {
+		if v.Node != d.Node && r.Votes(v.Node) && r.Up(voting.Process(v)) {
 			got++
 		}
 	}
-	need := (len(r.set)-1)/2 + 1
-	if at-r.grown < (10 * time.Second).Microseconds() {
-		need = max(need, up)
-	}
-	return d.Exited || got >= need
+	return d.Exited || got >= r.VotesNeeded()
 }
 
-func (l *ledger) peers() ([]cluster.LeaseMember, uint64) {
+func (l *ledger) peers() voting.Roster {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return slices.Clone(l.roster.set), l.roster.version
+	r := l.roster.Roster
+	r.LostAfter = lostAfter
+	return r
 }
 
-// standing says whether an incarnation has been announced, and whether it is still in force.
+// lostAfter is how long a voter of a test cluster may be unhealthy before it loses its vote.
+const lostAfter = 30 * time.Second
+
+// standing reports whether an incarnation has been announced, and whether it is still up.
 func (l *ledger) standing(id string, incarnation uint64) (announced, up bool) {
-	set, _ := l.peers()
-	i := slices.IndexFunc(set, func(m cluster.LeaseMember) bool { return m.ID == id && m.Incarnation == incarnation })
-	return i >= 0, i >= 0 && set[i].Up
+	m, _ := l.peers().Find(id)
+	return m.Incarnation == incarnation, m.Incarnation == incarnation && m.Up
 }
 
-// leaseLab is a lab whose nodes announce themselves, declare each other dead and
-// come back.
+// leaseLab is a test cluster whose nodes announce themselves, declare each other dead and rejoin.
 type leaseLab struct {
 	*lab
 	stop   chan struct{}
 	others sync.WaitGroup
-	mu     sync.Mutex // guards what follows
+	mu     sync.Mutex // guards the fields below
 	found  []death
 }
 
-// death is when an incarnation was declared dead.
+// death records when an incarnation was declared dead.
 type death struct {
 	cluster.Death
 	at time.Time
@@ -112,7 +114,7 @@ func leases(t *testing.T, size int, script func(*testing.T, *leaseLab)) {
 	leasesWith(t, size, func(*cluster.Config) {}, script)
 }
 
-// leasesWith is leases with a change of the first node's configuration.
+// leasesWith is like leases, but first modifies the configuration of the first node.
 func leasesWith(t *testing.T, size int, edit func(*cluster.Config), script func(*testing.T, *leaseLab)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
@@ -129,7 +131,7 @@ func leasesWith(t *testing.T, size int, edit func(*cluster.Config), script func(
 		}
 		l.await("every node has its lease", 30*time.Second, func() bool { return l.holders() == size })
 		l.propose(l.nodes[0], "first")
-		time.Sleep(11 * time.Second) // the count of fencing votes is no longer strict
+		time.Sleep(11 * time.Second) // wait until all nodes count as stable
 		script(t, l)
 	})
 }
@@ -141,7 +143,7 @@ func (l *leaseLab) join(expect int) *labNode {
 	return n
 }
 
-// begin starts a node and lives its incarnation.
+// begin starts a node and keeps its incarnation announced.
 func (l *leaseLab) begin(n *labNode) {
 	l.start(n)
 	c, m, incarnationID := n.c, n.m, n.incarnationID
@@ -154,7 +156,7 @@ func (l *leaseLab) begin(n *labNode) {
 			case <-time.After(5 * time.Millisecond):
 			}
 			if incarnationID.SinceBoot() > n.host.SinceBoot() {
-				continue // frozen
+				continue // the process is frozen
 			}
 			k := c.Incarnation()
 			switch announced, up := m.standing(n.id, k); {
@@ -163,18 +165,20 @@ func (l *leaseLab) begin(n *labNode) {
 					known = k
 					c.Announced()
 				}
-			case announced, n.fenced(): // declared dead, perhaps before it has seen itself up
+			case announced, n.fenced(): // declared dead, possibly before it has applied its own announcement
 				if _, err := c.Renew(); err != nil {
 					l.t.Error(err)
 				}
 			default:
-				l.tell(c, notice{Up: &cluster.LeaseMember{ID: n.id, Incarnation: k, Up: true, Witness: n.cfg.Witness}})
+				if voters := c.Voters(); len(voters) > 0 {
+					l.tell(c, notice{Voters: voters, Up: &voting.Member{ID: n.id, Incarnation: k, Up: true, Witness: n.cfg.Witness}})
+				}
 			}
 		}
 	})
 }
 
-// tell commits a notice, or does not.
+// tell proposes a notice and ignores any failure.
 func (l *leaseLab) tell(c *cluster.Cluster, n notice) {
 	b, err := json.Marshal(n)
 	if err != nil {
@@ -183,8 +187,7 @@ func (l *leaseLab) tell(c *cluster.Cluster, n notice) {
 	_, _ = c.Propose(context.Background(), cluster.Command{Priority: cluster.PriorityUrgent, Body: append([]byte(mark), b...)})
 }
 
-// died is called by the first replica that applies a death: from now on nobody
-// may believe that this incarnation has a lease.
+// died is called by the first replica that applies a death. From then on, the dead incarnation must not hold a lease.
 func (l *leaseLab) died(d *cluster.Death) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -224,7 +227,7 @@ func (l *leaseLab) dead(n *labNode, since time.Time) time.Duration {
 	return d.at.Sub(since)
 }
 
-// deaths counts them.
+// deaths returns the number of declared deaths.
 func (l *leaseLab) deaths() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -251,13 +254,13 @@ func (l *leaseLab) await(what string, most time.Duration, is func() bool) {
 		time.Sleep(5 * time.Millisecond)
 	}
 	for _, n := range l.live() {
-		members, _ := n.m.peers()
+		members := n.m.peers()
 		l.t.Logf("%s: incarnation %d, lease %t, members %v, %+v", n.id, n.c.Incarnation(), n.c.Lease(), members, n.c.Status())
 	}
 	l.t.Fatalf("after %v it is not so that %s", most, what)
 }
 
-// exit kills a node whose watchdog tells those that it can reach.
+// exit kills a node, and reports the exit to all reachable nodes as the node's watchdog would.
 func (l *leaseLab) exit(n *labNode) {
 	incarnation := n.c.Incarnation()
 	l.kill(n)
@@ -276,7 +279,7 @@ func (l *leaseLab) exit(n *labNode) {
 	p.Kill()
 }
 
-// leader and follower of a cluster with leases.
+// leader and follower return a node with that role in a cluster with leases.
 func (l *leaseLab) pick(leads bool) *labNode {
 	if leads {
 		return l.leader()

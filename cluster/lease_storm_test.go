@@ -9,8 +9,8 @@ import (
 	"tandem/chaos/sim"
 )
 
-// TestLeaseStorm lets everything happen at random: nobody holds a lease for a
-// life that was declared dead, and when it is over all have theirs again.
+// TestLeaseStorm injects random faults. An incarnation that was declared dead must never hold a lease, and all nodes
+// must hold a lease again after the faults have ended.
 func TestLeaseStorm(t *testing.T) {
 	long := 90 * time.Second
 	if testing.Short() {
@@ -38,7 +38,7 @@ func TestLeaseStorm(t *testing.T) {
 	}
 }
 
-// watch looks for leases of the dead until the script ends.
+// watch checks that no dead incarnation holds a lease, until the test's script ends.
 func (l *leaseLab) watch() {
 	for {
 		select {
@@ -60,7 +60,7 @@ func (l *leaseLab) watch() {
 	}
 }
 
-// strike does something to a node, and ends it or leaves it to a later strike.
+// strike injects a random fault into a node. It either undoes the fault or leaves that to a later call.
 func (l *leaseLab) strike(n *labNode, rng *rand.Rand) {
 	upTo := func(most int) time.Duration { return time.Duration(rng.IntN(most)) * time.Millisecond }
 	switch rng.IntN(7) {
@@ -68,7 +68,7 @@ func (l *leaseLab) strike(n *labNode, rng *rand.Rand) {
 		l.isolate(n)
 		time.Sleep(upTo(4000))
 		l.net.Heal()
-	case 1: // one way, to some
+	case 1: // cut one direction to some of the nodes
 		for _, o := range l.nodes {
 			if o != n && rng.IntN(2) == 0 {
 				l.net.EditLink(n.host, o.host, func(k *sim.Link) { k.Cut = true })
@@ -98,7 +98,7 @@ func (l *leaseLab) strike(n *labNode, rng *rand.Rand) {
 		l.exit(n)
 		time.Sleep(upTo(500))
 		l.begin(n)
-	case 6: // all at once: nobody is left to judge
+	case 6: // all at once, so no node observes the silence
 		for _, o := range l.nodes {
 			o.incarnationID.FreezeFor(2 * time.Second)
 		}
@@ -107,7 +107,7 @@ func (l *leaseLab) strike(n *labNode, rng *rand.Rand) {
 	time.Sleep(upTo(3000))
 }
 
-// TestAllPause: who was paused himself does not judge the silence of others.
+// TestAllPause checks that a node that was paused does not count its own pause as the silence of other nodes.
 func TestAllPause(t *testing.T) {
 	leases(t, 3, func(t *testing.T, l *leaseLab) {
 		for _, n := range l.nodes {
@@ -125,8 +125,8 @@ func TestAllPause(t *testing.T) {
 	})
 }
 
-// TestTwoOfFive vanish at the same moment: the three others replace both. When a
-// third one does, nobody has a lease, and nothing is decided.
+// TestTwoOfFive makes two of five nodes vanish at once. The other three must declare both dead. When a third node
+// vanishes, no node may hold a lease and nothing may be committed.
 func TestTwoOfFive(t *testing.T) {
 	leases(t, 5, func(t *testing.T, l *leaseLab) {
 		start := time.Now()

@@ -10,8 +10,7 @@ import (
 	"tandem/cluster"
 )
 
-// TestExitIsKnownAtOnce: with the watchdog's word nobody waits, not even when the
-// leader died.
+// TestExitIsKnownAtOnce checks that a watchdog's report makes the nodes declare a death at once, even the leader's.
 func TestExitIsKnownAtOnce(t *testing.T) {
 	both(t, func(t *testing.T, l *leaseLab, n *labNode, led bool) {
 		start := time.Now()
@@ -35,8 +34,8 @@ func TestExitIsKnownAtOnce(t *testing.T) {
 	})
 }
 
-// TestSilenceIsDeathByFencingVotes: a machine that vanished is declared dead when
-// its lease must have run out, and not before.
+// TestSilenceIsDeathByFencingVotes checks that a vanished machine is declared dead once its lease must have expired,
+// and not before.
 func TestSilenceIsDeathByFencingVotes(t *testing.T) {
 	both(t, func(t *testing.T, l *leaseLab, n *labNode, led bool) {
 		start := time.Now()
@@ -58,9 +57,8 @@ func TestSilenceIsDeathByFencingVotes(t *testing.T) {
 	})
 }
 
-// TestPartitionedNodeFallsSilentFirst: cut off from all, a node loses its lease
-// by itself before the others replace it, and comes back after the heal in a new
-// life.
+// TestPartitionedNodeFallsSilentFirst checks that an isolated node loses its lease before the other nodes replace it.
+// It returns with a new incarnation when the partition ends.
 func TestPartitionedNodeFallsSilentFirst(t *testing.T) {
 	both(t, func(t *testing.T, l *leaseLab, n *labNode, led bool) {
 		before := n.c.Incarnation()
@@ -88,8 +86,8 @@ func TestPartitionedNodeFallsSilentFirst(t *testing.T) {
 	})
 }
 
-// TestPauseOfHalfASecondIsNoDeath, and one of two seconds is: the lease is over
-// when the process wakes up.
+// TestPauseOfHalfASecondIsNoDeath checks that a node survives a pause of half a second. After a pause of two seconds,
+// the node is declared dead and has no lease when it resumes.
 func TestPause(t *testing.T) {
 	for _, pause := range []time.Duration{500 * time.Millisecond, 2 * time.Second, 10 * time.Second} {
 		t.Run(pause.String(), func(t *testing.T) {
@@ -115,8 +113,7 @@ func TestPause(t *testing.T) {
 	}
 }
 
-// TestOneWayCut: a node that can send and hears nothing, or hears and cannot
-// send, has no lease and is replaced.
+// TestOneWayCut checks that a node that can only send, or only receive, loses its lease and is replaced.
 func TestOneWayCut(t *testing.T) {
 	for _, deaf := range []bool{true, false} {
 		t.Run(fmt.Sprintf("deaf %v", deaf), func(t *testing.T) {
@@ -141,8 +138,7 @@ func TestOneWayCut(t *testing.T) {
 	}
 }
 
-// TestOneLinkIsNoDeath: two nodes that do not see each other, while both see the
-// third, are alive.
+// TestOneLinkIsNoDeath checks that two nodes that cannot reach each other stay alive if both reach the third node.
 func TestOneLinkIsNoDeath(t *testing.T) {
 	leases(t, 3, func(t *testing.T, l *leaseLab) {
 		a, b := l.nodes[0].host, l.nodes[1].host
@@ -167,8 +163,8 @@ func TestOneLinkIsNoDeath(t *testing.T) {
 	})
 }
 
-// TestFlapping: a node whose links fail for 600 ms every 1.5 s keeps its lease,
-// since new connections get through where TCP would wait.
+// TestFlapping checks that a node keeps its lease if its links fail for 600 ms every 1.5 s. This works because the node
+// opens new connections rather than wait for TCP retransmissions.
 func TestFlapping(t *testing.T) {
 	leases(t, 3, func(t *testing.T, l *leaseLab) {
 		n := l.follower()
@@ -187,7 +183,7 @@ func TestFlapping(t *testing.T) {
 	})
 }
 
-// TestSlowNodeIsNotDead: 200 ms to everywhere is far, not dead.
+// TestSlowNodeIsNotDead checks that a node with a delay of 200 ms to all other nodes is not declared dead.
 func TestSlowNodeIsNotDead(t *testing.T) {
 	leases(t, 3, func(t *testing.T, l *leaseLab) {
 		n := l.follower()
@@ -209,8 +205,8 @@ func TestSlowNodeIsNotDead(t *testing.T) {
 	})
 }
 
-// TestMajorityIsGone: who is left has no lease within a second, and gets it back
-// when one of the others does.
+// TestMajorityIsGone checks that the last remaining node loses its lease within a second, and regains it when another
+// node returns.
 func TestMajorityIsGone(t *testing.T) {
 	leases(t, 3, func(t *testing.T, l *leaseLab) {
 		n := l.nodes[0]
@@ -230,7 +226,7 @@ func TestMajorityIsGone(t *testing.T) {
 	})
 }
 
-// TestStopSaysGoodbye: a node that stops in good order is replaced at once.
+// TestStopSaysGoodbye checks that a node that stops gracefully is replaced at once.
 func TestStopSaysGoodbye(t *testing.T) {
 	both(t, func(t *testing.T, l *leaseLab, n *labNode, led bool) {
 		start := time.Now()
@@ -249,7 +245,7 @@ func TestStopSaysGoodbye(t *testing.T) {
 	})
 }
 
-// TestProbe: on one kernel a lost connection and a free socket are proof.
+// TestProbe checks that, for nodes that share a kernel, a lost connection and a free socket prove an exit.
 func TestProbe(t *testing.T) {
 	both(t, func(t *testing.T, l *leaseLab, n *labNode, led bool) {
 		start := time.Now()
@@ -272,7 +268,7 @@ func TestProbe(t *testing.T) {
 				}
 			}
 		}
-		for _, o := range l.nodes { // they learn of the callback in their next incarnation
+		for _, o := range l.nodes { // the nodes use the probe from their next incarnation on
 			if o != n {
 				l.kill(o)
 				time.Sleep(time.Second)
@@ -290,14 +286,13 @@ func TestProbe(t *testing.T) {
 	})
 }
 
-// TestClocksThatDrift: rates that differ by 200 parts in a million, and more,
-// cost nobody anything.
+// TestClocksThatDrift checks that leases still work if clock rates differ by 200 parts per million or more.
 func TestClocksThatDrift(t *testing.T) {
 	leases(t, 3, func(t *testing.T, l *leaseLab) {
 		l.nodes[0].host.SetBootRate(1 - 0.0002)
 		l.nodes[1].host.SetBootRate(1 + 0.0002)
 		for range 3 {
-			n := l.nodes[0] // the slow clock believes for longest
+			n := l.nodes[0] // the node with the slow clock keeps its lease longest
 			start := time.Now()
 			l.isolate(n)
 			l.dead(n, start)
@@ -307,8 +302,7 @@ func TestClocksThatDrift(t *testing.T) {
 	})
 }
 
-// TestGrowth: two nodes join three while one is cut off with the old members in
-// its state.
+// TestGrowth adds two nodes to a cluster of three, while one node is cut off and still has the old member list.
 func TestGrowth(t *testing.T) {
 	leases(t, 3, func(t *testing.T, l *leaseLab) {
 		old := l.follower()
@@ -322,8 +316,8 @@ func TestGrowth(t *testing.T) {
 		l.await("the others have leases", 40*time.Second, func() bool { return l.holders() == 4 })
 		l.net.Heal()
 		l.await("all have leases", 40*time.Second, func() bool { return l.holders() == 5 })
-		time.Sleep(15 * time.Second) // the new ones vote
-		for range 2 {                // two of five may go
+		time.Sleep(15 * time.Second) // wait until the new nodes are voters
+		for range 2 {                // the cluster survives the loss of two of five nodes
 			n := l.follower()
 			start := time.Now()
 			l.kill(n)
@@ -335,15 +329,30 @@ func TestGrowth(t *testing.T) {
 	})
 }
 
+// A node that the state has not admitted must not become a voter. It would raise the majority that a lease needs
+// without answering any pings.
+func TestUnadmittedNodeCostsNoLease(t *testing.T) {
+	leases(t, 3, func(t *testing.T, l *leaseLab) {
+		down, start := l.follower(), time.Now()
+		l.kill(down)
+		l.dead(down, start)
+		l.start(l.join(0))
+		time.Sleep(30 * time.Second)
+		if l.holders() != 2 {
+			t.Errorf("%d of the two surviving members have leases", l.holders())
+		}
+	})
+}
+
 // cutFrom cuts a node off from another one.
 func (n *labNode) cutFrom(l *leaseLab, o *labNode) {
 	l.net.EditLink(n.host, o.host, func(k *sim.Link) { k.Cut = true })
 	l.net.EditLink(o.host, n.host, func(k *sim.Link) { k.Cut = true })
 }
 
-// TestBrokenLink: a follower whose link to the leader is cut, while the others hear
-// both, commits again soon, for as long as the cut lasts. Leadership goes to a
-// witness if only that hears all, and leaves it afterwards.
+// TestBrokenLink cuts the link between a follower and the leader, while the other nodes reach both. The follower must
+// soon be able to commit again, for as long as the link is down. A witness becomes the leader if it is the only node
+// that reaches all others, and gives up the leadership afterwards.
 func TestBrokenLink(t *testing.T) {
 	for _, witness := range []bool{false, true} {
 		t.Run(fmt.Sprintf("witness %v", witness), func(t *testing.T) {
@@ -352,7 +361,7 @@ func TestBrokenLink(t *testing.T) {
 				lead := l.nodes[1]
 				l.await("n2 leads", time.Minute, func() bool {
 					if l.leader() != lead {
-						_ = l.leader().c.Transfer(context.Background()) // tried again
+						_ = l.leader().c.Transfer(context.Background()) // a failure is retried
 						time.Sleep(time.Second)
 					}
 					return l.leader() == lead
@@ -385,7 +394,7 @@ func TestBrokenLink(t *testing.T) {
 	}
 }
 
-// TestTwoAndAWitness: the witness votes and fencing votes, and does not lead.
+// TestTwoAndAWitness checks that a witness votes in elections and casts fencing votes, but does not lead.
 func TestTwoAndAWitness(t *testing.T) {
 	for _, known := range []bool{true, false} {
 		t.Run(fmt.Sprintf("exit known %v", known), func(t *testing.T) {

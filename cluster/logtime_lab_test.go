@@ -21,8 +21,7 @@ func (l *lab) monotonic() {
 	}
 }
 
-// advanced proposes before and after a script and returns how far log time and
-// true time moved.
+// advanced proposes a command before and after a script, and returns how far log time and true time have advanced.
 func (l *lab) advanced(script func()) (log, real time.Duration) {
 	l.t.Helper()
 	mark := func() (int64, time.Time) {
@@ -37,8 +36,8 @@ func (l *lab) advanced(script func()) (log, real time.Duration) {
 	return time.Duration(until-at) * time.Microsecond, end.Sub(begin)
 }
 
-// TestLogTimeSurvivesLeaders: through two changes of leadership log time loses
-// nothing but the way of an entry to the follower.
+// TestLogTimeSurvivesLeaders checks that two changes of leader set log time back by no more than the transit time of an
+// entry.
 func TestLogTimeSurvivesLeaders(t *testing.T) {
 	bubble(t, 3, func(t *testing.T, l *lab) {
 		log, real := l.advanced(func() {
@@ -57,8 +56,8 @@ func TestLogTimeSurvivesLeaders(t *testing.T) {
 	})
 }
 
-// TestWallClockOfTheLeaderJumps: log time does not, the node says so and stops
-// leading, and the next leader's log time goes on.
+// TestWallClockOfTheLeaderJumps checks that log time does not follow a jump of the leader's wall clock. The node raises
+// an alarm and steps down, and the next leader continues the log time.
 func TestWallClockOfTheLeaderJumps(t *testing.T) {
 	for _, jump := range []time.Duration{time.Hour, -time.Hour} {
 		t.Run(jump.String(), func(t *testing.T) {
@@ -84,13 +83,13 @@ func TestWallClockOfTheLeaderJumps(t *testing.T) {
 	}
 }
 
-// TestSlew: log time follows the median wall clock by a millisecond a second.
+// TestSlew checks that log time moves towards the median wall clock by one millisecond per second.
 func TestSlew(t *testing.T) {
 	bubble(t, 3, func(t *testing.T, l *lab) {
 		time.Sleep(5 * time.Second)
 		log, real := l.advanced(func() {
 			for _, n := range l.nodes {
-				n.host.SetClock(time.Second, 1) // all of them: the median moves
+				n.host.SetClock(time.Second, 1) // set all clocks, so that the median moves
 			}
 			for i := range 100 {
 				time.Sleep(time.Second)
@@ -104,8 +103,8 @@ func TestSlew(t *testing.T) {
 	})
 }
 
-// TestRestartOfOneNodeKeepsLogTime: a node that restarts and becomes leader
-// continues the clock of the others.
+// TestRestartOfOneNodeKeepsLogTime checks that a node that restarts and becomes the leader continues the other nodes'
+// log time.
 func TestRestartOfOneNodeKeepsLogTime(t *testing.T) {
 	bubble(t, 3, func(t *testing.T, l *lab) {
 		time.Sleep(5 * time.Second)
@@ -148,6 +147,39 @@ func TestTicks(t *testing.T) {
 		}
 		if idle > 2 {
 			t.Errorf("%d entries without a deadline in the state", idle)
+		}
+	})
+}
+
+// After a short stop of all nodes, log time jumps to the hosts' time. It does not jump after a long stop, which could
+// be a wrong clock.
+func TestRestartOfAllNodes(t *testing.T) {
+	restartAllNodes(t, 10*time.Minute, 10*time.Minute)
+	restartAllNodes(t, time.Hour, 0)
+}
+
+func restartAllNodes(t *testing.T, stop, leap time.Duration) {
+	bubble(t, 3, func(t *testing.T, l *lab) {
+		l.leader()
+		for i := range 50 {
+			l.propose(l.nodes[i%3], fmt.Sprint(i))
+		}
+		before := l.nodes[0].c.Incarnation()
+		for _, n := range l.nodes {
+			l.kill(n)
+		}
+		time.Sleep(stop)
+		for _, n := range l.nodes {
+			l.restart(n)
+		}
+		l.propose(l.nodes[1], "again")
+		l.equal(51)
+		if now := l.nodes[0].c.Incarnation(); now <= before {
+			t.Errorf("incarnation %d after %d", now, before)
+		}
+		at := l.nodes[0].m.times()
+		if gap := time.Duration(at[len(at)-1]-at[len(at)-4]) * time.Microsecond; gap.Round(time.Minute) != leap {
+			t.Errorf("log time moved by %v over a stop of %v, want %v", gap, stop, leap)
 		}
 	})
 }

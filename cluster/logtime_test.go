@@ -23,11 +23,11 @@ func TestMedianWall(t *testing.T) {
 	}
 }
 
-// TestStampNeverGoesBack even if the median is far behind.
+// TestStampNeverGoesBack checks that entry times never decrease, even if the median wall clock is far behind.
 func TestStampNeverGoesBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := &logClock{}
-		c.start(time.Now())
+		c.start(time.Now(), true)
 		last := c.stamp(time.Now())
 		for range 1000 {
 			time.Sleep(300 * time.Microsecond)
@@ -40,12 +40,11 @@ func TestStampNeverGoesBack(t *testing.T) {
 	})
 }
 
-// TestSlowCommitsDoNotSlowTheClock: a leader's clock runs at its own pace however
-// long its entries are on their way to the majority.
+// TestSlowCommitsDoNotSlowTheClock checks that the leader's log time keeps its pace, however long commits take.
 func TestSlowCommitsDoNotSlowTheClock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := &logClock{}
-		c.start(time.Now())
+		c.start(time.Now(), true)
 		first, begin := c.stamp(time.Now()), time.Now()
 		for range 100 {
 			at := c.stamp(time.Now())

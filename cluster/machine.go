@@ -5,42 +5,42 @@ import (
 	"time"
 )
 
-// Machine is the replicated state machine. Its methods are called from one
-// goroutine at a time, except that a SnapshotWriter runs beside Apply and
-// Verify and WantsTick may be called from any goroutine.
+// Machine is the replicated state machine. Its methods are called from one goroutine at a time, with two exceptions: a
+// SnapshotWriter runs concurrently with Apply, and Verify and WantsTick may be called from any goroutine.
 type Machine interface {
-	// Apply executes the commands of one entry at log time at (microseconds
-	// since 1970) and returns one result each. An entry without commands is a
-	// tick. An error means that the entry cannot be decoded: the replica stops.
+	// Apply executes the commands of one entry and returns one result per command. The second argument is the entry's
+	// log time, in microseconds since 1970. An entry without commands is a tick, which only advances log time. An error
+	// means that the entry cannot be decoded, and stops the replica.
 	Apply(index uint64, at int64, commands []Envelope) ([][]byte, error)
-	// Snapshot takes a view of the state in microseconds.
+	// Snapshot returns a consistent view of the state. It must return within microseconds, because it blocks Apply.
 	Snapshot() (SnapshotWriter, error)
 	// Restore replaces the whole state.
 	Restore(r io.Reader) error
 	// Verify restores a snapshot into a separate state and returns the hash of that state. It fails whenever Restore
 	// would fail. It must neither change the machine nor block Apply.
 	Verify(r io.Reader) (hash [16]byte, err error)
-	// WantsTick says whether anything in the state has a deadline.
+	// WantsTick reports whether the state has any pending deadline.
 	WantsTick() bool
 }
 
-// Envelope is a command as it lies in the log: who sends it and when it
-// happened, filled by this package, around a body that it does not read.
+// Envelope is a command as it is stored in the log. This package fills in the sender and the timing, and never reads
+// the body.
 type Envelope struct {
 	Node        string
 	Incarnation uint64
 	Seq         uint64
 	Low         uint64        // the node's lowest unanswered Seq
-	Age         time.Duration // of the event, when the node sent the command
-	Deadline    int64         // in log time (microseconds): refused when applied later
+	Age         time.Duration // age of the reported event when the node sent the command
+	Deadline    int64         // log time in microseconds after which the command is rejected
 	Body        []byte
 }
 
-// SnapshotWriter writes a view of the state beside Apply. Release is called
-// exactly once, after WriteTo or instead of it.
+// SnapshotWriter writes a view of the state concurrently with Apply. Release is called exactly once, after WriteTo or
+// instead of it.
 type SnapshotWriter interface {
 	io.WriterTo
-	// Hash returns the hash that [Machine.Verify] must find. It is called after WriteTo.
+	// Hash returns the hash of the snapshot's state. Verifying the written snapshot with [Machine.Verify] must produce
+	// the same hash. Hash is called after WriteTo.
 	Hash() [16]byte
 	Release()
 }

@@ -4,50 +4,55 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"tandem/cluster/pace"
+	"tandem/cluster/voting"
 )
 
 const (
-	// membershipEvery is how often members and raft's configuration are compared.
+	// membershipEvery is how often the gossip members are compared with Raft's configuration.
 	membershipEvery = 500 * time.Millisecond
-	// minVoters is what a removal may not go below without force.
-	minVoters = 3
-	// maxLag is how many entries behind a node may be and still be healthy.
+	// maxLag is the number of log entries by which a node may lag and still count as healthy.
 	maxLag = 1000
-	// forgetAfter is when a dead node that is no member of raft disappears from
-	// the lists.
+	// forgetAfter is how long a dead node stays in the gossip member list if it is not in Raft's configuration.
 	forgetAfter = time.Hour
-	// changeTimeout bounds one change of raft's configuration.
+	// changeTimeout is the timeout for one change of Raft's configuration.
 	changeTimeout = 5 * time.Second
 )
 
-// pilot keeps raft's configuration in step with the members that are present. All of it but
-// bootstrap is done by the leader.
+// pilot keeps Raft's configuration in line with the members that gossip sees. Except for the bootstrap, only the leader
+// changes the configuration.
 type pilot struct {
-	c       *Cluster
-	healthy map[string]time.Time // since when a nonvoter has been healthy
-	led     time.Time            // since when this node leads
-	yielded time.Time            // when it last tried to hand leadership over
+	c        *Cluster
+	streaks  map[string]streak // the health of each node since this node became the leader
+	eligible atomic.Int32      // number of non-voters that could become voters now
+	led      time.Time         // when this node became the leader
+	yielded  time.Time         // when this node last tried to transfer the leadership
+	spread   struct {          // when the leader saw that a majority of the voters has this version of the voter list
+		version uint64
+		at      time.Time
+	}
 }
 
-// runMembership works until ctx ends.
+// runMembership manages the cluster's membership until ctx ends. It checks for needed changes periodically and whenever
+// gossip reports a change.
 func (c *Cluster) runMembership(ctx context.Context) {
-	t := time.NewTicker(membershipEvery)
-	defer t.Stop()
 	for {
 		c.pilot.step()
 		select {
 		case <-ctx.Done():
 			return
-		case <-t.C:
+		case <-pace.After(membershipEvery):
 		case <-c.gossip.wake:
 		}
 	}
 }
 
-// step does what is to be done now.
+// step compares gossip with Raft's configuration once, and makes the changes that are due.
 func (p *pilot) step() {
 	c := p.c
 	servers := c.servers()
@@ -60,7 +65,8 @@ func (p *pilot) step() {
 		return
 	}
 	if _, leads := c.sequencer.leads(); !leads {
-		clear(p.healthy)
+		clear(p.streaks)
+		p.eligible.Store(0)
 		p.led = time.Time{}
 		return
 	}
@@ -72,11 +78,12 @@ func (p *pilot) step() {
 			p.admit(m, servers)
 		}
 	}
-	p.promote(servers)
+	p.adjustVoters()
 	p.yield()
 }
 
-// checkRumors follows the members that show their certificate where gossip says they have moved.
+// checkRumors verifies the address changes that gossip reports. It accepts a member's new address only if the node at
+// that address presents the member's certificate.
 func (c *Cluster) checkRumors() {
 	for _, m := range c.gossip.all() {
 		if m.alive && m.rumored != "" && c.door.finds(m.id, m.rumored) {
@@ -85,7 +92,7 @@ func (c *Cluster) checkRumors() {
 	}
 }
 
-// forget drops members that died long ago and are not raft's.
+// forget drops members that died long ago and are not in Raft's configuration.
 func (p *pilot) forget(servers []raft.Server) {
 	for _, m := range p.c.gossip.all() {
 		known := slices.ContainsFunc(servers, func(s raft.Server) bool { return string(s.ID) == m.id })
@@ -95,36 +102,40 @@ func (p *pilot) forget(servers []raft.Server) {
 	}
 }
 
-// bootstrap starts the cluster if this node is the one to do it: Expect nodes
-// see each other, all without any state, and this one has the lowest name. The
-// others learn the configuration from it.
+// bootstrap creates a new cluster once the expected number of nodes (Config.Expect) see each other and none of them has
+// any state. The nodes that may vote are sorted by name. Only the first of them creates the cluster, and the first five
+// become voters. The other nodes receive the configuration from the first node.
 func (p *pilot) bootstrap() {
 	c := p.c
-	if c.cfg.Expect == 0 || c.cfg.Nonvoter {
-		return
-	}
 	var servers []raft.Server
-	for _, m := range c.gossip.all() {
-		if !m.alive || !m.meta.Voter {
+	var voters []string
+	for _, m := range c.gossip.all() { // sorted by name
+		if !m.alive || !m.meta.Voter && m.meta.Expect == 0 {
 			continue
 		}
 		if !m.meta.Empty || m.meta.Expect != c.cfg.Expect {
-			return // there is a cluster already: its leader will add us
+			return // a cluster already exists, and its leader will add this node
 		}
-		servers = append(servers, raft.Server{Suffrage: raft.Voter, ID: raft.ServerID(m.id), Address: raft.ServerAddress(m.addr)})
+		if len(servers) == c.cfg.Expect {
+			continue
+		}
+		s := raft.Server{Suffrage: raft.Nonvoter, ID: raft.ServerID(m.id), Address: raft.ServerAddress(m.addr)}
+		if m.meta.Voter && len(voters) < voting.MaxVoters {
+			s.Suffrage, voters = raft.Voter, append(voters, m.id)
+		}
+		servers = append(servers, s)
 	}
-	if len(servers) < c.cfg.Expect || servers[0].ID != raft.ServerID(c.cfg.ID) {
-		return // members are sorted by name
-	}
-	servers = servers[:c.cfg.Expect]
-	if err := c.raftEnd.await(c.raft.BootstrapCluster(raft.Configuration{Servers: servers})); err != nil {
-		c.log.Warn("bootstrap", "err", err)
+	if len(servers) < c.cfg.Expect || len(voters) == 0 || voters[0] != c.cfg.ID {
 		return
 	}
-	c.log.Info("bootstrap", "voters", len(servers))
+	if err := c.raftEnd.await(c.raft.BootstrapCluster(raft.Configuration{Servers: servers})); err != nil {
+		c.log.Warn("forming the cluster failed", "err", err)
+		return
+	}
+	c.log.Info("cluster formed", "voters", len(voters), "nodes", len(servers))
 }
 
-// admit adds a member that raft does not know, or follows it to a new address.
+// admit adds a member to Raft's configuration as a nonvoter, or updates its address there.
 func (p *pilot) admit(m member, servers []raft.Server) {
 	c := p.c
 	i := slices.IndexFunc(servers, func(s raft.Server) bool { return string(s.ID) == m.id })
@@ -133,18 +144,18 @@ func (p *pilot) admit(m member, servers []raft.Server) {
 	case i >= 0 && servers[i].Address == addr:
 		return
 	case i < 0 && (m.meta.Joined || c.cfg.Standing(m.id) == Removed):
-		return // it was removed
+		return // the member was removed
 	case !c.door.finds(m.id, m.addr):
-		return // gossip alone must not change who votes
+		return // gossip alone, without a certificate, must not change the voters
 	case i >= 0 && servers[i].Suffrage == raft.Voter:
 		p.changed(m.id, "moved to "+m.addr, c.raft.AddVoter(id, addr, 0, changeTimeout))
 	case i >= 0:
 		p.changed(m.id, "moved to "+m.addr, c.raft.AddNonvoter(id, addr, 0, changeTimeout))
 	default:
 		if old := slices.IndexFunc(servers, func(s raft.Server) bool { return s.Address == addr }); old >= 0 {
-			// A new node took over a dead one's address.
+			// A new node has taken over the address of a dead node.
 			if err := p.c.removable(string(servers[old].ID), true); err != nil {
-				c.log.Warn("address belongs to another node of raft", "node", m.id, "addr", m.addr, "owner", string(servers[old].ID))
+				c.log.Warn("address belongs to another Raft node", "node", m.id, "addr", m.addr, "owner", string(servers[old].ID))
 				return
 			}
 			p.changed(string(servers[old].ID), "replaced by "+m.id, c.raft.RemoveServer(servers[old].ID, 0, changeTimeout))
@@ -153,39 +164,18 @@ func (p *pilot) admit(m member, servers []raft.Server) {
 	}
 }
 
-// promote lets those nonvoters vote that have been healthy for long enough.
-func (p *pilot) promote(servers []raft.Server) {
-	for _, s := range servers {
-		if s.Suffrage == raft.Voter {
-			continue
-		}
-		id := string(s.ID)
-		m, known := p.c.gossip.find(id)
-		if !known || !m.meta.Voter || !p.c.isHealthy(id) {
-			delete(p.healthy, id)
-			continue
-		}
-		if p.healthy[id].IsZero() {
-			p.healthy[id] = time.Now()
-		}
-		if time.Since(p.healthy[id]) >= p.c.cfg.Timing.Stable {
-			delete(p.healthy, id)
-			p.changed(id, "promoted to voter", p.c.raft.AddVoter(s.ID, s.Address, 0, changeTimeout))
-		}
-	}
-}
-
-// changed waits for a change of the configuration and reports it.
+// changed waits for a Raft membership change to complete and logs the outcome. On success it also emits an
+// EventMembership.
 func (p *pilot) changed(node, text string, f raft.IndexFuture) {
 	if err := p.c.raftEnd.await(f); err != nil {
-		p.c.log.Warn("membership", "node", node, "change", text, "err", err)
+		p.c.log.Warn("changing the membership failed", "node", node, "change", text, "err", err)
 		return
 	}
-	p.c.log.Info("membership", "node", node, "change", text)
+	p.c.log.Info("membership changed", "node", node, "change", text)
 	p.c.cfg.Notify(Event{Kind: EventMembership, Node: node, Text: text})
 }
 
-// servers is raft's latest configuration.
+// servers returns the servers in Raft's latest configuration.
 func (c *Cluster) servers() []raft.Server {
 	f := c.raft.GetConfiguration()
 	if f.Error() != nil {
@@ -194,7 +184,7 @@ func (c *Cluster) servers() []raft.Server {
 	return f.Configuration().Servers
 }
 
-// isHealthy says whether a node is alive, answers and keeps up.
+// isHealthy reports whether a node is alive, answers pings and keeps up with the log.
 func (c *Cluster) isHealthy(id string) bool {
 	if id == c.cfg.ID {
 		return true
@@ -204,8 +194,7 @@ func (c *Cluster) isHealthy(id string) bool {
 	return known && m.alive && fresh && rep.Stalled < muteAfter && rep.Last+maxLag >= c.raft.LastIndex()
 }
 
-// addrOf finds a node's address: gossip knows better, raft's configuration knows
-// those that gossip has lost.
+// addrOf returns a node's address. It prefers gossip, which is more current, and falls back to Raft's configuration.
 func (c *Cluster) addrOf(id string) (string, bool) {
 	if m, ok := c.gossip.find(id); ok {
 		return m.addr, true
@@ -218,8 +207,8 @@ func (c *Cluster) addrOf(id string) (string, bool) {
 	return "", false
 }
 
-// peerAddrs lists the addresses of raft's other servers, so that a node finds
-// the cluster again whose configured peers have all been replaced.
+// peerAddrs lists the addresses of the other servers in Raft's configuration. With them, a node can find the cluster
+// again even if all the peers in [Config.Join] have been replaced.
 func (c *Cluster) peerAddrs() []string {
 	var out []string
 	for _, s := range c.servers() {
@@ -230,12 +219,12 @@ func (c *Cluster) peerAddrs() []string {
 	return out
 }
 
-// removable says why a node cannot be taken out.
+// removable returns an error if a node cannot be removed from Raft's configuration.
 func (c *Cluster) removable(id string, force bool) error {
-	found, left, healthy := false, 0, 0
+	found, votes, left, healthy := false, false, 0, 0
 	for _, s := range c.servers() {
 		if string(s.ID) == id {
-			found = true
+			found, votes = true, s.Suffrage == raft.Voter
 			continue
 		}
 		if s.Suffrage != raft.Voter {
@@ -251,36 +240,38 @@ func (c *Cluster) removable(id string, force bool) error {
 		return fmt.Errorf("remove %s: not a member", id)
 	case healthy < left/2+1:
 		return fmt.Errorf("remove %s: %w: %d of the %d voters left are healthy", id, ErrQuorum, healthy, left)
-	case left < minVoters && !force:
-		return fmt.Errorf("remove %s: %w: %d voters would be left, at least %d", id, ErrQuorum, left, minVoters)
+	case votes && left+int(c.pilot.eligible.Load()) < voting.MinVoters && !force:
+		return fmt.Errorf("remove %s: %w: %d voters would be left, but at least %d are required", id, ErrQuorum, left, voting.MinVoters)
 	}
 	return nil
 }
 
-// Remove takes a node out of raft's configuration. It is refused with ErrQuorum
-// if fewer than three voters, or fewer healthy ones than a majority, would be
-// left; force overrides the former, never the latter. Only the leader does it:
-// elsewhere it is ErrNoLeader with the leader's name.
+// Remove removes a node from Raft's configuration. On a node that is not the leader, it returns ErrNoLeader with the
+// leader's name.
+//
+// It returns ErrQuorum if the healthy voters would no longer be a majority. Unless force is true, it also returns
+// ErrQuorum if fewer than three voters would remain and no non-voter can be promoted.
 func (c *Cluster) Remove(ctx context.Context, id string, force bool) error {
 	if _, leads := c.sequencer.leads(); !leads {
 		info, _ := c.leader.get()
-		return fmt.Errorf("%w here: %q leads", ErrNoLeader, info.id)
+		return fmt.Errorf("%w here: the leader is %q", ErrNoLeader, info.id)
 	}
 	if err := c.removable(id, force); err != nil {
 		return err
 	}
-	c.log.Info("membership", "node", id, "change", "removed")
+	c.log.Info("membership changed", "node", id, "change", "removed")
 	return c.wait(ctx, c.raft.RemoveServer(raft.ServerID(id), 0, changeTimeout))
 }
 
-// Transfer hands leadership to another up-to-date voter, if this node has it: to a
-// full node rather than to a witness.
+// Transfer hands the leadership to another up-to-date voter, preferably not a witness. It does nothing if this node is
+// not the leader.
 func (c *Cluster) Transfer(ctx context.Context) error {
 	if c.raft.State() != raft.Leader {
 		return nil
 	}
 	if to, found := c.successor(); found {
-		return c.wait(ctx, c.raft.LeadershipTransferToServer(to.ID, to.Address))
+		return c.transferTo(ctx, to)
 	}
+	defer c.link.gate.Hurry()()
 	return c.wait(ctx, c.raft.LeadershipTransfer())
 }

@@ -4,11 +4,12 @@ import (
 	"bytes"
 	"testing"
 
+	"tandem/cluster/voting"
 	"tandem/cluster/wire"
 )
 
-// FuzzMessages: what peers send is decoded or refused, and re-encoded the same. Fields
-// that an older program does not send yet are added at the end.
+// FuzzMessages checks that each message from a peer is either rejected, or decoded and re-encoded to the same bytes.
+// Fields that an older version does not send are appended.
 func FuzzMessages(f *testing.F) {
 	shapes := []func() interface{ code(*wire.Codec) }{
 		func() interface{ code(*wire.Codec) } { return new(message) },
@@ -30,8 +31,8 @@ func FuzzMessages(f *testing.F) {
 		&pong{ID: "n1", Wall: 1, Live: true, Checks: []Checkpoint{{Index: 1024}}},
 		&request{class: PriorityStart, flow: "gw", envelope: []byte("e")},
 		&outcome{index: 9, data: []byte("r")},
-		&pulse{Incarnation: 1 << 44, Version: 9, Size: 3},
-		&echo{Node: "n1", Incarnation: 1 << 44, Verdict: verdictOlder},
+		&pulse{Incarnation: 1 << 44, Version: 9},
+		&echo{Node: "n1", Incarnation: 1 << 44, Verdict: voting.Older},
 		&voteRequest{Node: "n1", Incarnation: 1 << 44, Bind: true},
 		&voted{Given: true, Incarnation: 1 << 44},
 		&exited{Incarnation: 1 << 44},

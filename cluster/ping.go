@@ -5,40 +5,42 @@ import (
 	"sync"
 	"time"
 
+	"tandem/cluster/pace"
 	"tandem/cluster/wire"
 )
 
 const (
-	// pingEvery is how often nodes compare clocks, progress and state hashes.
+	// pingEvery is how often nodes compare their clocks, log positions and state hashes.
 	pingEvery   = time.Second
 	firstPings  = 50 * time.Millisecond
 	pingTimeout = 300 * time.Millisecond
-	// healthyFor is how old the last answer of a healthy node may be.
+	// healthyFor is how long a node counts as healthy after its last answer to a ping.
 	healthyFor = 3 * pingEvery
-	// maxCheckpoints is how many state hashes travel in a ping.
+	// maxCheckpoints is the maximum number of state hashes in a ping.
 	maxCheckpoints = 4
-	// maxBuild bounds the name of a build; a longer one is refused by Validate.
+	// maxBuild is the maximum length of [Config.Build].
 	maxBuild = 128
 	pingName = "cluster.ping"
 )
 
-// pong is what a node tells about itself when it is pinged.
+// pong is a node's report on itself, sent in response to a ping.
 type pong struct {
 	ID       string
-	Wall     int64  // its wall clock, µs
-	LogTime  int64  // its estimate of log time, µs
-	Live     bool   // the estimate is not that of a replay
-	Term     uint64 // raft's
+	Wall     int64  // the node's wall clock, in µs
+	LogTime  int64  // the node's estimate of log time, in µs
+	Live     bool   // LogTime is current, not derived from replayed entries
+	Term     uint64 // Raft term
 	Commit   uint64
 	Applied  uint64
 	Last     uint64
 	Snapshot uint64
-	Stalled  time.Duration // age of the write to its log that hangs
+	Stalled  time.Duration // age of the node's oldest unfinished log write
 	Witness  bool
 	Build    string
 	Checks   []Checkpoint
-	Reach    uint64 // members that it hears, itself included; 0: an older program
+	Reach    uint64 // number of members that the node reaches, including itself; 0 from older versions
 	Leads    bool
+	Voters   uint64 // version of the list of voters that the node enforces
 }
 
 func (p *pong) code(c *wire.Codec) {
@@ -64,18 +66,21 @@ func (p *pong) code(c *wire.Codec) {
 	if !c.Decoding() || c.Len() > 0 {
 		c.Bool(&p.Leads)
 	}
+	if !c.Decoding() || c.Len() > 0 {
+		c.Uint(&p.Voters)
+	}
 }
 
-// report is the last pong of a node.
+// report is a node's latest response to a ping.
 type report struct {
 	pong
-	at     time.Time     // when it came
-	offset time.Duration // its wall clock minus ours
+	at     time.Time     // when the response arrived
+	offset time.Duration // the node's wall clock minus ours
 }
 
-// reports holds the last pong of each node.
+// reports holds each node's latest response to a ping.
 type reports struct {
-	mu   sync.Mutex // guards what follows
+	mu   sync.Mutex // guards the fields below
 	last map[string]report
 }
 
@@ -85,7 +90,7 @@ func (r *reports) put(id string, rep report) {
 	r.last[id] = rep
 }
 
-// get returns a node's last report.
+// get returns the status that a node reported in its most recent response to a ping.
 func (r *reports) get(id string) (report, bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -93,7 +98,7 @@ func (r *reports) get(id string) (report, bool) {
 	return rep, ok
 }
 
-// fresh returns a node's last report if it is young enough to call it healthy.
+// fresh returns a node's last report, and whether the report is recent enough for the node to count as healthy.
 func (r *reports) fresh(id string) (report, bool) {
 	rep, ok := r.get(id)
 	return rep, ok && time.Since(rep.at) <= healthyFor
@@ -115,14 +120,14 @@ func (r *reports) offsets() []time.Duration {
 // median is the median wall clock of the members.
 func (c *Cluster) median() time.Time { return medianWall(c.cfg.Wall(), c.reports.offsets()) }
 
-// pong describes this node.
+// pong returns this node's response to a ping.
 func (c *Cluster) pong() pong {
 	at, live := c.clock.now()
 	p := pong{
 		ID: c.cfg.ID, Wall: c.cfg.Wall().UnixMicro(), LogTime: at, Live: live,
 		Term: c.raft.CurrentTerm(), Commit: c.raft.CommitIndex(), Applied: c.replica.index(),
-		Last: c.raft.LastIndex(), Stalled: c.disk.stalled(), Snapshot: c.snapshotIndex(),
-		Witness: c.cfg.Witness, Build: c.cfg.Build,
+		Last: c.raft.LastIndex(), Stalled: c.disk.stalled(), Snapshot: c.snapshots.index(),
+		Witness: c.cfg.Witness, Build: c.cfg.Build, Voters: c.lease.version(),
 	}
 	heard, _, _ := c.lease.reach()
 	p.Reach = uint64(heard)
@@ -134,29 +139,20 @@ func (c *Cluster) pong() pong {
 	return p
 }
 
-// snapshotIndex is the index of the newest snapshot.
-func (c *Cluster) snapshotIndex() uint64 {
-	list, err := c.cfg.Snapshots.List()
-	if err != nil || len(list) == 0 {
-		return 0
-	}
-	return list[0].Index
-}
-
 // servePing answers a ping.
 func (c *Cluster) servePing(context.Context, string, []byte) ([]byte, error) {
 	p := c.pong()
 	return encoded(p.code), nil
 }
 
-// runPings pings all live members until ctx ends. A node that has just started
-// asks more often until it has learnt log time: without it nothing is proposed.
+// runPings pings all live members until ctx ends. A node that has just started pings more often until it has learned
+// the log time, because it cannot propose commands before then.
 func (c *Cluster) runPings(ctx context.Context) {
 	r := reacher{c: c}
 	for {
 		c.pingAll(ctx)
 		c.track()
-		c.judgeSelf(ctx)
+		c.checkDivergence(ctx)
 		c.watchClock()
 		hangs := c.watchDisk()
 		c.leader.ask()
@@ -170,37 +166,38 @@ func (c *Cluster) runPings(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(pause):
+		case <-pace.After(pause):
 		}
 	}
 }
 
-// pingAll pings every live member once and waits for the answers.
+// pingAll pings every live member once and waits for the answers. A non-voter skips the other non-voters.
 func (c *Cluster) pingAll(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, pingTimeout)
 	defer cancel()
 	var all sync.WaitGroup
+	skip := c.unwatched()
 	for _, m := range c.gossip.all() {
-		if m.alive && m.id != c.cfg.ID {
+		if m.alive && m.id != c.cfg.ID && !skip[m.id] {
 			all.Go(func() { c.ping(ctx, m) })
 		}
 	}
 	all.Wait()
 }
 
-// ping asks one member and keeps its answer.
+// ping pings one member and stores its response.
 func (c *Cluster) ping(ctx context.Context, m member) {
 	sent, wall := time.Now(), c.cfg.Wall()
 	b, err := c.rpc.call(ctx, m.addr, pingName, nil)
 	if err != nil {
-		c.log.Debug("ping", "node", m.id, "err", err)
+		c.log.Debug("ping failed", "node", m.id, "err", err)
 		return
 	}
 	var p pong
 	if decoded(b, p.code) != nil || p.ID != m.id {
 		return
 	}
-	half := time.Since(sent) / 2 // the answer was made about now - half
+	half := time.Since(sent) / 2 // the response is assumed to be half a round trip old
 	c.reports.put(m.id, report{pong: p, at: time.Now(), offset: time.UnixMicro(p.Wall).Sub(wall.Add(half))})
 	if p.Live {
 		c.clock.adopt(p.LogTime + half.Microseconds())
@@ -208,8 +205,8 @@ func (c *Cluster) ping(ctx context.Context, m member) {
 	c.compare(p)
 }
 
-// Differing returns the nodes whose state differs from this node's at the newest index
-// of which both have a hash.
+// Differing returns the nodes whose state hash differs from this node's. Each node is compared at the newest log index
+// for which both nodes have a hash.
 func (c *Cluster) Differing() (out []string) {
 	if c.cfg.Checkpoints == nil {
 		return nil
@@ -236,8 +233,8 @@ func (c *Cluster) Differing() (out []string) {
 	return out
 }
 
-// compare raises an alarm if a node's state hash differs from ours at the same
-// index. Nothing is stopped: in a mixed cluster the majority may be wrong.
+// compare raises an alarm if a node's state hash differs from this node's hash at the same index. It does not stop
+// either node, because in a cluster of mixed versions the majority may be wrong.
 func (c *Cluster) compare(p pong) {
 	if c.cfg.Checkpoints == nil {
 		return

@@ -12,8 +12,8 @@ import (
 	"tandem/cluster"
 )
 
-// TestPriorityStartIsBounded: while there is no leader 1,000 commands wait, the rest
-// is refused at once, and urgent commands and those of a quiet ingress get in.
+// TestPriorityStartIsBounded checks that without a leader, 1,000 commands wait and further commands are rejected at
+// once. Urgent commands, and commands from a quiet mapping gateway, are still accepted.
 func TestPriorityStartIsBounded(t *testing.T) {
 	bubble(t, 3, func(t *testing.T, l *lab) {
 		lead := l.leader()
@@ -22,7 +22,7 @@ func TestPriorityStartIsBounded(t *testing.T) {
 				l.kill(n)
 			}
 		}
-		time.Sleep(2 * time.Second) // the lease is over
+		time.Sleep(2 * time.Second) // the lease has expired
 		var mu sync.Mutex
 		outcomes := map[error]int{}
 		done := func(_ cluster.Result, err error) {
@@ -46,7 +46,7 @@ func TestPriorityStartIsBounded(t *testing.T) {
 	})
 }
 
-// TestEntriesAreBounded: a burst is packed into entries of at most 128 commands.
+// TestEntriesAreBounded checks that a burst is packed into entries of at most 128 commands.
 func TestEntriesAreBounded(t *testing.T) {
 	bubble(t, 3, func(t *testing.T, l *lab) {
 		l.leader()
@@ -91,8 +91,8 @@ func TestRefusals(t *testing.T) {
 	})
 }
 
-// TestNewCallsAreHeldThroughAnElection: the bound of PriorityStart is for overload. A
-// leader that falls silent or dies refuses nobody.
+// TestNewCallsAreHeldThroughAnElection checks that new calls are queued, not rejected, when the leader dies or stops
+// responding. The limit of PriorityStart is meant only for overload.
 func TestNewCallsAreHeldThroughAnElection(t *testing.T) {
 	bubble(t, 3, func(t *testing.T, l *lab) {
 		dead := l.leader()

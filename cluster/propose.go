@@ -4,41 +4,56 @@ import (
 	"context"
 	"fmt"
 	"time"
+
+	"tandem/cluster/queue"
 )
 
-// Command is one proposal.
+// Priority determines how soon a waiting command is sent to the log, relative to other commands (RULES.md, rule 9).
+type Priority = queue.Priority
+
+// The priority classes, most urgent first.
+const (
+	PriorityUrgent = queue.Urgent // membership, AnswerCall, EndCall
+	PriorityExtend = queue.Extend // ExtendCall, Progress
+	PriorityStart  = queue.Start  // StartCall and administration; limited, and shared fairly between flows
+	classes        = queue.Classes
+)
+
+// Command is a command that a node proposes for the log.
 type Command struct {
 	Priority Priority
-	// Flow is the key of fairness within PriorityStart, the ingress.
+	// Flow names the source of the command, usually a mapping gateway. PriorityStart commands from different flows are
+	// served in turn, so that one busy source cannot starve the others.
 	Flow string
 	// Body is the encoded command. It must not change afterwards.
 	Body []byte
-	// Since is when the event that the command reports happened, on the
-	// monotonic clock. Zero: now. What travels is the age (RULES.md, rule 2).
+	// Since is when the reported event happened, on the monotonic clock. Zero means now. Only the event's age is sent
+	// to the leader (RULES.md, rule 2).
 	Since time.Time
-	// Until is when to give up. Zero: DefaultCommitWait from now.
+	// Until is the time at which the node stops retrying the command. Zero means DefaultCommitWait from now.
 	Until time.Time
+	// If Patient is set, a busy node may delay the command by up to 10 ms to batch it with other commands.
+	Patient bool
 }
 
-// Result is the answer of the leader's Apply.
+// Result is the result of applying a command on the leader.
 type Result struct {
 	Index uint64
 	Data  []byte
 }
 
-// DefaultCommitWait is how long a command is retried through elections.
+// DefaultCommitWait is how long a command is retried by default, for example during an election.
 const DefaultCommitWait = 4 * time.Second
 
-// Propose commits a command and returns its result after this node's own
-// replica has applied it (RULES.md, rule 13). Elections are waited through and the
-// command is repeated idempotently until ctx or cmd.Until ends: ErrTimeout. A
-// full priority class is ErrBusy at once.
+// Propose commits a command, and returns its result after this node's own replica has applied it (RULES.md, rule 13).
+// It retries the command idempotently, also across elections, and returns ErrTimeout when ctx ends or cmd.Until passes.
+// It returns ErrBusy at once if the command's priority class is full.
 func (c *Cluster) Propose(ctx context.Context, cmd Command) (Result, error) {
 	type answer struct {
 		r   Result
 		err error
 	}
-	answers := make(chan answer, 1) // one answer, which nobody may be waiting for any more
+	answers := make(chan answer, 1) // buffered, because the caller may have stopped waiting
 	if d, ok := ctx.Deadline(); ok && cmd.Until.IsZero() {
 		cmd.Until = d
 	}
@@ -52,6 +67,35 @@ func (c *Cluster) Propose(ctx context.Context, cmd Command) (Result, error) {
 	}
 }
 
-// Submit is Propose without a goroutine: done is called once, from a goroutine
-// of the cluster, and must not block. It may be called before Submit returns.
+// Submit is the asynchronous form of Propose. It calls done exactly once, from one of the cluster's goroutines or
+// before Submit returns. The function done must not block.
 func (c *Cluster) Submit(cmd Command, done func(Result, error)) { c.proposer.submit(cmd, done) }
+
+// op is a command that this node has submitted and that has no result yet.
+type op struct {
+	cmd           Command
+	done          func(Result, error)
+	queued        time.Time
+	seq           uint64 // 0 until the command is first sent; the next three fields are set at the same time
+	incarnationID uint64 // incarnation that sent the command
+	low           uint64
+	deadline      int64 // in log time
+	finished      bool  // done has been called or is being called
+}
+
+// late returns the error for an op that has timed out.
+func (o *op) late() error {
+	if o.seq == 0 {
+		return ErrUnsent
+	}
+	return ErrTimeout
+}
+
+// crowded returns the error for a command that was dropped from a full queue. If the command was already sent, it may
+// still be committed.
+func (o *op) crowded() error {
+	if o.seq == 0 {
+		return ErrBusy
+	}
+	return ErrTimeout
+}

@@ -7,71 +7,46 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"tandem/cluster/pace"
+	"tandem/cluster/queue"
 )
 
 const (
-	// maxOpen bounds the span of unanswered sequence numbers: the state machine
-	// keeps as many results per node (RULES.md, rule 4).
+	// maxOpen limits the distance between the sequence numbers of a node's oldest unanswered command and its newest
+	// command. The state machine remembers this many results per node, to recognise retries (RULES.md, rule 4).
 	maxOpen = 4096
-	// maxStart bounds PriorityStart while there is no leader: at most 1,000 INVITEs wait on a
-	// node.
+	// maxStart is the maximum number of PriorityStart commands (mostly new calls) that wait on a node while there is no
+	// leader.
 	maxStart = 1000
-	// maxStartAge bounds PriorityStart while there is a leader: 250 ms of the
-	// measured throughput is what waits behind an item of that age.
+	// maxStartAge limits how long PriorityStart commands can queue while the cluster has a leader. Each source of
+	// commands ([Command.Flow]) has its own queue. Once the oldest command in a queue has waited this long, new
+	// commands from that source are rejected.
 	maxStartAge = 250 * time.Millisecond
-	// maxUrgent bounds each of the other priority classes: more than all calls of a node do
-	// at once, so whoever meets it has a defect upstream.
+	// maxUrgent is the maximum number of queued commands in each priority class except PriorityStart. Even a fully
+	// loaded node stays below this limit, so reaching it indicates a bug in the code that submits commands.
 	maxUrgent = 1 << 16
-	// maxBatches bounds the batches of a node on their way.
+	// maxBatches is the maximum number of batches that a node has in flight.
 	maxBatches = 2
-	// retryPause is the longest wait after a batch was refused for want of a leader.
-	// The first one is firstPause, as a new leader needs a moment; it doubles.
+	// retryPause is the longest wait before a batch is retried because there was no leader. The wait starts at
+	// firstPause, since a new leader is ready almost at once, and doubles with each retry.
 	retryPause = 20 * time.Millisecond
 	firstPause = time.Millisecond
-	// sweepEvery is how often commands whose time is up are looked for.
+	// sweepEvery is how often the proposer looks for commands that have timed out.
 	sweepEvery = 50 * time.Millisecond
-	// deadline is how long after its first sending a command may still apply.
+	// deadline is how long a command remains valid after it was first sent. It is not applied after that.
 	deadline = 10 * time.Second
-	// batchTimeout ends a call to a leader that neither answers nor loses its
-	// leadership.
+	// batchTimeout is how long to wait for the response to a batch. It matters only if the leader hangs but is not
+	// replaced.
 	batchTimeout = 5 * time.Second
 )
 
-// op is a command of this node on its way.
-type op struct {
-	cmd           Command
-	done          func(Result, error)
-	queued        time.Time
-	seq           uint64 // 0 before the first sending; what follows is set with it
-	incarnationID uint64 // incarnation
-	low           uint64
-	deadline      int64 // log time
-	finished      bool  // done has been called or is being called
-}
-
-// late is the error of an op whose time is up.
-func (o *op) late() error {
-	if o.seq == 0 {
-		return ErrUnsent
-	}
-	return ErrTimeout
-}
-
-// crowded is the error of an op that had to make room. One that was sent before
-// may still be committed.
-func (o *op) crowded() error {
-	if o.seq == 0 {
-		return ErrBusy
-	}
-	return ErrTimeout
-}
-
-// outcome is what a leader says about one command of a batch.
+// outcome is the leader's response to one command of a batch.
 type outcome struct {
 	index uint64
 	data  []byte
-	retry bool // not committed, or nobody knows: send it again
-	large bool // applied, and data was left out because of its size
+	retry bool // the command was not committed, or its outcome is unknown, so it must be sent again
+	large bool // the command was applied, but its result was too large to send
 }
 
 // proposer collects the commands of this node, sends them to the leader in
@@ -84,35 +59,36 @@ type proposer struct {
 	send    func(ctx context.Context, leader leaderInfo, batch []request) ([]outcome, error)
 	check   func(body []byte) error
 	log     *slog.Logger
-	wake    chan struct{} // capacity 1: something changed
+	wake    chan struct{} // capacity 1; wakes the loop
 
-	mu            sync.Mutex // guards what follows; never held while done or send runs
-	queue         priorityQueue[*op]
-	open          map[uint64]*op // sent and not answered
-	landed        map[*op]bool   // answered, but this replica has not applied the index yet
-	incarnationID uint64         // incarnation whose numbers follow
-	low           uint64         // lowest number that may be in open
+	mu            sync.Mutex // guards the fields below; never held while done or send runs
+	queue         queue.Queue[*op]
+	open          map[uint64]*op // commands that were sent and not answered yet
+	landed        map[*op]bool   // commands that the leader has answered but this replica has not applied yet
+	incarnationID uint64         // the incarnation to which low and next belong
+	low           uint64         // lowest sequence number that may still be in the map open
 	next          uint64         // next sequence number
-	flying        int            // batches on their way
-	pause         time.Time      // no batch leaves before
-	paused        leaderInfo     // to this leader
-	rest          time.Duration  // how long the last such pause was
-	sweep         time.Time      // when to look for commands whose time is up
-	pace          pacer
+	flying        int            // batches in flight
+	pause         time.Time      // no batch is sent to the paused leader before this time
+	paused        leaderInfo     // the leader to which pause applies
+	rest          time.Duration  // length of the last pause
+	sweep         time.Time      // when to look for timed-out commands next
+	due           time.Time      // when the queued commands must be sent, if the queue is not empty
+	pace          pace.Meter
 	closed        bool
 
-	through time.Time // when a batch was committed last
-	flowing time.Time // since when that has happened without a pause
+	through time.Time // when a batch was last committed
+	flowing time.Time // since when batches have been committed without a pause
 	delays  delays
 
 	proposed, committed, busy, timedOut, retries atomic.Uint64
 }
 
-// request is a command of a batch as it travels to the leader.
+// request is one command of a batch, in the form in which it is sent to the leader.
 type request struct {
 	class    Priority
 	flow     string
-	origin   string // node, for the hint after the commit
+	origin   string // the proposing node, which gets a commit hint
 	envelope []byte
 }
 
@@ -137,8 +113,8 @@ func (p *proposer) submit(cmd Command, done func(Result, error)) *op {
 	return o
 }
 
-// enqueue queues o unless a bound is reached. A victim is a command that had to
-// make room for it; the caller tells it so.
+// enqueue adds a command to the queue, unless a limit is reached. It may drop another command to make room. In that
+// case it returns the dropped command, and the caller must run that command's done callback.
 func (p *proposer) enqueue(o *op, now time.Time) (victim *op, err error) {
 	if len(o.cmd.Body) > MaxCommand || o.cmd.Priority >= classes {
 		return nil, fmt.Errorf("command of %d bytes in priority class %d: at most %d bytes, priority classes 0 to %d", len(o.cmd.Body), o.cmd.Priority, MaxCommand, classes-1)
@@ -157,18 +133,27 @@ func (p *proposer) enqueue(o *op, now time.Time) (victim *op, err error) {
 		return nil, ErrBusy
 	}
 	p.proposed.Add(1)
-	p.queue.push(item[*op]{value: o, class: o.cmd.Priority, flow: o.cmd.Flow, size: len(o.cmd.Body), since: now})
-	p.pace.arrived(1, now)
-	p.poke()
+	p.pace.Arrived(1, now)
+	due := now
+	if o.cmd.Patient {
+		due = now.Add(p.pace.Patience(now))
+	}
+	sooner := p.queue.Len() == 0 || due.Before(p.due)
+	if sooner {
+		p.due = due
+	}
+	p.queue.Push(queue.Item[*op]{Value: o, Class: o.cmd.Priority, Flow: o.cmd.Flow, Size: len(o.cmd.Body), Since: now})
+	if sooner || p.queue.Full() {
+		p.poke()
+	}
 	return victim, nil
 }
 
-// room says whether there is room for o in its priority class. In a full PriorityStart a flow
-// with few commands takes the place of the newest one of the longest flow, so
-// that a flood through one ingress does not shut out the others. Called with mu
-// held.
+// room reports whether a command fits into the queue of its priority class. If the PriorityStart queue is full, room
+// may make space by evicting the newest command of the source ([Command.Flow]) that has the most commands queued. This
+// keeps a flood from one mapping gateway from blocking the others. p.mu must be held.
 func (p *proposer) room(o *op, now time.Time) (victim *op, ok bool) {
-	n := p.queue.count[o.cmd.Priority]
+	n := p.queue.Count(o.cmd.Priority)
 	if o.cmd.Priority != PriorityStart {
 		return nil, n < maxUrgent
 	}
@@ -178,7 +163,7 @@ func (p *proposer) room(o *op, now time.Time) (victim *op, ok bool) {
 	if n < maxStart {
 		return nil, true
 	}
-	if victim, ok = p.queue.crowdOut(o.cmd.Flow); ok {
+	if victim, ok = p.queue.CrowdOut(o.cmd.Flow); ok {
 		p.busy.Add(1)
 		victim.finished = true
 		p.close(victim.seq)
@@ -186,11 +171,11 @@ func (p *proposer) room(o *op, now time.Time) (victim *op, ok bool) {
 	return victim, ok
 }
 
-// stale says whether a flow of PriorityStart has waited for too long while others were
-// committed: up to the last commit, since the leader may have died with it. While
-// nothing is committed, commands are held. Called with mu held.
+// stale reports whether the oldest PriorityStart command of a flow (a source of calls) has waited too long. Only the
+// wait up to the last commit counts, so flows do not become stale during a pause in commits, such as an election. The
+// caller must hold mu.
 func (p *proposer) stale(flow string, now time.Time) bool {
-	oldest := p.queue.headOf(flow)
+	oldest := p.queue.HeadOf(flow)
 	if oldest.IsZero() || now.Sub(p.through) > maxStartAge {
 		return false
 	}
@@ -200,7 +185,7 @@ func (p *proposer) stale(flow string, now time.Time) bool {
 	return p.through.Sub(oldest) > maxStartAge
 }
 
-// gotThrough notes that a batch was committed. Called with mu held.
+// gotThrough records that a batch was committed. The caller must hold mu.
 func (p *proposer) gotThrough(now time.Time) {
 	p.paused = leaderInfo{}
 	if now.Sub(p.through) > maxStartAge {
@@ -221,10 +206,10 @@ func (p *proposer) poke() {
 func (p *proposer) unanswered() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.queue.len() + len(p.open)
+	return p.queue.Len() + len(p.open)
 }
 
-// abandon forgets a command whose caller has gone.
+// abandon forgets a command whose caller has stopped waiting.
 func (p *proposer) abandon(o *op) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -234,11 +219,11 @@ func (p *proposer) abandon(o *op) {
 	p.timedOut.Add(1)
 	o.finished = true
 	delete(p.landed, o)
-	p.queue.removeIf(func(x *op) bool { return x == o })
+	p.queue.RemoveIf(func(x *op) bool { return x == o })
 	p.close(o.seq)
 }
 
-// close releases a sequence number. Called with mu held.
+// close marks the command with the given sequence number as no longer pending. The caller must hold mu.
 func (p *proposer) close(seq uint64) {
 	delete(p.open, seq)
 	for p.low < p.next && p.open[p.low] == nil {
@@ -246,32 +231,40 @@ func (p *proposer) close(seq uint64) {
 	}
 }
 
-// run sends batches until ctx ends and then answers what is left.
+// run sends batches until ctx ends, and then fails all remaining commands.
 func (p *proposer) run(ctx context.Context) {
 	var sending sync.WaitGroup
+	for ctx.Err() == nil {
+		leader, changed := p.leader.get()
+		leading, stop := whileLeads(ctx, changed)
+		p.feed(leading, leader, &sending)
+		stop()
+	}
+	sending.Wait()
+	p.finish()
+}
+
+// feed sends batches to one leader until ctx ends.
+func (p *proposer) feed(ctx context.Context, leader leaderInfo, sending *sync.WaitGroup) {
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
 	for ctx.Err() == nil {
-		info, changed := p.leader.get()
-		batch, wait := p.nextBatch(info, time.Now())
+		batch, wait := p.nextBatch(leader, time.Now())
 		if batch != nil {
-			sending.Go(func() { p.deliver(ctx, info, changed, batch) })
+			sending.Go(func() { p.deliver(ctx, leader, batch) })
 			continue
 		}
 		timer.Reset(wait)
 		select {
 		case <-ctx.Done():
 		case <-p.wake:
-		case <-changed:
 		case <-timer.C:
 		}
 	}
-	sending.Wait()
-	p.finish()
 }
 
-// nextBatch takes the next batch, or says how long to wait for one.
-func (p *proposer) nextBatch(leader leaderInfo, now time.Time) (batch []item[*op], wait time.Duration) {
+// nextBatch removes and returns the next batch, or returns how long to wait for a batch.
+func (p *proposer) nextBatch(leader leaderInfo, now time.Time) (batch []queue.Item[*op], wait time.Duration) {
 	expired := p.expire(now)
 	defer func() {
 		for _, o := range expired {
@@ -280,41 +273,47 @@ func (p *proposer) nextBatch(leader leaderInfo, now time.Time) (batch []item[*op
 	}()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.queue.len() == 0 && len(p.open) == 0 && len(p.landed) == 0 {
+	if p.queue.Len() == 0 && len(p.open) == 0 && len(p.landed) == 0 {
 		return nil, time.Hour
 	}
 	room := min(maxEntryCommands, maxOpen-int(p.next-p.low))
-	if leader.id == "" || p.queue.len() == 0 || p.flying >= maxBatches || room <= 0 {
+	if leader.id == "" || p.queue.Len() == 0 || p.flying >= maxBatches || room <= 0 {
 		return nil, sweepEvery
 	}
 	var linger time.Duration
 	if leader == p.paused {
 		linger = p.pause.Sub(now)
 	}
-	if p.queue.len() < maxEntryCommands {
-		linger = max(linger, p.pace.linger(now))
+	if !p.queue.Full() {
+		linger = max(linger, p.due.Sub(now))
+		if p.flying > 0 && leader.id != p.node {
+			linger = max(linger, p.pace.NextBatch(now))
+		}
 	}
 	if linger > 0 {
 		return nil, linger
 	}
 	logNow, live := p.clock.now()
-	if !live { // a deadline needs log time: the first ping of a peer brings it
+	if !live { // deadlines need log time, which is unknown until a peer has answered a ping
 		return nil, sweepEvery
 	}
-	p.pace.left(now)
+	p.pace.Left(now)
 	p.flying++
-	batch = p.queue.take(room)
+	batch = p.queue.Take(room)
 	for _, it := range batch {
-		if o := it.value; o.seq == 0 {
+		if o := it.Value; o.seq == 0 {
 			o.seq, o.incarnationID, o.low, o.deadline = p.next, p.incarnationID, p.low, logNow+deadline.Microseconds()
 			p.open[o.seq] = o
 			p.next++
+			if o.cmd.Patient { // a voluntary wait must not count as a sign of overload
+				o.queued = now
+			}
 		}
 	}
 	return batch, 0
 }
 
-// expire takes out the commands whose time is up, at most every sweepEvery.
+// expire removes and returns the commands that have timed out. It does so at most every sweepEvery.
 func (p *proposer) expire(now time.Time) []*op {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -327,8 +326,8 @@ func (p *proposer) expire(now time.Time) []*op {
 	return out
 }
 
-// drain takes out the commands that satisfy gone, wherever they are, and marks
-// them finished: the caller calls done. Called with mu held.
+// drain removes all commands that satisfy the given predicate, and marks them finished. The caller must hold mu, and
+// must call the done functions of the commands.
 func (p *proposer) drain(gone func(*op) bool) []*op {
 	var out []*op
 	end := func(o *op) {
@@ -337,9 +336,9 @@ func (p *proposer) drain(gone func(*op) bool) []*op {
 			out = append(out, o)
 		}
 	}
-	for _, it := range p.queue.removeIf(gone) {
-		end(it.value)
-		p.close(it.value.seq)
+	for _, it := range p.queue.RemoveIf(gone) {
+		end(it.Value)
+		p.close(it.Value.seq)
 	}
 	for _, o := range p.open {
 		if gone(o) {
@@ -356,12 +355,10 @@ func (p *proposer) drain(gone func(*op) bool) []*op {
 	return out
 }
 
-// deliver sends a batch and deals with the answers.
-func (p *proposer) deliver(ctx context.Context, leader leaderInfo, changed <-chan struct{}, batch []item[*op]) {
+// deliver sends a batch to the leader and handles the results.
+func (p *proposer) deliver(ctx context.Context, leader leaderInfo, batch []queue.Item[*op]) {
 	ctx, cancel := context.WithTimeout(ctx, batchTimeout)
 	defer cancel()
-	ctx, stop := whileLeads(ctx, changed)
-	defer stop()
 	out, err := p.send(ctx, leader, p.requests(batch))
 	if err == nil && len(out) != len(batch) {
 		err = fmt.Errorf("%d answers to %d commands", len(out), len(batch))
@@ -373,13 +370,13 @@ func (p *proposer) deliver(ctx context.Context, leader leaderInfo, changed <-cha
 	p.settle(leader, batch, out)
 }
 
-// requests encodes a batch. A retry differs in nothing but the ages.
-func (p *proposer) requests(batch []item[*op]) []request {
+// requests encodes a batch of commands. When a batch is retried, only the Age field of each command changes.
+func (p *proposer) requests(batch []queue.Item[*op]) []request {
 	now := time.Now()
 	out := make([]request, len(batch))
 	for i, it := range batch {
-		o := it.value
-		out[i] = request{class: it.class, flow: it.flow, origin: p.node, envelope: encodeEnvelope(Envelope{
+		o := it.Value
+		out[i] = request{class: it.Class, flow: it.Flow, origin: p.node, envelope: encodeEnvelope(Envelope{
 			Node: p.node, Incarnation: o.incarnationID, Seq: o.seq, Low: o.low,
 			Age: max(0, now.Sub(o.cmd.Since)), Deadline: o.deadline, Body: o.cmd.Body,
 		})}
@@ -387,14 +384,15 @@ func (p *proposer) requests(batch []item[*op]) []request {
 	return out
 }
 
-// settle answers what was committed and queues the rest again.
-func (p *proposer) settle(leader leaderInfo, batch []item[*op], out []outcome) {
-	var again []item[*op]
+// settle handles the leader's response to a batch of commands. It delivers the result of each committed command, and
+// queues the other commands for a retry.
+func (p *proposer) settle(leader leaderInfo, batch []queue.Item[*op], out []outcome) {
+	var again []queue.Item[*op]
 	now := time.Now()
 	p.mu.Lock()
 	p.flying--
 	for i, it := range batch {
-		o := it.value
+		o := it.Value
 		switch {
 		case o.finished:
 		case out == nil || out[i].retry:
@@ -411,10 +409,13 @@ func (p *proposer) settle(leader leaderInfo, batch []item[*op], out []outcome) {
 			p.rest = firstPause
 		}
 		p.pause, p.paused = now.Add(p.rest), leader
-		p.queue.unshift(again)
+		p.queue.Unshift(again)
+		p.due = now
+	}
+	if p.queue.Len() > 0 {
+		p.poke()
 	}
 	p.mu.Unlock()
-	p.poke()
 	for i, it := range batch {
 		if out != nil && !out[i].retry {
 			r := Result{Index: out[i].index, Data: out[i].data}
@@ -422,12 +423,12 @@ func (p *proposer) settle(leader leaderInfo, batch []item[*op], out []outcome) {
 			if out[i].large {
 				err = ErrTooLarge
 			}
-			p.replica.when(r.Index, func() { p.land(it.value, r, err) })
+			p.replica.when(r.Index, func() { p.land(it.Value, r, err) })
 		}
 	}
 }
 
-// land hands a result over once this replica has applied its index.
+// land delivers the result of a command to the waiting caller. It is called after this node has applied the command.
 func (p *proposer) land(o *op, r Result, err error) {
 	p.mu.Lock()
 	due := p.landed[o]
@@ -443,8 +444,9 @@ func (p *proposer) land(o *op, r Result, err error) {
 	}
 }
 
-// renew begins the numbering of a new incarnation. What the old one has sent is not
-// repeated: the state machine refuses it, or has applied it already.
+// renew restarts the command sequence numbers for a new incarnation of this node. It reports a timeout for every
+// command that was already sent. Those commands are not retried, because the state machine has either applied them or
+// will reject them.
 func (p *proposer) renew(incarnation uint64) {
 	p.mu.Lock()
 	sent := p.drain(func(o *op) bool { return o.seq > 0 })
@@ -456,7 +458,7 @@ func (p *proposer) renew(incarnation uint64) {
 	}
 }
 
-// finish answers everything that is left with ErrClosed.
+// finish fails all remaining commands with ErrClosed.
 func (p *proposer) finish() {
 	p.mu.Lock()
 	p.closed = true

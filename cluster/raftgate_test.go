@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// TestLongDeadFollowerIsFedAtOnce: raft itself waits up to 10 s between its
-// attempts to feed a follower that has been dead for some time.
+// TestLongDeadFollowerIsFedAtOnce checks that a follower gets entries as soon as it returns from a long outage. Raft
+// alone would wait up to 10 s between attempts.
 func TestLongDeadFollowerIsFedAtOnce(t *testing.T) {
 	bubble(t, 3, func(t *testing.T, l *lab) {
 		leader, n := l.leader(), l.follower()

@@ -10,9 +10,12 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"tandem/cluster/gate"
+	"tandem/cluster/voting"
 )
 
-// raftStream is raft's StreamLayer over a Network.
+// raftStream implements raft.StreamLayer on top of a Network.
 type raftStream struct {
 	net.Listener
 	network Network
@@ -25,17 +28,17 @@ func (s raftStream) Dial(addr raft.ServerAddress, timeout time.Duration) (net.Co
 	return s.network.Dial(ctx, string(addr), ProtoRaft)
 }
 
-// raftListener reports the advertised address (its own may be a wildcard) and
-// closes what it accepted when it is closed, which raft's transport leaves open.
+// raftListener reports the advertised address, because the listening address may be a wildcard. Closing it also closes
+// the accepted connections, which Raft's transport would leave open.
 type raftListener struct {
 	net.Listener
 	addr advertised
 
-	mu    sync.Mutex // guards what follows
+	mu    sync.Mutex // guards the fields below
 	conns map[*raftConn]bool
 }
 
-// advertised is an address as raft's peers see it.
+// advertised is the address at which Raft peers reach a node.
 type advertised string
 
 func (a advertised) Network() string { return "tcp" }
@@ -84,37 +87,52 @@ func (c *raftConn) Close() error {
 	return c.Conn.Close()
 }
 
-// errMuted is what raft sees while a write to its stores hangs, or has failed.
-var errMuted = errors.New("muted: a write to the disk hangs or has failed")
+// gatedLog wraps Raft's log store. After storing new entries, it wakes the [gate.Gate], which holds back empty
+// replication requests until there is an entry to send.
+type gatedLog struct {
+	*raft.LogCache
+	gate *gate.Gate
+}
 
-// raftLink is raft's transport. While this node's disk hangs it is mute: raft
-// itself never notices, since heartbeats run apart from the blocked main loop, so
-// a leader that cannot commit would lead for ever (RULES.md, rule 7). Muted, it is
-// replaced after an election timeout, and rejoins by itself when the write
-// returns; its calls and media go on.
+// StoreLogs implements raft.LogStore.
+func (g gatedLog) StoreLogs(logs []*raft.Log) error {
+	defer g.gate.Stored()
+	return g.LogCache.StoreLogs(logs)
+}
+
+// errMuted is returned to Raft while a write to its stores hangs, or after such a write has failed.
+var errMuted = errors.New("not responding, because a disk write hangs or has failed")
+
+// raftLink is Raft's transport. It sends nothing while this node's disk hangs (RULES.md, rule 7). Raft itself would
+// keep sending heartbeats, so a leader that cannot commit would lead forever. A silent leader is replaced after an
+// election timeout, and rejoins automatically when the disk write completes. The node's calls and media are not
+// affected.
 type raftLink struct {
 	*raft.NetworkTransport
-	disk *diskMonitor
-	gate *raftGate
-	// elects says whether a candidate may have this node's vote; nil: raft decides alone.
+	disk  *diskMonitor
+	gate  *gate.Gate
+	beats voting.Heartbeats
+	// elects reports whether this node may vote for a candidate. If it is nil, Raft decides alone.
 	elects func(candidate string) bool
 
 	self   raft.ServerID
 	addr   raft.ServerAddress
 	peer   func(id string) (addr string, ok bool)
 	voters func() []raft.Server
-	hints  sync.WaitGroup // what runs beside raft
-	mu     sync.Mutex     // guards what follows
+	term   func() uint64
+	hints  sync.WaitGroup // this link's own goroutines
+	mu     sync.Mutex     // guards the fields below
 	hinted map[string]*commitHint
 	newest committed
-	quiet  *time.Timer // runs hintAll; nil: there was no hint yet
+	ahead  committed   // newest entry that was sent as committed before Raft had committed it (see promise)
+	quiet  *time.Timer // timer that runs hintAll; nil until the first hint
 	closed bool
 
-	silent atomic.Bool // for good
+	silent atomic.Bool // the link has been muted permanently
 	mutes  atomic.Uint64
 }
 
-// muted says whether to stay silent.
+// muted reports whether this node must send no Raft traffic now.
 func (l *raftLink) muted() bool {
 	if l.disk.stalled() < muteAfter && !l.silent.Load() {
 		return false
@@ -123,14 +141,13 @@ func (l *raftLink) muted() bool {
 	return true
 }
 
-// silence ends all talk with raft's peers: nothing leaves any more, not even an
-// answer that is being written.
+// silence permanently stops all traffic to Raft's peers, including responses that are being written.
 func (l *raftLink) silence() {
 	l.silent.Store(true)
-	_ = l.Close() // of sockets that are of no use any more
+	_ = l.Close() // the sockets are no longer needed, so errors do not matter
 }
 
-// Consumer implements raft.Transport. It keeps requests for votes back that elects refuses.
+// Consumer implements raft.Transport. It rejects vote requests from candidates for which this node may not vote.
 func (l *raftLink) Consumer() <-chan raft.RPC {
 	in := l.NetworkTransport.Consumer()
 	if l.elects == nil {
@@ -147,10 +164,10 @@ func (l *raftLink) Consumer() <-chan raft.RPC {
 				}
 				select {
 				case out <- rpc:
-				case <-l.gate.closed:
+				case <-l.gate.Closed():
 					rpc.Respond(nil, raft.ErrRaftShutdown)
 				}
-			case <-l.gate.closed:
+			case <-l.gate.Closed():
 				return
 			}
 		}
@@ -160,7 +177,7 @@ func (l *raftLink) Consumer() <-chan raft.RPC {
 
 var errNoVote = errors.New("this node has no state to compare with the candidate's")
 
-// candidateOf says who asks for a vote, if a request does.
+// candidateOf returns the candidate's ID if command is a request for a vote or a pre-vote.
 func candidateOf(command any) (id string, asks bool) {
 	switch req := command.(type) {
 	case *raft.RequestVoteRequest:
@@ -171,25 +188,35 @@ func candidateOf(command any) (id string, asks bool) {
 	return "", false
 }
 
-// AppendEntries implements raft.Transport, as do the methods that follow.
+// AppendEntries implements raft.Transport, as do the exported methods that follow.
 func (l *raftLink) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	l.gate.Hold(id, args)
+	return l.send(id, target, args, resp)
+}
+
+// send sends an AppendEntries request at once.
+func (l *raftLink) send(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (err error) {
 	if l.muted() {
 		return errMuted
 	}
-	if !isHeartbeat(args) {
-		l.gate.wait(id)
+	defer func() { l.gate.Sent(id, args, resp, err) }()
+	if !gate.IsHeartbeat(args) {
+		l.promise(id, args)
 		return l.replicate(id, target, args, resp)
 	}
-	err := l.NetworkTransport.AppendEntries(id, target, args, resp)
-	l.gate.heard(id, err)
+	number := l.beats.Number()
+	err = l.NetworkTransport.AppendEntries(id, target, args, resp)
+	if err == nil && resp.Success {
+		l.beats.Accepted(string(id), args.Term, number)
+	}
 	return err
 }
 
 // connPool is how many idle connections are kept to each peer.
 const connPool = 4
 
-// replicate sends entries. A peer that has restarted leaves dead connections behind,
-// and raft would wait for CommitTimeout after each: the next one is tried at once.
+// replicate sends entries. After a peer restarts, the pool holds dead connections, and Raft would wait for
+// CommitTimeout after each of them fails. So replicate tries the next connection at once.
 func (l *raftLink) replicate(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (err error) {
 	const atOnce = 50 * time.Millisecond
 	begun := time.Now()
@@ -222,134 +249,10 @@ func (l *raftLink) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, 
 	return l.NetworkTransport.InstallSnapshot(id, target, args, resp, data)
 }
 
-// campaign sends this node's own raft the message by which a leader that resigns
-// names its successor.
+// campaign starts an election by sending TimeoutNow to this node's own Raft. A resigning leader normally sends that
+// message to its successor.
 func (l *raftLink) campaign() error {
 	req := raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{
 		ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(l.self), Addr: l.EncodePeer(l.self, l.addr)}}
 	return l.NetworkTransport.TimeoutNow(l.self, l.addr, &req, &raft.TimeoutNowResponse{})
-}
-
-// A commit hint tells a follower what the leader has committed. Raft tells it with the next
-// entry or after CommitTimeout; the node that waits for the result of its own command is
-// notified now, and all are when no entry has followed for quietAfter. The hint is an
-// ordinary, empty AppendEntries of the leader's term: the follower checks that it has the
-// entry at that index and moves its commit index there.
-type commitHint struct {
-	newest committed
-	busy   bool // somebody sends it
-}
-
-// committed is the place of an entry in the log.
-type committed struct{ term, index uint64 }
-
-// A follower that was not among the majority does not have the entry yet: it is notified again
-// after hintPause, then after twice as long, until lastPause.
-const (
-	hintPause = time.Millisecond
-	lastPause = 128 * time.Millisecond
-)
-
-// quietAfter is how long after an entry the log is quiet: nothing follows that would
-// tell the followers of it.
-const quietAfter = 2 * time.Millisecond
-
-// hint tells the origins of an entry's commands that it is committed.
-func (l *raftLink) hint(origins []string, entry committed) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.closed {
-		return
-	}
-	for _, origin := range origins {
-		l.tell(origin, entry)
-	}
-	if entry.index > l.newest.index { // two that are in flight may come in any order
-		l.newest = entry
-	}
-	if l.quiet == nil {
-		l.quiet = time.AfterFunc(quietAfter, l.hintAll)
-	}
-	l.quiet.Reset(quietAfter)
-}
-
-// hintAll tells all followers of the newest entry.
-func (l *raftLink) hintAll() {
-	voters := l.voters()
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for _, s := range voters {
-		l.tell(string(s.ID), l.newest)
-	}
-}
-
-// tell has a node hear of an entry, unless it hears of that or a newer one already.
-// Called with mu held.
-func (l *raftLink) tell(node string, entry committed) {
-	if node == string(l.self) || l.closed {
-		return
-	}
-	h := l.hinted[node]
-	if h == nil {
-		h = &commitHint{}
-		l.hinted[node] = h
-	}
-	if entry.index <= h.newest.index {
-		return
-	}
-	if h.newest = entry; !h.busy {
-		h.busy = true
-		l.hints.Add(1)
-		go l.sendHints(node, h)
-	}
-}
-
-// sendHints sends the newest hint to a node until there is no newer one.
-func (l *raftLink) sendHints(node string, h *commitHint) {
-	defer l.hints.Done()
-	var reported uint64
-	for pause := hintPause; ; {
-		l.mu.Lock()
-		entry := h.newest
-		if entry.index == reported || l.closed {
-			h.busy = false
-			l.mu.Unlock()
-			return
-		}
-		l.mu.Unlock()
-		if l.sendHint(node, entry) {
-			pause = hintPause
-		} else if pause <= lastPause {
-			time.Sleep(pause)
-			pause *= 2
-			continue
-		}
-		reported = entry.index
-	}
-}
-
-// sendHint reports whether a node has heard, or need not hear.
-func (l *raftLink) sendHint(node string, entry committed) bool {
-	addr, ok := l.peer(node)
-	if !ok {
-		return true
-	}
-	req := raft.AppendEntriesRequest{
-		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(l.self), Addr: l.EncodePeer(l.self, l.addr)},
-		Term:      entry.term, PrevLogEntry: entry.index, PrevLogTerm: entry.term, LeaderCommitIndex: entry.index,
-	}
-	var resp raft.AppendEntriesResponse
-	err := l.AppendEntries(raft.ServerID(node), raft.ServerAddress(addr), &req, &resp)
-	return err == nil && (resp.Success || resp.Term > entry.term)
-}
-
-// stopHints waits until no hint is on its way.
-func (l *raftLink) stopHints() {
-	l.mu.Lock()
-	l.closed = true
-	if l.quiet != nil {
-		l.quiet.Stop()
-	}
-	l.mu.Unlock()
-	l.hints.Wait()
 }

@@ -25,9 +25,9 @@ func newRaftLogger(l *slog.Logger) hclog.Logger {
 
 type raftLog struct{ *slog.Logger }
 
-// Accept implements hclog.SinkAdapter. Raft's own log is for debugging: the cluster's events
-// report the leader and absent members. Raft calls every lost connection an error; for an
-// operator it is a warning at most.
+// Accept implements hclog.SinkAdapter. Raft's own messages are mainly for debugging, because the cluster's events
+// already report the leader and absent members. Raft logs every lost connection as an error, but Accept logs it as a
+// warning at most.
 func (r raftLog) Accept(_ string, level hclog.Level, msg string, args ...any) {
 	to := slog.LevelDebug
 	if level >= hclog.Warn && !routine(msg) {
@@ -35,19 +35,19 @@ func (r raftLog) Accept(_ string, level hclog.Level, msg string, args ...any) {
 	}
 	for i := 1; i < len(args); i += 2 {
 		if err, ok := args[i].(error); ok && errors.Is(err, net.ErrClosed) {
-			to = slog.LevelDebug // this node is going down
+			to = slog.LevelDebug // this node is stopping
 		}
 		if args[i-1] == slog.TimeKey {
-			args[i-1] = "took" // slog's own key must not come twice
+			args[i-1] = "took" // avoid a duplicate of slog's own "time" key
 		}
 		args[i] = plain(args[i])
 	}
 	r.Log(context.Background(), to, "raft: "+msg, args...)
 }
 
-// routine tells the warnings that come several times a second while a node is away, or
-// whenever one comes back. A lost node is reported by "failed to contact", a lost leader by
-// the event.
+// routine reports whether a Raft warning is routine: Raft repeats it several times per second while a node is down, or
+// logs it whenever a node returns. These warnings can be hidden safely, because "failed to contact" already reports a
+// lost node, and EventLeader reports a lost leader.
 func routine(msg string) bool {
 	for _, prefix := range []string{
 		"heartbeat timeout reached, starting election",
@@ -56,7 +56,7 @@ func routine(msg string) bool {
 		"failed to heartbeat to",
 		"failed to appendEntries to",
 		"failed to pipeline appendEntries",
-		"failed to get previous log", // a commit hint that came too early
+		"failed to get previous log", // caused by a commit hint that came too early
 		"appendEntries rejected",
 		"rejecting vote request since we have a leader",
 		"rejecting pre-vote request since we have a leader",
@@ -68,8 +68,8 @@ func routine(msg string) bool {
 	return false
 }
 
-// plain makes a value of raft's readable in JSON: hclog formats late, slog does
-// not know String methods.
+// plain converts a value from Raft's log so that it is readable in JSON. Package hclog defers formatting, and slog's
+// JSON handler ignores String methods.
 func plain(v any) any {
 	switch v := v.(type) {
 	case hclog.Format:

@@ -7,36 +7,43 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A link between two members may be broken while the others hear both. Then no node is dead,
-// but one that does not hear the leader cannot commit anything: it refuses new calls, and its
-// calls end when their reservations do. So a leader that misses a member gives way to one that
-// does not.
+// This file handles a broken link between two members that all other members can still reach. No node is dead in that
+// case, but a node that cannot reach the leader can commit nothing. It rejects new calls, and its live calls end when
+// their reserved money runs out. So if the leader cannot reach a member, it transfers the leadership to a node that can
+// reach that member.
 
 const (
-	// shortFor is how long a member must have been silent towards the leader: by then
-	// the others have missed it too if it has died.
+	// shortFor is how long the leader may be unable to reach a member before the leader steps down. If the member has
+	// died, this delay lets the other nodes detect the death first.
 	shortFor = 2 * freshFor
-	// shortPings is the pause between pings while a member is missed.
+	// shortPings is the interval between pings while a member is unreachable.
 	shortPings = 250 * time.Millisecond
 )
 
-// reach counts the members that are up and answer this node's pings, itself
-// included, and all that are up. Silent is for how long it has missed one.
+// reach reports how well this node can reach the other members. It returns the number of members that answer its pings
+// (including itself), the number of members that are marked as up, and the longest time without an answer from any of
+// those.
+//
+// If this node is a voter, a non-voter counts as answering while the non-voter's own pings arrive. If this node is a
+// non-voter, it counts only the voters.
 func (l *lease) reach() (heard, up int, silent time.Duration) {
 	if l.c.cfg.Peers == nil {
 		return 0, 0, 0
 	}
-	m, now := l.members(), l.c.cfg.Boot()
+	m, now := l.c.roster(), l.c.cfg.Boot()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for _, p := range m.set {
-		if !p.Up {
+	for _, p := range m.Members {
+		if !p.Up || !m.Votes(p.ID) && !m.Votes(l.c.cfg.ID) {
 			continue
 		}
 		up++
 		at, answered := l.echoed[p.ID]
+		if !m.Votes(p.ID) {
+			at, answered = l.seen[p.ID]
+		}
 		switch {
-		case p.ID == l.pingLog.self.node || answered && now-at <= freshFor:
+		case p.ID == l.pingLog.Self().Node || answered && now-at <= freshFor:
 			heard++
 		case answered:
 			silent = max(silent, now-at)
@@ -45,13 +52,14 @@ func (l *lease) reach() (heard, up int, silent time.Duration) {
 	return heard, up, silent
 }
 
-// reacher sees to it that the leader is heard by as many as possible.
+// reacher transfers the Raft leadership to the node that can communicate with the most cluster members.
 type reacher struct {
 	c    *Cluster
-	gave time.Time // when this node last gave way
+	gave time.Time // when this node last tried to transfer the leadership
 }
 
-// look lets this node give way if it has to, and says whether it misses anybody.
+// look transfers the Raft leadership to another voter if that voter can reach more members than this node can. It
+// returns true if at least one running member is unreachable from this node.
 func (r *reacher) look() (short bool) {
 	heard, up, silent := r.c.lease.reach()
 	now := time.Now()
@@ -60,16 +68,16 @@ func (r *reacher) look() (short bool) {
 	}
 	if to, found := r.c.farther(heard, now.Add(shortFor-silent)); found {
 		r.gave = now
-		ctx, cancel := context.WithTimeout(context.Background(), transferTimeout) // raft is deaf while a write hangs
-		err := r.c.wait(ctx, r.c.raft.LeadershipTransferToServer(to.ID, to.Address))
+		ctx, cancel := context.WithTimeout(context.Background(), transferTimeout) // Raft may be stuck in a write
+		err := r.c.transferTo(ctx, to)
 		cancel()
-		r.c.log.Warn("leadership goes to who hears more members", "node", string(to.ID), "heard", heard, "up", up, "err", err)
+		r.c.log.Warn("transferring leadership to a node that can reach more members", "node", string(to.ID), "heard", heard, "up", up, "err", err)
 	}
 	return true
 }
 
-// farther returns the voter that hears the most members, if these are more than so
-// many, by reports that came after a time; a full node rather than a witness.
+// farther returns the voter that can reach the most cluster members, if that count exceeds the given number. Only ping
+// responses received after the given time are considered. In a tie, a full node is preferred to a witness.
 func (c *Cluster) farther(than int, after time.Time) (best raft.Server, found bool) {
 	var most report
 	for _, s := range c.servers() {

@@ -12,27 +12,28 @@ import (
 
 const readName = "cluster.read"
 
-// reader lets reads share rounds: those that come while a round is under way
-// wait for the next one, since the present one may have looked too early.
+// reader lets concurrent reads share one request for the leader's commit index. A read that arrives while a request is
+// in progress waits for the next request, because the earlier request might miss a recent commit.
 type reader struct {
 	ask func(context.Context) (uint64, error)
 
-	mu   sync.Mutex // guards what follows
+	mu   sync.Mutex // guards the fields below
 	busy bool
-	next *round // being gathered while busy
+	next *round // collects the reads that arrive while busy
 }
 
-// round is one confirmation of leadership for many reads.
+// round is one check that this node is still the Raft leader. Many linearizable reads share its result.
 type round struct {
 	done  chan struct{} // closed when index and err are set
 	index uint64
 	err   error
 }
 
-// roundTimeout bounds a round, whoever asked for it.
+// roundTimeout is how long a read waits for the leader to confirm its commit index. Several reads share one such
+// request, so the request does not use the deadline of any single read.
 const roundTimeout = 2 * time.Second
 
-// index returns an index that was committed after the call began.
+// index returns a commit index that was current at some time after the call began.
 func (r *reader) index(ctx context.Context) (uint64, error) {
 	r.mu.Lock()
 	if r.next == nil {
@@ -53,8 +54,8 @@ func (r *reader) index(ctx context.Context) (uint64, error) {
 	}
 }
 
-// rounds runs the round that its caller waits for. A further one gets a goroutine
-// that lives no longer than those who wait for it, or roundTimeout.
+// rounds confirms that the leader is still the leader, on behalf of all reads that are waiting. If more reads arrive
+// meanwhile, it starts another confirmation for them in a goroutine. Each confirmation takes at most roundTimeout.
 func (r *reader) rounds(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), roundTimeout)
 	defer cancel()
@@ -73,9 +74,8 @@ func (r *reader) rounds(ctx context.Context) {
 	}
 }
 
-// ReadIndex returns an index such that whoever has applied it sees everything
-// that was acknowledged anywhere before the call. It waits for that index, and
-// through an election until ctx ends.
+// ReadIndex waits until this replica has applied everything that any node acknowledged before the call, and returns
+// that index. It retries across elections until ctx ends.
 func (c *Cluster) ReadIndex(ctx context.Context) (uint64, error) {
 	if plant.On(plant.StaleRead) {
 		return c.Applied(), nil
@@ -95,7 +95,7 @@ func (c *Cluster) ReadIndex(ctx context.Context) (uint64, error) {
 	}
 }
 
-// readIndex asks the leader, which may be this node.
+// readIndex requests the commit index from the leader, which may be this node.
 func (c *Cluster) readIndex(ctx context.Context) (uint64, error) {
 	info, changed := c.leader.get()
 	switch info.id {
@@ -116,15 +116,37 @@ func (c *Cluster) readIndex(ctx context.Context) (uint64, error) {
 	return index, d.Finish()
 }
 
-// leaderIndex is the commit index of a leader that has committed an entry of
-// its term and is then confirmed by a majority (raft thesis, section 6.4).
+// leaderIndex returns this leader's commit index for a linearizable read. The leader must have committed an entry in
+// its term, and a majority must then confirm that it still leads (Raft thesis, section 6.4).
 func (c *Cluster) leaderIndex() (uint64, error) {
-	if _, leads := c.sequencer.leads(); !leads {
+	_, deposed := c.leader.get()
+	term, leads := c.sequencer.leads()
+	if !leads {
 		return 0, ErrNoLeader
 	}
-	index := c.raft.CommitIndex()
+	index := max(c.raft.CommitIndex(), c.link.promised(term)) // a follower may be ahead of Raft's commit index
+	begun := c.link.beats.Number()
+	defer c.link.gate.Hurry()()
 	if err := c.raftEnd.await(c.raft.VerifyLeader()); err != nil {
 		return 0, fmt.Errorf("verify leader: %w", err)
+	}
+	// Raft's VerifyLeader also counts responses from non-voters. It can therefore succeed on a leader that reaches only
+	// non-voters and has lost its majority. Count the responses again, this time from voters only.
+	for voters := c.Voters(); len(voters) < len(c.servers()); voters = c.Voters() {
+		confirmed, again := c.link.beats.Confirmed(c.cfg.ID, voters, term, begun)
+		if confirmed {
+			break
+		}
+		select {
+		case <-again:
+		case <-deposed:
+			return 0, ErrNoLeader
+		case <-time.After(c.cfg.Timing.Election):
+			return 0, ErrNoLeader
+		}
+		if now, _ := c.sequencer.leads(); now != term {
+			return 0, ErrNoLeader
+		}
 	}
 	return index, nil
 }
@@ -140,10 +162,10 @@ func (c *Cluster) serveRead(context.Context, string, []byte) ([]byte, error) {
 	return w.Buffer(), nil
 }
 
-// Applied is the index of the newest entry that the machine has applied.
+// Applied returns the index of the newest entry that the state machine has applied.
 func (c *Cluster) Applied() uint64 { return c.replica.index() }
 
-// WaitApplied returns when the machine has applied index.
+// WaitApplied waits until the state machine has applied the entry at index.
 func (c *Cluster) WaitApplied(ctx context.Context, index uint64) error {
 	return c.replica.wait(ctx, index)
 }

@@ -15,31 +15,33 @@ import (
 const (
 	whoisName   = "cluster.whois"
 	readmitName = "cluster.readmit"
-	// askTimeout bounds the questions before the start, asked all at once.
+	// askTimeout is the timeout for the concurrent queries that a node sends to its peers before it starts.
 	askTimeout = time.Second
-	// readmitFor is how long a node that lost its disk looks for a leader, which
-	// may just be being elected.
+	// readmitFor is how long a node that lost its disk looks for a leader. An election may be in progress.
 	readmitFor   = 10 * time.Second
 	readmitPause = 250 * time.Millisecond
 )
 
-// whois is what a peer knows about a node.
+// whois is a peer's response to a starting node that asks about its own status in the cluster.
 type whois struct {
-	addr  string // where it is seen alive; empty: nowhere
-	voter bool   // raft counts on its vote
+	addr   string // address at which the node is alive, or empty
+	voter  bool   // the node is a Raft voter
+	leader string // address of the leader, or empty
 }
 
 func (w *whois) code(c *wire.Codec) {
 	c.String(&w.addr, maxName)
 	c.Bool(&w.voter)
+	c.String(&w.leader, maxName)
 }
 
-// inquire asks the peers about this node before raft starts, for two things must
-// not happen then. Another live node uses this node's name, as after the copy of a
-// data directory: two that vote in one name can elect two leaders. Or the
-// cluster counts on votes and entries that this node has lost with its disk:
-// it could help to elect a leader that lacks what was acknowledged; so it becomes
-// a nonvoter first. Nobody to ask is no reason to wait.
+// inquire asks the peers about this node before Raft starts. If no peer answers, the node starts without waiting.
+//
+// It returns ErrDuplicate if another live node uses this node's name, for example because a data directory was copied.
+// Two nodes that vote under one name could elect two leaders.
+//
+// If this node has lost its disk but is still listed as a voter, inquire has it demoted to a nonvoter. Otherwise its
+// vote could elect a leader that lacks committed log entries.
 func (c *Cluster) inquire(empty bool) error {
 	lost := false
 	answers, removed := c.askPeers()
@@ -64,11 +66,12 @@ func (c *Cluster) inquire(empty bool) error {
 	return nil
 }
 
-// elects says whether a candidate may have the vote of this node, which was empty when it
-// started. A voter with a new disk that is up before all others finds nobody who tells it
-// that it has lost something, and could elect who lacks what was acknowledged. So until it
-// has a state again it votes for those only who have never seen anything committed: they
-// found the cluster.
+// elects reports whether this node, which started with empty Raft stores, may vote for a candidate. While its stores
+// are empty, the node votes only for candidates that are founding a new cluster, that is, candidates that have never
+// seen a committed Raft configuration.
+//
+// The reason is that the node may be a former voter whose disk was replaced. If all peers were down when it started, it
+// cannot know that. Its vote could then elect a leader that lacks acknowledged log entries.
 func (c *Cluster) elects(candidate string) bool {
 	if empty, err := neverStored(c.cfg); err != nil || !empty {
 		return err == nil
@@ -76,13 +79,13 @@ func (c *Cluster) elects(candidate string) bool {
 	select {
 	case <-c.ready:
 	default:
-		return false // it will ask again
+		return false // the candidate will ask again
 	}
 	m, known := c.gossip.find(candidate)
 	return known && !m.meta.Joined
 }
 
-// neverStored says whether the stores hold neither entries nor a snapshot.
+// neverStored reports whether the stores hold neither entries nor a snapshot.
 func neverStored(cfg Config) (bool, error) {
 	last, err := cfg.Log.LastIndex()
 	if err != nil || last > 0 {
@@ -92,7 +95,8 @@ func neverStored(cfg Config) (bool, error) {
 	return len(list) == 0, err
 }
 
-// askPeers asks all configured peers at once. Removed: one says that this node is.
+// askPeers queries all configured peers concurrently. The result removed is true if a peer says that this node has been
+// removed.
 func (c *Cluster) askPeers() (answers []whois, removed bool) {
 	ctx, cancel := context.WithTimeout(context.Background(), askTimeout)
 	defer cancel()
@@ -107,7 +111,7 @@ func (c *Cluster) askPeers() (answers []whois, removed bool) {
 			mu.Lock()
 			defer mu.Unlock()
 			if err != nil {
-				c.log.Debug("peer not asked", "addr", peer, "err", err)
+				c.log.Debug("querying a peer failed", "addr", peer, "err", err)
 				var said RemoteError
 				removed = removed || errors.As(err, &said) && string(said) == ErrRemoved.Error()
 				return
@@ -128,10 +132,12 @@ func (c *Cluster) askWhois(ctx context.Context, peer string) (w whois, err error
 	return w, decoded(b, w.code)
 }
 
-// serveWhois says what this node knows about the one that asks. A node that asks
-// itself is another one of its name.
+// serveWhois answers a node that asks about its own membership. The response gives the leader's address, the address
+// known for the requester's name, and whether that name is a Raft voter. If the requester has this node's name, it gets
+// this node's address and so learns that the name is taken.
 func (c *Cluster) serveWhois(_ context.Context, from string, _ []byte) ([]byte, error) {
-	var w whois
+	leader, _ := c.leader.get()
+	w := whois{leader: leader.addr}
 	if from == c.cfg.ID {
 		w.addr = c.cfg.Advertise
 	} else if m, ok := c.gossip.find(from); ok && m.alive {
@@ -143,22 +149,23 @@ func (c *Cluster) serveWhois(_ context.Context, from string, _ []byte) ([]byte, 
 	return encoded(w.code), nil
 }
 
-// readmit asks for the demotion of this node, whose stores are empty or damaged
-// although it has a vote. As a nonvoter it catches up and is promoted like a new node.
+// readmit asks the leader to demote this node, which is a voter whose stores are empty or damaged. As a nonvoter, the
+// node catches up and is then promoted like a new node.
 func (c *Cluster) readmit() error {
 	ctx, cancel := context.WithTimeout(context.Background(), readmitFor)
 	defer cancel()
 	last := ErrNoLeader
 	for {
-		for _, peer := range c.cfg.Join {
-			if peer == c.cfg.Advertise {
+		answers, _ := c.askPeers()
+		for _, w := range answers { // the leader may have joined after this node's list of peers was written
+			if w.leader == "" || w.leader == c.cfg.Advertise {
 				continue
 			}
-			if _, err := c.rpc.call(ctx, peer, readmitName, nil); err != nil {
+			if _, err := c.rpc.call(ctx, w.leader, readmitName, nil); err != nil {
 				last = err
 				continue
 			}
-			c.log.Warn("joined again as a nonvoter, to get the state of the others")
+			c.log.Warn("rejoined as a nonvoter to fetch the state from the other nodes")
 			return nil
 		}
 		select {
@@ -169,8 +176,8 @@ func (c *Cluster) readmit() error {
 	}
 }
 
-// serveReadmit demotes the node that asks, if this one leads and the rest can
-// do without it.
+// serveReadmit handles a request from a node that has lost its data, by demoting that node to a Raft non-voter. It
+// fails if this node is not the leader, or if the remaining voters would have no quorum.
 func (c *Cluster) serveReadmit(ctx context.Context, from string, _ []byte) ([]byte, error) {
 	if _, leads := c.sequencer.leads(); !leads {
 		return nil, ErrNoLeader
@@ -178,6 +185,6 @@ func (c *Cluster) serveReadmit(ctx context.Context, from string, _ []byte) ([]by
 	if err := c.removable(from, true); err != nil {
 		return nil, err
 	}
-	c.log.Warn("membership", "node", from, "change", "demoted: it lost its stores")
+	c.log.Warn("membership changed", "node", from, "change", "demoted after losing its data")
 	return nil, c.wait(ctx, c.raft.DemoteVoter(raft.ServerID(from), 0, changeTimeout))
 }

@@ -11,13 +11,13 @@ import (
 	"tandem/cluster"
 )
 
-// wipe kills a node and takes its disk away.
+// wipe kills a node and erases its disk.
 func (l *lab) wipe(n *labNode) {
 	l.kill(n)
 	n.disk = sim.NewDisk()
 }
 
-// TestVoterThatLostItsDisk loses its vote until it has caught up.
+// TestVoterThatLostItsDisk checks that a voter with an empty disk is a nonvoter until it has caught up.
 func TestVoterThatLostItsDisk(t *testing.T) {
 	bubble(t, 3, func(t *testing.T, l *lab) {
 		n := l.follower()
@@ -38,8 +38,8 @@ func TestVoterThatLostItsDisk(t *testing.T) {
 	})
 }
 
-// TestEmptyVoterDoesNotElect: the only node that holds what was acknowledged is
-// down; an empty voter and a stale one must not elect each other.
+// TestEmptyVoterDoesNotElect stops the only node that holds the acknowledged entries. The two remaining voters, one
+// empty and one outdated, must not elect a leader.
 func TestEmptyVoterDoesNotElect(t *testing.T) {
 	bubble(t, 3, func(t *testing.T, l *lab) {
 		lead, wiped := l.leader(), l.follower()
@@ -50,7 +50,7 @@ func TestEmptyVoterDoesNotElect(t *testing.T) {
 			}
 		}
 		l.kill(stale)
-		l.propose(lead, "acknowledged") // by the leader and the one that is wiped
+		l.propose(lead, "acknowledged") // stored on the leader and on the node that will be wiped
 		l.wipe(wiped)
 		l.kill(lead)
 		l.restart(stale)
@@ -64,14 +64,14 @@ func TestEmptyVoterDoesNotElect(t *testing.T) {
 	})
 }
 
-// TestEmptyVoterStartsFirst: after a power cut a voter with a new disk is up before all
-// others, and finds nobody to ask. It must not elect a stale one either.
+// TestEmptyVoterStartsFirst starts a voter with a new disk before all other nodes, so that no peer can tell it that it
+// has lost data. It must still not elect an outdated node.
 func TestEmptyVoterStartsFirst(t *testing.T) {
 	bubble(t, 3, func(t *testing.T, l *lab) {
 		lead, wiped := l.leader(), l.follower()
 		stale := l.nodes[slices.IndexFunc(l.nodes, func(n *labNode) bool { return n != lead && n != wiped })]
 		l.kill(stale)
-		l.propose(lead, "acknowledged") // by the leader and the one that is wiped
+		l.propose(lead, "acknowledged") // stored on the leader and on the node that will be wiped
 		l.kill(lead)
 		l.wipe(wiped)
 		l.restart(wiped)
@@ -83,7 +83,7 @@ func TestEmptyVoterStartsFirst(t *testing.T) {
 	})
 }
 
-// TestGracefulStop: leadership is handed over, commands on the others hardly wait.
+// TestGracefulStop checks that a stopping leader transfers the leadership, so that commands are hardly delayed.
 func TestGracefulStop(t *testing.T) {
 	bubble(t, 3, func(t *testing.T, l *lab) {
 		old, other := l.leader(), l.follower()

@@ -9,39 +9,39 @@ import (
 )
 
 const (
-	// refusalsEvery is how often the log tells of one source that is refused again and
-	// again: what anybody may send must not fill a disk.
+	// refusalsEvery is the minimum interval between log lines about one rejected source. Unauthenticated traffic must
+	// not be able to fill a disk.
 	refusalsEvery = time.Minute
-	// maxRefused bounds the sources that are distinguished; all others are one. Sources of
-	// datagrams can be forged, so it also bounds the lines of a minute.
+	// maxRefused is the maximum number of source addresses whose unauthorized traffic is tracked separately. All other
+	// addresses share one record. This keeps forged UDP source addresses from flooding the log.
 	maxRefused = 64
 )
 
-// Refusals counts unauthorized traffic on the cluster port, and writes one line a minute and
-// source. It is safe for concurrent use.
+// Refusals counts unauthorized traffic on the cluster port, and logs at most one line per minute for each source. It is
+// safe for concurrent use.
 type Refusals struct {
 	log   *slog.Logger
 	total atomic.Uint64
 
-	mu sync.Mutex // guards what follows
+	mu sync.Mutex // guards the fields below
 	by map[netip.Addr]*refused
 }
 
-// refused is what is known of one source.
+// refused is the record of one source of rejected traffic.
 type refused struct {
-	reported time.Time // when it was last logged
-	since    uint64    // refusals since then
+	reported time.Time // when the source was last logged
+	since    uint64    // refusals since the last log line
 }
 
-// NewRefusals returns a count of nothing.
+// NewRefusals returns a counter that starts at zero.
 func NewRefusals(log *slog.Logger) *Refusals {
 	return &Refusals{log: log, by: map[netip.Addr]*refused{}}
 }
 
-// Total is how many there were.
+// Total returns the number of refusals so far.
 func (r *Refusals) Total() uint64 { return r.total.Load() }
 
-// Note counts a refusal. Text says why.
+// Note counts one refusal. The argument text gives the reason.
 func (r *Refusals) Note(source netip.Addr, text string) {
 	r.total.Add(1)
 	now := time.Now()
@@ -54,12 +54,13 @@ func (r *Refusals) Note(source netip.Addr, text string) {
 	}
 	r.mu.Unlock()
 	if tell {
-		r.log.Warn("refused at the cluster port", "source", source, "why", text, "since_last_line", before)
+		r.log.Warn("rejected traffic at the cluster port", "source", source, "why", text, "since_last_line", before)
 	}
 }
 
-// find returns the record of a source. When there are too many, those go whose
-// minute is over, and then all new ones share one. Called with mu held.
+// find returns the record of rejections for a source address. If the table is full, find evicts the addresses that have
+// not been logged for a minute. If the table is still full, it returns an overflow record that all further addresses
+// share. The caller must hold mu.
 func (r *Refusals) find(source netip.Addr, now time.Time) *refused {
 	if n := r.by[source]; n != nil {
 		return n

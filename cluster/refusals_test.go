@@ -10,13 +10,13 @@ import (
 	"time"
 )
 
-// What anybody may send writes one line a minute and source, however much it is.
+// Unauthenticated traffic causes at most one log line per minute for each source, whatever its volume.
 func TestRefusalsAreCountedNotLogged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var text strings.Builder
 		refusals := NewRefusals(slog.New(slog.NewTextHandler(&text, nil)))
 		log := newGossipLogger(refusals.log, refusals)
-		log.Print("[DEBUG] memberlist: Stream connection from=10.0.0.2:4711") // of a member
+		log.Print("[DEBUG] memberlist: Stream connection from=10.0.0.2:4711") // from a member
 		for range 3000 {
 			log.Printf("[ERR] memberlist: discarding packet with unacceptable label %q: from=192.0.2.9:4711", "from=x")
 		}

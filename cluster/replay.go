@@ -9,7 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Remains are the stores of a node that has stopped, which are only read.
+// Remains holds the Raft data that a stopped node has left on disk. [Replay] reads the data without changing it.
 type Remains struct {
 	ClusterID string
 	Log       raft.LogStore
@@ -17,16 +17,15 @@ type Remains struct {
 	Snapshots raft.SnapshotStore
 }
 
-// Replay has a machine live through what a node has kept: its newest snapshot and
-// the entries behind it. The last of these may never have been acknowledged to
-// anybody.
+// Replay restores a node's newest snapshot into the state machine m, and applies the log entries that follow it. The
+// final entries may be ones that the cluster never confirmed to a client.
 func Replay(r Remains, m Machine) error {
 	owner, err := stableGet(r.Stable, keyIdentity)
 	if err != nil {
 		return fmt.Errorf("read identity: %w", err)
 	}
 	if !strings.HasPrefix(string(owner), r.ClusterID+"/") {
-		return fmt.Errorf("%w: they are %q's", ErrWrongCluster, owner)
+		return fmt.Errorf("%w: the data belongs to %q", ErrWrongCluster, owner)
 	}
 	index, err := r.replaySnapshot(m)
 	if err != nil {
@@ -62,8 +61,8 @@ func Replay(r Remains, m Machine) error {
 	return nil
 }
 
-// replaySnapshot gives the newest snapshot to the machine and returns its index, 0
-// if there is none.
+// replaySnapshot restores the newest snapshot into the state machine and returns its index, or 0 if there is no
+// snapshot.
 func (r Remains) replaySnapshot(m Machine) (index uint64, err error) {
 	list, err := r.Snapshots.List()
 	if err != nil || len(list) == 0 {

@@ -10,24 +10,25 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// replica stands between raft and the machine: it opens entries, feeds log time
-// to the clock, keeps the applied index and wakes those who wait for it.
+// replica connects Raft to the state machine. It decodes entries, feeds their log time to the clock, tracks the applied
+// index, and wakes the callers that wait for an index.
 type replica struct {
-	machine Machine
-	clock   *logClock
-	fatal   func(error)
-	self    raft.ServerID
-	member  func()                                      // called when a committed configuration names this node
-	absent  func(bool)                                  // called before and after the whole state is replaced
-	receive func(io.Reader) (in io.Reader, done func()) // reads a state that replaces this one
+	machine     Machine
+	clock       *logClock
+	fatal       func(error)
+	self        raft.ServerID
+	machineTime func() (at int64, founding bool)            // see Config.MachineTime; may be nil
+	member      func()                                      // called when a committed configuration names this node
+	absent      func(bool)                                  // called before and after the whole state is replaced
+	receive     func(io.Reader) (in io.Reader, done func()) // wraps a snapshot that is being restored
 
-	mu      sync.Mutex // guards what follows; never held while the machine works
-	applied uint64     // newest command or configuration that the machine has seen
+	mu      sync.Mutex // guards the fields below; never held while the state machine runs
+	applied uint64     // index of the newest applied command or configuration
 	failed  error      // why the replica has stopped
 	waiters waiters
 }
 
-// applied is what the leader's proposer gets from raft's future.
+// applied is the result of applying one log entry. The leader receives it through the entry's raft.ApplyFuture.
 type applied struct {
 	results [][]byte
 	err     error
@@ -55,8 +56,8 @@ func (r *replica) ApplyBatch(logs []*raft.Log) []any {
 	return out
 }
 
-// applyOne applies a command entry. After a failure nothing is applied any
-// more: a replica that skips an entry would diverge.
+// applyOne applies one entry of commands. After a failure it applies no further entries, because a replica that skips
+// an entry would diverge.
 func (r *replica) applyOne(l *raft.Log) applied {
 	r.mu.Lock()
 	failed := r.failed
@@ -79,6 +80,10 @@ func (r *replica) applyOne(l *raft.Log) applied {
 		r.mu.Unlock()
 		r.fatal(err)
 		return applied{err: err}
+	}
+	if r.machineTime != nil {
+		reached, _ := r.machineTime()
+		at = max(at, reached)
 	}
 	r.clock.applied(at)
 	r.advance(l.Index)
@@ -114,7 +119,7 @@ func (r *replica) advance(index uint64) {
 	}
 }
 
-// when calls wake as soon as index is applied, perhaps at once.
+// when registers a callback that runs as soon as the entry at the given index is applied, which may be immediately.
 func (r *replica) when(index uint64, wake func()) {
 	r.mu.Lock()
 	late := r.applied >= index
@@ -139,21 +144,21 @@ func (r *replica) wait(ctx context.Context, index uint64) error {
 	}
 }
 
-// index is the newest index that the machine has seen.
+// index returns the index of the newest applied entry.
 func (r *replica) index() uint64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.applied
 }
 
-// The head of a snapshot: magic, applied index, log time, all before the
-// machine's own bytes.
+// A snapshot starts with a header: a magic number, the applied index and the log time. The state machine's data
+// follows.
 const (
 	snapshotMagic = 0x74646d31 // "tdm1"
 	snapshotHead  = 4 + 8 + 8
 )
 
-// Snapshot implements raft.FSM. It is called on the goroutine that applies.
+// Snapshot implements raft.FSM. It is called on the goroutine that applies entries.
 func (r *replica) Snapshot() (raft.FSMSnapshot, error) {
 	r.mu.Lock()
 	failed, index := r.failed, r.applied
@@ -186,7 +191,7 @@ func (r *replica) Restore(rc io.ReadCloser) error {
 	return nil
 }
 
-// snapshot is a view of the machine, to be written beside Apply.
+// snapshot is a consistent view of the state machine, which is written concurrently with Apply.
 type snapshot struct {
 	head BackupHead
 	view SnapshotWriter
@@ -194,13 +199,13 @@ type snapshot struct {
 
 // Persist implements raft.FSMSnapshot. Raft closes the sink afterwards, which verifies the snapshot.
 func (s *snapshot) Persist(sink raft.SnapshotSink) error {
-	sink.(*verifiedSink).source = s // raft gets no other store than a verifier
+	sink.(*verifiedSink).source = s // Raft's snapshot store is always a verifier
 	_, err := sink.Write(s.head.Bytes())
 	if err == nil {
 		_, err = s.view.WriteTo(sink)
 	}
 	if err != nil {
-		_ = sink.Cancel() // the first error says more
+		_ = sink.Cancel() // the first error is more informative
 		return fmt.Errorf("write snapshot: %w", err)
 	}
 	return nil
@@ -209,14 +214,14 @@ func (s *snapshot) Persist(sink raft.SnapshotSink) error {
 // Release implements raft.FSMSnapshot.
 func (s *snapshot) Release() { s.view.Release() }
 
-// waiter is somebody who waits for an index.
+// waiter is a callback that waits for an index to be applied.
 type waiter struct {
 	index uint64
 	wake  func()
 }
 
-// waiters is a heap, the lowest index first. It is bounded by the commands in
-// flight and the readers.
+// waiters is a heap of the commands and reads that wait for a log entry, with the lowest log index first. Its size is
+// limited by the number of commands and reads in flight.
 type waiters []waiter
 
 func (w waiters) Len() int           { return len(w) }

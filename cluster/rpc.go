@@ -15,20 +15,20 @@ import (
 	"tandem/cluster/wire"
 )
 
-// Handler answers a request of the node from.
+// Handler handles an RPC request. The argument from is the name of the calling node.
 type Handler func(ctx context.Context, from string, req []byte) ([]byte, error)
 
 const (
-	// MaxMessage bounds a request or an answer.
+	// MaxMessage is the maximum size of an RPC request or response, in bytes.
 	MaxMessage = 4 << 20
-	// maxServing bounds the requests of one peer that are being answered; further
-	// ones wait in its socket.
+	// maxServing is the maximum number of requests from one peer that are handled concurrently. Further requests wait
+	// in the socket.
 	maxServing = 64
-	// maxPeers bounds the connections that are served.
+	// maxPeers is the maximum number of incoming RPC connections.
 	maxPeers = 256
-	// callTimeout ends a call whose context has no deadline.
+	// callTimeout is the timeout of an RPC whose context has no deadline.
 	callTimeout = 10 * time.Second
-	// helloTimeout is how long a connection may take to say who it is.
+	// helloTimeout is how long a new connection may take to identify itself.
 	helloTimeout = 5 * time.Second
 )
 
@@ -37,11 +37,10 @@ type RemoteError string
 
 func (e RemoteError) Error() string { return string(e) }
 
-// errHandlerMissing is answered to a call of an unknown name.
-var errHandlerMissing = errors.New("no handler of this name")
+// errHandlerMissing is the response to an RPC with an unknown name.
+var errHandlerMissing = errors.New("unknown RPC method")
 
-// hello is the first frame of a connection: who calls, and which cluster it
-// believes to be in.
+// hello is the first frame of a connection. It names the caller, and the caller's cluster and generation.
 type hello struct {
 	node       string
 	cluster    string
@@ -54,20 +53,20 @@ func (h *hello) code(c *wire.Codec) {
 	c.U32(&h.generation)
 }
 
-// rpc calls handlers of other nodes over one connection per peer, which is
-// dialled when needed and dropped at its first error.
+// rpc calls the handlers of other nodes. It keeps one connection per peer, which is dialled on demand and closed at its
+// first error.
 type rpc struct {
 	self     hello
 	network  Network
-	handlers map[string]handling // read-only once serving
+	handlers map[string]handling // read-only after serving has started
 	standing func(node string) Standing
-	refusals *Refusals // counts who is refused; nil: the log tells of each
+	refusals *Refusals // counts rejected peers; if nil, each rejection is logged
 	log      *slog.Logger
 	patience time.Duration     // how long a connection may be silent while calls time out
 	lost     func(addr string) // called for each connection to a peer that ends; may be nil
 	all      sync.WaitGroup
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	clients map[string]*client
 	serving map[net.Conn]bool
 	closed  bool
@@ -80,20 +79,21 @@ func newRPC(self hello, network Network, log *slog.Logger) *rpc {
 		handlers: map[string]handling{}, standing: func(string) Standing { return Full }, clients: map[string]*client{}, serving: map[net.Conn]bool{}}
 }
 
-// handling is a handler, and what its caller has to be at least.
+// handling holds an RPC handler and the minimum rights that a node needs to call the RPC.
 type handling struct {
 	least Standing
 	do    Handler
 }
 
-// Handle registers the handler of a name, for full members alone. All handlers are
-// registered before Run; a second one of the same name panics.
+// Handle registers the handler of an RPC that only full members may call. All handlers must be registered before Run.
+// Registering a name twice panics.
 func (c *Cluster) Handle(name string, h Handler) { c.rpc.handle(name, Full, h) }
 
-// HandleAll is Handle for what witnesses need as well, to store what the others do.
+// HandleAll registers the handler of an RPC that all nodes may call, including witnesses. Use it for data that
+// witnesses must store too.
 func (c *Cluster) HandleAll(name string, h Handler) { c.rpc.handle(name, Witness, h) }
 
-// Call asks another node. An error of its handler comes back as RemoteError.
+// Call runs an RPC on another node. An error from the remote handler is returned as a RemoteError.
 func (c *Cluster) Call(ctx context.Context, node, name string, req []byte) ([]byte, error) {
 	addr, ok := c.addrOf(node)
 	if !ok {
@@ -109,7 +109,7 @@ func (r *rpc) handle(name string, least Standing, h Handler) {
 	r.handlers[name] = handling{least, h}
 }
 
-// call asks the node at addr.
+// call runs an RPC on the node at addr.
 func (r *rpc) call(ctx context.Context, addr, name string, req []byte) ([]byte, error) {
 	if len(req) > MaxMessage {
 		return nil, fmt.Errorf("call %s: request of %d bytes, at most %d", name, len(req), MaxMessage)
@@ -121,7 +121,7 @@ func (r *rpc) call(ctx context.Context, addr, name string, req []byte) ([]byte, 
 	}
 	resp, err := r.tryCall(ctx, addr, name, req)
 	if errors.Is(err, errStale) && ctx.Err() == nil {
-		// The peer had restarted since the last call: nothing was sent.
+		// The peer has restarted since the last call. Nothing was sent, so a retry is safe.
 		resp, err = r.tryCall(ctx, addr, name, req)
 	}
 	if err != nil {
@@ -139,8 +139,8 @@ func (r *rpc) tryCall(ctx context.Context, addr, name string, req []byte) ([]byt
 	return cl.call(ctx, name, req)
 }
 
-// client returns the connection to addr and dials it if there is none. Two
-// callers may dial at once; the later connection is closed.
+// client returns the connection to addr, and dials if there is none. If two callers dial at the same time, the later
+// connection is closed.
 func (r *rpc) client(ctx context.Context, addr string) (*client, error) {
 	r.mu.Lock()
 	cl := r.clients[addr]
@@ -212,7 +212,7 @@ func (r *rpc) serve(l net.Listener) {
 	}
 }
 
-// refuse notes what a peer was refused.
+// refuse records that a peer's connection or request was rejected.
 func (r *rpc) refuse(conn net.Conn, err error) {
 	at, parsed := netip.ParseAddrPort(conn.RemoteAddr().String())
 	if r.refusals == nil || parsed != nil {
@@ -222,13 +222,14 @@ func (r *rpc) refuse(conn net.Conn, err error) {
 	r.refusals.Note(at.Addr(), err.Error())
 }
 
-// start begins to serve; close ends everything and waits.
+// start serves l in the background, until close is called.
 func (r *rpc) start(l net.Listener) {
 	r.all.Add(1)
 	go r.serve(l)
 }
 
-// close takes nil if start was never called.
+// close closes the listener and all connections, and waits for their goroutines. The listener is nil if start was never
+// called.
 func (r *rpc) close(l net.Listener) {
 	if l != nil {
 		l.Close()
@@ -245,7 +246,7 @@ func (r *rpc) close(l net.Listener) {
 	r.all.Wait()
 }
 
-// admit checks who calls.
+// admit validates a hello frame and returns the caller's name.
 func (r *rpc) admit(conn net.Conn, b []byte) (string, error) {
 	var h hello
 	c := wire.Decoder(b)
@@ -257,7 +258,7 @@ func (r *rpc) admit(conn net.Conn, b []byte) (string, error) {
 		return "", fmt.Errorf("node %s of cluster %s generation %d: %w", h.node, h.cluster, h.generation, ErrWrongCluster)
 	}
 	if p, ok := conn.(interface{ Peer() string }); ok && p.Peer() != h.node {
-		return "", fmt.Errorf("certificate of %s, hello of %s", p.Peer(), h.node)
+		return "", fmt.Errorf("certificate is for %s, but the peer claims to be %s", p.Peer(), h.node)
 	}
 	return h.node, nil
 }

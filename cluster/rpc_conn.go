@@ -14,25 +14,24 @@ import (
 	"tandem/cluster/wire"
 )
 
-// The frames of an rpc connection: four bytes of length, then a message. The
-// first frame of the caller is its hello.
+// Each frame of an RPC connection is a four-byte length followed by a message. The caller's first frame is its hello.
 
-// message is a request or an answer.
+// message is an RPC request or response.
 type message struct {
 	id      uint64
-	kind    uint8 // kindRequest and so on
+	kind    uint8 // one of the kind constants, such as kindRequest
 	name    string
-	timeout time.Duration // of a request, as the caller sees it
+	timeout time.Duration // time left until the caller's deadline
 	body    []byte
 }
 
 const (
 	kindRequest uint8 = 1
 	kindAnswer  uint8 = 2
-	kindError   uint8 = 3 // body is the text
+	kindError   uint8 = 3 // the body is the error text
 
 	maxFrame  = MaxMessage + 1024
-	maxPrompt = 64 << 10 // a frame of at most so many bytes has its memory at once
+	maxPrompt = 64 << 10 // frames up to this size are allocated in one piece
 )
 
 func (m *message) code(c *wire.Codec) {
@@ -53,7 +52,8 @@ func readFrame(r *bufio.Reader) ([]byte, error) {
 	if n > maxFrame {
 		return nil, fmt.Errorf("frame of %d bytes, at most %d", n, maxFrame)
 	}
-	// Memory for more grows with what arrives, not with what is announced.
+	// Allocate at most maxPrompt bytes in advance, and the rest only as data arrives. A peer then cannot exhaust memory
+	// by announcing a large frame.
 	b := make([]byte, min(n, maxPrompt))
 	_, err := io.ReadFull(r, b)
 	if err == nil && n > maxPrompt {
@@ -67,7 +67,7 @@ func readFrame(r *bufio.Reader) ([]byte, error) {
 	return b, err
 }
 
-// frame encodes a message behind its length.
+// frame encodes a message with its length prefix.
 func frame(code func(*wire.Codec)) []byte {
 	c := wire.Encoder(make([]byte, 4, 256))
 	code(c)
@@ -76,14 +76,13 @@ func frame(code func(*wire.Codec)) []byte {
 	return b
 }
 
-// writer sends frames from one goroutine, so that nobody holds a lock while the
-// socket is full.
+// writer sends all frames from one goroutine, so that no caller holds a lock while the socket's buffer is full.
 type writer struct {
 	frames chan []byte
-	gone   chan struct{} // closed when nothing is sent any more
+	gone   chan struct{} // closed when the writer has stopped
 }
 
-// maxFrames is how many frames may wait for the socket before callers do.
+// maxFrames is how many frames may be queued for the socket before senders block.
 const maxFrames = 16
 
 func newWriter() *writer {
@@ -102,7 +101,7 @@ func (w *writer) send(ctx context.Context, b []byte) error {
 	}
 }
 
-// run writes until stop is closed or the connection fails.
+// run writes queued frames to the connection until the stop channel is closed or the connection fails.
 func (w *writer) run(conn net.Conn, stop <-chan struct{}) {
 	defer close(w.gone)
 	defer conn.Close() // wakes the reader
@@ -123,31 +122,30 @@ func (w *writer) run(conn net.Conn, stop <-chan struct{}) {
 }
 
 // errStale means that a connection had died before the request was sent.
-var errStale = errors.New("connection was closed before")
+var errStale = errors.New("connection is already closed")
 
 // client is the calling end of a connection.
 type client struct {
 	conn net.Conn
 	out  *writer
-	dead chan struct{} // closed when no answer will come any more
+	dead chan struct{} // closed when no more responses can arrive
 
-	patience time.Duration // with a silent connection on which calls time out
+	patience time.Duration // how long the connection may be silent while calls time out
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	next    uint64
-	waiting map[uint64]chan message // capacity 1; nil when dead
-	heard   time.Time               // when the last answer came, at first the dial
+	waiting map[uint64]chan message // each channel has capacity 1; nil after the connection has died
+	heard   time.Time               // when the last answer arrived, or else the time of the dial
 }
 
-// silentFor is how long a connection on which calls time out may have been
-// silent before it is given up. TCP sends again ever more rarely: a stream that
-// lived through a cut of a minute would stay silent for most of another one
-// after it, while a new connection works at once.
+// silentFor is how long a connection may deliver nothing before an RPC timeout closes it. TCP backs off its
+// retransmissions, so after a one-minute outage an old connection would stay silent for most of another minute. A new
+// connection works at once.
 const silentFor = 3 * pingEvery
 
 func newClient(conn net.Conn, self hello, patience time.Duration) *client {
 	c := &client{conn: conn, patience: patience, out: newWriter(), dead: make(chan struct{}), waiting: map[uint64]chan message{}, heard: time.Now()}
-	c.out.frames <- frame(self.code) // the first frame: nobody else has the client yet
+	c.out.frames <- frame(self.code) // this is the first frame, because no other goroutine has the client yet
 	return c
 }
 
@@ -223,14 +221,14 @@ func (c *client) call(ctx context.Context, name string, body []byte) ([]byte, er
 	}
 }
 
-// giveUpIfSilent closes the connection if a call timed out on it and nothing at
-// all has come for a while. Pings see to it that a live one is not silent.
+// giveUpIfSilent closes the connection if an RPC has timed out and nothing has arrived for the duration c.patience. A
+// healthy connection is never silent for that long, because it carries pings.
 func (c *client) giveUpIfSilent(err error) {
 	c.mu.Lock()
 	silent := time.Since(c.heard)
 	c.mu.Unlock()
 	if errors.Is(err, context.DeadlineExceeded) && silent >= c.patience {
-		c.conn.Close() // run sees it, the next call dials
+		c.conn.Close() // run notices the close, and the next call dials again
 	}
 }
 
@@ -274,13 +272,13 @@ func (r *rpc) serveConn(conn net.Conn) error {
 			if a.kind == kindError && string(a.body) == errStanding.Error() {
 				r.refuse(conn, fmt.Errorf("request %s of node %s: %w", m.name, from, errStanding))
 			}
-			_ = out.send(ctx, frame(a.code)) // the peer has gone
+			_ = out.send(ctx, frame(a.code)) // fails only if the peer has disconnected
 		})
 	}
 }
 
-// greet reads and checks the hello of a new connection. A caller that goes away
-// without a word is nobody's error.
+// greet reads and checks the hello of a new connection. If the caller disconnects without sending anything, the error
+// wraps io.EOF and is not logged.
 func (r *rpc) greet(conn net.Conn, in *bufio.Reader) (from string, err error) {
 	if err := conn.SetReadDeadline(time.Now().Add(helloTimeout)); err != nil {
 		return "", err
@@ -295,7 +293,7 @@ func (r *rpc) greet(conn net.Conn, in *bufio.Reader) (from string, err error) {
 	return from, conn.SetReadDeadline(time.Time{})
 }
 
-// dismiss tells a removed node why it is not heard, instead of what it asks for first.
+// dismiss responds to the first request of a removed node with ErrRemoved, so that the node learns why it is rejected.
 func dismiss(conn net.Conn, in *bufio.Reader, from string) error {
 	if err := conn.SetDeadline(time.Now().Add(helloTimeout)); err != nil {
 		return err
@@ -317,7 +315,7 @@ func dismiss(conn net.Conn, in *bufio.Reader, from string) error {
 	return fmt.Errorf("node %s was removed", from)
 }
 
-// answer runs the handler of a request, if its sender may make it.
+// answer runs the handler of a request, if the sender has the right to call it.
 func (r *rpc) answer(ctx context.Context, from string, m message) *message {
 	h, known := r.handlers[m.name]
 	err := errHandlerMissing

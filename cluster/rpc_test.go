@@ -20,7 +20,7 @@ import (
 // serverAddr is where the server of a pair listens.
 const serverAddr = "10.0.0.2:7946"
 
-// pair runs two rpc ends, a at 10.0.0.1 and b at serverAddr.
+// pair runs two RPC endpoints: a at 10.0.0.1, and b at serverAddr.
 func pair(t *testing.T, script func(t *testing.T, client, server *cluster.RPC)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
@@ -100,12 +100,12 @@ func TestCallAfterAConnectionBroke(t *testing.T) {
 				t.Error(err)
 			}
 			server.HangUp()
-			time.Sleep(time.Millisecond) // the break has been seen
+			time.Sleep(time.Millisecond) // let the endpoint notice the broken connection
 		}
 	})
 }
 
-// TestOtherClustersAreRefused also without TLS, as in a simulator.
+// TestOtherClustersAreRefused checks that peers of another cluster are rejected even without TLS, as in the simulator.
 func TestOtherClustersAreRefused(t *testing.T) {
 	pair(t, func(t *testing.T, c, _ *cluster.RPC) {
 		c.Pose("c", 2)
@@ -119,7 +119,7 @@ func TestOtherClustersAreRefused(t *testing.T) {
 	})
 }
 
-// TestHostileFrames: garbage ends the connection and nothing else.
+// TestHostileFrames checks that a malformed frame closes the connection and has no other effect.
 func TestHostileFrames(t *testing.T) {
 	pair(t, func(t *testing.T, c, _ *cluster.RPC) {
 		hi := cluster.HelloFrame("a", "c", 1)
@@ -150,10 +150,11 @@ func TestHostileFrames(t *testing.T) {
 	})
 }
 
-// TestStandingDecides: a certificate proves a name, the state says what that may ask for.
+// TestStandingDecides checks that the replicated state decides which RPCs a node may call. A certificate only proves
+// the node's name.
 func TestStandingDecides(t *testing.T) {
 	for standing, want := range map[cluster.Standing]string{
-		cluster.Full: "", cluster.Witness: "this node may not ask for that", cluster.NotJoined: "this node may not ask for that",
+		cluster.Full: "", cluster.Witness: "this node is not allowed to make this request", cluster.NotJoined: "this node is not allowed to make this request",
 		cluster.Removed: cluster.ErrRemoved.Error(),
 	} {
 		pair(t, func(t *testing.T, c, server *cluster.RPC) {

@@ -7,64 +7,71 @@ import (
 	"sync/atomic"
 	"time"
 
+	"tandem/cluster/pace"
+	"tandem/cluster/queue"
 	"tandem/cluster/wire"
 
 	"github.com/hashicorp/raft"
 )
 
 const (
-	// maxEntries bounds the entries in flight: with more, batches get small and
-	// cost goes up, with fewer the disks idle.
+	// maxEntries is the maximum number of log entries that the leader replicates at once. Commands that arrive in the
+	// meantime are batched into the next entry. With a higher limit, the batches would be smaller and each command
+	// would cost more. With a lower limit, the disks would sometimes be idle.
 	maxEntries = 2
-	// maxQueued bounds what waits at the leader. Nodes send at most two batches
-	// each, so this is room for 64 nodes.
+	// maxQueued is the maximum number of commands that wait at the leader. Each node sends at most two batches, so this
+	// is enough for 64 nodes.
 	maxQueued = 64 * maxBatches * maxEntryCommands
-	// tickEvery is how long log time may stand still while something has a
-	// deadline.
+	// tickEvery is the maximum interval between log entries while the state has a pending deadline. Empty entries
+	// (ticks) fill the gaps, so that log time advances.
 	tickEvery = 500 * time.Millisecond
+	// idleTickEvery is the maximum interval between log entries while the state has no pending deadline. An idle
+	// cluster writes entries so that, after a restart of all nodes, the age of the newest entry shows roughly how long
+	// the cluster was down (see maxLeap).
+	idleTickEvery = 5 * time.Minute
 )
 
-// sequencer is the leader's half of a proposal: it merges the batches of all
-// nodes into entries, stamps them with log time and hands them to raft. On a
-// node that does not lead it refuses everything.
+// sequencer runs on the leader. It merges the batches of all nodes into log entries, stamps the entries with log time
+// and passes them to Raft. On a node that is not the leader, it rejects all batches.
 type sequencer struct {
-	raft      *raft.Raft
-	raftEnd   raftEnd
-	clock     *logClock
-	median    func() time.Time      // of the members' wall clocks
-	survey    func(context.Context) // asks the members for their clocks
-	wantsTick func() bool
-	hint      func(origins []string, entry committed)
-	wake      chan struct{}
+	raft       *raft.Raft
+	raftEnd    raftEnd
+	clock      *logClock
+	median     func() time.Time      // returns the median of the members' wall clocks
+	startClock func()                // starts log time when this node becomes the leader
+	survey     func(context.Context) // asks the members for their clocks
+	wantsTick  func() bool
+	hint       func(origins []string, entry committed, next time.Duration)
+	wake       chan struct{}
 
-	mu      sync.Mutex // guards what follows; never held across raft
-	queue   priorityQueue[pending]
+	mu      sync.Mutex // guards the fields below; never held during a call to Raft
+	queue   queue.Queue[pending]
 	leading bool
-	ready   bool   // the opening entry of the term has been applied
-	term    uint64 // in which this node leads
+	ready   bool   // the first entry of the term has been applied
+	term    uint64 // the term in which this node leads
 	flying  int
-	pace    pacer
-	last    time.Time // of the newest entry
+	pace    pace.Meter
+	last    time.Time // when the newest entry was proposed
 
 	entries, commands atomic.Uint64
 }
 
-// pending is one command that waits for its entry.
+// pending is a command that is waiting to be put into a log entry.
 type pending struct {
 	request
 	batch *batch
-	place int // in batch.out
+	place int // index in batch.out
 }
 
-// batch is what a node sent; done is called when the last answer is in.
+// batch collects the outcomes of one node's request. It calls done when the last outcome is known.
 type batch struct {
-	mu   sync.Mutex // guards what follows
+	mu   sync.Mutex // guards the fields below
 	out  []outcome
 	open int
 	done func([]outcome)
 }
 
-// answer fills in one outcome.
+// answer records the outcome of one command.
 func (b *batch) answer(place int, o outcome) {
 	b.mu.Lock()
 	b.out[place] = o
@@ -76,7 +83,7 @@ func (b *batch) answer(place int, o outcome) {
 	}
 }
 
-// add queues a batch. ErrNoLeader: this node does not lead, nothing was queued.
+// add queues a batch. If this node is not the leader, it queues nothing and returns ErrNoLeader.
 func (s *sequencer) add(reqs []request, done func([]outcome)) error {
 	b := &batch{out: make([]outcome, len(reqs)), open: len(reqs), done: done}
 	now := time.Now()
@@ -85,14 +92,17 @@ func (s *sequencer) add(reqs []request, done func([]outcome)) error {
 	if !s.leading {
 		return ErrNoLeader
 	}
-	if s.queue.len()+len(reqs) > maxQueued {
+	if s.queue.Len()+len(reqs) > maxQueued {
 		return ErrBusy
 	}
+	first := s.queue.Len() == 0
 	for i, r := range reqs {
-		s.queue.push(item[pending]{value: pending{r, b, i}, class: r.class, flow: r.flow, size: len(r.envelope), since: now})
+		s.queue.Push(queue.Item[pending]{Value: pending{r, b, i}, Class: r.class, Flow: r.flow, Size: len(r.envelope), Since: now})
 	}
-	s.pace.arrived(len(reqs), now)
-	s.poke()
+	s.pace.Arrived(len(reqs), now)
+	if first || s.queue.Full() { // otherwise the loop already knows when to propose the next entry
+		s.poke()
+	}
 	return nil
 }
 
@@ -103,7 +113,7 @@ func (s *sequencer) poke() {
 	}
 }
 
-// run leads when raft says so, until ctx ends.
+// run proposes entries whenever this node is the leader, until ctx ends.
 func (s *sequencer) run(ctx context.Context) {
 	var flights sync.WaitGroup
 	timer := time.NewTimer(time.Hour)
@@ -130,19 +140,19 @@ func (s *sequencer) run(ctx context.Context) {
 	flights.Wait()
 }
 
-// resign refuses what waits; the nodes send it to the next leader.
+// resign rejects all waiting commands, so that their nodes send them to the next leader.
 func (s *sequencer) resign() {
 	s.mu.Lock()
 	s.leading, s.ready = false, false
-	left := s.queue.removeIf(func(pending) bool { return true })
+	left := s.queue.RemoveIf(func(pending) bool { return true })
 	s.mu.Unlock()
 	for _, it := range left {
-		it.value.batch.answer(it.value.place, outcome{retry: true})
+		it.Value.batch.answer(it.Value.place, outcome{retry: true})
 	}
 }
 
-// open begins a term. Raft takes nothing while leadership is being given away, and does
-// not tell when that was in vain.
+// open prepares the sequencer for a new Raft term. Raft accepts no entries during a leadership transfer, and gives no
+// signal if the transfer fails, so open retries.
 func (s *sequencer) open(ctx context.Context) {
 	term := s.raft.CurrentTerm()
 	for errors.Is(s.begin(ctx, term), raft.ErrLeadershipTransferInProgress) && ctx.Err() == nil {
@@ -153,20 +163,19 @@ func (s *sequencer) open(ctx context.Context) {
 	}
 }
 
-// begin applies everything of earlier terms first, so that log time goes on from the
-// newest entry; then an entry without commands gives the term its first log time and
-// makes reads and proposals possible.
+// begin first waits until all entries of earlier terms are applied, so that log time continues from the newest entry.
+// It then commits an empty entry, which gives the term its first log time and enables reads and proposals.
 func (s *sequencer) begin(ctx context.Context, term uint64) error {
 	if err := s.raftEnd.await(s.raft.Barrier(0)); err != nil || ctx.Err() != nil {
-		return err // not the leader any more; raft tells when we are again
+		return err // no longer the leader; Raft signals when this node leads again
 	}
 	if _, live := s.clock.now(); !live {
 		s.survey(ctx)
 	}
-	s.clock.start(s.median())
+	s.startClock()
 	at := s.clock.stamp(s.median())
 	if s.raft.CurrentTerm() != term {
-		return nil // which another call begins
+		return nil // another call of begin handles the newer term
 	}
 	s.mu.Lock()
 	s.leading, s.term, s.last = true, term, time.Now()
@@ -179,56 +188,56 @@ func (s *sequencer) begin(ctx context.Context, term uint64) error {
 	s.mu.Lock()
 	s.ready = s.leading && s.term == term
 	s.mu.Unlock()
-	s.hint(nil, committed{term, f.Index()})
+	s.hint(nil, committed{term, f.Index()}, 0)
 	s.poke()
 	return nil
 }
 
-// leads says whether this node leads, has an entry of its term applied, and in
-// which term.
+// leads returns the Raft term in which this node is the leader. The boolean is true once a log entry of that term has
+// been applied.
 func (s *sequencer) leads() (term uint64, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.term, s.ready
 }
 
-// nextEntry takes the commands of the next entry (none: a tick), or says how
-// long to wait.
-func (s *sequencer) nextEntry(now time.Time) (entry []item[pending], wait time.Duration) {
+// nextEntry takes the commands for the next log entry from the queue. An empty, non-nil slice asks for an entry without
+// commands, which only advances log time. A nil slice means that no entry is due, and the caller should wait for the
+// returned duration.
+func (s *sequencer) nextEntry(now time.Time) (entry []queue.Item[pending], wait time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.ready || s.flying >= maxEntries {
 		return nil, time.Hour
 	}
-	n := s.queue.len()
+	n := s.queue.Len()
 	if n == 0 {
 		idle := tickEvery - now.Sub(s.last)
 		if idle > 0 {
 			return nil, idle
 		}
+		if !s.wantsTick() && now.Sub(s.last) < idleTickEvery {
+			return nil, pace.Until(tickEvery)
+		}
 		s.last = now
-		if !s.wantsTick() {
-			return nil, tickEvery
-		}
 		s.flying++
-		return []item[pending]{}, 0
+		return []queue.Item[pending]{}, 0
 	}
-	if n < maxEntryCommands {
-		if linger := s.pace.linger(now); linger > 0 {
-			return nil, linger
-		}
+	if linger := s.pace.NextEntry(now); linger > 0 && !s.queue.Full() {
+		return nil, linger
 	}
-	s.pace.left(now)
+	s.pace.Left(now)
 	s.flying++
 	s.last = now
-	return s.queue.take(maxEntryCommands), 0
+	return s.queue.Take(maxEntryCommands), 0
 }
 
-// propose appends one entry and answers its commands when it is applied.
-func (s *sequencer) propose(flights *sync.WaitGroup, entry []item[pending]) {
+// propose appends a batch of commands to the Raft log as one entry. When the entry has been applied, it returns each
+// command's result to the sender.
+func (s *sequencer) propose(flights *sync.WaitGroup, entry []queue.Item[pending]) {
 	envelopes := make([][]byte, len(entry))
 	for i, it := range entry {
-		envelopes[i] = it.value.envelope
+		envelopes[i] = it.Value.envelope
 	}
 	term, _ := s.leads()
 	f := s.raft.Apply(wire.AppendEntry(nil, s.clock.stamp(s.median()), envelopes), 0)
@@ -236,22 +245,25 @@ func (s *sequencer) propose(flights *sync.WaitGroup, entry []item[pending]) {
 	s.commands.Add(uint64(len(entry)))
 	flights.Go(func() {
 		out, err := s.answerOf(f, len(entry))
-		if err == nil {
-			s.hint(origins(entry), committed{term, f.Index()})
-		}
 		s.mu.Lock()
+		if s.flying == maxEntries {
+			s.poke()
+		}
 		s.flying--
+		next := s.pace.NextEntry(time.Now())
 		s.mu.Unlock()
-		s.poke()
+		if err == nil {
+			s.hint(origins(entry), committed{term, f.Index()}, next)
+		}
 		for i, it := range entry {
-			it.value.batch.answer(it.value.place, out[i])
+			it.Value.batch.answer(it.Value.place, out[i])
 		}
 	})
 }
 
-// answerOf waits for an entry and returns an outcome for each of its n commands.
-// Whatever goes wrong, the commands are to be sent again: whether the entry was
-// committed is for the state machine to find out by their numbers.
+// answerOf waits until a log entry is applied and returns the outcome of each of its n commands. After any error, it
+// marks all of them for retry. A retry is safe even if the entry was committed, because the state machine detects
+// duplicates by their sequence numbers.
 func (s *sequencer) answerOf(f raft.ApplyFuture, n int) ([]outcome, error) {
 	out := make([]outcome, n)
 	err := s.raftEnd.await(f)
@@ -278,16 +290,16 @@ func (s *sequencer) answerOf(f raft.ApplyFuture, n int) ([]outcome, error) {
 	return out, err
 }
 
-// origins names the nodes whose commands are in an entry.
-func origins(entry []item[pending]) []string {
+// origins returns the names of the nodes whose commands are in an entry.
+func origins(entry []queue.Item[pending]) []string {
 	var out []string
 	for _, it := range entry {
 		known := false
 		for _, o := range out {
-			known = known || o == it.value.origin
+			known = known || o == it.Value.origin
 		}
 		if !known {
-			out = append(out, it.value.origin)
+			out = append(out, it.Value.origin)
 		}
 	}
 	return out

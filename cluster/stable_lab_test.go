@@ -35,8 +35,8 @@ func (b *brittle) SetUint64(key []byte, value uint64) error {
 	return b.StableStore.SetUint64(key, value)
 }
 
-// TestVoteThatCannotBeStored ends the process with the reason, not raft's
-// panic, and elects nobody.
+// TestVoteThatCannotBeStored checks that a failure to store a vote ends the process with a clear error rather than a
+// Raft panic, and that the vote elects no leader.
 func TestVoteThatCannotBeStored(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := emptyLab(t)
@@ -68,7 +68,7 @@ func TestVoteThatCannotBeStored(t *testing.T) {
 	})
 }
 
-// TestResultThatIsTooLarge fails its own command and none that travels with it.
+// TestResultThatIsTooLarge checks that an oversized result fails only its own command, not the rest of the batch.
 func TestResultThatIsTooLarge(t *testing.T) {
 	bubble(t, 3, func(t *testing.T, l *lab) {
 		for _, n := range []*labNode{l.leader(), l.follower()} {

@@ -10,50 +10,51 @@ import (
 	"time"
 )
 
-// Standing is what a node is to the cluster, as the replicated state has it. A
-// certificate only proves a name.
+// Standing is a node's level of rights in the cluster. It comes from the replicated state, because a certificate proves
+// only the node's name.
 type Standing uint8
 
-// The standings, least first: a node may do what the ones before it may.
+// The levels of rights that a node can have in the cluster, lowest first. Each level includes the rights of the lower
+// levels.
 const (
-	Removed   Standing = iota // it was taken out, and may not come back by itself
-	NotJoined                 // it has not joined yet: it may ask to
-	Witness                   // it votes and stores
+	Removed   Standing = iota // removed; cannot return unless an operator admits it
+	NotJoined                 // has not joined yet, and may only ask to join
+	Witness                   // votes and stores the log
 	Full
 )
 
-// ErrRemoved is what a removed node hears, whatever it asks for.
+// ErrRemoved is returned for every request from a node that has been removed from the cluster.
 var ErrRemoved = errors.New("this node was removed from the cluster")
 
-// errStanding refuses a request that its sender may not make.
-var errStanding = errors.New("this node may not ask for that")
+// errStanding is returned to a node that is not allowed to make the request that it sent.
+var errStanding = errors.New("this node is not allowed to make this request")
 
 const (
-	// maxRemovedConns bounds the connections of a removed node, which would otherwise take
-	// the places of members while they wait for their refusal.
+	// maxRemovedConns limits the connections from a removed node. Such connections are accepted only to report the
+	// removal, and must not use up the connection slots that the members need.
 	maxRemovedConns = 4
-	// findTimeout bounds the handshake that checks a node's address.
+	// findTimeout is the timeout of the handshake that checks a node's address.
 	findTimeout = 2 * time.Second
 )
 
-// door is a Network that removed nodes do not pass, in either direction.
+// door wraps a Network and blocks connections from and to nodes that were removed from the cluster.
 type door struct {
 	Network
 	standing func(node string) Standing
 	log      *slog.Logger
 
-	mu     sync.Mutex // guards what follows
+	mu     sync.Mutex // guards the fields below
 	guests map[*guest]bool
 }
 
-// guest is an accepted connection whose other end is known.
+// guest is an accepted connection from an authenticated node.
 type guest struct {
 	net.Conn
 	peer string
 	door *door
 }
 
-// Peer is the certified name of the node at the other end.
+// Peer returns the node name in the peer's certificate.
 func (g *guest) Peer() string { return g.peer }
 
 func (g *guest) Close() error {
@@ -63,7 +64,7 @@ func (g *guest) Close() error {
 	return g.Conn.Close()
 }
 
-// peerOf returns the certified name at the other end of a connection, if it has one.
+// peerOf returns the node name in the certificate of a connection's peer, if there is a certificate.
 func peerOf(conn net.Conn) (name string, ok bool) {
 	p, ok := conn.(interface{ Peer() string })
 	if !ok {
@@ -72,7 +73,7 @@ func peerOf(conn net.Conn) (name string, ok bool) {
 	return p.Peer(), true
 }
 
-// Dial implements Network. Gossip may have sent us to an address where a removed node is.
+// Dial implements Network. It checks the peer, because gossip may have given us the address of a removed node.
 func (d *door) Dial(ctx context.Context, addr string, proto Proto) (net.Conn, error) {
 	conn, err := d.Network.Dial(ctx, addr, proto)
 	if err != nil {
@@ -85,7 +86,7 @@ func (d *door) Dial(ctx context.Context, addr string, proto Proto) (net.Conn, er
 	return conn, nil
 }
 
-// finds reports whether a node shows its certificate at an address.
+// finds reports whether the node at an address presents the certificate of the given node.
 func (d *door) finds(node, addr string) bool {
 	ctx, cancel := context.WithTimeout(context.Background(), findTimeout)
 	defer cancel()
@@ -98,7 +99,7 @@ func (d *door) finds(node, addr string) bool {
 	return !certified || peer == node
 }
 
-// connsOf counts the accepted connections of a node.
+// connsOf returns the number of connections that this node has accepted from the given node.
 func (d *door) connsOf(node string) (n int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -125,7 +126,8 @@ type doorListener struct {
 	proto Proto
 }
 
-// Accept lets removed nodes in for rpc alone, which tells them why they are refused.
+// Accept returns the next connection. A node that was removed from the cluster may open only RPC connections, over
+// which it learns that it was removed.
 func (l *doorListener) Accept() (net.Conn, error) {
 	for {
 		conn, err := l.Listener.Accept()
@@ -148,7 +150,7 @@ func (l *doorListener) Accept() (net.Conn, error) {
 	}
 }
 
-// Expel ends the connections of nodes that have been removed since they came in.
+// Expel closes the accepted connections of nodes that have since been removed.
 func (c *Cluster) Expel() {
 	var out []*guest
 	c.door.mu.Lock()

@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Status is what a node knows of the cluster.
+// Status is one node's view of the cluster.
 type Status struct {
 	ID          string
 	ClusterID   string
@@ -24,50 +24,52 @@ type Status struct {
 	Members     []Member
 	Peers       []Peer
 	DiskStalled time.Duration
-	DiskFull    bool       // a write waits for room
+	DiskFull    bool       // a write is waiting for disk space
 	Elections   []Election // since this process started, newest first; must not be changed
 	// BadSnapshot wraps [ErrBadSnapshot] if the latest snapshot was discarded. It is nil after a good snapshot.
 	BadSnapshot error
 }
 
-// Member is a node as gossip sees it.
+// Member is the status of a node as reported by the gossip protocol.
 type Member struct {
 	ID    string
 	Addr  string
 	Alive bool
-	Since time.Time // of the last change
+	Since time.Time // when Alive last changed
 }
 
-// Peer is a node of raft's configuration, as pings from this node see it.
+// Peer describes a node in Raft's configuration, based on this node's pings.
 type Peer struct {
 	ID          string
 	Addr        string
 	Voter       bool
 	Leader      bool
-	LastContact time.Duration // negative: never
+	LastContact time.Duration // negative if there was never any contact
 	Commit      uint64
 	Applied     uint64
 	LastLog     uint64
 	Snapshot    uint64
-	Lag         uint64        // entries behind the commit index, as far as this node knows it
-	WallOffset  time.Duration // its wall clock minus ours
+	Lag         uint64        // committed entries that the peer lacks, as far as this node knows
+	WallOffset  time.Duration // the peer's wall clock minus ours
 	DiskStalled time.Duration
 	Witness     bool
 	Build       string
-	// Healthy: it is alive, answers, keeps up and its disk works, all of it since
-	// Since. A node that has been healthy for a while is caught up.
+	// Healthy is true if the peer is alive, answers pings, keeps up with the log and has a working disk. Since is when
+	// the peer became healthy. A node that has been healthy for a while has caught up.
 	Healthy bool
 	Since   time.Time
+	// Unwatched is true if neither this node nor the peer votes. They exchange no pings, so only ID and Addr are known.
+	Unwatched bool
 }
 
-// Status returns the node's view.
+// Status returns this node's view of the cluster.
 func (c *Cluster) Status() Status {
 	info, _ := c.leader.get()
 	s := Status{
 		ID: c.cfg.ID, ClusterID: c.cfg.ClusterID, Generation: c.cfg.Generation, Incarnation: c.Incarnation(),
 		State: c.raft.State().String(), Leader: info.id, Term: c.raft.CurrentTerm(),
 		Commit: c.raft.CommitIndex(), Applied: c.replica.index(), LastLog: c.raft.LastIndex(),
-		Snapshot: c.snapshotIndex(), DiskStalled: c.disk.stalled(), DiskFull: c.disk.full.Load(), Elections: c.leader.elections(),
+		Snapshot: c.snapshots.index(), DiskStalled: c.disk.stalled(), DiskFull: c.disk.full.Load(), Elections: c.leader.elections(),
 		BadSnapshot: c.snapshots.err(),
 	}
 	for _, m := range c.gossip.all() {
@@ -75,11 +77,16 @@ func (c *Cluster) Status() Status {
 	}
 	commit := s.Commit
 	if rep, ok := c.reports.get(info.id); ok {
-		commit = max(commit, rep.Commit) // a follower that lags does not know it from its own
+		commit = max(commit, rep.Commit) // a lagging follower's own commit index is too low
 	}
+	unwatched := c.unwatched()
 	for _, srv := range c.servers() {
 		p := Peer{ID: string(srv.ID), Addr: string(srv.Address), Voter: srv.Suffrage == raft.Voter,
 			Leader: string(srv.ID) == info.id, LastContact: -1}
+		if p.Unwatched = unwatched[p.ID]; p.Unwatched {
+			s.Peers = append(s.Peers, p)
+			continue
+		}
 		if rep, ok := c.reports.get(p.ID); ok {
 			p.Witness, p.Build = rep.Witness, rep.Build
 			p.LastContact, p.WallOffset, p.DiskStalled = time.Since(rep.at), rep.offset, rep.Stalled
@@ -98,25 +105,25 @@ func (c *Cluster) Status() Status {
 	return s
 }
 
-// EventKind says what an Event is about.
+// EventKind is the type of an Event.
 type EventKind string
 
-// The events.
+// The kinds of events.
 const (
 	EventLeader     EventKind = "leader"     // leadership changed, Node is the leader or empty
-	EventJoined     EventKind = "joined"     // gossip sees Node
-	EventLeft       EventKind = "left"       // gossip lost Node
+	EventJoined     EventKind = "joined"     // gossip reports Node as alive
+	EventLeft       EventKind = "left"       // gossip reports Node as gone
 	EventHash       EventKind = "hash"       // alarm: Node's state differs from ours
-	EventClock      EventKind = "clock"      // alarm: our wall clock is off the median
+	EventClock      EventKind = "clock"      // alarm: our wall clock is too far from the members' median
 	EventDisk       EventKind = "disk"       // alarm: a write to the log hangs
-	EventMembership EventKind = "membership" // Node was added, promoted or removed
-	EventLease      EventKind = "lease"      // this node holds its lease from now on
-	EventLeaseLost  EventKind = "lease lost" // this node must fall silent
-	EventFenced     EventKind = "fenced"     // a member will never answer this incarnation of the node again: renew it
+	EventMembership EventKind = "membership" // Node was added, promoted, demoted or removed
+	EventLease      EventKind = "lease"      // this node has gained its lease
+	EventLeaseLost  EventKind = "lease lost" // this node must stop sending
+	EventFenced     EventKind = "fenced"     // a member has fenced this incarnation; the node must call Renew
 	EventDiverged   EventKind = "diverged"   // alarm: the others agree that this node's state is wrong: drain, then Reinstall
 )
 
-// Event is something an operator wants to know.
+// Event is an alarm or a change in the cluster that is of interest to operators.
 type Event struct {
 	Kind EventKind
 	Node string
@@ -126,18 +133,19 @@ type Event struct {
 // Counters are totals since the start of the process.
 type Counters struct {
 	Proposed, Committed, Busy, TimedOut, Retries uint64
-	Entries, EntryCommands                       uint64 // proposed by this node as leader
-	Unauthorized                                 uint64 // refused at the cluster port
-	Elections, HashAlarms, ClockAlarms, Mutes    uint64
-	RPCServed, RPCFailed                         uint64
-	BadSnapshots                                 uint64 // discarded because they could not be restored
-	LeaseLost                                    uint64 // times that this node's lease ran out
-	PingsSent, PingsAnswered, PingsRefused       uint64 // sent by this node; answered or refused by it
-	FencingVotesGiven, FencingVotesRefused       uint64 // by this node
-	ExitsHeard, DeathsProposed, Campaigns        uint64
+	// Entries counts the log entries that this node proposed as the leader, and EntryCommands counts their commands.
+	Entries, EntryCommands                    uint64
+	Unauthorized                              uint64 // unauthorized traffic rejected at the cluster port
+	Elections, HashAlarms, ClockAlarms, Mutes uint64
+	RPCServed, RPCFailed                      uint64
+	BadSnapshots                              uint64 // snapshots discarded because they could not be restored
+	LeaseLost                                 uint64 // times that this node's lease ran out
+	PingsSent, PingsAnswered, PingsRefused    uint64 // pings that this node sent, answered and refused
+	FencingVotesGiven, FencingVotesRefused    uint64 // fencing votes that this node cast and refused
+	ExitsHeard, DeathsProposed, Campaigns     uint64
 }
 
-// Counters returns the totals.
+// Counters returns this node's counts of proposals, elections, lease pings and other cluster events.
 func (c *Cluster) Counters() Counters {
 	p, l, fd := c.proposer, c.lease, c.detector
 	return Counters{

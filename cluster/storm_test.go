@@ -8,9 +8,8 @@ import (
 	"time"
 )
 
-// TestStorm kills, cuts off and stalls nodes at random under load: nothing that
-// was acknowledged is lost or doubled, log time never goes back, no command is
-// applied after its deadline. Package chaos/sim does more of it.
+// TestStorm kills, isolates and stalls random nodes under load. No acknowledged command may be lost or duplicated, log
+// time must never go back, and no command may be applied after its deadline. Package chaos/sim has more such tests.
 func TestStorm(t *testing.T) {
 	long := 60 * time.Second
 	if testing.Short() {
@@ -46,7 +45,7 @@ func TestStorm(t *testing.T) {
 	}
 }
 
-// harm does something to a node for a while.
+// harm injects a temporary fault into a node.
 func (l *lab) harm(n *labNode, rng *rand.Rand) {
 	pause := func(most int) { time.Sleep(time.Duration(rng.IntN(most)) * time.Millisecond) }
 	switch rng.IntN(3) {

@@ -15,21 +15,45 @@ var ErrBadSnapshot = errors.New("the new snapshot cannot be restored")
 // ErrCorrupt is the error that a store wraps when its data on the disk is damaged.
 var ErrCorrupt = errors.New("checksum mismatch")
 
-// draft is a snapshot sink whose content can be read before Close makes it a snapshot. The sinks of [Config.Snapshots]
-// must implement it.
+// draft is a snapshot that is still being written, and whose content can be read back before Close completes it. Every
+// sink that [Config.Snapshots] creates must implement this interface.
 type draft interface {
 	raft.SnapshotSink
-	// ReadBack opens everything that was written, as it is stored.
+	// ReadBack returns a reader for the data written so far, in its stored form.
 	ReadBack() (io.ReadCloser, error)
 }
 
-// verifier is a snapshot store that accepts only snapshots that the machine can restore. It checks the node's own
-// snapshots and those that a leader sends. When Close of a sink fails, raft keeps its older snapshots and its log.
+// verifier is a snapshot store that accepts only snapshots that the state machine can restore. It checks both the
+// node's own snapshots and snapshots sent by the leader. It rejects a bad snapshot by returning an error from the
+// snapshot's Close method. Raft then keeps its older snapshots and its log.
 type verifier struct {
 	raft.SnapshotStore
 	machine  Machine
 	failures atomic.Uint64
 	last     atomic.Pointer[error] // the result of the latest verification
+	changes  atomic.Uint64         // counts the events that may have changed the list of snapshots
+	listed   atomic.Pointer[listing]
+}
+
+// listing caches the log index of the newest snapshot, together with the value of verifier.changes at the time of
+// caching. The cache is stale once that counter has changed.
+type listing struct{ changes, index uint64 }
+
+// index returns the index of the newest snapshot, or 0. It reads the disk only after a change.
+func (v *verifier) index() uint64 {
+	now := listing{changes: v.changes.Load()}
+	if l := v.listed.Load(); l != nil && l.changes == now.changes {
+		return l.index
+	}
+	list, err := v.List()
+	if err != nil {
+		return 0
+	}
+	if len(list) > 0 {
+		now.index = list[0].Index
+	}
+	v.listed.Store(&now)
+	return now.index
 }
 
 // Create implements raft.SnapshotStore.
@@ -46,11 +70,12 @@ func (v *verifier) Create(version raft.SnapshotVersion, index, term uint64,
 	return &verifiedSink{draft: d, store: v}, nil
 }
 
-// Open implements raft.SnapshotStore. A snapshot that was damaged on the disk after its verification counts as a failed
-// verification, until the next good snapshot replaces it.
+// Open implements raft.SnapshotStore. If the snapshot was damaged on the disk after it was verified, Open records the
+// error as a failed verification. The error is reported until the next good snapshot is written.
 func (v *verifier) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	meta, in, err := v.SnapshotStore.Open(id)
 	if errors.Is(err, ErrCorrupt) {
+		v.changes.Add(1)
 		v.failures.Add(1)
 		v.last.Store(new(fmt.Errorf("%w: %w", ErrBadSnapshot, err)))
 	}
@@ -65,11 +90,11 @@ func (v *verifier) err() error {
 	return nil
 }
 
-// verifiedSink is a sink of a verifier.
+// verifiedSink is a snapshot sink that verifies the snapshot when it is closed.
 type verifiedSink struct {
 	draft
 	store  *verifier
-	source *snapshot // what was written to the sink; nil if the snapshot comes from another node
+	source *snapshot // the snapshot that was written to the sink; nil if it comes from another node
 }
 
 // Close verifies the snapshot. It keeps a good snapshot and discards a bad one.
@@ -87,6 +112,7 @@ func (s *verifiedSink) Close() error {
 	if err != nil {
 		return errors.Join(err, s.Cancel())
 	}
+	defer s.store.changes.Add(1)
 	return s.draft.Close()
 }
 

@@ -34,7 +34,7 @@ func (n *labNode) stored(t *testing.T) (all []string) {
 	return append(all, fmt.Sprint("log from ", first))
 }
 
-// compacting starts three nodes that keep almost no log behind a snapshot.
+// compacting starts three nodes that keep almost no log entries after taking a snapshot.
 func compacting(t *testing.T) *lab {
 	l := emptyLab(t)
 	for range 3 {

@@ -5,21 +5,23 @@ import (
 	"slices"
 	"sync"
 
+	"tandem/cluster/voting"
 	"tandem/cluster/wire"
 )
 
-// FencingVote says that an incarnation of a member will never again answer the pings of
-// another incarnation. It is worth nothing once the giver has begun a new incarnation.
+// FencingVote is a vote to declare an unresponsive node dead. The voter promises never again to answer pings from that
+// node's current run (incarnation). The fields identify the voter. The vote becomes void when the voter itself begins a
+// new incarnation.
 type FencingVote struct {
 	Node        string
 	Incarnation uint64
 }
 
-// gather asks all others whether they hear the silent member, and only if enough
-// do not, for their fencing votes. A fencing vote cannot be taken back, and the member would
-// have to begin a new incarnation for one that was given in vain.
-func (fd *detector) gather(ctx context.Context, who incarnationID, m membership) ([]FencingVote, bool) {
-	need := m.votesNeeded()
+// gather collects fencing votes, which declare an unresponsive member dead. It first polls the voters without
+// committing them, and requests real votes only if enough voters agree. A real vote cannot be withdrawn, and even one
+// forces the suspected member to rejoin the cluster as a new incarnation.
+func (fd *detector) gather(ctx context.Context, who voting.Process, m voting.Roster) ([]FencingVote, bool) {
+	need := m.VotesNeeded()
 	if len(fd.askAll(ctx, who, m, false)) < need {
 		return nil, false
 	}
@@ -27,18 +29,18 @@ func (fd *detector) gather(ctx context.Context, who incarnationID, m membership)
 	return votes, len(votes) >= need
 }
 
-// askAll asks every other member, and this node itself, for a fencing vote, or whether
-// it would give one.
-func (fd *detector) askAll(ctx context.Context, who incarnationID, m membership, bind bool) []FencingVote {
+// askAll asks all voters that are up, including this node, for a fencing vote against the given incarnation. If bind
+// is false, it only asks whether they would vote.
+func (fd *detector) askAll(ctx context.Context, who voting.Process, m voting.Roster, bind bool) []FencingVote {
 	ctx, cancel := context.WithTimeout(ctx, voteTimeout)
 	defer cancel()
-	ask := voteRequest{Node: who.node, Incarnation: who.incarnation, Bind: bind}
-	answers := make([]FencingVote, len(m.set))
+	ask := voteRequest{Node: who.Node, Incarnation: who.Incarnation, Bind: bind}
+	answers := make([]FencingVote, len(m.Members))
 	var all sync.WaitGroup
-	for i, p := range m.set {
+	for i, p := range m.Members {
 		addr, known := fd.c.addrOf(p.ID)
 		switch {
-		case p.ID == who.node || !p.Up:
+		case p.ID == who.Node || !p.Up || !m.Votes(p.ID):
 		case p.ID == fd.c.cfg.ID:
 			all.Go(func() { answers[i] = fd.castVote(ask) })
 		case known:
@@ -55,17 +57,17 @@ func (fd *detector) askAll(ctx context.Context, who incarnationID, m membership,
 	return slices.DeleteFunc(answers, func(p FencingVote) bool { return p.Node == "" })
 }
 
-// castVote is this node's own answer to a request; the zero value is no.
+// castVote returns this node's answer to a vote request. The zero value means no.
 func (fd *detector) castVote(p voteRequest) FencingVote {
-	who := incarnationID{p.Node, p.Incarnation}
+	who := voting.Process{Node: p.Node, Incarnation: p.Incarnation}
 	now := fd.c.cfg.Boot()
 	fd.lease.mu.Lock()
-	known := fd.lease.pingLog.gone[who]
-	yes := fd.lease.pingLog.mayVote(now, who)
+	known := fd.lease.pingLog.Gone(who)
+	yes := fd.lease.pingLog.MayVote(now, who)
 	if p.Bind {
-		yes = fd.lease.pingLog.vote(now, who)
+		yes = fd.lease.pingLog.Vote(now, who)
 	}
-	own := FencingVote{Node: fd.lease.pingLog.self.node, Incarnation: fd.lease.pingLog.self.incarnation}
+	own := FencingVote{Node: fd.lease.pingLog.Self().Node, Incarnation: fd.lease.pingLog.Self().Incarnation}
 	fd.lease.mu.Unlock()
 	if !yes {
 		fd.ungiven.Add(1)
@@ -77,7 +79,7 @@ func (fd *detector) castVote(p voteRequest) FencingVote {
 	return own
 }
 
-// serveVote answers another member's request.
+// serveVote handles another member's request for a fencing vote.
 func (fd *detector) serveVote(_ context.Context, _ string, b []byte) ([]byte, error) {
 	var p voteRequest
 	if err := decoded(b, p.code); err != nil {
@@ -88,7 +90,8 @@ func (fd *detector) serveVote(_ context.Context, _ string, b []byte) ([]byte, er
 	return encoded(a.code), nil
 }
 
-// voteRequest asks for a fencing vote against an incarnation, or whether one would be given.
+// voteRequest asks a member to vote that one incarnation of a node is dead (a fencing vote). If Bind is false, the
+// member only says how it would vote.
 type voteRequest struct {
 	Node        string
 	Incarnation uint64
@@ -101,7 +104,7 @@ func (p *voteRequest) code(c *wire.Codec) {
 	c.Bool(&p.Bind)
 }
 
-// voted is the answer, and in which incarnation it is given.
+// voted is the response to a voteRequest. Incarnation is the voter's own incarnation.
 type voted struct {
 	Given       bool
 	Incarnation uint64

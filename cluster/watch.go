@@ -9,15 +9,15 @@ import (
 )
 
 const (
-	// maxClockOffset is how far this node's wall clock may be off the median
-	// before it warns and hands leadership over.
+	// maxClockOffset is how far this node's wall clock may differ from the members' median. Beyond this limit, the node
+	// raises an alarm and transfers the leadership.
 	maxClockOffset = 2 * time.Second
-	// transferTimeout bounds the wait for a transfer of leadership.
+	// transferTimeout is the timeout for a transfer of the leadership.
 	transferTimeout = 2 * time.Second
 )
 
-// watchClock warns once each time the wall clock leaves the median, and does not
-// lead with a wrong clock if others have a right one.
+// watchClock raises an alarm each time that the wall clock moves too far from the members' median. If this node is the
+// leader, it also transfers the leadership.
 func (c *Cluster) watchClock() {
 	off := c.cfg.Wall().Sub(c.median())
 	wrong := off.Abs() > maxClockOffset
@@ -25,19 +25,18 @@ func (c *Cluster) watchClock() {
 		return
 	}
 	c.clockAlarms.Add(1)
-	c.log.Error("wall clock is off the members' median", "offset", off)
-	c.cfg.Notify(Event{Kind: EventClock, Node: c.cfg.ID, Text: fmt.Sprintf("wall clock is %v off the members' median", off)})
+	c.log.Error("system clock differs from the median of the members' clocks", "offset", off)
+	c.cfg.Notify(Event{Kind: EventClock, Node: c.cfg.ID, Text: fmt.Sprintf("system clock differs by %v from the median of the members' clocks", off)})
 	if _, leads := c.sequencer.leads(); leads {
 		ctx, cancel := context.WithTimeout(context.Background(), transferTimeout)
 		defer cancel()
 		if err := c.Transfer(ctx); err != nil {
-			c.log.Warn("leadership not handed over", "err", err)
+			c.log.Warn("leadership transfer failed", "err", err)
 		}
 	}
 }
 
-// ClockOff is how far this node's wall clock is off the members' median, or 0 while
-// that is tolerable.
+// ClockOff returns the offset of this node's wall clock from the members' median, or 0 if the offset is tolerable.
 func (c *Cluster) ClockOff() time.Duration {
 	if off := c.cfg.Wall().Sub(c.median()); off.Abs() > maxClockOffset {
 		return off
@@ -45,32 +44,31 @@ func (c *Cluster) ClockOff() time.Duration {
 	return 0
 }
 
-// watchDisk warns of a write to the log that hangs, and ends the process when it
-// has hung for a minute while the disks of a majority work: then it is this
-// machine's, not the storage that all share. One without room goes on by itself when
-// there is some, and would not start again before.
+// watchDisk raises an alarm when a write to the log hangs. It ends the process if the write has hung for a minute while
+// most members' disks work. In that case the fault lies with this machine and not with shared storage. A full disk
+// never ends the process: the node could not restart on a full disk, and it resumes as soon as there is space.
 func (c *Cluster) watchDisk() (hangs bool) {
 	stalled := c.DiskStalled()
 	hangs = stalled > muteAfter
 	if was := c.diskHangs.Swap(hangs); hangs && !was {
 		text := "a write to the log hangs"
 		if c.disk.full.Load() {
-			text = "no room for the log: free some, calls go on meanwhile"
+			text = "no disk space for the Raft log: free some space; live calls continue"
 		}
 		c.log.Error(text, "for", stalled)
 		c.cfg.Notify(Event{Kind: EventDisk, Node: c.cfg.ID, Text: text})
 	}
 	if stalled >= exitAfter && !c.disk.full.Load() && c.OthersStore() {
-		c.fatal(fmt.Errorf("a write to the log has hung for %v and the disks of a majority work", stalled))
+		c.fatal(fmt.Errorf("a write to the log has hung for %v, while the disks of a majority work", stalled))
 	}
 	return hangs
 }
 
-// DiskStalled is how long the present write to the log has been going on.
+// DiskStalled returns the age of the oldest log write in progress, or 0.
 func (c *Cluster) DiskStalled() time.Duration { return c.disk.stalled() }
 
-// OthersStore says whether the voters can do without this node: the disks of a majority
-// work that it does not belong to, and one of them leads.
+// OthersStore reports whether the cluster can commit without this node: another node is the leader, and the other
+// voters with working disks form a majority.
 func (c *Cluster) OthersStore() bool {
 	if leader, _ := c.leader.get(); leader.id == "" || leader.id == c.cfg.ID {
 		return false
@@ -91,10 +89,11 @@ func (c *Cluster) OthersStore() bool {
 // Unanswered counts this node's commands that no leader has committed yet.
 func (c *Cluster) Unanswered() int { return c.proposer.unanswered() }
 
-// whoLeads asks raft, and while a write hangs the others, too: raft itself hears of no
-// new leader, nor that it has been replaced, before its write returns, and commands would
-// wait for as long. It is asked again with each round of pings: when the write has
-// returned, raft may have the same leader as before, and tell of no change.
+// whoLeads returns the current leader. It normally asks the local Raft instance. If a local disk write hangs, Raft
+// cannot learn of a new leader, so whoLeads also looks for a leader in the other nodes' ping responses.
+//
+// whoLeads is polled after each round of pings, because Raft sends no notification if the disk recovers and the leader
+// is unchanged.
 func (c *Cluster) whoLeads() leaderInfo {
 	info, term := observe(c.raft), c.raft.CurrentTerm()
 	if c.DiskStalled() < muteAfter {
@@ -108,7 +107,7 @@ func (c *Cluster) whoLeads() leaderInfo {
 	return info
 }
 
-// differs says whether a difference at this index has not been reported yet.
+// differs records that a node's state differs from ours at an index. It returns false if that was already known.
 func (c *Cluster) differs(node string, index uint64) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -120,5 +119,5 @@ func (c *Cluster) differs(node string, index uint64) bool {
 }
 
 func hashText(own, other Checkpoint) string {
-	return fmt.Sprintf("state at index %d is %x there and %x here", own.Index, other.Hash, own.Hash)
+	return fmt.Sprintf("state hash at index %d is %x on the peer, but %x on this node", own.Index, other.Hash, own.Hash)
 }

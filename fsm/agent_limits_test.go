@@ -9,7 +9,10 @@ import (
 	"time"
 
 	"tandem/fsm"
+	"tandem/fsm/access"
 	"tandem/fsm/core"
+	"tandem/fsm/directory"
+	"tandem/fsm/ledger"
 	"tandem/fsm/members"
 	"tandem/fsm/rates"
 )
@@ -23,14 +26,14 @@ func TestResellersLimitsHoldForTheBranch(t *testing.T) {
 	if c, _ := p.state.Calls.Call(call("c1")); c.MaxLength != 20*time.Second {
 		t.Errorf("the call may last %v", c.MaxLength)
 	}
-	if out := p.run("start c2"); !strings.Contains(out, `agent "north": 1 calls a second`) {
+	if out := p.run("start c2"); !strings.Contains(out, `reseller "north" is at its limit of 1 calls per second`) {
 		t.Error(out)
 	}
 	p.must("+1s\nstart c3")
 }
 
-// A reseller chooses its customers' prices, taxes and balances. None of them, however large, breaks
-// an invariant or lowers what the reseller pays.
+// A reseller chooses its customers' prices, taxes and balances. Even extreme values must not break an invariant or
+// lower what the reseller pays.
 func TestHostileReseller(t *testing.T) {
 	random := rand.New(rand.NewPCG(3, 4))
 	pick := func(of ...string) string { return of[random.IntN(len(of))] }
@@ -50,7 +53,7 @@ func TestHostileReseller(t *testing.T) {
 	}
 	talked := 0
 	for _, r := range p.cdrs {
-		if talk := r.Duration - r.OverGrant; talk > 0 {
+		if talk := r.Charged(); talk > 0 {
 			if talked++; r.Revenue() != r.Agents[1].Rate.Cost(talk) {
 				t.Errorf("CDR %d has brought %s for %v", r.Seq, r.Revenue(), talk)
 			}
@@ -88,5 +91,21 @@ func TestRowsOfABranch(t *testing.T) {
 	}
 	if r := do(&rates.ImportRates{Table: "own", Version: 2, Rows: rates.PackRates(rows)}); r.Code != core.OK {
 		t.Errorf("the refused import keeps its room: %s", r.Detail)
+	}
+}
+
+func TestResellerCannotProbeForNames(t *testing.T) {
+	p := newStory(t)
+	p.must("setup\nset account north type=client currency=USD is_agent=true rate_table=std")
+	for _, pair := range [][2]core.Record{
+		{&ledger.Account{ID: "acme"}, &ledger.Account{ID: "nobody"}},
+		{&directory.MappingGateway{ID: "acme-in"}, &directory.MappingGateway{ID: "nobody"}},
+		{&rates.RateTable{ID: "std"}, &rates.RateTable{ID: "nobody"}},
+	} {
+		north := access.Author{Agent: "north"}
+		taken, free := p.state.Permits(north, &fsm.Put{Record: pair[0]}), p.state.Permits(north, &fsm.Put{Record: pair[1]})
+		if taken.Code != core.Forbidden || taken.Detail != free.Detail {
+			t.Errorf("a name that exists gets %q, any other gets %q", taken.Detail, free.Detail)
+		}
 	}
 }

@@ -13,7 +13,8 @@ import (
 	"tandem/fsm/table"
 )
 
-// reportSymptoms reads "symptoms gateway/a -gateway/b group=telco severity=major": a is present, b is not.
+// reportSymptoms parses a line such as "symptoms gateway/a -gateway/b group=telco severity=major", which reports that
+// the symptom for a is present and the symptom for b has cleared.
 func reportSymptoms(_ *story, w words) core.Body {
 	b := &alarms.ReportSymptoms{}
 	for _, word := range strings.Fields(w.line) {
@@ -30,7 +31,7 @@ func reportSymptoms(_ *story, w words) core.Body {
 	return b
 }
 
-// showAlarms prints the alarms, and the messages that have not arrived.
+// showAlarms prints the alarms and the undelivered messages.
 func showAlarms(p *story, _ words) string {
 	var b strings.Builder
 	for _, a := range p.state.Alarms.List() {
@@ -86,8 +87,8 @@ func TestAlarmsAreBounded(t *testing.T) {
 	}
 }
 
-// Whatever nodes and operators say, in whatever order, the state's invariants hold, and all
-// alarms close once their symptoms are gone.
+// The state's invariants must hold for any sequence of commands from nodes and operators, and all alarms must close
+// once their symptoms have cleared.
 func TestAlarmsInAnyOrder(t *testing.T) {
 	lines := []string{
 		"+20s", "+3m", "symptoms", "symptoms a/x", "symptoms a/x a/x severity=minor group=g", "symptoms b/x severity=major", "symptoms b/y secondary",

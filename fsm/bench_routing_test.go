@@ -57,14 +57,14 @@ func (t *traffic) startAndEnd(b *testing.B) (start, end time.Duration) {
 	return start, end
 }
 
-// perCall returns the median of batches, which other work on the machine changes least.
+// perCall returns the time per call in the median batch. The median is least affected by other work on the machine.
 func perCall(batches []time.Duration) float64 {
 	slices.Sort(batches)
 	return float64(batches[len(batches)/2]) / callsABatch
 }
 
-// wholesale returns a state with 500 gateways that have limits, 200 of which match the calls of the
-// traffic. Each vendor has a rate table of its own with 10,000 codes.
+// wholesale returns a state with 500 gateways that have limits, 200 of which match the generated calls. Each carrier
+// has its own rate table with 10,000 prefixes.
 func wholesale(b *testing.B, vendors int) *traffic {
 	s, e := large(b, customers, 100_000, 0)
 	t, dice := &traffic{state: s, entry: e}, rand.New(rand.NewPCG(1, 2))
@@ -90,8 +90,8 @@ func wholesale(b *testing.B, vendors int) *traffic {
 	return t
 }
 
-// BenchmarkManyGateways calls all codes equally often, so most prices come from main memory.
-// The first call to each code since a change of settings is reported apart.
+// BenchmarkManyGateways calls all prefixes equally often, so most prices are not in the CPU cache. The first call to
+// each prefix after a change of settings is reported separately.
 func BenchmarkManyGateways(b *testing.B) {
 	for _, vendors := range []int{1, 5, 20, 200} {
 		b.Run(fmt.Sprint("vendors=", vendors), func(b *testing.B) {
@@ -117,8 +117,8 @@ func BenchmarkManyGateways(b *testing.B) {
 	}
 }
 
-// BenchmarkMeters says by how much the meters of quality make Apply dearer. Batches whose
-// attempts are measured alternate with batches whose attempts name no gateway of their plans.
+// BenchmarkMeters measures how much the quality meters slow down Apply. Batches whose attempts are metered alternate
+// with batches whose attempts name no gateway of their plans.
 func BenchmarkMeters(b *testing.B) {
 	s, e := large(b, customers, 100_000, 1)
 	t := traffic{state: s, entry: e}
@@ -134,7 +134,7 @@ func BenchmarkMeters(b *testing.B) {
 	b.ReportMetric(100*(perCall(times[1])/perCall(times[0])-1), "%dearer")
 }
 
-// indexRates builds the indexes of all rate tables, as a node does beside Apply.
+// indexRates builds the indexes of all rate tables, as a node does in the background.
 func indexRates(b testing.TB, s *fsm.State) {
 	for _, t := range s.Rates.RateTables("", table.MaxPage) {
 		chunks, _ := s.Rates.RateChunks(t.ID, t.Active)

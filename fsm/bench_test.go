@@ -16,8 +16,8 @@ import (
 	"tandem/fsm/rates"
 )
 
-// large returns a state with accounts that have money, a rate table of prefixes
-// and gateways, and the addresses' owner n1.
+// large returns a state with funded accounts, a rate table and gateways, in which the node n1 owns the service
+// addresses.
 func large(b testing.TB, accounts, prefixes, gateways int) (*fsm.State, *fsm.Entry) {
 	s := fsm.New(fsm.Config{})
 	e := &fsm.Entry{At: 1_800_000_000_000_000}
@@ -60,7 +60,7 @@ func large(b testing.TB, accounts, prefixes, gateways int) (*fsm.State, *fsm.Ent
 			&fsm.Put{Record: &ledger.Account{ID: id, Type: ledger.Client, Currency: "USD", RateTable: "std"}},
 			&ledger.TopUp{Account: id, Amount: 1_000_000_000},
 		)
-		if i < 20_000 { // as many ingresses as there may be
+		if i < 20_000 { // the maximum number of mapping gateways
 			apply(&fsm.Put{Record: &directory.MappingGateway{
 				ID: id, Account: id, Addrs: []core.Prefix{{IP: ip(i), Bits: 128}},
 			}})
@@ -73,14 +73,13 @@ func ip(i int) [16]byte {
 	return [16]byte{10: 0xff, 11: 0xff, 12: 10, 13: byte(i >> 16), 14: byte(i >> 8), 15: byte(i)}
 }
 
-// traffic is calls that start, and end 64 entries later, in batches as group
-// commit makes them.
+// traffic generates calls that end 64 log entries after they start. The commands are batched as in group commit.
 type traffic struct {
 	state    *fsm.State
 	entry    *fsm.Entry
 	seq      uint64
 	started  int
-	attempts []calls.Attempt // of each call
+	attempts []calls.Attempt // the attempts that each call reports
 }
 
 const callsABatch = 64
@@ -119,8 +118,8 @@ func callID(i int) (id core.CallID) {
 	return id
 }
 
-// BenchmarkStartEnd applies calls to a state that remembers as many as it ever
-// will. One operation is a batch of them; calls/s is the figure.
+// BenchmarkStartEnd applies calls to a state that already remembers the maximum number of ended calls. One operation is
+// a batch of calls, so the metric to read is calls/s.
 func BenchmarkStartEnd(b *testing.B) {
 	s, e := large(b, 100_000, 100_000, 50)
 	t := traffic{state: s, entry: e, attempts: []calls.Attempt{{Gateway: "out0", PDD: time.Second}}}
@@ -136,8 +135,7 @@ func BenchmarkStartEnd(b *testing.B) {
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/calls, "ns/call")
 }
 
-// BenchmarkSnapshot takes a view of a million accounts: the time that Apply is
-// held up.
+// BenchmarkSnapshot measures how long Apply is blocked while a snapshot view of a million accounts is taken.
 func BenchmarkSnapshot(b *testing.B) {
 	s, _ := large(b, 1_000_000, 1000, 5)
 	b.ResetTimer()
@@ -146,7 +144,7 @@ func BenchmarkSnapshot(b *testing.B) {
 	}
 }
 
-// BenchmarkSnapshotWrite writes a million accounts beside Apply.
+// BenchmarkSnapshotWrite writes a snapshot of a million accounts, which a node does concurrently with Apply.
 func BenchmarkSnapshotWrite(b *testing.B) {
 	s, _ := large(b, 1_000_000, 1000, 5)
 	b.ResetTimer()
@@ -159,8 +157,7 @@ func BenchmarkSnapshotWrite(b *testing.B) {
 	}
 }
 
-// BenchmarkPage lists a hundred of a hundred thousand accounts: Apply waits
-// meanwhile.
+// BenchmarkPage lists 100 of 100,000 accounts. Apply has to wait for this long.
 func BenchmarkPage(b *testing.B) {
 	s, _ := large(b, 100_000, 1000, 1)
 	for b.Loop() {
@@ -170,7 +167,7 @@ func BenchmarkPage(b *testing.B) {
 	}
 }
 
-// BenchmarkNodeDown moves 10,000 calls of a dead node, of 200,000 that there are.
+// BenchmarkNodeDown moves the 10,000 calls of a dead node in a cluster with 200,000 calls.
 func BenchmarkNodeDown(b *testing.B) {
 	s, e := large(b, 1000, 1000, 50)
 	index := s.Index()
@@ -204,7 +201,7 @@ func BenchmarkNodeDown(b *testing.B) {
 		if n := len(apply("n1", &members.NodeDown{Node: "n2", Incarnation: up.Incarnation, Exited: true})); n != 10_002 {
 			b.Fatalf("%d events", n)
 		}
-		b.StopTimer() // n2 returns and gets them back
+		b.StopTimer() // do not time n2 coming back and getting its calls again
 		up = &members.NodeUp{Node: "n2", Level: fsm.Level, Incarnation: up.Incarnation + 1, Addresses: up.Addresses}
 		apply("n2", up)
 		apply("n1", &members.HandOver{IP: "10.0.0.2", To: "n2"})
@@ -212,7 +209,7 @@ func BenchmarkNodeDown(b *testing.B) {
 	}
 }
 
-// BenchmarkSetRate changes single prices among a million.
+// BenchmarkSetRate changes individual prices in a table of a million rates.
 func BenchmarkSetRate(b *testing.B) {
 	do := applier(large(b, 0, 1_000_000, 0))
 	set := func(i int) {
@@ -225,7 +222,7 @@ func BenchmarkSetRate(b *testing.B) {
 	}
 }
 
-// BenchmarkPoorExtension extends the calls of one account that has run dry with 10,000 of them.
+// BenchmarkPoorExtension extends calls of an account that has 10,000 live calls and has run out of money.
 func BenchmarkPoorExtension(b *testing.B) {
 	const callCount = 10_000
 	s, e := large(b, 1, 1, 1)

@@ -8,7 +8,8 @@ import (
 	"tandem/fsm"
 )
 
-// TestFloodHidesNoCaller pushes a caller out of the exact windows between each two of its attempts.
+// TestFloodHidesNoCaller checks that a caller is blocked even if a flood of other callers evicts its exact counter
+// between every two of its attempts.
 func TestFloodHidesNoCaller(t *testing.T) {
 	const windows = 20
 	p := funded(t)

@@ -9,11 +9,12 @@ import (
 
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
+	"tandem/fsm/sounds"
 	"tandem/fsm/table"
 )
 
-// TestOrdersAtRandom mixes orders with answers, ends and restarts, for a customer with an agent, tax,
-// a package and little money. The story checks the books after each command.
+// TestOrdersAtRandom mixes third-party call control commands with answers, call ends and restarts. The customer has an
+// agent, tax, a package and little money. The ledger is checked after each command.
 func TestOrdersAtRandom(t *testing.T) {
 	transferred := 0
 	for seed := range uint64(10) {
@@ -84,7 +85,7 @@ func anyOrder(dice *rand.Rand, live []calls.Call, ending bool) core.Body {
 	return &calls.TransferCall{Call: c.ID, Keep: core.Party(dice.IntN(3)), To: to, Blind: dice.IntN(2) == 0}
 }
 
-// order applies a command, which has to be answered so.
+// order applies a command and checks that it has the expected result.
 func (p *story) order(want string, b core.Body) {
 	p.t.Helper()
 	if got := p.apply(core.Command{Body: b}); !strings.HasPrefix(got, want) {
@@ -92,7 +93,7 @@ func (p *story) order(want string, b core.Body) {
 	}
 }
 
-// answerPlaced answers the call that an order has placed.
+// answerPlaced answers the call that a third-party call control command has placed.
 func (p *story) answerPlaced() calls.Call {
 	for _, c := range p.state.Calls.List(calls.CallFilter{}, core.CallID{}, table.MaxPage) {
 		if c.Controlled().Vacant == calls.LegA {
@@ -131,7 +132,7 @@ func TestTestCallsArePaidAndShort(t *testing.T) {
 	p.must("node n1 at=10.0.0.1")
 	p.order("ok", &calls.Originate{
 		First:    calls.Dial{Account: "acme", Ingress: "phone:49301", Caller: "49301", Callee: "49302", Gateway: "carrier-out"},
-		Playback: calls.Playback{Sound: calls.SoundTone, HangUp: true},
+		Playback: calls.Playback{Sound: sounds.Tone, HangUp: true},
 	})
 	c := p.answerPlaced()
 	if c.Reserved == 0 {

@@ -18,7 +18,7 @@ import (
 	"tandem/fsm/rates"
 )
 
-// market is a state whose vendors change their prices in every way there is.
+// market is a state whose carriers change their prices in every possible way.
 type market struct {
 	traffic
 	t       *testing.T
@@ -45,7 +45,7 @@ func newMarket(t *testing.T, vendors int) *market {
 	for v := range vendors {
 		prefix := "4"
 		if v >= marketVendors {
-			prefix = "5" // which nobody calls
+			prefix = "5" // a prefix that no test call uses
 		}
 		m.do(t, &fsm.Put{Record: &rates.RateTable{ID: vendorName(v), Currency: marketCurrencies[v%2]}})
 		m.buy(v, v)
@@ -80,7 +80,7 @@ func (m *market) activate(vendor int, rows []rates.RateRow, from core.Time) {
 	m.do(m.t, &rates.ActivateRates{Table: vendorName(vendor), Version: m.version, Rows: uint32(len(rows)), From: from})
 }
 
-// deck gives a vendor some codes of any length, a few of which have dates.
+// deck gives a carrier rates for some prefixes of random length, a few of which have effective dates.
 func (m *market) deck(vendor int, from core.Time) {
 	codes := map[string]bool{}
 	for range 1 + m.dice.IntN(8) {
@@ -130,7 +130,7 @@ func (m *market) invite(customer int, callee string) calls.StartCall {
 	return calls.StartCall{Call: callID(m.started), Source: core.Addr{IP: ip(customer), Port: 5060}, Callee: callee}
 }
 
-// place starts and ends a call, and returns its plan; nil: it was refused.
+// place starts and ends a call. It returns the call's route plan, or nil if the call was rejected.
 func (m *market) place(b calls.StartCall) *calls.Plan {
 	m.entry.Commands = nil
 	m.add(&b)
@@ -138,8 +138,8 @@ func (m *market) place(b calls.StartCall) *calls.Plan {
 	return m.state.Apply(m.state.Index()+1, *m.entry).Results[0].Plan
 }
 
-// call compares the plan of a call with that of a simulation, which remembers nothing, and
-// returns how many candidates it has.
+// call compares the plan of a call with the plan from a simulation, which uses no cache. It returns the number of
+// candidates.
 func (m *market) call(customer int, callee string) int {
 	b := m.invite(customer, callee)
 	want := m.state.Calls.Simulate(b, "n1", m.entry.At).Candidates
@@ -153,7 +153,7 @@ func (m *market) call(customer int, callee string) int {
 	return len(got)
 }
 
-// Replicas remember the prices of different calls, so that must not change a plan.
+// Each replica caches the prices of different calls, so the cache must not affect a route plan.
 func TestMemoChangesNoPlan(t *testing.T) {
 	const calls = 8000
 	m, routed := newMarket(t, marketVendors), 0
@@ -173,7 +173,8 @@ func TestMemoChangesNoPlan(t *testing.T) {
 	}
 }
 
-// A price may be remembered, but not the balance of its vendor, whose record a snapshot moves.
+// A carrier's price may be cached, but its balance must be read again, even when a snapshot has moved the account's
+// record in memory.
 func TestMemoSeesAVendorsMoney(t *testing.T) {
 	m := newMarket(t, 2)
 	m.activate(0, []rates.RateRow{{Prefix: "4", Price: 1}}, 0)
@@ -186,7 +187,8 @@ func TestMemoSeesAVendorsMoney(t *testing.T) {
 	}
 }
 
-// A leader with a wrong clock may take the log beyond the dates of rates. Replicas still have to agree.
+// A leader with a wrong clock may advance log time beyond the range of dates that rates can have. Replicas must still
+// agree.
 func TestMemoEndsWithTheLastInstant(t *testing.T) {
 	m := newMarket(t, 3)
 	for v := range 3 {
@@ -200,7 +202,7 @@ func TestMemoEndsWithTheLastInstant(t *testing.T) {
 	}
 }
 
-// Callers choose the numbers, and with them how many destinations there are to remember.
+// Callers choose the numbers that they dial, so they control how many destinations the price cache is asked to store.
 func TestMemoIsBounded(t *testing.T) {
 	const vendors, codes = 2000, 4000
 	m := newMarket(t, vendors)

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// A hundred calls begin at once on an account of 4.00 and talk until the first one is cut.
-// That is when the money is used up, however much the early calls had reserved.
+// A hundred calls begin at once on an account with a balance of 4.00, and talk until the first call is cut off. This
+// must happen only when the money is used up, however much the early calls had reserved.
 func TestCallsDoNotStarveEachOther(t *testing.T) {
 	for rate, lasts := range map[string]time.Duration{
 		"0.06/1/1": 40 * time.Second, "0.21/1/1": 11 * time.Second, "0.06/6/6": 36 * time.Second, "0.013/60/60": 3 * time.Minute,

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// Something happens while a call rings. At its start a minute costs the client 0.60, the
-// reseller 0.30 and us 0.06. The call talks for a minute, or for as long as it may.
+// Each case changes something while a call is ringing. At the start of the call, a minute costs the customer 0.60, the
+// reseller 0.30 and us 0.06. The call lasts for a minute, or until it is cut off.
 func TestPriceAtAnswer(t *testing.T) {
 	deck := func(table, row, from string) string {
 		return fmt.Sprintf("import %s version=2 %s\nactivate %[1]s version=2 rows=1 %[3]s\n", table, row, from)

@@ -1,13 +1,16 @@
 package fsm
 
 import (
+	"cmp"
 	"fmt"
 	"strconv"
+	"strings"
 
 	"tandem/cluster/wire"
 	"tandem/fsm/access"
 	"tandem/fsm/alarms"
 	"tandem/fsm/calls"
+	"tandem/fsm/cards"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/fsm/exports"
@@ -16,12 +19,13 @@ import (
 	"tandem/fsm/lists"
 	"tandem/fsm/members"
 	"tandem/fsm/rates"
+	"tandem/fsm/schema"
 )
 
 // Precondition is a condition that a record must meet for a change to be applied.
 type Precondition uint8
 
-// The preconditions.
+// The conditions that a record can be required to meet before a [Change] is applied to it.
 const (
 	Anyway    Precondition = iota
 	IfNew                  // the record must not exist
@@ -29,17 +33,18 @@ const (
 	IfCurrent              // the record must still have the revision that the author saw
 )
 
-// Change wraps an administrative command with its author and a precondition, such as the revision of the record that
-// the author last read. If two changes to one record are concurrent, either both take effect or one is rejected as a
-// conflict.
+// Change wraps an administrative command with its author and a precondition. For example, the precondition can require
+// that the record has not changed since the author read it. If two changes to one record are concurrent, either both
+// take effect or one is rejected as a conflict.
 type Change struct {
 	By       access.Author
 	If       Precondition
-	Revision uint64 // for IfCurrent
-	// Do is the command, as [AppendBody] encodes it.
+	Revision uint64 // the revision that IfCurrent requires
+	// Do is the command to execute, as encoded by [AppendBody].
 	Do []byte
-	// Request is a digest of the original request. Do can vary with the time of the request, so Request is used to
-	// recognize a retry with the same idempotency key. If Request is zero, Do is used instead.
+	// Request is a hash of the original request. It is used to recognize a retry with the same idempotency key. If
+	// Request is zero, the encoded command (the field Do) is compared instead. That is less reliable, because the
+	// command can depend on the time of the request.
 	Request core.Hash
 }
 
@@ -56,36 +61,41 @@ func (b *Change) Fields(c *wire.Codec) {
 	c.Extra().End()
 }
 
-// authored applies the command in a Change if the author is allowed to make it and the precondition holds. A failed
-// precondition returns Exists, NotFound or Outdated.
+// authored applies the command that a [Change] wraps, provided that its author has permission and its precondition
+// holds. If the precondition fails, the result is Exists, NotFound or Outdated.
 func (s *State) authored(cmd *core.Command, c *Change) Result {
 	_, do, err := DecodeBody(c.Do)
 	if err != nil {
 		return calls.ResultOf(core.Reject(core.Invalid, err.Error()))
 	}
 	about := subjectOf(do)
-	switch b := do.(type) { // commands that nodes send routinely and operators occasionally
+	switch b := do.(type) { // find the audit subject of commands that do not change settings
 	case *calls.EndCall:
 		about = b.Call.Subject()
+	case *alarms.BackupTaken:
+		about = core.Subject{Kind: core.SubjectCluster, ID: "cluster"}
 	case access.UserCommand:
 		about = b.About()
 	case *directory.DropBinding:
 		about = core.Subject{Kind: core.SubjectPhone, ID: b.Number}
 	}
 	if about == (core.Subject{}) {
-		return calls.ResultOf(core.Reject(core.Unsupported, fmt.Sprintf("%s is no change that an operator asks for", do.Kind())))
+		return calls.ResultOf(core.Reject(core.Unsupported, fmt.Sprintf("%s is not an operator command", do.Kind())))
 	}
-	if o := s.Access.CheckAgent(c.By.Agent, do, about, updateOf(do)); o.Code != core.OK {
+	if o := s.permit(c.By, do, about); o.Code != core.OK {
 		return calls.ResultOf(o)
+	}
+	if err := checkTexts(do); err != nil {
+		return calls.ResultOf(core.Reject(core.Invalid, err.Error()))
 	}
 	there := s.Record(about) != nil
 	switch revision := s.Access.Revision(about); {
 	case c.If == IfNew && there:
-		return calls.ResultOf(core.Reject(core.Exists, fmt.Sprintf("%s is there already, with revision %d", about, revision)))
+		return calls.ResultOf(core.Reject(core.Exists, fmt.Sprintf("%s already exists (revision %d)", about, revision)))
 	case (c.If == IfThere || c.If == IfCurrent) && !there && about.Kind != core.SubjectParameter:
-		return calls.ResultOf(core.Reject(core.NotFound, fmt.Sprintf("%s is not there", about)))
+		return calls.ResultOf(core.Reject(core.NotFound, fmt.Sprintf("%s not found", about)))
 	case c.If == IfCurrent && c.Revision != revision:
-		return calls.ResultOf(core.Reject(core.Outdated, fmt.Sprintf("%s has changed: it has revision %d, not %d", about, revision, c.Revision)))
+		return calls.ResultOf(core.Reject(core.Outdated, fmt.Sprintf("%s was changed in the meantime: its revision is now %d, not %d", about, revision, c.Revision)))
 	}
 	inner := *cmd
 	inner.Body = do
@@ -96,8 +106,20 @@ func (s *State) authored(cmd *core.Command, c *Change) Result {
 	return r
 }
 
-// Asked returns the administrative command that cmd carries, directly or inside a [Change]. It also returns the kind
-// and name of the command's subject, and the ID of the token that requested it, or "" if that is unknown.
+// checkTexts applies [schema.CheckText] to every string in an operator's command, so that new commands and fields are
+// checked automatically.
+func checkTexts(do core.Body) (err error) {
+	switch do.(type) {
+	case *Put: // each setting is checked by its type, and some are binary
+	case *directory.DropBinding: // the name of a registration comes from the device, so it is not checked
+	default:
+		wire.EachText(do.Fields, func(text string) { err = cmp.Or(err, schema.CheckText(text)) })
+	}
+	return err
+}
+
+// Asked describes an administrative command. It returns the command's body (unwrapped, if it is inside a [Change]), the
+// kind and name of the object that it affects, and the ID of the API token that sent it ("" if unknown).
 func Asked(cmd *core.Command) (body core.Body, object, author string) {
 	if cmd.Key != "" {
 		author = tokenOf(cmd.Key)
@@ -116,11 +138,14 @@ func Asked(cmd *core.Command) (body core.Body, object, author string) {
 		return body, "number table " + numbers.Table, author
 	}
 	about := subjectOf(body)
-	return body, about.Kind.String() + " " + about.ID, author
+	if about.Kind == 0 {
+		return body, "", author
+	}
+	return body, strings.TrimSpace(about.Kind.String() + " " + about.ID), author
 }
 
-// request returns the part of a command that must be equal when an idempotency key is used again. The retry of a
-// [Change] may come from another address and may have seen newer values.
+// request returns the part of a command that must be identical when a client retries with the same idempotency key. The
+// rest of a [Change] may differ, because the retry may come from another address or be based on newer values.
 func request(b core.Body) core.Body {
 	switch c, ok := b.(*Change); {
 	case !ok:
@@ -132,9 +157,15 @@ func request(b core.Body) core.Body {
 	}
 }
 
-// AgentMay returns the rejection that a reseller would get for a command now, or the zero Result.
-func (s *State) AgentMay(agent string, do core.Body) Result {
-	return calls.ResultOf(s.Access.CheckAgent(agent, do, subjectOf(do), updateOf(do)))
+// Permits checks whether the sender of a command currently has permission to run it. It returns the zero Result if so,
+// and otherwise a Result that gives the reason for the rejection.
+func (s *State) Permits(by access.Author, do core.Body) Result {
+	return calls.ResultOf(s.permit(by, do, subjectOf(do)))
+}
+
+func (s *State) permit(by access.Author, do core.Body, about core.Subject) core.Outcome {
+	put := updateOf(do)
+	return cmp.Or(s.Access.CheckAgent(by.Agent, do, about, put), s.Access.CheckSpending(by, do, about, put), s.Access.CheckGrant(by, do, about, put))
 }
 
 // updateOf returns the settings that a [Put] changes, or nil for any other command.
@@ -143,7 +174,8 @@ func updateOf(do core.Body) *core.Update {
 	return (*core.Update)(b)
 }
 
-// subjectOf returns the subject of an administrative command, or the zero Subject for any other command.
+// subjectOf returns the record that an administrative command affects, such as an account. For any other command it
+// returns the zero Subject.
 func subjectOf(b core.Body) core.Subject {
 	switch b := b.(type) {
 	case *Put:
@@ -151,6 +183,8 @@ func subjectOf(b core.Body) core.Subject {
 	case *Delete:
 		return core.Subject{Kind: b.Entity, ID: b.ID}
 	case calls.Order:
+		return b.Subject()
+	case cards.Command:
 		return b.Subject()
 	case *ledger.TopUp:
 		return core.Subject{Kind: core.SubjectAccount, ID: b.Account}
@@ -182,6 +216,8 @@ func subjectOf(b core.Body) core.Subject {
 		return core.Subject{Kind: core.SubjectBlacklistEntry, ID: b.BlacklistEntry.Number}
 	case *fraud.DeleteBlacklistEntry:
 		return core.Subject{Kind: core.SubjectBlacklistEntry, ID: b.Number}
+	case *access.Listen:
+		return b.Call.Subject()
 	case *exports.SeekSink:
 		return core.Subject{Kind: core.SubjectSink, ID: b.Sink}
 	case *members.SetDrain:
@@ -190,7 +226,7 @@ func subjectOf(b core.Body) core.Subject {
 		return core.Subject{Kind: core.SubjectNode, ID: string(b.Node)}
 	case *members.AdmitMember:
 		return core.Subject{Kind: core.SubjectNode, ID: string(b.Node)}
-	case *RaiseFeatureLevel, *Compare:
+	case *RaiseFeatureLevel, *Compare, *AdvanceTime, *members.SetHome, *calls.PurgeCDRs:
 		return core.Subject{Kind: core.SubjectCluster, ID: "cluster"}
 	}
 	return core.Subject{}
@@ -200,9 +236,13 @@ func subjectOf(b core.Body) core.Subject {
 func (s *State) recording(cmd *core.Command, by access.Author, about core.Subject) Result {
 	before := s.Record(about)
 	r := s.administer(cmd)
-	if r.Code == core.OK {
-		s.Access.AuditCommand(s.tx, by, about, cmd.Body, before)
+	if r.Code != core.OK {
+		return r
 	}
+	if by.Agent == "" && cmd.Body.Kind() == core.KindPut && about.Kind == core.SubjectAccount {
+		s.Access.NoteRestrictions(s.tx, about.ID, before)
+	}
+	s.Access.AuditCommand(s.tx, by, about, cmd.Body, before)
 	return r
 }
 
@@ -219,7 +259,8 @@ func AuditedRecords(a *access.Audited) (before, after core.Record) {
 	return read(a.Before), read(a.After)
 }
 
-// AuditedCommand returns the command that made the change, or nil if it was a change of settings.
+// AuditedCommand returns the command that an audit trail entry records. It returns nil if the entry records a change of
+// settings.
 func AuditedCommand(a *access.Audited) core.Body {
 	body := newBody(a.Action)
 	if a.Action.ChangesSettings() || body == nil || core.Decode(a.After, body) != nil {

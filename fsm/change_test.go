@@ -47,7 +47,7 @@ func mapping() directory.MappingGateway {
 }
 
 func routing() directory.RoutingGateway {
-	return directory.RoutingGateway{ID: "out", Account: "telco", Host: "sip.telco.example", Login: directory.Login{User: "us", Password: "sealed"}}
+	return directory.RoutingGateway{ID: "out", Account: "telco", Prefixes: []string{"44"}, Host: "sip.telco.example", Login: directory.Login{User: "us", Password: "sealed"}}
 }
 
 func phone() directory.Phone {
@@ -74,7 +74,7 @@ func (b *books) must(body core.Body) {
 	}
 }
 
-// change is a change of some fields by somebody who saw base.
+// change returns a Change from an author who last saw the record as it is in base.
 func (b *books) change(name string, base, do core.Body) *fsm.Change {
 	b.t.Helper()
 	if base != nil {
@@ -89,8 +89,8 @@ func (b *books) change(name string, base, do core.Body) *fsm.Change {
 	return c
 }
 
-// Two who have seen the same record change different fields of it: both changes count,
-// and what neither of them has touched stays.
+// Two authors who have read the same record change different fields of it. Both changes must take effect, and all other
+// fields must stay the same.
 func TestChangesOfOneRecord(t *testing.T) {
 	type pair struct {
 		about             core.Subject
@@ -198,7 +198,7 @@ func TestPreconditions(t *testing.T) {
 	}
 }
 
-// A name that is used again has another revision than before.
+// A record that is created again under the same name must get a different revision than before.
 func TestRevisionsAreNeverUsedAgain(t *testing.T) {
 	b := newBooks(t)
 	about := core.Subject{Kind: core.SubjectPackage, ID: "p100"}
@@ -210,7 +210,7 @@ func TestRevisionsAreNeverUsedAgain(t *testing.T) {
 	}
 }
 
-// Passwords are in no trail, and yet it says that they changed.
+// The audit trail must record that a password has changed, but not the password itself.
 func TestTrailHasNoSecrets(t *testing.T) {
 	b := newBooks(t)
 	g := routing()
@@ -239,7 +239,7 @@ func TestTrailIsBounded(t *testing.T) {
 	}
 }
 
-// Who wants to compare states needs not wait for the next index at which all do.
+// A Compare command must create a checkpoint at once, without waiting for the next regular checkpoint.
 func TestCompareTakesHashes(t *testing.T) {
 	b := newBooks(t)
 	b.must(&fsm.Compare{})
@@ -248,7 +248,8 @@ func TestCompareTakesHashes(t *testing.T) {
 	}
 }
 
-// A repetition under one key is known, even though more was to be seen meanwhile.
+// A retry with the same idempotency key must be recognized, even if its author has since seen a newer version of the
+// record.
 func TestKeyOfAChange(t *testing.T) {
 	b := newBooks(t)
 	a := account("acme", ledger.Client)

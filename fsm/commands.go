@@ -7,17 +7,20 @@ import (
 	"tandem/fsm/access"
 	"tandem/fsm/alarms"
 	"tandem/fsm/calls"
+	"tandem/fsm/cards"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/fsm/exports"
 	"tandem/fsm/fraud"
+	"tandem/fsm/ivr"
 	"tandem/fsm/ledger"
 	"tandem/fsm/lists"
 	"tandem/fsm/members"
 	"tandem/fsm/rates"
+	"tandem/fsm/voicemail"
 )
 
-// RaiseFeatureLevel raises the level once every member can apply it.
+// RaiseFeatureLevel raises the cluster's feature level. It succeeds only if every member supports the new level.
 type RaiseFeatureLevel struct{ Level uint16 }
 
 // Kind returns [core.KindRaiseFeatureLevel].
@@ -32,17 +35,17 @@ func (b *RaiseFeatureLevel) Fields(c *wire.Codec) {
 // raiseLevel activates a feature level, provided that all members support it.
 func (s *State) raiseLevel(b *RaiseFeatureLevel) core.Outcome {
 	if b.Level < s.env.Head.Level {
-		return core.Reject(core.Conflict, fmt.Sprintf("feature level %d is in force and cannot fall", s.env.Head.Level))
+		return core.Reject(core.Conflict, fmt.Sprintf("feature level %d is in force and cannot be lowered", s.env.Head.Level))
 	}
 	for _, m := range s.Members.List() {
 		if m.Level < b.Level {
-			return core.Reject(core.Conflict, fmt.Sprintf("node %s knows feature level %d", m.Node, m.Level))
+			return core.Reject(core.Conflict, fmt.Sprintf("node %s supports only feature level %d: upgrade it first", m.Node, m.Level))
 		}
 	}
-	// This check must come after the check of the members, because its result depends on the binary and replicas may
-	// run different binaries.
+	// This check must come last, because its result depends on the software version and can differ between replicas.
+	// The earlier check uses only the replicated state, so all replicas agree on its result.
 	if b.Level > s.supported {
-		return core.Reject(core.Unsupported, fmt.Sprintf("feature level %d: this program knows %d", b.Level, s.supported))
+		return core.Reject(core.Unsupported, fmt.Sprintf("feature level %d is not supported: this version supports up to level %d", b.Level, s.supported))
 	}
 	s.env.Head.Level = b.Level
 	return core.Outcome{}
@@ -67,7 +70,7 @@ func (*Tick) Kind() core.Kind { return core.KindTick }
 // Fields implements [core.Encodable].
 func (b *Tick) Fields(c *wire.Codec) { c.Extra().End() }
 
-// bodies creates an empty body for each kind of command.
+// bodies holds, for each kind of command, a function that creates an empty command body.
 var bodies = [core.LastKind + 1]func() core.Body{
 	core.KindStartCall:            empty[calls.StartCall],
 	core.KindProgress:             empty[calls.Progress],
@@ -86,6 +89,7 @@ var bodies = [core.LastKind + 1]func() core.Body{
 	core.KindPutBlacklistEntry:    empty[fraud.PutBlacklistEntry],
 	core.KindDeleteBlacklistEntry: empty[fraud.DeleteBlacklistEntry],
 	core.KindNodeUp:               empty[members.NodeUp],
+	core.KindChangeVoters:         empty[members.ChangeVoters],
 	core.KindNodeDown:             empty[members.NodeDown],
 	core.KindRaiseFeatureLevel:    empty[RaiseFeatureLevel],
 	core.KindTick:                 empty[Tick],
@@ -94,19 +98,31 @@ var bodies = [core.LastKind + 1]func() core.Body{
 	core.KindRemoveMember:         empty[members.RemoveMember],
 	core.KindUpdateLegs:           empty[calls.UpdateLegs],
 	core.KindAdvanceSink:          empty[exports.AdvanceSink],
+	core.KindListen:               empty[access.Listen],
 	core.KindSeekSink:             empty[exports.SeekSink],
+	core.KindPurgeCDRs:            empty[calls.PurgeCDRs],
 	core.KindForgetDays:           empty[ledger.ForgetDays],
 	core.KindChargeExternal:       empty[calls.ChargeExternal],
 	core.KindBuyPackage:           empty[ledger.BuyPackage],
 	core.KindPutBinding:           empty[directory.PutBinding],
 	core.KindDropBinding:          empty[directory.DropBinding],
+	core.KindBindGateway:          empty[directory.BindGateway],
 	core.KindRegistered:           empty[directory.Registered],
+	core.KindAdvanceTime:          empty[AdvanceTime],
+	core.KindSetHome:              empty[members.SetHome],
 	core.KindAdmitMember:          empty[members.AdmitMember],
 	core.KindSetRate:              empty[rates.SetRate],
 	core.KindRollbackRates:        empty[rates.RollbackRates],
+	core.KindReferCall:            empty[calls.ReferCall],
+	core.KindRecordVoicemail:      empty[voicemail.Record],
+	core.KindMailVoicemail:        empty[voicemail.Mail],
 	core.KindDivertCall:           empty[calls.DivertCall],
 	core.KindOriginate:            empty[calls.Originate],
 	core.KindTransferCall:         empty[calls.TransferCall],
+	core.KindContinueMenu:         empty[ivr.Continue],
+	core.KindGenerateCards:        empty[cards.Generate],
+	core.KindSetCardStatus:        empty[cards.SetStatus],
+	core.KindRedeemCard:           empty[cards.Redeem],
 	core.KindPlay:                 empty[calls.Play],
 	core.KindReseal:               empty[Reseal],
 	core.KindChange:               empty[Change],
@@ -120,6 +136,8 @@ var bodies = [core.LastKind + 1]func() core.Body{
 	core.KindEndSession:           empty[access.EndSession],
 	core.KindEnrolTOTP:            empty[access.EnrolTOTP],
 	core.KindUnlockUser:           empty[access.UnlockUser],
+	core.KindRequestReset:         empty[access.RequestReset],
+	core.KindResetPassword:        empty[access.ResetPassword],
 	core.KindInstallAlarmRules:    empty[alarms.InstallAlarmRules],
 	core.KindReportSymptoms:       empty[alarms.ReportSymptoms],
 	core.KindSetAlarm:             empty[alarms.SetAlarm],

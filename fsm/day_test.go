@@ -8,8 +8,8 @@ import (
 	"tandem/fsm/core"
 )
 
-// TestChain: the links of records vouch for all of them, their fields and their
-// order, and the books of the day name the last one.
+// TestChain checks that the hash chain covers all CDRs, their fields and their order, and that the day's record holds
+// the last link.
 func TestChain(t *testing.T) {
 	p := newStory(t)
 	p.setUp()

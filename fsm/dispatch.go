@@ -10,21 +10,24 @@ import (
 	"tandem/fsm/access"
 	"tandem/fsm/alarms"
 	"tandem/fsm/calls"
+	"tandem/fsm/cards"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/fsm/exports"
 	"tandem/fsm/fraud"
+	"tandem/fsm/ivr"
 	"tandem/fsm/ledger"
 	"tandem/fsm/lists"
 	"tandem/fsm/members"
 	"tandem/fsm/rates"
+	"tandem/fsm/voicemail"
 )
 
 // Limits on the command results that are kept so that a retry gets its original result. A command that would exceed
 // maxResults is rejected with [core.Full]. When an API token has more than maxKeys idempotency keys, its oldest keys
 // are dropped.
 const (
-	maxResults = 4_096  // per node; also the limit on its commands in flight
+	maxResults = 4_096  // stored results per node; also the limit on a node's commands in flight
 	maxKeys    = 10_000 // idempotency keys per token
 )
 
@@ -53,7 +56,8 @@ func (s *State) command(cmd *core.Command) Result {
 	return r
 }
 
-// stamp sets the log index and time of a result. A result that was decided earlier keeps its original index and time.
+// stamp sets a command's result to the current Raft log index and time, unless the result already has an index. The
+// stored result of a retried command therefore keeps its original values.
 func (s *State) stamp(r Result) Result {
 	if r.Index == 0 {
 		r.Index, r.At = s.env.Index, s.env.Now
@@ -65,15 +69,15 @@ func (s *State) stamp(r Result) Result {
 type verdict uint8
 
 const (
-	fresh      verdict = iota // apply it and remember the result
-	unnumbered                // apply it; a duplicate would be harmless
+	fresh      verdict = iota // a new command: apply it and store its result
+	unnumbered                // not identified by a sequence number; applying it twice is harmless
 	answered                  // already applied; return the original result
 	refused
 )
 
-// admit decides from a command's sequence number whether the command is new, repeated or stale. For each node, results
-// are kept from the lowest sequence number that the node is still waiting for. A command is stale if its number is
-// lower, or if it comes from an incarnation of the node that has been fenced.
+// admit decides from a command's sequence number whether the command is new, repeated or stale. Each node reports the
+// sequence number of its oldest unanswered command. The results of that command and of later commands are kept, and any
+// earlier command is stale. A command is also stale if it comes from a process that the cluster has declared dead.
 //
 // An EndCall of type EndFact, which reports a peer's BYE, is never stale. The BYE happened no matter who reports it,
 // and a call can end only once (RULES.md, rules 1 and 4).
@@ -100,22 +104,22 @@ func (s *State) admit(cmd *core.Command) (Result, verdict) {
 		if fact {
 			return Result{}, unnumbered
 		}
-		return calls.ResultOf(core.Reject(core.StaleCommand, fmt.Sprintf("sequence %d is below %d", o.Seq, m.Low))), refused
+		return calls.ResultOf(core.Reject(core.StaleCommand, fmt.Sprintf("command %d is out of date: the oldest command that is still accepted is %d", o.Seq, m.Low))), refused
 	}
 	if o.Seq-m.Low >= maxResults {
-		return calls.ResultOf(core.Reject(core.Full, fmt.Sprintf("sequence %d is %d above the lowest unanswered one", o.Seq, o.Seq-m.Low))), refused
+		return calls.ResultOf(core.Reject(core.Full, fmt.Sprintf("command %d is too far ahead: it is %d commands after the oldest unanswered command", o.Seq, o.Seq-m.Low))), refused
 	}
 	if r := s.results.Get(resultKey{o.Node, o.Seq}); r != nil && !plant.On(plant.DoubleApply) {
 		return *r, answered
 	}
-	if cmd.Deadline != 0 && s.env.Now > cmd.Deadline && !fact {
-		return calls.ResultOf(core.Reject(core.StaleCommand, fmt.Sprintf("%s past its deadline", s.env.Now.Sub(cmd.Deadline)))), refused
+	if cmd.Deadline != 0 && s.env.Now > s.extended(cmd.Deadline) && !fact {
+		return calls.ResultOf(core.Reject(core.StaleCommand, fmt.Sprintf("the command arrived %s after its deadline", s.env.Now.Sub(cmd.Deadline)))), refused
 	}
 	return Result{}, fresh
 }
 
-// forget drops a node's results with sequence numbers below low. At most maxResults results exist from m.Low upwards,
-// which limits the work even if low is far ahead.
+// forget drops the stored results of a node's commands up to, but not including, the given sequence number. It does a
+// bounded amount of work, because a node has at most maxResults stored results.
 func (s *State) forget(m *members.Member, low uint64) {
 	for seq := m.Low; seq < low && seq-m.Low < maxResults; seq++ {
 		s.results.Remove(resultKey{m.Node, seq})
@@ -131,7 +135,7 @@ func (s *State) keyed(cmd *core.Command) Result {
 	hash := s.env.HashBody(request(cmd.Body))
 	if k := s.keys.Get(cmd.Key); k != nil && s.env.Now < k.At.Add(keyLifetime) {
 		if k.Body != hash {
-			return calls.ResultOf(core.Reject(core.KeyReused, "the key was used for another request"))
+			return calls.ResultOf(core.Reject(core.KeyReused, "this idempotency key was already used for a different request"))
 		}
 		return k.Result
 	}
@@ -151,8 +155,8 @@ func (s *State) remember(key string, r adminResult) {
 	}
 }
 
-// forgetKey drops the idempotency key named by due, unless the key has been stored again since due was scheduled. If
-// due is the oldest entry in the expiry schedule of the key's API token, forgetKey removes that entry too.
+// forgetKey deletes an expired idempotency key from the state and from its API token's list of keys. A key that was
+// stored again in the meantime is kept until its new expiry time.
 func (s *State) forgetKey(due core.Due[string]) {
 	token := tokenOf(due.Key)
 	own := s.ix.keysOf[token]
@@ -173,7 +177,8 @@ func tokenOf(key string) string {
 	return token
 }
 
-// body applies the commands that nodes send automatically, and passes all other commands to [State.setting].
+// body applies a command according to the type of its body. It handles the commands that nodes send automatically, such
+// as StartCall, and passes all others to [State.setting].
 func (s *State) body(cmd *core.Command) Result {
 	switch b := cmd.Body.(type) {
 	case *calls.StartCall:
@@ -188,22 +193,34 @@ func (s *State) body(cmd *core.Command) Result {
 		return s.Calls.EndCall(s.tx, cmd, b)
 	case *calls.UpdateLegs:
 		return s.Calls.UpdateLegs(s.tx, cmd, b)
+	case *calls.ReferCall:
+		return s.Calls.ReferCall(s.tx, b)
 	case *calls.DivertCall:
 		return s.Calls.DivertCall(s.tx, b)
 	case *calls.SeizeGateway:
 		return s.Calls.SeizeGateway(s.tx, b)
+	case *ivr.Continue:
+		return s.IVR.Continue(s.tx, b)
 	case *calls.Beat:
 		return s.Calls.Beat(s.tx, cmd, b)
 	case *calls.Refused:
 		return s.Calls.RefusedCalls(s.tx, cmd, b)
+	case *directory.BindGateway:
+		return calls.ResultOf(s.Directory.BindGateway(s.tx, cmd, b))
 	case *directory.Registered:
 		return calls.ResultOf(s.Directory.Registered(s.tx, cmd, b))
 	case *members.NodeDown:
 		return calls.ResultOf(s.fencing(b.Node, func() core.Outcome { return s.Members.NodeDown(s.tx, b) }))
+	case *members.ChangeVoters:
+		return calls.ResultOf(s.Members.ChangeVoters(s.tx, b))
 	case *members.HandOver:
 		return calls.ResultOf(s.Members.HandOver(s.tx, cmd, b))
 	case *Reseal:
 		return s.reseal(b)
+	case *voicemail.Record:
+		return calls.ResultOf(s.Voicemail.Record(s.tx, b))
+	case *voicemail.Mail:
+		return calls.ResultOf(s.Voicemail.Mail(s.tx, b))
 	case *exports.AdvanceMailing:
 		return calls.ResultOf(s.Exports.AdvanceMailing(s.tx, b))
 	case *exports.AdvanceSink:
@@ -218,8 +235,9 @@ func (s *State) body(cmd *core.Command) Result {
 	return s.setting(cmd)
 }
 
-// fencing applies a change of membership. If the change ends an incarnation of the node or removes the node, the
-// results that were kept for it are dropped. A node that is down can still have one: that of its own NodeDown.
+// fencing applies a membership change for node n. If the change declares the node dead or removes it, fencing also
+// deletes the command results that are stored for that node. A node that is already down is cleaned up too when it is
+// removed, because the result of its own NodeDown command may still be stored.
 func (s *State) fencing(n core.NodeID, change func() core.Outcome) core.Outcome {
 	before, known := s.Members.Member(n)
 	o := change()
@@ -229,8 +247,9 @@ func (s *State) fencing(n core.NodeID, change func() core.Outcome) core.Outcome 
 	return o
 }
 
-// setting applies an administrative command and records changes of settings in the audit trail. Operators' commands
-// arrive wrapped in a Change. Commands that nodes issue themselves have no author.
+// setting applies an administrative command and records any changed settings in the audit trail. An operator's command
+// arrives inside a Change, which names its author. For any other command, the node that sent it is recorded as the
+// author.
 func (s *State) setting(cmd *core.Command) Result {
 	if c, ok := cmd.Body.(*Change); ok {
 		return s.authored(cmd, c)
@@ -246,6 +265,8 @@ func (s *State) administer(cmd *core.Command) Result {
 	switch b := cmd.Body.(type) {
 	case calls.Order:
 		return s.Calls.ApplyOrder(s.tx, b, cmd.Origin.Node)
+	case cards.Command:
+		return calls.ResultOf(s.Cards.Apply(s.tx, b))
 	case *calls.ChargeExternal:
 		return s.Calls.ChargeExternal(s.tx, cmd, b)
 	case *calls.EndCall:
@@ -268,6 +289,8 @@ func (s *State) configuring(cmd *core.Command) core.Outcome {
 		return s.changeParameter(b)
 	case *RaiseFeatureLevel:
 		return s.raiseLevel(b)
+	case *AdvanceTime:
+		return s.advanceTime(b)
 	case alarms.Command:
 		return s.Alarms.Apply(s.tx, b)
 	case access.UserCommand:
@@ -300,12 +323,18 @@ func (s *State) configuring(cmd *core.Command) core.Outcome {
 		return s.Directory.DropBinding(s.tx, b)
 	case *directory.GatewayHealth:
 		return s.Directory.GatewayHealth(s.tx, b)
+	case *calls.PurgeCDRs:
+		return s.Calls.PurgeCDRs(s.tx, b)
+	case *access.Listen:
+		return core.Outcome{}
 	case *exports.SeekSink:
 		return s.Exports.SeekSink(s.tx, b)
 	case *members.SetDrain:
 		return s.Members.SetDrain(s.tx, b)
 	case *members.RemoveMember:
 		return s.fencing(b.Node, func() core.Outcome { return s.Members.RemoveMember(s.tx, b) })
+	case *members.SetHome:
+		return s.Members.SetHome(s.tx, b)
 	case *members.AdmitMember:
 		return s.Members.AdmitMember(s.tx, b.Node)
 	}
@@ -313,8 +342,12 @@ func (s *State) configuring(cmd *core.Command) core.Outcome {
 }
 
 func (s *State) changeParameter(b *core.SetParameter) core.Outcome {
+	p := &s.env.Params
+	shared, counted := p.CrossAccount, p.ConcurrentLimit > 0
 	o := s.env.SetParameter(s.tx, b)
-	if o.Code == core.OK { // the parameter may change which calls the dynamic blacklist counts together
+	// Recounting the concurrent calls of each caller reads all live calls. Do it only if the changed parameter affects
+	// how the dynamic blacklist counts calls.
+	if p.CrossAccount != shared || (p.ConcurrentLimit > 0) != counted {
 		s.Fraud.ResetCounters(s.tx)
 		s.Calls.RecountCallers(s.tx)
 	}
@@ -332,8 +365,8 @@ func (x *indexes) addKey(key string, at core.Time) {
 }
 
 // forbidden returns the reason why the originating node may not issue cmd, or "" if it may. A removed node may issue no
-// commands, and a node may not send NodeUp for another node. A witness only stores and votes, so it may issue only
-// NodeUp, NodeDown and Tick.
+// commands, and a node may not send NodeUp for another node. A witness node only stores the log and votes, so it may
+// issue only NodeUp, NodeDown, ChangeVoters and Tick.
 func (s *State) forbidden(cmd *core.Command) string {
 	from := cmd.Origin.Node
 	if from == "" {
@@ -344,21 +377,21 @@ func (s *State) forbidden(cmd *core.Command) string {
 	}
 	if up, ok := cmd.Body.(*members.NodeUp); ok {
 		if up.Node != from {
-			return fmt.Sprintf("node %s announces node %s", from, up.Node)
+			return fmt.Sprintf("node %s cannot announce node %s", from, up.Node)
 		}
 		return ""
 	}
 	if m := s.Members.FindMember(from); m != nil && m.Witness {
 		switch cmd.Body.(type) {
-		case *members.NodeDown, *Tick:
+		case *members.NodeDown, *members.ChangeVoters, *Tick:
 		default:
-			return fmt.Sprintf("node %s is a witness: it votes and stores, and changes nothing", from)
+			return fmt.Sprintf("node %s is a witness and cannot make changes", from)
 		}
 	}
 	return ""
 }
 
-// resultKey identifies a command from a node's current incarnation.
+// resultKey identifies a command that a node has sent since its process last started.
 type resultKey struct {
 	Node core.NodeID
 	Seq  uint64

@@ -40,7 +40,7 @@ var ErrKind = errors.New("unknown kind of command")
 // names the command type and the value that exceeds its limit.
 func AppendBody(dst []byte, key string, b core.Body) ([]byte, error) {
 	if b == nil {
-		return dst, fmt.Errorf("encode command without a body: %w", ErrKind)
+		return dst, fmt.Errorf("cannot encode a command that has no body: %w", ErrKind)
 	}
 	c := wire.Encoder(append(dst, commandVersion, uint8(b.Kind())))
 	c.String(&key, maxKey)
@@ -58,11 +58,11 @@ func DecodeBody(b []byte) (key string, body core.Body, err error) {
 	}
 	version, kind := b[0], core.Kind(b[1])
 	if version == 0 || version > commandVersion {
-		return "", nil, fmt.Errorf("decode command: version %d, known are 1 to %d: %w", version, commandVersion, wire.ErrVersion)
+		return "", nil, fmt.Errorf("decode command: unknown version %d, expected 1 to %d: %w", version, commandVersion, wire.ErrVersion)
 	}
 	content := newBody(kind)
 	if content == nil {
-		return "", nil, fmt.Errorf("decode command: kind %d, known are 1 to %d: %w", kind, core.LastKind, ErrKind)
+		return "", nil, fmt.Errorf("decode command: unknown kind %d, expected 1 to %d: %w", kind, core.LastKind, ErrKind)
 	}
 	c := wire.Decoder(b[2:])
 	c.String(&key, maxKey)
@@ -77,8 +77,8 @@ func DecodeBody(b []byte) (key string, body core.Body, err error) {
 // retry can update the age without changing any other byte (RULES.md, rule 4).
 const ageSize = 8
 
-// AppendCommand appends the encoding of a command to dst, in the order age, origin, deadline, body. If the command or a
-// field is too long, the error names the command type and what exceeds its limit.
+// AppendCommand appends an encoded command to dst. It writes the fields Age, Origin and Deadline, and then the body. If
+// the command or a field is too long, the error names the command type and the limit that was exceeded.
 func AppendCommand(dst []byte, cmd *core.Command) ([]byte, error) {
 	start := len(dst)
 	c := wire.Encoder(binary.LittleEndian.AppendUint64(dst, uint64(cmd.Age)))
@@ -92,12 +92,13 @@ func AppendCommand(dst []byte, cmd *core.Command) ([]byte, error) {
 		return dst, err
 	}
 	if n := len(out) - start; n > wire.MaxCommand {
-		return dst, fmt.Errorf("encode %s: %d bytes, at most %d: %w", cmd.Body.Kind(), n, wire.MaxCommand, wire.ErrTooLong)
+		return dst, fmt.Errorf("encode %s: %d bytes exceed the limit of %d: %w", cmd.Body.Kind(), n, wire.MaxCommand, wire.ErrTooLong)
 	}
 	return out, nil
 }
 
-// SetAge overwrites the age in an encoded command. It is called before a retry.
+// SetAge updates the age field of an encoded command before the command is sent again. The age is the time since the
+// event that the command reports.
 func SetAge(encoded []byte, age time.Duration) {
 	binary.LittleEndian.PutUint64(encoded[:ageSize], uint64(age))
 }
@@ -194,10 +195,10 @@ func readFrame(b []byte, kind frameKind, newest uint8) ([]byte, error) {
 		return nil, err
 	}
 	if f.Kind != uint8(kind) {
-		return nil, fmt.Errorf("frame of kind %d, not %d: %w", f.Kind, kind, wire.ErrMalformed)
+		return nil, fmt.Errorf("unexpected frame of kind %d, expected kind %d: %w", f.Kind, kind, wire.ErrMalformed)
 	}
 	if len(rest) > 0 {
-		return nil, fmt.Errorf("%d bytes behind the frame: %w", len(rest), wire.ErrMalformed)
+		return nil, fmt.Errorf("%d unexpected bytes after the frame: %w", len(rest), wire.ErrMalformed)
 	}
 	return f.Payload, nil
 }

@@ -25,13 +25,13 @@ import (
 	"tandem/fsm/rates"
 )
 
-// records is one empty record of each type with an encoding of its own.
+// records holds one empty record of each type that has its own encoding.
 func records() []core.Encodable {
 	all := []core.Encodable{
 		new(rates.RateRow), new(fraud.BlacklistEntry),
 		new(members.Member), new(ledger.Transfer), new(calls.Call), new(calls.CDR), new(calls.Attempt), new(calls.Owner),
 		new(calls.MediaStats), new(Result), new(calls.Plan), new(calls.Grant), &calls.Candidate{Egress: new(directory.Egress)}, new(calls.Skip), new(core.Addr), new(core.Prefix),
-		new(core.Origin), new(members.ServiceAddress), new(members.Address), new(members.FencingVote), orphan(new(calls.Call), calls.Orphan{}), new(ledger.Day), new(directory.Profile), new(calls.Identity), new(directory.Secret), new(directory.Binding), new(directory.Contact), new(directory.Flow),
+		new(core.Origin), new(members.ServiceAddress), new(members.Address), new(members.FencingVote), orphan(new(calls.Call), calls.Orphan{}), new(ledger.Day), new(directory.Profile), new(directory.Identity), new(directory.Secret), new(directory.Binding), new(directory.Contact), new(directory.Flow),
 		new(ledger.Usage), stored("external"), new(ledger.Purchase), new(ledger.Prepaid), new(rates.PendingRates), stored("rateVersion"), new(access.Audited),
 		new(core.Zone), new(core.Removal), stored("generation"), stored("parameter"), stored("revision"), new(adminResult), stored("tombstone"), stored("rateChunk"), stored("rateChange"),
 	}
@@ -75,8 +75,8 @@ func orphan(c *calls.Call, o calls.Orphan) *calls.Orphan {
 	return &o
 }
 
-// fill gives every exported field below v a value that is not zero, another
-// one each time: small enough for every bound and enumeration.
+// fill sets every exported field in v, recursively, to a different non-zero value. The values are small enough for
+// every limit and enumeration.
 func fill(t testing.TB, v reflect.Value, n *int) {
 	t.Helper()
 	fillAll := func(pointers ...any) {
@@ -109,7 +109,7 @@ func fill(t testing.TB, v reflect.Value, n *int) {
 	case reflect.Int8, reflect.Int16, reflect.Int32, reflect.Int64:
 		v.SetInt(int64(*n%100 + 1))
 	case reflect.Uint8:
-		v.SetUint(1) // the one value that is neither zero nor beyond any enumeration
+		v.SetUint(1) // the only non-zero value that is valid in every enumeration
 	case reflect.Uint16, reflect.Uint32, reflect.Uint64:
 		v.SetUint(uint64(*n%100 + 1))
 	case reflect.String:
@@ -125,7 +125,7 @@ func fill(t testing.TB, v reflect.Value, n *int) {
 	case reflect.Pointer:
 		v.Set(reflect.New(v.Type().Elem()))
 		fill(t, v.Elem(), n)
-	case reflect.Interface: // of a Put, which carries settings alone
+	case reflect.Interface: // the record in a Put, of which only the settings are encoded
 		v.Set(reflect.ValueOf(filled(t, new(rates.Calendar))))
 	case reflect.Struct:
 		for i := range v.NumField() {
@@ -172,8 +172,8 @@ func TestEveryFieldIsEncoded(t *testing.T) {
 	}
 }
 
-// TestLastValues fails when a value is added behind the one that a description
-// names as the last: it could not be encoded.
+// TestLastValues fails if an enumeration gains a value after the one that its encoding treats as the last. Such a value
+// could not be encoded.
 func TestLastValues(t *testing.T) {
 	for _, next := range []fmt.Stringer{
 		core.LastKind + 1, core.LastCode + 1, core.SubjectKinds, core.EndTransferred + 1, core.ByServer + 1, calls.CallAnswered + 1, ledger.House + 1, ledger.TransferArrears + 1,
@@ -206,8 +206,8 @@ func mustAppend(t *testing.T, cmd *core.Command) []byte {
 	return b
 }
 
-// TestGolden pins the bytes of every record: what is in a log or a snapshot has
-// to stay readable.
+// TestGolden compares the encoding of every record with stored bytes, because existing logs and snapshots must stay
+// readable.
 func TestGolden(t *testing.T) {
 	compared := 0
 	golden := func(t *testing.T, name string, got []byte) {
@@ -234,7 +234,7 @@ func TestGolden(t *testing.T) {
 func golden(t *testing.T, name string, got []byte) {
 	t.Helper()
 	path := filepath.Join("testdata", "encoding", name+".hex")
-	if f := flag.Lookup("update"); f != nil && f.Value.String() == "true" { // the flag of the stories
+	if f := flag.Lookup("update"); f != nil && f.Value.String() == "true" { // the same -update flag as for TestStories
 		var b strings.Builder
 		for line := got; len(line) > 0; line = line[min(32, len(line)):] {
 			fmt.Fprintln(&b, hex.EncodeToString(line[:min(32, len(line))]))
@@ -282,7 +282,7 @@ func TestEntry(t *testing.T) {
 	}
 }
 
-// TestDamage says what a replica is told that meets bytes it cannot read.
+// TestDamage checks the errors that a replica gets for bytes that it cannot decode.
 func TestDamage(t *testing.T) {
 	good := mustAppend(t, &core.Command{Origin: core.Origin{Node: "a1", Seq: 7}, Body: &ledger.TopUp{Account: "alice", Amount: 5}})
 	head := len(good) - len(mustAppendBody(t, &ledger.TopUp{Account: "alice", Amount: 5}))
@@ -303,9 +303,9 @@ func TestDamage(t *testing.T) {
 	}{
 		{"empty", wire.AppendEntry(nil, 1, [][]byte{nil}), wire.ErrTruncated, "command 1 of 1: decode command: 0 bytes: truncated"},
 		{"kind", wire.AppendEntry(nil, 1, [][]byte{good, change(head+1, 99)}), ErrKind,
-			fmt.Sprintf("command 2 of 2: decode command: kind 99, known are 1 to %d: unknown kind of command", core.LastKind)},
+			fmt.Sprintf("command 2 of 2: decode command: unknown kind 99, expected 1 to %d: unknown kind of command", core.LastKind)},
 		{"version", wire.AppendEntry(nil, 1, [][]byte{change(head, 9)}), wire.ErrVersion,
-			"command 1 of 1: decode command: version 9, known are 1 to 1: unknown version"},
+			"command 1 of 1: decode command: unknown version 9, expected 1 to 1: unknown version"},
 		{"short", wire.AppendEntry(nil, 1, [][]byte{good[:len(good)-3]}), wire.ErrTruncated, "command 1 of 1: decode TopUp: byte "},
 		{"long", wire.AppendEntry(nil, 1, [][]byte{append(good[:len(good):len(good)], 0)}), wire.ErrMalformed, "1 bytes left over"},
 		{"flipped", flipped, wire.ErrChecksum, "decode entry: frame of"},
@@ -332,7 +332,7 @@ func mustAppendBody(t *testing.T, body core.Body) []byte {
 	return b
 }
 
-// TestBounds: what comes from outside and is too long never enters the log.
+// TestBounds checks that oversized values from outside never enter the log.
 func TestBounds(t *testing.T) {
 	long := strings.Repeat("9", 100_000)
 	for _, tt := range []struct {
@@ -344,7 +344,7 @@ func TestBounds(t *testing.T) {
 		{&ledger.TopUp{Memo: long}, "encode TopUp"},
 		{&calls.Beat{Silent: make([]core.CallID, 16<<10+1)}, "encode Beat"},
 		{&calls.EndCall{Reason: core.EndTransferred + 1}, "encode EndCall"},
-		{nil, "encode command without a body"},
+		{nil, "cannot encode a command that has no body"},
 	} {
 		out, err := AppendCommand([]byte("kept"), &core.Command{Body: tt.body})
 		if err == nil || !strings.Contains(err.Error(), tt.text) || string(out) != "kept" {
@@ -360,8 +360,7 @@ func TestBounds(t *testing.T) {
 	}
 }
 
-// fuzzBytes checks a decoder: it never panics, and what it accepts is exactly
-// what its encoder writes.
+// fuzzBytes checks that a decoder never panics, and that it accepts only bytes that its encoder would write.
 func fuzzBytes(f *testing.F, seeds [][]byte, again func([]byte) ([]byte, error)) {
 	for _, s := range seeds {
 		f.Add(s)
@@ -435,8 +434,8 @@ func FuzzDecodeTransfer(f *testing.F) {
 	})
 }
 
-// FuzzDecodeRecord feeds bare records, as snapshots hold them; the first byte
-// chooses the type.
+// FuzzDecodeRecord decodes records without frames, as snapshots store them. The first byte of the input selects the
+// type.
 func FuzzDecodeRecord(f *testing.F) {
 	var seeds [][]byte
 	for i, r := range records() {

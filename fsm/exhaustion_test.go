@@ -10,10 +10,9 @@ import (
 	"tandem/fsm/core"
 )
 
-// TestExhaustion lets fifty calls of one account talk until the money is gone,
-// each owner doing what it is told: ask at Next, ask again when the account is
-// funded, cut at Until. All of the money is used, none twice, and nobody asks
-// all the time.
+// TestExhaustion lets fifty calls of one account talk until the money is gone. Each call's owner follows its grant: it
+// asks for more time at Grant.Next, asks again when the account is funded, and ends the call at Grant.Until. All of the
+// money must be used exactly once, and no call may ask for extensions constantly.
 func TestExhaustion(t *testing.T) {
 	for _, increment := range []int{1, 6, 60} {
 		t.Run(fmt.Sprint(increment), func(t *testing.T) { exhaust(t, 50, increment) })

@@ -10,8 +10,8 @@
 // deterministic: it uses no clock, no randomness and no I/O, and does not depend on map iteration order. The time comes
 // from the log entry. A rejection is a result code rather than a Go error, because rejections are replicated too.
 //
-// Apply has no side effects. It returns CDRs, transfers and events in [Applied]. Package node compares what the state
-// says a node owns with what the node actually serves, and acts on the difference.
+// Apply has no side effects. It returns CDRs, transfers and events in [Applied]. Package node compares the calls and
+// addresses that the state assigns to a node with those that the node actually serves, and corrects any difference.
 //
 // A command states a request or an observation, such as "this INVITE came from that address". It never carries a result
 // that the sender computed from an older state.
@@ -20,21 +20,22 @@ package fsm
 import (
 	"cmp"
 
+	"tandem/fsm/access"
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
 	"tandem/fsm/ledger"
 )
 
 // Level is the newest feature level that this program supports. A cluster starts at level 1. After the first release,
-// any change to an outcome of Apply, whether a fix or a feature, takes effect only at a higher level.
+// every change to the behaviour of Apply, even a bug fix, must take effect only at a new, higher level.
 const Level uint16 = 1
 
-// Features describes what one version of the program can apply. The zero value describes this program. Tests use
-// other values to run a later version beside it.
+// Features describes the feature levels and commands that one version of the program supports. The zero value describes
+// this program. Tests use other values to simulate a later version in the same cluster.
 type Features struct {
-	// Level is the newest supported feature level. Zero means [Level].
+	// Level is the newest feature level that this node supports. Zero selects the default, the constant [Level].
 	Level uint16
-	// Since overrides [core.Kind.Level] for some kinds of command.
+	// Since overrides [core.Kind.Level]. It holds the feature level that each kind of command requires.
 	Since map[core.Kind]uint16
 }
 
@@ -57,6 +58,7 @@ type Applied struct {
 	Results   []Result          // one for each command, in order
 	CDRs      []calls.CDR       // every node must store them; Seq has no gaps
 	Transfers []ledger.Transfer // stored and numbered in the same way as CDRs
+	Changes   []access.Audited  // additions to the audit trail; stored and numbered in the same way as CDRs
 	Events    []core.Event      // changes that a node may need to act on
 }
 

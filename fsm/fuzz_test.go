@@ -12,8 +12,8 @@ import (
 	"tandem/fsm/core"
 )
 
-// FuzzApply applies whatever commands can be decoded from bytes. None may panic
-// or break the books, and what comes out can be encoded.
+// FuzzApply applies any commands that can be decoded from the input. No command may cause a panic or make the ledger
+// inconsistent, and all outputs must be encodable.
 func FuzzApply(f *testing.F) {
 	for seed := range uint64(8) {
 		f.Add(someCommands(f, seed))
@@ -71,8 +71,8 @@ func someCommands(f *testing.F, seed uint64) (b []byte) {
 	return b
 }
 
-// FuzzRestore changes a byte of a record in a snapshot, under a checksum that is
-// right. Apply must not panic on a state that is accepted, and must keep the invariants if they held.
+// FuzzRestore changes a byte of a record in a snapshot, and corrects the checksum. Apply must not panic on a state that
+// is accepted, and must keep the invariants if they held.
 func FuzzRestore(f *testing.F) {
 	var snapshots [][]byte
 	for seed := range uint64(3) {

@@ -8,8 +8,8 @@ import (
 	"tandem/fsm/core"
 )
 
-// A generation gives its rows numbers that no generation before it had given out,
-// and a restored replica knows them too.
+// After a restore, CDRs and transfers must get serial numbers that no earlier generation has used. A replica that is
+// loaded from a snapshot must compute the same numbers.
 func TestGenerations(t *testing.T) {
 	p := newStory(t)
 	p.setUp()

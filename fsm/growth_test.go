@@ -18,12 +18,12 @@ import (
 	"tandem/fsm/schema"
 )
 
-// growing is every type of record and command that may gain fields, filled.
+// growing returns a filled-in value of every type of record and command that may gain fields.
 func growing(t *testing.T) map[string]core.Encodable {
 	all := map[string]core.Encodable{}
 	for _, r := range records() {
 		switch r.(type) {
-		case *core.Addr, *core.Prefix, *core.Origin: // values that are complete
+		case *core.Addr, *core.Prefix, *core.Origin: // these types will never gain fields
 		default:
 			all[reflect.TypeOf(r).Elem().Name()] = filled(t, r)
 		}
@@ -38,8 +38,8 @@ func blankLike(r core.Encodable) core.Encodable {
 	return reflect.New(reflect.TypeOf(r).Elem()).Interface().(core.Encodable)
 }
 
-// Every record ends in its list of numbered fields. So one more field leaves the bytes that
-// are stored as they are, and a program that does not know the field stops and names it.
+// Every record's encoding must end with its list of numbered fields. Adding a field then leaves the stored bytes
+// unchanged, and a program that does not know the field stops with an error that names it.
 func TestEveryRecordCanGrow(t *testing.T) {
 	for name, r := range growing(t) {
 		old := core.Encode(nil, r)
@@ -59,7 +59,7 @@ func TestEveryRecordCanGrow(t *testing.T) {
 	}
 }
 
-// grown is a record as a later version has it, with two more settings.
+// grown is a record as a later version of the program might define it, with two more settings.
 type grown struct {
 	core.Record
 	first, second bool
@@ -71,7 +71,8 @@ func (g *grown) Describe(d *schema.Description) {
 	schema.Add(d, 999, "second", &g.second, schema.Bool, "")
 }
 
-// A later version reads today's settings, and its own with only the second of two new ones.
+// A later version with two new settings must be able to read today's records, and also its own records in which only
+// the second new setting is set.
 func TestEveryEntityCanGrow(t *testing.T) {
 	for _, e := range entities {
 		today := filled(t, e.New("").(core.Encodable)).(core.Record)
@@ -87,7 +88,7 @@ func TestEveryEntityCanGrow(t *testing.T) {
 	}
 }
 
-// Descriptions keep the rules that their readers rely on.
+// The descriptions of all settings must follow the rules that the code which uses them relies on.
 func TestDescriptions(t *testing.T) {
 	for _, e := range entities {
 		fields := e.Fields()
@@ -96,7 +97,7 @@ func TestDescriptions(t *testing.T) {
 				t.Errorf("%s, %s: want a name of its own, help, and a reference that exists", e.Name(), f.Name)
 			}
 		}
-		// Each call makes the state hash its account and gateways again.
+		// Encoding must be cheap, because each call causes its account and gateways to be hashed again.
 		r, c := e.New("x").(core.Encodable), wire.Encoder(make([]byte, 0, 256))
 		if n := testing.AllocsPerRun(10, func() { c.Reset(c.Buffer()[:0]); r.Fields(c) }); n > 1 {
 			t.Errorf("%s: %v allocations to encode it: make types once, at package level", e.Name(), n)
@@ -104,8 +105,8 @@ func TestDescriptions(t *testing.T) {
 	}
 }
 
-// The bytes of each record and command of every earlier version are read, and mean the same:
-// they are written back as they were. See TestEarlierVersions for how a version is added.
+// The records and commands of every earlier version must still decode, and must encode to the same bytes again. See
+// TestEarlierVersions for how to add a version.
 func TestEarlierRecords(t *testing.T) {
 	all := growing(t)
 	if dir := flag.Lookup("freeze").Value.String(); dir != "" {

@@ -11,9 +11,9 @@ const (
 	// checkpointEvery is the number of log entries between checkpoints, at which replicas compare their state hashes
 	// (RULES.md, rule 11).
 	checkpointEvery = 1024
-	// hashAhead is the number of entries before a checkpoint over which the hashing work is spread. Otherwise all
-	// replicas would pause at the checkpoint at the same time. A larger value would hash many calls that end before the
-	// checkpoint.
+	// hashAhead says how early a replica starts to hash changed records, in log entries before the next checkpoint.
+	// Spreading the work keeps all replicas from pausing at the checkpoint at the same time. A larger value would waste
+	// work on calls that end before the checkpoint.
 	hashAhead = checkpointEvery / 4
 	// keptCheckpoints is the number of checkpoints that a replica keeps for comparison with lagging replicas.
 	keptCheckpoints = 64
@@ -50,9 +50,9 @@ func (s *State) checkpoint() {
 // diverged.
 func (s *State) Checkpoints() []Checkpoint { return slices.Clone(s.checkpoints) }
 
-// HashFull computes the hash of the view in two ways: full by hashing every record, and kept from the stored per-record
-// hashes, as the state does. The results differ if a record was modified without updating its hash, or if a bit flipped
-// in memory. HashFull may run concurrently with Apply.
+// HashFull computes the hash of the view in two ways. The first result comes from hashing every record again, and the
+// second result comes from the stored per-record hashes. The two differ if a record was modified without updating its
+// hash, or if a bit flipped in memory. HashFull may run concurrently with Apply.
 func (v *View) HashFull() (full, kept core.Hash) {
 	h := table.NewHasher(v.head.HashKey)
 	head := hashHeader(&h, v.head)

@@ -92,7 +92,8 @@ func TestUnfinishedNumberImportLeavesNothing(t *testing.T) {
 	}
 }
 
-// The first single rate of a table gets a version that is numbered by the log index. An import may have that number.
+// Setting the first individual rate of a table creates a version that is numbered by the log index. An import may
+// already be using that number.
 func TestFirstRateLeavesImportAlone(t *testing.T) {
 	s := fsm.New(fsm.Config{})
 	for _, b := range []core.Body{

@@ -13,7 +13,7 @@ import (
 	"tandem/fsm/core"
 )
 
-// lines are what random stories are made of. Words in braces are drawn.
+// lines are the templates of the commands in random test transcripts. Words in braces are replaced with random values.
 var lines = []string{
 	"start {call} node={node} callee={callee} caller={caller} from={from} age={age}",
 	"start {call} node={node} callee={callee} caller={caller} from={from}",
@@ -76,7 +76,7 @@ var lines = []string{
 	"+{age}", "+{age}", "+700ms", "+70s",
 }
 
-// draw fills a line in.
+// draw fills in the placeholders of a line with random values.
 func draw(r *rand.Rand) string {
 	line := lines[r.IntN(len(lines))]
 	pick := func(of ...string) string { return of[r.IntN(len(of))] }
@@ -115,9 +115,8 @@ func draw(r *rand.Rand) string {
 	return line
 }
 
-// TestLockstep plays random stories on a replica that applies the log and on one
-// that is restored from a snapshot now and then. Nobody may tell them apart: not
-// by results, records, hashes or bytes.
+// TestLockstep runs random commands on two replicas. One only applies the log, and the other is restored from a
+// snapshot now and then. Their results, records, hashes and snapshot bytes must be identical.
 func TestLockstep(t *testing.T) {
 	for seed := range uint64(12) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -170,8 +169,8 @@ func lockstep(t *testing.T, r *rand.Rand, steps int) {
 	}
 }
 
-// checkView compares a view, which others have written over since, with the
-// hash that the state had when it was taken.
+// checkView checks that a snapshot view still has the hash that the state had when the view was taken, although the
+// state has changed since.
 func checkView(t *testing.T, v *fsm.View, want core.Hash) {
 	t.Helper()
 	if full, kept := v.HashFull(); full != want || kept != want {

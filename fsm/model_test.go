@@ -1,6 +1,7 @@
 package fsm_test
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -20,8 +21,8 @@ import (
 	"tandem/fsm/rates"
 )
 
-// model is what a newcomer would write: it knows money and limits, and nothing
-// of tables, indexes, slices or the log.
+// model is a naive implementation of the state machine. It tracks money and limits, but has no tables, indexes, quotas
+// or log.
 type model struct {
 	*story
 	funds    map[string]billing.Amount
@@ -31,7 +32,7 @@ type model struct {
 	ended    uint64
 }
 
-// modelPurchase is seconds that an account has bought, for numbers with a prefix.
+// modelPurchase holds the package seconds that an account has bought for numbers with a prefix.
 type modelPurchase struct {
 	account, prefix string
 	left            time.Duration
@@ -41,11 +42,11 @@ type modelCall struct {
 	account  string
 	prefix   string
 	rate     billing.Rate
+	grant    time.Duration
 	reserved billing.Amount
 	prepaid  []ledger.Prepaid
 	answered core.Time
 	quota    uint32
-	last     bool
 }
 
 var modelRates = map[string]billing.Rate{
@@ -150,7 +151,7 @@ func (m *model) anAccount(t *rapid.T) string {
 	return rapid.SampledFrom([]string{"a", "b"}).Draw(t, "account")
 }
 
-// aCall picks a live call that is answered, or is not.
+// aCall picks a random live call, either among the answered or among the unanswered calls.
 func (m *model) aCall(t *rapid.T, answered bool) (string, *modelCall) {
 	var names []string
 	for _, n := range slices.Sorted(maps.Keys(m.calls)) {
@@ -186,12 +187,12 @@ func (m *model) start(t *rapid.T, name string) {
 		t.Fatalf("start at %s available and %d live: %s %s, want %s", free, live, r.Code, r.Detail, want)
 	}
 	if r.Code == core.OK {
-		m.calls[name] = &modelCall{account: a, prefix: prefix, rate: rate, quota: 1, last: r.Grant.Last}
+		m.calls[name] = &modelCall{account: a, prefix: prefix, rate: rate, quota: 1}
 		m.granted(t, name, r.Grant)
 	}
 }
 
-// buy buys a package, as often as the account may have one.
+// buy buys a random package for a random account and updates the model.
 func (m *model) buy(t *rapid.T) {
 	a := m.anAccount(t)
 	id := rapid.SampledFrom([]string{"any", "44"}).Draw(t, "package")
@@ -213,8 +214,8 @@ func (m *model) buy(t *rapid.T) {
 	}
 }
 
-// seconds returns what is left of an account's packages for a number, beside what
-// its calls hold.
+// seconds returns the package time that an account has left for a number, excluding the time that its calls have
+// reserved.
 func (m *model) seconds(account, number string) (sum time.Duration) {
 	for id, p := range m.bought {
 		if p.account == account && strings.HasPrefix(number, p.prefix) {
@@ -242,8 +243,9 @@ func total(parts []ledger.Prepaid) (sum time.Duration) {
 	return sum
 }
 
-// granted checks what a call holds for its grant: seconds that there are and that
-// are for its number, once it holds money no more of them, and what the rest costs.
+// granted checks the package time that a call has reserved for its grant. The time must be available and valid for the
+// callee, and must not grow once the call has reserved money. It then records the cost of the remaining time in the
+// model.
 func (m *model) granted(t *rapid.T, name string, g calls.Grant) {
 	c := m.calls[name]
 	live, _ := m.state.Calls.Call(call(name))
@@ -255,7 +257,7 @@ func (m *model) granted(t *rapid.T, name string, g calls.Grant) {
 	if c.rate.Price == 0 && after > 0 {
 		t.Fatal("a call that costs nothing takes of a package")
 	}
-	c.prepaid, c.reserved = live.Prepaid, c.rate.Cost(g.For-after)
+	c.grant, c.prepaid, c.reserved = g.For, live.Prepaid, c.rate.Cost(g.For-after)
 }
 
 func (m *model) answer(t *rapid.T) {
@@ -271,6 +273,7 @@ func (m *model) extend(t *rapid.T) {
 	reserved, _ := m.reserved(c.account)
 	free := m.funds[c.account] - reserved
 	r := m.do(t, &calls.ExtendCall{Call: call(n), Epoch: 1, QuotaSeq: c.quota + 1})
+	free += m.reclaimed(t, n, free)
 	switch r.Code {
 	case core.OK:
 		c.quota++
@@ -290,6 +293,28 @@ func (m *model) extend(t *rapid.T) {
 	default:
 		t.Fatalf("extend: %s %s", r.Code, r.Detail)
 	}
+}
+
+// reclaimed checks the grants that the extension of a call has shortened, updates the model and returns the money that
+// was freed. Only a call that cannot pay for its next increment may shorten other calls. These calls must belong to the
+// same account, and must still last longer than the call that needed the money.
+func (m *model) reclaimed(t *rapid.T, poorName string, free billing.Amount) (freed billing.Amount) {
+	poor := m.calls[poorName]
+	lacks := poor.rate.Cost(poor.rate.Through(poor.grant-total(poor.prepaid)+time.Second)) - poor.reserved - free
+	horizon := max(poor.answered.Add(poor.grant), m.now)
+	for name, c := range m.calls {
+		live, _ := m.state.Calls.Call(call(name))
+		if name == poorName || live.Granted == c.grant {
+			continue
+		}
+		if live.Granted > c.grant || lacks <= 0 || c.account != poor.account || cmp.Or(c.answered, m.now).Add(live.Granted) <= horizon {
+			t.Fatalf("grant of %s changed from %s to %s for %s, which lacked %s", name, c.grant, live.Granted, poorName, lacks)
+		}
+		reserved := c.rate.Cost(live.Granted - total(c.prepaid))
+		freed += c.reserved - reserved
+		c.grant, c.reserved = live.Granted, reserved
+	}
+	return freed
 }
 
 func (m *model) end(t *rapid.T) {

@@ -15,7 +15,7 @@ import (
 	"tandem/fsm/core"
 )
 
-// must plays lines that all have to succeed.
+// must runs transcript lines and fails the test unless all of them succeed.
 func (p *story) must(lines string) {
 	p.t.Helper()
 	for line := range strings.Lines(strings.TrimSpace(lines)) {
@@ -25,8 +25,8 @@ func (p *story) must(lines string) {
 	}
 }
 
-// shadowed returns a story with a second replica that is killed at
-// random: it comes back from an older snapshot, applies the log again, and has to agree.
+// shadowed returns a test story with a second replica that is killed at random. That replica restarts from an older
+// snapshot, applies the log again, and must reach the same state.
 func shadowed(t *testing.T, random *rand.Rand) *story {
 	p := newStory(t)
 	saved := copyOf(t, p.state)
@@ -51,7 +51,8 @@ func shadowed(t *testing.T, random *rand.Rand) *story {
 	return p
 }
 
-// From 31 January to 1 April in Berlin: a short month, three month ends and a night of 23 hours.
+// The test runs from 31 January to 1 April in Berlin. This covers a short month, three month ends and the start of
+// daylight saving time.
 func TestMonthsOfBookings(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	p := shadowed(t, random)
@@ -103,8 +104,8 @@ func TestMonthsOfBookings(t *testing.T) {
 	t.Logf("%d bookings in %d entries", len(p.transfers), p.index)
 }
 
-// Random calls, late facts, new prices, payments and midnights in a branch where every level is short of
-// money and has other increments. The story checks the invariants after each entry.
+// This test runs random calls, late BYE reports, price changes, payments and day changes in a reseller hierarchy. Every
+// level is short of money and has different billing increments. The invariants are checked after each log entry.
 func TestRandomBranches(t *testing.T) {
 	accounts := []string{"top", "broker", "middle", "acme"}
 	amended := 0
@@ -127,7 +128,7 @@ func TestRandomBranches(t *testing.T) {
 			set phone 1001 account=acme monthly_max=4`)
 		for n, step := 0, 0; step < 500; step++ {
 			c := fmt.Sprint("c", n-random.IntN(4))
-			switch line := pick("start", "answer", "answer", "extend", "extend", "end", "late", "topup", "wait", "wait", "external", "price"); line {
+			switch line := pick("start", "answer", "answer", "extend", "extend", "end", "late", "reaped", "topup", "wait", "wait", "external", "price"); line {
 			case "start":
 				n++
 				p.run(fmt.Sprintf("end c%d", n-4))
@@ -136,6 +137,11 @@ func TestRandomBranches(t *testing.T) {
 				p.must("+6s")
 				p.run("end " + c + " how=decision")
 				p.run(fmt.Sprintf("end %s age=%ds", c, 1+random.IntN(8)))
+			case "reaped":
+				p.must("+9s")
+				p.run("end " + c + " how=decision reason=reaped")
+				p.run("topup " + pick(accounts...) + " " + pick("0.1", "-0.3"))
+				p.run(fmt.Sprintf("end %s age=%ds", c, random.IntN(8)))
 			case "price":
 				p.must("price " + pick(accounts...) + " 49:" + pick("0.31", "0.5", "0.9", "2") + pick("/1/1", "/30/6", "/60/60"))
 			case "topup":
@@ -155,8 +161,8 @@ func TestRandomBranches(t *testing.T) {
 	}
 }
 
-// recomputeCalls compares what calls have moved with what their last records make of their
-// durations, and returns the number of amendments.
+// recomputeCalls compares the money that calls have moved with the fees computed from the durations in their latest
+// CDRs. It returns the number of amendments.
 func (p *story) recomputeCalls() (amended int) {
 	last, moved := map[core.CallID]calls.CDR{}, map[string]billing.Amount{}
 	for _, r := range p.cdrs {
@@ -171,10 +177,10 @@ func (p *story) recomputeCalls() (amended int) {
 		}
 	}
 	for _, r := range last {
-		talk := r.Duration - r.OverGrant
+		talk := r.Charged()
 		fee := r.Cover().Cost(talk)
 		moved["client:"+r.Account] += r.TaxRate.Gross(fee)
-		moved["vendor:carrier"] -= r.CostTaxRate.Gross(r.CostRate.Cost(r.Duration))
+		moved["vendor:carrier"] -= r.CostTaxRate.Gross(r.CostRate.Cost(r.CarrierTime()))
 		for _, h := range r.Agents {
 			if moved["client:"+h.Account] -= h.Commission.Of(fee); h.Commission == 0 {
 				fee = h.Rate.Cost(talk)

@@ -12,7 +12,7 @@ import (
 	"tandem/fsm/members"
 )
 
-// owners checks who owns what while nodes come and go. n4 is a witness.
+// owners checks which node owns each call and address while nodes start and stop. The node n4 is a witness.
 type owners struct {
 	*story
 	epochs map[string]core.Epoch
@@ -22,9 +22,9 @@ type owners struct {
 
 var ownerNodes = []core.NodeID{"n1", "n2", "n3", "n4"}
 
-// TestOwners: whatever order processes start, die, drain and hand over in, each
-// address and each call on it has one owner, which is up as long as any full node
-// is, and an epoch that grows whenever that changes.
+// TestOwners starts, kills and drains nodes and hands addresses over in random order. Each address and each call on it
+// must have exactly one owner. The owner must be up as long as any node other than a witness is up. The epoch must grow
+// whenever the owner changes.
 func TestOwners(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		o := &owners{
@@ -65,7 +65,7 @@ func TestOwners(t *testing.T) {
 	})
 }
 
-// check compares the owners of everything with what has to hold.
+// check verifies the invariants on the owners of all calls and addresses.
 func (o *owners) check(t *rapid.T) {
 	anyone := false
 	for _, m := range o.state.Members.List() {
@@ -101,7 +101,7 @@ func (o *owners) owned(t *rapid.T, what string, n core.NodeID, incarnation uint6
 	}
 }
 
-// grown checks that a thing has another epoch than it ever had with another owner.
+// grown checks that the epoch of a call or address never falls, and that it grows when the owner changes.
 func (o *owners) grown(t *rapid.T, owner, thing string, epoch core.Epoch) {
 	was, seen := o.epochs[owner]
 	if last := o.epochs[thing]; epoch < last || !seen && epoch == last {

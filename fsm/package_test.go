@@ -11,7 +11,7 @@ import (
 	"tandem/fsm/ledger"
 )
 
-// flatRates sells the longest package that there is, to as many accounts as said.
+// flatRates sells a package with the maximum talk time to the given number of accounts.
 func flatRates(t *testing.T, accounts, each int) (p *story, last fsm.Result) {
 	t.Helper()
 	p = newStory(t)
@@ -32,8 +32,7 @@ func flatRates(t *testing.T, accounts, each int) (p *story, last fsm.Result) {
 	return p, last
 }
 
-// TestFlatRates: the seconds of a package that is sold to everybody come to an end,
-// and then it is sold no more.
+// TestFlatRates checks that a package is no longer sold once the total of its issued seconds would overflow.
 func TestFlatRates(t *testing.T) {
 	p, last := flatRates(t, 401, 64)
 	if last.Code != core.Full {
@@ -44,7 +43,7 @@ func TestFlatRates(t *testing.T) {
 	}
 }
 
-// TestManyFlatRates: who has more seconds than a duration can say has enough.
+// TestManyFlatRates checks that an account can call if it has more package seconds than a time.Duration can hold.
 func TestManyFlatRates(t *testing.T) {
 	p, _ := flatRates(t, 1, 30)
 	p.run("ingress a account=a0 addr=192.0.2.77")

@@ -29,7 +29,7 @@ func TestOldestPaymentIsForgotten(t *testing.T) {
 	}
 }
 
-// A call that keeps asking is granted the time that was foretold.
+// A call that is extended repeatedly must be granted exactly the talk time that the simulation predicted.
 func TestAvailableTime(t *testing.T) {
 	for _, lines := range [][]string{
 		{"topup acme 7.005"},

@@ -19,7 +19,7 @@ type Counts struct {
 	Accounts, MappingGateways, RoutingGateways, RateTables, RateRows int
 	Calls, Ended, BlacklistEntries, Windows, Results, Keys, Members  int
 	Phones, Bindings                                                 int
-	CDRs, Transfers                                                  uint64 // latest sequence numbers
+	CDRs, Transfers, Changes                                         uint64 // latest sequence numbers
 	Evicted                                                          uint64 // dynamic blacklist counters that this replica evicted for lack of room
 }
 
@@ -33,6 +33,7 @@ func (s *State) Counts() Counts {
 		Accounts: records(core.SubjectAccount), MappingGateways: records(core.SubjectMapping), RoutingGateways: records(core.SubjectRouting),
 		RateTables: records(core.SubjectRateTable), RateRows: s.Rates.CountRows(), Phones: records(core.SubjectPhone), Bindings: s.Directory.CountBindings(),
 		Members: s.Members.Count(), Results: s.results.Len(), Keys: s.keys.Len(), CDRs: s.env.Head.CDRs, Transfers: s.env.Head.Transfers,
+		Changes: s.env.Head.Changes,
 	}
 	c.Calls, c.Ended = s.Calls.Count()
 	c.BlacklistEntries, c.Windows, c.Evicted = s.Fraud.CountEntries()
@@ -41,7 +42,8 @@ func (s *State) Counts() Counts {
 
 // Bounds returns the usage of every limit on the size of the state.
 func (s *State) Bounds() []core.Bound {
-	all := slices.Concat(s.Lists.Bounds(), s.Rates.Bounds(), s.Directory.Bounds(), s.Fraud.Bounds(), s.Calls.Bounds())
+	all := slices.Concat(s.Lists.Bounds(), s.Rates.Bounds(), s.Directory.Bounds(), s.Fraud.Bounds(), s.Calls.Bounds(),
+		s.Voicemail.Bounds(), s.Cards.Bounds(), s.IVR.Bounds())
 	for _, e := range entities {
 		used, most := s.env.Store(e.Kind).Usage()
 		all = append(all, core.Bound{Name: strings.ReplaceAll(e.Name(), " ", "_"), Used: used, Most: most})

@@ -27,12 +27,13 @@ func installIndex(t testing.TB, s *fsm.State, table string, version uint64) {
 	s.Rates.InstallIndex(index)
 }
 
-// Replicas get the index of a large version at different times, so it must not change a price.
+// Replicas finish building the index of a large rate table version at different times, so the index must not affect any
+// price.
 func TestPricesWithAndWithoutIndex(t *testing.T) {
 	random := rand.New(rand.NewPCG(5, 6))
 	code := func() string { return strconv.Itoa(1e6 + random.IntN(1e6))[1+random.IntN(5):] }
 	s, e := large(t, 0, 1, 0)
-	do, prices := applier(s, e), map[string]billing.Price{} // 0: none in force
+	do, prices := applier(s, e), map[string]billing.Price{} // a price of 0 means that no rate is in effect
 	for len(prices) < 8000 {
 		prices[code()] = billing.Price(random.IntN(4))
 	}
@@ -66,8 +67,8 @@ func TestPricesWithAndWithoutIndex(t *testing.T) {
 	}
 }
 
-// Routing looks prices up in its own way, and remembers where the vendors' records are. Whatever
-// changes meanwhile, it has to find what a plain look-up finds.
+// Routing has its own price lookup, which caches pointers to the carriers' records. After any change, it must find the
+// same prices as an ordinary lookup.
 func TestQuotesAgainstLookup(t *testing.T) {
 	const vendors = 30
 	random := rand.New(rand.NewPCG(7, 8))
@@ -108,7 +109,7 @@ func TestQuotesAgainstLookup(t *testing.T) {
 			buyBy(some, name(random.IntN(vendors)))
 		case 2:
 			do(&rates.SetRate{Table: some, Row: rates.RateRow{Prefix: "40000"[:1+random.IntN(5)], Price: price()}})
-		case 3: // records that change under a view move
+		case 3: // a record moves in memory if it changes while a snapshot view exists
 			view := s.Snapshot()
 			buyBy(some, name(random.IntN(vendors)))
 			view.Release()

@@ -6,18 +6,21 @@ import (
 	"tandem/cluster/wire"
 	"tandem/fsm/access"
 	"tandem/fsm/alarms"
-	"tandem/fsm/calls"
+	"tandem/fsm/cards"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/fsm/exports"
 	"tandem/fsm/fraud"
+	"tandem/fsm/ivr"
 	"tandem/fsm/ledger"
 	"tandem/fsm/lists"
+	"tandem/fsm/menu"
 	"tandem/fsm/rates"
 	"tandem/fsm/schema"
+	"tandem/fsm/sounds"
 )
 
-// entities lists all entities. Where possible, an entity comes after the entities that it refers to.
+// entities lists all types of configuration record. Where possible, a type comes after the types that it refers to.
 var entities = []core.Entity{
 	lists.NumberTableEntity,
 	lists.AreaEntity,
@@ -41,14 +44,19 @@ var entities = []core.Entity{
 	ledger.SubscriptionEntity,
 	exports.SinkEntity,
 	access.TokenEntity,
-	calls.SoundEntity,
+	sounds.Entity,
+	menu.Entity,
+	ivr.AccessNumberEntity,
+	cards.BatchEntity,
+	cards.BoundNumberEntity,
+	access.RoleEntity,
 	access.UserEntity,
 	exports.LetterheadEntity,
 	exports.ReportScheduleEntity,
 }
 
-// Entities returns the entities that have a collection in the API, in an order in which
-// they can be created.
+// Entities returns the record types that have a collection in the API. Records can be created in this order without
+// referring to a missing record.
 func Entities() []core.Entity {
 	return slices.DeleteFunc(slices.Clone(entities), func(e core.Entity) bool { return e.Path == "" })
 }
@@ -62,7 +70,7 @@ func EntityOf(k core.SubjectKind) *core.Entity {
 	return nil
 }
 
-// blankOf returns the subject's record with all settings zero, or nil if the subject is not a record.
+// blankOf returns an empty record of the subject's type, or nil if the subject is not a record.
 func blankOf(about core.Subject) core.Record {
 	if about.Kind == core.SubjectParameter {
 		return &core.SetParameter{Name: about.ID}
@@ -84,7 +92,8 @@ func (s *State) Records(e *core.Entity, after string, limit int) []core.Record {
 	return s.env.Store(e.Kind).Page(after, limit)
 }
 
-// RecordsOf is like [State.Records], but returns only the given account itself and the records that refer to it.
+// RecordsOf returns one page of the records of entity e that belong to an account. A record belongs to the account if
+// it refers to the account or is the account itself.
 func (s *State) RecordsOf(account string, e *core.Entity, after string, limit int) (out []core.Record) {
 	var ids []string
 	if e.Kind == core.SubjectAccount && account > after && s.Ledger.FindAccount(account) != nil {
@@ -156,7 +165,7 @@ func (b *Delete) Fields(c *wire.Codec) {
 
 func recordName(c *wire.Codec, kind *core.SubjectKind, id *string) {
 	if wire.Enum(c, kind, core.SubjectKinds-1); EntityOf(*kind) == nil {
-		c.Fail("%s is no entity: %w", *kind, wire.ErrMalformed)
+		c.Fail("%s is not an entity: %w", *kind, wire.ErrMalformed)
 	}
 	core.WireName(c, id)
 }

@@ -17,16 +17,16 @@ import (
 	"tandem/fsm/core"
 )
 
-// recording is the log of a story and the state's hash behind each of its entries.
+// recording holds the log of a test story and the state's hash after each log entry.
 type recording struct {
 	Name   string
 	Log    []byte
 	Hashes []core.Hash
 }
 
-// The logs that earlier versions recorded lead to the same states, entry by entry. A difference
-// means that this program cannot run beside that version: such a change of an outcome belongs
-// behind a higher feature level (RULES.md, rule 10).
+// The logs that earlier versions recorded must lead to the same states, entry by entry. A difference means that this
+// program cannot run in the same cluster as that version. Any change of an outcome must require a higher feature level
+// (RULES.md, rule 10).
 func TestEarlierOutcomes(t *testing.T) {
 	if *freeze != "" {
 		freezeOutcomes(t, *freeze)
@@ -58,7 +58,7 @@ func TestEarlierOutcomes(t *testing.T) {
 	}
 }
 
-// freezeOutcomes records all stories, and a random one.
+// freezeOutcomes records the logs of all test transcripts and of one random transcript.
 func freezeOutcomes(t *testing.T, dir string) {
 	var all []recording
 	record := func(name, text string, random int) {
@@ -91,7 +91,7 @@ func freezeOutcomes(t *testing.T, dir string) {
 	}
 }
 
-// replay applies a recorded log, and calls after behind each entry.
+// replay applies a recorded log, and calls the function after for each entry once it is applied.
 func replay(t *testing.T, log []byte, after func(*fsm.State, fsm.Entry)) *fsm.State {
 	s := fsm.New(fsm.Config{HashKey: [16]byte{1}})
 	for index := uint64(1); len(log) > 0; index++ {

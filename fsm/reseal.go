@@ -17,11 +17,12 @@ type Keeper uint8
 
 // The kinds of records that hold secrets.
 const (
-	KeeperPhone   Keeper = 1 + iota // the digests of a phone
-	KeeperMapping                   // the digests of a mapping gateway
-	KeeperRouting                   // our password for a routing gateway
-	KeeperUser                      // a user's TOTP key
-	KeeperRecord                    // the secret of a [core.SecretRecord]
+	KeeperPhone     Keeper = 1 + iota // a phone's password digests
+	KeeperMapping                     // a mapping gateway's password digests
+	KeeperRouting                     // our password for a routing gateway
+	KeeperUser                        // a user's TOTP key
+	KeeperRecord                      // the secret of a [core.SecretRecord]
+	KeeperVoicemail                   // a key of a voice message; the ID is the call's ID in hexadecimal
 )
 
 // SecretRecords returns copies of all records that implement [core.SecretRecord].
@@ -47,7 +48,7 @@ type Resealed struct {
 
 // Fields implements [core.Encodable].
 func (r *Resealed) Fields(c *wire.Codec) {
-	wire.Enum(c, &r.Keeper, KeeperRecord)
+	wire.Enum(c, &r.Keeper, KeeperVoicemail)
 	core.WireName(c, &r.ID)
 	c.String(&r.Old, core.MaxSealed)
 	c.String(&r.New, core.MaxSealed)
@@ -99,6 +100,7 @@ func (s *State) resealOne(r *Resealed) (done bool) {
 		if g := s.Directory.EditMappingGateway(s.tx, r.ID); g != nil {
 			swap(&g.Access.SHA256)
 			swap(&g.Access.MD5)
+			swap(&g.Access.Password)
 		}
 	case KeeperRecord:
 		if records := s.env.Store(r.Entity); records != nil {
@@ -107,6 +109,8 @@ func (s *State) resealOne(r *Resealed) (done bool) {
 				swap(secret)
 			}
 		}
+	case KeeperVoicemail:
+		done = s.Voicemail.Reseal(s.tx, r.ID, r.Old, r.New)
 	case KeeperUser:
 		if u := s.Access.EditUser(s.tx, r.ID); u != nil {
 			swap(&u.TOTP)

@@ -9,8 +9,8 @@ import (
 	"tandem/fsm/ledger"
 )
 
-// A secret is sealed anew only while it is the one that was opened: what somebody has
-// changed meanwhile stays, and so does what others see of the state.
+// A secret is re-encrypted only if it has not changed since it was read. A change that was made meanwhile is kept, and
+// the visible state stays the same.
 func TestResealKeepsChanges(t *testing.T) {
 	s := New(Config{})
 	for _, r := range []core.Record{
@@ -18,7 +18,7 @@ func TestResealKeepsChanges(t *testing.T) {
 		&ledger.Account{ID: "telco", Type: ledger.Vendor, Currency: "USD"},
 		&directory.Phone{Number: "1001", Account: "acme", Secrets: []directory.Secret{{Algorithm: "MD5", HA1: []byte("old")}, {Algorithm: "SHA-256", HA1: []byte("changed")}}},
 		&directory.MappingGateway{ID: "in", Account: "acme", Access: directory.Access{User: "in", Digests: directory.Digests{MD5: "old"}}},
-		&directory.RoutingGateway{ID: "out", Account: "telco", Host: "telco.example", Login: directory.Login{User: "us", Password: "changed"}},
+		&directory.RoutingGateway{ID: "out", Account: "telco", Prefixes: []string{"44"}, Host: "telco.example", Login: directory.Login{User: "us", Password: "changed"}},
 		&alarms.Channel{ID: "noc", URL: "https://noc.example", Password: "old"},
 	} {
 		if r := s.Apply(s.Index()+1, Entry{Commands: []core.Command{{Body: &Put{Record: r}}}}).Results[0]; r.Code != core.OK {

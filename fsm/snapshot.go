@@ -75,8 +75,8 @@ func (c *countingWriter) Write(p []byte) (int, error) {
 // [table.ErrSnapshot] if the snapshot is incomplete.
 func Restore(r io.Reader) (*State, error) { return Features{}.Restore(r) }
 
-// Restore is like the function [Restore], for a program with these features. A snapshot of a higher feature level
-// is rejected with an error that wraps [table.ErrSnapshot].
+// Restore reads a snapshot and returns its state. It accepts only the features in f, so it can behave like an older
+// version of Tandem. If the snapshot needs a higher feature level, the error wraps [table.ErrSnapshot].
 func (f Features) Restore(r io.Reader) (*State, error) {
 	s := blank(Config{Features: f})
 	frames := wire.NewReader(r, table.FrameVersion)
@@ -99,7 +99,7 @@ func (f Features) Restore(r io.Reader) (*State, error) {
 		}
 	}
 	if _, err := frames.Next(); !errors.Is(err, io.EOF) {
-		return nil, fmt.Errorf("restore: bytes behind the end: %w", table.ErrSnapshot)
+		return nil, fmt.Errorf("restore: unexpected data after the end of the snapshot: %w", table.ErrSnapshot)
 	}
 	if err := s.verify(); err != nil {
 		return nil, fmt.Errorf("restore: %w: %w", err, table.ErrSnapshot)
@@ -120,7 +120,7 @@ func (s *State) restoreHeader(frames *wire.Reader) error {
 		return errors.Join(table.ErrSnapshot, err)
 	}
 	if f.Kind != uint8(core.RecordHeader) {
-		return fmt.Errorf("kind %d comes first: %w", f.Kind, table.ErrSnapshot)
+		return fmt.Errorf("the snapshot starts with a record of kind %d instead of its header: %w", f.Kind, table.ErrSnapshot)
 	}
 	c := wire.Decoder(f.Payload)
 	c.Uint(&s.env.Index)
@@ -129,17 +129,21 @@ func (s *State) restoreHeader(frames *wire.Reader) error {
 		return err
 	}
 	if s.env.Head.Level > s.supported {
-		return fmt.Errorf("feature level %d, this program knows %d: %w", s.env.Head.Level, s.supported, table.ErrSnapshot)
+		return fmt.Errorf("feature level %d is newer than level %d, which this version supports: %w", s.env.Head.Level, s.supported, table.ErrSnapshot)
 	}
 	s.env.Hasher = table.NewHasher(s.env.Head.HashKey)
 	s.env.Now = s.env.Head.At
 	return nil
 }
 
-// BeginGeneration records that all later CDRs and transfers belong to a new generation of the cluster. It must be
-// called between two entries, with exclusive access, before the state becomes the start of a new log. It does nothing
-// if that generation has already begun, and returns [core.ErrGenerations] if there have been too many.
+// BeginGeneration starts a new generation, which is the period between two restores of the cluster from a backup. All
+// later CDRs and ledger transfers belong to the new generation. It does nothing if that generation has already begun,
+// and returns [core.ErrGenerations] if there have been too many generations.
+//
+// It needs exclusive access to the state. Call it while no log entry is being applied, and before the restored cluster
+// starts its new Raft log.
 func (s *State) BeginGeneration(number uint32) error { return s.env.Head.BeginGeneration(number) }
 
-// Serials returns the converter between the sequence numbers and the serial numbers of this state's CDRs and transfers.
+// Serials returns the converter from the internal sequence numbers of CDRs and transfers to the serial numbers that
+// external systems see.
 func (s *State) Serials() core.Serials { return s.env.Head.Serials() }

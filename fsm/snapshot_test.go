@@ -11,8 +11,8 @@ import (
 	"tandem/fsm/table"
 )
 
-// TestSnapshotBesideApply writes a view, and computes its hash, while entries
-// are applied: under the race detector nothing is shared.
+// TestSnapshotBesideApply writes a snapshot and computes its hash while log entries are applied. The race detector must
+// find no data race.
 func TestSnapshotBesideApply(t *testing.T) {
 	p := newStory(t)
 	p.setUp()
@@ -51,7 +51,7 @@ func TestSnapshotBesideApply(t *testing.T) {
 	}
 }
 
-// TestRestoreCut: a snapshot that ends early is none, wherever it ends.
+// TestRestoreCut checks that a truncated snapshot is rejected, wherever it ends.
 func TestRestoreCut(t *testing.T) {
 	p := newStory(t)
 	p.setUp()
@@ -66,7 +66,7 @@ func TestRestoreCut(t *testing.T) {
 	}
 }
 
-// TestCheckpoints are taken at every 1,024th index, and the last 64 are kept.
+// TestCheckpoints checks that a checkpoint is taken at every 1,024th log index, and that the last 64 are kept.
 func TestCheckpoints(t *testing.T) {
 	s := fsm.New(fsm.Config{})
 	const last = 70 * 1024

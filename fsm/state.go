@@ -10,15 +10,18 @@ import (
 	"tandem/fsm/access"
 	"tandem/fsm/alarms"
 	"tandem/fsm/calls"
+	"tandem/fsm/cards"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/fsm/exports"
 	"tandem/fsm/fraud"
+	"tandem/fsm/ivr"
 	"tandem/fsm/ledger"
 	"tandem/fsm/lists"
 	"tandem/fsm/members"
 	"tandem/fsm/rates"
 	"tandem/fsm/table"
+	"tandem/fsm/voicemail"
 )
 
 // State is the replicated state machine. Its exported fields are the domains, from the lowest to the highest.
@@ -42,7 +45,10 @@ type State struct {
 	Ledger    *ledger.State
 	Directory *directory.State
 	Fraud     *fraud.State
+	Cards     *cards.State
 	Calls     *calls.State
+	Voicemail *voicemail.State
+	IVR       *ivr.State
 	Alarms    *alarms.State
 	Exports   *exports.State
 	Access    *access.State
@@ -68,10 +74,10 @@ type indexes struct {
 
 // Config holds the settings that a state machine needs before its first log entry.
 type Config struct {
-	// Features limits the feature level that the state can be raised to.
+	// Features says which feature levels this program supports. The cluster's state cannot be raised to a higher level.
 	Features Features
-	// HashKey is the key for the record hashes. It must be the same on all replicas and unknown to callers. A restored
-	// state uses the key from its snapshot.
+	// HashKey is the secret key with which records are hashed. It must be the same on all replicas and unknown outside
+	// the cluster. A restored state uses the key from its snapshot.
 	HashKey [16]byte
 }
 
@@ -92,15 +98,20 @@ func blank(cfg Config) *State {
 	s.Directory = directory.New(env, s.Members, s.Lists, s.Rates, s.Ledger)
 	s.Fraud = fraud.New(env, s.Lists, s.Rates, s.Ledger, s.Directory)
 	s.Calls = calls.New(env, s.Members, s.Lists, s.Rates, s.Ledger, s.Directory, s.Fraud)
+	s.Voicemail = voicemail.New(env, s.Calls, s.Ledger)
+	s.Cards = cards.New(env, s.Ledger)
+	s.IVR = ivr.New(env, s.Ledger, s.Directory, s.Cards, s.Calls)
 	s.Alarms = alarms.New(env, s.Rates)
 	s.Exports = exports.New(env, s.Members, s.Ledger, s.Alarms)
-	s.Access = access.New(env, s.Rates, s.Ledger)
+	s.Access = access.New(env, s.Rates, s.Ledger, s.Directory, s.Fraud)
 
-	// A domain may not import the domains that are built on it. It reaches them only through these connections.
+	// To avoid import cycles, the packages of the state machine call each other through interfaces. Connect those
+	// interfaces here.
 	s.Members.Connect(s.Calls)
 	s.Rates.Connect(s.Access)
 	s.Ledger.Connect(s.Calls, s.Directory, s.Fraud)
 	s.Directory.Connect(s.Calls)
+	calls.Attendant{State: s.Calls}.Connect(s.IVR)
 
 	s.results = table.Add(&s.env.Tables, table.Shape[resultKey, Result]{
 		Kind: core.RecordResult, Key: (*resultKey).Fields, Value: (*Result).Fields,
@@ -116,14 +127,14 @@ func blank(cfg Config) *State {
 // At returns the log time of the last entry.
 func (s *State) At() core.Time { return s.env.Head.At }
 
-// Index returns the index of the last entry.
+// Index returns the Raft log index of the last entry that was applied.
 func (s *State) Index() uint64 { return s.env.Index }
 
 // Level returns the active feature level.
 func (s *State) Level() uint16 { return s.env.Head.Level }
 
 // Apply applies one committed log entry and returns its outputs. It is a pure function of the state, the index and the
-// entry. The state takes ownership of the entry and of everything that the entry refers to.
+// entry. The state takes ownership of the entry and of all memory that the entry refers to.
 func (s *State) Apply(index uint64, e Entry) Applied {
 	s.env.Tables.Tidy()
 	s.env.Index, s.env.Now = index, max(min(e.At, core.LatestTime), s.env.Head.At)
@@ -146,11 +157,13 @@ func (s *State) Apply(index uint64, e Entry) Applied {
 	}
 	return Applied{
 		Index: index, At: s.env.Now, Results: results,
-		CDRs: s.Calls.TakeCDRs(s.tx), Transfers: s.Ledger.TakeTransfers(s.tx), Events: s.tx.Events,
+		CDRs: s.Calls.TakeCDRs(s.tx), Transfers: s.Ledger.TakeTransfers(s.tx), Changes: s.Access.TakeChanges(s.tx),
+		Events: s.tx.Events,
 	}
 }
 
-// Notices returns the notices of the last entry. The slice is valid until the next call of Apply.
+// Notices returns the events (notices) emitted by the most recently applied log entry. The slice is valid until the
+// next call of Apply.
 func (s *State) Notices() []core.Notice { return s.tx.Notices }
 
 // expire removes expired records and posts recurring charges, doing a limited amount of work per log entry. Code that
@@ -167,15 +180,17 @@ func (s *State) expire() {
 	s.Rates.Expire(s.tx)
 	s.Lists.Expire(s.tx)
 	s.Fraud.Expire(s.tx)
+	s.IVR.Expire(s.tx)
 }
 
-// WantsTick reports whether anything in the state waits for log time to pass. If so, the leader proposes a [Tick] when
-// no other command arrives (RULES.md, rule 2).
+// WantsTick reports whether the state contains anything that expires or becomes due as log time passes. In that case,
+// the leader proposes a [Tick] when no other command arrives (RULES.md, rule 2).
 func (s *State) WantsTick() bool {
-	return s.Calls.WantsTick() || s.Fraud.WantsTick() || s.Directory.WantsTick() || s.Ledger.WantsTick() || s.Rates.WantsTick()
+	return s.Calls.WantsTick() || s.Fraud.WantsTick() || s.Directory.WantsTick() || s.Ledger.WantsTick() || s.Rates.WantsTick() ||
+		s.IVR.WantsTick()
 }
 
-// reindex builds the indexes of all domains, the lower domains first.
+// reindex builds the indexes of every part of the state (lists, rates, ledger and so on), the most basic parts first.
 func (s *State) reindex() {
 	s.env.Reindex(s.tx)
 	s.Lists.Reindex(s.tx)
@@ -183,7 +198,9 @@ func (s *State) reindex() {
 	s.Ledger.Reindex(s.tx)
 	s.Directory.Reindex(s.tx)
 	s.Fraud.Reindex(s.tx)
+	s.Cards.Reindex(s.tx)
 	s.Calls.Reindex(s.tx)
+	s.IVR.Reindex(s.tx)
 	s.Access.Reindex(s.tx)
 	s.ix = indexes{keys: core.NewSchedule(strings.Compare), keysOf: map[string]*core.Schedule[string]{}}
 	s.keys.Each(func(k string, r *adminResult) { s.ix.addKey(k, r.At) })
@@ -194,14 +211,15 @@ func (s *State) reindex() {
 func (s *State) verify() error {
 	return errors.Join(
 		s.env.Verify(), s.Members.Verify(), s.Lists.Verify(), s.Rates.Verify(), s.Ledger.Verify(), s.Directory.Verify(),
-		s.Calls.Verify(), s.Alarms.Verify(),
+		s.Cards.Verify(), s.Calls.Verify(), s.Alarms.Verify(),
 	)
 }
 
-// Check verifies the invariants that must hold after every entry. In each currency the balances sum to zero. No account
-// without an overdraft has less than zero available. Reservations and call counters match the live calls. Reseller
-// hierarchies are valid, rates name only existing periods, and service addresses are served by members. The error wraps
-// [core.ErrInvariant]. Check reads the whole state, so it is meant for tests and for restored copies.
+// Check verifies the invariants that must hold after every entry. In each currency the balances sum to zero. An
+// account's available money is negative only if the account may be overdrawn. Reservations and call counters match the
+// live calls. Reseller hierarchies are valid, rates refer only to existing periods, and service addresses are served by
+// members. The error wraps [core.ErrInvariant]. Check reads the whole state, so it is meant for tests and for restored
+// copies.
 func (s *State) Check() error {
 	if err := s.verify(); err != nil {
 		return fmt.Errorf("%w: %w", err, core.ErrInvariant)
@@ -209,8 +227,8 @@ func (s *State) Check() error {
 	return errors.Join(s.Members.Check(), s.Rates.Check(), s.Ledger.Check(), s.Calls.Check())
 }
 
-// endings counts the EndCall commands, each of which may write a CDR. CDRs are large, so Apply preallocates their slice
-// to avoid copying them as it grows.
+// endings counts the EndCall commands. Each of them may write a CDR, so Apply uses the count to preallocate the slice
+// of CDRs.
 func endings(commands []core.Command) (n int) {
 	for i := range commands {
 		if _, ok := commands[i].Body.(*calls.EndCall); ok {

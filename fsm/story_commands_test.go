@@ -21,32 +21,11 @@ import (
 	"tandem/fsm/schema"
 )
 
-// commands make the body of a command from a line.
+// commands maps the first word of a transcript line to the function that builds the command from the line.
 var commands = map[string]func(*story, words) core.Body{
-	"node": func(p *story, w words) core.Body {
-		n := core.NodeID(w.at(1))
-		b := &members.NodeUp{
-			Node: n, Incarnation: w.number("inc", p.incs[n]+1), Level: uint16(w.number("level", 1)),
-			Version: "0.1", Witness: w.has("witness"),
-		}
-		for _, ip := range w.many("at") {
-			b.Addresses = append(b.Addresses, members.ServiceAddress{IP: ip, Move: w.text("move", "")})
-		}
-		return b
-	},
-	"down": func(p *story, w words) core.Body {
-		n := core.NodeID(w.at(1))
-		b := &members.NodeDown{Node: n, Incarnation: w.number("of", p.incs[n]), Exited: w.has("exited")}
-		for _, m := range w.many("votes") {
-			node, of, _ := strings.Cut(m, "#")
-			p := members.FencingVote{Node: core.NodeID(node), Incarnation: p.incs[core.NodeID(node)]}
-			if of != "" {
-				p.Incarnation = uint64(atoi(w, of))
-			}
-			b.FencingVotes = append(b.FencingVotes, p)
-		}
-		return b
-	},
+	"node":   nodeUpCommand,
+	"down":   nodeDownCommand,
+	"voters": changeVotersCommand,
 	"handover": func(_ *story, w words) core.Body {
 		return &members.HandOver{IP: w.at(1), To: core.NodeID(w.text("to", ""))}
 	},
@@ -55,7 +34,14 @@ var commands = map[string]func(*story, words) core.Body{
 	},
 	"undrain": func(_ *story, w words) core.Body { return &members.SetDrain{Node: core.NodeID(w.at(1))} },
 	"remove":  func(_ *story, w words) core.Body { return &members.RemoveMember{Node: core.NodeID(w.at(1))} },
-	"admit":   func(_ *story, w words) core.Body { return &members.AdmitMember{Node: core.NodeID(w.at(1))} },
+	"leap":    func(p *story, w words) core.Body { return &fsm.AdvanceTime{To: p.state.At().Add(w.duration("by"))} },
+	"purge": func(p *story, w words) core.Body {
+		return &calls.PurgeCDRs{From: p.state.At().Add(-w.duration("last")), To: p.state.At()}
+	},
+	"home": func(_ *story, w words) core.Body {
+		return &members.SetHome{IP: w.at(1), Node: core.NodeID(w.text("to", ""))}
+	},
+	"admit": func(_ *story, w words) core.Body { return &members.AdmitMember{Node: core.NodeID(w.at(1))} },
 	"forget": func(p *story, w words) core.Body {
 		return &ledger.ForgetDays{Before: core.DayOf(p.start) + int32(w.number("day", 0))}
 	},
@@ -95,10 +81,14 @@ var commands = map[string]func(*story, words) core.Body{
 	"topup": func(_ *story, w words) core.Body {
 		return &ledger.TopUp{Account: w.at(1), Amount: w.amount(w.at(2)), Memo: w.text("memo", ""), Actor: "ann", Adjust: w.has("adjust")}
 	},
+	"zero": func(_ *story, w words) core.Body {
+		return &ledger.TopUp{Account: w.at(1), Type: ledger.PaymentZeroing, Actor: "ann"}
+	},
 	"package": func(_ *story, w words) core.Body {
 		return &fsm.Put{Record: &ledger.Package{
 			ID: w.at(1), Currency: w.text("currency", "USD"), Price: w.amount(w.text("price", "0")), Time: w.duration("time"),
 			Prefixes: w.many("prefixes"), Validity: w.duration("valid"), Priority: int32(w.number("priority", 0)),
+			Increment: w.duration("increment"),
 		}}
 	},
 	"external": func(p *story, w words) core.Body {
@@ -129,6 +119,18 @@ var commands = map[string]func(*story, words) core.Body{
 	"registered": func(_ *story, w words) core.Body {
 		return &directory.Registered{Gateway: w.at(1), ServiceAddr: w.text("service", ""), Status: uint16(w.number("status", 200)), Reason: w.text("reason", "")}
 	},
+	"bind-gateway": func(_ *story, w words) core.Body {
+		b := &directory.BindGateway{
+			User: w.at(1), Mapping: w.has("mapping"), Routing: w.has("routing"), Source: w.addr("from", ""),
+			Port: uint16(w.number("port", 1720)), For: w.duration("for"), Stamp: uint32(w.number("stamp", 0)),
+		}
+		if w.has("renew") {
+			b.Action = directory.Renew
+		} else if w.has("unbind") {
+			b.Action = directory.Unbind
+		}
+		return b
+	},
 	"health": func(_ *story, w words) core.Body {
 		return &directory.GatewayHealth{Gateway: w.at(1), Out: w.duration("out"), Reason: w.text("reason", "")}
 	},
@@ -148,8 +150,12 @@ var commands = map[string]func(*story, words) core.Body{
 			return &fsm.Delete{Entity: core.SubjectNumberGroup, ID: w.at(2)}
 		case "package":
 			return &fsm.Delete{Entity: core.SubjectPackage, ID: w.at(2)}
+		case "subscription":
+			return &fsm.Delete{Entity: core.SubjectSubscription, ID: w.at(2)}
 		case "phone":
 			return &fsm.Delete{Entity: core.SubjectPhone, ID: w.at(2)}
+		case "role":
+			return &fsm.Delete{Entity: core.SubjectRole, ID: w.at(2)}
 		case "token":
 			return &fsm.Delete{Entity: core.SubjectToken, ID: w.at(2)}
 		}
@@ -199,7 +205,7 @@ var commands = map[string]func(*story, words) core.Body{
 	},
 	"block": func(_ *story, w words) core.Body {
 		b := fraud.BlacklistEntry{
-			Number: w.at(1), List: listsByName[w.text("list", "malicious")],
+			Number: w.at(1), List: listsByName[w.text("list", "malicious")], Both: w.has("both"),
 			Scope: w.text("scope", ""), Account: w.text("account", ""), Memo: w.text("memo", ""), Node: core.NodeID(w.text("seen", "")),
 		}
 		return &fraud.PutBlacklistEntry{BlacklistEntry: b, For: w.duration("for"), Forever: w.has("forever")}
@@ -214,7 +220,7 @@ var commands = map[string]func(*story, words) core.Body{
 
 	"start": func(_ *story, w words) core.Body {
 		return &calls.StartCall{
-			Call: call(w.at(1)), Source: w.addr("from", "192.0.2.10:5060"), SourceVia: "udp",
+			Call: call(w.at(1)), Source: w.addr("from", "192.0.2.10:5060"), SourceVia: w.text("via", "udp"),
 			Caller: w.text("caller", "442079460001"), Callee: w.text("callee", "4915112345"), SIPCallID: w.at(1) + "@caller",
 			ServiceAddr: w.text("service", ""), Phone: w.text("phone", ""), Ingress: w.text("ingress", ""), Answers: w.answers(),
 		}
@@ -231,7 +237,20 @@ var commands = map[string]func(*story, words) core.Body{
 		}
 		return &fsm.Put{Record: r}
 	},
-	"clear": func(_ *story, w words) core.Body { return &fraud.ClearIncidents{Account: w.at(1)} },
+	"password": func(_ *story, w words) core.Body {
+		u := &access.User{ID: w.at(1), Password: w.at(2)}
+		return fsm.Patch(u.Subject(), schema.Fields{schema.Of(u).Named("password")})
+	},
+	"forgot": func(p *story, w words) core.Body {
+		b := &access.RequestReset{User: w.at(1), Hash: [32]byte{byte(w.number("link", 0))}}
+		b.Revision = p.state.Access.Revision(b.About()) - w.number("stale", 0)
+		return b
+	},
+	"reset": func(_ *story, w words) core.Body {
+		return &access.ResetPassword{User: w.at(1), Hash: [32]byte{byte(w.number("link", 0))}, Password: "new"}
+	},
+	"listen": func(_ *story, w words) core.Body { return &access.Listen{CDR: w.number("cdr", 0)} },
+	"clear":  func(_ *story, w words) core.Body { return &fraud.ClearIncidents{Account: w.at(1)} },
 	"advance": func(p *story, w words) core.Body {
 		k, _ := p.state.Exports.Sink(w.at(1))
 		return &exports.AdvanceSink{
@@ -253,7 +272,11 @@ var commands = map[string]func(*story, words) core.Body{
 		return &calls.SeizeGateway{Call: call(w.at(1)), Epoch: p.epoch(w), Candidate: uint8(w.number("cand", 0)), Attempts: w.attempts()}
 	},
 	"answer": func(p *story, w words) core.Body {
-		return &calls.AnswerCall{Call: call(w.at(1)), Epoch: p.epoch(w), Candidate: uint8(w.number("cand", 0)), Codec: "PCMA", Attempts: w.attempts()}
+		b := &calls.AnswerCall{Call: call(w.at(1)), Epoch: p.epoch(w), Candidate: uint8(w.number("cand", 0)), Codec: "PCMA", Attempts: w.attempts()}
+		if w.number("relayed", 0) != 0 {
+			b.Media = []byte("state of the relay")
+		}
+		return b
 	},
 	"extend": func(p *story, w words) core.Body {
 		c, _ := p.state.Calls.Call(call(w.at(1)))
@@ -274,7 +297,7 @@ var commands = map[string]func(*story, words) core.Body{
 		return &calls.DivertCall{Call: call(w.at(1)), Epoch: p.epoch(w), Candidate: uint8(w.number("candidate", 0)), Callee: w.text("to", ""), Answers: w.answers()}
 	},
 	"beat": func(_ *story, w words) core.Body {
-		b := &calls.Beat{Unreachable: w.many("unreachable")}
+		b := &calls.Beat{Unreachable: w.many("unreachable"), CutOff: w.duration("cut-off")}
 		for _, c := range w.many("silent") {
 			b.Silent = append(b.Silent, call(c))
 		}
@@ -302,7 +325,8 @@ func reason(name string) core.EndReason {
 	return 0
 }
 
-// attempts reads such as tried=a:503,b:200:2, where b rang after 2 s.
+// attempts parses a list such as tried=a:503,b:200:2, in which gateway a returned 503 and gateway b rang after 2 s and
+// answered.
 func (w words) attempts() (all []calls.Attempt) {
 	for _, text := range w.many("tried") {
 		parts := strings.Split(text+":0", ":")
@@ -311,7 +335,7 @@ func (w words) attempts() (all []calls.Attempt) {
 	return all
 }
 
-// epoch is the one that the call has, unless the line says another.
+// epoch returns the epoch that the line gives, or else the call's current epoch.
 func (p *story) epoch(w words) core.Epoch {
 	c, _ := p.state.Calls.Call(call(w.at(1)))
 	return core.Epoch(w.number("epoch", uint64(max(c.Epoch, 1))))
@@ -394,7 +418,7 @@ func (w words) rules() directory.NumberRules {
 	return r
 }
 
-// later is a time that a line gives as from now, such as from=24h.
+// later returns a time that a line gives relative to now, such as from=24h.
 func (p *story) later(w words, name string) core.Time {
 	if _, ok := w.named[name]; !ok {
 		return 0
@@ -402,8 +426,8 @@ func (p *story) later(w words, name string) core.Time {
 	return p.now.Add(w.duration(name))
 }
 
-// rows reads rates such as 44:0.60/60/1, 44:0.60/60/1+0.05 with a connect fee, or
-// 44:0.60@mon-fri_08:00-18:00>24h<48h for some hours, from tomorrow for a day.
+// rows parses rates such as 44:0.60/60/1. The form 44:0.60/60/1+0.05 adds a connect fee. The form
+// 44:0.60@mon-fri_08:00-18:00>24h<48h applies only in the given hours, starting in 24 hours and ending in 48 hours.
 func (p *story) rows(w words) (rows []rates.RateRow) {
 	for _, f := range strings.Fields(w.line)[2:] {
 		prefix, rest, _ := strings.Cut(f, ":")

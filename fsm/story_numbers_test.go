@@ -40,7 +40,7 @@ func (w words) answers() []calls.LookupAnswer {
 func (w words) callTo(callee string) calls.StartCall {
 	return calls.StartCall{
 		Source: w.addr("from", "192.0.2.10:5060"), Caller: w.text("caller", "442079460001"), Callee: callee,
-		Identity: calls.Identity{Diversion: w.text("forwarder", "")},
+		Identity: directory.Identity{Diversion: w.text("forwarder", ""), Asserted: w.text("pai", "")},
 	}
 }
 
@@ -100,7 +100,8 @@ func TestDurationSpread(t *testing.T) {
 	}
 }
 
-// TestLateGatewayIsFound: gateways that an ingress may not use must not hide the one that it may.
+// TestLateGatewayIsFound checks that a usable routing gateway is found even if it ranks after gateways that the mapping
+// gateway may not use.
 func TestLateGatewayIsFound(t *testing.T) {
 	p := funded(t)
 	for i := range 300 {

@@ -11,10 +11,11 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
+	"tandem/fsm/directory"
 	"tandem/fsm/rates"
 )
 
-// shows print parts of the state.
+// shows holds the transcript commands that print parts of the state.
 var shows = map[string]func(*story, words) string{
 	"try":           tryCallees,
 	"questions":     showQuestions,
@@ -79,6 +80,16 @@ var shows = map[string]func(*story, words) string{
 		}
 		r := g.Registration
 		return fmt.Sprintf("%q with %q: %s; %d %s by %s of %q since %s\n", g.Login.User, g.Login.Password, line, r.Status, r.Reason, r.ServiceAddr, r.Node, p.since(r.Since))
+	},
+	"gateway-binding": func(p *story, w words) (text string) {
+		for _, g := range p.state.Directory.DynamicGateways(w.at(1)) {
+			if b := g.Binding; b.Active() {
+				text += fmt.Sprintf("%s: at %s from %s until %s\n", g.Subject, b.Contact(), p.since(b.Since), p.since(b.Expires))
+			} else {
+				text += fmt.Sprintf("%s: not registered\n", g.Subject)
+			}
+		}
+		return text
 	},
 	"sums": func(p *story, _ words) string {
 		var b strings.Builder
@@ -253,8 +264,8 @@ var shows = map[string]func(*story, words) string{
 		}
 		return b.String()
 	},
-	// restore goes on with a state that was read from a snapshot of the present
-	// one; nobody may notice.
+	// restore replaces the state with a copy that was restored from its snapshot. This must make no observable
+	// difference.
 	"restore": func(p *story, _ words) string {
 		restored := copyOf(p.t, p.state)
 		if restored.Hash() != p.state.Hash() {
@@ -265,8 +276,8 @@ var shows = map[string]func(*story, words) string{
 	},
 }
 
-// setup is a customer, acme, whose calls from 192.0.2.10 cost 0.01 a second, and a
-// vendor, carrier, who takes 0.12 a minute for numbers in 49.
+// setup is the transcript that creates the usual test accounts. The customer acme calls from 192.0.2.10 and pays 0.01 a
+// second. The carrier charges 0.12 a minute for the prefix 49.
 const setup = `
 node n1
 node n2
@@ -288,7 +299,7 @@ type fataler interface {
 	Fatal(...any)
 }
 
-// copyOf returns what a replica has that installed a snapshot of the state.
+// copyOf returns a copy of the state, made by writing and restoring a snapshot.
 func copyOf(t fataler, s *fsm.State) *fsm.State {
 	t.Helper()
 	view := s.Snapshot()
@@ -304,7 +315,7 @@ func copyOf(t fataler, s *fsm.State) *fsm.State {
 	return restored
 }
 
-// terms says when a row is in force, if not always.
+// terms describes when a rate row is in effect, unless it always is.
 func (p *story) terms(r *rates.RateRow) string {
 	var b strings.Builder
 	if r.Period != "" {
@@ -329,6 +340,9 @@ func (p *story) cdr(r *calls.CDR) string {
 	if r.Mode == calls.ModeIllegal {
 		b.WriteString(" illegal")
 	}
+	if r.ProtocolA != directory.SIP || r.ProtocolB != directory.SIP {
+		fmt.Fprintf(&b, ", from %s to %s", r.ProtocolA, r.ProtocolB)
+	}
 	if r.Aggregate > 1 {
 		fmt.Fprintf(&b, ", %d attempts from %s", r.Aggregate, r.Source)
 	}
@@ -338,8 +352,14 @@ func (p *story) cdr(r *calls.CDR) string {
 	for _, p := range r.Prepaid {
 		fmt.Fprintf(&b, ", %s by package %s", p.Time, p.Package)
 	}
+	if d := r.Unrelayed(); d != 0 {
+		fmt.Fprintf(&b, ", %s not relayed", d)
+	}
 	if r.OverGrant != 0 {
 		fmt.Fprintf(&b, ", %s beyond the grant", r.OverGrant)
+	}
+	if r.Recorded {
+		b.WriteString(", recorded")
 	}
 	if r.Estimated {
 		b.WriteString(", estimated")

@@ -16,18 +16,18 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
+	"tandem/fsm/directory"
 	"tandem/fsm/ledger"
 	"tandem/fsm/members"
 )
 
 var update = flag.Bool("update", false, "rewrite testdata/*.txt")
 
-// answerIndent sets the answers in a story apart from its commands.
+// answerIndent is the indentation that distinguishes results from commands in a transcript.
 const answerIndent = "    "
 
-// TestStories runs the transcripts of testdata. Each command has the answer of the
-// state machine indented below it; -update writes the answers. Read them first: they
-// say what the package does.
+// TestStories runs the transcripts in testdata. Each command is followed by the state machine's expected result,
+// indented. The flag -update rewrites the results. The transcripts are the best introduction to what the package does.
 func TestStories(t *testing.T) {
 	files, err := filepath.Glob("testdata/*.txt")
 	if err != nil || len(files) == 0 {
@@ -79,8 +79,8 @@ func firstDifference(want, got string) string {
 	return fmt.Sprintf("want %d lines, got %d", len(w), len(g))
 }
 
-// story plays a transcript: one state, and beside it one that is restored from
-// a snapshot now and then and must never differ.
+// story runs a test transcript on two states. The second state is restored from a snapshot now and then, and must never
+// differ from the first.
 type story struct {
 	damaged   bool // the state came from a snapshot that already broke an invariant
 	t         *testing.T
@@ -90,7 +90,7 @@ type story struct {
 	index     uint64
 	seq       map[core.NodeID]uint64
 	incs      map[core.NodeID]uint64
-	last      core.Command // for retry
+	last      core.Command // the previous command, which "retry" sends again
 	cdrs      []calls.CDR
 	transfers []ledger.Transfer
 	events    []core.Event
@@ -105,7 +105,7 @@ func newStory(t *testing.T) *story {
 	}
 }
 
-// words are the arguments of a line: those in order, and those with a name.
+// words holds the positional and the named arguments of a transcript line.
 type words struct {
 	t     *testing.T
 	line  string
@@ -183,7 +183,7 @@ func (w words) check(err error) {
 	}
 }
 
-// call makes the id of a call of its name.
+// call derives the ID of a call from its name in a transcript.
 func call(name string) (id core.CallID) {
 	copy(id[:], name)
 	return id
@@ -191,7 +191,7 @@ func call(name string) (id core.CallID) {
 
 func callName(id core.CallID) string { return strings.TrimRight(string(id[:]), "\x00") }
 
-// run executes a line and returns what there is to see.
+// run executes a transcript line and returns its output.
 func (p *story) run(line string) string {
 	w := p.parse(line)
 	verb := w.at(0)
@@ -231,7 +231,7 @@ func (p *story) run(line string) string {
 	return p.apply(cmd)
 }
 
-// setUp makes what most stories begin with, and forgets what came of it.
+// setUp creates the accounts and gateways that most transcripts begin with, and discards the output.
 func (p *story) setUp() string {
 	for line := range strings.SplitSeq(strings.TrimSpace(setup), "\n") {
 		if out := p.run(line); !strings.HasPrefix(out, "ok") {
@@ -242,7 +242,7 @@ func (p *story) setUp() string {
 	return "ok\n"
 }
 
-// apply puts a command through the encoding and into the state.
+// apply encodes a command, decodes it again and applies it to the state.
 func (p *story) apply(cmd core.Command) string {
 	p.last = cmd
 	b, err := fsm.AppendCommand(nil, &cmd)
@@ -270,8 +270,8 @@ func (p *story) apply(cmd core.Command) string {
 	return p.result(&out.Results[0])
 }
 
-// predict simulates each new call of each story, random ones included, and returns the
-// check that Apply has decided the same.
+// predict simulates a new call before it is applied. It returns a function that checks that Apply made the same
+// decision. It runs for every new call in every transcript, including random ones.
 func (p *story) predict(cmd *core.Command) func(*fsm.Result) {
 	start, ok := cmd.Body.(*calls.StartCall)
 	if !ok {
@@ -285,7 +285,7 @@ func (p *story) predict(cmd *core.Command) func(*fsm.Result) {
 	}
 	return func(r *fsm.Result) {
 		if ended || r.Index != p.index || slices.Contains([]core.Code{core.CallExists, core.StaleCommand, core.Conflict, core.Full}, r.Code) {
-			return // a repetition, or refused as a command
+			return // the command was a duplicate, or was rejected before the call was evaluated
 		}
 		if x.Code != r.Code || x.Detail != r.Detail || r.Plan != nil && (!reflect.DeepEqual(x.Candidates, r.Plan.Candidates) || x.Talk != r.Grant.For) {
 			p.t.Errorf("simulated %+v\napplied %s", x, p.result(r))
@@ -329,7 +329,11 @@ func (p *story) result(r *fsm.Result) string {
 				fmt.Fprintf(&b, "  %d %s: %s -> %s over %s to %s\n", i, c.Gateway, c.Caller, c.Contact, c.Flow.Via, c.Flow.Peer)
 				continue
 			}
-			fmt.Fprintf(&b, "  %d %s: %s -> %s by %q\n", i, c.Gateway, c.Caller, c.Callee, c.Prefix)
+			fmt.Fprintf(&b, "  %d %s: %s -> %s by %q", i, c.Gateway, c.Caller, c.Callee, c.Prefix)
+			if c.Via == directory.ViaH323 {
+				fmt.Fprintf(&b, " over H.323 to %v", c.Addrs)
+			}
+			b.WriteString("\n")
 		}
 		for _, k := range r.Plan.Skipped {
 			fmt.Fprintf(&b, "  skipped %s: %s\n", k.Gateway, k.Reason)

@@ -9,8 +9,8 @@ import (
 	"tandem/fsm/ledger"
 )
 
-// TestSums: what clients have, what vendors are owed and what the house has made
-// of it is nothing, in each currency.
+// TestSums checks that the balances of customers, carriers and the operator's own accounts sum to zero in each
+// currency.
 func TestSums(t *testing.T) {
 	p := newStory(t)
 	p.setUp()

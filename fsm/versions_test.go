@@ -16,14 +16,15 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/core"
 	"tandem/fsm/ledger"
+	"tandem/fsm/lists"
 	"tandem/fsm/schema"
 )
 
 var freeze = flag.String("freeze", "", "add this version's bytes as a new directory below testdata/versions")
 
-// Each directory of testdata/versions has a log that an earlier version wrote, the snapshot
-// that it led to, and the settings in it as the API shows them. A released version is never
-// rewritten. Until the first release, level-1 is recorded again whenever an outcome changes:
+// Each directory of testdata/versions holds a log that an earlier version wrote, the resulting snapshot, and the
+// snapshot's settings as the API shows them. The files of a released version are never rewritten. Until the first
+// release, level-1 is recorded again whenever an outcome changes:
 //
 //	go test ./fsm -run Earlier -freeze testdata/versions/NAME
 func TestEarlierVersions(t *testing.T) {
@@ -73,11 +74,11 @@ func snapshotBytes(t *testing.T, s *fsm.State) []byte {
 	return b.Bytes()
 }
 
-// The records with all their settings have one name, but for a second account. It is a
-// number, as that of a phone has to be.
+// All records with complete settings share one ID, except for a second account and a second list. The ID is numeric,
+// because a phone's ID must be a number.
 const filledID, filledVendor = "7700", "7701"
 
-// filledSettings returns the settings of these records, by entity and name.
+// filledSettings returns the settings of the fully filled-in test records, by entity and name.
 func filledSettings(t *testing.T, s *fsm.State) []byte {
 	all := map[string]any{}
 	for _, e := range fsm.Entities() {
@@ -98,12 +99,12 @@ func filledSettings(t *testing.T, s *fsm.State) []byte {
 func example(e *core.Entity, f *schema.Field) string {
 	special := map[string]string{
 		"type": "client", "currency": "USD", "zone": "UTC", "periods": "peak=mon-fri 08:00-18:00", "special": "2026-12-25=sat=Christmas",
-		"rounding": "1/4/up", "deck": `{"sheet":"Rates"}`, "access_ips": "198.51.100.0/24", "addrs": "198.51.100.7", "check": "198.51.100.8",
+		"rounding": "1/4/up", "deck": `{"sheet":"Rates"}`, "access_ips": "198.51.100.0/24", "addrs": "198.51.100.7", "health_check_addr": "198.51.100.8",
 		"caller_plan": "0:44,49", "callee_plan": "00:", "lengths": "3-15", "contexts": "pbx.example=4420", "resend": "500", "causes": "503=480",
 		"our_name": "sbc.example.com", "host": "sip.example.com", "error_codes": "404", "user": "u",
 		"time_zone": "UTC", "email": "a@example.com", "logo": "", "report schedule to": "b@example.com", "report schedule at": "06:30",
-		"networks": "203.0.113.0/24", "hours": "peak", "route_order": "cost,asr",
-		"service_address": "", "ingress": "", "agent": "", // name what is not there yet
+		"networks": "203.0.113.0/24", "hours": "peak", "increment": "60s", "phone_book": "11:4420123:Office", "route_order": "cost,asr",
+		"service_address": "", "ingress": "", "agent": "", // would refer to records that do not exist yet
 		"agent_networks": "198.51.100.128/25", "quiet_hours": "sat,sun", "channel from": "b@example.com", "channel to": "c@example.com",
 		"channel url": "smtps://mail.example.com", "channel delay": "9", "channel format": "", "channel template": "",
 		"taxes": "19", "commission": "5", "discount": "10", "prepaid": "false", "max_owed": "0", "until": "2099-06-01",
@@ -111,8 +112,13 @@ func example(e *core.Entity, f *schema.Field) string {
 		"sink type": "clickhouse", "sink url": "https://db.example.com", "sink table": "cdr",
 		"sink node": "", "sink subject": "", "sink format": "", "sink slow": "", "sink topics": "",
 		"area type": "mobile", "ranges": "4410-4419", "deny_pairs": "44:49", "inbound_caller_plan": "44:0", "inbound_callee_plan": "44:0",
+		"codecs": "PCMA,G729", "caller_pool": filledVendor, "gateway group max_calls": "100",
 		"duration_spread": "10", "lookup url": "enum://192.0.2.53/e164.example", "lookup timeout": "1",
-		"user role": "portal", "user password": "", "clear_at": "19", "report schedule report": "traffic",
+		"cutoff_warning": "60", "ringback": "2", "sink region": "", "menu steps": "hello|play|beep", "bound number card": "", "voicemail_to": "d@example.com",
+		"protocol": "", "dtmf": "inband", // H.323 excludes many of the other settings
+		"access number service": "callback", "forward_after": "20", "forward_hours": "peak",
+		"routing gateway dynamic": "false", // a dynamic gateway can have neither addresses nor a registration with its carrier
+		"user role":               "portal", "user custom_role": "", "reset_url": "https://example.com", "user password": "", "clear_at": "19", "report schedule report": "traffic",
 	}
 	for _, name := range []string{e.Name() + " " + f.Name, f.Name} {
 		if text, ok := special[name]; ok {
@@ -148,10 +154,13 @@ func freezeVersion(t *testing.T, dir string) {
 	}
 	must(&fsm.Put{Record: new(account(filledVendor, ledger.Vendor))})
 	must(&fsm.Put{Record: new(token())})
+	must(&fsm.Put{Record: &lists.NumberList{Name: filledVendor, Numbers: []string{"4420"}}})
 	for _, e := range fsm.Entities() {
 		r := e.New(filledID)
 		if e.Kind == core.SubjectExchangeRate {
 			r = e.New("EUR")
+		} else if e.Kind == core.SubjectAccessNumber {
+			r = e.New(filledVendor) // the other ID is the number of a phone
 		}
 		for _, f := range schema.Of(r) {
 			if err := f.Parse(example(&e, f)); err != nil {

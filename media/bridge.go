@@ -1,20 +1,26 @@
 package media
 
-// A session may have a party on one side only. Two such sessions of a relay can be bridged: what
-// the party of one sends leaves by the ports, and with the keys, of the other. So neither party
-// has to be told of a new address when it gets somebody else to talk to.
+import "cmp"
 
-// Vacate takes the party off a side: nothing is sent there, accepted from there or missed.
+// This file bridges sessions. One side of a session can be vacant, which means that it has no party. Two such sessions
+// on the same relay can be bridged: packets from the party of one session are sent out with the ports and keys of the
+// other session. A party can thus be connected to somebody else without being told a new address.
+
+// Vacate disconnects the caller or callee from the media session. The session then stops sending packets to that party,
+// accepts no packets from it, and no longer reports RTP timeouts for it.
 func (s *Session) Vacate(side Side) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	l := &s.legs[side]
 	l.vacant, l.known, l.remote, l.secure, l.tones.queue = true, false, Remote{}, nil, nil
+	l.format, l.tones.Inband = Format{}, false
 	s.legs[side.Other()].splice.on = true
+	s.charge()
 }
 
-// Bridge names the session, by its SessionConfig.ID, whose party takes the vacant side. Packets
-// pass while each of the two names the other, in whichever order they came to.
+// Bridge exchanges audio between this session and the session with the given SessionConfig.ID. Each session must have a
+// party on only one side; the bridge uses the free side. Packets pass only after both sessions have called Bridge with
+// each other's ID, in either order. A session that is bridged to itself echoes its party's audio.
 func (s *Session) Bridge(id string) {
 	r := s.relay
 	r.mu.Lock()
@@ -32,7 +38,7 @@ func (s *Session) Bridge(id string) {
 	other.session.bridged.Store(s)
 }
 
-// bridgeEnd is a session that waits for another one, or has it.
+// bridgeEnd is a session together with the ID of the session that it wants to be bridged to.
 type bridgeEnd struct {
 	session *Session
 	wants   string
@@ -46,7 +52,7 @@ func (s *Session) across() *Session {
 	return nil
 }
 
-// vacancy returns the vacant side. The caller holds s.mu.
+// vacancy returns the side of the session that has no party. The caller holds s.mu.
 func (s *Session) vacancy() Side {
 	if s.legs[B].vacant {
 		return B
@@ -54,37 +60,62 @@ func (s *Session) vacancy() Side {
 	return A
 }
 
-// cross takes an accepted packet of a side over the bridge. The two sessions are never locked
-// together.
+// ssrcOffset is the position of the SSRC in an RTP packet.
+const ssrcOffset = 8
+
+// cross forwards an accepted packet over the bridge. It never holds the locks of both sessions at once.
 func (s *Session) cross(side Side, b []byte) {
 	other := s.across()
 	s.mu.Lock()
-	events := s.legs[side].tones.Payload
+	l := &s.legs[side]
+	sender := origin{l.tones.Tones, l.format, l.remote.Formats}
 	if other == nil {
 		s.legs[side].drop(DropNoPeer)
 	}
 	s.mu.Unlock()
+	if other == s {
+		if isRTCP(b) {
+			return
+		}
+		b[ssrcOffset] ^= 0x80 // the party would drop packets with its own SSRC as a loop (RFC 3550 section 8.2)
+	}
 	if other != nil {
-		other.emit(b, events)
+		other.emit(b, &sender)
 	}
 }
 
-// emit sends the party a packet as if it had come from the vacant side, where telephone events
-// have the given payload type.
-func (s *Session) emit(b []byte, events uint8) {
+// origin holds the media formats of the party that sent a packet from a bridged session.
+type origin struct {
+	tones   Tones
+	format  Format
+	formats Formats
+}
+
+// emit sends a packet from a bridged session to this session's only party. The packet is treated as if it had arrived
+// on this session's unused side. The audio is transcoded if the two parties use different codecs.
+func (s *Session) emit(b []byte, sender *origin) {
 	s.mu.Lock()
 	side, rtcp := s.vacancy(), isRTCP(b)
 	from, party := &s.legs[side], &s.legs[side.Other()]
-	from.tones.Payload, from.remote.Mux, from.remote.ClockRate = events, party.remote.Mux, party.remote.ClockRate
+	from.tones.Payload, from.remote.Mux = sender.tones.Payload, party.remote.Mux
+	from.remote.ClockRate = cmp.Or(sender.format.Codec.Clock(), party.remote.ClockRate)
+	if from.format != sender.format || from.tones.Inband != sender.tones.Inband {
+		from.format, from.remote.Formats, from.tones.Inband = sender.format, sender.formats, sender.tones.Inband
+		s.charge()
+	}
 	switch h := &s.packet.Header; {
 	case rtcp:
 	case parseRTP(&s.packet, b):
 		from.flow.rtp(h, len(b), max(from.remote.ClockRate, 1), s.relay.now())
-		event := events != 0 && h.PayloadType == events && party.tones.Payload != 0
-		if b = s.convertDigits(side, b, &s.packet); event && b != nil {
-			h.PayloadType = party.tones.Payload // each leg has agreed on a number of its own
-			rewriteRTP(b, h)
+		if len(s.taps) > 0 {
+			s.tap(side, &s.packet, s.relay.now())
 		}
+		if s.converts() {
+			s.convert(side, &s.packet, s.relay.now())
+			b = nil
+			break
+		}
+		b = s.convertDigits(side, b, &s.packet, s.relay.now())
 	default:
 		b = nil
 	}
@@ -99,8 +130,8 @@ func (s *Session) emit(b []byte, events uint8) {
 	}
 }
 
-// SendDigitAcross gives a digit to the party at the other end of the bridge, in the way that it
-// wants digits. Errors are ErrDigit.
+// SendDigitAcross sends a digit to the party at the other end of the bridge, using that party's DTMF method. It returns
+// ErrDigit on failure.
 func (s *Session) SendDigitAcross(d Digit) error {
 	other := s.across()
 	if other == nil || !d.valid() {

@@ -11,31 +11,33 @@ import (
 	"time"
 )
 
-// engine moves datagrams between sockets and sessions. The plain engine serves
-// every conn, the epoll engine the system's sockets; later engines fit here.
+// engine moves datagrams between sockets and sessions. The plain engine works with any net.PacketConn. The faster epoll
+// engine works only with the operating system's sockets.
 type engine interface {
-	// attach sets s.link and starts to deliver what arrives on conns, which it
-	// owns from then on. After an error they are still the caller's.
+	// attach sets s.link, takes ownership of conns and starts delivering their packets. If it fails, the caller still
+	// owns conns.
 	attach(s *Session, conns [components]net.PacketConn) error
-	// close ends the engine, after all links were closed.
+	// close stops the engine. All its links must have been closed before.
 	close() error
 }
 
-// bareEngine is an engine that serves descriptors. attachBare owns them in any case.
+// bareEngine is a packet I/O engine that works on raw file descriptors. Its attachBare method takes ownership of the
+// descriptors, even if it returns an error.
 type bareEngine interface {
 	attachBare(s *Session, fds [components]int32) error
 }
 
-// link is a session's sockets in an engine.
+// link represents the sockets of one session in an engine.
 type link interface {
-	// send sends a datagram that has not come by this link. Any goroutine may call it.
+	// send sends a datagram from one of the session's sockets. It is used for audio that the switch plays and for
+	// packets from a bridged call, not for ordinary RTP relaying. It is safe for concurrent use.
 	send(from component, b []byte, to netip.AddrPort) error
-	// close closes the sockets, at once or shortly after.
+	// close closes the sockets, possibly after a short delay.
 	close() error
 }
 
-// maxReadErrors is how many reads may fail in a row before a socket is given
-// up: a broken conn must not spin.
+// maxReadErrors is the number of consecutive read errors after which a socket is abandoned, so that a broken socket
+// cannot cause a busy loop.
 const maxReadErrors = 16
 
 // plainEngine reads each socket in its own goroutine.
@@ -44,7 +46,7 @@ type plainEngine struct {
 	log *slog.Logger
 }
 
-// addrPortConn is what *net.UDPConn offers to avoid an allocation per packet.
+// addrPortConn has the methods of *net.UDPConn that read and write without allocating for each packet.
 type addrPortConn interface {
 	ReadFromUDPAddrPort(b []byte) (int, netip.AddrPort, error)
 	WriteToUDPAddrPort(b []byte, addr netip.AddrPort) (int, error)
@@ -69,7 +71,7 @@ func (e *plainEngine) attach(s *Session, conns [components]net.PacketConn) error
 
 func (e *plainEngine) close() error { return nil }
 
-// plainLink is a session's four conns and their readers.
+// plainLink holds a session's four sockets and the goroutines that read them.
 type plainLink struct {
 	engine  *plainEngine
 	session *Session
@@ -93,9 +95,9 @@ func (l *plainLink) close() error {
 	return errs
 }
 
-// read relays what arrives on one conn until it is closed.
+// read relays the packets that arrive on one socket until the socket is closed.
 func (l *plainLink) read(at component) {
-	// One byte more shows what was cut off, and encryption makes packets longer.
+	// One extra byte reveals truncated packets, and the extra capacity is for the SRTP overhead.
 	b := make([]byte, maxPacket+1, maxPacket+1+srtpOverhead)
 	errorsInARow := 0
 	for {
@@ -122,7 +124,7 @@ func (l *plainLink) read(at component) {
 	}
 }
 
-// adapter gives any net.PacketConn the methods of the packet path.
+// adapter makes any net.PacketConn implement addrPortConn.
 type adapter struct{ net.PacketConn }
 
 func (a adapter) ReadFromUDPAddrPort(b []byte) (int, netip.AddrPort, error) {

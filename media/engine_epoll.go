@@ -22,29 +22,26 @@ import (
 // sockets of a session belong to one loop, so nothing can close a socket that
 // another thread is about to use.
 //
-// Most of the price of a packet is waking a thread for it. So a loop looks at
-// its sockets once a millisecond while there is traffic, and takes what has
-// come together. Only when nothing has come for a while does it block; blocking
-// costs more than the wait, since the scheduler has to find it another thread.
-// Measured with 500 calls (50,000 packets a second) on 2 cores: 6.3 us of
-// processor time for each packet and 1 ms of delay; the plain engine takes 10.9 us.
+// Much of the cost of a packet is waking a thread. So while packets arrive more often than once per tick, a loop sleeps
+// for a tick and then handles everything that has arrived. With less traffic it blocks until the next packet, which
+// adds no delay and wakes the thread less often than ticks would.
 
-// Bounds of a loop.
+// Limits of the epoll loops.
 const (
-	maxLoops  = 4   // one serves some 150,000 packets a second
-	maxEvents = 128 // sockets served between two looks at the clock
-	tick      = time.Millisecond
-	idleTicks = 100 // ticks without a packet before a loop blocks
+	maxLoops   = 4        // one loop serves about 150,000 packets per second
+	maxEvents  = 128      // maximum number of sockets served before the clock is read again
+	batchBytes = 32 << 10 // enough for maxEvents packets of G.711
+	tick       = time.Millisecond
 )
 
-// epollEngine spreads sessions over loops.
+// epollEngine distributes sessions over several epoll loops.
 type epollEngine struct {
 	loops []*epollLoop
 	next  atomic.Uint32
 }
 
-// newFastEngine starts a loop for each two processors: the other is for the
-// rest of the node.
+// newFastEngine starts one epoll loop for every two processors, leaving half of the processors for the node's other
+// work.
 func newFastEngine(now func() time.Duration, log *slog.Logger) (engine, error) {
 	e := &epollEngine{}
 	for range min(maxLoops, max(1, runtime.GOMAXPROCS(0)/2)) {
@@ -58,8 +55,7 @@ func newFastEngine(now func() time.Duration, log *slog.Logger) (engine, error) {
 	return e, nil
 }
 
-// attach takes the file descriptors out of the runtime's own poller: it would
-// be woken by each packet too.
+// attach takes the file descriptors out of the Go runtime's poller, which would otherwise also wake up for each packet.
 func (e *epollEngine) attach(s *Session, conns [components]net.PacketConn) error {
 	var fds [components]int32
 	for i, c := range conns {
@@ -80,7 +76,7 @@ func (e *epollEngine) attach(s *Session, conns [components]net.PacketConn) error
 	return nil
 }
 
-// attachBare implements bareEngine.
+// attachBare adds a session's sockets, given as raw file descriptors, to an epoll loop. It implements bareEngine.
 func (e *epollEngine) attachBare(s *Session, fds [components]int32) error {
 	l := &epollLink{loop: e.loops[e.next.Add(1)%uint32(len(e.loops))], session: s, fds: fds}
 	s.link = l
@@ -98,8 +94,7 @@ func (e *epollEngine) close() error {
 	return errs
 }
 
-// duplicate returns a second descriptor of a conn's socket, which keeps its
-// options and stays non-blocking.
+// duplicate returns a second file descriptor for the socket of c. The socket keeps its options and stays non-blocking.
 func duplicate(c *net.UDPConn) (int32, error) {
 	raw, err := c.SyscallConn()
 	if err != nil {
@@ -116,14 +111,14 @@ func duplicate(c *net.UDPConn) (int32, error) {
 	return int32(fd), err
 }
 
-// epollLink is a session's four sockets in a loop.
+// epollLink holds a session's four sockets in an epoll loop.
 type epollLink struct {
 	loop    *epollLoop
 	session *Session
 	fds     [components]int32
 
-	// sending keeps the descriptors from being closed, and used anew, during a send from outside
-	// the loop. Such a send never blocks.
+	// sending is read-locked while a goroutine other than the epoll loop sends a packet. It keeps the file descriptors
+	// from being closed and reused during that send, which never blocks.
 	sending sync.RWMutex
 	closed  bool
 }
@@ -140,20 +135,24 @@ func (l *epollLink) send(from component, b []byte, to netip.AddrPort) error {
 	return nil
 }
 
-// close takes the sockets out of the loop, which closes them within a tick: it
-// may be using them just now.
+// close closes the sockets. If the epoll loop is busy, it may be using these sockets, so the loop closes them later.
 func (l *epollLink) close() error {
 	l.sending.Lock()
 	l.closed = true
 	l.sending.Unlock()
 	l.loop.mu.Lock()
+	serving := l.loop.serving
 	for _, fd := range l.fds {
 		l.loop.sockets[fd] = socketRef{}
-		l.loop.doomed = append(l.loop.doomed, fd)
+		if serving {
+			l.loop.doomed = append(l.loop.doomed, fd)
+		}
 	}
 	l.loop.mu.Unlock()
-	l.loop.wake()
-	return nil
+	if serving {
+		return nil
+	}
+	return closeDescriptors(l.fds[:])
 }
 
 // epollLoop is one thread that serves the sockets given to it.
@@ -161,20 +160,34 @@ type epollLoop struct {
 	now     func() time.Duration
 	log     *slog.Logger
 	epoll   int
-	wakeR   int // a pipe that ends the wait
+	wakeR   int // read end of a pipe that wakes the loop
 	wakeW   int
-	stopped chan error // capacity 1: what run returned
+	stopped chan error // capacity 1; receives the result of run
 
-	mu       sync.Mutex  // guards those below; held for no system call
-	sockets  []socketRef // by descriptor
-	doomed   []int32     // sockets of closed links, for run to close
+	mu       sync.Mutex  // guards the fields below; never held during a system call
+	sockets  []socketRef // indexed by file descriptor
+	doomed   []int32     // sockets of closed links, which run has yet to close
+	serving  bool        // run is using the sockets that resolve has looked up
 	stopping bool
 
-	buffer [maxPacket + srtpOverhead]byte // from here on used by run only
-	src    syscall.RawSockaddrInet6       // large enough for both families
+	// These fields are used only by run.
+	buffer   [batchBytes]byte         // holds the packets in outgoing, one after the other
+	used     int                      // bytes of buffer
+	outgoing []outgoing               // at most maxEvents
+	src      syscall.RawSockaddrInet6 // large enough for both families
 }
 
-// socketRef finds the link and component of a descriptor; no link: nothing to serve.
+// outgoing is a packet that waits for the end of its batch. Sending the packets in one burst is cheaper than alternating
+// between receiving and sending, and wakes a receiver on the same host less often.
+type outgoing struct {
+	link     *epollLink
+	at, from component // the sockets on which the packet has arrived and from which it is sent
+	to       netip.AddrPort
+	packet   []byte
+}
+
+// socketRef says which link and which of its sockets a file descriptor belongs to. If link is nil, the descriptor is
+// not served.
 type socketRef struct {
 	link *epollLink
 	at   component
@@ -201,10 +214,11 @@ func newEpollLoop(now func() time.Duration, log *slog.Logger) (*epollLoop, error
 func (l *epollLoop) run() {
 	var events [maxEvents]syscall.EpollEvent
 	var refs [maxEvents]socketRef
-	idle := 0
+	var busy time.Duration // when the loop last found a readable socket
+	paced := false
 	for {
-		n := l.ready(events[:], idle >= idleTicks)
-		doomed, stopping := l.resolve(events[:n], refs[:n])
+		n := l.ready(events[:], !paced)
+		stopping := l.resolve(events[:n], refs[:n])
 		now := l.now()
 		for i, ref := range refs[:n] {
 			if ref.link != nil {
@@ -213,29 +227,27 @@ func (l *epollLoop) run() {
 				l.drain()
 			}
 		}
-		for _, fd := range doomed {
-			if err := syscall.Close(int(fd)); err != nil {
-				l.log.Warn("close media socket", "err", err)
-			}
+		l.flush()
+		if err := closeDescriptors(l.release()); err != nil {
+			l.log.Warn("close media socket", "err", err)
 		}
 		if stopping {
 			l.stopped <- l.free()
 			return
 		}
-		if n > 0 {
-			idle = 0
-		} else {
-			idle++
+		if paced = n > 1 || n == 1 && now-busy < tick; n > 0 {
+			busy = now
 		}
-		if n < maxEvents {
+		if paced && n < maxEvents {
 			time.Sleep(tick)
 		}
 	}
 }
 
-// resolve finds the links of ready descriptors, and takes what is to be closed
-// after them: no later batch can refer to it.
-func (l *epollLoop) resolve(events []syscall.EpollEvent, refs []socketRef) (doomed []int32, stopping bool) {
+// resolve looks up the socket for each file descriptor that epoll reported as readable. These sockets stay open until
+// release is called. A descriptor may have been closed and reused since epoll reported it. That is harmless, because
+// the read then finds no packet.
+func (l *epollLoop) resolve(events []syscall.EpollEvent, refs []socketRef) (stopping bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for i, event := range events {
@@ -244,11 +256,20 @@ func (l *epollLoop) resolve(events []syscall.EpollEvent, refs []socketRef) (doom
 			refs[i] = l.sockets[event.Fd]
 		}
 	}
-	doomed, l.doomed = l.doomed, nil
-	return doomed, l.stopping
+	l.serving = true
+	return l.stopping
 }
 
-// ready returns how many sockets are readable, waiting for the first if asked to.
+// release marks the loop as no longer using any socket. It returns the sockets whose closing was postponed while they
+// were in use, and the caller must close them.
+func (l *epollLoop) release() (doomed []int32) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	doomed, l.doomed, l.serving = l.doomed, nil, false
+	return doomed
+}
+
+// ready returns the number of readable sockets. If wait is set, it blocks until a socket is readable.
 func (l *epollLoop) ready(events []syscall.EpollEvent, wait bool) int {
 	if wait {
 		n, err := syscall.EpollWait(l.epoll, events, -1)
@@ -265,30 +286,45 @@ func (l *epollLoop) ready(events []syscall.EpollEvent, wait bool) int {
 	return int(n)
 }
 
-// serve relays one datagram. One is what a socket has at a time (a packet each
-// 20 ms); level-triggered events bring the loop back for the rest.
+// serve relays one datagram from a socket. Packets arrive every 20 ms, so a second datagram is rarely waiting. If one
+// is, level-triggered epoll reports the socket again.
 func (l *epollLoop) serve(link *epollLink, at component, now time.Duration) {
+	const room = maxPacket + srtpOverhead
+	if l.used+room > len(l.buffer) {
+		l.flush()
+	}
+	buffer := l.buffer[l.used : l.used+room : l.used+room]
 	srcLen := uint32(unsafe.Sizeof(l.src))
 	n, _, errno := syscall.RawSyscall6(syscall.SYS_RECVFROM, uintptr(link.fds[at]),
-		uintptr(unsafe.Pointer(&l.buffer[0])), maxPacket, syscall.MSG_TRUNC,
+		uintptr(unsafe.Pointer(&buffer[0])), maxPacket, syscall.MSG_TRUNC,
 		uintptr(unsafe.Pointer(&l.src)), uintptr(unsafe.Pointer(&srcLen)))
 	if errno != 0 {
-		return // EAGAIN, or an ICMP error of an earlier packet, which is now read
+		return // EAGAIN, or an ICMP error for an earlier packet, which this read has cleared
 	}
-	if n > maxPacket { // MSG_TRUNC: the true length
+	if n > maxPacket { // with MSG_TRUNC, n is the length before truncation
 		link.session.oversize(at)
 		return
 	}
-	out, to, packet := link.session.route(at, l.buffer[:n], l.source(), now)
+	out, to, packet := link.session.route(at, buffer[:n], l.source(), now)
 	if packet == nil {
 		return
 	}
-	if sendTo(link.fds[out], packet, to) != 0 {
-		link.session.unsent(at, len(packet))
-	}
+	l.used += copy(buffer, packet) // the packet is usually there already
+	l.outgoing = append(l.outgoing, outgoing{link, at, out, to, buffer[:len(packet)]})
 }
 
-// source reads the address that recvfrom wrote.
+// flush sends the packets that serve has queued.
+func (l *epollLoop) flush() {
+	for _, o := range l.outgoing {
+		if sendTo(o.link.fds[o.from], o.packet, o.to) != 0 {
+			o.link.session.unsent(o.at, len(o.packet))
+		}
+	}
+	clear(l.outgoing)
+	l.outgoing, l.used = l.outgoing[:0], 0
+}
+
+// source returns the source address that recvfrom reported.
 func (l *epollLoop) source() netip.AddrPort {
 	port := (*[2]byte)(unsafe.Pointer(&l.src.Port))
 	host := netip.AddrFrom16(l.src.Addr).Unmap()
@@ -298,7 +334,7 @@ func (l *epollLoop) source() netip.AddrPort {
 	return netip.AddrPortFrom(host, uint16(port[0])<<8|uint16(port[1]))
 }
 
-// destination writes an address for sendto.
+// destination converts an address to the form that sendto takes.
 func destination(to netip.AddrPort) (syscall.RawSockaddrInet6, uintptr) {
 	addr := syscall.RawSockaddrInet6{Family: syscall.AF_INET6, Addr: to.Addr().As16()} // large enough for both families
 	size := unsafe.Sizeof(addr)
@@ -313,11 +349,11 @@ func destination(to netip.AddrPort) (syscall.RawSockaddrInet6, uintptr) {
 func sendTo(fd int32, b []byte, to netip.AddrPort) syscall.Errno {
 	addr, size := destination(to)
 	_, _, errno := syscall.RawSyscall6(syscall.SYS_SENDTO, uintptr(fd),
-		uintptr(unsafe.Pointer(&b[0])), uintptr(len(b)), syscall.MSG_DONTWAIT, uintptr(unsafe.Pointer(&addr)), size)
+		uintptr(unsafe.Pointer(unsafe.SliceData(b))), uintptr(len(b)), syscall.MSG_DONTWAIT, uintptr(unsafe.Pointer(&addr)), size)
 	return errno
 }
 
-// add begins to serve a link's sockets.
+// add registers the sockets of one media session with this epoll loop.
 func (l *epollLoop) add(link *epollLink) error {
 	l.mu.Lock()
 	for i, fd := range link.fds {
@@ -335,15 +371,15 @@ func (l *epollLoop) add(link *epollLink) error {
 	return nil
 }
 
-// wake ends the wait of run.
+// wake wakes the loop if it is blocked.
 func (l *epollLoop) wake() {
 	_, err := syscall.Write(l.wakeW, []byte{0})
-	if err != nil && err != syscall.EAGAIN { // EAGAIN: a wake-up is waiting already
+	if err != nil && err != syscall.EAGAIN { // EAGAIN means that a wake-up is already pending
 		panic(fmt.Sprintf("media: invariant: the loop outlives its links: %v", err))
 	}
 }
 
-// drain takes the wake-ups.
+// drain discards the pending wake-ups.
 func (l *epollLoop) drain() {
 	var b [64]byte
 	for {
@@ -353,7 +389,7 @@ func (l *epollLoop) drain() {
 	}
 }
 
-// close ends run, whose links were all closed before.
+// close stops the loop. All its links must have been closed before.
 func (l *epollLoop) close() error {
 	l.mu.Lock()
 	l.stopping = true
@@ -362,7 +398,7 @@ func (l *epollLoop) close() error {
 	return <-l.stopped
 }
 
-// watch asks for a descriptor's readable events, level-triggered.
+// watch registers a file descriptor with epoll for level-triggered read events.
 func (l *epollLoop) watch(fd int32) error {
 	event := syscall.EpollEvent{Events: syscall.EPOLLIN, Fd: fd}
 	return os.NewSyscallError("epoll_ctl", syscall.EpollCtl(l.epoll, syscall.EPOLL_CTL_ADD, int(fd), &event))

@@ -3,16 +3,16 @@
 package media
 
 import (
+	"errors"
 	"net/netip"
 	"testing"
 	"time"
 )
 
-// A loop that blocks, since nobody talks, is woken by packets, by new sessions
-// and by the end.
+// An idle loop that has blocked is woken by packets, by new sessions and by Close.
 func TestEpollBlocksAndWakes(t *testing.T) {
 	r := loopback(t, PortRange{27100, 27199}, asIs)
-	doze := func() { time.Sleep(3 * idleTicks * tick) } // real time: the kernel is the other side
+	doze := func() { time.Sleep(20 * tick) } // uses real time, because the loop waits in the kernel
 	first, a, b := realCall(t, r)
 	exchange(t, first, A, a, b, 5)
 	doze()
@@ -31,7 +31,7 @@ func TestEpollBlocksAndWakes(t *testing.T) {
 	}
 }
 
-// What is written for sendto reads back as what recvfrom would report.
+// An address encoded for sendto decodes to the same address as a result of recvfrom.
 func TestSocketAddresses(t *testing.T) {
 	for _, text := range []string{"198.51.100.1:4000", "[2001:db8::1]:65535", "127.0.0.1:258"} {
 		want := netip.MustParseAddrPort(text)
@@ -40,5 +40,22 @@ func TestSocketAddresses(t *testing.T) {
 		if got := l.source(); got != want || size < 16 {
 			t.Errorf("%s read back as %s (%d bytes)", want, got, size)
 		}
+	}
+}
+
+// A stream that is not RTP can carry empty datagrams.
+func TestEpollRelaysEmptyDatagram(t *testing.T) {
+	s, a, b := realCall(t, loopback(t, PortRange{27200, 27299}, asIs))
+	for side, addr := range []netip.AddrPort{addrOf(a), addrOf(b)} {
+		if err := s.SetRemote(Side(side), Remote{RTP: addr, Signalling: addr.Addr(), Opaque: true}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	_, err := a.WriteToUDPAddrPort(nil, s.Local(A))
+	if err = errors.Join(err, b.SetReadDeadline(time.Now().Add(20*time.Second))); err != nil {
+		t.Fatal(err)
+	}
+	if n, err := b.Read(make([]byte, 10)); n != 0 || err != nil {
+		t.Errorf("read %d bytes: %v", n, err)
 	}
 }

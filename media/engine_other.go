@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// newFastEngine says that only Linux on 64 bits has a faster engine.
+// newFastEngine always fails, because only 64-bit Linux has a faster engine.
 func newFastEngine(func() time.Duration, *slog.Logger) (engine, error) {
 	return nil, errors.New("no epoll on this system")
 }

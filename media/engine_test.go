@@ -39,8 +39,7 @@ func loopback(tb testing.TB, ports PortRange, wrap func(*net.UDPConn) net.Packet
 	return r
 }
 
-// The two ways to serve a system socket. Hidden in another type it goes to the
-// plain engine.
+// These wrappers select the engine for a system socket. A socket that is wrapped in another type uses the plain engine.
 func asIs(c *net.UDPConn) net.PacketConn   { return c }
 func hidden(c *net.UDPConn) net.PacketConn { return struct{ addrPortPacketConn }{c} }
 
@@ -49,7 +48,7 @@ type addrPortPacketConn interface {
 	addrPortConn
 }
 
-// end is a far end on a real socket of 127.0.0.2.
+// end opens a remote party's real socket on 127.0.0.2.
 func end(tb testing.TB) *net.UDPConn {
 	tb.Helper()
 	c, err := net.ListenUDP("udp", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 2)})
@@ -126,7 +125,7 @@ func TestEnginesOnLoopback(t *testing.T) {
 					if _, err := a.WriteToUDPAddrPort(make([]byte, 3000), s.Local(A)); err != nil {
 						t.Error(err)
 					}
-					exchange(t, s, A, a, b, 1) // in order behind the two
+					exchange(t, s, A, a, b, 1) // this packet arrives after the previous two
 					f := s.Stats().From[A]
 					if f.Relayed != 51 || f.Dropped[DropSource] != 1 || f.Dropped[DropOversize] != 1 {
 						t.Errorf("%+v", f)
@@ -144,13 +143,13 @@ func TestEnginesOnLoopback(t *testing.T) {
 	}
 }
 
-// A packet that the system refuses to send is counted as such, not as relayed.
+// A packet that the operating system fails to send is counted as dropped, not as relayed.
 func TestUnsent(t *testing.T) {
 	for name, wrap := range map[string]func(*net.UDPConn) net.PacketConn{"epoll": asIs, "plain": hidden} {
 		t.Run(name, func(t *testing.T) {
 			r := loopback(t, PortRange{27000, 27099}, wrap)
 			s, a, _ := realCall(t, r)
-			// From a socket bound to loopback nothing goes out to the network.
+			// A socket that is bound to loopback cannot send to the network.
 			if err := s.SetRemote(B, at(carrier+":5000")); err != nil {
 				t.Fatal(err)
 			}
@@ -168,7 +167,7 @@ func TestUnsent(t *testing.T) {
 	}
 }
 
-// A conn that only fails is given up; it must not spin.
+// A socket that always fails is abandoned instead of causing a busy loop.
 func TestBrokenConn(t *testing.T) {
 	inBubble(t, func(w *world) {
 		s, a, b := w.call()
@@ -284,17 +283,6 @@ func TestStreamCountsLoss(t *testing.T) {
 	}
 }
 
-// The values of ITU-T G.711, table 1a, at the segments' ends.
-func TestALaw(t *testing.T) {
-	for sample, want := range map[int]byte{
-		0: 0xd5, -1: 0x55, 255: 0xda, 256: 0xc5, 511: 0xca, 512: 0xf5, 1024: 0xe5, 32767: 0xaa, -32768: 0x2a,
-	} {
-		if got := aLaw(sample); got != want {
-			t.Errorf("%d is %#x, want %#x", sample, got, want)
-		}
-	}
-}
-
 func BenchmarkRoute(b *testing.B) {
 	_, relay := router(b)
 	packet := rtpPacket(1, 1, 1)
@@ -306,16 +294,15 @@ func BenchmarkRoute(b *testing.B) {
 	}
 }
 
-// BenchmarkRelay sends 200 calls' packets in one direction, evenly spread as
-// those of real calls are, and reports the processor time for each packet. Its
-// price is the difference to "direct", where the far ends talk without a relay.
+// BenchmarkRelay sends the packets of 200 calls in one direction, evenly spaced as in real calls, and reports the CPU
+// time per packet. The relay's cost is the difference from "direct", in which the parties talk without a relay.
 func BenchmarkRelay(b *testing.B) {
 	for _, c := range []struct {
 		name string
 		wrap func(*net.UDPConn) net.PacketConn
 	}{{"direct", hidden}, {"plain", hidden}, {"epoll", asIs}} {
 		b.Run(c.name, func(b *testing.B) {
-			const calls, each, delay = 200, 10, 100 // a packet of each call in 20 ms
+			const calls, each, delay = 200, 10, 100 // each call sends one packet every 20 ms
 			r := loopback(b, PortRange{23000, 23999}, c.wrap)
 			var to [calls]netip.AddrPort
 			var as, bs [calls]*net.UDPConn
@@ -349,7 +336,7 @@ func BenchmarkRelay(b *testing.B) {
 	}
 }
 
-// processorTime is what this process has used.
+// processorTime returns the CPU time that this process has used.
 func processorTime(b *testing.B) time.Duration {
 	var use syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &use); err != nil {

@@ -40,7 +40,7 @@ func FuzzState(f *testing.F) {
 	})
 }
 
-// Rewrite then Parse must agree, whatever the body.
+// For any body, the output of Rewrite must parse and match the original.
 func FuzzSDP(f *testing.F) {
 	for _, body := range sdpSamples() {
 		f.Add([]byte(body))

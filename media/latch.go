@@ -6,35 +6,37 @@ import (
 	"time"
 )
 
-// The rules of learning a source.
+// Parameters for learning (latching onto) the address from which a side really sends.
 const (
-	// learnPackets is how many RTP packets of one SSRC from one address lock it.
+	// learnPackets is how many RTP packets must arrive with the same SSRC and source address before the relay accepts
+	// RTP only from that source.
 	learnPackets = 5
-	// relearnAfter is the silence of a locked source after which another port
-	// of the same IP may be learned: a NAT has given a new binding.
+	// relearnAfter is how long a peer's learned RTP source address must be silent before the relay may switch to
+	// another port of the same IP address. The port changes when a NAT creates a new binding.
 	relearnAfter = 2 * time.Second
-	// rivalAfter is the silence after which a half-learned source gives way to
-	// another. Until then the first keeps its place, so that a rival who mixes
-	// in packets cannot keep it from being locked.
+	// rivalAfter protects the relay while it learns a peer's RTP source address. The candidate address must be silent
+	// for this long before another address may replace it. Otherwise an attacker could keep restarting the learning by
+	// injecting packets.
 	rivalAfter = 200 * time.Millisecond
 )
 
-// Source is the rule for whose packets are believed (per gateway: media_source).
+// Source is the RTP source validation rule, which decides from which addresses packets are accepted (gateway setting
+// media_source).
 type Source uint8
 
-// The source rules.
+// The RTP source validation rules.
 const (
-	// SourceAuto believes the SDP's IP when it is public or equals the
-	// signalling source, else only the signalling IP; it learns the port from
-	// the first packets and then locks.
+	// SourceAuto accepts packets from the IP address in the SDP if that address is public or equals the signalling
+	// source. Otherwise it accepts only the signalling IP address. It learns the port from the first packets and then
+	// locks it.
 	SourceAuto Source = iota
-	// SourceStrict believes exactly the SDP's address and port.
+	// SourceStrict accepts only the exact address and port in the SDP.
 	SourceStrict
-	// SourceAny believes the first sender, whoever it is.
+	// SourceAny accepts the first sender, whatever its address.
 	SourceAny
 )
 
-// ParseSource reads "auto", "strict" or "any"; empty means auto.
+// ParseSource parses "auto", "strict" or "any". An empty string means "auto".
 func ParseSource(s string) (Source, error) {
 	switch s {
 	case "", "auto":
@@ -47,7 +49,7 @@ func ParseSource(s string) (Source, error) {
 	return 0, fmt.Errorf("media source %q: want auto, strict or any", s)
 }
 
-// String returns the rule's name in configuration.
+// String returns the name that the rule has in the configuration.
 func (s Source) String() string {
 	switch s {
 	case SourceStrict:
@@ -58,32 +60,37 @@ func (s Source) String() string {
 	return "auto"
 }
 
-// verdict is a latch's answer to a packet's source.
+// verdict is the result of validating a packet's source address.
 type verdict uint8
 
 const (
 	refused  verdict = iota // drop the packet
-	believed                // relay it
-	learned                 // relay it; its source is now locked
+	believed                // relay the packet
+	learned                 // relay the packet; its source is now locked
 )
 
-// latch holds the source rule of one stream (RTP or RTCP) of one side: where to
-// send, whom to believe, and what has been learned.
+// latch decides from which address one party's RTP or RTCP is accepted, and to which address packets for that party are
+// sent. It learns the address from incoming packets.
 type latch struct {
 	rule  Source
-	need  uint8          // packets that lock a source
+	need  uint8          // number of packets needed to lock a source
 	dest  netip.AddrPort // where to send until a source is locked
-	allow netip.Addr     // the only IP that may be learned; SourceAny: not looked at
-	peer  netip.AddrPort // the locked source; invalid: none yet
-	heard time.Duration  // when peer was heard last
+	allow netip.Addr     // the only IP that may be learned; ignored for SourceAny
+	peer  netip.AddrPort // the locked source; invalid until a source is locked
+	heard time.Duration  // when the last packet from the locked source arrived
+
+	guessed   bool              // the peer is behind NAT, so dest has its signalling IP instead of the SDP's
+	destHeard bool              // a packet has come from dest
+	left      [2]netip.AddrPort // the old source and destination, from before the latest SDP moved the stream
+	leftSince time.Duration     // when the first packet from an old address arrived; 0 if none has
 
 	candidate netip.AddrPort // the source being learned, valid while count > 0
-	ssrc      uint32         // its SSRC
-	count     uint8          // its packets
-	seen      time.Duration  // its newest packet
+	ssrc      uint32         // the candidate's SSRC
+	count     uint8          // packets received from the candidate
+	seen      time.Duration  // when the candidate's last packet arrived
 }
 
-// newLatch makes the latch for a stream that the SDP places at addr.
+// newLatch returns the source validation state for a stream whose SDP gives the address addr.
 func newLatch(rule Source, addr netip.AddrPort, signalling netip.Addr, need uint8) latch {
 	l := latch{rule: rule, need: need, dest: addr, allow: addr.Addr()}
 	if rule == SourceStrict {
@@ -91,7 +98,7 @@ func newLatch(rule Source, addr netip.AddrPort, signalling netip.Addr, need uint
 		return l
 	}
 	if signalling.IsValid() && isPrivate(addr.Addr()) && addr.Addr() != signalling {
-		l.allow = signalling
+		l.allow, l.guessed = signalling, true
 		l.dest = netip.AddrPortFrom(signalling, addr.Port())
 	}
 	if rule == SourceAny {
@@ -100,7 +107,27 @@ func newLatch(rule Source, addr netip.AddrPort, signalling netip.Addr, need uint
 	return l
 }
 
-// target returns where to send; invalid means nowhere.
+// succeed initializes the latch that replaces the old latch when a new SDP arrives. If the SDP changes the address of
+// the stream, succeed remembers the previous addresses, so that the relay does not latch onto late packets from them.
+func (l *latch) succeed(old *latch) {
+	l.left = old.left
+	if !old.dest.IsValid() || old.dest == l.dest {
+		return
+	}
+	switch l.left[1] = old.dest; {
+	case old.peer.IsValid():
+		l.left[0] = old.peer
+	case old.count > 0:
+		l.left[0] = old.candidate
+	}
+	for i := range l.left {
+		if l.left[i] == l.dest {
+			l.left[i] = netip.AddrPort{}
+		}
+	}
+}
+
+// target returns the address to send packets to. An invalid address means that nothing is sent.
 func (l *latch) target() netip.AddrPort {
 	if l.peer.IsValid() {
 		return l.peer
@@ -108,15 +135,23 @@ func (l *latch) target() netip.AddrPort {
 	return l.dest
 }
 
-// accept judges a valid packet and learns from it.
+// accept decides whether to accept a well-formed RTP packet, based on its source address. It also learns the party's
+// real source address from the packet, which may differ from the address in the SDP.
 func (l *latch) accept(src netip.AddrPort, ssrc uint32, now time.Duration) verdict {
 	if src == l.peer {
 		l.heard = now
 		l.count = 0
+		l.destHeard = l.destHeard || src == l.dest
 		return believed
+	}
+	if l.signalled(src) {
+		l.peer, l.count, l.destHeard = netip.AddrPort{}, 0, true
 	}
 	if !l.learnable(src.Addr(), now) {
 		return refused
+	}
+	if src == l.left[0] || src == l.left[1] {
+		return l.straggler(now)
 	}
 	if l.count > 0 && src != l.candidate && now-l.seen < rivalAfter {
 		return refused
@@ -133,7 +168,33 @@ func (l *latch) accept(src netip.AddrPort, ssrc uint32, now time.Duration) verdi
 	return learned
 }
 
-// believes judges a packet that must not teach: RTCP on RTP's port.
+// signalled reports whether a packet from src is the first to arrive from the address that the SDP announced. The relay
+// then switches to that address, even if it had already accepted another source, such as an announcement from another
+// port of the same host.
+func (l *latch) signalled(src netip.AddrPort) bool {
+	return src == l.dest && l.rule == SourceAuto && !l.guessed && !l.destHeard
+}
+
+// straggler handles a packet from the peer's old address, which the latest SDP has replaced. The packet is relayed as
+// long as no other source is sending, but the relay does not latch onto the old address.
+//
+// There is an exception for a peer behind NAT, whose public port may stay the same when its private port changes. If
+// the old address is still the only source after relearnAfter, the relay may latch onto it again.
+func (l *latch) straggler(now time.Duration) verdict {
+	if l.peer.IsValid() || l.destHeard || l.count > 0 && now-l.seen < rivalAfter {
+		return refused
+	}
+	if l.leftSince == 0 {
+		l.leftSince = now
+	}
+	if l.guessed && now-l.leftSince >= relearnAfter {
+		l.left = [2]netip.AddrPort{}
+	}
+	return believed
+}
+
+// believes reports whether an RTCP packet that arrived on the RTP port comes from an acceptable source address. It
+// never changes the peer address that was learned from RTP.
 func (l *latch) believes(src netip.AddrPort) bool {
 	if l.peer.IsValid() {
 		return src == l.peer
@@ -141,7 +202,7 @@ func (l *latch) believes(src netip.AddrPort) bool {
 	return src.Addr() == l.allow
 }
 
-// learnable reports whether a source at ip may be learned now.
+// learnable reports whether RTP source validation may now adopt a new sender with the given IP address as the peer.
 func (l *latch) learnable(ip netip.Addr, now time.Duration) bool {
 	switch {
 	case l.rule == SourceStrict:
@@ -153,8 +214,10 @@ func (l *latch) learnable(ip netip.Addr, now time.Duration) bool {
 	}
 }
 
-// restore locks a source that was learned before a takeover.
-func (l *latch) restore(peer netip.AddrPort, now time.Duration) {
+// restore is called after a node failover. It restores the address from which the peer's RTP is accepted, and the
+// addresses that the peer used earlier.
+func (l *latch) restore(peer netip.AddrPort, left [2]netip.AddrPort, now time.Duration) {
+	l.left = left
 	if peer.IsValid() {
 		l.peer, l.heard, l.count = peer, now, 0
 	}

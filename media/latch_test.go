@@ -32,7 +32,7 @@ func TestLearnPortBehindNAT(t *testing.T) {
 		var events recorder
 		s := w.open(SessionConfig{Notify: events.notify})
 		public, carrierEnd := w.peer(phone+":61000"), w.peer(carrier+":5000")
-		sdp := w.peer(phone + ":4000") // where the SDP says, but nobody is behind the NAT
+		sdp := w.peer(phone + ":4000") // the address in the SDP, which the NAT does not forward
 		w.setRemote(s, A, Remote{RTP: netip.MustParseAddrPort("10.0.0.5:4000"), Signalling: netip.MustParseAddr(phone)})
 		w.setRemote(s, B, at(carrier+":5000"))
 
@@ -59,7 +59,7 @@ func TestLearnPortBehindNAT(t *testing.T) {
 	})
 }
 
-// Who may be learned, by rule (decisions, "Media sources").
+// TestSourceRules checks which sources each validation rule can learn.
 func TestSourceRules(t *testing.T) {
 	for _, c := range []struct {
 		rule             Source
@@ -110,8 +110,7 @@ func TestSourceRules(t *testing.T) {
 	}
 }
 
-// 10,000 packets with the right port and a wrong source: none passes, and none
-// turns the media away.
+// Of 10,000 packets from a wrong source to the right port, none is relayed and none redirects the media.
 func TestInjectionAfterLock(t *testing.T) {
 	for _, rule := range []Source{SourceAuto, SourceStrict, SourceAny} {
 		t.Run(rule.String(), func(t *testing.T) {
@@ -147,8 +146,8 @@ func TestInjectionAfterLock(t *testing.T) {
 	}
 }
 
-// An attacker sprays packets on all ports while calls are set up and talk, some
-// behind NAT: none of his packets is relayed, and none is sent to him.
+// An attacker sprays packets at all ports while calls, some behind NAT, are set up and in progress. None of the
+// attacker's packets is relayed, and none is sent to the attacker.
 func TestSpray(t *testing.T) {
 	inBubble(t, func(w *world) {
 		attacker := w.peer(rogue + ":4000")
@@ -192,8 +191,7 @@ func TestSpray(t *testing.T) {
 	})
 }
 
-// A rival who mixes in packets while a source is learned neither keeps it from
-// being locked nor is locked himself.
+// An attacker who injects packets while a source is being learned neither prevents the lock nor gets locked instead.
 func TestRivalWhileLearning(t *testing.T) {
 	inBubble(t, func(w *world) {
 		s, a, b := w.call()
@@ -211,8 +209,7 @@ func TestRivalWhileLearning(t *testing.T) {
 	})
 }
 
-// After 2 s of silence another port of the same IP may take over; another IP
-// never.
+// After 2 s of silence, another port of the same IP address may become the source. Another IP address never may.
 func TestRelearnAfterSilence(t *testing.T) {
 	inBubble(t, func(w *world) {
 		s, a, b := w.call()
@@ -239,7 +236,7 @@ func TestRelearnAfterSilence(t *testing.T) {
 	})
 }
 
-// A strict source stays as the SDP says, however silent.
+// With SourceStrict, the source stays the address in the SDP, however long it is silent.
 func TestStrictNeverMoves(t *testing.T) {
 	inBubble(t, func(w *world) {
 		s, _, b := w.call()
@@ -254,7 +251,7 @@ func TestStrictNeverMoves(t *testing.T) {
 	})
 }
 
-// A new SDP unlocks; the same one again does not.
+// A changed SDP unlocks the source. A repeated SDP does not.
 func TestNewDescriptionUnlocks(t *testing.T) {
 	inBubble(t, func(w *world) {
 		s, a, b := w.call()
@@ -363,7 +360,7 @@ func TestAnySourceWarnsOnce(t *testing.T) {
 	})
 }
 
-// With SourceAny, RTCP is believed only from where the RTP came.
+// With SourceAny, RTCP is accepted only from the host that sent the RTP.
 func TestAnySourceRTCPFollows(t *testing.T) {
 	inBubble(t, func(w *world) {
 		s := w.open(SessionConfig{})

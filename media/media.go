@@ -1,13 +1,12 @@
-// Package media owns the voice path: RTP and RTCP relay sessions, the ports
-// they use, the rules that say whose packets are believed, and the SDP lines
-// that a relay has to touch.
+// Package media owns the voice path: RTP and RTCP relay sessions, their ports, RTP source validation, and the rewriting
+// of SDP for the relay.
 //
-// It never parses SIP (bodies come and go as bytes), never decides what a call
-// may do or cost, and never looks at the payload that it relays. Its own sounds are G.711.
+// It never parses SIP (bodies are passed as bytes), never decides what a call may do or cost, and never looks at the
+// payload that it relays. It decodes the audio only if the two sides have agreed on different codecs (see
+// [Session.Agree]).
 //
-// A node makes one [Relay] for each service address. Each stream of a call is one [Session]
-// with two sides, A (who called) and B (who was called), each with a local pair
-// of ports. The order of work for a call is:
+// A node creates one [Relay] for each service address. Each stream of a call is one [Session] with two sides, A (the
+// caller) and B (the callee), each with a local pair of ports. A call uses the package like this:
 //
 //	s, err := relay.Open(media.SessionConfig{ID: id})
 //	offer, err := media.Parse(body) // what A sent
@@ -19,8 +18,9 @@
 //	stats := s.Stats()              // the CDR's statistics
 //	err = s.Close()
 //
-// After a takeover [Relay.Reopen] makes the same session, on the same ports, on
-// another node.
+// With [Config.Kernel], the Linux kernel forwards the packets that need no processing (see offload.go).
+//
+// After a node failover, [Relay.Reopen] recreates the session on the same ports on another node.
 package media
 
 import "errors"
@@ -45,9 +45,9 @@ func (s Side) String() string {
 	return "B"
 }
 
-// Conditions that callers tell apart with errors.Is.
+// Errors of this package. Test for them with errors.Is.
 var (
-	// ErrNoPorts says that every port pair is in use or in quarantine.
+	// ErrNoPorts means that every port pair is in use or was freed too recently to be reused.
 	ErrNoPorts = errors.New("no free media ports")
 	// ErrPortTaken says that a port to be reopened is held by another session
 	// or lies outside the relay's range.
@@ -58,8 +58,7 @@ var (
 	ErrDestination = errors.New("media destination not allowed")
 	// ErrSDP says that a session description is malformed (SIP 400).
 	ErrSDP = errors.New("malformed sdp")
-	// ErrHostName says that a description has a host name for an address that was not
-	// replaced by ReplaceHosts (SIP 488).
+	// ErrHostName says that an SDP contains a host name that ReplaceHosts has not replaced with an address (SIP 488).
 	ErrHostName = errors.New("host name instead of an ip address in sdp")
 	// ErrNoAudio says that a description has no audio stream that can be
 	// relayed (SIP 488).

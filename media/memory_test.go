@@ -8,6 +8,7 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -22,6 +23,8 @@ type memory struct {
 	mu    sync.Mutex
 	conns map[netip.AddrPort]*memoryConn
 	binds int
+
+	filter func(d *datagram, to *netip.AddrPort) // may change each datagram and its destination; may be nil
 }
 
 func newMemory() *memory { return &memory{conns: make(map[netip.AddrPort]*memoryConn)} }
@@ -66,12 +69,16 @@ func (c *memoryConn) ReadFrom(b []byte) (int, net.Addr, error) {
 func (c *memoryConn) WriteTo(b []byte, to net.Addr) (int, error) {
 	c.net.mu.Lock()
 	defer c.net.mu.Unlock()
-	peer := c.net.conns[to.(*net.UDPAddr).AddrPort()]
+	d, addr := datagram{data: append([]byte(nil), b...), from: c.addr}, to.(*net.UDPAddr).AddrPort()
+	if c.net.filter != nil {
+		c.net.filter(&d, &addr)
+	}
+	peer := c.net.conns[addr]
 	if peer == nil {
 		return len(b), nil
 	}
 	select {
-	case peer.queue <- datagram{data: append([]byte(nil), b...), from: c.addr}:
+	case peer.queue <- d:
 	default:
 	}
 	return len(b), nil
@@ -100,9 +107,11 @@ type world struct {
 	*testing.T
 	net   *memory
 	relay *Relay
+
+	unleased atomic.Int64 // shortens the lease of the kernel relay, in nanoseconds
 }
 
-// service is the relay's address, phone and carrier are the two sides'.
+// service is the relay's address. phone and carrier are the addresses of the two sides.
 const (
 	service = "203.0.113.1"
 	phone   = "198.51.100.1"
@@ -115,10 +124,12 @@ func inBubble(t *testing.T, body func(w *world)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		w := &world{T: t, net: newMemory()}
-		relay, err := New(Config{
+		cfg := Config{
 			IP: netip.MustParseAddr(service), Ports: PortRange{20000, 20099}, Listen: w.net.listen,
 			Denied: netip.MustParsePrefix("192.0.2.0/24").Contains,
-		})
+		}
+		defer w.useKernel(&cfg)()
+		relay, err := New(cfg)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -231,7 +242,7 @@ func (r *recorder) notify(e Event) {
 	r.list = append(r.list, e)
 }
 
-// expect waits for what is under way and compares the events since the last call.
+// expect waits for pending work and then checks the events since the previous call of expect.
 func (r *recorder) expect(t *testing.T, want ...Event) {
 	t.Helper()
 	synctest.Wait()

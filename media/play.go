@@ -2,27 +2,24 @@ package media
 
 import (
 	"math/rand/v2"
-	"strings"
 	"time"
+
+	"tandem/media/codec"
 
 	"github.com/pion/rtp"
 )
 
-// Playback is a sound that a side hears in the place of the other side.
+// Playback describes a sound that is played to one side in place of the other side's audio.
 type Playback struct {
-	Sound   Sound
-	Codec   string // see Playable
-	Payload uint8
-	// The sound repeats from Start to End. A Start in the past joins it where it is by now.
+	Sound Sound
+	// The sound loops from Start to End. If Start is in the past, playback begins at the corresponding offset.
 	Start, End time.Time
+	// If Yields is set, the playback ends as soon as RTP arrives from the other side.
+	Yields bool
 }
 
-// Playable reports whether sounds can be played in a codec.
-func Playable(codec string) bool {
-	return strings.EqualFold(codec, "PCMA") || strings.EqualFold(codec, "PCMU")
-}
-
-// Play replaces the playback of a side. One without a sound stops it.
+// Play plays a sound to a side in the side's agreed codec (see [Session.Agree]). It replaces any sound that is already
+// playing to that side. A Playback with an empty Sound stops the playback.
 func (s *Session) Play(to Side, p Playback) {
 	var next *Playback
 	if p.Sound != "" && s.relay.enter() == nil {
@@ -35,56 +32,97 @@ func (s *Session) Play(to Side, p Playback) {
 		s.legs[to].splice.on = true
 		s.relay.players.Go(func() { s.play(to, next) })
 	}
+	s.charge()
 }
 
-// play sends a playback as an RTP stream of its own. Its SSRC is new each time, also on a failover
-// target: SRTP must never use an index twice.
+// play sends a playback as a separate RTP stream. It picks a new SSRC each time, also after a node failover, because
+// SRTP must never use a packet index twice.
 func (s *Session) play(to Side, p *Playback) {
-	ticker := time.NewTicker(streamPtime)
+	for changed := true; changed; {
+		format := s.Format(to)
+		changed = format.Codec != codec.None && s.playIn(format, to, p, rand.Uint32())
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.legs[to].playback == p {
+		s.legs[to].playback = nil
+		s.charge()
+	}
+}
+
+// playIn plays a sound to one side in the given audio format. It returns false when the playback is over. It returns
+// true if it stopped early because that side switched to another format.
+func (s *Session) playIn(format Format, to Side, p *Playback, ssrc uint32) bool {
+	out := newPacketizer(format, codec.NarrowRate)
+	ticker := time.NewTicker(format.PacketTime())
 	defer ticker.Stop()
-	ssrc := rand.Uint32()
-	var h rtp.Header
-	muLaw := strings.EqualFold(p.Codec, "PCMU")
-	b := make([]byte, rtpHeader, rtpHeader+streamSamples+srtpOverhead)
+	pcm := make([]int16, 0, out.samples)
 	for frame := 0; ; {
-		due := int(time.Since(p.Start) / streamPtime)
+		due := int(time.Since(p.Start) / format.PacketTime())
 		for frame = max(frame, due-maxCatchUp); frame <= due; frame++ {
-			h = rtp.Header{
-				Version: rtpVersion, PayloadType: p.Payload, SSRC: ssrc,
-				SequenceNumber: uint16(frame), Timestamp: uint32(frame * streamSamples),
+			if time.Duration(frame)*format.PacketTime() >= p.End.Sub(p.Start) {
+				return false
 			}
-			h.MarshalTo(b) // cannot fail, because b has room for the header
-			if !s.sendFrame(to, p, p.Sound.appendFrame(b, frame, muLaw), &h, frame) {
-				return
+			out.header.SSRC, out.header.SequenceNumber, out.header.Timestamp = ssrc, uint16(frame), uint32(frame)*out.ticks
+			b := out.packet(p.Sound.appendSamples(pcm, frame*out.samples, out.samples))
+			s.mu.Lock()
+			l := &s.legs[to]
+			if over := l.playback != p || s.ended; over || l.format != format {
+				s.mu.Unlock()
+				return !over
 			}
+			s.sendOwn(to, b, &out.header)
 		}
 		select {
 		case <-s.relay.closing:
-			return
+			return false
 		case <-ticker.C:
 		}
 	}
 }
 
-// sendFrame sends one packet of a playback, and reports whether that goes on.
-func (s *Session) sendFrame(side Side, p *Playback, b []byte, h *rtp.Header, frame int) bool {
-	s.mu.Lock()
-	l := &s.legs[side]
-	if l.playback == p && (s.ended || time.Duration(frame)*streamPtime >= p.End.Sub(p.Start)) {
-		l.playback = nil
+// packetizer builds the RTP packets of a stream that the relay itself encodes.
+type packetizer struct {
+	encoder codec.Encoder
+	payload uint8
+	samples int    // audio samples in one packet
+	ticks   uint32 // timestamp units in one packet
+	header  rtp.Header
+	buffer  []byte
+}
+
+func newPacketizer(format Format, rate int) *packetizer {
+	millis := int(format.Millis)
+	return &packetizer{
+		encoder: format.Codec.NewEncoder(rate, format.PacketTime()), payload: format.Payload,
+		samples: rate * millis / 1000, ticks: format.Codec.Clock() * uint32(millis) / 1000,
+		buffer: make([]byte, rtpHeader, maxPacket+srtpOverhead),
 	}
-	playing, to := l.playback == p, l.rtp.target()
+}
+
+// packet encodes one packet with the current header. The result is valid until the next call.
+func (p *packetizer) packet(pcm []int16) []byte {
+	p.header.Version, p.header.PayloadType = rtpVersion, p.payload
+	p.header.MarshalTo(p.buffer) // cannot fail, because the buffer has room for the header
+	return p.encoder.Encode(p.buffer, pcm)
+}
+
+// sendOwn sends a packet that the relay has encoded, unless the side does not want audio. The caller holds s.mu, and
+// sendOwn releases it before the packet is sent.
+func (s *Session) sendOwn(side Side, b []byte, h *rtp.Header) {
+	l := &s.legs[side]
+	to := l.rtp.target()
 	switch direction := l.remote.Direction; {
-	case !playing || !l.reachable() || !to.IsValid() || direction == SendOnly || direction == Inactive:
+	case b == nil:
+	case !l.reachable() || !to.IsValid() || direction == SendOnly || direction == Inactive:
 		b = nil
 	default:
-		if l.splice.number(b, h); l.secure != nil { // bypass seal, whose stored counters belong to the relayed stream
-			b = plainOf(l.secure.out.EncryptRTP(b, b, h))
+		if l.splice.number(b, h); l.secure != nil {
+			b = l.secure.sealOwn(b, h)
 		}
 	}
 	s.mu.Unlock()
 	if b != nil {
-		_ = s.link.send(componentOf(side, false), b, to) // lost, as it may be on the way
+		_ = s.link.send(componentOf(side, false), b, to) // an error is just packet loss
 	}
-	return playing
 }

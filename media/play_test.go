@@ -8,6 +8,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"tandem/media/codec"
 )
 
 // next returns the oldest packet that a peer has received.
@@ -24,13 +26,14 @@ func (p *peer) next() []byte {
 func TestPlayJoinsLateAndEnds(t *testing.T) {
 	inBubble(t, func(w *world) {
 		s, a, b := w.call()
+		w.agree(s, codec.PCMA, codec.PCMA)
 		b.rtp(s.Local(B).Port(), 1)
 		a.next()
 		var sound []byte
 		for frame := range byte(100) {
 			sound = append(sound, bytes.Repeat([]byte{frame}, streamSamples)...)
 		}
-		s.Play(A, Playback{Sound: Sound(sound), Codec: "PCMA", Payload: 8, Start: time.Now().Add(-time.Second), End: time.Now().Add(200 * time.Millisecond)})
+		s.Play(A, Playback{Sound: Sound(sound), Start: time.Now().Add(-time.Second), End: time.Now().Add(200 * time.Millisecond)})
 		b.rtp(s.Local(B).Port(), 3)
 		time.Sleep(time.Second)
 		for frame := byte(50 - maxCatchUp); frame < 60; frame++ {
@@ -48,9 +51,10 @@ func TestPlayEncryptedMuLaw(t *testing.T) {
 	inBubble(t, func(w *world) {
 		s, a, _ := w.call()
 		far, remote := secureCall(w.T, SuiteAES128SHA80), at(phone+":4000")
-		remote.Crypto = far.crypto
+		remote.Crypto, remote.Formats = far.crypto, Formats{DefaultFormat(codec.PCMU)}
 		w.setRemote(s, A, remote)
-		s.Play(A, Playback{Sound: "\xaa", Codec: "pcmu", Start: time.Now(), End: time.Now().Add(time.Minute)})
+		s.Agree([2]codec.ID{codec.PCMU})
+		s.Play(A, Playback{Sound: "\xaa", Start: time.Now(), End: time.Now().Add(time.Minute)})
 		if plain, err := far.dec.DecryptRTP(nil, a.next(), nil); err != nil || plain[rtpHeader] != 0x80 {
 			w.Errorf("the loudest sample came as %x: %v", plain, err)
 		}
@@ -87,17 +91,6 @@ func TestBridge(t *testing.T) {
 			w.Error("the former peer is still heard")
 		}
 	})
-}
-
-func TestG711(t *testing.T) {
-	if fromALaw(0xd5) != 8 || fromALaw(0x2a) != -32256 || fromMuLaw(0xff) != 0 || fromMuLaw(0) != -32124 {
-		t.Error("the ends of the tables are wrong")
-	}
-	for i := range 256 {
-		if code := byte(i); aLaw(fromALaw(code)) != code || muLaw(fromMuLaw(code)) != code && code != 0x7f { // µ-law has two zeros
-			t.Errorf("code %#x does not come back", code)
-		}
-	}
 }
 
 func TestReadWAV(t *testing.T) {

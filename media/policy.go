@@ -5,20 +5,18 @@ import (
 	"net/netip"
 )
 
-// minPort is the lowest port that media may use: below it live services that a
-// relay must not be aimed at.
+// minPort is the lowest port that media may use. Lower ports belong to other services, and a hostile SDP must not be
+// able to direct the relay's packets at them.
 const minPort = 1024
 
-// isPrivate reports whether an address has no meaning outside its network: RFC
-// 1918, RFC 4193, link-local, and the carrier-grade NAT space of RFC 6598.
-// Loopback does not count: there is no NAT before it.
+// isPrivate reports whether an address is valid only inside its own network: RFC 1918, RFC 4193, link-local, and the
+// carrier-grade NAT range of RFC 6598. Loopback does not count, because it is never behind a NAT.
 func isPrivate(ip netip.Addr) bool {
 	shared := ip.Is4() && ip.As4()[0] == 100 && ip.As4()[1]&0xc0 == 64
 	return shared || ip.IsPrivate() || ip.IsLinkLocalUnicast()
 }
 
-// checkDestination is the policy of [Relay.Check]: a relay must not become an
-// amplifier or a scanner at the command of an SDP.
+// checkDestination implements [Relay.Check]. It stops a hostile SDP from using the relay as an amplifier or a scanner.
 func (r *Relay) checkDestination(addr netip.AddrPort) error {
 	ip, port := addr.Addr().Unmap(), addr.Port()
 	deny := func(why string) error {
@@ -31,7 +29,7 @@ func (r *Relay) checkDestination(addr netip.AddrPort) error {
 		return nil
 	case r.bound(ip).IsValid():
 		if port >= r.cfg.Ports.First && port <= r.cfg.Ports.Last {
-			return nil // a call that has come back to us, see ring.go
+			return nil // one of our own relay ports: the call was routed back to us (see ring.go)
 		}
 		return deny("a service address of this cluster, and no media port")
 	case port < minPort:
@@ -52,7 +50,7 @@ func (r *Relay) checkDestination(addr netip.AddrPort) error {
 	return nil
 }
 
-// denies reports an address of [Config.Denied] that is no service address.
+// denies reports whether [Config.Denied] forbids ip. Service addresses are never denied.
 func (r *Relay) denies(ip netip.Addr) bool {
 	return r.cfg.Denied != nil && r.cfg.Denied(ip) && !r.bound(ip).IsValid()
 }

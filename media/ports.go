@@ -8,20 +8,18 @@ import (
 	"time"
 )
 
-// quarantine is how long a freed port rests, so that late packets of an old
-// call cannot reach a new one.
+// quarantine is how long a freed port stays unused, so that late packets of an old call cannot reach a new one.
 const quarantine = 2 * time.Second
 
-// headroomShare is the part of a range, one in so many, that only running calls get: those
-// that come here from an address which cannot move need new ports at once.
+// headroomShare sets the part of the port range (one tenth) that is kept for established calls. If another node fails
+// and its IP address cannot move, this relay takes over its calls and needs free ports for them immediately.
 const headroomShare = 10
 
-// PortRange is an inclusive range of UDP ports. RTP uses its even ports, RTCP
-// the odd one above each (RFC 3550 section 11). The zero value means
-// 20000-39999.
+// PortRange is an inclusive range of UDP ports. RTP uses the even ports, and RTCP uses the next odd port (RFC 3550
+// section 11). The zero value means 20000-39999.
 type PortRange struct{ First, Last uint16 }
 
-// ParsePortRange reads "20000-39999".
+// ParsePortRange parses a range such as "20000-39999".
 func ParsePortRange(s string) (PortRange, error) {
 	low, high, found := strings.Cut(s, "-")
 	first, err1 := strconv.ParseUint(low, 10, 16)
@@ -33,7 +31,7 @@ func ParsePortRange(s string) (PortRange, error) {
 	return r, r.validate()
 }
 
-// String returns the range as ParsePortRange reads it.
+// String formats the range, for example as "20000-39999".
 func (r PortRange) String() string { return fmt.Sprintf("%d-%d", r.First, r.Last) }
 
 // pairs returns how many port pairs the range holds.
@@ -52,19 +50,19 @@ func (r PortRange) validate() error {
 	return nil
 }
 
-// The states of a pair that is not in the free list.
+// The states of a port pair that is not free: in use or in quarantine.
 const (
 	pairHeld    = -1
 	pairResting = -2
 )
 
-// ports gives out port pairs. Every pair is free, held or resting, and never
-// two of these. It is not safe for concurrent use.
+// ports allocates pairs of RTP and RTCP ports. A pair is free, in use, or in quarantine for a while after use. The
+// allocator is not safe for concurrent use.
 type ports struct {
 	base    uint32
-	free    []uint16  // pair numbers, in no order
-	place   []int32   // by pair: position in free, pairHeld or pairResting
-	resting []resting // oldest first
+	free    []uint16  // numbers of the free pairs, unordered
+	place   []int32   // for each pair: its index in free, or pairHeld or pairResting
+	resting []resting // pairs in quarantine, oldest first
 	held    int
 	rand    func(n int) int
 }
@@ -87,11 +85,12 @@ func newPorts(r PortRange, random func(int) int) *ports {
 	return p
 }
 
-// headroom is how many pairs new calls leave free.
+// headroom returns the number of port pairs that new calls must leave free.
 func (p *ports) headroom() int { return len(p.place) / headroomShare }
 
-// take returns the RTP port of a free pair, chosen at random: a predictable
-// port would invite injection before a source is locked. It leaves so many free.
+// take allocates a free port pair and returns its RTP port. The argument leave is the number of pairs that must stay
+// free; take returns ErrNoPorts otherwise. The pair is chosen at random, because an attacker who can predict the port
+// could inject packets before the relay has learned the real source.
 func (p *ports) take(now time.Duration, leave int) (uint16, error) {
 	p.expire(now)
 	if len(p.free) <= leave {
@@ -102,8 +101,8 @@ func (p *ports) take(now time.Duration, leave int) (uint16, error) {
 	return uint16(p.base + 2*uint32(pair)), nil
 }
 
-// takeExactly holds the pair of an RTP port, even if it is resting: its stored
-// call is the one that used it last.
+// takeExactly allocates a specific RTP/RTCP port pair when a call's media session is reopened. A recently released pair
+// is normally not reused for a while, but that rule does not apply here, because the same call used it last.
 func (p *ports) takeExactly(port uint16) error {
 	offset := int64(port) - int64(p.base)
 	if offset < 0 || offset%2 != 0 || offset/2 >= int64(len(p.place)) {
@@ -128,7 +127,7 @@ func (p *ports) takeExactly(port uint16) error {
 	return nil
 }
 
-// release puts a held pair to rest.
+// release frees a port pair, which stays in quarantine before it can be reused.
 func (p *ports) release(port uint16, now time.Duration) {
 	pair := uint16((uint32(port) - p.base) / 2)
 	if p.place[pair] != pairHeld {
@@ -139,7 +138,7 @@ func (p *ports) release(port uint16, now time.Duration) {
 	p.resting = append(p.resting, resting{pair: pair, until: now + quarantine})
 }
 
-// putBack frees a held pair at once: no SDP has named it.
+// putBack frees a port pair without quarantine. It is for pairs that were never announced in an SDP.
 func (p *ports) putBack(port uint16) {
 	pair := uint16((uint32(port) - p.base) / 2)
 	if p.place[pair] != pairHeld {
@@ -150,7 +149,7 @@ func (p *ports) putBack(port uint16) {
 	p.free = append(p.free, pair)
 }
 
-// expire frees the pairs that have rested long enough.
+// expire frees the port pairs whose quarantine has ended.
 func (p *ports) expire(now time.Duration) {
 	n := 0
 	for n < len(p.resting) && p.resting[n].until <= now {
@@ -164,7 +163,7 @@ func (p *ports) expire(now time.Duration) {
 	}
 }
 
-// hold moves a free pair out of the free list.
+// hold marks a free port pair as in use.
 func (p *ports) hold(pair uint16) {
 	at, last := p.place[pair], p.free[len(p.free)-1]
 	p.free[at], p.place[last] = last, at

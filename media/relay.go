@@ -9,42 +9,47 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"tandem/media/kernel"
 )
 
-// openAttempts bounds the search for ports that the system lets us bind: some
-// other program may hold a few of the range.
+// openAttempts limits the attempts to find ports that can be bound, since another program may use ports in our range.
 const openAttempts = 8
 
-// Config says where and how a relay works.
+// Config configures a relay.
 type Config struct {
 	// IP is the service address that all sockets bind to.
 	IP netip.Addr
-	// Advertise is the address written into SDP; the zero value means IP.
+	// Advertise is the address written into SDP. If it is not set, the field IP is used.
 	Advertise netip.Addr
 	// Ports is the range that port pairs come from; zero means 20000-39999.
 	Ports PortRange
-	// Listen opens a UDP socket. A *net.UDPConn is served by the fast engine
-	// where the system has one (the relay then takes the socket over); any
-	// other conn by the plain engine.
+	// Listen opens a UDP socket. If it returns a *net.UDPConn and the system supports epoll, the relay takes over the
+	// file descriptor for faster I/O. Otherwise the relay uses the methods of the returned net.PacketConn.
 	Listen func(netip.AddrPort) (net.PacketConn, error)
-	// Open opens a non-blocking UDP socket of the system as a bare descriptor, which
-	// the relay takes over: half the work of Listen, where the fast engine runs. It
-	// counts when the calls of a dead node are reopened. nil: Listen.
+	// Open, if not nil, opens a non-blocking UDP socket and returns its file descriptor, which the relay then owns. The
+	// epoll engine uses Open instead of Listen because it costs half as much. This speeds up a node failover, in which
+	// the sockets of all calls are opened at once.
 	Open func(netip.AddrPort) (fd int, err error)
-	// Ours returns where a service address of the cluster, or its public name, is bound,
-	// and the zero value for others. It is called for packets and must not block. nil:
-	// the relay knows its own alone.
+	// Ours returns the IP address on which the cluster's sockets listen for a given service address. The argument may
+	// also be the public address of a service address. For any other address, Ours returns the zero value. It is called
+	// while packets are relayed, so it must not block. If Ours is nil, the relay knows only its own address.
 	Ours func(netip.Addr) netip.Addr
-	// Denied reports an address that media is never sent to, such as one of the cluster's
-	// own or of a management network. It may be nil.
+	// Denied reports whether media must never be sent to an address, such as a node's own address or a management
+	// network. It may be nil.
 	Denied func(netip.Addr) bool
-	// Rand returns a number in [0,n) and chooses ports; nil means math/rand/v2.
+	// Budget limits the CPU time for transcoding. All relays of a node share one budget. Nil means unlimited.
+	Budget *Budget
+	// Kernel forwards the packets of sessions that need no processing. All relays of a node share it. If it is nil, all
+	// packets are relayed in user space.
+	Kernel *kernel.Relay
+	// Rand returns a random number in [0,n) and is used to choose ports. If it is nil, math/rand/v2 is used.
 	Rand func(n int) int
-	// Logger receives warnings; nil discards.
+	// Logger receives warnings. If it is nil, nothing is logged.
 	Logger *slog.Logger
 }
 
-// Validate reports the first key that makes no sense.
+// Validate returns an error for the first field that is missing or invalid.
 func (c Config) Validate() error {
 	switch {
 	case !c.IP.IsValid() || c.IP.IsUnspecified():
@@ -65,27 +70,29 @@ type Relay struct {
 	cfg     Config
 	start   time.Time
 	closing chan struct{}
-	watched chan struct{} // closed when the watcher has returned
-	wake    chan struct{} // capacity 1: wakes the watcher
+	watched chan struct{} // closed when the watch goroutine has returned
+	wake    chan struct{} // capacity 1; wakes the watch goroutine
 	plain   plainEngine
-	players sync.WaitGroup
+	players sync.WaitGroup // playbacks and converters
 	ending  sync.Once
-	err     error // of Close, written within ending
+	err     error // result of Close, written once under the field ending
 
-	mu       sync.Mutex // guards those below; held for no I/O
+	offloader *offloader // nil without Config.Kernel
+
+	mu       sync.Mutex // guards the fields below; never held during I/O
 	ports    *ports
 	sessions map[*Session]struct{}
 	bridges  map[string]bridgeEnd // by SessionConfig.ID
-	fast     engine               // nil until the first system socket
+	fast     engine               // nil until the first operating system socket is opened
 	past     Totals               // counters of closed sessions
 	closed   bool
-	opening  sync.WaitGroup // Open and Reopen under way; begun only while not closed
+	opening  sync.WaitGroup // counts running calls of Open and Reopen; none starts after Close
 
 	eventMu  sync.Mutex // guards eventful
 	eventful []*Session
 }
 
-// New starts a relay. The caller ends it with Close.
+// New starts a relay. The caller must stop it with Close.
 func New(cfg Config) (*Relay, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, fmt.Errorf("media: %w", err)
@@ -112,29 +119,31 @@ func New(cfg Config) (*Relay, error) {
 		bridges:  make(map[string]bridgeEnd),
 	}
 	r.plain = plainEngine{now: r.now, log: cfg.Logger}
+	if cfg.Kernel != nil {
+		r.offloader = newOffloader(r)
+	}
 	go r.watch()
 	return r, nil
 }
 
-// Reserve chooses the ports of a session that may come, so that they can be stored before an
-// SDP names them: a failover target then opens the same. It binds nothing and costs next to
-// nothing. A part of the range is left for calls that are up. It returns ErrNoPorts when there
-// are no others.
+// Reserve chooses the ports for a future session. The ports can then be committed before an SDP names them, so that
+// another node can open the same ports after a failover. Reserve binds no socket and is cheap. It leaves part of the
+// range for established calls, and returns ErrNoPorts when only that part is left.
 func (r *Relay) Reserve() (ports [2]uint16, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.takePorts(r.ports.headroom())
 }
 
-// ReserveSecondary is Reserve for a stream beside a call's voice, such as video. It leaves
-// half of the range free, so that such streams cannot keep calls from being set up.
+// ReserveSecondary is like Reserve, but for an additional stream such as video. It leaves half of the port range free,
+// so that additional streams cannot prevent new calls.
 func (r *Relay) ReserveSecondary() (ports [2]uint16, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.takePorts(r.cfg.Ports.pairs() / 2)
 }
 
-// Free gives back reserved ports that no session was opened on.
+// Free releases reserved ports on which no session was opened.
 func (r *Relay) Free(ports [2]uint16) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -142,7 +151,7 @@ func (r *Relay) Free(ports [2]uint16) {
 	r.ports.putBack(ports[B])
 }
 
-// Room returns how many more sessions Reserve has ports for.
+// Room returns how many more sessions can get ports from Reserve.
 func (r *Relay) Room() int {
 	now := r.now()
 	r.mu.Lock()
@@ -151,8 +160,8 @@ func (r *Relay) Room() int {
 	return max(len(r.ports.free)-r.ports.headroom(), 0) / 2
 }
 
-// OpenReserved starts a session on reserved ports, which are its own from here on,
-// also when it fails: some other program may have one.
+// OpenReserved starts a session on reserved ports. It fails if another program has bound one of them. The caller must
+// not call Free on the ports afterwards, even if OpenReserved fails.
 func (r *Relay) OpenReserved(cfg SessionConfig, ports [2]uint16) (*Session, error) {
 	if err := r.enter(); err != nil {
 		r.Free(ports)
@@ -166,9 +175,9 @@ func (r *Relay) OpenReserved(cfg SessionConfig, ports [2]uint16) (*Session, erro
 // range is used up and ErrClosed after Close.
 func (r *Relay) Open(cfg SessionConfig) (*Session, error) { return r.Relocate(cfg, State{}) }
 
-// Relocate is Open for a session that was on another address: it keeps the peers, source
-// rules, keys and SRTP counters of the state. Sources are learned anew, since a NAT maps
-// a new destination to a new port.
+// Relocate opens a media session that has moved to this relay from another IP address. It takes the peers, source
+// validation rules, keys and SRTP counters from the saved state. It learns the peers' source addresses again, because a
+// NAT uses a new port for a new destination.
 func (r *Relay) Relocate(cfg SessionConfig, state State) (*Session, error) {
 	state.Learned = [2]Learned{}
 	if err := r.enter(); err != nil {
@@ -192,10 +201,9 @@ func (r *Relay) Relocate(cfg SessionConfig, state State) (*Session, error) {
 	return nil, failed
 }
 
-// Reopen starts a session on exactly the ports of a stored state and with the
-// peers that it had learned: a survivor takes a call over. It ignores the
-// quarantine and returns ErrPortTaken when another session holds a port. A node
-// that takes an address over reopens all its calls before the first Open.
+// Reopen restores a session after a node failover. The session uses exactly the ports and the learned RTP sources of
+// the stored state, even if those ports were released recently and are still in quarantine. Reopen returns ErrPortTaken
+// if another session holds a port. A node that takes over an address must reopen all its calls before the first Open.
 func (r *Relay) Reopen(cfg SessionConfig, state State) (*Session, error) {
 	if err := r.enter(); err != nil {
 		return nil, err
@@ -207,22 +215,38 @@ func (r *Relay) Reopen(cfg SessionConfig, state State) (*Session, error) {
 	return r.begin(cfg, state.Port, state)
 }
 
-// Check returns ErrDestination, with the reason, when media must not be sent
-// to addr. The unspecified address passes: it means hold (RFC 3264 section 8.4).
+// Replace opens a new session on the ports of a closed session. The new session has no peers yet, but continues the
+// closed session's RTP sequence numbers. If closed is nil, Replace is like Open.
+func (r *Relay) Replace(cfg SessionConfig, closed *Session) (*Session, error) {
+	if closed == nil {
+		return r.Open(cfg)
+	}
+	s, err := r.Reopen(cfg, State{Port: closed.State().Port})
+	for _, side := range []Side{A, B} {
+		if last, sent := closed.Sequence(side); sent && err == nil {
+			s.Renumber(side, last)
+		}
+	}
+	return s, err
+}
+
+// Check returns ErrDestination, with the reason, if media must not be sent to addr. The unspecified address is allowed,
+// because it means that the call is on hold (RFC 3264 section 8.4).
 func (r *Relay) Check(addr netip.AddrPort) error { return r.checkDestination(addr) }
 
 // Totals are a relay's statistics for metrics. Counters include closed sessions.
 type Totals struct {
-	Sessions         int                 // open now
-	PortsInUse       int                 // single ports, RTP and RTCP
-	PortsQuarantined int                 // freed, but not yet to be given again
-	Packets          uint64              // relayed, RTP and RTCP
-	Bytes            uint64              // relayed UDP payload
-	Dropped          [DropReasons]uint64 // not relayed, by DropReason
+	Sessions         int                 // sessions that are currently open
+	PortsInUse       int                 // RTP and RTCP ports, counted individually
+	PortsQuarantined int                 // freed, but not yet available again
+	Packets          uint64              // RTP and RTCP packets relayed
+	KernelPackets    uint64              // the part of Packets that the kernel has forwarded
+	Bytes            uint64              // bytes of UDP payload relayed
+	Dropped          [DropReasons]uint64 // packets not relayed, indexed by DropReason
 }
 
-// Totals returns the relay's gauges and counters. The packet path keeps no
-// common counter; this sums over the sessions.
+// Totals returns the relay's gauges and counters. It adds up the counters of all sessions, because the packet path
+// updates no shared counter.
 func (r *Relay) Totals() Totals {
 	now := r.now()
 	r.mu.Lock()
@@ -248,9 +272,12 @@ func (r *Relay) Close() error {
 		r.opening.Wait()
 		close(r.closing)
 		<-r.watched
-		r.players.Wait()
 		for _, s := range r.open() {
 			r.err = errors.Join(r.err, s.Close())
+		}
+		r.players.Wait() // a closed session starts no converter
+		if r.offloader != nil {
+			r.offloader.close()
 		}
 		if r.fast != nil {
 			r.err = errors.Join(r.err, r.fast.close())
@@ -259,7 +286,7 @@ func (r *Relay) Close() error {
 	return r.err
 }
 
-// now is the time since the relay's start, the form that sessions keep.
+// now returns the time since the relay started. Sessions store their times in this form.
 func (r *Relay) now() time.Duration { return time.Since(r.start) }
 
 // open lists the open sessions.
@@ -273,7 +300,7 @@ func (r *Relay) open() []*Session {
 	return list
 }
 
-// enter begins an Open or Reopen, which Close then waits for.
+// enter registers a running Open or Reopen, so that Close waits for it.
 func (r *Relay) enter() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -284,7 +311,8 @@ func (r *Relay) enter() error {
 	return nil
 }
 
-// takePorts holds a pair for each side, and leaves so many free. The caller holds r.mu.
+// takePorts allocates a port pair for each side. The argument leave is the number of pairs that must stay free. The
+// caller holds r.mu.
 func (r *Relay) takePorts(leave int) (ports [2]uint16, err error) {
 	now := r.now()
 	if ports[A], err = r.ports.take(now, leave); err != nil {
@@ -297,7 +325,7 @@ func (r *Relay) takePorts(leave int) (ports [2]uint16, err error) {
 	return ports, nil
 }
 
-// reservePorts holds exactly these pairs, or none.
+// reservePorts allocates both of the given port pairs, or neither.
 func (r *Relay) reservePorts(ports [2]uint16) error {
 	now := r.now()
 	r.mu.Lock()
@@ -312,9 +340,13 @@ func (r *Relay) reservePorts(ports [2]uint16) error {
 	return nil
 }
 
-// begin makes the session on held ports, and releases them when it cannot.
+// begin creates a session on allocated ports. If that fails, it releases the ports.
 func (r *Relay) begin(cfg SessionConfig, ports [2]uint16, state State) (*Session, error) {
 	s := &Session{relay: r, id: cfg.ID, notify: cfg.Notify, inherited: state != (State{})}
+	if r.offloader != nil {
+		s.mu.offload = &offload{session: s}
+		s.LimitKernel(cfg.KernelLimit)
+	}
 	s.SetTimeout(cfg.Timeout)
 	s.legs[A].port, s.legs[B].port = ports[A], ports[B]
 	err := s.restore(state)
@@ -328,10 +360,13 @@ func (r *Relay) begin(cfg SessionConfig, ports [2]uint16, state State) (*Session
 	r.mu.Lock()
 	r.sessions[s] = struct{}{}
 	r.mu.Unlock()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.charge() // a call that is taken over is never rejected, even if it exceeds the budget
 	return s, nil
 }
 
-// address is where a component of a session is bound.
+// address returns the local address of one of a session's sockets.
 func (r *Relay) address(s *Session, at component) netip.AddrPort {
 	port := s.legs[at.side()].port
 	if at.rtcp() {
@@ -340,7 +375,7 @@ func (r *Relay) address(s *Session, at component) netip.AddrPort {
 	return netip.AddrPortFrom(r.cfg.IP, port)
 }
 
-// attachBare opens the session's sockets as descriptors.
+// attachBare opens the session's sockets as raw file descriptors.
 func (r *Relay) attachBare(s *Session, to bareEngine) error {
 	var fds [components]int32
 	for i := range fds {
@@ -382,7 +417,8 @@ func (r *Relay) attach(s *Session) error {
 	return nil
 }
 
-// fastEngine returns the engine for system sockets, starting it when needed.
+// fastEngine returns the optimized packet forwarding engine, which works on operating system sockets. It starts the
+// engine on first use, and falls back to the plain engine if that fails.
 func (r *Relay) fastEngine() engine {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -397,7 +433,7 @@ func (r *Relay) fastEngine() engine {
 	return r.fast
 }
 
-// release puts a session's ports to rest.
+// release returns a session's ports to the pool. They are not reused until a waiting period has passed.
 func (r *Relay) release(ports [2]uint16) {
 	now := r.now()
 	r.mu.Lock()
@@ -406,7 +442,7 @@ func (r *Relay) release(ports [2]uint16) {
 	r.ports.release(ports[B], now)
 }
 
-// forget drops an ended session, whose sockets are closed, and keeps its counts.
+// forget removes a closed session and adds its counters to the relay's totals.
 func (r *Relay) forget(s *Session) {
 	r.mu.Lock()
 	delete(r.sessions, s)
@@ -434,7 +470,11 @@ func closeAll(conns [components]net.PacketConn) error {
 func closeDescriptors(fds []int32) error {
 	var errs error
 	for _, fd := range fds {
-		errs = errors.Join(errs, syscall.Close(int(fd)))
+		// Use RawSyscall, which avoids waking the Go runtime's monitor thread. This is safe because closing a UDP
+		// socket never blocks.
+		if _, _, errno := syscall.RawSyscall(syscall.SYS_CLOSE, uintptr(fd), 0, 0); errno != 0 {
+			errs = errors.Join(errs, errno)
+		}
 	}
 	return errs
 }

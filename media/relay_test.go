@@ -54,8 +54,7 @@ func TestParsePortRange(t *testing.T) {
 	}
 }
 
-// Every pair is free, held or resting; a held one is never given again, and a
-// freed one not before its quarantine.
+// Every port pair is free, in use or in quarantine. A pair is never allocated while it is in use or in quarantine.
 func TestPortsAreNeverGivenTwice(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		r := PortRange{First: uint16(rapid.IntRange(1024, 60000).Draw(t, "first"))}
@@ -153,7 +152,7 @@ func TestPortsRunOutAndComeBack(t *testing.T) {
 	})
 }
 
-// Ports that another program holds are passed over.
+// Ports that another program holds are skipped.
 func TestOpenPassesOverBoundPorts(t *testing.T) {
 	inBubble(t, func(w *world) {
 		for port := uint16(20000); port < 20080; port++ {
@@ -196,8 +195,7 @@ func TestCloseReleasesEverything(t *testing.T) {
 	})
 }
 
-// A call moves to another relay on the same address: same ports, same peers, no
-// packet in either direction goes astray.
+// A call moves to another relay on the same address. It keeps its ports and peers, and no packet is misdirected.
 func TestReopen(t *testing.T) {
 	inBubble(t, func(w *world) {
 		s, _, b := w.call()
@@ -242,7 +240,7 @@ func TestReopen(t *testing.T) {
 	})
 }
 
-// Reopen takes both ports or none, and refuses what is not its own.
+// Reopen takes both ports or neither, and rejects ports outside the relay's range.
 func TestReopenAllOrNothing(t *testing.T) {
 	inBubble(t, func(w *world) {
 		s := w.open(SessionConfig{})
@@ -304,7 +302,7 @@ func TestSilence(t *testing.T) {
 		s := w.open(SessionConfig{Timeout: Timeout{Alarm: 5 * time.Second, End: 10 * time.Second}, Notify: events.notify})
 		w.setRemote(s, A, at(phone+":4000"))
 		time.Sleep(time.Minute)
-		events.expect(w.T) // B is not there yet
+		events.expect(w.T) // B has no address yet
 		w.setRemote(s, B, at(carrier+":5000"))
 		a, b := w.peer(phone+":4000"), w.peer(carrier+":5000")
 		a.rtp(s.Local(A).Port(), learnPackets)
@@ -320,7 +318,7 @@ func TestSilence(t *testing.T) {
 			time.Sleep(100 * time.Millisecond)
 		}
 		events.expect(w.T, Event{Kind: EventTimeout, Side: B})
-		b.rtp(s.Local(B).Port(), 1) // it comes back, and stops again
+		b.rtp(s.Local(B).Port(), 1) // the RTP resumes and then stops again
 		time.Sleep(7 * time.Second)
 		events.expect(w.T, Event{Kind: EventSilent, Side: A}, Event{Kind: EventSilent, Side: B})
 		held := at(phone + ":4000")
@@ -336,8 +334,7 @@ func TestSilence(t *testing.T) {
 	})
 }
 
-// The alarm is at 60 s and nothing ends a call, unless configured. The owner may
-// close a session from Notify.
+// By default, silence raises an alarm after 60 s and never ends a call. Notify may close the session.
 func TestSilenceDefaults(t *testing.T) {
 	inBubble(t, func(w *world) {
 		var events recorder
@@ -387,11 +384,11 @@ func TestDestinationPolicy(t *testing.T) {
 			}
 		}
 		rtcp := at(phone + ":4000")
-		rtcp.RTCP = netip.MustParseAddrPort("0.0.0.0:4001") // the kernel would send it to itself
+		rtcp.RTCP = netip.MustParseAddrPort("0.0.0.0:4001") // the kernel would deliver packets to this host
 		if err := s.SetRemote(A, rtcp); !errors.Is(err, ErrDestination) {
 			t.Errorf("rtcp to the unspecified address: %v", err)
 		}
-		// A private address behind NAT is never sent to; its signalling IP is.
+		// For a peer behind NAT, packets go to its signalling IP address and never to its private address.
 		natted := Remote{RTP: netip.MustParseAddrPort("10.0.0.5:4000"), Signalling: netip.MustParseAddr("192.0.2.7")}
 		if err := s.SetRemote(A, natted); !errors.Is(err, ErrDestination) {
 			t.Errorf("signalling IP in a denied network: %v", err)
@@ -409,4 +406,22 @@ func TestDestinationPolicy(t *testing.T) {
 	if err := loop.Check(netip.MustParseAddrPort("127.0.0.1:6000")); err != nil {
 		t.Errorf("a service address on loopback must reach loopback: %v", err)
 	}
+}
+
+func TestWithheldSideCannotTalk(t *testing.T) {
+	inBubble(t, func(w *world) {
+		s, a, b := w.call()
+		elsewhere := at(phone + ":4000")
+		elsewhere.Signalling = netip.MustParseAddr("198.51.100.9")
+		w.setRemote(s, A, elsewhere)
+		for _, step := range []struct {
+			withheld bool
+			want     int
+		}{{true, 0}, {false, 3}} {
+			s.Withhold(A, step.withheld)
+			if a.rtp(s.Local(A).Port(), 3); b.got() != step.want {
+				t.Errorf("withheld %t: the callee did not get %d packets", step.withheld, step.want)
+			}
+		}
+	})
 }

@@ -6,31 +6,33 @@ import (
 	"time"
 )
 
-// A call may come back to us with a relay port of ours in its SDP: a proxy without media
-// has sent it on. Relays then send to each other. Whoever has both ends of such calls could
-// join them to a ring, in which packets would circle without end. No node can see a ring,
-// since its calls may be anywhere; but in one each session has relay ports on both sides, and
-// such a session passes no packet twice.
+// This file detects media loops. A proxy that does not relay media may route a call back to us with one of our own
+// relay ports in its SDP. Our relays then send to each other. An attacker who controls both ends of such calls could
+// join them into a ring, in which packets circle forever. No node can see the whole ring, since its calls may be on any
+// node. However, every session in a ring has relay ports on both sides. To break the ring, such a session never
+// forwards the same packet twice.
 
-// Bounds of what a session remembers: 2,048 packets of each side, sixteen that fall together:
-// among the 200 of a call that never happens.
+// For loop detection, a session remembers up to 2,048 packets per side, in 128 hash buckets of 16 entries. A normal
+// call has about 200 packets in the table, too few to fill any bucket.
 const (
 	ringSets = 128
 	ringWays = 16
-	// ringTime is longer than any packet needs for its way round.
+	// ringTime is how long packets are remembered in order to detect an RTP forwarding loop. It is longer than any
+	// packet needs to go around such a loop.
 	ringTime = 2 * time.Second
 )
 
-// ring remembers what has come from a side of a session between relay ports.
+// ring detects RTP forwarding loops by remembering the packets recently received from one side of a session. It is used
+// only if the peers on both sides are our own relays.
 type ring struct {
 	seed maphash.Seed
-	seen [ringSets][ringWays]struct{ sum, at uint32 } // at: ms since the relay's start, 0: free
+	seen [ringSets][ringWays]struct{ sum, at uint32 } // at is in ms since the relay started; 0 marks a free slot
 }
 
 func newRing() *ring { return &ring{seed: maphash.MakeSeed()} }
 
-// again reports a packet that has passed within ringTime. More than can be remembered
-// counts as such, too: what circles is bounded, whatever is sent.
+// again reports whether the same packet was seen within ringTime. It also returns true if the table has no room for the
+// packet, so that an attacker cannot defeat loop detection by filling the table.
 func (r *ring) again(b []byte, rtp bool, now time.Duration) bool {
 	if rtp {
 		b = b[2:12] // sequence number, timestamp and SSRC, which no relay changes
@@ -53,8 +55,9 @@ func (r *ring) again(b []byte, rtp bool, now time.Duration) bool {
 	return false
 }
 
-// bound returns where a service address of the cluster, or its public name, has its
-// sockets; invalid: it is none of ours.
+// bound returns the local IP address on which the RTP relay of a service address listens. The argument may be any
+// service address of the cluster, or the public address that maps to it. For any other argument, bound returns the zero
+// address.
 func (r *Relay) bound(ip netip.Addr) netip.Addr {
 	if ip = ip.Unmap(); ip == r.cfg.IP || ip == r.cfg.Advertise {
 		return r.cfg.IP
@@ -65,8 +68,9 @@ func (r *Relay) bound(ip netip.Addr) netip.Addr {
 	return r.cfg.Ours(ip).Unmap()
 }
 
-// within is a remote as it is reached: a relay port of the cluster sends from where it is
-// bound, and there is nothing between that could change its port.
+// within reports whether a party's media address is a port of one of this cluster's own RTP relays. If so, it returns a
+// copy of the party's settings with two changes. The IP address is the local address on which that relay listens. RTP
+// source validation is strict, because there is no NAT between two relays.
 func (r *Relay) within(remote Remote) (Remote, bool) {
 	ip := r.bound(remote.RTP.Addr())
 	if !ip.IsValid() {
@@ -80,8 +84,8 @@ func (r *Relay) within(remote Remote) (Remote, bool) {
 	return remote, true
 }
 
-// watchRing remembers packets from now on if both sides are relay ports, and no longer if
-// not. The caller holds s.mu.
+// watchRing enables RTP loop detection if both sides of the call receive their media at an RTP relay port, and disables
+// it otherwise. The session's mutex must be held.
 func (s *Session) watchRing() {
 	both := s.legs[A].relayed && s.legs[B].relayed
 	for i := range s.legs {

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// A call that has come back to us is relayed twice: what one session sends to the called
-// side reaches the other as from its calling side.
+// A call that was routed back to us is relayed twice. The packets that one session sends to its callee reach the other
+// session as if they came from its caller.
 func TestCallThatComesBack(t *testing.T) {
 	for name, public := range map[string]string{"": "", "by its public name": "192.0.2.80"} {
 		t.Run(name, func(t *testing.T) {
@@ -39,7 +39,7 @@ func TestCallThatComesBack(t *testing.T) {
 				if there, back := b.got(), a.got(); there != 10 || back != 7 {
 					t.Errorf("%d packets there, %d back, want 10 and 7", there, back)
 				}
-				// Nobody else gets in, though he may have any relay send for him.
+				// No third party is accepted, even if it makes one of our relays send its packets.
 				third := w.open(SessionConfig{})
 				w.setRemote(third, A, at(rogue+":4000"))
 				w.setRemote(third, B, here(second, A))
@@ -52,7 +52,7 @@ func TestCallThatComesBack(t *testing.T) {
 	}
 }
 
-// joined makes a ring of two sessions, as somebody can who has both ends of two calls.
+// joined connects two sessions in a ring, as an attacker could who controls both ends of two calls.
 func (w *world) joined() (first, second *Session) {
 	first, second = w.open(SessionConfig{}), w.open(SessionConfig{})
 	for _, s := range [][2]*Session{{first, second}, {second, first}} {
@@ -63,7 +63,7 @@ func (w *world) joined() (first, second *Session) {
 	return first, second
 }
 
-// What is on its way in a ring goes round once.
+// A packet in a ring of sessions goes around only once.
 func TestRing(t *testing.T) {
 	inBubble(t, func(w *world) {
 		first, second := w.joined()
@@ -86,14 +86,14 @@ func TestRing(t *testing.T) {
 		if f := first.Stats().From[A]; f.Packets != 100 || f.Dropped[DropRing] != 101 {
 			t.Errorf("from A: %+v", f)
 		}
-		w.setRemote(first, A, at(phone+":4000")) // it is none any more
+		w.setRemote(first, A, at(phone+":4000")) // this breaks the ring
 		if first.legs[A].ring != nil || first.legs[B].ring != nil {
 			t.Error("packets are still remembered")
 		}
 	})
 }
 
-// More than a session remembers does not circle either, and a call is far below that.
+// Packets do not circle even if there are more than a session can remember. A normal call stays far below that limit.
 func TestRingRemembers(t *testing.T) {
 	r := newRing()
 	passed := 0
@@ -120,7 +120,7 @@ func TestRingRemembers(t *testing.T) {
 	}
 }
 
-// Only the media ports of the cluster's addresses are media.
+// On the cluster's own addresses, only media ports are allowed as destinations.
 func TestServiceAddressesOfOthers(t *testing.T) {
 	inBubble(t, func(w *world) {
 		other := netip.MustParseAddr("203.0.113.2")

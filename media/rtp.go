@@ -7,8 +7,7 @@ import (
 	"github.com/pion/rtp"
 )
 
-// Sizes in bytes. A relay carries packets that fit an Ethernet frame; what is
-// longer is no voice.
+// Sizes in bytes. The relay carries packets of about the size of an Ethernet frame; longer packets are not voice.
 const (
 	maxPacket  = 2000 // longest relayed datagram
 	rtpHeader  = 12   // RFC 3550 section 5.1, without CSRCs and extension
@@ -18,12 +17,13 @@ const (
 // rtpVersion is the version of RTP (RFC 3550 section 5.1).
 const rtpVersion = 2
 
-// maxExtensions is the number of header extension elements for which a reused packet keeps room. The one-byte form has
-// only 14 IDs (RFC 8285 section 4.2), but a hostile packet can hold 1,000 elements, which take 32 KB when parsed.
+// maxExtensions is the maximum number of RTP header extension elements whose memory is kept for parsing the next
+// packet. The one-byte form has only 14 IDs (RFC 8285 section 4.2), but a hostile packet can hold 1,000 elements, which
+// take 32 KB when parsed.
 const maxExtensions = 16
 
-// isRTCP tells RTCP from RTP on a shared port (RFC 5761 section 4). The RTCP packet types 192 to 223 would be the RTP
-// payload types 64 to 95 with the marker bit.
+// isRTCP distinguishes RTCP from RTP on a shared port (RFC 5761 section 4). In RTP, the RTCP packet types 192 to 223
+// would mean the payload types 64 to 95 with the marker bit set.
 func isRTCP(b []byte) bool {
 	var h rtcp.Header
 	return len(b) >= rtcpHeader && h.Unmarshal(b) == nil && h.Type >= 192 && h.Type <= 223
@@ -41,7 +41,8 @@ func parseRTP(p *rtp.Packet, b []byte) bool {
 	return valid
 }
 
-// trimExtensions frees the memory of an excessive list of extension elements. The relay never reads the elements.
+// trimExtensions discards the parsed RTP header extensions if there are too many, to free their memory. This is safe
+// because the relay never reads them.
 func trimExtensions(h *rtp.Header) {
 	if cap(h.Extensions) > maxExtensions {
 		h.Extensions = nil

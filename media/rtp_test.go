@@ -57,7 +57,7 @@ func TestRelayDoesNotAllocate(t *testing.T) {
 		if renumber {
 			s.Renumber(B, 1000)
 		}
-		// The shapes alternate, so a header that gives up its memory after a simpler packet would show.
+		// The packet layouts alternate, to detect a header that frees its memory after a simpler packet.
 		allocs := testing.AllocsPerRun(100, func() {
 			for name, b := range packets {
 				if relay(b) == nil {
@@ -98,7 +98,7 @@ func FuzzPacket(f *testing.F) {
 	f.Add(shaped(0x90, []byte{0xbe, 0xde, 450 >> 8, 450 & 0xff}, bytes.Repeat([]byte{0x10, 1}, 900))) // 900 elements
 	f.Fuzz(func(t *testing.T, b []byte) {
 		s, relay := router(t)
-		relay(validPackets()["everything"]) // leaves its traces in the reused header
+		relay(validPackets()["everything"]) // leaves old values in the reused header
 		s.Renumber(B, 0x1233)
 		want := slices.Clone(b)
 		sent := relay(slices.Clone(b))

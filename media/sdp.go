@@ -5,12 +5,15 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"tandem/media/codec"
 )
 
-// Bounds of a session description. What is larger is no telephone call.
+// Limits of a session description. No telephone call needs more.
 const (
 	maxBody     = 64 << 10
 	maxLine     = 8 << 10
@@ -18,7 +21,8 @@ const (
 	maxFormats  = 64
 )
 
-// Direction is a stream's direction attribute as its sender wrote it.
+// Direction is the SDP direction attribute of a stream, such as sendonly, from the point of view of the party that sent
+// the SDP.
 type Direction uint8
 
 // The directions (RFC 8866 section 6.7).
@@ -38,10 +42,10 @@ func (d Direction) String() string {
 	return names[d]
 }
 
-// Description is what the relay reads from a session description.
+// Description holds the parts of an SDP that the relay uses.
 type Description struct {
 	SessionID string // o= session id
-	Version   string // o= session version: unchanged means unchanged SDP
+	Version   string // o= session version, which changes when the SDP changes
 	Media     []Media
 }
 
@@ -50,19 +54,20 @@ type Media struct {
 	Type      string         // "audio", "video", ...
 	Proto     string         // "RTP/AVP", ...
 	Formats   []string       // payload types as written
-	RTP       netip.AddrPort // c= and m=; port 0: refused, unspecified address: hold
-	RTCP      netip.AddrPort // a=rtcp; zero if absent: the port above RTP
+	RTP       netip.AddrPort // from c= and m=; port 0 means rejected, an unspecified address means hold
+	RTCP      netip.AddrPort // from a=rtcp; zero means the RTP port plus one
 	Mux       bool           // a=rtcp-mux
 	Direction Direction
 	Ptime     time.Duration // a=ptime, 0 if absent
-	Codec     string        // encoding name of the first format, as "PCMA"
-	ClockRate uint32        // of the first format, Hz
-	Events    uint8         // payload type of telephone-event of that clock rate; 0: none
-	Line      int           // of the m= line, from 1
-	Section   int           // its position among the m= sections, from 0
+	Codec     string        // encoding name of the first format, such as "PCMA"
+	ClockRate uint32        // clock rate of the first format in Hz
+	Events    uint8         // payload type of telephone-event at the same clock rate; 0 if none
+	Known     Formats       // the formats whose codecs we can encode and decode
+	Line      int           // line number of the m= line, starting at 1
+	Section   int           // index among the m= sections, starting at 0
 }
 
-// Parse reads a description. Errors wrap ErrSDP or ErrHostName and name the line.
+// Parse parses an SDP. Errors wrap ErrSDP or ErrHostName and name the line.
 func Parse(body []byte) (Description, error) {
 	lines, err := splitSDP(body)
 	if err != nil {
@@ -81,9 +86,8 @@ func parseLines(lines []sdpLine) (Description, error) {
 	return p.finish()
 }
 
-// Audio returns the stream that carries the call: the first audio stream over RTP
-// that is not refused, or where there is none the first fax over UDPTL. It returns
-// ErrNoAudio when there is neither.
+// Audio returns the call's main stream: the first enabled RTP audio stream or, if there is none, the first UDPTL fax
+// stream. It returns ErrNoAudio if there is neither.
 func (d Description) Audio() (Media, error) {
 	for _, m := range d.Media {
 		if m.Relayable() && strings.EqualFold(m.Type, "audio") {
@@ -98,20 +102,19 @@ func (d Description) Audio() (Media, error) {
 	return Media{}, ErrNoAudio
 }
 
-// Fax reports a T.38 stream over UDPTL (ITU-T T.38 annex D): datagrams that the
-// relay passes unread.
+// Fax reports whether m is a T.38 stream over UDPTL (ITU-T T.38 annex D). The relay forwards it without parsing.
 func (m Media) Fax() bool { return isFax(m.Type, m.Proto) }
 
-// Remote returns the stream as SetRemote wants it; the caller adds the source rule.
+// Remote converts the stream to an argument for [Session.SetRemote]. The caller must fill in the field Source.
 func (m Media) Remote(signalling netip.Addr) Remote {
 	return Remote{
 		RTP: m.RTP, RTCP: m.RTCP, Mux: m.Mux, Signalling: signalling,
-		Direction: m.Direction, ClockRate: m.ClockRate, Opaque: m.Fax(),
+		Direction: m.Direction, ClockRate: m.ClockRate, Opaque: m.Fax(), Formats: m.Known,
 	}
 }
 
-// Relayable reports an open stream that the relay can carry: RTP, SRTP with keys in the
-// SDP, or fax. DTLS would have to end at the relay and is not offered on.
+// Relayable reports whether m is an enabled stream that the relay can carry: RTP, SRTP with keys in the SDP, or fax.
+// DTLS streams are not forwarded, because the relay would have to terminate DTLS.
 func (m Media) Relayable() bool {
 	switch strings.ToUpper(m.Proto) {
 	case "RTP/AVP", "RTP/AVPF", "RTP/SAVP", "RTP/SAVPF":
@@ -120,18 +123,18 @@ func (m Media) Relayable() bool {
 	return m.Fax() && m.RTP.Port() != 0
 }
 
-// SeveralStreams reports, without parsing it, that a description has more than one m= section.
+// SeveralStreams reports whether a description has more than one m= section, without parsing it.
 func SeveralStreams(body []byte) bool { return bytes.Count(body, []byte("\nm=")) > 1 }
 
-// sdpLine is one line of a body.
+// sdpLine is one line of an SDP.
 type sdpLine struct {
-	number int    // from 1
+	number int    // line number, starting at 1
 	kind   byte   // the letter before the equals sign
-	value  string // what follows it, without the line's end
-	raw    []byte // the whole line with its end
+	value  string // the text after the equals sign, without the line ending
+	raw    []byte // the whole line, including the line ending
 }
 
-// errorf says what is wrong with a line.
+// errorf returns an error about this line.
 func (l sdpLine) errorf(format string, args ...any) error {
 	return fmt.Errorf("line %d: %s: %w", l.number, fmt.Sprintf(format, args...), ErrSDP)
 }
@@ -142,19 +145,19 @@ func (l sdpLine) attribute() (name, value string) {
 	return name, value
 }
 
-// splitSDP cuts a body into lines, which may end in CRLF or LF (RFC 8866
-// section 5: parsers should accept both). Empty lines and blanks at the end of a line are
-// not allowed either, but devices send them and they mean nothing.
+// splitSDP splits a body into lines, which may end in CRLF or LF (RFC 8866 section 5: parsers should accept both). It
+// ignores empty lines and trailing spaces, which are invalid but which some devices send.
 func splitSDP(body []byte) ([]sdpLine, error) {
 	if len(body) > maxBody {
 		return nil, fmt.Errorf("%d bytes, at most %d: %w", len(body), maxBody, ErrSDP)
 	}
-	body = bytes.TrimRight(body, "\x00") // some count the end of their C string into the body
+	body = bytes.TrimRight(body, "\x00") // some devices include the NUL that ends their C string
 	lines := make([]sdpLine, 0, 1+bytes.Count(body, []byte{'\n'}))
-	number := 0
+	number, rest := 0, string(body) // the values of all lines share one allocation
 	for raw := range bytes.Lines(body) {
 		number++
-		l := sdpLine{number: number, raw: raw}
+		l, line := sdpLine{number: number, raw: raw}, rest
+		rest = rest[len(raw):]
 		text := bytes.TrimSuffix(bytes.TrimSuffix(raw, []byte{'\n'}), []byte{'\r'})
 		text = bytes.TrimRight(text, " \t")
 		switch {
@@ -167,7 +170,7 @@ func splitSDP(body []byte) ([]sdpLine, error) {
 		case bytes.ContainsAny(text, "\r\x00"):
 			return nil, l.errorf("control character")
 		}
-		l.kind, l.value = text[0], string(text[2:])
+		l.kind, l.value = text[0], line[2:len(text)]
 		lines = append(lines, l)
 	}
 	if len(lines) == 0 || lines[0].kind != 'v' || lines[0].value != "0" {
@@ -176,26 +179,27 @@ func splitSDP(body []byte) ([]sdpLine, error) {
 	return lines, nil
 }
 
-// parser collects a description line by line. What a line says before the first
-// m= is the default of all sections.
+// parser builds a Description line by line. Lines before the first m= set the defaults for all sections.
 type parser struct {
 	d         Description
-	origin    bool       // o= has come
+	origin    bool       // an o= line has been read
 	host      netip.Addr // session-level c=
-	direction Direction  // session-level
+	direction Direction  // session-level direction attribute
 	current   *section   // nil before the first m=
 	sections  []*section
 }
 
-// section is a Media in the making.
+// section is a Media that is still being parsed.
 type section struct {
 	Media
 	sdpLine
 	host netip.Addr
 	port uint16
-	rtcp string // a=rtcp, read when the host is known
+	rtcp string // value of a=rtcp, which is parsed once the host is known
 
 	events []event
+	codecs [maxFormats]codec.ID // indexed like Formats
+	mode20 bool                 // iLBC has the parameter mode=20
 }
 
 func (p *parser) line(l sdpLine) (err error) {
@@ -229,11 +233,11 @@ func (p *parser) readOrigin(l sdpLine) error {
 	switch {
 	case p.origin || p.current != nil:
 		return l.errorf("misplaced o=")
-	case len(fields) < 5: // some leave the user name empty
+	case len(fields) < 5: // some devices leave the user name empty
 		return l.errorf("o= has %d fields, not 6", len(fields))
 	}
 	p.origin = true
-	// Counted from the end: some user names contain spaces.
+	// Count the fields from the end, because some user names contain spaces.
 	p.d.SessionID, p.d.Version = fields[len(fields)-5], fields[len(fields)-4]
 	return nil
 }
@@ -259,18 +263,20 @@ func (p *parser) attribute(l sdpLine) error {
 	case "rtcp-mux":
 		p.current.Mux = true
 	case "ptime":
-		// Some send "20.0"; a wrong ptime harms nobody, so it is no error.
+		// Some devices send "20.0". An invalid ptime is harmless, so it is ignored.
 		if ms, err := strconv.ParseFloat(value, 64); err == nil && ms > 0 && ms <= 1000 {
 			p.current.Ptime = time.Duration(ms * float64(time.Millisecond))
 		}
 	case "rtpmap":
 		return p.current.readMap(l, value)
+	case "fmtp":
+		p.current.mode20 = p.current.mode20 || strings.Contains(value, "mode=20")
 	}
 	return nil
 }
 
-// readMap takes the codec of the section's first format from its a=rtpmap, and
-// which format telephone events are.
+// readMap reads an a=rtpmap line. It records the codec of the section's first format, and the payload types of
+// telephone events.
 func (s *section) readMap(l sdpLine, value string) error {
 	format, encoding, found := strings.Cut(value, " ")
 	if !found {
@@ -279,6 +285,11 @@ func (s *section) readMap(l sdpLine, value string) error {
 	name, rest, _ := strings.Cut(strings.TrimSpace(encoding), "/")
 	clock, _, _ := strings.Cut(rest, "/")
 	rate, err := strconv.ParseUint(clock, 10, 32)
+	if i := slices.Index(s.Formats, format); i >= 0 {
+		if s.codecs[i] = codec.ByName(name); rest != "" && uint32(rate) != s.codecs[i].Clock() && s.codecs[i] != codec.G722 {
+			s.codecs[i] = codec.None
+		}
+	}
 	switch {
 	case len(s.Formats) == 0, rest == "" && s.Codec != "": // a static format needs no clock rate
 	case format == s.Formats[0]:
@@ -294,13 +305,13 @@ func (s *section) readMap(l sdpLine, value string) error {
 	return nil
 }
 
-// event is a format of telephone events; there may be one for each clock rate.
+// event is a telephone-event format. An SDP may have one for each clock rate.
 type event struct {
 	payload uint8
 	clock   uint32
 }
 
-// finish checks what only the whole body can tell.
+// finish applies the defaults and runs the checks that need the whole body.
 func (p *parser) finish() (Description, error) {
 	if !p.origin {
 		return Description{}, fmt.Errorf("no o= line: %w", ErrSDP)
@@ -318,7 +329,7 @@ func (p *parser) finish() (Description, error) {
 			if err != nil {
 				return Description{}, s.errorf("a=rtcp: %v", err)
 			}
-			if addr.Port() != 0 && !addr.Addr().IsUnspecified() { // else a placeholder (RFC 8829 section 5.2.1)
+			if addr.Port() != 0 && !addr.Addr().IsUnspecified() { // skip placeholders (RFC 8829 section 5.2.1)
 				s.RTCP = addr
 			}
 		}
@@ -327,7 +338,7 @@ func (p *parser) finish() (Description, error) {
 				s.Events = e.payload
 			}
 		}
-		s.Section = len(p.d.Media)
+		s.Known, s.Section = s.known(), len(p.d.Media)
 		p.d.Media = append(p.d.Media, s.Media)
 	}
 	return p.d, nil
@@ -355,11 +366,15 @@ func parseSection(l sdpLine, direction Direction) (*section, error) {
 	if len(s.Formats) > 0 {
 		s.Codec, s.ClockRate = staticCodec(s.Formats[0])
 	}
+	for i, format := range s.Formats {
+		if name, _ := staticCodec(format); name != "" {
+			s.codecs[i] = codec.ByName(name)
+		}
+	}
 	return s, nil
 }
 
-// staticCodec returns what RFC 3551 table 4 says of a payload type that needs
-// no a=rtpmap.
+// staticCodec returns the codec of a static payload type, which needs no a=rtpmap (RFC 3551 table 4).
 func staticCodec(format string) (name string, clock uint32) {
 	switch format {
 	case "0":
@@ -371,7 +386,7 @@ func staticCodec(format string) (name string, clock uint32) {
 	case "8":
 		return "PCMA", defaultClock
 	case "9":
-		return "G722", defaultClock // the clock is 8000 by historical error
+		return "G722", defaultClock // the RTP clock is 8000 Hz because of a historical error
 	case "13":
 		return "CN", defaultClock
 	case "15":
@@ -382,7 +397,7 @@ func staticCodec(format string) (name string, clock uint32) {
 	return "", defaultClock
 }
 
-// parseConnection reads c=IN IP4 192.0.2.1, with a multicast suffix or not.
+// parseConnection parses a line such as "c=IN IP4 192.0.2.1", with or without a multicast suffix.
 func parseConnection(l sdpLine) (netip.Addr, error) {
 	fields := strings.Fields(l.value)
 	if len(fields) != 3 || fields[0] != "IN" {
@@ -416,7 +431,7 @@ func parseRTCP(value string, host netip.Addr) (netip.AddrPort, error) {
 	return netip.AddrPortFrom(host, uint16(port)), nil
 }
 
-// parseHost reads an address literal of a family. Names are refused: see ReplaceHosts.
+// parseHost parses an IP address of the given family. It rejects host names, which ReplaceHosts must replace first.
 func parseHost(family, text string) (netip.Addr, error) {
 	text, _, _ = strings.Cut(text, "/")
 	host, err := netip.ParseAddr(text)
@@ -432,8 +447,8 @@ func parseHost(family, text string) (netip.Addr, error) {
 	return host, nil
 }
 
-// isHostName reports a name as RFC 8866 section 9 has it in the place of an address: labels
-// of letters, digits and hyphens, the last one no number.
+// isHostName reports whether text is a host name (RFC 8866 section 9): labels of letters, digits and hyphens, of which
+// the last does not start with a digit.
 func isHostName(text string) bool {
 	last := text[strings.LastIndexByte(strings.TrimSuffix(text, "."), '.')+1:]
 	return last != "" && (last[0] < '0' || last[0] > '9') && !strings.ContainsFunc(text, func(r rune) bool {

@@ -6,9 +6,10 @@ import (
 	"strings"
 )
 
-// Accept answers an offer in place of a side whose own description is known: with the
-// codecs that both have, and the other side of its direction (RFC 3264 section 6). It
-// returns ErrNoAudio when nothing is left, and for SRTP, whose keys only the two sides have.
+// Accept answers an SDP offer on behalf of a party. The second argument is an earlier SDP from that party. The answer
+// has the codecs that both SDPs contain, and reverses the offer's direction attribute (RFC 3264 section 6). Accept
+// returns ErrNoAudio if there is no common codec. It also returns ErrNoAudio for an SRTP offer, because we do not have
+// the party's keys.
 func Accept(offer, known []byte) ([]byte, error) {
 	codecs, err := codecsOf(known)
 	if err != nil {
@@ -20,8 +21,8 @@ func Accept(offer, known []byte) ([]byte, error) {
 	return Answer(offer, Restriction{Codecs: codecs})
 }
 
-// Answer turns an offer into its answer, as far as a restriction allows. Addresses and keys are
-// still the offer's, and have to be replaced.
+// Answer builds an SDP answer from an offer, keeping only the codecs and streams that r allows. The result still has
+// the offer's addresses and keys, which the caller must replace.
 func Answer(offer []byte, r Restriction) ([]byte, error) {
 	answer, err := Restrict(offer, r)
 	if err != nil {
@@ -46,7 +47,7 @@ func Answer(offer []byte, r Restriction) ([]byte, error) {
 	return out.Bytes(), nil
 }
 
-// codecsOf are the encoding names of a description's audio, in its order.
+// codecsOf returns the encoding names of an SDP's audio stream, in the order in which they are listed.
 func codecsOf(body []byte) (names []string, err error) {
 	d, err := Parse(body)
 	if err != nil {

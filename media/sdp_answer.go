@@ -6,11 +6,9 @@ import (
 	"strings"
 )
 
-// Match judges an answer by its offer and returns it as the offerer has to get it: with as
-// many m= sections as were offered, in the same order (RFC 3264 section 6). What the answer
-// leaves out is there with port 0, and so is what it must not say: a stream that was not
-// offered, one of another kind, or one that has no encoding in common with the offer. Errors
-// wrap ErrSDP or ErrHostName.
+// Match checks an answer against its offer and repairs it, so that it has as many m= sections as the offer, in the same
+// order (RFC 3264 section 6). A section gets port 0 if the answer omits it or answers it invalidly: the stream was not
+// offered, is of another kind, or has no encoding in common with the offer. Errors wrap ErrSDP or ErrHostName.
 func Match(offer, answer []byte) ([]byte, error) {
 	offered, err := sectionsOf(offer)
 	if err != nil {
@@ -41,20 +39,20 @@ func Match(offer, answer []byte) ([]byte, error) {
 		}
 		out.WriteString("m=" + withPort(o.lines[0].value, 0) + "\r\n")
 		if at := slices.IndexFunc(answered[len(answered)-1].lines, isConnection); !host && at >= 0 {
-			writeLines(&out, answered[len(answered)-1].lines[at:at+1]) // RFC 8866 section 5.7: each has one
+			writeLines(&out, answered[len(answered)-1].lines[at:at+1]) // RFC 8866 section 5.7 requires a c= line
 			terminate(&out)
 		}
 	}
 	return out.Bytes(), nil
 }
 
-// part is the session's part of a description, or one m= section.
+// part is either the session-level lines of a description or one m= section.
 type part struct {
 	lines  []sdpLine
-	fields []string // of m=
+	fields []string // fields of the m= line
 }
 
-// sectionsOf cuts a description into its parts; the first is the session's.
+// sectionsOf splits a description into its parts. The first part holds the session-level lines.
 func sectionsOf(body []byte) ([]part, error) {
 	lines, err := splitSDP(body)
 	if err != nil {
@@ -73,7 +71,8 @@ func sectionsOf(body []byte) ([]part, error) {
 	return parts, nil
 }
 
-// fits reports an answer that can stay as it is: nearly every one.
+// fits reports whether the media sections of an SDP answer match those of the offer, so that the answer can be used
+// without corrections. This is nearly always the case.
 func fits(offered, answered []part) bool {
 	if len(offered) != len(answered) {
 		return false
@@ -86,15 +85,18 @@ func fits(offered, answered []part) bool {
 	return true
 }
 
-// open reports a stream that is not refused.
+// open reports whether the stream is enabled, meaning that its port is not 0.
 func (p *part) open() bool {
 	port, _, _ := strings.Cut(p.fields[1], "/")
 	return strings.TrimLeft(port, "0") != ""
 }
 
-// answeredBy finds the section of an answer that is for p, the offer's section i: the one
-// in its place, else, in a short answer, one of the same kind and profile, or of the kind
-// alone where nothing behind p fits better. 0: there is none.
+// answeredBy finds the m= section of the SDP answer that corresponds to p, which is section i of the offer. It returns
+// the index of that section, or 0 if there is none.
+//
+// It picks section i of the answer if the media type and profile match. Otherwise it picks the first unused section
+// with the same media type. It skips a section with a different profile if a later section of the offer matches it
+// exactly.
 func (p *part) answeredBy(answered []part, used []bool, i int, behind []part) int {
 	kind := func(o, a *part) bool { return strings.EqualFold(o.fields[0], a.fields[0]) }
 	same := func(o, a *part) bool { return kind(o, a) && strings.EqualFold(o.fields[2], a.fields[2]) }
@@ -110,8 +112,8 @@ func (p *part) answeredBy(answered []part, used []bool, i int, behind []part) in
 	return 0
 }
 
-// admits reports whether an offered stream can be answered so. The feedback of RTP/AVPF
-// may be left out or not, encryption may not (RFC 4568 section 7.1.2).
+// admits reports whether a is a valid answer to the offered stream p. RTP/AVP and RTP/AVPF may answer each other, but
+// the answer must not add or remove encryption (RFC 4568 section 7.1.2).
 func (p *part) admits(a *part) bool {
 	profile := func(p *part) string { return strings.TrimSuffix(strings.ToUpper(p.fields[2]), "F") }
 	if !p.open() || !strings.EqualFold(p.fields[0], a.fields[0]) || profile(p) != profile(a) {
@@ -127,7 +129,7 @@ func (p *part) admits(a *part) bool {
 			continue
 		}
 		for same, o := range ours {
-			if e.name != "" && strings.EqualFold(e.name, o.name) || e.name == "" && same == format {
+			if e.name != "" && sameCodec(e.name, o.name) || e.name == "" && same == format {
 				return true
 			}
 		}
@@ -137,7 +139,7 @@ func (p *part) admits(a *part) bool {
 
 func isConnection(l sdpLine) bool { return l.kind == 'c' }
 
-// terminate completes the ending of the last line, which may lack its LF or its whole CRLF.
+// terminate ensures that the SDP in out ends with a line break.
 func terminate(out *bytes.Buffer) {
 	switch b := out.Bytes(); {
 	case bytes.HasSuffix(b, []byte{'\n'}):

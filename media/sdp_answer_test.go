@@ -6,8 +6,7 @@ import (
 	"testing"
 )
 
-// An answer has the m= lines of its offer, whatever the other side makes of it (RFC 3264
-// section 6).
+// The repaired answer has the same m= lines as its offer, whatever the peer has sent (RFC 3264 section 6).
 func TestMatch(t *testing.T) {
 	session := []string{"v=0", "o=- 1 1 IN IP4 198.51.100.1", "s=-", "c=IN IP4 198.51.100.1", "t=0 0"}
 	body := func(lines ...string) []byte {
@@ -51,7 +50,7 @@ func TestMatch(t *testing.T) {
 	}
 }
 
-// Whatever is answered, as many streams come out as were offered, and the result can be read.
+// For any answer, the result parses and has as many streams as the offer.
 func FuzzMatch(f *testing.F) {
 	for _, offer := range sdpSamples() {
 		for _, answer := range sdpSamples() {

@@ -11,7 +11,7 @@ import (
 
 // CryptoLine is one a=crypto line of SDES (RFC 4568 section 4).
 type CryptoLine struct {
-	Tag   int // the answer repeats the offer's
+	Tag   int // the answer repeats the tag from the offer
 	Suite Suite
 	Key   Keying
 }
@@ -19,14 +19,14 @@ type CryptoLine struct {
 // maxCryptoTag is the highest tag: nine digits (RFC 4568 section 9.1).
 const maxCryptoTag = 999_999_999
 
-// String returns the line without its end.
+// String returns the a=crypto line without a line ending.
 func (c CryptoLine) String() string {
 	return fmt.Sprintf("a=crypto:%d %s inline:%s", c.Tag, c.Suite, base64.StdEncoding.EncodeToString(c.Key[:c.Suite.length()]))
 }
 
-// CryptoLines returns the a=crypto lines of an m= section that the relay can use, in
-// the sender's order: those of a known suite, with one key and nothing that would
-// change how packets look. It returns ErrNoAudio when there is no such section.
+// CryptoLines returns the a=crypto lines of an m= section that the relay can use, in the sender's order. A usable line
+// has a known suite, one key, and no parameter that changes the packet format. It returns ErrNoAudio if the section
+// does not exist.
 func CryptoLines(body []byte, section int) ([]CryptoLine, error) {
 	parts, err := sectionsUpTo(body, section)
 	if err != nil {
@@ -48,7 +48,8 @@ func isCrypto(l sdpLine) bool {
 	return l.kind == 'a' && name == "crypto"
 }
 
-// sectionsUpTo is sectionsOf for a description that must have an m= section of this number.
+// sectionsUpTo splits an SDP into its session-level lines and its m= sections. It returns ErrNoAudio if the SDP has no
+// m= section with the given index.
 func sectionsUpTo(body []byte, section int) ([]part, error) {
 	parts, err := sectionsOf(body)
 	if err == nil && section+1 >= len(parts) {
@@ -57,8 +58,8 @@ func sectionsUpTo(body []byte, section int) ([]part, error) {
 	return parts, err
 }
 
-// parseCrypto reads tag, suite, keys and session parameters. Lines that the relay
-// cannot honour are passed over, as RFC 4568 section 5.1.2 says, not refused.
+// parseCrypto parses the tag, suite, keys and session parameters. It returns false for a line that the relay does not
+// support. Such a line is skipped and is not an error (RFC 4568 section 5.1.2).
 func parseCrypto(value string) (c CryptoLine, ok bool) {
 	fields := strings.Fields(value)
 	if len(fields) < 3 {
@@ -81,11 +82,11 @@ func parseCrypto(value string) (c CryptoLine, ok bool) {
 	}
 	text, found := strings.CutPrefix(fields[2], "inline:")
 	text, rest, _ := strings.Cut(text, "|")
-	if strings.Contains(rest, ":") { // an MKI, in each packet
+	if strings.Contains(rest, ":") { // an MKI would be added to each packet
 		return c, false
 	}
 	key, err := base64.StdEncoding.DecodeString(text)
-	if err != nil { // some leave the padding out
+	if err != nil { // some devices omit the base64 padding
 		key, err = base64.RawStdEncoding.DecodeString(text)
 	}
 	if !found || err != nil || c.Suite == SuiteNone || len(key) != c.Suite.length() {
@@ -95,9 +96,8 @@ func parseCrypto(value string) (c CryptoLine, ok bool) {
 	return c, true
 }
 
-// WithCrypto returns the description with one m= section as SRTP under these
-// keys, or as plain RTP if there are none: m= and a=crypto are replaced, all else is
-// kept byte for byte.
+// WithCrypto returns the SDP with one m= section changed to SRTP with the given keys, or to plain RTP if no keys are
+// given. It replaces the m= and a=crypto lines and keeps everything else byte for byte.
 func WithCrypto(body []byte, section int, lines ...CryptoLine) ([]byte, error) {
 	parts, err := sectionsUpTo(body, section)
 	if err != nil {
@@ -122,13 +122,13 @@ func WithCrypto(body []byte, section int, lines ...CryptoLine) ([]byte, error) {
 	return out.Bytes(), nil
 }
 
-// HasSRTP reports a description that may speak of encryption, at the price of a glance.
+// HasSRTP reports whether a description may use SRTP. It only searches for substrings and does not parse.
 func HasSRTP(body []byte) bool {
 	return bytes.Contains(body, []byte("a=crypto")) || bytes.Contains(body, []byte("/SAVP"))
 }
 
-// WithoutSRTP returns an offer in which streams under SRTP are refused: who may not tell
-// them a key can use only the others. It returns ErrNoAudio when nothing is left.
+// WithoutSRTP returns the offer with its SRTP streams rejected, for use when we must not send a key. It returns
+// ErrNoAudio if no usable stream is left.
 func WithoutSRTP(body []byte) ([]byte, error) {
 	if !HasSRTP(body) {
 		return body, nil
@@ -154,7 +154,8 @@ func WithoutSRTP(body []byte) ([]byte, error) {
 	return out.Bytes(), nil
 }
 
-// withProfile sets the S of RTP/SAVP and RTP/SAVPF in an m= value, or takes it out.
+// withProfile sets the transport in an m= value to RTP/SAVP if secured is true, and to RTP/AVP otherwise. A trailing F,
+// as in RTP/AVPF, is kept.
 func withProfile(value string, secured bool) string {
 	fields := strings.Fields(value)
 	feedback := strings.HasSuffix(strings.ToUpper(fields[2]), "AVPF")

@@ -5,10 +5,9 @@ import (
 	"net/netip"
 )
 
-// ReplaceHosts returns a body in which the host names of c= and a=rtcp lines (RFC 8866
-// section 5.7, RFC 3605) are replaced by what resolve returns for them. It works line by
-// line, so the description may be part of a multipart body. A body without names is
-// returned as it is, without an allocation.
+// ReplaceHosts replaces the host names in c= and a=rtcp lines (RFC 8866 section 5.7, RFC 3605) with the addresses that
+// resolve returns. It works line by line, so the SDP may be part of a multipart body. A body without host names is
+// returned unchanged, without an allocation.
 func ReplaceHosts(body []byte, resolve func(name string) netip.Addr) []byte {
 	var out []byte
 	read, copied := 0, 0

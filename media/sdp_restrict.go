@@ -7,20 +7,17 @@ import (
 	"strings"
 )
 
-// Restriction says what an offer may hold.
+// Restriction says what an offer may contain.
 type Restriction struct {
-	// Codecs are the encoding names of audio and video that may be offered, best first; empty: all, in
-	// the sender's order. Telephone events and comfort noise stay beside a codec of
-	// their clock rate.
+	// Codecs lists the allowed audio and video encodings, best first. If it is empty, all are allowed, in the sender's
+	// order. Telephone events and comfort noise are kept if a codec with the same clock rate is kept.
 	Codecs []string
-	NoFax  bool // T.38 streams are refused
+	NoFax  bool // T.38 streams are rejected
 }
 
-// Restrict takes out of an offer what the other side must not be offered: formats
-// with their a=rtpmap, a=fmtp and a=rtcp-fb lines, in the order of preference of
-// what stays; a stream that has nothing left gets port 0 (RFC 3264 section 6). All
-// else is kept byte for byte. It returns ErrNoAudio when nothing is left to talk or
-// fax by (488), and errors that wrap ErrSDP.
+// Restrict removes the forbidden formats from an offer, with their a=rtpmap, a=fmtp and a=rtcp-fb lines, and sorts the
+// remaining formats by preference. A stream with no formats left gets port 0 (RFC 3264 section 6). Everything else is
+// kept byte for byte. It returns ErrNoAudio (SIP 488) if no audio or fax stream is left. Other errors wrap ErrSDP.
 func Restrict(body []byte, r Restriction) ([]byte, error) {
 	lines, err := splitSDP(body)
 	if err != nil {
@@ -56,9 +53,10 @@ func writeLines(out *bytes.Buffer, lines []sdpLine) {
 	}
 }
 
-// section writes one m= section and reports whether a call can use it.
+// section writes one m= section of an SDP offer with the restriction applied, and reports whether that section is still
+// usable for a call.
 func (r Restriction) section(out *bytes.Buffer, lines []sdpLine) bool {
-	fields := strings.Fields(lines[0].value) // Parse has seen at least three
+	fields := strings.Fields(lines[0].value) // Parse has checked that there are at least three fields
 	refused := fields[1] == "0" || strings.HasPrefix(fields[1], "0/")
 	audio := strings.EqualFold(fields[0], "audio")
 	switch {
@@ -89,7 +87,7 @@ func (r Restriction) section(out *bytes.Buffer, lines []sdpLine) bool {
 	return audio
 }
 
-// refuse writes a section that is not offered on. Its attributes mean nothing.
+// refuse writes a section with port 0 and without its attributes.
 func refuse(out *bytes.Buffer, lines []sdpLine) {
 	out.WriteString("m=" + withPort(lines[0].value, 0))
 	out.Write(lines[0].raw[2+len(lines[0].value):])
@@ -114,13 +112,13 @@ func formatOf(l sdpLine) (format string, of bool) {
 	return "", false
 }
 
-// encoding is what a payload type stands for.
+// encoding holds the codec name and clock rate of an RTP payload type.
 type encoding struct {
 	name  string
 	clock uint32
 }
 
-// encodings says what the payload types of a section stand for.
+// encodings maps the payload types of an m= section to their codecs.
 func encodings(formats []string, lines []sdpLine) map[string]encoding {
 	all := map[string]encoding{}
 	for _, format := range formats {
@@ -145,15 +143,15 @@ func encodings(formats []string, lines []sdpLine) map[string]encoding {
 	return all
 }
 
-// formats chooses the payload types that stay: the allowed codecs in our order, and
-// behind them what goes with them, in the sender's.
+// formats returns the payload types to keep: the allowed codecs in our order, followed by their telephone events and
+// comfort noise in the sender's order.
 func (r Restriction) formats(offered []string, lines []sdpLine) []string {
 	encodings := encodings(offered, lines)
 	var kept []string
 	clocks := map[uint32]bool{}
-	for _, codec := range r.Codecs {
+	for _, name := range r.Codecs {
 		for _, format := range offered {
-			if e := encodings[format]; strings.EqualFold(e.name, codec) && !slices.Contains(kept, format) {
+			if e := encodings[format]; sameCodec(e.name, name) && !slices.Contains(kept, format) {
 				kept = append(kept, format)
 				clocks[e.clock] = true
 			}
@@ -167,13 +165,12 @@ func (r Restriction) formats(offered []string, lines []sdpLine) []string {
 	return kept
 }
 
-// isCompanion names the encodings that go with a codec and are none: RFC 4733,
-// RFC 3389.
+// isCompanion reports whether an encoding only accompanies a codec: DTMF (RFC 4733) or comfort noise (RFC 3389).
 func isCompanion(name string) bool {
 	return strings.EqualFold(name, "telephone-event") || strings.EqualFold(name, "CN")
 }
 
-// isFax reports a T.38 stream over UDPTL (RFC 7345, ITU-T T.38 annex D).
+// isFax reports whether a media type and protocol mean T.38 over UDPTL (RFC 7345, ITU-T T.38 annex D).
 func isFax(kind, proto string) bool {
 	return strings.EqualFold(kind, "image") && strings.EqualFold(proto, "udptl")
 }

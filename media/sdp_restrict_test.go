@@ -8,7 +8,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// lines joins SDP lines behind the usual session part.
+// offerOf returns an SDP with the usual session-level lines, followed by the given lines.
 func offerOf(lines ...string) string {
 	return "v=0\r\no=- 1 1 IN IP4 198.51.100.1\r\ns=-\r\nc=IN IP4 198.51.100.1\r\nt=0 0\r\n" + strings.Join(lines, "\r\n") + "\r\n"
 }
@@ -59,8 +59,8 @@ func TestRestrict(t *testing.T) {
 	}
 }
 
-// TestRestrictLeavesNothingOpen: what comes out parses, offers what is allowed and
-// has no line of a format that is gone.
+// TestRestrictLeavesNothingOpen checks that the result parses, offers only allowed formats, and has no attribute of a
+// removed format.
 func TestRestrictLeavesNothingOpen(t *testing.T) {
 	codecs := []string{"PCMA", "PCMU", "G729", "opus"}
 	rapid.Check(t, func(t *rapid.T) {
@@ -109,8 +109,7 @@ func contains(list []string, s string) bool {
 	return false
 }
 
-// FuzzRestrict: no body makes it panic, and what it lets out is SDP that the relay
-// can rewrite.
+// FuzzRestrict checks that Restrict never panics and that the relay can rewrite its output.
 func FuzzRestrict(f *testing.F) {
 	f.Add([]byte(offerOf("m=audio 6000 RTP/AVP 0 8 101", "a=rtpmap:101 telephone-event/8000")), "PCMA", true)
 	f.Add([]byte(offerOf("m=image 7000 udptl t38", "m=audio 0 RTP/AVP 0")), "", false)

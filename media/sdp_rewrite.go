@@ -8,21 +8,20 @@ import (
 	"strings"
 )
 
-// Rewriting says what replaces the sender's addresses.
+// Rewriting holds our address, ports and o= values, which replace the sender's values when we forward an SDP.
 type Rewriting struct {
-	Local     netip.AddrPort // our RTP address towards the receiver, Session.Local
-	SessionID uint64         // o=: fixed for each leg
-	Version   uint64         // o=: raised by one with each change
-	// Ports has our RTP port for each m= section, 0 for one that is refused. If it is
-	// nil, the audio stream alone is relayed, at the port of Local.
+	Local     netip.AddrPort // our RTP address for the receiver of the SDP; see Session.Local
+	SessionID uint64         // o= session ID, fixed for each leg
+	Version   uint64         // o= version, incremented with each change
+	// Ports has our RTP port for each m= section, or 0 for a rejected section. If Ports is nil, only the audio stream
+	// is relayed, at the port of Local.
 	Ports []uint16
 }
 
-// Rewrite returns the description as the other leg gets it: o=, s=, c=, the
-// relayed streams' ports and a=rtcp are ours, ICE lines and those that name the sender
-// are gone, streams that are not relayed get port 0 (RFC 3264 section 6) and lose their
-// keys, and all else is kept byte for byte.
-// A c= of 0.0.0.0 (hold) stays. Errors wrap ErrSDP, ErrHostName or ErrNoAudio.
+// Rewrite returns the description for the other leg. It replaces o=, s=, c=, a=rtcp and the ports of relayed streams
+// with our values, and removes ICE lines and lines that identify the sender. Streams that are not relayed get port 0
+// (RFC 3264 section 6) and lose their keys. Everything else is kept byte for byte, including a c= of 0.0.0.0 (hold).
+// Errors wrap ErrSDP, ErrHostName or ErrNoAudio.
 func Rewrite(body []byte, rw Rewriting) ([]byte, error) {
 	lines, err := splitSDP(body)
 	if err != nil {
@@ -47,9 +46,9 @@ func Rewrite(body []byte, rw Rewriting) ([]byte, error) {
 // rewriter writes a body line by line.
 type rewriter struct {
 	Rewriting
-	audio    int    // section of the audio stream
-	sections int    // m= lines so far
-	port     uint16 // ours for the present section; 0: it is refused, or none has begun
+	audio    int    // index of the audio stream's section
+	sections int    // number of m= lines so far
+	port     uint16 // our port for the current section; 0: rejected, or before the first m=
 	out      bytes.Buffer
 }
 
@@ -57,11 +56,11 @@ func (w *rewriter) line(l sdpLine) {
 	host := w.Local.Addr()
 	switch l.kind {
 	case 'o':
-		// The user name may tell who the caller is or what made the call.
+		// Replace the o= line, because its user name may reveal the caller or the caller's software.
 		w.replace(l, fmt.Sprintf("o=- %d %d IN %s %s", w.SessionID, w.Version, family(host), host))
 	case 's':
 		w.replace(l, "s=-")
-	case 'u', 'e', 'p': // where to find and reach who has made the call (RFC 8866 sections 5.5 and 5.6)
+	case 'u', 'e', 'p': // the sender's URI, email and phone number (RFC 8866 sections 5.5 and 5.6)
 	case 'c':
 		if old, err := parseConnection(l); err == nil && old.IsUnspecified() {
 			w.out.Write(l.raw)
@@ -94,21 +93,19 @@ func (w *rewriter) attribute(l sdpLine) {
 	name, value := l.attribute()
 	switch {
 	case name == "rtcp":
-		// Elsewhere than in a relayed stream it would only show the sender's
-		// address.
+		// Keep the a=rtcp line only in a stream that we relay. Elsewhere it would only reveal the sender's address.
 		if w.port != 0 {
 			w.replace(l, "a=rtcp:"+strconv.Itoa(int(w.port)+1))
 		}
 	case name == "crypto" && w.port == 0:
-	case name == "group" && strings.HasPrefix(value, "BUNDLE"): // each stream has its own port here
+	case name == "group" && strings.HasPrefix(value, "BUNDLE"): // we do not bundle: each stream has its own port
 	case isICE(name):
 	default:
 		w.out.Write(l.raw)
 	}
 }
 
-// isICE names the attributes of RFC 8839: candidates would lead the media past
-// the relay.
+// isICE reports whether name is an ICE attribute (RFC 8839). ICE candidates would let the media bypass the relay.
 func isICE(name string) bool {
 	switch name {
 	case "candidate", "remote-candidates", "end-of-candidates":
@@ -117,14 +114,13 @@ func isICE(name string) bool {
 	return strings.HasPrefix(name, "ice-")
 }
 
-// replace writes text with the line's own end.
+// replace writes text in place of a line, keeping the line ending.
 func (w *rewriter) replace(l sdpLine, text string) {
 	w.out.WriteString(text)
 	w.out.Write(bytes.TrimLeft(l.raw[2+len(l.value):], " \t"))
 }
 
-// withPort replaces the second field of an m= value. A port count goes too: we
-// relay one pair.
+// withPort replaces the port in an m= value. It drops any port count, because we relay only one pair.
 func withPort(value string, port uint16) string {
 	fields := strings.Fields(value)
 	fields[1] = strconv.Itoa(int(port))

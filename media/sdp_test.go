@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// sdpSamples are bodies as they are met.
+// sdpSamples returns realistic SDP bodies.
 func sdpSamples() []string {
 	crlf := func(lines ...string) string { return strings.Join(lines, "\r\n") + "\r\n" }
 	return []string{
@@ -98,7 +98,7 @@ func TestRewrite(t *testing.T) {
 	}
 }
 
-// What some devices get wrong and nobody is harmed by.
+// Harmless mistakes that some devices make are tolerated.
 func TestTolerated(t *testing.T) {
 	good := sdpSamples()[0]
 	for name, body := range map[string]string{
@@ -168,7 +168,7 @@ func TestSDPErrors(t *testing.T) {
 	}
 }
 
-// What devices get wrong without changing the meaning is understood, and can be passed on.
+// An SDP with mistakes that do not change its meaning is parsed and can be forwarded.
 func TestSloppySDP(t *testing.T) {
 	good := sdpSamples()[0]
 	for name, body := range map[string]string{
@@ -194,7 +194,7 @@ func TestSloppySDP(t *testing.T) {
 	}
 }
 
-// A host name is well formed (RFC 8866 section 5.7), and still of no use.
+// A host name is valid in an SDP (RFC 8866 section 5.7), but the relay cannot use it.
 func TestHostName(t *testing.T) {
 	for _, name := range []string{"gw.example.com", "gw.example.com.", "pbx-1"} {
 		body := strings.Replace(sdpSamples()[0], "c=IN IP4 198.51.100.1", "c=IN IP4 "+name, 1)

@@ -1,80 +1,85 @@
 package media
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"tandem/media/codec"
+	"tandem/media/record"
+
 	"github.com/pion/rtp"
 )
 
-// defaultAlarm is the silence that raises EventSilent unless configured.
+// defaultAlarm is the default duration of silence after which EventSilent is raised.
 const defaultAlarm = 60 * time.Second
 
-// SessionConfig describes one call to the relay.
+// SessionConfig configures a relay session.
 type SessionConfig struct {
-	// ID names the call in log lines.
+	// ID identifies the session in log lines and for [Session.Bridge].
 	ID string
-	// Timeout is the policy for silent peers.
+	// Timeout sets the limits on how long a peer may send no RTP.
 	Timeout Timeout
-	// Notify, if set, is called with what happens to the session. It is called from one goroutine
-	// of the relay, must not block, and may close the session. A call to it may still be under way
-	// when Close returns.
+	// KernelLimit is the time at which the kernel stops forwarding the session's packets. The zero time means no limit.
+	// [Session.LimitKernel] changes it later.
+	KernelLimit time.Time
+	// Notify, if set, is called with each event of the session. It is called from a single goroutine of the relay, must
+	// not block, and may close the session. Notify may still be running when Close returns.
 	Notify func(Event)
 }
 
-// Timeout says what silence of a peer that should be sending means. It is
-// counted from the newest RTP packet or the newest SetRemote of either side,
-// whichever is later, and not while the call is on hold.
+// Timeout sets the limits for silence from a peer that should be sending. Silence is counted from the peer's latest RTP
+// packet or the latest SetRemote of either side, whichever is later. It is not counted while the call is on hold.
 type Timeout struct {
-	// Alarm raises EventSilent; 0 means 60 s, below 0 never.
+	// Alarm is the time without RTP before EventSilent is raised. 0 means 60 s, and a negative value means never.
 	Alarm time.Duration
-	// End raises EventTimeout; 0 means never. The relay itself ends nothing.
+	// End is the time without RTP before EventTimeout is raised; 0 means never. The relay does not end the call.
 	End time.Duration
 }
 
-// EventKind says what happened.
+// EventKind is the type of a media event.
 type EventKind uint8
 
 // The kinds of event.
 const (
-	EventLearned   EventKind = iota // a peer's address was locked: replicate State again
-	EventAnySource                  // Side's source was believed without proof (SourceAny); once a session
+	EventLearned   EventKind = iota // a peer's source was locked, so State must be replicated again
+	EventAnySource                  // Side's source was accepted unverified (SourceAny); once per session
 	EventSilent                     // no RTP from Side for Timeout.Alarm
 	EventTimeout                    // no RTP from Side for Timeout.End
 	EventDigit                      // Side has pressed a key, see Tones.Take
+	EventFax                        // Side sends a fax tone in a transcoded call
 	eventKinds                      // number of kinds
 )
 
-// Event tells the owner of a call something about its media.
+// Event notifies call control of something that happened in a media session.
 type Event struct {
 	Kind  EventKind
 	Side  Side
-	Since time.Time // EventSilent and EventTimeout: newest packet, or begin of the wait
-	Digit Digit     // EventDigit
+	Since time.Time // when the silence began; set for EventSilent and EventTimeout
+	Digit Digit     // the key that was pressed; set for EventDigit
 }
 
-// Remote is what a side's SDP and its signalling say about its media.
+// Remote describes the media of one side, according to its SDP and its signalling.
 type Remote struct {
-	RTP        netip.AddrPort // from c= and m=; unspecified address: hold
-	RTCP       netip.AddrPort // zero: the port above RTP
+	RTP        netip.AddrPort // from c= and m=; an unspecified address means hold
+	RTCP       netip.AddrPort // zero means the RTP port plus one
 	Mux        bool           // a=rtcp-mux; RTCP shares RTP's port if both sides have it
 	Signalling netip.Addr     // where the side's SIP came from
-	Source     Source         // whose packets to believe
-	Direction  Direction      // as the side wrote it
-	ClockRate  uint32         // of RTP timestamps, Hz; zero means 8000
-	Crypto     Crypto         // SRTP that ends here; zero: none
-	Opaque     bool           // the datagrams are no RTP (T.38 over UDPTL) and pass unread
+	Source     Source         // RTP source validation rule
+	Direction  Direction      // the direction attribute in the side's SDP
+	ClockRate  uint32         // clock rate of the RTP timestamps in Hz; zero means 8000
+	Crypto     Crypto         // keys if the relay terminates SRTP; zero: none
+	Opaque     bool           // the datagrams are not RTP (T.38 over UDPTL) and are not parsed
+	Formats    Formats        // the side's formats that can be transcoded
 }
 
-// held reports whether the side asks not to be sent media by the old way of
-// hold (RFC 3264 section 8.4).
+// held reports whether the side is on hold in the old style, with an address of 0.0.0.0 (RFC 3264 section 8.4).
 func (r Remote) held() bool { return r.RTP.Addr().IsUnspecified() }
 
-// normal returns the remote with IPv4 addresses in their short form and the
-// RTCP address and clock filled in.
+// normal returns the remote with IPv4-mapped addresses unmapped, and with defaults for the RTCP address and clock rate.
 func (r Remote) normal() Remote {
 	r.RTP = netip.AddrPortFrom(r.RTP.Addr().Unmap(), r.RTP.Port())
 	r.RTCP = netip.AddrPortFrom(r.RTCP.Addr().Unmap(), r.RTCP.Port())
@@ -88,13 +93,13 @@ func (r Remote) normal() Remote {
 	return r
 }
 
-// sameMedia reports whether two remotes place the media alike, so that a
-// learned source stays good.
+// sameMedia reports whether two remote endpoints have the same addresses and the same RTP source validation mode. If
+// so, the RTP source address that the relay has already learned stays valid.
 func (r Remote) sameMedia(o Remote) bool {
 	return r.RTP == o.RTP && r.RTCP == o.RTCP && r.Signalling == o.Signalling && r.Source == o.Source
 }
 
-// latches returns the source rules for both streams, nothing learned yet.
+// latches returns the initial source validation state for RTP and for RTCP.
 func (r Remote) latches() (rtp, rtcp latch) {
 	rtp = newLatch(r.Source, r.RTP, r.Signalling, learnPackets)
 	rule := r.Source
@@ -102,7 +107,7 @@ func (r Remote) latches() (rtp, rtcp latch) {
 		rule = SourceAuto // RTCP follows RTP's source, see followRTP
 	}
 	rtcp = newLatch(rule, r.RTCP, r.Signalling, 1)
-	if r.held() { // nobody to send to, but music on hold may come
+	if r.held() { // send nothing, but accept music on hold
 		rtp.dest, rtp.peer, rtp.allow = netip.AddrPort{}, netip.AddrPort{}, r.Signalling
 		rtcp.dest, rtcp.peer, rtcp.allow = netip.AddrPort{}, netip.AddrPort{}, r.Signalling
 	}
@@ -131,50 +136,54 @@ type Session struct {
 	notify func(Event)
 	link   link // the sockets; set before the first packet can arrive
 	ending sync.Once
-	err    error // of Close, written within ending
+	err    error // result of Close, written once under the field ending
 
-	bridged atomic.Pointer[Session] // see across
+	bridged atomic.Pointer[Session] // the session at the other end of the bridge, if any
 
-	mu        sync.Mutex // guards all below; held for no I/O
+	mu        sessionLock // guards the fields below; never held during I/O
 	policy    Timeout
 	legs      [2]leg
 	packet    rtp.Packet // the RTP packet that is being relayed; reused, so that parsing does not allocate
+	taps      []*record.Tap
 	anySource bool
-	raised    [2]uint8 // events to be reported, a bit for each kind, by side
-	queued    bool     // the session is in the relay's list of such
-	ended     bool     // closed: nothing is relayed any more
-	inherited bool     // another node had it before
+	raised    [2]uint8      // for each side, a bit mask of the event kinds to be reported
+	queued    bool          // the session is in Relay.eventful
+	ended     bool          // the session is closed and relays nothing
+	inherited bool          // the session was taken over from another node
+	admitted  time.Duration // CPU cost that Admit has reserved for a call that is being set up
+	charged   time.Duration // CPU cost that the session currently counts in the budget
 }
 
-// leg is the state of one side.
+// leg holds the media state of one of the session's two parties.
 type leg struct {
 	port      uint16 // local RTP port; never changes
-	known     bool   // its SDP has come
-	remote    Remote // newest, normal
-	placed    Remote // the one that the latches were made from
+	known     bool   // the side's SDP has been received
+	remote    Remote // from the latest SDP, normalised
+	placed    Remote // the Remote that source validation is currently based on
 	rtp, rtcp latch
-	relayed   bool    // they place the media at a relay port of the cluster
-	ring      *ring   // nil: its packets cannot circle
+	relayed   bool    // the side's address is a relay port of the cluster
+	ring      *ring   // loop detection; nil if a loop is impossible
 	secure    *secure // nil: plain RTP
 	flow      flow
 	tones     tones
-	awaited   time.Duration // start of the wait for its packets
-	reported  uint8         // silence events already raised, a bit for each kind
-	withheld  bool          // see Withhold
-	vacant    bool          // see Vacate
+	awaited   time.Duration // when we began to expect packets from the side
+	reported  uint8         // bit mask of the silence events that were already raised
+	withheld  bool          // the side is restricted until its address is verified; see Withhold
+	vacant    bool          // the side has no party; see Vacate
 	splice    splice
-	playback  *Playback // what it hears in the place of the other side; nil: nothing
+	format    Format     // the format in which the side is sent audio; zero until Agree
+	converter *converter // transcodes the side's audio for the other side; may be nil
+	playback  *Playback  // played instead of the other side's audio; may be nil
 }
 
-// Local returns the RTP address of a side as it is to be advertised in the SDP
-// sent to that side. RTCP is on the port above.
+// Local returns the RTP address to advertise in the SDP that is sent to a side. RTCP uses the next port.
 func (s *Session) Local(side Side) netip.AddrPort {
 	return netip.AddrPortFrom(s.relay.cfg.Advertise, s.legs[side].port)
 }
 
-// SetRemote says where a side's media is, from each new SDP of that side. An
-// unchanged place keeps what was learned; a changed one unlocks the source. It
-// returns ErrDestination when policy forbids the address, and changes nothing then.
+// SetRemote sets a side's media address. Call it for each new SDP from that side. If the address has changed, the
+// session learns again where the side's RTP actually comes from. If the address is forbidden, SetRemote changes nothing
+// and returns ErrDestination.
 func (s *Session) SetRemote(side Side, remote Remote) error {
 	remote = remote.normal()
 	reached, relayed := s.relay.within(remote)
@@ -197,16 +206,25 @@ func (s *Session) SetRemote(side Side, remote Remote) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	l := &s.legs[side]
-	if remote.Crypto != l.remote.Crypto { // the same keys keep their counters
+	if remote.Crypto != l.remote.Crypto { // unchanged keys keep their SRTP counters
 		if l.secure = secured; secured != nil {
 			secured.jump = s.inherited
 		}
 	}
 	if !l.known || !remote.held() && !remote.sameMedia(l.placed) {
+		rtp.succeed(&l.rtp)
+		rtcp.succeed(&l.rtcp)
 		l.rtp, l.rtcp, l.placed = rtp, rtcp, remote
 		l.relayed = relayed
 	}
-	l.remote, l.known = remote, true
+	if l.remote, l.known = remote, true; l.format.Codec != codec.None && !remote.Opaque {
+		peer, instead := &s.legs[side.Other()], remote.Formats[0]
+		if !peer.vacant && peer.format.Codec == l.format.Codec && peer.tones.Inband == l.tones.Inband {
+			instead = Format{} // only Agree may start transcoding, because the budget or a setting can forbid it
+		}
+		l.format = cmp.Or(remote.Formats.Find(l.format.Codec), instead)
+		s.charge()
+	}
 	s.watchRing()
 	for i := range s.legs {
 		s.legs[i].awaited, s.legs[i].reported = now, 0
@@ -214,7 +232,7 @@ func (s *Session) SetRemote(side Side, remote Remote) error {
 	return nil
 }
 
-// Stats returns the statistics of both directions, also after Close.
+// Stats returns the statistics of both directions. It also works after Close.
 func (s *Session) Stats() Stats {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -226,17 +244,20 @@ func (s *Session) Stats() Stats {
 	return stats
 }
 
-// Relayed returns how many packets of both sides were sent on, RTP and RTCP.
+// Relayed returns the number of RTP and RTCP packets that were forwarded in both directions.
 func (s *Session) Relayed() uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.legs[A].flow.counts.Relayed + s.legs[B].flow.counts.Relayed
 }
 
-// counts adds the session's packets to a relay's totals.
+// counts adds the session's packet counters to t, which holds the totals of the whole relay.
 func (s *Session) counts(t *Totals) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if o := s.mu.offload; o != nil {
+		t.KernelPackets += o.packets
+	}
 	for side := range s.legs {
 		c := &s.legs[side].flow.counts
 		t.Packets += c.Relayed
@@ -247,7 +268,7 @@ func (s *Session) counts(t *Totals) {
 	}
 }
 
-// State returns what another node needs to carry on.
+// State returns the data that another node needs to continue the session.
 func (s *Session) State() State {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -258,16 +279,16 @@ func (s *Session) State() State {
 		if l.vacant {
 			continue
 		}
-		state.Remote[side] = l.remote
-		state.Learned[side] = Learned{RTP: l.rtp.peer, RTCP: l.rtcp.peer}
+		state.Remote[side], state.Codec[side] = l.remote, l.format.Codec
+		state.Learned[side] = Learned{RTP: l.rtp.peer, RTCP: l.rtcp.peer, LeftRTP: l.rtp.left, LeftRTCP: l.rtcp.left}
 		if l.secure != nil {
-			state.Heard[side], state.Said[side] = l.secure.heard, l.secure.said
+			state.Heard[side], state.Said[side] = l.secure.heard.Sources, l.secure.said.Sources
 		}
 	}
 	return state
 }
 
-// restore puts a stored state into a new session.
+// restore initializes a new session from a stored state.
 func (s *Session) restore(state State) error {
 	now := s.relay.now()
 	for side, remote := range state.Remote {
@@ -278,11 +299,12 @@ func (s *Session) restore(state State) error {
 			return err
 		}
 		l := &s.legs[side]
-		l.rtp.restore(state.Learned[side].RTP, now)
-		l.rtcp.restore(state.Learned[side].RTCP, now)
+		l.format = remote.Formats.Find(state.Codec[side])
+		l.rtp.restore(state.Learned[side].RTP, state.Learned[side].LeftRTP, now)
+		l.rtcp.restore(state.Learned[side].RTCP, state.Learned[side].LeftRTCP, now)
 		if l.secure != nil {
 			l.secure.restore(state.Heard[side], state.Said[side])
-			s.raise(EventLearned, Side(side)) // the next owner must begin above our index
+			s.raise(EventLearned, Side(side)) // store the state, so that the next owner starts above our SRTCP index
 		}
 	}
 	return nil
@@ -293,6 +315,11 @@ func (s *Session) Close() error {
 	s.ending.Do(func() {
 		s.mu.Lock()
 		s.ended = true
+		for _, t := range s.taps {
+			t.Close()
+		}
+		s.taps = nil
+		s.charge()
 		s.mu.Unlock()
 		s.err = s.link.close()
 		s.relay.forget(s)

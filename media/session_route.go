@@ -7,19 +7,21 @@ import (
 	"github.com/pion/rtp"
 )
 
-// route judges one datagram and says on which component and where to send what; nothing when
-// it is dropped or has crossed a bridge. It is the packet path: no allocation without SRTP. b is
-// changed in place when a side has SRTP; it needs srtpOverhead bytes of extra capacity.
+// route checks one datagram and returns the packet to send, its destination and the socket to send it from. packet is
+// nil if the datagram was dropped or sent over a bridge. This is the hot path and does not allocate, except for SRTP.
+// With SRTP, b is changed in place and needs srtpOverhead bytes of extra capacity.
 func (s *Session) route(at component, b []byte, src netip.AddrPort, now time.Duration) (out component, to netip.AddrPort, packet []byte) {
-	if out, to, packet = s.judge(at, b, src, now); packet != nil && !to.IsValid() {
+	if out, to, packet = s.admit(at, b, src, now); packet != nil && !to.IsValid() {
 		s.cross(at.side(), packet)
 		return 0, to, nil
 	}
 	return out, to, packet
 }
 
-// judge is route within the session. A packet without an address is for the bridge.
-func (s *Session) judge(at component, b []byte, src netip.AddrPort, now time.Duration) (out component, to netip.AddrPort, packet []byte) {
+// admit checks an incoming media packet under the session's lock, and returns the packet to forward and its
+// destination. A packet that is returned without a destination must be sent to the bridged session (see
+// Session.Bridge).
+func (s *Session) admit(at component, b []byte, src netip.AddrPort, now time.Duration) (out component, to netip.AddrPort, packet []byte) {
 	side := at.side()
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -48,6 +50,7 @@ func (s *Session) judge(at component, b []byte, src netip.AddrPort, now time.Dur
 		}
 		from.flow.counts.RTCP++
 		from.flow.heard = now
+		timeReports(b, &from.flow.roundTrip, &peer.flow.roundTrip, now)
 	} else {
 		h := &s.packet.Header
 		if at.rtcp() || !parseRTP(&s.packet, b) {
@@ -60,7 +63,18 @@ func (s *Session) judge(at component, b []byte, src netip.AddrPort, now time.Dur
 			return from.drop(DropRing)
 		}
 		from.flow.rtp(h, len(b), from.remote.ClockRate, now)
-		if b = s.convertDigits(side, b, &s.packet); b == nil {
+		if len(s.taps) > 0 {
+			s.tap(side, &s.packet, now)
+		}
+		if peer.playback != nil && peer.playback.Yields {
+			peer.playback = nil
+			s.charge()
+		}
+		if !peer.vacant && s.converts() {
+			s.convert(side, &s.packet, now)
+			return 0, netip.AddrPort{}, nil
+		}
+		if b = s.convertDigits(side, b, &s.packet, now); b == nil {
 			return 0, netip.AddrPort{}, nil
 		}
 	}
@@ -70,18 +84,45 @@ func (s *Session) judge(at component, b []byte, src netip.AddrPort, now time.Dur
 	return s.pass(side, b, rtcp)
 }
 
-// convertDigits takes the digits out of a side's stream that travel in another way, and puts
-// those in that have. It returns nil for a packet that is used up.
-func (s *Session) convertDigits(side Side, b []byte, p *rtp.Packet) []byte {
+// convertDigits removes DTMF events from one party's RTP if the other party needs DTMF in a different format. It also
+// inserts digits that are waiting to be sent. It returns nil if the packet must not be forwarded.
+func (s *Session) convertDigits(side Side, b []byte, p *rtp.Packet, now time.Duration) []byte {
 	from, peer := &s.legs[side], &s.legs[side.Other()]
-	taken, ended := from.tones.takeDigit(p, from.remote.ClockRate)
-	if ended {
-		s.raise(EventDigit, side)
+	taken := from.tones.Take && from.tones.takeDigit(p, from.remote.ClockRate, now)
+	if from.tones.Take && from.tones.Inband && peer.vacant {
+		from.tones.listen(p, from.remote.Formats.byPayload(p.PayloadType).Codec)
 	}
+	s.reportDigits(side, now)
 	if taken {
 		return nil
 	}
+	if from.tones.Payload != 0 && p.PayloadType == from.tones.Payload {
+		if peer.tones.Payload != 0 && peer.tones.Payload != p.PayloadType && len(p.Payload) == eventBody {
+			p.PayloadType = peer.tones.Payload // the sides have negotiated separately, as in a bridged call
+			rewriteRTP(b, &p.Header)
+		}
+		return b // do not overwrite the side's own digit with a queued digit
+	}
 	return peer.tones.replace(b, &p.Header, peer.remote.ClockRate)
+}
+
+// reportDigits handles the complete DTMF digits that one party has sent. It reports them with EventDigit or, in a
+// transcoded call, queues them to be sent to the other party. s.mu must be held.
+func (s *Session) reportDigits(side Side, now time.Duration) {
+	t := &s.legs[side].tones
+	if t.pressed.held && now-t.pressed.seen >= releaseAfter {
+		t.release()
+	}
+	switch {
+	case len(t.taken) == 0:
+	case t.Take:
+		s.raise(EventDigit, side)
+	default:
+		for _, d := range t.taken {
+			s.legs[side.Other()].tones.push(d)
+		}
+		t.taken = t.taken[:0]
+	}
 }
 
 // reachable reports whether media may be sent to a side.
@@ -89,10 +130,11 @@ func (l *leg) reachable() bool {
 	return l.known && !l.remote.held() && (!l.withheld || l.flow.heard != 0)
 }
 
-// pass says where a packet from a side goes. Unless the packet is RTCP, s.packet holds its header.
+// pass prepares to forward a packet that was received from one side. It returns the outgoing socket, the destination
+// and the packet. For an RTP packet, s.packet must hold the packet's header.
 func (s *Session) pass(side Side, b []byte, rtcp bool) (out component, to netip.AddrPort, packet []byte) {
 	from, peer := &s.legs[side], &s.legs[side.Other()]
-	if !peer.reachable() || peer.playback != nil && !rtcp {
+	if from.withheld || !peer.reachable() || peer.playback != nil && !rtcp {
 		return from.drop(DropNoPeer)
 	}
 	out, to = componentOf(side.Other(), rtcp && !(from.remote.Mux && peer.remote.Mux)), peer.rtp.target()
@@ -103,6 +145,9 @@ func (s *Session) pass(side Side, b []byte, rtcp bool) (out component, to netip.
 		return from.drop(DropNoPeer)
 	}
 	if !rtcp {
+		if peer.secure != nil {
+			peer.secure.rejoin(&peer.splice, s.packet.SSRC)
+		}
 		peer.splice.number(b, &s.packet.Header)
 	}
 	if peer.secure != nil {
@@ -115,8 +160,7 @@ func (s *Session) pass(side Side, b []byte, rtcp bool) (out component, to netip.
 	return out, to, b
 }
 
-// routeOpaque is route for a stream that is no RTP: the source rule applies, and
-// nothing else is known.
+// routeOpaque is like route, for a stream that is not RTP. It validates the source but does not parse the packet.
 func (s *Session) routeOpaque(at component, b []byte, src netip.AddrPort, now time.Duration) (out component, to netip.AddrPort, packet []byte) {
 	side := at.side()
 	from, peer := &s.legs[side], &s.legs[side.Other()]
@@ -129,7 +173,7 @@ func (s *Session) routeOpaque(at component, b []byte, src netip.AddrPort, now ti
 	if from.ring != nil && from.ring.again(b, false, now) {
 		return from.drop(DropRing)
 	}
-	if to = peer.rtp.target(); !to.IsValid() || peer.remote.held() || peer.withheld && peer.flow.heard == 0 {
+	if to = peer.rtp.target(); !to.IsValid() || from.withheld || peer.remote.held() || peer.withheld && peer.flow.heard == 0 {
 		return from.drop(DropNoPeer)
 	}
 	from.flow.last, from.flow.heard = now, now
@@ -138,7 +182,7 @@ func (s *Session) routeOpaque(at component, b []byte, src netip.AddrPort, now ti
 	return componentOf(side.Other(), false), to, b
 }
 
-// seal encrypts a packet to a side; nil: it cannot be.
+// seal encrypts an RTP packet that is being sent to the given side. It returns nil on failure.
 func (s *Session) seal(to Side, b []byte) []byte {
 	sealed, wrapped := s.legs[to].secure.seal(b, &s.packet.Header)
 	trimExtensions(&s.packet.Header)
@@ -148,14 +192,15 @@ func (s *Session) seal(to Side, b []byte) []byte {
 	return sealed
 }
 
-// unseal decrypts a packet, before its source can be learned from it (RFC 3711
-// section 3.3). A source that could not be believed costs no cryptography.
+// unseal decrypts an SRTP packet. This must happen before the packet's source address is learned, so that only
+// authenticated packets can change the address (RFC 3711 section 3.3). A packet from an unacceptable source is dropped
+// without being decrypted.
 func (s *Session) unseal(from *leg, at component, b []byte, src netip.AddrPort, now time.Duration) []byte {
 	source := &from.rtp
 	if at.rtcp() {
 		source = &from.rtcp
 	}
-	if src != source.peer && !source.learnable(src.Addr(), now) {
+	if src != source.peer && !source.signalled(src) && !source.learnable(src.Addr(), now) {
 		from.drop(DropSource)
 		return nil
 	}
@@ -171,7 +216,7 @@ func (s *Session) unseal(from *leg, at component, b []byte, src netip.AddrPort, 
 	return plain
 }
 
-// acceptRTP applies the source rule and tells the owner what was learned.
+// acceptRTP validates the source of an RTP packet, and raises an event if the source has just been learned.
 func (s *Session) acceptRTP(l *leg, side Side, src netip.AddrPort, ssrc uint32, now time.Duration) bool {
 	if !l.known || l.remote.Source == SourceAny && !l.rtp.peer.IsValid() && s.relay.denies(src.Addr()) {
 		return false
@@ -194,7 +239,7 @@ func (s *Session) acceptRTP(l *leg, side Side, src netip.AddrPort, ssrc uint32, 
 	return true
 }
 
-// followRTP points RTCP at the source that RTP was learned from.
+// followRTP directs RTCP to the host from which the side's RTP arrives.
 func (l *leg) followRTP(src netip.AddrPort) {
 	if l.rtcp.allow == src.Addr() {
 		return
@@ -203,7 +248,8 @@ func (l *leg) followRTP(src netip.AddrPort) {
 	l.rtcp.dest = netip.AddrPortFrom(src.Addr(), l.rtcp.dest.Port())
 }
 
-// acceptRTCP applies the source rule of the socket that the packet came in on.
+// acceptRTCP reports whether to accept an RTCP packet from the given source address. If the packet arrived on the RTP
+// port, it must pass the RTP source validation. The RTCP port has its own source validation.
 func (s *Session) acceptRTCP(l *leg, at component, src netip.AddrPort, now time.Duration) bool {
 	switch {
 	case !l.known:
@@ -224,7 +270,7 @@ func (l *leg) drop(why DropReason) (component, netip.AddrPort, []byte) {
 	return 0, netip.AddrPort{}, nil
 }
 
-// oversize counts a datagram that an engine did not read in full.
+// oversize counts a datagram that was too long to be read completely.
 func (s *Session) oversize(at component) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -233,7 +279,7 @@ func (s *Session) oversize(at component) {
 	}
 }
 
-// unsent takes back the count of a packet that the system refused to send.
+// unsent corrects the counters for a packet that the operating system failed to send.
 func (s *Session) unsent(at component, size int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

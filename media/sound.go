@@ -4,30 +4,32 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"math/bits"
 	"strings"
 	"time"
+
+	"tandem/media/codec"
 )
 
-// Sound is audio in G.711 A-law, 8,000 samples a second.
+// Sound is audio in G.711 A-law, at 8,000 samples per second.
 type Sound string
 
-// Tone returns a second of 400 Hz.
+// Length returns how long the sound plays.
+func (s Sound) Length() time.Duration { return time.Duration(len(s)) * (time.Second / defaultClock) }
+
+// Tone returns one second of a 400 Hz tone.
 func Tone() Sound { return Sound(strings.Repeat(string(tone()), int(time.Second/streamPtime))) }
 
-// Ringback returns one period of the ringing tone: a second on, four off (ITU-T E.180).
-func Ringback() Sound { return Tone() + Sound(strings.Repeat(string([]byte{aLaw(0)}), 4*defaultClock)) }
+// Ringback returns one period of the ringback tone: one second of tone and four seconds of silence (ITU-T E.180).
+func Ringback() Sound {
+	return Tone() + Sound(strings.Repeat(string([]byte{codec.ALaw(0)}), 4*defaultClock))
+}
 
-// appendFrame appends the samples of one packet of the endlessly repeated sound.
-func (s Sound) appendFrame(b []byte, frame int, asMuLaw bool) []byte {
-	for i := range streamSamples {
-		sample := s[(frame*streamSamples+i)%len(s)]
-		if asMuLaw {
-			sample = muLaw(fromALaw(sample))
-		}
-		b = append(b, sample)
+// appendSamples appends n samples of the sound, which is played in a loop, starting at the given sample.
+func (s Sound) appendSamples(pcm []int16, first, n int) []int16 {
+	for i := range n {
+		pcm = append(pcm, int16(codec.FromALaw(s[(first+i)%len(s)])))
 	}
-	return b
+	return pcm
 }
 
 // wavFormat is the chunk "fmt " of a WAV file.
@@ -44,14 +46,15 @@ const (
 	wavMuLaw = 7
 )
 
-// ReadWAV reads a mono WAV file of 8,000 samples a second: 16-bit PCM, A-law or µ-law.
+// ReadWAV reads a mono WAV file with 8,000 samples per second in 16-bit PCM, A-law or µ-law.
 func ReadWAV(file []byte) (Sound, error) {
 	if len(file) < 12 || string(file[:4]) != "RIFF" || string(file[8:12]) != "WAVE" {
 		return "", errors.New("not a WAV file")
 	}
 	var format wavFormat
 	for rest := file[12:]; len(rest) >= 8; {
-		// A program that writes to a pipe cannot know the size, and names the largest.
+		// The chunk size may exceed the file size. Tools that write a WAV file to a pipe do not know the size in
+		// advance, so they write the maximum value.
 		size := int(min(uint64(binary.LittleEndian.Uint32(rest[4:])), uint64(len(rest)-8)))
 		switch chunk := rest[8 : 8+size]; string(rest[:4]) {
 		case "fmt ":
@@ -75,11 +78,11 @@ func (f wavFormat) decode(data []byte) (Sound, error) {
 		out = data
 	case f.Encoding == wavMuLaw:
 		for _, sample := range data {
-			out = append(out, aLaw(fromMuLaw(sample)))
+			out = append(out, codec.ALaw(codec.FromMuLaw(sample)))
 		}
 	case f.Encoding == wavPCM && f.Bits == 16:
 		for ; len(data) >= 2; data = data[2:] {
-			out = append(out, aLaw(int(int16(binary.LittleEndian.Uint16(data)))))
+			out = append(out, codec.ALaw(int(int16(binary.LittleEndian.Uint16(data)))))
 		}
 	default:
 		return "", fmt.Errorf("encoding %d with %d bits: want 16-bit PCM, A-law or µ-law", f.Encoding, f.Bits)
@@ -95,46 +98,10 @@ func (s Sound) WAV() []byte {
 	le, size := binary.LittleEndian, uint32(2*len(s))
 	format := wavFormat{Encoding: wavPCM, Channels: 1, Rate: defaultClock, ByteRate: 2 * defaultClock, Align: 2, Bits: 16}
 	b := append(le.AppendUint32([]byte("RIFF"), 36+size), "WAVEfmt "...)
-	b, _ = binary.Append(le.AppendUint32(b, 16), le, format) // its size is fixed
+	b, _ = binary.Append(le.AppendUint32(b, 16), le, format) // cannot fail, because the format has a fixed size
 	b = le.AppendUint32(append(b, "data"...), size)
 	for i := range len(s) {
-		b = le.AppendUint16(b, uint16(fromALaw(s[i])))
+		b = le.AppendUint16(b, uint16(codec.FromALaw(s[i])))
 	}
 	return b
-}
-
-// fromALaw decodes a sample (ITU-T G.711, table 1a).
-func fromALaw(code byte) int {
-	code ^= 0x55
-	sample := int(code&0x0f)<<4 + 8
-	if segment := code >> 4 & 7; segment > 0 {
-		sample = (sample + 0x100) << (segment - 1)
-	}
-	if code&0x80 == 0 {
-		return -sample
-	}
-	return sample
-}
-
-// muLawBias makes the segments of µ-law begin at powers of two.
-const muLawBias = 0x84
-
-// muLaw encodes a 16-bit linear sample (ITU-T G.711, table 2a).
-func muLaw(sample int) byte {
-	sign := byte(0)
-	if sample < 0 {
-		sign, sample = 0x80, -sample
-	}
-	sample = min(sample+muLawBias, 0x7fff)
-	segment := bits.Len(uint(sample)) - 8
-	return ^(sign | byte(segment)<<4 | byte(sample>>(segment+3))&0x0f)
-}
-
-func fromMuLaw(code byte) int {
-	code = ^code
-	sample := (int(code&0x0f)<<3+muLawBias)<<(code>>4&7) - muLawBias
-	if code&0x80 != 0 {
-		return -sample
-	}
-	return sample
 }

@@ -2,6 +2,7 @@ package media
 
 import (
 	"fmt"
+	"math/rand/v2"
 
 	"github.com/pion/rtp"
 	"github.com/pion/srtp/v3"
@@ -10,8 +11,7 @@ import (
 // Suite is an SRTP crypto suite of SDES (RFC 4568 section 6.2, RFC 6188, RFC 7714).
 type Suite uint8
 
-// The suites that the relay ends or begins. SuiteNone: plain RTP, or SRTP whose
-// keys pass through to the other side untouched.
+// The suites that the relay can terminate. SuiteNone means plain RTP, or SRTP whose keys are passed end to end.
 const (
 	SuiteNone Suite = iota
 	SuiteAES128SHA80
@@ -25,14 +25,14 @@ const (
 // maxKeying is the longest master key with its salt, in bytes.
 const maxKeying = 46
 
-// suiteShape is what a suite's keys and packets look like.
+// suiteShape holds the name, key sizes and packet format of an SRTP crypto suite.
 type suiteShape struct {
 	name      string
-	key, salt int // bytes
+	key, salt int // lengths in bytes
 	profile   srtp.ProtectionProfile
 }
 
-// shape returns the properties of a suite; those of SuiteNone are empty.
+// shape returns the SDP name and the cipher parameters of an SRTP crypto suite, or the zero value for SuiteNone.
 func (s Suite) shape() suiteShape {
 	switch s {
 	case SuiteAES128SHA80:
@@ -49,84 +49,62 @@ func (s Suite) shape() suiteShape {
 	return suiteShape{}
 }
 
-// String returns the suite's name in SDP; that of SuiteNone is empty.
+// String returns the suite's name in SDP, or "" for SuiteNone.
 func (s Suite) String() string { return s.shape().name }
 
-// Keying is a master key and its salt: the first bytes, as many as the suite needs.
+// Keying is a master key followed by its salt. Only as many leading bytes as the suite needs are used.
 type Keying [maxKeying]byte
 
-// NewKeying makes a master key and salt of a secret's bytes: of random ones, or of
-// those that every owner of a call derives alike. It takes as many as the suite needs.
+// NewKeying takes the master key and salt for a suite from the first bytes of secret. The secret may be random. It may
+// also be computed from shared data, so that a node that takes over the call gets the same key.
 func NewKeying(suite Suite, secret [64]byte) Keying {
 	var k Keying
 	copy(k[:suite.length()], secret[:])
 	return k
 }
 
-// length is the suite's master key and salt, in bytes.
+// length returns the combined length in bytes of the suite's master key and salt.
 func (s Suite) length() int {
 	shape := s.shape()
 	return shape.key + shape.salt
 }
 
-// Crypto are the SDES keys of one side: each direction has its own.
+// Crypto holds the SDES keys of one side, with one key for each direction.
 type Crypto struct {
 	Suite  Suite
-	Theirs Keying // with which the side encrypts
-	Ours   Keying // with which we encrypt what goes to it
+	Theirs Keying // key for the packets from the side
+	Ours   Keying // key for the packets to the side
 }
 
-// Bounds of SRTP.
+// Limits of SRTP.
 const (
-	// srtpOverhead is the most that encryption adds to a packet: a tag of 16
-	// bytes, and the index of SRTCP.
+	// srtpOverhead is the maximum number of bytes that encryption adds to a packet: a 16-byte tag and the SRTCP index.
 	srtpOverhead = 20
-	// replayWindow is how late a packet may come and still be taken once (RFC 3711
-	// section 3.3.2 asks for at least 64).
+	// replayWindow is how far out of order, in packets, an SRTP packet may arrive and still be accepted. RFC 3711
+	// section 3.3.2 requires at least 64.
 	replayWindow = 128
-	// maxStrange is how many packets with an unknown SSRC may fail before the
-	// context is made anew: it remembers every SSRC that it was ever shown.
+	// maxStrange is the number of undecryptable packets with an unknown SSRC after which the SRTP context is recreated.
+	// This frees memory, because the context remembers every SSRC that it has seen.
 	maxStrange = 256
-	// indexJump keeps the SRTCP index of a new owner above all that the former one
-	// can have used since the state was stored: an index used twice under one key
-	// shows the sum of two packets.
+	// indexJump is added to the SRTCP index after a node failover, to skip all indexes that the former node may have
+	// used since the state was stored. Using an index twice with the same key reveals the XOR of the two packets.
 	indexJump = 1 << 16
 )
 
-// Rollover is where a stream's counters are: what its packets do not carry.
-type Rollover struct {
-	SSRC     uint32
-	ROC      uint32 // RFC 3711 section 3.3.1: how often the sequence number has wrapped
-	Sequence uint16 // of the newest packet
-	Index    uint32 // of SRTCP, the last one used
-}
-
-// at returns the ROC of the packet that comes next, as far as it can be known: each
-// wrap is stored, so there was at most one since.
-func (r Rollover) at(sequence uint16) uint32 {
-	late := sequence-r.Sequence > 1<<16-maxMisorder
-	switch {
-	case late && sequence > r.Sequence:
-		return r.ROC - 1
-	case !late && sequence < r.Sequence:
-		return r.ROC + 1
-	}
-	return r.ROC
-}
-
-// secure is SRTP with one side: what it sends is decrypted with in, what goes to it
-// is encrypted with out. Its owner holds the session's lock.
+// secure is the SRTP state for one party of a media session. It decrypts the packets from that party and encrypts the
+// packets to it. The session's lock must be held.
 type secure struct {
 	crypto  Crypto
 	in, out *srtp.Context
-	heard   Rollover // of the newest stream from the side
-	said    Rollover // of the newest stream to the side
-	resumed [2]bool  // heard and said come from a stored state: the next packet shows the ROC
-	strange int      // see maxStrange
-	jump    bool     // the keys may have had an owner of whose counters nothing is known
+	heard   counters // SRTP counters of the streams from the side
+	said    counters // SRTP counters of the streams to the side
+	strange int      // failed packets with an unknown SSRC; see maxStrange
+	jump    bool     // a former owner may have used these keys, with unknown counters
+	own     position // the newest packet of the relay's own stream; not valid once a packet has been relayed
+	source  uint32   // the SSRC that own.ssrc replaces
 }
 
-// newSecure makes the contexts of a side. It returns nil for plain RTP.
+// newSecure creates the SRTP contexts of a side. It returns nil for plain RTP.
 func newSecure(c Crypto) (*secure, error) {
 	if c.Suite == SuiteNone {
 		return nil, nil
@@ -154,14 +132,22 @@ func (s Suite) context(k Keying) (*srtp.Context, error) {
 	return ctx, nil
 }
 
-// restore takes over the counters of a former owner.
-func (s *secure) restore(heard, said Rollover) {
-	s.heard, s.said, s.resumed = heard, said, [2]bool{true, true}
-	s.out.SetIndex(said.SSRC, said.Index+indexJump)
+// restore sets the SRTP counters to the values stored by the node that handled the call before.
+func (s *secure) restore(heard, said Sources) {
+	for i := range said {
+		if r := &said[i]; *r != (Rollover{}) {
+			r.Index += indexJump
+			s.out.SetIndex(r.SSRC, r.Index)
+		}
+	}
+	s.heard.Sources, s.said.Sources = heard, said
+	s.heard.resume()
+	s.said.resume()
 }
 
-// open decrypts a packet from the side in place. It returns nil when the packet is
-// not the side's or has come before; wrapped means that its ROC has changed. It overwrites h.
+// open decrypts, in place, a packet that the side has sent, and overwrites h. It returns nil if the packet is
+// malformed, fails authentication or is a replay. The second result is true if the SRTP counters have changed so much
+// that they must be replicated again.
 func (s *secure) open(b []byte, h *rtp.Header) (plain []byte, wrapped bool) {
 	if len(b) < rtcpHeader {
 		return nil, false
@@ -174,27 +160,16 @@ func (s *secure) open(b []byte, h *rtp.Header) (plain []byte, wrapped bool) {
 	if _, err := h.Unmarshal(b); err != nil { // SRTP leaves the header in the clear
 		return nil, false
 	}
-	if s.resumed[0] && h.SSRC == s.heard.SSRC {
-		s.in.SetROC(h.SSRC, s.heard.at(h.SequenceNumber))
+	if roc, ok := s.heard.storedROC(h.SSRC, h.SequenceNumber); ok {
+		s.in.SetROC(h.SSRC, roc)
 	}
 	plain, err := s.in.DecryptRTP(b, b, h)
 	s.mind(h.SSRC, err)
 	if err != nil {
 		return nil, false
 	}
-	s.resumed[0] = false
-	return plain, s.heard.note(h, s.in)
-}
-
-// note takes the counters after a packet, and reports whether the ROC has changed.
-func (r *Rollover) note(h *rtp.Header, ctx *srtp.Context) (wrapped bool) {
-	roc, _ := ctx.ROC(h.SSRC)
-	wrapped = roc != r.ROC || h.SSRC != r.SSRC
-	if h.SSRC != r.SSRC {
-		r.Index, _ = ctx.Index(h.SSRC)
-	}
-	r.SSRC, r.ROC, r.Sequence = h.SSRC, roc, h.SequenceNumber
-	return wrapped
+	roc, _ := s.in.ROC(h.SSRC)
+	return plain, s.heard.note(h.SSRC, roc, h.SequenceNumber)
 }
 
 func plainOf(b []byte, err error) []byte {
@@ -204,9 +179,10 @@ func plainOf(b []byte, err error) []byte {
 	return b
 }
 
-// mind keeps an attacker from filling the context with SSRCs.
+// mind counts packets that have an unknown SSRC and fail to decrypt. When the count reaches maxStrange, it recreates
+// the SRTP context. This stops an attacker from filling the context with forged SSRCs.
 func (s *secure) mind(ssrc uint32, err error) {
-	if err == nil || ssrc == s.heard.SSRC {
+	if err == nil || s.heard.find(ssrc) >= 0 {
 		return
 	}
 	if s.strange++; s.strange < maxStrange {
@@ -214,14 +190,15 @@ func (s *secure) mind(ssrc uint32, err error) {
 	}
 	fresh, err := s.crypto.Suite.context(s.crypto.Theirs)
 	if err != nil {
-		return // the same keys have made a context before
+		return // cannot happen: the same keys worked before
 	}
-	s.in, s.strange, s.resumed[0] = fresh, 0, true
+	s.in, s.strange = fresh, 0
+	s.heard.resume()
 }
 
-// seal encrypts a packet to the side in place; b needs srtpOverhead bytes of extra capacity.
-// It returns nil when the packet cannot be sealed; wrapped means that its ROC has changed.
-// If b is RTP, h must hold its header.
+// seal encrypts the outgoing packet b in place. The slice b needs srtpOverhead bytes of spare capacity. For an RTP
+// packet, h must hold the parsed header. The first result is nil if the packet cannot be encrypted. The second result
+// is true if the SRTP counters have changed so much that they must be replicated again.
 func (s *secure) seal(b []byte, h *rtp.Header) (sealed []byte, wrapped bool) {
 	if isRTCP(b) {
 		ssrc := rtcpSender(b)
@@ -229,18 +206,47 @@ func (s *secure) seal(b []byte, h *rtp.Header) (sealed []byte, wrapped bool) {
 			s.out.SetIndex(ssrc, indexJump)
 		}
 		sealed, err := s.out.EncryptRTCP(b, b, nil)
-		if index, ok := s.out.Index(ssrc); ok && ssrc == s.said.SSRC {
-			s.said.Index = index
+		if err != nil {
+			return nil, false
 		}
-		return plainOf(sealed, err), false
+		r, added := s.said.use(ssrc)
+		r.Index, _ = s.out.Index(ssrc)
+		return sealed, added
 	}
-	if s.resumed[1] && h.SSRC == s.said.SSRC {
-		s.out.SetROC(h.SSRC, s.said.at(h.SequenceNumber))
+	if roc, ok := s.said.storedROC(h.SSRC, h.SequenceNumber); ok {
+		s.out.SetROC(h.SSRC, roc)
 	}
 	sealed, err := s.out.EncryptRTP(b, b, h)
 	if err != nil {
 		return nil, false
 	}
-	s.resumed[1] = false
-	return sealed, s.said.note(h, s.out)
+	roc, _ := s.out.ROC(h.SSRC)
+	return sealed, s.said.note(h.SSRC, roc, h.SequenceNumber)
+}
+
+// sealOwn encrypts an RTP packet that the relay has encoded itself, such as a prompt or transcoded speech. Such a
+// stream gets a random SSRC, so its SRTP counters need not survive a failover. A new SSRC is chosen whenever the source
+// changes or the sequence numbers jump.
+func (s *secure) sealOwn(b []byte, h *rtp.Header) []byte {
+	if step := h.SequenceNumber - s.own.last; !s.own.valid || h.SSRC != s.source || step == 0 || step > maxStep {
+		s.own, s.source = position{ssrc: rand.Uint32(), valid: true}, h.SSRC
+	}
+	s.own.last, h.SSRC = h.SequenceNumber, s.own.ssrc
+	rewriteRTP(b, h)
+	return plainOf(s.out.EncryptRTP(b, b, h))
+}
+
+// rejoin adjusts the RTP sequence numbers when relayed audio resumes after the relay has played its own audio, such as
+// a prompt. SRTP treats a jump of half the sequence number range or more as a step back, and would then reuse old
+// packet indexes (RFC 3711 section 3.3.1). To avoid such a jump after a long prompt, numbering resumes just above the
+// number of the last relayed packet.
+func (s *secure) rejoin(p *splice, ssrc uint32) {
+	if !s.own.valid {
+		return
+	}
+	s.own.valid = false
+	if i := s.said.find(ssrc); i >= 0 && p.last-s.said.Sources[i].Sequence >= 1<<15-2*maxStep {
+		p.last = s.said.Sources[i].Sequence + maxStep // the stored number may belong to a reordered packet
+	}
+	p.mapped = false
 }

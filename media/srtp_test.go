@@ -18,7 +18,7 @@ type ciphers struct {
 	t       *testing.T
 	session *Session
 	crypto  Crypto
-	enc     *srtp.Context // of the phone on side A
+	enc     *srtp.Context // encrypts for the phone on side A
 	dec     *srtp.Context
 	from    [2]netip.AddrPort
 }
@@ -64,7 +64,7 @@ func (c *ciphers) phones() {
 // buffer copies a packet as an engine would hold it.
 func buffer(b []byte) []byte { return append(make([]byte, 0, maxPacket+srtpOverhead), b...) }
 
-// send encrypts a packet of the phone and routes it; nil: it was dropped.
+// send encrypts a packet from the phone and routes it. It returns nil if the packet was dropped.
 func (c *ciphers) send(plain []byte, now time.Duration) []byte {
 	c.t.Helper()
 	sealed, err := c.enc.EncryptRTP(nil, plain, nil)
@@ -130,7 +130,7 @@ func TestSRTCP(t *testing.T) {
 	}
 }
 
-// Nothing is relayed, and no source learned, from a packet that the side did not make.
+// A packet that fails authentication is not relayed, and its source is not learned.
 func TestSRTPRefusesWhatIsNotAuthentic(t *testing.T) {
 	c := secureCall(t, SuiteAES128SHA80)
 	forged := rtpPacket(7, 1, 160)
@@ -157,8 +157,7 @@ func TestSRTPRefusesWhatIsNotAuthentic(t *testing.T) {
 	}
 }
 
-// An unknown source who shows ever new SSRCs from the right address neither fills the
-// memory nor stops the stream.
+// An attacker who keeps sending new SSRCs from the right address neither fills the memory nor stops the stream.
 func TestSRTPStrangeSSRCs(t *testing.T) {
 	c := secureCall(t, SuiteAES128SHA80)
 	sequence := uint16(65_000)
@@ -171,7 +170,7 @@ func TestSRTPStrangeSSRCs(t *testing.T) {
 		c.session.route(componentOf(A, false), buffer(rtpPacket(100+i, 1, 1)), c.from[A], 0)
 	}
 	if c.session.legs[A].secure.in == first {
-		t.Error("the context was not made anew")
+		t.Error("the context was not recreated")
 	}
 	plain := rtpPacket(7, sequence+1, 0)
 	if got := c.send(plain, 0); !bytes.Equal(got, plain) {
@@ -179,8 +178,8 @@ func TestSRTPStrangeSSRCs(t *testing.T) {
 	}
 }
 
-// A survivor goes on with the counters of the former owner, even when the phone's
-// sequence number wrapped after they were stored.
+// A new owner continues with the former owner's counters, even if the phone's sequence number wrapped after they were
+// stored.
 func TestSRTPTakeover(t *testing.T) {
 	for _, suite := range []Suite{SuiteAES128SHA80, SuiteAEAD128} {
 		for _, gap := range []uint16{1, 400} { // packets between the state and the takeover
@@ -197,7 +196,7 @@ func TestSRTPTakeover(t *testing.T) {
 				t.Fatal(err)
 			}
 			before := sequence
-			for range gap { // the second wrap is among the 400
+			for range gap { // the second wrap happens within the 400 packets
 				c.send(step(), 0)
 			}
 			if wrapped := sequence < before; wrapped != (gap == 400) {
@@ -207,7 +206,7 @@ func TestSRTPTakeover(t *testing.T) {
 			if err := state.UnmarshalBinary(stored); err != nil {
 				t.Fatal(err)
 			}
-			if roc := state.Heard[A].ROC; roc == 0 {
+			if roc := state.Heard[A][0].ROC; roc == 0 {
 				t.Fatalf("the stored rollover counter is %d", roc)
 			}
 			c.session = c.bare()

@@ -3,33 +3,38 @@ package media
 import (
 	"encoding/binary"
 	"net/netip"
+
+	"tandem/media/codec"
 )
 
-// The first byte of an encoded State. Keys are encoded only where there are any,
-// so that a call without them reads on nodes that know none.
+// The first byte of an encoded State is its version. Version 2 is used only for calls with SRTP keys, so that nodes
+// without SRTP support can still read the state of every other call.
 const (
 	stateVersion       = 1
 	secureStateVersion = 2
 	streamsVersion     = 3 // a list of states, see AppendStreams
 )
 
-// The flags of a Remote.
+// Bit flags in the encoding of a Remote.
 const (
 	flagMux = 1 << iota
 	flagOpaque
+	flagLeft    // the stream's old addresses are encoded after its sources
+	flagFormats // the side's codec and formats are encoded after the addresses
 )
 
-// State is a session as another node needs it: a value to be replicated with
-// the call. The zero State belongs to no session.
+// State holds the data that another node needs to continue a session. It is replicated with the call. The zero State
+// belongs to no session.
 type State struct {
-	Port    [2]uint16 // local RTP port, by Side
-	Remote  [2]Remote // zero for a side whose SDP has not come
+	Port    [2]uint16   // local RTP port, by Side
+	Remote  [2]Remote   // zero for a side whose SDP has not been received
+	Codec   [2]codec.ID // the codec that each side has agreed to; see Session.Agree
 	Learned [2]Learned
-	Heard   [2]Rollover // of SRTP streams from the sides
-	Said    [2]Rollover // of SRTP streams to the sides
+	Heard   [2]Sources // counters of the SRTP streams from each side
+	Said    [2]Sources // counters of the SRTP streams to each side
 }
 
-// version is that of the state's encoding.
+// version returns the format version in which s must be encoded. A state with SRTP uses a different version.
 func (s *State) version() byte {
 	if s.Remote[A].Crypto.Suite != SuiteNone || s.Remote[B].Crypto.Suite != SuiteNone {
 		return secureStateVersion
@@ -37,11 +42,27 @@ func (s *State) version() byte {
 	return stateVersion
 }
 
-// Learned are the locked sources of a side; zero when not locked.
-type Learned struct{ RTP, RTCP netip.AddrPort }
+// Learned holds the RTP and RTCP source addresses that the relay has latched onto for one side of a call. An address is
+// zero until the relay has latched onto it.
+type Learned struct {
+	RTP, RTCP netip.AddrPort
+	// LeftRTP and LeftRTCP are the previous addresses of the stream, which the latest SDP replaced. The relay does not
+	// latch onto a previous address again, unless the peer is behind a NAT (see latch.straggler).
+	LeftRTP, LeftRTCP [2]netip.AddrPort
+}
 
-// AppendBinary appends the canonical encoding: 70 bytes for a locked IPv4 call.
-// It never fails; the error is that of encoding.BinaryAppender.
+// hasLeft reports whether any previous addresses of the stream are stored. They are stored when a new SDP changes the
+// stream's address.
+func (l *Learned) hasLeft() bool { return *l != Learned{RTP: l.RTP, RTCP: l.RTCP} }
+
+// left returns pointers to the stream's previous RTP and RTCP addresses, which the latest SDP replaced. They are listed
+// in the order in which they are encoded.
+func (l *Learned) left() [4]*netip.AddrPort {
+	return [...]*netip.AddrPort{&l.LeftRTP[0], &l.LeftRTP[1], &l.LeftRTCP[0], &l.LeftRTCP[1]}
+}
+
+// AppendBinary appends the canonical encoding, which takes about 90 bytes for an IPv4 call with locked sources. It never
+// fails; the error result exists only to implement encoding.BinaryAppender.
 func (s State) AppendBinary(b []byte) ([]byte, error) {
 	version := s.version()
 	b = append(b, version)
@@ -54,6 +75,12 @@ func (s State) AppendBinary(b []byte) ([]byte, error) {
 		if remote.Opaque {
 			flags |= flagOpaque
 		}
+		if s.Learned[side].hasLeft() {
+			flags |= flagLeft
+		}
+		if remote.Formats.Len() > 0 {
+			flags |= flagFormats
+		}
 		b = binary.BigEndian.AppendUint16(b, s.Port[side])
 		b = append(b, flags, byte(remote.Source), byte(remote.Direction))
 		b = binary.BigEndian.AppendUint32(b, remote.ClockRate)
@@ -62,6 +89,14 @@ func (s State) AppendBinary(b []byte) ([]byte, error) {
 		b = appendAddrPort(b, netip.AddrPortFrom(remote.Signalling, 0))
 		b = appendAddrPort(b, s.Learned[side].RTP)
 		b = appendAddrPort(b, s.Learned[side].RTCP)
+		for _, place := range s.Learned[side].left() {
+			if flags&flagLeft != 0 {
+				b = appendAddrPort(b, *place)
+			}
+		}
+		if flags&flagFormats != 0 {
+			b = appendFormats(b, s.Codec[side], &remote.Formats)
+		}
 		if version == secureStateVersion {
 			b = appendCrypto(b, &remote.Crypto, s.Heard[side], s.Said[side])
 		}
@@ -69,15 +104,33 @@ func (s State) AppendBinary(b []byte) ([]byte, error) {
 	return b, nil
 }
 
-// appendCrypto writes the suite and, if there is one, its keys and counters.
-func appendCrypto(b []byte, c *Crypto, heard, said Rollover) []byte {
+// appendFormats appends the agreed codec, the number of formats and the formats.
+func appendFormats(b []byte, agreed codec.ID, formats *Formats) []byte {
+	b = append(b, byte(agreed), byte(formats.Len()))
+	for _, f := range formats[:formats.Len()] {
+		b = append(b, byte(f.Codec), f.Payload, f.Millis, f.Events, f.EventKHz)
+	}
+	return b
+}
+
+// appendCrypto appends the SRTP crypto suite to b. If SRTP is in use, it also appends the keys and rollover counters.
+func appendCrypto(b []byte, c *Crypto, heard, said Sources) []byte {
 	b = append(b, byte(c.Suite))
 	if c.Suite == SuiteNone {
 		return b
 	}
 	b = append(b, c.Theirs[:c.Suite.length()]...)
 	b = append(b, c.Ours[:c.Suite.length()]...)
-	for _, r := range [...]Rollover{heard, said} {
+	return appendSources(appendSources(b, heard[:]), said[:])
+}
+
+// appendSources appends the number of SRTP sources in use, followed by their counters.
+func appendSources(b []byte, used []Rollover) []byte {
+	for len(used) > 0 && used[len(used)-1] == (Rollover{}) {
+		used = used[:len(used)-1]
+	}
+	b = append(b, byte(len(used)))
+	for _, r := range used {
 		b = binary.BigEndian.AppendUint32(b, r.SSRC)
 		b = binary.BigEndian.AppendUint32(b, r.ROC)
 		b = binary.BigEndian.AppendUint16(b, r.Sequence)
@@ -86,10 +139,10 @@ func appendCrypto(b []byte, c *Crypto, heard, said Rollover) []byte {
 	return b
 }
 
-// MarshalBinary returns the encoding of AppendBinary.
+// MarshalBinary returns the same encoding as AppendBinary.
 func (s State) MarshalBinary() ([]byte, error) { return s.AppendBinary(nil) }
 
-// UnmarshalBinary decodes what AppendBinary wrote. Errors are ErrState.
+// UnmarshalBinary decodes the output of AppendBinary. It returns ErrState if the data is invalid.
 func (s *State) UnmarshalBinary(b []byte) error {
 	d := stateReader{rest: b}
 	state := d.state()
@@ -106,8 +159,8 @@ type StreamState struct {
 	State
 }
 
-// AppendStreams appends the states of all streams of a call. The usual call, with one
-// stream in the first section, is encoded as that stream's State.
+// AppendStreams encodes the states of all media streams of a call and appends them to b. Most calls have a single
+// stream, in the first m= section. Such a call is encoded as a plain State instead of a list.
 func AppendStreams(b []byte, streams []StreamState) []byte {
 	list := len(streams) != 1 || streams[0].Section != 0
 	if list {
@@ -122,7 +175,8 @@ func AppendStreams(b []byte, streams []StreamState) []byte {
 	return b
 }
 
-// ReadStreams decodes what AppendStreams wrote: at least one stream. Errors are ErrState.
+// ReadStreams decodes the output of AppendStreams, which has at least one stream. It returns ErrState if the data is
+// invalid.
 func ReadStreams(b []byte) ([]StreamState, error) {
 	if len(b) < 2 || b[0] != streamsVersion {
 		streams := make([]StreamState, 1)
@@ -142,8 +196,8 @@ func (d *stateReader) state() (state State) {
 	version := d.bytes(1)[0]
 	for side := range state.Port {
 		state.Port[side] = binary.BigEndian.Uint16(d.bytes(2))
-		flags := d.bytes(3)
-		if flags[0]&^(flagMux|flagOpaque) != 0 || Source(flags[1]) > SourceAny || Direction(flags[2]) > Inactive {
+		flags := [3]byte(d.bytes(3))
+		if flags[0]&^(flagMux|flagOpaque|flagLeft|flagFormats) != 0 || Source(flags[1]) > SourceAny || Direction(flags[2]) > Inactive {
 			d.bad = true
 		}
 		remote := &state.Remote[side]
@@ -157,6 +211,15 @@ func (d *stateReader) state() (state State) {
 		}
 		remote.Signalling = signalling.Addr()
 		state.Learned[side] = Learned{RTP: d.addrPort(), RTCP: d.addrPort()}
+		if flags[0]&flagLeft != 0 {
+			for _, place := range state.Learned[side].left() {
+				*place = d.addrPort()
+			}
+			d.bad = d.bad || !state.Learned[side].hasLeft()
+		}
+		if flags[0]&flagFormats != 0 {
+			state.Codec[side] = d.formats(&remote.Formats)
+		}
 		if version == secureStateVersion {
 			d.crypto(&remote.Crypto, &state.Heard[side], &state.Said[side])
 		}
@@ -165,8 +228,8 @@ func (d *stateReader) state() (state State) {
 	return state
 }
 
-// appendAddrPort writes the address's length (0, 4 or 16), the address and,
-// unless it is absent, the port.
+// appendAddrPort appends the length of the address (0, 4 or 16), the address and the port. The port is omitted if there
+// is no address.
 func appendAddrPort(b []byte, addr netip.AddrPort) []byte {
 	ip := addr.Addr().Unmap().WithZone("").AsSlice()
 	b = append(b, byte(len(ip)))
@@ -177,7 +240,7 @@ func appendAddrPort(b []byte, addr netip.AddrPort) []byte {
 	return binary.BigEndian.AppendUint16(b, addr.Port())
 }
 
-// stateReader reads an encoding; after its end it yields zeros and is bad.
+// stateReader decodes a State. Reading past the end returns zeros and sets bad.
 type stateReader struct {
 	rest []byte
 	bad  bool
@@ -195,7 +258,7 @@ func (d *stateReader) bytes(n int) []byte {
 	return b
 }
 
-func (d *stateReader) crypto(c *Crypto, heard, said *Rollover) {
+func (d *stateReader) crypto(c *Crypto, heard, said *Sources) {
 	suite := Suite(d.bytes(1)[0])
 	if suite >= suites {
 		d.bad = true
@@ -207,16 +270,36 @@ func (d *stateReader) crypto(c *Crypto, heard, said *Rollover) {
 	c.Suite = suite
 	d.copy(c.Theirs[:suite.length()])
 	d.copy(c.Ours[:suite.length()])
-	for _, r := range [...]*Rollover{heard, said} {
+	d.sources(heard)
+	d.sources(said)
+}
+
+func (d *stateReader) formats(to *Formats) (agreed codec.ID) {
+	agreed = codec.ID(d.bytes(1)[0])
+	n := int(d.bytes(1)[0])
+	for i := range min(n, len(to)) {
+		b := d.bytes(5)
+		to[i] = Format{Codec: codec.ID(b[0]), Payload: b[1], Millis: b[2], Events: b[3], EventKHz: b[4]}
+		d.bad = d.bad || !to[i].valid()
+	}
+	d.bad = d.bad || n == 0 || n > len(to) || agreed >= codec.End
+	return agreed
+}
+
+func (d *stateReader) sources(to *Sources) {
+	n := int(d.bytes(1)[0])
+	for i := range min(n, maxSources) {
+		r := &to[i]
 		r.SSRC, r.ROC = d.uint32(), d.uint32()
 		r.Sequence = binary.BigEndian.Uint16(d.bytes(2))
 		r.Index = d.uint32()
 	}
+	d.bad = d.bad || n > maxSources || n > 0 && to[n-1] == Rollover{}
 }
 
 func (d *stateReader) uint32() uint32 { return binary.BigEndian.Uint32(d.bytes(4)) }
 
-// copy fills to, which may be longer than the reader's padding zeros.
+// copy fills the given slice with the next bytes. If too few bytes are left, it sets d.bad.
 func (d *stateReader) copy(to []byte) {
 	if len(d.rest) < len(to) {
 		d.bad, d.rest = true, nil

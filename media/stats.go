@@ -12,45 +12,47 @@ type DropReason uint8
 // The drop reasons.
 const (
 	DropMalformed DropReason = iota // neither RTP nor RTCP
-	DropSource                      // not from the believed source
+	DropSource                      // rejected by source validation
 	DropNoPeer                      // the other side has no address, or is on hold
-	DropOversize                    // longer than a frame: no voice
-	DropSend                        // the system refused to send it
-	DropCrypto                      // SRTP: not authentic, come twice, or not to be encrypted
-	DropRing                        // has passed before, between relay ports
+	DropOversize                    // longer than maxPacket
+	DropSend                        // the operating system failed to send the packet
+	DropCrypto                      // SRTP: failed authentication, replayed, or could not be encrypted
+	DropRing                        // circling in a loop between relay ports
+	DropLate                        // transcoding: a duplicate, or too late for the jitter buffer
 	DropReasons                     // number of reasons
 )
 
 // String returns the reason as a metric label.
 func (r DropReason) String() string {
-	names := [DropReasons]string{"malformed", "source", "no_peer", "oversize", "send", "crypto", "ring"}
+	names := [DropReasons]string{"malformed", "source", "no_peer", "oversize", "send", "crypto", "ring", "late"}
 	if r >= DropReasons {
 		return "unknown"
 	}
 	return names[r]
 }
 
-// Flow is what one side has sent.
+// Flow holds the statistics of the packets from one side.
 type Flow struct {
-	Packets      uint64              // RTP, accepted from the side
-	Bytes        uint64              // of them, UDP payload
+	Packets      uint64              // RTP packets accepted from the side
+	Bytes        uint64              // UDP payload bytes of the accepted RTP packets
 	RTCP         uint64              // RTCP packets, accepted from the side
-	Relayed      uint64              // RTP and RTCP, sent on to the other side
-	RelayedBytes uint64              // of them, UDP payload
-	Dropped      [DropReasons]uint64 // not relayed, by DropReason
-	Lost         uint64              // RFC 3550 appendix A.3, summed over SSRCs
-	Jitter       time.Duration       // RFC 3550 appendix A.8, at the newest packet
-	MaxJitter    time.Duration       // its highest value
-	SSRC         uint32              // the present one
-	SSRCs        uint32              // how many were seen
-	PayloadType  uint8               // of the newest packet
-	First, Last  time.Time           // RTP arrival; zero before the first packet
+	Relayed      uint64              // RTP and RTCP packets forwarded to the other side
+	RelayedBytes uint64              // UDP payload bytes of the forwarded packets
+	Dropped      [DropReasons]uint64 // packets not relayed, indexed by DropReason
+	Lost         uint64              // packets lost (RFC 3550 appendix A.3), summed over all SSRCs
+	Jitter       time.Duration       // jitter at the newest packet (RFC 3550 appendix A.8)
+	MaxJitter    time.Duration       // highest value of Jitter
+	RoundTrip    time.Duration       // average delay from the relay to the side and back; zero unless both sides send RTCP
+	SSRC         uint32              // the current SSRC
+	SSRCs        uint32              // number of SSRCs seen
+	PayloadType  uint8               // payload type of the newest packet
+	First, Last  time.Time           // arrival of the first and last RTP packet; zero if there was none
 }
 
-// Stats are the statistics of a session for its CDR. They begin at Open or Reopen.
+// Stats holds the statistics of a session for its CDR, counted from Open or Reopen.
 type Stats struct {
-	From      [2]Flow // by Side: what A sent, what B sent
-	AnySource bool    // a source was believed without proof (SourceAny)
+	From      [2]Flow // statistics of the packets from each side, indexed by Side
+	AnySource bool    // a source was accepted unverified (SourceAny)
 }
 
 // Limits of RFC 3550 appendix A.1 for sequence numbers.
@@ -62,26 +64,29 @@ const (
 // defaultClock is the RTP clock of G.711, G.729 and most of telephony, in Hz.
 const defaultClock = 8000
 
-// jitterScale is the fixed point of the jitter estimate (RFC 3550 appendix A.8).
+// jitterScale is the fixed-point scale factor of the jitter estimate (RFC 3550 appendix A.8).
 const jitterScale = 16
 
-// flow counts what one side sends. Times are since the relay's start.
+// flow counts the packets from one side. Times are relative to the start of the relay.
 type flow struct {
-	counts      Flow // Lost, Jitter, MaxJitter, First and Last are made by report
+	counts      Flow // Lost, Jitter, MaxJitter, RoundTrip, First and Last are filled in by report
 	first, last time.Duration
-	heard       time.Duration // the newest packet, RTP or RTCP
+	heard       time.Duration // when the newest RTP or RTCP packet arrived
 
-	base, highest uint16 // of the present SSRC: first and highest sequence number
-	cycles        uint32 // wraps of highest, times 65,536
-	restart       uint32 // the sequence number that would confirm a restart, or none
-	received      uint64 // of the present run
-	lostBefore    uint64 // in earlier runs
+	base, highest uint16 // first and highest sequence number of the current SSRC
+	cycles        uint32 // 65,536 times the number of sequence number wraps
+	restart       uint32 // the sequence number that would confirm a restart, or noRestart
+	received      uint64 // packets received since the sequence last restarted
+	lostBefore    uint64 // packets lost before the sequence last restarted
 
 	transit, timestamp uint32
-	jitter, maxJitter  uint32 // times jitterScale, in timestamp units
+	jitter, maxJitter  uint32 // in timestamp units, multiplied by jitterScale
+
+	roundTrip roundTrip
 }
 
-// noRestart is a value of flow.restart that no sequence number has.
+// noRestart is the value of flow.restart that matches no packet, because it lies outside the 16-bit range of sequence
+// numbers.
 const noRestart = 1 << 16
 
 // rtp counts an accepted RTP packet.
@@ -110,15 +115,15 @@ func (f *flow) rtp(h *rtp.Header, size int, clock uint32, now time.Duration) {
 	c.PayloadType = h.PayloadType
 }
 
-// begin starts a run of sequence numbers: init_seq of RFC 3550 appendix A.1.
+// begin starts counting a new series of sequence numbers, like init_seq in RFC 3550 appendix A.1.
 func (f *flow) begin(h *rtp.Header) {
 	f.lostBefore = f.lost()
 	f.base, f.highest, f.cycles, f.received = h.SequenceNumber, h.SequenceNumber, 0, 1
 	f.restart = noRestart
 }
 
-// sequence is update_seq of RFC 3550 appendix A.1 without its probation, which
-// the latch already did. A packet far off the run does not count as received.
+// sequence implements update_seq of RFC 3550 appendix A.1, without the probation period, which source validation has
+// already covered. A packet whose number is far from the current sequence does not count as received.
 func (f *flow) sequence(h *rtp.Header) {
 	step := h.SequenceNumber - f.highest
 	switch {
@@ -127,9 +132,9 @@ func (f *flow) sequence(h *rtp.Header) {
 			f.cycles += 1 << 16
 		}
 		f.highest = h.SequenceNumber
-	case step > 1<<16-maxMisorder: // late or twice
+	case step > 1<<16-maxMisorder: // a late or duplicate packet
 	case uint32(h.SequenceNumber) == f.restart:
-		f.begin(h) // two in a row: the sender has restarted
+		f.begin(h) // two consecutive packets confirm that the sender has restarted
 		return
 	default:
 		f.restart = uint32(h.SequenceNumber + 1)
@@ -138,7 +143,8 @@ func (f *flow) sequence(h *rtp.Header) {
 	f.received++
 }
 
-// lost is RFC 3550 appendix A.3 over all runs. Duplicates cannot make it negative.
+// lost returns the number of lost packets (RFC 3550 appendix A.3), summed over all restarts of the sequence. Duplicates
+// cannot make the result negative.
 func (f *flow) lost() uint64 {
 	if f.received == 0 {
 		return f.lostBefore
@@ -147,7 +153,7 @@ func (f *flow) lost() uint64 {
 	return f.lostBefore + expected - min(expected, f.received)
 }
 
-// interarrival is RFC 3550 appendix A.8.
+// interarrival updates the jitter estimate (RFC 3550 appendix A.8).
 func (f *flow) interarrival(transit uint32) {
 	d := int32(transit - f.transit)
 	f.transit = transit
@@ -158,26 +164,27 @@ func (f *flow) interarrival(transit uint32) {
 	f.maxJitter = max(f.maxJitter, f.jitter)
 }
 
-// report returns the counts as callers see them.
+// report returns the statistics of the RTP stream, such as packet loss, jitter and round-trip time.
 func (f *flow) report(start time.Time, clock uint32) Flow {
 	c := f.counts
 	c.Lost = f.lost()
 	c.Jitter = ticks(f.jitter/jitterScale, clock)
 	c.MaxJitter = ticks(f.maxJitter/jitterScale, clock)
+	c.RoundTrip = f.roundTrip.mean()
 	if c.Packets > 0 {
 		c.First, c.Last = start.Add(f.first), start.Add(f.last)
 	}
 	return c
 }
 
-// arrival expresses a time in timestamp units. Whole seconds apart, since the
-// product of nanoseconds and rate would overflow after some days.
+// arrival converts a time to timestamp units. It handles whole seconds separately, because the product of nanoseconds
+// and clock rate would overflow after a few days.
 func arrival(now time.Duration, clock uint32) uint32 {
 	seconds, rest := uint64(now/time.Second), uint64(now%time.Second)
 	return uint32(seconds*uint64(clock) + rest*uint64(clock)/uint64(time.Second))
 }
 
-// ticks expresses timestamp units as a duration.
+// ticks converts RTP timestamp units to a duration.
 func ticks(n, clock uint32) time.Duration {
 	return time.Duration(n) * time.Second / time.Duration(clock)
 }

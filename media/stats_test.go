@@ -50,7 +50,7 @@ func TestLostSumsOverSSRCs(t *testing.T) {
 	}
 }
 
-// RFC 3550 appendix A.8 in floating point serves as oracle.
+// The expected values come from a floating-point implementation of RFC 3550 appendix A.8.
 func TestJitter(t *testing.T) {
 	var f flow
 	want, previous := 0.0, 0.0
@@ -84,7 +84,7 @@ func TestJitterIgnoresEvents(t *testing.T) {
 	}
 }
 
-// A call of days neither overflows nor jumps.
+// The arrival time of a call that lasts for days neither overflows nor jumps.
 func TestArrivalInDays(t *testing.T) {
 	day := 24 * time.Hour
 	for _, clock := range []uint32{8000, 48000, 90000} {

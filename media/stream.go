@@ -10,53 +10,56 @@ import (
 	"sync"
 	"time"
 
+	"tandem/media/codec"
+
 	"github.com/pion/rtp"
 )
 
-// The stream's packets: G.711 A-law (RFC 3551 section 4.5.14), 20 ms each.
+// A Stream sends G.711 A-law (RFC 3551 section 4.5.14) in packets of 20 ms.
 const (
 	streamPtime   = 20 * time.Millisecond
 	streamSamples = 160
 	streamPayload = 8
-	// maxCatchUp is how many packets a stream that was held up sends at once;
-	// what is older is not sent at all, as a real phone would not.
+	// maxCatchUp is the maximum number of RTP packets that a stream sends in one burst when it has fallen behind
+	// schedule. Older packets are skipped, as a real phone would skip them.
 	maxCatchUp = 5
 )
 
 // StreamConfig describes an RTP end point.
 type StreamConfig struct {
-	Conn   net.PacketConn // stays open after Run, if it knows read deadlines
-	Remote netip.AddrPort // where to send; zero: nowhere until SetRemote
+	Conn   net.PacketConn // stays open after Run if it supports read deadlines
+	Remote netip.AddrPort // where to send; if zero, nothing is sent until SetRemote
 	SSRC   uint32
 }
 
-// Stream is a minimal RTP end point for load tools: it sends a G.711 A-law tone,
-// a packet each 20 ms, and counts what it receives.
+// Stream is a minimal RTP endpoint for load tests. It sends a G.711 A-law tone, one packet every 20 ms, and counts the
+// packets that it receives.
 type Stream struct {
 	conn net.PacketConn
 	ssrc uint32
 
-	mu       sync.Mutex // guards those below; held for no I/O
+	mu       sync.Mutex // guards the fields below; never held during I/O
 	remote   netip.AddrPort
+	muLaw    bool
 	report   StreamReport
-	gap      time.Duration // longest since TakeGap
+	gap      time.Duration // longest gap since the last TakeGap
 	ssrcSeen uint32
-	first    uint16 // sequence number of the peer's run
+	first    uint16 // first sequence number since the peer's sequence last restarted
 	highest  uint16
 	cycles   uint64
-	run      uint64 // packets of the run
-	before   uint64 // lost in earlier runs
+	run      uint64 // packets received since the sequence last restarted
+	before   uint64 // packets lost before the sequence last restarted
 }
 
 // StreamReport counts one stream's packets.
 type StreamReport struct {
 	Sent       uint64
 	Received   uint64
-	Lost       uint64        // sequence numbers that never came
-	Late       uint64        // came after a later one, or twice
-	LongestGap time.Duration // between two received packets
-	First      time.Time     // first received packet
-	Last       time.Time     // newest received packet
+	Lost       uint64        // packets that never arrived
+	Late       uint64        // packets that arrived out of order or twice
+	LongestGap time.Duration // longest time between two received packets
+	First      time.Time     // when the first packet arrived
+	Last       time.Time     // when the newest packet arrived
 }
 
 // NewStream returns a stream that does nothing until Run.
@@ -71,9 +74,15 @@ func (s *Stream) SetRemote(addr netip.AddrPort) {
 	s.remote = addr
 }
 
-// TakeGap returns the longest time without a packet since the last call of
-// TakeGap, the time since the last packet included. Before the first packet it
-// returns false.
+// UseMuLaw changes the stream's codec from A-law to µ-law.
+func (s *Stream) UseMuLaw() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.muLaw = true
+}
+
+// TakeGap returns the longest time without a packet since the previous call of TakeGap. The time since the latest
+// packet counts as a gap too. TakeGap returns false until the first packet has arrived.
 func (s *Stream) TakeGap() (time.Duration, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -94,22 +103,20 @@ func (s *Stream) Report() StreamReport {
 	return r
 }
 
-// Run sends and receives until ctx ends, and returns nil then. It may be called
-// once. The read deadline of the conn is its own meanwhile.
+// Run sends and receives until ctx is done, and then returns nil. It may be called only once. The caller must not
+// change the conn's read deadline while it runs.
 func (s *Stream) Run(ctx context.Context) error {
 	received := make(chan error, 1)
 	go func() { received <- s.receive() }()
 	sendErr := s.send(ctx)
-	// A deadline in the past ends the receiver's blocking read; on a conn that
-	// knows no deadlines only closing does.
+	// A deadline in the past ends the receiver's blocking read. A conn without deadlines has to be closed instead.
 	if err := s.conn.SetReadDeadline(time.Unix(1, 0)); err != nil {
 		sendErr = errors.Join(sendErr, fmt.Errorf("end receiver: %w", err), s.conn.Close())
 	}
 	return errors.Join(sendErr, <-received)
 }
 
-// send sends a packet each 20 ms. A packet that cannot be sent is lost, as on
-// the way: the far end may be between two owners.
+// send sends a packet every 20 ms. A send error counts as packet loss, because the far end may be in a node failover.
 func (s *Stream) send(ctx context.Context) error {
 	packet := rtp.Packet{
 		Header:  rtp.Header{Version: rtpVersion, PayloadType: streamPayload, SSRC: s.ssrc, Marker: true},
@@ -136,13 +143,19 @@ func (s *Stream) send(ctx context.Context) error {
 	}
 }
 
-// sendOne sends a packet, if there is an address, and prepares the next.
+// sendOne sends a packet if a remote address is set, and prepares the next packet.
 func (s *Stream) sendOne(packet *rtp.Packet, b []byte) error {
 	s.mu.Lock()
-	remote := s.remote
+	remote, muLaw := s.remote, s.muLaw
 	s.mu.Unlock()
 	if !remote.IsValid() {
 		return nil
+	}
+	if muLaw && packet.PayloadType == streamPayload {
+		packet.PayloadType = codec.PCMU.Payload()
+		for i, code := range packet.Payload {
+			packet.Payload[i] = codec.MuLaw(codec.FromALaw(code))
+		}
 	}
 	n, err := packet.MarshalTo(b)
 	if err != nil {
@@ -163,7 +176,7 @@ func (s *Stream) sendOne(packet *rtp.Packet, b []byte) error {
 	return nil
 }
 
-// receive counts packets until the read deadline passes.
+// receive reads and counts incoming RTP packets until the read deadline of the socket passes.
 func (s *Stream) receive() error {
 	b := make([]byte, maxPacket)
 	var packet rtp.Packet
@@ -186,7 +199,7 @@ func (s *Stream) receive() error {
 	}
 }
 
-// count notes a received packet.
+// count records a received packet.
 func (s *Stream) count(h *rtp.Header, now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -215,7 +228,7 @@ func (s *Stream) count(h *rtp.Header, now time.Time) {
 	s.run++
 }
 
-// lost counts what is missing in the present run.
+// lost returns the number of packets missing since the sequence last restarted.
 func (s *Stream) lost() uint64 {
 	if s.run == 0 {
 		return 0
@@ -224,10 +237,10 @@ func (s *Stream) lost() uint64 {
 	return expected - min(expected, s.run)
 }
 
-// tone returns 20 ms of a 400 Hz sine in A-law. A period is 20 samples, so that
-// every packet is the same and they join without a click.
+// tone returns 20 ms of a 400 Hz sine wave in A-law. One period is 20 samples, so all packets are identical and join
+// without a click.
 func tone() []byte {
-	// A quarter of the sine, amplitude 8,000 of 32,767.
+	// One quarter of a sine period, with an amplitude of 8,000 out of 32,767.
 	quarter := [6]int{0, 2472, 4702, 6472, 7608, 8000}
 	b := make([]byte, streamSamples)
 	for i := range b {
@@ -236,21 +249,7 @@ func tone() []byte {
 		if phase >= 10 {
 			sample = -sample
 		}
-		b[i] = aLaw(sample)
+		b[i] = codec.ALaw(sample)
 	}
 	return b
-}
-
-// aLaw encodes a 16-bit linear sample (ITU-T G.711, table 1a).
-func aLaw(sample int) byte {
-	sign := byte(0x80)
-	if sample < 0 {
-		sign, sample = 0, -sample-1
-	}
-	segment := 0
-	for limit := 0xff; segment < 7 && sample > limit; limit = limit<<1 | 1 {
-		segment++
-	}
-	shift := max(segment, 1) + 3
-	return (sign | byte(segment)<<4 | byte(sample>>shift)&0x0f) ^ 0x55
 }

@@ -78,8 +78,8 @@ func TestDigitsAreTaken(t *testing.T) {
 	}
 }
 
-// An event takes the place of audio: the same SSRC and sequence numbers, one
-// timestamp, the marker on its first packet, three ends.
+// A telephone event replaces audio packets and keeps their SSRC and sequence numbers. It has one timestamp, the marker
+// bit on its first packet, and three end packets.
 func TestDigitsAreSent(t *testing.T) {
 	s := bareCall(t, nil)
 	if err := s.SendDigit(B, Digit{Key: '7', Duration: 100 * time.Millisecond}); err != nil {

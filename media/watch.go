@@ -2,12 +2,11 @@ package media
 
 import "time"
 
-// watchEvery is how often silence is looked for; limits are in whole seconds.
+// watchEvery is how often sessions are checked for silence. The timeouts are whole seconds.
 const watchEvery = time.Second
 
-// raise notes an event for the watcher. The caller holds s.mu. A session waits
-// in the list once and keeps one bit for each kind, so the list is bounded by
-// the number of sessions.
+// raise queues an event for the relay's watch goroutine. The caller holds s.mu. A session is queued at most once, with
+// one bit for each kind of event, so the queue is never longer than the number of sessions.
 func (s *Session) raise(kind EventKind, side Side) {
 	if s.notify == nil {
 		return
@@ -20,7 +19,7 @@ func (s *Session) raise(kind EventKind, side Side) {
 	s.relay.enqueue(s)
 }
 
-// tell calls Notify for what was raised.
+// tell calls Notify for each queued event.
 func (s *Session) tell() {
 	s.mu.Lock()
 	var events []Event
@@ -51,10 +50,13 @@ func (s *Session) tell() {
 	}
 }
 
-// checkSilence raises an event for each limit that a side's silence has passed.
+// checkSilence raises an event for each side that has been silent for longer than a time limit. It also reports a DTMF
+// digit whose packets have stopped.
 func (s *Session) checkSilence(now time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.reportDigits(A, now)
+	s.reportDigits(B, now)
 	if s.ended || !s.legs[A].sending() || !s.legs[B].sending() {
 		return
 	}
@@ -69,16 +71,18 @@ func (s *Session) checkSilence(now time.Duration) {
 	}
 }
 
-// sending reports whether the side should be sending and receiving: a call is
-// on hold when either is not (RFC 3264 section 8.4).
+// sending reports whether the side's SDP says that it both sends and receives. Any other direction means that the call
+// is on hold (RFC 3264 section 8.4).
 func (l *leg) sending() bool {
 	return l.vacant || l.known && !l.remote.held() && l.remote.Direction == SendRecv
 }
 
-// expected is when the side's silence began.
+// expected returns when the current wait for RTP from this leg began. This is the arrival of the last packet, or the
+// time at which we started to expect RTP, whichever is later.
 func (l *leg) expected() time.Duration { return max(l.awaited, l.flow.last) }
 
-// limit raises an event once for each time that a silence passes its limit.
+// limit raises an event if the caller or callee has been silent for at least the given time. It raises the event only
+// once, until that party sends again.
 func (l *leg) limit(s *Session, kind EventKind, side Side, silent, limit time.Duration) {
 	switch {
 	case limit <= 0 || silent < limit:
@@ -89,7 +93,7 @@ func (l *leg) limit(s *Session, kind EventKind, side Side, silent, limit time.Du
 	}
 }
 
-// enqueue puts a session into the list of those with events and wakes the watcher.
+// enqueue adds a session to the queue of sessions with events, and wakes the watch goroutine.
 func (r *Relay) enqueue(s *Session) {
 	r.eventMu.Lock()
 	r.eventful = append(r.eventful, s)
@@ -100,7 +104,7 @@ func (r *Relay) enqueue(s *Session) {
 	}
 }
 
-// watch tells sessions' owners of events until the relay closes.
+// watch delivers the events of all sessions to their Notify functions until the relay is closed.
 func (r *Relay) watch() {
 	defer close(r.watched)
 	ticker := time.NewTicker(watchEvery)

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"net/netip"
 	"time"
@@ -8,6 +9,7 @@ import (
 	"tandem/cluster"
 	"tandem/fsm"
 	"tandem/fsm/core"
+	"tandem/fsm/directory"
 	"tandem/fsm/members"
 	"tandem/media"
 	"tandem/node/call"
@@ -20,9 +22,9 @@ import (
 	"tandem/sip"
 )
 
-// newFailover creates the agent that tracks the ownership of service addresses and calls.
+// newFailover creates the failover.Agent, which tracks which node owns each service address and call.
 func (n *Node) newFailover() *failover.Agent {
-	self := members.NodeUp{Node: n.id, Level: n.opts.Features.Newest(), Version: n.opts.Version, Witness: n.opts.Witness}
+	self := members.NodeUp{Node: n.id, Level: n.opts.Features.Newest(), Version: n.opts.Version, Witness: n.opts.Witness, Zone: n.opts.Zone}
 	for _, a := range n.opts.Addresses {
 		if a.Name == "" && a.Public.IsValid() {
 			a.Name = a.Public.String()
@@ -30,7 +32,8 @@ func (n *Node) newFailover() *failover.Agent {
 		self.Addresses = append(self.Addresses, members.ServiceAddress{IP: a.IP.String(), Public: a.Name, Move: a.Move})
 	}
 	return failover.New(failover.Config{
-		Self: self, State: n, CommitWait: n.opts.SIP.CommitWait, Opened: n.refreshTrunks, LeaveAll: n.rest, Logger: n.log,
+		Self: self, State: n, CommitWait: n.opts.SIP.CommitWait, Opened: n.refreshTrunks, LeaveAll: n.rest, Link: n.uplinks.State,
+		Logger: n.log,
 		Commit: func(ctx context.Context, class cluster.Priority, key string, body core.Body) (fsm.Result, error) {
 			return n.proposer.commit(ctx, class, key, body) // n.proposer is not set yet when this closure is created
 		},
@@ -47,7 +50,7 @@ func (n *Node) Failover() *failover.Agent { return n.failover }
 // Ready returns nil if the node accepts calls, or else the reason why it does not.
 func (n *Node) Ready() error { return n.failover.Ready() }
 
-// Serving reports whether the node is announced and holds its lease.
+// Serving reports whether the node may serve calls: it has announced itself to the cluster and its lease is valid.
 func (n *Node) Serving() bool { return n.failover.Serving() }
 
 func (n *Node) announced() bool { return n.failover.Announced() }
@@ -56,10 +59,16 @@ func (n *Node) leased() bool    { return n.cluster.Lease() }
 func (n *Node) listenerConfig() listener.Config {
 	return listener.Config{
 		Network: n.opts.Network, Port: n.opts.SIP.Port, TCP: n.opts.SIP.TCP, Calls: n.calls, Movers: n.makeMovers(),
-		Media:    media.Config{Ports: n.opts.Media, Ours: n.boundAt, Denied: n.deniesMedia, Logger: n.log},
+		Media: media.Config{
+			Ports: n.opts.Media, Budget: n.opts.Transcoding, Kernel: n.opts.Kernel, Ours: n.boundAt, Denied: n.deniesMedia, Logger: n.log,
+		},
+		H323:     listener.H323Config{Port: n.h323Port(), Enabled: n.gateways.HasH323, Options: n.gateways.H323Options, Admit: n.gatekeeper.Admit, Trace: n.recordH323},
 		Endpoint: n.newEndpoint, Leased: n.leased, ResetTCP: n.resetsTCP, Logger: n.log,
 	}
 }
+
+// h323Port returns the TCP port for H.323 calls.
+func (n *Node) h323Port() uint16 { return cmp.Or(n.opts.H323Port, directory.H323Port) }
 
 // newEndpoint creates the SIP endpoint of a listener, with admission control in front of call control.
 func (n *Node) newEndpoint(l *listener.Listener, cfg sip.Config) (*sip.Endpoint, error) {
@@ -71,18 +80,19 @@ func (n *Node) newEndpoint(l *listener.Listener, cfg sip.Config) (*sip.Endpoint,
 		return nil, err
 	}
 	cfg.Supported = call.Extensions()
-	cfg.Permit = func(status int) bool { return l.CanSend() && n.permit(status) }
+	cfg.Permit = func(status int, hangup bool) bool { return l.CanSend() && n.permit(status, hangup) }
 	cfg.Relay = sip.Relay{Key: datadir.Derive(n.opts.Secret, "flows"), Ours: n.serviceAddress, Cipher: n.vault}
 	cfg.Trace, cfg.NoTrying, cfg.Logger = n.record(netip.AddrPortFrom(l.IP, n.opts.SIP.Port)), true, n.log
 	n.listenSecure(l, &cfg)
 	return sip.New(cfg)
 }
 
-// conflictLasts is how long an alarm stays raised after another host has claimed a service address. A continuing
-// conflict renews the alarm before it expires.
+// conflictLasts is how long the alarm stays raised after another host has claimed one of our service addresses. If the
+// conflict continues, the alarm is renewed before it expires.
 const conflictLasts = time.Minute
 
-// makeMovers returns a function that provides the mover for each kind of service address.
+// makeMovers returns a function that looks up an address.Mover by its kind. Each kind is one method of moving a service
+// address between hosts.
 func (n *Node) makeMovers() func(kind string) (address.Mover, error) {
 	cfg := n.opts.Moving
 	cfg.Leased, cfg.Moving, cfg.Logger = n.leased, n.listeners.Moving, n.log
@@ -96,24 +106,40 @@ func (n *Node) makeMovers() func(kind string) (address.Mover, error) {
 	return address.New(cfg)
 }
 
-// resetsTCP returns the value of SS_TCP_CLOSE_RESET.
+// watchLinks monitors the network interfaces that carry the node's service addresses, until ctx ends. On a simulated
+// network it only waits for ctx to end.
+func (n *Node) watchLinks(ctx context.Context) error {
+	if _, system := n.opts.Network.(listener.SystemNetwork); system {
+		if err := n.uplinks.Run(ctx, n.opts.Moving, n.failover.Poke); err != nil {
+			n.log.Warn("cannot monitor the network links of the service addresses", "err", err)
+		}
+	}
+	<-ctx.Done()
+	return nil
+}
+
+// resetsTCP returns the system parameter SS_TCP_CLOSE_RESET, which says whether TCP connections are closed with a
+// reset.
 func (n *Node) resetsTCP() bool { return n.gateways.Params().ResetTCP }
 
-// permit reports whether a SIP message with the given status may be sent.
+// permit reports whether this node may send a SIP message with the given status (0 for a request).
 //
-// Without a lease, only 503 is allowed, because another node may be about to take over (RULES.md, rule 17). Even 503 is
-// not allowed for requests that may have arrived while the process was suspended.
+// A node holds a lease while a majority of the voters keeps answering it. Without the lease, another node may be about
+// to take over its calls (RULES.md, rule 17). This node may then send only 503, a party's forwarded BYE, and the 200 to
+// a BYE. A hang-up is safe because it is valid whichever node owns the call. If the process has just resumed from a
+// suspension, even these messages are blocked, because the requests in its sockets may be stale.
 //
-// Without a leader and a majority, 100 Trying is not allowed. It stops the caller from retransmitting its INVITE, so
-// the request would be lost if this node died now. Over UDP this affects only changes to a call, because a new call
-// gets its 100 after the commit.
-func (n *Node) permit(status int) bool {
+// A node that cannot reach a leader and a majority must not send 100 Trying. That response stops the caller from
+// retransmitting its INVITE, so the request would be lost if this node then died. Over UDP this affects only changes to
+// an existing call, because a new call gets its 100 Trying after the commit.
+func (n *Node) permit(status int, hangup bool) bool {
 	if !n.leased() {
-		return status == 503 && n.awake.fresh()
+		return (status == 503 || hangup && (status == 0 || status == 200)) && n.awake.fresh()
 	}
 	return status != 100 || !n.leaderless.Load() && n.cluster.LeaseLeft() > leaseIfHeard
 }
 
-// leaseIfHeard is the minimum remaining lease of a node that a majority has answered within the last 200 ms. That is
-// the delay after which the endpoint sends 100 Trying automatically. A node with a shorter lease may have been cut off.
+// leaseIfHeard is the threshold for suspecting that this node is cut off from the cluster. If a majority of the voters
+// has answered its pings in the last 200 ms, at least this much of its lease remains. The 200 ms match the delay of the
+// SIP endpoint's automatic 100 Trying.
 const leaseIfHeard = 600 * time.Millisecond

@@ -4,21 +4,23 @@ import (
 	"context"
 	"sync/atomic"
 	"time"
+
+	"tandem/cluster/pace"
 )
 
 const (
-	// wakeEvery is how often the process records that it is running. A gap longer than wakeGap between two such records
-	// means that the process was suspended.
-	wakeEvery = 50 * time.Millisecond
+	// wakeEvery is how often the process records that it is running. A gap longer than wakeGap between two such
+	// timestamps means that the process was suspended.
+	wakeEvery = 100 * time.Millisecond
 	wakeGap   = 400 * time.Millisecond
-	// wakeDeaf is how long after a suspension the data from sockets is considered stale. It is longer than the time
-	// needed to drain the sockets.
+	// wakeDeaf is how long received packets are treated as stale after the process resumes from a suspension. It is
+	// long enough to read all packets that queued up in the sockets during the suspension.
 	wakeDeaf = 250 * time.Millisecond
 )
 
-// awake detects whether the process was recently suspended, by SIGSTOP or together with its machine. Datagrams that
-// arrived during the suspension are still queued in its sockets, but their senders may since have reached the failover
-// target. A node without a lease must therefore not even reject them.
+// awake detects whether the process was recently suspended, for example by SIGSTOP. Another node may have taken over in
+// the meantime and already answered retransmissions of the SIP requests that are still queued in our sockets. A node
+// whose lease has expired must therefore not respond to these requests, not even with a rejection.
 type awake struct {
 	boot func() time.Duration
 	seen atomic.Int64 // boot clock time at which the process last ran, in nanoseconds
@@ -27,19 +29,18 @@ type awake struct {
 
 // run checks the clock periodically until ctx ends.
 func (a *awake) run(ctx context.Context) error {
-	t := time.NewTicker(wakeEvery)
-	defer t.Stop()
 	for {
 		a.look()
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-t.C:
+		case <-pace.After(wakeEvery):
 		}
 	}
 }
 
-// look records that the process is running, and detects whether it has just resumed.
+// look records that the process is running now. A long gap since the previous call means that the process was suspended
+// and has just resumed.
 func (a *awake) look() {
 	now := a.boot()
 	if time.Duration(a.seen.Load())+wakeGap < now {
@@ -48,8 +49,8 @@ func (a *awake) look() {
 	a.seen.Store(int64(now))
 }
 
-// fresh reports whether data that is read from sockets now has arrived recently. It also detects a suspension that run
-// has not noticed yet.
+// fresh reports whether the data waiting in the sockets is recent. It returns false just after the process resumes from
+// being suspended, even if the background loop (awake.run) has not yet noticed the suspension.
 func (a *awake) fresh() bool {
 	now := a.boot()
 	return now <= time.Duration(a.seen.Load())+wakeGap && now >= time.Duration(a.deaf.Load())

@@ -5,8 +5,7 @@ import (
 	"time"
 )
 
-// A process that was stopped does not believe its sockets for a moment, whoever
-// looks at the clock first.
+// A process that was suspended briefly treats socket data as stale, whichever goroutine notices the suspension first.
 func TestAwake(t *testing.T) {
 	now := time.Hour
 	a := &awake{boot: func() time.Duration { return now }}
@@ -18,7 +17,7 @@ func TestAwake(t *testing.T) {
 		now += wakeEvery
 	}
 	if !a.fresh() {
-		t.Error("not fresh after half a second awake")
+		t.Error("not fresh after a second awake")
 	}
 	now += 3 * time.Second
 	if a.fresh() {
@@ -33,6 +32,6 @@ func TestAwake(t *testing.T) {
 		a.look()
 	}
 	if !a.fresh() {
-		t.Error("not fresh half a second after a sleep")
+		t.Error("not fresh a second after a sleep")
 	}
 }

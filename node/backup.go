@@ -17,11 +17,11 @@ import (
 // backupRows is the number of rows that a backup reads at once.
 const backupRows = 1000
 
-// Backup writes the cluster's state, with the CDRs and transfers up to that state. It includes every change that was
-// acknowledged before Backup was called.
+// Backup writes a backup of the cluster's state and of the CDRs and ledger transfers that led to that state. It
+// includes every change that was acknowledged before Backup was called.
 //
-// It verifies the bytes that it writes by reading them as "tandem backup restore" would. If they cannot be restored, it
-// raises an alarm and returns an error, and the caller must discard them.
+// Backup verifies its output by reading it as "tandem cluster backup restore" would. If the output cannot be restored,
+// Backup raises an alarm and returns an error, and the caller must discard the output.
 func (n *Node) Backup(ctx context.Context, w io.Writer) (backup.Manifest, error) {
 	keys := n.keys()
 	written, copied := io.Pipe()

@@ -23,8 +23,8 @@ import (
 
 const webPage = "https://phone.example.com"
 
-// browser is a phone in a web page: SIP over WebSocket (RFC 7118), at an address that
-// nobody can reach but over its connection.
+// browser is a phone in a web page that uses SIP over WebSocket (RFC 7118). It can be reached only over its own
+// connection.
 type browser struct {
 	t      *testing.T
 	conn   net.Conn
@@ -33,7 +33,7 @@ type browser struct {
 	heard  chan string // methods of the requests that it has answered
 }
 
-// openBrowser connects to a node; nil: it does not listen to phones yet.
+// openBrowser connects to a node. It returns nil if the node does not accept phones yet.
 func openBrowser(t *testing.T, at, number string) *browser {
 	t.Helper()
 	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP("127.0.0.73")}, Timeout: 5 * time.Second}
@@ -53,7 +53,7 @@ func openBrowser(t *testing.T, at, number string) *browser {
 	return b
 }
 
-// send sends a message as one masked frame of text.
+// send sends a message as one masked WebSocket text frame.
 func (b *browser) send(text string) {
 	frame := binary.BigEndian.AppendUint16([]byte{0x81, 0x80 | 126}, uint16(len(text)))
 	frame = append(frame, 0, 0, 0, 0) // a mask that changes nothing
@@ -62,7 +62,7 @@ func (b *browser) send(text string) {
 	}
 }
 
-// next returns the next message, "" when the connection has ended.
+// next returns the next message, or "" if the connection has ended.
 func (b *browser) next() string {
 	for {
 		var head [2]byte
@@ -108,7 +108,7 @@ func (b *browser) register(at, password string) {
 	b.t.Fatal("the browser may not register")
 }
 
-// serve answers everything with 200 until the connection ends.
+// serve answers every request with 200 until the connection ends.
 func (b *browser) serve() {
 	for text := b.next(); text != ""; text = b.next() {
 		method, _, _ := strings.Cut(text, " ")
@@ -132,15 +132,15 @@ func (b *browser) serve() {
 			}
 			b.send(answer + fmt.Sprintf("Content-Length: %d\r\n\r\n%s", len(body), body))
 		}
-		if method != "OPTIONS" { // which asks whether it is there
+		if method != "OPTIONS" { // OPTIONS is only a reachability check
 			b.heard <- method
 		}
 	}
 	close(b.heard)
 }
 
-// TestBrowser: a phone in a web page registers at one node over WebSocket, and is
-// called through another.
+// TestBrowser checks that a phone in a web page can register at one node over WebSocket and be called through another
+// node.
 func TestBrowser(t *testing.T) {
 	port := node.FreePort(t, "127.0.0.42")
 	l := newLab(t, func(c *config.Config) {
@@ -161,7 +161,7 @@ func TestBrowser(t *testing.T) {
 	go phone.serve()
 	defer func() {
 		phone.conn.Close()
-		for range phone.heard { // until serve has ended
+		for range phone.heard { // wait until serve has ended
 		}
 	}()
 

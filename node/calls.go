@@ -10,12 +10,15 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
+	"tandem/fsm/sounds"
 	"tandem/node/call"
 	"tandem/node/call/lookup"
 	"tandem/node/edge/admission"
+	"tandem/node/edge/gatekeeper"
 	"tandem/node/edge/gateways"
 	"tandem/node/edge/phones"
 	"tandem/node/host/datadir"
+	"tandem/node/office/sink/target"
 )
 
 // registersOfPhone is the maximum number of registrations per second for one phone.
@@ -42,12 +45,16 @@ func (n *Node) openCalls() error {
 	if err != nil {
 		return err
 	}
-	n.lookups = lookup.New(n.replica, n.LogTime, n.vault, n.opts.Dial)
+	dial := n.opts.Dial
+	if dial == nil {
+		dial = target.Dialer(nil).DialContext // keeps requests away from link-local and cloud metadata addresses
+	}
+	n.lookups = lookup.New(n.replica, n.LogTime, n.vault, dial)
 	env := callEnvironment{n}
 	n.calls, err = call.New(call.Config{
 		Node: n.id, Key: datadir.Derive(n.opts.Secret, "identifiers"),
-		Proposer: n.proposer, Outbox: box{n.outbox.Put}, Records: n, Lookups: n.lookups,
-		Host: env, Gateways: n.gateways, Policy: env, Observer: env,
+		Proposer: n.proposer, Outbox: box{n.outbox.Put}, Records: n, Lookups: n.lookups, Recorder: n.recordings,
+		Host: env, Gateways: n.gateways, Policy: env, Observer: env, Vault: n.vault,
 		CommitWait: n.opts.SIP.CommitWait, MaxCalls: n.opts.SIP.MaxCalls, Logger: n.log,
 	})
 	if err != nil {
@@ -55,17 +62,22 @@ func (n *Node) openCalls() error {
 	}
 	n.phones, err = phones.New(phones.Config{
 		Node: n.id, Incarnation: n.cluster.Incarnation, Key: datadir.Derive(n.opts.Secret, "nonces"),
-		Directory: n, Proposer: n.proposer, Tell: n.spreadProven, Unknown: n.noteUnproven,
+		Directory: n, Proposer: n.proposer, Tell: n.spreadLogin, Unknown: n.noteUnproven,
 		Known: func(a netip.Addr) bool { return n.admission.Known(a) || n.admission.Trusted(a) },
 		Within: func(number string) bool {
 			return n.admission.Within(time.Now(), admission.Sender{Name: "register " + number}, registersOfPhone)
 		},
 		Offered: n.opts.SIP.Digest, Open: n.openDigest, Probe: n.probePhone, Logger: n.log,
 	})
+	n.gatekeeper = gatekeeper.New(gatekeeper.Config{
+		Node: n.id, State: n.replica, Cluster: n.cluster, Proposer: n.proposer, Listeners: n.listeners, CallPort: n.h323Port(),
+		Admission: n.admission, Gateways: n.gateways, Phones: n.phones, Vault: n.vault,
+		Serving: n.Serving, Reconciled: n.reconciled, Logger: n.log,
+	})
 	return err
 }
 
-// noteUnproven reports calls from an unproven source that did not authenticate as rejected.
+// noteUnproven counts calls as rejected (407) if their source was challenged for a password and never authenticated.
 func (n *Node) noteUnproven(k phones.UnprovenCalls) {
 	for range k.Count {
 		n.admission.Refused(time.Now(), admission.Refusal{
@@ -74,7 +86,8 @@ func (n *Node) noteUnproven(k phones.UnprovenCalls) {
 	}
 }
 
-// settled logs the result of a settlement that the outbox has committed.
+// settled logs the result when a call settlement that was waiting in this node's on-disk queue (the outbox) is
+// committed to the Raft log.
 func (n *Node) settled(_ []byte, r cluster.Result) {
 	res, err := fsm.DecodeResult(r.Data)
 	n.log.Info("settlement from the outbox committed", "index", r.Index, "code", res.Code, "cdr", res.CDR, "err", err)
@@ -92,33 +105,46 @@ func (n *Node) Ended(id core.CallID) (ended bool) {
 	return ended
 }
 
-// Sound implements call.Records.
-func (n *Node) Sound(name string) (sound calls.Sound, ok bool) {
+// AwaitsBye implements call.Records.
+func (n *Node) AwaitsBye(id core.CallID, by core.Party) (awaited bool) {
+	now := n.LogTime()
+	n.replica.View(func(s *fsm.State) { awaited = s.Calls.AwaitsBye(id, by, now) })
+	return awaited
+}
+
+// TalkTime implements call.Records.
+func (n *Node) TalkTime(id core.CallID) (talk time.Duration) {
+	n.replica.View(func(s *fsm.State) { talk = s.Calls.TalkTime(id) })
+	return talk
+}
+
+// Sound returns the sound with the given name from the replicated state. It implements call.Records.
+func (n *Node) Sound(name string) (sound sounds.Sound, ok bool) {
 	n.replica.View(func(s *fsm.State) { sound, ok = s.Calls.Sound(name) })
 	return sound, ok
 }
 
-// LogTime implements call.Records.
+// LogTime implements call.Records. It estimates the cluster's clock, which stamps the entries of the Raft log.
 func (n *Node) LogTime() core.Time { return core.Time(n.cluster.LogTime()) }
 
 const (
-	// beatEvery is how often a node commits proof that it and its calls are alive.
-	beatEvery = 5 * time.Second
-	// maxSilent is the maximum number of silent calls in one beat.
+	// silentAfter is how long a call must be without RTP before the node's heartbeat reports the call as silent.
+	silentAfter = 5 * time.Second
+	// maxSilent limits how many calls one heartbeat may report as silent, meaning that their RTP has stopped.
 	maxSilent = 8192
 )
 
-// beat commits proof of life for the node's calls, except for calls whose RTP has stopped (RULES.md, rule 12). It also
-// reports the gateways that this node cannot reach.
+// beat commits a heartbeat that confirms that the node's calls are still alive, except for calls whose RTP has stopped
+// (RULES.md, rule 12). The heartbeat also lists the gateways that this node cannot reach.
 func (n *Node) beat(ctx context.Context) {
 	unreachable, changed := n.gateways.Unreachable()
 	if !n.Serving() || n.calls.Live() == 0 && !changed {
 		return
 	}
-	silent, err := n.calls.Silent(ctx, beatEvery)
+	silent, err := n.calls.Silent(ctx, silentAfter)
 	if err != nil {
 		return // the node is stopping
 	}
-	body := &calls.Beat{Silent: silent[:min(len(silent), maxSilent)], Unreachable: unreachable}
+	body := &calls.Beat{Silent: silent[:min(len(silent), maxSilent)], Unreachable: unreachable, CutOff: n.uplinks.State().For}
 	n.proposer.Submit(call.Command{Priority: cluster.PriorityExtend, Body: body}, func(fsm.Result, error) {})
 }

@@ -9,7 +9,6 @@ import (
 	"tandem/fsm/calls"
 	"tandem/fsm/directory"
 	"tandem/fsm/members"
-	"tandem/fsm/number"
 	"tandem/node/data/replica"
 	"tandem/node/edge/admission"
 	"tandem/node/monitor/checks"
@@ -17,16 +16,18 @@ import (
 	"tandem/sip"
 )
 
-// callEnvironment is the node as call control sees it. It implements call.Host, call.Policy and call.Observer.
+// callEnvironment gives call control access to the node. It implements call.Host, call.Policy and call.Observer.
 type callEnvironment struct{ *Node }
 
-// Serving reports whether the node takes new calls. Unlike [Node.Serving], it is false while the disk hangs.
+// Serving reports whether the node accepts new calls. It also returns false while a disk write hangs, which
+// [Node.Serving] does not check.
 func (n callEnvironment) Serving() bool { return n.failover.TakesCalls() }
 
 // Confirm calls done when the local replica is known to be up to date.
 func (n callEnvironment) Confirm(done func(ok bool)) { n.confirmer.Confirm(done) }
 
-// StandIn returns the service address that continues the calls of an address that cannot move.
+// StandIn is used when another node's service address ip cannot move between hosts. It returns the address of this node
+// on which the calls of that address continue after a node failover.
 func (n callEnvironment) StandIn(ip netip.Addr) (netip.Addr, bool) { return n.failover.StandIn(ip) }
 
 // Encrypted reports whether a peer is connected over TLS or a secure WebSocket.
@@ -34,7 +35,7 @@ func (callEnvironment) Encrypted(p sip.Peer) bool {
 	return p.Transport == sip.TLS || p.Transport == sip.WSS
 }
 
-// Unacknowledged counts a call whose caller never acknowledged the answer.
+// Unacknowledged records that a caller on the given mapping gateway never sent an ACK for our 200 OK.
 func (n callEnvironment) Unacknowledged(ingress string) { n.unacked.Add(ingress) }
 
 // PublicHost returns the host by which peers know a service address.
@@ -44,7 +45,8 @@ func (n callEnvironment) PublicHost(ip netip.Addr) string {
 	return cmp.Or(a.Public, ip.String())
 }
 
-// Answers reports whether a rejection of size bytes may be sent to a source that is not a peer of any call.
+// Answers reports whether we may send a rejection of the given size, in bytes, for a request that matches no call on
+// this node.
 func (n callEnvironment) Answers(req *sip.Request, size int) bool {
 	if src := req.Source.Addr.Addr(); !n.phoned.Load() && !n.admission.Known(src) && !n.admission.Trusted(src) {
 		return false // the request passed admission control only because it has a dialog tag
@@ -58,34 +60,28 @@ func (n callEnvironment) Bindings(number string) (known []directory.Binding) {
 	return known
 }
 
-// Causes returns the failure cause mapping of the mapping gateway that a rejected call came from.
-func (n callEnvironment) Causes(refused *calls.StartCall) (causes string) {
-	callee, _ := number.Normalise(refused.Callee) // if invalid, the gateway is found by address alone
-	n.replica.View(func(s *fsm.State) {
-		g, ok := s.Directory.MappingGateway(refused.Ingress)
-		if !ok && refused.Phone == "" {
-			g, _ = s.Directory.Ingress(refused.Source, callee.Digits)
-		}
-		causes = g.Profile.Causes
-	})
-	return causes
+// Sender returns the settings of the mapping gateway or phone that has sent a rejected call.
+func (n callEnvironment) Sender(refused *calls.StartCall) (sender calls.Plan) {
+	n.replica.View(func(s *fsm.State) { sender = s.Calls.Sender(refused) })
+	return sender
 }
 
-// ReaperDryRun reports whether the reaper only counts dead calls instead of ending them (REAPER_DRY_RUN).
+// ReaperDryRun reports whether calls that seem dead are only counted instead of ended (REAPER_DRY_RUN).
 func (n callEnvironment) ReaperDryRun() (dry bool) {
 	n.replica.View(func(s *fsm.State) { dry = s.Params().ReaperDryRun })
 	return dry
 }
 
-// Refused adds a call that call control rejected locally to the next report of rejections.
+// Refused records a call that this node rejected on its own. The call is included in the node's next report of rejected
+// calls.
 func (n callEnvironment) Refused(r calls.Refused) {
 	n.admission.Refused(time.Now(), admission.Refusal{
-		Source: replica.AddrPort(r.Source), Reason: r.Reason,
+		Source: replica.AddrPort(r.Source), Protocol: r.Protocol, Reason: r.Reason,
 		Caller: r.Caller, Callee: r.Callee, Status: r.Status, Detail: r.Detail,
 	})
 }
 
-// Alarm raises an alarm for call control.
+// Alarm raises an alarm about this node on behalf of the call control code.
 func (n callEnvironment) Alarm(kind alarm.Kind, text string) {
 	n.alarms.Raise(alarm.Alarm{Kind: kind, Subject: string(n.id), Text: text, For: checks.CallAlarmFor})
 }

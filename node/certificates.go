@@ -27,7 +27,7 @@ func (n *Node) showCertificates() (all []client.Certificate) {
 	return all
 }
 
-// warnExpired logs the expired certificates at startup, because their alarm is only raised later.
+// warnExpired logs a warning for each expired certificate at startup, without waiting for the certificate alarm.
 func (n *Node) warnExpired(now time.Time) {
 	for _, c := range n.Certificates() {
 		if !c.Ends.After(now) {

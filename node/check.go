@@ -10,15 +10,17 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"tandem/fsm/members"
 	"tandem/node/failover/address"
+	"tandem/node/failover/repair"
 	"tandem/node/host/certs"
 	"tandem/node/host/config"
 	"tandem/node/host/datadir"
 )
 
 // Check looks for problems that would keep a node with a valid configuration from running on this host. It checks
-// files, certificates, interfaces and addresses. Errors are of type [config.Error] and lack the file name, which
-// [config.In] adds.
+// files, certificates, interfaces and addresses. Errors are of type [config.Error] and do not name the configuration
+// file; [config.In] adds the name.
 func Check(file config.Config) error {
 	o := &opening{dir: datadir.Of(&file), file: file}
 	if err := o.checkFiles(); err != nil {
@@ -44,6 +46,21 @@ func Check(file config.Config) error {
 	return nil
 }
 
+// CheckH323 returns a message for the operator that says whether H.323 calls would survive a node failover. The result
+// depends on the node's configuration and on the privileges of the calling process.
+func CheckH323(file config.Config) string {
+	const lost = "H.323 calls, if you have any, end when their node fails: "
+	for _, a := range file.Address {
+		if a.Move == members.MoveReinvite {
+			return lost + "the address " + a.IP + ` has move = "reinvite"`
+		}
+	}
+	if err := repair.Available(); err != nil {
+		return lost + err.Error()
+	}
+	return "H.323 calls can survive a node failover, if the cluster has at least three nodes"
+}
+
 // checkFiles checks the data directory and all files that the configuration refers to.
 func (o *opening) checkFiles() error {
 	dir := o.file.Node.DataDir
@@ -52,11 +69,11 @@ func (o *opening) checkFiles() error {
 	}
 	switch info, err := os.Stat(dir); {
 	case errors.Is(err, fs.ErrNotExist):
-		return wrong("is not there: it is the directory that \"tandem init\" made for this node", datadir.ErrNotInitialized)
+		return wrong(`does not exist: it must be the directory that "tandem init" created for this node`, datadir.ErrNotInitialized)
 	case err != nil:
 		return wrong("cannot be used: "+err.Error(), err)
 	case !info.IsDir():
-		return wrong("is no directory", nil)
+		return wrong("is not a directory", nil)
 	}
 	if err := unix.Access(dir, unix.R_OK|unix.W_OK|unix.X_OK); err != nil {
 		return wrong(fmt.Sprintf("cannot be written by user %d: %v", os.Geteuid(), err), err)
@@ -73,7 +90,7 @@ func (o *opening) checkFiles() error {
 	return err
 }
 
-// here returns an error for the given configuration key unless text is an IP address of this host.
+// here checks that text is an IP address of this host. If it is not, the error names the given configuration key.
 func here(key, text string, all []address.Interface) error {
 	ip, err := netip.ParseAddr(text)
 	if err != nil {
@@ -83,12 +100,12 @@ func here(key, text string, all []address.Interface) error {
 	case err != nil:
 		return &config.Error{Key: key, Problem: err.Error()}
 	case !ok:
-		return &config.Error{Key: key, Problem: fmt.Sprintf("%s is no address of this host (%s)", ip, address.Describe(all))}
+		return &config.Error{Key: key, Problem: fmt.Sprintf("%s is not an address of this host (%s)", ip, address.Describe(all))}
 	}
 	return nil
 }
 
-// checkAddress checks a service address. With an error, it returns the configuration key that is invalid.
+// checkAddress checks a service address. On failure, it also returns the name of the invalid configuration key.
 func (o *opening) checkAddress(a *config.Address, all []address.Interface) (key string, err error) {
 	ip, err := netip.ParseAddr(a.IP)
 	if err != nil {
@@ -97,7 +114,7 @@ func (o *opening) checkAddress(a *config.Address, all []address.Interface) (key 
 	switch a.Move {
 	case address.Netlink:
 		if _, err := address.Place(all, ip, a.Interface); errors.Is(err, address.ErrOwn) {
-			return "address.ip", fmt.Errorf("%w: it would be off the network when the address moves; write one that no host has", err)
+			return "address.ip", fmt.Errorf("%w: moving the address would take the host off the network; use a spare address that no host has", err)
 		} else if err != nil {
 			return "address.interface", err
 		}
@@ -109,17 +126,18 @@ func (o *opening) checkAddress(a *config.Address, all []address.Interface) (key 
 		return "", nil
 	}
 	if err := here("address.ip", a.IP, all); err != nil {
-		return "address.ip", errors.New(err.(*config.Error).Problem + "; one that is to come and go needs move = \"netlink\" or \"hook\"")
+		return "address.ip", errors.New(err.(*config.Error).Problem + `; a floating address needs move = "netlink" or "hook"`)
 	}
 	at, own := address.OwnerOf(all, ip)
 	if alone := len(o.file.Cluster.Join) == 0; a.Move == address.Bind && own && at != "lo" && !alone {
-		return "address.move", fmt.Errorf("\"bind\" is for addresses that every node has, and %s is on %s of this host alone: its calls would die with it; "+
-			"want \"reinvite\", or an address of its own and \"netlink\"", a.IP, at)
+		return "address.move", fmt.Errorf("\"bind\" needs an address that every node has, but %s is only on %s of this host, "+
+			`so its calls could not fail over; use "reinvite", or a spare address with "netlink"`, a.IP, at)
 	}
 	return "", nil
 }
 
-// mayMove returns an error unless this process has the capabilities to add addresses to the host and announce them.
+// mayMove checks that this process has CAP_NET_ADMIN and CAP_NET_RAW. It needs these Linux capabilities to add an IP
+// address to the host and to announce the address on the network.
 func mayMove() error {
 	header := unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}
 	var data [2]unix.CapUserData
@@ -131,7 +149,7 @@ func mayMove() error {
 		bit  int
 	}{{"CAP_NET_ADMIN", unix.CAP_NET_ADMIN}, {"CAP_NET_RAW", unix.CAP_NET_RAW}} {
 		if data[0].Effective&(1<<c.bit) == 0 {
-			return fmt.Errorf("\"netlink\" needs %s, which user %d does not have here: run it as the systemd unit does, or as root", c.name, os.Geteuid())
+			return fmt.Errorf(`"netlink" needs %s, which user %d does not have: run Tandem with its systemd unit, or as root`, c.name, os.Geteuid())
 		}
 	}
 	return nil

@@ -15,7 +15,7 @@ import (
 	"tandem/node/host/setup"
 )
 
-// TestCheck: what cannot work on this host is refused before the start, with key and line.
+// TestCheck checks that a configuration that cannot work on this host is rejected before startup, with key and line.
 func TestCheck(t *testing.T) {
 	dir := t.TempDir()
 	var nodes []setup.Node
@@ -42,13 +42,13 @@ func TestCheck(t *testing.T) {
 	for _, tt := range []struct{ name, old, with, want string }{
 		{"good", "", "", ""},
 		{"another name", `"n1"`, `"n7"`, `:5: node.name: "n7", but the certificate in`},
-		{"no data directory", dir + "/n1", dir + "/none", ":6: node.data_dir: " + dir + "/none is not there"},
+		{"no data directory", dir + "/n1", dir + "/none", ":6: node.data_dir: " + dir + "/none does not exist"},
 		{"data directory of another node", dir + "/n1", other, `node.name: "n1", but the certificate`},
-		{"a file as data directory", dir + "/n1", hook, "is no directory"},
-		{"address of another host", service, `ip = "192.0.2.254"`, ":15: address.ip: 192.0.2.254 is no address of this host"},
+		{"a file as data directory", dir + "/n1", hook, "is not a directory"},
+		{"address of another host", service, `ip = "192.0.2.254"`, ":15: address.ip: 192.0.2.254 is not an address of this host"},
 		{"hook that is not executable", service, "ip = \"192.0.2.254\"\nmove = \"hook\"\nhook = \"" + hook + `"`, ":17: address.hook: " + hook + " cannot be run: permission denied"},
-		{"interface that is not there", service, "ip = \"192.0.2.254\"\nmove = \"netlink\"\ninterface = \"eth77\"", ":17: address.interface: interface eth77 is not there"},
-		{"api elsewhere", `listen = "127.0.0.44:`, `listen = "192.0.2.254:`, "http.listen: 192.0.2.254 is no address of this host"},
+		{"interface that is not there", service, "ip = \"192.0.2.254\"\nmove = \"netlink\"\ninterface = \"eth77\"", ":17: address.interface: interface eth77 not found"},
+		{"api elsewhere", `listen = "127.0.0.44:`, `listen = "192.0.2.254:`, "http.listen: 192.0.2.254 is not an address of this host"},
 		{"certificate of sip", "[sip]", "[sip]\ncertificate = \"none.pem\"\nkey = \"none.key\"", "sip.certificate: open none.pem"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -73,7 +73,7 @@ func TestCheck(t *testing.T) {
 			}
 		})
 	}
-	// A key of another certificate.
+	// Use a key that belongs to another certificate.
 	key, err := os.ReadFile(filepath.Join(other, datadir.FileKey))
 	if err == nil {
 		err = os.WriteFile(filepath.Join(dir, "n1", datadir.FileKey), key, 0o600)

@@ -9,10 +9,10 @@ import (
 // confirmWait is the timeout for confirming that the replica is up to date. SIP peers retransmit in the meantime.
 const confirmWait = 2 * time.Second
 
-// confirmer asks the cluster whether replicas are up to date. Concurrent requests share one round of asking. Call
-// control and the API limit the number of waiting requests.
+// confirmer asks the cluster whether this node's replica is up to date. Concurrent requests share a single query. It
+// does not limit the number of waiting requests, because its users (call control and the API) have their own limits.
 type confirmer struct {
-	wake chan struct{} // capacity 1: a request is waiting
+	wake chan struct{} // capacity 1; signals that a request is waiting
 	ask  func(context.Context) error
 
 	mu      sync.Mutex // guards waiting
@@ -23,7 +23,8 @@ func newConfirmer(ask func(context.Context) error) *confirmer {
 	return &confirmer{wake: make(chan struct{}, 1), ask: ask}
 }
 
-// Confirm calls done with the result of the next round that begins after this call.
+// Confirm asks the cluster whether this node's replica is up to date, and calls the function done with the answer. The
+// answer always comes from a query that starts after Confirm was called.
 func (c *confirmer) Confirm(done func(ok bool)) {
 	c.mu.Lock()
 	c.waiting = append(c.waiting, done)
@@ -42,7 +43,8 @@ func (c *confirmer) take() []func(bool) {
 	return waiting
 }
 
-// run performs rounds on demand until ctx ends.
+// run serves requests for confirmation until ctx ends. It sends one query to the cluster for all requests that are
+// waiting at that moment.
 func (c *confirmer) run(ctx context.Context) error {
 	for {
 		select {

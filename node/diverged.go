@@ -9,9 +9,9 @@ import (
 	"time"
 )
 
-// replaceState waits until the other nodes agree that this node's state has diverged (RULES.md, rule 11). It then hands
-// over the node's addresses and calls and has the state replaced, which ends the process. If no node can take over, or
-// the quorum would be lost, it only logs an alarm.
+// replaceState repairs this node if the other nodes agree that its state differs from theirs (RULES.md, rule 11). It
+// hands over the node's addresses and calls, and then ends the process so that the state can be replaced. It only logs
+// an alarm if no node can take over, or if stopping this node would break the quorum.
 func (n *Node) replaceState(ctx context.Context) error {
 	for {
 		select {
@@ -27,12 +27,13 @@ func (n *Node) replaceState(ctx context.Context) error {
 			err = n.cluster.Reinstall()
 		}
 		if err != nil {
-			n.log.Error("alarm", "kind", "diverged", "text", "this node's state is wrong and stays so", "err", err)
+			n.log.Error("alarm", "kind", "diverged", "text", "this node's state is wrong and cannot be replaced", "err", err)
 		}
 	}
 }
 
-// keepIn returns a function that creates timestamped files in dir for copies of a diverged state.
+// keepIn returns a function that creates a timestamped file in dir. When this node's state differs from that of the
+// other nodes, a copy of the state is saved in such a file.
 func keepIn(dir string) func(name string) (io.WriteCloser, error) {
 	return func(name string) (io.WriteCloser, error) {
 		if err := os.MkdirAll(dir, 0o700); err != nil {

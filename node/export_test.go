@@ -11,10 +11,10 @@ import (
 	"tandem/fsm"
 )
 
-// Seal seals a gateway's password as the API does.
+// Seal encrypts a gateway's password as the API does.
 func (n *Node) Seal(gateway, password string) string { return n.vault.Seal(gateway, password) }
 
-// CatchUp returns when the node acts on the entry at index.
+// CatchUp waits until the log entry at index has taken effect on the node.
 func (n *Node) CatchUp(ctx context.Context, index uint64) error {
 	if err := n.cluster.WaitApplied(ctx, index); err != nil {
 		return err
@@ -22,17 +22,17 @@ func (n *Node) CatchUp(ctx context.Context, index uint64) error {
 	return n.reconciled(ctx)
 }
 
-// The ports of labs lie below those that the kernel gives to whoever dials: a lab takes the same
-// port on all its addresses, and the connections of the lab before it linger there.
+// Test clusters use ports below the kernel's ephemeral range. A test cluster needs the same port on all its addresses,
+// and connections of the previous test cluster may still occupy ephemeral ports.
 const firstPort, ports = 28_000, 2_000
 
 var triedPorts atomic.Int32
 
-// FreePort returns a port that nobody listens on, another one each time.
+// FreePort returns a port that nobody listens on. Each call returns a different port.
 func FreePort(t *testing.T, ip string) uint16 {
 	t.Helper()
 	for range ports {
-		port := firstPort + (100*os.Getpid()+int(triedPorts.Add(1)))%ports // apart from a test beside this one
+		port := firstPort + (100*os.Getpid()+int(triedPorts.Add(1)))%ports // avoid the ports of concurrent test processes
 		if l, err := net.Listen("tcp", net.JoinHostPort(ip, strconv.Itoa(port))); err == nil && l.Close() == nil {
 			return uint16(port)
 		}

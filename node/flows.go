@@ -12,13 +12,13 @@ import (
 	"tandem/sip"
 )
 
-// serviceAddress reports whether ip is one of the cluster's service addresses or their public addresses.
+// serviceAddress reports whether ip is a service address of the cluster or the public address of a service address.
 func (n *Node) serviceAddress(ip netip.Addr) bool {
 	return n.boundAt(ip).IsValid()
 }
 
-// boundAt returns the service address for ip, which may be the service address itself or its public address. It returns
-// the zero value for any other address.
+// boundAt translates the public IP of a service address to the service address itself. A service address is returned
+// unchanged. For any other IP, boundAt returns the zero value.
 func (n *Node) boundAt(ip netip.Addr) netip.Addr {
 	ours := n.ours.Load()
 	if ours == nil {

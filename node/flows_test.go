@@ -14,11 +14,12 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/node/data/cdr"
+	"tandem/node/data/trace"
 	"tandem/sip"
 	"tandem/sip/auth"
 )
 
-// ua is a client: a phone, a caller or a carrier's registrar.
+// ua is a SIP user agent that acts as a phone, a caller or a carrier's registrar.
 type ua struct {
 	*sip.Endpoint
 	t      *testing.T
@@ -28,8 +29,8 @@ type ua struct {
 	mu      sync.Mutex
 	dialog  sip.Dialog
 	got     []*sip.Request
-	request func(req *sip.Request, tx *sip.ServerTx) // nil: 200 to everything
-	asks    bool                                     // for a password, before it takes a call
+	request func(req *sip.Request, tx *sip.ServerTx) // if nil, every request gets 200
+	asks    bool                                     // whether to demand a password before accepting a call
 }
 
 func newUA(t *testing.T, ip string) *ua {
@@ -85,7 +86,7 @@ func (u *ua) Canceled(*sip.ServerTx, *sip.Request) {}
 func (u *ua) AckTimeout(*sip.ServerTx)             {}
 func (u *ua) UnmatchedResponse(*sip.Response)      {}
 
-// ask sends a request and returns its final answer.
+// ask sends a request and returns its final response.
 func (u *ua) ask(req *sip.Request) *sip.Response {
 	u.t.Helper()
 	answer := make(chan *sip.Response, 1)
@@ -93,7 +94,7 @@ func (u *ua) ask(req *sip.Request) *sip.Response {
 		if err != nil || res.Status >= 200 {
 			select {
 			case answer <- res:
-			default: // a 200 that is repeated
+			default: // a retransmitted 200
 			}
 		}
 	})
@@ -172,10 +173,9 @@ func (l *lab) record(seq uint64) (r calls.CDR) {
 	return r
 }
 
-// TestFlows: a call at one node reaches a phone over the connection that it has to
-// another one, and the phone can hang up. One node registers with a gateway that
-// wants it, its failover target goes on, and a call over the registration is known from wherever
-// it comes.
+// TestFlows checks that a call at one node reaches a phone over the phone's connection to another node, and that the
+// phone can hang up. It also checks that one node registers with a gateway that requires it, that the failover target
+// takes over the registration, and that a call through the registration is recognised from any source.
 func TestFlows(t *testing.T) {
 	l := newLab(t)
 	l.objects(netip.MustParseAddrPort("127.0.0.52:9"))
@@ -203,8 +203,8 @@ func TestFlows(t *testing.T) {
 		t.Errorf("%+v", r)
 	}
 
-	// Whoever is asked shows the messages of both legs, from all nodes.
-	messages, err := l.nodes[2].Trace(t.Context(), l.record(1).Call, []string{l.record(1).SIPCallIDA})
+	// Any node can return the messages of both legs, collected from all nodes.
+	messages, err := l.nodes[2].Trace(t.Context(), l.record(1).Call, trace.Query{CallIDs: []string{l.record(1).SIPCallIDA}})
 	heard := map[netip.Addr]int{}
 	for _, m := range messages {
 		if strings.Contains(string(m.Raw), "INVITE ") {
@@ -248,7 +248,7 @@ func TestFlows(t *testing.T) {
 		t.Fatal(err)
 	}
 	uri := contact.URI.String()
-	if res := registrar.invite(uri, first.Source.Addr); res.Status != 503 { // no phone has that number, and it goes nowhere else
+	if res := registrar.invite(uri, first.Source.Addr); res.Status != 503 { // no phone has that number, and there is no other route
 		t.Errorf("a call over the registration: %d %s", res.Status, res.Reason)
 	}
 	if res := newUA(t, "127.0.0.73").invite(uri, first.Source.Addr); res.Status != 407 {
@@ -256,9 +256,9 @@ func TestFlows(t *testing.T) {
 	}
 }
 
-// TestGatewayIsCalledByItsAddress: a carrier who knows one address of ours hears calls and
-// OPTIONS of all nodes from there, asks for a password there, and can hang up, also when
-// a node has died that has the call, or that address.
+// TestGatewayIsCalledByItsAddress uses a carrier that knows only one of our service addresses. The carrier receives the
+// calls and OPTIONS of all nodes from that address, and sends its challenges there. It can hang up even after the node
+// that owns the call or the address has died.
 func TestGatewayIsCalledByItsAddress(t *testing.T) {
 	for name, victim := range map[string]int{"owner of the call": 2, "owner of the line": 1} {
 		t.Run(name, func(t *testing.T) { calledByItsAddress(t, victim) })
@@ -288,7 +288,7 @@ func calledByItsAddress(t *testing.T, victim int) {
 		return list
 	}
 	l.eventually("checks by two nodes", func() bool { return len(heard(sip.OPTIONS)) > 1 })
-	for i, at := range []int{0, 2} { // nodes whose address the calls come in at
+	for i, at := range []int{0, 2} { // the nodes at whose addresses the calls arrive
 		if res := caller.invite("sip:8613900000009@"+l.sip(at).String(), l.sip(at)); res.Status != 200 {
 			t.Fatalf("call %d: %d %s", i+1, res.Status, res.Reason)
 		}
@@ -299,7 +299,7 @@ func calledByItsAddress(t *testing.T, victim int) {
 		bye := carrier.dialog.Request(sip.BYE)
 		carrier.mu.Unlock()
 		if res := carrier.ask(bye); res.Status != 200 {
-			t.Errorf("his BYE to call %d: %d", i+1, res.Status)
+			t.Errorf("the carrier's BYE to call %d: %d", i+1, res.Status)
 		}
 		if r := l.record(uint64(i + 1)); r.Reason != core.EndNormal || r.EndedBy != core.ByCallee || r.Egress != "strict" {
 			t.Errorf("%+v", r)
@@ -312,9 +312,8 @@ func calledByItsAddress(t *testing.T, victim int) {
 	}
 }
 
-// TestPhoneComesBack: a phone that has lost its connection in the middle of a call and
-// registers over another one, to another node, is hung up on there. What it hangs up
-// from there counts as well.
+// TestPhoneComesBack uses a phone that loses its connection during a call and registers again at another node. The
+// phone must receive a BYE over the new connection, and a BYE that it sends over that connection must end the call.
 func TestPhoneComesBack(t *testing.T) {
 	l := newLab(t)
 	l.objects(netip.MustParseAddrPort("127.0.0.52:9"))
@@ -334,11 +333,11 @@ func TestPhoneComesBack(t *testing.T) {
 		dialog := first.dialog
 		first.mu.Unlock()
 		first.stop()
-		again := newUA(t, "127.0.0.74") // from the next network
+		again := newUA(t, "127.0.0.74") // the phone has moved to another network
 		again.register(l.sip(2), number, "wonder")
 		l.catchUp(l.nodes[2].Cluster().Applied())
 		if hangsUp {
-			dialog.Routes = "" // its way there is another one now
+			dialog.Routes = "" // the old route set no longer applies
 			req := dialog.Request(sip.BYE)
 			req.Dest, req.Flow, req.FlowConn = sip.Peer{Addr: l.sip(0)}, netip.AddrPort{}, 0
 			if res := again.ask(req); res.Status != 200 {

@@ -12,12 +12,13 @@ import (
 	"tandem/node/host/datadir"
 )
 
-// generationWait is how long a node waits for its peers' generation when it starts for the first time.
+// generationWait is how long a new node waits for the other nodes to report the cluster's generation. The generation
+// changes each time the cluster is restored from a backup.
 const generationWait = 2 * time.Second
 
-// followGeneration makes a node without data adopt the generation of the nodes that it joins. This is needed because
-// "tandem init" cannot know about a restore on another machine. A node with data keeps its generation and cannot join a
-// later generation (RULES.md, rule 19).
+// followGeneration asks the cluster for its generation number and stores it, if this node has no data yet. The number
+// changes when a cluster is restored from a backup, so the value that "tandem init" wrote may be out of date. A node
+// that already has data keeps its generation and cannot join a later one (RULES.md, rule 19).
 func (o *opening) followGeneration(id *datadir.Identity, creds pki.Credentials) error {
 	if used, err := o.dir.Used(); used != "" || err != nil {
 		return err

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"sync"
 	"time"
+
+	"tandem/cluster/pace"
 )
 
 // group runs goroutines that stop together. When one of them returns, the others are cancelled.
@@ -24,7 +26,7 @@ func newGroup(ctx context.Context) *group {
 	return g
 }
 
-// run starts part in a new goroutine. The name is added to its error.
+// run calls the function part in a new goroutine. If the function fails, name is added to the error.
 func (g *group) run(name string, part func(context.Context) error) {
 	g.wg.Go(func() {
 		defer g.cancel()
@@ -36,24 +38,24 @@ func (g *group) run(name string, part func(context.Context) error) {
 	})
 }
 
-// every starts a goroutine that calls work once per period.
+// every starts a goroutine that calls work repeatedly, with a pause of about one period before each call.
 func (g *group) every(period time.Duration, work func(context.Context)) {
 	g.wg.Go(func() {
-		for tick := time.Tick(period); ; {
+		for {
 			select {
 			case <-g.ctx.Done():
 				return
-			case <-tick:
+			case <-pace.After(period):
 				work(g.ctx)
 			}
 		}
 	})
 }
 
-// failed returns a channel that is closed when a part has returned or the group is cancelled.
+// failed returns a channel that is closed when one of the goroutines has returned or the group is cancelled.
 func (g *group) failed() <-chan struct{} { return g.ctx.Done() }
 
-// stop cancels all parts, waits for them and returns their errors.
+// stop cancels all goroutines of the group, waits for them and returns their errors.
 func (g *group) stop() error {
 	g.cancel()
 	g.wg.Wait()

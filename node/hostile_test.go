@@ -14,7 +14,7 @@ import (
 	"tandem/node/data/cdr"
 )
 
-// wire is a socket of a peer that keeps no rules.
+// wire is the socket of a peer that violates the SIP protocol.
 type wire struct {
 	t    *testing.T
 	conn *net.UDPConn
@@ -39,7 +39,7 @@ func (w *wire) send(to netip.AddrPort, text string) {
 	}
 }
 
-// next returns the first message within a while that begins with a text, or "".
+// next returns the first message that begins with the given text, or "" if no such message arrives in time.
 func (w *wire) next(begin string, within time.Duration) (string, netip.AddrPort) {
 	w.t.Helper()
 	buf := make([]byte, 65536)
@@ -92,7 +92,7 @@ func voice(at netip.AddrPort) string {
 	return fmt.Sprintf("v=0\r\no=- 1 1 IN IP4 %s\r\ns=-\r\nc=IN IP4 %s\r\nt=0 0\r\nm=audio 40000 RTP/AVP 8\r\n", ip, ip)
 }
 
-// invite writes an INVITE; change replaces parts of it.
+// invite builds an INVITE. The optional arguments replace parts of its text.
 func (w *wire) invite(id string, change ...string) string {
 	body := voice(w.addr())
 	if i := slices.Index(change, "BODY"); i >= 0 {
@@ -106,7 +106,7 @@ func (w *wire) invite(id string, change ...string) string {
 	return strings.NewReplacer("LEN", fmt.Sprint(len(body)), "BODY", body).Replace(text)
 }
 
-// answer writes a response of the vendor to a request of ours.
+// answer builds the carrier's response to one of our requests.
 func (w *wire) answer(request, status, tag string, body string) string {
 	text := "SIP/2.0 " + status + "\r\n"
 	for _, name := range []string{"Via", "From", "Call-ID", "CSeq"} {
@@ -123,15 +123,15 @@ func (w *wire) answer(request, status, tag string, body string) string {
 	return text + fmt.Sprintf("Content-Length: %d\r\n\r\n%s", len(body), body)
 }
 
-// within sends a request inside the dialog that a 200 made, with given tags.
+// within builds an in-dialog request with the given tags, for the dialog that a 200 response established.
 func within(method, ok, from, to string, via netip.AddrPort, seq int) string {
 	return fmt.Sprintf("%s sip:x@127.0.0.41 SIP/2.0\r\nVia: SIP/2.0/UDP %s;branch=z9hG4bK%s%d;rport\r\nMax-Forwards: 70\r\n"+
 		"From: %s\r\nTo: %s\r\nCall-ID: %s\r\nCSeq: %d %s\r\nContent-Length: 0\r\n\r\n",
 		method, via, strings.ToLower(method), via.Port()+uint16(seq), from, to, header(ok, "Call-ID"), seq, method)
 }
 
-// A peer that keeps no rules: what it sends is refused clearly or dropped, reaches
-// nobody, moves no money, and the calls of others go on.
+// A peer violates SIP in many ways. Its messages must be rejected with a clear status or dropped. They reach no other
+// party and move no money, and other calls continue.
 func TestHostilePeers(t *testing.T) {
 	l := newLab(t)
 	vendor, customer, unknown := newWire(t, "127.0.0.61"), newWire(t, "127.0.0.51"), newWire(t, "127.0.0.99")
@@ -147,7 +147,7 @@ func TestHostilePeers(t *testing.T) {
 	t.Run("refused", func(t *testing.T) {
 		for name, c := range map[string]struct {
 			change []string
-			status string // "": silence
+			status string // "" means that no response is expected
 		}{
 			"crlf in the number":     {[]string{"sip:8613800138000@", "sip:86138%0d%0aX-Evil:%201@"}, "484"},
 			"letters":                {[]string{"sip:8613800138000@", "sip:bob@"}, "484"},
@@ -247,7 +247,7 @@ func TestHostilePeers(t *testing.T) {
 	t.Run("spoofed", func(t *testing.T) {
 		invite := customer.invite("spoofed", "sip:8613800138000@", "sip:8613800138001@")
 		customer.send(to, invite)
-		leg, from := vendor.next("INVITE sip:8613800138001", 3*time.Second) // not one that was cancelled at once
+		leg, from := vendor.next("INVITE sip:8613800138001", 3*time.Second) // skip INVITEs of calls that were cancelled at once
 		if leg == "" {
 			t.Fatal("vendor got nothing")
 		}
@@ -276,7 +276,7 @@ func TestHostilePeers(t *testing.T) {
 		vendor.send(from, vendor.answer(bye, "200 OK", "v", ""))
 	})
 
-	// An unknown source hears nothing, one in a trusted network why.
+	// An unknown source gets no response, unless it is in a trusted network. Then it is told the reason.
 	t.Run("unauthorised", func(t *testing.T) {
 		invite := unknown.invite("nobody")
 		unknown.send(to, invite)

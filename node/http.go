@@ -4,8 +4,10 @@ import (
 	"time"
 
 	"tandem/node/api"
+	"tandem/node/api/reset"
 	"tandem/node/call/rtpstats"
 	"tandem/node/failover"
+	"tandem/node/failover/repair"
 	"tandem/node/monitor/metrics"
 )
 
@@ -26,7 +28,10 @@ func (n *Node) openAPI() error {
 		Events: n.replica.Feed, SinkStatus: n.sinks.Status,
 		Ready: n.Ready, Now: n.LogTime, Alarms: n.Alarms, Certificates: n.showCertificates, Metrics: exporter, Logger: n.log,
 	}
-	cfg.MediaStats = rtp.Of
+	n.resets = reset.NewMailer(reset.Config{View: n.View, Propose: n.proposer.Propose, Channels: n.channels, Logger: n.log})
+	cfg.Resets, cfg.Recordings, cfg.Relay = n.resets, n.Recordings(), n.opts.Relay
+	cfg.MediaStats, cfg.Hosts, cfg.Manual, cfg.SIPPort = rtp.Of, n.usage.Hosts, n.opts.Manual, n.opts.SIP.Port
+	cfg.H323Port, cfg.Repair = n.h323Port(), repair.Available()
 	if n.gateways != nil {
 		cfg.Lookups, cfg.Ping = n.lookups.Answers, n.gateways.Ping
 	}
@@ -41,11 +46,12 @@ func (n *Node) openAPI() error {
 func (n *Node) sources() metrics.Sources {
 	s := metrics.Sources{
 		Version: n.opts.Version, Cluster: n.cluster, State: n, Calls: n.calls, Admission: n.admission, CDRs: n.opts.CDRs,
-		SIP: n.listeners.SIPStats, Media: n.listeners.MediaTotals,
+		SIP: n.listeners.SIPStats, Media: n.listeners.MediaTotals, Transcoding: n.opts.Transcoding, Kernel: n.opts.Kernel,
 	}
+	s.H323 = n.listeners.H323Stats
 	s.Broken = n.replica.Broken.Load
 	s.BadBackups, s.Inconsistent = n.badBackups.Load, n.replica.Inconsistent.Load
-	s.Stats = n.stats
+	s.Stats, s.Recordings = n.stats, n.recordings.Stats
 	s.APILimited = n.limited.Totals
 	s.RefusedSignIns = n.refusedSignIns.Load
 	s.Visitors = n.web.TurnedAway
@@ -68,7 +74,7 @@ func (n *Node) sources() metrics.Sources {
 		s.Health, s.Lookups = n.gateways.Check, n.lookups.Counts
 	}
 	if n.phones != nil {
-		s.Phones = n.phones.Stats()
+		s.Phones, s.RAS = n.phones.Stats(), n.gatekeeper.Stats()
 	}
 	if n.outbox != nil {
 		s.Outbox = n.outbox

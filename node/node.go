@@ -3,8 +3,8 @@
 // media, money and consensus meet.
 //
 // The package makes no decision that must be the same on all nodes. The replicated state says what a node should serve,
-// and a reconciliation loop acts on the difference to what it does serve. Replay, lag and takeover are therefore all
-// handled in the same way.
+// and a reconciliation loop opens or closes addresses and calls until the node serves exactly that. Replay, lag and
+// takeover are therefore all handled in the same way.
 //
 //	n, err := node.Open(file)   // production: files, TLS, real sockets
 //	n, err := node.New(options) // everything ready-made: tests, simulator
@@ -32,17 +32,23 @@ import (
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
 	"tandem/media"
+	"tandem/media/kernel"
+	"tandem/node/api"
 	"tandem/node/api/limit"
+	"tandem/node/api/reset"
 	"tandem/node/api/web"
 	"tandem/node/call"
 	"tandem/node/call/lookup"
+	"tandem/node/client"
 	"tandem/node/data/archive"
 	"tandem/node/data/cdr"
 	"tandem/node/data/events"
+	"tandem/node/data/recording"
 	"tandem/node/data/replica"
 	"tandem/node/data/stats"
 	"tandem/node/data/trace"
 	"tandem/node/edge/admission"
+	"tandem/node/edge/gatekeeper"
 	"tandem/node/edge/gateways"
 	"tandem/node/edge/health"
 	"tandem/node/edge/phones"
@@ -55,18 +61,20 @@ import (
 	"tandem/node/host/vault"
 	"tandem/node/monitor"
 	"tandem/node/monitor/checks"
+	"tandem/node/monitor/usage"
 	"tandem/node/notify/alarm"
 	"tandem/node/notify/channel"
 	"tandem/node/office/report"
 	"tandem/node/office/report/mailing"
 	"tandem/node/office/sink"
+	"tandem/node/office/voicemail"
 	"tandem/sip/auth"
 )
 
 // Options holds the settings and resources of a node. The caller opens the resources.
 type Options struct {
-	// Cluster is the member's configuration without Machine, Checkpoints and
-	// Notify, which the node fills in.
+	// Cluster configures this node's cluster membership. Leave its fields Machine, Checkpoints and Notify unset,
+	// because the node sets them.
 	Cluster cluster.Config
 	// Secret is the cluster's original key, of at least 32 bytes. It is the same on all nodes and never changes,
 	// because call identifiers and state hashes are keyed with it.
@@ -74,40 +82,54 @@ type Options struct {
 	// Keys are the cluster's encryption keys, each of at least 32 bytes. The first key encrypts secrets and backups,
 	// and any of the keys can decrypt them. If Keys is empty, Secret is used.
 	Keys    [][]byte
-	Version string // of the build, shown to operators
+	Version string // version of the build, shown to operators
+	Console string // URL of this node's console, for links in alarm messages
+	Manual  api.Manual
 	Zone    string
 	Witness bool
 	// Features lets a test run the node as a later version of the program.
 	Features fsm.Features
 
 	CDRs *cdr.Store
-	// Outbox configures the durable queue of settlements; the node fills in
-	// Proposer, Done and Logger. A witness needs none.
+	// Recordings is the directory for the recordings of calls. If it is empty, none are stored.
+	Recordings string
+	// Outbox configures the durable queue of settlements; the node fills in Proposer, Done and Logger. A witness needs
+	// no outbox.
 	Outbox outbox.Config
 
 	Network listener.Network
-	// Addresses are this node's home service addresses. The node also serves other nodes' addresses when those nodes
-	// cannot.
+	// Addresses are the service addresses that this node normally serves. It also serves the addresses of other nodes
+	// when those nodes cannot.
 	Addresses []Address
-	// Dial connects to mail servers, webhooks and HTTP lookup servers; nil: by the kernel's network.
+	// Dial connects to mail servers, webhooks and HTTP lookup servers. If it is nil, the host's network is used.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
-	// Names resolves the host names of gateways; nil: they are not resolved.
+	// Names resolves the host names of gateways. If it is nil, host names are not resolved.
 	Names health.Lookup
-	// Moving configures how service addresses are moved to this host. The node fills in Leased, Alarm and Logger.
+	// Moving configures how service addresses are moved to this host. Leave its fields Leased, Alarm and Logger unset,
+	// because the node sets them.
 	Moving address.Config
-	// Movers creates the movers of service addresses. If it is nil, address.New is used.
-	Movers  func(address.Config) func(kind string) (address.Mover, error)
-	SIP     SIP
-	Media   media.PortRange
-	Denied  []netip.Prefix // networks that media is never sent to, in addition to the relay's own rules
-	Trusted []netip.Prefix // networks whose rejected requests get a response instead of silence
+	// Movers creates the components that add service addresses to this host and remove them (address.Mover). If it is
+	// nil, address.New is used.
+	Movers      func(address.Config) func(kind string) (address.Mover, error)
+	SIP         SIP
+	H323Port    uint16 // TCP port for H.323 calls; 0 means 1720
+	Media       media.PortRange
+	Transcoding *media.Budget  // nil: no limit
+	Denied      []netip.Prefix // networks that media is never sent to, in addition to the relay's own rules
+	Trusted     []netip.Prefix // networks whose rejected requests get a response instead of silence
 
-	// Faults injects faults for chaos tests. It is nil except on staging clusters, which disables fault injection.
+	// Kernel relays RTP in the kernel. If it is nil, RTP is relayed in user space.
+	Kernel *kernel.Relay
+	// Relay tells operators whether RTP is relayed in the kernel or in user space. It is the zero value on a witness
+	// node and in simulations.
+	Relay client.Relay
+
+	// Faults injects faults for chaos tests. It is set only on staging clusters. Nil disables fault injection.
 	Faults *faults.Faults
 
 	// Room reports the free space on the data directory's file system. If it is nil, the free space is unknown.
 	Room checks.Room
-	// Proc is where procfs is mounted; empty: the host is not measured.
+	// Proc is where procfs is mounted. If it is empty, the host's resource usage is not measured.
 	Proc string
 
 	// Trace limits the memory that holds recent SIP messages.
@@ -115,7 +137,7 @@ type Options struct {
 	// Sinks restricts where CDRs, events and SIP messages may be sent.
 	Sinks sink.Limits
 
-	// HTTP is the API's listener; nil: no API.
+	// HTTP is the API's listener. If it is nil, the node serves no API.
 	HTTP net.Listener
 	// FirstToken is the administrator's token, which is stored if the state has no tokens. It is ignored if its ID is
 	// empty.
@@ -129,12 +151,12 @@ type Options struct {
 	Logger *slog.Logger // nil disables logging
 }
 
-// Address is a service address.
+// Address is a service address: an IP address for SIP and RTP that another node can take over.
 type Address struct {
 	IP     netip.Addr
 	Public netip.Addr // advertised in Contact and SDP; defaults to IP
 	Name   string     // advertised in Contact instead of Public, if set
-	Move   string     // how it moves to another host; defaults to address.Bind
+	Move   string     // how the address moves to another host; defaults to address.Bind
 }
 
 // SIP configures signalling on every service address.
@@ -175,29 +197,33 @@ type Node struct {
 	log     *slog.Logger
 	started time.Time
 
-	replica   *replica.Replica
-	cluster   *cluster.Cluster
-	proposer  proposer
-	outbox    *outbox.Box
-	vault     *vault.Vault                    // encrypts the passwords in the state
-	keyring   atomic.Pointer[[][]byte]        // the cluster's keys, the newest one first
-	secured   atomic.Pointer[certs.Secure]    // SIP certificates reloaded since the start, or nil
-	creds     atomic.Pointer[pki.Credentials] // for connections within the cluster; nil in tests
-	files     *files                          // nil if the node was not created by Open
-	admission *admission.Control
-	throttle  admission.Throttle
-	phones    *phones.Service // nil on a witness
-	phoned    atomic.Bool     // phones or gateways may authenticate from any address
-	proven    chan netip.Addr // authenticated sources to announce to the other nodes
-	calls     *call.Control
-	archive   *archive.Keeper
-	stats     *stats.Store
-	sinks     *sink.Service
-	ring      *trace.Ring
-	listeners *listener.Set
-	failover  *failover.Agent
-	gateways  *gateways.Directory // nil on a witness
-	lookups   *lookup.Client
+	replica    *replica.Replica
+	cluster    *cluster.Cluster
+	proposer   proposer
+	outbox     *outbox.Box
+	vault      *vault.Vault                    // encrypts the passwords in the state
+	keyring    atomic.Pointer[[][]byte]        // the cluster's keys, the newest one first
+	secured    atomic.Pointer[certs.Secure]    // SIP certificates reloaded since the start, or nil
+	creds      atomic.Pointer[pki.Credentials] // for connections within the cluster; nil in tests
+	files      *files                          // nil if the node was not created by Open
+	admission  *admission.Control
+	throttle   admission.Throttle
+	phones     *phones.Service   // nil on a witness
+	phoned     atomic.Bool       // phones or gateways may authenticate from any address
+	logins     chan phones.Login // password checks to announce to the other nodes
+	calls      *call.Control
+	archive    *archive.Keeper
+	usage      *usage.Meter
+	stats      *stats.Store
+	sinks      *sink.Service
+	recordings *recording.Store
+	ring       *trace.Ring
+	listeners  *listener.Set
+	failover   *failover.Agent
+	uplinks    address.Uplinks
+	gateways   *gateways.Directory // nil on a witness
+	gatekeeper *gatekeeper.Service // nil on a witness
+	lookups    *lookup.Client
 
 	ours       atomic.Pointer[map[netip.Addr]netip.Addr] // maps service and public addresses to the bound address
 	leaderless atomic.Bool                               // no leader is known, so 100 Trying is withheld
@@ -212,21 +238,22 @@ type Node struct {
 	monitor   *monitor.Monitor
 	unacked   *checks.Unacknowledged
 	checker   *checks.Checker
-	handler   http.Handler   // the API's handler
+	handler   http.Handler // the API's handler
+	resets    *reset.Mailer
 	web       web.Server     // serves the API's port
-	opened    []func() error // closes the resources of Open when Run ends
+	opened    []func() error // close the resources that Open opened, when Run ends
 
 	limited        limit.Limited
 	refusedSignIns atomic.Uint64
 	badBackups     atomic.Uint64 // backups that failed verification
 
 	awake        awake              // detects stale socket data after a suspension
-	resting      chan chan struct{} // asks reconcile to release all service addresses
-	turns        chan chan struct{} // asks reconcile to process pending changes
-	contradicted chan struct{}      // capacity 1: the others agree that this node's state is wrong
+	resting      chan chan struct{} // asks the reconciliation loop to release all addresses
+	turns        chan chan struct{} // asks the reconciliation loop to process pending changes
+	contradicted chan struct{}      // capacity 1; signals that this node's state has diverged
 }
 
-// New opens consensus and the sockets. Run must be called once afterwards.
+// New creates a node, and opens its Raft layer and its sockets. The caller must then call Run once.
 func New(opts Options) (*Node, error) {
 	if err := opts.Validate(); err != nil {
 		return nil, err
@@ -239,7 +266,7 @@ func New(opts Options) (*Node, error) {
 		if opts.Outbox.Store != nil {
 			opts.Outbox.Store = opts.Faults.Outbox(opts.Outbox.Store)
 		}
-		opts.Logger.Warn("[chaos] enabled: this node can be broken on purpose")
+		opts.Logger.Warn("[chaos] enabled: faults can be injected into this node")
 	}
 	n := &Node{
 		opts: opts, id: core.NodeID(opts.Cluster.ID), log: opts.Logger,
@@ -260,14 +287,14 @@ func New(opts Options) (*Node, error) {
 	n.replica = replica.New(fsm.Config{HashKey: datadir.HashKey(opts.Secret), Features: opts.Features}, opts.CDRs, n.log)
 	n.failover = n.newFailover()
 	n.replica.Applied, n.replica.Feed = n.noteChange, events.New(opts.Cluster.Generation)
-	opts.Cluster.Machine = n.replica
+	opts.Cluster.Machine, opts.Cluster.MachineTime = n.replica, n.replica.Time
 	opts.Cluster.Checkpoints = n.replica.Checkpoints
 	opts.Cluster.Notify = n.notice
 	opts.Cluster.Check, opts.Cluster.Standing = replica.CheckBody, n.standing
-	opts.Cluster.Build = opts.Version
+	opts.Cluster.Build, opts.Cluster.ChangeVoters = opts.Version, n.failover.ChangeVoters
 	opts.Cluster.Peers, opts.Cluster.Down, opts.Cluster.Witness = n.failover.Peers, n.failover.Declare, opts.Witness
 	if at, err := netip.ParseAddrPort(opts.Cluster.Advertise); err == nil && at.Addr().IsLoopback() && opts.Network != nil {
-		opts.Cluster.Probe = n.failover.Probe // all members are on this machine
+		opts.Cluster.Probe = n.failover.Probe // on loopback, all members run on this machine
 	}
 	var err error
 	if n.cluster, err = cluster.Open(opts.Cluster); err != nil {
@@ -277,14 +304,16 @@ func New(opts Options) (*Node, error) {
 	if n.vault, err = vault.New(datadir.DeriveAll(n.keys(), vaultPurpose)...); err != nil {
 		return nil, errors.Join(err, n.abandon())
 	}
-	n.channels = channel.Opener{Vault: n.vault, Dial: opts.Dial}
-	n.proven = make(chan netip.Addr, maxProven)
+	n.channels = channel.Opener{Vault: n.vault, Console: opts.Console, Dial: opts.Dial}
+	n.logins = make(chan phones.Login, maxLogins)
 	n.admission = admission.New(n.report)
 	n.confirmer, n.spreader = newConfirmer(n.upToDate), newConfirmer(n.spreadRound)
 	n.stats = stats.New(opts.CDRs, n.log)
 	n.ring, n.sinks = trace.New(opts.Trace), n.newSinks()
+	n.recordings = n.newRecordings()
 	n.archive = archive.New(archive.Config{
 		Node: n.id, Witness: opts.Witness, State: n.replica, Cluster: n.cluster, CDRs: opts.CDRs, Serving: n.Serving, Propose: n.Propose, Logger: n.log,
+		Recount: n.stats.Recount,
 	})
 	n.handleSources()
 	n.handleCatchUp()
@@ -303,7 +332,7 @@ func New(opts Options) (*Node, error) {
 	return n, nil
 }
 
-// abandon closes the cluster that New has opened, after a later step of New has failed.
+// abandon shuts down this node's consensus module. New calls it to clean up when a later startup step fails.
 func (n *Node) abandon() error {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
@@ -313,14 +342,16 @@ func (n *Node) abandon() error {
 // ID returns the node's name.
 func (n *Node) ID() core.NodeID { return n.id }
 
-// Run serves until ctx ends or a part fails, and returns after all parts have stopped. The parts that talk to the
-// outside stop first, then consensus. The CDR store stops last, because it must receive the final entries.
+// Run serves until ctx ends or a component fails, and returns after all components have stopped. The components that
+// communicate with the outside world stop first, then consensus. The CDR store stops last, because it must receive the
+// final log entries.
 func (n *Node) Run(ctx context.Context) error {
 	edge := newGroup(ctx)
 	core := newGroup(context.WithoutCancel(ctx))
 	store := newGroup(context.WithoutCancel(ctx))
 
 	store.run("cdr store", n.opts.CDRs.Run)
+	store.run("recordings", n.recordings.Run)
 	core.run("cluster", n.cluster.Run)
 	edge.run("awake", n.awake.run)
 	edge.run("incarnation", n.failover.Run)
@@ -328,10 +359,15 @@ func (n *Node) Run(ctx context.Context) error {
 	edge.run("reconciliation", n.reconcile)
 	edge.run("admission control", n.admission.Run)
 	edge.run("rate indexes", n.replica.RunIndexes)
-	edge.every(archive.FillEvery, n.archive.Fill)
+	edge.every(archive.FillEvery, func(ctx context.Context) {
+		n.archive.Fill(ctx)
+		n.archive.Purge(ctx)
+	})
+	edge.run("resource usage", n.usage.Run)
 	edge.run("cdr retention", n.archive.Retain)
 	if n.opts.HTTP != nil {
 		edge.run("statistics", n.stats.Run)
+		edge.run("password resets", n.resets.Run)
 		edge.run("spreading", n.spreader.run)
 		edge.run("api", func(ctx context.Context) error { return n.web.Serve(ctx, n.opts.HTTP, n.handler, n.log) })
 	}
@@ -353,15 +389,20 @@ func (n *Node) Run(ctx context.Context) error {
 		}
 		edge.run("registrations", n.gateways.Trunks.Run)
 		edge.every(gateways.MarksEvery, func(context.Context) { n.refreshTrunks() })
+		edge.run("gatekeeper", n.gatekeeper.Run)
 		edge.run("phones", n.phones.Run)
 		edge.every(resealEvery, n.reseal)
 		edge.run("comparison", n.failover.RunAdoption)
-		edge.run("proven sources", n.broadcastProven)
+		edge.run("logins", n.broadcastLogins)
 		edge.every(mailing.Every, n.mailer().SendDue)
+		edge.every(voicemail.Every, n.voicemailer().SendDue)
 		edge.run("outbox", n.outbox.Run)
 		edge.run("sinks", n.sinks.Run)
-		edge.every(beatEvery, n.beat)
+		edge.every(recording.MaintainEvery, n.maintainRecordings)
+		edge.every(calls.BeatEvery, n.beat)
 		edge.run("moves", n.failover.RunMoves)
+		edge.run("links", n.watchLinks)
+		edge.run("kernel relay", n.leaseKernel)
 	}
 	select {
 	case <-edge.failed():
@@ -380,7 +421,14 @@ func (n *Node) mailer() *mailing.Sender {
 	}
 }
 
-// upToDate waits until this node has applied every entry that was committed before the call.
+func (n *Node) voicemailer() *voicemail.Sender {
+	return &voicemail.Sender{
+		View: n.View, Propose: n.proposer.Propose, LogTime: n.LogTime, Channels: n.channels, Alarms: n.alarms, Log: n.log,
+		InCharge: func() bool { return n.replica.InCharge(n.cluster.Status()) },
+	}
+}
+
+// upToDate waits until this node has applied every Raft log entry that was already committed when upToDate was called.
 func (n *Node) upToDate(ctx context.Context) error {
 	_, err := n.cluster.ReadIndex(ctx)
 	return err
@@ -419,12 +467,12 @@ func (n *Node) notice(e cluster.Event) {
 	n.log.Info("cluster", "kind", e.Kind, "node", e.Node, "text", e.Text)
 }
 
-// report submits a batch of rejected calls to the log. Reports about a flood are less important than any other command,
-// so they are dropped if their priority class is full.
+// report submits a batch of rejected calls to the Raft log. These reports are less important than any other command, so
+// they are dropped if the queue of their priority class is full, as in a flood.
 func (n *Node) report(r calls.Refused) {
 	n.proposer.Submit(call.Command{Priority: cluster.PriorityStart, Flow: call.AdminFlow, Body: &r}, func(_ fsm.Result, err error) {
 		if err != nil {
-			n.log.Warn("refusals not recorded", "count", r.Count, "err", err)
+			n.log.Warn("recording rejected calls failed", "count", r.Count, "err", err)
 		}
 	})
 }
@@ -437,7 +485,7 @@ func (n *Node) Propose(ctx context.Context, class cluster.Priority, key string, 
 // View calls fn with the local replica's state. The function must not modify or retain the state.
 func (n *Node) View(fn func(*fsm.State)) { n.replica.View(fn) }
 
-// level returns the feature level in force.
+// level returns the cluster's active feature level, which determines the commands that nodes may use.
 func (n *Node) level() (level uint16) {
 	n.replica.View(func(s *fsm.State) { level = s.Level() })
 	return level

@@ -18,7 +18,7 @@ import (
 	"tandem/node/data/cdr"
 )
 
-// carrier starts the far end of the lab.
+// carrier starts the simulated carrier of the test cluster.
 func (l *lab) carrier(ring time.Duration, rtp bool) *load.Carrier {
 	l.t.Helper()
 	carrier, err := load.NewCarrier(load.CarrierConfig{
@@ -32,7 +32,7 @@ func (l *lab) carrier(ring time.Duration, rtp bool) *load.Carrier {
 	return carrier
 }
 
-// callers makes the customer of the lab, which calls all nodes in turn.
+// callers creates the simulated customer, which sends calls to all nodes in turn.
 func (l *lab) callers(cfg load.CallersConfig) *load.Callers {
 	l.t.Helper()
 	cfg.Listen = listen
@@ -45,15 +45,14 @@ func (l *lab) callers(cfg load.CallersConfig) *load.Callers {
 	return callers
 }
 
-// Calls on an account that runs dry while they talk: whatever the spread over
-// the nodes, no balance is ever below its limit, each call is charged for what
-// it talked, and what is left is less than an increment for each call that was
-// live when the money ended.
+// An account runs out of money while its calls are in progress. However the calls are spread over the nodes, the
+// balance never falls below its limit and each call is charged for its talk time. The remaining money is less than one
+// billing increment for each call that was live when the money ran out.
 func TestAccountRunsDry(t *testing.T) {
 	l := newLab(t)
 	carrier := l.carrier(0, false)
 	l.objects(carrier.Addr())
-	// 0.06 a minute is 0.001 a second: 0.024 is money for 24 seconds in all.
+	// 0.06 per minute is 0.001 per second, so 0.024 pays for 24 seconds in total.
 	const funds = billing.Amount(24_000)
 	l.do(0, &ledger.TopUp{Account: "acme", Amount: funds - amount(t, "100"), Adjust: true})
 	l.announced()
@@ -76,7 +75,7 @@ func TestAccountRunsDry(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// Run gives up 10 s after the last call; the rest is cut by then or later.
+	// Run returns at most 10 s after the last call. Any remaining calls may be cut off later, so wait for them.
 	l.settled(uint64(report.Placed))
 	poll()
 
@@ -106,8 +105,8 @@ func TestAccountRunsDry(t *testing.T) {
 	l.same(report.Placed)
 }
 
-// watchBalance polls an account on all nodes until the returned function is
-// called, and fails when funds that are not there were used.
+// watchBalance polls an account on all nodes until the returned function is called, and fails the test if the account
+// is overdrawn.
 func (l *lab) watchBalance(account string) (stop func()) {
 	done, stopped := make(chan struct{}), make(chan struct{})
 	go func() {
@@ -130,8 +129,8 @@ func (l *lab) watchBalance(account string) (stop func()) {
 	return func() { close(done); <-stopped }
 }
 
-// A caller who tries too often is blocked at the same attempt whatever node he
-// tries, the block is known everywhere, and it ends by itself.
+// A caller that makes too many attempts is blocked at the same attempt, whichever nodes it uses. All nodes know of the
+// block, and it expires automatically.
 func TestBlacklistCountsOverAllNodes(t *testing.T) {
 	l := newLab(t)
 	carrier := l.carrier(0, false)

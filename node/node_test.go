@@ -24,17 +24,16 @@ import (
 	"tandem/node/host/setup"
 )
 
-// lab is three nodes in one process on loopback, with real sockets, TLS and
-// disks.
+// lab is a test cluster of three nodes in one process on loopback, with real sockets, TLS and disks.
 type lab struct {
 	t     *testing.T
 	files []config.Config
 	nodes []*node.Node
 	stops []func()
-	token string // the administrator's
+	token string // the administrator's token
 }
 
-// newLab starts the nodes, with their configuration changed first.
+// newLab starts the nodes after applying the given changes to their configuration.
 func newLab(t *testing.T, change ...func(*config.Config)) *lab {
 	t.Helper()
 	l := &lab{t: t}
@@ -51,6 +50,7 @@ func newLab(t *testing.T, change ...func(*config.Config)) *lab {
 	if err != nil {
 		t.Fatal(err)
 	}
+	l.token = made.Token
 	for i, n := range made.Nodes {
 		file, err := config.Load(n.File)
 		if err != nil {
@@ -65,11 +65,11 @@ func newLab(t *testing.T, change ...func(*config.Config)) *lab {
 	return l
 }
 
-// start begins an incarnation of node i.
+// start starts or restarts node i.
 func (l *lab) start(i int) {
 	l.t.Helper()
 	log := slog.New(slog.NewTextHandler(l.t.Output(), nil)).With("node", l.files[i].Node.Name)
-	n, err := node.Open(l.files[i], "test", log, func(err error) { l.t.Errorf("fatal: %v", err) })
+	n, err := node.Open(l.files[i], "test", nil, log, func(err error) { l.t.Errorf("fatal: %v", err) })
 	if err != nil {
 		l.t.Fatal(err)
 	}
@@ -98,7 +98,7 @@ func (l *lab) sip(i int) netip.AddrPort {
 	return netip.AddrPortFrom(netip.MustParseAddr(l.files[i].Address[0].IP), l.files[i].SIP.Port)
 }
 
-// do commits a command through node i, and waits until all that serve act on it.
+// do commits a command through node i, and waits until it has taken effect on all serving nodes.
 func (l *lab) do(i int, body core.Body) fsm.Result {
 	l.t.Helper()
 	ctx, cancel := context.WithTimeout(l.t.Context(), 10*time.Second)
@@ -114,7 +114,7 @@ func (l *lab) do(i int, body core.Body) fsm.Result {
 	return r
 }
 
-// catchUp waits until all nodes that serve act on the entry at index.
+// catchUp waits until the log entry at index has taken effect on all serving nodes.
 func (l *lab) catchUp(index uint64) {
 	l.t.Helper()
 	ctx, cancel := context.WithTimeout(l.t.Context(), 10*time.Second)
@@ -129,7 +129,7 @@ func (l *lab) catchUp(index uint64) {
 	}
 }
 
-// eventually polls until ok.
+// eventually polls until ok returns true.
 func (l *lab) eventually(what string, ok func() bool) {
 	l.t.Helper()
 	for end := time.Now().Add(15 * time.Second); time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
@@ -184,8 +184,8 @@ func listen(a netip.AddrPort) (net.PacketConn, error) {
 	return net.ListenUDP("udp", net.UDPAddrFromAddrPort(a))
 }
 
-// Calls through all three nodes, with voice: each is answered, heard, charged
-// once on both sides, and every node has the same records and the same state.
+// Calls with audio pass through all three nodes. Each call is answered, carries audio, and is charged once to the
+// customer and once for the carrier. All nodes end up with the same CDRs and the same state.
 func TestCallsThroughThreeNodes(t *testing.T) {
 	l := newLab(t)
 	carrier := l.carrier(20*time.Millisecond, true)
@@ -209,7 +209,7 @@ func TestCallsThroughThreeNodes(t *testing.T) {
 	l.same(calls)
 }
 
-// announced waits until all nodes serve, and act on what the first one knows.
+// announced waits until all nodes are serving and have caught up with the first node.
 func (l *lab) announced() {
 	l.t.Helper()
 	for i := range l.nodes {
@@ -218,7 +218,7 @@ func (l *lab) announced() {
 	l.catchUp(l.nodes[0].Cluster().Applied())
 }
 
-// run runs a part beside the test until the test ends.
+// run runs a function in the background until the test ends.
 func run(t *testing.T, part func(context.Context) error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
@@ -243,7 +243,7 @@ func (l *lab) settled(calls uint64) {
 	}
 }
 
-// same checks records, ledger and state hashes on all nodes.
+// same checks that the CDRs, the ledger and the state hashes are the same on all nodes.
 func (l *lab) same(callCount int) {
 	l.t.Helper()
 	var first []calls.CDR

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net"
 	"net/netip"
+	"runtime"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -18,10 +19,12 @@ import (
 	"tandem/cluster/store"
 	"tandem/cluster/transport"
 	"tandem/media"
+	"tandem/node/api"
 	"tandem/node/data/cdr"
 	"tandem/node/edge/health"
 	"tandem/node/failover/address"
 	"tandem/node/failover/listener"
+	"tandem/node/failover/repair"
 	"tandem/node/host/certs"
 	"tandem/node/host/config"
 	"tandem/node/host/datadir"
@@ -43,14 +46,15 @@ var (
 )
 
 // Open creates a node from its configuration file. It reads the data directory and opens the stores and sockets. The
-// node calls fatal when the process must end immediately.
-func Open(file config.Config, version string, log *slog.Logger, fatal func(error)) (*Node, error) {
+// argument "fatal" is a callback that the node calls when the process must end immediately.
+func Open(file config.Config, version string, manual api.Manual, log *slog.Logger, fatal func(error)) (*Node, error) {
 	if err := Check(file); err != nil {
 		return nil, err
 	}
 	o := &opening{dir: datadir.Of(&file), file: file, log: log}
 	opts, err := o.options(version, fatal)
 	if err == nil {
+		opts.Manual = manual
 		var n *Node
 		if n, err = New(opts); err == nil {
 			n.opened = o.opened
@@ -64,7 +68,8 @@ func Open(file config.Config, version string, log *slog.Logger, fatal func(error
 	return nil, errors.Join(err, o.close())
 }
 
-// opening holds the configuration and the resources that Open has opened. They are closed in reverse order.
+// opening holds the configuration and the resources that Open has opened so far. The resources are closed in reverse
+// order.
 type opening struct {
 	dir    datadir.Dir
 	file   config.Config
@@ -77,8 +82,8 @@ type opening struct {
 	web     atomic.Pointer[tls.Config] // the API's TLS configuration
 }
 
-// members returns the IP addresses of the other members: the configured addresses and, once the node exists, its known
-// peers.
+// members returns the IP addresses of the other cluster members. They come from the configuration file and, once this
+// node has started, also from the cluster's list of peers.
 func (o *opening) members() (out []netip.Addr) {
 	addrs := slices.Clone(o.file.Cluster.Join)
 	if n := o.node.Load(); n != nil {
@@ -125,13 +130,14 @@ func (o *opening) options(version string, fatal func(error)) (Options, error) {
 		return Options{}, err
 	}
 	opts := Options{
-		Secret: secret, Keys: keys, Version: version, Zone: o.file.Node.Zone, Witness: o.file.Witness(),
-		Network: listener.SystemNetwork{Signalling: *o.file.SIP.QoS, Voice: *o.file.Media.QoS}, Logger: o.log,
+		Secret: secret, Keys: keys, Version: version, Zone: o.file.Node.Zone, Witness: o.file.Witness(), Console: o.file.ConsoleURL(),
+		Network: listener.SystemNetwork{Signalling: *o.file.SIP.QoS, Voice: *o.file.Media.QoS, Repair: new(repair.Keeper)}, Logger: o.log,
 		SIP: SIP{
 			Port: o.file.SIP.Port, TCP: slices.Contains(o.file.SIP.Transports, "tcp"),
 			CommitWait: time.Duration(o.file.SIP.CommitWait), MaxCalls: o.file.SIP.MaxCalls, MaxCPS: o.file.SIP.MaxCPS,
 		},
-		Outbox: outbox.Config{BootID: bootID(), Boot: sinceBoot}, Room: checks.RoomIn(o.file.Node.DataDir), Proc: "/proc",
+		H323Port: o.file.H323.Port,
+		Outbox:   outbox.Config{BootID: bootID(), Boot: sinceBoot}, Room: checks.RoomIn(o.file.Node.DataDir), Proc: "/proc",
 	}
 	if o.file.Chaos.Enabled {
 		opts.Faults = faults.New(o.file.Node.Name, o.log)
@@ -143,9 +149,12 @@ func (o *opening) options(version string, fatal func(error)) (Options, error) {
 	if opts.SIP.Secure, err = certs.Load(&o.file.SIP); err != nil {
 		return Options{}, err
 	}
+	opts.Recordings = o.dir.Path(datadir.DirRecordings)
 	opts.Sinks.Dir = cmp.Or(o.file.Sinks.Dir, o.dir.Path("export"))
 	first, last, _ := o.file.Media.Range()
 	opts.Media = media.PortRange{First: first, Last: last}
+	opts.Transcoding = &media.Budget{Limit: time.Duration(runtime.GOMAXPROCS(0)) * time.Second * time.Duration(*o.file.Media.TranscodingCPU) / 100}
+	o.kernelRelay(&opts)
 	o.addresses(&opts)
 	if opts.Cluster, err = o.cluster(id, creds, gossip, fatal); err != nil {
 		return Options{}, err
@@ -160,7 +169,7 @@ func (o *opening) options(version string, fatal func(error)) (Options, error) {
 		return Options{}, err
 	}
 	if dns, err := health.NewDNS(resolvConf); err != nil {
-		o.log.Warn("host names of gateways are not resolved", "err", err)
+		o.log.Warn("host names of gateways cannot be resolved", "err", err)
 	} else {
 		opts.Names = dns
 	}
@@ -198,8 +207,8 @@ func (o *opening) addresses(opts *Options) {
 	}
 }
 
-// moving returns the configuration for moving service addresses to this host. Other nodes' addresses use the same
-// interface and hook as this node's addresses.
+// moving returns the settings with which this host takes over service IP addresses. Addresses taken over from other
+// nodes use the same network interface and hook script as this node's own addresses.
 func moving(file *config.Config) address.Config {
 	cfg := address.Config{Own: map[netip.Addr]address.Way{}}
 	for _, a := range file.Address {
@@ -247,7 +256,8 @@ func (o *opening) cluster(id datadir.Identity, creds pki.Credentials, gossip [][
 	return cluster.Config{
 		ID: o.file.Node.Name, ClusterID: id.ClusterID, Generation: id.Generation,
 		Network: network, Advertise: o.file.Advertise(), Join: o.file.Cluster.Join, Expect: o.file.Cluster.Expect,
-		Log: log, Stable: log, Snapshots: snapshots,
+		Nonvoter: o.file.Node.Role == config.NonVoter,
+		Log:      log, Stable: log, Snapshots: snapshots, Boot: sinceBoot,
 		Keep:    keepIn(o.dir.Path("diverged")),
 		Keyring: gossip, Refusals: refusals, Logger: o.log, Fatal: fatal,
 	}, nil

@@ -9,7 +9,7 @@ import (
 	"tandem/cluster/wire"
 )
 
-// rpcOperate asks the leader to perform a Raft operation that an operator has requested.
+// rpcOperate is the RPC that asks the leader to perform a Raft operation that an operator has requested.
 const rpcOperate = "node.operate"
 
 // order is an operator's request to transfer leadership or to remove a node.
@@ -19,13 +19,13 @@ type order struct {
 	Force bool
 }
 
-// The verbs of orders.
+// The operations that an operator can request.
 const (
 	orderTransfer uint8 = 1 + iota
 	orderRemove
 )
 
-// maxOrderNode is the maximum length of the node name in an order.
+// maxOrderNode is the maximum length of the node name in an operator's request.
 const maxOrderNode = 64
 
 func (o *order) fields(c *wire.Codec) {
@@ -34,7 +34,7 @@ func (o *order) fields(c *wire.Codec) {
 	c.Bool(&o.Force)
 }
 
-// handleOperate registers the handler for orders that peers forward.
+// handleOperate registers the handler for operator requests that other nodes forward.
 func (n *Node) handleOperate() {
 	n.cluster.Handle(rpcOperate, func(ctx context.Context, from string, req []byte) ([]byte, error) {
 		var o order
@@ -43,12 +43,12 @@ func (n *Node) handleOperate() {
 		if err := d.Finish(); err != nil {
 			return nil, err
 		}
-		n.log.Info("order", "from", from, "verb", o.Verb, "node", o.Node, "force", o.Force)
+		n.log.Info("operator request received", "from", from, "verb", o.Verb, "node", o.Node, "force", o.Force)
 		return nil, n.obey(ctx, o)
 	})
 }
 
-// obey executes an order. It succeeds only on the leader.
+// obey executes an operator's request to transfer leadership or remove a node. It succeeds only on the leader.
 func (n *Node) obey(ctx context.Context, o order) error {
 	switch o.Verb {
 	case orderTransfer:
@@ -59,7 +59,7 @@ func (n *Node) obey(ctx context.Context, o order) error {
 	return fmt.Errorf("order with verb %d", o.Verb)
 }
 
-// operate executes an order on the leader, which may be this node or another node.
+// operate executes an operator's request on the leader, which may be this node or another node.
 func (n *Node) operate(ctx context.Context, o order) error {
 	leader := n.cluster.Status().Leader
 	switch leader {
@@ -75,7 +75,7 @@ func (n *Node) operate(ctx context.Context, o order) error {
 	}
 	_, err := n.cluster.Call(ctx, leader, rpcOperate, c.Buffer())
 	if refused := cluster.RemoteError(""); errors.As(err, &refused) {
-		return refused // its message needs no further context
+		return refused // the error message needs no further context
 	}
 	return err
 }

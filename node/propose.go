@@ -18,16 +18,16 @@ import (
 // node's background loops all commit through it.
 type proposer struct {
 	cluster *cluster.Cluster
-	// announced waits until the state knows this incarnation of the node. The state rejects commands from an unknown
-	// incarnation.
+	// announced waits until this run of the node (its incarnation) is recorded in the replicated state. The state
+	// machine rejects commands from an unknown incarnation.
 	announced func(context.Context) error
-	// level returns the feature level in force.
+	// level returns the cluster's active feature level.
 	level    func() uint16
 	features fsm.Features
 }
 
-// tooNew rejects a command whose feature level is not in force yet, because nodes that run an older version could not
-// decode it (RULES.md, rule 10).
+// tooNew rejects a command that needs a higher feature level than the cluster has activated. Nodes that run an older
+// version could not decode such a command (RULES.md, rule 10).
 func (p proposer) tooNew(body core.Body) (r fsm.Result, refused bool) {
 	needed := p.features.Requires(body.Kind())
 	if needed <= 1 {
@@ -37,7 +37,7 @@ func (p proposer) tooNew(body core.Body) (r fsm.Result, refused bool) {
 	if level >= needed {
 		return r, false
 	}
-	return fsm.Result{Code: core.Unsupported, Detail: fmt.Sprintf("this needs feature level %d, %d is in force", needed, level)}, true
+	return fsm.Result{Code: core.Unsupported, Detail: fmt.Sprintf("this needs feature level %d, but the cluster is at level %d", needed, level)}, true
 }
 
 // Submit implements call.Proposer.
@@ -52,7 +52,7 @@ func (p proposer) Submit(cmd call.Command, done func(fsm.Result, error)) {
 		return
 	}
 	p.cluster.Submit(cluster.Command{
-		Priority: cmd.Priority, Flow: cmd.Flow, Body: body, Since: cmd.Since, Until: cmd.Until,
+		Priority: cmd.Priority, Flow: cmd.Flow, Body: body, Since: cmd.Since, Until: cmd.Until, Patient: patient(cmd.Body.Kind()),
 	}, func(r cluster.Result, err error) {
 		if err != nil {
 			done(fsm.Result{}, err)
@@ -60,6 +60,12 @@ func (p proposer) Submit(cmd call.Command, done func(fsm.Result, error)) {
 		}
 		done(fsm.DecodeResult(r.Data))
 	})
+}
+
+// patient reports whether commands of this kind may be delayed by a few milliseconds to be batched. This applies to
+// commands that do not hold up the setup of a call.
+func patient(kind core.Kind) bool {
+	return kind == core.KindProgress || kind == core.KindExtendCall || kind == core.KindEndCall
 }
 
 // Propose commits an administrative command and waits for its result. The key is an optional idempotency key.
@@ -70,7 +76,8 @@ func (p proposer) Propose(ctx context.Context, class cluster.Priority, key strin
 	return p.commit(ctx, class, key, body)
 }
 
-// commit is like Propose, but does not wait until the node is announced.
+// commit commits a command and waits for its result. It can be used during startup, because it does not wait until the
+// cluster has recorded that this node has started.
 func (p proposer) commit(ctx context.Context, class cluster.Priority, key string, body core.Body) (fsm.Result, error) {
 	if r, refused := p.tooNew(body); refused {
 		return r, nil
@@ -90,12 +97,13 @@ func (p proposer) commit(ctx context.Context, class cluster.Priority, key string
 	return fsm.DecodeResult(r.Data)
 }
 
-// box hands settlements to the durable outbox.
+// box adapts the node's outbox to the call.Outbox interface. The outbox keeps the commands that end and bill calls on
+// disk until the cluster has committed them.
 type box struct {
 	put func(body []byte, since time.Time) error
 }
 
-// Put implements call.Outbox.
+// Put encodes a command and stores it in the outbox. It implements call.Outbox.
 func (b box) Put(body core.Body, since time.Time) error {
 	encoded, err := fsm.AppendBody(nil, "", body)
 	if err != nil {
@@ -104,8 +112,8 @@ func (b box) Put(body core.Body, since time.Time) error {
 	return b.put(encoded, since)
 }
 
-// firstToken initialises a state that has no tokens. It raises the feature level to the newest level, and stores the
-// administrator's user and token.
+// firstToken sets up a new cluster, which it recognises by the absence of API tokens. It activates the newest feature
+// level, and stores the administrator's user and token.
 func (n *Node) firstToken(ctx context.Context) {
 	if n.opts.FirstToken.ID == "" || n.opts.Witness {
 		return
@@ -115,19 +123,19 @@ func (n *Node) firstToken(ctx context.Context) {
 	if len(tokens) > 0 {
 		return
 	}
-	// A new cluster does not need to stay compatible with older versions.
+	// Enable the newest features at once, because a new cluster does not need to stay compatible with older versions.
 	r, err := n.proposer.Propose(ctx, cluster.PriorityStart, "", &fsm.RaiseFeatureLevel{Level: n.opts.Features.Newest()})
 	if err != nil || r.Code != core.OK {
-		n.log.Warn("feature level not raised", "code", r.Code, "detail", r.Detail, "err", err)
+		n.log.Warn("raising the feature level failed", "code", r.Code, "detail", r.Detail, "err", err)
 	}
 	if n.opts.FirstPassword != "" {
 		admin := &access.User{ID: "admin", Role: "admin", Password: n.opts.FirstPassword}
 		if r, err = n.proposer.Propose(ctx, cluster.PriorityStart, "bootstrap/user", &fsm.Put{Record: admin}); err != nil || r.Code != core.OK {
-			n.log.Warn("first user not stored", "code", r.Code, "detail", r.Detail, "err", err)
+			n.log.Warn("storing the first user failed", "code", r.Code, "detail", r.Detail, "err", err)
 		}
 	}
 	r, err = n.proposer.Propose(ctx, cluster.PriorityStart, "bootstrap/"+n.opts.FirstToken.ID, &fsm.Put{Record: &n.opts.FirstToken})
 	if err != nil || r.Code != core.OK {
-		n.log.Warn("first token not stored", "code", r.Code, "detail", r.Detail, "err", err)
+		n.log.Warn("storing the first token failed", "code", r.Code, "detail", r.Detail, "err", err)
 	}
 }

@@ -9,8 +9,8 @@ import (
 	"tandem/fsm/directory"
 )
 
-// What an older program of the cluster could not read is refused before it is sent, and
-// the operator reads which level it needs.
+// A command that an older version in the cluster could not decode is rejected before it is sent. The error tells the
+// operator which feature level the command needs.
 func TestCommandAboveTheLevelInForce(t *testing.T) {
 	later := fsm.Features{Level: 2, Since: map[core.Kind]uint16{core.KindRegistered: 2}}
 	for level, refused := range map[uint16]bool{1: true, 2: false} {
@@ -22,8 +22,8 @@ func TestCommandAboveTheLevelInForce(t *testing.T) {
 		if !refused {
 			continue
 		}
-		r, err := p.commit(t.Context(), cluster.PriorityStart, "", body) // without a cluster: it must not be asked
-		if want := "this needs feature level 2, 1 is in force"; err != nil || r.Code != core.Unsupported || r.Detail != want {
+		r, err := p.commit(t.Context(), cluster.PriorityStart, "", body) // the cluster is nil, because it must not be used
+		if want := "this needs feature level 2, but the cluster is at level 1"; err != nil || r.Code != core.Unsupported || r.Detail != want {
 			t.Errorf("%v %v %q, want %q", r.Code, err, r.Detail, want)
 		}
 	}

@@ -15,7 +15,7 @@ const pulsePoll = 20 * time.Millisecond
 // also succeeds on a node without a leader.
 func (n *Node) Pulse(ctx context.Context) error {
 	if n.reconciled(ctx) != nil {
-		return errors.New("the reconciliation hangs")
+		return errors.New("the node's reconciliation loop is not responding")
 	}
 	commit := n.cluster.Status().Commit
 	for {
@@ -25,7 +25,7 @@ func (n *Node) Pulse(ctx context.Context) error {
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("the replica hangs at index %d, %d is committed", applied, commit)
+			return fmt.Errorf("the node has stopped applying the log: entry %d is applied, but entry %d is committed", applied, commit)
 		case <-time.After(pulsePoll):
 		}
 	}

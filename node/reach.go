@@ -8,9 +8,10 @@ import (
 	"tandem/node/data/replica"
 )
 
-// Reaches reports whether SIP requests may be sent to an address that a peer named in Contact or Record-Route but does
-// not send from. The address must be public or belong to the peer's gateway. The cluster's own addresses are never
-// allowed. Otherwise a peer could use this node to reach internal hosts.
+// Reaches reports whether SIP requests may be sent to an address from a peer's Contact or Record-Route header. It is
+// used when that address differs from the peer's source address. The address must be public or belong to the peer's
+// gateway, and must not be one of the cluster's own addresses. Without this check, a peer could use this node to reach
+// internal hosts.
 func (n callEnvironment) Reaches(gateway string, ingress bool, to netip.Addr) bool {
 	to = to.Unmap()
 	switch {

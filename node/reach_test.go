@@ -15,8 +15,8 @@ import (
 	"tandem/sip"
 )
 
-// TestCertificatesCarryTheGatewaysName: a carrier's certificate has the name that it is
-// known by, and seldom an address (RFC 5922).
+// TestCertificatesCarryTheGatewaysName checks that a carrier's certificate is verified against its host name. Such
+// certificates seldom contain an IP address (RFC 5922).
 func TestCertificatesCarryTheGatewaysName(t *testing.T) {
 	check, err := health.New(health.Config{Probe: func(health.Peer, func(int)) {}})
 	if err != nil {
@@ -37,8 +37,8 @@ func TestCertificatesCarryTheGatewaysName(t *testing.T) {
 	}
 }
 
-// TestWhereSignallingGoes: a Contact or a Record-Route makes no node connect to what only
-// it can reach: to itself, to the cluster, or into networks that are not the peer's.
+// TestWhereSignallingGoes checks that Contact and Record-Route headers cannot make a node connect to internal
+// addresses: the node itself, the cluster, or private networks other than the peer's.
 func TestWhereSignallingGoes(t *testing.T) {
 	check, err := health.New(health.Config{Probe: func(health.Peer, func(int)) {}})
 	if err != nil {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"tandem/cluster/pace"
 	"tandem/fsm"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
@@ -16,14 +17,13 @@ import (
 // not be opened.
 const lookEvery = time.Second
 
-// reconcile makes the node serve exactly the addresses and calls that the state assigns to it. Normally, events tell it
-// what has changed. It compares everything after events were lost, after a restore, and when the node regains its
-// lease.
+// reconcile makes the node serve exactly the addresses and calls that the state assigns to it. Normally it acts only on
+// the changes that events report. It compares all addresses and calls with the state after events were lost, after a
+// restore, and when the node regains its lease.
 func (n *Node) reconcile(ctx context.Context) error {
 	defer n.listeners.LeaveAll()
 	n.refreshAdmission()
-	look := time.NewTicker(lookEvery)
-	defer look.Stop()
+	look := pace.After(lookEvery)
 	for {
 		select {
 		case <-ctx.Done():
@@ -34,7 +34,8 @@ func (n *Node) reconcile(ctx context.Context) error {
 		case taken := <-n.turns:
 			n.follow(ctx)
 			close(taken)
-		case <-look.C:
+		case <-look:
+			look = pace.After(lookEvery)
 			n.failover.SyncAddresses(ctx)
 			n.failover.CheckIncarnation()
 		case <-n.replica.Changes.Wake():
@@ -76,12 +77,12 @@ func (n *Node) follow(ctx context.Context) {
 	}
 	if all {
 		n.replica.WantActiveRates()
-		n.failover.AdoptAll()
+		n.failover.AdoptAll(ctx)
 		n.failover.CheckServed(ctx)
 	}
 }
 
-// act handles one event.
+// act handles one event from the state machine.
 func (n *Node) act(e core.Event) {
 	switch {
 	case e.Kind == core.EventRates:
@@ -94,7 +95,7 @@ func (n *Node) act(e core.Event) {
 		n.calls.Shortened(e.Call)
 	case e.Kind == core.EventCallMoved && e.Node != n.id:
 		n.calls.Moved(e.Call)
-	case !n.leased(): // everything is compared when the lease is back
+	case !n.leased(): // a full comparison with the state follows when the lease is regained
 		return
 	case e.Kind == core.EventCallEnded && e.Node == n.id:
 		n.calls.Ended(e.Call, e.Reason)
@@ -109,40 +110,45 @@ func (n *Node) act(e core.Event) {
 	}
 }
 
-// refreshAdmission rebuilds the local view that admission control uses to reject unknown sources.
+// refreshAdmission rebuilds the table of known addresses that admission control uses to reject unknown sources.
 func (n *Node) refreshAdmission() {
 	n.refreshing.Lock()
 	defer n.refreshing.Unlock()
 	view := admission.View{Trusted: slices.Clone(n.opts.Trusted)}
 	var params core.Params
-	proven := false // some gateway may call from anywhere
-	var mappings []directory.MappingGateway
-	var routings []directory.RoutingGateway
+	proven := false // true if some gateway may call from any address
 	n.replica.View(func(s *fsm.State) {
 		params = s.Params()
 		view.AnswerAll = params.ReplyUnknown
 		for _, p := range params.TrustedNetworks {
 			view.Trusted = append(view.Trusted, replica.Prefix(p))
 		}
-		mappings, routings = replica.All(s.Directory.MappingGateways, gatewayID), replica.All(s.Directory.RoutingGateways, routeID)
-		for _, g := range mappings {
-			if g.Access.User != "" {
-				proven = true
-				continue // it is identified by password, not by address
-			}
-			in := admission.Ingress{ID: g.ID, CPS: g.MaxCPS}
-			for _, p := range g.Addrs {
-				in.From = append(in.From, replica.Prefix(p))
-			}
-			view.Ingress = append(view.Ingress, in)
-		}
 	})
+	// The gateways are read page by page. If a gateway changes meanwhile, that change triggers another refresh.
+	mappings := replica.Pages(n.replica, func(s *fsm.State, after string, limit int) []directory.MappingGateway {
+		return s.Directory.MappingGateways(after, limit)
+	}, gatewayID)
+	routings := replica.Pages(n.replica, func(s *fsm.State, after string, limit int) []directory.RoutingGateway {
+		return s.Directory.RoutingGateways(after, limit)
+	}, routeID)
+	for _, g := range mappings {
+		if g.Access.User != "" && !g.Dynamic() {
+			proven = true
+			continue // this gateway is identified by password, not by address
+		}
+		in := admission.Ingress{ID: g.ID, CPS: g.MaxCPS}
+		for _, p := range g.Networks() {
+			in.From = append(in.From, replica.Prefix(p))
+		}
+		view.Ingress = append(view.Ingress, in)
+	}
 	for i := range routings {
 		proven = proven || routings[i].Login.Register && routings[i].Login.Ingress != ""
 	}
 	if n.gateways != nil {
 		n.followCompaction(n.gateways.Params(), &params)
 		view.Peers = n.gateways.Configure(mappings, routings, params)
+		n.gatekeeper.Configure(mappings, routings)
 	}
 	view.Peers = append(view.Peers, n.serviceAddresses()...) // other nodes relay messages for phones
 	n.admission.Configure(view, time.Now())
@@ -155,7 +161,7 @@ func (n *Node) followCompaction(old, params *core.Params) {
 		return
 	}
 	if err := n.cluster.SetCompaction(uint64(params.SnapshotEntries), uint64(params.TrailingLogs)); err != nil {
-		n.log.Error("compaction of the log stays as it was", "err", err)
+		n.log.Error("changing the log compaction settings failed", "err", err)
 	}
 }
 
@@ -193,5 +199,6 @@ func (n *Node) renamed() {
 func (n *Node) refreshTrunks() {
 	if n.gateways != nil {
 		n.gateways.RefreshTrunks()
+		n.gatekeeper.Poke()
 	}
 }

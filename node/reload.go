@@ -60,7 +60,7 @@ func (n *Node) lookAtFiles(now time.Time) {
 		return
 	}
 	if err := n.reload(now); err != nil {
-		n.log.Warn("keys on the disk are not used yet", "err", err)
+		n.log.Warn("the key files have changed, but cannot be used yet", "err", err)
 	}
 }
 

@@ -29,7 +29,7 @@ import (
 	"tandem/node/notify/alarm"
 )
 
-// alone starts one node that is a cluster.
+// alone starts a cluster of one node.
 func alone(t *testing.T) (*lab, string) {
 	t.Helper()
 	made, err := setup.Run(setup.Config{
@@ -49,7 +49,7 @@ func alone(t *testing.T) (*lab, string) {
 	return l, file.Node.DataDir
 }
 
-// The last node that is left can be recovered from after any attempt that failed.
+// Recovery from the last surviving node can be repeated after any failed attempt.
 func TestRecoverAgain(t *testing.T) {
 	l, dir := alone(t)
 	l.stops[0]()
@@ -75,7 +75,7 @@ func TestRecoverAgain(t *testing.T) {
 	l.announced()
 }
 
-// A backup of a node that misses records says so.
+// A backup made by a node that lacks CDRs reports that they are missing.
 func TestBackupWithoutAllRecords(t *testing.T) {
 	l, dir := alone(t)
 	l.do(0, &calls.Refused{Reason: core.EndUnknownSource, Count: 1, Status: 403})
@@ -116,7 +116,8 @@ func (d damageable) damage(change func(*ledger.Account)) {
 	d.nodes[0].Update(func(s *fsm.State) { s.Ledger.LowBalances("", change) })
 }
 
-// shows waits until the cluster has the given health and this critical alarm alone, or none if kind is empty.
+// shows waits until the cluster has the given health and the given kind of alarm is its only critical alarm. If kind is
+// empty, it waits until there is no critical alarm.
 func (d damageable) shows(health string, kind alarm.Kind) {
 	d.t.Helper()
 	d.eventually(fmt.Sprintf("the status is %s with the alarm %q", health, kind), func() bool {
@@ -178,7 +179,7 @@ func TestUnrestorableState(t *testing.T) {
 
 	d.damage(flip)
 	fails()
-	fails() // as many snapshots as a node keeps
+	fails() // fail as often as a node keeps snapshots
 	d.stops[0]()
 	d.start(0)
 	d.announced()

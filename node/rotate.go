@@ -16,13 +16,15 @@ import (
 	"tandem/node/host/datadir"
 )
 
-// rpcKeys asks a node for the names of its keys, and optionally installs new keys first.
+// rpcKeys is the RPC that asks a node for the names of its keys. If the request contains new keys, the node installs
+// them first.
 const rpcKeys = "node.keys"
 
-// errNoFiles is returned by a node without a data directory.
-var errNoFiles = errors.New("this node has no files")
+// errNoFiles is returned when a node is asked to list or replace its keys but has no data directory.
+var errNoFiles = errors.New("this node cannot show or replace keys, because it has no key files")
 
-// handleKeys registers the handler for key requests that other nodes forward from an administrator.
+// handleKeys registers the RPC handler through which an administrator, connected to another node, lists or replaces the
+// keys of this node.
 func (n *Node) handleKeys() {
 	n.cluster.Handle(rpcKeys, func(_ context.Context, from string, req []byte) ([]byte, error) {
 		var files client.KeyFiles
@@ -30,7 +32,7 @@ func (n *Node) handleKeys() {
 			return nil, err
 		}
 		if len(files.Files) > 0 {
-			n.log.Info("other keys", "from", from)
+			n.log.Info("keys replaced", "from", from)
 		}
 		k, err := n.useKeys(files)
 		if err != nil {
@@ -64,8 +66,8 @@ func (n *Node) SetKeys(ctx context.Context, node string, files client.KeyFiles) 
 	return k, json.Unmarshal(b, &k)
 }
 
-// useKeys replaces the given key files together, loads them, and returns the names of the keys in use. If no files are
-// given, it only returns the names.
+// useKeys atomically replaces this node's key files with the given files and loads them. It returns the names of the
+// keys now in use. If no files are given, it changes nothing.
 func (n *Node) useKeys(files client.KeyFiles) (k client.NodeKeys, err error) {
 	f := n.files
 	if f == nil {
@@ -75,10 +77,10 @@ func (n *Node) useKeys(files client.KeyFiles) (k client.NodeKeys, err error) {
 	defer f.mu.Unlock()
 	if len(files.Files) > 0 {
 		if err := f.o.dir.ReplaceKeys(f.o.creds.ClusterID, files.Files); err != nil {
-			return k, fmt.Errorf("keys of %s stay as they are: %w", n.id, err)
+			return k, fmt.Errorf("keys of %s were not changed: %w", n.id, err)
 		}
 		if err := n.reload(time.Now()); err != nil {
-			return k, fmt.Errorf("%s has the keys and cannot use all: %w", n.id, err)
+			return k, fmt.Errorf("%s stored the keys, but cannot use all of them: %w", n.id, err)
 		}
 	}
 	return n.nameKeys()

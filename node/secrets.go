@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"encoding/hex"
 	"time"
 
 	"tandem/cluster"
@@ -10,10 +11,12 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/fsm/table"
+	"tandem/fsm/voicemail"
 	"tandem/node/data/replica"
 )
 
-// The lengths of unencrypted MD5 and SHA-256 digests. An encrypted digest is longer.
+// The sizes in bytes of unencrypted MD5 and SHA-256 digests. An encrypted digest is longer, so the size tells whether a
+// stored digest is encrypted.
 const (
 	md5Size    = 16
 	sha256Size = 32
@@ -26,7 +29,7 @@ func (n *Node) openDigest(owner string, sealed []byte) (ha1 []byte, ok bool) {
 	}
 	secret, err := n.vault.Open(owner, string(sealed))
 	if err != nil {
-		n.log.Error("digest cannot be read", "owner", owner, "err", err)
+		n.log.Error("cannot decrypt a password digest", "owner", owner, "err", err)
 		return nil, false
 	}
 	return []byte(secret), true
@@ -49,15 +52,15 @@ func (n *Node) reseal(ctx context.Context) {
 	for stale := n.staleSecrets(fsm.MaxResealed); len(stale) > 0 && ctx.Err() == nil; stale = n.staleSecrets(fsm.MaxResealed) {
 		r, err := n.proposer.Propose(ctx, cluster.PriorityStart, "", &fsm.Reseal{Secrets: stale})
 		if err != nil || r.Code != core.OK {
-			n.log.Warn("secrets not sealed anew", "code", r.Code, "detail", r.Detail, "err", err)
+			n.log.Warn("re-encrypting secrets failed", "code", r.Code, "detail", r.Detail, "err", err)
 			break
 		}
-		n.log.Info("secrets sealed with the new key", "count", r.Count)
+		n.log.Info("secrets re-encrypted with the new key", "count", r.Count)
 	}
 }
 
-// staleSecrets returns secrets that are encrypted with an older key, each with its re-encrypted form. The argument
-// limits their number.
+// staleSecrets returns the secrets that are encrypted with an older key, each with its re-encrypted form. The argument
+// is the maximum number of secrets to return.
 func (n *Node) staleSecrets(most int) (stale []fsm.Resealed) {
 	look := func(keeper fsm.Keeper, id, owner, sealed string) {
 		if len(stale) >= most || sealed == "" {
@@ -93,10 +96,16 @@ func (n *Node) staleSecrets(most int) (stale []fsm.Resealed) {
 	for _, g := range mappings {
 		look(fsm.KeeperMapping, g.ID, "customer "+g.ID, g.Access.SHA256)
 		look(fsm.KeeperMapping, g.ID, "customer "+g.ID, g.Access.MD5)
+		look(fsm.KeeperMapping, g.ID, "customer "+g.ID, g.Access.Password)
 	}
 	for _, g := range routings {
 		look(fsm.KeeperRouting, g.ID, g.ID, g.Login.Password)
 	}
+	n.View(func(s *fsm.State) {
+		s.Voicemail.Keys(func(call core.CallID, key string) {
+			look(fsm.KeeperVoicemail, hex.EncodeToString(call[:]), voicemail.Owner(call), key)
+		})
+	})
 	var records []core.SecretRecord
 	n.View(func(s *fsm.State) { records = s.SecretRecords() })
 	for _, r := range records {

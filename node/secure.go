@@ -45,7 +45,8 @@ func (n *Node) listenSecure(l *listener.Listener, cfg *sip.Config) {
 	}
 }
 
-// trunkAt returns the TLS settings of the gateway at an address, or the zero value if it has no settings of its own.
+// trunkAt returns the TLS settings of the gateway with the given IP address. It returns the zero value if no gateway at
+// that address has its own TLS settings.
 func (n *Node) trunkAt(ip netip.Addr, ingress bool) certs.Trunk {
 	trunks := n.secure().Trunks
 	for _, id := range slices.Sorted(maps.Keys(trunks)) {

@@ -27,7 +27,7 @@ import (
 	"tandem/sip"
 )
 
-// selfSigned writes a certificate for 127.0.0.1, its own authority, and its key.
+// selfSigned writes a self-signed certificate for 127.0.0.1, and its key.
 func selfSigned(t *testing.T) (cert, key string) {
 	t.Helper()
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -57,20 +57,20 @@ func selfSigned(t *testing.T) (cert, key string) {
 	return write("cert.pem", "CERTIFICATE", der), write("key.pem", "EC PRIVATE KEY", secret)
 }
 
-// answering answers everything with 200.
+// answering answers every request with 200.
 type answering struct{}
 
 func (answering) Request(req *sip.Request, tx *sip.ServerTx) {
 	if tx != nil {
-		_ = tx.Respond(req.Response(200, "")) // the test waits for it
+		_ = tx.Respond(req.Response(200, "")) // on an error, the test times out waiting for the response
 	}
 }
 func (answering) Canceled(*sip.ServerTx, *sip.Request) {}
 func (answering) AckTimeout(*sip.ServerTx)             {}
 func (answering) UnmatchedResponse(*sip.Response)      {}
 
-// What the configuration names is served: TLS to who shows a good certificate or
-// none, and to a peer that has the address in his.
+// The node serves the TLS and WebSocket transports that the configuration names. It accepts clients with a valid
+// certificate or none, and its own certificate is valid for its address.
 func TestSecureListener(t *testing.T) {
 	cert, key := selfSigned(t)
 	secure, err := certs.Load(&config.SIP{

@@ -27,8 +27,8 @@ import (
 	"tandem/sip"
 )
 
-// TestTrunksOfTheirOwn: a gateway is shown the certificate that is meant for it, and
-// only its own authorities vouch for it, whoever connects.
+// TestTrunksOfTheirOwn checks that a gateway is presented with the certificate configured for it, and is verified only
+// against its own certificate authorities. This holds whichever side opens the connection.
 func TestTrunksOfTheirOwn(t *testing.T) {
 	cert, key := selfSigned(t)
 	theirs, theirKey := selfSigned(t)
@@ -102,8 +102,8 @@ func TestTrunksOfTheirOwn(t *testing.T) {
 	}
 }
 
-// TestCertificatesBehindADispatcher: what follows in a call may go to an element that no
-// gateway's address names. Its certificate has the carrier's name or its own address.
+// TestCertificatesBehindADispatcher covers in-dialog requests that go to a server whose address is not configured for
+// any gateway. That server's certificate must contain the carrier's name or the server's own address.
 func TestCertificatesBehindADispatcher(t *testing.T) {
 	check, err := health.New(health.Config{Probe: func(health.Peer, func(int)) {}})
 	if err != nil {

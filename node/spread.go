@@ -10,14 +10,15 @@ import (
 
 const (
 	rpcCatchUp = "node.catch-up"
-	// tellWait is the timeout for notifying a peer. A peer that hangs for longer has lost its lease.
+	// tellWait is how long Spread waits for the other nodes to apply a change. A node that is unresponsive for longer
+	// has lost its lease, and so no longer serves calls.
 	tellWait = time.Second
 )
 
-// Spread implements [api.Operator]. It waits until all serving nodes act on the changes that this node has applied. A
-// commit needs only a majority, and each node updates its views after Apply. Without this wait, the first call from a
-// new gateway could reach a node that still treats it as an unknown source (RULES.md, rule 13). A node that misses the
-// timeout catches up later.
+// Spread implements [api.Operator]. It waits until the changes that this node has applied are in effect on all serving
+// nodes. A commit alone does not ensure this: it needs only a majority, and each node rebuilds its lookup tables
+// afterwards. Without the wait, the first call from a new gateway could reach a node that still treats the gateway as
+// an unknown source (RULES.md, rule 13). A node that misses the timeout catches up later.
 func (n *Node) Spread(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, tellWait)
 	defer cancel()
@@ -29,8 +30,9 @@ func (n *Node) Spread(ctx context.Context) {
 	}
 }
 
-// spreadRound waits until all nodes have caught up with this node. Concurrent changes share one round, so they add only
-// one request to the connections that also carry the commits of calls.
+// spreadRound waits until all nodes have applied the Raft log as far as this node has. One round sends a single request
+// to each node and serves all concurrent changes. This limits the load on the cluster connections, which call
+// processing also needs.
 func (n *Node) spreadRound(ctx context.Context) error {
 	index := n.cluster.Applied()
 	c := wire.Encoder(nil)
@@ -41,7 +43,7 @@ func (n *Node) spreadRound(ctx context.Context) error {
 	return n.catchUp(ctx, index)
 }
 
-// handleCatchUp registers the handler for the requests that spreadRound sends.
+// handleCatchUp registers the RPC with which another node waits until this node has acted on a given Raft log entry.
 func (n *Node) handleCatchUp() {
 	n.cluster.Handle(rpcCatchUp, func(ctx context.Context, _ string, req []byte) ([]byte, error) {
 		var index uint64
@@ -79,7 +81,7 @@ func (n *Node) tellPeers(ctx context.Context, method string, body []byte) {
 		}
 		all.Go(func() {
 			if _, err := n.cluster.Call(ctx, m.ID, method, body); err != nil {
-				n.log.Debug("peer not told", "node", m.ID, "method", method, "err", err)
+				n.log.Debug("notifying a peer failed", "node", m.ID, "method", method, "err", err)
 			}
 		})
 	}

@@ -35,6 +35,6 @@ func (n *Node) noteChange(index uint64, cmd *core.Command, r *fsm.Result) {
 		return // log only the first chunk and the activation of an import
 	}
 	body, object, author := fsm.Asked(cmd)
-	n.log.Info("applied", "command", body.Kind().String(), "object", object, "by", author,
+	n.log.Info("change applied", "command", body.Kind().String(), "object", object, "by", author,
 		"node", cmd.Origin.Node, "index", index, "code", r.Code.String())
 }

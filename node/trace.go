@@ -10,7 +10,9 @@ import (
 
 	"tandem/cluster/wire"
 	"tandem/fsm/core"
-	"tandem/node/call"
+	"tandem/node/api/view"
+	"tandem/node/call/legid"
+	"tandem/node/data/recording"
 	"tandem/node/data/trace"
 	"tandem/node/office/sink"
 	"tandem/sip"
@@ -30,7 +32,9 @@ const (
 func (n *Node) newSinks() *sink.Service {
 	return sink.New(sink.Config{
 		Limits: n.opts.Sinks, ID: n.id, Node: n, CDRs: n.opts.CDRs, Events: n.replica.Feed, Vault: n.vault, Alarms: n.alarms, Logger: n.log,
-		CallOf: func(sipCallID string) (core.CallID, bool) { return n.calls.CallOf(sipCallID) },
+		ShowChange: view.AuditedChange,
+		Uploads:    func(sink string) recording.Uploads { return n.recordings.Uploads(sink) },
+		CallOf:     func(sipCallID string) (core.CallID, bool) { return n.calls.CallOf(sipCallID) },
 	})
 }
 
@@ -46,7 +50,19 @@ func (n *Node) record(local netip.AddrPort) func(bool, sip.Peer, []byte) {
 	}
 }
 
-// tracing is a request for SIP messages, and traced is the response.
+// recordH323 passes an H.323 message to the trace buffer. The sinks do not get it, because they send only SIP.
+func (n *Node) recordH323(local, peer netip.AddrPort, sent bool, callID string, control bool, packet []byte) {
+	m := trace.Message{At: time.Now(), Transport: trace.H323, Local: local, Peer: peer, Raw: packet, Dialog: callID}
+	if control {
+		m.Transport = trace.H245
+	}
+	if sent {
+		m.Direction = trace.Out
+	}
+	n.ring.Record(m)
+}
+
+// The type tracing is a request for recorded SIP messages. The type traced is the response to that request.
 type (
 	tracing struct{ trace.Query }
 	traced  struct{ messages []trace.Message }
@@ -54,6 +70,7 @@ type (
 
 func (q *tracing) fields(c *wire.Codec) {
 	c.String(&q.Prefix, maxTraceID)
+	c.String(&q.Registrant, maxTraceID)
 	wire.Slice(c, &q.CallIDs, maxTraceIDs, func(c *wire.Codec, s *string) { c.String(s, maxTraceID) })
 }
 
@@ -97,12 +114,12 @@ func (n *Node) handleTrace() {
 }
 
 // Trace implements [api.Traces]. It collects the messages from all live members.
-func (n *Node) Trace(ctx context.Context, id core.CallID, callIDs []string) ([]trace.Message, error) {
+func (n *Node) Trace(ctx context.Context, id core.CallID, query trace.Query) ([]trace.Message, error) {
 	ctx, cancel := context.WithTimeout(ctx, traceWait)
 	defer cancel()
-	query := trace.Query{CallIDs: callIDs[:min(len(callIDs), maxTraceIDs)]}
+	query.CallIDs = query.CallIDs[:min(len(query.CallIDs), maxTraceIDs)]
 	if id != (core.CallID{}) {
-		query.Prefix = call.LegPrefix(id)
+		query.Prefix = legid.LegPrefix(id)
 	}
 	c := wire.Encoder(nil)
 	(&tracing{query}).fields(c)

@@ -11,6 +11,7 @@ import (
 	"tandem/cluster"
 	"tandem/cluster/transport"
 	"tandem/node/failover/address"
+	"tandem/node/failover/listener"
 	"tandem/node/failover/watchdog"
 	"tandem/node/host/config"
 	"tandem/node/host/datadir"
@@ -37,7 +38,8 @@ func OpenExitNotifier(file config.Config, log *slog.Logger) (*cluster.ExitNotifi
 	}), nil
 }
 
-// renewed reloads the credentials before each dial, because a watchdog outlives many certificates.
+// renewed is a cluster network that reloads the node's TLS credentials before each dial. The node's certificate may be
+// replaced many times while one watchdog process runs.
 type renewed struct {
 	*transport.Network
 	o *opening
@@ -50,16 +52,18 @@ func (r *renewed) Dial(ctx context.Context, addr string, proto cluster.Proto) (n
 		err = r.Renew(creds)
 	}
 	if err != nil {
-		r.o.log.Warn("credentials on the disk cannot be used", "err", err)
+		r.o.log.Warn("the credentials on disk cannot be used", "err", err)
 	}
 	return r.Network.Dial(ctx, addr, proto)
 }
 
-// WatchdogStatus returns the incarnation, peers and service addresses that the node's watchdog needs.
+// WatchdogStatus returns what the watchdog needs to report this node's exit: the number of the node's current run (its
+// incarnation), its peers and its service addresses.
 func (n *Node) WatchdogStatus() watchdog.Status {
 	status := watchdog.Status{Incarnation: n.cluster.Incarnation(), Peers: []string{}}
+	voters := n.cluster.Voters() // only voters declare deaths
 	for _, m := range n.cluster.Status().Members {
-		if m.ID != string(n.id) {
+		if m.ID != string(n.id) && slices.Contains(voters, m.ID) {
 			status.Peers = append(status.Peers, m.Addr)
 		}
 	}
@@ -74,8 +78,15 @@ func (n *Node) WatchdogStatus() watchdog.Status {
 	return status
 }
 
-// TakeOff returns a function that removes the service addresses of one kind that a dead node has left on this machine.
-// Depending on the kind, it removes them from the interfaces or runs the hook.
+// ShareConnections gives the watchdog copies of the connections that must survive this process, until ctx ends. The
+// node must have been created by [Open].
+func (n *Node) ShareConnections(ctx context.Context, to *net.UnixConn) error {
+	return n.opts.Network.(listener.SystemNetwork).Repair.Share(ctx, to)
+}
+
+// TakeOff returns a function that removes a dead node's service addresses from this machine. The argument kind is a
+// value of the setting address.move, and only addresses with that value are removed. Depending on the value, the
+// function removes them from the network interfaces or runs the configured hook.
 func TakeOff(file config.Config, kind string, log *slog.Logger) (func(ctx context.Context, ips []string) error, error) {
 	others := map[string]bool{} // true for this node's addresses of another kind
 	for _, a := range file.Address {

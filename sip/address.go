@@ -9,16 +9,16 @@ import (
 	sipgo "github.com/emiago/sipgo/sip"
 )
 
-// URI is a parsed sip, sips or tel URI. It keeps what routing and dialogs look
-// at; where a URI has to be repeated exactly, its text is repeated.
+// URI is a parsed sip, sips or tel URI. It has the fields that routing and dialogs need, and keeps the original text
+// for places where a URI must be repeated exactly.
 type URI struct {
 	Scheme string // lower case
-	User   string // verbatim, with its parameters (";rn="); the number of a tel URI
-	Host   string // IPv6 without brackets; "" for tel
-	Port   int    // 0: none
-	Params string // after the first ';' behind the host, verbatim
+	User   string // the user part with its parameters (";rn="), or the number of a tel URI
+	Host   string // an IPv6 address has no brackets; "" for a tel URI
+	Port   int    // 0 if absent
+	Params string // everything after the first ';' that follows the host, verbatim
 	text   string
-	header bool // there are headers behind a '?'
+	header bool // the URI has headers after a '?'
 }
 
 // ParseURI parses a URI without angle brackets.
@@ -49,10 +49,10 @@ func ParseURI(s string) (URI, error) {
 // String returns the text that was parsed.
 func (u URI) String() string { return u.text }
 
-// Param returns the value of a URI parameter and whether it is there.
+// Param returns the value of a URI parameter and whether it is present.
 func (u URI) Param(name string) (string, bool) { return param(u.Params, name) }
 
-// Loose reports whether the URI is that of a loose router (RFC 3261 section 16.12).
+// Loose reports whether the URI names a loose router (RFC 3261 section 16.12).
 func (u URI) Loose() bool {
 	_, ok := u.Param("lr")
 	return ok
@@ -64,8 +64,7 @@ func (u URI) Transport() string {
 	return value
 }
 
-// AddrPort returns host and port when the host is an IP address, with the
-// default port where none is given.
+// AddrPort returns the host and port if the host is an IP address. A missing port is replaced by the default port.
 func (u URI) AddrPort() (netip.AddrPort, bool) {
 	return hostPort(u.Host, u.Port, 5060)
 }
@@ -75,7 +74,7 @@ func (u URI) AddrPort() (netip.AddrPort, bool) {
 type Address struct {
 	Display string // without quotes and escapes
 	URI     URI
-	Params  string // header parameters behind the URI, verbatim
+	Params  string // header parameters after the URI, verbatim
 }
 
 // ParseAddress parses one name-addr or addr-spec.
@@ -91,7 +90,7 @@ func ParseAddress(value string) (Address, error) {
 	return Address{Display: display, URI: u, Params: params}, nil
 }
 
-// Param returns the value of a header parameter and whether it is there.
+// Param returns the value of a header parameter and whether it is present.
 func (a Address) Param(name string) (string, bool) { return param(a.Params, name) }
 
 // splitAddress cuts a name-addr or addr-spec into its parts.
@@ -101,7 +100,7 @@ func splitAddress(value string) (display, uri, params string, ok bool) {
 	if open < 0 {
 		// RFC 3261 section 20.10: without brackets, parameters belong to the header.
 		uri, params, _ = strings.Cut(value, ";")
-		// So URIs with a comma or a question mark need them.
+		// RFC 3261 section 20.10: a URI that contains a comma or a question mark needs angle brackets.
 		uri = strings.TrimSpace(uri)
 		return "", uri, params, isBareURI(uri) && !strings.ContainsAny(uri, "?,")
 	}
@@ -122,9 +121,9 @@ func splitAddress(value string) (display, uri, params string, ok bool) {
 	return display, uri, strings.TrimPrefix(rest, ";"), isBareURI(uri)
 }
 
-// isDisplay takes a quoted string, or words without quotes. RFC 3261 allows only
-// tokens there; letters of other alphabets are taken besides, since phones send
-// them, but nothing that could be read as the end of the name.
+// isDisplay reports whether s is a valid display name: a quoted string or unquoted words. RFC 3261 allows only tokens
+// in an unquoted name. We also accept non-ASCII letters, since phones send them, but no character that could be read as
+// the end of the name.
 func isDisplay(s string) bool {
 	if s == "" || s[0] != '"' {
 		return !strings.ContainsAny(s, "\",;<>\\")
@@ -145,7 +144,7 @@ func isBareURI(s string) bool {
 	return strings.IndexByte(s, ':') > 0 && !strings.ContainsAny(s, "\"<> \t")
 }
 
-// unquote takes quotes, escapes and escaped control characters off a display name.
+// unquote removes the quotes, backslash escapes and escaped control characters from a display name.
 func unquote(s string) string {
 	if len(s) < 2 || s[0] != '"' || s[len(s)-1] != '"' {
 		return s
@@ -189,7 +188,7 @@ func contactURI(headers Headers) (string, error) {
 	return a.URI.String(), nil
 }
 
-// param finds one of several ;-separated parameters, regardless of case.
+// param looks up a parameter in a list separated by semicolons, ignoring case.
 func param(params, name string) (value string, ok bool) {
 	for params != "" {
 		var p string
@@ -206,8 +205,8 @@ func param(params, name string) (value string, ok bool) {
 	return "", false
 }
 
-// splitList splits header values at their commas, so that one entry a line and
-// several entries in a line read alike (RFC 3261 section 7.3.1).
+// splitList splits header values at their commas, so that a comma-separated list is equivalent to one header line per
+// entry (RFC 3261 section 7.3.1).
 func splitList(values []string) (out []string) {
 	for _, value := range values {
 		out = appendList(out, value, maxList)
@@ -215,7 +214,7 @@ func splitList(values []string) (out []string) {
 	return out
 }
 
-// appendList appends the entries of one header value, until there are limit.
+// appendList appends the entries of one header value to out, until out has limit entries.
 func appendList(out []string, value string, limit int) []string {
 	for value != "" && len(out) < limit {
 		var item string
@@ -267,10 +266,9 @@ func indexOutsideQuotes(s string, want byte) int {
 	return -1
 }
 
-// hostPort makes an address of an IP literal and a port.
+// hostPort converts an IP literal and a port to an address.
 func hostPort(host string, port, fallback int) (netip.AddrPort, bool) {
-	// RFC 5118 section 4.10: the grammar of RFC 3261 once put three colons before an
-	// embedded IPv4 address.
+	// RFC 5118 section 4.10: the grammar of RFC 3261 used to allow three colons before an embedded IPv4 address.
 	addr, err := netip.ParseAddr(strings.Replace(strings.Trim(host, "[]"), ":::", "::", 1))
 	if err != nil || port < 0 || port > 65535 {
 		return netip.AddrPort{}, false
@@ -281,7 +279,7 @@ func hostPort(host string, port, fallback int) (netip.AddrPort, bool) {
 	return netip.AddrPortFrom(addr.Unmap(), uint16(port)), true
 }
 
-// splitHostPort cuts "host:port" or "host"; port is 0 when there is none, -1 when it is no number.
+// splitHostPort splits "host:port" or "host". The port is 0 if it is missing, and -1 if it is not a number.
 func splitHostPort(s string) (host string, port int) {
 	i := strings.LastIndexByte(s, ':')
 	if i < 0 || strings.IndexByte(s[i:], ']') >= 0 {

@@ -13,7 +13,7 @@ import (
 	"tandem/sip"
 )
 
-// encoded passes a value through its bytes, as from one node to another.
+// encoded encodes and decodes a value, as when it moves from one node to another.
 func encoded[T interface{ MarshalBinary() ([]byte, error) }, P interface {
 	*T
 	UnmarshalBinary([]byte) error
@@ -65,7 +65,7 @@ func TestAdoptedDialogEndsTheCall(t *testing.T) {
 	})
 }
 
-// The node that answered is gone before the ACK: the survivor repeats the 200.
+// The node that answered dies before the ACK arrives. The new owner resends the 200.
 func TestAdoptedAnswerIsRepeated(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPair(t)
@@ -94,7 +94,7 @@ func TestAdoptedAnswerIsRepeated(t *testing.T) {
 	})
 }
 
-// The caller cancels, or repeats its INVITE, at the survivor.
+// The caller's CANCEL or retransmitted INVITE reaches the new owner.
 func TestAdoptedInviteIsCancelled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPair(t)
@@ -113,8 +113,8 @@ func TestAdoptedInviteIsCancelled(t *testing.T) {
 	})
 }
 
-// The node that dialled is gone: the survivor knows the branch, so it can cancel
-// the leg, and a 200 that crosses the CANCEL finds it.
+// The node that sent the INVITE dies. The new owner knows the branch, so it can cancel the INVITE and receives a 200
+// that crosses the CANCEL.
 func TestAdoptedClientTransaction(t *testing.T) {
 	for _, late := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
@@ -265,9 +265,9 @@ func TestDialogRoutes(t *testing.T) {
 	}
 }
 
-// Who names an address of another private network than his own is behind a NAT, without
-// anybody's saying so. Two addresses of our own network are two hosts, unless his Via
-// shows that he does not know where he is.
+// A peer is detected as being behind NAT, without any setting, if it names a private address outside its source
+// network. Two addresses in our own network count as two hosts, unless the Via shows that the peer does not know its
+// own source address.
 func TestNATIsSeen(t *testing.T) {
 	for _, tt := range []struct{ name, source, sentBy, contact, dest string }{
 		{"a phone at home", "198.51.100.7:40000", "192.168.1.20:5060", "sip:a@192.168.1.20", "udp:198.51.100.7:40000"},

@@ -7,8 +7,8 @@ import (
 	"tandem/sip"
 )
 
-// BenchmarkCall is a whole call (INVITE, 100, 180, 200, ACK, BYE, 200) between
-// two endpoints over memory: the work of both sides without the kernel's.
+// BenchmarkCall runs a whole call (INVITE, 100, 180, 200, ACK, BYE, 200) between two endpoints on an in-memory network.
+// It measures the work of both sides, without the kernel.
 func BenchmarkCall(b *testing.B) {
 	n := newNetwork()
 	one, two := n.start(b, "192.0.2.1:5060"), n.start(b, "192.0.2.2:5060")
@@ -24,7 +24,7 @@ func BenchmarkCall(b *testing.B) {
 			tx.Respond(req.Response(200, ""))
 		}
 	}
-	// As many calls at once as a busy trunk sets up within a round trip.
+	// Run as many concurrent calls as a busy trunk sets up within one round trip.
 	slots := make(chan struct{}, 64)
 	b.ReportAllocs()
 	i := 0

@@ -10,13 +10,13 @@ import (
 	"tandem/sip"
 )
 
-// bridge is the smallest call control: it connects every call to one gateway.
-// The product's is node/call; this one shows the endpoint from the user's side.
+// bridge is a minimal call control that connects every call to one gateway. It shows how to use the endpoint. The real
+// call control is in node/call.
 type bridge struct {
 	*sip.Endpoint
 	gateway sip.Peer
 
-	mu      sync.Mutex // guards the legs: those of one call live in two shards
+	mu      sync.Mutex // guards the legs, because the legs of one call belong to different shards
 	legs    map[sip.DialogKey]*leg
 	ringing map[*sip.ServerTx]*ringing
 }
@@ -87,7 +87,7 @@ func (b *bridge) dial(req *sip.Request, tx *sip.ServerTx) {
 	b.ringing[tx] = &ringing{a, client}
 }
 
-// result passes what the gateway says on to the caller.
+// result forwards the gateway's response to the caller.
 func (b *bridge) result(a sip.InviteState, tx *sip.ServerTx, out *sip.Request, res *sip.Response, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -104,7 +104,7 @@ func (b *bridge) result(a sip.InviteState, tx *sip.ServerTx, out *sip.Request, r
 			tx.Respond(a.Response(502))
 			return
 		}
-		b.Send(legB.Ack()) // for a repeated 2xx again
+		b.Send(legB.Ack()) // also sent for each retransmitted 2xx
 		legA, _ := a.Dialog(b.Contact("a", a.Source.Transport))
 		if b.legs[legA.Key()] == nil {
 			one, two := &leg{dialog: legA}, &leg{dialog: legB}

@@ -10,18 +10,17 @@ import (
 	"time"
 )
 
-// Default budgets, in messages a second.
+// Default rate limits for unknown sources, in messages per second.
 const (
-	DefaultSourceBudget  = 100  // of one unknown source: a phone that registers and calls needs a few
-	DefaultUnknownBudget = 4000 // of all unknown sources: a tenth of a core at 20 us a message
+	DefaultSourceBudget  = 100  // per unknown source; a phone that registers and calls needs only a few
+	DefaultUnknownBudget = 4000 // for all unknown sources together; a tenth of a core at 20 us per message
 )
 
-// Budget bounds what is spent on messages of unknown sources (see Config.Known)
-// before anything of them is looked at. What is beyond is dropped in silence and
-// without an allocation, also when each packet forges another source.
+// Budget is the rate limit for messages from unknown sources (see Config.Known). It applies before a message is parsed.
+// Excess messages are dropped silently and without allocating, even if each packet forges a different source.
 type Budget struct {
-	Source  int // messages a second of one address (IPv6: of one /64), and burst; 0: DefaultSourceBudget
-	Unknown int // of all unknown addresses together; 0: DefaultUnknownBudget
+	Source  int // messages per second, and burst size, per address (IPv6: per /64); 0: DefaultSourceBudget
+	Unknown int // messages per second from all unknown addresses together; 0: DefaultUnknownBudget
 }
 
 func (b Budget) validate() error {
@@ -31,22 +30,23 @@ func (b Budget) validate() error {
 	return nil
 }
 
-// Size of the table of sources: a quarter of a megabyte. Of more sources at once
-// than it holds the longest idle one is forgotten, and starts with a full budget;
-// the budget of all unknown sources bounds what that gives away.
+// Dimensions of the table of rate limiters, one per source address. The table takes 256 KiB. When it is full, the
+// address that has been idle longest is evicted, which resets its rate limit. An attacker gains little by forcing
+// evictions, because the limit Budget.Unknown still applies.
 const (
 	bucketWays = 4
 	bucketSets = 4096
 )
 
-// bucket is what one source has left, as a time: that at which its budget is full
-// again. One that lies a second ahead is used up (the generic cell rate algorithm).
+// bucket is the rate limiter of one source (the generic cell rate algorithm). It stores the time at which the source's
+// budget will be full again. The budget is used up when that time is one second in the future.
 type bucket struct {
 	source uint64 // keyed hash of the address
-	full   int64  // ns since the table was made
+	full   int64  // when the budget is full again, in ns since the table was created
 }
 
-// take spends cost messages of a budget of rate messages a second.
+// take reports whether the rate limit allows the given number of messages (cost) now, and if so counts them. The rate
+// is in messages per second.
 func (b *bucket) take(now int64, rate, cost int) bool {
 	full := max(b.full, now) + int64(cost)*int64(time.Second)/int64(rate)
 	if full > now+int64(time.Second) {
@@ -56,15 +56,15 @@ func (b *bucket) take(now int64, rate, cost int) bool {
 	return true
 }
 
-// budgets are the buckets of an endpoint.
+// budgets holds an endpoint's rate limiters for unknown sources.
 type budgets struct {
 	rate  Budget
 	seed  maphash.Seed
 	start time.Time
 
-	mu      sync.Mutex // guards what follows
-	unknown bucket     // of all datagrams
-	streams bucket     // of all connections
+	mu      sync.Mutex // guards the fields below
+	unknown bucket     // shared by all datagrams from unknown sources
+	streams bucket     // shared by all connections from unknown sources
 	sources [bucketSets][bucketWays]bucket
 }
 
@@ -74,7 +74,7 @@ func newBudgets(b Budget) *budgets {
 	return &budgets{rate: b, seed: maphash.MakeSeed(), start: time.Now()}
 }
 
-// source returns a source's bucket, or the one that it takes over.
+// source returns the bucket of a source. For a new source it evicts the bucket that has been idle longest.
 func (b *budgets) source(hash uint64) *bucket {
 	set := &b.sources[hash%bucketSets]
 	oldest := &set[0]
@@ -90,12 +90,12 @@ func (b *budgets) source(hash uint64) *bucket {
 	return oldest
 }
 
-// afford spends cost messages of an unknown source's budget, and counts a refusal.
-// Connections have budgets of their own, which forged datagrams cannot use up.
+// afford deducts a number of messages (cost) from an unknown source's budget, and reports whether enough budget was
+// left. Connections have separate budgets, so that forged datagrams cannot use them up.
 func (e *Endpoint) afford(src Peer, cost int) bool {
 	b := e.budgets
 	hash, shared := maphash.Comparable(b.seed, Network(src.Addr.Addr())), &b.unknown
-	if src.Transport.Stream() {
+	if src.Transport != UDP {
 		hash, shared = ^hash, &b.streams
 	}
 	now := int64(time.Since(b.start))
@@ -112,7 +112,8 @@ func (e *Endpoint) afford(src Peer, cost int) bool {
 	return all
 }
 
-// Network is the address that a source is known by: an IPv6 host controls a whole /64.
+// Network returns the address by which a source is counted: the IPv4 address, or the /64 prefix for IPv6, because one
+// IPv6 host controls a whole /64.
 func Network(src netip.Addr) netip.Addr {
 	if src.Is4() || src.Is4In6() {
 		return src.Unmap()
@@ -125,15 +126,16 @@ func Network(src netip.Addr) netip.Addr {
 }
 
 const (
-	// friendSlots bounds the sources that are remembered for an answered call; two
-	// that fall into one slot displace each other.
+	// friendSlots is the size of the table of sources that are exempt from rate limits. Two sources that hash to the
+	// same slot evict each other.
 	friendSlots = 8192
-	// friendFor is how long: the longest call.
+	// friendFor is how long the source of an answered call stays exempt from rate limits. It covers the longest call.
 	friendFor = 4 * time.Hour
 )
 
-// friends are the sources of answered calls: a paying caller must be able to hang up in the
-// middle of a flood. A slot holds half of the address's hash and the second at which it ends.
+// friends holds the source addresses of answered calls. They are exempt from rate limits, because a paying caller must
+// be able to hang up during a flood. Each slot holds the upper half of an address's hash and the time, in seconds, at
+// which the exemption expires.
 type friends [friendSlots]atomic.Uint64
 
 func (e *Endpoint) befriend(src netip.Addr) {
@@ -142,7 +144,7 @@ func (e *Endpoint) befriend(src netip.Addr) {
 	e.friends[hash%friendSlots].Store(hash>>32<<32 | until)
 }
 
-// known reports whether a source's messages are not bound by budgets.
+// known reports whether a source is exempt from budgets.
 func (e *Endpoint) known(src netip.Addr) bool {
 	if e.cfg.Known == nil || e.cfg.Known(src) {
 		return true

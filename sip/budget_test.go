@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// silent is a handler that leaves all unanswered.
+// silent is a handler that never responds.
 type silent struct{}
 
 func (silent) Request(*Request, *ServerTx)  {}
@@ -17,7 +17,7 @@ func (silent) Canceled(*ServerTx, *Request) {}
 func (silent) AckTimeout(*ServerTx)         {}
 func (silent) UnmatchedResponse(*Response)  {}
 
-// still makes an endpoint that does not run: what it is given stays in its queues.
+// still returns an endpoint that does not run, so received messages stay in its queues.
 func still(t testing.TB, change func(*Config)) *Endpoint {
 	t.Helper()
 	cfg := Config{Packet: nullPacket{}, Handler: silent{}, Shards: 1}
@@ -33,9 +33,8 @@ func datagramFrom(src string) arrival {
 	return arrival{peer: Peer{UDP, netip.MustParseAddrPort(src)}}
 }
 
-// Of 30,000 packets a second from 5,000 forged sources little more than the
-// budget is parsed, a known source loses nothing, and when the flood is over a
-// new phone is heard at once.
+// Of 30,000 packets per second from 5,000 forged sources, little more than the budget is parsed. A known source loses
+// nothing, and a new phone is served as soon as the flood ends.
 func TestFloodOfUnknownSources(t *testing.T) {
 	trunk := netip.MustParseAddr("192.0.2.7")
 	synctest.Test(t, func(t *testing.T) {
@@ -78,8 +77,7 @@ func TestBudgetOfOneSource(t *testing.T) {
 		if in := e.stats.RequestsIn[0].Load(); in != DefaultSourceBudget+1 {
 			t.Error("the neighbour is not heard")
 		}
-		// Who has registered has no budget any more: he may end his call in the middle of
-		// a flood.
+		// A registered phone is exempt from the budget, so it can end its call during a flood.
 		tx := e.shards[0].makeServerTx(txKey{}, &Request{Method: REGISTER, replyTo: datagramFrom("[2001:db8::9]:5060").peer})
 		e.shards[0].add(tx)
 		tx.respond(401, "", nil, time.Now())
@@ -96,7 +94,7 @@ func TestBudgetOfOneSource(t *testing.T) {
 	})
 }
 
-// What is dropped, and what is repeated, costs no allocation.
+// Dropped packets and retransmissions cause no allocation.
 func TestDropsAllocateNothing(t *testing.T) {
 	raw, ping, from := []byte(fuzzInvite), []byte("\r\n\r\n"), datagramFrom("192.0.2.9:5060")
 	unknown := still(t, func(c *Config) { c.Known = func(netip.Addr) bool { return false } })
@@ -130,8 +128,7 @@ func TestDropsAllocateNothing(t *testing.T) {
 	}
 }
 
-// A shard that is behind refuses new calls, those of unknown sources first, and still
-// takes what belongs to calls.
+// An overloaded shard rejects new calls, starting with unknown sources, but still accepts messages of existing calls.
 func TestOverload(t *testing.T) {
 	trunk := netip.MustParseAddr("192.0.2.7")
 	out := &recorder{}
@@ -155,7 +152,7 @@ func TestOverload(t *testing.T) {
 		t.Errorf("%d calls wait", got)
 	}
 	refused := uint64(1000 + 3000 - packetBound/2)
-	const toUnknown = 1000 - packetBound/8 // not sent: they are longer than these INVITEs
+	const toUnknown = 1000 - packetBound/8 // these responses are not sent, because they are longer than the INVITEs
 	if got := e.stats.Refused.Load(); got != refused || len(out.sent) != int(refused)-toUnknown {
 		t.Errorf("%d refused, %d answers, want %d", got, len(out.sent), refused)
 	}
@@ -169,7 +166,7 @@ func TestOverload(t *testing.T) {
 	}
 }
 
-// Who has no room refuses new calls of trunks before they cost anything, and nothing else.
+// If Config.Room reports no room, new calls from trunks are rejected early. Other requests are not affected.
 func TestNoRoom(t *testing.T) {
 	out, asked := &recorder{}, 0
 	e := still(t, func(c *Config) {
@@ -197,6 +194,48 @@ func TestNoRoom(t *testing.T) {
 	send(OPTIONS, "")
 	if got := e.shards[0].queue.len(); got != 3 || asked != 1 {
 		t.Errorf("%d of 3 others were taken, %d questions", got, asked)
+	}
+}
+
+// A retransmitted INVITE is not rejected if its first copy was admitted, and not admitted if its first copy was rejected.
+func TestRetransmissionGetsTheSameDecision(t *testing.T) {
+	out, room := &recorder{}, true
+	e := still(t, func(c *Config) {
+		c.Packet, c.Room = out, func(netip.AddrPort, *Request, int) bool { return room }
+	})
+	invite := func(call string) []byte {
+		return fmt.Appendf(nil, "INVITE sip:2@192.0.2.2 SIP/2.0\r\nVia: SIP/2.0/UDP h;branch=z9hG4bK%s;rport\r\n"+
+			"From: <sip:1@h>;tag=a\r\nTo: <sip:2@h>\r\nCall-ID: %[1]s\r\nCSeq: 1 INVITE\r\n\r\n", call)
+	}
+	from := datagramFrom("192.0.2.7:5060")
+	m, failed := parse(invite("adopted"))
+	if failed != nil {
+		t.Fatal(failed)
+	}
+	m.req.arrived(from.peer)
+	if _, err := e.Restore(m.req.Invite("b")); err != nil {
+		t.Fatal(err)
+	}
+	for i, step := range []struct {
+		call           string
+		room, rejected bool
+	}{
+		{"first", true, false}, {"second", false, true}, {"first", false, false}, {"second", true, true}, {"adopted", false, false},
+	} {
+		room, out.sent = step.room, nil
+		if e.receive(from, invite(step.call)); (len(out.sent) > 0) != step.rejected {
+			t.Errorf("INVITE %d, of the call %q: %d rejections", i+1, step.call, len(out.sent))
+		}
+	}
+}
+
+func TestRecentInvitesAreBounded(t *testing.T) {
+	var r recentInvites
+	for hash := range uint64(2*maxRecent + 1) {
+		r.add(hash, time.Hour)
+	}
+	if r.has(maxRecent-1) || !r.has(maxRecent) || !r.has(2*maxRecent) {
+		t.Errorf("the set holds %d and %d transactions", len(r.young), len(r.old))
 	}
 }
 

@@ -17,9 +17,9 @@ import (
 type pair struct {
 	n      *network
 	a, b   *agent
-	tx     *sip.ServerTx   // of b's INVITE
-	state  sip.InviteState // of b's INVITE
-	callee sip.Dialog      // of b, once answered
+	tx     *sip.ServerTx   // b's transaction for the INVITE
+	state  sip.InviteState // b's state of the INVITE
+	callee sip.Dialog      // b's dialog, once it has answered
 }
 
 func newPair(t *testing.T) *pair {
@@ -60,7 +60,7 @@ func (p *pair) answer(t *testing.T) {
 	synctest.Wait()
 }
 
-// call sends a's INVITE and collects what it brings.
+// call sends a's INVITE and collects the responses.
 func (p *pair) call(t *testing.T, opts sip.Options) (*sip.Request, *sip.ClientTx, *outcome) {
 	t.Helper()
 	req, out := invite(t, p.a, p.b, "call"), &outcome{}
@@ -111,7 +111,7 @@ func TestCallSetUpAndEnd(t *testing.T) {
 		if n := p.a.Stats().ClientTx.Load(); n != 1 {
 			t.Errorf("%d client transactions: the BYE's is kept for T4 only", n)
 		}
-		pause(34 * time.Second) // all retention is over
+		pause(34 * time.Second) // all transactions have expired
 		for _, e := range []*agent{p.a, p.b} {
 			if s, c := e.Stats().ServerTx.Load(), e.Stats().ClientTx.Load(); s != 0 || c != 0 {
 				t.Errorf("%s: %d server and %d client transactions are left", e.addr, s, c)
@@ -148,7 +148,7 @@ func TestLossInBothDirections(t *testing.T) {
 					line, _, _ := strings.Cut(string(raw), "\r\n")
 					key := from.String() + line
 					if strings.Contains(line, " 100 ") || strings.Contains(line, " 180 ") {
-						return pass // unreliable by design: nobody repeats them unasked
+						return pass // provisional responses are not retransmitted by a timer
 					}
 					if lost[key]++; lost[key] <= losses {
 						return drop
@@ -225,8 +225,7 @@ func TestTryingIsSentAfter200ms(t *testing.T) {
 	})
 }
 
-// An endpoint without a 100 of its own lets the caller repeat his INVITE until the handler
-// has answered.
+// With NoTrying, the endpoint sends no automatic 100, so the caller retransmits its INVITE until the handler responds.
 func TestNoTrying(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork()
@@ -268,11 +267,11 @@ func TestTimerBAndLateRinging(t *testing.T) {
 			t.Errorf("%d INVITEs, want 4", n)
 		}
 		deaf = false
-		p.respond(t, 180) // nobody waits for it any more
+		p.respond(t, 180) // the caller no longer waits for this response
 		if got := p.b.events(); got != "INVITE canceled" {
 			t.Errorf("callee saw %q, want the INVITE cancelled", got)
 		}
-		p.answer(t) // it had picked up in the meantime
+		p.answer(t) // the callee has picked up in the meantime
 		out.want(t, 200)
 	})
 }
@@ -440,7 +439,7 @@ func TestOrderOfManyInfos(t *testing.T) {
 	})
 }
 
-// One INVITE that came on two ways is one call.
+// An INVITE that arrives over two paths starts only one call.
 func TestMergedInvite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPair(t)
@@ -455,14 +454,14 @@ func TestMergedInvite(t *testing.T) {
 			t.Errorf("while it rings: %q", got)
 		}
 		p.respond(t, 503)
-		fork("second") // a proxy tries its next way after our refusal
+		fork("second") // a proxy tries its next path after our rejection
 		if got := p.b.events(); got != "INVITE INVITE" {
 			t.Errorf("callee saw %q", got)
 		}
 	})
 }
 
-// What is answered already was another request; what is not is the same one.
+// A request counts as merged only while the first copy has no response yet.
 func TestMergedMessage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork()

@@ -12,16 +12,16 @@ import (
 	"github.com/gobwas/ws"
 )
 
-// Bounds of the connections.
+// Connection limits.
 const (
-	maxConns     = 4096                  // of both directions: well below the usual limit of files
-	maxUnknown   = maxConns - 1024       // above it no more of unknown sources: room for trunks
-	maxHostConns = 64                    // with one remote address, so that no host takes all
-	maxConnQueue = 256                   // messages waiting for one peer: seconds of a busy trunk
-	acceptPause  = 10 * time.Millisecond // after a failed accept: out of files, most likely
+	maxConns     = 4096                  // inbound plus outbound; well below the usual open file limit
+	maxUnknown   = maxConns - 1024       // above this many connections, only known sources may connect
+	maxHostConns = 64                    // per remote address, so that one host cannot take all connections
+	maxConnQueue = 256                   // messages queued for one peer; a few seconds of a busy trunk
+	acceptPause  = 10 * time.Millisecond // after a failed accept, most likely for lack of file descriptors
 
-	// connCost is what an accepted connection of an unknown source takes of its
-	// budget, in messages: a handshake costs as much.
+	// connCost is the weight of a new connection in the rate limit for unknown sources, measured in messages. A
+	// handshake takes about as much work as that many messages.
 	connCost = 10
 )
 
@@ -37,27 +37,26 @@ type frame struct {
 	fail func(error) // called when the message was not written; may be nil
 }
 
-// conn is one connection.
+// conn is one TCP, TLS or WebSocket connection.
 type conn struct {
 	id       Conn     // never 0
 	peer     Peer     // its transport and remote address
-	accepted net.Conn // nil: to be dialled
+	accepted net.Conn // nil for an outbound connection, which has to be dialled
 	queue    *queue[frame]
 
-	alias Peer // second name of an accepted connection; guarded by connTable.mu
+	alias Peer // the peer's listening address (RFC 5923); guarded by connTable.mu
 }
 
-// connTable holds the connections. Senders enter them, run serves them: with a
-// goroutine that reads and one that writes, so that a peer that does not read
-// stops nobody else. A connection is found by its name or by the far end that we
-// dialled or that dialled us, never by the local address.
+// connTable holds an endpoint's connections. Sending a message may add a connection. The method run gives each
+// connection its own reader and writer goroutines, so that a peer that does not read cannot block other peers. A
+// connection is looked up by its ID or its remote address, never by the local address.
 type connTable struct {
 	e      *Endpoint
 	starts *queue[*conn]
 
-	mu    sync.Mutex // guards what follows
+	mu    sync.Mutex // guards the fields below
 	conns map[Peer]*conn
-	hosts map[netip.Addr]int // connections by remote host
+	hosts map[netip.Addr]int // number of connections per remote host
 	count int
 }
 
@@ -91,8 +90,8 @@ func (t *connTable) run(ctx context.Context) {
 	wg.Wait()
 }
 
-// accept takes connections from a listener. Only its end is an error: a process
-// that is out of files serves the calls that it has.
+// accept accepts connections from a listener, and returns an error only if the listener is closed. Other errors, such
+// as running out of file descriptors, must not stop the process from serving its existing calls.
 func (t *connTable) accept(ctx context.Context, listener net.Listener, transport Transport) error {
 	for {
 		nc, err := listener.Accept()
@@ -115,8 +114,8 @@ func (t *connTable) accept(ctx context.Context, listener net.Listener, transport
 	}
 }
 
-// admit enters an accepted connection. Whose messages would be dropped gets no
-// place in the table.
+// admit adds an accepted connection to the table. It returns false if the source's messages would be dropped anyway, or
+// if the table is full.
 func (t *connTable) admit(nc net.Conn, transport Transport) bool {
 	remote, err := addrPortOf(nc.RemoteAddr())
 	if err != nil {
@@ -139,7 +138,7 @@ func (t *connTable) admit(nc net.Conn, transport Transport) bool {
 	return true
 }
 
-// enter adds a connection and has it served.
+// enter adds a connection to the table and arranges for it to be served.
 func (t *connTable) enter(c *conn, unknown bool) error {
 	host := c.peer.Addr.Addr()
 	t.mu.Lock()
@@ -161,7 +160,7 @@ func (t *connTable) enter(c *conn, unknown bool) error {
 	return nil
 }
 
-// remove takes a connection out and fails what it did not write.
+// remove removes a connection and fails the messages that are still queued for it.
 func (t *connTable) remove(c *conn, cause error) {
 	host := c.peer.Addr.Addr()
 	t.mu.Lock()
@@ -179,8 +178,8 @@ func (t *connTable) remove(c *conn, cause error) {
 	failAll(c.queue.close(), cause)
 }
 
-// send queues a message: on the connection of its flow, else on one to its
-// destination, else on a new one.
+// send queues a message on its preferred connection (out.flow). If that is not open, send uses an existing connection
+// to the destination, or else a new connection.
 func (t *connTable) send(out packet, fail func(error)) error {
 	f := frame{out.raw, fail}
 	if out.dest.Transport == WS || out.dest.Transport == WSS {
@@ -204,8 +203,8 @@ func (t *connTable) send(out packet, fail func(error)) error {
 	return t.enter(c, false)
 }
 
-// byFlow finds the connection that a message prefers: by address, and by name
-// where the message has one.
+// byFlow returns the open connection that an outgoing message asks for in out.flow, or nil if there is none. The remote
+// address must match. The connection ID must match too, unless the message asks for ID 0.
 func (t *connTable) byFlow(out packet) *conn {
 	if !out.flow.addr.IsValid() {
 		return nil
@@ -219,8 +218,9 @@ func (t *connTable) byFlow(out packet) *conn {
 	return c
 }
 
-// byDest finds a connection to the destination. Where that is the far end of the flow, the
-// connection of the flow is gone: a newer connection from the same address is another peer.
+// byDest returns a connection to the message's destination, or nil. If the message asked for a specific connection that
+// has since closed, a newer inbound connection from the same address is not used, because it may belong to another
+// peer.
 func (t *connTable) byDest(out packet) *conn {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -231,8 +231,8 @@ func (t *connTable) byDest(out packet) *conn {
 	return c
 }
 
-// named makes an accepted connection the one to the address that its peer, whom
-// its certificate proves, says it listens at (RFC 5923).
+// named registers an accepted connection under an alias, which is the address at which the peer says it listens (RFC
+// 5923). The peer must have authenticated with a certificate.
 func (t *connTable) named(c *conn, alias Peer) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

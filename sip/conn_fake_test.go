@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// nullPacket is a socket that nothing comes from and that forgets what is sent.
+// nullPacket is a socket that receives nothing and discards everything that is sent.
 type nullPacket struct{}
 
 func (nullPacket) ReadFrom([]byte) (int, net.Addr, error)    { return 0, nil, net.ErrClosed }

@@ -12,29 +12,28 @@ import (
 	"time"
 )
 
-// Times of a connection.
+// Connection timeouts.
 const (
-	dialTimeout  = 4 * time.Second // as long as the first response may take
-	writeTimeout = 5 * time.Second // a peer that takes nothing for so long is gone
+	dialTimeout  = 4 * time.Second // the same as the timeout for the first response
+	writeTimeout = 5 * time.Second // a peer that reads nothing for this long is considered gone
 
-	// messageTimeout is how long a peer may take for a message once it has begun, and an accepted
-	// connection for its first one: a peer that sends a byte now and then must not keep places
-	// that others need.
+	// messageTimeout is the time that a peer has to finish a message it has begun, and to send the first message on an
+	// accepted connection. It stops a peer from holding a connection slot by sending a byte now and then.
 	messageTimeout = 5 * time.Second
 )
 
-// messages cuts what a connection brings into SIP messages.
+// messages splits the byte stream of a connection into SIP messages.
 type messages interface {
-	// space returns room to read into; grown reports how much of it was filled.
+	// space returns a buffer to read into. After reading, the caller must call grown(n) with the number of bytes.
 	space() []byte
 	grown(n int)
-	// next returns the next whole message, or nil when more bytes are needed. It is
-	// valid until the next call of space. An error ends the connection; with it comes
-	// the head of the message that caused it, if any. io.EOF is the peer's own end.
+	// next returns the next complete message, or nil if more bytes are needed. The returned slice is valid until the
+	// space method is called again. Any error ends the connection. If a bad message caused the error, its headers are
+	// returned too. The error is io.EOF if the peer closed the connection.
 	next() ([]byte, error)
-	// partial reports whether a message has begun and not ended.
+	// partial reports whether an incomplete message is buffered.
 	partial() bool
-	// replies returns what the framing itself has to answer: pongs.
+	// replies returns the frames that the framing layer needs to send, such as pongs.
 	replies() [][]byte
 }
 
@@ -63,7 +62,7 @@ func (t *connTable) serve(ctx context.Context, c *conn) {
 	t.remove(c, fmt.Errorf("%w: %w", errConnClosed, context.Cause(ctx)))
 }
 
-// open dials if need be, and goes through the handshakes of the transport.
+// open dials the connection if it is outbound, and performs the TLS and WebSocket handshakes.
 func (t *connTable) open(ctx context.Context, c *conn) (net.Conn, messages, error) {
 	cfg := &t.e.cfg
 	nc, err := c.accepted, error(nil)
@@ -102,11 +101,11 @@ func (t *connTable) dial(ctx context.Context, remote netip.AddrPort) (net.Conn, 
 	return nc, nil
 }
 
-// read takes messages off the connection; a stream without boundaries, without a
-// byte for Idle or with a message that does not end ends it.
+// read reads messages from the connection. It fails on a framing error, after Config.Idle without data, or if a message
+// stays incomplete for messageTimeout.
 func (t *connTable) read(nc net.Conn, c *conn, cut messages) error {
 	from := arrival{peer: c.peer, conn: c, authentic: authentic(nc)}
-	var begun time.Time // when the message in the framer, or the first one, began
+	var begun time.Time // when the incomplete message began, or when the wait for the first message began
 	if c.accepted != nil {
 		begun = time.Now()
 	}
@@ -136,15 +135,14 @@ func (t *connTable) read(nc net.Conn, c *conn, cut messages) error {
 				err = errors.Join(err, bad)
 			}
 			if cut.partial() && errors.Is(err, os.ErrDeadlineExceeded) {
-				t.e.stats.Malformed[MalformedLength].Add(1) // the rest of a message has not come
+				t.e.stats.Malformed[MalformedLength].Add(1) // the rest of a message never arrived
 			}
 			return err
 		}
 	}
 }
 
-// take hands the whole messages on, and answers pings. It reports whether there
-// was a message.
+// take delivers all complete messages and answers pings. It reports whether there was a message.
 func (t *connTable) take(nc net.Conn, cut messages, from arrival) (whole bool, err error) {
 	for {
 		msg, err := cut.next()
@@ -166,8 +164,8 @@ func (t *connTable) take(nc net.Conn, cut messages, from arrival) (whole bool, e
 	}
 }
 
-// refuse answers the message that broke the framing, since its sender waits for
-// an answer, before the connection is closed.
+// refuse responds to a message that broke the framing, because its sender is waiting for a response. The connection is
+// closed afterwards.
 func (t *connTable) refuse(nc net.Conn, from arrival, head []byte, why error) {
 	status, reason := 400, MalformedLength
 	if errors.Is(why, errTooLong) {
@@ -180,17 +178,16 @@ func (t *connTable) refuse(nc net.Conn, from arrival, head []byte, why error) {
 	}
 	m.req.arrived(from.peer)
 	res := m.req.Response(status, "")
-	if res.check() != nil || !t.e.permitted(status) {
+	if res.check() != nil || !t.e.permitted(status, false) {
 		return
 	}
-	// Written here, since nothing behind this message will be: the queue ends with the
-	// connection.
+	// Write directly, because the queue is discarded when the connection closes.
 	if nc.SetWriteDeadline(time.Now().Add(writeTimeout)) == nil {
 		_, _ = nc.Write(res.encode())
 	}
 }
 
-// write writes what is queued.
+// write writes the queued messages to the connection.
 func (t *connTable) write(ctx context.Context, nc net.Conn, c *conn) error {
 	var frames []frame
 	for {

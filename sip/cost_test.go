@@ -6,13 +6,15 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 const (
-	// maxCost is what one datagram may allocate, whatever is in it.
+	// maxCost is the maximum number of bytes that any one datagram may allocate.
 	maxCost = 256 << 10
-	// maxTime is ten times what one datagram may take: this machine has other work,
-	// and quadratic reading of 64 kB takes a hundred times as much.
+	// maxTime is ten times the intended CPU time of one datagram, to allow for the race detector. A quadratic
+	// algorithm would take a hundred times as long on 64 kB.
 	maxTime = 20 * time.Millisecond
 )
 
@@ -34,7 +36,7 @@ func (reader) Request(req *Request, tx *ServerTx) {
 	_ = tx.Respond(req.Response(486, "tag"))
 }
 
-// hostiles are messages that are as bad as their size allows, field by field.
+// hostiles returns, for each field, the most expensive message of the given size.
 func hostiles(size int) map[string][]byte {
 	all := map[string][]byte{}
 	fields := map[string]string{
@@ -61,7 +63,7 @@ func hostiles(size int) map[string][]byte {
 			all[fmt.Sprintf("%s %q before", name, fill)] = build("sip:2@h", map[string]string{name: long + value}, "\r\n")
 		}
 		all[fmt.Sprintf("uri %q", fill)] = build("sip:"+long+"@h", nil, "\r\n")
-		// Over as many lines as there may be, each as long as it may be.
+		// Use the maximum number of lines, each of the maximum length.
 		lines := strings.Repeat(fill, max(1, min(maxLine-20, size/8)/len(fill)))
 		for _, name := range []string{"Record-Route", "Require", "Supported", "Contact", "Via", "Route", "X", "Subject"} {
 			all[fmt.Sprintf("8 %s %q", name, fill)] = build("sip:2@h", nil, strings.Repeat(name+": "+lines+"\r\n", 8)+"\r\n")
@@ -81,24 +83,33 @@ func TestCostOfADatagram(t *testing.T) {
 	e := still(t, func(c *Config) { c.Handler = reader{} })
 	s := e.shards[0]
 	from := datagramFrom("192.0.2.9:5060")
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	cpuTime := func() time.Duration { // unlike elapsed time, it does not grow while other processes use the core
+		var ts unix.Timespec
+		if err := unix.ClockGettime(unix.CLOCK_THREAD_CPUTIME_ID, &ts); err != nil {
+			t.Fatal(err)
+		}
+		return time.Duration(ts.Nano())
+	}
 	var events []event
 	cost := func(raw []byte) (bytes uint64, took time.Duration) {
 		took = time.Hour
 		for range 3 {
 			var before, after runtime.MemStats
 			runtime.ReadMemStats(&before)
-			start := time.Now()
+			start, used := time.Now(), cpuTime()
 			e.receive(from, raw)
 			events = s.queue.take(events)
 			for _, ev := range events {
 				s.handle(ev, start)
 			}
 			s.flush()
-			took = min(took, time.Since(start))
+			took = min(took, cpuTime()-used)
 			runtime.ReadMemStats(&after)
 			bytes = after.TotalAlloc - before.TotalAlloc
 			for _, tx := range s.servers {
-				tx.finish() // or the second round would only be a repetition
+				tx.finish() // otherwise the second round would be a retransmission
 			}
 			clear(events)
 			s.queue.take(nil)

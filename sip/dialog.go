@@ -8,39 +8,39 @@ import (
 	"strings"
 )
 
-// Errors of a dialog about a message of its peer.
+// Errors for messages that a dialog receives from its peer.
 var (
-	// ErrOrder: the CSeq of an in-dialog request is not above the last one; answer 500
-	// (RFC 3261 section 12.2.2).
+	// ErrOrder means that the CSeq of an in-dialog request is not above the previous one. Respond with 500 (RFC 3261
+	// section 12.2.2).
 	ErrOrder = errors.New("sip: cseq out of order")
-	// ErrNoContact: an INVITE lacks a usable Contact, so that nothing could be sent to its caller.
+	// ErrNoContact means that an INVITE has no usable Contact, so no request could be sent to its caller.
 	ErrNoContact = errors.New("sip: no usable contact")
-	// ErrDialogSize: names, tags and routes of a dialog are longer than MaxDialog.
+	// ErrDialogSize means that the names, tags and routes of a dialog exceed MaxDialog.
 	ErrDialogSize = errors.New("sip: dialog too long to be kept")
 )
 
-// CSeqJump is how far Jump raises the local CSeq for each change of owner: more
-// requests than an owner sends between two stored copies of the dialog.
+// CSeqJump is the amount that [Dialog.Jump] adds to the local CSeq when another node takes over the call. The jump
+// skips any CSeq numbers that the previous node used after it last stored the dialog. A node always stores the dialog
+// again before it has used this many numbers.
 const CSeqJump = 1000
 
-// Role says on which side of the dialog's first INVITE we are.
+// Role says whether we sent or received the INVITE that created a dialog.
 type Role uint8
 
-// The roles. The values are part of stored records.
+// Our possible roles in a dialog. Do not change the numeric values, because they are stored with dialogs.
 const (
 	UAC Role = 0 // we sent the INVITE
-	UAS Role = 1 // we received it
+	UAS Role = 1 // we received the INVITE
 )
 
-// Dialog is one side of a SIP dialog as a value: comparable, copied by
-// assignment, encoded with MarshalBinary, and usable on any node. It holds no
-// link to a transaction, a connection or an endpoint.
+// Dialog is one side of a SIP dialog. It is a plain value that can be compared, copied, encoded with MarshalBinary and
+// used on any node. It holds no reference to a transaction, a connection or an endpoint.
 type Dialog struct {
 	Role      Role
 	Transport Transport
 	Secure    bool // the INVITE came over TLS to a sips URI (RFC 3261 section 12.1.1)
-	NAT       bool // the peer is behind a NAT: a private address that it names is not reached
-	Flow      bool // the peer is reached where it talks from, whatever its Contact says (RFC 5626)
+	NAT       bool // the peer is behind NAT, so private addresses that it names are unreachable
+	Flow      bool // send to the peer's source address, whatever its Contact says (RFC 5626)
 
 	CallID    string
 	LocalTag  string
@@ -57,36 +57,34 @@ type Dialog struct {
 	InviteSeq uint32 // CSeq of the last INVITE that we sent, for its ACK
 
 	LocalAddr   netip.AddrPort // service address that the peer talks to
-	Peer        netip.AddrPort // where its last message came from
-	Conn        Conn           // the connection it came on
-	Listens     netip.AddrPort // where the far end of that connection takes others, by its Via
+	Peer        netip.AddrPort // source of the peer's last message
+	Conn        Conn           // connection of the peer's last message
+	Listens     netip.AddrPort // address at which that connection's peer accepts connections, from its Via
 	Resolved    netip.AddrPort // address of a next hop that is a host name; set and stored by call control
-	Unreachable bool           // the next hop is none that we may reach: requests go to Peer instead
+	Unreachable bool           // the next hop is not allowed, so requests go to Peer instead
 
 	SDPSent     uint64 // o= version of the last SDP sent, kept by call control
 	SDPReceived uint64 // hash of the last SDP received, kept by call control
 }
 
-// DialogKey names a dialog on our side.
+// DialogKey identifies a dialog from our side.
 type DialogKey struct{ CallID, LocalTag, RemoteTag string }
 
-// Key returns the dialog's name.
+// Key returns the dialog's key.
 func (d *Dialog) Key() DialogKey { return DialogKey{d.CallID, d.LocalTag, d.RemoteTag} }
 
-// DialogKey returns the name of the dialog that a received request belongs to.
+// DialogKey returns the key of the dialog that a received request belongs to.
 func (r *Request) DialogKey() DialogKey { return DialogKey{r.CallID, r.ToTag, r.FromTag} }
 
-// DialogKey returns the name of the dialog that a received response belongs to.
+// DialogKey returns the key of the dialog that a received response belongs to.
 func (r *Response) DialogKey() DialogKey { return DialogKey{r.CallID, r.FromTag, r.ToTag} }
 
-// NewClientDialog makes the dialog of an INVITE that we sent and a 101-299
-// response to it (RFC 3261 section 12.1.2). Early dialogs are made the same
-// way; the one of the 2xx replaces them, since only its route set counts.
+// NewClientDialog creates the dialog from an INVITE that we sent and a 101-299 response to it (RFC 3261 section
+// 12.1.2). The dialog created from the 2xx replaces any early dialog, since only the route set of the 2xx counts.
 //
-// A response without a usable Contact is answered where it came from: whoever sent
-// it has lifted the receiver. One without a To-tag has an empty one (RFC 3261
-// section 12.1.2). With ErrDialogSize comes a dialog that is good for an ACK and a
-// BYE, and not to be kept.
+// If the response has no usable Contact, its source address is the remote target, because the callee has picked up and
+// must be reachable. A missing To-tag is treated as an empty tag (RFC 3261 section 12.1.2). The dialog returned with
+// ErrDialogSize can be used for an ACK and a BYE, but cannot be stored.
 func NewClientDialog(req *Request, res *Response) (Dialog, error) {
 	target, err := contactURI(res.Headers)
 	if err != nil {
@@ -103,7 +101,7 @@ func NewClientDialog(req *Request, res *Response) (Dialog, error) {
 		LocalSeq: req.CSeq, InviteSeq: req.CSeq,
 		Peer: res.Source.Addr, Conn: res.Conn,
 	}
-	if !req.Flow.IsValid() { // else the far end has dialled us
+	if !req.Flow.IsValid() { // otherwise the peer opened the connection
 		d.Listens = req.Dest.Addr
 	}
 	d.own()
@@ -113,8 +111,8 @@ func NewClientDialog(req *Request, res *Response) (Dialog, error) {
 	return d, nil
 }
 
-// standIn is the remote target of a peer who has named none: whom we called, at the
-// address that answered.
+// standIn builds a substitute Contact URI for a peer whose response has no Contact header. The user part is copied from
+// the called URI, and the host is the source address of the response.
 func standIn(called string, from Peer) string {
 	user := ""
 	if u, err := ParseURI(called); err == nil && u.User != "" {
@@ -127,11 +125,11 @@ func standIn(called string, from Peer) string {
 	return uri
 }
 
-// MaxDialog bounds an encoded dialog, in bytes. Real ones have a few hundred. A
-// call whose dialogs cannot be stored could not be taken over, nor even answered.
+// MaxDialog is the maximum size of an encoded dialog in bytes. Real dialogs take a few hundred. A call whose dialogs
+// cannot be stored can be neither answered nor taken over.
 const MaxDialog = 4000
 
-// size is what the dialog takes when encoded, at most.
+// size returns an upper bound for the encoded size of the dialog.
 func (d *Dialog) size() int {
 	const numbersAndLengths = 200
 	return numbersAndLengths + len(d.CallID) + len(d.LocalTag) + len(d.RemoteTag) + len(d.Local) +
@@ -142,13 +140,13 @@ func (d *Dialog) own() {
 	own(&d.CallID, &d.LocalTag, &d.RemoteTag, &d.Local, &d.Remote, &d.RemoteTarget, &d.Contact, &d.Routes)
 }
 
-// Accepts reports whether a request of the peer with this CSeq is in order. Gaps
-// are legal, so a dialog that missed requests on a dead node goes on.
+// Accepts reports whether a request from the peer with this CSeq is in order. Gaps are legal, so a dialog can continue
+// after it missed requests that went to a failed node.
 func (d *Dialog) Accepts(seq uint32) bool { return d.RemoteSeq == 0 || seq > d.RemoteSeq }
 
-// Receive applies an in-dialog request of the peer: its CSeq, the refresh of the
-// remote target by INVITE and UPDATE (RFC 3261 section 12.2.2), and its source.
-// It returns ErrOrder, and changes nothing, when the CSeq is old. An ACK changes nothing.
+// Receive updates the dialog from a peer's request: it records the CSeq and the source, and for INVITE and UPDATE
+// refreshes the remote target (RFC 3261 section 12.2.2). If the CSeq is old, Receive changes nothing and returns
+// ErrOrder. An ACK changes nothing.
 func (d *Dialog) Receive(req *Request) error {
 	if req.Method == ACK || req.Method == CANCEL {
 		return nil
@@ -164,8 +162,8 @@ func (d *Dialog) Receive(req *Request) error {
 	return nil
 }
 
-// Answered applies a 2xx to an INVITE or UPDATE that we sent inside the dialog:
-// it refreshes the remote target (RFC 3261 section 12.2.1.2).
+// Answered refreshes the remote target from the 2xx to an INVITE or UPDATE that we sent in the dialog (RFC 3261 section
+// 12.2.1.2).
 func (d *Dialog) Answered(res *Response) {
 	if res.Status/100 != 2 || (res.CSeqMethod != INVITE && res.CSeqMethod != UPDATE) {
 		return
@@ -180,13 +178,13 @@ func (d *Dialog) refresh(headers Headers) {
 	}
 }
 
-// Jump raises the local CSeq by CSeqJump for each epoch that passed since the
-// dialog was stored: the requests of the former owner are then all below
-// (RFC 3261 section 12.2.2 allows gaps).
+// Jump raises the local CSeq after a node failover, so that our requests have higher numbers than any that the former
+// node sent (RFC 3261 section 12.2.2 allows gaps). It adds CSeqJump once for each takeover since the dialog was stored;
+// epochs is the number of those takeovers.
 func (d *Dialog) Jump(epochs uint32) { d.LocalSeq += epochs * CSeqJump }
 
-// Request makes the next request inside the dialog and counts the CSeq up. The
-// branch is random unless the caller sets one. For the ACK to a 2xx see Ack.
+// Request creates the next request in the dialog and increments the CSeq. The branch is random unless the caller sets
+// one. To acknowledge a 2xx, use Ack.
 func (d *Dialog) Request(method Method) *Request {
 	if method == ACK {
 		return d.Ack()
@@ -202,11 +200,10 @@ func (d *Dialog) Request(method Method) *Request {
 	return req
 }
 
-// Ack makes the ACK to a 2xx of the last INVITE that we sent
-// (RFC 3261 section 13.2.2.4); Endpoint.Send sends it.
+// Ack creates the ACK for a 2xx to our last INVITE (RFC 3261 section 13.2.2.4). Send it with [Endpoint.Send].
 func (d *Dialog) Ack() *Request { return d.request(ACK, d.InviteSeq) }
 
-// AckTo makes the ACK to a 2xx that may have come after we sent another INVITE.
+// AckTo creates the ACK for the given 2xx, which may belong to an INVITE earlier than our last one.
 func (d *Dialog) AckTo(res *Response) *Request { return d.request(ACK, res.CSeq) }
 
 func (d *Dialog) request(method Method, seq uint32) *Request {
@@ -242,14 +239,13 @@ func (d *Dialog) route(req *Request) (hop string) {
 		req.Headers.Add("Route", d.Routes)
 		return first.URI.String()
 	}
-	// A strict router (RFC 2543) finds itself in the Request-URI and the target at the end.
+	// A strict router (RFC 2543) expects its own URI in the Request-URI, and the target as the last Route.
 	req.URI = first.URI.String()
 	req.Headers.Add("Route", strings.Join(append(routes[1:], "<"+d.RemoteTarget+">"), ", "))
 	return req.URI
 }
 
-// nextHop gives the address of a URI. For a name that was not resolved, the peer's
-// last source address stands in.
+// nextHop returns the destination for a URI. For an unresolved host name it uses the peer's last source address.
 func (d *Dialog) nextHop(uri string) Peer {
 	dest := Peer{Transport: d.Transport, Addr: d.Peer}
 	u, err := ParseURI(uri)
@@ -263,7 +259,7 @@ func (d *Dialog) nextHop(uri string) Peer {
 	if !addr.IsValid() || d.unreachable(addr.Addr()) {
 		return dest
 	}
-	if d.Transport == WS || d.Transport == WSS { // nobody dials a browser
+	if d.Transport == WS || d.Transport == WSS { // a browser does not accept connections
 		return dest
 	}
 	dest.Transport = u.reachedBy(d.Transport)

@@ -6,8 +6,7 @@ import (
 	"testing"
 )
 
-// A peer's routes make no dialog that is too long to be stored, and its later
-// Contacts make none so.
+// Neither a peer's route set nor its later Contacts can make a dialog too large to be stored.
 func TestDialogSize(t *testing.T) {
 	s := InviteState{
 		URI: "sip:4420@192.0.2.1", From: "<sip:a@b>", To: "<sip:c@d>", FromTag: "f", ToTag: "t", CallID: "c", CSeq: 1,

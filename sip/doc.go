@@ -9,27 +9,24 @@
 // a single goroutine, so a [Handler] sees the events of a call one at a time
 // and in the order in which they arrived.
 //
-// It never knows money, media or the cluster: bodies are bytes, and whether a
-// call may be answered is decided by call control, which says so with Respond.
-// It resolves no names: destinations are addresses. URIs are parsed by sipgo;
-// transport, transactions and dialogs are our own, since sipgo's give no order
-// between the messages of a call and cannot be rebuilt on another node.
+// It never deals with money, media or the cluster: bodies are opaque bytes, and call control decides whether a call is
+// answered. It does not resolve host names, so destinations are IP addresses. URIs are parsed by sipgo. Transport,
+// transactions and dialogs are our own, because sipgo does not keep the messages of a call in order and its
+// transactions cannot be rebuilt on another node.
 //
-// # What a message passes
+// # The path of a message
 //
-// A datagram, read with others in one system call, is first weighed: what unknown sources
-// (Config.Known) send beyond Config.Budget is dropped, then what Config.Gate refuses. Up to
-// there nothing is allocated. A repetition, byte for byte, is answered from the stored bytes
-// of its transaction. Only then is it parsed, and refused with a status or in silence where
-// RFC 3261 and RFC 4475 say so; no datagram costs more than 256 kB. A shard that is behind
-// refuses new calls with 503, those of unknown sources first, and takes the rest of what
-// belongs to calls. Each of these ends counts once in [Stats].
+// Datagrams are read in batches. Each one is first rate limited: traffic from unknown sources (Config.Known) above
+// Config.Budget is dropped, and so is anything that Config.Gate rejects. Nothing is allocated up to this point. A
+// byte-identical retransmission is answered with the stored response of its transaction. Only then is a message parsed.
+// An invalid message is rejected with a status or dropped, as RFC 3261 and RFC 4475 require; no datagram uses more than
+// 256 kB of memory. An overloaded shard rejects new calls with 503, starting with unknown sources, but still accepts
+// the messages of existing calls. Each of these outcomes is counted once in [Stats].
 //
-// On a stream a request inside a dialog goes to the first of its route set, else to the
-// peer's Contact: on the connection of the dialog, by name ([Conn]), if that ends there,
-// else on one of its own, and never to whoever has the same address now. A request over 1,300 bytes goes over TCP although its
-// destination says UDP, and by UDP after all where TCP is not taken
-// (RFC 3261 section 18.1.1).
+// On a stream transport, an in-dialog request goes to the first entry of the route set, or else to the peer's Contact.
+// It uses the dialog's own connection, identified by a [Conn], if that connection leads there, and otherwise a separate
+// connection. It is never sent to another peer that has since got the same address. A UDP request of more than 1,300
+// bytes is sent over TCP, and falls back to UDP if the peer does not accept TCP (RFC 3261 section 18.1.1).
 //
 // # A call through the endpoint
 //
@@ -71,10 +68,9 @@
 //		}
 //	}
 //
-// bridge_test.go holds a whole bridge of two legs that compiles.
+// bridge_test.go contains a complete, working bridge of two legs.
 //
-// A [Dialog] and an [InviteState] encode to bytes; a node that adopts a call
-// decodes them and goes on: [Endpoint.Restore] gives the server transaction
-// back, Options.Restored the client transaction, and [Dialog.Jump] keeps the
-// new owner's CSeq numbers above the old one's.
+// A [Dialog] and an [InviteState] can be encoded as bytes, so that another node can decode them and continue the call.
+// [Endpoint.Restore] recreates the server transaction, Options.Restored recreates the client transaction, and
+// [Dialog.Jump] keeps the new owner's CSeq numbers above the old owner's.
 package sip

@@ -6,8 +6,7 @@ import (
 	"strings"
 )
 
-// check refuses a request that may not leave: every text is looked at here, so no caller can
-// slip a line of its own into a message.
+// check validates a request before it is sent. It checks every string, so that nobody can inject a header line.
 func (r *Request) check() error {
 	switch {
 	case !isToken(string(r.Method)):
@@ -70,7 +69,7 @@ func checkCommon(from, to, callID string, headers Headers, body []byte) error {
 	return nil
 }
 
-// isField reports headers that are written from the fields of a message.
+// isField reports whether a header is written from a struct field of the message instead of from Headers.
 func isField(name string) bool {
 	switch canonical(name) {
 	case "Via", "From", "To", "Call-ID", "CSeq", "Max-Forwards", "Content-Length":
@@ -79,8 +78,8 @@ func isField(name string) bool {
 	return false
 }
 
-// fixedSize is what the start line, the numbers and the names of the headers that
-// are always there take, at most, but for a very long method.
+// fixedSize is the number of bytes reserved for the fixed parts of a message: the start line, the names of the
+// mandatory headers, and numeric values. It is enough unless the method name is very long.
 const fixedSize = 192
 
 func sizeOf(from, to, callID string, headers Headers, body []byte) int {
@@ -107,7 +106,7 @@ func (r *Request) encode(via string) []byte {
 	return appendRest(b, r.Headers, r.Body)
 }
 
-// Len is how many bytes a response takes.
+// Len returns the encoded size of the response in bytes.
 func (r *Response) Len() int { return len(r.encode()) }
 
 func (r *Response) encode() []byte {
@@ -159,7 +158,7 @@ func appendRest(b []byte, headers Headers, body []byte) []byte {
 
 func appendHeader(b []byte, name, value string) []byte {
 	if value == "" && isField(name) {
-		return b // of a request that lacked it, too
+		return b // the request that we respond to lacked this header too
 	}
 	b = append(b, name...)
 	b = append(b, ": "...)
@@ -167,8 +166,8 @@ func appendHeader(b []byte, name, value string) []byte {
 	return append(b, "\r\n"...)
 }
 
-// via returns the value of our own Via; an empty name is the endpoint's. rport asks the
-// peer to answer to the port that it sees (RFC 3581 section 3).
+// via returns the value of our Via header. If the argument name is empty, the endpoint's public address is used. The
+// rport parameter asks the peer to respond to the source port of the request (RFC 3581 section 3).
 func (e *Endpoint) via(transport Transport, name, branch string) string {
 	if name == "" {
 		name = e.public[transport]

@@ -26,105 +26,106 @@ const (
 	DefaultT4 = 5 * time.Second        // longest lifetime of a message in the network
 )
 
-// DefaultShards is the number of shards when none is configured, or that of CPUs if
-// there are fewer: each one more is one more goroutine to wake for a message.
+// DefaultShards is the default number of shards, reduced to the number of CPUs if that is lower. It is small because
+// each shard is one more goroutine to wake up.
 const DefaultShards = 4
 
 // DefaultIdle is how long a TCP connection may stay without a byte from the
 // peer before it is closed. It is longer than the usual keep-alive of 120 s.
 const DefaultIdle = 10 * time.Minute
 
-// Errors that a client transaction reports, and that Send and Respond return.
+// These errors are reported by client transactions and returned by the Send and Respond methods.
 var (
-	// ErrTimeout: no (final) response came in time.
+	// ErrTimeout means that no response, or no final response, arrived in time.
 	ErrTimeout = errors.New("sip: timeout")
-	// ErrTransport: the message could not be sent; the cause is wrapped.
+	// ErrTransport means that the message could not be sent. The cause is wrapped.
 	ErrTransport = errors.New("sip: transport")
-	// ErrBusy: a queue of the endpoint is at its bound, or the endpoint has stopped.
+	// ErrBusy means that a queue of the endpoint is full or the endpoint has stopped.
 	ErrBusy = errors.New("sip: busy")
-	// ErrMessage says that the message may not be sent: a field is missing, too long, or holds a
-	// control character.
+	// ErrMessage means that a message cannot be sent, because a field is missing, is too long or contains a control
+	// character.
 	ErrMessage = errors.New("sip: bad message")
 )
 
-// Handler is call control as the endpoint sees it. Its methods are called from
-// shard goroutines: one at a time for one Call-ID, in order of arrival. They
-// must not block.
+// Handler receives the endpoint's events; call control implements it. Its methods are called from shard goroutines, one
+// at a time per Call-ID and in order of arrival. They must not block.
 type Handler interface {
-	// Request delivers a request that is new to its transaction, inside or outside
-	// of a dialog, and the transaction to answer it with. For an ACK to a 2xx, which
-	// has no transaction, tx is nil.
+	// Request delivers a new request, inside or outside a dialog, with the transaction to respond on. Retransmissions
+	// are not delivered. For the ACK of a 2xx, which has no transaction, tx is nil.
 	Request(req *Request, tx *ServerTx)
-	// Canceled tells that the INVITE of tx was cancelled before its final response.
-	// The CANCEL has been answered; the handler answers the INVITE, with 487.
+	// Canceled reports that the INVITE of tx was cancelled before its final response. The endpoint has responded to the
+	// CANCEL; the handler must respond to the INVITE with 487.
 	Canceled(tx *ServerTx, cancel *Request)
-	// AckTimeout tells that the 2xx sent on tx was repeated for 64*T1 without an
-	// ACK: the session should be ended with a BYE (RFC 3261 section 13.3.1.4).
+	// AckTimeout reports that the 2xx sent on tx was retransmitted for 64*T1 without an ACK: the session should be
+	// ended with a BYE (RFC 3261 section 13.3.1.4).
 	AckTimeout(tx *ServerTx)
-	// UnmatchedResponse delivers a response that matches no transaction here: that of a
-	// node whose address was taken over, or one that came too late.
+	// UnmatchedResponse delivers a response that matches no transaction. It either came too late or belongs to a
+	// request from the node that held this address before.
 	UnmatchedResponse(res *Response)
 }
 
-// Config says what an endpoint works with. Packet, Handler and one of Public
-// and a specific local address of Packet are required; the zero value of all
-// else is the documented default. The endpoint closes Packet and Listener when
-// Run returns.
+// Config configures an endpoint. Packet and Handler are required, and so is Public if Packet is bound to a wildcard
+// address. An endpoint that uses only H323 needs Public instead of Packet. For the other fields, the zero value selects
+// the documented default. The endpoint closes Packet and Listener when Run returns.
 type Config struct {
-	Packet   net.PacketConn // UDP
-	Listener net.Listener   // TCP; nil: only outgoing TCP connections
+	Packet   net.PacketConn // the UDP socket
+	Listener net.Listener   // accepts TCP connections; if nil, only outgoing TCP is used
 	TLS      TLSConfig
-	// WebSocket is for browsers.
+	// WebSocket configures SIP over WebSocket, which browsers use.
 	WebSocket WebSocketConfig
-	// Dial opens TCP connections, also those for TLS, from the service address; nil:
-	// none are opened.
+	// H323 receives each message that is sent to a peer with the transport H323. It must not block or change the
+	// message. Messages in the other direction arrive through [Endpoint.Inject]. Trace is not called for either
+	// direction.
+	H323 func(peer netip.AddrPort, raw []byte)
+	// Dial opens TCP connections from the service address, including those for TLS. If it is nil, no connections are
+	// opened.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
-	// Public is the host:port put into Via and Contact; empty: the local address of Packet.
+	// Public is the host:port to put into Via and Contact. If it is empty, the local address of Packet is used.
 	Public  string
 	Handler Handler
-	Logger  *slog.Logger // nil discards
-	// Gate is asked for every received message before it is parsed; false drops it
-	// silently. It is called from the socket readers and must not keep b. Of a TCP
-	// connection it is asked first with an empty b, when the peer connects. nil: all pass.
+	Logger  *slog.Logger // nil disables logging
+	// Gate is called for every received message before it is parsed. If it returns false, the message is dropped
+	// silently. It is also called with an empty b when a TCP peer connects. It runs in the socket readers and must not
+	// keep b. If Gate is nil, all messages pass.
 	Gate func(src netip.AddrPort, b []byte) bool
-	// Known reports the addresses of trunks and registered phones. They are not bound
-	// by Budget, and are served while new calls of others are refused. Sources of
-	// answered calls and of accepted REGISTERs become known by themselves. It is called
-	// from the socket readers, for each message. nil: all are known.
+	// Known reports whether src is the address of a trunk or a registered phone. Known sources are exempt from Budget,
+	// and are still served when new calls from other sources are rejected. Sources of answered calls and of accepted
+	// REGISTERs become known automatically. The socket readers call Known for each message. If it is nil, all sources
+	// are known.
 	Known func(src netip.Addr) bool
-	// Room is asked for each INVITE of a known source that would open a dialog. When it
-	// says no, the answer is a 503 with Retry-After and without a transaction, the
-	// cheapest refusal there is. It is called from the socket readers, with the number of such
-	// INVITEs that the handler has not been given yet. nil: there is room.
+	// Room is called for each initial INVITE from a known source. If it returns false, the INVITE gets a stateless 503
+	// with Retry-After, which is the cheapest possible rejection. Room runs on the goroutines that read the sockets.
+	// The argument "queued" is the number of initial INVITEs that have not reached the handler yet. If Room is nil, no
+	// INVITE is rejected in this way. Room is not called again for a retransmission.
 	Room   func(src netip.AddrPort, req *Request, queued int) bool
 	Budget Budget
-	// Relay says what is passed on for other endpoints of the cluster.
+	// Relay configures the forwarding of messages for other endpoints of the cluster.
 	Relay Relay
-	// Permit is asked before every message that leaves, with the status of a
-	// response or 0 for a request; false drops it. A node that has lost its lease
-	// sends nothing but 503. nil: all pass.
-	Permit func(status int) bool
-	// Trace is shown every message that has passed Gate, and every one that is about to
-	// leave. It must not keep raw. nil: nobody looks.
+	// Permit is called before each message is sent. If it returns false, the message is dropped. The argument status is
+	// the status code of a response, or 0 for a request. The argument hangup is true for a response to a BYE and for a
+	// request with [Options.Hangup]. If Permit is nil, all messages are sent.
+	Permit func(status int, hangup bool) bool
+	// Trace, if not nil, is called for every received message that Gate has accepted and for every message that is
+	// about to be sent. It must not retain the slice raw.
 	Trace func(sent bool, peer Peer, raw []byte)
-	// NoTrying leaves an INVITE that opens a dialog over UDP without the 100 that it would get
-	// after 200 ms (RFC 3261 section 17.2.1), until the handler answers. So its sender repeats it:
-	// if the address has moved meanwhile, to its new owner. One inside of a dialog gets its 100
+	// NoTrying suppresses the automatic 100 Trying that is sent 200 ms after an initial INVITE over UDP (RFC 3261
+	// section 17.2.1). The peer then keeps retransmitting the INVITE until the handler responds. If this node fails
+	// meanwhile, a retransmission reaches the node that takes over the address. For a re-INVITE, 100 Trying is sent
 	// after 4 s.
 	NoTrying bool
-	// Supported lists the option tags that a request may Require; others get 420.
+	// Supported lists the option tags that a request may name in its Require header. Any other tag gets a 420.
 	Supported []string
 	Rand      io.Reader // source of tags, branches and Call-IDs; nil: crypto/rand
 
-	T1, T2, T4 time.Duration // 0: the default
-	Idle       time.Duration // 0: DefaultIdle
-	Shards     int           // 0: DefaultShards, or fewer
+	T1, T2, T4 time.Duration // timers of RFC 3261; 0 selects the default
+	Idle       time.Duration // idle timeout of connections; 0 means DefaultIdle
+	Shards     int           // 0 means DefaultShards, or the number of CPUs if that is lower
 }
 
-// Validate reports the first key whose value cannot be used.
+// Validate returns an error for the first field that is missing or invalid.
 func (c *Config) Validate() error {
 	switch {
-	case c.Packet == nil:
+	case c.Packet == nil && (c.H323 == nil || c.Public == ""):
 		return errors.New("sip: Packet is missing")
 	case c.Handler == nil:
 		return errors.New("sip: Handler is missing")
@@ -144,14 +145,16 @@ func isHostPort(s string) bool {
 	return err == nil && clean(s)
 }
 
-// Endpoint is one service address. Create it with New, then call Run.
+// Endpoint sends and receives SIP on one service address. Create it with New, then call Run.
 type Endpoint struct {
-	queued atomic.Int64 // INVITEs in the shards' queues that would open a dialog
+	queued atomic.Int64 // number of initial INVITEs in the shards' queues
+
+	admitted, rejected recentInvites // separate, so that a flood of rejections cannot displace the admitted calls
 
 	cfg    Config
 	public [lastTransport + 1]string // host:port of Via and Contact
 	log    *slog.Logger
-	seed   uint64 // of the hash that spreads Call-IDs over shards: peers cannot aim at one
+	seed   uint64 // secret seed of the shard hash, so that peers cannot target one shard
 	shards []*shard
 	stats  Stats
 
@@ -164,7 +167,7 @@ type Endpoint struct {
 	randMu sync.Mutex // guards cfg.Rand, which need not be safe for concurrent use
 }
 
-// New makes an endpoint; nothing is read or sent before Run.
+// New creates an endpoint. Nothing is read or sent before Run is called.
 func New(cfg Config) (*Endpoint, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -207,8 +210,8 @@ func (e *Endpoint) Contact(user string, transport Transport) string {
 	return e.ContactAs("", user, transport)
 }
 
-// ContactAs is Contact under another host name of ours, for a peer who knows us by it;
-// an empty one is the endpoint's own.
+// ContactAs is like Contact, but uses the given host name, for a peer that knows us by that name. An empty name means
+// the endpoint's own host.
 func (e *Endpoint) ContactAs(name, user string, transport Transport) string {
 	at := e.public[transport]
 	if _, port, err := net.SplitHostPort(at); name != "" && err == nil {
@@ -221,27 +224,30 @@ func (e *Endpoint) ContactAs(name, user string, transport Transport) string {
 	return uri
 }
 
-// SentBy puts another host into the Via of a request: that of the node which has sent it
-// first. Responses still come here, by the received parameter (RFC 3261 section 18.2.1).
+// SentBy sets the host in the Via of req. After a node failover, pass the host that the former node used for this
+// request. Responses still arrive here, because the peer adds a received parameter (RFC 3261 section 18.2.1).
 func (e *Endpoint) SentBy(req *Request, host string) {
 	if _, port, err := net.SplitHostPort(e.public[req.Dest.Transport]); err == nil {
 		req.sentBy = net.JoinHostPort(host, port)
 	}
 }
 
-// publics are the host:port of Via and Contact, by transport.
+// publics returns the host:port to put into Via and Contact, for each transport.
 func publics(cfg *Config) (all [lastTransport + 1]string) {
-	plain := cmp.Or(cfg.Public, cfg.Packet.LocalAddr().String())
+	plain := cfg.Public
+	if plain == "" {
+		plain = cfg.Packet.LocalAddr().String()
+	}
 	host, _, err := net.SplitHostPort(plain)
 	if err != nil {
 		host = plain
 	}
 	secure := cmp.Or(cfg.TLS.Public, net.JoinHostPort(host, portOf(cfg.TLS.Listener, "5061")))
 	web := cmp.Or(cfg.WebSocket.Public, net.JoinHostPort(host, portOf(cfg.WebSocket.Listener, "80")))
-	return [...]string{UDP: plain, TCP: plain, TLS: secure, WS: web, WSS: web}
+	return [...]string{UDP: plain, TCP: plain, TLS: secure, WS: web, WSS: web, H323: plain}
 }
 
-// portOf is the listener's port.
+// portOf returns the listener's port. If the listener is nil or its port is unknown, it returns the given default.
 func portOf(listener net.Listener, otherwise string) string {
 	if listener == nil {
 		return otherwise

@@ -64,8 +64,8 @@ func TestStoppedEndpointIsBusy(t *testing.T) {
 	})
 }
 
-// A handler that breaks the rule and blocks costs its shard's packets above the
-// bound, not memory; afterwards the shard goes on.
+// A handler that wrongly blocks makes its shard drop packets above the queue limit instead of using more memory. The
+// shard recovers afterwards.
 func TestFullQueueDrops(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork()

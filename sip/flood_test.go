@@ -13,7 +13,7 @@ import (
 	"tandem/sip"
 )
 
-// floodRate is how many hostile packets a second are sent, from floodSources.
+// floodRate is the number of hostile packets per second, sent from floodSources addresses.
 const (
 	floodRate    = 30_000
 	floodSources = 200
@@ -38,15 +38,15 @@ func flood(ctx context.Context, b *testing.B, to netip.AddrPort) (sent int) {
 			method := []string{"REGISTER", "INVITE", "OPTIONS", "GARBAGE"}[sent%4]
 			raw := message(method+" sip:1@127.0.0.1 SIP/2.0", fmt.Sprintf("Via: SIP/2.0/UDP 127.1.0.1;branch=z9hG4bK%d;rport", sent),
 				fmt.Sprintf("Call-ID: flood%d", sent), "CSeq: 1 "+method)
-			_, _ = from[sent%floodSources].Write(raw) // what the kernel drops has no effect, either
+			_, _ = from[sent%floodSources].Write(raw) // packets that the kernel drops do not matter
 		}
 		time.Sleep(time.Millisecond)
 	}
 	return sent
 }
 
-// BenchmarkFlood makes whole calls over real sockets, 20 at a time, while 30,000
-// packets a second come from unknown sources. It reports how many calls failed.
+// BenchmarkFlood makes whole calls over real sockets, 20 at a time, while 30,000 packets per second arrive from unknown
+// sources. It reports how many calls failed.
 func BenchmarkFlood(b *testing.B) {
 	friend := netip.MustParseAddr("127.0.0.1")
 	caller := realAgent(b, nil)

@@ -6,22 +6,21 @@ import (
 	"strconv"
 )
 
-// What ends a byte stream: after either of them nobody knows where the next message
-// begins.
+// Errors that end a byte stream, because the start of the next message can no longer be found.
 var (
 	errFraming = errors.New("sip: no message boundary in the stream")
 	errTooLong = errors.New("sip: message too long")
 )
 
-// framer cuts a byte stream into messages by Content-Length (RFC 3261 section
-// 18.3). It holds at most one message and what was read behind it.
+// framer cuts a byte stream into messages by Content-Length (RFC 3261 section 18.3). It holds at most one message and
+// the bytes that were read after it.
 type framer struct {
 	buf     []byte
-	scanned int // bytes of buf in which no empty line begins
+	scanned int // length of the prefix of buf known not to contain the end of the headers
 	pings   int // double CRLFs seen between messages (RFC 5626 section 3.5.1)
 }
 
-// crlf is the pong of RFC 5626 section 3.5.1.
+// crlf is the reply to a keep-alive ping on a SIP connection (RFC 5626 section 3.5.1).
 const crlf = "\r\n"
 
 // replies returns a pong for each ping.
@@ -32,7 +31,7 @@ func (f *framer) replies() (pongs [][]byte) {
 	return pongs
 }
 
-// space returns room to read into; grown reports how much of it was filled.
+// space returns a buffer to read into. After reading, the caller must call grown(n) with the number of bytes.
 func (f *framer) space() []byte {
 	const chunk = 4096
 	if cap(f.buf)-len(f.buf) < chunk {
@@ -43,9 +42,8 @@ func (f *framer) space() []byte {
 
 func (f *framer) grown(n int) { f.buf = f.buf[:len(f.buf)+n] }
 
-// next returns the next whole message, or nil when more bytes are needed. The
-// message is valid until the next call of space. With an error comes the head of
-// the message that does not end, if there is one, to be refused.
+// next returns the next complete message, or nil if more bytes are needed. The message is valid until the next call of
+// space. With an error, it returns the headers of the bad message, if any, so that the message can be rejected.
 func (f *framer) next() ([]byte, error) {
 	f.skipLineEnds()
 	i := bytes.Index(f.buf[f.scanned:], []byte("\r\n\r\n"))
@@ -73,10 +71,10 @@ func (f *framer) next() ([]byte, error) {
 	return msg, nil
 }
 
-// partial reports whether a message has begun and not ended.
+// partial reports whether an incomplete message is buffered.
 func (f *framer) partial() bool { return len(f.buf) > 0 && f.buf[0] != '\r' && f.buf[0] != '\n' }
 
-// skipLineEnds drops CRLFs between messages and counts pings among them.
+// skipLineEnds drops the CRLFs between messages. It counts each double CRLF as a keep-alive ping.
 func (f *framer) skipLineEnds() {
 	if f.scanned > 0 {
 		return // in the middle of a message
@@ -86,14 +84,14 @@ func (f *framer) skipLineEnds() {
 		n++
 	}
 	if n == len(f.buf) && n < 4 {
-		return // may become a ping
+		return // these bytes may be the start of a keep-alive ping
 	}
 	f.pings += n / 4
 	f.buf = f.buf[n:]
 }
 
-// contentLength finds the one Content-Length of a header section. Without it, or
-// with two, the end of the message is anyone's guess.
+// contentLength returns the Content-Length of a header section. It fails if the header is missing or duplicated,
+// because the end of the message is then unknown.
 func contentLength(head []byte) (int, error) {
 	length := -1
 	for len(head) > 0 {
@@ -105,7 +103,7 @@ func contentLength(head []byte) (int, error) {
 			continue
 		}
 		value = bytes.TrimSpace(value)
-		if len(value) == 0 && len(rest) > 0 && (rest[0] == ' ' || rest[0] == '\t') { // folded
+		if len(value) == 0 && len(rest) > 0 && (rest[0] == ' ' || rest[0] == '\t') { // a folded header value
 			value, head, _ = bytes.Cut(rest, []byte("\n"))
 		}
 		n, err := strconv.ParseUint(string(bytes.TrimSpace(value)), 10, 31)

@@ -15,8 +15,7 @@ const fuzzInvite = "INVITE sip:4420@198.51.100.7 SIP/2.0\r\nVia: SIP/2.0/UDP 192
 	"Max-Forwards: 70\r\nFrom: \"A\" <sip:1@192.0.2.9>;tag=a\r\nTo: <sip:2@192.0.2.2>\r\nCall-ID: c\r\nCSeq: 1 INVITE\r\n" +
 	"Contact: <sip:1@192.0.2.9>\r\nContent-Type: application/sdp\r\nContent-Length: 5\r\n\r\nv=0\r\n"
 
-// What parses must be answerable, its answer must parse, and sipgo must agree
-// that it is a message.
+// For any message that parses, we must be able to build a response that parses too. sipgo must also accept the message.
 func FuzzParse(f *testing.F) {
 	f.Add([]byte(fuzzInvite))
 	f.Add(bytes.ReplaceAll([]byte(fuzzInvite), []byte("\r\n"), []byte("\n")))
@@ -55,8 +54,7 @@ func FuzzParse(f *testing.F) {
 	})
 }
 
-// However a stream is cut into reads, the same messages come out, and nothing
-// that is not bounded is kept.
+// The same messages result however a stream is split into reads, and the buffered data stays limited.
 func FuzzFramer(f *testing.F) {
 	f.Add([]byte(fuzzInvite+"\r\n\r\n"+fuzzInvite), uint8(7))
 	f.Add([]byte("\r\nl: 3\r\n\r\nabcl: 4294967296\r\n\r\n"), uint8(1))
@@ -95,7 +93,7 @@ func frames(t *testing.T, stream []byte, chunk int) (joined []byte) {
 	return joined
 }
 
-// What decodes must encode to the same bytes: there is one form of each record.
+// Anything that decodes must encode to the same bytes, because each record has only one encoding.
 func FuzzDialog(f *testing.F) {
 	b, _ := Dialog{CallID: "c", Local: "<sip:a@b>;tag=1", Peer: bigAddr, LocalSeq: 300, SDPSent: 1 << 40}.MarshalBinary()
 	f.Add(b)
@@ -119,8 +117,8 @@ func FuzzDialog(f *testing.F) {
 	})
 }
 
-// Whatever a datagram holds, the endpoint answers nobody but its source, with
-// something that parses, and not with much more than it got.
+// For any datagram, the endpoint responds only to its source, with a valid message that is not much larger than the
+// datagram.
 func FuzzDatagram(f *testing.F) {
 	for _, name := range []string{"rfc4475.txt", "rfc5118.txt"} {
 		for _, raw := range Torture(f, name) {
@@ -133,7 +131,7 @@ func FuzzDatagram(f *testing.F) {
 		e := still(t, func(c *Config) { c.Packet, c.Handler = out, reader{} })
 		s := e.shards[0]
 		e.receive(datagramFrom("192.0.2.9:5060"), raw)
-		for range 3 { // commands queue commands
+		for range 3 { // a command may queue further commands
 			for _, ev := range s.queue.take(nil) {
 				s.handle(ev, time.Now())
 			}
@@ -154,7 +152,7 @@ func FuzzDatagram(f *testing.F) {
 	})
 }
 
-// What reads as an address reads the same when it is written again.
+// A parsed address must parse to the same value after it is formatted again.
 func FuzzAddress(f *testing.F) {
 	for _, s := range []string{
 		"<sip:1@h>;tag=a", "sip:1@h;tag=a", "\"J Rosenberg \\\\\\\"\" <sip:j@h;lr?a=b> ; tag = x", "Anna <tel:+4930;phone-context=x>", "caller<sip:c@h>",
@@ -188,7 +186,7 @@ func FuzzAddress(f *testing.F) {
 	})
 }
 
-// A Via that reads names a host, and completing it changes nothing but rport.
+// A parsed Via must have a host, and filling in rport must change nothing else.
 func FuzzVia(f *testing.F) {
 	for _, s := range []string{
 		"SIP/2.0/UDP 192.0.2.9:5060;branch=z9hG4bKx;rport", "SIP / 2.0 / TCP [::1] : 5060 ;  rport = 1 ; branch = b", "SIP/2.0/UDP h;rport=;rport",
@@ -212,7 +210,7 @@ func FuzzVia(f *testing.F) {
 	})
 }
 
-// However frames are cut into reads, the same messages come out.
+// The same messages result however the frames are split into reads.
 func FuzzWebFramer(f *testing.F) {
 	f.Add([]byte("\x81\x85\x00\x00\x00\x00hello\x89\x80\x01\x02\x03\x04\x01\x81\x00\x00\x00\x00a\x80\x81\x00\x00\x00\x00b"), uint8(1))
 	f.Add([]byte("\x81\xfe\x00\x03\x01\x01\x01\x01abc\x88\x80\x00\x00\x00\x00"), uint8(3))

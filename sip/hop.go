@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// NextHop returns the URI that decides where requests of the dialog go: the first of
-// the route set, else the remote target (RFC 3261 section 12.2.1.1).
+// NextHop returns the URI to which the dialog's requests are sent. This is the first entry of the route set or, if that
+// is empty, the remote target (RFC 3261 section 12.2.1.1).
 func (d *Dialog) NextHop() string {
 	if d.Routes == "" {
 		return d.RemoteTarget
@@ -21,15 +21,15 @@ func (d *Dialog) NextHop() string {
 	return first.URI.String()
 }
 
-// leadsTo reports that the connection which the peer's last message came on ends at a
-// next hop: it need not be dialled. A proxy that has only brought the INVITE ends at
-// another one, and what we sent there would be lost.
+// leadsTo reports whether the next hop can be reached over the connection that carried the peer's last message. For
+// example, it returns false if the connection leads to a proxy that forwarded the INVITE without Record-Route. That
+// proxy would not deliver later requests of the dialog.
 func (d *Dialog) leadsTo(hop Peer) bool {
 	return hop.Transport == d.Transport && (hop.Addr == d.Peer || hop.Addr == d.Listens)
 }
 
-// listensAt is where the sender of a request takes connections: what its Via says, or
-// the port of it at the address that it came from, where that is a name.
+// listensAt returns the address at which the sender of a request accepts connections: the sent-by of its Via or, if
+// that is a host name, the source address with the Via's port.
 func listensAt(sentBy string, from Peer) netip.AddrPort {
 	if !from.Transport.Stream() {
 		return netip.AddrPort{}
@@ -46,8 +46,8 @@ func listensAt(sentBy string, from Peer) netip.AddrPort {
 	return at
 }
 
-// nameIn returns host and port of a Contact of ours if the host is a name, for the Via beside
-// it: a peer that knows us by a name wants to see it in both.
+// nameIn returns the host and port of our Contact URI if the host is a domain name, or "" if it is an IP address. The
+// result is used in Via, because a peer that knows us by a domain name expects that name in both Contact and Via.
 func nameIn(contact string) string {
 	at := strings.TrimPrefix(contact[strings.LastIndexByte(contact, '@')+1:], "sip:")
 	if end := strings.IndexAny(at, ";?>"); end >= 0 {
@@ -60,10 +60,9 @@ func nameIn(contact string) string {
 	return at
 }
 
-// NamedHop returns the host name of a next hop, with its port if it has one, and the
-// transport that it is reached by in a dialog over another: what RFC 3263 section 4 looks
-// up. The name is empty where there is nothing to look up, and for an address that
-// costs no allocation.
+// NamedHop returns the host name and transport to use in the DNS lookup of a next hop (RFC 3263 section 4). The name
+// includes the port if the URI has one, and is empty if no lookup is needed. The second argument is the transport that
+// the dialog uses. For an IP literal, NamedHop does not allocate.
 func NamedHop(uri string, dialog Transport) (name string, by Transport) {
 	_, at, _ := strings.Cut(uri, ":")
 	at, _, _ = strings.Cut(at[strings.LastIndexByte(at, '@')+1:], ";")
@@ -80,20 +79,21 @@ func NamedHop(uri string, dialog Transport) (name string, by Transport) {
 	return name, u.reachedBy(dialog)
 }
 
-// reachedBy is the transport to a next hop of a dialog. What came encrypted goes on so,
-// whatever the URI says.
+// reachedBy returns the transport to use for sending a dialog's requests to u. A dialog over TLS or H323 keeps its
+// transport, whatever the URI says.
 func (u URI) reachedBy(dialog Transport) Transport {
 	switch t, named := ParseTransport(u.Transport()); {
+	case dialog == H323:
 	case u.Scheme == "sips" || dialog == TLS:
 		return TLS
-	case named && t != WS && t != WSS:
+	case named && t != WS && t != WSS && t != H323:
 		return t
 	}
 	return dialog
 }
 
-// HopOf returns the URI that becomes the next hop of a dialog that a received message
-// makes or refreshes: the nearest Record-Route, else the Contact.
+// HopOf returns the URI that a received message sets as its dialog's next hop: the nearest Record-Route or, if there is
+// none, the Contact.
 func HopOf(headers Headers, response bool) string {
 	hop := headers.Get("Contact")
 	if headers.Get("Record-Route") != "" {
@@ -105,4 +105,14 @@ func HopOf(headers Headers, response bool) string {
 	}
 	_, uri, _, _ := splitAddress(hop)
 	return uri
+}
+
+// LiteralHost returns the address of a URI whose host is an IP literal. It returns false for any other URI.
+func LiteralHost(uri string) (netip.AddrPort, bool) {
+	u, err := ParseURI(uri)
+	if err != nil {
+		return netip.AddrPort{}, false
+	}
+	at, ok := u.AddrPort()
+	return netip.AddrPortFrom(at.Addr().Unmap(), at.Port()), ok
 }

@@ -8,10 +8,9 @@ import (
 	"tandem/sip"
 )
 
-// A carrier's dispatcher brings the INVITE and leaves the path: what follows goes to the
-// Contact, on a connection of its own (RFC 3261 section 12.2.1.1). A phone whose Contact
-// is the other end of its connection is not dialled, and who cannot be dialled gets the
-// BYE on the connection that he has.
+// A carrier's dispatcher delivers the INVITE and leaves the path, so later requests go to the Contact on a new
+// connection (RFC 3261 section 12.2.1.1). A phone whose Contact is the far end of its connection is not dialled. A peer
+// that cannot be dialled gets the BYE on its existing connection.
 func TestNextHopOverTCP(t *testing.T) {
 	for _, tt := range []struct {
 		name, via, contact, route string
@@ -79,8 +78,7 @@ func TestNextHopOverTCP(t *testing.T) {
 	}
 }
 
-// Who knows us by a name finds it in the Via as well, also of what another node sends in
-// the dialog.
+// If our Contact has a host name, the Via has it too, including in requests that another node sends in the dialog.
 func TestViaCarriesTheNameOfTheContact(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork()

@@ -12,7 +12,7 @@ import (
 	"tandem/sip"
 )
 
-// poor is a listener of a process that is out of files for a time.
+// poor is a listener that temporarily runs out of file descriptors.
 type poor struct {
 	*listener
 	failures int
@@ -26,7 +26,7 @@ func (p *poor) Accept() (net.Conn, error) {
 	return p.listener.Accept()
 }
 
-// Who takes all files of the process must not end it: it has calls.
+// Running out of file descriptors must not stop the endpoint, because it has calls.
 func TestTCPAcceptSurvivesWantOfFiles(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork()
@@ -51,7 +51,7 @@ func TestTCPAcceptSurvivesWantOfFiles(t *testing.T) {
 	})
 }
 
-// Unknown sources get no connection, since there are only so many.
+// Sources that the gate rejects get no connection, since connections are limited.
 func TestTCPGate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork()
@@ -68,7 +68,7 @@ func TestTCPGate(t *testing.T) {
 	})
 }
 
-// A handshake costs an unknown source ten messages of his budget, and a known peer none.
+// A handshake costs an unknown source ten messages of its budget. It costs a known peer nothing.
 func TestConnectionsCostBudget(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork()
@@ -88,7 +88,7 @@ func TestConnectionsCostBudget(t *testing.T) {
 	})
 }
 
-// Who sends a byte now and then is cut: at the first message, and at any other.
+// A peer that trickles bytes is disconnected, both during its first message and during later messages.
 func TestTCPSlowloris(t *testing.T) {
 	for _, first := range []string{"", "one message before"} {
 		t.Run(first, func(t *testing.T) {
@@ -119,8 +119,7 @@ func TestTCPSlowloris(t *testing.T) {
 	}
 }
 
-// A flood from one address leaves room for the others, and what it took is free
-// again when its transactions have ended.
+// A flood from one address leaves room for other addresses. Its share is freed when its transactions end.
 func TestServerTransactionsOfOneAddressAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork()
@@ -156,7 +155,7 @@ func TestServerTransactionsOfOneAddressAreBounded(t *testing.T) {
 	})
 }
 
-// However many unknown sources connect, trunks still can: some of the places are theirs.
+// Trunks can connect however many unknown sources are connected, because some connection slots are reserved.
 func TestUnknownSourcesLeaveConnectionsToTrunks(t *testing.T) {
 	const all, ofUnknown, ofHost = 4096, 3072, 64
 	synctest.Test(t, func(t *testing.T) {

@@ -11,8 +11,8 @@ import (
 // magicCookie begins the branch of every RFC 3261 transaction (section 8.1.1.7).
 const magicCookie = "z9hG4bK"
 
-// identifierBytes of randomness go into a tag, branch or Call-ID: 96 bits, well
-// above the 32 that RFC 3261 section 19.3 asks for.
+// identifierBytes is the number of random bytes in a tag, branch or Call-ID. These 96 bits are well above the 32 that
+// RFC 3261 section 19.3 requires.
 const identifierBytes = 12
 
 // NewIdentifier returns a random text for use as a tag or as a Call-ID.
@@ -22,12 +22,13 @@ func (e *Endpoint) NewIdentifier() string {
 	return hex.EncodeToString(b[:])
 }
 
-// Branch makes a branch of an identifier that the caller derived, for example
-// from a call and its attempt, so that any node can name the transaction.
+// Branch turns an identifier into a Via branch. If the identifier is derived from the call and attempt, any node can
+// compute the branch of the transaction.
 func Branch(identifier string) string { return magicCookie + identifier }
 
-// own moves texts into one string of their own. The texts of a received message
-// are parts of it, and a dialog or a transaction outlives it by far.
+// own replaces the given strings with copies that share one new allocation. A string parsed from a received message
+// points into the message's buffer. Without the copy, a dialog or transaction that stores the string would keep the
+// whole buffer in memory.
 func own(texts ...*string) {
 	n := 0
 	for _, s := range texts {
@@ -44,7 +45,7 @@ func own(texts ...*string) {
 	}
 }
 
-// newConn names a connection; see Conn.
+// newConn returns a random connection ID; see Conn.
 func (e *Endpoint) newConn() Conn {
 	var b [8]byte
 	for {

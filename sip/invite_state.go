@@ -5,30 +5,28 @@ import (
 	"strings"
 )
 
-// InviteState is what is needed to answer or refuse a received INVITE, on this
-// node or on another one: the route back, both ends, and our To-tag. It does not
-// hold the body. It encodes with MarshalBinary.
+// InviteState holds the data that any node needs to answer or reject a received INVITE: the path for responses, both
+// parties' addresses and our To-tag. It does not hold the body. It can be encoded with MarshalBinary.
 type InviteState struct {
 	URI          string   // Request-URI
 	Vias         []string // Via values, top first, with received and rport filled in
-	From, To     string   // verbatim; To without our tag, unless the INVITE is inside a dialog
+	From, To     string   // as received; To has our tag only in a re-INVITE
 	FromTag      string
 	ToTag        string // our tag
-	InDialog     bool   // the INVITE carried ToTag itself: a re-INVITE
+	InDialog     bool   // the INVITE is a re-INVITE, so it already carried ToTag
 	CallID       string
 	CSeq         uint32
 	Branch       string
-	SentBy       string // host:port of the top Via: part of the transaction's name
-	Contact      string // URI of the caller's Contact; "": none usable
+	SentBy       string // host:port of the top Via; part of the transaction's key
+	Contact      string // URI of the caller's Contact; "" if there is no usable one
 	RecordRoutes []string
 	MaxForwards  int
 	Source       Peer // where the INVITE came from
-	Conn         Conn // the connection it came on
+	Conn         Conn // the connection on which the INVITE arrived
 	ReplyTo      Peer // where the responses go
 }
 
-// Invite takes the state out of a received INVITE; tag is our To-tag for all
-// responses but 100.
+// Invite returns the InviteState of a received INVITE. tag is our To-tag for all responses except 100.
 func (r *Request) Invite(tag string) InviteState {
 	contact, _ := contactURI(r.Headers)
 	s := InviteState{
@@ -43,7 +41,7 @@ func (r *Request) Invite(tag string) InviteState {
 	return s
 }
 
-// request gives back as much of the INVITE as its transaction needs.
+// request rebuilds as much of the INVITE as its transaction needs.
 func (s *InviteState) request() *Request {
 	req := &Request{
 		Method: INVITE, URI: s.URI, From: s.From, FromTag: s.FromTag, To: s.To,
@@ -63,13 +61,13 @@ func (s *InviteState) request() *Request {
 func (s *InviteState) Response(status int) *Response {
 	tag := s.ToTag
 	if status == 100 {
-		tag = "" // RFC 3261 section 8.2.6.2 lets 100 go without; it makes no dialog
+		tag = "" // RFC 3261 section 8.2.6.2: a 100 needs no tag; it creates no dialog
 	}
 	return s.request().Response(status, tag)
 }
 
-// Dialog makes the dialog that our 101-299 response to the INVITE creates
-// (RFC 3261 section 12.1.1); contact is the URI of our Contact.
+// Dialog returns the dialog that our 101-299 response to the INVITE creates (RFC 3261 section 12.1.1). The argument
+// contact is the URI of our Contact.
 func (s *InviteState) Dialog(contact string) (Dialog, error) {
 	if s.Contact == "" || s.ToTag == "" {
 		return Dialog{}, fmt.Errorf("%w in an INVITE from %s", ErrNoContact, s.Source)

@@ -7,23 +7,22 @@ import (
 )
 
 const (
-	// maxDatagram is the size above which a request goes over TCP although its
-	// destination says UDP: a fragment that is lost loses all of it, and firewalls
-	// drop fragments (RFC 3261 section 18.1.1).
+	// maxDatagram is the size above which a UDP request is sent over TCP instead, because one lost fragment loses the
+	// whole message, and firewalls drop fragments (RFC 3261 section 18.1.1).
 	maxDatagram = 1300
 
-	// switchTimeout is how long such a request waits for an answer before it goes by
-	// UDP after all: a firewall that drops TCP in silence must not cost the call.
-	// Who got both takes the second for a repetition: their branch is the same.
+	// switchTimeout is how long a large request sent over TCP waits for a response before it falls back to UDP. This
+	// keeps a firewall that silently drops TCP from failing the call. A peer that gets both copies sees the same branch
+	// and treats the second copy as a retransmission.
 	switchTimeout = time.Second
 
-	// narrowFor is how long a peer that did not take TCP is not asked again.
+	// narrowFor is how long we do not try TCP again with a peer that did not accept it.
 	narrowFor = 10 * time.Minute
-	// maxNarrow bounds the peers that are remembered; above it nobody new is.
+	// maxNarrow limits how many peers without TCP support are remembered. At the limit, no more are added.
 	maxNarrow = 1024
 )
 
-// narrow are the peers that take large requests by UDP only.
+// narrow is the set of peers to which large SIP requests must be sent over UDP instead of TCP.
 type narrow struct {
 	mu    sync.Mutex // guards until
 	until map[netip.AddrPort]time.Time
@@ -51,9 +50,9 @@ func (n *narrow) add(peer netip.AddrPort, now time.Time) {
 	}
 }
 
-// packet encodes a request for its destination. fallback is nil, or the same request by
-// another way: as a datagram, when it goes over TCP for its size alone, or on the
-// connection that the peer's last message came on, when the next hop is another.
+// packet encodes a request for its destination. The second result, if not nil, is a fallback packet to send if the
+// first packet fails. There are two such cases. A request that uses TCP only because of its size falls back to UDP. A
+// request with FlowLast set falls back to the connection of the peer's last message.
 func (e *Endpoint) packet(req *Request) (out packet, fallback *packet) {
 	out = packet{
 		dest: req.Dest, flow: flow{req.Flow, req.FlowConn}, method: req.Method,
@@ -73,7 +72,8 @@ func (e *Endpoint) packet(req *Request) (out packet, fallback *packet) {
 	return out, &datagram
 }
 
-// fallBack sends the other way what the first one did not take.
+// fallBack resends a request by its alternative path after the first attempt has failed. For example, a large request
+// that could not be sent over TCP is resent over UDP.
 func (tx *ClientTx) fallBack(now time.Time) {
 	s := tx.shard
 	if tx.fallback.dest.Transport != UDP {

@@ -46,8 +46,8 @@ func TestLargeRequestGoesOverTCP(t *testing.T) {
 	})
 }
 
-// A peer that refuses TCP gets the datagram at once, one whose firewall swallows
-// it after a second, and neither is asked again for some minutes.
+// If a peer refuses TCP, the request is sent over UDP at once. If a firewall silently drops TCP, it is sent after a
+// second. In both cases TCP is not tried again for some minutes.
 func TestLargeRequestFallsBackToUDP(t *testing.T) {
 	for name, tt := range map[string]struct {
 		dial  func(context.Context, string, string) (net.Conn, error)
@@ -95,7 +95,7 @@ func TestLargeRequestFallsBackToUDP(t *testing.T) {
 	}
 }
 
-// An ACK with a large answer in it falls back, too.
+// An ACK with a large SDP answer also falls back to UDP.
 func TestLargeAckFallsBackToUDP(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork()

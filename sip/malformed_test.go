@@ -12,8 +12,8 @@ import (
 	"tandem/sip"
 )
 
-// message makes a request or response of a start line and headers; what is not
-// among the headers gets a good value, and a name with an empty value leaves it out.
+// message builds a request or response from a start line and headers. Missing mandatory headers get valid values. A
+// header with an empty value is left out.
 func message(start string, headers ...string) []byte {
 	defaults := []string{
 		"Via: SIP/2.0/UDP 192.0.2.9:5060;branch=z9hG4bKtest",
@@ -44,7 +44,7 @@ func message(start string, headers ...string) []byte {
 
 const options = "OPTIONS sip:2@192.0.2.2 SIP/2.0"
 
-// Each message gets the status, or silence (0), and only a 200 reaches the handler.
+// Each message gets the expected status, where 0 means no response. Only messages that get a 200 reach the handler.
 func TestMalformedMessages(t *testing.T) {
 	good := string(message(options))
 	for _, tt := range []struct {
@@ -169,8 +169,8 @@ func TestHeadersAreFoundHoweverTheyAreWritten(t *testing.T) {
 	})
 }
 
-// Branches of RFC 2543 elements are not unique: the rest of the message tells
-// their transactions apart, and joins retransmission and ACK to them.
+// RFC 2543 branches are not unique. Other fields must distinguish the transactions, and match retransmissions and ACKs
+// to them.
 func TestBranchesWithoutMagicCookie(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork()
@@ -192,7 +192,7 @@ func TestBranchesWithoutMagicCookie(t *testing.T) {
 	})
 }
 
-// Who has not shown his password gets one datagram for each of his own.
+// An unauthenticated source gets only one datagram for each datagram that it sends.
 func TestChallengeIsSentOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork()
@@ -209,7 +209,7 @@ func TestChallengeIsSentOnce(t *testing.T) {
 	})
 }
 
-// Keep-alives from any number of ports cost a counter, not memory.
+// Keep-alives from any number of ports are only counted and use no memory.
 func TestKeepAlivesLeaveNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork()
@@ -239,7 +239,7 @@ func TestRefusalsNameWhatIsUnsupported(t *testing.T) {
 	})
 }
 
-// RFC 3581, and RFC 3261 section 18.2.2: never to a host that the Via names.
+// Responses follow RFC 3581 and RFC 3261 section 18.2.2, but never go to a host that is only named in the Via.
 func TestWhereResponsesGo(t *testing.T) {
 	for _, tt := range []struct{ via, to, received string }{
 		{"SIP/2.0/UDP 192.0.2.9:5060;rport;branch=z9hG4bK1", "192.0.2.9:9999", ";rport=9999;branch=z9hG4bK1;received=192.0.2.9"},
@@ -268,7 +268,7 @@ func TestGateAndPermit(t *testing.T) {
 		leased := true
 		b := n.start(t, "192.0.2.2:5060", func(c *sip.Config) {
 			c.Gate = func(src netip.AddrPort, _ []byte) bool { return src.Port() == 5060 }
-			c.Permit = func(status int) bool { return leased || status == 503 }
+			c.Permit = func(status int, _ bool) bool { return leased || status == 503 }
 		})
 		status := 200
 		b.request = func(req *sip.Request, tx *sip.ServerTx) { tx.Respond(req.Response(status, "t")) }
@@ -290,7 +290,7 @@ func TestGateAndPermit(t *testing.T) {
 	})
 }
 
-// RFC 3261 section 7.5: line ends before a message mean nothing, in a datagram either.
+// RFC 3261 section 7.5: line breaks before a message are ignored, also in a datagram.
 func TestLineEndsBeforeADatagram(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork()
@@ -298,7 +298,7 @@ func TestLineEndsBeforeADatagram(t *testing.T) {
 		b.request = func(req *sip.Request, tx *sip.ServerTx) { tx.Respond(req.Response(200, "t")) }
 		c := n.packet("192.0.2.9:5060")
 		raw := message(options, "Via: SIP/2.0/UDP 192.0.2.9:5060;branch=z9hG4bKends", "CSeq: 1 OPTIONS", "Content-Length: 0")
-		for range 2 { // the second one is known again as a repetition
+		for range 2 { // the second message is recognised as a retransmission
 			c.WriteTo(append([]byte("\r\n\r\n"), raw...), net.UDPAddrFromAddrPort(b.addr))
 			if got := c.recv(); !strings.HasPrefix(got, "SIP/2.0 200") {
 				t.Errorf("got %q", got)

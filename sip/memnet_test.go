@@ -37,7 +37,7 @@ type verdict int
 const (
 	pass verdict = iota
 	drop
-	hold // until release
+	hold // delay the datagram until release is called
 )
 
 func newNetwork() *network {
@@ -70,7 +70,7 @@ func (n *network) send(from, to netip.AddrPort, raw []byte) {
 	}
 }
 
-// release delivers what was held, in order.
+// release delivers the delayed datagrams, in order.
 func (n *network) release() {
 	n.mu.Lock()
 	held := n.held
@@ -294,7 +294,7 @@ func (n *network) start(t testing.TB, addr string, change ...func(*sip.Config)) 
 	return a
 }
 
-// outcome records what a client transaction brings.
+// outcome records the responses and errors of a client transaction.
 type outcome struct {
 	mu   sync.Mutex
 	res  []*sip.Response

@@ -11,14 +11,14 @@ import (
 )
 
 const (
-	// maxEstablished and maxFinished bound what a call holds in this package, on both
-	// of its legs, with dialogs as values outside of it.
+	// maxEstablished and maxFinished limit the memory that both legs of a call use in this package. The dialogs are
+	// values that are stored outside the package.
 	maxEstablished = 10 << 10
 	maxFinished    = 4 << 10
 )
 
-// heap is what is live. The collector runs twice: finalizers and pools keep things
-// for one round.
+// heap returns the size of the live heap. The garbage collector runs twice, because finalizers and pools keep objects
+// for one cycle.
 func heap() uint64 {
 	runtime.GC()
 	runtime.GC()
@@ -27,10 +27,9 @@ func heap() uint64 {
 	return m.HeapAlloc
 }
 
-// A call through a bridge is a server transaction on one leg and a client
-// transaction on the other, for its INVITE and its BYE. What they hold is measured
-// while it is set up, while it is young (the INVITE is kept for 32 s), when it is
-// 40 s old, after its end (the BYE is kept), and after all timers.
+// A bridged call has a server transaction on one leg and a client transaction on the other, both for its INVITE and for
+// its BYE. The test measures their memory during setup, just after the answer (the INVITE is kept for 32 s), after 40
+// s, after the hang-up (the BYE is kept), and after all timers have expired.
 func TestHeapOfACall(t *testing.T) {
 	const calls = 2000
 	synctest.Test(t, func(t *testing.T) {

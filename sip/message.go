@@ -8,7 +8,7 @@ import (
 // Method is a request method, in capitals.
 type Method string
 
-// The methods that the package itself deals with; others pass through.
+// The methods that this package knows by name. Other methods are passed to the handler too.
 const (
 	INVITE  Method = "INVITE"
 	ACK     Method = "ACK"
@@ -30,8 +30,8 @@ const (
 // Header is one header field; Name is in its full, canonical form.
 type Header struct{ Name, Value string }
 
-// Headers are the header fields of a message in order. Names are compared
-// without regard to case, and all occurrences count.
+// Headers holds the header fields of a message in order. Names are compared without regard to case, and a name may
+// occur more than once.
 type Headers []Header
 
 // Get returns the first value of the header, or "".
@@ -55,12 +55,11 @@ func (h Headers) All(name string) []string {
 	return values
 }
 
-// List returns the entries of a header that is a list of addresses, in order:
-// several in a line and one a line read alike (RFC 3261 section 7.3.1).
+// List returns the entries of a header that holds a list of addresses, in order. A comma-separated list is equivalent
+// to one header line per entry (RFC 3261 section 7.3.1).
 func (h Headers) List(name string) []string { return splitList(h.All(name)) }
 
-// HasTag reports whether a list of tokens, such as Supported, Require and Allow,
-// holds one of them.
+// HasTag reports whether a header that lists tokens, such as Supported, Require or Allow, contains tag.
 func (h Headers) HasTag(name, tag string) bool {
 	for i := range h {
 		if !strings.EqualFold(h[i].Name, name) {
@@ -80,13 +79,11 @@ func (h Headers) HasTag(name, tag string) bool {
 // Add appends a header field.
 func (h *Headers) Add(name, value string) { *h = append(*h, Header{name, value}) }
 
-// Request is a request, received or to be sent. The fields that every message
-// needs are parsed once; From and To are verbatim header values, because they
-// have to be repeated exactly.
+// Request is a request that was received or is to be sent. The fields that every message needs are parsed once. From
+// and To are the unmodified header values, because they have to be repeated exactly.
 //
-// For a request that is to be sent, the endpoint writes Via, CSeq, Call-ID,
-// Max-Forwards, From, To and Content-Length from the fields; Headers holds the rest.
-// For a received one, Headers holds all that is not a field here.
+// In an outgoing request, the endpoint writes Via, CSeq, Call-ID, Max-Forwards, From, To and Content-Length from the
+// struct fields. In both directions, Headers holds the headers that have no field of their own.
 type Request struct {
 	Method      Method
 	URI         string // the Request-URI, verbatim
@@ -95,46 +92,47 @@ type Request struct {
 	ToTag       string // "" outside of a dialog
 	CallID      string
 	CSeq        uint32
-	Branch      string // of the top Via; empty in an outgoing request: random
+	Branch      string // branch of the top Via; if empty when sending, a random branch is used
 	MaxForwards int    // 70 if the received request has none
 	Headers     Headers
 	Body        []byte
 
-	// User is who has proven to be the sender of a received request. Whoever stands
-	// before call control sets it; it is never read from the message.
+	// User is the authenticated user that sent a received request. The layer in front of call control sets it; it is
+	// never read from the message.
 	User string
-	// Gateway is the gateway that has proven to be the sender, likewise.
+	// Gateway is the authenticated gateway that sent the request. It is never read from the message itself.
 	Gateway string
-	// Over is the gateway over whose registration of ours the request came, likewise.
+	// Over is the name of the gateway that sent this request to a Contact that we registered with it. It is empty for
+	// other requests. The switch sets this field; it is never parsed from the message.
 	Over string
-	// Source is where a received request came from, and Conn the connection.
+	// Source is the sender of a received request, and Conn is the connection on which it arrived.
 	Source Peer
 	Conn   Conn
-	// Dest is where an outgoing request goes. On a stream the connection to Flow, if
-	// that is set and its name is FlowConn, is taken before one to Dest.Addr, and that
-	// before a new one. FlowConn 0 takes any connection to Flow.
+	// Dest is the destination of an outgoing request. Over TCP, TLS or WebSocket, the endpoint first looks for an open
+	// connection that matches the fields Flow (the remote address) and FlowConn (the connection ID, or 0 for any). If
+	// there is none, it reuses or opens a connection to Dest.Addr.
 	Dest     Peer
 	Flow     netip.AddrPort
 	FlowConn Conn
-	FlowLast bool // that connection leads elsewhere, and is taken only if Dest cannot be reached
+	FlowLast bool // Flow does not lead to Dest, so use it only if Dest is unreachable
 
-	// Size is how many bytes a received request had.
+	// Size is the length in bytes of a received request.
 	Size int
 
-	vias   []string // received: Via values, the top one with received and rport
-	sentBy string   // host:port of the top Via; of one to be sent, empty: the endpoint's
+	vias   []string // received Via values; the top one has received and rport filled in
+	sentBy string   // host:port of the top Via; when sending, empty selects the endpoint's own
 
-	viaParams string // received: parameters of the top Via
-	badCSeq   string // received: the CSeq, when it is no number and can only be repeated
-	rport     bool   // received: the top Via asks for RFC 3581
-	sum       uint64 // received: of the datagram, to know it again; 0: came on a stream
-	replyTo   Peer   // received: where the responses go (RFC 3261 section 18.2.2, RFC 3581)
+	viaParams string // parameters of the received top Via
+	badCSeq   string // the received CSeq if it is not a number, to be echoed in the response
+	rport     bool   // the received top Via has the rport parameter (RFC 3581)
+	sum       uint64 // hash of the received datagram, to detect retransmissions; 0 on a stream
+	replyTo   Peer   // where to send the responses (RFC 3261 section 18.2.2, RFC 3581)
 }
 
 // Response is a response, received or to be sent.
 //
-// One to be sent comes from [Request.Response] or [InviteState.Response]; the
-// caller may add to Headers and set the body.
+// A response to be sent is created by [Request.Response] or [InviteState.Response]. The caller may then add headers and
+// set the body.
 type Response struct {
 	Status     int
 	Reason     string
@@ -144,22 +142,22 @@ type Response struct {
 	CallID     string
 	CSeq       uint32
 	CSeqMethod Method
-	Branch     string // of the top Via: ours, in a received response
+	Branch     string // branch of the top Via, which in a received response is our own Via
 	Headers    Headers
 	Body       []byte
 
-	// Source is where a received response came from, and Conn the connection.
+	// Source is the sender of a received response, and Conn is the connection on which it arrived.
 	Source Peer
 	Conn   Conn
 
 	vias    []string
 	dest    Peer
 	flow    flow
-	partial bool   // answers a request that lacks From, To or Call-ID
-	badCSeq string // answers a request with this unreadable CSeq
+	partial bool   // the request lacked From, To or Call-ID
+	badCSeq string // the request's CSeq, if it could not be parsed
 }
 
-// SetContact adds our Contact. Where that has a host name, the Via gets it as well.
+// SetContact adds our Contact header. If its host is a name, the Via uses that name as well.
 func (r *Request) SetContact(uri string) {
 	r.Headers.Add("Contact", "<"+uri+">")
 	r.sentBy = nameIn(uri)
@@ -177,9 +175,8 @@ func (r *Response) SetBody(contentType string, body []byte) {
 	r.Headers.Add("Content-Type", contentType)
 }
 
-// Response makes a response to a received request (RFC 3261 section 8.2.6.2).
-// tag becomes the To-tag if the request has none; when it is empty, the tag is
-// derived from the request, and a 100 goes without.
+// Response creates a response to a received request (RFC 3261 section 8.2.6.2). tag becomes the To-tag if the request
+// has none. If tag is empty, a tag is derived from the request, except for a 100, which gets no tag.
 func (r *Request) Response(status int, tag string) *Response {
 	if tag == "" && status > 100 {
 		tag = stableTag(r)
@@ -194,13 +191,13 @@ func (r *Request) Response(status int, tag string) *Response {
 		res.To, res.ToTag = r.To+";tag="+tag, tag
 	}
 	if status == 100 {
-		// RFC 3261 section 8.2.6.1: the sender measures the round trip by it.
+		// RFC 3261 section 8.2.6.1: the sender uses Timestamp to measure the round trip.
 		if stamp := r.Headers.Get("Timestamp"); stamp != "" {
 			res.Headers.Add("Timestamp", stamp)
 		}
 	}
 	if status > 100 && status < 300 && r.Method == INVITE {
-		// RFC 3261 section 12.1.1: a response that makes a dialog repeats the route.
+		// RFC 3261 section 12.1.1: a response that creates a dialog repeats the Record-Route headers.
 		for _, value := range r.Headers.All("Record-Route") {
 			res.Headers.Add("Record-Route", value)
 		}

@@ -2,25 +2,24 @@ package sip
 
 import "net/netip"
 
-// apart reports an address that means something only in its own network, as those
-// behind a NAT do (RFC 1918, RFC 6598, RFC 4193, link-local).
+// apart reports whether ip is a private address, as used behind NAT (RFC 1918, RFC 6598, RFC 4193, link-local).
 func apart(ip netip.Addr) bool {
 	ip = ip.Unmap()
 	shared := netip.PrefixFrom(netip.AddrFrom4([4]byte{100, 64, 0, 0}), 10)
 	return ip.IsPrivate() || ip.IsLinkLocalUnicast() || shared.Contains(ip)
 }
 
-// unreachable reports that an address which a peer names cannot be reached from here,
-// while the one that it talks from can: it names a private one and comes from another
-// network. Two private ones may both be of our own network, as those of a carrier's
-// proxy and of its dispatcher: then only the Via or the operator tells.
+// unreachable reports whether an address in a peer's message is a private address behind the peer's NAT. This is
+// assumed for every private address if the peer sends from a public address. A peer that sends from a private address
+// may be in our own network. For such a peer, NAT is assumed only if its Via header or the operator has indicated NAT
+// (see d.NAT).
 func (d *Dialog) unreachable(named netip.Addr) bool {
 	peer := d.Peer.Addr()
 	return apart(named) && peer.IsValid() && named.Unmap() != peer.Unmap() && (d.NAT || !apart(peer))
 }
 
-// behindNAT reports that an INVITE has passed a NAT: its sender wrote a private
-// address into its Via, and it came from another one (RFC 3581 section 4).
+// behindNAT reports whether an INVITE has passed a NAT: its Via has a private address that differs from its source
+// address (RFC 3581 section 4).
 func (s *InviteState) behindNAT() bool {
 	host, _ := splitHostPort(s.SentBy)
 	ip, err := netip.ParseAddr(host)

@@ -6,34 +6,34 @@ import (
 	"strings"
 )
 
-// defaultMaxForwards is the value of a request that starts at us (RFC 3261 section 8.1.1.6).
+// defaultMaxForwards is the Max-Forwards of a request that we originate (RFC 3261 section 8.1.1.6).
 const defaultMaxForwards = 70
 
 // Allow is the value of the Allow header that a B2BUA built on this package sends.
 const Allow = "INVITE, ACK, CANCEL, BYE, OPTIONS, INFO, UPDATE, PRACK"
 
-// InviteSpec is what call control decides about an outgoing INVITE. Everything
-// in the message comes from here: nothing of the caller's leg leaks by accident.
+// InviteSpec describes an outgoing INVITE. The whole message is built from these fields, so nothing from the caller's
+// leg can leak by accident.
 type InviteSpec struct {
 	URI         string // Request-URI
-	Dest        Peer   // where it goes
+	Dest        Peer   // the destination
 	From        string // name-addr without tag
 	To          string // name-addr
 	CallID      string
 	FromTag     string
 	Branch      string // must begin with the magic cookie; see Branch
-	CSeq        uint32 // 0: 1
+	CSeq        uint32 // 0 means 1
 	Contact     string // URI of our Contact
-	MaxForwards int    // of the caller's INVITE less one
+	MaxForwards int    // the caller's Max-Forwards minus one
 
-	// Pass holds headers of the caller that may go on; see PassedHeaders.
+	// Pass holds the caller's headers that are forwarded; see PassedHeaders.
 	Pass        Headers
 	ContentType string
 	Body        []byte
 }
 
-// NewInvite makes an outgoing INVITE. Max-Forwards below 1 is refused: the call
-// has come round too often (answer 483).
+// NewInvite creates an outgoing INVITE. It fails if MaxForwards is below 1, which means that the call has passed too
+// many hops and should be rejected with 483.
 func NewInvite(s InviteSpec) (*Request, error) {
 	if s.MaxForwards < 1 {
 		return nil, fmt.Errorf("%w: max-forwards is used up", ErrMessage)
@@ -56,8 +56,8 @@ func NewInvite(s InviteSpec) (*Request, error) {
 	return req, req.check()
 }
 
-// PassedHeaders are the headers of a leg's message that may go to the other leg:
-// what the two users tell each other about the call and its bodies.
+// PassedHeaders returns the headers of a message that may be forwarded to the other leg. These are the end-to-end
+// headers that describe the call and its body.
 func PassedHeaders(in Headers) Headers {
 	return slices.DeleteFunc(slices.Clone(in), func(h Header) bool { return !passed(h.Name) })
 }

@@ -6,25 +6,23 @@ import (
 	"strings"
 )
 
-// Messages are cut into lines here and not by sipgo, whose parser knows a part of
-// the compact names, takes what has to be refused (RFC 4475), and rewrites headers
-// that have to be repeated as they were. Its URI parser is used.
+// We split messages into headers ourselves and use only sipgo's URI parser. Its message parser knows only some of the
+// compact header names, accepts messages that must be rejected (RFC 4475), and rewrites headers that must be echoed
+// unchanged.
 
-// Limits of a received message. The first is the largest UDP datagram; the
-// others stop a sender from buying much memory or time with one packet: none
-// costs more than 256 kB.
+// Limits of a received message. maxMessage is the size of the largest UDP datagram. The other limits restrict the
+// memory and time that one packet can consume, so that no packet uses more than 256 kB.
 const (
-	maxMessage = 64 << 10 // bytes of a message
-	maxHeaders = 256      // header lines
-	maxLine    = 8 << 10  // bytes of a line, folded lines together
-	maxURI     = 2 << 10  // bytes of the Request-URI
-	maxName    = 512      // bytes of a Call-ID, tag or branch: they are kept for each transaction
-	maxList    = 64       // entries of Via, Contact, Require, Route or Record-Route: above any legal hop count
-	maxBody    = 32 << 10 // bytes of a body
+	maxMessage = 64 << 10 // maximum bytes in a message
+	maxHeaders = 256      // maximum number of header lines
+	maxLine    = 8 << 10  // maximum bytes in a header line, including its continuation lines
+	maxURI     = 2 << 10  // maximum bytes in the Request-URI
+	maxName    = 512      // maximum bytes in a Call-ID, tag or branch, which each transaction stores
+	maxList    = 64       // entries of Via, Contact, Require, Route or Record-Route; above any legal hop count
+	maxBody    = 32 << 10 // maximum bytes in a body
 )
 
-// parseError says why a message is not taken, and the status to refuse a request
-// with; 0: silence.
+// parseError says why a message is invalid, and with which status to reject a request. Status 0 means no response.
 type parseError struct {
 	status int
 	reason Malformed
@@ -39,8 +37,8 @@ type message struct {
 	res *Response
 }
 
-// parse reads one message. On an error it returns what it could read, so that
-// a request can be refused with a response. Nothing refers to raw afterwards.
+// parse parses one message. On an error it also returns the parts that it could read, so that a request can be rejected
+// with a response. The result does not refer to raw.
 func parse(raw []byte) (m message, err *parseError) {
 	p := parser{}
 	head, body := p.split(raw)
@@ -63,7 +61,7 @@ func parse(raw []byte) (m message, err *parseError) {
 	return m, p.err
 }
 
-// parser keeps the text that is left and the first error.
+// parser holds the text that is still to be parsed and the first error.
 type parser struct {
 	text string
 	err  *parseError
@@ -77,8 +75,8 @@ func (p *parser) refuse(status int, reason Malformed) {
 	}
 }
 
-// split cuts a message at its empty line. Lines that end in a bare LF are read,
-// to be able to answer them, but refused: other elements would see other lines.
+// split splits a message at the empty line. Lines that end in a bare LF are an error, because other SIP elements would
+// split them differently. They are still parsed, so that we can respond.
 func (p *parser) split(raw []byte) (head, body []byte) {
 	if len(raw) > maxMessage {
 		p.refuse(513, MalformedSize)
@@ -100,7 +98,7 @@ func (p *parser) split(raw []byte) (head, body []byte) {
 	return raw[:end+2], raw[end+4:]
 }
 
-// line takes the next line off the text.
+// line removes and returns the next line of the text.
 func (p *parser) line() string {
 	line, rest, _ := strings.Cut(p.text, "\n")
 	p.text = rest
@@ -169,8 +167,8 @@ func (p *parser) headers() Headers {
 	return headers
 }
 
-// unfold appends the folded lines that continue a line, each with one blank for
-// the fold (RFC 3261 section 7.3.1). It joins them at once, however many there are.
+// unfold appends the continuation lines of a folded header, separated by one space each (RFC 3261 section 7.3.1). It
+// joins all the lines in one step.
 func (p *parser) unfold(line string) string {
 	if p.text == "" || p.text[0] != ' ' && p.text[0] != '\t' {
 		return line
@@ -188,7 +186,7 @@ func (p *parser) unfold(line string) string {
 	return b.String()
 }
 
-// fields are the headers that every message needs.
+// fields holds the headers that every message needs.
 type fields struct {
 	vias        []string
 	via         via
@@ -198,15 +196,14 @@ type fields struct {
 	callID      string
 	cseq        uint32
 	cseqMethod  Method
-	badCSeq     string // the value, when its number cannot be read
+	badCSeq     string // the CSeq value, if its number cannot be parsed
 	maxForwards int
 	length      int // -1: no Content-Length
 	rest        Headers
 	seen        [singles]bool
 }
 
-// Headers that may stand only once; a second one means that two elements
-// could read the message differently.
+// Headers that may occur only once. With a duplicate, two SIP elements could interpret the message differently.
 const (
 	singleFrom = iota
 	singleTo
@@ -224,7 +221,7 @@ func (p *parser) single(f *fields, which int) {
 	f.seen[which] = true
 }
 
-// fields takes the needed headers out of the list; the others stay in order.
+// fields extracts the mandatory headers from the list. The other headers keep their order.
 func (p *parser) fields(headers Headers) *fields {
 	f := &fields{maxForwards: defaultMaxForwards, length: -1, rest: headers[:0]}
 	for _, h := range headers {
@@ -265,10 +262,10 @@ func (p *parser) fields(headers Headers) *fields {
 	return f
 }
 
-// ends reads Via, From and To.
+// ends validates the Via, From, To and Call-ID headers of a message, and extracts the From and To tags.
 func (p *parser) ends(f *fields) {
 	if len(f.vias) == 0 || f.cseqMethod == "" {
-		p.err = &parseError{0, MalformedMissing} // no response could find its way
+		p.err = &parseError{0, MalformedMissing} // a response could not be routed or matched
 		return
 	}
 	if f.from == "" || f.to == "" || f.callID == "" {
@@ -318,8 +315,8 @@ func (p *parser) cseq(f *fields, value string) {
 	f.cseq, f.cseqMethod = uint32(n), Method(method)
 }
 
-// body cuts the body to Content-Length: what follows in a datagram is dropped,
-// and a body that is too short is refused (RFC 3261 section 18.3).
+// body truncates the body to Content-Length. Extra bytes in a datagram are dropped, and a body that is too short is
+// rejected (RFC 3261 section 18.3).
 func (p *parser) body(f *fields, body []byte) []byte {
 	if f.length > len(body) {
 		p.fail(MalformedLength)
@@ -348,7 +345,7 @@ func (p *parser) request(r *Request, f *fields, body []byte) {
 	case f.cseqMethod != "" && f.cseqMethod != r.Method:
 		p.fail(MalformedCSeqMethod)
 	case f.fromTag == "" && r.Method != ACK && strings.HasPrefix(r.Branch, magicCookie):
-		p.fail(MalformedMissing) // RFC 3261 section 8.1.1.3; RFC 2543 knew no tags
+		p.fail(MalformedMissing) // RFC 3261 section 8.1.1.3 requires a From-tag, although RFC 2543 did not
 	}
 }
 
@@ -358,6 +355,6 @@ func (p *parser) response(r *Response, f *fields, body []byte) {
 	r.Headers, r.Body = f.rest, body
 	r.vias, r.Branch = f.vias, f.via.branch
 	if len(f.vias) > 1 {
-		p.fail(MalformedMisrouted) // RFC 3261 section 8.1.3.3: it was for someone else
+		p.fail(MalformedMisrouted) // RFC 3261 section 8.1.3.3: the response was meant for another element
 	}
 }

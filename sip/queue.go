@@ -2,19 +2,19 @@ package sip
 
 import "sync"
 
-// queue is a bounded queue with many writers and one reader, who takes all
-// that is there at once and waits on wake when there is nothing.
+// queue is a bounded queue with many writers and one reader. The reader takes all items at once, and waits on wake when
+// the queue is empty.
 type queue[T any] struct {
-	wake chan struct{} // capacity 1: a wake-up is kept while the reader works
+	wake chan struct{} // capacity 1, so that a wake-up is not lost while the reader is busy
 
-	mu     sync.Mutex // guards what follows
+	mu     sync.Mutex // guards the fields below
 	items  []T
 	closed bool
 }
 
 func newQueue[T any]() *queue[T] { return &queue[T]{wake: make(chan struct{}, 1)} }
 
-// push appends v unless the queue is closed or holds bound items.
+// push appends v and returns true. It returns false if the queue is closed or has reached the given size limit.
 func (q *queue[T]) push(v T, bound int) bool {
 	q.mu.Lock()
 	ok := !q.closed && len(q.items) < bound
@@ -31,14 +31,15 @@ func (q *queue[T]) push(v T, bound int) bool {
 	return ok
 }
 
-// len returns how many items wait.
+// len returns the number of queued items.
 func (q *queue[T]) len() int {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return len(q.items)
 }
 
-// take returns all items; reuse is what the reader got last time, for reuse.
+// take removes and returns all items. The caller passes in the slice that the previous call returned, so that the queue
+// can reuse its memory.
 func (q *queue[T]) take(reuse []T) []T {
 	clear(reuse)
 	q.mu.Lock()
@@ -48,7 +49,7 @@ func (q *queue[T]) take(reuse []T) []T {
 	return items
 }
 
-// close refuses further items and returns what is left.
+// close rejects further items and returns the items that are still queued.
 func (q *queue[T]) close() []T {
 	q.mu.Lock()
 	defer q.mu.Unlock()

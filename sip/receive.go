@@ -7,16 +7,16 @@ import (
 	"strconv"
 )
 
-// arrival is where a message came from.
+// arrival describes the source of a received message.
 type arrival struct {
 	peer      Peer
-	conn      *conn // nil: a datagram
+	conn      *conn // nil for a datagram
 	authentic bool  // the connection's certificate was checked
 }
 
-// receive takes one message from a socket: budget, gate, repetition, parse, refuse
-// or hand to its shard. It is called by the readers; raw is theirs. Up to parse it
-// allocates nothing, so what is dropped costs little whoever sends it.
+// receive handles one message from a socket. It applies the rate limit and Config.Gate, detects retransmissions and
+// parses the message. It then rejects the message or queues it for its shard. The slice raw remains owned by the
+// caller. Nothing is allocated before parsing, so dropping a message is cheap.
 func (e *Endpoint) receive(from arrival, raw []byte) {
 	if e.sibling(from.peer) {
 		var genuine bool
@@ -26,7 +26,7 @@ func (e *Endpoint) receive(from arrival, raw []byte) {
 		}
 	}
 	for len(raw) > 0 && (raw[0] == '\r' || raw[0] == '\n') {
-		raw = raw[1:] // RFC 3261 section 7.5: line ends before a message mean nothing
+		raw = raw[1:] // RFC 3261 section 7.5: ignore line breaks before a message
 	}
 	if isKeepAlive(raw) {
 		e.stats.KeepAlives.Add(1)
@@ -41,12 +41,12 @@ func (e *Endpoint) receive(from arrival, raw []byte) {
 		e.stats.DroppedGate.Add(1)
 		return
 	}
-	if e.cfg.Trace != nil {
-		e.cfg.Trace(false, from.peer, raw)
-	}
 	if bytes.HasPrefix(raw, []byte("ACK ")) && bytes.Contains(raw, []byte(";tag="+shedTag)) {
 		e.stats.RequestsIn.add(ACK)
 		return
+	}
+	if e.cfg.Trace != nil && from.peer.Transport != H323 {
+		e.cfg.Trace(false, from.peer, raw)
 	}
 	var sum uint64
 	if from.conn == nil && !bytes.HasPrefix(raw, []byte("SIP/2.0 ")) {
@@ -78,7 +78,7 @@ func (e *Endpoint) receive(from arrival, raw []byte) {
 	}
 }
 
-// name is that of the connection, 0 for a datagram.
+// name returns the ID of the connection, or 0 for a datagram.
 func (a arrival) name() Conn {
 	if a.conn == nil {
 		return 0
@@ -86,7 +86,7 @@ func (a arrival) name() Conn {
 	return a.conn.id
 }
 
-// request takes a request that parsed well.
+// request handles a well-formed request.
 func (e *Endpoint) request(req *Request, from arrival, known bool) {
 	e.stats.RequestsIn.add(req.Method)
 	if status, extra := e.refusal(req); status != 0 {
@@ -95,8 +95,7 @@ func (e *Endpoint) request(req *Request, from arrival, known bool) {
 		return
 	}
 	s := e.shard(req.CallID)
-	if req.opens() && (s.queue.len() >= newCallBound(known) || known && !e.room(req, from)) {
-		e.shed(req, from)
+	if req.opens() && !e.admit(req, from, known, s.queue.len() >= newCallBound(known)) {
 		return
 	}
 	req.arrived(from.peer)
@@ -109,16 +108,40 @@ func (e *Endpoint) request(req *Request, from arrival, known bool) {
 	}
 }
 
-func (e *Endpoint) room(req *Request, from arrival) bool {
-	return e.cfg.Room == nil || req.Method != INVITE || e.cfg.Room(from.peer.Addr, req, int(e.queued.Load()))
+// admit reports whether an initial request may be queued for its shard, and rejects the request otherwise. The argument
+// full says that the shard's queue has no room for initial requests.
+//
+// A retransmitted INVITE gets the same decision as its first copy (RFC 3261 section 8.2.7). Otherwise the caller could
+// receive a 503 for a call that is nevertheless connected and charged.
+func (e *Endpoint) admit(req *Request, from arrival, known, full bool) bool {
+	if req.Method == INVITE {
+		hash, retransmitsFor := inviteHash(req), 64*e.cfg.T1
+		switch {
+		case e.admitted.has(hash):
+			if full {
+				e.stats.DroppedFull.Add(1)
+			}
+			return !full
+		case e.rejected.has(hash):
+			full = true
+		case full || known && e.cfg.Room != nil && !e.cfg.Room(from.peer.Addr, req, int(e.queued.Load())):
+			e.rejected.add(hash, retransmitsFor)
+			full = true
+		default:
+			e.admitted.add(hash, retransmitsFor)
+		}
+	}
+	if full {
+		e.shed(req, from)
+	}
+	return !full
 }
 
-// shedTag begins the To-tag of a refusal for want of time. Its ACK is known by it and
-// not even parsed.
+// shedTag is the prefix of the To-tag in a 503 sent because of overload. It lets us drop the ACK without parsing it.
 const shedTag = "no.room."
 
-// shed refuses a request in the reader and without a transaction, or the refusals would fill
-// the queue that they are to relieve.
+// shed rejects a request statelessly in the socket reader, so that rejections do not add to an overloaded shard's
+// queue.
 func (e *Endpoint) shed(req *Request, from arrival) {
 	e.stats.Refused.add(503)
 	req.ToTag = shedTag + stableTag(req)
@@ -128,13 +151,12 @@ func (e *Endpoint) shed(req *Request, from arrival) {
 	}
 }
 
-// overloadRetry is the Retry-After, in seconds, of calls refused for want of time:
-// the sender takes the whole trunk down for so long, and a queue is short again
-// within one second.
+// overloadRetry is the Retry-After, in seconds, for calls rejected because of overload. It is short because the sender
+// stops using the whole trunk for that time, while our queue drains within one second.
 const overloadRetry = "2"
 
-// newCallBound is how long a shard's queue may be for a request that begins
-// something new to enter it. What belongs to calls has the rest of the queue.
+// newCallBound returns the queue length at which a shard stops accepting out-of-dialog requests. The rest of the queue
+// is reserved for the messages of existing calls.
 func newCallBound(known bool) int {
 	if known {
 		return packetBound / 2
@@ -142,7 +164,7 @@ func newCallBound(known bool) int {
 	return packetBound / 8
 }
 
-// opens reports a request outside of any dialog that makes work.
+// opens reports whether r is an initial request: it has no To-tag and is neither ACK nor CANCEL.
 func (r *Request) opens() bool { return r.ToTag == "" && r.Method != ACK && r.Method != CANCEL }
 
 func (r *Request) opensCall() bool { return r.ToTag == "" && r.Method == INVITE }
@@ -155,15 +177,15 @@ func (e *Endpoint) push(s *shard, ev event, bound int) bool {
 	return ok
 }
 
-// answer refuses a request through its shard.
+// answer rejects a request statelessly. The response is sent by the request's shard.
 func (e *Endpoint) answer(req *Request, from arrival, status int, extra ...Header) {
 	if out, ok := e.refuse(req, from, status, extra...); ok {
 		e.push(e.shard(req.CallID), event{out: &out}, packetBound)
 	}
 }
 
-// refuse makes an answer without a transaction: the answer to a retransmission is
-// the same. A request that is too broken for an answer gets none.
+// refuse builds a stateless rejection, which is the same for each retransmission. It returns false if the request is an
+// ACK or too broken to respond to.
 func (e *Endpoint) refuse(req *Request, from arrival, status int, extra ...Header) (out packet, ok bool) {
 	if req.Method == ACK || status == 0 {
 		return out, false
@@ -173,8 +195,8 @@ func (e *Endpoint) refuse(req *Request, from arrival, status int, extra ...Heade
 	return e.stateless(req, status, extra...)
 }
 
-// stateless encodes an answer that no transaction repeats. The source of a datagram may be
-// forged, so an unknown one never gets more bytes than it has sent.
+// stateless encodes a response that has no transaction. It returns false if the response would go over UDP to an
+// unknown source and is larger than the request. This prevents amplification attacks with forged source addresses.
 func (e *Endpoint) stateless(req *Request, status int, extra ...Header) (out packet, ok bool) {
 	res := req.Response(status, "")
 	res.Headers = append(res.Headers, extra...)
@@ -183,12 +205,12 @@ func (e *Endpoint) stateless(req *Request, status int, extra ...Header) (out pac
 		return out, false
 	}
 	out = packet{raw: res.encode(), status: status, dest: res.dest, flow: res.flow}
-	return out, len(out.raw) <= req.Size || req.Source.Transport.Stream() || e.known(req.Source.Addr.Addr())
+	return out, len(out.raw) <= req.Size || req.Source.Transport != UDP || e.known(req.Source.Addr.Addr())
 }
 
-// alias lets later requests to the address where an authenticated peer says it listens use its
-// connection (RFC 5923 section 5). The address must be the peer's own: a certificate does not
-// say which addresses its owner has.
+// alias registers the connection c under the address at which its authenticated peer listens, so that our requests to
+// that address reuse c (RFC 5923 section 5). The address must have the connection's source IP, because a certificate
+// does not prove which addresses the peer owns.
 func (e *Endpoint) alias(req *Request, c *conn) {
 	if _, wants := param(req.viaParams, "alias"); !wants {
 		return
@@ -200,8 +222,8 @@ func (e *Endpoint) alias(req *Request, c *conn) {
 	}
 }
 
-// stableTag is the To-tag of responses for which call control gives none: the same
-// for each copy of a request, on any node.
+// stableTag returns the To-tag for responses when call control supplies none. It is the same for every copy of a
+// request, on any node.
 func stableTag(req *Request) string {
 	h := fnv.New64a()
 	for _, s := range []string{req.CallID, req.FromTag, req.Branch} {
@@ -211,8 +233,8 @@ func stableTag(req *Request) string {
 	return hex.EncodeToString(h.Sum(nil))
 }
 
-// isKeepAlive reports what is left of a datagram of line ends, or of zeros, as clients
-// behind NAT send.
+// isKeepAlive reports whether raw, after leading line ends were removed, is empty or up to four zero bytes. Clients
+// behind NAT send such datagrams as keep-alives.
 func isKeepAlive(raw []byte) bool {
 	if len(raw) > 4 {
 		return false

@@ -6,15 +6,15 @@ import (
 	"strings"
 )
 
-// Limits of a body, as far as one can be read without knowing what it is for.
+// Limits on a message body. They can be checked without parsing the body.
 const (
-	maxMedia = 16 // media descriptions of an SDP
-	maxParts = 8  // parts of a multipart body
-	maxDepth = 3  // multipart bodies within each other
+	maxMedia = 16 // maximum number of m= sections in an SDP
+	maxParts = 8  // maximum number of parts in a multipart body
+	maxDepth = 3  // maximum nesting depth of multipart bodies
 )
 
-// refusal says whether a request that parsed well cannot be served by this
-// endpoint, whatever call control thinks (RFC 3261 section 8.2).
+// refusal returns the status with which the endpoint itself must reject a well-formed request (RFC 3261 section 8.2),
+// or 0 if the request can go to the handler.
 func (e *Endpoint) refusal(req *Request) (status int, extra []Header) {
 	if req.Method == ACK || req.Method == CANCEL {
 		return 0, nil
@@ -33,13 +33,13 @@ func (e *Endpoint) refusal(req *Request) (status int, extra []Header) {
 		return 420, []Header{{"Unsupported", unsupported}}
 	}
 	if req.ToTag == "" && req.Method == INVITE && req.MaxForwards == 0 {
-		return 483, nil // it would go on to another hop
+		return 483, nil // Max-Forwards does not allow us to forward the request
 	}
 	if !goodContacts(req) || req.Method == REGISTER && !isSIP(req.To) {
 		return 400, nil
 	}
 	if routes(req.Headers) > MaxDialog {
-		return 513, nil // its dialog could not be kept
+		return 513, nil // the dialog would be too large to store
 	}
 	if req.opens() && e.loops(req) > maxLoops {
 		return 482, nil
@@ -47,7 +47,7 @@ func (e *Endpoint) refusal(req *Request) (status int, extra []Header) {
 	return 0, nil
 }
 
-// routes is the length of the route set that a request would make.
+// routes returns the size in bytes of the route set that a request would create.
 func routes(headers Headers) (n int) {
 	for i := range headers {
 		if strings.EqualFold(headers[i].Name, "Record-Route") {
@@ -57,11 +57,10 @@ func routes(headers Headers) (n int) {
 	return n
 }
 
-// maxTag is the longest option tag that is read; registered ones have up to 20 bytes.
+// maxTag is the maximum length in bytes of an option tag. Registered tags have up to 20 bytes.
 const maxTag = 64
 
-// unsupported lists the option tags that are required and not supported; ok is
-// false when one of them is none.
+// unsupported lists the option tags that req requires and we do not support. ok is false if a tag is malformed.
 func (e *Endpoint) unsupported(req *Request) (list string, ok bool) {
 	var tags []string
 	for _, tag := range splitList(req.Headers.All("Require")) {
@@ -75,8 +74,8 @@ func (e *Endpoint) unsupported(req *Request) (list string, ok bool) {
 	return strings.Join(tags, ", "), true
 }
 
-// goodContacts reports whether all Contacts can be read: those of a dialog and of
-// a registration are used later, when it is too late to say so.
+// goodContacts reports whether all Contact headers can be parsed. Dialogs and registrations use them later, when it is
+// too late to reject the request.
 func goodContacts(req *Request) bool {
 	for i := range req.Headers {
 		if !strings.EqualFold(req.Headers[i].Name, "Contact") {
@@ -95,20 +94,19 @@ func goodContacts(req *Request) bool {
 	return true
 }
 
-// isSIP reports whether an address is a SIP one: no other can be registered
-// (RFC 3261 section 10.2).
+// isSIP reports whether an address has a sip or sips URI. Only these can be registered (RFC 3261 section 10.2).
 func isSIP(value string) bool {
 	_, uri, _, ok := splitAddress(value)
 	scheme, _, _ := strings.Cut(uri, ":")
 	return ok && (strings.EqualFold(scheme, "sip") || strings.EqualFold(scheme, "sips"))
 }
 
-// maxLoops is how often a request may have left this endpoint before: a proxy that
-// sends a call back to us with another number is legal, one that always does is
-// not, and each round costs a call.
+// maxLoops is how often a request may already have passed through this endpoint. A proxy may legally send a call back
+// to us with another number, but each pass creates another call, so the number of passes is limited.
 const maxLoops = 3
 
-// loops counts the Vias of a request that are our own, behind the top one.
+// loops returns how many times a request has already passed through this endpoint. It counts the Via headers, other
+// than the top one, that contain our own address.
 func (e *Endpoint) loops(req *Request) (n int) {
 	for _, value := range req.vias[1:] {
 		if v, ok := parseVia(value); ok && slices.Contains(e.public[:], v.sentBy) {
@@ -118,8 +116,7 @@ func (e *Endpoint) loops(req *Request) (n int) {
 	return n
 }
 
-// tooManyParts reports a body with more parts than anybody needs: whoever looks
-// into them would be kept busy.
+// tooManyParts reports whether a body has so many parts or media descriptions that processing it would waste CPU time.
 func tooManyParts(contentType string, body []byte) bool {
 	kind, params, _ := strings.Cut(contentType, ";")
 	kind = strings.ToLower(strings.TrimSpace(kind))
@@ -131,7 +128,7 @@ func tooManyParts(contentType string, body []byte) bool {
 	}
 	boundary, _ := param(params, "boundary")
 	boundary = strings.Trim(boundary, `"`)
-	if boundary == "" || bytes.Count(body, []byte("--"+boundary)) > maxParts+1 { // the last one closes
+	if boundary == "" || bytes.Count(body, []byte("--"+boundary)) > maxParts+1 { // plus the closing delimiter
 		return true
 	}
 	return bytes.Count(bytes.ToLower(body), []byte("multipart/")) >= maxDepth || countMedia(body) > maxMedia

@@ -10,22 +10,20 @@ import (
 	"strings"
 )
 
-// What lets a message through to a phone lives at one service address: the
-// connection that the phone has opened, or the hole in its NAT. A call that is
-// served at another address passes that one as it would a stateless proxy at the
-// edge (RFC 3261 section 16.11, RFC 5626 section 5): requests by a Route that names
-// the flow, responses by a Via that does. Nothing is kept here, so that whoever has
-// the address goes on.
+// A phone can be reached only from the service address that holds its flow. The flow is the connection that the phone
+// opened, or its NAT binding. If a call is handled at another service address, the endpoint with the flow acts as a
+// stateless edge proxy for it (RFC 3261 section 16.11, RFC 5626 section 5). Requests name the flow in a Route header,
+// and responses name it in a Via. The proxy keeps no state, so any node that takes over the address can continue.
 
-// Relay says which messages an endpoint passes on for other endpoints of the
-// cluster. The zero value passes on none.
+// Relay configures how an endpoint forwards messages for other endpoints of the cluster. With the zero value it
+// forwards nothing.
 type Relay struct {
-	Key []byte // of the names of flows, the same on all nodes
-	// Ours says whether an address is a service address of the cluster.
+	Key []byte // authenticates flow tokens; the same on all nodes
+	// Ours reports whether an address is a service address of the cluster.
 	Ours func(netip.Addr) bool
-	// Cipher protects datagrams between the endpoints of the cluster. They carry the SRTP
-	// keys of peers that use TLS, and their source address alone could be forged.
-	// nil: they travel as plain SIP.
+	// Cipher encrypts and authenticates the SIP datagrams that the nodes send to each other. They need protection
+	// because they can contain SRTP keys and because a UDP source address can be forged. If Cipher is nil, the
+	// datagrams are sent as plain SIP.
 	Cipher Cipher
 }
 
@@ -36,18 +34,20 @@ type Cipher interface {
 }
 
 const (
-	// sealedMark begins an encrypted datagram. It occurs nowhere in UTF-8, and so in no SIP message.
+	// sealedMark is the first byte of an encrypted datagram. It is invalid in UTF-8, so no SIP message starts with it.
 	sealedMark    = "\xff"
 	sealedPurpose = "sip between nodes"
 )
 
-// sibling reports whether a peer is an endpoint of the cluster to which datagrams are encrypted.
+// sibling reports whether messages to a peer must be encrypted. They must be if a cipher is configured and the peer is
+// a UDP SIP endpoint of this cluster.
 func (e *Endpoint) sibling(p Peer) bool {
 	r := &e.cfg.Relay
 	return r.Cipher != nil && p.Transport == UDP && r.Ours(p.Addr.Addr().Unmap()) && p.Addr.Port() == e.port()
 }
 
-// datagram returns a message as it goes on the wire.
+// datagram returns the bytes to send for a message. They are encrypted if the destination is an endpoint of the cluster
+// and a cipher is configured.
 func (e *Endpoint) datagram(out packet) []byte {
 	if !e.sibling(out.dest) {
 		return out.raw
@@ -55,7 +55,7 @@ func (e *Endpoint) datagram(out packet) []byte {
 	return []byte(sealedMark + e.cfg.Relay.Cipher.Seal(sealedPurpose, string(out.raw)))
 }
 
-// unseal returns the message in a sibling's datagram, or false for a forgery.
+// unseal decrypts a datagram from another endpoint of the cluster. It returns false if the datagram is forged.
 func (e *Endpoint) unseal(raw []byte) ([]byte, bool) {
 	sealed, ok := bytes.CutPrefix(raw, []byte(sealedMark))
 	if !ok {
@@ -65,7 +65,7 @@ func (e *Endpoint) unseal(raw []byte) ([]byte, bool) {
 	return []byte(message), err == nil
 }
 
-// inside reports whether a peer is an endpoint of the cluster.
+// inside reports whether a SIP peer is one of this cluster's own nodes.
 func (e *Endpoint) inside(p Peer) bool {
 	if r := &e.cfg.Relay; r.Cipher == nil {
 		return r.Ours(p.Addr.Addr().Unmap())
@@ -73,25 +73,27 @@ func (e *Endpoint) inside(p Peer) bool {
 	return e.sibling(p)
 }
 
-// way is where a message is passed on to.
+// way is the destination of a forwarded SIP message: a peer and, unless the transport is UDP, the connection to that
+// peer.
 type way struct {
 	peer Peer
 	conn Conn
 }
 
 const (
-	wayParam = "flow" // Via parameter with the name of the way back
-	wayMAC   = 8      // bytes: as many as are guessed in no time that matters
+	wayParam = "flow" // Via parameter that holds the flow token for routing the response
+	wayMAC   = 8      // bytes of the MAC; too many to guess over the network
 	waySize  = 1 + 16 + 2 + 8
 )
 
-// wayNames is the alphabet of names, which some peers repeat in lower case.
+// wayNames returns the encoding of flow tokens. It is lower case, because some peers change the case of tokens that
+// they echo.
 func wayNames() *base32.Encoding {
 	return base32.NewEncoding("abcdefghijklmnopqrstuvwxyz234567").WithPadding(base32.NoPadding)
 }
 
-// name writes a way so that any endpoint with the key can read it, and nobody else
-// can make one.
+// name encodes a forwarding destination as a flow token that is signed with the relay's key. Only endpoints that have
+// this key can create or verify such a token.
 func (r *Relay) name(w way) string {
 	b := make([]byte, 0, waySize+wayMAC)
 	ip := w.peer.Addr.Addr().As16()
@@ -107,7 +109,7 @@ func (r *Relay) mac(b []byte) []byte {
 	return mac.Sum(nil)[:wayMAC]
 }
 
-// parse reads a name.
+// parse verifies and decodes a flow token.
 func (r *Relay) parse(name string) (w way, ok bool) {
 	if len(r.Key) == 0 || len(name) != wayNames().EncodedLen(waySize+wayMAC) {
 		return w, false
@@ -122,9 +124,9 @@ func (r *Relay) parse(name string) (w way, ok bool) {
 	return w, true
 }
 
-// Through returns the Route by which requests reach a phone's flow at the service
-// address of another endpoint, and where they go first. The other endpoint listens
-// at the same port as this one. Empty: this one is of no cluster.
+// Through returns the Route header and the first hop for reaching a phone that is connected to another service address
+// of the cluster. The argument "line" is that service address. The SIP endpoints at both addresses must listen on the
+// same port. The route is empty if this endpoint is not part of a cluster.
 func (e *Endpoint) Through(line netip.Addr, phone Peer, conn Conn) (route string, first Peer) {
 	if len(e.cfg.Relay.Key) == 0 {
 		return "", first
@@ -133,7 +135,10 @@ func (e *Endpoint) Through(line netip.Addr, phone Peer, conn Conn) (route string
 	return "<sip:" + e.cfg.Relay.name(way{phone, conn}) + "@" + at.String() + ";lr>", Peer{UDP, at}
 }
 
-// port is that of our datagrams.
+// Self returns the UDP address of the endpoint at the service address ip, for requests that we send to ourselves.
+func (e *Endpoint) Self(ip netip.Addr) Peer { return Peer{UDP, netip.AddrPortFrom(ip, e.port())} }
+
+// port returns our UDP port.
 func (e *Endpoint) port() uint16 {
 	at, err := addrPortOf(e.cfg.Packet.LocalAddr())
 	if err != nil {
@@ -142,7 +147,7 @@ func (e *Endpoint) port() uint16 {
 	return at.Port()
 }
 
-// OnlyFlows reports that a route set has nobody in it but endpoints of ours.
+// OnlyFlows reports whether every entry in a SIP route set is a flow token that this cluster generated.
 func (e *Endpoint) OnlyFlows(routes string) bool {
 	for _, route := range splitList([]string{routes}) {
 		if _, ok := e.flowOf(route); !ok {
@@ -152,7 +157,7 @@ func (e *Endpoint) OnlyFlows(routes string) bool {
 	return true
 }
 
-// flowOf reads a Route value that names a flow.
+// flowOf decodes the flow token in a Route value.
 func (e *Endpoint) flowOf(route string) (w way, ok bool) {
 	a, err := ParseAddress(route)
 	if err != nil {
@@ -161,9 +166,9 @@ func (e *Endpoint) flowOf(route string) (w way, ok bool) {
 	return e.cfg.Relay.parse(a.URI.User)
 }
 
-// relay passes a request on whose first Route names a flow: to the phone if an
-// endpoint of ours sends it, and from the phone to that endpoint. It returns false
-// for any other request.
+// relay proxies a request whose first Route header identifies a flow, which is a phone's connection to this node.
+// Requests from our own endpoints go to the phone, and requests from the phone go to one of our endpoints. relay
+// returns false for any other request.
 func (e *Endpoint) relay(req *Request, from arrival) bool {
 	routes := req.Headers.List("Route")
 	if len(routes) == 0 || len(e.cfg.Relay.Key) == 0 {
@@ -173,7 +178,7 @@ func (e *Endpoint) relay(req *Request, from arrival) bool {
 	if !ok {
 		return false
 	}
-	for len(routes) > 0 { // one for each side
+	for len(routes) > 0 { // recordRoutes adds the flow twice, once for each side
 		if again, ok := e.flowOf(routes[0]); !ok || again != flow {
 			break
 		}
@@ -195,7 +200,7 @@ func (e *Endpoint) relay(req *Request, from arrival) bool {
 	out := packet{method: req.Method, dest: to.peer, flow: flowTo(to)}
 	if to.conn != 0 && e.streams.byFlow(out) == nil {
 		e.stats.Refused.add(430)
-		e.answer(req, from, 430) // RFC 5626 section 5.3.1: the phone has gone
+		e.answer(req, from, 430) // RFC 5626 section 5.3.1: the phone's connection is gone
 		return true
 	}
 	req.arrived(from.peer)
@@ -209,7 +214,7 @@ func (e *Endpoint) relay(req *Request, from arrival) bool {
 	return true
 }
 
-// flowTo names the connection of a way, if it has one.
+// flowTo returns the connection of a forwarding destination, or the zero value if it has none.
 func flowTo(w way) flow {
 	if w.conn == 0 {
 		return flow{}
@@ -217,8 +222,8 @@ func flowTo(w way) flow {
 	return flow{w.peer.Addr, w.conn}
 }
 
-// inwards is the endpoint of ours that a phone's request is for. Others are none of
-// our business: this is no open relay.
+// inwards returns the endpoint of our cluster that a phone's request is addressed to. It returns false for any other
+// destination, so that we are not an open relay.
 func (e *Endpoint) inwards(uri string, routes []string) (to way, ok bool) {
 	if len(routes) > 0 {
 		a, err := ParseAddress(routes[0])
@@ -235,14 +240,15 @@ func (e *Endpoint) inwards(uri string, routes []string) (to way, ok bool) {
 	return way{peer: Peer{UDP, at}}, ok && e.inside(Peer{UDP, at})
 }
 
-// passRequest writes a request for its next hop (RFC 3261 section 16.6).
+// passRequest encodes a request that we forward as a proxy, in the form in which it is sent to the next hop (RFC 3261
+// section 16.6).
 func (e *Endpoint) passRequest(req *Request, routes []string, flow way, over Transport, back way) []byte {
 	b := make([]byte, 0, 2*fixedSize+len(req.URI)+sizeOf(req.From, req.To, req.CallID, req.Headers, req.Body))
 	b = append(b, req.Method...)
 	b = append(b, ' ')
 	b = append(b, req.URI...)
 	b = append(b, " SIP/2.0\r\n"...)
-	// RFC 3261 section 16.11: the branch of a copy, of the CANCEL and of the ACK is the same.
+	// RFC 3261 section 16.11: retransmissions, the CANCEL and the ACK must get the same branch.
 	b = appendHeader(b, "Via", e.via(over, "", Branch(stableTag(req)))+";"+wayParam+"="+e.cfg.Relay.name(back))
 	for _, via := range req.vias {
 		b = appendHeader(b, "Via", via)
@@ -267,8 +273,9 @@ func (e *Endpoint) passRequest(req *Request, routes []string, flow way, over Tra
 	return appendRest(b, headers, req.Body)
 }
 
-// recordRoutes keep the flow in the path of a dialog: the first one is for the
-// phone, by the transport that it has, the second for us.
+// recordRoutes returns two Record-Route values that make a dialog's later requests use the phone's existing connection
+// or NAT mapping (its flow). The first value is used by the phone and names the phone's transport. The second is used
+// by our own SIP endpoints.
 func (e *Endpoint) recordRoutes(flow way) [2]string {
 	name := e.cfg.Relay.name(flow)
 	inner, err := addrPortOf(e.cfg.Packet.LocalAddr())
@@ -279,8 +286,8 @@ func (e *Endpoint) recordRoutes(flow way) [2]string {
 	return [2]string{"<" + e.Contact(name, flow.peer.Transport) + ";lr>", "<sip:" + name + "@" + host + ";lr>"}
 }
 
-// relayBack passes a response on that came by a Via of relay's (RFC 3261 section
-// 16.11). It returns false for any other.
+// relayBack forwards the response to a request that this endpoint has relayed, which it recognises by the top Via (RFC
+// 3261 section 16.11). It returns false for any other response.
 func (e *Endpoint) relayBack(res *Response, from Peer) bool {
 	if len(res.vias) < 2 {
 		return false
@@ -291,7 +298,7 @@ func (e *Endpoint) relayBack(res *Response, from Peer) bool {
 	}
 	name, _ := param(top.params, wayParam)
 	to, ok := e.cfg.Relay.parse(name)
-	if !ok || !e.inside(from) && !e.inside(to.peer) { // one end of the way is always ours
+	if !ok || !e.inside(from) && !e.inside(to.peer) { // either the sender or the destination must be our endpoint
 		return false
 	}
 	res.vias = res.vias[1:]

@@ -10,9 +10,8 @@ import (
 	"tandem/sip"
 )
 
-// TestRelay: a call that is served at one address reaches a phone over the flow that
-// another address has, and the phone reaches the call: by datagrams through a NAT and
-// over the connection that it has opened. The whole dialog goes that way.
+// TestRelay checks a call that is served at one address while the phone's flow is at another. The whole dialog passes
+// through the flow's address in both directions, over UDP through a NAT and over the phone's connection.
 func TestRelay(t *testing.T) {
 	for _, transport := range []sip.Transport{sip.UDP, sip.TCP} {
 		t.Run(transport.String(), func(t *testing.T) {
@@ -21,7 +20,7 @@ func TestRelay(t *testing.T) {
 	}
 }
 
-// relaying makes an endpoint one of a cluster at 10.0.0.0/24.
+// relaying makes an endpoint a member of a cluster at 10.0.0.0/24.
 func relaying(c *sip.Config) {
 	c.Relay = sip.Relay{Key: []byte("0123456789abcdef"), Ours: netip.MustParsePrefix("10.0.0.0/24").Contains}
 }
@@ -98,9 +97,8 @@ func relayCall(t *testing.T, transport sip.Transport) {
 	}
 }
 
-// TestNoRelay: a phone cannot send through the edge to others than endpoints of ours,
-// a name that nobody made counts for nothing, and a connection that has ended is said
-// to have.
+// TestNoRelay checks that a phone can send through the edge only to our own endpoints, that a forged flow token is
+// ignored, and that a closed connection is reported to the sender.
 func TestNoRelay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork()

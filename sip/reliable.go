@@ -12,9 +12,9 @@ const Tag100rel = "100rel"
 // RAck names the reliable provisional response that a PRACK acknowledges
 // (RFC 3262 section 7.2).
 type RAck struct {
-	RSeq   uint32 // of the response
-	CSeq   uint32 // of the request that it answers
-	Method Method // of that request
+	RSeq   uint32 // RSeq of the acknowledged response
+	CSeq   uint32 // CSeq number of the response
+	Method Method // CSeq method of the response
 }
 
 // String returns the value of the RAck header.
@@ -41,8 +41,8 @@ func parseRSeq(s string) (uint32, bool) {
 	return uint32(n), err == nil && n > 0
 }
 
-// Reliable returns the RSeq of a provisional response that wants a PRACK
-// (RFC 3262 section 4), and whether it is one.
+// Reliable reports whether r is a reliable provisional response, which needs a PRACK, and returns its RSeq (RFC 3262
+// section 4).
 func (r *Response) Reliable() (rseq uint32, ok bool) {
 	if r.Status <= 100 || r.Status >= 200 || !r.Headers.HasTag("Require", Tag100rel) {
 		return 0, false
@@ -50,9 +50,8 @@ func (r *Response) Reliable() (rseq uint32, ok bool) {
 	return parseRSeq(r.Headers.Get("RSeq"))
 }
 
-// Prack makes the PRACK for a reliable provisional response of this (early)
-// dialog. Whoever keeps the dialogs of a fork apart knows by the RSeq which
-// responses are repeated, or came before their time (RFC 3262 section 4).
+// Prack creates the PRACK for a reliable provisional response in this early dialog. The caller must track the RSeq of
+// each early dialog to detect retransmitted and out-of-order responses (RFC 3262 section 4).
 func (d *Dialog) Prack(res *Response) (*Request, error) {
 	rseq, ok := res.Reliable()
 	if !ok {

@@ -6,12 +6,12 @@ import (
 	"sync"
 )
 
-// repeatTables spreads the lookups of readers and shards over locks.
+// repeatTables is the number of separately locked tables, which reduces contention between readers and shards.
 const repeatTables = 16
 
-// repeats finds the transaction of a datagram that was received before, byte for
-// byte and from the same source: it is answered without being parsed again. The
-// hash is keyed, so nobody can make two datagrams meet.
+// repeats finds the transaction of a retransmitted datagram, so that the datagram can be answered without parsing it. A
+// retransmission has the same bytes and source as the original. The hash is keyed, so an attacker cannot construct
+// collisions.
 type repeats struct {
 	seed   maphash.Seed
 	tables [repeatTables]struct {
@@ -28,7 +28,7 @@ func newRepeats() *repeats {
 	return r
 }
 
-// sum is the datagram's name; it is never 0.
+// sum returns the hash of a datagram and its source. It is never 0.
 func (r *repeats) sum(src netip.AddrPort, raw []byte) uint64 {
 	return maphash.Bytes(r.seed, raw) ^ maphash.Comparable(r.seed, src) | 1
 }
@@ -42,7 +42,7 @@ func (r *repeats) find(sum uint64) *ServerTx {
 
 func (r *repeats) add(sum uint64, tx *ServerTx) {
 	if sum == 0 {
-		return // it came on a stream
+		return // the request arrived over a connection, not as a datagram
 	}
 	t := &r.tables[sum>>1%repeatTables]
 	t.mu.Lock()

@@ -10,24 +10,25 @@ import (
 	"time"
 )
 
-// packet is one encoded message on its way out.
+// packet is an encoded outgoing message.
 type packet struct {
 	raw    []byte
 	dest   Peer
-	flow   flow   // of a stream: connection to prefer
-	status int    // of a response; 0: a request
-	method Method // of a request
+	flow   flow   // the preferred connection, for a stream transport
+	status int    // status code of a response; 0 for a request
+	method Method // method of a request
+	hangup bool   // see Config.Permit
 }
 
-// flow is a connection to prefer: its remote address, and its name unless that
-// does not matter.
+// flow selects the connection on which to send, by remote address and connection ID. ID 0 means any connection to that
+// address.
 type flow struct {
 	addr netip.AddrPort
 	conn Conn
 }
 
-// Run serves the endpoint until ctx ends or a socket fails. It closes the sockets
-// and returns after all its goroutines have.
+// Run serves the endpoint until ctx ends or a socket fails. It closes the sockets and returns after all its goroutines
+// have stopped.
 func (e *Endpoint) Run(ctx context.Context) error {
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
@@ -35,14 +36,19 @@ func (e *Endpoint) Run(ctx context.Context) error {
 	for _, s := range e.shards {
 		wg.Go(func() { s.run(ctx) })
 	}
-	wg.Go(func() { stop(e.readPackets(ctx)) })
+	if e.cfg.Packet != nil {
+		wg.Go(func() { stop(e.readPackets(ctx)) })
+		wg.Go(func() {
+			<-ctx.Done()
+			e.cfg.Packet.Close()
+		})
+	}
 	listeners := e.listeners()
 	for transport, listener := range listeners {
 		wg.Go(func() { stop(e.streams.accept(ctx, listener, transport)) })
 	}
 	wg.Go(func() { e.streams.run(ctx) })
 	<-ctx.Done()
-	e.cfg.Packet.Close()
 	for _, listener := range listeners {
 		listener.Close()
 	}
@@ -53,7 +59,7 @@ func (e *Endpoint) Run(ctx context.Context) error {
 	return nil
 }
 
-// listeners are those that are configured.
+// listeners returns the configured listeners by transport.
 func (e *Endpoint) listeners() map[Transport]net.Listener {
 	all := map[Transport]net.Listener{
 		TCP: e.cfg.Listener, TLS: e.cfg.TLS.Listener, e.cfg.WebSocket.transport(): e.cfg.WebSocket.Listener,
@@ -66,52 +72,63 @@ func (e *Endpoint) listeners() map[Transport]net.Listener {
 	return all
 }
 
-// dials reports whether connections of the transport are opened.
+// dials reports whether the endpoint can open outbound connections for a transport.
 func (e *Endpoint) dials(t Transport) bool {
 	return e.cfg.Dial != nil && (t == TCP || t == TLS && e.cfg.TLS.Client != nil)
 }
 
-func (e *Endpoint) permitted(status int) bool {
-	if e.cfg.Permit == nil || e.cfg.Permit(status) {
+func (e *Endpoint) permitted(status int, hangup bool) bool {
+	if e.cfg.Permit == nil || e.cfg.Permit(status, hangup) {
 		return true
 	}
 	e.stats.DroppedPermit.Add(1)
 	return false
 }
 
-// leave reports whether a message may leave. It is traced here, before it is written:
-// the answer to it must not come first.
+// leave reports whether a message may be sent. It also traces the message. Tracing happens before the write, so that
+// the trace cannot show a response before its request.
 func (e *Endpoint) leave(out packet) bool {
-	if !e.permitted(out.status) {
+	if !e.permitted(out.status, out.hangup) {
 		return false
 	}
-	if e.cfg.Trace != nil {
+	if e.cfg.Trace != nil && out.dest.Transport != H323 {
 		e.cfg.Trace(true, out.dest, out.raw)
 	}
 	return true
 }
 
-// transmit sends one message from any goroutine; those of a shard have [shard.send],
-// which collects datagrams. What fails is counted, and repaired by whoever misses
-// the message.
+// transmit sends one message from any goroutine. Shards use [shard.send] instead, which batches datagrams. A failure is
+// only counted; retransmissions make up for it.
 func (e *Endpoint) transmit(out packet) {
 	if !e.leave(out) {
 		return
 	}
 	var err error
-	if out.dest.Transport.Stream() {
-		err = e.streams.send(out, nil)
-	} else {
+	if out.dest.Transport == UDP {
 		err = writePacket(e.cfg.Packet, e.datagram(out), out.dest.Addr)
+	} else {
+		err = e.queue(out, nil)
 	}
 	e.sent(out, err)
 }
 
-// sent counts a message that left, or did not.
+// queue hands a message that is not a UDP datagram to its connection, or to Config.H323.
+func (e *Endpoint) queue(out packet, fail func(error)) error {
+	switch {
+	case out.dest.Transport != H323:
+		return e.streams.send(out, fail)
+	case e.cfg.H323 == nil:
+		return errConnNone
+	}
+	e.cfg.H323(out.dest.Addr, out.raw)
+	return nil
+}
+
+// sent counts a sent message or a send error.
 func (e *Endpoint) sent(out packet, err error) {
 	if err != nil {
 		e.stats.SendErrors.Add(1)
-		e.log.Debug("send", "peer", out.dest, "err", err)
+		e.log.Debug("sending a message failed", "peer", out.dest, "err", err)
 		return
 	}
 	switch {
@@ -128,14 +145,14 @@ type outgoing struct {
 	fail func(error) // called with the socket's error; may be nil
 }
 
-// send sends one message. A datagram leaves with the shard's batch, behind the
-// event that is being handled. fail, if not nil, hears on the shard of what went
-// wrong, for a stream possibly much later.
+// send sends one message. A datagram is added to the shard's batch, which is written after the current event. If
+// sending fails, the given callback, which may be nil, runs on the shard's goroutine. On a stream transport, the error
+// may be reported much later.
 func (s *shard) send(out packet, fail func(error)) {
 	if !s.e.leave(out) {
-		return // as if the network had lost it: the state machines go on
+		return // treat it as lost in the network; the transaction continues
 	}
-	if !out.dest.Transport.Stream() {
+	if out.dest.Transport == UDP {
 		out.raw = s.e.datagram(out)
 		s.out = append(s.out, outgoing{out, fail})
 		if len(s.out) >= batchSize {
@@ -146,25 +163,25 @@ func (s *shard) send(out packet, fail func(error)) {
 	later := fail
 	if fail != nil {
 		later = func(err error) {
-			// When the queue is full, the transaction's own timer ends it.
+			// If the shard's queue is full, the error is not delivered, and the transaction times out instead.
 			_ = s.command(func(time.Time) { fail(err) })
 		}
 	}
-	err := s.e.streams.send(out, later)
+	err := s.e.queue(out, later)
 	s.e.sent(out, err)
 	if err != nil && fail != nil {
 		s.failed = append(s.failed, failure{fail, fmt.Errorf("%s: %w", out.dest, err)})
 	}
 }
 
-// failure is what flush has to tell.
+// failure is a send error whose callback has not run yet.
 type failure struct {
 	fail func(error)
 	err  error
 }
 
-// flush sends the batch and tells of failures. It is called between events, since
-// what hears of a failure may send again.
+// flush sends the queued datagrams and records which of them failed. It does not run the failure callbacks, because a
+// callback may itself send a datagram. [shard.tell] runs the callbacks later, before the next event is handled.
 func (s *shard) flush() {
 	for len(s.out) > 0 {
 		batch := s.out
@@ -186,7 +203,7 @@ func (s *shard) flush() {
 	}
 }
 
-// tell tells of failures, in order. A callback may send, and fail, again.
+// tell runs the callbacks of failed sends, in order. A callback may send again, which may fail again.
 func (s *shard) tell() {
 	for len(s.failed) > 0 {
 		f := s.failed[0]

@@ -8,9 +8,8 @@ import (
 	"strings"
 )
 
-// SameURI reports that two URIs name the same resource, as far as RFC 3261 section 19.1.4
-// goes and a little beyond: one of them may leave the port out, and so may a
-// parameter that does not change who is meant.
+// SameURI reports whether two URIs name the same resource. It is slightly more lenient than RFC 3261 section 19.1.4:
+// one URI may omit the port, or a parameter that does not change who is addressed.
 func SameURI(a, b string) bool {
 	if a == b {
 		return true
@@ -40,7 +39,8 @@ func sameHost(a, b string) bool {
 	return errX == nil && errY == nil && x == y // IPv6 has several spellings
 }
 
-// sameParams reports that no parameter of x means another resource than y's.
+// sameParams reports whether the parameters of x are compatible with those of y, so that both URIs can name the same
+// resource.
 func sameParams(x, y URI) bool {
 	for p := range strings.SplitSeq(x.Params, ";") {
 		name, value, _ := strings.Cut(p, "=")

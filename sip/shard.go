@@ -7,62 +7,62 @@ import (
 	"time"
 )
 
-// Bounds of a shard's queue. Packets above the first are dropped: 4,096 is more
-// than a shard works off in 100 ms, and a peer sends again what was lost. The rest
-// is room for what call control wants to send; above it there is ErrBusy.
+// Limits on the length of a shard's event queue. Above packetBound, which is more than 100 ms of work, received packets
+// are dropped and their senders retransmit them. Outgoing messages from call control are still queued until the length
+// reaches commandBound. After that, call control gets ErrBusy.
 const (
 	packetBound  = 4096
 	commandBound = 64 << 10
 )
 
-// maxServers bounds the server transactions of a shard: each lives for 32 s, so this
-// is 4,000 requests a second. Above it new requests are dropped, as if lost.
+// maxServers limits the server transactions of a shard. Each lives for 32 s, so this allows 4,000 requests per second.
+// Further requests are dropped.
 const maxServers = 128 << 10
 
-// maxSourceServers bounds those of one address, so that nobody shuts out the others,
-// not even who forges the address of a trunk.
+// maxSourceServers limits the server transactions per source address. A flood from one address, even a forged one,
+// therefore leaves room for the requests from all other addresses.
 const maxSourceServers = maxServers / 4
 
-// event is one thing for a shard to do: a message from the network or a command.
+// event is a unit of work for a shard: a message from the network or a command.
 type event struct {
 	req   *Request
 	res   *Response
-	again *ServerTx // its request came again, byte for byte
-	out   *packet   // to be sent as it is
+	again *ServerTx // transaction whose request was retransmitted byte for byte
+	out   *packet   // an encoded message to send
 	do    func(now time.Time)
 }
 
-// shard owns the transactions and timers of its Call-IDs. All its fields but
-// the queue belong to the goroutine of run.
+// shard owns the transactions and timers of a share of the Call-IDs. Only the shard's goroutine may use its fields,
+// except for the queue.
 type shard struct {
 	e       *Endpoint
 	queue   *queue[event]
 	timers  timerHeap
-	order   uint64 // of the last timer that was set
+	epoch   time.Time // the start of the grid in wakeAt
+	order   uint64    // sequence number of the last timer that was set
 	servers map[txKey]*ServerTx
 	clients map[txKey]*ClientTx
 	answers map[answerKey]*ServerTx // INVITEs answered with a 2xx
-	fresh   map[sourceKey]*ServerTx // requests outside of dialogs, but OPTIONS
-	sources map[netip.Addr]int      // server transactions by the address of the peer
+	fresh   map[sourceKey]*ServerTx // out-of-dialog requests except OPTIONS, to detect merged requests
+	sources map[netip.Addr]int      // number of server transactions per peer address
 
 	writer datagramWriter
-	out    []outgoing // datagrams of the events at hand
+	out    []outgoing // datagrams that wait for the next flush
 	failed []failure
 }
 
-// txKey names a transaction (RFC 3261 sections 17.1.3 and 17.2.3). sentBy is
-// empty for a client transaction: it is always us. The Call-ID is no part of the
-// name in the RFC; with it the branches of a bad generator meet less often, and
-// never differently for another number of shards.
+// txKey identifies a transaction (RFC 3261 sections 17.1.3 and 17.2.3). The field sentBy is empty for a client
+// transaction, because we are always the sender. The RFC does not include the Call-ID in the key. We add it so that
+// poorly generated branches collide less often, and so that collisions do not depend on the number of shards.
 type txKey struct {
 	branch, sentBy, callID string
 	method                 Method
 }
 
-// answerKey names the dialog whose 2xx waits for its ACK.
+// answerKey identifies the dialog of a 2xx that is waiting for its ACK.
 type answerKey struct{ callID, localTag string }
 
-// sourceKey names a request as its sender knows it.
+// sourceKey identifies a request regardless of the path that it took.
 type sourceKey struct {
 	callID, fromTag string
 	cseq            uint32
@@ -71,7 +71,7 @@ type sourceKey struct {
 
 func newShard(e *Endpoint) *shard {
 	return &shard{
-		e: e, queue: newQueue[event](),
+		e: e, queue: newQueue[event](), epoch: time.Now(),
 		servers: make(map[txKey]*ServerTx),
 		clients: make(map[txKey]*ClientTx),
 		answers: make(map[answerKey]*ServerTx),
@@ -81,7 +81,7 @@ func newShard(e *Endpoint) *shard {
 	}
 }
 
-// shard returns the one that owns a Call-ID: FNV-1a, begun at the secret seed.
+// shard returns the shard that owns a Call-ID. The hash is FNV-1a with a secret seed.
 func (e *Endpoint) shard(callID string) *shard {
 	h := e.seed
 	for i := 0; i < len(callID); i++ {
@@ -90,7 +90,7 @@ func (e *Endpoint) shard(callID string) *shard {
 	return e.shards[(h>>32)%uint64(len(e.shards))]
 }
 
-// command runs do on the shard, behind what is queued already.
+// command queues a function to run on the shard's goroutine.
 func (s *shard) command(do func(now time.Time)) error {
 	if !s.queue.push(event{do: do}, commandBound) {
 		s.e.stats.DroppedFull.Add(1)
@@ -99,12 +99,13 @@ func (s *shard) command(do func(now time.Time)) error {
 	return nil
 }
 
-// run works off the queue and the timers in turn until ctx ends.
+// run processes the queue and the timers alternately until ctx is done.
 func (s *shard) run(ctx context.Context) {
 	defer s.queue.close()
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
 	var events []event
+	var armed time.Time // when the timer fires; zero after it has fired
 	for {
 		events = s.queue.take(events)
 		now := time.Now()
@@ -115,16 +116,39 @@ func (s *shard) run(ctx context.Context) {
 		s.fire(now)
 		s.flush()
 		s.tell()
-		if len(s.timers) > 0 {
-			timer.Reset(time.Until(s.timers[0].at))
+		if at := s.wakeAt(); !at.Equal(armed) { // setting a timer may wake another thread
+			if armed = at; !at.IsZero() {
+				timer.Reset(time.Until(at))
+			}
 		}
 		select {
 		case <-ctx.Done():
 			return
 		case <-s.queue.wake:
 		case <-timer.C:
+			armed = time.Time{}
 		}
 	}
+}
+
+// A shard with more than manyTimers timers wakes up for them only at multiples of timerGrid. Nearly all of these timers
+// only remove finished transactions, and waking up for each would cost more than the work itself. The delay is small
+// compared with T1.
+const (
+	manyTimers = 256
+	timerGrid  = 25 * time.Millisecond
+)
+
+// wakeAt returns when the shard must wake up for its timers, or the zero time if it has none.
+func (s *shard) wakeAt() time.Time {
+	if len(s.timers) == 0 {
+		return time.Time{}
+	}
+	at := s.timers[0].at
+	if len(s.timers) > manyTimers {
+		at = s.epoch.Add((at.Sub(s.epoch) + timerGrid - 1).Truncate(timerGrid))
+	}
+	return at
 }
 
 func (s *shard) handle(ev event, now time.Time) {
@@ -146,7 +170,7 @@ func (s *shard) handle(ev event, now time.Time) {
 	}
 }
 
-// request gives a request to its transaction, or makes a new one.
+// request passes a request to its server transaction, creating the transaction if necessary.
 func (s *shard) request(req *Request, now time.Time) {
 	if req.Method == ACK {
 		s.ack(req, now)
@@ -174,7 +198,7 @@ func (s *shard) request(req *Request, now time.Time) {
 		return
 	}
 	if req.Method == BYE {
-		// A peer that ends a session has seen its 2xx, even if the ACK was lost.
+		// Treat the BYE as an ACK. A peer that hangs up must have received our 2xx, even if its ACK was lost.
 		if tx := s.answers[answerKey{req.CallID, req.ToTag}]; tx != nil {
 			tx.acked()
 		}
@@ -184,9 +208,8 @@ func (s *shard) request(req *Request, now time.Time) {
 	s.e.cfg.Handler.Request(req, tx)
 }
 
-// merged reports a request that came on another way already and is not refused
-// yet: somebody before us forked it (RFC 3261 section 8.2.2.2). An INVITE would be
-// a second call, paid twice.
+// merged reports whether the same request has already arrived by another path, because a proxy forked it, and has not
+// been rejected (RFC 3261 section 8.2.2.2). A merged INVITE would start a second call and be billed twice.
 func (s *shard) merged(req *Request) bool {
 	if !req.fresh() {
 		return false
@@ -195,15 +218,15 @@ func (s *shard) merged(req *Request) bool {
 	return tx != nil && (tx.state < serverCompleted || tx.state == serverAccepted)
 }
 
-// ack ends the retransmission of a final response. One for a 2xx is a transaction
-// of its own in the RFC's eyes; the handler sees the first of them.
+// ack handles an ACK and stops the retransmission of the final response. An ACK for a 2xx is also passed to the
+// handler, because RFC 3261 makes it a separate transaction. Its retransmissions are not passed on.
 func (s *shard) ack(req *Request, now time.Time) {
 	if tx := s.servers[serverKey(req, INVITE)]; tx != nil && tx.state != serverAccepted {
 		tx.ackRefusal(now)
 		return
 	}
 	if tx := s.answers[answerKey{req.CallID, req.ToTag}]; tx != nil && tx.cseq == req.CSeq {
-		// One from elsewhere may be a forgery that came first: the handler has to see both.
+		// If two ACKs come from different addresses, the first may have been forged, so the handler must see both.
 		src := req.Source.Addr.Addr()
 		if !tx.acked() && src == tx.ackedBy {
 			s.e.stats.RetransmitsIn.Add(1)
@@ -217,7 +240,7 @@ func (s *shard) ack(req *Request, now time.Time) {
 // cancel answers a CANCEL and tells the handler (RFC 3261 section 9.2).
 func (s *shard) cancel(req *Request, now time.Time) {
 	invite := s.servers[serverKey(req, INVITE)]
-	if invite == nil { // anybody can send one: it must not take the place of a call's transaction
+	if invite == nil { // respond statelessly, so that unmatched CANCELs cannot fill the transaction table
 		s.e.stats.Refused.add(481)
 		if out, ok := s.e.stateless(req, 481); ok {
 			s.send(out, nil)
@@ -233,8 +256,8 @@ func (s *shard) cancel(req *Request, now time.Time) {
 	}
 }
 
-// response gives a response to its transaction. Our INVITE transactions see every
-// 2xx; what nobody here asked for goes to the handler.
+// response passes a response to its client transaction, or to the handler if it matches none. An INVITE transaction
+// receives every 2xx, including retransmissions.
 func (s *shard) response(res *Response, now time.Time) {
 	if tx := s.clients[txKey{branch: res.Branch, callID: res.CallID, method: res.CSeqMethod}]; tx != nil {
 		tx.receive(res, now)
@@ -244,9 +267,8 @@ func (s *shard) response(res *Response, now time.Time) {
 	s.e.cfg.Handler.UnmatchedResponse(res)
 }
 
-// serverKey names the server transaction that a request belongs to. A branch
-// without the magic cookie is not unique, so the rest of RFC 3261 section 17.2.3
-// joins it.
+// serverKey returns the key of a request's server transaction. A branch without the magic cookie is not unique, so
+// further fields are added to it, following RFC 3261 section 17.2.3.
 func serverKey(req *Request, method Method) txKey {
 	branch := req.Branch
 	if len(branch) <= len(magicCookie) || branch[:len(magicCookie)] != magicCookie {
@@ -255,11 +277,11 @@ func serverKey(req *Request, method Method) txKey {
 	return txKey{branch, req.sentBy, req.CallID, method}
 }
 
-// timer is one entry of a shard's heap; a transaction has one, and moves it.
+// timer is an entry in a shard's heap. Each transaction has one timer, which it reschedules.
 type timer struct {
 	at    time.Time
-	order uint64 // among equal times: first set, first fired
-	index int    // in the heap; -1: not in it
+	order uint64 // timers with equal times fire in the order in which they were set
+	index int    // index in the heap; -1 if the timer is not set
 	fire  func(now time.Time)
 }
 
@@ -290,7 +312,8 @@ func (h *timerHeap) Pop() any {
 	return t
 }
 
-// set arms the timer for the earlier of two times; a zero time counts for none.
+// set arms the timer for the earlier of the two given times, ignoring a zero time. If both are zero, it stops the
+// timer.
 func (s *shard) set(t *timer, a, b time.Time) {
 	at := a
 	if at.IsZero() || !b.IsZero() && b.Before(at) {

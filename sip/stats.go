@@ -2,26 +2,26 @@ package sip
 
 import "sync/atomic"
 
-// Malformed says why a received message was not taken.
+// Malformed says why a received message is invalid.
 type Malformed uint8
 
-// The reasons, in the order of Stats.Malformed.
+// The reasons why a message is invalid. They index Stats.Malformed.
 const (
 	MalformedStart      Malformed = iota // not a SIP start line
 	MalformedVersion                     // not SIP/2.0
-	MalformedLine                        // bare LF, control character, no empty line, no header name
-	MalformedSize                        // the message is too long: 513
-	MalformedHeaders                     // too many header lines: 513
-	MalformedLong                        // a header line, Call-ID, tag or branch is too long: 513
-	MalformedList                        // too many entries of one header: 513
-	MalformedURI                         // the Request-URI is too long: 414
-	MalformedBody                        // the body is too long: 413
-	MalformedParts                       // too many parts or media descriptions in the body: 413
-	MalformedMissing                     // Via, From, To, Call-ID, CSeq or From-tag
-	MalformedDuplicate                   // a header that may stand only once
-	MalformedHeader                      // a needed header that cannot be read
-	MalformedLength                      // Content-Length is no number, or more than there is
-	MalformedCSeqMethod                  // CSeq names another method
+	MalformedLine                        // bare LF, control character, or missing empty line or header name
+	MalformedSize                        // the message is too long (status 513)
+	MalformedHeaders                     // too many header lines (status 513)
+	MalformedLong                        // a header line, Call-ID, tag or branch is too long (status 513)
+	MalformedList                        // too many entries in one header (status 513)
+	MalformedURI                         // the Request-URI is too long (status 414)
+	MalformedBody                        // the body is too long (status 413)
+	MalformedParts                       // too many parts or m= sections in the body (status 413)
+	MalformedMissing                     // Via, From, To, Call-ID, CSeq or the From-tag is missing
+	MalformedDuplicate                   // a header that may occur only once is repeated
+	MalformedHeader                      // a mandatory header cannot be parsed
+	MalformedLength                      // Content-Length is not a number, or exceeds the body
+	MalformedCSeqMethod                  // the method in CSeq differs from the request's method
 	MalformedMisrouted                   // a response with more than one Via
 	malformedReasons
 )
@@ -44,7 +44,7 @@ var statMethods = [...]Method{
 // MethodCounters count requests by method.
 type MethodCounters [len(statMethods)]atomic.Uint64
 
-// Each calls f with each method's name ("OTHER" for all that have no counter) and count.
+// Each calls f with the name and count of each method. Methods without their own counter are reported as "OTHER".
 func (c *MethodCounters) Each(f func(method Method, n uint64)) {
 	for i, m := range statMethods {
 		f(m, c[i].Load())
@@ -60,21 +60,22 @@ func (c *MethodCounters) add(method Method) {
 	}
 }
 
-// refusals are the statuses that the endpoint itself refuses with; the last
-// counter is for all others.
+// refusals lists the SIP status codes that have their own counter when the endpoint itself rejects a request. The final
+// 0 stands for all other codes.
 var refusals = [...]int{400, 403, 413, 414, 416, 420, 430, 481, 482, 483, 500, 503, 505, 513, 0}
 
-// StatusCounters count refusals by status.
+// StatusCounters count rejected requests by status.
 type StatusCounters [len(refusals)]atomic.Uint64
 
-// Each calls f with each status (0 for all that have no counter) and its count.
+// Each calls f with each SIP status code and its count. Codes without their own counter are reported together under
+// status code 0.
 func (c *StatusCounters) Each(f func(status int, n uint64)) {
 	for i, status := range refusals {
 		f(status, c[i].Load())
 	}
 }
 
-// Load returns the sum.
+// Load returns the sum of the counters.
 func (c *StatusCounters) Load() (sum uint64) {
 	for i := range c {
 		sum += c[i].Load()
@@ -91,34 +92,34 @@ func (c *StatusCounters) add(status int) {
 	}
 }
 
-// Stats are the live counters of an endpoint. All but the gauges only grow.
+// Stats holds the live counters of an endpoint. Only the fields marked as gauges can decrease.
 type Stats struct {
 	RequestsIn, RequestsOut   MethodCounters
 	ResponsesIn, ResponsesOut [7]atomic.Uint64 // by status class: 1 to 6
 
 	Malformed [malformedReasons]atomic.Uint64 // by reason
-	Refused   StatusCounters                  // well-formed requests that were refused here, by status
+	Refused   StatusCounters                  // well-formed requests that the endpoint rejected, by status
 
-	RetransmitsIn  atomic.Uint64 // received again and absorbed
-	RetransmitsOut atomic.Uint64 // sent again
-	Timeouts       atomic.Uint64 // client transactions without an answer
+	RetransmitsIn  atomic.Uint64 // retransmissions received and absorbed
+	RetransmitsOut atomic.Uint64 // retransmissions sent
+	Timeouts       atomic.Uint64 // client transactions that timed out
 	AckTimeouts    atomic.Uint64 // 2xx without an ACK
 	Unmatched      atomic.Uint64 // responses without a transaction
 
-	DroppedGate    atomic.Uint64 // refused by Gate
-	DroppedPermit  atomic.Uint64 // refused by Permit
-	DroppedFull    atomic.Uint64 // a queue or table was at its bound
-	DroppedSource  atomic.Uint64 // beyond the budget of its unknown source
-	DroppedForged  atomic.Uint64 // in the name of another endpoint of the cluster, without its key
-	DroppedUnknown atomic.Uint64 // beyond the budget of all unknown sources
-	SendErrors     atomic.Uint64 // the socket or connection refused it
-	KeepAlives     atomic.Uint64 // CRLF only
-	Relayed        atomic.Uint64 // passed on between a phone and another endpoint of ours
+	DroppedGate    atomic.Uint64 // messages dropped by Config.Gate
+	DroppedPermit  atomic.Uint64 // outgoing messages dropped by Config.Permit
+	DroppedFull    atomic.Uint64 // messages dropped because a queue or table was full
+	DroppedSource  atomic.Uint64 // messages above the rate limit of one unknown source
+	DroppedForged  atomic.Uint64 // messages from a cluster address that failed authentication
+	DroppedUnknown atomic.Uint64 // messages above the joint rate limit of all unknown sources
+	SendErrors     atomic.Uint64 // messages that the socket or connection failed to send
+	KeepAlives     atomic.Uint64 // keep-alives that consist only of CRLF
+	Relayed        atomic.Uint64 // messages forwarded between a phone and another cluster endpoint
 
-	AcceptErrors    atomic.Uint64 // a connection could not be taken: out of files, most likely
+	AcceptErrors    atomic.Uint64 // accept failed, most likely for lack of file descriptors
 	HandshakeErrors atomic.Uint64 // an accepted connection failed in its TLS or WebSocket handshake
 
-	ServerTx atomic.Int64 // gauge: server transactions alive
-	ClientTx atomic.Int64 // gauge: client transactions alive
-	Conns    atomic.Int64 // gauge: connections of all streams
+	ServerTx atomic.Int64 // gauge: current server transactions
+	ClientTx atomic.Int64 // gauge: current client transactions
+	Conns    atomic.Int64 // gauge: open TCP, TLS and WebSocket connections
 }

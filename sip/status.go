@@ -1,7 +1,7 @@
 package sip
 
-// ReasonPhrase returns the usual reason phrase of a status code
-// (RFC 3261 section 21), or that of its class.
+// ReasonPhrase returns the usual reason phrase of a status code (RFC 3261 section 21). For an unknown code it returns a
+// generic phrase for the code's class.
 func ReasonPhrase(status int) string {
 	switch status / 100 {
 	case 1, 2, 3:
@@ -13,7 +13,7 @@ func ReasonPhrase(status int) string {
 	}
 }
 
-// goodPhrase is for provisional responses, success and redirection.
+// goodPhrase returns the reason phrase of a 1xx, 2xx or 3xx status.
 func goodPhrase(status int) string {
 	switch status {
 	case 100:
@@ -34,7 +34,7 @@ func goodPhrase(status int) string {
 	return [...]string{"Session Progress", "OK", "Multiple Choices"}[status/100-1]
 }
 
-// clientPhrase is for 4xx.
+// clientPhrase returns the reason phrase of a 4xx status.
 func clientPhrase(status int) string {
 	switch status {
 	case 401:
@@ -90,7 +90,7 @@ func clientPhrase(status int) string {
 	return "Bad Request"
 }
 
-// extensionPhrase is for 415 to 479: what one side wants and the other lacks.
+// extensionPhrase returns the reason phrase of a status from 415 to 479. Most of these concern SIP extensions.
 func extensionPhrase(status int) string {
 	switch status {
 	case 415:
@@ -131,7 +131,7 @@ func extensionPhrase(status int) string {
 	return "Bad Request"
 }
 
-// serverPhrase is for 5xx and 6xx.
+// serverPhrase returns the reason phrase of a 5xx or 6xx status.
 func serverPhrase(status int) string {
 	switch status {
 	case 501:

@@ -25,7 +25,7 @@ func dialTCP(t *testing.T, n *network, host string, to *agent) net.Conn {
 	return nc
 }
 
-// lines collects the first lines of what comes on a connection.
+// lines collects the first line of each message that arrives on a connection.
 func lines(nc net.Conn) <-chan string {
 	out := make(chan string, 100)
 	go func() {
@@ -50,8 +50,8 @@ func tcpMessage(start, cseq string, extra ...string) []byte {
 	}, extra...)...)
 }
 
-// Two peers are connected: what goes to one must never reach the other, and an
-// in-dialog request uses the connection of the dialog.
+// With two connected peers, a message for one peer must never reach the other. An in-dialog request uses the dialog's
+// connection.
 func TestTCPRequestsUseTheDialogsConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork()
@@ -145,7 +145,7 @@ func TestTCPDialFailure(t *testing.T) {
 	})
 }
 
-// A peer that reads nothing blocks neither others nor the end of its transactions.
+// A peer that reads nothing does not block other peers, and its transactions still end.
 func TestTCPStuckPeer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPair(t)
@@ -172,9 +172,9 @@ func TestTCPFraming(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		stream string
-		chunk  int // 0: in one piece
+		chunk  int // bytes per write; 0 writes everything at once
 		seen   int
-		answer string // the last one
+		answer string // the last response
 		closed bool
 	}{
 		{"two at once", string(tcpMessage(options, "1 OPTIONS")) + string(tcpMessage(options, "2 OPTIONS")), 0, 2, "200 OK", false},

@@ -10,30 +10,27 @@ import (
 	"time"
 )
 
-// handshakeTimeout bounds a TLS handshake: a peer that starts one and lets it hang must not
-// keep a place that others need.
+// handshakeTimeout limits a TLS handshake, so that a peer cannot hold a connection slot by stalling it.
 const handshakeTimeout = 5 * time.Second
 
 // errPeerRefused says that the peer's certificate was not accepted by TLSConfig.Verify.
 var errPeerRefused = errors.New("peer is refused")
 
-// TLSConfig says how an endpoint speaks SIP over TLS. The zero value: not at all.
-// Versions below 1.2 are never spoken.
+// TLSConfig configures SIP over TLS. The zero value disables TLS. Versions below 1.2 are never used.
 type TLSConfig struct {
-	Listener net.Listener // accepts TCP connections for TLS; nil: none are accepted
+	Listener net.Listener // accepts TCP connections for TLS; if nil, inbound TLS is off
 	// Server holds the listener's certificates and, for mutual TLS, ClientCAs and
 	// ClientAuth. Required with Listener.
 	Server *tls.Config
-	// Client gives the configuration of a connection that is opened: the certificate
-	// that the trunk at dest wants to see, its RootCAs, and as ServerName the name
-	// that its certificate must carry (RFC 5922). nil: none are opened.
+	// Client returns the configuration for an outbound connection to the trunk at dest. The configuration holds our
+	// client certificate, RootCAs and ServerName. ServerName is the name that the trunk's certificate must carry (RFC
+	// 5922). If Client is nil, no outbound TLS connections are opened.
 	Client func(dest netip.AddrPort) (*tls.Config, error)
-	// Verify is asked after the handshake of an accepted connection, for example
-	// whether the name in the certificate fits the trunk at src; an error closes the
-	// connection. nil: what Server demands is enough.
+	// Verify, if not nil, is called after the handshake of an accepted connection, for example to check that the name
+	// in the certificate matches the trunk at src. An error closes the connection.
 	Verify func(src netip.AddrPort, state tls.ConnectionState) error
-	// Public is the host:port put into Via and Contact; empty: the host of
-	// Config.Public with the port of Listener, else 5061.
+	// Public is the host:port to put into Via and Contact. If it is empty, the host of Config.Public is used with the
+	// port of Listener, or with 5061 if there is no listener.
 	Public string
 }
 
@@ -61,7 +58,7 @@ func (c *TLSConfig) accepted(ctx context.Context, nc net.Conn, src netip.AddrPor
 	return tc, nil
 }
 
-// opened completes the handshake of a connection that was opened.
+// opened completes the TLS handshake of an outbound connection.
 func (c *TLSConfig) opened(ctx context.Context, nc net.Conn, dest netip.AddrPort) (net.Conn, error) {
 	cfg, err := c.Client(dest)
 	if err != nil {
@@ -80,7 +77,7 @@ func handshake(ctx context.Context, tc *tls.Conn) error {
 	return nil
 }
 
-// atLeast12 is the configuration without the versions that RFC 8996 forbids.
+// atLeast12 returns cfg without the TLS versions that RFC 8996 forbids.
 func atLeast12(cfg *tls.Config) *tls.Config {
 	if cfg == nil {
 		return &tls.Config{MinVersion: tls.VersionTLS12}
@@ -93,8 +90,7 @@ func atLeast12(cfg *tls.Config) *tls.Config {
 	return cfg
 }
 
-// authentic reports whether the peer of a connection showed a certificate that
-// was checked.
+// authentic reports whether the peer of a connection has presented a verified certificate.
 func authentic(nc net.Conn) bool {
 	tc, ok := nc.(*tls.Conn)
 	return ok && len(tc.ConnectionState().VerifiedChains) > 0

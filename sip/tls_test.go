@@ -68,8 +68,8 @@ func (a *authority) issue(t testing.TB, name string) tls.Certificate {
 	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}
 }
 
-// secure gives an agent TLS on port 5061 with mutual authentication: it shows the
-// name to both sides of its connections and wants peers called "peer.test" or so.
+// secure gives an agent mutual TLS on port 5061. The agent presents the given name on inbound and outbound connections,
+// and expects its peers to have the name peer.
 func (a *authority) secure(t testing.TB, n *network, host, name, peer string) func(*sip.Config) {
 	cert := a.issue(t, name)
 	return func(c *sip.Config) {
@@ -118,8 +118,7 @@ func TestTLSCall(t *testing.T) {
 	})
 }
 
-// Who does not show the right certificate, who shows it to the wrong peer, and
-// who speaks an old version gets no connection.
+// A connection fails if a certificate is wrong, if the peer is not the expected one, or if the TLS version is too old.
 func TestTLSRefusals(t *testing.T) {
 	ca, foreign := newAuthority(t), newAuthority(t)
 	peer := ca.issue(t, "peer.test")
@@ -164,7 +163,7 @@ func TestTLSRefusals(t *testing.T) {
 	}
 }
 
-// A handshake that hangs is cut, also one that dribbles, and nothing is left.
+// A handshake that hangs or trickles is aborted and leaves nothing behind.
 func TestTLSHandshakeTimeout(t *testing.T) {
 	ca := newAuthority(t)
 	synctest.Test(t, func(t *testing.T) {
@@ -187,9 +186,8 @@ func TestTLSHandshakeTimeout(t *testing.T) {
 	})
 }
 
-// The connection of a dialog is gone, and somebody else behind the same address
-// and port has connected since: the BYE must not reach him. It goes to the
-// Contact, over a new connection.
+// The connection of a dialog has closed, and another peer has since connected from the same address and port. The BYE
+// must not reach that peer. It goes to the Contact over a new connection.
 func TestStreamNeverUsesAnothersConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork()
@@ -238,8 +236,8 @@ func TestStreamNeverUsesAnothersConnection(t *testing.T) {
 			t.Errorf("at the contact: %q", got)
 		}
 
-		// Where the Contact cannot be dialled, the address of the old connection is all
-		// there is, and it is not his any more.
+		// If the Contact cannot be dialled, only the address of the old connection is left, and it now belongs to
+		// another peer.
 		d.RemoteTarget, d.Transport = "sip:1@behind.nat.invalid", sip.TCP
 		out := &outcome{}
 		b.Endpoint.Request(d.Request(sip.BYE), sip.Options{}, out.on)
@@ -250,8 +248,8 @@ func TestStreamNeverUsesAnothersConnection(t *testing.T) {
 	})
 }
 
-// RFC 5923: who proves who he is and asks for it is reached at his listening
-// address through the connection that he opened; others are not.
+// RFC 5923: an authenticated peer that requests an alias is reached at its listening address through the connection
+// that it opened. Other peers are not.
 func TestAlias(t *testing.T) {
 	ca := newAuthority(t)
 	for _, mutual := range []bool{true, false} {

@@ -2,8 +2,7 @@ package sip
 
 import "strings"
 
-// clean reports whether s holds no control character but tab: a CR or LF would
-// start a header of its own.
+// clean reports whether s has no control character except tab. A CR or LF would allow header injection.
 func clean(s string) bool {
 	for i := 0; i < len(s); i++ {
 		if c := s[i]; c < ' ' && c != '\t' || c == 0x7f {
@@ -13,8 +12,8 @@ func clean(s string) bool {
 	return true
 }
 
-// cleanQuoted is clean for a header value: inside of quotes a backslash may stand
-// before any character but a line end (RFC 3261 section 25.1, quoted-pair).
+// cleanQuoted reports whether a header value is free of control characters other than tab. Inside quotes, a control
+// character is allowed if a backslash escapes it, except for CR and LF (RFC 3261 section 25.1, quoted-pair).
 func cleanQuoted(s string) bool {
 	if clean(s) {
 		return true
@@ -53,11 +52,12 @@ func cutBlank(s string) (before, after string) {
 	return s, ""
 }
 
-// isTag takes what tokens hold and what is seen besides in real tags.
+// isTag reports whether s is acceptable as a From or To tag. It accepts more characters than the SIP token grammar
+// does, because real peers use them in tags.
 func isTag(s string) bool { return !strings.ContainsAny(s, " \t\"<>;,") }
 
-// canonical returns the usual spelling of the names that the package looks at
-// and the long form of compact names (RFC 3261 section 7.3.3 and the registry).
+// canonical returns the standard spelling of a header name that this package uses, and the long form of a compact name
+// (RFC 3261 section 7.3.3 and the IANA registry).
 func canonical(name string) string {
 	if len(name) == 1 {
 		if long := compact(name[0] | 0x20); long != "" {

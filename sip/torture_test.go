@@ -13,16 +13,15 @@ import (
 	"tandem/sip"
 )
 
-// What becomes of a message: a status is the endpoint's own refusal.
+// The expected outcome of a message. A status code means that the endpoint itself rejects the message.
 const (
 	taken     = 200 // it reaches the handler, which answers 200
-	unmatched = -1  // a response that is well-formed and nobody's
-	dropped   = 0   // silence
+	unmatched = -1  // a well-formed response that matches no transaction
+	dropped   = 0   // no response
 )
 
-// RFC 4475, message by message. Where the document leaves a choice, the comment
-// says which one is taken; what is decided above this package (authentication,
-// body types, methods) reaches the handler.
+// TestRFC4475 checks each message of RFC 4475. Where the RFC allows a choice, a comment says which one we take.
+// Messages reach the handler if a higher layer has to evaluate them (authentication, body types, methods).
 func TestRFC4475(t *testing.T) { tortured(t, "rfc4475.txt", 49, rfc4475()) }
 
 func rfc4475() map[string]int {
@@ -30,24 +29,24 @@ func rfc4475() map[string]int {
 		// 3.1.1: valid.
 		"wsinv": taken, "intmeth": taken, "esc01": taken, "escnull": taken, "esc02": taken, "lwsdisp": taken,
 		"longreq": taken, "semiuri": taken, "transports": taken, "mpart01": taken,
-		"dblreq":   taken, // what follows the body in the datagram is no message
+		"dblreq":   taken, // bytes after the body in a datagram are ignored
 		"unreason": unmatched, "noreason": unmatched,
 		// 3.1.2: invalid.
 		"badinv01": 400, "clerr": 400, "ncl": 400, "scalar02": 400, "quotbal": 400, "ltgtruri": 400, "lwsruri": 400,
 		"scalarlg": dropped, "bigcode": dropped,
-		"lwsstart": 400, "trws": 400, // may be repaired; other elements could read another URI
-		"escruri":  400,   // may be ignored
-		"baddate":  taken, // only who needs the date refuses
+		"lwsstart": 400, "trws": 400, // repairing is allowed, but other elements could read another URI
+		"escruri":  400,   // ignoring the header is allowed too
+		"baddate":  taken, // only an element that needs the date must reject it
 		"regbadct": 400,
-		"badaspec": 400, "baddn": 400, // may be taken by guessing
+		"badaspec": 400, "baddn": 400, // guessing the meaning is allowed too
 		"badvers":    505,
-		"mismatch01": 400, "mismatch02": 400, // for the latter 501 is as good
-		// 3.2: the branch is a cookie and nothing else.
+		"mismatch01": 400, "mismatch02": 400, // 501 would be allowed for mismatch02 too
+		// 3.2: the branch consists only of the magic cookie.
 		"badbranch": taken,
 		// 3.3: application layer.
 		"insuf": 400, "unkscm": 416, "novelsc": 416, "unksm2": 400, "bext01": 420,
 		"invut": taken, "regaut01": taken, "multi01": 400, "mcl01": 400,
-		"bcast":    dropped, // it was for someone else: never sent to its second Via
+		"bcast":    dropped, // meant for another element; never forwarded to its second Via
 		"zeromf":   taken,   // we are the last hop of an OPTIONS
 		"cparam01": taken, "cparam02": taken, "regescrt": taken, "sdp01": taken,
 		// 3.4: RFC 2543.
@@ -63,7 +62,7 @@ func rfc5118() map[string]int {
 		"ipv6-good": taken, "ipv6-bad": 400,
 		"port-ambiguous":   taken, // an address without a port
 		"port-unambiguous": taken,
-		// Both ways to write received are taken.
+		// Both spellings of the received parameter are accepted.
 		"via-received-param-with-delim": taken, "via-received-param-no-delim": taken,
 		"ipv6-in-sdp": taken, "mult-ip-in-header": taken, "mult-ip-in-sdp": taken, "ipv4-mapped-ipv6": taken,
 		// Section 4.10: must be tolerated.
@@ -71,13 +70,12 @@ func rfc5118() map[string]int {
 	}
 }
 
-// Both documents over TCP: the same becomes of all messages but those whose end is not
-// where they say.
+// The messages of RFC 4475 and RFC 5118 have the same outcome over TCP, unless their Content-Length is wrong.
 func TestTortureOverTCP(t *testing.T) {
 	expectations := rfc4475()
 	maps.Copy(expectations, rfc5118())
 	maps.Copy(expectations, map[string]int{
-		"inv2543": 400,                         // without a length a stream has no next message
+		"inv2543": 400,                         // without Content-Length, the next message cannot be found
 		"clerr":   dropped, "multi01": dropped, // the rest never comes
 	})
 	messages := sip.Torture(t, "rfc4475.txt")
@@ -96,7 +94,7 @@ func TestTortureOverTCP(t *testing.T) {
 				synctest.Wait()
 				want, first := expectations[name], ""
 				if want == dropped {
-					time.Sleep(10 * time.Second) // who waits for more does not wait for ever
+					time.Sleep(10 * time.Second) // the wait for the rest of a message times out
 				}
 				if len(answers) > 0 {
 					first = <-answers
@@ -159,8 +157,7 @@ func tortured(t *testing.T, file string, count int, expectations map[string]int)
 	}
 }
 
-// refusals is the sum of all counters of what was refused or dropped: each message
-// counts in one of them, once.
+// refusals returns the sum of all counters of rejected and dropped messages. Each message counts in only one of them.
 func refusals(s *sip.Stats) (sum uint64) {
 	for i := range s.Malformed {
 		sum += s.Malformed[i].Load()
@@ -169,13 +166,13 @@ func refusals(s *sip.Stats) (sum uint64) {
 		s.DroppedSource.Load() + s.DroppedUnknown.Load() + s.SendErrors.Load() + s.AcceptErrors.Load() + s.HandshakeErrors.Load()
 }
 
-// Every reason is reached by a message, and is counted by that message alone.
+// For every rejection reason there is a message that increments exactly that counter.
 func TestEveryRefusalCountsOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork()
 		b := n.start(t, "192.0.2.2:5060", func(c *sip.Config) {
 			c.Gate = func(_ netip.AddrPort, raw []byte) bool { return !bytes.HasPrefix(raw, []byte("REGISTER")) }
-			c.Permit = func(status int) bool { return status != 486 }
+			c.Permit = func(status int, _ bool) bool { return status != 486 }
 		})
 		b.request = func(req *sip.Request, tx *sip.ServerTx) { tx.Respond(req.Response(486, "")) }
 		branch := 0

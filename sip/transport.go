@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// Transport is the protocol under SIP.
+// Transport is the protocol that carries SIP, such as UDP.
 type Transport uint8
 
 // The transports of an endpoint. The values are part of stored records.
@@ -13,14 +13,17 @@ const (
 	UDP Transport = 0
 	TCP Transport = 1
 	TLS Transport = 2
-	WS  Transport = 3 // WebSocket (RFC 7118); accepted only
-	WSS Transport = 4 // WebSocket over TLS; accepted only
+	WS  Transport = 3 // WebSocket (RFC 7118); inbound connections only
+	WSS Transport = 4 // WebSocket over TLS; inbound connections only
+	// H323 is an in-process transport that carries SIP between the switch's SIP call logic and package h323. The peer
+	// address is the address of the H.323 device for which the messages are translated. See Config.H323.
+	H323 Transport = 5
 )
 
-// lastTransport is the highest value that a stored record may hold.
-const lastTransport = WSS
+// lastTransport is the highest valid Transport value in stored data.
+const lastTransport = H323
 
-// String returns the name as it stands in a Via header.
+// String returns the name that the transport has in a Via header.
 func (t Transport) String() string {
 	switch t {
 	case TCP:
@@ -31,16 +34,17 @@ func (t Transport) String() string {
 		return "WS"
 	case WSS:
 		return "WSS"
+	case H323:
+		return "H323"
 	}
 	return "UDP"
 }
 
-// Stream reports whether the transport has connections: what is sent arrives or
-// the connection ends, so nothing is repeated on it.
-func (t Transport) Stream() bool { return t != UDP }
+// Stream reports whether the transport uses connections. Such a transport is reliable and needs no retransmissions.
+// H323 is not a stream, because an endpoint drops its messages like datagrams when it is overloaded or out of service.
+func (t Transport) Stream() bool { return t != UDP && t != H323 }
 
-// ParseTransport returns the transport of that name, as it stands in a Via or in
-// the transport parameter of a URI; it does not look at the case.
+// ParseTransport parses a transport name from a Via or a URI's transport parameter, ignoring case.
 func ParseTransport(name string) (Transport, bool) {
 	for t := UDP; t <= lastTransport; t++ {
 		if strings.EqualFold(name, t.String()) {
@@ -56,14 +60,12 @@ type Peer struct {
 	Addr      netip.AddrPort
 }
 
-// String returns for example "udp:192.0.2.1:5060".
+// String formats the peer, for example as "udp:192.0.2.1:5060".
 func (p Peer) String() string {
 	return strings.ToLower(p.Transport.String()) + ":" + p.Addr.String()
 }
 
-// Conn names one connection of an endpoint for as long as it lives; 0 is none. An
-// address may belong to another peer by the next day, or behind a NAT within the
-// minute: what has to reach the peer of a dialog goes by the name of its
-// connection, never by the address alone. Names are random, so that another node
-// that adopts a dialog finds nothing under its name and dials the peer's Contact.
+// Conn is the ID of one connection of an endpoint, or 0 for none. Messages in a dialog select their connection by this
+// ID, because an address can be reassigned to another peer (within a minute, behind NAT). IDs are random, so a node
+// that takes over a dialog finds no connection with the stored ID, and connects to the peer's Contact instead.
 type Conn uint64

@@ -5,42 +5,46 @@ import (
 	"time"
 )
 
-// ResponseFunc receives what a client transaction brings, from the shard's
-// goroutine: it must not block. Either res or err is set. For an INVITE every
-// provisional response is delivered, then every 2xx, also repeated ones and those
-// of other branches of a fork (the caller ACKs each with Dialog.Ack), or one other
-// final response, which has been ACKed already. err is or wraps ErrTimeout or
-// ErrTransport. After the ErrTimeout of an INVITE a late 18x is answered with a
-// CANCEL, and a late 2xx is still delivered: ACK and BYE it.
+// ResponseFunc receives the responses and errors of a client transaction. It runs on the shard's goroutine and must not
+// block. Either res or err is set; err is or wraps ErrTimeout or ErrTransport. For an INVITE it first receives every
+// provisional response. It then receives either one failure response, which has already been ACKed, or every 2xx,
+// including retransmissions and those from other forks. The caller must ACK each 2xx with Dialog.Ack. After an INVITE
+// has timed out, a late 18x triggers a CANCEL. A late 2xx is still delivered and needs an ACK and a BYE.
 type ResponseFunc func(res *Response, err error)
 
 // Options of a client transaction.
 type Options struct {
-	// FirstResponse is how long an INVITE waits for its first response, and another
-	// request for its final one (timers B and F); 0: 64*T1.
+	// FirstResponse is how long an INVITE waits for its first response, and how long any other request waits for its
+	// final response (timers B and F). 0 means 64*T1.
 	FirstResponse time.Duration
-	// Restored takes over an INVITE that another node sent with this branch and that
-	// may be ringing: nothing is sent, responses are received, Cancel works at once.
+	// Restored means that another node has already sent this INVITE, with the same Via branch, and the callee may be
+	// ringing. The transaction does not send the INVITE again, but it delivers the responses and can be cancelled
+	// immediately. An unanswered call to an H.323 device ends with the node that placed it, so over H323 the INVITE
+	// is sent again after T1, unless it is cancelled first.
 	Restored bool
-	// Resend are the pauses between repetitions of an INVITE over UDP; after the last
-	// one it is repeated no more. Empty: those of RFC 3261.
+	// Resend lists the pauses between retransmissions of an INVITE over UDP. After the last pause there are no more
+	// retransmissions. If it is empty, the intervals of RFC 3261 apply.
 	Resend []time.Duration
-	// DeferAck leaves the ACK of a refusal over UDP to Acknowledge, or to its first repetition.
-	// Until then the peer would repeat the refusal to a failover target.
+	// DeferAck delays the ACK for a failure response over UDP until Acknowledge is called or the response is
+	// retransmitted. If this node fails before then, the peer retransmits the response to the node that takes over the
+	// call.
 	DeferAck bool
-	// Canceled hears the responses to the CANCEL of an INVITE. It may be nil.
+	// Hangup marks a BYE that is sent because the other party of the call has hung up. This package only hands the flag
+	// to [Config.Permit].
+	Hangup bool
+	// Canceled receives the responses to the CANCEL of an INVITE. It may be nil.
 	Canceled ResponseFunc
 }
 
-// clientState is the state of a client transaction, in the RFC's names.
+// clientState is the state of a client transaction, named as in RFC 3261.
 type clientState uint8
 
 const (
-	clientCalling    clientState = iota // sent, nothing received ("Trying" without INVITE)
+	clientCalling    clientState = iota // no response yet; called "Trying" for requests other than INVITE
 	clientProceeding                    // 1xx received
-	clientAbandoned                     // INVITE: timed out; a late 18x gets a CANCEL
-	clientCompleted                     // final response received; repeated ones are absorbed
-	clientAccepted                      // INVITE: 2xx received, others are passed up (RFC 6026)
+	clientAbandoned                     // the INVITE timed out; a late 18x triggers a CANCEL
+	clientCompleted                     // final response received; its retransmissions are absorbed
+	clientAccepted                      // 2xx to an INVITE received; further 2xx are delivered too (RFC 6026)
 	clientEnded
 )
 
@@ -52,23 +56,23 @@ type ClientTx struct {
 	method Method
 	opts   Options
 
-	// Only the shard's goroutine touches what follows.
+	// Only the shard's goroutine uses the fields below.
 	state    clientState
-	out      packet   // the request; once refused, the ACK
-	fallback *packet  // the request by another way, if this one fails: see Endpoint.packet
-	req      *Request // the INVITE, for its CANCEL and ACK
+	out      packet   // the request; after a failure response, the ACK
+	fallback *packet  // a second way to send the request if the first fails; see Endpoint.packet
+	req      *Request // the INVITE, kept to build its CANCEL and ACK
 	on       ResponseFunc
-	cancel   Headers // of the CANCEL, when canceled
+	cancel   Headers // extra headers for the CANCEL
 	canceled bool    // Cancel was called
 	timer    timer
-	resend   time.Time // next retransmission; zero: none
-	end      time.Time // end of the present state
+	resend   time.Time // time of the next retransmission; zero if there is none
+	end      time.Time // when the current state times out
 	interval time.Duration
 }
 
-// Request sends a request in a new client transaction; on may be nil. A missing
-// branch is filled in; after that the request must not be changed. It returns
-// ErrMessage or ErrBusy; it does not block.
+// Request sends a request in a new client transaction and passes the responses to the callback, which may be nil. It
+// generates a branch if the request has none. The request must not be changed afterwards. Request does not block, and
+// its errors are ErrMessage and ErrBusy.
 func (e *Endpoint) Request(req *Request, opts Options, on ResponseFunc) (*ClientTx, error) {
 	if req.Method == ACK {
 		return nil, fmt.Errorf("%w: an ACK has no transaction", ErrMessage)
@@ -106,10 +110,9 @@ func (e *Endpoint) Send(req *Request) error {
 	})
 }
 
-// Cancel cancels an INVITE: at once if a provisional response has come, else when
-// one comes (RFC 3261 section 9.1). The transaction goes on: 487, a late 2xx, or
-// ErrTimeout follows. headers are added to the CANCEL, for example Reason. It
-// returns ErrBusy when the endpoint is at its bound.
+// Cancel cancels an INVITE: immediately if a provisional response has arrived, and otherwise as soon as one arrives
+// (RFC 3261 section 9.1). The transaction continues until a 487, a late 2xx or ErrTimeout. The given headers, such as
+// Reason, are added to the CANCEL. Cancel returns ErrBusy if the endpoint is overloaded.
 func (tx *ClientTx) Cancel(headers ...Header) error {
 	return tx.shard.command(func(now time.Time) {
 		if tx.method != INVITE || tx.canceled || tx.state > clientAbandoned {
@@ -118,6 +121,8 @@ func (tx *ClientTx) Cancel(headers ...Header) error {
 		tx.canceled, tx.cancel = true, headers
 		if tx.state == clientProceeding {
 			tx.sendCancel(now)
+		} else if tx.opts.Restored {
+			tx.failed(errNotResent)
 		}
 	})
 }
@@ -128,6 +133,9 @@ func (s *shard) makeClientTx(req *Request, opts Options, on ResponseFunc) *Clien
 		opts: opts, on: on,
 	}
 	tx.out, tx.fallback = s.e.packet(req)
+	if tx.out.hangup = opts.Hangup; tx.fallback != nil {
+		tx.fallback.hangup = opts.Hangup
+	}
 	if req.Method == INVITE {
 		tx.req = req
 	}
@@ -135,7 +143,7 @@ func (s *shard) makeClientTx(req *Request, opts Options, on ResponseFunc) *Clien
 	return tx
 }
 
-// start enters the transaction and sends the request.
+// start registers the transaction and sends the request.
 func (tx *ClientTx) start(now time.Time) {
 	s := tx.shard
 	if old := s.clients[tx.key]; old != nil {
@@ -143,7 +151,7 @@ func (tx *ClientTx) start(now time.Time) {
 	}
 	s.clients[tx.key] = tx
 	s.e.stats.ClientTx.Add(1)
-	if tx.opts.Restored {
+	if tx.opts.Restored && tx.out.dest.Transport != H323 {
 		tx.state, tx.end = clientProceeding, now.Add(maxRinging)
 		tx.schedule()
 		return
@@ -152,7 +160,7 @@ func (tx *ClientTx) start(now time.Time) {
 	switch {
 	case tx.fallback != nil && tx.fallback.dest.Transport == UDP:
 		tx.resend = now.Add(switchTimeout)
-	case tx.out.dest.Transport == UDP:
+	case !tx.out.dest.Transport.Stream():
 		tx.interval = s.e.cfg.T1
 		if tx.method == INVITE && len(tx.opts.Resend) > 0 {
 			tx.interval = tx.opts.Resend[0]
@@ -160,14 +168,17 @@ func (tx *ClientTx) start(now time.Time) {
 		tx.resend = now.Add(tx.interval) // timers A and E
 	}
 	tx.schedule()
-	tx.send()
+	if !tx.opts.Restored {
+		tx.send()
+	}
 }
 
 func (tx *ClientTx) schedule() { tx.shard.set(&tx.timer, tx.resend, tx.end) }
 
 func (tx *ClientTx) send() { tx.shard.send(tx.out, tx.failed) }
 
-// failed ends the transaction on a transport error, unless something came already.
+// failed handles a transport error. It sends the request's fallback packet if there is one, and otherwise ends the
+// transaction. It does nothing if a response has already arrived.
 func (tx *ClientTx) failed(err error) {
 	if tx.state != clientCalling {
 		return
@@ -183,7 +194,7 @@ func (tx *ClientTx) failed(err error) {
 	}
 }
 
-// receive takes a response.
+// receive handles a response.
 func (tx *ClientTx) receive(res *Response, now time.Time) {
 	if tx.fallback != nil {
 		tx.fallback, tx.resend = nil, time.Time{}
@@ -221,7 +232,7 @@ func (tx *ClientTx) receiveInvite(res *Response, now time.Time) {
 		tx.provisional(res, now)
 	case res.Status < 300:
 		if tx.state == clientCompleted {
-			return // RFC 3261 section 17.1.1.2: one final answer; a 2xx after a refusal is nonsense
+			return // RFC 3261 section 17.1.1.2: ignore a 2xx after a failure response
 		}
 		if tx.state != clientAccepted {
 			tx.state, tx.resend = clientAccepted, time.Time{}
@@ -233,7 +244,7 @@ func (tx *ClientTx) receiveInvite(res *Response, now time.Time) {
 	case tx.state == clientAccepted:
 	case tx.state == clientCompleted:
 		tx.shard.e.stats.RetransmitsIn.Add(1)
-		tx.shard.send(tx.out, nil) // the ACK again
+		tx.shard.send(tx.out, nil) // resend the ACK
 	default:
 		late := tx.state == clientAbandoned
 		tx.ack(res)
@@ -258,15 +269,15 @@ func (tx *ClientTx) provisional(res *Response, now time.Time) {
 	case clientProceeding:
 		tx.deliver(res)
 	case clientAbandoned:
-		// It rings after we gave up on it, and nobody would ever stop it.
+		// The callee started ringing after the INVITE timed out. Cancel the INVITE, or the callee would keep ringing.
 		tx.state, tx.canceled = clientProceeding, true
 		tx.on = lateAnswers(tx.on)
 		tx.sendCancel(now)
 	}
 }
 
-// lateAnswers passes on what still concerns a caller that was notified of a timeout: a 2xx,
-// which has to be ACKed and ended.
+// lateAnswers wraps the callback of a transaction that has timed out. The wrapper forwards only 2xx responses, because
+// they still need an ACK and a BYE.
 func lateAnswers(on ResponseFunc) ResponseFunc {
 	if on == nil {
 		return nil
@@ -278,8 +289,8 @@ func lateAnswers(on ResponseFunc) ResponseFunc {
 	}
 }
 
-// sendCancel sends the CANCEL, a transaction of its own under the INVITE's branch,
-// and gives the INVITE 64*T1 to end (RFC 3261 section 9.1).
+// sendCancel sends the CANCEL as a separate transaction with the INVITE's branch. The INVITE then has 64*T1 to end (RFC
+// 3261 section 9.1).
 func (tx *ClientTx) sendCancel(now time.Time) {
 	req := tx.companion(CANCEL, tx.req.To)
 	req.Headers = append(req.Headers, tx.cancel...)
@@ -292,32 +303,31 @@ func (tx *ClientTx) sendCancel(now time.Time) {
 	c.start(now)
 }
 
-// ack acknowledges a refusal (RFC 3261 section 17.1.1.3) and keeps the bytes.
+// ack acknowledges a failure response (RFC 3261 section 17.1.1.3) and keeps the ACK for retransmission.
 func (tx *ClientTx) ack(res *Response) {
 	tx.out, _ = tx.shard.e.packet(tx.companion(ACK, res.To))
 	tx.req, tx.cancel = nil, nil
-	if !tx.opts.DeferAck || tx.out.dest.Transport != UDP {
+	if !tx.opts.DeferAck || tx.out.dest.Transport.Stream() {
 		tx.shard.send(tx.out, nil)
 	}
 }
 
-// Acknowledge sends the ACK that Options.DeferAck has kept back. It returns ErrBusy when the
-// endpoint is at its bound.
+// Acknowledge sends the ACK that Options.DeferAck delayed. It returns ErrBusy if the endpoint is overloaded.
 func (tx *ClientTx) Acknowledge() error {
 	return tx.shard.command(func(time.Time) {
-		if tx.state == clientCompleted && tx.out.dest.Transport == UDP {
+		if tx.state == clientCompleted && !tx.out.dest.Transport.Stream() {
 			tx.shard.send(tx.out, nil)
 		}
 	})
 }
 
-// companion makes a CANCEL or ACK that belongs to the INVITE's transaction.
+// companion builds a CANCEL or ACK that belongs to the INVITE's transaction.
 func (tx *ClientTx) companion(method Method, to string) *Request {
 	req := &Request{
 		Method: method, URI: tx.req.URI, From: tx.req.From, FromTag: tx.req.FromTag, To: to,
 		CallID: tx.req.CallID, CSeq: tx.req.CSeq, Branch: tx.req.Branch,
 		MaxForwards: defaultMaxForwards, Dest: tx.out.dest, Flow: tx.req.Flow, FlowConn: tx.req.FlowConn,
-		FlowLast: tx.req.FlowLast && tx.out.flow == flow{}, // the way that the INVITE has taken
+		FlowLast: tx.req.FlowLast && tx.out.flow == flow{}, // the same path as the INVITE
 		sentBy:   tx.req.sentBy,
 	}
 	for _, value := range tx.req.Headers.All("Route") {
@@ -332,19 +342,19 @@ func (tx *ClientTx) deliver(res *Response) {
 	}
 }
 
-// linger keeps the transaction for late retransmissions, which only UDP has.
+// linger keeps the transaction for a while to absorb late retransmissions. This is needed only over UDP.
 func (tx *ClientTx) linger(now time.Time, d time.Duration) {
 	tx.resend, tx.end = time.Time{}, now.Add(d)
 	tx.on = nil
 	if tx.method != INVITE {
 		tx.out.raw = nil
 	}
-	if tx.out.dest.Transport != UDP {
+	if tx.out.dest.Transport.Stream() {
 		tx.finish()
 	}
 }
 
-// fire is called when resend or end has come.
+// fire runs when a retransmission is due or the current state times out.
 func (tx *ClientTx) fire(now time.Time) {
 	if !tx.end.After(now) {
 		tx.expire(now)
@@ -355,6 +365,7 @@ func (tx *ClientTx) fire(now time.Time) {
 		return
 	}
 	tx.shard.e.stats.RetransmitsOut.Add(1)
+	tx.opts.Restored = false
 	tx.send()
 	if tx.method == INVITE && len(tx.opts.Resend) > 0 {
 		tx.resendNext(now)
@@ -362,13 +373,13 @@ func (tx *ClientTx) fire(now time.Time) {
 	}
 	tx.interval *= 2
 	if tx.method != INVITE {
-		tx.interval = min(tx.interval, tx.shard.e.cfg.T2) // timer E; timer A goes on doubling
+		tx.interval = min(tx.interval, tx.shard.e.cfg.T2) // timer E; timer A has no cap
 	}
 	tx.resend = now.Add(tx.interval)
 	tx.schedule()
 }
 
-// resendNext takes the next pause of the list.
+// resendNext schedules the next retransmission from Options.Resend.
 func (tx *ClientTx) resendNext(now time.Time) {
 	tx.opts.Resend = tx.opts.Resend[1:]
 	if tx.resend = (time.Time{}); len(tx.opts.Resend) > 0 {
@@ -377,7 +388,7 @@ func (tx *ClientTx) resendNext(now time.Time) {
 	tx.schedule()
 }
 
-// expire ends the present state.
+// expire handles the timeout of the transaction's current state.
 func (tx *ClientTx) expire(now time.Time) {
 	on := tx.on
 	switch tx.state {
@@ -398,7 +409,7 @@ func (tx *ClientTx) expire(now time.Time) {
 	}
 }
 
-// finish takes the transaction out of the tables.
+// finish removes the transaction from the shard's tables.
 func (tx *ClientTx) finish() {
 	if tx.state == clientEnded {
 		return

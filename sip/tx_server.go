@@ -6,31 +6,31 @@ import (
 )
 
 const (
-	// tryingAfter is when an INVITE that nobody answered gets its 100
-	// (RFC 3261 section 17.2.1).
+	// tryingAfter is the delay after which an INVITE without any response gets an automatic 100 (RFC 3261 section
+	// 17.2.1).
 	tryingAfter = 200 * time.Millisecond
-	// tryingInside is the same for an INVITE inside of a dialog under Config.NoTrying: long
-	// enough for most answers, and short enough for few repetitions.
+	// tryingInside is how long we wait before answering a re-INVITE with 100 Trying, if Config.NoTrying is set. Most
+	// re-INVITEs get their final response sooner, and the peer retransmits only a few times during the wait.
 	tryingInside = 4 * time.Second
-	// maxRinging bounds an INVITE without a final response, in both directions; call
-	// control ends it much earlier.
+	// maxRinging is how long a sent or received INVITE may go without a final response. Call control gives up much
+	// earlier.
 	maxRinging = 15 * time.Minute
 )
 
-// serverState is the state of a server transaction, in the RFC's names.
+// serverState is the state of a server transaction, named as in RFC 3261.
 type serverState uint8
 
 const (
-	serverTrying     serverState = iota // nothing answered
-	serverProceeding                    // 1xx answered
-	serverCompleted                     // final response sent; INVITE: waiting for the ACK
-	serverConfirmed                     // INVITE: ACK came, more of them are absorbed
-	serverAccepted                      // INVITE: 2xx sent (RFC 6026)
+	serverTrying     serverState = iota // no response sent
+	serverProceeding                    // 1xx sent
+	serverCompleted                     // final response sent; an INVITE now waits for the ACK
+	serverConfirmed                     // the ACK for an INVITE has arrived; further ACKs are absorbed
+	serverAccepted                      // 2xx to an INVITE sent (RFC 6026)
 	serverEnded
 )
 
-// ServerTx is the transaction of a received request: RFC 3261 section 17.2 with
-// the Accepted state of RFC 6026. It repeats the last response as bytes.
+// ServerTx is the transaction of a received request. It follows RFC 3261 section 17.2, with the Accepted state of RFC
+// 6026. It stores the encoded last response for retransmission.
 type ServerTx struct {
 	shard  *shard
 	key    txKey
@@ -38,20 +38,20 @@ type ServerTx struct {
 	callID string
 	from   string // From-tag
 	cseq   uint32
-	fresh  bool   // a request outside of a dialog that may come twice by a fork
-	sum    uint64 // of the datagram that it came in
-	out    packet // where responses go; its bytes are those of the last response
+	fresh  bool   // an out-of-dialog request, of which a forking proxy may send two copies
+	sum    uint64 // hash of the request's datagram
+	out    packet // where responses go; raw holds the last response
 
-	// Only the shard's goroutine touches what follows.
+	// Only the shard's goroutine uses the fields below.
 	state    serverState
-	invite   *Request // for the 100 that is sent if nobody answers in time
+	invite   *Request // kept to build the automatic 100
 	tag      string   // our To-tag, once sent
 	canceled bool
 	gotAck   bool
 	ackedBy  netip.Addr // where the last ACK came from
 	timer    timer
-	resend   time.Time // next retransmission; zero: none
-	end      time.Time // end of the present state
+	resend   time.Time // time of the next retransmission; zero if there is none
+	end      time.Time // when the current state times out
 	interval time.Duration
 }
 
@@ -61,11 +61,10 @@ func (tx *ServerTx) Method() Method { return tx.method }
 // CallID returns the Call-ID of the request.
 func (tx *ServerTx) CallID() string { return tx.callID }
 
-// Respond sends a response: any number of provisional ones, then one final one.
-// What comes after the final one is ignored. A 2xx to an INVITE is repeated until
-// its ACK or the peer's BYE, else AckTimeout is called (RFC 3261 section 13.3.1.4).
-// It returns ErrMessage when the response cannot be encoded and ErrBusy when the
-// endpoint is at its bound; it does not block.
+// Respond sends a response: any number of provisional responses, then one final response. Later responses are ignored.
+// A 2xx to an INVITE is retransmitted until its ACK or the peer's BYE arrives; if neither does, AckTimeout is called
+// (RFC 3261 section 13.3.1.4). Respond does not block. It returns ErrMessage if the response cannot be encoded, and
+// ErrBusy if the endpoint is overloaded.
 func (tx *ServerTx) Respond(res *Response) error {
 	if err := res.check(); err != nil {
 		return err
@@ -74,9 +73,9 @@ func (tx *ServerTx) Respond(res *Response) error {
 	return tx.shard.command(func(now time.Time) { tx.respond(status, tag, raw, now) })
 }
 
-// Once sends a final response a single time and ends the transaction, as a stateless server
-// does (RFC 3261 section 8.2.7): a repetition is a new request. An attacker cannot have more
-// sent to an address than was sent in its name.
+// Once sends a final response without retransmitting it and ends the transaction, like a stateless server (RFC 3261
+// section 8.2.7). A retransmitted request counts as new. If the request's source address was forged, the real owner of
+// that address therefore gets only one packet.
 func (tx *ServerTx) Once(res *Response) error {
 	if err := res.check(); err != nil {
 		return err
@@ -91,22 +90,31 @@ func (tx *ServerTx) Once(res *Response) error {
 	})
 }
 
-// Drop ends the transaction without an answer: the sender hears nothing, not even a
-// 100, and a repetition is a new request. It returns ErrBusy when the endpoint is at
-// its bound; it does not block.
+// Drop ends the transaction without any response, not even a 100. A retransmitted request counts as new. Drop does not
+// block, and returns ErrBusy if the endpoint is overloaded.
 func (tx *ServerTx) Drop() error {
 	return tx.shard.command(func(time.Time) { tx.finish() })
 }
 
-// Restore gives the INVITE transaction of a call back to a node that adopts it, in
-// state Proceeding: retransmissions and the CANCEL of the caller find it, and it is
-// answered with Respond like a fresh one. A 200 that the dead node may have sent is
-// sent again the same way.
+// Confirm stops the retransmission of a 2xx as if its ACK had arrived. Use it when the peer has shown in another way
+// that it received the 2xx. It does not block, and returns ErrBusy if the endpoint is overloaded.
+func (tx *ServerTx) Confirm() error {
+	return tx.shard.command(func(time.Time) {
+		if tx.state == serverAccepted {
+			tx.acked()
+		}
+	})
+}
+
+// Restore recreates the INVITE server transaction of a call taken over from a failed node, in state Proceeding. The
+// caller's retransmissions and CANCEL match the transaction, and Respond works as usual. Use Respond also to resend a
+// 200 that the failed node may have sent.
 func (e *Endpoint) Restore(s InviteState) (*ServerTx, error) {
 	req, trying := s.request(), s.Response(100)
 	if err := trying.check(); err != nil {
 		return nil, err
 	}
+	e.admitted.add(inviteHash(req), 64*e.cfg.T1)
 	sh := e.shard(s.CallID)
 	tx := sh.makeServerTx(serverKey(req, INVITE), req)
 	raw := trying.encode()
@@ -119,7 +127,7 @@ func (e *Endpoint) Restore(s InviteState) (*ServerTx, error) {
 	return tx, err
 }
 
-// newServerTx makes the transaction of a request and enters it.
+// newServerTx creates and registers the transaction of a request.
 func (s *shard) newServerTx(key txKey, req *Request) *ServerTx {
 	tx := s.makeServerTx(key, req)
 	s.add(tx)
@@ -129,12 +137,12 @@ func (s *shard) newServerTx(key txKey, req *Request) *ServerTx {
 func (s *shard) makeServerTx(key txKey, req *Request) *ServerTx {
 	tx := &ServerTx{
 		shard: s, key: key, method: req.Method, callID: req.CallID, from: req.FromTag,
-		cseq: req.CSeq, fresh: req.fresh(), sum: req.sum, out: packet{dest: req.replyTo},
+		cseq: req.CSeq, fresh: req.fresh(), sum: req.sum, out: packet{dest: req.replyTo, hangup: req.Method == BYE},
 	}
 	own(&tx.key.branch, &tx.key.sentBy, &tx.callID, &tx.from)
 	tx.key.callID = tx.callID
 	if req.replyTo.Transport.Stream() {
-		// RFC 3261 section 18.2.2: on the connection of the request while it lives.
+		// RFC 3261 section 18.2.2: respond on the request's connection while it is open.
 		tx.out.flow = flow{req.Source.Addr, req.Conn}
 	}
 	tx.timer = timer{index: -1, fire: tx.fire}
@@ -154,20 +162,20 @@ func (s *shard) add(tx *ServerTx) {
 	s.e.stats.ServerTx.Add(1)
 }
 
-// source names the request as its sender knows it, by whichever way it came.
+// source returns a key that is the same for all copies of a request, even if a proxy forked it over different paths.
 func (tx *ServerTx) source() sourceKey {
 	return sourceKey{tx.callID, tx.from, tx.cseq, tx.method}
 }
 
-// fresh reports a request outside of any dialog that must not be served twice.
-// OPTIONS may: some senders of keep-alives never change their CSeq.
+// fresh reports whether r needs protection against duplicates. This applies to out-of-dialog requests other than
+// OPTIONS. OPTIONS is exempt because some devices send all their keep-alives with the same CSeq.
 func (r *Request) fresh() bool { return r.opens() && r.Method != OPTIONS }
 
-// start arms the timers of a fresh transaction.
+// start starts the timers of a new transaction.
 func (tx *ServerTx) start(req *Request, now time.Time) {
 	if tx.method == INVITE {
 		tx.end = now.Add(maxRinging)
-		switch repeated := tx.shard.e.cfg.NoTrying && tx.out.dest.Transport == UDP; {
+		switch repeated := tx.shard.e.cfg.NoTrying && !tx.out.dest.Transport.Stream(); {
 		case !repeated:
 			tx.invite, tx.resend = req, now.Add(tryingAfter)
 		case !tx.fresh:
@@ -181,14 +189,15 @@ func (tx *ServerTx) start(req *Request, now time.Time) {
 
 func (tx *ServerTx) schedule() { tx.shard.set(&tx.timer, tx.resend, tx.end) }
 
-// reply is Respond from the shard's own goroutine, for responses that are made here.
+// reply sends a response that the SIP endpoint itself has generated, rather than the application. It must be called on
+// the goroutine of the shard that owns the transaction.
 func (tx *ServerTx) reply(res *Response, now time.Time) {
 	if res.check() == nil {
 		tx.respond(res.Status, res.ToTag, res.encode(), now)
 	}
 }
 
-// respond sends a response and moves on to the state behind it.
+// respond sends a response and advances the transaction's state.
 func (tx *ServerTx) respond(status int, tag string, raw []byte, now time.Time) {
 	if tx.state >= serverCompleted {
 		return
@@ -213,15 +222,15 @@ func (tx *ServerTx) respond(status int, tag string, raw []byte, now time.Time) {
 	case status < 300:
 		tx.state = serverAccepted
 		tx.shard.answer(tx)
-		// Over TCP too: a proxy on the way may use UDP (RFC 3261 section 13.3.1.4).
+		// Retransmit the 2xx over TCP too, because a proxy on the path may use UDP (RFC 3261 section 13.3.1.4).
 		tx.interval = cfg.T1
 		tx.resend, tx.end = now.Add(cfg.T1), now.Add(64*cfg.T1) // timer L
 	default:
 		tx.state = serverCompleted
 		tx.end = now.Add(64 * cfg.T1) // timer H
-		// A challenge is only repeated when it is asked for: its sender's address may be
-		// that of a victim (RFC 3261 section 26.3.2.4).
-		if tx.out.dest.Transport == UDP && status != 401 && status != 407 {
+		// Do not retransmit a 401 or 407 on a timer; resend it only when the request is retransmitted. The source
+		// address may be forged, and our retransmissions would then flood a victim (RFC 3261 section 26.3.2.4).
+		if !tx.out.dest.Transport.Stream() && status != 401 && status != 407 {
 			tx.interval = cfg.T1
 			tx.resend = now.Add(cfg.T1) // timer G
 		}
@@ -231,8 +240,8 @@ func (tx *ServerTx) respond(status int, tag string, raw []byte, now time.Time) {
 	}
 }
 
-// answer enters an INVITE that was answered with a 2xx. One before it in the same
-// dialog is settled: the peer would not send an INVITE without its answer.
+// answer remembers an INVITE transaction that has sent a 2xx, so that the ACK can be matched to it later. It also stops
+// retransmitting any earlier 2xx in the dialog, because the new INVITE shows that the peer has received that 2xx.
 func (s *shard) answer(tx *ServerTx) {
 	key := answerKey{tx.callID, tx.tag}
 	if old := s.answers[key]; old != nil {
@@ -241,18 +250,18 @@ func (s *shard) answer(tx *ServerTx) {
 	s.answers[key] = tx
 }
 
-// linger keeps the transaction for late retransmissions, which only UDP has.
+// linger keeps the transaction for a while to absorb late retransmissions. This is needed only over UDP.
 func (tx *ServerTx) linger(now time.Time, d time.Duration) {
 	tx.resend = time.Time{}
-	if tx.out.dest.Transport != UDP {
+	if tx.out.dest.Transport.Stream() {
 		tx.finish()
 		return
 	}
 	tx.end = now.Add(d)
 }
 
-// repeat answers a retransmitted request. In state Accepted the 2xx has its own
-// schedule (RFC 6026 section 7.1), and before any answer there is nothing to say.
+// repeat responds to a retransmitted request with the last response, if there is one. In state Accepted it does
+// nothing, because the 2xx has its own retransmission timer (RFC 6026 section 7.1).
 func (tx *ServerTx) repeat() {
 	if tx.state == serverProceeding || tx.state == serverCompleted {
 		tx.shard.e.stats.RetransmitsOut.Add(1)
@@ -260,7 +269,7 @@ func (tx *ServerTx) repeat() {
 	}
 }
 
-// ackRefusal takes the ACK to a non-2xx response.
+// ackRefusal handles the ACK for a non-2xx response.
 func (tx *ServerTx) ackRefusal(now time.Time) {
 	if tx.state != serverCompleted {
 		tx.shard.e.stats.RetransmitsIn.Add(1)
@@ -273,7 +282,7 @@ func (tx *ServerTx) ackRefusal(now time.Time) {
 	}
 }
 
-// acked stops the retransmission of a 2xx; it reports whether it was the first time.
+// acked stops the retransmission of a 2xx and reports whether this is the first acknowledgement.
 func (tx *ServerTx) acked() bool {
 	if tx.gotAck {
 		return false
@@ -285,7 +294,7 @@ func (tx *ServerTx) acked() bool {
 	return true
 }
 
-// fire is called when resend or end has come.
+// fire runs when a retransmission is due or the current state times out.
 func (tx *ServerTx) fire(now time.Time) {
 	if !tx.end.After(now) {
 		unacked := tx.state == serverAccepted && !tx.gotAck
@@ -300,9 +309,9 @@ func (tx *ServerTx) fire(now time.Time) {
 		tx.reply(tx.invite.Response(100, ""), now)
 		return
 	}
-	// Without a permit for requests a refusal may be said, but not repeated: its ACK
-	// has gone to whoever speaks for this address by now.
-	if tx.shard.e.permitted(0) {
+	// A node that has lost its lease (its right to use the service address) may still reject a request. It must not
+	// retransmit the response, because the ACK goes to the node that now holds the address.
+	if tx.shard.e.permitted(0, false) {
 		tx.shard.e.stats.RetransmitsOut.Add(1)
 		tx.send()
 	}
@@ -311,7 +320,7 @@ func (tx *ServerTx) fire(now time.Time) {
 	tx.schedule()
 }
 
-// finish takes the transaction out of the tables.
+// finish removes the transaction from the shard's tables.
 func (tx *ServerTx) finish() {
 	if tx.state == serverEnded {
 		return
@@ -336,13 +345,12 @@ func (tx *ServerTx) finish() {
 	s.e.stats.ServerTx.Add(-1)
 }
 
-// leave takes a transaction off the count of its peer's address.
+// leave decrements the number of server transactions of a peer address.
 func (s *shard) leave(peer netip.Addr) {
 	if s.sources[peer]--; s.sources[peer] == 0 {
 		delete(s.sources, peer)
 	}
 }
 
-// send sends the last response. A transport that fails is noticed by the missing
-// ACK or the peer's retransmission.
+// send sends the last response. Transport errors are ignored; they show up as a missing ACK or a retransmission.
 func (tx *ServerTx) send() { tx.shard.send(tx.out, nil) }

@@ -8,29 +8,29 @@ import (
 	"net/netip"
 )
 
-// maxReadErrors in a row end the endpoint: the socket is gone, not disturbed.
+// maxReadErrors is the number of consecutive read errors after which the socket counts as broken and Run fails.
 const maxReadErrors = 100
 
-// batchSize is how many datagrams one system call takes or sends. More brings
-// little, since the call is then a small part of the cost of its datagrams.
+// batchSize is the maximum number of datagrams per system call. A larger batch gains little, because the system call is
+// already a small part of the cost.
 const batchSize = 16
 
-// datagramReader reads datagrams, several at once where the socket can do so.
+// datagramReader reads datagrams, in batches if the socket supports that.
 type datagramReader interface {
 	// read waits for datagrams and returns how many there are.
 	read() (int, error)
-	// datagram returns one of them; it is valid until the next read.
+	// datagram returns datagram i of the last read. The bytes are valid until the next read.
 	datagram(i int) ([]byte, netip.AddrPort)
 }
 
 // datagramWriter sends datagrams. It belongs to one goroutine.
 type datagramWriter interface {
-	// write sends from the front of the batch and returns how many were taken; the
-	// error is that of the one behind them.
+	// write sends datagrams from the front of the batch and returns how many were sent. An error refers to the first
+	// datagram that was not sent.
 	write(batch []outgoing) (int, error)
 }
 
-// readPackets is the one reader of the UDP socket.
+// readPackets reads the UDP socket. It is the only goroutine that does so.
 func (e *Endpoint) readPackets(ctx context.Context) error {
 	r := newReader(e.cfg.Packet)
 	for failures := 0; ; {
@@ -47,13 +47,12 @@ func (e *Endpoint) readPackets(ctx context.Context) error {
 		case errors.Is(err, net.ErrClosed) || failures >= maxReadErrors:
 			return fmt.Errorf("sip: read udp %s: %w", e.cfg.Packet.LocalAddr(), err)
 		default:
-			failures++ // an ICMP error of some peer, or a datagram that does not fit
+			failures++ // an ICMP error caused by some peer, or an oversized datagram
 		}
 	}
 }
 
-// newReader reads in batches from the system's sockets, and from any other conn
-// one datagram at a time.
+// newReader returns a batch reader for an operating system socket, and a single-datagram reader for any other conn.
 func newReader(conn net.PacketConn) datagramReader {
 	if u, ok := conn.(*net.UDPConn); ok {
 		if r := newBatchReader(u); r != nil {
@@ -115,7 +114,7 @@ func writePacket(conn net.PacketConn, raw []byte, dest netip.AddrPort) error {
 	return err
 }
 
-// addrPortOf converts the address of any conn, also of an in-memory one.
+// addrPortOf converts any net.Addr, including the address of an in-memory connection, to a netip.AddrPort.
 func addrPortOf(addr net.Addr) (netip.AddrPort, error) {
 	switch a := addr.(type) {
 	case *net.UDPAddr:

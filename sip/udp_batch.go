@@ -20,20 +20,19 @@ type mmsghdr struct {
 	_      uint32
 }
 
-// batch is the memory of one recvmmsg or sendmmsg call, laid out once: nothing is
-// allocated for a datagram. Of x/net's ReadBatch, which hides the call, each
-// datagram costs two allocations for its address.
+// batch is the preallocated memory for recvmmsg or sendmmsg, so that a datagram needs no allocation. We do not use
+// ReadBatch from x/net, because it allocates twice per datagram for the address.
 type batch struct {
 	raw   syscall.RawConn
-	inet6 bool // the socket's family
+	inet6 bool // the socket is an IPv6 socket
 	names [batchSize]unix.RawSockaddrInet6
 	iovs  [batchSize]unix.Iovec
 	hdrs  [batchSize]mmsghdr
 
-	// call is made once, so that no closure is allocated for each call.
+	// call performs the system call. It is created once, so that no closure is allocated each time.
 	call  func(fd uintptr) bool
-	want  int // headers to use
-	n     int // result of the call
+	want  int // number of message headers to pass to the system call
+	n     int // result of the system call
 	errno syscall.Errno
 }
 
@@ -55,9 +54,10 @@ func newBatch(conn *net.UDPConn, number uintptr) *batch {
 	}
 	b.call = func(fd uintptr) bool {
 		for {
-			n, _, errno := unix.Syscall6(number, fd, uintptr(unsafe.Pointer(&b.hdrs[0])), uintptr(b.want), unix.MSG_DONTWAIT, 0, 0)
+			// This system call never blocks. RawSyscall6 avoids the cost of waking the Go runtime's monitor thread.
+			n, _, errno := unix.RawSyscall6(number, fd, uintptr(unsafe.Pointer(&b.hdrs[0])), uintptr(b.want), unix.MSG_DONTWAIT, 0, 0)
 			if errno == unix.EINTR {
-				continue // waiting for the socket now could miss what is there
+				continue // retry now; waiting for readiness could miss queued datagrams
 			}
 			b.n, b.errno = int(n), errno
 			return errno != unix.EAGAIN
@@ -120,7 +120,7 @@ func newBatchWriter(conn *net.UDPConn) datagramWriter {
 }
 
 func (w *batchWriter) write(batch []outgoing) (int, error) {
-	if len(batch) == 1 { // the usual case has a shorter way
+	if batch[0].dest.Addr.Addr().Zone() != "" { // package net resolves the names of zones
 		if err := writePacket(w.conn, batch[0].raw, batch[0].dest.Addr); err != nil {
 			return 0, err
 		}
@@ -133,14 +133,14 @@ func (w *batchWriter) write(batch []outgoing) (int, error) {
 		}
 		w.want++
 		w.hdrs[i].hdr.Namelen = setAddr(&w.names[i], out.dest.Addr, w.inet6)
-		w.iovs[i].Base = &out.raw[0]
+		w.iovs[i].Base = unsafe.SliceData(out.raw)
 		w.iovs[i].SetLen(len(out.raw))
 	}
 	if w.want == 0 {
 		return 0, unix.EAFNOSUPPORT
 	}
 	err := w.raw.Write(w.call)
-	clear(w.iovs[:w.want]) // what was sent may be collected
+	clear(w.iovs[:w.want]) // let the garbage collector free the sent datagrams
 	switch {
 	case err != nil:
 		return 0, err
@@ -163,8 +163,8 @@ func addrOf(name *unix.RawSockaddrInet6) netip.AddrPort {
 	return netip.AddrPortFrom(addr, ntohs(name.Port))
 }
 
-// setAddr writes a socket address for a socket of the given family, which has to
-// be able to reach dest, and returns its length.
+// setAddr writes dest as a socket address of the given family and returns its length. A socket of that family must be
+// able to reach dest.
 func setAddr(name *unix.RawSockaddrInet6, dest netip.AddrPort, inet6 bool) uint32 {
 	if !inet6 {
 		v4 := (*unix.RawSockaddrInet4)(unsafe.Pointer(name))
@@ -181,7 +181,7 @@ func setAddr(name *unix.RawSockaddrInet6, dest netip.AddrPort, inet6 bool) uint3
 	return unix.SizeofSockaddrInet6
 }
 
-// ntohs swaps a port between the network's order and ours.
+// ntohs converts a port between network and host byte order.
 func ntohs(port uint16) uint16 {
 	var b [2]byte
 	binary.NativeEndian.PutUint16(b[:], port)

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// Datagrams of several peers come out whole and with their addresses, over both
-// families, and go back in one batch that holds one for nobody.
+// Datagrams from several peers are read intact and with their addresses, over IPv4 and IPv6. The replies are sent in
+// one batch, which includes one undeliverable datagram.
 func TestBatchesOnRealSockets(t *testing.T) {
 	for _, host := range []string{"127.0.0.1:0", "[::1]:0"} {
 		conn, err := net.ListenPacket("udp", host)
@@ -49,7 +49,7 @@ func TestBatchesOnRealSockets(t *testing.T) {
 				batch = append(batch, outgoing{packet: packet{raw: bytes.Clone(raw), dest: Peer{UDP, src}}})
 			}
 		}
-		foreign := netip.MustParseAddrPort("[2001:db8::1]:9") // no way for the IPv4 socket, nor to it
+		foreign := netip.MustParseAddrPort("[2001:db8::1]:9") // unreachable from the IPv4 socket
 		batch[20].dest.Addr = foreign
 		for rest := batch; len(rest) > 0; {
 			n, err := w.write(rest)

@@ -9,8 +9,8 @@ import (
 	"tandem/sip"
 )
 
-// The same endpoint on real sockets: what the bubbles cannot show is that
-// addresses, deadlines and Close of the kernel's sockets fit.
+// TestRealSockets checks what in-memory tests cannot: that the endpoint works with the addresses, deadlines and Close
+// of the kernel's sockets.
 func TestRealSockets(t *testing.T) {
 	for _, transport := range []sip.Transport{sip.UDP, sip.TCP} {
 		a := realAgent(t, nil)
@@ -62,7 +62,7 @@ func realAgent(t testing.TB, request func(*sip.Request, *sip.ServerTx), change .
 // realSockets opens a UDP and a TCP socket with the same port.
 func realSockets(t testing.TB) (net.PacketConn, net.Listener) {
 	t.Helper()
-	for range 10 { // the port that the kernel picks for one may be taken for the other
+	for range 10 { // the port that the kernel picks for one protocol may be in use for the other
 		packet, err := net.ListenPacket("udp", "127.0.0.1:0")
 		if err != nil {
 			t.Fatal(err)

@@ -33,8 +33,8 @@ func parseVia(value string) (v via, ok bool) {
 	return v, isToken(transport) && host != "" && port >= 0
 }
 
-// arrived completes a received request by its source: received and rport in the
-// top Via, and where its responses go (RFC 3261 section 18.2.1, RFC 3581).
+// arrived records the source of a received request. It adds the received and rport parameters to the top Via and
+// determines where responses go (RFC 3261 section 18.2.1, RFC 3581).
 func (r *Request) arrived(src Peer) {
 	r.Source, r.replyTo = src, src
 	host, port := splitHostPort(r.sentBy)
@@ -48,9 +48,8 @@ func (r *Request) arrived(src Peer) {
 	}
 	r.vias[0] = top
 	if !r.rport || src.Transport.Stream() {
-		// Without rport, and on TCP when the connection is gone, the response goes to the
-		// port of the sent-by. Its host is never believed: an answer goes to the source,
-		// or it could be aimed at anyone.
+		// Without rport, or on TCP after the connection has closed, the response goes to the port in sent-by. The host
+		// in sent-by is never trusted, or a response could be aimed at anyone; the source address is used instead.
 		if port == 0 {
 			port = 5060
 		}
@@ -58,7 +57,7 @@ func (r *Request) arrived(src Peer) {
 	}
 }
 
-// setRport fills the value into the rport parameter of a Via value.
+// setRport returns the Via header value with its rport parameter set to the given port.
 func setRport(value string, port uint16) string {
 	for from := 0; ; {
 		i := strings.IndexByte(value[from:], ';')

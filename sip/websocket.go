@@ -14,17 +14,17 @@ import (
 	"github.com/gobwas/ws"
 )
 
-// WebSocketConfig says how an endpoint speaks SIP over WebSocket (RFC 7118) with
-// browsers; connections are only accepted. The zero value: not at all.
+// WebSocketConfig configures SIP over WebSocket (RFC 7118) for browsers. Connections are only accepted, never opened.
+// The zero value disables WebSocket.
 type WebSocketConfig struct {
-	Listener net.Listener // accepts TCP connections for WebSocket; nil: none are accepted
-	// Server holds the certificates for wss; nil: the listener speaks ws, in clear.
+	Listener net.Listener // accepts TCP connections for WebSocket; if nil, WebSocket is off
+	// Server holds the certificates for wss. If it is nil, the listener uses unencrypted ws.
 	Server *tls.Config
-	// Origins lists the web pages whose scripts may connect, as browsers send it in
-	// Origin: "https://phone.example.com". A client without an Origin is no browser
-	// and is let in only by "*", which lets all in.
+	// Origins lists the allowed values of the Origin header, such as "https://phone.example.com". "*" allows every
+	// client. A client that sends no Origin is not a browser and is allowed only by "*".
 	Origins []string
-	// Public is the host:port put into Contact; empty: as for TLS, with the port of Listener.
+	// Public is the host:port to put into Contact. If it is empty, the host of Config.Public is used with the port of
+	// Listener.
 	Public string
 }
 
@@ -38,7 +38,7 @@ func (c *WebSocketConfig) validate() error {
 	return nil
 }
 
-// transport of the listener's connections.
+// transport returns the transport of the listener's connections, WS or WSS.
 func (c *WebSocketConfig) transport() Transport {
 	if c.Server != nil {
 		return WSS
@@ -46,7 +46,7 @@ func (c *WebSocketConfig) transport() Transport {
 	return WS
 }
 
-// allows reports whether a page of this origin may connect.
+// allows reports whether a web page with this origin may connect.
 func (c *WebSocketConfig) allows(origin string) bool {
 	for _, o := range c.Origins {
 		if o == "*" || origin != "" && strings.EqualFold(o, origin) {
@@ -58,12 +58,11 @@ func (c *WebSocketConfig) allows(origin string) bool {
 
 const (
 	maxUpgrade     = 8 << 10         // bytes of the HTTP request
-	upgradeTimeout = 5 * time.Second // for all of it
+	upgradeTimeout = 5 * time.Second // for the whole handshake
 )
 
-// upgrade answers the HTTP request that makes a WebSocket of the connection
-// (RFC 6455 section 4.2) and returns what cuts its frames. No extension is
-// accepted, so nothing is ever decompressed.
+// upgrade performs the WebSocket opening handshake (RFC 6455 section 4.2) and returns the framer for the connection. It
+// accepts no extension, so nothing is ever decompressed.
 func (c *WebSocketConfig) upgrade(ctx context.Context, nc net.Conn) (messages, error) {
 	stop := context.AfterFunc(ctx, func() { nc.SetDeadline(time.Unix(1, 0)) })
 	defer stop()

@@ -9,18 +9,18 @@ import (
 	"github.com/gobwas/ws"
 )
 
-// maxPongs limits the pings that are answered from one read. Further pings are ignored.
+// maxPongs is the maximum number of pings that are answered for each read from the socket. Further pings are ignored.
 const maxPongs = 8
 
 var errWebFrame = errors.New("sip: bad websocket frame")
 
-// webFramer cuts the frames of a client into messages: each WebSocket message is
-// one SIP message (RFC 7118 section 5). It holds at most one message and one read.
+// webFramer assembles the WebSocket frames from a client into messages. Each WebSocket message is one SIP message (RFC
+// 7118 section 5). It buffers at most one message plus the data of one socket read.
 type webFramer struct {
-	buf  []byte   // frames not taken yet
-	text []byte   // payload of a message in fragments
+	buf  []byte   // received frames that have not been processed yet
+	text []byte   // payload of the fragmented message so far
 	open bool     // a fragmented message has begun
-	out  [][]byte // pongs
+	out  [][]byte // pongs waiting to be sent
 }
 
 func (f *webFramer) space() []byte {

@@ -120,7 +120,7 @@ func TestWebSocket(t *testing.T) {
 		}
 		nc.Write(clientFrame(0x81, webMessage("1 OPTIONS")))
 		want(0x81, "SIP/2.0 200 OK\r\nVia: SIP/2.0/WS df7jal23ls0d.invalid;branch=z9hG4bK1OPTIONS;received=192.0.2.9\r\n")
-		// In fragments with a ping between them, then two frames in one write.
+		// Send a fragmented message with a ping between the fragments, then two frames in one write.
 		whole := webMessage("2 OPTIONS")
 		nc.Write(clientFrame(0x01, whole[:40]))
 		nc.Write(clientFrame(0x89, []byte("alive?")))
@@ -144,7 +144,7 @@ func TestWebSocket(t *testing.T) {
 	})
 }
 
-// A request of ours reaches a browser only over the connection that it opened.
+// Our requests reach a browser only over the connection that the browser opened.
 func TestWebSocketInDialog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork()
@@ -255,7 +255,7 @@ func TestWebSocketBadFrames(t *testing.T) {
 	}
 }
 
-// A flood of pings is answered as far as the queue goes, and nobody else waits.
+// A flood of pings is answered only up to the queue limit, and does not delay other peers.
 func TestWebSocketPingFlood(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork()
@@ -269,7 +269,7 @@ func TestWebSocketPingFlood(t *testing.T) {
 				}
 			}
 		}()
-		pause(10 * time.Second) // the flooder does not read: the write deadline cuts him
+		pause(10 * time.Second) // the flooder does not read: the write deadline disconnects it
 		if got := b.Stats().Conns.Load(); got != 0 {
 			t.Errorf("%d connections", got)
 		}

@@ -8,10 +8,10 @@ import (
 	"net/netip"
 )
 
-// ErrDecode: the bytes are not an encoded Dialog or InviteState.
+// ErrDecode means that the bytes are not an encoded Dialog or InviteState.
 var ErrDecode = errors.New("sip: cannot decode")
 
-// Versions of the two records, their first byte. A decoder refuses others.
+// The first byte of an encoded Dialog or InviteState is its version. Decoding fails for any other version.
 const (
 	dialogVersion = 1
 	inviteVersion = 1
@@ -22,8 +22,8 @@ const (
 	maxTexts = maxList // entries of one list
 )
 
-// MarshalBinary encodes the dialog: version, flags, numbers as varints, texts with
-// their length. It fails when a text is longer than a header line.
+// MarshalBinary encodes the dialog as a version, flags, varints and length-prefixed strings. It fails if a string is
+// longer than the limit for a header line.
 func (d Dialog) MarshalBinary() ([]byte, error) {
 	w := &encoder{b: make([]byte, 0, 512)}
 	w.b = append(w.b, dialogVersion, byte(d.Role), byte(d.Transport), flags(d.Secure, d.NAT, d.Flow, d.Unreachable))
@@ -40,7 +40,7 @@ func (d Dialog) MarshalBinary() ([]byte, error) {
 	return w.b, w.err
 }
 
-// UnmarshalBinary decodes what MarshalBinary made; any other bytes give ErrDecode.
+// UnmarshalBinary decodes the output of MarshalBinary. It returns ErrDecode for any other input.
 func (d *Dialog) UnmarshalBinary(b []byte) error {
 	r := &decoder{b: b}
 	r.version(dialogVersion)
@@ -81,7 +81,7 @@ func (s InviteState) MarshalBinary() ([]byte, error) {
 	return w.b, w.err
 }
 
-// UnmarshalBinary decodes what MarshalBinary made; any other bytes give ErrDecode.
+// UnmarshalBinary decodes the output of MarshalBinary. It returns ErrDecode for any other input.
 func (s *InviteState) UnmarshalBinary(b []byte) error {
 	r := &decoder{b: b}
 	r.version(inviteVersion)
@@ -138,7 +138,7 @@ func (w *encoder) texts(list []string) {
 	}
 }
 
-// addr writes the address in 0, 6 or 18 bytes behind its length; zones are dropped.
+// addr writes a length byte and then the address in 0, 6 or 18 bytes. Zones are dropped.
 func (w *encoder) addr(a netip.AddrPort) {
 	if !a.IsValid() {
 		w.b = append(w.b, 0)
@@ -149,7 +149,7 @@ func (w *encoder) addr(a netip.AddrPort) {
 	w.b = binary.BigEndian.AppendUint16(w.b, a.Port())
 }
 
-// decoder consumes b; after the first error every read gives zero.
+// decoder reads values from b. After the first error, every read returns zero.
 type decoder struct {
 	b   []byte
 	bad bool

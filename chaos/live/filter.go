@@ -11,17 +11,16 @@ import (
 	"tandem/chaos"
 )
 
-// table is the packet filter's table that holds everything this package drops.
+// table is the name of the nftables table that holds all of this package's rules.
 const table = "tandem_chaos"
 
-// cut is one direction between two nodes' cluster addresses; chance is the part of
-// the packets that is lost, in percent.
+// cut is a packet filter rule. It drops a percentage of the packets from one node's cluster address to another's.
 type cut struct {
 	from, to netip.Addr
 	percent  int
 }
 
-// cutsOf lists what a fault of the network drops.
+// cutsOf lists the directions in which a network fault drops packets.
 func cutsOf(f chaos.Fault, nodes []Node) (all []cut) {
 	percent := 100
 	if f.Kind == chaos.Loss {
@@ -37,13 +36,13 @@ func cutsOf(f chaos.Fault, nodes []Node) (all []cut) {
 	return all
 }
 
-// filter drops packets until undo.
+// filter makes the packet filter drop packets, until the returned function undo is called.
 func (d *Driver) filter(cuts []cut) (undo func() error, err error) {
 	if err := d.cfg.Safety.filtered(); err != nil {
 		return nothing, err
 	}
 	change := func(by int) error {
-		d.filtering.Lock() // the newest rules have to be the last ones
+		d.filtering.Lock() // so that older rules cannot overwrite newer rules
 		defer d.filtering.Unlock()
 		d.mu.Lock()
 		for _, c := range cuts {
@@ -58,7 +57,8 @@ func (d *Driver) filter(cuts []cut) (undo func() error, err error) {
 	return func() error { return change(-1) }, change(+1)
 }
 
-// rules is the whole table, replaced in one transaction. Without cuts there is none.
+// rules returns an nftables script that blocks the given network links, replacing the whole nftables table in one
+// transaction. If there are no links to block, the script deletes the table.
 func rules(cuts map[cut]int) string {
 	if len(cuts) == 0 {
 		return noTable
@@ -83,13 +83,13 @@ func rules(cuts map[cut]int) string {
 	return strings.Join(append(head, lines...), "\n") + "\n"
 }
 
-// noTable removes the table, if it is there.
+// noTable is an nft script that deletes the table, whether or not it exists.
 const noTable = "add table inet " + table + "\ndelete table inet " + table + "\n"
 
-// unfilter removes everything that this package drops.
+// unfilter removes all of this package's rules from the packet filter.
 func unfilter() error { return nft(noTable) }
 
-// filters says whether a fault is one for the packet filter, and there is one.
+// filters reports whether a fault can be injected with the packet filter on this machine.
 func (d *Driver) filters(f chaos.Fault) bool {
 	is := f.Kind == chaos.Partition || f.Kind == chaos.Cut || f.Kind == chaos.Loss
 	return is && canFilter() && !slices.ContainsFunc(d.cfg.Nodes, func(n Node) bool { return !n.IP.IsValid() })

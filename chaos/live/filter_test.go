@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// TestRules: what is dropped is in one table, and with the last cut the table goes.
+// TestRules checks that all drop rules are in one nftables table, which is deleted together with the last rule.
 func TestRules(t *testing.T) {
 	a, b := netip.MustParseAddr("127.0.0.11"), netip.MustParseAddr("127.0.0.12")
 	text := rules(map[cut]int{{a, b, 100}: 1, {b, a, 5}: 2})

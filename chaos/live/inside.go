@@ -9,10 +9,11 @@ import (
 	"tandem/chaos"
 )
 
-// tellEvery is how often the nodes are sent their faults again.
+// tellEvery is how often the list of active faults is sent to the nodes again, to keep the faults in effect.
 const tellEvery = time.Second
 
-// inside has the nodes apply a fault to themselves.
+// inside injects a fault by asking the nodes to simulate it in their own processes. It returns a function that ends the
+// fault.
 func (d *Driver) inside(f chaos.Fault) (undo func() error, err error) {
 	d.mu.Lock()
 	d.next++
@@ -28,15 +29,15 @@ func (d *Driver) inside(f chaos.Fault) (undo func() error, err error) {
 	return undo, d.publish()
 }
 
-// publish returns when the nodes know what is in force.
+// publish sends the current faults to the nodes and waits for the result.
 func (d *Driver) publish() error {
 	answer := make(chan error, 1)
 	d.tell <- answer
 	return <-answer
 }
 
-// keepTelling is the only one who talks to the nodes, so that the last word is the
-// newest. It ends with ctx, when everything is healed.
+// keepTelling sends the current faults to the nodes, at each change and every tellEvery, until ctx ends. It is the only
+// goroutine that does so, so an older list never overwrites a newer list.
 func (d *Driver) keepTelling(ctx context.Context) {
 	t := time.NewTicker(tellEvery)
 	defer t.Stop()
@@ -57,7 +58,7 @@ func (d *Driver) keepTelling(ctx context.Context) {
 		if answer != nil {
 			answer <- d.cfg.Inside(all)
 		} else if len(all) > 0 {
-			_ = d.cfg.Inside(all) // a node that is away now gets them in a second
+			_ = d.cfg.Inside(all) // an unreachable node gets the faults at the next tick
 		}
 	}
 }

@@ -1,11 +1,10 @@
-// Package live applies the faults of package chaos to real processes: signals,
-// restarts, damaged files, packet filters between loopback addresses, and what nodes
-// that allow it do to themselves.
+// Package live injects the faults of package chaos into real processes. It uses signals, restarts, damaged files,
+// packet filters between loopback addresses, and faults that nodes inject into themselves if they are configured to
+// allow that.
 //
-// It owns what it has broken and heals all of it: when a fault is over, when Run
-// returns for whatever reason, and, by a healer process, when the tool itself has
-// died or a deadline has passed. It starts nothing by itself and knows nothing of
-// calls: nodes come in as values whose functions do the work.
+// It undoes every fault that it injects: when the fault is over, and when Run returns for any reason. If the tool
+// itself dies or a deadline passes, a separate healer process undoes them. The package starts no nodes itself and knows
+// nothing of calls. The caller describes each node as a [Node], whose functions do the work.
 //
 //	d := live.New(live.Config{Nodes: nodes, Leader: leader, Safety: safety})
 //	struck, err := d.Run(ctx, schedule)
@@ -24,67 +23,71 @@ import (
 	"tandem/chaos"
 )
 
-// Node is a process of the cluster that is tried.
+// Node is one process of the cluster under test.
 type Node struct {
 	Name  string
-	IP    netip.Addr                  // of its cluster port
-	PID   func() int                  // 0: it does not run; nil: its process is elsewhere
-	Kill  func() error                // SIGKILL; returns when it is gone
-	Stop  func(context.Context) error // in good order; returns when it is gone
+	IP    netip.Addr                  // address of the node's cluster port
+	PID   func() int                  // returns 0 if not running; nil if the process is on another machine
+	Kill  func() error                // sends SIGKILL, and returns when the process has exited
+	Stop  func(context.Context) error // stops the node gracefully, and returns when it has exited
 	Start func() error
 
-	// What follows may be nil: then the fault is refused, and Pause is a signal.
+	// The following functions may be nil. The driver refuses to inject a fault whose function is nil. The exception is
+	// the fault Pause, which uses SIGSTOP if Freeze is nil.
 
-	Freeze func(time.Duration) error // for Pause: stopped for that long
-	// Ended is for FailDisk: it returns when the process has ended by itself. Nil:
-	// nobody looks, and somebody else starts it again.
+	Freeze func(time.Duration) error // for Pause: freezes the process for the given time
+	// Ended waits until the node's process has exited by itself after the fault FailDisk. If Ended is nil, the driver
+	// neither waits for the exit nor restarts the process.
 	Ended  func(context.Context) error
-	Damage func(context.Context) error // for Corrupt: killed, damaged, and it has refused to run
-	Remove func(context.Context) error // stopped, and taken out of the cluster
-	Reset  func() error                // what it has stored is gone, and it joins anew
-	// Lie is for LieDisk: nothing that the node stores from now on is kept when cut
-	// ends its power. After that Start is called.
+	Damage func(context.Context) error // for Corrupt: kills the node, damages its log, and checks that it fails to start
+	Remove func(context.Context) error // stops the node and removes it from the cluster
+	Reset  func() error                // deletes the node's data and lets it join again
+	// Lie starts the fault LieDisk, in which a node's disk only pretends to store data. It returns a function that
+	// simulates a power cut, which discards everything that the node has written since the call to Lie. After the power
+	// cut, the driver calls Start.
 	Lie func() (cut func() error, err error)
 }
 
-// Config says what to strike.
+// Config describes the cluster into which a Driver injects faults.
 type Config struct {
 	Nodes []Node
-	// Leader names the node that leads, empty for none.
+	// Leader returns the name of the leader, or "" if there is none.
 	Leader func(context.Context) string
-	// Transfer has a node hand leadership over. Nil: the fault is refused.
+	// Transfer makes a node hand over the Raft leadership. If Transfer is nil, the driver rejects faults that ask for a
+	// leadership transfer.
 	Transfer func(ctx context.Context, node string) error
-	// Inside has all nodes apply faults to themselves: those of the disk and the
-	// clock, and of the network where there is no packet filter. It gets all that are
-	// in force at each change, and again each second: nodes that are not asked again
-	// heal by themselves. Nil: those faults are refused.
+	// The Inside callback sends all nodes the list of faults that they must inject into their own processes: disk and
+	// clock faults, and network faults if there is no packet filter. The driver calls it whenever the list changes, and
+	// also every second, because a node undoes a fault that is not renewed. If the callback is nil, the driver rejects
+	// every fault that the nodes would have to inject themselves.
 	Inside func([]chaos.Fault) error
-	// Notify hears of each fault when it strikes and when it ends. May be nil.
+	// Notify is called when each fault begins and ends. It may be nil.
 	Notify func(f chaos.Fault, over bool)
-	// Safety outlives the driver; nil: nobody heals when the tool dies.
+	// Safety records the active faults in a file, so that another process can undo them if this tool dies. If it is
+	// nil, the faults stay in effect after the tool dies.
 	Safety *Safety
 }
 
-// Driver strikes and heals.
+// Driver injects faults and undoes them.
 type Driver struct {
 	cfg   Config
 	begin time.Time
 
-	filtering sync.Mutex // one change of the packet filter at a time
+	filtering sync.Mutex // serializes changes of the packet filter
 
-	mu     sync.Mutex // guards what follows
+	mu     sync.Mutex // guards the fields below
 	undo   map[int]func() error
 	next   int
 	struck []chaos.Struck
-	cuts   map[cut]int         // how many faults hold each cut
-	within map[int]chaos.Fault // in force inside the nodes
-	tell   chan chan error     // sends the faults of within to the nodes
+	cuts   map[cut]int         // number of active faults that need each filter rule
+	within map[int]chaos.Fault // active faults that the nodes inject into themselves
+	tell   chan chan error     // requests that the faults in the map within be sent to the nodes
 }
 
-// simulated are the kinds that need a machine or a clock of their own.
+// simulated lists the kinds of fault that only the simulator supports, because they need a separate machine or clock.
 var simulated = []chaos.Kind{chaos.Power, chaos.Vanish, chaos.Suspend, chaos.Drift}
 
-// Possible reports the first fault of a schedule that no process can be struck with.
+// Possible returns an error for the first fault of a schedule that cannot be injected into real processes.
 func Possible(s chaos.Schedule) error {
 	for _, f := range s {
 		if slices.Contains(simulated, f.Kind) {
@@ -94,7 +97,7 @@ func Possible(s chaos.Schedule) error {
 	return nil
 }
 
-// possible reports the first fault that this cluster cannot be struck with.
+// possible returns an error for the first fault that cannot be injected into this cluster.
 func (d *Driver) possible(s chaos.Schedule) error {
 	if err := Possible(s); err != nil {
 		return err
@@ -123,7 +126,7 @@ func (d *Driver) possible(s chaos.Schedule) error {
 	return nil
 }
 
-// New makes a driver that has broken nothing yet.
+// New returns a driver with no active faults.
 func New(cfg Config) *Driver {
 	if cfg.Notify == nil {
 		cfg.Notify = func(chaos.Fault, bool) {}
@@ -133,8 +136,9 @@ func New(cfg Config) *Driver {
 	}
 }
 
-// Run applies a schedule and returns when its last fault is over, or ctx is. It leaves nothing
-// broken. Faults are reported with the nodes that had their roles at that time.
+// Run injects the faults of a schedule, and returns when the last fault is over or ctx ends. It undoes all faults
+// before it returns. A schedule may select a node by a role such as "leader". The returned faults name the node that
+// actually had the role.
 func (d *Driver) Run(ctx context.Context, s chaos.Schedule) (struck []chaos.Struck, err error) {
 	if err := d.possible(s); err != nil {
 		return nil, err
@@ -146,7 +150,7 @@ func (d *Driver) Run(ctx context.Context, s chaos.Schedule) (struck []chaos.Stru
 	defer enough()
 	d.begin = time.Now()
 	var all sync.WaitGroup
-	errs := make(chan error, len(s)) // one for each fault
+	errs := make(chan error, len(s)) // buffered for one error from each fault
 	for _, f := range s {
 		if !sleep(ctx, time.Until(d.begin.Add(f.At))) {
 			break
@@ -164,7 +168,7 @@ func (d *Driver) Run(ctx context.Context, s chaos.Schedule) (struck []chaos.Stru
 	return d.struck, errors.Join(err, ctx.Err())
 }
 
-// strike lets one fault happen, waits for its end, and undoes it.
+// strike injects one fault, waits for its duration, and undoes it.
 func (d *Driver) strike(ctx context.Context, f chaos.Fault) error {
 	f, nodes, err := d.named(ctx, f)
 	if err != nil {
@@ -188,7 +192,7 @@ func (d *Driver) strike(ctx context.Context, f chaos.Fault) error {
 	return err
 }
 
-// named replaces roles by the nodes that have them just now.
+// named replaces roles, such as "leader", with the names of the nodes that currently have them.
 func (d *Driver) named(ctx context.Context, f chaos.Fault) (chaos.Fault, [][]Node, error) {
 	lead := d.cfg.Leader(ctx)
 	groups, nodes := make([][]string, len(f.Groups)), make([][]Node, len(f.Groups))
@@ -211,7 +215,8 @@ func (d *Driver) named(ctx context.Context, f chaos.Fault) (chaos.Fault, [][]Nod
 	return f, nodes, nil
 }
 
-// apply breaks something and returns what mends it, also of a part.
+// apply injects a fault and returns a function that undoes it. That function is returned even with an error, so that
+// the caller can undo a partial injection.
 func (d *Driver) apply(ctx context.Context, f chaos.Fault, groups [][]Node) (undo func() error, err error) {
 	switch f.Kind {
 	case chaos.Kill:
@@ -244,11 +249,10 @@ func (d *Driver) apply(ctx context.Context, f chaos.Fault, groups [][]Node) (und
 	return d.inside(f)
 }
 
-// restartAfter is what a process that has ended by itself stays away, as with the
-// usual service manager.
+// restartAfter is the delay before a process that has exited is restarted, as a typical service manager would do.
 const restartAfter = 2 * time.Second
 
-// failDisk lets a write fail, sees the process end, and starts it again.
+// failDisk makes a disk write fail on the given nodes, waits for their processes to exit, and restarts them.
 func (d *Driver) failDisk(ctx context.Context, f chaos.Fault, nodes []Node) error {
 	undo, err := d.inside(f)
 	for _, n := range nodes {
@@ -268,7 +272,7 @@ func (d *Driver) failDisk(ctx context.Context, f chaos.Fault, nodes []Node) erro
 
 func nothing() error { return nil }
 
-// each strikes several nodes; what it returns mends all that were struck.
+// each injects a fault into several nodes, and returns a function that undoes it on all nodes where it succeeded.
 func each(nodes []Node, strike func(Node) (func() error, error)) (func() error, error) {
 	var undo []func() error
 	var failed error
@@ -288,7 +292,7 @@ func each(nodes []Node, strike func(Node) (func() error, error)) (func() error, 
 	}, failed
 }
 
-// pause stops a process where it is.
+// pause freezes a process.
 func (d *Driver) pause(n Node, length time.Duration) (func() error, error) {
 	if n.Freeze != nil {
 		return nothing, n.Freeze(length)
@@ -303,7 +307,7 @@ func (d *Driver) pause(n Node, length time.Duration) (func() error, error) {
 	return func() error { return resume(pid) }, syscall.Kill(pid, syscall.SIGSTOP)
 }
 
-// resume lets a stopped process go on; one that is gone needs nothing.
+// resume sends SIGCONT to a process. A process that no longer exists is not an error.
 func resume(pid int) error {
 	if err := syscall.Kill(pid, syscall.SIGCONT); err != nil && !errors.Is(err, syscall.ESRCH) {
 		return fmt.Errorf("continue process %d: %w", pid, err)
@@ -311,7 +315,7 @@ func resume(pid int) error {
 	return nil
 }
 
-// remember keeps what mends a fault until it is over.
+// remember stores the function that undoes a fault, and returns its ID.
 func (d *Driver) remember(undo func() error) int {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -320,7 +324,7 @@ func (d *Driver) remember(undo func() error) int {
 	return d.next
 }
 
-// end mends one fault, once.
+// end undoes one fault, unless it was already undone.
 func (d *Driver) end(id int) error {
 	d.mu.Lock()
 	undo := d.undo[id]
@@ -332,7 +336,7 @@ func (d *Driver) end(id int) error {
 	return undo()
 }
 
-// heal mends everything that is still broken.
+// heal undoes all remaining faults.
 func (d *Driver) heal() (err error) {
 	d.mu.Lock()
 	ids := make([]int, 0, len(d.undo))
@@ -347,7 +351,7 @@ func (d *Driver) heal() (err error) {
 	return err
 }
 
-// sleep reports whether the time passed before ctx ended.
+// sleep waits for the given time. It returns false if ctx ends first.
 func sleep(ctx context.Context, d time.Duration) bool {
 	timer := time.NewTimer(d)
 	defer timer.Stop()

@@ -18,7 +18,7 @@ import (
 	"tandem/chaos/live"
 )
 
-// sleeper is a process that can be struck.
+// sleeper is an idle process into which faults can be injected.
 type sleeper struct {
 	t *testing.T
 
@@ -50,7 +50,7 @@ func (s *sleeper) pid() int {
 	return s.cmd.Process.Pid
 }
 
-// state is the letter of a process in /proc: T is stopped.
+// state returns the state letter of a process in /proc. T means stopped.
 func state(t *testing.T, pid int) string {
 	t.Helper()
 	b, err := os.ReadFile(filepath.Join("/proc", strconv.Itoa(pid), "stat"))
@@ -80,8 +80,7 @@ func pair(t *testing.T) (nodes []live.Node, all []*sleeper) {
 
 func leader(context.Context) string { return "n2" }
 
-// TestStrikes: faults hit who has the role, end after their time, and are told
-// with names.
+// TestStrikes checks that faults hit the node that has the given role, end on time, and are reported with node names.
 func TestStrikes(t *testing.T) {
 	nodes, all := pair(t)
 	s, err := chaos.ParseSchedule("0s kill leader for 50ms\n10ms pause n1 for 100ms\n200ms transfer leader")
@@ -95,7 +94,7 @@ func TestStrikes(t *testing.T) {
 		Nodes: nodes, Leader: leader,
 		Transfer: func(_ context.Context, n string) error { handed = append(handed, n); return nil },
 		Notify: func(f chaos.Fault, over bool) {
-			if f.Kind == chaos.Pause && over { // before the end of the run heals everything
+			if f.Kind == chaos.Pause && over { // check now, before the end of the run undoes all faults
 				mu.Lock()
 				defer mu.Unlock()
 				paused = state(t, all[0].pid())
@@ -119,7 +118,7 @@ func TestStrikes(t *testing.T) {
 	}
 }
 
-// TestInterrupted: whoever stops the run finds nothing broken.
+// TestInterrupted checks that interrupting a run undoes all its faults.
 func TestInterrupted(t *testing.T) {
 	nodes, all := pair(t)
 	s, err := chaos.ParseSchedule("0s pause n1 for 1m\n0s kill n2")
@@ -139,7 +138,7 @@ func TestInterrupted(t *testing.T) {
 	}
 }
 
-// TestHealer: when the tool dies, somebody else lets its victims go on.
+// TestHealer checks that the healer resumes the stopped processes when the tool dies.
 func TestHealer(t *testing.T) {
 	nodes, all := pair(t)
 	path := filepath.Join(t.TempDir(), "run.json")
@@ -151,7 +150,7 @@ func TestHealer(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	go func() { // this tool never comes to its end
+	go func() { // simulates a tool that never finishes its run
 		d := live.New(live.Config{Nodes: nodes, Leader: leader, Safety: safety, Notify: func(_ chaos.Fault, over bool) {
 			if over {
 				<-t.Context().Done()
@@ -174,7 +173,7 @@ func TestHealer(t *testing.T) {
 		t.Error("the file is still there")
 	}
 	if err := live.Mend(path); err != nil {
-		t.Errorf("mending what is whole: %v", err)
+		t.Errorf("Mend with nothing to undo: %v", err)
 	}
 }
 

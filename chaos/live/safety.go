@@ -12,9 +12,8 @@ import (
 	"time"
 )
 
-// Safety writes down what is broken before it is broken, so that somebody else can
-// mend it: a healer process that notices the tool's death, or an operator with
-// "tandem chaos heal". A nil Safety writes nothing.
+// Safety records each fault in a file before it is injected, so that another process can undo it: either a healer
+// process that notices the tool's death, or "tandem lab chaos heal". A nil Safety records nothing.
 type Safety struct {
 	path string
 
@@ -22,15 +21,15 @@ type Safety struct {
 	note note
 }
 
-// note is the file's content.
+// note is the content of the file that records the active faults.
 type note struct {
 	Tool     int       `json:"tool"`     // process id of the tool
-	Deadline time.Time `json:"deadline"` // everything is mended then at the latest
-	Paused   []int     `json:"paused"`   // process ids that may be stopped
-	Filtered bool      `json:"filtered"` // the packet filter's table may be there
+	Deadline time.Time `json:"deadline"` // all faults are undone by this time
+	Paused   []int     `json:"paused"`   // IDs of the processes that may be frozen
+	Filtered bool      `json:"filtered"` // the packet filter's table may exist
 }
 
-// NewSafety begins a file at path for a run of this process.
+// NewSafety creates the safety file of a chaos run. The file initially holds this process's ID and the run's deadline.
 func NewSafety(path string, deadline time.Time) (*Safety, error) {
 	s := &Safety{path: path, note: note{Tool: os.Getpid(), Deadline: deadline}}
 	return s, s.write(func(*note) {})
@@ -46,7 +45,7 @@ func (s *Safety) paused(pid int) error {
 
 func (s *Safety) filtered() error { return s.write(func(n *note) { n.Filtered = true }) }
 
-// write changes the file at once and as a whole.
+// write applies a change and replaces the file atomically.
 func (s *Safety) write(change func(*note)) error {
 	if s == nil {
 		return nil
@@ -64,7 +63,8 @@ func (s *Safety) write(change func(*note)) error {
 	return os.Rename(s.path+".new", s.path)
 }
 
-// Done ends the run: everything is mended and nobody has to care any more.
+// Done deletes the safety file, which lists the faults that a chaos run has injected. Call it once all faults have been
+// undone.
 func (s *Safety) Done() error {
 	if s == nil {
 		return nil
@@ -72,7 +72,7 @@ func (s *Safety) Done() error {
 	return os.Remove(s.path)
 }
 
-// Tool returns the process id of the tool that a file belongs to.
+// Tool returns the process ID of the chaos tool that wrote the given file.
 func Tool(path string) (int, error) {
 	n, err := read(path)
 	return n.Tool, err
@@ -89,8 +89,8 @@ func read(path string) (n note, err error) {
 	return n, nil
 }
 
-// Mend undoes what the file at path says may be broken, and removes it. A file that
-// is gone belongs to a run that has ended well.
+// Mend undoes the faults that the file at path records, and removes the file. A missing file means that the run ended
+// cleanly, and is not an error.
 func Mend(path string) error {
 	n, err := read(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -108,8 +108,8 @@ func Mend(path string) error {
 	return errors.Join(err, os.Remove(path))
 }
 
-// Heal waits until the tool closes its end of alive, which its death does too, or
-// until the deadline of the file, and mends what is broken then.
+// Heal waits until the chaos tool exits or the deadline in the file passes, and then undoes the remaining faults. The
+// argument alive is a pipe that the tool holds open; Heal detects the exit by reading from it.
 func Heal(path string, alive io.Reader) error {
 	n, err := read(path)
 	if err != nil {

@@ -2,5 +2,5 @@
 
 package plant
 
-// On says whether a bug is planted: never.
+// On reports whether a bug is planted. Without the build tag plants, it is always false.
 func On(Bug) bool { return false }

@@ -4,8 +4,8 @@ package plant
 
 import "os"
 
-// planted is read once: a bug is there for the whole lifetime of the process.
+// planted is the deliberate bug that this test build enables. It is read from the environment once, at startup.
 var planted = Bug(os.Getenv("TANDEM_PLANT"))
 
-// On says whether a bug is planted.
+// On reports whether the deliberate bug b is enabled in this test build.
 func On(b Bug) bool { return b == planted }

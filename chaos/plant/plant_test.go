@@ -10,7 +10,7 @@ import (
 	"tandem/chaos/plant"
 )
 
-// TestSeeds: every bug has been found, and seeds.txt says how to find it again.
+// TestSeeds checks that seeds.txt lists, for every planted bug, a test and a seed that find it.
 func TestSeeds(t *testing.T) {
 	f, err := os.Open("seeds.txt")
 	if err != nil {
@@ -29,7 +29,7 @@ func TestSeeds(t *testing.T) {
 	}
 }
 
-// TestNothingIsPlanted: the ordinary build has no bug of this package.
+// TestNothingIsPlanted checks that an ordinary build contains no planted bug.
 func TestNothingIsPlanted(t *testing.T) {
 	for _, b := range plant.Bugs() {
 		if plant.On(b) && os.Getenv("TANDEM_PLANT") == "" {

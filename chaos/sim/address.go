@@ -6,14 +6,12 @@ import (
 	"time"
 )
 
-// Two ways in which an address moves are simulated. An address of
-// [Config].Shared is one of the loopback profile: every host may bind it, as
-// every process of one machine may bind 127/8, and the newest socket gets the
-// datagrams. Any other address is on the kernel of the hosts that added it, and
-// the rest of the network sends to the one that announced it last.
+// The simulator has two kinds of movable IP address. An address in [Config].Shared may be bound by any number of hosts,
+// and its datagrams go to the socket that was bound last. Any other address must first be added to a host, and its
+// traffic goes to the host that announced it last.
 
-// Claim makes h answer for addr from now on, whoever did before: the address is
-// added for good and announced at once.
+// Claim permanently adds an IP address to the host and announces it at once. Traffic for the address then goes to this
+// host, even if another host had the address before.
 func (h *Host) Claim(addr netip.Addr) {
 	h.net.mu.Lock()
 	defer h.net.mu.Unlock()
@@ -21,40 +19,37 @@ func (h *Host) Claim(addr netip.Addr) {
 	h.announce(addr)
 }
 
-// Release ends h answering for addr, if it does.
+// Release removes addr from h, if h has it.
 func (h *Host) Release(addr netip.Addr) {
 	h.net.mu.Lock()
 	defer h.net.mu.Unlock()
 	h.remove(addr)
 }
 
-// AddAddress puts addr on the kernel, which drops it by itself after lifetime
-// unless it is added again (the valid_lft of ip-address); zero is for ever. It
-// tells nobody: see Announce.
+// AddAddress adds addr to the host. The kernel removes it after the given lifetime unless it is added again, like
+// valid_lft in ip-address(8). A zero lifetime means forever. Other hosts learn of the address only through Announce.
 func (r *Process) AddAddress(addr netip.Addr, lifetime time.Duration) {
 	r.host.net.mu.Lock()
 	defer r.host.net.mu.Unlock()
 	r.sends(func() { r.host.add(addr, lifetime) })
 }
 
-// RemoveAddress takes addr off the kernel.
+// RemoveAddress removes addr from the host.
 func (r *Process) RemoveAddress(addr netip.Addr) {
 	r.host.net.mu.Lock()
 	defer r.host.net.mu.Unlock()
 	r.sends(func() { r.host.remove(addr) })
 }
 
-// Announce is a gratuitous ARP that everybody believes: what is sent to addr
-// goes to this host from now on.
+// Announce simulates a gratuitous ARP that all hosts accept. From now on, packets for addr go to this host.
 func (r *Process) Announce(addr netip.Addr) {
 	r.host.net.mu.Lock()
 	defer r.host.net.mu.Unlock()
 	r.sends(func() { r.host.announce(addr) })
 }
 
-// Free says whether a plain UDP bind of addr would succeed now: on a shared
-// address the proof that the process that had it is gone, since a frozen one
-// keeps its sockets.
+// Free reports whether a plain UDP bind of addr would succeed now. If several hosts share the IP address, true proves
+// that the process that used addr has exited. A process that is only frozen would still hold its socket.
 func (r *Process) Free(addr netip.AddrPort) bool {
 	r.host.net.mu.Lock()
 	defer r.host.net.mu.Unlock()
@@ -90,7 +85,7 @@ func (h *Host) announce(addr netip.Addr) {
 	}
 }
 
-// holds says whether the kernel has an address just now.
+// holds reports whether the simulated host currently owns the given IP address.
 func (h *Host) holds(addr netip.Addr) bool {
 	if !h.up {
 		return false
@@ -102,9 +97,8 @@ func (h *Host) holds(addr netip.Addr) bool {
 	return ok && (until.IsZero() || time.Now().Before(until))
 }
 
-// home returns the host that a packet for dst goes to; nil if there is none. A
-// host that has lost an address which nobody else announced still gets what is
-// sent to it, and drops it.
+// home returns the host that receives packets addressed to dst, or nil if there is none. After a host loses an IP
+// address, the packets keep going to that host, and are dropped there, until another host announces the address.
 func (n *Net) home(kind byte, from *Host, src, dst netip.AddrPort) *Host {
 	if !n.shared(dst.Addr()) {
 		return n.routes[dst.Addr()]
@@ -125,17 +119,17 @@ func (n *Net) home(kind byte, from *Host, src, dst netip.AddrPort) *Host {
 			return h
 		}
 	}
-	return from // whose kernel refuses
+	return from // the sender's own kernel refuses the connection
 }
 
-// socket returns the UDP socket of h that gets what arrives for dst, or nil.
+// socket returns the UDP socket of h that receives the packets for dst, or nil.
 func (h *Host) socket(dst netip.AddrPort) *PacketConn {
 	if !h.net.shared(dst.Addr()) {
 		return h.udp[dst]
 	}
 	all := h.net.bound[dst]
 	if len(all) == 0 || all[len(all)-1].proc.host != h {
-		return nil // taken over while the packet was under way
+		return nil // another host took over the address while the packet was in transit
 	}
 	return all[len(all)-1]
 }
@@ -149,8 +143,7 @@ func (h *Host) bindUDP(p *PacketConn) {
 	h.udp[p.local] = p
 }
 
-// unbindUDP forgets a socket; at a shared address an older one gets the
-// datagrams again.
+// unbindUDP unregisters a socket. At a shared address, the previous socket then receives the datagrams again.
 func (h *Host) unbindUDP(p *PacketConn) {
 	if !h.net.shared(p.local.Addr()) {
 		if h.udp[p.local] == p {

@@ -9,11 +9,11 @@ import (
 	"tandem/chaos/sim"
 )
 
-// shared is a service address of the loopback profile.
+// shared is a service address that every host may bind, like a loopback address.
 var shared = netip.MustParseAddr("10.0.9.1")
 
-// TestSharedAddress: the newest socket gets the datagrams, a frozen process keeps
-// the one it has, and only its death proves that it is gone.
+// TestSharedAddress checks that the newest socket at a shared address gets the datagrams. A frozen process keeps its
+// socket, so the address becomes free only when the process dies.
 func TestSharedAddress(t *testing.T) {
 	bubble(t, sim.Config{Shared: netip.MustParsePrefix("10.0.9.0/24")}, func(t *testing.T, n *sim.Net, a, b *sim.Process) {
 		phone := socket(t, n.Host("c", addrC).Start(), addrC)
@@ -23,7 +23,7 @@ func TestSharedAddress(t *testing.T) {
 			t.Errorf("the first owner heard %q", got)
 		}
 		a.FreezeFor(10 * time.Second)
-		first.Close() // decided in the pause: done on waking
+		first.Close() // takes effect only when the process resumes
 		if b.Free(at(shared, 5060)) {
 			t.Error("the address of a frozen process is free")
 		}
@@ -47,8 +47,8 @@ func TestSharedAddress(t *testing.T) {
 	})
 }
 
-// TestSharedStream: a stream of a shared address leads to the host that has it,
-// and another one cannot listen there meanwhile.
+// TestSharedStream checks that a stream to a shared address reaches the host that listens there, and that no other host
+// can listen there meanwhile.
 func TestSharedStream(t *testing.T) {
 	bubble(t, sim.Config{Shared: netip.MustParsePrefix("10.0.9.0/24")}, func(t *testing.T, n *sim.Net, a, b *sim.Process) {
 		phone := n.Host("c", addrC).Start()
@@ -74,7 +74,7 @@ func TestSharedStream(t *testing.T) {
 		}
 		a.Kill()
 		if _, err := c.Read(buf); err == nil {
-			t.Error("the stream of a dead process goes on")
+			t.Error("the stream of a dead process is still open")
 		}
 		if _, err := b.Listen(at(shared, 5060)); err != nil {
 			t.Errorf("the address of a dead process: %v", err)
@@ -82,8 +82,8 @@ func TestSharedStream(t *testing.T) {
 	})
 }
 
-// TestAddressOnTheKernel: it is dropped by itself unless it is renewed, nothing
-// can be sent from it then, and who announces it gets the packets.
+// TestAddressOnTheKernel checks that an address expires unless it is renewed, that nothing can be sent from an expired
+// address, and that packets go to the host that announces the address.
 func TestAddressOnTheKernel(t *testing.T) {
 	bubble(t, sim.Config{}, func(t *testing.T, n *sim.Net, a, b *sim.Process) {
 		phone := socket(t, n.Host("c", addrC).Start(), addrC)
@@ -114,8 +114,8 @@ func TestAddressOnTheKernel(t *testing.T) {
 	})
 }
 
-// TestBootClock: it runs at a rate of its own, through the incarnations of programs and
-// through sleep, and a frozen program reads it only when it wakes.
+// TestBootClock checks that the boot clock runs at its own rate, and keeps running across program restarts and
+// suspension. A frozen program must read the time at which it will resume.
 func TestBootClock(t *testing.T) {
 	bubble(t, sim.Config{}, func(t *testing.T, n *sim.Net, a, b *sim.Process) {
 		a.Host().SetBootRate(1.1)

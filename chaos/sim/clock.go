@@ -2,28 +2,28 @@ package sim
 
 import "time"
 
-// clock is a clock of a host that may run at another rate than the right one.
+// clock is a host's clock, which may run faster or slower than true time.
 type clock struct {
-	set  time.Time     // when it was set last
-	read time.Duration // what it showed then
+	set  time.Time     // when the clock was last set
+	read time.Duration // the clock's reading at that time
 	rate float64
 }
 
 func newClock() clock { return clock{set: time.Now(), rate: 1} }
 
-// at returns what the clock shows at an instant.
+// at returns the clock's reading at the given true time.
 func (c *clock) at(t time.Time) time.Duration {
 	return c.read + time.Duration(float64(t.Sub(c.set))*c.rate)
 }
 
-// adjust lets the clock jump by step and run at rate from now on.
+// adjust makes the clock jump by the given step, and sets its speed to the given rate.
 func (c *clock) adjust(step time.Duration, rate float64) {
 	now := time.Now()
 	c.read, c.set, c.rate = c.at(now)+step, now, rate
 }
 
-// SetClock moves the wall clock by skew against the right time and lets it run
-// rate times as fast from now on.
+// SetClock sets the wall clock to the true time plus the given skew. The argument rate is the clock's new speed, where
+// 1 is the true speed.
 func (h *Host) SetClock(skew time.Duration, rate float64) {
 	h.net.mu.Lock()
 	defer h.net.mu.Unlock()
@@ -37,26 +37,25 @@ func (h *Host) Wall() time.Time {
 	return h.wall.set.Add(h.wall.at(time.Now())).Round(0)
 }
 
-// SetBootRate lets the boot clock run rate times as fast from now on: quartz is
-// right to some parts in 100,000, virtual machines are worse.
+// SetBootRate sets the speed of the boot clock, where 1 is the true speed. A real quartz is off by a few parts in
+// 100,000, and virtual machines are worse.
 func (h *Host) SetBootRate(rate float64) {
 	h.net.mu.Lock()
 	defer h.net.mu.Unlock()
 	h.boot.adjust(0, rate)
 }
 
-// SinceBoot is CLOCK_BOOTTIME: the time since the machine came up by its own
-// quartz, suspension included, in every incarnation of its programs the same clock.
+// SinceBoot simulates CLOCK_BOOTTIME. It returns the time since the machine started, by the machine's own clock and
+// including suspension. Restarting a program does not reset it.
 func (h *Host) SinceBoot() time.Duration {
 	h.net.mu.Lock()
 	defer h.net.mu.Unlock()
 	return h.boot.at(time.Now())
 }
 
-// SinceBoot is the boot clock as the process reads it. In the midst of a
-// FreezeFor it is the time at which the process will wake up, since a frozen
-// program reads no clock: its timers fire in the bubble meanwhile, and what they
-// then decide is what they would decide on waking.
+// SinceBoot returns the boot clock as the process reads it. During FreezeFor, it returns the time at which the process
+// will wake up. The simulator cannot stop the timers of a frozen process, so they still fire, but their code sees the
+// time at which the freeze ends.
 func (r *Process) SinceBoot() time.Duration {
 	r.host.net.mu.Lock()
 	defer r.host.net.mu.Unlock()

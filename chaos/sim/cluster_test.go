@@ -34,15 +34,15 @@ var (
 	less  = flag.String("without", "", "numbers of faults to leave out of each schedule, from 1: 2,5")
 )
 
-// TestMain gives the simulator one thread: in a bubble hardly anything happens beside
-// something else, and threads that look for work cost a fifth.
+// TestMain limits the simulator to one thread. Little runs in parallel in a synctest bubble, and idle threads that look
+// for work would add a fifth to the cost.
 func TestMain(m *testing.M) {
 	runtime.GOMAXPROCS(1)
 	os.Exit(m.Run())
 }
 
-// swarm runs a scenario with so many seeds, each in a bubble of its own; -seeds
-// sets another number, and -short runs one seed. A failing seed is repeated by -from SEED -seeds 1.
+// swarm runs a scenario with the given number of seeds, each in its own synctest bubble. The flag -seeds overrides the
+// number, and -short runs one seed. To repeat a failing seed, use -from SEED -seeds 1.
 func swarm(t *testing.T, count uint64, scenario func(t *testing.T, seed uint64)) {
 	if testing.Short() {
 		count = 1
@@ -64,8 +64,7 @@ func sweep[T any](cases []T) []T {
 	return cases
 }
 
-// journal is the simplest replicated state: every body in the order of the log,
-// each once.
+// journal is a minimal state machine. It stores each command's body once, in log order.
 type journal struct {
 	mu    sync.Mutex // guards state and marks
 	state journalState
@@ -74,7 +73,7 @@ type journal struct {
 
 type journalState struct {
 	Bodies []string
-	Seen   map[string]int // places by node, incarnation and sequence
+	Seen   map[string]int // positions, by node, incarnation and sequence number
 	Hash   [sha256.Size]byte
 }
 
@@ -153,14 +152,14 @@ func (*journalView) Release()         {}
 // member is one node of the cluster under test.
 type member struct {
 	*sim.Machine
-	mu      sync.Mutex // guards what follows, of the newest incarnation
+	mu      sync.Mutex // guards the fields below, which belong to the newest incarnation
 	inc     *sim.Incarnation
 	cluster *cluster.Cluster
 	journal *journal
 	alarms  []cluster.Event
 }
 
-// running returns the parts of the incarnation that serves just now.
+// running returns the components of the currently running incarnation.
 func (m *member) running() (*sim.Incarnation, *cluster.Cluster, *journal) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -198,13 +197,13 @@ func (m *member) notify(e cluster.Event) {
 	}
 }
 
-// trio is a cluster of three and what its clients know.
+// trio is a cluster of three nodes, together with the results that its clients have received.
 type trio struct {
 	*sim.World
 	members []*member
 
 	mu    sync.Mutex      // guards acked
-	acked map[string]bool // bodies whose commit a client was told of
+	acked map[string]bool // bodies whose commit was acknowledged to a client
 }
 
 // newTrio starts a cluster of three members in the present bubble.
@@ -229,7 +228,7 @@ func newTrio(t *testing.T, seed uint64) *trio {
 	return c
 }
 
-// tracer writes packets to the file that -trace names.
+// tracer returns a function that writes packets to the file given by -trace.
 func tracer(t *testing.T) func(sim.Event) {
 	if *log == "" {
 		return nil
@@ -247,17 +246,17 @@ func tracer(t *testing.T) func(sim.Event) {
 	return func(e sim.Event) { fmt.Fprintln(w, e.At.UnixNano(), e.Kind, e.Src, e.Dst, e.Len, e.Sum) }
 }
 
-// close ends the bubble: the last goroutines of raft sleep for minutes.
+// close stops the cluster and waits for Raft's last goroutines, which sleep for minutes of virtual time.
 func (c *trio) close(t *testing.T) {
 	t.Helper()
 	for _, err := range c.Close() {
-		t.Errorf("a node ended by itself: %v", err)
+		t.Errorf("a node crashed: %v", err)
 	}
 	time.Sleep(3 * time.Minute)
 	c.Net.Close()
 }
 
-// leader names the running member that leads the highest term.
+// leader returns the name of the running member that is the leader of the highest term.
 func (c *trio) leader() string {
 	name, term := "", uint64(0)
 	for _, m := range c.members {
@@ -275,12 +274,12 @@ func (c *trio) transfer(machine *sim.Machine) {
 		if _, c, _ := m.running(); c != nil && m.Machine == machine {
 			ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 			defer cancel()
-			_ = c.Transfer(ctx) // to nobody, when everybody else is away
+			_ = c.Transfer(ctx) // fails if all other nodes are down
 		}
 	}
 }
 
-// propose commits body at member m. What a dead node answers does not count.
+// propose commits body through member m. A response from a node that has died is ignored.
 func (c *trio) propose(m *member, body string) error {
 	inc, running, _ := m.running()
 	if running == nil {
@@ -322,7 +321,7 @@ func (c *trio) work(ctx context.Context, t *testing.T) {
 	}
 }
 
-// settle starts what is down and waits until all members have the same journal.
+// settle starts the members that are down, and waits until all members have the same journal.
 func (c *trio) settle(t *testing.T) {
 	t.Helper()
 	for _, m := range c.members {
@@ -358,9 +357,8 @@ func (c *trio) differ() string {
 	return ""
 }
 
-// problems says what does not hold although it must, whatever happened: each
-// acknowledged command is in the journal, none is there twice, and no state
-// hashes differ.
+// problems returns the violated invariants. Each acknowledged command must be in the journal exactly once, and the
+// state hashes must match.
 func (c *trio) problems() (found []string) {
 	_, _, j := c.members[0].running()
 	count := map[string]int{}
@@ -382,8 +380,8 @@ func (c *trio) problems() (found []string) {
 	return found
 }
 
-// run works for so long while a schedule is applied, lets the cluster settle
-// and returns what is wrong.
+// run proposes commands for the given time while a schedule of faults is applied. It then lets the cluster settle and
+// returns the violations.
 func (c *trio) run(t *testing.T, s chaos.Schedule, length time.Duration, atLeast int) []string {
 	t.Helper()
 	defer c.close(t)
@@ -402,7 +400,7 @@ func (c *trio) run(t *testing.T, s chaos.Schedule, length time.Duration, atLeast
 	return c.problems()
 }
 
-// schedule parses what a test applies.
+// schedule parses a test's schedule of faults.
 func schedule(t *testing.T, text string) chaos.Schedule {
 	t.Helper()
 	s, err := chaos.ParseSchedule(text)
@@ -412,7 +410,7 @@ func schedule(t *testing.T, text string) chaos.Schedule {
 	return s
 }
 
-// TestClusterStory is one bad day of a cluster, told by a schedule.
+// TestClusterStory runs a cluster through a fixed schedule of faults.
 func TestClusterStory(t *testing.T) {
 	story := schedule(t, `
 		5s   kill leader for 5s            # elect another, rejoin from disk
@@ -433,7 +431,7 @@ func TestClusterStory(t *testing.T) {
 	})
 }
 
-// TestClusterSwarm applies another schedule with each seed.
+// TestClusterSwarm runs a cluster through a different random schedule of faults for each seed.
 func TestClusterSwarm(t *testing.T) {
 	cfg := chaos.PlanConfig{Nodes: []string{"n1", "n2", "n3"}, Length: 40 * time.Second, Quiet: 5 * time.Second, Longest: 5 * time.Second}
 	swarm(t, 3, func(t *testing.T, seed uint64) {
@@ -447,8 +445,8 @@ func TestClusterSwarm(t *testing.T) {
 	})
 }
 
-// TestLostWritesAreFound is the control of the two tests above: disks that lie
-// about fsync lose acknowledged commands in a power cut, and that must be seen.
+// TestLostWritesAreFound checks that the cluster tests can detect data loss. Disks that ignore fsync lose acknowledged
+// commands in a power cut, and that must be reported.
 func TestLostWritesAreFound(t *testing.T) {
 	cut := schedule(t, "10s power all for 2s")
 	swarm(t, 3, func(t *testing.T, seed uint64) {

@@ -12,30 +12,31 @@ import (
 	"time"
 )
 
-// Conn is one end of a TCP stream: ordered, reliable, with a bounded window. A
-// cut link does not break it: segments are sent again with backoff and arrive
-// after the link heals.
+// Conn is one end of a simulated TCP stream, which is ordered, reliable and has a limited window. Cutting a link does
+// not break the stream. Segments are retransmitted with backoff, and arrive after the link is restored.
 type Conn struct {
 	proc          *Process
 	local, remote netip.AddrPort
-	cond          *sync.Cond    // on Net.mu
+	cond          *sync.Cond    // uses Net.mu
 	decided       chan struct{} // closed when the dial has succeeded or failed
 	connected     bool
 	closed        bool  // Close was called at this end
 	err           error // why the stream is dead
+	kept          bool  // the peer is not notified when the process dies (see repair.go)
+	restoring     bool  // reads and writes wait until the peer has answered
 
-	in       bytes.Buffer // arrived, not read
+	in       bytes.Buffer // data that has arrived but has not been read
 	ended    bool         // the peer's FIN arrived
 	unsent   []segment
-	inFlight int           // bytes of ours that the peer has not read
-	rto      time.Duration // to the next resend of unsent[0]
-	last     time.Time     // arrival of the newest segment, which later ones do not overtake
-	moving   bool          // an event for unsent[0] is posted
+	inFlight int           // bytes sent that the peer has not read
+	rto      time.Duration // retransmission timeout of unsent[0]
+	last     time.Time     // arrival time of the newest segment; later segments cannot arrive earlier
+	moving   bool          // the delivery of unsent[0] is scheduled
 
 	read, write deadline
 }
 
-// segment is a piece of a stream on its way.
+// segment is a TCP segment in transit.
 type segment struct {
 	payload []byte
 	fin     bool
@@ -44,17 +45,22 @@ type segment struct {
 }
 
 func newConn(r *Process, local, remote netip.AddrPort) *Conn {
-	c := &Conn{
-		proc: r, local: local, remote: remote,
-		cond: sync.NewCond(&r.host.net.mu), decided: make(chan struct{}), rto: r.host.net.cfg.RTO,
-	}
+	c := detachedConn(r, local, remote)
 	r.host.conns[pair{local, remote}] = c
 	return c
 }
 
+// detachedConn returns a connection that receives no segments yet.
+func detachedConn(r *Process, local, remote netip.AddrPort) *Conn {
+	return &Conn{
+		proc: r, local: local, remote: remote,
+		cond: sync.NewCond(&r.host.net.mu), decided: make(chan struct{}), rto: r.host.net.cfg.RTO,
+	}
+}
+
 func (c *Conn) net() *Net { return c.proc.host.net }
 
-// decide lets Dial return.
+// decide wakes the waiting Dial, after the connection has succeeded or failed.
 func (c *Conn) decide() {
 	select {
 	case <-c.decided:
@@ -63,7 +69,7 @@ func (c *Conn) decide() {
 	}
 }
 
-// fail ends the stream at this end, with err for whoever uses it.
+// fail ends the stream at this end. Later reads and writes return err.
 func (c *Conn) fail(err error) {
 	if c.err == nil {
 		c.err = err
@@ -78,10 +84,9 @@ func (c *Conn) fail(err error) {
 	c.cond.Broadcast()
 }
 
-// send queues a segment. It arrives after its own delay, but not before an
-// older one.
+// send queues a segment. The segment arrives after its own delay, but never before an older segment.
 func (c *Conn) send(s segment) {
-	if c.err != nil {
+	if c.err != nil || c.kept && !c.proc.host.holds(c.local.Addr()) {
 		return
 	}
 	n, now := c.net(), time.Now()
@@ -97,7 +102,7 @@ func (c *Conn) send(s segment) {
 	c.move(s.due)
 }
 
-// move posts the arrival of the oldest segment.
+// move schedules the delivery of the oldest unsent TCP segment to the other end of the simulated connection.
 func (c *Conn) move(at time.Time) {
 	if c.moving || len(c.unsent) == 0 {
 		return
@@ -109,18 +114,19 @@ func (c *Conn) move(at time.Time) {
 	})
 }
 
-// arrive delivers what is due at the other end, or has it sent again later.
+// arrive delivers simulated TCP segments to the peer when their delay has passed. If they are lost, it schedules a
+// retransmission.
 func (c *Conn) arrive() {
 	if len(c.unsent) == 0 {
-		return // died meanwhile
+		return // the stream has failed meanwhile
 	}
 	n, now := c.net(), time.Now()
 	h := n.reach(flowSegment, c.proc.host, c.local, c.remote)
 	lost := h != nil && hit(n.dice(flow{flowSegment, c.local, c.remote}), n.link(c.proc.host, h).Loss)
-	if h == nil || lost {
+	if h == nil || lost || h.ignores(pair{c.remote, c.local}) {
 		n.stats.Lost++
 		n.trace(Drop, c.local, c.remote, c.unsent[0].payload)
-		if now.Sub(c.unsent[0].sent) > n.cfg.GiveUp {
+		if now.Sub(c.unsent[0].sent) > n.cfg.GiveUp || c.proc.host.conns[pair{c.local, c.remote}] != c {
 			c.fail(syscall.ETIMEDOUT)
 			return
 		}
@@ -130,7 +136,7 @@ func (c *Conn) arrive() {
 	}
 	c.rto = n.cfg.RTO
 	peer := h.conns[pair{c.remote, c.local}]
-	if peer == nil { // closed for good, or of an incarnation before
+	if peer == nil { // the other end is closed, or belonged to an earlier process
 		h.refuse(pair{c.remote, c.local})
 		c.unsent = nil
 		if c.closed {
@@ -148,7 +154,7 @@ func (c *Conn) arrive() {
 	}
 }
 
-// maxRTO bounds the time between two tries of a segment, as in Linux.
+// maxRTO is the maximum retransmission timeout, as in Linux.
 const maxRTO = 2 * time.Minute
 
 // deliver hands one segment to the other end.
@@ -161,7 +167,7 @@ func (c *Conn) deliver(s segment, peer *Conn) {
 		peer.ended = true
 		c.finished()
 		peer.finished()
-	case peer.closed: // nobody will read it
+	case peer.closed: // the peer will never read the data
 		n.trace(Segment, c.local, c.remote, s.payload)
 		peer.reset()
 	default:
@@ -171,7 +177,7 @@ func (c *Conn) deliver(s segment, peer *Conn) {
 	peer.cond.Broadcast()
 }
 
-// finished forgets a stream whose two directions have ended.
+// finished discards the state of a stream after both of its directions have ended.
 func (c *Conn) finished() {
 	if c.closed && c.ended && len(c.unsent) == 0 {
 		c.fail(net.ErrClosed)
@@ -191,6 +197,7 @@ func (c *Conn) Read(b []byte) (int, error) {
 			continue
 		case c.read.passed():
 			return 0, c.op("read", os.ErrDeadlineExceeded)
+		case c.restoring && c.err == nil:
 		case c.in.Len() > 0 && c.err == nil:
 			return c.take(b), nil
 		case c.err != nil:
@@ -204,9 +211,9 @@ func (c *Conn) Read(b []byte) (int, error) {
 	}
 }
 
-// take moves arrived bytes to b and opens the sender's window again.
+// take moves received bytes into b, which frees space in the sender's flow control window.
 func (c *Conn) take(b []byte) int {
-	k, _ := c.in.Read(b) // there is something
+	k, _ := c.in.Read(b) // cannot fail, because the buffer is not empty
 	if h := c.net().home(flowSegment, c.proc.host, c.local, c.remote); h != nil {
 		if peer := h.conns[pair{c.remote, c.local}]; peer != nil {
 			peer.inFlight -= k
@@ -231,7 +238,7 @@ func (c *Conn) Write(b []byte) (int, error) {
 			return done, c.op("write", os.ErrDeadlineExceeded)
 		case done == len(b):
 			return done, nil
-		case room > 0:
+		case room > 0 && !c.restoring:
 			payload := slices.Clone(b[done:min(done+room, len(b))])
 			done += len(payload)
 			c.inFlight += len(payload)
@@ -242,8 +249,7 @@ func (c *Conn) Write(b []byte) (int, error) {
 	}
 }
 
-// Close sends what was written and then a FIN; data that was left unread turns
-// it into a reset, as in the kernel.
+// Close sends the pending data and then a FIN. As in Linux, it sends a reset instead if received data was left unread.
 func (c *Conn) Close() error {
 	c.cond.L.Lock()
 	defer c.cond.L.Unlock()
@@ -258,7 +264,9 @@ func (c *Conn) close() {
 	if c.closed {
 		return
 	}
-	c.closed = true
+	if c.closed = true; c.kept {
+		c.in.Reset() // package repair discards unread data
+	}
 	c.read.stop()
 	c.write.stop()
 	c.proc.sends(func() {
@@ -267,7 +275,9 @@ func (c *Conn) close() {
 			c.fail(net.ErrClosed)
 			return
 		}
-		c.send(segment{fin: true})
+		if !c.restoring {
+			c.send(segment{fin: true})
+		}
 	})
 	c.cond.Broadcast()
 }

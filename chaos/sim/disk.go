@@ -13,52 +13,51 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Disk is what of a node survives its death: raft's log, stable store and
-// snapshots. An incarnation of the node works on a [Volume] from Open; Crash cuts it
-// off, so that the goroutines of a dead node cannot write to the disk of its
-// successor.
+// Disk holds the data that survives a node's death: Raft's log, stable store and snapshots. Each incarnation of the
+// node works on a [Volume] from Open. Crash disconnects that volume, so that the goroutines of a dead node cannot write
+// to its successor's disk.
 type Disk struct {
 	mu      sync.Mutex
-	changed *sync.Cond // faults or volume
-	durable *image     // what a power cut leaves
-	visible *image     // what the node reads: durable and the writes of tail
+	changed *sync.Cond // signalled when faults or volume changes
+	durable *image     // the content that survives a power cut
+	visible *image     // the content that the node reads: durable plus the writes in tail
 	tail    []write
-	volume  *Volume // of the present incarnation
+	volume  *Volume // the current incarnation's volume
 	faults  DiskFaults
 }
 
-// DiskFaults is how a disk misbehaves; the zero value is a perfect one.
+// DiskFaults describes how a disk misbehaves. The zero value is a perfect disk.
 type DiskFaults struct {
-	SyncLag    time.Duration // a lying fsync: a write becomes durable so long after it was acknowledged
-	StoreDelay time.Duration // StoreLogs takes so long
-	Hang       bool          // nothing returns until it is false again
-	FailStore  int           // so many calls of StoreLogs fail; -1: all
-	Full       bool          // StoreLogs finds no room
+	SyncLag    time.Duration // delay until an acknowledged write is durable, as if fsync did nothing
+	StoreDelay time.Duration // duration of each StoreLogs call
+	Hang       bool          // disk operations block while this is true
+	FailStore  int           // number of StoreLogs calls that fail; -1: all
+	Full       bool          // StoreLogs fails with ENOSPC
 }
 
-// write is a change of both images.
+// write is a change that is already visible, and becomes durable later.
 type write struct {
-	due time.Time // when it is durable
+	due time.Time // when the write becomes durable
 	do  func(*image)
 }
 
-// ErrDisk is what a failing StoreLogs returns.
+// ErrDisk is the error that StoreLogs returns when a write failure is injected.
 var ErrDisk = errors.New("sim disk: input/output error")
 
-// errFull is what the operating system says when a file cannot grow.
+// errFull returns the operating system's error for a full disk.
 func errFull() error { return &fs.PathError{Op: "write", Path: "sim disk", Err: syscall.ENOSPC} }
 
-// errNotFound has the text that raft looks for in a missing key.
+// errNotFound is the error for a missing key. Raft recognizes it by its text.
 var errNotFound = errors.New("not found")
 
-// NewDisk returns an empty disk. Like all else it is made inside the bubble.
+// NewDisk returns an empty disk. It must be called inside the synctest bubble.
 func NewDisk() *Disk {
 	d := &Disk{durable: newImage(), visible: newImage()}
 	d.changed = sync.NewCond(&d.mu)
 	return d
 }
 
-// Set replaces the faults in force.
+// Set replaces the active faults.
 func (d *Disk) Set(f DiskFaults) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -66,7 +65,7 @@ func (d *Disk) Set(f DiskFaults) {
 	d.changed.Broadcast()
 }
 
-// Edit changes the faults in force.
+// Edit modifies the active faults.
 func (d *Disk) Edit(change func(*DiskFaults)) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -74,7 +73,7 @@ func (d *Disk) Edit(change func(*DiskFaults)) {
 	d.changed.Broadcast()
 }
 
-// Open gives a new incarnation of the node its disk, and takes it from the last one.
+// Open returns a volume for a new incarnation of the node, and disconnects the previous volume.
 func (d *Disk) Open() *Volume {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -83,8 +82,7 @@ func (d *Disk) Open() *Volume {
 	return d.volume
 }
 
-// Copy returns another disk with what the node reads now, as if its data
-// directory had been copied.
+// Copy returns a new disk with the currently visible content, as if the node's data directory had been copied.
 func (d *Disk) Copy() *Disk {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -93,8 +91,8 @@ func (d *Disk) Copy() *Disk {
 	return c
 }
 
-// Crash is a power cut: the present incarnation loses the disk, and the disk all that
-// was not durable. It returns how many writes are lost.
+// Crash simulates a power cut. It disconnects the current volume, discards the writes that were not durable, and
+// returns their number.
 func (d *Disk) Crash() (lost int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -114,7 +112,8 @@ func (d *Disk) Format() {
 	d.changed.Broadcast()
 }
 
-// Kill is the death of the process alone: the kernel still writes what it has.
+// Kill simulates a process crash while the machine keeps running. The process loses access to the disk, but its pending
+// writes still become durable.
 func (d *Disk) Kill() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -122,7 +121,8 @@ func (d *Disk) Kill() {
 	d.changed.Broadcast()
 }
 
-// settle makes durable what is due.
+// settle makes pending writes durable on the simulated disk, so that they survive a crash. It handles only the writes
+// whose simulated sync delay has passed.
 func (d *Disk) settle() {
 	now := time.Now()
 	for len(d.tail) > 0 && !d.tail[0].due.After(now) {
@@ -131,7 +131,8 @@ func (d *Disk) settle() {
 	}
 }
 
-// image is the content of a disk. Logs and values in it are never changed.
+// image is the content of a simulated disk. Its log entries and values may be replaced, but are never modified in
+// place.
 type image struct {
 	logs      map[uint64]raft.Log
 	low, high uint64
@@ -169,8 +170,8 @@ func (i *image) remove(low, high uint64) {
 	}
 }
 
-// Volume is one incarnation's view of a Disk. It is a raft.LogStore and a
-// raft.StableStore; Snapshots is its raft.SnapshotStore.
+// Volume gives one run of a simulated node access to its Disk. It implements raft.LogStore and raft.StableStore, and
+// its Snapshots method provides the raft.SnapshotStore.
 type Volume struct{ d *Disk }
 
 var (
@@ -179,12 +180,12 @@ var (
 	_ raft.StableStore       = (*Volume)(nil)
 )
 
-// IsMonotonic implements raft.MonotonicLogStore: as with the files of production,
-// raft removes its whole log when a snapshot comes.
+// IsMonotonic implements raft.MonotonicLogStore. As with the production store, Raft therefore deletes its whole log
+// when it installs a snapshot.
 func (v *Volume) IsMonotonic() bool { return true }
 
-// change writes. The writes of a dead node must neither land nor fail: raft
-// panics when its stable store does.
+// change applies a write. A dead node's writes are silently dropped. They must not return an error, because Raft panics
+// when its stable store fails.
 func (v *Volume) change(do func(*image)) error {
 	d := v.d
 	d.mu.Lock()
@@ -201,7 +202,7 @@ func (v *Volume) change(do func(*image)) error {
 	return nil
 }
 
-// read gives f what this incarnation sees.
+// read calls f with the disk's current content, as the simulated process sees it.
 func (v *Volume) read(f func(*image)) {
 	v.d.mu.Lock()
 	defer v.d.mu.Unlock()
@@ -231,7 +232,7 @@ func (v *Volume) StoreLogs(logs []*raft.Log) error {
 	return v.change(func(i *image) { i.store(entries) })
 }
 
-// gap refuses entries that do not follow those before, as the files of production do.
+// gap rejects entries that would leave a gap in the log, as the production store does.
 func (v *Volume) gap(logs []*raft.Log) error {
 	d := v.d
 	d.mu.Lock()
@@ -242,7 +243,7 @@ func (v *Volume) gap(logs []*raft.Log) error {
 	return nil
 }
 
-// trouble says what awaits the next StoreLogs.
+// trouble returns the delay and the error to inject into the next StoreLogs.
 func (v *Volume) trouble() (time.Duration, error) {
 	d := v.d
 	d.mu.Lock()

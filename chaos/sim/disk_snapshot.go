@@ -70,7 +70,7 @@ func (s *Snapshots) Clear() error {
 	return s.v.change(func(i *image) { i.snapshots = nil })
 }
 
-// sink collects a snapshot; only Close puts it on the disk.
+// sink collects a snapshot in memory. The snapshot reaches the disk only when Close is called.
 type sink struct {
 	v    *Volume
 	meta raft.SnapshotMeta

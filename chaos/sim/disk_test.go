@@ -12,7 +12,7 @@ import (
 	"tandem/chaos/sim"
 )
 
-// fill stores entries first to last, each by itself.
+// fill stores the entries from first to last, with one write for each.
 func fill(t *testing.T, v *sim.Volume, first, last uint64) {
 	t.Helper()
 	for i := first; i <= last; i++ {
@@ -73,11 +73,11 @@ func TestLyingDisk(t *testing.T) {
 		d := sim.NewDisk()
 		d.Set(sim.DiskFaults{SyncLag: time.Second, StoreDelay: 10 * time.Millisecond})
 		dead := d.Open()
-		fill(t, dead, 1, 200) // two seconds
+		fill(t, dead, 1, 200) // takes two seconds
 		if lost := d.Crash(); lost != 100 {
 			t.Errorf("lost %d writes, want the last second's 100", lost)
 		}
-		fill(t, dead, 200, 300) // neither lands nor fails
+		fill(t, dead, 200, 300) // these writes are dropped without an error
 		if low, high := bounds(t, d.Open()); low != 1 || high != 100 {
 			t.Errorf("entries %d to %d", low, high)
 		}
@@ -144,7 +144,7 @@ func TestHangingDisk(t *testing.T) {
 		}
 		d.Set(sim.DiskFaults{Hang: true})
 		time.AfterFunc(time.Minute, func() { d.Crash() })
-		fill(t, v, 2, 2) // the dead are not kept waiting
+		fill(t, v, 2, 2) // the crash unblocks the hanging write
 	})
 }
 
@@ -183,7 +183,7 @@ func TestSnapshots(t *testing.T) {
 			t.Errorf("%q, %d bytes", b, meta.Size)
 		}
 		if _, _, err := s.Open("nothing"); err == nil {
-			t.Error("opened what is not there")
+			t.Error("opened a snapshot that does not exist")
 		}
 	})
 }

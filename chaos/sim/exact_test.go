@@ -11,12 +11,11 @@ import (
 	_ "unsafe" // for go:linkname
 )
 
-// traced is the least memory for SIP messages: without garbage collection each incarnation of
-// a node would leave its own behind.
+// traced is the smallest possible memory for SIP traces. Without garbage collection, each incarnation of a node would
+// leak its trace buffer.
 const traced = 1
 
-// reseed makes all randomness of the process depend on the seed. It needs the
-// runtime that command exact prepares.
+// reseed makes all randomness in the process depend on the seed. It needs the patched runtime from chaos/sim/exact.
 func reseed(t *testing.T, seed uint64) {
 	cryptotest.SetGlobalRandom(t, seed)
 	rand.Seed(int64(seed)) // raft and memberlist use the global generator

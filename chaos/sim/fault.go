@@ -9,10 +9,10 @@ import (
 	"tandem/chaos"
 )
 
-// errNobody says that a fault asks for a leader or a follower while there is none.
+// errNobody means that a fault targets a leader or a follower, but no node currently has that role.
 var errNobody = errors.New("nobody has that role")
 
-// strike lets one fault happen and returns what ends it.
+// strike injects one fault and returns a function that undoes it.
 func (w *World) strike(f chaos.Fault) (undo func(), err error) {
 	groups := make([][]*Machine, len(f.Groups))
 	for i, names := range f.Groups {
@@ -35,7 +35,7 @@ func (w *World) strike(f chaos.Fault) (undo func(), err error) {
 	return nil, fmt.Errorf("unknown kind %q", f.Kind)
 }
 
-// find returns the machines that names and roles mean just now.
+// find resolves names and roles to the machines that they currently refer to.
 func (w *World) find(names []string) ([]*Machine, error) {
 	var found []*Machine
 	for _, name := range names {
@@ -60,7 +60,7 @@ func (w *World) find(names []string) ([]*Machine, error) {
 	return found, nil
 }
 
-// each strikes several machines; the undo ends all of it.
+// each injects a fault into several machines, and returns a function that undoes it on all of them.
 func each(hit []*Machine, strike func(*Machine) func()) func() {
 	var undo []func()
 	for _, m := range hit {
@@ -140,11 +140,13 @@ func strikeDisk(f chaos.Fault, d *Disk) (undo func()) {
 	return func() {}
 }
 
-// never is longer than any run: what a lying disk takes to write.
+// never is a duration longer than any run. It is used as the sync delay of the fault LieDisk, so that writes never
+// become durable.
 const never = 1000 * time.Hour
 
-// strikeStored takes what a machine has stored. A damaged log is refused by whoever
-// opens it, so its machine begins anew, as does one that was removed.
+// strikeStored injects the faults that destroy a machine's stored data. A machine restarts with an empty disk if its
+// log was damaged, because a node refuses to open such a log. It also restarts with an empty disk after it was removed
+// from the cluster.
 func (w *World) strikeStored(f chaos.Fault, m *Machine) (undo func()) {
 	anew := func() {
 		m.Disk.Format()
@@ -172,8 +174,8 @@ func (w *World) strikeStored(f chaos.Fault, m *Machine) (undo func()) {
 	return anew
 }
 
-// strikeReach cuts groups apart, or one host's way to another. A node in two groups is a
-// bridge: it still reaches both.
+// strikeReach injects a network fault between groups of hosts: either a full partition or a loss of traffic in one
+// direction. A node that belongs to two groups can still reach both groups.
 func (w *World) strikeReach(f chaos.Fault, groups [][]*Machine) (undo func()) {
 	set := func(cut bool) {
 		for i, from := range groups {
@@ -196,7 +198,8 @@ func (w *World) strikeReach(f chaos.Fault, groups [][]*Machine) (undo func()) {
 	return func() { set(false) }
 }
 
-// strikeLinks worsens all links from and to the machines.
+// strikeLinks applies a network fault, such as packet loss, to all links to and from the given machines. It returns a
+// function that removes the fault.
 func (w *World) strikeLinks(f chaos.Fault, hit []*Machine) (undo func()) {
 	edit := func(sign int) {
 		for _, src := range w.Machines {

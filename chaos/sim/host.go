@@ -12,28 +12,27 @@ import (
 type Host struct {
 	net   *Net
 	name  string
-	addr  netip.Addr // its own, the source of what it dials
+	addr  netip.Addr // the host's permanent address, and the source of its connections
 	up    bool
 	next  uint16 // candidate for the next free port
 	udp   map[netip.AddrPort]*PacketConn
 	tcp   map[netip.AddrPort]*Listener
 	conns map[pair]*Conn
-	procs []*Process               // started since the machine came up
-	held  map[netip.Addr]time.Time // addresses beside its own, and when the kernel drops them; zero: never
+	procs []*Process               // processes started since the host booted
+	held  map[netip.Addr]time.Time // additional addresses and their expiry times; zero: never
 
-	suspended  bool // asleep with all that runs on it
+	suspended  bool // the host and all its processes are suspended
 	wall, boot clock
 }
 
-// pair names a stream at one of its ends.
+// pair identifies a stream by its local and remote addresses.
 type pair struct{ local, remote netip.AddrPort }
 
-// firstPort begins the range of ports that the host chooses itself. They are
-// taken in order, so that a late segment meets no younger stream.
+// firstPort is the lowest ephemeral port of a simulated host. Ports are assigned in ascending order, so that a delayed
+// TCP segment of an old connection is not delivered to a new connection.
 const firstPort = 32768
 
-// Host returns the host of that name. At first use it is made, up, and answers
-// for addr.
+// Host returns the host with the given name. On first use, it creates a running host with the address addr.
 func (n *Net) Host(name string, addr netip.Addr) *Host {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -54,17 +53,15 @@ func (h *Host) Name() string { return h.name }
 // Addr returns the host's own address.
 func (h *Host) Addr() netip.Addr { return h.addr }
 
-// Vanish is the death of the machine or of its link, and of all that ran on it:
-// nothing leaves, nothing arrives, and peers learn of it only from their own
-// timeouts.
+// Vanish simulates the sudden loss of the machine or its link, which ends all its processes. No packet leaves or
+// arrives, so peers notice only through their own timeouts.
 func (h *Host) Vanish() {
 	h.net.mu.Lock()
 	defer h.net.mu.Unlock()
 	h.down()
 }
 
-// Restart brings the machine up again with nothing running on it. Streams from
-// before are answered with resets.
+// Restart reboots the machine without starting any process. Segments of earlier streams are answered with resets.
 func (h *Host) Restart() {
 	h.net.mu.Lock()
 	defer h.net.mu.Unlock()
@@ -81,15 +78,14 @@ func (h *Host) Boot() {
 	}
 }
 
-// start is a boot: the boot clock begins again.
+// start boots the host and resets its boot clock.
 func (h *Host) start() {
 	h.up, h.suspended = true, false
 	h.boot = clock{set: time.Now(), rate: h.boot.rate}
 }
 
-// Suspend puts the machine to sleep for d with all that runs on it: it answers
-// nothing, as if it had vanished, and goes on afterwards where it was. Its boot
-// clock counts the time, unlike Go's monotonic clock.
+// Suspend suspends the machine and all its processes for d. It responds to nothing meanwhile, as if it had vanished,
+// and then resumes. Its boot clock counts the suspended time, unlike Go's monotonic clock.
 func (h *Host) Suspend(d time.Duration) {
 	h.net.mu.Lock()
 	defer h.net.mu.Unlock()
@@ -115,6 +111,9 @@ func (h *Host) down() {
 	}
 	h.procs = nil
 	for _, c := range h.conns {
+		if c.kept && !c.closed && h.net.shared(c.local.Addr()) {
+			c.abandon() // a shared address stays on the host, which would otherwise reset the stream
+		}
 		c.fail(net.ErrClosed)
 	}
 	for _, p := range h.sockets() {

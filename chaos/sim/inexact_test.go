@@ -4,9 +4,9 @@ package sim_test
 
 import "testing"
 
-// traced leaves nodes the usual memory for SIP messages.
+// traced selects the default amount of memory for SIP traces.
 const traced = 0
 
-// reseed leaves the runtime, raft and memberlist their own randomness: a seed
-// then fixes the faults but not every packet: see command exact.
+// reseed does nothing in an ordinary build, so the runtime, Raft and memberlist keep their own randomness. A seed then
+// determines the faults, but not every packet. See chaos/sim/exact.
 func reseed(*testing.T, uint64) {}

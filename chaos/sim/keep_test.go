@@ -12,8 +12,8 @@ import (
 	"tandem/chaos"
 )
 
-// without leaves the faults out that -without names: .ci/swarm makes the schedule
-// of a failing seed as short as it still fails with.
+// without removes the faults that the flag -without lists. The script .ci/swarm uses it to find the shortest schedule
+// with which a seed still fails.
 func without(t *testing.T, s chaos.Schedule) chaos.Schedule {
 	t.Helper()
 	if *less == "" {
@@ -29,7 +29,7 @@ func without(t *testing.T, s chaos.Schedule) chaos.Schedule {
 	return left
 }
 
-// keep writes what is needed to look into a failed day.
+// keep writes the files that are needed to investigate a failed run.
 func (d *day) keep(s chaos.Schedule) {
 	if *keep == "" {
 		return
@@ -50,7 +50,7 @@ func (d *day) keep(s chaos.Schedule) {
 	}
 }
 
-// TestWithout: numbers count from 1, as lines do.
+// TestWithout checks that faults are numbered from 1, like lines.
 func TestWithout(t *testing.T) {
 	defer func(old string) { *less = old }(*less)
 	*less = "1,3"

@@ -8,21 +8,21 @@ import (
 	"time"
 )
 
-// Link says how packets travel from one host to another, in one direction.
+// Link describes the delay and the faults of the network path from one host to another, in one direction.
 type Link struct {
 	Delay   time.Duration // base delay one way, at least a microsecond
-	Jitter  time.Duration // uniform extra delay below it
-	Loss    float64       // chance that a packet is lost; a stream sends it again
+	Jitter  time.Duration // maximum extra delay, uniformly distributed
+	Loss    float64       // probability that a packet is lost; streams retransmit it
 	Dup     float64       // chance that a datagram arrives twice
-	Reorder float64       // chance that a datagram is held back so that later ones pass
-	Cut     bool          // nothing gets through
+	Reorder float64       // probability that a datagram is delayed, so that later datagrams overtake it
+	Cut     bool          // all packets are dropped
 }
 
 // reorderDelay is how long a datagram is held back: longer than the gap between
 // two packets of a 20 ms media stream.
 const reorderDelay = 50 * time.Millisecond
 
-// loopback is the link from a host to itself.
+// loopback is the delay from a host to itself.
 const loopback = 10 * time.Microsecond
 
 func (l Link) delay(dice *rand.Rand) time.Duration {
@@ -33,12 +33,11 @@ func (l Link) delay(dice *rand.Rand) time.Duration {
 	return d
 }
 
-// hit throws the dice for a chance.
+// hit returns true with the given probability.
 func hit(dice *rand.Rand, chance float64) bool { return chance > 0 && dice.Float64() < chance }
 
-// dice returns a generator for the next packet of a flow. It depends only on
-// the seed, the flow and how many packets the flow has had. It is good until the
-// next call.
+// dice returns the random generator for the next packet of a flow. Its output depends only on the seed, the flow and
+// the packet's number in the flow. The generator is valid until the next call.
 func (n *Net) dice(f flow) *rand.Rand {
 	h := fnv.New64a()
 	for _, end := range [2]netip.AddrPort{f.src, f.dst} {
@@ -61,7 +60,7 @@ func (n *Net) link(src, dst *Host) Link {
 	return n.cfg.Default
 }
 
-// SetLink sets the link from src to dst; the way back stays as it is.
+// SetLink sets the link from src to dst. The reverse direction is not changed.
 func (n *Net) SetLink(src, dst *Host, l Link) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -94,7 +93,7 @@ func (n *Net) edit(src, dst *Host, edit func(*Link)) {
 	n.links[[2]*Host{src, dst}] = l
 }
 
-// Cut stops everything from src to dst, also what is under way.
+// Cut drops all packets from src to dst, including those already in transit.
 func (n *Net) Cut(src, dst *Host) { n.EditLink(src, dst, func(l *Link) { l.Cut = true }) }
 
 // Partition cuts both directions between hosts of different groups.
@@ -110,12 +109,12 @@ func (n *Net) Partition(groups ...[]*Host) {
 	}
 }
 
-// Heal removes every cut; delays and chances stay. Streams that lived through
-// the cut go on: their segments are sent again.
+// Heal removes every cut, but keeps delays and probabilities. Streams that survived the cut continue, because their
+// segments are retransmitted.
 func (n *Net) Heal() { n.EditLinks(func(l *Link) { l.Cut = false }) }
 
-// transmit puts one unrepeated packet on the wire. Under way it may be delayed,
-// doubled or lost; arrive runs at the host that then answers for dst.
+// transmit sends one packet, without retransmission. The packet may be delayed, duplicated or lost. When the packet
+// arrives, transmit calls the function arrive and passes it the host that holds the address dst at that time.
 func (n *Net) transmit(kind Kind, from *Host, src, dst netip.AddrPort, payload []byte, arrive func(*Host)) {
 	if !from.holds(src.Addr()) {
 		return // IP_FREEBIND lets a program bind a foreign address, but not send from it
@@ -148,7 +147,7 @@ func (n *Net) transmit(kind Kind, from *Host, src, dst netip.AddrPort, payload [
 	}
 }
 
-// reach returns the host that a packet for dst arrives at just now, or nil.
+// reach returns the host that currently receives the packets for dst, or nil.
 func (n *Net) reach(kind byte, from *Host, src, dst netip.AddrPort) *Host {
 	h := n.home(kind, from, src, dst)
 	if h == nil || !h.holds(dst.Addr()) || h.suspended || from.suspended || n.link(from, h).Cut {
@@ -157,7 +156,7 @@ func (n *Net) reach(kind byte, from *Host, src, dst netip.AddrPort) *Host {
 	return h
 }
 
-// Kind says what a packet in the trace is.
+// Kind is the type of a packet in the trace.
 type Kind string
 
 // The kinds of packet.
@@ -168,10 +167,10 @@ const (
 	Segment  Kind = "seg"
 	FIN      Kind = "fin"
 	RST      Kind = "rst"
-	Drop     Kind = "drop" // lost on the way, or nobody there
+	Drop     Kind = "drop" // lost in transit, or without a receiver
 )
 
-// Event is one packet at its arrival.
+// Event is a trace record for the arrival of one packet.
 type Event struct {
 	At       time.Time
 	Kind     Kind

@@ -11,60 +11,58 @@ import (
 	"tandem/chaos"
 )
 
-// Program is what runs on a machine: it serves until ctx ends and returns after its goroutines
-// have. Its sockets come from the incarnation's Process, its stores from its Volume. An error
-// that it returns while it should serve is its crash.
+// Program is the code that runs on a simulated machine. It must run until ctx ends, and then wait for its goroutines.
+// Returning earlier counts as a crash. It opens sockets through inc.Process and stores data in inc.Volume.
 type Program func(ctx context.Context, inc *Incarnation) error
 
-// Incarnation is one run of a program, from its start to its death.
+// Incarnation is one run of the program on a simulated machine. Each restart of the machine creates a new Incarnation.
 type Incarnation struct {
 	*Process
 	Volume *Volume
-	Number int // 1 for the first
+	Number int // counts the incarnations, starting at 1
 
 	stop context.CancelFunc
 	over chan struct{} // closed when the program has returned
-	err  error         // of the program or of its stop
+	err  error         // error from the program or from its shutdown
 }
 
 // Machine is a host with a disk and a program.
 type Machine struct {
 	Host *Host
 	Disk *Disk
-	// Died runs in the moment in which an incarnation ends without having been stopped, for
-	// the files that its program has beside the disk: goroutines outlive it, and
-	// what they still write must be lost. It may be nil.
+	// Died is called when the simulated process is killed or crashes. Its goroutines keep running, so a test can use
+	// Died to discard what they later write to real files outside the simulated disk. Died may be nil.
 	Died    func()
 	program Program
 
-	mu           sync.Mutex // guards what follows
+	mu           sync.Mutex // guards the fields below
 	incarnations []*Incarnation
-	on           bool // the last of incarnations runs
+	on           bool // the newest incarnation is running
 }
 
 // World is a network of machines that faults can be applied to.
 type World struct {
 	Net      *Net
 	Machines []*Machine
-	// Leader names the machine that leads, empty for none. Transfer asks a
-	// machine to hand leadership over. A schedule that needs them and does not
-	// find them is an error.
+	// Leader returns the name of the machine that is the Raft leader, or "". Transfer asks a machine to hand over the
+	// leadership. They are required if a fault schedule selects machines by role, such as "leader", or transfers the
+	// leadership.
 	Leader   func() string
 	Transfer func(m *Machine)
-	// Remove takes a machine that has stopped out of the cluster, Forget removes what
-	// its program keeps beside the disk. Both may be nil.
+	// Remove and Forget are optional hooks. Remove takes a stopped machine out of the cluster. Forget deletes the files
+	// that the machine's program has written outside the simulated disk.
 	Remove, Forget func(m *Machine)
 }
 
-// Add puts a machine into the world. Its program starts with Start.
+// Add adds a machine to the world. Call Start to start its program.
 func (w *World) Add(name string, addr netip.Addr, program Program) *Machine {
 	m := &Machine{Host: w.Net.Host(name, addr), Disk: NewDisk(), program: program}
 	w.Machines = append(w.Machines, m)
 	return m
 }
 
-// Close stops every machine and waits for the programs of all incarnations, also of
-// the dead ones. It returns the errors of programs that ended by themselves.
+// Close stops every simulated machine, and waits until all programs that were ever started on them have exited,
+// including programs that were killed. It returns the errors of programs that crashed or did not stop cleanly.
 func (w *World) Close() (crashes []error) {
 	for _, m := range w.Machines {
 		if inc := m.Incarnation(); inc != nil {
@@ -86,7 +84,7 @@ func (w *World) Close() (crashes []error) {
 	return crashes
 }
 
-// Start begins an incarnation of the program, if none is running.
+// Start boots the simulated machine and starts its program. It does nothing if the machine is already running.
 func (m *Machine) Start() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -109,7 +107,8 @@ func (m *Machine) Start() {
 	}()
 }
 
-// crashed takes an incarnation out of service whose program has ended by itself.
+// crashed kills the simulated machine after the process running on it has exited unexpectedly. It does nothing if the
+// machine has already been stopped or restarted.
 func (m *Machine) crashed(inc *Incarnation) {
 	if m.Incarnation() == inc {
 		m.Kill()
@@ -132,7 +131,7 @@ func (m *Machine) all() []*Incarnation {
 	return slices.Clone(m.incarnations)
 }
 
-// die ends the running incarnation by an accident.
+// die ends the running incarnation abruptly. Its argument is a function that simulates the kind of failure.
 func (m *Machine) die(how func(*Incarnation)) {
 	m.end(func(inc *Incarnation) {
 		how(inc)
@@ -142,8 +141,9 @@ func (m *Machine) die(how func(*Incarnation)) {
 	})
 }
 
-// end takes the running incarnation out of service by its last act; a dead program
-// still gets to know, so that its goroutines end.
+// end stops the program that runs on the simulated machine. The given function does the stopping, for example by
+// killing the process. The program's context is then cancelled, so that its goroutines end even after a simulated
+// crash.
 func (m *Machine) end(die func(*Incarnation)) *Incarnation {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -157,7 +157,7 @@ func (m *Machine) end(die func(*Incarnation)) *Incarnation {
 	return inc
 }
 
-// Stop ends the program in good order and waits for it.
+// Stop gracefully shuts down the program that runs on the simulated machine, and waits for the program to exit.
 func (m *Machine) Stop() {
 	if inc := m.end(func(*Incarnation) {}); inc != nil {
 		<-inc.over
@@ -169,17 +169,17 @@ func (m *Machine) Stop() {
 	}
 }
 
-// Kill is kill -9 of the program.
+// Kill simulates SIGKILL of the program.
 func (m *Machine) Kill() { m.die(func(inc *Incarnation) { m.Disk.Kill(); inc.Kill() }) }
 
-// Vanish cuts the machine off for good, with all that runs on it.
+// Vanish makes the machine and all its processes stop responding, without notice to their peers.
 func (m *Machine) Vanish() { m.die(func(*Incarnation) { m.Disk.Kill(); m.Host.Vanish() }) }
 
-// PowerOff ends the machine at once; what its disk had not synced is lost.
+// PowerOff stops the machine at once. Writes that its disk has not synced are lost.
 func (m *Machine) PowerOff() { m.die(func(*Incarnation) { m.Disk.Crash(); m.Host.Vanish() }) }
 
-// Run applies a schedule: each fault at its time, and its end after its For. It
-// returns when the last one has ended, or ctx has.
+// Run applies a schedule. It injects each fault at its time and undoes it after its duration. It returns when the last
+// fault is over or ctx ends.
 func (w *World) Run(ctx context.Context, s chaos.Schedule) error {
 	start := time.Now()
 	var endings sync.WaitGroup
@@ -202,7 +202,7 @@ func (w *World) Run(ctx context.Context, s chaos.Schedule) error {
 	return nil
 }
 
-// sleep reports whether the time passed before ctx ended.
+// sleep waits for the given time. It returns false if ctx ends first.
 func sleep(ctx context.Context, d time.Duration) bool {
 	timer := time.NewTimer(d)
 	defer timer.Stop()

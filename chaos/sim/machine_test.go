@@ -17,7 +17,7 @@ import (
 	"tandem/chaos/sim"
 )
 
-// diary notes what programs do.
+// diary records what the test programs do.
 type diary struct {
 	mu    sync.Mutex // guards lines
 	start time.Time
@@ -30,8 +30,8 @@ func (d *diary) note(format string, args ...any) {
 	d.lines = append(d.lines, fmt.Sprintf("%v ", time.Since(d.start).Round(time.Second))+fmt.Sprintf(format, args...))
 }
 
-// parrots makes a world of two machines whose program notes its incarnation, and sends
-// datagrams back after a write to the disk.
+// parrots creates two machines that run an echo program. The program records its incarnation, and echoes each datagram
+// after a write to the disk.
 func parrots(t *testing.T) (*sim.World, *diary) {
 	w, d := &sim.World{Net: sim.New(sim.Config{})}, &diary{start: time.Now()}
 	for i, addr := range everyone[:2] {
@@ -68,8 +68,7 @@ func parrots(t *testing.T) (*sim.World, *diary) {
 	return w, d
 }
 
-// TestSchedule applies one fault of most kinds to machines and watches what
-// their programs live through.
+// TestSchedule injects one fault of most kinds, and checks what the programs on the machines observe.
 func TestSchedule(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, d := parrots(t)
@@ -104,12 +103,12 @@ func TestSchedule(t *testing.T) {
 	})
 }
 
-// TestFaultsOfLinksAndDisks asks a parrot every 100 ms and counts how often it
-// answers before the next question.
+// TestFaultsOfLinksAndDisks sends a datagram to an echo program every 100 ms, and counts the replies that arrive before
+// the next datagram is sent.
 func TestFaultsOfLinksAndDisks(t *testing.T) {
 	for _, tc := range []struct {
 		fault   string
-		answers int // of 40 questions
+		answers int // replies to 40 datagrams
 	}{
 		{"1s pause n1 for 2s", 20},
 		{"1s partition n1|n2 for 2s", 20},
@@ -119,7 +118,7 @@ func TestFaultsOfLinksAndDisks(t *testing.T) {
 		{"1s delay n1 60ms for 2s", 20},
 		{"1s slowdisk n1 200ms for 2s", 20},
 		{"1s hangdisk n1 for 2s", 20},
-		{"1s faildisk n1", 40}, // the parrot notes it
+		{"1s faildisk n1", 40}, // the echo program only records the error
 		{"1s clock n1 1h for 2s", 40},
 		{"1s dup n2 1 for 2s", 40},
 	} {
@@ -190,7 +189,7 @@ func TestProgramThatCrashes(t *testing.T) {
 		if inc := n1.Incarnation(); inc == nil || inc.Number != 2 {
 			t.Errorf("started again: %+v", inc)
 		}
-		// n2 has not closed the socket that c is.
+		// n2 has left the socket c open.
 		if got, want := fmt.Sprint(w.Close()), "[n1, incarnation 1: as asked n2, incarnation 1: stopped and left 1 sockets open]"; got != want {
 			t.Errorf("crashes: %v, want %v", got, want)
 		}

@@ -8,17 +8,17 @@ import (
 	"slices"
 )
 
-// Member is a process as its cluster sees the network: streams of several
-// protocols and datagrams at one address. P is the cluster's type for protocols,
-// which keeps this package from importing the cluster whose tests run in it.
+// Member adapts a Process to the network interface of package cluster: streams of several protocols, and datagrams, at
+// one address. P is the cluster's protocol type. It is a type parameter so that this package need not import cluster,
+// whose tests import this package.
 type Member[P ~string] struct {
 	proc      *Process
 	addr      netip.AddrPort
 	protocols []P
 }
 
-// NewMember puts r on a port of its host. Each protocol has a port of its own
-// behind that, in place of production's one port and TLS.
+// NewMember returns a Member for r at the given port. Each protocol listens on a separate, higher port, whereas
+// production uses one TLS port for all protocols.
 func NewMember[P ~string](r *Process, port uint16, protocols ...P) *Member[P] {
 	return &Member[P]{r, netip.AddrPortFrom(r.host.addr, port), protocols}
 }

@@ -30,7 +30,7 @@ var (
 
 func at(addr netip.Addr, port uint16) netip.AddrPort { return netip.AddrPortFrom(addr, port) }
 
-// bubble runs f in a bubble with a network of two hosts and a process on each.
+// bubble runs f in a synctest bubble, with a network of two hosts and a process on each.
 func bubble(t *testing.T, cfg sim.Config, f func(t *testing.T, n *sim.Net, a, b *sim.Process)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
@@ -66,7 +66,7 @@ func socket(t *testing.T, r *sim.Process, addr netip.Addr) net.PacketConn {
 	return p
 }
 
-// heard reads what arrives at p within a second.
+// heard returns the datagrams that arrive at p within a second.
 func heard(t *testing.T, p net.PacketConn) []string {
 	t.Helper()
 	return heardUntil(t, p, time.Now().Add(time.Second))
@@ -159,7 +159,7 @@ func TestWindowAndDeadlines(t *testing.T) {
 		s.SetReadDeadline(time.Now().Add(time.Second))
 		_, err = s.Read(make([]byte, 1))
 		if ne := net.Error(nil); !errors.As(err, &ne) || !ne.Timeout() {
-			t.Errorf("read: %v is no timeout", err)
+			t.Errorf("read: %v is not a timeout", err)
 		}
 	})
 }
@@ -286,7 +286,7 @@ func TestFrozenProcess(t *testing.T) {
 			t.Errorf("%q, %v", buf, err)
 		}
 		b.Freeze()
-		b.Kill() // nothing hangs
+		b.Kill() // must not block
 	})
 }
 
@@ -392,9 +392,8 @@ func TestWallClock(t *testing.T) {
 	})
 }
 
-// TestTraceRepeats is what everything else rests on: the same seed gives the
-// same packets at the same times, in whatever order goroutines start; another
-// seed does not.
+// TestTraceRepeats checks that the simulator is deterministic. The same seed must give the same packets at the same
+// times, in whatever order goroutines start. A different seed must give a different trace.
 func TestTraceRepeats(t *testing.T) {
 	one := traffic(t, 1, false)
 	if len(one) < 5000 {
@@ -410,8 +409,8 @@ func TestTraceRepeats(t *testing.T) {
 	}
 }
 
-// traffic returns the trace of three hosts that talk by datagrams and streams
-// over bad links while one of them is cut off for a while.
+// traffic returns the packet trace of three hosts that exchange datagrams and streams over lossy links. One host is cut
+// off for a while.
 func traffic(t *testing.T, seed uint64, reverse bool) (trace []string) {
 	cfg := sim.Config{
 		Seed:    seed,
@@ -452,7 +451,7 @@ func traffic(t *testing.T, seed uint64, reverse bool) (trace []string) {
 	return trace
 }
 
-// echo sends back what each stream brings, until l is closed.
+// echo sends back the data that it receives on each stream, until l is closed.
 func echo(l net.Listener) {
 	var streams sync.WaitGroup
 	defer streams.Wait()

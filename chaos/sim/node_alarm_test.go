@@ -13,15 +13,15 @@ import (
 	"tandem/node/notify/alarm"
 )
 
-// shows says whether a node's list has an alarm.
+// shows reports whether a node lists an alarm.
 func shows(n *node.Node, kind alarm.Kind, subject string) bool {
 	return slices.ContainsFunc(n.Alarms(context.Background()), func(a alarm.Alarm) bool {
 		return a.Kind == kind && a.Subject == subject && a.Next != ""
 	})
 }
 
-// TestAlarms breaks one thing after another: every node names it while it is there, the one
-// that it happens to as well, and nobody does afterwards.
+// TestAlarms injects one fault after another. Every node, including the affected node, must show the alarm during the
+// fault, and no node may show it afterwards.
 func TestAlarms(t *testing.T) {
 	for fault, want := range map[string]alarm.Alarm{
 		"fulldisk n3":        {Kind: alarm.Disk, Subject: "n3"},
@@ -39,7 +39,7 @@ func TestAlarms(t *testing.T) {
 				go func() { ran <- x.Run(context.Background(), schedule(t, "0s "+fault+" for 20s")) }()
 				time.Sleep(5 * time.Second)
 				if want.Kind == alarm.Disk {
-					x.do(&core.SetParameter{Name: "SS_REPLY_UNAUTHORIZED", Value: "1"}) // a full disk is noticed by who writes
+					x.do(&core.SetParameter{Name: "SS_REPLY_UNAUTHORIZED", Value: "1"}) // only a write detects a full disk
 				}
 				time.Sleep(10 * time.Second)
 				for _, s := range x.nodes {

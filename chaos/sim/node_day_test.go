@@ -19,36 +19,41 @@ import (
 	"tandem/node"
 )
 
-// day is a day of an exchange: traffic of several kinds, faults, somebody who
-// looks at the books all the time, and what the customers say in the evening.
+// day is one simulated run of a whole cluster. It has several kinds of traffic, faults, continuous audits of the
+// ledger, and a final comparison with what the customers observed.
 type day struct {
 	*exchange
 	seed     uint64
-	wire     sim.Link           // between the nodes and the world outside
-	limits   chaos.Limits       // what callers must bear in peace
-	errands  []errand           // what people do beside calling
+	wire     sim.Link           // the link between the nodes and the outside world
+	limits   chaos.Limits       // what callers must tolerate even without faults
+	errands  []errand           // administrative activity during the run
 	others   []errand           // further peers on the network, which stay until all calls are over
-	covered  *workload.Coverage // what the logs of the nodes hold
-	features fsm.Features       // of the program that replays the logs
+	covered  *workload.Coverage // the kinds of commands found in the nodes' logs
+	features fsm.Features       // features of the program that replays the logs
 	evening  func()             // runs after the last call, if there is one
-	vendor   load.CarrierConfig // how the far end behaves
-	heard    *echoes            // what customers say again; nil: nobody counts
+	vendor   load.CarrierConfig // how the carrier behaves
+	heard    *echoes            // counts the customers' retransmissions; may be nil
 
-	mu       sync.Mutex // guards what follows
+	mu       sync.Mutex // guards the fields below
 	struck   []chaos.Struck
 	outcomes []verdict
 	reports  []load.Report
 }
 
-// verdict is what a customer says about a call.
+// verdict is the outcome of a call as the customer saw it.
 type verdict struct {
 	load.Outcome
-	heard time.Duration // when he had his last answer
+	heard time.Duration // when the caller got its last response
 }
 
-// newDay starts an exchange with money and routes, and with lines of a quality.
+// newDay starts a cluster with funded accounts and routes. The given link connects it to the outside world.
 func newDay(t *testing.T, seed uint64, wire sim.Link, tune ...func(*node.Options)) *day {
-	d := &day{exchange: newExchange(t, seed, tune...), seed: seed, wire: wire, covered: new(workload.Coverage)}
+	return dayAt(newExchange(t, seed, tune...), seed, wire)
+}
+
+// dayAt is like newDay, for a cluster that is already running.
+func dayAt(x *exchange, seed uint64, wire sim.Link) *day {
+	d := &day{exchange: x, seed: seed, wire: wire, covered: new(workload.Coverage)}
 	for _, s := range d.nodes {
 		for name, addr := range map[string]netip.Addr{"customer": customer, "carrier": carrier} {
 			outside := d.Net.Host(name, addr)
@@ -59,8 +64,8 @@ func newDay(t *testing.T, seed uint64, wire sim.Link, tune ...func(*node.Options
 	return d
 }
 
-// run lets customers call while the schedule is applied and the books are
-// watched, then waits until all calls are over, and checks everything.
+// run places calls while the faults are injected and the ledger is audited. It then waits until all calls have ended,
+// and runs all checks.
 func (d *day) run(s chaos.Schedule, loads ...load.CallersConfig) {
 	d.t.Helper()
 	s = without(d.t, s)
@@ -91,7 +96,7 @@ func (d *day) run(s chaos.Schedule, loads ...load.CallersConfig) {
 			cfg.Listen = d.heard.listen(phones.ListenPacket)
 		}
 		if cfg.Callee == nil {
-			cfg.Callee = func(n int) string { return fmt.Sprintf("861%d%07d", i, n) } // each once
+			cfg.Callee = func(n int) string { return fmt.Sprintf("861%d%07d", i, n) } // each number is called once
 		}
 		customers.Go(func() {
 			d.call(cfg)
@@ -105,7 +110,7 @@ func (d *day) run(s chaos.Schedule, loads ...load.CallersConfig) {
 		d.evening()
 	}
 	d.settle()
-	for range 400 { // a BYE that was lost comes again for 32 s
+	for range 400 { // a lost BYE is retransmitted for 32 s
 		if vendor.Live() == 0 {
 			break
 		}
@@ -124,7 +129,7 @@ func (d *day) run(s chaos.Schedule, loads ...load.CallersConfig) {
 	}
 }
 
-// call is one customer's day.
+// call places one customer's calls for the whole run.
 func (d *day) call(cfg load.CallersConfig) {
 	if cfg.Targets == nil {
 		for _, s := range d.nodes {
@@ -132,7 +137,7 @@ func (d *day) call(cfg load.CallersConfig) {
 		}
 	}
 	cfg.OnEnd = d.ended
-	cfg.Drain = cmp.Or(cfg.Drain, 70*time.Second) // longer than a BYE is repeated, twice
+	cfg.Drain = cmp.Or(cfg.Drain, 70*time.Second) // more than twice the time for which a BYE is retransmitted
 	callers, err := load.NewCallers(cfg)
 	if err != nil {
 		d.t.Error(err)
@@ -147,7 +152,7 @@ func (d *day) call(cfg load.CallersConfig) {
 	d.reports = append(d.reports, report)
 }
 
-// remain keeps a customer's phone on the line, who knows of no call any more.
+// remain keeps a customer's SIP address answering after the customer's own calls have ended.
 func (d *day) remain(ctx context.Context, cfg load.CallersConfig) {
 	phone, err := load.NewCarrier(load.CarrierConfig{Listen: cfg.Listen, Addr: cfg.Addr})
 	if err == nil {
@@ -158,7 +163,7 @@ func (d *day) remain(ctx context.Context, cfg load.CallersConfig) {
 	}
 }
 
-// ended takes a customer's verdict on a call.
+// ended records the outcome of a call as the customer saw it.
 func (d *day) ended(o load.Outcome) {
 	d.record(o, d.wire.Loss > 0)
 	d.mu.Lock()
@@ -166,8 +171,8 @@ func (d *day) ended(o load.Outcome) {
 	d.outcomes = append(d.outcomes, verdict{o, time.Since(d.start)})
 }
 
-// strikeAll applies the schedule, each fault when it is due and its roles have
-// somebody. It returns when all have ended.
+// strikeAll injects each fault of the schedule when it is due and a node has the role that it targets. It returns when
+// all faults have ended.
 func (d *day) strikeAll(s chaos.Schedule) {
 	var all sync.WaitGroup
 	defer all.Wait()
@@ -196,7 +201,7 @@ func (d *day) strikeAll(s chaos.Schedule) {
 	}
 }
 
-// named replaces roles by who has them.
+// named replaces roles, such as "leader", with the names of the nodes that have them.
 func (d *day) named(f chaos.Fault) chaos.Fault {
 	var lead string
 	for range 100 {
@@ -227,11 +232,11 @@ func (d *day) named(f chaos.Fault) chaos.Fault {
 	return f
 }
 
-// hashEvery is how many audits share one look at the hashes: they cost more than
-// all else, and a state that has gone astray does not come back.
+// hashEvery is the number of audits between two comparisons of the state hashes. Hashes are the most expensive check,
+// and a diverged state stays diverged, so it is still found later.
 const hashEvery = 10
 
-// audit reads the books of all nodes again and again.
+// audit repeatedly reads the ledgers of all nodes.
 func (d *day) audit(ctx context.Context) {
 	for i := 0; ctx.Err() == nil; i++ {
 		for _, s := range d.nodes {
@@ -249,12 +254,11 @@ func (d *day) audit(ctx context.Context) {
 	}
 }
 
-// release is the time after the last fault and the last BYE within which no
-// call may be live and no money held any more.
+// release is the time after the last fault and the last BYE within which all calls must have ended and all reserved
+// money must have been released.
 const release = 100 * time.Second
 
-// settle waits until all nodes run, no call is live, and all have applied and
-// stored the same.
+// settle waits until all nodes are running, no call is live, and all nodes have applied and stored the same entries.
 func (d *day) settle() {
 	d.t.Helper()
 	why := ""
@@ -280,6 +284,8 @@ func (d *day) unsettled() (why string) {
 			switch {
 			case c.Calls > 0:
 				why = fmt.Sprintf("%s has %d live calls, the first is %s", s.Host.Name(), c.Calls, sketch(state))
+			case state.IVR.WantsTick():
+				why = s.Host.Name() + " has a callback to dial"
 			case state.Index() < index:
 				why = fmt.Sprintf("%s has applied %d of %d", s.Host.Name(), state.Index(), index)
 			case len(cdrs)+len(transfers) > 0:
@@ -300,7 +306,7 @@ func sketch(s *fsm.State) string {
 		c.ID, c.Caller, c.State, c.Owner, c.Incarnation, c.Epoch, c.Started.Std(), c.Answered.Std(), c.Reserved, c.Granted, s.At().Std())
 }
 
-// wires are the lines to the outside that the seeds get in turn.
+// wires lists the qualities of the link to the outside world. The seeds use them in turn.
 var wires = []struct {
 	name string
 	link sim.Link
@@ -311,8 +317,8 @@ var wires = []struct {
 	{"lossy", sim.Link{Delay: 5 * time.Millisecond, Jitter: 5 * time.Millisecond, Loss: 0.03}},
 }
 
-// usual is the traffic of a day: many short calls and some that live through
-// faults and extensions.
+// usual is the default traffic of a run: many short calls, and some calls that last through faults and quota
+// extensions.
 func usual(length time.Duration) []load.CallersConfig {
 	return []load.CallersConfig{
 		{CPS: 2, Calls: int(2 * length.Seconds()), Talk: 3 * time.Second},

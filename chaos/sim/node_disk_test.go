@@ -10,13 +10,12 @@ import (
 	"tandem/fsm"
 )
 
-// TestDiskOfOne takes the disk from one node in mid-traffic, as its hardware does: the
-// others have its address and calls soon, nobody waits for the disk, and everything comes
-// home when it works again.
+// TestDiskOfOne makes one node's disk fail under traffic. The other nodes must soon take over its address and calls,
+// and no call may wait for the disk. The address must return when the disk works again.
 func TestDiskOfOne(t *testing.T) {
 	for _, fault := range sweep([]string{
 		"hangdisk leader", "fulldisk follower",
-		"hangdisk n3 for 8s\n12.1s kill n3", "hangdisk n3 for 8s\n12.6s kill n3", // while it steps aside, and behind that
+		"hangdisk n3 for 8s\n12.1s kill n3", "hangdisk n3 for 8s\n12.6s kill n3", // killed during and after the hand-over
 	}) {
 		t.Run(fault, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -28,8 +27,9 @@ func TestDiskOfOne(t *testing.T) {
 					t.Errorf("of 100 calls %d were answered, %d cut, %d had no answer to their BYE: %+v",
 						report.Answered, report.Cut, report.ByesLost, report)
 				}
-				// Who has answered just when the disk stops hears nothing until a failover target has told
-				// his caller: two seconds of patience, and the takeover.
+				// A callee that answers just as the disk stops hears nothing until the failover target has passed the
+				// answer to the caller. That takes the two seconds for which the node waits for its disk, plus the
+				// takeover.
 				if report.RTPGot == 0 || report.LongestGap > 3*time.Second {
 					t.Errorf("voice was away for %v, of %d packets", report.LongestGap, report.RTPGot)
 				}
@@ -41,8 +41,8 @@ func TestDiskOfOne(t *testing.T) {
 	}
 }
 
-// TestDiskOfAll takes the storage that all share for three seconds: nobody inherits from
-// anybody, and the calls of that time are only late.
+// TestDiskOfAll stalls the disks of all nodes for three seconds, as shared storage might. No node failover may happen,
+// and calls may only be delayed.
 func TestDiskOfAll(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := newExchange(t, 9)
@@ -60,8 +60,8 @@ func TestDiskOfAll(t *testing.T) {
 	})
 }
 
-// TestNoDiskAtAll takes it for so long that holding calls is in vain: new ones are refused
-// at once, with the word that has the caller come back, and those that talk go on.
+// TestNoDiskAtAll stops the disks for longer than a new call can wait. New calls are then rejected at once with
+// 503, and established calls continue.
 func TestNoDiskAtAll(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := newExchange(t, 11)
@@ -75,7 +75,7 @@ func TestNoDiskAtAll(t *testing.T) {
 	})
 }
 
-// incarnations returns those of all members.
+// incarnations returns the incarnations of all members.
 func (x *exchange) incarnations() (all [3]uint64) {
 	x.nodes[0].running().View(func(s *fsm.State) {
 		for i, m := range s.Members.List() {

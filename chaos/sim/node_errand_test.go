@@ -20,13 +20,13 @@ import (
 	"tandem/sip/auth"
 )
 
-// This file is what people do beside calling: they pay, change prices, block
-// callers, and switch phones on and off. None of them gives up.
+// This file simulates user activity other than calls: making payments, changing prices, blocking callers, and switching
+// phones on and off.
 
-// errand is done from the beginning of a day until ctx ends.
+// errand is an activity that runs from the start of a simulation until ctx ends.
 type errand func(ctx context.Context)
 
-// startErrands returns what ends them and waits.
+// startErrands starts the background activities. It returns a function that stops them and waits for them.
 func (d *day) startErrands() (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var all sync.WaitGroup
@@ -39,7 +39,8 @@ func (d *day) startErrands() (stop func()) {
 	}
 }
 
-// commit proposes a command that must not be rejected. Acked is 0 if no node has acknowledged it in so many tries.
+// commit proposes a command that must not be rejected. Acked is 0 if no node has acknowledged the command within the
+// given number of attempts.
 func (d *day) commit(first int, key string, body core.Body, tries int) (asked, acked time.Duration) {
 	asked = time.Since(d.start)
 	r, answered := d.propose(first, key, body, tries)
@@ -66,7 +67,7 @@ func (d *day) propose(first int, key string, body core.Body, tries int) (_ fsm.R
 		begun := time.Since(d.start)
 		r, err := n.Propose(wait, cluster.PriorityStart, key, body)
 		cancel()
-		if err != nil || at.running() != n { // what a dead node says does not count
+		if err != nil || at.running() != n { // ignore the response of a node that has died
 			continue
 		}
 		d.recorder.Answer(chaos.Answer{Began: begun, Ended: time.Since(d.start), Node: at.Host.Name(), Again: try > 0, Result: r})
@@ -77,10 +78,10 @@ func (d *day) propose(first int, key string, body core.Body, tries int) (_ fsm.R
 	return fsm.Result{}, false
 }
 
-// stubborn is how often somebody asks who needs an answer: longer than any fault.
+// stubborn is the number of attempts for a command that must succeed. The attempts outlast any fault.
 const stubborn = 100
 
-// insist is commit that must succeed.
+// insist is like commit, but the command must be acknowledged.
 func (d *day) insist(first int, key string, body core.Body) (asked, acked time.Duration) {
 	asked, acked = d.commit(first, key, body, stubborn)
 	if acked == 0 {
@@ -89,8 +90,8 @@ func (d *day) insist(first int, key string, body core.Body) (asked, acked time.D
 	return asked, acked
 }
 
-// cashier enters a payment every half second, at a node of his own first. He asks
-// a few times: whether the last ones are there he does not know.
+// cashier enters a payment every half second, trying its own node first. It gives up after a few attempts, so the
+// outcome of some payments is unknown.
 func (d *day) cashier(number int) errand {
 	return func(ctx context.Context) {
 		for i := 0; ctx.Err() == nil; i++ {
@@ -105,7 +106,7 @@ func (d *day) cashier(number int) errand {
 	}
 }
 
-// merchant changes what calls cost every two seconds.
+// merchant changes the rates every two seconds.
 func (d *day) merchant(ctx context.Context) {
 	for v := uint64(2); ctx.Err() == nil; v++ {
 		t := chaos.Tariff{Table: "sell", Version: v, Price: billing.Price(60_000_000 + 60_000*v)}
@@ -117,10 +118,10 @@ func (d *day) merchant(ctx context.Context) {
 	}
 }
 
-// nuisance is a caller who is blocked and let go again and again.
+// nuisance is a caller that is repeatedly blocked and unblocked.
 const nuisance = "442079460000"
 
-// clerk blocks him and lets him go.
+// clerk repeatedly blocks and unblocks the caller nuisance.
 func (d *day) clerk(ctx context.Context) {
 	for i := 0; ctx.Err() == nil; i++ {
 		t := chaos.Term{Wish: chaos.Blocked, Number: nuisance}
@@ -132,7 +133,7 @@ func (d *day) clerk(ctx context.Context) {
 	}
 }
 
-// The phone that is switched on and off, and where it is.
+// The number and the address of the phone that is switched on and off.
 const (
 	phoneNumber   = "8619000001"
 	phonePassword = "a phone's password"
@@ -140,9 +141,9 @@ const (
 
 var phoneAddr = netip.MustParseAddr("10.0.2.3")
 
-// subscribe gives a customer the phone.
+// subscribe creates the phone and its customer.
 func (d *day) subscribe() {
-	// Its money is its own: one without any cannot be called.
+	// The phone has its own account with money, because a phone without money cannot be called.
 	d.do(&fsm.Put{Record: &ledger.Account{ID: "home", Type: ledger.Client, Currency: "USD", RateTable: "sell"}})
 	d.do(&ledger.TopUp{Account: "home", Amount: billing.Unit, Memo: "home"})
 	d.recorder.TopUp(chaos.TopUp{Key: "home", Account: "client:home", Amount: billing.Unit, Outcome: chaos.Done})
@@ -153,7 +154,7 @@ func (d *day) subscribe() {
 	d.do(&fsm.Put{Record: &p})
 }
 
-// owner switches the phone on, at another node each time, and off.
+// owner repeatedly registers and unregisters the phone, at a different node each time.
 func (d *day) owner(ctx context.Context) {
 	d.withPhone(ctx, func(phone *load.Carrier) {
 		for i := 0; ctx.Err() == nil; i++ {
@@ -167,7 +168,7 @@ func (d *day) owner(ctx context.Context) {
 	})
 }
 
-// withPhone lets somebody use the phone, and waits for the end of its calls.
+// withPhone runs a function that uses the phone, and waits until the phone's calls have ended.
 func (d *day) withPhone(ctx context.Context, use func(*load.Carrier)) {
 	phone, err := load.NewCarrier(load.CarrierConfig{Listen: d.Net.Host("phone", phoneAddr).Start().ListenPacket, Addr: at(phoneAddr, 5060)})
 	if err != nil {
@@ -192,7 +193,7 @@ func (d *day) withPhone(ctx context.Context, use func(*load.Carrier)) {
 	}
 }
 
-// register asks one service address after the other until one says yes.
+// register tries one service address after another until the registration succeeds.
 func (d *day) register(phone *load.Carrier, first int, length time.Duration) (asked, acked time.Duration) {
 	asked = time.Since(d.start)
 	var err error

@@ -17,7 +17,7 @@ import (
 	"tandem/node/edge/health"
 )
 
-// zone is a name server with one name.
+// zone is a fake DNS server with one name.
 type zone map[string]netip.Addr
 
 func (z zone) Services(context.Context, string) ([]health.Service, time.Duration, error) {
@@ -31,8 +31,8 @@ func (z zone) Hosts(_ context.Context, name string) ([]netip.Addr, time.Duration
 	return nil, 0, health.ErrNoName
 }
 
-// TestSilentGateway: a gateway that does not answer OPTIONS costs the first calls
-// their four seconds, and none after that; one that has a name is found by it.
+// TestSilentGateway checks that a gateway that does not answer OPTIONS delays only the first calls by four seconds, and
+// no later calls. It also checks that a gateway's host name is resolved.
 func TestSilentGateway(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := newExchange(t, 1, func(o *node.Options) { o.Names = zone{"carrier.example": carrier} })
@@ -56,7 +56,7 @@ func TestSilentGateway(t *testing.T) {
 		}
 		tried := 0
 		for _, r := range rows {
-			late := r.Started.Std().Sub(begun) > 100*time.Second // three misses at 30 s, and the dice
+			late := r.Started.Std().Sub(begun) > 100*time.Second // three missed OPTIONS at 30 s intervals, plus jitter
 			switch {
 			case len(r.Attempts)+len(r.Skipped) != 2 || r.Egress != "out":
 				t.Errorf("attempts: %+v, skipped: %+v", r.Attempts, r.Skipped)

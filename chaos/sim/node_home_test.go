@@ -11,8 +11,8 @@ import (
 	"tandem/node"
 )
 
-// TestDiskThatHangsAgain: an address comes home when the disk works again, but after the
-// second time it stays away for half a minute.
+// TestDiskThatHangsAgain checks that an address returns to its home node when the node's disk works again. After a
+// second failure, the address must stay away for half a minute.
 func TestDiskThatHangsAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := newExchange(t, 12)
@@ -37,8 +37,8 @@ func TestDiskThatHangsAgain(t *testing.T) {
 	})
 }
 
-// TestHomeOneByOne restarts a node with two addresses in mid-traffic: they come home when
-// it has been up for five seconds, one a second, and no call notices.
+// TestHomeOneByOne restarts a node with two addresses under traffic. After the node has been up for five seconds, the
+// addresses must return at a rate of one per second, without affecting any call.
 func TestHomeOneByOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := newExchange(t, 10, func(o *node.Options) {

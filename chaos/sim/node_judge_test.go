@@ -16,20 +16,22 @@ import (
 	"tandem/fsm/core"
 )
 
-// recovery is what the cluster is given after each fault: the time in which new
-// calls and the calls of a silent node are both back.
+// recovery is the time allowed after each fault for the cluster to accept new calls again and to take over the calls of
+// a failed node.
 const recovery = 3 * time.Second
 
-// promise tells the checkers what faults happened and what the day allows.
+// promise tells the checkers which faults were injected and which limits apply to the run.
 func (d *day) promise() {
 	var names []string
 	for _, s := range d.nodes {
-		names = append(names, s.Host.Name())
+		if !s.barred.Load() { // such a node is never part of a majority
+			names = append(names, s.Host.Name())
+		}
 	}
 	d.recorder.Promise(chaos.Windows(d.struck, names, recovery), d.limits)
 }
 
-// judge holds what the customers say against what only they know.
+// judge checks the parts of the callers' reports that the history does not record.
 func (d *day) judge() {
 	d.t.Helper()
 	placed, answered := 0, 0
@@ -50,8 +52,8 @@ func (d *day) judge() {
 
 func (d *day) began(o verdict) time.Duration { return o.Start.Sub(d.start) }
 
-// overcharged checks the records of calls whose BYE nobody heard: they last no
-// longer than the last proof of life, which comes every few seconds (RULES.md, rule 12).
+// overcharged checks the CDRs of calls whose BYE no node received. Such a call must not be charged beyond its last sign
+// of activity, which is recorded every few seconds (RULES.md, rule 12).
 func (d *day) overcharged() {
 	d.t.Helper()
 	h := d.recorder.History()
@@ -60,18 +62,17 @@ func (d *day) overcharged() {
 		byCall[c.SIPCallIDA] = c
 	}
 	for _, o := range d.outcomes {
-		if c := byCall[o.CallID]; o.ByeLost && c.Duration > o.Talk+proof {
-			d.t.Errorf("CDR %d of call %s, whose BYE nobody heard after %v, is charged for %v, reason %v", c.Seq, o.CallID, o.Talk, c.Duration, c.Reason)
+		if c := byCall[o.CallID]; o.ByeLost && c.Relayed() > o.Talk+proof {
+			d.t.Errorf("CDR %d of call %s, whose BYE nobody heard after %v, is charged for %v, reason %v", c.Seq, o.CallID, o.Talk, c.Relayed(), c.Reason)
 		}
 	}
 }
 
-// proof is how old the last proof of life of a call may be.
+// proof is the maximum age of a call's last sign of activity.
 const proof = 10 * time.Second
 
-// replay feeds the newest snapshot and the log behind it to a new state machine,
-// for each node: it must come to the node's state, hash for hash, and to what
-// clients were told.
+// replay feeds each node's newest snapshot, and the log entries after it, to a new state machine. The state hashes must
+// match the node's hashes, and the results must match what the clients received.
 func (d *day) replay() {
 	d.t.Helper()
 	replies := d.recorder.History().Answers
@@ -98,7 +99,7 @@ func (d *day) replay() {
 	}
 }
 
-// snapshotHead is what package cluster puts before the bytes of the state machine.
+// snapshotHead is the size of the header that package cluster writes before the state machine's data.
 const snapshotHead = 20
 
 // begin returns the state of the newest snapshot, or an empty one.

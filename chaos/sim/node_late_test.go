@@ -8,9 +8,8 @@ import (
 	"tandem/node"
 )
 
-// TestHeldUpAtStart stops a process for a while at each moment of its start: the others
-// may declare it dead before it has heard that it was announced, and it serves all the
-// same afterwards.
+// TestHeldUpAtStart freezes a process for a while at each moment of its startup. The other nodes may declare it dead
+// before it learns that it was announced. It must still serve calls afterwards.
 func TestHeldUpAtStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := newExchange(t, 6)

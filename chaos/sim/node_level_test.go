@@ -36,14 +36,14 @@ func TestRollingUpgradeRaisesTheLevel(t *testing.T) {
 		d.errands = []errand{func(context.Context) {
 			first, raise := d.nodes[0], &fsm.RaiseFeatureLevel{Level: 2}
 			for _, s := range d.nodes {
-				d.expect(first, raise, core.Conflict, "knows feature level 1")
+				d.expect(first, raise, core.Conflict, "supports only feature level 1")
 				install(s, later)
 				d.awaitServing(s)
 				d.expect(first, &fsm.Compare{}, core.Unsupported, "needs feature level 2")
 			}
 			d.expect(first, raise, core.OK, "")
 			d.expect(first, &fsm.Compare{}, core.OK, "")
-			d.expect(first, &fsm.RaiseFeatureLevel{Level: 1}, core.Conflict, "cannot fall")
+			d.expect(first, &fsm.RaiseFeatureLevel{Level: 1}, core.Conflict, "cannot be lowered")
 
 			last := d.nodes[2]
 			install(last, fsm.Features{})
@@ -58,7 +58,7 @@ func TestRollingUpgradeRaisesTheLevel(t *testing.T) {
 	})
 }
 
-// restart stops a node in good order and starts it again. The checkers treat that as a fault.
+// restart stops a node gracefully and starts it again. The checkers treat that as a fault.
 func (d *day) restart(s *softswitch) {
 	fault := chaos.Fault{Kind: chaos.Restart, Groups: [][]string{{s.Host.Name()}}, For: time.Second}
 	d.strikeAll(chaos.Schedule{fault})

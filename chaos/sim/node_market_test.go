@@ -25,14 +25,14 @@ import (
 // cent is a price of 0.01 a minute.
 const cent billing.Price = 10_000_000
 
-// market is an exchange with several customers and carriers, each on a host of its own.
+// market is a cluster with several customers and carriers, each on its own host.
 type market struct {
 	*exchange
 	hosts     byte
 	carriers  []*load.Carrier
 	customers []func()
 
-	mu    sync.Mutex // guards what the far ends saw, by their names
+	mu    sync.Mutex // guards the observations of the customers and carriers
 	legs  map[string][]load.LegOutcome
 	calls map[string][]load.Outcome
 }
@@ -54,7 +54,7 @@ func (m *market) party(id string, kind ledger.AccountType, price billing.Price) 
 	return netip.AddrFrom4([4]byte{10, 0, 2, m.hosts})
 }
 
-// carrier adds one that rings for a second and answers, unless refuse says otherwise.
+// carrier adds a carrier that lets each call ring for a second and then answers, unless refuse rejects the call.
 func (m *market) carrier(g directory.RoutingGateway, price billing.Price, refuse func(callee string) int) {
 	ip := m.party(g.ID, ledger.Vendor, price)
 	g.Account, g.Prefixes, g.Addrs = g.ID, []string{"8"}, []core.Addr{{IP: ip.As16(), Port: 5060}}
@@ -73,7 +73,7 @@ func (m *market) carrier(g directory.RoutingGateway, price billing.Price, refuse
 	m.carriers = append(m.carriers, c)
 }
 
-// customer adds one who calls through all nodes in turn.
+// customer adds a customer that calls through all nodes in turn.
 func (m *market) customer(id string, price billing.Price, cfg load.CallersConfig) {
 	const funds = 100_000 * billing.Unit
 	ip := m.party(id, ledger.Client, price)
@@ -101,7 +101,7 @@ func (m *market) customer(id string, price billing.Price, cfg load.CallersConfig
 	})
 }
 
-// trade runs all calls, kills the leader at some times, and returns the records by start.
+// trade runs all calls, kills the leader at the given times, and returns the CDRs sorted by start time.
 func (m *market) trade(kills ...time.Duration) []calls.CDR {
 	ctx, cancel := context.WithCancel(context.Background())
 	var carriers, customers sync.WaitGroup
@@ -147,7 +147,7 @@ func (m *market) wantServed(id string, calls int) {
 	}
 }
 
-// peak returns the most calls that a carrier has seen at once.
+// peak returns the highest number of concurrent calls that a carrier has seen.
 func (m *market) peak(id string) (most uint32) {
 	for _, l := range m.legs[id] {
 		var live uint32

@@ -16,7 +16,7 @@ import (
 	"tandem/fsm/rates"
 )
 
-// client makes an account that pays so much for each second.
+// client creates a customer account with the given price per second.
 func (x *exchange) client(a ledger.Account, perSecond, funds billing.Amount) {
 	a.Type, a.Currency, a.RateTable = ledger.Client, "USD", a.ID
 	price := billing.Price(perSecond) * 60 * 1000
@@ -28,15 +28,15 @@ func (x *exchange) client(a ledger.Account, perSecond, funds billing.Amount) {
 	x.do(&ledger.TopUp{Account: a.ID, Amount: funds})
 }
 
-// Fifty calls at once through three nodes and three levels, of which the middle one has
-// money for ten minutes. The replay checks all limits and sums at every index.
+// Fifty concurrent calls go through three nodes and three levels of accounts. The middle account has money for ten
+// minutes. The replay checks all limits and sums at every log index.
 func TestResellerRace(t *testing.T) {
 	const calls, seconds = 50, 600
 	for name, faults := range map[string]string{"peace": "", "kill": "5s kill leader for 5s"} {
 		t.Run(name, func(t *testing.T) {
 			swarm(t, 1, func(t *testing.T, seed uint64) {
 				d := newDay(t, seed, wires[0].link)
-				d.provision(1) // the vendor takes 500 a second
+				d.provision(1) // the carrier charges 500 per second
 				d.client(ledger.Account{ID: "top", IsAgent: true}, 600, 100*billing.Unit)
 				d.client(ledger.Account{ID: "middle", IsAgent: true, Agent: "top"}, 800, 800*seconds)
 				d.client(ledger.Account{ID: "shop", Agent: "middle", Taxes: []billing.Tax{{Percent: billing.Whole / 5}}}, 1100, 100*billing.Unit)
@@ -65,9 +65,9 @@ func TestResellerRace(t *testing.T) {
 	}
 }
 
-// A day, a month and a year end while the leader is dead, and then all nodes replay that.
+// A day, a month and a year end while the leader is dead. All nodes then replay those entries.
 func TestMidnightInAnElection(t *testing.T) {
-	const subscribers = 70 // with four records each, more than one entry makes
+	const subscribers = 70 // at four CDRs each, more than one log entry can create
 	swarm(t, 1, func(t *testing.T, seed uint64) {
 		d := newDay(t, seed, wires[0].link)
 		d.provision(100 * billing.Unit)
@@ -97,7 +97,7 @@ func TestMidnightInAnElection(t *testing.T) {
 	})
 }
 
-// While calls ring, the price rises above what the client has. They end at their answer.
+// While calls ring, the price rises above the customer's balance. The calls must end when they are answered.
 func TestPriceRisesBeyondTheFunds(t *testing.T) {
 	swarm(t, 1, func(t *testing.T, seed uint64) {
 		d := newDay(t, seed, wires[0].link)

@@ -21,8 +21,8 @@ import (
 	"tandem/node/failover/listener"
 )
 
-// busy is the network of a machine that has other work: opening a socket takes a moment,
-// and what comes meanwhile waits in those that are open.
+// busy simulates the network of a loaded machine. Opening a socket takes a moment, and packets queue up in the open
+// sockets meanwhile.
 type busy struct {
 	listener.Network
 	opening func(netip.AddrPort) time.Duration
@@ -35,20 +35,19 @@ func (b busy) ListenPacket(addr netip.AddrPort) (net.PacketConn, error) {
 	return conn, err
 }
 
-// opens makes every socket take so long.
+// opens sets the time that it takes to open each socket.
 func opens(d time.Duration) func(*node.Options) {
 	return func(o *node.Options) { o.Network = busy{o.Network, func(netip.AddrPort) time.Duration { return d }} }
 }
 
-// drain lets a node run empty, or no longer.
+// drain starts or cancels the drain of a node.
 func (x *exchange) drain(name core.NodeID, on bool) {
 	x.t.Helper()
 	x.do(&members.SetDrain{Node: name, On: on, By: "ann"})
 }
 
-// TestAnswerWhileAddressMoves: callees answer while the new owner of the address is still
-// opening its calls. He hung up on them, and told their callers 503 when nobody answered
-// his own INVITE.
+// TestAnswerWhileAddressMoves lets callees answer while the new owner of the address is still opening its calls. The
+// new owner used to hang up on them, and then sent 503 to the callers when its own INVITE got no response.
 func TestAnswerWhileAddressMoves(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newDay(t, 1, wires[0].link, opens(3*time.Millisecond))
@@ -68,8 +67,8 @@ func TestAnswerWhileAddressMoves(t *testing.T) {
 	})
 }
 
-// TestAddressBackAtOnce: an address leaves a node that is too busy to notice, and comes
-// back before it has. Nobody listened there any more.
+// TestAddressBackAtOnce moves an address away from a node and back again, before the busy node has noticed the first
+// move. This used to leave the address without a listener.
 func TestAddressBackAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newDay(t, 1, wires[0].link, func(o *node.Options) {
@@ -94,9 +93,9 @@ func TestAddressBackAtOnce(t *testing.T) {
 			t.Errorf("%s does not get %v", by, services[i])
 		}
 		d.errands = []errand{func(context.Context) {
-			time.Sleep(7 * time.Second) // no call is live, and addresses go home
+			time.Sleep(7 * time.Second) // no call is live, and the addresses return to their home nodes
 			d.drain("n3", true)
-			owned(2, "n1") // which is busy with it now
+			owned(2, "n1") // n1 is now busy opening this address
 			d.drain("n1", true)
 			owned(0, "n2")
 			d.drain("n1", false)
@@ -141,11 +140,11 @@ func (c echoing) WriteTo(b []byte, to net.Addr) (int, error) {
 	return c.PacketConn.WriteTo(b, to)
 }
 
-// TestMovesAtEachMoment: an address goes away and comes home, one move a second, while
-// callers place, cancel, change and end calls, and callees answer, half a millisecond
-// later in each second. All goes well, and nobody says anything more than twice.
+// TestMovesAtEachMoment moves an address away and back, once per second. Meanwhile callers place, cancel, change and
+// end calls, and callees answer. These events shift by half a millisecond each second relative to the moves. All calls
+// must succeed, and no request may be sent more than twice.
 func TestMovesAtEachMoment(t *testing.T) {
-	// An address is deaf for so short a time that a sweep may step over it.
+	// A moving address is unreachable for such a short time that a single sweep may miss that moment.
 	const sweeps = 5
 	missed := []string{"INVITE", "CANCEL", "BYE"}
 	for seed := uint64(1); seed <= sweeps && len(missed) > 0; seed++ {
@@ -163,12 +162,12 @@ func sweepMoves(t *testing.T, seed uint64) map[string]int {
 	synctest.Test(t, func(t *testing.T) {
 		d := newDay(t, seed, wires[0].link, opens(time.Millisecond))
 		d.provision(100 * billing.Unit)
-		d.limits.Refusals = []int{487} // to who has cancelled
+		d.limits.Refusals = []int{487} // sent to callers that have cancelled
 		const moves, every, step = 100, time.Second, 500 * time.Microsecond
 		d.vendor = load.CarrierConfig{Ring: 2*every - 10*time.Millisecond}
 		d.heard = &echoes{said: map[string]int{}}
 		d.errands = []errand{func(context.Context) {
-			time.Sleep(every + 15*time.Millisecond) // the first calls are before the first moves, the last ones behind the last
+			time.Sleep(every + 15*time.Millisecond) // calls start before the first move and end after the last move
 			for i := range moves {
 				next := time.Now().Add(every)
 				d.drain("n1", i%2 == 0)
@@ -201,7 +200,7 @@ func sweepMoves(t *testing.T, seed uint64) map[string]int {
 	return repeated
 }
 
-// speaking is a network that counts what a node says in signalling.
+// speaking is a network that counts the SIP messages that a node sends.
 type speaking struct {
 	listener.Network
 	echoes *echoes
@@ -216,8 +215,8 @@ func (s speaking) ListenPacket(addr netip.AddrPort) (net.PacketConn, error) {
 	return echoing{conn, s.echoes}, nil
 }
 
-// TestOldEndsStayAnnounced: an address that moves brings the calls with it that ended a moment
-// ago. Those that ended earlier have been told by an owner who lives.
+// TestOldEndsStayAnnounced checks that moving an address does not repeat the BYEs of calls that ended earlier. Only
+// calls that ended a moment ago move with the address, because the live former owner has sent the BYEs of all others.
 func TestOldEndsStayAnnounced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		said := &echoes{said: map[string]int{}}

@@ -37,8 +37,8 @@ func (x *exchange) mailServer() *mailtest.Server {
 	return mailtest.Serve(l, mailtest.Config{})
 }
 
-// TestCarrierDiesAtNight: with nothing but the ready rules, the death of a carrier with forty
-// gateways is one alarm and one mail, although the leader changes all the time, and it closes by itself.
+// TestCarrierDiesAtNight checks that, with only the built-in rules, the failure of a carrier with forty gateways causes
+// one alarm and one mail, although the leader keeps changing. The alarm closes automatically.
 func TestCarrierDiesAtNight(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		three := time.Now().Add(3 * time.Hour)
@@ -59,7 +59,8 @@ func TestCarrierDiesAtNight(t *testing.T) {
 			time.Sleep(time.Until(from))
 			ctx, cancel := context.WithCancel(t.Context())
 			time.AfterFunc(time.Until(until), cancel)
-			vendor, err := load.NewCarrier(load.CarrierConfig{Listen: host.Start().ListenPacket, Addr: addr}) // its legs die with it, so they are not judged
+			// this carrier's legs end when it fails, and are not checked
+			vendor, err := load.NewCarrier(load.CarrierConfig{Listen: host.Start().ListenPacket, Addr: addr})
 			if err == nil {
 				err = vendor.Run(ctx)
 			}
@@ -79,7 +80,7 @@ func TestCarrierDiesAtNight(t *testing.T) {
 		}
 		got := <-smtp.Inbox
 		t.Logf("%s\n%s", got.Header.Get("Date"), got.Text)
-		if !strings.HasSuffix(got.Subject, "does not answer (and 39 more)") || !strings.Contains(got.Text, "Next:  tandem gateway show cheap-") {
+		if !strings.HasSuffix(got.Subject, "does not answer OPTIONS (and 39 more)") || !strings.Contains(got.Text, "contact the carrier: tandem gateway show cheap-") {
 			t.Errorf("mail %q", got.Subject)
 		}
 		for _, s := range x.nodes {
@@ -92,14 +93,14 @@ func TestCarrierDiesAtNight(t *testing.T) {
 				}
 			})
 		}
-		x.readsInTheMorning(smtp, `carrier cheap: cheap-\d+ does not answer +critical +2000-01-01 03:0[01] +2000-01-01 03:\d\d`)
+		x.readsInTheMorning(smtp, `carrier cheap: cheap-\d+ does not answer OPTIONS +critical +2000-01-01 03:0[01] +2000-01-01 03:\d\d`)
 		x.finish()
 	})
 }
 
-// readsInTheMorning has the morning report sent in about a minute, and expects a line in it.
+// readsInTheMorning schedules the morning report for about a minute from now, and checks that it contains a given line.
 func (x *exchange) readsInTheMorning(smtp *mailtest.Server, line string) {
-	// The other carrier has ended with the traffic: its alarm is not to be mailed.
+	// The other carrier stopped when the traffic ended. Its alarm must not be mailed.
 	noc := core.Subject{Kind: core.SubjectChannel, ID: "noc"}
 	x.do(fsm.Patch(noc, schema.Fields{fsm.EntityOf(noc.Kind).Fields().Named("alarms")}))
 	x.do(&fsm.Put{Record: &exports.ReportSchedule{
@@ -115,7 +116,7 @@ func (x *exchange) readsInTheMorning(smtp *mailtest.Server, line string) {
 	}
 }
 
-// The death of the leader is one mail, from its successor. The loss of the quorum is another.
+// The death of the leader causes one mail, which the new leader sends. The loss of the quorum causes another mail.
 func TestDeathsAreMailed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := newExchange(t, 4)

@@ -12,9 +12,8 @@ import (
 	"tandem/fsm/ledger"
 )
 
-// TestPackageRunsOutInAnElection: an account without money talks from a package,
-// while leaders die. No second is talked twice, none is lost, and the calls that
-// find nothing left are refused or cut.
+// TestPackageRunsOutInAnElection lets an account without money call on a package while leaders are killed. No second of
+// the package may be used twice or lost. Once the package is used up, calls must be rejected or cut.
 func TestPackageRunsOutInAnElection(t *testing.T) {
 	faults := schedule(t, `
 		6s   kill leader for 5s
@@ -31,7 +30,7 @@ func TestPackageRunsOutInAnElection(t *testing.T) {
 		d.run(faults, load.CallersConfig{CPS: 2, Calls: 80, Drain: 5 * time.Minute})
 		h := d.recorder.History()
 		for _, f := range h.Finals {
-			talked := map[core.CallID]time.Duration{} // by the last record of each call
+			talked := map[core.CallID]time.Duration{} // according to the last CDR of each call
 			for _, r := range f.CDRs {
 				talked[r.Call] = 0
 				for _, p := range r.Prepaid {
@@ -50,7 +49,7 @@ func TestPackageRunsOutInAnElection(t *testing.T) {
 					left = billing.SecondsOf(a.Balance.Funds)
 				}
 			}
-			// Each call that was live at the end may leave the second that it held.
+			// Each call that was live at the end may leave one reserved second unused.
 			if sum+left != bought || left > time.Duration(len(h.Calls))*time.Second {
 				t.Errorf("%s: %v were talked in %d calls and %v are left, of %v", f.Node, sum, len(h.Calls), left, bought)
 			}

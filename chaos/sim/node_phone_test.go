@@ -13,8 +13,8 @@ import (
 	"tandem/cmd/tandem/lab/load"
 )
 
-// TestPhoneThatFallsSilent: a phone is reached until its registration expires, and
-// not a second longer, whoever led when it began and when it ends.
+// TestPhoneThatFallsSilent checks that a phone is reachable exactly until its registration expires, even if the leader
+// changes meanwhile.
 func TestPhoneThatFallsSilent(t *testing.T) {
 	const length = time.Minute
 	faults := schedule(t, `
@@ -52,11 +52,11 @@ func TestPhoneThatFallsSilent(t *testing.T) {
 	})
 }
 
-// TestEachMomentOfRegistration kills a phone's registrar at each step of a registration and
-// of its removal. The phone only retransmits and answers challenges; it must get its 200, and a
-// call through another node must find what it was promised. With -v it prints the moments.
+// TestEachMomentOfRegistration kills a phone's registrar at each step of a registration and of its removal. The phone
+// only retransmits and answers challenges. It must get its 200, and a call through another node must then see the
+// acknowledged state of the registration. With -v, the test prints the moments of the kills.
 func TestEachMomentOfRegistration(t *testing.T) {
-	const steps = 12 // more than there are messages and commits
+	const steps = 12 // more than the number of messages and commits
 	synctest.Test(t, func(t *testing.T) {
 		d := newDay(t, 1, wires[0].link)
 		d.provision(100 * billing.Unit)
@@ -80,7 +80,7 @@ func TestEachMomentOfRegistration(t *testing.T) {
 	})
 }
 
-// registerThroughKill kills n1 a while after the phone has begun to register there, and says what was lost.
+// registerThroughKill kills n1 shortly after the phone has begun to register there, and reports what was lost.
 func (d *day) registerThroughKill(phone *load.Carrier, length, after time.Duration) (lost string) {
 	registered := make(chan error, 1)
 	go func() {
@@ -88,7 +88,7 @@ func (d *day) registerThroughKill(phone *load.Carrier, length, after time.Durati
 	}()
 	time.Sleep(after)
 	d.nodes[0].Kill()
-	defer time.Sleep(10 * time.Second) // its address comes home
+	defer time.Sleep(10 * time.Second) // wait for the address to return to its home node
 	defer d.nodes[0].Start()
 	if err := <-registered; err != nil {
 		return err.Error()

@@ -30,6 +30,11 @@ func TestProductSwarm(t *testing.T) {
 // the log of a cluster, where they are accepted. A few seeds are enough, and the test stops there.
 func TestProductCoverage(t *testing.T) {
 	var covered workload.Coverage
+	inOffice(t, &covered, func(o *office) { // only a real phone or caller causes these commands
+		o.blindTransfer(-1, false)
+		o.voicemail(-1)
+	})
+	inZone(t, &covered, (*rasZone).registerOnce)
 	for seed := uint64(1); len(covered.Missing()) > 0 && !t.Failed(); seed++ {
 		if seed > 20 {
 			t.Fatalf("never generated and accepted: %s; extend package chaos/workload", strings.Join(covered.Missing(), ", "))
@@ -48,7 +53,8 @@ func productDay(t *testing.T, seed uint64, covered *workload.Coverage) {
 	time.Sleep(time.Until(workload.Start()))
 	d := newDay(t, seed, wires[seed%uint64(len(wires))].link)
 	d.covered, d.serial = covered, workload.Serial
-	d.limits = chaos.Limits{Refusals: []int{402, 403, 404, 480, 484, 486, 487, 503}, Cuts: true, Emergency: workload.Emergency}
+	// A caller gets 502 if the workload has set the redirecting gateway to redirect=fail.
+	d.limits = chaos.Limits{Refusals: []int{402, 403, 404, 480, 484, 486, 487, 502, 503}, Cuts: true, Emergency: workload.Emergency}
 	d.vendor = load.CarrierConfig{Refuse: refuseSome, Talk: endOrdered}
 	generator := workload.New(seed)
 	for _, body := range generator.Setup() {
@@ -71,7 +77,7 @@ func productDay(t *testing.T, seed uint64, covered *workload.Coverage) {
 	d.checkCuts()
 }
 
-// refuseSome lets the carrier reject the unassigned number, and find some callees busy.
+// refuseSome makes the carrier reject the unassigned number, and report some callees as busy.
 func refuseSome(callee string) int {
 	switch {
 	case strings.HasSuffix(callee, workload.Unassigned):
@@ -82,7 +88,7 @@ func refuseSome(callee string) int {
 	return 0
 }
 
-// endOrdered lets the callee hang up where there may be no caller to do so.
+// endOrdered makes the callee hang up calls that may have no caller to end them.
 func endOrdered(callee string) time.Duration {
 	if workload.Serial(callee) == "" {
 		return 5 * time.Second

@@ -13,9 +13,8 @@ import (
 	"tandem/node"
 )
 
-// TestBlacklistOutlivesItsLeader: a caller who has tried too often is refused by
-// every node, whatever happens to the leader that counted him, until his time is
-// over, and not longer.
+// TestBlacklistOutlivesItsLeader checks that every node rejects a caller that has made too many attempts, whatever
+// happens to the leader that counted them. The block lasts exactly until it expires.
 func TestBlacklistOutlivesItsLeader(t *testing.T) {
 	const limit, expire = 10, 60 * time.Second
 	faults := schedule(t, `
@@ -41,8 +40,8 @@ func TestBlacklistOutlivesItsLeader(t *testing.T) {
 	})
 }
 
-// blockedFor checks the answers to a caller who is blocked after so many calls for
-// so long, counted from his first refusal.
+// blockedFor checks the responses to a caller that is blocked after limit calls. The block must last for expire,
+// counted from the first rejection.
 func (d *day) blockedFor(limit int, expire time.Duration) {
 	d.t.Helper()
 	slices.SortFunc(d.outcomes, func(a, b verdict) int { return a.Start.Compare(b.Start) })
@@ -68,9 +67,9 @@ func (d *day) blockedFor(limit int, expire time.Duration) {
 	}
 }
 
-// TestMoneyRunsOutInAnElection: whatever dies while an account runs dry, it never
-// has less than nothing, each call is charged for what it talked, and what is
-// left is less than an increment for each call that was live then.
+// TestMoneyRunsOutInAnElection kills nodes while an account runs out of money. The balance must never be negative, and
+// each call must be charged for its talk time. The remaining balance must be less than one billing increment for each
+// call that was live at the time.
 func TestMoneyRunsOutInAnElection(t *testing.T) {
 	faults := schedule(t, `
 		6s   kill leader for 5s
@@ -96,8 +95,8 @@ func TestMoneyRunsOutInAnElection(t *testing.T) {
 	})
 }
 
-// TestTopUpsThroughElections: a payment that was acknowledged is there once, one
-// in doubt at most once, whoever dies while it is made.
+// TestTopUpsThroughElections kills nodes during payments. An acknowledged payment must be booked exactly once, and a
+// payment with an unknown outcome at most once.
 func TestTopUpsThroughElections(t *testing.T) {
 	faults := schedule(t, `
 		5s   kill leader for 3s
@@ -112,8 +111,8 @@ func TestTopUpsThroughElections(t *testing.T) {
 	})
 }
 
-// TestNodesRejoinBySnapshot: nodes that were away for longer than the log reaches
-// back come to the same state and to all CDRs, also when everybody lost power.
+// TestNodesRejoinBySnapshot checks nodes that were down for longer than the log reaches back. They must reach the same
+// state and get all CDRs, even after a power cut of all nodes.
 func TestNodesRejoinBySnapshot(t *testing.T) {
 	faults := schedule(t, `
 		10s   kill n3 for 70s
@@ -135,9 +134,9 @@ func TestNodesRejoinBySnapshot(t *testing.T) {
 	})
 }
 
-// TestVoice: who dies elsewhere is not heard in a call, and a call whose node dies
-// is heard again in time. Nobody reports a death here, as a watchdog would:
-// the survivors' fencing votes take 950 ms, and beside them another leader is elected.
+// TestVoice checks that the death of another node does not affect a call's audio, and that the audio resumes in time if
+// the call's own node dies. No watchdog reports the deaths here, so the survivors need 950 ms for their fencing votes.
+// They elect a new leader meanwhile.
 func TestVoice(t *testing.T) {
 	for who, gap := range map[string]time.Duration{
 		chaos.Follower: 1200 * time.Millisecond,

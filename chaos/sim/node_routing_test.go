@@ -19,7 +19,7 @@ import (
 	"tandem/fsm/directory"
 )
 
-// offer is a carrier as the naive model knows it.
+// offer describes a carrier in the simple routing model.
 type offer struct {
 	id                 string
 	price              billing.Price
@@ -36,9 +36,9 @@ func (o offer) refuse(callee string) int {
 
 const sellPrice, talkTime = 6 * cent, 5 * time.Second
 
-// naiveRouting sends calls to the first offer by rank that makes no loss, has a line and
-// answers; dice decide between equals. It returns shares in percent and the profit, as the
-// means of some runs.
+// naiveRouting is a simple model of routing. It sends each call to the best-ranked carrier that makes no loss, has a
+// free line and answers, and breaks ties at random. It returns the carriers' shares in percent and the profit, averaged
+// over several runs.
 func naiveRouting(offers []offer, calls []calls.CDR, rank func(offer) int64) (shares map[string]float64, profit float64) {
 	const runs = 10
 	shares, dice := map[string]float64{}, rand.New(rand.NewPCG(1, 2))
@@ -65,8 +65,8 @@ func naiveRouting(offers []offer, calls []calls.CDR, rank func(offer) int64) (sh
 	return shares, profit
 }
 
-// TestLeastCost: five carriers, three customers, 20 calls a second, the leader killed twice.
-// It takes 45 s of virtual time, and ten minutes with TANDEM_E2E_FULL=1.
+// TestLeastCost runs five carriers and three customers at 20 calls per second, and kills the leader twice. It takes 45
+// s of virtual time, or ten minutes with TANDEM_E2E_FULL=1.
 func TestLeastCost(t *testing.T) {
 	length := 45 * time.Second
 	if os.Getenv("TANDEM_E2E_FULL") != "" {
@@ -118,8 +118,8 @@ func TestLeastCost(t *testing.T) {
 	})
 }
 
-// TestPoorCarrier: the cheaper carrier is broken for a minute. It is demoted within 30 s,
-// returns by itself, and every call is answered.
+// TestPoorCarrier breaks the cheaper carrier for a minute. The carrier is demoted within 30 s and returns
+// automatically, and every call is answered.
 func TestPoorCarrier(t *testing.T) {
 	const breaks, mends, calls = 15 * time.Second, 75 * time.Second, 3 * 150
 	for _, tc := range sweep([]struct {
@@ -150,7 +150,7 @@ func TestPoorCarrier(t *testing.T) {
 					}
 				}
 				m.wantServed("acme", calls)
-				t.Logf("demoted after %s, %d trial calls, back %s after it was mended", demoted-breaks, trials, back-mends)
+				t.Logf("demoted after %s, %d trial calls, back %s after it was repaired", demoted-breaks, trials, back-mends)
 				if demoted < breaks || demoted > breaks+30*time.Second || trials > 12 || back > mends+time.Minute {
 					t.Error("want it demoted within 30 s, a trial every 5 s, and back within a minute")
 				}
@@ -159,9 +159,9 @@ func TestPoorCarrier(t *testing.T) {
 	}
 }
 
-// TestTollFraud: a stolen trunk tries for 200 calls at once to 20 satellite numbers at
-// 0.50 a minute, beside a customer who calls such a number now and then. The leader dies
-// around the moment at which the rule that every cluster has trips.
+// TestTollFraud simulates a stolen trunk that attempts 200 concurrent calls to 20 satellite numbers at 0.50 a minute.
+// An honest customer calls such a number occasionally. The leader dies at about the moment when the built-in fraud rule
+// triggers.
 func TestTollFraud(t *testing.T) {
 	swarm(t, 1, func(t *testing.T, seed uint64) {
 		m := newMarket(t, seed)

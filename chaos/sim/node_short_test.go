@@ -9,10 +9,9 @@ import (
 	"tandem/cmd/tandem/lab/load"
 )
 
-// TestShortSwarm runs a cluster for half a minute with one to three faults:
-// most bugs need no more, and so cheap a seed can be played by the hundred. Beside
-// the calls prices change, payments come in, a caller is blocked and let go, and a
-// phone registers and goes. With one seed in four the customer has hardly any money.
+// TestShortSwarm runs a cluster for half a minute with one to three faults. That is enough to find most bugs, and is
+// cheap enough to run hundreds of seeds. During the calls, prices change, payments arrive, a caller is blocked and
+// unblocked, and a phone registers and unregisters. In one seed out of four, the customer has hardly any money.
 func TestShortSwarm(t *testing.T) {
 	cfg := chaos.PlanConfig{Nodes: []string{"n1", "n2", "n3"}, Length: 25 * time.Second, Quiet: 5 * time.Second, Longest: 4 * time.Second}
 	swarm(t, 2, func(t *testing.T, seed uint64) {

@@ -23,11 +23,11 @@ import (
 
 const apiPort = 8443
 
-// desk is an exchange whose nodes have an API, and an operator who uses it.
+// desk is a simulated cluster whose nodes serve the API, with an operator who uses the API.
 type desk struct {
 	*exchange
 	http  *http.Client
-	admin string // a token
+	admin string // the administrator's API token
 }
 
 func newDesk(t *testing.T, seed uint64) *desk {
@@ -51,7 +51,7 @@ func newDesk(t *testing.T, seed uint64) *desk {
 	return d
 }
 
-// api returns a client that asks one node.
+// api returns an API client for one node.
 func (d *desk) api(s *softswitch, token string) *client.Client {
 	c, err := client.New(client.Config{Addrs: []string{"http://" + at(s.Host.Addr(), apiPort).String()}, Token: token, HTTP: d.http})
 	if err != nil {
@@ -72,8 +72,8 @@ func (d *desk) roles() (leader, follower *softswitch) {
 	return leader, follower
 }
 
-// What the API has answered holds on a node that was not among the majority: that node
-// takes the first call of a new gateway, and the first request with a new token.
+// A change that the API has acknowledged must also be in force on a node outside the committing majority. That node
+// must accept the first call from a new gateway, and the first request with a new token.
 func TestChangesAreInForceWhenAnswered(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newDesk(t, 1)
@@ -89,7 +89,7 @@ func TestChangesAreInForceWhenAnswered(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := d.api(slow, token.Secret).Members(t.Context()); err != nil {
+		if _, err := d.api(slow, token.Secret).Cluster().Members(t.Context()); err != nil {
 			t.Errorf("the first request with a new token: %v", err)
 		}
 
@@ -104,7 +104,7 @@ func TestChangesAreInForceWhenAnswered(t *testing.T) {
 	})
 }
 
-// The changes of a batch wait for a slow node once.
+// A batch of changes waits for a slow node only once, not once per change.
 func TestBatchWaitsOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newDesk(t, 3)

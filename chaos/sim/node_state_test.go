@@ -15,24 +15,25 @@ import (
 	"tandem/cmd/tandem/lab/load"
 )
 
-// TestKillInEachState kills the owner of a call with SIGKILL in each state that a
-// call can be in: it is answered, goes on, and can be hung up. The checkers want no
-// orphan leg, no double callee, one record, and the right charge besides.
+// TestKillInEachState kills the owner of a call with SIGKILL in each state that a call can be in. The call must be
+// answered, continue, and be possible to hang up. The checkers also require one CDR with the right charge, no orphan
+// leg, and no second callee.
 func TestKillInEachState(t *testing.T) {
 	for _, tc := range []struct {
 		state  string
-		kill   time.Duration // after the INVITE left the caller; it rings from 0.5 s to 1.5 s
-		cue    string        // what the owner says then, and dies
-		last   string        // what it has said by then
+		kill   time.Duration // time after the INVITE was sent; the call rings from 0.5 s to 1.5 s
+		cue    string        // the owner dies right after it sends this message
+		last   string        // the last messages that the owner has sent before it dies
 		early  bool
-		change time.Duration // from the answer to the re-INVITE
+		change time.Duration // time from the answer to the re-INVITE
 		talk   time.Duration
 	}{
 		{state: "before 100", kill: 300 * time.Microsecond, last: ""},
 		{state: "after 100", kill: 200 * time.Millisecond, last: "100 INVITE"},
 		{state: "ringing", kill: time.Second, last: "180"},
 		{state: "early media", kill: time.Second, last: "183", early: true},
-		{state: "between 200 and ACK", kill: time.Second, cue: "ACK", last: "200 ACK"}, // it has sent its own, and not got the caller's
+		// the owner has sent its ACK, but not received the caller's
+		{state: "between 200 and ACK", kill: time.Second, cue: "ACK", last: "200 ACK"},
 		{state: "talking", kill: 5 * time.Second, last: "200 ACK"},
 		{state: "hold", kill: 5 * time.Second, last: "200 ACK", change: 3 * time.Second},
 		{state: "re-INVITE pending", kill: 4 * time.Second, cue: "INVITE", last: "INVITE", change: 3 * time.Second},
@@ -69,7 +70,7 @@ func TestKillInEachState(t *testing.T) {
 	}
 }
 
-// cue is a message at which a fault happens that needs the very moment.
+// cue is a SIP message that triggers a fault, for faults that need exact timing.
 type cue struct {
 	host, line string
 	after      time.Time
@@ -77,15 +78,14 @@ type cue struct {
 	once       sync.Once
 }
 
-// hear gives the cue when its message leaves the node.
+// hear triggers the fault when the awaited message leaves the node.
 func (c *cue) hear(host, line string) {
 	if c != nil && host == c.host && strings.HasPrefix(line, c.line) && time.Now().After(c.after) {
 		c.once.Do(func() { close(c.given) })
 	}
 }
 
-// lastWords are the methods and statuses that a node sent at the last moment before a
-// time when it said anything in a call.
+// lastWords returns the methods and statuses of the last SIP messages that a node sent in a call before the given time.
 func (x *exchange) lastWords(name string, before time.Duration) string {
 	var at time.Duration
 	var words []string
@@ -103,9 +103,8 @@ func (x *exchange) lastWords(name string, before time.Duration) string {
 	return strings.Join(words, " ")
 }
 
-// TestRingingStories kills the owner of many calls while all of them ring: the
-// transactions of both legs go on at another node, and at least 95 of 100 are
-// answered. None may hang, ring on, or ring a second time.
+// TestRingingStories kills the owner of many calls while all of them ring. Another node continues the transactions of
+// both legs, and at least 95 of 100 calls are answered. No call may hang, keep ringing, or ring a second time.
 func TestRingingStories(t *testing.T) {
 	for _, role := range []string{chaos.Leader, chaos.Follower} {
 		t.Run(role, func(t *testing.T) {

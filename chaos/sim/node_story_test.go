@@ -8,9 +8,8 @@ import (
 	"tandem/chaos"
 )
 
-// TestNodeStories are bad days of the whole product under ordinary traffic. All
-// end well: what was answered goes on and is charged once, what was not is free,
-// and nothing is left.
+// TestNodeStories runs the whole product through fixed schedules of faults under ordinary traffic. Answered calls must
+// continue and be charged once, unanswered calls must be free, and no call or reservation may be left over.
 func TestNodeStories(t *testing.T) {
 	for _, story := range sweep([]struct{ name, schedule string }{
 		{"everything", `
@@ -29,21 +28,21 @@ func TestNodeStories(t *testing.T) {
 			40s  cut n3>n1 for 6s
 			55s  cut n1>n3 for 6s
 			70s  cut n2>n1 for 6s`},
-		// A node that did not hear the leader lost its calls with their slices.
+		// Regression: a node that could not reach the leader lost its calls when their quotas ran out.
 		{"one link", oneLink},
-		// The cut node gives calls up that commit when it is back: they held money for ever.
+		// Regression: an isolated node gave up on calls whose start was committed after it returned. Their money stayed
+		// reserved forever.
 		{"late starts", `10s partition leader|n1,n2,n3 for 5s`},
-		// So are answers: they were charged to callers who had got 504.
+		// Regression: answers that were committed late were charged to callers who had already received 504.
 		{"late answers", `
 			10s  hangdisk leader for 6s
 			30s  hangdisk all for 6s`},
-		// Nodes said 481 to the BYEs of calls that they had not read from the log yet.
+		// Regression: nodes answered 481 to the BYEs of calls that they had not read from the log yet.
 		{"early requests", `
 			10s  power all for 4s
 			30s  power all for 200ms
 			50s  power all for 8s`},
-		// The BYEs of customers who had given up were charged as if they came when the
-		// node was back.
+		// Regression: calls whose customers had given up retransmitting the BYE were charged until the node returned.
 		{"long absence", `10s kill follower for 75s`},
 		{"clocks", `
 			10s  clock n1 1h for 20s
@@ -98,11 +97,15 @@ func TestNodeStories(t *testing.T) {
 	}
 }
 
-// TestNodeSwarm applies another schedule, over other lines, with each seed.
+// TestNodeSwarm uses a different schedule of faults and a different link quality for each seed. Every third seed has a
+// non-voter as a fourth node, and is shorter so that it costs no more.
 func TestNodeSwarm(t *testing.T) {
-	cfg := chaos.PlanConfig{Nodes: []string{"n1", "n2", "n3"}, Length: 90 * time.Second, Longest: 6 * time.Second}
 	swarm(t, 1, func(t *testing.T, seed uint64) {
-		d := newDay(t, seed, wires[seed%uint64(len(wires))].link)
+		cfg := chaos.PlanConfig{Nodes: []string{"n1", "n2", "n3"}, Length: 90 * time.Second, Longest: 6 * time.Second}
+		if seed%3 == 0 {
+			cfg.Nodes, cfg.Length = append(cfg.Nodes, "n4"), 65*time.Second
+		}
+		d := dayAt(newExchangeOf(t, seed, len(cfg.Nodes), tracer(t), threeVote), seed, wires[seed%uint64(len(wires))].link)
 		d.provision(100 * billing.Unit)
 		d.run(chaos.Plan(seed, cfg), usual(cfg.Length)...)
 	})

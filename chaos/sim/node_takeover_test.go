@@ -3,6 +3,7 @@ package sim_test
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -10,13 +11,15 @@ import (
 	"tandem/billing"
 	"tandem/cmd/tandem/lab/load"
 	"tandem/fsm"
+	"tandem/fsm/directory"
+	"tandem/media"
 	"tandem/node"
 	"tandem/node/data/cdr"
 	"tandem/node/failover"
 )
 
-// TestTakeover kills an owner with talking calls: they go on at another node, are
-// hung up from both sides and charged exactly, and the address comes home.
+// TestTakeover kills the owner of established calls. The calls continue on another node, are hung up from both sides
+// and are charged exactly. The address then returns to its home node.
 func TestTakeover(t *testing.T) {
 	for _, victim := range sweep([]string{"leader", "follower"}) {
 		t.Run(victim, func(t *testing.T) {
@@ -29,7 +32,7 @@ func TestTakeover(t *testing.T) {
 					t.Errorf("of 150 calls %d were answered, %d cut, %d had no answer to their BYE: %+v",
 						report.Answered, report.Cut, report.ByesLost, report)
 				}
-				if report.RTPGot == 0 || report.LongestGap > 2500*time.Millisecond { // without watchdogs: fencing votes, and an election
+				if report.RTPGot == 0 || report.LongestGap > 2500*time.Millisecond { // time for fencing votes and an election
 					t.Errorf("voice was away for %v, of %d packets", report.LongestGap, report.RTPGot)
 				}
 				x.eventually("all addresses are home", atHome)
@@ -40,8 +43,34 @@ func TestTakeover(t *testing.T) {
 	}
 }
 
-// TestDrain lets one node after the other run empty in mid-traffic, and restarts the
-// first: nobody notices more than one retransmission, and of the voice not two packets.
+// TestTranscodedTakeover kills the owner of calls that are transcoded from A-law to µ-law. Their audio continues in
+// order, and they are charged exactly.
+func TestTranscodedTakeover(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		budget := &media.Budget{Limit: time.Second}
+		x := newExchange(t, 3, func(o *node.Options) { o.Transcoding = budget })
+		x.provision(100 * billing.Unit)
+		var out directory.RoutingGateway
+		x.nodes[0].running().View(func(s *fsm.State) { out, _ = s.Directory.RoutingGateway("out") })
+		out.Profile.Codecs = "PCMU"
+		x.do(&fsm.Put{Record: &out})
+		var transcoded atomic.Int64
+		time.AfterFunc(7*time.Second, func() { transcoded.Store(int64(budget.Calls())) })
+		report := x.traffic(load.CallersConfig{CPS: 3, Calls: 9, Talk: 10 * time.Second, RTP: true}, schedule(t, "4s kill leader for 10s"))
+		if report.Answered != 9 || report.Cut > 0 || report.ByesLost > 0 || transcoded.Load() < 9 {
+			t.Errorf("%d of 9 calls were transcoded after the takeover: %+v", transcoded.Load(), report)
+		}
+		if report.RTPGot < 9*350 || report.LongestGap > 2600*time.Millisecond {
+			t.Errorf("voice was away for %v, of %d packets", report.LongestGap, report.RTPGot)
+		}
+		x.eventually("all addresses are home", atHome)
+		x.exact()
+		x.finish()
+	})
+}
+
+// TestDrain drains one node after another under traffic, and restarts the first node. No party may need more than one
+// retransmission or lose as many as two RTP packets.
 func TestDrain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := newExchange(t, 4)
@@ -55,7 +84,7 @@ func TestDrain(t *testing.T) {
 				if err := n.Failover().Drain(t.Context(), func(step failover.DrainStep) { last = step }); err != nil || !last.Done || last.At > 3*time.Second {
 					t.Errorf("%s: %v, last %v", n.ID(), err, last)
 				}
-				if i == 0 { // what SIGTERM does: the failover target must not need it any more
+				if i == 0 { // as after SIGTERM; the failover target must not depend on this node
 					s.Stop()
 					s.Start()
 					continue
@@ -74,7 +103,7 @@ func TestDrain(t *testing.T) {
 			t.Errorf("of 150 calls %d were answered, %d cut, %d had no answer to their BYE: %+v",
 				report.Answered, report.Cut, report.ByesLost, report)
 		}
-		if report.SetupMax > 3*time.Second { // the carrier rings for one
+		if report.SetupMax > 3*time.Second { // the carrier rings for one second
 			t.Errorf("a call took %v: more than one retransmission", report.SetupMax)
 		}
 		x.eventually("all addresses are home", atHome)
@@ -83,7 +112,7 @@ func TestDrain(t *testing.T) {
 	})
 }
 
-// atHome says that every service address is with the node that has it configured.
+// atHome checks that every service address is on the node where it is configured.
 func atHome(n *node.Node) bool {
 	home := true
 	n.View(func(s *fsm.State) {
@@ -94,7 +123,7 @@ func atHome(n *node.Node) bool {
 	return home
 }
 
-// exact wants no call to have been charged by estimate: nobody's BYE was lost.
+// exact checks that no call was charged by estimate, which means that no BYE was lost.
 func (x *exchange) exact() {
 	x.t.Helper()
 	n := x.nodes[0].running()

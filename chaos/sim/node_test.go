@@ -41,7 +41,7 @@ var (
 	customer = netip.MustParseAddr("10.0.2.1")
 	carrier  = netip.MustParseAddr("10.0.2.2")
 
-	// services are the nodes' service addresses: whoever owns one binds it.
+	// services lists the nodes' service addresses. The current owner of an address binds it.
 	services = []netip.Addr{
 		netip.MustParseAddr("10.0.9.1"), netip.MustParseAddr("10.0.9.2"), netip.MustParseAddr("10.0.9.3"),
 		netip.MustParseAddr("10.0.9.4"), netip.MustParseAddr("10.0.9.5"),
@@ -49,7 +49,9 @@ var (
 	loopback = netip.MustParsePrefix("10.0.9.0/24")
 )
 
-// edge is a process as package node sees the network.
+const clusterSecret = "a secret of thirty-two bytes or so"
+
+// edge adapts a simulated process to the network interface of package node.
 type edge struct{ *sim.Process }
 
 func (e edge) Dial(ctx context.Context, from netip.Addr, _, addr string) (net.Conn, error) {
@@ -63,18 +65,19 @@ func (e edge) Dial(ctx context.Context, from netip.Addr, _, addr string) (net.Co
 // softswitch is a machine that runs a whole node.
 type softswitch struct {
 	*sim.Machine
-	home netip.Addr // its own service address
-	dir  string     // CDRs and outbox are files; each incarnation that follows a death has copies
+	home netip.Addr // the node's own service address
+	dir  string     // directory for CDRs and the outbox; copied for the next incarnation after a crash
 	tune func(*node.Options)
 
-	removed atomic.Bool // it has been taken out of the cluster at least once
+	removed atomic.Bool // the node has been removed from the cluster at least once
+	barred  atomic.Bool // the node's configuration says that it never votes
 
-	mu   sync.Mutex // guards what follows, of the newest incarnation
+	mu   sync.Mutex // guards the fields below, which belong to the newest incarnation
 	inc  *sim.Incarnation
 	node *node.Node
 }
 
-// running returns the node that serves just now, or nil.
+// running returns the currently running node, or nil.
 func (s *softswitch) running() *node.Node {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -84,8 +87,8 @@ func (s *softswitch) running() *node.Node {
 	return s.node
 }
 
-// inherit keeps the files of an incarnation that has just died as they are: what its
-// goroutines still write goes into the old ones.
+// inherit copies the files of an incarnation that has just died, for the next incarnation. The dead incarnation's
+// remaining goroutines write only to the old files.
 func (s *softswitch) inherit(t *testing.T) {
 	next := t.TempDir()
 	if err := os.CopyFS(next, os.DirFS(s.dir)); err != nil {
@@ -116,8 +119,9 @@ func (s *softswitch) serve(ctx context.Context, inc *sim.Incarnation, join []str
 			Log:       inc.Volume, Stable: inc.Volume, Snapshots: inc.Volume.Snapshots(),
 			Wall: host.Wall, Boot: inc.SinceBoot,
 		},
-		Secret: []byte("a secret of thirty-two bytes or so"), Version: "sim",
-		CDRs: cdrs, Outbox: outbox.Config{Store: queue, Wall: host.Wall},
+		Secret: []byte(clusterSecret), Version: "sim",
+		Recordings: filepath.Join(s.dir, "recordings"),
+		CDRs:       cdrs, Outbox: outbox.Config{Store: queue, Wall: host.Wall},
 		Network: edge{inc.Process}, Addresses: []node.Address{{IP: s.home}},
 		SIP: node.SIP{Port: 5060}, Media: media.PortRange{First: 20000, Last: 20999}, Trace: trace.Config{Bytes: traced},
 	}
@@ -125,6 +129,7 @@ func (s *softswitch) serve(ctx context.Context, inc *sim.Incarnation, join []str
 		return edge{inc.Process}.Dial(ctx, host.Addr(), network, addr)
 	}
 	s.tune(&opts)
+	s.barred.Store(opts.Cluster.Nonvoter)
 	n, err := node.New(opts)
 	if err != nil {
 		return err
@@ -135,7 +140,7 @@ func (s *softswitch) serve(ctx context.Context, inc *sim.Incarnation, join []str
 	return n.Run(ctx)
 }
 
-// exchange is three nodes, a customer and a carrier.
+// exchange is a simulated cluster, usually of three nodes, with a customer and a carrier.
 type exchange struct {
 	*sim.World
 	t        *testing.T
@@ -144,20 +149,26 @@ type exchange struct {
 	recorder chaos.Recorder
 	crash    string                     // part of the error with which one node must exit; if empty, no node may exit
 	serial   func(callee string) string // returns the part of a number by which a call is matched with its legs
-	cue      atomic.Pointer[cue]        // of the first fault
-	blind    atomic.Bool                // nobody watches the owners any more
+	cue      atomic.Pointer[cue]        // the SIP message that triggers the first fault
+	blind    atomic.Bool                // the owners of the addresses are no longer being watched
 }
 
-// newExchange starts them; tune changes what a node is made of.
+// newExchange starts a simulated cluster of three nodes. The functions in tune modify the nodes' options.
 func newExchange(t *testing.T, seed uint64, tune ...func(*node.Options)) *exchange {
+	return newExchangeOf(t, seed, len(everyone), tracer(t), tune...)
+}
+
+// newExchangeOf starts a simulated cluster of any size. If trace is not nil, it is called for each packet.
+func newExchangeOf(t *testing.T, seed uint64, size int, trace func(sim.Event), tune ...func(*node.Options)) *exchange {
 	x := &exchange{t: t, start: time.Now(), serial: func(callee string) string { return callee }}
-	x.World = &sim.World{Net: sim.New(sim.Config{Seed: seed, Trace: tracer(t), Tap: x.tap, Shared: loopback})}
+	x.World = &sim.World{Net: sim.New(sim.Config{Seed: seed, Trace: trace, Tap: x.tap, Shared: loopback})}
 	var join []string
-	for _, a := range everyone {
-		join = append(join, netip.AddrPortFrom(a, 7946).String())
+	var hosts []netip.Addr
+	for a := addrA; len(hosts) < size; a = a.Next() {
+		hosts, join = append(hosts, a), append(join, netip.AddrPortFrom(a, 7946).String())
 	}
-	for i, a := range everyone {
-		s := &softswitch{home: services[i], dir: t.TempDir(), tune: func(o *node.Options) {
+	for i, a := range hosts {
+		s := &softswitch{home: netip.AddrFrom4([4]byte{10, 0, 9, byte(i + 1)}), dir: t.TempDir(), tune: func(o *node.Options) {
 			for _, f := range tune {
 				f(o)
 			}
@@ -177,7 +188,7 @@ func newExchange(t *testing.T, seed uint64, tune ...func(*node.Options)) *exchan
 	}
 	x.Transfer = func(m *sim.Machine) {
 		if n := x.of(m).running(); n != nil {
-			_ = n.Transfer(context.Background()) // to nobody, when everybody else is away
+			_ = n.Transfer(context.Background()) // fails if all other nodes are down
 		}
 	}
 	x.Forget = func(m *sim.Machine) {
@@ -194,8 +205,7 @@ func (x *exchange) of(m *sim.Machine) *softswitch {
 	return x.nodes[slices.IndexFunc(x.nodes, func(s *softswitch) bool { return s.Machine == m })]
 }
 
-// remove takes a node that has stopped out of the cluster, as an operator does, and lets
-// it come back.
+// remove removes a stopped node from the cluster, as an operator would, and allows it to rejoin.
 func (x *exchange) remove(m *sim.Machine) {
 	name, ctx := m.Host.Name(), context.Background()
 	x.of(m).removed.Store(true)
@@ -249,7 +259,7 @@ func (x *exchange) do(body core.Body) {
 	}
 }
 
-// provision loads a customer with money and a carrier.
+// provision creates a carrier, and a customer with money.
 func (x *exchange) provision(funds billing.Amount) {
 	x.t.Helper()
 	for table, price := range map[string]billing.Price{"sell": 60_000_000, "buy": 30_000_000} {
@@ -270,7 +280,7 @@ func (x *exchange) provision(funds billing.Amount) {
 	}})
 }
 
-// traffic places calls through all nodes that live, while the schedule runs.
+// traffic places calls through all live nodes while the schedule of faults runs.
 func (x *exchange) traffic(cfg load.CallersConfig, s chaos.Schedule) load.Report {
 	x.t.Helper()
 	cfg.Listen, cfg.Addr = x.Net.Host("customer", customer).Start().ListenPacket, at(customer, 5060)
@@ -322,7 +332,7 @@ func (x *exchange) reading(name string, s *fsm.State) chaos.Reading {
 	return chaos.Reading{At: time.Since(x.start), Node: name, Index: s.Index(), Accounts: chaos.Books(s)}
 }
 
-// finish reads everything from every node, stops them and checks the history.
+// finish reads the final data from every node, stops the nodes and checks the history.
 func (x *exchange) finish() {
 	x.t.Helper()
 	ctx := context.Background()
@@ -353,7 +363,7 @@ func (x *exchange) finish() {
 		crashes = crashes[min(len(crashes), 1):]
 	}
 	for _, err := range crashes {
-		x.t.Errorf("a node ended by itself: %v", err)
+		x.t.Errorf("a node crashed: %v", err)
 	}
 	time.Sleep(3 * time.Minute)
 	x.Net.Close()
@@ -362,8 +372,8 @@ func (x *exchange) finish() {
 	}
 }
 
-// TestCallsInTheBubble is the main job in virtual time: calls through three
-// nodes, each charged once on both sides, the same records everywhere.
+// TestCallsInTheBubble places calls through three nodes in virtual time. Each call must be charged once to the customer
+// and once for the carrier, and all nodes must have the same CDRs.
 func TestCallsInTheBubble(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := newExchange(t, 1)
@@ -376,8 +386,8 @@ func TestCallsInTheBubble(t *testing.T) {
 	})
 }
 
-// TestCallsSwarm kills the leader twice in mid-traffic: no answered call is lost,
-// and new ones are answered again within seconds, at every address.
+// TestCallsSwarm kills the leader twice under traffic. No answered call may be lost, and every address must answer new
+// calls again within seconds.
 func TestCallsSwarm(t *testing.T) {
 	kills := schedule(t, `
 		10s kill leader for 5s
@@ -389,3 +399,6 @@ func TestCallsSwarm(t *testing.T) {
 		d.run(kills, load.CallersConfig{CPS: 5, Calls: 200, Talk: 10 * time.Second})
 	})
 }
+
+// Movable returns its argument, because every simulated connection can move.
+func (edge) Movable(nc net.Conn) net.Conn { return nc }

@@ -18,9 +18,8 @@ import (
 	"tandem/fsm/ledger"
 )
 
-// till is an account that cashiers pay into and read, at all nodes at once.
-// Whatever happens meanwhile, it is one register: what was acknowledged is seen by
-// every later read, and what was read stays.
+// till is an account that clients pay into and read concurrently at all nodes. It must be linearizable despite faults:
+// every read sees all payments that were acknowledged or read earlier.
 type till struct {
 	d *day
 
@@ -28,10 +27,10 @@ type till struct {
 	ops []porcupine.Operation
 }
 
-// tillOp is what a cashier does: pay an amount, or read (0).
+// tillOp is one operation on the account: a payment of the amount, or a read if the amount is 0.
 type tillOp struct{ amount billing.Amount }
 
-// tillModel is the account as one machine would keep it.
+// tillModel is the sequential model of the account, for the linearizability checker.
 var tillModel = porcupine.Model{
 	Init: func() any { return billing.Amount(0) },
 	Step: func(state, input, output any) (bool, any) {
@@ -44,7 +43,7 @@ var tillModel = porcupine.Model{
 	Equal: func(a, b any) bool { return a == b },
 }
 
-// note adds an operation. One without an answer may happen at any later time.
+// note records an operation. An operation that got no response may take effect at any later time.
 func (l *till) note(client int, op tillOp, begun time.Duration, answer billing.Amount, known bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -55,7 +54,7 @@ func (l *till) note(client int, op tillOp, begun time.Duration, answer billing.A
 	l.ops = append(l.ops, porcupine.Operation{ClientId: client, Input: op, Call: int64(begun), Output: answer, Return: ended})
 }
 
-// cashier pays and reads in turn, at a node of his own, until ctx ends.
+// cashier alternately makes a payment and reads the balance, always at the same node, until ctx ends.
 func (l *till) cashier(ctx context.Context, client int, at *softswitch) {
 	for i := 0; ctx.Err() == nil; i++ {
 		n := at.running()
@@ -88,7 +87,7 @@ func (l *till) cashier(ctx context.Context, client int, at *softswitch) {
 	}
 }
 
-// check is the second opinion on balances.
+// check verifies with the linearizability checker that the recorded balances are consistent.
 func (l *till) check() {
 	l.d.t.Helper()
 	l.mu.Lock()
@@ -101,8 +100,7 @@ func (l *till) check() {
 	}
 }
 
-// TestTillModel: the second opinion is one: it refuses a read that misses what was
-// acknowledged before it.
+// TestTillModel checks that the linearizability checker rejects a read that misses an earlier acknowledged payment.
 func TestTillModel(t *testing.T) {
 	pay := porcupine.Operation{ClientId: 0, Input: tillOp{5}, Call: 1, Output: billing.Amount(0), Return: 2}
 	for sum, want := range map[billing.Amount]bool{5: true, 0: false, 10: false} {
@@ -113,9 +111,8 @@ func TestTillModel(t *testing.T) {
 	}
 }
 
-// TestHuntSwarm is the scenario that planted bugs are hunted with: every kind of
-// death and of separation, a clock that is an hour off, and cashiers at the till
-// all the time.
+// TestHuntSwarm is the scenario that is used to find planted bugs. It has every kind of node failure and partition, a
+// clock that is an hour off, and continuous payments and balance reads.
 func TestHuntSwarm(t *testing.T) {
 	faults := schedule(t, `
 		5s   clock leader 1h for 3s

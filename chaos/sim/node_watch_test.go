@@ -13,22 +13,22 @@ import (
 	"tandem/fsm/members"
 )
 
-// This file is what an outsider sees of an exchange: the wire, the phones, and who
-// owns which address.
+// This file records what can be observed from outside a simulated cluster: SIP messages, the calls at the phones, and
+// the owners of the addresses.
 
-// at returns the node whose own service address that is.
+// at returns the home node of a service address.
 func (x *exchange) at(addr netip.Addr) *softswitch {
 	i := slices.IndexFunc(x.nodes, func(s *softswitch) bool { return s.home == addr })
 	return x.nodes[i]
 }
 
-// home is the service address of a node.
+// home returns a node's own service address.
 func (x *exchange) home(name string) netip.Addr {
 	i := slices.IndexFunc(x.nodes, func(s *softswitch) bool { return s.Host.Name() == name })
 	return x.nodes[i].home
 }
 
-// tap notes the SIP messages that nodes send. A keep-alive is none.
+// tap records the SIP messages that nodes send. It ignores keep-alives.
 func (x *exchange) tap(host string, src, dst netip.AddrPort, payload []byte) {
 	if src.Port() != 5060 || !loopback.Contains(src.Addr()) || x.blind.Load() {
 		return
@@ -40,10 +40,11 @@ func (x *exchange) tap(host string, src, dst netip.AddrPort, payload []byte) {
 	}
 	id, _, _ = bytes.Cut(id, []byte("\r\n"))
 	x.cue.Load().hear(host, string(line))
-	x.recorder.Speech(chaos.Speech{At: time.Since(x.start), Node: host, Addr: src.Addr().String(), Call: string(id), What: string(line)})
+	bye := bytes.HasPrefix(line, []byte("BYE ")) || bytes.HasPrefix(line, []byte("SIP/2.0 200 ")) && bytes.Contains(rest, []byte(" BYE\r\n"))
+	x.recorder.Speech(chaos.Speech{At: time.Since(x.start), Node: host, Addr: src.Addr().String(), Call: string(id), What: string(line), Bye: bye})
 }
 
-// watchEvery is how exactly it is known when an address changed hands.
+// watchEvery is how often the owners of the addresses are polled.
 const watchEvery = 5 * time.Millisecond
 
 // addressEpochs numbers the owners of each service address and never restarts the count. The state forgets the address
@@ -67,9 +68,9 @@ func (all addressEpochs) of(x *exchange, a members.Address) uint64 {
 	return e.offset + uint64(a.Epoch)
 }
 
-// watch notes who owns the service addresses.
+// watch records the owners of the service addresses.
 func (x *exchange) watch(ctx context.Context) {
-	seen := map[string]uint64{} // index of each node at the last look
+	seen := map[string]uint64{} // each node's log index at the last poll
 	epochs := addressEpochs{}
 	defer x.blind.Store(true)
 	for last, now := time.Duration(0), time.Since(x.start); ctx.Err() == nil; last, now = now, time.Since(x.start) {
@@ -95,8 +96,8 @@ func (x *exchange) watch(ctx context.Context) {
 // ended records a call as the customer saw it.
 func (x *exchange) ended(o load.Outcome) { x.record(o, false) }
 
-// record is ended. Where messages get lost a customer does not know how long his
-// call was: his 200 may have come by its second repetition.
+// record is like ended, for networks that may lose messages. On such a network the customer cannot know the call's
+// exact duration, because it may have received only a retransmission of the 200.
 func (x *exchange) record(o load.Outcome, lossy bool) {
 	c := chaos.Call{
 		ID: o.CallID, Node: o.Target.String(), Began: o.Start.Sub(x.start), Heard: time.Since(x.start),

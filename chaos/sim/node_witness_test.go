@@ -9,8 +9,7 @@ import (
 	"tandem/node"
 )
 
-// TestWitnessStories: two nodes that take calls and one that only votes and
-// stores keep the same promise as three.
+// TestWitnessStories checks that two full nodes and a witness give the same guarantees as three full nodes.
 func TestWitnessStories(t *testing.T) {
 	witness := func(o *node.Options) {
 		if o.Cluster.ID == "n3" {
@@ -45,8 +44,7 @@ func TestWitnessStories(t *testing.T) {
 	}
 }
 
-// oneLink cuts each pair of nodes off from each other, while the third one hears
-// both.
+// oneLink is a schedule that cuts the link between each pair of nodes, while the third node reaches both.
 const oneLink = `
 	10s  partition n1,n3|n2,n3 for 10s
 	35s  partition n1,n2|n3,n2 for 10s

@@ -24,12 +24,12 @@ type datagram struct {
 	src     netip.AddrPort
 }
 
-// ListenPacket opens a UDP socket; port 0 takes a free one.
+// ListenPacket opens a UDP socket. Port 0 selects a free port.
 func (r *Process) ListenPacket(addr netip.AddrPort) (net.PacketConn, error) {
 	r.host.net.mu.Lock()
 	defer r.host.net.mu.Unlock()
 	udp := r.host.udp
-	local, err := r.bind(addr, func(a netip.AddrPort) bool { return udp[a] != nil }) // shared ones are never in udp
+	local, err := r.bind(addr, func(a netip.AddrPort) bool { return udp[a] != nil }) // never true for shared addresses
 	if err != nil {
 		return nil, &net.OpError{Op: "listen", Net: "udp", Addr: net.UDPAddrFromAddrPort(addr), Err: err}
 	}
@@ -47,7 +47,7 @@ func (p *PacketConn) ReadFrom(b []byte) (int, net.Addr, error) {
 	return n, net.UDPAddrFromAddrPort(src), nil
 }
 
-// ReadFromUDPAddrPort is ReadFrom without allocating the address.
+// ReadFromUDPAddrPort reads one datagram. It returns the sender as a netip.AddrPort, which needs no allocation.
 func (p *PacketConn) ReadFromUDPAddrPort(b []byte) (int, netip.AddrPort, error) {
 	p.cond.L.Lock()
 	defer p.cond.L.Unlock()
@@ -99,7 +99,7 @@ func (p *PacketConn) WriteToUDPAddrPort(b []byte, dst netip.AddrPort) (int, erro
 	return len(b), nil
 }
 
-// receive queues a datagram at the socket that it is for.
+// receive queues a datagram at its destination socket.
 func (h *Host) receive(d datagram, dst netip.AddrPort) {
 	p := h.socket(dst)
 	switch {
@@ -126,7 +126,7 @@ func (p *PacketConn) Close() error {
 	return nil
 }
 
-// end stops the readers of a socket that the kernel still has.
+// end makes all pending reads on a socket fail, but leaves the socket bound.
 func (p *PacketConn) end() {
 	p.closed = true
 	p.read.stop()
@@ -162,7 +162,7 @@ func (p *PacketConn) SetReadDeadline(t time.Time) error {
 	return nil
 }
 
-// deadline is a point in time at which the waiters of a condition wake up.
+// deadline is a time at which the goroutines that wait on a condition variable are woken.
 type deadline struct {
 	at    time.Time
 	timer *time.Timer

@@ -7,24 +7,23 @@ import (
 	"time"
 )
 
-// Process is one incarnation of a program on a host. Its methods ListenPacket, Listen
-// and Dial are the network that the program sees. Goroutines outlive the process
-// they belong to, so a dead process opens nothing more: a program that is
-// started again gets a Process of its own.
+// Process is one run of a program on a host. The program uses its methods ListenPacket, Listen and Dial as its network.
+// Goroutines outlive their simulated process, so a dead process cannot open sockets, and a restarted program gets a new
+// Process.
 type Process struct {
 	host   *Host
 	dead   bool
 	frozen bool
-	wakes  time.Time  // of a frozen process, if it is known; zero: it is not
-	thawed *sync.Cond // frozen has become false
-	held   []func()   // what a frozen process would have sent
+	wakes  time.Time  // when a frozen process resumes; zero if unknown
+	thawed *sync.Cond // signalled when the process is no longer frozen
+	held   []func()   // sends that are delayed until the frozen process resumes
 }
 
-// maxHeld bounds the sends that a frozen process remembers. Datagrams beyond
-// are lost, as at a full socket buffer; streams are bounded by their windows.
+// maxHeld is the maximum number of sends that a frozen process queues. Further datagrams are lost, as with a full
+// socket buffer. Streams are limited by their windows.
 const maxHeld = 4096
 
-// Start begins a process. On a host that is down it is dead from the start.
+// Start starts a process. If the host is down, the process is dead from the start.
 func (h *Host) Start() *Process {
 	h.net.mu.Lock()
 	defer h.net.mu.Unlock()
@@ -38,15 +37,19 @@ func (h *Host) Start() *Process {
 // Host returns the machine that the process runs on.
 func (r *Process) Host() *Host { return r.host }
 
-// Kill is SIGKILL. The kernel lives on: it sends what the process had written,
-// closes its streams (a FIN, or a reset where data was left unread) and refuses
-// new ones.
+// Kill simulates SIGKILL. The kernel keeps running. It sends the data that the process had written, closes the
+// process's streams, and refuses new streams. A stream is closed with a FIN, or with a reset if it has unread data.
+// A stream that was armed by [Conn.Keep] is closed silently.
 func (r *Process) Kill() {
 	r.host.net.mu.Lock()
 	defer r.host.net.mu.Unlock()
 	r.die()
 	for _, c := range r.host.conns {
-		if c.proc == r {
+		switch {
+		case c.proc != r:
+		case c.kept && !c.closed:
+			c.abandon()
+		default:
 			c.close()
 		}
 	}
@@ -62,7 +65,7 @@ func (r *Process) Kill() {
 	}
 }
 
-// open counts the sockets that the process has.
+// open returns the number of the process's open sockets.
 func (r *Process) open() (count int) {
 	h := r.host
 	h.net.mu.Lock()
@@ -85,24 +88,24 @@ func (r *Process) open() (count int) {
 	return count
 }
 
-// die ends the process; its sockets are the caller's business.
+// die ends the process. The caller must close its sockets.
 func (r *Process) die() {
 	r.dead, r.frozen, r.held = true, false, nil
 	r.thawed.Broadcast()
 }
 
-// Freeze is SIGSTOP. The kernel lives on: datagrams queue, streams are accepted
-// and fill their windows. The process reads nothing, and what it sends leaves
-// only at Thaw, since its timers cannot be stopped: so a frozen node sends what
-// it had decided to send long after its peers have replaced it.
+// Freeze simulates SIGSTOP. The kernel keeps running: datagrams queue up, and streams are accepted and fill their
+// windows. The process reads nothing. Its timers cannot be stopped, so whatever it sends is held back until Thaw. A
+// frozen node may therefore send old messages long after its peers have replaced it.
 func (r *Process) Freeze() {
 	r.host.net.mu.Lock()
 	defer r.host.net.mu.Unlock()
 	r.freeze(time.Time{})
 }
 
-// FreezeFor is SIGSTOP and, after d, SIGCONT. Unlike in a Freeze without an end
-// the process reads its boot clock as a stopped one does: not before it wakes.
+// FreezeFor simulates SIGSTOP, followed by SIGCONT after the given duration. It also moves the process's boot clock
+// ([Process.SinceBoot]) forward to the wake-up time immediately, which Freeze does not do. A real stopped process could
+// not read its clock before then.
 func (r *Process) FreezeFor(d time.Duration) {
 	r.host.net.mu.Lock()
 	defer r.host.net.mu.Unlock()
@@ -112,7 +115,7 @@ func (r *Process) FreezeFor(d time.Duration) {
 
 func (r *Process) freeze(wakes time.Time) { r.frozen, r.wakes = !r.dead, wakes }
 
-// Thaw is SIGCONT.
+// Thaw simulates SIGCONT.
 func (r *Process) Thaw() {
 	r.host.net.mu.Lock()
 	defer r.host.net.mu.Unlock()
@@ -128,7 +131,7 @@ func (r *Process) thaw() {
 	r.thawed.Broadcast()
 }
 
-// sends runs send now, or at Thaw.
+// sends runs a function that sends data. It does so immediately or, if the process is frozen, when Thaw is called.
 func (r *Process) sends(send func()) {
 	if r.frozen {
 		r.held = append(r.held, send)
@@ -137,9 +140,8 @@ func (r *Process) sends(send func()) {
 	send()
 }
 
-// bind checks a local address and chooses its port if that is 0. Addresses that
-// the host does not have yet are allowed, as with IP_FREEBIND. A frozen process
-// opens nothing before it wakes.
+// bind checks a local address and chooses its port if that is 0. Addresses that the host does not have yet are allowed,
+// as with IP_FREEBIND. If the process is frozen, bind waits until it resumes.
 func (r *Process) bind(addr netip.AddrPort, used func(netip.AddrPort) bool) (netip.AddrPort, error) {
 	h := r.host
 	for r.frozen {

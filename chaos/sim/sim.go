@@ -1,15 +1,12 @@
-// Package sim is a world for whole clusters inside one testing/synctest bubble:
-// machines, an IP network between them and their disks, all in memory and in
-// virtual time, with every fault that the chaos tests plan.
+// Package sim simulates whole clusters inside one testing/synctest bubble. It provides machines, an IP network and
+// disks, all in memory and in virtual time, and can inject every fault of package chaos.
 //
-// It owns the [Net] with its [Host]s, links and packet trace, the [Process]es
-// that run on the hosts, their [Disk]s, and the [World] that a schedule of faults
-// is applied to. Faults are drawn from the seed, the flow and the number of the
-// packet in its flow, never from a shared generator, so that they do not depend
-// on which goroutine happens to run first; with the build that command exact
-// prepares, a seed gives the same run packet by packet. The package never opens a
-// real socket or file (either would stop the bubble's clock), knows nothing of
-// calls, and is imported by tests only.
+// It owns the [Net] with its [Host]s, links and packet trace, the [Process]es that run on the hosts, their [Disk]s, and
+// the [World] to which a schedule of faults is applied. The fate of a packet is derived from the seed, the flow and the
+// packet's number in its flow, never from a shared generator, so it does not depend on goroutine scheduling. If the
+// tests are built with the patched Go runtime from chaos/sim/exact, a seed gives the same run packet by packet. The
+// package never opens a real socket or file, since either would stop the bubble's clock. It knows nothing of calls, and
+// only tests import it.
 //
 //	synctest.Test(t, func(t *testing.T) {
 //		n := sim.New(sim.Config{Seed: 7})
@@ -20,18 +17,15 @@
 //		incarnation.Kill()
 //	})
 //
-// Everything blocks on conditions and channels made inside the bubble, so a
-// goroutine that waits for the network is durably blocked and the clock moves.
-// All delivery is done by one goroutine from one heap. Every delay is at least a
-// microsecond, so whatever is sent at one virtual instant is in the heap before
-// any of it is delivered, in an order that only the packets decide.
+// Everything blocks on conditions and channels that were made inside the bubble, so a goroutine that waits for the
+// network is durably blocked and the clock advances. One goroutine delivers all packets from one heap. Every delay is
+// at least a microsecond, so all packets sent at one virtual instant are in the heap before any of them is delivered.
+// Their order depends only on the packets themselves.
 //
-// Three things cannot be simulated and are approximated: goroutines cannot be
-// killed, so a dead node's keep running with their network closed and their disk
-// swallowing writes until they notice; a frozen node's timers cannot be stopped,
-// so [Process.Freeze] holds what it sends and hides what it would read; and one
-// bubble has one clock, so only the clocks that a program asks a host for, the
-// wall clock and the boot clock, can be wrong.
+// Three things can only be approximated. Goroutines cannot be killed, so a dead node's goroutines keep running until
+// they notice, with their sockets closed and their disk writes dropped. A frozen node's timers cannot be stopped, so
+// [Process.Freeze] holds back what the node sends and blocks its reads. A bubble has only one clock, so only the wall
+// clock and the boot clock, which a program reads from its host, can be wrong.
 package sim
 
 import (
@@ -43,17 +37,17 @@ import (
 	"time"
 )
 
-// Config is the setting of a Net. The zero value is the documented default.
+// Config configures a Net. Zero fields take the documented defaults.
 type Config struct {
 	Seed    uint64
-	Default Link          // between hosts without a link of their own; zero: 200 µs and up to 100 µs of jitter
-	RTO     time.Duration // first resend of a lost stream segment, doubling; zero: 200 ms
-	GiveUp  time.Duration // a segment not acknowledged for so long breaks its stream; zero: 15 min
-	Queue   int           // datagrams waiting in a socket before the next is dropped; zero: 1,024
-	Shared  netip.Prefix  // addresses of the loopback profile, see address.go; zero: none
+	Default Link          // for hosts without their own link; zero: 200 µs delay and up to 100 µs jitter
+	RTO     time.Duration // initial retransmission timeout, doubled each time; zero: 200 ms
+	GiveUp  time.Duration // a stream breaks if a segment is unacknowledged for this long; zero: 15 min
+	Queue   int           // maximum datagrams queued in a socket; zero: 1,024
+	Shared  netip.Prefix  // addresses that every host may bind (see address.go); zero: none
 	Window  int           // bytes in flight or unread per direction of a stream; zero: 256 KiB
-	// Tap is called for each datagram when it leaves a host, with the true sender
-	// whatever its source address says. It must not call the Net nor keep the payload.
+	// Tap is called for each datagram that leaves a host, with the name of the true sender, whatever the source address
+	// is. It must not call the Net or keep the payload.
 	Tap   func(host string, src, dst netip.AddrPort, payload []byte)
 	Trace func(Event) // called for each packet, one at a time and in order; must not call the Net
 }
@@ -69,35 +63,36 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// Net is the network: hosts, the links between them and the packets under way.
+// Net is the simulated network: the hosts, the links between them and the packets in transit.
 type Net struct {
 	cfg  Config
-	wake chan struct{} // capacity 1: an event before the awaited one was posted
+	wake chan struct{} // capacity 1; signals that a new event is now the earliest
 	done chan struct{} // closed when run has returned
 
-	mu     sync.Mutex // guards everything below and all of every Host, socket and Conn
+	mu     sync.Mutex // guards the fields below, and all fields of every Host, socket and Conn
 	hosts  map[string]*Host
-	order  []*Host                          // in the order in which they were made
-	routes map[netip.Addr]*Host             // who answers for an address
+	order  []*Host                          // hosts in order of creation
+	routes map[netip.Addr]*Host             // the host to which each address is routed
 	bound  map[netip.AddrPort][]*PacketConn // sockets at shared addresses, the newest last
 	links  map[[2]*Host]Link
+	muted  map[pair]muted // streams that were abandoned
 	events eventHeap
-	flows  map[flow]uint64 // packets so far
-	source *rand.PCG       // of rand
+	flows  map[flow]uint64 // number of packets in each flow so far
+	source *rand.PCG       // source of the generator rand
 	rand   *rand.Rand      // see dice
 	stats  Stats
 	closed bool
 }
 
-// Stats counts packets: of streams, segments and control packets.
+// Stats counts the UDP datagrams and TCP packets in the simulated network.
 type Stats struct {
-	Delivered int // to a socket
-	Lost      int // on the way: loss, a cut, nobody there
-	Overflow  int // at a full socket
+	Delivered int // delivered to a socket
+	Lost      int // dropped by packet loss or a cut link, or for lack of a receiver
+	Overflow  int // dropped because a socket's queue was full
 }
 
-// New makes a network and starts its delivery. It must be called inside the
-// bubble, and Close before the bubble ends.
+// New creates a network and starts delivering packets. It must be called inside the synctest bubble, and Close must be
+// called before the bubble ends.
 func New(cfg Config) *Net {
 	n := &Net{
 		cfg:    cfg.withDefaults(),
@@ -107,6 +102,7 @@ func New(cfg Config) *Net {
 		routes: map[netip.Addr]*Host{},
 		bound:  map[netip.AddrPort][]*PacketConn{},
 		links:  map[[2]*Host]Link{},
+		muted:  map[pair]muted{},
 		flows:  map[flow]uint64{},
 		source: &rand.PCG{},
 	}
@@ -134,7 +130,7 @@ func (n *Net) Stats() Stats {
 	return n.stats
 }
 
-// run delivers what is due and sleeps until the next event.
+// run delivers the packets that are due, and sleeps until the next event.
 func (n *Net) run() {
 	defer close(n.done)
 	const idle = time.Hour
@@ -153,8 +149,8 @@ func (n *Net) run() {
 	}
 }
 
-// deliverDue fires all due events and returns the time to the next one, or
-// open == false when the network is closed.
+// deliverDue runs all simulated network events that are due, and returns how long to wait before calling it again. The
+// second result is false if the network has been closed.
 func (n *Net) deliverDue(idle time.Duration) (wait time.Duration, open bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -177,29 +173,30 @@ func (n *Net) poke() {
 	}
 }
 
-// flow names a sequence of packets whose faults are drawn in order.
+// flow identifies a series of packets. The random faults of each flow are independent of all other flows.
 type flow struct {
-	kind     byte // flowDatagram and so on
+	kind     byte // one of the flow constants, such as flowDatagram
 	src, dst netip.AddrPort
 }
 
-// The kinds of flow.
+// The kinds of flow in the simulated network. A flow is a series of packets whose random faults are independent of
+// other flows.
 const (
 	flowDatagram = 'd'
 	flowSegment  = 's'
 	flowControl  = 'c'
-	flowTimer    = 't' // resends; never on the wire
+	flowTimer    = 't' // retransmission timers, which are not packets
 )
 
-// event is something that will happen, under Net.mu.
+// event is a scheduled action. It runs with Net.mu held.
 type event struct {
 	at     time.Time
 	flow   flow
-	number uint64 // in its flow
+	number uint64 // position of the event in its flow
 	fire   func()
 }
 
-// post schedules fire as the next event of its flow.
+// post schedules a callback to run at the given simulated time, as the next event of the packet flow f.
 func (n *Net) post(at time.Time, f flow, fire func()) {
 	e := &event{at, f, n.next(f), fire}
 	heap.Push(&n.events, e)
@@ -208,13 +205,13 @@ func (n *Net) post(at time.Time, f flow, fire func()) {
 	}
 }
 
-// next counts the packets of a flow.
+// next returns the number of the next packet in a flow.
 func (n *Net) next(f flow) uint64 {
 	n.flows[f]++
 	return n.flows[f]
 }
 
-// eventHeap orders events by time, and at one instant by what they are.
+// eventHeap orders events by time, and simultaneous events by their flow and number.
 type eventHeap []*event
 
 func (h eventHeap) Len() int      { return len(h) }

@@ -13,12 +13,12 @@ import (
 )
 
 const (
-	// maxBacklog is how many streams wait to be accepted; a SYN beyond is dropped,
-	// as Linux does, and comes again.
+	// maxBacklog is how many streams may wait to be accepted. As in Linux, further SYNs are dropped, and the peer
+	// retransmits them.
 	maxBacklog = 128
-	// dialTimeout is when Linux gives up on a SYN that nobody answers.
+	// dialTimeout is the time after which Linux gives up on an unanswered SYN.
 	dialTimeout = 127 * time.Second
-	// firstSYN is the time to the second SYN; it doubles.
+	// firstSYN is the delay before the first retransmission of a SYN. The delay doubles each time.
 	firstSYN = time.Second
 )
 
@@ -45,8 +45,7 @@ func (r *Process) Listen(addr netip.AddrPort) (net.Listener, error) {
 	return l, nil
 }
 
-// listening says whether an address has a listener; a shared one may have it on
-// any host.
+// listening reports whether an address has a listener. For a shared address, the listener may be on any host.
 func (h *Host) listening(a netip.AddrPort) bool {
 	if !h.net.shared(a.Addr()) {
 		return h.tcp[a] != nil
@@ -107,8 +106,7 @@ func (r *Process) Dial(ctx context.Context, addr netip.AddrPort) (net.Conn, erro
 	return r.DialFrom(ctx, r.host.addr, addr)
 }
 
-// DialFrom opens a TCP stream from one of the host's addresses. If ctx has no
-// deadline it gives up when Linux would.
+// DialFrom opens a TCP stream from one of the host's addresses. If ctx has no deadline, it times out as Linux does.
 func (r *Process) DialFrom(ctx context.Context, from netip.Addr, addr netip.AddrPort) (net.Conn, error) {
 	c, err := r.connect(from, addr)
 	if err != nil {
@@ -138,7 +136,7 @@ func (r *Process) DialFrom(ctx context.Context, from netip.Addr, addr netip.Addr
 	return nil, c.op("dial", ctx.Err())
 }
 
-// connect sends the first SYN.
+// connect starts a simulated TCP connection to a remote address by sending the first SYN.
 func (r *Process) connect(from netip.Addr, remote netip.AddrPort) (*Conn, error) {
 	h := r.host
 	h.net.mu.Lock()
@@ -154,7 +152,7 @@ func (r *Process) connect(from netip.Addr, remote netip.AddrPort) (*Conn, error)
 	return c, nil
 }
 
-// synchronise sends a SYN, and again after a while as long as nobody answers.
+// synchronise sends a SYN, and retransmits it until it is answered.
 func (c *Conn) synchronise(again time.Duration) {
 	if c.connected || c.err != nil {
 		return
@@ -164,10 +162,10 @@ func (c *Conn) synchronise(again time.Duration) {
 	n.post(time.Now().Add(again), flow{flowTimer, c.local, c.remote}, func() { c.synchronise(2 * again) })
 }
 
-// welcome answers the SYN of a dialling end.
+// welcome handles an incoming SYN.
 func (h *Host) welcome(dialler *Conn) {
 	at := pair{dialler.remote, dialler.local}
-	if c := h.conns[at]; c != nil { // the SYN came again
+	if c := h.conns[at]; c != nil { // a retransmitted SYN
 		c.acknowledge(dialler)
 		return
 	}
@@ -188,7 +186,7 @@ func (h *Host) welcome(dialler *Conn) {
 func (c *Conn) acknowledge(dialler *Conn) {
 	c.net().transmit(SYNACK, c.proc.host, c.local, c.remote, nil, func(h *Host) {
 		if h.conns[pair{dialler.local, dialler.remote}] != dialler {
-			h.refuse(pair{dialler.local, dialler.remote}) // it gave up
+			h.refuse(pair{dialler.local, dialler.remote}) // the dialling end has given up
 			return
 		}
 		dialler.connected = true
@@ -196,7 +194,7 @@ func (c *Conn) acknowledge(dialler *Conn) {
 	})
 }
 
-// refuse resets whoever believes to have a stream with this host.
+// refuse sends a reset to the remote end of a stream that does not exist on this host.
 func (h *Host) refuse(at pair) {
 	h.net.transmit(RST, h, at.local, at.remote, nil, func(peer *Host) {
 		c := peer.conns[pair{at.remote, at.local}]
@@ -210,5 +208,5 @@ func (h *Host) refuse(at pair) {
 	})
 }
 
-// reset tells the other end that this one is gone.
+// reset sends a TCP reset to the other end.
 func (c *Conn) reset() { c.proc.host.refuse(pair{c.local, c.remote}) }

@@ -13,6 +13,7 @@ import (
 	"tandem/fsm/lists"
 	"tandem/fsm/members"
 	"tandem/fsm/numtable"
+	"tandem/fsm/sounds"
 	"tandem/fsm/table"
 )
 
@@ -22,10 +23,10 @@ func (g *Generator) orderedCallee() string {
 }
 
 func (g *Generator) playback() calls.Playback {
-	return calls.Playback{Sound: pick(g, "beep", calls.SoundTone), Times: uint16(g.dice.IntN(3))}
+	return calls.Playback{Sound: pick(g, "beep", sounds.Tone), Times: uint16(g.dice.IntN(3))}
 }
 
-// originate places a callback, or a test call that plays a sound.
+// originate returns a command that makes the switch place a call: either a callback, or a test call that plays a sound.
 func (g *Generator) originate(s *fsm.State) []core.Body {
 	b := &calls.Originate{First: pick(g,
 		calls.Dial{Account: g.customer()}, calls.Dial{Account: "acme", Ingress: "acme-in"}, calls.Dial{Account: "acme", Gateway: "main"},
@@ -40,7 +41,8 @@ func (g *Generator) originate(s *fsm.State) []core.Body {
 	return g.authored(s, "", b)
 }
 
-// withAnsweredCall returns an order for a random answered call, if there is one.
+// withAnsweredCall picks a random answered call and returns the command that the given function builds for it. It
+// returns nil if there is no answered call.
 func (g *Generator) withAnsweredCall(s *fsm.State, order func(calls.Call) core.Body) []core.Body {
 	calls := slices.DeleteFunc(s.Calls.List(calls.CallFilter{}, core.CallID{}, table.MaxPage), func(c calls.Call) bool { return c.State != calls.CallAnswered })
 	if len(calls) == 0 {
@@ -67,17 +69,23 @@ func (g *Generator) hangUp(s *fsm.State) []core.Body {
 
 func (g *Generator) block(s *fsm.State) []core.Body {
 	entry := pick(g,
-		fraud.BlacklistEntry{Number: Caller(g.dice.IntN(7)), List: fraud.Malicious, Scope: pick(g, "", "main")},
+		fraud.BlacklistEntry{Number: Caller(g.dice.IntN(7)), List: fraud.Malicious, Both: g.oneIn(2), Scope: pick(g, "", "main")},
 		fraud.BlacklistEntry{Number: Unassigned, List: fraud.NoAnswer},
 		fraud.BlacklistEntry{Number: "192.0.2.66", List: fraud.Addresses, Node: pick[core.NodeID](g, "", "n1")})
 	return g.authored(s, "", &fraud.PutBlacklistEntry{BlacklistEntry: entry, For: g.seconds(20), Forever: g.oneIn(4)})
 }
 
-// unblock lifts the fraud blocks of a customer and removes an entry of the dynamic blacklist.
-func (g *Generator) unblock(s *fsm.State) (out []core.Body) {
+// clearIncidents lifts the fraud blocks of a customer. The generator runs this operation often, because incidents are
+// rare and short.
+func (g *Generator) clearIncidents(s *fsm.State) (out []core.Body) {
 	for _, incident := range s.Fraud.Incidents(s.At()) {
 		out = []core.Body{&fraud.ClearIncidents{Account: incident.Account}}
 	}
+	return out
+}
+
+// unblock returns commands that remove one entry from each kind of dynamic blacklist.
+func (g *Generator) unblock(s *fsm.State) (out []core.Body) {
 	for _, list := range []fraud.BlacklistKind{fraud.Malicious, fraud.NoAnswer, fraud.Addresses} {
 		for _, e := range s.Fraud.BlacklistEntries(list, nil, 1) {
 			out = append(out, &fraud.DeleteBlacklistEntry{Number: e.Number, List: e.List, Scope: e.Scope})
@@ -143,7 +151,7 @@ func (g *Generator) rollBackNumbers(s *fsm.State) []core.Body {
 	return g.authored(s, "", &lists.ActivateNumbers{Table: t.ID, Version: t.Previous.Version, Rows: t.Previous.Rows, Replaces: t.Active.Version})
 }
 
-// drain begins to drain a node and cancels that at once.
+// drain generates two commands: one that drains a random node, and one that cancels the drain immediately.
 func (g *Generator) drain(s *fsm.State) []core.Body {
 	node := pick(g, s.Members.List()...).Node
 	return []core.Body{&members.SetDrain{Node: node, On: true, By: "ann"}, &members.SetDrain{Node: node, By: "ann"}}

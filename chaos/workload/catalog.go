@@ -8,15 +8,15 @@ import (
 	"time"
 
 	"tandem/fsm"
-	"tandem/fsm/calls"
 	"tandem/fsm/core"
 	"tandem/fsm/schema"
+	"tandem/fsm/sounds"
 )
 
 //go:embed catalog.txt
 var catalogText string
 
-// item is a record or a parameter of the catalog.
+// item is a record or a system parameter from catalog.txt.
 type item struct {
 	entity     *core.Entity // nil for a parameter
 	id         string
@@ -42,12 +42,12 @@ func spaced(text string) string { return strings.ReplaceAll(text, "_", " ") }
 
 func (it *item) subject() core.Subject { return core.Subject{Kind: it.entity.Kind, ID: it.id} }
 
-// record returns the item with some settings, and the fields that the settings name. It panics if the catalog has
-// a setting that does not exist or an invalid value.
+// record builds the record of a catalog item from space-separated name=value settings. It also returns the fields that
+// were set. It panics if a name is unknown or a value is invalid.
 func (it *item) record(settings string, now core.Time) (r core.Record, named schema.Fields) {
 	r = it.entity.New(it.id)
-	if sound, ok := r.(*calls.Sound); ok {
-		sound.Audio = strings.Repeat("\xd5", 4000) // samples have no text form
+	if sound, ok := r.(*sounds.Sound); ok {
+		sound.Audio = strings.Repeat("\xd5", 4000) // audio samples cannot be written in the catalog
 	}
 	fields := schema.Of(r)
 	for setting := range strings.FieldsSeq(settings) {
@@ -66,7 +66,7 @@ func (it *item) record(settings string, now core.Time) (r core.Record, named sch
 	return r, named
 }
 
-// absolute replaces a relative time such as "+5s" at the start of a value.
+// absolute converts a relative time at the start of a value, such as "+5s", to an absolute time.
 func absolute(value string, now core.Time) string {
 	first, _, _ := strings.Cut(value, "=")
 	if d, err := time.ParseDuration(first); err == nil && first[0] == '+' {
@@ -75,7 +75,7 @@ func absolute(value string, now core.Time) string {
 	return value
 }
 
-// create returns the command that gives the item its usual settings.
+// create returns the command that creates a configuration item, or resets it to the workload's standard settings.
 func (it *item) create(now core.Time) core.Body {
 	if it.entity == nil {
 		return &core.SetParameter{Name: it.id, Value: it.usual}
@@ -84,8 +84,9 @@ func (it *item) create(now core.Time) core.Body {
 	return &fsm.Put{Record: r}
 }
 
-// vary returns a command that changes an item. A patch adds a variation to the present settings. A whole record
-// drops the earlier variations, so that restrictions do not pile up.
+// vary returns a command that changes an item. The command either patches the current settings with one of the item's
+// variations, or replaces the whole record. Replacing the record drops earlier variations, so that restrictions do not
+// pile up.
 func (g *Generator) vary(s *fsm.State, it *item) core.Body {
 	if len(it.variations) == 0 || g.oneIn(5) {
 		return it.create(s.At())
@@ -102,7 +103,7 @@ func (g *Generator) vary(s *fsm.State, it *item) core.Body {
 	return &fsm.Put{Record: r}
 }
 
-// item returns a random item of an entity.
+// item returns a random catalog item of the given kind.
 func (g *Generator) item(kind core.SubjectKind) *item {
 	for {
 		if it := g.anyItem(); it.entity != nil && it.entity.Kind == kind {
@@ -113,7 +114,8 @@ func (g *Generator) item(kind core.SubjectKind) *item {
 
 func (g *Generator) anyItem() *item { return &g.items[g.dice.IntN(len(g.items))] }
 
-// changeSetting varies an item. Items with many variations are chosen more often.
+// changeSetting returns commands that change a setting of a randomly chosen record. Records with many possible changes
+// are chosen more often.
 func (g *Generator) changeSetting(s *fsm.State) []core.Body {
 	for {
 		if it := g.anyItem(); g.dice.IntN(8) <= len(it.variations) {
@@ -130,7 +132,7 @@ func (g *Generator) deleteRecord(s *fsm.State) []core.Body {
 	}
 	b := &fsm.Delete{Entity: it.entity.Kind, ID: it.id}
 	if b.Entity == core.SubjectSubscription {
-		it.id += "x" // the checkers identify a rent by the name of its subscription and its day
+		it.id += "x" // the checkers identify a recurring fee by its subscription's name and its day
 	}
 	return g.authored(s, b.ID, b)
 }

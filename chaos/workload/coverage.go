@@ -7,7 +7,8 @@ import (
 	"tandem/fsm/core"
 )
 
-// Coverage records which kinds of commands and which entities a test has had accepted. The zero value is ready.
+// Coverage records which kinds of commands the state machine accepted during a test, and for which entity types. The
+// zero value is ready to use.
 type Coverage struct {
 	kinds    [math.MaxUint8 + 1]bool
 	entities [math.MaxUint8 + 1]bool
@@ -27,8 +28,8 @@ func (c *Coverage) Add(e fsm.Entry, results []fsm.Result) {
 	}
 }
 
-// Missing names the kinds of commands and the entities that were never accepted. It asks package fsm which of them
-// exist, so a new one is missing until the tests generate it.
+// Missing lists the command kinds and entity types for which no command was ever accepted. The full set comes from
+// package fsm, so a newly added kind or type is listed until the tests generate it.
 func (c *Coverage) Missing() (names []string) {
 	for n := range math.MaxUint8 + 1 {
 		if n >= 1 && n <= int(core.LastKind) && !c.kinds[n] {

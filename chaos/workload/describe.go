@@ -14,8 +14,8 @@ import (
 	"tandem/fsm/table"
 )
 
-// Describe asks a state what an operator can ask about the records of the workload, and returns one answer per line.
-// Many answers come from indexes, which the state's hash does not cover and a restore has to rebuild.
+// Describe runs typical operator queries against a state and returns one result per line. This tests the indexes, which
+// are not part of the state's hash and must be rebuilt after a restore.
 func Describe(s *fsm.State) string {
 	var out strings.Builder
 	say := func(answers ...any) { fmt.Fprintln(&out, answers...) }
@@ -51,7 +51,8 @@ func describeRecords(s *fsm.State, say func(...any)) {
 	}
 }
 
-// describeCalls simulates some calls of each customer.
+// describeCalls simulates three calls for each customer and outputs how the state would handle them, so that two states
+// can be compared.
 func describeCalls(s *fsm.State, say func(...any)) {
 	for customer := range Customers {
 		for n := range 3 {

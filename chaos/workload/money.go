@@ -1,6 +1,7 @@
 package workload
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -8,10 +9,12 @@ import (
 
 	"tandem/billing"
 	"tandem/fsm"
+	"tandem/fsm/access"
 	"tandem/fsm/alarms"
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
 	"tandem/fsm/ledger"
+	"tandem/fsm/members"
 	"tandem/fsm/rates"
 	"tandem/fsm/table"
 )
@@ -24,7 +27,7 @@ func (g *Generator) payment(account string, amount billing.Amount) *ledger.TopUp
 	return &ledger.TopUp{Account: account, Amount: amount, Memo: memo, Reference: pick(g, "", memo)}
 }
 
-// IsPayment reports whether a command pays a plain amount in, as opposed to a correction or a payout.
+// IsPayment reports whether a command is an ordinary top-up, rather than a correction or a payout.
 func IsPayment(b *ledger.TopUp) bool { return b.Type == 0 && !b.Adjust && b.Amount > 0 }
 
 func (g *Generator) pay(*fsm.State) []core.Body {
@@ -60,7 +63,7 @@ func (g *Generator) chargeExternal(s *fsm.State) []core.Body {
 	}}
 }
 
-// rate returns a random row. Carriers charge less than resellers pay, and resellers less than customers, on average.
+// rate returns a random rate. On average, carriers' rates are the lowest, followed by resellers' and customers' rates.
 func (g *Generator) rate(table, prefix string) rates.RateRow {
 	cents := 20 + g.dice.IntN(60)
 	if strings.HasSuffix(table, "cost") {
@@ -75,8 +78,9 @@ func (g *Generator) rate(table, prefix string) rates.RateRow {
 	}
 }
 
-// chunks returns the two chunks of a new version of a rate table, and the number of their rows. With named set, the
-// night prices use a period of the calendar "work" instead of hours.
+// chunks returns two commands that together import a new version of a rate table, and their total number of rows. The
+// table includes night rates. If the argument "named" is true, these rates use a named period of the calendar "work".
+// Otherwise they list their hours directly.
 func (g *Generator) chunks(table string, named bool) (first, second *rates.ImportRates, rows uint32) {
 	version := g.unique()
 	chunk := func(number uint32, prefixes ...string) *rates.ImportRates {
@@ -115,7 +119,7 @@ func (g *Generator) completeImport(table string, named bool, from core.Time) []c
 	return []core.Body{first, second, &rates.ActivateRates{Table: table, Version: first.Version, Rows: rows, From: from, Memo: "deck.csv"}}
 }
 
-// when returns zero for "now", or a log time in the near future.
+// when returns a random time at which a change takes effect: zero, which means "now", or a log time in the near future.
 func (g *Generator) when(s *fsm.State) core.Time { return pick(g, 0, 0, s.At().Add(g.seconds(10))) }
 
 func (g *Generator) importRates(s *fsm.State) []core.Body {
@@ -123,12 +127,14 @@ func (g *Generator) importRates(s *fsm.State) []core.Body {
 	return g.completeImport(table, usesWorkCalendar(s, table), g.when(s))
 }
 
-// failImport begins an import that is abandoned, that has an invalid second chunk, or that is activated too early.
-// Like an operator who looks for the cause, it may then change the table.
+// failImport generates the commands of a rate import that fails. The import is either abandoned, given an invalid
+// second chunk, or activated too early. A change of the rate table's settings may follow, as an operator might make
+// after a failed import.
 func (g *Generator) failImport(s *fsm.State) []core.Body {
 	it := g.item(core.SubjectRateTable)
 	if g.oneIn(2) {
-		it = &g.items[slices.IndexFunc(g.items, func(it item) bool { return it.id == "draft" })] // it often has no prices
+		// Use the rate table named "draft", because it is often empty.
+		it = &g.items[slices.IndexFunc(g.items, func(it item) bool { return it.id == "draft" })]
 	}
 	first, second, rows := g.chunks(it.id, usesWorkCalendar(s, it.id))
 	out := []core.Body{first}
@@ -167,10 +173,16 @@ func (g *Generator) rollBackRates(s *fsm.State) []core.Body {
 	return g.authored(s, t.ID, b)
 }
 
-// maintain returns the housekeeping commands. The days that it forgets are over by at least one day.
+// maintain returns the housekeeping commands. They delete only data of days that ended at least one day ago.
 func (g *Generator) maintain(s *fsm.State) []core.Body {
+	home := &members.SetHome{IP: "192.0.2.99"}
+	if all := s.Members.Addresses(); len(all) > 0 {
+		home.IP, home.Node = all[0].IP, cmp.Or(all[0].Home, all[0].Owner)
+	}
 	return []core.Body{
-		&ledger.ForgetDays{Before: core.DayOf(s.At().Add(-24 * time.Hour))}, &fsm.Compare{}, &alarms.BackupTaken{}, &fsm.Tick{},
-		&fsm.RaiseFeatureLevel{Level: s.Level()},
+		home, &ledger.ForgetDays{Before: core.DayOf(s.At().Add(-24 * time.Hour))}, &fsm.Compare{}, &alarms.BackupTaken{}, &fsm.Tick{},
+		&fsm.RaiseFeatureLevel{Level: s.Level()}, &fsm.AdvanceTime{To: s.At().Add(time.Millisecond)},
+		&access.Listen{CDR: 1},
+		&calls.PurgeCDRs{From: 1, To: 2}, // selects no CDR, because the checkers need all of them
 	}
 }

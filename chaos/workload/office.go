@@ -8,11 +8,13 @@ import (
 	"tandem/fsm/alarms"
 	"tandem/fsm/core"
 	"tandem/fsm/exports"
+	"tandem/fsm/schema"
 	"tandem/fsm/table"
 )
 
-// This file holds the operations of users, alarms, sinks and mailings. Some of their commands normally come from a
-// node's background work. In a simulated cluster they compete with that work, as a second node would.
+// This file generates test commands for users, alarms, export sinks and scheduled reports. In production, some of these
+// commands come from a node's background tasks. Those tasks also run in a simulated cluster, so the generated commands
+// compete with them as if a second node had sent them.
 
 func (g *Generator) signIn(s *fsm.State) []core.Body {
 	session := access.Session{ID: fmt.Sprint(g.unique()), From: pick(g, "10.0.2.8", "10.0.2.7"), Agent: "browser"}
@@ -25,6 +27,20 @@ func (g *Generator) signIn(s *fsm.State) []core.Body {
 		out = append(out, &access.TouchSession{User: "ann", Session: old}, &access.EndSession{User: "ann", Session: old})
 	}
 	return out
+}
+
+// resetPassword gives a user a password, requests a reset link, and uses the link.
+func (g *Generator) resetPassword(s *fsm.State) []core.Body {
+	u, _ := s.Access.User("ann")
+	if u.Password == "" {
+		u.ID, u.Password = "ann", "first"
+		return []core.Body{fsm.Patch(u.Subject(), schema.Fields{schema.Of(&u).Named("password")})}
+	}
+	hash := [32]byte{byte(g.unique())}
+	return []core.Body{
+		&access.RequestReset{User: u.ID, Revision: s.Access.Revision(u.Subject()), Hash: hash, From: "10.0.2.8"},
+		&access.ResetPassword{User: u.ID, Hash: hash, Password: fmt.Sprint("hash-", g.unique()), From: "10.0.2.8"},
+	}
 }
 
 func (g *Generator) manageUser(s *fsm.State) []core.Body {
@@ -67,7 +83,8 @@ func (g *Generator) handleAlarm(s *fsm.State) (out []core.Body) {
 	return append(out, &alarms.Redeliver{Channel: "hook", Discard: g.oneIn(2)})
 }
 
-// deliver attempts to deliver an alarm message, and reports success or failure.
+// deliver generates two commands for a random pending alarm notification. The first starts a delivery attempt, and the
+// second records that the attempt succeeded or failed.
 func (g *Generator) deliver(s *fsm.State) []core.Body {
 	all := s.Alarms.Deliveries(0, table.MaxPage)
 	if len(all) == 0 {
@@ -80,7 +97,8 @@ func (g *Generator) deliver(s *fsm.State) []core.Body {
 	}
 }
 
-// advanceSink reports a delivery of CDRs or its failure, and then moves the cursor as an operator can.
+// advanceSink generates two commands for a CDR export sink. The first records a successful or failed delivery. The
+// second moves the sink's cursor to a random CDR, as an operator might do by hand.
 func (g *Generator) advanceSink(s *fsm.State) []core.Body {
 	k, ok := s.Exports.Sink("billing")
 	if !ok {
@@ -93,7 +111,8 @@ func (g *Generator) advanceSink(s *fsm.State) []core.Body {
 	}
 }
 
-// advanceMailing claims the next scheduled report and reports what became of it.
+// advanceMailing returns two commands for each report schedule. The first claims the next mail, and the second records
+// a random outcome: sent, failed or skipped.
 func (g *Generator) advanceMailing(s *fsm.State) (out []core.Body) {
 	for _, r := range s.Exports.ReportSchedules() {
 		claim := exports.AdvanceMailing{Schedule: r.ID, Mailing: exports.Mailing{Day: r.Done.Day + 1}}

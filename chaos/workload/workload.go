@@ -1,12 +1,13 @@
-// Package workload generates the administrative commands of the random tests. The state machine alone (package
-// chaos) and the simulated cluster (package chaos/sim) use the same generator and add their own calls and faults.
+// Package workload generates administrative commands for the randomized tests. Two test suites use it: the state
+// machine tests (package chaos) and the simulated cluster (package chaos/sim). Each suite adds its own calls and
+// faults.
 //
-// The generator works on the records of catalog.txt: customers, resellers, carriers and everything that affects
-// their calls. It reads the state before each operation, so that most commands are accepted. A new entity needs a
-// line in the catalog, and a new kind of command needs an operation; [Coverage] reports what is missing.
+// The generator works on the records listed in catalog.txt: customers, resellers, carriers and everything that affects
+// their calls. It reads the state before each operation, so that most commands are accepted. A new entity needs a line
+// in the catalog, and a new kind of command needs an operation. [Coverage] reports what is missing.
 //
-// The generator never applies a command and never checks a result. A test applies the commands of [Generator.Setup]
-// to a new cluster, and then those of [Generator.Next] between its calls and faults.
+// The generator never applies a command and never checks a result. A test first applies the commands from
+// [Generator.Setup] to a new cluster. It then mixes commands from [Generator.Next] with its own calls and faults.
 package workload
 
 import (
@@ -22,8 +23,8 @@ import (
 	"tandem/fsm/core"
 )
 
-// Start returns the time at which a run should begin. Midnight, the end of a month and the start of the catalog's
-// night prices follow 20 seconds later.
+// Start returns the time at which a run should begin. It is 20 seconds before a midnight at which a month ends and the
+// catalog's night prices begin, so that even a short run crosses these boundaries.
 func Start() time.Time { return time.Date(2000, time.January, 31, 23, 59, 40, 0, time.UTC) }
 
 // Customers is the number of customers that have a mapping gateway.
@@ -36,13 +37,14 @@ func address(ip string, port uint16) core.Addr {
 	return core.Addr{IP: netip.MustParseAddr(ip).As16(), Port: port}
 }
 
-// Caller returns the number from which the nth call comes. There are few, so that limits for one caller apply.
+// Caller returns the caller number of the nth call. There are only a few such numbers, so that per-caller limits are
+// reached.
 func Caller(n int) string { return fmt.Sprint(442070000000 + n*n%7) }
 
 // Unassigned is a number that the carrier should reject.
 const Unassigned = "4420404"
 
-// Emergency is a number that can be called without money.
+// Emergency is the emergency number, which an account can call even if it has no funds.
 const Emergency = "112"
 
 // Callee returns the number that a customer dials in its nth call. Most numbers end in a [Serial].
@@ -58,11 +60,13 @@ func Callee(customer, n int) string {
 	return fmt.Sprintf("%s%d%06d", to, customer, n)
 }
 
-// orderedMark begins the last seven digits of a number that the switch calls for a callback or a transfer.
+// orderedMark identifies test numbers that are the target of a callback or transfer. In such a number, the seventh
+// digit from the end has this value.
 const orderedMark = '9'
 
-// Serial returns the digits that identify a customer's call, however the front of its number was rewritten. It
-// returns "" for a number that is dialed repeatedly, or that the switch calls for a callback or a transfer.
+// Serial returns the last seven digits of a called number. They identify a test call even if the number's prefix was
+// rewritten. Serial returns "" if the number identifies no call: a number that is dialed repeatedly, or the target of a
+// callback or transfer.
 func Serial(callee string) string {
 	callee, _, _ = strings.Cut(callee, ";") // a ported number has its routing number as a parameter
 	if len(callee) < 11 || callee[len(callee)-7] == orderedMark {
@@ -71,15 +75,15 @@ func Serial(callee string) string {
 	return callee[len(callee)-7:]
 }
 
-// Generator draws commands from a seed. It must not be used concurrently.
+// Generator generates random commands from a seed. It is not safe for concurrent use.
 type Generator struct {
 	dice   *rand.Rand
 	items  []item
-	deck   []operation // what remains of the current round
+	deck   []operation // operations that have not been used in the current round
 	serial uint64
 }
 
-// operation returns commands that belong together, or none if the state offers no occasion for it.
+// operation returns a group of related commands, or none if the operation is not possible in the current state.
 type operation func(*fsm.State) []core.Body
 
 // New returns a generator.
@@ -106,8 +110,8 @@ func (g *Generator) Setup() (out []core.Body) {
 	return out
 }
 
-// Next returns the commands of one random operation, to be applied in order. Operations are dealt like cards from
-// a shuffled deck, so that a short run has all of them.
+// Next returns the commands of one random operation, to be applied in order. Each round uses every operation, in random
+// order, so that even a short run covers all of them.
 func (g *Generator) Next(s *fsm.State) []core.Body {
 	for {
 		if len(g.deck) == 0 {
@@ -128,12 +132,14 @@ func (g *Generator) shuffle() {
 		}
 	}
 	add(24, g.changeSetting)
+	add(8, g.clearIncidents)
 	add(4, g.pay, g.setRate)
-	add(2, g.deleteRecord, g.recreate, g.importRates, g.failImport, g.buyPackage, g.register, g.signIn)
+	add(2, g.deleteRecord, g.recreate, g.importRates, g.failImport, g.buyPackage, g.register, g.signIn, g.resetPassword)
 	add(2, g.originate, g.transfer, g.reportSymptoms, g.deliver, g.importNumbers, g.correctPayment)
 	add(1, g.rollBackRates, g.rollBackNumbers, g.chargeExternal, g.block, g.unblock, g.unregister, g.suspendGateway)
 	add(1, g.play, g.hangUp, g.manageUser, g.reseal, g.handleAlarm, g.advanceSink, g.advanceMailing, g.maintain)
 	add(1, g.drain, g.reportRefusals)
+	add(2, g.sellCards, g.requestCallback)
 	g.dice.Shuffle(len(g.deck), func(i, j int) { g.deck[i], g.deck[j] = g.deck[j], g.deck[i] })
 }
 
@@ -145,14 +151,16 @@ func (g *Generator) seconds(most int) time.Duration {
 	return time.Duration(1+g.dice.IntN(most)) * time.Second
 }
 
-// unique returns a number that the generator has not returned before. It is above every log index of a run.
+// unique returns a number that the generator has not returned before. The numbers start above 1,000,000, which is
+// higher than any log index in a test run.
 func (g *Generator) unique() uint64 {
 	g.serial++
 	return 1_000_000 + g.serial
 }
 
-// authored returns a command about the record id, either bare or wrapped as the API sends it: with an author and
-// sometimes a precondition. The reseller "north" is the author of some changes in its branch.
+// authored randomly makes a generated command look like an API request, by adding an author and sometimes a
+// precondition. It takes the ID of the record that the command changes. The author is sometimes the test reseller
+// "north", mostly when the record belongs to that reseller.
 func (g *Generator) authored(s *fsm.State, id string, body core.Body) []core.Body {
 	if g.oneIn(3) {
 		return []core.Body{body}
@@ -164,6 +172,8 @@ func (g *Generator) authored(s *fsm.State, id string, body core.Body) []core.Bod
 	change := &fsm.Change{By: access.Author{Token: "robot", Name: "robot", From: "10.0.2.8"}, Do: do}
 	if (strings.HasPrefix(id, "north.") || id == "4410003") && g.oneIn(2) || g.oneIn(40) {
 		change.By.Agent = "north"
+	} else if id == "ann" && g.oneIn(4) {
+		change.By.Role = "support"
 	}
 	if put, ok := body.(*fsm.Put); ok && g.oneIn(3) {
 		change.If, change.Revision = fsm.IfCurrent, s.Access.Revision(put.Record.Subject())

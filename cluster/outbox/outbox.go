@@ -1,9 +1,8 @@
-// Package outbox is a durable local queue for settlements that could not commit
-// while there was no leader. What is in it is offered to the cluster until it
-// commits, over restarts of the process and the machine.
+// Package outbox is a durable local queue for settlements that could not commit while there was no leader. It proposes
+// each stored command to the cluster until the command commits, even across restarts of the process or the machine.
 //
-// A settlement may reach the log twice (it committed, then the process died
-// before it was removed here): the state machine's first EndCall wins.
+// A settlement reaches the log twice if the process dies after the commit but before the record is removed. That is
+// harmless, because the state machine acts only on the first EndCall of a call.
 package outbox
 
 import (
@@ -20,19 +19,18 @@ import (
 )
 
 const (
-	// maxRecords bounds the box: more than all calls of a node ending in one
-	// outage.
+	// maxRecords is the capacity of the outbox. It is enough for all calls of a node to end during one outage.
 	maxRecords = 100_000
-	// maxParallel bounds the commands that are offered at once.
+	// maxParallel is the maximum number of commands that are proposed concurrently.
 	maxParallel = 64
-	// offerFor is how long one offer lasts.
+	// offerFor is the timeout for proposing one command.
 	offerFor = cluster.DefaultCommitWait
-	// retryAfter is the wait after an offer failed.
+	// retryAfter is the wait after a proposal has failed.
 	retryAfter = time.Second
 	maxBootID  = 64
 )
 
-// ErrFull means that the box holds maxRecords already.
+// ErrFull means that the outbox already holds maxRecords commands.
 var ErrFull = errors.New("outbox is full")
 
 // Proposer is the part of a cluster that the outbox needs.
@@ -46,7 +44,7 @@ type Record struct {
 	Value []byte
 }
 
-// Store is the file behind a box; package store has it on bbolt.
+// Store is the durable storage of a Box. Package store implements it with bbolt.
 type Store interface {
 	// Append returns after the value is on the disk.
 	Append(value []byte) (id uint64, err error)
@@ -56,39 +54,39 @@ type Store interface {
 	Load() ([]Record, error)
 }
 
-// Config is what an outbox is made of.
+// Config configures a [Box].
 type Config struct {
-	// Store is the box's own file. The caller closes it.
+	// Store holds the outbox's records. The caller must close it.
 	Store    Store
 	Proposer Proposer
-	// BootID names this boot of the machine and Boot is the time since then
-	// (CLOCK_BOOTTIME): they keep ages exact over a restart of the process. Wall
-	// is for ages over a restart of the machine. Nil or empty: wall clock only.
+	// BootID identifies the current boot of the machine, and Boot returns the time since that boot (CLOCK_BOOTTIME).
+	// They let the outbox measure exactly how old a stored command is, even after the process restarts. The wall clock
+	// (Wall) is used instead after a reboot, or if BootID or Boot is not set.
 	BootID string
 	Boot   func() time.Duration
 	Wall   func() time.Time // nil: time.Now
-	// Done hears of every result, also refusals. May be nil.
+	// Done is called with every result, including rejections. It may be nil.
 	Done   func(body []byte, r cluster.Result)
-	Logger *slog.Logger // nil discards
+	Logger *slog.Logger // nil disables logging
 }
 
 // Box is an open outbox.
 type Box struct {
 	cfg  Config
 	log  *slog.Logger
-	wake chan struct{} // capacity 1: something was put in
+	wake chan struct{} // capacity 1; signals that a command was added
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	waiting []settlement
-	writing int // Puts on their way to the disk
+	writing int // calls of Put that are still writing
 }
 
-// settlement is one command and when its event happened.
+// settlement is a command that waits in the outbox to be committed, with the time of the event that it reports.
 type settlement struct {
 	id    uint64
-	boot  string        // boot id
-	since time.Duration // of the event, since that boot
-	wall  int64         // of the event, µs
+	boot  string        // ID of the boot during which the event happened
+	since time.Duration // time from that boot to the event
+	wall  int64         // wall clock time of the event, µs
 	body  []byte
 }
 
@@ -99,7 +97,7 @@ func (s *settlement) code(c *wire.Codec) {
 	c.Bytes(&s.body, cluster.MaxCommand)
 }
 
-// Open reads what a former incarnation left.
+// Open returns a Box with the commands that an earlier process left in the store.
 func Open(cfg Config) (*Box, error) {
 	if cfg.Store == nil || cfg.Proposer == nil {
 		return nil, errors.New("outbox: store or proposer is missing")
@@ -130,8 +128,8 @@ func Open(cfg Config) (*Box, error) {
 	return b, nil
 }
 
-// Put stores a command whose event happened at since (monotonic); it returns
-// after the command is on the disk.
+// Put stores a command in the outbox. The argument since is the time of the event that the command reports, on the
+// monotonic clock. Put returns once the command is on the disk.
 func (b *Box) Put(body []byte, since time.Time) error {
 	if len(body) > cluster.MaxCommand {
 		return fmt.Errorf("settlement of %d bytes, at most %d", len(body), cluster.MaxCommand)
@@ -167,14 +165,14 @@ func (b *Box) Put(body []byte, since time.Time) error {
 	return nil
 }
 
-// Len is the number of commands that wait.
+// Len returns the number of waiting commands.
 func (b *Box) Len() int {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return len(b.waiting)
 }
 
-// Run offers what waits, oldest first, until ctx ends.
+// Run proposes the waiting commands, oldest first, until ctx ends.
 func (b *Box) Run(ctx context.Context) error {
 	for ctx.Err() == nil {
 		var again <-chan time.Time
@@ -193,14 +191,15 @@ func (b *Box) Run(ctx context.Context) error {
 	return nil
 }
 
-// oldest returns the next commands to offer.
+// oldest returns the next commands to propose.
 func (b *Box) oldest() []settlement {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return slices.Clone(b.waiting[:min(len(b.waiting), maxParallel)])
 }
 
-// offer proposes a batch, removes what was answered, and says whether all was.
+// offer proposes a batch of commands, and removes each command from the outbox once it has a result. It reports whether
+// the whole batch was removed.
 func (b *Box) offer(ctx context.Context, batch []settlement) bool {
 	answered := make([]bool, len(batch))
 	var all sync.WaitGroup
@@ -218,7 +217,7 @@ func (b *Box) offer(ctx context.Context, batch []settlement) bool {
 		return false
 	}
 	if err := b.cfg.Store.Remove(ids...); err != nil {
-		b.log.Error("settlements stay in the outbox", "count", len(ids), "err", err)
+		b.log.Error("settlements remain in the outbox", "count", len(ids), "err", err)
 		return false
 	}
 	b.mu.Lock()
@@ -227,14 +226,14 @@ func (b *Box) offer(ctx context.Context, batch []settlement) bool {
 	return len(ids) == len(batch)
 }
 
-// propose offers one command and says whether it was answered.
+// propose proposes one command and reports whether it got a result.
 func (b *Box) propose(ctx context.Context, s settlement) bool {
 	now := time.Now()
 	r, err := b.cfg.Proposer.Propose(ctx, cluster.Command{
 		Priority: cluster.PriorityUrgent, Body: s.body, Since: now.Add(-b.age(s)), Until: now.Add(offerFor),
 	})
 	if err != nil {
-		b.log.Debug("settlement waits", "record", s.id, "err", err)
+		b.log.Debug("settlement is delayed", "record", s.id, "err", err)
 		return false
 	}
 	if b.cfg.Done != nil {
@@ -243,8 +242,8 @@ func (b *Box) propose(ctx context.Context, s settlement) bool {
 	return true
 }
 
-// age is how long ago the event happened: exactly within one boot of the
-// machine, by the wall clock over several.
+// age returns how long ago the event happened. It uses the boot clock, or the wall clock if the machine has rebooted
+// since.
 func (b *Box) age(s settlement) time.Duration {
 	if s.boot != "" && s.boot == b.cfg.BootID {
 		return max(0, b.cfg.Boot()-s.since)

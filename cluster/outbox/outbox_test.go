@@ -13,9 +13,9 @@ import (
 	"tandem/cluster"
 )
 
-// memory is a Store whose content outlives a box.
+// memory is an in-memory Store whose content survives reopening the outbox.
 type memory struct {
-	mu   sync.Mutex // guards what follows
+	mu   sync.Mutex // guards the fields below
 	last uint64
 	all  []Record
 }
@@ -41,9 +41,9 @@ func (m *memory) Load() ([]Record, error) {
 	return slices.Clone(m.all), nil
 }
 
-// leader commits when it is up, and notes bodies and ages.
+// leader is a fake Proposer. While it is up, it commits commands and records their bodies and ages.
 type leader struct {
-	mu   sync.Mutex // guards what follows
+	mu   sync.Mutex // guards the fields below
 	up   bool
 	got  []string
 	ages []time.Duration
@@ -104,8 +104,8 @@ func TestSettlementsWaitForALeader(t *testing.T) {
 	})
 }
 
-// TestAges: the age of an event is right over restarts of the process, with a
-// wall clock that jumped, and of the machine.
+// TestAges checks that the age of an event stays correct across a process restart with a wall clock jump, and across a
+// reboot.
 func TestAges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, l := &memory{}, &leader{}
@@ -124,7 +124,7 @@ func TestAges(t *testing.T) {
 		_, stop = run(t, cfg)
 		time.Sleep(time.Second)
 		stop()
-		jump, cfg.BootID = 0, "two" // and the machine reboots
+		jump, cfg.BootID = 0, "two" // simulate a reboot
 		l.rise()
 		_, stop = run(t, cfg)
 		time.Sleep(time.Second)

@@ -13,18 +13,19 @@ import (
 )
 
 const (
-	// LeafLifetime is how long a certificate is good that a node makes for itself. It makes
-	// the next one long before: see [Credentials.TLS].
+	// LeafLifetime is the validity period of the certificates that a node issues to itself. The node issues the next
+	// certificate long before the current one expires; see [Credentials.TLS].
 	LeafLifetime = 90 * 24 * time.Hour
 	leafSpread   = 7 * 24 * time.Hour
 )
 
-// restrict lets a node make certificates for its own names alone.
+// restrict adds X.509 name constraints to a certificate, so that the node that holds it can issue certificates only for
+// its own DNS names and IP addresses.
 func restrict(t *x509.Certificate) {
 	t.PermittedDNSDomainsCritical = true
 	t.PermittedDNSDomains = append(t.PermittedDNSDomains, t.DNSNames...)
 	if len(t.PermittedDNSDomains) == 0 {
-		t.PermittedDNSDomains = []string{"invalid"} // none (RFC 6761): an empty list would be all
+		t.PermittedDNSDomains = []string{"invalid"} // no real name (RFC 6761); an empty list would permit all names
 	}
 	for _, ip := range t.IPAddresses {
 		if four := ip.To4(); four != nil {
@@ -34,8 +35,8 @@ func restrict(t *x509.Certificate) {
 	}
 }
 
-// leaf returns what a node shows: a new certificate in its name, with a new key, signed by
-// the one that it got from the CA.
+// leaf returns the certificate that the node presents to peers. It is newly issued, has a new key, and is signed with
+// the node's certificate from the CA.
 func (c Credentials) leaf(now time.Time) (tls.Certificate, error) {
 	pair, err := tls.X509KeyPair(c.CertPEM, c.KeyPEM)
 	if err != nil {
@@ -43,7 +44,7 @@ func (c Credentials) leaf(now time.Time) (tls.Certificate, error) {
 	}
 	own := pair.Leaf
 	if !own.IsCA {
-		return pair, nil // it may make none
+		return pair, nil // this certificate cannot sign others
 	}
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -54,7 +55,7 @@ func (c Credentials) leaf(now time.Time) (tls.Certificate, error) {
 		t.NotAfter = own.NotAfter
 	}
 	t.Subject, t.URIs, t.IPAddresses, t.DNSNames = own.Subject, own.URIs, own.IPAddresses, own.DNSNames
-	// With the issuer's own subject it would pass for self-signed (OpenSSL).
+	// If the subject were the same as the issuer's, OpenSSL would treat the certificate as self-signed.
 	t.Subject.OrganizationalUnit = []string{"connections"}
 	t.KeyUsage, t.ExtKeyUsage = x509.KeyUsageDigitalSignature, own.ExtKeyUsage
 	der, err := x509.CreateCertificate(rand.Reader, t, own, &key.PublicKey, pair.PrivateKey)
@@ -65,7 +66,7 @@ func (c Credentials) leaf(now time.Time) (tls.Certificate, error) {
 	return tls.Certificate{Certificate: [][]byte{der, pair.Certificate[0]}, PrivateKey: key, Leaf: made}, err
 }
 
-// spread returns a random time below a bound.
+// spread returns a random duration below the given limit.
 func spread(most time.Duration) time.Duration {
 	n, err := rand.Int(rand.Reader, big.NewInt(int64(most)))
 	if err != nil {
@@ -74,7 +75,7 @@ func spread(most time.Duration) time.Duration {
 	return time.Duration(n.Int64())
 }
 
-// Ends returns when the CA's newest certificate and the node's own end.
+// Ends returns the expiry times of the newest CA certificate and of the node's certificate.
 func (c Credentials) Ends() (ca, node time.Time, err error) {
 	cas, err := parseCerts(c.CAPEM)
 	if err != nil {

@@ -1,14 +1,13 @@
-// Package pki makes and reads what proves that a process belongs to a cluster:
-// the cluster's CA, a certificate for each node and the gossip key.
+// Package pki creates and reads the credentials that prove that a process belongs to a cluster: the cluster's CA, a
+// certificate for each node, and the gossip key.
 //
-// A node certificate names the cluster and the node in a URI,
-// tandem://CLUSTER/NODE. It is good for years, and only for making others in the same
-// name: what a node shows is a certificate of a few months that it has made itself, so
-// that nobody has to renew it and the CA's key stays away from all nodes (leaf.go).
-// While the CA is replaced, CAPEM holds the old and the new one.
+// A node certificate names the cluster and the node in the URI tandem://CLUSTER/NODE. It is valid for years, and is
+// used only to issue further certificates for the same name. The node presents such a self-issued certificate, which is
+// valid for a few months (leaf.go). So no operator has to renew certificates, and the CA's key need not be on any node.
+// While the CA is being replaced, CAPEM holds both the old and the new CA certificate.
 //
-// Nothing here touches the disk: everything is PEM in memory, and whoever runs
-// `tandem init` decides where it lies.
+// The package never touches the disk. Everything is PEM in memory, and the user of `tandem init` decides where to store
+// it.
 package pki
 
 import (
@@ -29,35 +28,35 @@ import (
 	"time"
 )
 
-// Lifetimes. Certificates are checked against the wall clock, which may be
-// wrong by an hour on a machine that has just booted: hence the backdating.
+// Lifetimes of certificates. A certificate's start date is set in the past, because the clock of a machine that has
+// just booted may be wrong by an hour.
 const (
 	caLifetime   = 20 * 365 * 24 * time.Hour
 	nodeLifetime = 10 * 365 * 24 * time.Hour
-	nodeSpread   = 60 * 24 * time.Hour // so that not all end in the same second
+	nodeSpread   = 60 * 24 * time.Hour // so that certificates do not all expire together
 	backdate     = 24 * time.Hour
 )
 
-// scheme is that of the URI that names a node.
+// scheme is the scheme of the URI that names a node.
 const scheme = "tandem"
 
 // Errors of this package.
 var (
-	// ErrNotPEM means that a text holds no PEM block of the kind it should.
+	// ErrNotPEM means that a text has no PEM block of the expected type.
 	ErrNotPEM = errors.New("no such PEM block")
 	// ErrNotOurs means that a certificate was not issued by this package for a
 	// node of this cluster.
-	ErrNotOurs = errors.New("certificate is not of this cluster")
+	ErrNotOurs = errors.New("certificate does not belong to this cluster")
 )
 
 // CA is a cluster's certificate authority.
 type CA struct {
 	ClusterID string
 	CertPEM   []byte
-	KeyPEM    []byte // to be kept away from the nodes once all are issued
+	KeyPEM    []byte // keep this key off the nodes once their certificates are issued
 }
 
-// Credentials are what a node presents and what it trusts.
+// Credentials holds a node's certificate and key, and the CA certificates that the node trusts.
 type Credentials struct {
 	ClusterID string
 	Node      string
@@ -96,7 +95,7 @@ func CreateCA(clusterID string, now time.Time) (CA, error) {
 	return CA{ClusterID: clusterID, CertPEM: encodeCert(der), KeyPEM: keyPEM}, err
 }
 
-// LoadCA reads a CA back, so that it can issue further nodes.
+// LoadCA loads an existing CA, so that it can issue credentials for more nodes.
 func LoadCA(certPEM, keyPEM []byte) (CA, error) {
 	cert, err := parseCert(certPEM)
 	if err != nil {
@@ -111,8 +110,8 @@ func LoadCA(certPEM, keyPEM []byte) (CA, error) {
 	return CA{ClusterID: cert.Subject.Organization[0], CertPEM: certPEM, KeyPEM: keyPEM}, nil
 }
 
-// IssueNode makes a node's credentials. addrs are IP addresses or host names at
-// which people may also open the console; members do not check them.
+// IssueNode creates a node's credentials. The addrs are the IP addresses or host names at which users open the console.
+// Members do not check them.
 func (ca CA) IssueNode(node string, addrs []string, now time.Time) (Credentials, error) {
 	pair, err := tls.X509KeyPair(ca.CertPEM, ca.KeyPEM)
 	if err != nil {
@@ -150,7 +149,7 @@ func (ca CA) IssueNode(node string, addrs []string, now time.Time) (Credentials,
 	return Load(encodeCert(der), keyPEM, ca.CertPEM)
 }
 
-// Load checks that the parts belong together and reads the names from them.
+// Load checks that the certificates and the key belong together, and reads the cluster and node names from them.
 func Load(certPEM, keyPEM, caPEM []byte) (Credentials, error) {
 	if _, err := tls.X509KeyPair(certPEM, keyPEM); err != nil {
 		return Credentials{}, fmt.Errorf("node certificate and key: %w", err)
@@ -177,7 +176,7 @@ func Load(certPEM, keyPEM, caPEM []byte) (Credentials, error) {
 	return c, err
 }
 
-// Identity reads cluster and node from a node's certificate.
+// Identity returns the cluster and node names in a node's certificate.
 func Identity(cert *x509.Certificate) (clusterID, node string, err error) {
 	for _, u := range cert.URIs {
 		if u.Scheme == scheme && u.Host != "" && len(u.Path) > 1 {
@@ -187,10 +186,10 @@ func Identity(cert *x509.Certificate) (clusterID, node string, err error) {
 	return "", "", fmt.Errorf("%q: %w", cert.Subject.CommonName, ErrNotOurs)
 }
 
-// TLS returns the configuration of both sides of a connection between members:
-// TLS 1.3, certificates demanded and verified against the cluster's CA, the
-// cluster's name compared. The caller adds the ALPN names. now may be nil. The
-// certificate in it is a fresh one, good for [LeafLifetime].
+// TLS returns the configuration for both ends of a connection between members. It requires TLS 1.3 and a peer
+// certificate that is signed by the cluster's CA and names this cluster. The configuration holds a newly issued
+// certificate that is valid for [LeafLifetime]. The caller adds the ALPN names. The argument is the clock to use; nil
+// means time.Now.
 func (c Credentials) TLS(now func() time.Time) (*tls.Config, error) {
 	if now == nil {
 		now = time.Now
@@ -208,20 +207,19 @@ func (c Credentials) TLS(now func() time.Time) (*tls.Config, error) {
 		Certificates: []tls.Certificate{pair},
 		ClientAuth:   tls.RequireAnyClientCert,
 		Time:         now,
-		// Members are known by name, not by address, which may be behind a
-		// translation: so the standard check of the address is replaced, on both
-		// sides, by the check of the chain and of the cluster's name.
+		// Members are identified by name, because their addresses may be translated by a NAT. So on both ends, the
+		// standard check of the host name is replaced by a check of the chain and of the cluster's name.
 		InsecureSkipVerify: true,
 		VerifyConnection: func(s tls.ConnectionState) error {
 			_, err := verify(s.PeerCertificates, roots, c.ClusterID, now())
 			return err
 		},
-		SessionTicketsDisabled: true, // each connection proves itself
+		SessionTicketsDisabled: true, // every connection verifies the certificates again
 	}, nil
 }
 
-// Peer returns the node that a chain of certificates belongs to. It has been verified
-// before, perhaps a moment ago by the CA of that time.
+// Peer returns the node name in a certificate chain. It does not verify the chain, so the caller must verify it first.
+// Peer also accepts a chain from a CA that has just been replaced.
 func Peer(chain []*x509.Certificate) (node string, err error) {
 	if len(chain) == 0 {
 		return "", fmt.Errorf("peer without a certificate: %w", ErrNotOurs)
@@ -230,8 +228,8 @@ func Peer(chain []*x509.Certificate) (node string, err error) {
 	return node, err
 }
 
-// Trusts reports whether one of the CAs has signed the node's certificate in a chain that
-// was verified earlier. It ignores dates, so a wrong clock does not change the answer.
+// Trusts reports whether a currently trusted CA has signed the node certificate in a chain. The chain must have been
+// verified earlier. Trusts ignores dates, so a wrong clock does not change the answer.
 func (c Credentials) Trusts(chain []*x509.Certificate) bool {
 	cas, err := parseCerts(c.CAPEM)
 	return err == nil && slices.ContainsFunc(cas, func(ca *x509.Certificate) bool {
@@ -239,8 +237,8 @@ func (c Credentials) Trusts(chain []*x509.Certificate) bool {
 	})
 }
 
-// nodeCert returns the certificate of a chain that the CA has signed. It names the node,
-// whatever the node has written into a certificate of its own making.
+// nodeCert returns the certificate in a chain that the CA has signed. Only that certificate can be trusted to name the
+// node, because the node can write any name into the certificates that it issues itself.
 func nodeCert(chain []*x509.Certificate) *x509.Certificate {
 	if len(chain) > 1 && chain[0].CheckSignatureFrom(chain[1]) == nil {
 		return chain[1]
@@ -256,8 +254,8 @@ func (c Credentials) roots() (*x509.CertPool, error) {
 	return roots, nil
 }
 
-// verify checks a peer's chain and cluster. What names the node is the certificate that
-// the CA has signed, whatever stands in the one that the node has made of it.
+// verify checks a peer's certificate chain and cluster, and returns the node's name. The name is taken from the
+// certificate that the CA has signed, not from the node's self-issued certificate.
 func verify(chain []*x509.Certificate, roots *x509.CertPool, clusterID string, now time.Time) (node string, err error) {
 	if len(chain) == 0 || len(chain) > 2 {
 		return "", fmt.Errorf("peer with %d certificates: %w", len(chain), ErrNotOurs)
@@ -272,7 +270,7 @@ func verify(chain []*x509.Certificate, roots *x509.CertPool, clusterID string, n
 		return "", fmt.Errorf("peer certificate: %w", err)
 	}
 	path := verified[0]
-	if len(path) < 2 { // the CA's own certificate, which every user of the API has
+	if len(path) < 2 { // the chain is just the CA's certificate, which every API user has
 		return "", fmt.Errorf("peer with the certificate of the ca: %w", ErrNotOurs)
 	}
 	cluster, node, err := Identity(path[len(path)-2])
@@ -304,7 +302,7 @@ func encodeKey(key *ecdsa.PrivateKey) ([]byte, error) {
 	return pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}), nil
 }
 
-// parseCerts reads all certificates of a file, at least one.
+// parseCerts parses all certificates in a PEM file. There must be at least one.
 func parseCerts(b []byte) (all []*x509.Certificate, err error) {
 	for block, rest := pem.Decode(b); block != nil; block, rest = pem.Decode(rest) {
 		if block.Type != "CERTIFICATE" {

@@ -60,8 +60,8 @@ func TestLoadRefusesWhatDoesNotBelongTogether(t *testing.T) {
 	}
 }
 
-// What a node shows is good for months and for itself alone, and old and new authority
-// overlap while the CA is replaced.
+// The certificate that a node presents is valid for months, and only for that node's name. While the CA is being
+// replaced, both the old and the new CA are trusted.
 func TestNodesMakeTheirOwnCertificates(t *testing.T) {
 	now := time.Now()
 	old, err := CreateCA("c1", now)
@@ -120,7 +120,8 @@ func TestNodesMakeTheirOwnCertificates(t *testing.T) {
 	if _, err := Load(n2.CertPEM, n2.KeyPEM, both.CAPEM); err != nil {
 		t.Error(err)
 	}
-	// n1 says that it is n2: with its public certificate beside its own, or by signing one.
+	// n1 pretends to be n2, either by adding n2's public certificate to its own chain, or by signing a certificate for
+	// n2.
 	if node, err := verify([]*x509.Certificate{shown(n1)[1], shown(n2)[1]}, roots, "c1", now); err == nil && node != "n1" {
 		t.Errorf("n1 passes for %q", node)
 	}
@@ -154,8 +155,8 @@ func poolOf(c *x509.Certificate) *x509.CertPool {
 	return p
 }
 
-// TLS asks for the verdict on a chain before the peer has proven that it has the key, so
-// anybody can present the CA's certificate.
+// TLS verifies a chain before the peer has proven that it has the private key, so anybody can present the CA's
+// certificate.
 func TestCertificateOfTheCAIsNoNode(t *testing.T) {
 	ca, err := CreateCA("a", time.Now())
 	if err != nil {

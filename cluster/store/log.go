@@ -16,24 +16,24 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Log implements raft.LogStore and raft.StableStore. Each change is one write to the
-// newest segment, and one sync. Named values are repeated at the beginning of each
-// segment, so that old ones can go with the entries in them.
+// Log implements raft.LogStore and raft.StableStore. Each change is one write to the newest segment, followed by one
+// sync. The named values of the stable store are repeated at the start of each segment, so that an old segment can be
+// deleted as soon as its entries are no longer needed.
 type Log struct {
 	dir  string
 	lock *os.File
 
-	writing sync.Mutex // one write at a time, to the end of its sync; guards what follows
-	write   []byte     // reused
+	writing sync.Mutex // held for each write until it is synced; guards the fields below
+	write   []byte     // write buffer, reused
 
-	mu       sync.RWMutex // guards what follows, which changes under writing only
+	mu       sync.RWMutex // guards the fields below; to change them, also hold s.writing
 	values   map[string][]byte
 	segments []*segment // oldest first
 	first    uint64     // index of the first entry
 	entries  []place
 }
 
-// place is where an entry is.
+// place is the location of an entry in the segment files.
 type place struct {
 	in *segment
 	span
@@ -45,10 +45,10 @@ var (
 	_ raft.StableStore       = (*Log)(nil)
 )
 
-// writeKept is the longest write whose memory is kept for the next one.
+// writeKept is the size of the largest write buffer that is kept for reuse.
 const writeKept = 1 << 20
 
-// OpenLog opens or creates the log in a directory and checks all that is in it.
+// OpenLog opens or creates the log in a directory, and verifies all its checksums.
 func OpenLog(dir string) (*Log, error) {
 	if err := os.MkdirAll(dir, dirMode); err != nil {
 		return nil, err
@@ -64,7 +64,7 @@ func OpenLog(dir string) (*Log, error) {
 	return s, nil
 }
 
-// load reads all segments and begins a new one: each is written by one process.
+// load reads all segments and starts a new segment, so that each segment is written by only one process.
 func (s *Log) load() error {
 	numbers, err := s.numbers()
 	if err != nil {
@@ -87,7 +87,7 @@ func (s *Log) load() error {
 	return s.extend(0)
 }
 
-// numbers returns the segments that are there, oldest first.
+// numbers returns the numbers of the existing segments, oldest first.
 func (s *Log) numbers() (all []uint64, err error) {
 	files, err := os.ReadDir(s.dir)
 	if err != nil {
@@ -100,7 +100,7 @@ func (s *Log) numbers() (all []uint64, err error) {
 		}
 		n, err := strconv.ParseUint(number, 16, 64)
 		if err != nil {
-			return nil, fmt.Errorf("%s is no part of a log: %w", f.Name(), err)
+			return nil, fmt.Errorf("%s is not a log file: %w", f.Name(), err)
 		}
 		if i := len(all); i > 0 && all[i-1]+1 != n {
 			return nil, fmt.Errorf("the file before %s is missing: %w", f.Name(), ErrCorrupt)
@@ -110,7 +110,7 @@ func (s *Log) numbers() (all []uint64, err error) {
 	return all, nil
 }
 
-// replay takes over one write.
+// replay applies one stored write to the in-memory index.
 func (s *Log) replay(g *segment, b []byte, first uint64, records []span) error {
 	if first == 0 {
 		for _, r := range records {
@@ -129,7 +129,8 @@ func (s *Log) replay(g *segment, b []byte, first uint64, records []span) error {
 	return nil
 }
 
-// accept puts entries behind those before first; what came from there on is void.
+// accept adds entries to the in-memory index. The argument first is the log index of the first new entry. Any existing
+// entries from that log index onwards are discarded.
 func (s *Log) accept(g *segment, first uint64, records []span) {
 	if first <= s.first || len(s.entries) == 0 {
 		s.first, s.entries = first, s.entries[:0]
@@ -140,7 +141,7 @@ func (s *Log) accept(g *segment, first uint64, records []span) {
 	}
 }
 
-// last is the newest index, 0 if there is none.
+// last returns the newest index, or 0 if the log is empty.
 func (s *Log) last() uint64 {
 	if len(s.entries) == 0 {
 		return 0
@@ -158,7 +159,7 @@ func (s *Log) Close() error {
 	return errors.Join(s.segments[len(s.segments)-1].finish(), s.release())
 }
 
-// release closes the files as they are.
+// release closes the log's segment files and its lock file. It writes nothing more to the newest segment.
 func (s *Log) release() error {
 	var err error
 	for _, g := range s.segments {
@@ -197,7 +198,7 @@ func (s *Log) GetLog(i uint64, l *raft.Log) error {
 	}
 	b := make([]byte, recordHead+p.size)
 	if _, err := p.in.file.ReadAt(b, int64(p.at)-recordHead); errors.Is(err, fs.ErrClosed) {
-		return raft.ErrLogNotFound // removed meanwhile
+		return raft.ErrLogNotFound // the entry was deleted concurrently
 	} else if err != nil {
 		return fmt.Errorf("log entry %d: %w", i, err)
 	}
@@ -251,8 +252,8 @@ func (s *Log) StoreLogs(logs []*raft.Log) error {
 	})
 }
 
-// DeleteRange removes the tail of the log, or its head: of that, what shares a
-// file with entries that stay is back after a restart.
+// DeleteRange removes the newest or the oldest entries of the log. Old entries are deleted from the disk only in whole
+// files, so a removed entry reappears after a restart if its file still holds other entries.
 func (s *Log) DeleteRange(low, high uint64) error {
 	s.writing.Lock()
 	defer s.writing.Unlock()
@@ -262,13 +263,13 @@ func (s *Log) DeleteRange(low, high uint64) error {
 		return nil
 	case high >= last:
 		if low == s.first {
-			low = 1 // and what was removed before, which may be in the same file
+			low = 1 // also covers entries that were removed earlier but are still in the file
 		}
 		if err := s.commit(beginWrite(s.write, low), func(g *segment, _ int64) { s.accept(g, low, nil) }); err != nil {
 			return err
 		}
 	case low > s.first:
-		return fmt.Errorf("entries %d to %d are amid the log", low, high)
+		return fmt.Errorf("entries %d to %d are in the middle of the log", low, high)
 	default:
 		s.mu.Lock()
 		s.entries = slices.Clone(s.entries[high+1-s.first:])
@@ -310,7 +311,8 @@ func (s *Log) GetUint64(key []byte) (uint64, error) {
 	return binary.BigEndian.Uint64(b), nil
 }
 
-// commit puts a write on the disk and then into memory. The caller holds writing.
+// commit writes a buffer to the newest segment and syncs it. It then calls done to update the in-memory index. The
+// caller must hold s.writing.
 func (s *Log) commit(write []byte, done func(g *segment, at int64)) error {
 	write = endWrite(write)
 	if cap(write) <= writeKept {
@@ -334,7 +336,7 @@ func (s *Log) commit(write []byte, done func(g *segment, at int64)) error {
 	return nil
 }
 
-// extend ends the newest segment and begins the next one with all named values.
+// extend finishes the newest segment and starts a new segment, which begins with a copy of all stable-store values.
 func (s *Log) extend(need int) error {
 	number := uint64(1)
 	if n := len(s.segments); n > 0 {
@@ -366,7 +368,7 @@ func (s *Log) extend(need int) error {
 	return s.shrink()
 }
 
-// shrink removes the segments before the oldest entry.
+// shrink deletes the leading log segments that no longer hold any needed entries. It always keeps the newest segment.
 func (s *Log) shrink() error {
 	keep := s.segments[len(s.segments)-1]
 	if len(s.entries) > 0 {
@@ -385,7 +387,7 @@ func (s *Log) shrink() error {
 	return nil
 }
 
-// lockDir keeps other processes out for as long as the file is open.
+// lockDir locks a directory against other processes until the returned file is closed.
 func lockDir(dir string) (*os.File, error) {
 	f, err := os.Open(dir)
 	if err != nil {
@@ -409,7 +411,7 @@ func tryLock(f *os.File) error {
 	return err
 }
 
-// syncDir puts a directory's names on the disk.
+// syncDir syncs a directory, so that the names of its files survive a power cut.
 func syncDir(dir string) error {
 	d, err := os.Open(dir)
 	if err != nil {

@@ -41,7 +41,7 @@ func fill(t testing.TB, s *Log, from, to uint64) {
 	}
 }
 
-// holds checks that the log is exactly from..to.
+// holds checks that the log contains exactly the given range of entries.
 func holds(t testing.TB, s *Log, from, to uint64) {
 	t.Helper()
 	first, err1 := s.FirstIndex()
@@ -107,8 +107,8 @@ func TestDeleteRange(t *testing.T) {
 	}
 }
 
-// TestTruncateAppendReopen is what a follower does after a change of leader; a
-// well-known log store lost everything behind the cut.
+// TestTruncateAppendReopen truncates the log, appends to it and reopens it, as a follower does after a change of
+// leader. A well-known log store lost all entries after the truncation point in this case.
 func TestTruncateAppendReopen(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "log")
 	s := openLog(t, path)
@@ -123,8 +123,8 @@ func TestTruncateAppendReopen(t *testing.T) {
 	holds(t, openLog(t, path), 1, 45)
 }
 
-// TestEmptyReopen: what was removed from the head of the log does not come back when
-// all of it goes, as behind the snapshot of another node.
+// TestEmptyReopen checks that entries removed from the head of the log do not reappear after the whole log is deleted.
+// Raft deletes the whole log when it installs another node's snapshot.
 func TestEmptyReopen(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "log")
 	s := openLog(t, path)
@@ -171,7 +171,7 @@ func TestLogIsLocked(t *testing.T) {
 	}
 }
 
-// spoil changes a copy of a closed log and opens it.
+// spoil modifies a copy of a closed log and opens the copy.
 func spoil(t *testing.T, from string, change func(dir string)) (*Log, error) {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "spoilt")
@@ -206,8 +206,8 @@ func edit(t *testing.T, path string, change func([]byte) []byte) {
 	}
 }
 
-// TestFlippedBits: each damage is found when the log is opened, also in the last
-// write, which could as well be a torn one.
+// TestFlippedBits checks that every flipped bit is detected when the log is opened. That includes the last write, where
+// damage could be mistaken for a write that a power cut has interrupted.
 func TestFlippedBits(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "log")
 	s := openLog(t, dir)
@@ -240,8 +240,8 @@ func TestFlippedBits(t *testing.T) {
 	holds(t, openLog(t, dir), 1, 199)
 }
 
-// TestPowerCut: whatever part of a write's sectors has reached the disk, the log is
-// the one before it, or the one after it if all have.
+// TestPowerCut checks that a write is atomic. If only some of its sectors reach the disk, the log is as before the
+// write. If all of them do, the log includes the write.
 func TestPowerCut(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "log")
 	s := openLog(t, dir)
@@ -267,7 +267,7 @@ func TestPowerCut(t *testing.T) {
 						clear(b[at:min((at/sectorSize+1)*sectorSize, after)])
 					}
 				}
-				if rng.IntN(4) == 0 { // the file had to grow, and did not
+				if rng.IntN(4) == 0 { // the file's new size did not reach the disk
 					whole = false
 					return b[:before+rng.IntN(after-before)]
 				}
@@ -282,14 +282,13 @@ func TestPowerCut(t *testing.T) {
 			last = 400
 		}
 		holds(t, cut, 1, last)
-		fill(t, cut, last+1, last+20) // and it goes on
+		fill(t, cut, last+1, last+20) // the log accepts new entries
 		cut.Close()
 		holds(t, openLog(t, cut.dir), 1, last+20)
 	}
 }
 
-// TestLostWrite: a disk that has lost a write although it said otherwise is found
-// out by the writes behind it.
+// TestLostWrite checks that an acknowledged write that the disk has lost is detected because of the writes after it.
 func TestLostWrite(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "log")
 	s := openLog(t, dir)
@@ -307,8 +306,8 @@ func TestLostWrite(t *testing.T) {
 	}
 }
 
-// TestSegments: a long log takes several files, of which those without entries go,
-// and every value outlives its file.
+// TestSegments checks that a long log uses several files, that files without entries are deleted, and that stable-store
+// values survive the deletion of their file.
 func TestSegments(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "log")
 	s := openLog(t, dir)
@@ -345,7 +344,7 @@ func TestSegments(t *testing.T) {
 	if err := s.DeleteRange(1, 20); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.StoreLog(&raft.Log{Index: 100, Data: big}); err != nil { // as behind a snapshot
+	if err := s.StoreLog(&raft.Log{Index: 100, Data: big}); err != nil { // as after installing a snapshot
 		t.Fatal(err)
 	}
 	s.Close()
@@ -358,7 +357,7 @@ func TestSegments(t *testing.T) {
 	}
 }
 
-// FuzzScan: whatever a file holds, reading it ends, and what it gives lies in it.
+// FuzzScan checks that scanning any file terminates, and returns only positions within the file.
 func FuzzScan(f *testing.F) {
 	dir := filepath.Join(f.TempDir(), "log")
 	s := openLog(f, dir)

@@ -12,13 +12,13 @@ import (
 	"tandem/cluster/outbox"
 )
 
-// Queue is the outbox's file.
+// Queue is the file in which the outbox stores its records.
 type Queue struct{ db *bbolt.DB }
 
 var _ outbox.Store = (*Queue)(nil)
 
-// batchDelay is how long an append waits for others to share its fsync: when a
-// leader is lost, many calls end at once.
+// batchDelay is how long a write to the queue waits for other writes, so that they can share one fsync. Batching
+// matters when many calls end at once while the cluster has no leader.
 const batchDelay = time.Millisecond
 
 func bucketQueue() []byte { return []byte("queue") }
@@ -80,15 +80,14 @@ func (q *Queue) Load() (all []outbox.Record, err error) {
 	return all, err
 }
 
-// initialMap is the address space reserved at first: growing the map stops all
-// readers.
+// initialMap is the initial size of bbolt's memory map. It is generous, because growing the map blocks all readers.
 const initialMap = 16 << 20
 
 // open opens a bbolt file with its buckets.
 func open(path string, buckets ...[]byte) (*bbolt.DB, error) {
 	db, err := bbolt.Open(path, fileMode, &bbolt.Options{
 		Timeout: openTimeout, InitialMmapSize: initialMap,
-		// The freelist is rebuilt when the file is opened, not written each time.
+		// Do not write bbolt's list of free pages on every commit. bbolt rebuilds the list when it opens the file.
 		NoFreelistSync: true, FreelistType: bbolt.FreelistMapType,
 	})
 	if errors.Is(err, bolterrors.ErrTimeout) {
@@ -111,7 +110,7 @@ func open(path string, buckets ...[]byte) (*bbolt.DB, error) {
 	return db, nil
 }
 
-// seal prepends the checksum.
+// seal returns the value preceded by a checksum of the key and the value.
 func seal(key, value []byte) []byte {
 	b := binary.BigEndian.AppendUint32(make([]byte, 0, 4+len(value)), sum(key, value))
 	return append(b, value...)
@@ -125,5 +124,5 @@ func unseal(key, sealed []byte) ([]byte, error) {
 	return sealed[4:], nil
 }
 
-// index is a key: big-endian, so that keys sort like numbers.
+// index encodes a number as a key. It is big-endian, so that the keys sort in numeric order.
 func index(i uint64) []byte { return binary.BigEndian.AppendUint64(nil, i) }

@@ -28,7 +28,7 @@ func appendEntry(b []byte, l *raft.Log) []byte {
 	return append(b, l.Extensions...)
 }
 
-// decodeEntry reads an entry, which keeps b.
+// decodeEntry decodes an entry into l, which then shares memory with b.
 func decodeEntry(index uint64, b []byte, l *raft.Log) error {
 	if len(b) < logHead || b[0] != logVersion {
 		return fmt.Errorf("%d bytes of unknown layout: %w", len(b), ErrCorrupt)

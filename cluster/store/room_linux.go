@@ -6,7 +6,7 @@ import (
 	"syscall"
 )
 
-// allocate gives a file room, if the file system can do that ahead.
+// allocate reserves disk space for a file, if the file system supports that.
 func allocate(f *os.File, size int64) error {
 	err := syscall.Fallocate(int(f.Fd()), 0, 0, size)
 	if err != nil && !errors.Is(err, syscall.EOPNOTSUPP) && !errors.Is(err, syscall.ENOSYS) {
@@ -15,5 +15,5 @@ func allocate(f *os.File, size int64) error {
 	return nil
 }
 
-// datasync puts what was written on the disk.
+// datasync flushes a file's written data to the disk.
 func datasync(f *os.File) error { return syscall.Fdatasync(int(f.Fd())) }

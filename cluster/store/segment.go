@@ -9,33 +9,31 @@ import (
 	"path/filepath"
 )
 
-// A segment is a file of the log: one write after the other, then zeros. A write
-// is on the disk before the next one begins, so that a power cut can spoil the last
-// one only.
+// A segment is one file of the log. It holds a sequence of writes, followed by zeros. Each write is synced before the
+// next begins, so a power cut can damage only the last write.
 //
-//	write   crc32c of what follows, its number and its place | length | first | records | end
+//	write   crc32c of segment number, offset, length and first | length | first | records | end marks
 //	record  crc32c of index and body | length | body
 //
-// Numbers are big-endian. A write with entries says in first which index they
-// begin with, and all that the log had from there on is void; without entries
-// that is all it says. first is 0 for named values. A write fills up to a multiple
-// of headSize: its head lies in one sector, which a disk writes wholly or not at all.
+// Numbers are big-endian. The field first is the index of the write's first entry, and the write invalidates all
+// existing entries from that index onwards. A write without records only truncates the log. If first is 0, the records
+// are named values. Each write is padded to a multiple of headSize, so that a head always lies within one sector, which
+// a disk writes completely or not at all.
 type segment struct {
 	file   *os.File
 	number uint64
-	end    int64 // of the last write
-	size   int64 // up to which the file has room
+	end    int64 // offset after the last write
+	size   int64 // allocated size of the file
 }
 
 const (
 	headSize   = 16
 	recordHead = 8
 	sectorSize = 512
-	// segmentSize is the room that is taken at once: a file that does not grow is
-	// synced in half the time.
+	// segmentSize is the disk space that is allocated at once. Syncing takes half as long if the file does not grow.
 	segmentSize = 8 << 20
-	// endMark fills the end of a write. It is not zero, so that a sector which
-	// never reached the disk looks like no end.
+	// endMark is the byte that pads the end of a write. It is not zero, because a sector that never reached the disk
+	// reads as zeros and must not look like a completed write.
 	endMark = 0xEE
 )
 
@@ -45,7 +43,7 @@ func segmentName(dir string, number uint64) string {
 	return filepath.Join(dir, fmt.Sprintf("%016x", number)+segmentSuffix)
 }
 
-// createSegment makes an empty segment with room for a write of need bytes.
+// createSegment makes an empty segment with room for a write of the given size in bytes.
 func createSegment(dir string, number uint64, need int) (*segment, error) {
 	name := segmentName(dir, number)
 	f, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_TRUNC, fileMode)
@@ -59,7 +57,7 @@ func createSegment(dir string, number uint64, need int) (*segment, error) {
 	return g, nil
 }
 
-// put writes and syncs what beginWrite to endWrite have made.
+// put writes and syncs a buffer. The buffer must have been completed by endWrite.
 func (g *segment) put(write []byte) error {
 	g.sign(write, g.end)
 	if _, err := g.file.WriteAt(write, g.end); err != nil {
@@ -72,8 +70,8 @@ func (g *segment) put(write []byte) error {
 	return nil
 }
 
-// finish gives back the room that was not needed, and what a write that failed has
-// left.
+// finish truncates the file after the last good write. This frees unused space and removes the remains of a failed
+// write.
 func (g *segment) finish() error {
 	if err := g.file.Truncate(g.end); err != nil {
 		return err
@@ -82,19 +80,19 @@ func (g *segment) finish() error {
 	return g.file.Sync()
 }
 
-// beginWrite starts a write in b.
+// beginWrite starts to build a write (a batch of records) in b.
 func beginWrite(b []byte, first uint64) []byte {
 	b = append(b[:0], make([]byte, 8)...)
 	return binary.BigEndian.AppendUint64(b, first)
 }
 
-// beginRecord appends the head of a record to a write; its body is appended behind it
-// and ends with endRecord.
+// beginRecord appends space for a record header to the buffer b. It returns the buffer and the header's offset. The
+// caller then appends the record's body and calls endRecord.
 func beginRecord(b []byte) (write []byte, at int) {
 	return append(b, make([]byte, recordHead)...), len(b)
 }
 
-// endRecord completes the record at a place of a write, whose body ends the write.
+// endRecord fills in the head of the record that starts at the given offset. The record's body extends to the end of b.
 func endRecord(b []byte, at int, index uint64) {
 	body := b[at+recordHead:]
 	binary.BigEndian.PutUint32(b[at+4:], uint32(len(body)))
@@ -107,7 +105,7 @@ func recordSum(i uint64, body []byte) uint32 {
 	return sum(key[:], body)
 }
 
-// endWrite ends a write.
+// endWrite completes the write that beginWrite started.
 func endWrite(b []byte) []byte {
 	binary.BigEndian.PutUint32(b[4:], uint32(len(b)-headSize))
 	for b = append(b, endMark); len(b)%headSize != 0; {
@@ -116,8 +114,8 @@ func endWrite(b []byte) []byte {
 	return b
 }
 
-// sign completes the head of a write, for one place only: a write that a disk puts
-// elsewhere is none.
+// sign fills in the checksum in the header of a block that is about to be written. The checksum includes the block's
+// file offset, so it detects a block that the disk has stored in the wrong place.
 func (g *segment) sign(write []byte, at int64) {
 	binary.BigEndian.PutUint32(write, g.headSum(write, at))
 }
@@ -129,10 +127,10 @@ func (g *segment) headSum(write []byte, at int64) uint32 {
 	return sum(place[:], write[4:headSize])
 }
 
-// span is a record's body in its segment.
+// span is the position of a record's body in its segment.
 type span struct{ at, size uint32 }
 
-// load reads the file and scans it.
+// load reads the segment's file and passes its content to scan.
 func (g *segment) load(last bool, visit func(b []byte, first uint64, records []span) error) error {
 	info, err := g.file.Stat()
 	if err != nil {
@@ -148,9 +146,9 @@ func (g *segment) load(last bool, visit func(b []byte, first uint64, records []s
 	return nil
 }
 
-// scan goes through a segment to its end. visit gets each write: its first index,
-// and the bodies of its records in b. The last segment of a log may end with a write
-// that a power cut has torn, which was acknowledged to nobody.
+// scan calls the visit function for each batch of records that was written to the segment. It passes the batch's first
+// log index and the byte ranges of its records. After a power cut, the last segment of the log may end with an
+// incomplete batch. That batch was never acknowledged, so scan ignores it.
 func (g *segment) scan(b []byte, last bool, visit func(b []byte, first uint64, records []span) error) error {
 	var records []span
 	at := 0
@@ -174,10 +172,11 @@ func (g *segment) scan(b []byte, last bool, visit func(b []byte, first uint64, r
 	return fmt.Errorf("at %d: %w", at, ErrCorrupt)
 }
 
-// padded is the length of a write with so many bytes of records.
+// padded returns the total length of a write that has size bytes of records.
 func padded(size int) int { return (headSize+size)/headSize*headSize + headSize }
 
-// head reads the head of the write at a place. The rest of the write may be damaged.
+// head decodes the header of the batch of log records that begins at the given offset. It verifies only the header's
+// checksum, so the records may still be damaged.
 func (g *segment) head(b []byte, at int) (first uint64, size int, ok bool) {
 	if len(b)-at < headSize || binary.BigEndian.Uint32(b[at:]) != g.headSum(b[at:], int64(at)) {
 		return 0, 0, false
@@ -185,7 +184,8 @@ func (g *segment) head(b []byte, at int) (first uint64, size int, ok bool) {
 	return binary.BigEndian.Uint64(b[at+8:]), int(binary.BigEndian.Uint32(b[at+4:])), true
 }
 
-// bodies appends the records of a write, and says whether all of it is intact.
+// bodies parses one write (a batch of records) in a log segment. It appends the position of each record's body to the
+// given list, and reports whether the whole batch is intact.
 func bodies(to []span, b []byte, at, size int, first uint64) ([]span, bool) {
 	end := at + padded(size)
 	if end > len(b) {
@@ -213,9 +213,9 @@ func bodies(to []span, b []byte, at, size int, first uint64) ([]span, bool) {
 	return to, true
 }
 
-// torn says whether a power cut explains that there is no intact write at a place:
-// nothing was written behind it, and some sector of it never reached the disk. A
-// damaged write has all its sectors, since commands have no 512 zeros in a row.
+// torn reports whether the damaged write at the given offset can be explained by a power cut. That is the case if no
+// write follows it and one of its sectors is still all zeros. A write that was damaged later has no such sector,
+// because commands never contain 512 zero bytes in a row.
 func (g *segment) torn(b []byte, at int) bool {
 	for next := at + headSize; next < len(b); next += headSize {
 		if _, _, ok := g.head(b, next); ok {

@@ -15,14 +15,14 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// sink writes a snapshot. It is there, whole and on the disk, when Close returns.
+// sink writes a snapshot. When Close returns, the snapshot is complete and synced.
 type sink struct {
 	of    *snapshots
 	meta  snapshotMeta
-	dir   string // until it is finished
+	dir   string // temporary directory, renamed by Close
 	state *os.File
 	sum   hash.Hash64
-	out   *bufio.Writer // to both
+	out   *bufio.Writer // writes to both the state file and the checksum
 	over  bool
 }
 
@@ -47,10 +47,10 @@ func (s *snapshots) Create(version raft.SnapshotVersion, index, term uint64,
 	return k, nil
 }
 
-// ID implements raft.SnapshotSink, as do the methods below.
+// ID returns the snapshot's ID. This method and the methods below implement raft.SnapshotSink.
 func (k *sink) ID() string { return k.meta.ID }
 
-// Write adds to the state.
+// Write appends data to the snapshot.
 func (k *sink) Write(b []byte) (int, error) {
 	n, err := k.out.Write(b)
 	k.meta.Size += int64(n)
@@ -65,7 +65,7 @@ func (k *sink) ReadBack() (io.ReadCloser, error) {
 	return os.Open(k.state.Name())
 }
 
-// Cancel throws away what was written.
+// Cancel discards the snapshot.
 func (k *sink) Cancel() error {
 	if k.over {
 		return nil

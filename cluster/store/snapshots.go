@@ -18,33 +18,31 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// snapshotsKept is how many snapshots stay on the disk: the newest, and one to
-// fall back to when that is damaged.
+// snapshotsKept is the number of snapshots kept on the disk: the newest, and a fallback in case the newest is damaged.
 const snapshotsKept = 2
 
-// Names in a snapshot's directory, as raft's own file store has them: each can
-// read what the other has written.
+// File names in a snapshot's directory. They are the same as in Raft's own file store, so that each store can read the
+// other's snapshots.
 const (
 	fileMeta   = "meta.json"
 	fileState  = "state.bin"
-	unfinished = ".tmp" // ends the name of a directory that is being written
+	unfinished = ".tmp" // suffix of a snapshot directory that is still being written
 )
 
-// Snapshots opens the snapshot store, dir/snapshots. No byte of it reaches raft
-// unchecked: raft's own store believes what meta.json says, and one wrong bit
-// there moves an index, changes a vote, or has it delete all snapshots.
+// Snapshots opens the snapshot store in dir/snapshots. The store verifies every byte before Raft reads it. It replaces
+// the Raft library's file store, which does not verify meta.json. One wrong bit in that file could change an index or a
+// voter, or cause all snapshots to be deleted.
 //
-// A damaged snapshot is listed, under what its directory's name says, until
-// somebody has tried to open it and got [ErrCorrupt]; then raft goes on with the
-// one before. If none is left that can be read, List fails as well: a node must
-// not take its own loss for a fresh start.
+// List includes a damaged snapshot until an attempt to open it has returned [ErrCorrupt]. Its term and index are taken
+// from its directory's name. After that error, Raft falls back to the previous snapshot. If no readable snapshot is
+// left, List fails too, so that a node does not mistake the loss of its data for a fresh start.
 func Snapshots(dir string) (raft.SnapshotStore, error) {
 	s := &snapshots{dir: filepath.Join(dir, "snapshots"), damaged: map[string]bool{}}
 	if err := os.MkdirAll(s.dir, 0o700); err != nil {
 		return nil, fmt.Errorf("open snapshots: %w", err)
 	}
 	left, err := filepath.Glob(filepath.Join(s.dir, "*"+unfinished))
-	for _, name := range left { // by an incarnation that ended while it wrote
+	for _, name := range left { // left by a process that ended while writing
 		err = errors.Join(err, os.RemoveAll(name))
 	}
 	if err != nil {
@@ -53,21 +51,21 @@ func Snapshots(dir string) (raft.SnapshotStore, error) {
 	return s, nil
 }
 
-// snapshots implements raft.SnapshotStore on a directory for each snapshot.
+// snapshots implements raft.SnapshotStore, with one directory per snapshot.
 type snapshots struct {
 	dir string
 
 	mu      sync.Mutex      // guards damaged
-	damaged map[string]bool // those that somebody has failed to open
+	damaged map[string]bool // IDs of the snapshots that failed to open
 }
 
-// snapshotMeta is what meta.json holds.
+// snapshotMeta is the content of meta.json.
 type snapshotMeta struct {
 	raft.SnapshotMeta
-	CRC []byte // of the state
+	CRC []byte // checksum of the state file
 }
 
-// List implements raft.SnapshotStore: the newest comes first.
+// List implements raft.SnapshotStore. It returns the newest snapshot first.
 func (s *snapshots) List() ([]*raft.SnapshotMeta, error) {
 	found, err := s.found()
 	if err != nil {
@@ -113,7 +111,7 @@ func (s *snapshots) found() ([]*raft.SnapshotMeta, error) {
 	return found, nil
 }
 
-// byName is what the name of a snapshot tells: term, index, milliseconds.
+// byName parses a snapshot's name, which has the form term-index-milliseconds.
 func byName(name string) (*raft.SnapshotMeta, bool) {
 	m := &raft.SnapshotMeta{ID: name, Version: raft.SnapshotVersionMax}
 	var at int64
@@ -125,9 +123,8 @@ func snapshotName(term, index uint64, at int64) string {
 	return fmt.Sprintf("%d-%d-%d", term, index, at)
 }
 
-// meta reads and checks meta.json: one line of JSON, and behind it a line with its
-// checksum, which raft's own store does not look at. What that one has written has
-// no second line.
+// meta reads and verifies meta.json. The file has one line of JSON and a second line with its checksum. Raft's own file
+// store ignores the second line, and does not write it.
 func (s *snapshots) meta(id string) (m snapshotMeta, err error) {
 	b, err := os.ReadFile(filepath.Join(s.dir, id, fileMeta))
 	if err != nil {
@@ -142,21 +139,20 @@ func (s *snapshots) meta(id string) (m snapshotMeta, err error) {
 		return m, fmt.Errorf("%s: %w: %w", fileMeta, ErrCorrupt, err)
 	}
 	if m.ID != id || m.Term != named.Term || m.Index != named.Index || m.Version != named.Version {
-		return m, fmt.Errorf("%s: %w: it is of snapshot %q", fileMeta, ErrCorrupt, m.ID)
+		return m, fmt.Errorf("%s: %w: it belongs to snapshot %q", fileMeta, ErrCorrupt, m.ID)
 	}
 	return m, nil
 }
 
-// sealMeta adds the checksum's line to that of the JSON.
+// sealMeta returns the JSON line followed by a line with its checksum.
 func sealMeta(text []byte) []byte {
 	return fmt.Appendf(nil, "%s\n%016x\n", text, crc64.Checksum(text, ecma()))
 }
 
-// ecma is the polynomial that raft's own store uses. The library keeps the table.
+// ecma returns the CRC-64 table that Raft's own file store uses. The standard library caches the table.
 func ecma() *crc64.Table { return crc64.MakeTable(crc64.ECMA) }
 
-// Open implements raft.SnapshotStore. All of the state is read and checked before
-// the first byte of it is given out.
+// Open implements raft.SnapshotStore. It reads and verifies the whole state before it returns a reader.
 func (s *snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	m, err := s.meta(id)
 	if err != nil {
@@ -180,7 +176,7 @@ func (s *snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	return &m.SnapshotMeta, f, nil
 }
 
-// failed notes a snapshot that cannot be read.
+// failed records that a snapshot cannot be read.
 func (s *snapshots) failed(id string, err error) error {
 	if isDamage(err) {
 		s.mu.Lock()
@@ -190,14 +186,14 @@ func (s *snapshots) failed(id string, err error) error {
 	return fmt.Errorf("snapshot %s: %w", id, err)
 }
 
-// isDamage tells what is wrong with a snapshot from what is wrong with the process,
-// which may have no descriptor left.
+// isDamage reports whether err is a defect of the snapshot, rather than a problem of the process such as a lack of file
+// descriptors.
 func isDamage(err error) bool {
 	return errors.Is(err, ErrCorrupt) || errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.EIO)
 }
 
-// reap deletes what is older than the newest snapshots that can be read, and
-// whatever is damaged: there is something better now.
+// reap keeps the newest snapshotsKept readable snapshots, and deletes all older and all damaged snapshots. It is called
+// after a new snapshot has been written.
 func (s *snapshots) reap() error {
 	found, err := s.found()
 	if err != nil {

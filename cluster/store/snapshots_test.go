@@ -23,7 +23,7 @@ func openSnapshots(t testing.TB, dir string) raft.SnapshotStore {
 	return s
 }
 
-// take makes a snapshot of some bytes that only this index has.
+// take creates a snapshot whose content is unique to the given index.
 func take(t testing.TB, s raft.SnapshotStore, index uint64) (id string, state []byte) {
 	t.Helper()
 	voters := raft.Configuration{Servers: []raft.Server{{ID: "n1", Address: "10.0.0.1:7946"}, {ID: "n2", Address: "10.0.0.2:7946"}}}
@@ -46,8 +46,8 @@ func take(t testing.TB, s raft.SnapshotStore, index uint64) (id string, state []
 	return sink.ID(), state
 }
 
-// restored does what raft does when it starts: the newest snapshot that opens. It
-// says how many did not.
+// restored opens the newest readable snapshot, as Raft does at startup. It also returns the number of snapshots that
+// failed to open.
 func restored(t testing.TB, s raft.SnapshotStore) (m *raft.SnapshotMeta, state []byte, refused int) {
 	t.Helper()
 	list, err := s.List()
@@ -72,7 +72,7 @@ func restored(t testing.TB, s raft.SnapshotStore) (m *raft.SnapshotMeta, state [
 	return nil, nil, refused
 }
 
-// flip turns one bit of a file over.
+// flip inverts one bit of a file.
 func flip(t testing.TB, name string, bit int) {
 	t.Helper()
 	f, err := os.OpenFile(name, os.O_RDWR, 0)
@@ -90,8 +90,8 @@ func flip(t testing.TB, name string, bit int) {
 	}
 }
 
-// TestFlippedSnapshots: whichever bit of a snapshot is wrong, the one before it is
-// restored; and when that is damaged, too, nothing is.
+// TestFlippedSnapshots checks that the previous snapshot is restored if any bit of the newest snapshot is wrong. If
+// both are damaged, nothing is restored.
 func TestFlippedSnapshots(t *testing.T) {
 	dir := t.TempDir()
 	s := openSnapshots(t, dir)
@@ -134,7 +134,8 @@ func TestFlippedSnapshots(t *testing.T) {
 	}
 }
 
-// TestAllSnapshotsDamaged: that is not the same as none, until there is a new one.
+// TestAllSnapshotsDamaged checks that a store with only damaged snapshots is not mistaken for an empty store. The error
+// lasts until a new snapshot is written.
 func TestAllSnapshotsDamaged(t *testing.T) {
 	dir := t.TempDir()
 	s := openSnapshots(t, dir)
@@ -158,8 +159,8 @@ func TestAllSnapshotsDamaged(t *testing.T) {
 	}
 }
 
-// TestSnapshotsOfRaft: an older program, which has raft's own store, and this one
-// read each other's snapshots.
+// TestSnapshotsOfRaft checks that this store and Raft's own file store, which older versions use, can read each other's
+// snapshots.
 func TestSnapshotsOfRaft(t *testing.T) {
 	dir := t.TempDir()
 	theirs, err := raft.NewFileSnapshotStoreWithLogger(dir, snapshotsKept, hclog.NewNullLogger())
@@ -177,8 +178,7 @@ func TestSnapshotsOfRaft(t *testing.T) {
 	}
 }
 
-// TestUnfinishedSnapshots: what was cancelled or cut off is not there, and takes no
-// room.
+// TestUnfinishedSnapshots checks that a cancelled or interrupted snapshot is not listed and uses no disk space.
 func TestUnfinishedSnapshots(t *testing.T) {
 	dir := t.TempDir()
 	s := openSnapshots(t, dir)

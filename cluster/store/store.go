@@ -1,10 +1,9 @@
-// Package store keeps what a node must not lose: raft's log and stable values in
-// a directory of append-only files ([Log]), the outbox in a file of its own
-// ([Queue]), so that a settlement can be put away while the log's disk queue is busy.
+// Package store keeps the data that a node must not lose. Raft's log and stable values are in a directory of
+// append-only files ([Log]). The outbox has a separate file ([Queue]), so that a settlement can be stored while writes
+// to the log are backed up.
 //
-// Everything carries a crc32c. A flipped bit is found when the files are opened or
-// a value is read, and reported as [ErrCorrupt]: it is never given to raft. Writes
-// are on the disk when they return.
+// All data carries a crc32c. A flipped bit is detected when the files are opened or a value is read, and is reported as
+// [ErrCorrupt]; it never reaches Raft. Writes are synced before they return.
 package store
 
 import (
@@ -21,7 +20,7 @@ import (
 )
 
 var (
-	// ErrCorrupt means that a value is not what was written.
+	// ErrCorrupt means that stored data has been damaged.
 	ErrCorrupt = cluster.ErrCorrupt
 	// ErrInUse means that another process has the files open.
 	ErrInUse = errors.New("in use by another process")
@@ -30,14 +29,14 @@ var (
 const (
 	// openTimeout is how long to wait for another process's lock.
 	openTimeout = time.Second
-	// fileMode and dirMode keep other users out: call records are in the log.
+	// fileMode and dirMode keep other users out, because the log contains CDR data.
 	fileMode, dirMode = 0o600, 0o700
 )
 
 // dirRaft holds the log and the snapshots in a node's data directory.
 const dirRaft = "raft"
 
-// Open opens what raft keeps in a node's data directory: its log, and its snapshots.
+// Open opens Raft's log and snapshots in a node's data directory.
 func Open(data string) (*Log, raft.SnapshotStore, error) {
 	dir := filepath.Join(data, dirRaft)
 	if err := takeOver(data, dir); err != nil {
@@ -54,7 +53,7 @@ func Open(data string) (*Log, raft.SnapshotStore, error) {
 	return log, snapshots, nil
 }
 
-// Used returns the path of what Open would find in a data directory, or nothing.
+// Used returns the path of any existing Raft data in a data directory, or "" if there is none.
 func Used(data string) (string, error) {
 	for _, name := range []string{dirRaft, oldLog} {
 		path := filepath.Join(data, name)
@@ -67,7 +66,7 @@ func Used(data string) (string, error) {
 	return "", nil
 }
 
-// sum is the checksum of a value under its key.
+// sum returns the checksum of a key and its value.
 func sum(key, value []byte) uint32 {
 	table := crc32.MakeTable(crc32.Castagnoli) // built once by the library
 	return crc32.Update(crc32.Checksum(key, table), table, value)

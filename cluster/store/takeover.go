@@ -12,23 +12,23 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// takeoverStep is the number of entries that are taken over in one write.
+// takeoverStep is the number of Raft log entries per write when a log is converted from the old storage format.
 const takeoverStep = 1000
 
-// What earlier programs kept in a data directory: a file of bbolt, and snapshots.
+// The names under which earlier versions kept their bbolt log and their snapshots in a data directory.
 const oldLog, oldSnapshots = "raft.db", "snapshots"
 
-// takeOver moves what an earlier program has left to dir. If its log is there, it is
-// what counts, whatever dir holds: a node that goes back to such a program finds no
-// log, and joins the cluster anew. It may be interrupted.
+// takeOver migrates the log and snapshots of an earlier Tandem version to dir. It is safe to interrupt. If both dir and
+// a log in the old format exist, the old-format log replaces the contents of dir. In that case the old-format log is
+// the more recent one, because it was written after a downgrade to the earlier version.
 func takeOver(data, dir string) error {
 	old, snapshots := filepath.Join(data, oldLog), filepath.Join(data, oldSnapshots)
 	if _, err := os.Stat(old); errors.Is(err, fs.ErrNotExist) {
 		if _, err := os.Stat(dir); err != nil {
-			return nil // a new node
+			return nil // a new node has nothing to migrate
 		}
-		// An earlier incarnation may have ended before it came to them: alone they would make an
-		// earlier program believe that it has lost nothing.
+		// Remove any old-format snapshots that an interrupted migration has left behind. Their log is gone, so after a
+		// downgrade the node would start from them without noticing that log entries are missing.
 		return os.RemoveAll(snapshots)
 	} else if err != nil {
 		return err
@@ -49,8 +49,8 @@ func takeOver(data, dir string) error {
 	return errors.Join(os.Remove(old), os.RemoveAll(snapshots), syncDir(data))
 }
 
-// takeOverLog copies named values, and the entries behind the last gap: those before
-// it came before a snapshot.
+// takeOverLog migrates a Raft log from the old bbolt format. It copies Raft's key-value pairs and the log entries. If
+// the log has gaps, it copies only the entries after the last gap, because a snapshot covers the earlier entries.
 func takeOverLog(from, to string) (err error) {
 	db, err := open(from, []byte("log"), []byte("stable"))
 	if err != nil {
@@ -106,7 +106,7 @@ func takeOverLog(from, to string) (err error) {
 	})
 }
 
-// linkAll gives the files of a directory, and those below it, second names elsewhere.
+// linkAll copies a directory tree, using hard links for the files.
 func linkAll(from, to string) error {
 	var made []string
 	err := filepath.WalkDir(from, func(path string, d fs.DirEntry, err error) error {

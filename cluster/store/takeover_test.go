@@ -10,8 +10,7 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// bolted writes a log as earlier programs did, with a gap behind entry 40, and a
-// snapshot.
+// bolted writes a snapshot and a log in the format of earlier versions. The log has a gap after entry 40.
 func bolted(t *testing.T, data string, term uint64) {
 	t.Helper()
 	db, err := open(filepath.Join(data, oldLog), []byte("log"), []byte("stable"))
@@ -36,8 +35,7 @@ func bolted(t *testing.T, data string, term uint64) {
 	}
 }
 
-// TestTakeOver: a node goes on with what an earlier program has left, again and
-// again.
+// TestTakeOver checks that a node migrates the data of an earlier version, and that this works repeatedly.
 func TestTakeOver(t *testing.T) {
 	data := t.TempDir()
 	for _, term := range []uint64{7, 9} {

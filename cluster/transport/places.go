@@ -7,29 +7,29 @@ import (
 )
 
 const (
-	// maxUnknown bounds the handshakes from addresses of non-members, and maxPerUnknown those of
-	// one such address. Beyond it a connection is closed at once, since a queue would delay the
-	// members.
+	// maxUnknown limits the total number of concurrent handshakes from addresses that belong to no member.
+	// maxPerUnknown is the limit for each such address. Excess connections are closed at once, because queueing them
+	// would delay the members.
 	maxUnknown    = 64
 	maxPerUnknown = 4
-	// maxOfMember is the same for the address of a member. Nobody else can take these.
+	// maxOfMember limits the concurrent handshakes from each member's address. Other addresses cannot use these slots.
 	maxOfMember = 32
-	// membersEvery is how often the addresses of the members are asked for.
+	// membersEvery is how often the list of member addresses is refreshed.
 	membersEvery = time.Second
 )
 
-// places shares out the handshakes that run at the same time.
+// places limits the number of concurrent TLS handshakes, by source address.
 type places struct {
 	members func() []netip.Addr
 
-	mu       sync.Mutex // guards what follows
+	mu       sync.Mutex // guards the fields below
 	asked    time.Time
 	known    map[netip.Addr]bool
 	taken    map[netip.Addr]int
 	unknowns int
 }
 
-// take gives a place to a caller, or none. A place is given back by calling free.
+// take reserves a handshake slot for a source address, if one is available. Calling free releases the slot.
 func (p *places) take(from netip.Addr, now time.Time) (free func(), ok bool) {
 	from = from.Unmap()
 	p.mu.Lock()

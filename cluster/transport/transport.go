@@ -1,9 +1,8 @@
-// Package transport is the production [cluster.Network]: one TCP port with
-// mutual TLS 1.3, whose ALPN name tells raft, rpc and gossip streams, the
-// cluster and its generation apart, and one UDP socket for gossip (encrypted by
-// memberlist's keyring).
+// Package transport is the production [cluster.Network]. It uses one TCP port with mutual TLS 1.3, and one UDP socket
+// for gossip, which memberlist encrypts with its keyring. The ALPN name of a connection identifies the protocol (Raft,
+// RPC or gossip), the cluster and the generation.
 //
-// It opens no sockets: listener and packet conn are given to it.
+// The package does not open listening sockets. The caller passes them in [Config].
 package transport
 
 import (
@@ -28,15 +27,15 @@ import (
 )
 
 const (
-	// handshakeTimeout bounds the time an unknown peer may take, and helloTimeout that
-	// until its first message, which needs nothing of ours, is here.
+	// handshakeTimeout limits the whole TLS handshake. helloTimeout limits the wait for the ClientHello. It is shorter,
+	// because the peer can send the ClientHello without waiting for us.
 	handshakeTimeout = 5 * time.Second
 	helloTimeout     = time.Second
-	// acceptPause is the wait after Accept failed, as for want of descriptors.
+	// acceptPause is the wait after Accept has failed, for example for lack of file descriptors.
 	acceptPause = 50 * time.Millisecond
 )
 
-// Config is what a Network is made of.
+// Config configures a [Network].
 type Config struct {
 	Credentials pki.Credentials
 	Generation  uint32
@@ -44,15 +43,14 @@ type Config struct {
 	// closes them.
 	Stream   net.Listener
 	Datagram net.PacketConn
-	// From is the local address of outgoing connections; nil leaves it to the
-	// kernel.
+	// From is the local address of outgoing connections. If it is nil, the kernel chooses the address.
 	From net.Addr
 	Now  func() time.Time // nil: time.Now
-	// Members returns the addresses of members. They have places of their own among those
-	// who shake hands, which no flood can take. It is asked once a second while somebody
-	// calls. Nil: none are known.
+	// Members returns the IP addresses of the cluster's nodes. TLS handshakes from these addresses are limited
+	// separately, so a flood of connections from other addresses cannot block them. Members is called at most once per
+	// second, and only when a connection arrives. It may be nil.
 	Members func() []netip.Addr
-	// Refusals counts who is refused; nil: the Network counts for itself.
+	// Refusals counts rejected connections. If it is nil, the Network creates its own counter.
 	Refusals *cluster.Refusals
 	// Logger may be nil.
 	Logger *slog.Logger
@@ -63,23 +61,23 @@ type Network struct {
 	cfg    Config
 	log    *slog.Logger
 	tls    atomic.Pointer[tls.Config]
-	protos []string // that this end serves
+	protos []string // ALPN names that this end serves
 	dialer net.Dialer
 	done   chan struct{}
 	once   sync.Once
 	all    sync.WaitGroup
 	places places
 
-	mu     sync.Mutex // guards what follows
+	mu     sync.Mutex // guards the fields below
 	queues map[cluster.Proto]*queue
-	shake  map[net.Conn]bool // connections in their handshake
-	open   map[*Conn]bool    // connections after it
-	creds  pki.Credentials   // the newest ones
+	shake  map[net.Conn]bool // connections whose handshake is in progress
+	open   map[*Conn]bool    // connections that have completed the handshake
+	creds  pki.Credentials   // the current credentials
 }
 
 var _ cluster.Network = (*Network)(nil)
 
-// New starts accepting. Close ends it.
+// New returns a Network that is already accepting connections. The caller must call Close.
 func New(cfg Config) (*Network, error) {
 	if cfg.Stream == nil || cfg.Datagram == nil {
 		return nil, errors.New("transport: a socket is missing")
@@ -99,9 +97,9 @@ func New(cfg Config) (*Network, error) {
 	return n, nil
 }
 
-// Renew uses other credentials for all connections to come, or the same ones with a fresh
-// certificate. Open connections go on, unless their peer is certified by a CA that is no
-// longer trusted: a stolen key must not outlive a rotation on an old connection.
+// Renew issues a fresh certificate from c, and uses it for all future connections. An open connection is closed only if
+// its peer's CA is no longer trusted. Leaving such a connection open would keep a stolen key usable after a key
+// rotation.
 func (n *Network) Renew(c pki.Credentials) error {
 	cfg, err := c.TLS(n.cfg.Now)
 	if err != nil {
@@ -115,14 +113,14 @@ func (n *Network) Renew(c pki.Credentials) error {
 	n.mu.Unlock()
 	for _, conn := range open {
 		if !c.Trusts(conn.ConnectionState().PeerCertificates) {
-			conn.NetConn().Close() // a TLS goodbye could block
+			conn.NetConn().Close() // sending a TLS close_notify could block
 		}
 	}
 	return nil
 }
 
-// NewDialer returns a Network that only dials: for a process that speaks to the
-// members and is none. It needs no sockets, and nobody can call it.
+// NewDialer returns a Network that can only dial, for a process that talks to members but is not a member itself. It
+// needs no listening sockets.
 func NewDialer(cfg Config) (*Network, error) {
 	n := &Network{cfg: cfg, log: cfg.Logger, done: make(chan struct{}),
 		dialer: net.Dialer{LocalAddr: cfg.From}, queues: map[cluster.Proto]*queue{}, shake: map[net.Conn]bool{}, open: map[*Conn]bool{}}
@@ -139,8 +137,8 @@ func NewDialer(cfg Config) (*Network, error) {
 	return n, n.Renew(cfg.Credentials)
 }
 
-// alpn is the name of a protocol of this cluster and generation: peers of
-// another one fail in the handshake.
+// alpn returns the ALPN name of a protocol. The name includes the cluster and the generation, so peers of another
+// cluster or generation fail in the handshake.
 func (n *Network) alpn(p cluster.Proto) string { return n.alpnOf(p, n.cfg.Generation) }
 
 func (n *Network) alpnOf(p cluster.Proto, generation uint32) string {
@@ -156,11 +154,13 @@ func (n *Network) Dial(ctx context.Context, addr string, proto cluster.Proto) (n
 	return conn, nil
 }
 
-// maxGenerationsAhead bounds the restores that Generation can see past.
+// maxGenerationsAhead is the number of cluster generations that [Network.Generation] can detect in a peer, counting
+// upwards from and including our own. The generation number increases with each restore from a backup.
 const maxGenerationsAhead = 64
 
-// Generation returns the generation of the node at an address, if that is ours or a later
-// one. The handshake offers them all, and the node chooses its own.
+// Generation asks the node at addr which cluster generation it belongs to. It fails if that generation is older than
+// ours. In the TLS handshake, we offer one ALPN name per generation, and the node selects the name of its own
+// generation.
 func (n *Network) Generation(ctx context.Context, addr string) (uint32, error) {
 	var offered []string
 	for ahead := range uint32(maxGenerationsAhead) {
@@ -181,7 +181,7 @@ func (n *Network) dial(ctx context.Context, addr string, protos ...string) (*Con
 	}
 	cfg := n.tls.Load().Clone()
 	cfg.NextProtos = protos
-	conn := tls.Client(raw, cfg)
+	conn := tls.Client(newSocket(raw), cfg)
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
 	if err := conn.HandshakeContext(ctx); err != nil {
@@ -203,7 +203,7 @@ func (n *Network) Listen(proto cluster.Proto) (net.Listener, error) {
 // Packets implements cluster.Network.
 func (n *Network) Packets() (net.PacketConn, error) { return n.cfg.Datagram, nil }
 
-// Close ends both sockets and waits. It is safe to call it again.
+// Close closes both sockets and waits for all goroutines. It is safe to call more than once.
 func (n *Network) Close() error {
 	var err error
 	n.once.Do(func() {
@@ -221,7 +221,7 @@ func (n *Network) Close() error {
 	return err
 }
 
-// ignoreClosed drops the error of a socket that gossip has closed already.
+// ignoreClosed suppresses the error from closing a socket that gossip has already closed.
 func ignoreClosed(err error) error {
 	if errors.Is(err, net.ErrClosed) {
 		return nil
@@ -237,7 +237,7 @@ func (n *Network) accept() {
 			case <-n.done:
 				return
 			case <-time.After(acceptPause):
-				n.log.Warn("accept", "err", err)
+				n.log.Warn("accepting a connection failed", "err", err)
 				continue
 			}
 		}
@@ -256,9 +256,9 @@ func (n *Network) accept() {
 	}
 }
 
-// hungUp says that a caller has gone already. While a process is stopped its peers
-// call again and again: when it wakes, thousands are in the backlog before the
-// first that is still there, and each would cost a handshake.
+// hungUp reports whether the peer has already closed the connection. While this process is suspended, its peers keep
+// reconnecting. When the process resumes, the listen backlog holds thousands of dead connections, and a TLS handshake
+// with each of them would delay the live connections.
 func hungUp(c net.Conn) bool {
 	tcp, ok := c.(*net.TCPConn)
 	if !ok {
@@ -276,7 +276,7 @@ func hungUp(c net.Conn) bool {
 	return err == nil && gone
 }
 
-// sourceOf is the address at the other end.
+// sourceOf returns the remote IP address of a connection.
 func sourceOf(c net.Conn) netip.Addr {
 	at, err := netip.ParseAddrPort(c.RemoteAddr().String())
 	if err != nil {
@@ -285,8 +285,8 @@ func sourceOf(c net.Conn) netip.Addr {
 	return at.Addr()
 }
 
-// welcome shakes hands with a peer, frees its place and gives the connection to the
-// listener of its protocol.
+// welcome performs the TLS handshake on an incoming connection and passes the connection to the listener for the
+// negotiated protocol. After the handshake it calls the function free, so that another handshake can start.
 func (n *Network) welcome(raw net.Conn, free func()) {
 	n.mu.Lock()
 	n.shake[raw] = true
@@ -312,7 +312,7 @@ func (n *Network) welcome(raw net.Conn, free func()) {
 		conn.Close()
 	case <-n.done:
 		conn.Close()
-	case <-time.After(handshakeTimeout): // nobody accepts
+	case <-time.After(handshakeTimeout): // the listener did not accept the connection in time
 		conn.Close()
 	}
 }
@@ -327,7 +327,7 @@ func (n *Network) handshake(raw net.Conn) (*Conn, error) {
 	cfg.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) {
 		return nil, raw.SetReadDeadline(time.Now().Add(handshakeTimeout))
 	}
-	conn := tls.Server(raw, cfg)
+	conn := tls.Server(newSocket(raw), cfg)
 	if err := conn.HandshakeContext(ctx); err != nil {
 		return nil, err
 	}
@@ -337,13 +337,13 @@ func (n *Network) handshake(raw net.Conn) (*Conn, error) {
 	return n.identified(conn)
 }
 
-// protocol is the inverse of alpn.
+// protocol returns the protocol that an ALPN name stands for.
 func (n *Network) protocol(alpn string) cluster.Proto {
 	name, _, _ := strings.Cut(strings.TrimPrefix(alpn, "tandem-"), "/")
 	return cluster.Proto(name)
 }
 
-// Conn is a connection whose other end has proven who it is.
+// Conn is a connection to an authenticated peer.
 type Conn struct {
 	*tls.Conn
 	peer    string
@@ -358,10 +358,10 @@ func (c *Conn) Close() error {
 	return c.Conn.Close()
 }
 
-// Peer is the name of the node at the other end.
+// Peer returns the name of the node at the other end.
 func (c *Conn) Peer() string { return c.peer }
 
-// identified reads the peer's name off a connection that has shaken hands.
+// identified reads the peer's name from a connection that has completed its handshake, and registers the connection.
 func (n *Network) identified(conn *tls.Conn) (*Conn, error) {
 	chain := conn.ConnectionState().PeerCertificates
 	node, err := pki.Peer(chain)
@@ -374,14 +374,14 @@ func (n *Network) identified(conn *tls.Conn) (*Conn, error) {
 	n.open[c] = true
 	creds := n.creds
 	n.mu.Unlock()
-	if !creds.Trusts(chain) { // they were renewed during the handshake
+	if !creds.Trusts(chain) { // the credentials were renewed during the handshake
 		c.Close()
 		return nil, fmt.Errorf("node %s: %w", node, pki.ErrNotOurs)
 	}
 	return c, nil
 }
 
-// queue is the listener of one protocol.
+// queue is a net.Listener that hands out the accepted connections of one cluster protocol.
 type queue struct {
 	network *Network
 	conns   chan net.Conn

@@ -58,8 +58,8 @@ func open(t *testing.T, cred pki.Credentials, generation uint32) (*Network, stri
 	return n, l.Addr().String()
 }
 
-// works says whether from can talk to the server behind addr: with TLS 1.3 a
-// client learns only from the first read that its certificate was refused.
+// works reports whether the node from can talk to the server at addr. With TLS 1.3, a client learns only at its first
+// read that its certificate was rejected.
 func works(from *Network, addr string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 	defer cancel()
@@ -138,7 +138,7 @@ func TestOnlyMembersGetIn(t *testing.T) {
 	}
 }
 
-// TestAMemberChecksTheServer: a member does not talk to an unknown source either.
+// TestAMemberChecksTheServer checks that a member also refuses to connect to an untrusted server.
 func TestAMemberChecksTheServer(t *testing.T) {
 	unknown, addr := open(t, issue(t, newCA(t, "c1"), "n1"), 1)
 	echo(t, unknown)
@@ -189,8 +189,7 @@ func TestSilentPeerDoesNotHoldUpClose(t *testing.T) {
 	}
 }
 
-// A process that was stopped finds the calls of that time in its backlog, hung up
-// long ago: they must not keep those waiting who are there.
+// A process that resumes after a pause finds many closed connections in its backlog. They must not delay live peers.
 func TestCallersWhoHaveGoneGetNoHandshake(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -229,8 +228,8 @@ func TestCallersWhoHaveGoneGetNoHandshake(t *testing.T) {
 	}
 }
 
-// Silent connections, from wherever they come, do not keep a member waiting, and go by
-// themselves when no ClientHello has come within a second.
+// Silent connections from any address must not delay a member. They are closed if no ClientHello arrives within a
+// second.
 func TestSilentUnknownSourcesDoNotKeepMembersOut(t *testing.T) {
 	ca := newCA(t, "c1")
 	l, err := net.Listen("tcp", "127.0.0.1:0")

@@ -7,21 +7,21 @@ import (
 
 // Limits of a log entry.
 const (
-	// MaxCommands is the most commands that one entry can hold. Group commit packs far fewer.
+	// MaxCommands is the maximum number of commands in one entry. In practice, entries hold far fewer.
 	MaxCommands = 1024
-	// MaxCommand is the most bytes that one encoded command can have. A command must fit into one Raft message.
+	// MaxCommand is the maximum size of an encoded command in bytes. A command must fit into one Raft message.
 	MaxCommand = 512 << 10
 )
 
-// The version and the kind in the frame of a log entry.
+// The version and kind fields of the frame that holds a log entry.
 const (
 	entryVersion = 1
 	entryKind    = 1
 )
 
-// AppendEntry appends a log entry to dst. An entry is a frame that holds the log time at, in microseconds since 1970,
-// and the encoded commands. AppendEntry panics if there are more than [MaxCommands] commands or a command is longer
-// than [MaxCommand], because no replica could read such an entry.
+// AppendEntry appends a log entry to dst. An entry is a frame that holds the log time (in microseconds since 1970) and
+// the encoded commands. AppendEntry panics if there are more than [MaxCommands] commands or a command is longer than
+// [MaxCommand], because no replica could read such an entry.
 func AppendEntry(dst []byte, at int64, commands [][]byte) []byte {
 	size := 2 * binary.MaxVarintLen64
 	for _, b := range commands {

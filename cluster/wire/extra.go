@@ -1,24 +1,23 @@
 package wire
 
-// Extra is how records grow. The layout of a record is positional and fixed; what
-// it has gained since stands behind that, each field with its number, in ascending
-// order, and only while it is not zero. A 0 ends the list, so that a record without
-// any costs one byte. A number is never used for anything else again.
+// Extra encodes the fields that were added to a record after its layout was fixed. The original fields are positional.
+// Added fields follow them in ascending order, each preceded by its number, and are omitted while they are zero. A 0
+// ends the list, so a record without added fields costs one byte. A number must never be reused.
 //
 //	x := c.Extra()
 //	wire.Add(&x, 1, &g.Record, (*wire.Codec).Bool)
 //	wire.AddSlice(&x, 2, &g.Hosts, maxHosts, name)
 //	x.End()
 //
-// A decoder that meets a number that it does not know fails and names it: a program
-// that is too old must not act on half of a record.
+// A decoder that meets an unknown number fails and reports the number, because an older version must not act on half of
+// a record.
 type Extra struct {
 	c    *Codec
-	next uint16 // decoding: the number that was read and not yet described
-	last uint16 // the newest number that was described
+	next uint16 // when decoding: the number of the next field in the input
+	last uint16 // the number of the last field that the record's function has handled
 }
 
-// Extra begins the list of what a record has gained.
+// Extra begins the list of a record's added fields.
 func (c *Codec) Extra() Extra {
 	x := Extra{c: c}
 	if c.decoding {
@@ -27,8 +26,8 @@ func (c *Codec) Extra() Extra {
 	return x
 }
 
-// field says whether the field of a number is to be coded now. A number that does
-// not ascend is a mistake in the description.
+// field reports whether the field with the given number must be encoded or decoded now. It panics if the numbers do not
+// ascend, which is a bug in the record's encoding function.
 func (x *Extra) field(number uint16, set bool) bool {
 	if number <= x.last {
 		panic("wire: numbers of extra fields ascend from 1")
@@ -43,7 +42,8 @@ func (x *Extra) field(number uint16, set bool) bool {
 	return set
 }
 
-// read goes on behind a field. One that is there and zero has another encoding.
+// read finishes decoding an optional field and reads the number of the next field. Its argument says whether the
+// decoded value is non-zero. A zero value is malformed, because an encoder omits such fields.
 func (x *Extra) read(set bool) {
 	if !x.c.decoding {
 		return
@@ -54,7 +54,7 @@ func (x *Extra) read(set bool) {
 	x.c.U16(&x.next)
 }
 
-// Add describes a field that is left out while it is zero.
+// Add encodes or decodes a field that was added to a record in a later version. A zero value is omitted.
 func Add[T comparable](x *Extra, number uint16, v *T, each func(*Codec, *T)) {
 	var zero T
 	if x.field(number, *v != zero) {
@@ -63,8 +63,8 @@ func Add[T comparable](x *Extra, number uint16, v *T, each func(*Codec, *T)) {
 	}
 }
 
-// AddSlice describes a list of at most limit elements that is left out while it is
-// empty.
+// AddSlice encodes or decodes a list field that was added to a record in a later version. The list may not be longer
+// than the given limit. An empty list is omitted.
 func AddSlice[T any](x *Extra, number uint16, v *[]T, limit int, each func(*Codec, *T)) {
 	if x.field(number, len(*v) > 0) {
 		Slice(x.c, v, limit, each)
@@ -72,8 +72,8 @@ func AddSlice[T any](x *Extra, number uint16, v *[]T, limit int, each func(*Code
 	}
 }
 
-// AddIf describes a field that is left out while set says so, for values that cannot be
-// compared with their zero.
+// AddIf encodes or decodes a field that was added to a record later. The field is omitted if the given predicate
+// reports that it has no value. Use AddIf for types that cannot be compared with their zero value.
 func AddIf[T any](x *Extra, number uint16, v *T, set func(*T) bool, each func(*Codec, *T)) {
 	if x.field(number, set(v)) {
 		each(x.c, v)
@@ -84,7 +84,8 @@ func AddIf[T any](x *Extra, number uint16, v *T, set func(*T) bool, each func(*C
 // Pending reports whether a decoder has a field left to read.
 func (x *Extra) Pending() bool { return x.next != 0 }
 
-// End ends the list. A record that has gained nothing yet has c.Extra().End().
+// End writes or reads the terminator of the list of added fields. A record that has no added fields yet must still call
+// c.Extra().End().
 func (x Extra) End() {
 	if !x.c.decoding {
 		var end uint16

@@ -10,12 +10,12 @@ import (
 	"tandem/cluster/wire"
 )
 
-// grown is a record as three versions of a program know it.
+// grown is a record that has gained fields over three versions of a program.
 type grown struct {
 	Name  string
-	Flag  bool     // since the second
-	Hosts []string // since the third
-	Count uint64   // since the third
+	Flag  bool     // added in version 2
+	Hosts []string // added in version 3
+	Count uint64   // added in version 3
 }
 
 func (g *grown) fields(c *wire.Codec, version int) {
@@ -36,7 +36,7 @@ func TestExtraGrows(t *testing.T) {
 		name   string
 		record grown
 		bytes  string
-		needs  int // the first version that reads it
+		needs  int // the first version that can read the record
 	}{
 		{"nothing new", grown{Name: "a"}, "016100", 1},
 		{"the first", grown{Name: "a", Flag: true}, "0161010100", 2},

@@ -10,24 +10,23 @@ import (
 	"slices"
 )
 
-// MaxPayload bounds the payload of one frame. It is far above any entry or
-// snapshot record, and far below what a damaged length could make a reader
-// wait for.
+// MaxPayload is the maximum payload of one frame. It is far above the size of any entry or snapshot record, but keeps a
+// damaged length field from making a reader wait for gigabytes.
 const MaxPayload = 64 << 20
 
 // checksumSize is the length of the crc32c that ends a frame.
 const checksumSize = 4
 
-// Frame is a record with what is needed to decode it.
+// Frame is an encoded record with its version and kind.
 type Frame struct {
-	Version uint8  // of the record's layout, from 1
-	Kind    uint8  // which record, in the numbering of the frame's user
+	Version uint8  // version of the record's layout, starting at 1
+	Kind    uint8  // the type of record; the frame's user defines the values
 	Payload []byte // the record; aliases the bytes that the frame was read from
 }
 
-// AppendFrame appends a frame to dst: version, kind, length of the payload (as
-// Codec.Uint), payload, crc32c (Castagnoli, little endian) of all before it. A
-// payload above MaxPayload is a bug of the caller: no reader would take it.
+// AppendFrame appends a frame to dst. A frame consists of the version, the kind, the length of the payload (encoded
+// like Codec.Uint), the payload, and a crc32c (Castagnoli, little-endian) of all preceding bytes. AppendFrame panics if
+// the payload exceeds MaxPayload, because no reader would accept it.
 func AppendFrame(dst []byte, version, kind uint8, payload []byte) []byte {
 	if len(payload) > MaxPayload {
 		panic(fmt.Sprintf("wire: frame of %d bytes, at most %d", len(payload), MaxPayload))
@@ -39,9 +38,9 @@ func AppendFrame(dst []byte, version, kind uint8, payload []byte) []byte {
 	return binary.LittleEndian.AppendUint32(dst, checksum(dst[start:]))
 }
 
-// ReadFrame reads the frame at the start of b and returns what follows it. The
-// versions 1 to newest are known. Errors: ErrTruncated, ErrTooLong,
-// ErrMalformed, ErrChecksum, and ErrVersion for a frame that is intact.
+// ReadFrame reads the frame at the start of b, and returns it with the rest of b. The argument newest is the highest
+// frame version to accept. It returns ErrTruncated, ErrTooLong, ErrMalformed or ErrChecksum for a damaged frame, and
+// ErrVersion for an intact frame of another version.
 func ReadFrame(b []byte, newest uint8) (f Frame, rest []byte, err error) {
 	head, size, err := measure(b)
 	if err != nil {
@@ -61,8 +60,8 @@ func ReadFrame(b []byte, newest uint8) (f Frame, rest []byte, err error) {
 	return f, b[size:], nil
 }
 
-// measure returns the length of a frame's head (version, kind, length) and of
-// the whole frame. The head alone has to be there.
+// measure returns the length of a frame's head (version, kind, length) and of the whole frame. Only the head must be
+// present in b.
 func measure(b []byte) (head, size int, err error) {
 	if len(b) < 2 {
 		return 0, 0, fmt.Errorf("frame head: %w", ErrTruncated)
@@ -78,26 +77,25 @@ func measure(b []byte) (head, size int, err error) {
 	return head, head + int(length) + checksumSize, nil
 }
 
-// checksum is crc32c. MakeTable returns the one table of the standard library,
-// for which it uses the processor's instruction.
+// checksum returns the crc32c of b. MakeTable returns the standard library's shared table, which enables the
+// processor's CRC instruction.
 func checksum(b []byte) uint32 {
 	return crc32.Checksum(b, crc32.MakeTable(crc32.Castagnoli))
 }
 
-// streamBuffer is how much a Writer collects before it writes, and how much a
-// Reader asks for at once: large enough that a call to the system costs
-// nothing per frame.
+// streamBuffer is the buffer size of Writer and Reader. It is large enough to make the cost of system calls per frame
+// negligible.
 const streamBuffer = 64 << 10
 
-// Writer writes frames to a stream. A stream that was cut between two frames
-// looks complete: the user of a Writer ends it with a frame that says so.
+// Writer writes frames to a stream. A stream that is truncated between two frames looks complete, so the caller should
+// write a final frame that marks the end.
 type Writer struct {
 	w   io.Writer
 	buf []byte
 	err error
 }
 
-// NewWriter returns a Writer on w. Flush has to be called at the end.
+// NewWriter returns a Writer that writes to w. The caller must call Flush at the end.
 func NewWriter(w io.Writer) *Writer { return &Writer{w: w} }
 
 // WriteFrame adds a frame. The payload may be reused when it returns. Once the
@@ -126,16 +124,16 @@ type Reader struct {
 	frame  []byte
 }
 
-// NewReader returns a Reader on r, which it reads ahead of the frames. The
-// versions 1 to newest are known.
+// NewReader returns a Reader for r. The argument newest is the highest frame version to accept. The Reader is buffered,
+// so it may read from r beyond the frames that it returns.
 func NewReader(r io.Reader, newest uint8) *Reader {
 	return &Reader{r: bufio.NewReaderSize(r, streamBuffer), newest: newest}
 }
 
-// Next returns the next frame, io.EOF behind the last one, or an error as
-// ReadFrame does. The payload is valid until the next call.
+// Next returns the next frame, io.EOF after the last frame, or an error as ReadFrame does. The payload is valid until
+// the next call.
 func (r *Reader) Next() (Frame, error) {
-	// Peek returns less than asked for at the end of the stream.
+	// At the end of the stream, Peek returns fewer bytes than requested.
 	head, err := r.r.Peek(2 + binary.MaxVarintLen64)
 	if err != nil && (!errors.Is(err, io.EOF) || len(head) == 0) {
 		return Frame{}, err
@@ -145,7 +143,7 @@ func (r *Reader) Next() (Frame, error) {
 		return Frame{}, err
 	}
 	r.frame = r.frame[:0]
-	for len(r.frame) < size { // grow with what came, not with what was announced
+	for len(r.frame) < size { // allocate for the bytes that arrive, not for the announced length
 		have, step := len(r.frame), min(size-len(r.frame), streamBuffer)
 		r.frame = slices.Grow(r.frame, step)[:have+step]
 		n, err := io.ReadFull(r.r, r.frame[have:])

@@ -25,7 +25,7 @@ func TestFrameGolden(t *testing.T) {
 	}
 }
 
-// TestFrameDamage: every cut is truncated, every changed bit is noticed.
+// TestFrameDamage checks that every truncation and every flipped bit of a frame is detected.
 func TestFrameDamage(t *testing.T) {
 	frame := wire.AppendFrame(nil, 1, 7, []byte("payload"))
 	for n := range frame {
@@ -69,7 +69,7 @@ func TestReadFrameRefuses(t *testing.T) {
 			}
 			_, streamed := wire.NewReader(bytes.NewReader(tt.bytes), 2).Next()
 			if len(tt.bytes) == 0 {
-				tt.err = io.EOF // where a stream may end
+				tt.err = io.EOF // a stream may end between frames
 			}
 			if !errors.Is(streamed, tt.err) {
 				t.Errorf("from a stream: error %q, want %q", streamed, tt.err)
@@ -87,7 +87,7 @@ func TestAppendFramePanics(t *testing.T) {
 	wire.AppendFrame(nil, 1, 1, make([]byte, wire.MaxPayload+1))
 }
 
-// TestStream: frames of all sizes, read back in whatever pieces they arrive.
+// TestStream checks that frames of all sizes are read back correctly, however the bytes are split into reads.
 func TestStream(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		sizes := rapid.SliceOfN(rapid.OneOf(rapid.IntRange(0, 300), rapid.IntRange(60<<10, 200<<10)), 0, 8).Draw(t, "sizes")
@@ -114,10 +114,10 @@ func TestStream(t *testing.T) {
 			}
 		}
 		if _, err := r.Next(); !errors.Is(err, io.EOF) {
-			t.Fatalf("behind the last frame: %v", err)
+			t.Fatalf("after the last frame: %v", err)
 		}
 
-		// Cut anywhere, the stream ends in one error and nothing is invented.
+		// Wherever the stream is truncated, the reader must return an error and no invalid frame.
 		if len(whole) == 0 {
 			return
 		}
@@ -159,7 +159,7 @@ func TestStreamErrorsStick(t *testing.T) {
 	}
 }
 
-// FuzzFrame: a frame that is accepted is the one that AppendFrame writes.
+// FuzzFrame checks that every accepted frame is exactly what AppendFrame writes.
 func FuzzFrame(f *testing.F) {
 	f.Add(wire.AppendFrame(nil, 1, 7, []byte("payload")))
 	f.Add(wire.AppendFrame(nil, 2, 0, nil))

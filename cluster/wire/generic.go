@@ -34,7 +34,7 @@ func U32[T ~uint32](c *Codec, v *T) {
 	}
 }
 
-// Enum encodes one of the values 0 to last of a named small integer as a byte.
+// Enum encodes an enumerated value as one byte. The argument last is the highest valid value.
 func Enum[T ~uint8](c *Codec, v *T, last T) {
 	u := uint8(*v)
 	c.U8(&u)
@@ -56,18 +56,17 @@ func Text[T ~string](c *Codec, v *T, limit int) {
 	}
 }
 
-// eager is the number of elements for which a decoder makes room on the word
-// of a length alone. Longer lists grow while their elements are read, so that
-// a hostile length costs memory only in proportion to the bytes that came.
+// eager is the maximum number of list elements for which a decoder allocates memory in advance. Longer lists grow while
+// their elements are read, so that a forged length cannot cause a large allocation.
 const eager = 64
 
-// growth is by how many times such a list grows. In small steps, most of what a long list
-// allocates would be garbage.
+// growth is the factor by which a long list grows while it is decoded. With a small factor, most of the allocated
+// memory would become garbage.
 const growth = 16
 
-// Slice encodes a list of at most limit elements behind its length. Each
-// element must take at least one byte. Nil and empty are the same and are
-// decoded as nil; decoding never writes to the array that *s had before.
+// Slice encodes the length of a list, followed by its elements. The list may have at most limit elements, and each
+// element must take at least one byte. An empty list is decoded as nil. Decoding never overwrites the array that *s
+// pointed to before.
 func Slice[T any](c *Codec, s *[]T, limit int, each func(*Codec, *T)) {
 	n := c.length(len(*s), limit)
 	if c.err != nil {
@@ -93,9 +92,9 @@ func Slice[T any](c *Codec, s *[]T, limit int, each func(*Codec, *T)) {
 	}
 }
 
-// Map encodes a map of at most limit entries in the order of its keys. Nil and
-// empty are the same and are decoded as nil. A decoder refuses keys that do not
-// ascend, so that one map has one encoding. Encoding allocates to sort the keys.
+// Map encodes a map of at most limit entries, sorted by key. An empty map is decoded as nil. A decoder rejects keys
+// that are not in ascending order, so that each map has exactly one encoding. Encoding allocates memory to sort the
+// keys.
 func Map[K cmp.Ordered, V any](c *Codec, m *map[K]V, limit int, key func(*Codec, *K), value func(*Codec, *V)) {
 	n := c.length(len(*m), limit)
 	if c.err != nil || n == 0 && !c.decoding {
@@ -126,7 +125,8 @@ func Map[K cmp.Ordered, V any](c *Codec, m *map[K]V, limit int, key func(*Codec,
 	}
 }
 
-// Optional encodes a value that may be absent: 0, or 1 and the value.
+// Optional encodes a value that may be absent. It writes 0 if the value is absent, and otherwise 1 followed by the
+// value.
 func Optional[T any](c *Codec, v **T, each func(*Codec, *T)) {
 	present := *v != nil
 	c.Bool(&present)

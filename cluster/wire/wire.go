@@ -1,7 +1,6 @@
-// Package wire is the one binary encoding of log entries, commands, results
-// and snapshot records.
+// Package wire implements the binary encoding of log entries, commands, results and snapshot records.
 //
-// A record is described once, in a function that works in both directions:
+// Each record has a single function that both encodes and decodes it:
 //
 //	func (t *TopUp) wire(c *wire.Codec) {
 //		wire.Text(c, &t.Account, maxAccount)
@@ -10,13 +9,12 @@
 //	}
 //
 //	c := wire.Encoder(nil); t.wire(c)        // c.Buffer() is the record
-//	c := wire.Decoder(record); t.wire(c)     // c.Finish() says whether it was one
+//	c := wire.Decoder(record); t.wire(c)     // c.Finish() reports any decoding error
 //
-// so an encoder and its decoder cannot drift apart. The encoding is canonical:
-// equal values give equal bytes on every replica, and a decoder accepts only
-// the bytes that an encoder writes (shortest integers, sorted maps, 0 or 1 for
-// a bool, nothing left over). Decoded strings and slices never alias the input,
-// which may be the log's own buffer.
+// The encoder and the decoder therefore cannot drift apart. The encoding is canonical: equal values give equal bytes on
+// every replica. A decoder accepts only the bytes that an encoder writes (shortest integers, sorted maps, 0 or 1 for a
+// bool, no trailing bytes). Decoded strings and slices never share memory with the input, which may be the log's own
+// buffer.
 //
 // Frames put a version, a kind and a checksum around a record; see AppendFrame,
 // ReadFrame and, for streams, Writer and Reader.
@@ -33,68 +31,71 @@ import (
 	"slices"
 )
 
-// What is wrong with bytes that cannot be decoded. Errors of this package wrap
-// one of these and add where it was found.
+// Decoding errors. Each error of this package wraps one of these, and adds the position at which it was found.
 var (
-	// ErrTruncated: the bytes end before the value does.
+	// ErrTruncated means that the input ends in the middle of a value.
 	ErrTruncated = errors.New("truncated")
-	// ErrMalformed: bytes that no encoder writes.
+	// ErrMalformed means that the input is not a valid encoding.
 	ErrMalformed = errors.New("malformed")
-	// ErrTooLong: a text, list or frame is above its limit.
+	// ErrTooLong means that a string, list or frame exceeds its limit.
 	ErrTooLong = errors.New("too long")
-	// ErrChecksum: a frame was damaged.
+	// ErrChecksum means that a frame was damaged.
 	ErrChecksum = errors.New("checksum mismatch")
-	// ErrVersion: an intact frame of a version that this program does not know.
+	// ErrVersion means that a frame is intact, but has a version that this program does not know.
 	ErrVersion = errors.New("unknown version")
 )
 
-// Codec either encodes, appending to a buffer, or decodes, consuming one. The
-// first error sticks: every later operation does nothing, so descriptions of
-// records need no error checks, and the values decoded up to there are not to
-// be used. A Codec may be reused with Reset and then allocates nothing but
-// what decoded values need. An encoder only reads the values that it is given, so
-// that several may encode the same record at once.
+// Codec is either an encoder, which appends to a buffer, or a decoder, which consumes a buffer.
+//
+// After the first error, all operations do nothing, so the functions that encode records need no error checks. The
+// values decoded before an error must not be used.
+//
+// A Codec can be reused with Reset, and then allocates memory only for decoded values. An encoder never modifies the
+// values that it is given, so several encoders may encode the same record concurrently.
 type Codec struct {
-	buf      []byte // encoding: all that was written; decoding: the whole input
+	buf      []byte // the output of an encoder, or the whole input of a decoder
 	pos      int    // decoding: bytes consumed
 	decoding bool
 	err      error
+	onText   func(string) // see EachText
 }
 
 // Encoder returns a Codec that appends to buf, which may be nil.
 func Encoder(buf []byte) *Codec { return &Codec{buf: buf} }
 
-// Decoder returns a Codec that consumes b. It never writes to b, and nothing
-// that it decodes refers to b, except by [Codec.Borrow].
+// Decoder returns a Codec that decodes b. It never writes to b. Decoded values share no memory with b, except those
+// from [Codec.Borrow].
 func Decoder(b []byte) *Codec { return &Codec{buf: b, decoding: true} }
+
+// EachText calls visit for every string in a record. The argument "fields" is the record's encoding function.
+func EachText(fields func(*Codec), visit func(string)) { fields(&Codec{onText: visit}) }
 
 // Grow makes room in an encoder for n more bytes.
 func (c *Codec) Grow(n int) { c.buf = slices.Grow(c.buf, n) }
 
-// Reset starts again in the same direction: an encoder appends to b, a decoder
-// consumes it.
+// Reset reuses the Codec with a new buffer. An encoder will append to b, and a decoder will consume b.
 func (c *Codec) Reset(b []byte) { c.buf, c.pos, c.err = b, 0, nil }
 
-// Decoding reports the direction, for records whose layout depends on a value
-// that a decoder has to check first.
+// Decoding reports whether c is a decoder. It is useful if a record's layout depends on a value that the decoder must
+// validate first.
 func (c *Codec) Decoding() bool { return c.decoding }
 
-// Buffer returns what an encoder has written behind what was in its buffer, or
-// the whole input of a decoder. It is valid until the next operation.
+// Buffer returns an encoder's buffer, which is its initial content followed by everything encoded since, or a decoder's
+// whole input. It is valid until the next operation.
 func (c *Codec) Buffer() []byte { return c.buf }
 
 // Len returns the number of bytes in an encoder's buffer, or the number that a
 // decoder has not consumed yet.
 func (c *Codec) Len() int { return len(c.buf) - c.pos }
 
-// Rest returns what a decoder has not consumed yet. It aliases the input.
+// Rest returns the input that a decoder has not consumed yet. The result shares memory with the input.
 func (c *Codec) Rest() []byte { return c.buf[c.pos:] }
 
 // Err returns the first error, or nil.
 func (c *Codec) Err() error { return c.err }
 
-// Finish returns the first error; bytes that a decoder has not consumed are
-// one, because the encoding of a value has one length.
+// Finish returns the first error. For a decoder, unconsumed bytes are also an error, because each value has exactly one
+// encoding.
 func (c *Codec) Finish() error {
 	if c.err == nil && c.decoding && c.pos < len(c.buf) {
 		c.Fail("%d bytes left over: %w", c.Len(), ErrMalformed)
@@ -102,9 +103,8 @@ func (c *Codec) Finish() error {
 	return c.err
 }
 
-// Fail records an error, unless there is one already, and says where in the
-// bytes it was found. Descriptions of records use it for values that have the
-// right form and no meaning, such as an unknown kind of command.
+// Fail records an error with the current byte position, unless there already is an error. Decoding functions use it for
+// values that are well-formed but invalid, such as an unknown kind of command.
 func (c *Codec) Fail(format string, args ...any) {
 	if c.err != nil {
 		return
@@ -156,14 +156,14 @@ func (c *Codec) Bool(v *bool) {
 	}
 }
 
-// Uint encodes an unsigned integer in 1 to 10 bytes of 7 bits, the low ones
-// first. Only the shortest form is accepted.
+// Uint encodes an unsigned integer as a varint: 1 to 10 bytes with 7 bits each, lowest bits first. A decoder accepts
+// only the shortest form.
 func (c *Codec) Uint(v *uint64) {
 	if c.err != nil {
 		return
 	}
 	if !c.decoding {
-		if *v < oneByte { // most are
+		if *v < oneByte { // the common case
 			c.buf = append(c.buf, byte(*v))
 		} else {
 			c.buf = binary.AppendUvarint(c.buf, *v)
@@ -181,7 +181,7 @@ func (c *Codec) Uint(v *uint64) {
 	}
 }
 
-// oneByte is the first integer that takes two bytes.
+// oneByte is the limit for one-byte encodings: every integer below it is encoded in a single byte.
 const oneByte = 0x80
 
 // uvarint reads the shortest form of an integer and returns its length.
@@ -208,7 +208,7 @@ func (c *Codec) Int(v *int64) {
 	}
 }
 
-// U16 encodes as Uint does and refuses what does not fit 16 bits.
+// U16 encodes a 16-bit integer like Uint. A decoder rejects larger values.
 func (c *Codec) U16(v *uint16) {
 	u := uint64(*v)
 	c.ranged(&u, math.MaxUint16)
@@ -217,7 +217,8 @@ func (c *Codec) U16(v *uint16) {
 	}
 }
 
-// U32 encodes as Uint does and refuses what does not fit 32 bits.
+// U32 encodes or decodes a uint32, in the same format as [Codec.Uint]. Decoding fails if the value does not fit in 32
+// bits.
 func (c *Codec) U32(v *uint32) {
 	u := uint64(*v)
 	c.ranged(&u, math.MaxUint32)
@@ -226,7 +227,7 @@ func (c *Codec) U32(v *uint32) {
 	}
 }
 
-// ranged is Uint with an upper limit.
+// ranged encodes or decodes an unsigned integer, and fails with ErrMalformed if it exceeds the limit.
 func (c *Codec) ranged(u *uint64, limit uint64) {
 	was := *u
 	c.Uint(u)
@@ -236,9 +237,12 @@ func (c *Codec) ranged(u *uint64, limit uint64) {
 	}
 }
 
-// String encodes a text of at most limit bytes behind its length.
+// String encodes a string of at most limit bytes, preceded by its length.
 func (c *Codec) String(v *string, limit int) {
-	if n := len(*v); !c.decoding && c.err == nil && n < oneByte && n <= limit { // most texts are written here
+	if c.onText != nil {
+		c.onText(*v)
+	}
+	if n := len(*v); !c.decoding && c.err == nil && n < oneByte && n <= limit { // fast path for encoding short strings
 		c.buf = append(append(c.buf, byte(n)), *v...)
 		return
 	}
@@ -250,13 +254,13 @@ func (c *Codec) String(v *string, limit int) {
 		c.buf = append(c.buf, *v...)
 		return
 	}
-	if text := c.take(n); *v != string(text) { // a text that repeats is allocated once
+	if text := c.take(n); *v != string(text) { // do not allocate if *v already holds this string
 		*v = string(text)
 	}
 }
 
-// Bytes encodes at most limit bytes behind their length. Nil and empty are the
-// same and are decoded as nil.
+// Bytes encodes or decodes a byte slice with a length prefix. A slice that is longer than the limit is an error. An
+// empty slice is decoded as nil.
 func (c *Codec) Bytes(v *[]byte, limit int) {
 	n := c.length(len(*v), limit)
 	if c.err != nil {
@@ -269,8 +273,8 @@ func (c *Codec) Bytes(v *[]byte, limit int) {
 	*v = append([]byte(nil), c.take(n)...)
 }
 
-// Borrow is [Codec.Bytes] without the copy: what it decodes is a part of the input.
-// It is for a message inside another one, which is decoded in its turn.
+// Borrow is like [Codec.Bytes], but the decoded slice shares memory with the input. It is meant for a nested message
+// that will be decoded next.
 func (c *Codec) Borrow(v *[]byte, limit int) {
 	if !c.decoding {
 		c.Bytes(v, limit)
@@ -292,10 +296,9 @@ func (c *Codec) Fixed(b []byte) {
 	copy(b, c.take(len(b)))
 }
 
-// length encodes the length n of something that has at most limit elements,
-// each of at least one byte, and returns the length read or written. A length
-// that the remaining bytes cannot hold is refused before anything is allocated
-// for it.
+// length encodes or decodes the length n of a sequence, and returns the length. The sequence may have at most limit
+// elements, each of at least one byte. A decoder rejects a length that exceeds the remaining input, before any memory
+// is allocated.
 func (c *Codec) length(n, limit int) int {
 	u := uint64(n)
 	c.Uint(&u)

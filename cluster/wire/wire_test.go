@@ -22,7 +22,7 @@ type (
 	count uint64
 )
 
-// record has a field of every kind that there is.
+// record has a field of every supported type.
 type record struct {
 	Flag   bool
 	Byte   uint8
@@ -86,8 +86,7 @@ func decode(b []byte) (r record, err error) {
 	return r, c.Finish()
 }
 
-// golden is the layout, written down: a change here is a change of the format
-// that older logs and snapshots have.
+// golden is the expected encoding. Changing it means changing the format that existing logs and snapshots use.
 func TestGolden(t *testing.T) {
 	full := record{
 		Flag: true, Byte: 0xfe, Port: 5060, Index: math.MaxUint32, Count: math.MaxUint64, Wait: -time.Second,
@@ -194,7 +193,7 @@ func TestDecoderRefuses(t *testing.T) {
 	}
 }
 
-// TestEncoderKeepsLimits: what a decoder would refuse is never written.
+// TestEncoderKeepsLimits checks that an encoder never writes anything that a decoder would reject.
 func TestEncoderKeepsLimits(t *testing.T) {
 	long, legs, shade := "abc", make([]leg, 3), lastColor+1
 	for name, write := range map[string]func(*wire.Codec){
@@ -229,7 +228,7 @@ func TestDecodedValuesDoNotAlias(t *testing.T) {
 		t.Errorf("changed with the input (-want +got):\n%s", diff)
 	}
 
-	// A reused value must not hand out the array that it had before.
+	// Decoding into a reused value must not reuse the value's old array.
 	before := got.Legs
 	c := wire.Decoder(encode(t, record{Legs: []leg{{Number: "331"}}}))
 	if got.wire(c); c.Finish() != nil || before[0].Number != "4915" {
@@ -237,8 +236,7 @@ func TestDecodedValuesDoNotAlias(t *testing.T) {
 	}
 }
 
-// TestReuseDoesNotAllocate: the hot path of an encoder and of a decoder of
-// numbers.
+// TestReuseDoesNotAllocate checks that encoding, and decoding of numbers, allocate nothing with a reused Codec.
 func TestReuseDoesNotAllocate(t *testing.T) {
 	r := record{Memo: "memo", Body: []byte("body"), Legs: []leg{{Number: "4915"}}}
 	encoder, numbers := wire.Encoder(make([]byte, 0, 256)), wire.Decoder(nil)
@@ -261,8 +259,8 @@ func TestReuseDoesNotAllocate(t *testing.T) {
 	}
 }
 
-// TestHostileLengthsCostLittle: a length of 10 million, with as many bytes
-// behind it, of elements that turn out to be broken.
+// TestHostileLengthsCostLittle checks the memory use for a list that claims 10 million elements, is followed by that
+// many bytes, and has invalid elements.
 func TestHostileLengthsCostLittle(t *testing.T) {
 	b := wire.Encoder(nil)
 	n := uint64(10_000_000)
@@ -321,8 +319,8 @@ func TestRoundTrip(t *testing.T) {
 	})
 }
 
-// FuzzRecord: whatever is decoded without error encodes to the same bytes, so
-// each value has one encoding.
+// FuzzRecord checks that every input that decodes without error encodes to the same bytes, so that each value has
+// exactly one encoding.
 func FuzzRecord(f *testing.F) {
 	f.Add(encode(f, record{}))
 	f.Add(encode(f, record{

@@ -3,12 +3,15 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"tandem/billing"
 	"tandem/cmd/tandem/cli"
+	"tandem/cmd/tandem/help"
 	"tandem/cmd/tandem/render"
 	"tandem/cmd/tandem/settings"
 	"tandem/fsm/core"
@@ -17,31 +20,56 @@ import (
 
 func (a moneyCommands) accountCommand() *cobra.Command {
 	list := &cobra.Command{Use: "list", Short: "List accounts", Args: cobra.NoArgs}
+	query := cli.ListFlags(list)
+	days := list.Flags().Uint("runs-out-within", 0, "list only accounts that will run out of money within this many `days`")
 	list.RunE = a.API(func(ctx context.Context, c *client.Client, _ []string) error {
-		items, err := cli.Collect(0, client.Each(ctx, client.ObjectQuery{Page: cli.Page(0)}, c.Accounts))
+		query.Where = strings.NewReplacer("type=customer", "type=client", "type=carrier", "type=vendor", "type=reseller", "is_agent=true").Replace(query.Where)
+		if *days > 0 {
+			query.Where, query.Sort = fmt.Sprintf("days_left<%d,%s", *days, query.Where), cmp.Or(query.Sort, "days_left")
+		}
+		items, err := cli.Collect(0, client.Each(ctx, *query, c.Accounts))
 		if err != nil {
 			return err
 		}
-		return render.List(a.Printer(), items, accountColumns())
+		return render.List(a.Printer(), items, accountColumns(a.Flags.Format))
 	})
 	n := a.noun(core.SubjectAccount)
+	n.shorthands = accountTypes
 	show := n.show(func(t target) error {
 		_, err := showObject(a.app, t, accountStatus())
 		return err
 	})
-	return cli.Group("account", "Customers' and vendors' accounts", list, show,
+	return cli.Group("account", "Manage customers, carriers, resellers and their payments", list, show,
 		n.create(), n.set(),
-		a.accountPay("topup", "Pay money into an account"), a.accountPay("adjust", "Correct an account's balance"),
-		a.accountPay("debit", "Pay money out: to a vendor, or back to a client"),
-		a.counterEntry("zero ID", "Make an account's balance zero", (*client.Client).ZeroAccount),
+		a.accountPay("topup", "Book a payment from a customer or to a carrier"), a.accountPay("adjust", "Correct an account's balance by an amount"),
+		a.accountPay("debit", "Pay money back to a customer; for a carrier, the same as topup"),
+		a.counterEntry("zero ID", "Set an account's balance to zero", (*client.Client).ZeroAccount),
 		a.accountLock("lock", true), a.accountLock("unlock", false), a.accountLedger(), a.accountTime(), n.remove())
 }
 
-func accountColumns() []render.Column[client.Account] {
+// accountTypes lets --type take the words customer, carrier and reseller. A reseller is a customer that may have
+// customers of its own.
+func accountTypes(cmd *cobra.Command) func(*target) error {
+	flag := cmd.Flags().Lookup("type")
+	flag.Usage = help.AccountTypeUsage
+	return func(*target) error {
+		if flag.Value.String() == "reseller" {
+			return errors.Join(flag.Value.Set("customer"), cmd.Flags().Set("is-reseller", "true"))
+		}
+		return nil
+	}
+}
+
+func accountColumns(format render.Format) []render.Column[client.Account] {
 	type A = client.Account
 	return []render.Column[A]{
 		cli.Col("ID", func(a A) any { return a.ID }),
-		cli.Col("TYPE", func(a A) any { return a.Type }),
+		cli.Col("TYPE", func(a A) any {
+			if a.IsAgent {
+				return "reseller"
+			}
+			return settings.Term(a.Type)
+		}),
 		cli.Col("CUR", func(a A) any { return a.Currency }),
 		cli.Col("BALANCE", func(a A) any { return a.Balance }),
 		cli.Col("CREDIT", func(a A) any { return a.Credit }),
@@ -50,37 +78,57 @@ func accountColumns() []render.Column[client.Account] {
 		cli.Col("RATE TABLE", func(a A) any { return a.RateTable }),
 		cli.Col("CALLS", func(a A) any { return a.Live }),
 		cli.Col("LOCKED", func(a A) any { return a.Locked }),
+		cli.Col("DAYS LEFT", func(a A) any {
+			if a.DaysLeft == nil {
+				return nil
+			}
+			if *a.DaysLeft > 365 && format == render.Table {
+				return "over a year"
+			}
+			return int(*a.DaysLeft)
+		}),
 	}
 }
 
 func accountStatus() []render.Column[client.Account] {
 	type A = client.Account
+	only := func(accountType, head string, value func(A) any) render.Column[A] {
+		return cli.Col(head, func(a A) any {
+			if a.Type != accountType {
+				return nil
+			}
+			return value(a)
+		})
+	}
 	return []render.Column[A]{
 		cli.Col("BALANCE", func(a A) any { return a.Balance }),
+		only("vendor", "WE OWE", func(a A) any { return max(a.Balance, 0) }),
+		only("vendor", "PREPAID LEFT", func(a A) any { return unlessZero(max(-a.Balance, 0)) }),
 		cli.Col("RESERVED", func(a A) any { return a.Reserved }),
-		cli.Col("AVAILABLE", func(a A) any { return a.Available }),
+		only("client", "AVAILABLE", func(a A) any { return a.Available }),
 		cli.Col("ARREARS", func(a A) any { return unlessZero(a.Arrears) }),
-		cli.Col("SPENT TODAY", func(a A) any { return a.Spent }),
-		cli.Col("CALLS", func(a A) any { return a.Live }),
-		cli.Col("CALLS EVER", func(a A) any { return a.CallsTotal }),
+		only("client", "SPENT TODAY", func(a A) any { return a.Spent }),
+		only("client", "CALLS", func(a A) any { return a.Live }),
+		only("client", "CALLS EVER", func(a A) any { return a.CallsTotal }),
 		cli.Col("CREATED", func(a A) any { return a.Created }),
 	}
 }
 
-// accountPay moves money between the house and an account.
+// accountPay returns a command that moves money between the operator and an account.
 func (a moneyCommands) accountPay(use, short string) *cobra.Command {
 	cmd := &cobra.Command{Use: use + " ID AMOUNT", Short: short, Args: cobra.ExactArgs(2)}
+	cmd.Example = "  tandem account " + use + " acme 100 --method bank --reference INV-17"
 	if use == "adjust" {
-		cmd.Long = short + ". A negative amount needs \"--\" before it: tandem account adjust acme -- -5.00"
+		cmd.Long = short + ". Put \"--\" before a negative amount: tandem account adjust acme -- -5.00"
 	}
 	var p client.Payment
-	cmd.Flags().StringVar(&p.Memo, "memo", "", "for the ledger")
-	cmd.Flags().StringVar(&p.Method, "method", "", "how it was paid, such as bank, card or cash")
-	cmd.Flags().StringVar(&p.Reference, "reference", "", "of the bank or the invoice; an account takes each one once")
+	cmd.Flags().StringVar(&p.Memo, "memo", "", "note to store in the ledger")
+	cmd.Flags().StringVar(&p.Method, "method", "", "payment method, such as bank, card or cash")
+	cmd.Flags().StringVar(&p.Reference, "reference", "", "bank reference or invoice number; it must be unique within the account")
 	if use != "adjust" {
-		cmd.Flags().BoolVar(&p.Opening, "opening", false, "it is the balance that the account brings along")
+		cmd.Flags().BoolVar(&p.Opening, "opening", false, "book the amount as the account's opening balance")
 	}
-	key := cmd.Flags().String("key", "", "pays once, however often the command is repeated")
+	key := cmd.Flags().String("key", "", "idempotency key: repeating the command with the same key books the payment only once")
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		id := args[0]
 		amount, err := billing.ParseAmount(args[1])
@@ -94,25 +142,36 @@ func (a moneyCommands) accountPay(use, short string) *cobra.Command {
 		case "debit":
 			p.Amount, done = -amount, "debited with"
 		}
+		toCarrier := false
+		if use == "debit" || use == "topup" && amount < 0 { // otherwise the result's sign shows the account type
+			account, _, _ := c.Account(ctx, id) // the payment itself reports any error
+			toCarrier = account.Type == "vendor"
+		}
+		if toCarrier && amount < 0 {
+			return cli.Usage(fmt.Errorf("a payment to carrier %q cannot be negative: book a refund with tandem account adjust", id))
+		}
 		*key = cmp.Or(*key, client.NewKey())
 		posted, err := pay(ctx, id, p, *key)
 		if err != nil {
 			again := fmt.Sprintf("tandem account %s %s%s -- %s", use, settings.Quote(id), cli.Once(*key, p.Memo)+paymentFlags(p), amount)
 			return cli.Unpaid(fmt.Sprintf("account %q not %s %s", id, done, amount), err, again)
 		}
-		undo := fmt.Sprintf("tandem account adjust %s --memo 'undo of index %d' -- %s", settings.Quote(id), posted.Index, -p.Amount)
+		what := fmt.Sprintf("account %q %s %s %s", id, done, amount, posted.Currency)
+		if toCarrier || p.Amount > 0 && posted.Amount < 0 {
+			what = fmt.Sprintf("carrier %q paid: we owe it %s %s less", id, amount, posted.Currency)
+		}
+		undo := fmt.Sprintf("tandem account adjust %s --memo undo -- %s", settings.Quote(id), -p.Amount)
 		if posted.Number != 0 {
-			undo = fmt.Sprint("tandem payment undo ", posted.Number)
+			undo = fmt.Sprint("tandem account payment undo ", posted.Number)
 		}
 		return a.Changed(cli.Change{
-			What:  fmt.Sprintf("account %q %s %s %s", id, done, amount, posted.Currency),
-			Index: posted.Index, Undo: undo, Object: posted,
+			What: what, Index: posted.Index, Undo: undo, Object: posted,
 		})
 	})
 	return cmd
 }
 
-// paymentFlags repeats what was said about a payment beside amount and memo.
+// paymentFlags returns the command-line flags for a payment's details, other than its amount and memo.
 func paymentFlags(p client.Payment) (flags string) {
 	if p.Method != "" {
 		flags += " --method " + settings.Quote(p.Method)
@@ -127,8 +186,10 @@ func paymentFlags(p client.Payment) (flags string) {
 }
 
 func (a moneyCommands) accountTime() *cobra.Command {
-	cmd := &cobra.Command{Use: "time ID NUMBER", Short: "Print how many seconds an account could talk to a number now, or why not", Args: cobra.ExactArgs(2)}
-	caller := cmd.Flags().String("caller", "", "who calls")
+	cmd := &cobra.Command{Use: "time ID NUMBER", Short: "Show how long an account can afford to call a number", Args: cobra.ExactArgs(2)}
+	cmd.Long = "Prints how long an account can afford to call the given number, in seconds. For a customer, the time is\n" +
+		"based on its available balance. For a prepaid carrier, the time is based on what is left of our prepayment."
+	caller := cmd.Flags().String("caller", "", "caller's number")
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		s, _, err := c.Simulate(ctx, client.SimulateRequest{Account: args[0], Callee: args[1], Caller: *caller})
 		if err != nil {
@@ -136,7 +197,7 @@ func (a moneyCommands) accountTime() *cobra.Command {
 		}
 		if s.SIPStatus != 0 {
 			return &cli.Failure{
-				Code: cli.ExitFailed, What: fmt.Sprintf("the call would get %d (%s)", s.SIPStatus, s.Code), Why: s.Detail,
+				Code: cli.ExitFailed, What: fmt.Sprintf("the call would be rejected with %d (%s)", s.SIPStatus, s.Code), Why: s.Detail,
 				Next: fmt.Sprintf("tandem route simulate %s --account %s", settings.Quote(args[1]), settings.Quote(args[0])),
 			}
 		}
@@ -147,10 +208,10 @@ func (a moneyCommands) accountTime() *cobra.Command {
 }
 
 func (a moneyCommands) accountLock(use string, locked bool) *cobra.Command {
-	cmd := &cobra.Command{Use: use + " ID", Short: "Refuse all calls of an account", Args: cobra.ExactArgs(1)}
+	cmd := &cobra.Command{Use: use + " ID", Short: "Lock an account, so that its calls are rejected", Args: cobra.ExactArgs(1)}
 	undo := "unlock"
 	if !locked {
-		cmd.Short, undo = "Let an account call again", "lock"
+		cmd.Short, undo = "Unlock an account, so that it can call again", "lock"
 	}
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		account, r, err := c.LockAccount(ctx, args[0], locked)
@@ -166,8 +227,8 @@ func (a moneyCommands) accountLock(use string, locked bool) *cobra.Command {
 }
 
 func (a moneyCommands) accountLedger() *cobra.Command {
-	cmd := &cobra.Command{Use: "ledger ID", Short: "List an account's transfers, newest first", Args: cobra.ExactArgs(1)}
-	limit := cmd.Flags().Int("limit", 50, "most transfers; 0: all")
+	cmd := &cobra.Command{Use: "ledger ID", Short: "List an account's ledger entries, newest first", Args: cobra.ExactArgs(1)}
+	limit := cmd.Flags().Int("limit", 50, "maximum number of entries; 0 lists all")
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		partial := false
 		items, err := cli.Collect(*limit, client.Each(ctx, client.LedgerQuery{Page: cli.Page(*limit), Account: args[0]}, noting(&partial, c.Ledger)))
@@ -182,8 +243,8 @@ func (a moneyCommands) accountLedger() *cobra.Command {
 			cli.Col("SEQ", func(t T) any { return id(t.Seq) }),
 			cli.Col("AT", func(t T) any { return t.At }),
 			cli.Col("KIND", func(t T) any { return t.Kind }),
-			cli.Col("DEBIT", func(t T) any { return t.Debit }),
-			cli.Col("CREDIT", func(t T) any { return t.Credit }),
+			cli.Col("DEBIT", func(t T) any { return settings.Term(t.Debit) }),
+			cli.Col("CREDIT", func(t T) any { return settings.Term(t.Credit) }),
 			cli.Col("AMOUNT", func(t T) any { return t.Amount }),
 			cli.Col("CUR", func(t T) any { return t.Currency }),
 			cli.Col("CDR", func(t T) any { return id(t.CDR) }),

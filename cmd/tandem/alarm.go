@@ -17,17 +17,17 @@ import (
 )
 
 func (a clusterCommands) alarmCommand() *cobra.Command {
-	return cli.Group("alarm", "What is wrong, who sees to it, and what was",
+	return cli.Group("alarm", "Handle alarms, and set up alarm rules and notifications",
 		a.alarmList(), a.alarmShow(), a.alarmHistory(),
-		a.alarmSet("ack", alarms.AlarmAcknowledged, "Take an alarm on: no more reminders, but a message if it worsens"),
-		a.alarmSet("silence", alarms.AlarmSilenced, "Send no messages about an alarm for a while"),
-		a.alarmSet("reopen", alarms.AlarmOpen, "Take an acknowledgement or a silence back"),
-		a.alarmSet("close", alarms.AlarmClosed, "Close an alarm of another system, or one whose cause is gone"),
+		a.alarmSet("ack", alarms.AlarmAcknowledged, "Acknowledge an alarm, which stops reminders unless the alarm gets worse"),
+		a.alarmSet("silence", alarms.AlarmSilenced, "Silence the notifications of an alarm for some time"),
+		a.alarmSet("reopen", alarms.AlarmOpen, "Undo the acknowledgement or silence of an alarm"),
+		a.alarmSet("close", alarms.AlarmClosed, "Close an external alarm, or an alarm whose cause is gone"),
 		a.alarmRaise())
 }
 
 func (a clusterCommands) alarmList() *cobra.Command {
-	cmd := &cobra.Command{Use: "list", Short: "List the alarms that are not closed, the gravest first", Args: cobra.NoArgs}
+	cmd := &cobra.Command{Use: "list", Short: "List open alarms, the most severe first", Args: cobra.NoArgs}
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, _ []string) error {
 		list, err := c.Alarms(ctx)
 		if err != nil {
@@ -35,7 +35,7 @@ func (a clusterCommands) alarmList() *cobra.Command {
 		}
 		type A = client.Alarm
 		return render.List(a.Printer(), list.Items, []render.Column[A]{
-			cli.Col("ID", func(x A) any { return strings.TrimPrefix(fmt.Sprint(x.ID), "0") }), // a pending one has none
+			cli.Col("ID", func(x A) any { return strings.TrimPrefix(fmt.Sprint(x.ID), "0") }), // pending alarms have no ID
 			cli.Col("SEVERITY", func(x A) any { return x.Severity }),
 			cli.Col("STATE", func(x A) any { return x.State }),
 			cli.Col("SINCE", func(x A) any { return x.Since }),
@@ -47,7 +47,8 @@ func (a clusterCommands) alarmList() *cobra.Command {
 	return cmd
 }
 
-// aboutAlarm runs a command whose argument, if it has one, is the number of an alarm.
+// aboutAlarm builds the handler of a CLI command that takes an optional alarm number. The handler parses the number and
+// passes it to the given function, or passes 0 if the user gave no number.
 func (a clusterCommands) aboutAlarm(run func(context.Context, *client.Client, uint64) error) func(*cobra.Command, []string) error {
 	return a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		if len(args) == 0 {
@@ -55,14 +56,14 @@ func (a clusterCommands) aboutAlarm(run func(context.Context, *client.Client, ui
 		}
 		number, err := strconv.ParseUint(args[0], 10, 64)
 		if err != nil {
-			return cli.BadUsage("%q: want the number of an alarm, as tandem alarm list shows it", args[0])
+			return cli.BadUsage("invalid alarm number %q: see tandem alarm list", args[0])
 		}
 		return run(ctx, c, number)
 	})
 }
 
 func (a clusterCommands) alarmShow() *cobra.Command {
-	cmd := &cobra.Command{Use: "show ID", Short: "Show one alarm with all its symptoms", Args: cobra.ExactArgs(1)}
+	cmd := &cobra.Command{Use: "show ID", Short: "Show an alarm and the individual problems (symptoms) that it groups", Args: cobra.ExactArgs(1)}
 	cmd.RunE = a.aboutAlarm(func(ctx context.Context, c *client.Client, number uint64) error {
 		found, err := c.Alarm(ctx, number)
 		if err != nil {
@@ -81,8 +82,8 @@ func (a clusterCommands) alarmShow() *cobra.Command {
 	return cmd
 }
 
-// alarmText says what is wrong, since when, what it means and what to do, with at most so
-// many further symptoms.
+// alarmText describes an alarm: the problem, when it began, its impact and what to do. The last argument is the maximum
+// number of secondary symptoms to list.
 func alarmText(p render.Printer, a *client.Alarm, most int) string {
 	var b strings.Builder
 	paint := p.Warn
@@ -119,9 +120,9 @@ func alarmText(p render.Printer, a *client.Alarm, most int) string {
 }
 
 func (a clusterCommands) alarmHistory() *cobra.Command {
-	cmd := &cobra.Command{Use: "history [ID]", Short: "List the changes of alarms, newest first", Args: cobra.MaximumNArgs(1)}
-	since := cmd.Flags().String("since", "", "changes from then on: RFC 3339, a day (2026-11-21) or an age (24h)")
-	limit := cmd.Flags().Int("limit", 50, "most changes; 0: all")
+	cmd := &cobra.Command{Use: "history [ID]", Short: "List the state changes of alarms, newest first", Args: cobra.MaximumNArgs(1)}
+	since := cmd.Flags().String("since", "", "start time: an RFC 3339 time, a date (2026-11-21) or an age (24h)")
+	limit := cmd.Flags().Int("limit", 50, "maximum number of changes; 0 lists all")
 	cmd.RunE = a.aboutAlarm(func(ctx context.Context, c *client.Client, number uint64) (err error) {
 		q := client.AlarmQuery{Page: cli.Page(*limit), Alarm: number}
 		if q.Since, err = a.moment(*since, time.Now()); err != nil {
@@ -148,9 +149,9 @@ func (a clusterCommands) alarmHistory() *cobra.Command {
 func (a clusterCommands) alarmSet(verb string, state alarms.AlarmState, short string) *cobra.Command {
 	cmd := &cobra.Command{Use: verb + " ID", Short: short, Args: cobra.ExactArgs(1)}
 	to := client.AlarmUpdate{State: state.String()}
-	cmd.Flags().StringVar(&to.Note, "note", "", "for colleagues and the history")
+	cmd.Flags().StringVar(&to.Note, "note", "", "note for colleagues, stored in the alarm's history")
 	if state == alarms.AlarmSilenced {
-		cmd.Flags().DurationVar((*time.Duration)(&to.For), "for", time.Hour, "how long; at most 31 days")
+		cmd.Flags().DurationVar((*time.Duration)(&to.For), "for", time.Hour, "how long to silence the alarm; at most 31 days")
 	}
 	cmd.RunE = a.aboutAlarm(func(ctx context.Context, c *client.Client, number uint64) error {
 		now, receipt, err := c.SetAlarm(ctx, number, to)
@@ -168,12 +169,12 @@ func (a clusterCommands) alarmSet(verb string, state alarms.AlarmState, short st
 
 func (a clusterCommands) alarmRaise() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "raise SUBJECT TEXT", Short: "Raise an alarm for another system; it stays until it is closed", Args: cobra.ExactArgs(2),
+		Use: "raise SUBJECT TEXT", Short: "Raise an alarm on behalf of an external system; the alarm stays open until you close it", Args: cobra.ExactArgs(2),
 		Example: "  tandem alarm raise ups-1 'runs on battery' --severity critical",
 	}
 	var x client.ExternalAlarm
 	cmd.Flags().StringVar(&x.Severity, "severity", "major", "critical, major, minor or warning")
-	cmd.Flags().StringVar(&x.Next, "next", "", "what to do")
+	cmd.Flags().StringVar(&x.Next, "next", "", "what the operator should do about the alarm")
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		x.Subject, x.Text = args[0], args[1]
 		made, receipt, err := c.RaiseAlarm(ctx, x)

@@ -14,17 +14,18 @@ import (
 
 func (a *app) applyCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "apply -f FILE.toml", Args: cobra.NoArgs, Short: "Bring the cluster's objects to what files say",
-		Long: "Creates and changes accounts, gateways, rate tables, packages, number lists and parameters, and makes payments\n" +
-			"once for each key. It deletes nothing. Applying the same file again changes nothing.\ntandem help apply shows what a file may have.",
+		Use: "apply -f FILE.toml", Args: cobra.NoArgs, Short: "Create or update objects from TOML files",
+		Long: "Creates and updates accounts, gateways, rate tables, packages, number lists and parameters. Each payment in the file\n" +
+			"has a unique \"key\" and is booked only once. Nothing is deleted, and applying the same file again changes nothing.\n" +
+			"See tandem help apply for the file format.",
 		Example: "  tandem apply -f deploy/examples/three-nodes/objects.toml --dry-run",
-		PreRun:  a.allowTimeForFiles,
+		PreRun:  a.AllowTimeForFiles,
 	}
-	files := cmd.Flags().StringSliceP("file", "f", nil, "objects file; repeat for more")
-	dryRun := cmd.Flags().Bool("dry-run", false, "say what would be done")
+	files := cmd.Flags().StringSliceP("file", "f", nil, "TOML file to apply; can be repeated")
+	dryRun := cmd.Flags().Bool("dry-run", false, "show the changes without making them")
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, _ []string) error {
 		if len(*files) == 0 {
-			return cli.BadUsage("which file? -f FILE.toml")
+			return cli.BadUsage("no file given: add -f FILE.toml")
 		}
 		docs := make([]objects.Document, len(*files))
 		for i, f := range *files {
@@ -38,7 +39,7 @@ func (a *app) applyCommand() *cobra.Command {
 	return cmd
 }
 
-// apply applies documents and prints each object's step.
+// apply applies object files to the cluster and prints what happened to each object.
 func (a *app) apply(ctx context.Context, c *client.Client, docs []objects.Document, dryRun bool) error {
 	var steps []objects.Step
 	var err error

@@ -16,22 +16,25 @@ import (
 )
 
 func (a *app) auditCommand() *cobra.Command {
-	return cli.Group("audit", "Who changed what", a.auditSearch(), a.auditUndo(), a.auditVerify())
+	cmd := cli.Group("audit", "Search, verify and undo changes in the audit trail", a.auditSearch(), a.auditUndo(), a.auditVerify())
+	cmd.Long = "Search, verify and undo the changes in the audit trail.\n" +
+		"To keep a copy outside the cluster, create a sink with --type audit. See tandem help monitoring."
+	return cmd
 }
 
 func (a *app) auditSearch() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "search", Args: cobra.NoArgs, Short: "List changes, newest first: who, from where, before and after",
-		Example: "  tandem audit search --kind account --id acme\n  tandem audit search --since 24h --limit 0 -o csv > changes.csv",
+		Use: "search", Args: cobra.NoArgs, Short: "List changes with their author and their old and new values, newest first",
+		Example: "  tandem user audit search --kind account --id acme\n  tandem user audit search --since 24h --limit 0 -o csv > changes.csv",
 	}
 	var q client.AuditQuery
 	f := cmd.Flags()
-	f.StringVar(&q.By, "by", "", "name or id of the token that asked")
-	f.StringVar(&q.Kind, "kind", "", "what was changed, such as account, phone, 'routing gateway' or parameter")
-	f.StringVar(&q.ID, "id", "", "name of what was changed")
-	since := f.String("since", "", "changes from then on: RFC 3339, a day (2026-11-21) or an age (24h)")
-	until := f.String("until", "", "changes before, as --since")
-	limit := f.Int("limit", 50, "most changes; 0: all")
+	f.StringVar(&q.By, "by", "", "only changes by this user or token (name or ID)")
+	f.StringVar(&q.Kind, "kind", "", "only changes to this kind of object, such as account, phone, 'routing gateway' or parameter")
+	f.StringVar(&q.ID, "id", "", "only changes to the object with this name")
+	since := f.String("since", "", "start time: an RFC 3339 time, a date (2026-11-21) or an age (24h)")
+	until := f.String("until", "", "end time, in the same formats as --since")
+	limit := f.Int("limit", 50, "maximum number of changes; 0 lists all")
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, _ []string) error {
 		now := time.Now()
 		var err error
@@ -62,7 +65,7 @@ func (a *app) auditSearch() *cobra.Command {
 	return cmd
 }
 
-// fieldChanges prints what was and is, in a line.
+// fieldChanges formats the old and new values of the changed fields on one line.
 func fieldChanges(list []client.FieldChange) string {
 	parts := make([]string, len(list))
 	for i, c := range list {
@@ -74,11 +77,11 @@ func fieldChanges(list []client.FieldChange) string {
 }
 
 func (a *app) auditUndo() *cobra.Command {
-	cmd := &cobra.Command{Use: "undo SEQ", Short: "Undo a change of settings or of a parameter, a creation or a removal", Args: cobra.ExactArgs(1)}
+	cmd := &cobra.Command{Use: "undo SEQ", Short: "Undo a configuration change that is listed in the audit trail", Args: cobra.ExactArgs(1)}
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		seq, err := strconv.ParseUint(args[0], 10, 64)
 		if err != nil {
-			return cli.BadUsage("%q is not the number of a change: tandem audit search", args[0])
+			return cli.BadUsage("invalid change number %q: see tandem user audit search", args[0])
 		}
 		done, err := c.Undo(ctx, seq)
 		if err != nil {
@@ -90,8 +93,8 @@ func (a *app) auditUndo() *cobra.Command {
 }
 
 func (a *app) auditVerify() *cobra.Command {
-	cmd := &cobra.Command{Use: "verify", Short: "Check the chain of hashes over all changes", Args: cobra.NoArgs}
-	contains := cmd.Flags().String("contains", "", "a hash that you noted down earlier: the trail up to it has to be what it was")
+	cmd := &cobra.Command{Use: "verify", Short: "Verify that the audit trail has not been altered", Args: cobra.NoArgs}
+	contains := cmd.Flags().String("contains", "", "a hash from an earlier run; the check fails if the trail no longer contains it")
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, _ []string) error {
 		chain, err := c.VerifyAudit(ctx, *contains)
 		if err != nil {
@@ -100,6 +103,7 @@ func (a *app) auditVerify() *cobra.Command {
 		type C = client.AuditChain
 		return render.Object(a.Printer(), chain, []render.Column[C]{
 			cli.Col("VERIFIED", func(c C) any { return c.Changes }),
+			cli.Col("FIRST", func(c C) any { return c.First }),
 			cli.Col("HASH", func(c C) any { return c.Hash }),
 		})
 	})

@@ -21,15 +21,16 @@ import (
 )
 
 func (a clusterCommands) backupCommand() *cobra.Command {
-	return cli.Group("backup", "Back the cluster up, and begin it anew from a backup", a.backupCreate(), a.backupVerify(), a.backupRestore())
+	return cli.Group("backup", "Create, verify and restore backups", a.backupCreate(), a.backupVerify(), a.backupRestore())
 }
 
 func (a clusterCommands) backupCreate() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "create FILE", Short: "Write the cluster's state and records to a file", Args: cobra.ExactArgs(1),
-		Long: "Writes the state as of everything that was acknowledged before, and all records and transfers up to there. The file\n" +
-			"is encrypted with the cluster's key, and the command fails unless the node can restore it. Without that key it is\n" +
-			"worth nothing: keep the directory \"cluster\" of tandem init, and what tandem cluster rotate has put there.",
+		Use: "create FILE", Short: "Write the cluster's state and CDRs to a backup file", Args: cobra.ExactArgs(1),
+		Long: "Writes the state, the CDRs and the ledger, including every change that was confirmed before the command started.\n" +
+			"The node checks the backup with a trial restore, and the command fails if this check fails.\n" +
+			"The file is encrypted with the cluster's key, so keep the\n" +
+			"directory \"cluster\" that tandem init created, including the old keys that tandem cluster rotate stores there.",
 	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		m, err := a.createBackup(cmd.Context(), args[0])
@@ -47,13 +48,13 @@ func (a clusterCommands) createBackup(ctx context.Context, path string) (backup.
 		return backup.Manifest{}, err
 	}
 	if _, err := os.Lstat(path); err == nil {
-		return backup.Manifest{}, &cli.Failure{Code: cli.ExitFailed, What: path + " is there already", Why: "a backup never replaces another one", Next: "another name"}
+		return backup.Manifest{}, &cli.Failure{Code: cli.ExitFailed, What: path + " already exists", Why: "a backup never overwrites a file", Next: "choose another file name"}
 	}
 	f, err := os.CreateTemp(filepath.Dir(path), ".backup-*")
 	if err != nil {
 		return backup.Manifest{}, err
 	}
-	defer os.Remove(f.Name()) // gone by then, unless something failed
+	defer os.Remove(f.Name()) // the file remains only after a failure
 	err = errors.Join(c.Backup(ctx, f), f.Sync())
 	var m backup.Manifest
 	if err == nil {
@@ -69,11 +70,11 @@ func (a clusterCommands) createBackup(ctx context.Context, path string) (backup.
 
 func (a clusterCommands) backupVerify() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "verify FILE", Short: "Check a backup, without a cluster", Args: cobra.ExactArgs(1),
-		Long: "Reads the whole file and checks every checksum. With --key, the file pki/cluster.key of a node, it decrypts it, rebuilds\n" +
-			"the state and adds up its ledger.",
+		Use: "verify FILE", Short: "Check a backup file without a cluster", Args: cobra.ExactArgs(1),
+		Long: "Reads the whole file and verifies its checksums. With --key, it also decrypts the file, rebuilds the state and\n" +
+			"checks that the ledger balances.",
 	}
-	key := cmd.Flags().String("key", "", "the cluster's key")
+	key := cmd.Flags().String("key", "", "the cluster's key: the file pki/cluster.key of any node")
 	cmd.RunE = func(_ *cobra.Command, args []string) error {
 		var keys [][]byte
 		if *key != "" {
@@ -89,7 +90,7 @@ func (a clusterCommands) backupVerify() *cobra.Command {
 		defer f.Close()
 		m, _, err := recovery.Inspect(f, keys)
 		if err != nil {
-			return &cli.Failure{Code: cli.ExitFailed, What: args[0] + " cannot be restored", Why: err.Error(), Next: "tandem backup create, or an older file"}
+			return &cli.Failure{Code: cli.ExitFailed, What: args[0] + " cannot be restored", Why: err.Error(), Next: "create a new backup with tandem cluster backup create, or use an older file"}
 		}
 		if m.Inconsistent != "" {
 			return &cli.Failure{
@@ -120,7 +121,7 @@ func (a clusterCommands) showManifest(m backup.Manifest) error {
 	}
 	if m.Missing > 0 {
 		columns = append(columns, cli.Col("MISSING", func(m M) any {
-			return fmt.Sprintf("%s that %s did not have: make another backup, with --addr of another node", cli.Count(m.Missing, "record"), m.Node)
+			return fmt.Sprintf("%s missing on node %s: create another backup with the --addr of another node", cli.Count(m.Missing, "record"), m.Node)
 		}))
 	}
 	if m.Inconsistent != "" {
@@ -131,16 +132,16 @@ func (a clusterCommands) showManifest(m backup.Manifest) error {
 
 func (a clusterCommands) backupRestore() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "restore FILE", Short: "Begin the cluster anew from a backup, on this machine", Args: cobra.ExactArgs(1),
-		Long: "Makes a new generation of the cluster in the empty data directory of one node, which tandem init has made. Start that\n" +
-			"node, then the others with empty data directories too; nodes of the old generation are refused. Whatever was\n" +
-			"acknowledged after the backup is lost. With --survivor, an old data directory that was moved away or copied from\n" +
-			"another machine, it lists the payments among that, to be made again.",
+		Use: "restore FILE", Short: "Restore a cluster from a backup, starting with this machine", Args: cobra.ExactArgs(1),
+		Long: "Restores the backup into the empty data directory of one node that tandem init has created. Start that node first,\n" +
+			"and then the other nodes, also with empty data directories. Nodes that still have the old data are rejected.\n" +
+			"Changes made after the backup are lost. If you still have an old data directory, pass it as --survivor. The\n" +
+			"command then lists the lost payments, so that you can book them again.",
 		Example: "  mv /var/lib/tandem/{raft,cdr,outbox.db} /var/lib/tandem.old/\n" +
-			"  tandem backup restore monday.backup --survivor /var/lib/tandem.old",
+			"  tandem cluster backup restore monday.backup --survivor /var/lib/tandem.old",
 	}
 	survivors := survivorFlag(cmd)
-	file := cmd.Flags().String("config", "/etc/tandem/tandem.toml", "configuration file of the node")
+	file := cmd.Flags().String("config", "/etc/tandem/tandem.toml", "the node's configuration file")
 	cmd.RunE = func(_ *cobra.Command, args []string) error {
 		c, err := config.Load(*file)
 		if err != nil {
@@ -162,21 +163,21 @@ func (a clusterCommands) backupRestore() *cobra.Command {
 
 func (a clusterCommands) recoverCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "recover", Short: "Begin the cluster anew from this node, when the majority is lost for good", Args: cobra.NoArgs,
-		Long: "Makes a new generation of the cluster from the data directory of the one node that has survived: the others must never\n" +
-			"come back with theirs. Take the node whose log is the longest. What only the lost nodes knew is lost; with --survivor, a\n" +
-			"data directory that is left of one of them, the payments among that are listed, to be made again.",
+		Use: "recover", Short: "Rebuild the cluster from this node after a majority of the nodes is permanently lost", Args: cobra.NoArgs,
+		Long: "Rebuilds the cluster from the data of one surviving node. Choose the node with the longest log.\n" +
+			"Never start the other nodes with their old data again. Changes that only those nodes had stored are lost. If you still\n" +
+			"have the data directory of a lost node, pass it as --survivor to list the lost payments, so that you can book them again.",
 	}
 	survivors := survivorFlag(cmd)
-	file := cmd.Flags().String("config", "/etc/tandem/tandem.toml", "configuration file of the node")
+	file := cmd.Flags().String("config", "/etc/tandem/tandem.toml", "the node's configuration file")
 	cmd.RunE = func(*cobra.Command, []string) error {
 		c, err := config.Load(*file)
 		if err != nil {
 			return fmt.Errorf("nothing recovered: %w", err)
 		}
 		if !a.Flags.Yes {
-			return cli.Refused("recover from "+c.Node.Name, "as long as a majority can be started again, nothing has to be lost:\n"+
-				"start it instead; recovering takes this node's word for everything")
+			return cli.Refused("recover from "+c.Node.Name, "recovery loses every change that this node has not stored.\n"+
+				"If you can start a majority of the voters again, do that instead and nothing is lost.")
 		}
 		r, err := recovery.Recover(c, *survivors, a.logger(c.Log))
 		if err != nil {
@@ -188,28 +189,28 @@ func (a clusterCommands) recoverCommand() *cobra.Command {
 }
 
 func survivorFlag(cmd *cobra.Command) *[]string {
-	return cmd.Flags().StringSlice("survivor", nil, "data directory of the lost cluster, of a node that has stopped; may be repeated")
+	return cmd.Flags().StringSlice("survivor", nil, "data directory of a stopped node of the old cluster; can be repeated")
 }
 
-// unrecovered explains why a new generation was not begun.
+// unrecovered returns the error to show when restoring or recovering a cluster has failed, with advice on what to do.
 func unrecovered(what string, c config.Config, err error) error {
 	f := &cli.Failure{Code: cli.ExitFailed, What: what + " into " + c.Node.DataDir, Why: err.Error()}
 	switch {
 	case errors.Is(err, node.ErrInUse):
 		f.Next = "stop the node first"
 	case errors.Is(err, recovery.ErrDataThere):
-		f.Next = "move the data away, all but pki/ and cluster.json: it is not overwritten"
+		f.Next = "move everything except pki/ and cluster.json out of the data directory; existing data is never overwritten"
 	case errors.Is(err, recovery.ErrNoSurvivor):
-		f.Next = "name the data directory of a node that has stopped, with raft/ in it, or restore without --survivor"
+		f.Next = "give the data directory of a stopped node (it contains raft/), or restore without --survivor"
 	case errors.Is(err, backup.ErrForeign):
-		f.Next = "tandem backup verify FILE --key pki/cluster.key; restore it with the pki/ and cluster.json of its own cluster"
+		f.Next = "tandem cluster backup verify FILE --key pki/cluster.key; restore it with the pki/ and cluster.json of its own cluster"
 	default:
-		f.Next = "tandem backup verify FILE"
+		f.Next = "tandem cluster backup verify FILE"
 	}
 	return f
 }
 
-// showRecovered says what the new generation begins with and what to do next.
+// showRecovered prints the initial state of the recovered cluster and the next steps.
 func (a clusterCommands) showRecovered(file string, r recovery.Recovered) error {
 	p := a.Printer()
 	type R = recovery.Recovered
@@ -220,9 +221,11 @@ func (a clusterCommands) showRecovered(file string, r recovery.Recovered) error 
 		cli.Col("GENERATION", func(r R) any { return r.Generation }),
 		cli.Col("INDEX", func(r R) any { return r.Index }),
 		cli.Col("LOG TIME", func(r R) any { return r.At.Format(time.RFC3339) }),
-		cli.Col("CALLS ENDED", func(r R) any { return fmt.Sprintf("%d, charged to their last proof of life", r.Ended) }),
-		cli.Col("RECORDS MISSING", func(r R) any { return spans(r) }),
-		cli.Col("LOST", func(R) any { return "whatever was acknowledged behind that index: payments, changes, calls" }),
+		cli.Col("CALLS ENDED", func(r R) any {
+			return fmt.Sprintf("%d, charged up to the time when they were last reported alive", r.Ended)
+		}),
+		cli.Col("CDRS MISSING", func(r R) any { return spans(r) }),
+		cli.Col("LOST", func(R) any { return "all payments, changes and calls after the log index shown above" }),
 	})
 	if err != nil {
 		return err
@@ -238,7 +241,7 @@ func (a clusterCommands) showRecovered(file string, r recovery.Recovered) error 
 		}
 	}
 	return a.Say("next: tandem serve --config %s\n"+
-		"when it runs, start each other node with a data_dir that is empty but for pki/ and %s\n", file, datadir.FileCluster)
+		"when it runs, start each other node with a data_dir that contains only pki/ and %s\n", file, datadir.FileCluster)
 }
 
 func spans(r recovery.Recovered) any {

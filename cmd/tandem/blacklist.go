@@ -2,9 +2,7 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -12,24 +10,22 @@ import (
 	"tandem/cmd/tandem/cli"
 	"tandem/cmd/tandem/render"
 	"tandem/cmd/tandem/settings"
+	"tandem/fsm/lists"
 	"tandem/fsm/schema"
 	"tandem/node/client"
 )
 
-// whitelist is the number list that stands above every blacklist.
-const whitelist = "whitelist"
-
 func (a callCommands) blacklistCommand() *cobra.Command {
-	c := cli.Group("blacklist", "Numbers and addresses that the cluster refuses, and why", a.blacklistList(), a.blacklistAdd(), a.blacklistRemove(), a.blacklistWhy(), a.blacklistDryRun())
+	c := cli.Group("blacklist", "Block and unblock numbers and IP addresses", a.blacklistList(), a.blacklistAdd(), a.blacklistRemove(), a.blacklistWhy(), a.blacklistDryRun())
 	c.Aliases = []string{"bl"}
 	return c
 }
 
 func (a callCommands) blacklistList() *cobra.Command {
 	cmd := &cobra.Command{Use: "list", Short: "List blocked numbers and addresses", Args: cobra.NoArgs}
-	list := cmd.Flags().String("list", "", "malicious, no-answer, concurrent or address; none: all")
-	account := cmd.Flags().String("account", "", "entries of this ingress account")
-	limit := cmd.Flags().Int("limit", 100, "most entries; 0: all")
+	list := cmd.Flags().String("list", "", "only this list: malicious, no-answer, concurrent or address")
+	account := cmd.Flags().String("account", "", "only entries that apply to this customer account")
+	limit := cmd.Flags().Int("limit", 100, "maximum number of entries; 0 lists all")
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, _ []string) error {
 		q := client.BlacklistQuery{Page: cli.Page(*limit), List: *list, Account: *account}
 		items, err := cli.Collect(*limit, client.Each(ctx, q, c.BlacklistEntries))
@@ -40,6 +36,7 @@ func (a callCommands) blacklistList() *cobra.Command {
 		return cli.Listing(a.Session, items, *limit, []render.Column[B]{
 			cli.Col("NUMBER", func(b B) any { return b.Number }),
 			cli.Col("LIST", func(b B) any { return b.List }),
+			cli.Col("DIRECTION", func(b B) any { return b.Direction }),
 			cli.Col("SCOPE", func(b B) any { return b.Scope }),
 			cli.Col("ACCOUNT", func(b B) any { return b.Account }),
 			cli.Col("UNTIL", func(b B) any { return until(b) }),
@@ -55,6 +52,19 @@ func (a callCommands) blacklistList() *cobra.Command {
 	return cmd
 }
 
+// blocked describes what a blacklist entry blocks.
+func blocked(b client.BlacklistEntry) string {
+	switch b.Direction {
+	case client.DirectionFrom:
+		return "calls from this number"
+	case client.DirectionTo:
+		return "calls to this number"
+	case client.DirectionBoth:
+		return "calls from and to this number"
+	}
+	return b.List
+}
+
 func until(b client.BlacklistEntry) any {
 	if b.Until.IsZero() {
 		return "removed by hand"
@@ -63,20 +73,22 @@ func until(b client.BlacklistEntry) any {
 }
 
 func (a callCommands) blacklistAdd() *cobra.Command {
-	cmd := &cobra.Command{Use: "add NUMBER", Short: "Block a number or an IP address, or with --allow never block a number", Args: cobra.ExactArgs(1)}
+	cmd := &cobra.Command{Use: "add NUMBER", Short: "Block calls from and to a number, or block an IP address", Args: cobra.ExactArgs(1)}
 	var s client.BlacklistEntrySettings
 	f := cmd.Flags()
-	f.StringVar(&s.List, "list", "", "malicious, no-answer, concurrent or address; none: malicious, or address for an IP address")
-	f.StringVar(&s.Scope, "scope", "", "routing gateway; none: everywhere")
-	f.StringVar(&s.Account, "account", "", "only for calls of this account")
-	f.Func("for", "`duration` of the entry; none: as SS_SIP_DYNAMIC_BLACKLIST_EXPIRE says", func(text string) error {
+	f.StringVar(&s.Direction, "direction", "", "which calls to block: from, to or both (default both, unless --list is given)")
+	f.StringVar(&s.List, "list", "", "list for the entry: malicious or concurrent (by default blocks calls from the "+
+		"number), no-answer (calls to the number), or address")
+	f.StringVar(&s.Scope, "scope", "", "block only calls to this routing gateway (default: all gateways)")
+	f.StringVar(&s.Account, "account", "", "block only calls of this account")
+	f.Func("for", "`duration` of the block (default: the parameter SS_SIP_DYNAMIC_BLACKLIST_EXPIRE)", func(text string) error {
 		d, err := schema.ParseDuration(text)
 		s.For = client.Seconds(d)
 		return err
 	})
-	f.BoolVar(&s.Forever, "forever", false, "until it is removed")
-	f.StringVar(&s.Memo, "memo", "", "why, for people")
-	allow := cmd.Flags().Bool("allow", false, "put the number on the white list, which stands above every blacklist")
+	f.BoolVar(&s.Forever, "forever", false, "block until the entry is removed")
+	f.StringVar(&s.Memo, "memo", "", "reason for the block")
+	allow := cmd.Flags().Bool("allow", false, "put the number on the white list instead, which overrides all its blacklist entries")
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		number := args[0]
 		if *allow {
@@ -86,9 +98,9 @@ func (a callCommands) blacklistAdd() *cobra.Command {
 		if err != nil {
 			return fmt.Errorf("%s not blocked: %w", number, err)
 		}
-		what := fmt.Sprintf("%s blocked until removed (%s)", block.Number, block.List)
+		what := fmt.Sprintf("%s blocked until removed (%s)", block.Number, blocked(block))
 		if !block.Until.IsZero() {
-			what = fmt.Sprintf("%s blocked until %s (%s)", block.Number, a.Printer().Time(block.Until), block.List)
+			what = fmt.Sprintf("%s blocked until %s (%s)", block.Number, a.Printer().Time(block.Until), blocked(block))
 		}
 		return a.Changed(cli.Change{
 			What: what, Index: r.Index, Object: block,
@@ -98,57 +110,26 @@ func (a callCommands) blacklistAdd() *cobra.Command {
 	return cmd
 }
 
-// maxTries is how often a change of the white list is tried while others change it.
-const maxTries = 20
-
-// rewrite changes the numbers of the white list; edit returns false when there is nothing to
-// do. A concurrent change is not lost: on a conflict the list is read again.
-func rewrite(ctx context.Context, c *client.Client, edit func([]string) ([]string, bool)) (l client.NumberList, r client.Receipt, changed bool, err error) {
-	for range maxTries {
-		l, r, err = c.NumberList(ctx, whitelist)
-		missing, err := cli.NotFound(err, true)
-		if err != nil {
-			return l, r, false, err
-		}
-		numbers, changes := edit(slices.Clone(l.Numbers))
-		if !changes {
-			return l, r, false, nil
-		}
-		if missing {
-			l, r, err = c.PutNumberList(ctx, whitelist, client.NumberListSettings{Numbers: numbers}, client.IfNew)
-		} else {
-			l, r, err = c.PatchNumberList(ctx, whitelist, client.Patch{"numbers": numbers}, client.IfMatch(r.ETag))
-		}
-		var p *client.Problem
-		if !errors.As(err, &p) || p.Code != client.CodeOutdated && p.Code != client.CodeExists {
-			return l, r, err == nil, err
-		}
-	}
-	return l, r, false, errors.New("others change it all the time")
-}
-
 // allow adds a number to the white list.
 func (a callCommands) allow(ctx context.Context, c *client.Client, number string) error {
-	changed, r, done, err := rewrite(ctx, c, func(numbers []string) ([]string, bool) {
-		return append(numbers, number), !slices.Contains(numbers, number)
-	})
+	changed, r, done, err := editList(ctx, c, lists.Whitelist, []string{number}, true)
 	if err != nil {
 		return fmt.Errorf("%s not put on the white list: %w", number, err)
 	}
-	if !done {
+	if len(done) == 0 {
 		return a.Unchanged("%s is on the white list", number)
 	}
 	return a.Changed(cli.Change{
-		What: fmt.Sprintf("%s is on the white list now, one of %s", number, cli.Count(len(changed.Numbers), "number")), Index: r.Index,
+		What: fmt.Sprintf("%s is now on the white list, which has %s", number, cli.Count(len(changed.Numbers), "number")), Index: r.Index,
 		Undo: fmt.Sprintf("tandem blacklist rm %s --allow", settings.Quote(number)), Object: changed,
 	})
 }
 
 func (a callCommands) blacklistRemove() *cobra.Command {
-	cmd := &cobra.Command{Use: "rm NUMBER", Short: "Unblock a number or an IP address, or with --allow take it off the white list", Args: cobra.ExactArgs(1)}
-	list := cmd.Flags().String("list", "", "malicious, no-answer, concurrent or address; none: all of them")
-	scope := cmd.Flags().String("scope", "", "routing gateway whose own blacklist is meant; needs --list")
-	allow := cmd.Flags().Bool("allow", false, "take the number off the white list")
+	cmd := &cobra.Command{Use: "rm NUMBER", Short: "Unblock a number or an IP address, or remove a number from the white list", Args: cobra.ExactArgs(1)}
+	list := cmd.Flags().String("list", "", "remove only from this list: malicious, no-answer, concurrent or address")
+	scope := cmd.Flags().String("scope", "", "remove from the blacklist of this routing gateway; requires --list")
+	allow := cmd.Flags().Bool("allow", false, "remove the number from the white list")
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		number := args[0]
 		if *allow {
@@ -159,7 +140,7 @@ func (a callCommands) blacklistRemove() *cobra.Command {
 			return fmt.Errorf("%s not unblocked: %w", number, err)
 		}
 		return a.Changed(cli.Change{
-			What: fmt.Sprintf("%s unblocked, %s of it removed", number, cli.Count(max(done.Count, 1), "block")), Index: done.Index,
+			What: fmt.Sprintf("%s unblocked (%s removed)", number, cli.Count(max(done.Count, 1), "block")), Index: done.Index,
 			Undo: fmt.Sprintf("tandem blacklist add %s", settings.Quote(number)), Object: done,
 		})
 	})
@@ -168,21 +149,15 @@ func (a callCommands) blacklistRemove() *cobra.Command {
 
 // disallow takes a number off the white list.
 func (a callCommands) disallow(ctx context.Context, c *client.Client, number string) error {
-	changed, r, done, err := rewrite(ctx, c, func(numbers []string) ([]string, bool) {
-		at := slices.Index(numbers, number)
-		if at < 0 {
-			return nil, false
-		}
-		return slices.Delete(numbers, at, at+1), true
-	})
+	changed, r, done, err := editList(ctx, c, lists.Whitelist, []string{number}, false)
 	if err != nil {
 		return fmt.Errorf("%s not taken off the white list: %w", number, err)
 	}
-	if !done {
+	if len(done) == 0 {
 		return a.Unchanged("%s is not on the white list", number)
 	}
 	return a.Changed(cli.Change{
-		What: fmt.Sprintf("%s is off the white list, %s left", number, cli.Count(len(changed.Numbers), "number")), Index: r.Index,
+		What: fmt.Sprintf("%s was removed from the white list, which now has %s", number, cli.Count(len(changed.Numbers), "number")), Index: r.Index,
 		Undo: fmt.Sprintf("tandem blacklist add %s --allow", settings.Quote(number)), Object: changed,
 	})
 }
@@ -215,7 +190,7 @@ func (a callCommands) blacklistWhy() *cobra.Command {
 	return cmd
 }
 
-// evidence tells the story of an entry.
+// evidence describes a blacklist entry: what it blocks, why, and until when.
 func evidence(p render.Printer, b client.BlacklistEntry) string {
 	if b.List == client.ListAddress {
 		return addressEvidence(p, b)
@@ -232,6 +207,9 @@ func evidence(p render.Printer, b client.BlacklistEntry) string {
 		end = "until " + p.Time(b.Until)
 	}
 	text := fmt.Sprintf("%s  blocked %s %s (list %s), since %s\n", b.Number, where, end, b.List, p.Time(b.Since))
+	if b.Direction != "" {
+		text += " " + blocked(b) + " are rejected\n"
+	}
 	if b.Manual {
 		text += " added by hand"
 		if b.Memo != "" {
@@ -245,13 +223,14 @@ func evidence(p render.Printer, b client.BlacklistEntry) string {
 		}
 		text += "\n"
 	}
-	return text + fmt.Sprintf(" %d calls refused by it\n undo: tandem blacklist rm %s        never again: tandem blacklist add %s --allow\n",
+	return text + fmt.Sprintf(" %d calls rejected by this entry\n"+
+		" undo: tandem blacklist rm %s        never block again: tandem blacklist add %s --allow\n",
 		b.Hits, settings.Quote(b.Number), settings.Quote(b.Number))
 }
 
-// addressEvidence is the same for an IP address.
+// addressEvidence describes the blacklist entry of an IP address: whom it blocks, why, and until when.
 func addressEvidence(p render.Printer, b client.BlacklistEntry) string {
-	who, undo := "for all who are new there", "tandem blacklist rm "+settings.Quote(b.Number)
+	who, undo := "for all phones that have not yet authenticated from it", "tandem blacklist rm "+settings.Quote(b.Number)
 	if b.Scope != "" {
 		who = "for phone or user " + b.Scope
 		undo += " --list address --scope " + settings.Quote(b.Scope)
@@ -260,7 +239,7 @@ func addressEvidence(p render.Printer, b client.BlacklistEntry) string {
 	if !b.Until.IsZero() {
 		end = "until " + p.Time(b.Until)
 	}
-	why := fmt.Sprintf("%s from there, the last on %s at %s", cli.Count(int(b.Count), "wrong password"), b.Node, p.Time(b.LastCall))
+	why := fmt.Sprintf("%s from this address, the last on %s at %s", cli.Count(int(b.Count), "wrong password"), b.Node, p.Time(b.LastCall))
 	switch {
 	case b.Manual:
 		if who, why = "for everything but live calls", "added by hand"; b.Memo != "" {
@@ -274,7 +253,7 @@ func addressEvidence(p render.Printer, b client.BlacklistEntry) string {
 
 func (a callCommands) blacklistDryRun() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "dry-run [PARAMETER=VALUE...]", Short: "Show what other limits would have blocked in the last day",
+		Use: "dry-run [PARAMETER=VALUE...]", Short: "Show how different thresholds for automatic blacklisting would have affected the calls of the last day",
 		Example: "  tandem blacklist dry-run SS_BLACK_LIST_CALLER_CONCURRENT_LIMIT=10",
 	}
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
@@ -282,7 +261,7 @@ func (a callCommands) blacklistDryRun() *cobra.Command {
 		for _, arg := range args {
 			name, value, ok := strings.Cut(arg, "=")
 			if !ok {
-				return cli.BadUsage("%q is not PARAMETER=VALUE", arg)
+				return cli.BadUsage("%q must have the form PARAMETER=VALUE", arg)
 			}
 			trial.Parameters[name] = value
 		}
@@ -292,7 +271,7 @@ func (a callCommands) blacklistDryRun() *cobra.Command {
 		}
 		p := a.Printer()
 		if p.Format == render.Table {
-			err := a.Say("would have blocked %s and refused %d of %d calls since %s; %d of those were answered\n",
+			err := a.Say("would have blocked %s and rejected %d of %d calls since %s; %d of the rejected calls were in fact answered\n",
 				cli.Count(run.Numbers, "number"), run.Refused, run.Records, p.Text(run.Since), run.Answered)
 			if err != nil || run.Numbers == 0 {
 				return err

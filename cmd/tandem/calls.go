@@ -15,7 +15,7 @@ import (
 )
 
 func (a callCommands) callsCommand() *cobra.Command {
-	return cli.Group("calls", "Live calls", a.callsList(), a.callsShow(), a.callsCount(), a.callsTrace(), a.callsKill(),
+	return cli.Group("calls", "Watch, trace and control live calls", a.callsList(), a.callsShow(), a.callsCount(), a.callsTrace(), a.callsKill(),
 		a.callsOriginate(), a.callsTransfer(), a.callsPlay(), a.callsStopPlayback())
 }
 
@@ -23,11 +23,11 @@ func (a callCommands) callsCommand() *cobra.Command {
 func callQuery(cmd *cobra.Command) *client.CallQuery {
 	q := new(client.CallQuery)
 	f := cmd.Flags()
-	f.StringVar(&q.Account, "account", "", "of this account")
-	f.StringVar(&q.Gateway, "gateway", "", "through this gateway")
-	f.StringVar(&q.Node, "node", "", "owned by this node")
-	f.StringVar(&q.Number, "number", "", "of or to this number")
-	f.StringVar(&q.State, "state", "", "starting, ringing or answered")
+	f.StringVar(&q.Account, "account", "", "only calls of this account")
+	f.StringVar(&q.Gateway, "gateway", "", "only calls through this gateway")
+	f.StringVar(&q.Node, "node", "", "only calls on this node")
+	f.StringVar(&q.Number, "number", "", "only calls from or to this number")
+	f.StringVar(&q.State, "state", "", "only calls in this state: starting, ringing or answered")
 	return q
 }
 
@@ -53,7 +53,7 @@ func callColumns() []render.Column[client.Call] {
 func (a callCommands) callsList() *cobra.Command {
 	cmd := &cobra.Command{Use: "list", Short: "List live calls", Args: cobra.NoArgs}
 	q := callQuery(cmd)
-	limit := cmd.Flags().Int("limit", 100, "most calls; 0: all")
+	limit := cmd.Flags().Int("limit", 100, "maximum number of calls; 0 lists all")
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, _ []string) error {
 		q.Page = cli.Page(*limit)
 		items, err := cli.Collect(*limit, client.Each(ctx, *q, c.Calls))
@@ -82,10 +82,11 @@ func (a callCommands) callsShow() *cobra.Command {
 			cli.Col("RINGING", func(c C) any { return c.Ringing }),
 			cli.Col("ANSWERED", func(c C) any { return c.Answered }),
 			cli.Col("SOURCE", func(c C) any { return c.Source }),
-			cli.Col("CODEC", func(c C) any { return c.Codec }),
+			cli.Col("PROTOCOLS", func(c C) any { return client.Protocols(c.ProtocolA, c.ProtocolB) }),
+			cli.Col("CODEC", func(c C) any { return client.Codecs(c.CallerCodec, c.Codec) }),
 			cli.Col("FROM CALLER", func(c C) any { return mediaText(c.MediaA) }),
 			cli.Col("FROM CALLEE", func(c C) any { return mediaText(c.MediaB) }),
-			cli.Col("VENDOR COST", func(c C) any { return c.VendorCost }),
+			cli.Col("CARRIER COST", func(c C) any { return c.VendorCost }),
 			cli.Col("RAW CALLER", func(c C) any { return c.RawCaller }),
 			cli.Col("RAW CALLEE", func(c C) any { return c.RawCallee }),
 			cli.Col("ROUTED AS", func(c C) any { return c.Routing }),
@@ -99,7 +100,7 @@ func (a callCommands) callsShow() *cobra.Command {
 	return cmd
 }
 
-// callCount is how many live calls a node owns.
+// callCount holds the number of live calls on one node.
 type callCount struct {
 	Node  string `json:"node"`
 	Calls int    `json:"calls"`
@@ -108,7 +109,7 @@ type callCount struct {
 func (a callCommands) callsCount() *cobra.Command {
 	cmd := &cobra.Command{Use: "count", Short: "Count live calls by node", Args: cobra.NoArgs}
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, _ []string) error {
-		members, err := c.Members(ctx)
+		members, err := c.Cluster().Members(ctx)
 		if err != nil {
 			return err
 		}
@@ -127,11 +128,11 @@ func (a callCommands) callsCount() *cobra.Command {
 }
 
 func (a callCommands) callsKill() *cobra.Command {
-	cmd := &cobra.Command{Use: "kill ID", Short: "End a live call", Args: cobra.ExactArgs(1)}
+	cmd := &cobra.Command{Use: "kill ID", Short: "Hang up a live call", Args: cobra.ExactArgs(1)}
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		id := args[0]
 		if !a.Flags.Yes {
-			return cli.Refused("end call "+id, "both sides get a BYE and the talk time is charged; it cannot be undone")
+			return cli.Refused("end call "+id, "both parties get a BYE and the talk time is charged; this cannot be undone")
 		}
 		ended, err := c.EndCall(ctx, id)
 		if err != nil {
@@ -147,21 +148,27 @@ func (a callCommands) callsKill() *cobra.Command {
 }
 
 func parseSeq(s string) (uint64, error) {
-	n, err := strconv.ParseUint(strings.ReplaceAll(s, " ", ""), 10, 64) // as tables group digits
+	n, err := strconv.ParseUint(strings.ReplaceAll(s, " ", ""), 10, 64) // tables print spaces between digits
 	if err != nil || n == 0 {
-		return 0, cli.BadUsage("%q is no sequence of a CDR: want a number from 1", s)
+		return 0, cli.BadUsage("invalid CDR number %q: it must be 1 or higher", s)
 	}
 	return n, nil
 }
 
 func (a callCommands) callsTrace() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "trace ID", Short: "Show the SIP messages of a call, both legs", Args: cobra.ExactArgs(1),
-		Long: "Show the SIP messages of a live call, or of a CDR, as a ladder.\n\n" +
-			"Nodes keep the newest messages in memory, for some minutes.",
+		Use: "trace ID", Short: "Show the SIP or H.323 messages of both legs of a call", Args: cobra.ExactArgs(1),
+		Long: "Shows the signalling messages of a live or finished call as a ladder diagram.\n\n" +
+			"Nodes keep only the most recent messages, usually for a few minutes.",
 	}
-	full := cmd.Flags().Bool("full", false, "the messages themselves")
-	file := cmd.Flags().String("pcap", "", "write a capture file instead")
+	return a.tracing(cmd, "")
+}
+
+// tracing makes cmd print the SIP messages of a trace. The ID of the trace is the given prefix followed by the
+// command's argument.
+func (a *app) tracing(cmd *cobra.Command, prefix string) *cobra.Command {
+	full := cmd.Flags().Bool("full", false, "print the complete messages")
+	file := cmd.Flags().String("pcap", "", "write the messages to this pcap file")
 	cmd.MarkFlagsMutuallyExclusive("full", "pcap")
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		form := "ladder"
@@ -171,12 +178,16 @@ func (a callCommands) callsTrace() *cobra.Command {
 		case *file != "":
 			form = "pcap"
 		}
-		body, err := c.Trace(ctx, args[0], form)
+		body, err := c.Trace(ctx, prefix+args[0], form)
 		if err != nil {
 			return err
 		}
 		if *file == "" {
-			_, err = a.Out.Write(body)
+			out := a.Out
+			if form == "pcap" {
+				out = a.Raw
+			}
+			_, err = out.Write(body)
 			return err
 		}
 		if err := os.WriteFile(*file, body, 0o600); err != nil {

@@ -13,25 +13,25 @@ import (
 	"tandem/cmd/tandem/cli"
 	"tandem/cmd/tandem/render"
 	"tandem/cmd/tandem/settings"
-	"tandem/fsm/calls"
+	"tandem/fsm/sounds"
 	"tandem/node/client"
 )
 
-// dialFlags adds the flags that say how a number is called.
+// dialFlags adds the flags that control how a call is placed.
 func dialFlags(cmd *cobra.Command, d *client.Dial, prefix, call string) {
 	f := cmd.Flags()
-	f.StringVar(&d.Account, prefix+"account", "", "who pays for "+call)
+	f.StringVar(&d.Account, prefix+"account", "", "account that pays for "+call)
 	f.StringVar(&d.Ingress, prefix+"ingress", "", "mapping gateway or phone:NUMBER whose rules and prices apply to "+call)
-	f.StringVar(&d.Caller, prefix+"caller", "", "number that is shown in "+call)
-	f.StringVar(&d.Gateway, prefix+"gateway", "", "the only routing gateway for "+call)
+	f.StringVar(&d.Caller, prefix+"caller", "", "caller ID for "+call)
+	f.StringVar(&d.Gateway, prefix+"gateway", "", "use only this routing gateway for "+call)
 }
 
 func playbackFlags(cmd *cobra.Command, p *client.Playback) {
-	cmd.Flags().Uint16Var(&p.Times, "times", 0, "how often the sound is played; default: once")
-	cmd.Flags().BoolVar(&p.HangUp, "hang-up", false, "end the call after the sound")
+	cmd.Flags().Uint16Var(&p.Times, "times", 0, "how many times to play the sound (default: once)")
+	cmd.Flags().BoolVar(&p.HangUp, "hang-up", false, "hang up after the sound")
 }
 
-// place gives an order that opens a call, and says how to repeat it without a second call.
+// place requests a new call. If the outcome is unknown, the error explains how to retry without placing a second call.
 func (a callCommands) place(key, callee string, order func(key string) (client.Placed, error)) error {
 	key = cmp.Or(key, client.NewKey())
 	p, err := order(key)
@@ -48,17 +48,17 @@ func (a callCommands) place(key, callee string, order func(key string) (client.P
 	return a.Changed(cli.Change{What: fmt.Sprintf("call %s to %s placed", p.Call, callee), Index: p.Index, Undo: "tandem calls kill " + p.Call + " --yes", Object: p})
 }
 
-const callKeyHelp = "idempotency key: a repetition with it places no second call"
+const callKeyHelp = "idempotency key: repeating the command with the same key does not place a second call"
 
 func (a callCommands) callsOriginate() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "originate NUMBER [SECOND]", Short: "Call a number; with a second one, connect the two", Args: cobra.RangeArgs(1, 2),
+		Use: "originate NUMBER [SECOND]", Short: "Call a number, and optionally connect it to a second number", Args: cobra.RangeArgs(1, 2),
 		Aliases: []string{"callback"},
 	}
 	var o client.Origination
 	dialFlags(cmd, &o.First, "", "the first call")
 	dialFlags(cmd, &o.Second, "second-", "the second call")
-	cmd.Flags().StringVar(&o.Play.Sound, "play", "", "sound for the first party")
+	cmd.Flags().StringVar(&o.Play.Sound, "play", "", "sound to play to the first party")
 	playbackFlags(cmd, &o.Play)
 	key := cmd.Flags().String("key", "", callKeyHelp)
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
@@ -71,11 +71,11 @@ func (a callCommands) callsOriginate() *cobra.Command {
 }
 
 func (a callCommands) callsTransfer() *cobra.Command {
-	cmd := &cobra.Command{Use: "transfer ID NUMBER", Short: "Connect one party of a call with another number", Args: cobra.ExactArgs(2)}
+	cmd := &cobra.Command{Use: "transfer ID NUMBER", Short: "Transfer one party of a call to another number", Args: cobra.ExactArgs(2)}
 	var t client.CallTransfer
 	dialFlags(cmd, &t.To, "", "the new call")
-	cmd.Flags().StringVar(&t.Keep, "keep", "", "who stays: caller or callee; default: the caller, if the call has one")
-	cmd.Flags().BoolVar(&t.Blind, "blind", false, "release the other party at once, and not when the new one answers")
+	cmd.Flags().StringVar(&t.Keep, "keep", "", "party that stays in the call: caller or callee (default: the caller, unless the call has no caller)")
+	cmd.Flags().BoolVar(&t.Blind, "blind", false, "release the other party at once instead of when the new party answers")
 	key := cmd.Flags().String("key", "", callKeyHelp)
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		t.To.Callee = args[1]
@@ -87,7 +87,7 @@ func (a callCommands) callsTransfer() *cobra.Command {
 func (a callCommands) callsPlay() *cobra.Command {
 	cmd := &cobra.Command{Use: "play ID SOUND", Short: "Play a sound into a call", Args: cobra.ExactArgs(2)}
 	var p client.Playback
-	cmd.Flags().StringVar(&p.To, "to", "both", "who hears it: caller, callee or both")
+	cmd.Flags().StringVar(&p.To, "to", "both", "party that hears the sound: caller, callee or both")
 	playbackFlags(cmd, &p)
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		p.Sound = args[1]
@@ -101,7 +101,7 @@ func (a callCommands) callsPlay() *cobra.Command {
 }
 
 func (a callCommands) callsStopPlayback() *cobra.Command {
-	cmd := &cobra.Command{Use: "stop-playback ID", Short: "Stop the sound of a call", Args: cobra.ExactArgs(1)}
+	cmd := &cobra.Command{Use: "stop-playback ID", Short: "Stop the sound that is playing in a call", Args: cobra.ExactArgs(1)}
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		done, err := c.StopPlayback(ctx, args[0])
 		if err != nil {
@@ -113,25 +113,27 @@ func (a callCommands) callsStopPlayback() *cobra.Command {
 }
 
 func (a *app) gatewayTest() *cobra.Command {
-	cmd := &cobra.Command{Use: "test ID NUMBER", Short: "Call a number through a routing gateway, play a tone, and show how it went", Args: cobra.ExactArgs(2)}
-	o := client.Origination{Play: client.Playback{Sound: calls.SoundTone, HangUp: true}}
-	cmd.Flags().StringVar(&o.First.Account, "account", "", "who pays")
-	cmd.Flags().StringVar(&o.First.Caller, "caller", "", "number that is shown")
-	cmd.Flags().Uint16Var(&o.Play.Times, "seconds", 5, "length of the tone")
+	cmd := &cobra.Command{Use: "test ID NUMBER", Short: "Place a test call through a routing gateway and show the result", Args: cobra.ExactArgs(2)}
+	o := client.Origination{Play: client.Playback{Sound: sounds.Tone, HangUp: true}}
+	cmd.Flags().StringVar(&o.First.Account, "account", "", "account that pays for the test call")
+	cmd.Flags().StringVar(&o.First.Caller, "caller", "", "caller ID of the test call")
+	cmd.Flags().Uint16Var(&o.Play.Times, "seconds", 5, "how long to play a tone, in seconds")
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		o.First.Gateway, o.First.Callee = args[0], args[1]
 		placed, err := c.Originate(ctx, client.NewKey(), o)
 		if err != nil {
 			return fmt.Errorf("%s not called: %w", args[1], err)
 		}
-		r, err := a.awaitCDR(cmd.Context(), c, placed) // it may ring for longer than --timeout
+		r, err := a.awaitCDR(cmd.Context(), c, placed) // the call may ring for longer than --timeout
 		if err != nil {
 			return err
 		}
 		type R = client.CDR
 		err = render.Object(a.Printer(), r, append(cdrSummary(),
+			cli.Col("Q.850", func(r R) any { return cli.OrNone(uint64(r.Q850)) }),
+			cli.Col("PROTOCOL", func(r R) any { return client.Protocols("", r.ProtocolB) }),
 			cli.Col("PDD", func(r R) any { return r.PDD }),
-			cli.Col("CODEC", func(r R) any { return r.Codec }),
+			cli.Col("CODEC", func(r R) any { return client.Codecs(r.CallerCodec, r.Codec) }),
 			cli.Col("PACKETS HEARD", func(r R) any { return r.MediaB.Packets }),
 			cli.Col("PACKETS LOST", func(r R) any { return r.MediaB.Lost }),
 		))
@@ -143,7 +145,7 @@ func (a *app) gatewayTest() *cobra.Command {
 	return cmd
 }
 
-// awaitCDR waits for the end of a call.
+// awaitCDR waits until a call has ended and returns its CDR.
 func (a *app) awaitCDR(ctx context.Context, c *client.Client, placed client.Placed) (client.CDR, error) {
 	look := func() (found client.List[client.CDR], err error) {
 		ctx, cancel := context.WithTimeout(ctx, a.Flags.Timeout)

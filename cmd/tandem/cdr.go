@@ -18,7 +18,7 @@ import (
 )
 
 func (a callCommands) cdrCommand() *cobra.Command {
-	return cli.Group("cdr", "Call detail records", a.cdrSearch(), a.cdrShow(), a.cdrCharge())
+	return cli.Group("cdr", "Search, reconcile and export call detail records (CDRs)", a.cdrSearch(), a.cdrShow(), a.cdrCharge(), a.cdrDays(), a.cdrPurge())
 }
 
 func cdrColumns() []render.Column[client.CDR] {
@@ -27,8 +27,8 @@ func cdrColumns() []render.Column[client.CDR] {
 		cli.Col("SEQ", func(r R) any { return id(r.Seq) }),
 		cli.Col("ENDED", func(r R) any { return r.Ended }),
 		cli.Col("ACCOUNT", func(r R) any { return r.Account }),
-		cli.Col("CALLER", func(r R) any { return r.Caller }),
-		cli.Col("CALLEE", func(r R) any { return r.Callee }),
+		cli.Col("CALLER", func(r R) any { return cmp.Or(r.Caller, r.RawCaller) }),
+		cli.Col("CALLEE", func(r R) any { return cmp.Or(r.Callee, r.RawCallee) }),
 		cli.Col("INGRESS", func(r R) any { return cmp.Or(r.Ingress, r.Source) }), // the address, if the source is unknown
 		cli.Col("EGRESS", func(r R) any { return r.Egress }),
 		cli.Col("DURATION", func(r R) any { return r.Duration }),
@@ -43,7 +43,8 @@ func cdrColumns() []render.Column[client.CDR] {
 	}
 }
 
-// cdrSummary is for people, who would take a cost in another currency for one in that of the fee.
+// cdrSummary returns the CDR columns for human readers. The cost column includes the currency if the cost and the fee
+// are in different currencies.
 func cdrSummary() []render.Column[client.CDR] {
 	columns := cdrColumns()
 	cost := slices.IndexFunc(columns, func(c render.Column[client.CDR]) bool { return c.Head == "COST" })
@@ -56,7 +57,7 @@ func cdrSummary() []render.Column[client.CDR] {
 	return columns
 }
 
-// id is a number that people copy: it is printed as commands take it.
+// id formats a number without thousands separators, so that users can copy it into commands. It returns nil for 0.
 func id(n uint64) any {
 	if n == 0 {
 		return nil
@@ -64,8 +65,8 @@ func id(n uint64) any {
 	return strconv.FormatUint(n, 10)
 }
 
-// cdrBilling is what it takes to write a bill, to check one, and to argue with a carrier.
-func cdrBilling() []render.Column[client.CDR] {
+// cdrBilling returns the CDR columns needed to write or check an invoice, or to dispute a carrier's charges.
+func cdrBilling(account string) []render.Column[client.CDR] {
 	type R = client.CDR
 	price := func(pick func(R) *client.CallRate, get func(*client.CallRate) any) func(R) any {
 		return func(r R) any {
@@ -75,11 +76,12 @@ func cdrBilling() []render.Column[client.CDR] {
 			return nil
 		}
 	}
+	share := func(get func(*client.Share) any) func(R) any { return resellerCell(account, get) }
 	sell, buy := func(r R) *client.CallRate { return r.Rate }, func(r R) *client.CallRate { return r.CostRate }
 	return append(cdrColumns(),
 		cli.Col("STARTED", func(r R) any { return r.Started }),
 		cli.Col("ANSWERED", func(r R) any { return r.Answered }),
-		cli.Col("VENDOR", func(r R) any { return r.Vendor }),
+		cli.Col("CARRIER", func(r R) any { return r.Vendor }),
 		cli.Col("RATE", price(sell, func(c *client.CallRate) any { return c.Price })),
 		cli.Col("RATE PREFIX", price(sell, func(c *client.CallRate) any { return c.Prefix })),
 		cli.Col("CONNECT FEE", price(sell, func(c *client.CallRate) any { return c.ConnectFee })),
@@ -91,30 +93,65 @@ func cdrBilling() []render.Column[client.CDR] {
 		cli.Col("SENT TO", func(r R) any { return r.EgressAddr }),
 		cli.Col("SENT CALLER", func(r R) any { return r.SentCaller }),
 		cli.Col("SENT CALLEE", func(r R) any { return r.SentCallee }),
+		cli.Col("Q.850", func(r R) any { return cli.OrNone(uint64(r.Q850)) }),
 		cli.Col("CALL-ID A", func(r R) any { return r.SIPCallIDA }),
 		cli.Col("CALL-ID B", func(r R) any { return r.SIPCallIDB }),
 		cli.Col("AMENDS", func(r R) any { return id(r.Amends) }),
 		cli.Col("TAX", func(r R) any { return r.Tax }),
 		cli.Col("COST TAX", func(r R) any { return r.CostTax }),
+		cli.Col("MODE", func(r R) any { return r.Mode }),
+		cli.Col("AREA", func(r R) any { return areaOf(r) }),
+		cli.Col("METHOD", func(r R) any { return r.Method }),
+		cli.Col("CALLS", func(r R) any { return uint64(max(r.Aggregate, 1)) }),
+		cli.Col("UNRELAYED", func(r R) any { return r.Unrelayed }),
+		cli.Col("UNSOLD", func(r R) any { return r.Unsold }),
+		cli.Col("PACKAGES", func(r R) any { return packagesText(r.Packages) }),
+		cli.Col("RESELLER", share(func(h *client.Share) any { return h.Account })),
+		cli.Col("RESELLER PAID", share(func(h *client.Share) any { return h.Fee })),
+		cli.Col("RESELLER TAX", share(func(h *client.Share) any { return h.Tax })),
+		cli.Col("RESELLER PROFIT", share(func(h *client.Share) any { return h.Profit })),
+		cli.Col("RESELLER PREFIX", share(func(h *client.Share) any { return cmp.Or(h.Rate, &client.CallRate{}).Prefix })),
 	)
+}
+
+// areaOf returns the display name of the callee's area, or else the destination of the call's rate.
+func areaOf(r client.CDR) string { return cmp.Or(r.AreaName, cmp.Or(r.Rate, &client.CallRate{}).Area) }
+
+// resellerCell returns a table cell that shows the given reseller's share of a call. If the CDR does not list that
+// reseller, the cell shows the share of the topmost reseller listed. For a signed-in reseller this is its own share,
+// because the resellers above it are hidden.
+func resellerCell(account string, get func(*client.Share) any) func(client.CDR) any {
+	return func(r client.CDR) any {
+		for i := range r.Agents {
+			if r.Agents[i].Account == account || i == len(r.Agents)-1 {
+				return get(&r.Agents[i])
+			}
+		}
+		return nil
+	}
 }
 
 func (a callCommands) cdrSearch() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "search", Args: cobra.NoArgs, Short: "Find records, newest first",
-		Example: "  tandem cdr search --account acme --from 24h --answered -o csv > calls.csv",
+		Use: "search", Args: cobra.NoArgs, Short: "Search CDRs, newest first",
+		Example: "  tandem cdr search --account acme --from 24h --answered -o csv > calls.csv\n  tandem cdr search --mode illegal --source 203.0.113.0/24",
 	}
 	var q client.CDRQuery
 	f := cmd.Flags()
-	from := f.String("from", "", "ended at or after: RFC 3339, an age (24h) or a day (2026-11-21) in the zone of the times that are printed: with --utc, csv and json UTC")
-	to := f.String("to", "", "ended before, as --from")
-	f.StringVar(&q.Account, "account", "", "client or vendor")
-	f.StringVar(&q.Number, "number", "", "caller or callee")
-	f.StringVar(&q.Part, "part", "", "part of a caller or callee, at least 3 digits; looks at every record, so give it a time, too")
-	f.StringVar(&q.Gateway, "gateway", "", "ingress or egress")
-	f.StringVar(&q.Reason, "reason", "", "end reason, such as normal or no-money")
-	f.BoolVar(&q.Answered, "answered", false, "answered calls only")
-	limit := f.Int("limit", 50, "most records; 0: all, which is the default of -o csv")
+	from := f.String("from", "", "only calls that ended at or after this time: RFC 3339, an age (24h) or a date "+
+		"(2026-11-21). Dates are in local time, or in UTC if you use --utc, -o csv or -o json")
+	to := f.String("to", "", "only calls that ended before this time, in the same formats as --from")
+	f.StringVar(&q.Account, "account", "", "only calls of this customer or carrier")
+	f.StringVar(&q.Number, "number", "", "only calls from or to this number")
+	f.StringVar(&q.Part, "part", "", "only calls whose caller or callee contains these digits (at least 3); this scans every CDR, so also give --from")
+	f.StringVar(&q.Gateway, "gateway", "", "only calls through this mapping or routing gateway")
+	f.StringVar(&q.Reason, "reason", "", "only calls with this end reason, such as normal or no-money")
+	f.BoolVar(&q.Answered, "answered", false, "only answered calls")
+	f.StringVar(&q.Mode, "mode", "", "billing mode: mapping, phone, external, illegal or none")
+	f.StringVar(&q.Source, "source", "", "IP address or network that the call came from, such as 203.0.113.0/24")
+	f.Uint32Var(&q.MinDuration, "min-duration", 0, "only calls that lasted at least this many seconds")
+	f.Uint32Var(&q.MaxDuration, "max-duration", 0, "only calls that lasted at most this many seconds")
+	limit := f.Int("limit", 50, "maximum number of CDRs; 0 lists all, which is the default with -o csv")
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, _ []string) error {
 		now := time.Now()
 		var err error
@@ -125,7 +162,7 @@ func (a callCommands) cdrSearch() *cobra.Command {
 			return cli.BadUsage("--to: %v", err)
 		}
 		if a.Flags.Format == render.CSV && !f.Changed("limit") {
-			*limit = 0 // a bill must not lack calls
+			*limit = 0 // an export for billing must contain all calls
 		}
 		q.Page = cli.Page(*limit)
 		partial := false
@@ -138,14 +175,14 @@ func (a callCommands) cdrSearch() *cobra.Command {
 		}
 		columns := cdrSummary()
 		if a.Flags.Format == render.CSV {
-			columns = cdrBilling()
+			columns = cdrBilling(q.Account)
 		}
 		return cli.Listing(a.Session, items, *limit, columns)
 	})
 	return cmd
 }
 
-// noting lists as list does, and notes that something may be missing.
+// noting wraps a function that fetches pages. The wrapper sets *partial if any fetched page may be incomplete.
 func noting[Q, T any](partial *bool, list func(context.Context, Q) (client.List[T], error)) func(context.Context, Q) (client.List[T], error) {
 	return func(ctx context.Context, q Q) (client.List[T], error) {
 		l, err := list(ctx, q)
@@ -154,12 +191,12 @@ func noting[Q, T any](partial *bool, list func(context.Context, Q) (client.List[
 	}
 }
 
-// warnPartial says that a list may lack what the asked node lacks.
+// warnPartial warns that the list may be incomplete, because the contacted node is still fetching missing records.
 func (a *app) warnPartial() {
-	fmt.Fprintln(a.ErrOut, "warning: the node is still filling gaps, records may be missing; ask another one with --addr")
+	fmt.Fprintln(a.ErrOut, "warning: this node is still fetching data from other nodes, so the list may be incomplete; use --addr to ask another node")
 }
 
-// moment reads a time: RFC 3339, a day in the zone that is printed, or an age.
+// moment parses an RFC 3339 time, a date in the output's time zone, or an age such as "24h".
 func (a *app) moment(s string, now time.Time) (client.Time, error) {
 	if s == "" {
 		return client.Time{}, nil
@@ -169,20 +206,20 @@ func (a *app) moment(s string, now time.Time) (client.Time, error) {
 	}
 	zone := a.Printer().Zone
 	if a.Flags.Format != render.Table {
-		zone = time.UTC // as the times that are printed
+		zone = time.UTC // machine-readable output uses UTC
 	}
 	if day, err := time.ParseInLocation(time.DateOnly, s, zone); err == nil {
 		return client.Time{Time: day}, nil
 	}
 	t, err := time.Parse(time.RFC3339, s)
 	if err != nil {
-		return client.Time{}, fmt.Errorf("%q: want 2026-11-21T10:00:00Z, 2026-11-21 or 24h", s)
+		return client.Time{}, fmt.Errorf("invalid time %q: write it like 2026-11-21T10:00:00Z, 2026-11-21 or 24h", s)
 	}
 	return client.Time{Time: t}, nil
 }
 
 func (a callCommands) cdrShow() *cobra.Command {
-	cmd := &cobra.Command{Use: "show SEQ", Short: "Show all of a record", Args: cobra.ExactArgs(1)}
+	cmd := &cobra.Command{Use: "show SEQ", Short: "Show all details of a CDR", Args: cobra.ExactArgs(1)}
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		seq, err := parseSeq(args[0])
 		if err != nil {
@@ -207,23 +244,32 @@ func cdrDetails() []render.Column[client.CDR] {
 	}
 	return append(cdrSummary(),
 		cli.Col("CALL", func(r R) any { return r.Call }),
+		cli.Col("MODE", func(r R) any { return r.Mode }),
 		cli.Col("STARTED", func(r R) any { return r.Started }),
 		cli.Col("RINGING", func(r R) any { return r.Ringing }),
 		cli.Col("ANSWERED", func(r R) any { return r.Answered }),
 		cli.Col("PDD", func(r R) any { return cli.OrNothing(r.PDD) }),
 		cli.Col("RATE", rate(func(r R) *client.CallRate { return r.Rate })),
 		cli.Col("COST RATE", rate(func(r R) *client.CallRate { return r.CostRate })),
-		cli.Col("VENDOR", func(r R) any { return r.Vendor }),
+		cli.Col("CARRIER", func(r R) any { return r.Vendor }),
 		cli.Col("SOURCE", func(r R) any { return r.Source }),
 		cli.Col("SENT TO", func(r R) any { return r.EgressAddr }),
+		cli.Col("PROTOCOLS", func(r R) any { return client.Protocols(r.ProtocolA, r.ProtocolB) }),
 		cli.Col("CALL-ID A", func(r R) any { return r.SIPCallIDA }),
 		cli.Col("CALL-ID B", func(r R) any { return r.SIPCallIDB }),
+		cli.Col("AREA", func(r R) any { return areaOf(r) }),
 		cli.Col("RAW CALLER", func(r R) any { return r.RawCaller }),
 		cli.Col("RAW CALLEE", func(r R) any { return r.RawCallee }),
 		cli.Col("ROUTED AS", func(r R) any { return r.Routing }),
 		cli.Col("SENT CALLER", func(r R) any { return r.SentCaller }),
 		cli.Col("SENT CALLEE", func(r R) any { return r.SentCallee }),
-		cli.Col("CODEC", func(r R) any { return r.Codec }),
+		cli.Col("CODEC", func(r R) any { return client.Codecs(r.CallerCodec, r.Codec) }),
+		cli.Col("RECORDING", func(r R) any {
+			if !r.Recorded {
+				return nil
+			}
+			return fmt.Sprint("tandem cdr recording show ", r.Seq)
+		}),
 		cli.Col("FROM CALLER", func(r R) any { return mediaText(r.MediaA) }),
 		cli.Col("FROM CALLEE", func(r R) any { return mediaText(r.MediaB) }),
 		cli.Col("PACKAGES", func(r R) any { return packagesText(r.Packages) }),
@@ -235,20 +281,22 @@ func cdrDetails() []render.Column[client.CDR] {
 			}
 			return r.Profit.String() + " " + r.ProfitCurrency
 		}),
-		cli.Col("AGENTS", func(r R) any { return sharesText(r.Agents) }),
-		cli.Col("RESERVED", func(r R) any { return r.Reserved }),
+		cli.Col("RESELLERS", func(r R) any { return sharesText(r.Agents) }),
+		cli.Col("RESERVED", func(r R) any { return reservedText(r) }),
+		cli.Col("UNSOLD", func(r R) any { return cli.OrNothing(r.Unsold) }),
+		cli.Col("UNRELAYED", func(r R) any { return cli.OrNothing(r.Unrelayed) }),
 		cli.Col("OVER GRANT", func(r R) any { return cli.OrNothing(r.OverGrant) }),
-		cli.Col("STANDS FOR", func(r R) any { return cli.OrNone(uint64(r.Aggregate)) }),
+		cli.Col("CALLS", func(r R) any { return cli.OrNone(uint64(r.Aggregate)) }),
 		cli.Col("PEER", func(r R) any { return r.Peer }),
 		cli.Col("AMENDS", func(r R) any { return id(r.Amends) }),
-		cli.Col("TRANSFERS", func(r R) any { return transfers(r) }),
+		cli.Col("LEDGER", func(r R) any { return transfersText(r) }),
 		cli.Col("NODE", func(r R) any { return r.Node }),
 		cli.Col("INDEX", func(r R) any { return r.Index }),
 		cli.Col("DETAIL", func(r R) any { return r.Detail }),
 	)
 }
 
-// rateText is what a call was priced by.
+// rateText describes the rate at which a call was priced.
 func rateText(r *client.CallRate) any {
 	if r == nil {
 		return nil
@@ -270,11 +318,25 @@ func rateText(r *client.CallRate) any {
 	return text
 }
 
-func transfers(r client.CDR) any {
-	if r.ChargeSeq == 0 && r.CostSeq == 0 {
-		return nil
+// reservedText returns a sentence that tells the user how much money was reserved during a call. It returns "" if no
+// money was reserved.
+func reservedText(r client.CDR) string {
+	if r.Reserved == 0 {
+		return ""
 	}
-	return fmt.Sprintf("charge %d, cost %d", r.ChargeSeq, r.CostSeq)
+	return fmt.Sprintf("%s %s was held during the call and released at its end", r.Reserved, r.Currency)
+}
+
+// transfersText names the ledger transfers that booked the fee and the cost of a call.
+func transfersText(r client.CDR) string {
+	var texts []string
+	if r.ChargeSeq != 0 {
+		texts = append(texts, fmt.Sprintf("fee booked as transfer %d", r.ChargeSeq))
+	}
+	if r.CostSeq != 0 {
+		texts = append(texts, fmt.Sprintf("cost booked as transfer %d", r.CostSeq))
+	}
+	return strings.Join(texts, ", ")
 }
 
 // attempts prints which gateways were tried.
@@ -299,7 +361,7 @@ func (a callCommands) attempts(list []client.Attempt) error {
 	})
 }
 
-// packagesText says what packages paid for.
+// packagesText describes the part of a call that packages paid for.
 func packagesText(uses []client.PackageUse) string {
 	var texts []string
 	for _, u := range uses {
@@ -308,7 +370,7 @@ func packagesText(uses []client.PackageUse) string {
 	return strings.Join(texts, ", ")
 }
 
-// sharesText says what each agent has paid and earned.
+// sharesText describes what each reseller paid and earned for a call.
 func sharesText(shares []client.Share) string {
 	var texts []string
 	for _, h := range shares {
@@ -317,7 +379,7 @@ func sharesText(shares []client.Share) string {
 	return strings.Join(texts, ", ")
 }
 
-// unlessZero leaves an amount out when there is none.
+// unlessZero omits an amount from the output if it is zero.
 func unlessZero(a billing.Amount) any {
 	if a == 0 {
 		return nil
@@ -325,10 +387,14 @@ func unlessZero(a billing.Amount) any {
 	return a
 }
 
-// mediaText sums up what one side of a call has sent; nil: nothing.
+// mediaText summarizes the RTP that one side of a call has sent. It returns nil if there were no packets.
 func mediaText(m client.Media) any {
 	if m.Packets == 0 {
 		return nil
 	}
-	return fmt.Sprintf("%d packets, %d lost, jitter %v", m.Packets, m.Lost, m.Jitter.Duration().Round(time.Microsecond))
+	text := fmt.Sprintf("%d packets, %d lost, jitter %v", m.Packets, m.Lost, m.Jitter.Duration().Round(time.Microsecond))
+	if m.RoundTrip > 0 {
+		text += fmt.Sprintf(", round trip %v", m.RoundTrip.Duration().Round(time.Microsecond))
+	}
+	return text
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"tandem/cmd/tandem/cli"
+	"tandem/cmd/tandem/settings"
 	"tandem/fsm/schema"
 	"tandem/node/client"
 )
@@ -15,16 +16,17 @@ import (
 func (a callCommands) cdrCharge() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "charge ACCOUNT REFERENCE CALLEE ANSWERED DURATION", Args: cobra.ExactArgs(5),
-		Short:   "Charge a call that another switch has carried, once for each reference",
-		Example: "  tandem cdr charge acme pbx-4711 4930123456 2026-11-21T10:42:07Z 95s --vendor telco",
+		Short:   "Charge an account for a call carried by another switch; each call reference is charged only once",
+		Example: "  tandem cdr charge acme pbx-4711 4930123456 2026-11-21T10:42:07Z 95s --carrier telco",
 	}
 	var call client.ExternalCall
-	cmd.Flags().StringVar(&call.Caller, "caller", "", "who has called")
-	cmd.Flags().StringVar(&call.Vendor, "vendor", "", "account that is owed the cost")
+	cmd.Flags().StringVar(&call.Caller, "caller", "", "caller's number")
+	settings.UseTerms(cmd.Flags())
+	cmd.Flags().StringVar(&call.Vendor, "carrier", "", "carrier account to book the cost to")
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		answered, err := time.Parse(time.RFC3339, args[3])
 		if err != nil {
-			return cli.BadUsage("answered %q: want RFC 3339, such as 2026-11-21T10:42:07Z", args[3])
+			return cli.BadUsage("invalid answer time %q: use RFC 3339, such as 2026-11-21T10:42:07Z", args[3])
 		}
 		duration, err := schema.ParseDuration(args[4])
 		if err != nil {
@@ -38,7 +40,7 @@ func (a callCommands) cdrCharge() *cobra.Command {
 		}
 		what := fmt.Sprintf("account %q charged %s by CDR %d", call.Account, charged.Fee, charged.CDR)
 		if charged.Duplicate {
-			what += " before: nothing has changed"
+			what += " earlier, so nothing was changed"
 		}
 		return a.Changed(cli.Change{What: what, Index: receipt.Index, Object: charged})
 	})

@@ -17,14 +17,14 @@ func (a clusterCommands) channelCommand() *cobra.Command {
 }
 
 func (a clusterCommands) channelTest() *cobra.Command {
-	cmd := &cobra.Command{Use: "test ID", Short: "Send a test message from the asked node", Args: cobra.ExactArgs(1)}
+	cmd := &cobra.Command{Use: "test ID", Short: "Send a test message through a channel", Args: cobra.ExactArgs(1)}
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		test, err := c.TestChannel(ctx, args[0])
 		if err != nil {
 			return err
 		}
 		if test.Error != "" {
-			return &cli.Failure{Code: cli.ExitFailed, What: fmt.Sprintf("node %s cannot send to channel %q", test.Node, args[0]), Why: test.Error, Next: "tandem channel show " + args[0]}
+			return &cli.Failure{Code: cli.ExitFailed, What: fmt.Sprintf("node %s cannot send to channel %q", test.Node, args[0]), Why: test.Error, Next: "tandem alarm channel show " + args[0]}
 		}
 		return render.Object(a.Printer(), test, []render.Column[client.ChannelTest]{cli.Col("ACCEPTED FROM", func(t client.ChannelTest) any { return t.Node })})
 	})
@@ -32,7 +32,7 @@ func (a clusterCommands) channelTest() *cobra.Command {
 }
 
 func (a clusterCommands) channelUndelivered() *cobra.Command {
-	cmd := &cobra.Command{Use: "undelivered", Short: "List the messages about alarms that have not arrived", Args: cobra.NoArgs}
+	cmd := &cobra.Command{Use: "undelivered", Short: "List alarm notifications that could not be delivered", Args: cobra.NoArgs}
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, _ []string) error {
 		items, err := cli.Collect(0, client.Each(ctx, cli.Page(0), c.Deliveries))
 		if err != nil {
@@ -53,7 +53,7 @@ func (a clusterCommands) channelUndelivered() *cobra.Command {
 }
 
 func (a clusterCommands) channelRetry() *cobra.Command {
-	cmd := &cobra.Command{Use: "retry ID", Short: "Try a channel's failed messages at once, also those that were given up", Args: cobra.ExactArgs(1)}
+	cmd := &cobra.Command{Use: "retry ID", Short: "Retry all failed messages of a channel now", Args: cobra.ExactArgs(1)}
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		done, err := c.RetryDeliveries(ctx, args[0])
 		if err != nil {
@@ -65,10 +65,10 @@ func (a clusterCommands) channelRetry() *cobra.Command {
 }
 
 func (a clusterCommands) channelDiscard() *cobra.Command {
-	cmd := &cobra.Command{Use: "discard ID", Short: "Drop a channel's failed messages", Args: cobra.ExactArgs(1)}
+	cmd := &cobra.Command{Use: "discard ID", Short: "Discard the failed messages of a channel", Args: cobra.ExactArgs(1)}
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		if !a.Flags.Yes {
-			return cli.Refused(fmt.Sprintf("discard the messages of channel %q", args[0]), "they are never sent then; the history of alarms stays")
+			return cli.Refused(fmt.Sprintf("discard the messages of channel %q", args[0]), "the messages will never be sent; the alarm history is kept")
 		}
 		done, err := c.DiscardDeliveries(ctx, args[0])
 		if err != nil {

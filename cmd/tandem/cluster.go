@@ -18,34 +18,34 @@ import (
 )
 
 func (a clusterCommands) clusterCommand() *cobra.Command {
-	return cli.Group("cluster", "What all nodes have in common", a.rotateCommand())
+	return cli.Group("cluster", "Back up, upgrade, inspect and recover the cluster", a.clockCommand(), a.rotateCommand())
 }
 
 func (a clusterCommands) rotateCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "rotate", Short: "Replace the CA, all keys and all nodes' certificates while the cluster runs", Args: cobra.NoArgs,
-		Long: "Makes a new CA, new keys for gossip and secrets and new certificates for all nodes, and has the nodes use them: first\n" +
-			"all of them accept the new ones beside the old, then they use them, then they forget the old ones. No call is lost. All\n" +
-			"nodes have to be up. One that fails on the way comes back with what it has: repeat the command then, it goes on.",
+		Use: "rotate", Short: "Replace the CA, keys and node certificates while the cluster runs", Args: cobra.NoArgs,
+		Long: "Creates a new CA, new keys and new node certificates, and installs them without dropping calls. The nodes first\n" +
+			"accept both the old and the new keys, then use the new keys, and finally forget the old keys.\n" +
+			"All nodes must be up. If a node fails during the rotation, start it and repeat the command to continue.",
 		Example: "  tandem cluster rotate --dir sg-prod",
 	}
-	dir := cmd.Flags().String("dir", "tandem-data", "the directory of tandem init, with the CA's key in cluster/")
+	dir := cmd.Flags().String("dir", "tandem-data", "directory that tandem init created; it contains the CA's key in cluster/")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		err := a.rotate(cmd.Context(), *dir)
 		var said *cli.Failure
 		if err != nil && !errors.As(err, &said) {
-			return fmt.Errorf("not all keys are replaced yet, and old and new ones work: repeat the command: %w", err)
+			return fmt.Errorf("the rotation is incomplete, and both old and new keys work; repeat the command: %w", err)
 		}
 		return err
 	}
 	return cmd
 }
 
-// rotate brings all nodes from stage to stage, none of them two ahead of another.
+// rotate replaces the cluster's keys in stages. All nodes complete each stage before any node starts the next.
 func (a clusterCommands) rotate(ctx context.Context, dir string) error {
 	ca := filepath.Join(dir, "cluster", datadir.FileCA)
 	if _, err := os.Stat(ca); err == nil && a.Flags.CA != "" {
-		a.Flags.CA = ca // it has both CAs during a rotation, also one that is taken up again
+		a.Flags.CA = ca // this file holds both CAs during a rotation, even a resumed rotation
 	}
 	nodes, err := a.allUp(ctx)
 	if err != nil {
@@ -53,7 +53,7 @@ func (a clusterCommands) rotate(ctx context.Context, dir string) error {
 	}
 	r, err := setup.Rotate(dir, time.Now())
 	if err != nil {
-		return &cli.Failure{Code: cli.ExitFailed, What: "no keys replaced", Why: err.Error(), Next: "--dir with the directory that tandem init has made"}
+		return &cli.Failure{Code: cli.ExitFailed, What: "no keys replaced", Why: err.Error(), Next: "set --dir to the directory that tandem init created"}
 	}
 	says := map[setup.Stage]string{setup.Trusts: "accepts the new keys", setup.Uses: "uses the new keys", setup.Forgets: "has forgotten the old keys"}
 	for _, to := range []setup.Stage{setup.Trusts, setup.Uses, setup.Forgets} {
@@ -78,11 +78,11 @@ func (a clusterCommands) rotate(ctx context.Context, dir string) error {
 	if err != nil {
 		return err
 	}
-	return a.Say("all keys and certificates are new; the old ones are in %s: backups of their time need them\n"+
-		"next: give %s to those who use the API\n", retired, ca)
+	return a.Say("all keys and certificates are new; keep the old keys in %s to restore older backups\n"+
+		"next: give %s to all API clients\n", retired, ca)
 }
 
-// allUp returns the names of the nodes, if all of them can take part.
+// allUp returns the names of all nodes, or an error if any node is unavailable.
 func (a clusterCommands) allUp(ctx context.Context) (names []string, err error) {
 	c, err := a.Client()
 	if err != nil {
@@ -90,7 +90,7 @@ func (a clusterCommands) allUp(ctx context.Context) (names []string, err error) 
 	}
 	ctx, cancel := context.WithTimeout(ctx, a.Flags.Timeout)
 	defer cancel()
-	list, err := c.Nodes(ctx)
+	list, err := c.Cluster().Nodes(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -102,14 +102,15 @@ func (a clusterCommands) allUp(ctx context.Context) (names []string, err error) 
 	}
 	if len(down) > 0 {
 		return nil, &cli.Failure{
-			Code: cli.ExitFailed, What: "no keys replaced: " + strings.Join(down, ", ") + " is down", Why: "it would come back with keys that nobody accepts",
-			Next: "start it, or take it out: tandem members remove " + down[0],
+			Code: cli.ExitFailed, What: "no keys replaced: " + strings.Join(down, ", ") + " is down", Why: "the other nodes would reject its old keys when it returns",
+			Next: "start the node, or remove it: tandem node remove " + down[0],
 		}
 	}
 	return names, nil
 }
 
-// rotateNode brings a node to a stage, if it is not there yet.
+// rotateNode advances a node to the given stage of a rotation of the cluster's keys. It does nothing if the node has
+// already reached that stage.
 func (a clusterCommands) rotateNode(ctx context.Context, r *setup.Rotation, name string, to setup.Stage) (moved bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, a.Flags.Timeout)
 	defer cancel()
@@ -117,7 +118,7 @@ func (a clusterCommands) rotateNode(ctx context.Context, r *setup.Rotation, name
 	if err != nil {
 		return false, err
 	}
-	k, _, err := c.NodeKeys(ctx, name)
+	k, _, err := c.Cluster().NodeKeys(ctx, name)
 	if err != nil || r.Stage(k) >= to {
 		return false, err
 	}
@@ -125,21 +126,21 @@ func (a clusterCommands) rotateNode(ctx context.Context, r *setup.Rotation, name
 	if err != nil {
 		return false, err
 	}
-	if k, _, err = c.PutNodeKeys(ctx, name, files); err != nil && to == setup.Forgets {
-		// A node that forgets the old CA ends the connections of its time, and the answer may
-		// have been on one of them.
-		k, _, err = c.PutNodeKeys(ctx, name, files)
+	if k, _, err = c.Cluster().PutNodeKeys(ctx, name, files); err != nil && to == setup.Forgets {
+		// The response may have been lost, because a node that stops trusting the old CA closes all connections that
+		// use that CA. Send the keys again.
+		k, _, err = c.Cluster().PutNodeKeys(ctx, name, files)
 	}
 	if err == nil && r.Stage(k) != to {
-		err = errors.New("it does not use what it got")
+		err = errors.New("the node does not use the keys that it received")
 	}
 	return true, err
 }
 
-// resealWithin is how long the state may take to be sealed with the new key.
+// resealWithin is the timeout for re-encrypting the stored secrets with the new key.
 const resealWithin = 10 * time.Minute
 
-// resealed waits until no secret needs the old key any more.
+// resealed waits until no secret is encrypted with the old key any more.
 func (a clusterCommands) resealed(ctx context.Context, nodes []string) error {
 	ctx, cancel := context.WithTimeout(ctx, resealWithin)
 	defer cancel()
@@ -151,7 +152,7 @@ func (a clusterCommands) resealed(ctx context.Context, nodes []string) error {
 		var k client.NodeKeys
 		stale := 0
 		for _, name := range nodes {
-			if k, _, err = c.NodeKeys(ctx, name); err != nil {
+			if k, _, err = c.Cluster().NodeKeys(ctx, name); err != nil {
 				return fmt.Errorf("node %s: %w", name, err)
 			}
 			stale += k.Stale
@@ -161,7 +162,7 @@ func (a clusterCommands) resealed(ctx context.Context, nodes []string) error {
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("%d secrets are still sealed with the old key: %w", stale, ctx.Err())
+			return fmt.Errorf("%d secrets are still encrypted with the old key: %w", stale, ctx.Err())
 		case <-time.After(time.Second):
 		}
 	}

@@ -15,17 +15,20 @@ import (
 	"tandem/node/client"
 )
 
-// namer lists the names of one kind of object, each with what people know it by.
+// namer lists the names of one kind of object for shell completion, each with a short description.
 type namer func(context.Context, *client.Client) ([]cobra.Completion, error)
 
-// completionPatience bounds what the Tab key waits for: whoever presses it is typing.
+// completionPatience is the timeout for shell completion. It is short, because the user is waiting to type.
 const completionPatience = 2 * time.Second
 
-// completeNames lets the shell complete what is in the cluster: first arguments, by the
-// group that a command is in, and flags, by their name.
+// completeNames sets up shell completion of the names of objects in the cluster. For a command's first argument, the
+// command's group decides which kind of object is suggested. For a flag, the flag's name decides.
 func (a *app) completeNames(root *cobra.Command) {
 	gateways := namesOf(core.SubjectMapping, core.SubjectRouting)
-	first := map[string]namer{"gateway": gateways, "rate": namesOf(core.SubjectRateTable), "node": nodeNames, "members": nodeNames, "param": parameterNames}
+	first := map[string]namer{
+		"gateway": gateways, "rate": namesOf(core.SubjectRateTable), "node": nodeNames, "account payment": nil,
+		"param": parameterNames, "user token": nil, "user audit": nil, "calls sound": nil, "calls prompt": nil, "rate currency": nil,
+	}
 	flags := map[string]namer{"account": namesOf(core.SubjectAccount), "gateway": gateways, "ingress": gateways, "node": nodeNames}
 	for _, e := range fsm.Entities() {
 		if command, role := client.CommandOf(&e); role == "" {
@@ -34,14 +37,14 @@ func (a *app) completeNames(root *cobra.Command) {
 	}
 	var look func(*cobra.Command, namer)
 	look = func(c *cobra.Command, names namer) {
-		if known, ok := first[c.Name()]; ok && names == nil {
+		if known, ok := first[strings.TrimPrefix(c.CommandPath(), "tandem ")]; ok {
 			names = known
 		}
 		takes := strings.Contains(c.Use, " ") && !strings.HasPrefix(c.Name(), "create")
 		if takes && names != nil && c.ValidArgsFunction == nil && !c.HasSubCommands() {
 			c.ValidArgsFunction = func(_ *cobra.Command, args []string, begun string) ([]cobra.Completion, cobra.ShellCompDirective) {
 				if len(args) > 0 {
-					return nil, cobra.ShellCompDirectiveDefault // a file, or an amount
+					return nil, cobra.ShellCompDirectiveDefault // the argument is a file or an amount
 				}
 				return a.suggest(names, begun)
 			}
@@ -52,7 +55,8 @@ func (a *app) completeNames(root *cobra.Command) {
 				of = namesOf(fsm.EntityNamed(setting.Field.Ref).Kind)
 			}
 			if of != nil && f.Value.Type() != "bool" {
-				// The error says that the flag is not there, or has a function: neither can be.
+				// The error is ignored. Registration fails only for an unknown flag or a flag that already has a
+				// completion function, and neither occurs here.
 				_ = c.RegisterFlagCompletionFunc(f.Name, func(_ *cobra.Command, _ []string, begun string) ([]cobra.Completion, cobra.ShellCompDirective) {
 					return a.suggest(of, begun)
 				})
@@ -65,8 +69,8 @@ func (a *app) completeNames(root *cobra.Command) {
 	look(root, nil)
 }
 
-// suggest asks the cluster. Without an answer nothing is suggested: a message would
-// land in the middle of somebody's command line.
+// suggest fetches shell completions from the cluster. On an error it suggests nothing and prints nothing, because a
+// message would appear in the middle of the user's command line.
 func (a *app) suggest(names namer, begun string) ([]cobra.Completion, cobra.ShellCompDirective) {
 	if a.Flags.Complete(a.Env) != nil {
 		return nil, cobra.ShellCompDirectiveNoFileComp
@@ -90,7 +94,7 @@ func (a *app) suggest(names namer, begun string) ([]cobra.Completion, cobra.Shel
 	return out, cobra.ShellCompDirectiveNoFileComp
 }
 
-// mostSuggested bounds a list of suggestions: nobody reads more.
+// mostSuggested is the maximum number of shell completions that are fetched.
 const mostSuggested = 500
 
 func described[T any](l client.List[T], err error, name func(T) (id, what string)) ([]cobra.Completion, error) {
@@ -101,7 +105,8 @@ func described[T any](l client.List[T], err error, name func(T) (id, what string
 	return out, err
 }
 
-// namesOf lists the objects of some entities, each with its first setting.
+// namesOf returns a shell completion function for the IDs of objects of the given kinds. It shows the value of each
+// object's first setting next to the ID.
 func namesOf(kinds ...core.SubjectKind) namer {
 	return func(ctx context.Context, c *client.Client) (all []cobra.Completion, _ error) {
 		for _, k := range kinds {
@@ -117,7 +122,7 @@ func namesOf(kinds ...core.SubjectKind) namer {
 }
 
 func nodeNames(ctx context.Context, c *client.Client) ([]cobra.Completion, error) {
-	l, err := c.Nodes(ctx)
+	l, err := c.Cluster().Nodes(ctx)
 	return described(l, err, func(n client.Node) (string, string) { return n.Node, "" })
 }
 

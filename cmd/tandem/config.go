@@ -18,17 +18,18 @@ import (
 )
 
 func (a clusterCommands) configCommand() *cobra.Command {
-	return cli.Group("config", "Configuration files", a.configCheckCommand(), a.configDocsCommand())
+	return cli.Group("config", "Check the configuration, and save connections to clusters", a.configCheckCommand(), a.configDocsCommand())
 }
 
 func (a clusterCommands) configCheckCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "check FILE", Args: cobra.ExactArgs(1), Short: "Check a node's configuration file, and that it can work on this host",
-		Long: "Checks the file, and what it needs of this host: data directory, certificates, interfaces, addresses, programs.\n" +
-			"The node itself refuses to start for the same reasons.",
+		Use: "check FILE", Args: cobra.ExactArgs(1), Short: "Check a node's configuration file and this host",
+		Long: "Checks the file and everything that it needs on this host: data directory, certificates, interfaces, addresses and\n" +
+			"programs. A node does not start if any of these checks fails. Also says whether RTP can be relayed in the kernel,\n" +
+			"and whether H.323 calls can survive a node failover.",
 		Example: "  tandem config check /etc/tandem/tandem.toml\n  tandem config check --elsewhere sg-prod/n2/tandem.toml",
 	}
-	elsewhere := cmd.Flags().Bool("elsewhere", false, "the file is for another host: look at nothing but the file")
+	elsewhere := cmd.Flags().Bool("elsewhere", false, "check only the file, because it is meant for another host")
 	cmd.RunE = func(_ *cobra.Command, args []string) error {
 		file := args[0]
 		c, err := config.Load(file)
@@ -42,32 +43,40 @@ func (a clusterCommands) configCheckCommand() *cobra.Command {
 			err = certs.Check(c, time.Now())
 		}
 		if err != nil {
-			return &cli.Failure{Code: cli.ExitFailed, What: file + ": " + err.Error(), Next: "renew it; a node that runs takes the new one by itself"}
+			return &cli.Failure{Code: cli.ExitFailed, What: file + ": " + err.Error(), Next: "renew the certificate; a running node loads the new one automatically"}
 		}
 		serves := make([]string, len(c.Address))
 		for i, at := range c.Address {
 			serves[i] = at.IP
 		}
-		return a.Say("%s is good: node %s (%s), cluster port %s, calls at %s, API %s\n",
+		err = a.Say("%s is valid: node %s (%s), cluster port %s, calls at %s, API %s\n",
 			file, c.Node.Name, c.Node.Role, c.Advertise(), cmp.Or(strings.Join(serves, ", "), "no address"), c.HTTP.Listen)
+		if err != nil || *elsewhere || c.Witness() {
+			return err
+		}
+		relay, err := node.CheckRelay(c)
+		if err != nil {
+			return err
+		}
+		return a.Say("with the privileges of this command, %s\n%s\n", relay, node.CheckH323(c))
 	}
 	return cmd
 }
 
-// unfit is a configuration that cannot be used.
+// unfit converts a configuration error into a failure that tells the user what to do next.
 func unfit(err error) error {
-	next := "correct it and check again; nothing was started"
+	next := "correct the problem and check again; nothing was started"
 	var at *config.Error
 	if errors.Is(err, datadir.ErrNotInitialized) || errors.As(err, &at) && at.Key == "cluster.bind" {
-		next = "correct it and check again; is it the file of another host? tandem config check --elsewhere FILE"
+		next = "correct the file and check again; for the file of another host, use tandem config check --elsewhere FILE"
 	}
 	return &cli.Failure{Code: cli.ExitFailed, What: err.Error(), Next: next}
 }
 
 func (a clusterCommands) configDocsCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "docs [TABLE]", Args: cobra.MaximumNArgs(1), Short: "Explain all keys of the configuration file, or print a complete example",
-		Long: "Explains the keys of the configuration file, all of them or those of a table. --example prints a complete file:\n" +
+		Use: "docs [TABLE]", Args: cobra.MaximumNArgs(1), Short: "Explain the keys of the configuration file, or print an example",
+		Long: "Explains all keys of the configuration file, or the keys of one TOML table. --example prints a complete file:\n" +
 			strings.Join(config.Examples(), ", ") + ".",
 		Example: "  tandem config docs address\n  tandem config docs --example ethernet",
 	}
@@ -84,7 +93,7 @@ func (a clusterCommands) configDocsCommand() *cobra.Command {
 		keys := config.Keys()
 		if len(args) > 0 {
 			if keys = keysOf(keys, args[0]); len(keys) == 0 {
-				return cli.BadUsage("no table %q: tandem config docs shows all", args[0])
+				return cli.BadUsage("table %q not found: tandem config docs lists all tables", args[0])
 			}
 		}
 		if p := a.Printer(); p.Format != render.Table {
@@ -102,7 +111,7 @@ func (a clusterCommands) configDocsCommand() *cobra.Command {
 	return cmd
 }
 
-// keysOf are those of a table, itself included.
+// keysOf returns the keys in a TOML table, including the key of the table itself.
 func keysOf(keys []config.Key, table string) []config.Key {
 	table = strings.Trim(table, "[]")
 	var out []config.Key
@@ -114,10 +123,10 @@ func keysOf(keys []config.Key, table string) []config.Key {
 	return out
 }
 
-// docsWidth is where explanations are wrapped.
+// docsWidth is the column at which the explanations of configuration keys are wrapped.
 const docsWidth = 76
 
-// explained is the reference for people, in the form of the file.
+// explained formats the reference of the configuration keys, laid out like the configuration file.
 func explained(keys []config.Key) string {
 	var b strings.Builder
 	for _, k := range keys {

@@ -13,7 +13,7 @@ import (
 	"tandem/cmd/tandem/cli"
 )
 
-// at runs a command line of a person who has a home and gives neither address nor token.
+// at runs a command line as a user who has a home directory and passes neither an address nor a token.
 func at(t *testing.T, home string, args ...string) (printed string, code int) {
 	t.Helper()
 	var out bytes.Buffer
@@ -31,17 +31,17 @@ func TestContexts(t *testing.T) {
 		args, want string
 		code       int
 	}{
-		{"context save prod", "needs a token", cli.ExitUsage},
-		{"context save prod --token tandem_aa_bb --addr " + srv.URL, "in use: prod", 0},
+		{"config context save prod", "needs a token", cli.ExitUsage},
+		{"config context save prod --token tandem_aa_bb --addr " + srv.URL, "current context: prod", 0},
 		{"status", "cluster", 0},
-		{"context save gone --token tandem_aa_bb --addr 127.0.0.1:1", "in use: gone", 0},
+		{"config context save gone --token tandem_aa_bb --addr 127.0.0.1:1", "current context: gone", 0},
 		{"status", "127.0.0.1:1", cli.ExitUnreachable},
 		{"status --context prod", "cluster", 0},
 		{"status --addr 127.0.0.1:1", "127.0.0.1:1", cli.ExitUnreachable},
-		{"context list -o csv", "prod,false", 0},
-		{"context use nothing", `there is no context "nothing"`, cli.ExitUsage},
-		{"context use prod", "in use: prod", 0},
-		{"context rm prod", "in use: none", 0},
+		{"config context list -o csv", "prod,false", 0},
+		{"config context use nothing", `context "nothing" not found`, cli.ExitUsage},
+		{"config context use prod", "current context: prod", 0},
+		{"config context rm prod", "current context: none", 0},
 		{"status --context prod", "saved are: [gone]", cli.ExitUsage},
 		{"version", "tandem", 0},
 	}
@@ -66,7 +66,7 @@ func TestCompletion(t *testing.T) {
 		"node drain ":                 "n2",
 		"gateway create x --account ": "acme",
 		"help ph":                     "phones",
-		"account create ":             ":0", // a new name is nobody's yet
+		"account create ":             ":0", // the name of a new account cannot be completed
 	} {
 		args := strings.Split("__complete "+line, " ")
 		if out, code := run(srv.URL, args...); code != 0 || !strings.Contains(out, want) {
@@ -78,7 +78,7 @@ func TestCompletion(t *testing.T) {
 	}
 }
 
-// A watch shows the same again until it is interrupted, errors included.
+// With --watch, a command repeats its output, including errors, until it is interrupted.
 func TestWatch(t *testing.T) {
 	srv := httptest.NewServer(newFakeAPI())
 	defer srv.Close()
@@ -96,7 +96,7 @@ func TestWatch(t *testing.T) {
 	}
 }
 
-// counter ends something after so many writes that show a cluster.
+// counter calls done after the cluster's status has been written a given number of times.
 type counter struct {
 	pictures, enough int
 	done             func()

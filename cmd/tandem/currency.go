@@ -11,12 +11,13 @@ import (
 	"tandem/billing"
 	"tandem/cmd/tandem/cli"
 	"tandem/cmd/tandem/render"
+	"tandem/fsm/core"
 	"tandem/fsm/rates"
 	"tandem/node/client"
 )
 
 func (a moneyCommands) currencyCommand() *cobra.Command {
-	list := &cobra.Command{Use: "list", Short: "List what currencies are worth now, in BASE_CURRENCY", Args: cobra.NoArgs}
+	list := &cobra.Command{Use: "list", Short: "List the current value of each currency in BASE_CURRENCY", Args: cobra.NoArgs}
 	list.RunE = a.API(func(ctx context.Context, c *client.Client, _ []string) error {
 		items, err := cli.Collect(0, client.Each(ctx, client.ObjectQuery{Page: cli.Page(0)}, c.ExchangeRates))
 		if err != nil {
@@ -27,15 +28,15 @@ func (a moneyCommands) currencyCommand() *cobra.Command {
 			cli.Col("VALUE", func(x client.ExchangeRate) any { return x.Current }),
 		})
 	})
-	return cli.Group("currency", "Today's exchange rates; exchange-rate edits their history", list, a.currencySet())
+	return cli.Group("currency", "List and set exchange rates", list, a.currencySet(), a.entityCommand(core.SubjectExchangeRate))
 }
 
 func (a moneyCommands) currencySet() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "set CURRENCY OTHER RATE", Short: "Say what one unit of a currency costs in another, and keep what it cost before", Args: cobra.ExactArgs(3),
-		Example: "  tandem currency set EUR USD 1.08 --from 2027-01-04",
+		Use: "set CURRENCY OTHER RATE", Short: "Set an exchange rate, and keep the earlier rates as history", Args: cobra.ExactArgs(3),
+		Example: "  tandem rate currency set EUR USD 1.08 --from 2027-01-04",
 	}
-	from := cmd.Flags().String("from", "0s", "day or time from which it counts; a currency's first rate counts for the past, too")
+	from := cmd.Flags().String("from", "0s", "date or time from which the rate applies; the first rate of a currency also applies to the past")
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		since, err := a.moment(*from, time.Now().Truncate(time.Second))
 		if err != nil {
@@ -63,21 +64,22 @@ func (a moneyCommands) currencySet() *cobra.Command {
 	return cmd
 }
 
-// inBase turns a quotation in either direction into the value of a currency in the base currency.
+// inBase returns the value of a currency in the base currency. The exchange rate may be quoted in either direction.
 func inBase(unit, other, rate, base string) (currency string, value billing.Price, err error) {
 	switch value, err = billing.ParsePrice(rate); {
 	case err != nil || value <= 0:
-		return "", 0, cli.BadUsage("rate %q: want a number above zero", rate)
+		return "", 0, cli.BadUsage("invalid rate %q: it must be a number above zero", rate)
 	case (unit == base) == (other == base):
-		return "", 0, cli.BadUsage("one of the two currencies has to be %s (BASE_CURRENCY); rates between others follow from theirs", base)
+		return "", 0, cli.BadUsage("one of the two currencies must be %s (BASE_CURRENCY); all other rates are calculated from it", base)
 	case other == base:
 		return unit, value, nil
 	}
-	value, _ = billing.Scale(billing.Par, billing.Par, value) // at most Par squared, which fits
+	value, _ = billing.Scale(billing.Par, billing.Par, value) // cannot overflow: the product is at most Par squared
 	return other, value, nil
 }
 
-// withChange adds a dated value. When there is no room, the oldest one counts for all of the past.
+// withChange schedules a new exchange rate from the given time. If the currency already has the maximum number of rate
+// changes, the oldest change is dropped and its rate becomes the currency's base rate.
 func withChange(s client.ExchangeRateSettings, from client.Time, value billing.Price) client.ExchangeRateSettings {
 	s.Changes = slices.DeleteFunc(s.Changes, func(c client.ExchangeChange) bool { return c.From.Equal(from.Time) })
 	if len(s.Changes) == rates.MaxExchangeChanges {

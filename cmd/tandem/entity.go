@@ -16,6 +16,7 @@ import (
 
 	"tandem/billing"
 	"tandem/cmd/tandem/cli"
+	"tandem/cmd/tandem/help"
 	"tandem/cmd/tandem/render"
 	"tandem/cmd/tandem/settings"
 	"tandem/fsm"
@@ -24,13 +25,13 @@ import (
 	"tandem/node/client"
 )
 
-// noun makes the commands that every entity has, from its description. One noun may stand
-// for several entities, which --role tells apart.
+// noun builds the standard commands of an entity (list, show, create, set, rm) from the entity's description. One noun
+// may cover several entities, in which case --role selects the entity.
 type noun struct {
 	*app
 	entities []*core.Entity
-	// shorthands adds flags for parts of settings, and returns what turns them into the flags
-	// of whole settings. It may be nil.
+	// shorthands adds flags that each set one part of a compound setting. It returns a function that combines these
+	// parts and sets the flag for the whole setting. The field may be nil.
 	shorthands func(*cobra.Command) func(*target) error
 }
 
@@ -42,43 +43,58 @@ func (a *app) noun(kinds ...core.SubjectKind) noun {
 	return n
 }
 
-// entityCommand is the command of an entity, with those that it has besides the usual ones.
+// entityCommand returns the command of an entity, with the standard subcommands and the given additional ones.
 func (a *app) entityCommand(kind core.SubjectKind, more ...*cobra.Command) *cobra.Command {
 	n := a.noun(kind)
-	return cli.Group(n.name(), fsm.EntityOf(kind).Help, append([]*cobra.Command{n.list(), n.show(nil), n.create(), n.set(), n.remove()}, more...)...)
+	return n.group(append([]*cobra.Command{n.list(), n.show(nil), n.create(), n.set(), n.remove()}, more...)...)
 }
 
+// name returns the last word of the noun's command, such as "rule" for "tandem fraud rule".
 func (n noun) name() string {
-	name, _ := client.CommandOf(n.entities[0])
-	return name
+	path, _ := client.CommandOf(n.entities[0])
+	return path[strings.LastIndex(path, " ")+1:]
 }
 
-// target is the object that a command is about.
+// group returns the parent command for a kind of object, such as "tandem account", with the given subcommands.
+func (n noun) group(below ...*cobra.Command) *cobra.Command {
+	return help.Group(n.name(), n.entities[0], below...)
+}
+
+// title returns the name of the object type as it is written in a sentence, such as "fraud rule".
+func (n noun) title() string {
+	if len(n.entities) > 1 {
+		return n.name()
+	}
+	return n.entities[0].Name()
+}
+
+// target is the object on which a command acts.
 type target struct {
 	*core.Entity
 	id      string
 	old     client.Object
-	missing error              // why it is not there; nil: it is
-	on      []client.Condition // of a change
+	missing error              // why the object was not found, or nil if it exists
+	on      []client.Condition // preconditions for changing the object
 }
 
 func (t target) String() string { return fmt.Sprintf("%s %q", t.Name(), t.id) }
 
-// command returns another command about the object.
+// command returns a command line that applies the given verb and flags to the object.
 func (t target) command(verb, flags string) string {
 	name, role := client.CommandOf(t.Entity)
 	return strings.TrimSpace(fmt.Sprintf("tandem %s %s %s%s %s", name, verb, settings.Quote(t.id), role, flags))
 }
 
-// verb makes a command about one object; short has a %s for the noun.
+// verb returns a subcommand that acts on one object. The parameter "short" is its one-line help text, in which %s is
+// replaced by the kind of object, such as "a gateway".
 func (n noun) verb(use, short string, run func(context.Context, *client.Client, *pflag.FlagSet, target) error) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: use + " " + strings.ToUpper(n.entities[0].Key), Args: cobra.ExactArgs(1),
-		Short: fmt.Sprintf(short, strings.ReplaceAll(n.name(), "-", " ")),
+		Short: fmt.Sprintf(short, help.Article(n.title())),
 	}
 	role := new(string)
 	if len(n.entities) > 1 {
-		role = cmd.Flags().String("role", "", "mapping (ingress) or routing (egress); needed to create one, or when both have this name")
+		role = cmd.Flags().String("role", "", "mapping (inbound trunk) or routing (outbound trunk); required for create, and if both roles use this name")
 	}
 	cmd.RunE = n.API(func(ctx context.Context, c *client.Client, args []string) error {
 		if err := checkRole(*role, len(n.entities) == 1 || use != "create"); err != nil {
@@ -93,7 +109,8 @@ func (n noun) verb(use, short string, run func(context.Context, *client.Client, 
 	return cmd
 }
 
-// find looks an object up among the entities of a role, or among all.
+// find looks up an object by ID. A CLI noun such as "gateway" can cover several entity types. If role is not empty,
+// find searches only the types whose name begins with role.
 func (n noun) find(ctx context.Context, c *client.Client, role, id string) (t target, _ error) {
 	for _, e := range n.entities {
 		if !strings.HasPrefix(e.Name(), role) {
@@ -106,28 +123,29 @@ func (n noun) find(ctx context.Context, c *client.Client, role, id string) (t ta
 		case t.Entity == nil || t.missing != nil:
 			t = target{Entity: e, id: id, old: old, missing: missing}
 		case missing == nil:
-			return t, cli.BadUsage("%q is a %s and a %s: which one? --role mapping or --role routing", id, t.Name(), e.Name())
+			return t, cli.BadUsage("%q is both a %s and a %s: add --role mapping or --role routing", id, t.Name(), e.Name())
 		}
 	}
 	if t.missing != nil && len(n.entities) > 1 && role == "" {
-		t.missing = &cli.Failure{Code: cli.ExitFailed, What: fmt.Sprintf("%s %q is not there", n.name(), id), Next: "tandem " + n.name() + " list"}
+		t.missing = &cli.Failure{Code: cli.ExitFailed, What: fmt.Sprintf("%s %q not found", n.name(), id), Next: "tandem " + n.name() + " list"}
 	}
 	return t, nil
 }
 
-// objectColumn is a column of any entity.
+// objectColumn is a table column for an object of any entity.
 type objectColumn = render.Column[client.Object]
 
-// settingColumns returns a column for the name of an object, and one for each setting that keep accepts.
+// settingColumns returns a column for the name of an object, and one for each setting that satisfies the given
+// predicate.
 func settingColumns(e *core.Entity, keep func(*schema.Field) bool) []objectColumn {
 	out := []objectColumn{cli.Col(strings.ToUpper(e.Key), func(o client.Object) any { return o.ID })}
 	for _, f := range e.Fields().Where(func(f *schema.Field) bool { return !f.Secret && keep(f) }) {
-		out = append(out, cli.Col(strings.ToUpper(strings.ReplaceAll(f.Name, "_", " ")), func(o client.Object) any { return cell(o.Settings.Named(f.Name)) }))
+		out = append(out, cli.Col(strings.ToUpper(strings.ReplaceAll(settings.Term(f.Name), "_", " ")), func(o client.Object) any { return cell(o.Settings.Named(f.Name)) }))
 	}
 	return out
 }
 
-// cell returns a setting as a value that package render knows.
+// cell converts a setting to a value that package render can print.
 func cell(f *schema.Field) any {
 	if !f.IsSet() {
 		return nil
@@ -140,25 +158,27 @@ func cell(f *schema.Field) any {
 	case core.Time:
 		return client.Time{Time: v.Std()}
 	}
-	return f.String()
+	return settings.Text(f)
 }
 
 func (n noun) list() *cobra.Command {
 	e := n.entities[0]
-	cmd := &cobra.Command{Use: "list", Short: "List " + e.Name() + "s", Args: cobra.NoArgs}
+	cmd := &cobra.Command{Use: "list", Short: "List " + core.Plural(e.Name()), Args: cobra.NoArgs}
+	query := cli.ListFlags(cmd)
 	cmd.RunE = n.API(func(ctx context.Context, c *client.Client, _ []string) error {
-		items, err := cli.Collect(0, client.Each(ctx, client.ObjectQuery{Page: cli.Page(0)}, c.Objects(e)))
+		items, err := cli.Collect(0, client.Each(ctx, *query, c.Objects(e)))
 		if err != nil {
 			return err
 		}
-		return render.List(n.Printer(), items, settingColumns(e, func(f *schema.Field) bool { return f.Common && !f.Bulky }))
+		return render.List(n.Printer(), items, settingColumns(e, func(f *schema.Field) bool { return f.Level == schema.Basic && !f.Bulky }))
 	})
 	return cmd
 }
 
-// show prints an object by print, or else its settings.
+// show returns the "show" command. The command prints an object with the given function. If that function is nil, it
+// prints the object's settings.
 func (n noun) show(print func(target) error) *cobra.Command {
-	return n.verb("show", "Show one %s", func(_ context.Context, _ *client.Client, _ *pflag.FlagSet, t target) (err error) {
+	return n.verb("show", "Show %s", func(_ context.Context, _ *client.Client, _ *pflag.FlagSet, t target) (err error) {
 		switch {
 		case t.missing != nil:
 			return t.missing
@@ -170,8 +190,8 @@ func (n noun) show(print func(target) error) *cobra.Command {
 	})
 }
 
-// showObject prints all settings of an object and then what the state counts, for which
-// it reads the object as a T.
+// showObject prints all settings of an object, followed by its status. The status columns read their values from the
+// object's JSON, decoded into the type T.
 func showObject[T any](a *app, t target, status []render.Column[T]) (typed T, _ error) {
 	if err := json.Unmarshal(t.old.JSON, &typed); err != nil {
 		return typed, err
@@ -186,19 +206,23 @@ func showObject[T any](a *app, t target, status []render.Column[T]) (typed T, _ 
 }
 
 func (n noun) create() *cobra.Command {
-	return n.editing("create", "Create one %s", func(t target) error {
+	cmd := n.editing("create", "Create %s", func(t target) error {
 		if t.missing == nil {
 			return cli.Exists(t.Name(), t.id, t.command("set", ""))
 		}
 		return nil
 	})
+	path, _ := client.CommandOf(n.entities[0])
+	cmd.Example = help.CreateExamples(path, n.entities)
+	return cmd
 }
 
 func (n noun) set() *cobra.Command {
-	return n.editing("set", "Change settings of one %s; what is not given stays", func(t target) error { return t.missing })
+	return n.editing("set", "Change the settings of %s", func(t target) error { return t.missing })
 }
 
-// editing makes a command that has the settings as flags, and saves them if allow agrees.
+// editing returns a command that has a flag for each setting and saves the given settings. The command first calls the
+// function allow, and saves nothing if that function returns an error.
 func (n noun) editing(use, short string, allow func(target) error) *cobra.Command {
 	expand := func(*target) error { return nil }
 	cmd := n.verb(use, short, func(ctx context.Context, c *client.Client, flags *pflag.FlagSet, t target) error {
@@ -218,10 +242,11 @@ func (n noun) editing(use, short string, allow func(target) error) *cobra.Comman
 	if n.shorthands != nil {
 		expand = n.shorthands(cmd)
 	}
+	help.Shorten(cmd, n.entities)
 	return cmd
 }
 
-// save creates an object with some settings, or changes these and no others.
+// save creates an object with the given settings, or changes only those settings of an existing object.
 func (a *app) save(ctx context.Context, c *client.Client, t target, named schema.Fields, secrets map[string]string) error {
 	if t.missing == nil && len(named.Unlike(t.old.Settings))+len(secrets) == 0 {
 		return a.Unchanged("%s", t)
@@ -239,12 +264,12 @@ func (a *app) save(ctx context.Context, c *client.Client, t target, named schema
 	if err != nil {
 		return err
 	}
-	// Others may have changed other settings meanwhile, which is not ours to undo.
+	// Another user may have changed other settings meanwhile. The undo command must not revert those changes.
 	done.Changes = slices.DeleteFunc(done.Changes, func(c settings.Change) bool { return named.Named(c.Name) == nil })
 	if len(done.Changes) > 0 {
 		done.Undo = t.command("set", settings.Undo(done.Changes))
 	}
-	for name, secret := range fresh { // also for --quiet: nobody sees it again
+	for name, secret := range fresh { // printed even with --quiet, as it is shown only once
 		made.JSON = fmt.Appendf(nil, "{%q:%q,%s", name, secret, made.JSON[1:])
 		if a.Flags.Quiet || a.Flags.Format == render.Table {
 			fmt.Fprintf(a.Out, "%s: %s\n", name, secret)
@@ -254,8 +279,8 @@ func (a *app) save(ctx context.Context, c *client.Client, t target, named schema
 	return a.Changed(done)
 }
 
-// createObject takes the first of a required choice that is not given, and asks for other
-// required settings.
+// createObject creates an object. A missing required setting defaults to its first choice. If the setting has no list
+// of choices, createObject returns a usage error.
 func createObject(ctx context.Context, c *client.Client, t target, patch client.Patch) (made client.Object, _ cli.Change, err error) {
 	for _, f := range t.Fields().Where(func(f *schema.Field) bool { return f.Required && patch[f.Name] == nil }) {
 		if f.Values == nil {
@@ -264,24 +289,24 @@ func createObject(ctx context.Context, c *client.Client, t target, patch client.
 		patch[f.Name] = f.Values[0]
 	}
 	if made, err = c.CreateObject(ctx, t.Entity, t.id, patch); err != nil {
-		err = fmt.Errorf("%s not written: %w", t, err)
+		err = fmt.Errorf("%s not saved: %w", t, err)
 	}
 	return made, cli.Change{What: t.String() + " created", Undo: t.command("rm", "--yes")}, err
 }
 
 func patchObject(ctx context.Context, c *client.Client, t target, patch client.Patch) (made client.Object, _ cli.Change, err error) {
 	if made, err = c.PatchObject(ctx, t.Entity, t.id, patch, t.on...); err != nil {
-		err = fmt.Errorf("%s not written: %w", t, err)
+		err = fmt.Errorf("%s not saved: %w", t, err)
 	}
 	return made, cli.Change{What: t.String() + " changed", Changes: settings.Diff(t.old.Settings, made.Settings)}, err
 }
 
-// addSecrets puts passwords into a patch, and returns those that it has made up.
+// addSecrets adds passwords to a patch, and returns the passwords that it has generated.
 func (a *app) addSecrets(patch client.Patch, secrets map[string]string) (fresh map[string]string, err error) {
 	fresh = map[string]string{}
 	for name, text := range secrets {
 		switch text {
-		case "-": // where no list of processes shows it
+		case "-": // read from standard input, which process listings do not show
 			if text, err = readPassword(a.In); err != nil {
 				return nil, err
 			}
@@ -294,7 +319,7 @@ func (a *app) addSecrets(patch client.Patch, secrets map[string]string) (fresh m
 	return fresh, nil
 }
 
-// readPassword takes the first line of a stream.
+// readPassword reads a password from the first line of a stream.
 func readPassword(in io.Reader) (string, error) {
 	line, err := bufio.NewReader(in).ReadString('\n')
 	if err != nil && !errors.Is(err, io.EOF) {
@@ -307,12 +332,12 @@ func readPassword(in io.Reader) (string, error) {
 }
 
 func (n noun) remove() *cobra.Command {
-	return n.verb("rm", "Remove one %s that is not in use", func(ctx context.Context, c *client.Client, _ *pflag.FlagSet, t target) error {
+	return n.verb("rm", "Remove %s that is not in use", func(ctx context.Context, c *client.Client, _ *pflag.FlagSet, t target) error {
 		if t.missing != nil {
 			return t.missing
 		}
 		if !n.Flags.Yes {
-			return cli.Refused("remove "+t.String(), "its settings are gone then; live calls go on, CDRs and transfers stay")
+			return cli.Refused("remove "+t.String(), "its settings will be deleted; live calls continue, and CDRs and ledger entries are kept")
 		}
 		done, err := c.DeleteObject(ctx, t.Entity, t.id)
 		if err != nil {

@@ -12,14 +12,14 @@ import (
 
 func (a callCommands) eventsCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "events", Short: "Follow calls, balances, phones and alarms, as lines of JSON", Args: cobra.NoArgs,
-		Example: "  tandem events --topics call,balance --accounts acme",
+		Use: "events", Short: "Stream events about calls, balances, phones and alarms as JSON lines", Args: cobra.NoArgs,
+		Example: "  tandem calls events --topics call,balance --accounts acme",
 	}
 	var q client.EventQuery
-	cmd.Flags().StringSliceVar(&q.Topics, "topics", nil, "only these of "+strings.Join(core.Topics(), ", "))
-	cmd.Flags().StringSliceVar(&q.Accounts, "accounts", nil, "only what concerns these accounts")
-	cmd.Flags().StringVar(&q.After, "after", "", "go on after the event with this id (default: from now on)")
-	left := cmd.Flags().Int("count", 0, "stop after so many events (default: never)")
+	cmd.Flags().StringSliceVar(&q.Topics, "topics", nil, "only these topics: "+strings.Join(core.Topics(), ", "))
+	cmd.Flags().StringSliceVar(&q.Accounts, "accounts", nil, "only events of these accounts")
+	cmd.Flags().StringVar(&q.After, "after", "", "resume after the event with this ID (default: only new events)")
+	left := cmd.Flags().Int("count", 0, "stop after this many events (default: never)")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		c, err := a.Client()
 		if err != nil {

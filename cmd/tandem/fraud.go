@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -8,15 +9,33 @@ import (
 
 	"tandem/cmd/tandem/cli"
 	"tandem/cmd/tandem/render"
+	"tandem/fsm/core"
+	"tandem/fsm/schema"
 	"tandem/node/client"
 )
 
 func (a callCommands) fraudCommand() *cobra.Command {
-	return cli.Group("fraud", "Customers who have broken a fraud rule", a.fraudList(), a.fraudClear())
+	return cli.Group("fraud", "Review toll fraud incidents, and set up fraud rules", a.fraudList(), a.fraudClear())
+}
+
+func (a callCommands) fraudRuleCommand() *cobra.Command {
+	n := a.noun(core.SubjectFraudRule)
+	show := n.show(func(t target) error {
+		columns := settingColumns(t.Entity, func(*schema.Field) bool { return true })
+		if a.Flags.Format == render.Table { // a built-in rule consists mostly of defaults
+			for i, f := range t.old.Settings {
+				if !f.IsSet() && (f.Default != "" || f.Name == "action") {
+					columns[i+1].Value = func(client.Object) any { return "default: " + cmp.Or(f.Default, f.String()) }
+				}
+			}
+		}
+		return render.Object(a.Printer(), t.old, columns)
+	})
+	return n.group(n.list(), show, n.create(), n.set(), n.remove(), a.fraudDryRun())
 }
 
 func (a callCommands) fraudList() *cobra.Command {
-	cmd := &cobra.Command{Use: "list", Short: "List open incidents with their evidence", Args: cobra.NoArgs}
+	cmd := &cobra.Command{Use: "list", Short: "List open fraud incidents with their evidence", Args: cobra.NoArgs}
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, _ []string) error {
 		list, err := c.Incidents(ctx)
 		if err != nil {
@@ -39,7 +58,7 @@ func (a callCommands) fraudList() *cobra.Command {
 }
 
 func (a callCommands) fraudClear() *cobra.Command {
-	cmd := &cobra.Command{Use: "clear ACCOUNT", Short: "Lift a customer's incidents and start counting afresh", Args: cobra.ExactArgs(1)}
+	cmd := &cobra.Command{Use: "clear ACCOUNT", Short: "Clear a customer's fraud incidents and reset its fraud counters", Args: cobra.ExactArgs(1)}
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		done, err := c.ClearIncidents(ctx, args[0])
 		if err != nil {
@@ -52,8 +71,8 @@ func (a callCommands) fraudClear() *cobra.Command {
 
 func (a callCommands) fraudDryRun() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "dry-run ID", Short: "Show what a rule would have done to the calls of the last day", Args: cobra.ExactArgs(1),
-		Example: "  tandem fraud-rule create dear --min-price 0.30 --disabled\n  tandem fraud-rule dry-run dear",
+		Use: "dry-run ID", Short: "Show how a fraud rule would have affected the calls of the last day", Args: cobra.ExactArgs(1),
+		Example: "  tandem fraud rule create expensive --min-price 0.30 --disabled\n  tandem fraud rule dry-run expensive",
 	}
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		run, err := c.DryRunFraudRule(ctx, args[0])
@@ -62,7 +81,7 @@ func (a callCommands) fraudDryRun() *cobra.Command {
 		}
 		p := a.Printer()
 		if p.Format == render.Table {
-			err := a.Say("the rule watches %d of %d calls since %s; customers who would have broken it: %d\n", run.Watched, run.Records, p.Text(run.Since), len(run.Findings))
+			err := a.Say("the rule applies to %d of %d calls since %s; customers that would have violated it: %d\n", run.Watched, run.Records, p.Text(run.Since), len(run.Findings))
 			if err != nil || len(run.Findings) == 0 {
 				return err
 			}

@@ -21,47 +21,47 @@ const (
 	roleRouting = "routing"
 )
 
-// gateway is either kind in one list.
+// gateway is a mapping or routing gateway in a list that contains both kinds.
 type gateway struct {
 	Role    string                 `json:"role"`
 	Mapping *client.MappingGateway `json:"mapping,omitempty"`
 	Routing *client.RoutingGateway `json:"routing,omitempty"`
 }
 
-// common are the fields that both kinds have.
+// common holds the fields that mapping and routing gateways share.
 type common struct {
-	id, account    string
-	addrs          []string
-	disabled       bool
-	live, maxCalls uint32
-	callsTotal     uint64
+	id, account, protocol string
+	addrs                 []string
+	disabled              bool
+	live, maxCalls        uint32
+	callsTotal            uint64
 }
 
 func (g gateway) common() common {
 	if m := g.Mapping; m != nil {
-		return common{m.ID, m.Account, m.Addrs, m.Disabled, m.Live, m.MaxCalls, m.CallsTotal}
+		return common{m.ID, m.Account, m.Protocol, m.Addrs, m.Disabled, m.Live, m.MaxCalls, m.CallsTotal}
 	}
 	r := g.Routing
 	addrs := r.Addrs
 	if r.Host != "" {
 		addrs = []string{r.Host}
 	}
-	return common{r.ID, r.Account, addrs, r.Disabled, r.Live, r.MaxCalls, r.CallsTotal}
+	return common{r.ID, r.Account, r.Protocol, addrs, r.Disabled, r.Live, r.MaxCalls, r.CallsTotal}
 }
 
 func (a *app) gatewayCommand() *cobra.Command {
 	n := a.noun(core.SubjectMapping, core.SubjectRouting)
-	c := cli.Group("gateway", "Customers' and carriers' gateways", a.gatewayList(), a.gatewayResume(), a.gatewayPing(), a.gatewayTest(), n.show(a.showGateway), n.create(), n.set(), n.remove(),
-		n.verb("enable", "Give a %s calls again", a.disableGateway(false)),
-		n.verb("disable", "Give a %s no new calls; live ones go on", a.disableGateway(true)))
+	c := cli.Group("gateway", "Manage the SIP and H.323 trunks of customers and carriers", a.gatewayList(), a.gatewayResume(), a.gatewayPing(), a.gatewayTest(), n.show(a.showGateway), n.create(), n.set(), n.remove(),
+		n.verb("enable", "Enable %s, so that it handles calls again", a.disableGateway(false)),
+		n.verb("disable", "Disable %s for new calls; live calls continue", a.disableGateway(true)))
 	c.Aliases = []string{"gw"}
 	return c
 }
 
 func (a *app) gatewayList() *cobra.Command {
 	cmd := &cobra.Command{Use: "list", Short: "List gateways", Args: cobra.NoArgs}
-	role := cmd.Flags().String("role", "", "mapping (ingress) or routing (egress); none: both")
-	account := cmd.Flags().String("account", "", "gateways of this account")
+	role := cmd.Flags().String("role", "", "only this role: mapping (inbound trunks) or routing (outbound trunks)")
+	account := cmd.Flags().String("account", "", "only gateways of this account")
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, _ []string) error {
 		if err := checkRole(*role, true); err != nil {
 			return err
@@ -112,7 +112,12 @@ func gatewayColumns() []render.Column[gateway] {
 		cli.Col("MAX", func(g G) any { return cli.OrNone(uint64(g.common().maxCalls)) }),
 		cli.Col("EVER", func(g G) any { return g.common().callsTotal }),
 		cli.Col("DISABLED", func(g G) any { return g.common().disabled }),
-		cli.Col("REGISTERED", routing(func(r *client.RoutingGateway) any { return r.Registration.String() })),
+		cli.Col("REGISTERED", func(g G) any {
+			if g.Mapping != nil {
+				return g.Mapping.Binding.String()
+			}
+			return cmp.Or(g.Routing.Registration.String(), g.Routing.Binding.String())
+		}),
 		cli.Col("OUT UNTIL", routing(func(r *client.RoutingGateway) any { return r.OutUntil })),
 		cli.Col("IDLE", func(g G) any {
 			if g.Mapping == nil {
@@ -120,12 +125,13 @@ func gatewayColumns() []render.Column[gateway] {
 			}
 			return g.Mapping.Idle
 		}),
+		cli.Col("PROTOCOL", func(g G) any { return cmp.Or(g.common().protocol, "sip") }),
 	}
 }
 
-// prefixes shows the empty prefix, which every number has, as "any".
+// prefixes formats a list of prefixes. The empty prefix, which matches every number, is shown as "any".
 func prefixes(list []string) []string {
-	const most = 8 // in a table
+	const most = 8 // maximum number of prefixes in a table cell
 	out := make([]string, 0, len(list))
 	for i, p := range list {
 		switch {
@@ -139,7 +145,8 @@ func prefixes(list []string) []string {
 	return out
 }
 
-// showGateway reads either kind as a routing gateway, which has all the counters of the other.
+// showGateway prints a mapping or routing gateway. It decodes both kinds as client.RoutingGateway, because that type
+// has the counters of both.
 func (a *app) showGateway(t target) error {
 	type G = client.RoutingGateway
 	_, err := showObject(a, t, []render.Column[G]{
@@ -147,7 +154,7 @@ func (a *app) showGateway(t target) error {
 		cli.Col("PASSWORD", func(g G) any { return g.HasPassword }),
 		cli.Col("CALLS", func(g G) any { return g.Live }),
 		cli.Col("CALLS EVER", func(g G) any { return g.CallsTotal }),
-		cli.Col("REGISTERED", func(g G) any { return g.Registration.String() }),
+		cli.Col("REGISTERED", func(g G) any { return cmp.Or(g.Registration.String(), g.Binding.String()) }),
 		cli.Col("OUT UNTIL", func(g G) any { return g.OutUntil }),
 		cli.Col("OUT BECAUSE", func(g G) any { return g.OutReason }),
 	})
@@ -168,5 +175,5 @@ func checkRole(role string, optional bool) error {
 	if role == roleMapping || role == roleRouting || optional && role == "" {
 		return nil
 	}
-	return cli.BadUsage("--role %q: want mapping (calls come in) or routing (calls go out)", role)
+	return cli.BadUsage("invalid --role %q: use mapping (an inbound trunk, from a customer) or routing (an outbound trunk, to a carrier)", role)
 }

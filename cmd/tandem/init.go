@@ -21,30 +21,33 @@ import (
 
 func (a clusterCommands) initCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "init", Args: cobra.NoArgs, Short: "Make a cluster's keys, certificates and configuration files",
-		Long: "Makes DIR/cluster (the CA's key: keep it away from the nodes) and a directory for each node:\n" +
-			"its data directory, with a configuration file in it. The administrator's token is printed once.\n" +
-			"Run again on the same DIR with other nodes, it adds them to the cluster.\n\n" +
-			"--service gives each node an address for calls that no host has: when a node dies, another one on the same Ethernet\n" +
-			"takes it. Without, calls come to the hosts' own addresses, and go on from that of another node by re-INVITE. Clouds\n" +
-			"and routers with NAT: tandem config docs --example cloud, or nat.",
+		Use: "init", Args: cobra.NoArgs, Short: "Create a cluster's keys, certificates and configuration files",
+		Long: "Creates a data directory with a configuration file for each node, and prints the administrator's token once.\n" +
+			"DIR/cluster holds the CA's key: keep it safe, and do not copy it to the nodes. To add nodes later, run the command\n" +
+			"again with the same --dir. Without flags, it creates a single node on this machine for trying things out.\n\n" +
+			"--service gives each node a floating IP address for calls. If a node fails, another node on the same Ethernet takes\n" +
+			"over its address. Without --service, calls use the hosts' own addresses and move to another node by re-INVITE.\n" +
+			"For clouds and NAT, see tandem config docs --example cloud, or --example nat.",
 		Example: "  tandem init --nodes n1=10.0.0.11,n2=10.0.0.12,n3=10.0.0.13 --service n1=10.0.0.21,n2=10.0.0.22,n3=10.0.0.23 \\\n" +
 			"    --dir sg-prod --data-dir /var/lib/tandem\n" +
 			"  tandem init --nodes n4=10.0.0.14 --service n4=10.0.0.24 --dir sg-prod --data-dir /var/lib/tandem\n" +
+			"  tandem init --nodes n4=10.0.0.14 --replace n2 --dir sg-prod --data-dir /var/lib/tandem\n" +
 			"  tandem init --nodes n1=10.0.0.11,n2=10.0.0.12 --witness w1=10.0.0.13 --dir small",
 	}
 	var o initOptions
 	f := cmd.Flags()
-	f.StringSliceVar(&o.nodes, "nodes", []string{"n1=127.0.0.1"}, "NAME=IP of each node: the host's own address")
-	f.StringSliceVar(&o.service, "service", nil, "NAME=IP for the calls of each node: addresses that no host has, in a network of all hosts")
-	f.StringSliceVar(&o.public, "public", nil, "NAME=IP that leads to the calls of a node from outside, through a NAT")
-	f.StringSliceVar(&o.witnesses, "witness", nil, "NAME=IP of each node that only votes and stores: two full nodes need one")
-	f.StringVar(&o.Interface, "interface", "", "where --service addresses go; default: on each host the interface in whose network they lie")
-	f.StringVar(&o.Dir, "dir", "tandem-data", "where to make the directories")
-	f.StringVar(&o.DataDir, "data-dir", "", "where the node's directory will lie on its machine; default: where it is made")
+	f.StringSliceVar(&o.nodes, "nodes", []string{"n1=127.0.0.1"}, "NAME=IP of each node, where IP is the host's own address")
+	f.StringSliceVar(&o.service, "service", nil, "NAME=IP: a floating address for each node's calls; it must be unused and in a network of all hosts")
+	f.StringSliceVar(&o.public, "public", nil, "NAME=IP: the public address of a node that is behind a NAT")
+	f.StringSliceVar(&o.witnesses, "witness", nil, "NAME=IP of each witness, a node that votes but handles no calls; two full nodes need one witness")
+	f.StringSliceVar(&o.zones, "zone", nil, "NAME=ZONE: the room, rack or availability zone of a node; voters are spread over the zones")
+	f.StringVar(&o.Interface, "interface", "", "network interface for the --service addresses (default: the interface whose network contains them)")
+	f.StringVar(&o.Replace, "replace", "", "dead node whose service address the new node takes over; see tandem help replace")
+	f.StringVar(&o.Dir, "dir", "tandem-data", "directory in which to create the nodes' directories")
+	f.StringVar(&o.DataDir, "data-dir", "", "path that each node's directory will have on its own machine (default: where it is created)")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if len(o.witnesses) > 0 && !cmd.Flags().Changed("nodes") {
-			o.nodes = nil // a witness is added to a cluster that is there
+			o.nodes = nil // a witness is being added to an existing cluster
 		}
 		if err := o.read(); err != nil {
 			return err
@@ -53,9 +56,9 @@ func (a clusterCommands) initCommand() *cobra.Command {
 		var file *config.Error
 		switch {
 		case errors.As(err, &file):
-			return &cli.Failure{Code: cli.ExitFailed, What: "nothing was made: " + file.Key + ": " + file.Problem, Next: "give other --nodes or --service"}
+			return &cli.Failure{Code: cli.ExitFailed, What: "nothing was created: " + file.Key + ": " + file.Problem, Next: "correct --nodes or --service"}
 		case err != nil:
-			return fmt.Errorf("nothing was made: %w", err)
+			return fmt.Errorf("nothing was created: %w", err)
 		}
 		return a.initialized(o.Dir, made)
 	}
@@ -65,10 +68,10 @@ func (a clusterCommands) initCommand() *cobra.Command {
 // initOptions are the flags of init.
 type initOptions struct {
 	setup.Config
-	nodes, service, public, witnesses []string
+	nodes, service, public, witnesses, zones []string
 }
 
-// read makes nodes of the flags.
+// read builds the list of nodes from the flags.
 func (o *initOptions) read() error {
 	for _, list := range []struct {
 		flag  string
@@ -96,13 +99,23 @@ func (o *initOptions) read() error {
 		}
 		n.Public = ip
 	}
-	if o.Interface != "" && len(o.service) == 0 {
-		return cli.BadUsage("--interface is for addresses that move: want --service too")
+	for _, text := range o.zones {
+		name, zone, _ := strings.Cut(text, "=")
+		i := slices.IndexFunc(o.Nodes, func(n setup.Node) bool { return n.Name == name })
+		if zone == "" {
+			return cli.BadUsage("--zone %q must have the form NAME=ZONE, such as n1=rack-a", text)
+		} else if i < 0 {
+			return cli.BadUsage("--zone: node %q is not listed in --nodes or --witness", name)
+		}
+		o.Nodes[i].Zone = zone
+	}
+	if o.Interface != "" && len(o.service) == 0 && o.Replace == "" {
+		return cli.BadUsage("--interface applies only to floating addresses: add --service")
 	}
 	return nil
 }
 
-// ofNode reads NAME=IP for a node that is being made.
+// ofNode parses a flag value of the form NAME=IP, where NAME must be one of the nodes being created.
 func (o *initOptions) ofNode(flag, text string) (*setup.Node, netip.Addr, error) {
 	name, ip, err := namedAddress(flag, text)
 	if err != nil {
@@ -115,18 +128,18 @@ func (o *initOptions) ofNode(flag, text string) (*setup.Node, netip.Addr, error)
 	return &o.Nodes[i], ip, nil
 }
 
-// namedAddress reads NAME=IP.
+// namedAddress parses a flag value of the form NAME=IP.
 func namedAddress(flag, text string) (string, netip.Addr, error) {
 	name, ip, _ := strings.Cut(text, "=")
 	addr, err := netip.ParseAddr(ip)
 	if err != nil || name == "" {
-		return "", addr, cli.BadUsage("%s %q: want NAME=IP", flag, text)
+		return "", addr, cli.BadUsage("%s %q must have the form NAME=IP", flag, text)
 	}
 	return name, addr, nil
 }
 
-// initialized says what was made and what to do next. The token is printed even
-// with --quiet: it is nowhere else.
+// initialized prints what init has created and what to do next. The token is printed even with --quiet, because it is
+// not stored anywhere else.
 func (a clusterCommands) initialized(dir string, made setup.Made) error {
 	if a.Flags.Quiet {
 		if made.Token == "" {
@@ -136,15 +149,19 @@ func (a clusterCommands) initialized(dir string, made setup.Made) error {
 		return err
 	}
 	var b strings.Builder
-	fmt.Fprintf(&b, "cluster %s: %s holds the CA's key, keep it away from the nodes\n", made.ClusterID, filepath.Join(dir, "cluster"))
+	what := "cluster " + made.ClusterID + " created"
+	if made.Token == "" {
+		what = "nodes created for the existing cluster " + made.ClusterID
+	}
+	fmt.Fprintf(&b, "%s; %s holds the CA's key, so do not copy it to the nodes\n", what, filepath.Join(dir, "cluster"))
 	for _, n := range made.Nodes {
 		fmt.Fprintf(&b, "  %s  tandem serve --config %s\n", n.Name, settings.Quote(n.File))
 	}
 	b.WriteString(outlive(made.Nodes))
 	if made.Token == "" {
-		fmt.Fprintf(&b, "next: copy the directories to their machines and start the nodes, they join by themselves\n")
+		fmt.Fprintf(&b, "next: copy the directories to their machines and start the nodes, which join automatically\n")
 	} else {
-		fmt.Fprintf(&b, "administrator's token, shown this once:\n  export TANDEM_TOKEN=%s TANDEM_ADDR=%s", made.Token, apis(made.Nodes))
+		fmt.Fprintf(&b, "administrator's token, shown only once:\n  export TANDEM_TOKEN=%s TANDEM_ADDR=%s", made.Token, apis(made.Nodes))
 		scheme := "http"
 		if !(config.HTTP{Listen: made.Nodes[0].API}).Loopback() {
 			scheme = "https"
@@ -157,7 +174,7 @@ func (a clusterCommands) initialized(dir string, made setup.Made) error {
 	return err
 }
 
-// outlive says how calls go on when a node dies, and what others have to do for that.
+// outlive returns text that explains how calls survive a node failure, and what must be set up outside Tandem for that.
 func outlive(nodes []setup.MadeNode) string {
 	var calls []string
 	move := ""
@@ -169,16 +186,16 @@ func outlive(nodes []setup.MadeNode) string {
 	all := strings.Join(calls, ", ")
 	switch {
 	case len(nodes) == 1 && !nodes[0].Joined:
-		return "" // nobody else could go on with its calls
+		return "" // a single node has no failover
 	case len(nodes) == 2 && !nodes[0].Joined:
-		return "calls come to " + all + ". Two nodes survive NO failure, since one alone is no majority: add a third, or one that only votes\n" +
+		return "calls come to " + all + ". Two nodes survive NO failure, because one node is not a majority. Add a third node or a witness:\n" +
 			"  tandem init --witness w1=IP, with the same --dir\n"
 	case move == address.Netlink:
-		return "calls come to " + all + ": customers and carriers need these, and when a node dies, another one has its address\n"
+		return "calls come to " + all + ". Give these addresses to customers and carriers. If a node fails, another node takes over its address.\n"
 	case move == address.Reinvite:
-		return "calls come to " + all + ". These cannot move: when a node dies, another one invites both sides of its calls to its own\n" +
-			"  trunks have to allow the addresses of all nodes, for SIP and RTP, and a re-INVITE that comes from another one of them\n" +
-			"  phones behind a NAT would lose their calls; they need addresses that move: --service\n"
+		return "calls come to " + all + ". These addresses cannot move. If a node fails, another node re-INVITEs both parties of each call.\n" +
+			"  Trunks must allow SIP and RTP from all nodes, and accept a re-INVITE from a different node.\n" +
+			"  Phones behind a NAT would lose their calls. They need floating addresses: see --service.\n"
 	}
 	return ""
 }

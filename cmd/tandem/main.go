@@ -1,10 +1,8 @@
-// Command tandem runs a node of the cluster and is the operator's command line
-// to it.
+// Command tandem runs a node of the cluster, and is also the operator's command-line client.
 //
-// It wires and prints. What it shows comes from the API, what it changes goes
-// through the API, and it never touches a node's files after "tandem init" made
-// them. Every mutating command prints what changed, at which log index and how
-// to undo it; every refusal says what, why and what to do next.
+// It reads and changes the cluster only through the API, and never touches a node's files after "tandem init" has
+// created them. Every command that changes something prints what changed and how to undo it. Every error says what
+// failed, why, and what to do next.
 //
 //	tandem init --nodes n1=10.0.0.11,n2=10.0.0.12,n3=10.0.0.13 --dir ./sg-prod
 //	tandem serve --config ./sg-prod/n1/tandem.toml
@@ -25,6 +23,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"tandem/cmd/tandem/cli"
+	"tandem/cmd/tandem/help"
 )
 
 // version is stamped by the linker: -X main.version=v1.2.3.
@@ -32,7 +31,7 @@ var version = ""
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	context.AfterFunc(ctx, stop) // a second Ctrl-C does not wait
+	context.AfterFunc(ctx, stop) // a second Ctrl-C exits at once
 	a := &app{&cli.Session{
 		Version: buildVersion(),
 		In:      os.Stdin, Out: os.Stdout, ErrOut: os.Stderr, Env: os.Getenv,
@@ -42,16 +41,22 @@ func main() {
 	os.Exit(code)
 }
 
-// app builds the command tree and implements the commands on entities and the helpers that several areas use.
+// app is one run of the program. It builds the command tree, and implements the generic commands for entities (list,
+// show and so on) and the helpers that several command groups share.
 type app struct{ *cli.Session }
 
 // run executes one command line and returns the exit code.
 func (a *app) run(ctx context.Context, args []string) int {
+	a.EscapeOutput()
 	root := a.root()
-	root.SetArgs(append([]string{}, args...)) // nil would be the process's own
+	root.SetArgs(append([]string{}, args...)) // with nil, cobra would use os.Args
 	root.SetIn(a.In)
 	root.SetOut(a.Out)
 	root.SetErr(a.ErrOut)
+	if f := help.UnknownCommand(root, args); f != nil {
+		fmt.Fprint(a.ErrOut, f.Text(a.Printer()))
+		return f.Code
+	}
 	started := false
 	root.PersistentPreRunE = func(*cobra.Command, []string) error {
 		started = true
@@ -64,7 +69,6 @@ func (a *app) run(ctx context.Context, args []string) int {
 	f := cli.Explain(err)
 	if !started {
 		f = cli.Usage(err)
-		f.Next = meant(cmd)
 	}
 	if f.Code == cli.ExitUsage && f.Next == "" && f.Why == "" && !cmd.HasSubCommands() {
 		f.Why = "usage: " + cmd.UseLine()
@@ -76,22 +80,7 @@ func (a *app) run(ctx context.Context, args []string) int {
 	return f.Code
 }
 
-// meant returns the command that somebody may have meant who asked for one that is
-// not there, or "".
-func meant(cmd *cobra.Command) string {
-	args := cmd.Flags().Args()
-	if !cmd.HasSubCommands() || len(args) == 0 {
-		return ""
-	}
-	cmd.SuggestionsMinimumDistance = 2 // letters that may be wrong
-	near := cmd.SuggestionsFor(args[0])
-	if len(near) == 0 {
-		return ""
-	}
-	return cmd.CommandPath() + " " + near[0]
-}
-
-// buildVersion is the stamped version, or what the Go toolchain knows.
+// buildVersion returns the version set by the linker, or else the version in Go's build information.
 func buildVersion() string {
 	if version != "" {
 		return version
@@ -108,7 +97,7 @@ func isTerminal(f *os.File) bool {
 	return err == nil
 }
 
-// speaksUnicode looks at the locale (POSIX: LC_ALL before LC_CTYPE before LANG).
+// speaksUnicode reports whether the locale supports Unicode. As in POSIX, it checks LC_ALL, LC_CTYPE and then LANG.
 func speaksUnicode(env func(string) string) bool {
 	for _, name := range []string{"LC_ALL", "LC_CTYPE", "LANG"} {
 		if v := strings.ToUpper(env(name)); v != "" {

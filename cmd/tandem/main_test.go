@@ -28,8 +28,8 @@ import (
 
 var update = flag.Bool("update", false, "rewrite the transcripts in testdata")
 
-// TestTranscripts runs the command lines in testdata/*.txt against an API that
-// plays a small part, and compares what is printed. A transcript is a series of
+// TestTranscripts runs the command lines in testdata/*.txt against a fake API, and compares the output with the
+// transcript. A transcript is a series of
 //
 //	$ tandem status
 //	what it prints, errors too
@@ -61,7 +61,7 @@ func TestTranscripts(t *testing.T) {
 	}
 }
 
-// measured is what the command line takes from its own clock.
+// measured matches the parts of the output that depend on the real clock.
 var measured = regexp.MustCompile(`drained in [0-9.]+m?s`)
 
 // replay runs the commands of a transcript, keeping its comments.
@@ -89,7 +89,7 @@ func replay(t *testing.T, transcript string) string {
 	return out.String()
 }
 
-// run executes one command line as the program would, away from a terminal.
+// run executes one command line as the program would, without a terminal.
 func run(addr string, args ...string) (printed string, code int) {
 	var out bytes.Buffer
 	env := map[string]string{"TANDEM_ADDR": addr, "TANDEM_TOKEN": "tandem_aa_bb", "TANDEM_UTC": "true"}
@@ -98,8 +98,7 @@ func run(addr string, args ...string) (printed string, code int) {
 	return out.String(), code
 }
 
-// What a flag does is in the command's help, although most texts come from the API's
-// types.
+// Every flag must have a help text, although most of the texts come from the API's types.
 func TestFlagsAreExplained(t *testing.T) {
 	var look func(*cobra.Command)
 	look = func(c *cobra.Command) {
@@ -128,8 +127,7 @@ func words(line string) []string {
 	return out
 }
 
-// fakeAPI keeps what is PUT and answers as a node would; what it does not know is
-// not there.
+// fakeAPI stores the objects that it receives by PUT, and responds as a node would. Unknown paths are not found.
 type fakeAPI struct {
 	index   uint64
 	objects map[string]json.RawMessage // by path
@@ -180,7 +178,7 @@ func (f *fakeAPI) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case http.MethodPut:
 		f.objects[path] = named(path, body)
 		w.Write(f.objects[path])
-	case http.MethodPatch: // of plain settings
+	case http.MethodPatch: // supports only simple settings
 		object, changes := map[string]any{}, map[string]any{}
 		if json.Unmarshal(f.objects[path], &object) != nil || json.Unmarshal(body, &changes) != nil {
 			f.missing(w, path)
@@ -216,13 +214,13 @@ func (f *fakeAPI) missing(w http.ResponseWriter, path string) {
 	fmt.Fprintf(w, `{"code": %q, "detail": "%s is not there"}`, client.CodeNotFound, strings.TrimPrefix(path, "/"))
 }
 
-// named adds the id of the path to an object.
+// named adds the ID from the URL path to an object.
 func named(path string, body []byte) json.RawMessage {
 	id := path[strings.LastIndex(path, "/")+1:]
 	return append([]byte(fmt.Sprintf(`{"id": %q, `, id)), body[1:]...)
 }
 
-// A payment without an answer may have been made. Whoever repeats what he is told pays once.
+// A payment that got no response may have been made. Retrying with the key from the error message pays only once.
 func TestPaymentWithoutAnswer(t *testing.T) {
 	keys := make(chan string, 16)
 	srv := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
@@ -230,9 +228,9 @@ func TestPaymentWithoutAnswer(t *testing.T) {
 		panic(http.ErrAbortHandler)
 	}))
 	defer srv.Close()
-	for _, command := range [][]string{{"account", "topup", "acme", "100"}, {"package", "buy", "acme", "p100"}} {
+	for _, command := range [][]string{{"account", "topup", "acme", "100"}, {"account", "package", "buy", "acme", "p100"}} {
 		out, code := run(srv.URL, command...)
-		if code == 0 || len(keys) == 0 || !strings.Contains(out, "may have been") {
+		if code == 0 || len(keys) == 0 || !strings.Contains(out, "may or may not have been booked") {
 			t.Errorf("%d payments, exit %d:\n%s", len(keys), code, out)
 		}
 		for len(keys) > 0 {
@@ -246,7 +244,7 @@ func TestPaymentWithoutAnswer(t *testing.T) {
 	}
 }
 
-// The example's files are good.
+// The example configuration files must be valid.
 func TestExample(t *testing.T) {
 	dir := filepath.Join("..", "..", "deploy", "examples", "three-nodes")
 	for i := 1; i <= 3; i++ {

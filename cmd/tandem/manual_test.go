@@ -4,18 +4,22 @@ import (
 	"encoding/json"
 	"errors"
 	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
 
+	"github.com/spf13/cobra"
+
 	"tandem/cmd/tandem/cli"
+	"tandem/cmd/tandem/help"
 	"tandem/cmd/tandem/manual"
 )
 
-// Every command in the manual exists, with its flags and as many words as it takes.
+// Every command in the manual must exist, and must accept the flags and the number of arguments that are shown.
 func TestManualCommands(t *testing.T) {
 	checked := 0
-	for _, p := range manual.Pages() {
+	for _, p := range help.Pages(commandTree()) {
 		if p.Title == "" || strings.HasPrefix(p.Title, "#") {
 			t.Errorf("%s: the first line is no title", p.Topic)
 		}
@@ -44,9 +48,8 @@ func TestManualCommands(t *testing.T) {
 
 // understood reports whether a command line would be accepted.
 func understood(line string) error {
-	root := (&app{&cli.Session{Env: func(string) string { return "" }}}).root()
-	root.InitDefaultCompletionCmd()
-	line, _, _ = strings.Cut(line, " >") // into a file
+	root := commandTree()
+	line, _, _ = strings.Cut(line, " >") // drop the redirection to a file
 	line, _, _ = strings.Cut(line, " #")
 	cmd, rest, err := root.Find(words(strings.ReplaceAll(line, `"`, "'")))
 	if err != nil {
@@ -60,11 +63,16 @@ func understood(line string) error {
 
 func TestHelpTopics(t *testing.T) {
 	for _, tt := range []struct{ args, want string }{
-		{"help start", "# The first cluster"},
-		{"help backup", "Flags and commands: tandem backup --help"},
+		{"help start", "# Start a cluster"},
+		{"help fraud", "Flags and commands: tandem fraud --help"},
 		{"help account topup", "tandem account topup"},
-		{"help help", "The first cluster"},
-		{"help nothing", "is neither a command nor a topic"},
+		{"help", "Start a cluster"},
+		{"help xylophone", "not found in the manual"},
+		{"help commands", "`tandem fraud rule dry-run ID`"},
+		{"help ss_qos_rtp", "`[media]`"},
+		{"help SERVER_BILLING_FEE_PRECISTION", "tandem param set SERVER_BILLING_FEE_PRECISION"},
+		{"param get SS_CDR_RECORD_TO_FILE", "--type file"},
+		{"param set SS_GATEWAY_ASR_CALCULATE On", "ROUTE_ORDER"},
 	} {
 		if out, _ := run("127.0.0.1:1", words(tt.args)...); !strings.Contains(out, tt.want) {
 			t.Errorf("tandem %s lacks %q:\n%s", tt.args, tt.want, out)
@@ -72,7 +80,70 @@ func TestHelpTopics(t *testing.T) {
 	}
 }
 
-// Every request that the pages about the API name is in its document.
+func TestHelpSearch(t *testing.T) {
+	for query, topic := range map[string]string{
+		"quorum": "majority", "least cost": "lcr", "price list": "rates", "Witness": "two-sites", "invoices": "reports", "agent": "agents",
+	} {
+		if out, _ := run("127.0.0.1:1", "help", query); !strings.HasPrefix(out, "tandem help "+topic+" ") {
+			t.Errorf("%s: want %s first:\n%s", query, topic, out)
+		}
+	}
+	if _, code := run("127.0.0.1:1", "help", "(\xff[ \\s"); code != cli.ExitUsage {
+		t.Errorf("search for invalid text: exit %d", code)
+	}
+}
+
+func TestManualContents(t *testing.T) {
+	files, err := filepath.Glob("manual/*.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, file := range files {
+		topic := strings.TrimSuffix(filepath.Base(file), ".md")
+		if _, ok := manual.Find(topic); !ok && topic != "README" {
+			t.Errorf("manual/README.md has no link to %s", file)
+		}
+	}
+}
+
+func TestSettingsHelp(t *testing.T) {
+	for _, tt := range []struct{ args, want, unwanted string }{
+		{"gateway create --help", "--role routing --help", "--prefixes list"},
+		{"gateway create --role routing --help", "--prefixes list", "--after-busy"},
+		{"gateway create --role routing --help-all", "--after-busy", "--max-cps-by-ip"},
+		{"account create --help", "--credit", "--prepaid"},
+		{"account create --type reseller --help-all", "--reseller-numbers", "--agent"},
+		{"account set --type carrier --help-all", "--max-owed", "--help-all shows"},
+	} {
+		out, code := run("127.0.0.1:1", words(tt.args)...)
+		if code != 0 || !strings.Contains(out, tt.want) || strings.Contains(out, tt.unwanted) {
+			t.Errorf("%s: exit %d, want %q but not %q:\n%s", tt.args, code, tt.want, tt.unwanted, out)
+		}
+	}
+}
+
+// Each command has a summary, and its examples use only commands and flags that exist.
+func TestCommandHelp(t *testing.T) {
+	var check func(*cobra.Command)
+	check = func(c *cobra.Command) {
+		if c.Short == "" {
+			t.Errorf("%s has no summary", c.CommandPath())
+		}
+		for line := range strings.Lines(strings.ReplaceAll(c.Example, "\\\n", "")) {
+			if command, ok := strings.CutPrefix(strings.TrimSpace(line), "tandem "); ok {
+				if err := understood(strings.TrimSuffix(command, " &")); err != nil {
+					t.Errorf("example of %s: %s: %v", c.CommandPath(), command, err)
+				}
+			}
+		}
+		for _, below := range c.Commands() {
+			check(below)
+		}
+	}
+	check(commandTree())
+}
+
+// Every request that the manual's API pages mention must be in the API description.
 func TestManualRequests(t *testing.T) {
 	text, err := os.ReadFile("../../node/api/openapi.json")
 	var api struct{ Paths map[string]map[string]any }

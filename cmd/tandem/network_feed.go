@@ -16,15 +16,15 @@ import (
 
 func (a *app) networkImport() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "import ID FILE", Short: "Create a list from a feed, or replace its networks", Args: cobra.ExactArgs(2), PreRun: a.allowTimeForFiles,
-		Long: "Reads one address or network a line, as the feeds of Spamhaus, FireHOL, Tor and ipdeny have them.\n" +
-			"What follows a # or ; is a comment; \"-\" reads standard input.",
-		Example: "  curl -fsS https://feed.example/drop.txt | tandem network-list import drop - --for 48h",
+		Use: "import ID FILE", Short: "Create or replace a network list from a file of IP addresses", Args: cobra.ExactArgs(2), PreRun: a.AllowTimeForFiles,
+		Long: "Reads one address or network per line, as in the feeds of Spamhaus, FireHOL, Tor and ipdeny.\n" +
+			"Text after # or ; is a comment. The file name \"-\" reads standard input.",
+		Example: "  curl -fsS https://feed.example/drop.txt | tandem fraud network import drop - --for 48h",
 	}
-	lasts := cmd.Flags().Duration("for", 0, "the list expires after so long, unless it is imported again")
-	allow := cmd.Flags().Bool("allow", false, "make it a geofence")
+	lasts := cmd.Flags().Duration("for", 0, "let the list expire after this time unless it is imported again")
+	allow := cmd.Flags().Bool("allow", false, "make the list a geofence, which allows only these networks")
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
-		file, err := a.read(args[1])
+		file, err := a.ReadFile(args[1])
 		if err != nil {
 			return err
 		}
@@ -55,7 +55,7 @@ func (a *app) networkImport() *cobra.Command {
 	return cmd
 }
 
-// parseFeed refuses a feed without networks, which is what a failed download looks like.
+// parseFeed parses a downloaded list of networks. It rejects an empty list, which usually means a failed download.
 func parseFeed(text string) (networks []string, _ error) {
 	for i, line := range strings.Split(text, "\n") {
 		if line = strings.TrimSpace(line[:strings.IndexAny(line+"#", "#;")]); line == "" {
@@ -67,7 +67,7 @@ func parseFeed(text string) (networks []string, _ error) {
 		networks = append(networks, line)
 	}
 	if len(networks) == 0 {
-		return nil, errors.New("no networks: the list stays as it is")
+		return nil, errors.New("no networks found, so the list was not changed")
 	}
 	return networks, nil
 }

@@ -16,15 +16,16 @@ import (
 )
 
 func (a clusterCommands) nodeCommand() *cobra.Command {
-	list := &cobra.Command{Use: "list", Short: "The nodes, what they own and whether they drain", Args: cobra.NoArgs}
+	list := &cobra.Command{Use: "list", Short: "List nodes with their state, calls and addresses", Args: cobra.NoArgs}
 	list.RunE = a.API(func(ctx context.Context, c *client.Client, _ []string) error {
-		nodes, err := c.Nodes(ctx)
+		nodes, err := c.Cluster().Nodes(ctx)
 		if err != nil {
 			return err
 		}
 		return render.List(a.Printer(), nodes.Items, nodeColumns())
 	})
-	return cli.Group("node", "What a node owns; let it run empty", list, a.drainCommand(), a.undrainCommand())
+	return cli.Group("node", "List, drain and remove nodes, and manage their service addresses",
+		list, a.resourcesCommand(), a.storageCommand(), a.drainCommand(), a.undrainCommand(), a.rehomeCommand(), a.retireCommand())
 }
 
 func nodeColumns() []render.Column[client.Node] {
@@ -32,6 +33,8 @@ func nodeColumns() []render.Column[client.Node] {
 	return []render.Column[N]{
 		cli.Col("NODE", func(n N) any { return n.Node }),
 		cli.Col("STATE", func(n N) any { return nodeState(n) }),
+		cli.Col("VOTER", func(n N) any { return n.Voter }),
+		cli.Col("ZONE", func(n N) any { return n.Zone }),
 		cli.Col("CALLS", func(n N) any { return n.Calls }),
 		cli.Col("ADDRESSES", func(n N) any { return ipsOf(n.Addresses) }),
 		cli.Col("VERSION", func(n N) any { return n.Version }),
@@ -42,7 +45,7 @@ func nodeColumns() []render.Column[client.Node] {
 	}
 }
 
-// nodeState is a node's state in a word.
+// nodeState returns a node's state as one word.
 func nodeState(n client.Node) string {
 	switch {
 	case !n.Up:
@@ -67,12 +70,12 @@ func ipsOf(addresses []client.ServiceAddress) []string {
 
 func (a clusterCommands) drainCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "drain NODE", Short: "Let a node run empty: its calls and addresses go to others", Args: cobra.ExactArgs(1),
-		Long: "Lets a node run empty: it refuses new calls with 503 and Retry-After, and gives its calls and addresses to other\n" +
-			"nodes. No call is lost. Ctrl-C stops watching, the drain goes on; the same command looks at it again.",
+		Use: "drain NODE", Short: "Move a node's calls and addresses to other nodes", Args: cobra.ExactArgs(1),
+		Long: "Moves a node's calls and addresses to other nodes without dropping a call. The node rejects new calls with 503 and\n" +
+			"Retry-After. Ctrl-C stops the progress display but not the drain. Repeat the command to watch it again.",
 	}
-	reason := cmd.Flags().String("reason", "", "shown to other operators")
-	detach := cmd.Flags().Bool("detach", false, "do not wait for the end")
+	reason := cmd.Flags().String("reason", "", "reason to show to other operators")
+	detach := cmd.Flags().Bool("detach", false, "return at once instead of waiting for the drain to finish")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		c, err := a.Client()
 		if err != nil {
@@ -86,7 +89,7 @@ func (a clusterCommands) drainCommand() *cobra.Command {
 func (a clusterCommands) undrainCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "undrain NODE", Short: "Let a node take calls again", Args: cobra.ExactArgs(1)}
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
-		n, r, err := c.Undrain(ctx, args[0])
+		n, r, err := c.Cluster().Undrain(ctx, args[0])
 		if err != nil {
 			return fmt.Errorf("node %s still drains: %w", args[0], err)
 		}
@@ -97,23 +100,23 @@ func (a clusterCommands) undrainCommand() *cobra.Command {
 	return cmd
 }
 
-// drain asks for a drain, unless it is under way already, and watches it.
+// drain starts to drain a node, unless a drain is already in progress, and shows the progress.
 func (a clusterCommands) drain(ctx context.Context, c *client.Client, name string, why client.DrainRequest, detach bool) error {
 	asking, cancel := context.WithTimeout(ctx, a.Flags.Timeout)
 	defer cancel()
-	n, _, err := c.Node(asking, name)
+	n, _, err := c.Cluster().Node(asking, name)
 	if err != nil {
 		return fmt.Errorf("node %s not drained: %w", name, err)
 	}
 	calls := n.Calls
 	if !n.Draining {
-		asked, r, err := c.Drain(asking, name, why)
+		asked, r, err := c.Cluster().Drain(asking, name, why)
 		if err != nil {
 			return fmt.Errorf("node %s not drained: %w", name, err)
 		}
 		n = asked
 		err = a.Changed(cli.Change{
-			What: fmt.Sprintf("node %q drains", name), Index: r.Index, Object: n, Undo: "tandem node undrain " + settings.Quote(name),
+			What: fmt.Sprintf("node %q is draining", name), Index: r.Index, Object: n, Undo: "tandem node undrain " + settings.Quote(name),
 		})
 		if err != nil {
 			return err
@@ -125,10 +128,10 @@ func (a clusterCommands) drain(ctx context.Context, c *client.Client, name strin
 	return a.watchDrain(ctx, c, n, calls)
 }
 
-// watchEvery is how often the progress of a drain is looked at.
+// watchEvery is how often the progress of a drain is polled.
 const watchEvery = 200 * time.Millisecond
 
-// watchDrain prints a line whenever the node owns less, until it owns nothing.
+// watchDrain prints a line whenever the node has handed over more calls or addresses, until it has none left.
 func (a clusterCommands) watchDrain(ctx context.Context, c *client.Client, n client.Node, calls int) error {
 	begun := time.Now()
 	var shown string
@@ -137,14 +140,14 @@ func (a clusterCommands) watchDrain(ctx context.Context, c *client.Client, n cli
 	for {
 		switch line := drainLine(n); {
 		case !n.Draining:
-			return &cli.Failure{Code: cli.ExitFailed, What: fmt.Sprintf("the drain of %s was ended by somebody", n.Node), Next: "tandem node list"}
+			return &cli.Failure{Code: cli.ExitFailed, What: fmt.Sprintf("another user cancelled the drain of %s", n.Node), Next: "tandem node list"}
 		case !n.Up:
 			return &cli.Failure{
 				Code: cli.ExitFailed, What: fmt.Sprintf("node %s went down while it drained", n.Node),
-				Why: "its calls went to another node all the same", Next: "tandem node list",
+				Why: "another node took over its calls", Next: "tandem node list",
 			}
 		case n.Drained:
-			return a.Say("%s  drained in %v, %s had to move or end\n", n.Node, time.Since(begun).Round(time.Millisecond), cli.Count(calls, "call"))
+			return a.Say("%s  drained in %v, %s moved or ended\n", n.Node, time.Since(begun).Round(time.Millisecond), cli.Count(calls, "call"))
 		case line != shown:
 			shown = line
 			if err := a.Say("%s", line); err != nil {
@@ -153,14 +156,14 @@ func (a clusterCommands) watchDrain(ctx context.Context, c *client.Client, n cli
 		}
 		select {
 		case <-ctx.Done():
-			return a.Say("stopped watching, the drain goes on; look again: tandem node drain %[1]s   cancel: tandem node undrain %[1]s\n", settings.Quote(n.Node))
+			return a.Say("stopped watching, but the drain continues; watch again: tandem node drain %[1]s   cancel: tandem node undrain %[1]s\n", settings.Quote(n.Node))
 		case <-tick.C:
 		}
 		look, cancel := context.WithTimeout(ctx, a.Flags.Timeout)
-		next, _, err := c.Node(look, n.Node)
+		next, _, err := c.Cluster().Node(look, n.Node)
 		cancel()
 		if err != nil && ctx.Err() == nil {
-			return fmt.Errorf("the drain of %s goes on unseen: %w", n.Node, err)
+			return fmt.Errorf("the drain of %s continues, but its progress is unavailable: %w", n.Node, err)
 		}
 		if err == nil {
 			n = next
@@ -187,61 +190,96 @@ func drainLine(n client.Node) string {
 	return line + "\n"
 }
 
-// moveReinvite is the kind of address that stays where it is.
+// moveReinvite marks a service address that cannot move to another node. The calls on such an address are moved with
+// re-INVITEs instead.
 const moveReinvite = "reinvite"
 
 // removeCommand takes a dead node out of the cluster.
 func (a clusterCommands) removeCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "remove NODE", Short: "Take a node that is down out of the cluster for good", Args: cobra.ExactArgs(1),
-		Long: "Takes a node out of consensus and out of the replicated state. It has to be down and to own nothing. Its name and\n" +
-			"certificate are kept out from then on (tandem members admit lets them in again). Its disk still has the cluster's keys:\n" +
-			"who may have got it is a reason to rotate them (tandem help security). Fewer than three voters are left only with --yes.",
+		Use: "remove NODE", Short: "Remove a stopped node from the cluster permanently", Args: cobra.ExactArgs(1),
+		Long: "Removes a node that is down, after other nodes have taken over its calls and addresses. The cluster then rejects\n" +
+			"its name and certificate until you run tandem node admit. If fewer than three voters would remain, you must add --yes.\n" +
+			"The node's disk still holds the cluster's keys, so rotate them if someone else could get the disk.\n" +
+			"See tandem help security.",
 	}
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		name := args[0]
-		_, r, err := c.RemoveNode(ctx, name, a.Flags.Yes)
+		_, r, err := c.Cluster().RemoveNode(ctx, name, a.Flags.Yes)
 		if err != nil {
 			return fmt.Errorf("node %s not removed: %w", name, err)
 		}
 		return a.Changed(cli.Change{What: fmt.Sprintf("node %q removed from the cluster", name), Index: r.Index,
-			Undo: "tandem members admit " + settings.Quote(name) + ", then start it with an empty data_dir that has only pki/ and cluster.json"})
+			Undo: "tandem node admit " + settings.Quote(name) + ", then start it with a data_dir that contains only pki/ and cluster.json"})
 	})
 	return cmd
 }
 
-// admitCommand lets a removed node come back.
+// admitCommand returns the command that allows a removed node to join again.
 func (a clusterCommands) admitCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "admit NODE", Short: "Let a node that was removed come back", Args: cobra.ExactArgs(1),
-		Long: "Lets a node that was removed come back under its old name. Its old certificate is good again then: if its disk may be in\n" +
-			"other hands, give the new node another name instead.",
+		Use: "admit NODE", Short: "Allow a removed node to join again", Args: cobra.ExactArgs(1),
+		Long: "Allows a removed node to join again under its old name. Its old certificate becomes valid again. If someone else\n" +
+			"may have the removed node's disk, do not run this command: give the replacement node a different name.",
 	}
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
-		_, r, err := c.AdmitNode(ctx, args[0])
+		_, r, err := c.Cluster().AdmitNode(ctx, args[0])
 		if err != nil {
 			return fmt.Errorf("node %s not admitted: %w", args[0], err)
 		}
-		return a.Changed(cli.Change{What: fmt.Sprintf("node %q may come back", args[0]), Index: r.Index})
+		return a.Changed(cli.Change{What: fmt.Sprintf("node %q may join the cluster again", args[0]), Index: r.Index})
+	})
+	return cmd
+}
+
+func (a clusterCommands) rehomeCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "rehome-address IP NODE", Short: "Give the service address of a dead or removed node to another node", Args: cobra.ExactArgs(2),
+		Long: "Assigns a service address permanently to NODE. The address moves to NODE with its calls. After a failover, it returns\n" +
+			"to NODE when that node is up again.",
+		Example: "  tandem node rehome-address 10.0.0.22 n1",
+	}
+	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
+		_, r, err := c.Cluster().RehomeAddress(ctx, args[0], args[1])
+		if err != nil {
+			return fmt.Errorf("address %s not rehomed: %w", args[0], err)
+		}
+		return a.Changed(cli.Change{What: fmt.Sprintf("node %q is the home of %s", args[1], args[0]), Index: r.Index})
+	})
+	return cmd
+}
+
+func (a clusterCommands) retireCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "retire-address IP", Short: "Remove the service address of a dead or removed node from the cluster", Args: cobra.ExactArgs(1),
+		Long:    "Removes a service address from the cluster. The address must have no live calls. Afterwards, calls to it get no response.",
+		Example: "  tandem node retire-address 10.0.0.22",
+	}
+	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
+		_, r, err := c.Cluster().RetireAddress(ctx, args[0])
+		if err != nil {
+			return fmt.Errorf("address %s not retired: %w", args[0], err)
+		}
+		return a.Changed(cli.Change{What: fmt.Sprintf("address %s is retired", args[0]), Index: r.Index})
 	})
 	return cmd
 }
 
 func (a clusterCommands) transferCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "transfer", Short: "Let another voter lead", Args: cobra.NoArgs}
+	cmd := &cobra.Command{Use: "transfer", Short: "Make another voting node the leader of the cluster", Args: cobra.NoArgs}
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, _ []string) error {
 		before, _, err := c.Status(ctx)
 		if err != nil {
 			return err
 		}
-		if _, _, err := c.TransferLeadership(ctx); err != nil {
-			return fmt.Errorf("leadership stays with %s: %w", before.Leader, err)
+		if _, _, err := c.Cluster().TransferLeadership(ctx); err != nil {
+			return fmt.Errorf("the leader is still %s: %w", before.Leader, err)
 		}
 		for {
 			s, r, err := c.Status(ctx)
 			if err == nil && s.Leader != "" && s.Leader != before.Leader {
-				return a.Changed(cli.Change{What: fmt.Sprintf("node %q leads, before it %q", s.Leader, before.Leader), Index: r.Index,
-					Undo: "tandem raft transfer", Object: s})
+				return a.Changed(cli.Change{What: fmt.Sprintf("node %q is the leader instead of %q", s.Leader, before.Leader), Index: r.Index,
+					Undo: "tandem cluster raft transfer", Object: s})
 			}
 			select {
 			case <-ctx.Done():

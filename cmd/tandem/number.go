@@ -16,11 +16,11 @@ import (
 )
 
 func (a *app) numberCommand() *cobra.Command {
-	return cli.Group("number", "What is known of a number, and whose it is", a.numberShow(), a.numberOwners())
+	return cli.Group("number", "Look up numbers, and manage number lists, areas and ported numbers", a.numberShow(), a.numberOwners())
 }
 
 func (a *app) numberShow() *cobra.Command {
-	cmd := &cobra.Command{Use: "show NUMBER", Short: "Look a number up in areas, lists, tables and phones", Args: cobra.ExactArgs(1)}
+	cmd := &cobra.Command{Use: "show NUMBER", Short: "Show which areas, number lists, number tables and phones match a number", Args: cobra.ExactArgs(1)}
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		facts, err := c.NumberFacts(ctx, args[0])
 		if err != nil {
@@ -46,7 +46,7 @@ func (a *app) numberShow() *cobra.Command {
 }
 
 func (a *app) numberOwners() *cobra.Command {
-	cmd := &cobra.Command{Use: "owners FIRST-LAST", Short: "List the numbers of a range that phones have", Args: cobra.ExactArgs(1)}
+	cmd := &cobra.Command{Use: "owners FIRST-LAST", Short: "List the numbers in a range that are assigned to phones", Args: cobra.ExactArgs(1)}
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		owners, err := cli.Collect(0, client.Each(ctx, cli.Page(0), c.NumberOwners(args[0])))
 		if err != nil {
@@ -68,7 +68,7 @@ func (a *app) numberTableCommand() *cobra.Command {
 		_, err := showObject(a, t, numberTableColumns())
 		return err
 	})
-	return cli.Group(n.name(), n.entities[0].Help, a.numberTableList(), show, n.create(), n.set(), n.remove(), a.numberImport(), a.numberRollback())
+	return n.group(a.numberTableList(), show, n.create(), n.set(), n.remove(), a.numberImport(), a.numberRollback())
 }
 
 func numberTableColumns() []render.Column[client.NumberTable] {
@@ -104,14 +104,15 @@ func (a *app) numberTableList() *cobra.Command {
 
 func (a *app) numberImport() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "import ID FILE", Short: "Make a file the new version of a table", Args: cobra.ExactArgs(2), PreRun: a.allowTimeForFiles,
-		Long: "Each line is NUMBER, FIRST-LAST or PREFIX*, with an optional value behind a comma. The file may be\n" +
-			"compressed by gzip; \"-\" reads standard input. Calls use the old version until the new one is complete.",
-		Example: "  tandem number-table import ported all.csv.gz\n  tandem number-table import ported today.csv --mode update",
+		Use: "import ID FILE", Short: "Import a file as the new version of a number table", Args: cobra.ExactArgs(2), PreRun: a.AllowTimeForFiles,
+		Long: "Each line is NUMBER, FIRST-LAST or PREFIX*, optionally followed by a comma and a value. The file may be compressed\n" +
+			"with gzip, and \"-\" reads standard input. Calls use the old version until the import is complete.",
+		Example: "  tandem number table import ported all.csv.gz\n  tandem number table import ported today.csv --mode update",
 	}
-	mode := cmd.Flags().String("mode", "replace", "update: rows that the file lacks stay, and the value - removes one")
+	mode := cmd.Flags().String("mode", "replace", "replace (discard all old rows) or update (keep rows that are not in "+
+		"the file, and remove rows whose value is -)")
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
-		file, err := a.read(args[1])
+		file, err := a.ReadFile(args[1])
 		if err != nil {
 			return err
 		}
@@ -121,14 +122,14 @@ func (a *app) numberImport() *cobra.Command {
 }
 
 func (a *app) numberRollback() *cobra.Command {
-	cmd := &cobra.Command{Use: "rollback ID", Short: "Bring the previous version of a table back", Args: cobra.ExactArgs(1)}
+	cmd := &cobra.Command{Use: "rollback ID", Short: "Restore the previous version of a number table", Args: cobra.ExactArgs(1)}
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		t, _, err := c.NumberTable(ctx, args[0])
 		if err != nil {
 			return err
 		}
 		if t.Previous.Version == 0 {
-			return &cli.Failure{Code: cli.ExitFailed, What: fmt.Sprintf("number table %q has no previous version", t.ID), Next: "tandem number-table list"}
+			return &cli.Failure{Code: cli.ExitFailed, What: fmt.Sprintf("number table %q has no previous version", t.ID), Next: "tandem number table list"}
 		}
 		return a.numbersActivated(c.RollBackNumbers(ctx, t.ID, t.Previous.Version))
 	})
@@ -141,7 +142,7 @@ func (a *app) numbersActivated(t client.NumberTable, r client.Receipt, err error
 	}
 	done := cli.Change{What: fmt.Sprintf("number table %q has %s", t.ID, numberVersion(t.Active)), Index: r.Index, Object: t}
 	if t.Previous.Version != 0 {
-		done.Undo = "tandem number-table rollback " + t.ID
+		done.Undo = "tandem number table rollback " + t.ID
 	}
 	return a.Changed(done)
 }

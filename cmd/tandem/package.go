@@ -10,7 +10,6 @@ import (
 	"tandem/cmd/tandem/cli"
 	"tandem/cmd/tandem/render"
 	"tandem/cmd/tandem/settings"
-	"tandem/fsm"
 	"tandem/fsm/core"
 	"tandem/node/client"
 )
@@ -32,20 +31,20 @@ func (a moneyCommands) subscriptionCommand() *cobra.Command {
 		})
 		return err
 	})
-	return cli.Group(n.name(), fsm.EntityOf(core.SubjectSubscription).Help, n.list(), show, n.create(), n.set(), n.remove())
+	return n.group(n.list(), show, n.create(), n.set(), n.remove())
 }
 
 // packageBuy charges an account for a package.
 func (a moneyCommands) packageBuy() *cobra.Command {
 	cmd := &cobra.Command{Use: "buy ACCOUNT PACKAGE", Short: "Buy a package for an account", Args: cobra.ExactArgs(2)}
-	memo := cmd.Flags().String("memo", "", "for the ledger")
-	key := cmd.Flags().String("key", "", "buys once, however often the command is repeated")
+	memo := cmd.Flags().String("memo", "", "note to store in the ledger")
+	key := cmd.Flags().String("key", "", "idempotency key: repeating the command with the same key buys the package only once")
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		account, id := args[0], args[1]
 		*key = cmp.Or(*key, client.NewKey())
 		bought, err := c.BuyPackage(ctx, account, client.Buy{Package: id, Memo: *memo}, *key)
 		if err != nil {
-			again := fmt.Sprintf("tandem package buy %s %s%s", settings.Quote(account), settings.Quote(id), cli.Once(*key, *memo))
+			again := fmt.Sprintf("tandem account package buy %s %s%s", settings.Quote(account), settings.Quote(id), cli.Once(*key, *memo))
 			return cli.Unpaid(fmt.Sprintf("package %q not bought for account %q", id, account), err, again)
 		}
 		return a.Changed(cli.Change{
@@ -57,7 +56,7 @@ func (a moneyCommands) packageBuy() *cobra.Command {
 }
 
 func (a moneyCommands) packageBought() *cobra.Command {
-	cmd := &cobra.Command{Use: "bought ACCOUNT", Short: "List what an account has bought, in the order of use", Args: cobra.ExactArgs(1)}
+	cmd := &cobra.Command{Use: "bought ACCOUNT", Short: "List an account's packages in the order in which they are used", Args: cobra.ExactArgs(1)}
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		list, err := c.Purchases(ctx, args[0])
 		if err != nil {

@@ -7,19 +7,20 @@ import (
 	"github.com/spf13/cobra"
 
 	"tandem/cmd/tandem/cli"
+	"tandem/cmd/tandem/manual"
 	"tandem/cmd/tandem/render"
 	"tandem/cmd/tandem/settings"
 	"tandem/node/client"
 )
 
 func (a *app) paramCommand() *cobra.Command {
-	return cli.Group("param", "System parameters", a.paramList(), a.paramGet(), a.paramSet())
+	return cli.Group("param", "Show and change system parameters", a.paramList(), a.paramGet(), a.paramSet())
 }
 
 func (a *app) paramList() *cobra.Command {
 	cmd := &cobra.Command{Use: "list", Short: "List system parameters", Args: cobra.NoArgs}
-	vos := cmd.Flags().Bool("vos", false, "show VOS3000's defaults beside ours")
-	changed := cmd.Flags().Bool("changed", false, "only those that are not at their default")
+	vos := cmd.Flags().Bool("vos", false, "also show the default values of VOS3000")
+	changed := cmd.Flags().Bool("changed", false, "only parameters that differ from their default")
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, _ []string) error {
 		list, err := c.Parameters(ctx)
 		if err != nil {
@@ -50,10 +51,23 @@ func (a *app) paramList() *cobra.Command {
 	return cmd
 }
 
+// findParameter reads a parameter. For a VOS3000 parameter that Tandem does not have, the error says what to use instead.
+func findParameter(ctx context.Context, c *client.Client, name string) (client.Parameter, error) {
+	if advice := manual.Counterpart(name); advice != "" {
+		return client.Parameter{}, &cli.Failure{
+			Code: cli.ExitFailed, What: name + " is a parameter of VOS3000, but not of Tandem", Why: advice, Next: "tandem help parameters",
+		}
+	}
+	p, _, err := c.Parameter(ctx, name)
+	return p, err
+}
+
 func (a *app) paramGet() *cobra.Command {
-	cmd := &cobra.Command{Use: "get NAME", Short: "Show a system parameter by its name or an alias", Args: cobra.ExactArgs(1)}
+	cmd := &cobra.Command{
+		Use: "get NAME", Aliases: []string{"show"}, Short: "Show a system parameter by its Tandem or VOS3000 name", Args: cobra.ExactArgs(1),
+	}
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
-		p, _, err := c.Parameter(ctx, args[0])
+		p, err := findParameter(ctx, c, args[0])
 		if err != nil {
 			return err
 		}
@@ -76,7 +90,7 @@ func (a *app) paramGet() *cobra.Command {
 func (a *app) paramSet() *cobra.Command {
 	cmd := &cobra.Command{Use: "set NAME VALUE", Short: "Change a system parameter", Args: cobra.ExactArgs(2)}
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
-		old, _, err := c.Parameter(ctx, args[0])
+		old, err := findParameter(ctx, c, args[0])
 		if err != nil {
 			return fmt.Errorf("parameter %s not set: %w", args[0], err)
 		}

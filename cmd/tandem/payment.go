@@ -18,24 +18,25 @@ func (a moneyCommands) paymentCommand() *cobra.Command {
 	undo := func(c *client.Client, ctx context.Context, arg, memo, key string) (client.PaymentRecord, client.Receipt, error) {
 		number, err := strconv.ParseUint(arg, 10, 64)
 		if err != nil {
-			return client.PaymentRecord{}, client.Receipt{}, cli.BadUsage("%q is no number of a payment: see tandem payment list", arg)
+			return client.PaymentRecord{}, client.Receipt{}, cli.BadUsage("invalid payment number %q: see tandem account payment list", arg)
 		}
 		return c.UndoPayment(ctx, number, memo, key)
 	}
-	return cli.Group("payment", "Money that was paid into and out of accounts", a.paymentList(),
-		a.counterEntry("undo NUMBER", "Undo a payment by a counter-entry", undo))
+	return cli.Group("payment", "Search and undo payments", a.paymentList(),
+		a.counterEntry("undo NUMBER", "Undo a payment by booking the opposite amount", undo))
 }
 
 func (a moneyCommands) paymentList() *cobra.Command {
 	cmd := &cobra.Command{Use: "list", Short: "Search payments, newest first", Args: cobra.NoArgs}
 	var q client.PaymentQuery
 	f := cmd.Flags()
-	f.StringVar(&q.Account, "account", "", "of this account")
-	f.StringVar(&q.Type, "type", "", "recharge, debit, opening, adjustment, zeroing or reversal")
-	f.StringVar(&q.Method, "method", "", "paid in this way")
-	f.StringVar(&q.Reference, "reference", "", "with this reference")
-	f.StringVar(&q.Actor, "by", "", "made by this token or user")
-	limit := f.Int("limit", 50, "most payments; 0: all")
+	f.StringVar(&q.Account, "account", "", "only payments of this account")
+	f.StringVar(&q.Type, "type", "", "only this type: recharge, debit, opening, adjustment, zeroing or reversal")
+	f.StringVar(&q.Method, "method", "", "only payments with this method")
+	f.StringVar(&q.Reference, "reference", "", "only payments with this reference")
+	f.StringVar(&q.Search, "search", "", "only payments with this text in the account, reference, method, memo or amount")
+	f.StringVar(&q.Actor, "by", "", "only payments booked by this user or token")
+	limit := f.Int("limit", 50, "maximum number of payments; 0 lists all")
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, _ []string) error {
 		q.Page = cli.Page(*limit)
 		items, err := cli.Collect(*limit, client.Each(ctx, q, c.Payments))
@@ -60,22 +61,22 @@ func (a moneyCommands) paymentList() *cobra.Command {
 	return cmd
 }
 
-// counterEntry is a command for a payment whose amount the cluster works out.
+// counterEntry returns a CLI command that books a correcting payment. The cluster calculates the payment's amount.
 func (a moneyCommands) counterEntry(
 	use, short string, post func(c *client.Client, ctx context.Context, arg, memo, key string) (client.PaymentRecord, client.Receipt, error),
 ) *cobra.Command {
 	cmd := &cobra.Command{Use: use, Short: short, Args: cobra.ExactArgs(1)}
-	memo := cmd.Flags().String("memo", "", "for the ledger")
-	key := cmd.Flags().String("key", "", "pays once, however often the command is repeated")
+	memo := cmd.Flags().String("memo", "", "note to store in the ledger")
+	key := cmd.Flags().String("key", "", "idempotency key: repeating the command with the same key books the amount only once")
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		*key = cmp.Or(*key, client.NewKey())
 		p, r, err := post(c, ctx, args[0], *memo, *key)
 		if err != nil {
-			return cli.Unpaid("no counter-entry made", err, cmd.CommandPath()+" "+settings.Quote(args[0])+cli.Once(*key, *memo))
+			return cli.Unpaid("nothing was booked", err, cmd.CommandPath()+" "+settings.Quote(args[0])+cli.Once(*key, *memo))
 		}
 		return a.Changed(cli.Change{
 			What:  fmt.Sprintf("account %q: %s of %s %s", p.Account, p.Type, p.Amount, p.Currency),
-			Index: r.Index, Undo: fmt.Sprint("tandem payment undo ", p.Number), Object: p,
+			Index: r.Index, Undo: fmt.Sprint("tandem account payment undo ", p.Number), Object: p,
 		})
 	})
 	return cmd

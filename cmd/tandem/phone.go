@@ -14,7 +14,7 @@ import (
 
 func (a *app) phoneCommand() *cobra.Command {
 	n := a.noun(core.SubjectPhone)
-	return cli.Group("phone", "Phones that register", a.phoneList(), n.show(a.showPhone), n.create(), n.set(), a.phoneDrop(), n.remove())
+	return cli.Group("phone", "Manage SIP phones that register with a password", a.phoneList(), n.show(a.showPhone), n.create(), n.set(), a.phoneDrop(), a.phoneTrace(), n.remove())
 }
 
 func phoneColumns() []render.Column[client.Phone] {
@@ -34,8 +34,8 @@ func phoneColumns() []render.Column[client.Phone] {
 
 func (a *app) phoneList() *cobra.Command {
 	cmd := &cobra.Command{Use: "list", Short: "List phones", Args: cobra.NoArgs}
-	account := cmd.Flags().String("account", "", "phones of this account")
-	limit := cmd.Flags().Int("limit", 100, "most phones; 0: all")
+	account := cmd.Flags().String("account", "", "only phones of this account")
+	limit := cmd.Flags().Int("limit", 100, "maximum number of phones; 0 lists all")
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, _ []string) error {
 		q := client.ObjectQuery{Page: cli.Page(*limit), Account: *account}
 		items, err := cli.Collect(*limit, client.Each(ctx, q, c.Phones))
@@ -47,7 +47,7 @@ func (a *app) phoneList() *cobra.Command {
 	return cmd
 }
 
-// showPhone prints a phone and where it has registered.
+// showPhone prints a phone and its registered contacts.
 func (a *app) showPhone(t target) error {
 	p := a.Printer()
 	phone, err := showObject(a, t, phoneColumns())
@@ -68,12 +68,20 @@ func (a *app) showPhone(t target) error {
 		cli.Col("LINE", func(c C) any { return c.ServiceAddr }),
 		cli.Col("EXPIRES", func(c C) any { return c.Expires }),
 		cli.Col("REACHABLE", func(c C) any { return c.Reachable }),
-		cli.Col("AGENT", func(c C) any { return c.UserAgent }),
+		cli.Col("USER AGENT", func(c C) any { return c.UserAgent }),
 	})
 }
 
+func (a *app) phoneTrace() *cobra.Command {
+	return a.tracing(&cobra.Command{
+		Use: "trace NUMBER", Short: "Show a phone's recent registrations as a SIP ladder diagram", Args: cobra.ExactArgs(1),
+		Long: "Shows the REGISTER requests of a phone and their responses, including failed attempts. With the user name of a\n" +
+			"gateway in place of NUMBER, it shows the gateway's registrations. Nodes keep the messages for some minutes.",
+	}, "register:")
+}
+
 func (a *app) phoneDrop() *cobra.Command {
-	cmd := &cobra.Command{Use: "drop NUMBER", Short: "Remove a phone's contacts: it has to register anew", Args: cobra.ExactArgs(1)}
+	cmd := &cobra.Command{Use: "drop NUMBER", Short: "Drop a phone's registrations, so that it must register again", Args: cobra.ExactArgs(1)}
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		done, err := c.DropContacts(ctx, args[0])
 		if err != nil {

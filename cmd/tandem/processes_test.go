@@ -19,8 +19,8 @@ import (
 	"tandem/cmd/tandem/lab/local"
 )
 
-// asProgram makes the test binary be the program: the demo's and the bench's
-// nodes are this binary.
+// asProgram is the environment variable that makes the test binary act as the tandem program. The demo and the
+// benchmark start their nodes this way.
 const asProgram = "TANDEM_TEST_AS_PROGRAM"
 
 func TestMain(m *testing.M) {
@@ -31,7 +31,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// loopback are addresses of the tests' own, so that a demo may run beside them.
+// loopback returns loopback addresses that only the tests use, so that a real demo can run at the same time.
 func loopback(from, to byte) []netip.Addr {
 	var out []netip.Addr
 	for i := from; i <= to; i++ {
@@ -56,7 +56,7 @@ func empty(t *testing.T) {
 	}
 }
 
-// The demo keeps the promise and leaves no file behind.
+// The demo must pass its checks and leave no files behind.
 func TestDemo(t *testing.T) {
 	t.Setenv("TMPDIR", t.TempDir())
 	var out strings.Builder
@@ -70,7 +70,7 @@ func TestDemo(t *testing.T) {
 	empty(t)
 }
 
-// stopper ends the demo when it says that the leader was killed.
+// stopper interrupts the demo when the demo prints that the leader was killed.
 type stopper struct {
 	strings.Builder
 	stop context.CancelFunc
@@ -83,8 +83,7 @@ func (s *stopper) Write(b []byte) (int, error) {
 	return s.Builder.Write(b)
 }
 
-// Ctrl-C in the worst moment leaves neither files nor processes behind: the next
-// demo finds its ports free.
+// Ctrl-C at the worst moment must leave neither files nor processes behind, so that the next demo finds its ports free.
 func TestInterruptedDemo(t *testing.T) {
 	t.Setenv("TMPDIR", t.TempDir())
 	ctx, cancel := context.WithCancel(t.Context())
@@ -105,7 +104,7 @@ func TestInterruptedDemo(t *testing.T) {
 	}
 }
 
-// The bench has a figure for each step, and no call fails.
+// The benchmark must report a result for each step, and no call may fail.
 func TestBench(t *testing.T) {
 	t.Setenv("TMPDIR", t.TempDir())
 	var results []bench.Result
@@ -129,7 +128,33 @@ func TestBench(t *testing.T) {
 	}
 }
 
-// A node that cannot start ends the attempt at once, with its own words.
+// Every attempt of a dialler must reach the second carrier, whether or not it is answered.
+func TestBenchDialler(t *testing.T) {
+	t.Setenv("TMPDIR", t.TempDir())
+	var last bench.Result
+	err := bench.Run(t.Context(), bench.Config{
+		Exe: os.Args[0], Env: []string{asProgram + "=1"}, Steps: []float64{20}, Each: time.Second, Talk: 100 * time.Millisecond, Dialler: true,
+		Report: func(r bench.Result) { last = r },
+	})
+	if err != nil || last.Calls != 20 || last.Failed > 0 || last.SetupP50 == 0 {
+		t.Errorf("result %+v, error %v", last, err)
+	}
+}
+
+// The same holds if the dialler and both carriers speak H.323.
+func TestBenchH323(t *testing.T) {
+	t.Setenv("TMPDIR", t.TempDir())
+	var last bench.Result
+	err := bench.Run(t.Context(), bench.Config{
+		Exe: os.Args[0], Env: []string{asProgram + "=1"}, Steps: []float64{20}, Each: time.Second, Talk: 100 * time.Millisecond, Dialler: true,
+		H323: true, Report: func(r bench.Result) { last = r },
+	})
+	if err != nil || last.Calls != 20 || last.Failed > 0 || last.SetupP50 == 0 {
+		t.Errorf("result %+v, error %v", last, err)
+	}
+}
+
+// If a node cannot start, the command must fail at once with the node's own error message.
 func TestNodeThatCannotStart(t *testing.T) {
 	_, err := local.Start(t.Context(), local.Config{Exe: "/bin/false", Dir: t.TempDir(), IPs: loopback(30, 30)})
 	if err == nil || !strings.Contains(err.Error(), "ended: exit status 1") {

@@ -5,11 +5,13 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"reflect"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"tandem/cmd/tandem/cli"
+	"tandem/cmd/tandem/prices"
 	"tandem/cmd/tandem/render"
 	"tandem/cmd/tandem/settings"
 	"tandem/fsm/core"
@@ -19,9 +21,10 @@ import (
 func (a moneyCommands) rateCommand() *cobra.Command {
 	n := a.noun(core.SubjectRateTable)
 	n.shorthands = tableShorthands
-	table := cli.Group("table", "Rate tables", a.rateTableList(), a.rateTableShow(), n.create(), n.set(), a.rateTableRemove())
-	return cli.Group("rate", "What calls cost", table, a.rateList(), a.rateGet(), a.rateAt(), a.rateSet(), a.rateClose(),
-		a.rateImport(), a.rateExport(), a.rateVersions(), a.rateDiff(), a.rateRollback())
+	table := cli.Group("table", "Create and manage rate tables", a.rateTableList(), a.rateTableShow(), n.create(), n.set(), a.rateTableRemove())
+	cmd := cli.Group("rate", "Manage rate tables, import rate decks and set exchange rates", table)
+	cmd.AddCommand(prices.Commands(a.Session)...)
+	return cmd
 }
 
 func rateTableColumns() []render.Column[client.RateTable] {
@@ -68,21 +71,24 @@ func (a moneyCommands) rateTableShow() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return render.Object(a.Printer(), t, rateTableColumns())
+		profile := cli.Col("IMPORT PROFILE", func(t client.RateTable) any { return prices.ProfileFlags(t.Deck) })
+		return render.Object(a.Printer(), t, append(rateTableColumns(), profile))
 	})
 	return cmd
 }
 
-// tableShorthands adds a flag for each part of a table's rounding and of the layout of its
-// files. The parts that are not given stay as they were read, unless the table changes meanwhile.
+// tableShorthands adds flags, such as --decimals, that each set a single rounding or rate deck layout option of a rate
+// table. The other options keep their current values. The update fails if another user changes the table at the same
+// time.
 func tableShorthands(cmd *cobra.Command) func(*target) error {
 	f := cmd.Flags()
 	rounding := f.Lookup("rounding")
-	rounding.Usage = "`mode` of rounding fees: half-up, up, down or half-even; or THRESHOLD/DECIMALS/MODE; '': as the system's parameters say"
-	decimals := f.String("decimals", "", "`number` of decimals of fees, 0 to 6")
-	threshold := f.String("threshold", "", "`ms` from which a started second counts; 1: any")
-	cli.AliasFlags(cmd, map[string]string{"hold-threshold": "threshold"}) // of the hold time, as VOS3000 says
-	layout := layoutFlags(cmd)
+	rounding.Usage = "rounding `mode` for fees: half-up, up, down or half-even; or all three rounding settings as " +
+		"THRESHOLD/DECIMALS/MODE; '' uses the system parameters"
+	decimals := f.String("decimals", "", "`number` of decimals in fees, 0 to 6")
+	threshold := f.String("threshold", "", "round a partial second up if it has at least this many `ms`; 1 bills every partial second")
+	cli.AliasFlags(cmd, map[string]string{"hold-threshold": "threshold"}) // VOS3000 calls the talk time "hold time"
+	layout := prices.LayoutFlags(cmd)
 	return func(t *target) error {
 		expand := func(flag, whole string) error {
 			t.on = []client.Condition{client.IfMatch(t.old.ETag)}
@@ -94,25 +100,25 @@ func tableShorthands(cmd *cobra.Command) func(*target) error {
 				return err
 			}
 		}
+		answers, err := layout()
+		if err != nil || reflect.ValueOf(answers).IsZero() {
+			return err
+		}
 		var old client.DeckLayout
 		if err := json.Unmarshal([]byte(cmp.Or(t.old.Settings.Named("deck").String(), "{}")), &old); err != nil {
 			return err
 		}
-		next, err := layout(new(old))
-		if next = cmp.Or(next, new(client.DeckLayout)); err != nil || *next == old {
-			return err
-		}
-		text, err := json.Marshal(next)
+		text, err := json.Marshal(old.With(answers))
 		return cmp.Or(err, expand("deck", string(text)))
 	}
 }
 
 func (a moneyCommands) rateTableRemove() *cobra.Command {
-	cmd := &cobra.Command{Use: "rm ID", Short: "Remove a rate table that nobody uses", Args: cobra.ExactArgs(1)}
+	cmd := &cobra.Command{Use: "rm ID", Short: "Remove a rate table that is not in use", Args: cobra.ExactArgs(1)}
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		id := args[0]
 		if !a.Flags.Yes {
-			return cli.Refused(fmt.Sprintf("remove rate table %q", id), "its rates are gone then; keep them with: tandem rate export "+settings.Quote(id))
+			return cli.Refused(fmt.Sprintf("remove rate table %q", id), "its rates will be deleted; to keep a copy, run: tandem rate export "+settings.Quote(id))
 		}
 		done, err := c.DeleteRateTable(ctx, id)
 		if err != nil {
@@ -122,71 +128,6 @@ func (a moneyCommands) rateTableRemove() *cobra.Command {
 			What: fmt.Sprintf("rate table %q removed", id), Index: done.Index, Object: done,
 			Undo: "tandem rate table create " + settings.Quote(id) + ", then tandem rate import of an exported file",
 		})
-	})
-	return cmd
-}
-
-func rateColumns() []render.Column[client.Rate] {
-	type R = client.Rate
-	return []render.Column[R]{
-		cli.Col("PREFIX", func(r R) any { return r.Prefix }),
-		cli.Col("AREA", func(r R) any { return r.Area }),
-		cli.Col("PRICE", func(r R) any { return r.Price }),
-		cli.Col("CONNECT FEE", func(r R) any { return r.ConnectFee }),
-		cli.Col("FIRST", func(r R) any { return uint32(r.First) }),
-		cli.Col("NEXT", func(r R) any { return uint32(r.Next) }),
-		cli.Col("MINIMUM", func(r R) any { return uint32(r.Minimum) }),
-		cli.Col("FREE", func(r R) any { return uint32(r.Free) }),
-		cli.Col("HOURS", func(r R) any { return r.Period }),
-		cli.Col("FROM", func(r R) any { return r.From }),
-		cli.Col("UNTIL", func(r R) any { return r.Until }),
-	}
-}
-
-// inTable makes a command about a rate table, which comes as the first argument or
-// by --table, and about as many other arguments as said.
-func (a moneyCommands) inTable(cmd *cobra.Command, others int, do func(ctx context.Context, c *client.Client, table string, args []string) error) {
-	table := cmd.Flags().String("table", "", "rate table, instead of the first argument")
-	cmd.Args = func(_ *cobra.Command, args []string) error {
-		switch n := len(args); {
-		case *table == "" && n == others:
-			return cli.BadUsage("which rate table?")
-		case *table == "" && n != others+1, *table != "" && n != others:
-			return cli.BadUsage("%s given", cli.Count(n, "argument"))
-		}
-		return nil
-	}
-	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
-		if *table != "" {
-			return do(ctx, c, *table, args)
-		}
-		return do(ctx, c, args[0], args[1:])
-	})
-}
-
-func (a moneyCommands) rateList() *cobra.Command {
-	cmd := &cobra.Command{Use: "list TABLE", Short: "List the rates in force"}
-	prefix := cmd.Flags().String("prefix", "", "rates of this prefix and of longer ones")
-	limit := cmd.Flags().Int("limit", 100, "most rates; 0: all")
-	a.inTable(cmd, 0, func(ctx context.Context, c *client.Client, table string, _ []string) error {
-		q := client.RateQuery{Page: cli.Page(*limit), Table: table, Prefix: *prefix}
-		items, err := cli.Collect(*limit, client.Each(ctx, q, c.Rates))
-		if err != nil {
-			return err
-		}
-		return cli.Listing(a.Session, items, *limit, rateColumns())
-	})
-	return cmd
-}
-
-func (a moneyCommands) rateGet() *cobra.Command {
-	cmd := &cobra.Command{Use: "get TABLE NUMBER", Short: "Show the rate that prices a number"}
-	a.inTable(cmd, 1, func(ctx context.Context, c *client.Client, table string, args []string) error {
-		rate, _, err := c.RateOf(ctx, table, args[0], "")
-		if err != nil {
-			return err
-		}
-		return render.Object(a.Printer(), rate, rateColumns())
 	})
 	return cmd
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"errors"
@@ -13,6 +14,7 @@ import (
 
 	"tandem/cmd/tandem/cli"
 	"tandem/cmd/tandem/render"
+	"tandem/cmd/tandem/settings"
 	"tandem/fsm"
 	"tandem/fsm/core"
 	"tandem/fsm/exports"
@@ -21,47 +23,61 @@ import (
 	"tandem/node/office/report/export"
 )
 
-// reportCommands returns the command of all reports, profit as a short form, and those of their settings.
-func (a callCommands) reportCommands() []*cobra.Command {
-	all := []*cobra.Command{a.scheduleCommand(), a.entityCommand(core.SubjectLetterhead, a.logoCommand())}
+// reportsCommand has one subcommand for each kind of report.
+func (a callCommands) reportsCommand() *cobra.Command {
 	var kinds []*cobra.Command
 	for _, k := range report.Kinds() {
-		if kinds = append(kinds, a.reportCommand(k)); k.Name == "profit" {
-			all = append(all, a.reportCommand(k))
-		}
+		kinds = append(kinds, a.reportCommand(k))
 	}
-	reports := cli.Group("report", "Bills, statements, profit and traffic, as a table or a file", append(kinds, a.rebuildCommand())...)
+	reports := cli.Group("report", "Show, save and schedule reports and statements", append(kinds, a.rebuildCommand())...)
 	reports.Example = "  tandem report morning\n  tandem report profit --by carrier --period last-month --file profit.xlsx\n" +
 		"  tandem report statement --account acme --period 2026-11 --file acme.pdf"
-	return append(all, reports)
+	return reports
+}
+
+var reportSummaries = map[string]string{
+	"morning":      "Summarise the last day's problems, profit and amounts to bill",
+	"profit":       "Show revenue, cost and profit, the lowest profit first",
+	"statement":    "Create an account's statement in its language and time zone",
+	"bill":         "Show what customers were charged for calls",
+	"settlement":   "Show what you owe carriers for calls",
+	"balance":      "Show each account's opening balance, payments, charges and closing balance",
+	"traffic":      "Compare ASR, NER, ACD, PDD and MOS with the previous week",
+	"causes":       "Show why calls ended or failed",
+	"distribution": "Show histograms of post-dial delay and call duration",
+	"fraud":        "Show blocked attempts, short calls and sudden increases in traffic",
+	"top":          "List the ten destinations, accounts or gateways with the most minutes",
+	"worst":        "List the ten destinations, accounts or gateways with the lowest NER",
 }
 
 func (a callCommands) reportCommand(k client.ReportKind) *cobra.Command {
-	cmd := &cobra.Command{Use: k.Name, Args: cobra.NoArgs, Short: k.Help}
+	cmd := &cobra.Command{Use: k.Name, Args: cobra.NoArgs, Short: cmp.Or(reportSummaries[k.Name], k.Help)}
 	var q client.ReportQuery
 	f := cmd.Flags()
 	f.SortFlags = false
 	f.StringVar(&q.Period, "period", "", "today, yesterday, this-week, last-week, this-month, last-month, 2026-11, 2026-11-21 or an age (default "+k.Period+")")
-	f.StringVar(&q.From, "from", "", "in place of --period: 2026-11-21, 2026-11-21T10:00, RFC 3339 or an age such as 24h")
-	f.StringVar(&q.To, "to", "", "the first moment after the period, as --from (default now)")
-	f.StringVar(&q.Zone, "zone", "", "time zone of days and times (default TIME_ZONE; the account's for its statement, bill or settlement)")
+	f.StringVar(&q.From, "from", "", "start time, instead of --period: 2026-11-21, 2026-11-21T10:00, RFC 3339 or an age such as 24h")
+	f.StringVar(&q.To, "to", "", "end time, exclusive, in the same formats as --from (default now)")
+	f.StringVar(&q.Zone, "zone", "", "time zone of the report (default TIME_ZONE, or the account's zone for a statement, bill or settlement)")
 	if k.By != nil {
-		f.StringVar(&q.By, "by", "", "what the rows are: "+strings.Join(k.By, ", ")+" (default the first; with --account, destination)")
-		f.StringVar(&q.Sort, "sort", "", "a column as -o csv names it; with - before it, descending")
-		f.IntVar(&q.Limit, "limit", 0, "most rows")
+		f.StringVar(&q.By, "by", "", "group the rows by: "+strings.Join(k.By, ", ")+" (the default is the first in this list, unless --account, --card or --batch selects a finer grouping)")
+		f.StringVar(&q.Sort, "sort", "", "sort by this column, named as in -o csv; put - before the name for descending order")
+		f.IntVar(&q.Limit, "limit", 0, "maximum number of rows")
 	}
 	selections := map[string]struct {
 		value *string
 		help  string
 	}{
-		"account": {&q.Account, "only this customer, agent or carrier"}, "agent": {&q.Agent, "the profit of this agent in place of ours"},
+		"account": {&q.Account, "only this customer, reseller or carrier"}, "agent": {&q.Agent, "show this reseller's profit instead of ours"},
 		"ingress": {&q.Ingress, "only calls from this mapping gateway or phone"}, "gateway": {&q.Gateway, "only attempts at this routing gateway"},
-		"destination": {&q.Destination, "only calls to this area"},
+		"destination": {&q.Destination, "only calls to this destination"},
+		"batch":       {&q.Batch, "only calls with the calling cards of this batch"}, "card": {&q.Card, "only calls with this calling card"},
 	}
+	settings.UseTerms(f)
 	for _, name := range k.Selections {
 		f.StringVar(selections[name].value, name, "", selections[name].help)
 	}
-	file := f.String("file", "", "write it to a file that ends in .pdf, .xlsx or .csv")
+	file := f.String("file", "", "write the report to this .pdf, .xlsx or .csv file")
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, _ []string) error {
 		if a.Flags.UTC && q.Zone == "" {
 			q.Zone = "UTC"
@@ -95,7 +111,7 @@ func (a callCommands) printReport(r *client.Report) error {
 func (a callCommands) saveReport(ctx context.Context, c *client.Client, kind string, q client.ReportQuery, name string) error {
 	format := strings.ToLower(strings.TrimPrefix(filepath.Ext(name), "."))
 	if export.Types[format] == "" {
-		return cli.BadUsage("--file %s: want a name that ends in .pdf, .xlsx or .csv", name)
+		return cli.BadUsage("--file %s: the name must end in .pdf, .xlsx or .csv", name)
 	}
 	data, err := c.ReportFile(ctx, kind, q, format)
 	if err != nil {
@@ -108,7 +124,7 @@ func (a callCommands) saveReport(ctx context.Context, c *client.Client, kind str
 }
 
 func (a callCommands) rebuildCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "rebuild", Args: cobra.NoArgs, Short: "Count the records again, on each node of the context or of --addr"}
+	cmd := &cobra.Command{Use: "rebuild", Args: cobra.NoArgs, Short: "Recalculate the report statistics from the CDRs, on each node that you list in --addr"}
 	cmd.RunE = a.API(func(ctx context.Context, _ *client.Client, _ []string) (failed error) {
 		type rebuilt struct {
 			Node string `json:"node"`
@@ -146,18 +162,18 @@ func (a callCommands) scheduleCommand() *cobra.Command {
 		})
 		return err
 	})
-	return cli.Group(n.name(), n.entities[0].Help, n.list(), show, n.create(), n.set(), n.remove())
+	return n.group(n.list(), show, n.create(), n.set(), n.remove())
 }
 
 func (a callCommands) logoCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "logo ID FILE", Args: cobra.ExactArgs(2), Short: "Give a letterhead its logo, from a PNG or JPEG file"}
+	cmd := &cobra.Command{Use: "logo ID FILE", Args: cobra.ExactArgs(2), Short: "Set a letterhead's logo from a PNG or JPEG file"}
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		logo, err := os.ReadFile(args[1])
 		if err != nil {
 			return err
 		}
 		if len(logo) > exports.MaxLogo {
-			return cli.BadUsage("%s has %d bytes, at most %d are possible: 700 by 200 pixels are enough", args[1], len(logo), exports.MaxLogo)
+			return cli.BadUsage("%s has %d bytes, but the limit is %d; 700 by 200 pixels are enough", args[1], len(logo), exports.MaxLogo)
 		}
 		_, err = c.PatchObject(ctx, fsm.EntityOf(core.SubjectLetterhead), args[0], client.Patch{"logo": base64.StdEncoding.EncodeToString(logo)})
 		if err != nil {

@@ -8,75 +8,114 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"tandem/cmd/tandem/help"
 	"tandem/cmd/tandem/lab"
+	"tandem/cmd/tandem/prices"
 	"tandem/fsm/core"
 )
 
-// The commands are divided into areas. An area can use the helpers of app, but not the commands of another area.
+// Each of these types holds the CLI commands for one subject. The commands share the helper methods of the app type,
+// but cannot call the commands of another subject.
 type (
 	clusterCommands struct{ *app } // nodes, backups and alarms
 	moneyCommands   struct{ *app } // accounts, payments and rates
 	callCommands    struct{ *app } // live calls, CDRs, routes and reports
 )
 
-// root is the command tree.
+const rootHelp = `Tandem is a clustered softswitch that routes and bills SIP and H.323 calls.
+
+"tandem help" lists the pages of the manual, and "tandem help WORD" searches them. If you are new to Tandem, follow the
+examples below, which "tandem help tutorial" explains. For shell completion, see "tandem completion --help".
+
+Each global flag can also be set in the environment, for example TANDEM_ADDR for --addr and TANDEM_TOKEN for --token.
+Exit codes: 0 success, 1 failure, 2 wrong usage, 3 no node answers, 4 no leader or no majority,
+5 a threshold was exceeded, 6 the command needs --yes.`
+
+const firstCall = `  # From nothing to a billed call, on this machine:
+  tandem init                                          # then run the export line that it prints
+  tandem serve --config tandem-data/n1/tandem.toml &
+  tandem rate table create buy --currency USD
+  tandem rate set buy 44 0.01
+  tandem account create telco --type carrier --currency USD --rate-table buy
+  tandem gateway create telco-out --role routing --account telco --addrs 127.0.0.62:5060 --prefixes any
+  tandem rate table create sell --currency USD
+  tandem rate set sell 44 0.03
+  tandem account create acme --type customer --currency USD --rate-table sell
+  tandem gateway create acme-in --role mapping --account acme --addrs 127.0.0.61
+  tandem account topup acme 10
+  tandem lab load run --target 127.0.0.1:5060 --from 127.0.0.61:5060 --carrier 127.0.0.62:5060 --callee 44 --calls 1 --talk 2s
+  tandem cdr search`
+
+// root returns the command tree.
 func (a *app) root() *cobra.Command {
-	cluster, money, call := clusterCommands{a}, moneyCommands{a}, callCommands{a}
+	cluster := clusterCommands{a}
 	root := &cobra.Command{
-		Use:   "tandem",
-		Short: "A clustered softswitch: calls held, routed and charged exactly once",
-		Long: "A clustered softswitch: calls held, routed and charged exactly once.\n\n" +
-			"The manual is in the program: \"tandem help start\" shows its first page, \"tandem help help\" lists them.\n" +
-			"Every flag may come from the environment: --addr from TANDEM_ADDR (a list with commas), --token from TANDEM_TOKEN.\n" +
-			"Exit codes: 0 done, 1 failed, 2 wrong usage, 3 no node answers, 4 no leader or no quorum,\n" +
-			"5 a threshold is breached, 6 refused without --yes.",
+		Use:           "tandem",
+		Short:         "Run and manage a clustered softswitch",
+		Long:          rootHelp,
+		Example:       firstCall,
 		SilenceUsage:  true,
 		SilenceErrors: true,
 		Args:          cobra.NoArgs,
 		RunE:          a.API(cluster.status),
 	}
-	root.CompletionOptions.HiddenDefaultCmd = false
+	root.CompletionOptions.HiddenDefaultCmd = true
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error {
 		if at := new(pflag.NotExistError); errors.As(err, &at) && strings.Trim(at.GetSpecifiedName(), "0123456789") == "" {
-			return fmt.Errorf("%w: a number below zero goes behind \"--\"", err)
+			return fmt.Errorf("%w: put \"--\" before a negative number", err)
 		}
 		return err
 	})
 	a.Flags.Bind(root.PersistentFlags())
-	root.AddGroup(
-		&cobra.Group{ID: "node", Title: "A node and a cluster:"},
-		&cobra.Group{ID: "objects", Title: "Accounts, gateways, rates:"},
-		&cobra.Group{ID: "calls", Title: "Calls and what became of them:"},
-		&cobra.Group{ID: "tools", Title: "Tools:"},
-	)
-	add := func(group string, commands ...*cobra.Command) {
-		for _, c := range commands {
-			c.GroupID = group
-			root.AddCommand(c)
-		}
-	}
-	add("node", cluster.initCommand(), cluster.serveCommand(), cluster.statusCommand(), cluster.membersCommand(),
-		cluster.nodeCommand(), cluster.raftCommand(), cluster.upgradeCommand(), cluster.backupCommand(),
-		cluster.recoverCommand(), cluster.configCommand())
-	add("objects", a.applyCommand(), money.accountCommand(), a.gatewayCommand(), a.phoneCommand(), money.rateCommand(), money.calendarCommand(),
-		a.entityCommand(core.SubjectGatewayGroup), a.entityCommand(core.SubjectTimeRule), a.entityCommand(core.SubjectExchangeRate),
-		a.entityCommand(core.SubjectNumberList), a.entityCommand(core.SubjectNumberGroup),
-		a.numberTableCommand(), a.entityCommand(core.SubjectArea), a.entityCommand(core.SubjectLookup), a.numberCommand(),
-		money.packageCommand(), money.subscriptionCommand(), a.paramCommand(), a.userCommand(), a.tokenCommand(), a.auditCommand())
-	add("calls", call.callsCommand(), call.soundCommand(), call.cdrCommand(), call.trafficCommand(),
-		call.routeCommand(), call.blacklistCommand())
-	add("objects", money.paymentCommand(), money.currencyCommand())
-	add("calls", call.reportCommands()...)
-	add("calls", money.reconcileCommand(), call.sinkCommand(), call.eventsCommand())
-	add("calls", call.fraudCommand(), a.entityCommand(core.SubjectFraudRule, call.fraudDryRun()),
-		a.entityCommand(core.SubjectNetworkList, a.networkImport()))
-	add("tools", lab.Commands(a.Session)...)
-	add("tools", a.contextCommand(), a.versionCommand())
-	add("node", cluster.clusterCommand())
-	add("node", cluster.alarmCommand(), a.entityCommand(core.SubjectAlarmRule), cluster.channelCommand())
-	root.AddCommand(cluster.watchdogCommand(), a.manCommand())
-	root.SetHelpCommand(a.helpCommand())
+	a.addCommands(root)
+	doctor := a.doctorCommand() // "tandem doctor" is short for "tandem config doctor"
+	doctor.Hidden = true
+	root.AddCommand(doctor, cluster.watchdogCommand(), help.ManCommand())
+	root.SetHelpCommand(help.Command())
+	root.SetHelpCommandGroupID("tools")
 	a.completeNames(root)
 	a.watch(root)
 	return root
+}
+
+// addCommands adds the top-level commands. There are at most 25, so a new command usually belongs under one of them.
+func (a *app) addCommands(root *cobra.Command) {
+	cluster, money, call := clusterCommands{a}, moneyCommands{a}, callCommands{a}
+	section := func(id, title string, commands ...*cobra.Command) {
+		root.AddGroup(&cobra.Group{ID: id, Title: title})
+		for _, c := range commands {
+			c.GroupID = id
+			root.AddCommand(c)
+		}
+	}
+	with := func(parent *cobra.Command, below ...*cobra.Command) *cobra.Command {
+		parent.AddCommand(below...)
+		return parent
+	}
+	section("business", "Customers, carriers and rates:",
+		with(money.accountCommand(), money.paymentCommand(), money.packageCommand(), money.subscriptionCommand(), money.cardCommand()),
+		with(a.gatewayCommand(), a.entityCommand(core.SubjectGatewayGroup), a.entityCommand(core.SubjectTimeRule)),
+		a.phoneCommand(),
+		with(money.rateCommand(), money.calendarCommand(), money.currencyCommand()),
+		with(a.numberCommand(), a.numberListCommand(), a.entityCommand(core.SubjectNumberGroup), a.numberTableCommand(),
+			a.entityCommand(core.SubjectArea), a.entityCommand(core.SubjectLookup),
+			a.entityCommand(core.SubjectAccessNumber), a.entityCommand(core.SubjectMenu), a.entityCommand(core.SubjectBoundNumber)),
+		a.applyCommand())
+	section("traffic", "Traffic:",
+		with(call.callsCommand(), call.trafficCommand(), call.eventsCommand(), call.soundCommand(), call.promptCommand(), call.listenCommand()),
+		with(call.cdrCommand(), prices.Reconcile(a.Session), call.sinkCommand(), call.recordingCommand()),
+		call.routeCommand(),
+		with(call.reportsCommand(), call.scheduleCommand(), a.entityCommand(core.SubjectLetterhead, call.logoCommand())),
+		call.blacklistCommand(),
+		with(call.fraudCommand(), call.fraudRuleCommand(), a.entityCommand(core.SubjectNetworkList, a.networkImport())))
+	section("cluster", "Cluster:",
+		cluster.initCommand(), cluster.serveCommand(), cluster.statusCommand(),
+		with(cluster.nodeCommand(), cluster.removeCommand(), cluster.admitCommand()),
+		with(cluster.clusterCommand(), cluster.membersCommand(), cluster.raftCommand(), cluster.upgradeCommand(),
+			cluster.backupCommand(), cluster.recoverCommand()),
+		with(cluster.alarmCommand(), a.entityCommand(core.SubjectAlarmRule), cluster.channelCommand()),
+		with(cluster.configCommand(), a.doctorCommand(), a.contextCommand()),
+		a.paramCommand(),
+		with(a.userCommand(), a.entityCommand(core.SubjectRole), a.tokenCommand(), a.auditCommand()))
+	section("tools", "Tools:", append(lab.Commands(a.Session), a.versionCommand())...)
 }

@@ -14,20 +14,22 @@ import (
 )
 
 func (a callCommands) routeCommand() *cobra.Command {
-	return cli.Group("route", "Where calls go, and why", a.routeSimulate(), a.routeBatch(), a.routeExplain(), a.routeQuality(), a.routeMatch())
+	return cli.Group("route", "Simulate and explain the routing of calls", a.routeSimulate(), a.routeBatch(), a.routeExplain(), a.routeQuality(), a.routeMatch())
 }
 
-// simulation adds the flags that say whose call it is, and runs a command with them.
+// simulation sets up a CLI command that simulates a call. It adds the flags that say where the call comes from, and
+// passes their values to the callback.
 func (a callCommands) simulation(cmd *cobra.Command, run func(context.Context, *client.Client, client.SimulateRequest, string) error) *cobra.Command {
 	var s client.SimulateRequest
 	f := cmd.Flags()
-	f.StringVar(&s.Account, "account", "", "whose call it is: the first mapping gateway of this account")
-	f.StringVar(&s.Source, "from", "", "whose call it is: the address that the INVITE comes from")
-	f.StringVar(&s.Ingress, "ingress", "", "whose call it is: this mapping gateway, or phone:NUMBER")
-	f.StringVar(&s.Caller, "caller", "", "the caller's number")
+	f.StringVar(&s.Account, "account", "", "simulate a call from this account's first mapping gateway")
+	f.StringVar(&s.Source, "from", "", "simulate a call from this IP address")
+	f.StringVar(&s.Ingress, "ingress", "", "simulate a call from this mapping gateway, or from phone:NUMBER")
+	f.StringVar(&s.Caller, "caller", "", "caller's number")
+	f.StringVar(&s.Codec, "codec", "", "codec that the caller offers, such as G729")
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		if s.Account == "" && s.Source == "" && s.Ingress == "" {
-			return cli.BadUsage("whose call is it? --account, --from or --ingress")
+			return cli.BadUsage("the origin of the call is missing: add --account, --from or --ingress")
 		}
 		return run(ctx, c, s, args[0])
 	})
@@ -36,7 +38,7 @@ func (a callCommands) simulation(cmd *cobra.Command, run func(context.Context, *
 
 func (a callCommands) routeSimulate() *cobra.Command {
 	return a.simulation(&cobra.Command{
-		Use: "simulate NUMBER", Args: cobra.ExactArgs(1), Short: "Show what would become of a call that is not made",
+		Use: "simulate NUMBER", Args: cobra.ExactArgs(1), Short: "Show how a call would be priced and routed, without placing it",
 		Example: "  tandem route simulate 8613800138000 --account acme --caller 442071234567",
 	}, a.simulate)
 }
@@ -62,7 +64,7 @@ func (a callCommands) simulate(ctx context.Context, c *client.Client, s client.S
 	return render.List(p, tried, []render.Column[candidate]{
 		cli.Col("TRY", func(c candidate) any { return c.place }),
 		cli.Col("GATEWAY", func(c candidate) any { return c.Gateway }),
-		cli.Col("VENDOR", func(c candidate) any { return c.Vendor }),
+		cli.Col("CARRIER", func(c candidate) any { return c.Vendor }),
 		cli.Col("PREFIX", func(c candidate) any { return c.Prefix }),
 		cli.Col("PRI", func(c candidate) any { return c.unless(c.Priority) }),
 		cli.Col("BUY", func(c candidate) any { return c.unless(c.Cost) }),
@@ -74,8 +76,7 @@ func (a callCommands) simulate(ctx context.Context, c *client.Client, s client.S
 	})
 }
 
-// candidate is a row of the simulation: a gateway that would be tried, or one
-// that would not.
+// candidate is one row of a route simulation: a gateway that would be tried or skipped.
 type candidate struct {
 	client.Candidate
 	place, verdict string
@@ -88,6 +89,16 @@ func candidates(sim client.Simulation) []candidate {
 		if i == 0 {
 			verdict = "try first"
 		}
+		if c.Protocol == "h323" {
+			verdict += ", over H.323"
+		}
+		switch {
+		case c.Codec == c.CallerCodec:
+		case c.Codec == "":
+			verdict = "cannot take a call in " + c.CallerCodec
+		default:
+			verdict += ", transcoding " + c.CallerCodec + " to " + c.Codec
+		}
 		if c.Trouble != "" {
 			verdict += ", although: " + c.Trouble
 		}
@@ -99,7 +110,8 @@ func candidates(sim client.Simulation) []candidate {
 	return out
 }
 
-// unless leaves a value out of the row of a gateway that would not be tried.
+// unless returns the value to show in a cell of a gateway's table row. This is v, or nil (an empty cell) if the route
+// simulation skips the gateway.
 func (c candidate) unless(v any) any {
 	if c.place == "-" {
 		return nil
@@ -117,7 +129,7 @@ func channels(c candidate) any {
 	return fmt.Sprintf("%d/%d", c.Live, c.MaxCalls)
 }
 
-// simulated prints the decision chain above the candidates.
+// simulated prints the routing decisions of a simulated call, followed by the candidate gateways.
 func simulated(p render.Printer, s client.Simulation) string {
 	var b strings.Builder
 	line := func(name, format string, args ...any) {
@@ -125,6 +137,9 @@ func simulated(p render.Printer, s client.Simulation) string {
 	}
 	if s.Account != "" {
 		line("account", "%s through %s, %s %s available", s.Account, s.Ingress, p.Text(s.Available), s.Currency)
+	}
+	if s.Protocol == "h323" {
+		line("protocol", "the call arrives over H.323")
 	}
 	if s.Callee != "" {
 		line("numbers", "%s calls %s", cmp.Or(s.Caller, "anonymous"), s.Callee)

@@ -15,12 +15,12 @@ import (
 
 func (a callCommands) routeMatch() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "match NUMBER", Short: "Try a dial plan, a number list or a number group on a number", Args: cobra.ExactArgs(1),
+		Use: "match NUMBER", Short: "Test a dial plan, number list or number group against a number", Args: cobra.ExactArgs(1),
 		Example: "  tandem route match 030123 --plan 00:,0:49\n  tandem route match 4990012345 --group premium",
 	}
 	plan := cmd.Flags().StringSlice("plan", nil, "`rules` as FROM:TO, such as 00:,0:44")
-	list := cmd.Flags().String("list", "", "a number list")
-	group := cmd.Flags().String("group", "", "a number group")
+	list := cmd.Flags().String("list", "", "number list to test")
+	group := cmd.Flags().String("group", "", "number group to test")
 	cmd.MarkFlagsOneRequired("plan", "list", "group")
 	cmd.MarkFlagsMutuallyExclusive("plan", "list", "group")
 	match := func(ctx context.Context, c *client.Client, number string) (client.NumberMatch, error) {

@@ -16,7 +16,7 @@ import (
 )
 
 func (a callCommands) routeQuality() *cobra.Command {
-	cmd := &cobra.Command{Use: "quality [GATEWAY]", Args: cobra.MaximumNArgs(1), Short: "Compare gateways by their recent calls, or the destinations of one"}
+	cmd := &cobra.Command{Use: "quality [GATEWAY]", Args: cobra.MaximumNArgs(1), Short: "Compare the recent quality of routing gateways, or show one gateway's quality by destination"}
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		list, err := c.Quality(ctx, cmp.Or(args...))
 		if err != nil {
@@ -55,7 +55,8 @@ func knownPrice(p *billing.Price) any {
 }
 
 func (a *app) gatewayPing() *cobra.Command {
-	cmd := &cobra.Command{Use: "ping ID", Args: cobra.ExactArgs(1), Short: "Send OPTIONS to each address of a routing gateway, from the asked node"}
+	cmd := &cobra.Command{Use: "ping ID", Args: cobra.ExactArgs(1), Short: "Check whether each address of a routing gateway responds"}
+	cmd.Long = "Sends OPTIONS to each address of a SIP gateway, or opens a TCP connection to each address of an H.323 gateway."
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		pings, err := c.PingGateway(ctx, args[0])
 		if err != nil {
@@ -73,7 +74,8 @@ func (a *app) gatewayPing() *cobra.Command {
 }
 
 func (a *app) gatewayResume() *cobra.Command {
-	cmd := &cobra.Command{Use: "resume ID", Args: cobra.ExactArgs(1), Short: "End a carrier's Retry-After, or its demotion for poor quality"}
+	cmd := &cobra.Command{Use: "resume ID", Args: cobra.ExactArgs(1), Short: "Resume normal routing to a gateway that " +
+		"was paused by a Retry-After header or ranked last for poor quality"}
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		done, err := c.ResumeGateway(ctx, args[0])
 		if err != nil {
@@ -85,7 +87,7 @@ func (a *app) gatewayResume() *cobra.Command {
 }
 
 func (a callCommands) routeExplain() *cobra.Command {
-	cmd := &cobra.Command{Use: "explain CDR", Args: cobra.ExactArgs(1), Short: "Show where a past call went, and where it would go now"}
+	cmd := &cobra.Command{Use: "explain CDR", Args: cobra.ExactArgs(1), Short: "Explain how a past call was routed, and how it would be routed now"}
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		seq, err := parseSeq(args[0])
 		if err != nil {
@@ -117,7 +119,7 @@ func (a callCommands) routeExplain() *cobra.Command {
 	return cmd
 }
 
-// routed is one line of a batch: a number and the gateway that would be tried first.
+// routed is the result for one number in a batch of simulated calls: the gateway that would be tried first.
 type routed struct {
 	Number  string         `json:"number"`
 	Code    string         `json:"code"`
@@ -128,8 +130,8 @@ type routed struct {
 
 func (a callCommands) routeBatch() *cobra.Command {
 	return a.simulation(&cobra.Command{
-		Use: "batch FILE", Args: cobra.ExactArgs(1), Short: "Show first gateway and profit a minute for each number of a file, one a line",
-		Example: "  tandem route batch numbers.txt --account acme -o csv", PreRun: a.allowTimeForFiles,
+		Use: "batch FILE", Args: cobra.ExactArgs(1), Short: "Show the first-choice route and the profit per minute for each number in a file",
+		Example: "  tandem route batch numbers.txt --account acme -o csv", PreRun: a.AllowTimeForFiles,
 	}, a.simulateFile)
 }
 

@@ -16,8 +16,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"tandem/cmd/tandem/cli"
+	"tandem/cmd/tandem/help"
 	"tandem/cmd/tandem/service"
 	"tandem/node"
+	"tandem/node/api"
 	"tandem/node/failover"
 	"tandem/node/host/config"
 )
@@ -33,20 +35,20 @@ func (a clusterCommands) serveCommand() *cobra.Command {
 		if err != nil {
 			return fmt.Errorf("node not started: %w", err)
 		}
-		return a.serve(cmd.Context(), *file, c)
+		return a.serve(cmd.Context(), *file, c, help.Manual(cmd.Root()))
 	}
 	return cmd
 }
 
 // serve runs a node until ctx ends.
-func (a clusterCommands) serve(ctx context.Context, file string, c config.Config) error {
+func (a clusterCommands) serve(ctx context.Context, file string, c config.Config, manual api.Manual) error {
 	var level slog.LevelVar
 	log := a.loggerAt(c.Log, &level)
 	fatal := func(err error) {
-		log.Error("node ends at once", "err", err)
+		log.Error("the node is exiting after a fatal error", "err", err)
 		os.Exit(cli.ExitFailed)
 	}
-	n, err := node.Open(c, buildVersion(), log, fatal)
+	n, err := node.Open(c, buildVersion(), manual, log, fatal)
 	if err != nil {
 		return fmt.Errorf("node %s not started: %w", c.Node.Name, config.In(file, err))
 	}
@@ -63,8 +65,8 @@ func (a clusterCommands) serve(ctx context.Context, file string, c config.Config
 	return a.Say("node %s stopped\n", c.Node.Name)
 }
 
-// runNode runs a node until ctx ends, drains it then within a deadline, and stops it.
-// A second signal ends the process at once, as main has set up.
+// runNode runs a node until ctx ends. It then drains the node within a deadline and stops it. A second signal ends the
+// process at once (see main).
 func runNode(ctx context.Context, n *node.Node, drain time.Duration, log *slog.Logger) error {
 	running, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
@@ -88,7 +90,7 @@ func runNode(ctx context.Context, n *node.Node, drain time.Duration, log *slog.L
 	return errors.Join(<-ended, <-managed)
 }
 
-// leave gives away what the node has, as far as that is possible.
+// leave hands the node's calls and addresses over to other nodes, as far as possible.
 func leave(ctx context.Context, n *node.Node, within time.Duration, manager *service.Manager, log *slog.Logger) {
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
@@ -100,11 +102,11 @@ func leave(ctx context.Context, n *node.Node, within time.Duration, manager *ser
 	case errors.Is(err, failover.ErrNoTarget):
 		log.Warn("stopping without a drain", "reason", err)
 	case err != nil:
-		log.Warn("not drained in time; what is left goes to others when this process has ended", "err", err)
+		log.Warn("the drain timed out; other nodes take over the remaining calls when this process ends", "err", err)
 	}
 }
 
-// greeting is what a node says when it starts.
+// greeting returns the message that a node prints when it starts.
 func greeting(c config.Config) string {
 	scheme := "https"
 	if c.HTTP.Loopback() {
@@ -122,11 +124,11 @@ func greeting(c config.Config) string {
 	return b.String()
 }
 
-// logger writes to standard error: text on a terminal, JSON elsewhere, unless
-// the configuration says which.
+// logger returns a logger that writes to standard error. Unless the configuration sets the format, it writes text to a
+// terminal and JSON otherwise.
 func (a clusterCommands) logger(c config.Log) *slog.Logger { return a.loggerAt(c, new(slog.LevelVar)) }
 
-// loggerAt is logger with a level that can be changed.
+// loggerAt returns a logger for the given configuration. Its log level can be changed later through the LevelVar.
 func (a clusterCommands) loggerAt(c config.Log, level *slog.LevelVar) *slog.Logger {
 	setLevel(c, level)
 	opts := &slog.HandlerOptions{Level: level}
@@ -139,12 +141,12 @@ func (a clusterCommands) loggerAt(c config.Log, level *slog.LevelVar) *slog.Logg
 func setLevel(c config.Log, to *slog.LevelVar) {
 	var level slog.Level
 	if err := level.UnmarshalText([]byte(c.Level)); err != nil {
-		level = slog.LevelInfo // config has refused other texts
+		level = slog.LevelInfo // package config has already rejected invalid levels
 	}
 	to.Set(level)
 }
 
-// onReload has SIGHUP do something instead of ending the process, until stop is called.
+// onReload calls a function on each SIGHUP, instead of ending the process, until stop is called.
 func onReload(do func()) (stop func()) {
 	asked, done := make(chan os.Signal, 1), make(chan struct{})
 	signal.Notify(asked, syscall.SIGHUP)
@@ -166,18 +168,17 @@ func onReload(do func()) (stop func()) {
 	}
 }
 
-// reload takes over what can change while the node runs: the level of the log, and keys
-// and certificates.
+// reload applies the configuration that can change while the node runs: the log level, keys and certificates.
 func reload(file string, n *node.Node, level *slog.LevelVar, log *slog.Logger) {
 	c, err := config.Load(file)
 	if err != nil {
-		log.Error("nothing reloaded", "err", err)
+		log.Error("reloading the configuration failed", "err", err)
 		return
 	}
 	setLevel(c.Log, level)
 	if err := n.Reload(c); err != nil {
-		log.Error("some keys or certificates stay as they were", "err", err)
+		log.Error("some keys or certificates could not be reloaded", "err", err)
 		return
 	}
-	log.Info("reloaded: log level, keys and certificates; other settings count from the next start")
+	log.Info("reloaded the log level, keys and certificates; other settings need a restart")
 }

@@ -10,7 +10,6 @@ import (
 
 	"tandem/cmd/tandem/cli"
 	"tandem/cmd/tandem/render"
-	"tandem/fsm"
 	"tandem/fsm/core"
 	"tandem/fsm/exports"
 	"tandem/node/client"
@@ -32,9 +31,9 @@ func (a callCommands) sinkCommand() *cobra.Command {
 	}
 	details := []render.Column[S]{
 		cli.Col("FAILING SINCE", func(s S) any { return s.FailingSince }),
-		cli.Col("CURSOR", func(s S) any { return s.Cursor }),
+		cli.Col("CURSOR", func(s S) any { return cli.OrNone(s.Cursor) }),
 	}
-	list := &cobra.Command{Use: "list", Short: "List sinks, with how far each is behind", Args: cobra.NoArgs}
+	list := &cobra.Command{Use: "list", Short: "List sinks (export targets) and how much data is waiting to be sent to each", Args: cobra.NoArgs}
 	list.RunE = a.API(func(ctx context.Context, c *client.Client, _ []string) error {
 		all, err := cli.Collect(0, client.Each(ctx, client.ObjectQuery{Page: cli.Page(0)}, c.Sinks))
 		if err != nil {
@@ -47,35 +46,35 @@ func (a callCommands) sinkCommand() *cobra.Command {
 		_, err := showObject(a.app, t, slices.Concat(columns, details))
 		return err
 	})
-	return cli.Group(n.name(), fsm.EntityOf(core.SubjectSink).Help, list, show, n.create(), n.set(), n.remove(), a.sinkSeek(), a.sinkSQL())
+	return n.group(list, show, n.create(), n.set(), n.remove(), a.sinkSeek(), a.sinkSQL())
 }
 
 func (a callCommands) sinkSeek() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "seek ID oldest|now|DAY|CDR", Short: "Send CDRs again, or skip them", Args: cobra.ExactArgs(2),
-		Example: "  tandem sink seek warehouse 2026-12-01 --yes",
+		Use: "seek ID oldest|now|DAY|CDR", Short: "Resend or skip CDRs by choosing the next CDR that a sink (export target) receives", Args: cobra.ExactArgs(2),
+		Example: "  tandem cdr sink seek warehouse 2026-12-01 --yes",
 	}
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		if !a.Flags.Yes {
-			return cli.Refused(fmt.Sprintf("move the cursor of sink %q", args[0]), "earlier CDRs that wait are skipped, and later ones are sent again")
+			return cli.Refused(fmt.Sprintf("move the cursor of sink %q", args[0]), "unsent CDRs before the new position are skipped, and CDRs after it are sent again")
 		}
 		done, err := c.SeekSink(ctx, args[0], args[1])
 		if err != nil {
 			return err
 		}
-		return a.Changed(cli.Change{What: fmt.Sprintf("cursor of sink %q moved: %d CDRs to go", args[0], done.Count), Index: done.Index, Object: done})
+		return a.Changed(cli.Change{What: fmt.Sprintf("cursor of sink %q moved: %d CDRs are waiting to be sent", args[0], done.Count), Index: done.Index, Object: done})
 	})
 	return cmd
 }
 
 func (a callCommands) sinkSQL() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "sql postgres|clickhouse", Short: "Print the definition of the table, or ten reports over it",
+		Use: "sql postgres|clickhouse", Short: "Print the SQL that creates the CDR table, or example queries",
 		ValidArgs: []string{exports.SinkPostgres, exports.SinkClickHouse}, Args: cobra.MatchAll(cobra.ExactArgs(1), cobra.OnlyValidArgs),
-		Example: "  tandem sink sql postgres --queries",
+		Example: "  tandem cdr sink sql postgres --queries",
 	}
 	table := cmd.Flags().String("table", sinks.DefaultTable, "name of the table")
-	queries := cmd.Flags().Bool("queries", false, "print the reports")
+	queries := cmd.Flags().Bool("queries", false, "print ten example queries instead")
 	cmd.RunE = func(_ *cobra.Command, args []string) (err error) {
 		text := strings.Join(sinks.Schema(args[0], *table), ";\n") + ";\n"
 		if *queries {

@@ -13,9 +13,9 @@ import (
 )
 
 func (a callCommands) soundCommand() *cobra.Command {
-	return cli.Group("sound", "Recordings that can be played into calls",
+	return cli.Group("sound", "Manage sounds that can be played into calls",
 		&cobra.Command{Use: "list", Short: "List sounds", Args: cobra.NoArgs, RunE: a.API(a.soundList)},
-		&cobra.Command{Use: "import ID FILE", Short: "Store a mono WAV file of 8,000 Hz, at most a minute long", Args: cobra.ExactArgs(2), RunE: a.API(a.soundImport)},
+		&cobra.Command{Use: "import ID FILE", Short: "Import a WAV file (mono, 8,000 Hz, at most one minute)", Args: cobra.ExactArgs(2), RunE: a.API(a.soundImport)},
 		&cobra.Command{Use: "export ID FILE", Short: "Write a sound to a WAV file", Args: cobra.ExactArgs(2), RunE: a.API(soundExport)},
 		&cobra.Command{Use: "rm ID", Short: "Remove a sound", Args: cobra.ExactArgs(1), RunE: a.API(a.soundRemove)},
 	)

@@ -15,7 +15,7 @@ import (
 )
 
 func (a clusterCommands) statusCommand() *cobra.Command {
-	return &cobra.Command{Use: "status", Short: "One screen about the cluster (the default)", Args: cobra.NoArgs, RunE: a.API(a.status)}
+	return &cobra.Command{Use: "status", Short: "Show the health of the cluster (the default command)", Args: cobra.NoArgs, RunE: a.API(a.status)}
 }
 
 func (a clusterCommands) status(ctx context.Context, c *client.Client, _ []string) error {
@@ -34,7 +34,7 @@ func (a clusterCommands) status(ctx context.Context, c *client.Client, _ []strin
 	if err == nil && s.Health == client.NoQuorum {
 		return &cli.Failure{
 			Code: cli.ExitNoLeader, What: fmt.Sprintf("no quorum: %d of %d voters are up", s.VotersUp, s.Voters),
-			Why: "reads still work with --stale; writes and new calls resume when a majority sees each other", Next: "tandem members --stale",
+			Why: "reads still work with --stale; changes and new calls resume when a majority of the voters is connected", Next: "tandem cluster members --stale",
 		}
 	}
 	return err
@@ -56,7 +56,7 @@ func statusColumns() []render.Column[client.Status] {
 	}
 }
 
-// alarmNames is what is wrong in a word or two each.
+// alarmNames returns the kind and subject of each alarm.
 func alarmNames(all []client.Alarm) []string {
 	out := make([]string, len(all))
 	for i, a := range all {
@@ -65,7 +65,7 @@ func alarmNames(all []client.Alarm) []string {
 	return out
 }
 
-// summary is the status for people.
+// summary formats the cluster's status for human readers.
 func summary(p render.Printer, s client.Status) string {
 	var b strings.Builder
 	line := func(name, format string, args ...any) {
@@ -81,11 +81,18 @@ func summary(p render.Printer, s client.Status) string {
 		health = p.Bad(health)
 	}
 	if g := s.Game; g != nil {
-		text := fmt.Sprintf("faults on purpose by %s: %s", cmp.Or(g.By, "somebody"), g.Reason)
+		text := fmt.Sprintf("faults injected by %s: %s", cmp.Or(g.By, "somebody"), g.Reason)
 		fmt.Fprintf(&b, "%s\n  %s\n", p.Bad(text), strings.Join(g.Faults, "\n  "))
 	}
 	line("cluster", "%s   %s   survives %s   %s", s.Cluster, health, cli.Count(s.Survives, "more node failure"), s.Version)
-	line("leader", "%s   term %d   index %s   %d of %d voters up", cmp.Or(s.Leader, "none"), s.Term, p.Text(s.Commit), s.VotersUp, s.Voters)
+	up := fmt.Sprintf("%d of %d voters up", s.VotersUp, s.Voters)
+	if s.NonVoters > 0 {
+		up += fmt.Sprintf("   %d of %s up", s.NonVotersUp, cli.Count(s.NonVoters, "non-voter"))
+	}
+	line("leader", "%s   term %d   index %s   %s", cmp.Or(s.Leader, "none"), s.Term, p.Text(s.Commit), up)
+	for _, z := range s.Zones {
+		line("zone", "%s   %d of %s up   %s", cmp.Or(z.Zone, "(none)"), z.Up, cli.Count(z.Nodes, "node"), cli.Count(z.Voters, "voter"))
+	}
 	calls := p.Text(s.Calls) + " live"
 	if s.Waiting > 0 {
 		calls += "   " + p.Bad(p.Text(s.Waiting)+" on nodes that are down")
@@ -93,14 +100,17 @@ func summary(p render.Printer, s client.Status) string {
 	line("calls", "%s   %s   %s", calls, cli.Count(s.CDRs, "CDR"), cli.Count(s.Transfers, "transfer"))
 	line("objects", "%s   %s   %s   %s", cli.Count(s.Accounts, "account"), cli.Count(s.Gateways, "gateway"),
 		cli.Count(s.Tables, "rate table"), cli.Count(s.Blocked, "blocked number"))
-	asked := s.Node + " takes calls"
+	asked := s.Node + " answered this request and accepts calls"
 	if !s.Ready {
-		asked = p.Warn(s.Node + " takes no calls: " + cmp.Or(s.NotReady, "not ready"))
+		asked = p.Warn(s.Node + " answered this request but accepts no calls: " + cmp.Or(s.NotReady, "not ready"))
 	}
 	for _, text := range outOfPlace(s) {
 		line("nodes", "%s", p.Warn(text))
 	}
-	line("asked", "%s", asked)
+	line("node", "%s", asked)
+	if s.Relay.Mode != "" {
+		line("media", "on %s, %s", s.Node, s.Relay)
+	}
 	var ends []string
 	for _, c := range s.Certificates {
 		ends = append(ends, c.Name+" until "+c.Ends.Format(time.DateOnly))
@@ -112,7 +122,7 @@ func summary(p render.Printer, s client.Status) string {
 	return b.String()
 }
 
-// alarmLines says what is wrong now: what, since when, what it means, and what to do.
+// alarmLines describes each current alarm: the problem, its start, its impact and what to do.
 func alarmLines(p render.Printer, all []client.Alarm) string {
 	if len(all) == 0 {
 		return ""
@@ -125,28 +135,33 @@ func alarmLines(p render.Printer, all []client.Alarm) string {
 	return b.String()
 }
 
-// outOfPlace says what is not as on a quiet day and no alarm: nodes that drain,
-// addresses that are not at home.
+// outOfPlace lists unusual conditions that are not alarms: draining nodes, and service addresses that are not on their
+// home node.
 func outOfPlace(s client.Status) []string {
 	var out []string
 	for _, n := range s.Draining {
-		text := fmt.Sprintf("%s is %s, %s left, asked for by %s", n.Node, nodeState(n), cli.Count(n.Calls, "call"), cmp.Or(n.DrainBy, "itself"))
+		text := fmt.Sprintf("%s is %s, %s left, requested by %s", n.Node, nodeState(n), cli.Count(n.Calls, "call"), cmp.Or(n.DrainBy, "itself"))
 		if n.DrainReason != "" {
 			text += ": " + n.DrainReason
 		}
 		out = append(out, text)
 	}
 	for _, a := range s.Away {
-		// Whether the kernel there has it too is among the alarms.
-		out = append(out, fmt.Sprintf("%s of %s is given to %s", a.IP, cmp.Or(a.Home, "nobody"), cmp.Or(a.Owner, "no node")))
+		if a.Home == "" {
+			out = append(out, fmt.Sprintf("%s has no home node and is served by %s; see tandem help replace", a.IP, cmp.Or(a.Owner, "no node")))
+			continue
+		}
+		// The status output shows only the node to which the address is assigned. If that node has failed to add the
+		// address to its network interface, a separate alarm reports the failure.
+		out = append(out, fmt.Sprintf("address %s of node %s is assigned to %s", a.IP, a.Home, cmp.Or(a.Owner, "no node")))
 	}
 	return out
 }
 
 func (a clusterCommands) membersCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "members", Short: "The nodes, as gossip and the state machine see them", Args: cobra.NoArgs}
+	cmd := &cobra.Command{Use: "members", Short: "List the cluster's members with their addresses and voting roles", Args: cobra.NoArgs}
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, _ []string) error {
-		list, err := c.Members(ctx)
+		list, err := c.Cluster().Members(ctx)
 		if err != nil {
 			return err
 		}
@@ -156,6 +171,7 @@ func (a clusterCommands) membersCommand() *cobra.Command {
 			cli.Col("ADDRESS", func(m M) any { return m.Address }),
 			cli.Col("STATE", func(m M) any { return m.State }),
 			cli.Col("ROLE", func(m M) any { return m.Role }),
+			cli.Col("ZONE", func(m M) any { return m.Zone }),
 			cli.Col("ADMITTED", func(m M) any { return m.Up }),
 			cli.Col("CALLS", func(m M) any { return m.Calls }),
 			cli.Col("SERVES", func(m M) any { return m.Services }),
@@ -164,14 +180,13 @@ func (a clusterCommands) membersCommand() *cobra.Command {
 			cli.Col("WITNESS", func(m M) any { return m.Witness }),
 		})
 	})
-	cmd.AddCommand(a.removeCommand(), a.admitCommand())
 	return cmd
 }
 
 func (a clusterCommands) raftCommand() *cobra.Command {
-	peers := &cobra.Command{Use: "peers", Short: "Raft's configuration, as the asked node sees it", Args: cobra.NoArgs}
+	peers := &cobra.Command{Use: "peers", Short: "List the Raft peers as the contacted node sees them", Args: cobra.NoArgs}
 	peers.RunE = a.API(func(ctx context.Context, c *client.Client, _ []string) error {
-		list, err := c.Peers(ctx)
+		list, err := c.Cluster().Peers(ctx)
 		if err != nil {
 			return err
 		}
@@ -190,13 +205,13 @@ func (a clusterCommands) raftCommand() *cobra.Command {
 			cli.Col("DISK HANGS", func(p P) any { return cli.OrNothing(p.DiskStalled) }),
 		})
 	})
-	return cli.Group("raft", "Consensus", peers, a.raftElections(), a.transferCommand())
+	return cli.Group("raft", "Inspect the Raft consensus and transfer the leadership", peers, a.raftElections(), a.transferCommand())
 }
 
 func (a clusterCommands) raftElections() *cobra.Command {
-	cmd := &cobra.Command{Use: "elections", Short: "Changes of the leader that the asked node has seen since its start", Args: cobra.NoArgs}
+	cmd := &cobra.Command{Use: "elections", Short: "List the changes of cluster leader that the queried node has seen since it started", Args: cobra.NoArgs}
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, _ []string) error {
-		list, err := c.Elections(ctx)
+		list, err := c.Cluster().Elections(ctx)
 		if err != nil {
 			return err
 		}

@@ -13,21 +13,27 @@ import (
 	"tandem/billing"
 	"tandem/cmd/tandem/cli"
 	"tandem/cmd/tandem/render"
+	"tandem/cmd/tandem/settings"
 	"tandem/node/client"
 )
 
 func (a callCommands) trafficCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "traffic", Args: cobra.NoArgs, Short: "ASR, ACD, PDD and money, by minute, account or gateway",
-		Example: "  tandem traffic --by egress --last 15m\n  tandem traffic --by account --name acme --last 24h --step 1h",
+		Use: "stats", Args: cobra.NoArgs, Short: "Show recent ASR, ACD, PDD and revenue by minute, account or gateway",
+		Example: "  tandem calls stats --by egress --last 15m\n  tandem calls stats --by account --name acme --last 24h --step 1h",
 	}
 	var q client.TrafficQuery
 	f := cmd.Flags()
-	f.StringVar(&q.By, "by", "", "a row for each account, vendor, ingress or egress")
-	f.StringVar(&q.Name, "name", "", "only this account or gateway; goes with --by")
-	last := f.Duration("last", time.Hour, "how far back, from a minute to 168h")
-	step := f.Duration("step", 0, "a row for each period of this length, in whole minutes")
-	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, _ []string) error {
+	f.StringVar(&q.By, "by", "", "group the rows by account, carrier, ingress (mapping gateway) or egress (routing gateway)")
+	f.StringVar(&q.Name, "name", "", "only this account or gateway; requires --by")
+	last := f.Duration("last", time.Hour, "length of the period")
+	to := f.String("to", "", "end of the period: a day (2026-11-21), an age (24h) or RFC 3339; the default is now")
+	step := f.Duration("step", 0, "show one row for each interval of this length, in whole minutes")
+	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, _ []string) (err error) {
+		if q.To, err = a.moment(*to, time.Now()); err != nil {
+			return cli.BadUsage("--to: %v", err)
+		}
+		q.By = settings.FromTerm(q.By, "vendor")
 		q.Minutes, q.Step = int(last.Minutes()), int(step.Minutes())
 		list, err := c.Traffic(ctx, q)
 		if err != nil {
@@ -42,6 +48,14 @@ func (a callCommands) trafficCommand() *cobra.Command {
 			cli.Col("ASR", func(t T) any { return fmt.Sprintf("%.1f %%", t.ASR) }),
 			cli.Col("ACD", func(t T) any { return t.ACD }),
 			cli.Col("PDD", func(t T) any { return t.PDD }),
+			cli.Col("LOSS", func(t T) any {
+				if t.Loss == nil {
+					return nil
+				}
+				return fmt.Sprintf("%.2f %%", *t.Loss)
+			}),
+			cli.Col("JITTER", func(t T) any { return cli.OrNothing(t.Jitter) }),
+			cli.Col("ROUND TRIP", func(t T) any { return cli.OrNothing(t.RoundTrip) }),
 			cli.Col("REVENUE", func(t T) any { return byCurrency(t.Revenue) }),
 			cli.Col("COST", func(t T) any { return byCurrency(t.Cost) }),
 		})

@@ -16,13 +16,13 @@ import (
 
 func (a clusterCommands) upgradeCommand() *cobra.Command {
 	var file string
-	c := cli.Group("upgrade", "Roll the cluster to another program, node by node",
+	c := cli.Group("upgrade", "Upgrade the nodes one at a time without dropping calls",
 		a.upgradePlan(&file), a.upgradeRun(&file), a.upgradeStatus(&file), a.upgradePause(&file))
-	c.PersistentFlags().StringVar(&file, "state", "tandem-upgrade.json", "file that keeps how far the upgrade is")
+	c.PersistentFlags().StringVar(&file, "state", "tandem-upgrade.json", "file that stores the progress of the upgrade")
 	return c
 }
 
-// fleet connects to each node by itself. Every node has to be among --addr.
+// fleet opens a separate connection to each node. Every node must be listed in --addr.
 func (a clusterCommands) fleet(ctx context.Context) (*upgrade.Fleet, error) {
 	any, err := a.Client()
 	if err != nil {
@@ -42,7 +42,7 @@ func (a clusterCommands) fleet(ctx context.Context) (*upgrade.Fleet, error) {
 }
 
 func (a clusterCommands) upgradePlan(file *string) *cobra.Command {
-	return &cobra.Command{Use: "plan", Short: "What a run would do, in its order", Args: cobra.NoArgs, RunE: func(cmd *cobra.Command, _ []string) error {
+	return &cobra.Command{Use: "plan", Short: "Show the steps of an upgrade without running them", Args: cobra.NoArgs, RunE: func(cmd *cobra.Command, _ []string) error {
 		f, err := a.fleet(cmd.Context())
 		if err != nil {
 			return err
@@ -58,7 +58,8 @@ func (a clusterCommands) upgradePlan(file *string) *cobra.Command {
 		if err := render.List(p, plan.Nodes, nodeColumns()); err != nil {
 			return err
 		}
-		return a.Say("in this order; the cluster is %s, feature level %d is in force, all nodes know %d\nnext: tandem upgrade run --binary FILE --state %s\n",
+		return a.Say("the steps run in this order; the cluster is %s, feature level %d is active, and all nodes support level %d\n"+
+			"next: tandem cluster upgrade run --binary FILE --state %s\n",
 			plan.Health, plan.Level, plan.Possible, *file)
 	}}
 }
@@ -70,25 +71,25 @@ type upgradeOptions struct {
 
 func (a clusterCommands) upgradeRun(file *string) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "run", Short: "Upgrade all nodes, or go on with a run that has stopped", Args: cobra.NoArgs,
-		Long: "For each node, the leader last: drain it, put the new program in place, restart it, wait until it serves, has caught\n" +
-			"up, has the same state as the others and its addresses back. At the first doubt the run stops and says why.\n" +
-			"When all nodes are done, the newest feature level that all know is put in force.\n\n" +
+		Use: "run", Short: "Upgrade all nodes, or continue an upgrade that has stopped", Args: cobra.NoArgs,
+		Long: "Upgrades one node at a time, the leader last. It drains the node, installs the new binary and restarts the node. Then\n" +
+			"it waits until the node has caught up, has the same state as the others and serves its addresses again. If a check\n" +
+			"fails, the upgrade stops and says why. At the end it activates the newest feature level that all nodes support.\n\n" +
 			"--replace-cmd and --restart-cmd run in a shell with TANDEM_NODE and TANDEM_IP (a service address of the node).\n" +
-			"Without --replace-cmd, --binary is put at --install on this machine: for nodes on this machine.",
-		Example: "  tandem upgrade run --to v1.5.0 \\\n" +
+			"For nodes on this machine, leave out --replace-cmd: the --binary file is then copied to the --install path.",
+		Example: "  tandem cluster upgrade run --to v1.5.0 \\\n" +
 			"    --replace-cmd 'scp tandem root@$TANDEM_NODE:/usr/local/bin/tandem.new && ssh root@$TANDEM_NODE mv /usr/local/bin/tandem.new /usr/local/bin/tandem' \\\n" +
 			"    --restart-cmd 'ssh root@$TANDEM_NODE systemctl restart tandem'",
 	}
 	var o upgradeOptions
 	f := cmd.Flags()
-	f.StringVar(&o.binary, "binary", "", "the new program")
-	f.StringVar(&o.install, "install", "/usr/local/bin/tandem", "where nodes on this machine start it from")
-	f.StringVar(&o.replace, "replace-cmd", "", "command that puts the new program on a node's machine")
+	f.StringVar(&o.binary, "binary", "", "path of the new binary")
+	f.StringVar(&o.install, "install", "/usr/local/bin/tandem", "path from which the nodes on this machine are started")
+	f.StringVar(&o.replace, "replace-cmd", "", "shell command that installs the new binary on a node's machine")
 	f.StringVar(&o.restart, "restart-cmd", "systemctl restart tandem", "command that restarts a node")
-	f.StringVar(&o.want, "to", "", "version that nodes have to report afterwards; default: that of --binary")
-	f.StringVar(&o.reason, "reason", "upgrade", "shown at nodes that drain")
-	f.BoolVar(&o.keepLevel, "keep-level", false, "leave the feature level as it is: what needs the new one waits, and there is a way back")
+	f.StringVar(&o.want, "to", "", "version that the nodes must report afterwards (default: the version of --binary)")
+	f.StringVar(&o.reason, "reason", "upgrade", "reason to show while a node drains")
+	f.BoolVar(&o.keepLevel, "keep-level", false, "keep the current feature level, so that you can still downgrade; features of the new level stay off")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error { return a.runUpgrade(cmd.Context(), *file, o) }
 	return cmd
 }
@@ -111,29 +112,29 @@ func (a clusterCommands) runUpgrade(ctx context.Context, file string, o upgradeO
 		}
 	}
 	if cfg.Fleet, err = a.fleet(ctx); err != nil {
-		return fmt.Errorf("upgrade not begun: %w", err)
+		return fmt.Errorf("upgrade not started: %w", err)
 	}
 	err = upgrade.Run(ctx, cfg)
 	var doubt *upgrade.Doubt
 	switch {
 	case errors.As(err, &doubt):
-		return &cli.Failure{Code: cli.ExitFailed, What: doubt.Error(), Why: "the other nodes serve as before", Next: doubt.Next + "; then tandem upgrade run goes on"}
+		return &cli.Failure{Code: cli.ExitFailed, What: doubt.Error(), Why: "the other nodes are still serving calls", Next: doubt.Next + "; then continue with tandem cluster upgrade run"}
 	case errors.Is(err, upgrade.ErrPaused):
-		return a.Say("paused; go on: tandem upgrade run\n")
+		return a.Say("paused; to continue: tandem cluster upgrade run\n")
 	case err != nil:
 		return err
 	}
-	return a.Say("all nodes are upgraded\n  undo: tandem upgrade run with the old program, as long as its feature level is not below the one in force\n")
+	return a.Say("all nodes are upgraded\n  undo: tandem cluster upgrade run with the old binary, if it supports the active feature level\n")
 }
 
 func (a clusterCommands) upgradeStatus(file *string) *cobra.Command {
-	return &cobra.Command{Use: "status", Short: "How far the upgrade is", Args: cobra.NoArgs, RunE: func(*cobra.Command, []string) error {
+	return &cobra.Command{Use: "status", Short: "Show the progress of the upgrade", Args: cobra.NoArgs, RunE: func(*cobra.Command, []string) error {
 		st, ok, err := upgrade.NewStore(*file).Read()
 		if err != nil {
 			return err
 		}
 		if !ok {
-			return &cli.Failure{Code: cli.ExitFailed, What: "no upgrade is under way: " + *file + " is not there", Next: "tandem upgrade plan"}
+			return &cli.Failure{Code: cli.ExitFailed, What: "no upgrade is under way: " + *file + " not found", Next: "tandem cluster upgrade plan"}
 		}
 		type S = upgrade.State
 		return render.Object(a.Printer(), st, []render.Column[S]{
@@ -164,13 +165,13 @@ func upgradeState(s upgrade.State) string {
 }
 
 func (a clusterCommands) upgradePause(file *string) *cobra.Command {
-	return &cobra.Command{Use: "pause", Short: "Let a run stop before its next step", Args: cobra.NoArgs, RunE: func(*cobra.Command, []string) error {
+	return &cobra.Command{Use: "pause", Short: "Pause the upgrade before its next step", Args: cobra.NoArgs, RunE: func(*cobra.Command, []string) error {
 		switch err := upgrade.NewStore(*file).Pause(); {
 		case errors.Is(err, upgrade.ErrNone):
-			return &cli.Failure{Code: cli.ExitFailed, What: err.Error() + ", as " + *file + " says", Next: "tandem upgrade status"}
+			return &cli.Failure{Code: cli.ExitFailed, What: err.Error() + ", as " + *file + " says", Next: "tandem cluster upgrade status"}
 		case err != nil:
 			return err
 		}
-		return a.Say("the run stops before its next step; go on: tandem upgrade run\n")
+		return a.Say("the upgrade pauses before its next step; to continue: tandem cluster upgrade run\n")
 	}}
 }

@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/spf13/cobra"
@@ -16,13 +17,23 @@ import (
 )
 
 func (a *app) userCommand() *cobra.Command {
-	return a.entityCommand(core.SubjectUser, a.userUnlock(), a.userSessions(), a.userSignOut(), a.userRescue())
+	n := a.noun(core.SubjectUser)
+	show := n.show(func(t target) error {
+		_, err := showObject(a, t, []render.Column[client.User]{
+			cli.Col("AUTHENTICATOR", func(u client.User) any { return u.HasTOTP }),
+			cli.Col("LAST SIGN-IN", func(u client.User) any { return u.LastSignIn }),
+			cli.Col("LOCKED OUT FROM", func(u client.User) any { return u.LockedOut }),
+		})
+		return err
+	})
+	return cli.Group(n.name(), "Manage console users and API tokens, and search the audit trail", n.list(), show, n.create(), n.set(), n.remove(),
+		a.userUnlock(), a.userSendReset(), a.userSessions(), a.userSignOut(), a.userRescue())
 }
 
 func (a *app) userUnlock() *cobra.Command {
-	cmd := &cobra.Command{Use: "unlock ID", Short: "Forget a user's failed sign-ins", Args: cobra.ExactArgs(1)}
+	cmd := &cobra.Command{Use: "unlock ID", Short: "Unlock a user after too many failed sign-ins", Args: cobra.ExactArgs(1)}
 	var unlock client.Unlock
-	cmd.Flags().BoolVar(&unlock.RemoveTOTP, "remove-totp", false, "also remove the authenticator, because it is lost")
+	cmd.Flags().BoolVar(&unlock.RemoveTOTP, "remove-totp", false, "also remove the user's authenticator, for example because it was lost")
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		done, err := c.UnlockUser(ctx, args[0], unlock)
 		if err != nil {
@@ -33,8 +44,23 @@ func (a *app) userUnlock() *cobra.Command {
 	return cmd
 }
 
+func (a *app) userSendReset() *cobra.Command {
+	cmd := &cobra.Command{Use: "send-reset ID", Short: "Mail a user a link to choose a new password", Args: cobra.ExactArgs(1)}
+	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
+		offer, err := client.RequestReset(ctx, c, args[0])
+		if err == nil && !offer.Available {
+			err = errors.New("no mail channel sends reset links: tandem alarm channel set default --reset-url URL")
+		}
+		if err != nil {
+			return fmt.Errorf("no link sent to user %q: %w", args[0], err)
+		}
+		return a.Say("link requested; if user %q does not receive it, the node's log says why\n", args[0])
+	})
+	return cmd
+}
+
 func (a *app) userSessions() *cobra.Command {
-	cmd := &cobra.Command{Use: "sessions", Short: "List who is signed in", Args: cobra.NoArgs}
+	cmd := &cobra.Command{Use: "sessions", Short: "List the users who are signed in", Args: cobra.NoArgs}
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, _ []string) error {
 		items, err := cli.Collect(0, client.Each(ctx, cli.Page(0), c.Sessions))
 		if err != nil {
@@ -46,14 +72,14 @@ func (a *app) userSessions() *cobra.Command {
 			cli.Col("FROM", func(s S) any { return s.From }),
 			cli.Col("STARTED", func(s S) any { return s.Started }),
 			cli.Col("EXPIRES", func(s S) any { return s.Expires }),
-			cli.Col("AGENT", func(s S) any { return s.Agent }),
+			cli.Col("USER AGENT", func(s S) any { return s.Agent }),
 		})
 	})
 	return cmd
 }
 
 func (a *app) userSignOut() *cobra.Command {
-	cmd := &cobra.Command{Use: "sign-out SESSION", Short: "End a session at once", Args: cobra.ExactArgs(1)}
+	cmd := &cobra.Command{Use: "sign-out SESSION", Short: "End a user's session immediately", Args: cobra.ExactArgs(1)}
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		done, err := c.EndSession(ctx, args[0])
 		if err != nil {
@@ -65,16 +91,16 @@ func (a *app) userSignOut() *cobra.Command {
 }
 
 func (a *app) userRescue() *cobra.Command {
-	cmd := &cobra.Command{Use: "rescue", Short: "Get back in, as root on a node, when all passwords and tokens are lost", Args: cobra.NoArgs}
+	cmd := &cobra.Command{Use: "rescue", Short: "Regain access when all passwords and tokens are lost (run as root on a node)", Args: cobra.NoArgs}
 	file := cmd.Flags().String("config", cmp.Or(a.Env("TANDEM_CONFIG"), "/etc/tandem/tandem.toml"), "the node's configuration file (TANDEM_CONFIG)")
 	cmd.RunE = func(*cobra.Command, []string) error {
 		c, err := config.Load(*file)
 		if err != nil {
-			return fmt.Errorf("no token made: %w", err)
+			return fmt.Errorf("no token created: %w", err)
 		}
 		token, err := api.Rescue(c.Node.DataDir)
 		if err != nil {
-			return fmt.Errorf("no token made: %w", err)
+			return fmt.Errorf("no token created: %w", err)
 		}
 		if a.Flags.Quiet {
 			_, err = fmt.Fprintln(a.Out, token)

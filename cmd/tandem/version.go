@@ -15,9 +15,9 @@ import (
 
 func (a *app) versionCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "version", Short: "Print the version, and what the program is made of", Args: cobra.NoArgs,
-		Long: "Prints the version. --deps lists the modules that are in the program, with their versions and checksums,\n" +
-			"to be held against a list of known weaknesses; --sbom prints the same as CycloneDX.",
+		Use: "version", Short: "Print the version and the dependencies", Args: cobra.NoArgs,
+		Long: "Prints the version. --deps lists the Go modules in this binary with their versions and checksums, so that you\n" +
+			"can check them for known vulnerabilities. --sbom prints the same list in the CycloneDX format.",
 	}
 	deps := cmd.Flags().Bool("deps", false, "list the modules in this program")
 	sbom := cmd.Flags().Bool("sbom", false, "print a bill of materials (CycloneDX 1.5, JSON)")
@@ -46,15 +46,15 @@ func (a *app) versionCommand() *cobra.Command {
 	return cmd
 }
 
-// module is a dependency as the compiler put it into the program.
+// module is a Go module that was compiled into the program.
 type module struct {
 	Path    string `json:"path"`
 	Version string `json:"version"`
 	Sum     string `json:"sum,omitempty"`
 }
 
-// modules returns what this program is made of: the Go release first, which has
-// weaknesses of its own, then the modules by path.
+// modules returns the program's dependencies. The Go release comes first, because it can have vulnerabilities too. The
+// modules follow, sorted by path.
 func modules() []module {
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
@@ -75,11 +75,11 @@ type material struct {
 	Ref     string `json:"bom-ref,omitempty"`
 	Name    string `json:"name"`
 	Version string `json:"version"`
-	URL     string `json:"purl,omitempty"` // as github.com/package-url/purl-spec has it
+	URL     string `json:"purl,omitempty"` // package URL; see github.com/package-url/purl-spec
 }
 
-// materials is a bill of materials. It has no time and no serial number, so that the
-// same program has the same one.
+// materials returns a software bill of materials. It omits the timestamp and the serial number, so that the same
+// program always gives the same document.
 func materials(from []module) any {
 	components := make([]material, 0, len(from))
 	for _, m := range from {

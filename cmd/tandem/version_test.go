@@ -37,7 +37,7 @@ func TestBillOfMaterials(t *testing.T) {
 			t.Errorf("%s %s is missing", f[1], f[2])
 		}
 	}
-	if modules < 20 || len(bom.Components) != modules+1 { // and the standard library
+	if modules < 20 || len(bom.Components) != modules+1 { // plus one for the standard library
 		t.Errorf("%d modules, %d components", modules, len(bom.Components))
 	}
 }

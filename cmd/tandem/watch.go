@@ -12,24 +12,25 @@ import (
 	"github.com/spf13/cobra"
 
 	"tandem/cmd/tandem/cli"
+	"tandem/cmd/tandem/render"
 )
 
-// watched are the commands that only look, and are worth looking at again.
+// watched lists the read-only commands that accept --watch.
 var watched = []string{
-	"tandem status", "tandem members", "tandem calls", "tandem calls list", "tandem calls show", "tandem node", "tandem node list",
+	"tandem status", "tandem cluster members", "tandem calls", "tandem calls list", "tandem calls show", "tandem node", "tandem node list",
 	"tandem gateway list", "tandem account list", "tandem account show", "tandem phone list", "tandem phone show",
-	"tandem cdr search", "tandem blacklist list", "tandem raft peers",
+	"tandem cdr search", "tandem blacklist list", "tandem cluster raft peers",
 }
 
-// minWatch keeps a watch from being a load test.
+// minWatch is the minimum refresh interval of --watch, which limits the load on the cluster.
 const minWatch = 200 * time.Millisecond
 
-// watch gives commands that only look the flag --watch.
+// watch adds the flag --watch to the read-only commands that are listed in watched.
 func (a *app) watch(root *cobra.Command) {
 	var look func(*cobra.Command)
 	look = func(c *cobra.Command) {
 		if slices.Contains(watched, c.CommandPath()) && c.RunE != nil {
-			every := c.Flags().Duration("watch", 0, "show it again and again, at this interval, until Ctrl-C")
+			every := c.Flags().Duration("watch", 0, "refresh the output at this interval until Ctrl-C")
 			c.Flags().Lookup("watch").NoOptDefVal = "2s"
 			once := c.RunE
 			c.RunE = func(cmd *cobra.Command, args []string) error {
@@ -46,8 +47,8 @@ func (a *app) watch(root *cobra.Command) {
 	look(root)
 }
 
-// repeat shows a command's output until its context ends. An error is shown too, and
-// the watch goes on: a cluster without a leader is when people watch.
+// repeat shows a command's output repeatedly until its context ends. An error is displayed and does not stop the
+// loop, because operators often watch a cluster while it has no leader.
 func (a *app) repeat(cmd *cobra.Command, args []string, every time.Duration, once func(*cobra.Command, []string) error) error {
 	screen := a.Out
 	defer func() { a.Out = screen }()
@@ -55,14 +56,14 @@ func (a *app) repeat(cmd *cobra.Command, args []string, every time.Duration, onc
 	defer tick.Stop()
 	for {
 		var picture bytes.Buffer
-		a.Out = &picture
+		a.Out = render.Escaper{Out: &picture, Color: func() bool { return a.Printer().Color }}
 		if err := once(cmd, args); err != nil && !errors.Is(err, context.Canceled) {
-			picture.WriteString(cli.Explain(err).Text(a.Printer()))
+			fmt.Fprint(a.Out, cli.Explain(err).Text(a.Printer()))
 		}
 		if cmd.Context().Err() != nil {
-			return nil // Ctrl-C is how it ends
+			return nil // Ctrl-C is the normal way to stop watching
 		}
-		if err := a.refresh(screen, picture.Bytes()); err != nil {
+		if err := a.refresh(a.Raw, picture.Bytes()); err != nil {
 			return err
 		}
 		select {
@@ -73,8 +74,8 @@ func (a *app) repeat(cmd *cobra.Command, args []string, every time.Duration, onc
 	}
 }
 
-// refresh replaces what is on a terminal in one write, so that nothing flickers, and
-// adds to anything else.
+// refresh redraws the screen with a single write, to avoid flicker. If the output is not a terminal, the new text is
+// appended to the earlier output instead.
 func (a *app) refresh(screen io.Writer, picture []byte) error {
 	const home, below, restOfLine = "\x1b[H", "\x1b[J", "\x1b[K\n"
 	if !a.Terminal {

@@ -14,18 +14,18 @@ import (
 
 	"tandem/node"
 	"tandem/node/failover/address"
+	"tandem/node/failover/repair"
 	"tandem/node/failover/watchdog"
 	"tandem/node/host/config"
 )
 
-// watchdogCommand is the watchdog of a node: "tandem serve" starts it, nobody
-// else does.
+// watchdogCommand returns the command that runs a node's watchdog. Only "tandem serve" starts it.
 func (a clusterCommands) watchdogCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "watchdog", Short: "Watch the node that has started this process", Args: cobra.NoArgs, Hidden: true}
+	cmd := &cobra.Command{Use: "watchdog", Short: "Watch a node's process, and notify the other nodes when it exits", Args: cobra.NoArgs, Hidden: true}
 	file := cmd.Flags().String("config", "", "the node's configuration file")
-	pid := cmd.Flags().Int("pid", 0, "the node's process")
+	pid := cmd.Flags().Int("pid", 0, "the node's process ID")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		// The watchdog ends after its node, whatever is sent to both.
+		// The watchdog must outlive its node, so it ignores signals that are sent to both processes.
 		signal.Ignore(os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 		c, err := config.Load(*file)
 		if err != nil {
@@ -36,11 +36,11 @@ func (a clusterCommands) watchdogCommand() *cobra.Command {
 	return cmd
 }
 
-// watchNode watches a node's process until it has ended and the peers know.
+// watchNode waits until a node's process has ended, and then notifies the node's peers.
 func (a clusterCommands) watchNode(ctx context.Context, c config.Config, pid int) error {
 	log := a.logger(c.Log).With("watchdog", os.Getpid())
 	if err := watchdog.Urgent(); err != nil {
-		log.Debug("watchdog runs at the node's priority", "err", err)
+		log.Debug("raising the watchdog's priority failed", "err", err)
 	}
 	notifier, err := node.OpenExitNotifier(c, log)
 	if err != nil {
@@ -55,29 +55,35 @@ func (a clusterCommands) watchNode(ctx context.Context, c config.Config, pid int
 	if err != nil {
 		return fmt.Errorf("watchdog of %s: %w", c.Node.Name, err)
 	}
+	shared, err := watchdog.Shared()
+	if err != nil {
+		return fmt.Errorf("watchdog of %s: %w", c.Node.Name, err)
+	}
 	if _, err := fmt.Fprintln(a.Out, watchdog.Watching); err != nil {
 		return err
 	}
-	return watchdog.Watch(ctx, watchdog.Config{PID: pid, Status: a.In, Voice: notifier, Release: release, Withdraw: withdraw, Logger: log})
+	return watchdog.Watch(ctx, watchdog.Config{
+		PID: pid, Status: a.In, Voice: notifier, Release: release, Withdraw: withdraw, Close: repair.Hold(shared).Release, Logger: log,
+	})
 }
 
-// keepWatchdog runs a node's watchdog beside it until stop is called, which returns when
-// the watchdog knows that the end is near.
+// keepWatchdog starts a node's watchdog process and keeps it running. The returned function tells the watchdog that the
+// node is shutting down, but does not end the watchdog process.
 func (a clusterCommands) keepWatchdog(file string, n *node.Node, log *slog.Logger) (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var keeper sync.WaitGroup
 	keeper.Go(func() {
 		err := watchdog.Keep(ctx, watchdog.KeepConfig{
 			Command: func() *exec.Cmd {
-				// The very same program, also when its file was replaced meanwhile.
+				// /proc/self/exe is the running program, even if its file has been replaced since.
 				cmd := exec.Command("/proc/self/exe", "watchdog", "--config", file, "--pid", fmt.Sprint(os.Getpid()))
 				cmd.Args[0], cmd.Stderr = "tandem", os.Stderr
 				return cmd
 			},
-			Status: n.WatchdogStatus, Logger: log,
+			Status: n.WatchdogStatus, Share: n.ShareConnections, Logger: log,
 		})
 		if err != nil {
-			log.Error("no watchdog", "err", err)
+			log.Error("the watchdog cannot run", "err", err)
 		}
 	})
 	return func() {

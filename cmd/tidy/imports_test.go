@@ -10,16 +10,14 @@ import (
 	"strings"
 )
 
-// folders are the top-level folders; there are no others. What git ignores
-// (bin, data) is no part of the layout.
+// folders lists all allowed top-level folders. The folders that git ignores (bin, data) are not part of the layout.
 var folders = []string{
 	"cmd", "billing", "fsm", "sip", "media", "cluster", "node", "chaos", "deploy",
 	".ci", ".git", ".github", "bin", "data",
 }
 
-// imports says which packages of this module a package may import beside those
-// below itself; the row with the longest matching path binds. ARCHITECTURE.md
-// gives a reason for each row.
+// imports lists the packages of this module that a package may import, in addition to its own sub-packages. The row
+// with the longest matching path applies. ARCHITECTURE.md gives a reason for each row.
 var imports = map[string][]string{
 	"billing":        {},
 	"fsm":            {"billing", "cluster/wire", "chaos/plant"},
@@ -34,53 +32,58 @@ var imports = map[string][]string{
 	"chaos/workload": {"fsm", "billing"},
 	"chaos/live":     {"chaos"},
 	"deploy/chaos":   {},
-	"cmd":            {"node", "chaos", "chaos/live", "deploy/chaos", "fsm", "billing", "cmd/tandem/lab/load"},
+	"cmd":            {"node", "chaos", "chaos/live", "deploy/chaos", "fsm", "billing", "cmd/tandem/lab/load", "cmd/tandem/lab/dialler"},
 
-	"cmd/tandem/lab/load": {"media"},
+	"cmd/tandem/lab/load":    {"media"},
+	"cmd/tandem/lab/dialler": {"sip"},
 }
 
 // orders lists the children of fsm and node from high to low. A package may import the packages in its own child
 // folder and in the folders after it. The parent package may import all of them, and none of them may import it.
 var orders = map[string][]string{
 	"fsm": {
-		"access", "exports", "alarms", "calls", "fraud", "directory", "ledger", "rates", "lists", "members", "core",
+		"access", "exports", "alarms", "voicemail", "ivr", "calls", "sounds", "cards", "menu", "fraud", "directory",
+		"ledger", "rates", "lists", "members", "core",
 		"table", "route", "number", "numtable", "schema",
 	},
 	"node": {"api", "monitor", "office", "edge", "failover", "call", "data", "notify", "host", "client"},
 }
 
-// homes says where a library may be imported; the longest matching path binds.
+// homes lists the packages that may import each library. The longest matching path applies.
 var homes = map[string][]string{
 	"":                                {"node", "cmd"},
+	"github.com/cilium/ebpf":          {"media"},
+	"github.com/vishvananda/netlink":  {"media", "node", "cmd"},
 	"github.com/pion":                 {"media"},
+	"github.com/thesyncim/gopus":      {"media"},
 	"github.com/emiago/sipgo":         {"sip", "cmd/tandem/lab/load"},
 	"github.com/gobwas/ws":            {"sip"},
 	"github.com/icholy/digest":        {"sip"},
-	"github.com/hashicorp/raft":       {"cluster", "chaos/sim"}, // chaos/sim: the disk is raft's stores
-	"github.com/hashicorp/go-hclog":   {"cluster"},              // raft's logger is one
+	"github.com/hashicorp/raft":       {"cluster", "chaos/sim"}, // the simulated disk implements Raft's stores
+	"github.com/hashicorp/go-hclog":   {"cluster"},              // Raft requires an hclog logger
 	"github.com/hashicorp/memberlist": {"cluster"},
 	"go.etcd.io/bbolt":                {"cluster", "node"},
-	"golang.org/x/sys":                {"cluster", "media", "sip", "node", "cmd"}, // the kernel's calls
-	"golang.org/x/net":                {"media", "sip", "node"},                   // batched datagrams
+	"golang.org/x/sys":                {"cluster", "media", "sip", "node", "cmd", "cmd/tandem/lab/dialler"}, // system calls
+	"golang.org/x/net":                {"media", "sip", "node"},                                             // batched datagrams
 }
 
-// testLibraries are for tests alone.
+// testLibraries lists the libraries that only tests may import.
 var testLibraries = []string{
 	"github.com/google/go-cmp", "pgregory.net/rapid", "go.uber.org/goleak",
 	"github.com/shopspring/decimal", "github.com/anishathalye/porcupine", "github.com/chromedp",
 }
 
-// impure is what rule 8 keeps out of the pure packages, sub-packages included.
+// impure lists the imports, including their sub-packages, that rule 8 forbids in the pure packages.
 var impure = []string{
 	"os", "io/fs", "net", "context", "sync", "log", "math/rand", "crypto/rand", "runtime", "unsafe",
 }
 
-// clock is what rule 8 refuses of package time.
+// clock lists the names in package time that rule 8 forbids.
 var clock = []string{
 	"Now", "Since", "Until", "Sleep", "After", "AfterFunc", "Tick", "NewTimer", "NewTicker", "Local", "LoadLocation",
 }
 
-// checkFolders is the first half of rule 2: the layout.
+// checkFolders checks the first part of rule 2: the layout of the top-level folders.
 func (h *house) checkFolders() {
 	entries, err := os.ReadDir(h.root)
 	if err != nil {
@@ -94,8 +97,7 @@ func (h *house) checkFolders() {
 	}
 }
 
-// checkReasons is the last part of rule 2: ARCHITECTURE.md has a line for each
-// row of the import table.
+// checkReasons checks the last part of rule 2: ARCHITECTURE.md has a line for each row of the import table.
 func (h *house) checkReasons() {
 	const name = "ARCHITECTURE.md"
 	text, err := os.ReadFile(filepath.Join(h.root, name))
@@ -116,13 +118,13 @@ func (h *house) checkReasons() {
 	}
 }
 
-// checkImports is rule 2: leaves first, libraries at home.
+// checkImports checks rule 2: each package imports only the packages and libraries that are allowed for it.
 func (h *house) checkImports(p *pkg) {
 	from := inner(p.ImportPath)
 	row, ok := longest(imports, from)
 	for _, f := range p.files {
 		if f.extern {
-			continue // external test packages import what they like
+			continue // external test packages may import anything
 		}
 		if !ok {
 			h.report(f, f.syntax.Package, 2, "package %s has no row in the import table", from)
@@ -135,7 +137,7 @@ func (h *house) checkImports(p *pkg) {
 		for _, spec := range f.syntax.Imports {
 			path, err := strconv.Unquote(spec.Path.Value)
 			if err != nil {
-				continue // the parser has seen to it
+				continue // the parser has already validated the path
 			}
 			if why := refuse(from, row, path, f.test); why != "" {
 				h.report(f, spec.Pos(), 2, "%s imports %s: %s", from, path, why)
@@ -144,7 +146,7 @@ func (h *house) checkImports(p *pkg) {
 	}
 }
 
-// refuse says why package from, bound by row, may not import path, or "".
+// refuse returns the reason why the package from may not import path under the given row, or "" if it may.
 func refuse(from, row, path string, test bool) string {
 	switch {
 	case path == "testing" || strings.HasPrefix(path, "testing/"):
@@ -167,7 +169,7 @@ func refuse(from, row, path string, test bool) string {
 	return ""
 }
 
-// refuseOwn is refuse for a package of this module.
+// refuseOwn is like refuse, for importing a package of this module.
 func refuseOwn(from, row, to string, test bool) string {
 	target, _ := longest(imports, to)
 	switch {
@@ -214,8 +216,8 @@ func (h *house) reach(roots ...string) map[string]bool {
 	return seen
 }
 
-// checkPurity is rule 8: no clock, no randomness, no I/O below the state machine.
-// Files of the build tag plants are no part of the product.
+// checkPurity checks rule 8: the state machine and its dependencies use no clock, randomness or I/O. Files with the
+// build tag plants are exempt, because they are not part of the product.
 func (h *house) checkPurity(p *pkg) {
 	for _, f := range p.product() {
 		if planted(f) {
@@ -250,7 +252,7 @@ func (h *house) checkPurity(p *pkg) {
 	}
 }
 
-// planted reports whether a file is built with the tag plants alone.
+// planted reports whether a file is built only with the tag plants.
 func planted(f *file) bool {
 	return slices.ContainsFunc(f.syntax.Comments, func(g *ast.CommentGroup) bool {
 		return g.Pos() < f.syntax.Package && g.List[0].Text == "//go:build plants"
@@ -262,7 +264,7 @@ func within(path, dir string) bool {
 	return path == dir || strings.HasPrefix(path, dir+"/")
 }
 
-// standard reports whether path is of Go's own library.
+// standard reports whether path is in Go's standard library.
 func standard(path string) bool {
 	first, _, _ := strings.Cut(path, "/")
 	return !strings.Contains(first, ".")

@@ -9,8 +9,8 @@ import (
 
 // sizes are the limits of rule 3 for packages and types. Tests and generated files do not count.
 type sizes struct {
-	lines   int            // of a package
-	methods int            // of a type
+	lines   int            // maximum lines in a package
+	methods int            // maximum methods of a type
 	smaller map[string]int // packages with a lower limit of lines
 	// exceptions are the packages that are still too large, with their limits. Never add one or raise a number.
 	exceptions map[string]int

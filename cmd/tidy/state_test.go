@@ -7,9 +7,8 @@ import (
 	"strings"
 )
 
-// checkState is rule 29: no package-level mutable state, no init. A variable at
-// package level is a table or a sentinel: it has its value from its declaration
-// and nothing in the package writes it or hands out its address.
+// checkState checks rule 29: no mutable package-level state, and no init functions. A package-level variable must be a
+// table or a sentinel. It gets its value in its declaration, and the package never writes to it or takes its address.
 func (h *house) checkState(p *pkg) {
 	written := writes(p)
 	for _, f := range p.product() {
@@ -36,7 +35,7 @@ func (h *house) checkVar(p *pkg, f *file, spec *ast.ValueSpec, written map[types
 	}
 	for i, name := range spec.Names {
 		if name.Name == "_" {
-			continue // an assertion about types
+			continue // a compile-time type assertion
 		}
 		if len(spec.Values) == 0 {
 			h.report(f, name.Pos(), 29, "var %s has no value, so it is there to be written: make it a field", name.Name)
@@ -66,14 +65,14 @@ func embeds(doc *ast.CommentGroup) bool {
 	return false
 }
 
-// mutable reports whether a value can only be meant to change: an empty map, a
-// channel, a pointer to something new, a lock, an atomic, a registered metric.
+// mutable reports whether a value is obviously meant to be modified: an empty map, a channel, a pointer to a new value,
+// a lock, an atomic or a registered metric.
 func mutable(p *pkg, typ, value ast.Expr) bool {
 	found := false
 	look := func(n ast.Node) bool {
 		switch n := n.(type) {
 		case *ast.FuncLit:
-			return false // what it makes is made at each call
+			return false // values inside a function are created at each call
 		case *ast.ChanType:
 			found = true
 		case *ast.CallExpr:

@@ -22,22 +22,22 @@ import (
 // The limits of rules 3 and 4.
 const (
 	maxFileLines = 500
-	maxFuncLines = 70 // a function stays under it
+	maxFuncLines = 70 // a function must be shorter than this
 )
 
 // module is the path that all packages of this module begin with.
 const module = "tandem"
 
-// TestTidy holds the whole module to the rules of the house. A finding is
-// mended in the code; the rules are never loosened to let a change in.
+// TestTidy checks the whole module against the house rules. Fix a finding in the code; never loosen a rule to let a
+// change in.
 func TestTidy(t *testing.T) {
 	for _, f := range inspect(t, filepath.Join("..", ".."), houseSizes) {
 		t.Error(f)
 	}
 }
 
-// TestTidyFinds is the positive control: testdata is a small module that
-// breaks each rule, and every breach must be reported as written down there.
+// TestTidyFinds checks that the rules detect violations. The directory testdata holds a small module that breaks each
+// rule, and a list of the findings that must be reported.
 func TestTidyFinds(t *testing.T) {
 	const root = "testdata"
 	want, err := os.ReadFile(filepath.Join(root, "findings.txt"))
@@ -48,7 +48,7 @@ func TestTidyFinds(t *testing.T) {
 	small := sizes{
 		lines: 10, methods: 2, slack: 3,
 		smaller: map[string]int{"fsm/ledger": 5},
-		// The packages are at their exception, above it, far below it, and small enough to need none.
+		// The four packages are, in order: at their limit, above it, far below it, and too small to need an exception.
 		exceptions: map[string]int{"media": 13, "sip": 500, "billing": 100, "cluster": 11},
 	}
 	for _, f := range inspect(t, root, small) {
@@ -59,7 +59,7 @@ func TestTidyFinds(t *testing.T) {
 	}
 }
 
-// finding is one breach of a rule: where, which, and what to do.
+// finding is one violation of a rule, with its location and advice on how to fix it.
 type finding struct {
 	file string // relative to the root of the module
 	line int
@@ -71,7 +71,7 @@ func (f finding) String() string {
 	return fmt.Sprintf("%s:%d: rule %d: %s", f.file, f.line, f.rule, f.text)
 }
 
-// house is a parsed module and what was found in it.
+// house is a parsed module together with its findings.
 type house struct {
 	root     string
 	fset     *token.FileSet
@@ -79,7 +79,7 @@ type house struct {
 	findings []finding
 }
 
-// pkg is what `go list` says of a package, and its syntax.
+// pkg holds the output of `go list` for a package, and the package's parsed files.
 type pkg struct {
 	ImportPath, Dir, Name                              string
 	GoFiles, IgnoredGoFiles, TestGoFiles, XTestGoFiles []string
@@ -96,7 +96,7 @@ type file struct {
 	syntax *ast.File
 	lines  int
 	test   bool // _test.go
-	extern bool // of an external _test package
+	extern bool // belongs to an external _test package
 }
 
 // inspect loads the module at root and returns its findings in order.
@@ -131,8 +131,7 @@ func inspect(t *testing.T, root string, limits sizes) []finding {
 	return h.findings
 }
 
-// load lists and parses the module at root. It needs no network and no module
-// but this one: what an import path names is of no interest here.
+// load lists and parses the module at root. It does not load imported modules, so it needs no network.
 func load(root string) (*house, error) {
 	cmd := exec.Command("go", "list", "-e", "-json=ImportPath,Dir,Name,GoFiles,IgnoredGoFiles,TestGoFiles,XTestGoFiles,Imports,Module", "./...")
 	cmd.Dir = root
@@ -194,8 +193,8 @@ func (h *house) parse(p *pkg) error {
 	return nil
 }
 
-// blind is an importer that knows nothing: only names of the package itself
-// and of its imports are resolved, which is all that the rules ask for.
+// blind is an importer that loads nothing. Only a package's own names and the names of its imports are resolved, which
+// is enough for the rules.
 type blind struct{}
 
 func (blind) Import(string) (*types.Package, error) { return nil, errors.New("not loaded") }
@@ -222,8 +221,8 @@ var (
 	numbered = regexp.MustCompile(`^(.*[A-Za-z])([1-9])$`)
 )
 
-// checkComment is rule 1: one package comment, in the file of the package's
-// name (or doc.go): what it owns, what it never does, how to use it.
+// checkComment checks rule 1: each package has one package comment, in the file named after the package or in doc.go.
+// The comment says what the package owns, what it never does, and how to use it.
 func (h *house) checkComment(p *pkg) {
 	var documented []*file
 	for _, f := range p.product() {
@@ -258,7 +257,7 @@ func (h *house) checkComment(p *pkg) {
 	}
 }
 
-// checkFile is rule 3: short files with plain names.
+// checkFile checks rule 3: files are short and have plain names.
 func (h *house) checkFile(f *file) {
 	if ast.IsGenerated(f.syntax) {
 		return
@@ -271,8 +270,8 @@ func (h *house) checkFile(f *file) {
 	}
 }
 
-// checkFuncs is rule 4: functions under 70 lines, composite literals aside, and
-// not cut into foo1 and foo2.
+// checkFuncs checks rule 4: functions have fewer than 70 lines, not counting composite literals, and are not split into
+// numbered parts such as foo1 and foo2.
 func (h *house) checkFuncs(f *file) {
 	if f.test || ast.IsGenerated(f.syntax) {
 		return
@@ -304,8 +303,8 @@ func receiver(fn *ast.FuncDecl) string {
 	return types.ExprString(fn.Recv.List[0].Type) + "."
 }
 
-// measure reports fn when it is too long. Lines of composite literals do not
-// count; a function inside one is measured by itself.
+// measure reports fn if it is too long. Lines of composite literals do not count, and a function inside such a literal
+// is measured separately.
 func (h *house) measure(f *file, fn ast.Node, name string) {
 	lines := h.span(fn)
 	ast.Inspect(fn, func(n ast.Node) bool {

@@ -10,8 +10,8 @@ import (
 	"strings"
 )
 
-// retired are private words and the terms of GLOSSARY.md that replace them. They may stand
-// nowhere: not in names, comments, strings or documents.
+// retired maps obsolete project jargon to the terms of GLOSSARY.md that replace it. The old words must not appear in
+// names, comments, strings or documents.
 var retired = map[string]string{
 	"agenda": "schedule", "bury": "tombstone", "estate": "addresses and calls", "exhume": "tombstone",
 	"heir": "failover target", "herald": "exit notifier", "inquest": "failure detector", "lane": "priority class",
@@ -19,7 +19,7 @@ var retired = map[string]string{
 	"tally": "count", "watchman": "watchdog",
 }
 
-// vague are ordinary English in a sentence, but say too little as part of a name.
+// vague lists words that are fine in a sentence, but too vague as part of an identifier.
 var vague = map[string]string{
 	"figure": "statistics", "guard": "admission control or watchdog", "life": "incarnation or lifetime",
 	"news": "status", "spare": "free or fallback", "told": "notified",
@@ -33,14 +33,14 @@ var ambiguous = map[string]string{
 
 var (
 	word = regexp.MustCompile(`[A-Z]?[a-z]+`)
-	// featureNumber cites a list that is not in the repository.
+	// featureNumber matches a reference to a numbered list of features that is not in the repository.
 	featureNumber = regexp.MustCompile(`[( ]F[0-9]{1,3}[),.]`)
 )
 
 // frozenName is an RPC's name, which has to stay for rolling upgrades.
 const frozenName = `"cluster.pledge"`
 
-// checkWords is rule 25: the terms of the field, each with one meaning.
+// checkWords checks rule 25: the code uses the standard terms of the field, each with one meaning.
 func (h *house) checkWords(f *file) {
 	if f.name == "cmd/tidy/words_test.go" {
 		return
@@ -60,7 +60,7 @@ func (h *house) checkWords(f *file) {
 	})
 }
 
-// checkDocuments is rule 25 for the Markdown files, down to those of the manual.
+// checkDocuments applies rule 25 to the Markdown files, deep enough to include the manual.
 func (h *house) checkDocuments() {
 	for depth := range 5 {
 		names, _ := fs.Glob(os.DirFS(h.root), strings.Repeat("*/", depth)+"*.md") // the pattern is valid
@@ -87,7 +87,7 @@ func (h *house) checkText(name string) {
 	}
 }
 
-// advise says what to write for each word of a text, singular or plural, that terms has.
+// advise returns the suggested replacement for each word of a text that is in terms, in the singular or plural.
 func advise(terms map[string]string, text string) (advice []string) {
 	lower := strings.ToLower(text)
 	for old, term := range terms {

@@ -1,13 +1,12 @@
-// Package scenarios carries the scenarios that "tandem chaos" knows by name, as
-// the files that users copy and edit. It never reads or judges them: that is the
-// game's.
+// Package scenarios embeds the scenario files that "tandem lab chaos" can run by name. Users can copy and edit these
+// files. This package never parses a scenario. Package game parses the scenarios and evaluates the results.
 //
 //	text, err := scenarios.Files.ReadFile("leader-kill.toml")
 package scenarios
 
 import "embed"
 
-// Files has one .toml for each scenario; README.md is the guide to game days.
+// Files holds one TOML file for each scenario. README.md explains how to run the scenarios.
 //
 //go:embed *.toml
 var Files embed.FS

@@ -1,5 +1,5 @@
 # A node in a container: docker build -f deploy/container/Dockerfile -t tandem .
-# The binary is static and needs nothing beside it. "make build" makes it first.
+# Run "make build" first. The binary is static and has no dependencies.
 FROM scratch
 COPY bin/tandem /tandem
 USER 10000:10000

@@ -1,6 +1,6 @@
 # Alerts for one Tandem cluster, scraped as the job "tandem" (tandem help monitoring).
-# The cluster judges carriers, customers and hosts by its own rules (tandem help alarms).
-# These pass that on, and add what is better seen from outside: a dead cluster sends no mail.
+# The cluster monitors carriers, customers and hosts with its own alarm rules (tandem help alarms). These alerts
+# forward those alarms, and add checks that work only from outside, because a dead cluster cannot send mail.
 groups:
   - name: tandem
     rules:
@@ -24,13 +24,13 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} has no quorum"
-          next: "tandem members; bring the missing nodes back"
+          next: "tandem cluster members; bring the missing nodes back"
       - alert: TandemLeaderFlaps
         expr: max by (job) (increase(tandem_raft_leader_changes_total[15m])) > 10
         labels: {severity: major}
         annotations:
           summary: "The leader keeps changing"
-          next: "tandem raft peers; look at disks and the network between the nodes"
+          next: "tandem cluster raft peers; look at disks and the network between the nodes"
       - alert: TandemStatesDiffer
         expr: increase(tandem_fsm_state_hash_mismatch_total[1h]) > 0
         labels: {severity: critical}
@@ -56,7 +56,7 @@ groups:
         labels: {severity: major}
         annotations:
           summary: "Commands of {{ $labels.instance }} are not committed in time"
-          next: "tandem raft peers"
+          next: "tandem cluster raft peers"
       - alert: TandemOutOfFiles
         expr: process_open_fds{job="tandem"} / process_max_fds > 0.8
         for: 5m
@@ -82,4 +82,4 @@ groups:
         labels: {severity: major}
         annotations:
           summary: "Messages about alarms do not arrive"
-          next: "tandem channel undelivered"
+          next: "tandem alarm channel undelivered"

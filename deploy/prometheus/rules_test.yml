@@ -1,5 +1,5 @@
 # promtool test rules rules_test.yml
-# For twenty minutes all is well and no alert fires. Then everything breaks, and each one does.
+# For twenty minutes all is well and no alert fires. Then everything breaks, and every alert must fire.
 rule_files: [rules.yml]
 tests:
   - interval: 1m

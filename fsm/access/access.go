@@ -8,6 +8,8 @@ import (
 	"cmp"
 
 	"tandem/fsm/core"
+	"tandem/fsm/directory"
+	"tandem/fsm/fraud"
 	"tandem/fsm/ledger"
 	"tandem/fsm/rates"
 	"tandem/fsm/table"
@@ -17,16 +19,20 @@ const maxTokens = 10_000
 
 // State holds the tokens, the users and the audit trail.
 type State struct {
-	env    *core.Env
-	rates  *rates.State
-	ledger *ledger.State
+	env       *core.Env
+	rates     *rates.State
+	ledger    *ledger.State
+	directory *directory.State
+	fraud     *fraud.State
 
 	tokens    table.Table[string, Token]
+	roles     table.Table[string, Role]
 	users     table.Table[string, User]
 	trail     table.Table[uint64, Audited]
 	revisions table.Table[core.Subject, revision]
 
-	ix indexes
+	ix      indexes
+	written []Audited // the changes of the current log entry
 }
 
 // indexes are derived from the tables. They are not part of a snapshot, so they must not depend on the order in which
@@ -36,14 +42,15 @@ type indexes struct {
 }
 
 // New returns an empty state and adds its tables to env.
-func New(env *core.Env, rates *rates.State, ledger *ledger.State) *State {
-	s := &State{env: env, rates: rates, ledger: ledger}
+func New(env *core.Env, rates *rates.State, ledger *ledger.State, directory *directory.State, fraud *fraud.State) *State {
+	s := &State{env: env, rates: rates, ledger: ledger, directory: directory, fraud: fraud}
 	s.tokens = core.AddStore(env, core.RecordToken, TokenEntity, core.StoreRules[Token]{
 		Limit: maxTokens, ValidID: core.ValidName, Admit: s.admitToken,
 	})
 	s.users = core.AddStore(env, core.RecordUser, UserEntity, core.StoreRules[User]{
 		Limit: maxUsers, ValidID: validUserName, Admit: s.admitUser,
 	})
+	s.roles = core.AddStore(env, core.RecordRole, RoleEntity, core.StoreRules[Role]{Limit: maxRoles, ValidID: validRoleName})
 	s.trail = table.Add(&env.Tables, table.Shape[uint64, Audited]{
 		Kind: core.RecordAudited, Value: (*Audited).Fields, Order: cmp.Compare[uint64],
 		Key: core.WireSerial,
@@ -57,5 +64,5 @@ func New(env *core.Env, rates *rates.State, ledger *ledger.State) *State {
 // Reindex builds the indexes from the tables. It must be called after the tables have been loaded.
 func (s *State) Reindex(_ *core.Tx) {
 	s.ix = indexes{}
-	s.trail.Each(func(_ uint64, a *Audited) { s.ix.trail += a.size() })
+	s.trail.Each(func(_ uint64, a *Audited) { s.ix.trail += a.Size() })
 }

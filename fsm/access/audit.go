@@ -12,8 +12,8 @@ import (
 	"tandem/fsm/table"
 )
 
-// Limits on the size of the audit trail. When a limit is exceeded, the oldest changes are dropped. To keep changes
-// longer, export them.
+// Limits on the newest part of the audit trail, which is kept in the replicated state. Every node also writes all
+// changes to its disk, where no limit applies.
 const (
 	maxTrail      = 20_000
 	maxTrailBytes = 32 << 20
@@ -34,7 +34,7 @@ type Audited struct {
 	// that the record did not exist. For a command that changes no settings, After holds the encoded command.
 	Before []byte
 	After  []byte
-	// Withheld lists the numbers of the settings that changed but are omitted from Before and After because they are
+	// Withheld lists, by field number, the changed settings that are omitted from Before and After because they are
 	// secret or too long.
 	Withheld []uint16
 	Previous [32]byte // the [Audited.Hash] of the previous change
@@ -56,8 +56,8 @@ func (a *Audited) Fields(c *wire.Codec) {
 	x.End()
 }
 
-// Hash returns the SHA-256 hash of a change. It covers the hash of the previous change, so a hash stored outside the
-// cluster can verify the whole audit trail up to that point.
+// Hash returns the SHA-256 hash of a change. The hashed data includes the hash of the previous change. A single hash
+// that is stored outside the cluster can therefore verify the whole audit trail up to that change.
 func (a *Audited) Hash() [32]byte { return sha256.Sum256(core.Encode(nil, a)) }
 
 // Author identifies the origin of a change in the audit trail.
@@ -66,7 +66,11 @@ type Author struct {
 	Name   string // name of the token or node
 	From   string // IP address
 	Reason string // the purpose, if one was given
-	Agent  string // the agent whose branch the token is restricted to; empty: unrestricted
+	Agent  string // the reseller to whose accounts the token is restricted; empty: unrestricted
+	// NoSpending is true if the user who makes the change is not allowed to change what customers pay. See
+	// [State.CheckSpending].
+	NoSpending bool
+	Role       string // the author's custom role, if any; see [State.CheckGrant]
 }
 
 // Fields implements [core.Encodable].
@@ -77,13 +81,16 @@ func (a *Author) Fields(c *wire.Codec) {
 	core.WireMemo(c, &a.Reason)
 	x := c.Extra()
 	wire.Add(&x, 1, &a.Agent, core.WireName)
+	wire.Add(&x, 2, &a.NoSpending, (*wire.Codec).Bool)
+	wire.Add(&x, 3, &a.Role, core.WireName)
 	x.End()
 }
 
-func (a *Audited) size() int { return len(a.Before) + len(a.After) }
+// Size returns the number of bytes in the values that the change records.
+func (a *Audited) Size() int { return len(a.Before) + len(a.After) }
 
-// AuditCommand adds a command that has just been applied to the audit trail. The record before is a copy of the
-// subject from before the command, or nil. A command that left all settings as they were is not recorded.
+// AuditCommand adds a command that has just been applied to the audit trail. The argument before is a copy of the
+// affected record as it was before the command, or nil. A command that left all settings as they were is not recorded.
 func (s *State) AuditCommand(_ *core.Tx, by Author, about core.Subject, do core.Body, before core.Record) {
 	a := Audited{At: s.env.Now, Index: s.env.Index, By: by, About: about, Action: do.Kind()}
 	if !a.Action.ChangesSettings() {
@@ -94,8 +101,8 @@ func (s *State) AuditCommand(_ *core.Tx, by Author, about core.Subject, do core.
 	s.audit(a)
 }
 
-// compare stores in a the settings that differ between two copies of a record, and reports whether there are any. One
-// of the copies may be nil. It resets all other settings in both copies.
+// compare finds the settings that differ between two copies of a record, stores them in the audit entry, and reports
+// whether there are any. One of the copies may be nil. All unchanged settings are reset to zero in both copies.
 func (a *Audited) compare(before, after, blank core.Record) (differs bool) {
 	was, is := schema.Of(cmp.Or(before, blank)), schema.Of(cmp.Or(after, blank))
 	for i := range is {
@@ -119,8 +126,8 @@ func (a *Audited) compare(before, after, blank core.Record) (differs bool) {
 	return differs || before == nil || after == nil
 }
 
-// audit appends a change to the audit trail, updates the record's revision and drops the oldest changes if the trail is
-// full.
+// audit appends a change to the audit trail, updates the revision of the changed record, and drops the oldest changes
+// if the trail is full.
 func (s *State) audit(a Audited) {
 	if last := s.trail.Get(s.env.Head.Changes); last != nil {
 		a.Previous = last.Hash()
@@ -128,7 +135,8 @@ func (s *State) audit(a Audited) {
 	s.env.Head.Changes++
 	a.Seq = s.env.Head.Changes
 	s.trail.Put(a.Seq, a)
-	s.ix.trail += a.size()
+	s.written = append(s.written, a)
+	s.ix.trail += a.Size()
 	switch {
 	case a.Action == core.KindDelete:
 		s.revisions.Remove(a.About)
@@ -136,10 +144,16 @@ func (s *State) audit(a Audited) {
 		s.revisions.Put(a.About, revision{a.Seq})
 	}
 	for s.trail.Len() > maxTrail || s.ix.trail > maxTrailBytes {
-		oldest := a.Seq - uint64(s.trail.Len()) + 1
-		s.ix.trail -= s.trail.Get(oldest).size()
+		oldest := s.OldestChange()
+		s.ix.trail -= s.trail.Get(oldest).Size()
 		s.trail.Remove(oldest)
 	}
+}
+
+// TakeChanges returns the changes that were recorded since the previous invocation of TakeChanges.
+func (s *State) TakeChanges(_ *core.Tx) (written []Audited) {
+	written, s.written = s.written, nil
+	return written
 }
 
 // revision holds the audit sequence number of the last change to a record's settings.
@@ -160,8 +174,9 @@ func (s *State) Revision(about core.Subject) uint64 {
 	return 0
 }
 
-// Trail returns up to limit changes with sequence numbers below before, newest first. If before is 0, it starts at the
-// latest change. If match is not nil, it returns only the changes that match.
+// Trail returns up to limit audit trail entries from the replicated state, newest first. If the argument before is not
+// 0, only entries with a lower sequence number are returned. If match is not nil, only entries that it accepts are
+// returned.
 func (s *State) Trail(before uint64, limit int, match func(*Audited) bool) (out []Audited) {
 	if before == 0 || before > s.env.Head.Changes {
 		before = s.env.Head.Changes + 1
@@ -177,6 +192,9 @@ func (s *State) Trail(before uint64, limit int, match func(*Audited) bool) (out 
 	}
 	return out
 }
+
+// OldestChange returns the sequence number of the oldest change that is still in the replicated state.
+func (s *State) OldestChange() uint64 { return s.env.Head.Changes - uint64(s.trail.Len()) + 1 }
 
 // VerifyTrail verifies the hash chain of consecutive changes, given newest first. The error wraps [core.ErrChain] and
 // names the change that was altered or removed.

@@ -9,33 +9,49 @@ import (
 
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
+	"tandem/fsm/exports"
 	"tandem/fsm/ledger"
 	"tandem/fsm/number"
 	"tandem/fsm/rates"
 	"tandem/fsm/schema"
 )
 
-// RoleAgent is the role of an API token that is restricted to an agent's branch.
+// RoleAgent is the role of an API token that is restricted to one reseller and the accounts below it.
 const RoleAgent = "agent"
 
-// maxCustomers limits the records that may refer to one agent. It is checked when an agent's token adds a customer.
+// maxCustomers is the maximum number of records, such as customer accounts, that may refer to one reseller. The limit
+// is checked when the reseller adds a customer with its API token.
 const maxCustomers = 10_000
 
 // agentSettings lists the settings that a reseller may change in its customers' records. Only the switch's operator may
 // change routing.
 var agentSettings = map[core.SubjectKind][]string{
 	core.SubjectAccount: {
-		"language", "time_zone", "address",
+		"language", "time_zone", "address", "email",
 		"name", "type", "currency", "agent", "rate_table", "credit", "allow_debt", "advance", "max_spend", "low_balance", "taxes",
 		"locked", "expiry", "access_ips", "max_calls", "max_cps", "max_duration", "allow_callee", "block_callee",
-		"is_agent", "commission",
+		"is_agent", "commission", "phone_book",
 	},
-	core.SubjectPhone: {
+	core.SubjectPhone: append([]string{
 		"account", "password", "rate_table", "lock_in", "lock_out", "max_in", "max_out", "max_calls", "max_contacts", "nat",
-		"monthly_fee", "monthly_min", "monthly_max",
-	},
-	core.SubjectMapping:   {"account", "rate_table", "addrs", "port", "tech_prefix", "username", "password", "disabled", "max_calls", "nat"},
-	core.SubjectRateTable: {"currency", "rounding", "split", "agent", "deck"},
+		"monthly_fee", "monthly_min", "monthly_max", "no_transfer",
+	}, portalSettings...),
+	core.SubjectMapping:        {"account", "rate_table", "addrs", "port", "tech_prefix", "username", "password", "disabled", "max_calls", "nat"},
+	core.SubjectRateTable:      {"currency", "rounding", "split", "agent", "deck"},
+	core.SubjectReportSchedule: {"report", "format", "channel", "agent", "every", "at", "paused"},
+	core.SubjectUser:           {"name", "email", "account", "password", "disabled"},
+	core.SubjectLetterhead:     {"name", "address", "footer", "logo"},
+}
+
+// portalSettings lists the settings that a customer may change in its own phones.
+var portalSettings = []string{
+	"do_not_disturb", "forward_always", "forward_busy", "forward_no_answer", "forward_offline", "forward_after",
+	"forward_scheduled", "forward_hours", "forward_order", "voicemail_to",
+}
+
+// PortalMaySet reports whether a portal user may change the named setting in its own records.
+func PortalMaySet(kind core.SubjectKind, setting string) bool {
+	return kind == core.SubjectPhone && slices.Contains(portalSettings, setting)
 }
 
 // AccountOf returns the ID of the account that a record belongs to, or "" if there is none. An account belongs to
@@ -54,11 +70,22 @@ func accountOf(record core.Record) string {
 		return r.Agent
 	case *ledger.Subscription:
 		return r.Account
+	case *exports.ReportSchedule:
+		return r.Agent
+	case *User:
+		if r.Role == RolePortal { // only the switch's operator manages the logins of resellers
+			return r.Account
+		}
+	case *exports.Letterhead:
+		if r.ID != exports.DefaultLetterhead {
+			return r.ID
+		}
 	}
 	return ""
 }
 
-// branch yields, in no particular order, an agent and all records that refer to it or to an account below it.
+// branch yields a reseller's account, the accounts below it, and every record that refers to any of these accounts. The
+// order is unspecified.
 func (s *State) branch(agent string) iter.Seq[core.Subject] {
 	return func(yield func(core.Subject) bool) {
 		for todo := []core.Subject{{Kind: core.SubjectAccount, ID: agent}}; len(todo) > 0 && yield(todo[0]); todo = todo[1:] {
@@ -71,13 +98,16 @@ func (s *State) branch(agent string) iter.Seq[core.Subject] {
 	}
 }
 
-// BranchRecords is like fsm.State.Records but returns only records in an agent's branch.
+// BranchRecords returns one page of the records of entity e that belong to a reseller or to the accounts below it.
 func (s *State) BranchRecords(agent string, e *core.Entity, after string, limit int) (out []core.Record) {
 	var found []core.Subject
 	for at := range s.branch(agent) {
-		if at.Kind == e.Kind && at.ID > after {
+		if at.Kind == e.Kind && at.ID > after && (at.Kind != core.SubjectUser || s.AccountOf(at) != "") {
 			found = append(found, at)
 		}
+	}
+	if own := (core.Subject{Kind: core.SubjectLetterhead, ID: agent}); e.Kind == own.Kind && agent > after && s.AccountOf(own) != "" {
+		found = append(found, own)
 	}
 	slices.SortFunc(found, core.Subject.Compare)
 	for _, about := range found[:min(len(found), limit)] {
@@ -88,66 +118,86 @@ func (s *State) BranchRecords(agent string, e *core.Entity, after string, limit 
 	return out
 }
 
-// CheckAgent rejects a command that the reseller may not send, with [core.Forbidden] or [core.Full]. The update holds
-// the settings of a Put and is nil for other commands. An empty agent stands for the operator, who is not restricted.
+// CheckAgent returns [core.Forbidden] or [core.Full] if a reseller may not send a command. The argument agent is the
+// reseller's ID, or "" for the switch's operator, who is not restricted. The argument update holds the settings of a
+// Put, and is nil for other commands.
 func (s *State) CheckAgent(agent string, do core.Body, about core.Subject, update *core.Update) core.Outcome {
 	if agent == "" {
 		return core.Outcome{}
 	}
 	if why := s.beyondAgent(agent, do.Kind(), about, update); why != "" {
-		return core.Reject(core.Forbidden, fmt.Sprintf("agent %q: %s", agent, why))
+		return core.Reject(core.Forbidden, fmt.Sprintf("reseller %q: %s", agent, why))
 	}
 	if why := s.agentLimit(agent, about); why != "" {
-		return core.Reject(core.Full, fmt.Sprintf("agent %q: %s", agent, why))
+		return core.Reject(core.Full, fmt.Sprintf("reseller %q: %s", agent, why))
 	}
 	return core.Outcome{}
 }
 
-// beyondAgent returns the reason why an agent may not make a change, or "" if it may. The state machine decides this
-// rather than the API, because an account may leave the branch while the command is in flight.
+// beyondAgent returns the reason why a reseller may not make a change, or "" if it may. The state machine decides this
+// rather than the API, because an account may be moved to another reseller before the command is applied.
 func (s *State) beyondAgent(agent string, do core.Kind, about core.Subject, b *core.Update) string {
 	a := s.ledger.FindAccount(agent)
 	if a == nil || !a.Resells() {
-		return "only a reseller changes its customers"
+		return "only the provider can change the customers of a reseller that earns commission"
 	}
 	if a.Locked || a.Expired(s.env.Now) {
-		return "its account is locked or has expired"
+		return "the reseller's account is locked or has expired"
+	}
+	if about.Kind == core.SubjectLetterhead {
+		if about.ID != agent || about.ID == exports.DefaultLetterhead {
+			return fmt.Sprintf("a reseller can change only its own letterhead, whose ID is %q", agent)
+		}
+		return ""
 	}
 	old := s.env.Record(about)
-	if do == core.KindPut && old == nil && agentSettings[about.Kind] != nil {
-		return cmp.Or(s.creationBeyond(a, b.Record), s.settingBeyondAgent(a, b))
+	managed := agentSettings[about.Kind] != nil && s.manages(a, about.Kind, accountOf(old))
+	if do == core.KindPut && !managed && agentSettings[about.Kind] != nil {
+		// Check the reseller's rights in the same way whether or not the record exists. Otherwise the error message
+		// would let a reseller discover the names of the operator's customers and carriers.
+		if why := cmp.Or(s.creationBeyond(a, b.Record), s.settingBeyondAgent(a, b, nil)); why != "" || old == nil {
+			return why
+		}
 	}
-	if agentSettings[about.Kind] != nil && s.manages(a, about.Kind, accountOf(old)) {
+	if managed {
 		switch do {
 		case core.KindTopUp, core.KindSetRate, core.KindRollbackRates, core.KindActivateRates:
 			return ""
 		case core.KindDelete:
-			return notAllotted(a, old)
+			return cmp.Or(notAllotted(a, old), s.restrictionsEvaded(old, nil))
 		case core.KindPut:
-			return s.settingBeyondAgent(a, b)
+			return s.settingBeyondAgent(a, b, old)
 		}
 	}
-	return fmt.Sprintf("%s is not one of its customers, or theirs", about)
+	return fmt.Sprintf("%s does not belong to this reseller or its sub-resellers", about)
 }
 
-// manages reports whether a reseller may change records of the given kind that belong to an account. Of its own records
-// it may change only rate tables, which hold the prices for its customers.
+// manages reports whether the reseller may change records of the given kind in an account. A reseller may change the
+// records of its customers and sub-resellers, at any depth. In its own account, it may change only rate tables and
+// report schedules.
 func (s *State) manages(a *ledger.Account, kind core.SubjectKind, account string) bool {
-	return s.ledger.InBranch(a.ID, account) && (account != a.ID || kind == core.SubjectRateTable)
+	return s.ledger.InBranch(a.ID, account) && (account != a.ID || kind == core.SubjectRateTable || kind == core.SubjectReportSchedule)
 }
 
 func (s *State) creationBeyond(a *ledger.Account, r core.Record) string {
-	switch about := r.Subject(); {
-	case about.Kind != core.SubjectPhone && !inNamespace(a, about.ID):
-		return fmt.Sprintf("the names of what it creates begin with %q", a.ID+".")
+	about := r.Subject()
+	mailName := about.Kind == core.SubjectUser && isAddress(about.ID) // an address cannot have the reseller's prefix
+	switch {
+	case about.Kind != core.SubjectPhone && !mailName && !inNamespace(a, about.ID):
+		return fmt.Sprintf("the name must begin with %q", a.ID+".")
+	case about.Kind == core.SubjectUser && !s.manages(a, about.Kind, accountOf(r)):
+		return "a new user must have the role portal and belong to one of the reseller's customers"
+	case about.Kind == core.SubjectReportSchedule && !s.manages(a, about.Kind, accountOf(r)):
+		return "the reseller (setting agent) must be this reseller or one of its sub-resellers"
 	case about.Kind != core.SubjectAccount && !s.manages(a, about.Kind, accountOf(r)):
-		return "a new phone or gateway needs one of its customers as its account, a new rate table the setting agent"
+		return "a new phone or gateway must belong to one of the reseller's customers, and a new rate table must belong to the reseller"
 	}
 	return notAllotted(a, r)
 }
 
-// inNamespace reports whether an agent may use a name, which must start with the agent's ID and a dot. Names are
-// global, so an unrestricted agent could take a name that the switch's operator has used or is about to use.
+// inNamespace reports whether a name starts with the reseller's ID and a dot. Every name that a reseller chooses must
+// have this form. Names are global, so without this rule a reseller could take a name that the switch's operator has
+// used or is about to use.
 func inNamespace(a *ledger.Account, name string) bool { return strings.HasPrefix(name, a.ID+".") }
 
 // notAllotted returns an error message if a record has a number or address that the switch's operator has not allotted
@@ -157,51 +207,75 @@ func notAllotted(a *ledger.Account, record core.Record) string {
 	switch r := record.(type) {
 	case *directory.Phone:
 		if len(a.AgentNumbers) == 0 || !number.Permitted(a.AgentNumbers, nil, r.Number) {
-			return fmt.Sprintf("%s is not among the agent_numbers that the provider has set", r.Number)
+			return fmt.Sprintf("the provider has not assigned the number %s to this reseller (agent_numbers)", r.Number)
 		}
 	case *directory.MappingGateway:
-		outside := func(p core.Prefix) bool {
-			return !slices.ContainsFunc(a.AgentNetworks, func(n core.Prefix) bool { return n.Bits <= p.Bits && n.Contains(core.Addr{IP: p.IP}) })
-		}
+		outside := func(p core.Prefix) bool { return !allotted(a, p) }
 		if len(r.Addrs) == 0 || slices.ContainsFunc(r.Addrs, outside) {
-			return "a gateway needs addrs within the agent_networks that the provider has set"
+			return "the gateway's addrs must be inside the networks that the provider has assigned (agent_networks)"
 		}
 	}
 	return ""
 }
 
-func (s *State) settingBeyondAgent(a *ledger.Account, b *core.Update) string {
+// allotted reports whether a network lies within the networks that the operator has allotted to a reseller.
+func allotted(a *ledger.Account, p core.Prefix) bool {
+	return slices.ContainsFunc(a.AgentNetworks, func(n core.Prefix) bool { return n.Bits <= p.Bits && n.Contains(core.Addr{IP: p.IP}) })
+}
+
+// addressTaken reports whether a reseller's mapping gateway claims source addresses that already belong to a gateway of
+// another tenant. There is one exception: the other gateway's network may be wider than the network allotted to the
+// reseller. In that case the operator has deliberately given part of that network to the reseller.
+func (s *State) addressTaken(a *ledger.Account, record core.Record) bool {
+	g, ok := record.(*directory.MappingGateway)
+	return ok && slices.ContainsFunc(g.Addrs, func(p core.Prefix) bool {
+		for network, other := range s.directory.Enclosing(p) {
+			if allotted(a, network) && !s.ledger.InBranch(a.ID, other.Account) {
+				return true
+			}
+		}
+		return false
+	})
+}
+
+func (s *State) settingBeyondAgent(a *ledger.Account, b *core.Update, old core.Record) string {
 	about := b.Record.Subject()
-	old := s.env.Record(about)
 	if given, ok := b.Record.(*ledger.Account); ok && old == nil && given.Agent == "" {
-		return "a new customer needs the setting agent"
+		return "a new customer must name its reseller in the setting agent"
 	}
 	for _, f := range schema.Of(b.Record).Where(b.Changes).Unlike(schema.Of(cmp.Or(old, s.env.Blank(about)))) {
 		switch value := f.String(); {
+		case f.Name == "role" && value == RolePortal:
 		case !slices.Contains(agentSettings[about.Kind], f.Name):
-			return fmt.Sprintf("%s is set by the provider", f.Name)
+			return fmt.Sprintf("only the provider can change %s", f.Name)
+		case len(f.Bytes()) > maxSettingBytes:
+			return fmt.Sprintf("%s is longer than %d bytes, which is the limit for a reseller; shorten the list", f.Name, maxSettingBytes)
 		case f.Name == "agent" && !s.ledger.InBranch(a.ID, value):
-			return "the setting agent has to name itself, or an agent below it"
+			return "the reseller (setting agent) must be this reseller or one of its sub-resellers"
 		case f.Name == "agent" && len(s.env.ReferrersOf(core.Subject{Kind: core.SubjectAccount, ID: value})) >= maxCustomers:
-			return fmt.Sprintf("%q has %d customers", value, maxCustomers)
+			return fmt.Sprintf("%q has reached the limit of %d customers", value, maxCustomers)
+		case f.Name == "channel" && value != a.ID:
+			return fmt.Sprintf("a reseller can send mail only through the channel %q, which the provider creates", a.ID)
 		case f.Name == "account" && !s.manages(a, about.Kind, value):
-			return fmt.Sprintf("it has no customer %q", value)
+			return fmt.Sprintf("customer %q not found", value)
 		case f.Name == "username" && value != "" && !inNamespace(a, value):
-			return fmt.Sprintf("its usernames begin with %q", a.ID+".")
+			return fmt.Sprintf("the username must begin with %q", a.ID+".")
 		case f.Name == "addrs" && notAllotted(a, b.Record) != "":
 			return notAllotted(a, b.Record)
 		case (f.Name == "port" || f.Name == "tech_prefix" || f.Name == "username") && notAllotted(a, old) != "":
-			return notAllotted(a, old) // these settings select among the gateways that share an address
+			return notAllotted(a, old) // these settings decide which gateway gets the calls from a shared address
+		case f.Name == "addrs" && s.addressTaken(a, b.Record), (f.Name == "port" || f.Name == "tech_prefix") && s.addressTaken(a, old):
+			return "another customer of the provider uses this address; choose a different address"
 		case f.Name == "rate_table" && value != "" && value != a.RateTable &&
 			!s.ledger.InBranch(a.ID, s.AccountOf(core.Subject{Kind: core.SubjectRateTable, ID: value})):
-			return fmt.Sprintf("it has no rate table %q", value)
+			return fmt.Sprintf("rate table %q not found", value)
 		}
 	}
-	return ""
+	return s.restrictionsEvaded(old, b)
 }
 
-// OutsideReferrer implements [rates.Resellers]. It returns the name of a record that uses the rate table but does not
-// belong to a customer of the table's agent, or "" if there is none.
+// OutsideReferrer implements [rates.Resellers]. It checks that a reseller's rate table is used only by that reseller's
+// customers. It returns the name of the first other record that uses the table, or "" if there is none.
 func (s *State) OutsideReferrer(t *rates.RateTable) string {
 	if t.Agent == "" {
 		return ""

@@ -12,8 +12,9 @@ import (
 const (
 	// maxSessions limits the number of sessions of one user. An additional sign-in ends the oldest session.
 	maxSessions = 16
-	// maxFailingSources limits the number of sources that may try wrong passwords for one user within the lockout time.
-	// Beyond the limit, the only additional source accepted is the source of the user's last successful sign-in.
+	// maxFailingSources limits the number of source addresses that may try wrong passwords for one user within the
+	// lockout time. Once the limit is reached, new addresses are locked out, except the address of the user's last
+	// successful sign-in.
 	maxFailingSources = 16
 
 	defaultIdleLimit    = 30 * time.Minute
@@ -67,10 +68,26 @@ func (u *User) LiveSessions(now core.Time) []Session {
 	return slices.DeleteFunc(slices.Clone(u.Sessions), func(s Session) bool { return u.Expiry(s) <= now })
 }
 
+// LockedOut returns the source addresses from which the user cannot sign in at the given time. An address is locked out
+// after the given number of failed attempts. If too many addresses have sent wrong passwords, the result also contains
+// the text "new addresses".
+func (u *User) LockedOut(now core.Time, tries uint32) (sources []string) {
+	failing := slices.DeleteFunc(slices.Clone(u.Failures), func(f SignInFailures) bool { return f.Until <= now })
+	for _, f := range failing {
+		if f.Count >= tries {
+			sources = append(sources, f.Source)
+		}
+	}
+	if len(failing) >= maxFailingSources {
+		sources = append(sources, "new addresses")
+	}
+	return sources
+}
+
 // SignIn reports a sign-in attempt, successful or not. The node has already checked the password hash. The state
-// machine decides whether the attempt is accepted, so that guessing on all nodes at once gains nothing. The result is
-// [core.WrongAddress] for a disabled user or a forbidden address, [core.Locked] during a lockout, and [core.Invalid]
-// for a wrong password or code.
+// machine decides whether the attempt is accepted, so that an attacker gets no extra guesses by trying several nodes at
+// once. The result is [core.WrongAddress] for a disabled user or a forbidden address, [core.Locked] during a lockout,
+// and [core.Invalid] for a wrong password or code.
 type SignIn struct {
 	User     string
 	Source   string // IPv4 address or IPv6 network by which failures are counted
@@ -99,7 +116,7 @@ func (b *SignIn) Fields(c *wire.Codec) {
 
 func (b *SignIn) apply(s *State, u *User) core.Outcome {
 	if u.Disabled || !u.MayComeFrom(b.Session.From) {
-		return core.Reject(core.WrongAddress, "the user is disabled, or may not come from there")
+		return core.Reject(core.WrongAddress, "the user is disabled or may not log in from this address")
 	}
 	var failed uint32
 	var others []SignInFailures
@@ -117,12 +134,12 @@ func (b *SignIn) apply(s *State, u *User) core.Outcome {
 		room++
 	}
 	if failed >= s.env.Params.LoginTries || len(others) >= room {
-		return core.Reject(core.Locked, "locked out after too many failures")
+		return core.Reject(core.Locked, "locked out after too many failed logins")
 	}
 	if !b.Verified || b.Revision != s.Revision(u.Subject()) || u.TOTP != "" && b.TOTPStep <= u.TOTPStep {
 		u.Failures = append(others, SignInFailures{b.Source, failed + 1, s.env.Now.Add(s.env.Params.LoginLock)})
 		isLockedOut := func(f SignInFailures) bool { return f.Count >= s.env.Params.LoginTries }
-		if failed+1 == s.env.Params.LoginTries && !slices.ContainsFunc(others, isLockedOut) {
+		if failed+1 == s.env.Params.LoginTries && !slices.ContainsFunc(others, isLockedOut) || failed == 0 && len(u.Failures) == maxFailingSources {
 			b.audit(s, u, false)
 		}
 		return core.Reject(core.Invalid, "wrong password or code")
@@ -137,9 +154,9 @@ func (b *SignIn) apply(s *State, u *User) core.Outcome {
 	return core.Outcome{}
 }
 
-// audit records a staff member's sign-in or lockout in the audit trail. The trail has a limited size, and outsiders
-// must not be able to push changes out of it. It therefore omits customers' sign-ins and individual failures, and
-// records only the first of a user's overlapping lockouts.
+// audit records a staff member's sign-in or lockout in the audit trail. To keep outsiders from flooding the trail, it
+// does not record customers' sign-ins or single failed attempts. It records a lockout only if the user is not already
+// locked out.
 func (b *SignIn) audit(s *State, u *User, admitted bool) {
 	if u.Account != "" {
 		return
@@ -150,7 +167,7 @@ func (b *SignIn) audit(s *State, u *User, admitted bool) {
 	})
 }
 
-// TokenID returns the identifier that represents the user in places where an API client is represented by its token ID.
+// TokenID returns the identifier that is used for this user wherever an API token ID is expected.
 func (u *User) TokenID() string { return "user:" + u.ID }
 
 // TouchSession records activity in a session, which restarts its idle timeout.
@@ -194,7 +211,7 @@ func (b *EndSession) Fields(c *wire.Codec) {
 func (b *EndSession) apply(_ *State, u *User) core.Outcome {
 	i := slices.IndexFunc(u.Sessions, func(s Session) bool { return s.ID == b.Session })
 	if i < 0 {
-		return core.Reject(core.NotFound, "the session is not there")
+		return core.Reject(core.NotFound, "session not found")
 	}
 	u.Sessions = slices.Concat(u.Sessions[:i], u.Sessions[i+1:])
 	return core.Outcome{}

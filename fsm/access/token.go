@@ -11,15 +11,16 @@ import (
 
 // Token is the record of an API token. The secret itself is never stored.
 type Token struct {
-	ID       string
-	Name     string
-	Hash     [32]byte // SHA-256 of the secret
-	Role     string   // such as viewer, operator, billing, routing or admin
-	Expires  core.Time
-	Created  core.Time
-	Agent    string        // for RoleAgent: the reseller whose branch it is limited to
-	Scopes   []string      // parts of the API that it may use within its role; empty means all
-	Networks []core.Prefix // allowed source networks; empty means any
+	ID        string
+	Name      string
+	Hash      [32]byte // SHA-256 of the secret
+	Role      string   // such as viewer, operator, billing, routing or admin
+	Expires   core.Time
+	Created   core.Time
+	Agent     string        // for RoleAgent: the reseller to whose accounts the token is limited
+	Scopes    []string      // parts of the API that the token may use within its role; empty means all
+	Networks  []core.Prefix // allowed source networks; empty means any
+	MayListen bool
 }
 
 // maxScopes limits the number of scopes of a token, because each request checks all of them.
@@ -34,7 +35,7 @@ var (
 // TokenEntity describes the token as an entity.
 var TokenEntity = core.Entity{
 	Kind: core.SubjectToken, Key: "id",
-	Help: "What a program shows to use the API",
+	Help: "An API token lets a program use the API",
 	New:  func(id string) core.Record { return &Token{ID: id} },
 }
 
@@ -43,13 +44,30 @@ func (t *Token) Subject() core.Subject { return core.Subject{Kind: core.SubjectT
 
 // Describe implements [core.Record].
 func (t *Token) Describe(d *schema.Description) {
-	schema.Add(d, 1, "name", &t.Name, core.ShortText, "Name in the ledger and the audit trail")
-	schema.Add(d, 2, "role", &t.Role, tokenRole, "What it may do").Required()
-	schema.Add(d, 3, "expires", &t.Expires, core.PointInTime, "It is refused from then on").Default("never")
-	schema.Add(d, 4, "secret", &t.Hash, tokenHash, "Shown once, when the token is made")
-	schema.Add(d, 5, "agent", &t.Agent, core.AccountRef, "With the role agent: whose branch it sees and changes")
-	schema.Add(d, 6, "scopes", &t.Scopes, tokenScopes, "The only collections and operations that it may use")
-	schema.Add(d, 7, "networks", &t.Networks, core.NetworkList, "The only addresses that it may be used from")
+	schema.Add(d, 1, "name", &t.Name, core.ShortText,
+		"The name under which the ledger and the audit trail record this token's changes").
+		Label("Display name")
+	schema.Add(d, 2, "role", &t.Role, tokenRole,
+		"The role decides which operations the token may use").
+		Label("Access role").Required()
+	schema.Add(d, 3, "expires", &t.Expires, core.PointInTime,
+		"The token is rejected after this time").
+		Label("Expiry time").Example("2030-01-01").Default("never")
+	schema.Add(d, 4, "secret", &t.Hash, tokenHash,
+		"Displayed only once, when the token is created").
+		Label("Token secret")
+	schema.Add(d, 5, "agent", &t.Agent, core.AccountRef,
+		"The reseller whose customers the token may see and change. Only for tokens with the reseller role").
+		Label("Reseller account").Naming("reseller")
+	schema.Add(d, 6, "scopes", &t.Scopes, tokenScopes,
+		"Limit the token to parts of the API. Each entry is the first part of an API path, such as \"calls\", or "+
+			"the ID of one operation, such as \"get-account\". For read-only access to a path, add \":read\", as in "+
+			"\"cdrs:read\"").
+		Label("Allowed scopes").Example("accounts,cdrs").Default("all that the role allows")
+	schema.Add(d, 7, "networks", &t.Networks, core.NetworkList,
+		"Accept the token only from these addresses or networks").
+		Label("Allowed IP addresses").Example("203.0.113.0/24").Default("any address")
+	describeListening(d, &t.MayListen)
 }
 
 // Fields implements [core.Encodable].
@@ -67,7 +85,7 @@ func (t *Token) UsableFrom(a core.Addr) bool {
 
 func (s *State) admitToken(_ *core.Tx, t, old *Token) core.Outcome {
 	if a := s.ledger.FindAccount(t.Agent); (t.Role == RoleAgent) != (a != nil) || a != nil && !a.IsAgent {
-		return core.Invalidf("agent", "the role agent needs an account that is one, and no other role is limited to one")
+		return core.Invalidf("agent", "a token with the role agent needs a reseller account, and tokens with other roles cannot have one")
 	}
 	if old == nil {
 		t.Created = s.env.Now

@@ -3,6 +3,7 @@ package access
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"tandem/cluster/wire"
@@ -14,7 +15,7 @@ import (
 // Limits on users.
 const (
 	maxUsers    = 100_000
-	maxUserName = 48 // with its "user:" prefix, a name must fit in a token ID
+	maxUserName = 59 // with its "user:" prefix, a name must fit in a token ID
 )
 
 // RolePortal is the role for the staff of a customer or carrier.
@@ -27,13 +28,16 @@ var staffRoles = []string{"viewer", "auditor", "operator", "billing", "routing",
 type User struct {
 	ID           string
 	Name         string
+	Email        string
 	Role         string
+	CustomRole   string // for RoleCustom: the ID of the [Role]
 	Account      string // the portal user's only account, or the agent that the user acts for
 	Password     string // argon2id hash, computed by the node that received the password
 	Disabled     bool
 	Networks     []core.Prefix // allowed source networks; empty means any
 	IdleLimit    time.Duration
 	SessionLimit time.Duration
+	MayListen    bool
 
 	// The state machine maintains the following fields. An fsm.Put does not change them.
 	TOTP       string // encrypted authenticator key; empty means no second factor
@@ -42,18 +46,25 @@ type User struct {
 	LastSource string
 	Sessions   []Session // oldest first
 	Failures   []SignInFailures
+	Reset      ResetLink
 }
 
 // UserEntity describes the user as an entity.
 var UserEntity = core.Entity{
 	Kind: core.SubjectUser, Path: "/users", Key: "id",
-	Help: "People who sign in to the console",
+	Help: "A user is a person who signs in to the console",
 	New:  func(id string) core.Record { return &User{ID: id} },
+	Roles: []schema.Role{
+		{Name: "portal", Setting: "role", Prefix: "portal"},
+		{Name: "reseller", Setting: "role", Prefix: "agent"},
+		{Name: "custom", Setting: "role", Prefix: RoleCustom},
+	},
 }
 
 var (
-	userRole     = schema.OneOf(slices.Concat(staffRoles, []string{RolePortal, RoleAgent})...)
-	passwordHash = schema.Secret(core.WireMemo, func(hash *string) bool { return *hash != "" })
+	userRole      = schema.OneOf(slices.Concat(staffRoles, []string{RoleCustom, RolePortal, RoleAgent})...)
+	customRoleRef = schema.Ref("role")
+	passwordHash  = schema.Secret(core.WireMemo, func(hash *string) bool { return *hash != "" })
 )
 
 // Subject implements [core.Record].
@@ -62,16 +73,40 @@ func (u *User) Subject() core.Subject { return core.Subject{Kind: core.SubjectUs
 // Describe implements [core.Record].
 func (u *User) Describe(d *schema.Description) {
 	const shortest, longest = 5 * 60, 30 * 24 * 3600
-	d.Group("who")
-	schema.Add(d, 1, "name", &u.Name, core.ShortText, "Full name").Common()
-	schema.Add(d, 2, "role", &u.Role, userRole, "What the user may do; portal: see one account and nothing else; agent: manage the customers of one").Required()
-	schema.Add(d, 3, "account", &u.Account, core.AccountRef, "With the role portal or agent: the customer, carrier or agent that the user belongs to").Common()
-	schema.Add(d, 4, "password", &u.Password, passwordHash, "At least 12 characters; a new one ends the user's sessions").Common()
-	schema.Add(d, 5, "disabled", &u.Disabled, schema.Bool, "The user cannot sign in").Common()
-	d.Group("limits")
-	schema.Add(d, 20, "networks", &u.Networks, core.NetworkList, "Addresses or networks that the user may come from").Default("anywhere")
-	schema.Add(d, 21, "idle_limit", &u.IdleLimit, schema.Duration, "A session ends after so long without a key or a click").Default("30m").Within(shortest, longest)
-	schema.Add(d, 22, "session_limit", &u.SessionLimit, schema.Duration, "A session ends after so long in any case").Default("12h").Within(shortest, longest)
+	d.Group("login and role")
+	schema.Add(d, 1, "name", &u.Name, core.ShortText,
+		"The name of the person who uses this login").
+		Label("Full name").Basic()
+	schema.Add(d, 2, "role", &u.Role, userRole,
+		"The role decides what the user may do. A portal user sees only one account, and a reseller user manages the customers of one reseller").
+		Label("Access role").Required()
+	schema.Add(d, 3, "account", &u.Account, core.AccountRef,
+		"The customer, carrier or reseller that the user works for. Only for portal users and reseller users").
+		Label("Own account").For("portal reseller").Basic()
+	schema.Add(d, 4, "password", &u.Password, passwordHash,
+		"At least 12 characters. Changing the password ends the user's sessions").
+		Label("Login password").Basic()
+	schema.Add(d, 5, "disabled", &u.Disabled, schema.Bool,
+		"The user cannot sign in").
+		Label("Login is disabled").Basic()
+	schema.Add(d, 6, "custom_role", &u.CustomRole, customRoleRef,
+		"The custom role that defines what the user can view and edit. Required if the access role is set to \"custom\"").
+		Label("Custom role").For("custom").Basic()
+	schema.Add(d, 7, "email", &u.Email, core.MailAddress,
+		"If the user forgets the password, a reset link is sent to this address").
+		Label("Email address").Example("olga@example.com").Default("the user name, if it is an email address").Basic()
+	d.Group("session security")
+	schema.Add(d, 20, "networks", &u.Networks, core.NetworkList,
+		"The user can sign in only from these addresses or networks").
+		Label("Allowed IP addresses").Example("203.0.113.0/24").Default("any address")
+	schema.Add(d, 21, "idle_limit", &u.IdleLimit, schema.Duration,
+		"Sign the user out after this long without a key press or click").
+		Label("Idle timeout").Default("30m").Within(shortest, longest)
+	schema.Add(d, 22, "session_limit", &u.SessionLimit, schema.Duration,
+		"Sign the user out after this long, even if the user is active").
+		Label("Maximum session length").Default("12h").Within(shortest, longest)
+	d.Group("call recording")
+	describeListening(d, &u.MayListen)
 }
 
 // Fields implements [core.Encodable].
@@ -84,23 +119,46 @@ func (u *User) Fields(c *wire.Codec) {
 	core.WireName(c, &u.LastSource)
 	wire.Slice(c, &u.Sessions, maxSessions, core.WireEach[Session])
 	wire.Slice(c, &u.Failures, maxFailingSources+1, core.WireEach[SignInFailures])
-	c.Extra().End()
+	x := c.Extra()
+	wire.Add(&x, 1, &u.Reset, core.WireEach[ResetLink])
+	x.End()
 }
 
 func validUserName(id string) error {
 	if len(id) > maxUserName {
-		return fmt.Errorf("%d bytes, at most %d", len(id), maxUserName)
+		return fmt.Errorf("the user name is too long: it has %d bytes, but the limit is %d", len(id), maxUserName)
 	}
-	return core.ValidName(id)
+	if !isAddress(id) {
+		return core.ValidName(id)
+	}
+	local, domain, _ := strings.Cut(id, "@")
+	if !core.IsName(strings.ReplaceAll(local, "+", "-")) || !core.IsName(domain) || id != strings.ToLower(id) {
+		return fmt.Errorf("%q is not an email address in lower case, such as olga@example.com", id)
+	}
+	return nil
 }
+
+// UserID converts a user name, as typed at sign-in, to the user's ID. Email addresses are not case-sensitive.
+func UserID(typed string) string {
+	if isAddress(typed) {
+		return strings.ToLower(typed)
+	}
+	return typed
+}
+
+// isAddress reports whether a user's name is an email address.
+func isAddress(name string) bool { return strings.Contains(name, "@") }
 
 func (s *State) admitUser(_ *core.Tx, u, old *User) core.Outcome {
 	if u.Role == RoleAgent {
 		if a := s.ledger.FindAccount(u.Account); a == nil || !a.IsAgent {
-			return core.Invalidf("account", "the role agent needs an account that is one")
+			return core.Invalidf("account", "a user with the role agent needs a reseller account")
 		}
 	} else if (u.Role == RolePortal) != (u.Account != "") {
-		return core.Invalidf("account", "the role portal needs one, and no other role is limited to one")
+		return core.Invalidf("account", "a user with the role portal needs an account, and staff users cannot have one")
+	}
+	if (u.Role == RoleCustom) != (u.CustomRole != "") {
+		return core.Invalidf("custom_role", "is required for the role custom, and must be empty for other roles")
 	}
 	if old != nil && (u.Disabled || u.Password != old.Password) {
 		u.Sessions, u.Failures = nil, nil
@@ -124,8 +182,8 @@ func (s *State) Users(after string, limit int) []User { return table.Page(s.user
 // EditUser returns the stored user for modification in place, or nil.
 func (s *State) EditUser(_ *core.Tx, id string) *User { return s.users.Edit(id) }
 
-// UserCommand is a command that changes the fields that the state machine maintains for one user. Snapshots share the
-// record's slices, so apply must replace them instead of writing to their elements.
+// UserCommand is a command that changes a user's system-maintained fields, as opposed to the user's settings. Its apply
+// method must not modify the user's slices in place, because snapshots share them.
 type UserCommand interface {
 	// About returns the user that the command changes.
 	About() core.Subject
@@ -143,9 +201,10 @@ func (s *State) ApplyUserCommand(_ *core.Tx, b UserCommand) core.Outcome {
 
 // EnrolTOTP sets up a TOTP second factor for a user. It is rejected with [core.Conflict] if the user already has one.
 type EnrolTOTP struct {
-	User string
-	Key  []byte // encrypted
-	Step uint64 // time step of the code that confirmed the key
+	User    string
+	Key     []byte // encrypted
+	Step    uint64 // time step of the code that confirmed the key
+	Session string // the session that stays open; all other sessions of the user end
 }
 
 // Kind returns [core.KindEnrolTOTP].
@@ -156,9 +215,10 @@ func (b *EnrolTOTP) About() core.Subject { return core.Subject{Kind: core.Subjec
 
 func (b *EnrolTOTP) apply(_ *State, u *User) core.Outcome {
 	if u.TOTP != "" {
-		return core.Reject(core.Conflict, "there is an authenticator already, which only an administrator can remove")
+		return core.Reject(core.Conflict, "two-factor authentication is already set up: ask an administrator to reset it")
 	}
 	u.TOTP, u.TOTPStep = string(b.Key), b.Step
+	u.Sessions = slices.DeleteFunc(slices.Clone(u.Sessions), func(s Session) bool { return s.ID != b.Session })
 	return core.Outcome{}
 }
 
@@ -167,6 +227,7 @@ func (b *EnrolTOTP) Fields(c *wire.Codec) {
 	core.WireName(c, &b.User)
 	c.Bytes(&b.Key, core.MaxSealed)
 	c.Uint(&b.Step)
+	core.WireName(c, &b.Session)
 	c.Extra().End()
 }
 

@@ -14,7 +14,7 @@ type AlarmState uint8
 // The states of an alarm.
 const (
 	AlarmOpen         AlarmState = iota
-	AlarmAcknowledged            // being handled: no reminders, but it reopens if it worsens
+	AlarmAcknowledged            // being handled; sends no reminders, but reopens if the problem gets worse
 	AlarmSilenced                // no messages are sent until Alarm.Until
 	AlarmClosed
 )
@@ -33,11 +33,11 @@ func AlarmStateNamed(name string) AlarmState {
 type Alarm struct {
 	ID       uint64 // sequential, without gaps
 	State    AlarmState
-	Cause    Symptom // most severe symptom, kept after it clears; its Group keys the alarm
+	Cause    Symptom // most severe symptom, kept after it clears; its Group is the alarm's key
 	Opened   core.Time
 	Until    core.Time // when a silence ends
 	By, Note string    // the operator who set the state, and the operator's note
-	Notified core.Time // when messages were last queued for channels
+	Notified core.Time // when messages about the alarm were last queued for sending
 	Sent     []Sent    // last message per channel; replaced, never modified in place
 }
 
@@ -58,7 +58,7 @@ func (a *Alarm) Fields(c *wire.Codec) {
 // AlarmChange is a kind of change to an alarm.
 type AlarmChange uint8
 
-// The kinds of change. The first four have the same values as the states that they lead to.
+// The kinds of alarm change. The first four set an [AlarmState], and have the same numeric value as that state.
 const (
 	ChangeReopened AlarmChange = iota // by an operator, or because a silence ended
 	ChangeAcknowledged
@@ -79,7 +79,8 @@ type AlarmEvent struct {
 	Seq    uint64 // sequential, without gaps
 	At     core.Time
 	Change AlarmChange
-	// Alarm is the alarm after the change, without Sent. If the alarm has worsened, Cause is the new symptom.
+	// Alarm is a copy of the alarm after the change, with its Sent field left empty. If the change is that the alarm
+	// has worsened, Alarm.Cause holds the symptom that made it worse.
 	Alarm Alarm
 }
 
@@ -101,7 +102,7 @@ type AlarmTotals struct {
 	Delivered                  uint64
 	DroppedSymptoms            uint64    // reports dropped because there were too many symptoms
 	DroppedDeliveries          uint64    // undelivered messages dropped to make room for newer messages
-	Backup                     core.Time // time of the last backup; if none yet, when monitoring began
+	Backup                     core.Time // time of the last backup, or the start of monitoring if there was none
 }
 
 // Fields implements [core.Encodable].
@@ -148,8 +149,8 @@ func (s *State) AlarmTotals() AlarmTotals {
 	return totals
 }
 
-// AlarmEvents returns up to limit matching events, newest first. If before is not 0, it returns only events with a
-// lower sequence number.
+// AlarmEvents returns up to limit matching events, newest first. If the argument before is not 0, only events with a
+// lower sequence number are returned.
 func (s *State) AlarmEvents(before uint64, limit int, match func(*AlarmEvent) bool) (out []AlarmEvent) {
 	seq := s.AlarmTotals().Events
 	if before != 0 {

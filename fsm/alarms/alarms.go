@@ -66,19 +66,19 @@ type Command interface {
 // Apply applies a command about alarms.
 func (s *State) Apply(tx *core.Tx, b Command) core.Outcome { return b.apply(tx, s) }
 
-// Verify checks that every confirmed symptom has an alarm, and that every alarm without a confirmed symptom is
-// silenced.
+// Verify checks that the alarm data is consistent. Every confirmed problem (symptom) must belong to an alarm. An alarm
+// may exist without a confirmed problem only if it is silenced.
 func (s *State) Verify() error {
 	groups := map[string]bool{}
 	for _, y := range s.Symptoms() {
 		if y.Confirmed && s.alarms.Get(y.Group) == nil || !y.Confirmed && y.Gone != 0 {
-			return fmt.Errorf("symptom %s %s has no alarm", y.Kind, y.Subject)
+			return fmt.Errorf("the alarm data is inconsistent: the symptom %s of %s is not part of any alarm", y.Kind, y.Subject)
 		}
 		groups[y.Group] = groups[y.Group] || y.Confirmed
 	}
 	for _, a := range s.List() {
 		if !groups[a.Cause.Group] && a.State != AlarmSilenced {
-			return fmt.Errorf("alarm %d has no symptom", a.ID)
+			return fmt.Errorf("the alarm data is inconsistent: alarm %d is open, but lists no confirmed problem", a.ID)
 		}
 	}
 	return nil

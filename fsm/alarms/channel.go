@@ -20,6 +20,7 @@ type Channel struct {
 	Password string // encrypted by the node that received it
 	From     string
 	To       []string
+	ResetURL string // address of the console in password reset links; empty: the channel sends no such links
 
 	Alarms     core.Severity // the lowest severity that the channel receives; 0: none
 	SendClosed bool
@@ -35,6 +36,7 @@ var ChannelRef = schema.Ref("channel")
 
 var (
 	channelURL    = schema.Text(1024).Checked(validChannelURL)
+	consoleURL    = core.LongText.Checked(validConsoleURL)
 	channelFormat = schema.OneOf("json", "text", "slack", "discord", "telegram", "dingtalk", "wecom", "feishu")
 	channelBody   = schema.Text(core.MaxDetail)
 )
@@ -42,8 +44,12 @@ var (
 // ChannelEntity describes the channel as an entity.
 var ChannelEntity = core.Entity{
 	Kind: core.SubjectChannel, Path: "/channels", Key: "id",
-	Help: "Mail servers, webhooks and chats that messages are sent to",
+	Help: "A channel is a mail server, webhook or chat that receives alarms and reports",
 	New:  func(id string) core.Record { return &Channel{ID: id} },
+	Roles: []schema.Role{
+		{Name: "mail", Setting: "url", Prefix: "smtp"},
+		{Name: "webhook", Setting: "url", Prefix: "http"},
+	},
 }
 
 // Subject implements [core.Record].
@@ -51,19 +57,44 @@ func (c *Channel) Subject() core.Subject { return core.Subject{Kind: core.Subjec
 
 // Describe implements [core.Record].
 func (c *Channel) Describe(d *schema.Description) {
-	d.Group("server")
-	schema.Add(d, 1, "url", &c.URL, channelURL, "smtp://HOST (STARTTLS), smtps://HOST, smtp+plain://HOST, or the http(s) URL of a webhook").Required().Common()
-	schema.Add(d, 2, "username", &c.User, core.LongText, "Account at the mail server")
-	schema.Add(d, 3, "password", &c.Password, core.SealedText, "Of that account; for a webhook the signing key, or what {password} in its path stands for").Common()
-	d.Group("mail")
-	schema.Add(d, 20, "from", &c.From, core.MailAddress, "Sender of mail").Common()
-	schema.Add(d, 21, "to", &c.To, core.MailRecipients, "Recipients of alarms").Common()
-	d.Group("alarms")
-	schema.Add(d, 40, "alarms", &c.Alarms, alarmSeverity, "It gets all alarms that are at least this severe").Common().Default("only those of rules that name it")
-	schema.Add(d, 41, "send_closed", &c.SendClosed, schema.Bool, "It also gets a message when an alarm closes")
-	schema.Add(d, 42, "delay", &c.Delay, schema.Duration, "How long a message waits for more symptoms of the same alarm").Within(1, 3600).Default("45 s")
-	schema.Add(d, 43, "format", &c.Format, channelFormat, "Body of a webhook").Default("json")
-	schema.Add(d, 44, "template", &c.Template, channelBody, "A body of your own, with placeholders such as {summary} and {next}")
+	d.Group("server connection")
+	schema.Add(d, 1, "url", &c.URL, channelURL,
+		"For mail, enter smtp://HOST (STARTTLS), smtps://HOST or smtp+plain://HOST. For a webhook or chat, enter its http or https URL").
+		Label("Server URL").Example("smtp://mail.example.com:587").Required()
+	schema.Add(d, 2, "username", &c.User, core.LongText,
+		"The user name for signing in to the mail server").
+		Label("SMTP user name").Example("alarms@example.com").For("mail").Basic()
+	schema.Add(d, 3, "password", &c.Password, core.SealedText,
+		"For mail, the SMTP password. For a webhook, the key that signs each request. If the URL contains {password}, this value replaces it").
+		Label("Password or signing key").Basic()
+	d.Group("mail addresses")
+	schema.Add(d, 20, "from", &c.From, core.MailAddress,
+		"The From address of all mail sent through this channel").
+		Label("Sender address").Example("switch@example.com").For("mail").Basic()
+	schema.Add(d, 21, "to", &c.To, core.MailRecipients,
+		"The mail addresses that receive alarms").
+		Label("Alarm recipients").Example("noc@example.com").For("mail").Basic()
+	schema.Add(d, 22, "reset_url", &c.ResetURL, consoleURL,
+		"The URL of the console, which is used in password reset links. Reset mails are sent only through the "+
+			"channel named \"default\" and through channels that are named after a reseller").
+		Label("Console URL for resets").Example("https://switch.example.com:8443").Default("no password resets").For("mail").Basic()
+	d.Group("alarm messages")
+	schema.Add(d, 40, "alarms", &c.Alarms, alarmSeverity,
+		"Send all alarms of this severity or higher to this channel").
+		Label("Lowest severity to send").Default("only alarms whose rule names this channel").Basic()
+	schema.Add(d, 41, "send_closed", &c.SendClosed, schema.Bool,
+		"Also send a message when an alarm closes").
+		Label("Notify when resolved")
+	schema.Add(d, 42, "delay", &c.Delay, schema.Duration,
+		"Wait this long before sending, so that related problems arrive in one message").
+		Label("Grouping delay").Default("45 s").Within(1, 3600)
+	schema.Add(d, 43, "format", &c.Format, channelFormat,
+		"The format of webhook messages. Choose your chat service, or json for your own program").
+		Label("Message format").Default("json").For("webhook").Basic()
+	schema.Add(d, 44, "template", &c.Template, channelBody,
+		"Send this text as the body of the webhook request. Placeholders are replaced by details of the alarm, "+
+			"such as {summary} for its summary and {next} for the advice on what to do").
+		Label("Custom message body").Example("{severity}: {summary}").For("webhook")
 }
 
 // Fields implements [core.Encodable].
@@ -79,8 +110,8 @@ func (c *Channel) IsMail() bool { return strings.HasPrefix(c.URL, "smtp") }
 // Server returns the scheme and host of the URL. It omits the path, because chat systems put a secret token there.
 func (c *Channel) Server() string { return core.ServerOf(c.URL) }
 
-// Sealed implements [core.SecretRecord]. The password is encrypted for an owner string that includes the server's name,
-// so nobody can obtain the password by pointing the channel at another server.
+// Sealed implements [core.SecretRecord]. The encrypted password is bound to the server's name, so nobody can obtain the
+// password by pointing the channel at another server.
 func (c *Channel) Sealed() (owner string, secret *string) {
 	return "channel " + c.ID + " " + c.Server(), &c.Password
 }
@@ -88,19 +119,21 @@ func (c *Channel) Sealed() (owner string, secret *string) {
 func (s *State) admitChannel(_ *core.Tx, c, old *Channel) core.Outcome {
 	switch {
 	case old != nil && old.IsMail() != c.IsMail():
-		return core.Invalidf("url", "mail and webhooks are not interchangeable: create another channel")
+		return core.Invalidf("url", "a channel cannot switch between mail and webhook: create another channel")
 	case old != nil && c.Password != "" && c.Password == old.Password && c.Server() != old.Server():
-		return core.Invalidf("password", "give it again for the new server")
+		return core.Invalidf("password", "enter the password again, because you changed the server's address")
 	case c.IsMail() && c.From == "":
-		return core.Invalidf("from", "mail needs a sender")
+		return core.Invalidf("from", "a mail channel needs a sender address")
 	case c.IsMail() && c.Alarms != 0 && len(c.To) == 0:
-		return core.Invalidf("to", "alarms need a recipient")
+		return core.Invalidf("to", "a mail channel that sends alarms needs a recipient")
 	case c.IsMail() && c.Format != "":
-		return core.Invalidf("format", "only for webhooks")
+		return core.Invalidf("format", "applies only to webhooks")
 	case !c.IsMail() && (c.User != "" || c.From != "" || len(c.To) > 0):
-		return core.Invalidf("url", "username, from and to are only for mail")
+		return core.Invalidf("url", "username, from and to apply only to mail channels")
+	case !c.IsMail() && c.ResetURL != "":
+		return core.Invalidf("reset_url", "applies only to mail channels")
 	case c.User != "" && strings.HasPrefix(c.URL, "smtp+plain:"):
-		return core.Invalidf("username", "a password is not sent without TLS: use smtp:// or smtps://")
+		return core.Invalidf("username", "a password is never sent without TLS: use smtp:// or smtps://")
 	}
 	return core.Outcome{}
 }
@@ -117,9 +150,16 @@ func (s *State) releaseChannel(_ *core.Tx, c *Channel) core.Outcome {
 func validChannelURL(url string) error {
 	switch scheme, host := core.SchemeAndHost(url); {
 	case !slices.Contains([]string{"smtp", "smtps", "smtp+plain", "http", "https"}, scheme) || host == "":
-		return errors.New("want smtp://, smtps://, smtp+plain://, https:// or http://, and a host")
+		return errors.New("must start with smtp://, smtps://, smtp+plain://, https:// or http://, followed by a host")
 	case strings.ContainsAny(host, "@{ "):
-		return errors.New("want HOST or HOST:PORT after the scheme; username and password are settings of their own")
+		return errors.New(`only HOST or HOST:PORT may follow the URL scheme: put credentials into the settings "username" and "password"`)
+	}
+	return nil
+}
+
+func validConsoleURL(url string) error {
+	if scheme, host := core.SchemeAndHost(url); scheme != "https" && scheme != "http" || host == "" || strings.ContainsAny(url, "@?# ") {
+		return errors.New("must be the address of the console, such as https://switch.example.com:8443")
 	}
 	return nil
 }

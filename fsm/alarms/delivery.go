@@ -12,22 +12,23 @@ import (
 )
 
 const (
-	// maxDeliveries is the number of newer messages after which an undelivered message is dropped.
+	// maxDeliveries limits the queue of undelivered messages. A message is dropped once this many newer messages have
+	// been created.
 	maxDeliveries = 10_000
-	// defaultDelay is how long a message waits before it is sent. It covers one round of OPTIONS checks, during which a
-	// carrier's gateways are found to be down one after another.
+	// defaultDelay is how long an alarm message waits before it is sent. The delay covers one round of OPTIONS checks,
+	// so that one message can report all failed gateways of a carrier.
 	defaultDelay = 45 * time.Second
 	// attemptLease is how long a node has to report the outcome of a delivery attempt. After this time the node is
 	// assumed to have died, and the message is due again. The timeout for sending a message is shorter than this lease.
 	attemptLease = 90 * time.Second
-	// The delay after a failed attempt doubles from firstRetry up to lastRetry. Delivery is abandoned after
-	// deliveryPatience.
+	// After a failed attempt to deliver an alarm, the retry delay starts at firstRetry and doubles up to lastRetry.
+	// Retries stop once deliveryPatience has elapsed.
 	firstRetry       = 10 * time.Second
 	lastRetry        = 15 * time.Minute
 	deliveryPatience = 24 * time.Hour
 )
 
-// Delivery is a message about an alarm that its channel has not accepted yet.
+// Delivery is an alarm notification that has not yet been delivered to its notification channel.
 type Delivery struct {
 	ID       uint64
 	Channel  string
@@ -63,7 +64,7 @@ func (m *Sent) Fields(c *wire.Codec) {
 	c.Extra().End()
 }
 
-// Deliveries returns up to limit undelivered messages with IDs greater than after, oldest first.
+// Deliveries returns up to limit undelivered messages whose IDs are greater than the given ID, oldest first.
 func (s *State) Deliveries(after uint64, limit int) []Delivery {
 	return s.deliveries.Page(&after, limit, nil)
 }
@@ -106,8 +107,8 @@ func (s *State) subscribes(c *Channel, y *Symptom) bool {
 	return y.Severity <= c.Alarms || rule != nil && slices.Contains(rule.Channels, c.ID)
 }
 
-// announceAlarm queues a message for each channel that subscribes to one of the symptoms, unless the alarm is silenced.
-// A channel is told only once that an alarm has opened.
+// announceAlarm queues a message about an alarm for each notification channel that subscribes to any of the given
+// symptoms. It does nothing if the alarm is silenced. Each channel gets at most one "alarm opened" message.
 func (s *State) announceAlarm(a *Alarm, change AlarmChange, symptoms []Symptom) {
 	if a.State == AlarmSilenced {
 		return
@@ -120,8 +121,9 @@ func (s *State) announceAlarm(a *Alarm, change AlarmChange, symptoms []Symptom) 
 	}
 }
 
-// enqueue queues a message that is sent no sooner than delay from now. A message shows the alarm as it is at the time
-// of sending, so a message that is still waiting also covers all later changes except closing.
+// enqueue queues an alarm message to be sent after the given delay. The message describes the alarm as it is at the
+// time of sending. If the alarm changes while a message is queued, no second message is needed, unless the change
+// closes the alarm.
 func (s *State) enqueue(a *Alarm, change AlarmChange, c *Channel, delay time.Duration) {
 	d := Delivery{Channel: c.ID, Event: AlarmEvent{At: s.env.Now, Change: change, Alarm: *a}, After: a.lastSent(c.ID), Due: s.env.Now}
 	d.Event.Alarm.Sent = nil
@@ -162,9 +164,9 @@ func (a *Alarm) lastSent(channel string) uint64 {
 	return 0
 }
 
-// Deliver starts an attempt to send a message, or reports the attempt's outcome. A node sends only after the start is
-// committed. As a result, no two nodes make the same attempt, and the node that makes the next attempt knows that the
-// message may already have arrived.
+// Deliver starts an attempt to send a message, or reports the attempt's outcome. A node sends the message only after
+// the start of its attempt is committed, so no two nodes make the same attempt. If the node then dies, the next node
+// knows that the message may already have arrived.
 type Deliver struct {
 	ID      uint64
 	Attempt uint32
@@ -187,7 +189,7 @@ func (b *Deliver) Fields(c *wire.Codec) {
 func (b *Deliver) apply(_ *core.Tx, s *State) core.Outcome {
 	switch d := s.deliveries.Edit(b.ID); {
 	case d == nil:
-		return core.Reject(core.NotFound, fmt.Sprintf("message %d has arrived or was withdrawn", b.ID))
+		return core.Reject(core.NotFound, fmt.Sprintf("message %d was already delivered or discarded", b.ID))
 	case !b.Done && b.Attempt == d.Attempts+1:
 		d.Attempts, d.Due = b.Attempt, s.env.Now.Add(attemptLease)
 	case b.Done && b.Error == "":
@@ -199,13 +201,14 @@ func (b *Deliver) apply(_ *core.Tx, s *State) core.Outcome {
 			d.Due = 0
 		}
 	default:
-		return core.Reject(core.Conflict, fmt.Sprintf("message %d is at attempt %d", b.ID, d.Attempts))
+		return core.Reject(core.Conflict, fmt.Sprintf("message %d is already at attempt %d", b.ID, d.Attempts))
 	}
 	return core.Outcome{}
 }
 
-// Redeliver retries a channel's failed messages immediately, including abandoned messages, or discards them.
-// Result.Count is the number of messages affected.
+// Redeliver is the command that immediately retries a notification channel's failed messages, including those whose
+// retries have run out. If Discard is set, it deletes the messages instead. The result's Count field is the number of
+// messages retried or deleted.
 type Redeliver struct {
 	Channel string
 	Discard bool

@@ -4,16 +4,15 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
-	"unicode"
 
 	"tandem/cluster/wire"
 	"tandem/fsm/core"
+	"tandem/fsm/schema"
 	"tandem/fsm/table"
 )
 
-// ExternalAlarm is the kind of the symptoms that [RaiseAlarm] creates.
+// ExternalAlarm is the alarm kind for problems that external systems report through [RaiseAlarm].
 const ExternalAlarm = "external"
 
 const (
@@ -46,18 +45,19 @@ func (b *SetAlarm) apply(tx *core.Tx, s *State) core.Outcome {
 	all := s.List()
 	i := slices.IndexFunc(all, func(a Alarm) bool { return a.ID == b.ID })
 	if i < 0 {
-		return core.Reject(core.NotFound, fmt.Sprintf("alarm %d is closed or has never opened", b.ID))
+		return core.Reject(core.NotFound, fmt.Sprintf("alarm %d not found or already closed", b.ID))
 	}
 	a := all[i]
 	symptoms := s.SymptomsOf(&a)
 	lasts := slices.ContainsFunc(symptoms, func(y Symptom) bool { return y.Gone == 0 && y.Kind != ExternalAlarm })
 	switch {
-	case strings.ContainsFunc(b.Note, unicode.IsControl):
-		return core.Invalidf("note", "it has a control character")
+	case schema.CheckText(b.Note) != nil:
+		return core.Invalidf("note", "must not contain control characters")
 	case b.State == AlarmSilenced && (b.For <= 0 || b.For > maxSilence):
-		return core.Invalidf("for", "a silence needs a length, of at most 31 days")
+		return core.Invalidf("for", "enter how long to silence the alarm, up to 31 days")
 	case b.State == AlarmClosed && lasts:
-		return core.Reject(core.Conflict, fmt.Sprintf("alarm %d would open again, since its cause lasts: acknowledge or silence it, or change its rule", b.ID))
+		return core.Reject(core.Conflict, fmt.Sprintf("alarm %d cannot be closed because the problem still exists: "+
+			"acknowledge or silence the alarm, or change its rule", b.ID))
 	case b.State == AlarmOpen && a.State == AlarmOpen:
 		return core.Outcome{}
 	}
@@ -66,7 +66,8 @@ func (b *SetAlarm) apply(tx *core.Tx, s *State) core.Outcome {
 	return core.Outcome{}
 }
 
-// moveAlarm changes the state of an alarm that has the given symptoms, updates its messages and records the change.
+// moveAlarm changes the state of an alarm, for example to silenced or closed. It updates the alarm's notifications and
+// records the change.
 func (s *State) moveAlarm(tx *core.Tx, a Alarm, to *SetAlarm, symptoms []Symptom) {
 	a.State, a.By, a.Note, a.Until = to.State, to.By, to.Note, 0
 	switch to.State {
@@ -117,16 +118,16 @@ func (b *RaiseAlarm) apply(tx *core.Tx, s *State) core.Outcome {
 	if err := core.ValidName(b.Subject); err != nil {
 		return core.Invalidf("subject", "%v", err)
 	}
-	if b.Text == "" || strings.ContainsFunc(b.Text+b.Next, unicode.IsControl) {
-		return core.Invalidf("text", "want one line that says what is wrong")
+	if b.Text == "" || schema.CheckText(b.Text+b.Next) != nil {
+		return core.Invalidf("text", "must be a single line that describes the problem")
 	}
 	y := Symptom{
 		SymptomKey: SymptomKey{ExternalAlarm, b.Subject}, Group: ExternalAlarm + " " + b.Subject, Severity: cmp.Or(b.Severity, core.Major),
-		Text: b.Text, Meaning: "another system has reported this", Next: cmp.Or(b.Next, "see to it, then close this alarm"),
+		Text: b.Text, Meaning: "an external system reported this problem", Next: cmp.Or(b.Next, "fix the problem, then close this alarm"),
 	}
 	others := slices.DeleteFunc(s.symptoms.Keys(), func(k SymptomKey) bool { return k.Kind != ExternalAlarm || k == y.SymptomKey })
 	if len(others) >= maxExternalAlarms || !s.putSymptom(y) {
-		return core.Reject(core.Full, fmt.Sprintf("%d alarms of other systems are open: close some", len(others)))
+		return core.Reject(core.Full, fmt.Sprintf("%d alarms from external systems are open: close some of them first", len(others)))
 	}
 	s.reviewAlarms(tx)
 	a, _ := table.Copy(s.alarms, y.Group)

@@ -11,8 +11,8 @@ import (
 	"tandem/fsm/table"
 )
 
-// AlarmRule says when a metric, or a built-in check of the nodes, raises an alarm. The rule's ID is the kind of the
-// symptoms that it produces.
+// AlarmRule says when a metric, or a built-in check of the nodes, raises an alarm. The symptoms that the rule produces
+// have the rule's ID as their kind.
 type AlarmRule struct {
 	ID         string
 	Disabled   bool
@@ -50,11 +50,14 @@ var (
 	alarmChannels = schema.List(ChannelRef, maxChannels)
 )
 
-// AlarmRuleEntity describes the alarm rule as an entity.
+// AlarmRuleEntity defines the API path, help text and constructor of alarm rule records.
 var AlarmRuleEntity = core.Entity{
 	Kind: core.SubjectAlarmRule, Path: "/alarm-rules", Key: "id",
-	Help: "When an alarm opens and closes",
+	Help: "An alarm rule decides when an alarm opens and closes",
 	New:  func(id string) core.Record { return &AlarmRule{ID: id} },
+	Roles: []schema.Role{
+		{Name: "metric", Setting: "metric"},
+	},
 }
 
 // Subject implements [core.Record].
@@ -64,27 +67,62 @@ func (r *AlarmRule) Subject() core.Subject {
 
 // Describe implements [core.Record].
 func (r *AlarmRule) Describe(d *schema.Description) {
-	d.Group("what")
-	schema.Add(d, 1, "disabled", &r.Disabled, schema.Bool, "It opens no alarms").Common()
-	schema.Add(d, 2, "metric", &r.Metric, alarmMetric, "What is measured").Common().Default("the built-in check of the rule's name")
-	schema.Add(d, 3, "subjects", &r.Subjects, alarmSubjects, "Gateways, accounts or nodes that it watches").Default("all")
-	schema.Add(d, 4, "except", &r.Except, alarmSubjects, "Those that it does not watch")
-	d.Group("limits")
-	schema.Add(d, 20, "threshold", &r.Threshold, alarmLevel, "In the metric's unit: ASR and ACD are bad below it, all others from it on").Common()
-	schema.Add(d, 21, "clear_at", &r.ClearAt, alarmLevel, "What the metric has to pass to be good again").Default("a tenth better than the threshold")
-	schema.Add(d, 22, "window", &r.Window, schema.Duration, "The calls that ended within this time are measured").Within(60, core.SecondsPerDay).Default("15 minutes")
-	schema.Add(d, 23, "min_calls", &r.MinCalls, core.CallCount, "Fewer calls are not judged").Default("20")
-	d.Group("when")
-	schema.Add(d, 40, "for", &r.For, schema.Duration, "How long it has to be bad before an alarm opens").Within(1, core.SecondsPerDay).Common().Default("at once")
-	schema.Add(d, 41, "clear_after", &r.ClearAfter, schema.Duration, "How long it has to be good before the alarm closes").Within(1, core.SecondsPerDay).Default("2 minutes")
-	schema.Add(d, 42, "hours", &r.Hours, core.LongText, "When it applies: such as mon-fri 08:00-18:00, or a period of the calendar").Default("always")
-	schema.Add(d, 43, "quiet_hours", &r.QuietHours, core.LongText, "When it does not apply, written likewise")
-	schema.Add(d, 44, "calendar", &r.Calendar, core.CalendarRef, "Has the time zone, holidays and periods").Default("TIME_ZONE, no holidays")
-	d.Group("action")
-	schema.Add(d, 60, "severity", &r.Severity, alarmSeverity, "How urgent its alarms are").Common().Default("that of the metric or check")
-	schema.Add(d, 61, "channels", &r.Channels, alarmChannels, "Channels that get its alarms whatever their severity")
-	schema.Add(d, 62, "remind", &r.Remind, schema.Duration, "An alarm that nobody acknowledges is sent again after this time").Within(60, 7*core.SecondsPerDay).Default("never")
-	schema.Add(d, 63, "next", &r.Next, core.LongText, "What to do; NAME stands for the subject").Default("that of the metric or check")
+	d.Group("what to watch")
+	schema.Add(d, 1, "disabled", &r.Disabled, schema.Bool,
+		"Turn this rule off, so that it opens no alarms").
+		Label("Rule is disabled").Basic()
+	schema.Add(d, 2, "metric", &r.Metric, alarmMetric,
+		"The measurement that the rule compares with its threshold. You cannot change the metric later").
+		Label("Metric to watch").Default("the built-in check with this rule's name").Basic()
+	schema.Add(d, 3, "subjects", &r.Subjects, alarmSubjects,
+		"The names of the gateways, accounts or nodes that the rule watches").
+		Label("Watch only these").Example("carrier-a,carrier-b").Default("all")
+	schema.Add(d, 4, "except", &r.Except, alarmSubjects,
+		"The names of the gateways, accounts or nodes that the rule ignores").
+		Label("Do not watch these").Example("test-trunk")
+	d.Group("measurement and thresholds")
+	schema.Add(d, 20, "threshold", &r.Threshold, alarmLevel,
+		"The value at which an alarm opens, in the metric's unit. For ASR and ACD, the alarm opens below this value. For other metrics, it opens at or above this value").
+		Label("Alarm threshold").For("metric").Basic()
+	schema.Add(d, 21, "clear_at", &r.ClearAt, alarmLevel,
+		"An open alarm closes only when the metric has recovered beyond this value").
+		Label("Recovery threshold").Default("10 % better than the threshold").For("metric")
+	schema.Add(d, 22, "window", &r.Window, schema.Duration,
+		"Compute the metric from the calls that ended within this time").
+		Label("Measurement window").Default("900 s").For("metric").Within(60, core.SecondsPerDay)
+	schema.Add(d, 23, "min_calls", &r.MinCalls, core.CallCount,
+		"Raise no alarm if fewer calls than this were measured in the time window").
+		Label("Minimum sample size").Default("20").For("metric")
+	d.Group("timing and hours")
+	schema.Add(d, 40, "for", &r.For, schema.Duration,
+		"Open an alarm only if the problem lasts this long").
+		Label("Delay before opening").Default("immediately").Within(1, core.SecondsPerDay).Basic()
+	schema.Add(d, 41, "clear_after", &r.ClearAfter, schema.Duration,
+		"Close the alarm after the problem has been gone for this long").
+		Label("Delay before closing").Default("120 s").Within(1, core.SecondsPerDay)
+	schema.Add(d, 42, "hours", &r.Hours, core.LongText,
+		"Apply the rule only during these hours. Enter days and times, or the name of a period in the calendar").
+		Label("Active hours").Example("mon-fri 08:00-18:00").Default("always")
+	schema.Add(d, 43, "quiet_hours", &r.QuietHours, core.LongText,
+		"Do not apply the rule during these hours. Enter days and times, or the name of a period in the calendar").
+		Label("Quiet hours").Example("sun 02:00-04:00")
+	schema.Add(d, 44, "calendar", &r.Calendar, core.CalendarRef,
+		"The calendar that supplies the time zone, holidays and named periods").
+		Label("Calendar for hours").Default("the system time zone, no holidays")
+	d.Group("severity and notification")
+	schema.Add(d, 60, "severity", &r.Severity, alarmSeverity,
+		"The severity of the alarms that this rule opens").
+		Label("Alarm severity").Default("the severity built into the metric or check").Basic()
+	schema.Add(d, 61, "channels", &r.Channels, alarmChannels,
+		"Send this rule's alarms to these channels, regardless of severity").
+		Label("Always notify these channels")
+	schema.Add(d, 62, "remind", &r.Remind, schema.Duration,
+		"Send the alarm again after this time if nobody has acknowledged it").
+		Label("Reminder interval").Default("never").Within(60, 7*core.SecondsPerDay)
+	schema.Add(d, 63, "next", &r.Next, core.LongText,
+		"The advice that is shown with the alarm. If the text contains the word NAME, it is replaced by the name "+
+			"of the affected gateway, account or node").
+		Label("Recommended action").Example("Call the NOC of NAME").Default("the advice built into the metric or check")
 }
 
 // Fields implements [core.Encodable].
@@ -97,17 +135,17 @@ func (r *AlarmRule) Fields(c *wire.Codec) {
 func (s *State) admitAlarmRule(_ *core.Tx, r, old *AlarmRule) core.Outcome {
 	switch {
 	case r.ID == ExternalAlarm:
-		return core.Invalidf("id", "%q names the alarms that other systems raise", r.ID)
+		return core.Invalidf("id", "the name %q is reserved for alarms from external systems", r.ID)
 	case old != nil && old.Metric != r.Metric:
-		return core.Invalidf("metric", "it cannot change: create another rule")
+		return core.Invalidf("metric", "cannot be changed in an existing rule: create a new rule instead")
 	case r.Metric != "" && r.Threshold == 0:
-		return core.Invalidf("threshold", "a metric needs one")
+		return core.Invalidf("threshold", "is required for a rule with a metric")
 	case r.Metric == "" && (r.Threshold != 0 || r.ClearAt != 0 || r.Window != 0 || r.MinCalls != 0):
-		return core.Invalidf("metric", "a built-in check has no threshold, clear_at, window or min_calls")
+		return core.Invalidf("metric", "threshold, clear_at, window and min_calls apply only to rules with a metric")
 	}
 	for _, id := range r.Channels {
 		if c, _ := s.Channel(id); c.IsMail() && len(c.To) == 0 {
-			return core.Invalidf("channels", "channel %q has no recipients: set its to", id)
+			return core.Invalidf("channels", `channel %q has no recipients: add an address to the channel's "to" setting`, id)
 		}
 	}
 	return cmp.Or(s.rates.CheckHours(r.Calendar, r.Hours), s.rates.CheckHours(r.Calendar, r.QuietHours))
@@ -124,14 +162,14 @@ func (s *State) AlarmRuleApplies(r *AlarmRule, at core.Time) bool {
 		(r.QuietHours == "" || !s.rates.InHours(r.Calendar, r.QuietHours, at))
 }
 
-// AlarmRule returns the rule with the given ID. If there is none, it returns false and the zero rule, which stands for
-// the defaults.
+// AlarmRule returns the rule with the given ID. If there is none, it returns false and the zero rule, whose fields
+// select the default behaviour.
 func (s *State) AlarmRule(id string) (AlarmRule, bool) { return table.Copy(s.alarmRules, id) }
 
 // AlarmRules returns all rules, sorted by ID.
 func (s *State) AlarmRules() []AlarmRule { return table.Page(s.alarmRules, "", table.MaxPage) }
 
-// InstallAlarmRules adds the predefined rules that the state does not have yet. The rules travel through the log, so
+// InstallAlarmRules adds the predefined rules that the state does not have yet. The rules are part of the command, so
 // that a release can add rules without changing the behaviour of Apply.
 type InstallAlarmRules struct{ Rules []AlarmRule }
 
@@ -145,7 +183,7 @@ func (b *InstallAlarmRules) Fields(c *wire.Codec) {
 }
 
 func (b *InstallAlarmRules) apply(tx *core.Tx, s *State) (r core.Outcome) {
-	s.editAlarmTotals() // starts the clock for the backup age
+	s.editAlarmTotals() // create the totals record, from which the time without a backup is measured
 	for i := range b.Rules {
 		if rule := &b.Rules[i]; s.alarmRules.Get(rule.ID) == nil {
 			r = cmp.Or(r, s.env.Store(core.SubjectAlarmRule).Put(tx, &core.Update{Record: rule}))

@@ -18,7 +18,7 @@ const (
 	maxSymptoms = 4000 // in the state; the last tenth is reserved for critical symptoms
 )
 
-// SymptomKey identifies a symptom.
+// SymptomKey identifies one detected problem by its alarm rule and the affected object, such as a gateway.
 type SymptomKey struct {
 	Kind    string // ID of the alarm rule
 	Subject string // the affected gateway, account, node or address
@@ -34,7 +34,8 @@ func (k *SymptomKey) Fields(c *wire.Codec) {
 	core.WireMemo(c, &k.Subject)
 }
 
-// Symptom is one problem with one subject, such as a node or a gateway.
+// Symptom is one problem with one subject, such as a node or a gateway. A symptom is confirmed once it has lasted long
+// enough, and only a confirmed symptom opens an alarm.
 type Symptom struct {
 	SymptomKey
 	Group     string // symptoms in the same group form one alarm, e.g. "carrier telco"
@@ -81,8 +82,8 @@ func SymptomText(text string) string {
 	return strings.ToValidUTF8(text[:min(len(text), core.MaxMemo)], "")
 }
 
-// Compare orders the symptoms of an alarm: present before cleared, causes before secondary symptoms, then the most
-// severe first, and then the oldest first.
+// Compare orders the symptoms of an alarm. Symptoms that are still present come before cleared symptoms, and causes
+// come before secondary symptoms. Ties are ordered by severity (highest first) and then by age (oldest first).
 func (y Symptom) Compare(o Symptom) int {
 	rank := func(y *Symptom) (n int) {
 		if y.Gone != 0 {
@@ -145,8 +146,9 @@ func (s *State) putSymptom(y Symptom) bool {
 	y.Since, y.Reported, y.Gone, y.Confirmed = s.env.Now, s.env.Now, 0, false
 	switch old, count := s.symptoms.Get(y.SymptomKey), s.symptoms.Len(); {
 	case old != nil && old.Confirmed:
-		// The symptom stays in its alarm. If it is now more severe than both its previous report and the alarm's cause,
-		// it is marked as unconfirmed. Confirming it again then records that the alarm has worsened.
+		// An updated symptom stays in the same alarm. It must be confirmed again if it is now more severe than it was
+		// before and also more severe than the alarm's cause. After that confirmation, the alarm history records that
+		// the alarm has worsened.
 		y.Since, y.Group, y.Secondary = old.Since, old.Group, old.Secondary
 		y.Confirmed = y.Severity >= min(old.Severity, s.alarms.Get(y.Group).Cause.Severity)
 	case old != nil:
@@ -158,7 +160,8 @@ func (s *State) putSymptom(y Symptom) bool {
 	return true
 }
 
-// AlarmsDue reports whether an empty [ReportSymptoms] would change anything at the given time.
+// AlarmsDue reports whether any symptom or alarm is due to change at the given time, even without new symptoms. An
+// empty [ReportSymptoms] command then applies the change.
 func (s *State) AlarmsDue(at core.Time) (due bool) {
 	s.symptoms.Each(func(_ SymptomKey, y *Symptom) { due = due || s.symptomDue(y, at) })
 	s.alarms.Each(func(_ string, a *Alarm) { due = due || s.alarmDue(a, at) })
@@ -175,7 +178,7 @@ func (s *State) symptomDue(y *Symptom, at core.Time) bool {
 	return !y.Confirmed && at.Sub(y.Since) >= rule.For
 }
 
-// alarmDue reports whether an alarm's silence has ended or a reminder is due.
+// alarmDue reports whether it is time to reopen a silenced alarm, or to send a reminder about an open alarm.
 func (s *State) alarmDue(a *Alarm, at core.Time) bool {
 	if a.State == AlarmSilenced {
 		return at >= a.Until
@@ -184,8 +187,8 @@ func (s *State) alarmDue(a *Alarm, at core.Time) bool {
 	return a.State == AlarmOpen && rule.Remind > 0 && at.Sub(a.Notified) >= rule.Remind
 }
 
-// reviewAlarms confirms and drops the symptoms that are due. It then opens, reopens or closes alarms to match, and
-// queues reminders.
+// reviewAlarms confirms the symptoms that have lasted long enough, and drops those that have been absent long enough.
+// It then opens, reopens or closes their alarms as needed, and queues reminders.
 func (s *State) reviewAlarms(tx *core.Tx) {
 	groups := map[string][]Symptom{} // confirmed symptoms by group
 	var ripe []Symptom
@@ -221,8 +224,9 @@ func (s *State) reviewAlarms(tx *core.Tx) {
 	}
 }
 
-// confirmSymptom marks a symptom as confirmed and adds it to its group's alarm, opening the alarm if there is none. The
-// slice others holds the group's other confirmed symptoms.
+// confirmSymptom marks a reported problem (symptom) as confirmed. It adds the symptom to the alarm for the affected
+// carrier, customer or node, and opens that alarm if necessary. The last argument lists the alarm's other confirmed
+// symptoms.
 func (s *State) confirmSymptom(tx *core.Tx, y Symptom, others []Symptom) {
 	y.Confirmed = true
 	s.symptoms.Put(y.SymptomKey, y)
@@ -241,8 +245,8 @@ func (s *State) confirmSymptom(tx *core.Tx, y Symptom, others []Symptom) {
 	s.alarms.Put(y.Group, a)
 }
 
-// regroupDelay is how long a message about additional symptoms waits for more symptoms to arrive. It does not apply if
-// the alarm has become more severe.
+// regroupDelay is how long to wait before notifying operators of a new symptom of an open alarm. The wait lets one
+// notification cover several symptoms. It is skipped if the alarm has become more severe.
 const regroupDelay = 5 * time.Minute
 
 func (s *State) worsenAlarm(tx *core.Tx, a *Alarm, by Symptom) {
@@ -251,8 +255,8 @@ func (s *State) worsenAlarm(tx *core.Tx, a *Alarm, by Symptom) {
 	if graver {
 		a.Cause, delay = by, 0
 	}
-	// Similar symptoms that arrive just after the alarm opens count as part of the opening, so that the history gets
-	// one entry instead of dozens.
+	// If similar problems are reported just after the alarm opens, do not add them to the alarm's history. Otherwise
+	// one incident would produce dozens of entries.
 	opening := !graver && a.State == AlarmOpen && s.env.Now.Sub(a.Opened) < defaultDelay
 	if a.State == AlarmAcknowledged {
 		a.State, a.By, a.Note = AlarmOpen, "", ""

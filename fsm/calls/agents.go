@@ -8,32 +8,18 @@ import (
 	"tandem/billing"
 	"tandem/fsm/core"
 	"tandem/fsm/ledger"
-	"tandem/fsm/number"
+	"tandem/fsm/route"
 )
 
-// Involves reports whether an account is the customer, an agent or the carrier of a call.
+// Involves reports whether an account is a call's customer or carrier, or one of its resellers or commission agents.
 func (r *CDR) Involves(account string) bool {
 	_, _, agent := r.Margin(account)
 	return agent || r.Account == account || r.Vendor == account
 }
 
-// Margin returns an agent's revenue and cost for a call, before tax, and whether the agent was involved in it.
-// Commissions that a reseller paid out are deducted from its revenue.
+// Margin returns the revenue and cost of a call for a reseller or commission agent; see [billing.Margin].
 func (r *CDR) Margin(agent string) (revenue, cost billing.Amount, involved bool) {
-	revenue = r.Fee
-	for i := range r.Agents {
-		switch h := &r.Agents[i]; {
-		case h.Account == agent && h.Pays():
-			return revenue, h.Fee, true
-		case h.Account == agent:
-			return h.Earned, 0, true
-		case h.Pays():
-			revenue = h.Fee
-		default:
-			revenue -= h.Earned
-		}
-	}
-	return revenue, 0, false
+	return billing.Margin(r.Fee, r.Agents, agent)
 }
 
 // Revenue returns the revenue of the switch's operator for a call, before tax. This is the fee of the topmost reseller,
@@ -43,8 +29,8 @@ func (r *CDR) Revenue() billing.Amount {
 	return revenue
 }
 
-// Buyer returns the account to which an agent sold the call. If agent is "", it returns the account that bought the
-// call directly from the switch's operator.
+// Buyer returns the account that bought the call from the given reseller. If the argument is "", it returns the account
+// that bought the call directly from the switch's operator.
 func (r *CDR) Buyer(agent string) string {
 	buyer := r.Account
 	for i := 0; i < len(r.Agents) && r.Agents[i].Account != agent; i++ {
@@ -55,8 +41,8 @@ func (r *CDR) Buyer(agent string) string {
 	return buyer
 }
 
-// checkAgents prices a call for each agent above the customer's account. It rejects the call if a reseller among them
-// is locked, has expired, may not call the number, or has reached its limit on concurrent calls or calls per second.
+// checkAgents prices a call for each reseller and commission agent above the customer's account. It rejects the call if
+// a reseller is locked, has expired, or has reached its limit on concurrent calls or calls per second.
 func (s *admission) checkAgents(d *decision, _ *StartCall) {
 	if d.account.Agent == "" || d.free {
 		return
@@ -69,17 +55,13 @@ func (s *admission) checkAgents(d *decision, _ *StartCall) {
 		switch live := len(s.calls.ix.paidBy[a.ID]); {
 		case !a.Resells():
 		case a.Locked:
-			d.refuse(core.Locked, "agent %q is locked", a.ID)
+			d.refuse(core.Locked, "reseller %q is locked", a.ID)
 		case a.Expired(s.env.Now):
-			d.refuse(core.Expired, "agent %q expired", a.ID)
-		case !number.Permitted(a.AllowCallee, a.BlockCallee, d.callee), !number.Permitted(a.AllowCallee, a.BlockCallee, d.routed()):
-			d.refuse(core.CalleeForbidden, "callee %q by agent %q", d.callee, a.ID)
-		case s.beyond(&a.Rights, d) != "":
-			d.refuse(core.CalleeForbidden, "callee %q %s, by agent %q", d.callee, s.beyond(&a.Rights, d), a.ID)
+			d.refuse(core.Expired, "reseller %q has expired", a.ID)
 		case a.MaxCalls > 0 && live >= int(a.MaxCalls) && !counted:
-			d.refuse(core.AccountLimit, "agent %q: %d calls", a.ID, live)
+			d.refuse(core.AccountLimit, "reseller %q is at its limit of %d concurrent calls", a.ID, live)
 		case a.MaxCPS > 0 && !counted && a.NextCall(s.env.Now).Calls > a.MaxCPS:
-			d.refuse(core.CPSLimit, "agent %q: %d calls a second", a.ID, a.MaxCPS)
+			d.refuse(core.CPSLimit, "reseller %q is at its limit of %d calls per second", a.ID, a.MaxCPS)
 		}
 	}
 }
@@ -107,31 +89,30 @@ func (s *admission) longestCall(a *ledger.Account) time.Duration {
 	return min(longest, cmp.Or(a.MaxDuration, longest))
 }
 
-// priceAgents determines each agent's rate or commission for a call at the given time. It rejects the call with NoRate
-// if a reseller has no rate, except for emergency calls.
+// priceAgents determines the rate of each reseller and the commission of each commission agent, for a call at the given
+// time. If a reseller has no rate, the call is rejected with NoRate, unless it is an emergency call.
 func (s *admission) priceAgents(d *decision, at core.Time) {
 	for a := range s.ledger.AgentsOf(d.account) {
 		h := billing.Share{Account: a.ID, Commission: a.Commission}
 		if h.Pays() {
 			p, ok := s.ledger.SellingPrice(a, a.RateTable, d.routed(), at)
 			if (!ok || !s.plainPrice(p.Table, d.routed(), p.Prefix)) && d.flags&FlagEmergency == 0 {
-				d.refuse(core.NoRate, "rate table %q of agent %q has no rate for %q", a.RateTable, a.ID, d.routed())
+				d.refuse(core.NoRate, "rate table %q of reseller %q has no rate for %q", a.RateTable, a.ID, d.routed())
 			}
-			h.Rate, h.TaxRate = p.Rate, s.cashier.taxRate(a, d.callee)
+			h.Rate, h.Prefix, h.Area, h.TaxRate = p.Rate, p.Prefix, p.Area, s.cashier.taxRate(a, d.numbers.Callee.Number)
 		}
 		d.agents = append(d.agents, h)
 	}
 }
 
-// houseRate returns the rate that the switch's operator earns on a call: the rate of the topmost reseller, or the
-// customer's rate if there is no reseller. A routing gateway's cost must be compared with this rate.
-func (d *decision) houseRate() billing.Rate {
-	for _, h := range slices.Backward(d.agents) {
-		if h.Pays() {
-			return h.Rate
-		}
-	}
-	return d.price.Rate
+// revenue returns what the switch's operator earns per minute on a call of the expected length, after commissions.
+// Routing compares a gateway's cost with this price. Time paid from a package is valued at the normal price in the rate
+// table, because the discount on a package is intentional.
+func (d *decision) revenue(expected time.Duration) billing.Price {
+	perMinute := func(r billing.Rate) billing.Amount { return billing.Amount(route.PerMinute(r, expected)) }
+	fee := perMinute(d.price.Rate)
+	revenue, _, _ := billing.Margin(fee, billing.Resell(fee, d.agents, func(i int) billing.Amount { return perMinute(d.agents[i].Rate) }), "")
+	return billing.Price(revenue)
 }
 
 // reservingRate returns the rate used to reserve money. Until the call is answered it is not known which of the rate's
@@ -143,8 +124,8 @@ func (c *Call) reservingRate(r billing.Rate) billing.Rate {
 	return r
 }
 
-// limitByAgents reduces a call's next quota to what every reseller can pay. If a reseller cannot pay for any more talk
-// time, its ID is returned in short. The call does not have to be live yet.
+// limitByAgents shortens a call's next grant of talk time to what all of its resellers can pay for. If a reseller
+// cannot pay for any more time, its ID is returned too. The call may still be in setup.
 func (s *cashier) limitByAgents(c *Call, next billing.Quota) (_ billing.Quota, short string) {
 	for _, h := range c.Agents {
 		if !h.Pays() {
@@ -162,8 +143,8 @@ func (s *cashier) limitByAgents(c *Call, next billing.Quota) (_ billing.Quota, s
 		case !ok, h.TaxRate.Gross(its.Reserved) >= billing.MaxAmount-a.Balance.Reserved:
 			return billing.Quota{}, h.Account
 		case its.Granted < next.Granted:
-			cover := billing.Cover{Prepaid: min(next.Prepaid, its.Granted), Rate: c.reservingRate(c.Rate)}
-			next = billing.Quota{Granted: its.Granted, Prepaid: cover.Prepaid, Reserved: min(cover.Cost(its.Granted), next.Reserved), Last: its.Last}
+			next = c.cut(next, its.Granted)
+			next.Last = its.Last
 		case its.Granted == next.Granted:
 			next.Last = next.Last || its.Last
 		}
@@ -171,8 +152,8 @@ func (s *cashier) limitByAgents(c *Call, next billing.Quota) (_ billing.Quota, s
 	return next, ""
 }
 
-// reserveAgents adjusts the resellers' reservations to cover the talk time granted to a call. Only an emergency call is
-// granted more than the resellers can pay; it reserves whatever is available.
+// reserveAgents makes each reseller reserve enough money for the talk time granted to a call. A reseller can be short
+// of money only for an emergency call. In that case its whole available balance is reserved.
 func (s *cashier) reserveAgents(tx *core.Tx, c *Call) {
 	talk := c.Granted
 	if c.Flags&FlagEmergency != 0 {
@@ -195,8 +176,8 @@ func (s *cashier) reserveAgents(tx *core.Tx, c *Call) {
 	}
 }
 
-// answerAgents updates the resellers' rates when a call is answered, so that their price changes are measured from the
-// answer, and adjusts their reservations. answerAtHours does the same for the customer.
+// answerAgents updates the resellers' rates and reservations when a call is answered. A rate lists its time-of-day
+// price changes as offsets from the start of the call. This function converts them to offsets from the answer time.
 func (s *cashier) answerAgents(tx *core.Tx, c *Call) {
 	if slices.ContainsFunc(c.Agents, func(h billing.Share) bool { return len(h.Rate.Changes) > 0 }) {
 		c.Agents = billing.SharesSince(c.Agents, c.Answered.Sub(c.Started))

@@ -8,11 +8,12 @@ import (
 	"tandem/chaos/plant"
 	"tandem/cluster/wire"
 	"tandem/fsm/core"
+	"tandem/fsm/fraud"
 	"tandem/fsm/route"
 )
 
-// gone returns the result for a command about a call that is not live: CallEnded if the call has a tombstone, and
-// UnknownCall otherwise.
+// gone returns the result for a command about a call that is not live: CallEnded if the call is remembered as recently
+// ended, and UnknownCall otherwise.
 func (s *State) gone(id core.CallID) Result {
 	if t := s.ended.Get(id); t != nil {
 		return Result{Code: core.CallEnded, CDR: t.CDR, Fee: t.Fee}
@@ -20,15 +21,16 @@ func (s *State) gone(id core.CallID) Result {
 	return Result{Code: core.UnknownCall}
 }
 
-// present returns a live call if epoch is its current epoch. Otherwise it returns nil and StaleEpoch, CallEnded or
-// UnknownCall.
+// present returns a live call, provided that the epoch argument matches the call's epoch, which changes with each new
+// owner. Otherwise it returns nil and StaleEpoch, CallEnded or UnknownCall.
 func (s *State) present(id core.CallID, epoch core.Epoch) (*Call, Result) {
 	c := s.live.Get(id)
 	if c == nil {
 		return nil, s.gone(id)
 	}
 	if c.Epoch != epoch && !plant.On(plant.NoEpoch) {
-		return nil, refuse(core.StaleEpoch, fmt.Sprintf("epoch %d, owned by %s since %d", epoch, c.Owner, c.Epoch))
+		return nil, refuse(core.StaleEpoch, fmt.Sprintf("this node no longer handles the call: it sent the outdated "+
+			"ownership epoch %d, but node %s took the call over in epoch %d", epoch, c.Owner, c.Epoch))
 	}
 	return c, Result{}
 }
@@ -61,7 +63,7 @@ func (b *Progress) Fields(c *wire.Codec) {
 	c.Extra().End()
 }
 
-// Progress records that a candidate is ringing.
+// Progress records that a call is ringing, and at which destination of its route plan.
 func (s *State) Progress(tx *core.Tx, cmd *core.Command, b *Progress) Result {
 	c, r := s.hunting(b.Call, b.Epoch, b.Candidate)
 	if c == nil {
@@ -97,9 +99,9 @@ func (c *Call) dialogs(a, b, media []byte) {
 	}
 }
 
-// UpdateLegs reports changes to a call that do not affect billing. Either a re-INVITE was answered, or the call's
-// service address cannot move and the failover target has re-invited both legs to its own address. Nil and empty fields
-// are left unchanged.
+// UpdateLegs reports changes to a call's legs that do not affect billing. It is sent when a re-INVITE was answered. It
+// is also sent after a node failover, if the new owner node could not take over the call's IP address and has moved
+// both legs to its own address with re-INVITEs. Nil and empty fields are left unchanged.
 type UpdateLegs struct {
 	Call        core.CallID
 	Epoch       core.Epoch
@@ -107,8 +109,8 @@ type UpdateLegs struct {
 	DialogA     []byte
 	DialogB     []byte
 	Media       []byte
-	// Invite and Offer are as in [StartCall]. They are set for a call that the switch originated through third-party
-	// call control.
+	// Invite holds the data that lets any node respond to the caller's INVITE, and Offer is the caller's SDP. They are
+	// set for a call that the switch originated through third-party call control.
 	Invite, Offer []byte
 }
 
@@ -130,8 +132,8 @@ func (b *UpdateLegs) Fields(c *wire.Codec) {
 	x.End()
 }
 
-// UpdateLegs stores changes to a call's legs. It returns Conflict if the call's owner does not serve the new service
-// address, because calls move together with their address.
+// UpdateLegs stores changes to a call's legs. It returns Conflict if the command gives the call a service address that
+// belongs to another node. A call and its service address must always be on the same node.
 func (s *State) UpdateLegs(_ *core.Tx, cmd *core.Command, b *UpdateLegs) Result {
 	c, r := s.present(b.Call, b.Epoch)
 	if c == nil {
@@ -155,17 +157,18 @@ func (s *State) UpdateLegs(_ *core.Tx, cmd *core.Command, b *UpdateLegs) Result 
 }
 
 // AnswerCall reports a candidate's 200 response. Command.Age is the time since the response arrived, and the call is
-// charged from that moment. At most one candidate of a call can win.
+// charged from that moment. Only the first candidate to answer is accepted.
 type AnswerCall struct {
-	Call      core.CallID
-	Epoch     core.Epoch
-	Candidate uint8
-	DialogA   []byte
-	DialogB   []byte
-	Media     []byte
-	Codec     string
-	PeerMedia core.Addr // signalled media address of the callee, for the CDR
-	Attempts  []Attempt
+	Call        core.CallID
+	Epoch       core.Epoch
+	Candidate   uint8
+	DialogA     []byte
+	DialogB     []byte
+	Media       []byte
+	Codec       string
+	CallerCodec string    // set only if the call is transcoded; Codec is then the callee's codec
+	PeerMedia   core.Addr // signalled media address of the callee, for the CDR
+	Attempts    []Attempt
 }
 
 // Kind returns [core.KindAnswerCall].
@@ -182,11 +185,14 @@ func (b *AnswerCall) Fields(c *wire.Codec) {
 	core.WireName(c, &b.Codec)
 	b.PeerMedia.Fields(c)
 	wire.Slice(c, &b.Attempts, maxAttempts, core.WireEach[Attempt])
-	c.Extra().End()
+	x := c.Extra()
+	wire.Add(&x, 1, &b.CallerCodec, core.WireName)
+	x.End()
 }
 
-// AnswerCall marks a call as answered and starts charging for it. Only one candidate can win; any other gets LostRace.
-// A cancelled call cannot be answered.
+// AnswerCall marks a call as answered and starts charging for it. The first route to answer wins, and later answers are
+// rejected with LostRace. A cancelled call cannot be answered. For a forwarded call whose original caller has stopped
+// waiting, the result is Conflict, and the node that owns the call must end it.
 func (s *State) AnswerCall(tx *core.Tx, cmd *core.Command, b *AnswerCall) Result {
 	c, r := s.present(b.Call, b.Epoch)
 	if c == nil {
@@ -199,17 +205,23 @@ func (s *State) AnswerCall(tx *core.Tx, cmd *core.Command, b *AnswerCall) Result
 		return Result{Grant: c.grant(c.Granted)}
 	}
 	if int(b.Candidate) >= len(c.Candidates) {
-		return invalid("candidate", "%d of %d", b.Candidate, len(c.Candidates))
+		return invalid("candidate", "route %d is invalid for a call with %d routes", b.Candidate, len(c.Candidates))
+	}
+	// If another target answered first, reject this answer. After maxWaived such answers in an hour, charge for it.
+	if !s.claimCaller(c) && (c.Flags&FlagParallel == 0 || s.waive(tx, c)) {
+		return refuse(core.Conflict, "another forwarding target has answered first, or the caller has hung up")
 	}
 	c = s.live.Edit(b.Call)
 	s.tryCandidate(tx, c, b.Candidate, b.Attempts)
 	s.measureAttempt(tx, c, c.candidate(), route.Answered, lastAttempt(b.Attempts, c.gateway()))
 	c.State = CallAnswered
+	s.startRecording(c)
+	s.ix.waiting.Remove(loopKey(c.Callee), c.ID)
 	s.notifyCall(tx, core.NoticeCallAnswered, c)
 	c.Answered = s.env.EventTime(cmd, max(c.Started, c.Ringing))
 	c.Alive = max(c.Alive, c.Answered)
 	c.dialogs(b.DialogA, b.DialogB, b.Media)
-	c.Codec, c.CalleeMedia, c.Attempts = b.Codec, b.PeerMedia, b.Attempts
+	c.Codec, c.CallerCodec, c.CalleeMedia, c.Attempts = b.Codec, b.CallerCodec, b.PeerMedia, b.Attempts
 	if len(c.Rate.Changes) > 0 {
 		s.cashier.answerAtHours(tx, c)
 	}
@@ -217,14 +229,19 @@ func (s *State) AnswerCall(tx *core.Tx, cmd *core.Command, b *AnswerCall) Result
 	s.cashier.markLast(tx, c, c.LastGrant && !s.cashier.canReclaim(c))
 	s.cashier.reprice(tx, c)
 	r = Result{Grant: c.grant(c.Granted)}
-	if c.Control != nil && c.Granted > 0 { // a call that cannot pay its new price ends at once, so do not bridge it
+	if c.candidate().Service != "" {
+		Attendant{s}.answerLocally(tx, c)
+	}
+	// A call that was granted no talk time ends immediately, so do not connect it to another call.
+	if c.Control != nil && c.Granted > 0 {
 		s.followAnswer(tx, c.ID, *c.Control, c.Answered)
 	}
 	return r
 }
 
-// answerAtHours makes a call's time-of-day price changes count from its answer, and releases the money that is no
-// longer needed. Until the answer, money was reserved at the highest price because the answer time was unknown.
+// answerAtHours updates a call with time-of-day prices when it is answered. It recomputes how far into the call each
+// price change falls. It also releases surplus reserved money: while the answer time was unknown, money was reserved at
+// the highest price.
 func (s *cashier) answerAtHours(tx *core.Tx, c *Call) {
 	c.Rate = c.Rate.Since(c.Answered.Sub(c.Started))
 	needed := c.Cover().Cost(c.Granted)
@@ -238,7 +255,8 @@ func (s *cashier) answerAtHours(tx *core.Tx, c *Call) {
 	s.calls.Funded(tx, c.Account)
 }
 
-// ExtendCall requests the next quota of an answered call. It also counts as proof that the call is alive.
+// ExtendCall requests the next quota (more reserved talk time) for an answered call. It also counts as proof that the
+// call is alive.
 type ExtendCall struct {
 	Call     core.CallID
 	Epoch    core.Epoch
@@ -270,9 +288,9 @@ func (s *State) ExtendCall(tx *core.Tx, cmd *core.Command, b *ExtendCall) Result
 	}
 	switch {
 	case c.State != CallAnswered:
-		return invalid("call", "not answered yet")
+		return invalid("call", "the call has not been answered yet")
 	case b.QuotaSeq != c.QuotaSeq && b.QuotaSeq != c.QuotaSeq+1:
-		return invalid("quota", "%d, the call has %d", b.QuotaSeq, c.QuotaSeq)
+		return invalid("quota", "quota %d is out of sequence: the call's current quota is %d", b.QuotaSeq, c.QuotaSeq)
 	}
 	c = s.live.Edit(b.Call)
 	if c.Flags&FlagSilent == 0 {
@@ -293,8 +311,8 @@ func (s *State) ExtendCall(tx *core.Tx, cmd *core.Command, b *ExtendCall) Result
 	return Result{Grant: c.grant(c.Granted - before)}
 }
 
-// reserveQuota adds a quota to the grant of an answered call. It reports false if any payer cannot afford another
-// quota.
+// reserveQuota reserves another quota of talk time for an answered call. It reports false if any payer cannot afford
+// another quota, or if a fraud rule allows no more spending.
 func (s *cashier) reserveQuota(tx *core.Tx, c *Call) bool {
 	a := s.ledger.EditAccount(tx, c.Account)
 	now := billing.Quota{Granted: c.Granted, Prepaid: c.prepaid(), Reserved: c.Reserved, Last: c.LastGrant}
@@ -308,6 +326,12 @@ func (s *cashier) reserveQuota(tx *core.Tx, c *Call) bool {
 		s.reclaimFor(tx, c)
 		next, ok = follow()
 	}
+	if ok {
+		var left fraud.Allowance
+		if next, left, ok = s.limitByFraud(c, next); !ok {
+			s.calls.enforce(tx, left.Breach(), c.attempt(c.Owner))
+		}
+	}
 	if !ok || !s.ledger.ChangeReservation(tx, c.Account, c.TaxRate.Gross(now.Reserved), c.TaxRate.Gross(next.Reserved)) {
 		s.markLast(tx, c, true)
 		return false
@@ -319,10 +343,12 @@ func (s *cashier) reserveQuota(tx *core.Tx, c *Call) bool {
 	return true
 }
 
-const extendBefore = 8 * time.Second // minimum time to extend before a grant ends; covers election and takeover
+// extendBefore is the minimum talk time that must be left when a call asks for more. The margin leaves time for a
+// leader election and a node failover.
+const extendBefore = 8 * time.Second
 
-// grant returns the Grant that tells a call's owner how long the call may last and when to extend it. The argument
-// newest is the length of the most recent quota.
+// grant tells the node that owns a call how long the call may last and when to request more talk time. The argument
+// newest is the talk time that was granted most recently.
 func (c *Call) grant(newest time.Duration) Grant {
 	g := Grant{QuotaSeq: c.QuotaSeq, For: c.Granted, Last: c.LastGrant}
 	if c.Answered == 0 {

@@ -3,6 +3,7 @@ package calls
 import (
 	"cmp"
 	"fmt"
+	"strings"
 
 	"tandem/billing"
 	"tandem/fsm/core"
@@ -18,12 +19,13 @@ func (b *TransferCall) apply(tx *core.Tx, s *State, _ core.NodeID) Result {
 	keep, to := b.complete(c)
 	switch k := c.Controlled(); {
 	case keep == core.ByServer || legOf(keep) == k.Vacant:
-		return invalid("keep", "the call has no such party: transfer its peer instead")
+		return invalid("keep", "this party has left the call: transfer the call that the party is now connected to")
 	case k.Pending != core.CallID{}:
-		return refuse(core.Conflict, fmt.Sprintf("call %x is being set up for it: wait, or end that one", k.Pending))
+		return refuse(core.Conflict, fmt.Sprintf("this call is already being transferred to the new call %x: wait for the "+
+			"transfer to finish, or hang up the new call", k.Pending))
 	}
-	// Use the same service address for the new call. The calls of an address move together, so both bridged calls
-	// always share one media relay.
+	// Use the same service address for the new call. All calls on an address fail over to the same node, so the two
+	// bridged calls always share one media relay.
 	r = s.dial(tx, to, &members.Address{IP: c.ServiceAddr, Owner: c.Owner, Incarnation: c.Incarnation}, Control{Peer: b.Call})
 	if r.Code != core.OK {
 		return r
@@ -39,10 +41,11 @@ func (b *TransferCall) apply(tx *core.Tx, s *State, _ core.NodeID) Result {
 	return r
 }
 
-// complete returns the party that stays and the destination to dial, filling in defaults from the call.
+// complete returns the party that stays in the transferred call, and the destination to dial. Values that the command
+// omits are taken from the existing call.
 func (b *TransferCall) complete(c *Call) (core.Party, *Dial) {
 	if b.Keep == core.ByCallee || b.Keep == 0 && c.Controlled().Vacant == LegA {
-		return core.ByCallee, b.To.following(c.Account, c.Ingress, c.Callee)
+		return core.ByCallee, b.To.following(c.Account, c.Ingress, strings.TrimPrefix(c.Callee, c.Steering))
 	}
 	return cmp.Or(b.Keep, core.ByCaller), b.To.following(c.Account, c.Ingress, c.givenCaller())
 }
@@ -64,13 +67,14 @@ func legOf(p core.Party) Legs {
 	return LegB
 }
 
-// followAnswer performs the actions that were waiting for an originated call to be answered: bridging it, or dialling
-// the second party of a callback. It runs in the same log entry as the answer, so no failure can come between the two.
+// followAnswer runs when a call that the switch originated is answered. It bridges the call or dials the second party
+// of a callback. This happens in the same log entry as the answer, so a node failure cannot interrupt it.
 func (s *State) followAnswer(tx *core.Tx, id core.CallID, k Control, at core.Time) {
 	if peer := s.live.Get(k.Peer); peer != nil && peer.Controlled().Pending == id {
 		s.bridge(tx, k.Peer, at)
 		s.control(tx, k.Peer, func(k *Control) { k.Pending, k.Keep = core.CallID{}, 0 })
 	}
+	s.reportReferral(tx, id, &k, 200)
 	if k.Next.Callee != "" {
 		r := (&TransferCall{Call: id, To: k.Next, Blind: true}).apply(tx, s, "")
 		s.control(tx, id, func(k *Control) {
@@ -81,8 +85,8 @@ func (s *State) followAnswer(tx *core.Tx, id core.CallID, k Control, at core.Tim
 	}
 }
 
-// bridge connects the call id to its pending call, which becomes the call's peer. It releases the party or previous
-// peer that the pending call replaces.
+// bridge connects an existing call to the new call that a transfer or callback has dialled. If the existing call was
+// bridged to another call, that other call is released.
 func (s *State) bridge(tx *core.Tx, id core.CallID, at core.Time) {
 	c := s.live.Edit(id)
 	k := c.Controlled()
@@ -90,15 +94,18 @@ func (s *State) bridge(tx *core.Tx, id core.CallID, at core.Time) {
 		return
 	}
 	s.desert(tx, k.Peer, id, at)
-	s.control(tx, id, func(k *Control) { k.Peer, k.Vacant = k.Pending, bothLegs&^legOf(k.Keep) })
-	if k.Keep == core.ByCaller && k.Settled == 0 {
+	s.control(tx, id, func(k *Control) { k.Peer, k.Vacant, k.Dialogue = k.Pending, bothLegs&^legOf(k.Keep), nil })
+	// Bill the original call now, unless its caller goes on paying for it after the transfer. That is the case if the
+	// caller dialled a service such as a voice menu, or if the callee made the transfer.
+	next := s.live.Get(k.Pending)
+	if k.Keep == core.ByCaller && k.Settled == 0 && k.Service == "" && (next == nil || next.Controlled().Referrer == core.CallID{}) {
 		r := s.releaseCallee(tx, c, at)
 		c.Control.Settled, c.Control.Final = r.Seq, r
 	}
 }
 
-// releaseCallee settles a call whose caller is being transferred, and returns its CDR. The call record remains for the
-// caller's leg, without a price or a gateway.
+// releaseCallee bills a call whose caller is being transferred away from the callee, and returns the CDR. The live call
+// is kept for the caller's leg, but its rate and gateway are cleared.
 func (s *State) releaseCallee(tx *core.Tx, c *Call, at core.Time) *CDR {
 	r := s.closeBooks(tx, c, ending{at: max(at, c.Answered), reason: core.EndTransferred, by: core.ByServer, node: c.Owner})
 	s.write(tx, &r)
@@ -112,9 +119,9 @@ func (s *State) releaseCallee(tx *core.Tx, c *Call, at core.Time) *CDR {
 	return &r
 }
 
-// desert tells the call identified by id that a related call, identified by the argument by, has ended or joined
-// another call. If the related call was the peer, the remaining call is marked so that its owner node ends it. Ending
-// it is left to the owner because the owner has the media statistics for the CDR.
+// desert updates a call whose partner call has ended or has been bridged to a third call. The arguments are the IDs of
+// the remaining call and of the partner. If the two were bridged, desert marks the remaining call for hang-up. The node
+// that serves that call then ends it, because only that node has the media statistics for the CDR.
 func (s *State) desert(tx *core.Tx, id, by core.CallID, at core.Time) {
 	if id == (core.CallID{}) {
 		return

@@ -2,6 +2,7 @@ package calls
 
 import (
 	"cmp"
+	"strings"
 	"time"
 
 	"tandem/billing"
@@ -10,11 +11,12 @@ import (
 	"tandem/fsm/directory"
 	"tandem/fsm/fraud"
 	"tandem/fsm/ledger"
+	"tandem/fsm/number"
 	"tandem/fsm/route"
 )
 
-// Size limits, in bytes unless noted, for data that arrives from the network. Code that builds commands must respect
-// them, because fsm.AppendBody rejects longer values.
+// Size limits for data that arrives from the network, in bytes unless noted otherwise. Code that builds commands must
+// respect them, because fsm.AppendBody rejects longer values.
 const (
 	MaxSDP    = 16 << 10 // an SDP offer; browsers send up to 10 kB with all codecs and candidates
 	MaxInvite = 8 << 10  // data for responding to the caller: mostly Via and Record-Route headers
@@ -50,14 +52,14 @@ const (
 type Call struct {
 	ID          core.CallID
 	Owner       core.NodeID
-	Incarnation uint64 // incarnation of the owner
+	Incarnation uint64 // identifies the run of the owner node that serves the call
 	Epoch       core.Epoch
 	State       CallState
 	Account     string
 	Ingress     string
 	Source      core.Addr
 	SourceVia   string
-	Caller      string // normalised
+	Caller      string // normalised caller number
 	Callee      string
 	RawCaller   string
 	RawCallee   string
@@ -76,36 +78,50 @@ type Call struct {
 	Granted     time.Duration // talk time covered by Reserved
 	LastGrant   bool
 	MaxLength   time.Duration
-	MediaMode   directory.MediaMode    // as decided in the plan
-	Policy      directory.SourcePolicy // the mapping gateway's RTP source validation; NAT is also the gateway's
+	MediaMode   directory.MediaMode    // the media mode that was chosen when the call was routed
+	Policy      directory.SourcePolicy // the mapping gateway's RTP source validation and NAT settings
 	NAT         bool
 	Started     core.Time
 	Ringing     core.Time
 	Answered    core.Time
-	Alive       core.Time // last proof of life (RULES.md, rule 12)
+	Alive       core.Time // when the call was last known to be alive (RULES.md, rule 12)
 	Invite      []byte
 	Offer       []byte
 	DialogA     []byte
 	DialogB     []byte
 	Media       []byte
 	Codec       string
+	CallerCodec string // the caller's codec if the call is transcoded
 	CallerMedia core.Addr
 	CalleeMedia core.Addr
 	Attempts    []Attempt
 	Owners      []Owner
 	Flags       CallFlags
-	Profile     directory.Profile // profile of the ingress
+	Profile     directory.Profile // SIP profile of the mapping gateway
 	ServiceAddr string            // service address in the call's Contact headers and SDP; empty: unknown
 	Prepaid     []ledger.Prepaid  // reserved package time; pays for the first part of Granted
-	RatePeriod  string            // rate hours, empty if all; until the answer, Rate.Changes count from Started
+	// RatePeriod names the time-of-day period of the call's Rate, and is empty if the rate applies at all hours. Until
+	// the call is answered, the price changes in Rate.Changes are timed from the start of the call.
+	RatePeriod  string
 	Ported      Porting
-	GivenCaller string          // caller number before the mapping gateway's dial plan, if rewritten
-	FraudRules  []string        // the fraud rules that count this call
-	Screened    billing.Amount  // how much of the fee the fraud rules have counted
-	TaxRate     billing.Percent // the account reserves this tax in addition to Reserved
-	Agents      []billing.Share
-	Rating      Rating   // data for pricing the call again; kept only until the answer
-	Control     *Control // nil unless third-party call control has affected the call
+	GivenCaller string   // caller number before the mapping gateway's dial plan, if rewritten
+	Steering    string   // the steering prefix at the start of Callee, if any
+	FraudRules  []string // the fraud rules that count this call
+	// Exposed is the largest amount that anybody (the customer, a reseller or the switch's operator) would lose if the
+	// call were fraudulent and used all its granted talk time. It is set only if FraudRules is not empty.
+	Exposed    billing.Amount
+	Screened   billing.Amount  // the part of Exposed that the fraud rules have counted as spent
+	TaxRate    billing.Percent // the account reserves this tax in addition to Reserved
+	Agents     []billing.Share
+	Recording  Recording
+	Rating     Rating      // data for pricing the call again; kept only until the answer
+	Control    *Control    // nil unless third-party call control has affected the call
+	Outages    []Outage    // periods in which no node relayed the voice, in order
+	Forwarders []string    // the phones that have forwarded the call, in order; the last one pays
+	Forwarded  core.CallID // the call that was forwarded to start this call
+	Target     uint8       // the index of this call among the candidates of Forwarded
+	Winner     core.CallID // the forwarded call that has answered first among the targets that ring together
+	Offspring  uint8       // the number of calls that were started by forwarding this call, directly or not
 }
 
 // Fields implements [core.Encodable].
@@ -163,6 +179,11 @@ func (l *Call) Fields(c *wire.Codec) {
 	l.Profile.Fields(c)
 	core.WireName(c, &l.ServiceAddr)
 	wire.Slice(c, &l.Prepaid, ledger.MaxPurchasesEach, core.WireEach[ledger.Prepaid])
+	l.optionalFields(c)
+}
+
+// optionalFields encodes the fields that are zero for most calls.
+func (l *Call) optionalFields(c *wire.Codec) {
 	x := c.Extra()
 	wire.Add(&x, 1, &l.RatePeriod, core.WireName)
 	wire.AddSlice(&x, 2, &l.Rate.Changes, billing.MaxChanges, core.WirePriceChange)
@@ -170,10 +191,20 @@ func (l *Call) Fields(c *wire.Codec) {
 	wire.Add(&x, 4, &l.GivenCaller, core.WireDigits)
 	wire.AddSlice(&x, 5, &l.FraudRules, fraud.MaxRules, core.WireName)
 	wire.Add(&x, 6, &l.Screened, wire.Int)
+	wire.Add(&x, 7, &l.Exposed, wire.Int)
+	wire.Add(&x, 9, &l.Steering, core.WireDigits)
 	wire.Add(&x, 10, &l.TaxRate, core.WirePercent)
 	wire.AddSlice(&x, 11, &l.Agents, ledger.MaxAgents, wireShare)
 	wire.Add(&x, 12, &l.Rating, core.WireEach[Rating])
 	wire.Add(&x, 30, &l.Control, wireControl)
+	wire.AddSlice(&x, 40, &l.Outages, maxOutages, core.WireEach[Outage])
+	wire.Add(&x, 50, &l.CallerCodec, core.WireName)
+	wire.Add(&x, 170, &l.Recording, core.WireEach[Recording])
+	wire.AddSlice(&x, 190, &l.Forwarders, directory.MaxForwardings, core.WireDigits)
+	wire.Add(&x, 191, &l.Forwarded, core.WireCallID)
+	wire.Add(&x, 220, &l.Target, (*wire.Codec).U8)
+	wire.Add(&x, 221, &l.Winner, core.WireCallID)
+	wire.Add(&x, 222, &l.Offspring, (*wire.Codec).U8)
 	x.End()
 }
 
@@ -183,15 +214,24 @@ func (c *Call) gateway() string { return c.candidate().Gateway }
 
 func (c *Call) candidate() *Candidate { return &c.Candidates[c.Candidate] }
 
-// givenCaller returns the caller as the customer sent it.
+// givenCaller returns the caller number as the customer sent it, before any rewriting.
 func (c *Call) givenCaller() string { return cmp.Or(c.GivenCaller, c.Caller) }
 
-// plan returns the call's plan with the current epoch.
+// attempt describes the call in the form that the dynamic blacklist needs. The given node is recorded as the node that
+// saw the call.
+func (c *Call) attempt(node core.NodeID) fraud.Attempt {
+	return fraud.Attempt{
+		Account: c.Account, Caller: number.Identity(c.givenCaller(), c.Caller), Callee: strings.TrimPrefix(c.Callee, c.Steering), Node: node,
+	}
+}
+
+// plan returns the call's route plan, together with the call's current epoch (ownership number).
 func (c *Call) plan() *Plan {
 	return &Plan{
 		Call: c.ID, Epoch: c.Epoch, Ingress: c.Ingress, Account: c.Account, Caller: c.Caller, Callee: c.Callee,
 		Candidates: c.Candidates, Skipped: c.Skipped, MaxDuration: c.MaxLength,
 		Media: c.MediaMode, Source: c.Policy, NAT: c.NAT, Profile: c.Profile, Ported: c.Ported,
+		MayRecord: c.Recording.Possible,
 	}
 }
 
@@ -200,11 +240,13 @@ type CallFlags uint8
 
 // The flags of a call.
 const (
-	FlagEmergency CallFlags = 1 << iota // emergency callee: skips the lock, money, limit and list checks
-	FlagWhite                           // caller or callee is white-listed: never counted by the blacklist
+	FlagEmergency CallFlags = 1 << iota // emergency call; exempt from account locks, funds, limits and lists
+	FlagWhite                           // the callee is white-listed, so the blacklist does not count it
 	FlagSilent                          // the owner's last heartbeat reported that no RTP is arriving
-	FlagUncounted                       // caller is anonymous or too short for the blacklist to count
+	FlagUncounted                       // the blacklist ignores the caller (anonymous, short or white-listed)
 	FlagInbound                         // arrived over a registration with a carrier; may reach only phones
+	FlagProven                          // the INVITE's source is verified, because it came over a connection or with credentials
+	FlagParallel                        // a forwarded call that rings at the same time as other forwarding targets
 )
 
 // Legs is a set of the legs of a call.
@@ -212,13 +254,13 @@ type Legs uint8
 
 // The legs of a call.
 const (
-	LegA Legs = 1 << iota // to the caller
-	LegB                  // to the callee
+	LegA Legs = 1 << iota // the caller's leg
+	LegB                  // the callee's leg
 )
 
 const bothLegs = LegA | LegB
 
-// Owner is one entry of a call's owner history.
+// Owner records that a node became the owner of a call, and when.
 type Owner struct {
 	Node  core.NodeID
 	Epoch core.Epoch

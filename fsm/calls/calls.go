@@ -1,6 +1,5 @@
-// Package calls owns the live calls and writes their CDRs. It is the only package that combines the lower domains of
-// the state machine, such as rates, ledger and directory: it admits and routes a call, reserves its money, and settles
-// it.
+// Package calls owns the live calls and writes their CDRs. It admits and routes a call, reserves its money, and settles
+// it. To do so, it combines other packages of the state machine, such as rates, ledger and directory.
 //
 // A call passes through [StartCall], [AnswerCall], any number of [ExtendCall] commands, and [EndCall]. [State] applies
 // these commands and keeps the records. Its admission component decides whether to accept a new call, and its cashier
@@ -18,6 +17,7 @@ import (
 	"tandem/fsm/lists"
 	"tandem/fsm/members"
 	"tandem/fsm/rates"
+	"tandem/fsm/sounds"
 	"tandem/fsm/table"
 )
 
@@ -26,11 +26,12 @@ type State struct {
 	*domains
 	admission admission
 	cashier   cashier
+	services  Services
 
 	live      table.Table[core.CallID, Call]
 	ended     table.Table[core.CallID, tombstone]
 	externals table.Table[core.CallID, external]
-	sounds    table.Table[string, Sound]
+	sounds    table.Table[string, sounds.Sound]
 	cdrs      []CDR // CDRs written by the log entry that is being applied
 
 	ix indexes
@@ -39,15 +40,17 @@ type State struct {
 // indexes are derived from the tables. They are not part of a snapshot, so they must not depend on the order in which
 // the records were written.
 type indexes struct {
-	owned      callSets[core.NodeID]
-	served     map[process]int  // live call count by process
-	paidBy     callSets[string] // live calls by paying customer or reseller
+	owned      core.CallSets[core.NodeID]
+	served     map[process]int       // live call count by process
+	from, to   map[string]int        // live call count by source and by current destination, which may have been deleted
+	paidBy     core.CallSets[string] // live calls by paying customer or reseller
 	surplus    map[string]*surplusIndex
-	starved    map[string]callSets[string] // calls that lack the money for another quota, by reseller and customer
-	silent     callSets[core.NodeID]
-	lastGrants map[string]int         // number of live calls that cannot be extended, by account
-	pooled     map[string]int         // live call count by caller pool number
-	watched    map[fraud.WatchKey]int // live call count by fraud rule and account
+	starved    map[string]core.CallSets[string] // calls that lack the money for another quota, by reseller and customer
+	silent     core.CallSets[core.NodeID]
+	waiting    core.CallSets[string]         // unanswered calls by the last digits of their callee
+	lastGrants map[string]int                // number of live calls that cannot be extended, by account
+	pooled     map[string]int                // live call count by caller pool number
+	watched    map[fraud.WatchKey]fraud.Load // live calls by fraud rule and account
 	ended      tombstoneQueue
 	orphans    tombstoneQueue // ended calls whose legs may still need to be notified
 	externals  core.Schedule[core.CallID]
@@ -77,13 +80,11 @@ func New(env *core.Env, m *members.State, l *lists.State, r *rates.State, books 
 	s.externals = table.Add(&s.env.Tables, table.Shape[core.CallID, external]{
 		Kind: core.RecordExternal, Key: (*core.CallID).Fields, Value: (*external).Fields, Order: core.CallID.Compare,
 	})
-	s.sounds = core.AddStore(s.env, core.RecordSound, SoundEntity, core.StoreRules[Sound]{
-		Limit: maxSounds, ValidID: core.ValidName, Admit: s.admitSound,
-	})
+	s.sounds = sounds.NewTable(s.env)
 	return s
 }
 
-// link connects the state to the lower domains, with a new admission and cashier.
+// link connects the state to the packages that it depends on, and creates its admission and cashier components.
 func (s *State) link(d *domains) {
 	s.domains = d
 	s.cashier = cashier{domains: d, calls: s}
@@ -94,17 +95,18 @@ func (s *State) link(d *domains) {
 // be reindexed first, because the live calls are added to its counters.
 func (s *State) Reindex(tx *core.Tx) {
 	s.ix = indexes{
-		owned: callSets[core.NodeID]{}, silent: callSets[core.NodeID]{}, served: map[process]int{},
-		paidBy: callSets[string]{}, surplus: map[string]*surplusIndex{}, starved: map[string]callSets[string]{},
-		lastGrants: map[string]int{}, pooled: map[string]int{}, watched: map[fraud.WatchKey]int{},
-		externals: core.NewSchedule(core.CallID.Compare),
+		owned: core.CallSets[core.NodeID]{}, silent: core.CallSets[core.NodeID]{}, served: map[process]int{},
+		paidBy: core.CallSets[string]{}, surplus: map[string]*surplusIndex{}, starved: map[string]core.CallSets[string]{},
+		lastGrants: map[string]int{}, pooled: map[string]int{}, watched: map[fraud.WatchKey]fraud.Load{},
+		from: map[string]int{}, to: map[string]int{},
+		waiting: core.CallSets[string]{}, externals: core.NewSchedule(core.CallID.Compare),
 	}
 	s.live.Each(func(_ core.CallID, c *Call) {
 		s.ix.add(c)
-		s.ix.usePooled(c)
+		s.ix.enter(c)
 		s.watchStart(tx, c)
 	})
-	s.ended.Each(func(id core.CallID, t *tombstone) { s.ix.ended.push(t.At, id) })
+	s.ended.Each(func(id core.CallID, t *tombstone) { s.ix.ended.push(t.queued(), id) })
 	slices.SortFunc(s.ix.ended.due, core.ByDue(core.CallID.Compare))
 	for _, due := range s.ix.ended.due {
 		if s.ended.Get(due.Key).Last != nil {
@@ -122,12 +124,12 @@ func (s *State) Expire(_ *core.Tx) {
 	s.ix.externals.Expire(s.env.Now, func(due core.Due[core.CallID]) bool { return s.externals.Remove(due.Key) })
 }
 
-// WantsTick reports whether log time must keep advancing, which is the case while there are live calls or tombstones of
-// recently ended calls.
+// WantsTick reports whether the leader must keep writing log entries to advance the cluster clock, even without
+// commands. This is needed while the state holds live calls or recently ended calls.
 func (s *State) WantsTick() bool { return s.live.Len() > 0 || s.ended.Len() > 0 }
 
-// Bounds returns the current usage of the capacity limits in this package, other than the limits on the number of
-// configuration records.
+// Bounds returns each capacity limit of this package with its current usage. Limits on the number of configuration
+// records are not included.
 func (s *State) Bounds() []core.Bound {
 	return []core.Bound{{Name: "external_call", Used: s.externals.Len(), Most: maxExternals}}
 }

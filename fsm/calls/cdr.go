@@ -6,7 +6,9 @@ import (
 	"tandem/billing"
 	"tandem/cluster/wire"
 	"tandem/fsm/core"
+	"tandem/fsm/directory"
 	"tandem/fsm/ledger"
+	"tandem/fsm/number"
 )
 
 // Attempt records one INVITE to one candidate. Attempts are stored in the CDR.
@@ -44,6 +46,8 @@ type MediaStats struct {
 	Bytes   uint64
 	Lost    uint64
 	Jitter  time.Duration
+	// RoundTrip is the average round-trip time between the relay and the sender of this RTP, or 0 if not measured.
+	RoundTrip time.Duration
 }
 
 // Fields implements [core.Encodable].
@@ -52,7 +56,9 @@ func (m *MediaStats) Fields(c *wire.Codec) {
 	c.Uint(&m.Bytes)
 	c.Uint(&m.Lost)
 	wire.Int(c, &m.Jitter)
-	c.Extra().End()
+	x := c.Extra()
+	wire.Add(&x, 1, &m.RoundTrip, wire.Int[time.Duration])
+	x.End()
 }
 
 // BillingMode says on what basis a CDR was billed.
@@ -71,6 +77,8 @@ func (m BillingMode) String() string {
 		return "external"
 	case ModeIllegal:
 		return "illegal"
+	case ModePurged:
+		return "purged"
 	}
 	return "unknown"
 }
@@ -80,12 +88,25 @@ const (
 	ModeNone     BillingMode = -1
 	ModePhone    BillingMode = 0
 	ModeMapping  BillingMode = 1
-	ModeExternal BillingMode = 8 // carried by another switch
-	ModeIllegal  BillingMode = 9 // an illegal call; this code is specific to Tandem
+	ModeExternal BillingMode = 8  // carried by another switch
+	ModeIllegal  BillingMode = 9  // an illegal call; this value is specific to Tandem
+	ModePurged   BillingMode = -2 // the placeholder of an erased CDR; see [Chain.Placeholder]
 )
 
-// CDR is the call detail record of one call or rejected attempt. It is written once and never changed. Times are in log
-// time. Fee is in Currency, and Cost is in CostCurrency.
+// Method returns who pays for a call in this billing mode: "caller", or "external" for a call that another switch
+// carried. It returns "" if nobody pays.
+func (m BillingMode) Method() string {
+	switch m {
+	case ModePhone, ModeMapping:
+		return "caller"
+	case ModeExternal:
+		return "external"
+	}
+	return ""
+}
+
+// CDR is the call detail record of one call or rejected attempt. It is never changed, but a purge may erase it. Times
+// are in log time. Fee is in Currency, and Cost is in CostCurrency.
 type CDR struct {
 	Seq          uint64 // sequential across the cluster, without gaps
 	Index        uint64 // index of the log entry that wrote the CDR
@@ -120,14 +141,18 @@ type CDR struct {
 	SIPStatus    uint16
 	Q850         uint8
 	Codec        string
+	CallerCodec  string // the caller's codec if the call is transcoded
+	Recorded     bool
 	MediaA       MediaStats
 	MediaB       MediaStats
 	RateTable    string
 	RateVersion  uint64
 	RatePrefix   string
-	Area         string
+	Area         string // destination name in the rate table
+	AreaName     string // display name of the callee's area when the CDR was written
 	Rate         billing.Rate
 	CostPrefix   string
+	CostArea     string
 	CostVersion  uint64
 	CostRate     billing.Rate
 	Currency     string
@@ -135,14 +160,14 @@ type CDR struct {
 	Fee          billing.Amount
 	Cost         billing.Amount
 	Reserved     billing.Amount // money that was reserved when the call ended
-	OverGrant    time.Duration  // talk time beyond the grant, not charged to the customer
-	Estimated    bool           // no end was reported; charged up to the last proof of life
+	OverGrant    time.Duration  // talk time beyond the reserved time; not charged to the customer
+	Estimated    bool           // no end was reported; charged until the call was last known to be alive
 	Aggregate    uint32         // number of rejected attempts that this CDR represents; 0 means 1
 	Attempts     []Attempt
 	Owners       []Owner
 	Node         core.NodeID // the node that proposed the end of the call
 	Detail       string
-	ChargeSeq    uint64 // Seq of the fee's ledger transfer (CostSeq: the cost's); 0: none
+	ChargeSeq    uint64 // Seq of the ledger transfer for Fee (CostSeq is for Cost); 0: none
 	CostSeq      uint64
 	Link         core.Hash        // link in the hash chain over all CDRs; see Chain
 	At           core.Time        // log time when written; never decreases as Seq increases
@@ -153,12 +178,33 @@ type CDR struct {
 	CostTaxRate  billing.Percent // tax rate on Cost
 	Agents       []billing.Share
 	Ported       Porting
-	Skipped      []Skip      // the first matching gateways that were left out of the plan
-	Peer         core.CallID // the other call of a callback or transfer, even if never connected
+	Skipped      []Skip      // the first few gateways that matched but were left out of the route plan
+	Peer         core.CallID // the other call of a callback, transfer or forwarding, even if never connected
+	Outages      []Outage    // periods in which no node relayed the voice; see Unrelayed
+	// Unsold is the time outside Duration during which the carrier's leg was connected. The switch's operator pays for
+	// this time. It occurs if the caller never received or acknowledged the answer, if the caller disappeared, or if
+	// our BYE was delayed because the cluster had no majority.
+	Unsold time.Duration
+	// ProtocolA and ProtocolB are the signalling protocols of the caller's and the callee's leg.
+	ProtocolA, ProtocolB directory.Protocol
 }
 
-// Filed returns the time by which a CDR is stored and searched. This is normally the end of the call. For an external
-// call it is the time of the charge, so that days that have already been reported do not change.
+// CarrierTime returns the time for which the carrier is paid.
+func (r *CDR) CarrierTime() time.Duration { return r.Duration + r.Unsold }
+
+// Numbers returns the normalised caller and callee. If the call was rejected before its numbers were normalised,
+// Numbers derives them from the raw numbers. An invalid number is returned as "".
+func (r *CDR) Numbers() (caller, callee string) {
+	if r.Mode != ModeIllegal || r.Caller != "" || r.Callee != "" {
+		return r.Caller, r.Callee
+	}
+	from, _ := number.Normalise(r.RawCaller)
+	to, _ := number.Normalise(r.RawCallee)
+	return from.Digits, to.Digits
+}
+
+// Filed returns the timestamp under which a CDR is stored and searched, normally the end of the call. A call that
+// another switch carried is stored under the time when we charged it, so that past reports do not change.
 func (r *CDR) Filed() core.Time {
 	if r.Mode == ModeExternal {
 		return r.At
@@ -177,8 +223,14 @@ func (r *CDR) Fields(c *wire.Codec) {
 	if int64(BillingMode(mode)) != mode {
 		c.Fail("billing mode %d: %w", mode, wire.ErrMalformed)
 	}
-	if c.Decoding() { // encoding must not write: views are encoded concurrently with Apply
+	if c.Decoding() { // encoding must not modify the CDR, because snapshots are encoded concurrently with Apply
 		r.Mode = BillingMode(mode)
+	}
+	if r.Mode == ModePurged {
+		wire.Int(c, &r.Ended)
+		wire.Int(c, &r.At)
+		c.Fixed(r.Link[:])
+		return
 	}
 	r.parties(c)
 	r.times(c)
@@ -204,6 +256,14 @@ func (r *CDR) Fields(c *wire.Codec) {
 	wire.AddSlice(&x, 11, &r.Agents, ledger.MaxAgents, wireShare)
 	wire.Add(&x, 12, &r.CostTaxRate, core.WirePercent)
 	wire.Add(&x, 30, &r.Peer, core.WireCallID)
+	wire.Add(&x, 31, &r.Unsold, wire.Int)
+	wire.Add(&x, 32, &r.CostArea, core.WireName)
+	wire.AddSlice(&x, 40, &r.Outages, maxOutages, core.WireEach[Outage])
+	wire.Add(&x, 50, &r.CallerCodec, core.WireName)
+	wire.Add(&x, 60, &r.ProtocolA, directory.WireProtocol)
+	wire.Add(&x, 61, &r.ProtocolB, directory.WireProtocol)
+	wire.Add(&x, 170, &r.Recorded, (*wire.Codec).Bool)
+	wire.Add(&x, 171, &r.AreaName, core.WireName)
 	x.End()
 }
 

@@ -3,6 +3,7 @@ package calls
 import (
 	"errors"
 	"fmt"
+	"maps"
 
 	"tandem/billing"
 	"tandem/fsm/core"
@@ -16,7 +17,7 @@ func (s *State) Verify() error {
 	money, seconds, live := map[string]billing.Amount{}, map[ledger.PurchaseKey]billing.Amount{}, map[string]uint32{}
 	s.live.Each(func(id core.CallID, c *Call) {
 		if c.ID != id || int(c.Candidate) >= len(c.Candidates) || len(c.Owners) == 0 {
-			errs = append(errs, fmt.Errorf("call %x is invalid", id))
+			errs = append(errs, fmt.Errorf("the stored data of live call %x is inconsistent: its ID, route or owner node is invalid", id))
 		}
 		for payer, amount := range c.payers {
 			money[payer] += amount
@@ -27,21 +28,26 @@ func (s *State) Verify() error {
 		live[c.Account]++
 	})
 	s.ended.Each(func(id core.CallID, t *tombstone) {
-		if t.Left && t.Last == nil || t.Last != nil && !t.Last.fits(id) {
-			errs = append(errs, fmt.Errorf("ended call %x is invalid", id))
+		if t.Left && t.Last == nil || t.Last != nil && !t.Last.fits(id) || t.Estimate.Granted != 0 && t.Final == nil {
+			errs = append(errs, fmt.Errorf("the stored data of ended call %x is incomplete or inconsistent", id))
 		}
 	})
 	return errors.Join(append(errs, s.ledger.CheckAccounts(money, live), s.ledger.CheckPurchases(seconds))...)
 }
 
-// Check verifies that counters and indexes match the live calls, and that each reseller has reserved the price of the
-// time that its customers may talk. The error wraps [core.ErrInvariant].
+// Check verifies that counters and indexes match the live calls, and that each reseller has reserved enough money for
+// the talk time granted to its customers. The error wraps [core.ErrInvariant].
 func (s *State) Check() error {
 	ingresses, egresses := map[string]uint32{}, map[string]uint32{}
 	s.live.Each(func(_ core.CallID, c *Call) {
 		ingresses[c.Ingress]++
 		egresses[c.gateway()]++
 	})
+	delete(egresses, "") // calls without a destination are not counted
+	same := func(counted uint32, indexed int) bool { return int(counted) == indexed }
+	if !maps.EqualFunc(ingresses, s.ix.from, same) || !maps.EqualFunc(egresses, s.ix.to, same) {
+		return core.InvariantError("the index of call counts by gateway does not match the live calls")
+	}
 	return errors.Join(s.directory.CheckCounters(ingresses, egresses), s.checkOwners(), s.checkPayers())
 }
 
@@ -52,7 +58,7 @@ func (s *State) checkOwners() error {
 		owned += len(ids)
 	}
 	if owned != s.live.Len() {
-		first = fmt.Sprintf("%d calls have owners, there are %d", owned, s.live.Len())
+		first = fmt.Sprintf("the nodes own %d calls, but %d calls exist", owned, s.live.Len())
 	}
 	return core.InvariantError(first)
 }
@@ -63,15 +69,15 @@ func (s *State) checkPayers() error {
 	s.live.Each(func(id core.CallID, c *Call) {
 		for payer := range c.payers {
 			if x := s.ix.surplus[payer]; x != nil && (x.keys[id] != c.surplusKey(payer) || len(x.keys) != len(s.ix.paidBy[payer])) {
-				bad("call %x is out of its place among the surpluses of %s", id, payer)
+				bad("call %x is in the wrong position in the list of surplus reservations of %s", id, payer)
 			}
 		}
 		for _, h := range c.Agents {
-			// A price may rise unexpectedly while a call is ringing, so reservations are exact only for constant
-			// prices.
+			// Check the exact reserved amount only if the price is constant. Otherwise the price may have risen while
+			// the call was ringing.
 			steady := len(h.Rate.Changes) == 0 && c.Answered.Sub(c.Started) < longestSetUp/2
 			if steady && c.Flags&FlagEmergency == 0 && h.Reserved != h.Rate.Cost(c.Granted) {
-				bad("call %x may talk for %s, agent %s has reserved %s", id, c.Granted, h.Account, h.Reserved)
+				bad("call %x is allowed %s of talk time, but reseller %s has reserved %s", id, c.Granted, h.Account, h.Reserved)
 			}
 		}
 	})

@@ -6,24 +6,29 @@ import (
 	"tandem/cluster/wire"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
+	"tandem/fsm/menu"
 )
 
-// Third-party call control (RULES.md, Call control). Each number dialled on an operator's order is a separate call,
-// with its own routing decision, reservation and CDR, but without a caller's leg. Two calls that have one party each
-// can be bridged.
+// This file implements third-party call control (RULES.md, Call control). Each number that is dialled through the API
+// is a separate call with its own routing decision, reservation and CDR, but without a caller's leg. Two calls that
+// have one party each can be bridged.
 
 // Control is the desired state of a call, as set by third-party call control commands. The node that owns the call acts
 // on the call's legs and media to reach this state.
 type Control struct {
-	Vacant   Legs        // the side that has no party: it never had one, or a transfer released it
-	Peer     core.CallID // the call that replaces the vacant side once both calls are answered
-	Pending  core.CallID // the call that is being set up to become the peer
+	Vacant   Legs        // the leg without a party, because it never had one or a transfer released it
+	Peer     core.CallID // the call that this call is bridged to once both are answered
+	Pending  core.CallID // the call that is being set up and will be bridged to this call
 	Keep     core.Party  // the party that stays when Pending is answered
-	Deserted core.Time   // when the peer ended or joined another call; this call must then end too
-	Settled  uint64      // Seq of the CDR written when the callee was released; later time is free
+	Deserted core.Time   // when the other call of the bridge ended or was bridged elsewhere; this call must then end
+	Settled  uint64      // Seq of the CDR written when the callee was released; talk time after that is not charged
 	Final    *CDR        // the CDR named by Settled, kept so a late BYE can amend it; read-only
 	Next     Dial        // callbacks only: the party to dial when this call is answered
 	Playback Playback
+	Service  string // the service that has answered the call; see [Candidate]
+	Referral Referral
+	Referrer core.CallID    // the call whose party has asked for this call with a REFER
+	Dialogue *menu.Dialogue // the position of the party in a voice menu; nil: it is in no menu
 }
 
 // Fields implements [core.Encodable].
@@ -37,7 +42,12 @@ func (k *Control) Fields(c *wire.Codec) {
 	wire.Optional(c, &k.Final, core.WireEach)
 	k.Next.Fields(c)
 	k.Playback.Fields(c)
-	c.Extra().End()
+	x := c.Extra()
+	wire.Add(&x, 180, &k.Service, core.WireName)
+	wire.Add(&x, 181, &k.Dialogue, func(c *wire.Codec, d **menu.Dialogue) { wire.Optional(c, d, core.WireEach[menu.Dialogue]) })
+	wire.Add(&x, 190, &k.Referral, core.WireEach[Referral])
+	wire.Add(&x, 191, &k.Referrer, core.WireCallID)
+	x.End()
 }
 
 // Dial specifies the number to call and the account that pays for the call.
@@ -47,7 +57,7 @@ type Dial struct {
 	Caller  string
 	Callee  string
 	Gateway string         // the only routing gateway to try; empty: normal routing
-	Answers []LookupAnswer // as in [StartCall]
+	Answers []LookupAnswer // responses of the lookup servers, as in [StartCall]
 }
 
 // Fields implements [core.Encodable].
@@ -63,12 +73,14 @@ func (d *Dial) Fields(c *wire.Codec) {
 
 // Playback is a request to play a sound to the parties of a call. They hear the sound instead of each other.
 type Playback struct {
-	Sound  string // empty: none
+	Sound  string // the ID of a sound, or a phrase of package media/prompt; empty: none
 	To     Legs
 	Times  uint16
-	HangUp bool          // end the call when the playback ends
-	Since  core.Time     // start time, set by Apply; playback never starts before the answer
-	Length time.Duration // total length of all repetitions, set by Apply
+	HangUp bool      // end the call when the playback ends
+	Since  core.Time // start time, set by Apply; playback never starts before the answer
+	// Length is the total playing time, including repetitions. Apply sets it. For a spoken phrase, whose length Apply
+	// cannot determine, the command must supply the length of a single repetition in this field.
+	Length time.Duration
 }
 
 // Ends returns when the playback ends in a call that was answered at the given time.
@@ -76,7 +88,7 @@ func (p *Playback) Ends(answered core.Time) core.Time { return max(p.Since, answ
 
 // Fields implements [core.Encodable].
 func (p *Playback) Fields(c *wire.Codec) {
-	core.WireName(c, &p.Sound)
+	core.WireMemo(c, &p.Sound)
 	wire.Enum(c, &p.To, bothLegs)
 	c.U16(&p.Times)
 	c.Bool(&p.HangUp)
@@ -114,8 +126,8 @@ type TransferCall struct {
 	Call core.CallID
 	Keep core.Party // the party that stays; 0: the caller, or the callee if there is no caller
 	To   Dial
-	// Blind releases the other party immediately. Otherwise the other party is released when the new call is answered,
-	// and a failed transfer changes nothing.
+	// Blind selects a blind transfer: the party that is left behind is disconnected at once. Otherwise that party stays
+	// connected until the new call is answered, and a failed transfer changes nothing.
 	Blind bool
 }
 
@@ -156,7 +168,7 @@ func (b *Play) Fields(c *wire.Codec) {
 // Order is implemented by the third-party call control commands.
 type Order interface {
 	core.Body
-	// Subject returns the account or call under which the audit trail records the order.
+	// Subject returns the account or call under which this command is listed in the audit trail.
 	Subject() core.Subject
 	apply(tx *core.Tx, s *State, by core.NodeID) Result
 }
@@ -172,8 +184,8 @@ func (c *Call) Controlled() Control {
 	return *c.Control
 }
 
-// control changes the Control of a live call and notifies its owner. It modifies a copy, because views of the state
-// share the old value.
+// control changes the Control of a live call and notifies its owner. It modifies a copy, because snapshots of the state
+// may still read the old value.
 func (s *State) control(tx *core.Tx, id core.CallID, change func(*Control)) {
 	if c := s.live.Edit(id); c != nil {
 		c.Control = new(c.Controlled())

@@ -3,6 +3,7 @@ package calls
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -11,7 +12,6 @@ import (
 	"tandem/fsm/directory"
 	"tandem/fsm/fraud"
 	"tandem/fsm/ledger"
-	"tandem/fsm/lists"
 	"tandem/fsm/number"
 	"tandem/fsm/rates"
 	"tandem/fsm/route"
@@ -31,8 +31,8 @@ type admission struct {
 	routing   routing
 }
 
-// reader returns an admission for a query at the given time. It has its own scratch space and caches, so any number of
-// readers can run at once.
+// reader returns a read-only copy of the call admission logic, which answers queries as of the given time. Each copy
+// has its own buffers and caches, so queries can run concurrently.
 func (s *admission) reader(at core.Time) *admission {
 	env := s.env.At(at)
 	d := &domains{env: env, members: s.members, lists: s.lists.Reader(env), rates: s.rates.Reader(env)}
@@ -44,28 +44,34 @@ func (s *admission) reader(at core.Time) *admission {
 	return &r.admission
 }
 
-// decision is the outcome of evaluating a StartCall, before the call is created. Apply carries it out, and Simulate
-// reports it.
+// decision is the outcome of evaluating a StartCall, before the call is created. Apply acts on the decision, whereas
+// Simulate only reports it.
 type decision struct {
-	code      core.Code
-	detail    string
-	call      core.CallID
-	node      core.NodeID               // the node that will dial
-	tx        *core.Tx                  // nil in a dry run, which counts nothing
-	dial      *Dial                     // the request to originate the call; nil for an incoming INVITE
-	ingress   *directory.MappingGateway // nil: unknown source
-	phone     *directory.Phone          // the calling phone, if any; ingress is then derived from it
-	timed     *directory.TimeRule       // the mapping gateway's time rule in effect; nil: none
-	account   *ledger.Account
-	rawCaller string // as received in the header that the mapping gateway selects
-	rawCallee string
-	caller    string
-	callee    string
-	ported    Porting
-	forwarder string // forwarding number as received; empty: the call was not forwarded
-	// The caller and callee before the mapping gateway's dial plan. Number lists are checked against both the original
-	// and the rewritten numbers.
-	givenCaller, givenCallee string
+	code       core.Code
+	detail     string
+	call       core.CallID
+	node       core.NodeID               // the node that will send the outgoing INVITE
+	tx         *core.Tx                  // nil in a simulation, which changes no counters
+	dial       *Dial                     // the request to originate the call; nil for an incoming INVITE
+	ingress    *directory.MappingGateway // nil: unknown source
+	phone      *directory.Phone          // the calling phone, if any; ingress is then derived from it
+	timed      *directory.TimeRule       // the mapping gateway's time rule in effect; nil: none
+	account    *ledger.Account
+	rawCaller  string // as received in the header that the mapping gateway selects
+	rawCallee  string
+	caller     string
+	callee     string
+	access     Access // says whether the callee is an access number
+	ported     Porting
+	claimed    bool     // the routing number comes from the customer, and not from a lookup
+	forwarder  string   // forwarding number as received; empty: the call was not forwarded
+	forwarders []string // see Call.Forwarders
+	voicemail  bool     // the call has been forwarded to voicemail
+	attended   bool     // the call has been forwarded, and the switch has not dialled the original call itself
+	// numbers holds every form of the caller and callee numbers before route selection, such as before and after a dial
+	// plan. Number rules check all these forms. Routing and rating use only the separate fields caller and callee.
+	numbers number.Parties
+	sent    []number.Form // callee numbers as the chosen gateways would send them, for the fraud rules
 
 	flags     CallFlags
 	hits      []fraud.Key // blacklist entries that rejected the call or excluded a gateway
@@ -87,8 +93,8 @@ func (d *decision) refuse(c core.Code, format string, args ...any) {
 }
 
 // decide evaluates a new call and, unless tx is nil, counts the attempt. It stops at the first reason to reject the
-// call. The checks are ordered by their cost and by what a rejection may disclose to the caller. The result is valid
-// only until the next decision.
+// call. The order of the checks depends on how expensive they are and on how much a rejection would reveal to the
+// caller. The result is valid only until the next decision.
 func (s *admission) decide(tx *core.Tx, b *StartCall, node core.NodeID) *decision {
 	s.decision = decision{call: b.Call, node: node, tx: tx}
 	return s.runDecision(b)
@@ -96,9 +102,17 @@ func (s *admission) decide(tx *core.Tx, b *StartCall, node core.NodeID) *decisio
 
 func (s *admission) runDecision(b *StartCall) *decision {
 	d := &s.decision
+	if s.findIngress(d, b); d.voicemail {
+		return d
+	}
+	if b.Replaces != (CallLeg{}) {
+		d.run(b, s.checkEntry, s.findReplaced, s.findMoney)
+		return d
+	}
 	d.run(b,
-		s.findIngress, s.applyDialPlan, s.checkEntry, s.applyLookups, s.checkIngressRules, s.checkBlacklist, s.checkDestination,
-		s.checkLimits, s.checkPrice, s.checkAgents, s.checkFraud, s.findRoutes, s.findMoney,
+		s.applyDialPlan, s.checkEntry, s.checkLoop, s.checkForwarding, s.applyLookups, s.checkIngressRules, s.checkBlacklist,
+		s.checkDestination, s.checkLimits, s.checkPrice, s.checkAgents, s.checkFraud, s.findRoutes, s.checkSentFraud, s.findMoney,
+		s.checkSpending,
 	)
 	s.countAttempt(d)
 	return d
@@ -116,9 +130,9 @@ func (d *decision) run(b *StartCall, steps ...func(*decision, *StartCall)) {
 // checkEntry applies the checks that do not depend on the number: disabled gateway, locked or expired account, and
 // source address. Emergency calls are recognized first and skip these checks.
 func (s *admission) checkEntry(d *decision, b *StartCall) {
-	if s.lists.Emergency(d.givenCallee) || d.callee != d.givenCallee && s.lists.Emergency(d.callee) {
+	if f := &d.numbers.Callee; slices.ContainsFunc([]string{f.Received, f.Number, f.Current}, s.lists.Emergency) {
 		d.flags |= FlagEmergency
-		d.ported = Porting{} // a routing number could send the call anywhere, bypassing all checks
+		d.port(Porting{}) // ignore any routing number, which could send an unchecked emergency call anywhere
 		return
 	}
 	s.checkWhite(d)
@@ -131,53 +145,77 @@ func (s *admission) checkEntry(d *decision, b *StartCall) {
 	case a.Locked:
 		d.refuse(core.Locked, "account %q is locked", a.ID)
 	case a.Expired(s.env.Now):
-		d.refuse(core.Expired, "account %q expired", a.ID)
+		d.refuse(core.Expired, "account %q has expired", a.ID)
 	case d.dial != nil: // an originated call has no source address to check
+	case d.phone != nil && s.directory.RegisteredElsewhere(d.phone.Number, b.Source):
+		d.refuse(core.WrongAddress, "phone %s is registered from another address", d.phone.Number)
 	case fence != "":
-		d.refuse(core.WrongAddress, "account %q may not call from there: network list %q", a.ID, fence)
+		d.refuse(core.WrongAddress, "account %q may not call from this IP address (network list %q)", a.ID, fence)
 	case s.env.Params.CheckAccessIP && len(a.AccessIPs) > 0 && !core.AnyContains(a.AccessIPs, b.Source):
-		d.refuse(core.WrongAddress, "account %q may not call from there", a.ID)
+		d.refuse(core.WrongAddress, "account %q may not call from this IP address", a.ID)
 	}
 }
 
-// checkWhite sets FlagWhite if the caller or callee is on the white list. For a white-listed callee it discards any
-// number portability routing number that the customer sent, because the white list entry does not cover the routing
-// number.
+// checkWhite records whether the caller or the callee is on the white list, and so exempt from the dynamic blacklist.
+// For a white-listed callee, it also discards any routing number (RFC 4694) that the customer sent, because the
+// exemption applies only to the dialled number.
 func (s *admission) checkWhite(d *decision) {
-	callee := s.lists.EitherListed(lists.Whitelist, d.givenCallee, d.callee)
-	if callee {
-		d.ported = Porting{}
-	}
-	if d.flags &^= FlagWhite; callee || s.lists.EitherListed(lists.Whitelist, d.givenCaller, d.caller) {
+	if f := &d.numbers.Callee; s.lists.Lifted(f, f.Number) {
 		d.flags |= FlagWhite
+		d.port(Porting{})
+	}
+	if f := &d.numbers.Caller; !fraud.Countable(f.Received) || s.lists.Lifted(f, f.Received) {
+		d.flags |= FlagUncounted
 	}
 }
 
 // checkBlacklist rejects a call whose caller or callee has a cluster-wide entry in the dynamic blacklist.
 func (s *admission) checkBlacklist(d *decision, _ *StartCall) {
-	if d.flags&(FlagEmergency|FlagWhite) != 0 || !s.fraud.AnyBlocked() {
-		return
-	}
-	if k, ok := s.fraud.CallerBlock("", d.account.ID, d.givenCaller, d.caller); ok {
-		d.hits = append(d.hits, k)
-		d.refuse(core.CallerBlocked, "caller %q is on the %s list", k.Number, fraud.BlacklistKind(k.List))
-	} else if k, ok := s.fraud.CalleeBlock("", d.account.ID, d.givenCallee, d.callee); ok {
-		d.hits = append(d.hits, k)
-		d.refuse(core.CalleeBlocked, "callee %q is on the %s list", k.Number, fraud.BlacklistKind(k.List))
+	if d.flags&FlagEmergency == 0 {
+		s.checkBlacklistOf(d, "")
 	}
 }
 
-// checkDestination rejects a callee that the account's prefix lists or calling rights do not allow.
+// checkBlacklistOf rejects a call whose caller or callee has an entry in the blacklist of a routing gateway, or in the
+// cluster-wide blacklist if gateway is empty.
+func (s *admission) checkBlacklistOf(d *decision, gateway string) {
+	if !s.fraud.AnyBlocked() {
+		return
+	}
+	if k, ok := s.fraud.CallerBlock(gateway, d.account.ID, &d.numbers.Caller); ok {
+		d.hits = append(d.hits, k)
+		d.refuse(core.CallerBlocked, "caller %q is on the %s", k.Number, listName(k))
+	} else if k, ok := s.fraud.CalleeBlock(gateway, d.account.ID, &d.numbers.Callee); ok {
+		d.hits = append(d.hits, k)
+		d.refuse(core.CalleeBlocked, "callee %q is on the %s", k.Number, listName(k))
+	}
+}
+
+func listName(k fraud.Key) string {
+	if k.Scope == "" {
+		return fmt.Sprintf("%s list", fraud.BlacklistKind(k.List))
+	}
+	return fmt.Sprintf("%s list of gateway %q", fraud.BlacklistKind(k.List), k.Scope)
+}
+
+// checkDestination rejects a call if the customer's account or one of its resellers forbids the callee, either through
+// a prefix list or through its calling rights.
 func (s *admission) checkDestination(d *decision, _ *StartCall) {
-	a := d.account
-	for _, n := range [...]string{d.callee, d.routed()} {
-		if d.flags&FlagEmergency == 0 && !number.Permitted(a.AllowCallee, a.BlockCallee, n) {
-			d.refuse(core.CalleeForbidden, "callee %q%s by account %q", d.callee, d.ported, a.ID)
-			return
+	if d.flags&FlagEmergency != 0 {
+		return
+	}
+	check := func(a *ledger.Account, kind string) {
+		if !d.calleePermitted(a.AllowCallee, a.BlockCallee, false) {
+			d.refuse(core.CalleeForbidden, "callee %q%s is blocked by %s %q", d.numbers.Callee.Number, d.ported, kind, a.ID)
+		} else if why := s.beyond(&a.Rights, d); why != "" {
+			d.refuse(core.CalleeForbidden, "callee %q%s %s, so it is blocked by %s %q", d.numbers.Callee.Number, d.ported, why, kind, a.ID)
 		}
 	}
-	if why := s.beyond(&a.Rights, d); why != "" && d.flags&FlagEmergency == 0 {
-		d.refuse(core.CalleeForbidden, "callee %q%s %s, by account %q", d.callee, d.ported, why, a.ID)
+	check(d.account, "account")
+	for a := range s.ledger.AgentsOf(d.account) {
+		if d.code == core.OK && a.Resells() && !s.inside(d) {
+			check(a, "reseller")
+		}
 	}
 }
 
@@ -186,7 +224,7 @@ func (s *admission) checkDestination(d *decision, _ *StartCall) {
 func (s *admission) checkLimits(d *decision, b *StartCall) {
 	a, g := d.account, d.ingress
 	if s.calls.live.Len() >= maxLiveCalls {
-		d.refuse(core.Full, "%d live calls", s.calls.live.Len())
+		d.refuse(core.Full, "the cluster is at its maximum of %d live calls", s.calls.live.Len())
 		return
 	}
 	if d.flags&FlagEmergency != 0 {
@@ -196,34 +234,31 @@ func (s *admission) checkLimits(d *decision, b *StartCall) {
 	second := a.NextCall(s.env.Now)
 	switch {
 	case a.MaxCPS > 0 && second.Calls > a.MaxCPS:
-		d.refuse(core.CPSLimit, "account %q: %d calls a second", a.ID, a.MaxCPS)
+		d.refuse(core.CPSLimit, "account %q is at its limit of %d calls per second", a.ID, a.MaxCPS)
 	case a.MaxCalls > 0 && a.Live >= a.MaxCalls:
-		d.refuse(core.AccountLimit, "account %q: %d calls", a.ID, a.Live)
-	case d.phone != nil && d.phone.Full():
-		d.refuse(core.GatewayLimit, "phone %s: %d calls", d.phone.Number, d.phone.LiveIn+d.phone.LiveOut)
+		d.refuse(core.AccountLimit, "account %q is at its limit of %d concurrent calls", a.ID, a.Live)
+	case d.phone != nil && d.phone.Full() && (d.forwarders == nil || d.phone.LiveOut >= d.phone.MaxCalls): // a busy phone may forward
+		d.refuse(core.GatewayLimit, "phone %s has reached its call limit (%d concurrent calls)", d.phone.Number, d.phone.LiveIn+d.phone.LiveOut)
 	case g.MaxCPS > 0 && core.RateWindow{Start: g.SecondWindow, Calls: g.SecondCalls}.After(s.env.Now, time.Second).Calls > g.MaxCPS:
-		d.refuse(core.CPSLimit, "gateway %q: %d calls a second", g.ID, g.MaxCPS)
+		d.refuse(core.CPSLimit, "gateway %q is at its limit of %d calls per second", g.ID, g.MaxCPS)
 	case g.SourceFull(s.env.Now, b.Source):
-		d.refuse(core.CPSLimit, "gateway %q: %d calls a second from one address", g.ID, g.MaxCPSByIP)
+		d.refuse(core.CPSLimit, "gateway %q is at its limit of %d calls per second from one IP address", g.ID, g.MaxCPSByIP)
 	case lines > 0 && g.Live >= lines:
-		d.refuse(core.GatewayLimit, "gateway %q: %d calls", g.ID, g.Live)
+		d.refuse(core.GatewayLimit, "gateway %q is at its limit of %d concurrent calls", g.ID, g.Live)
 	case s.env.Params.MaxCalls > 0 && s.calls.live.Len() >= int(s.env.Params.MaxCalls):
-		d.refuse(core.AccountLimit, "system: %d calls", s.calls.live.Len())
+		d.refuse(core.AccountLimit, "the system is at its limit of %d concurrent calls", s.calls.live.Len())
 	}
 }
 
 // checkPrice looks up the call's selling price and checks the account's daily spending limit.
 func (s *admission) checkPrice(d *decision, _ *StartCall) {
-	if d.free = s.inside(d); d.free {
+	if d.free = s.inside(d) || d.access.Free; d.free {
 		return
 	}
-	table, dialled := cmp.Or(s.ingressTable(d), d.account.RateTable), d.routed()
-	if !s.env.Params.StripTechPrefix {
-		dialled = d.ingress.TechPrefix + dialled
-	}
+	table, dialled := cmp.Or(s.ingressTable(d), d.account.RateTable), s.ratedTechPrefix(d)+d.routed()
 	p, ok := s.ledger.SellingPrice(d.account, table, dialled, s.env.Now)
-	d.price, d.tax = p, s.cashier.taxRate(d.account, d.callee)
-	if d.flags&FlagEmergency != 0 {
+	d.price, d.tax = p, s.cashier.taxRate(d.account, d.numbers.Callee.Number)
+	if d.flags&FlagEmergency != 0 || d.access.Found && !ok {
 		d.free = !ok
 		return
 	}
@@ -232,11 +267,12 @@ func (s *admission) checkPrice(d *decision, _ *StartCall) {
 		return
 	}
 	if !s.plainPrice(p.Table, dialled, p.Prefix) {
-		d.refuse(core.BadNumber, "callee %q: without its * and # it has another price than that of %q", dialled, p.Prefix)
+		d.refuse(core.BadNumber, "callee %q is rejected because it contains * or #: it matches the rate for prefix %q, but "+
+			"without these characters it would have a different price", dialled, p.Prefix)
 		return
 	}
 	if a := d.account; a.MaxSpend > 0 && s.ledger.SpentToday(a) >= a.MaxSpend {
-		d.refuse(core.DailySpend, "account %q spent %s today", a.ID, s.ledger.SpentToday(a))
+		d.refuse(core.DailySpend, "account %q has reached its daily limit: %s spent today", a.ID, s.ledger.SpentToday(a))
 	}
 }
 
@@ -247,12 +283,16 @@ func (s *admission) findRoutes(d *decision, _ *StartCall) {
 		s.routeThrough(d, s.directory.FindRoutingGateway(d.dial.Gateway))
 		return
 	}
+	if d.access.Found && d.flags&FlagEmergency == 0 {
+		s.findService(d)
+		return
+	}
 	if p := s.directory.CalledPhone(d.callee); p != nil {
 		s.findPhone(d, p)
 		return
 	}
 	if d.flags&FlagInbound != 0 {
-		d.refuse(core.NoRoute, "%q is no phone, and calls over a registration of ours go nowhere else", d.callee)
+		d.refuse(core.NoRoute, "%q is not a phone, and calls that arrive through our registration with a carrier can only reach phones", d.callee)
 		return
 	}
 	w := s.routingFor(d)
@@ -265,7 +305,7 @@ func (s *admission) findRoutes(d *decision, _ *StartCall) {
 		d.skipped = append(d.skipped, Skip{Gateway: k.ID, Reason: k.Reason.String()})
 	}
 	if len(d.routes) == 0 {
-		d.refuse(core.NoRoute, "no gateway for %q%s%s", d.callee, d.ported, reasons(d.skipped))
+		w.refuseCall("no route for %q%s%s", d.callee, d.ported, reasons(d.skipped))
 	}
 }
 
@@ -276,16 +316,17 @@ func reasons(skipped []Skip) string {
 		if i == 0 {
 			sep = ": "
 		}
-		b.WriteString(sep + k.Gateway + " " + k.Reason)
+		b.WriteString(sep + k.Gateway + " (" + k.Reason + ")")
 	}
 	return b.String()
 }
 
-// longestSetUp is an upper bound on the time from the start of a call to the end of its first quota. If the price rises
-// within this time, money is reserved as if it had already risen.
+// longestSetUp is an upper bound on the setup time of a call plus its first reserved talk time. If a price increase is
+// scheduled within this time after the call starts, money is reserved at the higher price.
 const longestSetUp = time.Hour
 
-// findMoney computes the call's first quota, or rejects the call if the customer or a reseller cannot pay for it.
+// findMoney computes the call's first quota of talk time, or rejects the call if the customer or a reseller cannot pay
+// for it.
 func (s *admission) findMoney(d *decision, _ *StartCall) {
 	a := d.account
 	if d.flags&FlagEmergency != 0 {
@@ -301,20 +342,20 @@ func (s *admission) findMoney(d *decision, _ *StartCall) {
 	free, rate := m.Money, d.price.Rate.Ceiling(longestSetUp)
 	advance := max(a.Advance, s.env.Params.Advance)
 	if paid := max(advance-billing.SecondsOf(m.Seconds), 0); m.Limited && rate.Cost(paid) > free {
-		d.refuse(core.NoMoney, "account %q: %s available, %s of talk cost %s", a.ID, free, paid, rate.Cost(paid))
+		d.refuse(core.NoMoney, "account %q has only %s available, but the minimum talk time of %s costs %s", a.ID, free, paid, rate.Cost(paid))
 		return
 	}
 	next, ok := billing.Quota{}.Follow(rate, m, d.maxLength)
 	if left, limited := s.cashier.leftOfMonth(&c); !ok && limited && left == free {
-		d.refuse(core.DailySpend, "phone %s: %s left to spend this month", d.phone.Number, left)
+		d.refuse(core.DailySpend, "phone %s has only %s left of its monthly limit", d.phone.Number, left)
 		return
 	}
 	if !ok && a.MaxSpend > 0 && free < d.tax.Net(a.Balance.Available()) {
-		d.refuse(core.DailySpend, "account %q: %s left to spend today", a.ID, free)
+		d.refuse(core.DailySpend, "account %q has only %s left of its daily limit", a.ID, free)
 		return
 	}
 	if !ok {
-		d.refuse(core.NoMoney, "account %q: %s available", a.ID, free)
+		d.refuse(core.NoMoney, "account %q has only %s available", a.ID, free)
 		return
 	}
 	if _, err := a.Balance.Reserve(d.tax.Gross(next.Reserved)); err != nil {
@@ -323,7 +364,7 @@ func (s *admission) findMoney(d *decision, _ *StartCall) {
 	}
 	var short string
 	if d.quota, short = s.cashier.limitByAgents(&c, next); short != "" {
-		d.refuse(core.NoMoney, "agent %q cannot pay for it", short)
+		d.refuse(core.NoMoney, "reseller %q has insufficient funds", short)
 	}
 }
 
@@ -332,11 +373,12 @@ func (d *decision) prospect() Call {
 	return Call{
 		ID: d.call, Account: d.account.ID, Ingress: d.ingress.ID, Callee: d.callee, Ported: d.ported,
 		Rate: d.price.Rate, TaxRate: d.tax, Agents: d.agents, MaxLength: d.maxLength,
+		Currency: d.account.Currency, Candidates: d.routes, FraudRules: d.fraud.Rules,
 	}
 }
 
-// emergencyQuota returns a quota that covers the whole of an emergency call. It reserves only as much money as is
-// available.
+// emergencyQuota grants an emergency call its full maximum duration, even if the account cannot pay for it. It reserves
+// only as much money as the account has available.
 func (s *admission) emergencyQuota(d *decision) billing.Quota {
 	q := billing.Quota{Granted: d.maxLength, Last: true}
 	if d.free {

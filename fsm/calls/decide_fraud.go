@@ -1,24 +1,45 @@
 package calls
 
 import (
+	"slices"
+
 	"tandem/fsm/core"
 	"tandem/fsm/fraud"
+	"tandem/fsm/number"
 )
 
+// attempt describes the new call in the form that the dynamic blacklist needs.
 func (d *decision) attempt() fraud.Attempt {
-	return fraud.Attempt{Account: d.account.ID, Caller: d.givenCaller, Callee: d.callee, Routing: d.ported.Routing, Node: d.node}
+	return fraud.Attempt{
+		Account: d.account.ID, Caller: number.Identity(d.numbers.Caller.Received, d.caller), Callee: d.numbers.Callee.Number, Node: d.node,
+	}
 }
 
-// countAttempt counts an INVITE against its caller's limits. It uses the caller number as the customer sent it, because
-// a dial plan may give all callers the same number or each call a different number. The attempt that trips a rule is
-// rejected, whatever else was decided about it.
+// watched describes the new call in the form that the fraud rules need. The description includes all forms of the
+// callee number that are known so far.
+func (s *admission) watched(d *decision) fraud.Attempt {
+	a := d.attempt()
+	a.Forms = append(s.watchedForms(&d.numbers.Callee), d.sent...)
+	if d.flags&FlagWhite == 0 {
+		a.Forms = slices.AppendSeq(a.Forms, d.numbers.Routing.All())
+	}
+	return a
+}
+
+// watchedForms returns the forms of the callee number that the fraud rules must check. It omits white-listed forms.
+func (s *admission) watchedForms(f *number.Forms) []number.Form {
+	return slices.DeleteFunc(slices.Collect(f.All()), func(n number.Form) bool { return s.lists.Lifted(f, n.Digits) })
+}
+
+// countAttempt counts an INVITE against its caller's limits. If the INVITE triggers a blacklist rule, the call is
+// rejected, even if it has passed the earlier checks.
 func (s *admission) countAttempt(d *decision) {
 	if d.account == nil || d.flags&uncounted != 0 || d.code == core.CallerBlocked || d.code == core.CalleeBlocked {
 		return
 	}
 	if d.code == core.OK {
 		if e, tripped := s.fraud.CountConcurrent(d.tx, d.attempt()); tripped {
-			d.refuse(core.CallerLimit, "caller %q: %d calls at once", d.givenCaller, e.Count)
+			d.refuse(core.CallerLimit, "caller %q has %d concurrent calls", d.attempt().Caller, e.Count)
 			return
 		}
 	}
@@ -27,7 +48,7 @@ func (s *admission) countAttempt(d *decision) {
 	}
 	// A routing gateway with its own blacklist counts the attempts that would be sent to it. If its limit is reached,
 	// only that gateway is removed from the plan.
-	for d.code == core.OK && d.standing[0] {
+	for len(d.routes) > 0 && d.standing[0] {
 		gateway := d.routes[0].Gateway
 		e, tripped := s.tripsMalicious(d, gateway)
 		if !tripped {
@@ -37,13 +58,22 @@ func (s *admission) countAttempt(d *decision) {
 		d.routes = d.routes[1:]
 		copy(d.standing[:], d.standing[1:])
 		if len(d.routes) == 0 {
-			d.refuse(core.CallerBlocked, "caller %q: %d attempts in %s", d.givenCaller, e.Count, e.Within)
+			d.refuse(core.CallerBlocked, "caller %q made %d attempts in %s", d.attempt().Caller, e.Count, e.Within)
 			return
 		}
 	}
-	if e, tripped := s.tripsMalicious(d, ""); tripped {
-		d.refuse(core.CallerBlocked, "caller %q: %d attempts in %s", d.givenCaller, e.Count, e.Within)
+	if len(d.routes) == 0 && slices.ContainsFunc(d.skipped, s.standalone) {
+		// The routing gateway for this call has its own dynamic blacklist, so the attempt does not also count toward
+		// the cluster-wide blacklist.
+		return
 	}
+	if e, tripped := s.tripsMalicious(d, ""); tripped {
+		d.refuse(core.CallerBlocked, "caller %q made %d attempts in %s", d.attempt().Caller, e.Count, e.Within)
+	}
+}
+
+func (s *admission) standalone(k Skip) bool {
+	return s.directory.FindRoutingGateway(k.Gateway).Standalone
 }
 
 // tripsMalicious counts the call attempt toward the malicious caller limit, and reports whether the caller has reached
@@ -61,7 +91,40 @@ func (s *admission) checkFraud(d *decision, _ *StartCall) {
 	if d.flags&FlagEmergency != 0 {
 		return
 	}
-	if d.fraud = s.fraud.Screen(d.attempt(), &d.price.Rate, s.calls.ix.watched); d.fraud.RefusedBy != "" {
+	var resellers []string
+	if len(d.agents) > 0 {
+		resellers = payersOf("", d.agents)[1:]
+	}
+	rate := dearest(d.price.Rate, d.agents)
+	if d.fraud = s.fraud.Screen(s.watched(d), resellers, &rate, s.calls.ix.watched); d.fraud.RefusedBy != "" {
 		d.code, d.detail = core.FraudSuspected, fraud.Detail(d.fraud.RefusedBy, d.fraud.Evidence)
 	}
+}
+
+// checkSentFraud applies the fraud rules again if a chosen gateway rewrites the callee number to a form that the rules
+// have not checked yet.
+func (s *admission) checkSentFraud(d *decision, b *StartCall) {
+	if len(d.sent) > 0 {
+		s.checkFraud(d, b)
+	}
+}
+
+// checkSpending limits the initial talk time of a call to what the spending limits of the fraud rules allow, or rejects
+// the call. A rejection does not count as a fraud rule violation if other live calls have reserved part of the limit,
+// because those calls may end without spending that money.
+func (s *admission) checkSpending(d *decision, _ *StartCall) {
+	if len(d.fraud.Rules) == 0 {
+		return
+	}
+	c := d.prospect()
+	quota, left, ok := s.cashier.limitByFraud(&c, d.quota)
+	if d.quota = quota; ok {
+		return
+	}
+	b := left.Breach()
+	if left.Calls == 0 {
+		d.fraud.Breaches = append(d.fraud.Breaches, b)
+	}
+	d.fraud.Reject(b.Rule.ID, b.Account, b.Evidence)
+	d.code, d.detail = core.FraudSuspected, fraud.Detail(b.Rule.ID, b.Evidence)
 }

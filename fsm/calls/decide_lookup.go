@@ -2,17 +2,20 @@ package calls
 
 import (
 	"cmp"
+	"time"
 
 	"tandem/cluster/wire"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
+	"tandem/fsm/ledger"
 	"tandem/fsm/number"
+	"tandem/fsm/route"
 )
 
 // LookupAnswer is the response of an external lookup server, such as a number portability database, for one call.
 type LookupAnswer struct {
 	Lookup  string
-	Callee  string // number that was queried, in case a dial plan has changed since
+	Callee  string // the number that was queried; a dial plan change may have made it outdated
 	Routing string // routing number; empty if the callee is not ported
 	Blocked bool
 	Failure string // why the query failed
@@ -58,29 +61,34 @@ func (s *admission) questions(b *StartCall, order *Dial, at core.Time) []Questio
 	s = s.reader(at)
 	d := &decision{call: b.Call, dial: order}
 	d.run(b, s.findIngress, s.applyDialPlan, s.checkEntry, s.checkBlacklist)
+	if d.code == core.OK && d.access.CallsBack && order == nil { // the answers are kept for the callback
+		if to := s.calls.services.CallbackTo(d.callee, d.caller); to != nil {
+			return s.dialQuestions(to, at)
+		}
+	}
 	return s.questionsOf(d)
 }
 
-// questionsOf returns the lookup queries for the numbers in d, or nil if d has already rejected the call.
+// questionsOf returns the external number lookups that a call needs, or nil if the call has already been rejected.
 func (s *admission) questionsOf(d *decision) (all []Question) {
 	if d.code != core.OK {
 		return nil
 	}
 	s.eachLookup(d, func(l *directory.Lookup) {
-		if _, found := s.lists.TableValue(l.Table, number.Bare(d.callee)); !found && l.URL != "" {
-			all = append(all, Question{*l, number.Bare(d.caller), number.Bare(d.callee)})
+		if _, found := s.lists.TableValue(l.Table, d.lookedUp()); !found && l.URL != "" {
+			all = append(all, Question{*l, number.Bare(d.caller), d.lookedUp()})
 		}
 	})
 	return all
 }
 
-// eachLookup calls f for each lookup that applies to the call, in order of lookup ID. It stops when the call is
-// rejected.
+// eachLookup calls f for each number lookup (such as a portability query) that applies to the call, sorted by ID. It
+// stops early if f rejects the call.
 func (s *admission) eachLookup(d *decision, f func(*directory.Lookup)) {
-	if !s.directory.HasLookups() || d.flags&FlagEmergency != 0 || s.inside(d) {
+	if !s.directory.HasLookups() || d.flags&FlagEmergency != 0 || s.inside(d) || d.access.CallsBack {
 		return
 	}
-	s.directory.LookupsFor(d.ingress.ID, number.Bare(d.callee), func(l *directory.Lookup) bool {
+	s.directory.LookupsFor(d.ingress.ID, d.lookedUp(), func(l *directory.Lookup) bool {
 		f(l)
 		return d.code == core.OK
 	})
@@ -88,11 +96,14 @@ func (s *admission) eachLookup(d *decision, f func(*directory.Lookup)) {
 
 // applyLookups applies the first routing number that a lookup provides. This number replaces any routing number sent by
 // the customer, so that the customer cannot choose the price. The call is rejected with NoRoute if a required lookup
-// failed. It is rejected with CalleeBlocked if a lookup blocks the call and the call is not white-listed.
+// failed. It is rejected with CalleeBlocked if a lookup blocks the call and the callee is not white-listed.
 func (s *admission) applyLookups(d *decision, b *StartCall) {
+	if d.claimed = d.ported.Routing != ""; d.claimed && !s.plausibleRouting(d) {
+		d.port(Porting{})
+	}
 	routing := ""
 	s.eachLookup(d, func(l *directory.Lookup) {
-		switch a := s.answerOf(l, number.Bare(d.callee), b.Answers); {
+		switch a := s.answerOf(l, d.lookedUp(), b.Answers); {
 		case a.Failure != "" && l.Required:
 			d.refuse(core.NoRoute, "lookup %q: %s", l.ID, a.Failure)
 		case a.Blocked && d.flags&FlagWhite == 0:
@@ -101,9 +112,39 @@ func (s *admission) applyLookups(d *decision, b *StartCall) {
 			routing = cmp.Or(routing, a.Routing)
 		}
 	})
-	if routing != "" && s.directory.CalledPhone(d.callee) == nil {
-		d.ported = Porting{Routing: routing, Dipped: true}
+	if routing != "" && s.directory.CalledPhone(d.callee) == nil && !d.access.Found {
+		d.port(Porting{Routing: routing, Dipped: true})
+		// Copy the prefix that a dial plan added for gateway selection onto the ported number's routing number, so that
+		// the same gateways are selected.
+		d.ported.Routing = d.numbers.Callee.Steering + routing
+		d.ported.Routing = d.ported.Routing[:min(len(d.ported.Routing), number.MaxDigits)]
 	}
+}
+
+// maxPortingDiscount limits our trust in the routing number that a customer sends for a ported number. The routing
+// number is not trusted if it makes the call cheaper by more than this factor. The limit covers the price gap between
+// mobile and fixed networks, but stops a customer from disguising a premium number as an ordinary one.
+const maxPortingDiscount = 10
+
+// plausibleRouting reports whether to trust the routing number that a customer sent for a ported callee. The routing
+// number is not trusted if its country differs from the callee's, or if it would make a premium call cheap.
+func (s *admission) plausibleRouting(d *decision) bool {
+	n := &d.numbers
+	if number.Bare(d.ported.Routing) != d.ported.Routing || number.Any(n.Callee.All(), s.fraud.HighRisk) ||
+		s.lists.PlaceOf(n.Callee.Number).Country != s.lists.PlaceOf(n.Routing.Number).Country {
+		return false
+	}
+	tooCheap := func(a *ledger.Account, table, techPrefix string) bool {
+		dialled, sold := s.ledger.SellingPrice(a, table, techPrefix+d.callee, s.env.Now)
+		ported, _ := s.ledger.SellingPrice(a, table, techPrefix+d.ported.Routing, s.env.Now)
+		return !sold || route.PerMinute(dialled.Rate, time.Minute)/maxPortingDiscount > route.PerMinute(ported.Rate, time.Minute)
+	}
+	for a := range s.ledger.AgentsOf(d.account) {
+		if a.Resells() && tooCheap(a, a.RateTable, "") {
+			return false
+		}
+	}
+	return !tooCheap(d.account, cmp.Or(s.ingressTable(d), d.account.RateTable), s.ratedTechPrefix(d))
 }
 
 func (s *admission) answerOf(l *directory.Lookup, callee string, answers []LookupAnswer) LookupAnswer {
@@ -115,5 +156,9 @@ func (s *admission) answerOf(l *directory.Lookup, callee string, answers []Looku
 			return a
 		}
 	}
-	return LookupAnswer{Failure: "its server was not asked for this number"}
+	return LookupAnswer{Failure: "the lookup server was not queried for this number"}
 }
+
+// lookedUp returns the called number as it is sent to lookup servers. Any prefix that a dial plan has added only to
+// select routing gateways is removed.
+func (d *decision) lookedUp() string { return number.Bare(d.numbers.Callee.Number) }

@@ -32,6 +32,11 @@ func (p Porting) routed(callee string) string { return cmp.Or(p.Routing, callee)
 
 func (d *decision) routed() string { return d.ported.routed(d.callee) }
 
+// port stores the callee's number portability data, including the routing number. A zero Porting clears the data.
+func (d *decision) port(p Porting) {
+	d.ported, d.numbers.Routing, d.claimed = p, number.Received(p.Routing), false
+}
+
 // complete expands local numbers to their global form using their phone-context, and records the routing number of a
 // ported callee. A caller with an unknown context becomes anonymous. A callee with an unknown context is an error,
 // because the same digits may belong to another subscriber.
@@ -46,10 +51,15 @@ func (s *admission) complete(d *decision, caller, callee number.Number) error {
 		d.caller = d.phone.Number
 	}
 	if in.Porting.Or(s.env.Params.RoutePorted) {
-		d.ported = Porting{Routing: callee.Routing, Dipped: callee.Dipped}
+		d.port(Porting{Routing: callee.Routing, Dipped: callee.Dipped})
 	}
 	if s.lists.Emergency(d.callee) {
 		return nil // emergency numbers are valid in any context
+	}
+	if full := d.account.FullNumber(d.callee); full != "" { // all rules then apply as if the full number had been dialled
+		d.callee = full
+		d.port(Porting{})
+		return nil
 	}
 	callee.Digits = d.callee // without the tech prefix
 	whole, err := callee.Whole(places)
@@ -59,8 +69,8 @@ func (s *admission) complete(d *decision, caller, callee number.Number) error {
 	return err
 }
 
-// plainPrice reports whether a dialled number matches the same rate prefix when * and # are removed from the digits
-// after that prefix. Some carriers strip these characters, which could turn the number into a destination with a
+// plainPrice reports whether a dialled number would still match the same rate prefix if any * and # characters after
+// the prefix were removed. Some carriers strip these characters, which could turn the number into a destination with a
 // different price.
 func (s *admission) plainPrice(table, dialled, prefix string) bool {
 	rest := dialled[len(prefix):]
@@ -71,26 +81,52 @@ func (s *admission) plainPrice(table, dialled, prefix string) bool {
 	return ok && p.Prefix == prefix
 }
 
-// applyDialPlan rewrites the caller and callee with the dial plans and translation tables of the mapping gateway and
-// its time rule.
+// applyDialPlan rewrites the caller and callee. It applies the dial plans and number tables of the mapping gateway, and
+// then those of the gateway's current time rule.
 func (s *admission) applyDialPlan(d *decision, _ *StartCall) {
-	if r := &d.ingress.Rules; len(r.CallerPlan)+len(r.CalleePlan) > 0 {
-		d.rewrite(s.directory.IngressPlans(d.ingress.ID), "ingress")
+	n := &d.numbers
+	s.rewrite(d, n)
+	for _, shown := range n.Caller.Shown { // the other caller identities may also be in the customer's national format
+		other := number.Parties{Caller: number.Received(shown)}
+		if s.rewrite(d, &other); other.Caller.Current != shown {
+			n.Caller.Show(other.Caller.Current)
+		}
 	}
-	d.caller, d.callee = s.directory.Translate(&d.ingress.Rules, d.caller, d.callee)
-	if d.timed = s.directory.TimeRule(d.ingress.TimeRules); d.timed != nil {
-		d.rewrite(s.directory.TimedPlans(d.timed.ID), d.timed.ID)
-		d.caller, d.callee = s.directory.Translate(&d.timed.Rules, d.caller, d.callee)
+	for _, f := range [...]*number.Forms{&n.Callee, &n.Routing} {
+		if f.Current != f.Received {
+			f.Steer(s.directory.RouteIndex().Removed)
+		}
 	}
-	if d.callee == "" {
-		d.refuse(core.BadNumber, "callee: no digits are left by the dial plan of gateway %q", d.ingress.ID)
+	d.caller, d.callee, d.ported.Routing = n.Caller.Current, n.Callee.Current, n.Routing.Current
+	if s.findPhones(d); d.callee == "" {
+		d.refuse(core.BadNumber, "the dial plan of gateway %q removes all digits of the callee", d.ingress.ID)
 	}
 }
 
-func (d *decision) rewrite(p directory.Plans, owner string) {
-	d.caller, d.callee = p.Apply(d.call, owner, d.caller, d.callee)
-	if d.ported.Routing != "" {
-		_, d.ported.Routing = p.Apply(d.call, owner, "", d.ported.Routing)
+// rewrite rewrites the caller and callee numbers with the dial plans and number tables of the call's mapping gateway.
+// If one of the gateway's time-of-day rules is active, that rule's dial plans and number tables are applied next.
+func (s *admission) rewrite(d *decision, n *number.Parties) {
+	if r := &d.ingress.Rules; len(r.CallerPlan)+len(r.CalleePlan) > 0 {
+		s.directory.Receive(s.directory.IngressPlans(d.ingress.ID), d.call, "ingress", n)
+	}
+	s.directory.Translate(&d.ingress.Rules, n)
+	if d.timed = s.directory.TimeRule(d.ingress.TimeRules); d.timed != nil {
+		s.directory.Receive(s.directory.TimedPlans(d.timed.ID), d.call, d.timed.ID, n)
+		s.directory.Translate(&d.timed.Rules, n)
+	}
+}
+
+// findPhones looks up the main numbers of the calling and called phones, so that a blocked phone cannot evade the
+// number rules by using an alias. It also records whether the called number is the access number of a service.
+func (s *admission) findPhones(d *decision) {
+	if d.phone != nil {
+		d.numbers.Caller.Phone = d.phone.Number
+	}
+	if p := s.directory.CalledPhone(d.callee); p != nil {
+		d.numbers.Callee.Phone = p.Number
+	}
+	if !d.throughGateway() {
+		d.access = s.calls.services.AccessOf(d.callee)
 	}
 }
 
@@ -99,45 +135,39 @@ func (s *admission) checkIngressRules(d *decision, _ *StartCall) {
 	if d.flags&FlagEmergency != 0 {
 		return
 	}
-	caller, callee := d.givenCaller, d.givenCallee
-	switch reason := s.checkGatewayNumbers(&d.ingress.Rules, d.timed, d, caller, callee); {
+	caller, callee := d.numbers.Caller.Received, d.numbers.Callee.Received
+	switch reason := s.checkGatewayNumbers(&d.ingress.Rules, d.timed, d, callee, true); {
 	case reason == route.CallerForbidden:
-		d.refuse(core.CallerForbidden, "caller %q by gateway %q", caller, d.ingress.ID)
+		d.refuse(core.CallerForbidden, "caller %q is blocked by gateway %q", caller, d.ingress.ID)
 	case reason == route.CalleeForbidden:
-		d.refuse(core.CalleeForbidden, "callee %q%s by gateway %q", callee, d.ported, d.ingress.ID)
+		d.refuse(core.CalleeForbidden, "callee %q%s is blocked by gateway %q", callee, d.ported, d.ingress.ID)
 	case reason == route.LengthForbidden:
-		d.refuse(core.BadNumber, "callee %q: %d digits", callee, len(callee))
+		d.refuse(core.BadNumber, "callee %q has %d digits, which is not an allowed length", callee, len(callee))
 	case reason != route.Usable:
-		d.refuse(core.CalleeForbidden, "callee %q%s by gateway %q: %s", callee, d.ported, d.ingress.ID, reason)
+		d.refuse(core.CalleeForbidden, "callee %q%s is blocked by gateway %q: %s", callee, d.ported, d.ingress.ID, reason)
 	case caller != "" && !s.env.Params.CallerLengths.Allow(caller):
-		d.refuse(core.CallerForbidden, "caller %q: %d digits", caller, len(caller))
+		d.refuse(core.CallerForbidden, "caller %q has %d digits, which is not an allowed length", caller, len(caller))
 	}
 }
 
-// checkGatewayNumbers applies a gateway's own number rules and the number rules of its time rule, if any.
-func (s *admission) checkGatewayNumbers(own *directory.NumberRules, timed *directory.TimeRule, d *decision, caller, callee string) route.Reason {
-	if r := s.checkNumbers(own, d, caller, callee); r != route.Usable || timed == nil {
+// checkGatewayNumbers checks a call against the number rules of a gateway and of the gateway's time rule, if any.
+// Length limits are checked on the argument callee, the number as the gateway sees it. If the last argument is true,
+// allowed prefixes are also matched against the number as dialled (see [number.Forms.Permitted]).
+func (s *admission) checkGatewayNumbers(own *directory.NumberRules, timed *directory.TimeRule, d *decision, callee string, dialled bool) route.Reason {
+	if r := s.checkNumbers(own, d, callee, dialled); r != route.Usable || timed == nil {
 		return r
 	}
-	return s.checkNumbers(&timed.Rules, d, caller, callee)
+	return s.checkNumbers(&timed.Rules, d, callee, dialled)
 }
 
-// checkNumbers applies a gateway's number rules to a call that reaches it with the given numbers. A number is forbidden
-// if any of its forms is forbidden: as dialled, as rewritten or as ported. The system's white list overrides
-// blacklists, but not the prefixes that a gateway cannot carry.
-func (s *admission) checkNumbers(r *directory.NumberRules, d *decision, caller, callee string) route.Reason {
-	black := func(list string, forms ...string) bool {
-		return list != "" && d.flags&FlagWhite == 0 && slices.ContainsFunc(forms, func(n string) bool { return s.lists.DenyListed(list, n) })
-	}
-	switch {
-	case !number.Permitted(r.AllowCaller, r.DenyCaller, caller),
-		r.CallerWhite != "" && !s.lists.EitherListed(r.CallerWhite, d.givenCaller, d.caller),
-		black(r.CallerBlack, d.givenCaller, d.caller):
+// checkNumbers applies number rules to a call. A number is forbidden if it is forbidden in any of its forms, such as
+// before or after a dial plan. The system's white list overrides black lists, but not the prefix rules of a gateway.
+func (s *admission) checkNumbers(r *directory.NumberRules, d *decision, callee string, dialled bool) route.Reason {
+	switch n := &d.numbers; {
+	case !s.callerPermitted(r, d, dialled):
 		return route.CallerForbidden
-	case !number.PermittedAs(r.AllowCallee, r.DenyCallee, callee, d.callee),
-		d.ported.Routing != "" && !number.Permitted(r.AllowCallee, r.DenyCallee, d.ported.Routing),
-		r.CalleeWhite != "" && !s.lists.EitherListed(r.CalleeWhite, d.givenCallee, d.callee),
-		black(r.CalleeBlack, d.givenCallee, d.callee, d.routed()):
+	case !d.calleePermitted(r.AllowCallee, r.DenyCallee, dialled), !s.lists.Admits(r.CalleeWhite, &n.Callee),
+		s.lists.Bars(r.CalleeBlack, &n.Callee), d.flags&FlagWhite == 0 && s.lists.Bars(r.CalleeBlack, &n.Routing):
 		return route.CalleeForbidden
 	case !number.Lengths(r.Lengths).Allow(callee):
 		return route.LengthForbidden
@@ -148,24 +178,38 @@ func (s *admission) checkNumbers(r *directory.NumberRules, d *decision, caller, 
 	case slices.ContainsFunc(r.DenyPairs, d.between):
 		return route.PairForbidden
 	case d.forwarder != "":
-		// A forwarder that is not a valid number matches no prefix, like an anonymous caller.
-		if n, _ := number.Normalise(d.forwarder); !number.Permitted(r.AllowForwarder, r.DenyForwarder, n.Digits) {
+		// An invalid forwarding number matches no prefix, just like an anonymous caller.
+		by, _ := number.Normalise(d.forwarder)
+		if f := number.Received(by.Digits); !f.Permitted(r.AllowForwarder, r.DenyForwarder, dialled) {
 			return route.ForwarderForbidden
 		}
 	}
 	return route.Usable
 }
 
-// between reports whether some form of the caller and some form of the callee start with the pair's prefixes.
-func (d *decision) between(p directory.Pair) bool {
-	begins := func(prefix string, forms ...string) bool {
-		return slices.ContainsFunc(forms, func(n string) bool { return strings.HasPrefix(n, prefix) || strings.HasPrefix(number.Bare(n), prefix) })
-	}
-	return begins(p.Caller, d.givenCaller, d.caller) && begins(p.Callee, d.givenCallee, d.callee, d.ported.Routing)
+// callerPermitted reports whether the caller prefixes, white lists and black lists in r allow the caller number.
+func (s *admission) callerPermitted(r *directory.NumberRules, d *decision, dialled bool) bool {
+	f := &d.numbers.Caller
+	return f.Permitted(r.AllowCaller, r.DenyCaller, dialled) && s.lists.Admits(r.CallerWhite, f) && !s.lists.Bars(r.CallerBlack, f)
 }
 
-// beyond returns the reason why the rights do not allow a call's callee or its routing number, or "" if the call is
-// allowed.
+// calleePermitted reports whether the allowed and denied prefixes permit both the callee and its routing number.
+func (d *decision) calleePermitted(allow, deny []string, dialled bool) bool {
+	n := &d.numbers
+	return n.Callee.Permitted(allow, deny, dialled) && (n.Routing.Number == "" || n.Routing.Permitted(allow, deny, false))
+}
+
+// between reports whether the caller starts with the pair's caller prefix and the callee starts with its callee prefix.
+// Each number may match in any of its forms, such as before or after a dial plan.
+func (d *decision) between(p directory.Pair) bool {
+	begins := func(f *number.Forms, prefix string) bool {
+		return strings.HasPrefix(f.Received, prefix) || number.Any(f.All(), func(n number.Form) bool { return n.Under([]string{prefix}) })
+	}
+	return begins(&d.numbers.Caller, p.Caller) && (begins(&d.numbers.Callee, p.Callee) || begins(&d.numbers.Routing, p.Callee))
+}
+
+// beyond checks a call's callee and routing number against the calling rights r. It returns the reason why the call is
+// forbidden, or "" if the call is allowed.
 func (s *admission) beyond(r *lists.Rights, d *decision) string {
 	if r.Reach == lists.ReachInternational && len(r.DenyTypes) == 0 || s.directory.CalledPhone(d.callee) != nil && !d.throughGateway() {
 		return ""
@@ -174,8 +218,14 @@ func (s *admission) beyond(r *lists.Rights, d *decision) string {
 	if home := s.lists.FindArea(r.HomeArea); home != nil && len(home.Prefixes) > 0 {
 		country = cmp.Or(home.Country, number.Country(home.Prefixes[0]))
 	}
-	for _, n := range [...]string{d.callee, d.routed()} {
-		switch to := s.lists.PlaceOf(n); {
+	for _, f := range [...]*number.Forms{&d.numbers.Callee, &d.numbers.Routing} {
+		for i, t := range r.DenyTypes {
+			if number.Any(f.All(), func(n number.Form) bool { return s.lists.OfType(n, r.DenyTypes[i:i+1]) }) {
+				return "is a " + t.String() + " number"
+			}
+		}
+		switch to := s.lists.PlaceOf(f.Number); {
+		case f.Number == "":
 		case slices.Contains(r.DenyTypes, to.Type):
 			return "is a " + to.Type.String() + " number"
 		case r.Reach == lists.ReachInternal, r.Reach >= lists.ReachDomestic && to.Country != country, r.Reach == lists.ReachLocal && to.Area != r.HomeArea:
@@ -187,7 +237,8 @@ func (s *admission) beyond(r *lists.Rights, d *decision) string {
 
 // sameArea reports whether the caller and the callee have the same home area, and whether both areas are known.
 func (s *admission) sameArea(d *decision) (same, known bool) {
-	from, to := s.lists.PlaceOf(d.caller).Area, s.lists.PlaceOf(d.routed()).Area
+	n := &d.numbers
+	from, to := s.lists.PlaceOf(n.Caller.Number).Area, s.lists.PlaceOf(cmp.Or(n.Routing.Number, n.Callee.Number)).Area
 	return from != "" && from == to, from != "" && to != ""
 }
 
@@ -208,7 +259,7 @@ func (s *admission) ingressTable(d *decision) string {
 // inside reports whether the call is a free call between two phones of the same account. Such calls are free unless
 // PHONE_CALLS_PRICED is set.
 func (s *admission) inside(d *decision) bool {
-	if d.phone == nil || s.env.Params.PriceInside || d.throughGateway() {
+	if d.phone == nil || s.env.Params.PriceInside || d.throughGateway() || d.access.Found {
 		return false
 	}
 	callee := s.directory.CalledPhone(d.callee)

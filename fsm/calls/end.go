@@ -1,25 +1,28 @@
 package calls
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
+	"time"
 
 	"tandem/billing"
 	"tandem/chaos/plant"
 	"tandem/cluster/wire"
 	"tandem/fsm/core"
+	"tandem/fsm/directory"
 )
 
 // EndKind says whether an EndCall reports a fact, such as a BYE from a party, or a decision of the switch. A fact is
-// final and is accepted from the call's current or any former owner. A decision must carry the call's current epoch, so
-// only the current owner can make it (RULES.md, rule 1).
+// final and is accepted from the call's current or any former owner. A decision must carry the call's current epoch
+// (ownership number), so only the current owner node can make it (RULES.md, rule 1).
 type EndKind uint8
 
 // The kinds of EndCall.
 const (
 	EndFact     EndKind = 1 // a peer's BYE, CANCEL or 481, received Command.Age ago
-	EndDecision EndKind = 2 // the switch ends it: no credit, limit, no proof of life, operator, failed setup
-	EndVoid     EndKind = 3 // the plan arrived too late and was never dialled
+	EndDecision EndKind = 2 // ended by the switch: no credit, a limit, a dead call, an operator or a failed setup
+	EndVoid     EndKind = 3 // the route plan arrived too late, so no INVITE was sent
 )
 
 // EndCall ends a call: the reservation is settled and the CDR written.
@@ -35,7 +38,7 @@ type EndCall struct {
 	MediaA    MediaStats // RTP received from the caller
 	MediaB    MediaStats // RTP received from the callee
 	Notified  Legs       // legs that are known to have learned of the end, e.g. by a 200 to our BYE
-	Dated     bool       // for an estimated end: the last sign of life was Command.Age ago
+	Dated     bool       // for an estimated end: Command.Age gives the time since the call's last sign of activity
 	Detail    string     // explanation for the customer
 }
 
@@ -61,8 +64,9 @@ func (b *EndCall) Fields(c *wire.Codec) {
 	x.End()
 }
 
-// EndCall ends a call. The first EndCall wins. A fact, such as a peer's BYE at a given time, is accepted from any
-// current or former owner. A decision of our own needs the call's current epoch (RULES.md, rule 1).
+// EndCall ends a call. If several EndCall commands arrive, the first one takes effect. Any node that owns or has owned
+// the call may report an event such as a BYE from a peer. A decision by the switch to hang up is accepted only with the
+// current ownership epoch of the call (RULES.md, rule 1).
 func (s *State) EndCall(tx *core.Tx, cmd *core.Command, b *EndCall) Result {
 	c := s.live.Get(b.Call)
 	if c == nil {
@@ -72,7 +76,8 @@ func (s *State) EndCall(tx *core.Tx, cmd *core.Command, b *EndCall) Result {
 	case b.How < EndFact || b.How > EndVoid:
 		return invalid("how", "%d", b.How)
 	case (b.Epoch > c.Epoch || b.How != EndFact && b.Epoch != c.Epoch) && !plant.On(plant.NoEpoch):
-		return refuse(core.StaleEpoch, fmt.Sprintf("epoch %d, owned by %s since %d", b.Epoch, c.Owner, c.Epoch))
+		return refuse(core.StaleEpoch, fmt.Sprintf("this node no longer handles the call: it sent the outdated ownership "+
+			"epoch %d, but node %s took the call over in epoch %d", b.Epoch, c.Owner, c.Epoch))
 	case b.How == EndVoid && c.Answered != 0:
 		return Result{Code: core.LostRace}
 	}
@@ -85,18 +90,14 @@ func (s *State) EndCall(tx *core.Tx, cmd *core.Command, b *EndCall) Result {
 		e.reason, e.by = core.EndVoided, core.ByServer
 	}
 	if (e.reason == core.EndReaped || e.reason == core.EndRestored) && b.How == EndDecision {
-		// The real end time is unknown, so the call is charged only up to its last proof of life.
+		// The real end time is unknown, so the call is charged only up to the time when it was last known to be alive.
 		e.estimated = true
 		if !b.Dated {
 			e.at = max(s.alive(c), c.Started, c.Ringing, c.Answered)
 		}
 	}
-	if (e.reason == core.EndCommitTimeout || e.reason == core.EndUnacknowledged) && b.How == EndDecision {
-		// The call counts as unanswered. Either AnswerCall was committed after the owner had timed out, sent 504 to the
-		// caller and released the callee, or the caller never acknowledged the answer.
-		c = s.live.Edit(c.ID)
-		c.Answered = 0
-	}
+	c = s.noteUnsold(tx, c, b, &e)
+	s.blameFraud(c, &e)
 	e.last = c.legacy(b, &e, s.env.Now)
 	settled := c.Controlled().Final
 	cdr, fee := s.finish(tx, c, e)
@@ -107,6 +108,53 @@ func (s *State) EndCall(tx *core.Tx, cmd *core.Command, b *EndCall) Result {
 		s.orphanIfMoved(b.Call)
 	}
 	return Result{CDR: cdr, Fee: fee}
+}
+
+// shortestConnection is the talk time that we assume a carrier bills if we hang up immediately after it answers.
+const shortestConnection = time.Second
+
+// noteUnsold records the talk time for which we pay the carrier but do not charge the customer. If none of the time is
+// charged to the customer, the call counts as unanswered. It returns the call, possibly modified.
+func (s *State) noteUnsold(tx *core.Tx, c *Call, b *EndCall, e *ending) *Call {
+	if c.Answered == 0 { // the answer was unusable or was never committed
+		for i := len(c.Candidates) - 1; i >= int(c.Candidate); i-- {
+			if a := lastAttempt(b.Attempts, c.Candidates[i].Gateway); a != nil && a.Status/100 == 2 && c.Candidates[i].Vendor != "" {
+				c, e.unsold = s.live.Edit(c.ID), shortestConnection
+				s.tryCandidate(tx, c, uint8(i), b.Attempts)
+				break
+			}
+		}
+		return c
+	}
+	// When we decide to end a call, the carrier's leg stays connected until that decision is committed. If the caller
+	// disappeared or the cluster had no majority, the commit can come long after we stopped charging the customer.
+	connected := b.How == EndDecision && b.Notified&LegB == 0 && (!e.estimated || b.By == core.ByCaller)
+	if late := s.env.Now.Sub(e.at); connected && late > shortestConnection {
+		e.unsold = late
+	}
+	// An answered call is not charged if committing the answer took so long that we had already sent the caller a 504.
+	// The charge may also be waived if the caller never sent an ACK, because its INVITE may have been forged.
+	suspect := e.reason == core.EndUnacknowledged && c.Flags&FlagProven == 0
+	if b.How == EndDecision && (e.reason == core.EndCommitTimeout || suspect && s.waive(tx, c)) {
+		c = s.live.Edit(c.ID)
+		c.Answered, e.unsold = 0, max(e.at.Sub(c.Answered)+e.unsold, shortestConnection)
+	}
+	return c
+}
+
+// maxWaived limits how many answered calls of an account are left uncharged per hour. A call is left uncharged if the
+// caller never sent an ACK or another forwarding target answered first. The limit prevents unlimited free calls.
+const maxWaived = 5
+
+// waive reports whether a call may go uncharged. It counts the call toward the limit of maxWaived free calls per hour.
+func (s *State) waive(tx *core.Tx, c *Call) bool {
+	waived := true
+	for _, id := range c.payerIDs() { // resellers count too, because they can create customers
+		a := s.ledger.EditAccount(tx, id)
+		w := core.RateWindow{Start: a.WaivedSince, Calls: a.Waived}.After(s.env.Now, time.Hour)
+		a.WaivedSince, a.Waived, waived = w.Start, w.Calls, waived && w.Calls <= maxWaived
+	}
+	return waived
 }
 
 // ending describes how a call ended.
@@ -122,15 +170,18 @@ type ending struct {
 	node      core.NodeID
 	detail    string
 	estimated bool
-	last      *Orphan // data for notifying the legs, stored in the tombstone
+	unsold    time.Duration // see CDR.Unsold
+	last      *Orphan       // data for notifying the legs, stored in the tombstone
 }
 
 // finish settles a call with the customer and the carrier, writes its CDR if one is required, and removes the call. It
 // returns the CDR's sequence number, or 0 if there is none, and the fee.
 func (s *State) finish(tx *core.Tx, c *Call, e ending) (cdr uint64, fee billing.Amount) {
 	if k := c.Control; k != nil {
+		Attendant{s}.returnToMenu(tx, c, e.reason)
 		s.desert(tx, k.Peer, c.ID, e.at)
 		s.desert(tx, k.Pending, c.ID, e.at)
+		s.reportReferral(tx, c.ID, k, max(cmp.Or(e.status, 503), 400))
 		if k.Settled != 0 {
 			s.ix.remove(c)
 			s.removeCall(tx, c, e, tombstone{CDR: k.Settled, Fee: k.Final.Fee, Final: core.Pack(s.env.Hasher.Codec, k.Final)})
@@ -141,21 +192,24 @@ func (s *State) finish(tx *core.Tx, c *Call, e ending) (cdr uint64, fee billing.
 	t := tombstone{Fee: r.Fee}
 	// A call that involved third-party call control always gets a CDR, because the API client learns the outcome from
 	// the CDR.
-	if c.Answered != 0 || c.Control != nil || e.reason == core.EndUnacknowledged ||
+	if c.Answered != 0 || c.Control != nil || e.unsold > 0 ||
 		s.env.Params.RecordZero && (e.by != core.ByServer || s.env.Params.RecordHangUp) {
 		s.write(tx, &r)
 		t.CDR = r.Seq
 	}
 	if c.Answered != 0 {
 		t.Final = core.Pack(s.env.Hasher.Codec, &r)
+		if e.estimated && e.reason == core.EndReaped {
+			t.Estimate = estimate{Granted: c.Granted, Prepaid: c.prepaid()}
+		}
 	}
 	s.removeCall(tx, c, e, t)
 	s.offerUnspent(tx, c, &r)
 	return t.CDR, r.Fee
 }
 
-// closeBooks converts a call's reservations into charges and removes the call from its routing gateway and from the
-// indexes. It returns the call's CDR, which must be the next CDR written.
+// closeBooks settles an ended call: it turns the reserved money into charges, and removes the call from its routing
+// gateway and the indexes. It returns the CDR, already numbered, so no other CDR may be written before it.
 func (s *State) closeBooks(tx *core.Tx, c *Call, e ending) CDR {
 	r := c.cdr(e)
 	r.Seq, r.Index, r.At = s.env.Head.CDRs+1, s.env.Index, s.env.Now
@@ -164,21 +218,26 @@ func (s *State) closeBooks(tx *core.Tx, c *Call, e ending) CDR {
 			s.ledger.Release(tx, s.ledger.EditAccount(tx, payer), reserved)
 		}
 	}
-	covered, _ := c.Cover().Split(r.Duration) // zero for an unanswered call
+	covered, _ := c.Cover().Split(r.Relayed()) // zero for an unanswered call
 	r.Prepaid = s.ledger.UseSeconds(tx, r.ref(), c.Prepaid, covered)
+	s.cashier.roundPackageTime(tx, &r)
 	if c.Answered != 0 {
 		s.cashier.settle(tx, c, &r)
+	} else if r.Unsold > 0 {
+		s.cashier.settleCarrier(tx, &r)
 	}
 	s.measureEnd(tx, c, &r)
-	s.fraud.CountEnded(tx, c.Account, c.FraudRules, r.Fee-c.Screened, r.Duration)
+	if len(c.FraudRules) > 0 {
+		s.fraud.CountEnded(tx, c.FraudRules, c.payerIDs(), s.Exposure(&r)-c.Screened, r.Duration)
+	}
 	s.leave(tx, c)
 	s.ix.remove(c)
 	s.watchEnd(tx, c, e)
 	return r
 }
 
-// removeCall removes a call from the live counts of its account and its mapping gateway or phone, and replaces the call
-// with a tombstone.
+// removeCall replaces a live call with a tombstone, which records for a short time that the call has ended. It also
+// decrements the live call counts of the account and of the calling mapping gateway or phone.
 func (s *State) removeCall(tx *core.Tx, c *Call, e ending, t tombstone) {
 	s.ledger.EditAccount(tx, c.Account).Live--
 	s.directory.LeaveIngress(tx, c.Ingress)
@@ -191,9 +250,9 @@ func (s *State) removeCall(tx *core.Tx, c *Call, e ending, t tombstone) {
 	tx.Emit(core.Event{Kind: core.EventCallEnded, Call: c.ID, Node: c.Owner, Reason: e.reason, Party: e.by})
 }
 
-// offerUnspent lets the payers of a settled call use the part of its reservations that was not spent.
+// offerUnspent lets the customer and its resellers spend the funds that a settled call had reserved but did not use.
 func (s *State) offerUnspent(tx *core.Tx, c *Call, r *CDR) {
-	if covered, _ := c.Cover().Split(r.Duration); r.Fee < c.Reserved || covered < c.prepaid() {
+	if covered, _ := c.Cover().Split(r.Relayed()); r.Fee < c.Reserved || covered < c.prepaid() {
 		s.ledger.DistributeFunds(tx, c.Account)
 	}
 	for i := range r.Agents {
@@ -221,32 +280,33 @@ func (c *Call) cdr(e ending) CDR {
 		Call: c.ID, Mode: ModeNone, Account: c.Account, Vendor: k.Vendor, Ingress: c.Ingress, Egress: k.Gateway,
 		Source: c.Source, CallerMedia: c.CallerMedia, CalleeMedia: c.CalleeMedia, SIPCallIDA: c.SIPCallID,
 		RawCaller: c.RawCaller, RawCallee: c.RawCallee, Caller: c.Caller, Callee: c.Callee,
-		SentCaller: k.Caller, SentCallee: k.Callee,
+		SentCaller: k.Caller, SentCallee: k.Callee, ProtocolA: directory.ProtocolOf(c.SourceVia), ProtocolB: directory.ProtocolOf(k.Via),
 		Started: c.Started, Ringing: c.Ringing, Answered: c.Answered, Ended: e.at,
-		EndedBy: e.by, Reason: e.reason, SIPStatus: e.status, Q850: e.q850, Codec: c.Codec,
+		EndedBy: e.by, Reason: e.reason, SIPStatus: e.status, Q850: e.q850, Codec: c.Codec, CallerCodec: c.CallerCodec,
 		MediaA: e.mediaA, MediaB: e.mediaB, TaxRate: c.TaxRate, Agents: c.Agents,
 		RateTable: c.RateTable, RateVersion: c.RateVer, RatePrefix: c.RatePrefix, Area: c.Area, Rate: c.Rate,
-		CostPrefix: k.CostPrefix, CostVersion: k.CostVer, CostRate: k.Cost,
+		CostPrefix: k.CostPrefix, CostArea: k.CostArea, CostVersion: k.CostVer, CostRate: k.Cost,
 		RatePeriod: c.RatePeriod, CostPeriod: k.CostPeriod, Currency: c.Currency, Reserved: c.Reserved, Estimated: e.estimated,
 		Attempts: c.Attempts, Owners: c.Owners, Node: e.node, Ported: c.Ported, Detail: e.detail,
-		Skipped: c.Skipped[:min(len(c.Skipped), maxRecordedSkips)], Peer: c.Controlled().Peer,
+		Skipped: c.Skipped[:min(len(c.Skipped), maxRecordedSkips)], Peer: cmp.Or(c.Controlled().Peer, c.Forwarded), Unsold: e.unsold,
 	}
 	if len(e.attempts) > 0 {
 		r.Attempts = e.attempts
 	}
 	r.tried(k.Gateway)
 	if c.Answered != 0 {
-		r.Mode, r.SIPStatus = ModeMapping, 200
+		r.Mode, r.SIPStatus, r.Recorded = ModeMapping, 200, c.Recording.On
 		if strings.HasPrefix(c.Ingress, core.PhonePrefix) {
 			r.Mode = ModePhone
 		}
-		r.Duration = max(r.Ended.Sub(r.Answered), 0)
+		r.Duration, r.Outages = max(r.Ended.Sub(r.Answered), 0), c.Outages
 		r.CostRate = k.Cost.Since(c.Answered.Sub(c.Started))
 	}
 	return r
 }
 
-// tried fills in the address, Call-ID and post-dial delay from the last attempt at the gateway.
+// tried fills in the CDR's outbound address, outbound Call-ID and post-dial delay. It takes them from the last INVITE
+// that was sent to the given gateway.
 func (r *CDR) tried(gateway string) {
 	if t := lastAttempt(r.Attempts, gateway); t != nil {
 		r.EgressAddr, r.SIPCallIDB, r.PDD = t.Address, t.CallID, t.PDD
@@ -257,14 +317,15 @@ func (r *CDR) tried(gateway string) {
 	}
 }
 
-// endedAlready handles an EndCall for a call that is not live. If it reports a fact with an earlier end time than was
-// charged, the charge is corrected (RULES.md, rule 1).
+// endedAlready handles an EndCall for a call that has already ended. It corrects the charge if the command shows that
+// the call ended earlier than charged, or if the command gives the true end time of a call whose end was estimated
+// (RULES.md, rule 1).
 func (s *State) endedAlready(tx *core.Tx, cmd *core.Command, b *EndCall) Result {
 	t := s.ended.Get(b.Call)
 	if t != nil && b.How == EndFact && t.Final != nil {
 		final := t.Final.Unpack()
-		if at := s.env.EventTime(cmd, max(final.Ringing, final.Answered)); at < final.Ended {
-			s.cashier.amend(tx, b, final, at)
+		if at := s.env.EventTime(cmd, max(final.Ringing, final.Answered)); at < final.Ended || s.AwaitsBye(b.Call, b.By, at) {
+			s.cashier.amend(tx, b, final, min(at, t.At)) // the switch released the legs at t.At
 		}
 	}
 	return s.gone(b.Call)

@@ -14,9 +14,9 @@ import (
 	"tandem/fsm/rates"
 )
 
-// ChargeExternal charges for a call that another switch carried, applying packages, agents and taxes as for our own
-// calls. It succeeds only if the customer and every reseller can pay. Result.Count is 1 the first time. A repeated
-// command returns the original Result.CDR and Result.Fee with Result.Count 0.
+// ChargeExternal charges for a call that another switch carried. Packages, reseller prices, commissions and taxes apply
+// as for our own calls. The command succeeds only if the customer and every reseller can pay. Result.Count is the
+// number of calls charged: 1, or 0 for a duplicate, which returns the original Result.CDR and Result.Fee.
 type ChargeExternal struct {
 	Account   string
 	Reference string // unique among the account's external calls
@@ -42,15 +42,15 @@ func (b *ChargeExternal) Fields(c *wire.Codec) {
 	c.Extra().End()
 }
 
-// Limits on external calls. A reference is remembered for as long as its call would be accepted, so no call is ever
-// charged twice.
+// Limits on charging for calls that other switches carried. Each call's reference is remembered for as long as the call
+// could still be submitted, so no call is ever charged twice.
 const (
 	maxExternals    = 2_000_000
 	longestExternal = 24 * time.Hour
 	externalSkew    = time.Minute // how far the other switch's clock may be ahead
 )
 
-// external remembers a call that was charged by [ChargeExternal].
+// external records that a call made outside this switch was already charged by [ChargeExternal].
 type external struct {
 	Until core.Time
 	Body  core.Hash
@@ -76,15 +76,15 @@ func (s *State) ChargeExternal(tx *core.Tx, cmd *core.Command, b *ChargeExternal
 	case first != nil && first.Body == body:
 		return Result{CDR: first.CDR, Fee: first.Fee}
 	case first != nil:
-		return refuse(core.Conflict, fmt.Sprintf("reference %q was used for another call", b.Reference))
+		return refuse(core.Conflict, fmt.Sprintf("reference %q was already used to charge a different call: give each call its own reference", b.Reference))
 	case b.Reference == "":
 		return invalid("reference", "is required")
 	case b.Duration <= 0 || b.Duration > longestExternal:
-		return invalid("duration", "%s: want more than 0 and at most %s", b.Duration, longestExternal)
+		return invalid("duration", "%s is out of range: must be more than 0 and at most %s", b.Duration, longestExternal)
 	case b.Answered <= s.env.Now.Add(-rates.ExternalWindow) || b.Answered > s.env.Now.Add(externalSkew-b.Duration):
-		return invalid("answered", "want a call that has ended, and was answered within the last %.0f days", rates.ExternalWindow.Hours()/24)
+		return invalid("answered", "the call must have ended, and must have been answered within the last %.0f days", rates.ExternalWindow.Hours()/24)
 	case s.externals.Len() >= maxExternals:
-		return refuse(core.Full, fmt.Sprintf("%d external calls are remembered", maxExternals))
+		return refuse(core.Full, fmt.Sprintf("too many calls from other switches were charged recently (the limit is %d): try again later", maxExternals))
 	}
 	c, refusal := s.priceExternal(b)
 	if c == nil {
@@ -101,18 +101,19 @@ func (s *State) ChargeExternal(tx *core.Tx, cmd *core.Command, b *ChargeExternal
 	r.Seq, r.Index, r.At, r.Mode = s.env.Head.CDRs+1, s.env.Index, s.env.Now, ModeExternal
 	s.cashier.reservePrepaid(tx, c, prepaid, c.Answered)
 	r.Prepaid = s.ledger.UseSeconds(tx, r.ref(), c.Prepaid, prepaid)
+	s.cashier.roundPackageTime(tx, &r)
 	s.cashier.settle(tx, c, &r)
 	s.write(tx, &r)
 	s.ix.addExternal(id, s.externals.Put(id, external{Until: b.Answered.Add(rates.ExternalWindow), Body: body, CDR: r.Seq, Fee: r.Fee}))
 	return Result{CDR: r.Seq, Fee: r.Fee, Count: 1}
 }
 
-// priceExternal builds a Call with the prices that applied to all parties at its answer time. On failure it returns nil
-// and the rejection.
+// priceExternal builds a Call for a call that another switch carried, using the rates in effect at its answer time. On
+// failure it returns nil and a Result that gives the reason.
 func (s *State) priceExternal(b *ChargeExternal) (*Call, Result) {
 	a := s.ledger.FindAccount(b.Account)
 	if a == nil || a.Type != ledger.Client {
-		return nil, refuse(core.NotFound, fmt.Sprintf("there is no client %q", b.Account))
+		return nil, refuse(core.NotFound, fmt.Sprintf("customer account %q not found", b.Account))
 	}
 	callee, err := number.Normalise(b.Callee)
 	if err != nil {
@@ -129,9 +130,9 @@ func (s *State) priceExternal(b *ChargeExternal) (*Call, Result) {
 		v, _ := s.ledger.Account(b.Vendor)
 		cost, ok := s.rates.PriceAt(v.RateTable, d.callee, b.Answered)
 		if !ok || v.Type != ledger.Vendor {
-			return nil, invalid("vendor", "%q is no vendor with a rate for %q", b.Vendor, d.callee)
+			return nil, invalid("vendor", "%q is not a carrier, or has no rate for %q", b.Vendor, d.callee)
 		}
-		way.Cost, way.CostVer, way.CostPrefix, way.CostPeriod = cost.Rate, cost.Version, cost.Prefix, cost.Period
+		way.setCost(&cost)
 	}
 	return &Call{
 		Account: a.ID, Currency: a.Currency, SIPCallID: b.Reference, Candidates: []Candidate{way},
@@ -141,8 +142,8 @@ func (s *State) priceExternal(b *ChargeExternal) (*Call, Result) {
 	}, Result{}
 }
 
-// coverExternal sets the amounts that the customer and each reseller must pay, and returns the talk time that packages
-// cover.
+// coverExternal prices a call made on another switch. It sets the amounts that the customer and each reseller must pay,
+// and returns how much talk time is paid for by the customer's minute packages.
 func (s *cashier) coverExternal(c *Call) time.Duration {
 	cover := billing.Cover{Rate: c.Rate}
 	if c.Rate.Cost(c.Granted) > 0 {

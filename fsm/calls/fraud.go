@@ -6,6 +6,7 @@ import (
 
 	"tandem/fsm/core"
 	"tandem/fsm/fraud"
+	"tandem/fsm/number"
 )
 
 // RecountCallers counts all live calls for the dynamic blacklist, after its counters have been reset.
@@ -13,29 +14,30 @@ func (s *State) RecountCallers(tx *core.Tx) {
 	s.live.Each(func(_ core.CallID, c *Call) { s.watchStart(tx, c) })
 }
 
-// uncounted holds the flags that keep the dynamic blacklist from counting a call against its caller.
-const uncounted = FlagEmergency | FlagWhite | FlagUncounted
+// uncounted holds the call flags that exempt a call from the dynamic blacklist's per-caller counters.
+const uncounted = FlagEmergency | FlagUncounted
 
 // watchStart counts a live call towards its caller's limit of concurrent calls.
 func (s *State) watchStart(tx *core.Tx, c *Call) {
 	if c.Flags&uncounted == 0 {
-		s.fraud.CountLive(tx, c.Account, c.givenCaller())
+		s.fraud.CountLive(tx, c.Account, c.attempt("").Caller)
 	}
 }
 
-// watchEnd undoes watchStart when a call ends. It also tells the dynamic blacklist whether the callee answered or let
-// the call ring out.
+// watchEnd removes an ended call from its caller's count of concurrent calls. It also tells the dynamic blacklist
+// whether the callee answered or let the call ring out.
 func (s *State) watchEnd(tx *core.Tx, c *Call, e ending) {
 	if c.Flags&uncounted == 0 {
-		s.fraud.UncountLive(tx, c.Account, c.givenCaller())
+		s.fraud.UncountLive(tx, c.Account, c.attempt("").Caller)
 	}
-	if c.Flags&(FlagEmergency|FlagWhite) == 0 && (c.Answered != 0 || rangOut(c.Ringing, e.reason)) {
-		s.fraud.CountAnswer(tx, fraud.Attempt{Account: c.Account, Caller: c.Caller, Callee: c.Callee, Node: e.node}, c.gateway(), c.Answered != 0)
+	overtaken := c.Flags&FlagParallel != 0 && e.reason == core.EndCanceled // another target may have answered first
+	if c.Flags&(FlagEmergency|FlagWhite) == 0 && (c.Answered != 0 || rangOut(c.Ringing, e.reason) && !overtaken) {
+		s.fraud.CountAnswer(tx, c.attempt(e.node), c.gateway(), c.Answered != 0)
 	}
 }
 
-// rangOut reports whether an unanswered call counts against its callee. The call must have rung, because a 480 without
-// ringing reflects on the carrier rather than the callee.
+// rangOut reports whether an unanswered call counts toward blacklisting its callee. The call must have rung, because a
+// 480 without ringing indicates a problem with the carrier rather than the callee.
 func rangOut(ringing core.Time, reason core.EndReason) bool {
 	return ringing != 0 && (reason == core.EndCanceled || reason == core.EndTimeout || reason == core.EndNoAnswer)
 }
@@ -50,9 +52,11 @@ func (s *State) recordScreening(tx *core.Tx, d *decision) {
 	}
 	switch d.code {
 	case core.OK:
-		s.fraud.CountStarted(tx, d.account.ID, d.fraud.Rules, d.callee)
+		if len(d.fraud.Rules) > 0 {
+			s.fraud.CountStarted(tx, d.fraud.Rules, payersOf(d.account.ID, d.agents), d.numbers.Callee.Number)
+		}
 	case core.FraudSuspected:
-		s.fraud.CountRejected(tx, d.account.ID, d.fraud.RefusedBy)
+		s.fraud.CountRejected(tx, d.fraud.Account, d.fraud.RefusedBy)
 	case core.BadNumber, core.CallerForbidden, core.CalleeForbidden, core.NoRate:
 		s.fraud.CountInvalid(tx, d.attempt())
 	}
@@ -63,9 +67,10 @@ func (s *State) recordScreening(tx *core.Tx, d *decision) {
 func (s *State) enforce(tx *core.Tx, b fraud.Breach, by fraud.Attempt) {
 	var covered []core.CallID
 	if r := b.Rule; r.Action.Blocks() {
-		covered = slices.DeleteFunc(s.ix.paidBy.of(by.Account), func(id core.CallID) bool {
+		covered = slices.DeleteFunc(s.ix.paidBy.Sorted(b.Account), func(id core.CallID) bool {
 			c := s.live.Get(id)
-			return c.Account != by.Account || c.Flags&FlagEmergency != 0 || r.Action == fraud.Block && !slices.Contains(c.FraudRules, r.ID)
+			counted := slices.Contains(c.FraudRules, r.ID)
+			return c.Flags&FlagEmergency != 0 || counted && b.Capped || !counted && r.Action == fraud.Block
 		})
 	}
 	if !s.fraud.OpenIncident(tx, b, by, len(covered)) {
@@ -81,17 +86,16 @@ func (s *State) enforce(tx *core.Tx, b fraud.Breach, by fraud.Attempt) {
 	}
 }
 
-// screenTalk adds the fee that a live call has accrued since the last check to the counters of its fraud rules, and
-// reports whether the call may continue. This detects fraud that uses only a few long calls, which exceed no limit
-// except the spending limit.
+// screenTalk adds the amount that a live call has spent since the last check to the counters of its fraud rules, and
+// reports whether the call may continue. The rules' sliding windows therefore include calls that are still in progress.
 func (s *State) screenTalk(tx *core.Tx, c *Call) bool {
 	if len(c.FraudRules) == 0 {
 		return true
 	}
 	counted := c.Screened
-	c.Screened = c.Cover().Cost(min(s.env.Now.Sub(c.Answered), c.Granted))
-	s.fraud.CountSpend(tx, c.Account, c.FraudRules, c.Screened-counted, func(b fraud.Breach) {
-		s.enforce(tx, b, fraud.Attempt{Account: c.Account, Caller: c.givenCaller(), Callee: c.Callee, Node: c.Owner})
+	s.cashier.expose(c, max(counted, s.cashier.exposure(c, c.prepaid(), min(s.env.Now.Sub(c.Answered), c.Granted))))
+	s.fraud.CountSpend(tx, c.FraudRules, c.payerIDs(), c.Screened-counted, func(b fraud.Breach) {
+		s.enforce(tx, b, c.attempt(c.Owner))
 	})
 	return s.live.Get(c.ID) != nil
 }
@@ -101,9 +105,22 @@ func (r *CDR) StoppedAsFraud() bool {
 	return r.Reason == core.EndBlocked && strings.HasPrefix(r.Detail, fraud.DetailPrefix)
 }
 
-// Watches reports whether a rule would have counted a past call. Calls that a fraud rule stopped are included, because
-// they are the attack traffic that rules are tuned against.
-func (s *State) Watches(r *fraud.FraudRule, c *CDR) bool {
-	return (c.Egress != "" || c.StoppedAsFraud()) && c.Amends == 0 &&
-		s.fraud.RuleCounts(r, fraud.Attempt{Account: c.Account, Callee: c.Callee, Routing: c.Ported.Routing}, c.Rate, c.Started)
+// Watches replays a CDR against a fraud rule. It returns the accounts (customer and resellers) whose counters the call
+// would have increased. Calls that were stopped as fraud are included, so that rules can be tuned on past attacks.
+func (s *State) Watches(r *fraud.FraudRule, c *CDR) (accounts []string) {
+	if c.Egress == "" && !c.StoppedAsFraud() || c.Amends != 0 {
+		return nil
+	}
+	f, routing := number.Received(c.Callee), number.Received(c.Ported.Routing)
+	if c.SentCallee != "" {
+		f.Send(c.SentCallee, "")
+	}
+	a := fraud.Attempt{Callee: f.Number, Forms: s.admission.watchedForms(&f)}
+	if len(a.Forms) > 0 {
+		a.Forms = slices.AppendSeq(a.Forms, routing.All())
+	}
+	return slices.DeleteFunc(payersOf(c.Account, c.Agents), func(payer string) bool {
+		a.Account = payer
+		return !s.fraud.RuleCounts(r, a, dearest(c.Rate, c.Agents), c.Started)
+	})
 }

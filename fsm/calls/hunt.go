@@ -8,10 +8,10 @@ import (
 	"tandem/fsm/route"
 )
 
-// SeizeGateway claims capacity at the next gateway during route failover. The call's owner sends it before dialling a
-// candidate whose gateway has limits ([directory.Egress.Limited]). StartCall has already claimed capacity for the first
-// candidate. The result is OK, with a new plan if the gateway takes caller numbers from a pool. If the gateway has no
-// capacity, the result is GatewayLimit, and its detail names the limit.
+// SeizeGateway is the command that reserves capacity at the next gateway during route failover. It is needed only for a
+// gateway with limits ([directory.Egress.Limited]). For the first route, StartCall makes the reservation. If the
+// gateway has no capacity, the result is GatewayLimit, and its detail names the limit. Otherwise the result is OK. If
+// the gateway uses a caller ID pool, the result also holds the call's updated routes.
 type SeizeGateway struct {
 	Call      core.CallID
 	Epoch     core.Epoch
@@ -31,15 +31,15 @@ func (b *SeizeGateway) Fields(c *wire.Codec) {
 	c.Extra().End()
 }
 
-// SeizeGateway moves an unanswered call to a candidate. It returns [core.GatewayLimit] if the candidate's gateway has
-// no capacity.
+// SeizeGateway claims a channel on the gateway that an unanswered call will try next. It returns [core.GatewayLimit] if
+// that gateway is at capacity.
 func (s *State) SeizeGateway(tx *core.Tx, b *SeizeGateway) Result {
 	c, r := s.hunting(b.Call, b.Epoch, b.Candidate)
 	if c == nil {
 		return r
 	}
 	if b.Candidate == c.Candidate {
-		return c.seized() // a former owner has already seized this candidate
+		return c.seized() // a former owner node has already claimed capacity for this candidate
 	}
 	candidates, limit := s.roomAt(c, b.Candidate)
 	if limit != route.Usable {
@@ -48,7 +48,7 @@ func (s *State) SeizeGateway(tx *core.Tx, b *SeizeGateway) Result {
 	c = s.live.Edit(b.Call)
 	c.Candidates = candidates
 	s.tryCandidate(tx, c, b.Candidate, b.Attempts)
-	// Any candidate that was ringing has failed. After a node failover, the call resumes at this candidate.
+	// Clear the dialog of the route that failed. After a node failover, the call resumes with the next route.
 	c.State, c.DialogB, c.Attempts = CallStarting, nil, b.Attempts
 	return c.seized()
 }
@@ -60,8 +60,8 @@ func (c *Call) seized() Result {
 	return Result{Plan: c.plan()}
 }
 
-// hunting returns a live, unanswered call after checking the epoch and the candidate index. Otherwise it returns nil
-// and the rejection, which is LostRace if the call has been answered.
+// hunting looks up an unanswered call for a route failover command. It rejects the command if the sender does not own
+// the call or the route index is invalid. If the call is already answered, the rejection is LostRace.
 func (s *State) hunting(id core.CallID, epoch core.Epoch, candidate uint8) (*Call, Result) {
 	c, r := s.present(id, epoch)
 	switch {
@@ -69,14 +69,14 @@ func (s *State) hunting(id core.CallID, epoch core.Epoch, candidate uint8) (*Cal
 	case c.State == CallAnswered:
 		return nil, Result{Code: core.LostRace}
 	case int(candidate) >= len(c.Candidates):
-		return nil, invalid("candidate", "%d of %d", candidate, len(c.Candidates))
+		return nil, invalid("candidate", "route %d is invalid for a call with %d routes", candidate, len(c.Candidates))
 	}
 	return c, r
 }
 
-// roomAt checks whether the gateway of candidate next has capacity for the call. It returns the candidates to continue
-// with, or the limit that was reached. It picks the number from a caller pool again, because the planned number may be
-// in use by now.
+// roomAt checks whether the routing gateway c.Candidates[next] has capacity for the call. It returns the updated
+// candidates, or the limit that was reached. If the gateway has a caller ID pool, roomAt picks the caller ID again,
+// because another call may have taken the number that was picked during routing.
 func (s *State) roomAt(c *Call, next uint8) ([]Candidate, route.Reason) {
 	g := s.directory.FindRoutingGateway(c.Candidates[next].Gateway)
 	if g == nil || c.Flags&FlagEmergency != 0 {
@@ -95,7 +95,7 @@ func (s *State) roomAt(c *Call, next uint8) ([]Candidate, route.Reason) {
 	return candidates, route.Usable
 }
 
-// tryCandidate moves a call from one candidate's gateway to another's.
+// tryCandidate switches a call to the route with the given index, and counts the call against that route's gateway.
 func (s *State) tryCandidate(tx *core.Tx, c *Call, candidate uint8, attempts []Attempt) {
 	if c.Candidate != candidate {
 		s.measureFailures(tx, c, int(candidate), attempts)

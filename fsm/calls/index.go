@@ -1,63 +1,76 @@
 package calls
 
 import (
-	"maps"
-	"slices"
-
+	"tandem/billing"
 	"tandem/fsm/core"
 	"tandem/fsm/fraud"
 )
 
-// process is one incarnation of a node.
+// process identifies one run (incarnation) of a node's process, from its start to its exit.
 type process struct {
 	node        core.NodeID
 	incarnation uint64
 }
 
-// add adds a live call to the indexes. When remove is called for the call, its indexed fields must have the same values
-// as they had for add.
+// add adds a live call to the indexes. The call's indexed fields must not change until remove is called for it.
 func (x *indexes) add(c *Call) {
-	x.owned.add(c.Owner, c.ID)
+	x.owned.Add(c.Owner, c.ID)
+	if c.State != CallAnswered {
+		x.waiting.Add(loopKey(c.Callee), c.ID)
+	}
 	x.putSurplus(c)
 	x.served[process{c.Owner, c.Incarnation}]++
+	x.from[c.Ingress]++
 	for payer := range c.payers {
-		x.paidBy.add(payer, c.ID)
+		x.paidBy.Add(payer, c.ID)
 		if payer != c.Account && c.LastGrant && c.Granted < c.MaxLength {
 			if x.starved[payer] == nil {
-				x.starved[payer] = callSets[string]{}
+				x.starved[payer] = core.CallSets[string]{}
 			}
-			x.starved[payer].add(c.Account, c.ID)
+			x.starved[payer].Add(c.Account, c.ID)
 		}
 	}
-	for _, rule := range c.FraudRules {
-		x.watched[fraud.WatchKey{Rule: rule, Account: c.Account}]++
-	}
+	x.watch(c, +1)
 	if c.LastGrant {
 		x.lastGrants[c.Account]++
 	}
 	if c.Flags&FlagSilent != 0 {
-		x.silent.add(c.Owner, c.ID)
+		x.silent.Add(c.Owner, c.ID)
 	}
 }
 
 func (x *indexes) remove(c *Call) {
-	x.owned.remove(c.Owner, c.ID)
+	x.owned.Remove(c.Owner, c.ID)
+	x.waiting.Remove(loopKey(c.Callee), c.ID)
 	decrement(x.served, process{c.Owner, c.Incarnation})
+	decrement(x.from, c.Ingress)
 	for payer := range c.payers {
-		x.paidBy.remove(payer, c.ID)
+		x.paidBy.Remove(payer, c.ID)
 		x.removeSurplus(payer, c.ID)
-		if x.starved[payer].remove(c.Account, c.ID); len(x.starved[payer]) == 0 {
+		if x.starved[payer].Remove(c.Account, c.ID); len(x.starved[payer]) == 0 {
 			delete(x.starved, payer)
 		}
 	}
-	for _, rule := range c.FraudRules {
-		decrement(x.watched, fraud.WatchKey{Rule: rule, Account: c.Account})
-	}
+	x.watch(c, -1)
 	if c.LastGrant {
 		decrement(x.lastGrants, c.Account)
 	}
 	if c.Flags&FlagSilent != 0 {
-		x.silent.remove(c.Owner, c.ID)
+		x.silent.Remove(c.Owner, c.ID)
+	}
+}
+
+// watch updates the totals of a live call's fraud rules. Pass +1 to add the call to the totals, or -1 to remove it.
+func (x *indexes) watch(c *Call, sign int) {
+	for _, rule := range c.FraudRules {
+		for payer := range c.payers {
+			k := fraud.WatchKey{Rule: rule, Account: payer}
+			l := x.watched[k]
+			l.Calls, l.Exposed = l.Calls+sign, l.Exposed+billing.Amount(sign)*max(c.Exposed-c.Screened, 0)
+			if x.watched[k] = l; l.Calls == 0 {
+				delete(x.watched, k)
+			}
+		}
 	}
 }
 
@@ -69,28 +82,8 @@ func decrement[K comparable](counts map[K]int, k K) {
 	}
 }
 
-// callSets holds sets of calls, keyed by owner node or by account.
-type callSets[K comparable] map[K]map[core.CallID]struct{}
-
-func (s callSets[K]) add(n K, id core.CallID) {
-	if s[n] == nil {
-		s[n] = map[core.CallID]struct{}{}
-	}
-	s[n][id] = struct{}{}
-}
-
-func (s callSets[K]) remove(n K, id core.CallID) {
-	if delete(s[n], id); len(s[n]) == 0 {
-		delete(s, n)
-	}
-}
-
-// of returns the sorted IDs of the calls under key n.
-func (s callSets[K]) of(n K) []core.CallID {
-	return slices.SortedFunc(maps.Keys(s[n]), core.CallID.Compare)
-}
-
-// putSurplus updates the surplus indexes after a call is answered or its grant or rates change.
+// putSurplus updates the index of how much of a call's reserved money could be given to other calls. It runs when the
+// call is answered, and when the call's granted talk time or rates change.
 func (x *indexes) putSurplus(c *Call) {
 	for payer := range c.payers {
 		if of := x.surplus[payer]; of != nil {
@@ -107,8 +100,12 @@ func (x *indexes) removeSurplus(payer string, id core.CallID) {
 	}
 }
 
-// usePooled counts a call against the caller pool number, if any, that it presents to its current gateway.
-func (x *indexes) usePooled(c *Call) {
+// enter increments the live call count of a call's current routing gateway or phone. If the call presents a caller ID
+// from the gateway's pool, that number's live call count is incremented too.
+func (x *indexes) enter(c *Call) {
+	if id := c.gateway(); id != "" { // a caller that is being transferred has no destination
+		x.to[id]++
+	}
 	if n := c.candidate().Pooled; n != "" {
 		x.pooled[n]++
 	}

@@ -7,6 +7,7 @@ import (
 	"tandem/billing"
 	"tandem/fsm/core"
 	"tandem/fsm/ledger"
+	"tandem/fsm/number"
 )
 
 // cashier reserves money and package time for live calls, and settles them in the ledger.
@@ -15,9 +16,9 @@ type cashier struct {
 	calls *State
 }
 
-// leftOfMonth returns how much more money the calling phone may reserve this month. limited is false unless the call
-// comes from a phone with a monthly maximum. Existing reservations are deducted, so that concurrent calls cannot exceed
-// the maximum together.
+// leftOfMonth returns how much more money the calling phone may reserve this month. The second result is false unless
+// the call comes from a phone with a monthly maximum. Existing reservations are deducted, so that concurrent calls
+// cannot exceed the maximum together.
 func (s *cashier) leftOfMonth(c *Call) (left billing.Amount, limited bool) {
 	number, isPhone := strings.CutPrefix(c.Ingress, core.PhonePrefix)
 	if !isPhone {
@@ -39,8 +40,8 @@ func (s *cashier) leftOfMonth(c *Call) (left billing.Amount, limited bool) {
 	return max(left, 0), true
 }
 
-// means returns the package seconds and money that account a has available for call c at the given time. The call need
-// not be live yet.
+// means returns the money and the package seconds that the given account has available for a call at the given time.
+// The call need not be live yet.
 func (s *cashier) means(a *ledger.Account, c *Call, at core.Time) billing.Means {
 	m := billing.Means{Others: a.Live}
 	if c.State != 0 {
@@ -65,13 +66,13 @@ func total(parts []ledger.Prepaid) (sum time.Duration) {
 	return sum
 }
 
-// Cover returns how the call is paid for: its package time, and the rate for the rest.
+// Cover returns how the call is paid for: the talk time that packages cover, and the rate for the remaining time.
 func (c *Call) Cover() billing.Cover { return billing.Cover{Prepaid: c.prepaid(), Rate: c.Rate} }
 
-// Cover returns how the CDR's call was paid for. The result is valid up to the call's recorded duration.
+// Cover returns the package seconds and the rate that paid for the call. Do not use it beyond the call's duration.
 func (r *CDR) Cover() billing.Cover { return billing.Cover{Prepaid: total(r.Prepaid), Rate: r.Rate} }
 
-// reservePrepaid reserves additional package seconds until the call's reserved package time equals quota.
+// reservePrepaid tops up the time that a call has reserved from the account's prepaid packages to the given total.
 func (s *cashier) reservePrepaid(tx *core.Tx, c *Call, quota time.Duration, at core.Time) {
 	if wanted := quota - c.prepaid(); wanted > 0 {
 		c.Prepaid = s.ledger.ReserveSeconds(tx, c.Account, c.Ported.routed(c.Callee), at, c.Prepaid, wanted)
@@ -84,11 +85,11 @@ func (r *CDR) ref() ledger.CallRef {
 
 // taxRate returns the tax that an account pays on a call to a number.
 func (s *cashier) taxRate(a *ledger.Account, callee string) billing.Percent {
-	return billing.TaxRate(a.Taxes, callee, len(a.Taxes) > 0 && s.directory.FindPhone(callee) != nil)
+	return billing.TaxRate(a.Taxes, number.Bare(callee), len(a.Taxes) > 0 && s.directory.FindPhone(callee) != nil)
 }
 
 // Tax returns the tax that the customer paid in addition to Fee.
 func (r *CDR) Tax() billing.Amount { return r.TaxRate.Of(r.Fee) }
 
-// CostTax returns the tax owed to the carrier in addition to Cost.
+// CostTax returns the tax on the call's cost. We owe this tax to the carrier in addition to the cost.
 func (r *CDR) CostTax() billing.Amount { return r.CostTaxRate.Of(r.Cost) }

@@ -8,10 +8,12 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/fsm/members"
+	"tandem/fsm/sounds"
 )
 
-// LongestPlayback limits the total length of a playback, including repetitions. After a longer gap in a party's stream,
-// SRTP could not tell whether the sequence number has wrapped (RFC 3711 section 3.3.1).
+// LongestPlayback limits the total length of a playback, including repetitions. A playback interrupts the relayed
+// audio. After a longer interruption, an SRTP receiver could not tell whether the sequence number has wrapped (RFC 3711
+// section 3.3.1).
 const LongestPlayback = 10 * time.Minute
 
 func (b *Originate) apply(tx *core.Tx, s *State, by core.NodeID) Result {
@@ -20,21 +22,21 @@ func (b *Originate) apply(tx *core.Tx, s *State, by core.NodeID) Result {
 		return r
 	}
 	if playback.To == LegA {
-		return invalid("to", "the call has no caller")
+		return invalid("to", "a test call has no caller to play the sound to")
 	}
 	a := s.members.AddressToCallFrom(by)
 	if a == nil {
-		return refuse(core.Conflict, "no node that takes calls serves a service address")
+		return refuse(core.Conflict, "no node can place the call: all nodes with a service address are down or draining")
 	}
 	first, second := b.dials()
 	control := Control{Playback: playback}
 	if second.Callee != "" {
 		control.Next = *second
 		if playback.HangUp {
-			return invalid("play", "it cannot hang up a callback")
+			return invalid("play", "hang_up cannot be used in a callback, because the call must continue after the sound")
 		}
-		// Check the second call first, so that the first party is not called and charged for a callback that is certain
-		// to be rejected.
+		// A callback consists of two calls. Check the second call before dialling the first, so that the first party is
+		// not called and charged for a callback that cannot succeed.
 		if d, _ := s.admission.decideDial(nil, second, a); d.code != core.OK {
 			return refuse(d.code, core.ClipDetail("second call: "+d.detail))
 		}
@@ -42,12 +44,12 @@ func (b *Originate) apply(tx *core.Tx, s *State, by core.NodeID) Result {
 	return s.dial(tx, first, a, control)
 }
 
-// dials returns the two calls to place, each completed with defaults from the other.
+// dials returns the two calls of a callback. Each call takes its missing fields, such as the caller, from the other.
 func (b *Originate) dials() (first, second *Dial) {
 	return b.First.following("", "", b.Second.Callee), b.Second.following(b.First.Account, b.First.Ingress, b.First.Callee)
 }
 
-// Questions returns the queries that must be sent to lookup servers for each of the two calls.
+// Questions returns the lookup server queries, one list for each of the two calls that Originate places.
 func (b *Originate) Questions(s *State, at core.Time) (first, second []Question) {
 	one, two := b.dials()
 	return s.admission.dialQuestions(one, at), s.admission.dialQuestions(two, at)
@@ -57,8 +59,8 @@ func (s *admission) dialQuestions(to *Dial, at core.Time) []Question {
 	return s.questions(s.startOf(to), to, at)
 }
 
-// following returns a copy of d with defaults filled in. If d names no account, the given account pays, and the given
-// ingress is used unless d names its own. If d has no caller number, the given number is used.
+// following returns a copy of d with defaults filled in. If d names no account, the given account and mapping gateway
+// (ingress) are the defaults. If d has no caller number, the given number is used.
 func (d Dial) following(account, ingress, number string) *Dial {
 	if d.Account == "" {
 		d.Account, d.Ingress = account, cmp.Or(d.Ingress, ingress)
@@ -67,8 +69,8 @@ func (d Dial) following(account, ingress, number string) *Dial {
 	return &d
 }
 
-// dial starts a call without a caller's leg on the node that owns the address from. The call passes the same checks as
-// an incoming INVITE.
+// dial starts a call that has no caller's leg. The node that owns the given service address serves the call. The call
+// passes the same checks as an incoming INVITE.
 func (s *State) dial(tx *core.Tx, to *Dial, from *members.Address, control Control) Result {
 	d, start := s.admission.decideDial(tx, to, from)
 	if d.code == core.NotFound { // an invalid API request, so it is not recorded as a call attempt
@@ -79,14 +81,15 @@ func (s *State) dial(tx *core.Tx, to *Dial, from *members.Address, control Contr
 		return r
 	}
 	c := s.live.Edit(start.Call)
-	c.MediaMode, c.Profile = directory.MediaMustOn, directory.Profile{} // the caller's side is our own relay
+	// The switch places this call itself, so the media relay must send and receive RTP in place of a caller.
+	c.MediaMode, c.Profile = directory.MediaMustOn, directory.Profile{}
 	control.Vacant = LegA
 	s.control(tx, c.ID, func(k *Control) { *k = control })
 	return Result{Call: start.Call}
 }
 
-// startOf returns a StartCall with the numbers of a Dial as its mapping gateway would send them in an INVITE, including
-// the tech prefix.
+// startOf converts a request to originate a call (Dial) into a StartCall command. If the request names a mapping
+// gateway with a tech prefix, the prefix is added to the callee's number, as in an INVITE from that gateway.
 func (s *admission) startOf(to *Dial) *StartCall {
 	start := &StartCall{Caller: to.Caller, Callee: to.Callee, Answers: to.Answers}
 	if g := s.directory.FindMappingGateway(to.Ingress); g != nil && g.TechPrefix != "" {
@@ -128,16 +131,16 @@ func (b *Play) apply(tx *core.Tx, s *State, _ core.NodeID) Result {
 	switch k := c.Controlled(); {
 	case r.Code != core.OK:
 	case k.Playback.HangUp && k.Playback.Since == c.Started: // otherwise a test call could be prolonged indefinitely
-		r = refuse(core.Conflict, "the call was placed to play a sound and end")
+		r = refuse(core.Conflict, "no other sound can be played, because this test call hangs up when its current sound ends")
 	case playback.Sound != "" && playback.To == k.Vacant:
-		r = invalid("to", "the call has no such party")
+		r = invalid("to", "this party has left the call")
 	default:
 		s.control(tx, b.Call, func(k *Control) { k.Playback = playback })
 	}
 	return r
 }
 
-// schedulePlayback validates a playback that starts now and fills in its legs, start time and length.
+// schedulePlayback validates a request to play a sound into a call now. It fills in the legs, start time and length.
 func (s *State) schedulePlayback(p Playback) (Playback, Result) {
 	length := time.Second
 	switch sound := s.sounds.Get(p.Sound); {
@@ -145,24 +148,26 @@ func (s *State) schedulePlayback(p Playback) (Playback, Result) {
 		return Playback{}, Result{}
 	case sound != nil:
 		length = sound.Length()
-	case p.Sound != SoundTone:
+	case p.Length > 0: // a phrase
+		length = min(p.Length, LongestPlayback+1)
+	case p.Sound != sounds.Tone:
 		return p, notFound(core.Subject{Kind: core.SubjectSound, ID: p.Sound})
 	}
 	p.To, p.Since, p.Length = cmp.Or(p.To, bothLegs), s.env.Now, length*time.Duration(max(p.Times, 1))
 	if p.Length > LongestPlayback {
-		return p, invalid("times", "%d times %s is longer than %s", p.Times, length, LongestPlayback)
+		return p, invalid("times", "playing the sound %d times at %s each would exceed the limit of %s", p.Times, length, LongestPlayback)
 	}
 	return p, Result{}
 }
 
-// answeredCall returns a live, answered call that can accept third-party call control commands. Otherwise it returns
-// nil and the rejection.
+// answeredCall finds the call for a third-party call control command. If the call is not live and answered, it returns
+// nil and the result that rejects the command.
 func (s *State) answeredCall(id core.CallID) (*Call, Result) {
 	switch c := s.live.Get(id); {
 	case c == nil:
 		return nil, s.gone(id)
 	case c.State != CallAnswered:
-		return nil, refuse(core.Conflict, "the call is not answered yet")
+		return nil, refuse(core.Conflict, "the call has not been answered yet")
 	case c.Controlled().Deserted != 0:
 		return nil, refuse(core.CallEnded, "the other party has hung up")
 	default:

@@ -10,12 +10,12 @@ import (
 	"tandem/fsm/members"
 )
 
-// orphanLifetime is how long after the end of a call its legs may still need to be notified. It equals the time for
-// which a peer retransmits a BYE (RFC 3261 section 17.1.2.2, Timer F) and is shorter than the lifetime of a tombstone.
+// orphanLifetime is how long the parties of an ended call may still need to be told that it has ended. It equals the
+// time for which a BYE is retransmitted (RFC 3261 section 17.1.2.2, Timer F). Tombstones are kept for longer.
 const orphanLifetime = 32 * time.Second
 
-// Orphan is an ended call whose owner died so soon after the end that the legs may not have been notified. The failover
-// target notifies them with a BYE or a final response to the INVITE, without committing anything to the log.
+// Orphan is an ended call whose owner node died so soon after the end that the two parties may not have been notified.
+// The node that takes over sends them a BYE or a final response to the INVITE, without committing anything to the log.
 type Orphan struct {
 	ID          core.CallID
 	ServiceAddr string
@@ -31,7 +31,7 @@ type Orphan struct {
 	call   core.Packed[Call, *Call]
 }
 
-// fits reports whether the orphan belongs to the given call and has a valid candidate index.
+// fits reports whether o describes the call with the given ID, and that call's current route index is in range.
 func (o *Orphan) fits(id core.CallID) bool {
 	c := o.Call()
 	return c.ID == id && int(c.Candidate) < len(c.Candidates)
@@ -56,16 +56,16 @@ func (o *Orphan) Fields(c *wire.Codec) {
 	c.Extra().End()
 }
 
-// Call returns the call record as it was when the call ended, without the offer, media, attempts and history. Owner,
-// Incarnation and Epoch refer to the failover target. Decoding the record takes a few microseconds.
+// Call returns the record of the ended call, without its SDP offer, media, attempts and history. The fields Owner,
+// Incarnation and Epoch refer to the node that took over the call. Decoding the record takes a few microseconds.
 func (o *Orphan) Call() *Call {
 	c := o.call.Unpack()
 	c.Owner, c.Incarnation, c.Epoch = o.owner.node, o.owner.incarnation, c.Epoch+o.epochs
 	return c
 }
 
-// legacy returns the information needed to notify the legs of a call that is ending, or nil if no leg needs to be
-// notified. The call record is added later, by keep.
+// legacy returns the Orphan record of a call that is ending. The record holds what is needed to tell the parties that
+// the call has ended. It is nil if no party needs to be told. Orphan.keep adds the call record later.
 func (c *Call) legacy(b *EndCall, e *ending, at core.Time) *Orphan {
 	o := Orphan{Ended: at, By: e.by, Reason: e.reason, Status: e.status, Q850: e.q850, Notified: b.Notified & bothLegs}
 	if b.How == EndFact && c.Answered != 0 { // the party that sent the BYE needs no notification
@@ -82,33 +82,37 @@ func (c *Call) legacy(b *EndCall, e *ending, at core.Time) *Orphan {
 	return &o
 }
 
-// keep stores the record of an ended call in the orphan. It clears the fields of c that an orphan does not need.
+// keep stores the record of an ended call in the Orphan, so that its legs can be notified later. It clears the fields
+// of c that are not needed for this.
 func (o *Orphan) keep(scratch *wire.Codec, c *Call) {
 	c.Offer, c.Media, c.Skipped, c.Attempts, c.Owners = nil, nil, nil, nil, nil
 	o.call = core.Pack(scratch, c)
 	o.label(c)
 }
 
-// label copies from c the fields by which orphans are searched.
+// label copies a few fields of the call c into the Orphan, so that Orphan records can be searched without decoding the
+// whole call.
 func (o *Orphan) label(c *Call) {
 	o.ID, o.ServiceAddr, o.owner = c.ID, c.ServiceAddr, process{c.Owner, c.Incarnation}
 }
 
-// orphanIfMoved marks a call as an orphan if it has ever changed owner. It is called when someone other than the owner
-// has just ended the call. After a failover, the new owner may not have adopted the call yet, and now never will.
+// orphanIfMoved ensures that BYEs are sent when a call is ended by someone other than its owner node. If the call has
+// ever changed owners, its new owner may not have resumed it yet, and will not resume it now that it has ended. Such a
+// call is marked as an [Orphan], so that its parties are still told.
 func (s *State) orphanIfMoved(id core.CallID) {
 	if t := s.ended.Edit(id); t != nil && t.Last != nil {
 		t.Left = t.Last.Call().Epoch > 1
 	}
 }
 
-// forgetOrphan discards the information needed to notify the legs of an ended call.
+// forgetOrphan deletes the data that was kept for telling a call's parties that the call has ended.
 func (s *State) forgetOrphan(due core.Due[core.CallID]) {
 	t := s.ended.Edit(due.Key)
 	t.Last, t.Left = nil, false
 }
 
-// expireOrphans discards orphans older than orphanLifetime. By then their legs have been notified or have timed out.
+// expireOrphans discards the Orphan records of calls that ended more than orphanLifetime ago. By then the parties have
+// been told that the call ended, or have timed out.
 func (s *State) expireOrphans() {
 	upTo := s.env.Now.Add(-orphanLifetime)
 	for n := 0; n < core.ExpiriesPerEntry && s.ix.orphans.len() > 0 && s.ix.orphans.top().At <= upTo; n++ {
@@ -116,9 +120,9 @@ func (s *State) expireOrphans() {
 	}
 }
 
-// inheritOrphans assigns to a failover target the calls that ended shortly before their owner died or handed over their
-// service address. The former owner may no longer retransmit a BYE for them. An empty service selects all service
-// addresses.
+// inheritOrphans assigns a node's recently ended calls to another node, which then retransmits their BYEs. It is used
+// when the first node has died or has handed over a service address. Only the calls on the given service address are
+// reassigned, or all calls if that address is empty.
 func (s *State) inheritOrphans(from core.NodeID, to *members.Member, service string) {
 	for id, t := range s.endedLately() {
 		if t.Last.owner.node != from || service != "" && t.Last.ServiceAddr != service {

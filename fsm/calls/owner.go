@@ -3,34 +3,55 @@ package calls
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"tandem/cluster/wire"
 	"tandem/fsm/core"
 	"tandem/fsm/members"
 )
 
-// Move implements [members.Calls]. Each call that moves gets the next epoch. The new owner also inherits the calls
-// that ended recently, because their legs may still have to be notified.
-func (s *State) Move(tx *core.Tx, from core.NodeID, to *members.Member, address string) (n int) {
-	for _, id := range s.ix.owned.of(from) {
-		if address != "" && s.live.Get(id).ServiceAddr != address {
-			continue
+// Move implements [members.Calls]: it transfers calls to another node and increments each call's epoch (ownership
+// number). Recently ended calls move too, because their parties may not yet know that the call has ended.
+func (s *State) Move(tx *core.Tx, from core.NodeID, to *members.Member, address string) int {
+	ids := s.ix.owned.Sorted(from)
+	moving := make([]*Call, 0, len(ids))
+	for _, id := range ids {
+		if address == "" || s.live.Get(id).ServiceAddr == address {
+			moving = append(moving, s.live.Edit(id))
 		}
-		n++
-		c := s.live.Edit(id)
-		s.ix.remove(c)
+	}
+	if dead := s.members.FindMember(from); address == "" && dead != nil {
+		for _, c := range moving {
+			c.addOutage(c.relayedUntil(dead), s.env.Now)
+		}
+	}
+	s.handTo(tx, from, process{to.Node, to.Incarnation}, moving...)
+	s.inheritOrphans(from, to, address)
+	return len(moving)
+}
+
+// handTo moves the given calls from their owner node to a new owner. A node failover moves tens of thousands of calls
+// in one log entry, so handTo updates only the indexes that depend on the owner.
+func (s *State) handTo(tx *core.Tx, from core.NodeID, to process, moving ...*Call) {
+	ids := make([]core.CallID, len(moving))
+	tx.Events = slices.Grow(tx.Events, len(moving))
+	for i, c := range moving {
+		ids[i] = c.ID
+		decrement(s.ix.served, process{from, c.Incarnation})
+		s.ix.served[to]++
 		c.Alive = s.alive(c)
 		c.Flags |= FlagSilent // until the new owner confirms that the call is alive
-		c.Owner, c.Incarnation = to.Node, to.Incarnation
+		c.Owner, c.Incarnation = to.node, to.incarnation
 		c.Epoch++
 		// If the owner history is full, keep the earliest owners and the newest owner.
 		keep := c.Owners[:min(len(c.Owners), maxOwners-1)]
-		c.Owners = append(slices.Clip(keep), Owner{Node: to.Node, Epoch: c.Epoch, Since: s.env.Now})
-		s.ix.add(c)
-		tx.Emit(core.Event{Kind: core.EventCallMoved, Call: id, Node: to.Node})
+		c.Owners = append(slices.Clip(keep), Owner{Node: to.node, Epoch: c.Epoch, Since: s.env.Now})
+		tx.Emit(core.Event{Kind: core.EventCallMoved, Call: c.ID, Node: to.node})
 	}
-	s.inheritOrphans(from, to, address)
-	return n
+	s.ix.owned.Remove(from, ids...)
+	s.ix.silent.Remove(from, ids...)
+	s.ix.owned.Add(to.node, ids...)
+	s.ix.silent.Add(to.node, ids...)
 }
 
 // CountOwned implements [members.Calls].
@@ -43,8 +64,8 @@ func (s *State) UsedAddresses() map[string]bool {
 	return used
 }
 
-// alive returns the time of a call's last proof of life (RULES.md, rule 12). A proof of life is a committed command
-// about the call, or a Beat from its owner that did not list the call as silent.
+// alive returns when a call was last known to be alive (RULES.md, rule 12). The evidence is either a committed command
+// about the call, or a heartbeat ([Beat]) from its owner node that did not list the call as silent.
 func (s *State) alive(c *Call) core.Time {
 	m := s.members.FindMember(c.Owner)
 	if c.Flags&FlagSilent != 0 || m == nil || m.Incarnation != c.Incarnation {
@@ -58,12 +79,19 @@ func (s *State) alive(c *Call) core.Time {
 
 const maxCallIDs = 16 << 10 // silent calls in one Beat
 
-// Beat is a node's heartbeat, sent every 5 s. It is proof of life for the node's calls.
+// BeatEvery is how often a node with calls sends a [Beat]. Estimated end times and audio outages are only as accurate
+// as this interval.
+const BeatEvery = time.Second
+
+// Beat is a node's heartbeat. It confirms that the node's calls are still alive.
 type Beat struct {
 	Silent []core.CallID // calls of this node whose RTP has stopped in both directions
 	// Unreachable lists up to [members.MaxUnreachable] routing gateways that do not answer this node's OPTIONS
 	// requests. The node's calls are routed without them.
 	Unreachable []string
+	// CutOff is how long the network link that the node uses for calls has been down. For calls that receive no RTP,
+	// this time counts as an [Outage].
+	CutOff time.Duration
 }
 
 // Kind returns [core.KindBeat].
@@ -74,10 +102,11 @@ func (b *Beat) Fields(c *wire.Codec) {
 	wire.Slice(c, &b.Silent, maxCallIDs, core.WireCallID)
 	x := c.Extra()
 	wire.AddSlice(&x, 1, &b.Unreachable, members.MaxUnreachable, core.WireName)
+	wire.Add(&x, 2, &b.CutOff, wire.Int)
 	x.End()
 }
 
-// Beat records a node's proof of life for all of its calls, except the calls that it lists as silent.
+// Beat applies a node's heartbeat. It marks all of the node's calls as alive, except those whose RTP has stopped.
 func (s *State) Beat(tx *core.Tx, cmd *core.Command, b *Beat) Result {
 	m := s.members.FindMember(cmd.Origin.Node)
 	if m == nil {
@@ -90,17 +119,22 @@ func (s *State) Beat(tx *core.Tx, cmd *core.Command, b *Beat) Result {
 			continue
 		}
 		silent[id] = true
+		if b.CutOff > 0 {
+			at := s.env.EventTime(cmd, 0)
+			s.live.Edit(id).addOutage(at.Add(-min(b.CutOff, core.LongestAge)), at)
+			c = s.live.Get(id)
+		}
 		if c.Flags&FlagSilent == 0 {
 			c := s.live.Edit(id)
-			c.Alive = s.alive(c) // as of the previous beat
+			c.Alive = s.alive(c) // the call was last known to be alive at the previous heartbeat
 			c.Flags |= FlagSilent
-			s.ix.silent.add(m.Node, id)
+			s.ix.silent.Add(m.Node, id)
 		}
 	}
-	for _, id := range s.ix.silent.of(m.Node) {
+	for id := range s.ix.silent[m.Node] { // in any order, because the calls do not affect each other
 		if !silent[id] {
 			s.live.Edit(id).Flags &^= FlagSilent
-			s.ix.silent.remove(m.Node, id)
+			s.ix.silent.Remove(m.Node, id)
 		}
 	}
 	s.members.RecordBeat(tx, cmd, b.Unreachable)
@@ -112,7 +146,11 @@ func (s *State) CountOwnedCalls(n core.NodeID, incarnation uint64) int {
 	return s.ix.served[process{n, incarnation}]
 }
 
-// OwnedCalls returns the sorted IDs of the live calls that the given incarnation of node n owns and must serve.
+// OwnedCalls returns the sorted IDs of the live calls owned by one run (incarnation) of node n's process.
 func (s *State) OwnedCalls(n core.NodeID, incarnation uint64) []core.CallID {
-	return slices.DeleteFunc(s.ix.owned.of(n), func(id core.CallID) bool { return s.live.Get(id).Incarnation != incarnation })
+	ids := s.ix.owned.Sorted(n)
+	if len(ids) == s.CountOwnedCalls(n, incarnation) {
+		return ids
+	}
+	return slices.DeleteFunc(ids, func(id core.CallID) bool { return s.live.Get(id).Incarnation != incarnation })
 }

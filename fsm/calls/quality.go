@@ -6,9 +6,9 @@ import (
 	"tandem/fsm/route"
 )
 
-// measureFailures records the failed attempts at the call's candidates, from the current candidate up to but not
-// including next. Each gateway is counted once, by its last response, regardless of how many of its addresses were
-// tried.
+// measureFailures adds a call's failed attempts to the quality statistics of their gateways. It covers the candidates
+// with the indexes c.Candidate to next-1. A gateway counts once, with its last response, even if several of its
+// addresses were tried.
 func (s *State) measureFailures(tx *core.Tx, c *Call, next int, attempts []Attempt) {
 	for i := int(c.Candidate); i < next; i++ {
 		k := &c.Candidates[i]
@@ -27,8 +27,8 @@ func (s *State) measureFailures(tx *core.Tx, c *Call, next int, attempts []Attem
 	}
 }
 
-// measureAttempt records the outcome of one attempt. a is nil if the call's owner has not reported the attempt's
-// details.
+// measureAttempt adds the outcome of one attempt to its gateway's quality statistics. The argument a is nil if the
+// call's owner node has not reported the attempt's details.
 func (s *State) measureAttempt(tx *core.Tx, c *Call, k *Candidate, outcome route.Outcome, a *Attempt) {
 	var counts route.Counts
 	counts.Outcomes[outcome] = 1
@@ -58,7 +58,7 @@ func lastAttempt(attempts []Attempt, gateway string) *Attempt {
 	return nil
 }
 
-// measure adds to the quality statistics of a candidate, unless the candidate is a phone.
+// measure adds a route attempt to its gateway's quality statistics. It ignores attempts to registered phones.
 func (s *State) measure(tx *core.Tx, c *Call, k *Candidate, counts *route.Counts) {
 	if k.Contact == "" {
 		s.directory.MeasureGateway(tx, k.Gateway, c.Ported.routed(c.Callee), c.Started, counts)

@@ -6,49 +6,31 @@ import (
 
 	"tandem/billing"
 	"tandem/fsm/core"
+	"tandem/fsm/sounds"
 	"tandem/fsm/table"
 )
 
-// countCalls returns the number of live calls for which match returns true.
-func (s *State) countCalls(match func(*Call) bool) (n uint32) {
+// UsesCarrier implements [ledger.Calls]. It reads all live calls.
+func (s *State) UsesCarrier(id string) (used bool) {
 	s.live.Each(func(_ core.CallID, c *Call) {
-		if match(c) {
-			n++
+		for i := 0; i < len(c.Candidates) && !used; i++ {
+			used = c.Candidates[i].Vendor == id
 		}
 	})
-	return n
-}
-
-// vendor reports whether any of the call's candidates belongs to the given carrier account.
-func (c *Call) vendor(account string) bool {
-	for i := range c.Candidates {
-		if c.Candidates[i].Vendor == account {
-			return true
-		}
-	}
-	return false
-}
-
-// UsesAccount implements [ledger.Calls].
-func (s *State) UsesAccount(id string) bool {
-	return s.countCalls(func(c *Call) bool { return c.Account == id || c.vendor(id) }) > 0
+	return used
 }
 
 // CountFrom implements [directory.Calls].
-func (s *State) CountFrom(ingress string) uint32 {
-	return s.countCalls(func(c *Call) bool { return c.Ingress == ingress })
-}
+func (s *State) CountFrom(ingress string) uint32 { return uint32(s.ix.from[ingress]) }
 
 // CountTo implements [directory.Calls].
-func (s *State) CountTo(egress string) uint32 {
-	return s.countCalls(func(c *Call) bool { return c.gateway() == egress })
-}
+func (s *State) CountTo(egress string) uint32 { return uint32(s.ix.to[egress]) }
 
 // Count returns the number of live calls, and of ended calls that are still remembered.
 func (s *State) Count() (live, ended int) { return s.live.Len(), s.ended.Len() }
 
-// fundedBranch emits EventAccountFunded for each customer whose calls may have been limited by the reseller's lack of
-// money.
+// fundedBranch is called when a reseller has received money. It emits EventAccountFunded for the reseller's customers,
+// whose calls may have been limited by the reseller's balance.
 func (s *State) fundedBranch(tx *core.Tx, agent string) {
 	for _, customer := range slices.Sorted(maps.Keys(s.ix.starved[agent])) {
 		for id := range s.ix.starved[agent][customer] {
@@ -96,12 +78,20 @@ func (s *State) List(f CallFilter, after core.CallID, limit int) []Call {
 	})
 }
 
-// EachCall calls visit for every live call, in no particular order. visit must not modify or retain its argument.
-func (s *State) EachCall(visit func(*Call)) {
-	s.live.Each(func(_ core.CallID, c *Call) { visit(c) })
+// IDs returns the IDs of all live calls, in no particular order. It does not read the calls' records.
+func (s *State) IDs() []core.CallID {
+	ids := make([]core.CallID, 0, s.live.Len())
+	for _, owned := range s.ix.owned {
+		ids = slices.AppendSeq(ids, maps.Keys(owned))
+	}
+	return ids
 }
 
-// Grant returns the grant that the current reservation of a live call allows. It returns false if the call is not live.
+// Find returns the stored record of a live call, or nil. The caller must not modify or retain the record.
+func (s *State) Find(id core.CallID) *Call { return s.live.Get(id) }
+
+// Grant returns the talk time that the current reservation of a live call pays for. It returns false if the call is not
+// live.
 func (s *State) Grant(id core.CallID) (Grant, bool) {
 	c := s.live.Get(id)
 	if c == nil {
@@ -110,11 +100,20 @@ func (s *State) Grant(id core.CallID) (Grant, bool) {
 	return c.Grant(), true
 }
 
-// Grant returns the grant that the call's current reservation allows.
+// Grant returns the talk time that the call's current reservation pays for.
 func (c *Call) Grant() Grant { return c.grant(min(c.Granted, billing.LongestQuota)) }
 
-// Ended returns the CDR sequence number of a recently ended call. ok is false if the call has no tombstone.
+// Ended returns the CDR sequence number of a recently ended call. It returns false if the call is not among the
+// recently ended calls.
 func (s *State) Ended(id core.CallID) (cdr uint64, ok bool) {
 	t, ok := table.Copy(s.ended, id)
 	return t.CDR, ok
+}
+
+// Sound returns the sound with the given ID and reports whether it exists.
+func (s *State) Sound(id string) (sounds.Sound, bool) { return table.Copy(s.sounds, id) }
+
+// Sounds returns up to limit sounds whose IDs sort after the given ID, in ID order.
+func (s *State) Sounds(after string, limit int) []sounds.Sound {
+	return table.Page(s.sounds, after, limit)
 }

@@ -2,8 +2,11 @@ package calls
 
 import (
 	"math"
+	"strings"
 
+	"tandem/fsm/directory"
 	"tandem/fsm/ledger"
+	"tandem/fsm/number"
 	"tandem/fsm/rates"
 	"tandem/fsm/route"
 )
@@ -22,24 +25,65 @@ func (o *offer) score() int64 {
 	return int64(o.cost.Caller)
 }
 
-// quote is a carrier's offer, together with cached pointers to the carrier's prices.
+// quote holds a carrier's price for the call being routed, and cached pointers to the carrier's account and rates.
 type quote struct {
-	serial uint64          // routing.serial of the route selection that the offer belongs to
-	moves  uint64          // routing.moves when vendor and search were looked up
-	vendor *ledger.Account // nil if the account does not exist
-	search rates.Search
+	serial     uint64          // identifies the route selection for which the offer is valid (routing.serial)
+	moves      uint64          // the value of routing.moves when the pointers below were cached
+	vendor     *ledger.Account // nil if the account does not exist
+	search     rates.Search
+	translated string // the number that is priced, if it is not the callee; see translatedQuote
 	offer
 }
 
-// quoteFor returns the quote of a gateway's carrier. The quote is valid only after [routing.Quote] has been called for
-// the gateway.
+// quoteFor returns the price that a gateway's carrier charges for this call. [routing.Quote] must have been called for
+// the gateway first.
 func (w *routing) quoteFor(g route.Ref) *quote { return &w.quotes[w.index.VendorOf[g]] }
 
-// quoteOne returns a carrier's quote outside of a route selection.
-func (w *routing) quoteOne(vendor string) *quote {
-	q := &quote{vendor: w.s.ledger.FindAccount(vendor)}
-	w.lookUp(q)
+// quoteOne looks up the price of this call at one routing gateway's carrier. Quote need not have been called first.
+func (w *routing) quoteOne(g *directory.RoutingGateway) *quote {
+	if q := w.translatedQuote(g); q != nil {
+		return q
+	}
+	q := &quote{vendor: w.s.ledger.FindAccount(g.Account)}
+	w.lookUp(q, w.d.routed())
 	return q
+}
+
+// translatedQuote returns the carrier's price if the carrier charges for a different number than the one that we use
+// for routing, and nil otherwise. The numbers differ if the gateway's number tables or dial plans replace the callee or
+// remove a prefix that selects gateways. They also differ if the customer sent a routing number (number portability)
+// that the carrier is unlikely to accept.
+func (w *routing) translatedQuote(g *directory.RoutingGateway) *quote {
+	quoteOf := func(callee string) *quote {
+		q := &quote{vendor: w.s.ledger.FindAccount(g.Account), translated: callee}
+		w.lookUp(q, callee)
+		return q
+	}
+	var sent number.Parties
+	rewrites := func(r *directory.NumberRules) bool { return r.CalleeTable != "" || len(r.CalleePlan) > 0 }
+	if timed := w.timeRule(g); rewrites(&g.Rules) || timed != nil && rewrites(&timed.Rules) {
+		sent = w.s.directory.Send(g, w.d.call, w.d.numbers)
+	}
+	if sent.Translated != "" {
+		return quoteOf(number.International(sent.Translated))
+	}
+	steering, removed := strings.CutSuffix(w.d.callee, sent.Callee.Number)
+	if !removed || sent.Callee.Number == "" {
+		steering = ""
+	}
+	dialled, routed := strings.TrimPrefix(w.d.callee, steering), strings.TrimPrefix(w.d.routed(), steering)
+	if w.d.claimed {
+		q := quoteOf(dialled)
+		if !g.Profile.Porting.Or(w.s.env.Params.RoutePorted) || q.cost.Vendor/maxPortingDiscount > quoteOf(routed).cost.Vendor {
+			return q
+		}
+	}
+	if steering != "" { // the rate table may list the number only with its steering prefix
+		if q := quoteOf(routed); q.cost.Unknown != route.NoClearingRate {
+			return q
+		}
+	}
+	return nil
 }
 
 // lookUpQuotes looks up the prices of the gateways' carriers, once per carrier and call.
@@ -52,7 +96,7 @@ func (w *routing) lookUpQuotes(gateways []route.Ref) {
 			continue
 		}
 		if q.serial = serial; !w.locate(q, g) {
-			w.lookUp(q)
+			w.lookUp(q, w.d.routed())
 		} else if batch = append(batch, q); len(batch) == rates.MaxSearches {
 			w.lookUpAll(batch)
 			batch = batch[:0]
@@ -63,7 +107,8 @@ func (w *routing) lookUpQuotes(gateways []route.Ref) {
 	}
 }
 
-// locate refreshes a quote's cached pointers, and reports whether they lead to rates whose prefix index has been built.
+// locate refreshes a quote's cached pointers to the carrier's rates, and reports whether the prefix index of those
+// rates has been built.
 func (w *routing) locate(q *quote, g route.Ref) bool {
 	w.locateVendor(q, g)
 	return q.vendor != nil && w.s.rates.PrepareSearch(&q.search, q.vendor.RateTable)
@@ -75,20 +120,19 @@ func (w *routing) locateVendor(q *quote, g route.Ref) {
 	}
 }
 
-// lookUp fills in a quote's price and cost for the current call.
-func (w *routing) lookUp(q *quote) {
+// lookUp fills in a quote's price and cost for a call to callee.
+func (w *routing) lookUp(q *quote, callee string) {
 	q.cost, q.search.Until = route.Cost{Unknown: route.NoClearingRate}, 0
 	if q.vendor == nil {
 		return
 	}
 	var known bool
-	if q.price, known = w.s.rates.Price(q.vendor.RateTable, w.d.routed()); known {
+	if q.price, known = w.s.rates.Price(q.vendor.RateTable, callee); known {
 		w.appraise(q)
 	}
 }
 
-// lookUpAll is like lookUp, but fetches the rates for several quotes in one batch. The quotes must have been prepared
-// by locate.
+// lookUpAll looks up the carrier rates for several price quotes in one batch. Call locate on each quote first.
 func (w *routing) lookUpAll(quotes []*quote) {
 	var searches [rates.MaxSearches]*rates.Search
 	var prices [rates.MaxSearches]*rates.Priced
@@ -105,7 +149,7 @@ func (w *routing) lookUpAll(quotes []*quote) {
 	}
 }
 
-// appraise computes a quote's cost per minute from its price, in both the carrier's and the customer's currency.
+// appraise computes a carrier's expected cost per minute, in both the carrier's and the customer's currency.
 func (w *routing) appraise(q *quote) {
 	q.cost = route.Cost{Vendor: route.PerMinute(q.price.Rate, w.s.env.Params.ExpectedDuration)}
 	var known bool

@@ -7,12 +7,12 @@ import (
 	"tandem/fsm/route"
 )
 
-// quoteMemo caches the carriers' prices for destinations that were routed by least cost. Without it, 200 carriers mean
-// 200 searches through main memory per call. The cache keeps all data for one destination together.
+// quoteMemo caches the carriers' prices for destinations that were routed by least cost. Without the cache, a call with
+// 200 possible carriers would need 200 slow rate table searches. The cache keeps all data for one destination together.
 //
 // Each replica caches different entries, so the cache may hold only results that a fresh lookup would also return. It
-// is cleared on every settings or rates event, including a rate version taking effect, and as soon
-// as any cached price or any exchange rate expires. The zero quoteMemo is empty.
+// is cleared on every settings or rates event, including a rate version taking effect, and as soon as any cached price
+// or any exchange rate expires. The zero quoteMemo is empty.
 type quoteMemo struct {
 	roots         map[string]*destination // keyed by the customer's currency
 	until         core.Time
@@ -27,7 +27,7 @@ type destination struct {
 	offers []memoOffer // cached offers of carriers that were chosen; at most maxMemoOffers
 }
 
-// memoScore is [offer.score] plus one, so that 0 means not cached.
+// memoScore is a carrier's cached cost for ranking. It holds [offer.score] plus one, so that 0 can mean "not cached".
 type memoScore uint64
 
 type memoOffer struct {
@@ -36,8 +36,8 @@ type memoOffer struct {
 }
 
 const (
-	// MaxMemoSize is the size limit in bytes, enough for 15,000 destinations with 200 carriers. A full cache is
-	// cleared.
+	// MaxMemoSize is the size limit, in bytes, of the cache of carrier prices. It is enough for 15,000 destinations
+	// with 200 carriers. The cache is cleared when it is full.
 	MaxMemoSize   = 48 << 20
 	maxMemoOffers = 2 * route.MaxCandidates
 
@@ -73,8 +73,8 @@ func (w *routing) scoreCosts(tied []route.Rival) {
 	w.keepScores(missing)
 }
 
-// recall finds the longest prefix of the callee that has cached scores. It first clears the cache if it has expired or
-// is full.
+// recall searches the least-cost routing cache for the longest prefix of the callee that has gateway scores. It first
+// clears the cache if the cache has expired or is full.
 func (w *routing) recall() {
 	m, currency, number := &w.memo, w.d.account.Currency, decimalStart(w.d.routed())
 	if w.s.env.Now >= m.until || m.size > MaxMemoSize || m.configChanges != w.s.env.ConfigChanges {
@@ -96,8 +96,9 @@ func (w *routing) recall() {
 	}
 }
 
-// keepScores caches the scores that were just looked up for the given gateways. They belong in w.recalled, the cache's
-// trie node for the callee. If the rates depend on more digits than that node covers, it stores them in a deeper node.
+// keepScores caches the least-cost routing scores of the given gateways. The cache is a trie keyed by prefixes of the
+// called number. The scores go under the longest matching prefix that is already in the cache (w.recalled). If the
+// rates depend on more digits than that prefix has, a longer prefix is added.
 func (w *routing) keepScores(gateways []route.Ref) {
 	m, number, depth := &w.memo, decimalStart(w.d.routed()), w.depth
 	gateways = slices.DeleteFunc(gateways, func(g route.Ref) bool {
@@ -131,7 +132,7 @@ func (w *routing) keepScores(gateways []route.Ref) {
 	w.recalled, w.depth = to, depth
 }
 
-// Quote fills in the quotes of gateways that are about to be chosen.
+// Quote looks up what this call would cost on each of the given gateways, and stores the prices for route selection.
 func (w *routing) Quote(gateways []route.Ref) {
 	to := w.recalled
 	if to == nil || to.scores == nil {
@@ -152,8 +153,8 @@ func (w *routing) Quote(gateways []route.Ref) {
 	w.keepOffers(missing)
 }
 
-// keepOffers caches the offers that were just looked up for the given gateways in w.recalled, the cache's trie node for
-// the callee. An offer is valid for the same numbers and the same time as its score.
+// keepOffers caches the carrier prices of the given gateways for the called prefix. A cached price is valid for the
+// same numbers, and for as long, as the gateway's cached routing score.
 func (w *routing) keepOffers(gateways []route.Ref) {
 	to := w.recalled
 	before := cap(to.offers)

@@ -10,26 +10,28 @@ import (
 	"tandem/fsm/table"
 )
 
-// A quota is sized before it is known how many more calls will follow. Therefore, when a call cannot pay for its next
-// billing increment, it reclaims money that other calls of the account have reserved for later (RULES.md, rule 3).
+// A call reserves money for a quota of talk time without knowing how many more calls the account will make. A later
+// call may therefore be unable to pay for its next billing increment. Such a call reclaims money that other calls of
+// the account have reserved but do not need yet (RULES.md, rule 3).
 
-// reclaimNotice is the minimum time by which a shortened grant outlasts the grant of the call that needs the money. It
-// gives the shortened call's owner time to learn of the change.
+// reclaimNotice is a safety margin used when reserved money is moved from one call to another. The call that gives up
+// money keeps at least this much more talk time than the call that receives it. This gives the first call's node time
+// to learn about the shorter limit.
 const reclaimNotice = 2 * time.Second
 
-// surplus describes a call whose reservation reaches further into the future than that of a call that is short of
-// money. Part of this reservation can be reclaimed.
+// surplus describes a call that has reserved more money than it needs soon. Part of that money can be given to a call
+// that is short of funds and would run out of talk time sooner.
 type surplus struct {
 	call  *Call
 	needs time.Duration // the part of the call's grant that cannot be reclaimed
 }
 
-// reclaimBatch is the number of calls compared at a time to decide which of them gives up money.
+// reclaimBatch is how many calls are examined at a time for unused reserved money that another call could use.
 const reclaimBatch = 8
 
-// surpluses returns the calls of the given payer from which money could be reclaimed for poor, an answered call that is
-// short of money. The payer is the customer or a reseller. It returns up to limit answered calls and up to limit
-// ringing calls.
+// surpluses looks for money for an answered call that is running out of credit. It returns other calls of the same payer
+// (a customer or reseller) that have reserved more than they will need soon. The result holds at most limit answered
+// calls and at most limit ringing calls.
 func (s *cashier) surpluses(poor *Call, payer string, limit int) (all []surplus) {
 	if poor.Granted >= poor.MaxLength {
 		return nil
@@ -51,7 +53,7 @@ func (s *cashier) surpluses(poor *Call, payer string, limit int) (all []surplus)
 	return all
 }
 
-// canReclaim reports whether money could be reclaimed from any other call for poor, a call that is short of money.
+// canReclaim reports whether a call that is short of money could reclaim money from the reservation of any other call.
 func (s *cashier) canReclaim(poor *Call) bool {
 	for payer := range poor.payers {
 		if len(s.surpluses(poor, payer, 1)) > 0 {
@@ -61,8 +63,9 @@ func (s *cashier) canReclaim(poor *Call) bool {
 	return false
 }
 
-// resized returns the smallest grant that covers a talk time in one payer's billing increments, and the amount by which
-// that payer's reservation would shrink. Reserved package seconds are kept.
+// resized computes the effect of shortening a call's granted talk time to the given duration. It returns that duration
+// rounded up to the payer's billing increments, and the money that would be freed from the payer's reservation.
+// Reserved package seconds are kept.
 func (c *Call) resized(payer string, talk time.Duration) (granted time.Duration, freed billing.Amount) {
 	prepaid := c.prepaid()
 	for i := range c.Agents {
@@ -77,8 +80,8 @@ func (c *Call) resized(payer string, talk time.Duration) (granted time.Duration,
 	return prepaid + paid, c.TaxRate.Gross(c.Reserved) - c.TaxRate.Gross(rate.Cost(paid))
 }
 
-// reclaimFor frees money for poor, a call that is short of money. It shortens the grants of other calls until that call
-// can pay for its next billing increment, or nothing more can be freed.
+// reclaimFor frees money for a call that cannot pay for its next billing increment. It reduces the granted talk time of
+// other calls until enough money is free, or until nothing more can be freed.
 func (s *cashier) reclaimFor(tx *core.Tx, poor *Call) {
 	for payer := range poor.payers {
 		free, limited := s.ledger.Spendable(s.ledger.FindAccount(payer))
@@ -96,9 +99,9 @@ func (s *cashier) reclaimFor(tx *core.Tx, poor *Call) {
 	}
 }
 
-// reclaimFrom tries to free the missing amount, lacks, from the given calls, and returns how much is still missing. It
-// starts with the calls that have the largest surplus. It takes half of a call's surplus if that is enough, and
-// otherwise all of it.
+// reclaimFrom covers a shortfall by freeing money that the given calls have reserved but do not need yet. It returns
+// the remaining shortfall. Calls with the largest surplus are reduced first. A call loses half of its surplus if that
+// is enough, and otherwise all of it.
 func (s *cashier) reclaimFrom(tx *core.Tx, all []surplus, payer string, lacks billing.Amount) billing.Amount {
 	slices.SortFunc(all, func(a, b surplus) int {
 		return cmp.Or(cmp.Compare(b.call.Granted-b.needs, a.call.Granted-a.needs), a.call.ID.Compare(b.call.ID))
@@ -115,7 +118,7 @@ func (s *cashier) reclaimFrom(tx *core.Tx, all []surplus, payer string, lacks bi
 	return lacks
 }
 
-// shorten reduces a call's grant, releases the freed money and notifies the call's owner.
+// shorten reduces a call's granted talk time, releases the freed money and notifies the call's owner.
 func (s *cashier) shorten(tx *core.Tx, c *Call, granted time.Duration) {
 	reserved := min(billing.Cover{Prepaid: c.prepaid(), Rate: c.reservingRate(c.Rate)}.Cost(granted), c.Reserved)
 	s.ledger.Release(tx, s.ledger.EditAccount(tx, c.Account), c.TaxRate.Gross(c.Reserved)-c.TaxRate.Gross(reserved))
@@ -125,9 +128,10 @@ func (s *cashier) shorten(tx *core.Tx, c *Call, granted time.Duration) {
 	tx.Emit(core.Event{Kind: core.EventGrantShortened, Call: c.ID, Node: c.Owner})
 }
 
-// markLast records whether the call's current grant is its last, in which case the owner need not ask for more. Every
-// change of a grant must end with markLast, which keeps the indexes up to date.
+// markLast records whether the call's granted talk time is final, in which case the owner node need not ask for more.
+// It must be called after every change of the granted time, because it also updates the indexes.
 func (s *cashier) markLast(_ *core.Tx, c *Call, last bool) {
+	s.expose(c, c.Screened)
 	if c.LastGrant == last {
 		s.calls.ix.putSurplus(c)
 		return

@@ -9,24 +9,28 @@ import (
 	"tandem/fsm/number"
 )
 
-// BlacklistReplay simulates the dynamic blacklist on past calls with the given parameters. It treats gateways that have
-// their own blacklist like all other gateways.
+// BlacklistReplay simulates what the dynamic blacklist would have done to past calls, with the settings in Params. The
+// simulation does not give special treatment to gateways that have their own blacklist.
 type BlacklistReplay struct {
 	Params   core.Params
 	attempts []fraud.PastAttempt
 }
 
-// Add adds a CDR to the simulation, unless the blacklist does not count such a call.
+// Add feeds a past call into the blacklist simulation, unless the call is exempt, such as an emergency call.
 func (b *BlacklistReplay) Add(s *State, r *CDR) {
 	given, _ := number.Normalise(r.RawCaller) // an invalid number is not counted
-	exempt := s.lists.Listed(lists.EmergencyList, r.Callee) || s.lists.Listed(lists.Whitelist, r.Callee) ||
-		s.lists.EitherListed(lists.Whitelist, given.Digits, r.Caller)
-	if exempt || r.Ingress == "" || r.Amends != 0 {
+	if s.lists.Emergency(r.Callee) || r.Ingress == "" || r.Amends != 0 {
 		return
 	}
 	a := fraud.PastAttempt{
-		Start: int64(r.Started), End: int64(r.Ended), Caller: given.Digits, Callee: r.Callee,
-		Routed: r.Egress != "", Answered: r.Answered != 0, RangOut: rangOut(r.Ringing, r.Reason),
+		Start: int64(r.Started), End: int64(r.Ended), Routed: r.Egress != "", Answered: r.Answered != 0, RangOut: rangOut(r.Ringing, r.Reason),
+	}
+	caller := number.Received(given.Digits)
+	if caller.Rewrite(r.Caller); !s.lists.Lifted(&caller, given.Digits) {
+		a.Caller = number.Identity(given.Digits, r.Caller)
+	}
+	if !s.lists.Listed(lists.Whitelist, r.Callee) {
+		a.Callee = r.Callee
 	}
 	if !b.Params.CrossAccount {
 		a.Account = r.Account
@@ -34,7 +38,7 @@ func (b *BlacklistReplay) Add(s *State, r *CDR) {
 	b.attempts = append(b.attempts, a)
 }
 
-// Listings returns the numbers that would have been blocked.
+// Listings returns the numbers that the blacklist settings under test would have blocked in the replayed calls.
 func (b *BlacklistReplay) Listings() []fraud.Listing {
 	p := &b.Params
 	rule := func(list fraud.BlacklistKind, limit uint32, within, lasts time.Duration) fraud.ListRule {

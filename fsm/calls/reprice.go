@@ -12,13 +12,13 @@ import (
 // A call is admitted and routed using the prices at its start, but charged using the prices at its answer. If a rate
 // table no longer has a price for the call, the price from the start applies.
 
-// Rating holds the keys by which a call's prices are looked up again at its answer. It is zero for a free call or an
-// emergency call, which keeps the terms of its start.
+// Rating holds the data needed to look up a call's prices again when the call is answered. It is zero for a free call
+// or an emergency call, because such calls are not priced again.
 type Rating struct {
 	Number     string
 	Table      string // the mapping gateway's rate table; empty: the account's table
 	TechPrefix string // prepended to Number for the lookup in the customer's rate table
-	// After a redirection, the candidates from index DivertedAt onward carry the call to the number Diverted.
+	// Diverted is the number that the call was redirected to. DivertedAt is the index of that number's first route.
 	Diverted   string
 	DivertedAt uint8
 }
@@ -37,16 +37,21 @@ func (s *admission) ratingOf(d *decision) Rating {
 	if d.free || d.flags&FlagEmergency != 0 {
 		return Rating{}
 	}
-	r := Rating{Number: d.routed(), Table: s.ingressTable(d)}
-	if !s.env.Params.StripTechPrefix {
-		r.TechPrefix = d.ingress.TechPrefix
-	}
-	return r
+	return Rating{Number: d.routed(), Table: s.ingressTable(d), TechPrefix: s.ratedTechPrefix(d)}
 }
 
-// reprice applies the current prices to a call that has just been answered. If any payer's price has changed, the first
-// quota is reserved again. If a payer cannot afford the first billing increment, the grant is empty and the owner ends
-// the call immediately.
+// ratedTechPrefix returns the mapping gateway's tech prefix if the customer's rates include it, and otherwise "".
+func (s *admission) ratedTechPrefix(d *decision) string {
+	if s.env.Params.StripTechPrefix {
+		return ""
+	}
+	return d.ingress.TechPrefix
+}
+
+// reprice applies the current prices to a call that has just been answered. The money reserved for the call is
+// recalculated if the customer's or a reseller's price has changed. It is also recalculated if a fraud rule applies,
+// because such rules need the carrier's cost, which is known only now. If an account cannot afford the first billing
+// increment, the call gets no talk time and is ended immediately.
 func (s *cashier) reprice(tx *core.Tx, c *Call) {
 	rating := c.Rating
 	if rating.Number == "" {
@@ -54,7 +59,7 @@ func (s *cashier) reprice(tx *core.Tx, c *Call) {
 	}
 	c.Rating = Rating{}
 	s.repriceVendor(c, &rating)
-	if client, agents := s.repriceClient(c, &rating), s.repriceAgents(c, rating.Number); !client && !agents {
+	if client, agents := s.repriceClient(c, &rating), s.repriceAgents(c, rating.Number); !client && !agents && len(c.FraudRules) == 0 {
 		return
 	}
 	s.ledger.UseSeconds(tx, ledger.CallRef{Account: c.Account}, c.Prepaid, 0)
@@ -87,7 +92,7 @@ func (s *cashier) repriceAgents(c *Call, number string) (changed bool) {
 		a := s.ledger.FindAccount(h.Account)
 		if p, ok := s.ledger.SellingPrice(a, a.RateTable, number, c.Answered); ok && !p.Rate.Equal(h.Rate) {
 			c.Agents, changed = slices.Clone(c.Agents), true
-			c.Agents[i].Rate = p.Rate
+			c.Agents[i].Rate, c.Agents[i].Prefix, c.Agents[i].Area = p.Rate, p.Prefix, p.Area
 		}
 	}
 	return changed
@@ -99,12 +104,12 @@ func (s *cashier) repriceVendor(c *Call, by *Rating) {
 	if v == nil || c.Candidate < by.DivertedAt {
 		return
 	}
-	p, ok := s.rates.PriceAt(v.RateTable, cmp.Or(by.Diverted, by.Number), c.Answered)
+	p, ok := s.rates.PriceAt(v.RateTable, cmp.Or(k.Translated, by.Diverted, by.Number), c.Answered)
 	p.Rate = p.Rate.Since(c.Started.Sub(c.Answered)) // a candidate's price changes count from the start of the call
 	if !ok || p.Rate.Equal(k.Cost) && p.Version == k.CostVer && p.Prefix == k.CostPrefix && p.Period == k.CostPeriod {
 		return
 	}
-	c.Candidates = slices.Clone(c.Candidates) // the owner's plan shares the slice
+	c.Candidates = slices.Clone(c.Candidates) // copy first, because the owner node's route plan shares the slice
 	k = c.candidate()
-	k.Cost, k.CostVer, k.CostPrefix, k.CostPeriod = p.Rate, p.Version, p.Prefix, p.Period
+	k.setCost(&p)
 }

@@ -7,6 +7,7 @@ import (
 	"tandem/cluster/wire"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
+	"tandem/fsm/rates"
 )
 
 // Result is the result of one command. Fields that do not apply to the command are zero.
@@ -39,8 +40,8 @@ func (r *Result) Fields(c *wire.Codec) {
 	x.End()
 }
 
-// Grant is the talk time that a call may use, from its answer until Until. Before the call is answered, For is the talk
-// time that the reservation covers.
+// Grant is the talk time that a call is allowed to use. For an answered call, the field Until gives the deadline. For
+// an unanswered call, only the duration (the field For) is known.
 type Grant struct {
 	QuotaSeq uint32
 	For      time.Duration // total reserved talk time, counted from the answer
@@ -65,7 +66,7 @@ type Plan struct {
 	Epoch       core.Epoch
 	Ingress     string // mapping gateway
 	Account     string
-	Caller      string // normalised
+	Caller      string // normalised caller number
 	Callee      string
 	Candidates  []Candidate
 	Skipped     []Skip
@@ -73,8 +74,9 @@ type Plan struct {
 	Media       directory.MediaMode
 	Source      directory.SourcePolicy // RTP source validation on the caller's side
 	NAT         bool
-	Profile     directory.Profile // profile of the ingress
+	Profile     directory.Profile // SIP profile of the mapping gateway
 	Ported      Porting
+	MayRecord   bool // see [Recording.Possible]
 }
 
 // Fields implements [core.Encodable].
@@ -94,6 +96,7 @@ func (p *Plan) Fields(c *wire.Codec) {
 	p.Profile.Fields(c)
 	x := c.Extra()
 	wire.Add(&x, 1, &p.Ported, wirePorting)
+	wire.Add(&x, 170, &p.MayRecord, (*wire.Codec).Bool)
 	x.End()
 }
 
@@ -106,9 +109,16 @@ type Candidate struct {
 	Cost       billing.Rate
 	CostVer    uint64
 	CostPrefix string // rate table prefix that determined Cost
+	CostArea   string // name of that prefix in the carrier's rate table
 	CostPeriod string // period that Cost applies to; empty means all hours
 	Priority   int32
 	Pooled     string // number from the gateway's caller pool that Caller is based on
+	Translated string // the number that the carrier charges for, if it differs from the routed number
+	// Service names the built-in service that answers the call, such as [ServiceMenu]. It is empty if this route leads
+	// to a gateway or phone.
+	Service  string
+	Greeting string  // the sound that [ServiceVoicemail] plays; empty: the built-in prompt
+	Replaces CallLeg // the leg whose place the caller takes through [ServiceReplace]
 }
 
 // Fields implements [core.Encodable].
@@ -143,7 +153,19 @@ func (d *Candidate) Fields(c *wire.Codec) {
 	wire.AddSlice(&x, 2, &d.Cost.Changes, billing.MaxChanges, core.WirePriceChange)
 	wire.Add(&x, 3, &d.Limited, (*wire.Codec).Bool)
 	wire.Add(&x, 4, &d.Pooled, core.WireDigits)
+	wire.Add(&x, 5, &d.Translated, core.WireRaw)
+	wire.Add(&x, 6, &d.CostArea, core.WireName)
+	wire.Add(&x, 180, &d.Service, core.WireName)
+	wire.Add(&x, 190, (*string)(&d.Forward), core.WireName)
+	wire.Add(&x, 191, &d.Forwards, (*wire.Codec).Bool)
+	wire.Add(&x, 192, &d.Greeting, core.WireName)
+	wire.Add(&x, 220, &d.Together, (*wire.Codec).Bool)
+	wire.Add(&x, 221, &d.Replaces, wireCallLeg)
 	x.End()
+}
+
+func (d *Candidate) setCost(p *rates.Priced) {
+	d.Cost, d.CostVer, d.CostPrefix, d.CostArea, d.CostPeriod = p.Rate, p.Version, p.Prefix, p.Area, p.Period
 }
 
 // Skip records a gateway that was not chosen for a call, and the reason.

@@ -8,8 +8,8 @@ import (
 	"tandem/billing"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
+	"tandem/fsm/lists"
 	"tandem/fsm/number"
-	"tandem/fsm/rates"
 	"tandem/fsm/route"
 )
 
@@ -21,12 +21,17 @@ type routing struct {
 	chosen      []choice
 	standing    [route.MaxCandidates]bool
 	unreachable []string      // gateways that the dialling node cannot reach, sorted
-	revenue     billing.Price // the operator's selling price, as computed by route.PerMinute
+	revenue     billing.Price // see decision.revenue
+
+	// barred is the result with which the call is rejected if no gateway is chosen. It is set only when a gateway
+	// blocks the caller or callee, and not when a gateway simply has no route for the number.
+	barred core.Outcome
+	trial  decision // scratch: the decision with the numbers as one gateway would send them
 
 	serial uint64 // serial number of the current route selection
 
-	// The following fields cache pointers to records across calls. The pointers stay valid until a table relocates a
-	// record in memory. The field moves counts these relocations.
+	// The following fields cache pointers to records between calls. A pointer becomes invalid if a table moves its
+	// record in memory. To detect this, the field moves holds the last seen value of the tables' move counter.
 	index    *directory.RouteIndex
 	moves    uint64
 	gateways []bookmark // indexed by route.Ref
@@ -34,31 +39,33 @@ type routing struct {
 
 	memo     quoteMemo
 	recalled *destination // the callee's entry in memo; nil: no cost was requested yet
-	depth    int          // number of callee digits that the trie node recalled covers
-	known    []memoScore  // scratch: a copy of the scores of recalled
+	depth    int          // number of the callee's digits that the cache entry in recalled covers
+	known    []memoScore  // scratch space for a copy of the cached scores
 	missing  []route.Ref  // scratch: gateways for which the cache has no data
 
-	// The last evaluated list of time rules and the rule in it that applies. They are cached because many gateways
-	// share the same list.
+	// These fields cache the most recently evaluated list of time rules, and the rule in that list that applies now.
+	// The cache saves work because many gateways have the same list.
 	timeRules []string
 	timed     *directory.TimeRule
 }
 
-// bookmark is a cached pointer to a gateway's record. It is valid while moves equals routing.moves.
+// bookmark caches a pointer to a gateway's record. The pointer is valid only until records move in memory. To detect
+// that, the bookmark also stores the current value of the counter routing.moves.
 type bookmark struct {
 	moves   uint64
 	gateway *directory.RoutingGateway
 }
 
-// routingFor prepares the route selection for a decision.
+// routingFor resets and returns the working state that is used to select gateways for a new call.
 func (s *admission) routingFor(d *decision) *routing {
 	w := &s.routing
 	if x := s.directory.RouteIndex(); x != w.index {
 		*w = routing{index: x, gateways: make([]bookmark, len(x.VendorOf)), quotes: make([]quote, len(x.Vendors))}
 	}
-	w.s, w.d, w.serial, w.revenue = s, d, w.serial+1, route.PerMinute(d.houseRate(), s.env.Params.ExpectedDuration)
+	w.s, w.d, w.serial, w.revenue = s, d, w.serial+1, d.revenue(s.env.Params.ExpectedDuration)
 	w.chosen, w.standing = w.chosen[:0], [route.MaxCandidates]bool{}
 	w.unreachable, w.recalled, w.timeRules, w.timed = nil, nil, nil, nil
+	w.barred = core.Outcome{}
 	w.moves = 1 + s.directory.Moves() + s.ledger.Moves() + s.rates.Moves()
 	if m := s.members.FindMember(d.node); m != nil {
 		w.unreachable = m.Unreachable
@@ -101,8 +108,8 @@ func (w *routing) Facts(found route.Ref, f *route.Facts) {
 	}
 }
 
-// unavailable returns the reason why a routing gateway currently takes no calls from this call's mapping gateway,
-// regardless of the numbers. It returns Usable if there is none.
+// unavailable returns the reason why a routing gateway cannot take calls from this call's mapping gateway right now, or
+// Usable if it can. It does not check the caller and callee numbers.
 func (w *routing) unavailable(g *directory.RoutingGateway, timed *directory.TimeRule) route.Reason {
 	switch {
 	case g.Disabled:
@@ -112,6 +119,9 @@ func (w *routing) unavailable(g *directory.RoutingGateway, timed *directory.Time
 	}
 	if limit := w.s.directory.LimitReached(g, timed, nil); limit != route.Usable && w.d.flags&FlagEmergency == 0 {
 		return limit
+	}
+	if g.Unregistered() {
+		return route.Unregistered
 	}
 	if w.s.env.Now < g.OutUntil {
 		return route.Out
@@ -126,6 +136,11 @@ func (w *routing) unavailable(g *directory.RoutingGateway, timed *directory.Time
 func (w *routing) Score(tied []route.Rival, key route.Key) {
 	if key == route.ByCost {
 		w.scoreCosts(tied)
+		for i := range tied {
+			if q := w.ownQuote(tied[i].Ref()); q != nil {
+				tied[i].Score = q.score()
+			}
+		}
 		return
 	}
 	for i := range tied {
@@ -133,9 +148,19 @@ func (w *routing) Score(tied []route.Rival, key route.Key) {
 	}
 }
 
+// ownQuote returns a separate price for one gateway if that gateway rewrites the callee and its carrier would charge
+// for the rewritten number. It returns nil if the gateway has the same price as the carrier's other gateways.
+func (w *routing) ownQuote(g route.Ref) *quote {
+	if !w.index.Outlets[g].Ruled && !w.d.claimed {
+		return nil
+	}
+	return w.translatedQuote(w.gateway(g))
+}
+
 func (w *routing) scoreQuality(g route.Ref, key route.Key) int64 {
 	counts := w.s.directory.RankingCounts(w.index.ID(g), w.d.routed())
-	// Calls that are still in progress have no duration yet, and they tend to be the long calls.
+	// A gateway whose answered calls are all still in progress has no ACD yet. Treat it as unmeasured, so that it is
+	// not ranked last for having long calls.
 	talking := key == route.ByACD && counts.Ended == 0 && counts.ASR() > 0
 	if counts.Attempts() < w.s.env.Params.QualityCalls || talking {
 		return route.Unmeasured
@@ -143,14 +168,15 @@ func (w *routing) scoreQuality(g route.Ref, key route.Key) int64 {
 	return counts.Score(key)
 }
 
-// Refuse returns the reason why a gateway must not be chosen. If the gateway is usable, Refuse adds it to the chosen
-// gateways and returns Usable.
+// Refuse returns the reason why a gateway cannot be used for the call. If there is no such reason, it adds the gateway
+// to the call's route plan and returns Usable.
 func (w *routing) Refuse(g route.Ref) route.Reason {
-	return w.take(w.gateway(g), &w.index.Outlets[g], w.quoteFor(g))
+	return w.take(w.gateway(g), &w.index.Outlets[g], cmp.Or(w.ownQuote(g), w.quoteFor(g)))
 }
 
 func (w *routing) take(g *directory.RoutingGateway, out *directory.Outlet, q *quote) route.Reason {
 	s, pooled := w.s, ""
+	var sent []number.Form
 	if q.vendor == nil || s.env.Params.VerifyClearing && !s.ledger.Creditworthy(q.vendor) {
 		return route.NoClearingAccount
 	}
@@ -159,8 +185,13 @@ func (w *routing) take(g *directory.RoutingGateway, out *directory.Outlet, q *qu
 			return route.VendorExhausted
 		}
 		demand := route.Price{Check: g.CheckRate, AllowLoss: g.AllowLoss, MinProfit: g.MinProfit, MinMargin: g.MinMargin, Max: g.MaxRate}
-		if r := cmp.Or(w.refuseNumbers(g, out), demand.Refuse(w.revenue, q.cost)); r != route.Usable {
+		var barred route.Reason
+		sent, barred = w.refuseNumbers(g, out)
+		if r := cmp.Or(barred, demand.Refuse(w.revenue, q.cost)); r != route.Usable {
 			return r
+		}
+		if q.cost.Unknown == route.Usable && !s.plainPrice(q.vendor.RateTable, cmp.Or(q.translated, w.d.routed()), q.price.Prefix) {
+			return route.NoClearingRate
 		}
 		if g.Pool.List != "" {
 			if pooled = s.poolNumber(g, w.d.call); pooled == "" {
@@ -168,37 +199,16 @@ func (w *routing) take(g *directory.RoutingGateway, out *directory.Outlet, q *qu
 			}
 		}
 	}
-	w.standing[len(w.chosen)] = g.Standalone
-	w.chosen = append(w.chosen, choice{g, out, &q.price, pooled})
+	w.standing[len(w.chosen)], w.d.sent = g.Standalone, append(w.d.sent, sent...)
+	w.chosen = append(w.chosen, choice{g, out, q, pooled})
 	return route.Usable
 }
 
-// refuseNumbers applies a gateway's number rules and its own blacklist.
-func (w *routing) refuseNumbers(g *directory.RoutingGateway, out *directory.Outlet) route.Reason {
-	s, d := w.s, w.d
-	if out.Ruled {
-		if r := s.checkGatewayNumbers(&g.Rules, w.timeRule(g), d, d.caller, d.callee); r != route.Usable {
-			return r
-		}
-	}
-	if d.flags&FlagWhite == 0 && s.fraud.AnyBlocked() {
-		if k, ok := s.fraud.CallerBlock(g.ID, d.account.ID, d.givenCaller, d.caller); ok {
-			d.hits = append(d.hits, k)
-			return route.CallerBlocked
-		}
-		if k, ok := s.fraud.CalleeBlock(g.ID, d.account.ID, d.givenCallee, d.callee); ok {
-			d.hits = append(d.hits, k)
-			return route.CalleeBlocked
-		}
-	}
-	return route.Usable
-}
-
-// choice is a chosen gateway. Candidates are large, so they are built only once, after all choices are known.
+// choice is a compact record of a chosen gateway. The larger Candidate is built only after route selection ends.
 type choice struct {
 	gateway *directory.RoutingGateway
 	outlet  *directory.Outlet
-	cost    *rates.Priced
+	quote   *quote
 	pooled  string
 }
 
@@ -209,10 +219,10 @@ func (w *routing) candidates(found []route.Candidate) []Candidate {
 	}
 	all := make([]Candidate, len(found))
 	for i := range all {
-		g, out, cost, c := w.chosen[i].gateway, w.chosen[i].outlet, w.chosen[i].cost, &all[i]
+		g, out, cost, c := w.chosen[i].gateway, w.chosen[i].outlet, &w.chosen[i].quote.price, &all[i]
 		c.Egress, c.Prefix, c.Priority, c.Pooled = out.Egress, found[i].Prefix, found[i].Priority, w.chosen[i].pooled
-		c.Cost, c.CostVer, c.CostPrefix, c.CostPeriod = cost.Rate, cost.Version, cost.Prefix, cost.Period
-		c.Caller, c.Callee = cmp.Or(c.Pooled, w.d.caller), w.d.callee
+		c.setCost(cost)
+		c.Caller, c.Callee, c.Translated = cmp.Or(c.Pooled, w.d.caller), w.d.callee, w.chosen[i].quote.translated
 		if out.Ruled {
 			c.Caller, c.Callee = w.s.directory.SentTo(g, w.d.call, c.Caller, c.Callee)
 		}
@@ -224,20 +234,31 @@ func (w *routing) candidates(found []route.Candidate) []Candidate {
 	return all
 }
 
-// poolNumber returns the pool number that the next call at a gateway would get, or "" if none is free. A number's calls
-// are counted across all gateways and nodes.
+// poolNumber picks the caller ID for a gateway's next call from the gateway's pool, or returns "" if none is free. It
+// skips blacklisted numbers and numbers at their concurrent call limit, which is counted across all gateways and nodes.
 func (s *admission) poolNumber(g *directory.RoutingGateway, call core.CallID) string {
-	list, _ := s.lists.NumberList(g.Pool.List)
-	first, size := g.CallsTotal, uint64(len(list.Numbers))
+	pool, _ := lists.PoolOf(g.Pool.List, s.env.Record) // an invalid pool is rejected when it is saved
+	first, size := g.CallsTotal, pool.Size
 	if g.Pool.Random {
 		first = number.Seed(call[:], "caller pool") >> 16 // the low bits of FNV are weak
 	}
 	for i := range size {
-		if n := list.Numbers[(first+i)%size]; g.Pool.MaxCalls == 0 || s.calls.ix.pooled[n] < int(g.Pool.MaxCalls) {
+		if n := pool.At((first + i) % size); (g.Pool.MaxCalls == 0 || s.calls.ix.pooled[n] < int(g.Pool.MaxCalls)) && !s.blocked(g, n) {
 			return n
 		}
 	}
 	return ""
+}
+
+// blocked reports whether a caller number is on the cluster's blacklist or on the blacklist of a gateway.
+func (s *admission) blocked(g *directory.RoutingGateway, caller string) bool {
+	if !s.fraud.AnyBlocked() {
+		return false
+	}
+	f := number.Received(caller)
+	_, everywhere := s.fraud.CallerBlock("", "", &f)
+	_, here := s.fraud.CallerBlock(g.ID, "", &f)
+	return everywhere || here
 }
 
 // routeThrough plans a test call through a specific gateway. The gateway may be disabled, be considered down, or have
@@ -245,8 +266,11 @@ func (s *admission) poolNumber(g *directory.RoutingGateway, call core.CallID) st
 func (s *admission) routeThrough(d *decision, g *directory.RoutingGateway) {
 	w := s.routingFor(d)
 	limit := s.directory.LimitReached(g, s.directory.TimeRule(g.TimeRules), nil)
-	if why := cmp.Or(limit, w.take(g, new(s.directory.OutletOf(g.ID)), w.quoteOne(g.Account))); why != route.Usable {
-		d.refuse(core.NoRoute, "gateway %q does not take %q: %s", g.ID, d.callee, why)
+	if g.Unregistered() {
+		limit = route.Unregistered
+	}
+	if why := cmp.Or(limit, w.take(g, new(s.directory.OutletOf(g.ID)), w.quoteOne(g))); why != route.Usable {
+		w.refuseCall("gateway %q cannot route %q: %s", g.ID, d.callee, why)
 		return
 	}
 	d.routes, d.standing = w.candidates([]route.Candidate{{Priority: g.Priority}}), w.standing
@@ -256,32 +280,35 @@ func (s *admission) routeThrough(d *decision, g *directory.RoutingGateway) {
 // newest first. It rejects the call if the phone cannot receive it.
 func (s *admission) findPhone(d *decision, p *directory.Phone) {
 	payer := s.ledger.FindAccount(p.Account)
+	caller, callee := s.directory.InboundPlans(p.Number).Apply(d.call, "inbound", d.caller, d.callee)
+	d.numbers.Caller.Show(caller)
 	switch {
 	case p.LockIn && d.flags&FlagEmergency == 0:
 		d.refuse(core.CalleeForbidden, "phone %s is locked", p.Number)
 		return
-	case s.env.Params.VerifyCallee && !d.free && (payer == nil || payer.Locked || !payer.Balance.Overdraft && payer.Balance.Available() <= 0):
-		d.refuse(core.CalleeOffline, "phone %s: its account %q has no money", p.Number, p.Account)
+	case d.flags&FlagEmergency == 0 && !s.callerPermitted(&p.Rules, d, false):
+		d.refuse(core.CallerForbidden, "caller %q is blocked by phone %s", d.caller, p.Number)
 		return
-	case p.MaxIn > 0 && p.LiveIn >= p.MaxIn, p.Full():
-		d.refuse(core.CalleeBusy, "phone %s: %d calls", p.Number, p.LiveIn+p.LiveOut)
+	case s.env.Params.VerifyCallee && !d.free && (payer == nil || payer.Locked || !payer.Balance.Overdraft && payer.Balance.Available() <= 0):
+		d.refuse(core.CalleeOffline, "phone %s cannot be called: its account %q is locked or has no funds", p.Number, p.Account)
 		return
 	}
-	caller, callee := s.directory.InboundPlans(p.Number).Apply(d.call, "inbound", d.caller, d.callee)
+	if why := s.directory.NotRinging(p); why != "" {
+		d.forward(p, why)
+		return
+	}
+	targets, ring := p.ForwardsLater()
 	for _, b := range s.directory.Reachable(p.Number) {
 		to := directory.Egress{
 			Gateway: core.PhonePrefix + p.Number, Via: b.Flow.Via, Source: p.Source, NAT: p.NAT, Media: p.Media,
-			Profile: p.Profile, Contact: b.Contact, Path: b.Path, Flow: b.Flow,
+			Profile: p.Profile, Contact: b.Contact, Path: b.Path, Flow: b.Flow, Forwards: targets > 0, Ring: ring,
 		}
 		if !b.Flow.Peer.IsZero() {
 			to.Addrs = []core.Addr{b.Flow.Peer}
 		}
 		d.routes = append(d.routes, Candidate{Egress: &to, Caller: caller, Callee: callee})
-		if len(d.routes) == maxCandidates {
+		if len(d.routes) == maxCandidates-targets {
 			break
 		}
-	}
-	if len(d.routes) == 0 {
-		d.refuse(core.CalleeOffline, "phone %s is not registered", p.Number)
 	}
 }

@@ -1,8 +1,6 @@
 package calls
 
 import (
-	"slices"
-
 	"tandem/billing"
 	"tandem/fsm/core"
 	"tandem/fsm/ledger"
@@ -30,32 +28,44 @@ func (r *CDR) transfer(kind ledger.TransferKind, amount billing.Amount, currency
 }
 
 // settle charges an answered call at each step of the resale chain. No account pays more than it reserved; the seller
-// bears the cost of any extra time as a loss. The carrier is owed the cost of the whole call at its own rate.
+// bears the cost of any extra time as a loss.
 func (s *cashier) settle(tx *core.Tx, c *Call, r *CDR) {
 	cover := c.Cover()
-	r.OverGrant = max(r.Duration-c.Granted, 0)
-	r.Billed = cover.Billed(min(r.Duration, c.Granted))
-	r.Fee, r.ChargeSeq = s.charge(tx, r, s.saleTo(tx, r, r.Account, r.TaxRate, r.Agents), cover.Cost(r.Duration), c.Reserved)
+	r.OverGrant = max(r.Relayed()-c.Granted, 0)
+	r.Billed = cover.Billed(r.Charged())
+	r.Fee, r.ChargeSeq = s.charge(tx, r, s.saleTo(tx, r, r.Account, r.TaxRate, r.Agents), cover.Cost(r.Relayed()), c.Reserved)
 	s.directory.CountForPhone(tx, r.Ingress, r.Account, r.Fee, s.env.Now)
-	r.Agents = slices.Clone(r.Agents)
-	paid := r.Fee
+	s.settleAgents(tx, r, func(h *billing.Share, to sale) billing.Amount {
+		fee, _ := s.charge(tx, r, to, h.Rate.Cost(r.Relayed()), h.Reserved)
+		return fee
+	})
+	s.settleCarrier(tx, r)
+}
+
+// settleAgents charges each reseller of a call and then pays the commissions. The last argument is a function that
+// charges one reseller and returns that reseller's fee.
+func (s *cashier) settleAgents(tx *core.Tx, r *CDR, charge func(*billing.Share, sale) billing.Amount) {
+	was := r.Agents
+	to := func(i int) sale { return s.saleTo(tx, r, was[i].Account, was[i].TaxRate, was[i+1:]) }
+	r.Agents = billing.Resell(r.Fee, was, func(i int) billing.Amount { return charge(&was[i], to(i)) })
 	for i := range r.Agents {
-		h := &r.Agents[i]
-		if to := s.saleTo(tx, r, h.Account, h.TaxRate, r.Agents[i+1:]); h.Pays() {
-			h.Fee, _ = s.charge(tx, r, to, h.Rate.Cost(r.Duration), h.Reserved)
-			paid = h.Fee
-		} else {
-			s.payCommission(tx, r, h, to, paid)
+		if h := &r.Agents[i]; !h.Pays() && !s.payCommission(tx, r, to(i), h.Earned-was[i].Earned) {
+			h.Earned = was[i].Earned
 		}
-	}
-	if v := s.ledger.EditAccount(tx, r.Vendor); v != nil {
-		r.CostCurrency, r.CostTaxRate = v.Currency, s.taxRate(v, r.Callee)
-		s.oweVendor(tx, r, v, ledger.TransferCost, r.CostRate.Cost(r.Duration))
 	}
 }
 
-// charge posts one sale to the ledger, with its tax and any loss. It returns the fee and the sequence number of the
-// fee's transfer.
+// settleCarrier books what the carrier is owed for the whole time that its leg was connected, even if no customer pays
+// for that time.
+func (s *cashier) settleCarrier(tx *core.Tx, r *CDR) {
+	if v := s.ledger.EditAccount(tx, r.Vendor); v != nil {
+		r.CostCurrency, r.CostTaxRate = v.Currency, s.taxRate(v, r.Callee)
+		s.oweVendor(tx, r, v, ledger.TransferCost, r.CostRate.Cost(r.CarrierTime()))
+	}
+}
+
+// charge bills a customer or reseller for a call, and posts the tax. The fee is capped at the reserved amount; any cost
+// above it is booked as a loss. It returns the fee and the sequence number of its ledger transfer.
 func (s *cashier) charge(tx *core.Tx, r *CDR, to sale, cost, reserved billing.Amount) (billing.Amount, uint64) {
 	fee := min(cost, reserved)
 	revenue := s.ledger.HouseBook(tx, to.seller, ledger.HouseRevenue, r.Currency)
@@ -95,20 +105,15 @@ func (s *cashier) bookLoss(tx *core.Tx, r *CDR, kind ledger.TransferKind, seller
 	}
 }
 
-// payCommission adjusts an agent's commission for a call to its share of fee. If the agent must return money that it
-// has already spent, the shortfall becomes arrears.
-func (s *cashier) payCommission(tx *core.Tx, r *CDR, h *billing.Share, to sale, fee billing.Amount) {
-	if to.buyer == nil {
-		return
-	}
-	earned := h.Commission.Of(fee)
-	revenue := s.ledger.HouseBook(tx, to.seller, ledger.HouseRevenue, r.Currency)
-	if s.ledger.Collect(tx, to.buyer, r.transfer(ledger.TransferCommission, h.Earned-earned, r.Currency), revenue) {
-		h.Earned = earned
-	}
+// payCommission pays the given amount to a commission agent, and reports whether the payment could be booked. If the
+// amount is negative and the agent has already spent the money, the shortfall is recorded as arrears (a debt).
+func (s *cashier) payCommission(tx *core.Tx, r *CDR, to sale, amount billing.Amount) bool {
+	return to.buyer != nil && s.ledger.Collect(tx, to.buyer, r.transfer(ledger.TransferCommission, -amount, r.Currency),
+		s.ledger.HouseBook(tx, to.seller, ledger.HouseRevenue, r.Currency))
 }
 
-// oweVendor posts the transfers that bring the amount owed to the carrier for a call to the given cost, plus tax.
+// oweVendor updates what we owe the carrier for a call. The new amount is the given cost plus tax. Only the difference
+// from the amount already booked is posted to the ledger.
 func (s *cashier) oweVendor(tx *core.Tx, r *CDR, v *ledger.Account, kind ledger.TransferKind, cost billing.Amount) {
 	tax := r.CostTaxRate.Of(cost) - r.CostTax()
 	var err error
@@ -127,7 +132,7 @@ func (s *cashier) oweVendor(tx *core.Tx, r *CDR, v *ledger.Account, kind ledger.
 	s.bookTax(tx, r, sale{buyer: v}, -tax)
 }
 
-// amend writes a correcting CDR with an earlier end time, and refunds the differences.
+// amend writes an amending CDR with the corrected end time, and books the differences.
 func (s *cashier) amend(tx *core.Tx, b *EndCall, was *CDR, at core.Time) {
 	r, t := *was, s.calls.ended.Edit(b.Call)
 	r.Seq, r.Index, r.At, r.Amends = s.env.Head.CDRs+1, s.env.Index, s.env.Now, was.Seq
@@ -135,66 +140,87 @@ func (s *cashier) amend(tx *core.Tx, b *EndCall, was *CDR, at core.Time) {
 		r.Amends = was.Amends
 	}
 	r.Ended, r.EndedBy, r.Reason, r.Estimated = at, b.By, b.Reason, false
-	r.Duration = at.Sub(r.Answered)
-	cover := was.Cover()
-	r.Billed = cover.Billed(min(r.Duration, was.Duration-was.OverGrant))
-	r.OverGrant = max(was.OverGrant-(was.Duration-r.Duration), 0)
+	r.Duration, r.Unsold = at.Sub(r.Answered), 0
+	if was.Estimated {
+		r.Detail = b.Detail
+	}
+	granted, prolonged := was.Charged(), false
+	if r.Relayed() > was.Relayed() {
+		if original, ok := s.prolong(tx, &r, t.Estimate); ok {
+			granted, prolonged = original, true
+		}
+	}
+	limit := func(fee, reserved billing.Amount) billing.Amount {
+		if prolonged {
+			return reserved
+		}
+		return fee
+	}
+	cover := r.Cover()
+	r.OverGrant = max(r.Relayed()-granted, 0)
+	r.Billed = cover.Billed(r.Charged())
 	r.CostSeq = 0
-	covered, _ := cover.Split(r.Duration)
+	covered, _ := cover.Split(r.Relayed())
 	var err error
 	if r.Prepaid, err = s.ledger.RefundSeconds(tx, r.ref(), r.Prepaid, covered); err != nil {
 		r.note("packages: " + err.Error())
 	}
-	before := charged{was.Fee, cover.Cost(was.Duration), t.At}
-	r.Fee, r.ChargeSeq = s.refund(tx, &r, s.saleTo(tx, &r, r.Account, r.TaxRate, r.Agents), before, cover.Cost(r.Duration))
+	s.roundPackageTime(tx, &r)
+	before := charged{was.Fee, was.Cover().Cost(was.Relayed()), limit(was.Fee, was.Reserved), t.At}
+	r.Fee, r.ChargeSeq = s.adjust(tx, &r, s.saleTo(tx, &r, r.Account, r.TaxRate, r.Agents), before, cover.Cost(r.Relayed()))
 	s.directory.CountForPhone(tx, r.Ingress, r.Account, r.Fee-was.Fee, t.At)
-	r.Agents = slices.Clone(r.Agents)
-	paid := r.Fee
-	for i := range r.Agents {
-		h := &r.Agents[i]
-		if to := s.saleTo(tx, &r, h.Account, h.TaxRate, r.Agents[i+1:]); h.Pays() {
-			h.Fee, _ = s.refund(tx, &r, to, charged{h.Fee, h.Rate.Cost(was.Duration), t.At}, h.Rate.Cost(r.Duration))
-			paid = h.Fee
-		} else {
-			s.payCommission(tx, &r, h, to, paid)
-		}
-	}
+	s.settleAgents(tx, &r, func(h *billing.Share, to sale) billing.Amount {
+		before := charged{h.Fee, h.Rate.Cost(was.Relayed()), limit(h.Fee, h.Reserved), t.At}
+		fee, _ := s.adjust(tx, &r, to, before, h.Rate.Cost(r.Relayed()))
+		return fee
+	})
 	if v := s.ledger.EditAccount(tx, r.Vendor); v != nil && v.Currency == r.CostCurrency {
-		s.oweVendor(tx, &r, v, ledger.TransferAmendment, min(r.CostRate.Cost(r.Duration), was.Cost))
+		s.oweVendor(tx, &r, v, ledger.TransferAmendment, r.CostRate.Cost(r.Duration))
 	}
 	s.calls.write(tx, &r)
 	t.Final, t.Fee = core.Pack(s.env.Hasher.Codec, &r), r.Fee
 }
 
-// charged is the state of a sale before an amendment.
+// roundPackageTime rounds a call's package time up to the package's billing increment, if packages pay for the whole
+// call. If part of the call is paid with money, the rate's increments apply instead.
+func (s *cashier) roundPackageTime(tx *core.Tx, r *CDR) {
+	if _, rest := r.Cover().Split(r.Relayed()); rest == 0 {
+		r.Prepaid = s.ledger.RoundUpSeconds(tx, r.ref(), r.Prepaid)
+	}
+}
+
+// charged holds what one account was originally charged for a call, before a late report corrects the call's end time.
 type charged struct {
 	fee  billing.Amount
 	cost billing.Amount // the fee plus the seller's loss
+	most billing.Amount // the highest fee that the amendment may charge
 	at   core.Time      // time of the original settlement
 }
 
-// refund returns the overcharged money for a call that turned out to be shorter. Its results are the new fee and the
-// sequence number of the refund's transfer.
-func (s *cashier) refund(tx *core.Tx, r *CDR, to sale, was charged, cost billing.Amount) (fee billing.Amount, seq uint64) {
+// adjust refunds or charges the difference for a call that turned out to be shorter or longer. Its results are the new
+// fee and the sequence number of the transfer.
+func (s *cashier) adjust(tx *core.Tx, r *CDR, to sale, was charged, cost billing.Amount) (fee billing.Amount, seq uint64) {
 	fee = was.fee
 	if a := to.buyer; a != nil {
-		back := r.transfer(ledger.TransferAmendment, max(was.fee-cost, 0), r.Currency)
+		back := r.transfer(ledger.TransferAmendment, was.fee-min(cost, was.most), r.Currency)
 		var err error
 		if seq, err = s.ledger.Post(tx, back, s.ledger.HouseBook(tx, to.seller, ledger.HouseRevenue, r.Currency), a.Book()); err != nil {
-			r.note("refund: " + err.Error())
+			r.note("amendment: " + err.Error())
 		} else {
 			fee -= back.Amount
 		}
 	}
-	if fee < was.fee {
+	if fee != was.fee {
 		a, gross := to.buyer, to.tax.Gross(fee)-to.tax.Gross(was.fee)
 		s.bookTax(tx, r, to, to.tax.Of(fee)-to.tax.Of(was.fee))
-		if a.SpentDay == s.env.Today() {
+		if gross > 0 {
+			s.ledger.CountDailySpend(tx, a, gross)
+		} else if a.SpentDay == s.env.Params.Zone.Day(was.at) { // refunds count only for the day of the charge
 			a.Spent = max(a.Spent+gross, 0)
 		}
 		s.ledger.CountForSubscriptions(tx, a.ID, fee-was.fee, gross, was.at)
 		s.ledger.DistributeFunds(tx, a.ID)
 	}
-	s.bookLoss(tx, r, ledger.TransferAmendment, to.seller, min((cost-fee)-(was.cost-was.fee), 0))
+	s.bookLoss(tx, r, ledger.TransferAmendment, to.seller, max(cost-fee, 0)-max(was.cost-was.fee, 0))
 	return fee, seq
 }

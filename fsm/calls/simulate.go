@@ -6,6 +6,7 @@ import (
 	"tandem/billing"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
+	"tandem/fsm/ledger"
 	"tandem/fsm/route"
 )
 
@@ -19,7 +20,6 @@ type Explanation struct {
 	Caller     string // normalised and rewritten by the mapping gateway
 	Callee     string
 	Emergency  bool
-	White      bool
 	RateTable  string
 	RateVer    uint64
 	RatePrefix string
@@ -35,7 +35,31 @@ type Explanation struct {
 	MaxLength  time.Duration
 	Ported     Porting
 	Order      route.Order
-	Merits     []Merit // one for each candidate that is a gateway
+	Profile    directory.Profile   // of the mapping gateway or calling phone
+	Media      directory.MediaMode // of the mapping gateway or calling phone
+	Merits     []Merit             // one for each candidate that is a gateway
+}
+
+// CarrierTime returns a carrier's rate for a callee at the given time, and the talk time that the operator can still
+// buy from the carrier. The result code is [core.NoRate] if there is no rate, and [core.NoMoney] if the prepaid money
+// or the debt limit is used up. Live calls are not deducted, because they reserve no money in a carrier's account.
+func (s *State) CarrierTime(carrier *ledger.Account, callee string, at core.Time) Explanation {
+	r := s.admission.reader(at)
+	p, priced := r.rates.Price(carrier.RateTable, callee)
+	x := Explanation{
+		Account: carrier.ID, Callee: callee, Affords: r.env.Params.MaxCallTime,
+		RateTable: p.Table, RateVer: p.Version, RatePrefix: p.Prefix, Area: p.Area, RatePeriod: p.Period, Rate: p.Rate,
+	}
+	switch left, capped := carrier.Headroom(); {
+	case capped && left <= 0:
+		x.Code, x.Affords, x.Detail = core.NoMoney, 0, "our prepayment or credit with this carrier is used up"
+	case capped && !priced:
+		x.Code, x.Affords, x.Detail = core.NoRate, 0, "the carrier has no rate for this number"
+	case capped:
+		x.Affords = billing.Quota{}.Afford(p.Rate, r.cashier.taxRate(carrier, callee).Net(left), x.Affords)
+	}
+	x.Refusal = x.Code.Refusal()
+	return x
 }
 
 // Merit holds the values by which a candidate was ranked.
@@ -55,13 +79,14 @@ func (s *admission) simulate(b StartCall, node core.NodeID) Explanation {
 	d := s.decide(nil, &b, node)
 	x := Explanation{
 		Code: d.code, Refusal: d.code.Refusal(), Detail: d.detail, Caller: d.caller, Callee: d.callee,
-		Emergency: d.flags&FlagEmergency != 0, White: d.flags&FlagWhite != 0,
+		Emergency: d.flags&FlagEmergency != 0,
 		RateTable: d.price.Table, RateVer: d.price.Version, RatePrefix: d.price.Prefix, Area: d.price.Area, RatePeriod: d.price.Period, Rate: d.price.Rate,
 		Candidates: d.routes, Skipped: d.skipped, Reserved: d.quota.Reserved, Talk: d.quota.Granted, Prepaid: d.quota.Prepaid, MaxLength: d.maxLength,
 		Ported: d.ported, Order: d.order,
 	}
 	if chosen := s.selection.Candidates; len(chosen) > 0 {
-		for _, c := range chosen[len(chosen)-len(d.routes):] { // the blacklist removes candidates from the front
+		// Skip the gateways at the start of the list that their own blacklists have excluded from the route.
+		for _, c := range chosen[len(chosen)-len(d.routes):] {
 			x.Merits = append(x.Merits, s.routing.merit(c))
 		}
 	}
@@ -69,7 +94,7 @@ func (s *admission) simulate(b StartCall, node core.NodeID) Explanation {
 		x.Affords = s.talkTime(d)
 	}
 	if d.ingress != nil {
-		x.Ingress, x.Account = d.ingress.ID, d.ingress.Account
+		x.Ingress, x.Account, x.Profile, x.Media = d.ingress.ID, d.ingress.Account, d.ingress.Profile, d.ingress.Media
 	}
 	return x
 }
@@ -80,7 +105,7 @@ func (w *routing) merit(c route.Candidate) Merit {
 	if c.Despite != route.Usable {
 		m.Trouble = c.Despite.String()
 	}
-	if cost := w.quoteOne(g.Account).cost; cost.Unknown == route.Usable {
+	if cost := w.quoteOne(g).cost; cost.Unknown == route.Usable {
 		m.Profit = new(w.revenue - cost.Caller)
 	}
 	return m
@@ -95,18 +120,5 @@ func (s *admission) talkTime(d *decision) time.Duration {
 	if d.free || d.flags&FlagEmergency != 0 {
 		return longest
 	}
-	for _, h := range d.agents {
-		if free, limited := s.ledger.Spendable(s.ledger.FindAccount(h.Account)); h.Pays() && limited {
-			longest = billing.Quota{}.Afford(h.Rate, h.TaxRate.Net(free), longest)
-		}
-	}
-	m := s.cashier.means(d.account, new(d.prospect()), s.env.Now)
-	if !m.Limited {
-		return longest
-	}
-	var prepaid time.Duration
-	if m.Seconds > 0 {
-		prepaid = billing.Quota{}.Afford(d.price.Rate.Prepaid(), m.Seconds, longest)
-	}
-	return prepaid + billing.Quota{}.Afford(d.price.Rate.Since(prepaid), m.Money, longest-prepaid)
+	return s.cashier.talkTime(new(d.prospect()), longest, s.env.Now)
 }

@@ -15,24 +15,30 @@ import (
 type StartCall struct {
 	Call        core.CallID
 	Source      core.Addr // where the INVITE came from
-	SourceVia   string    // "udp", "tcp" or "tls"
+	SourceVia   string    // "udp", "tcp", "tls" or directory.ViaH323
 	Caller      string    // user part of From (or P-Asserted-Identity), as received
 	Callee      string    // user part of the Request-URI, as received
 	SIPCallID   string    // for the CDR
 	Invite      []byte    // opaque data that lets any node respond to the caller's INVITE
 	Offer       []byte    // the caller's SDP; opaque
 	MediaAddr   core.Addr // signalled media address of the caller, for the CDR; may be zero
-	Identity    Identity
+	Identity    directory.Identity
 	ServiceAddr string // the service address that received the INVITE, as an IP string
 	Phone       string // number of the authenticated phone, if a phone is calling
-	// Ingress is the mapping gateway, if it was identified by something other than its source address, such as a
-	// password. If it is empty, the source address identifies the gateway.
+	// Ingress names the mapping gateway if the gateway was identified by something other than its source address, such
+	// as a password. If it is empty, the source address identifies the gateway.
 	Ingress string
-	// Over is set if the call arrived over a registration that this switch holds with a carrier. It names the routing
-	// gateway of that registration.
+	// Over names the routing gateway through whose registration with a carrier the call arrived. It is set only if the
+	// call was sent to the Contact URI of such a registration.
 	Over string
-	// Answers holds the responses of the lookup servers; see [State.Questions].
+	// Answers holds the results of the external number lookups that [State.Questions] listed for this call.
 	Answers []LookupAnswer
+	// Forwarded is the ID of the original call if the switch sent this INVITE to itself to perform call forwarding.
+	// Target is then the index of the forwarding destination in the original call's list of routes.
+	Forwarded core.CallID
+	Target    uint8
+	// Replaces is set if the INVITE has a Replaces header (RFC 3891). It names the leg whose place the new call takes.
+	Replaces CallLeg
 }
 
 // Kind returns [core.KindStartCall].
@@ -56,71 +62,19 @@ func (b *StartCall) Fields(c *wire.Codec) {
 	wire.Add(&x, 1, &b.Ingress, core.WireName)
 	wire.Add(&x, 2, &b.Over, core.WireName)
 	wire.AddSlice(&x, 10, &b.Answers, directory.MaxLookups, core.WireEach[LookupAnswer])
+	wire.Add(&x, 190, &b.Forwarded, core.WireCallID)
+	wire.Add(&x, 191, &b.Target, (*wire.Codec).U8)
+	wire.Add(&x, 220, &b.Replaces, wireCallLeg)
 	x.End()
 }
 
-// Identity holds the caller and callee as given in the other headers of an INVITE. Each field is a user part as
-// received, or empty if the header is missing. The profile of the ingress selects which field is used.
-type Identity struct {
-	Display     string // display name of From
-	RemoteParty string
-	Asserted    string
-	Preferred   string
-	To          string
-	Diversion   string
-}
-
-// Fields implements [core.Encodable].
-func (i *Identity) Fields(c *wire.Codec) {
-	set := *i != Identity{}
-	if c.Bool(&set); !set {
-		return
-	}
-	core.WireRaw(c, &i.Display)
-	core.WireRaw(c, &i.RemoteParty)
-	core.WireRaw(c, &i.Asserted)
-	core.WireRaw(c, &i.Preferred)
-	core.WireRaw(c, &i.To)
-	core.WireRaw(c, &i.Diversion)
-	c.Extra().End()
-}
-
-// named returns the caller and callee numbers from the headers that profile p selects. If a selected header is missing,
-// it falls back to b.Caller or b.Callee.
-func (b *StartCall) named(p *directory.Profile) (caller, callee string) {
-	caller, callee = b.Caller, b.Callee
-	other := ""
-	switch p.CallerFrom {
-	case directory.CallerDisplay:
-		other = b.Identity.Display
-	case directory.CallerRemoteParty:
-		other = b.Identity.RemoteParty
-	case directory.CallerAsserted:
-		other = b.Identity.Asserted
-	case directory.CallerPreferred:
-		other = b.Identity.Preferred
-	}
-	if other != "" {
-		caller = other
-	}
-	switch other = ""; p.CalleeFrom {
-	case directory.CalleeTo:
-		other = b.Identity.To
-	case directory.CalleeDiversion:
-		other = b.Identity.Diversion
-	}
-	if other != "" {
-		callee = other
-	}
-	return caller, callee
-}
-
 // StartCall starts or rejects a call. If the call is already known, because another node saw a retransmission,
-// StartCall returns the original plan or rejection, with the call's current epoch.
+// StartCall returns the original route plan or rejection, with the call's current epoch.
 //
-// This also lets a failover target resume a call that has not been reported as ringing. The target reads the plan from
-// the call record, or gets it with a StartCall for the same ID, and runs it again. Legs have the same identifiers on
-// every node, so an INVITE that was already sent is merely retransmitted (RULES.md, rule 5).
+// After a node failover, the new owner uses the stored plan to resume a call that has not been reported as ringing. It
+// reads the plan from the call record, or gets it with a StartCall for the same ID, and sends the plan's INVITEs again.
+// Legs have the same identifiers on every node, so an INVITE that was already sent is merely retransmitted (RULES.md,
+// rule 5).
 func (s *State) StartCall(tx *core.Tx, cmd *core.Command, b *StartCall) Result {
 	if c := s.live.Get(b.Call); c != nil {
 		return Result{Code: core.CallExists, Plan: c.plan(), Grant: c.grant(c.Granted)}
@@ -132,8 +86,8 @@ func (s *State) StartCall(tx *core.Tx, cmd *core.Command, b *StartCall) Result {
 		return Result{Code: core.CallEnded, CDR: t.CDR, Fee: t.Fee}
 	}
 	if a := s.members.FindAddress(b.ServiceAddr); a != nil && (a.Owner != cmd.Origin.Node || a.Incarnation != cmd.Origin.Incarnation) {
-		// The address moved while this command was in flight. Its new owner will receive the caller's retransmitted
-		// INVITE and must not find an existing call.
+		// The service address moved to another node while this command was in flight. Do not create the call, so that
+		// the new owner can start it when the caller retransmits the INVITE.
 		return refuse(core.StaleCommand, a.DescribeOwner())
 	}
 	return s.carryOut(tx, cmd, b, s.admission.decide(tx, b, cmd.Origin.Node))
@@ -146,6 +100,13 @@ func (s *State) carryOut(tx *core.Tx, cmd *core.Command, b *StartCall, d *decisi
 		s.fraud.CountHit(tx, k, at, cmd.Origin.Node)
 	}
 	s.recordScreening(tx, d)
+	if d.code == core.CalleeBusy && d.access.CallsBack {
+		decided := d.detail // the result stays as a simulation predicts it, and the CDR gets the outcome of the request
+		d.detail = s.services.RequestCallback(tx, d.callee, d.caller, b.Answers)
+		r := s.refuseCall(tx, cmd, b, d, at)
+		r.Detail = decided
+		return r
+	}
 	if d.code != core.OK {
 		return s.refuseCall(tx, cmd, b, d, at)
 	}
@@ -153,7 +114,7 @@ func (s *State) carryOut(tx *core.Tx, cmd *core.Command, b *StartCall, d *decisi
 	return Result{Plan: c.plan(), Grant: c.grant(c.Granted)}
 }
 
-// open reserves the first quota and creates the call's record.
+// open reserves money for the first quota of talk time and creates the call's record.
 func (s *State) open(tx *core.Tx, cmd *core.Command, b *StartCall, d *decision, at core.Time) *Call {
 	a := s.ledger.EditAccount(tx, d.account.ID)
 	s.ledger.Reserve(tx, a, d.tax.Gross(d.quota.Reserved))
@@ -173,12 +134,17 @@ func (s *State) open(tx *core.Tx, cmd *core.Command, b *StartCall, d *decision, 
 		TaxRate: d.tax, Agents: d.agents, Rating: s.admission.ratingOf(d),
 		MaxLength: d.maxLength, MediaMode: in.Media, Policy: in.Source, NAT: in.NAT,
 		Started: at, Alive: at, Invite: b.Invite, Offer: b.Offer, CallerMedia: b.MediaAddr,
-		Owners: []Owner{{Node: cmd.Origin.Node, Epoch: 1, Since: s.env.Now}}, Flags: d.flags, Profile: in.Profile,
-		ServiceAddr: b.ServiceAddr, Ported: d.ported, FraudRules: d.fraud.Rules,
+		Owners: []Owner{{Node: cmd.Origin.Node, Epoch: 1, Since: s.env.Now}}, Flags: d.flags, Profile: in.LegProfile(),
+		ServiceAddr: b.ServiceAddr, Ported: d.ported, FraudRules: d.fraud.Rules, Steering: d.numbers.Callee.Steering,
+		Forwarders: d.forwarders, Forwarded: b.Forwarded, Target: b.Target,
 	})
-	if d.givenCaller != d.caller {
-		c.GivenCaller = d.givenCaller
+	if given := d.numbers.Caller.Received; given != d.caller {
+		c.GivenCaller = given
 	}
+	if b.SourceVia != "udp" || b.Phone != "" || b.Ingress != "" || d.forwarders != nil {
+		c.Flags |= FlagProven
+	}
+	s.planRecording(c)
 	s.env.Head.Calls++
 	s.cashier.countStart(tx, c)
 	s.cashier.reservePrepaid(tx, c, d.quota.Prepaid, s.env.Now)
@@ -186,20 +152,24 @@ func (s *State) open(tx *core.Tx, cmd *core.Command, b *StartCall, d *decision, 
 	c.Agents = billing.SharesSince(c.Agents, at.Sub(s.env.Now))
 	s.enter(tx, c)
 	s.ix.add(c)
+	s.cashier.expose(c, 0)
 	s.watchStart(tx, c)
 	s.notifyCall(tx, core.NoticeCallStarted, c)
+	if d.forwarders != nil && !d.voicemail {
+		s.live.Edit(s.original(c).ID).Offspring++
+	}
 	return c
 }
 
-// refuseCall writes the CDR of a rejected call, if the system parameters ask for one, and leaves a tombstone so that
-// retransmissions get the same result.
+// refuseCall writes the CDR of a rejected call if the system parameters require one. It also remembers the rejection
+// for a short time, so that retransmissions get the same result.
 func (s *State) refuseCall(tx *core.Tx, cmd *core.Command, b *StartCall, d *decision, at core.Time) Result {
 	refusal := d.code.Refusal()
 	r := CDR{
 		Call: b.Call, Mode: ModeNone, Source: b.Source, CallerMedia: b.MediaAddr, SIPCallIDA: b.SIPCallID,
 		RawCaller: d.rawCaller, RawCallee: d.rawCallee, Caller: d.caller, Callee: d.callee, Started: at, Ended: at,
 		EndedBy: core.ByServer, Reason: refusal.Reason, SIPStatus: refusal.Status, Q850: refusal.Q850,
-		Node: cmd.Origin.Node, Detail: d.detail, Ported: d.ported,
+		Node: cmd.Origin.Node, Detail: d.detail, Ported: d.ported, ProtocolA: directory.ProtocolOf(b.SourceVia),
 	}
 	if d.ingress != nil {
 		r.Ingress, r.Account = d.ingress.ID, d.ingress.Account
@@ -215,7 +185,17 @@ func (s *State) refuseCall(tx *core.Tx, cmd *core.Command, b *StartCall, d *deci
 	if wanted {
 		res.CDR = s.record(tx, r)
 	}
-	s.addTombstone(b.Call, tombstone{At: s.env.Now, Code: d.code, CDR: res.CDR})
+	t := tombstone{At: s.env.Now, Code: d.code, CDR: res.CDR}
+	if d.ingress != nil && len(b.Invite) > 0 && d.ingress.Profile.Announce.Or(s.env.Params.Announce) {
+		// A caller that hears an announcement stops retransmitting its INVITE. If the node dies during the
+		// announcement, the caller would wait forever, so the node that takes over must send the final response.
+		t.Last = &Orphan{Ended: t.At, By: r.EndedBy, Reason: r.Reason, Status: r.SIPStatus, Q850: r.Q850, Notified: LegB}
+		t.Last.keep(s.env.Hasher.Codec, &Call{
+			ID: b.Call, State: CallStarting, Owner: cmd.Origin.Node, Incarnation: cmd.Origin.Incarnation, Epoch: 1,
+			ServiceAddr: b.ServiceAddr, Invite: b.Invite, Candidates: []Candidate{{Egress: &directory.Egress{}}},
+		})
+	}
+	s.addTombstone(b.Call, t)
 	return res
 }
 
@@ -226,8 +206,8 @@ func (s *State) record(tx *core.Tx, r CDR) uint64 {
 	return r.Seq
 }
 
-// Refused reports calls that a node's admission control rejected. Once a source exceeds 50 rejections per second, they
-// are aggregated into at most one command per second for that source (RULES.md, rule 9).
+// Refused is the command that records calls that a node's admission control has rejected. Above 50 rejections per
+// second for one source address, the node combines them into at most one command per second (RULES.md, rule 9).
 type Refused struct {
 	Source core.Addr
 	Reason core.EndReason
@@ -238,6 +218,8 @@ type Refused struct {
 	Callee string
 	Status uint16 // SIP status sent; 0: no response
 	Detail string // explanation of the first rejection, for the customer
+
+	Protocol directory.Protocol
 }
 
 // Kind returns [core.KindRefused].
@@ -255,10 +237,11 @@ func (b *Refused) Fields(c *wire.Codec) {
 	c.U16(&b.Status)
 	x := c.Extra()
 	wire.Add(&x, 1, &b.Detail, core.WireMemo)
+	wire.Add(&x, 2, &b.Protocol, directory.WireProtocol)
 	x.End()
 }
 
-// RefusedCalls writes one aggregate CDR for calls that a node's admission control rejected (RULES.md, rule 9).
+// RefusedCalls writes one summary CDR for a batch of calls rejected by a node's admission control (RULES.md, rule 9).
 func (s *State) RefusedCalls(tx *core.Tx, cmd *core.Command, b *Refused) Result {
 	if b.Count == 0 {
 		return invalid("count", "0")
@@ -269,7 +252,7 @@ func (s *State) RefusedCalls(tx *core.Tx, cmd *core.Command, b *Refused) Result 
 	}
 	first, last := max(b.First, b.Last, 0), max(min(b.First, b.Last), 0)
 	r := CDR{
-		Mode: ModeNone, Source: b.Source, RawCaller: b.Caller, RawCallee: b.Callee,
+		Mode: ModeNone, Source: b.Source, ProtocolA: b.Protocol, RawCaller: b.Caller, RawCallee: b.Callee,
 		Started: s.env.Now.Add(-min(first, core.LongestAge)), Ended: s.env.Now.Add(-min(last, core.LongestAge)),
 		EndedBy: core.ByServer, Reason: b.Reason, SIPStatus: b.Status, Aggregate: b.Count, Node: cmd.Origin.Node, Detail: b.Detail,
 	}
@@ -280,21 +263,23 @@ func (s *State) RefusedCalls(tx *core.Tx, cmd *core.Command, b *Refused) Result 
 		callee, _ := number.Normalise(b.Callee)
 		r.Caller, r.Callee = caller.Digits, callee.Digits
 	}
-	if in := s.directory.IngressAt(b.Source, ""); in != nil {
+	if in := s.directory.IngressAt(b.Protocol, b.Source, ""); in != nil {
 		r.Ingress, r.Account = in.ID, in.Account
 	}
 	return Result{CDR: s.record(tx, r), Count: uint64(b.Count)}
 }
 
-// enter adds a call to the live call counts of its current routing gateway or phone, and of its caller pool number.
+// enter increments the live call counts of the call's routing gateway or phone, and of its pooled caller ID, if any.
 func (s *State) enter(tx *core.Tx, c *Call) {
 	s.directory.EnterEgress(tx, c.gateway())
-	s.ix.usePooled(c)
+	s.ix.enter(c)
 }
 
-// leave undoes enter.
+// leave decrements the live call counts of the routing gateway or phone that a call was sent to. If the call uses a
+// caller number from a pool, it also decrements the count of that number.
 func (s *State) leave(tx *core.Tx, c *Call) {
 	s.directory.LeaveEgress(tx, c.gateway())
+	decrement(s.ix.to, c.gateway())
 	if n := c.candidate().Pooled; n != "" {
 		decrement(s.ix.pooled, n)
 	}

@@ -9,15 +9,16 @@ import (
 	"tandem/fsm/table"
 )
 
-// surplusIndex orders one payer's calls by how far ahead they have reserved money that other calls could reclaim. It is
-// built when the payer first runs short and dropped with the payer's last call, so other payers incur no cost.
+// surplusIndex sorts an account's calls by the time up to which they are funded. It finds the calls that can give up
+// reserved money for other calls. The index is built when the account first runs short of money, and dropped when its
+// last call ends. Accounts with enough money therefore need no index.
 type surplusIndex struct {
 	ringing, answered table.Ranks[surplusKey]
 	keys              map[core.CallID]surplusKey
 }
 
-// surplusKey is a call's position in a surplusIndex. If the call's grant were shortened to end before the time until,
-// part of its reservation would be freed.
+// surplusKey orders the calls that could be shortened to free some of their reserved money. The key holds the time up
+// to which the call is funded. To free any money, the call must be cut to end before that time.
 type surplusKey struct {
 	call     core.CallID
 	answered bool
@@ -31,7 +32,7 @@ func latestFirst(a, b surplusKey) int {
 func (c *Call) surplusKey(payer string) surplusKey {
 	k := surplusKey{call: c.ID, answered: c.Answered != 0}
 	if c.Flags&FlagEmergency == 0 {
-		// Talk time is rounded at whole milliseconds, so it is enough to search by millisecond.
+		// Find the shortest talk time whose cost uses up the call's whole reservation, to the millisecond.
 		needed := sort.Search(int(c.Granted.Milliseconds()), func(ms int) bool {
 			_, freed := c.resized(payer, time.Duration(ms)*time.Millisecond)
 			return freed <= 0

@@ -16,8 +16,13 @@ type tombstone struct {
 	Fee   billing.Amount
 	Final core.Packed[CDR, *CDR] // latest CDR of an answered call; a late report may amend it
 	Last  *Orphan                // immutable data for notifying the legs; nil if none need it
-	Left  bool                   // the owner has since died; Last names the failover target
+	Left  bool                   // the owner node has since died, and Last names the failover target
+
+	Estimate estimate
 }
+
+// queued returns the start of the retention period of a tombstone, which is the record of a recently ended call.
+func (t *tombstone) queued() core.Time { return max(t.At, t.Estimate.Renewed) }
 
 // Fields implements [core.Encodable].
 func (t *tombstone) Fields(c *wire.Codec) {
@@ -28,19 +33,21 @@ func (t *tombstone) Fields(c *wire.Codec) {
 	t.Final.Optional(c)
 	wire.Optional(c, &t.Last, core.WireEach)
 	c.Bool(&t.Left)
-	c.Extra().End()
+	x := c.Extra()
+	wire.Add(&x, 1, &t.Estimate, core.WireEach[estimate])
+	x.End()
 }
 
 // Limits on what is remembered about ended calls. Beyond a limit, the oldest entries are dropped early.
 const (
-	maxEnded   = 100_000 // tombstones
-	maxOrphans = 16_384  // ended calls with legs to notify
+	maxEnded   = 100_000 // maximum number of tombstones
+	maxOrphans = 16_384  // maximum number of ended calls whose legs still have to be notified
 )
 
 // addTombstone stores a tombstone. If there are more than maxEnded, the oldest are dropped early.
 func (s *State) addTombstone(id core.CallID, t tombstone) {
 	s.ended.Put(id, t)
-	s.ix.ended.push(t.At, id)
+	s.ix.ended.push(t.queued(), id)
 	for s.ended.Len() > maxEnded {
 		s.dropTombstone(s.ix.ended.pop())
 	}
@@ -52,8 +59,9 @@ func (s *State) addTombstone(id core.CallID, t tombstone) {
 	}
 }
 
-// dropTombstone removes a tombstone. If the call has legs that still need to be notified, it is also at the front of
-// the orphan queue, because both queues have the same order.
+// dropTombstone removes a tombstone. If the call is also in the queue of orphans (ended calls whose parties may not
+// have been notified), it is removed there too. It is always at the front of that queue, because tombstones and orphans
+// are queued in the same order.
 func (s *State) dropTombstone(due core.Due[core.CallID]) {
 	if s.ix.orphans.len() > 0 && s.ix.orphans.top() == due {
 		s.ix.orphans.pop()
@@ -61,19 +69,25 @@ func (s *State) dropTombstone(due core.Due[core.CallID]) {
 	s.ended.Remove(due.Key)
 }
 
-// expireEnded drops expired tombstones.
+// expireEnded deletes old records of ended calls. A record with an estimated end time is kept for estimateLifetime.
 func (s *State) expireEnded() {
 	upTo := s.env.Now.Add(-core.TombstoneLifetime)
 	for n := 0; n < core.ExpiriesPerEntry && s.ix.ended.len() > 0 && s.ix.ended.top().At <= upTo; n++ {
-		s.dropTombstone(s.ix.ended.pop())
+		due := s.ix.ended.pop()
+		t := *s.ended.Get(due.Key)
+		s.dropTombstone(due)
+		if t.estimated() != nil && s.env.Now.Sub(t.At) < estimateLifetime {
+			t.Last, t.Left, t.Estimate.Renewed = nil, false, s.env.Now
+			s.addTombstone(due.Key, t)
+		}
 	}
 }
 
-// tombstoneQueue orders tombstones for expiry by time and then by call ID, as a schedule would. Log time never goes
-// backwards, so tombstones arrive in time order and a queue is sufficient. Tombstones with the same time are sorted
-// when they reach the front. The zero value is an empty queue that is ready to use.
+// tombstoneQueue orders tombstones for expiry, by time and then by call ID. Log time never goes backwards, so
+// tombstones arrive in time order and a queue is sufficient. Tombstones with the same time are sorted when they reach
+// the front. The zero value is an empty queue that is ready to use.
 type tombstoneQueue struct {
-	due     []core.Due[core.CallID] // due[:next] have been popped
+	due     []core.Due[core.CallID] // entries before the index next have already been removed
 	next    int
 	ordered int // due[next:ordered] share one time and are sorted by call ID
 }
@@ -91,7 +105,7 @@ func (b *tombstoneQueue) push(at core.Time, id core.CallID) {
 	}
 }
 
-// top returns the next tombstone. The queue must not be empty.
+// top returns the ID and time of the ended call that is first in the queue. The queue must not be empty.
 func (b *tombstoneQueue) top() core.Due[core.CallID] {
 	if b.ordered <= b.next {
 		first := b.due[b.next].At

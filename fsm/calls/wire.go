@@ -31,6 +31,8 @@ func wireShare(c *wire.Codec, h *billing.Share) {
 	wire.Int(c, &h.Reserved)
 	wire.Int(c, &h.Fee)
 	wire.Int(c, &h.Earned)
+	core.WireDigits(c, &h.Prefix)
+	core.WireName(c, &h.Area)
 	c.Extra().End()
 }
 
@@ -41,6 +43,11 @@ func wirePorting(c *wire.Codec, p *Porting) {
 
 func wireControl(c *wire.Codec, k **Control) { wire.Optional(c, k, core.WireEach[Control]) }
 
-// wireSide encodes or decodes the name of a call's ingress or egress, which is a gateway ID or "phone:NUMBER". It has
-// its own limit because a phone number alone can be nearly as long as a name.
+// wireSide encodes or decodes the name of a call's source or destination, which is a gateway ID or "phone:NUMBER". It
+// has its own length limit, because the phone number alone can be nearly as long as the limit for names.
 func wireSide(c *wire.Codec, v *string) { c.String(v, len(core.PhonePrefix)+core.MaxNumber) }
+
+func wireCallLeg(c *wire.Codec, l *CallLeg) {
+	core.WireCallID(c, &l.Call)
+	wire.Enum(c, &l.Leg, bothLegs)
+}

@@ -11,7 +11,7 @@ import (
 )
 
 // ErrAddress reports that a string is not a valid address or network.
-var ErrAddress = errors.New("not an address")
+var ErrAddress = errors.New("not a valid IP address")
 
 // Addr is a transport address: an IP address (IPv4 in its mapped form) and a port. The type exists because this package
 // may not import package net, and because addresses must be cheap to compare and hash.
@@ -26,8 +26,8 @@ func (a *Addr) Fields(c *wire.Codec) {
 	c.U16(&a.Port)
 }
 
-// Prefix is an IP network: an address and a prefix length. IPv4 is stored in mapped form, so its length is offset by
-// 96: an IPv4 /32 has Bits 128.
+// Prefix is an IP network: an address and a prefix length. An IPv4 address is stored as an IPv4-mapped IPv6 address, so
+// 96 is added to its prefix length. For example, an IPv4 /32 has Bits 128.
 type Prefix struct {
 	IP   [16]byte
 	Bits uint8 // prefix length, 0 to 128
@@ -136,14 +136,14 @@ func ParsePrefix(s string) (Prefix, error) {
 	}
 	n, err := strconv.ParseUint(length, 10, 8)
 	if err != nil || n > 128 || Is4(ip) && n > 32 {
-		return Prefix{}, fmt.Errorf("%.*q: length %q: %w", MaxName, s, length, ErrAddress)
+		return Prefix{}, fmt.Errorf("%.*q has an invalid prefix length %q: %w", MaxName, s, length, ErrAddress)
 	}
 	p.Bits = uint8(n)
 	if Is4(ip) {
 		p.Bits += mappedBits
 	}
 	if p.Masked() != p {
-		return Prefix{}, fmt.Errorf("%.*q: bits behind the length; is %s meant? %w", MaxName, s, p.Masked(), ErrAddress)
+		return Prefix{}, fmt.Errorf("%.*q is not the first address of its network (did you mean %s?): %w", MaxName, s, p.Masked(), ErrAddress)
 	}
 	return p, nil
 }

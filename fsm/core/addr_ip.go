@@ -70,8 +70,8 @@ func parse4(s string) (ip [16]byte, ok bool) {
 	return ip, true
 }
 
-// AppendIP appends the canonical text of an address (RFC 5952): IPv4 in dotted decimal, and IPv6 with the first longest
-// run of zero groups elided.
+// AppendIP appends the canonical text of an address (RFC 5952). IPv4 is written in dotted decimal. In IPv6, the longest
+// run of zero groups is shortened to "::", and the first run wins a tie.
 func AppendIP(dst []byte, ip [16]byte) []byte {
 	if Is4(ip) {
 		for i, b := range ip[12:] {
@@ -83,7 +83,7 @@ func AppendIP(dst []byte, ip [16]byte) []byte {
 		return dst
 	}
 	group := func(i int) uint64 { return uint64(ip[2*i])<<8 | uint64(ip[2*i+1]) }
-	from, run := -1, 1 // a single zero group is not elided
+	from, run := -1, 1 // a single zero group is not shortened to "::"
 	for i := 0; i < 8; i++ {
 		j := i
 		for j < 8 && group(j) == 0 {

@@ -44,7 +44,7 @@ func TestParseAddr(t *testing.T) {
 	}
 }
 
-// TestAddrLikeNetip compares reading and printing with the standard library's.
+// TestAddrLikeNetip compares the parsing and formatting of addresses with package netip.
 func TestAddrLikeNetip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		text := rapid.OneOf(
@@ -109,11 +109,11 @@ func TestPrefix(t *testing.T) {
 		}
 	}
 	for text, want := range map[string]string{
-		"192.0.2.1/24":  `"192.0.2.1/24": bits behind the length; is 192.0.2.0/24 meant? not an address`,
-		"192.0.2.0/33":  `"192.0.2.0/33": length "33": not an address`,
-		"2001:db8::/-1": `"2001:db8::/-1": length "-1": not an address`,
-		"net/8":         `"net/8": not an address`,
-		"192.0.2.0/":    `"192.0.2.0/": length "": not an address`,
+		"192.0.2.1/24":  `"192.0.2.1/24" is not the first address of its network (did you mean 192.0.2.0/24?): not a valid IP address`,
+		"192.0.2.0/33":  `"192.0.2.0/33" has an invalid prefix length "33": not a valid IP address`,
+		"2001:db8::/-1": `"2001:db8::/-1" has an invalid prefix length "-1": not a valid IP address`,
+		"net/8":         `"net/8": not a valid IP address`,
+		"192.0.2.0/":    `"192.0.2.0/" has an invalid prefix length "": not a valid IP address`,
 	} {
 		if _, err := core.ParsePrefix(text); err == nil || err.Error() != want {
 			t.Errorf("%s: error %v, want %s", text, err, want)

@@ -17,8 +17,8 @@ func InvariantError(description string) error {
 	return fmt.Errorf("%s: %w", description, ErrInvariant)
 }
 
-// MinNonEmpty returns the lexically smaller string, treating an empty a as unset. It makes the result of a map scan
-// independent of the iteration order.
+// MinNonEmpty returns the string that sorts first, or b if a is empty. A loop over a map can use it to get a result
+// that does not depend on the iteration order.
 func MinNonEmpty(a, b string) string {
 	if a == "" || b < a {
 		return b
@@ -28,7 +28,7 @@ func MinNonEmpty(a, b string) string {
 
 // ErrChain reports a broken hash chain: CDRs or audit trail entries were altered or removed after the cluster wrote
 // them.
-var ErrChain = errors.New("broken chain of records")
+var ErrChain = errors.New("the hash chain is broken, so stored data was altered or removed")
 
 // Bound is a capacity limit of the state, together with its current usage.
 type Bound struct {

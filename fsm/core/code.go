@@ -17,6 +17,7 @@ func (c Code) String() string {
 		NotFound: "not-found", Conflict: "conflict", Invalid: "invalid", Unsupported: "unsupported", Full: "full",
 		KeyReused: "key-reused", CalleeOffline: "callee-offline", CalleeBusy: "callee-busy",
 		Forbidden: "forbidden", Exists: "exists", Outdated: "outdated", FraudSuspected: "fraud-suspected",
+		Looping: "looping",
 	}
 	return EnumName(names[:], int(c))
 }
@@ -26,10 +27,10 @@ func (c Code) String() string {
 const (
 	OK             Code = 0
 	UnknownSource  Code = iota // no mapping gateway matches the source address
-	UnknownAccount             // the account of the ingress does not exist
+	UnknownAccount             // the account of the mapping gateway does not exist
 	Locked                     // the account is locked or the gateway is disabled
 	Expired
-	WrongAddress // the source is not an access address of the account
+	WrongAddress // the source address is not among the account's allowed addresses
 	CallerForbidden
 	CalleeForbidden
 	CallerBlocked // blocked by the dynamic blacklist
@@ -43,26 +44,27 @@ const (
 	CallerLimit // the caller has too many concurrent calls
 	CPSLimit
 	DailySpend
-	CallExists     // retransmission via another node; the result has the original plan
+	CallExists     // the INVITE was retransmitted; the result holds the original route plan
 	UnknownCall    // the call ended long ago or never existed
 	CallEnded      // the call has ended; Result.CDR identifies its CDR
-	StaleEpoch     // the call has another owner
-	StaleCommand   // Seq is below Origin.Low, the node was fenced, or the deadline passed
-	LostRace       // another candidate won, or the call was cancelled
-	NoFunds        // ExtendCall: no funds left; the current grant stays valid
-	NotFound       // administrative: the object does not exist
-	Conflict       // administrative: in use, duplicate or ambiguous; see Detail
-	Invalid        // administrative: Detail gives the field and the reason
+	StaleEpoch     // another node has taken over the call
+	StaleCommand   // the command is outdated or past its deadline, or its node was fenced
+	LostRace       // another candidate answered first, or the call was cancelled
+	NoFunds        // ExtendCall found no funds; the talk time already granted stays valid
+	NotFound       // for administrative commands: the object does not exist
+	Conflict       // for administrative commands: in use, duplicate or ambiguous; see Detail
+	Invalid        // for administrative commands: Detail gives the invalid field and the reason
 	Unsupported    // needs a higher feature level
 	Full           // a capacity limit of the state is reached; see Detail
 	KeyReused      // an idempotency key was reused with a different body
 	CalleeOffline  // the called phone is not registered
 	CalleeBusy     // the called phone has reached its call limit
-	Exists         // administrative: the object to be created already exists
-	Outdated       // administrative: the object changed since the author read it
+	Exists         // for administrative commands: the object to be created already exists
+	Outdated       // for administrative commands: the object has changed since the author read it
 	FraudSuspected // a fraud rule rejects the call
-	Forbidden      // administrative: the reseller may not make this change
+	Forbidden      // for administrative commands: the reseller may not make this change
+	Looping        // the call has come back to this switch too often
 )
 
-// LastCode is the newest code.
-const LastCode = Forbidden
+// LastCode is the most recently added result code.
+const LastCode = Looping

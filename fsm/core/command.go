@@ -11,7 +11,7 @@ type Kind uint8
 
 func (k Kind) known() bool { return k != 0 && k <= LastKind }
 
-// String returns the name of the command's type, as transcripts and errors show it.
+// String returns the name of the command type, as shown in test transcripts and error messages.
 func (k Kind) String() string {
 	if !k.known() {
 		return "unknown"
@@ -87,6 +87,21 @@ const (
 	KindAdvanceMailing
 	KindAdvanceSink
 	KindSeekSink
+	KindAdvanceTime
+	KindSetHome
+	KindPurgeCDRs
+	KindRequestReset
+	KindResetPassword
+	KindListen
+	KindReferCall
+	KindRecordVoicemail
+	KindMailVoicemail
+	KindContinueMenu
+	KindGenerateCards
+	KindSetCardStatus
+	KindRedeemCard
+	KindChangeVoters
+	KindBindGateway
 )
 
 // commands holds the name of each kind of command, and whether operators send it.
@@ -112,6 +127,7 @@ var commands = [...]struct {
 	KindPutBlacklistEntry:    {"PutBlacklistEntry", true, 1},
 	KindDeleteBlacklistEntry: {"DeleteBlacklistEntry", true, 1},
 	KindNodeUp:               {"NodeUp", false, 1},
+	KindChangeVoters:         {"ChangeVoters", false, 1},
 	KindNodeDown:             {"NodeDown", false, 1},
 	KindRaiseFeatureLevel:    {"RaiseFeatureLevel", true, 1},
 	KindTick:                 {"Tick", false, 1},
@@ -126,13 +142,21 @@ var commands = [...]struct {
 	KindBuyPackage:           {"BuyPackage", true, 1},
 	KindPutBinding:           {"PutBinding", false, 1},
 	KindDropBinding:          {"DropBinding", false, 1},
+	KindBindGateway:          {"BindGateway", false, 1},
 	KindRegistered:           {"Registered", false, 1},
 	KindAdmitMember:          {"AdmitMember", true, 1},
 	KindSetRate:              {"SetRate", true, 1},
 	KindRollbackRates:        {"RollbackRates", true, 1},
+	KindReferCall:            {"ReferCall", false, 1},
+	KindRecordVoicemail:      {"RecordVoicemail", false, 1},
+	KindMailVoicemail:        {"MailVoicemail", false, 1},
 	KindDivertCall:           {"DivertCall", false, 1},
 	KindOriginate:            {"Originate", true, 1},
 	KindTransferCall:         {"TransferCall", true, 1},
+	KindContinueMenu:         {"ContinueMenu", false, 1},
+	KindGenerateCards:        {"GenerateCards", true, 1},
+	KindSetCardStatus:        {"SetCardStatus", true, 1},
+	KindRedeemCard:           {"RedeemCard", true, 1},
 	KindPlay:                 {"Play", true, 1},
 	KindReseal:               {"Reseal", false, 1},
 	KindChange:               {"Change", true, 1},
@@ -146,6 +170,9 @@ var commands = [...]struct {
 	KindEndSession:           {"EndSession", true, 1},
 	KindEnrolTOTP:            {"EnrolTOTP", true, 1},
 	KindUnlockUser:           {"UnlockUser", true, 1},
+	KindRequestReset:         {"RequestReset", true, 1},
+	KindResetPassword:        {"ResetPassword", true, 1},
+	KindListen:               {"Listen", true, 1},
 	KindInstallAlarmRules:    {"InstallAlarmRules", false, 1},
 	KindReportSymptoms:       {"ReportSymptoms", false, 1},
 	KindSetAlarm:             {"SetAlarm", true, 1},
@@ -153,14 +180,17 @@ var commands = [...]struct {
 	KindDeliver:              {"Deliver", false, 1},
 	KindRedeliver:            {"Redeliver", true, 1},
 	KindBackupTaken:          {"BackupTaken", false, 1},
+	KindAdvanceTime:          {"AdvanceTime", true, 1},
+	KindSetHome:              {"SetHome", true, 1},
+	KindPurgeCDRs:            {"PurgeCDRs", true, 1},
 	KindAdvanceMailing:       {"AdvanceMailing", false, 1},
 }
 
 // LastKind is the newest kind of command that this binary knows.
 const LastKind = Kind(len(commands) - 1)
 
-// Origin identifies a command by the node that proposes it. It makes commands idempotent per node: a retry or duplicate
-// changes nothing and returns the original result.
+// Origin identifies a command by the node that proposes it and a sequence number. This makes commands idempotent: a
+// retry or duplicate changes nothing and returns the original result.
 type Origin struct {
 	Node        NodeID
 	Incarnation uint64 // increases each time the node's process starts
@@ -185,7 +215,8 @@ type Command struct {
 	Body     Body
 }
 
-// Body is the content of a command. Each domain package defines the bodies that it applies. Bodies are pointers.
+// Body is the type-specific content of a command. Each package of the state machine defines the bodies of the commands
+// that it applies. A Body is always a pointer.
 type Body interface {
 	// Kind returns the kind of command.
 	Kind() Kind
@@ -198,8 +229,8 @@ func (s *Env) HashBody(b Body) Hash {
 	return s.Hasher.Sum().Hash()
 }
 
-// Level returns the feature level that introduced this kind of command, or 0 for an unknown kind. A command must stay
-// out of the log until the cluster has reached its level, because some nodes might be unable to decode it.
+// Level returns the feature level that introduced this kind of command, or 0 for an unknown kind. A command must not be
+// written to the log until the cluster has reached that level, because some nodes might be unable to decode it.
 func (k Kind) Level() uint16 {
 	if !k.known() {
 		return 0

@@ -1,5 +1,6 @@
-// Package core holds what all domains of the replicated state share: log time, identifiers, result codes, events,
-// system parameters, the encoding of common fields, and the generic handling of configuration records.
+// Package core holds the types that all domains (subpackages) of the replicated state machine share: log time,
+// identifiers, result codes, events, system parameters, the encoding of common fields, and the generic handling of
+// configuration records.
 //
 // A domain reads the current log time and the parameters from an [Env], and changes the state only inside a [Tx]. It
 // stores the records of each [Entity] with [AddStore]. This package makes no decision about calls or money.
@@ -18,7 +19,7 @@ import (
 type Env struct {
 	Head          Header           // replicated counters and keys that belong to no table
 	Index         uint64           // log index of the entry being applied, or of the last entry
-	Now           Time             // log time of that entry
+	Now           Time             // log time of the entry being applied, or of the last entry
 	Params        Params           // parsed values of the system parameters
 	Rounding      billing.Rounding // the result of Params.Rounding
 	Hasher        table.Hasher     // scratch space that only Apply may use
@@ -37,8 +38,9 @@ func NewEnv(hashKey [16]byte) *Env {
 	return s
 }
 
-// At returns a copy of the environment for a query at time t, or at the current log time if that is later. Log time
-// does not advance in an idle cluster, but a query must see the time rules and prices that apply at the actual time.
+// At returns a copy of the environment with its clock set to the given time, but never earlier than the current log
+// time. Queries use it to see the time rules and prices that apply right now, because log time may lag behind real time
+// in an idle cluster.
 func (s *Env) At(t Time) *Env {
 	r := *s
 	r.Now = max(s.Head.At, t)
@@ -63,7 +65,7 @@ func (s *Env) Verify() error {
 	}
 	s.eachRecord(func(id string, r Record) {
 		if r.Subject().ID != id {
-			errs = append(errs, fmt.Errorf("%s is stored as %q", r.Subject(), id))
+			errs = append(errs, fmt.Errorf("the stored data is inconsistent: %s is stored under the ID %q, which is not its own", r.Subject(), id))
 		}
 		schema.Refs(r, func(entity, id string) {
 			if s.Record(Subject{SubjectKindNamed(entity), id}) == nil {

@@ -46,7 +46,7 @@ const (
 	EndLimit    // maximum call duration reached
 	EndMediaTimeout
 	EndOperator
-	EndReaped // no proof of life; the end time is estimated
+	EndReaped // the call showed no sign of life; the end time is estimated
 	EndTimeout
 	EndInternal
 	EndUnknownSource
@@ -67,8 +67,8 @@ const (
 	EndOverload
 	EndOffline  // the called phone is not registered
 	EndRestored // the call was live in a restored backup; the end time is estimated
-	// EndUnacknowledged means that the caller never acknowledged the answer. The INVITE may have been forged, so nobody
-	// is charged.
+	// EndUnacknowledged means that the caller never sent an ACK for the 200 OK. If the INVITE may have been forged, the
+	// call is not charged. This exemption applies only to the first few such calls in an hour.
 	EndUnacknowledged
 	EndTransferred // the callee was released and the caller was transferred to another call
 )

@@ -1,6 +1,8 @@
 package core
 
 import (
+	"strings"
+
 	"tandem/cluster/wire"
 	"tandem/fsm/schema"
 )
@@ -27,6 +29,8 @@ type Entity struct {
 	Key  string                 // name of the ID field in JSON and in files
 	Help string                 // one sentence that describes the entity to operators
 	New  func(id string) Record // returns a record whose settings are all zero
+
+	Roles []schema.Role // the roles that its records can have; see [schema.Setting.For]
 }
 
 // Name returns the name of the entity, such as "rate table".
@@ -38,10 +42,19 @@ func (e *Entity) Fields() schema.Fields { return schema.Of(e.New("")) }
 // MaxSettings is the maximum number of settings in one record.
 const MaxSettings = 1024
 
-// SecretRecord is a record with one encrypted secret. Its entity must be limited to at most [table.MaxPage] records.
+// SecretRecord is a record that holds one encrypted secret. The number of records of such a type must be limited to at
+// most [table.MaxPage].
 type SecretRecord interface {
 	Record
-	// Sealed returns the owner name under which the secret is encrypted, and a pointer to the field that holds the
-	// secret.
+	// Sealed returns a name that identifies the record, and a pointer to the field that holds the encrypted secret. The
+	// name is an input to the encryption, so the secret can be decrypted only under the same name.
 	Sealed() (owner string, secret *string)
+}
+
+// Plural returns the plural of an entity's name, such as "rate tables" or "card batches".
+func Plural(name string) string {
+	if strings.HasSuffix(name, "ch") {
+		return name + "es"
+	}
+	return name + "s"
 }

@@ -7,16 +7,17 @@ import (
 	"tandem/cluster/wire"
 )
 
-// maxGenerations is the maximum number of generations that a state records. It is small enough that a serial number,
-// which combines generation and sequence, is an exact integer in JavaScript.
+// maxGenerations is the maximum number of generations that a state records. Each restore from a backup starts a
+// generation. The generation is part of every CDR and transfer serial number, and the limit keeps those numbers small
+// enough for JavaScript to represent exactly.
 const maxGenerations = 4096
 
-// serialShift is the bit position of the generation in a serial number.
+// serialShift is the bit at which the cluster generation starts in a sequence number. The lower bits are a counter.
 const serialShift = 40
 
-// generation marks a restore of the cluster from a backup. It records the last CDR and transfer sequence numbers in the
-// restored state. The previous generation may already have used higher sequence numbers for records that were written
-// after the backup and are now lost.
+// generation describes one restore of the cluster from a backup. It holds the sequence numbers of the last CDR and the
+// last ledger transfer in the restored state. The previous generation may already have used higher sequence numbers for
+// records that were written after the backup and are now lost.
 type generation struct {
 	Number    uint32
 	CDRs      uint64 // sequence number of the previous generation's last CDR
@@ -32,23 +33,26 @@ func (g *generation) Fields(c *wire.Codec) {
 }
 
 // ErrGenerations is returned when a cluster has been restored too many times.
-var ErrGenerations = errors.New("too many generations")
+var ErrGenerations = errors.New("the cluster cannot be restored again, because it has reached the limit on the number of restores")
 
-// Serials converts the sequence numbers of CDRs and transfers to the serial numbers that external systems see. Sequence
-// numbers have no gaps, so a restore reuses them. A published number must never refer to a different record, so a
-// serial number has the generation in its high bits. A consumer that tracks records by number therefore misses nothing
-// after a restore (RULES.md, rule 19).
+// Serials converts the internal sequence numbers of CDRs and ledger transfers to the serial numbers that external
+// systems see. Sequence numbers have no gaps, so they are reused after a restore from a backup. Serial numbers are
+// never reused, because their high bits hold the generation, which changes with each restore. An external system that
+// tracks records by serial number therefore misses nothing after a restore (RULES.md, rule 19).
 type Serials struct{ begun []generation }
 
-// Serials returns the mapping from sequence numbers to serial numbers.
+// Serials returns a converter from the internal sequence numbers of CDRs and ledger transfers to the serial numbers
+// that other systems see.
 func (h *Header) Serials() Serials { return Serials{h.Generations} }
 
-// CDR returns the serial number of the CDR with sequence number seq. It returns 0 if seq is 0.
+// CDR converts the internal sequence number of a CDR to the serial number that other systems see. It returns 0 if seq
+// is 0.
 func (n Serials) CDR(seq uint64) uint64 {
 	return n.serial(seq, func(g generation) uint64 { return g.CDRs })
 }
 
-// Transfer returns the serial number of the transfer with sequence number seq. It returns 0 if seq is 0.
+// Transfer converts the internal sequence number of a ledger transfer to the serial number that other systems see.
+// It returns 0 if seq is 0.
 func (n Serials) Transfer(seq uint64) uint64 {
 	return n.serial(seq, func(g generation) uint64 { return g.Transfers })
 }
@@ -62,12 +66,13 @@ func (n Serials) serial(seq uint64, before func(generation) uint64) uint64 {
 	return seq
 }
 
-// Sequence extracts the sequence number from a serial number. Because a restore reuses sequence numbers, the caller
-// must check that the record with this sequence number has the same serial number.
+// Sequence returns the low bits of a serial number, which give the record's position in its series. Positions are
+// reused after a backup is restored, so the caller must compare the full serial number of the record that it finds
+// there.
 func Sequence(serial uint64) uint64 { return serial & (1<<serialShift - 1) }
 
-// BeginGeneration records that a new generation of the cluster starts here. It does nothing if that generation has
-// already begun, and returns [ErrGenerations] if there have been too many.
+// BeginGeneration records that a new generation of the cluster starts after a restore. It does nothing if that
+// generation has already begun, and returns [ErrGenerations] if there have been too many generations.
 func (h *Header) BeginGeneration(number uint32) error {
 	old := h.Generations
 	if len(old) > 0 && old[len(old)-1].Number >= number {

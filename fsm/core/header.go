@@ -1,6 +1,10 @@
 package core
 
-import "tandem/cluster/wire"
+import (
+	"time"
+
+	"tandem/cluster/wire"
+)
 
 // Header holds the global counters and keys of the replicated state. It is the only record that is not in a table.
 type Header struct {
@@ -12,12 +16,26 @@ type Header struct {
 	Link      Hash  // hash chain link of the last CDR
 	Horizon   int32 // first UTC day whose records are still kept
 	Forgotten Hash  // hash chain link of the last CDR before Horizon
-	// Generations lists the generations after the first, oldest first. The slice is never modified in place.
+	// Generations lists the cluster's generations, oldest first, except for the original one. A new generation begins
+	// when the cluster is recovered. The slice is never modified in place.
 	Generations []generation
 	// Removals lists the removed nodes that may not rejoin, sorted by name. The slice is never modified in place.
 	Removals []Removal
-	Changes  uint64 // sequence number of the last change in the audit trail
-	Calls    uint64 // total number of calls ever started
+	Changes  uint64        // sequence number of the last change in the audit trail
+	Calls    uint64        // total number of calls ever started
+	Leap     time.Duration // how far an operator last advanced log time
+	LeapTo   Time          // log time immediately after an operator last advanced it
+	// Purges lists the requests to erase CDRs, oldest first. A request is dropped once the days that it covers have
+	// passed the retention period. The slice is never modified in place.
+	Purges []Purge
+	Voters Voters
+}
+
+// Voters lists the nodes that grant leases and cast fencing votes (RULES.md, rule 23).
+type Voters struct {
+	Names    []NodeID // sorted; the slice is never modified in place
+	Version  uint64   // rises with each change of Names
+	Changing bool     // a node may still hold a lease from the previous voters
 }
 
 // Fields implements [Encodable].
@@ -35,6 +53,12 @@ func (h *Header) Fields(c *wire.Codec) {
 	wire.AddSlice(&x, 1, &h.Removals, MaxRemovals, WireEach[Removal])
 	wire.Add(&x, 2, &h.Changes, (*wire.Codec).Uint)
 	wire.Add(&x, 3, &h.Calls, (*wire.Codec).Uint)
+	wire.Add(&x, 10, &h.Leap, wire.Int)
+	wire.Add(&x, 11, &h.LeapTo, wire.Int)
+	wire.AddSlice(&x, 12, &h.Purges, MaxPurges, WireEach[Purge])
+	wire.AddSlice(&x, 230, &h.Voters.Names, MaxMembers, WireNode)
+	wire.Add(&x, 231, &h.Voters.Version, (*wire.Codec).Uint)
+	wire.Add(&x, 232, &h.Voters.Changing, (*wire.Codec).Bool)
 	x.End()
 }
 
@@ -52,5 +76,29 @@ type Removal struct {
 func (r *Removal) Fields(c *wire.Codec) {
 	WireNode(c, &r.Node)
 	wire.Int(c, &r.At)
+	c.Extra().End()
+}
+
+// MaxPurges is the maximum number of CDR erasure requests ([Purge]) that the state keeps.
+const MaxPurges = 1000
+
+// Purge tells all nodes to erase selected CDRs of calls that were not charged. The Purge is kept in the replicated
+// state, so that a node that was down erases the CDRs when it returns.
+type Purge struct {
+	From, To   Time   // selects calls that ended at or after From and before To
+	Source     Prefix // selects calls from this network; zero: from anywhere
+	Unanswered bool   // all unanswered calls are selected, not only illegal calls
+	Last       uint64 // sequence number of the last CDR that existed when the purge was ordered
+	At         Time   // when the purge was ordered
+}
+
+// Fields implements [Encodable].
+func (p *Purge) Fields(c *wire.Codec) {
+	wire.Int(c, &p.From)
+	wire.Int(c, &p.To)
+	p.Source.Fields(c)
+	c.Bool(&p.Unanswered)
+	c.Uint(&p.Last)
+	wire.Int(c, &p.At)
 	c.Extra().End()
 }

@@ -2,6 +2,7 @@ package core
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -29,12 +30,12 @@ func weekdays() [7]string { return [...]string{"mon", "tue", "wed", "thu", "fri"
 // ParseHours parses a weekly schedule of up to 14 parts separated by semicolons. Each part has days, a time range, or
 // both, as in "mon-fri 08:00-18:00". Days may also be given as numbers, starting with 1 for Monday.
 func ParseHours(text string) (Hours, error) {
-	var h Hours
+	h := make(Hours, 0, min(strings.Count(text, ";")+1, maxSpans))
 	for part := range strings.SplitSeq(text, ";") {
 		s := span{days: everyDay}
 		words := strings.Fields(part)
 		if len(words) == 0 || len(words) > 2 || len(h) == maxSpans {
-			return nil, fmt.Errorf("hours %.*q: want such as mon-fri 08:00-18:00, at most %d with ; between them", MaxName, text, maxSpans)
+			return nil, fmt.Errorf("invalid hours %.*q: write them like mon-fri 08:00-18:00, with at most %d ranges separated by semicolons", MaxName, text, maxSpans)
 		}
 		var err error
 		last := words[len(words)-1]
@@ -44,7 +45,7 @@ func ParseHours(text string) (Hours, error) {
 			}
 			words = words[:len(words)-1]
 		} else if len(words) == 2 {
-			return nil, fmt.Errorf("hours %.*q: %.*q is no time such as 08:00-18:00", MaxName, text, MaxName, last)
+			return nil, fmt.Errorf("invalid hours %.*q: %.*q is not a time range such as 08:00-18:00", MaxName, text, MaxName, last)
 		}
 		if len(words) == 1 {
 			if s.days, err = parseDays(words[0]); err != nil {
@@ -62,7 +63,7 @@ func parseSpan(text string) (from, to int16, err error) {
 		to, err = parseMinute(b)
 	}
 	if err != nil || !ok {
-		return 0, 0, fmt.Errorf("time %.*q: want such as 08:00-18:00", MaxName, text)
+		return 0, 0, fmt.Errorf("invalid time range %.*q: write it like 08:00-18:00", MaxName, text)
 	}
 	return from % MinutesPerDay, to % MinutesPerDay, nil
 }
@@ -86,7 +87,7 @@ func parseDays(text string) (days uint8, err error) {
 		}
 		from, to := weekday(a), weekday(b)
 		if from < 0 || to < 0 {
-			return 0, fmt.Errorf("days %.*q: want such as mon-fri or sat,sun", MaxName, text)
+			return 0, fmt.Errorf("invalid days %.*q: write them like mon-fri or sat,sun", MaxName, text)
 		}
 		for d := from; ; d = (d + 1) % 7 {
 			if days |= 1 << d; d == to {
@@ -99,8 +100,12 @@ func parseDays(text string) (days uint8, err error) {
 
 // weekday returns the number of the named day, starting with 0 for Monday, or -1 if text is not a day.
 func weekday(text string) int {
+	names := weekdays()
+	if i := slices.Index(names[:], text); i >= 0 { // fast path for the canonical form, which is parsed for every call
+		return i
+	}
 	text = strings.ToLower(text)
-	for i, name := range weekdays() {
+	for i, name := range names {
 		if text == strconv.Itoa(i+1) || len(text) >= len(name) && strings.HasPrefix(name+"day", text) ||
 			strings.HasPrefix(text, name) && strings.HasSuffix(text, "day") && len(text) <= len("wednesday") {
 			return i
@@ -134,12 +139,13 @@ func (h Hours) String() string {
 func NormalHours(text string) (string, error) {
 	h, err := ParseHours(text)
 	if err == nil && len(h.String()) > MaxMemo {
-		err = fmt.Errorf("written out these hours have more than %d bytes", MaxMemo)
+		err = fmt.Errorf("the list of hours exceeds the limit of %d bytes: enter fewer time ranges", MaxMemo)
 	}
 	return h.String(), err
 }
 
-// named formats the days of the span. It returns "" if the span has a time range that applies every day.
+// named formats the weekdays of a schedule entry, such as "mon-fri". The weekdays are omitted, and the result is "", if
+// the entry covers the same time range on every day.
 func (s span) named() string {
 	if s.days == everyDay {
 		if s.from == s.to {
@@ -170,7 +176,7 @@ func (s span) named() string {
 // Week is a bit set with one bit for each minute of the week, starting at Monday 00:00.
 type Week [(7*MinutesPerDay + 63) / 64]uint64
 
-// Week returns the minutes that are within the hours.
+// Week returns the set of all minutes of the week that the schedule covers.
 func (h Hours) Week() (w Week) {
 	for _, s := range h {
 		from, length := int(s.from), int(s.to-s.from+MinutesPerDay)%MinutesPerDay
@@ -201,8 +207,8 @@ func (h Hours) Has(l LocalTime) bool {
 	return false
 }
 
-// Edge returns the next minute of the day, after the given minute, at which a span may start or end. If there is no
-// such minute, it returns midnight (MinutesPerDay).
+// Edge returns the next minute of the day, after the given minute, at which the schedule may switch on or off. If there
+// is no such minute, it returns midnight (MinutesPerDay).
 func (h Hours) Edge(minute int16) int16 {
 	next := int16(MinutesPerDay)
 	for _, s := range h {

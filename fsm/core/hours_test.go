@@ -17,7 +17,8 @@ func TestWeekOfHours(t *testing.T) {
 		{"tue 08:00-08:00", day, day, 2 * day},
 		{"mon-fri 08:00-18:00", 5 * 600, 4*day + 8*60, 18 * 60},
 		{"12:00-24:00", 7 * 720, day - 1, day},
-		{"sun 22:00-06:00; mon 05:00-07:00", 9 * 60, 0, 6 * day}, // the night belongs to the day of its beginning
+		// an overnight range belongs to the day on which it starts
+		{"sun 22:00-06:00; mon 05:00-07:00", 9 * 60, 0, 6 * day},
 	} {
 		hours, err := core.ParseHours(tt.hours)
 		if err != nil {

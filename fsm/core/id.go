@@ -1,7 +1,8 @@
 package core
 
 import (
-	"bytes"
+	"cmp"
+	"encoding/binary"
 	"encoding/hex"
 
 	"tandem/cluster/wire"
@@ -10,26 +11,31 @@ import (
 // NodeID is the name of a cluster member, as given in the "node" section of its configuration file.
 type NodeID string
 
-// CallID identifies a call in the cluster. It is a keyed hash of the ingress and the Call-ID, From tag, CSeq and top
-// Via branch of the caller's INVITE, so a retransmission that reaches another node gets the same ID.
+// CallID identifies a call in the cluster. It is a keyed hash of the call's source and of the Call-ID, From tag, CSeq
+// and top Via branch of the caller's INVITE. A retransmission that reaches another node therefore gets the same ID.
 type CallID [16]byte
 
 // Compare orders call IDs by their bytes.
-func (id CallID) Compare(o CallID) int { return bytes.Compare(id[:], o[:]) }
+func (id CallID) Compare(o CallID) int {
+	if a, b := binary.BigEndian.Uint64(id[:]), binary.BigEndian.Uint64(o[:]); a != b {
+		return cmp.Compare(a, b)
+	}
+	return cmp.Compare(binary.BigEndian.Uint64(id[8:]), binary.BigEndian.Uint64(o[8:]))
+}
 
-// Subject returns the call as the subject of a change, with its ID in hexadecimal.
+// Subject returns a [Subject] that identifies the call. Its ID is the call ID in hexadecimal.
 func (id CallID) Subject() Subject { return Subject{SubjectCall, hex.EncodeToString(id[:])} }
 
 // Fields implements [Encodable].
 func (id *CallID) Fields(c *wire.Codec) { c.Fixed(id[:]) }
 
-// Hash is a 128-bit hash, such as the sum over the canonical encodings of all records.
+// Hash is a 128-bit hash, such as the hash of all records in the state.
 type Hash [16]byte
 
-// Epoch counts the owners of a call. The node that starts the call has epoch 1, and each takeover adds one. A decision
-// made under an older epoch is rejected.
+// Epoch counts the nodes that have owned a call. The node that starts the call has epoch 1, and each takeover adds one.
+// A decision that carries an older epoch is rejected.
 type Epoch uint64
 
-// PhonePrefix is prepended to a phone's number to form its ID as the ingress or egress of a call. The IDs cannot
-// collide, because a gateway ID never contains a colon.
+// PhonePrefix is prepended to a phone's number to form its ID as the source or destination of a call. Such an ID cannot
+// collide with a gateway ID, because a gateway ID never contains a colon.
 const PhonePrefix = "phone:"

@@ -18,6 +18,7 @@ const (
 	NoticeCallRinging  NoticeType = "call.ringing"
 	NoticeCallAnswered NoticeType = "call.answered"
 	NoticeCallEnded    NoticeType = "call.ended"      // also sent for a rejected call, which never started
+	NoticeDTMF         NoticeType = "call.dtmf"       // a caller has pressed a key in a voice menu
 	NoticeBalance      NoticeType = "balance.changed" // a balance changed for a reason other than a call
 	NoticeCharge       NoticeType = "charge.booked"   // a call has changed a balance
 	NoticePhoneOnline  NoticeType = "phone.online"
@@ -38,7 +39,8 @@ func (t NoticeType) Topic() string {
 type Notice struct {
 	Type            NoticeType
 	Account         string
-	Subject         string // phone number, or the subject of an alarm
+	Subject         string // phone number, step of a menu, or the subject of an alarm
+	Key             string // the DTMF key that was pressed
 	Reason          string // end reason, kind of transfer, or text of an alarm
 	Call            CallID
 	Caller, Callee  string

@@ -7,9 +7,10 @@ import (
 	"tandem/cluster/wire"
 )
 
-// Packed holds the canonical encoding of an immutable record that is rarely read. A nil value means no record. Each
-// ended call leaves two such records for up to a minute. If they were stored as structs, they would cause most of the
-// garbage collector's work, which would delay calls.
+// Packed holds an immutable, rarely read record as encoded bytes. A nil value means no record.
+//
+// The encoding saves garbage collection time. Each ended call leaves two such records in memory for up to a minute. As
+// structs, they would cause most of the garbage collector's work and would delay calls.
 type Packed[T any, P pointerTo[T]] []byte
 
 type pointerTo[T any] interface {
@@ -43,7 +44,7 @@ func (p *Packed[T, P]) Read(c *wire.Codec) P {
 	return r
 }
 
-// Optional is [wire.Optional] for a packed record.
+// Optional encodes or decodes a packed record that may be absent, like [wire.Optional].
 func (p *Packed[T, P]) Optional(c *wire.Codec) {
 	present := *p != nil
 	switch c.Bool(&present); {

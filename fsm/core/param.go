@@ -13,6 +13,7 @@ import (
 	"tandem/billing"
 	"tandem/fsm/number"
 	"tandem/fsm/route"
+	"tandem/fsm/schema"
 )
 
 // ErrParameter is returned when no system parameter has the given name.
@@ -50,7 +51,10 @@ type Parameter struct {
 	Choices  []string
 	Default  string
 	Vendor   string // VOS3000's default; empty if undocumented or not in VOS3000
-	About    string
+	Label    string // caption in forms, in two to five words
+	About    string // what changes when the parameter is set
+	Example  string // a valid value, for parameters that have a syntax
+	Level    schema.Level
 
 	none  int64             // value stored in Params for None
 	field func(*Params) any // returns a pointer to the parameter's field in Params
@@ -100,7 +104,7 @@ type parsed struct {
 
 func (p *Parameter) parse(value string) (parsed, error) {
 	value = strings.TrimSpace(value)
-	if p.Optional && (value == "" || strings.EqualFold(value, None) || strings.EqualFold(value, "off")) {
+	if p.Optional && (value == "" || strings.EqualFold(value, None) || strings.EqualFold(value, "off") && p.Kind != ParameterFlag) {
 		return parsed{text: None, n: p.none}, nil
 	}
 	switch p.Kind {
@@ -115,7 +119,7 @@ func (p *Parameter) parse(value string) (parsed, error) {
 				return parsed{text: choice, n: int64(i)}, nil
 			}
 		}
-		return parsed{}, fmt.Errorf("one of %s is possible", strings.Join(p.Choices, ", "))
+		return parsed{}, fmt.Errorf("must be one of %s", strings.Join(p.Choices, ", "))
 	case ParameterLengths:
 		l, err := number.ParseLengths(value)
 		return parsed{text: l.String(), n: int64(l)}, err
@@ -129,13 +133,13 @@ func (p *Parameter) parse(value string) (parsed, error) {
 		return parsed{text: o.String(), order: o}, err
 	case ParameterName:
 		if !IsName(value) || strings.EqualFold(value, None) {
-			return parsed{}, errors.New(p.Range() + " are possible")
+			return parsed{}, errors.New("must consist of " + p.Range())
 		}
 		return parsed{text: value}, nil
 	}
 	n, err := strconv.ParseInt(value, 10, 64)
 	if err != nil || n < p.Min || n > p.Max {
-		return parsed{}, errors.New(p.Range() + " is possible")
+		return parsed{}, errors.New("must be " + p.Range())
 	}
 	return parsed{text: strconv.FormatInt(n, 10), n: n}, nil
 }
@@ -157,9 +161,9 @@ func (p *Parameter) Range() string {
 	case ParameterZone:
 		s = "a time zone with its offsets"
 	case ParameterOrder:
-		s = "keys with commas between them: " + strings.Join(route.KeyNames(), ", ")
+		s = "a comma-separated list of: " + strings.Join(route.KeyNames(), ", ")
 	case ParameterName:
-		s = fmt.Sprintf("letters, digits and . _ -, at most %d of them", MaxName)
+		s = fmt.Sprintf("up to %d letters, digits and . _ -", MaxName)
 	default:
 		s = strings.TrimSpace(fmt.Sprintf("a whole number from %d to %d %s", p.Min, p.Max, p.Unit))
 	}
@@ -176,7 +180,7 @@ func parseFlag(value string) (parsed, error) {
 	case "0", "off", "no", "false":
 		return parsed{text: "0"}, nil
 	}
-	return parsed{}, errors.New("0 or 1 is possible")
+	return parsed{}, errors.New("must be 0 or 1")
 }
 
 func parseNetworks(value string) (parsed, error) {
@@ -191,7 +195,7 @@ func parseNetworks(value string) (parsed, error) {
 		texts = append(texts, network.String())
 	}
 	if len(v.networks) > MaxAddrs {
-		return parsed{}, fmt.Errorf("%d networks, at most %d are possible", len(v.networks), MaxAddrs)
+		return parsed{}, fmt.Errorf("too many networks: %d, but the limit is %d", len(v.networks), MaxAddrs)
 	}
 	v.text = strings.Join(texts, ", ")
 	return v, nil
@@ -249,6 +253,8 @@ func (p *Parameter) assign(params *Params, v parsed) {
 		*f = billing.Amount(v.n)
 	case *billing.RoundingMode:
 		*f = billing.RoundingMode(v.n)
+	case *Audience:
+		*f = Audience(v.n)
 	case *number.Lengths:
 		*f = number.Lengths(v.n)
 	case *[]Prefix:
@@ -274,5 +280,5 @@ func (p *Parameter) unit() time.Duration {
 	return time.Second
 }
 
-// unlimited represents None in count parameters for which 0 is a valid value.
+// unlimited is the value that stands for None (no limit) in numeric parameters where 0 is a valid limit.
 const unlimited = math.MaxUint32

@@ -30,7 +30,9 @@ var parameterValue = schema.Text(MaxDetail)
 
 // Describe implements [Record], for the audit trail.
 func (b *SetParameter) Describe(d *schema.Description) {
-	schema.Add(d, 1, "value", &b.Value, parameterValue, "Value of the parameter")
+	schema.Add(d, 1, "value", &b.Value, parameterValue,
+		"The value of the system parameter").
+		Label("Parameter value")
 }
 
 // SetParameter changes a system parameter with immediate effect. It returns [Invalid] for an unknown name or an

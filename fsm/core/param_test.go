@@ -15,7 +15,7 @@ import (
 	"tandem/fsm/core"
 )
 
-// TestRegistry holds every entry to what the API and the command line rely on.
+// TestRegistry checks that every parameter description meets the requirements of the API and the command line.
 func TestRegistry(t *testing.T) {
 	names := map[string]string{}
 	for _, p := range core.Registry() {
@@ -48,7 +48,7 @@ func TestRegistry(t *testing.T) {
 	}
 }
 
-// TestDecidedDefaults pins the defaults that decisions and specification name.
+// TestDecidedDefaults checks the default values that the design decisions and the specification require.
 func TestDecidedDefaults(t *testing.T) {
 	for name, want := range map[string]string{
 		"SS_SIP_SESSION_TTL": "1800", "SIP_SESSION_MIN_SE": "90", "CALL_MAX_DURATION": "14400", "RTP_TIMEOUT": core.None,
@@ -83,19 +83,19 @@ func TestParseParameter(t *testing.T) {
 	tests := []struct{ name, value, canonical, want, err string }{
 		{"ss_black_list_malicious_call_limit", "30", "SS_BLACK_LIST_CALLER_MALICIOUS_CALL_LIMIT", "30", ""},
 		{"SS_BLACK_LIST_MALICIOUS_CALL_LIMIT", "off", "SS_BLACK_LIST_CALLER_MALICIOUS_CALL_LIMIT", "None", ""},
-		{"SS_BLACK_LIST_NO_ANSWER_LIMIT", "1001", "", "", `parameter SS_BLACK_LIST_NO_ANSWER_LIMIT: "1001": a whole number from 1 to 1000 calls, or None is possible`},
-		{"SS_BLACK_LIST_NO_ANSWER_LIMIT", "0", "", "", `parameter SS_BLACK_LIST_NO_ANSWER_LIMIT: "0": a whole number from 1 to 1000 calls, or None is possible`},
-		{"SS_SIP_SESSION_TTL", "None", "", "", `parameter SS_SIP_SESSION_TTL: "None": a whole number from 90 to 86400 s is possible`},
-		{"SS_SIP_SESSION_TTL", "1e3", "", "", `parameter SS_SIP_SESSION_TTL: "1e3": a whole number from 90 to 86400 s is possible`},
+		{"SS_BLACK_LIST_NO_ANSWER_LIMIT", "1001", "", "", `parameter SS_BLACK_LIST_NO_ANSWER_LIMIT: "1001": must be a whole number from 1 to 1000 calls, or None`},
+		{"SS_BLACK_LIST_NO_ANSWER_LIMIT", "0", "", "", `parameter SS_BLACK_LIST_NO_ANSWER_LIMIT: "0": must be a whole number from 1 to 1000 calls, or None`},
+		{"SS_SIP_SESSION_TTL", "None", "", "", `parameter SS_SIP_SESSION_TTL: "None": must be a whole number from 90 to 86400 s`},
+		{"SS_SIP_SESSION_TTL", "1e3", "", "", `parameter SS_SIP_SESSION_TTL: "1e3": must be a whole number from 90 to 86400 s`},
 		{"SS_ACCESS_IP_CHECK", "Yes", "SS_ACCESS_IP_CHECK", "1", ""},
-		{"SS_ACCESS_IP_CHECK", "2", "", "", `parameter SS_ACCESS_IP_CHECK: "2": 0 or 1 is possible`},
+		{"SS_ACCESS_IP_CHECK", "2", "", "", `parameter SS_ACCESS_IP_CHECK: "2": must be 0 or 1`},
 		{"SS_CLIENT_LOW_BALANCE_ALARM", "12.5", "SS_CLIENT_LOW_BALANCE_ALARM", "12.50", ""},
-		{"SS_CLIENT_LOW_BALANCE_ALARM", "12,5", "", "", `parameter SS_CLIENT_LOW_BALANCE_ALARM: "12,5": amount "12,5": only digits and one decimal point, not ','`},
+		{"SS_CLIENT_LOW_BALANCE_ALARM", "12,5", "", "", `parameter SS_CLIENT_LOW_BALANCE_ALARM: "12,5": amount "12,5" may contain only digits and one decimal point, not ','`},
 		{"SS_CALLERALLOWLENGTH", "15", "SS_CALLERALLOWLENGTH", "1-15", ""},
 		{"BILLING_FEE_ROUNDING", "UP", "BILLING_FEE_ROUNDING", "up", ""},
-		{"BILLING_FEE_ROUNDING", "floor", "", "", `parameter BILLING_FEE_ROUNDING: "floor": one of half-up, up, down, half-even is possible`},
+		{"BILLING_FEE_ROUNDING", "floor", "", "", `parameter BILLING_FEE_ROUNDING: "floor": must be one of half-up, up, down, half-even`},
 		{"TRUSTED_NETWORKS", "10.0.0.0/8,2001:db8::1", "TRUSTED_NETWORKS", "10.0.0.0/8, 2001:db8::1", ""},
-		{"TRUSTED_NETWORKS", "10.0.0.1/8", "", "", `parameter TRUSTED_NETWORKS: "10.0.0.1/8": "10.0.0.1/8": bits behind the length; is 10.0.0.0/8 meant? not an address`},
+		{"TRUSTED_NETWORKS", "10.0.0.1/8", "", "", `parameter TRUSTED_NETWORKS: "10.0.0.1/8": "10.0.0.1/8" is not the first address of its network (did you mean 10.0.0.0/8?): not a valid IP address`},
 		{"SS_NOTHING", "1", "", "", `parameter "SS_NOTHING": unknown parameter`},
 	}
 	for _, tt := range tests {
@@ -179,7 +179,7 @@ func TestZone(t *testing.T) {
 	}
 }
 
-// FuzzParseParameter: what is kept of a value is read again as itself.
+// FuzzParseParameter checks that parsing the stored form of a value gives the same value again.
 func FuzzParseParameter(f *testing.F) {
 	for i, p := range core.Registry() {
 		f.Add(uint8(i), p.Default)

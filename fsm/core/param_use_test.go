@@ -10,8 +10,8 @@ import (
 	"testing"
 )
 
-// TestEveryParameterIsRead fails for a parameter that is shown and has no effect: its field
-// has to be read from the parameters somewhere outside the registry and the tests.
+// TestEveryParameterIsRead fails if a system parameter has no effect. Each parameter's field must be read somewhere
+// outside the registry and the tests.
 func TestEveryParameterIsRead(t *testing.T) {
 	read := map[string]bool{}
 	reading := regexp.MustCompile(`(?:[pP]arams(?:\.Load)?(?:\(\))?|[^&]\bp)\.([A-Z]\w*)`)

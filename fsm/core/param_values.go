@@ -12,10 +12,12 @@ import (
 // whole struct is replaced. A parameter set to None has the zero value unless noted otherwise. The field comments give
 // the names under which [Registry] describes the parameters.
 type Params struct {
-	RecordIllegal     bool // SERVER_BILLING_RECORD_ILLEGAL_CALL
-	RecordZero        bool // SERVER_BILLING_RECORD_ZERO_HOLD_TIME
-	RecordHangUp      bool // SERVER_BILLING_RECORD_SERVER_HANG_UP
-	ReaperDryRun      bool // REAPER_DRY_RUN
+	RecordIllegal     bool   // SERVER_BILLING_RECORD_ILLEGAL_CALL
+	RecordZero        bool   // SERVER_BILLING_RECORD_ZERO_HOLD_TIME
+	RecordHangUp      bool   // SERVER_BILLING_RECORD_SERVER_HANG_UP
+	ReaperDryRun      bool   // REAPER_DRY_RUN
+	Voters            uint32 // CLUSTER_VOTERS
+	VoterTimeout      time.Duration
 	FeePrecision      uint32
 	FeeRounding       billing.RoundingMode
 	DurationThreshold time.Duration // SERVER_BILLING_HOLD_TIME_PRECISION
@@ -41,7 +43,9 @@ type Params struct {
 	StopAfterSDP      bool   // SS_SIP_STOP_SWITCH_AFTER_SDP
 	StopAfterTimeout  bool   // SS_SIP_USER_AGENT_STOP_SWITCH_AFTER_INVITE_TIMEOUT
 	CallerLengths     number.Lengths
-	RoutePorted       bool // CALL_ROUTING_NUMBER
+	RoutePorted       bool   // CALL_ROUTING_NUMBER
+	Announce          bool   // CALL_ANNOUNCEMENTS
+	Language          string // CALL_LANGUAGE
 	RTPTimeout        time.Duration
 	RTPAlarm          time.Duration
 	LivenessCheck     time.Duration // CALL_LIVENESS_CHECK
@@ -72,7 +76,7 @@ type Params struct {
 	LongestBinding  time.Duration // SS_ENDPOINT_EXPIRE
 	PriceInside     bool          // PHONE_CALLS_PRICED
 	ProbePhones     time.Duration // SS_ENDPOINTTIMETOLIVE
-	ReplaceBindings bool          // SS_ENDPOINT_REGISTER_REPLACE
+	ReplaceBindings uint32        // SS_ENDPOINT_REGISTER_REPLACE: 0, EvictDevice or SeveralDevices
 	AuthTries       uint32        // SS_AUTHENTICATION_MAX_RETRY
 	AuthSuspend     time.Duration // SS_AUTHENTICATION_FAILED_SUSPEND
 	AuthFailures    uint32        // SS_REG_FAIL_BLACKLIST_COUNT
@@ -93,6 +97,10 @@ type Params struct {
 	LoginTries       uint32        // SS_MAX_LOGIN_FAILED
 	LoginLock        time.Duration // SS_LOGIN_LOCK_TIME
 
+	Recording     Recording // RECORDING_PERCENT and RECORDING_ANNOUNCEMENT
+	RecordingDays uint32
+	RecordingMB   uint32 // RECORDING_DISK_LIMIT
+
 	SnapshotEntries uint32
 	TrailingLogs    uint32
 }
@@ -105,3 +113,10 @@ func (p *Params) Rounding() billing.Rounding {
 	}
 	return r
 }
+
+// These values of Params.ReplaceBindings say what happens when a second device registers for a phone: it replaces the
+// first device, or both stay registered. With the value 0, the second device is rejected.
+const (
+	EvictDevice    = 1
+	SeveralDevices = 2
+)

@@ -69,6 +69,15 @@ const (
 	RecordLetterhead
 	RecordReportSchedule
 	RecordSink
+	RecordRole
+	RecordVoicemail
+	RecordMenu
+	RecordAccessNumber
+	RecordCardBatch
+	RecordCard
+	RecordBoundNumber
+	RecordCallback
+	RecordAttempts
 )
 
 // VersionKey identifies a version of a rate table or number table.
@@ -88,7 +97,7 @@ func (k *VersionKey) Fields(c *wire.Codec) {
 	c.Uint(&k.Version)
 }
 
-// ChunkKey identifies a chunk of a version.
+// ChunkKey identifies one chunk of rows in a version of a rate table or number table.
 type ChunkKey struct {
 	VersionKey
 	Chunk uint32
@@ -105,7 +114,7 @@ func (k *ChunkKey) Fields(c *wire.Codec) {
 	c.U32(&k.Chunk)
 }
 
-// ByName returns the shape of a table whose records are keyed by name.
+// ByName returns the description ([table.Shape]) of a table whose records are keyed by name.
 func ByName[V any](kind table.Kind, value func(*V, *wire.Codec)) table.Shape[string, V] {
 	return table.Shape[string, V]{
 		Kind: kind, Value: value, Order: strings.Compare, Paged: true,

@@ -3,7 +3,7 @@ package core
 // Refusal describes how a rejected call is reported: the SIP status and Q.850 cause for the caller, and the end reason
 // for the CDR.
 type Refusal struct {
-	Status uint16 // SIP status codes
+	Status uint16 // SIP status code
 	Q850   uint8  // Q.850 cause for the Reason header (RFC 3326)
 	Reason EndReason
 	// RetryAfter adds a Retry-After header to the response, which makes the caller stop using the whole trunk for a
@@ -11,8 +11,9 @@ type Refusal struct {
 	RetryAfter bool
 }
 
-// Refusal returns the response to a call whose StartCall was rejected with code c. It returns the zero Refusal for
-// codes that do not reject a call. An unknown source may get no response at all instead.
+// Refusal returns the SIP status, Q.850 cause and end reason with which we reject a call for the result code c. It
+// returns the zero Refusal for codes that do not reject a call. A call from an unknown source may get no response at
+// all.
 func (c Code) Refusal() Refusal {
 	switch c {
 	case UnknownSource:
@@ -35,6 +36,8 @@ func (c Code) Refusal() Refusal {
 		return Refusal{Status: 503, Q850: 3, Reason: EndNoRate}
 	case NoRoute:
 		return Refusal{Status: 503, Q850: 3, Reason: EndNoRoute}
+	case Looping: // Q.850: exchange routing error
+		return Refusal{Status: 482, Q850: 25, Reason: EndNoRoute}
 	case AccountLimit, GatewayLimit, CallerLimit:
 		return Refusal{Status: 503, Q850: 34, Reason: EndOverLimit}
 	case CPSLimit:

@@ -45,13 +45,16 @@ func (q *Schedule[K]) Pop() Due[K] {
 	return due
 }
 
-// ExpiriesPerEntry limits how many due records of one kind a log entry handles, so that cleanup cannot delay the
-// entry for long.
+// ExpiriesPerEntry limits how many records of one kind are expired while one log entry is applied, so that cleanup
+// cannot delay the entry for long.
 const ExpiriesPerEntry = 256
 
-// Expire passes the entries that are due by upTo to handle, which returns false for a stale entry. It stops after
-// [ExpiriesPerEntry] entries that were not stale. Stale entries must not count, because a schedule that was rebuilt
-// from a snapshot does not contain them.
+// Expire calls handle for each entry that is due at or before upTo. The callback must return false if the entry is
+// stale, meaning that its record has changed since it was scheduled.
+//
+// Expire stops after [ExpiriesPerEntry] entries that are not stale. Stale entries are not counted because their number
+// differs between replicas: a replica restored from a snapshot has none. Counting them would make the replicas expire
+// different records.
 func (q *Schedule[K]) Expire(upTo Time, handle func(Due[K]) bool) {
 	for n := 0; n < ExpiriesPerEntry && q.Len() > 0 && q.Top().At <= upTo; {
 		if handle(q.Pop()) {

@@ -27,10 +27,11 @@ var (
 	LongText          = schema.Text(MaxMemo) // free text of up to MaxMemo bytes
 	NameText          = ShortText.Checked(ValidName)
 	DigitText         = schema.Text(MaxNumber).Checked(number.Valid)
-	CurrencyCode      = ShortText.Checked(ValidCurrency)
+	CurrencyCode      = ShortText.Checked(ValidCurrency).Formatted("currency")
 	MailAddress       = LongText.Checked(validMailAddress)
 	MailRecipients    = schema.List(MailAddress, maxRecipients)
-	StatementLanguage = schema.OneOf("en", "de", "es", "fr", "ru", "zh")
+	StatementLanguage = schema.OneOf("en", "de", "es", "fr", "ru", "zh").
+				Captioned("English", "German", "Spanish", "French", "Russian", "Chinese")
 )
 
 // SealedText is the setting type for a password that the receiving node has encrypted.
@@ -104,7 +105,7 @@ func IsName(s string) bool {
 // ValidName returns an error unless [IsName] accepts s.
 func ValidName(s string) error {
 	if !IsName(s) {
-		return fmt.Errorf("%q: letters, digits and . _ - only", s)
+		return fmt.Errorf("%q may contain only letters, digits and . _ -", s)
 	}
 	return nil
 }
@@ -112,21 +113,21 @@ func ValidName(s string) error {
 // ValidCurrency returns an error unless s has the form of an ISO 4217 code, which is three capital letters.
 func ValidCurrency(s string) error {
 	if len(s) != 3 || strings.ContainsFunc(s, func(r rune) bool { return r < 'A' || r > 'Z' }) {
-		return fmt.Errorf("%q: three capital letters (ISO 4217)", s)
+		return fmt.Errorf("%q is not a currency code: use three capital letters, such as USD (ISO 4217)", s)
 	}
 	return nil
 }
 
 func validMailAddress(s string) error {
 	if local, domain, _ := strings.Cut(s, "@"); local == "" || domain == "" || strings.ContainsAny(domain, "@ ,;") {
-		return fmt.Errorf("%q: want name@example.com or Name <name@example.com>", s)
+		return fmt.Errorf("%q is not an email address: write name@example.com or Name <name@example.com>", s)
 	}
 	return nil
 }
 
 func notNegative[T ~int64](v T) error {
 	if v < 0 {
-		return fmt.Errorf("%v: negative", v)
+		return fmt.Errorf("%v must not be negative", v)
 	}
 	return nil
 }
@@ -146,7 +147,7 @@ func parseTime(text string) (Time, error) {
 			return Time(t.Truncate(time.Millisecond).UnixMicro()), nil
 		}
 	}
-	return 0, fmt.Errorf("time %.*q: want RFC 3339 after 1970, such as 2026-11-21T10:42:07Z", MaxName, text)
+	return 0, fmt.Errorf("invalid time %.*q: write it like 2026-11-21T10:42:07Z (RFC 3339, after 1970)", MaxName, text)
 }
 
 // SIPPort is the default port for SIP addresses (RFC 3261 section 19.1.2).

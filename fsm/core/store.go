@@ -12,11 +12,13 @@ import (
 // Update creates a record or changes its settings.
 type Update struct {
 	Record Record // a record of an [Entity]
-	// Only lists the numbers of the settings to change in an existing record. If it is empty, all settings change.
+	// The field Only lists, by field number, the settings to change in an existing record. If it is empty, all settings
+	// change.
 	Only []uint16
 }
 
-// Changes reports whether the update sets the given setting. A secret that is not given keeps its value.
+// Changes reports whether the update assigns a value to setting f. If an update omits a secret, such as a password, the
+// secret keeps its stored value.
 func (u *Update) Changes(f *schema.Field) bool {
 	if len(u.Only) > 0 {
 		return slices.Contains(u.Only, f.Number)
@@ -46,21 +48,39 @@ type catalogue interface {
 	Page(after string, limit int) []Record
 	blank(id string) Record
 	each(func(id string, r Record))
+	workable(r Record, find Finder) error
+	// roles reports two properties of the entity's [StoreRules]. The first result is true if StoreRules.Workable is
+	// set. The second is the value of StoreRules.Shared.
+	roles() (checked, shared bool)
 }
 
-// StoreRules are the rules that a domain adds to the store of an entity whose records have type V.
+// Finder returns a record, or nil if it does not exist. The caller must not change the record.
+type Finder func(Subject) Record
+
+// StoreRules holds the limits and validation functions for one type of record, V. The package that defines V supplies
+// them.
 type StoreRules[V any] struct {
 	Limit   int                // maximum number of records
 	ValidID func(string) error // checks the ID of a record
-	// Admit, if set, runs just before next replaces old, which is nil for a new record. Each setting is valid by
-	// itself and all references exist. Admit checks the rules between settings and records, and updates the domain's
-	// indexes. It must change nothing if it rejects the record.
+	// Admit, if set, runs just before a record is stored. The argument next is the new version, and old is the previous
+	// version or nil. The store has already validated each setting and checked that all referenced records exist. Admit
+	// checks the rules that involve several settings or records, and updates the domain's indexes. It must change
+	// nothing if it rejects the record.
 	Admit func(tx *Tx, next, old *V) Outcome
+	// Workable is an optional check that a record is compatible with the records that it refers to. It must read those
+	// records through the given Finder. Its error has the form "setting: reason".
+	//
+	// The store runs the check whenever the record changes. It runs the check again when a direct or indirect
+	// dependency changes, but only for dependencies whose entity sets Shared.
+	Workable func(r *V, find Finder) error
+	// Shared must be set if records of this type are read when other records are validated (by their Workable
+	// function). When a shared record changes, the store validates the records that refer to it again.
+	Shared bool
 	// Release, if set, runs just before a record is deleted. It may reject the deletion.
 	Release func(tx *Tx, r *V) Outcome
 }
 
-// stored is a pointer to the record of an entity.
+// stored is the type constraint for a pointer to the record of an entity.
 type stored[V any] interface {
 	*V
 	Record
@@ -128,10 +148,24 @@ func (t *tableStore[V, P]) Put(tx *Tx, u *Update) Outcome {
 	case len(u.Only) > 0:
 		return Missing(about)
 	case t.records.Len() >= t.rules.Limit:
-		return Reject(Full, fmt.Sprintf("%d %ss", t.rules.Limit, about.Kind))
+		return Reject(Full, fmt.Sprintf("%d %s", t.rules.Limit, Plural(about.Kind.String())))
 	}
 	if err := t.env.takeSettings(next, u); err != nil {
 		return Reject(Invalid, err.Error())
+	}
+	find := func(other Subject) Record {
+		if other == about {
+			return next
+		}
+		return t.env.Record(other)
+	}
+	if err := t.workable(next, find); err != nil {
+		return Reject(Invalid, err.Error())
+	}
+	if t.rules.Shared {
+		if err := t.env.referrersWork(about, find); err != nil {
+			return Reject(Conflict, err.Error())
+		}
 	}
 	if t.rules.Admit != nil {
 		if o := t.rules.Admit(tx, next, old); o.Code != OK {
@@ -145,6 +179,41 @@ func (t *tableStore[V, P]) Put(tx *Tx, u *Update) Outcome {
 	t.records.Put(about.ID, *next)
 	tx.Emit(Event{Kind: EventConfig, ID: about.ID})
 	return Outcome{}
+}
+
+func (t *tableStore[V, P]) workable(r Record, find Finder) error {
+	if t.rules.Workable == nil {
+		return nil
+	}
+	return t.rules.Workable(r.(P), find)
+}
+
+func (t *tableStore[V, P]) roles() (checked, shared bool) {
+	return t.rules.Workable != nil, t.rules.Shared
+}
+
+// referrersWork checks a change to a record. It returns an error if the change would make another record that refers to
+// it unusable.
+func (s *Env) referrersWork(about Subject, find Finder) error {
+	var affected []Subject
+	for by := range s.referrers[about] {
+		if checked, shared := s.stores[by.Kind].roles(); checked || shared {
+			affected = append(affected, by)
+		}
+	}
+	slices.SortFunc(affected, Subject.Compare)
+	for _, by := range affected {
+		store := s.stores[by.Kind]
+		if err := store.workable(find(by), find); err != nil {
+			return fmt.Errorf("this change would make %s unusable (%w)", by, err)
+		}
+		if _, shared := store.roles(); shared {
+			if err := s.referrersWork(by, find); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 // Remove implements [Store].
@@ -178,7 +247,7 @@ func (s *Env) takeSettings(r Record, u *Update) error {
 		err := f.Check()
 		f.Refs(func(entity, id string) {
 			if err == nil && s.Record(Subject{SubjectKindNamed(entity), id}) == nil {
-				err = fmt.Errorf("%s: %s %q is not there", f.Path(), entity, id)
+				err = fmt.Errorf("%s: %s %q not found", f.Path(), entity, id)
 			}
 		})
 		if err != nil {
@@ -207,7 +276,7 @@ func (s *Env) Record(about Subject) Record {
 	return nil
 }
 
-// Blank returns the record of an entity or a system parameter with all settings zero.
+// Blank returns an empty record for the given entity or system parameter. All its settings have their zero values.
 func (s *Env) Blank(about Subject) Record {
 	if about.Kind == SubjectParameter {
 		return &SetParameter{Name: about.ID}
@@ -245,13 +314,21 @@ func (x referrers) remove(r Record) {
 	})
 }
 
-// ReferrersOf returns the set of records that name a record in their settings. The caller must not modify the set, and
-// no outcome may depend on its iteration order.
+// ReferrersOf returns the set of records whose settings refer to the given record. The caller must not modify the set,
+// and no outcome may depend on its iteration order.
 func (s *Env) ReferrersOf(to Subject) map[Subject]struct{} { return s.referrers[to] }
 
-// FirstReferrer returns the kind and ID of the first record that refers to the given record and that match accepts, or
-// "" if there is none. A nil match accepts every record.
+// maxSearchedReferrers limits how many referring records FirstReferrer examines when it is called without a filter. A
+// million accounts can refer to one rate table, and examining them all would delay every call.
+const maxSearchedReferrers = 10_000
+
+// FirstReferrer returns the kind and ID of the first record that refers to the given record, or "" if there is none.
+// The argument match is an optional filter for the referring records. If there is no filter and there are more than
+// maxSearchedReferrers referring records, the result is their count instead, such as "25000 records".
 func (s *Env) FirstReferrer(to Subject, match func(Subject) bool) string {
+	if n := len(s.referrers[to]); match == nil && n > maxSearchedReferrers {
+		return fmt.Sprintf("%d records", n)
+	}
 	var first Subject
 	for by := range s.referrers[to] {
 		if (first.Kind == 0 || by.Compare(first) < 0) && (match == nil || match(by)) {

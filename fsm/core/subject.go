@@ -46,10 +46,15 @@ const (
 	SubjectLetterhead
 	SubjectReportSchedule
 	SubjectSink
+	SubjectRole
+	SubjectMenu
+	SubjectAccessNumber
+	SubjectCardBatch
+	SubjectBoundNumber
 	SubjectKinds // one more than the last kind
 )
 
-// subjectNames holds the names by which people and references between records know each kind of subject.
+// subjectNames holds the name of each kind of subject, as used in messages and in references between records.
 var subjectNames = [SubjectKinds]string{
 	SubjectAccount:        "account",
 	SubjectMapping:        "mapping gateway",
@@ -83,6 +88,11 @@ var subjectNames = [SubjectKinds]string{
 	SubjectLetterhead:     "letterhead",
 	SubjectReportSchedule: "report schedule",
 	SubjectSink:           "sink",
+	SubjectRole:           "role",
+	SubjectMenu:           "menu",
+	SubjectAccessNumber:   "access number",
+	SubjectCardBatch:      "card batch",
+	SubjectBoundNumber:    "bound number",
 }
 
 // String returns the name of the kind, such as "rate table".

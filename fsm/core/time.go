@@ -28,7 +28,7 @@ type Instant uint32
 // InstantOf truncates a log time to whole seconds.
 func InstantOf(t Time) Instant { return Instant(max(t, 0) / 1_000_000) }
 
-// Time returns the log time at which the second begins.
+// Time converts i from whole seconds to a log time, which is in microseconds.
 func (i Instant) Time() Time { return Time(i) * 1_000_000 }
 
 // SecondsPerDay is the length of a day in seconds.
@@ -58,7 +58,7 @@ func FormatDate(n int32) string {
 func ParseDate(text string) (int32, error) {
 	t, err := time.Parse(time.DateOnly, text)
 	if err != nil {
-		return 0, fmt.Errorf("%.*q: want a date such as 2026-12-25", MaxName, text)
+		return 0, fmt.Errorf("%.*q is not a date such as 2026-12-25", MaxName, text)
 	}
 	return int32(t.Unix() / SecondsPerDay), nil
 }
@@ -72,13 +72,13 @@ type LocalTime struct {
 // Today returns the day number of the current log time in the system time zone.
 func (s *Env) Today() int32 { return s.Params.Zone.Day(s.Now) }
 
-// LongestAge is the upper limit applied to Command.Age. A greater age could only come from the outbox of a node that
-// was offline for that long, and is meaningless.
+// LongestAge is the upper limit applied to Command.Age. A greater age only shows that the sending node was offline for
+// a very long time.
 const LongestAge = 366 * 24 * time.Hour
 
-// EventTime returns the time of the event that a command reports, which is the log time minus the command's age. The
-// result is never earlier than notBefore, such as the call's previous event, and never in the future (RULES.md, rule
-// 2).
+// EventTime returns the time at which the event reported by cmd happened: the time of the log entry minus cmd.Age. The
+// result is never in the future and never earlier than notBefore (RULES.md, rule 2). For example, pass the time of a
+// call's previous event as notBefore to keep its events in order.
 func (s *Env) EventTime(cmd *Command, notBefore Time) Time {
 	age := min(max(cmd.Age, 0), LongestAge)
 	return min(max(s.Now.Add(-age), notBefore), s.Now)
@@ -90,8 +90,8 @@ type RateWindow struct {
 	Calls uint32
 }
 
-// After returns the window with one more call counted at now. It starts a new window if the period, one second by
-// default, has elapsed.
+// After returns a copy of the window with one more call counted. The argument now is the call's arrival time. If the
+// period has elapsed by then, the call starts a new window. A period of zero means one second.
 func (w RateWindow) After(now Time, period time.Duration) RateWindow {
 	if period <= 0 {
 		period = time.Second

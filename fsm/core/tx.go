@@ -2,8 +2,8 @@ package core
 
 import "fmt"
 
-// Tx collects the events and notices of the log entry that is being applied. An exported method of a domain takes a Tx
-// if it changes replicated records, and only package fsm has a Tx. Other packages therefore cannot change the records.
+// Tx collects the events and notices of the log entry that is being applied. Every exported method that changes
+// replicated records requires a Tx, and only package fsm has a Tx. Other packages therefore cannot change the records.
 // The documentation of fsm.State says which methods are safe for concurrent readers.
 type Tx struct {
 	Events  []Event  // for the nodes to act on
@@ -22,10 +22,10 @@ func (tx *Tx) Emit(e Event) {
 	}
 }
 
-// Notify reports a notice to external subscribers.
+// Notify queues an event for delivery to external subscribers.
 func (tx *Tx) Notify(n Notice) { tx.Notices = append(tx.Notices, n) }
 
-// Outcome is the result of a command that does not concern a call. The zero value reports success.
+// Outcome is the result of a command that does not concern a call. The zero value means success.
 type Outcome struct {
 	Code   Code
 	Detail string // human-readable reason for a rejection
@@ -41,7 +41,7 @@ func Invalidf(field, format string, args ...any) Outcome {
 }
 
 // Missing rejects a command with [NotFound] because a record does not exist.
-func Missing(about Subject) Outcome { return Reject(NotFound, fmt.Sprintf("%s is not there", about)) }
+func Missing(about Subject) Outcome { return Reject(NotFound, fmt.Sprintf("%s not found", about)) }
 
 // ClipDetail truncates a message to [MaxDetail] bytes, so that it fits in results and records.
 func ClipDetail(s string) string {

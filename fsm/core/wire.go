@@ -8,8 +8,8 @@ import (
 	"tandem/fsm/number"
 )
 
-// Size limits, in bytes unless noted, for data that arrives from the network. Code that builds commands must respect
-// them, because fsm.AppendBody rejects longer values.
+// Size limits for data that arrives from the network, in bytes unless noted otherwise. Code that builds commands must
+// respect them, because fsm.AppendBody rejects longer values.
 const (
 	MaxRaw = 256 // user parts as received, Call-IDs, host names, dial plan rules
 
@@ -17,8 +17,8 @@ const (
 	MaxPath    = 8   // number of proxies between a phone and us
 )
 
-// Size limits for operators' settings and the data derived from them. Each is far above legitimate use, and keeps a
-// single command from filling the log or a replica's memory.
+// Size limits for operators' settings and the data derived from them. Each limit is far above any legitimate use, and
+// keeps a single command from filling the log or a replica's memory.
 const (
 	MaxName     = 64               // IDs, names, currencies, codecs, software versions
 	MaxNumber   = number.MaxDigits // normalised numbers and prefixes
@@ -31,7 +31,7 @@ const (
 )
 
 // Encodable is a record that has a wire encoding. Its Fields method both encodes and decodes it. A field that the
-// method omits is lost in the log, so a test fills every exported field and fails if one does not survive a round trip.
+// method omits would be lost, so a test checks that every exported field survives encoding and decoding.
 type Encodable interface{ Fields(c *wire.Codec) }
 
 // Encode appends a record's fields to dst, without a frame. It panics if a field exceeds its size limit. Sizes are
@@ -83,7 +83,7 @@ func WireInt32(c *wire.Codec, v *int32) {
 	i := int64(*v)
 	c.Int(&i)
 	if int64(int32(i)) != i {
-		c.Fail("integer %d beyond 32 bits: %w", i, wire.ErrMalformed)
+		c.Fail("integer %d does not fit into 32 bits: %w", i, wire.ErrMalformed)
 		return
 	}
 	if c.Decoding() {

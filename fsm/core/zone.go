@@ -15,7 +15,7 @@ const maxTransitions = 100
 
 // Zone is a time zone, stored as a UTC offset and a table of offset changes. The state never consults a time zone
 // database, because nodes may have different versions of it. Instead, the node that sets the zone includes the table in
-// its proposal.
+// its command.
 type Zone struct {
 	Name        string        // display name
 	Offset      time.Duration // east of UTC, before the first transition
@@ -52,18 +52,18 @@ func ParseZone(text string) (Zone, error) {
 	words := strings.Fields(text)
 	switch {
 	case len(words) == 0:
-		return Zone{}, fmt.Errorf("zone %q: a name and an offset such as +02:00 are needed", text)
+		return Zone{}, fmt.Errorf("time zone %q needs a name and an offset such as +02:00", text)
 	case len(words) == 1 && strings.EqualFold(words[0], "UTC"):
 		return Zone{Name: "UTC"}, nil
 	case len(words) == 1:
 		offset, err := parseOffset(words[0])
 		return Zone{Name: words[0], Offset: offset}, err
 	case len(words)-2 > maxTransitions:
-		return Zone{}, fmt.Errorf("zone %s: %d transitions, at most %d", words[0], len(words)-2, maxTransitions)
+		return Zone{}, fmt.Errorf("time zone %s has %d offset changes, but the limit is %d", words[0], len(words)-2, maxTransitions)
 	}
 	z := Zone{Name: words[0]}
 	if len(z.Name) > MaxName {
-		return Zone{}, fmt.Errorf("zone %.*q: a name has %d bytes at most", MaxName, z.Name, MaxName)
+		return Zone{}, fmt.Errorf("time zone name %.*q is longer than %d bytes", MaxName, z.Name, MaxName)
 	}
 	var err error
 	if z.Offset, err = parseOffset(words[1]); err != nil {
@@ -74,7 +74,7 @@ func ParseZone(text string) (Zone, error) {
 		at, offset, _ := strings.Cut(word, "=")
 		seconds, err := strconv.ParseInt(at, 10, 40)
 		if err != nil || seconds <= last {
-			return Zone{}, fmt.Errorf("zone %s: transition %.*q: seconds since 1970 in ascending order are needed", z.Name, MaxName, word)
+			return Zone{}, fmt.Errorf("time zone %s: transition %.*q must be in seconds since 1970, and later than the previous transition", z.Name, MaxName, word)
 		}
 		t := Transition{At: Time(seconds * 1_000_000)}
 		if t.Offset, err = parseOffset(offset); err != nil {
@@ -89,7 +89,7 @@ func ParseZone(text string) (Zone, error) {
 const longestOffset = 15 * time.Hour
 
 func parseOffset(text string) (time.Duration, error) {
-	bad := fmt.Errorf("offset %.*q: [+-]hh:mm up to 15:00 is possible", MaxName, text)
+	bad := fmt.Errorf("invalid offset %.*q: write +hh:mm or -hh:mm, up to 15:00", MaxName, text)
 	if len(text) != len("+00:00") || text[0] != '+' && text[0] != '-' || text[3] != ':' {
 		return 0, bad
 	}
@@ -146,9 +146,9 @@ func (z *Zone) At(t Time) time.Duration {
 	return z.Transitions[i-1].Offset
 }
 
-// Time converts a wall-clock time in the zone, expressed as if it were UTC, to log time. If the wall-clock time occurs
-// twice because clocks go back, it returns the second occurrence in zones east of UTC and the first in zones west of
-// UTC.
+// Time converts a wall-clock time in the zone, expressed as if it were UTC, to log time. A wall-clock time occurs twice
+// when the clocks go back. Time then returns the second occurrence in zones east of UTC, and the first occurrence in
+// zones west of UTC.
 func (z *Zone) Time(local Time) Time {
 	return local.Add(-z.At(local.Add(-z.At(local))))
 }

@@ -17,9 +17,9 @@ type Flow struct {
 	ServiceAddr string    // service address
 	Via         string    // "udp", "tcp", "tls", "ws", "wss"
 	Peer        core.Addr // source address of the REGISTER
-	// Node and Incarnation identify the process that holds the flow, and ID is that process's name for the connection.
-	// The connection ends with the process. An empty ID means UDP, in which case any node that serves ServiceAddr can
-	// reach the phone.
+	// Node and Incarnation identify the process that holds the phone's connection, and ID identifies the connection
+	// within that process. The connection ends with the process. An empty ID means UDP, in which case any node that
+	// serves ServiceAddr can reach the phone.
 	Node        core.NodeID
 	Incarnation uint64
 	ID          string
@@ -39,8 +39,8 @@ func (f *Flow) Fields(c *wire.Codec) {
 // Contact is one contact of a REGISTER.
 type Contact struct {
 	URI      string
-	Instance string        // +sip.instance (RFC 5626), used with RegID; empty: identified by URI
-	RegID    uint32        // reg-id
+	Instance string        // +sip.instance (RFC 5626); if empty, the URI identifies the contact
+	RegID    uint32        // the reg-id parameter (RFC 5626)
 	Q        uint16        // q-value in thousandths
 	For      time.Duration // time until it expires; 0: remove the contact
 }
@@ -63,7 +63,8 @@ func (c *Contact) id() string {
 	return c.URI
 }
 
-// wireBindingID encodes or decodes a binding's ID, which is a URI or an instance ID followed by a reg-id.
+// wireBindingID encodes or decodes a binding's ID. The ID is either a URI, or the combination of an instance ID and a
+// reg-id.
 func wireBindingID(c *wire.Codec, v *string) { c.String(v, core.MaxContact+16) }
 
 const maxBindings = 1_000_000
@@ -114,9 +115,9 @@ func (k bindingKey) compare(l bindingKey) int {
 	return cmp.Or(strings.Compare(k.Number, l.Number), strings.Compare(k.ID, l.ID))
 }
 
-// PutBinding reports a REGISTER from an authenticated phone. Either all of its contacts are accepted or none. A
-// registrar proposes it when something has changed or half of the binding's lifetime has passed. Result.Count is the
-// number of contacts that the phone now has.
+// PutBinding reports a REGISTER from an authenticated phone. Either all contacts in the REGISTER are accepted or none.
+// A registrar proposes this command when the registration has changed or half of the binding's lifetime has passed.
+// Result.Count is the number of contacts that the phone now has.
 type PutBinding struct {
 	Number    string
 	CallID    string
@@ -148,16 +149,16 @@ func (b *PutBinding) Fields(c *wire.Codec) {
 func (s *State) PutBinding(tx *core.Tx, cmd *core.Command, b *PutBinding) core.Outcome {
 	p := s.phones.Get(b.Number)
 	if p == nil {
-		return core.Reject(core.NotFound, fmt.Sprintf("phone %q is not there", b.Number))
+		return core.Reject(core.NotFound, fmt.Sprintf("phone %q not found", b.Number))
 	}
 	if code := s.mayRegister(p, b.Flow.Peer); code != core.OK {
-		return core.Reject(code, fmt.Sprintf("phone %s of account %q", p.Number, p.Account))
+		return core.Reject(code, fmt.Sprintf("phone %s of account %q may not register", p.Number, p.Account))
 	}
 	if r := s.outdated(b); r.Code != core.OK {
 		return r
 	}
 	s.unbindDead(tx, b.Number)
-	if r := s.admitContacts(tx, p, b); r.Code != core.OK {
+	if r := s.admitContacts(tx, cmd.Origin.Node, p, b); r.Code != core.OK {
 		return r
 	}
 	at := s.env.EventTime(cmd, 0)
@@ -184,8 +185,8 @@ func (s *State) PutBinding(tx *core.Tx, cmd *core.Command, b *PutBinding) core.O
 	return core.Outcome{Count: uint64(len(s.ix.bound[b.Number]))}
 }
 
-// mayRegister returns OK if a phone may register from an address. Otherwise it returns UnknownAccount, Locked, Expired
-// or WrongAddress, according to the phone's account.
+// mayRegister checks whether a phone's account allows the phone to register from the given address. It returns OK,
+// UnknownAccount, Locked, Expired or WrongAddress.
 func (s *State) mayRegister(p *Phone, from core.Addr) core.Code {
 	a := s.ledger.FindAccount(p.Account)
 	switch {
@@ -207,20 +208,20 @@ func (s *State) outdated(b *PutBinding) core.Outcome {
 	for i := range b.Contacts {
 		id := b.Contacts[i].id()
 		if id == "" {
-			return core.Invalidf("contacts", "an empty URI")
+			return core.Invalidf("contacts", "a contact has an empty URI")
 		}
 		old := s.bindings.Get(bindingKey{b.Number, id})
 		if old != nil && old.CallID == b.CallID && b.CSeq < old.CSeq {
-			return core.Reject(core.Conflict, fmt.Sprintf("CSeq %d of %s is below %d", b.CSeq, b.CallID, old.CSeq))
+			return core.Reject(core.Conflict, fmt.Sprintf("CSeq %d of Call-ID %s is lower than the previous CSeq %d", b.CSeq, b.CallID, old.CSeq))
 		}
 	}
 	return core.Outcome{}
 }
 
-// admitContacts makes room for the contacts of a REGISTER. If the phone would exceed its limit,
-// SS_ENDPOINT_REGISTER_REPLACE decides whether the least recently renewed bindings are removed or the REGISTER is
-// rejected with Full.
-func (s *State) admitContacts(tx *core.Tx, p *Phone, b *PutBinding) core.Outcome {
+// admitContacts makes room for the contacts of a REGISTER. If the phone would exceed its limit of contacts,
+// SS_ENDPOINT_REGISTER_REPLACE selects one of two outcomes. Either the least recently renewed bindings are removed,
+// which ends the calls of their devices, or the REGISTER is rejected with Full.
+func (s *State) admitContacts(tx *core.Tx, by core.NodeID, p *Phone, b *PutBinding) core.Outcome {
 	after := map[string]bool{}
 	for _, id := range s.ix.bound[p.Number] {
 		after[id] = true
@@ -232,26 +233,33 @@ func (s *State) admitContacts(tx *core.Tx, p *Phone, b *PutBinding) core.Outcome
 			delete(after, c.id())
 		}
 	}
-	most := int(cmp.Or(p.MaxContacts, defaultContacts))
+	most := int(cmp.Or(p.MaxContacts, 1))
+	if s.env.Params.ReplaceBindings == core.SeveralDevices {
+		most = int(cmp.Or(p.MaxContacts, defaultContacts))
+	}
 	excess := len(after) - most
 	switch {
 	case excess <= 0 && s.bindings.Len()+len(after)-len(s.ix.bound[p.Number]) > maxBindings:
-		return core.Reject(core.Full, fmt.Sprintf("%d registered contacts", maxBindings))
+		return core.Reject(core.Full, fmt.Sprintf("at most %d contacts can be registered in the cluster", maxBindings))
 	case excess <= 0:
 		return core.Outcome{}
-	case !s.env.Params.ReplaceBindings || len(b.Contacts) > most:
-		return core.Reject(core.Full, fmt.Sprintf("phone %s may have %d contacts", p.Number, most))
+	case s.env.Params.ReplaceBindings != core.EvictDevice || len(b.Contacts) > most:
+		return core.Reject(core.Full, fmt.Sprintf("phone %s may register at most %d contacts", p.Number, most))
 	}
 	for i := range b.Contacts { // never evict a contact that is being renewed
 		delete(after, b.Contacts[i].id())
 	}
-	var oldest []*Binding
+	busy := p.LiveIn+p.LiveOut > 0
+	var oldest []Binding
 	for id := range after {
-		oldest = append(oldest, s.bindings.Get(bindingKey{p.Number, id}))
+		oldest = append(oldest, *s.bindings.Get(bindingKey{p.Number, id}))
 	}
-	slices.SortFunc(oldest, func(x, y *Binding) int { return cmp.Or(cmp.Compare(x.Renewed, y.Renewed), cmp.Compare(x.ID, y.ID)) })
+	slices.SortFunc(oldest, func(x, y Binding) int { return cmp.Or(cmp.Compare(x.Renewed, y.Renewed), cmp.Compare(x.ID, y.ID)) })
 	for _, old := range oldest[:min(excess, len(oldest))] {
-		s.unbind(tx, bindingKey{p.Number, old.ID})
+		s.unbind(tx, bindingKey{b.Number, old.ID})
+		if busy && old.Flow.Peer != b.Flow.Peer {
+			s.calls.EndDeviceCalls(tx, core.PhonePrefix+b.Number, old.Flow.Peer, by)
+		}
 	}
 	return core.Outcome{}
 }
@@ -284,7 +292,7 @@ func (b *DropBinding) Fields(c *wire.Codec) {
 // DropBinding removes the matching bindings of a phone. Result.Count is the number removed.
 func (s *State) DropBinding(tx *core.Tx, b *DropBinding) core.Outcome {
 	if s.phones.Get(b.Number) == nil {
-		return core.Reject(core.NotFound, fmt.Sprintf("phone %q is not there", b.Number))
+		return core.Reject(core.NotFound, fmt.Sprintf("phone %q not found", b.Number))
 	}
 	var drop []bindingKey
 	for _, id := range s.ix.bound[b.Number] {
@@ -294,7 +302,7 @@ func (s *State) DropBinding(tx *core.Tx, b *DropBinding) core.Outcome {
 		case b.ID != "" && b.ID != id, b.Flow != Flow{} && b.Flow != old.Flow:
 			continue
 		case b.CallID != "" && b.CallID == old.CallID && b.CSeq < old.CSeq:
-			return core.Reject(core.Conflict, fmt.Sprintf("CSeq %d of %s is below %d", b.CSeq, b.CallID, old.CSeq))
+			return core.Reject(core.Conflict, fmt.Sprintf("CSeq %d of Call-ID %s is lower than the previous CSeq %d", b.CSeq, b.CallID, old.CSeq))
 		}
 		drop = append(drop, k)
 	}
@@ -339,6 +347,21 @@ func (s *State) unbindDead(tx *core.Tx, n string) {
 	}
 }
 
+// PostponeBindings extends all registrations by d. It is called when log time jumps forward by d, because phones and
+// gateways renew their registrations by their own clocks.
+func (s *State) PostponeBindings(tx *core.Tx, d time.Duration) {
+	for _, gateway := range s.registeredGateways() {
+		b := s.bindingOf(gateway)
+		b.Expires = b.Expires.Add(d)
+		s.setBinding(tx, gateway, b)
+	}
+	for _, k := range s.bindings.Keys() {
+		b := s.bindings.Edit(k)
+		b.Renewed, b.Expires = b.Renewed.Add(d), b.Expires.Add(d)
+		s.ix.expiring.Add(b.Expires, k)
+	}
+}
+
 // expireBindings removes bindings that were not renewed.
 func (s *State) expireBindings(tx *core.Tx) {
 	s.ix.expiring.Expire(s.env.Now, func(due core.Due[bindingKey]) bool {
@@ -352,7 +375,7 @@ func (s *State) expireBindings(tx *core.Tx) {
 	})
 }
 
-// flowOwner returns the node that can use a flow, or "" if there is none.
+// flowOwner returns the node that can send over a phone's connection or NAT mapping, or "" if no node can.
 func (s *State) flowOwner(f *Flow) core.NodeID {
 	n, incarnation := f.Node, f.Incarnation
 	if a := s.members.FindAddress(f.ServiceAddr); a != nil && f.ID == "" {
@@ -376,7 +399,7 @@ func (s *State) Reachable(n string) []*Binding {
 	return out
 }
 
-// bind adds a binding to the index of its phone's bindings.
+// bind records a binding (a registered contact) in the index that lists the bindings of each phone.
 func (x *indexes) bind(k bindingKey) {
 	i, _ := slices.BinarySearch(x.bound[k.Number], k.ID)
 	x.bound[k.Number] = slices.Insert(x.bound[k.Number], i, k.ID)
@@ -410,7 +433,8 @@ func (s *State) Bindings(n string) []Binding {
 // CountBindings returns the number of registered contacts.
 func (s *State) CountBindings() int { return s.bindings.Len() }
 
-// FlowOwner returns the node that can use a flow now. It reports false if no node can.
+// FlowOwner returns the node that can currently send over a phone's connection or NAT mapping. It reports false if no
+// node can.
 func (s *State) FlowOwner(f Flow) (core.NodeID, bool) {
 	n := s.flowOwner(&f)
 	return n, n != ""
@@ -419,7 +443,7 @@ func (s *State) FlowOwner(f Flow) (core.NodeID, bool) {
 // notifyPhone emits a notice when a phone gains its first contact or loses its last contact.
 func (s *State) notifyPhone(tx *core.Tx, t core.NoticeType, number string) {
 	if last := len(tx.Notices) - 1; last >= 0 && tx.Notices[last].Type == core.NoticePhoneOffline && tx.Notices[last].Subject == number {
-		tx.Notices = tx.Notices[:last] // one contact has replaced another
+		tx.Notices = tx.Notices[:last] // a contact was only replaced, so withdraw the "offline" notice
 		return
 	}
 	n := core.Notice{Type: t, Subject: number}

@@ -49,13 +49,15 @@ type indexes struct {
 	plansIn      map[string]Plans    // dial plans by mapping gateway
 	out          map[string]Outlet   // data derived from each routing gateway's settings, by gateway ID
 	plansTimed   map[string]Plans    // dial plans by time rule
-	plansToPhone map[string]Plans    // only for phones that have such dial plans
+	plansToPhone map[string]Plans    // dial plans for calls to a phone, for the phones that have any
 	logins       map[string]string   // mapping gateway IDs by authentication user name
 	users        map[string]string   // phone numbers by authentication user name
 	aliases      lists.Claims        // phones by their additional numbers
 	bound        map[string][]string // sorted binding IDs by phone number
 	expiring     core.Schedule[bindingKey]
-	meters       core.Schedule[meterKey] // one entry per quality meter, ordered by the time of its next review
+	dynamic      map[string]string           // IDs of the routing gateways that register with us, by user name
+	lapsing      core.Schedule[core.Subject] // when the registration of each gateway expires
+	meters       core.Schedule[meterKey]     // when each quality meter is next checked for being empty
 }
 
 // New returns an empty state and adds its tables to env.
@@ -66,9 +68,10 @@ func New(env *core.Env, members *members.State, lists *lists.State, rates *rates
 	})
 	s.routings = core.AddStore(env, core.RecordRouting, RoutingGatewayEntity, core.StoreRules[RoutingGateway]{
 		Limit: maxGateways, ValidID: core.ValidName, Admit: s.admitRoutingGateway, Release: s.releaseRoutingGateway,
+		Workable: (*RoutingGateway).workable,
 	})
 	s.gatewayGroups = core.AddStore(env, core.RecordGatewayGroup, GatewayGroupEntity, core.StoreRules[GatewayGroup]{
-		Limit: maxGateways, ValidID: core.ValidName,
+		Limit: maxGateways, ValidID: core.ValidName, Shared: true,
 	})
 	s.timeRules = core.AddStore(env, core.RecordTimeRule, TimeRuleEntity, core.StoreRules[TimeRule]{
 		Limit: maxTimeRules, ValidID: core.ValidName, Admit: s.admitTimeRule, Release: s.releaseTimeRule,
@@ -99,12 +102,19 @@ func (s *State) Reindex(tx *core.Tx) {
 		plansIn: map[string]Plans{}, plansTimed: map[string]Plans{}, plansToPhone: map[string]Plans{},
 		logins: map[string]string{}, users: map[string]string{}, aliases: lists.Claims{}, bound: map[string][]string{},
 		expiring: core.NewSchedule(bindingKey.compare), meters: core.NewSchedule(meterKey.compare),
+		dynamic: map[string]string{}, lapsing: core.NewSchedule(compareSubjects),
 	}
 	s.mappings.Each(func(id string, g *MappingGateway) {
 		s.ix.known(g)
 		s.ix.plansIn[id] = mustCompile(&g.Rules, false)
 	})
-	s.routings.Each(func(id string, g *RoutingGateway) { s.ix.out[id] = g.outlet(mustCompile(&g.Rules, true)) })
+	s.routings.Each(func(id string, g *RoutingGateway) {
+		s.ix.out[id] = g.outlet(mustCompile(&g.Rules, true))
+		s.ix.replaceDynamic(g, g)
+	})
+	for _, gateway := range s.registeredGateways() {
+		s.ix.lapsing.Add(s.bindingOf(gateway).Expires, gateway)
+	}
 	s.timeRules.Each(func(id string, t *TimeRule) { s.ix.plansTimed[id] = mustCompile(&t.Rules, false) })
 	s.phones.Each(func(n string, p *Phone) {
 		s.ix.users[p.user()] = n
@@ -144,36 +154,36 @@ func (s *State) Verify() error {
 	})
 	s.bindings.Each(func(k bindingKey, b *Binding) {
 		if b.Number != k.Number || b.ID != k.ID || s.phones.Get(k.Number) == nil {
-			errs = append(errs, fmt.Errorf("contact %s of phone %s is invalid", k.ID, k.Number))
+			errs = append(errs, fmt.Errorf("the stored registration %s of phone %s is invalid", k.ID, k.Number))
 		}
 	})
 	return errors.Join(errs...)
 }
 
-// CheckCounters verifies the call counters of gateways, gateway groups and phones against the given numbers of live
-// calls by ingress and by egress. The error wraps [core.ErrInvariant].
+// CheckCounters verifies the live call counters of gateways, gateway groups and phones. The arguments hold the actual
+// number of live calls for each source and each destination. The error wraps [core.ErrInvariant].
 func (s *State) CheckCounters(ingresses, egresses map[string]uint32) error {
 	first := ""
 	s.mappings.Each(func(id string, g *MappingGateway) {
 		if g.Live != ingresses[id] {
-			first = core.MinNonEmpty(first, fmt.Sprintf("mapping gateway %s counts %d calls, there are %d", id, g.Live, ingresses[id]))
+			first = core.MinNonEmpty(first, fmt.Sprintf("mapping gateway %s counts %d live calls, but has %d", id, g.Live, ingresses[id]))
 		}
 	})
 	grouped := map[string]uint32{}
 	s.routings.Each(func(id string, g *RoutingGateway) {
 		grouped[g.Group] += g.Live
 		if g.Live != egresses[id] {
-			first = core.MinNonEmpty(first, fmt.Sprintf("routing gateway %s counts %d calls, there are %d", id, g.Live, egresses[id]))
+			first = core.MinNonEmpty(first, fmt.Sprintf("routing gateway %s counts %d live calls, but has %d", id, g.Live, egresses[id]))
 		}
 	})
 	s.gatewayGroups.Each(func(id string, g *GatewayGroup) {
 		if g.Live != grouped[id] {
-			first = core.MinNonEmpty(first, fmt.Sprintf("gateway group %s counts %d calls, there are %d", id, g.Live, grouped[id]))
+			first = core.MinNonEmpty(first, fmt.Sprintf("gateway group %s counts %d live calls, but has %d", id, g.Live, grouped[id]))
 		}
 	})
 	s.phones.Each(func(n string, p *Phone) {
 		if in, out := egresses[core.PhonePrefix+n], ingresses[core.PhonePrefix+n]; p.LiveIn != in || p.LiveOut != out {
-			first = core.MinNonEmpty(first, fmt.Sprintf("phone %s counts %d calls to it and %d from it, there are %d and %d", n, p.LiveIn, p.LiveOut, in, out))
+			first = core.MinNonEmpty(first, fmt.Sprintf("phone %s counts %d incoming and %d outgoing calls, but has %d and %d", n, p.LiveIn, p.LiveOut, in, out))
 		}
 	})
 	return core.InvariantError(first)
@@ -183,11 +193,13 @@ func (s *State) CheckCounters(ingresses, egresses map[string]uint32) error {
 // amount of work.
 func (s *State) Expire(tx *core.Tx) {
 	s.expireBindings(tx)
+	s.expireGateways(tx)
 	s.ix.meters.Expire(s.env.Now, s.reviewMeter)
 }
 
-// WantsTick reports whether a registration is waiting to expire.
-func (s *State) WantsTick() bool { return s.ix.expiring.Len() > 0 }
+// WantsTick reports whether any registration is active. If so, the replicated clock (log time) must keep advancing, so
+// that the registration can expire.
+func (s *State) WantsTick() bool { return s.ix.expiring.Len()+s.ix.lapsing.Len() > 0 }
 
 // Bounds returns the current usage of the capacity limits in this package, other than the limits on the number of
 // configuration records.
@@ -198,9 +210,9 @@ func (s *State) Bounds() []core.Bound {
 	}
 }
 
-// Reader returns a shallow copy of the state that uses env and the states passed as arguments instead of the originals.
-// One goroutine can use the copy to run the code of Apply as a read-only query at a different log time. The copy must
-// not be used to change records or be kept after the query.
+// Reader returns a shallow copy of the state that uses the given environment and dependencies. A read-only query can
+// use the copy to run the same code as Apply at a different log time. The copy must not be used to change records, and
+// must not be kept after the query.
 func (s *State) Reader(env *core.Env, lists *lists.State, rates *rates.State, ledger *ledger.State) *State {
 	r := *s
 	r.env, r.lists, r.rates, r.ledger = env, lists, rates, ledger

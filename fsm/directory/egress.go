@@ -1,11 +1,12 @@
 package directory
 
 import (
-	"cmp"
 	"reflect"
+	"slices"
 	"time"
 
 	"tandem/fsm/core"
+	"tandem/fsm/number"
 	"tandem/fsm/route"
 )
 
@@ -16,24 +17,44 @@ type Egress struct {
 	Vendor   string        // carrier account
 	Addrs    []core.Addr   // alternative addresses, tried in order
 	Host     string        // host name to resolve when Addrs is empty
-	Via      string        // transport, such as "udp" or "tcp"
+	Via      string        // transport, such as "udp", "tcp" or ViaH323
 	Ring     time.Duration // ring timeout; 0 means the system default
 	FirstTry time.Duration // timeout for the first 1xx; 0 means the system default
 	Source   SourcePolicy
 	NAT      bool
 	Limit    time.Duration // maximum talk time; 0 means no limit
-	Limited  bool          // has limits, so route failover to it must first commit SeizeGateway
-	// The next three fields apply to phones. They hold the contact (the Request-URI), the path to it, and the flow over
-	// which it registered. State.FlowOwner tells which node can use the flow.
+	// Limited is set if the gateway has limits. Route failover to such a gateway must first claim capacity with
+	// SeizeGateway.
+	Limited bool
+	// The next three fields apply to phones. They hold the phone's contact (the Request-URI), the proxies on the path
+	// to the phone, and the connection over which it registered. State.FlowOwner tells which node can use that
+	// connection.
 	Contact string
 	Path    []string
 	Flow    Flow
 	Media   MediaMode
 	Profile Profile
+	// Forward is the reason why the called phone forwards the call, if it does. To forward a call, the switch sends an
+	// INVITE to itself. This starts a second call, which is charged to the phone's account.
+	Forward  ForwardReason
+	Forwards bool // the phone may forward the call if this contact or target does not answer
+	Together bool // this forwarding target rings at the same time as the other targets of its list
 }
 
-// LimitReached returns the limit that keeps gateway g from taking another call, or Usable. The argument from is the
-// gateway that the call is leaving, or nil. The capacity that the call releases at that gateway counts as free.
+// Parallel reports whether this route rings at the same time as the adjacent routes in the call's route plan.
+func (e *Egress) Parallel() bool { return e.Contact != "" || e.Together }
+
+// Superseded reports whether route e is obsolete. A call may ring several routes in parallel and then be forwarded to
+// another destination, which makes the parallel routes obsolete. The argument is the final entry of the call's route
+// plan.
+func (e *Egress) Superseded(last *Egress) bool {
+	return e.Contact != "" && last.Contact == "" || e.Together && !last.Together
+}
+
+// LimitReached reports which limit prevents gateway g from taking another call. It returns Usable if none does.
+//
+// During route failover, the last argument is the gateway that the call is leaving; otherwise it is nil. The call is
+// not counted against that gateway, because both gateways may share one group limit.
 func (s *State) LimitReached(g *RoutingGateway, timed *TimeRule, from *RoutingGateway) route.Reason {
 	switch lines := timed.Lines(g.MaxCalls); {
 	case timed != nil && timed.Closed:
@@ -48,25 +69,38 @@ func (s *State) LimitReached(g *RoutingGateway, timed *TimeRule, from *RoutingGa
 	return route.Usable
 }
 
-// Translate returns the caller and callee as replaced by the number tables that the rules name.
-func (s *State) Translate(r *NumberRules, caller, callee string) (string, string) {
-	return s.lists.Translate(r.CallerTable, caller), s.lists.Translate(r.CalleeTable, callee)
+// Translate looks up the caller and callee in the number tables that r specifies, and replaces them with the results.
+func (s *State) Translate(r *NumberRules, p *number.Parties) {
+	p.Caller.Rewrite(s.lists.Translate(r.CallerTable, p.Caller.Current))
+	if callee := s.lists.Translate(r.CalleeTable, p.Callee.Current); callee != p.Callee.Current {
+		p.Callee.Rewrite(callee)
+		p.Translated = callee
+	}
 }
 
-// SentTo returns the caller and callee as rewritten by a routing gateway's translation tables and dial plans.
-func (s *State) SentTo(g *RoutingGateway, call core.CallID, caller, callee string) (string, string) {
+// Send applies a routing gateway's number tables and dial plans to the caller and callee of a call. The result holds
+// both the earlier and the rewritten forms of the numbers.
+func (s *State) Send(g *RoutingGateway, call core.CallID, p number.Parties) number.Parties {
+	p.Translated = ""
 	if timed := s.TimeRule(g.TimeRules); timed != nil {
-		caller, callee = s.Translate(&timed.Rules, caller, callee)
-		caller, callee = s.ix.plansTimed[timed.ID].Apply(call, timed.ID, caller, callee)
+		s.Translate(&timed.Rules, &p)
+		s.send(s.ix.plansTimed[timed.ID], call, timed.ID, &p)
 	}
-	caller, callee = s.Translate(&g.Rules, caller, callee)
+	s.Translate(&g.Rules, &p)
 	if len(g.Rules.CallerPlan)+len(g.Rules.CalleePlan) > 0 {
-		caller, callee = s.ix.out[g.ID].plans.Apply(call, g.ID, caller, callee)
+		s.send(s.ix.out[g.ID].plans, call, g.ID, &p)
 	}
-	return caller, callee
+	p.Callee.Leave()
+	return p
 }
 
-// Outlet holds the data derived from the settings of a routing gateway.
+// SentTo returns the caller and callee as rewritten by a routing gateway's number tables and dial plans.
+func (s *State) SentTo(g *RoutingGateway, call core.CallID, caller, callee string) (string, string) {
+	p := s.Send(g, call, number.Parties{Caller: number.Received(caller), Callee: number.Received(callee)})
+	return p.Caller.Current, p.Callee.Current
+}
+
+// Outlet holds the values that are precomputed from a routing gateway's settings, such as its compiled dial plans.
 type Outlet struct {
 	plans  Plans
 	Egress *Egress
@@ -77,25 +111,26 @@ func (g *RoutingGateway) outlet(p Plans) Outlet {
 	return Outlet{p, g.egress(), len(g.TimeRules) > 0 || !reflect.ValueOf(g.Rules).IsZero()}
 }
 
-// egress returns the gateway settings that calls need.
+// egress returns the subset of a routing gateway's settings that is needed to send a call to the gateway.
 func (g *RoutingGateway) egress() *Egress {
 	return &Egress{
-		Gateway: g.ID, Vendor: g.Account, Addrs: g.Addrs, Host: g.Host, Via: cmp.Or(g.Via, "udp"),
+		Gateway: g.ID, Vendor: g.Account, Addrs: g.Targets(), Host: g.Host, Via: g.Transport(),
 		Ring: g.Ring, FirstTry: g.FirstTry, Source: g.Source, NAT: g.NAT, Limit: g.MaxDuration,
-		Media: g.Media, Profile: g.Profile,
+		Media: g.Media, Profile: g.Profile.over(g.Protocol),
 		Limited: g.MaxCalls > 0 || g.MaxCPS > 0 || g.Group != "" || len(g.TimeRules) > 0 || g.Pool.MaxCalls > 0,
 	}
 }
 
-// OutletOf returns the data that is derived from the settings of a routing gateway.
+// OutletOf returns the precomputed routing data of the routing gateway with the given ID.
 func (s *State) OutletOf(id string) Outlet { return s.ix.out[id] }
 
 // RouteIndex finds routing gateways by prefix. After a gateway changes, the next call rebuilds the index.
 type RouteIndex struct {
 	*route.Index
 	Vendors []string // carrier account IDs
-	// The following slices are indexed by route.Ref. Those numbers differ between replicas and must not affect any
-	// decision.
+	Removed []string // the prefixes that the gateways' dial plans remove from the callee, sorted
+	// The following slices are indexed by route.Ref. A gateway's Ref can differ between replicas, so it must not affect
+	// any decision.
 	VendorOf []uint16 // index into Vendors
 	Outlets  []Outlet
 }
@@ -113,10 +148,12 @@ func (s *State) RouteIndex() *RouteIndex {
 			numbers[g.Account], x.Vendors = uint16(len(x.Vendors)), append(x.Vendors, g.Account)
 		}
 		x.VendorOf, x.Outlets = append(x.VendorOf, numbers[g.Account]), append(x.Outlets, s.ix.out[id])
+		x.Removed = append(x.Removed, s.ix.out[id].plans.callee.Removed()...)
 		gateways = append(gateways, route.Gateway{
 			ID: id, Prefixes: g.Prefixes, Terminate: g.Mode == PrefixTerminate, Fixed: len(g.TimeRules) == 0, Priority: g.Priority,
 		})
 	})
+	slices.Sort(x.Removed)
 	var err error
 	if x.Index, err = route.NewIndex(gateways); err != nil {
 		panic("fsm: stored gateways: " + err.Error())

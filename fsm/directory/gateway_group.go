@@ -15,7 +15,8 @@ type GatewayGroup struct {
 	MaxCalls uint32
 	MaxCPS   uint32
 
-	// The state machine maintains the following fields. An fsm.Put does not change them.
+	// The following fields are call counters that the state machine maintains. Editing the group's settings (fsm.Put)
+	// does not change them.
 	Live         uint32
 	SecondWindow core.Time
 	SecondCalls  uint32
@@ -29,7 +30,7 @@ var (
 // GatewayGroupEntity describes the gateway group as an entity.
 var GatewayGroupEntity = core.Entity{
 	Kind: core.SubjectGatewayGroup, Path: "/gateway-groups", Key: "id",
-	Help: "Routing gateways with common limits",
+	Help: "A gateway group is a set of routing gateways that share call limits",
 	New:  func(id string) core.Record { return &GatewayGroup{ID: id} },
 }
 
@@ -40,9 +41,13 @@ func (g *GatewayGroup) Subject() core.Subject {
 
 // Describe implements [core.Record].
 func (g *GatewayGroup) Describe(d *schema.Description) {
-	d.Group("limits")
-	schema.Add(d, 1, "max_calls", &g.MaxCalls, core.CallCount, "Most calls at once").Common().Default("no limit").VOS("capacity")
-	schema.Add(d, 2, "max_cps", &g.MaxCPS, core.CallCount, "Most new calls in a second").Common().Default("no limit")
+	d.Group("call limits")
+	schema.Add(d, 1, "max_calls", &g.MaxCalls, core.CallCount,
+		"The highest number of concurrent calls on all gateways of the group together").
+		Label("Concurrent call limit").Default("no limit").Basic().VOS("capacity")
+	schema.Add(d, 2, "max_cps", &g.MaxCPS, core.CallCount,
+		"The highest number of new calls per second on all gateways of the group together").
+		Label("Calls per second").Default("no limit").Basic()
 }
 
 // Fields implements [core.Encodable].
@@ -56,7 +61,7 @@ func (g *GatewayGroup) Fields(c *wire.Codec) {
 }
 
 // groupFull reports whether another call on gateway g would exceed the concurrent call limit or the calls-per-second
-// limit of its group. from is the gateway that the call is moving away from, or nil.
+// limit of its group. The argument from is the gateway that the call is moving away from, or nil.
 func (s *State) groupFull(g, from *RoutingGateway) bool {
 	group := s.gatewayGroups.Get(g.Group)
 	if group == nil {

@@ -17,6 +17,8 @@ import (
 type MappingGateway struct {
 	ID          string
 	Account     string
+	Protocol    Protocol
+	H323        H323Options
 	Addrs       []core.Prefix // networks that its signalling may come from
 	Port        uint16        // source port; 0 means any
 	TechPrefix  string        // stripped from the callee; distinguishes gateways on one address
@@ -40,22 +42,25 @@ type MappingGateway struct {
 	MaxCPSByIP       uint32
 	SameAreaRates    string // rate table for calls within one area, such as intrastate calls
 	UnknownAreaRates string
+	AllowTransfer    bool
 
 	// The state machine maintains the following fields. An fsm.Put does not change them.
 	Live          uint32
 	CallsTotal    uint64
 	SecondWindow  core.Time
 	SecondCalls   uint32
-	SecondSources []core.Addr // sources of this second's calls; kept only if MaxCPSByIP is set
+	SecondSources []core.Addr // source addresses of the calls in the current second, if MaxCPSByIP is set
+	Binding       GatewayBinding
 }
 
 var portNumber = schema.Integer[uint16]("", 0, math.MaxUint16)
 
-// MappingGatewayEntity describes the mapping gateway as an entity.
+// MappingGatewayEntity defines the API path, help text and constructor of mapping gateway records.
 var MappingGatewayEntity = core.Entity{
 	Kind: core.SubjectMapping, Path: "/gateways/mapping", Key: "id",
-	Help: "An ingress: where a customer's calls come from",
-	New:  func(id string) core.Record { return &MappingGateway{ID: id} },
+	Help:  "A mapping gateway is an inbound trunk, from which a customer sends calls",
+	New:   func(id string) core.Record { return &MappingGateway{ID: id} },
+	Roles: gatewayRoles("mapping"),
 }
 
 // Subject implements [core.Record].
@@ -65,29 +70,83 @@ func (g *MappingGateway) Subject() core.Subject {
 
 // Describe implements [core.Record].
 func (g *MappingGateway) Describe(d *schema.Description) {
-	d.Group("who")
-	schema.Add(d, 1, "account", &g.Account, core.AccountRef, "The client that pays for its calls").Required().Billing()
-	schema.Add(d, 2, "rate_table", &g.RateTable, core.RateTableRef, "What its calls cost").Billing().Default("the account's")
-	schema.Add(d, 3, "addrs", &g.Addrs, core.NetworkList, "Networks that its signalling comes from").Common().Default("any, with a password").VOS("remoteIps").Billing()
-	schema.Add(d, 4, "port", &g.Port, portNumber, "Port that its signalling comes from").Default("any")
-	schema.Add(d, 5, "username", &g.Access.User, core.NameText, "It has to authenticate as this user").Default("its address says who calls").Billing()
-	schema.Add(d, 6, "password", &g.Access.Digests, sealedDigests, "Password of that user; never shown again").Billing()
-	schema.Add(d, 7, "tech_prefix", &g.TechPrefix, core.DigitText, "Stripped from the callee; tells gateways on one address apart")
-	schema.Add(d, 19, "note", &g.Note, core.LongText, "Free text for people")
-	d.Group("limits")
-	schema.Add(d, 30, "disabled", &g.Disabled, schema.Bool, "It gets no new calls; live ones go on").Common().VOS("lockType")
-	schema.Add(d, 31, "max_calls", &g.MaxCalls, core.CallCount, "Most calls at once").Common().Default("no limit").VOS("capacity")
-	schema.Add(d, 32, "max_cps", &g.MaxCPS, core.CallCount, "Most new calls in a second").Default("200 on each node")
-	schema.Add(d, 33, "max_cps_by_ip", &g.MaxCPSByIP, core.CallCount, "Most new calls in a second from one of its addresses").Default("no limit")
-	schema.Add(d, 39, "time_rules", &g.TimeRules, timeRuleRefs, "What is different at some hours; the first that applies counts")
-	d.Group("routing")
-	schema.Add(d, 60, "routes", &g.Routes, core.RoutingRefs, "Routing gateways that it may use").Default("all")
-	schema.Add(d, 61, "deny_routes", &g.DenyRoutes, schema.Bool, "Routes names those that it may not use")
-	schema.Add(d, 62, "route_groups", &g.RouteGroups, gatewayGroupRefs, "Gateway groups whose members count as named in routes")
-	schema.Add(d, 63, "route_order", &g.Order, routeOrder, "Keys by which its gateways are ranked: cost, asr, acd, pdd, load, prefix, priority, share").Default("ROUTE_ORDER")
-	schema.Add(d, 64, "same_area_rates", &g.SameAreaRates, core.RateTableRef, "Rate table for calls within one area, such as intrastate ones").Billing()
-	schema.Add(d, 65, "unknown_area_rates", &g.UnknownAreaRates, core.RateTableRef, "Rate table for calls whose caller or callee is in no area").Billing()
+	d.Group("connection and billing")
+	schema.Add(d, 1, "account", &g.Account, core.AccountRef,
+		"The customer that pays for these calls").
+		Label("Customer account").Naming("customer").Required().Billing()
+	schema.Add(d, 2, "rate_table", &g.RateTable, core.RateTableRef,
+		"Price these calls with this rate table instead of the account's rate table").
+		Label("Own rate table").Default("the account's rate table").Inherit("account").Billing()
+	schema.Add(d, 3, "addrs", &g.Addrs, core.NetworkList,
+		"The addresses or networks from which the customer sends calls. Leave empty to identify the customer by user name and password only").
+		Label("IP addresses").Example("203.0.113.10,198.51.100.0/24").Basic().VOS("remoteIps").Billing()
+	schema.Add(d, 4, "port", &g.Port, portNumber,
+		"Accept calls only from this SIP port").
+		Label("Source port").Example("5060").Default("any port").NotFor(roleH323)
+	schema.Add(d, 5, "username", &g.Access.User, core.NameText,
+		"With SIP, require digest authentication with this user name. With H.323, require the gateway to register with this H.323 ID. "+
+			"If empty, the IP address alone identifies the customer").
+		Label("User name").Example("trunk1").Basic().Billing()
+	schema.Add(d, 6, "password", &g.Access.Digests, sealedDigests,
+		"The password that belongs to the user name. It cannot be displayed after it is saved").
+		Label("Gateway password").Basic().Billing()
+	schema.Add(d, 7, "tech_prefix", &g.TechPrefix, core.DigitText,
+		"Digits that the customer dials before each number, so that several gateways can share one IP address. The "+
+			"switch removes these digits from the called number").
+		Label("Tech prefix").Example("7001").Basic()
+	schema.Add(d, 8, "protocol", &g.Protocol, protocolName,
+		"The protocol in which the customer sends calls. A customer that uses both protocols needs one gateway for each").
+		Label("Signalling protocol").Default("sip").Basic()
+	schema.Add(d, 19, "note", &g.Note, core.LongText,
+		"Free text for your own use. It has no effect on calls").
+		Label("Internal note")
+	d.Group("call limits")
+	schema.Add(d, 30, "disabled", &g.Disabled, schema.Bool,
+		"Stop new calls on this gateway. Calls in progress continue").
+		Label("Out of service").Basic().VOS("lockType")
+	schema.Add(d, 31, "max_calls", &g.MaxCalls, core.CallCount,
+		"The highest number of calls in progress at the same time").
+		Label("Concurrent call limit").Default("no limit").Basic().VOS("capacity")
+	schema.Add(d, 32, "max_cps", &g.MaxCPS, core.CallCount,
+		"Reject new calls above this rate (CPS)").
+		Label("Calls per second").Default("200 on each node")
+	schema.Add(d, 33, "max_cps_by_ip", &g.MaxCPSByIP, core.CallCount,
+		"Reject new calls from one IP address above this number per second").
+		Label("CPS per IP address").Default("no limit")
+	schema.Add(d, 39, "time_rules", &g.TimeRules, timeRuleRefs,
+		"Rules that change limits and number rules during certain hours. The first rule whose hours match applies").
+		Label("Time rules")
+	g.describeRoutes(d)
+	g.H323.describe(d)
 	describeLeg(d, &g.Media, &g.Source, &g.NAT, &g.Rules, &g.Profile)
+}
+
+// describeRoutes describes the settings that decide where the gateway's calls may go, and at which prices.
+func (g *MappingGateway) describeRoutes(d *schema.Description) {
+	d.Group("route selection")
+	schema.Add(d, 60, "routes", &g.Routes, core.RoutingRefs,
+		"Send calls only to these routing gateways").
+		Label("Allowed routing gateways").Default("all gateways")
+	schema.Add(d, 61, "deny_routes", &g.DenyRoutes, schema.Bool,
+		"Turn the list of routing gateways and gateway groups into a deny list. Calls may then use every routing "+
+			"gateway except the listed ones").
+		Label("Use as deny list")
+	schema.Add(d, 62, "route_groups", &g.RouteGroups, gatewayGroupRefs,
+		"Treat all gateways in these groups as if they were in the list of allowed routing gateways").
+		Label("Allowed gateway groups")
+	schema.Add(d, 63, "route_order", &g.Order, routeOrder,
+		"The criteria by which routing gateways are sorted, most important first. Choose from \"cost\", \"asr\", "+
+			"\"acd\", \"pdd\", \"load\", \"prefix\", \"priority\" and \"share\". Put \"cost\" first for least-cost routing").
+		Label("Route order").Example("cost,asr").Default("prefix,priority,share").Inherit("ROUTE_ORDER")
+	schema.Add(d, 64, "same_area_rates", &g.SameAreaRates, core.RateTableRef,
+		"Price calls within one area, such as intrastate calls, with this rate table").
+		Label("Same-area rate table").Billing()
+	schema.Add(d, 65, "unknown_area_rates", &g.UnknownAreaRates, core.RateTableRef,
+		"Price a call with this rate table if its caller or callee belongs to no area").
+		Label("Unknown-area rate table").Billing()
+	schema.Add(d, 100, "allow_transfer", &g.AllowTransfer, schema.Bool,
+		"Accept this gateway's requests to transfer a call (SIP REFER). The gateway's account pays for the new call").
+		Label("Allow call transfers").NotFor(roleH323)
 }
 
 // Fields implements [core.Encodable].
@@ -100,12 +159,19 @@ func (g *MappingGateway) Fields(c *wire.Codec) {
 	wire.Add(&x, 1, &g.SecondWindow, wire.Int)
 	wire.Add(&x, 2, &g.SecondCalls, (*wire.Codec).U32)
 	wire.AddSlice(&x, 3, &g.SecondSources, maxSecondSources, core.WireEach[core.Addr])
+	wire.Add(&x, 4, &g.Binding, core.WireEach)
 	x.End()
 }
 
 func (s *State) admitMappingGateway(_ *core.Tx, g, old *MappingGateway) core.Outcome {
 	if r := s.checkGatewayPayer(g, s.ledger.FindAccount(g.Account)); r.Code != core.OK {
 		return r
+	}
+	if r := checkProtocol(g, g.Protocol, &g.Profile); r.Code != core.OK {
+		return r
+	}
+	if old != nil {
+		g.discardStale(old)
 	}
 	if r := s.checkAccess(g); r.Code != core.OK {
 		return r
@@ -117,14 +183,24 @@ func (s *State) admitMappingGateway(_ *core.Tx, g, old *MappingGateway) core.Out
 	if old == nil { // count live calls left by a deleted gateway with the same ID
 		g.Live = s.calls.CountFrom(g.ID)
 	} else {
-		if g.Access.User != old.Access.User && g.Access.Digests == old.Access.Digests {
-			g.Access.Digests = Digests{} // the digests belong to the previous user name
-		}
 		s.ix.unknown(old)
 	}
 	s.ix.plansIn[g.ID] = plans
 	s.ix.known(g)
 	return core.Outcome{}
+}
+
+// discardStale discards the password of a previous user name, and a registration that the new settings do not allow.
+func (g *MappingGateway) discardStale(old *MappingGateway) {
+	renamed := g.Access.User != old.Access.User
+	if renamed && g.Access.Digests == old.Access.Digests {
+		g.Access.Digests = Digests{}
+	}
+	if view := g.AsDynamic(); renamed || !g.Dynamic() {
+		g.Binding = GatewayBinding{}
+	} else if !view.Allows(g.Binding.Source) {
+		g.Binding.Expires = 0
+	}
 }
 
 func (s *State) releaseMappingGateway(_ *core.Tx, g *MappingGateway) core.Outcome {
@@ -142,7 +218,8 @@ func (s *State) checkGatewayPayer(g *MappingGateway, a *ledger.Account) (r core.
 	return r
 }
 
-// maxSecondSources is the maximum number of calls per second on a gateway that sets MaxCPSByIP.
+// maxSecondSources is the number of calls per second that a mapping gateway with MaxCPSByIP can accept. To enforce
+// MaxCPSByIP, the source address of every call in the current second is stored, and this constant limits that list.
 const maxSecondSources = 4096
 
 // countCall counts a new call towards the gateway's calls-per-second limits.
@@ -152,12 +229,15 @@ func (g *MappingGateway) countCall(now core.Time, from core.Addr) {
 		g.SecondSources = nil
 	}
 	if g.MaxCPSByIP > 0 && len(g.SecondSources) < maxSecondSources {
-		g.SecondSources = append(g.SecondSources, from) // needs no copy: snapshots never read the appended element
+		// A snapshot may share this slice. Appending is still safe, because the snapshot reads only up to the old
+		// length.
+		g.SecondSources = append(g.SecondSources, from)
 	}
 }
 
-// SourceFull reports whether the source address has reached MaxCPSByIP in the current second, or the gateway has
-// reached maxSecondSources.
+// SourceFull reports whether an IP address has reached the gateway's limit on calls per second per address
+// (MaxCPSByIP). It also returns true if the gateway has already had maxSecondSources calls in this second, because it
+// cannot track more.
 func (g *MappingGateway) SourceFull(now core.Time, from core.Addr) bool {
 	if g.MaxCPSByIP == 0 || now.Sub(g.SecondWindow) >= time.Second {
 		return false
@@ -171,10 +251,10 @@ func (g *MappingGateway) SourceFull(now core.Time, from core.Addr) bool {
 	return calls >= g.MaxCPSByIP || len(g.SecondSources) == maxSecondSources
 }
 
-// IngressAt returns the mapping gateway that matches a call's source address and callee number, or nil if no gateway
-// matches.
-func (s *State) IngressAt(from core.Addr, callee string) *MappingGateway {
-	return s.mappings.Get(s.ix.sources.find(from, callee))
+// IngressAt returns the mapping gateway that matches a call's protocol, source address and callee number, or nil if no
+// gateway matches.
+func (s *State) IngressAt(p Protocol, from core.Addr, callee string) *MappingGateway {
+	return s.mappings.Get(s.ix.sources.find(p, from, callee))
 }
 
 // MayUse reports whether the mapping gateway's calls may go to a routing gateway.
@@ -194,10 +274,11 @@ func (s *State) MappingGateways(after string, limit int) []MappingGateway {
 	return table.Page(s.mappings, after, limit)
 }
 
-// Ingress returns a copy of the mapping gateway that matches a call's source address and callee number, and reports
-// whether there is a match. The result may be used to reject a call early, but never to authorise a call.
-func (s *State) Ingress(from core.Addr, callee string) (MappingGateway, bool) {
-	return table.Copy(s.mappings, s.ix.sources.find(from, callee))
+// Ingress returns a copy of the mapping gateway that matches a call's protocol, source address and callee number, and
+// reports whether there is a match. The result may be out of date, so it may be used to reject a call early but never
+// to authorise a call.
+func (s *State) Ingress(p Protocol, from core.Addr, callee string) (MappingGateway, bool) {
+	return table.Copy(s.mappings, s.ix.sources.find(p, from, callee))
 }
 
 // FindMappingGateway returns the stored mapping gateway, or nil. The caller must not change the gateway or keep the

@@ -1,13 +1,17 @@
 package directory
 
 import (
+	"errors"
 	"fmt"
+	"strconv"
+	"strings"
 	"time"
 
 	"tandem/billing"
 	"tandem/cluster/wire"
 	"tandem/fsm/core"
 	"tandem/fsm/ledger"
+	"tandem/fsm/lists"
 	"tandem/fsm/route"
 	"tandem/fsm/schema"
 	"tandem/fsm/table"
@@ -17,7 +21,7 @@ import (
 // cannot complete a call.
 type PrefixMode uint8
 
-// The prefix modes.
+// Values of PrefixMode.
 const (
 	PrefixContinue PrefixMode = iota
 	PrefixTerminate
@@ -33,7 +37,9 @@ type RoutingGateway struct {
 	Addrs       []core.Addr
 	Sources     []core.Prefix // additional networks that its requests may come from
 	Host        string        // host name that nodes resolve if Addrs is empty
-	Via         string        // "udp" (default), "tcp" or "tls"
+	Via         string        // SIP transport: "udp" (default), "tcp" or "tls"; see Transport
+	Protocol    Protocol
+	H323        H323Options
 	Disabled    bool
 	MaxCalls    uint32 // concurrent calls; 0 means no limit
 	MaxCPS      uint32 // new calls per CPSPeriod; 0 means no limit
@@ -55,7 +61,7 @@ type RoutingGateway struct {
 	Login       Login
 	Note        string
 	Group       string
-	Reserve     uint32 // concurrent calls of the group's limit to leave for other gateways
+	Reserve     uint32 // number of the group's concurrent calls to leave for its other gateways
 	TimeRules   []string
 	Weight      uint32
 	MinMargin   int32 // lowest acceptable margin, in percent of the selling price
@@ -73,11 +79,12 @@ type RoutingGateway struct {
 	OutReason    string
 	SecondWindow core.Time
 	SecondCalls  uint32
-	Registration Registration
+	Registration Registration   // our registration with the carrier
+	Binding      GatewayBinding // the gateway's registration with us
 	ASRBreaker   route.Breaker
 	ACDBreaker   route.Breaker
 	Stall        route.Stall
-	NextProbe    core.Time // when a demoted gateway next gets one test call at its normal rank
+	NextProbe    core.Time // when a demoted gateway next gets a test call at its normal rank
 }
 
 // CallerPool is a set of numbers that a routing gateway sends instead of the caller's number.
@@ -88,18 +95,21 @@ type CallerPool struct {
 }
 
 var (
-	prefixMode   = schema.Enum[PrefixMode]("continue", "terminate")
+	prefixMode = schema.Enum[PrefixMode]("continue", "terminate").
+			Captioned("Try shorter prefixes", "Stop at this prefix")
 	shareWeight  = schema.Integer[uint32]("", 0, 1_000_000)
 	profitMargin = schema.Integer[int32]("percent", -10_000, 100)
 	sipTransport = schema.OneOf("udp", "tcp", "tls")
+	hostAndPort  = core.LongText.Checked(validHostAndPort)
 	sipAddresses = schema.List(core.SIPAddress, core.MaxAddrs)
 )
 
 // RoutingGatewayEntity describes the routing gateway as an entity.
 var RoutingGatewayEntity = core.Entity{
 	Kind: core.SubjectRouting, Path: "/gateways/routing", Key: "id",
-	Help: "An egress: where calls go to a vendor",
-	New:  func(id string) core.Record { return &RoutingGateway{ID: id} },
+	Help:  "A routing gateway is an outbound trunk, through which calls go to a carrier",
+	New:   func(id string) core.Record { return &RoutingGateway{ID: id} },
+	Roles: gatewayRoles("routing"),
 }
 
 // Subject implements [core.Record].
@@ -109,55 +119,181 @@ func (g *RoutingGateway) Subject() core.Subject {
 
 // Describe implements [core.Record].
 func (g *RoutingGateway) Describe(d *schema.Description) {
-	d.Group("who")
-	schema.Add(d, 1, "account", &g.Account, core.AccountRef, "The vendor that is paid for its calls").Required().VOS("clearingAccount")
-	schema.Add(d, 2, "addrs", &g.Addrs, sipAddresses, "IP addresses with port, tried in order").Common().VOS("remoteIp")
-	schema.Add(d, 3, "host", &g.Host, core.LongText, "Name that calls are sent to; nodes resolve it when there are no addresses")
-	schema.Add(d, 4, "via", &g.Via, sipTransport, "Transport of its signalling").Default("udp")
-	schema.Add(d, 5, "check", &g.Check, core.SIPAddress, "Where OPTIONS go").Default("to its addresses")
-	schema.Add(d, 6, "no_check", &g.NoCheck, schema.Bool, "It is never checked by OPTIONS")
-	schema.Add(d, 9, "sources", &g.Sources, core.NetworkList, "Further networks that its requests come from; no calls are sent there")
-	schema.Add(d, 19, "note", &g.Note, core.LongText, "Free text for people")
-	d.Group("limits")
-	schema.Add(d, 30, "disabled", &g.Disabled, schema.Bool, "It gets no new calls; live ones go on").Common().VOS("lockType")
-	schema.Add(d, 31, "max_calls", &g.MaxCalls, core.CallCount, "Most calls at once").Common().Default("no limit").VOS("capacity")
-	schema.Add(d, 32, "max_cps", &g.MaxCPS, core.CallCount, "Most new calls in cps_period").Default("no limit")
-	schema.Add(d, 33, "cps_period", &g.CPSPeriod, schema.Duration, "Period of max_cps").Default("a second")
-	schema.Add(d, 34, "max_duration", &g.MaxDuration, schema.Duration, "Longest call").Default("that of the system")
-	schema.Add(d, 35, "ring", &g.Ring, schema.Duration, "Longest ringing").Default("that of the system")
-	schema.Add(d, 36, "first_try", &g.FirstTry, schema.Duration, "Longest wait for a first provisional response").Default("that of the system")
-	schema.Add(d, 37, "group", &g.Group, gatewayGroupRef, "Gateway group whose limits it shares").VOS("gatewayGroups")
-	schema.Add(d, 38, "reserve", &g.Reserve, core.CallCount, "Lines of its group that it leaves free for the other gateways")
-	schema.Add(d, 39, "time_rules", &g.TimeRules, timeRuleRefs, "What is different at some hours; the first that applies counts")
-	schema.Add(d, 40, "duration_spread", &g.Spread, schema.Duration, "Calls are cut at a random time up to so long before max_duration")
-	d.Group("routing")
-	schema.Add(d, 60, "prefixes", &g.Prefixes, core.PrefixList, "Callees that it takes; the empty prefix (any) is every callee").Common().VOS("prefix")
-	schema.Add(d, 61, "mode", &g.Mode, prefixMode, "Whether shorter prefixes are tried when this one cannot deliver").VOS("prefixStyle")
-	schema.Add(d, 62, "priority", &g.Priority, core.PriorityRank, "Smaller is tried first").Common()
-	schema.Add(d, 63, "standalone", &g.Standalone, schema.Bool, "It has a dynamic blacklist of its own")
-	schema.Add(d, 64, "check_rate", &g.CheckRate, schema.Bool, "Skipped for numbers without a clearing rate")
-	schema.Add(d, 65, "min_profit", &g.MinProfit, core.SignedPrice, "Skipped below this margin per minute, which may be negative")
-	schema.Add(d, 66, "max_rate", &g.MaxRate, core.MinutePrice, "Skipped above this clearing rate").Default("no limit")
-	schema.Add(d, 67, "min_margin", &g.MinMargin, profitMargin, "Skipped below this margin in percent of the selling price, which may be negative")
-	schema.Add(d, 68, "allow_loss", &g.AllowLoss, schema.Bool, "It also takes calls that cost more than the customer pays")
-	schema.Add(d, 69, "weight", &g.Weight, shareWeight, "Its share of the calls among gateways of equal rank").Default("1")
-	schema.Add(d, 70, "min_asr", &g.MinASR, core.Percentage, "Demoted while fewer of its calls are answered")
-	schema.Add(d, 71, "min_acd", &g.MinACD, schema.Duration, "Demoted while its calls are shorter on average")
-	schema.Add(d, 72, "suspend_poor", &g.SuspendPoor, schema.Bool, "Below min_asr or min_acd it is skipped, and not tried last")
-	schema.Add(d, 80, "caller_pool", &g.Pool.List, core.ListRef, "Number list whose numbers are sent in place of the caller's")
-	schema.Add(d, 81, "pool_random", &g.Pool.Random, schema.Bool, "Numbers of the pool are drawn at random, not in turn")
-	schema.Add(d, 82, "pool_max_calls", &g.Pool.MaxCalls, core.CallCount, "Most calls at once with one number of the pool").Default("no limit")
-	d.Group("registration")
-	schema.Add(d, 100, "username", &g.Login.User, core.LongText, "Whom we authenticate and register as").Default("we do not")
-	schema.Add(d, 101, "password", &g.Login.Password, core.SealedText, "Password of that user; never shown again")
-	schema.Add(d, 102, "realm", &g.Login.Realm, core.LongText, "The only realm that gets an answer").Default("the first that asks")
-	schema.Add(d, 103, "register", &g.Login.Register, schema.Bool, "We register there")
-	schema.Add(d, 104, "expires", &g.Login.Expires, schema.Duration, "Length of a registration").Within(20, 7200).Default("an hour")
-	schema.Add(d, 105, "service_address", &g.Login.ServiceAddr, core.ShortText, "Service address that registers, and that calls it").Default("any")
-	schema.Add(d, 106, "ingress", &g.Login.Ingress, core.MappingRef, "Mapping gateway of the calls that come over the registration").Default("by their source").Billing()
-	schema.Add(d, 107, "anywhere", &g.Login.Anywhere, schema.Bool, "Calls over the registration may come from anyone who has seen our Contact").Billing()
-	schema.Add(d, 108, "transit", &g.Login.Transit, schema.Bool, "Calls over the registration may go on to gateways, not only to phones").Billing()
+	d.Group("connection and health check")
+	schema.Add(d, 1, "account", &g.Account, core.AccountRef,
+		"The carrier that we pay for these calls. Its rate table gives our cost").
+		Label("Carrier account").Naming("carrier").Required().VOS("clearingAccount")
+	schema.Add(d, 2, "addrs", &g.Addrs, sipAddresses,
+		"The carrier's signalling addresses, tried in this order. The default port is 5060 for SIP and 1720 for H.323").
+		Label("IP addresses").Example("203.0.113.20,203.0.113.21:5080").Basic().VOS("remoteIp")
+	schema.Add(d, 3, "host", &g.Host, hostAndPort,
+		"The carrier's host name or SIP domain. It is resolved by DNS if no IP addresses are set").
+		Label("Host name").Example("sip.example.com").Basic()
+	schema.Add(d, 4, "transport", &g.Via, sipTransport,
+		"The protocol over which SIP messages are sent to the carrier").
+		Label("SIP transport").Default("udp").Basic().NotFor(roleH323)
+	schema.Add(d, 5, "health_check_addr", &g.Check, core.SIPAddress,
+		"Send the health checks to this address").
+		Label("Health check address").Example("203.0.113.22:5060").Default("the gateway's addresses")
+	schema.Add(d, 6, "no_health_check", &g.NoCheck, schema.Bool,
+		"Do not check the gateway with OPTIONS (SIP) or with a TCP connection (H.323). Use this if the carrier does not answer the checks").
+		Label("Disable health checks")
+	schema.Add(d, 7, "protocol", &g.Protocol, protocolName,
+		"The protocol in which calls are sent to the carrier").
+		Label("Signalling protocol").Default("sip").Basic()
+	schema.Add(d, 9, "sources", &g.Sources, core.NetworkList,
+		"Also accept the carrier's requests from these networks. No calls are sent to them. A gateway with a dynamic address may register only from these networks").
+		Label("Additional source networks").Example("198.51.100.0/24")
+	schema.Add(d, 19, "note", &g.Note, core.LongText,
+		"Free text for your own use. It has no effect on calls").
+		Label("Internal note")
+	g.describeLimits(d)
+	g.describeSelection(d)
+	g.describeLogin(d)
+	g.H323.describe(d)
 	describeLeg(d, &g.Media, &g.Source, &g.NAT, &g.Rules, &g.Profile)
+}
+
+// describeLimits describes the limits on the number and length of the gateway's calls.
+func (g *RoutingGateway) describeLimits(d *schema.Description) {
+	d.Group("call limits")
+	schema.Add(d, 30, "disabled", &g.Disabled, schema.Bool,
+		"Stop new calls on this gateway. Calls in progress continue").
+		Label("Out of service").Basic().VOS("lockType")
+	schema.Add(d, 31, "max_calls", &g.MaxCalls, core.CallCount,
+		"The highest number of calls in progress at the same time").
+		Label("Concurrent call limit").Default("no limit").Basic().VOS("capacity")
+	schema.Add(d, 32, "max_cps", &g.MaxCPS, core.CallCount,
+		"The highest number of new calls per second, or per CPS period if you set a different period. Calls above"+
+			" the limit skip this gateway").
+		Label("Calls per second").Default("no limit")
+	schema.Add(d, 33, "cps_period", &g.CPSPeriod, schema.Duration,
+		"The interval in which calls are counted for the calls-per-second limit").
+		Label("CPS period").Default("1 s")
+	schema.Add(d, 34, "max_duration", &g.MaxDuration, schema.Duration,
+		"Hang up calls that last longer than this").
+		Label("Maximum call duration").Default("14400 s").Inherit("CALL_MAX_DURATION")
+	schema.Add(d, 35, "ring", &g.Ring, schema.Duration,
+		"Cancel the attempt if the call rings for this long without an answer").
+		Label("Ring timeout").Default("60 s").Inherit("CALL_RING_TIME")
+	schema.Add(d, 36, "invite_timeout", &g.FirstTry, schema.Duration,
+		"Give up the attempt if the gateway does not respond to the INVITE within this time").
+		Label("First response timeout").Default("4 s").Inherit("SS_SIP_TIMEOUT_INVITE")
+	schema.Add(d, 37, "group", &g.Group, gatewayGroupRef,
+		"The gateway shares the call limits of this group with the other members").
+		Label("Gateway group").VOS("gatewayGroups")
+	schema.Add(d, 38, "reserve", &g.Reserve, core.CallCount,
+		"Keep this many lines of the gateway group for the group's other gateways. This gateway is skipped when "+
+			"the group has no more than this many free lines").
+		Label("Lines kept for others")
+	schema.Add(d, 39, "time_rules", &g.TimeRules, timeRuleRefs,
+		"Rules that change limits and number rules during certain hours. The first rule whose hours match applies").
+		Label("Time rules")
+	schema.Add(d, 40, "duration_spread", &g.Spread, schema.Duration,
+		"Shorten each call's maximum duration by a random time of up to this value, so that long calls do not all end after exactly the same time").
+		Label("Random early hang-up")
+}
+
+// describeSelection describes the settings that decide which calls are routed to the gateway.
+func (g *RoutingGateway) describeSelection(d *schema.Description) {
+	d.Group("route selection")
+	schema.Add(d, 60, "prefixes", &g.Prefixes, core.PrefixList,
+		"The gateway carries calls to numbers that start with these prefixes. Enter \"any\" for all numbers. Leave "+
+			"empty only if the gateway registers with the carrier just to receive incoming calls").
+		Label("Destination prefixes").Example("44,49").Basic().VOS("prefix")
+	schema.Add(d, 61, "mode", &g.Mode, prefixMode,
+		"Whether a call that fails on this gateway may fail over to gateways with a shorter matching prefix, for "+
+			"example from a gateway for 4420 to a gateway for 44").
+		Label("Fallback to shorter prefixes").Default("continue").VOS("prefixStyle")
+	schema.Add(d, 62, "priority", &g.Priority, core.PriorityRank,
+		"Gateways with a lower number are tried first").
+		Label("Route priority").Default("0").Basic()
+	schema.Add(d, 63, "own_blacklist", &g.Standalone, schema.Bool,
+		"Keep a separate dynamic blacklist for this gateway. A number on that blacklist is blocked only on this "+
+			"gateway").
+		Label("Separate dynamic blacklist")
+	schema.Add(d, 64, "check_rate", &g.CheckRate, schema.Bool,
+		"Skip this gateway if the carrier's rate table has no rate for the called number").
+		Label("Require a carrier rate")
+	schema.Add(d, 65, "min_profit", &g.MinProfit, core.SignedPrice,
+		"Skip this gateway if the selling price minus the cost is below this amount. A negative amount permits a loss").
+		Label("Minimum profit per minute").Example("0.002")
+	schema.Add(d, 66, "max_rate", &g.MaxRate, core.MinutePrice,
+		"Skip this gateway if the carrier's rate is above this amount").
+		Label("Maximum cost per minute").Example("0.25").Default("no limit")
+	schema.Add(d, 67, "min_margin", &g.MinMargin, profitMargin,
+		"Skip this gateway if the profit is below this percentage of the selling price. A negative value permits a loss").
+		Label("Minimum margin")
+	schema.Add(d, 68, "allow_loss", &g.AllowLoss, schema.Bool,
+		"Use this gateway even if a call costs more than the customer pays").
+		Label("Allow calls at a loss")
+	schema.Add(d, 69, "weight", &g.Weight, shareWeight,
+		"Gateways that rank equally in the route order share calls in proportion to their weights").
+		Label("Load-sharing weight").Default("1")
+	schema.Add(d, 70, "min_asr", &g.MinASR, core.Percentage,
+		"Try this gateway last while its answer-seizure ratio is below this value").
+		Label("Minimum ASR")
+	schema.Add(d, 71, "min_acd", &g.MinACD, schema.Duration,
+		"Try this gateway last while its average call duration is below this value").
+		Label("Minimum ACD")
+	schema.Add(d, 72, "suspend_poor", &g.SuspendPoor, schema.Bool,
+		"If this gateway is below its minimum ASR or ACD, skip it completely instead of trying it last").
+		Label("Skip when quality drops")
+	schema.Add(d, 80, "caller_pool", &g.Pool.List, core.ListRef,
+		"Replace the caller ID with a number from this number list (the caller ID pool). Number groups in the "+
+			"list also supply numbers").
+		Label("Caller ID pool")
+	schema.Add(d, 81, "pool_random", &g.Pool.Random, schema.Bool,
+		"Pick numbers from the caller ID pool at random instead of in turn").
+		Label("Pick caller IDs randomly")
+	schema.Add(d, 82, "pool_max_calls", &g.Pool.MaxCalls, core.CallCount,
+		"The highest number of concurrent calls that may use the same number from the caller ID pool").
+		Label("Calls per caller ID").Default("no limit")
+}
+
+// describeLogin describes how we authenticate and register at the carrier.
+func (g *RoutingGateway) describeLogin(d *schema.Description) {
+	d.Group("login at the carrier")
+	schema.Add(d, 100, "username", &g.Login.User, core.LongText,
+		"The user name with which we authenticate and register at the carrier, or with which a gateway with a dynamic address registers with us").
+		Label("User name").Example("trunk1")
+	schema.Add(d, 101, "password", &g.Login.Password, core.SealedText,
+		"The password that belongs to the user name. It cannot be displayed after it is saved").
+		Label("Gateway password")
+	schema.Add(d, 102, "realm", &g.Login.Realm, core.LongText,
+		"Answer authentication challenges only for this realm").
+		Label("Authentication realm").Example("sip.example.com").Default("the realm of the first challenge").NotFor(roleH323)
+	schema.Add(d, 103, "register", &g.Login.Register, schema.Bool,
+		"Register with the carrier's SIP registrar or H.323 gatekeeper, using the user name and password").
+		Label("Register at the carrier")
+	schema.Add(d, 104, "expires", &g.Login.Expires, schema.Duration,
+		"The expiry time that we request when we register").
+		Label("Registration lifetime").Default("3600 s").Within(20, 7200)
+	schema.Add(d, 105, "service_address", &g.Login.ServiceAddr, core.ShortText,
+		"The service address (one of the cluster's IP addresses) from which we register with the carrier and send"+
+			" it calls").
+		Label("Local service address").Example("192.0.2.10").Default("any service address").NotFor(roleH323)
+	schema.Add(d, 106, "ingress", &g.Login.Ingress, core.MappingRef,
+		"Handle calls that arrive through our registration with this carrier as if they came from this mapping "+
+			"gateway").
+		Label("Gateway for incoming calls").Default("chosen by source address").Billing().NotFor(roleH323)
+	schema.Add(d, 107, "accept_any_source", &g.Login.Anywhere, schema.Bool,
+		"Accept incoming calls for this registration from any IP address, not only from the carrier. Anyone who learns "+
+			"our registered SIP address can then send calls").
+		Label("Accept from any address").Billing().NotFor(roleH323)
+	schema.Add(d, 108, "transit", &g.Login.Transit, schema.Bool,
+		"Allow calls that arrive through our registration with this carrier to go out again through routing "+
+			"gateways. Otherwise, these calls can reach only phones").
+		Label("Allow transit calls").Billing().NotFor(roleH323)
+	schema.Add(d, 109, "dynamic", &g.Login.Dynamic, schema.Bool,
+		"The gateway has no fixed address, and registers with this switch under the user name. Calls go to the address from which it has registered").
+		Label("Dynamic address").For(roleH323)
+	schema.Add(d, 110, "gatekeeper_port", &g.Login.Port, portNumber,
+		"The UDP port of the carrier's gatekeeper, at the gateway's first IP address").
+		Label("Gatekeeper port").Default("1719").For(roleH323)
+	schema.Add(d, 111, "gatekeeper_id", &g.Login.Zone, core.ShortText,
+		"Register only with the gatekeeper that has this identifier (zone name)").
+		Label("Gatekeeper identifier").Example("zone1").Default("any gatekeeper").For(roleH323)
 }
 
 // Fields implements [core.Encodable].
@@ -176,31 +312,79 @@ func (g *RoutingGateway) Fields(c *wire.Codec) {
 	wire.Add(&x, 3, &g.ACDBreaker, route.WireBreaker)
 	wire.Add(&x, 4, &g.NextProbe, wire.Int)
 	wire.Add(&x, 5, &g.Stall, route.WireStall)
+	wire.Add(&x, 6, &g.Binding, core.WireEach)
 	x.End()
+}
+
+// validHostAndPort rejects a text that cannot be the host part of a SIP URI, such as a whole URI.
+func validHostAndPort(text string) error {
+	host, port := text, "5060"
+	if i := strings.LastIndexByte(text, ':'); i > strings.LastIndexByte(text, ']') {
+		host, port = text[:i], text[i+1:]
+	}
+	_, err := strconv.ParseUint(port, 10, 16)
+	if err != nil || strings.ContainsAny(host, " /@;,<>") || strings.Contains(host, ":") && !strings.HasPrefix(host, "[") {
+		return fmt.Errorf("%q is not a host name: write it like sip.example.com or sip.example.com:5080", text)
+	}
+	return nil
+}
+
+// workable returns an error if the gateway could never carry a call. A gateway that registers needs no prefixes,
+// because the registration may serve only to receive calls.
+func (g *RoutingGateway) workable(find core.Finder) error {
+	if len(g.Prefixes) == 0 && !g.Login.Register {
+		return errors.New(`prefixes: list the destination prefixes that the gateway carries, or write "any" for all destinations`)
+	}
+	if g.Pool.List != "" {
+		if _, err := lists.PoolOf(g.Pool.List, find); err != nil {
+			return fmt.Errorf("caller_pool: %w", err)
+		}
+	}
+	if g.Group != "" {
+		group := find(core.Subject{Kind: core.SubjectGatewayGroup, ID: g.Group}).(*GatewayGroup)
+		if group.MaxCalls > 0 && g.Reserve >= group.MaxCalls {
+			return fmt.Errorf("reserve: this gateway could never carry a call, because it keeps %d lines free for other "+
+				"gateways and there are only %d lines in gateway group %q",
+				g.Reserve, group.MaxCalls, g.Group)
+		}
+	}
+	return nil
 }
 
 func (s *State) admitRoutingGateway(_ *core.Tx, g, old *RoutingGateway) core.Outcome {
 	plans, err := compilePlans(&g.Rules, true)
 	switch {
 	case s.ledger.FindAccount(g.Account).Type != ledger.Vendor:
-		return core.Invalidf("account", "%q is no vendor", g.Account)
-	case len(g.Addrs) == 0 && g.Host == "":
-		return core.Invalidf("addrs", "an address or a host name")
+		return core.Invalidf("account", "%q is not a carrier account", g.Account)
+	case len(g.Addrs) == 0 && g.Host == "" && !g.Login.Dynamic:
+		return core.Invalidf("addrs", "enter at least one IP address, or a host name")
 	case g.Spread > 0 && g.Spread >= g.MaxDuration:
-		return core.Invalidf("duration_spread", "%s: it has to be shorter than max_duration", g.Spread)
+		return core.Invalidf("duration_spread", "%s must be shorter than max_duration", g.Spread)
 	case err != nil:
 		return core.Reject(core.Invalid, err.Error())
 	}
 	if old == nil { // count live calls left by a deleted gateway with the same ID
 		g.Live, old = s.calls.CountTo(g.ID), &RoutingGateway{}
 	}
+	if r := checkProtocol(g, g.Protocol, &g.Profile); r.Code != core.OK {
+		return r
+	}
+	if g.Protocol == H323 {
+		g.movePorts(SIP)
+	} else if old.Protocol == H323 {
+		g.movePorts(H323)
+	}
 	if r := s.admitLogin(g, &old.Login); r.Code != core.OK {
+		return r
+	}
+	if r := s.checkDynamic(g, old); r.Code != core.OK {
 		return r
 	}
 	if g.MinASR != old.MinASR || g.MinACD != old.MinACD {
 		g.resetBreakers()
 	}
 	s.regroup(old, g)
+	s.ix.replaceDynamic(old, g)
 	s.ix.out[g.ID] = g.outlet(plans)
 	s.ix.routes = nil
 	return core.Outcome{}
@@ -208,6 +392,7 @@ func (s *State) admitRoutingGateway(_ *core.Tx, g, old *RoutingGateway) core.Out
 
 func (s *State) releaseRoutingGateway(_ *core.Tx, g *RoutingGateway) core.Outcome {
 	s.regroup(g, &RoutingGateway{})
+	s.ix.replaceDynamic(g, &RoutingGateway{})
 	delete(s.ix.out, g.ID)
 	s.ix.routes = nil
 	return core.Outcome{}
@@ -216,8 +401,8 @@ func (s *State) releaseRoutingGateway(_ *core.Tx, g *RoutingGateway) core.Outcom
 // longestOut is the longest time for which a carrier's Retry-After can keep its gateway out of service.
 const longestOut = 24 * time.Hour
 
-// GatewayHealth excludes a routing gateway from routing for the duration Out, for example after a carrier's
-// Retry-After. An Out of zero returns the gateway to service.
+// GatewayHealth takes a routing gateway out of service temporarily, for example after a carrier's Retry-After. The
+// field Out says for how long. A duration of zero returns the gateway to service.
 type GatewayHealth struct {
 	Gateway string
 	Out     time.Duration
@@ -241,7 +426,7 @@ func (b *GatewayHealth) Fields(c *wire.Codec) {
 func (s *State) GatewayHealth(tx *core.Tx, b *GatewayHealth) core.Outcome {
 	g := s.routings.Edit(b.Gateway)
 	if g == nil {
-		return core.Reject(core.NotFound, fmt.Sprintf("routing gateway %q is not there", b.Gateway))
+		return core.Reject(core.NotFound, fmt.Sprintf("routing gateway %q not found", b.Gateway))
 	}
 	g.OutUntil, g.OutReason = 0, ""
 	if b.Out > 0 {

@@ -20,29 +20,35 @@ type Login struct {
 	Realm    string
 	Register bool
 	Expires  time.Duration // requested expiry; 0 means one hour
-	// ServiceAddr is the service address that registers with the gateway. It receives the gateway's calls and sends our
-	// calls to the gateway. If it is empty, [State.Registrant] chooses the address that registers, and calls may be
+	// ServiceAddr is the service address from which we register with the gateway. Calls from and to the gateway also
+	// use this address. If the field is empty, [State.Registrant] chooses the address that registers, and calls may be
 	// sent from any address.
 	ServiceAddr string
-	// Ingress is the mapping gateway for calls that arrive over the registration, regardless of their source address.
-	// If it is empty, the source address determines the mapping gateway.
+	// Ingress names the mapping gateway for incoming calls that are addressed to the Contact URI that we registered
+	// with the carrier. If it is empty, the mapping gateway is chosen by the call's source address, as usual.
 	Ingress string
-	// Anywhere accepts calls over the registration from any address, not only from the gateway's addresses. Anyone who
-	// has seen our Contact can then place such calls.
+	// Anywhere allows calls to our registered Contact URI to come from any address, not only from the gateway's
+	// addresses. Anyone who knows that URI can then place such calls.
 	Anywhere bool
-	// Transit allows calls that arrive over the registration to be routed to gateways, not only to our phones.
+	// Transit allows calls to our registered Contact URI to be routed to gateways, not only to our phones.
 	Transit bool
+	// Dynamic means that the gateway registers with us as User. It must prove Password, if a password is set.
+	Dynamic bool
+	Port    uint16 // RAS port of the carrier's H.323 gatekeeper; 0 means 1719
+	Zone    string // identifier of that gatekeeper; empty means any
 }
 
-// Registration is the result of the switch's latest SIP registration with a gateway.
+// Registration is the result of the switch's latest registration with a gateway. The result of an H.323 registration
+// is expressed as the SIP status 200, 403 or 408.
 type Registration struct {
 	Status      uint16      // SIP status; 200 means registered, 0 not yet attempted
 	Reason      string      // reason for a failure
 	ServiceAddr string      // service address from which the REGISTER is sent
 	Node        core.NodeID // node that reported the result
 	Since       core.Time   // when this status began
-	// Mark is a random token in the Contact that we register. It identifies calls that arrive over the registration.
-	// The token changes from time to time. Former is the previous token, which calls in transit may still use.
+	// Mark is a random token in the Contact URI that we register with a carrier. An incoming call whose URI contains
+	// the token is recognized as belonging to this registration. The token changes from time to time. The field Former
+	// holds the previous token, which is still accepted for calls that were sent just before the change.
 	Mark   string
 	Former string
 	Marked core.Time // when Mark was last changed
@@ -74,20 +80,21 @@ func (s *State) admitLogin(g *RoutingGateway, old *Login) core.Outcome {
 	}
 	switch {
 	case l.User == "" && (l.Register || l.Password != "" || l.Realm != ""):
-		return core.Invalidf("username", "whom to register and to authenticate as")
+		return core.Invalidf("username", "is required for registration and authentication")
 	case l.ServiceAddr != "" && l.ServiceAddr != old.ServiceAddr && s.members.FindAddress(l.ServiceAddr) == nil:
-		return core.Invalidf("service_address", "%q is no service address", l.ServiceAddr)
+		return core.Invalidf("service_address", "%q is not a service address of this cluster", l.ServiceAddr)
 	}
 	return core.Outcome{}
 }
 
-// Registered reports a change in the status of our registration with a routing gateway.
+// Registered is the command that records a new status of our SIP registration with a routing gateway.
 type Registered struct {
 	Gateway     string
 	ServiceAddr string // service address from which the REGISTER is sent
 	Status      uint16 // final SIP status; 408: no response
 	Reason      string // reason for a failure
-	// Mark is the token to put into the Contact of the next REGISTER. If Mark is set, the status fields are ignored.
+	// Mark is a token to put into the Contact of the next REGISTER, so that inbound calls can be matched to this
+	// registration. A command that sets Mark only stores the token, and its status fields are ignored.
 	Mark string
 }
 
@@ -105,15 +112,16 @@ func (b *Registered) Fields(c *wire.Codec) {
 	x.End()
 }
 
-// Registered records the result of a registration, or a new token for our Contact (see Registration.Mark). It rejects a
-// late report with Conflict if the reporting service address or node no longer registers with the gateway.
+// Registered records the result of our REGISTER to a routing gateway, or a new token for our Contact header (see
+// Registration.Mark). It returns Conflict if the command is outdated, because another node or service address now
+// handles the registration.
 func (s *State) Registered(tx *core.Tx, cmd *core.Command, b *Registered) core.Outcome {
 	g := s.routings.Edit(b.Gateway)
 	if g == nil {
-		return core.Reject(core.NotFound, fmt.Sprintf("routing gateway %q is not there", b.Gateway))
+		return core.Reject(core.NotFound, fmt.Sprintf("routing gateway %q not found", b.Gateway))
 	}
 	if a, ok := s.Registrant(g); !ok || a.IP != b.ServiceAddr || a.Owner != cmd.Origin.Node {
-		return core.Reject(core.Conflict, fmt.Sprintf("%s does not register with gateway %q", b.ServiceAddr, b.Gateway))
+		return core.Reject(core.Conflict, fmt.Sprintf("service address %s is not responsible for the registration with gateway %q", b.ServiceAddr, b.Gateway))
 	}
 	r := &g.Registration
 	if b.Mark != "" {
@@ -156,7 +164,8 @@ func (s *State) Registrant(g *RoutingGateway) (members.Address, bool) {
 	return *best, true
 }
 
-// weight returns the hash by which Registrant ranks an address for a gateway. It is the same on every node.
+// weight returns a hash of a gateway's name and a service address. Registrant uses the hash to choose the address from
+// which the switch registers with the gateway. Every node computes the same hash.
 func weight(gateway, ip string) uint64 {
 	return table.SipHash([16]byte{}, []byte(gateway+"\x00"+ip)).Hi
 }

@@ -14,8 +14,8 @@ import (
 )
 
 // Lookup is a source of information about the numbers of a call, such as the routing number of a ported callee or the
-// verdict of an external blacklist. Apply reads the lookup's number table. The node that received the INVITE queries
-// the lookup's server and puts the answer into calls.StartCall.
+// verdict of an external blacklist. If the source is a number table, Apply reads it. If the source is a server, the
+// node that received the INVITE queries it and puts the answer into calls.StartCall.
 type Lookup struct {
 	ID        string
 	Disabled  bool
@@ -29,7 +29,8 @@ type Lookup struct {
 	Required  bool
 }
 
-// MaxLookups limits the number of lookups, because every call checks all of them.
+// MaxLookups is the maximum number of configured number lookups (for portability or blacklists). The limit exists
+// because every call is checked against all of them.
 const MaxLookups = 16
 
 var (
@@ -40,7 +41,7 @@ var (
 // LookupEntity describes the lookup as an entity.
 var LookupEntity = core.Entity{
 	Kind: core.SubjectLookup, Path: "/lookups", Key: "id",
-	Help: "Ported numbers and external blacklists: a table, or a server that is asked by HTTP or ENUM",
+	Help: "A lookup finds ported or blacklisted numbers in a number table, or by asking an HTTP or ENUM server",
 	New:  func(id string) core.Record { return &Lookup{ID: id} },
 }
 
@@ -53,18 +54,36 @@ func (l *Lookup) Sealed() (owner string, secret *string) { return "lookup " + l.
 
 // Describe implements [core.Record].
 func (l *Lookup) Describe(d *schema.Description) {
-	d.Group("who")
-	schema.Add(d, 1, "disabled", &l.Disabled, schema.Bool, "It has no effect").Common()
-	schema.Add(d, 2, "ingresses", &l.Ingresses, mappingRefs, "Mapping gateways whose calls are looked up").Default("all, and phones")
-	d.Group("numbers")
-	schema.Add(d, 20, "prefixes", &l.Prefixes, core.PrefixList, "Prefixes of the callees that are looked up").Common().Default("all")
-	schema.Add(d, 21, "table", &l.Table, lists.NumberTableRef, "Number table of ported numbers with their routing numbers").Common()
-	d.Group("server")
-	schema.Add(d, 40, "url", &l.URL, lookupURL, "Server for what the table lacks: https://HOST/PATH with {callee} or {caller}, or enum://HOST/SUFFIX").Common()
-	schema.Add(d, 41, "password", &l.Password, core.SealedText, "Bearer token, or what stands for {password} in the URL; never shown again")
-	schema.Add(d, 42, "timeout", &l.Timeout, schema.Duration, "Longest wait for the server").Within(0, 2).Default("500ms")
-	schema.Add(d, 43, "cache", &l.Cache, schema.Duration, "How long a node keeps an answer").Within(0, 31*core.SecondsPerDay).Default("an hour")
-	schema.Add(d, 44, "required", &l.Required, schema.Bool, "Without an answer the call is refused, and not routed as dialled").Common()
+	d.Group("calls to look up")
+	schema.Add(d, 1, "disabled", &l.Disabled, schema.Bool,
+		"Turn this lookup off, so that calls are routed without it").
+		Label("Lookup is disabled").Basic()
+	schema.Add(d, 2, "ingresses", &l.Ingresses, mappingRefs,
+		"Look up only the calls from these mapping gateways").
+		Label("Mapping gateways").Default("all mapping gateways and phones")
+	schema.Add(d, 20, "prefixes", &l.Prefixes, core.PrefixList,
+		"Look up only called numbers that start with these prefixes").
+		Label("Destination prefixes").Example("1,44").Default("all numbers").Basic()
+	schema.Add(d, 21, "table", &l.Table, lists.NumberTableRef,
+		"The number table that maps ported numbers to their routing numbers").
+		Label("Ported number table").Basic()
+	d.Group("lookup server")
+	schema.Add(d, 40, "url", &l.URL, lookupURL,
+		"The server to query for numbers that are not in the table. Enter an HTTPS URL that contains {callee} or "+
+			"{caller}, or enum://HOST/SUFFIX for an ENUM server").
+		Label("Server URL").Example("https://lrn.example.com/{callee}").Basic()
+	schema.Add(d, 41, "password", &l.Password, core.SealedText,
+		"The secret for the lookup server. It is sent as a bearer token, or replaces {password} in the URL. It cannot be displayed after it is saved").
+		Label("Access token")
+	schema.Add(d, 42, "timeout", &l.Timeout, schema.Duration,
+		"How long a call waits for the server's answer").
+		Label("Server timeout").Default("500ms").Within(0, 2)
+	schema.Add(d, 43, "cache", &l.Cache, schema.Duration,
+		"How long a node reuses an answer before it asks again").
+		Label("Cache lifetime").Default("3600 s").Within(0, 31*core.SecondsPerDay)
+	schema.Add(d, 44, "required", &l.Required, schema.Bool,
+		"Reject the call if the server does not answer. Otherwise the call is routed as dialled").
+		Label("Reject calls without answer").Basic()
 }
 
 // Fields implements [core.Encodable].
@@ -84,15 +103,15 @@ func validLookupURL(url string) error {
 	case (scheme == "http" || scheme == "https") && (strings.Contains(path, "{callee}") || strings.Contains(path, "{caller}")):
 		return nil
 	}
-	return errors.New("want such as https://lrn.example/dip?number={callee} or enum://192.0.2.53/e164.example")
+	return errors.New("must be a URL such as https://lrn.example/dip?number={callee} or enum://192.0.2.53/e164.example")
 }
 
 func (s *State) admitLookup(_ *core.Tx, l, old *Lookup) core.Outcome {
 	if old != nil && l.Password != "" && l.Password == old.Password && core.ServerOf(l.URL) != core.ServerOf(old.URL) {
-		return core.Invalidf("password", "give it again for the new server")
+		return core.Invalidf("password", "enter the password again, because you changed the server's address")
 	}
 	if l.Table == "" && l.URL == "" {
-		return core.Invalidf("table", "a table or a url is needed")
+		return core.Invalidf("table", "enter a number table or a URL")
 	}
 	return core.Outcome{}
 }

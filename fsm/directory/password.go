@@ -18,7 +18,10 @@ type Access struct {
 
 // Digests holds a user's HA1 hashes, one per algorithm, for verifying digest responses (RFC 7616 section 3.4.2). The
 // node that received the password encrypts the hashes, so Apply stores them but cannot read them.
-type Digests struct{ Realm, SHA256, MD5 string }
+type Digests struct {
+	Realm, SHA256, MD5 string
+	Password           string // encrypted password of an H.323 gateway; H.235 needs the password itself, not a hash
+}
 
 var sealedDigests = schema.Secret(core.WireEach[Digests], func(d *Digests) bool { return *d != Digests{} })
 
@@ -27,14 +30,16 @@ func (d *Digests) Fields(c *wire.Codec) {
 	core.WireRaw(c, &d.Realm)
 	c.String(&d.SHA256, core.MaxSealed)
 	c.String(&d.MD5, core.MaxSealed)
-	c.Extra().End()
+	x := c.Extra()
+	wire.Add(&x, 1, &d.Password, func(c *wire.Codec, v *string) { c.String(v, core.MaxSealed) })
+	x.End()
 }
 
 // Secret returns the gateway's encrypted HA1 hash for the algorithm "SHA-256" or "MD5". It reports false if the gateway
 // has no username, the realm differs or the algorithm is unknown.
 func (a *Access) Secret(algorithm, realm string) (sealed string, ok bool) {
 	switch {
-	case a.User == "" || a.Realm != realm:
+	case a.User == "" || a.Realm != realm || a.Password != "":
 	case algorithm == "SHA-256":
 		return a.SHA256, true
 	case algorithm == "MD5":
@@ -46,13 +51,20 @@ func (a *Access) Secret(algorithm, realm string) (sealed string, ok bool) {
 // checkAccess rejects a mapping gateway whose calls could not be distinguished from the calls of another gateway or
 // phone.
 func (s *State) checkAccess(g *MappingGateway) core.Outcome {
-	switch other := s.ix.sources.tie(g); {
-	case g.Access.User != "":
-		return s.checkUsername(g.Access.User, g.Subject())
-	case len(g.Addrs) == 0:
-		return core.Invalidf("addrs", "at least one signalling address")
-	case other != "":
-		return core.Reject(core.Conflict, fmt.Sprintf("gateway %q has the same address, port and tech prefix", other))
+	if g.Access.User != "" {
+		if r := s.checkUsername(g.Access.User, g.Subject()); r.Code != core.OK {
+			return r
+		}
+	} else if len(g.Addrs) == 0 {
+		return core.Invalidf("addrs", "enter at least one IP address that the gateway sends calls from")
+	}
+	return s.checkTie(g)
+}
+
+// checkTie returns Conflict if calls from the gateway's networks would match another gateway equally well.
+func (s *State) checkTie(g *MappingGateway) core.Outcome {
+	if other := s.ix.sources.tie(g); other != "" {
+		return core.Reject(core.Conflict, fmt.Sprintf("gateway %q already has the same IP address, port and tech prefix", other))
 	}
 	return core.Outcome{}
 }
@@ -61,17 +73,17 @@ func (s *State) checkAccess(g *MappingGateway) core.Outcome {
 func (s *State) checkUsername(user string, of core.Subject) core.Outcome {
 	for _, other := range []core.Subject{{Kind: core.SubjectMapping, ID: s.ix.logins[user]}, {Kind: core.SubjectPhone, ID: s.ix.users[user]}} {
 		if other.ID != "" && other != of {
-			return core.Reject(core.Conflict, fmt.Sprintf("%s authenticates as %q, too", other, user))
+			return core.Reject(core.Conflict, fmt.Sprintf("%s already uses the username %q", other, user))
 		}
 	}
 	return core.Outcome{}
 }
 
-// known indexes a mapping gateway by its username or, if it has none, by its source addresses.
+// known indexes a mapping gateway so that its calls can be identified. The gateway is indexed by its username, and by
+// the networks from which it may call without a password.
 func (x *indexes) known(g *MappingGateway) {
 	if g.Access.User != "" {
 		x.logins[g.Access.User] = g.ID
-		return
 	}
 	x.sources.add(g)
 }
@@ -79,7 +91,6 @@ func (x *indexes) known(g *MappingGateway) {
 func (x *indexes) unknown(g *MappingGateway) {
 	if g.Access.User != "" {
 		delete(x.logins, g.Access.User)
-		return
 	}
 	x.sources.remove(g)
 }

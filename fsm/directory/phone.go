@@ -19,7 +19,7 @@ import (
 // Phone is a SIP endpoint that registers. After authenticating, it makes calls from its own number. It receives calls
 // at its registered contacts.
 type Phone struct {
-	Number      string // its ID, and the user part of its address of record
+	Number      string // the phone's ID, and the user part of its address of record
 	User        string // authentication user name; empty means Number
 	Account     string // account that pays for its calls
 	Secrets     []Secret
@@ -28,11 +28,13 @@ type Phone struct {
 	MaxIn       uint32 // limits on concurrent inbound, outbound and total calls; 0: no limit
 	MaxOut      uint32
 	MaxCalls    uint32
-	MaxContacts uint8  // limit on registered contacts; 0 means 10
+	MaxContacts uint8  // limit on registered contacts; 0: see SS_ENDPOINT_REGISTER_REPLACE
 	RateTable   string // if set, overrides the account's rate table
 	Routes      []string
-	DenyRoutes  bool        // treat Routes as a deny list instead of an allow list
-	Rules       NumberRules // number rules for calls from the phone
+	DenyRoutes  bool // treat Routes as a deny list instead of an allow list
+	// Rules holds the phone's number rules. The caller lists and caller prefixes apply to calls to the phone. All other
+	// rules apply to calls from the phone.
+	Rules       NumberRules
 	Media       MediaMode
 	Source      SourcePolicy
 	NAT         bool
@@ -46,6 +48,7 @@ type Phone struct {
 	Aliases     []string // additional numbers (DIDs), sorted
 	// InboundCallerPlan and InboundCalleePlan are the dial plans for calls to the phone.
 	InboundCallerPlan, InboundCalleePlan []Transform
+	PhoneServices
 
 	// The state machine maintains the following fields. An fsm.Put does not change them.
 	LiveIn     uint32
@@ -66,8 +69,9 @@ var (
 // PhoneEntity describes the phone as an entity.
 var PhoneEntity = core.Entity{
 	Kind: core.SubjectPhone, Path: "/phones", Key: "number",
-	Help: "An endpoint that registers",
-	New:  func(id string) core.Record { return &Phone{Number: id} },
+	Help:  "A phone is a SIP device that registers with a number and a password",
+	New:   func(id string) core.Record { return &Phone{Number: id} },
+	Roles: []schema.Role{{Name: "phone"}},
 }
 
 // Subject implements [core.Record].
@@ -75,32 +79,82 @@ func (p *Phone) Subject() core.Subject { return core.Subject{Kind: core.SubjectP
 
 // Describe implements [core.Record].
 func (p *Phone) Describe(d *schema.Description) {
-	d.Group("who")
-	schema.Add(d, 1, "account", &p.Account, core.AccountRef, "The client that pays for its calls").Required().Billing()
-	schema.Add(d, 2, "rate_table", &p.RateTable, core.RateTableRef, "What its calls cost").Billing().Default("the account's").VOS("feeRateGroup")
-	schema.Add(d, 3, "user", &p.User, core.NameText, "Whom it authenticates as").Default("its number").Billing()
-	schema.Add(d, 4, "password", &p.Secrets, phoneSecrets, "At least 8 characters, and not its number; only digests for SIP_REALM are kept").Common().Billing()
-	schema.Add(d, 5, "aliases", &p.Aliases, aliasList, "Further numbers (DID) that ring it, and that it may show as caller").Billing()
-	d.Group("money")
-	schema.Add(d, 20, "monthly_fee", &p.MonthlyFee, core.MoneyAmount, "Charged at the start of each month").Billing().VOS("monthlyRentFee")
-	schema.Add(d, 21, "monthly_min", &p.MonthlyMin, core.MoneyAmount, "What its calls of a whole month fall short of it is charged at the end").Billing()
-	schema.Add(d, 22, "monthly_max", &p.MonthlyMax, core.MoneyAmount, "Most that its calls may cost in a month, before tax").Billing().Default("no limit")
-	d.Group("limits")
-	schema.Add(d, 30, "lock_in", &p.LockIn, schema.Bool, "It cannot be called").Common()
-	schema.Add(d, 31, "lock_out", &p.LockOut, schema.Bool, "It cannot call").Common()
-	schema.Add(d, 32, "max_in", &p.MaxIn, core.CallCount, "Most calls to it at once").Default("no limit")
-	schema.Add(d, 33, "max_out", &p.MaxOut, core.CallCount, "Most calls from it at once").Default("no limit")
-	schema.Add(d, 34, "max_calls", &p.MaxCalls, core.CallCount, "Most calls of both kinds").Default("no limit")
-	schema.Add(d, 35, "max_contacts", &p.MaxContacts, contactCount, "Most registered contacts").Default("10")
-	schema.Add(d, 39, "time_rules", &p.TimeRules, timeRuleRefs, "What is different at some hours; the first that applies counts")
-	d.Group("routing")
-	schema.Add(d, 60, "routes", &p.Routes, core.RoutingRefs, "Routing gateways that it may use").Default("all")
-	schema.Add(d, 61, "deny_routes", &p.DenyRoutes, schema.Bool, "Routes names those that it may not use")
-	schema.Add(d, 62, "route_groups", &p.RouteGroups, gatewayGroupRefs, "Gateway groups whose members count as named in routes")
-	schema.Add(d, 63, "route_order", &p.Order, routeOrder, "Keys by which its gateways are ranked: cost, asr, acd, pdd, load, prefix, priority, share").Default("ROUTE_ORDER")
-	schema.Add(d, 64, "inbound_caller_plan", &p.InboundCallerPlan, dialPlan, "How the caller is rewritten in calls to it, such as 44:0")
-	schema.Add(d, 65, "inbound_callee_plan", &p.InboundCalleePlan, dialPlan, "How the callee is rewritten in calls to it")
+	d.Group("login and numbers")
+	schema.Add(d, 1, "account", &p.Account, core.AccountRef,
+		"The customer that pays for these calls").
+		Label("Customer account").Naming("customer").Required().Billing()
+	schema.Add(d, 2, "rate_table", &p.RateTable, core.RateTableRef,
+		"Price these calls with this rate table instead of the account's rate table").
+		Label("Own rate table").Default("the account's rate table").Inherit("account").Billing().VOS("feeRateGroup")
+	schema.Add(d, 3, "user", &p.User, core.NameText,
+		"The user name with which the phone authenticates").
+		Label("SIP user name").Example("alice").Default("the phone's number").Billing()
+	schema.Add(d, 4, "password", &p.Secrets, phoneSecrets,
+		"At least 8 characters. It must not contain the user name or phone number, and cannot be displayed after it is saved").
+		Label("SIP password").Basic().Billing()
+	schema.Add(d, 5, "aliases", &p.Aliases, aliasList,
+		"Calls to these numbers also ring this phone, and the phone may use them as its caller ID").
+		Label("Additional numbers (DIDs)").Example("442079460001,442079460002").Billing()
+	d.Group("monthly charges")
+	schema.Add(d, 20, "monthly_fee", &p.MonthlyFee, core.MoneyAmount,
+		"A fee that is charged to the phone's account at the start of each month").
+		Label("Monthly fee").Example("5.00").Billing().VOS("monthlyRentFee")
+	schema.Add(d, 21, "monthly_min", &p.MonthlyMin, core.MoneyAmount,
+		"If the phone's calls cost less than this in a full month, the shortfall is charged at the end of the month").
+		Label("Minimum monthly spend").Example("10.00").Billing()
+	schema.Add(d, 22, "monthly_max", &p.MonthlyMax, core.MoneyAmount,
+		"Reject calls once the phone has spent this much in a month, before tax").
+		Label("Monthly spending limit").Example("100.00").Default("no limit").Billing()
+	d.Group("call limits")
+	schema.Add(d, 30, "lock_in", &p.LockIn, schema.Bool,
+		"Reject all calls to this phone").
+		Label("Block incoming calls").Basic()
+	schema.Add(d, 31, "lock_out", &p.LockOut, schema.Bool,
+		"Reject all calls from this phone").
+		Label("Block outgoing calls").Basic()
+	schema.Add(d, 32, "max_in", &p.MaxIn, core.CallCount,
+		"The highest number of concurrent calls to this phone").
+		Label("Incoming call limit").Default("no limit")
+	schema.Add(d, 33, "max_out", &p.MaxOut, core.CallCount,
+		"The highest number of concurrent calls from this phone").
+		Label("Outgoing call limit").Default("no limit")
+	schema.Add(d, 34, "max_calls", &p.MaxCalls, core.CallCount,
+		"The highest number of incoming and outgoing calls together").
+		Label("Concurrent call limit").Default("no limit")
+	schema.Add(d, 35, "max_contacts", &p.MaxContacts, contactCount,
+		"How many devices may be registered for this phone at the same time").
+		Label("Registered device limit").Default("10, or 1 if SS_ENDPOINT_REGISTER_REPLACE is set")
+	schema.Add(d, 39, "time_rules", &p.TimeRules, timeRuleRefs,
+		"Rules that change limits and number rules during certain hours. The first rule whose hours match applies").
+		Label("Time rules")
+	p.describeRouting(d)
+	p.PhoneServices.describe(d)
 	describeLeg(d, &p.Media, &p.Source, &p.NAT, &p.Rules, &p.Profile)
+}
+
+// describeRouting describes where calls from the phone may go and how calls to it are rewritten.
+func (p *Phone) describeRouting(d *schema.Description) {
+	d.Group("route selection")
+	schema.Add(d, 60, "routes", &p.Routes, core.RoutingRefs,
+		"Send calls only to these routing gateways").
+		Label("Allowed routing gateways").Default("all gateways")
+	schema.Add(d, 61, "deny_routes", &p.DenyRoutes, schema.Bool,
+		"Turn the list of routing gateways and gateway groups into a deny list. Calls may then use every routing "+
+			"gateway except the listed ones").
+		Label("Use as deny list")
+	schema.Add(d, 62, "route_groups", &p.RouteGroups, gatewayGroupRefs,
+		"Treat all gateways in these groups as if they were in the list of allowed routing gateways").
+		Label("Allowed gateway groups")
+	schema.Add(d, 63, "route_order", &p.Order, routeOrder,
+		"The criteria by which routing gateways are sorted, most important first. Choose from \"cost\", \"asr\", "+
+			"\"acd\", \"pdd\", \"load\", \"prefix\", \"priority\" and \"share\". Put \"cost\" first for least-cost routing").
+		Label("Route order").Example("cost,asr").Default("prefix,priority,share").Inherit("ROUTE_ORDER")
+	schema.Add(d, 64, "inbound_caller_plan", &p.InboundCallerPlan, dialPlan,
+		"Rules that rewrite the caller number in calls to this phone").
+		Label("Incoming caller dial plan").Example("44:0")
+	schema.Add(d, 65, "inbound_callee_plan", &p.InboundCalleePlan, dialPlan,
+		"Rules that rewrite the called number in calls to this phone").
+		Label("Incoming callee dial plan").Example("44:0")
 }
 
 // Fields implements [core.Encodable].
@@ -116,8 +170,8 @@ func (p *Phone) Fields(c *wire.Codec) {
 	x.End()
 }
 
-// Secret verifies a phone's response to a digest challenge. It holds the hash of user name, realm and password (HA1,
-// RFC 7616 section 3.4.2), never the password itself.
+// Secret is used to verify a phone's response to a digest challenge. It holds the hash of user name, realm and password
+// (HA1, RFC 7616 section 3.4.2), never the password itself.
 type Secret struct {
 	Algorithm string // "MD5" or "SHA-256"
 	Realm     string
@@ -142,8 +196,8 @@ const (
 	maxContacts     = 32 // per phone
 )
 
-// phoneNamed returns the phone for modification if id, the gateway ID of a call leg, is [core.PhonePrefix] followed by
-// the phone's number. Otherwise it returns nil.
+// phoneNamed returns the phone with the given gateway ID, for modification. A phone's gateway ID is [core.PhonePrefix]
+// followed by its number. For any other ID, phoneNamed returns nil.
 func (s *State) phoneNamed(id string) *Phone {
 	if n, ok := strings.CutPrefix(id, core.PhonePrefix); ok {
 		return s.phones.Edit(n)
@@ -159,12 +213,15 @@ func (p *Phone) user() string {
 	return p.User
 }
 
-// Ingress returns a mapping gateway that represents the phone when it makes a call.
+// Ingress returns the phone's settings in the form of a mapping gateway, so that its calls are handled like a
+// gateway's.
 func (p *Phone) Ingress() *MappingGateway {
+	rules := p.Rules
+	rules.AllowCaller, rules.CallerWhite = nil, "" // on a phone, these rules filter incoming calls instead
 	return &MappingGateway{
 		ID: core.PhonePrefix + p.Number, Account: p.Account, Disabled: p.LockOut, MaxCalls: p.MaxOut, Live: p.LiveOut,
 		Routes: p.Routes, DenyRoutes: p.DenyRoutes,
-		RouteGroups: p.RouteGroups, Order: p.Order, TimeRules: p.TimeRules, Rules: p.Rules, RateTable: p.RateTable,
+		RouteGroups: p.RouteGroups, Order: p.Order, TimeRules: p.TimeRules, Rules: rules, RateTable: p.RateTable,
 		Media: p.Media, Source: p.Source, NAT: p.NAT, Profile: p.Profile,
 	}
 }
@@ -174,12 +231,15 @@ func (p *Phone) Full() bool { return p.MaxCalls > 0 && p.LiveIn+p.LiveOut >= p.M
 
 func validPhoneNumber(n string) error {
 	if n == "" || number.Valid(n) != nil {
-		return fmt.Errorf("%q: digits are needed", n)
+		return fmt.Errorf("%q is not a valid number: use digits only", n)
 	}
 	return nil
 }
 
 func (s *State) admitPhone(tx *core.Tx, p, old *Phone) core.Outcome {
+	if r := checkProtocol(p, SIP, &p.Profile); r.Code != core.OK {
+		return r
+	}
 	if r := s.ledger.CheckPayer(s.ledger.FindAccount(p.Account), p.RateTable); r.Code != core.OK {
 		return r
 	}
@@ -188,10 +248,13 @@ func (s *State) admitPhone(tx *core.Tx, p, old *Phone) core.Outcome {
 	}
 	for _, k := range p.Secrets {
 		if k.Algorithm != "MD5" && k.Algorithm != "SHA-256" || len(k.HA1) == 0 {
-			return core.Invalidf("password", "%d bytes for %q: want MD5 or SHA-256", len(k.HA1), k.Algorithm)
+			return core.Invalidf("password", "invalid password hash of %d bytes for algorithm %q: use MD5 or SHA-256", len(k.HA1), k.Algorithm)
 		}
 	}
 	if r := s.checkAliases(p); r.Code != core.OK {
+		return r
+	}
+	if r := s.checkServices(&p.PhoneServices); r.Code != core.OK {
 		return r
 	}
 	plans, err := p.compile()
@@ -241,3 +304,14 @@ func (s *State) FindPhone(id string) *Phone { return s.phones.Get(id) }
 
 // EditPhone returns the stored phone for modification in place, or nil.
 func (s *State) EditPhone(_ *core.Tx, id string) *Phone { return s.phones.Edit(id) }
+
+// RegisteredElsewhere reports whether a call from a phone comes from an IP address other than those at which the phone
+// is registered. It always returns false if the system allows several devices per phone, or if the phone has no
+// registration.
+func (s *State) RegisteredElsewhere(phone string, source core.Addr) bool {
+	if s.env.Params.ReplaceBindings == core.SeveralDevices {
+		return false
+	}
+	devices := s.Reachable(phone)
+	return len(devices) > 0 && !slices.ContainsFunc(devices, func(b *Binding) bool { return b.Flow.Peer.IP == source.IP })
+}

@@ -27,7 +27,7 @@ func (s *State) checkAliases(p *Phone) core.Outcome {
 		}
 	}
 	if added > 0 && len(s.ix.aliases)+added > maxAllAliases {
-		return core.Reject(core.Full, fmt.Sprintf("%d aliases of all phones", maxAllAliases))
+		return core.Reject(core.Full, fmt.Sprintf("all phones together can have at most %d aliases", maxAllAliases))
 	}
 	return core.Outcome{}
 }

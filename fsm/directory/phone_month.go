@@ -16,13 +16,14 @@ func (p *Phone) monthly() bool { return p.MonthlyFee > 0 || p.MonthlyMin > 0 || 
 // admitMonth starts tracking monthly usage when a phone gets a monthly fee, minimum or maximum, or moves to another
 // account. No fee or minimum applies to the rest of the current month.
 func (s *State) admitMonth(tx *core.Tx, p, old *Phone) {
+	today := max(s.env.Today(), p.Month.Day) // after a change of time zone, today can precede a month that has been charged
 	if old != nil && old.Account != p.Account {
 		s.closeMonth(tx, old)
 		p.Month, p.MonthEnd = ledger.Usage{}, 0
 	}
 	if p.MonthEnd == 0 && p.monthly() {
 		p.Month.Began = s.env.Now
-		s.scheduleMonthEnd(tx, p, s.env.Today())
+		s.scheduleMonthEnd(tx, p, today)
 	}
 	if old != nil && old.MonthlyMax != p.MonthlyMax {
 		s.calls.Funded(tx, p.Account)
@@ -62,8 +63,8 @@ func (s *State) closeMonth(tx *core.Tx, p *Phone) {
 	}
 }
 
-// CountForPhone adds a fee to the monthly spend of the calling phone. A negative fee is a refund, and charged is the
-// time of the original charge. Charges from before the current month are ignored.
+// CountForPhone adds a fee to the monthly spend of the calling phone. A negative fee is a refund. The argument charged
+// is the time of the original charge, and charges from before the current month are ignored.
 func (s *State) CountForPhone(_ *core.Tx, ingress, account string, fee billing.Amount, charged core.Time) {
 	if p := s.phoneNamed(ingress); p != nil && p.MonthEnd != 0 && p.Account == account && charged >= p.Month.Began {
 		p.Month.Spent = max(p.Month.Spent.Plus(fee), 0)

@@ -2,6 +2,7 @@ package directory
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -24,7 +25,7 @@ func IsHostName(s string) bool {
 
 // Limits on the lists in a profile.
 const (
-	maxResend = 10 // retransmissions
+	maxResend = 10 // maximum number of retransmissions
 	maxCauses = 64
 	maxCodecs = 32
 )
@@ -34,26 +35,26 @@ func split(text string) []string {
 	return strings.FieldsFunc(text, func(r rune) bool { return r == ',' || r == ' ' })
 }
 
-// ParseResend parses the intervals between retransmissions of a request over UDP, such as "500, 1000, 2000". There may
-// be up to 10 intervals of 100 to 32000 milliseconds. After the last retransmission, the transaction waits for its
-// timeout. An empty text selects the intervals of RFC 3261.
+// ParseResend parses a list of retransmission intervals, such as "500, 1000, 2000", for requests that are sent over
+// UDP. There may be up to 10 intervals of 100 to 32000 milliseconds. After the last retransmission, the transaction
+// waits for its timeout. An empty text selects the intervals of RFC 3261.
 func ParseResend(text string) ([]time.Duration, error) {
 	var pauses []time.Duration
 	for _, part := range split(text) {
 		n, err := strconv.ParseUint(part, 10, 16)
 		if err != nil || n < 100 || n > 32_000 {
-			return nil, fmt.Errorf("pause %q: 100 to 32000 ms are possible", part)
+			return nil, fmt.Errorf("invalid interval %q: use 100 to 32000 ms", part)
 		}
 		pauses = append(pauses, time.Duration(n)*time.Millisecond)
 	}
 	if len(pauses) > maxResend {
-		return nil, fmt.Errorf("%d pauses, at most %d are possible", len(pauses), maxResend)
+		return nil, fmt.Errorf("too many intervals: %d, but the limit is %d", len(pauses), maxResend)
 	}
 	return pauses, nil
 }
 
-// Cause is one rule in a mapping of failure causes. Status and Q850 select the failure, and a zero value matches
-// anything. ToStatus and ToQ850 are sent instead, and a zero value changes nothing.
+// Cause is one rule in a mapping of failure causes. Status and Q850 select the failures to which the rule applies; zero
+// matches any value. ToStatus and ToQ850 are the replacements; zero keeps the original value.
 type Cause struct {
 	Status, ToStatus uint16 // SIP status codes
 	Q850, ToQ850     uint8
@@ -71,12 +72,13 @@ func ParseCauses(text string) ([]Cause, error) {
 			c.ToStatus, c.ToQ850, err = parseCause(to)
 		}
 		if err != nil || !ok || c.Status|uint16(c.Q850) == 0 || c.ToStatus|uint16(c.ToQ850) == 0 {
-			return nil, fmt.Errorf("cause %q: STATUS=STATUS, STATUS;Q850=STATUS;Q850 and parts of it are possible, 400 to 699 and 1 to 127", part)
+			return nil, fmt.Errorf("invalid cause mapping %q: write it like 404=503 (STATUS=STATUS) or 404;1=503;34 (STATUS;CAUSE=STATUS;CAUSE), "+
+				"with SIP statuses from 400 to 699 and Q.850 causes from 1 to 127", part)
 		}
 		causes = append(causes, c)
 	}
 	if len(causes) > maxCauses {
-		return nil, fmt.Errorf("%d causes, at most %d are possible", len(causes), maxCauses)
+		return nil, fmt.Errorf("too many cause mappings: %d, but the limit is %d", len(causes), maxCauses)
 	}
 	return causes, nil
 }
@@ -91,7 +93,7 @@ func parseCause(text string) (status uint16, cause uint8, err error) {
 	if second != "" {
 		n, err := strconv.ParseUint(second, 10, 7)
 		if err != nil || n == 0 {
-			return 0, 0, fmt.Errorf("cause %q", second)
+			return 0, 0, fmt.Errorf("invalid Q.850 cause %q", second)
 		}
 		cause = uint8(n)
 	}
@@ -102,30 +104,38 @@ func parseCause(text string) (status uint16, cause uint8, err error) {
 func parseFailure(text string) (uint16, error) {
 	n, err := strconv.ParseUint(text, 10, 16)
 	if err != nil || n < 400 || n > 699 {
-		return 0, fmt.Errorf("status %q: 400 to 699 are possible", text)
+		return 0, fmt.Errorf("invalid SIP status %q: use 400 to 699", text)
 	}
 	return uint16(n), nil
 }
 
+// knownCodecs are the encoding names of the audio, video and text formats that SIP devices offer: those in the IANA
+// registry of RTP payload formats, and a few that are common without being registered.
+var knownCodecs = strings.Fields(`PCMA PCMU PCMA-WB PCMU-WB UEMCLIP G719 G722 G7221 G723 G726-16 G726-24 G726-32 G726-40
+	AAL2-G726-16 AAL2-G726-24 AAL2-G726-32 AAL2-G726-40 G728 G729 G729A G729B G729D G729E G7291 GSM GSM-EFR GSM-HR-08
+	AMR AMR-WB AMR-WB+ EVS EVRC EVRC0 EVRCB EVRCB0 EVRCWB EVRCNW QCELP iLBC iSAC opus speex SILK CODEC2 BV16 BV32 DVI4
+	LPC L8 L16 L24 MPA MP4A-LATM mpeg4-generic CLEARMODE red rtx ulpfec flexfec t140
+	H261 H263 H263-1998 H263-2000 H264 H264-SVC H265 H266 MP4V-ES VP8 VP9 AV1 JPEG`)
+
 // ParseCodecs parses a list of encoding names (RFC 4855), such as "PCMA, G729, opus". Telephone events and comfort
-// noise accompany the codecs and are not listed. An empty list allows all codecs.
+// noise accompany the codecs and are not listed. An empty list allows all codecs. An unknown name is an error,
+// because it would match no offer.
 func ParseCodecs(text string) ([]string, error) {
 	codecs := split(text)
 	for _, name := range codecs {
-		if strings.ContainsFunc(name, func(r rune) bool {
-			return !(r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || r == '-' || r == '.' || r == '_')
-		}) {
-			return nil, fmt.Errorf("codec %q: an encoding name such as PCMA is possible", name)
+		if !slices.ContainsFunc(knownCodecs, func(known string) bool { return strings.EqualFold(known, name) }) {
+			return nil, fmt.Errorf("unknown codec %q: use the name in the SDP, such as PCMA (G.711 A-law), "+
+				"PCMU (G.711 u-law), G729, G722, opus or H264; DTMF events are always allowed", name)
 		}
 	}
 	if len(codecs) > maxCodecs {
-		return nil, fmt.Errorf("%d codecs, at most %d are possible", len(codecs), maxCodecs)
+		return nil, fmt.Errorf("too many codecs: %d, but the limit is %d", len(codecs), maxCodecs)
 	}
 	return codecs, nil
 }
 
-// ParseErrorCodes parses a list of final status codes, such as "404, -503". The result on holds the codes after which
-// the next route is tried. The result stop holds the codes with a minus sign, which stop route failover.
+// ParseErrorCodes parses a list of final status codes, such as "404, -503". The first result holds the codes after
+// which the next route is tried. The second result holds the codes with a minus sign, which stop route failover.
 func ParseErrorCodes(text string) (on, stop []uint16, err error) {
 	for _, part := range split(text) {
 		number, minus := strings.CutPrefix(part, "-")
@@ -140,7 +150,7 @@ func ParseErrorCodes(text string) (on, stop []uint16, err error) {
 		}
 	}
 	if len(on)+len(stop) > maxCauses {
-		return nil, nil, fmt.Errorf("%d codes, at most %d are possible", len(on)+len(stop), maxCauses)
+		return nil, nil, fmt.Errorf("too many status codes: %d, but the limit is %d", len(on)+len(stop), maxCauses)
 	}
 	return on, stop, nil
 }
@@ -152,7 +162,7 @@ func validErrorCodes(text string) error {
 
 func validHostName(s string) error {
 	if !IsHostName(s) {
-		return fmt.Errorf("%q: a host name such as sbc.example.com is possible, without a port", s)
+		return fmt.Errorf("%q is not a host name: write it like sbc.example.com, without a port", s)
 	}
 	return nil
 }

@@ -11,8 +11,8 @@ import (
 	"tandem/fsm/table"
 )
 
-// maxMeters limits the number of per-destination meters, which take about 600 bytes each. Beyond the limit, a new
-// destination is ranked by the gateway's overall meter, which always exists.
+// maxMeters limits the number of quality meters. There is one meter, of about 600 bytes, for each pair of gateway and
+// destination. Beyond the limit, routing uses the gateway's overall quality for new destinations.
 const maxMeters = 50_000
 
 // meterKey identifies a quality meter of a routing gateway.
@@ -61,8 +61,9 @@ func (s *State) CountAttempt(_ *core.Tx, g *RoutingGateway) {
 	}
 }
 
-// judgeGateway feeds the outcome of one attempt, or the end of one call, to the gateway's ASR and ACD breakers.
-func (s *State) judgeGateway(id string, started core.Time, counts *route.Counts) {
+// evaluateGateway passes the outcome of one attempt or finished call to the gateway's two circuit breakers, which trip
+// on low ASR and on low ACD.
+func (s *State) evaluateGateway(id string, started core.Time, counts *route.Counts) {
 	g := s.routings.Edit(id)
 	if g == nil {
 		return
@@ -86,7 +87,8 @@ func (g *RoutingGateway) Poor() string {
 	return g.TripReason().String()
 }
 
-// TripReason returns the reason for which a breaker has demoted or suspended the gateway, or route.Usable.
+// TripReason returns the reason why a circuit breaker has demoted or suspended the gateway, or route.Usable if none
+// has.
 func (g *RoutingGateway) TripReason() route.Reason {
 	switch {
 	case g.ASRBreaker.Tripped():
@@ -104,7 +106,8 @@ func (s *State) scheduleReview(k meterKey, m *meter) {
 	s.ix.meters.Add(m.Review, k)
 }
 
-// reviewMeter deletes a meter whose window is empty, or schedules its next review.
+// reviewMeter deletes a quality meter that has no calls left in its window. Otherwise it schedules the next check of
+// the meter.
 func (s *State) reviewMeter(due core.Due[meterKey]) bool {
 	if s.measured(due.Key) == (route.Counts{}) {
 		s.meters.Remove(due.Key)
@@ -121,9 +124,9 @@ func (s *State) measured(k meterKey) route.Counts {
 	return route.Counts{}
 }
 
-// RankingCounts returns the counts by which a gateway is ranked for a callee. It uses the counts for the callee's
-// destination if they include at least ROUTE_QUALITY_CALLS attempts, and otherwise the counts for all calls of the
-// gateway.
+// RankingCounts returns the call statistics by which a gateway is ranked for a callee. It uses the statistics for the
+// callee's destination if they include at least ROUTE_QUALITY_CALLS attempts, and otherwise the statistics of all the
+// gateway's calls.
 func (s *State) RankingCounts(gateway, callee string) route.Counts {
 	if c := s.measured(meterKey{gateway, s.destination(callee)}); c.Attempts() >= s.env.Params.QualityCalls {
 		return c
@@ -156,10 +159,10 @@ func (s *State) Qualities(gateway string, at core.Time) (all []Quality) {
 	return all[:min(len(all), table.MaxPage)]
 }
 
-// MeasureGateway adds counts for a call to callee to the quality meters and breakers of a routing gateway. The call
-// began at the time started.
+// MeasureGateway adds the statistics of one call to the quality meters and circuit breakers of a routing gateway. The
+// argument started is the time at which the call began.
 func (s *State) MeasureGateway(_ *core.Tx, id, callee string, started core.Time, counts *route.Counts) {
-	s.judgeGateway(id, started, counts)
+	s.evaluateGateway(id, started, counts)
 	for _, destination := range [...]string{"", s.destination(callee)} {
 		key := meterKey{id, destination}
 		m := s.meters.Edit(key)

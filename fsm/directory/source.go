@@ -1,6 +1,7 @@
 package directory
 
 import (
+	"iter"
 	"slices"
 	"strings"
 
@@ -9,21 +10,22 @@ import (
 
 // sourceIndex finds the mapping gateway for a source address. The most specific network wins. Within a network, a
 // gateway with a matching port is preferred to a gateway that accepts any port. After that, the longest tech prefix
-// wins.
+// wins. Only gateways with the call's protocol can match.
 type sourceIndex struct {
 	nets map[core.Prefix][]source
 	bits []uint8 // network prefix lengths in use, longest first
 }
 
 type source struct {
-	gateway string
-	port    uint16
-	tech    string
+	gateway  string
+	port     uint16
+	tech     string
+	protocol Protocol
 }
 
 func (x *sourceIndex) add(g *MappingGateway) {
-	for _, p := range core.DistinctNetworks(g.Addrs) {
-		x.nets[p] = append(x.nets[p], source{g.ID, g.Port, g.TechPrefix})
+	for _, p := range core.DistinctNetworks(g.Networks()) {
+		x.nets[p] = append(x.nets[p], source{g.ID, g.Port, g.TechPrefix, g.Protocol})
 		if !slices.Contains(x.bits, p.Bits) {
 			x.bits = append(x.bits, p.Bits)
 			slices.Sort(x.bits)
@@ -33,7 +35,7 @@ func (x *sourceIndex) add(g *MappingGateway) {
 }
 
 func (x *sourceIndex) remove(g *MappingGateway) {
-	for _, p := range core.DistinctNetworks(g.Addrs) {
+	for _, p := range core.DistinctNetworks(g.Networks()) {
 		x.nets[p] = slices.DeleteFunc(x.nets[p], func(s source) bool { return s.gateway == g.ID })
 		if len(x.nets[p]) == 0 {
 			delete(x.nets, p)
@@ -41,11 +43,12 @@ func (x *sourceIndex) remove(g *MappingGateway) {
 	}
 }
 
-// tie returns the ID of another gateway with the same network, port and tech prefix as g, or "" if there is none.
+// tie returns the ID of another gateway with the same protocol, network, port and tech prefix as g, or "" if there is
+// none.
 func (x *sourceIndex) tie(g *MappingGateway) (other string) {
-	for _, p := range core.DistinctNetworks(g.Addrs) {
+	for _, p := range core.DistinctNetworks(g.Networks()) {
 		for _, s := range x.nets[p] {
-			if s.gateway != g.ID && s.port == g.Port && s.tech == g.TechPrefix {
+			if s.gateway != g.ID && s.protocol == g.Protocol && s.port == g.Port && s.tech == g.TechPrefix {
 				other = core.MinNonEmpty(other, s.gateway)
 			}
 		}
@@ -53,14 +56,30 @@ func (x *sourceIndex) tie(g *MappingGateway) (other string) {
 	return other
 }
 
-// find returns the ID of the mapping gateway for a call's source address and callee, or "" if none matches.
-func (x *sourceIndex) find(from core.Addr, callee string) string {
+// Enclosing finds the mapping gateways whose source network equals or contains the IP network p. It yields each such
+// source network and its gateway. If a new gateway were configured for p, it could take calls that currently match
+// these gateways.
+func (s *State) Enclosing(p core.Prefix) iter.Seq2[core.Prefix, *MappingGateway] {
+	return func(yield func(core.Prefix, *MappingGateway) bool) {
+		for _, bits := range s.ix.sources.bits {
+			network := core.Prefix{IP: p.IP, Bits: bits}.Masked()
+			for _, other := range s.ix.sources.nets[network] {
+				if bits <= p.Bits && !yield(network, s.mappings.Get(other.gateway)) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// find returns the ID of the mapping gateway for a call's protocol, source address and callee, or "" if none matches.
+func (x *sourceIndex) find(p Protocol, from core.Addr, callee string) string {
 	for _, bits := range x.bits {
 		var best *source
 		list := x.nets[core.Prefix{IP: from.IP, Bits: bits}.Masked()]
 		for i := range list {
 			s := &list[i]
-			if s.port != 0 && s.port != from.Port || !strings.HasPrefix(callee, s.tech) {
+			if s.protocol != p || s.port != 0 && s.port != from.Port || !strings.HasPrefix(callee, s.tech) {
 				continue
 			}
 			if best == nil || s.port > best.port || s.port == best.port && len(s.tech) > len(best.tech) {

@@ -7,8 +7,8 @@ import (
 )
 
 // TimeRule overrides settings of a gateway during certain hours. Its number rules apply in addition to the gateway's
-// own rules. They always apply to numbers in the switch's internal form: after the dial plan of an ingress and before
-// the dial plan of an egress.
+// own rules. The number rules of a TimeRule always see numbers in the switch's internal form, that is, after a mapping
+// gateway's dial plan and before a routing gateway's dial plan.
 type TimeRule struct {
 	ID       string
 	Hours    string
@@ -30,8 +30,9 @@ var timeRuleRefs = schema.List(schema.Ref("time rule"), maxTimeRulesEach)
 // TimeRuleEntity describes the time rule as an entity.
 var TimeRuleEntity = core.Entity{
 	Kind: core.SubjectTimeRule, Path: "/time-rules", Key: "id",
-	Help: "Lines, priority and number rules of gateways during some hours",
-	New:  func(id string) core.Record { return &TimeRule{ID: id} },
+	Help:  "A time rule changes a gateway's call limit, priority and number rules during certain hours",
+	New:   func(id string) core.Record { return &TimeRule{ID: id} },
+	Roles: []schema.Role{{Name: "time-rule"}},
 }
 
 // Subject implements [core.Record].
@@ -39,14 +40,24 @@ func (t *TimeRule) Subject() core.Subject { return core.Subject{Kind: core.Subje
 
 // Describe implements [core.Record].
 func (t *TimeRule) Describe(d *schema.Description) {
-	d.Group("when")
-	schema.Add(d, 1, "hours", &t.Hours, core.LongText, "When it applies: such as mon-fri 08:00-18:00, or a period of the calendar").Required()
-	schema.Add(d, 2, "calendar", &t.Calendar, core.CalendarRef, "Has the time zone, holidays and periods").Default("TIME_ZONE, no holidays")
-	d.Group("limits")
-	schema.Add(d, 30, "closed", &t.Closed, schema.Bool, "The gateway takes no new calls").Common()
-	schema.Add(d, 31, "max_calls", &t.MaxCalls, core.CallCount, "Most calls at once").Common().Default("the gateway's")
-	d.Group("routing")
-	schema.Add(d, 60, "priority", &t.Priority, core.PriorityRank, "Smaller is tried first").Common().Default("the gateway's")
+	d.Group("active hours")
+	schema.Add(d, 1, "hours", &t.Hours, core.LongText,
+		"Apply the rule only during these hours. Enter days and times, or the name of a period in the calendar").
+		Label("Active hours").Example("mon-fri 08:00-18:00").Required()
+	schema.Add(d, 2, "calendar", &t.Calendar, core.CalendarRef,
+		"The calendar that supplies the time zone, holidays and named periods").
+		Label("Calendar for hours").Default("the system time zone, no holidays")
+	d.Group("call limits")
+	schema.Add(d, 30, "closed", &t.Closed, schema.Bool,
+		"The gateway takes no new calls during these hours").
+		Label("Stop new calls").Basic()
+	schema.Add(d, 31, "max_calls", &t.MaxCalls, core.CallCount,
+		"Replaces the gateway's concurrent call limit during these hours").
+		Label("Concurrent call limit").Default("the gateway's own value").Basic()
+	d.Group("route selection")
+	schema.Add(d, 60, "priority", &t.Priority, core.PriorityRank,
+		"Replaces a routing gateway's priority during these hours. A lower number is tried first").
+		Label("Route priority").Default("the gateway's own value").Basic()
 	d.Part(rulesPart)
 	t.Rules.Describe(d)
 }
@@ -85,8 +96,8 @@ func (s *State) TimeRule(ids []string) *TimeRule {
 	return nil
 }
 
-// Lines returns a gateway's concurrent call limit under the rule. If t is nil or sets no limit, it returns the
-// gateway's own limit.
+// Lines returns the concurrent call limit of a gateway while time rule t applies. If t is nil or sets no limit, Lines
+// returns the gateway's own limit, which is passed as the argument.
 func (t *TimeRule) Lines(own uint32) uint32 {
 	if t == nil || t.MaxCalls == 0 {
 		return own

@@ -14,7 +14,10 @@ type Calls interface {
 	CountFrom(ingress string) uint32
 	// CountTo returns the number of live calls to a routing gateway or phone.
 	CountTo(egress string) uint32
-	// Funded is called when a spending limit may have risen, so that the account's calls may ask for more talk time.
+	// EndDeviceCalls ends the calls of one device of a phone, identified by its address. Emergency calls continue.
+	EndDeviceCalls(tx *core.Tx, phone string, device core.Addr, by core.NodeID)
+	// Funded is called when an account's spending limit may have been raised. The account's live calls can then request
+	// more talk time.
 	Funded(tx *core.Tx, account string)
 }
 
@@ -31,7 +34,8 @@ func (s *State) EnterIngress(_ *core.Tx, id string, source core.Addr) {
 	}
 }
 
-// LeaveIngress counts the end of a call from a mapping gateway or phone, which may have been deleted in the meantime.
+// LeaveIngress decrements the number of live calls from a mapping gateway or phone. It does nothing if the gateway or
+// phone has been deleted.
 func (s *State) LeaveIngress(_ *core.Tx, id string) {
 	if g := s.mappings.Edit(id); g != nil && g.Live > 0 {
 		g.Live--
@@ -59,7 +63,8 @@ func (s *State) EnterEgress(tx *core.Tx, id string) {
 	}
 }
 
-// LeaveEgress counts a call that leaves a routing gateway or phone, which may have been deleted in the meantime.
+// LeaveEgress decrements the number of live calls to a routing gateway or phone. The gateway or phone may have been
+// deleted during the call.
 func (s *State) LeaveEgress(_ *core.Tx, id string) {
 	if p := s.phoneNamed(id); p != nil && p.LiveIn > 0 {
 		p.LiveIn--
@@ -72,8 +77,8 @@ func (s *State) LeaveEgress(_ *core.Tx, id string) {
 	}
 }
 
-// Incompatible implements [ledger.Directory]. It reports whether the gateway or phone identified by the argument by
-// would be invalid if its account had the settings in a.
+// Incompatible implements [ledger.Directory]. It checks a proposed change to an account, and reports whether the change
+// would make the given gateway or phone of that account invalid.
 func (s *State) Incompatible(a *ledger.Account, by core.Subject) bool {
 	switch by.Kind {
 	case core.SubjectMapping:

@@ -29,11 +29,12 @@ const (
 // LetterheadEntity describes the letterhead as an entity.
 var LetterheadEntity = core.Entity{
 	Kind: core.SubjectLetterhead, Path: "/letterheads", Key: "id",
-	Help: "Address and logo on statements: ours is named default, a reseller's like its account",
-	New:  func(id string) core.Record { return &Letterhead{ID: id} },
+	Help: "A letterhead holds the address and logo for statements. Give your own letterhead the ID default. A " +
+		"reseller's letterhead has the ID of the reseller's account",
+	New: func(id string) core.Record { return &Letterhead{ID: id} },
 }
 
-var logoText = schema.Text(MaxLogo / 3 * 4)
+var logoText = schema.Text(MaxLogo / 3 * 4).Formatted("image")
 
 // Subject implements [core.Record].
 func (l *Letterhead) Subject() core.Subject {
@@ -42,11 +43,19 @@ func (l *Letterhead) Subject() core.Subject {
 
 // Describe implements [core.Record].
 func (l *Letterhead) Describe(d *schema.Description) {
-	d.Group("who")
-	schema.Add(d, 1, "name", &l.Name, core.ShortText, "Name of the company").Required()
-	schema.Add(d, 2, "address", &l.Address, core.LongText, "Postal address, with semicolons between its lines").Common()
-	schema.Add(d, 3, "footer", &l.Footer, core.LongText, "Text at the foot of each page, such as tax number and bank account").Common()
-	schema.Add(d, 4, "logo", &l.Logo, logoText, "A PNG or JPEG file in base64").Bulky()
+	d.Group("company details")
+	schema.Add(d, 1, "name", &l.Name, core.ShortText,
+		"Printed as the sender of statements").
+		Label("Company name").Required()
+	schema.Add(d, 2, "address", &l.Address, core.LongText,
+		"Printed on statements. Separate the lines with semicolons").
+		Label("Postal address").Example("1 High Street; London").Basic()
+	schema.Add(d, 3, "footer", &l.Footer, core.LongText,
+		"Printed at the bottom of each page, for example your tax number and bank account").
+		Label("Page footer").Basic()
+	schema.Add(d, 4, "logo", &l.Logo, logoText,
+		"A PNG or JPEG image that is printed on statements. The API takes it in base64").
+		Label("Company logo").Bulky()
 }
 
 // Fields implements [core.Encodable].
@@ -58,14 +67,14 @@ func (l *Letterhead) Fields(c *wire.Codec) {
 
 func (s *State) admitLetterhead(_ *core.Tx, l, _ *Letterhead) core.Outcome {
 	if a := s.ledger.FindAccount(l.ID); l.ID != DefaultLetterhead && (a == nil || !a.IsAgent) {
-		return core.Invalidf("id", "%q is neither %s nor the account of an agent", l.ID, DefaultLetterhead)
+		return core.Invalidf("id", "%q must be %s or the name of a reseller account", l.ID, DefaultLetterhead)
 	}
 	return core.Outcome{}
 }
 
-// LetterheadFor returns the letterhead of the operator or reseller that sells to account a. For a reseller without a
-// letterhead, it returns the name and address of the reseller's account, because the reseller's customers do not know
-// the operator.
+// LetterheadFor returns the letterhead of the given account's seller, which is a reseller or the switch's operator. If
+// a reseller has no letterhead, the result holds the reseller's name and address. The operator's letterhead is not used
+// in that case, because the reseller's customers do not know the operator.
 func (s *State) LetterheadFor(a *ledger.Account) Letterhead {
 	seller := s.ledger.FindAccount(s.ledger.SellerOf(a))
 	if seller == nil {

@@ -26,8 +26,9 @@ type ReportSchedule struct {
 	Format   string
 	Channel  string
 	To       []string
+	Agent    string // the reseller whose customers receive the mail; empty: the operator's own customers
 
-	// The state machine maintains the following fields. An fsm.Put does not change them.
+	// The state machine maintains the following fields. Editing the report schedule (fsm.Put) does not change them.
 	Since       core.Time // mail that was due before this time is not sent
 	Done        Mailing   // latest finished mailing; all earlier ones are finished too
 	Wait        core.Time // no node may claim the next mailing before this time
@@ -35,13 +36,13 @@ type ReportSchedule struct {
 	Error       string    // why the next mailing could not be sent
 	Sent        uint64
 	LastSent    core.Time
-	Undelivered []string // mails abandoned in the latest period, with the reasons
+	Undelivered []string // mails of the latest period that could not be delivered, with the reasons
 }
 
 // Mailing identifies one email of a report schedule.
 type Mailing struct {
 	Day     int32  // first day after the reported period, in days since 1970
-	Account string // the customer; empty for a period's only mail, or after its last mail
+	Account string // the customer; empty if the period has only one mail, or all its mails are done
 }
 
 func (m Mailing) after(o Mailing) bool {
@@ -58,6 +59,9 @@ func (m *Mailing) Fields(c *wire.Codec) {
 }
 
 const (
+	// LowBalance is the report that reminds each customer whose balance is below its threshold.
+	LowBalance = "low-balance"
+
 	maxReportSchedules = table.MaxPage
 	maxUndelivered     = 50 // per schedule; the oldest entries are dropped
 	longestMailPause   = 30 * time.Minute
@@ -69,13 +73,13 @@ const (
 // ReportScheduleEntity describes the report schedule as an entity.
 var ReportScheduleEntity = core.Entity{
 	Kind: core.SubjectReportSchedule, Path: "/report-schedules", Key: "id",
-	Help: "A report or statements by mail, each day, week or month",
+	Help: "A report schedule mails a report or statements every day, week or month",
 	New:  func(id string) core.Record { return &ReportSchedule{ID: id} },
 }
 
 var (
-	reportName     = schema.OneOf("morning", "statement", "bill", "settlement", "balance", "profit", "traffic", "causes", "distribution", "fraud", "top", "worst")
-	reportGrouping = schema.OneOf("customer", "carrier", "ingress", "gateway", "destination", "caller-country", "callee-country", "day", "hour")
+	reportName     = schema.OneOf("morning", "statement", "bill", "settlement", "balance", "profit", "traffic", "causes", "distribution", "fraud", "top", "worst", LowBalance)
+	reportGrouping = schema.OneOf("customer", "carrier", "ingress", "gateway", "destination", "caller-country", "callee-country", "phone", "batch", "card", "day", "hour")
 	reportInterval = schema.OneOf("day", "week", "month")
 	reportFormat   = schema.OneOf("pdf", "xlsx", "csv")
 	timeOfDay      = core.ShortText.Checked(core.ParsedBy(ParseTimeOfDay))
@@ -85,7 +89,7 @@ var (
 func ParseTimeOfDay(text string) (time.Time, error) {
 	t, err := time.Parse("15:04", text)
 	if err != nil {
-		return t, fmt.Errorf("%q: want a time of day such as 07:30", text)
+		return t, fmt.Errorf("%q is not a time of day such as 07:30", text)
 	}
 	return t, nil
 }
@@ -97,19 +101,44 @@ func (r *ReportSchedule) Subject() core.Subject {
 
 // Describe implements [core.Record].
 func (r *ReportSchedule) Describe(d *schema.Description) {
-	d.Group("report")
-	schema.Add(d, 1, "report", &r.Report, reportName, "What is sent").Required()
-	schema.Add(d, 2, "by", &r.By, reportGrouping, "What its rows are").Default("as usual for the report")
-	schema.Add(d, 3, "account", &r.Account, core.AccountRef, "Only this customer or carrier").Common().Default("all; statements for each customer with an email")
-	schema.Add(d, 4, "format", &r.Format, reportFormat, "Of the attachment").Default("pdf")
-	schema.Add(d, 5, "to", &r.To, core.MailRecipients, "Mail addresses").Common().Default("for a statement, the email of its account")
-	schema.Add(d, 6, "channel", &r.Channel, alarms.ChannelRef, "The mail server").Required()
-	d.Group("hours")
-	schema.Add(d, 10, "every", &r.Every, reportInterval, "The period that is reported when it is over; weeks begin on Monday").Required()
-	schema.Add(d, 11, "at", &r.At, timeOfDay, "Time of day at which it is sent").Common().Default("07:00")
-	schema.Add(d, 12, "calendar", &r.Calendar, core.CalendarRef, "Gives the time zone and the holidays").Default("TIME_ZONE, no holidays")
-	schema.Add(d, 13, "workdays", &r.Workdays, schema.Bool, "Mail waits for a day that counts as Monday to Friday")
-	schema.Add(d, 14, "paused", &r.Paused, schema.Bool, "Nothing is sent, now or later, of what comes due meanwhile").Common()
+	d.Group("report contents")
+	schema.Add(d, 1, "report", &r.Report, reportName,
+		"The report that is attached to the mail").
+		Label("Report to send").Required()
+	schema.Add(d, 2, "by", &r.By, reportGrouping,
+		"What each row of the report stands for, such as a customer, a carrier or a day").
+		Label("Group rows by").Default("the report's usual grouping")
+	schema.Add(d, 3, "account", &r.Account, core.AccountRef,
+		"Limit the report to this customer or carrier. If empty, statements go to every customer that has an email address").
+		Label("Only this account").Default("all accounts").Basic()
+	schema.Add(d, 4, "format", &r.Format, reportFormat,
+		"The format of the attached file").
+		Label("File format").Default("pdf")
+	schema.Add(d, 5, "to", &r.To, core.MailRecipients,
+		"The addresses that receive the report. If empty, a statement goes to the email address of its account").
+		Label("Mail recipients").Example("billing@example.com").Basic()
+	schema.Add(d, 6, "channel", &r.Channel, alarms.ChannelRef,
+		"The channel whose mail server sends the report").
+		Label("Mail channel").Naming("mail").Required()
+	schema.Add(d, 7, "agent", &r.Agent, core.AccountRef,
+		"Statements or low-balance reminders go to the customers of this reseller instead of your own customers").
+		Label("Customers of reseller").Naming("reseller").Default("your own customers")
+	d.Group("sending schedule")
+	schema.Add(d, 10, "every", &r.Every, reportInterval,
+		"Send the report after the end of each day, week or month. Weeks start on Monday").
+		Label("Reporting period").Required()
+	schema.Add(d, 11, "at", &r.At, timeOfDay,
+		"The report is sent at this time, in the calendar's time zone").
+		Label("Time of day").Example("07:30").Default("07:00").Basic()
+	schema.Add(d, 12, "calendar", &r.Calendar, core.CalendarRef,
+		"The calendar that supplies the time zone and holidays").
+		Label("Calendar for sending").Default("the system time zone, no holidays")
+	schema.Add(d, 13, "workdays", &r.Workdays, schema.Bool,
+		"Delay a report that is due on a weekend or holiday until the next workday").
+		Label("Send on workdays only")
+	schema.Add(d, 14, "paused", &r.Paused, schema.Bool,
+		"Send no reports. Reports that fall due during the pause are not sent later").
+		Label("Sending is paused").Basic()
 }
 
 // Fields implements [core.Encodable].
@@ -129,10 +158,18 @@ func (r *ReportSchedule) Fields(c *wire.Codec) {
 
 func (s *State) admitReportSchedule(_ *core.Tx, r, old *ReportSchedule) core.Outcome {
 	if c, _ := s.alarms.Channel(r.Channel); !c.IsMail() {
-		return core.Invalidf("channel", "%q is no mail server", r.Channel)
+		return core.Invalidf("channel", "%q is not a mail channel", r.Channel)
 	}
-	if len(r.To) == 0 && r.Report != "statement" {
-		return core.Invalidf("to", "is required: only statements go to the email of their account")
+	if r.Report == LowBalance && (r.Account != "" || len(r.To) > 0) {
+		return core.Invalidf("report", "low-balance reminders go to each customer's own email address, so the settings account and to must be empty")
+	}
+	if a := s.ledger.FindAccount(r.Agent); a != nil && !a.Resells() {
+		return core.Invalidf("agent", "account %q is not a reseller", r.Agent)
+	} else if a != nil && (!r.ForEachCustomer() || len(r.To) > 0) {
+		return core.Invalidf("agent", "a reseller's schedule can only send statements or low-balance reminders to the email of each customer")
+	}
+	if len(r.To) == 0 && r.Report != "statement" && r.Report != LowBalance {
+		return core.Invalidf("to", "is required, because only statements can be sent to the account's own email address")
 	}
 	if old == nil || old.Paused || old.Every != r.Every {
 		r.Since = s.env.Now
@@ -144,13 +181,19 @@ func (s *State) admitReportSchedule(_ *core.Tx, r, old *ReportSchedule) core.Out
 	return core.Outcome{}
 }
 
+// ForEachCustomer reports whether the schedule sends a separate mail to each customer.
+func (r *ReportSchedule) ForEachCustomer() bool {
+	return r.Report == LowBalance || r.Report == "statement" && r.Account == ""
+}
+
 // ReportSchedules returns all report schedules, sorted by ID.
 func (s *State) ReportSchedules() []ReportSchedule { return table.All(s.reportSchedules) }
 
-// MailingStep is a step that a node takes in sending a mailing.
+// MailingStep is a step in sending a scheduled report by email, such as claiming the email or recording that it was
+// sent.
 type MailingStep uint8
 
-// The mailing steps.
+// The steps in emailing a scheduled report.
 const (
 	MailingClaim   MailingStep = iota // reserves the mail for this node; rejected if already claimed or sent
 	MailingSent                       // the mail server has accepted the mail
@@ -158,8 +201,8 @@ const (
 	MailingSkipped                    // there was nothing to send or, if Error is set, sending was given up
 )
 
-// AdvanceMailing records a step in sending a scheduled report. A node claims a mailing before sending it, so that two
-// nodes that both believe they are the leader do not both send it.
+// AdvanceMailing records a step in emailing a scheduled report. A node must claim the email with this command before
+// sending it. This prevents a duplicate email when two nodes each believe that they are the leader.
 type AdvanceMailing struct {
 	Schedule string
 	Mailing  Mailing
@@ -181,8 +224,9 @@ func (b *AdvanceMailing) Fields(c *wire.Codec) {
 	c.Extra().End()
 }
 
-// AdvanceMailing records one step in sending a mailing. It returns [core.LostRace] if the mailing is already finished
-// or cannot be claimed now, or if a failure belongs to an older claim.
+// AdvanceMailing records the progress of a scheduled report email. A node must claim the email before sending it. The
+// result is [core.LostRace] if the email was already sent or skipped, or if it is claimed too early or while the
+// schedule is paused. The same applies to a failure report from a node that no longer holds the claim.
 func (s *State) AdvanceMailing(_ *core.Tx, b *AdvanceMailing) core.Outcome {
 	switch r := s.reportSchedules.Get(b.Schedule); {
 	case r == nil:

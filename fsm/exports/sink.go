@@ -12,7 +12,7 @@ import (
 	"tandem/fsm/table"
 )
 
-// The sink types. All except SinkEvents and SinkHEP receive CDRs.
+// The sink types. All except SinkEvents, SinkAudit, SinkHEP and SinkS3 receive CDRs.
 const (
 	SinkFile       = "file"
 	SinkPostgres   = "postgres"
@@ -22,10 +22,12 @@ const (
 	SinkNATS       = "nats"
 	SinkOTLP       = "otlp"
 	SinkEvents     = "events"
+	SinkAudit      = "audit"
 	SinkHEP        = "hep"
+	SinkS3         = "s3"
 )
 
-// Sink is an external system that receives CDRs, events or SIP messages.
+// Sink is an external system that receives CDRs, events, SIP messages or recordings.
 type Sink struct {
 	ID       string
 	Type     string
@@ -39,6 +41,7 @@ type Sink struct {
 	Table       string
 	NATSSubject string
 	Format      string
+	Region      string
 
 	Backfill bool
 	Accounts []string
@@ -59,8 +62,17 @@ const (
 // SinkEntity describes the sink as an entity.
 var SinkEntity = core.Entity{
 	Kind: core.SubjectSink, Path: "/sinks", Key: "id",
-	Help: "Other systems that receive CDRs, events or SIP messages",
-	New:  func(id string) core.Record { return &Sink{ID: id} },
+	Help:  "A sink is an external system that receives CDRs, events, the audit trail or SIP messages",
+	New:   func(id string) core.Record { return &Sink{ID: id} },
+	Roles: sinkRoles(),
+}
+
+// sinkRoles returns a [schema.Role] for each type of sink, so that forms can offer only the settings that a type uses.
+func sinkRoles() (roles []schema.Role) {
+	for _, name := range sinkType.Values {
+		roles = append(roles, schema.Role{Name: name, Setting: "type", Prefix: name})
+	}
+	return roles
 }
 
 // sinkTypes lists, for each sink type, the valid URL schemes, the required settings and the optional settings.
@@ -73,11 +85,26 @@ var sinkTypes = map[string]struct{ schemes, needs, allows string }{
 	SinkNATS:       {"nats tls", "url", "username password node subject backfill accounts answered"},
 	SinkOTLP:       {"https http", "url", "username password node backfill accounts slow"},
 	SinkEvents:     {"https http", "url", "password node accounts topics"},
+	SinkAudit:      {"https http", "url", "password node backfill"},
 	SinkHEP:        {"udp tcp tls", "url", "password"},
+	SinkS3:         {"https http", "url username password", "region"},
+}
+
+// sinkUsers maps the name of a setting to the sink types that use it, separated by spaces.
+var sinkUsers = usersOfSettings()
+
+func usersOfSettings() map[string]string {
+	users := map[string]string{}
+	for _, name := range sinkType.Values {
+		for setting := range strings.FieldsSeq(sinkTypes[name].needs + " " + sinkTypes[name].allows) {
+			users[setting] += name + " "
+		}
+	}
+	return users
 }
 
 var (
-	sinkType     = schema.OneOf(SinkFile, SinkPostgres, SinkClickHouse, SinkWebhook, SinkRADIUS, SinkNATS, SinkOTLP, SinkEvents, SinkHEP)
+	sinkType     = schema.OneOf(SinkFile, SinkPostgres, SinkClickHouse, SinkWebhook, SinkRADIUS, SinkNATS, SinkOTLP, SinkEvents, SinkHEP, SinkAudit, SinkS3)
 	sinkFormat   = schema.OneOf("csv", "jsonl", "pipe")
 	sinkTable    = schema.Text(maxSinkTable).Checked(validTable)
 	sinkAccounts = schema.List(core.AccountRef, maxSinkAccounts)
@@ -89,24 +116,61 @@ func (k *Sink) Subject() core.Subject { return core.Subject{Kind: core.SubjectSi
 
 // Describe implements [core.Record].
 func (k *Sink) Describe(d *schema.Description) {
-	d.Group("target")
-	schema.Add(d, 1, "type", &k.Type, sinkType, "What it is; events is a webhook for events, otlp gets traces, hep gets SIP messages").Required().Common()
-	schema.Add(d, 2, "url", &k.URL, core.LongText, "Where it is, such as postgres://db.example.com/billing; without a password").Common()
-	schema.Add(d, 3, "username", &k.Username, core.ShortText, "User at the target").Common()
-	schema.Add(d, 4, "password", &k.Password, core.SealedText, "Password, token, shared secret or signing key; never shown again").Common()
-	schema.Add(d, 5, "node", &k.Node, core.NameText, "The only node that delivers; files need one").Default("any").Common()
-	schema.Add(d, 6, "paused", &k.Paused, schema.Bool, "Nothing is sent; CDRs wait")
-	schema.Add(d, 19, "note", &k.Note, core.LongText, "Free text for people")
-	d.Group("layout")
-	schema.Add(d, 20, "table", &k.Table, sinkTable, "Table in PostgreSQL or ClickHouse; created if it is not there").Default("tandem_cdr")
-	schema.Add(d, 21, "subject", &k.NATSSubject, core.NameText, "Subject in NATS JetStream").Default("tandem.cdr")
-	schema.Add(d, 22, "format", &k.Format, sinkFormat, "Format of the hourly files").Default("csv")
-	d.Group("selection")
-	schema.Add(d, 30, "backfill", &k.Backfill, schema.Bool, "A new sink begins with the oldest CDR that is kept, not with the next one")
-	schema.Add(d, 31, "accounts", &k.Accounts, sinkAccounts, "Only what concerns these accounts").Default("all")
-	schema.Add(d, 32, "answered", &k.Answered, schema.Bool, "Only CDRs of answered calls")
-	schema.Add(d, 33, "slow", &k.Slow, schema.Duration, "Calls with this post-dial delay or more are traced, besides failed ones").Default("5s")
-	schema.Add(d, 34, "topics", &k.Topics, sinkTopics, "Only events of these topics").Default("all")
+	d.Group("target system")
+	schema.Add(d, 1, "type", &k.Type, sinkType,
+		"The kind of target system. Most types receive CDRs, but five receive other data: \"events\" (events, by "+
+			"webhook), \"audit\" (the audit trail, by webhook), \"otlp\" (call traces), \"hep\" (SIP messages) and \"s3\" "+
+			"(recordings)").
+		Label("Target type").Required()
+	schema.Add(d, 2, "url", &k.URL, core.LongText,
+		"The address of the target system, without a password").
+		Label("Target URL").Example("postgres://db.example.com/billing").For(sinkUsers["url"]).Basic()
+	schema.Add(d, 3, "username", &k.Username, core.ShortText,
+		"The user name for signing in to the target system").
+		Label("User name").For(sinkUsers["username"]).Basic()
+	schema.Add(d, 4, "password", &k.Password, core.SealedText,
+		"The password, token, shared secret or signing key. It cannot be displayed after it is saved").
+		Label("Password or key").For(sinkUsers["password"]).Basic()
+	schema.Add(d, 5, "node", &k.Node, core.NameText,
+		"Send the data only from this node. Required if the sink's type is \"file\": the files are then written on "+
+			"this node").
+		Label("Sending node").Example("n1").Default("any node").For(sinkUsers["node"]).Basic()
+	schema.Add(d, 6, "paused", &k.Paused, schema.Bool,
+		"Send nothing for now. CDRs are kept and sent after the pause").
+		Label("Sending is paused")
+	schema.Add(d, 19, "note", &k.Note, core.LongText,
+		"Free text for your own use. It has no effect on calls").
+		Label("Internal note")
+	d.Group("storage format")
+	schema.Add(d, 20, "table", &k.Table, sinkTable,
+		"The table that receives the CDRs. It is created if it does not exist").
+		Label("Database table").Example("cdrs").Default("tandem_cdr").For(sinkUsers["table"])
+	schema.Add(d, 21, "subject", &k.NATSSubject, core.NameText,
+		"The JetStream subject under which CDRs are published").
+		Label("NATS subject").Example("billing.cdr").Default("tandem.cdr").For(sinkUsers["subject"])
+	schema.Add(d, 22, "format", &k.Format, sinkFormat,
+		"The format of the hourly CDR files").
+		Label("File format").Default("csv").For(sinkUsers["format"])
+	schema.Add(d, 23, "region", &k.Region, core.NameText,
+		"The region of the S3 bucket. Requests are signed for this region").
+		Label("S3 region").Example("eu-central-1").Default("us-east-1").For(sinkUsers["region"])
+	d.Group("what to send")
+	schema.Add(d, 30, "backfill", &k.Backfill, schema.Bool,
+		"When the sink is created, first send the CDRs that are already stored. If the sink's type is \"audit\", it"+
+			" first sends the last 20,000 changes in the audit trail").
+		Label("Send existing data").For(sinkUsers["backfill"])
+	schema.Add(d, 31, "accounts", &k.Accounts, sinkAccounts,
+		"Send only data about these accounts").
+		Label("Only these accounts").Default("all accounts").For(sinkUsers["accounts"])
+	schema.Add(d, 32, "answered", &k.Answered, schema.Bool,
+		"Do not send the CDRs of unanswered calls").
+		Label("Answered calls only").For(sinkUsers["answered"])
+	schema.Add(d, 33, "slow", &k.Slow, schema.Duration,
+		"Also trace calls whose post-dial delay is at least this long. Failed calls are always traced").
+		Label("Slow call threshold").Default("5s").For(sinkUsers["slow"])
+	schema.Add(d, 34, "topics", &k.Topics, sinkTopics,
+		"Send only events with these topics").
+		Label("Event topics").Default("all topics").For(sinkUsers["topics"])
 }
 
 // Fields implements [core.Encodable].
@@ -116,30 +180,32 @@ func (k *Sink) Fields(c *wire.Codec) {
 	k.Progress.Fields(c)
 }
 
-// Sealed implements [core.SecretRecord]. The returned owner name is needed to decrypt the password. It includes the
-// URL, so that nobody can obtain the password by pointing the sink at their own server.
+// Sealed implements [core.SecretRecord]. The password can be decrypted only together with the sink's URL, so that
+// nobody can obtain the password by pointing the sink at their own server.
 func (k *Sink) Sealed() (owner string, secret *string) {
 	return "sink " + k.ID + " " + k.URL, &k.Password
 }
 
 // TakesCDRs reports whether the sink receives CDRs, in which case its cursor is a CDR sequence number.
-func (k *Sink) TakesCDRs() bool { return k.Type != SinkEvents && k.Type != SinkHEP }
+func (k *Sink) TakesCDRs() bool {
+	return k.Type != SinkEvents && k.Type != SinkAudit && k.Type != SinkHEP && k.Type != SinkS3
+}
 
 func (s *State) admitSink(_ *core.Tx, k, old *Sink) core.Outcome {
 	if old != nil && old.Type != k.Type {
-		return core.Invalidf("type", "the cursor belongs to a %s sink: create another sink", old.Type)
+		return core.Invalidf("type", "the type of a %s sink cannot be changed: create another sink", old.Type)
 	}
 	if r := k.checkType(); r.Code != core.OK {
 		return r
 	}
 	if m := s.members.FindMember(core.NodeID(k.Node)); k.Node != "" && (old == nil || old.Node != k.Node) && (m == nil || m.Witness) {
-		return core.Invalidf("node", "%q is no full node of this cluster", k.Node)
+		return core.Invalidf("node", "%q is not a node of this cluster, or is a witness", k.Node)
 	}
 	switch {
 	case old == nil:
 		k.Progress = SinkProgress{Epoch: s.env.Now, Cursor: s.firstCursor(k)}
 	case old.URL != k.URL && k.Password != "" && old.Password == k.Password:
-		return core.Invalidf("password", "give it again with a new url: it is sent only to where it was meant for")
+		return core.Invalidf("password", "the URL has changed, so enter the password again")
 	default:
 		k.Progress.Error, k.Progress.FailingSince = "", 0 // the new settings have not failed yet
 	}
@@ -156,11 +222,11 @@ func (k *Sink) checkType() core.Outcome {
 		case needed && !f.IsSet():
 			return core.Invalidf(f.Name, "is required for type %s", k.Type)
 		case !needed && f.IsSet() && !among("type paused note "+t.allows, f.Name):
-			return core.Invalidf(f.Name, "means nothing for type %s", k.Type)
+			return core.Invalidf(f.Name, "does not apply to type %s", k.Type)
 		}
 	}
 	if scheme, _, _ := strings.Cut(k.URL, "://"); k.URL != "" && !among(t.schemes, scheme) {
-		return core.Invalidf("url", "type %s wants %s://HOST", k.Type, strings.ReplaceAll(t.schemes, " ", "://HOST or "))
+		return core.Invalidf("url", "a sink of type %s needs a URL like %s://HOST", k.Type, strings.ReplaceAll(t.schemes, " ", "://HOST or "))
 	}
 	return core.Outcome{}
 }
@@ -169,7 +235,7 @@ func (k *Sink) checkType() core.Outcome {
 // directory name.
 func validSinkName(s string) error {
 	if strings.HasPrefix(s, ".") {
-		return fmt.Errorf("%q: must not begin with a dot", s)
+		return fmt.Errorf("%q must not begin with a dot", s)
 	}
 	return core.ValidName(s)
 }
@@ -177,7 +243,7 @@ func validSinkName(s string) error {
 // validTable accepts only table names that need no quoting in SQL.
 func validTable(s string) error {
 	if s == "" || s[0] < 'a' || strings.Trim(s, "abcdefghijklmnopqrstuvwxyz0123456789_") != "" {
-		return fmt.Errorf("%q: a small letter, then small letters, digits and _", s)
+		return fmt.Errorf("%q must start with a lower-case letter and contain only lower-case letters, digits and _", s)
 	}
 	return nil
 }

@@ -10,13 +10,13 @@ import (
 // SinkProgress records how far delivery to a sink has progressed. It is replicated, so that any node can continue the
 // delivery.
 type SinkProgress struct {
-	// Epoch is the time when the sink was created or its cursor was last set manually. An [AdvanceSink] with a
-	// different epoch is rejected, because it reports a delivery that began before the change. Epoch is a time instead
-	// of a counter so that it still increases after a restore from backup.
+	// Epoch is the time when an operator last moved the sink's cursor, or the sink's creation time if that never
+	// happened. An [AdvanceSink] command with a different epoch is rejected, because its delivery began before the
+	// cursor was moved. A time is used because a counter could repeat its values after a restore from backup.
 	Epoch core.Time
-	// Cursor is the sequence number of the last processed CDR or, for an events sink, a log index.
+	// Cursor is the sequence number of the last processed CDR or change. For an events sink it is a log index.
 	Cursor       uint64
-	Runner       core.NodeID // node that delivers, as long as it is up
+	Runner       core.NodeID // the node that delivers to the sink, as long as that node is up
 	Delivered    uint64
 	DeliveredAt  core.Time
 	Lost         uint64 // CDRs deleted before delivery; for events, the number of gaps
@@ -39,8 +39,9 @@ func (p *SinkProgress) Fields(c *wire.Codec) {
 	c.Extra().End()
 }
 
-// AdvanceSink reports that a sink has acknowledged everything after From, up to and including To, or reports a delivery
-// error. It is rejected with [core.LostRace] if the cursor has been moved in the meantime.
+// AdvanceSink reports the result of a delivery to a sink. On success, it moves the sink's cursor from position From to
+// position To, the last item that the sink has acknowledged. On failure, it carries the error. The command is rejected
+// with [core.LostRace] if the cursor has been moved in the meantime.
 type AdvanceSink struct {
 	Sink      string
 	Epoch     core.Time
@@ -65,8 +66,9 @@ func (b *AdvanceSink) Fields(c *wire.Codec) {
 	c.Extra().End()
 }
 
-// AdvanceSink moves a sink's cursor or records a delivery error. The argument from is the reporting node. If delivery
-// fails twice in a row, the next node takes over the sink.
+// AdvanceSink records a node's progress in delivering to a sink (an export destination), or records a delivery error.
+// The NodeID argument is the node that tried to deliver. If delivery fails twice in a row, the next node takes over the
+// sink.
 func (s *State) AdvanceSink(_ *core.Tx, from core.NodeID, b *AdvanceSink) core.Outcome {
 	k := s.sinks.Edit(b.Sink)
 	if k == nil {
@@ -75,7 +77,7 @@ func (s *State) AdvanceSink(_ *core.Tx, from core.NodeID, b *AdvanceSink) core.O
 	p := &k.Progress
 	switch {
 	case p.Epoch != b.Epoch || p.Cursor != b.From:
-		return core.Reject(core.LostRace, fmt.Sprintf("the cursor is at %d", p.Cursor))
+		return core.Reject(core.LostRace, fmt.Sprintf("the sink's cursor has moved to %d in the meantime", p.Cursor))
 	case b.Error != "" && p.Error == "":
 		p.Error, p.FailingSince = b.Error, s.env.Now
 		return core.Outcome{}
@@ -83,7 +85,7 @@ func (s *State) AdvanceSink(_ *core.Tx, from core.NodeID, b *AdvanceSink) core.O
 		p.Error, p.Runner = b.Error, s.members.FullNodeAfter(from)
 		return core.Outcome{}
 	case b.To < b.From || b.To > s.lastCursor(k):
-		return core.Invalidf("to", "%d is not between %d and %d", b.To, b.From, s.lastCursor(k))
+		return core.Invalidf("to", "position %d is out of range: use %d to %d", b.To, b.From, s.lastCursor(k))
 	}
 	p.Cursor, p.Runner, p.Error, p.FailingSince = b.To, from, "", 0
 	if b.Delivered > 0 {
@@ -112,15 +114,18 @@ func (b *SeekSink) Fields(c *wire.Codec) {
 	c.Extra().End()
 }
 
-// SeekSink sets the cursor of a sink that receives CDRs. Reports of deliveries that are in progress are rejected
-// afterwards.
+// SeekSink sets the cursor of a sink that receives CDRs. Deliveries that began before the change can no longer advance
+// the cursor.
 func (s *State) SeekSink(_ *core.Tx, b *SeekSink) core.Outcome {
 	k := s.sinks.Edit(b.Sink)
 	if k == nil {
 		return core.Missing(core.Subject{Kind: core.SubjectSink, ID: b.Sink})
 	}
+	if k.Type == SinkAudit {
+		return core.Invalidf("sink", "the cursor of an audit sink cannot be moved; to send earlier changes again, create a new sink with backfill")
+	}
 	if !k.TakesCDRs() {
-		return core.Invalidf("sink", "type %s has no CDRs to go back to", k.Type)
+		return core.Invalidf("sink", "a sink of type %s does not receive CDRs, so it has no cursor to move", k.Type)
 	}
 	p := &k.Progress
 	p.Cursor = min(max(b.Next, s.ledger.FirstCDRSince(0))-1, s.env.Head.CDRs)
@@ -128,33 +133,46 @@ func (s *State) SeekSink(_ *core.Tx, b *SeekSink) core.Outcome {
 	return core.Outcome{Count: s.SinkBacklog(k)}
 }
 
+// auditBackfill is the number of past changes that a new audit sink receives if it is set to backfill.
+const auditBackfill = 20_000
+
 func (s *State) firstCursor(k *Sink) uint64 {
-	if k.Backfill {
-		return s.ledger.FirstCDRSince(0) - 1
+	switch {
+	case !k.Backfill:
+		return s.lastCursor(k)
+	case k.Type == SinkAudit:
+		return s.env.Head.Changes - min(s.env.Head.Changes, auditBackfill)
 	}
-	return s.lastCursor(k)
+	return s.ledger.FirstCDRSince(0) - 1
 }
 
 func (s *State) lastCursor(k *Sink) uint64 {
-	if k.TakesCDRs() {
+	switch {
+	case k.TakesCDRs():
 		return s.env.Head.CDRs
+	case k.Type == SinkAudit:
+		return s.env.Head.Changes
 	}
 	return s.env.Index
 }
 
-// SinkBacklog returns the number of CDRs that a sink has not yet processed.
+// SinkBacklog returns the number of CDRs, or of changes in the audit trail, that a sink has not yet processed.
 func (s *State) SinkBacklog(k *Sink) uint64 {
-	if !k.TakesCDRs() {
+	if !k.TakesCDRs() && k.Type != SinkAudit {
 		return 0
 	}
-	return s.env.Head.CDRs - k.Progress.Cursor
+	return s.lastCursor(k) - k.Progress.Cursor
 }
 
-// OldestUndeliveredDay returns the earliest UTC day with a CDR that some sink has not yet processed, or today if there
-// is none.
+// OldestUndeliveredDay returns the UTC day of the oldest CDR that is still waiting for delivery to a sink. It returns
+// today if no CDR is waiting.
 func (s *State) OldestUndeliveredDay() int32 {
 	var backlog uint64
-	s.sinks.Each(func(_ string, k *Sink) { backlog = max(backlog, s.SinkBacklog(k)) })
+	s.sinks.Each(func(_ string, k *Sink) {
+		if k.TakesCDRs() {
+			backlog = max(backlog, s.SinkBacklog(k))
+		}
+	})
 	for _, d := range s.ledger.Days() {
 		if d.Last > s.env.Head.CDRs-backlog {
 			return d.Day

@@ -22,21 +22,23 @@ type watch struct {
 	live      Live
 }
 
-// ResetCounters rebuilds the counters of the dynamic blacklist from the stored windows. The caller must then count all
-// live calls again with [State.CountLive].
+// ResetCounters rebuilds the counters of the dynamic blacklist from the stored sliding windows of recent calls.
+// Afterwards, all live calls must be counted again with [State.CountLive].
 func (s *State) ResetCounters(_ *core.Tx) { s.reindexWatch() }
 
 func (s *State) reindexWatch() {
 	s.ix.watch = watch{malicious: NewTracker(s.windowsOf(Malicious)), noAnswer: NewTracker(s.windowsOf(NoAnswer))}
 }
 
-// Attempt is a call as the dynamic blacklist and the fraud rules see it.
+// Attempt holds the details of a call that the dynamic blacklist and the fraud rules need.
 type Attempt struct {
 	Account string
-	Caller  string // as the customer sent it, before any dial plan
-	Callee  string
-	Routing string      // the routing number of a ported callee, or empty
-	Node    core.NodeID // the node that handles the call
+	Caller  string // normalised by [number.Identity]
+	Callee  string // without steering and tech prefixes
+	// Forms holds the callee's number and its routing number, both before and after each dial plan. Numbers on the
+	// white list are left out, because fraud rules do not apply to them.
+	Forms []number.Form
+	Node  core.NodeID // the node that handles the call
 }
 
 // CountConcurrent reports whether one more live call would take the caller over the limit of concurrent calls, and
@@ -64,8 +66,9 @@ func (s *State) UncountLive(_ *core.Tx, account, caller string) {
 	}
 }
 
-// CountAnswer counts a call that rang, and blocks the callee after too many unanswered calls in a row. An answered call
-// resets the count. The argument gateway is the call's routing gateway, which may have a blacklist of its own.
+// CountAnswer records whether a call that rang was answered. It blocks the callee after too many unanswered calls in a
+// row. An answered call resets the count. The argument gateway is the call's routing gateway, which may have a
+// blacklist of its own.
 func (s *State) CountAnswer(tx *core.Tx, a Attempt, gateway string, answered bool) {
 	if s.env.Params.NoAnswerLimit == 0 || !Countable(a.Callee) {
 		return
@@ -82,7 +85,7 @@ func (s *State) CountAnswer(tx *core.Tx, a Attempt, gateway string, answered boo
 	}
 }
 
-// CountHit records that a blacklist entry has rejected a call or kept it from a gateway.
+// CountHit records that a blacklist entry has rejected a call or excluded a gateway from the call's routes.
 func (s *State) CountHit(_ *core.Tx, k Key, at core.Time, by core.NodeID) {
 	if entry := s.blacklist.Edit(k); entry != nil {
 		entry.Hits++
@@ -93,8 +96,8 @@ func (s *State) CountHit(_ *core.Tx, k Key, at core.Time, by core.NodeID) {
 // AnyBlocked reports whether the dynamic blacklist has any entry.
 func (s *State) AnyBlocked() bool { return s.blacklist.Len() > 0 }
 
-// CountEntries returns the number of blacklist entries, of attempt windows, and of windows that this replica has
-// evicted to stay within its limits.
+// CountEntries returns three counts: the blacklist entries, the sliding windows in which calls are being counted, and
+// the windows that this replica has evicted to stay within its size limits.
 func (s *State) CountEntries() (entries, windows int, evicted uint64) {
 	return s.blacklist.Len(), s.windows.Len(), s.ix.watch.malicious.Evicted() + s.ix.watch.noAnswer.Evicted()
 }
@@ -115,7 +118,7 @@ type windowStore struct {
 	tx *core.Tx
 }
 
-// Window returns the counting window for a key, and whether it exists.
+// Window returns the sliding window of recent calls for a key, and whether it exists.
 func (w windowStore) Window(k Key) (Window, bool) {
 	if v := w.s.windows.Get(k); v != nil {
 		return *v, true
@@ -126,7 +129,7 @@ func (w windowStore) Window(k Key) (Window, bool) {
 // SetWindow adds or replaces a window.
 func (w windowStore) SetWindow(k Key, v Window) { w.s.windows.Put(k, v) }
 
-// DropWindow removes a window.
+// DropWindow deletes the recent call attempts that the dynamic blacklist has counted under the key k.
 func (w windowStore) DropWindow(k Key) { w.s.windows.Remove(k) }
 
 // counter returns the key under which the dynamic blacklist counts the calls of number n for an account. If the
@@ -201,8 +204,9 @@ func (s *State) unlist(k Key) {
 const longestBlock = 100 * 365 * 24 * time.Hour
 
 // PutBlacklistEntry adds a manual entry to the dynamic blacklist, or extends an existing entry. Apply computes the
-// expiry time and ignores BlacklistEntry.Until. If the entry bans an address and its Node field is set, the entry is
-// not manual. It is an automatic ban by the node that saw wrong passwords, and it keeps that node's evidence.
+// expiry time and ignores BlacklistEntry.Until. A node also uses this command to ban an address automatically after
+// wrong passwords. Such a ban is not a manual entry: its Node field is set, and it keeps the evidence that the node
+// supplied.
 type PutBlacklistEntry struct {
 	BlacklistEntry BlacklistEntry
 	For            time.Duration // lifetime; 0: SS_SIP_DYNAMIC_BLACKLIST_EXPIRE
@@ -227,30 +231,33 @@ func (s *State) PutBlacklistEntry(_ *core.Tx, put *PutBlacklistEntry) core.Outco
 		return s.putAddress(put)
 	}
 	if err := number.Valid(b.Number); err != nil || b.Number == "" {
-		return core.Invalidf("number", "%q: digits are needed", b.Number)
+		return core.Invalidf("number", "%q is not a valid number: use digits only", b.Number)
 	}
 	if b.List < Malicious || b.List > Concurrent {
-		return core.Invalidf("list", "%d: malicious, no-answer or concurrent", b.List)
+		return core.Invalidf("list", "unknown list %d: use malicious, no-answer or concurrent", b.List)
+	}
+	if b.Both && b.List != Malicious {
+		return core.Invalidf("list", "an entry that blocks both directions must be on the malicious list, not on the %s list", b.List)
 	}
 	if b.Scope != "" && s.directory.FindRoutingGateway(b.Scope) == nil {
-		return core.Invalidf("scope", "routing gateway %q is not there", b.Scope)
+		return core.Invalidf("scope", "routing gateway %q not found", b.Scope)
 	}
 	if b.Account != "" && s.ledger.FindAccount(b.Account) == nil {
-		return core.Invalidf("account", "%q is not there", b.Account)
+		return core.Invalidf("account", "%q not found", b.Account)
 	}
 	if put.For < 0 {
-		return core.Invalidf("for", "%s: negative", put.For)
+		return core.Invalidf("for", "%s must not be negative", put.For)
 	}
 	k := Key{List: uint8(b.List), Scope: b.Scope, Account: b.Account, Number: b.Number}
 	old := s.blacklist.Get(k)
 	if old == nil && s.blacklist.Len() >= maxBlacklistEntries {
-		return core.Reject(core.Full, fmt.Sprintf("%d entries in the dynamic blacklist", maxBlacklistEntries))
+		return core.Reject(core.Full, fmt.Sprintf("the dynamic blacklist can hold at most %d entries", maxBlacklistEntries))
 	}
 	n := BlacklistEntry{Number: b.Number, List: b.List, Scope: b.Scope, Account: b.Account, Since: s.env.Now}
 	if old != nil {
 		n = *old
 	}
-	n.Manual, n.Memo, n.Until = true, b.Memo, 0
+	n.Manual, n.Both, n.Memo, n.Until = true, b.Both, b.Memo, 0
 	if !put.Forever {
 		n.Until = s.env.Now.Add(cmp.Or(min(put.For, longestBlock), s.env.Params.BlockExpire))
 	}

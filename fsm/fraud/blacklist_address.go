@@ -8,8 +8,8 @@ import (
 	"tandem/fsm/table"
 )
 
-// maxBlockedAddresses limits the addresses that nodes block automatically after wrong passwords. Numbers share the same
-// blacklist, and an attacker with many addresses must not be able to fill it.
+// maxBlockedAddresses limits how many IP addresses can be banned automatically after wrong passwords. The same
+// blacklist also holds telephone numbers, so an attacker with many addresses must not be able to fill it.
 const maxBlockedAddresses = 20_000
 
 // putAddress bans an IP address, or a single user at that address.
@@ -18,20 +18,20 @@ func (s *State) putAddress(put *PutBlacklistEntry) core.Outcome {
 	ip, ok := core.ParseIP(b.Number)
 	switch {
 	case !ok:
-		return core.Invalidf("number", "%q is no IP address", b.Number)
+		return core.Invalidf("number", "%q is not an IP address", b.Number)
 	case b.Scope != "" && !core.IsName(b.Scope):
-		return core.Invalidf("scope", "%q: letters, digits and . _ - only", b.Scope)
+		return core.Invalidf("scope", "%q may contain only letters, digits and . _ -", b.Scope)
 	case b.Account != "":
-		return core.Invalidf("account", "an address has none")
+		return core.Invalidf("account", "does not apply to a blocked IP address")
 	case put.For < 0:
-		return core.Invalidf("for", "%s: negative", put.For)
+		return core.Invalidf("for", "%s must not be negative", put.For)
 	}
 	n := BlacklistEntry{Number: string(core.AppendIP(nil, ip)), List: Addresses, Scope: b.Scope, Since: s.env.Now, Manual: b.Node == "", Memo: b.Memo}
 	k := n.key()
 	old := s.blacklist.Get(k)
 	switch {
 	case old == nil && (s.blacklist.Len() >= maxBlacklistEntries || !n.Manual && s.ix.addresses >= maxBlockedAddresses):
-		return core.Reject(core.Full, fmt.Sprintf("%d addresses in the dynamic blacklist", s.ix.addresses))
+		return core.Reject(core.Full, fmt.Sprintf("the dynamic blacklist already holds %d IP addresses", s.ix.addresses))
 	case old != nil && old.Manual && !n.Manual:
 		return core.Outcome{} // an automatic ban never replaces a manual ban
 	case old != nil:

@@ -5,7 +5,6 @@ import (
 
 	"tandem/cluster/wire"
 	"tandem/fsm/core"
-	"tandem/fsm/lists"
 	"tandem/fsm/number"
 	"tandem/fsm/table"
 )
@@ -13,13 +12,13 @@ import (
 // BlacklistKind identifies the list that a dynamic blacklist entry is on.
 type BlacklistKind uint8
 
-// The lists of the dynamic blacklist. Manual entries also belong to one of these lists.
+// The categories of the dynamic blacklist. An entry that an operator adds by hand also has one of these categories.
 const (
 	Malicious  BlacklistKind = 1 // callers with too many attempts in a time window
 	NoAnswer   BlacklistKind = 2 // callees with too many consecutive unanswered calls
 	Concurrent BlacklistKind = 3 // callers with too many concurrent calls
-	// Addresses holds IP addresses instead of numbers. They are banned after wrong passwords or by an operator. Scope
-	// is the username that the ban applies to, or empty to ban the whole address.
+	// Addresses is the list of banned IP addresses. An address is banned automatically after wrong passwords, or
+	// manually by an operator. An entry's Scope is the banned username, or empty to ban the whole address.
 	Addresses BlacklistKind = 4
 )
 
@@ -49,6 +48,7 @@ type BlacklistEntry struct {
 	LastCall core.Time
 	Node     core.NodeID // the node that saw the last call
 	Manual   bool
+	Both     bool          // a manual entry on the Malicious list that also blocks calls to the number
 	Limit    uint32        // the limit that was reached
 	Count    uint32        // number of events that were counted
 	Window   time.Duration // period in which they were counted
@@ -76,7 +76,9 @@ func (b *BlacklistEntry) Fields(c *wire.Codec) {
 	core.WireDigits(c, &b.Sample)
 	c.Uint(&b.Hits)
 	core.WireMemo(c, &b.Memo)
-	c.Extra().End()
+	x := c.Extra()
+	wire.Add(&x, 1, &b.Both, (*wire.Codec).Bool)
+	x.End()
 }
 
 // key returns the key of an entry.
@@ -84,73 +86,42 @@ func (b *BlacklistEntry) key() Key {
 	return Key{List: uint8(b.List), Scope: b.Scope, Account: b.Account, Number: b.Number}
 }
 
-// block is like blocked, but also tries the number with * and # removed.
-func (s *State) block(list BlacklistKind, scope, account, n string) (Key, bool) {
-	k, ok := s.blocked(list, scope, account, n)
-	if bare := number.Bare(n); !ok && bare != n {
-		return s.blocked(list, scope, account, bare)
-	}
-	return k, ok
-}
-
-// blocked returns the key of an unexpired blacklist entry for a number, either for the given account or for all
-// accounts.
-func (s *State) blocked(list BlacklistKind, scope, account, n string) (Key, bool) {
-	if n == "" { // an anonymous caller has no number to block
-		return Key{}, false
-	}
-	k := Key{List: uint8(list), Scope: scope, Account: account, Number: n}
-	if b := s.blacklist.Get(k); b != nil && (b.Until == 0 || s.env.Now < b.Until) {
+// CallerBlock returns the key of the blacklist entry that blocks a caller. The scope is a routing gateway or the whole
+// cluster.
+//
+// A manual entry matches the caller number both before and after dial plans rewrite it. An automatic entry matches only
+// the number that the customer sent, in national or international format. Rewritten numbers are ignored for automatic
+// entries, because a dial plan may give all callers on a trunk the same number.
+func (s *State) CallerBlock(scope, account string, f *number.Forms) (Key, bool) {
+	applies := func(b *BlacklistEntry) bool { return b.Manual || f.Same(b.Number, f.Received) }
+	if k, ok := s.block(Key{uint8(Malicious), scope, account, ""}, f, applies); ok {
 		return k, true
 	}
-	k.Account = ""
-	if b := s.blacklist.Get(k); b != nil && (b.Until == 0 || s.env.Now < b.Until) {
-		return k, true
-	}
-	return k, false
+	return s.block(Key{uint8(Concurrent), scope, account, ""}, f, applies)
 }
 
-// CallerBlock returns the key of the blacklist entry that blocks the call's caller in a scope.
-// The number is checked as given and as rewritten by the dial plan.
-func (s *State) CallerBlock(scope, account, given, rewritten string) (Key, bool) {
-	for _, list := range [...]BlacklistKind{Malicious, Concurrent} {
-		if k, ok := s.block(list, scope, account, given); ok {
-			return k, true
-		}
-		// A dial plan may give all callers on a trunk the same number, so only a manual entry blocks the rewritten
-		// number.
-		if k, ok := s.block(list, scope, account, rewritten); ok && s.blacklist.Get(k).Manual {
-			return k, true
+// CalleeBlock returns the key of the blacklist entry that blocks a callee number, in any format of that number. The
+// scope argument selects the entries of one routing gateway or those of the whole cluster.
+func (s *State) CalleeBlock(scope, account string, f *number.Forms) (Key, bool) {
+	if k, ok := s.block(Key{uint8(NoAnswer), scope, account, ""}, f, func(*BlacklistEntry) bool { return true }); ok {
+		return k, true
+	}
+	return s.block(Key{uint8(Malicious), scope, account, ""}, f, func(b *BlacklistEntry) bool { return b.Both })
+}
+
+// block looks for an unexpired blacklist entry that matches any of the given variants of a number. The first argument
+// selects the list, the scope and the account. For each variant, it tries the account's own entry and then the entry
+// for all accounts. It ignores entries that the white list overrides.
+func (s *State) block(where Key, f *number.Forms, applies func(*BlacklistEntry) bool) (Key, bool) {
+	for n := range f.All() {
+		for _, account := range [...]string{where.Account, ""} {
+			k := Key{where.List, where.Scope, account, n.Digits}
+			if b := s.blacklist.Get(k); b != nil && (b.Until == 0 || s.env.Now < b.Until) && applies(b) && !s.lists.Lifted(f, n.Digits) {
+				return k, true
+			}
 		}
 	}
 	return Key{}, false
-}
-
-// CalleeBlock returns the key of the blacklist entry that blocks the call's callee in a scope.
-// The number is checked as given and as rewritten by the dial plan.
-func (s *State) CalleeBlock(scope, account, given, rewritten string) (Key, bool) {
-	if k, ok := s.block(NoAnswer, scope, account, rewritten); ok {
-		return k, true
-	}
-	return s.block(NoAnswer, scope, account, given)
-}
-
-// Blocked returns the dynamic blacklist entry that would block a call of the account at the given time, and reports
-// whether the call is blocked. It is used to reject calls early.
-func (s *State) Blocked(account, caller, callee string, at core.Time) (BlacklistEntry, bool) {
-	if s.lists.Listed(lists.Whitelist, caller) || s.lists.Listed(lists.Whitelist, callee) || s.lists.Emergency(callee) {
-		return BlacklistEntry{}, false
-	}
-	for _, k := range []struct {
-		list   BlacklistKind
-		number string
-	}{{Malicious, caller}, {Concurrent, caller}, {NoAnswer, callee}} {
-		if found, ok := s.block(k.list, "", account, k.number); ok {
-			b := s.blacklist.Get(found)
-			return *b, b.Until == 0 || at < b.Until
-		}
-	}
-	return BlacklistEntry{}, false
 }
 
 // BlacklistEntriesOf returns the blacklist entries for a number, sorted by list, scope and account.

@@ -10,16 +10,17 @@ import (
 // therefore cannot hide in a flood of other callers. The sketch may overcount, so it is consulted only for accounts
 // whose attempts have been added to it.
 
-// sketchPlace returns a caller's page in the sketch and the hash that selects its counters in that page. The hash is
-// keyed so that a caller cannot choose numbers that collide with another caller's.
+// sketchPlace returns where a caller's attempts are counted in the sketch, a table of approximate counters. It returns
+// a page of the table and a hash that selects counters in that page. The hash uses a secret key, so that an attacker
+// cannot choose a number that shares another caller's counters.
 func (s *State) sketchPlace(k Key) (page uint32, hash uint64) {
 	sum := table.SipHash(s.env.Head.HashKey, []byte(k.Scope+"/"+k.Account+"/"+k.Number))
 	return uint32(sum.Hi % SketchPages), sum.Lo
 }
 
-// Spill adds a caller's attempts to the sketch when the caller's window is evicted. It ignores the windows of the
-// no-answer list. Losing such a window only delays the block of a callee, and an answered call must reset the count,
-// which a sketch cannot do.
+// Spill is called when an exact per-number call counter is evicted to save memory. A caller's attempts are moved to an
+// approximate counter. A callee's count of unanswered calls is discarded, which only delays blocking that callee. It
+// cannot be moved, because an answered call must reset the count and the approximate counter cannot be reset.
 func (w windowStore) Spill(k Key, attempts int) { w.s.spill(w.tx, k, attempts) }
 
 func (s *State) spill(tx *core.Tx, k Key, attempts int) {
@@ -40,8 +41,8 @@ func (s *State) spill(tx *core.Tx, k Key, attempts int) {
 	}
 }
 
-// spilled returns the number of a caller's recent attempts that are in the sketch instead of its exact window. The
-// result may be too high, but not too low.
+// spilled estimates how many of a caller's recent call attempts were recorded in the sketch, a shared table of
+// approximate counters, rather than counted exactly. The estimate may be too high, but is never too low.
 func (s *State) spilled(k Key) uint32 {
 	if s.sketch.Len() == 0 {
 		return 0
@@ -61,6 +62,6 @@ func (s *State) expireSketch(due core.Due[uint32]) bool {
 	return page != nil && core.Time(page.Until) == due.At && s.sketch.Remove(due.Key)
 }
 
-// LimitCallerWindows lowers the number of callers that are counted exactly, so that a test can reach the sketch. It
-// changes the outcome of Apply, so a node must not call it. The caller needs exclusive access to the state.
+// LimitCallerWindows lowers the number of callers that are counted exactly, so that a test can trigger approximate
+// counting. It changes the outcome of Apply, so a node must not call it. It needs exclusive access to the state.
 func (s *State) LimitCallerWindows(n int) { s.ix.watch.malicious.SetBounds(n, MaxEvents) }

@@ -21,20 +21,22 @@ import (
 	"time"
 )
 
-// Limits on the stored windows (RULES.md, rule 9). A [Window] holds the recent events of one number, and counts are
-// exact as long as all windows fit. When a limit is reached, the account with the most windows loses its least recently
-// used window, so a flood of random callers evicts only the windows of its own account. The evicted count is passed to
-// [Windows.Spill], which adds it to an approximate counter ([SketchPage]).
+// Limits on the counting windows (RULES.md, rule 9). A [Window] holds the recent events of one phone number. Counts are
+// exact until a limit is reached. Then the least recently used window of the account with the most windows is evicted,
+// so a flood of random caller numbers affects only the account that sends it. [Windows.Spill] adds the evicted count to
+// an approximate counter ([SketchPage]).
 const (
-	// MaxWindows is the maximum number of windows in one list.
+	// MaxWindows is the maximum number of counting windows, one per tracked number, in one list of the dynamic
+	// blacklist.
 	MaxWindows = 200_000
-	// MaxEvents is the maximum number of event times in all windows of one list.
+	// MaxEvents is the maximum total number of timestamps that the counting windows of one blacklist may store.
 	MaxEvents = 2_000_000
-	// MaxLimit is the highest limit that a rule can have, and the maximum number of events in a window.
+	// MaxLimit is the highest threshold that a fraud rule can have. It is also the maximum number of events stored in
+	// one counting window.
 	MaxLimit = 1000
 )
 
-// Key identifies a window.
+// Key identifies the sliding window in which the dynamic blacklist counts the calls of one phone number.
 type Key struct {
 	List    uint8  // a BlacklistKind
 	Scope   string // routing gateway; empty: the whole cluster
@@ -52,15 +54,15 @@ func (k Key) Compare(l Key) int {
 	)
 }
 
-// Rule is the threshold at which a number is added to a list.
+// Rule is the threshold at which a number is added to the dynamic blacklist.
 type Rule struct {
 	Limit   uint32        // count that trips the rule, at most MaxLimit; 0: off
 	Within  time.Duration // length of the sliding window; 0: events count until they are reset
-	Spilled uint32        // additional events for the number being checked, taken from the sketch
+	Spilled uint32        // events of the checked number that were counted approximately, in the sketch
 }
 
-// Evidence records why a rule tripped: Count events occurred in the period Within, the first at First and the last at
-// Last.
+// Evidence records why a blacklist rule tripped. It holds the number of events (Count), the period in which they
+// occurred (Within), and the times of the first and last event.
 type Evidence struct {
 	Limit, Count uint32
 	Within       time.Duration
@@ -71,10 +73,10 @@ type Evidence struct {
 // numbers, because too many people share them (RULES.md, rule 9).
 func Countable(number string) bool { return len(number) > shortest }
 
-// shortest is a number of digits. The dynamic blacklist ignores numbers of this length or shorter.
+// shortest is a length in digits. The dynamic blacklist ignores numbers of this length or shorter.
 const shortest = 3
 
-// Windows is the storage for the windows that a [Tracker] counts in.
+// Windows stores the counting windows of a [Tracker].
 type Windows interface {
 	// Window returns the window for a key and reports whether it exists.
 	Window(Key) (Window, bool)
@@ -82,11 +84,13 @@ type Windows interface {
 	SetWindow(Key, Window)
 	// DropWindow removes a window.
 	DropWindow(Key)
-	// Spill is called when a window is evicted, with the number of its events that still count.
+	// Spill is called when the recent call history of a number is evicted to free memory. The argument "events" is the
+	// number of discarded events that were still within the rule's time window.
 	Spill(k Key, events int)
 }
 
-// start returns the start of the sliding window at now. Only later events count.
+// start returns the time at which the rule's sliding window begins, given the current time. Only events after the
+// returned time are counted.
 func (r Rule) start(now int64) int64 {
 	if r.Within <= 0 {
 		return math.MinInt64
@@ -94,14 +98,14 @@ func (r Rule) start(now int64) int64 {
 	return now - r.Within.Microseconds()
 }
 
-// limit returns the effective limit, capped at MaxLimit because a window holds no more events.
+// limit returns the rule's limit, capped at MaxLimit, the largest number of events that a sliding window can hold.
 func (r Rule) limit() uint32 { return min(r.Limit, MaxLimit) }
 
 // trips reports whether a count reaches the limit. It is always false if the rule is off.
 func (r Rule) trips(count int) bool { return r.Limit > 0 && count >= int(r.limit()) }
 
-// Try returns the window with an event added at the given time. It also reports whether that event trips the rule and,
-// if so, the evidence.
+// Try adds an event at the given time to a window of recent events, and returns the updated window. It also reports
+// whether the event triggers the fraud rule and, if so, returns the evidence.
 func (r Rule) Try(before Window, at int64) (Window, Evidence, bool) {
 	w := before.Add(at, r.start(max(at, before.Last())))
 	if !r.trips(w.Len() + int(r.Spilled)) {

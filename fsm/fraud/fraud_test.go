@@ -20,7 +20,7 @@ import (
 	"tandem/fsm/fraud"
 )
 
-// store is windows in a map.
+// store keeps counting windows in a map.
 type store map[fraud.Key]fraud.Window
 
 func (s store) Window(k fraud.Key) (fraud.Window, bool) { w, ok := s[k]; return w, ok }
@@ -49,8 +49,7 @@ func countAll(t *fraud.Tracker, s store, k fraud.Key, r fraud.Rule, times ...flo
 	return trips
 }
 
-// TestLimit30 is the promise of the blacklist: of 40 attempts with a limit of 30
-// in 60 s, 29 pass.
+// TestLimit30 checks that the blacklist counts exactly: with a limit of 30 attempts in 60 s, 29 of 40 attempts pass.
 func TestLimit30(t *testing.T) {
 	s, tracker := empty()
 	rule := fraud.Rule{Limit: 30, Within: time.Minute}
@@ -65,7 +64,7 @@ func TestLimit30(t *testing.T) {
 		t.Errorf("attempt 30: %+v, %v; want %+v", e, tripped, want)
 	}
 	if len(s) != 0 {
-		t.Error("counting starts anew behind a block")
+		t.Error("counting restarts after a block")
 	}
 }
 
@@ -108,7 +107,7 @@ func TestKeysCountApart(t *testing.T) {
 			t.Errorf("%+v tripped", k)
 		}
 	}
-	tracker.Reset(s, fraud.Key{List: 1, Number: "1"}) // an answered call ends a row of unanswered ones
+	tracker.Reset(s, fraud.Key{List: 1, Number: "1"}) // an answered call resets the count of unanswered calls
 	if trips := countAll(tracker, s, fraud.Key{List: 1, Number: "1"}, rule, 2, 3); !slices.Equal(trips, []float64{3}) {
 		t.Errorf("trips %v", trips)
 	}
@@ -123,7 +122,7 @@ func TestCountable(t *testing.T) {
 	}
 }
 
-// TestWindowIsAValue: a window never changes, however many were made of it.
+// TestWindowIsAValue checks that a window does not change when other windows are derived from it.
 func TestWindowIsAValue(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		windows := []fraud.Window{{}}
@@ -167,7 +166,7 @@ func TestFullWindow(t *testing.T) {
 	}
 }
 
-// TestWindowEncoding: how a window was made does not show in its bytes.
+// TestWindowEncoding checks that a window's encoding does not depend on how the window was built.
 func TestWindowEncoding(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var w fraud.Window
@@ -186,7 +185,7 @@ func TestWindowEncoding(t *testing.T) {
 		}
 		next := at + 5
 		if a, b := encode(w.Add(next, at-1<<41)), encode(back.Add(next, at-1<<41)); !slices.Equal(a, b) {
-			t.Errorf("a decoded window goes on as %x, not %x", b, a)
+			t.Errorf("a decoded window continues as %x, not %x", b, a)
 		}
 	})
 	var w fraud.Window
@@ -199,9 +198,9 @@ func TestWindowEncoding(t *testing.T) {
 	for text, want := range map[string]error{
 		"":                       wire.ErrTruncated,
 		"e907":                   wire.ErrTooLong,   // 1001 events
-		"0200":                   wire.ErrTruncated, // one of two
-		"0202ffffffffffffffff7f": wire.ErrMalformed, // beyond the last time
-		"01000000":               wire.ErrMalformed, // one too many
+		"0200":                   wire.ErrTruncated, // two events announced, one present
+		"0202ffffffffffffffff7f": wire.ErrMalformed, // later than the latest possible time
+		"01000000":               wire.ErrMalformed, // more data than announced
 	} {
 		b, err := hex.DecodeString(text)
 		if err != nil {
@@ -223,9 +222,8 @@ func FuzzDecodeWindow(f *testing.F) {
 	})
 }
 
-// TestTrackerInLockStep feeds one tracker by events and builds another from the
-// windows before each event: both drop the same windows, and those are the ones
-// that a naive model drops.
+// TestTrackerInLockStep feeds events to one tracker, and rebuilds a second tracker from the stored windows before each
+// event. Both trackers must drop the same windows as a naive model.
 func TestTrackerInLockStep(t *testing.T) {
 	rule := fraud.Rule{Limit: 6, Within: 20 * time.Microsecond}
 	rapid.Check(t, func(t *rapid.T) {
@@ -275,7 +273,7 @@ func statsOf(s store) (f [2]int) {
 	return f
 }
 
-// model is Count with the bounds of the test above, by looking at everything.
+// model is a naive implementation of Count that scans all windows. It uses the size limits of TestTrackerInLockStep.
 func model(before store, k fraud.Key, r fraud.Rule, at int64) store {
 	s := maps.Clone(before)
 	w := s[k].Add(at, at-r.Within.Microseconds())
@@ -313,8 +311,8 @@ func model(before store, k fraud.Key, r fraud.Rule, at int64) store {
 	return s
 }
 
-// TestFlood: random callers of one customer push out only their own windows, and do not
-// hide a caller among them who keeps trying.
+// TestFlood checks that a flood of random callers from one customer evicts only that customer's windows, and that a
+// caller who keeps trying during the flood is still detected.
 func TestFlood(t *testing.T) {
 	const flood, between = fraud.MaxWindows + 50_000, 60_000
 	s, tracker := empty()
@@ -341,7 +339,7 @@ func TestFlood(t *testing.T) {
 	}
 }
 
-// TestParkedMemory: what a list holds at its bound is at most 64 MB (RULES.md, rule 9).
+// TestParkedMemory checks that a list at its size limit takes at most 64 MB (RULES.md, rule 9).
 func TestParkedMemory(t *testing.T) {
 	heap := func() uint64 {
 		runtime.GC()
@@ -401,7 +399,7 @@ func BenchmarkCountFull(b *testing.B) {
 	}
 }
 
-// BenchmarkCountFlood counts callers that are never seen again, at the bound.
+// BenchmarkCountFlood counts callers that each call only once, while the tracker is at its size limit.
 func BenchmarkCountFlood(b *testing.B) {
 	s, tracker := empty()
 	rule := fraud.Rule{Limit: 30, Within: time.Hour}

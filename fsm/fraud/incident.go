@@ -3,6 +3,7 @@ package fraud
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"tandem/cluster/wire"
@@ -56,16 +57,16 @@ func (k *WatchKey) Fields(c *wire.Codec) {
 	core.WireName(c, &k.Account)
 }
 
-// OpenIncident records an incident for breach b, which the call by caused. The argument ended is the number of live
-// calls that are ended because of the breach. OpenIncident returns false, and records nothing, if the same incident is
-// already open or there is no room for it.
+// OpenIncident records an incident for a breach of a fraud rule. The parameter "by" is the call that caused the breach,
+// and "ended" is the number of live calls that are ended because of the breach. OpenIncident returns false, and records
+// nothing, if the same incident is already open or there is no room for it.
 func (s *State) OpenIncident(_ *core.Tx, b Breach, by Attempt, ended int) bool {
-	r, k := b.Rule, WatchKey{b.Rule.ID, by.Account}
+	r, k := b.Rule, WatchKey{b.Rule.ID, b.Account}
 	if old := s.incidents.Get(k); old.Open(s.env.Now) && old.Action == r.Action || s.activity(k) == nil {
 		return false
 	}
 	s.incidents.Put(k, Incident{
-		Rule: r.ID, Account: by.Account, Action: r.Action, Since: s.env.Now, Until: s.env.Now.Add(r.lasts()),
+		Rule: r.ID, Account: b.Account, Action: r.Action, Since: s.env.Now, Until: s.env.Now.Add(r.lasts()),
 		Evidence: b.Evidence, Caller: by.Caller, Callee: by.Callee, Ended: uint32(ended),
 	})
 	return true
@@ -74,7 +75,7 @@ func (s *State) OpenIncident(_ *core.Tx, b Breach, by Attempt, ended int) bool {
 // DetailPrefix starts the detail text of every call that a fraud rule has rejected or ended.
 const DetailPrefix = "fraud rule "
 
-// Detail returns the detail text for a call that a fraud rule has rejected or ended.
+// Detail formats the explanation of why a fraud rule rejected or ended a call, from the rule's name and its evidence.
 func Detail(rule, evidence string) string {
 	return fmt.Sprintf(DetailPrefix+"%q: %s", rule, evidence)
 }
@@ -107,6 +108,11 @@ func (s *State) ClearIncidents(_ *core.Tx, b *ClearIncidents) (r core.Outcome) {
 		return core.Reject(core.NotFound, fmt.Sprintf("account %q has no fraud incident", b.Account))
 	}
 	return r
+}
+
+// Suspected reports whether an account has an open incident.
+func (s *State) Suspected(account string) bool {
+	return slices.ContainsFunc(s.watchKeys(account), func(k WatchKey) bool { return s.incidents.Get(k).Open(s.env.Now) })
 }
 
 // ForgetAccount implements [ledger.Fraud]. It removes the fraud counters and incidents of an account that is being

@@ -23,10 +23,11 @@ func (l *Live) End(k Key) {
 	l.calls[k]--
 }
 
-// Count returns the number of concurrent calls for k.
+// Count returns the number of concurrent calls of the phone number that k identifies.
 func (l *Live) Count(k Key) uint32 { return l.calls[k] }
 
-// Check reports whether one more call for k would trip the rule and, if so, the evidence. It does not count the call.
+// Check reports whether one more concurrent call for the key k would reach the limit of the fraud rule r. If so, it
+// also returns the limit and the call count as evidence. It does not add the call to the count.
 func (l *Live) Check(k Key, r Rule, at int64) (Evidence, bool) {
 	count := l.calls[k] + 1
 	if r.Limit == 0 || count < r.Limit {

@@ -2,24 +2,25 @@ package fraud
 
 import (
 	"fmt"
+	"strings"
 	"time"
 
 	"tandem/billing"
 	"tandem/cluster/wire"
 )
 
-// Limits holds the thresholds above which a customer's calls to a class of destinations look like fraud. A limit of
-// zero is disabled.
+// Limits holds the thresholds of a fraud rule. A customer is suspected of fraud if its calls to the rule's destinations
+// exceed a threshold. A limit of zero is disabled.
 type Limits struct {
 	Window     time.Duration // sliding window for Calls, Spend, Short and Unanswered
 	Parallel   uint32
 	Calls      uint32
 	Spend      billing.Amount
 	Short      uint32 // answered calls shorter than ShortCall
-	Unanswered uint32 // as a percentage of the calls that ended
+	Unanswered uint32 // unanswered calls, as a percentage of the calls that ended
 	Sequential uint32 // consecutive calls to numbers that differ only in the last two digits
-	// Learn is how long a customer's destinations are only recorded. After this time, a call to a destination that the
-	// customer has never called breaks the rule.
+	// Learn is the length of the learning period, in which a customer's destinations are recorded but not checked.
+	// After this period, a call to a destination that the customer has never called triggers the fraud rule.
 	Learn time.Duration
 }
 
@@ -28,10 +29,11 @@ const (
 	ShortCall = 10 * time.Second
 	// fewestEnded is the minimum number of ended calls for the percentage of unanswered calls to be meaningful.
 	fewestEnded = 20
-	// segments is the number of time slices into which the sliding window is divided. One extra slice is kept, so
-	// counts are never too low: a call counts for the whole window and at most one slice longer.
+	// segments is the number of time slices in the sliding window that counts calls. One extra slice is kept so that
+	// counts are never too low. As a result, a call may stay in the count for up to one slice longer than the window.
 	segments = 6
-	// destinations are distinguished by their first three digits, the length of the longest country code.
+	// A destination is identified by the first three digits of the called number, because no country code is longer
+	// than that.
 	destinationDigits, destinations = 3, 1000
 	// maxCallee is greater than the length of any number.
 	maxCallee = 256
@@ -60,13 +62,13 @@ type totals struct {
 func (a *Activity) Breach(l *Limits, now int64, callee string, live int) string {
 	switch sum := a.sum(l, now); {
 	case l.Parallel > 0 && live >= int(l.Parallel):
-		return fmt.Sprintf("more than %d calls at once", l.Parallel)
+		return fmt.Sprintf("more than %d concurrent calls", l.Parallel)
 	case l.Calls > 0 && sum.calls >= l.Calls:
-		return fmt.Sprintf("more than %d calls within %s", l.Calls, l.Window)
+		return fmt.Sprintf("more than %d calls within %s", l.Calls, period(l.Window))
 	case l.Short > 0 && sum.short > l.Short:
-		return fmt.Sprintf("%d calls shorter than %s within %s", sum.short, ShortCall, l.Window)
+		return fmt.Sprintf("%d calls shorter than %s within %s", sum.short, ShortCall, period(l.Window))
 	case l.Unanswered > 0 && sum.ended >= fewestEnded && 100*uint64(sum.unanswered) > uint64(l.Unanswered)*uint64(sum.ended):
-		return fmt.Sprintf("%d of %d calls unanswered within %s", sum.unanswered, sum.ended, l.Window)
+		return fmt.Sprintf("%d of %d calls unanswered within %s", sum.unanswered, sum.ended, period(l.Window))
 	case l.Sequential > 0 && a.run >= l.Sequential && neighbours(a.last, callee):
 		return fmt.Sprintf("more than %d neighbouring numbers in a row", l.Sequential)
 	case l.Learn > 0 && a.since != 0 && now-a.since >= l.Learn.Microseconds() && !a.knows(callee):
@@ -75,11 +77,11 @@ func (a *Activity) Breach(l *Limits, now int64, callee string, live int) string 
 	return a.Overspent(l, now)
 }
 
-// Overspent is like [Activity.Breach] but checks only the spending limit, which is the only limit that calls in
-// progress can break.
+// Overspent returns a description of the violation if the spending limit has been reached, and "" otherwise. It checks
+// no other fraud limit, because only spending grows while a call is in progress.
 func (a *Activity) Overspent(l *Limits, now int64) string {
 	if spent := a.sum(l, now).spent; l.Spend > 0 && spent >= l.Spend {
-		return fmt.Sprintf("%s spent within %s, the limit is %s", spent, l.Window, l.Spend)
+		return fmt.Sprintf("%s spent within %s, the limit is %s", spent, period(l.Window), l.Spend)
 	}
 	return ""
 }
@@ -98,7 +100,7 @@ func (a *Activity) Start(l *Limits, now int64, callee string) {
 	a.learn(callee)
 }
 
-// Spend counts money that a call has used.
+// Spend adds the cost of a call to the account's recent spending.
 func (a *Activity) Spend(l *Limits, now int64, amount billing.Amount) {
 	t := a.current(l, now)
 	const most = billing.MaxAmount / (2 * segments) // so that the sum cannot overflow
@@ -116,8 +118,8 @@ func (a *Activity) End(l *Limits, now int64, talk time.Duration) {
 	}
 }
 
-// Clear resets the counts after an operator has found a call to be legitimate, and adds the call's destination to the
-// known destinations.
+// Clear resets the counts after an operator has decided that a suspicious call was legitimate. It also adds that call's
+// destination to the customer's known destinations.
 func (a *Activity) Clear(callee string) {
 	*a = Activity{since: a.since, known: a.known}
 	a.learn(callee)
@@ -190,4 +192,9 @@ func (a *Activity) Fields(c *wire.Codec) {
 	c.Int(&a.since)
 	c.Fixed(a.known[:])
 	c.Extra().End()
+}
+
+// period formats a rule's window without trailing zero units: "1h" instead of "1h0m0s".
+func period(d time.Duration) string {
+	return strings.NewReplacer("h0m0s", "h", "m0s", "m").Replace(d.String())
 }

@@ -9,8 +9,8 @@ import (
 	"tandem/fsm/fraud"
 )
 
-// TestLimits replays a call a minute for 100 minutes, each for 1.00, to neighbouring
-// numbers; from the 90th on in another country.
+// TestLimits replays one call per minute for 100 minutes, each costing 1.00, to neighbouring numbers. From the 90th
+// call on, the numbers are in another country.
 func TestLimits(t *testing.T) {
 	for _, tt := range []struct {
 		limits   fraud.Limits
@@ -20,15 +20,15 @@ func TestLimits(t *testing.T) {
 		refused  int
 	}{
 		{fraud.Limits{Parallel: 2}, fraud.Block, 2 * time.Minute, "", 0},
-		{fraud.Limits{Parallel: 2}, fraud.Block, 4 * time.Minute, "more than 2 calls at once", 98},
-		{fraud.Limits{Parallel: 2}, fraud.Limit, 4 * time.Minute, "more than 2 calls at once", 50},
-		{fraud.Limits{Parallel: 2}, fraud.Alarm, 4 * time.Minute, "more than 2 calls at once", 0},
-		{fraud.Limits{Calls: 59}, fraud.Block, time.Minute, "more than 59 calls within 1h0m0s", 41},
+		{fraud.Limits{Parallel: 2}, fraud.Block, 4 * time.Minute, "more than 2 concurrent calls", 98},
+		{fraud.Limits{Parallel: 2}, fraud.Limit, 4 * time.Minute, "more than 2 concurrent calls", 50},
+		{fraud.Limits{Parallel: 2}, fraud.Alarm, 4 * time.Minute, "more than 2 concurrent calls", 0},
+		{fraud.Limits{Calls: 59}, fraud.Block, time.Minute, "more than 59 calls within 1h", 41},
 		{fraud.Limits{Calls: 70}, fraud.Block, time.Minute, "", 0}, // the window slides
-		{fraud.Limits{Spend: 5 * billing.Unit}, fraud.Block, time.Minute, "5.00 spent within 1h0m0s, the limit is 5.00", 95},
-		{fraud.Limits{Short: 3}, fraud.Block, 9 * time.Second, "4 calls shorter than 10s within 1h0m0s", 96},
+		{fraud.Limits{Spend: 5 * billing.Unit}, fraud.Block, time.Minute, "5.00 spent within 1h, the limit is 5.00", 95},
+		{fraud.Limits{Short: 3}, fraud.Block, 9 * time.Second, "4 calls shorter than 10s within 1h", 96},
 		{fraud.Limits{Short: 3, Unanswered: 80}, fraud.Block, 10 * time.Second, "", 0},
-		{fraud.Limits{Short: 3, Unanswered: 80}, fraud.Block, 0, "20 of 20 calls unanswered within 1h0m0s", 80},
+		{fraud.Limits{Short: 3, Unanswered: 80}, fraud.Block, 0, "20 of 20 calls unanswered within 1h", 80},
 		{fraud.Limits{Sequential: 5}, fraud.Block, time.Minute, "more than 5 neighbouring numbers in a row", 95},
 		{fraud.Limits{Sequential: 90}, fraud.Block, time.Minute, "", 0},
 		{fraud.Limits{Learn: time.Hour}, fraud.Limit, time.Minute, "destination 882 was never called before", 10},

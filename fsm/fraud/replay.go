@@ -11,7 +11,7 @@ import (
 // Action says what happens when a customer breaks a limit.
 type Action uint8
 
-// The actions.
+// The actions that a fraud rule can take.
 const (
 	Block        Action = iota // end and temporarily block the customer's calls to the rule's destinations
 	Alarm                      // only report the breach
@@ -26,10 +26,11 @@ func actionNames() []string { return []string{"block", "alarm", "limit", "block-
 // String returns the name of the action.
 func (a Action) String() string { return actionNames()[a] }
 
-// Blocks reports whether the action ends live calls and stays in effect after the breach.
+// Blocks reports whether the action of a fraud rule is Block or BlockAccount. These actions end the live calls, and
+// keep rejecting new calls even after the rule's limit is no longer exceeded.
 func (a Action) Blocks() bool { return a == Block || a == BlockAccount }
 
-// Forbidden is the evidence text for the action [Forbid].
+// Forbidden is the reason that is recorded when a fraud rule with the action [Forbid] rejects a call.
 const Forbidden = "forbidden destination"
 
 // PastCall is a finished call of one customer, taken from its CDR.
@@ -37,10 +38,11 @@ type PastCall struct {
 	Start, End int64
 	Callee     string
 	Talk       time.Duration
-	Fee        billing.Amount
+	Fee        billing.Amount // the amount that counts toward the spending limit
 }
 
-// Finding describes the effect that limits would have had on one customer's calls.
+// Finding is the result of [Replay]. It describes what would have happened to one customer's past calls if the fraud
+// limits had been in force.
 type Finding struct {
 	At       int64 // time of the first breach; 0: none
 	Evidence string
@@ -49,9 +51,9 @@ type Finding struct {
 	Fees     billing.Amount // total fees of the calls that would have been rejected
 }
 
-// Replay reports the effect that the limits would have had on past calls, which may be given in any order. The argument
-// lasts is the duration of a block. The result underestimates the effect for two reasons: fees count only when a call
-// ends, and the replay does not end live calls when a block begins.
+// Replay reports what would have happened to past calls if the given limits had been in force. The calls may be in any
+// order. The argument "lasts" is the duration of a block. The result is an underestimate for two reasons: a call's fee
+// is counted only when the call ends, and a block does not end the calls that are in progress.
 func Replay(l *Limits, action Action, lasts time.Duration, calls []PastCall) (f Finding) {
 	var a Activity
 	var live []PastCall // sorted by end time

@@ -9,7 +9,7 @@ import (
 // Blacklist holds the three rules of the dynamic blacklist.
 type Blacklist struct{ Malicious, NoAnswer, Concurrent ListRule }
 
-// ListRule is the rule of one list, and how long its entries last.
+// ListRule is a rule of the dynamic blacklist. It specifies when a number is added, to which list, and for how long.
 type ListRule struct {
 	Rule
 	List  uint8 // a BlacklistKind
@@ -29,7 +29,7 @@ type PastAttempt struct {
 // Listing is a number that a rule would have blocked, once or several times.
 type Listing struct {
 	Key
-	Evidence     // from the first time that it was blocked
+	Evidence     // the evidence from the first time that the number was blocked
 	Refused  int // calls that would have been rejected
 	Answered int // how many of the Refused calls were in fact answered
 
@@ -77,7 +77,8 @@ func (l ListRule) key(a *PastAttempt, number string) Key {
 	return Key{List: l.List, Account: a.Account, Number: number}
 }
 
-// start replays the start of an attempt and reports whether it becomes a live call.
+// start applies the dynamic blacklist rules to the start of a past call attempt. It returns true if the attempt was
+// routed and the rules would not have blocked it.
 func (r *blacklistReplay) start(a *PastAttempt) bool {
 	atOnce := r.Concurrent.key(a, a.Caller)
 	if r.blocking(a) == nil && Countable(a.Caller) {
@@ -108,7 +109,7 @@ func (r *blacklistReplay) end(a *PastAttempt) {
 	}
 }
 
-// blocking returns the entry that rejects an attempt, or nil if there is none.
+// blocking returns the simulated blacklist entry that would have rejected a past call attempt, or nil if there is none.
 func (r *blacklistReplay) blocking(a *PastAttempt) *Listing {
 	for _, k := range [...]Key{r.Malicious.key(a, a.Caller), r.Concurrent.key(a, a.Caller), r.NoAnswer.key(a, a.Callee)} {
 		if l := r.listed[k]; l != nil && a.Start < l.until {

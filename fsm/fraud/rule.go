@@ -14,8 +14,8 @@ import (
 	"tandem/fsm/schema"
 )
 
-// FraudRule limits the calls to a class of destinations, counting each customer separately. A rule with all settings at
-// their defaults stops typical toll fraud.
+// FraudRule limits the calls to a class of destinations, counting each customer and each reseller separately. A rule
+// with all settings at their defaults stops typical toll fraud.
 type FraudRule struct {
 	ID       string
 	Disabled bool
@@ -36,12 +36,13 @@ type FraudRule struct {
 // MaxRules limits the number of fraud rules, because every call checks all of them.
 const MaxRules = 32
 
-var fraudAction = schema.Enum[Action](actionNames()...)
+var fraudAction = schema.Enum[Action](actionNames()...).
+	Captioned("Block these destinations", "Only raise an alarm", "Reject calls over the limit", "Block the whole account", "Forbid all watched calls")
 
 // FraudRuleEntity describes the fraud rule as an entity.
 var FraudRuleEntity = core.Entity{
 	Kind: core.SubjectFraudRule, Path: "/fraud-rules", Key: "id",
-	Help: "Limits on each customer's calls to risky destinations",
+	Help: "A fraud rule limits each customer's calls to risky destinations",
 	New:  func(id string) core.Record { return &FraudRule{ID: id} },
 }
 
@@ -52,31 +53,83 @@ func (r *FraudRule) Subject() core.Subject {
 
 // Describe implements [core.Record].
 func (r *FraudRule) Describe(d *schema.Description) {
-	d.Group("who")
-	schema.Add(d, 1, "disabled", &r.Disabled, schema.Bool, "It has no effect, but can be tried on past calls").Common()
-	schema.Add(d, 2, "accounts", &r.Accounts, core.RuleAccounts, "Customers that it watches").Default("all")
-	schema.Add(d, 3, "except", &r.Except, core.RuleAccounts, "Customers that it does not watch")
-	d.Group("numbers")
-	schema.Add(d, 20, "prefixes", &r.Prefixes, core.PrefixList, "It watches callees with these prefixes; any is every callee").Common()
-	schema.Add(d, 21, "list", &r.List, core.ListRef, "It watches the callees of this number list")
-	schema.Add(d, 22, "min_price", &r.MinPrice, core.MinutePrice, "It watches callees whose first minute costs the customer at least this").Common()
-	schema.Add(d, 23, "high_risk", &r.HighRisk, schema.Bool, "It watches the built-in high-risk codes, as does a rule that names no callees")
-	schema.Add(d, 24, "types", &r.Types, lists.AreaTypes, "It watches callees in areas of these types")
-	d.Group("when")
-	schema.Add(d, 40, "hours", &r.Hours, core.LongText, "When it applies: such as mon-fri 08:00-18:00, or a period of the calendar").Default("always")
-	schema.Add(d, 41, "calendar", &r.Calendar, core.CalendarRef, "Has the time zone, holidays and periods").Default("TIME_ZONE, no holidays")
-	d.Group("limits")
-	schema.Add(d, 60, "window", &r.Limits.Window, schema.Duration, "Sliding window of the limits").Within(60, 31*core.SecondsPerDay).Default("an hour")
-	schema.Add(d, 61, "max_parallel", &r.Limits.Parallel, core.CallCount, "Most calls at once").Common().Default("10 if no limit is set")
-	schema.Add(d, 62, "max_attempts", &r.Limits.Calls, core.CallCount, "Most calls in the window").Default("100 if no limit is set")
-	schema.Add(d, 63, "max_spend", &r.Limits.Spend, core.MoneyAmount, "Most money in the window, in the customer's currency").Common().Default("25 if no limit is set")
-	schema.Add(d, 64, "max_short", &r.Limits.Short, core.CallCount, "Most calls shorter than 10 s in the window")
-	schema.Add(d, 65, "max_unanswered", &r.Limits.Unanswered, core.Percentage, "Highest share of unanswered calls in the window, from 20 calls on")
-	schema.Add(d, 66, "max_sequential", &r.Limits.Sequential, core.CallCount, "Most calls in a row to numbers that differ only in their last two digits")
-	schema.Add(d, 67, "learn", &r.Limits.Learn, schema.Duration, "After watching a customer for so long, a destination that it has never called breaks the rule")
-	d.Group("action")
-	schema.Add(d, 80, "action", &r.Action, fraudAction, "What follows from a broken limit; forbid refuses every call").Common()
-	schema.Add(d, 81, "lasts", &r.Lasts, schema.Duration, "How long a block and its alarm last").Default("a day")
+	d.Group("customers to watch")
+	schema.Add(d, 1, "disabled", &r.Disabled, schema.Bool,
+		"The rule has no effect on calls. You can still test it against past calls").
+		Label("Rule is disabled").Basic()
+	schema.Add(d, 2, "accounts", &r.Accounts, core.RuleAccounts,
+		"The customers and resellers to watch. For a reseller, the calls of all its customers count together").
+		Label("Watched customers").Default("all customers").Naming("customer")
+	schema.Add(d, 3, "except", &r.Except, core.RuleAccounts,
+		"The rule does not apply to these customers").
+		Label("Exempt customers").Naming("customer")
+	d.Group("destinations to watch")
+	schema.Add(d, 20, "prefixes", &r.Prefixes, core.PrefixList,
+		"Apply the rule to calls to numbers that start with these prefixes. Enter \"any\" for all numbers").
+		Label("Watched prefixes").Example("882,883").Basic()
+	schema.Add(d, 21, "list", &r.List, core.ListRef,
+		"Apply the rule to calls to the numbers on this list").
+		Label("Watched number list")
+	schema.Add(d, 22, "min_price", &r.MinPrice, core.MinutePrice,
+		"Apply the rule to calls whose first minute costs at least this much, either for the customer or for one "+
+			"of its resellers").
+		Label("Watch from this price").Example("0.50").Basic()
+	schema.Add(d, 23, "high_risk", &r.HighRisk, schema.Bool,
+		"Apply the rule to calls to high-risk prefixes, which come from a built-in list. The rule also uses this "+
+			"list if you select no other destinations").
+		Label("Watch high-risk prefixes")
+	schema.Add(d, 24, "types", &r.Types, lists.AreaTypes,
+		"Apply the rule to calls to these types of number, such as mobile numbers").
+		Label("Watched area types")
+	d.Group("active hours")
+	schema.Add(d, 40, "hours", &r.Hours, core.LongText,
+		"Apply the rule only during these hours. Enter days and times, or the name of a period in the calendar").
+		Label("Active hours").Example("mon-fri 08:00-18:00").Default("always")
+	schema.Add(d, 41, "calendar", &r.Calendar, core.CalendarRef,
+		"The calendar that supplies the time zone, holidays and named periods").
+		Label("Calendar for hours").Default("the system time zone, no holidays")
+	r.describeLimits(d)
+	d.Group("response to fraud")
+	schema.Add(d, 80, "action", &r.Action, fraudAction,
+		"What happens when a customer exceeds a limit. The value \"forbid\" is an exception: it rejects every call "+
+			"that this rule applies to, even if no limit is exceeded").
+		Label("Action on violation").Default("block").Basic()
+	schema.Add(d, 81, "lasts", &r.Lasts, schema.Duration,
+		"How long a customer stays blocked after exceeding a limit. The alarm stays open for the same time").
+		Label("Block duration").Default("24h")
+}
+
+// describeLimits describes the limits that the rule enforces.
+func (r *FraudRule) describeLimits(d *schema.Description) {
+	d.Group("fraud limits")
+	schema.Add(d, 60, "window", &r.Limits.Window, schema.Duration,
+		"Calls and spending are counted over this sliding window").
+		Label("Counting window").Default("3600 s").Within(60, 31*core.SecondsPerDay)
+	schema.Add(d, 61, "max_parallel", &r.Limits.Parallel, core.CallCount,
+		"The highest number of concurrent calls from one customer to the destinations that this rule applies to").
+		Label("Concurrent call limit").Default("10 with high_risk or if no limit is set").Basic()
+	schema.Add(d, 62, "max_attempts", &r.Limits.Calls, core.CallCount,
+		"The highest number of call attempts that one customer may make in the time window").
+		Label("Call attempt limit").Default("100 with high_risk or if no limit is set")
+	schema.Add(d, 63, "max_spend", &r.Limits.Spend, core.MoneyAmount,
+		"The most that one customer may spend in the time window on the calls that this rule applies to, in the "+
+			"customer's currency. Each call counts with the highest of three amounts: the customer's fee, the "+
+			"reseller's fee and the carrier's cost").
+		Label("Spending limit").Example("50.00").Default("25 with high_risk or if no limit is set").Basic()
+	schema.Add(d, 64, "max_short", &r.Limits.Short, core.CallCount,
+		"The highest number of calls shorter than 10 seconds that one customer may make in the time window").
+		Label("Short call limit").Default("no limit")
+	schema.Add(d, 65, "max_unanswered", &r.Limits.Unanswered, core.Percentage,
+		"The highest percentage of a customer's calls that may go unanswered in the time window. The limit applies "+
+			"once the customer has made 20 calls").
+		Label("Unanswered call limit").Default("no limit")
+	schema.Add(d, 66, "max_sequential", &r.Limits.Sequential, core.CallCount,
+		"The highest number of consecutive calls to numbers that differ only in their last two digits").
+		Label("Sequential dialling limit").Default("no limit")
+	schema.Add(d, 67, "learn", &r.Limits.Learn, schema.Duration,
+		"Learn each customer's usual destinations for this long. After that, a call to a destination that the customer "+
+			"has never called violates the rule").
+		Label("Learning period")
 }
 
 // Fields implements [core.Encodable].
@@ -88,7 +141,7 @@ func (r *FraudRule) Fields(c *wire.Codec) {
 
 func (s *State) admitFraudRule(_ *core.Tx, r, _ *FraudRule) core.Outcome {
 	if r.ID == invalidCallsRule {
-		return core.Invalidf("id", "%q names the incidents of SS_CALLAUTH_INVALID_COUNT", r.ID)
+		return core.Invalidf("id", "the name %q is reserved for incidents raised by SS_CALLAUTH_INVALID_COUNT", r.ID)
 	}
 	return s.rates.CheckHours(r.Calendar, r.Hours)
 }
@@ -103,8 +156,8 @@ func (s *State) releaseFraudRule(_ *core.Tx, r *FraudRule) core.Outcome {
 	return core.Outcome{}
 }
 
-// AddDefaultRules gives a new cluster its first rules. The rules whose limits depend on the customers' business
-// are disabled, so that the operator can try them in a dry run first.
+// AddDefaultRules gives a new cluster its first rules. Rules whose limits depend on the customers' traffic are created
+// disabled, so that the operator can test them in a dry run first.
 func (s *State) AddDefaultRules(_ *core.Tx) {
 	everyCallee := []string{""}
 	for _, r := range []FraudRule{
@@ -122,12 +175,13 @@ func (s *State) AddDefaultRules(_ *core.Tx) {
 // for example, would not pay for a single call.
 func (s *State) fraudLimits(r *FraudRule, account string) Limits {
 	l := r.Limits
-	if l == (Limits{Window: l.Window}) {
-		l.Parallel, l.Calls, l.Spend = 10, 100, 25*billing.Unit
+	if r.HighRisk || l == (Limits{Window: l.Window}) { // changing one limit of the built-in rule must not lift the others
+		spend := 25 * billing.Unit
 		if a := s.ledger.FindAccount(account); a != nil {
-			converted, _ := billing.Scale(l.Spend, billing.Par, s.rates.BaseValue(a.Currency, s.env.Now))
-			l.Spend = cmp.Or(converted, l.Spend)
+			converted, _ := billing.Scale(spend, billing.Par, s.rates.BaseValue(a.Currency, s.env.Now))
+			spend = cmp.Or(converted, spend)
 		}
+		l.Parallel, l.Calls, l.Spend = cmp.Or(l.Parallel, 10), cmp.Or(l.Calls, 100), cmp.Or(l.Spend, spend)
 	}
 	l.Window = cmp.Or(l.Window, time.Hour)
 	return l
@@ -147,36 +201,34 @@ func (s *State) watchesAt(r *FraudRule, at core.Time) bool {
 
 // watchesCallee reports whether a callee is among the destinations that a rule covers. Calls to a whitelisted callee
 // are exempt. Calls from a whitelisted caller are not exempt, because caller numbers can be spoofed.
-func (s *State) watchesCallee(r *FraudRule, callee, routing string, rate billing.Rate) bool {
+func (s *State) watchesCallee(r *FraudRule, a *Attempt, rate billing.Rate) bool {
 	template := r.HighRisk || len(r.Prefixes) == 0 && r.List == "" && r.MinPrice == 0 && len(r.Types) == 0
-	has := func(n string) bool {
-		return !number.Permitted(nil, r.Prefixes, n) || r.List != "" && s.lists.DenyListed(r.List, n) || template && s.highRisk(n) ||
-			len(r.Types) > 0 && slices.Contains(r.Types, s.lists.PlaceOf(n).Type)
+	has := func(n number.Form) bool {
+		return n.Under(r.Prefixes) || r.List != "" && s.lists.Has(r.List, n) || template && s.HighRisk(n) ||
+			len(r.Types) > 0 && (s.lists.OfType(n, r.Types) || n.Digits == a.Callee && slices.Contains(r.Types, s.lists.PlaceOf(n.Digits).Type))
 	}
 	dear := r.MinPrice > 0 && route.PerMinute(rate, time.Minute) >= r.MinPrice
-	return (dear || has(callee) || routing != "" && has(routing)) && !s.lists.Listed(lists.Whitelist, callee)
+	return dear && len(a.Forms) > 0 || slices.ContainsFunc(a.Forms, has)
 }
 
-// highRisk reports whether an international number has a prefix that is known for revenue-share fraud: North American
-// premium and Caribbean prefixes, Congo, Diego Garcia, satellite and international networks, and the international
-// premium rate service. Numbers in premium and satellite areas also count. Extensions and our own phones do not.
-func (s *State) highRisk(n string) bool {
+// HighRisk reports whether an international number has a prefix that is known for revenue-share fraud. These are North
+// American premium and Caribbean prefixes, Congo, Diego Garcia, satellite and international networks, and the
+// international premium rate service. A number is also high-risk if its configured area is of type premium or
+// satellite. Extensions and our own phones are never high-risk.
+func (s *State) HighRisk(n number.Form) bool {
 	codes := [...]string{"1242", "1246", "1473", "1809", "1829", "1849", "1876", "1900", "242", "246", "870", "881", "882", "883", "979"}
-	const longestExtension = 6
-	international := number.International(n)
-	_, risky := number.Longest(codes[:], international)
-	a, _ := s.lists.AreaOf(international)
-	return (risky && len(n) > longestExtension || a != nil && (a.Type == lists.AreaPremium || a.Type == lists.AreaSatellite)) &&
-		s.directory.CalledPhone(n) == nil
+	a, length := s.lists.AreaOf(n.Digits)
+	costly := a != nil && length >= n.Least && (a.Type == lists.AreaPremium || a.Type == lists.AreaSatellite)
+	return !n.Local && (costly || n.Under(codes[:]) && len(n.Digits) > number.LongestExtension) && s.directory.CalledPhone(n.Digits) == nil
 }
 
-// RuleCounts reports whether a rule applies to a call at the given rate that starts at the given time.
+// RuleCounts reports whether the fraud rule r applies to a call with the given rate and start time.
 func (s *State) RuleCounts(r *FraudRule, a Attempt, rate billing.Rate, at core.Time) bool {
-	return r.watchesAccount(a.Account) && s.watchesAt(r, at) && s.watchesCallee(r, a.Callee, a.Routing, rate) && !s.lists.Emergency(a.Callee)
+	return r.watchesAccount(a.Account) && s.watchesAt(r, at) && s.watchesCallee(r, &a, rate) && !s.lists.Emergency(a.Callee)
 }
 
-// Replayer returns a function that computes the effect that a rule would have had on a customer's past calls. Pass the
-// function only calls for which calls.State.Watches is true. The function does not read the state.
+// Replayer returns a function that simulates a fraud rule on a customer's past calls. The function does not read the
+// state. Its input must contain only calls that are subject to fraud rules (calls.State.Watches).
 func (s *State) Replayer(r *FraudRule, account string) func([]PastCall) Finding {
 	limits := s.fraudLimits(r, account)
 	return func(calls []PastCall) Finding { return Replay(&limits, r.Action, r.lasts(), calls) }

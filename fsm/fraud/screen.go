@@ -2,6 +2,7 @@ package fraud
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"tandem/billing"
@@ -13,7 +14,8 @@ import (
 // For any further pair, only the limit on concurrent calls is enforced.
 const maxActivities = 500_000
 
-// invalidCallsRule is the rule name of the incidents that SS_CALLAUTH_INVALID_COUNT opens.
+// invalidCallsRule is the rule name shown in fraud incidents that are caused by too many invalid calls (system
+// parameter SS_CALLAUTH_INVALID_COUNT).
 const invalidCallsRule = "invalid-calls"
 
 // Screening is the verdict of the fraud rules on a new call.
@@ -21,89 +23,102 @@ type Screening struct {
 	Rules     []string // the rules that count the call
 	Breaches  []Breach // the limits that the call exceeds
 	RefusedBy string   // the first rule that rejects the call; empty if the call may continue
+	Account   string   // the customer or reseller for which that rule rejects the call
 	Evidence  string   // why that rule rejects the call
 }
 
-// Breach is a limit of a fraud rule that a customer has exceeded.
+// Breach records that a customer or a reseller has exceeded a limit of a fraud rule.
 type Breach struct {
 	Rule     *FraudRule
+	Account  string
 	Evidence string
+	// Capped is set if spending has reached the limit exactly, without exceeding it. Live calls may then use up the
+	// talk time that they have already been granted, but get no more.
+	Capped bool
 }
 
-// Screen evaluates the fraud rules for a new call, in order of their names. The argument rate is the customer's rate
-// for the call, and live holds the number of live calls for each pair of rule and account.
-func (s *State) Screen(a Attempt, rate *billing.Rate, live map[WatchKey]int) (v Screening) {
+// Screen evaluates the fraud rules for a new call, in order of rule name. Each rule counts the call separately for the
+// customer and for each of the given resellers, so that a reseller cannot multiply a limit by creating customers. The
+// argument rate is the highest rate that any of these accounts pays for the call.
+func (s *State) Screen(a Attempt, resellers []string, rate *billing.Rate, live map[WatchKey]Load) (v Screening) {
 	if i := s.incidents.Get(WatchKey{invalidCallsRule, a.Account}); i != nil {
-		v.reject(i.Rule, i.Evidence)
+		v.Reject(i.Rule, a.Account, i.Evidence)
 		return v
 	}
 	s.fraudRules.Ranked().Above(nil, func(id string) bool {
-		if r := s.fraudRules.Get(id); !r.Disabled && r.watchesAccount(a.Account) {
-			s.screen(&v, r, &a, rate, live)
+		if r := s.fraudRules.Get(id); !r.Disabled {
+			s.screen(&v, r, a.Account, &a, rate, live)
+			for _, reseller := range resellers {
+				s.screen(&v, r, reseller, &a, rate, live)
+			}
 		}
 		return true
 	})
+	v.Rules = slices.Compact(v.Rules)
 	return v
 }
 
-func (s *State) screen(v *Screening, r *FraudRule, a *Attempt, rate *billing.Rate, live map[WatchKey]int) {
-	k := WatchKey{r.ID, a.Account}
-	watched := s.watchesCallee(r, a.Callee, a.Routing, *rate)
+func (s *State) screen(v *Screening, r *FraudRule, account string, a *Attempt, rate *billing.Rate, live map[WatchKey]Load) {
+	if !r.watchesAccount(account) {
+		return
+	}
+	k := WatchKey{r.ID, account}
+	watched := s.watchesCallee(r, a, *rate)
 	if i := s.incidents.Get(k); i.Open(s.env.Now) && (i.Action == BlockAccount || i.Action == Block && watched) {
-		v.reject(r.ID, i.Evidence)
+		v.Reject(r.ID, account, i.Evidence)
 		return
 	}
 	if !watched || !s.watchesAt(r, s.env.Now) {
 		return
 	}
 	if r.Action == Forbid {
-		v.reject(r.ID, Forbidden)
+		v.Reject(r.ID, account, Forbidden)
 		return
 	}
 	v.Rules = append(v.Rules, r.ID)
 	activity, _ := table.Copy(s.activities, k)
-	if evidence := activity.Breach(new(s.fraudLimits(r, k.Account)), int64(s.env.Now), a.Callee, live[k]); evidence != "" {
-		v.Breaches = append(v.Breaches, Breach{r, evidence})
+	if evidence := activity.Breach(new(s.fraudLimits(r, k.Account)), int64(s.env.Now), a.Callee, live[k].Calls); evidence != "" {
+		v.Breaches = append(v.Breaches, Breach{Rule: r, Account: account, Evidence: evidence})
 		if r.Action != Alarm {
-			v.reject(r.ID, evidence)
+			v.Reject(r.ID, account, evidence)
 		}
 	}
 }
 
-// reject records the first rule that rejects the call.
-func (v *Screening) reject(rule, evidence string) {
+// Reject records which fraud rule rejected the call, for which account, and why. Only the first rejection is kept.
+func (v *Screening) Reject(rule, account, evidence string) {
 	if v.RefusedBy == "" {
-		v.RefusedBy, v.Evidence = rule, evidence
+		v.RefusedBy, v.Account, v.Evidence = rule, account, evidence
 	}
 }
 
 // CountStarted counts a new call under the given fraud rules.
-func (s *State) CountStarted(_ *core.Tx, account string, rules []string, callee string) {
-	s.eachActivity(account, rules, func(_ *FraudRule, l Limits, a *Activity) { a.Start(&l, int64(s.env.Now), callee) })
+func (s *State) CountStarted(_ *core.Tx, rules, accounts []string, callee string) {
+	s.eachActivity(rules, accounts, func(_ *FraudRule, _ string, l Limits, a *Activity) { a.Start(&l, int64(s.env.Now), callee) })
 }
 
-// CountRejected counts a call that was rejected because of a rule's open incident.
+// CountRejected increments the number of rejected calls in the open incident of the given account and fraud rule.
 func (s *State) CountRejected(_ *core.Tx, account, rule string) {
 	if i := s.incidents.Edit(WatchKey{rule, account}); i != nil {
 		i.Refused++
 	}
 }
 
-// CountSpend adds fee to an account's spending under each of the given fraud rules. It then calls the function exceeded
-// for each rule whose spending limit has been reached.
-func (s *State) CountSpend(_ *core.Tx, account string, rules []string, fee billing.Amount, exceeded func(Breach)) {
-	s.eachActivity(account, rules, func(_ *FraudRule, l Limits, a *Activity) { a.Spend(&l, int64(s.env.Now), fee) })
-	s.eachActivity(account, rules, func(r *FraudRule, l Limits, a *Activity) {
+// CountSpend adds a fee to the spending counter that each given fraud rule keeps for each given account. It then calls
+// the callback once for every spending limit that has been reached.
+func (s *State) CountSpend(_ *core.Tx, rules, accounts []string, fee billing.Amount, exceeded func(Breach)) {
+	s.eachActivity(rules, accounts, func(_ *FraudRule, _ string, l Limits, a *Activity) { a.Spend(&l, int64(s.env.Now), fee) })
+	s.eachActivity(rules, accounts, func(r *FraudRule, account string, l Limits, a *Activity) {
 		if evidence := a.Overspent(&l, int64(s.env.Now)); evidence != "" {
-			exceeded(Breach{r, evidence})
+			exceeded(Breach{Rule: r, Account: account, Evidence: evidence})
 		}
 	})
 }
 
-// CountEnded counts the end of a call under the given fraud rules. The argument fee is the part of the call's fee that
-// [State.CountSpend] has not yet counted.
-func (s *State) CountEnded(_ *core.Tx, account string, rules []string, fee billing.Amount, talked time.Duration) {
-	s.eachActivity(account, rules, func(_ *FraudRule, l Limits, a *Activity) {
+// CountEnded adds a finished call to the counters of the given fraud rules and accounts. Pass only the part of the
+// call's fee that was not already counted by [State.CountSpend].
+func (s *State) CountEnded(_ *core.Tx, rules, accounts []string, fee billing.Amount, talked time.Duration) {
+	s.eachActivity(rules, accounts, func(_ *FraudRule, _ string, l Limits, a *Activity) {
 		a.Spend(&l, int64(s.env.Now), fee)
 		a.End(&l, int64(s.env.Now), talked)
 	})
@@ -126,19 +141,30 @@ func (s *State) CountInvalid(tx *core.Tx, call Attempt) {
 	}
 }
 
-// eachActivity calls f with the account's counters for each of the given rules that still applies to the account.
-func (s *State) eachActivity(account string, rules []string, f func(*FraudRule, Limits, *Activity)) {
+// eachWatch calls f for each pair of a fraud rule and an account from the two lists, if the rule applies to the
+// account. It skips rules that have been disabled or deleted.
+func (s *State) eachWatch(rules, accounts []string, f func(*FraudRule, WatchKey)) {
 	for _, id := range rules {
-		if r := s.fraudRules.Get(id); r != nil && !r.Disabled && r.watchesAccount(account) {
-			if a := s.activity(WatchKey{id, account}); a != nil {
-				f(r, s.fraudLimits(r, account), a)
+		for _, account := range accounts {
+			if r := s.fraudRules.Get(id); r != nil && !r.Disabled && r.watchesAccount(account) {
+				f(r, WatchKey{id, account})
 			}
 		}
 	}
 }
 
-// activity returns the fraud counters for k, ready to be modified, and creates them if needed. It returns nil if
-// maxActivities is reached.
+// eachActivity calls f for each of the given fraud rules and each given account that the rule watches. It passes the
+// account's limits and its counters, which f may modify.
+func (s *State) eachActivity(rules, accounts []string, f func(r *FraudRule, account string, l Limits, a *Activity)) {
+	s.eachWatch(rules, accounts, func(r *FraudRule, k WatchKey) {
+		if a := s.activity(k); a != nil {
+			f(r, k.Account, s.fraudLimits(r, k.Account), a)
+		}
+	})
+}
+
+// activity returns the fraud counters for k, which the caller may modify. It creates them if needed, but returns nil if
+// maxActivities sets of counters already exist.
 func (s *State) activity(k WatchKey) *Activity {
 	if a := s.activities.Edit(k); a != nil || s.activities.Len() >= maxActivities {
 		return a

@@ -7,21 +7,23 @@ import (
 	"tandem/cluster/wire"
 )
 
-// The sketch has four million counters for each of two periods. It takes 17 MB when all pages are in use.
+// These constants set the size of the count-min sketch that estimates call attempts per caller. The sketch covers two
+// time periods with four million counters each, and uses at most 17 MB.
 const (
-	// SketchPages is the number of pages of the sketch.
+	// SketchPages is the number of pages in the count-min sketch that estimates call attempts per caller.
 	SketchPages = 1 << 14
 
 	pageCounters = 256
 	probes       = 4 // counters per caller; one byte of the caller's hash selects each
 )
 
-// SketchPage is one page of a count-min sketch with conservative update. The sketch counts the attempts for which a
-// [Tracker] has no room. One hash of the caller selects the page, and another selects the counters in that page.
+// SketchPage is one page of a count-min sketch with conservative update. The sketch approximately counts the call
+// attempts that a [Tracker] has no room to count exactly. One hash of the caller selects the page, and another selects
+// the counters in that page.
 //
-// A count may be too high but is never too low. An attempt counts for at least one and at most two window lengths after
-// it is added. With a million callers of one attempt each in the sketch, fewer than 20% of the counts are too high, and
-// fewer than 0.1% are too high by more than one.
+// A count may be too high but is never too low. An attempt stays in the count for one to two window lengths. With a
+// million callers of one attempt each in the sketch, fewer than 20% of the counts are too high, and fewer than 0.1% are
+// too high by more than one.
 type SketchPage struct {
 	Until    int64 // log time when the page expires: one window after the current period ends
 	current  [pageCounters]uint16

@@ -29,7 +29,7 @@ func TestSketchNeverCountsTooFew(t *testing.T) {
 	}
 }
 
-// TestSketchError checks the documented error on a sixteenth of the pages and callers.
+// TestSketchError checks the documented error rate of the sketch, scaled down to a sixteenth of the pages and callers.
 func TestSketchError(t *testing.T) {
 	const callers = 1_000_000 / 16
 	pages, dice := make([]SketchPage, SketchPages/16), rand.New(rand.NewPCG(1, 2))

@@ -30,8 +30,8 @@ type State struct {
 	ix indexes
 }
 
-// indexes are derived from the tables. They are not part of a snapshot, so they must not depend on the order in which
-// the records were written.
+// indexes holds lookup structures that are built from the state's tables. They are rebuilt when a snapshot is loaded,
+// so their content must not depend on the order in which the records were written.
 type indexes struct {
 	blacklist core.Schedule[Key]
 	addresses int // blacklist entries that block an address rather than a number
@@ -92,7 +92,8 @@ func (s *State) Expire(_ *core.Tx) {
 	})
 }
 
-// WantsTick reports whether a blacklist entry is waiting to expire.
+// WantsTick reports whether a blacklist entry is waiting to expire. If so, the clock of the replicated log must keep
+// advancing even when the cluster is idle.
 func (s *State) WantsTick() bool { return s.ix.blacklist.Len() > 0 }
 
 // Bounds returns the current and maximum sizes of the package's internal tables, such as the blacklist.
@@ -109,9 +110,9 @@ func (s *State) Bounds() []core.Bound {
 	}
 }
 
-// Reader returns a shallow copy of the state that uses env and the states passed as arguments instead of the originals.
-// One goroutine can use the copy to run the code of Apply as a read-only query at a different log time. The copy must
-// not be used to change records or be kept after the query.
+// Reader returns a shallow copy of the fraud state for read-only queries. The arguments replace the copy's environment
+// and its references to the other parts of the state machine. A query can thus use its own log time without affecting
+// the original. The copy must not be used to change records, and must not be kept after the query.
 func (s *State) Reader(env *core.Env, lists *lists.State, rates *rates.State, ledger *ledger.State, directory *directory.State) *State {
 	r := *s
 	r.env, r.lists, r.rates, r.ledger, r.directory = env, lists, rates, ledger, directory

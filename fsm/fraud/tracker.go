@@ -6,9 +6,9 @@ import (
 	"slices"
 )
 
-// Tracker counts the events of one list in its [Windows], and evicts windows to stay within the size
-// limits. It holds the eviction order, which is the same on every replica: by the time of the last event, and then by
-// key.
+// Tracker counts events, such as call attempts, for one list of the dynamic blacklist. It keeps one sliding window per
+// number in [Windows], and evicts windows to stay within the size limits. Windows are evicted in order of their last
+// event and then of their key, so the order is the same on every replica.
 type Tracker struct {
 	accounts map[string]*queue
 	bounds   bounds
@@ -20,9 +20,9 @@ type Tracker struct {
 // bounds is the maximum number of windows and events that a Tracker keeps.
 type bounds struct{ windows, events int }
 
-// queue holds one account's windows in eviction order. Each event adds a slot for its window, and only the slot of the
-// window's latest event is current. Stale slots are dropped when they reach the front or when they outnumber the
-// current slots.
+// queue holds one account's fraud counters (windows), least recently used first. Each event appends a slot that refers
+// to its window, and any earlier slot for the same window becomes stale. Stale slots are dropped when they reach the
+// front of the queue or outnumber the current slots.
 type queue struct {
 	slots   []slot
 	windows int
@@ -61,12 +61,13 @@ func (t *Tracker) Len() (windows, events int) { return t.windows, t.events }
 // replica and is not part of the replicated state.
 func (t *Tracker) Evicted() uint64 { return t.evicted }
 
-// sweep is the maximum number of an account's idle windows that are dropped per event. This removes idle windows
-// eventually without making any single event expensive.
+// sweep is the maximum number of idle counting windows that are deleted each time an event is counted for an account.
+// The limit spreads the cleanup over many events, so that none of them takes long.
 const sweep = 2
 
-// Count adds an event to the window of k and reports whether the rule trips. If it does, the window is dropped, so that
-// counting restarts when the block ends. Count may also drop windows that are idle or exceed the size limits.
+// Count records an event in the sliding window for key k and reports whether the event triggers the fraud rule. If so,
+// the window is deleted, so that counting starts from zero afterwards. Count may also delete other windows that are
+// idle or exceed the size limits.
 func (t *Tracker) Count(ws Windows, k Key, r Rule, at int64) (Evidence, bool) {
 	before, known := ws.Window(k)
 	w, e, tripped := r.Try(before, at)
@@ -94,7 +95,8 @@ func (t *Tracker) Reset(ws Windows, k Key) {
 	}
 }
 
-// trim drops some of an account's idle windows, and then evicts windows until the Tracker is within its size limits.
+// trim frees memory. It drops a few of an account's sliding windows that have had no recent events. While the Tracker
+// exceeds its size limits, it also evicts the oldest window of the largest account.
 func (t *Tracker) trim(ws Windows, q *queue, idle int64) {
 	for range sweep {
 		if s, ok := q.oldest(ws); !ok || s.last > idle {
@@ -115,7 +117,8 @@ func (t *Tracker) trim(ws Windows, q *queue, idle int64) {
 	}
 }
 
-// largest returns the queue with the most windows. Ties go to the account whose name sorts first.
+// largest returns the queue of the account that has the most fraud counters. In a tie, it chooses the account whose
+// name sorts first.
 func (t *Tracker) largest() *queue {
 	var found *queue
 	var name string
@@ -127,7 +130,8 @@ func (t *Tracker) largest() *queue {
 	return found
 }
 
-// dropOldest drops the first window of a queue, if there is one.
+// dropOldest removes the least recently used fraud counter from an account's queue. It does nothing if the queue is
+// empty.
 func (t *Tracker) dropOldest(ws Windows, q *queue) {
 	if s, ok := q.oldest(ws); ok {
 		t.Reset(ws, s.key)
@@ -160,8 +164,8 @@ func (t *Tracker) drop(ws Windows, k Key, w Window) {
 	}
 }
 
-// push inserts a slot in order. Log time never decreases, so the slot belongs at the end, or near the end among slots
-// with the same time.
+// push inserts an entry into the eviction queue, which is sorted by time. It searches from the end, because log time
+// never decreases.
 func (q *queue) push(s slot) {
 	i := len(q.slots)
 	for i > 0 && compareSlots(s, q.slots[i-1]) < 0 {
@@ -170,7 +174,7 @@ func (q *queue) push(s slot) {
 	q.slots = slices.Insert(q.slots, i, s)
 }
 
-// oldest returns the first current slot and drops the stale slots before it.
+// oldest returns the first queue entry that is still up to date, and removes the outdated entries before it.
 func (q *queue) oldest(ws Windows) (slot, bool) {
 	for len(q.slots) > 0 {
 		if s := q.slots[0]; s.current(ws) {
@@ -181,20 +185,23 @@ func (q *queue) oldest(ws Windows) (slot, bool) {
 	return slot{}, false
 }
 
-// slack is the number of stale slots that compact tolerates even in a queue with few windows.
+// slack is the minimum number of stale entries that a queue tolerates before it is compacted. It keeps small queues
+// from being compacted too often.
 const slack = 16
 
-// compact removes all stale slots once they outnumber the current slots by more than slack.
+// compact removes the stale entries from the queue. It does so only when the queue holds many more stale entries than
+// current entries; the constant slack sets the margin.
 func (q *queue) compact(ws Windows) {
 	if len(q.slots) <= 2*q.windows+slack {
 		return
 	}
 	q.slots = slices.DeleteFunc(q.slots, func(s slot) bool { return !s.current(ws) })
-	// Two events at the same time produce two identical slots.
+	// Remove duplicate queue entries. They occur when a window has two events with the same time.
 	q.slots = slices.Compact(q.slots)
 }
 
-// current reports whether the slot belongs to its window's latest event.
+// current reports whether this queue entry is up to date, meaning that its sliding window still exists and has had no
+// newer event.
 func (s slot) current(ws Windows) bool {
 	w, ok := ws.Window(s.key)
 	return ok && w.Last() == s.last

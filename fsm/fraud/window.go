@@ -6,19 +6,19 @@ import (
 	"tandem/cluster/wire"
 )
 
-// chunk is the maximum number of event times that one operation copies. It balances the cost of adding an event (a copy
-// of 128 bytes on average) against the overhead of a full window (32 chunks).
+// chunk is the number of event times in one block of a window. Adding an event copies at most one block. The size
+// balances the cost of that copy (128 bytes on average) against the overhead of a full window (32 blocks).
 const chunk = 32
 
 // Window holds the times of one number's most recent events, in log time (microseconds). It is immutable: an operation
 // returns a new Window that shares the unchanged parts with the old Window. The zero Window is empty.
 type Window struct {
-	recent []int64  // at most chunk times; never modified once it is in a Window
+	recent []int64  // the newest event times, at most one chunk; never modified once stored
 	older  *history // nil: none
 	skip   int      // number of events dropped from the first chunk of older
 }
 
-// history holds the events of a Window that precede Window.recent. It is immutable.
+// history holds the older event times of a [Window]; the newest are in Window.recent. It is immutable.
 type history struct {
 	chunks [][]int64 // no chunk is empty
 	count  int
@@ -51,9 +51,9 @@ func (w Window) Last() int64 {
 	return w.recent[len(w.recent)-1]
 }
 
-// Add returns the window with an event added at the time at. Log time never decreases, so a time before the latest
-// event is treated as the time of that event. Events at or before start are dropped, as is the oldest event if the
-// window would exceed MaxLimit.
+// Add records an event at the given time and returns the updated window. Events stay in order: a time earlier than the
+// latest event is replaced by that event's time. Add drops events that are no longer inside the sliding window, whose
+// start is the second argument. It also drops the oldest event if the window already holds MaxLimit events.
 func (w Window) Add(at, start int64) Window {
 	at = max(at, w.Last())
 	w = w.since(start)
@@ -78,7 +78,7 @@ func (w Window) push(at int64) Window {
 	return w
 }
 
-// since returns the window without the events at or before start.
+// since returns the window without the events that happened at or before the given time.
 func (w Window) since(start int64) Window {
 	for w.Len() > 0 && w.First() <= start {
 		oldest := w.recent
@@ -107,13 +107,14 @@ func (w Window) drop(n int) Window {
 	return w
 }
 
-// younger returns the index of the first time that is later than after.
+// younger searches a sorted list of timestamps. It returns the index of the first one that is later than the given
+// time.
 func younger(times []int64, after int64) int {
 	i, _ := slices.BinarySearch(times, after+1)
 	return i
 }
 
-// Equal reports whether two windows have the same times.
+// Equal reports whether two sliding windows contain the same event timestamps.
 func (w Window) Equal(v Window) bool { return slices.Equal(w.Times(), v.Times()) }
 
 // Times returns a copy of all times, oldest first.
@@ -135,7 +136,7 @@ func (w *Window) events(c *wire.Codec) {
 	n := uint32(w.Len())
 	c.U32(&n)
 	if n > MaxLimit {
-		c.Fail("window of %d events, at most %d: %w", n, MaxLimit, wire.ErrTooLong)
+		c.Fail("the window has %d events, but the limit is %d: %w", n, MaxLimit, wire.ErrTooLong)
 	}
 	if c.Err() != nil || n == 0 {
 		return

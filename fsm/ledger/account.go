@@ -39,7 +39,7 @@ type Account struct {
 	Locked      bool
 	AccessIPs   []core.Prefix // enforced when SS_ACCESS_IP_CHECK is 1; empty: any
 	RateTable   string
-	AllowDebt   bool           // calls continue when the money is used up (anti-overdraft off)
+	AllowDebt   bool           // calls continue when the money is used up (overdraft prevention is off)
 	Advance     time.Duration  // talk time that the balance must cover to start a call; 0: one quota
 	MaxSpend    billing.Amount // daily spending limit; 0: no limit
 	MaxCalls    uint32         // limit on concurrent calls; 0: no limit
@@ -47,17 +47,20 @@ type Account struct {
 	AllowCallee []string       // prefixes that may be called; empty: all
 	BlockCallee []string       // prefixes that may not be called
 	Rights      lists.Rights
+	PhoneBook   []PhoneBookEntry
+	TestCalls   bool // the account may pay for test calls by staff who have no right to spend money
 	LowBalance  billing.Amount
 	Prepaid     bool           // carriers only: we pay in advance and may owe nothing
 	MaxOwed     billing.Amount // carriers only: the most we may owe; 0: no limit, unless Prepaid
 	MaxDuration time.Duration  // maximum call duration; 0: the system default
 	Note        string
+	Recording   core.Recording
 	Taxes       []billing.Tax
 	Agent       string // the reseller or agent that owns this customer; empty: a direct customer
 	IsAgent     bool
 	Commission  billing.Percent // an agent's share of its customers' fees; 0 makes the agent a reseller
-	// The number prefixes and networks that a reseller's API token may assign, and how many changes it may make per
-	// day.
+	// These fields restrict a reseller. They hold the number prefixes that it may assign to phones, the IP networks
+	// that it may assign to mapping gateways, and the number of changes that it may make per day.
 	AgentNumbers  []string
 	AgentNetworks []core.Prefix
 	AgentChanges  uint32
@@ -75,23 +78,39 @@ type Account struct {
 	CallsTotal   uint64
 	SecondWindow core.Time // start of the current second of the CPS counter
 	SecondCalls  uint32
-	InvalidCalls uint32    // number of consecutive invalid calls
-	Moved        core.Time // when the account last moved to another reseller or agent
-	ChangesDay   int32
-	Changes      uint32    // changes that this agent made on the day ChangesDay
-	Spilled      core.Time // when the dynamic blacklist last counted its calls approximately
+	InvalidCalls uint32 // number of consecutive invalid calls
+	// ExpiredGift is promotional credit (gift money) that has expired but is still reserved by live calls. It is taken
+	// back when the calls release it.
+	ExpiredGift billing.Amount
+	WaivedSince core.Time // start of the hour in which calls without an ACK are counted
+	Waived      uint32    // number of calls without an ACK in the hour that began at WaivedSince
+	Moved       core.Time // when the account last moved to another reseller or agent
+	ChangesDay  int32
+	Changes     uint32 // changes that this agent made on the day ChangesDay
+	// ProviderLock and ProviderBlocks are the lock and the blocked prefixes (sorted) that the switch's operator has set
+	// on a reseller's customer. The reseller cannot lift them.
+	ProviderLock   bool
+	ProviderBlocks []string
+	Spilled        core.Time // when the dynamic blacklist last had to count the account's calls approximately
 }
 
 var (
-	accountType = schema.Enum[AccountType]("", "client", "vendor")
+	accountType = schema.Enum[AccountType]("", "client", "vendor").
+			Captioned("Customer", "Carrier")
+	zoneName    = core.ShortText.Formatted("time-zone")
 	changeCount = schema.Count("changes")
 )
 
 // AccountEntity describes the account as an entity.
 var AccountEntity = core.Entity{
 	Kind: core.SubjectAccount, Path: "/accounts", Key: "id",
-	Help: "The money of a customer or a vendor",
+	Help: "An account holds the balance and billing terms of a customer, reseller or carrier",
 	New:  func(id string) core.Record { return &Account{ID: id} },
+	Roles: []schema.Role{
+		{Name: "customer", Setting: "type", Prefix: "client"},
+		{Name: "carrier", Setting: "type", Prefix: "vendor"},
+		{Name: "reseller", Setting: "is_agent", Prefix: "true"},
+	},
 }
 
 // Subject implements [core.Record].
@@ -99,43 +118,122 @@ func (a *Account) Subject() core.Subject { return core.Subject{Kind: core.Subjec
 
 // Describe implements [core.Record].
 func (a *Account) Describe(d *schema.Description) {
-	d.Group("who")
-	schema.Add(d, 1, "name", &a.Name, core.ShortText, "Name for people").Common()
-	schema.Add(d, 2, "type", &a.Type, accountType, "A client pays us; a vendor is paid, as the clearing account of routing gateways").Required()
-	schema.Add(d, 3, "currency", &a.Currency, core.CurrencyCode, "Currency of its money (ISO 4217), such as USD").Required()
-	schema.Add(d, 10, "language", &a.Language, core.StatementLanguage, "Language of its statements").Default("en")
-	schema.Add(d, 11, "time_zone", &a.TimeZone, core.ShortText, "Time zone of its statements, such as Europe/Berlin").Default("that of TIME_ZONE")
-	schema.Add(d, 12, "address", &a.Address, core.LongText, "Postal address, with semicolons between its lines")
-	schema.Add(d, 13, "email", &a.Email, core.MailRecipients, "Where scheduled statements are sent")
-	schema.Add(d, 19, "note", &a.Note, core.LongText, "Free text for people")
-	d.Group("money")
-	schema.Add(d, 20, "credit", &a.Balance.Credit, core.MoneyAmount, "How far the balance may go below zero").Common().VOS("limitMoney")
-	schema.Add(d, 21, "allow_debt", &a.AllowDebt, schema.Bool, "Calls go on when the money is used up: anti-overdraft is off")
-	schema.Add(d, 22, "rate_table", &a.RateTable, core.RateTableRef, "What its calls cost; of a vendor, what we pay").Common().VOS("feeRateGroup")
-	schema.Add(d, 23, "advance", &a.Advance, schema.Duration, "Talk time that a call has to be able to pay for before it starts")
-	schema.Add(d, 24, "max_spend", &a.MaxSpend, core.MoneyAmount, "Most that may be spent in a day").Default("no limit")
-	schema.Add(d, 25, "low_balance", &a.LowBalance, core.SignedAmount, "Balance below which the account is reported; of a vendor, what calls may still cost")
-	schema.Add(d, 30, "prepaid", &a.Prepaid, schema.Bool, "We pay this vendor ahead: its gateways are skipped when that is used up")
-	schema.Add(d, 31, "max_owed", &a.MaxOwed, core.MoneyAmount, "The gateways of this vendor are skipped when we owe it so much").Default("no limit")
-	schema.Add(d, 35, "taxes", &a.Taxes, taxList, "Taxes on top of its prices, as PERCENT or PERCENT:CALLS")
-	d.Group("agents")
-	schema.Add(d, 40, "agent", &a.Agent, core.AccountRef, "The agent whose customer it is").Default("none").VOS("agentAccount")
-	schema.Add(d, 41, "is_agent", &a.IsAgent, schema.Bool, "It may have customers, and pays for their calls by its own rate table")
-	schema.Add(d, 42, "commission", &a.Commission, core.ExactPercent, "The agent does not pay for its customers' calls, but earns so many percent of their fees")
-	schema.Add(d, 43, "agent_numbers", &a.AgentNumbers, core.PrefixList, "Prefixes of the numbers for which the reseller may create phones").Default("none")
-	schema.Add(d, 44, "agent_networks", &a.AgentNetworks, core.NetworkList, "Networks in which the reseller may create mapping gateways").Default("none")
-	schema.Add(d, 45, "agent_changes", &a.AgentChanges, changeCount, "Most changes and payments that the reseller may make in a day").Default("1000")
-	d.Group("limits")
-	schema.Add(d, 50, "locked", &a.Locked, schema.Bool, "All its calls are refused").Common().VOS("lockType")
-	schema.Add(d, 51, "expiry", &a.Expiry, core.PointInTime, "Its calls are refused from then on").Default("never").VOS("validTime")
-	schema.Add(d, 52, "access_ips", &a.AccessIPs, core.NetworkList, "Networks that calls may come from, when SS_ACCESS_IP_CHECK is 1").Default("any")
-	schema.Add(d, 53, "max_calls", &a.MaxCalls, core.CallCount, "Most calls at once").Common().Default("no limit")
-	schema.Add(d, 54, "max_cps", &a.MaxCPS, core.CallCount, "Most new calls in a second, over the whole cluster").Default("no limit")
-	schema.Add(d, 55, "max_duration", &a.MaxDuration, schema.Duration, "Longest call").Default("that of the system")
-	d.Group("numbers")
-	schema.Add(d, 80, "allow_callee", &a.AllowCallee, core.PrefixList, "Prefixes that may be called").Default("all")
-	schema.Add(d, 81, "block_callee", &a.BlockCallee, core.PrefixList, "Prefixes that may not be called")
+	d.Group("contact and statements")
+	schema.Add(d, 1, "name", &a.Name, core.ShortText,
+		"The name of the company or person, as shown in lists and on statements").
+		Label("Display name").Basic()
+	schema.Add(d, 2, "type", &a.Type, accountType,
+		"A customer pays us for calls. A carrier delivers calls through its routing gateways, and we pay it").
+		Label("Account type").Required()
+	schema.Add(d, 3, "currency", &a.Currency, core.CurrencyCode,
+		"The ISO 4217 currency of the balance. The account's rate table must use the same currency").
+		Label("Account currency").Example("USD").Required()
+	schema.Add(d, 10, "language", &a.Language, core.StatementLanguage,
+		"The language in which statements are written").
+		Label("Statement language").Default("en")
+	schema.Add(d, 11, "time_zone", &a.TimeZone, zoneName,
+		"The time zone for the dates and periods on statements").
+		Label("Statement time zone").Example("Europe/Berlin").Default("UTC").Inherit("TIME_ZONE")
+	schema.Add(d, 12, "address", &a.Address, core.LongText,
+		"Printed on statements. Separate the lines with semicolons").
+		Label("Postal address").Example("1 High Street; London")
+	schema.Add(d, 13, "email", &a.Email, core.MailRecipients,
+		"Scheduled statements are sent to these addresses").
+		Label("Email addresses").Example("billing@example.com")
+	schema.Add(d, 19, "note", &a.Note, core.LongText,
+		"Free text for your own use. It has no effect on calls").
+		Label("Internal note")
+	a.describeBilling(d)
+	a.describeReseller(d)
+	d.Group("call limits")
+	schema.Add(d, 50, "locked", &a.Locked, schema.Bool,
+		"Reject all new calls from this account. A locked carrier still receives calls unless the parameter SERVER_VERIFY_CLEARING_CUSTOMER is 1").
+		Label("Account is locked").Basic().VOS("lockType")
+	schema.Add(d, 51, "expiry", &a.Expiry, core.PointInTime,
+		"Treat the account as locked after this time").
+		Label("Expiry time").Example("2030-01-01").Default("never").VOS("validTime")
+	schema.Add(d, 52, "access_ips", &a.AccessIPs, core.NetworkList,
+		"Accept calls only from these addresses or networks. This applies only if SS_ACCESS_IP_CHECK is 1").
+		Label("Allowed IP addresses").Example("203.0.113.0/24").Default("any address").For("customer")
+	schema.Add(d, 53, "max_calls", &a.MaxCalls, core.CallCount,
+		"The highest number of calls in progress at the same time").
+		Label("Concurrent call limit").Default("no limit").For("customer").Basic()
+	schema.Add(d, 54, "max_cps", &a.MaxCPS, core.CallCount,
+		"Reject new calls above this rate (CPS), counted over the whole cluster").
+		Label("Calls per second").Default("no limit").For("customer")
+	schema.Add(d, 55, "max_duration", &a.MaxDuration, schema.Duration,
+		"Hang up calls that last longer than this").
+		Label("Maximum call duration").Default("14400 s").For("customer").Inherit("CALL_MAX_DURATION")
+	d.Group("allowed destinations")
+	schema.Add(d, 80, "allow_callee", &a.AllowCallee, core.PrefixList,
+		"Accept only calls to numbers that start with one of these prefixes").
+		Label("Allowed callee prefixes").Example("44,49").Default("all numbers").For("customer")
+	schema.Add(d, 81, "block_callee", &a.BlockCallee, core.PrefixList,
+		"Reject calls to numbers that start with one of these prefixes").
+		Label("Blocked callee prefixes").Example("4470,449").For("customer")
 	a.Rights.Describe(d, 82)
+	schema.Add(d, 90, "phone_book", &a.PhoneBook, phoneBook, "Short numbers that the account's phones and gateways can dial, as SHORT:NUMBER or SHORT:NUMBER:NAME").
+		Label("Phone book").Example("11:442079460000:Head office").For("customer reseller")
+	a.Recording.Describe(d, 170, "customer")
+}
+
+// describeBilling describes the prices, credit and taxes of the account.
+func (a *Account) describeBilling(d *schema.Description) {
+	d.Group("billing and credit")
+	schema.Add(d, 20, "credit", &a.Balance.Credit, core.MoneyAmount,
+		"How far the balance may fall below zero. Leave empty for a prepaid customer").
+		Label("Credit limit").Example("500.00").Default("0").For("customer").Basic().VOS("limitMoney")
+	schema.Add(d, 21, "allow_debt", &a.AllowDebt, schema.Bool,
+		"Allow calls even after the balance and the credit are used up. The debt can then grow without limit. In VOS3000, this corresponds to disabling anti-overdraft").
+		Label("Allow unlimited overdraft").For("customer")
+	schema.Add(d, 22, "rate_table", &a.RateTable, core.RateTableRef,
+		"The rate table with the prices that a customer pays us, or that we pay a carrier").
+		Label("Rate table").Basic().VOS("feeRateGroup")
+	schema.Add(d, 23, "advance", &a.Advance, schema.Duration,
+		"Reject a call unless the account can pay for at least this much talk time").
+		Label("Minimum affordable talk time").For("customer")
+	schema.Add(d, 24, "max_spend", &a.MaxSpend, core.MoneyAmount,
+		"Reject calls once the account has spent this much in one day").
+		Label("Daily spending limit").Example("200.00").Default("no limit").For("customer")
+	schema.Add(d, 25, "low_balance", &a.LowBalance, core.SignedAmount,
+		"Raise an alarm when a customer's balance falls below this amount. For a carrier, the amount is compared "+
+			"with the prepayment or credit that we have left").
+		Label("Low balance alarm").Example("50.00")
+	schema.Add(d, 29, "test_calls", &a.TestCalls, schema.Bool,
+		"Allow users with the \"operator\" or \"routing\" role to place test calls that this account pays for").
+		Label("Pay for test calls").For("customer")
+	schema.Add(d, 30, "prepaid", &a.Prepaid, schema.Bool,
+		"Skip this carrier's gateways when our prepayment is used up").
+		Label("We pay in advance").For("carrier").Basic()
+	schema.Add(d, 31, "max_owed", &a.MaxOwed, core.MoneyAmount,
+		"Skip this carrier's gateways when we owe it this much").
+		Label("Our credit limit").Example("5000.00").Default("no limit").For("carrier")
+	schema.Add(d, 35, "taxes", &a.Taxes, taxList,
+		"Taxes that are added to the prices. Write PERCENT for a general tax, or PERCENT:PREFIX for a tax on calls to that prefix").
+		Label("Tax rates").Example("19,7:49").For("customer")
+}
+
+// describeReseller declares the reseller settings of an account, such as the reseller that it belongs to.
+func (a *Account) describeReseller(d *schema.Description) {
+	d.Group("reseller settings")
+	schema.Add(d, 40, "agent", &a.Agent, core.AccountRef,
+		"The reseller that this customer buys from. Leave empty for a direct customer").
+		Label("Belongs to reseller").For("customer").Naming("reseller").VOS("agentAccount")
+	schema.Add(d, 41, "is_agent", &a.IsAgent, schema.Bool,
+		"Allow this account to have its own customers. The reseller pays us for their calls at the prices in its own rate table").
+		Label("Is a reseller").For("customer")
+	schema.Add(d, 42, "commission", &a.Commission, core.ExactPercent,
+		"Pay the reseller this percentage of its customers' call fees. If a commission is set, the reseller is not charged for its customers' calls").
+		Label("Commission in percent").Example("12.5").For("reseller")
+	schema.Add(d, 43, "agent_numbers", &a.AgentNumbers, core.PrefixList,
+		"The reseller may create phones only with numbers that start with these prefixes").
+		Label("Assignable number prefixes").Example("4420794").Default("none").For("reseller")
+	schema.Add(d, 44, "agent_networks", &a.AgentNetworks, core.NetworkList,
+		"The reseller may create mapping gateways only with addresses in these networks").
+		Label("Assignable IP networks").Example("203.0.113.0/24").Default("none").For("reseller")
+	schema.Add(d, 45, "agent_changes", &a.AgentChanges, changeCount,
+		"The highest number of changes and payments that the reseller may make in one day").
+		Label("Daily change limit").Default("1000").For("reseller")
 }
 
 // Fields implements [core.Encodable].
@@ -155,10 +253,15 @@ func (a *Account) Fields(c *wire.Codec) {
 	x := c.Extra()
 	wire.Add(&x, 1, &a.InvalidCalls, (*wire.Codec).U32)
 	wire.Add(&x, 2, &a.Spilled, wire.Int)
+	wire.Add(&x, 3, &a.WaivedSince, wire.Int)
+	wire.Add(&x, 4, &a.Waived, (*wire.Codec).U32)
+	wire.Add(&x, 5, &a.ExpiredGift, wire.Int)
 	wire.Add(&x, 10, &a.Arrears, wire.Int)
 	wire.Add(&x, 11, &a.Moved, wire.Int)
 	wire.Add(&x, 12, &a.ChangesDay, core.WireInt32)
 	wire.Add(&x, 13, &a.Changes, (*wire.Codec).U32)
+	wire.Add(&x, 14, &a.ProviderLock, (*wire.Codec).Bool)
+	wire.AddSlice(&x, 15, &a.ProviderBlocks, core.MaxPrefixes, core.WireDigits)
 	x.End()
 }
 
@@ -167,20 +270,21 @@ func (s *State) admitAccount(tx *core.Tx, a, old *Account) core.Outcome {
 		return core.Reject(core.Invalid, err.Error())
 	}
 	if t := s.rates.FindRateTable(a.RateTable); t != nil && t.Currency != a.Currency {
-		return core.Invalidf("rate_table", "%q is in %s, the account in %s", a.RateTable, t.Currency, a.Currency)
+		return core.Invalidf("rate_table", "%q is in %s, but the account is in %s", a.RateTable, t.Currency, a.Currency)
 	}
 	if a.capped() && a.Type != Vendor {
-		return core.Invalidf("type", "prepaid and max_owed are for vendors; a client has credit")
+		return core.Invalidf("type", "prepaid and max_owed apply only to carriers: use credit for a customer")
 	}
 	if old == nil {
 		a.Created, old = s.env.Now, &Account{Type: a.Type, Currency: a.Currency}
 	}
 	if old.Type != a.Type || old.Currency != a.Currency {
-		if old.Balance.Funds != 0 || old.Balance.Reserved != 0 || old.Live > 0 || old.Arrears != 0 {
-			return core.Reject(core.Conflict, fmt.Sprintf("account %q has money or calls: type and currency stay", a.ID))
+		if old.Balance.Funds != 0 || old.Balance.Reserved != 0 || old.Live > 0 || old.Arrears != 0 ||
+			old.Type == Vendor && a.Type != Vendor && s.calls.UsesCarrier(a.ID) {
+			return core.Reject(core.Conflict, fmt.Sprintf("cannot change the type or currency of account %q while it has a balance, arrears or live calls", a.ID))
 		}
 		if user := s.incompatibleReferrer(a); user != "" {
-			return core.Reject(core.Conflict, fmt.Sprintf("account %q is used by %s, which its new type or currency does not fit", a.ID, user))
+			return core.Reject(core.Conflict, fmt.Sprintf("cannot change the type or currency of account %q while it is used by %s", a.ID, user))
 		}
 	}
 	if r := s.admitBranch(a, old); r.Code != core.OK {
@@ -190,7 +294,8 @@ func (s *State) admitAccount(tx *core.Tx, a, old *Account) core.Outcome {
 		a.Moved = s.env.Now
 	}
 	var err error
-	if a.Balance, err = old.Balance.Terms(a.Balance.Credit, a.AllowDebt || a.capped()); err != nil {
+	// A carrier's balance is what we owe the carrier. It may be negative, because we can pay in advance.
+	if a.Balance, err = old.Balance.Terms(a.Balance.Credit, a.AllowDebt || a.Type == Vendor); err != nil {
 		return core.Invalidf("credit", "%v", err)
 	}
 	if a.Balance.Available() > old.Balance.Available() || a.Balance.Overdraft || a.MaxSpend != old.MaxSpend {
@@ -199,8 +304,7 @@ func (s *State) admitAccount(tx *core.Tx, a, old *Account) core.Outcome {
 	return core.Outcome{}
 }
 
-// capped reports whether there is a limit on what we may owe a carrier. Such a carrier can be paid in advance, which
-// makes its balance negative.
+// capped reports whether a carrier's account has a spending limit, because it is prepaid or has a maximum debt.
 func (a *Account) capped() bool { return a.Prepaid || a.MaxOwed > 0 }
 
 // Headroom returns how much more we may spend on calls through a carrier, and whether there is a limit at all. A call
@@ -225,22 +329,23 @@ func (s *State) incompatibleReferrer(a *Account) string {
 // the table's currency and be allowed to use the table.
 func (s *State) CheckPayer(a *Account, table string) core.Outcome {
 	if a.Type != Client {
-		return core.Invalidf("account", "%q is no client", a.ID)
+		return core.Invalidf("account", "%q is not a customer account", a.ID)
 	}
 	if t := s.rates.FindRateTable(table); t != nil && t.Currency != a.Currency {
-		return core.Invalidf("rate_table", "%q is in %s, account %q in %s", table, t.Currency, a.ID, a.Currency)
+		return core.Invalidf("rate_table", "%q is in %s, but account %q is in %s", table, t.Currency, a.ID, a.Currency)
 	}
 	return s.checkOwnPrices(a, table)
 }
 
 func (s *State) releaseAccount(tx *core.Tx, a *Account) core.Outcome {
 	if a.Balance.Funds != 0 || a.Balance.Reserved != 0 {
-		return core.Reject(core.Conflict, fmt.Sprintf("account %q has %s, of which %s are reserved", a.ID, a.Balance.Funds, a.Balance.Reserved))
+		return core.Reject(core.Conflict, fmt.Sprintf("cannot delete account %q: its balance is %s, "+
+			"with %s reserved for calls; both must be zero", a.ID, a.Balance.Funds, a.Balance.Reserved))
 	}
 	if a.Arrears != 0 {
-		return core.Reject(core.Conflict, fmt.Sprintf("account %q has arrears of %s: a payment or an adjustment settles them", a.ID, a.Arrears))
+		return core.Reject(core.Conflict, fmt.Sprintf("account %q has arrears of %s: settle them with a payment or an adjustment first", a.ID, a.Arrears))
 	}
-	if s.calls.UsesAccount(a.ID) {
+	if a.Live > 0 || a.Type == Vendor && s.calls.UsesCarrier(a.ID) {
 		return core.Reject(core.Conflict, fmt.Sprintf("account %q is used by a live call", a.ID))
 	}
 	s.dropPurchases(a.ID)
@@ -251,19 +356,27 @@ func (s *State) releaseAccount(tx *core.Tx, a *Account) core.Outcome {
 // Expired reports whether the account has expired at the given time.
 func (a *Account) Expired(at core.Time) bool { return a.Expiry != 0 && at >= a.Expiry }
 
-// NextCall returns the account's calls-per-second window with one more call counted.
+// NextCall returns the account's calls-per-second counter as it would be after one more call.
 func (a *Account) NextCall(now core.Time) core.RateWindow {
 	return core.RateWindow{Start: a.SecondWindow, Calls: a.SecondCalls}.After(now, time.Second)
 }
 
-// LowBalances scans up to [table.MaxPage] accounts whose IDs sort after the given ID. It calls f for each customer
-// whose balance is below its own threshold or the system's, and for each carrier whose [Account.Headroom] is used up or
-// below its threshold. Locked accounts are skipped. It returns the ID to continue after, or "" at the end.
+// LowOnMoney reports whether an account is an unlocked customer account with a low balance. It uses the account's
+// low-balance threshold if that is set, and otherwise the system's threshold.
+func (s *State) LowOnMoney(a *Account) bool {
+	least := cmp.Or(a.LowBalance, s.env.Params.LowBalance)
+	return least != 0 && a.Type == Client && !a.Locked && a.Balance.Funds < least
+}
+
+// LowBalances scans up to [table.MaxPage] accounts whose IDs sort after the given ID. It calls f for each customer with
+// a low balance (see [State.LowOnMoney]). It also calls f for each carrier whose [Account.Headroom] is used up or below
+// the carrier's low-balance threshold. Locked accounts are skipped. It returns the ID to continue after, or "" at the
+// end.
 func (s *State) LowBalances(after string, f func(*Account)) (next string) {
 	seen := 0
 	s.accounts.Ranked().Above(&after, func(id string) bool {
 		a := s.accounts.Get(id)
-		if least := cmp.Or(a.LowBalance, s.env.Params.LowBalance); least != 0 && a.Type == Client && !a.Locked && a.Balance.Funds < least {
+		if s.LowOnMoney(a) {
 			f(a)
 		}
 		if left, capped := a.Headroom(); capped && !a.Locked && (left <= 0 || left < a.LowBalance) {

@@ -9,8 +9,8 @@ import (
 
 // An agent is a customer that has customers of its own. There are two kinds of agent. A reseller pays for its
 // customers' calls at the prices of its own rate table, and charges each customer at the prices of that customer's rate
-// table. A commission agent does not pay for its customers' calls. Its customers pay the agent's own seller directly,
-// and the agent earns a share of those fees.
+// table. A commission agent does not pay for its customers' calls. Instead, those customers pay the agent's own seller
+// directly, and the agent earns a share of the fees.
 //
 // A seller is either a reseller or the operator of the switch (the house). Each seller has its own accounts in the
 // ledger. The payments and charges of a reseller's customers never touch the reseller's balance, so a reseller cannot
@@ -19,12 +19,13 @@ import (
 // MaxAgents is the maximum number of agents between a customer and the house (the operator of the switch).
 const MaxAgents = 4
 
-// Resells reports whether the account is a reseller: an agent that buys and sells its customers' calls instead of
-// earning a commission.
+// Resells reports whether the account is a reseller. A reseller buys calls and sells them to its customers, unlike a
+// commission agent, which only earns a commission on them.
 func (a *Account) Resells() bool { return a.IsAgent && a.Commission == 0 }
 
-// CustomerSince returns when the account was created or last moved to another agent. Earlier records with the same
-// account ID belong to another seller or to a deleted account, so the account's current agents must not see them.
+// CustomerSince returns when the account was created or last moved to another reseller or commission agent. Older
+// records with this account ID must be hidden from the account's current resellers and commission agents. Those records
+// date from before the move, or belong to a deleted account that had the same ID.
 func (a *Account) CustomerSince() core.Time { return max(a.Created, a.Moved) }
 
 // AgentsOf yields the agents above an account, starting with the nearest.
@@ -38,7 +39,8 @@ func (s *State) AgentsOf(a *Account) iter.Seq[*Account] {
 	}
 }
 
-// InBranch reports whether account is in the branch of agent, which consists of the agent and all accounts below it.
+// InBranch reports whether an account is in the branch of a reseller or commission agent. A branch consists of that
+// reseller or agent and all its direct and indirect customers.
 func (s *State) InBranch(agent, account string) bool {
 	a := s.accounts.Get(account)
 	if a == nil {
@@ -52,10 +54,7 @@ func (s *State) InBranch(agent, account string) bool {
 	return account == agent
 }
 
-// Resold reports whether an account buys from a reseller rather than from the house.
-func (s *State) Resold(a *Account) bool { return s.SellerOf(a) != "" }
-
-// SellerOf returns the reseller that an account buys from, or "" if it buys from the house.
+// SellerOf returns the reseller that an account buys from, or "" if it buys directly from the switch's operator.
 func (s *State) SellerOf(a *Account) string {
 	for above := range s.AgentsOf(a) {
 		if above.Resells() {
@@ -65,20 +64,21 @@ func (s *State) SellerOf(a *Account) string {
 	return ""
 }
 
-// admitBranch validates an account's position in the agent hierarchy. An agent that has customers cannot change its own
-// agent or its kind, so checking the agents above the account is enough to rule out cycles and overlong chains.
+// admitBranch validates the position of an account in the hierarchy of resellers and commission agents. To rule out
+// cycles and chains that are too long, it only needs to check the ancestors of the account. The reason is that an
+// account with customers can neither move to another parent nor switch between reseller and commission agent.
 func (s *State) admitBranch(a, old *Account) core.Outcome {
 	switch {
 	case (a.IsAgent || a.Agent != "") && a.Type != Client:
-		return core.Invalidf("type", "only clients are agents or have one")
+		return core.Invalidf("type", "only a customer account can be a reseller or belong to one")
 	case a.Commission != 0 && !a.IsAgent:
-		return core.Invalidf("commission", "is for agents: set is_agent, too")
+		return core.Invalidf("commission", "applies only to resellers: also set is_agent")
 	case a.Agent == a.ID:
-		return core.Invalidf("agent", "an account cannot be its own")
+		return core.Invalidf("agent", "an account cannot be its own reseller")
 	}
 	if old.IsAgent && (!a.IsAgent || a.Resells() != old.Resells() || a.Agent != old.Agent || a.Currency != old.Currency) {
 		if customer := s.env.FirstReferrer(a.Subject(), func(by core.Subject) bool { return by.Kind == core.SubjectAccount }); customer != "" {
-			return core.Reject(core.Conflict, fmt.Sprintf("agent %q has customers, such as %s: its own agent, its currency and whether it resells stay",
+			return core.Reject(core.Conflict, fmt.Sprintf("reseller %q has customers, such as %s, so its reseller settings and currency cannot be changed",
 				a.ID, customer))
 		}
 	}
@@ -86,27 +86,28 @@ func (s *State) admitBranch(a, old *Account) core.Outcome {
 	for above := range s.AgentsOf(a) {
 		switch depth++; {
 		case !above.IsAgent:
-			return core.Invalidf("agent", "%q is none: set is_agent there first", above.ID)
+			return core.Invalidf("agent", "%q is not a reseller: set is_agent on that account first", above.ID)
 		case above.Currency != a.Currency:
-			return core.Invalidf("currency", "agent %q has %s, and so has its whole branch", above.ID, above.Currency)
+			return core.Invalidf("currency", "reseller %q uses %s, and its customers must use the same currency", above.ID, above.Currency)
 		case depth == MaxAgents && a.IsAgent:
-			return core.Invalidf("is_agent", "%d agents are above it, which is the most that a customer may have", depth)
+			return core.Invalidf("is_agent", "the account already has %d levels of resellers above it, which is the limit", depth)
 		}
 	}
 	if a.Agent != old.Agent && (old.Live > 0 || s.SellerOf(a) != s.SellerOf(old) && (old.Balance.Funds != 0 || old.Arrears != 0)) {
-		return core.Reject(core.Conflict, fmt.Sprintf("account %q has calls, or money with its present seller: its agent stays until both are zero", a.ID))
+		return core.Reject(core.Conflict, fmt.Sprintf("cannot move account %q to another reseller while it has live calls, a balance or arrears", a.ID))
 	}
 	if a.Agent != old.Agent && s.incompatibleReferrer(a) != "" {
-		return core.Reject(core.Conflict, fmt.Sprintf("%s of account %q has a rate table of its present agent", s.incompatibleReferrer(a), a.ID))
+		return core.Reject(core.Conflict, fmt.Sprintf("%s of account %q uses a rate table of the current reseller: assign another rate table first", s.incompatibleReferrer(a), a.ID))
 	}
 	return s.checkOwnPrices(a, a.RateTable)
 }
 
-// checkOwnPrices returns Invalid if the rate table belongs to an agent and account a is not a direct or indirect
-// customer of that agent. Otherwise an agent could set its own prices, or the prices of unrelated accounts.
+// checkOwnPrices returns Invalid if the rate table belongs to a reseller and the account is not a direct or indirect
+// customer of that reseller. Otherwise a reseller could set the prices that it pays, or the prices of unrelated
+// accounts.
 func (s *State) checkOwnPrices(a *Account, table string) core.Outcome {
 	if t := s.rates.FindRateTable(table); t != nil && t.Agent != "" && !s.InBranch(t.Agent, a.Agent) {
-		return core.Invalidf("rate_table", "%q belongs to agent %q, and is for its customers alone", table, t.Agent)
+		return core.Invalidf("rate_table", "%q belongs to reseller %q, and only that reseller's customers can use it", table, t.Agent)
 	}
 	return core.Outcome{}
 }

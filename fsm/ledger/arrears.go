@@ -23,15 +23,17 @@ func (a *Account) Covers(amount billing.Amount) bool {
 	return amount == 0 || err == nil
 }
 
-// Collect charges t.Amount to account a and credits it to the given ledger account of a's seller. Any part that the
-// account cannot pay is recorded as arrears. A negative amount moves the other way. Collect returns false, without
-// moving anything, only if a balance would be out of range.
+// Collect charges t.Amount to an account. The money is credited to the given ledger account, which belongs to the
+// account's seller (its reseller or the switch's operator). Any part that the account cannot pay is recorded as
+// arrears. A negative amount is paid from the seller to the account. Collect returns false, without moving anything,
+// only if a balance would be out of range.
 func (s *State) Collect(tx *core.Tx, a *Account, t Transfer, to Book) bool {
 	if _, err := to.balance.Post(t.Amount); err != nil {
 		return false
 	}
 	if unpaid := t.Amount - a.payable(t.Amount); unpaid > 0 {
-		// The seller advances the shortfall, so that the account's statement shows the full charge.
+		// The account cannot pay in full. Credit it with the shortfall as a debt (arrears) and then charge the whole
+		// amount, so that its statement shows the full charge.
 		advance := Transfer{Kind: TransferArrears, Amount: unpaid, Currency: a.Currency, Memo: t.Memo}
 		if _, err := s.Post(tx, advance, s.HouseBook(tx, s.SellerOf(a), houseArrears, a.Currency), a.Book()); err != nil {
 			return false
@@ -50,16 +52,20 @@ func (s *State) ChargeFee(tx *core.Tx, a *Account, kind TransferKind, amount bil
 	}
 }
 
-// billTax charges the tax on a transfer that is not for a call.
+// billTax charges the tax on a ledger transfer other than a call charge.
 func (s *State) billTax(tx *core.Tx, a *Account, t Transfer) {
 	if t.Kind, t.Amount = TransferTax, a.chargeTax().Of(t.Amount); t.Amount > 0 {
 		s.Collect(tx, a, t, s.HouseBook(tx, s.SellerOf(a), HouseTax, a.Currency))
 	}
 }
 
-// DistributeFunds distributes money that has become available in an account: first to arrears, then to unpaid
-// subscriptions, and then to calls.
+// DistributeFunds distributes money that has become available in an account. Expired promotional credit (gift money)
+// goes back to the seller first. The remaining money pays arrears and then unpaid subscriptions. Finally, live calls
+// may reserve any money that is left.
 func (s *State) DistributeFunds(tx *core.Tx, account string) {
+	if a := s.accounts.Get(account); a.ExpiredGift > a.Balance.Reserved {
+		s.takeBackGift(tx, s.accounts.Edit(account), a.payable(a.ExpiredGift-a.Balance.Reserved), "")
+	}
 	if a := s.accounts.Get(account); a.Arrears > 0 {
 		a = s.accounts.Edit(account)
 		t := Transfer{Kind: TransferArrears, Amount: a.payable(a.Arrears), Currency: a.Currency}

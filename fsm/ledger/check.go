@@ -26,8 +26,8 @@ func (s *State) checkLimitsKept() error {
 	return core.InvariantError(first)
 }
 
-// checkSellers verifies that reseller hierarchies are valid and that the arrears of accounts match their sellers'
-// books.
+// checkSellers verifies that the reseller hierarchies are valid. It also verifies that the arrears recorded on the
+// accounts add up to the arrears in the ledger of their seller, which is a reseller or the operator.
 func (s *State) checkSellers() error {
 	first := ""
 	bad := func(format string, args ...any) { first = core.MinNonEmpty(first, fmt.Sprintf(format, args...)) }
@@ -61,32 +61,32 @@ func (s *State) CheckAccounts(reserved map[string]billing.Amount, live map[strin
 		b := a.Balance
 		switch {
 		case b.Reserved != reserved[id]:
-			first = core.MinNonEmpty(first, fmt.Sprintf("account %s has reserved %s, its calls %s", id, b.Reserved, reserved[id]))
+			first = core.MinNonEmpty(first, fmt.Sprintf("account %s has reserved %s, but its calls have reserved %s", id, b.Reserved, reserved[id]))
 		case a.Live != live[id]:
-			first = core.MinNonEmpty(first, fmt.Sprintf("account %s counts %d calls, there are %d", id, a.Live, live[id]))
+			first = core.MinNonEmpty(first, fmt.Sprintf("account %s counts %d live calls, but has %d", id, a.Live, live[id]))
 		}
 	})
 	for id := range reserved {
 		if s.accounts.Get(id) == nil {
-			first = core.MinNonEmpty(first, fmt.Sprintf("a live call is charged to account %s, which is not there", id))
+			first = core.MinNonEmpty(first, fmt.Sprintf("a live call is charged to account %s, which does not exist", id))
 		}
 	}
 	return core.InvariantError(first)
 }
 
-// CheckPurchases verifies that each purchase's reserved seconds match the map reserved, and that no purchase is
+// CheckPurchases verifies that the reserved seconds of each purchase match the given map, and that no purchase is
 // overdrawn. It deletes the entries that it has checked from the map. The error wraps [core.ErrInvariant].
 func (s *State) CheckPurchases(reserved map[PurchaseKey]billing.Amount) error {
 	first := ""
 	s.purchases.Each(func(k PurchaseKey, p *Purchase) {
 		if p.Balance.Reserved != reserved[k] || p.Balance.Available() < 0 || p.Balance.Overdraft {
-			first = core.MinNonEmpty(first, fmt.Sprintf("account %s has reserved %s of %s of package %s, its calls %s",
+			first = core.MinNonEmpty(first, fmt.Sprintf("account %s has reserved %s of %s of package %s, but its calls have reserved %s",
 				k.Account, p.Balance.Reserved, p.Balance.Funds, p.Package, reserved[k]))
 		}
 		delete(reserved, k)
 	})
 	for k := range reserved {
-		first = core.MinNonEmpty(first, fmt.Sprintf("a live call of account %s has reserved of purchase %d, which is not there", k.Account, k.ID))
+		first = core.MinNonEmpty(first, fmt.Sprintf("a live call of account %s has a reservation on purchase %d, which does not exist", k.Account, k.ID))
 	}
 	return core.InvariantError(first)
 }

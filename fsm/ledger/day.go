@@ -7,9 +7,9 @@ import (
 	"tandem/fsm/core"
 )
 
-// Day records which CDRs and transfers were written on one UTC day of log time. A node that was offline uses it to find
-// out which records it is missing, and to verify that the records another node sends are complete and correct, even
-// after the log entries have been discarded (RULES.md, rule 8).
+// Day records which CDRs and transfers were written on one UTC day of log time. A node that was offline uses the Day to
+// find out which records it lacks, and to verify the records that it fetches from another node. This works even after
+// the log entries have been discarded (RULES.md, rule 8).
 type Day struct {
 	Day           int32  // days since 1970-01-01
 	First         uint64 // First and Last are CDR sequence numbers; 0: no CDR was written
@@ -48,14 +48,14 @@ func (s *State) Days() []Day {
 	return out
 }
 
-// Horizon returns the first UTC day whose CDRs and transfers are retained, and the value of the CDR hash chain after
-// the last CDR before that day. Nodes need not fetch older records.
+// Horizon returns the first UTC day whose CDRs and transfers are retained. It also returns the value that the CDR hash
+// chain had at the start of that day. Nodes need not fetch older records.
 func (s *State) Horizon() (day int32, before core.Hash) {
 	return s.env.Head.Horizon, s.env.Head.Forgotten
 }
 
-// ForgetDays drops the [Day] records of days whose CDRs and transfers have been deleted. It is proposed only when no
-// node is missing any of them.
+// ForgetDays is the command that deletes the [Day] records of past days whose CDRs and ledger transfers have been
+// deleted. It is sent only when no node still needs to copy data of those days from another node.
 type ForgetDays struct {
 	Before int32 // number of the first UTC day that is kept
 }
@@ -69,11 +69,11 @@ func (b *ForgetDays) Fields(c *wire.Codec) {
 	c.Extra().End()
 }
 
-// ForgetDays drops the Day records before b.Before. The current day cannot be dropped, because it is still being
-// written.
+// ForgetDays deletes the daily summaries of CDRs and transfers ([Day] records) for all days before b.Before. The
+// summary of the current day cannot be deleted, because it is still being updated.
 func (s *State) ForgetDays(_ *core.Tx, b *ForgetDays) core.Outcome {
 	if today := core.DayOf(s.env.Now); b.Before > today {
-		return core.Invalidf("before", "day %d is to come, today is %d", b.Before, today)
+		return core.Invalidf("before", "day %d is in the future: today is day %d", b.Before, today)
 	}
 	var n uint64
 	for _, day := range s.days.Keys() {
@@ -90,7 +90,8 @@ func (s *State) ForgetDays(_ *core.Tx, b *ForgetDays) core.Outcome {
 	return core.Outcome{Count: n}
 }
 
-// CountCDR records the sequence number and hash chain link of a new CDR in the [Day] of the current log time.
+// CountCDR updates the current [Day] after a CDR is written. It stores the CDR's sequence number and its hash in the
+// CDR hash chain.
 func (s *State) CountCDR(_ *core.Tx, seq uint64, link core.Hash) {
 	d := s.today()
 	d.First, d.Last, d.Link = cmp.Or(d.First, seq), seq, link

@@ -7,15 +7,15 @@ import "tandem/fsm/core"
 type Calls interface {
 	// Funded is called when an account has more money available, so that its calls may ask for more talk time.
 	Funded(tx *core.Tx, account string)
-	// UsesAccount reports whether a live call is charged to the account, or may be routed through it as a carrier.
-	UsesAccount(id string) bool
+	// UsesCarrier reports whether a live call may be routed through the carrier with the given account ID.
+	UsesCarrier(id string) bool
 }
 
 // Directory is the interface through which the ledger reaches gateways and phones. They belong to package directory,
 // which this package may not import.
 type Directory interface {
-	// Incompatible reports whether a gateway or phone that refers to an account would be invalid with the account's new
-	// settings.
+	// Incompatible reports whether the new settings of account a conflict with the given gateway or phone, which uses
+	// that account.
 	Incompatible(a *Account, by core.Subject) bool
 	// TurnMonth ends a phone's billing month and starts the next, as scheduled by [State.ScheduleBooking]. It returns
 	// false if the phone's month does not end at the given time.

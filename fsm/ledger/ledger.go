@@ -46,6 +46,7 @@ type indexes struct {
 	lapses        core.Schedule[PurchaseKey]
 	payments      paymentIndex
 	sums          sums
+	operator      operatorSums
 	subscriptions map[string][]string         // subscription IDs by account, sorted by priority
 	bookings      core.Schedule[core.Subject] // when the next billing period of each subscription or phone begins
 }
@@ -83,8 +84,8 @@ func New(env *core.Env, rates *rates.State) *State {
 	return s
 }
 
-// Connect gives the ledger access to the live calls, the directory and the fraud rules, whose packages it may not
-// import. It must be called before any other method.
+// Connect gives the ledger access to the live calls, the directory and the fraud rules. They are passed as interfaces
+// because the ledger must not import their packages. Connect must be called before any other method.
 func (s *State) Connect(calls Calls, directory Directory, fraud Fraud) {
 	s.calls, s.directory, s.fraud = calls, directory, fraud
 }
@@ -93,7 +94,7 @@ func (s *State) Connect(calls Calls, directory Directory, fraud Fraud) {
 func (s *State) Reindex(tx *core.Tx) {
 	s.ix = indexes{
 		purchases: map[string][]uint64{}, lapses: core.NewSchedule(PurchaseKey.compare),
-		payments: paymentIndex{references: map[paymentReference]uint64{}}, sums: s.sumUp(),
+		payments: paymentIndex{references: map[paymentReference]uint64{}}, sums: s.sumUp(), operator: s.operatorSumUp(),
 		subscriptions: map[string][]string{}, bookings: core.NewSchedule(core.Subject.Compare),
 	}
 	s.purchases.Each(func(_ PurchaseKey, p *Purchase) { s.ix.addPurchase(p, s.purchases) })
@@ -108,7 +109,7 @@ func (s *State) Reindex(tx *core.Tx) {
 func (s *State) Verify() error {
 	for _, k := range s.purchases.Keys() {
 		if p := s.purchases.Get(k); p.Account != k.Account || p.ID != k.ID || s.accounts.Get(k.Account) == nil {
-			return fmt.Errorf("purchase %d of account %s is invalid", k.ID, k.Account)
+			return fmt.Errorf("the stored data of package purchase %d of account %s is invalid", k.ID, k.Account)
 		}
 	}
 	return nil
@@ -121,12 +122,13 @@ func (s *State) Expire(tx *core.Tx) {
 	s.ix.bookings.Expire(s.env.Now, func(due core.Due[core.Subject]) bool { return s.bookDue(tx, due) })
 }
 
-// WantsTick reports whether a recurring charge is waiting for its time.
+// WantsTick reports whether a recurring charge is scheduled. If so, the cluster must keep adding log entries even when
+// it is idle, because the state machine's clock advances only with new entries.
 func (s *State) WantsTick() bool { return s.ix.bookings.Len() > 0 }
 
-// Reader returns a shallow copy of the state that uses env and rates instead of the originals. One goroutine can use
-// the copy to run the code of Apply as a read-only query at a different log time. The copy must not be used to change
-// records or be kept after the query.
+// Reader returns a shallow copy of the state for read-only queries. The copy uses the given environment and rates, so
+// one goroutine can run the same code as Apply at a different log time. The copy must not be used to change records,
+// and must not be kept after the query.
 func (s *State) Reader(env *core.Env, rates *rates.State) *State {
 	r := *s
 	r.env, r.rates = env, rates

@@ -14,8 +14,9 @@ import (
 	"tandem/fsm/table"
 )
 
-// Package is a product. An account either buys it once as prepaid talk time, or pays for it periodically through a
-// [Subscription]. Changing or deleting a package does not affect existing purchases.
+// Package is a product that accounts can buy, such as a bundle of minutes. An account either buys it once as prepaid
+// talk time, or pays for it periodically through a [Subscription]. Changing or deleting a package does not affect
+// existing purchases.
 type Package struct {
 	ID        string
 	Name      string
@@ -26,6 +27,7 @@ type Package struct {
 	Validity  time.Duration // counted from the purchase; 0 means until used up
 	Priority  int32         // lower values are used first
 	Hours     string        // weekly hours in which it can be used; empty means always
+	Increment time.Duration // billing increment of Time, in whole seconds; 0 means one second
 	Period    RentPeriod
 	Gift      billing.Amount
 	MinSpend  billing.Amount
@@ -41,7 +43,7 @@ var (
 // PackageEntity describes the package as an entity.
 var PackageEntity = core.Entity{
 	Kind: core.SubjectPackage, Path: "/packages", Key: "id",
-	Help: "Talk time and terms that accounts buy or rent; a purchase stays as it was bought",
+	Help: "A package is a bundle of talk time that customers buy once or subscribe to. Changes to a package do not affect earlier purchases",
 	New:  func(id string) core.Record { return &Package{ID: id} },
 }
 
@@ -50,20 +52,49 @@ func (p *Package) Subject() core.Subject { return core.Subject{Kind: core.Subjec
 
 // Describe implements [core.Record].
 func (p *Package) Describe(d *schema.Description) {
-	d.Group("product")
-	schema.Add(d, 1, "name", &p.Name, core.ShortText, "Name for people").Common()
-	schema.Add(d, 2, "currency", &p.Currency, core.CurrencyCode, "Currency (ISO 4217) of the accounts that can buy it").Required()
-	schema.Add(d, 3, "price", &p.Price, core.MoneyAmount, "Price of one purchase, or rent of one period").Common().Default("a gift")
-	schema.Add(d, 4, "time", &p.Time, schema.Duration, "Talk time of one purchase or period, in whole seconds").Common().Within(1, int64(maxPackageTime/time.Second))
-	schema.Add(d, 5, "prefixes", &p.Prefixes, core.PrefixList, "Callees that it is for").Common().Default("all")
-	schema.Add(d, 6, "validity", &p.Validity, schema.Duration, "Time from the purchase in which it has to be used").Common().Default("no end")
-	schema.Add(d, 7, "priority", &p.Priority, core.PriorityRank, "Smaller is used first; then what ends first, then what was bought first").Common()
-	schema.Add(d, 8, "hours", &p.Hours, packageHours, "When its talk time may be used, such as mon-fri 18:00-08:00; sat,sun").Default("always")
-	d.Group("subscription")
-	schema.Add(d, 20, "period", &p.Period, rentPeriod, "How often a subscription pays the price and gets time and gift anew").Common()
-	schema.Add(d, 21, "gift", &p.Gift, core.MoneyAmount, "Money for calls in each period; what is not used lapses")
-	schema.Add(d, 22, "min_spend", &p.MinSpend, core.MoneyAmount, "What the calls of a period fall short of it is charged at its end")
-	schema.Add(d, 23, "rate_table", &p.RateTable, core.RateTableRef, "Prices that go before the subscriber's own, where it has one for the number")
+	d.Group("price and talk time")
+	schema.Add(d, 1, "name", &p.Name, core.ShortText,
+		"The name of the package that customers see").
+		Label("Display name").Basic()
+	schema.Add(d, 2, "currency", &p.Currency, core.CurrencyCode,
+		"Only accounts in this ISO 4217 currency can buy the package").
+		Label("Package currency").Example("USD").Required()
+	schema.Add(d, 3, "price", &p.Price, core.MoneyAmount,
+		"The price of one purchase, or the fee for one subscription period").
+		Label("Package price").Example("9.90").Default("0").Basic()
+	schema.Add(d, 4, "time", &p.Time, schema.Duration,
+		"The talk time that one purchase or one period includes").
+		Label("Included talk time").Basic().Within(1, int64(maxPackageTime/time.Second))
+	schema.Add(d, 5, "prefixes", &p.Prefixes, core.PrefixList,
+		"The talk time can be used for numbers that start with these prefixes").
+		Label("Covered prefixes").Example("44,49").Default("all numbers").Basic()
+	schema.Add(d, 6, "validity", &p.Validity, schema.Duration,
+		"Unused talk time expires this long after the purchase").
+		Label("Valid for").Default("no expiry").Basic()
+	schema.Add(d, 7, "priority", &p.Priority, core.PriorityRank,
+		"Packages with a lower number are used first. If the numbers are equal, the package that expires first is used, and then the oldest purchase").
+		Label("Order of use").Default("0").Basic()
+	schema.Add(d, 8, "hours", &p.Hours, packageHours,
+		"The talk time can be used only during these hours of the week").
+		Label("Usable hours").Example("mon-fri 18:00-08:00; sat,sun").Default("always")
+	schema.Add(d, 9, "increment", &p.Increment, schema.Duration,
+		"Talk time is deducted from the package in steps of this length. With steps of 60 seconds, every started "+
+			"minute counts in full").
+		Label("Billing increment").Default("1 s").Within(1, 3600)
+	d.Group("subscription terms")
+	schema.Add(d, 20, "period", &p.Period, rentPeriod,
+		"How often a subscription is charged and receives new talk time and call credit").
+		Label("Renewal period").Default("once").Basic()
+	schema.Add(d, 21, "gift", &p.Gift, core.MoneyAmount,
+		"Money that the subscriber receives in each period and can spend only on calls. Unused credit expires at the end of the period").
+		Label("Included call credit").Example("5.00")
+	schema.Add(d, 22, "min_spend", &p.MinSpend, core.MoneyAmount,
+		"If the calls of a period cost less than this, the shortfall is charged at the end of the period").
+		Label("Minimum spend per period").Example("20.00")
+	schema.Add(d, 23, "rate_table", &p.RateTable, core.RateTableRef,
+		"Subscribers pay the prices in this rate table for the numbers that it covers. Calls to other numbers are"+
+			" priced by the subscriber's usual rate table").
+		Label("Package rate table")
 }
 
 // Fields implements [core.Encodable].
@@ -78,29 +109,31 @@ func (s *State) admitPackage(_ *core.Tx, p, old *Package) core.Outcome {
 	t := s.rates.FindRateTable(p.RateTable)
 	switch {
 	case len(p.ID) > maxPackageID:
-		return core.Invalidf("id", "%q: at most %d letters, digits and . _ -", p.ID, maxPackageID)
+		return core.Invalidf("id", "%q is too long: use at most %d characters", p.ID, maxPackageID)
 	case p.Time%time.Second != 0:
-		return core.Invalidf("time", "%s: want whole seconds", p.Time)
+		return core.Invalidf("time", "%s must be a whole number of seconds", p.Time)
+	case p.Increment%time.Second != 0:
+		return core.Invalidf("increment", "%s must be a whole number of seconds", p.Increment)
 	case p.Time == 0 && !p.rented():
-		return core.Invalidf("time", "0s: want 1 to %d seconds", maxPackageTime/time.Second)
+		return core.Invalidf("time", "must be between 1 and %d seconds", maxPackageTime/time.Second)
 	case p.Validity != 0 && p.Period != RentOnce:
-		return core.Invalidf("validity", "a package with a period is valid for that period")
+		return core.Invalidf("validity", "does not apply to a subscription package, whose talk time expires at the end of each period")
 	case t != nil && t.Currency != p.Currency:
-		return core.Invalidf("rate_table", "%q is in %s, the package in %s", t.ID, t.Currency, p.Currency)
+		return core.Invalidf("rate_table", "%q is in %s, but the package is in %s", t.ID, t.Currency, p.Currency)
 	case t != nil && t.Agent != "":
-		return core.Invalidf("rate_table", "%q belongs to agent %q", t.ID, t.Agent)
+		return core.Invalidf("rate_table", "%q belongs to reseller %q and cannot be used in a package", t.ID, t.Agent)
 	case old == nil:
 		p.Created = s.env.Now
 	case old.Currency != p.Currency || old.Period != p.Period:
 		if user := s.env.FirstReferrer(p.Subject(), nil); user != "" {
-			return core.Reject(core.Conflict, fmt.Sprintf("package %q is used by %s: its currency and its period stay", p.ID, user))
+			return core.Reject(core.Conflict, fmt.Sprintf("package %q is used by %s, so its currency and period cannot be changed", p.ID, user))
 		}
 	}
 	return core.Outcome{}
 }
 
-// rented reports whether the package requires a subscription, because it has a billing period, gift money, a minimum
-// spend or a rate table.
+// rented reports whether the package can be bought only through a subscription. This is the case if it has a billing
+// period, promotional credit (gift money), a minimum spend or a rate table.
 func (p *Package) rented() bool {
 	return p.Period != RentOnce || p.Gift != 0 || p.MinSpend != 0 || p.RateTable != ""
 }
@@ -116,16 +149,17 @@ func (p *Package) validUntil(bought core.Time) core.Time {
 // Purchase holds the remaining talk time of a package that an account bought. The seconds are a ledger balance in the
 // package's own unit. Calls reserve and spend them like money, so no two calls can use the same second.
 type Purchase struct {
-	ID       uint64 // sequence number of the transfer that issued the seconds
-	Account  string
-	Package  string
-	Prefixes []string
-	Priority int32
-	Bought   core.Time
-	Until    core.Time // expiry time; 0 means never
-	Used     core.Time // when a call last used the purchase
-	Balance  billing.Balance
-	Hours    string
+	ID        uint64 // sequence number of the transfer that issued the seconds
+	Account   string
+	Package   string
+	Prefixes  []string
+	Priority  int32
+	Bought    core.Time
+	Until     core.Time // expiry time; 0 means never
+	Used      core.Time // when a call last used the purchase
+	Balance   billing.Balance
+	Hours     string
+	Increment time.Duration
 }
 
 // Fields implements [core.Encodable].
@@ -141,12 +175,14 @@ func (p *Purchase) Fields(c *wire.Codec) {
 	wireBalance(c, &p.Balance)
 	x := c.Extra()
 	wire.Add(&x, 1, &p.Hours, core.WireMemo)
+	wire.Add(&x, 2, &p.Increment, wire.Int)
 	x.End()
 }
 
 func wirePrefixes(c *wire.Codec, v *[]string) { wire.Slice(c, v, core.MaxPrefixes, core.WireDigits) }
 
-// Prepaid is the talk time that a live call has reserved from a purchase, or that an ended call has used.
+// Prepaid is talk time from a purchased package. For a live call it is the time reserved, and for an ended call it is
+// the time used.
 type Prepaid struct {
 	Package  string
 	Purchase uint64
@@ -195,8 +231,8 @@ func (k *PurchaseKey) Fields(c *wire.Codec) {
 // Package returns the package with the given ID and reports whether it exists.
 func (s *State) Package(id string) (Package, bool) { return table.Copy(s.packages, id) }
 
-// Purchases returns the purchases of an account in the order in which calls use them. Purchases that are used up or
-// expired remain in the list for a while.
+// Purchases returns the packages that an account has bought, in the order in which calls use them. Purchases that are
+// used up or expired remain in the list for a while.
 func (s *State) Purchases(account string) []Purchase {
 	var out []Purchase
 	for _, id := range s.ix.purchases[account] {
@@ -231,20 +267,25 @@ func (s *State) BuyPackage(tx *core.Tx, b *BuyPackage) core.Outcome {
 	a, p := s.accounts.Edit(b.Account), s.packages.Get(b.Package)
 	switch {
 	case a == nil:
-		return core.Reject(core.NotFound, fmt.Sprintf("account %q is not there", b.Account))
+		return core.Reject(core.NotFound, fmt.Sprintf("account %q not found", b.Account))
 	case p == nil:
-		return core.Reject(core.NotFound, fmt.Sprintf("package %q is not there", b.Package))
+		return core.Reject(core.NotFound, fmt.Sprintf("package %q not found", b.Package))
 	case a.Type != Client:
-		return core.Reject(core.Conflict, fmt.Sprintf("account %q is a vendor's", a.ID))
+		return core.Reject(core.Conflict, fmt.Sprintf("account %q is a carrier, and only customers can buy packages", a.ID))
 	case a.Currency != p.Currency:
-		return core.Reject(core.Conflict, fmt.Sprintf("package %q costs %s, account %q has %s", p.ID, p.Currency, a.ID, a.Currency))
+		return core.Reject(core.Conflict, fmt.Sprintf("package %q is priced in %s, but account %q is in %s", p.ID, p.Currency, a.ID, a.Currency))
 	case p.rented():
-		return core.Reject(core.Conflict, fmt.Sprintf("package %q has a period, a gift, a minimum or prices: it takes a subscription", p.ID))
+		return core.Reject(core.Conflict, fmt.Sprintf("package %q is available only by subscription, because it has a "+
+			"period, call credit, a minimum spend or its own rates", p.ID))
 	}
-	if gross := a.chargeTax().Gross(p.Price); gross > p.Price && !a.Covers(gross) {
-		return core.Reject(core.Conflict, fmt.Sprintf("account %q cannot pay %s, the price with tax", a.ID, gross))
+	gross := a.chargeTax().Gross(p.Price)
+	if a.Covers(gross) && !s.coversWithoutGifts(a, gross) {
+		return core.Reject(core.Conflict, fmt.Sprintf("account %q cannot pay %s, because its included call credit can pay only for calls", a.ID, gross))
 	}
-	if _, err := a.Balance.Post(-p.Price); err != nil { // checked before the steps below change anything
+	if gross > p.Price && !a.Covers(gross) {
+		return core.Reject(core.Conflict, fmt.Sprintf("account %q cannot pay the price of %s including tax", a.ID, gross))
+	}
+	if _, err := a.Balance.Post(-p.Price); err != nil { // check the funds first, so that a failure changes nothing
 		return core.Reject(core.Conflict, a.ledger()+": "+err.Error())
 	}
 	if r := s.roomFor(a, p); r.Code != core.OK {
@@ -264,17 +305,20 @@ func (s *State) BuyPackage(tx *core.Tx, b *BuyPackage) core.Outcome {
 func (s *State) roomFor(a *Account, p *Package) core.Outcome {
 	s.dropUsed(a.ID)
 	if s.purchases.Len() >= maxPurchases || len(s.ix.purchases[a.ID]) >= MaxPurchasesEach {
-		return core.Reject(core.Full, fmt.Sprintf("account %q has %d packages", a.ID, len(s.ix.purchases[a.ID])))
+		return core.Reject(core.Full, fmt.Sprintf("account %q already has %d packages and cannot buy more", a.ID, len(s.ix.purchases[a.ID])))
 	}
 	if s.soldOut(p) {
-		return core.Reject(core.Full, fmt.Sprintf("package %q: accounts have as much of it as can be counted", p.ID))
+		return core.Reject(core.Full, fmt.Sprintf("package %q has reached the limit on unused talk time across all "+
+			"accounts, so it cannot be sold until some is used", p.ID))
 	}
 	return core.Outcome{}
 }
 
-// issue fills in and stores a purchase, credits it with the seconds of package p, and returns its ID.
+// issue records that an account has acquired the package p, and credits the package's talk time to the new purchase. It
+// returns the ID of the purchase.
 func (s *State) issue(p *Package, bought Purchase, memo, actor string) uint64 {
-	bought.Package, bought.Prefixes, bought.Hours, bought.Bought, bought.Used = p.ID, p.Prefixes, p.Hours, s.env.Now, s.env.Now
+	bought.Package, bought.Prefixes, bought.Hours, bought.Increment = p.ID, p.Prefixes, p.Hours, p.Increment
+	bought.Bought, bought.Used = s.env.Now, s.env.Now
 	t := bought.seconds(TransferPackage, billing.AmountOf(p.Time))
 	t.Debit, t.Credit, t.Memo, t.Actor = houseIssued, t.Debit, memo, actor
 	var err error
@@ -285,7 +329,8 @@ func (s *State) issue(p *Package, bought Purchase, memo, actor string) uint64 {
 	return bought.ID
 }
 
-// soldOut reports whether issuing package p once more would overflow the house's balance of issued seconds.
+// soldOut reports whether selling package p once more would overflow the ledger account from which its seconds are
+// issued.
 func (s *State) soldOut(p *Package) bool {
 	owed := s.houses.Get(houseKey{houseIssued, PackageUnit(p.ID)})
 	if owed == nil {
@@ -295,7 +340,8 @@ func (s *State) soldOut(p *Package) bool {
 	return err != nil
 }
 
-// seconds returns a transfer of seconds from the purchase to a house account. The caller must set the house account.
+// seconds builds a ledger transfer that deducts talk time from a purchased package. It fills in only the debit side.
+// The calling function must set the credit side to one of the operator's own ledger accounts.
 func (p *Purchase) seconds(kind TransferKind, a billing.Amount) Transfer {
 	return Transfer{Kind: kind, Debit: "client:" + p.Account, Amount: a, Currency: PackageUnit(p.Package)}
 }
@@ -303,8 +349,9 @@ func (p *Purchase) seconds(kind TransferKind, a billing.Amount) Transfer {
 // over reports whether the purchase has expired, so that calls can no longer reserve time from it.
 func (p *Purchase) over(now core.Time) bool { return p.Until != 0 && now >= p.Until }
 
-// lapse returns the unreserved seconds of an expired purchase to the house, and deletes the purchase if nothing is
-// left. It is called again when a call that had reserved seconds ends. It reports whether anything changed.
+// lapse removes the unused seconds from an expired package purchase, and deletes the purchase once it is empty. Seconds
+// that a live call has reserved are kept, so lapse is called again when that call ends. It reports whether anything
+// changed.
 func (s *State) lapse(p *Purchase) bool {
 	if !p.over(s.env.Now) {
 		return false

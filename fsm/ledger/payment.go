@@ -10,11 +10,11 @@ import (
 	"tandem/fsm/table"
 )
 
-// MaxPayments is the number of payments that the state keeps. Older payments remain only in the ledger. They cannot be
-// reversed by number, and their references can be reused.
+// MaxPayments is the number of recent payments that the replicated state keeps. An older payment remains only in the
+// ledger: it can no longer be reversed by its payment ID, and a new payment may reuse its reference.
 const MaxPayments = 200_000
 
-// PaymentType says why money moved between an account and the house's cash.
+// PaymentType says why money moved between an account and the operator's cash account.
 type PaymentType uint8
 
 // The types of payments.
@@ -24,7 +24,7 @@ const (
 	PaymentOpening                           // opening balance of an account
 	PaymentAdjustment                        // a correction
 	PaymentZeroing                           // the amount that brings the balance to zero
-	PaymentReversal                          // the counter-entry of another payment
+	PaymentReversal                          // reverses another payment
 )
 
 // String returns the name of the payment type, such as "recharge".
@@ -86,7 +86,8 @@ func (s *State) Payment(number uint64) (Payment, bool) { return table.Copy(s.pay
 // NewestPayment returns the number of the most recent payment.
 func (s *State) NewestPayment() uint64 { return s.ix.payments.newest }
 
-// PaymentWith returns the number of the account's payment with the given reference, or 0 if there is none.
+// PaymentWith finds an account's payment by its reference. It returns the payment's ID (Payment.Number), or 0 if there
+// is no such payment.
 func (s *State) PaymentWith(account, reference string) uint64 {
 	p := s.payments.Get(s.ix.payments.references[paymentReference{account, reference}])
 	if a := s.accounts.Get(account); p == nil || a == nil || !p.belongsTo(a) {
@@ -101,7 +102,9 @@ func (p *Payment) belongsTo(a *Account) bool {
 	return p.Account == a.ID && p.At >= a.Created && p.Currency == a.Currency
 }
 
-// TopUp moves money between house:cash and an account. A negative amount is deducted from the account.
+// TopUp moves money between the operator's cash account (house:cash) and an account. A negative amount is deducted from
+// the account. A carrier's balance is what we owe the carrier, so an ordinary payment to a carrier is always deducted,
+// whatever the sign of the amount.
 type TopUp struct {
 	Account string
 	Amount  billing.Amount
@@ -109,7 +112,7 @@ type TopUp struct {
 	Memo    string
 	Actor   string // token name, for the ledger
 
-	Type      PaymentType // 0: derived from Adjust and the sign; zeroing and reversal ignore Amount
+	Type      PaymentType // 0: derived from Adjust and the sign of Amount; zeroing and reversal ignore Amount
 	Method    string
 	Reference string // a second payment with the same reference is rejected
 	Undoes    uint64 // for a reversal: the payment to reverse
@@ -133,12 +136,11 @@ func (b *TopUp) Fields(c *wire.Codec) {
 	x.End()
 }
 
-// TopUp moves money between the house's cash and an account. Result.Count is the number of
-// the payment.
+// TopUp moves money between the operator's cash account and an account. Result.Count is the number of the payment.
 func (s *State) TopUp(tx *core.Tx, b *TopUp) core.Outcome {
 	a := s.accounts.Edit(b.Account)
 	if a == nil {
-		return core.Reject(core.NotFound, fmt.Sprintf("account %q is not there", b.Account))
+		return core.Reject(core.NotFound, fmt.Sprintf("account %q not found", b.Account))
 	}
 	p, r := s.paymentOf(b, a)
 	if r.Code != core.OK {
@@ -175,23 +177,34 @@ func (s *State) paymentOf(b *TopUp, a *Account) (Payment, core.Outcome) {
 		case was == nil || !was.belongsTo(a):
 			return p, core.Reject(core.NotFound, fmt.Sprintf("account %q has no payment %d", a.ID, b.Undoes))
 		case was.UndoneBy != 0:
-			return p, core.Reject(core.Conflict, fmt.Sprintf("payment %d was undone already, by payment %d", was.Number, was.UndoneBy))
+			return p, core.Reject(core.Conflict, fmt.Sprintf("payment %d was already undone by payment %d", was.Number, was.UndoneBy))
 		}
 		p.Amount, p.Undoes, p.Method = -was.Amount, was.Number, was.Method
 	case b.Type == PaymentZeroing:
-		p.Amount = -a.Balance.Funds
+		// Zeroing the balance does not remove promotional credit (gift money), which stays until it expires.
+		p.Amount = -a.Balance.Funds + min(s.giftsLeft(a.ID), max(a.Balance.Funds, 0))
 	case b.Adjust:
 		p.Type = PaymentAdjustment
+	case a.Type == Vendor && b.Type == 0:
+		p.Type, p.Amount = PaymentDebit, min(b.Amount, -b.Amount)
 	case b.Amount < 0:
 		p.Type = cmp.Or(b.Type, PaymentDebit)
 	default:
 		p.Type = cmp.Or(b.Type, PaymentRecharge)
 	}
 	if n := s.PaymentWith(a.ID, b.Reference); n != 0 {
-		return p, core.Reject(core.Conflict, fmt.Sprintf("account %q has payment %d with the reference %q already", a.ID, n, b.Reference))
+		return p, core.Reject(core.Conflict, fmt.Sprintf("account %q already has payment %d with the reference %q", a.ID, n, b.Reference))
+	}
+	if gift := s.giftsLeft(a.ID); p.Type == PaymentDebit && gift > 0 && p.Amount.Plus(a.Balance.Funds) < gift {
+		return p, core.Reject(core.Invalid, fmt.Sprintf("%s of the balance is included call credit, so at most %s can be paid out",
+			gift, max(a.Balance.Funds-gift, 0)))
+	}
+	if p.Amount == 0 && p.Type == PaymentZeroing && a.Balance.Funds > 0 {
+		return p, core.Reject(core.Invalid, fmt.Sprintf("the whole balance of %s is included call credit, which cannot be removed before it expires",
+			a.Balance.Funds))
 	}
 	if p.Amount == 0 {
-		return p, core.Reject(core.Invalid, "amount 0.00: nothing to move")
+		return p, core.Reject(core.Invalid, "the amount is zero, so there is nothing to book")
 	}
 	return p, core.Outcome{}
 }

@@ -11,7 +11,8 @@ import (
 	"tandem/fsm/number"
 )
 
-// CallRef names the call and the CDR that a transfer of package time belongs to.
+// CallRef identifies a call and its CDR. It is attached to the ledger transfers that record the call's use of prepaid
+// package minutes.
 type CallRef struct {
 	Account string
 	Call    core.CallID
@@ -33,7 +34,8 @@ func (s *State) usable(account, callee string, at core.Time) iter.Seq[*Purchase]
 	}
 }
 
-// addPrepaid adds the time of p to the entry for the same purchase, or appends p if there is no such entry.
+// addPrepaid adds p to a list of talk times, which has one entry per purchased package. If the purchase is already
+// listed, its time is increased.
 func addPrepaid(parts []Prepaid, p Prepaid) []Prepaid {
 	for i := range parts {
 		if parts[i].Purchase == p.Purchase {
@@ -59,7 +61,8 @@ func (s *State) reservePurchase(p *Purchase, d time.Duration) {
 	s.ix.sums.of(PackageUnit(p.Package)).Reserved += a
 }
 
-// giveBack refunds seconds to their purchase, or to the house if the purchase has expired and been deleted.
+// giveBack refunds seconds to the purchase that they came from. If the purchase has expired and been deleted, the
+// seconds go to the operator's own ledger account.
 func (s *State) giveBack(tx *core.Tx, by CallRef, part Prepaid, d time.Duration) error {
 	back := Transfer{
 		Kind: TransferAmendment, Debit: houseUsed, Credit: houseIssued, Amount: billing.AmountOf(d),
@@ -86,7 +89,7 @@ func (s *State) AvailableSeconds(account, callee string, at core.Time) (seconds 
 	return min(seconds, billing.AmountOf(maxPackageTime))
 }
 
-// ReserveSeconds reserves the additional package time wanted for a call, and returns the call's updated list of
+// ReserveSeconds reserves more talk time for a call from the account's packages, and returns the call's updated list of
 // reservations. The caller must have checked with [State.AvailableSeconds] that the time is available.
 func (s *State) ReserveSeconds(_ *core.Tx, account, callee string, at core.Time, reserved []Prepaid, wanted time.Duration) []Prepaid {
 	reserved = slices.Clone(reserved)
@@ -128,7 +131,46 @@ func (s *State) UseSeconds(_ *core.Tx, by CallRef, reserved []Prepaid, talked ti
 	return charged
 }
 
-// RefundSeconds refunds the package time that a call was charged in excess of its talk time, and returns the time that
+// RoundUpSeconds rounds a call's package time up to the billing increment of the last purchase used, and returns the
+// total time charged to each purchase. It never takes seconds that another call has reserved, so the rounding may stop
+// short of a full increment.
+func (s *State) RoundUpSeconds(tx *core.Tx, by CallRef, charged []Prepaid) []Prepaid {
+	if len(charged) == 0 {
+		return charged
+	}
+	last := charged[len(charged)-1]
+	p := s.purchases.Get(PurchaseKey{by.Account, last.Purchase})
+	if p == nil || p.Increment == 0 {
+		return charged
+	}
+	last.Time = min((p.Increment-last.Time%p.Increment)%p.Increment, billing.SecondsOf(p.Balance.Available()))
+	if last.Time == 0 {
+		return charged
+	}
+	s.reservePurchase(s.purchases.Edit(PurchaseKey{by.Account, last.Purchase}), last.Time)
+	s.UseSeconds(tx, by, []Prepaid{last}, last.Time)
+	return addPrepaid(slices.Clone(charged), last)
+}
+
+// UseMoreSeconds charges additional seconds of an already settled call to the account's prepaid minute packages. It
+// returns the call's total time on each package. If the packages have too little time left, it returns false and
+// changes nothing.
+func (s *State) UseMoreSeconds(tx *core.Tx, by CallRef, callee string, charged []Prepaid, more time.Duration) ([]Prepaid, bool) {
+	purchases := slices.Clone(charged)
+	for p := range s.usable(by.Account, callee, s.env.Now) {
+		purchases = addPrepaid(purchases, Prepaid{Purchase: p.ID})
+	}
+	if len(purchases) > MaxPurchasesEach || billing.SecondsOf(s.AvailableSeconds(by.Account, callee, s.env.Now)) < more {
+		return charged, false
+	}
+	charged = slices.Clone(charged)
+	for _, part := range s.UseSeconds(tx, by, s.ReserveSeconds(tx, by.Account, callee, s.env.Now, nil, more), more) {
+		charged = addPrepaid(charged, part)
+	}
+	return charged, true
+}
+
+// RefundSeconds refunds package time if a call was charged for more than its actual talk time. It returns the time that
 // remains charged to each purchase. It returns an error if a refund would overflow a balance.
 func (s *State) RefundSeconds(tx *core.Tx, by CallRef, charged []Prepaid, talked time.Duration) (kept []Prepaid, err error) {
 	kept = make([]Prepaid, 0, len(charged))

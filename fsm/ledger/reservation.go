@@ -43,14 +43,15 @@ func (s *State) CountDailySpend(_ *core.Tx, a *Account, fee billing.Amount) {
 	}
 }
 
-// ChangeReservation raises one of an account's reservations from the amount from to the amount to. It returns false and
-// changes nothing if the account cannot afford the increase.
+// ChangeReservation raises one of an account's reservations from its current amount to a new amount. It returns false
+// and changes nothing if the account cannot afford the increase.
 func (s *State) ChangeReservation(_ *core.Tx, account string, from, to billing.Amount) bool {
 	a := s.accounts.Edit(account)
 	reserved, err := a.Balance.Extend(from, to)
 	if err == nil {
 		a.Balance = reserved
 		s.ix.sums.of(a.Currency).Reserved += to - from
+		s.countReserved(s.ix.operator, a, to-from)
 	}
 	return err == nil
 }
@@ -68,6 +69,7 @@ func (s *State) Reserve(_ *core.Tx, a *Account, amount billing.Amount) {
 	}
 	a.Balance = after
 	s.ix.sums.of(a.Currency).Reserved += amount
+	s.countReserved(s.ix.operator, a, amount)
 }
 
 // Release frees an amount that an account has reserved. It panics if the account has not reserved that much.
@@ -78,4 +80,5 @@ func (s *State) Release(_ *core.Tx, a *Account, reserved billing.Amount) {
 	}
 	a.Balance = after
 	s.ix.sums.of(a.Currency).Reserved -= reserved
+	s.countReserved(s.ix.operator, a, -reserved)
 }

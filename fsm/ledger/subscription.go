@@ -14,8 +14,8 @@ import (
 	"tandem/fsm/schema"
 )
 
-// Subscription is an account's recurring purchase of a package. Each period is booked when log time reaches its start,
-// on the terms that the package has at that time.
+// Subscription is an account's recurring purchase of a package. Each period is charged when it starts, on the terms
+// that the package has at that time.
 type Subscription struct {
 	ID       string
 	Account  string
@@ -37,11 +37,11 @@ type Subscription struct {
 // which it is charged.
 type Usage struct {
 	Began    core.Time
-	Day      int32 // the local day that names the period in the ledger, even if TIME_ZONE changes
+	Day      int32 // the local day that labels the period in the ledger; unaffected by TIME_ZONE changes
 	Minimum  billing.Amount
 	Spent    billing.Amount // fees, before tax
 	Gift     billing.Amount
-	Drawn    billing.Amount // fees and tax not covered by a higher-priority gift; may exceed Gift
+	Drawn    billing.Amount // fees and tax that no higher-priority gift money has paid; may exceed Gift
 	Purchase uint64         // ID of the purchase that holds the period's talk time
 }
 
@@ -57,10 +57,10 @@ func (u *Usage) Fields(c *wire.Codec) {
 	c.Extra().End()
 }
 
-// GiftLeft returns the gift money that calls have not used.
+// GiftLeft returns how much of the period's promotional credit (gift money) is still unused.
 func (u *Usage) GiftLeft() billing.Amount { return max(u.Gift-u.Drawn, 0) }
 
-// UnpaidPolicy says what happens when an account cannot pay a subscription's rent.
+// UnpaidPolicy says what happens when an account cannot pay a subscription's recurring fee (rent).
 type UnpaidPolicy uint8
 
 // The policies for unpaid rent.
@@ -95,13 +95,14 @@ const (
 
 var (
 	packageRef   = schema.Ref("package")
-	unpaidPolicy = schema.Enum[UnpaidPolicy]("wait", "skip", "cancel")
+	unpaidPolicy = schema.Enum[UnpaidPolicy]("wait", "skip", "cancel").
+			Captioned("Wait for a payment", "Skip the period", "Cancel the subscription")
 )
 
 // SubscriptionEntity describes the subscription as an entity.
 var SubscriptionEntity = core.Entity{
 	Kind: core.SubjectSubscription, Path: "/subscriptions", Key: "id",
-	Help: "A package that an account rents, period after period",
+	Help: "A subscription renews a package for a customer every period",
 	New:  func(id string) core.Record { return &Subscription{ID: id} },
 }
 
@@ -112,15 +113,30 @@ func (u *Subscription) Subject() core.Subject {
 
 // Describe implements [core.Record].
 func (u *Subscription) Describe(d *schema.Description) {
-	d.Group("product")
-	schema.Add(d, 1, "account", &u.Account, core.AccountRef, "The client that pays the rent").Required()
-	schema.Add(d, 2, "package", &u.Package, packageRef, "What it rents").Required()
-	schema.Add(d, 3, "start", &u.Start, core.PointInTime, "The first period begins then, but never in the past").Default("at once")
-	schema.Add(d, 4, "until", &u.Until, core.PointInTime, "No period begins from then on; one that is paid for runs to its end").Common().Default("no end")
-	schema.Add(d, 5, "priority", &u.Priority, core.PriorityRank, "Prices, gift money and talk time of the smaller are used first")
-	d.Group("money")
-	schema.Add(d, 20, "discount", &u.Discount, core.ExactPercent, "Percent off the rent")
-	schema.Add(d, 21, "unpaid", &u.Unpaid, unpaidPolicy, "When the rent cannot be paid: wait for money, skip the period, or cancel")
+	d.Group("package and term")
+	schema.Add(d, 1, "account", &u.Account, core.AccountRef,
+		"The customer that pays for the subscription").
+		Label("Customer account").Naming("customer").Required()
+	schema.Add(d, 2, "package", &u.Package, packageRef,
+		"The package that is renewed each period").
+		Label("Subscribed package").Required()
+	schema.Add(d, 3, "start", &u.Start, core.PointInTime,
+		"The first period starts at this time. A time in the past means now").
+		Label("Start time").Example("2030-01-01").Default("immediately")
+	schema.Add(d, 4, "until", &u.Until, core.PointInTime,
+		"No new period starts after this time. A period that is already paid for runs to its end").
+		Label("End time").Example("2030-12-31").Default("never").Basic()
+	schema.Add(d, 5, "priority", &u.Priority, core.PriorityRank,
+		"If a customer has several subscriptions, the one with the lowest priority number is used first for "+
+			"rates, call credit and talk time").
+		Label("Order of use").Default("0")
+	d.Group("subscription fee")
+	schema.Add(d, 20, "discount", &u.Discount, core.ExactPercent,
+		"Reduces the fee of each period by this percentage").
+		Label("Discount in percent").Example("10")
+	schema.Add(d, 21, "unpaid", &u.Unpaid, unpaidPolicy,
+		"What happens when the account cannot pay for the next period").
+		Label("If funds are insufficient").Default("wait")
 }
 
 // Fields implements [core.Encodable].
@@ -138,15 +154,15 @@ func (s *State) admitSubscription(tx *core.Tx, u, old *Subscription) core.Outcom
 	a, p := s.accounts.Get(u.Account), s.packages.Get(u.Package)
 	switch {
 	case a.Type != Client:
-		return core.Invalidf("account", "%q is no client", a.ID)
+		return core.Invalidf("account", "%q is not a customer account", a.ID)
 	case a.Currency != p.Currency:
-		return core.Invalidf("package", "%q costs %s, account %q has %s", p.ID, p.Currency, a.ID, a.Currency)
+		return core.Invalidf("package", "%q is priced in %s, but account %q is in %s", p.ID, p.Currency, a.ID, a.Currency)
 	case u.Until != 0 && u.Until <= u.Start:
-		return core.Invalidf("until", "is not after the start")
+		return core.Invalidf("until", "must be later than the start")
 	case old == nil && len(s.ix.subscriptions[a.ID]) >= maxSubscriptionsEach:
-		return core.Reject(core.Full, fmt.Sprintf("account %q has %d subscriptions: delete those that have ended", a.ID, maxSubscriptionsEach))
+		return core.Reject(core.Full, fmt.Sprintf("account %q has reached the limit of %d subscriptions: delete the subscriptions that have ended", a.ID, maxSubscriptionsEach))
 	case old != nil && (old.Account != u.Account || old.Package != u.Package):
-		return core.Reject(core.Conflict, fmt.Sprintf("account and package of subscription %q stay: end it and make another", u.ID))
+		return core.Reject(core.Conflict, fmt.Sprintf("the account and package of subscription %q cannot be changed: end it and create a new subscription", u.ID))
 	}
 	s.indexSubscription(u)
 	switch {
@@ -158,7 +174,7 @@ func (s *State) admitSubscription(tx *core.Tx, u, old *Subscription) core.Outcom
 	return core.Outcome{}
 }
 
-// releaseSubscription ends the current period immediately. Its rent is not refunded.
+// releaseSubscription ends a subscription's current period immediately. The fee for the period is not refunded.
 func (s *State) releaseSubscription(tx *core.Tx, u *Subscription) core.Outcome {
 	s.closePeriod(tx, u)
 	ids := slices.DeleteFunc(s.ix.subscriptions[u.Account], func(id string) bool { return id == u.ID })
@@ -195,10 +211,33 @@ func (s *State) SellingPrice(a *Account, table, dialled string, at core.Time) (p
 	return p, ok
 }
 
-// CountForSubscriptions counts a call's charge towards the account's subscriptions. The amount fee, which excludes tax,
-// counts towards minimum spends. The amount gross, which includes tax, uses up gift money. A refund has negative
-// amounts, and counts only if the original charge, made at the time charged, belongs to the current period.
+// giftsLeft returns the part of an account's balance that is unused gift money.
+func (s *State) giftsLeft(account string) billing.Amount {
+	left := s.accounts.Get(account).ExpiredGift
+	for _, id := range s.ix.subscriptions[account] {
+		if u := s.subscriptions.Get(id); u != nil && u.Status == SubscriptionActive { // nil while it is being created
+			left = left.Plus(u.Current.GiftLeft())
+		}
+	}
+	return left
+}
+
+// coversWithoutGifts reports whether an account can pay an amount without its gift money, which is only for calls.
+func (s *State) coversWithoutGifts(a *Account, amount billing.Amount) bool {
+	return amount == 0 || a.Covers(amount.Plus(s.giftsLeft(a.ID)))
+}
+
+// CountForSubscriptions counts a call's charge towards the account's subscriptions. The fee without tax counts towards
+// minimum spends. The amount with tax is deducted from promotional credit (gift money).
+//
+// For a refund, both amounts are negative and the argument "charged" is the time of the original charge. The refund
+// counts only if that time lies in the subscription's current period.
 func (s *State) CountForSubscriptions(_ *core.Tx, account string, fee, gross billing.Amount, charged core.Time) {
+	if a := s.accounts.Get(account); a != nil && a.ExpiredGift > 0 && gross > 0 {
+		old := min(a.ExpiredGift, gross)
+		s.accounts.Edit(account).ExpiredGift -= old
+		gross -= old
+	}
 	for _, id := range s.ix.subscriptions[account] {
 		if u := s.subscriptions.Get(id); u.Status != SubscriptionActive || charged < u.Current.Began {
 			continue

@@ -4,17 +4,19 @@ import (
 	"cmp"
 	"time"
 
+	"tandem/billing"
 	"tandem/fsm/core"
 )
 
-// Recurring charges need no command. A charge is posted while applying the first log entry whose time has reached the
-// due time, and the due time is advanced in the same step. Each charge is therefore posted exactly once, no matter
-// which node is the leader at midnight.
+// Recurring charges need no command. When log time reaches the due time of a charge, Apply posts the charge and
+// advances the due time in one step. Each charge is therefore posted exactly once, no matter which node is the leader
+// at midnight.
 
 // RentPeriod is how often the price of a package is due.
 type RentPeriod uint8
 
-// The rent periods. They end at midnight in TIME_ZONE.
+// The billing periods of a subscription fee. Each period ends at midnight in the time zone set by the parameter
+// TIME_ZONE.
 const (
 	RentOnce RentPeriod = iota
 	RentDaily
@@ -22,8 +24,9 @@ const (
 	RentYearly
 )
 
-// After returns the first day after today on which a period begins, given that a period began on the anchor day. In a
-// month that lacks the anchor's day of the month, the period begins on the last day.
+// After returns the day on which the next billing period begins, which is always later than today. The argument anchor
+// is the day from which periods are counted. If a month is too short, for example for an anchor on the 31st, the period
+// begins on the last day of that month.
 func (p RentPeriod) After(anchor, today int32) int32 {
 	if p < RentMonthly {
 		return today + 1
@@ -41,12 +44,13 @@ func (p RentPeriod) After(anchor, today int32) int32 {
 	}
 }
 
-// DueDay returns the local day that was meant to begin at the due time. It rounds to the nearest day, so that a change
-// of TIME_ZONE does not create a period of a few hours between the old midnight and the new midnight.
+// DueDay returns the local day on which a recurring charge is due, by rounding the due time to the nearest midnight.
+// Due times are normally at midnight, but not after TIME_ZONE has changed. Without rounding, such a change would create
+// an extra billing period of a few hours.
 func (s *State) DueDay(due core.Time) int32 { return s.env.Params.Zone.Day(due.Add(12 * time.Hour)) }
 
-// ScheduleBooking schedules the next change of billing period for a subscription or phone, and returns due. If due is
-// 0, nothing is scheduled.
+// ScheduleBooking schedules the start of the next billing period of a subscription or phone. It returns the given due
+// time unchanged. If that time is 0, nothing is scheduled.
 func (s *State) ScheduleBooking(_ *core.Tx, due core.Time, about core.Subject) core.Time {
 	if due != 0 {
 		s.ix.bookings.Add(due, about)
@@ -54,8 +58,8 @@ func (s *State) ScheduleBooking(_ *core.Tx, due core.Time, about core.Subject) c
 	return due
 }
 
-// bookDue closes the billing period of a subscription or phone and opens the next period. It returns false and does
-// nothing if the schedule entry is stale.
+// bookDue closes the billing period of a subscription or phone and opens the next period. It does nothing and returns
+// false if the subscription or phone has been deleted or is no longer due at the scheduled time.
 func (s *State) bookDue(tx *core.Tx, due core.Due[core.Subject]) bool {
 	if due.Key.Kind == core.SubjectPhone {
 		return s.directory.TurnMonth(tx, due.Key.ID, due.At)
@@ -79,12 +83,19 @@ func (s *State) closePeriod(tx *core.Tx, u *Subscription) {
 	if p := s.purchases.Edit(PurchaseKey{a.ID, u.Current.Purchase}); p != nil {
 		s.endPurchase(p)
 	}
-	if left := u.Current.GiftLeft(); left > 0 {
-		unused := Transfer{Kind: TransferLapse, Amount: left, Currency: a.Currency, Memo: memo}
-		s.Collect(tx, a, unused, s.HouseBook(tx, s.SellerOf(a), houseGifts, a.Currency))
-	}
+	a.ExpiredGift = a.ExpiredGift.Plus(u.Current.GiftLeft())
+	s.takeBackGift(tx, a, a.payable(u.Current.GiftLeft()), memo)
 	s.ChargeFee(tx, a, TransferMinimum, u.Current.Minimum-u.Current.Spent, memo)
 	u.Current = Usage{}
+}
+
+// takeBackGift transfers expired promotional credit from an account back to its provider or reseller.
+func (s *State) takeBackGift(tx *core.Tx, a *Account, amount billing.Amount, memo string) {
+	if amount > 0 {
+		a.ExpiredGift -= amount
+		unused := Transfer{Kind: TransferLapse, Amount: amount, Currency: a.Currency, Memo: memo}
+		s.Collect(tx, a, unused, s.HouseBook(tx, s.SellerOf(a), houseGifts, a.Currency))
+	}
 }
 
 // openPeriod starts a period at the given time if the account can pay the rent. Otherwise it applies the subscription's
@@ -93,7 +104,8 @@ func (s *State) openPeriod(tx *core.Tx, u *Subscription, at core.Time) {
 	a, p := s.accounts.Edit(u.Account), s.packages.Get(u.Package)
 	today := s.DueDay(at)
 	if u.Status == SubscriptionPending || u.Status == SubscriptionWaiting {
-		today = max(s.env.Params.Zone.Day(at), u.Anchor) // a change of TIME_ZONE must not bring a paid day back
+		// A change of TIME_ZONE must not cause a day to be charged twice.
+		today = max(s.env.Params.Zone.Day(at), u.Anchor)
 		u.Anchor = today
 	}
 	end := s.env.Params.Zone.Midnight(p.Period.After(u.Anchor, today))
@@ -101,7 +113,7 @@ func (s *State) openPeriod(tx *core.Tx, u *Subscription, at core.Time) {
 	switch {
 	case u.Until != 0 && at >= u.Until, p.Period == RentOnce && u.Status == SubscriptionActive:
 		u.Status, end = SubscriptionEnded, 0
-	case !a.Expired(at) && a.Covers(a.chargeTax().Gross(rent)) && s.roomFor(a, p).Code == core.OK:
+	case !a.Expired(at) && s.coversWithoutGifts(a, a.chargeTax().Gross(rent)) && s.roomFor(a, p).Code == core.OK:
 		if p.Period == RentOnce {
 			end = p.validUntil(at)
 		}
@@ -121,7 +133,7 @@ func (s *State) openPeriod(tx *core.Tx, u *Subscription, at core.Time) {
 	}
 }
 
-// giveGifts credits the gift money and issues the talk time for a period.
+// giveGifts gives an account the promotional credit (gift money) and talk time that one period includes.
 func (s *State) giveGifts(tx *core.Tx, u *Subscription, a *Account, p *Package, end core.Time, memo string) {
 	gift := Transfer{Kind: TransferGift, Amount: -p.Gift, Currency: a.Currency, Memo: memo}
 	if p.Gift > 0 && s.Collect(tx, a, gift, s.HouseBook(tx, s.SellerOf(a), houseGifts, a.Currency)) {

@@ -10,9 +10,11 @@ import (
 	"tandem/fsm/core"
 )
 
-// Sum holds the total balances of all accounts in one currency, or in the seconds of one package ([PackageUnit]). Total
-// is zero at every log index, because money is only moved and never created or destroyed. A sum that overflows an
-// Amount wraps around, which does not affect Total.
+// Sum holds the summed balances of all accounts in one currency. The seconds of a package count as a currency too (see
+// [PackageUnit]).
+//
+// The field Total is always zero, because money is only moved between accounts. This holds even if another field
+// overflows and wraps around.
 type Sum struct {
 	Currency string
 	Clients  billing.Amount
@@ -36,7 +38,8 @@ func (x sums) of(currency string) *Sum {
 	return x[currency]
 }
 
-// move adds an amount to the total that the named ledger account belongs to.
+// move adds an amount to one of three totals: customers, carriers or the operator's own accounts. The name of the
+// ledger account selects the total.
 func (x sums) move(currency, ledger string, a billing.Amount) {
 	sum := x.of(currency)
 	switch {
@@ -82,11 +85,14 @@ func (s *State) checkSums() error {
 	all := s.sumUp().list()
 	for _, sum := range all {
 		if sum.Total != 0 {
-			return fmt.Errorf("all balances in %s sum up to %s: %w", sum.Currency, sum.Total, core.ErrInvariant)
+			return fmt.Errorf("the balances in %s add up to %s instead of zero: %w", sum.Currency, sum.Total, core.ErrInvariant)
 		}
 	}
 	if kept := s.Sums(); !slices.Equal(all, kept) {
-		return fmt.Errorf("sums of accounts are %+v, those kept %+v: %w", all, kept, core.ErrInvariant)
+		return fmt.Errorf("the accounts add up to %+v, but the stored totals are %+v: %w", all, kept, core.ErrInvariant)
+	}
+	if !maps.Equal(s.operatorSumUp(), s.ix.operator) {
+		return fmt.Errorf("the stored totals of the operator's books do not match the accounts: %w", core.ErrInvariant)
 	}
 	return nil
 }

@@ -10,7 +10,7 @@ import (
 	"tandem/fsm/schema"
 )
 
-const maxTaxes = 64 // per account
+const maxTaxes = 64 // maximum number of tax rates per account
 
 var (
 	taxedCalls = schema.Text(core.MaxNumber).Checked(func(calls string) error {
@@ -23,14 +23,19 @@ var (
 )
 
 func describeTax(t *billing.Tax, d *schema.Description) {
-	schema.Add(d, 1, "percent", &t.Percent, core.ExactPercent, "Rate of the tax")
-	schema.Add(d, 2, "calls", &t.Calls, taxedCalls, "A prefix of callees, or net for calls to our phones").Default("all others, and rents")
+	schema.Add(d, 1, "percent", &t.Percent, core.ExactPercent,
+		"The tax rate").
+		Label("Tax in percent").Example("19")
+	schema.Add(d, 2, "calls", &t.Calls, taxedCalls,
+		"The tax applies to calls to numbers with this prefix. Enter \"net\" to tax on-net calls, which go to "+
+			"phones on this switch").
+		Label("Applies to prefix").Example("49").Default("all other calls, and fees")
 }
 
 func distinctTaxes(taxes []billing.Tax) error {
 	for i, t := range taxes {
 		if slices.ContainsFunc(taxes[:i], func(o billing.Tax) bool { return o.Calls == t.Calls }) {
-			return fmt.Errorf("two rates for the calls %q", t.Calls)
+			return fmt.Errorf("two tax rates apply to the same calls (%q): remove one of the rates", t.Calls)
 		}
 	}
 	return nil

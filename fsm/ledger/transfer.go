@@ -62,9 +62,9 @@ const (
 	TransferTax
 	TransferCommission
 	TransferRent    // recurring fee for a package or a phone
-	TransferMinimum // shortfall from a minimum spend
+	TransferMinimum // the difference between the minimum spend and the actual spend
 	TransferGift
-	TransferArrears // an advance for a charge that could not be paid, or its repayment
+	TransferArrears // a loan that covers a charge the account could not pay, or its repayment
 )
 
 // String returns the name of the transfer kind, such as "payment".
@@ -83,20 +83,22 @@ func (k TransferKind) String() string {
 type Book struct {
 	name    string
 	balance *billing.Balance
+	account *Account // nil unless the ledger account belongs to a customer or carrier
 }
 
-// Book returns the account as one side of a transfer. The account must come from [State.EditAccount].
-func (a *Account) Book() Book { return Book{a.ledger(), &a.Balance} }
+// Book returns a handle through which a transfer can debit or credit the account. The account must come from
+// [State.EditAccount].
+func (a *Account) Book() Book { return Book{a.ledger(), &a.Balance, a} }
 
-// HouseBook returns the named house account or, if seller is not empty, that reseller's equivalent account. It creates
-// the account on first use.
+// HouseBook returns one of the operator's own ledger accounts, such as house:revenue. If seller is not empty, it
+// returns that reseller's equivalent account instead. It creates the account on first use.
 func (s *State) HouseBook(_ *core.Tx, seller, house, currency string) Book {
 	name := bookName(seller, house)
-	return Book{name, s.house(name, currency)}
+	return Book{name: name, balance: s.house(name, currency)}
 }
 
-// bookName returns the name of a reseller's equivalent of a house account, or house itself if seller is empty. For
-// example, "house:revenue" becomes "agent:north:revenue" for the reseller "north".
+// bookName returns the name of a reseller's equivalent of one of the operator's ledger accounts. For example,
+// "house:revenue" becomes "agent:north:revenue" for the reseller "north". If seller is empty, the name is unchanged.
 func bookName(seller, house string) string {
 	if seller == "" {
 		return house
@@ -113,6 +115,8 @@ func (s *State) Post(tx *core.Tx, t Transfer, debit, credit Book) (uint64, error
 	t.Debit, t.Credit = debit.name, credit.name
 	seq, err := s.transfer(t, debit.balance, credit.balance)
 	if seq != 0 {
+		s.countFunds(s.ix.operator, t.Currency, debit, -t.Amount)
+		s.countFunds(s.ix.operator, t.Currency, credit, t.Amount)
 		s.notifyBalance(tx, &t, debit, -t.Amount)
 		s.notifyBalance(tx, &t, credit, t.Amount)
 	}
@@ -182,7 +186,7 @@ const (
 	HouseLoss    = "house:loss"
 	HouseTax     = "house:tax" // tax collected from customers, less tax owed to carriers
 	houseGifts   = "house:gifts"
-	houseArrears = "house:arrears" // advances for charges that customers could not pay
+	houseArrears = "house:arrears" // loans that cover charges which customers could not pay
 	houseIssued  = "house:issued"  // source of the package seconds that are credited to accounts
 	houseUsed    = "house:used"    // receives the package seconds that calls have used
 )

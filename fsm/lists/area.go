@@ -14,10 +14,11 @@ import (
 // to the area with the longest matching prefix.
 type Area struct {
 	ID        string
+	Name      string   // display name, in any language
 	Prefixes  []string // sorted
 	Type      AreaType
 	Country   string
-	Locations string // number table that maps a number to a prefix of its home area
+	Locations string // number table that maps a number to a prefix of the area where it is located
 	Note      string
 }
 
@@ -31,10 +32,11 @@ const (
 	AreaTollFree
 	AreaPremium
 	AreaSatellite
-	AreaEmergency // Prefixes holds whole numbers, because these calls skip the balance check
+	AreaEmergency // its Prefixes must match the whole number, because such calls skip the balance check
 )
 
-// Reach is a calling permission that says how far calls may go. Each value includes the values declared after it.
+// Reach is a calling permission that says how far calls may go. Each value also permits everything that the narrower
+// values permit.
 type Reach uint8
 
 // The values of Reach, from the widest to the narrowest.
@@ -57,7 +59,10 @@ var (
 	callReach = schema.Enum[Reach]("international", "domestic", "local", "internal")
 )
 
-// AreaTypes is the type of a setting that lists area types. [AreaEmergency] is not allowed in it.
+// restrictedRoles lists the kinds of record to which the settings in [Rights] apply.
+const restrictedRoles = "customer mapping routing phone time-rule"
+
+// AreaTypes is the schema type for settings that hold a list of area types. The list cannot contain [AreaEmergency].
 var AreaTypes = schema.List(schema.Enum[AreaType](areaType.Values[:AreaEmergency]...), int(AreaEmergency))
 
 // String returns the name of the type.
@@ -69,7 +74,7 @@ func (r Reach) String() string { return callReach.Values[r] }
 // AreaEntity describes the area as an entity.
 var AreaEntity = core.Entity{
 	Kind: core.SubjectArea, Path: "/areas", Key: "id",
-	Help: "Destinations with their types, for rights such as no premium or only domestic",
+	Help: "An area assigns a type and a location to a set of prefixes. Rules use areas to block calls, such as premium or international calls",
 	New:  func(id string) core.Record { return &Area{ID: id} },
 }
 
@@ -78,12 +83,27 @@ func (a *Area) Subject() core.Subject { return core.Subject{Kind: core.SubjectAr
 
 // Describe implements [core.Record].
 func (a *Area) Describe(d *schema.Description) {
-	d.Group("numbers")
-	schema.Add(d, 1, "prefixes", &a.Prefixes, core.PrefixList, "What its numbers begin with, from the country code on; of an emergency area, the whole numbers").Required()
-	schema.Add(d, 2, "type", &a.Type, areaType, "Kind of service").Common()
-	schema.Add(d, 3, "country", &a.Country, core.NameText, "Tells countries apart that share a country code, such as CA").Default("its country code")
-	schema.Add(d, 4, "locations", &a.Locations, NumberTableRef, "Number table that gives its numbers a prefix of the area where they are at home")
-	schema.Add(d, 19, "note", &a.Note, core.LongText, "Free text for people").Common()
+	d.Group("area numbers")
+	schema.Add(d, 1, "prefixes", &a.Prefixes, core.PrefixList,
+		"The prefixes of the area's numbers, including the country code. For an emergency area, enter the complete numbers").
+		Label("Area prefixes").Example("4420,4421").Required()
+	schema.Add(d, 2, "type", &a.Type, areaType,
+		"The kind of service that these numbers provide. Accounts and gateways can block calls by type").
+		Label("Number type").Default("fixed").Basic()
+	schema.Add(d, 3, "country", &a.Country, core.NameText,
+		"A label for the area's country. It tells apart countries that share a country code, such as Canada and "+
+			"the United States").
+		Label("Country label").Example("CA").Default("the country code")
+	schema.Add(d, 4, "locations", &a.Locations, NumberTableRef,
+		"For mobile numbers: a number table that gives the home location of each number in this area. For "+
+			"example, the row 861380010*,8610 places numbers that start with 861380010 in the geographic area with "+
+			"the prefix 8610").
+		Label("Home location table")
+	schema.Add(d, 5, "name", &a.Name, core.ShortText, "Name that CDRs and reports show for calls to this area").
+		Label("Display name").Example("New York, USA").Basic()
+	schema.Add(d, 19, "note", &a.Note, core.LongText,
+		"Free text for your own use. It has no effect on calls").
+		Label("Internal note").Basic()
 }
 
 // Fields implements [core.Encodable].
@@ -97,14 +117,14 @@ func (s *State) admitArea(_ *core.Tx, a, old *Area) core.Outcome {
 	old = cmp.Or(old, &Area{})
 	for _, p := range a.Prefixes {
 		if a.Type != AreaEmergency && p != number.International(p) || p == "" {
-			return core.Invalidf("prefixes", "%q: want digits from the country code on", p)
+			return core.Invalidf("prefixes", "%q must be digits that start with the country code, such as 4420", p)
 		}
 		if other := s.ix.areas[p]; other != "" && other != a.ID {
-			return core.Reject(core.Conflict, fmt.Sprintf("area %q has the prefix %s, too", other, p))
+			return core.Reject(core.Conflict, fmt.Sprintf("area %q already has the prefix %s", other, p))
 		}
 	}
 	if len(s.ix.areas)+len(a.Prefixes)-len(old.Prefixes) > maxAreaPrefixes {
-		return core.Reject(core.Full, fmt.Sprintf("%d prefixes in all areas", maxAreaPrefixes))
+		return core.Reject(core.Full, fmt.Sprintf("all areas together can have at most %d prefixes", maxAreaPrefixes))
 	}
 	s.ix.areas.Replace(a.ID, old.Prefixes, a.Prefixes)
 	return core.Outcome{}
@@ -118,7 +138,8 @@ func (s *State) releaseArea(_ *core.Tx, a *Area) core.Outcome {
 // Claims maps each number or prefix to the ID of the record that it belongs to.
 type Claims map[string]string
 
-// Replace removes the claims on the numbers in old, and assigns the numbers in next to the record id.
+// Replace updates the phone numbers that are assigned to the record with the given ID. It removes the old numbers from
+// the map and then adds the new ones.
 func (c Claims) Replace(id string, old, next []string) {
 	for _, n := range old {
 		delete(c, n)
@@ -128,15 +149,15 @@ func (c Claims) Replace(id string, old, next []string) {
 	}
 }
 
-// Place describes a number according to the configured areas.
+// Place holds the area, area type and country of a phone number.
 type Place struct {
 	Area    string // the number's home area; empty: unknown
 	Type    AreaType
 	Country string
 }
 
-// AreaOf returns the area of an international number and the length of the matching prefix, or nil if there is none.
-// Emergency areas are ignored.
+// AreaOf returns the area of an international number and the length of the matching prefix. The area is nil if no
+// prefix matches. Emergency areas are ignored.
 func (s *State) AreaOf(n string) (*Area, int) {
 	for length := len(n); length > 0 && len(s.ix.areas) > 0; length-- {
 		if id, ok := s.ix.areas[n[:length]]; ok {
@@ -148,13 +169,21 @@ func (s *State) AreaOf(n string) (*Area, int) {
 	return nil, 0
 }
 
+// AreaName finds the area for a number by longest prefix match and returns its display name, or "" if none matches.
+func (s *State) AreaName(n string) string {
+	if a, _ := s.AreaOf(number.International(n)); a != nil {
+		return a.Name
+	}
+	return ""
+}
+
 // PlaceOf returns the home area, type and country of a number.
 func (s *State) PlaceOf(n string) Place {
 	n = number.International(n)
 	p := Place{Country: number.Country(n)}
 	a, length := s.AreaOf(n)
 	if a != nil {
-		p.Area, p.Type = a.ID, a.Type
+		p.Area = a.ID
 		if length >= len(p.Country) { // an area for all of +1 must not override the country of Jamaican numbers
 			p.Country = cmp.Or(a.Country, p.Country)
 		}
@@ -163,12 +192,7 @@ func (s *State) PlaceOf(n string) Place {
 			p.Area = home.ID
 		}
 	}
-	// Well-known premium and satellite prefixes are recognized even without a configured area.
-	if code, _ := number.Longest([]string{"1900", "979"}, n); len(code) > length {
-		p.Type = AreaPremium
-	} else if code, _ := number.Longest([]string{"870", "881", "88216"}, n); len(code) > length {
-		p.Type = AreaSatellite
-	}
+	p.Type, _ = s.typeOf(n)
 	return p
 }
 
@@ -185,18 +209,26 @@ type Rights struct {
 	DenyTypes []AreaType
 }
 
-// Describe adds the three settings of the rights to a record's description, numbered from first.
+// Describe adds the three settings of Rights to a record's description. The settings get consecutive field numbers,
+// starting with the given number.
 func (r *Rights) Describe(d *schema.Description, first uint16) {
-	schema.Add(d, first, "reach", &r.Reach, callReach, "How far from the home area calls may go; internal is to phones of this switch").VOS("callLevel")
-	schema.Add(d, first+1, "home_area", &r.HomeArea, areaRef, "Area from which local and domestic are reckoned")
-	schema.Add(d, first+2, "deny_types", &r.DenyTypes, AreaTypes, "Types of areas that may not be called, such as premium,satellite")
+	schema.Add(d, first, "reach", &r.Reach, callReach,
+		"The farthest destinations that may be called: \"local\", \"domestic\" or \"international\", relative to the "+
+			"home area. The value \"internal\" allows only calls to phones on this switch").
+		Label("Farthest allowed destination").Default("international").For(restrictedRoles).VOS("callLevel")
+	schema.Add(d, first+1, "home_area", &r.HomeArea, areaRef,
+		"The area that defines which calls are local and which are domestic").
+		Label("Home area").For(restrictedRoles)
+	schema.Add(d, first+2, "deny_types", &r.DenyTypes, AreaTypes,
+		"Reject calls to areas of these types").
+		Label("Blocked number types").For(restrictedRoles)
 }
 
 // Check returns an error if Reach is ReachLocal or ReachDomestic and HomeArea is empty. The home area cannot be derived
 // from the caller's number, because an intruder can send any number.
 func (r *Rights) Check() error {
 	if (r.Reach == ReachLocal || r.Reach == ReachDomestic) && r.HomeArea == "" {
-		return fmt.Errorf("home_area: the reach %s needs one", r.Reach)
+		return fmt.Errorf("home_area: is required when reach is %s", r.Reach)
 	}
 	return nil
 }

@@ -2,14 +2,14 @@ package lists
 
 import "slices"
 
-// NumberListings is what the areas, number lists and number tables say about a number.
+// NumberListings describes where a number is listed: its area, and the number lists and number tables that contain it.
 type NumberListings struct {
 	Place
 	Lists  []string          // the number lists that contain the number
 	Tables map[string]string // the number's value in each number table that contains it
 }
 
-// Listings returns what the areas, number lists and number tables say about a normalised number.
+// Listings searches all areas, number lists and number tables for a normalised number.
 func (s *State) Listings(n string) NumberListings {
 	f := NumberListings{Place: s.PlaceOf(n), Tables: map[string]string{}}
 	if s.Emergency(n) {

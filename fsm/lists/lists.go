@@ -30,8 +30,8 @@ type State struct {
 	ix indexes
 }
 
-// indexes are derived from the tables. They are not part of a snapshot, so they must not depend on the order in which
-// the records were written.
+// indexes holds lookup structures that are built from the state's tables. They are rebuilt when a snapshot is loaded,
+// so their content must not depend on the order in which the records were written.
 type indexes struct {
 	listed        int                   // total entries in all number lists and groups
 	numberBytes   int                   // total size of all number tables
@@ -43,10 +43,10 @@ type indexes struct {
 func New(env *core.Env) *State {
 	s := &State{env: env}
 	s.lists = core.AddStore(env, core.RecordNumberList, NumberListEntity, core.StoreRules[NumberList]{
-		Limit: maxLists, ValidID: core.ValidName, Admit: s.admitNumberList, Release: s.releaseNumberList,
+		Limit: maxLists, ValidID: core.ValidName, Admit: s.admitNumberList, Release: s.releaseNumberList, Shared: true,
 	})
 	s.groups = core.AddStore(env, core.RecordNumberGroup, NumberGroupEntity, core.StoreRules[NumberGroup]{
-		Limit: maxLists, ValidID: core.ValidName, Admit: s.admitNumberGroup, Release: s.releaseNumberGroup,
+		Limit: maxLists, ValidID: core.ValidName, Admit: s.admitNumberGroup, Release: s.releaseNumberGroup, Shared: true,
 	})
 	s.numberTables = core.AddStore(env, core.RecordNumberTable, NumberTableEntity, core.StoreRules[NumberTable]{
 		Limit: maxNumberTables, ValidID: core.ValidName, Release: s.releaseNumberTable,
@@ -87,8 +87,8 @@ func (s *State) Verify() error {
 // amount of work.
 func (s *State) Expire(_ *core.Tx) { s.ix.numberImports.Expire(s.env.Now, s.expireNumberImport) }
 
-// Bounds returns the current usage of the capacity limits in this package, other than the limits on the number of
-// configuration records.
+// Bounds reports how much of each capacity limit is in use, such as the limit on listed numbers. It omits the limits on
+// the number of configuration records.
 func (s *State) Bounds() []core.Bound {
 	return []core.Bound{
 		{Name: "area_prefix", Used: len(s.ix.areas), Most: maxAreaPrefixes},
@@ -97,8 +97,9 @@ func (s *State) Bounds() []core.Bound {
 	}
 }
 
-// Reader returns a shallow copy of the state that takes the log time from env. One goroutine can use the copy to run
-// the code of Apply as a read-only query. The copy must not be used to change records or be kept after the query.
+// Reader returns a shallow copy of the state for read-only queries. The copy takes the log time from env, so one
+// goroutine can run the same code as Apply at a different time. The copy must not be used to change records, and must
+// not be kept after the query.
 func (s *State) Reader(env *core.Env) *State {
 	r := *s
 	r.env = env

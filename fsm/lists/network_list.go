@@ -11,8 +11,8 @@ import (
 )
 
 // NetworkList is a list of IP networks from which customers may not call or register, such as a feed of known
-// attackers. If Allow is set, it is a geofence: customers may call or register only from its networks. Network lists
-// make a stolen password useless.
+// attackers. If Allow is set, it is a geofence: customers may call or register only from its networks. A stolen
+// password cannot be used from a forbidden network.
 type NetworkList struct {
 	ID       string
 	Networks []core.Prefix // sorted; no network contains another
@@ -21,7 +21,7 @@ type NetworkList struct {
 	Expires  core.Time
 }
 
-// Limits on network lists. Every call searches each list.
+// Limits on network lists. They are needed because every call searches all lists.
 const (
 	maxNetworkLists = 64
 	maxNetworks     = 16 << 10
@@ -32,7 +32,7 @@ var networkSet = schema.List(core.IPNetwork, maxNetworks).Normalised(disjoint)
 // NetworkListEntity describes the network list as an entity.
 var NetworkListEntity = core.Entity{
 	Kind: core.SubjectNetworkList, Path: "/network-lists", Key: "id",
-	Help: "IP networks from which customers may not call or register, or the only ones from which they may",
+	Help: "A network list blocks calls and registrations from certain IP networks, or allows them only from those networks",
 	New:  func(id string) core.Record { return &NetworkList{ID: id} },
 }
 
@@ -43,11 +43,19 @@ func (l *NetworkList) Subject() core.Subject {
 
 // Describe implements [core.Record].
 func (l *NetworkList) Describe(d *schema.Description) {
-	d.Group("who")
-	schema.Add(d, 1, "networks", &l.Networks, networkSet, "Addresses and networks, such as 203.0.113.0/24").Required().Bulky()
-	schema.Add(d, 2, "allow", &l.Allow, schema.Bool, "It is a geofence: what is on no such list is refused").Common()
-	schema.Add(d, 3, "accounts", &l.Accounts, core.RuleAccounts, "Customers that it watches").Common().Default("all")
-	schema.Add(d, 4, "expires", &l.Expires, core.PointInTime, "It has no effect from then on").Common().Default("never")
+	d.Group("listed networks")
+	schema.Add(d, 1, "networks", &l.Networks, networkSet,
+		"Calls and registrations from these addresses or networks are rejected, unless this is an allow list").
+		Label("IP networks").Example("203.0.113.0/24").Required().Bulky()
+	schema.Add(d, 2, "allow", &l.Allow, schema.Bool,
+		"Allow these networks instead of blocking them (a geofence). The affected customers can then call and register only from networks on an allow list").
+		Label("Use as allow list").Basic()
+	schema.Add(d, 3, "accounts", &l.Accounts, core.RuleAccounts,
+		"The list applies only to these customers").
+		Label("Affected customers").Default("all customers").Naming("customer").Basic()
+	schema.Add(d, 4, "expires", &l.Expires, core.PointInTime,
+		"The list has no effect after this time").
+		Label("Expiry time").Example("2030-01-01").Default("never").Basic()
 }
 
 // Fields implements [core.Encodable].
@@ -57,7 +65,7 @@ func (l *NetworkList) Fields(c *wire.Codec) {
 	c.Extra().End()
 }
 
-// disjoint sorts networks and drops those that lie within another.
+// disjoint sorts networks and drops each network that lies within another network.
 func disjoint(given []core.Prefix) (out []core.Prefix, _ error) {
 	all := make([]core.Prefix, len(given))
 	for i, p := range given {

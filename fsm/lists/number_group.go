@@ -22,7 +22,7 @@ type NumberGroup struct {
 // NumberGroupEntity describes the number group as an entity.
 var NumberGroupEntity = core.Entity{
 	Kind: core.SubjectNumberGroup, Path: "/number-groups", Key: "id",
-	Help: "Numbers and prefixes that number lists share",
+	Help: "A number group is a set of numbers, prefixes and ranges that several number lists can share",
 	New:  func(id string) core.Record { return &NumberGroup{ID: id} },
 }
 
@@ -47,12 +47,22 @@ func (g *NumberGroup) Subject() core.Subject {
 
 // Describe implements [core.Record].
 func (g *NumberGroup) Describe(d *schema.Description) {
-	d.Group("numbers")
-	schema.Add(d, 1, "numbers", &g.Numbers, core.NumberSet, "Whole numbers").Common().Bulky()
-	schema.Add(d, 2, "prefixes", &g.Prefixes, core.PrefixList, "All numbers that begin with one of these").Common()
-	schema.Add(d, 3, "ranges", &g.Ranges, rangeList, "All numbers from one to another, such as 4420700-4420799").Common()
-	schema.Add(d, 4, "table", &g.Table, NumberTableRef, "Number table whose rows are members, too: for millions of them").Common()
-	schema.Add(d, 19, "note", &g.Note, core.LongText, "Free text for people").Common()
+	d.Group("group members")
+	schema.Add(d, 1, "numbers", &g.Numbers, core.NumberSet,
+		"Numbers that must match exactly").
+		Label("Complete numbers").Example("442079460001,442079460002").Basic().Bulky()
+	schema.Add(d, 2, "prefixes", &g.Prefixes, core.PrefixList,
+		"The group contains all numbers that start with these prefixes").
+		Label("Number prefixes").Example("4470,449").Basic()
+	schema.Add(d, 3, "ranges", &g.Ranges, rangeList,
+		"The group contains all numbers in these ranges, including both ends").
+		Label("Number ranges").Example("4420700-4420799").Basic()
+	schema.Add(d, 4, "table", &g.Table, NumberTableRef,
+		"The group also contains all numbers in this table. Use a table for millions of numbers").
+		Label("Number table").Basic()
+	schema.Add(d, 19, "note", &g.Note, core.LongText,
+		"Free text for your own use. It has no effect on calls").
+		Label("Internal note").Basic()
 }
 
 // Fields implements [core.Encodable].
@@ -72,9 +82,8 @@ func (s *State) releaseNumberGroup(_ *core.Tx, g *NumberGroup) core.Outcome {
 
 func (g *NumberGroup) size() int { return len(g.Numbers) + len(g.Prefixes) + len(g.Ranges) }
 
-func (s *State) inGroup(id, n string) bool {
+func (s *State) inGroup(id string, n number.Form) bool {
 	g := s.groups.Get(id)
-	_, prefixed := number.Longest(g.Prefixes, n)
-	_, imported := s.TableValue(g.Table, n)
-	return prefixed || imported || number.Listed(g.Numbers, n) || number.InRanges(g.Ranges, n)
+	_, imported := s.TableValue(g.Table, n.Digits)
+	return imported || n.Under(g.Prefixes) || number.Listed(g.Numbers, n.Digits) || number.InRanges(g.Ranges, n.Digits)
 }

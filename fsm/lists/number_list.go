@@ -3,7 +3,6 @@ package lists
 import (
 	"cmp"
 	"fmt"
-	"slices"
 
 	"tandem/cluster/wire"
 	"tandem/fsm/core"
@@ -14,8 +13,8 @@ import (
 
 const maxListed = 5_000_000 // numbers in all lists
 
-// NumberList is a named list of numbers that must match in full. Two names have a special meaning: "whitelist", which
-// overrides every blacklist, and "emergency".
+// NumberList is a named list of complete numbers, as opposed to prefixes. Two names are special. The list "whitelist"
+// exempts its numbers from blacklists, and the list "emergency" holds the emergency numbers.
 type NumberList struct {
 	Name    string
 	Numbers []string // sorted
@@ -26,8 +25,9 @@ type NumberList struct {
 // NumberListEntity describes the number list as an entity.
 var NumberListEntity = core.Entity{
 	Kind: core.SubjectNumberList, Path: "/number-lists", Key: "name",
-	Help: "Numbers for the black and white lists of gateways; whitelist and emergency are the system's own",
-	New:  func(id string) core.Record { return &NumberList{Name: id} },
+	Help: "A number list serves as a gateway's blacklist or whitelist. Two lists are special and apply to the whole " +
+		"system: the lists with the IDs whitelist and emergency",
+	New: func(id string) core.Record { return &NumberList{Name: id} },
 }
 
 // Subject implements [core.Record].
@@ -37,10 +37,16 @@ func (l *NumberList) Subject() core.Subject {
 
 // Describe implements [core.Record].
 func (l *NumberList) Describe(d *schema.Description) {
-	d.Group("numbers")
-	schema.Add(d, 1, "numbers", &l.Numbers, core.NumberSet, "Whole numbers").Common().Bulky()
-	schema.Add(d, 2, "groups", &l.Groups, groupRefs, "Number groups whose members are on the list, too").Common()
-	schema.Add(d, 10, "memo", &l.Memo, core.LongText, "Free text for people").Common()
+	d.Group("list members")
+	schema.Add(d, 1, "numbers", &l.Numbers, core.NumberSet,
+		"Numbers that must match exactly").
+		Label("Complete numbers").Example("442079460001,442079460002").Basic().Bulky()
+	schema.Add(d, 2, "groups", &l.Groups, groupRefs,
+		"The list also contains all members of these number groups").
+		Label("Number groups").Basic()
+	schema.Add(d, 10, "memo", &l.Memo, core.LongText,
+		"Free text for your own use. It has no effect on calls").
+		Label("Internal note").Basic()
 }
 
 // Fields implements [core.Encodable].
@@ -52,7 +58,7 @@ func (l *NumberList) Fields(c *wire.Codec) {
 
 func (s *State) admitNumberList(_ *core.Tx, l, old *NumberList) core.Outcome {
 	if l.Name == EmergencyList && len(l.Groups) > 0 {
-		return core.Invalidf("groups", "emergency calls pass without money, so this list names each number itself")
+		return core.Invalidf("groups", "the emergency list cannot use number groups: emergency calls need no balance, so list each number individually")
 	}
 	return s.growListed(len(l.Numbers) - len(cmp.Or(old, &NumberList{}).Numbers))
 }
@@ -65,7 +71,7 @@ func (s *State) releaseNumberList(_ *core.Tx, l *NumberList) core.Outcome {
 // total would exceed maxListed.
 func (s *State) growListed(n int) core.Outcome {
 	if s.ix.listed+n > maxListed {
-		return core.Reject(core.Full, fmt.Sprintf("%d numbers in all lists", maxListed))
+		return core.Reject(core.Full, fmt.Sprintf("all lists together can hold at most %d numbers", maxListed))
 	}
 	s.ix.listed += n
 	return core.Outcome{}
@@ -78,21 +84,7 @@ const (
 )
 
 // Listed reports whether a number is on the named list or in one of its groups. An unknown list is empty.
-func (s *State) Listed(list, n string) bool {
-	l := s.lists.Get(list)
-	return l != nil && (number.Listed(l.Numbers, n) || slices.ContainsFunc(l.Groups, func(id string) bool { return s.inGroup(id, n) }))
-}
-
-// DenyListed is like [State.Listed], but for deny lists. It also matches the number with * and # removed, because some
-// carriers strip those characters.
-func (s *State) DenyListed(list, n string) bool {
-	return s.Listed(list, n) || s.Listed(list, number.Bare(n))
-}
-
-// EitherListed reports whether a list contains a number in its form before or after the dial plan.
-func (s *State) EitherListed(list, given, rewritten string) bool {
-	return s.Listed(list, given) || rewritten != given && s.Listed(list, rewritten)
-}
+func (s *State) Listed(list, n string) bool { return s.Has(list, number.Form{Digits: n}) }
 
 // NumberList returns the number list with the given name and reports whether it exists.
 func (s *State) NumberList(name string) (NumberList, bool) { return table.Copy(s.lists, name) }
@@ -103,5 +95,5 @@ func (s *State) ContainsNumber(set core.Subject, n string) bool {
 		return s.Listed(set.ID, n)
 	}
 	g := s.groups.Get(set.ID)
-	return g != nil && s.inGroup(g.ID, n)
+	return g != nil && s.inGroup(g.ID, number.Form{Digits: n})
 }

@@ -43,7 +43,7 @@ var NumberTableRef = schema.Ref("number table")
 // NumberTableEntity describes the number table as an entity.
 var NumberTableEntity = core.Entity{
 	Kind: core.SubjectNumberTable, Path: "/number-tables", Key: "id",
-	Help: "Millions of numbers from a file: ported numbers, large groups, translations",
+	Help: "A number table holds up to millions of numbers from a file, such as ported numbers or number translations",
 	New:  func(id string) core.Record { return &NumberTable{ID: id} },
 }
 
@@ -54,8 +54,10 @@ func (t *NumberTable) Subject() core.Subject {
 
 // Describe implements [core.Record].
 func (t *NumberTable) Describe(d *schema.Description) {
-	d.Group("numbers")
-	schema.Add(d, 19, "note", &t.Note, core.LongText, "Free text for people").Common()
+	d.Group("table details")
+	schema.Add(d, 19, "note", &t.Note, core.LongText,
+		"Free text for your own use. It has no effect on calls").
+		Label("Internal note").Basic()
 }
 
 func (t *NumberTable) versions() [3]*NumberVersion {
@@ -118,8 +120,8 @@ func (b *ImportNumbers) Fields(c *wire.Codec) {
 	wireChunk(&b.Data, c)
 }
 
-// ImportNumbers stores the next chunk of a version. It returns [core.Conflict] if the chunk is out of sequence. An
-// invalid chunk, or a chunk for which there is no room, discards the import that it continues.
+// ImportNumbers stores the next chunk of a new version of a number table. It returns [core.Conflict] if the chunk is
+// out of sequence. If the chunk is invalid or there is no room for it, the whole import is discarded.
 func (s *State) ImportNumbers(_ *core.Tx, b *ImportNumbers) core.Outcome {
 	t, key := s.numberTables.Edit(b.Table), core.ChunkKey{VersionKey: core.VersionKey{Table: b.Table, Version: b.Version}, Chunk: b.Chunk}
 	if t == nil {
@@ -130,7 +132,7 @@ func (s *State) ImportNumbers(_ *core.Tx, b *ImportNumbers) core.Outcome {
 	}
 	first := b.Chunk == 0 && b.Version > max(t.Active.Version, t.Previous.Version, t.Staged.Version)
 	staged, freed := t.Staged, 0
-	if first { // it replaces an unfinished import
+	if first { // the first chunk of a new import replaces any unfinished import
 		staged, freed = NumberVersion{Version: b.Version, At: s.env.Now}, int(t.Staged.Bytes)
 	}
 	if b.Version == 0 || b.Version != staged.Version || b.Chunk != staged.Chunks {
@@ -141,9 +143,10 @@ func (s *State) ImportNumbers(_ *core.Tx, b *ImportNumbers) core.Outcome {
 	if err != nil {
 		r = core.Invalidf("rows", "%v", err)
 	} else if s.ix.numberBytes-freed+len(b.Data) > maxNumberBytes {
-		r = core.Reject(core.Full, fmt.Sprintf("%d MiB in all versions of all number tables", maxNumberBytes>>20))
+		r = core.Reject(core.Full, fmt.Sprintf("all versions of all number tables together can use at most %d MiB", maxNumberBytes>>20))
 	}
-	if first == (r.Code == core.OK) { // an accepted first chunk or a rejected later chunk discards the old import
+	// Discard a partly uploaded import in two cases: a new import starts, or one of its own chunks is rejected.
+	if first == (r.Code == core.OK) {
 		s.dropNumbers(t.ID, &t.Staged)
 	}
 	if r.Code != core.OK {
@@ -176,11 +179,11 @@ func (s *State) expireNumberImport(due core.Due[string]) bool {
 }
 
 func (t *NumberTable) overtaken() core.Outcome {
-	return core.Reject(core.Conflict, fmt.Sprintf("%s was changed by another import or rollback meanwhile", t.Subject()))
+	return core.Reject(core.Conflict, fmt.Sprintf("%s was changed by another import or rollback in the meantime: try again", t.Subject()))
 }
 
-// ActivateNumbers makes calls use the newly imported version of a number table, or its previous version. The version
-// that was active becomes the previous version.
+// ActivateNumbers activates a version of a number table: either the newly imported version or the previous version. The
+// version that was active becomes the previous version.
 type ActivateNumbers struct {
 	Table    string
 	Version  uint64
@@ -215,7 +218,7 @@ func (s *State) ActivateNumbers(_ *core.Tx, b *ActivateNumbers) core.Outcome {
 		s.dropNumbers(t.ID, &t.Previous)
 		t.Active, t.Previous, t.Staged = t.Staged, t.Active, NumberVersion{}
 	default:
-		return core.Reject(core.Conflict, fmt.Sprintf("%s has no version %d of %d rows", t.Subject(), b.Version, b.Rows))
+		return core.Reject(core.Conflict, fmt.Sprintf("%s has no version %d with %d rows", t.Subject(), b.Version, b.Rows))
 	}
 	return core.Outcome{Count: uint64(b.Rows)}
 }
@@ -263,7 +266,7 @@ func (s *State) verifyNumbers(t *NumberTable) (err error) {
 			}
 		}
 		if found != v.Summary {
-			return fmt.Errorf("version %d has %d of %d rows", v.Version, found.Rows, v.Rows)
+			return fmt.Errorf("version %d is incomplete or damaged: %d rows are stored, and %d are expected", v.Version, found.Rows, v.Rows)
 		}
 	}
 	return nil

@@ -16,10 +16,10 @@ const (
 	MoveBind     = "bind"     // default; every node can bind the address, such as 127.0.0.2
 	MoveNetlink  = "netlink"  // the node adds the address to its interface and announces it
 	MoveHook     = "hook"     // a program supplied by the operator moves the address
-	MoveReinvite = "reinvite" // the address stays; the new node re-INVITEs calls to its own address
+	MoveReinvite = "reinvite" // the address does not move; the new owner re-INVITEs the calls to its own address
 )
 
-// ServiceAddress is a service address as given in a node's configuration.
+// ServiceAddress is an IP address on which the cluster serves calls, as given in a node's configuration.
 type ServiceAddress struct {
 	IP     string
 	Public string // address advertised in Contact and SDP; empty means IP
@@ -34,17 +34,18 @@ func (a *ServiceAddress) Fields(c *wire.Codec) {
 	c.Extra().End()
 }
 
-// Address is the cluster's record of a service address. It is identified by its IP address, which calls store in the
-// ServiceAddr field of calls.Call. The owner of the address serves the calls on it.
+// Address is the cluster's record of a service address. Its key is the IP address, which each call records in
+// calls.Call.ServiceAddr. The node that owns the address serves all calls on that address.
 type Address struct {
 	IP          string
 	Public      string
 	Move        string
-	Home        core.NodeID // node that has it in its configuration; empty: removed after its last call
+	Home        core.NodeID // the node configured with the address; empty: delete it after its last call
 	Owner       core.NodeID // empty if no node owns the address
 	Incarnation uint64      // incarnation of the owner
 	Epoch       core.Epoch  // increases whenever Owner or Incarnation changes
 	Since       core.Time   // when the current owner took over
+	Assigned    bool        // an operator set Home to a node whose configuration does not list the address
 }
 
 // Fields implements [core.Encodable].
@@ -57,7 +58,9 @@ func (a *Address) Fields(c *wire.Codec) {
 	c.Uint(&a.Incarnation)
 	wire.Uint(c, &a.Epoch)
 	wire.Int(c, &a.Since)
-	c.Extra().End()
+	x := c.Extra()
+	wire.Add(&x, 1, &a.Assigned, (*wire.Codec).Bool)
+	x.End()
 }
 
 // DescribeOwner describes the address's current owner for error messages.
@@ -72,7 +75,7 @@ const maxAddresses = core.MaxMembers * core.MaxAddrs
 // Conflict for an address that another node has configured, and Full if there would be too many.
 func (s *State) checkAddresses(b *NodeUp) core.Outcome {
 	if b.Witness && len(b.Addresses) > 0 {
-		return core.Invalidf("addresses", "a witness serves none")
+		return core.Invalidf("addresses", "a witness cannot have service addresses")
 	}
 	known := make(map[string]bool, len(b.Addresses))
 	added := 0
@@ -80,24 +83,24 @@ func (s *State) checkAddresses(b *NodeUp) core.Outcome {
 		switch a.Move {
 		case "", MoveBind, MoveNetlink, MoveHook, MoveReinvite:
 		default:
-			return core.Invalidf("addresses", "move %q: bind, netlink, hook or reinvite", a.Move)
+			return core.Invalidf("addresses", "unknown move method %q: use bind, netlink, hook or reinvite", a.Move)
 		}
 		// Require the canonical form, so that each address has only one spelling.
 		if ip, ok := core.ParseIP(a.IP); !ok || string(core.AppendIP(nil, ip)) != a.IP {
-			return core.Invalidf("addresses", "%q is no IP address in its usual form", a.IP)
+			return core.Invalidf("addresses", "%q is not an IP address in canonical form", a.IP)
 		}
 		if known[a.IP] {
-			return core.Invalidf("addresses", "%s is named twice", a.IP)
+			return core.Invalidf("addresses", "%s is listed twice", a.IP)
 		}
 		known[a.IP] = true
 		if old := s.addresses.Get(a.IP); old == nil {
 			added++
-		} else if old.Home != "" && old.Home != b.Node {
-			return core.Reject(core.Conflict, fmt.Sprintf("address %s is in the configuration of node %s, too", a.IP, old.Home))
+		} else if old.Home != b.Node && s.claimed(old) {
+			return core.Reject(core.Conflict, fmt.Sprintf("address %s is also in the configuration of node %s", a.IP, old.Home))
 		}
 	}
 	if s.addresses.Len()+added > maxAddresses {
-		return core.Reject(core.Full, fmt.Sprintf("%d service addresses", maxAddresses))
+		return core.Reject(core.Full, fmt.Sprintf("a cluster can have at most %d service addresses", maxAddresses))
 	}
 	return core.Outcome{}
 }
@@ -110,7 +113,7 @@ func (s *State) configure(tx *core.Tx, b *NodeUp) {
 		if a == nil {
 			a = s.addresses.Put(own.IP, Address{IP: own.IP})
 		}
-		a.Home, a.Public, a.Move = b.Node, own.Public, own.Move
+		a.Home, a.Public, a.Move, a.Assigned = b.Node, own.Public, own.Move, false
 		if a.Move == "" {
 			a.Move = MoveBind
 		}
@@ -129,15 +132,15 @@ func (s *State) configure(tx *core.Tx, b *NodeUp) {
 		case a.Home != b.Node:
 			continue
 		}
-		if a.Home == b.Node && !configured(ip) {
+		if a.Home == b.Node && !a.Assigned && !configured(ip) {
 			s.addresses.Edit(ip).Home = ""
 		}
 	}
 	s.sweepAddresses(tx)
 }
 
-// serve assigns an address to an incarnation of a node, or to no node if n is empty, and increments the address's
-// epoch.
+// serve assigns an address to a running process (incarnation) of node n, or to no node if n is empty. It increments the
+// address's epoch, which counts the changes of owner.
 func (s *State) serve(tx *core.Tx, a *Address, n core.NodeID, incarnation uint64) {
 	a.Owner, a.Incarnation, a.Since = n, incarnation, s.env.Now
 	a.Epoch++
@@ -177,9 +180,9 @@ func (s *State) addressesOf(n core.NodeID) []string {
 	return ips
 }
 
-// HandOver moves a service address and its calls to another node. The current owner (Command.Origin) proposes it after
-// it has stopped serving them. If the address cannot move, only the calls change their owner. Result.Count is the
-// number of calls moved.
+// HandOver moves a service address and its calls to another node. The node that owns the address (Command.Origin) first
+// stops serving the calls and then proposes this command. If the address cannot move between hosts, the other node
+// takes over only the calls. Result.Count is the number of calls moved.
 type HandOver struct {
 	IP string
 	To core.NodeID
@@ -200,14 +203,14 @@ func (b *HandOver) Fields(c *wire.Codec) {
 func (s *State) HandOver(tx *core.Tx, cmd *core.Command, b *HandOver) core.Outcome {
 	a := s.addresses.Get(b.IP)
 	if a == nil {
-		return core.Reject(core.NotFound, fmt.Sprintf("service address %q is not there", b.IP))
+		return core.Reject(core.NotFound, fmt.Sprintf("service address %q not found", b.IP))
 	}
 	from, to := &cmd.Origin, s.members.Get(b.To)
 	switch {
 	case to == nil:
 		return core.Reject(core.NotFound, fmt.Sprintf("node %q is not a member", b.To))
 	case b.To == from.Node:
-		return core.Invalidf("to", "node %s has it", b.To)
+		return core.Invalidf("to", "node %s already has this address", b.To)
 	case !to.Up:
 		return core.Reject(core.Conflict, fmt.Sprintf("node %s is down", b.To))
 	case to.Witness:
@@ -216,8 +219,8 @@ func (s *State) HandOver(tx *core.Tx, cmd *core.Command, b *HandOver) core.Outco
 		return core.Reject(core.Conflict, fmt.Sprintf("node %s is draining", b.To))
 	}
 	served := a.Owner == from.Node && a.Incarnation == from.Incarnation
-	// An address with MoveReinvite may be served by a node other than its home node, if it had another Move setting
-	// earlier. Such an address may still move back to its home node.
+	// With MoveReinvite, only the calls move to the other node, and the address normally stays. The exception is a
+	// return to the address's home node: the address may have left that node while it still had another Move setting.
 	moves := a.Move != MoveReinvite || served && b.To == a.Home
 	if moves && !served {
 		return core.Reject(core.StaleEpoch, a.DescribeOwner())

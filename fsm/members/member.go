@@ -22,7 +22,8 @@ type Member struct {
 	Draining    bool      // the node gets no new work; see SetDrain
 	DrainBy     string    // who requested the drain
 	DrainReason string
-	Unreachable []string // routing gateways that do not answer its OPTIONS, sorted
+	Unreachable []string // routing gateways that do not answer the node's OPTIONS requests, sorted
+	Zone        string   // the room, rack or zone in the node's configuration
 }
 
 // Fields implements [core.Encodable].
@@ -43,10 +44,12 @@ func (m *Member) Fields(c *wire.Codec) {
 	core.WireMemo(c, &m.DrainReason)
 	x := c.Extra()
 	wire.AddSlice(&x, 1, &m.Unreachable, MaxUnreachable, core.WireName)
+	wire.Add(&x, 230, &m.Zone, core.WireName)
 	x.End()
 }
 
-// MaxUnreachable limits the gateways that a calls.Beat can report. Any further gateways are treated as reachable.
+// MaxUnreachable limits how many unreachable gateways a node can report in one heartbeat (calls.Beat). Any further
+// gateways are treated as reachable.
 const MaxUnreachable = 1024
 
 // Count returns the number of members, whether they are up or down.
@@ -56,8 +59,9 @@ func (s *State) Count() int { return s.members.Len() }
 func (s *State) Member(id core.NodeID) (Member, bool) { return table.Copy(s.members, id) }
 
 // InCharge returns the node that runs cluster-wide tasks such as alarms and scheduled mail, or "" if there is none.
-// This is normally the leader. A witness has no keys and no records, so it cannot run these tasks. While a witness is
-// the leader, InCharge returns the first node by name that is up and is not a witness.
+// This is normally the leader. A witness node only stores the log and votes. It has no encryption keys and no CDRs, so
+// it cannot run these tasks. While a witness is the leader, InCharge returns the first node by name that is up and is
+// not a witness.
 func (s *State) InCharge(leader core.NodeID) core.NodeID {
 	if m := s.members.Get(leader); m == nil || !m.Witness {
 		return leader

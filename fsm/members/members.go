@@ -46,27 +46,27 @@ func New(env *core.Env) *State {
 	return s
 }
 
-// Connect gives the state access to the live calls. It must be called before any other method.
+// Connect sets the interface through which this package looks up live calls. It must be called before any other method.
 func (s *State) Connect(calls Calls) { s.calls = calls }
 
 // Verify checks the loaded records for faults that would make a command panic.
 func (s *State) Verify() error {
 	for _, ip := range s.addresses.Keys() {
 		if stored := s.addresses.Get(ip).IP; stored != ip {
-			return fmt.Errorf("address %s is stored as %s", stored, ip)
+			return fmt.Errorf("the stored data is inconsistent: service address %s is stored as %s", stored, ip)
 		}
 	}
 	return nil
 }
 
-// Check verifies that each service address is served by a known process or by nobody. The error wraps
-// [core.ErrInvariant].
+// Check verifies that each service address has either no owner or an owner that is a member in its current incarnation.
+// The error wraps [core.ErrInvariant].
 func (s *State) Check() error {
 	first := ""
 	s.addresses.Each(func(ip string, a *Address) {
 		m := s.members.Get(a.Owner)
 		if a.Owner != "" && (m == nil || m.Incarnation != a.Incarnation) {
-			first = core.MinNonEmpty(first, fmt.Sprintf("address %s is served by %s#%d, which there is not", ip, a.Owner, a.Incarnation))
+			first = core.MinNonEmpty(first, fmt.Sprintf("address %s is served by %s#%d, which does not exist", ip, a.Owner, a.Incarnation))
 		}
 	})
 	return core.InvariantError(first)

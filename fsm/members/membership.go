@@ -1,17 +1,17 @@
 package members
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
-	"time"
 
-	"tandem/chaos/plant"
 	"tandem/cluster/wire"
 	"tandem/fsm/core"
 )
 
-// NodeUp announces a new incarnation of a node. It fences the previous incarnation, increments the epochs of the node's
-// calls and addresses, and ends any drain.
+// NodeUp announces that a node has started a new incarnation (a new run of its process). Further commands from the
+// previous incarnation are rejected. The node's calls and addresses get new epochs (ownership numbers), and the node
+// stops draining.
 type NodeUp struct {
 	Node        core.NodeID
 	Incarnation uint64
@@ -19,6 +19,10 @@ type NodeUp struct {
 	Version     string
 	Addresses   []ServiceAddress
 	Witness     bool
+	Zone        string
+	// Voters lists the voters in Raft's configuration. If the replicated state has no list of voters yet, it is
+	// initialized from this field.
+	Voters []core.NodeID
 }
 
 // Kind returns [core.KindNodeUp].
@@ -32,33 +36,36 @@ func (b *NodeUp) Fields(c *wire.Codec) {
 	core.WireName(c, &b.Version)
 	wire.Slice(c, &b.Addresses, core.MaxAddrs, core.WireEach[ServiceAddress])
 	c.Bool(&b.Witness)
-	c.Extra().End()
+	x := c.Extra()
+	wire.Add(&x, 230, &b.Zone, core.WireName)
+	wire.AddSlice(&x, 231, &b.Voters, core.MaxMembers, core.WireNode)
+	x.End()
 }
 
-// NodeUp records the start of a node's process, which also implies the death of its previous process (RULES.md, rule
-// 14). The previous incarnation's commands are fenced, and its calls and addresses get a new epoch.
+// NodeUp records the start of a node's process, which implies that its previous process has died (RULES.md, rule 14).
+// Commands from the previous process are then rejected. Its calls and addresses get a new epoch (an ownership counter).
 func (s *State) NodeUp(tx *core.Tx, b *NodeUp) core.Outcome {
 	if b.Node == "" || b.Incarnation == 0 {
-		return core.Reject(core.Invalid, "node, incarnation: needed")
+		return core.Reject(core.Invalid, "node and incarnation are required")
 	}
 	m := s.members.Get(b.Node)
 	switch {
 	case m == nil && s.members.Len() >= core.MaxMembers:
-		return core.Reject(core.Full, fmt.Sprintf("%d members", core.MaxMembers))
+		return core.Reject(core.Full, fmt.Sprintf("a cluster can have at most %d members", core.MaxMembers))
 	case m != nil && m.Witness && !b.Witness:
-		return core.Reject(core.Conflict, fmt.Sprintf("node %s is a witness: it is removed and admitted again before it may be more", b.Node))
+		return core.Reject(core.Conflict, fmt.Sprintf("node %s is a witness: to make it a full node, remove it from the cluster and admit it again", b.Node))
 	case b.Level < s.env.Head.Level:
-		return core.Reject(core.Unsupported, fmt.Sprintf("feature level %d is in force, node %s knows %d", s.env.Head.Level, b.Node, b.Level))
+		return core.Reject(core.Unsupported, fmt.Sprintf("feature level %d is in force, but node %s supports only level %d", s.env.Head.Level, b.Node, b.Level))
 	case m != nil && m.Incarnation == b.Incarnation && m.Up:
 		return core.Outcome{} // duplicate announcement
 	case m != nil && m.Incarnation >= b.Incarnation:
-		return core.Reject(core.StaleCommand, fmt.Sprintf("node %s has had incarnation %d", b.Node, m.Incarnation))
+		return core.Reject(core.StaleCommand, fmt.Sprintf("node %s has already reached incarnation %d", b.Node, m.Incarnation))
 	}
 	if r := s.checkAddresses(b); r.Code != core.OK {
 		return r
 	}
 	n := Member{
-		Node: b.Node, Incarnation: b.Incarnation, Up: true, Witness: b.Witness, Level: b.Level,
+		Node: b.Node, Incarnation: b.Incarnation, Up: true, Witness: b.Witness, Level: b.Level, Zone: b.Zone,
 		Version: b.Version, Addresses: b.Addresses, Since: s.env.Now, LastBeat: s.env.Now, Low: 1, Joined: s.env.Now,
 	}
 	if m != nil {
@@ -66,15 +73,18 @@ func (s *State) NodeUp(tx *core.Tx, b *NodeUp) core.Outcome {
 	}
 	s.calls.Move(tx, b.Node, &n, "")
 	s.members.Put(b.Node, n)
+	s.foundVoters(b.Voters)
 	tx.Emit(core.Event{Kind: core.EventMember, Node: b.Node})
 	s.configure(tx, b)
 	s.failOver(tx)
 	return core.Outcome{}
 }
 
-// FencingVote is a member's promise never again to renew the lease of an unresponsive incarnation of another node. A
-// member votes only after it has stopped answering that incarnation for long enough that the lease has expired. The
-// fields identify the voter. The vote counts only while the voter is up and has not restarted.
+// FencingVote is one member's vote to declare an unresponsive node dead. Its fields identify the voter. The vote counts
+// only while the voter is up and has not restarted.
+//
+// A node may serve calls only while it holds a lease, which the voters renew. Before voting, a voter stops renewing the
+// unresponsive node's lease and waits for it to expire. The vote is a promise never to renew that lease again.
 type FencingVote struct {
 	Node        core.NodeID
 	Incarnation uint64
@@ -87,8 +97,8 @@ func (p *FencingVote) Fields(c *wire.Codec) {
 	c.Extra().End()
 }
 
-// NodeDown declares an incarnation dead and moves everything that it owned to one failover target. The command is
-// rejected if it has too few fencing votes.
+// NodeDown declares a node's process dead and moves all its calls and addresses to one other node. The command is
+// rejected if too few voters have voted that the process is dead; see [FencingVote].
 type NodeDown struct {
 	Node         core.NodeID
 	Incarnation  uint64
@@ -108,18 +118,18 @@ func (b *NodeDown) Fields(c *wire.Codec) {
 	c.Extra().End()
 }
 
-// NodeDown declares an incarnation dead and moves its calls and addresses to a surviving node. It returns Conflict if
-// the process is not known to have exited and there are too few fencing votes.
+// NodeDown declares a node's process dead, and moves its calls and service addresses to a surviving node. Unless the
+// process is known to have exited, enough nodes must have voted that it is dead. Otherwise NodeDown returns Conflict.
 func (s *State) NodeDown(tx *core.Tx, b *NodeDown) core.Outcome {
 	m := s.members.Get(b.Node)
 	if m == nil {
 		return core.Reject(core.NotFound, fmt.Sprintf("node %q is not a member", b.Node))
 	}
 	if m.Incarnation != b.Incarnation || !m.Up {
-		return core.Outcome{} // refers to an older process, or is a duplicate
+		return core.Outcome{} // the command refers to an older process, or is a duplicate
 	}
-	if need, got := s.votesNeeded(m), s.votes(b); !b.Exited && got < need {
-		return core.Reject(core.Conflict, fmt.Sprintf("%d of %d fencing votes that node %s, incarnation %d is silent", got, need, b.Node, b.Incarnation))
+	if need, got := s.votesNeeded(), s.votes(b); !b.Exited && got < need {
+		return core.Reject(core.Conflict, fmt.Sprintf("only %d of the %d required nodes have confirmed that node %s (incarnation %d) is down", got, need, b.Node, b.Incarnation))
 	}
 	m = s.members.Edit(b.Node)
 	m.Up, m.Since = false, s.env.Now
@@ -142,10 +152,11 @@ func (s *State) failOver(tx *core.Tx) {
 		if m.Up {
 			continue
 		}
-		target := s.target()
-		if target == nil {
+		targets := s.Targets(id)
+		if len(targets) == 0 {
 			return
 		}
+		target := s.members.Get(targets[0])
 		for _, ip := range s.addressesOf(id) {
 			s.serve(tx, s.addresses.Edit(ip), target.Node, target.Incarnation)
 		}
@@ -154,60 +165,39 @@ func (s *State) failOver(tx *core.Tx) {
 	s.sweepAddresses(tx)
 }
 
-// strictFor is the period after a new member joins in which declaring a node dead needs fencing votes from all other
-// members that are up. During this period, a node that does not yet know of the new member may still renew its lease
-// with the old, smaller majority.
-const strictFor = 10 * time.Second
-
-// votesNeeded returns the number of fencing votes needed to declare a node dead. Once that many other members have
-// stopped answering the node, the node and the remaining members are fewer than a majority and cannot renew its lease.
-func (s *State) votesNeeded(dead *Member) int {
-	if plant.On(plant.NoFencingVote) {
-		return 0
+// Targets returns the members that can take over the calls of the given node, best first. These are all other members
+// that are up and are not witnesses. They are ranked by these criteria, in order: not draining, in a different zone,
+// fewest calls, and name.
+//
+// A different zone is preferred because the other nodes in the failed node's zone may fail next. A member loses this
+// advantage if it already serves another node's address. Otherwise a small zone could receive all calls.
+func (s *State) Targets(from core.NodeID) []core.NodeID {
+	var zone string
+	if m := s.members.Get(from); m != nil {
+		zone = m.Zone
 	}
-	most := (s.members.Len()-1)/2 + 1
-	var grown core.Time
-	up := 0
-	s.members.Each(func(id core.NodeID, m *Member) {
-		grown = max(grown, m.Joined)
-		if m.Up && id != dead.Node {
-			up++
+	burdened := map[core.NodeID]bool{}
+	s.addresses.Each(func(_ string, a *Address) {
+		if a.Owner != a.Home {
+			burdened[a.Owner] = true
 		}
 	})
-	if s.env.Now.Sub(grown) < strictFor {
-		return max(most, up)
-	}
-	return most
-}
-
-// votes counts the valid fencing votes in b. A vote is valid if it comes from the current incarnation of another member
-// that is up.
-func (s *State) votes(b *NodeDown) int {
-	from := map[core.NodeID]bool{}
-	for _, p := range b.FencingVotes {
-		m := s.members.Get(p.Node)
-		if p.Node != b.Node && m != nil && m.Up && m.Incarnation == p.Incarnation {
-			from[p.Node] = true
+	count := func(yes bool) int {
+		if yes {
+			return 1
 		}
+		return 0
 	}
-	return len(from)
-}
-
-// target returns the failover target, or nil if there is none. Among the members that are up and are not witnesses, it
-// picks the member with the fewest calls, and then the first by name. It picks a draining member only if there is no
-// other.
-func (s *State) target() *Member {
-	var best *Member
-	for _, id := range s.members.Keys() {
-		m := s.members.Get(id)
-		switch {
-		case !m.Up || m.Witness:
-		case best == nil, best.Draining && !m.Draining,
-			best.Draining == m.Draining && s.calls.CountOwned(id) < s.calls.CountOwned(best.Node):
-			best = m
+	var targets []core.NodeID
+	rank := map[core.NodeID][]int{}
+	s.members.Each(func(id core.NodeID, m *Member) {
+		if m.Up && !m.Witness && id != from {
+			targets = append(targets, id)
+			rank[id] = []int{count(m.Draining), count(m.Zone == zone || burdened[id]), s.calls.CountOwned(id)}
 		}
-	}
-	return best
+	})
+	slices.SortFunc(targets, func(a, b core.NodeID) int { return cmp.Or(slices.Compare(rank[a], rank[b]), cmp.Compare(a, b)) })
+	return targets
 }
 
 // SetDrain starts or stops draining a node. A draining node is not chosen as a failover target while another node is
@@ -248,8 +238,8 @@ func (s *State) SetDrain(tx *core.Tx, b *SetDrain) core.Outcome {
 // RemoveMember removes a node that is down and owns nothing. A node with that name cannot rejoin until [AdmitMember].
 type RemoveMember struct {
 	Node core.NodeID
-	// Welcome lets the node rejoin without [AdmitMember]. This applies to all nodes after the cluster is restored from
-	// a backup.
+	// Welcome allows the removed node to rejoin without an [AdmitMember] command. A restore from backup sets it,
+	// because a restore removes all nodes from the cluster.
 	Welcome bool
 }
 
@@ -272,11 +262,11 @@ func (s *State) RemoveMember(tx *core.Tx, b *RemoveMember) core.Outcome {
 	case m == nil:
 		return core.Reject(core.NotFound, fmt.Sprintf("node %q is not a member", id))
 	case m.Up:
-		return core.Reject(core.Conflict, fmt.Sprintf("node %s is up", id))
+		return core.Reject(core.Conflict, fmt.Sprintf("node %s is up: stop it first", id))
 	case s.calls.CountOwned(id) > 0:
-		return core.Reject(core.Conflict, fmt.Sprintf("node %s owns %d calls", id, s.calls.CountOwned(id)))
+		return core.Reject(core.Conflict, fmt.Sprintf("node %s still owns %d calls", id, s.calls.CountOwned(id)))
 	case !b.Welcome && len(s.env.Head.Removals) >= core.MaxRemovals:
-		return core.Reject(core.Full, fmt.Sprintf("%d removed nodes are kept out", core.MaxRemovals))
+		return core.Reject(core.Full, fmt.Sprintf("the list of removed nodes has reached its limit of %d entries", core.MaxRemovals))
 	}
 	if !b.Welcome {
 		s.keepOut(id)
@@ -287,11 +277,14 @@ func (s *State) RemoveMember(tx *core.Tx, b *RemoveMember) core.Outcome {
 			s.serve(tx, a, "", 0)
 		}
 		if a.Home == id {
-			a.Home = ""
+			a.Home, a.Assigned = "", false
 		}
 	}
 	s.sweepAddresses(tx)
 	s.members.Remove(id)
+	if s.members.Len() == 0 { // after a restore, the first node to start names the voters again
+		s.env.Head.Voters.Names = nil
+	}
 	tx.Emit(core.Event{Kind: core.EventMember, Node: id})
 	return core.Outcome{}
 }

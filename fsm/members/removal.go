@@ -22,8 +22,8 @@ func (s *State) findRemoval(id core.NodeID) (at int, found bool) {
 	return slices.BinarySearchFunc(s.env.Head.Removals, id, func(r core.Removal, id core.NodeID) int { return cmp.Compare(r.Node, id) })
 }
 
-// keepOut bars a removed node from rejoining. It replaces the list of removals instead of modifying it in place,
-// because snapshots share the list.
+// keepOut prevents a removed node from rejoining the cluster. It copies the list of removed nodes before adding the
+// node, because snapshots may still be reading the old list.
 func (s *State) keepOut(id core.NodeID) {
 	at, found := s.findRemoval(id)
 	if !found {

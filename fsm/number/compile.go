@@ -18,7 +18,7 @@ func compile(source Rule, plus bool) (rule, error) {
 	}
 	targets := strings.Split(source.To, ",")
 	if len(targets) > maxTargets {
-		return rule{}, fmt.Errorf("%d targets, at most %d", len(targets), maxTargets)
+		return rule{}, fmt.Errorf("the rule has too many replacements: %d, but the limit is %d", len(targets), maxTargets)
 	}
 	for _, text := range targets {
 		target, err := r.compileTarget(text, plus)
@@ -42,7 +42,7 @@ func (p *pattern) compileFrom(from string) error {
 	for _, s := range symbols {
 		switch {
 		case s.mark && s.c == '*' && p.star:
-			return errors.New("a pattern has one * at most")
+			return errors.New("a pattern can have only one *")
 		case s.mark && s.c == '*':
 			p.star, part = true, &parts[1]
 		default:
@@ -50,11 +50,11 @@ func (p *pattern) compileFrom(from string) error {
 		}
 	}
 	if p.head, p.tail = parts[0].String(), parts[1].String(); p.size() > MaxDigits {
-		return fmt.Errorf("pattern of %d symbols, at most %d: %w", p.size(), MaxDigits, ErrLong)
+		return fmt.Errorf("the pattern has %d symbols, but the limit is %d: %w", p.size(), MaxDigits, ErrLong)
 	}
 	if conditions == "" {
 		if strings.Contains(from, "/") {
-			return errors.New("no condition behind the /")
+			return errors.New("a length condition must come after a slash, as in /E11 for exactly 11 digits")
 		}
 		return nil
 	}
@@ -66,7 +66,7 @@ func (p *pattern) compileFrom(from string) error {
 		p.lengths &= lengths
 	}
 	if p.lengths&between(p.size(), MaxDigits) == 0 {
-		return errors.New("no number can have such a length")
+		return errors.New("no number can match both the pattern and its length condition")
 	}
 	return nil
 }
@@ -74,7 +74,7 @@ func (p *pattern) compileFrom(from string) error {
 // parseCondition parses a length condition such as "L9" and returns the lengths that satisfy it.
 func parseCondition(s string) (Lengths, error) {
 	if s == "" {
-		return 0, errors.New("no condition behind a /")
+		return 0, errors.New("a length condition must come after a slash, as in /E11 for exactly 11 digits")
 	}
 	n, err := parseLength(s[1:])
 	if err != nil {
@@ -90,10 +90,10 @@ func parseCondition(s string) (Lengths, error) {
 	case 'F':
 		return allLengths &^ between(n, n), nil
 	}
-	return 0, fmt.Errorf("condition %q: L (shorter), E (equal), G (longer) or F (not equal) and a length are possible", s)
+	return 0, fmt.Errorf("invalid condition %q: write L (shorter), E (equal), G (longer) or F (not equal) followed by a length, such as E11 for exactly 11 digits", s)
 }
 
-// compileTarget parses one target and returns its compiled form.
+// compileTarget parses and compiles one replacement pattern from the right side of a dial plan rule.
 func (r *rule) compileTarget(text string, plus bool) (string, error) {
 	var out strings.Builder
 	plain, plussed := text, false
@@ -107,7 +107,7 @@ func (r *rule) compileTarget(text string, plus bool) (string, error) {
 	for _, s := range symbols {
 		switch {
 		case s.mark && s.c == keep && !r.star && out.Len() >= len(r.head):
-			return "", fmt.Errorf("the $ at position %d of %q keeps nothing: the pattern ends before", out.Len()+1, text)
+			return "", fmt.Errorf("the $ at position %d of %q cannot copy a digit, because the pattern has no digit at that position", out.Len()+1, text)
 		case s.mark && s.c == '*':
 			out.WriteByte(matched)
 		default:
@@ -115,7 +115,7 @@ func (r *rule) compileTarget(text string, plus bool) (string, error) {
 		}
 	}
 	if out.Len() > MaxDigits {
-		return "", fmt.Errorf("target of %d symbols, at most %d: %w", out.Len(), MaxDigits, ErrLong)
+		return "", fmt.Errorf("the replacement has %d symbols, but the limit is %d: %w", out.Len(), MaxDigits, ErrLong)
 	}
 	if plussed {
 		return "+" + out.String(), nil
@@ -138,7 +138,7 @@ func parse(text, marks string) ([]symbol, error) {
 		case c == '\\':
 			i++
 			if i == len(text) || !isSymbol(text[i]) {
-				return nil, fmt.Errorf("%q: a \\ stands before a symbol that a number can have", text)
+				return nil, fmt.Errorf("%q: a \\ must be followed by a digit, * or #", text)
 			}
 			out = append(out, symbol{c: text[i]})
 		case strings.IndexByte(marks, c) >= 0:

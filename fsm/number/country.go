@@ -22,11 +22,87 @@ func Country(n string) string {
 	switch code, found := Longest(codes[:], n); {
 	case !found:
 		return n[:min(len(n), 3)]
-	case code == "1829", code == "1849": // overlays of the Dominican Republic
+	case code == "1829", code == "1849": // additional area codes of the Dominican Republic
 		return "1809"
-	case code == "1658": // overlay of Jamaica
+	case code == "1658": // additional area code of Jamaica
 		return "1876"
 	default:
 		return code
 	}
+}
+
+// countryCode returns the E.164 country code of an international number. It returns "" if the number begins with a code
+// that no country has, such as a satellite network's code or an unassigned code.
+func countryCode(n string) string {
+	code := Country(n)
+	_, global := Longest([]string{"0", "80", "87", "881", "882", "883", "888", "89", "979", "990", "991", "997", "999"}, code)
+	switch {
+	case global || code == "" || Bare(code) != code:
+		return ""
+	case code[0] == '1', code[0] == '7':
+		return code[:1]
+	}
+	return code
+}
+
+// accessCodes returns the digits that a caller in a country dials before a national number (the trunk prefix) and
+// before an international number.
+func accessCodes(country string) (trunk, exit string) {
+	switch country {
+	case "1":
+		return "1", "011"
+	case "7", "375", "992", "993", "998":
+		return "8", "810"
+	case "81":
+		return "0", "010"
+	case "39", "225", "229", "241", "242", "378": // a leading 0 is part of the number in these countries
+		return "", "00"
+	}
+	return "0", "00"
+}
+
+// national reports whether n is the given international number in national format. Two formats are accepted. In the
+// first, the trunk prefix replaces the country code. In the second, the country code is simply omitted, and 8 to 10
+// digits remain (up to 11 in China).
+func national(n, international string) bool {
+	code := countryCode(international)
+	if code == "" || n == international || strings.HasPrefix(n, "00") {
+		return false
+	}
+	rest := international[len(code):]
+	prefix, found := strings.CutSuffix(n, rest)
+	trunk, _ := accessCodes(code)
+	usual := len(rest) >= 8 && (len(rest) <= 10 || len(rest) == 11 && code == "86")
+	return found && (prefix == "0" || usual && (prefix == "" || prefix == trunk) || n == rest && trunk == "" && strings.HasPrefix(n, "0"))
+}
+
+// subscriber reports whether n is the subscriber part of the given international number, that is, the 7 or 8 digits
+// after the area code.
+func subscriber(n, international string) bool {
+	code := countryCode(international)
+	return len(n) > LongestExtension && len(n) <= 8 && n[0] != '0' && len(international) >= 11 &&
+		strings.HasSuffix(international, n) && code != "" && !escapes(code, international[len(code):])
+}
+
+// techBeforeNational returns the tech prefix of n, if n consists of a tech prefix followed by the national format of
+// the given international number. Otherwise it returns "". For example, if n is 777 030123456 and the international
+// number is 4930123456, the result is 777. A country code does not count as a tech prefix.
+func techBeforeNational(n, international string) string {
+	code := countryCode(international)
+	trunk, _ := accessCodes(code)
+	tech, found := strings.CutSuffix(n, trunk+international[len(code):])
+	if !found || code == "" || code == "1" || trunk == "" || len(international)-len(code) <= LongestExtension ||
+		strings.HasSuffix(tech, "0") || tech+trunk == countryCode(n) || tech == countryCode(n) {
+		return ""
+	}
+	return tech
+}
+
+// escapes reports whether the digits after a country code would reach the wrong destination if dialled in national
+// format. This happens if they begin with a trunk prefix (such as 0) or an international prefix (such as 00). It also
+// happens if adding the trunk prefix produces an international prefix. No valid number begins with such digits.
+func escapes(country, digits string) bool {
+	trunk, exit := accessCodes(country)
+	digits = Bare(digits)
+	return strings.HasPrefix(digits, exit) || strings.HasPrefix(trunk+digits, exit) || trunk != "" && strings.HasPrefix(digits, "0")
 }

@@ -9,7 +9,7 @@ import (
 // Limits on regular expressions, which every replica evaluates for every call. RE2's running time is at most the size
 // of the program times the length of the number.
 const (
-	maxExpressions  = 16 // in one plan
+	maxExpressions  = 16 // maximum number of regular expressions in one dial plan
 	maxInstructions = 256
 )
 
@@ -22,14 +22,14 @@ type expression struct {
 // addExpression compiles a rule whose From begins with ~.
 func (p *Plan) addExpression(source Rule, plus bool) error {
 	if len(p.expressions) == maxExpressions {
-		return fmt.Errorf("a plan has at most %d regular expressions", maxExpressions)
+		return fmt.Errorf("a dial plan can have at most %d regular expressions", maxExpressions)
 	}
 	tree, err := syntax.Parse(source.From[1:], syntax.Perl)
 	if err != nil {
 		return err
 	}
 	if program, err := syntax.Compile(tree.Simplify()); err != nil || len(program.Inst) > maxInstructions {
-		return fmt.Errorf("the expression takes more than %d steps a digit: split it", maxInstructions)
+		return fmt.Errorf("the regular expression is too complex (more than %d steps per digit): split it into several rules", maxInstructions)
 	}
 	from, err := regexp.Compile("^(?:" + tree.String() + ")$")
 	if err != nil {
@@ -41,7 +41,8 @@ func (p *Plan) addExpression(source Rule, plus bool) error {
 		case c != '$':
 			return fmt.Errorf("%q: %w", c, ErrSymbol)
 		case i+1 == len(to) || to[i+1] < '1' || int(to[i+1]-'0') > min(from.NumSubexp(), 9):
-			return fmt.Errorf("the $ at position %d names none of the %d groups", i+1, from.NumSubexp())
+			return fmt.Errorf("the $ at position %d must be followed by a group number, as in $1; the pattern has %d "+
+				"groups in parentheses", i+1, from.NumSubexp())
 		}
 	}
 	p.expressions = append(p.expressions, expression{from, source.To})

@@ -47,7 +47,7 @@ func ParseLengths(text string) (Lengths, error) {
 			return 0, fmt.Errorf("lengths %.*q: %w", maxQuoted, text, err)
 		}
 		if first > last {
-			return 0, fmt.Errorf("lengths %.*q: %d is above %d", maxQuoted, text, first, last)
+			return 0, fmt.Errorf("lengths %.*q: %d is greater than %d: start the range with the smaller length", maxQuoted, text, first, last)
 		}
 		set |= between(first, last)
 	}
@@ -57,7 +57,7 @@ func ParseLengths(text string) (Lengths, error) {
 func parseLength(s string) (int, error) {
 	v, err := strconv.ParseUint(strings.TrimSpace(s), 10, 8)
 	if err != nil || v == 0 || v > MaxDigits {
-		return 0, fmt.Errorf("%q is no length from 1 to %d", s, MaxDigits)
+		return 0, fmt.Errorf("%q is not a length from 1 to %d", s, MaxDigits)
 	}
 	return int(v), nil
 }

@@ -14,7 +14,7 @@ func Prefixes(list []string) ([]string, error) { return sorted(list, "prefix") }
 func List(numbers []string) ([]string, error) {
 	for _, n := range numbers {
 		if n == "" {
-			return nil, fmt.Errorf("number %q: empty: %w", n, ErrSymbol)
+			return nil, fmt.Errorf("number %q is empty: %w", n, ErrSymbol)
 		}
 	}
 	return sorted(numbers, "number")
@@ -36,9 +36,9 @@ func sorted(list []string, what string) ([]string, error) {
 
 // Longest returns the longest entry of a sorted list that is a prefix of n, and reports whether there is one.
 func Longest(prefixes []string, n string) (string, bool) {
-	// Every prefix of n sorts before n, and every entry between such a prefix and n also begins with that prefix. So
-	// the entry just before n is either the longest prefix, or the search can continue with the part that it shares
-	// with n.
+	// In a sorted list, every prefix of n comes before n, and all entries between such a prefix and n begin with that
+	// prefix. The entry just before n is therefore the longest prefix of n, if it is a prefix at all. Otherwise the
+	// search is repeated with the leading digits that this entry shares with n.
 	for {
 		i, found := slices.BinarySearch(prefixes, n)
 		if found {
@@ -70,7 +70,8 @@ func common(a, b string) int {
 // list decides, and deny wins a tie. If no prefix matches, n is permitted only if the allow list is empty. A denied
 // number is also denied with * or # between its digits, because some carriers strip those characters.
 func Permitted(allow, deny []string, n string) bool {
-	return len(allow)+len(deny) == 0 || permittedBare(allow, deny, n) // short enough to be inlined
+	// Keep this function short, so that the compiler inlines it.
+	return len(allow)+len(deny) == 0 || permittedBare(allow, deny, n)
 }
 
 func permittedBare(allow, deny []string, n string) bool {
@@ -83,23 +84,6 @@ func permittedBare(allow, deny []string, n string) bool {
 	}
 	_, isDenied := Longest(deny, bare)
 	return !isDenied || permitted(allow, deny, bare)
-}
-
-// PermittedAs is like [Permitted], but for a number that a dial plan has rewritten. At least one of the two forms must
-// be permitted, and neither form may be denied.
-func PermittedAs(allow, deny []string, dialled, rewritten string) bool {
-	if dialled == rewritten {
-		return Permitted(allow, deny, dialled)
-	}
-	passes := false
-	for _, n := range [...]string{dialled, rewritten} {
-		if Permitted(allow, deny, n) {
-			passes = true
-		} else if !Permitted(nil, deny, n) {
-			return false
-		}
-	}
-	return passes
 }
 
 // Bare returns n with every * and # removed, which is how some carriers interpret it.

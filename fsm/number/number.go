@@ -25,14 +25,14 @@ var (
 	// ErrLong means that a number has more than MaxDigits digits.
 	ErrLong = errors.New("number too long")
 	// ErrContext means that a local number has an unknown phone-context (SIP 484).
-	ErrContext = errors.New("local to an unknown place")
+	ErrContext = errors.New("unknown phone-context")
 )
 
 // Number is a received number in normal form.
 type Number struct {
 	Digits string // may be empty
 	// Context is the phone-context of a local number (RFC 3966 section 5.1.5): a prefix such as "+44", or a name in
-	// lower case. If it is set, Digits alone would reach the wrong party; use [Number.Whole].
+	// lower case. If it is set, Digits is incomplete, and [Number.Whole] returns the full number.
 	Context string
 	Routing string // routing number of RFC 4694 ("rn="), if there was a valid one
 	Dipped  bool   // the number portability database has already been queried ("npdi")
@@ -120,7 +120,7 @@ func strip(s string) (string, error) {
 			digits[n] = c
 			n++
 		case isSymbol(c):
-			return "", fmt.Errorf("%.*q: more than %d digits: %w", maxQuoted, s, MaxDigits, ErrLong)
+			return "", fmt.Errorf("%.*q has more than %d digits: %w", maxQuoted, s, MaxDigits, ErrLong)
 		case isSeparator(c), c == '+' && n == 0:
 		default:
 			return "", fmt.Errorf("%.*q: %q: %w", maxQuoted, s, c, ErrSymbol)
@@ -165,11 +165,11 @@ func isSeparator(c byte) bool {
 func Valid(s string) error {
 	for i := range len(s) {
 		if !isSymbol(s[i]) {
-			return fmt.Errorf("%.*q: %q, only 0-9, * and # are possible: %w", maxQuoted, s, s[i], ErrSymbol)
+			return fmt.Errorf("%.*q contains %q, but only 0-9, * and # are allowed: %w", maxQuoted, s, s[i], ErrSymbol)
 		}
 	}
 	if len(s) > MaxDigits {
-		return fmt.Errorf("%.*q: %d digits, at most %d: %w", maxQuoted, s, len(s), MaxDigits, ErrLong)
+		return fmt.Errorf("%.*q has %d digits, but the limit is %d: %w", maxQuoted, s, len(s), MaxDigits, ErrLong)
 	}
 	return nil
 }

@@ -24,7 +24,7 @@ func TestNormalise(t *testing.T) {
 		{user: "%2b1555%23", digits: "1555#"},
 		{user: "+15551234;npdi;rn=+1-703-5550000;x=1", digits: "15551234", routing: "17035550000"},
 		{user: "15551234;RN=99", digits: "15551234", routing: "99"},
-		{user: "15551234;rn=abc", digits: "15551234"}, // a bad routing number costs no call
+		{user: "15551234;rn=abc", digits: "15551234"}, // an invalid routing number is ignored
 		{user: "15551234;rn=5550000;rn-context=+1-703", digits: "15551234", routing: "17035550000"},
 		{user: "15551234;rn=5550000;rn-context=us.example", digits: "15551234"},
 		{user: "12;phone-context=+44", digits: "12"},
@@ -53,8 +53,7 @@ func TestNormalise(t *testing.T) {
 	}
 }
 
-// A number that is local to a place is not the number with the same digits (RFC 3966
-// section 5.1.5).
+// A local number with a phone-context differs from the global number with the same digits (RFC 3966 section 5.1.5).
 func TestWhole(t *testing.T) {
 	places, err := number.ParsePlaces("PBX.example=4420, home=, +39-06=39")
 	if err != nil {
@@ -74,7 +73,7 @@ func TestWhole(t *testing.T) {
 		{user: "0612345;phone-context=+3906", whole: "390612345"},
 		{user: "442079460000;phone-context=home", whole: "442079460000"},
 		{user: "13800138000;phone-context=example.com", err: number.ErrContext},
-		{user: "13800138000;phone-context=86", err: number.ErrContext}, // no prefix without a +
+		{user: "13800138000;phone-context=86", err: number.ErrContext}, // without a +, the context is not a prefix
 		{user: "13800138000;phone-context=+8x6", err: number.ErrContext},
 		{user: strings.Repeat("9", number.MaxDigits) + ";phone-context=+86", err: number.ErrLong},
 	}
@@ -164,7 +163,7 @@ func TestLists(t *testing.T) {
 	if err != nil || !slices.Equal(got, []string{"", "1", "44"}) || in[0] != "44" {
 		t.Errorf("%q, %v; argument %q", got, err, in)
 	}
-	if _, err := number.Prefixes([]string{"4a"}); err == nil || err.Error() != `prefix "4a": 'a', only 0-9, * and # are possible: not a number` {
+	if _, err := number.Prefixes([]string{"4a"}); err == nil || err.Error() != `prefix "4a" contains 'a', but only 0-9, * and # are allowed: not a number` {
 		t.Errorf("error %v", err)
 	}
 	if _, err := number.List([]string{""}); !errors.Is(err, number.ErrSymbol) {
@@ -182,10 +181,10 @@ func TestLengths(t *testing.T) {
 		{text: "3-5,7", want: "3-5,7-7", yes: "1234567", no: "123456"},
 		{text: "4-4", want: "4-4", yes: "1234", no: "123"},
 		{text: "63", want: "1-63", yes: strings.Repeat("1", 63), no: strings.Repeat("1", 64)},
-		{text: "5-3", err: `lengths "5-3": 5 is above 3`},
-		{text: "x", err: `lengths "x": "x" is no length from 1 to 63`},
-		{text: "0", err: `lengths "0": "0" is no length from 1 to 63`},
-		{text: "3-", err: `lengths "3-": "" is no length from 1 to 63`},
+		{text: "5-3", err: `lengths "5-3": 5 is greater than 3: start the range with the smaller length`},
+		{text: "x", err: `lengths "x": "x" is not a length from 1 to 63`},
+		{text: "0", err: `lengths "0": "0" is not a length from 1 to 63`},
+		{text: "3-", err: `lengths "3-": "" is not a length from 1 to 63`},
 	}
 	for _, tt := range tests {
 		l, err := number.ParseLengths(tt.text)

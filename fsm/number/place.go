@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// maxPlaces is the maximum length of a list of places.
+// maxPlaces is the maximum number of phone-context mappings in one list.
 const maxPlaces = 64
 
 // Place maps a phone-context to the prefix that turns its local numbers into global numbers.
@@ -18,12 +18,12 @@ func ParsePlaces(text string) ([]Place, error) {
 		name, prefix, ok := strings.Cut(part, "=")
 		p := Place{context(name), prefix}
 		if !ok || p.Context == "" || strings.ContainsAny(name, ";\"<>@") || Valid(prefix) != nil {
-			return nil, fmt.Errorf("place %.*q: CONTEXT=DIGITS is possible, such as pbx.example=4420", maxQuoted, part)
+			return nil, fmt.Errorf("invalid phone context %.*q: write CONTEXT=DIGITS, such as pbx.example=4420", maxQuoted, part)
 		}
 		places = append(places, p)
 	}
 	if len(places) > maxPlaces {
-		return nil, fmt.Errorf("%d places, at most %d are possible", len(places), maxPlaces)
+		return nil, fmt.Errorf("too many phone contexts: %d, but the limit is %d", len(places), maxPlaces)
 	}
 	return places, nil
 }
@@ -38,9 +38,11 @@ func context(value string) string {
 	return strings.ToLower(value)
 }
 
-// Whole returns the global form of the number. A local number gets the prefix that places lists for its context, or
-// else the digits of the context itself. RFC 3966 does not guarantee that the result is a valid number: it may contain
-// a trunk prefix, which a dial plan must remove. The error wraps ErrContext or ErrLong.
+// Whole converts a number to its global form (RFC 3966) by prepending a prefix to a local number. The prefix is that of
+// the list entry that matches the number's phone-context. If no entry matches, the digits of the phone-context itself
+// are used.
+//
+// The result may still contain a trunk prefix, which a dial plan must remove. The error wraps ErrContext or ErrLong.
 func (n Number) Whole(places []Place) (string, error) {
 	if n.Context == "" || n.Digits == "" {
 		return n.Digits, nil
@@ -56,7 +58,7 @@ func (n Number) Whole(places []Place) (string, error) {
 	case !known || Valid(prefix) != nil:
 		return "", fmt.Errorf("%s in %.*q: %w", n.Digits, maxQuoted, n.Context, ErrContext)
 	case len(prefix)+len(n.Digits) > MaxDigits:
-		return "", fmt.Errorf("%s%s: more than %d digits: %w", prefix, n.Digits, MaxDigits, ErrLong)
+		return "", fmt.Errorf("%s%s has more than %d digits: %w", prefix, n.Digits, MaxDigits, ErrLong)
 	}
 	return prefix + n.Digits, nil
 }

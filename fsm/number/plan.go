@@ -36,7 +36,7 @@ type rule struct {
 	targets []string
 }
 
-// pattern is the compiled From of a rule.
+// pattern is the compiled left side (From) of a dial plan rule, which selects the numbers that the rule rewrites.
 type pattern struct {
 	head, tail string // the parts before and after the *; ? matches any symbol
 	star       bool
@@ -45,10 +45,10 @@ type pattern struct {
 
 // Special characters in compiled patterns and targets. None of them can occur in a number.
 const (
-	anySymbol = '?' // pattern
-	random    = '?' // target
-	keep      = '$' // target
-	matched   = 'm' // target: what the star matched
+	anySymbol = '?' // in a pattern: matches any one symbol
+	random    = '?' // in a target: a random digit
+	keep      = '$' // in a target: the number's digit at the same position
+	matched   = 'm' // in a target: the text that the pattern's * matched
 )
 
 // Compile validates and compiles a dial plan. R is any struct with the fields of [Rule]. The error identifies the
@@ -78,7 +78,7 @@ func compileAll[R ~struct{ From, To string }](rules []R, plus bool) (Plan, error
 			return Plan{}, fmt.Errorf("rule %d, %q to %q: %w", i+1, source.From, source.To, err)
 		}
 		if before, taken := first[r.pattern]; taken {
-			return Plan{}, fmt.Errorf("rule %d, %q to %q: rule %d is for the same numbers", i+1, source.From, source.To, before+1)
+			return Plan{}, fmt.Errorf("rule %d, %q to %q: rule %d already matches the same numbers, so remove one of the two rules", i+1, source.From, source.To, before+1)
 		}
 		p.rules, first[r.pattern] = append(p.rules, r), i
 	}
@@ -115,7 +115,8 @@ func (p *pattern) match(n string) (end int, star string, ok bool) {
 	if !p.star {
 		return len(p.head), "", true
 	}
-	// The * is greedy, so search for the tail from the end.
+	// The wildcard * matches as many digits as possible, so the search for the rest of the pattern starts at the end of
+	// the number.
 	for at := len(n) - len(p.tail); at >= len(p.head); at-- {
 		if begins(n[at:], p.tail) {
 			return at + len(p.tail), n[len(p.head):at], true
@@ -155,7 +156,36 @@ func (p Plan) Apply(n string, seed uint64) (string, bool) {
 	return n, false
 }
 
-// rewrite returns n with its first end symbols replaced by a target.
+// Rest returns the trailing digits of a number that the best matching dial plan rule leaves unchanged. If the rule is a
+// pattern, they are the digits after the pattern's fixed prefix. If it is a regular expression, they are the last
+// capture group. If no rule matches, Rest returns the whole number.
+func (p Plan) Rest(n string) string {
+	for _, e := range p.expressions {
+		if groups := e.from.FindStringSubmatch(n); groups != nil {
+			return groups[len(groups)-1]
+		}
+	}
+	for i := range p.rules {
+		if _, _, ok := p.rules[i].match(n); ok {
+			return n[len(p.rules[i].head):]
+		}
+	}
+	return n
+}
+
+// Removed returns the prefixes that the dial plan removes from numbers. A prefix also counts as removed if the plan
+// replaces it with an international prefix, or with a tech prefix that ends in #.
+func (p Plan) Removed() (prefixes []string) {
+	for _, r := range p.rules {
+		to := strings.Trim(r.targets[0], "+"+string(matched))
+		if r.head != "" && Valid(r.head) == nil && International(to[strings.LastIndexByte(to, '#')+1:]) == "" {
+			prefixes = append(prefixes, r.head)
+		}
+	}
+	return prefixes
+}
+
+// rewrite replaces the matched part of the number, n[:end], with one of the rule's targets and returns the result.
 func (r *rule) rewrite(n string, end int, star string, seed uint64) string {
 	dice := generator(seed)
 	target := r.targets[0]

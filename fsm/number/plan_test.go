@@ -35,7 +35,7 @@ func rules(plan string) (out []number.Rule) {
 
 func TestPlan(t *testing.T) {
 	tests := []struct{ name, plan, number, want string }{
-		// The table of VOS3000's documents, row by row.
+		// These cases are the rows of the dial plan table in the VOS3000 documentation.
 		{"unchanged", "0>0", "02584316146", "02584316146"},
 		{"prefix replaced", "010>025", "01012345678", "02512345678"},
 		{"prefix removed", "025>", "02584316146", "84316146"},
@@ -43,14 +43,15 @@ func TestPlan(t *testing.T) {
 		{"star before", "*>025*", "117", "025117"},
 		{"empty pattern", "->025*", "117", "025117"},
 		{"one digit", "12345?78>99999999", "12345178", "99999999"},
-		// The documents print the target as 8431, which would have to swallow two unmatched digits.
+		// The VOS3000 documentation gives the target as 8431, but that would consume two digits that the pattern does
+		// not match.
 		{"two digits", "0??84>84", "02584316146", "84316146"},
 		{"replace all", "*>12345678", "02584316146", "12345678"},
 		{"shorter, and it is", "13/L9>13 13>99", "13123456", "13123456"},
 		{"shorter, and it is not", "13/L9>13 13>99", "131234567", "991234567"},
 		{"position keeper", "0134>$$$", "0134131", "013131"},
 
-		// The examples of VOS3000's documents.
+		// These cases are the examples in the VOS3000 documentation.
 		{"no rule", "44>1", "4920", "4920"},
 		{"no rules", "", "4920", "4920"},
 		{"remove tech prefix", "9001#>", "9001#4420", "4420"},
@@ -115,22 +116,22 @@ func TestPlus(t *testing.T) {
 
 func TestPlanErrors(t *testing.T) {
 	for plan, want := range map[string]string{
-		"~(1)>$2":   `rule 1, "~(1)" to "$2": the $ at position 1 names none of the 1 groups`,
+		"~(1)>$2":   `rule 1, "~(1)" to "$2": the $ at position 1 must be followed by a group number, as in $1; the pattern has 1 groups in parentheses`,
 		"~1>x":      `rule 1, "~1" to "x": 'x': not a number`,
-		"~1{999}>1": `rule 1, "~1{999}" to "1": the expression takes more than 256 steps a digit: split it`,
+		"~1{999}>1": `rule 1, "~1{999}" to "1": the regular expression is too complex (more than 256 steps per digit): split it into several rules`,
 		"4a>1":      `rule 1, "4a" to "1": "4a": 'a': not a number`,
 		"4>b":       `rule 1, "4" to "b": "b": 'b': not a number`,
-		"1>1 **>1":  `rule 2, "**" to "1": a pattern has one * at most`,
-		"1/X9>1":    `rule 1, "1/X9" to "1": condition "X9": L (shorter), E (equal), G (longer) or F (not equal) and a length are possible`,
-		"1/L>1":     `rule 1, "1/L" to "1": condition "L": "" is no length from 1 to 63`,
-		"1/>1":      `rule 1, "1/" to "1": no condition behind the /`,
-		"1//L9>1":   `rule 1, "1//L9" to "1": no condition behind a /`,
-		"12/L2>1":   `rule 1, "12/L2" to "1": no number can have such a length`,
-		"1/E3/E4>1": `rule 1, "1/E3/E4" to "1": no number can have such a length`,
-		"01>$$$":    `rule 1, "01" to "$$$": the $ at position 3 of "$$$" keeps nothing: the pattern ends before`,
-		"4>1 4>2":   `rule 2, "4" to "2": rule 1 is for the same numbers`,
-		`4>\`:       `rule 1, "4" to "\\": "\\": a \ stands before a symbol that a number can have`,
-		`\?>1`:      `rule 1, "\\?" to "1": "\\?": a \ stands before a symbol that a number can have`,
+		"1>1 **>1":  `rule 2, "**" to "1": a pattern can have only one *`,
+		"1/X9>1":    `rule 1, "1/X9" to "1": invalid condition "X9": write L (shorter), E (equal), G (longer) or F (not equal) followed by a length, such as E11 for exactly 11 digits`,
+		"1/L>1":     `rule 1, "1/L" to "1": condition "L": "" is not a length from 1 to 63`,
+		"1/>1":      `rule 1, "1/" to "1": a length condition must come after a slash, as in /E11 for exactly 11 digits`,
+		"1//L9>1":   `rule 1, "1//L9" to "1": a length condition must come after a slash, as in /E11 for exactly 11 digits`,
+		"12/L2>1":   `rule 1, "12/L2" to "1": no number can match both the pattern and its length condition`,
+		"1/E3/E4>1": `rule 1, "1/E3/E4" to "1": no number can match both the pattern and its length condition`,
+		"01>$$$":    `rule 1, "01" to "$$$": the $ at position 3 of "$$$" cannot copy a digit, because the pattern has no digit at that position`,
+		"4>1 4>2":   `rule 2, "4" to "2": rule 1 already matches the same numbers, so remove one of the two rules`,
+		`4>\`:       `rule 1, "4" to "\\": "\\": a \ must be followed by a digit, * or #`,
+		`\?>1`:      `rule 1, "\\?" to "1": "\\?": a \ must be followed by a digit, * or #`,
 		"+44>1":     `rule 1, "+44" to "1": "+44": '+': not a number`,
 	} {
 		if _, err := number.Compile(rules(plan)); err == nil || err.Error() != want {
@@ -139,7 +140,7 @@ func TestPlanErrors(t *testing.T) {
 	}
 }
 
-// TestRandom: choices follow from the seed alone, and all come up alike.
+// TestRandom checks that random choices depend only on the seed, and that all choices are about equally frequent.
 func TestRandom(t *testing.T) {
 	p, err := number.Compile(rules("44>7?,8?"))
 	if err != nil {

@@ -19,7 +19,7 @@ func ParseRange(text string) (Range, error) {
 
 func (r Range) check() error {
 	if r.First == "" || len(r.First) > MaxDigits || len(r.First) != len(r.Last) || r.First > r.Last || strings.Trim(r.First+r.Last, "0123456789") != "" {
-		return fmt.Errorf("range %.*q: want two numbers of one length, the lower one first, such as 4420700-4420799", maxQuoted, r)
+		return fmt.Errorf("invalid range %.*q: write two numbers of equal length, the lower one first, such as 4420700-4420799", maxQuoted, r)
 	}
 	return nil
 }

@@ -2,9 +2,9 @@ package number
 
 import "math/bits"
 
-// Seed returns the seed for a random choice. It is the FNV-1a hash of the call's identity and of point, which names the
-// place of the choice, such as a gateway and a side. Every replica and every retry therefore makes the same choice, and
-// choices at different points are independent.
+// Seed returns the seed for one random choice in a call, such as the choice of a caller number at one gateway. The
+// arguments are the call's ID and a name for the choice, and the seed is their FNV-1a hash. Every replica and every
+// retry therefore makes the same choice, and choices with different names are independent.
 func Seed(call []byte, point string) uint64 {
 	const (
 		offset = 14695981039346656037
@@ -20,6 +20,15 @@ func Seed(call []byte, point string) uint64 {
 	return h
 }
 
+// Shuffle puts numbers into a random order that depends only on the seed.
+func Shuffle(numbers []string, seed uint64) {
+	g := generator(seed)
+	for i := len(numbers) - 1; i > 0; i-- {
+		j := g.below(uint64(i + 1))
+		numbers[i], numbers[j] = numbers[j], numbers[i]
+	}
+}
+
 // generator is SplitMix64 (Steele, Lea and Flood 2014).
 type generator uint64
 
@@ -31,8 +40,8 @@ func (g *generator) next() uint64 {
 	return z ^ z>>31
 }
 
-// below returns a random number from 0 to n-1. It takes the high half of a 128-bit product, whose bias of n in 2^64 is
-// negligible.
+// below returns a random number from 0 to n-1. It takes the high half of a 128-bit product. The resulting bias, at most
+// n/2^64, is negligible.
 func (g *generator) below(n uint64) uint64 {
 	hi, _ := bits.Mul64(g.next(), n)
 	return hi

@@ -9,23 +9,24 @@ import (
 	"sort"
 )
 
-// Chunk holds packed rows, sorted by key. It has three columns: keys, spans and values. If it saves space, the values
-// are indexes into a fourth column, the dictionary. A chunk may be searched only if [Merge] made it or [Summary.Add]
-// accepted it.
+// Chunk holds packed rows, sorted by key. It has three columns: keys, spans and values. The values are stored as
+// indexes into a fourth column, the dictionary, if that saves space. A chunk may be searched only if [Merge] made it or
+// [Summary.Add] accepted it.
 type Chunk []byte
 
 const (
-	// chunkRows is the maximum number of rows in a chunk. It limits a chunk to some tens of kilobytes, so that it does
-	// not delay calls in the log. A full chunk with its headers just fits into whole heap pages.
+	// chunkRows is the maximum number of rows in a chunk. It limits a chunk to some tens of kilobytes, so that
+	// replicating it does not delay call processing. The value is slightly below a power of two, so that a full chunk
+	// and its headers fit into whole heap pages.
 	chunkRows = 8192 - 32
 	// MaxChunk is the maximum size of a chunk in bytes.
 	MaxChunk = 4 * (columnHeader + 8*chunkRows)
 
-	columnHeader = 8 + 2 + 1 // base, count, width
+	columnHeader = 8 + 2 + 1 // bytes for a column's base value, count and width
 )
 
-// column stores integers as offsets from their minimum, base. Each offset takes width bytes, which is just enough for
-// the largest offset.
+// column stores integers as offsets from their minimum (the field base). All offsets have the same size in bytes (the
+// field width), which is just enough for the largest offset.
 type column struct {
 	base         uint64
 	count, width int
@@ -55,7 +56,7 @@ func (c *column) at(i int) uint64 {
 	return c.base + offset
 }
 
-// packer builds chunks. It reuses its buffers from one chunk to the next.
+// packer encodes the rows of a number table into compact chunks. It reuses its buffers from one chunk to the next.
 type packer struct {
 	keys, spans, values, positions, dictionary []uint64
 	position                                   map[uint64]uint64 // index of each value in dictionary
@@ -88,7 +89,7 @@ func (p *packer) flush() Chunk {
 	return slices.Clone(p.out)
 }
 
-// columns is a chunk whose column headers have been parsed.
+// columns holds the four columns of one chunk of a number table, after their headers have been parsed.
 type columns struct{ keys, spans, values, dictionary column }
 
 func (c Chunk) columns() (all columns, ok bool) {
@@ -116,7 +117,8 @@ func (c *columns) row(i int) row {
 
 func (c Chunk) first() uint64 { return binary.LittleEndian.Uint64(c) }
 
-// floor returns the last row whose key is at most key. The key must not be less than the chunk's first key.
+// floor returns the last row whose key is less than or equal to the given key. The given key must not be less than the
+// chunk's first key.
 func (c Chunk) floor(key uint64) row {
 	all, _ := c.columns()
 	return all.row(sort.Search(all.keys.count, func(i int) bool { return all.keys.at(i) > key }) - 1)
@@ -136,7 +138,7 @@ func (s Summary) Add(c Chunk) (Summary, error) {
 		case key >= classMask, span >= classNumber, all.dictionary.count > 0 && all.values.at(i) >= uint64(all.dictionary.count):
 			return s, errChunk
 		case key <= s.Last:
-			return s, fmt.Errorf("%s is not behind %s, where the row before it ends: ranges must not overlap", decode(key), decode(s.Last))
+			return s, fmt.Errorf("%s overlaps the previous row, which ends at %s", decode(key), decode(s.Last))
 		case key&classMask == classPrefix:
 			s.Prefixes |= 1 << len(decode(key))
 		case key&classMask == classRange:
@@ -146,7 +148,7 @@ func (s Summary) Add(c Chunk) (Summary, error) {
 	}
 	s.Chunks, s.Rows, s.Bytes = s.Chunks+1, s.Rows+uint32(all.keys.count), s.Bytes+uint64(len(c))
 	if s.Rows > MaxRows {
-		return s, fmt.Errorf("more than %d rows", MaxRows)
+		return s, fmt.Errorf("the table has more than %d rows", MaxRows)
 	}
 	return s, nil
 }

@@ -11,20 +11,23 @@ import (
 	"slices"
 )
 
-// Run is a sequence of chunks sorted by key. It holds a whole table or a part of a file.
+// Run holds rows of a number table, sorted by key and packed into chunks. It may hold a whole table, or one part of a
+// file that is being read.
 type Run []Chunk
 
 const (
-	// runRows is the number of rows that are sorted at once. Earlier rows are already packed, so reading a file takes
-	// little more memory than the resulting table.
+	// runRows is the number of rows that are sorted at once while a file is read. Each sorted batch is packed before
+	// the next is read, so reading needs little more memory than the finished table.
 	runRows = 32 * chunkRows
 	// maxLine is the maximum length of a line in a file, in bytes.
 	maxLine = 4096
 )
 
-// Read parses a file into sorted runs. Each line starts with NUMBER, FIRST-LAST or PREFIX*, and the lines may be in any
-// order. After a comma, semicolon or tab, a line may have a value that consists of digits, or "-" to remove the row.
-// Further columns, a heading, empty lines and lines that begin with # are ignored. An error includes the line number.
+// Read parses a number table file and returns its rows as sorted lists (runs). Each line starts with NUMBER, FIRST-LAST
+// or PREFIX*, and the lines may be in any order. An optional second column follows a comma, semicolon or tab. It holds
+// either a value made of digits, or "-" to remove the row.
+//
+// Read ignores further columns, a header line, empty lines and lines that begin with #. Errors include the line number.
 func Read(file io.Reader) (runs []Run, err error) {
 	var rows []numbered
 	lines, n := bufio.NewScanner(file), 1
@@ -32,7 +35,7 @@ func Read(file io.Reader) (runs []Run, err error) {
 	for ; lines.Scan() && lines.Err() == nil; n++ { // the last line before a read error may be truncated
 		line := bytes.TrimSpace(bytes.TrimPrefix(lines.Bytes(), []byte("\ufeff")))
 		if n > MaxRows {
-			return nil, fmt.Errorf("more than %d lines", MaxRows)
+			return nil, fmt.Errorf("the file has more than %d lines", MaxRows)
 		}
 		if len(line) == 0 || line[0] == '#' || n == 1 && isHeading(line) {
 			continue
@@ -73,20 +76,20 @@ func parseRow(line []byte) (r row, _ error) {
 	if r.value, ok = encode(value); string(value) == "-" {
 		r.value = removed
 	} else if !ok {
-		return r, fmt.Errorf("want a value of at most %d digits", MaxDigits)
+		return r, fmt.Errorf("the value after the comma must be a number of at most %d digits", MaxDigits)
 	}
 	key, isPrefix := bytes.CutSuffix(key, []byte("*"))
 	first, last, isRange := bytes.Cut(key, []byte("-"))
 	switch r.key, ok = encode(first); {
 	case !ok || len(first) == 0 || isRange && isPrefix:
-		return r, fmt.Errorf("want NUMBER, FIRST-LAST or PREFIX* of at most %d digits", MaxDigits)
+		return r, fmt.Errorf("expected NUMBER, FIRST-LAST or PREFIX*, with at most %d digits", MaxDigits)
 	case isPrefix:
 		r.key |= classPrefix
 	case isRange:
 		last = bytes.TrimPrefix(last, []byte("+"))
 		end, ok := encode(last)
 		if !ok || len(last) != len(first) || end < r.key {
-			return r, errors.New("want a range of two numbers of one length, the lower one first")
+			return r, errors.New("a range needs two numbers of equal length, the lower one first")
 		}
 		r.span = end - r.key
 	default:
@@ -95,13 +98,15 @@ func parseRow(line []byte) (r row, _ error) {
 	return r, nil
 }
 
-// numbered is a row with its line number, or with the index of its run.
+// numbered is a row of a number table together with its position in the input. The position is either a line number in
+// the file or the index of the [Run] that contains the row.
 type numbered struct {
 	row
 	place int
 }
 
-// compare orders rows by key and span. Among equal rows, the latest comes first.
+// compare orders the rows of a number table by their fields key and span. If both are equal, the row that appeared
+// later in the input comes first.
 func (a numbered) compare(b numbered) int {
 	if a.key != b.key {
 		return cmp.Compare(a.key, b.key)
@@ -121,7 +126,7 @@ func sortRun(rows []numbered) (run Run) {
 	return run
 }
 
-// cursor reads the rows of a run.
+// cursor iterates over the rows of a [Run], which is a sorted part of a number table.
 type cursor struct {
 	numbered
 	chunk columns
@@ -142,8 +147,8 @@ func (c *cursor) advance() bool {
 	return true
 }
 
-// Merge combines the rows of all runs into one table and yields its chunks. If several rows cover the same numbers, the
-// latest row wins. Merge empties the runs as it proceeds, to free their memory.
+// Merge combines several sorted lists of rows (runs) into one number table, and yields the table in chunks. If several
+// rows cover the same numbers, the latest row wins. Merge empties the runs as it reads them, to free their memory.
 func Merge(runs []Run) iter.Seq[Chunk] {
 	return func(yield func(Chunk) bool) {
 		var queue []*cursor // sorted so that the next row is at the end

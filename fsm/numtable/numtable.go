@@ -23,7 +23,8 @@ const (
 )
 
 // A number is stored as an integer with a 1 prepended to its digits, so "007" becomes 1007. This preserves leading
-// zeros and keeps the numbers of a range consecutive. The high bits of a key hold its class.
+// zeros and keeps the numbers of a range consecutive. The high bits of a key hold the class of the row, which is range,
+// single number or prefix.
 const (
 	classRange  = 0 << 60
 	classNumber = 1 << 60
@@ -31,7 +32,8 @@ const (
 	classMask   = 3 << 60
 )
 
-// removed is the value of a row that deletes an earlier row. No number is encoded as zero.
+// removed is the special value that marks a row as the deletion of an earlier row. It cannot be mistaken for a real
+// value, because an encoded number is never zero.
 const removed = 0
 
 // row is one line of a table. A range covers the keys from key to key+span.
@@ -50,7 +52,8 @@ func encode[T string | []byte](digits T) (n uint64, ok bool) {
 
 func decode(n uint64) string { return strconv.FormatUint(n&^classMask, 10)[1:] }
 
-// Summary describes the chunks of a table. The zero Summary describes an empty table.
+// Summary holds the size and other totals of a number table, computed over all its chunks. The zero Summary describes
+// an empty table.
 type Summary struct {
 	Chunks uint32
 	Rows   uint32

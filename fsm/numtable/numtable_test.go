@@ -58,8 +58,8 @@ func TestMostSpecificRowCounts(t *testing.T) {
 
 func TestWrongFiles(t *testing.T) {
 	for file, want := range map[string]string{
-		"1\nx": "line 2", "1,x": "want a value", "*": "want NUMBER", "1-2*": "want NUMBER", "123456789012345678": "17 digits",
-		"10-9": "one length", "20-19": "lower one first", "10-20\n20-30": "overlap", "10-20\n10-30": "overlap", strings.Repeat("1", maxLine+1): "too long",
+		"1\nx": "line 2", "1,x": "the value after the comma must be", "*": "expected NUMBER", "1-2*": "expected NUMBER", "123456789012345678": "17 digits",
+		"10-9": "equal length", "20-19": "lower one first", "10-20\n20-30": "overlap", "10-20\n10-30": "overlap", strings.Repeat("1", maxLine+1): "too long",
 	} {
 		if _, err := load(table{}, file); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%.20q: %v, want %q", file, err, want)
@@ -70,7 +70,8 @@ func TestWrongFiles(t *testing.T) {
 	}
 }
 
-// TestAgainstMap has more than one run, at the density of ten million ten-digit numbers.
+// TestAgainstMap compares lookups with a plain map. The table needs more than one sorted run, and is as dense as ten
+// million ten-digit numbers.
 func TestAgainstMap(t *testing.T) {
 	rows := 3 * chunkRows
 	if !testing.Short() {
@@ -95,12 +96,13 @@ func TestAgainstMap(t *testing.T) {
 	}
 }
 
-// TestDamagedChunks: a chunk comes from another node, and what passes the check must not
-// make a replica panic.
+// TestDamagedChunks checks that a damaged chunk from another node either fails validation or causes no panic.
 func TestDamagedChunks(t *testing.T) {
-	good, _ := load(table{}, "10-20,1\n31,1\n32,1\n33,12345678901234567\n44*,1") // with a dictionary
+	// these values make the chunk use a dictionary
+	good, _ := load(table{}, "10-20,1\n31,1\n32,1\n33,12345678901234567\n44*,1")
 	for i := range good.chunks[0] {
-		if _, err := (Summary{}).Add(good.chunks[0][:i]); err == nil && i != len(good.chunks[0])-columnHeader-2*8 { // but for the dictionary
+		// a cut just before the dictionary is valid
+		if _, err := (Summary{}).Add(good.chunks[0][:i]); err == nil && i != len(good.chunks[0])-columnHeader-2*8 {
 			t.Errorf("a chunk that was cut at byte %d passed", i)
 		}
 		for b := range 256 {

@@ -40,7 +40,7 @@ const (
 // CalendarEntity describes the calendar as an entity.
 var CalendarEntity = core.Entity{
 	Kind: core.SubjectCalendar, Path: "/calendars", Key: "id",
-	Help: "Named hours of the week and special days, in a time zone",
+	Help: "A calendar defines a time zone, holidays and named periods such as peak hours",
 	New:  func(id string) core.Record { return &Calendar{ID: id} },
 }
 
@@ -49,10 +49,16 @@ func (k *Calendar) Subject() core.Subject { return core.Subject{Kind: core.Subje
 
 // Describe implements [core.Record].
 func (k *Calendar) Describe(d *schema.Description) {
-	d.Group("hours")
-	schema.Add(d, 1, "zone", &k.Zone, timeZone, "Time zone such as Europe/Berlin, or an offset such as +01:00").Common().Default("that of TIME_ZONE")
-	schema.Add(d, 2, "periods", &k.Periods, periodList, "Names for hours of the week, such as peak=mon-fri 08:00-18:00").Common()
-	schema.Add(d, 3, "special", &k.Special, specialDays, "Days that count as another day of the week, such as 2026-12-25,2026-12-26=sat").Common()
+	d.Group("periods and holidays")
+	schema.Add(d, 1, "zone", &k.Zone, timeZone,
+		"The time zone of the calendar's hours and dates: a name, or an offset such as +01:00").
+		Label("Time zone").Example("Europe/Berlin").Default("UTC").Inherit("TIME_ZONE").Basic()
+	schema.Add(d, 2, "periods", &k.Periods, periodList,
+		"Named periods of the week, such as peak and off-peak. Rates and rules can refer to a period by its name").
+		Label("Named periods").Example("peak=mon-fri 08:00-18:00").Basic()
+	schema.Add(d, 3, "special", &k.Special, specialDays,
+		"Holidays and other dates that are treated as a different day of the week. Each date is treated as a Sunday unless you name another day").
+		Label("Holidays and special days").Example("2026-12-25,2026-12-26=sat").Basic()
 }
 
 // Fields implements [core.Encodable].
@@ -63,19 +69,29 @@ func (k *Calendar) Fields(c *wire.Codec) {
 }
 
 func (p *Period) describe(d *schema.Description) {
-	schema.Add(d, 1, "name", &p.Name, core.NameText, "Name of the period").Required()
-	schema.Add(d, 2, "hours", &p.Hours, weeklyHours, "Such as mon-fri 08:00-18:00; sat 08:00-13:00").Required()
+	schema.Add(d, 1, "name", &p.Name, core.NameText,
+		"The name by which rates and rules refer to the period").
+		Label("Period name").Example("peak").Required()
+	schema.Add(d, 2, "hours", &p.Hours, weeklyHours,
+		"The days and hours that belong to the period").
+		Label("Weekly hours").Example("mon-fri 08:00-18:00; sat 08:00-13:00").Required()
 }
 
 func (s *SpecialDay) describe(d *schema.Description) {
-	schema.Add(d, 1, "date", &s.Day, calendarDate, "Such as 2026-12-25").Required()
-	schema.Add(d, 2, "as", &s.As, dayOfWeek, "The day that it counts as").Default("sun")
-	schema.Add(d, 3, "name", &s.Name, core.ShortText, "Name for people")
+	schema.Add(d, 1, "date", &s.Day, calendarDate,
+		"The date of the holiday or special day").
+		Label("Calendar date").Example("2026-12-25").Required()
+	schema.Add(d, 2, "as", &s.As, dayOfWeek,
+		"The day of the week whose hours apply on this date").
+		Label("Treated as").Default("sun")
+	schema.Add(d, 3, "name", &s.Name, core.ShortText,
+		"A name for your own use").
+		Label("Holiday name")
 }
 
 var (
 	// Users give only the name of a time zone. The node that receives the request adds the zone's table of UTC offsets.
-	timeZone = schema.Custom(schema.Shape{Kind: schema.KindString}, core.WireEach[core.Zone], func(z *core.Zone) bool { return z.Name != "" },
+	timeZone = schema.Custom(schema.Shape{Kind: schema.KindString, Format: "time-zone"}, core.WireEach[core.Zone], func(z *core.Zone) bool { return z.Name != "" },
 		func(z core.Zone) string { return z.Name }, func(name string) (core.Zone, error) { return core.Zone{Name: name}, nil })
 	calendarDate = schema.Scalar(schema.Shape{Kind: schema.KindString}, core.WireInt32, core.FormatDate, core.ParseDate)
 	dayOfWeek    = schema.Enum[uint8]("", "mon", "tue", "wed", "thu", "fri", "sat", "sun")
@@ -87,10 +103,10 @@ var (
 func validPeriods(periods []Period) error {
 	for i, p := range periods {
 		if _, err := core.ParseHours(p.Name); err == nil {
-			return fmt.Errorf("%q is no name: letters, digits and . _ - only, and not a day", p.Name)
+			return fmt.Errorf("%q cannot be the name of a period, because it could be mistaken for days or hours", p.Name)
 		}
 		if slices.ContainsFunc(periods[:i], func(o Period) bool { return o.Name == p.Name }) {
-			return fmt.Errorf("%q is there twice", p.Name)
+			return fmt.Errorf("%q is listed twice", p.Name)
 		}
 	}
 	return nil
@@ -101,13 +117,14 @@ func normalDays(days []SpecialDay) ([]SpecialDay, error) {
 	days = slices.SortedFunc(slices.Values(days), func(a, b SpecialDay) int { return cmp.Compare(a.Day, b.Day) })
 	for i := range days {
 		if days[i].As = cmp.Or(days[i].As, sunday); i > 0 && days[i-1].Day == days[i].Day {
-			return nil, fmt.Errorf("%s is there twice", core.FormatDate(days[i].Day))
+			return nil, fmt.Errorf("%s is listed twice", core.FormatDate(days[i].Day))
 		}
 	}
 	return days, nil
 }
 
-// admitCalendar validates the time zone and rejects the removal of a period while another record uses the calendar.
+// admitCalendar validates a calendar's time zone. While the calendar is in use, it also rejects any change that removes
+// or renames one of the calendar's periods.
 func (s *State) admitCalendar(_ *core.Tx, k, old *Calendar) core.Outcome {
 	if _, err := core.ParseZone(k.Zone.String()); k.Zone.Name != "" && err != nil {
 		return core.Invalidf("zone", "%v", err)
@@ -115,7 +132,8 @@ func (s *State) admitCalendar(_ *core.Tx, k, old *Calendar) core.Outcome {
 	if user := s.env.FirstReferrer(k.Subject(), nil); user != "" && old != nil {
 		for _, p := range old.Periods {
 			if k.hours(p.Name) == "" {
-				return core.Reject(core.Conflict, fmt.Sprintf("calendar %q is used by %s: its period %q stays, its hours may change", k.ID, user, p.Name))
+				return core.Reject(core.Conflict, fmt.Sprintf("calendar %q is used by %s, so its period %q cannot be "+
+					"removed or renamed; you can change the period's hours", k.ID, user, p.Name))
 			}
 		}
 	}
@@ -162,7 +180,8 @@ func (c clock) at(t core.Time) core.LocalTime {
 	}
 }
 
-// weekday returns the day of the week that day number n counts as, where 0 is Monday.
+// weekday returns the day of the week (0 is Monday) for day n, counted from 1970. For a special day such as a holiday,
+// it returns the weekday that the calendar assigns to that day.
 func (c clock) weekday(n int32) uint8 {
 	if c.calendar != nil {
 		i, ok := slices.BinarySearchFunc(c.calendar.Special, n, func(d SpecialDay, n int32) int { return int(d.Day) - int(n) })
@@ -174,8 +193,8 @@ func (c clock) weekday(n int32) uint8 {
 	return uint8(((n+thursday)%7 + 7) % 7)
 }
 
-// hours returns the hours of a rate's period, which is either the name of a calendar period or literal hours. It
-// returns nil for an unknown period.
+// hours returns the weekly schedule of a rate's period. The period is either the name of a calendar period or a
+// schedule such as "mon-fri 08:00-18:00". It returns nil for an unknown period.
 func (c clock) hours(period string) core.Hours {
 	if c.calendar != nil {
 		if text := c.calendar.hours(period); text != "" {
@@ -189,8 +208,8 @@ func (c clock) hours(period string) core.Hours {
 	return h
 }
 
-// edge returns the first time after t at which any of the given hours may begin or end: at one of their boundaries, at
-// midnight, or when the UTC offset changes.
+// edge returns the first time after t at which any of the given weekly schedules may switch on or off. This can happen
+// at the start or end of a time range, at midnight, or when the UTC offset changes.
 func (c clock) edge(t core.Time, all []core.Hours) core.Time {
 	minute, next := c.at(t).Minute, int16(core.MinutesPerDay)
 	for _, h := range all {
@@ -206,17 +225,19 @@ func (c clock) edge(t core.Time, all []core.Hours) core.Time {
 	return end
 }
 
-// checkPeriod rejects a rate's period unless it is empty, a period of the calendar, or hours in their canonical form.
+// checkPeriod validates the period of a rate. The period must be empty, the name of a period in the calendar, or a
+// weekly schedule in canonical form, such as "mon-fri 08:00-18:00".
 func (c clock) checkPeriod(text string) error {
 	if text == "" || c.calendar != nil && c.calendar.hours(text) != "" {
 		return nil
 	}
 	h, err := core.ParseHours(text)
 	if err != nil {
-		return fmt.Errorf("period %.*q is neither one of the table's calendar nor hours such as mon-fri 08:00-18:00", core.MaxName, text)
+		return fmt.Errorf("unknown period %.*q: enter the name of a period in the rate table's calendar, or hours such "+
+			"as mon-fri 08:00-18:00", core.MaxName, text)
 	}
 	if h.String() != text {
-		return fmt.Errorf("period %q: write %q", text, h)
+		return fmt.Errorf("period %q must be written as %q", text, h)
 	}
 	return nil
 }
@@ -233,7 +254,7 @@ func (s *State) Workday(calendar string, day int32) bool {
 // CheckHours returns [core.Invalid] unless hours is empty, a weekly schedule or the name of a period in the calendar.
 func (s *State) CheckHours(calendar, hours string) core.Outcome {
 	if hours != "" && s.clock(calendar).hours(hours) == nil {
-		return core.Invalidf("hours", "%q is neither a period of the calendar nor hours such as mon-fri 08:00-18:00", hours)
+		return core.Invalidf("hours", "unknown period %q: enter the name of a period in the calendar, or hours such as mon-fri 08:00-18:00", hours)
 	}
 	return core.Outcome{}
 }

@@ -14,7 +14,7 @@ import (
 
 const maxRateChanges = 10_000 // individual changes per version; more require a new import
 
-// changeKey identifies a prefix whose rows in a version were changed individually after the import.
+// changeKey identifies a prefix in a rate table version whose rates were edited with [SetRate] after the import.
 type changeKey struct {
 	core.VersionKey
 	Prefix string
@@ -30,7 +30,8 @@ func (k *changeKey) Fields(c *wire.Codec) {
 	core.WireDigits(c, &k.Prefix)
 }
 
-// rateChange replaces all rows that a version has for one prefix. If Rows is empty, the prefix has no rate of its own.
+// rateChange holds the new rate rows for one prefix. They replace all rows for that prefix in a rate table version. If
+// Rows is empty, the prefix has no rate of its own.
 type rateChange struct{ Rows []RateRow }
 
 // Fields implements [core.Encodable].
@@ -39,14 +40,15 @@ func (k *rateChange) Fields(c *wire.Codec) {
 	c.Extra().End()
 }
 
-// changed lists the individually changed prefixes of a version and counts them by length. The counts let most calls
-// skip the search for changes, because few lengths have any.
+// changed is an index of the prefixes in one rate table version whose rates were edited with [SetRate] after the
+// import. It also counts the edited prefixes of each length. A rate lookup skips the lengths whose count is zero, so
+// most calls never search the edits.
 type changed struct {
 	lengths  [billing.MaxPrefix + 1]uint16
 	prefixes []string
 }
 
-// reaches reports whether a prefix of at least the given length was changed. It returns false if c is nil.
+// reaches reports whether any edited prefix is at least as long as the given length. It returns false if c is nil.
 func (c *changed) reaches(length int) bool { return c != nil && slices.Max(c.lengths[length:]) > 0 }
 
 func (x *indexes) noteChange(k changeKey) {
@@ -68,9 +70,9 @@ func (s *State) dropChanges(k core.VersionKey) {
 	}
 }
 
-// SetRate changes the price of one prefix without creating a new version of the rate table. Fields that are not in
-// Given keep the prefix's current values, or take the values of the next shorter prefix. The change becomes part of the
-// version that is in effect at that time.
+// SetRate changes the price of one prefix without creating a new version of the rate table. Fields that are not listed
+// in Given keep their current values. For a new prefix, those fields are copied from the next shorter prefix. The
+// change is stored in the table version that is in force at the change's effective time.
 type SetRate struct {
 	Table string
 	Row   RateRow // Row.From is when the change takes effect; 0 or a past time: now
@@ -90,7 +92,8 @@ func (b *SetRate) Fields(c *wire.Codec) {
 	c.Extra().End()
 }
 
-// RateFields is a bit set of the fields, other than the price, that a [SetRate] sets.
+// RateFields is a bit set that says which optional fields of a rate, such as the connect fee, a [SetRate] command
+// changes. The price is not among these fields.
 type RateFields uint8
 
 // The bits of RateFields.
@@ -106,7 +109,7 @@ const (
 func (s *State) SetRate(tx *core.Tx, b *SetRate) core.Outcome {
 	t := s.tables.Get(b.Table)
 	if t == nil {
-		return core.Reject(core.NotFound, fmt.Sprintf("rate table %q is not there", b.Table))
+		return core.Reject(core.NotFound, fmt.Sprintf("rate table %q not found", b.Table))
 	}
 	row := b.Row
 	row.Until, row.From = 0, max(row.From, core.InstantOf(s.env.Now))
@@ -123,7 +126,8 @@ func (s *State) SetRate(tx *core.Tx, b *SetRate) core.Outcome {
 	}
 	x := s.ix.changed[k]
 	if x != nil && len(x.prefixes) >= maxRateChanges && s.changes.Get(changeKey{k, row.Prefix}) == nil {
-		return core.Reject(core.Full, fmt.Sprintf("%d single prices of rate table %q have changed since its last import: export and import it",
+		return core.Reject(core.Full, fmt.Sprintf("the limit of %d manual price changes in rate table %q has been "+
+			"reached: export the table and import the file to reset the count",
 			maxRateChanges, t.ID))
 	}
 	old := s.rowsFor(k, row.Prefix)
@@ -133,9 +137,15 @@ func (s *State) SetRate(tx *core.Tx, b *SetRate) core.Outcome {
 	rows, cut := replaceRow(old, row, b.Close, core.InstantOf(s.env.Now))
 	switch {
 	case b.Close && !cut:
-		return core.Reject(core.NotFound, fmt.Sprintf("rate table %q has no price of its own for %s then", t.ID, row.Prefix))
+		return core.Reject(core.NotFound, fmt.Sprintf("rate table %q has no rate for exactly the prefix %s at that time", t.ID, row.Prefix))
 	case len(rows) > maxTimes:
-		return core.Reject(core.Full, fmt.Sprintf("code %s: more than %d prices to come", row.Prefix, maxTimes))
+		return core.Reject(core.Full, fmt.Sprintf("prefix %s can have at most %d scheduled prices", row.Prefix, maxTimes))
+	}
+	var periods periodCount
+	for _, r := range rows {
+		if err := periods.add(t, r); err != nil && !b.Close {
+			return core.Reject(core.Full, err.Error())
+		}
 	}
 	s.change(k, row.Prefix, s.withPast(rows, old, row))
 	s.tables.Edit(t.ID).Changed = s.env.Index
@@ -143,12 +153,12 @@ func (s *State) SetRate(tx *core.Tx, b *SetRate) core.Outcome {
 	return core.Outcome{Count: uint64(len(rows))}
 }
 
-// ExternalWindow is how long after its answer time a call that was handled by another switch can still be charged here.
-// Expired rates are kept for the same length of time.
+// ExternalWindow is the time limit for charging a call that another switch has handled. It is measured from the call's
+// answer time. Expired rates are kept for the same length of time.
 const ExternalWindow = 7 * 24 * time.Hour
 
-// withPast adds the recently ended rows of a prefix to its new rows, newest first, up to maxTimes rows in total. The
-// ended rows price calls that were answered before the change but are reported after it.
+// withPast returns a prefix's new rates together with its most recently expired rates, at most maxTimes in total. The
+// expired rates are needed to price calls that were answered before a rate change but are reported after it.
 func (s *State) withPast(rows, old []RateRow, change RateRow) []RateRow {
 	now, forgotten := core.InstantOf(s.env.Now), core.InstantOf(s.env.Now.Add(-ExternalWindow))
 	all := slices.Clone(rows)
@@ -168,7 +178,7 @@ func byPeriodAndDate(a, b RateRow) int {
 	return cmp.Or(strings.Compare(a.Period, b.Period), cmp.Compare(a.From, b.From))
 }
 
-// change stores rows as the replacement for all rows of a prefix.
+// change replaces all rate rows of a prefix with the given rows.
 func (s *State) change(k core.VersionKey, prefix string, rows []RateRow) {
 	key := changeKey{k, prefix}
 	if s.changes.Get(key) == nil {
@@ -189,8 +199,8 @@ func (s *State) emptyVersion(table string) uint64 {
 	return k.Version
 }
 
-// inherit fills in the fields of row that the change did not specify. It copies them from the prefix's row for the same
-// period or, if there is none, from the row that otherwise prices the prefix.
+// inherit fills in the fields of row that the change did not specify. It copies them from the prefix's existing row for
+// the same period. If there is no such row, it uses the row that currently prices calls to the prefix.
 func (s *State) inherit(row *RateRow, given RateFields, old []RateRow, k core.VersionKey, c clock) {
 	var was *RateRow
 	for i := range old {
@@ -221,10 +231,13 @@ func (s *State) inherit(row *RateRow, given RateFields, old []RateRow, k core.Ve
 	}
 }
 
-// replaceRow returns the rows of a prefix after inserting row. The inserted row is valid until the next scheduled row
-// begins. If end is set, replaceRow inserts nothing: it ends the rate for row.Period at row.From and removes the later
-// rows for that period. Expired rows are always dropped. The result cut reports whether the period had a rate at or
-// after row.From.
+// replaceRow adds a rate to the rate rows of one prefix and returns the new rows, without any that have expired. The
+// new rate is valid until the next scheduled rate begins.
+//
+// If the argument "end" is true, replaceRow ends a rate instead of adding one. The rate for the time-of-day period
+// row.Period then stops at row.From, and later rates for that period are removed.
+//
+// The result "cut" reports whether that period had a rate at or after row.From.
 func replaceRow(old []RateRow, row RateRow, end bool, now core.Instant) (rows []RateRow, cut bool) {
 	for _, r := range old {
 		if r.ended(now) {

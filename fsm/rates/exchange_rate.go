@@ -21,15 +21,19 @@ type ExchangeRate struct {
 	Changes []ExchangeChange // oldest first
 }
 
-// ExchangeChange is the value of a currency from a given time onward.
+// ExchangeChange is a new exchange rate for a currency, with the time at which it takes effect.
 type ExchangeChange struct {
 	From  core.Time
 	Value billing.Price
 }
 
 func (c *ExchangeChange) describe(d *schema.Description) {
-	schema.Add(d, 1, "from", &c.From, core.PointInTime, "When it takes effect").Required()
-	schema.Add(d, 2, "value", &c.Value, core.MinutePrice, "One unit in BASE_CURRENCY").Required()
+	schema.Add(d, 1, "from", &c.From, core.PointInTime,
+		"The time at which the new exchange rate takes effect").
+		Label("Effective from").Example("2030-01-01").Required()
+	schema.Add(d, 2, "value", &c.Value, core.MinutePrice,
+		"The value of one unit of this currency in the base currency").
+		Label("Exchange rate").Example("1.08").Required()
 }
 
 // MaxExchangeChanges limits the dated values of a currency. It allows one per day for the default CDR retention period.
@@ -41,7 +45,7 @@ func sortChanges(changes []ExchangeChange) ([]ExchangeChange, error) {
 	changes = slices.SortedFunc(slices.Values(changes), func(a, b ExchangeChange) int { return cmp.Compare(a.From, b.From) })
 	for i := 1; i < len(changes); i++ {
 		if changes[i].From == changes[i-1].From {
-			return nil, fmt.Errorf("two values from %s", core.FormatTime(changes[i].From))
+			return nil, fmt.Errorf("two exchange rates take effect at the same time (%s): remove one of them", core.FormatTime(changes[i].From))
 		}
 	}
 	return changes, nil
@@ -57,13 +61,13 @@ func (x *ExchangeRate) At(t core.Time) billing.Price {
 	return x.Value
 }
 
-// maxCurrencies is above the number of currencies in the world.
+// maxCurrencies limits the number of exchange rates. It exceeds the number of currencies in the world.
 const maxCurrencies = 500
 
 // ExchangeRateEntity describes the exchange rate as an entity.
 var ExchangeRateEntity = core.Entity{
 	Kind: core.SubjectExchangeRate, Path: "/exchange-rates", Key: "id",
-	Help: "What a currency is worth, for comparing prices",
+	Help: "An exchange rate converts a currency, so that routing can compare prices in different currencies",
 	New:  func(id string) core.Record { return &ExchangeRate{ID: id} },
 }
 
@@ -74,9 +78,13 @@ func (x *ExchangeRate) Subject() core.Subject {
 
 // Describe implements [core.Record].
 func (x *ExchangeRate) Describe(d *schema.Description) {
-	d.Group("money")
-	schema.Add(d, 1, "value", &x.Value, core.MinutePrice, "One unit of it in BASE_CURRENCY, until the first change").Required()
-	schema.Add(d, 2, "changes", &x.Changes, exchangeChanges, "Later values, each with the time from which it counts").Common()
+	d.Group("currency value")
+	schema.Add(d, 1, "value", &x.Value, core.MinutePrice,
+		"The initial exchange rate: the value of one unit of this currency in the base currency (BASE_CURRENCY). It applies until the first dated change takes effect").
+		Label("Exchange rate").Example("1.08").Required()
+	schema.Add(d, 2, "changes", &x.Changes, exchangeChanges,
+		"New exchange rates, each with the time at which it takes effect").
+		Label("Later exchange rates").Example("2030-01-01=1.10").Basic()
 }
 
 // Fields implements [core.Encodable].

@@ -1,6 +1,7 @@
 package rates
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -8,13 +9,14 @@ import (
 	"tandem/cluster/wire"
 	"tandem/fsm/core"
 	"tandem/fsm/number"
+	"tandem/fsm/schema"
 )
 
-// Limits on imports.
+// Size limits for imports of rate tables.
 const (
 	maxBranchRateRows = 1_000_000 // in all rate table versions of one reseller hierarchy
 	maxAbandoned      = 2         // unfinished imports per rate table; the oldest are dropped
-	maxChunks         = 1 << 16   // per version
+	maxChunks         = 1 << 16   // maximum number of chunks per version
 )
 
 // Limits on prices. They keep every legitimate sum within the range of an amount.
@@ -58,12 +60,12 @@ func (r *RateRow) Fields(c *wire.Codec) {
 
 // rateVersion records the import progress of a rate table version.
 type rateVersion struct {
-	Began  uint64 // log index of the first chunk; distinguishes a reused version number
+	Began  uint64 // log index of the first chunk; tells imports with the same version number apart
 	Chunks uint32
 	Rows   uint32
 	Last   string    // prefix of the last row
 	At     core.Time // time of the first chunk
-	Memo   string    // where the rows came from
+	Memo   string    // note on the source of the rows
 }
 
 // Fields implements [core.Encodable].
@@ -133,7 +135,7 @@ func (b *ImportRates) Fields(c *wire.Codec) {
 func (s *State) ImportRates(tx *core.Tx, b *ImportRates) core.Outcome {
 	t := s.tables.Get(b.Table)
 	if t == nil {
-		return core.Reject(core.NotFound, fmt.Sprintf("rate table %q is not there", b.Table))
+		return core.Reject(core.NotFound, fmt.Sprintf("rate table %q not found", b.Table))
 	}
 	k := core.VersionKey{Table: b.Table, Version: b.Version}
 	var v rateVersion
@@ -142,31 +144,31 @@ func (s *State) ImportRates(tx *core.Tx, b *ImportRates) core.Outcome {
 	}
 	switch {
 	case b.Version == 0:
-		return core.Invalidf("version", "0: count from 1")
+		return core.Invalidf("version", "must be 1 or higher")
 	case b.Chunk < v.Chunks:
 		if s.chunks.Get(core.ChunkKey{VersionKey: k, Chunk: b.Chunk}).Rows.Equal(b.Rows) {
 			return core.Outcome{Count: uint64(b.Rows.Len())}
 		}
-		return core.Reject(core.Conflict, fmt.Sprintf("version %d has another chunk %d", b.Version, b.Chunk))
+		return core.Reject(core.Conflict, fmt.Sprintf("version %d already has a chunk number %d with different contents", b.Version, b.Chunk))
 	case t.Activated(b.Version):
-		return core.Reject(core.Conflict, fmt.Sprintf("version %d was activated: it never changes", b.Version))
+		return core.Reject(core.Conflict, fmt.Sprintf("version %d has been activated and cannot be changed", b.Version))
 	case b.Chunk > v.Chunks:
-		return core.Reject(core.Conflict, fmt.Sprintf("chunk %d came, %d is next", b.Chunk, v.Chunks))
+		return core.Reject(core.Conflict, fmt.Sprintf("received chunk %d, but expected chunk %d", b.Chunk, v.Chunks))
 	case b.Chunk >= maxChunks || s.ix.rateRows+b.Rows.Len() > maxRateRows:
 		s.discardImport(k)
-		return core.Reject(core.Full, fmt.Sprintf("%d rows in all rate tables", s.ix.rateRows))
+		return core.Reject(core.Full, fmt.Sprintf("the limit of %d rows across all rate tables has been reached", s.ix.rateRows))
 	case t.Agent != "" && s.resellers.BranchRateRows(t.Agent)+b.Rows.Len() > maxBranchRateRows:
 		s.dropUnfinished(t, 0) // free the space of unfinished imports, so that a later import can fit
-		return core.Reject(core.Full, fmt.Sprintf("%d rows in all versions of the rate tables of a reseller's branch", maxBranchRateRows))
+		return core.Reject(core.Full, fmt.Sprintf("the rate tables of a reseller and its sub-resellers can hold at most %d rows, counting all versions", maxBranchRateRows))
 	case b.Rows.Len() == 0:
 		s.discardImport(k)
-		return core.Invalidf("rows", "none in chunk %d", b.Chunk)
+		return core.Invalidf("rows", "chunk %d has no rows", b.Chunk)
 	}
-	c := s.clock(t.Calendar)
+	c, periods := s.clock(t.Calendar), periodCount{}
 	for i := range b.Rows.Len() {
-		if err := checkRow(c.checkPeriod, &b.Rows, i, &v); err != nil {
+		if err := cmp.Or(checkRow(c.checkPeriod, &b.Rows, i, &v), periods.add(t, b.Rows.Row(i))); err != nil {
 			s.discardImport(k)
-			return core.Invalidf("rows", "%d of chunk %d: %v", i, b.Chunk, err)
+			return core.Invalidf("rows", "row %d of chunk %d: %v", i, b.Chunk, err)
 		}
 	}
 	v.Last = b.Rows.Prefix(b.Rows.Len() - 1)
@@ -189,6 +191,32 @@ func (s *State) ImportRates(tx *core.Tx, b *ImportRates) core.Outcome {
 // maxTimes limits the number of rows for one prefix, across time periods and future prices.
 const maxTimes = 64
 
+// MaxResellerPeriods limits how many time-of-day prices one prefix can have in a reseller's rate table. Apply evaluates
+// their periods for every call, so a reseller with many periods could slow down the calls of all customers.
+const MaxResellerPeriods = 4
+
+// periodCount counts the periods of each prefix in rows that are sorted by prefix and period.
+type periodCount struct {
+	prefix, period string
+	periods        int
+}
+
+// add counts the time periods in which the row's prefix has a price. It returns an error if t is a reseller's rate
+// table and the prefix has more than MaxResellerPeriods periods.
+func (n *periodCount) add(t *RateTable, r RateRow) error {
+	if r.Prefix != n.prefix {
+		*n = periodCount{prefix: r.Prefix}
+	}
+	if r.Period != n.period {
+		n.period, n.periods = r.Period, n.periods+1
+	}
+	if t.Agent != "" && n.periods > MaxResellerPeriods {
+		return fmt.Errorf("prefix %q has prices for more than %d time periods, which is the limit in a reseller's rate table",
+			r.Prefix, MaxResellerPeriods)
+	}
+	return nil
+}
+
 // checkRow validates row i of a chunk. Prefixes must ascend across all chunks of a version. The rows of one prefix must
 // be in the same chunk, ordered by period and then by start time.
 func checkRow(checkPeriod func(string) error, rows *PackedRates, i int, v *rateVersion) error {
@@ -204,20 +232,20 @@ func checkRow(checkPeriod func(string) error, rows *PackedRates, i int, v *rateV
 	case first || r.Prefix > last:
 		return nil
 	case r.Prefix < last || i == 0:
-		return fmt.Errorf("prefix %q behind %q: not sorted", r.Prefix, last)
+		return fmt.Errorf("rows are not sorted: prefix %q comes after %q", r.Prefix, last)
 	case i >= maxTimes && rows.Prefix(i-maxTimes) == r.Prefix:
-		return fmt.Errorf("prefix %q: more than %d rows", r.Prefix, maxTimes)
+		return fmt.Errorf("prefix %q has more than %d rows", r.Prefix, maxTimes)
 	}
 	return r.follows(new(rows.Row(i - 1)))
 }
 
-// follows checks that r may come after the row before, which has the same prefix. The rows must be in order and must
-// never be in effect at the same time for the same period.
+// follows validates two consecutive rate rows of the same prefix. It returns an error if they are out of order, or if
+// they have the same time-of-day period and their effective dates overlap.
 func (r *RateRow) follows(before *RateRow) error {
 	if r.Period > before.Period || r.Period == before.Period && before.Until != 0 && before.Until <= r.From {
 		return nil
 	}
-	return fmt.Errorf("prefix %q is there twice for the same time", r.Prefix)
+	return fmt.Errorf("prefix %q has two rates for the same time", r.Prefix)
 }
 
 func (r *RateRow) ended(at core.Instant) bool { return r.Until != 0 && r.Until <= at }
@@ -229,15 +257,15 @@ func (r *RateRow) check(checkPeriod func(string) error) error {
 	}
 	switch {
 	case len(r.Prefix) > billing.MaxPrefix:
-		return fmt.Errorf("prefix %q: more than %d digits", r.Prefix, billing.MaxPrefix)
+		return fmt.Errorf("prefix %q has more than %d digits", r.Prefix, billing.MaxPrefix)
 	case r.Price > maxPrice:
-		return fmt.Errorf("price %s: more than %s", r.Price, maxPrice)
+		return fmt.Errorf("price %s exceeds the limit of %s", r.Price, maxPrice)
 	case r.ConnectFee > maxConnectFee:
-		return fmt.Errorf("connect fee %s: more than %s", r.ConnectFee, maxConnectFee)
+		return fmt.Errorf("connect fee %s exceeds the limit of %s", r.ConnectFee, maxConnectFee)
 	case r.Until != 0 && r.Until <= r.From:
-		return fmt.Errorf("prefix %q ends before it begins", r.Prefix)
+		return fmt.Errorf("the end date of prefix %q is before its effective date", r.Prefix)
 	}
-	if err := checkPeriod(r.Period); err != nil {
+	if err := cmp.Or(schema.CheckText(r.Area), checkPeriod(r.Period)); err != nil {
 		return err
 	}
 	return r.rate(billing.Rounding{}).Validate()

@@ -12,8 +12,8 @@ import (
 	"tandem/fsm/core"
 )
 
-// RateChunks holds the rows of one version of a rate table, from which an index is built. It remains valid when later
-// entries are applied.
+// RateChunks holds the rows of one version of a rate table, from which an index is built. It remains valid while later
+// log entries are applied.
 type RateChunks struct {
 	Table   string
 	Version uint64
@@ -23,7 +23,7 @@ type RateChunks struct {
 	now     core.Instant // rows that have expired by this time are left out
 }
 
-// codeChange holds the rows that have replaced the imported rows of a prefix.
+// codeChange holds the rates of a prefix that was edited after the import. They replace the prefix's imported rates.
 type codeChange struct {
 	prefix string
 	rows   []RateRow
@@ -57,16 +57,16 @@ func (s *State) RateChunks(table string, version uint64) (RateChunks, bool) {
 	return c, true
 }
 
-// Has reports whether the version was imported as exactly these chunks.
+// Has reports whether the imported rows of the rate table version are identical to the given chunks.
 func (c RateChunks) Has(chunks []PackedRates) bool {
 	return slices.EqualFunc(c.chunks, chunks, PackedRates.Equal)
 }
 
-// Changed reports whether individual rates have been changed since the import.
+// Changed reports whether any rate of the version has been edited with [SetRate] since the import.
 func (c RateChunks) Changed() bool { return len(c.changes) > 0 }
 
-// From yields the rows in order, starting at the given prefix. It applies individual changes and skips expired rows.
-// Each yielded row is valid only until the next row is yielded.
+// From yields the rows in order, starting at the given prefix. It includes the edits made with [SetRate] and skips
+// expired rows. Each yielded row is valid only until the next row is yielded.
 func (c RateChunks) From(prefix string) iter.Seq[*RateRow] {
 	return func(visit func(*RateRow) bool) {
 		yield := func(r *RateRow) bool { return r.ended(c.now) || visit(r) }
@@ -74,8 +74,8 @@ func (c RateChunks) From(prefix string) iter.Seq[*RateRow] {
 		for len(changes) > 0 && changes[0].prefix < prefix {
 			changes = changes[1:]
 		}
-		// changed yields the changed rows whose prefix sorts before the given prefix, or all remaining changed rows if
-		// last is set.
+		// changed yields the rate rows that were edited after the import, up to but excluding the prefix passed as the
+		// first argument. If the second argument is true, it yields all remaining edited rows.
 		changed := func(before string, last bool) bool {
 			for len(changes) > 0 && (last || changes[0].prefix < before) {
 				for i := range changes[0].rows {
@@ -162,8 +162,8 @@ func (r *Index) appendCode(to []RateRow, prefix string) []RateRow {
 	return to
 }
 
-// longest appends the imported rows of the longest prefix that matches number, and returns the length of that prefix.
-// It returns nil and -1 if no prefix matches.
+// longest finds the longest prefix in an imported rate deck that matches a phone number. It appends that prefix's rates
+// to the given slice, and returns the slice and the length of the prefix. It returns nil and -1 if no prefix matches.
 func (r *Index) longest(to []RateRow, number string) ([]RateRow, int) {
 	if r.tariff != nil {
 		if value, n, ok := r.tariff.Lookup(number); ok {
@@ -191,8 +191,9 @@ func (s *State) rowsFor(k core.VersionKey, prefix string) []RateRow {
 	return s.ratesOf(k).appendCode(nil, prefix)
 }
 
-// find looks for the longest prefix of number that has a rate in effect at moment m. It returns the effective row and
-// all rows of that prefix, or nil. The rows are unpacked into the buffer room if they fit.
+// find looks for the longest prefix of a number that has a rate in effect at the given time. It returns the row that
+// applies and all rows of that prefix, or nil if no prefix has a rate. The rows are unpacked into the given buffer if
+// they fit.
 func (s *State) find(room []RateRow, k core.VersionKey, number string, m moment) (row *RateRow, rows []RateRow) {
 	r, c := s.ratesOf(k), s.ix.changed[k]
 	for n := min(len(number), billing.MaxPrefix); n >= 0; n-- {
@@ -224,8 +225,8 @@ type Priced struct {
 }
 
 // Price returns the rate for number from the table's current version, and reports whether there is a rate. If the price
-// changes during the call, the times of the changes assume that the call begins now. Price may fill a cache, so outside
-// Apply it must be called on a copy from [State.Reader].
+// changes during the call, the times of the changes are calculated for a call that begins now. Price may fill a cache,
+// so outside Apply it must be called on a copy from [State.Reader].
 func (s *State) Price(table, number string) (Priced, bool) {
 	return s.PriceAt(table, number, s.env.Now)
 }
@@ -249,13 +250,13 @@ func (s *State) PriceAt(table, number string, at core.Time) (Priced, bool) {
 	return p, true
 }
 
-// moment returns the given time as interpreted by the rate table's calendar.
+// moment combines a time with the rate table's calendar, for finding the rates that apply at that time.
 func (s *State) moment(t *RateTable, at core.Time) moment {
 	return moment{clock: s.clock(t.Calendar), dates: core.InstantOf(at), hours: at}
 }
 
-// rowAt returns the row that applies to number at the given time, all rows of its prefix, and the version that contains
-// them.
+// rowAt looks up a phone number in a rate table. It returns the rate that applies at the given time, all rates with the
+// same prefix, and the version of the table that holds them.
 func (s *State) rowAt(room []RateRow, t *RateTable, number string, at core.Time) (row *RateRow, rows []RateRow, version uint64) {
 	if version = t.versionAt(at); version == 0 {
 		return nil, nil, 0
@@ -267,13 +268,14 @@ func (s *State) rowAt(room []RateRow, t *RateTable, number string, at core.Time)
 // fewRates is the number of rows that can be indexed in about a millisecond.
 const fewRates = 5000
 
-// ratesOf returns the index of a version, which must exist. Apply must not wait for a large index to be built, so for
-// more than fewRates rows the result searches the chunks directly until the index is installed.
+// ratesOf returns the index of a version, which must exist. Apply must not wait for a large index to be built. If the
+// version has more than fewRates rows and its index is not installed yet, ratesOf returns a slower stand-in that
+// searches the rows directly.
 func (s *State) ratesOf(k core.VersionKey) *Index {
 	if r := s.ix.rates[k]; r != nil {
 		return r
 	}
-	if s.sharedIndexes { // a reader must not write to the map of the state that it was copied from
+	if s.sharedIndexes { // a read-only copy of the state must not write to the map that it shares with the original
 		s.ix.rates, s.sharedIndexes = maps.Clone(s.ix.rates), false
 	}
 	c, _ := s.RateChunks(k.Table, k.Version)

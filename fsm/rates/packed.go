@@ -91,12 +91,13 @@ func (r *packedRate) unpack(texts string) RateRow {
 	}
 }
 
-// holds reports whether the row is in effect at the given time and is not restricted to a period.
+// holds reports whether the rate row is in effect at the given time and applies at all hours of the week.
 func (r *packedRate) holds(at core.Instant) bool {
 	return r.from <= at && (r.until == 0 || at < r.until) && uint8(r.period) == 0
 }
 
-// terms stores the row's billing rate in *to. It is like [RateRow.rate], but avoids unpacking the row's strings.
+// terms copies the row's price, connection fee and billing increments into the given rate, and sets its rounding. It is
+// faster than unpacking the whole row, because it skips the row's strings.
 func (r *packedRate) terms(to *billing.Rate, rounding billing.Rounding) {
 	to.Price, to.ConnectFee, to.Rounding, to.Changes = r.price, r.connectFee, rounding, nil
 	to.First, to.Next = billing.Seconds(r.first), billing.Seconds(r.next)

@@ -30,7 +30,7 @@ type State struct {
 	calendars     table.Table[string, Calendar]
 	exchangeRates table.Table[string, ExchangeRate]
 	resellers     Resellers
-	sharedIndexes bool // ix.rates belongs to the state that this reader was copied from
+	sharedIndexes bool // set in a read-only copy that still shares the map ix.rates with the original
 
 	ix indexes
 }
@@ -45,11 +45,11 @@ type indexes struct {
 	rateRows    int
 }
 
-// Resellers is the interface through which package rates asks about resellers. They belong to packages that this
-// package may not import.
+// Resellers is the interface through which this package gets information about resellers. It is needed because this
+// package may not import the packages that manage resellers.
 type Resellers interface {
-	// OutsideReferrer returns the name of a record that uses the rate table but does not belong to a customer of the
-	// table's reseller. It returns "" if there is no such record.
+	// OutsideReferrer checks that a reseller's rate table is used only by that reseller's customers. It returns the
+	// name of any other record that uses the table, or "" if there is none.
 	OutsideReferrer(*RateTable) string
 	// BranchRateRows counts the rows of all rate tables in the hierarchy that a reseller belongs to.
 	BranchRateRows(agent string) int
@@ -79,7 +79,7 @@ func New(env *core.Env) *State {
 	return s
 }
 
-// Connect gives the state access to the resellers. It must be called before any other method.
+// Connect sets the interface through which this package looks up resellers. It must be called before any other method.
 func (s *State) Connect(r Resellers) { s.resellers = r }
 
 // Reindex builds the indexes from the tables. It must be called after the tables have been loaded.
@@ -103,7 +103,8 @@ func (s *State) Reindex(_ *core.Tx) {
 // Verify checks the loaded records for faults that would make Reindex or a command panic.
 func (s *State) Verify() error {
 	for _, k := range s.versions.Keys() {
-		// Periods are not checked here. A rate with an unknown period never applies, but it cannot make Apply panic.
+		// The time periods that the rates refer to are not checked here. An unknown period is harmless: its rate never
+		// applies, and Apply does not panic.
 		if err := s.verifyVersion(k, func(string) error { return nil }); err != nil {
 			return err
 		}
@@ -118,7 +119,7 @@ func (s *State) Verify() error {
 	}
 	for _, k := range s.changes.Keys() {
 		if s.versions.Get(k.VersionKey) == nil || len(k.Prefix) > billing.MaxPrefix {
-			return fmt.Errorf("rate table %s: invalid change to version %d", k.Table, k.Version)
+			return fmt.Errorf("rate table %s: a stored price change in version %d is invalid", k.Table, k.Version)
 		}
 	}
 	return nil
@@ -128,13 +129,13 @@ func (s *State) Verify() error {
 func (s *State) verifyVersion(k core.VersionKey, checkPeriod func(string) error) error {
 	v, t := s.versions.Get(k), s.tables.Get(k.Table)
 	if t == nil {
-		return fmt.Errorf("rate table %s of version %d is not there", k.Table, k.Version)
+		return fmt.Errorf("rate table %s not found, although its version %d is still stored", k.Table, k.Version)
 	}
 	var seen rateVersion
 	for i := range min(v.Chunks, maxChunks) {
 		chunk := s.chunks.Get(core.ChunkKey{VersionKey: k, Chunk: i})
 		if chunk == nil || chunk.Rows.Len() == 0 {
-			return fmt.Errorf("rate table %s, version %d: chunk %d is not there", k.Table, k.Version, i)
+			return fmt.Errorf("rate table %s, version %d: part %d of the stored rates is missing", k.Table, k.Version, i)
 		}
 		stored := &chunk.Rows
 		for j := range stored.Len() {
@@ -146,12 +147,12 @@ func (s *State) verifyVersion(k core.VersionKey, checkPeriod func(string) error)
 		seen.Rows += uint32(stored.Len())
 	}
 	if seen.Rows != v.Rows {
-		return fmt.Errorf("rate table %s, version %d: %d rows of %d", k.Table, k.Version, seen.Rows, v.Rows)
+		return fmt.Errorf("rate table %s, version %d: %d rows are stored, but %d are expected", k.Table, k.Version, seen.Rows, v.Rows)
 	}
 	return nil
 }
 
-// Check verifies that the calendar of each rate table has the periods that its rates name. The error wraps
+// Check verifies that every period to which a rate refers exists in the calendar of the rate's table. The error wraps
 // [core.ErrInvariant].
 func (s *State) Check() error {
 	for _, k := range s.versions.Keys() {
@@ -169,7 +170,8 @@ func (s *State) Expire(tx *core.Tx) {
 	s.ix.rateImports.Expire(s.env.Now, s.expireRateImport)
 }
 
-// WantsTick reports whether a version of a rate table is waiting for its effective time.
+// WantsTick reports whether a version of a rate table is scheduled to take effect, in which case log time must keep
+// advancing.
 func (s *State) WantsTick() bool { return s.ix.activation.Len() > 0 }
 
 // Bounds returns the current usage of the capacity limits in this package, other than the limits on the number of
@@ -178,8 +180,9 @@ func (s *State) Bounds() []core.Bound {
 	return []core.Bound{{Name: "rate_row", Used: s.ix.rateRows, Most: maxRateRows}}
 }
 
-// Reader returns a shallow copy of the state that takes the log time from env. One goroutine can use the copy to run
-// the code of Apply as a read-only query. The copy must not be used to change records or be kept after the query.
+// Reader returns a shallow copy of the state for read-only queries. The copy takes the log time from env, so one
+// goroutine can run the same code as Apply at a different time. The copy must not be used to change records, and must
+// not be kept after the query.
 func (s *State) Reader(env *core.Env) *State {
 	r := *s
 	r.env, r.sharedIndexes = env, true

@@ -12,25 +12,28 @@ import (
 // from main memory that a processor can have in flight.
 const MaxSearches = 24
 
-// Search looks up prices in one rate table repeatedly. It remembers where the table and its index are, so it must
-// be reset to the zero value whenever [State.Moves] changes.
+// Search holds the state for repeated price lookups in one rate table. It caches pointers to the table and its index,
+// so it must be reset to the zero value whenever [State.Moves] changes.
 type Search struct {
 	table *RateTable
 	rates *Index
 
 	Found bool // the last search found a price
-	// Depth and Until tell the caller how to cache the last result. The result holds for every number that starts with
-	// the same Depth digits, and is valid until the time Until. Until is 0 if the validity is unknown.
+	// Depth and Until say when the result of the last lookup may be reused. The result is valid for every number with
+	// the same first Depth digits. Until is the time at which the result expires, or 0 if that time is unknown.
 	Depth int
 	Until core.Time
 }
 
-// Moves returns a counter that changes whenever a pointer to a rate table or its index becomes invalid.
+// Moves returns a counter that changes whenever pointers to rate tables or their indexes become invalid. Code that
+// caches such a pointer compares the counter to find out whether the pointer is still usable.
 func (s *State) Moves() uint64 { return s.tables.Moves() + s.versions.Moves() + s.chunks.Moves() }
 
-// PrepareSearch points a search at the version of a table that is in force. It returns false if there is no such
-// version or its index has not been built; the search must then not be passed to [State.SearchAll]. It may fill a
-// cache, so outside Apply it must be called on a copy from [State.Reader].
+// PrepareSearch sets up a search to use the current version of a rate table. It returns false if no version is in force
+// or the version's index has not been built. In that case, do not pass the search to [State.SearchAll].
+//
+// PrepareSearch may write to a cache. Code that runs outside Apply must therefore call it on a copy of the state from
+// [State.Reader].
 func (s *State) PrepareSearch(q *Search, id string) bool {
 	if q.table == nil || q.table.ID != id {
 		if q.table, q.rates = s.tables.Get(id), nil; q.table == nil {
@@ -48,7 +51,7 @@ func (s *State) PrepareSearch(q *Search, id string) bool {
 }
 
 // SearchAll looks up the current price of a number in the rate table of each search, and stores the price of all[i] in
-// prices[i], without the table and area names. It runs the searches together so that their memory accesses overlap,
+// prices[i], without the table name. It runs the searches together so that their memory accesses overlap,
 // because the tables of many carriers do not fit into the CPU cache. It may fill a cache, so outside Apply it must be
 // called on a copy from [State.Reader].
 func (s *State) SearchAll(all []*Search, number string, prices []*Priced) {
@@ -74,6 +77,7 @@ func (s *State) SearchAll(all []*Search, number string, prices []*Priced) {
 		case ok:
 			rows[i].terms(&p.Rate, cmp.Or(q.table.Rounding, s.env.Rounding))
 			p.Version, p.Prefix, p.Period = q.rates.key.Version, number[:length], ""
+			p.Area = rows[i].area.in(q.rates.chunks[value>>chunkAt].texts)
 		}
 	}
 }

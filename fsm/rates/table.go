@@ -22,13 +22,13 @@ type RateTable struct {
 	Calendar string // defines periods and time zone; empty means TIME_ZONE
 	Split    bool   // change the price mid-call when the call crosses into another period
 	Agent    string // reseller that may change the rates
-	Layout   string // how to parse rate decks for this table; opaque to Apply
+	Layout   string // import profile for the rate decks of this table; opaque to Apply
 
 	// The state machine maintains the following fields. An fsm.Put does not change them.
 	Active   uint64    // active version; 0 if there is none yet
 	Rows     uint32    // row count of the active version
 	Previous uint64    // previous version, kept for a one-step rollback
-	Since    core.Time // when Active replaced Previous; 0 after a rollback, which is retroactive
+	Since    core.Time // when Active replaced Previous; 0 after a rollback, which applies retroactively
 	Pending  []PendingRates
 	Changed  uint64 // log index of the last change to its rates
 }
@@ -49,7 +49,7 @@ func (p *PendingRates) Fields(c *wire.Codec) {
 // RateTableEntity describes the rate table as an entity.
 var RateTableEntity = core.Entity{
 	Kind: core.SubjectRateTable, Path: "/rate-tables", Key: "id",
-	Help: "A price list; its rates are imported",
+	Help: "A rate table holds the prices of calls by prefix. Fill it by importing a rate deck",
 	New:  func(id string) core.Record { return &RateTable{ID: id} },
 }
 
@@ -60,14 +60,28 @@ func (t *RateTable) Subject() core.Subject {
 
 // Describe implements [core.Record].
 func (t *RateTable) Describe(d *schema.Description) {
-	d.Group("prices")
-	schema.Add(d, 1, "currency", &t.Currency, core.CurrencyCode, "Currency of its prices (ISO 4217), such as USD").Required()
-	schema.Add(d, 2, "rounding", &t.Rounding, feeRounding, "How durations and fees are rounded").Default("as the system's parameters say")
-	schema.Add(d, 3, "calendar", &t.Calendar, core.CalendarRef, "Calendar that names periods and has the time zone").Common().Default("TIME_ZONE, no names")
-	schema.Add(d, 4, "split", &t.Split, schema.Bool, "Calls that go on into other hours are charged by parts, not by their start")
-	schema.Add(d, 10, "agent", &t.Agent, core.AccountRef, "The reseller that sets its prices, for its customers").Default("none")
-	d.Group("import")
-	schema.Add(d, 20, "deck", &t.Layout, deckLayout, "How its files are read, where they do not say it themselves")
+	d.Group("pricing rules")
+	schema.Add(d, 1, "currency", &t.Currency, core.CurrencyCode,
+		"The ISO 4217 currency of all rates in the table").
+		Label("Rate currency").Example("USD").Required()
+	schema.Add(d, 2, "rounding", &t.Rounding, feeRounding,
+		"How this table rounds talk time and fees. For example, 50/4/up means that a partial second of at least "+
+			"50 ms is billed as a full second, that fees have 4 decimals, and that fees are rounded up").
+		Label("Rounding rules").Example("50/4/up").Default("the system's billing parameters")
+	schema.Add(d, 3, "calendar", &t.Calendar, core.CalendarRef,
+		"The calendar that supplies the time zone and named periods, such as peak and off-peak").
+		Label("Calendar for periods").Default("the system time zone, no named periods").Basic()
+	schema.Add(d, 4, "split", &t.Split, schema.Bool,
+		"If a call spans several periods, such as peak and off-peak, charge each part at the rate of its period. "+
+			"Otherwise, the rate at the start applies to the whole call").
+		Label("Split calls across periods")
+	schema.Add(d, 10, "agent", &t.Agent, core.AccountRef,
+		"The reseller that may edit this table and assign it to its customers").
+		Label("Owned by reseller").Naming("reseller")
+	d.Group("rate deck import")
+	schema.Add(d, 20, "deck", &t.Layout, deckLayout,
+		"The import profile, in JSON. It stores how to read the columns and notes of this table's rate decks, and each import updates it").
+		Label("Import profile").Example(`{"increments":"60/60"}`)
 }
 
 // Fields implements [core.Encodable].
@@ -96,7 +110,7 @@ var (
 			n, err := strconv.ParseInt(text, 10, 8)
 			r, bad := billing.NewRounding(0, n, billing.HalfUp)
 			if err != nil || bad != nil {
-				return 0, fmt.Errorf("%q: want 0 to 6", text)
+				return 0, fmt.Errorf("%q must be a number from 0 to 6", text)
 			}
 			return r.Drop, nil
 		})
@@ -105,9 +119,16 @@ var (
 func validRounding(r billing.Rounding) error { return billing.Rate{Rounding: r}.Validate() }
 
 func describeRounding(r *billing.Rounding, d *schema.Description) {
-	schema.Add(d, 1, "threshold_ms", &r.ThresholdMillis, roundingThreshold, "Fraction of a second from which a duration is rounded up; 1 bills every started second").Default("50")
-	schema.Add(d, 2, "decimals", &r.Drop, keptDecimals, "Decimals of fees").Required()
-	schema.Add(d, 3, "mode", &r.Mode, roundingMode, "What becomes of further decimals").Required()
+	schema.Add(d, 1, "threshold_ms", &r.ThresholdMillis, roundingThreshold,
+		"Round a partial second up to a full second if it has at least this many milliseconds. Enter 1 to bill "+
+			"every started second").
+		Label("Round-up threshold").Default("50")
+	schema.Add(d, 2, "decimals", &r.Drop, keptDecimals,
+		"Fees are rounded to this many decimal places").
+		Label("Decimals of fees").Required()
+	schema.Add(d, 3, "mode", &r.Mode, roundingMode,
+		"The direction in which fees are rounded").
+		Label("Rounding mode").Required()
 }
 
 func (s *State) admitRateTable(_ *core.Tx, t, old *RateTable) core.Outcome {
@@ -116,15 +137,16 @@ func (s *State) admitRateTable(_ *core.Tx, t, old *RateTable) core.Outcome {
 	}
 	if old.Currency != t.Currency {
 		if user := s.env.FirstReferrer(t.Subject(), nil); user != "" {
-			return core.Reject(core.Conflict, fmt.Sprintf("rate table %q is used by %s: its currency stays", t.ID, user))
+			return core.Reject(core.Conflict, fmt.Sprintf("rate table %q is used by %s, so its currency cannot be changed", t.ID, user))
 		}
 	}
 	if user := s.resellers.OutsideReferrer(t); user != "" {
-		return core.Reject(core.Conflict, fmt.Sprintf("rate table %q is used by %s, which is not below agent %q", t.ID, user, t.Agent))
+		return core.Reject(core.Conflict, fmt.Sprintf("rate table %q is used by %s, which does not belong to reseller %q", t.ID, user, t.Agent))
 	}
 	priced := old.Active != 0 || len(old.Pending) > 0
 	if k := s.calendars.Get(old.Calendar); priced && old.Calendar != t.Calendar && k != nil && len(k.Periods) > 0 {
-		return core.Reject(core.Conflict, fmt.Sprintf("rate table %q may have prices by the periods of calendar %q: it stays", t.ID, old.Calendar))
+		return core.Reject(core.Conflict, fmt.Sprintf("the calendar of rate table %q cannot be changed, because its "+
+			"prices may refer to the periods of calendar %q", t.ID, old.Calendar))
 	}
 	if old.Calendar != t.Calendar && !plant.On(plant.StaleImport) {
 		s.dropUnfinished(old, 0) // unfinished imports were validated against the old calendar
@@ -139,7 +161,8 @@ func (s *State) releaseRateTable(_ *core.Tx, t *RateTable) core.Outcome {
 	return core.Outcome{}
 }
 
-// RowsOwnedBy counts the rows in all versions of the tables whose reseller is accepted by match.
+// RowsOwnedBy counts the rate table rows that belong to certain resellers, in all versions of their tables. The filter
+// function receives the ID of each table's owner and returns true if the table should be counted.
 func (s *State) RowsOwnedBy(match func(agent string) bool) (rows int) {
 	s.versions.Each(func(k core.VersionKey, v *rateVersion) {
 		if match(s.tables.Get(k.Table).Agent) {

@@ -21,8 +21,9 @@ func (t *RateTable) InForce(at core.Time) uint64 {
 	return version
 }
 
-// versionAt is like InForce, but also handles a time before the last activation. This is needed because a call's answer
-// is committed some time after it happened.
+// versionAt returns the rate table version that was in force at the given time, even if a newer version has been
+// activated since. A call may be answered just before a new version is activated, while its answer is committed just
+// afterwards. Such a call must be priced with the previous version.
 func (t *RateTable) versionAt(at core.Time) uint64 {
 	if at < t.Since && t.Previous != 0 {
 		return t.Previous
@@ -39,7 +40,7 @@ func (t *RateTable) Activated(version uint64) bool {
 	return version == t.Active || version == t.Previous || t.pending(version) >= 0
 }
 
-// dropUnfinished deletes the table's unfinished imports, oldest first, until at most keep imports remain.
+// dropUnfinished deletes the table's unfinished imports, oldest first, until no more than the given number remain.
 func (s *State) dropUnfinished(t *RateTable, keep int) {
 	all := slices.DeleteFunc(s.versionsOf(t.ID), func(k core.VersionKey) bool {
 		return t.Activated(k.Version)
@@ -71,11 +72,11 @@ type ActivateRates struct {
 	Version uint64
 	Rows    uint32    // how many rows the version must have
 	From    core.Time // when the version takes effect; 0 or a past time: now
-	// Since is set when the new rows were computed from the table's existing prices. It is the log index at which those
-	// prices were read. If any price has changed after that index, the activation is rejected. Since is 0 if the rows
-	// do not depend on the existing prices.
+	// Since guards against concurrent price changes. If the new rates were computed from the table's existing prices,
+	// Since is the log index at which those prices were read, and the activation is rejected if a price has changed
+	// since then. Otherwise Since is 0.
 	Since uint64
-	Memo  string // where the rows came from
+	Memo  string // note on the source of the rows
 }
 
 // Kind returns [core.KindActivateRates].
@@ -98,7 +99,7 @@ func (b *ActivateRates) Fields(c *wire.Codec) {
 func (s *State) ActivateRates(tx *core.Tx, b *ActivateRates) core.Outcome {
 	t := s.tables.Get(b.Table)
 	if t == nil {
-		return core.Reject(core.NotFound, fmt.Sprintf("rate table %q is not there", b.Table))
+		return core.Reject(core.NotFound, fmt.Sprintf("rate table %q not found", b.Table))
 	}
 	k := core.VersionKey{Table: b.Table, Version: b.Version}
 	v := s.versions.Get(k)
@@ -109,12 +110,12 @@ func (s *State) ActivateRates(tx *core.Tx, b *ActivateRates) core.Outcome {
 		return core.Reject(core.Conflict, fmt.Sprintf("version %d has %d rows, not %d: the import is not complete", b.Version, v.Rows, b.Rows))
 	case b.Since != 0 && t.Changed > b.Since:
 		s.discardImport(k)
-		return core.Reject(core.Conflict, fmt.Sprintf("prices of rate table %q have changed since the import began: import again", b.Table))
+		return core.Reject(core.Conflict, fmt.Sprintf("the prices of rate table %q changed during the import: import the file again", b.Table))
 	case b.From > s.env.Now && t.pending(b.Version) < 0 && len(t.Pending) >= maxPending:
 		s.discardImport(k)
-		return core.Reject(core.Full, fmt.Sprintf("rate table %q has %d versions to come", b.Table, len(t.Pending)))
+		return core.Reject(core.Full, fmt.Sprintf("rate table %q already has %d scheduled versions", b.Table, len(t.Pending)))
 	case b.From > s.env.Now && b.Version == t.Active:
-		return core.Reject(core.Conflict, fmt.Sprintf("version %d is in force already", b.Version))
+		return core.Reject(core.Conflict, fmt.Sprintf("version %d is already in force", b.Version))
 	}
 	if b.Memo != "" {
 		s.versions.Edit(k).Memo = b.Memo
@@ -198,20 +199,20 @@ func (b *RollbackRates) Fields(c *wire.Codec) {
 func (s *State) RollbackRates(tx *core.Tx, b *RollbackRates) core.Outcome {
 	t := s.tables.Get(b.Table)
 	if t == nil {
-		return core.Reject(core.NotFound, fmt.Sprintf("rate table %q is not there", b.Table))
+		return core.Reject(core.NotFound, fmt.Sprintf("rate table %q not found", b.Table))
 	}
 	i := t.pending(b.Version)
 	if b.Version == 0 || b.Version == t.Previous && i < 0 {
 		v := s.versions.Get(core.VersionKey{Table: t.ID, Version: t.Previous})
 		if v == nil {
-			return core.Reject(core.Conflict, fmt.Sprintf("rate table %q has no version before the one in force", t.ID))
+			return core.Reject(core.Conflict, fmt.Sprintf("rate table %q has no earlier version to roll back to", t.ID))
 		}
 		s.promote(t.ID, t.Previous, 0)
 		tx.Emit(core.Event{Kind: core.EventRates, ID: t.ID, Version: s.tables.Get(t.ID).Active})
 		return core.Outcome{Count: uint64(v.Rows)}
 	}
 	if i < 0 {
-		return core.Reject(core.NotFound, fmt.Sprintf("rate table %q has no version %d to come", t.ID, b.Version))
+		return core.Reject(core.NotFound, fmt.Sprintf("rate table %q has no scheduled version %d", t.ID, b.Version))
 	}
 	t = s.tables.Edit(b.Table)
 	t.Pending, t.Changed = slices.Delete(slices.Clone(t.Pending), i, i+1), s.env.Index
@@ -224,8 +225,9 @@ func (s *State) RollbackRates(tx *core.Tx, b *RollbackRates) core.Outcome {
 	return core.Outcome{Count: uint64(rows)}
 }
 
-// moment is the time for which a rate is looked up. The effective dates of a row are compared with dates, the time when
-// the call was answered. The period of a row is compared with hours, the time within the call that is being priced.
+// moment holds the two times by which a rate is looked up. The field "dates" is the time when the call was answered,
+// and is compared with a row's effective dates. The field "hours" is the point in the call that is being priced, and is
+// compared with a row's time-of-day period.
 type moment struct {
 	clock
 	dates core.Instant
@@ -234,12 +236,18 @@ type moment struct {
 
 // pick returns the row that is in effect among the rows of one prefix, or nil. A row whose period matches takes
 // precedence over a row without a period.
-func (m moment) pick(rows []RateRow) (found *RateRow) {
+func (m moment) pick(rows []RateRow) *RateRow {
+	return m.pickBy(rows, func(row int) core.Hours { return m.clock.hours(rows[row].Period) })
+}
+
+// pickBy returns the row that is in effect among the rows of one prefix, or nil. It calls hoursOf to get the hours of
+// the week in which a row applies.
+func (m moment) pickBy(rows []RateRow, hoursOf func(row int) core.Hours) (found *RateRow) {
 	var local core.LocalTime
 	known := false
 	for i := range rows {
 		r := &rows[i]
-		if r.From > m.dates || r.Until != 0 && r.Until <= m.dates {
+		if !r.validAt(m.dates) {
 			continue
 		}
 		if r.Period == "" {
@@ -249,29 +257,35 @@ func (m moment) pick(rows []RateRow) (found *RateRow) {
 		if !known {
 			local, known = m.at(m.hours), true
 		}
-		if m.clock.hours(r.Period).Has(local) {
+		if hoursOf(i).Has(local) {
 			return r
 		}
 	}
 	return found
 }
 
-// changesOf returns the price changes during a call that starts at m with the given price and lasts at most longest.
-// The price changes when the call crosses into the period of another of the given rows. During hours that have no
-// price, the previous price continues to apply.
+// validAt reports whether an instant lies within the row's effective dates.
+func (r *RateRow) validAt(at core.Instant) bool {
+	return r.From <= at && (r.Until == 0 || at < r.Until)
+}
+
+// changesOf returns the list of price changes for a call, given the call's start time, initial price and maximum
+// duration. A change occurs when the call enters the time-of-day period of a different rate row. During hours that have
+// no price, the previous price continues to apply.
 func (m moment) changesOf(rows []RateRow, price billing.Price, longest core.Time) (changes []billing.Change) {
-	var all []core.Hours
+	// Parse the hours once, because the loop below visits every start and end of every period.
+	all := make([]core.Hours, len(rows))
 	for i := range rows {
-		if rows[i].Period != "" {
-			all = append(all, m.clock.hours(rows[i].Period))
+		if rows[i].Period != "" && rows[i].validAt(m.dates) {
+			all[i] = m.clock.hours(rows[i].Period)
 		}
 	}
 	start := m.hours
-	for len(all) > 0 && len(changes) < billing.MaxChanges {
+	for len(changes) < billing.MaxChanges {
 		if m.hours = m.edge(m.hours, all); m.hours >= start+longest {
 			break
 		}
-		if r := m.pick(rows); r != nil && r.Price != price {
+		if r := m.pickBy(rows, func(row int) core.Hours { return all[row] }); r != nil && r.Price != price {
 			price = r.Price
 			changes = append(changes, billing.Change{After: m.hours.Sub(start), Price: price})
 		}

@@ -10,7 +10,7 @@ import (
 // Outcome is how an attempt at a gateway ended.
 type Outcome uint8
 
-// The outcomes.
+// The possible outcomes of a call attempt to a gateway.
 const (
 	Answered Outcome = iota
 	Busy
@@ -67,8 +67,8 @@ func (c *Counts) ACD() time.Duration { return c.Talk / time.Duration(max(c.Ended
 // PDD returns the average post-dial delay.
 func (c *Counts) PDD() time.Duration { return c.Delay / time.Duration(max(c.Rang, 1)) }
 
-// Quality is ranked in bands. Exact values would almost never tie, so noise would decide the order and the next key
-// would never be used.
+// ASR, ACD and PDD are grouped into bands of these sizes when gateways are ranked. Exact values would almost never tie,
+// so noise would decide the order and the next ranking key would never be used.
 const (
 	asrBand = 10 // percent
 	acdBand = 30 * time.Second
@@ -79,7 +79,7 @@ const (
 // would otherwise never get enough calls to be measured.
 const Unmeasured = math.MinInt64
 
-// Score returns the score of the counts for the key ByASR, ByACD or ByPDD. Smaller is better.
+// Score converts the call counts to a ranking score for the key ByASR, ByACD or ByPDD. A smaller score ranks higher.
 func (c *Counts) Score(key Key) int64 {
 	switch {
 	case key == ByASR:
@@ -102,16 +102,17 @@ func (c *Counts) add(d *Counts) {
 	c.Talk += d.Talk
 }
 
-// MaxSegments is the maximum number of segments in a window.
+// MaxSegments is the maximum number of time segments into which a meter's sliding window can be divided.
 const MaxSegments = 10
 
-// Window is the span of log time that a meter covers. It slides by one segment at a time.
+// Window describes the sliding time window over which a Meter counts. The window is divided into equal segments and
+// advances by one segment at a time.
 type Window struct {
 	Length   time.Duration
 	Segments uint32 // 1 to MaxSegments
 }
 
-// step returns the length of a segment in microseconds.
+// step returns the length, in microseconds, of each of the segments into which the sliding window is divided.
 func (w Window) step() int64 { return w.Length.Microseconds() / int64(w.Segments) }
 
 // Meter accumulates [Counts] over a sliding window of log time, which is given in microseconds. It holds no pointers,
@@ -122,7 +123,7 @@ type Meter struct {
 	segments [MaxSegments]Counts // newest first
 }
 
-// Add adds c to the segment that contains now.
+// Add adds the counts c to the window segment that contains the given time.
 func (m *Meter) Add(w Window, now int64, c *Counts) {
 	if step := w.step(); step != m.step {
 		*m = Meter{step: step}

@@ -11,9 +11,9 @@ import (
 // Key is one criterion by which gateways are ranked.
 type Key uint8
 
-// The keys.
+// The keys by which routing gateways can be ranked.
 const (
-	ByShare    Key = iota // divides calls by weight; it leaves no ties, so it is always the last key
+	ByShare    Key = iota // shares calls by weight; always the last key, because it leaves no ties
 	ByPrefix              // longest matching prefix first
 	ByPriority            // smallest number first
 	ByCost                // cheapest first
@@ -33,19 +33,19 @@ func KeyNames() []string {
 // the zero Order on success, so the zero value can mean "not set".
 type Order [keyCount]Key
 
-// ParseOrder parses keys separated by commas, such as "cost,asr". Remaining ties are broken by prefix, priority and
-// share. An empty text selects just these three keys.
+// ParseOrder parses a comma-separated list of route sort keys, such as "cost,asr". The keys prefix, priority and share
+// are added to break ties, so an empty list sorts by those three.
 func ParseOrder(text string) (Order, error) {
 	var keys []Key
 	for _, name := range strings.Fields(strings.ReplaceAll(strings.ToLower(text), ",", " ")) {
 		i := slices.Index(KeyNames(), name)
 		switch {
 		case i < 0:
-			return Order{}, fmt.Errorf("%.32q is no key: %s are possible", name, strings.Join(KeyNames(), ", "))
+			return Order{}, fmt.Errorf("unknown sort key %.32q: use one of %s", name, strings.Join(KeyNames(), ", "))
 		case slices.Contains(keys, Key(i)):
-			return Order{}, fmt.Errorf("%s is named twice", name)
+			return Order{}, fmt.Errorf("%s is listed twice", name)
 		case slices.Contains(keys, ByShare):
-			return Order{}, fmt.Errorf("%s has no effect behind share, which leaves no ties", name)
+			return Order{}, fmt.Errorf(`the sort key %s has no effect because it comes after "share": move "share" to the end of the route order`, name)
 		}
 		keys = append(keys, Key(i))
 	}

@@ -7,7 +7,8 @@ import (
 	"tandem/billing"
 )
 
-// Price holds a gateway's conditions on the prices of a call. All prices are calculated with [PerMinute].
+// Price holds the price and profit conditions that a call must meet to use a gateway. All prices are calculated with
+// [PerMinute].
 type Price struct {
 	Check     bool // the carrier must have a rate for the number
 	AllowLoss bool
@@ -20,7 +21,7 @@ type Price struct {
 type Cost struct {
 	Vendor  billing.Price // in the carrier's currency
 	Caller  billing.Price // in the caller's currency
-	Unknown Reason        // NoClearingRate: both costs are unknown; NoExchangeRate: Caller is unknown
+	Unknown Reason        // why a cost is unknown: NoClearingRate (both costs) or NoExchangeRate (Caller)
 }
 
 // PerMinute returns the effective price per minute of a call of the expected length, including the connect fee, the
@@ -33,8 +34,8 @@ func PerMinute(r billing.Rate, expected time.Duration) billing.Price {
 	return Scale(r.Price, int64(r.Billed(expected)/time.Second), seconds) + Scale(billing.Price(r.ConnectFee), 60*perAmount, seconds)
 }
 
-// Scale returns p × by / over. The arguments must not be negative. The result is capped low enough that results can be
-// added and subtracted without overflow.
+// Scale returns p * by / over. The arguments must not be negative. The result is capped at math.MaxInt64 / 4, so that
+// scaled prices can be added and subtracted without overflow.
 func Scale(p billing.Price, by, over int64) billing.Price {
 	const most = math.MaxInt64 / 4
 	if p == 0 || by == over { // true for most rates; saves a 128-bit division for each carrier
@@ -46,9 +47,9 @@ func Scale(p billing.Price, by, over int64) billing.Price {
 	return most
 }
 
-// Refuse compares what the caller pays with what the gateway costs, and returns the reason to skip the gateway, or
-// [Usable]. A known loss is rejected unless a setting allows it. A gateway with a minimum profit or margin is also
-// rejected if the profit cannot be calculated.
+// Refuse compares the customer's price with the gateway's cost. It returns the reason to skip the gateway, or [Usable].
+// The gateway is skipped if the call is known to make a loss, unless a setting allows that. A gateway that requires a
+// minimum profit or margin is also skipped if the profit cannot be calculated.
 func (p Price) Refuse(revenue billing.Price, cost Cost) Reason {
 	demanded, profit := p.MinProfit != 0 || p.MinMargin != 0, revenue-cost.Caller
 	switch {

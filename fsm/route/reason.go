@@ -3,7 +3,7 @@ package route
 // Reason says why a gateway is not a candidate.
 type Reason uint8
 
-// The reasons, in the order in which they are checked.
+// The reasons why routing skips a gateway, in the order in which they are checked. Usable means that no reason applies.
 const (
 	Usable Reason = iota
 	Disabled
@@ -12,6 +12,7 @@ const (
 	LinesBusy
 	CPSReached
 	GroupBusy
+	Unregistered
 	Out
 	Unreachable
 	Stalled
@@ -44,37 +45,39 @@ func (r Reason) String() string {
 	return [...]string{
 		Usable:             "usable",
 		Disabled:           "disabled",
-		NotAllowed:         "not allowed for this ingress",
+		NotAllowed:         "not allowed for this mapping gateway",
 		Closed:             "closed at this time",
 		LinesBusy:          "all lines busy",
-		CPSReached:         "calls per second reached",
-		GroupBusy:          "limit of its group reached",
+		CPSReached:         "CPS limit reached",
+		GroupBusy:          "gateway group limit reached",
+		Unregistered:       "not registered",
 		Out:                "out of service",
 		Unreachable:        "does not answer OPTIONS",
-		Stalled:            "connects no calls",
+		Stalled:            "recent calls all failed",
 		LowASR:             "ASR below minimum",
 		LowACD:             "ACD below minimum",
 		CallerForbidden:    "caller forbidden",
 		CalleeForbidden:    "callee forbidden",
-		LengthForbidden:    "length of callee forbidden",
-		AreaForbidden:      "area of callee forbidden",
+		LengthForbidden:    "callee length forbidden",
+		AreaForbidden:      "callee area forbidden",
 		PairForbidden:      "callee forbidden for this caller",
 		ForwarderForbidden: "forwarding number forbidden",
 		CallerBlocked:      "caller blacklisted",
 		CalleeBlocked:      "callee blacklisted",
-		NoClearingAccount:  "no clearing account",
-		VendorExhausted:    "money with the vendor used up",
-		NoClearingRate:     "no clearing rate",
+		NoClearingAccount:  "carrier account unavailable",
+		VendorExhausted:    "carrier balance used up",
+		NoClearingRate:     "no carrier rate",
 		NoExchangeRate:     "no exchange rate",
-		RateTooHigh:        "clearing rate above maximum",
+		RateTooHigh:        "carrier rate above maximum",
 		ProfitTooLow:       "profit below minimum",
-		Loss:               "would lose money (see --allow-loss)",
+		Loss:               "would lose money (see allow_loss)",
 		PoolBusy:           "no free number in its caller pool",
-		PlanFull:           "enough candidates before it",
+		PlanFull:           "enough routes ranked higher",
 	}[r]
 }
 
-// suspends reports whether the gateway is only suspected of not working, so that it can still be a last resort.
+// suspends reports whether this reason for skipping a gateway is a suspected fault, such as a low ACD. Such a gateway
+// can still be used as a last resort.
 func (r Reason) suspends() bool { return r >= Out && r <= LowACD }
 
 // atLimit reports whether a gateway works but has no room for another call.

@@ -19,30 +19,33 @@ import (
 )
 
 const (
-	// MaxCandidates is the maximum number of gateways in a plan. No caller would wait for a ninth attempt.
+	// MaxCandidates is the maximum number of gateways that are tried for one call. No caller would wait for more
+	// attempts.
 	MaxCandidates = 8
 	// MaxSkipped is the maximum number of skipped gateways that a selection lists.
 	MaxSkipped = 64
 )
 
-// Gateway holds the settings of a routing gateway that the index needs.
+// Gateway holds the settings of a routing gateway that are needed to look it up by prefix and to rank it.
 type Gateway struct {
 	ID       string
 	Prefixes []string // callee prefixes in normal form; "" matches every callee
-	// Terminate excludes all prefixes that are shorter than the prefix by which this gateway was found.
+	// Terminate stops the search for routes at this gateway's prefix. Gateways that match the called number only with a
+	// shorter prefix are not used.
 	Terminate bool
-	// Fixed means that the gateway's [Facts] always have the Priority below, so it can be ranked without fetching them.
+	// Fixed means that the gateway's priority never varies from the Priority field, so the gateway can be ranked
+	// without fetching its [Facts].
 	Fixed    bool
 	Priority int32
 }
 
-// Facts is the state of a gateway at the moment of a call.
+// Facts holds the priority, load and availability of a gateway at the time of a call.
 type Facts struct {
 	Priority int32  // lower values are tried first
 	Live     uint32 // number of live calls
 	Lines    uint32 // maximum number of concurrent calls; 0: no limit
-	Weight   uint32 // its share among gateways of equal rank; 0 counts as 1
-	Demoted  bool   // it ranks after all gateways that are not demoted
+	Weight   uint32 // the gateway's share of calls among gateways of equal rank; 0 counts as 1
+	Demoted  bool   // the gateway ranks after all gateways that are not demoted
 	// Skip is the reason why the gateway is not a candidate, if that is already known.
 	Skip Reason
 }
@@ -50,30 +53,32 @@ type Facts struct {
 // Ref is the position of a gateway in the list that the [Index] was built from.
 type Ref uint16
 
-// Switch supplies the current data about gateways during the selection for one call.
+// Switch is the interface through which route selection gets the current state, prices and quality of gateways for one
+// call.
 type Switch interface {
-	// Facts fills in the state of a gateway. It is called at most once for each matching gateway.
+	// Facts writes the current state of gateway g into f. It is called at most once for each gateway that matches the
+	// call.
 	Facts(g Ref, f *Facts)
-	// Quote announces the gateways that will be passed to Refuse next, because it is faster to look up their prices
-	// together.
+	// Quote loads the prices of the given gateways in one batch. It is called before the method Refuse checks these
+	// gateways, because one batch is faster than a lookup for each gateway.
 	Quote(gateways []Ref)
-	// Score sets the gateways' scores for the key ByCost, ByASR, ByACD or ByPDD. It is called only for gateways that
-	// the previous keys left tied.
+	// Score fills in the score of each given gateway for one sort key: ByCost, ByASR, ByACD or ByPDD. It is called only
+	// for gateways that rank equally on all earlier sort keys.
 	Score(tied []Rival, key Key)
 	// Refuse checks a gateway against number rules, the blacklist and rates. It returns the reason to skip the gateway,
-	// or [Usable]. It is called in ranking order until there are enough candidates.
+	// or [Usable]. Routing calls it for each gateway, best first, until enough usable gateways are found.
 	Refuse(g Ref) Reason
 }
 
-// Candidate is a chosen gateway.
+// Candidate is a routing gateway that routing has selected as a possible route for a call.
 type Candidate struct {
 	ID       string
 	Prefix   string // the prefix by which it was found
 	Priority int32
-	Despite  Reason // why it would be skipped if the number had another gateway
+	Despite  Reason // for a last resort: why it would be skipped if there were another gateway
 }
 
-// Skip is a gateway that was found and not chosen.
+// Skip is a gateway that matches the callee's prefix but is left out of the call's routes, with the reason.
 type Skip struct {
 	ID     string
 	Reason Reason
@@ -89,17 +94,18 @@ type Index struct {
 // matches holds the gateways that share one prefix.
 type matches struct {
 	rivals []Rival // ascending by id
-	// particular is set if the facts of some gateway are needed at once, or if some gateway may also match the number
-	// by another prefix. Otherwise the search can add all the gateways without examining them.
+	// particular is set if routing must evaluate each gateway of this prefix separately. That is necessary if a
+	// gateway's rank depends on its current state, or if a gateway has a second prefix that may match the same number.
+	// Otherwise all the gateways become candidates in one step.
 	particular bool
 }
 
-// NewIndex builds an index of up to 65,536 gateways. Its cost is proportional to the total number of prefixes, so after
-// many changes it should be built only once, at the next call. For an invalid prefix or a duplicate ID, the error names
-// the gateway.
+// NewIndex builds an index of up to 65,536 gateways. Its cost is proportional to the total number of prefixes, so the
+// index should be rebuilt when the next call is routed, and not after every change. For an invalid prefix or a
+// duplicate ID, the error names the gateway.
 func NewIndex(gateways []Gateway) (*Index, error) {
 	if len(gateways) > math.MaxUint16+1 {
-		return nil, fmt.Errorf("%d gateways: too many", len(gateways))
+		return nil, fmt.Errorf("too many gateways: %d", len(gateways))
 	}
 	x := &Index{gateways: slices.Clone(gateways), prefixes: map[string]matches{}}
 	byID := make([]Ref, len(gateways))
@@ -110,7 +116,7 @@ func NewIndex(gateways []Gateway) (*Index, error) {
 	for i, ref := range byID {
 		g := &gateways[ref]
 		if i > 0 && gateways[byID[i-1]].ID == g.ID {
-			return nil, fmt.Errorf("gateway %q: twice", g.ID)
+			return nil, fmt.Errorf("gateway %q is listed twice", g.ID)
 		}
 		prefixes, err := number.Prefixes(g.Prefixes)
 		if err != nil {

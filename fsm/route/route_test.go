@@ -15,12 +15,12 @@ import (
 	"tandem/fsm/route"
 )
 
-// board is a switch whose answers are written down.
+// board is a route.Switch that gives predefined answers.
 type board struct {
 	facts   map[string]route.Facts
 	refuse  map[string]route.Reason
-	scores  map[string][4]int64 // from ByCost on
-	refused []string            // which were asked for, in order
+	scores  map[string][4]int64 // scores for ByCost and the keys after it
+	refused []string            // the gateways for which Refuse was called, in order
 	index   *route.Index
 	quoted  []route.Ref
 }
@@ -48,8 +48,7 @@ func (b *board) Refuse(g route.Ref) route.Reason {
 	return b.refuse[b.index.ID(g)]
 }
 
-// index builds an index from "id: prefix prefix ..."; "!" behind the id is
-// terminate.
+// index builds an index from lines of the form "id: prefix prefix ...". A "!" after the ID sets Terminate.
 func index(t testing.TB, lines ...string) *route.Index {
 	t.Helper()
 	var gateways []route.Gateway
@@ -79,7 +78,7 @@ func query(callee, order string) route.Query {
 	return route.Query{Callee: callee, Order: o, Explain: true}
 }
 
-// show prints a selection: candidates with their prefixes, then who was skipped.
+// show prints a selection: the candidates with their prefixes, and then the skipped gateways.
 func show(s *route.Selection) string {
 	var words []string
 	for _, c := range s.Candidates {
@@ -100,7 +99,7 @@ func TestSelect(t *testing.T) {
 		callee string
 		want   string
 	}{
-		// The example of VOS3000's documents: 90080001.
+		// This is the example from the VOS3000 documentation, a call to 90080001.
 		{"continue", []string{"a: 90080", "b: 900", "c: 9"}, nil, nil, "90080001", "a/90080 b/900 c/9"},
 		{"terminate", []string{"a: 90080", "b!: 900", "c: 9"}, nil, nil, "90080001", "a/90080 b/900"},
 		{"terminate at the longest", []string{"a!: 90080", "b: 900", "c: 9"}, nil, nil, "90080001", "a/90080"},
@@ -117,7 +116,7 @@ func TestSelect(t *testing.T) {
 		{"disabled terminates nothing", []string{"a!: 900", "c: 9"}, map[string]route.Facts{"a": {Skip: route.Disabled}}, nil,
 			"90080001", "c/9 -a(disabled)"},
 		{"not allowed terminates nothing", []string{"a!: 900", "c: 9"}, map[string]route.Facts{"a": {Skip: route.NotAllowed}}, nil,
-			"90080001", "c/9 -a(not allowed for this ingress)"},
+			"90080001", "c/9 -a(not allowed for this mapping gateway)"},
 
 		{"nothing", []string{"a: 44"}, nil, nil, "90080001", ""},
 		{"every callee", []string{"a: -", "b: 44"}, nil, nil, "4420", "b/44 a/"},
@@ -137,11 +136,11 @@ func TestSelect(t *testing.T) {
 
 		{"refused", []string{"a: 44", "b: 44", "c: 4"}, nil,
 			map[string]route.Reason{"a": route.NoClearingRate, "c": route.CalleeForbidden},
-			"4420", "b/44 -a(no clearing rate) -c(callee forbidden)"},
+			"4420", "b/44 -a(no carrier rate) -c(callee forbidden)"},
 		{"nine", []string{"a: 4", "b: 4", "c: 4", "d: 4", "e: 4", "f: 4", "g: 4", "h: 4", "i: 4", "j: -"}, nil, nil,
-			"4420", "a/4 b/4 c/4 d/4 e/4 f/4 g/4 h/4 -i(enough candidates before it) -j(enough candidates before it)"},
+			"4420", "a/4 b/4 c/4 d/4 e/4 f/4 g/4 h/4 -i(enough routes ranked higher) -j(enough routes ranked higher)"},
 	}
-	var s route.Selection // reused: nothing of one search may be left in the next
+	var s route.Selection // reused, to check that one search does not affect the next
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			b := &board{facts: tt.facts, refuse: tt.refuse}
@@ -183,8 +182,8 @@ func TestBounds(t *testing.T) {
 
 func TestNewIndexErrors(t *testing.T) {
 	for want, gateways := range map[string][]route.Gateway{
-		`gateway "a": twice`: {{ID: "a"}, {ID: "b"}, {ID: "a"}},
-		`gateway "a": prefix "4x": 'x', only 0-9, * and # are possible: not a number`: {{ID: "a", Prefixes: []string{"4x"}}},
+		`gateway "a" is listed twice`: {{ID: "a"}, {ID: "b"}, {ID: "a"}},
+		`gateway "a": prefix "4x" contains 'x', but only 0-9, * and # are allowed: not a number`: {{ID: "a", Prefixes: []string{"4x"}}},
 	} {
 		if _, err := route.NewIndex(gateways); err == nil || err.Error() != want {
 			t.Errorf("error %v, want %s", err, want)
@@ -234,7 +233,7 @@ func TestSelectAgainstModel(t *testing.T) {
 	})
 }
 
-// model is Select without an index.
+// model is a naive implementation of Select that uses no index.
 func model(gateways []route.Gateway, b *board, callee string, keys []string) (ids []string) {
 	depth := map[string]int{} // length of the longest matching prefix
 	floor := 0
@@ -322,8 +321,8 @@ func TestPerMinute(t *testing.T) {
 	}
 }
 
-// TestShares: any hundred calls in a row are divided by weight, and so are the calls of a
-// gateway that is refused.
+// TestShares checks that any hundred consecutive calls are shared by weight, and that the calls of a rejected gateway
+// are shared by weight too.
 func TestShares(t *testing.T) {
 	x := index(t, "a: 4", "b: 4", "c: 4", "d: 4")
 	b := &board{
@@ -350,8 +349,8 @@ func TestShares(t *testing.T) {
 func TestParseOrder(t *testing.T) {
 	for text, want := range map[string]string{
 		"": "prefix,priority,share", "Cost, asr": "cost,asr,prefix,priority,share", "cost,share": "cost,share",
-		"cost,cost": "cost is named twice", "share,asr": "asr has no effect behind share, which leaves no ties",
-		"price": `"price" is no key: share, prefix, priority, cost, asr, acd, pdd, load are possible`,
+		"cost,cost": "cost is listed twice", "share,asr": `the sort key asr has no effect because it comes after "share": move "share" to the end of the route order`,
+		"price": `unknown sort key "price": use one of share, prefix, priority, cost, asr, acd, pdd, load`,
 	} {
 		o, err := route.ParseOrder(text)
 		if err == nil && o.String() != want || err != nil && err.Error() != want {
@@ -418,7 +417,7 @@ func BenchmarkSelect(b *testing.B) {
 	}
 }
 
-// fixed is a board that refuses nobody.
+// fixed is a route.Switch that accepts every gateway.
 type fixed struct{ facts []route.Facts }
 
 func (f *fixed) Quote([]route.Ref)                  {}

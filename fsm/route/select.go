@@ -9,13 +9,14 @@ import (
 	"tandem/fsm/number"
 )
 
-// Query is the call that gateways are selected for.
+// Query describes the call for which gateways are to be selected.
 type Query struct {
 	Callee string
 	Order  Order
-	// Serial is the call's sequence number. It decides whose turn it is among gateways of equal rank.
+	// Serial is the call's sequence number. It determines which gateway is tried first among gateways of equal rank.
 	Serial uint64
-	// Explain also lists the gateways that did not fit into a full plan as skipped.
+	// Explain also reports, as skipped, the usable gateways that were left out only because the route already had the
+	// maximum number of gateways.
 	Explain bool
 }
 
@@ -29,13 +30,13 @@ type Selection struct {
 	index *Index
 	sw    Switch
 	room  int    // number of candidates still needed if all queued gateways are accepted
-	point uint64 // the call's position in [0, 1) for dividing by weight
+	point uint64 // a number in [0, 1), derived from the call, that picks a gateway by weight
 	busy  bool   // some gateway is at a limit
 
 	good, demoted, suspended []Rival
-	queue                    []verdict // in ranking order; see settle
+	queue                    []verdict // gateways waiting to be checked by settle, in ranking order
 
-	// Indexed by Ref.
+	// The following slices are indexed by Ref.
 	seen  []bool
 	facts []Facts // valid only for gateways whose facts were fetched
 
@@ -45,12 +46,12 @@ type Selection struct {
 	refs   []Ref
 }
 
-// match is a gateway with one of its prefixes.
+// match is a gateway that matches the called number, with the length of the matching prefix.
 type match struct {
 	priority int32
 	gateway  Ref
-	length   uint8 // of the prefix
-	deferred bool  // its facts have not been fetched yet
+	length   uint8 // length of the prefix
+	deferred bool  // the gateway's Facts have not been fetched yet
 }
 
 // Rival is a gateway that is being ranked. Each call scans hundreds of them several times, so the struct is small and
@@ -63,28 +64,29 @@ type Rival struct {
 // Ref returns the gateway's position in the index.
 func (r *Rival) Ref() Ref { return r.gateway }
 
-// verdict is a queued gateway with the reason to skip it. If the reason is Usable, [Switch.Refuse] still has to check
-// the gateway.
+// verdict is an entry in the route selection queue: a gateway and the reason to skip it, if any. A gateway marked
+// Usable may still be skipped later, because [Switch.Refuse] has not checked it yet.
 type verdict struct {
 	match
 	reason Reason
 }
 
-// goldenRatio is the fractional part of the golden ratio, times 2^64. Its multiples are spread over [0, 1) as evenly as
-// possible. Weights therefore hold over any sequence of calls without a counter per gateway, and a new gateway does not
-// get a burst of calls to catch up.
+// goldenRatio is the fractional part of the golden ratio, times 2^64. It is used for load sharing: multiplying it by
+// consecutive call numbers gives values that are spread very evenly over [0, 1). Calls are therefore shared according
+// to the gateways' weights, without a counter per gateway. A new gateway also gets no burst of calls to catch up with
+// the others.
 const goldenRatio = 0x9e3779b97f4a7c15
 
 // Select finds the candidates for a call and ranks them by the query's order. It collects the gateways of all matching
 // prefixes, from the longest down to the first prefix that has a gateway with Terminate set. Terminate has no effect if
-// the gateway is disabled, closed, or not allowed for this ingress. It does apply if the gateway is merely busy or out
-// of service.
+// the gateway is disabled, closed, or not allowed for the call's source. It does apply if the gateway is merely busy or
+// out of service.
 //
-// Select fetches the facts of a gateway only when prefix, priority and cost have brought it to the front. A gateway
+// Select fetches the [Facts] of a gateway only if the gateway ranks high enough by prefix, priority and cost. A gateway
 // that would not have been tried anyway is therefore not listed as skipped.
 //
 // If all gateways for the number are suspended, the best of them is the only candidate, because it may have recovered
-// and the call would fail otherwise. A suspended gateway does not get the overflow of busy gateways.
+// and the call would fail otherwise. A suspended gateway is not used when other gateways are merely busy.
 func (x *Index) Select(s *Selection, q Query, sw Switch) {
 	s.begin(x, q, sw)
 	for n := min(len(q.Callee), number.MaxDigits); n >= 0; n-- {
@@ -122,7 +124,7 @@ func (x *Index) asFound(rivals []Rival) []Rival {
 	return rivals
 }
 
-// collect adds the gateways of one prefix and reports whether the search ends with them.
+// collect adds the gateways of one prefix, and reports whether the search must stop before shorter prefixes.
 func (s *Selection) collect(found matches) (terminate bool) {
 	good, seen := s.good, s.seen
 	if !found.particular {
@@ -149,8 +151,8 @@ func (s *Selection) collect(found matches) (terminate bool) {
 	return terminate
 }
 
-// ask fetches the facts of a gateway and reports whether it is usable and not demoted. Otherwise it adds the gateway to
-// the demoted or suspended list, or queues it as skipped.
+// ask checks a gateway's current state and reports whether the gateway can be used at its normal priority. If not, ask
+// records the gateway as demoted, suspended or skipped.
 func (s *Selection) ask(r *Rival) (good bool) {
 	f := &s.facts[r.gateway]
 	s.sw.Facts(r.gateway, f)
@@ -168,7 +170,8 @@ func (s *Selection) ask(r *Rival) (good bool) {
 	return false
 }
 
-// askAll fetches all deferred facts and returns the gateways that remain in their group.
+// askAll fetches the current state of each given gateway, unless it has already been fetched. It returns the gateways
+// that can take the call and have not been moved down in the ranking.
 func (s *Selection) askAll(tied []Rival) []Rival {
 	kept := 0
 	for i := range tied {
@@ -183,14 +186,14 @@ func (s *Selection) askAll(tied []Rival) []Rival {
 	return tied[:kept]
 }
 
-// rank sorts tied gateways by the keys and offers them until the plan is full. It sorts no further than necessary, so
-// an expensive key is evaluated only where it affects the result.
+// rank orders gateways that so far rank equally, using the given sort keys. It adds them as candidates until the route
+// plan is full. A key is evaluated only where it affects the order, because some keys are expensive to compute.
 func (s *Selection) rank(tied []Rival, keys []Key) {
 	if len(tied) == 0 {
 		return
 	}
 	if len(keys) > 0 && keys[0] == ByPrefix && tied[0].length == tied[len(tied)-1].length {
-		keys = keys[1:] // they are still sorted by prefix length, so all have the same prefix
+		keys = keys[1:] // the gateways are sorted by prefix length, so they all have the same prefix
 	}
 	key := ByShare
 	if len(keys) > 0 && len(tied) > 1 {
@@ -216,7 +219,7 @@ func (s *Selection) rank(tied []Rival, keys []Key) {
 	s.leaveOut(tied)
 }
 
-// rankTies ranks each run of equal scores by further keys.
+// rankTies ranks each group of gateways with equal scores by the remaining keys.
 func (s *Selection) rankTies(sorted []Rival, keys []Key) {
 	for len(sorted) > 0 {
 		n := 1
@@ -228,8 +231,8 @@ func (s *Selection) rankTies(sorted []Rival, keys []Key) {
 	}
 }
 
-// leaveOut queues the gateways that do not fit into the plan as skipped. A usable gateway is listed only if the query
-// sets Explain.
+// leaveOut marks the remaining gateways as skipped once the route plan is full. A gateway that is skipped only because
+// the plan is full is reported only if Query.Explain is set.
 func (s *Selection) leaveOut(rest []Rival) {
 	for i := range rest {
 		switch r := &rest[i]; {
@@ -243,7 +246,7 @@ func (s *Selection) leaveOut(rest []Rival) {
 	}
 }
 
-// score sets the gateways' scores for a key. For ByShare, the score is the weight.
+// score scores each of the tied gateways by one ranking criterion. For ByShare, the score is the gateway's weight.
 func (s *Selection) score(tied []Rival, key Key) {
 	each := func(score func(*Rival) int64) {
 		for i := range tied {
@@ -272,9 +275,9 @@ func (f *Facts) load() int64 {
 	return int64(f.Live) << 31 / int64(f.Lines)
 }
 
-// bestFirst moves the best gateways to the front, sorted by score, and returns their number. It takes as many as the
-// plan has room for, plus all that tie with the last of them. Gateways with equal scores keep their order, and so do
-// the remaining gateways.
+// bestFirst moves the best-scoring gateways to the front of the slice, sorted by score, and returns how many it moved.
+// It moves enough gateways to fill the route plan. Any gateway with the same score as the last of these is moved too.
+// Gateways with equal scores keep their relative order, as do the gateways that are not moved.
 func (s *Selection) bestFirst(tied []Rival) int {
 	if !slices.ContainsFunc(tied, func(r Rival) bool { return r.Score != tied[0].Score }) {
 		return len(tied)
@@ -283,7 +286,7 @@ func (s *Selection) bestFirst(tied []Rival) int {
 	for _, at := range places {
 		front = append(front, tied[at])
 	}
-	// Shift the remaining gateways towards the end to close the gaps, starting with the last.
+	// Make room for the best gateways at the front of the list by moving the other gateways towards the end.
 	for i, gaps := len(places)-1, 1; i >= 0; i, gaps = i-1, gaps+1 {
 		from := 0
 		if i > 0 {
@@ -293,7 +296,8 @@ func (s *Selection) bestFirst(tied []Rival) int {
 			copy(tied[from+gaps:], tied[from:places[i]])
 		}
 	}
-	// Insertion sort is fast here, because fewer than MaxCandidates gateways score better than the worst of them.
+	// Insertion sort is fast here, because the gateways are nearly sorted: at most MaxCandidates-1 of them differ from
+	// the worst score.
 	for at, r := range front {
 		for ; at > 0 && tied[at-1].Score > r.Score; at-- {
 			tied[at] = tied[at-1]
@@ -304,7 +308,7 @@ func (s *Selection) bestFirst(tied []Rival) int {
 	return len(front)
 }
 
-// bestPlaces returns the indexes of the gateways that bestFirst moves, in ascending order.
+// bestPlaces returns the indexes of the gateways with the best (lowest) scores. The indexes are in ascending order.
 func (s *Selection) bestPlaces(tied []Rival) []int {
 	var best [MaxCandidates]int64 // the smallest scores so far, ascending
 	for i := range best {
@@ -327,9 +331,11 @@ func (s *Selection) bestPlaces(tied []Rival) []int {
 	return s.places
 }
 
-// turnFirst moves the gateway whose turn it is to the front. The weights divide [0, 1) into intervals, and the call's
-// point lies in one of them. That interval is stretched to [0, 1) for the next choice, so the calls that fail at one
-// gateway are also divided by weight.
+// turnFirst picks one gateway at random, in proportion to its weight, and moves it to the front. Each gateway gets a
+// share of the interval [0, 1), and a pseudo-random number derived from the call selects one share.
+//
+// The number is then rescaled from that share to [0, 1) and reused to pick the next gateway. The order of route
+// failover therefore also follows the weights.
 func (s *Selection) turnFirst(tied []Rival) {
 	var total uint64
 	for i := range tied {
@@ -349,8 +355,8 @@ func (s *Selection) turnFirst(tied []Rival) {
 	}
 }
 
-// offer queues a gateway as the next candidate. The queue is checked with [Switch.Refuse] only when it would fill the
-// plan, so that the prices of all queued gateways can be looked up together.
+// offer queues a gateway as the next candidate for the route plan. The queued gateways are checked in one batch (see
+// [Switch.Refuse]) once there are enough to fill the plan, so that their prices can be looked up together.
 func (s *Selection) offer(m match) {
 	s.queue = append(s.queue, verdict{m, Usable})
 	if s.room--; s.room == 0 {

@@ -16,20 +16,52 @@ type Field struct {
 	Name   string // unique in the record, across all its parts
 	Part   Part   // zero if the setting does not belong to a part
 	Group  string
-	Help   string
 	Shape
 
+	Label   string // caption in forms
+	Help    string // what changes when the setting is set; without a final period
+	Example string // a valid value, as on the command line
+	Level   Level
+	Roles   []string // names of the roles that the setting applies to; empty: all roles
+	Except  string   // a role that the setting does not apply to; empty: none
+	RefRole string   // the role that a referenced record must have; empty: any role
+
 	Required bool
-	Common   bool   // lists and forms show it first
-	Billing  bool   // changing it requires the right to spend money
-	Bulky    bool   // lists of records leave it out
+	Billing  bool   // changing the setting requires the right to spend money
+	Bulky    bool   // the setting is omitted from lists of records
 	Default  string // what the zero value means, if that is not obvious
+	Inherit  string // the parameter or reference that supplies the default; empty: a built-in default
 	VOS      string // the setting's name in VOS3000
 
 	value
 }
 
-// value is a variable with its [Type], without the type parameter.
+// Level says how prominently forms, lists and command help show a setting.
+type Level string
+
+// The levels of settings. A setting's level decides whether it is shown by default or only on request.
+const (
+	Basic    Level = "basic"    // shown first
+	Advanced Level = "advanced" // shown on request
+)
+
+// Role is a kind of record within one entity, such as a carrier among accounts. A record can have several roles. Roles
+// only decide which settings are offered to the user; they do not affect validation.
+type Role struct {
+	Name    string
+	Setting string // the setting that selects the role; empty: every record of the entity has the role
+	Prefix  string // a record has the role if the value of Setting is set and starts with Prefix
+}
+
+// AppliesTo reports whether the setting has an effect on a record with the given roles.
+func (f *Field) AppliesTo(roles ...string) bool {
+	if slices.Contains(roles, f.Except) {
+		return false
+	}
+	return f.Roles == nil || slices.ContainsFunc(roles, func(role string) bool { return slices.Contains(f.Roles, role) })
+}
+
+// value is the non-generic interface to a setting's variable and its [Type].
 type value interface {
 	texter
 	// IsSet reports whether the setting is not zero.
@@ -63,12 +95,19 @@ func (f *Field) Path() string { return strings.TrimPrefix(f.Part.Name+"."+f.Name
 // Flag returns the name of the command-line flag, without the leading dashes.
 func (f *Field) Flag() string { return strings.ReplaceAll(f.Name, "_", "-") }
 
-// Doc returns the help text followed by the default.
+// Doc returns the help text followed by the example and the default.
 func (f *Field) Doc() string {
-	if f.Default == "" {
-		return f.Help
+	doc := f.Help
+	if f.Example != "" {
+		doc += "; example: " + f.Example
 	}
-	return f.Help + "; default: " + f.Default
+	if f.Default != "" {
+		doc += "; default: " + f.Default
+	}
+	if f.Inherit != "" && f.Inherit == strings.ToUpper(f.Inherit) {
+		doc += " (parameter " + f.Inherit + ")"
+	}
+	return doc
 }
 
 // Take copies the value of the same setting from another record of the same kind.
@@ -85,7 +124,7 @@ func (f *Field) Bytes() []byte {
 // them in place. The error is an [*Error].
 func (f *Field) Check() error { return at(f.Path(), f.check(f)) }
 
-// Fields are settings of one record, in the order of their numbers.
+// Fields is a list of one record's settings, sorted by [Field.Number].
 type Fields []*Field
 
 // Named returns the setting with the given name, or nil.
@@ -110,7 +149,8 @@ func (fs Fields) Where(keep func(*Field) bool) Fields {
 	return slices.DeleteFunc(slices.Clone(fs), func(f *Field) bool { return !keep(f) })
 }
 
-// Unlike returns the settings whose values differ in others, which must belong to a record of the same kind.
+// Unlike returns the settings whose values differ from those in the given list. Both lists must belong to records of
+// the same kind.
 func (fs Fields) Unlike(others Fields) Fields {
 	return fs.Where(func(f *Field) bool { return !bytes.Equal(f.Bytes(), others.Numbered(f.Number).Bytes()) })
 }
@@ -137,7 +177,7 @@ func (e *Error) Error() string { return e.Path + ": " + e.Err.Error() }
 // Unwrap returns the reason.
 func (e *Error) Unwrap() error { return e.Err }
 
-// at prepends step to the path of an error. It returns nil if err is nil.
+// at prepends a path element, such as a field name, to the path of an error. It returns nil if err is nil.
 func at(step string, err error) error {
 	inner, ok := errors.AsType[*Error](err)
 	switch {
@@ -159,7 +199,7 @@ var (
 	ErrUnknown = errors.New("unknown key")
 )
 
-// bound implements value.
+// bound pairs a setting's variable with its [Type]. It implements the interface named "value".
 type bound[T any] struct {
 	v *T
 	t *Type[T]
@@ -200,7 +240,7 @@ func (b bound[T]) check(f *Field) error {
 	case !b.IsSet() && b.String() == "":
 		return ErrMissing
 	case b.t.within != nil && !b.t.within(*b.v, f.Min, f.Max):
-		return fmt.Errorf("%s: want %s", b.String(), f.Range())
+		return fmt.Errorf("%s is out of range: use %s", b.String(), f.Range())
 	}
 	normal, err := b.t.check(*b.v)
 	if err == nil {

@@ -16,8 +16,7 @@ func (fs Fields) Export() map[string]any {
 	return fs.Where(func(f *Field) bool { return f.IsSet() || f.Required }).Patch()
 }
 
-// Patch returns the merge patch (RFC 7396) that gives a record these settings. Secrets
-// are left out.
+// Patch returns a JSON merge patch (RFC 7396) that sets these settings to their current values. Secrets are left out.
 func (fs Fields) Patch() map[string]any {
 	out := map[string]any{}
 	for _, f := range fs {
@@ -46,8 +45,8 @@ func below(object map[string]any, key string) map[string]any {
 }
 
 // Import applies a merge patch (RFC 7396) that comes from [Decode] or a TOML parser. It validates and returns the
-// settings that the patch names. The error joins an [*Error] for each invalid key, and all other keys are still
-// applied. A setting that is an object or a list is replaced as a whole.
+// settings that appear in the patch. Valid keys are applied even if others are invalid. The returned error contains one
+// [*Error] for each invalid key. A setting that is an object or a list is replaced as a whole.
 func (fs Fields) Import(patch map[string]any) (named Fields, _ error) {
 	var errs []error
 	given := fs.flatten(patch)
@@ -72,7 +71,7 @@ func (fs Fields) Import(patch map[string]any) (named Fields, _ error) {
 	return named, errors.Join(errs...)
 }
 
-// flatten returns the values of a patch keyed by [Field.Path].
+// flatten converts a JSON patch with nested objects into a flat map of settings, keyed by [Field.Path].
 func (fs Fields) flatten(patch map[string]any) map[string]any {
 	flat := maps.Clone(patch)
 	for _, f := range fs {
@@ -94,8 +93,8 @@ func (fs Fields) flatten(patch map[string]any) map[string]any {
 	return flat
 }
 
-// Load reads settings from an object that the API returned. It ignores unknown keys, which are counters or settings of
-// a newer version.
+// Load reads settings from an object that the API returned. It ignores unknown keys, such as counters, or settings that
+// were added in a newer version.
 func (fs Fields) Load(object map[string]any) error {
 	given := fs.flatten(object)
 	for _, f := range fs {
@@ -108,7 +107,7 @@ func (fs Fields) Load(object map[string]any) error {
 	return nil
 }
 
-var errObject = errors.New("want an object")
+var errObject = errors.New("must be an object")
 
 // Decode reads a JSON object and keeps its numbers exact.
 func Decode(text []byte) (object map[string]any, _ error) {
@@ -151,7 +150,7 @@ func (k Kind) toText(given any) (string, error) {
 	case float64:
 		text = strconv.FormatFloat(v, 'f', -1, 64)
 		ok = numeric || k == KindAmount && len(strings.TrimLeft(text, "-0.")) <= exactDigits
-	case interface{ MarshalText() ([]byte, error) }: // TOML's own dates
+	case interface{ MarshalText() ([]byte, error) }: // a TOML date or time value
 		b, err := v.MarshalText()
 		text, ok = string(b), err == nil
 	}
@@ -159,11 +158,11 @@ func (k Kind) toText(given any) (string, error) {
 	case ok:
 		return text, nil
 	case numeric:
-		return "", errors.New("want a number")
+		return "", errors.New("must be a number")
 	case k == KindBoolean:
-		return "", errors.New("want true or false")
+		return "", errors.New("must be true or false")
 	}
-	return "", errors.New("want a string, in quotes")
+	return "", errors.New("must be a string in quotes")
 }
 
 // Opaque returns the type of a JSON object of at most limit bytes, which a record stores without interpreting it.

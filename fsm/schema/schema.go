@@ -4,7 +4,8 @@
 //
 //	func (g *Gateway) Describe(d *schema.Description) {
 //		d.Group("limits")
-//		schema.Add(d, 40, "max_calls", &g.MaxCalls, calls, "Most calls at once").Default("no limit")
+//		schema.Add(d, 40, "max_calls", &g.MaxCalls, calls, "Calls above this limit are rejected").
+//			Label("Concurrent call limit").Default("no limit").Basic()
 //	}
 //
 // The Describe method runs again for each use. Encoding and decoding ([Coder]) and finding references ([Refs]) allocate
@@ -14,15 +15,19 @@
 // The package uses no reflection and knows nothing about what a setting means.
 package schema
 
-import "tandem/cluster/wire"
+import (
+	"strings"
+
+	"tandem/cluster/wire"
+)
 
 // Record is anything that has settings.
 type Record interface {
-	// Describe calls [Add] for each setting, in ascending order of their numbers.
+	// Describe lists the record's settings by calling [Add] for each setting, in ascending order of field number.
 	Describe(*Description)
 }
 
-// Description receives the settings of a record.
+// Description collects the list of a record's settings. The record's Describe method adds each setting to it.
 type Description struct {
 	coding bool
 	extra  wire.Extra
@@ -40,10 +45,11 @@ type Part struct {
 	Base  uint16 // added to the numbers of its settings
 }
 
-// Group sets the heading under which the following settings are shown.
+// Group sets the heading for all subsequently added settings.
 func (d *Description) Group(name string) { d.group = name }
 
-// Part assigns the following settings to a part.
+// Part marks all subsequently added settings as belonging to p. A [Part] is a set of settings that several kinds of
+// records share.
 func (d *Description) Part(p Part) { d.part = p }
 
 // Add describes one setting, whose zero value is its default. The number identifies the setting in the log and in
@@ -59,24 +65,26 @@ func Add[T any](d *Description, number uint16, name string, v *T, t *Type[T], he
 			t.refs(v, d.refs)
 		}
 	default:
-		f := &Field{Number: number, Name: name, Part: d.part, Group: d.group, Help: help, Shape: t.Shape, value: bound[T]{v, t}}
+		f := &Field{Number: number, Name: name, Part: d.part, Group: d.group, Help: help, Level: Advanced, Shape: t.Shape, value: bound[T]{v, t}}
 		d.fields = append(d.fields, f)
 		return Setting{f}
 	}
 	return Setting{}
 }
 
-// Coder returns a description that encodes or decodes the settings that are added to it. Each non-zero setting is
-// encoded as its number followed by its value. Call [Description.End] after the last setting.
+// Coder returns a [Description] that encodes or decodes each setting of a record as the setting is added to it. A
+// non-zero setting is encoded as its field number followed by its value. Call [Description.End] after the last setting.
 func Coder(c *wire.Codec) Description { return Description{coding: true, extra: c.Extra()} }
 
 // Pending reports whether a decoding [Coder] has settings left to read.
 func (d *Description) Pending() bool { return d.extra.Pending() }
 
-// End ends the list of settings of a [Coder]. If a decoder met an unknown number, it fails and reports the number.
+// End must be called after the last setting has been encoded or decoded with a [Coder]. Decoding fails if the input
+// contains an unknown setting number, and the error names that number.
 func (d *Description) End() { d.extra.End() }
 
-// Wire encodes or decodes the settings of a record. For decoding, all settings must be zero.
+// Wire encodes or decodes the settings of a record. Before decoding, every setting of the record must have its zero
+// value.
 func Wire(c *wire.Codec, r Record) {
 	d := Coder(c)
 	r.Describe(&d)
@@ -86,15 +94,16 @@ func Wire(c *wire.Codec, r Record) {
 // Refs calls f for each record that the settings of r refer to.
 func Refs(r Record, f func(entity, id string)) { r.Describe(&Description{refs: f}) }
 
-// Of lists the settings of a record. Setting a field changes the record.
+// Of returns the settings of a record. Each returned [Field] points into the record, so changing its value changes the
+// record.
 func Of(r Record) Fields {
 	var d Description
 	r.Describe(&d)
 	return d.fields
 }
 
-// Setting adds optional attributes to a setting; [Field] describes them. Its methods have an effect only when the
-// settings are being listed, and do nothing during encoding.
+// Setting is a builder for the optional attributes of a setting, such as its label (see [Field]). Its methods can be
+// chained. They take effect when a record's settings are being listed, and do nothing when the record is being encoded.
 type Setting struct{ f *Field }
 
 func (s Setting) with(change func(*Field)) Setting {
@@ -104,21 +113,46 @@ func (s Setting) with(change func(*Field)) Setting {
 	return s
 }
 
-// Required marks a setting that every record must have. It implies Common.
-func (s Setting) Required() Setting {
-	return s.with(func(f *Field) { f.Required, f.Common = true, true })
+// Label sets the caption of the setting in forms, in two to five words.
+func (s Setting) Label(text string) Setting { return s.with(func(f *Field) { f.Label = text }) }
+
+// Example sets a valid value, written as on the command line. Every setting that has a syntax needs one.
+func (s Setting) Example(text string) Setting { return s.with(func(f *Field) { f.Example = text }) }
+
+// For restricts the setting to records that have one of the given roles. Separate the roles with spaces, as in
+// "customer reseller". (A variadic parameter would allocate memory each time a record is encoded.)
+func (s Setting) For(roles string) Setting {
+	return s.with(func(f *Field) { f.Roles = strings.Fields(roles) })
 }
 
-// Common marks a setting that most operators use.
-func (s Setting) Common() Setting { return s.with(func(f *Field) { f.Common = true }) }
+// NotFor makes the setting unavailable to records with the given role, even if [Setting.For] names another role that
+// they have.
+func (s Setting) NotFor(role string) Setting { return s.with(func(f *Field) { f.Except = role }) }
 
-// Billing marks a setting that decides whose money is spent, by whom, or at which prices.
+// Naming restricts a setting that refers to another record: that record must have the given role, such as "carrier".
+func (s Setting) Naming(role string) Setting { return s.with(func(f *Field) { f.RefRole = role }) }
+
+// Required marks a setting that every record must have. It implies Basic.
+func (s Setting) Required() Setting {
+	return s.with(func(f *Field) { f.Required, f.Level = true, Basic })
+}
+
+// Basic marks a setting that most operators use. All other settings are [Advanced].
+func (s Setting) Basic() Setting { return s.with(func(f *Field) { f.Level = Basic }) }
+
+// Inherit declares that the setting takes its default value from a system parameter or from a related record. The
+// argument names either the parameter or the setting that refers to that record. For example, Inherit("account") on a
+// gateway's setting uses the value of the same setting in the gateway's account. For a system parameter, also use
+// [Setting.Default] to document the parameter's default value.
+func (s Setting) Inherit(source string) Setting { return s.with(func(f *Field) { f.Inherit = source }) }
+
+// Billing marks a setting that decides which account pays, who may spend its money, or which prices apply.
 func (s Setting) Billing() Setting { return s.with(func(f *Field) { f.Billing = true }) }
 
 // Bulky marks a setting that is too long to include in lists of records.
 func (s Setting) Bulky() Setting { return s.with(func(f *Field) { f.Bulky = true }) }
 
-// Default describes the behaviour when the setting is zero.
+// Default sets the help text that tells users what happens when the setting is left at zero.
 func (s Setting) Default(text string) Setting { return s.with(func(f *Field) { f.Default = text }) }
 
 // Within sets the range of an integer, or of a duration in seconds. Zero is also valid unless the setting is required.

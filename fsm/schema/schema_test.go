@@ -54,14 +54,14 @@ var patches = []struct{ patch, want string }{
 	{`{"ring":1.5,"layout":null,"media":{"mode":"on"}}`, `{"account":"a","media":{"fax":true,"mode":"on"},"ring":1.5}`},
 	{`{"media":null,"layout":{"y":{"z":2}},"password":"x"}`, `{"account":"a","layout":{"y":{"z":2}}}`},
 	{`{"account":null}`, "account: is required"},
-	{`{"calls":1,"ring":-1}`, "calls: 1: want 2 to 9 calls\nring: -1s: want 0 to 3162240000 seconds"},
-	{`{"calls":"3"}`, "calls: want a number"},
-	{`{"calls":4294967299}`, `calls: "4294967299": want a whole number, 0 to 4294967295 calls`},
+	{`{"calls":1,"ring":-1}`, "calls: 1 is out of range: use 2 to 9 calls\nring: -1s is out of range: use 0 to 3162240000 seconds"},
+	{`{"calls":"3"}`, "calls: must be a number"},
+	{`{"calls":4294967299}`, `calls: "4294967299" must be a whole number from 0 to 4294967295 calls`},
 	{`{"fax":true,"media":{"calls":3}}`, "fax: unknown key\nmedia.calls: unknown key"},
 	{`{"rules":[{"from":"0"},{"to":"1"}]}`, "rules[1].from: is required"},
-	{`{"rules":[{},{},{}]}`, "rules: 3 items, at most 2"},
-	{`{"rules":[null]}`, "rules[0]: want an object"},
-	{`{"password":1}`, "password: want a text of at most 128 bytes"},
+	{`{"rules":[{},{},{}]}`, "rules: too many items: 3, but the limit is 2"},
+	{`{"rules":[null]}`, "rules[0]: must be an object"},
+	{`{"password":1}`, "password: must be a string of at most 128 bytes"},
 }
 
 func patched(patch string) (*trunk, error) {
@@ -86,12 +86,12 @@ func TestImport(t *testing.T) {
 	}
 }
 
-// A record has one encoding: ascending, without what is zero.
+// A record has only one valid encoding: its settings are in ascending order, and zero values are omitted.
 func TestCanonical(t *testing.T) {
 	for encoded, want := range map[string]error{
 		"\x01\x01a\x02\x06\xca\x01\x01\x00": nil,
 		"\x02\x06\x01\x01a\x00":             wire.ErrVersion,   // out of order
-		"\x02\x00\x00":                      wire.ErrMalformed, // zero
+		"\x02\x00\x00":                      wire.ErrMalformed, // a zero value must be omitted
 		"\xc9\x01\x02\x00":                  wire.ErrMalformed, // no such mode
 		"\x07\x01\x00":                      wire.ErrVersion,
 	} {
@@ -102,7 +102,7 @@ func TestCanonical(t *testing.T) {
 	}
 }
 
-// Whatever passes the checks can be stored: a record that cannot would stop every replica.
+// Every record that passes validation must be encodable, because an encoding failure would stop every replica.
 func FuzzImport(f *testing.F) {
 	for _, tt := range patches {
 		f.Add(tt.patch)

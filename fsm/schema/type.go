@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 	"unicode"
+	"unicode/utf8"
 
 	"tandem/cluster/wire"
 )
@@ -16,7 +17,7 @@ import (
 // Kind determines how values are written in JSON, and which input a form shows.
 type Kind string
 
-// The kinds.
+// The data types that a setting can have.
 const (
 	KindString   Kind = "string"
 	KindEnum     Kind = "enum"
@@ -33,12 +34,14 @@ type Shape struct {
 	Kind     Kind
 	Title    string   // the type of one value in the Go client
 	Items    int      // maximum number of elements in a list; 0: not a list
-	Unit     string   // of an integer or a duration
+	Unit     string   // unit of an integer or a duration
 	Min, Max int64    // range of an integer or a duration; for a string, Max is the maximum length in bytes
-	Values   []string // of an enumeration
+	Values   []string // the values of an enumeration
+	Captions []string // the caption of each of Values in forms; nil if the values explain themselves
+	Format   string   // selects a special control in forms, such as "currency"
 	Ref      string   // the kind of record that a value refers to
 	Secret   bool     // the value can be set but is never shown
-	Members  Fields   // of an object; must not be modified
+	Members  Fields   // the members of an object; must not be modified
 }
 
 // Range returns the range of an integer or a duration as text, such as "1 to 60 seconds".
@@ -71,8 +74,8 @@ func isSet[T comparable](v *T) bool {
 	return *v != zero
 }
 
-// Custom is like [Scalar], but for values that are not comparable. The function set reports whether a value is
-// non-zero.
+// Custom returns a setting type for values that cannot be compared with ==, and so cannot use [Scalar]. The argument
+// "set" is a function that reports whether a value is non-zero.
 func Custom[T any](s Shape, code func(*wire.Codec, *T), set func(*T) bool, print func(T) string, parse func(string) (T, error)) *Type[T] {
 	t := &Type[T]{Shape: s, wire: code, isSet: set, print: print, parse: parse}
 	t.check = func(v T) (T, error) { return v, nil }
@@ -105,21 +108,50 @@ func (t *Type[T]) Checked(valid func(T) error) *Type[T] {
 	return t.Normalised(func(v T) (T, error) { return v, valid(v) })
 }
 
-// Text returns the type of a single line of at most limit bytes. It rejects control characters, because settings appear
-// in terminals and in SIP headers.
+// Captioned returns a copy of an enumeration type with the given captions. Forms show one caption for each value.
+func (t *Type[T]) Captioned(captions ...string) *Type[T] {
+	n := *t
+	n.Captions = captions
+	return &n
+}
+
+// Formatted returns a copy of the type with the given format, which selects the input control that forms show for it.
+func (t *Type[T]) Formatted(format string) *Type[T] {
+	n := *t
+	n.Format = format
+	return &n
+}
+
+// Text returns the setting type for one line of text with the given maximum length in bytes. The type rejects control
+// characters, because settings appear in terminals and in SIP headers.
 func Text(limit int) *Type[string] {
 	t := Scalar(Shape{Kind: KindString, Max: int64(limit)},
 		func(c *wire.Codec, v *string) { c.String(v, limit) },
 		func(s string) string { return s }, func(s string) (string, error) { return s, nil })
 	return t.Checked(func(s string) error {
-		switch {
-		case len(s) > limit:
-			return fmt.Errorf("%d bytes, at most %d", len(s), limit)
-		case strings.ContainsFunc(s, unicode.IsControl):
-			return fmt.Errorf("%q has a control character", s)
+		if len(s) > limit {
+			return fmt.Errorf("too long: %d bytes, but the limit is %d", len(s), limit)
 		}
-		return nil
+		return CheckText(s)
 	})
+}
+
+// CheckText returns an error if a text is not valid UTF-8 or has an [Unprintable] character. It is the one check for
+// all texts that users enter or import.
+func CheckText(s string) error {
+	switch {
+	case !utf8.ValidString(s):
+		return fmt.Errorf("%q is not valid UTF-8", s)
+	case strings.ContainsFunc(s, Unprintable):
+		return fmt.Errorf("%q contains a control character", s)
+	}
+	return nil
+}
+
+// Unprintable reports whether a character can forge or hide output: a control character, a line or paragraph separator,
+// or a character that embeds, overrides or isolates the direction of text (Unicode Standard Annex 9).
+func Unprintable(c rune) bool {
+	return unicode.IsControl(c) || c >= '\u2028' && c <= '\u202e' || c >= '\u2066' && c <= '\u2069'
 }
 
 // maxName is the maximum length of the name of a record or a choice, in bytes.
@@ -136,13 +168,13 @@ func Ref(entity string) *Type[string] {
 	}
 	return t.Checked(func(id string) error {
 		if id == "" {
-			return fmt.Errorf("want the name of a %s", entity)
+			return fmt.Errorf("must be the name of a %s", entity)
 		}
 		return nil
 	})
 }
 
-// OneOf returns the type of a choice that is stored as its name.
+// OneOf returns the type of a setting whose value must be one of the given names. The value is stored as a string.
 func OneOf(names ...string) *Type[string] {
 	t := Text(maxName).Checked(func(s string) error {
 		_, err := choose(names, s)
@@ -152,8 +184,8 @@ func OneOf(names ...string) *Type[string] {
 	return t
 }
 
-// Enum returns the type of a choice that is stored as its index in names. The first name is the default. Make it empty
-// if there is no default.
+// Enum returns the type of a setting whose value is one of the given names. The value is stored as an index into the
+// names. The first name is the default. If the setting has no default, pass "" as the first name.
 func Enum[T ~uint8](names ...string) *Type[T] {
 	return Scalar(Shape{Kind: KindEnum, Values: offered(names)},
 		func(c *wire.Codec, v *T) { wire.Enum(c, v, T(len(names)-1)) },
@@ -175,14 +207,14 @@ func choose(names []string, name string) (int, error) {
 	if i := slices.Index(names, name); i >= 0 {
 		return i, nil
 	}
-	return 0, fmt.Errorf("%.*q: want one of %s", maxName, name, strings.Join(offered(names), ", "))
+	return 0, fmt.Errorf("%.*q must be one of %s", maxName, name, strings.Join(offered(names), ", "))
 }
 
 // Bool is the type of a boolean setting.
 var Bool = Scalar(Shape{Kind: KindBoolean, Title: "bool"}, (*wire.Codec).Bool, strconv.FormatBool, func(s string) (bool, error) {
 	b, err := strconv.ParseBool(s)
 	if err != nil {
-		return false, fmt.Errorf("%q: want true or false", s)
+		return false, fmt.Errorf("%q must be true or false", s)
 	}
 	return b, nil
 })
@@ -193,7 +225,7 @@ func Integer[T uint8 | uint16 | uint32 | int32](unit string, low, high T) *Type[
 	code := func(c *wire.Codec, v *T) {
 		n := int64(*v)
 		if c.Int(&n); int64(T(n)) != n {
-			c.Fail("%d is no %s: %w", n, s.Title, wire.ErrMalformed)
+			c.Fail("%d is not a valid %s: %w", n, s.Title, wire.ErrMalformed)
 		} else if c.Decoding() {
 			*v = T(n)
 		}
@@ -201,7 +233,7 @@ func Integer[T uint8 | uint16 | uint32 | int32](unit string, low, high T) *Type[
 	t := Scalar(s, code, func(v T) string { return strconv.FormatInt(int64(v), 10) }, func(text string) (T, error) {
 		n, err := strconv.ParseInt(text, 10, 64)
 		if err != nil || int64(T(n)) != n {
-			return 0, fmt.Errorf("%.*q: want a whole number, %s", maxName, text, s.Range())
+			return 0, fmt.Errorf("%.*q must be a whole number from %s", maxName, text, s.Range())
 		}
 		return T(n), nil
 	})
@@ -212,7 +244,7 @@ func Integer[T uint8 | uint16 | uint32 | int32](unit string, low, high T) *Type[
 // Count returns the type of a non-negative integer in the given unit.
 func Count(unit string) *Type[uint32] { return Integer[uint32](unit, 0, math.MaxUint32) }
 
-// MaxSeconds is the longest duration, a hundred years.
+// MaxSeconds is the largest value of a duration setting, in seconds. It is about a hundred years.
 const MaxSeconds = 100 * 366 * 24 * 3600
 
 // Duration is the type of a non-negative duration.
@@ -244,8 +276,8 @@ func ParseDuration(text string) (time.Duration, error) {
 // maxPassword is the maximum length of a password, in bytes.
 const maxPassword = 128
 
-// Secret returns the type of the stored form of a password. The value is never shown and never parsed from text. The
-// node that receives the password encrypts it and sets the value.
+// Secret returns the setting type for a stored password. The value is never shown and never parsed from text. The node
+// that receives the password encrypts it and sets the value.
 func Secret[T any](code func(*wire.Codec, *T), set func(*T) bool) *Type[T] {
 	t := Custom(Shape{Kind: KindString, Max: maxPassword, Secret: true}, code, set,
 		func(T) string { return "" }, func(string) (zero T, _ error) { return zero, nil })
@@ -258,4 +290,4 @@ func Secret[T any](code func(*wire.Codec, *T), set func(*T) bool) *Type[T] {
 	return t
 }
 
-var errPassword = errors.New("want a text of at most " + strconv.Itoa(maxPassword) + " bytes")
+var errPassword = errors.New("must be a string of at most " + strconv.Itoa(maxPassword) + " bytes")

@@ -27,8 +27,8 @@ func List[T any](item *Type[T], limit int) *Type[[]T] {
 	return t
 }
 
-// Blank returns a copy of t in which word stands for the empty string on the command line. Without it, a list of one
-// empty string would look like an empty list.
+// Blank returns a copy of t in which the given word stands for the empty string on the command line. Without such a
+// word, a list that holds one empty string would look like an empty list.
 func Blank(t *Type[string], word string) *Type[string] {
 	n := *t
 	n.print = func(s string) string {
@@ -71,8 +71,8 @@ func (l list[T]) print(v []T) string {
 	return strings.Join(texts, ",")
 }
 
-// parse splits the text at commas. A piece that is not a complete object continues the previous piece, so "0:44,49,1:2"
-// is two rules, the first with two targets.
+// parse splits the text of a list at commas. A piece that is not a complete object is joined to the previous piece. For
+// example, "0:44,49,1:2" is two dial plan rules, and the first rule has the two targets 44 and 49.
 func (l list[T]) parse(text string) ([]T, error) {
 	var texts []string
 	for piece := range strings.SplitSeq(text, ",") {
@@ -87,7 +87,7 @@ func (l list[T]) parse(text string) ([]T, error) {
 
 func (l list[T]) check(v []T) ([]T, error) {
 	if len(v) > l.limit {
-		return nil, fmt.Errorf("%d items, at most %d", len(v), l.limit)
+		return nil, fmt.Errorf("too many items: %d, but the limit is %d", len(v), l.limit)
 	}
 	return convert(v, l.item.check)
 }
@@ -103,10 +103,10 @@ func (l list[T]) export(v []T) any {
 func (l list[T]) load(v *[]T, given any) (err error) {
 	items, ok := given.([]any)
 	if !ok {
-		return errors.New("want a list")
+		return errors.New("must be a list")
 	}
 	*v, err = convert(items, func(given any) (item T, _ error) {
-		if given == "" { // load would treat "" as "unset", but an element must be parsed
+		if given == "" { // parse an empty element explicitly, because load would treat it as not set
 			return l.item.parse("")
 		}
 		err := l.item.load(&item, given)
@@ -115,8 +115,8 @@ func (l list[T]) load(v *[]T, given any) (err error) {
 	return err
 }
 
-// Object returns the type of a small struct that is treated as one value. In text form, its members are joined by
-// separator. The argument least is the number of leading members that must be given.
+// Object returns the setting type for a small struct that is treated as one value. In text form, the struct's members
+// are joined by the separator. The argument "least" says how many of the first members are required.
 func Object[T comparable](title, separator string, least int, describe func(*T, *Description)) *Type[T] {
 	o := object[T]{separator, least, describe}
 	return &Type[T]{
@@ -143,7 +143,7 @@ type object[T any] struct {
 }
 
 // errForm says that a text has too few members for an object.
-var errForm = errors.New("want the form")
+var errForm = errors.New("must have the form")
 
 func (o object[T]) of(v *T) Fields {
 	var d Description

@@ -1,7 +1,7 @@
 package table
 
-// Heap is a binary min-heap, sorted by Order. Keys that compare equal must be interchangeable for the
-// caller, so that a schedule rebuilt from the records after a restore behaves like the original.
+// Heap is a binary min-heap, sorted by Order. Keys that compare equal may be popped in any order, and the caller must
+// not depend on that order. A heap that is rebuilt after a restore then behaves like the original.
 //
 // Entries are never removed from the middle. An entry whose record has changed since it was pushed is stale, and the
 // caller of Pop must detect and ignore it.
@@ -39,7 +39,7 @@ func (h *Heap[K, V]) Pop() (K, V) {
 	first := h.entries[0]
 	last := len(h.entries) - 1
 	h.entries[0] = h.entries[last]
-	h.entries[last] = heapEntry[K, V]{} // release its references for garbage collection
+	h.entries[last] = heapEntry[K, V]{} // let the garbage collector free what the entry refers to
 	h.entries = h.entries[:last]
 	for i := 0; ; {
 		child := 2*i + 1

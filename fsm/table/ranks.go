@@ -15,7 +15,7 @@ type Ranks[K any] struct {
 	runs  [][]K // no run is empty
 }
 
-// run returns the index of the first run whose last key is not less than k.
+// run returns the index of the sorted slice in r.runs where k belongs: the first slice whose last key is at least k.
 func (r *Ranks[K]) run(k K) int {
 	return sort.Search(len(r.runs), func(i int) bool {
 		run := r.runs[i]

@@ -9,7 +9,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// The ranks of any sequence of additions and removals are the sorted set.
+// After any sequence of additions and removals, Ranks must list the remaining keys in sorted order.
 func TestRanks(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		r := Ranks[int]{Order: cmp.Compare[int]}
@@ -21,7 +21,7 @@ func TestRanks(t *testing.T) {
 				r.Remove(k)
 				delete(set, k)
 			} else {
-				r.Remove(k) // not there: changes nothing
+				r.Remove(k) // removing a missing key changes nothing
 				r.Add(k)
 				set[k] = true
 			}

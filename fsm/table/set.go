@@ -23,7 +23,7 @@ type shelf interface {
 	books
 }
 
-// books holds the methods of a table that are needed to hash it and to load it from a snapshot.
+// books is the interface through which a Set hashes a table and loads it from a snapshot.
 type books interface {
 	Rehash(h *Hasher, parts int)
 	total(*Hasher) Sum128
@@ -31,8 +31,9 @@ type books interface {
 	number() Kind
 }
 
-// mergesPerEntry limits how many records are merged per log entry. Records that were written while a view existed are
-// kept in an upper layer of their table, and are merged into the lowest layer after the view is released.
+// mergesPerEntry limits how many records are merged per log entry. While a snapshot ([View]) is being read, changed
+// records go into a separate, upper layer of their table. After the view is released, they are merged back into the
+// table's lowest layer.
 const mergesPerEntry = 512
 
 // Add adds an empty table to the set, which makes it part of the state's hash and snapshots.
@@ -50,8 +51,9 @@ func (s *Set) position(kind Kind) (int, bool) {
 	return slices.BinarySearchFunc(s.tables, kind, func(t shelf, kind Kind) int { return cmp.Compare(t.number(), kind) })
 }
 
-// Tidy must be called between log entries. It recycles removed records and, once all views have been released, merges
-// a bounded number of records back into the lowest layer.
+// Tidy does the tables' housekeeping, and must be called between log entries. It makes removed records available for
+// reuse. Changes that are made while a View is open are kept in separate layers. Once all views have been released,
+// each call to Tidy merges a limited number of those changes into the base layer.
 func (s *Set) Tidy() {
 	for _, t := range s.tables {
 		t.recycle()
@@ -70,8 +72,8 @@ func (s *Set) Tidy() {
 	}
 }
 
-// Rehash updates each table's hash sum with the oldest 1/parts of the records that have changed since they were last
-// hashed. If parts is 1, it hashes all changed records.
+// Rehash updates the tables' hash sums for records that have changed, oldest change first. To spread out the work, it
+// processes only 1/parts of the changed records: all of them if parts is 1, half if it is 2, and so on.
 func (s *Set) Rehash(h *Hasher, parts int) {
 	for _, t := range s.tables {
 		t.Rehash(h, parts)
@@ -141,8 +143,8 @@ func (v *View) Write(w *wire.Writer) error {
 	return nil
 }
 
-// Sums returns the sum of all record hashes, computed in two ways. The result full comes from hashing every record
-// again, and kept comes from the running sums that the tables maintain.
+// Sums returns the sum of all record hashes, computed in two ways. The first result comes from hashing every record
+// again. The second result comes from the running sums that the tables maintain.
 func (v *View) Sums(h *Hasher) (full, kept Sum128) {
 	for _, t := range v.tables {
 		f, k := t.sums(h)

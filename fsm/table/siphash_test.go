@@ -30,7 +30,7 @@ func TestSipHash(t *testing.T) {
 	}
 }
 
-// TestSum: what is added and subtracted again leaves nothing, also over a carry.
+// TestSum checks that adding and then subtracting a hash restores the sum, even if there is a carry.
 func TestSum(t *testing.T) {
 	a, b := Sum128{Hi: 1, Lo: ^uint64(0)}, Sum128{Hi: ^uint64(0), Lo: 2}
 	if got := a.Add(b).sub(b); got != a {

@@ -15,8 +15,9 @@ type slots[K comparable, V any] struct {
 	count int
 }
 
-// slot holds a record and the hash of its key. An empty slot is the zero value. In the old table, a slot keeps its hash
-// after its record is moved or removed, because probes must continue past it.
+// slot is one entry of the hash table: a record and the hash of its key. An empty slot is the zero value. When the
+// table grows, its records are moved gradually to a larger array. A slot in the old array keeps its hash after its
+// record has moved, so that a lookup does not treat the slot as empty and stop searching.
 type slot[K comparable, V any] struct {
 	hash   uint64
 	record *record[K, V]
@@ -24,7 +25,7 @@ type slot[K comparable, V any] struct {
 
 const (
 	fewestSlots  = 8
-	movedAtOnce  = 8       // old slots moved per insert; finishes long before the next growth
+	movedAtOnce  = 8       // slots moved from the old table per insert; enough to finish before the next resize
 	occupied     = 1 << 63 // set in every key's hash, to distinguish it from an empty slot
 	slotsARecord = 2       // minimum number of slots per record
 )
@@ -35,7 +36,7 @@ func hashKey[K comparable](seed maphash.Seed, k K) uint64 {
 	return maphash.Comparable(seed, k) | occupied
 }
 
-// get returns the record with key k, or nil. hash must be the hash of k.
+// get returns the record with key k, or nil. The argument hash must be the hash of k.
 func (s *slots[K, V]) get(hash uint64, k K) *record[K, V] {
 	if i, ok := probe(s.table, hash, k); ok {
 		return s.table[i].record
@@ -99,7 +100,8 @@ func vacate[K comparable, V any](table []slot[K, V], gap int) {
 	table[gap] = slot[K, V]{}
 }
 
-// grow makes room for one more record and moves a few records from the old table.
+// grow makes room for one more record in the hash table. Resizing is incremental: each call moves a few records from
+// the old array to the new one.
 func (s *slots[K, V]) grow() {
 	if slotsARecord*(s.count+1) > len(s.table) {
 		s.move(len(s.old)) // finish any earlier resize; only needed while the table is very small

@@ -64,7 +64,7 @@ func (t *layered[K, V]) load(payload []byte) error {
 		return err
 	}
 	if n := len(t.dirty); n > 0 && t.Order(t.dirty[n-1], k) >= 0 {
-		return fmt.Errorf("key %v out of order: %w", k, ErrSnapshot)
+		return fmt.Errorf("the snapshot's records are not sorted at key %v: %w", k, ErrSnapshot)
 	}
 	t.Put(k, v)
 	return nil

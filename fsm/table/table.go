@@ -31,21 +31,23 @@ type Table[K comparable, V any] interface {
 	Remove(K) bool
 	// Len returns the number of records.
 	Len() int
-	// Moves returns the number of times that a record was added, copied or removed. While this number is unchanged, Get
-	// returns the same pointer for each key.
+	// Moves returns a counter that grows whenever a record is added, copied or removed. As long as the counter is
+	// unchanged, pointers that Get has returned stay valid.
 	Moves() uint64
-	// Rehash updates the table's hash sum with the records that have changed since they were last hashed. It handles
-	// the oldest 1/parts of these records, so a parts of 1 handles all of them.
+	// Rehash hashes some of the records that have changed since they were last hashed, oldest first, and updates the
+	// table's hash sum. The argument parts selects the fraction: 1 hashes all changed records, 2 hashes half of them,
+	// and so on.
 	Rehash(h *Hasher, parts int)
 	// Each calls f for every record, in no particular order. f must not write to the table, and its effect must not
 	// depend on the order.
 	Each(func(K, *V))
 	// Keys returns all keys in order.
 	Keys() []K
-	// Ranked returns the sorted keys of a paged table, for iterating in order without allocation.
+	// Ranked returns the table's keys in sorted order, so that they can be iterated without allocating memory. The
+	// table must support paging.
 	Ranked() *Ranks[K]
-	// Page returns copies of up to limit values whose keys sort after *after, in key order. If after is nil, it starts
-	// at the first key. If keep is not nil, only values that keep accepts are returned.
+	// Page returns copies of the values whose keys sort after the given key, in key order and up to the given limit. If
+	// the key is nil, it starts at the first key. The optional function keep filters the values.
 	Page(after *K, limit int, keep func(*V) bool) []V
 }
 
@@ -63,7 +65,7 @@ type layered[K comparable, V any] struct {
 	moved   uint64          // see Table.Moves
 	sum     Sum128          // sum of all record hashes as of the last rehash
 	dirty   []K             // keys to rehash, including duplicates and deleted keys; shared with views
-	ranks   *Ranks[K]       // nil unless the shape is paged
+	ranks   *Ranks[K]       // the keys in sorted order; nil unless Shape.Paged is set
 	removed []*record[K, V] // records removed by the current log entry; reused after it ends
 	free    []*record[K, V] // records available for reuse, at most maxFree
 }
@@ -111,8 +113,8 @@ func (t *layered[K, V]) Len() int { return t.count }
 // Moves implements [Table].
 func (t *layered[K, V]) Moves() uint64 { return t.moved }
 
-// find returns the record with key k and the index of its layer, or nil and -1 if no layer has it. hash must be the
-// hash of k. The record may be a deletion marker.
+// find returns the record with key k and the index of its layer, or nil and -1 if no layer has it. The argument hash
+// must be the hash of k. The record may be a deletion marker.
 func (t *layered[K, V]) find(hash uint64, k K) (*record[K, V], int) {
 	for i := len(t.layers) - 1; i >= 0; i-- {
 		if r := t.layers[i].get(hash, k); r != nil {
@@ -140,8 +142,8 @@ func (t *layered[K, V]) Edit(k K) *V {
 	return &t.writable(hash, r, i).value
 }
 
-// writable returns a modifiable version of record r, which was found in layer i, and marks it for the next rehash. If
-// the layer is frozen, it first copies the record to an unfrozen layer.
+// writable returns a version of the record r that may be modified, and marks its hash as outdated. If r is in a frozen
+// layer of the table (its layer is i), writable first copies r to an unfrozen layer.
 func (t *layered[K, V]) writable(hash uint64, r *record[K, V], i int) *record[K, V] {
 	if i < t.frozen {
 		c := *r
@@ -284,8 +286,8 @@ func (t *layered[K, V]) freeze() frozenTable {
 // thaw makes the frozen layers writable again. It is called after the last view is released.
 func (t *layered[K, V]) thaw() { t.frozen = 0 }
 
-// merge moves at most steps records down one layer and returns the number of unused steps. It does nothing while views
-// exist.
+// merge moves up to the given number of records from the table's second layer into its bottom layer. It returns that
+// number minus the number of records that it processed. It does nothing while a read-only view of the table exists.
 func (t *layered[K, V]) merge(steps int) int {
 	for steps > 0 && t.frozen == 0 && len(t.layers) > 1 {
 		upper := &t.layers[1]
@@ -298,7 +300,7 @@ func (t *layered[K, V]) merge(steps int) int {
 		steps--
 		hash := hashKey(t.seed, k)
 		switch r := upper.get(hash, k); {
-		case r == nil: // removed in the meantime, or listed twice
+		case r == nil: // the record has been removed, or its key is listed twice
 		case r.gone:
 			t.layers[0].remove(hash, k)
 		default:
@@ -322,7 +324,7 @@ func eachOf[K comparable, V any](layers []layer[K, V], f func(K, *V)) {
 	}
 }
 
-// hidden reports whether any of the layers in above has its own record for key k.
+// hidden reports whether one of the given upper layers has a record for key k, which then overrides the lower layers.
 func hidden[K comparable, V any](above []layer[K, V], hash uint64, k K) bool {
 	for i := range above {
 		if above[i].get(hash, k) != nil {
@@ -365,6 +367,11 @@ func (t *layered[K, V]) Page(after *K, limit int, keep func(*V) bool) []V {
 func (t *layered[K, V]) search(after *K, limit int, keep func(*V) bool) []V {
 	heap := Heap[K, *V]{Order: func(a, b K) int { return t.Order(b, a) }} // largest key on top
 	t.Each(func(k K, v *V) {
+		if heap.Len() == limit && limit > 0 {
+			if last, _ := heap.Top(); t.Order(k, last) > 0 {
+				return
+			}
+		}
 		if after != nil && t.Order(k, *after) <= 0 || keep != nil && !keep(v) {
 			return
 		}

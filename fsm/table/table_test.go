@@ -24,7 +24,7 @@ func newNumbers() *layered[int, int] {
 
 const highestKey = 40
 
-// TestTable compares a table, with views that come and go, with a plain map.
+// TestTable compares a table with a plain map while views are created and released.
 func TestTable(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		tab, want := newNumbers(), map[int]int{}
@@ -127,7 +127,7 @@ func TestPage(t *testing.T) {
 	}
 }
 
-// TestSchedule pops in order whatever was pushed.
+// TestSchedule checks that entries are popped in sorted order, in whatever order they were pushed.
 func TestSchedule(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		in := rapid.SliceOf(rapid.IntRange(0, 20)).Draw(t, "keys")

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -9,7 +10,9 @@ import (
 
 	"tandem/fsm"
 	"tandem/fsm/access"
+	"tandem/fsm/core"
 	"tandem/fsm/ledger"
+	"tandem/fsm/schema"
 	"tandem/node/api/openapi"
 	"tandem/node/api/problem"
 	"tandem/node/api/view"
@@ -23,11 +26,11 @@ func (s moneyAPI) addAccounts(api huma.API) {
 	s.accounts().serve(api)
 	s.addPayments(api)
 	openapi.Register(api, write(http.MethodPost, "/accounts/{id}/lock", "lock-account",
-		"Refuse all calls of an account", client.RoleOperator, client.RoleBilling), s.lock(true))
+		"Lock an account, so that all its calls are rejected", client.RoleOperator, client.RoleBilling), s.lock(true))
 	openapi.Register(api, write(http.MethodPost, "/accounts/{id}/unlock", "unlock-account",
-		"Lift a lock", client.RoleOperator, client.RoleBilling), s.lock(false))
+		"Unlock an account", client.RoleOperator, client.RoleBilling), s.lock(false))
 	openapi.Register(api, openapi.Once(write(http.MethodPost, "/accounts/{id}/topups", "top-up",
-		"Pay money into an account", client.RoleBilling)), s.pay(false))
+		"Book a payment from a customer or to a carrier", client.RoleBilling)), s.pay(false))
 	openapi.Register(api, openapi.Once(write(http.MethodPost, "/accounts/{id}/adjustments", "adjust",
 		"Correct an account's balance", client.RoleBilling)), s.pay(true))
 }
@@ -37,15 +40,19 @@ type accountResource = resource[*ledger.Account, client.AccountSettings, client.
 func (s moneyAPI) accounts() accountResource {
 	return accountResource{
 		server: s.server, tag: "accounts", roles: []string{client.RoleBilling}, prepare: checkTimeZone,
-		status: func(st *fsm.State, a *ledger.Account, out *client.Account) {
-			out.Balance, out.Reserved, out.Available, out.Spent = a.Balance.Funds, a.Balance.Reserved, a.Balance.Available(), st.Ledger.SpentToday(a)
-			out.Arrears = a.Arrears
-			out.Live, out.CallsTotal, out.Created = a.Live, a.CallsTotal, view.Time(a.Created)
+		status: view.AccountStatus,
+		forList: func(ctx context.Context) func(*fsm.State, *ledger.Account, *client.Account) {
+			var now core.Time
+			s.cfg.State.View(func(st *fsm.State) { now = st.At() })
+			if err := s.forecast.Refresh(ctx, s.cfg.Stats, now); err != nil {
+				s.log.Warn("cannot read past spending; days_left may be out of date", "err", err)
+			}
+			return s.forecast.Show
 		},
 	}
 }
 
-// lock changes one setting of an account.
+// lock returns a handler that locks or unlocks an account.
 func (s moneyAPI) lock(locked bool) func(context.Context, *deleteNamed) (*object[client.Account], error) {
 	return func(ctx context.Context, in *deleteNamed) (*object[client.Account], error) {
 		return s.accounts().patch(ctx, &changing{Named: in.Named, Keyed: in.Keyed, Body: fmt.Appendf(nil, `{"locked": %t}`, locked)})
@@ -58,9 +65,8 @@ type payment struct {
 	Body client.Payment
 }
 
-// pay moves money between the house's cash and an account. The answer is made
-// of the request and the state machine's first result alone, so that a retry
-// gets the same one.
+// pay returns a handler that moves money between the operator's cash and an account. A retry gets the same response,
+// because the response is built only from the request and the original result.
 func (s moneyAPI) pay(adjust bool) func(context.Context, *payment) (*object[client.Posted], error) {
 	kind := ledger.TransferPayment
 	if adjust {
@@ -74,6 +80,11 @@ func (s moneyAPI) pay(adjust bool) func(context.Context, *payment) (*object[clie
 		if err != nil {
 			return nil, err
 		}
+		for _, text := range [...][2]string{{"memo", in.Body.Memo}, {"reference", in.Body.Reference}, {"method", in.Body.Method}} {
+			if err := schema.CheckText(text[1]); err != nil { // Apply checks this too, but cannot name the field
+				return nil, problem.BadField("body."+text[0], "", "%v", err)
+			}
+		}
 		var typ ledger.PaymentType
 		if in.Body.Opening {
 			typ = ledger.PaymentOpening
@@ -85,15 +96,16 @@ func (s moneyAPI) pay(adjust bool) func(context.Context, *payment) (*object[clie
 		if err != nil {
 			return nil, err
 		}
+		var booked ledger.Payment
+		s.cfg.State.View(func(st *fsm.State) { booked, _ = st.Ledger.Payment(r.Count) })
 		return &object[client.Posted]{Index: r.Index, Body: client.Posted{
-			Account: in.ID, Kind: kind.String(), Amount: in.Body.Amount, Currency: currency, Memo: in.Body.Memo,
+			Account: in.ID, Kind: kind.String(), Amount: cmp.Or(booked.Amount, in.Body.Amount), Currency: currency, Memo: in.Body.Memo,
 			Number: r.Count, Index: r.Index, At: view.Time(r.At),
 		}}, nil
 	}
 }
 
-// currencyOf returns an account's currency. If the payment names one, it has to
-// be that.
+// currencyOf returns an account's currency. It returns an error if the payment names a different currency.
 func (s moneyAPI) currencyOf(account, given string) (string, error) {
 	var a ledger.Account
 	var found bool
@@ -107,7 +119,7 @@ func (s moneyAPI) currencyOf(account, given string) (string, error) {
 	return a.Currency, nil
 }
 
-// actorOf is how the ledger names who asked.
+// actorOf returns the name under which the ledger records the token or user that made a request.
 func actorOf(t access.Token) string {
 	if t.Name != "" {
 		return t.Name

@@ -64,7 +64,7 @@ func TestAccountLifecycle(t *testing.T) {
 		t.Errorf("%+v, %v", d, err)
 	}
 	_, _, err = c.Account(ctx, "acme")
-	if p := wants(t, err, http.StatusNotFound, client.CodeNotFound); p.Detail != `account "acme" is not there` {
+	if p := wants(t, err, http.StatusNotFound, client.CodeNotFound); p.Detail != `account "acme" not found` {
 		t.Errorf("detail %q", p.Detail)
 	}
 }
@@ -74,14 +74,14 @@ func TestBadAccounts(t *testing.T) {
 	tests := []struct{ name, path, body, location, message string }{
 		{"unknown field", "acme", `{"type":"client","currency":"USD","curency":"USD"}`, "body.curency", "unknown key"},
 		{"missing field", "acme", `{"type":"client"}`, "body.currency", "is required"},
-		{"money as a number", "acme", `{"type":"client","currency":"USD","credit":5}`, "body.credit", "want a string"},
+		{"money as a number", "acme", `{"type":"client","currency":"USD","credit":5}`, "body.credit", "must be a string"},
 		{"decimal comma", "acme", `{"type":"client","currency":"USD","credit":"5,00"}`, "body.credit", `5,00`},
-		{"small letters", "acme", `{"type":"client","currency":"usd"}`, "body.currency", "three capital letters"},
+		{"lower-case letters", "acme", `{"type":"client","currency":"usd"}`, "body.currency", "three capital letters"},
 		{"wrong choice", "acme", `{"type":"house","currency":"USD"}`, "body.type", "client, vendor"},
-		{"wrong network", "acme", `{"type":"client","currency":"USD","access_ips":["192.0.2.0/24","x"]}`, "body.access_ips[1]", "not an address"},
+		{"wrong network", "acme", `{"type":"client","currency":"USD","access_ips":["192.0.2.0/24","x"]}`, "body.access_ips[1]", "not a valid IP address"},
 		{"wrong name", "a%20b", `{"type":"client","currency":"USD"}`, "body.id", "letters, digits"},
-		{"unknown table", "acme", `{"type":"client","currency":"USD","rate_table":"gold"}`, "body.rate_table", "not there"},
-		{"too long", "acme", `{"type":"client","currency":"USD","allow_callee":["` + strings.Repeat("1", 70) + `"]}`, "body.allow_callee[0]", "at most 63"},
+		{"unknown table", "acme", `{"type":"client","currency":"USD","rate_table":"gold"}`, "body.rate_table", "not found"},
+		{"too long", "acme", `{"type":"client","currency":"USD","allow_callee":["` + strings.Repeat("1", 70) + `"]}`, "body.allow_callee[0]", "the limit is 63"},
 		{"no json", "acme", `{"type":`, "body", "unexpected end"},
 	}
 	for _, tt := range tests {
@@ -103,8 +103,8 @@ func TestBadAccounts(t *testing.T) {
 	}
 }
 
-// A payment that is asked for again with its key is not paid again and gets the
-// first answer, whatever happened since; another one with that key is refused.
+// A payment that is retried with the same idempotency key is not paid again and gets the original response, whatever
+// has happened since. A different payment with that key is rejected.
 func TestPaymentIsPaidOnce(t *testing.T) {
 	w := newWorld(t)
 	w.business()
@@ -130,7 +130,7 @@ func TestPaymentIsPaidOnce(t *testing.T) {
 	pay.Amount++
 	_, err = shop.TopUp(ctx, "acme", pay, "inv-7")
 	wants(t, err, http.StatusUnprocessableEntity, client.CodeKeyReused)
-	// Keys belong to a token: another one's are its own.
+	// Idempotency keys are scoped to a token, so another token can use the same key.
 	if _, err = w.admin.TopUp(ctx, "acme", pay, "inv-7"); err != nil {
 		t.Error(err)
 	}
@@ -149,7 +149,7 @@ func TestPaymentIsPaidOnce(t *testing.T) {
 	}
 }
 
-// A ledger that lacks transfers says so.
+// A ledger listing reports when transfers are missing.
 func TestLedgerWithGaps(t *testing.T) {
 	w := newWorld(t)
 	w.business()
@@ -188,7 +188,7 @@ func TestLedger(t *testing.T) {
 	if diff := cmp.Diff([]billing.Amount{5, 4, 3, 2, 1, 100_000_000}, amounts); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
-	sums, err := w.admin.LedgerSums(ctx)
+	sums, err := w.admin.Cluster().LedgerSums(ctx)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -228,7 +228,7 @@ func TestPages(t *testing.T) {
 	if _, body = w.request(http.MethodGet, next, token, ""); !strings.Contains(body, `"id":"d"`) || strings.Contains(body, `"id":"c"`) {
 		t.Errorf("the linked page is %s", body)
 	}
-	for _, query := range []string{"limit=0", "limit=1001", "limit=x", "cursor=!", "sort=id", "consistency=eventual"} {
+	for _, query := range []string{"limit=0", "limit=1001", "limit=x", "cursor=!", "order=id", "sort=size", "where=balance", "consistency=eventual"} {
 		if res, body := w.request(http.MethodGet, "/api/v1/accounts?"+query, token, ""); res.StatusCode != http.StatusUnprocessableEntity {
 			t.Errorf("%s: %s %s", query, res.Status, body)
 		}

@@ -7,12 +7,13 @@ import (
 	"testing"
 	"time"
 
+	"tandem/fsm"
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
 	"tandem/node/client"
 )
 
-// script makes requests, a line each: STATUS METHOD PATH BODY. It returns all answers.
+// script sends one request per line, in the form STATUS METHOD PATH BODY. It returns all responses.
 func (w *world) script(token, lines string) (answers string) {
 	w.t.Helper()
 	for line := range strings.Lines(strings.TrimSpace(lines)) {
@@ -33,6 +34,7 @@ func TestResellerProvisions(t *testing.T) {
 	w.script(admin, `
 		200 PATCH /accounts/north {"agent_numbers":["4930"],"agent_networks":["198.51.100.0/24"]}
 		200 PUT /phones/49309 {"account":"acme"}
+		200 PUT /gateways/mapping/inside {"account":"acme","addrs":["198.51.100.192/28"]}
 		200 PUT /phones/77 {"account":"bakery"}
 		200 PUT /gateways/mapping/shared {"account":"bakery","addrs":["203.0.113.1"],"tech_prefix":"1"}`)
 	w.script(north, `
@@ -69,6 +71,8 @@ func TestResellerProvisions(t *testing.T) {
 		403 DELETE /phones/77
 		200 PUT /gateways/mapping/north.g {"account":"bakery","addrs":["198.51.100.0/25"]}
 		403 PUT /gateways/mapping/north.h {"account":"bakery","addrs":["198.51.100.0/23"]}
+		403 PUT /gateways/mapping/north.h {"account":"bakery","addrs":["198.51.100.192/28"],"tech_prefix":"44"}
+		403 PUT /gateways/mapping/north.h {"account":"bakery","addrs":["198.51.100.200"]}
 		403 PUT /gateways/mapping/north.h {"account":"bakery","username":"north.h"}
 		403 PATCH /gateways/mapping/north.g {"addrs":["203.0.113.2"]}
 		403 PATCH /gateways/mapping/north.g {"account":"acme"}
@@ -104,7 +108,7 @@ func TestResellerLimits(t *testing.T) {
 	w.script(north, "200"+pay)
 }
 
-// A customer of the house moves to a reseller, who learns nothing of its past.
+// A direct customer of the operator moves to a reseller. The reseller must not see the customer's earlier history.
 func TestResellerSeesNoEarlierHistory(t *testing.T) {
 	w := newWorld(t)
 	w.resale()
@@ -118,4 +122,50 @@ func TestResellerSeesNoEarlierHistory(t *testing.T) {
 			t.Errorf("%s: we see %s, the reseller %s", read, ours, its)
 		}
 	}
+}
+
+// A reseller's commands that the state machine would reject never enter the log. All other commands count against the
+// reseller's budget of bytes.
+func TestResellerCannotFillTheLog(t *testing.T) {
+	w := newWorld(t)
+	w.resale()
+	north := w.agentToken("north")
+	index := func() (i uint64) {
+		w.View(func(st *fsm.State) { i = st.Index() })
+		return i
+	}
+	before, long := index(), `"1`
+	for i := range 400 {
+		long += fmt.Sprintf(`","49%05d`, i)
+	}
+	w.script(north, `403 PATCH /accounts/bakery {"block_callee":[`+long+`"]}`)
+	w.script(north, `403 PUT /accounts/foreign {"type":"client","currency":"USD"}`)
+	if index() != before {
+		t.Errorf("%d rejected commands went through the log", index()-before)
+	}
+	junk := " POST /rate-tables/bakery/imports " + strings.Repeat("x", maxAgentUpload-1000)
+	for range resellerBurstBytes / maxAgentUpload {
+		w.script(north, "413"+junk)
+	}
+	w.script(north, "429"+junk)
+}
+
+func TestResellerCannotLiftTheProvidersRestrictions(t *testing.T) {
+	w := newWorld(t)
+	w.resale()
+	north, admin := w.agentToken("north"), w.token(client.RoleAdmin)
+	w.script(north, `200 PUT /accounts/north.shop {"type":"client","currency":"USD","agent":"north","block_callee":["33"]}`)
+	w.script(admin, `200 PUT /gateways/mapping/north.gw {"account":"north.shop","addrs":["198.51.100.7"]}
+		200 PATCH /accounts/north.shop {"locked":true,"block_callee":["33","882"]}`)
+	w.script(north, `403 PATCH /accounts/north.shop {"locked":false}
+		403 POST /accounts/north.shop/unlock
+		403 PATCH /accounts/north.shop {"block_callee":["33","8821"]}
+		403 DELETE /accounts/north.shop
+		403 PATCH /gateways/mapping/north.gw {"account":"bakery"}
+		200 PATCH /accounts/north.shop {"block_callee":["882"]}`)
+	w.script(admin, `200 PATCH /accounts/north.shop {"locked":false,"block_callee":[]}`)
+	w.script(north, `200 PATCH /accounts/north.shop {"locked":true}
+		200 PATCH /accounts/north.shop {"locked":false}
+		200 PATCH /gateways/mapping/north.gw {"account":"bakery"}
+		200 DELETE /accounts/north.shop`)
 }

@@ -2,6 +2,7 @@ package api
 
 import (
 	"encoding/json"
+	"fmt"
 	"net/http"
 	"regexp"
 	"strings"
@@ -9,10 +10,12 @@ import (
 
 	"tandem/fsm"
 	"tandem/fsm/access"
+	"tandem/fsm/alarms"
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/fsm/ledger"
+	"tandem/fsm/schema"
 	"tandem/node/client"
 )
 
@@ -25,7 +28,7 @@ func (w *world) agentToken(agent string) string {
 	return made.Secret
 }
 
-// An agent tries every read on every object, and gets nothing from outside its branch.
+// A reseller tries every read operation on every object, and sees only its own account and its customers.
 func TestAgentSeesOnlyItsBranch(t *testing.T) {
 	w := newWorld(t)
 	w.resale()
@@ -75,6 +78,9 @@ func TestAgentChangesOnlyItsCustomers(t *testing.T) {
 	w.must(&fsm.Put{Record: &directory.Phone{Number: "1002", Account: "bakery"}})
 	w.must(&fsm.Put{Record: &ledger.Account{ID: "broker", Type: ledger.Client, Currency: "USD", IsAgent: true, Commission: 1}})
 	w.must(&fsm.Put{Record: &ledger.Account{ID: "brought", Type: ledger.Client, Currency: "USD", Agent: "broker"}})
+	for _, id := range []string{"north", "post"} {
+		w.must(&fsm.Put{Record: &alarms.Channel{ID: id, URL: "smtp://mail.example.com", From: id + "@example.com"}})
+	}
 	north, broker, admin := w.agentToken("north"), w.agentToken("broker"), w.token(client.RoleAdmin)
 	const customer = `{"type":"client","currency":"USD","agent":"north"}`
 	for _, c := range []struct {
@@ -98,6 +104,21 @@ func TestAgentChangesOnlyItsCustomers(t *testing.T) {
 		{north, `PUT /phones/4930 {"account":"bakery"}`, 403},
 		{north, `PUT /rate-tables/north/rates/49 {"price":"0"}`, 403},
 		{north, `POST /tokens {"name":"x","role":"admin"}`, 403},
+		{north, `PUT /users/north.ann {"role":"portal","account":"bakery","password":"seven-lazy-herons"}`, 200},
+		{north, `PATCH /users/north.ann {"role":"admin","account":null}`, 403},
+		{north, `PATCH /users/north.ann {"account":"acme"}`, 403},
+		{north, `PUT /users/north.root {"role":"admin"}`, 403},
+		{north, `PUT /users/north.self {"role":"agent","account":"north"}`, 403},
+		{north, `PUT /users/ann {"role":"portal","account":"bakery"}`, 403},
+		{north, `PUT /letterheads/north {"name":"North"}`, 200},
+		{north, `PUT /letterheads/default {"name":"North"}`, 403},
+		{north, `PUT /letterheads/broker {"name":"North"}`, 403},
+		{north, `PUT /report-schedules/north.low {"report":"low-balance","every":"day","channel":"north","agent":"north"}`, 200},
+		{north, `PATCH /report-schedules/north.low {"channel":"post"}`, 403},
+		{north, `PATCH /report-schedules/north.low {"agent":null}`, 403},
+		{north, `PATCH /report-schedules/north.low {"to":["me@example.com"]}`, 403},
+		{north, `PATCH /report-schedules/north.low {"report":"profit"}`, 422},
+		{north, `PUT /report-schedules/north.all {"report":"statement","every":"day","channel":"north"}`, 403},
 		{broker, `POST /accounts/brought/topups {"amount":"5"}`, 403},
 		{admin, `PATCH /accounts/north {"rate_table":"bakery"}`, 422},
 		{admin, `PATCH /rate-tables/north {"agent":"north"}`, 409},
@@ -105,6 +126,76 @@ func TestAgentChangesOnlyItsCustomers(t *testing.T) {
 		part := strings.Fields(c.request)
 		if res, body := w.request(part[0], client.Prefix+part[1], c.token, part[2], client.HeaderKey, client.NewKey()); res.StatusCode != c.status {
 			t.Errorf("%s: %d, want %d: %s", c.request, res.StatusCode, c.status, body)
+		}
+	}
+}
+
+// In every setting that refers to another object, a foreign name gets the same response as an unknown name.
+func TestResellerCannotProbeReferences(t *testing.T) {
+	foreign := map[string]string{"account": "acme", "rate table": "eurotel", "channel": "post", "role": "clerk"}
+	for _, own := range []struct {
+		kind         core.SubjectKind
+		id, settings string
+	}{
+		{core.SubjectAccount, "north.1", `"type":"client","currency":"USD","agent":"north"`},
+		{core.SubjectPhone, "49301", `"account":"bakery"`},
+		{core.SubjectMapping, "north.1", `"account":"bakery","addrs":["198.51.100.1"]`},
+		{core.SubjectRateTable, "north.1", `"currency":"USD","agent":"north"`},
+		{core.SubjectUser, "north.1", `"role":"portal","account":"bakery"`},
+		{core.SubjectReportSchedule, "north.1", `"report":"statement","every":"day","channel":"north","agent":"north"`},
+	} {
+		w := newWorld(t) // a new server, because all probes together would exceed the rate limit
+		w.resale()
+		for _, id := range []string{"north", "post"} {
+			w.must(&fsm.Put{Record: &alarms.Channel{ID: id, URL: "smtp://mail.example.com", From: id + "@example.com"}})
+		}
+		w.must(&fsm.Put{Record: &access.Role{ID: "clerk"}})
+		w.script(w.token(client.RoleAdmin), `200 PATCH /accounts/north {"agent_numbers":["4930"],"agent_networks":["198.51.100.0/24"]}`)
+		north := w.agentToken("north")
+		e := fsm.EntityOf(own.kind)
+		path := e.Path + "/" + own.id
+		w.script(north, "200 PUT "+path+" {"+own.settings+"}")
+		for _, f := range e.Fields().Where(func(f *schema.Field) bool { return foreign[f.Ref] != "" }) {
+			for _, request := range []string{"PATCH " + path, "PUT " + path + "2"} {
+				probe := func(name string) string {
+					settings, _ := schema.Decode([]byte("{" + own.settings + "}"))
+					settings[f.Name] = name
+					body, _ := json.Marshal(settings)
+					return strings.ReplaceAll(w.script(north, fmt.Sprintf("403 %s %s", request, body)), name, "NAME")
+				}
+				if known, unknown := probe(foreign[f.Ref]), probe("nowhere"); known != unknown {
+					t.Errorf("%s, %s: %s differs from %s", request, f.Name, known, unknown)
+				}
+			}
+		}
+	}
+}
+
+func TestResellerSearchesOnlyWhatItSees(t *testing.T) {
+	w := newWorld(t)
+	w.resale()
+	w.must(&fsm.Put{Record: &ledger.Account{ID: "north.shop", Type: ledger.Client, Currency: "USD", Agent: "north", Note: "haggles"}})
+	w.must(&fsm.Put{Record: &access.User{ID: "nora", Role: access.RoleAgent, Account: "north"}})
+	pay := func(account string) string {
+		return fmt.Sprintf("POST /payments/%d/undo", w.must(&ledger.TopUp{Account: account, Amount: 1, Reference: "R-77"}).Count)
+	}
+	north := w.agentToken("north")
+	for _, c := range []struct{ request, want string }{
+		{"GET /accounts?totals=true&q=shop", `"count":1`},
+		{"GET /accounts?totals=true&q=haggles", `"count":0`},
+		{"GET /accounts?totals=true&q=acme", `"count":0`},
+		{"GET /accounts?where=note=haggles", "unknown field"},
+		{"GET /users?account=north", `"items":[]`},
+		{"GET /users", `"items":[]`},
+		{pay("acme"), `"status":404`},
+		{pay("north"), `"status":403`},
+		{pay("north.shop"), `"type":"reversal"`},
+		{"GET /payments?q=shop+r-77", `"account":"north.shop"`},
+		{"GET /payments?q=acme", `"items":[]`},
+	} {
+		method, path, _ := strings.Cut(c.request, " ")
+		if _, body := w.request(method, client.Prefix+path, north, "{}", client.HeaderKey, client.NewKey()); !strings.Contains(body, c.want) {
+			t.Errorf("%s: got %s, want %s", c.request, body, c.want)
 		}
 	}
 }

@@ -25,19 +25,22 @@ func (s clusterAPI) addAlarms(api huma.API) {
 	}
 	resource[*alarms.AlarmRule, client.AlarmRuleSettings, client.AlarmRule]{
 		server: s.server, tag: "alarms", roles: []string{client.RoleOperator},
-		prepare: func(r *alarms.AlarmRule, _ map[string]any) error { return wrongSettings(monitor.CheckRule(r)) },
+		prepare: func(r *alarms.AlarmRule, _ map[string]any) error { return problem.WrongSettings(monitor.CheckRule(r)) },
+		status: func(_ *fsm.State, r *alarms.AlarmRule, out *client.AlarmRule) {
+			out.Text, out.Impact = monitor.ExplainRule(r)
+		},
 	}.serve(api)
-	list := op(http.MethodGet, "/alarms", "list-alarms", "List the alarms that are not closed, the gravest first")
-	list.Metadata[openapi.MetaLocal] = true // it is needed most when there is no leader
+	list := op(http.MethodGet, "/alarms", "list-alarms", "List the alarms that are not closed, most severe first")
+	list.Metadata[openapi.MetaLocal] = true // alarms are needed most when there is no leader
 	openapi.Register(api, list, s.listAlarms)
-	openapi.Register(api, op(http.MethodPost, "/alarms", "raise-alarm", "Raise an alarm for another system", client.RoleOperator), s.raiseAlarm)
-	openapi.Register(api, op(http.MethodGet, "/alarms/{id}", "get-alarm", "Show one alarm, also a closed one"), s.getAlarm)
+	openapi.Register(api, op(http.MethodPost, "/alarms", "raise-alarm", "Raise an alarm on behalf of an external system", client.RoleOperator), s.raiseAlarm)
+	openapi.Register(api, op(http.MethodGet, "/alarms/{id}", "get-alarm", "Show an alarm, even if it is closed"), s.getAlarm)
 	openapi.Register(api, op(http.MethodPost, "/alarms/{id}/state", "set-alarm-state", "Acknowledge, silence, reopen or close an alarm", client.RoleOperator), s.setAlarm)
-	openapi.Register(api, op(http.MethodGet, "/alarm-events", "list-alarm-events", "List the last 10,000 changes of alarms, newest first"), s.alarmEvents)
-	openapi.Register(api, op(http.MethodGet, "/deliveries", "list-deliveries", "List the messages about alarms that have not arrived", client.RoleOperator), s.deliveries)
+	openapi.Register(api, op(http.MethodGet, "/alarm-events", "list-alarm-events", "List the last 10,000 alarm events, newest first"), s.alarmEvents)
+	openapi.Register(api, op(http.MethodGet, "/deliveries", "list-deliveries", "List the alarm messages that have not been delivered", client.RoleOperator), s.deliveries)
 }
 
-// findings returns what the checks of all nodes see.
+// findings returns the problems that the checks on all nodes have found.
 func (s clusterAPI) findings(ctx context.Context) []alarm.Alarm {
 	if s.cfg.Alarms == nil {
 		return nil
@@ -60,7 +63,8 @@ func (s clusterAPI) getAlarm(_ context.Context, in *getAlarm) (*object[client.Al
 	return s.findAlarm(in.ID, 0)
 }
 
-// findAlarm answers with an alarm, as of the index of its change if there was one.
+// findAlarm returns an API response that holds one alarm. If the request modified the alarm, the second argument is the
+// Raft log index of that modification.
 func (s clusterAPI) findAlarm(id, changed uint64) (*object[client.Alarm], error) {
 	out := &object[client.Alarm]{}
 	s.cfg.State.View(func(st *fsm.State) { out.Index, out.Body = cmp.Or(changed, st.Index()), monitor.Find(st, id) })
@@ -103,8 +107,8 @@ func (s clusterAPI) setAlarm(ctx context.Context, in *setAlarm) (*object[client.
 
 type alarmQuery struct {
 	Paging
-	Alarm uint64      `query:"alarm" doc:"Only those of this alarm"`
-	Since client.Time `query:"since" doc:"Changes from then on"`
+	Alarm uint64      `query:"alarm" doc:"Only events of this alarm"`
+	Since client.Time `query:"since" doc:"Only events at or after this time"`
 }
 
 func (s clusterAPI) alarmEvents(ctx context.Context, in *alarmQuery) (*page[client.AlarmEvent], error) {

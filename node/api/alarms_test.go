@@ -30,8 +30,8 @@ func TestAlarmOperations(t *testing.T) {
 		{operator, "PUT /channels/c", channel, 403, ""},
 		{admin, "PUT /channels/c", channel, 200, `"has_password":true`},
 		{operator, "POST /channels/c/test", "", 200, `{"node":"n1"}`},
-		{admin, "PATCH /channels/c", `{"url":"https://thief.example/{password}"}`, 422, "give it again"},
-		{admin, "PATCH /channels/c", `{"url":"https://u:p@example.com"}`, 422, "settings of their own"},
+		{admin, "PATCH /channels/c", `{"url":"https://thief.example/{password}"}`, 422, "enter the password again"},
+		{admin, "PATCH /channels/c", `{"url":"https://u:p@example.com"}`, 422, "put credentials into the settings"},
 		{admin, "PATCH /channels/c", `{"template":"{nope}"}`, 422, "{summary}"},
 		{admin, "PATCH /channels/c", `{"password":"other"}`, 200, ""},
 		{operator, "POST /channels/c/test", "", 200, "418"},
@@ -39,7 +39,7 @@ func TestAlarmOperations(t *testing.T) {
 
 		{operator, "PUT /alarm-rules/mine", `{}`, 422, "no built-in check"},
 		{operator, "PUT /alarm-rules/mine", `{"metric":"cpu"}`, 422, "threshold"},
-		{operator, "PUT /alarm-rules/mine", `{"metric":"cpu","threshold":50,"clear_at":60}`, 422, "bad side"},
+		{operator, "PUT /alarm-rules/mine", `{"metric":"cpu","threshold":50,"clear_at":60}`, 422, "better than the threshold"},
 		{operator, "PUT /alarm-rules/mine", `{"metric":"cpu","threshold":50,"channels":["c"]}`, 200, ""},
 		{admin, "DELETE /channels/c", "", 409, "alarm rule mine"},
 

@@ -1,12 +1,9 @@
-// Package api is a node's HTTP API: resources below /api/v1, described by an
-// OpenAPI 3.1 document that is made from the Go types, and beside them /metrics,
-// /healthz, /readyz and the console.
+// Package api serves a node's HTTP API. The resources are below /api/v1 and are described by an OpenAPI 3.1 document
+// that is generated from the Go types. The package also serves /metrics, /healthz, /readyz and the console.
 //
-// It translates. A mutation becomes a command of the state machine, whose
-// refusal becomes a problem (RFC 9457); a read looks at the local replica, by
-// default after the leader has confirmed how far that has to be. It never
-// decides anything about money or calls itself, never stores anything, and never
-// shows a token's secret after it was made.
+// A write request becomes a command of the state machine, and a rejected command becomes a problem response (RFC 9457).
+// A read request uses the local replica, by default after the leader has confirmed that the replica is up to date. The
+// package makes no decisions about money or calls, stores nothing, and shows a token's secret only at its creation.
 //
 //	handler, err := api.New(api.Config{Node: "n1", Proposer: n, State: n, ...})
 //
@@ -37,11 +34,16 @@ import (
 	"tandem/fsm/exports"
 	"tandem/node/api/compress"
 	"tandem/node/api/console"
+	"tandem/node/api/intake"
 	"tandem/node/api/limit"
 	"tandem/node/api/problem"
+	"tandem/node/api/reset"
+	"tandem/node/api/rights"
+	"tandem/node/api/view"
 	"tandem/node/client"
 	"tandem/node/data/cdr"
 	"tandem/node/data/events"
+	"tandem/node/data/recording"
 	"tandem/node/data/stats"
 	"tandem/node/data/trace"
 	"tandem/node/edge/health"
@@ -49,7 +51,7 @@ import (
 	"tandem/node/notify/alarm"
 )
 
-// Proposer commits commands.
+// Proposer commits commands to the Raft log.
 type Proposer interface {
 	// Propose commits a command and returns its result after the local replica
 	// has applied it. Key is its idempotency key, or empty.
@@ -62,69 +64,84 @@ type State interface {
 	View(fn func(*fsm.State))
 }
 
-// Cluster is what the API asks of consensus.
+// Cluster is the part of the consensus layer that the API uses.
 type Cluster interface {
-	// ReadIndex waits until the local replica has everything that was
-	// acknowledged anywhere before the call.
+	// ReadIndex waits until the local replica has applied all changes that any node acknowledged before the call.
 	ReadIndex(ctx context.Context) (uint64, error)
 	Status() cluster.Status
+	// HostsTime returns the median of the hosts' clocks, and whether most of the clocks agree with it.
+	HostsTime() (median time.Time, agreed bool)
 }
 
-// Traces finds the SIP messages of a call on all nodes: those with one of the
-// Call-IDs, and those of our legs of the call, unless it is zero. What is found is
-// good even with an error, which says which nodes did not answer.
+// Traces searches all nodes for the SIP messages of a call. A message matches if its Call-ID is listed in the query. If
+// an internal call ID is given, the messages on our legs of that call also match. If some nodes do not respond, Trace
+// returns the other nodes' messages and an error that names the missing nodes.
 type Traces interface {
-	Trace(ctx context.Context, call core.CallID, callIDs []string) ([]trace.Message, error)
+	Trace(ctx context.Context, call core.CallID, q trace.Query) ([]trace.Message, error)
 }
 
-// Config is what the API is made of.
+// Config holds the API's settings and dependencies.
 type Config struct {
-	Node     string // name of this node
-	Version  string // of the build
-	Witness  bool   // it changes nothing: such requests are sent to another node
-	Proposer Proposer
-	State    State
-	Cluster  Cluster
-	Operator Operator
-	Keyring  Keyring // nil: the nodes' keys cannot be changed
-	CDRs     *cdr.Store
-	Stats    *stats.Store
-	Traces   Traces       // nil: no messages are kept
-	Chaos    Breaker      // nil: this node is not to be broken on purpose
-	Vault    *vault.Vault // seals passwords towards gateways
-	// Lookups asks the servers of lookups; nil: none is asked.
+	Node       string // name of this node
+	Version    string // version of the build
+	Witness    bool   // if true, write requests are directed to another node
+	Proposer   Proposer
+	State      State
+	Cluster    Cluster
+	Operator   Operator
+	Keyring    Keyring // if nil, the nodes' keys cannot be changed
+	Manual     Manual  // if nil, the manual is empty
+	Resets     *reset.Mailer
+	CDRs       *cdr.Store
+	Stats      *stats.Store
+	Recordings *recording.Store
+	Traces     Traces       // if nil, SIP traces are not available
+	Chaos      Breaker      // if nil, fault injection is disabled on this node
+	Vault      *vault.Vault // encrypts the passwords that we use to authenticate to gateways
+	// Lookups queries external number lookup servers. If it is nil, no server is queried.
 	Lookups func(context.Context, []calls.Question) []calls.LookupAnswer
-	// Ping sends OPTIONS to a gateway; nil: this node sends no SIP.
+	// Ping sends OPTIONS to a gateway. It is nil if this node sends no SIP.
 	Ping func(context.Context, *directory.RoutingGateway) ([]health.Ping, error)
-	// Now returns the present log time; nil: that of the last entry.
+	// Now returns the time on the cluster's clock (log time). If Now is nil, the time of the last log entry is used.
 	Now func() core.Time
-	// Ready says why the node takes no calls at the moment; nil: it does. A nil
-	// func is always ready.
+	// Ready returns nil if the node accepts calls, and otherwise an error that says why not. If this function is not
+	// set, the node always counts as ready.
 	Ready func() error
-	// Events is what subscribers follow; nil: there is nothing.
+	// Events is the feed that event subscribers read. If it is nil, there are no events.
 	Events *events.Feed
-	// SinkStatus says how a sink is doing; nil: nobody knows.
+	// SinkStatus returns the delivery status of a sink. If it is nil, the status is unknown.
 	SinkStatus func(*fsm.State, *exports.Sink) client.SinkStatus
-	// Certificates returns those that this node shows or relies on; nil: none.
+	// Certificates returns the certificates that this node presents or trusts. It may be nil.
 	Certificates func() []client.Certificate
-	// Alarms returns what is wrong, as all nodes see it; nil: nobody knows.
+	// Alarms returns the problems that all nodes have detected. It may be nil.
 	Alarms func(ctx context.Context) []alarm.Alarm
-	// MediaStats asks the owner of a live call what each side has sent. It may be nil.
+	// Relay says where this node relays RTP.
+	Relay client.Relay
+	// Hosts returns the resource usage of all nodes. It may be nil.
+	Hosts func(context.Context, client.HostQuery) []client.Host
+	// MediaStats asks the node that owns a live call for the RTP statistics of both sides. It may be nil.
 	MediaStats func(ctx context.Context, owner core.NodeID, id core.CallID) ([2]calls.MediaStats, error)
-	// Authenticated hears of each request that is authenticated. It may be nil.
-	Authenticated func(request context.Context)
-	// RefusedSignIns counts passwords that were wrong, locked out or too many. It may be nil.
+	// Authenticated is called for each authenticated request, with the account of the portal user or reseller who sent
+	// it, or with "" for the staff. It may be nil.
+	Authenticated func(request context.Context, tenant string)
+	// RefusedSignIns counts sign-ins rejected for a wrong password, a lockout or a rate limit. It may be nil.
 	RefusedSignIns *atomic.Uint64
-	// Limited counts the requests that have met a limit. It may be nil.
+	// Limited counts the requests that were rejected by a rate or size limit. It may be nil.
 	Limited *limit.Limited
-	// DataDir is where [Rescue] leaves its token; empty: there is none.
+	// SIPPort is the port for SIP over UDP and TCP, which is the same on all nodes.
+	SIPPort uint16
+	// H323Port is the port for H.323 calls, which is the same on all nodes.
+	H323Port uint16
+	// Repair is the reason why this node cannot move TCP connections between nodes, or nil if it can.
+	Repair error
+	// DataDir is the directory in which [Rescue] stores its token. If it is empty, rescue tokens are disabled.
 	DataDir string
-	// Metrics answers /metrics; nil: 404.
+	// Metrics serves /metrics. If it is nil, that path returns 404.
 	Metrics http.Handler
-	Logger  *slog.Logger // nil discards
+	Logger  *slog.Logger // nil disables logging
 }
 
-// Validate reports the first field that is missing.
+// Validate returns an error for the first required field that is missing.
 func (c *Config) Validate() error {
 	switch {
 	case c.Node == "":
@@ -139,31 +156,37 @@ func (c *Config) Validate() error {
 		return errors.New("api: Operator is missing")
 	case c.Vault == nil:
 		return errors.New("api: Vault is missing")
+	case c.Resets == nil:
+		return errors.New("api: Resets is missing")
 	case c.CDRs == nil:
 		return errors.New("api: CDRs is missing")
+	case c.Recordings == nil:
+		return errors.New("api: Recordings is missing")
 	case c.Stats == nil:
 		return errors.New("api: Stats is missing")
 	}
 	return nil
 }
 
-// server is the API of one node. It has no state of its own but request rates.
+// server is the API of one node. Apart from tracking request rates, it is stateless.
 type server struct {
-	cfg          Config
-	log          *slog.Logger
-	limits       *limit.Rates  // of tokens and users
-	portalLimits *limit.Rates  // of accounts
-	numberImport chan struct{} // capacity 1: one file of numbers is in memory at a time
-	turns        turns
-	replaying    sync.Mutex   // one dry run of the blacklist at a time
-	streams      atomic.Int32 // of events
+	cfg           Config
+	log           *slog.Logger
+	limits        *limit.Rates // rate limits per token and user
+	portalLimits  *limit.Rates // rate limits per account
+	resellerBytes *limit.Rates
+	numberImport  chan struct{} // capacity 1, so that only one number file is in memory at a time
+	turns         intake.Turns
+	forecast      view.Forecast
+	replaying     sync.Mutex   // allows only one blacklist dry run at a time
+	streams       atomic.Int32 // number of open event streams
 
 	signIns       *rate.Limiter
 	sourceSignIns *limit.Rates
 	ownChanges    *limit.Rates
 	hashing       sync.Mutex // one password is checked at a time
 
-	// Filled while the operations are registered.
+	// The following fields are filled in while the API operations are registered.
 	operations []*huma.Operation
 	editors    map[core.SubjectKind]editor
 }
@@ -174,7 +197,7 @@ func New(cfg Config) (http.Handler, error) {
 		return nil, err
 	}
 	if cfg.Authenticated == nil {
-		cfg.Authenticated = func(context.Context) {}
+		cfg.Authenticated = func(context.Context, string) {}
 	}
 	if cfg.RefusedSignIns == nil {
 		cfg.RefusedSignIns = new(atomic.Uint64)
@@ -183,20 +206,17 @@ func New(cfg Config) (http.Handler, error) {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
 	s := &server{
-		cfg: cfg, log: cfg.Logger, turns: newTurns(), editors: map[core.SubjectKind]editor{},
+		cfg: cfg, log: cfg.Logger, turns: intake.NewTurns(), editors: map[core.SubjectKind]editor{},
 		limits:        limit.NewRates(maxRate, maxBurst),
 		portalLimits:  limit.NewRates(portalRate, portalBurst),
+		resellerBytes: limit.NewRates(resellerBytesPerHour/3600, resellerBurstBytes),
 		numberImport:  make(chan struct{}, 1),
 		signIns:       rate.NewLimiter(rate.Every(signInEvery), 2*signInBurst),
 		sourceSignIns: limit.NewRates(rate.Every(sourceSignInEvery), signInBurst),
 		ownChanges:    limit.NewRates(rate.Every(ownChangeEvery), signInBurst),
 	}
 	mux := http.NewServeMux()
-	document, err := s.addOperations(mux)
-	if err != nil {
-		return nil, fmt.Errorf("api: %w", err)
-	}
-	mux.HandleFunc("GET /api/v1/openapi.json", document.Serve)
+	s.addOperations(mux)
 	mux.HandleFunc("GET /healthz", s.healthz)
 	mux.HandleFunc("GET /readyz", s.readyz)
 	if cfg.Metrics != nil {
@@ -209,7 +229,7 @@ func New(cfg Config) (http.Handler, error) {
 	return s.outer(s.crossOrigin(compress.Handler(mux, ticketPrefix))), nil
 }
 
-// outer is around every request: headers that all answers have.
+// outer is the middleware that sets the headers common to all responses.
 func (s *server) outer(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		h := w.Header()
@@ -222,7 +242,7 @@ func (s *server) outer(next http.Handler) http.Handler {
 	})
 }
 
-// notFound answers for paths and methods that are not there.
+// notFound handles requests for unknown paths and methods.
 func (s *server) notFound(mux *http.ServeMux) http.HandlerFunc {
 	methods := []string{http.MethodGet, http.MethodPut, http.MethodPatch, http.MethodPost, http.MethodDelete}
 	return func(w http.ResponseWriter, r *http.Request) {
@@ -237,33 +257,33 @@ func (s *server) notFound(mux *http.ServeMux) http.HandlerFunc {
 		for _, m := range allowed {
 			w.Header().Add("Allow", m)
 		}
-		s.fail(w, problem.New(http.StatusMethodNotAllowed, "method-not-allowed", "%s is not possible here", r.Method))
+		s.fail(w, problem.New(http.StatusMethodNotAllowed, "method-not-allowed", "method %s is not allowed for this path", r.Method))
 	}
 }
 
-// metrics is for whoever has a token, of any staff role: it names all gateways with their load.
+// metrics serves /metrics. It requires a token with a staff role, because the metrics name all gateways and their load.
 func (s *server) metrics(w http.ResponseWriter, r *http.Request) {
 	token, p := s.authenticate(r.Header.Get("Authorization"))
-	p = cmp.Or(p, checkSource(&token, askerOf(r).from), checkScopes(&token, metricsOperation()))
+	p = cmp.Or(p, rights.CheckSource(&token, askerOf(r).from), rights.CheckScopes(&token, rights.Metrics()))
 	if token.Agent != "" {
-		p = problem.New(http.StatusForbidden, client.CodeForbidden, "metrics are for the provider's staff").WithHint("ask your provider")
+		p = problem.New(http.StatusForbidden, client.CodeForbidden, "only the provider's staff can read metrics").WithHint("ask your provider")
 	}
 	if p != nil {
 		w.Header().Set("WWW-Authenticate", `Bearer realm="tandem"`)
 		s.fail(w, p)
 		return
 	}
-	s.cfg.Authenticated(r.Context())
+	s.cfg.Authenticated(r.Context(), "")
 	s.cfg.Metrics.ServeHTTP(w, r)
 }
 
-// healthz says that the process is there.
+// healthz is the liveness probe. It reports only that the process is running.
 func (s *server) healthz(w http.ResponseWriter, _ *http.Request) {
 	fmt.Fprintln(w, "ok")
 }
 
-// readyz says whether the node takes calls: it has a leader, has caught up and
-// is not draining. Load balancers and rolling upgrades wait for it.
+// readyz is the readiness probe for load balancers and rolling upgrades. It reports whether the node accepts calls,
+// which requires that the node has a leader, has caught up and is not draining.
 func (s *server) readyz(w http.ResponseWriter, _ *http.Request) {
 	if err := s.ready(); err != nil {
 		w.Header().Set("Retry-After", "1")
@@ -273,18 +293,18 @@ func (s *server) readyz(w http.ResponseWriter, _ *http.Request) {
 	fmt.Fprintln(w, "ready")
 }
 
-// readyLag is how many entries behind the leader's commit a node may be and
-// still count as caught up: less than a tenth of a second of full load.
+// readyLag is the number of log entries by which a node may lag behind the leader and still count as caught up. At full
+// load, this is less than a tenth of a second.
 const readyLag = 100
 
-// ready says why the node takes no calls.
+// ready returns nil if the node accepts calls, or else the reason why it does not.
 func (s *server) ready() error {
 	st := s.cfg.Cluster.Status()
 	switch {
 	case st.Leader == "":
-		return errors.New("no leader is known")
+		return errors.New("this node does not know of a cluster leader")
 	case st.Commit > st.Applied+readyLag:
-		return fmt.Errorf("catching up: %d entries behind", st.Commit-st.Applied)
+		return fmt.Errorf("this node is still catching up with the leader and is %d log entries behind", st.Commit-st.Applied)
 	case s.cfg.Ready != nil:
 		return s.cfg.Ready()
 	}

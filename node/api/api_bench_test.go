@@ -15,12 +15,12 @@ import (
 	"tandem/node/client"
 )
 
-// plain is a state machine behind nothing.
+// plain exposes a state machine directly, without a cluster.
 type plain struct{ state *fsm.State }
 
 func (p plain) View(fn func(*fsm.State)) { fn(p.state) }
 
-// BenchmarkGet is one stale read, from the request to the answer.
+// BenchmarkGet measures one stale read, from the request to the response.
 func BenchmarkGet(b *testing.B) {
 	made := client.NewCredential()
 	p := plain{state: fsm.New(fsm.Config{})}
@@ -30,9 +30,7 @@ func BenchmarkGet(b *testing.B) {
 	}})
 	s := &server{cfg: Config{Node: "n1", State: p}, limits: limit.NewRates(rate.Inf, 0)}
 	mux := http.NewServeMux()
-	if _, err := s.addOperations(mux); err != nil {
-		b.Fatal(err)
-	}
+	s.addOperations(mux)
 	r := httptest.NewRequest(http.MethodGet, "/api/v1/accounts/acme?consistency=stale", nil)
 	r.Header.Set("Authorization", "Bearer "+made.String())
 	for b.Loop() {

@@ -2,10 +2,7 @@ package api
 
 import (
 	"context"
-	"maps"
 	"net/http"
-	"reflect"
-	"slices"
 	"strconv"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -13,30 +10,31 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/access"
 	"tandem/fsm/core"
-	"tandem/fsm/schema"
+	"tandem/fsm/table"
 	"tandem/node/api/openapi"
+	"tandem/node/api/rights"
 	"tandem/node/api/view"
 	"tandem/node/client"
 )
 
 func (s accessAPI) addAudit(api huma.API) {
-	op := openapi.Tagged("cluster", openapi.Operation(api, http.MethodGet, "/audit", "list-changes", "List who changed what, newest first",
+	op := openapi.Tagged("cluster", openapi.Operation(api, http.MethodGet, "/audit", "list-changes", "List the audit trail: who changed what, newest first",
 		client.RoleBilling, client.RoleRouting, client.RoleOperator, client.RoleAuditor))
-	op.Description = "The last 20,000 changes are kept; whoever needs them for longer exports them."
+	op.Description = "Every node stores the complete audit trail on its disk. Entries never expire."
 	openapi.Register(api, op, s.audit)
 	openapi.Register(api, openapi.Tagged("cluster", openapi.Operation(api, http.MethodGet, "/audit/chain", "verify-changes",
-		"Check the chain of hashes over all changes", client.RoleAuditor)), s.verifyAudit)
+		"Verify the hash chain of the audit trail", client.RoleAuditor)), s.verifyAudit)
 	openapi.Register(api, openapi.Tagged("cluster", openapi.Operation(api, http.MethodPost, "/audit/{seq}/undo", "undo-change",
-		"Undo a change of settings or of a parameter, a creation or a removal", client.RoleBilling, client.RoleRouting, client.RoleOperator)), s.undo)
+		"Undo a change to settings or parameters, including a creation or deletion", client.RoleBilling, client.RoleRouting, client.RoleOperator)), s.undo)
 }
 
 type auditQuery struct {
 	Paging
-	By    string      `query:"by" maxLength:"64" doc:"Name or id of the token"`
-	Kind  string      `query:"kind" maxLength:"32" doc:"Of what was changed, such as account or routing gateway"`
-	ID    string      `query:"id" maxLength:"64" doc:"Of what was changed"`
-	Since client.Time `query:"since" doc:"Changes from then on"`
-	Until client.Time `query:"until" doc:"Changes before"`
+	By    string      `query:"by" maxLength:"64" doc:"Only changes by this token or user, by name or ID"`
+	Kind  string      `query:"kind" maxLength:"32" doc:"Only changes to this kind of object, such as account or routing gateway"`
+	ID    string      `query:"id" maxLength:"64" doc:"Only changes to the object with this ID"`
+	Since client.Time `query:"since" doc:"Only changes at or after this time"`
+	Until client.Time `query:"until" doc:"Only changes before this time"`
 }
 
 func (q *auditQuery) match(a *access.Audited) bool {
@@ -49,21 +47,32 @@ func (s accessAPI) audit(ctx context.Context, in *auditQuery) (*page[client.Audi
 	if err != nil {
 		return nil, err
 	}
-	role := asking(ctx).token.Role
-	match := func(a *access.Audited) bool { return in.match(a) && s.maySeeChanges(role, a.About.Kind) }
+	who := asking(ctx)
+	match := func(a *access.Audited) bool { return in.match(a) && s.maySeeChange(who, a) }
 	var found []access.Audited
-	var index uint64
-	revisions := map[core.Subject]uint64{}
-	s.cfg.State.View(func(st *fsm.State) {
-		found, index = st.Access.Trail(before, in.Limit, match), st.Index()
-		for i := range found {
-			revisions[found[i].About] = st.Access.Revision(found[i].About)
+	err = s.eachChange(ctx, before, func(a *access.Audited) bool {
+		if match(a) {
+			found = append(found, *a)
 		}
+		return len(found) < in.Limit
 	})
+	if err != nil {
+		return nil, err
+	}
+	var index uint64
 	items := make([]client.AuditedChange, 0, len(found))
 	for i := range found {
-		items = append(items, s.showAudited(&found[i], revisions[found[i].About]))
+		items = append(items, view.AuditedChange(&found[i]))
+		items[i].Undoable = s.undoOf(&found[i]) != nil && who.permitted(s.editors[found[i].About.Kind].write)
 	}
+	s.cfg.State.View(func(st *fsm.State) {
+		index = st.Index()
+		for i, a := range found {
+			if a.Seq < st.Access.OldestChange() || items[i].Action == "create" && st.Access.Revision(a.About) != a.Seq {
+				items[i].Undoable = false
+			}
+		}
+	})
 	next := ""
 	if len(found) == in.Limit {
 		next = strconv.FormatUint(found[len(found)-1].Seq, 10)
@@ -71,39 +80,41 @@ func (s accessAPI) audit(ctx context.Context, in *auditQuery) (*page[client.Audi
 	return listed(ctx, items, next, index), nil
 }
 
-// maySeeChanges keeps the trail from showing a role what it may not read otherwise, such as
-// who signs in from where.
-func (s accessAPI) maySeeChanges(role string, kind core.SubjectKind) bool {
+// eachChange calls visit for each change in the audit trail, newest first, until visit returns false. If the argument
+// before is not 0, only changes with a lower sequence number are visited. It reads recent changes from the replicated
+// state, and older changes from this node's disk.
+func (s accessAPI) eachChange(ctx context.Context, before uint64, visit func(*access.Audited) bool) error {
+	for {
+		var page []access.Audited
+		s.cfg.State.View(func(st *fsm.State) { page = st.Access.Trail(before, table.MaxPage, nil) })
+		if len(page) == 0 {
+			break
+		}
+		for i := range page {
+			if before = page[i].Seq; !visit(&page[i]) {
+				return nil
+			}
+		}
+	}
+	if before <= 1 {
+		return nil
+	}
+	if err := s.cfg.CDRs.Changes(ctx, before-1, visit); err != nil {
+		return s.unavailable(err)
+	}
+	return nil
+}
+
+// maySeeChange reports whether a user or token may see an entry of the audit trail. The audit trail must not reveal
+// data that the role cannot read elsewhere, such as who signs in from where.
+func (s accessAPI) maySeeChange(who asker, a *access.Audited) bool {
+	if who.token.Role == access.RoleCustom {
+		return rights.SeesChange(who.rights, a)
+	}
+	kind := a.About.Kind
 	if kind == core.SubjectToken {
 		kind = core.SubjectUser
 	}
 	read := s.editors[kind].read
-	return role == client.RoleAuditor || read == nil || permitted(role, read)
-}
-
-// showAudited shows a change of a record that now has the given revision.
-func (s accessAPI) showAudited(a *access.Audited, revision uint64) client.AuditedChange {
-	out := client.AuditedChange{
-		Seq: a.Seq, At: view.Time(a.At), Index: a.Index, By: a.By.Name, Token: a.By.Token, From: a.By.From, Reason: a.By.Reason,
-		Kind: a.About.Kind.String(), ID: a.About.ID, Action: view.AuditAction(a), Changes: []client.FieldChange{},
-		Hash: view.AuditHash(a), Undoable: s.undoOf(a) != nil,
-	}
-	if out.Action == "create" && revision != a.Seq {
-		out.Undoable = false
-	}
-	if before, after := fsm.AuditedRecords(a); before != nil && after != nil {
-		out.Changes = append(out.Changes, view.SettingChanges(schema.Of(before), schema.Of(after), a.Withheld)...)
-	} else if attempt, ok := fsm.AuditedCommand(a).(*access.SignIn); ok {
-		out.Changes = append(out.Changes, client.FieldChange{Field: "device", After: attempt.Session.Agent})
-		if !attempt.Verified {
-			out.Action = "locked out"
-		}
-	} else if command := fsm.AuditedCommand(a); command != nil {
-		said := map[string]string{}
-		view.CommandFields(said, reflect.ValueOf(command).Elem())
-		for _, name := range slices.Sorted(maps.Keys(said)) {
-			out.Changes = append(out.Changes, client.FieldChange{Field: name, After: said[name]})
-		}
-	}
-	return out
+	return who.token.Role == client.RoleAuditor || read == nil || who.permitted(read)
 }

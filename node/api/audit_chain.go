@@ -3,11 +3,8 @@ package api
 import (
 	"context"
 	"net/http"
-	"slices"
 
-	"tandem/fsm"
 	"tandem/fsm/access"
-	"tandem/fsm/table"
 	"tandem/node/api/problem"
 	"tandem/node/api/view"
 	"tandem/node/client"
@@ -15,28 +12,33 @@ import (
 
 type verifyAudit struct {
 	Reading
-	Contains string `query:"contains" pattern:"^[0-9a-f]{64}$" doc:"A hash that was noted down earlier: the trail up to it has to be what it was"`
+	Contains string `query:"contains" pattern:"^[0-9a-f]{64}$" doc:"A hash that you saved earlier. Verification fails if the audit trail up to that hash has been altered"`
 }
 
-func (s accessAPI) verifyAudit(_ context.Context, in *verifyAudit) (*object[client.AuditChain], error) {
-	var trail, page []access.Audited
-	for before := uint64(0); ; before = trail[len(trail)-1].Seq {
-		s.cfg.State.View(func(st *fsm.State) { page = st.Access.Trail(before, table.MaxPage, nil) })
-		if len(page) == 0 {
-			break
+func (s accessAPI) verifyAudit(ctx context.Context, in *verifyAudit) (*object[client.AuditChain], error) {
+	out := &object[client.AuditChain]{}
+	var newer access.Audited
+	var broken error
+	contained := in.Contains == ""
+	err := s.eachChange(ctx, 0, func(a *access.Audited) bool {
+		if out.Body.Changes++; out.Body.Changes == 1 {
+			out.Index, out.Body.Hash = a.Index, view.AuditHash(a)
+		} else {
+			broken = access.VerifyTrail([]access.Audited{newer, *a})
 		}
-		trail = append(trail, page...)
+		newer, contained = *a, contained || view.AuditHash(a) == in.Contains
+		return broken == nil
+	})
+	switch {
+	case err != nil:
+		return nil, err
+	case broken != nil:
+		return nil, problem.New(http.StatusConflict, client.CodeConflict, "%v", broken).WithHint("to find the altered " +
+			"change, compare this node's audit trail with the audit trail on another node or with an exported copy")
+	case !contained:
+		return nil, problem.New(http.StatusConflict, client.CodeConflict, "none of the %d stored changes has this hash", out.Body.Changes).
+			WithHint("either the hash is older than all stored changes, or the audit trail was altered: compare the audit trail with a copy that you exported earlier")
 	}
-	if err := access.VerifyTrail(trail); err != nil {
-		return nil, problem.New(http.StatusConflict, client.CodeConflict, "%v", err).WithHint("compare with the other nodes and with your exports")
-	}
-	if in.Contains != "" && !slices.ContainsFunc(trail, func(a access.Audited) bool { return view.AuditHash(&a) == in.Contains }) {
-		return nil, problem.New(http.StatusConflict, client.CodeConflict, "none of the %d changes that are kept has this hash", len(trail)).
-			WithHint("unless it is older than all of them, the trail was rewritten: compare with your exports")
-	}
-	out := &object[client.AuditChain]{Body: client.AuditChain{Changes: len(trail)}}
-	if len(trail) > 0 {
-		out.Index, out.Body.Hash = trail[0].Index, view.AuditHash(&trail[0])
-	}
+	out.Body.First = newer.Seq
 	return out, nil
 }

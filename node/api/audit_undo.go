@@ -18,10 +18,10 @@ import (
 	"tandem/node/client"
 )
 
-// editor has the operations of an entity for those who do not know its type. An undo goes
-// through them, and so takes the same rights and passes the same checks.
+// editor gives access to an entity's API operations without knowing the entity's Go type. Undo uses these operations,
+// so it needs the same permissions and passes the same checks as a normal edit.
 type editor struct {
-	read, write *huma.Operation // read may be nil: all staff
+	read, write *huma.Operation // if read is nil, all staff may read
 	put         func(context.Context, *replacing) error
 	patch       func(context.Context, *changing) error
 }
@@ -33,19 +33,19 @@ func withoutAnswer[I, O any](handle func(context.Context, I) (O, error)) func(co
 	}
 }
 
-// undoing is a change to be undone, with the present state of its record.
+// undoing holds a change that is to be undone and the current state of the changed object.
 type undoing struct {
 	access.Audited
 	Keyed
 	current  core.Record // nil if the record does not exist
 	revision uint64
-	latest   uint64 // the newest change of the record, of any kind
+	latest   uint64 // the object's latest change of any kind
 }
 
-// undoOf returns what undoes a change, or nil if nothing does: it has moved money, or the
-// trail does not keep all that was lost. Each of them, repeated, finds nothing left to do.
+// undoOf returns an idempotent function that undoes a change. It returns nil if the change cannot be undone, because it
+// moved money or because the audit trail does not hold all of the old data.
 func (s accessAPI) undoOf(a *access.Audited) func(context.Context, *undoing) error {
-	isMerged := func(f *schema.Field) bool { return f.Kind == schema.KindObject && f.Items == 0 } // by a patch, not replaced
+	isMerged := func(f *schema.Field) bool { return f.Kind == schema.KindObject && f.Items == 0 } // a patch merges into such a field
 	before, after := fsm.AuditedRecords(a)
 	switch _, known := s.editors[a.About.Kind]; {
 	case !known || before == nil || after == nil:
@@ -62,8 +62,9 @@ func (s accessAPI) undoOf(a *access.Audited) func(context.Context, *undoing) err
 	return nil
 }
 
-// withContents are the entities that their settings do not bring back: prices or numbers would be
-// missing, a fee would be charged again, or a sink would have lost its place.
+// withContents lists the entities whose deletion cannot be undone by restoring their settings. A rate table or number
+// table would come back empty. A subscription would charge its fee again. An export sink would not know which CDRs it
+// had already delivered.
 var withContents = []core.SubjectKind{core.SubjectRateTable, core.SubjectNumberTable, core.SubjectSubscription, core.SubjectSink}
 
 type undoChange struct {
@@ -83,9 +84,10 @@ func (s accessAPI) undo(ctx context.Context, in *undoChange) (*object[client.Don
 	undo, who := s.undoOf(&u.Audited), asking(ctx)
 	if undo == nil {
 		return nil, problem.New(http.StatusConflict, client.CodeConflict, "change %d cannot be undone", in.Seq).
-			WithHint("the trail keeps no passwords, prices or long lists, and money is corrected by a booking: tandem audit search")
+			WithHint("restore passwords, prices and long lists by hand, because the audit trail does not store them; to " +
+				"correct a balance, book an adjustment: tandem user audit search")
 	}
-	if p := authorize(who.token, s.editors[u.About.Kind].write); p != nil {
+	if p := who.authorize(s.editors[u.About.Kind].write); p != nil {
 		return nil, p
 	}
 	who.reason = fmt.Sprintf("undo of change %d", in.Seq)
@@ -100,8 +102,8 @@ func (s accessAPI) undo(ctx context.Context, in *undoChange) (*object[client.Don
 }
 
 func changedAgain(what any) error {
-	return problem.New(http.StatusPreconditionFailed, client.CodeOutdated, "%s was changed again since", what).
-		WithHint("undo the later change first, or change it by hand")
+	return problem.New(http.StatusPreconditionFailed, client.CodeOutdated, "%s was changed again after the change that you want to undo", what).
+		WithHint("undo the later change first, or edit the setting by hand")
 }
 
 func (s accessAPI) undoSettings(ctx context.Context, u *undoing) error {
@@ -122,7 +124,8 @@ func (s accessAPI) undoSettings(ctx context.Context, u *undoing) error {
 	return s.editors[u.About.Kind].patch(ctx, &changing{Named: Named{u.About.ID}, Keyed: u.Keyed, Seen: Seen{etag(u.revision)}, Body: body})
 }
 
-// undoCreation removes only what nobody has touched since: an import, say, would go with it.
+// undoCreation undoes the creation of an object by deleting it. It fails if the object has changed since, so that later
+// changes, such as imported rates, are not lost.
 func (s accessAPI) undoCreation(ctx context.Context, u *undoing) error {
 	if u.current == nil {
 		return nil
@@ -160,7 +163,7 @@ func (s accessAPI) undoParameter(ctx context.Context, u *undoing) error {
 	if len(u.Before) == 0 {
 		old = p.Default
 	}
-	switch valueOf(u.current) { // a parameter that was set once stays
+	switch valueOf(u.current) { // once set, a parameter is never deleted, only set back
 	case old:
 		return nil
 	case valueOf(after):

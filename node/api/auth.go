@@ -18,55 +18,77 @@ import (
 	"tandem/fsm/core"
 	"tandem/node/api/openapi"
 	"tandem/node/api/problem"
+	"tandem/node/api/rights"
 	"tandem/node/api/view"
 	"tandem/node/client"
 )
 
-// asker is who makes a request.
+// asker identifies the API token or user that makes a request.
 type asker struct {
-	token    access.Token // a user has one that is made of name and role
-	signedIn *signedIn    // nil: an API token asks
+	token    access.Token // for a user, a token built from the user's name and role
+	signedIn *signedIn    // nil if the request uses an API token
 	request  *http.Request
 	from     string // IP address
-	reason   string // the purpose, if one was given
+	reason   string // the reason given for the request, if any
 	batch    string // as in [client.HeaderBatch]
+
+	rights access.Rights // the rights of the user's custom role, if any
+}
+
+// lacks reports whether the API user has a custom role and that role has no access to the resource r.
+func (a asker) lacks(r access.Resource) bool {
+	return a.token.Role == access.RoleCustom && a.rights[r] == access.NoAccess
 }
 
 func askerOf(r *http.Request) asker {
-	host, _, _ := net.SplitHostPort(r.RemoteAddr) // none on a connection without addresses, in a test
+	host, _, _ := net.SplitHostPort(r.RemoteAddr) // empty for a test connection, which has no address
 	reason := strings.ToValidUTF8(r.Header.Get(client.HeaderReason), "")
 	return asker{request: r, from: host, reason: reason[:min(len(reason), maxReason)], batch: r.Header.Get(client.HeaderBatch)}
 }
 
 type askerKey struct{}
 
-// asking returns who makes the request. Every operation has passed [server.admit].
+// asking returns the token or user that makes the request. [server.admit] sets it for every operation.
 func asking(ctx context.Context) asker {
 	a, _ := ctx.Value(askerKey{}).(asker)
 	return a
 }
 
-// readTimeout bounds how long a read waits for a leader's confirmation, and
-// retryAfter is what a client waits before it asks again.
+// readTimeout is how long a read waits for the leader's confirmation. retryAfter is how long a client should wait
+// before it retries.
 const (
 	readTimeout = 4 * time.Second
 	retryAfter  = 2 * time.Second
 )
 
-// maxReason bounds what is kept of a reason.
+// tenantAnswerTime is how long a portal user or a reseller may take to read a response.
+const tenantAnswerTime = time.Minute
+
+// tenant returns the account of a portal user or of a reseller's token, or "" for the staff.
+func (a asker) tenant() string {
+	if p, ok := portalOf(a); ok {
+		return p.ID
+	}
+	return a.token.Agent
+}
+
+// maxReason is the length in bytes to which the reason given for a request is truncated.
 const maxReason = 256
 
-// admit is where rights are checked, for console, command line and programs alike. Only
-// signing in is open to everybody.
+// admit is the middleware that checks permissions for all clients: console, command line and programs. Only the sign-in
+// operation needs no authentication.
 func (s *server) admit(ctx huma.Context, next func(huma.Context)) {
-	request, _ := humago.Unwrap(ctx)
+	request, response := humago.Unwrap(ctx)
 	who := askerOf(request)
 	if ctx.Operation().Security != nil {
 		if p := s.check(ctx, &who); p != nil {
 			s.refuse(ctx, p)
 			return
 		}
-		s.cfg.Authenticated(ctx.Context())
+		s.cfg.Authenticated(ctx.Context(), who.tenant())
+		if who.tenant() != "" { // an unread response would stay in memory; setting the deadline fails only in tests
+			_ = http.NewResponseController(response).SetWriteDeadline(time.Now().Add(tenantAnswerTime))
+		}
 		if who.batch == client.BatchEnds {
 			s.cfg.Operator.Spread(ctx.Context())
 		}
@@ -74,18 +96,16 @@ func (s *server) admit(ctx huma.Context, next func(huma.Context)) {
 	next(huma.WithValue(ctx, askerKey{}, who))
 }
 
-// check lets a request through whose token or session exists, has the role that the
-// operation needs, and is within its rate. Unless the asker is content with a
-// stale answer it then waits until the local replica has everything that was
-// acknowledged before, and looks at the asker again: what was revoked
-// anywhere is refused here (RULES.md, rule 13).
+// check accepts a request if its token or session exists, has the required role, and is within its rate limit. Unless
+// the client accepts stale data, check then waits until the local replica is up to date and verifies the token or
+// session again. Credentials that were revoked on any node are therefore rejected (RULES.md, rule 13).
 func (s *server) check(ctx huma.Context, who *asker) *problem.Error {
 	if p := s.identify(who, ctx.Operation()); p != nil {
 		return p
 	}
 	if !s.limits.Allow(who.token.ID, time.Now()) {
-		p := problem.New(http.StatusTooManyRequests, client.CodeRateLimited, "token %q makes more than %d requests a second", who.token.ID, maxRate).
-			WithHint("slow down")
+		p := problem.New(http.StatusTooManyRequests, client.CodeRateLimited, "token %q is sending more than %d requests per second", who.token.ID, maxRate).
+			WithHint("send fewer requests, and retry after a second")
 		p.RetryAfter = time.Second
 		return p
 	}
@@ -100,12 +120,12 @@ func (s *server) check(ctx huma.Context, who *asker) *problem.Error {
 	return s.confine(ctx, *who)
 }
 
-// catchUp waits until this node has all that the cluster has acknowledged. A witness
-// does that for reads only.
+// catchUp waits until this node has applied all changes that the cluster has acknowledged. On a witness (a node that
+// serves no calls), it rejects every request other than GET.
 func (s *server) catchUp(ctx context.Context, method string) *problem.Error {
 	if s.cfg.Witness && method != http.MethodGet {
-		return problem.New(http.StatusMisdirectedRequest, client.CodeElsewhere, "%s is a witness: it changes nothing", s.cfg.Node).
-			WithHint("ask a full node: --addr HOST:PORT (TANDEM_ADDR takes several)")
+		return problem.New(http.StatusMisdirectedRequest, client.CodeElsewhere, "%s is a witness and cannot make changes", s.cfg.Node).
+			WithHint("send the request to a node that is not a witness (--addr HOST:PORT)")
 	}
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
@@ -115,7 +135,7 @@ func (s *server) catchUp(ctx context.Context, method string) *problem.Error {
 	return nil
 }
 
-// identify finds out who asks, and whether their role may use an operation.
+// identify authenticates a request and checks that the role of its token or user permits the operation.
 func (s *server) identify(who *asker, op *huma.Operation) (p *problem.Error) {
 	header := who.request.Header.Get("Authorization")
 	cookies := who.request.CookiesNamed(cookieName)
@@ -130,16 +150,16 @@ func (s *server) identify(who *asker, op *huma.Operation) (p *problem.Error) {
 	if p != nil {
 		return p
 	}
-	return cmp.Or(checkSource(&who.token, who.from), authorize(who.token, op))
+	return cmp.Or(rights.CheckSource(&who.token, who.from), who.authorize(op), rights.CheckListening(&who.token, op))
 }
 
-// isStale reports whether the asker is content with what this node knows.
+// isStale reports whether the client accepts possibly outdated data from this node's replica.
 func isStale(ctx huma.Context) bool {
 	local := ctx.Operation().Metadata[openapi.MetaLocal] == true
 	return local || ctx.Method() == http.MethodGet && ctx.Query("consistency") == "stale"
 }
 
-// refuse writes a problem before huma has looked at the request.
+// refuse writes an error response for a request that huma has not processed yet.
 func (s *server) refuse(ctx huma.Context, p *problem.Error) {
 	p.Node = s.cfg.Node
 	s.cfg.Limited.Count(ctx.Operation(), p)
@@ -152,17 +172,16 @@ func (s *server) refuse(ctx huma.Context, p *problem.Error) {
 	ctx.SetHeader("Content-Type", problem.MediaType)
 	ctx.SetStatus(p.Status)
 	if err := huma.DefaultJSONFormat.Marshal(ctx.BodyWriter(), &p.Problem); err != nil {
-		s.log.Debug("answer not sent", "err", err)
+		s.log.Debug("sending the response failed", "err", err)
 	}
 }
 
-// authenticate finds the token of an Authorization header. Its secret is
-// compared in constant time, also when there is no such token, so that neither
-// ids nor secrets can be guessed by the clock.
+// authenticate finds the token named in an Authorization header. It compares the secret in constant time, even if the
+// token does not exist, so that response times reveal neither token IDs nor secrets.
 func (s *server) authenticate(header string) (access.Token, *problem.Error) {
 	scheme, text, _ := strings.Cut(header, " ")
 	if header == "" || !strings.EqualFold(scheme, "Bearer") {
-		return access.Token{}, problem.New(http.StatusUnauthorized, client.CodeUnauthorized, "no token").
+		return access.Token{}, problem.New(http.StatusUnauthorized, client.CodeUnauthorized, "the request has no API token").
 			WithHint("send Authorization: Bearer tandem_<id>_<secret> (--token or TANDEM_TOKEN)")
 	}
 	given, err := client.ParseCredential(strings.TrimSpace(text))
@@ -184,25 +203,29 @@ func (s *server) authenticate(header string) (access.Token, *problem.Error) {
 	same := subtle.ConstantTimeCompare(hash[:], token.Hash[:]) == 1
 	switch {
 	case !found && s.ready() != nil:
-		p := problem.New(http.StatusServiceUnavailable, client.CodeNoLeader, "this node cannot know the token yet: %v", s.ready()).
-			WithHint("try again in a moment, or ask another node")
+		p := problem.New(http.StatusServiceUnavailable, client.CodeNoLeader, "this node cannot verify the token yet: %v", s.ready()).
+			WithHint("try again in a moment, or use another node")
 		p.RetryAfter = retryAfter
 		return access.Token{}, p
 	case !found || !same:
-		return access.Token{}, problem.New(http.StatusUnauthorized, client.CodeUnauthorized, "the token is not known, or its secret is wrong").
-			WithHint("it may have been revoked; an administrator makes another: tandem token create")
+		return access.Token{}, problem.New(http.StatusUnauthorized, client.CodeUnauthorized, "the token is unknown or its secret is wrong").
+			WithHint("the token may have been revoked; ask an administrator for a new token: tandem user token create")
 	case token.Expires != 0 && token.Expires <= now:
 		return access.Token{}, problem.New(http.StatusUnauthorized, client.CodeUnauthorized, "token %q expired at %s", token.ID, view.Time(token.Expires)).
-			WithHint("an administrator makes another: tandem token create")
+			WithHint("ask an administrator for a new token: tandem user token create")
 	}
 	return token, nil
 }
 
-// permitted reports whether a role may use an operation. One without roles is for all staff.
-func permitted(role string, op *huma.Operation) bool {
+// permitted reports whether a role may use an operation. An operation that lists no roles is open to all staff.
+func (a asker) permitted(op *huma.Operation) bool {
+	role := a.token.Role
+	if role == access.RoleCustom {
+		return rights.Allow(a.rights, op)
+	}
 	if role == access.RoleAgent {
 		_, listed := agentOperations[op.OperationID]
-		return listed || portalOperations[op.OperationID] == scopeNone // one's own login
+		return listed || portalOperations[op.OperationID] == scopeNone // such as managing the user's own login
 	}
 	if role == access.RolePortal {
 		return portalOperations[op.OperationID] != 0
@@ -211,22 +234,26 @@ func permitted(role string, op *huma.Operation) bool {
 	return len(roles) == 0 || role == client.RoleAdmin || slices.Contains(roles, role)
 }
 
-// authorize refuses a token whose role may not use an operation, and says which may.
-func authorize(t access.Token, op *huma.Operation) *problem.Error {
-	if permitted(t.Role, op) {
-		return checkScopes(&t, op)
+// authorize rejects a token whose role may not use an operation. The error names the roles that may use it.
+func (a asker) authorize(op *huma.Operation) *problem.Error {
+	t := a.token
+	if t.Role == access.RoleCustom {
+		return rights.Check(a.rights, op)
+	}
+	if a.permitted(op) {
+		return rights.CheckScopes(&t, op)
 	}
 	if t.Role == access.RolePortal || t.Role == access.RoleAgent {
-		return problem.New(http.StatusForbidden, client.CodeForbidden, "%s %s is for the provider's staff", op.Method, client.Prefix+op.Path).WithHint("ask your provider")
+		return problem.New(http.StatusForbidden, client.CodeForbidden, "only the provider's staff can use %s %s", op.Method, client.Prefix+op.Path).WithHint("ask your provider")
 	}
 	roles, _ := op.Metadata[openapi.MetaRoles].([]string)
-	return problem.New(http.StatusForbidden, client.CodeForbidden, "token %q has the role %s; %s %s needs %s",
+	return problem.New(http.StatusForbidden, client.CodeForbidden, "token %q has the role %s, but %s %s needs the role %s",
 		t.ID, t.Role, op.Method, client.Prefix+op.Path, strings.Join(roles, " or ")).
-		WithHint("an administrator makes one that may: tandem token create NAME --role %s", roles[0])
+		WithHint("ask an administrator for the required role: tandem user token create NAME --role %s", roles[0])
 }
 
-// The rate of requests of one token. A script that applies thousands of objects
-// stays below it; one in an endless loop does not hurt calls.
+// The request rate limit for one token. It is high enough for a script that applies thousands of objects, and low
+// enough that a script in an endless loop does not affect calls.
 const (
 	maxRate  = 500
 	maxBurst = 1000

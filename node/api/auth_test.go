@@ -16,8 +16,8 @@ import (
 	"tandem/node/client"
 )
 
-// Every operation of the document, asked with every role: exactly the roles that
-// the document names pass, and the administrator.
+// Every operation in the OpenAPI document is requested with every role. Only administrators and the roles that the
+// document lists are allowed.
 func TestRoleMatrix(t *testing.T) {
 	w := newWorld(t)
 	_, text := w.request(http.MethodGet, "/api/v1/openapi.json", "", "")
@@ -31,11 +31,17 @@ func TestRoleMatrix(t *testing.T) {
 	}
 	fill := strings.NewReplacer("{id}", "ghost", "{number}", "1", "{seq}", "1")
 	roles := []string{client.RoleViewer, client.RoleAuditor, client.RoleChaos, client.RoleOperator, client.RoleBilling, client.RoleRouting, client.RoleAdmin}
+	for _, role := range roles { // no role includes the permission to listen; see TestRecordingNeedsPermissionAndIsAudited
+		w.token(role)
+		token, _ := w.state.Access.Token(w.tokens[role].ID)
+		token.MayListen = true
+		w.must(&fsm.Put{Record: &token})
+	}
 	asked := 0
 	for path, operations := range doc.Paths {
 		for method, op := range operations {
-			if method == "post" && path == "/session" {
-				continue // the one operation that is open to everybody
+			if method == "post" && path == "/session" || path == "/password-reset" {
+				continue // only these operations are open to everybody
 			}
 			allowed := op.Security[0]["token"]
 			method, path := strings.ToUpper(method), "/api/v1"+fill.Replace(path)
@@ -49,7 +55,7 @@ func TestRoleMatrix(t *testing.T) {
 				if got := res.StatusCode != http.StatusForbidden; got != want {
 					t.Errorf("%s %s as %s: %s, want allowed = %v", method, path, role, res.Status, want)
 				}
-				if !want && !strings.Contains(body, "needs "+strings.Join(allowed, " or ")) {
+				if !want && !strings.Contains(body, "needs the role "+strings.Join(allowed, " or ")) {
 					t.Errorf("%s %s as %s: the refusal does not say what is missing: %s", method, path, role, body)
 				}
 				if res.StatusCode >= http.StatusInternalServerError {
@@ -75,10 +81,10 @@ func TestWrongTokens(t *testing.T) {
 	flipped := []byte(good)
 	flipped[len(flipped)-1] ^= 1
 	tests := []struct{ name, token, want string }{
-		{"none", "", "no token"},
+		{"none", "", "no API token"},
 		{"not ours", "ghp_abc", "not an API token"},
-		{"unknown id", gone.String(), "not known"},
-		{"wrong secret", string(flipped), "not known"},
+		{"unknown id", gone.String(), "unknown or its secret is wrong"},
+		{"wrong secret", string(flipped), "unknown or its secret is wrong"},
 		{"expired", old.String(), "expired at 2026-11-21T10:01:00.000Z"},
 	}
 	for _, tt := range tests {
@@ -99,8 +105,7 @@ func TestWrongTokens(t *testing.T) {
 	}
 }
 
-// A token's secret is shown when it is made, and never again: not by the API,
-// not in the log.
+// A token's secret is shown only when the token is created. It never appears again in the API or in the log.
 func TestTokenLifecycle(t *testing.T) {
 	w := newWorld(t)
 	ctx := t.Context()
@@ -120,7 +125,7 @@ func TestTokenLifecycle(t *testing.T) {
 	}
 	_, err = shop.Tokens(ctx, client.TokenQuery{})
 	p := wants(t, err, http.StatusForbidden, client.CodeForbidden)
-	if !strings.Contains(p.Detail, "has the role billing; GET /api/v1/tokens needs admin") || p.Hint == "" {
+	if !strings.Contains(p.Detail, "has the role billing, but GET /api/v1/tokens needs the role admin") || p.Hint == "" {
 		t.Errorf("refusal %q, hint %q", p.Detail, p.Hint)
 	}
 	list, err := w.admin.Tokens(ctx, client.TokenQuery{})
@@ -172,10 +177,10 @@ func TestConsistency(t *testing.T) {
 	w.breakWith(cluster.ErrNoLeader)
 	_, err := w.admin.Accounts(ctx, client.ObjectQuery{})
 	p := wants(t, err, http.StatusServiceUnavailable, client.CodeNoLeader)
-	if want := "no leader (1 of 3 nodes unreachable: n3)"; p.Detail != want {
+	if want := "the cluster has no leader (1 of 3 nodes unreachable: n3)"; p.Detail != want {
 		t.Errorf("detail %q, want %q", p.Detail, want)
 	}
-	if want := "writes resume when 2 nodes see each other"; !strings.Contains(p.Hint, want) || p.RetryAfter == 0 {
+	if want := "changes are possible again when 2 nodes can reach each other"; !strings.Contains(p.Hint, want) || p.RetryAfter == 0 {
 		t.Errorf("hint %q, retry after %s", p.Hint, p.RetryAfter)
 	}
 	stale, err := client.New(client.Config{Addrs: []string{w.url}, Token: token, Stale: true})
@@ -206,7 +211,7 @@ func TestBusyAndTimeout(t *testing.T) {
 	}
 }
 
-// A leader who is gone may have a payment in his log: nobody may take it for refused.
+// A failed leader may have the payment in its log, so the payment must not be reported as rejected.
 func TestPaymentOnItsWay(t *testing.T) {
 	w := newWorld(t)
 	w.business()
@@ -268,8 +273,7 @@ func TestPathsAndMethods(t *testing.T) {
 	}
 }
 
-// A node that has not caught up does not know every token: it must not say that
-// one is wrong.
+// A node that has not caught up does not know every token, so it must not report an unknown token as invalid.
 func TestUnknownTokenWhileStarting(t *testing.T) {
 	w := newWorld(t)
 	known, unknown := w.token(client.RoleViewer), client.NewCredential().String()

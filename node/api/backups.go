@@ -9,7 +9,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
-	"tandem/cluster"
+	"tandem/fsm"
 	"tandem/fsm/alarms"
 	"tandem/node/api/openapi"
 	"tandem/node/api/problem"
@@ -17,16 +17,16 @@ import (
 )
 
 func (s clusterAPI) addBackups(api huma.API) {
-	op := openapi.Tagged("cluster", openapi.Operation(api, http.MethodGet, "/backup", "get-backup", "Stream a backup of the cluster", client.RoleAdmin))
+	op := openapi.Tagged("cluster", openapi.Operation(api, http.MethodGet, "/backup", "get-backup", "Download a backup of the cluster", client.RoleAdmin))
 	op.Responses["200"] = &huma.Response{
-		Description: "A backup; one without its seal at the end is worth nothing",
+		Description: "The backup. It is complete only if it ends with its seal.",
 		Content:     map[string]*huma.MediaType{client.BackupType: {}},
 	}
 	huma.Register(api, op, s.backup)
 }
 
-// backup streams. What goes wrong after the first byte breaks the connection: the
-// client sees an incomplete response then.
+// backup streams a backup to the client. An error after the first byte aborts the connection, so that the client sees
+// an incomplete response.
 func (s clusterAPI) backup(_ context.Context, _ *struct{}) (*huma.StreamResponse, error) {
 	return &huma.StreamResponse{Body: func(ctx huma.Context) {
 		ctx.SetHeader("Content-Type", client.BackupType)
@@ -34,21 +34,22 @@ func (s clusterAPI) backup(_ context.Context, _ *struct{}) (*huma.StreamResponse
 		body := &startedWriter{Writer: w}
 		m, err := s.cfg.Operator.Backup(ctx.Context(), body)
 		if err != nil {
-			s.log.Error("backup not written", "err", err)
+			s.log.Error("writing the backup failed", "err", err)
 			if body.started {
-				_ = http.NewResponseController(w).Flush() // or a client would take the node for unreachable
+				_ = http.NewResponseController(w).Flush() // otherwise the client would consider the node unreachable
 				panic(http.ErrAbortHandler)
 			}
 			s.fail(w, problem.New(http.StatusInternalServerError, client.CodeInternal, "%s cannot write a backup: %v", s.cfg.Node, err).
-				WithHint("check the alarms, and try another node"))
+				WithHint("check the open alarms for the cause, and request the backup from another node"))
 			return
 		}
 		s.log.Info("backup written", "index", m.Index, "state", m.State, "cdrs", m.CDRs, "transfers", m.Transfers)
-		// The client may hang up as soon as it has the seal.
+		// Record the backup's time even if the request is cancelled, because the client may disconnect as soon as it
+		// has received the whole backup.
 		noting, cancel := context.WithTimeout(context.WithoutCancel(ctx.Context()), 5*time.Second)
 		defer cancel()
-		if _, err := s.cfg.Proposer.Propose(noting, cluster.PriorityStart, "", &alarms.BackupTaken{}); err != nil {
-			s.log.Warn("time of the backup not recorded", "err", err)
+		if _, err := s.change(noting, "", fsm.Change{By: authorOf(noting)}, &alarms.BackupTaken{}); err != nil {
+			s.log.Warn("recording the time of the backup failed", "err", err)
 		}
 	}}, nil
 }

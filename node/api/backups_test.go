@@ -10,7 +10,7 @@ import (
 	"tandem/node/data/backup"
 )
 
-// A backup arrives whole, or its reader sees that it is not.
+// A backup download is either complete or recognisably incomplete.
 func TestBackup(t *testing.T) {
 	w := newWorld(t)
 	var got bytes.Buffer

@@ -3,7 +3,6 @@ package api
 import (
 	"context"
 	"net/http"
-	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,12 +14,11 @@ import (
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
 	"tandem/fsm/fraud"
-	"tandem/fsm/number"
+	"tandem/node/api/blocking"
 	"tandem/node/api/openapi"
 	"tandem/node/api/problem"
 	"tandem/node/api/view"
 	"tandem/node/client"
-	"tandem/sip"
 )
 
 func (s routingAPI) addBlacklist(api huma.API) {
@@ -28,19 +26,19 @@ func (s routingAPI) addBlacklist(api huma.API) {
 		return openapi.Tagged("blacklist", openapi.Operation(api, method, path, id, summary, roles...))
 	}
 	openapi.Register(api, op(http.MethodGet, "/blacklist", "list-blocks", "List the dynamic blacklist"), s.blocks)
-	openapi.Register(api, op(http.MethodGet, "/blacklist/{number}", "why-blocked", "Show a number's entries with their evidence"), s.why)
+	openapi.Register(api, op(http.MethodGet, "/blacklist/{number}", "why-blocked", "Show why a number is blacklisted, with the evidence"), s.why)
 	openapi.Register(api, op(http.MethodPost, "/blacklist/dry-run", "dry-run-blacklist",
-		"Try the blacklist's parameters on the calls of the last day", client.RoleOperator, client.RoleRouting), s.dryRunBlacklist)
+		"Simulate blacklist parameters on the calls of the last day", client.RoleOperator, client.RoleRouting), s.dryRunBlacklist)
 	openapi.Register(api, op(http.MethodPut, "/blacklist/{number}", "put-block",
-		"Block a number, or change its entry", client.RoleOperator, client.RoleRouting), s.putBlacklistEntry)
+		"Add a number to the blacklist, or change its entry", client.RoleOperator, client.RoleRouting), s.putBlacklistEntry)
 	openapi.Register(api, op(http.MethodDelete, "/blacklist/{number}", "delete-block",
-		"Remove a number's entries", client.RoleOperator, client.RoleRouting), s.deleteBlacklistEntry)
+		"Remove a number from the blacklist", client.RoleOperator, client.RoleRouting), s.deleteBlacklistEntry)
 }
 
 type listBlacklist struct {
 	Paging
 	List    string `query:"list" enum:"malicious,no-answer,concurrent,address"`
-	Scope   string `query:"scope" maxLength:"64" doc:"Routing gateway"`
+	Scope   string `query:"scope" maxLength:"64" doc:"Only entries for this routing gateway"`
 	Account string `query:"account" maxLength:"64"`
 }
 
@@ -56,7 +54,7 @@ func (s routingAPI) blocks(ctx context.Context, in *listBlacklist) (*page[client
 	})
 	next := ""
 	if len(records) == in.Limit {
-		next = blacklistKey(&records[len(records)-1])
+		next = blocking.Key(&records[len(records)-1])
 	}
 	items := make([]client.BlacklistEntry, 0, len(records))
 	for i := range records {
@@ -68,11 +66,6 @@ func (s routingAPI) blocks(ctx context.Context, in *listBlacklist) (*page[client
 	return listed(ctx, items, next, index), nil
 }
 
-// blacklistKey is what names an entry: a cursor. No part of it has a space.
-func blacklistKey(b *fraud.BlacklistEntry) string {
-	return strings.Join([]string{strconv.Itoa(int(b.List)), b.Scope, b.Account, b.Number}, " ")
-}
-
 func (p *Paging) afterBlock() (*fraud.BlacklistEntry, error) {
 	text, err := p.after()
 	if err != nil || text == "" {
@@ -80,11 +73,11 @@ func (p *Paging) afterBlock() (*fraud.BlacklistEntry, error) {
 	}
 	parts := strings.Split(text, " ")
 	if len(parts) != 4 {
-		return nil, problem.BadField("query.cursor", p.Cursor, "is no cursor of this list")
+		return nil, problem.BadField("query.cursor", p.Cursor, "is invalid: use the cursor from the previous page of this list")
 	}
 	list, err := strconv.ParseUint(parts[0], 10, 8)
 	if err != nil {
-		return nil, problem.BadField("query.cursor", p.Cursor, "is no cursor of this list")
+		return nil, problem.BadField("query.cursor", p.Cursor, "is invalid: use the cursor from the previous page of this list")
 	}
 	return &fraud.BlacklistEntry{List: fraud.BlacklistKind(list), Scope: parts[1], Account: parts[2], Number: parts[3]}, nil
 }
@@ -94,9 +87,10 @@ type getBlacklistEntries struct {
 	Number string `path:"number" minLength:"1" maxLength:"64"`
 }
 
-// why shows the entries of a number as it may be written.
+// why handles the API request that asks why a number or IP address is blocked. It returns the matching blacklist
+// entries.
 func (s routingAPI) why(ctx context.Context, in *getBlacklistEntries) (*page[client.BlacklistEntry], error) {
-	n, err := blockable(in.Number)
+	n, err := blocking.Normalise(in.Number)
 	if err != nil {
 		return nil, err
 	}
@@ -104,7 +98,7 @@ func (s routingAPI) why(ctx context.Context, in *getBlacklistEntries) (*page[cli
 	var index uint64
 	s.cfg.State.View(func(st *fsm.State) { records, index = st.Fraud.BlacklistEntriesOf(n), st.Index() })
 	if len(records) == 0 {
-		return nil, problem.NotFound("%q in the dynamic blacklist", n).WithHint("tandem blacklist list")
+		return nil, problem.NotFound("blacklist entry for %q", n).WithHint("tandem blacklist list")
 	}
 	items := make([]client.BlacklistEntry, 0, len(records))
 	for i := range records {
@@ -113,51 +107,33 @@ func (s routingAPI) why(ctx context.Context, in *getBlacklistEntries) (*page[cli
 	return listed(ctx, items, "", index), nil
 }
 
-// blockable returns the normal form of a number or IP address in a path. An IPv6 address
-// stands for its network, as wherever sources are distinguished.
-func blockable(text string) (string, error) {
-	if ip, err := netip.ParseAddr(text); err == nil && ip.Zone() == "" {
-		return sip.Network(ip).String(), nil
-	}
-	n, err := number.Normalise(text)
-	if err != nil || n.Digits == "" || strings.Count(text, ".") == 3 {
-		return "", problem.BadField("path.number", text, "is neither a number nor an IP address")
-	}
-	return n.Digits, nil
-}
-
-// listOf is the list that an entry belongs to.
-func listOf(entry, asked string) (fraud.BlacklistKind, error) {
-	list := fraud.BlacklistKind(choose(asked, view.BlacklistKinds()))
-	_, err := netip.ParseAddr(entry)
-	switch address := err == nil; {
-	case address && (list == 0 || list == fraud.Addresses):
-		return fraud.Addresses, nil
-	case address || list == fraud.Addresses:
-		return 0, problem.BadField("body.list", asked, "is not the list for %s", entry)
-	}
-	return max(list, fraud.Malicious), nil
-}
-
 type putBlacklistEntry struct {
 	Number string `path:"number" minLength:"1" maxLength:"64"`
 	Body   client.BlacklistEntrySettings
 }
 
-// putBlacklistEntry has no key: its end is reckoned from now, and to block again is to
-// block.
+// putBlacklistEntry blocks a number or address. It uses no idempotency key, because the expiry time is calculated from
+// the current time and blocking twice is harmless.
 func (s routingAPI) putBlacklistEntry(ctx context.Context, in *putBlacklistEntry) (*object[client.BlacklistEntry], error) {
-	n, err := blockable(in.Number)
+	n, err := blocking.Normalise(in.Number)
 	if err != nil {
 		return nil, err
 	}
-	list, err := listOf(n, in.Body.List)
+	asked, direction := in.Body.List, in.Body.Direction
+	if asked == "" && direction == client.DirectionTo {
+		asked = client.ListNoAnswer
+	}
+	list, err := blocking.ListOf(n, asked)
 	if err != nil {
 		return nil, err
 	}
 	b := fraud.BlacklistEntry{
 		Number: n, List: list,
 		Scope: in.Body.Scope, Account: in.Body.Account, Memo: in.Body.Memo,
+		Both: list == fraud.Malicious && (direction == client.DirectionBoth || asked == "" && direction == ""),
+	}
+	if direction != "" && direction != view.BlockedDirection(&b) {
+		return nil, problem.BadField("body.direction", direction, "cannot be combined with the list %q: omit the list or the direction", list)
 	}
 	r, err := s.commit(ctx, "", &fraud.PutBlacklistEntry{BlacklistEntry: b, For: time.Duration(in.Body.For), Forever: in.Body.Forever})
 	if err != nil {
@@ -165,7 +141,7 @@ func (s routingAPI) putBlacklistEntry(ctx context.Context, in *putBlacklistEntry
 	}
 	s.cfg.State.View(func(st *fsm.State) {
 		for _, stored := range st.Fraud.BlacklistEntriesOf(n) {
-			if blacklistKey(&stored) == blacklistKey(&b) {
+			if blocking.Key(&stored) == blocking.Key(&b) {
 				b = stored
 			}
 		}
@@ -175,13 +151,13 @@ func (s routingAPI) putBlacklistEntry(ctx context.Context, in *putBlacklistEntry
 
 type deleteBlacklistEntry struct {
 	Number string `path:"number" minLength:"1" maxLength:"64"`
-	List   string `query:"list" enum:"malicious,no-answer,concurrent,address" doc:"absent: all lists and scopes"`
-	Scope  string `query:"scope" maxLength:"64" doc:"Routing gateway; absent: with a list everywhere, else all"`
+	List   string `query:"list" enum:"malicious,no-answer,concurrent,address" doc:"List to remove the number from; default: all lists and scopes"`
+	Scope  string `query:"scope" maxLength:"64" doc:"Remove only the entry for this routing gateway. Without scope, the entry for all gateways is removed. Without scope and list, all entries are removed"`
 }
 
-// deleteBlacklistEntry removes entries: those of one list and scope, or all.
+// deleteBlacklistEntry removes a number's blacklist entries: either those with the given list and scope, or all.
 func (s routingAPI) deleteBlacklistEntry(ctx context.Context, in *deleteBlacklistEntry) (*object[client.Done], error) {
-	n, err := blockable(in.Number)
+	n, err := blocking.Normalise(in.Number)
 	if err != nil {
 		return nil, err
 	}
@@ -194,7 +170,7 @@ func (s routingAPI) deleteBlacklistEntry(ctx context.Context, in *deleteBlacklis
 	s.cfg.State.View(func(st *fsm.State) { records = st.Fraud.BlacklistEntriesOf(n) })
 	records = slices.DeleteFunc(records, func(b fraud.BlacklistEntry) bool { return in.Scope != "" && in.Scope != b.Scope })
 	if len(records) == 0 {
-		return nil, problem.NotFound("%q in the dynamic blacklist", n).WithHint("tandem blacklist list")
+		return nil, problem.NotFound("blacklist entry for %q", n).WithHint("tandem blacklist list")
 	}
 	seen := map[fraud.DeleteBlacklistEntry]bool{}
 	out := &object[client.Done]{}
@@ -214,7 +190,8 @@ func (s routingAPI) deleteBlacklistEntry(ctx context.Context, in *deleteBlacklis
 	return out, nil
 }
 
-// maxListings bounds the numbers that a dry run names. Its totals cover all.
+// maxListings limits how many phone numbers the result of a blacklist dry run shows. The totals in the result still
+// count all numbers.
 const maxListings = 200
 
 func (s routingAPI) dryRunBlacklist(ctx context.Context, in *struct{ Body client.BlacklistTrial }) (_ *object[client.BlacklistDryRun], err error) {
@@ -229,7 +206,7 @@ func (s routingAPI) dryRunBlacklist(ctx context.Context, in *struct{ Body client
 	s.cfg.State.View(func(st *fsm.State) { replay.Params, out.Index = st.Params(), st.Index() })
 	for name, value := range in.Body.Parameters {
 		if replay.Params, err = replay.Params.With(name, value); err != nil {
-			return nil, problem.BadField("body.parameters", "", "%s", shown(err)).WithHint("tandem param list")
+			return nil, problem.BadField("body.parameters", "", "%s", problem.Shown(err)).WithHint("tandem param list")
 		}
 	}
 	run := &out.Body

@@ -12,7 +12,7 @@ import (
 	"tandem/node/client"
 )
 
-// randomCalls makes the same calls in each world, and returns how many were refused.
+// randomCalls places the same pseudo-random calls in every test environment, and returns how many were rejected.
 func (w *world) randomCalls() (refused int) {
 	w.business()
 	random := rand.New(rand.NewPCG(1, 2))
@@ -43,7 +43,7 @@ func (w *world) randomCalls() (refused int) {
 	return refused
 }
 
-// A dry run refuses as many calls as the state machine does with those parameters in force.
+// A dry run rejects as many calls as the state machine rejects when the same parameters are active.
 func TestBlacklistDryRunPredictsApply(t *testing.T) {
 	const prefix = "SS_BLACK_LIST_"
 	open := newWorld(t)

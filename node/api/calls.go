@@ -26,7 +26,7 @@ func (s callsAPI) addCalls(api huma.API) {
 	openapi.Register(api, op(http.MethodGet, "/calls/search", "search-calls", "Search live calls, oldest first"), s.searchCalls)
 	openapi.Register(api, op(http.MethodGet, "/calls/{id}", "get-call", "Show a live call"), s.call)
 	openapi.Register(api, op(http.MethodDelete, "/calls/{id}", "end-call",
-		"End a live call", client.RoleOperator, client.RoleBilling), s.endCall)
+		"Hang up a live call", client.RoleOperator, client.RoleBilling), s.endCall)
 	s.addCallControl(api)
 	s.addSounds(api)
 }
@@ -34,9 +34,9 @@ func (s callsAPI) addCalls(api huma.API) {
 type listCalls struct {
 	Paging
 	Account string `query:"account" maxLength:"64"`
-	Gateway string `query:"gateway" maxLength:"64" doc:"Ingress or egress"`
-	Node    string `query:"node" maxLength:"64" doc:"Owner"`
-	Number  string `query:"number" maxLength:"63" doc:"Normalised caller or callee"`
+	Gateway string `query:"gateway" maxLength:"64" doc:"Only calls through this mapping or routing gateway"`
+	Node    string `query:"node" maxLength:"64" doc:"Only calls handled by this node"`
+	Number  string `query:"number" maxLength:"63" doc:"Only calls with this caller or callee, after normalization"`
 	State   string `query:"state" enum:"starting,ringing,answered"`
 }
 
@@ -47,7 +47,7 @@ func (s callsAPI) calls(ctx context.Context, in *listCalls) (*page[client.Call],
 	}
 	var after core.CallID
 	if text != "" && copy(after[:], text) != len(text) {
-		return nil, problem.BadField("query.cursor", in.Cursor, "is no cursor of this list")
+		return nil, problem.BadField("query.cursor", in.Cursor, "is invalid: use the cursor from the previous page of this list")
 	}
 	var items []client.Call
 	var index uint64
@@ -68,12 +68,12 @@ func (s callsAPI) calls(ctx context.Context, in *listCalls) (*page[client.Call],
 	return listed(ctx, items, next, index), nil
 }
 
-// OneCall is a call's id in a path.
+// OneCall holds the call ID from a URL path.
 type OneCall struct {
 	ID string `path:"id" pattern:"^[0-9a-f]{32}$" patternDescription:"a call's id"`
 }
 
-// KeyedCall is a change of a call that may be repeated.
+// KeyedCall is a request to change a call, with an idempotency key that makes retries safe.
 type KeyedCall struct {
 	OneCall
 	Keyed
@@ -85,7 +85,7 @@ type getCall struct {
 }
 
 func (c *OneCall) id() (id core.CallID) {
-	_, _ = hex.Decode(id[:], []byte(c.ID)) // the schema has checked it
+	_, _ = hex.Decode(id[:], []byte(c.ID)) // the schema has already validated the ID
 	return id
 }
 
@@ -110,17 +110,17 @@ func (s callsAPI) call(ctx context.Context, in *getCall) (*object[client.Call], 
 	return out, nil
 }
 
-// goneCall says where a call is that is not live.
+// goneCall returns the error for a call that is not live, which tells the user where to look for the call.
 func goneCall(st *fsm.State, in *OneCall) *problem.Error {
 	p := problem.NotFound("live call %s", in.ID)
 	if seq, ok := st.Calls.Ended(in.id()); ok && seq != 0 {
-		return p.WithHint("it has ended: tandem cdr show %d", st.Serials().CDR(seq))
+		return p.WithHint("the call has ended, so look at its CDR: tandem cdr show %d", st.Serials().CDR(seq))
 	}
-	return p.WithHint("tandem calls; ended calls: tandem cdr search")
+	return p.WithHint("if the call has ended, search the CDRs: tandem cdr search")
 }
 
-// endCall commits the end, from any node: the owner then hears of it and hangs
-// up both legs.
+// endCall commits the end of a call, and works on any node. The node that owns the call is then notified and hangs up
+// both legs.
 func (s callsAPI) endCall(ctx context.Context, in *KeyedCall) (*object[client.Ended], error) {
 	var epoch core.Epoch
 	var p *problem.Error
@@ -133,7 +133,8 @@ func (s callsAPI) endCall(ctx context.Context, in *KeyedCall) (*object[client.En
 	if p != nil && in.Key == "" {
 		return nil, p
 	}
-	// A repetition is known by the call alone: it may find another epoch, or none.
+	// A retried request is recognized by its hash. The hash covers only the call ID, because the call may end or move
+	// to another node between retries.
 	r, err := s.commitAs(ctx, in.Key, fsm.Change{Request: core.Hash(in.id())}, &calls.EndCall{
 		Call: in.id(), Epoch: epoch, How: calls.EndDecision, Reason: core.EndOperator, By: core.ByServer,
 		SIPStatus: http.StatusServiceUnavailable, Q850: q850Normal,
@@ -154,7 +155,7 @@ func (s callsAPI) endCall(ctx context.Context, in *KeyedCall) (*object[client.En
 // q850Normal is "normal, unspecified" (Q.850).
 const q850Normal = 31
 
-// isParty reports whether an account is the customer, the carrier or an agent of a call.
+// isParty reports whether an account is the customer, the carrier or a reseller of a call.
 func isParty(c *calls.Call, account string) bool {
 	k := view.Dialled(c)
 	return c.Account == account || k != nil && k.Vendor == account ||

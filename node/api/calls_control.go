@@ -11,7 +11,8 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
-	"tandem/media"
+	"tandem/fsm/sounds"
+	"tandem/media/codec"
 	"tandem/node/api/openapi"
 	"tandem/node/api/problem"
 	"tandem/node/api/view"
@@ -24,12 +25,14 @@ func (s callsAPI) addCallControl(api huma.API) {
 		return openapi.Tagged("calls", openapi.Operation(api, method, path, id, summary, append(roles, client.RoleBilling)...))
 	}
 	originate := op(http.MethodPost, "/calls", "originate-call", "Place a call, or a callback between two numbers", client.RoleOperator, client.RoleRouting)
-	originate.Description = "The answer comes before anybody rings: follow the call by its id, and find its CDR by the same. " +
-		"The roles operator and routing place test calls only: through a named gateway, with the tone for at most 30 seconds and hang_up. "
+	originate.Description = "The response is sent before any phone rings. Use the call's id to follow the call and to find " +
+		"its CDR. The roles operator and routing can place only test calls. " +
+		"A test call goes through a named gateway, plays the tone for at most 30 seconds, sets hang_up, " +
+		"and is charged to an account that has the setting test_calls. "
 	openapi.Register(api, openapi.Once(originate), s.originate)
-	openapi.Register(api, openapi.Once(op(http.MethodPost, "/calls/{id}/transfer", "transfer-call", "Connect one party of a call with another number")), s.transferCall)
+	openapi.Register(api, openapi.Once(op(http.MethodPost, "/calls/{id}/transfer", "transfer-call", "Transfer one party of a call to another number")), s.transferCall)
 	openapi.Register(api, op(http.MethodPut, "/calls/{id}/playback", "play-sound", "Play a sound into a call", client.RoleOperator), s.playSound)
-	openapi.Register(api, op(http.MethodDelete, "/calls/{id}/playback", "stop-playback", "Stop the sound of a call", client.RoleOperator), s.stopPlayback)
+	openapi.Register(api, op(http.MethodDelete, "/calls/{id}/playback", "stop-playback", "Stop playing a sound into a call", client.RoleOperator), s.stopPlayback)
 }
 
 type originateCall struct {
@@ -37,18 +40,22 @@ type originateCall struct {
 	Body client.Origination
 }
 
-// maxTestTones bounds the seconds that a role which may not spend money keeps a call up.
+// maxTestTones is the maximum duration of a test call, in seconds, if the API user's role may not spend money.
 const maxTestTones = 30
 
 func (s callsAPI) originate(ctx context.Context, in *originateCall) (*object[client.Placed], error) {
-	b := &calls.Originate{First: dialOf(in.Body.First), Second: dialOf(in.Body.Second), Playback: playbackOf(in.Body.Play)}
+	playback, err := s.playbackOf("body.play.sound", in.Body.Play)
+	if err != nil {
+		return nil, err
+	}
+	b := &calls.Originate{First: dialOf(in.Body.First), Second: dialOf(in.Body.Second), Playback: playback}
 	if b.First.Account == "" {
-		return nil, problem.BadField("body.first.account", "", "is missing: somebody has to pay")
+		return nil, problem.BadField("body.first.account", "", "is required: name the account that pays for the call")
 	}
 	p := &b.Playback
-	if test := b.First.Gateway != "" && p.Sound == calls.SoundTone && p.HangUp && p.Times <= maxTestTones; !test && !isAccountant(ctx) {
-		return nil, problem.New(http.StatusForbidden, client.CodeForbidden, "who may call at whose expense is for billing to decide").
-			WithHint("your role places test calls of up to %d s: tandem gateway test GATEWAY NUMBER --account ACCOUNT", maxTestTones)
+	if test := b.First.Gateway != "" && p.Sound == sounds.Tone && p.HangUp && p.Times <= maxTestTones; !test && !isAccountant(ctx) {
+		return nil, problem.New(http.StatusForbidden, client.CodeForbidden, "only the roles billing and admin can place calls that are not test calls").
+			WithHint("your role can place test calls of up to %d s: tandem gateway test GATEWAY NUMBER --account ACCOUNT", maxTestTones)
 	}
 	var first, second []calls.Question
 	s.cfg.State.View(func(st *fsm.State) { first, second = b.Questions(st.Calls, s.logTime(st)) })
@@ -73,8 +80,8 @@ func (s callsAPI) transferCall(ctx context.Context, in *transferCall) (*object[c
 	return s.place(ctx, in.Key, in, b)
 }
 
-// place commits an order that opens a call. A repetition is known by its request, since lookups
-// may answer otherwise the second time.
+// place commits a command that starts a call. To recognise a retry, it compares a hash of the API request and not of
+// the command, because number lookups may produce a different command the second time.
 func (s callsAPI) place(ctx context.Context, key string, request any, order core.Body) (*object[client.Placed], error) {
 	if err := needKey(key); err != nil {
 		return nil, err
@@ -93,40 +100,42 @@ type playSound struct {
 }
 
 func (s callsAPI) playSound(ctx context.Context, in *playSound) (*object[client.Done], error) {
-	switch codec, err := s.codecOf(in.id()); {
+	switch name, err := s.codecOf(in.id()); {
 	case err != nil:
 		return nil, err
-	case codec != "" && !media.Playable(codec):
-		return nil, problem.New(http.StatusConflict, client.CodeConflict, "the call talks in %s, and sounds are played in PCMA or PCMU", codec).
-			WithHint("limit the codecs of one of its gateways: --codecs PCMA,PCMU")
+	case name != "" && codec.ByName(name) == codec.None:
+		return nil, problem.New(http.StatusConflict, client.CodeConflict, "the call uses the codec %s, in which sounds cannot be played", name).
+			WithHint("restrict the codecs of one of the call's gateways to PCMA and PCMU (--codecs PCMA,PCMU)")
 	}
-	return s.remove(ctx, in.Key, &calls.Play{Call: in.id(), Playback: playbackOf(in.Body)})
+	playback, err := s.playbackOf("body.sound", in.Body)
+	if err != nil {
+		return nil, err
+	}
+	return s.remove(ctx, in.Key, &calls.Play{Call: in.id(), Playback: playback})
 }
 
 func (s callsAPI) stopPlayback(ctx context.Context, in *KeyedCall) (*object[client.Done], error) {
 	return s.remove(ctx, in.Key, &calls.Play{Call: in.id()})
 }
 
-// codecOf refuses an answered call whose media is beyond our reach, which Apply cannot see. About
-// any other call Apply decides, so that a repeated request gets its first answer.
+// codecOf returns the codec of an answered call. It returns an error if the switch has no access to the call's media.
+// That check is made here because the state machine cannot make it.
+//
+// For an unanswered or ended call, codecOf returns "" and no error, and lets the state machine decide. A retried API
+// request thus gets its original response even if the call has ended since.
 func (s callsAPI) codecOf(id core.CallID) (string, error) {
 	var c calls.Call
 	s.cfg.State.View(func(st *fsm.State) { c, _ = st.Calls.Call(id) })
 	if c.State != calls.CallAnswered {
 		return "", nil
 	}
-	codec, err := call.Codec(&c)
+	name, err := call.Codec(&c)
 	if err != nil {
 		return "", problem.New(http.StatusConflict, client.CodeConflict, "the call cannot be changed: %v", err).WithHint("tandem help control")
 	}
-	return codec, nil
+	return name, nil
 }
 
 func dialOf(d client.Dial) calls.Dial {
 	return calls.Dial{Account: d.Account, Ingress: d.Ingress, Caller: d.Caller, Callee: d.Callee, Gateway: d.Gateway}
-}
-
-func playbackOf(p client.Playback) calls.Playback {
-	to := map[string]calls.Legs{"caller": calls.LegA, "callee": calls.LegB}[p.To]
-	return calls.Playback{Sound: p.Sound, To: to, Times: p.Times, HangUp: p.HangUp}
 }

@@ -14,12 +14,13 @@ import (
 	"tandem/fsm/directory"
 	"tandem/fsm/fraud"
 	"tandem/fsm/members"
+	"tandem/fsm/sounds"
 	"tandem/media"
 	"tandem/node/api/view"
 	"tandem/node/client"
 )
 
-// callingWorld has a node with an address to call from.
+// callingWorld returns a test environment whose node has a service address from which it can place calls.
 func callingWorld(t *testing.T) *world {
 	w := newWorld(t)
 	w.business()
@@ -27,7 +28,7 @@ func callingWorld(t *testing.T) *world {
 	return w
 }
 
-// refuseAll is the server of every lookup.
+// refuseAll is a fake lookup server that rejects every number.
 func refuseAll(_ context.Context, questions []calls.Question) (answers []calls.LookupAnswer) {
 	for _, q := range questions {
 		answers = append(answers, calls.LookupAnswer{Lookup: q.ID, Callee: q.Callee, Blocked: true})
@@ -57,8 +58,8 @@ func TestOriginate(t *testing.T) {
 	}
 	_, err = w.admin.Originate(ctx, "", callback)
 	wants(t, err, http.StatusBadRequest, client.CodeKeyMissing)
-	_, err = w.admin.Play(ctx, view.CallID(w.place(1, "4420733")), client.Playback{Sound: calls.SoundTone})
-	wants(t, err, http.StatusConflict, client.CodeConflict) // it has no media here
+	_, err = w.admin.Play(ctx, view.CallID(w.place(1, "4420733")), client.Playback{Sound: sounds.Tone})
+	wants(t, err, http.StatusConflict, client.CodeConflict) // this node has no access to the call's media
 }
 
 func TestOriginateRefusals(t *testing.T) {
@@ -66,29 +67,35 @@ func TestOriginateRefusals(t *testing.T) {
 	w.must(&fraud.PutBlacklistEntry{BlacklistEntry: fraud.BlacklistEntry{Number: "4420666", List: fraud.NoAnswer}})
 	w.must(&fsm.Put{Record: &directory.Lookup{ID: "spam", Prefixes: []string{"44208"}, URL: "https://spam.example/{callee}"}})
 	type O = client.Origination
+	test := O{
+		First: client.Dial{Account: "acme", Callee: "4420711", Gateway: "telco-out"},
+		Play:  client.Playback{Sound: sounds.Tone, Times: maxTestTones, HangUp: true},
+	}
+	_, err := w.as(client.RoleOperator).Originate(t.Context(), client.NewKey(), test)
+	wants(t, err, http.StatusForbidden, client.CodeForbidden)
+	if _, _, err := w.as(client.RoleBilling).PatchAccount(t.Context(), "acme", client.Patch{"test_calls": true}); err != nil {
+		t.Fatal(err)
+	}
 	for _, tt := range []struct {
 		role, want string
 		change     func(*O)
 	}{
 		{client.RoleOperator, "<nil>", func(*O) {}},
-		{client.RoleOperator, "for billing", func(o *O) { o.Play.Times++ }},
-		{client.RoleRouting, "for billing", func(o *O) { o.Play.HangUp = false }},
-		{client.RoleOperator, "cannot hang up a callback", func(o *O) { o.Second.Callee = "4420722" }},
+		{client.RoleOperator, "only the roles billing and admin", func(o *O) { o.Play.Times++ }},
+		{client.RoleRouting, "only the roles billing and admin", func(o *O) { o.Play.HangUp = false }},
+		{client.RoleOperator, "cannot be used in a callback", func(o *O) { o.Second.Callee = "4420722" }},
 		{client.RoleOperator, "no-answer list", func(o *O) { o.First.Callee = "4420666" }},
 		{client.RoleBilling, "second call", func(o *O) { o.Play.HangUp, o.Second.Callee = false, "4420666" }},
 		{client.RoleBilling, "blocked by lookup", func(o *O) { o.First.Callee = "4420888" }},
 		{client.RoleBilling, "blocked by lookup", func(o *O) { o.Play.HangUp, o.Second.Callee = false, "4420888" }},
-		{client.RoleBilling, "longer than 10m", func(o *O) { o.Play.Times = 601 }},
+		{client.RoleBilling, "exceed the limit of 10m", func(o *O) { o.Play.Times = 601 }},
 		{client.RoleBilling, `sound "x"`, func(o *O) { o.Play.Sound = "x" }},
 		{client.RoleBilling, `gateway "x"`, func(o *O) { o.First.Gateway = "x" }},
 		{client.RoleBilling, `account "x"`, func(o *O) { o.First.Account = "x" }},
-		{client.RoleBilling, "no ingress", func(o *O) { o.First.Ingress = "phone:1" }},
-		{client.RoleBilling, `client account "telco"`, func(o *O) { o.First.Account = "telco" }},
+		{client.RoleBilling, "no mapping gateway", func(o *O) { o.First.Ingress = "phone:1" }},
+		{client.RoleBilling, `customer account "telco"`, func(o *O) { o.First.Account = "telco" }},
 	} {
-		o := O{
-			First: client.Dial{Account: "acme", Callee: "4420711", Gateway: "telco-out"},
-			Play:  client.Playback{Sound: calls.SoundTone, Times: maxTestTones, HangUp: true},
-		}
+		o := test
 		tt.change(&o)
 		_, err := w.as(tt.role).Originate(t.Context(), client.NewKey(), o)
 		if !strings.Contains(fmt.Sprint(err), tt.want) || err != nil && problemOf(t, err).Hint == "" {
@@ -110,9 +117,13 @@ func TestSounds(t *testing.T) {
 	wants(t, err, http.StatusRequestEntityTooLarge, client.CodeTooLarge)
 	_, _, err = w.admin.PutSound(ctx, "song", []byte("ID3"))
 	wants(t, err, http.StatusUnprocessableEntity, client.CodeInvalid)
-	for i := range 100 {
-		_, _, err = w.admin.PutSound(ctx, fmt.Sprint(i), minute[:8].WAV())
+	for i := 1; i < sounds.MaxBytes/len(minute); i++ {
+		w.must(&fsm.Put{Record: &sounds.Sound{ID: fmt.Sprint(i), Audio: string(minute)}})
 	}
+	if _, _, err = w.admin.PutSound(ctx, "hello", minute.WAV()); err != nil {
+		t.Errorf("a sound cannot be replaced at the limit: %v", err)
+	}
+	_, _, err = w.admin.PutSound(ctx, "more", minute[:8].WAV())
 	wants(t, err, http.StatusInsufficientStorage, core.Full.String())
 }
 

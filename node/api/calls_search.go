@@ -12,22 +12,22 @@ import (
 	"tandem/node/api/problem"
 	"tandem/node/api/view"
 	"tandem/node/client"
+	"tandem/node/data/replica"
 )
 
 type searchCalls struct {
 	Reading
-	Text    string `query:"q" maxLength:"256" doc:"Words that must all match: a part of a number, account, gateway or area; a node, state or SIP Call-ID"`
-	Account string `query:"account" maxLength:"64" doc:"Customer, carrier or agent"`
+	Text    string `query:"q" maxLength:"256" doc:"Search words, all of which must match. A word matches part of a number, account, gateway or area, or a whole node name, state or SIP Call-ID"`
+	Account string `query:"account" maxLength:"64" doc:"Only calls of this customer, carrier or reseller"`
 	Offset  int    `query:"offset" minimum:"0"`
 	Limit   int    `query:"limit" minimum:"1" maximum:"1000" default:"100"`
 }
 
-// maxSearchWords bounds the work that a search does for each call.
+// maxSearchWords is the maximum number of words in a search. It limits the work done for each call.
 const maxSearchWords = 4
 
-// searchCalls answers with the rows that a screen shows, so that watching 20,000 calls
-// takes no more bandwidth than watching 50. Sorting happens between two views of the
-// state, where Apply does not wait for it.
+// searchCalls returns only the live calls that fit on one screen, so that watching 20,000 calls takes no more bandwidth
+// than watching 50. It sorts after releasing the state, so that it does not delay commits.
 func (s callsAPI) searchCalls(ctx context.Context, in *searchCalls) (*object[client.CallWindow], error) {
 	words := strings.Fields(in.Text)
 	if len(words) > maxSearchWords {
@@ -35,10 +35,7 @@ func (s callsAPI) searchCalls(ctx context.Context, in *searchCalls) (*object[cli
 	}
 	has := matcherFor(asking(ctx))
 	var matches []callsearch.Match
-	s.cfg.State.View(func(st *fsm.State) {
-		callList := make([]*calls.Call, 0, st.Counts().Calls)
-		st.Calls.EachCall(func(c *calls.Call) { callList = append(callList, c) })
-		matches = make([]callsearch.Match, 0, len(callList))
+	replica.EachCall(s.cfg.State, func(callList []*calls.Call) {
 		for batch := range slices.Chunk(callList, callsearch.Batch) {
 			if len(words) > 0 || in.Account != "" {
 				callsearch.Prefetch(batch)
@@ -65,8 +62,8 @@ func (s callsAPI) searchCalls(ctx context.Context, in *searchCalls) (*object[cli
 	return out, nil
 }
 
-// matcherFor searches only the side of a call that the asker may see. Otherwise a customer
-// could find out carriers by trying names, and a carrier customers.
+// matcherFor returns a function that searches only the side of a call that the API user may see. Otherwise, by trying
+// names, a customer could discover our carriers, and a carrier could discover our customers.
 func matcherFor(who asker) func(c *calls.Call, word string) bool {
 	switch p, confined := portalOf(who); {
 	case confined && p.Type == ledger.Vendor:

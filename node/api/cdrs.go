@@ -9,10 +9,10 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
-	"tandem/billing"
 	"tandem/fsm"
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
+	"tandem/node/api/callsearch"
 	"tandem/node/api/openapi"
 	"tandem/node/api/problem"
 	"tandem/node/api/view"
@@ -24,25 +24,19 @@ func (s callsAPI) addCDRs(api huma.API) {
 	op := func(method, path, id, summary string) huma.Operation {
 		return openapi.Tagged("cdrs", openapi.Operation(api, method, path, id, summary))
 	}
-	openapi.Register(api, op(http.MethodGet, "/cdrs", "search-cdrs", "Search call detail records, newest first"), s.cdrs)
-	openapi.Register(api, op(http.MethodGet, "/cdrs/feed", "follow-cdrs", "List the records behind a number, oldest first and without a gap"), s.feed)
-	openapi.Register(api, op(http.MethodGet, "/cdrs/{seq}", "get-cdr", "Show a call detail record"), s.cdr)
+	openapi.Register(api, op(http.MethodGet, "/cdrs", "search-cdrs", "Search CDRs, newest first"), s.cdrs)
+	openapi.Register(api, op(http.MethodGet, "/cdrs/feed", "follow-cdrs", "List the CDRs after a given number, oldest first and without gaps"), s.feed)
+	openapi.Register(api, op(http.MethodGet, "/cdrs/{seq}", "get-cdr", "Show a CDR"), s.cdr)
 	openapi.Register(api, openapi.Tagged("cdrs", openapi.Operation(api, http.MethodPost, "/cdrs", "charge-external",
-		"Charge a call that another switch has carried", client.RoleBilling)), s.chargeExternal)
+		"Charge a call that another switch carried", client.RoleBilling)), s.chargeExternal)
 	s.addReconciliations(api)
 	s.addTraffic(api)
+	s.addStorage(api)
 }
 
 type searchCDRs struct {
 	Paging
-	From     time.Time `query:"from" doc:"Ended then or later"`
-	To       time.Time `query:"to" doc:"Ended before"`
-	Account  string    `query:"account" maxLength:"64" doc:"Client or vendor"`
-	Number   string    `query:"number" maxLength:"63" doc:"Normalised caller or callee"`
-	Part     string    `query:"part" minLength:"3" maxLength:"256" doc:"Part of a caller or callee, as it came or was sent; or a whole call id or SIP Call-ID"`
-	Gateway  string    `query:"gateway" maxLength:"64" doc:"Ingress or egress"`
-	Reason   string    `query:"reason" maxLength:"32" doc:"End reason" example:"no-answer"`
-	Answered bool      `query:"answered" doc:"Answered calls only"`
+	callsearch.CDRFilter
 }
 
 func (s callsAPI) cdrs(ctx context.Context, in *searchCDRs) (*page[client.CDR], error) {
@@ -50,20 +44,18 @@ func (s callsAPI) cdrs(ctx context.Context, in *searchCDRs) (*page[client.CDR], 
 	if err != nil {
 		return nil, err
 	}
-	reason, ok := endReason(in.Reason)
-	if !ok {
-		return nil, problem.BadField("query.reason", in.Reason, "is no end reason").WithHint("one of %s", endReasons())
+	q, err := in.Query()
+	if err != nil {
+		return nil, err
 	}
 	var index uint64
 	var counts fsm.Counts
 	var serials core.Serials
 	s.cfg.State.View(func(st *fsm.State) { index, counts, serials = st.Index(), st.Counts(), st.Serials() })
-	_, confined := portalOf(asking(ctx)) // a customer must not find out tech prefixes by trying
-	found, err := s.cfg.CDRs.Search(ctx, cdr.Query{
-		CallerSide: confined || confinedTo(ctx) != "",
-		From:       max(logTime(client.Time{Time: in.From}), s.visibleSince(ctx, in.Account)), To: logTime(client.Time{Time: in.To}), Account: in.Account, Number: in.Number, Part: in.Part,
-		Gateway: in.Gateway, Reason: reason, Answered: in.Answered, Before: before, Day: day, Limit: in.Limit,
-	})
+	_, confined := portalOf(asking(ctx)) // a customer must not discover tech prefixes by trying searches
+	q.CallerSide, q.From = confined || confinedTo(ctx) != "", max(q.From, s.visibleSince(ctx, in.Account))
+	q.Before, q.Day, q.Limit = before, day, in.Limit
+	found, err := s.cfg.CDRs.Search(ctx, q)
 	if err != nil {
 		return nil, s.unavailable(err)
 	}
@@ -77,7 +69,8 @@ func (s callsAPI) cdrs(ctx context.Context, in *searchCDRs) (*page[client.CDR], 
 	return out, nil
 }
 
-// row reads a cursor that is a sequence number and the day in which it is.
+// row parses the page cursor. It returns the two parts of the cursor: a row's sequence number and the day under which
+// that row is stored.
 func (p *Paging) row() (before uint64, day string, err error) {
 	text, err := p.after()
 	if err != nil || text == "" {
@@ -85,7 +78,7 @@ func (p *Paging) row() (before uint64, day string, err error) {
 	}
 	number, day, _ := strings.Cut(text, "/")
 	if before, err = strconv.ParseUint(number, 10, 64); err != nil {
-		return 0, "", problem.BadField("query.cursor", p.Cursor, "is no cursor of this list")
+		return 0, "", problem.BadField("query.cursor", p.Cursor, "is invalid: use the cursor from the previous page of this list")
 	}
 	return before, day, nil
 }
@@ -97,30 +90,8 @@ func rowKey(found *cdr.Page) string {
 	return sequenceKey(found.Next) + "/" + found.Day
 }
 
-// endReason finds a reason by its name; no name is any reason.
-func endReason(name string) (core.EndReason, bool) {
-	if name == "" {
-		return 0, true
-	}
-	for r := core.EndNormal; r <= core.EndTransferred; r++ {
-		if r.String() == name {
-			return r, true
-		}
-	}
-	return 0, false
-}
-
-// endReasons names all of them.
-func endReasons() string {
-	var names []string
-	for r := core.EndNormal; r <= core.EndTransferred; r++ {
-		names = append(names, r.String())
-	}
-	return strings.Join(names, ", ")
-}
-
-// chargeExternal needs no key beside the reference, and leaves its CDR in place of a line
-// in the audit trail, which a day of calls would fill.
+// chargeExternal charges for a call that another switch carried. The call's reference serves as the idempotency key.
+// The charge is recorded as a CDR but not in the audit trail, because one day of calls would fill the trail.
 func (s callsAPI) chargeExternal(ctx context.Context, in *struct{ Body client.ExternalCall }) (*object[client.Charged], error) {
 	b := &in.Body
 	r, err := s.propose(ctx, "", &calls.ChargeExternal{
@@ -150,22 +121,24 @@ func (s callsAPI) cdr(ctx context.Context, in *getCDR) (*object[client.CDR], err
 	return &object[client.CDR]{Index: index, Body: s.cdrWithProfit(&r, serials)}, nil
 }
 
-// numbered finds the CDR that the outside knows by a number.
+// numbered finds a CDR by its public number, as shown in the API.
 func (s *server) numbered(ctx context.Context, number uint64) (r calls.CDR, serials core.Serials, err error) {
 	s.cfg.State.View(func(st *fsm.State) { serials = st.Serials() })
 	seq := core.Sequence(number)
 	if serials.CDR(seq) != number {
-		return r, serials, problem.NotFound("cdr %d", number).WithHint("it was lost when the cluster was begun anew: tandem cdr search")
+		return r, serials, problem.NotFound("CDR %d", number).WithHint("the CDR was lost when the cluster was restored: tandem cdr search")
 	}
 	r, ok, err := s.cfg.CDRs.Get(ctx, seq)
 	switch {
 	case err != nil:
 		return r, serials, s.unavailable(err)
 	case !ok && seq < s.cfg.CDRs.Horizon().CDR:
-		return r, serials, problem.New(http.StatusGone, client.CodeExpired, "cdr %d is expired: its day has been deleted", number).
-			WithHint("parameter CDR_DAYS_KEPT says how long CDRs are kept: tandem param get CDR_DAYS_KEPT")
+		return r, serials, problem.New(http.StatusGone, client.CodeExpired, "CDR %d has expired and was deleted", number).
+			WithHint("the parameter CDR_DAYS_KEPT sets how long CDRs are kept: tandem param get CDR_DAYS_KEPT")
+	case r.Mode == calls.ModePurged:
+		return r, serials, problem.New(http.StatusGone, client.CodeExpired, "CDR %d has been purged", number).WithHint("search the audit trail to see who purged the CDR")
 	case !ok:
-		return r, serials, problem.NotFound("cdr %d", number).WithHint("tandem cdr search")
+		return r, serials, problem.NotFound("CDR %d", number).WithHint("tandem cdr search")
 	}
 	return r, serials, nil
 }
@@ -173,22 +146,10 @@ func (s *server) numbered(ctx context.Context, number uint64) (r calls.CDR, seri
 // cdrWithProfit converts a CDR for the API and adds the profit, which needs the exchange rates in the state.
 func (s callsAPI) cdrWithProfit(r *calls.CDR, serials core.Serials) client.CDR {
 	out := view.CDR(r, serials)
-	if r.Answered != 0 {
-		out.Profit, out.ProfitCurrency = s.profitOf(r)
-	}
-	return out
-}
-
-// profitOf returns the profit of one call: in its own currency, if the vendor has the same.
-func (s callsAPI) profitOf(r *calls.CDR) (profit billing.Amount, currency string) {
-	if r.Cost == 0 || r.CostCurrency == r.Currency {
-		return r.Revenue() - r.Cost, r.Currency
-	}
 	s.cfg.State.View(func(st *fsm.State) {
-		revenue, sold := st.Rates.InBase(r.Revenue(), r.Currency, r.Ended)
-		if cost, bought := st.Rates.InBase(r.Cost, r.CostCurrency, r.Ended); bought == sold {
-			profit, currency = revenue-cost, sold
+		if out.AreaName = st.Lists.AreaName(out.Callee); r.Answered != 0 || r.Unsold > 0 {
+			out.Profit, out.ProfitCurrency = view.Profit(st, r)
 		}
 	})
-	return profit, currency
+	return out
 }

@@ -15,17 +15,18 @@ import (
 
 type followCDRs struct {
 	Reading
-	After uint64 `query:"after" doc:"seq of the last record that you have; absent: from the oldest that is kept"`
+	After uint64 `query:"after" doc:"Number (seq) of the last CDR that you have; default: start at the oldest stored CDR"`
 	Limit int    `query:"limit" minimum:"1" maximum:"1000" default:"100"`
 }
 
-// feed lists records in the order of their numbers. It stops before one that this node lacks, so
-// a program that polls with its last number skips none.
+// feed lists CDRs in the order of their numbers. It stops before the first CDR that is missing on this node, so a
+// program that polls with the last number it received never skips a CDR.
 func (s callsAPI) feed(ctx context.Context, in *followCDRs) (*page[client.CDR], error) {
 	var index, newest uint64
 	var serials core.Serials
 	s.cfg.State.View(func(st *fsm.State) { index, newest, serials = st.Index(), st.Counts().CDRs, st.Serials() })
-	// Numbers rise over a restore, too, although the last ones before it may be gone.
+	// Find the first CDR whose sequence number is greater than the requested one. A search is needed because restoring
+	// a backup can leave a gap in the sequence numbers.
 	known := sort.Search(int(newest), func(i int) bool { return serials.CDR(uint64(i)+1) > in.After })
 	span := cdr.Span{First: max(uint64(known)+1, s.cfg.CDRs.Horizon().CDR)}
 	if span.Last = min(span.First+uint64(in.Limit)-1, newest); span.Last < span.First {

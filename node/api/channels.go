@@ -18,22 +18,23 @@ import (
 
 const (
 	maxChannelPassword = 256
-	channelTestTimeout = 10 * time.Second // below the command line's, so that the reason is seen
+	channelTestTimeout = 10 * time.Second // shorter than the command line's timeout, so that the user sees the cause
 )
 
 func (s clusterAPI) addChannels(api huma.API) {
 	op := func(method, path, id, summary string) huma.Operation {
 		return openapi.Tagged("alarms", openapi.Operation(api, method, path, id, summary, client.RoleOperator))
 	}
-	// Whoever sets a URL has the nodes connect to it from inside their network, so only administrators may.
+	// Only administrators may change alarm channels. The nodes connect to a channel's URL from inside their private
+	// network, so the URL could be abused to reach internal services.
 	resource[*alarms.Channel, client.ChannelSettings, client.Channel]{
 		server: s.server, tag: "alarms", roles: []string{client.RoleAdmin}, readers: []string{client.RoleOperator, client.RoleBilling},
 		status:  func(_ *fsm.State, c *alarms.Channel, out *client.Channel) { out.HasPassword = c.Password != "" },
 		prepare: s.prepareChannel,
 	}.serve(api)
-	openapi.Register(api, op(http.MethodPost, "/channels/{id}/test", "test-channel", "Send a test message from the asked node"), s.testChannel)
-	openapi.Register(api, op(http.MethodPost, "/channels/{id}/retry", "retry-deliveries", "Try the failed messages of a channel at once"), s.redeliver(false))
-	openapi.Register(api, op(http.MethodDelete, "/channels/{id}/deliveries", "discard-deliveries", "Drop the failed messages of a channel"), s.redeliver(true))
+	openapi.Register(api, op(http.MethodPost, "/channels/{id}/test", "test-channel", "Send a test message from the node that receives this request"), s.testChannel)
+	openapi.Register(api, op(http.MethodPost, "/channels/{id}/retry", "retry-deliveries", "Retry the failed messages of a channel now"), s.redeliver(false))
+	openapi.Register(api, op(http.MethodDelete, "/channels/{id}/deliveries", "discard-deliveries", "Discard the failed messages of a channel"), s.redeliver(true))
 }
 
 func (s clusterAPI) prepareChannel(c *alarms.Channel, given map[string]any) error {
@@ -42,7 +43,7 @@ func (s clusterAPI) prepareChannel(c *alarms.Channel, given map[string]any) erro
 	}
 	password := passwordOf(given)
 	if len(password) > maxChannelPassword {
-		return problem.BadField("body.password", "", "at most %d bytes", maxChannelPassword)
+		return problem.BadField("body.password", "", "must be at most %d bytes long", maxChannelPassword)
 	}
 	if owner, sealed := c.Sealed(); password != "" {
 		*sealed = s.cfg.Vault.Seal(owner, password)
@@ -65,14 +66,14 @@ func (s clusterAPI) testChannel(ctx context.Context, in *Named) (*object[client.
 		out.Index = st.Index()
 	})
 	if c == nil {
-		return nil, missing(about)
+		return nil, problem.Missing(about)
 	}
 	now := client.Time{Time: time.Now().UTC()}
 	test := client.Notification{
 		ID: client.NewKey(), Attempt: 1, Change: "test", At: now, Cluster: s.cfg.Cluster.Status().ClusterID, Node: s.cfg.Node,
 		Alarm: client.Alarm{State: client.AlarmPending, Group: "channel " + c.ID, Symptom: client.Symptom{
 			Severity: core.Warning.String(), Kind: "channel", Subject: c.ID, Text: "is being tested by " + authorOf(ctx).Name,
-			Meaning: "messages arrive here", Next: "nothing", Since: now, Nodes: []string{s.cfg.Node},
+			Meaning: "this channel delivers messages", Next: "nothing", Since: now, Nodes: []string{s.cfg.Node},
 		}},
 	}
 	ctx, cancel := context.WithTimeout(ctx, channelTestTimeout)

@@ -15,33 +15,33 @@ import (
 	"tandem/node/host/faults"
 )
 
-// Breaker breaks this node on purpose; the seam is [faults.Faults].
+// Breaker injects faults into this node for chaos tests. See [faults.Faults].
 type Breaker interface {
 	Play(g faults.Game) error
 	Playing() faults.Game
 	Strike(by, reason string, kind chaos.Kind, d time.Duration) error
 }
 
-// addChaos adds what game days need. Each operation concerns the asked node alone,
-// and works without a leader: a node that was cut off must be healed, too.
+// addChaos registers the operations for fault injection. Each operation affects only the node that receives it. The
+// operations work without a leader, so that faults can also be removed from an isolated node.
 func (s clusterAPI) addChaos(api huma.API) {
 	op := func(method, path, id, summary string, roles ...string) huma.Operation {
 		o := openapi.Tagged("chaos", openapi.Operation(api, method, path, id, summary, roles...))
 		o.Metadata[openapi.MetaLocal] = true
 		return o
 	}
-	openapi.Register(api, op(http.MethodGet, "/chaos", "get-game", "Show what is broken on purpose"), s.game)
+	openapi.Register(api, op(http.MethodGet, "/chaos", "get-game", "Show the faults that are being injected"), s.game)
 	openapi.Register(api, op(http.MethodPut, "/chaos", "play-game",
-		"Break the asked node on purpose, or heal it; needs [chaos] enabled", client.RoleChaos), s.play)
+		"Inject or clear faults on this node; requires [chaos] enabled", client.RoleChaos), s.play)
 	openapi.Register(api, op(http.MethodPost, "/chaos/strike", "strike-node",
-		"Kill, restart or freeze the process of the asked node; needs [chaos] enabled", client.RoleChaos), s.strike)
+		"Kill, restart or freeze this node's process; requires [chaos] enabled", client.RoleChaos), s.strike)
 }
 
 func (s *server) game(context.Context, *Reading) (*object[client.Game], error) {
 	return &object[client.Game]{Body: s.showGame()}, nil
 }
 
-// showGame is the game that this node has received, if any.
+// showGame returns the injected faults that this node has received, if any.
 func (s *server) showGame() client.Game {
 	out := client.Game{Faults: []string{}}
 	if s.cfg.Chaos == nil {
@@ -88,11 +88,11 @@ func (s *server) strike(ctx context.Context, in *strikeNode) (*object[client.Gam
 	return s.game(ctx, nil)
 }
 
-// breakable refuses on nodes that are not there to be broken.
+// breakable returns an error unless this node allows fault injection.
 func (s *server) breakable() error {
 	if s.cfg.Chaos != nil {
 		return nil
 	}
 	return problem.New(http.StatusForbidden, client.CodeForbidden, "node %s does not allow injected faults", s.cfg.Node).
-		WithHint("never in production; on a staging cluster: enabled = true in [chaos] of its configuration, and a restart")
+		WithHint("on a staging cluster only, set enabled = true in the [chaos] section of the node's configuration and restart the node")
 }

@@ -10,8 +10,8 @@ import (
 	"tandem/node/client"
 )
 
-// TestGame: what is broken on purpose is shown to everybody, by a node that has no
-// leader, too, and only the role chaos may change it.
+// TestGame checks that injected faults are visible to all roles, even on a node without a leader, and that only the
+// chaos role may change them.
 func TestGame(t *testing.T) {
 	w := newWorld(t)
 	chaos, viewer := w.as(client.RoleChaos), w.as(client.RoleViewer)
@@ -32,7 +32,7 @@ func TestGame(t *testing.T) {
 	if s, _, err = viewer.Status(t.Context()); err != nil || s.Game != nil {
 		t.Errorf("%v: healed, and still %+v", err, s.Game)
 	}
-	for text, faults := range map[string][]string{"unknown kind": {"1s hug n1"}, "no reason": {"1s kill n1"}} {
+	for text, faults := range map[string][]string{"unknown kind": {"1s hug n1"}, "a reason is required": {"1s kill n1"}} {
 		_, _, err := chaos.PlayGame(t.Context(), client.GameRequest{For: client.Seconds(time.Second), Faults: faults})
 		if err == nil || !strings.Contains(err.Error(), text) {
 			t.Errorf("%v: %v, want %s", faults, err, text)
@@ -40,7 +40,7 @@ func TestGame(t *testing.T) {
 	}
 }
 
-// TestNobodyBreaksProduction: without [chaos] enabled no token is enough.
+// TestNobodyBreaksProduction checks that no token can inject faults unless [chaos] is enabled.
 func TestNobodyBreaksProduction(t *testing.T) {
 	s := &server{cfg: Config{Node: "n1"}}
 	if _, err := s.play(t.Context(), &playGame{}); err == nil || !strings.Contains(err.Error(), "does not allow") {

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// A voter whose disk hangs or is full still answers, and cannot stand in for one that fails.
+// A voter whose disk hangs or is full still responds, but does not count towards the failures the cluster can survive.
 func TestStalledVoterIsNoReserve(t *testing.T) {
 	for stalled, want := range map[time.Duration]int{0: 1, time.Minute: 0} {
 		w := newWorld(t)

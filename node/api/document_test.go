@@ -10,7 +10,7 @@ import (
 
 var update = flag.Bool("update", false, "rewrite openapi.json")
 
-// The committed document is what a node serves, so a change of the API shows in
+// The committed OpenAPI document must equal the document that a node serves, so that API changes are visible in code
 // review.
 func TestDocument(t *testing.T) {
 	w := newWorld(t)

@@ -19,19 +19,20 @@ import (
 	"tandem/node/client"
 )
 
-// Expecting is what a client knows of an object that it replaces.
+// Expecting holds the precondition headers of a PUT request, which replaces an object.
 type Expecting struct {
-	Match     string `header:"If-Match" maxLength:"64" doc:"ETag of what you have read: refused with 412 when somebody has changed it since; *: it has to be there"`
-	NoneMatch string `header:"If-None-Match" maxLength:"8" doc:"*: refused with 412 when it is there already"`
-	Replace   bool   `query:"replace" doc:"Replace all settings of what is there, whatever they are"`
+	Match     string `header:"If-Match" maxLength:"64" doc:"ETag of the object as you read it. The request fails with 412 if the object has changed since. * requires only that the object exists"`
+	NoneMatch string `header:"If-None-Match" maxLength:"8" doc:"With *, the request fails with 412 if the object already exists"`
+	Replace   bool   `query:"replace" doc:"Replace all settings of an existing object without checking its ETag"`
 }
 
-// Seen is what a client knows of an object of which it changes some settings.
+// Seen holds the If-Match header of a PATCH request. With this header, the request fails if the object has changed
+// since the client read it.
 type Seen struct {
-	Match string `header:"If-Match" maxLength:"64" doc:"ETag of what you have read: refused with 412 when somebody has changed it since"`
+	Match string `header:"If-Match" maxLength:"64" doc:"ETag of the object as you read it. The request fails with 412 if the object has changed since"`
 }
 
-// replacing is a PUT.
+// replacing holds the input of a PUT request, which replaces all settings of an object.
 type replacing struct {
 	Named
 	Keyed
@@ -39,7 +40,7 @@ type replacing struct {
 	Body json.RawMessage
 }
 
-// changing is a PATCH.
+// changing is a PATCH request, which changes some settings of an object.
 type changing struct {
 	Named
 	Keyed
@@ -47,25 +48,25 @@ type changing struct {
 	Body json.RawMessage `contentType:"application/merge-patch+json"`
 }
 
-// edit is a request to change a record, on its way to a command.
+// edit holds a request to change an object while the request is being converted to a command.
 type edit struct {
 	about    core.Subject
-	old      core.Record // as it was read; nil if the record does not exist
-	revision uint64      // of old
+	old      core.Record // the object before the change; nil if it does not exist
+	revision uint64      // revision of the old object
 	next     core.Record
-	named    schema.Fields // the settings of next that the request names
+	named    schema.Fields // the settings of the new object that the request specifies
 	change   fsm.Change
-	pinned   bool // next was made of more than the request: old must not have changed
+	pinned   bool // the new object depends on the old object, which must therefore not have changed
 }
 
 func (x resource[R, S, T]) put(ctx context.Context, in *replacing) (*object[T], error) {
 	e := x.begin(ctx, in.ID)
 	e.next = x.entity().New(in.ID)
-	if err := cmp.Or(in.expect(&e.change), x.read(e, in.Body), wrongSettings(schema.Of(e.next).Check())); err != nil {
+	if err := cmp.Or(in.expect(&e.change), x.read(e, in.Body), problem.WrongSettings(schema.Of(e.next).Check())); err != nil {
 		return nil, err
 	}
 	if billed := schema.Of(e.next).Where(isBilling); len(billed) > 0 && !isAccountant(ctx) {
-		billed = billed.Where(func(f *schema.Field) bool { return !f.Secret || f.IsSet() }) // one that is left out stays
+		billed = billed.Where(func(f *schema.Field) bool { return !f.Secret || f.IsSet() }) // an omitted secret keeps its value
 		if billed = unlike(billed, cmp.Or(e.old, x.entity().New(in.ID))); len(billed) > 0 {
 			return nil, spending(e.about, billed)
 		}
@@ -75,20 +76,20 @@ func (x resource[R, S, T]) put(ctx context.Context, in *replacing) (*object[T], 
 	}
 	out, err := x.submit(ctx, in.Key, e, &fsm.Put{Record: e.next})
 	if p, ok := errors.AsType[*problem.Error](err); ok && p.Code == client.CodeExists && in.NoneMatch == "" {
-		return nil, problem.New(http.StatusPreconditionRequired, client.CodeUnconditional, "%s is there already, and a PUT would replace all its settings", e.about).
-			WithHint("change single settings with PATCH; or repeat the PUT with If-Match: ETAG of what you have read, or with ?replace=true")
+		return nil, problem.New(http.StatusPreconditionRequired, client.CodeUnconditional, "%s already exists, and a PUT would replace all its settings", e.about).
+			WithHint("use PATCH to change single settings, or repeat the PUT with an If-Match header or with ?replace=true")
 	}
 	return out, err
 }
 
-// patch changes the settings that a request names. Apply leaves the others as they are by
-// then, whatever was read here.
+// patch changes only the settings that a request names. The state machine keeps the current values of all other
+// settings, even if they have changed since this function read them.
 func (x resource[R, S, T]) patch(ctx context.Context, in *changing) (*object[T], error) {
 	e := x.begin(ctx, in.ID)
 	if e.old == nil {
-		return nil, missing(e.about)
+		return nil, problem.Missing(e.about)
 	}
-	if err := cmp.Or(matching(cmp.Or(in.Match, "*"), &e.change), x.read(e, in.Body)); err != nil {
+	if err := cmp.Or(matching(cmp.Or(in.Match, "*"), &e.change), x.read(e, in.Body), confineEdit(ctx, e)); err != nil {
 		return nil, err
 	}
 	if !isAccountant(ctx) {
@@ -100,8 +101,9 @@ func (x resource[R, S, T]) patch(ctx context.Context, in *changing) (*object[T],
 	if len(e.named) == 0 {
 		return x.find(in.ID, 0)
 	}
-	// A password is sealed for the user that was read.
-	e.pinned = slices.ContainsFunc(e.named, func(f *schema.Field) bool { return f.Secret })
+	// A password's hash includes the user name, which was read earlier in this request. An edit that sets a password
+	// must therefore fail if someone else has changed the object since that read.
+	e.pinned = e.pinned || slices.ContainsFunc(e.named, func(f *schema.Field) bool { return f.Secret })
 	return x.submit(ctx, in.Key, e, fsm.Patch(e.about, e.named))
 }
 
@@ -113,23 +115,25 @@ func (x resource[R, S, T]) begin(ctx context.Context, id string) *edit {
 	return e
 }
 
-// read applies the body of a request to e.next.
+// read decodes the JSON body of a request and copies its settings into the record that is being edited (e.next).
 func (x resource[R, S, T]) read(e *edit, body []byte) error {
 	given, err := schema.Decode(body)
 	if err != nil {
 		return problem.BadField("body", "", "%v", err)
 	}
 	if e.named, err = schema.Of(e.next).Import(given); err != nil {
-		return wrongSettings(err)
+		return problem.WrongSettings(err)
 	}
 	if x.prepare != nil {
 		if err := x.prepare(e.next.(R), given); err != nil {
-			return err
+			// If a reseller is not allowed to make this change, return the permission error instead of the original
+			// error. The original error could reveal whether another reseller's object exists.
+			return cmp.Or(x.server.checkReseller(e.change.By.Agent, fsm.Patch(e.about, e.named)), err)
 		}
 	}
 	for _, f := range e.named {
 		if f.Secret {
-			given[f.Name] = true // passwords could be guessed from a digest in the log
+			given[f.Name] = true // hash a placeholder, or the password could be guessed from the hash in the Raft log
 		}
 	}
 	request, err := json.Marshal([]any{e.about, given})
@@ -138,29 +142,11 @@ func (x resource[R, S, T]) read(e *edit, body []byte) error {
 	return err
 }
 
-// wrongSettings turns the errors of package schema into a problem, and nil into nil.
-func wrongSettings(err error) error {
-	errs := []error{err}
-	if joined, ok := err.(interface{ Unwrap() []error }); ok {
-		errs = joined.Unwrap()
-	}
-	var f problem.Fields
-	for _, err := range errs[:min(len(errs), maxWrongSettings)] {
-		if e, ok := errors.AsType[*schema.Error](err); ok {
-			f.Add("body."+shown(e.Path), "", "%s", shown(e.Err))
-		}
-	}
-	return cmp.Or(f.Err(), err)
-}
-
-// maxWrongSettings bounds the errors of one answer.
-const maxWrongSettings = 32
-
-// submit commits the command of an edit and answers with the object.
+// submit commits the command of an edit and returns the resulting object.
 func (x resource[R, S, T]) submit(ctx context.Context, key string, e *edit, do *fsm.Put) (*object[T], error) {
 	if e.pinned && e.change.If != fsm.IfNew {
 		if e.change.If == fsm.IfCurrent && e.change.Revision != e.revision {
-			e.revision = 0 // no record has both revisions, and none has this one
+			e.revision = 0 // the two required revisions conflict, so require a revision that no object has
 		}
 		e.change.If, e.change.Revision = fsm.IfCurrent, e.revision
 	}
@@ -171,14 +157,14 @@ func (x resource[R, S, T]) submit(ctx context.Context, key string, e *edit, do *
 	return x.find(e.about.ID, r.Index)
 }
 
-// expect reads the preconditions of a PUT (RFC 9110 section 13.1). Without any the
-// object must be new.
+// expect reads the preconditions of a PUT (RFC 9110 section 13.1). If the request has no precondition, the object must
+// not exist yet.
 func (x *Expecting) expect(c *fsm.Change) error {
 	switch {
 	case x.NoneMatch == "*":
 		c.If = fsm.IfNew
 	case x.NoneMatch != "":
-		return problem.BadField("header.If-None-Match", x.NoneMatch, "only * is possible")
+		return problem.BadField("header.If-None-Match", x.NoneMatch, "must be *")
 	case x.Match != "":
 		return matching(x.Match, c)
 	case !x.Replace:
@@ -187,7 +173,7 @@ func (x *Expecting) expect(c *fsm.Change) error {
 	return nil
 }
 
-// matching reads If-Match.
+// matching parses an If-Match header and stores the precondition in c.
 func matching(tag string, c *fsm.Change) error {
 	if tag == "*" {
 		c.If = fsm.IfThere
@@ -195,33 +181,34 @@ func matching(tag string, c *fsm.Change) error {
 	}
 	revision, err := strconv.ParseUint(strings.Trim(tag, `"`), 10, 64)
 	if err != nil {
-		return problem.BadField("header.If-Match", tag, "is no ETag of this API")
+		return problem.BadField("header.If-Match", tag, "is not an ETag from this API")
 	}
 	c.If, c.Revision = fsm.IfCurrent, revision
 	return nil
 }
 
-// etag is how a revision travels.
+// etag formats an object's revision as an HTTP ETag.
 func etag(revision uint64) string { return `"` + strconv.FormatUint(revision, 10) + `"` }
 
-// isAccountant says whether the asker may decide who pays.
+// isAccountant reports whether the API user may change the settings that determine which account pays.
 func isAccountant(ctx context.Context) bool {
 	role := asking(ctx).token.Role
-	return role == client.RoleAdmin || role == client.RoleBilling || role == access.RoleAgent
+	return role == client.RoleAdmin || role == client.RoleBilling || role == access.RoleAgent || role == access.RoleCustom
 }
 
 func isBilling(f *schema.Field) bool { return f.Billing }
 
-// unlike returns the settings that would change a record. A secret counts in any case, or
-// the answer would tell whether it was guessed.
+// unlike returns the settings whose values differ from the old object. Secrets are always included, because otherwise
+// the response would tell the sender whether it has guessed a secret correctly.
 func unlike(settings schema.Fields, old core.Record) schema.Fields {
 	return slices.Concat(settings.Unlike(schema.Of(old)), settings.Where(func(f *schema.Field) bool { return f.Secret }))
 }
 
-// spending refuses a change of who pays.
+// spending returns the 403 error for a user who tries to change a billing setting without permission. Billing settings
+// decide which account pays for calls and which prices apply.
 func spending(about core.Subject, billed schema.Fields) error {
-	return problem.New(http.StatusForbidden, client.CodeForbidden, "%s: who may call at whose expense, and at which prices, is for billing to decide", about).
-		WithHint("leave %s as it is, or ask somebody with the role billing or admin", billed[0].Name)
+	return problem.New(http.StatusForbidden, client.CodeForbidden, "%s: only the roles billing and admin can change who pays for calls and at which prices", about).
+		WithHint("leave %s unchanged, or ask a user with the billing or admin role to change it", billed[0].Name)
 }
 
 // passwordOf returns the password that a request gives, or "".

@@ -10,8 +10,8 @@ import (
 	"tandem/node/client"
 )
 
-// One locks an account while another changes its limits: both are told that it was done,
-// and both is true. It went wrong in one of three tries.
+// One user locks an account while another user changes its limits. Both requests succeed, and both changes take effect.
+// This used to fail in one of three runs.
 func TestLockBesideSet(t *testing.T) {
 	w := newWorld(t)
 	w.business()
@@ -38,8 +38,8 @@ func TestLockBesideSet(t *testing.T) {
 	}
 }
 
-// Each kind of object: a PUT that does not say what it expects replaces nothing, one with
-// an old ETag neither, and PATCH leaves alone what it does not name.
+// For each kind of object, a PUT without a precondition or with an outdated ETag replaces nothing, and a PATCH keeps
+// the settings that it does not name.
 func TestChangesOfEachKind(t *testing.T) {
 	w := newWorld(t)
 	w.business()
@@ -88,7 +88,7 @@ func TestChangesOfEachKind(t *testing.T) {
 	}
 }
 
-// Who may not spend an account's money cannot have phones or customers' gateways do it.
+// A user who may not spend an account's money must not be able to spend it through phones or mapping gateways.
 func TestSpendingNeedsBilling(t *testing.T) {
 	w := newWorld(t)
 	w.business()

@@ -19,16 +19,16 @@ import (
 )
 
 const (
-	maxStreams   = 64 // on one node
+	maxStreams   = 64 // event streams per node
 	streamEvery  = 100 * time.Millisecond
-	streamStalls = 3 * time.Second // a reader that takes nothing for so long has to connect again
+	streamStalls = 3 * time.Second // a client that reads nothing for this long is disconnected
 )
 
 func (s clusterAPI) addEvents(api huma.API) {
-	op := openapi.Tagged("sinks", openapi.Operation(api, http.MethodGet, "/events", "follow-events", "Follow calls, balances, phones and alarms",
+	op := openapi.Tagged("sinks", openapi.Operation(api, http.MethodGet, "/events", "follow-events", "Stream events about calls, balances, phones and alarms",
 		client.RoleOperator, client.RoleBilling, client.RoleAuditor))
 	op.Responses["200"] = &huma.Response{
-		Description: "Server-sent events, each with one of these as its data. Any node continues after the last id",
+		Description: "Server-sent events. The data of each event is one of these objects. To resume on any node, send the id of the last event.",
 		Content: map[string]*huma.MediaType{
 			client.EventStreamType: {Schema: api.OpenAPI().Components.Schemas.Schema(reflect.TypeFor[client.Event](), true, "")},
 		},
@@ -38,37 +38,37 @@ func (s clusterAPI) addEvents(api huma.API) {
 
 type followEvents struct {
 	Reading
-	Topics   []string `query:"topics" enum:"call,balance,charge,phone,alarm" maxItems:"5" doc:"Default: all"`
-	Accounts []string `query:"accounts" maxItems:"256" doc:"Default: all"`
-	After    string   `query:"after" maxLength:"64" doc:"Id of the last event that you have; default: from now on"`
-	Last     string   `header:"Last-Event-ID" maxLength:"64" doc:"The same, as clients send it when they reconnect"`
+	Topics   []string `query:"topics" enum:"call,balance,charge,phone,alarm" maxItems:"5" doc:"Only events of these topics; default: all"`
+	Accounts []string `query:"accounts" maxItems:"256" doc:"Only events of these accounts; default: all"`
+	After    string   `query:"after" maxLength:"64" doc:"ID of the last event that you have; default: start with new events"`
+	Last     string   `header:"Last-Event-ID" maxLength:"64" doc:"Same as after; browsers send this header when they reconnect"`
 }
 
 func (s clusterAPI) followEvents(_ context.Context, in *followEvents) (*huma.StreamResponse, error) {
 	if s.cfg.Events == nil {
-		return nil, problem.NotFound("a stream of events").WithHint("ask another node")
+		return nil, problem.NotFound("event stream").WithHint("use another node")
 	}
 	id := cmp.Or(in.Last, in.After, s.cfg.Events.End().String())
 	after, ok := events.ParsePosition(id)
 	if !ok {
-		return nil, problem.BadField("query.after", id, "is no id of an event")
+		return nil, problem.BadField("query.after", id, "is not an event id")
 	}
 	return &huma.StreamResponse{Body: func(ctx huma.Context) {
 		defer s.streams.Add(-1)
 		if s.streams.Add(1) > maxStreams {
-			p := problem.New(http.StatusTooManyRequests, client.CodeRateLimited, "this node serves %d streams already", maxStreams).WithHint("close one, or ask another node")
+			p := problem.New(http.StatusTooManyRequests, client.CodeRateLimited, "this node is already serving %d event streams", maxStreams).WithHint("close one of the open event streams, or connect to another node")
 			p.RetryAfter = retryAfter
 			s.refuse(ctx, p)
 			return
 		}
 		ctx.SetHeader("Content-Type", client.EventStreamType)
-		ctx.SetHeader("X-Accel-Buffering", "no") // or nginx holds events back
+		ctx.SetHeader("X-Accel-Buffering", "no") // otherwise nginx buffers the events
 		s.stream(ctx, after, events.Filter{Topics: in.Topics, Accounts: in.Accounts})
 	}}, nil
 }
 
-// stream ends when the reader goes or loses the right to read, and when this node stops or
-// loses touch with the cluster, since silence would then not mean that nothing happens.
+// stream sends events until the client disconnects or loses permission, or until this node stops or loses contact with
+// the cluster. An isolated node ends the stream, because its silence would wrongly suggest that nothing is happening.
 func (s clusterAPI) stream(ctx huma.Context, after events.Position, filter events.Filter) {
 	_, w := humago.Unwrap(ctx)
 	who := asking(ctx.Context())
@@ -94,7 +94,7 @@ func (s clusterAPI) stream(ctx huma.Context, after events.Position, filter event
 	}
 }
 
-// writeEvents ends with a message without data, which only moves the reader's last id.
+// writeEvents writes the events, followed by a message without data that only updates the client's last event ID.
 func writeEvents(w http.ResponseWriter, list []client.Event, next events.Position) error {
 	var text []byte
 	for i := range list {

@@ -15,12 +15,13 @@ import (
 	"tandem/fsm/fraud"
 	"tandem/fsm/lists"
 	"tandem/node/api/openapi"
+	"tandem/node/api/problem"
 	"tandem/node/api/view"
 	"tandem/node/client"
 	"tandem/node/data/cdr"
 )
 
-// maxDryRun bounds the records that a dry run reads, newest first.
+// maxDryRun is the maximum number of CDRs that a dry run reads, newest first.
 const maxDryRun = 500_000
 
 func (s routingAPI) addFraud(api huma.API) {
@@ -30,9 +31,10 @@ func (s routingAPI) addFraud(api huma.API) {
 	}
 	resource[*fraud.FraudRule, client.FraudRuleSettings, client.FraudRule]{server: s.server, tag: "fraud", roles: roles}.serve(api)
 	resource[*lists.NetworkList, client.NetworkListSettings, client.NetworkList]{server: s.server, tag: "fraud", roles: roles}.serve(api)
-	openapi.Register(api, op(http.MethodGet, "/fraud-rules/{id}/dry-run", "dry-run-fraud-rule", "Try a fraud rule on the calls of the last day", roles...), s.dryRun)
-	openapi.Register(api, op(http.MethodGet, "/fraud-incidents", "list-fraud-incidents", "List the customers who have broken a fraud rule"), s.incidents)
-	openapi.Register(api, op(http.MethodDelete, "/fraud-incidents/{id}", "clear-fraud-incidents", "Lift all incidents of an account", roles...), s.clearIncidents)
+	openapi.Register(api, op(http.MethodGet, "/fraud-rules/{id}/dry-run", "dry-run-fraud-rule", "Show how a fraud rule "+
+		"would have affected the calls of the last day", roles...), s.dryRun)
+	openapi.Register(api, op(http.MethodGet, "/fraud-incidents", "list-fraud-incidents", "List the customers who have triggered a fraud rule"), s.incidents)
+	openapi.Register(api, op(http.MethodDelete, "/fraud-incidents/{id}", "clear-fraud-incidents", "Clear all fraud incidents of an account", roles...), s.clearIncidents)
 }
 
 func (s routingAPI) incidents(ctx context.Context, _ *Reading) (out *page[client.Incident], _ error) {
@@ -63,7 +65,7 @@ func (s routingAPI) dryRun(ctx context.Context, in *getNamed) (*object[client.Dr
 		out.Index = st.Index()
 	})
 	if rule == nil {
-		return nil, missing(about)
+		return nil, problem.Missing(about)
 	}
 	calls, err := s.watchedCalls(ctx, rule, &out.Body)
 	if err != nil {
@@ -82,29 +84,30 @@ func (s routingAPI) dryRun(ctx context.Context, in *getNamed) (*object[client.Dr
 	return out, nil
 }
 
-// stoppedTalk is how long a call that a rule has refused or ended is taken to have lasted without it.
+// stoppedTalk is used when a fraud rule is tested against past CDRs. A past call that was rejected or ended as fraud is
+// assumed to have lasted at least this long.
 const stoppedTalk = time.Minute
 
-// watchedCalls returns, by account, the calls of the last day that a rule counts, and
-// notes in run how far it has read.
+// watchedCalls returns the calls of the last day that a fraud rule covers, grouped by account. It also sets run.Records
+// to the number of CDRs read, and run.Since to the start of the period read.
 func (s routingAPI) watchedCalls(ctx context.Context, rule *fraud.FraudRule, run *client.DryRun) (map[string][]fraud.PastCall, error) {
 	byAccount := map[string][]fraud.PastCall{}
 	var err error
 	run.Records, run.Since, err = s.eachOfLastDay(ctx, func(st *fsm.State, r *calls.CDR) {
-		if st.Calls.Watches(rule, r) {
-			call := fraud.PastCall{Start: int64(r.Started), End: int64(r.Ended), Callee: r.Callee, Talk: r.Duration, Fee: r.Fee}
+		for _, account := range st.Calls.Watches(rule, r) {
+			call := fraud.PastCall{Start: int64(r.Started), End: int64(r.Ended), Callee: r.Callee, Talk: r.Duration, Fee: st.Calls.Exposure(r)}
 			if r.StoppedAsFraud() {
 				call.Talk = max(call.Talk, stoppedTalk)
 				call.End = max(call.End, int64(r.Started.Add(stoppedTalk)))
 			}
-			byAccount[r.Account] = append(byAccount[r.Account], call)
+			byAccount[account] = append(byAccount[account], call)
 		}
 	})
 	return byAccount, err
 }
 
-// eachOfLastDay visits the records that a dry run is made on. It returns how many they were
-// and how far back they reach.
+// eachOfLastDay calls visit for the CDRs of the last 24 hours, newest first, until it reaches the limit for a dry run
+// (maxDryRun). It returns the number of CDRs visited and the end time of the oldest one.
 func (s routingAPI) eachOfLastDay(ctx context.Context, visit func(*fsm.State, *calls.CDR)) (records int, since client.Time, _ error) {
 	q := cdr.Query{Limit: cdr.MaxLimit}
 	s.cfg.State.View(func(st *fsm.State) { q.From = s.logTime(st).Add(-24 * time.Hour) })

@@ -11,7 +11,7 @@ import (
 	"tandem/fsm/fraud"
 )
 
-// The attack that one rule has stopped shows in the dry run of that rule, and of a laxer one.
+// An attack that a fraud rule has stopped still appears in a dry run of that rule, and of a more lenient rule.
 func TestDryRunSeesWhatWasStopped(t *testing.T) {
 	w := newWorld(t)
 	w.business()

@@ -22,7 +22,8 @@ func (s routingAPI) addGateways(api huma.API) {
 
 func (s routingAPI) mappingStatus(st *fsm.State, g *directory.MappingGateway, out *client.MappingGateway) {
 	out.Idle = g.Live == 0 && s.logTime(st).Sub(g.SecondWindow) > st.Params().IngressIdle
-	out.Live, out.CallsTotal, out.HasPassword = g.Live, g.CallsTotal, g.Access.Realm != ""
+	out.Live, out.CallsTotal, out.HasPassword = g.Live, g.CallsTotal, g.Access.Digests != directory.Digests{}
+	out.Binding = view.GatewayBinding(g.Dynamic(), &g.Binding)
 }
 
 func (s routingAPI) sealMapping(g *directory.MappingGateway, given map[string]any) error {
@@ -32,6 +33,10 @@ func (s routingAPI) sealMapping(g *directory.MappingGateway, given map[string]an
 	}
 	if g.Access.User == "" {
 		return problem.BadField("body.username", "", "is required with a password")
+	}
+	if g.Protocol == directory.H323 {
+		g.Access.Digests = directory.Digests{Password: s.cfg.Vault.Seal("customer "+g.ID, password)}
+		return nil
 	}
 	digest := func(a auth.Algorithm) string {
 		return string(s.sealDigest("customer "+g.ID, g.Access.User, realm, password, a))
@@ -47,7 +52,7 @@ func (s routingAPI) sealRouting(g *directory.RoutingGateway, given map[string]an
 	return nil
 }
 
-// sealDigest makes what checks a password: whoever could read it would need no password.
+// sealDigest computes a password's digest and encrypts it, because the digest alone is enough to authenticate.
 func (s routingAPI) sealDigest(owner, user, realm, password string, a auth.Algorithm) []byte {
 	return []byte(s.cfg.Vault.Seal(owner, string(auth.HA1(user, realm, password, a))))
 }

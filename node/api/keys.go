@@ -11,7 +11,7 @@ import (
 	"tandem/node/client"
 )
 
-// Keyring changes the keys of any node of the cluster.
+// Keyring lists and replaces the keys and certificates of a node. It can reach every node of the cluster.
 type Keyring interface {
 	Keys(ctx context.Context, node string) (client.NodeKeys, error)
 	SetKeys(ctx context.Context, node string, files client.KeyFiles) (client.NodeKeys, error)
@@ -21,8 +21,8 @@ func (s clusterAPI) addKeys(api huma.API) {
 	op := func(method, id, summary string) huma.Operation {
 		return openapi.Tagged("nodes", openapi.Operation(api, method, "/nodes/{id}/keys", id, summary, client.RoleAdmin))
 	}
-	openapi.Register(api, op(http.MethodGet, "get-node-keys", "Name the keys and certificates that a node uses"), s.keys)
-	openapi.Register(api, op(http.MethodPut, "put-node-keys", "Have a node use other keys and certificates"), s.putKeys)
+	openapi.Register(api, op(http.MethodGet, "get-node-keys", "List the keys and certificates that a node uses"), s.keys)
+	openapi.Register(api, op(http.MethodPut, "put-node-keys", "Replace the keys and certificates of a node"), s.putKeys)
 }
 
 type getKeys struct {
@@ -47,7 +47,7 @@ func (s clusterAPI) putKeys(ctx context.Context, in *putKeys) (*object[client.No
 		return nil, err
 	}
 	who := asking(ctx)
-	s.log.Info("change", "command", "keys", "path", who.request.URL.Path, "token", who.token.ID, "name", who.token.Name)
+	s.log.Info("change requested", "command", "keys", "path", who.request.URL.Path, "token", who.token.ID, "name", who.token.Name)
 	return s.keysOf(s.cfg.Keyring.SetKeys(ctx, in.ID, in.Body))
 }
 
@@ -58,13 +58,16 @@ func (s clusterAPI) keysOf(k client.NodeKeys, err error) (*object[client.NodeKey
 	return &object[client.NodeKeys]{Body: k}, nil
 }
 
-// changeable refuses what has no keys.
+// changeable checks whether a request to replace a node's keys can be served. It returns an error if the named node
+// does not exist, or if the node that serves the request has no key files.
 func (s clusterAPI) changeable(id string) error {
 	if _, err := s.findNode(id); err != nil {
 		return err
 	}
 	if s.cfg.Keyring == nil {
-		return problem.New(http.StatusNotImplemented, client.CodeUnsupported, "this node has no files of keys").WithHint("ask a node that was started by tandem serve")
+		return problem.New(http.StatusNotImplemented, client.CodeUnsupported, "this node cannot show or replace keys, "+
+			"because it has no key files").WithHint("send the request to a regular node, which was started with tandem serve " +
+			"and keeps its keys in a data directory")
 	}
 	return nil
 }

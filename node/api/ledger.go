@@ -20,7 +20,7 @@ func (s moneyAPI) addLedger(api huma.API) {
 	openapi.Register(api, openapi.Tagged("accounts", openapi.Operation(api, http.MethodGet, "/accounts/{id}/ledger", "account-ledger",
 		"List an account's transfers, newest first")), s.ledger)
 	openapi.Register(api, openapi.Tagged("accounts", openapi.Operation(api, http.MethodGet, "/ledger", "ledger-sums",
-		"Sum up all accounts, by currency", client.RoleOperator, client.RoleBilling, client.RoleRouting, client.RoleChaos, client.RoleAuditor)), s.ledgerSums)
+		"Total the balances of all accounts by currency", client.RoleOperator, client.RoleBilling, client.RoleRouting, client.RoleChaos, client.RoleAuditor)), s.ledgerSums)
 }
 
 type listNamed struct {
@@ -65,7 +65,7 @@ func (s moneyAPI) ledger(ctx context.Context, in *listNamed) (*page[client.Trans
 	return out, nil
 }
 
-// sequence reads a cursor that is a sequence number; 0 is the newest.
+// sequence parses a page cursor that holds a sequence number. The result 0 means to start at the newest row.
 func (p *Paging) sequence() (uint64, error) {
 	text, err := p.after()
 	if err != nil || text == "" {
@@ -73,7 +73,7 @@ func (p *Paging) sequence() (uint64, error) {
 	}
 	n, err := strconv.ParseUint(text, 10, 64)
 	if err != nil {
-		return 0, problem.BadField("query.cursor", p.Cursor, "is no cursor of this list")
+		return 0, problem.BadField("query.cursor", p.Cursor, "is invalid: use the cursor from the previous page of this list")
 	}
 	return n, nil
 }
@@ -85,11 +85,19 @@ func sequenceKey(n uint64) string {
 	return strconv.FormatUint(n, 10)
 }
 
-// ledgerSums looks at every account at one index.
+// ledgerSums totals the ledger, with all totals taken at the same log index.
 func (s moneyAPI) ledgerSums(ctx context.Context, _ *Reading) (*page[client.LedgerSum], error) {
 	var sums []ledger.Sum
 	var index uint64
-	s.cfg.State.View(func(st *fsm.State) { sums, index = st.Ledger.Sums(), st.Index() })
+	var err error
+	s.cfg.State.View(func(st *fsm.State) {
+		sums, err = st.Ledger.OperatorSums()
+		index = st.Index()
+	})
+	if err != nil {
+		return nil, problem.New(http.StatusConflict, client.CodeConflict, "%v", err).WithHint("look for accounts with an " +
+			"extremely large balance, and correct each balance with an adjustment")
+	}
 	items := make([]client.LedgerSum, 0, len(sums))
 	for _, sum := range sums {
 		items = append(items, client.LedgerSum{

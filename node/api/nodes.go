@@ -20,37 +20,42 @@ import (
 	"tandem/node/data/backup"
 )
 
-// Operator does to the cluster what an operator asks for, from any node.
+// Operator performs the administrative operations on a cluster, such as taking a backup or removing a node. Its methods
+// can be called on any node.
 type Operator interface {
-	// Backup writes what the cluster can be restored from.
+	// Backup writes a backup from which the cluster can be restored.
 	Backup(ctx context.Context, w io.Writer) (backup.Manifest, error)
-	// Transfer lets another voter lead.
+	// Transfer transfers Raft leadership to another voter.
 	Transfer(ctx context.Context) error
-	// Remove takes a node out of consensus; force allows fewer than three voters.
+	// Remove removes a node from consensus. With force, fewer than three voters may remain.
 	Remove(ctx context.Context, node string, force bool) error
-	// Spread waits, for a bounded time, until all nodes that serve act on what this one
-	// has applied.
+	// Spread waits, up to a timeout, until the changes that this node has applied are in effect on all serving nodes.
 	Spread(ctx context.Context)
 }
 
 func (s clusterAPI) addNodes(api huma.API) {
 	s.addKeys(api)
+	s.addClock(api)
 	op := func(method, path, id, summary string, roles ...string) huma.Operation {
 		return openapi.Tagged("nodes", openapi.Operation(api, method, path, id, summary, roles...))
 	}
-	openapi.Register(api, op(http.MethodGet, "/nodes", "list-nodes", "List the nodes and what they own"), s.nodes)
-	openapi.Register(api, op(http.MethodGet, "/nodes/{id}", "get-node", "Show a node and what it owns"), s.node)
+	openapi.Register(api, op(http.MethodGet, "/nodes", "list-nodes", "List the nodes with their calls and addresses"), s.nodes)
+	openapi.Register(api, op(http.MethodGet, "/nodes/{id}", "get-node", "Show a node with its calls and addresses"), s.node)
 	openapi.Register(api, op(http.MethodPost, "/nodes/{id}/drain", "drain-node",
-		"Let a node run empty: no new calls, its calls and addresses go to others", client.RoleOperator), s.drain)
-	openapi.Register(api, op(http.MethodPost, "/nodes/{id}/undrain", "undrain-node", "Let a node take calls again", client.RoleOperator), s.undrain)
+		"Drain a node: stop new calls, and move its calls and addresses to other nodes", client.RoleOperator), s.drain)
+	openapi.Register(api, op(http.MethodPost, "/nodes/{id}/undrain", "undrain-node", "End a drain, so that the node takes calls again", client.RoleOperator), s.undrain)
 	openapi.Register(api, op(http.MethodDelete, "/nodes/{id}", "remove-node",
-		"Take a node that is down and owns nothing out of the cluster", client.RoleAdmin), s.removeNode)
-	openapi.Register(api, op(http.MethodPost, "/nodes/{id}/admit", "admit-node", "Let a node that was removed come back", client.RoleAdmin), s.admitNode)
-	openapi.Register(api, op(http.MethodGet, "/addresses", "list-addresses", "List the service addresses and who owns them"), s.addresses)
-	openapi.Register(api, op(http.MethodPost, "/raft/transfer", "transfer-leadership", "Let another voter lead", client.RoleOperator, client.RoleChaos), s.transfer)
+		"Remove a node that is down and has no calls or addresses", client.RoleAdmin), s.removeNode)
+	openapi.Register(api, op(http.MethodPost, "/nodes/{id}/admit", "admit-node", "Allow a removed node to join again", client.RoleAdmin), s.admitNode)
+	openapi.Register(api, op(http.MethodGet, "/addresses", "list-addresses", "List the service addresses and the nodes that serve them"), s.addresses)
+	openapi.Register(api, op(http.MethodPut, "/addresses/{ip}/home", "rehome-address",
+		"Give the service address of a dead or removed node to another node", client.RoleAdmin), s.rehomeAddress)
+	openapi.Register(api, op(http.MethodDelete, "/addresses/{ip}", "retire-address",
+		"Remove the service address of a dead or removed node from the cluster", client.RoleAdmin), s.retireAddress)
+	openapi.Register(api, op(http.MethodPost, "/raft/transfer", "transfer-leadership", "Transfer Raft leadership to another voter", client.RoleOperator, client.RoleChaos), s.transfer)
 	openapi.Register(api, op(http.MethodPost, "/raft/compare", "compare-states",
-		"Have all nodes take the hash of their state at one index", client.RoleOperator, client.RoleChaos), s.compareStates)
-	openapi.Register(api, op(http.MethodPut, "/level", "raise-level", "Put a feature level in force", client.RoleAdmin), s.raiseLevel)
+		"Compare the state hashes of all nodes at the same log index", client.RoleOperator, client.RoleChaos), s.compareStates)
+	openapi.Register(api, op(http.MethodPut, "/level", "raise-level", "Raise the cluster's feature level", client.RoleAdmin), s.raiseLevel)
 }
 
 func (s clusterAPI) nodes(ctx context.Context, _ *Reading) (*page[client.Node], error) {
@@ -65,7 +70,7 @@ func (s clusterAPI) nodes(ctx context.Context, _ *Reading) (*page[client.Node], 
 	return listed(ctx, items, "", index), nil
 }
 
-// OneNode is a node's name in a path.
+// OneNode holds the node name from a URL path.
 type OneNode struct {
 	ID string `path:"id" maxLength:"64"`
 }
@@ -79,7 +84,7 @@ func (s clusterAPI) node(_ context.Context, in *getNode) (*object[client.Node], 
 	return s.findNode(in.ID)
 }
 
-// findNode answers with a node.
+// findNode returns a response that describes one node.
 func (s clusterAPI) findNode(id string) (*object[client.Node], error) {
 	var out *object[client.Node]
 	s.cfg.State.View(func(st *fsm.State) {
@@ -105,13 +110,37 @@ func (s clusterAPI) addresses(ctx context.Context, _ *Reading) (*page[client.Ser
 	return listed(ctx, items, "", index), nil
 }
 
+// OneAddress holds the service address from a URL path.
+type OneAddress struct {
+	IP string `path:"ip" maxLength:"64"`
+}
+
+type deleteAddress struct {
+	OneAddress
+	Keyed
+}
+
+func (s clusterAPI) retireAddress(ctx context.Context, in *deleteAddress) (*object[client.Done], error) {
+	return s.remove(ctx, in.Key, &members.SetHome{IP: in.IP})
+}
+
+type putHome struct {
+	OneAddress
+	Keyed
+	Body client.HomeSetting
+}
+
+func (s clusterAPI) rehomeAddress(ctx context.Context, in *putHome) (*object[client.Done], error) {
+	return s.remove(ctx, in.Key, &members.SetHome{IP: in.IP, Node: core.NodeID(in.Body.Node)})
+}
+
 type drainNode struct {
 	OneNode
 	Keyed
 	Body client.DrainRequest
 }
 
-// drain commits the wish. The node itself does the work when it sees that.
+// drain commits the request to drain a node. That node starts draining when it applies the request.
 func (s clusterAPI) drain(ctx context.Context, in *drainNode) (*object[client.Node], error) {
 	if err := s.drainable(in.ID); err != nil {
 		return nil, err
@@ -140,7 +169,7 @@ func (s clusterAPI) setDrain(ctx context.Context, key string, body *members.SetD
 	return out, err
 }
 
-// drainable refuses to drain a node whose calls nobody could take.
+// drainable returns an error if no other node could take over the calls of the given node.
 func (s clusterAPI) drainable(id string) error {
 	var found, up, witness bool
 	var others []string
@@ -154,7 +183,7 @@ func (s clusterAPI) drainable(id string) error {
 			case m.Up && !m.Draining:
 				target = true
 			case m.Up:
-				others = append(others, string(m.Node)+" drains too")
+				others = append(others, string(m.Node)+" is also draining")
 			default:
 				others = append(others, string(m.Node)+" is down")
 			}
@@ -164,17 +193,17 @@ func (s clusterAPI) drainable(id string) error {
 	case !found:
 		return problem.NotFound("node %q", id).WithHint("tandem node list")
 	case witness:
-		return problem.New(http.StatusConflict, client.CodeConflict, "node %s is a witness: it has nothing to drain", id).
-			WithHint("stop it when you like; tandem status says whether the cluster survives that")
+		return problem.New(http.StatusConflict, client.CodeConflict, "node %s is a witness and has no calls to drain", id).
+			WithHint("stop the witness without draining it, but first check that the cluster can survive one more node failure: tandem status")
 	case !up:
-		return problem.New(http.StatusConflict, client.CodeConflict, "node %s is down: others have its calls already", id).WithHint("tandem node list")
+		return problem.New(http.StatusConflict, client.CodeConflict, "node %s is down, and other nodes have already taken over its calls", id).WithHint("tandem node list")
 	case !target:
 		why := "it is the only full node"
 		if len(others) > 0 {
 			why = strings.Join(others, ", ")
 		}
 		return problem.New(http.StatusConflict, client.CodeConflict, "node %s cannot drain: no other node can take its calls (%s)", id, why).
-			WithHint("bring another node up, or end its drain: tandem node undrain NODE")
+			WithHint("start another node that can take the calls, or let a drained node take calls again: tandem node undrain NODE")
 	}
 	return nil
 }
@@ -182,10 +211,10 @@ func (s clusterAPI) drainable(id string) error {
 type deleteNode struct {
 	OneNode
 	Keyed
-	Force bool `query:"force" doc:"Also if fewer than three voters are left"`
+	Force bool `query:"force" doc:"Remove the node even if fewer than three voters remain"`
 }
 
-// removeNode takes a node out of consensus, then out of the state.
+// removeNode removes a node from the Raft configuration, and then from the member list in the replicated state.
 func (s clusterAPI) removeNode(ctx context.Context, in *deleteNode) (*object[client.Done], error) {
 	found, err := s.findNode(in.ID)
 	if err != nil {
@@ -194,10 +223,10 @@ func (s clusterAPI) removeNode(ctx context.Context, in *deleteNode) (*object[cli
 	switch n := found.Body; {
 	case n.Up:
 		return nil, problem.New(http.StatusConflict, client.CodeConflict, "node %s is up", in.ID).
-			WithHint("tandem node drain %s, then stop its process, then remove it", in.ID)
+			WithHint("drain the node, stop its process, and then remove it: tandem node drain %s", in.ID)
 	case n.Calls > 0:
-		return nil, problem.New(http.StatusConflict, client.CodeConflict, "node %s owns %d calls that nobody could take", in.ID, n.Calls).
-			WithHint("start a full node: it inherits them")
+		return nil, problem.New(http.StatusConflict, client.CodeConflict, "node %s still owns %d calls that no other node could take over", in.ID, n.Calls).
+			WithHint("start a regular node (not a witness) to take over the calls")
 	}
 	if err := s.cfg.Operator.Remove(ctx, in.ID, in.Force); err != nil && !strings.Contains(err.Error(), "not a member") {
 		return nil, s.operated(err)
@@ -209,13 +238,14 @@ func (s clusterAPI) admitNode(ctx context.Context, in *undrainNode) (*object[cli
 	return s.remove(ctx, in.Key, &members.AdmitMember{Node: core.NodeID(in.ID)})
 }
 
-// operated turns an error of the Operator into a problem.
+// operated converts the error of a cluster operation, such as removing a node, to an API error response.
 func (s clusterAPI) operated(err error) error {
 	if !errors.Is(err, cluster.ErrQuorum) && !strings.Contains(err.Error(), cluster.ErrQuorum.Error()) {
 		return s.unavailable(err)
 	}
 	return problem.New(http.StatusConflict, client.CodeConflict, "%v", err).
-		WithHint("add or start a node first; fewer than three voters: repeat with force (--yes)")
+		WithHint("first add a new node and wait about 15 s until it has joined as a voting node; or force the removal, " +
+			"which leaves fewer than three voting nodes (--yes)")
 }
 
 func (s clusterAPI) transfer(ctx context.Context, _ *struct{}) (*object[client.Status], error) {
@@ -234,7 +264,7 @@ func (s clusterAPI) raiseLevel(ctx context.Context, in *putLevel) (*object[clien
 	return s.remove(ctx, in.Key, &fsm.RaiseFeatureLevel{Level: in.Body.Level})
 }
 
-// compareStates answers with the index at which the nodes' hashes can be compared.
+// compareStates makes all nodes hash their state, and returns the log index at which the hashes can be compared.
 func (s clusterAPI) compareStates(ctx context.Context, in *Keyed) (*object[client.Done], error) {
 	return s.remove(ctx, in.Key, &fsm.Compare{})
 }

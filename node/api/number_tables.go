@@ -1,12 +1,8 @@
 package api
 
 import (
-	"bufio"
-	"compress/gzip"
 	"context"
-	"io"
 	"net/http"
-	"time"
 
 	"github.com/danielgtaylor/huma/v2"
 
@@ -14,16 +10,11 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/lists"
 	"tandem/fsm/numtable"
+	"tandem/node/api/intake"
 	"tandem/node/api/openapi"
 	"tandem/node/api/problem"
 	"tandem/node/api/view"
 	"tandem/node/client"
-)
-
-// Bounds of a file of numbers, which is parsed as it arrives: its bytes when it is unpacked, and its time.
-const (
-	maxNumberFile  = 4 << 30
-	numberFileTime = 10 * time.Minute
 )
 
 func (s routingAPI) numberTables() resource[*lists.NumberTable, client.NumberTableSettings, client.NumberTable] {
@@ -43,19 +34,21 @@ func (s routingAPI) addNumberTables(api huma.API) {
 	op := func(method, path, id, summary string) huma.Operation {
 		return openapi.Tagged("numbers", openapi.Operation(api, method, path, id, summary, client.RoleRouting))
 	}
-	imports := op(http.MethodPost, "/number-tables/{id}/imports", "import-numbers", "Make a file the new version of a number table")
-	imports.Description = "Lines of NUMBER, FIRST-LAST or PREFIX*, each with an optional value behind a comma; plain or gzip. " +
-		"Calls use the old version until the new one is complete. A retry with the same Idempotency-Key imports nothing twice."
+	imports := op(http.MethodPost, "/number-tables/{id}/imports", "import-numbers", "Import a file as the new version of a number table")
+	imports.Description = "Each line is NUMBER, FIRST-LAST or PREFIX*, optionally followed by a comma and a value. " +
+		"The file may be compressed with gzip. Calls use the old version until the import is complete. " +
+		"A retry with the same Idempotency-Key does not import the file twice."
 	openapi.Register(api, imports, s.importNumbers)
-	// Declared afterwards, or huma would read all of the body into memory.
+	// Add the request body to the OpenAPI document only after the operation is registered. If the huma framework saw it
+	// during registration, it would read each upload completely into memory.
 	api.OpenAPI().Paths[imports.Path].Post.RequestBody = openapi.BodyOf("application/octet-stream", &huma.Schema{Type: huma.TypeString, Format: "binary"})
-	openapi.Register(api, op(http.MethodPut, "/number-tables/{id}/active", "roll-back-numbers", "Bring the previous version of a number table back"), s.rollBackNumbers)
+	openapi.Register(api, op(http.MethodPut, "/number-tables/{id}/active", "roll-back-numbers", "Roll a number table back to its previous version"), s.rollBackNumbers)
 }
 
 type importNumbers struct {
 	Named
 	Keyed
-	Mode string `query:"mode" enum:"replace,update" default:"replace" doc:"update keeps the rows that the file does not name, and removes those whose value is -"`
+	Mode string `query:"mode" enum:"replace,update" default:"replace" doc:"replace discards all old rows. update keeps the rows that are not in the file, and removes rows whose value is -"`
 
 	request huma.Context
 }
@@ -66,24 +59,12 @@ func (in *importNumbers) Resolve(ctx huma.Context) []error {
 	return nil
 }
 
-func (in *importNumbers) read() (_ []numtable.Run, err error) {
-	_ = in.request.SetReadDeadline(time.Now().Add(numberFileTime)) // a connection without deadlines needs no longer one
-	body := bufio.NewReader(in.request.BodyReader())
-	file := io.NopCloser(body)
-	if magic, _ := body.Peek(2); string(magic) == "\x1f\x8b" {
-		if file, err = gzip.NewReader(body); err != nil {
-			return nil, err
-		}
-	}
-	return numtable.Read(http.MaxBytesReader(nil, file, maxNumberFile))
-}
-
 // numberTable returns a table with the rows of its active version.
 func (s routingAPI) numberTable(id string) (t *lists.NumberTable, rows numtable.Run, err error) {
 	about := core.Subject{Kind: core.SubjectNumberTable, ID: id}
 	s.cfg.State.View(func(st *fsm.State) {
 		if t, _ = st.Record(about).(*lists.NumberTable); t == nil {
-			err = missing(about)
+			err = problem.Missing(about)
 		} else {
 			rows = st.Lists.NumberRows(id, &t.Active)
 		}
@@ -91,8 +72,9 @@ func (s routingAPI) numberTable(id string) (t *lists.NumberTable, rows numtable.
 	return t, rows, err
 }
 
-// importNumbers takes the log index of an empty command as the version. Under the request's key
-// a retry gets the same one, also on another node, and so goes on with the import that broke off.
+// importNumbers imports a number file as a new version of a table. To get a version number, it commits an empty command
+// and takes that command's log index. A retry with the same idempotency key gets the same index, even on another node,
+// and so resumes the interrupted import.
 func (s routingAPI) importNumbers(ctx context.Context, in *importNumbers) (*object[client.NumberTable], error) {
 	select {
 	case s.numberImport <- struct{}{}:
@@ -100,7 +82,7 @@ func (s routingAPI) importNumbers(ctx context.Context, in *importNumbers) (*obje
 	case <-ctx.Done():
 		return nil, s.unavailable(ctx.Err())
 	}
-	runs, err := in.read()
+	runs, err := intake.Numbers(in.request)
 	if err != nil {
 		return nil, problem.BadField("body", "", "%v", err)
 	}
@@ -126,9 +108,9 @@ func (s routingAPI) importNumbers(ctx context.Context, in *importNumbers) (*obje
 		}
 	}
 	if sent.Rows == 0 {
-		return nil, problem.BadField("body", "", "the table would have no rows: nothing was changed")
+		return nil, problem.BadField("body", "", "the file has no rows (nothing was changed)")
 	}
-	if t.Active.Version == begun.Index || t.Previous.Version == begun.Index { // the first try has activated it
+	if t.Active.Version == begun.Index || t.Previous.Version == begun.Index { // an earlier attempt activated this version
 		return s.numberTables().find(in.ID, 0)
 	}
 	return s.activateNumbers(ctx, t, begun.Index, sent.Rows)
@@ -153,7 +135,7 @@ func (s routingAPI) rollBackNumbers(ctx context.Context, in *rollBackNumbers) (*
 	case t.Previous.Version:
 		return s.activateNumbers(ctx, t, t.Previous.Version, t.Previous.Rows)
 	}
-	return nil, problem.NotFound("version %d of %s", in.Body.Version, t.Subject()).WithHint("tandem number-table list")
+	return nil, problem.NotFound("version %d of %s", in.Body.Version, t.Subject()).WithHint("tandem number table list")
 }
 
 func (s routingAPI) activateNumbers(ctx context.Context, t *lists.NumberTable, version uint64, rows uint32) (*object[client.NumberTable], error) {

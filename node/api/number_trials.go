@@ -26,9 +26,9 @@ func (s routingAPI) addNumberTrials(api huma.API) {
 	op := func(method, path, id, summary string) huma.Operation {
 		return openapi.Tagged("number lists", openapi.Operation(api, method, path, id, summary))
 	}
-	openapi.Register(api, op(http.MethodPost, "/dial-plans/test", "test-dial-plan", "Rewrite a number by a dial plan that need not be saved"), testDialPlan)
+	openapi.Register(api, op(http.MethodPost, "/dial-plans/test", "test-dial-plan", "Test a dial plan on a number without saving the plan"), testDialPlan)
 	for _, e := range []*core.Entity{fsm.EntityOf(core.SubjectNumberList), fsm.EntityOf(core.SubjectNumberGroup)} {
-		test := op(http.MethodGet, e.Path+"/{id}/test/{number}", "test-"+strings.ReplaceAll(e.Name(), " ", "-"), "Say whether a "+e.Name()+" contains a number")
+		test := op(http.MethodGet, e.Path+"/{id}/test/{number}", "test-"+strings.ReplaceAll(e.Name(), " ", "-"), "Check whether a "+e.Name()+" contains a number")
 		openapi.Register(api, test, func(_ context.Context, in *testNumber) (*object[client.NumberMatch], error) {
 			return s.testNumber(core.Subject{Kind: e.Kind, ID: in.ID}, in.Number)
 		})
@@ -43,7 +43,7 @@ func (s routingAPI) testNumber(set core.Subject, text string) (*object[client.Nu
 	out := &object[client.NumberMatch]{}
 	s.cfg.State.View(func(st *fsm.State) {
 		if st.Record(set) == nil {
-			err = missing(set)
+			err = problem.Missing(set)
 		}
 		out.Index, out.Body = st.Index(), client.NumberMatch{Number: n.Digits, Matches: st.Lists.ContainsNumber(set, n.Digits)}
 	})

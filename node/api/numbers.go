@@ -16,8 +16,11 @@ import (
 )
 
 func (s routingAPI) addNumbers(api huma.API) {
-	resource[*lists.Area, client.AreaSettings, client.Area]{server: s.server, tag: "numbers", roles: []string{client.RoleRouting}}.serve(api)
-	// A lookup sends the numbers of calls to its URL, from inside the nodes' network.
+	resource[*lists.Area, client.AreaSettings, client.Area]{
+		server: s.server, tag: "numbers", roles: []string{client.RoleRouting, client.RoleBilling},
+	}.serve(api)
+	// Only administrators may configure lookup servers, because the nodes send phone numbers to the configured URL, and
+	// connect to it from inside the private network.
 	resource[*directory.Lookup, client.LookupSettings, client.Lookup]{
 		server: s.server, tag: "numbers", roles: []string{client.RoleAdmin},
 		status: func(_ *fsm.State, l *directory.Lookup, out *client.Lookup) { out.HasPassword = l.Password != "" },
@@ -32,8 +35,8 @@ func (s routingAPI) addNumbers(api huma.API) {
 	op := func(path, id, summary string) huma.Operation {
 		return openapi.Tagged("numbers", openapi.Operation(api, http.MethodGet, path, id, summary))
 	}
-	openapi.Register(api, op("/numbers", "list-numbers", "List the numbers of a range that phones have"), s.numberOwners)
-	openapi.Register(api, op("/numbers/{id}", "get-number", "Look a number up in areas, lists, tables and phones"), s.numberFacts)
+	openapi.Register(api, op("/numbers", "list-numbers", "List the phone numbers in use within a range"), s.numberOwners)
+	openapi.Register(api, op("/numbers/{id}", "get-number", "Show which areas, number lists, number tables and phones match a number"), s.numberFacts)
 }
 
 func (s routingAPI) numberFacts(_ context.Context, in *getNamed) (out *object[client.NumberFacts], _ error) {

@@ -50,7 +50,7 @@ func TestNumberImports(t *testing.T) {
 	has("1,2,")
 
 	token := w.token(client.RoleRouting)
-	for range 2 { // a retry must not cost the version before
+	for range 2 { // a retry must not displace the previous version
 		res, body := w.request(http.MethodPost, client.Prefix+"/number-tables/ported/imports?mode=update", token, "441,-\n443,3", client.HeaderKey, "k")
 		if res.StatusCode != http.StatusOK {
 			t.Fatal(body)

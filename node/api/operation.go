@@ -25,7 +25,8 @@ import (
 	"tandem/node/client"
 )
 
-// The handlers are divided into areas. An area can use the helpers of server, but not the handlers of another area.
+// The handlers are grouped into types by subject. A group can use the helpers of server, but not the handlers of
+// another group.
 type (
 	moneyAPI   struct{ *server } // accounts, payments, packages and the ledger
 	ratesAPI   struct{ *server } // rate tables and calendars
@@ -35,13 +36,15 @@ type (
 	accessAPI  struct{ *server } // users, sessions, tokens and the audit trail
 )
 
-// addOperations adds all operations to mux and returns their document.
-func (s *server) addOperations(mux *http.ServeMux) (*openapi.Document, error) {
+// addOperations adds all operations and their OpenAPI document to mux.
+func (s *server) addOperations(mux *http.ServeMux) {
 	config := huma.DefaultConfig("Tandem", "1")
-	config.Info.Description = "The API of a Tandem cluster. Any node answers; money is text, times are RFC 3339, durations are seconds. " +
-		"A refusal is a problem (RFC 9457) with a code and a hint; 429 and 503 carry Retry-After."
+	config.Info.Description = "The API of a Tandem cluster. You can send any request to any node. " +
+		"Amounts of money are decimal strings, times are in RFC 3339 format, and durations are in seconds. " +
+		"Errors are problem details (RFC 9457) with a code and a hint. " +
+		"Responses with status 429 or 503 include a Retry-After header."
 	config.OpenAPIPath, config.DocsPath, config.SchemasPath = "", "", "" // huma's docs page loads its viewer from a CDN
-	config.CreateHooks = nil                                             // no $schema in answers
+	config.CreateHooks = nil                                             // omit $schema from responses
 	config.Transformers = []huma.Transformer{s.finish, redactAnswer}
 	config.OnAddOperation = append(config.OnAddOperation, func(_ *huma.OpenAPI, op *huma.Operation) { s.operations = append(s.operations, op) })
 	config.RejectUnknownQueryParameters = true
@@ -55,42 +58,42 @@ func (s *server) addOperations(mux *http.ServeMux) (*openapi.Document, error) {
 	money, rate, routing := moneyAPI{s}, ratesAPI{s}, routingAPI{s}
 	call, nodes, users := callsAPI{s}, clusterAPI{s}, accessAPI{s}
 	for _, add := range []func(huma.API){
-		money.addAccounts, money.addPackages, money.addLedger,
+		money.addAccounts, money.addPackages, money.addLedger, money.addCards, call.addMenus,
 		routing.addGateways, routing.addPhones, routing.addBlacklist, routing.addNumberLists, routing.addRoutes,
 		routing.addFraud,
 		rate.rateTables().serve, rate.addRates, rate.addCalendars,
 		nodes.addParameters, nodes.addCluster, nodes.addNodes, nodes.addBackups, nodes.addChaos,
-		nodes.addAlarms, nodes.addChannels, nodes.addSinks, nodes.addSchemas,
-		call.addCalls, call.addCDRs, call.addReports, call.addTraces,
+		nodes.addAlarms, nodes.addChannels, nodes.addSinks, nodes.addSchemas, nodes.addManual,
+		call.addCalls, call.addCDRs, call.addReports, call.addTraces, call.addRecordings,
 		users.addTokens, users.addAudit, users.addUsers, users.addSession,
 	} {
 		add(api)
 	}
-	return openapi.NewDocument(api.OpenAPI())
+	mux.Handle("GET /api/v1/openapi.json", openapi.Document(api.OpenAPI()))
 }
 
-// Reading is what every read takes.
+// Reading holds the parameters that all read operations accept.
 type Reading struct {
-	Consistency string `query:"consistency" enum:"leader,stale" default:"leader" doc:"leader: sees everything that was acknowledged before; stale: as far as this node is, also without a leader"`
+	Consistency string `query:"consistency" enum:"leader,stale" default:"leader" doc:"leader includes every change that was confirmed before the request. stale reads this node's copy, which may be out of date, and works without a leader"`
 }
 
-// Paging is what every list takes.
+// Paging holds the parameters that all list operations accept.
 type Paging struct {
 	Reading
-	Cursor string `query:"cursor" maxLength:"512" doc:"next of the page before"`
+	Cursor string `query:"cursor" maxLength:"512" doc:"The value of next from the previous page"`
 	Limit  int    `query:"limit" minimum:"1" maximum:"1000" default:"100"`
 }
 
-// after returns the key behind which the page begins.
+// after decodes the page cursor and returns the key after which the page begins.
 func (p *Paging) after() (string, error) {
 	b, err := base64.RawURLEncoding.DecodeString(p.Cursor)
 	if err != nil {
-		return "", problem.BadField("query.cursor", p.Cursor, "is no cursor of this API")
+		return "", problem.BadField("query.cursor", p.Cursor, "is invalid: use the cursor from the previous page of this list")
 	}
 	return string(b), nil
 }
 
-// number is after for lists in the order of a number; 0: the first page.
+// number decodes the page cursor of a list that is sorted by a number. It returns 0 for the first page.
 func (p *Paging) number() (uint64, error) {
 	after, err := p.after()
 	if after == "" {
@@ -98,32 +101,32 @@ func (p *Paging) number() (uint64, error) {
 	}
 	n, err := strconv.ParseUint(after, 10, 64)
 	if err != nil {
-		return 0, problem.BadField("query.cursor", p.Cursor, "is no cursor of this list")
+		return 0, problem.BadField("query.cursor", p.Cursor, "is invalid: use the cursor from the previous page of this list")
 	}
 	return n, nil
 }
 
-// Keyed is what a mutation takes that may be repeated.
+// Keyed holds the idempotency key of a write request, which makes retries safe.
 type Keyed struct {
-	Key string `header:"Idempotency-Key" maxLength:"100" doc:"A retry with the same key changes nothing and gets the first answer; kept for 24 hours"`
+	Key string `header:"Idempotency-Key" maxLength:"100" doc:"Unique key of this request. For 24 hours, a retry with the same key changes nothing and returns the first response"`
 }
 
-// object is an answer with one object.
+// object is a response that contains one object.
 type object[T any] struct {
-	Index uint64 `header:"X-Tandem-Index" doc:"Log index that the answer is as of"`
-	ETag  string `header:"ETag" doc:"Of an object with settings: another one after each change of them"`
+	Index uint64 `header:"X-Tandem-Index" doc:"Log index at which the data was read"`
+	ETag  string `header:"ETag" doc:"Revision of the object's settings, for use in If-Match"`
 	Body  T
 }
 
-// page is an answer with a part of a list.
+// page is a response that contains one page of a list.
 type page[T any] struct {
-	Index uint64 `header:"X-Tandem-Index" doc:"Log index that the list is as of"`
+	Index uint64 `header:"X-Tandem-Index" doc:"Log index at which the data was read"`
 	Link  string `header:"Link" doc:"The next page (RFC 8288)"`
 	Body  client.List[T]
 }
 
-// listed makes a page. next is the key of its last object if there may be more,
-// else empty.
+// listed builds one page of a list. The argument next is the key of the page's last object, or "" if no more objects
+// follow.
 func listed[T any](ctx context.Context, items []T, next string, index uint64) *page[T] {
 	if items == nil {
 		items = []T{}
@@ -140,8 +143,8 @@ func listed[T any](ctx context.Context, items []T, next string, index uint64) *p
 	return p
 }
 
-// pageOf lists records of the state that are ordered by a name. keep may be nil;
-// a page from which it drops something is short.
+// pageOf returns one page of objects from the state, ordered by name. The optional filter keep is applied after paging,
+// so a page may have fewer items than its limit.
 func pageOf[E, T any](
 	ctx context.Context, s *server, in *Paging, get func(st *fsm.State, after string, limit int) []E,
 	name func(*E) string, keep func(*E) bool, show func(*E) T,
@@ -168,7 +171,7 @@ func pageOf[E, T any](
 	return listed(ctx, items, next, index), nil
 }
 
-// remove commits a deletion, or another change that leaves no object to show.
+// remove commits a deletion or a similar change. The API response confirms the commit and contains no object.
 func (s *server) remove(ctx context.Context, key string, body core.Body) (*object[client.Done], error) {
 	return doneBy(s.commit(ctx, key, body))
 }
@@ -180,33 +183,45 @@ func doneBy(r fsm.Result, err error) (*object[client.Done], error) {
 	return &object[client.Done]{Index: r.Index, Body: client.Done{Index: r.Index, At: view.Time(r.At), Count: r.Count}}, nil
 }
 
-// authorOf is how the audit trail names who asks.
+// authorOf returns the sender of the request in the form that the audit trail records.
 func authorOf(ctx context.Context) access.Author {
 	who := asking(ctx)
-	return access.Author{Token: who.token.ID, Name: who.token.Name, From: who.from, Reason: who.reason, Agent: who.token.Agent}
+	by := access.Author{
+		Token: who.token.ID, Name: who.token.Name, From: who.from, Reason: who.reason, Agent: who.token.Agent,
+		NoSpending: !isAccountant(ctx),
+	}
+	if who.signedIn != nil {
+		by.Role = who.signedIn.user.CustomRole
+	}
+	return by
 }
 
-// commit proposes what an operator asked for, with who that is.
+// commit commits an operator's command together with the operator's identity.
 func (s *server) commit(ctx context.Context, key string, body core.Body) (fsm.Result, error) {
 	return s.commitAs(ctx, key, fsm.Change{}, body)
 }
 
-// commitAs is commit for a change that has a precondition or a digest of its request.
+// commitAs commits an operator's command and records the operator as its author. The Change argument may carry a
+// precondition, or a hash of the request that is used to recognize retries.
 func (s *server) commitAs(ctx context.Context, key string, change fsm.Change, body core.Body) (fsm.Result, error) {
 	change.By = authorOf(ctx)
 	return s.change(ctx, key, change, body)
 }
 
-// commitAt commits a change of a record, provided that it still has the revision that was read.
+// commitAt commits a change to an object, provided that the object still has the given revision.
 func (s *server) commitAt(ctx context.Context, key string, by access.Author, revision uint64, body core.Body) (*object[client.Done], error) {
 	r, err := s.change(ctx, key, fsm.Change{By: by, If: fsm.IfCurrent, Revision: revision}, body)
 	return &object[client.Done]{Index: r.Index, Body: client.Done{Index: r.Index, At: view.Time(r.At)}}, err
 }
 
-// change commits body within a change, and returns when it is in force.
+// change wraps the command in an fsm.Change, commits it, and returns when it has taken effect.
 func (s *server) change(ctx context.Context, key string, change fsm.Change, body core.Body) (r fsm.Result, err error) {
 	if change.Do, err = fsm.AppendBody(nil, "", body); err != nil {
 		return fsm.Result{}, s.unavailable(err)
+	}
+	if err := s.admitChange(change.By.Agent, body, len(change.Do)); err != nil {
+		s.note(ctx, body, r, err)
+		return r, err
 	}
 	r, err = s.propose(ctx, key, &change)
 	s.note(ctx, body, r, err)
@@ -216,9 +231,9 @@ func (s *server) change(ctx context.Context, key string, change fsm.Change, body
 	return r, err
 }
 
-// setsUp reports whether a command changes what nodes look up in their own replicas before
-// they take a call or a request. Money, prices and calls are read inside Apply or behind a read
-// index, and so are in force with their commit (RULES.md, rule 13).
+// setsUp reports whether a command changes configuration that nodes read from their local replicas, which may lag. Such
+// a change is in effect only when every node has applied it. Changes to money, rates and calls are different: they take
+// effect as soon as they are committed (RULES.md, rule 13).
 func setsUp(body core.Body) bool {
 	switch body.(type) {
 	case *fsm.Put, *fsm.Delete, *core.SetParameter, *lists.ActivateNumbers, *fraud.PutBlacklistEntry, *fraud.DeleteBlacklistEntry, *access.EndSession:
@@ -227,19 +242,19 @@ func setsUp(body core.Body) bool {
 	return false
 }
 
-// note writes a change into this node's log; the audit trail is in the state.
+// note writes a change to this node's log output. The audit trail is stored separately, in the replicated state.
 func (s *server) note(ctx context.Context, body core.Body, r fsm.Result, err error) {
 	who := asking(ctx)
 	log := s.log.With("command", body.Kind().String(), "path", who.request.URL.Path, "token", who.token.ID, "name", who.token.Name)
 	if err != nil {
-		log.Info("change refused", "err", err)
+		log.Info("change rejected", "err", err)
 	} else {
-		log.Info("change", "index", r.Index)
+		log.Info("change requested", "index", r.Index)
 	}
 }
 
-// propose commits a command under a key scoped by the asker's token, and returns
-// the state machine's result or the problem that it is.
+// propose commits a command and returns the state machine's result, or a problem if the command failed. The idempotency
+// key is scoped to the token that makes the request.
 func (s *server) propose(ctx context.Context, key string, body core.Body) (fsm.Result, error) {
 	if key != "" {
 		key = asking(ctx).token.ID + "/" + key
@@ -256,11 +271,11 @@ func (s *server) propose(ctx context.Context, key string, body core.Body) (fsm.R
 	return r, nil
 }
 
-// needKey refuses a mutation that must carry a key and does not.
+// needKey returns an error if a write request lacks its required idempotency key.
 func needKey(key string) error {
 	if key != "" {
 		return nil
 	}
-	return problem.New(http.StatusBadRequest, client.CodeKeyMissing, "header %s is missing: without it a retry could happen twice", client.HeaderKey).
-		WithHint("send a fresh random text with each new request, and the same one with its retries")
+	return problem.New(http.StatusBadRequest, client.CodeKeyMissing, "header %s is required, so that a retry cannot apply the change twice", client.HeaderKey).
+		WithHint("generate a new random key for each request, and reuse that key when you retry the request")
 }

@@ -10,8 +10,8 @@ import (
 	"tandem/node/client"
 )
 
-// origins returns where a browser finds the cluster's nodes: at their cluster addresses,
-// with the scheme and port at which it has found this one, as "tandem init" sets them up.
+// origins returns the web origins of all nodes in the cluster. It combines each node's cluster address with the scheme
+// and port of the current request, which matches how "tandem init" configures nodes.
 func (s *server) origins(r *http.Request) []string {
 	scheme, port := "http://", ""
 	if r.TLS != nil {
@@ -29,16 +29,17 @@ func (s *server) origins(r *http.Request) []string {
 	return origins
 }
 
-// crossOrigin lets in the console that another node has served, so that it goes on here
-// when that node dies. Cookies are not allowed along. Pages of any other origin can read
-// nothing, and their writes are refused.
+// crossOrigin allows requests from a console that another node served, so that the console can switch to this node
+// when the other node fails. Cookies are not allowed. Pages from any other origin cannot read responses, and their
+// writes are rejected.
 func (s *server) crossOrigin(next http.Handler) http.Handler {
 	var protection http.CrossOriginProtection
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		h, origin := w.Header(), r.Header.Get("Origin")
 		if origin == "" || !slices.Contains(s.origins(r), origin) {
 			if err := protection.Check(r); err != nil {
-				s.fail(w, problem.New(http.StatusForbidden, client.CodeForbidden, "%v", err).WithHint("open the console at a node's own address"))
+				s.fail(w, problem.New(http.StatusForbidden, client.CodeForbidden, "%v", err).WithHint("open the console directly "+
+					"at the address of one of the nodes, because requests from other websites are rejected"))
 				return
 			}
 			next.ServeHTTP(w, r)

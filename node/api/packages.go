@@ -30,12 +30,12 @@ func (s moneyAPI) addPackages(api huma.API) {
 		},
 	}.serve(api)
 	openapi.Register(api, op(http.MethodGet, "/accounts/{id}/packages", "list-purchases",
-		"List what an account has bought, in the order of use"), s.purchases)
+		"List an account's purchased packages in the order in which they are used"), s.purchases)
 	openapi.Register(api, openapi.Once(op(http.MethodPost, "/accounts/{id}/packages", "buy-package",
 		"Buy a package for an account", client.RoleBilling)), s.buyPackage)
 }
 
-// purchases lists everything at once: an account has a few.
+// purchases lists an account's purchased packages in a single page, because an account has only a few.
 func (s moneyAPI) purchases(ctx context.Context, in *getNamed) (*page[client.Purchase], error) {
 	var items []client.Purchase
 	var index uint64
@@ -59,8 +59,8 @@ type purchase struct {
 	Body client.Buy
 }
 
-// buyPackage answers from the request and the state machine's first result alone,
-// so that a retry gets the same answer.
+// buyPackage buys a package for an account. A retry gets the same response, because the response is built only from the
+// request and the original result.
 func (s moneyAPI) buyPackage(ctx context.Context, in *purchase) (*object[client.Bought], error) {
 	if err := needKey(in.Key); err != nil {
 		return nil, err

@@ -42,8 +42,7 @@ func TestPackageLifecycle(t *testing.T) {
 	wants(t, err, http.StatusNotFound, client.CodeNotFound)
 }
 
-// A package that is bought again with its key is not bought again, and gets the
-// first answer.
+// A package purchase that is retried with the same idempotency key is not repeated, and gets the original response.
 func TestPackageIsBoughtOnce(t *testing.T) {
 	w := newWorld(t)
 	w.business()
@@ -81,7 +80,7 @@ func TestPackageIsBoughtOnce(t *testing.T) {
 	if err != nil || len(ledger.Items) < 2 || ledger.Items[0].Currency != "sec:p10" || ledger.Items[1].Kind != "package" {
 		t.Errorf("%+v, %v", ledger, err)
 	}
-	sums, err := w.admin.LedgerSums(ctx)
+	sums, err := w.admin.Cluster().LedgerSums(ctx)
 	if err != nil || len(sums.Items) != 2 || sums.Items[1].Currency != "sec:p10" || sums.Items[1].Sum != 0 || sums.Items[1].Clients != 600_000_000 {
 		t.Errorf("%+v, %v", sums, err)
 	}
@@ -105,8 +104,8 @@ func TestPackageIsNotBought(t *testing.T) {
 		says          string
 	}{
 		{"acme", "dear", http.StatusConflict, "insufficient funds"},
-		{"acme", "euros", http.StatusConflict, "costs EUR"},
-		{"telco", "dear", http.StatusConflict, "vendor"},
+		{"acme", "euros", http.StatusConflict, "priced in EUR"},
+		{"telco", "dear", http.StatusConflict, "is a carrier"},
 		{"acme", "none", http.StatusNotFound, `"none"`},
 		{"ghost", "dear", http.StatusNotFound, `"ghost"`},
 	} {

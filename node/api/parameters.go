@@ -12,6 +12,7 @@ import (
 	"tandem/node/api/openapi"
 	"tandem/node/api/problem"
 	"tandem/node/api/view"
+	"tandem/node/api/zones"
 	"tandem/node/client"
 )
 
@@ -20,13 +21,13 @@ func (s clusterAPI) addParameters(api huma.API) {
 		return openapi.Tagged("parameters", openapi.Operation(api, method, path, id, summary, roles...))
 	}
 	openapi.Register(api, op(http.MethodGet, "/params", "list-parameters", "List the system parameters"), s.parameters)
-	openapi.Register(api, op(http.MethodGet, "/params/{id}", "get-parameter", "Show a system parameter, by its name or an alias"), s.parameter)
+	openapi.Register(api, op(http.MethodGet, "/params/{id}", "get-parameter", "Show a system parameter by its name or alias"), s.parameter)
 	set := op(http.MethodPut, "/params/{id}", "set-parameter", "Change a system parameter", client.RoleAdmin)
 	openapi.Register(api, set, s.setParameter)
 	s.editors[core.SubjectParameter] = editor{write: &set}
 }
 
-// parameters is a short list: it comes in one page.
+// parameters lists all system parameters in a single page, because the list is short.
 func (s clusterAPI) parameters(ctx context.Context, _ *Reading) (*page[client.Parameter], error) {
 	registry := core.Registry()
 	items := make([]client.Parameter, 0, len(registry))
@@ -67,13 +68,13 @@ func (s clusterAPI) setParameter(ctx context.Context, in *setParameter) (*object
 	if err != nil {
 		return nil, problem.NotFound("parameter %q", in.ID).WithHint("tandem param list")
 	}
-	if p.Kind == core.ParameterZone { // by its name alone
-		if z, err := zoneNamed(in.Body.Value, time.Now()); err == nil {
+	if p.Kind == core.ParameterZone { // the user may give just the name of the time zone
+		if z, err := zones.Named(in.Body.Value, time.Now()); err == nil {
 			in.Body.Value = z.String()
 		}
 	}
 	if _, err := p.Parse(in.Body.Value); err != nil {
-		return nil, problem.BadField("body.value", in.Body.Value, "%v", err).WithHint("possible for %s: %s", p.Name, p.Range())
+		return nil, problem.BadField("body.value", in.Body.Value, "%v", err).WithHint("allowed values for %s: %s", p.Name, p.Range())
 	}
 	r, err := s.commit(ctx, in.Key, &core.SetParameter{Name: p.Name, Value: in.Body.Value})
 	if err != nil {

@@ -8,8 +8,8 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"tandem/fsm"
-	"tandem/fsm/core"
 	"tandem/fsm/ledger"
+	"tandem/node/api/listing"
 	"tandem/node/api/openapi"
 	"tandem/node/api/problem"
 	"tandem/node/api/view"
@@ -21,28 +21,17 @@ func (s moneyAPI) addPayments(api huma.API) {
 		return openapi.Once(openapi.Tagged("payments", openapi.Operation(api, http.MethodPost, path, id, summary, client.RoleBilling)))
 	}
 	openapi.Register(api, openapi.Tagged("payments", openapi.Operation(api, http.MethodGet, "/payments", "list-payments", "Search payments, newest first")), s.payments)
-	openapi.Register(api, post("/payments/{number}/undo", "undo-payment", "Undo a payment by a counter-entry"), s.undoPayment)
-	openapi.Register(api, post("/accounts/{id}/zero", "zero-account", "Make an account's balance zero"), s.zeroAccount)
+	openapi.Register(api, post("/payments/{number}/undo", "undo-payment", "Undo a payment by booking a reversal"), s.undoPayment)
+	openapi.Register(api, post("/accounts/{id}/zero", "zero-account", "Set an account's balance to zero"), s.zeroAccount)
 }
 
-// maxScannedPayments bounds what one page looks at, since Apply waits meanwhile. A page that
-// reaches it is short, and has a cursor.
+// maxScannedPayments is the maximum number of payments examined for one page, because commits wait during the scan. If
+// the limit is reached, the page is returned with fewer items and a cursor to continue from.
 const maxScannedPayments = 20_000
 
 type searchPayments struct {
 	Paging
-	Account   string `query:"account" maxLength:"64"`
-	Type      string `query:"type" enum:"recharge,debit,opening,adjustment,zeroing,reversal"`
-	Method    string `query:"method" maxLength:"64"`
-	Reference string `query:"reference" maxLength:"64"`
-	Actor     string `query:"actor" maxLength:"64" doc:"Who made it"`
-
-	since core.Time
-}
-
-func (q *searchPayments) match(p *ledger.Payment) bool {
-	is := func(want, have string) bool { return want == "" || want == have }
-	return p.At >= q.since && is(q.Account, p.Account) && is(q.Type, p.Type.String()) && is(q.Method, p.Method) && is(q.Reference, p.Reference) && is(q.Actor, p.Actor)
+	listing.PaymentQuery
 }
 
 func (s moneyAPI) payments(ctx context.Context, in *searchPayments) (*page[client.PaymentRecord], error) {
@@ -50,11 +39,11 @@ func (s moneyAPI) payments(ctx context.Context, in *searchPayments) (*page[clien
 	if err != nil {
 		return nil, err
 	}
-	in.since = s.visibleSince(ctx, in.Account)
+	reseller := confinedTo(ctx)
 	items, index := []client.PaymentRecord{}, uint64(0)
 	s.cfg.State.View(func(st *fsm.State) {
 		if index = st.Index(); in.Account != "" && in.Reference != "" {
-			if p, ok := st.Ledger.Payment(st.Ledger.PaymentWith(in.Account, in.Reference)); ok && in.match(&p) {
+			if p, ok := st.Ledger.Payment(st.Ledger.PaymentWith(in.Account, in.Reference)); ok && in.Matches(st, reseller, &p) {
 				items = append(items, view.Payment(&p))
 			}
 			next = 0
@@ -67,7 +56,7 @@ func (s moneyAPI) payments(ctx context.Context, in *searchPayments) (*page[clien
 				next = 0
 				return
 			}
-			if next--; in.match(&p) {
+			if next--; in.Matches(st, reseller, &p) {
 				items = append(items, view.Payment(&p))
 			}
 		}
@@ -82,7 +71,7 @@ type undoPayment struct {
 }
 
 func (s moneyAPI) undoPayment(ctx context.Context, in *undoPayment) (*object[client.PaymentRecord], error) {
-	was, err := s.payment(in.Number)
+	was, err := s.payment(ctx, in.Number)
 	if err != nil {
 		return nil, err
 	}
@@ -99,7 +88,8 @@ func (s moneyAPI) zeroAccount(ctx context.Context, in *zeroAccount) (*object[cli
 	return s.counterEntry(ctx, in.Key, &ledger.TopUp{Account: in.ID, Type: ledger.PaymentZeroing, Memo: in.Body.Memo})
 }
 
-// counterEntry commits a payment whose amount the state machine works out.
+// counterEntry commits a payment that either reverses an earlier payment or brings an account's balance to zero. The
+// state machine computes the amount.
 func (s moneyAPI) counterEntry(ctx context.Context, key string, b *ledger.TopUp) (*object[client.PaymentRecord], error) {
 	if err := needKey(key); err != nil {
 		return nil, err
@@ -109,14 +99,14 @@ func (s moneyAPI) counterEntry(ctx context.Context, key string, b *ledger.TopUp)
 	if err != nil {
 		return nil, err
 	}
-	p, err := s.payment(r.Count)
+	p, err := s.payment(ctx, r.Count)
 	return &object[client.PaymentRecord]{Index: r.Index, Body: view.Payment(&p)}, err
 }
 
-func (s moneyAPI) payment(number uint64) (p ledger.Payment, err error) {
+func (s moneyAPI) payment(ctx context.Context, number uint64) (p ledger.Payment, err error) {
 	found := false
-	if s.cfg.State.View(func(st *fsm.State) { p, found = st.Ledger.Payment(number) }); !found {
-		return p, problem.NotFound("payment %d", number).WithHint("the newest %d are kept: tandem payment list", ledger.MaxPayments)
+	if s.cfg.State.View(func(st *fsm.State) { p, found = listing.Payment(st, confinedTo(ctx), number) }); !found {
+		return p, problem.NotFound("payment %d", number).WithHint("only the newest %d payments are kept: tandem account payment list", ledger.MaxPayments)
 	}
 	return p, nil
 }

@@ -23,7 +23,7 @@ func TestPaymentsAreFoundAndUndone(t *testing.T) {
 	}
 	_, err := c.TopUp(ctx, "blue", wired, "")
 	wants(t, err, http.StatusConflict, client.CodeConflict)
-	for range 2 { // the second is a retry
+	for range 2 { // the second iteration is a retry
 		if p, _, err := c.UndoPayment(ctx, 2, "bounced", "k"); err != nil || p.Number != 4 || p.Amount != -wired.Amount {
 			t.Fatalf("undo: %+v, %v", p, err)
 		}
@@ -57,6 +57,22 @@ func TestPaymentsAreFoundAndUndone(t *testing.T) {
 	}
 }
 
+func TestPaymentToCarrierReducesDebt(t *testing.T) {
+	w := newWorld(t)
+	w.business()
+	w.must(&ledger.TopUp{Account: "telco", Amount: 700 * billing.Unit, Adjust: true})
+	for _, step := range []struct{ amount, owed billing.Amount }{{500, 200}, {-100, 100}, {300, -200}} {
+		posted, err := w.admin.TopUp(t.Context(), "telco", client.Payment{Amount: step.amount * billing.Unit}, "")
+		if err != nil {
+			t.Fatal(err)
+		}
+		a, _, err := w.admin.Account(t.Context(), "telco")
+		if err != nil || a.Balance != step.owed*billing.Unit || posted.Amount >= 0 {
+			t.Errorf("after %+v we owe %s, want %d (%v)", posted, a.Balance, step.owed, err)
+		}
+	}
+}
+
 func TestPrepaidVendor(t *testing.T) {
 	w := newWorld(t)
 	w.business()
@@ -73,9 +89,9 @@ func TestPrepaidVendor(t *testing.T) {
 		if _, _, err := w.admin.PatchAccount(t.Context(), "telco", step.change); err != nil {
 			t.Fatal(err)
 		}
-		w.must(&ledger.TopUp{Account: "telco", Amount: step.amount})
+		w.must(&ledger.TopUp{Account: "telco", Amount: step.amount, Adjust: true})
 		s, _, err := w.admin.Simulate(t.Context(), client.SimulateRequest{Account: "acme", Callee: "442079460000"})
-		skipped := len(s.Skipped) > 0 && s.Skipped[0].Reason == "money with the vendor used up"
+		skipped := len(s.Skipped) > 0 && s.Skipped[0].Reason == "carrier balance used up"
 		low := false
 		w.View(func(st *fsm.State) { st.Ledger.LowBalances("", func(*ledger.Account) { low = true }) })
 		if err != nil || low != skipped || skipped != step.skipped || (len(s.Candidates) == 0) != skipped {
@@ -91,4 +107,19 @@ func TestAvailableTimeOfAnAccountWithPhonesOnly(t *testing.T) {
 	if s, _, err := w.admin.Simulate(t.Context(), client.SimulateRequest{Account: "bakery", Callee: "4930"}); err != nil || s.Ingress != "phone:1002" {
 		t.Errorf("%+v, %v", s, err)
 	}
+}
+
+// Texts outside settings pass the same check as settings.
+func TestControlCharactersAreRejected(t *testing.T) {
+	w := newWorld(t)
+	w.business()
+	w.script(w.token(client.RoleAdmin), `
+		422 POST /accounts/acme/topups {"amount":"1","memo":"\u001b[2K\rforged"}
+		422 POST /accounts/acme/topups {"amount":"1","reference":"a\u202eb"}
+		422 POST /accounts/acme/adjustments {"amount":"1","method":"\u009b"}
+		422 PATCH /accounts/acme {"name":"a\u202eb"}
+		422 POST /rate-tables/wholesale/imports?mode=update&memo=%1b code,rate 49,1
+		422 POST /rate-tables/wholesale/imports?mode=update code,rate,area 49,1,`+"\x1b[2K"+`
+		200 POST /rate-tables/wholesale/imports?mode=update code,rate,area 49,1,Köln
+		200 POST /accounts/acme/topups {"amount":"1","memo":"Überweisung"}`)
 }

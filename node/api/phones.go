@@ -25,10 +25,10 @@ func (s routingAPI) addPhones(api huma.API) {
 		status: view.PhoneStatus, detail: view.PhoneDetail, prepare: s.sealPhone,
 	}.serve(api)
 	openapi.Register(api, op(http.MethodDelete, "/phones/{id}/contacts", "drop-contacts",
-		"Remove the contacts of a phone", client.RoleOperator), s.dropContacts)
+		"Unregister all devices of a phone", client.RoleOperator), s.dropContacts)
 }
 
-// sealPhone keeps of a password what checks it, for both algorithms.
+// sealPhone stores the digests of a phone's password for both authentication algorithms, instead of the password.
 func (s routingAPI) sealPhone(p *directory.Phone, given map[string]any) error {
 	password, user, realm := passwordOf(given), cmp.Or(p.User, p.Number), s.realm()
 	if password == "" {
@@ -44,12 +44,12 @@ func (s routingAPI) sealPhone(p *directory.Phone, given map[string]any) error {
 	return nil
 }
 
-// realm is the realm of passwords.
+// realm returns the SIP digest authentication realm.
 func (s routingAPI) realm() (realm string) {
 	s.cfg.State.View(func(st *fsm.State) { realm = st.Params().Realm })
 	return realm
 }
 
 func (s routingAPI) dropContacts(ctx context.Context, in *deleteNamed) (*object[client.Done], error) {
-	return s.remove(ctx, in.Key, &directory.DropBinding{Number: in.ID, Reason: "an operator's wish"})
+	return s.remove(ctx, in.Key, &directory.DropBinding{Number: in.ID, Reason: "removed by an operator"})
 }

@@ -74,7 +74,7 @@ func TestPhones(t *testing.T) {
 	if _, err := c.DeletePhone(t.Context(), "1001"); err != nil {
 		t.Error(err)
 	}
-	if _, _, err := c.Phone(t.Context(), "1001"); err == nil || !strings.Contains(err.Error(), "not there") {
+	if _, _, err := c.Phone(t.Context(), "1001"); err == nil || !strings.Contains(err.Error(), "not found") {
 		t.Errorf("got %v", err)
 	}
 	if r, body := w.request(http.MethodGet, "/phones", w.token(client.RoleRouting), ""); strings.Contains(body, "wonder") {

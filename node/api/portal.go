@@ -13,13 +13,14 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/access"
 	"tandem/fsm/core"
+	"tandem/fsm/directory"
 	"tandem/fsm/ledger"
 	"tandem/node/api/problem"
 	"tandem/node/api/redact"
 	"tandem/node/client"
 )
 
-// portalOf returns the portal that the asker is confined to, if any.
+// portalOf returns the account to which a portal user is restricted, and reports whether the restriction applies.
 func portalOf(who asker) (_ redact.Portal, confined bool) {
 	if who.token.Role != access.RolePortal {
 		return redact.Portal{}, false
@@ -27,20 +28,21 @@ func portalOf(who asker) (_ redact.Portal, confined bool) {
 	return redact.Portal{Account: &who.signedIn.account}, true
 }
 
-// The rate of requests of all users of one account, who are trusted less than the staff.
+// These constants limit the API request rate of customer portal users, who are trusted less than the staff. All users
+// of one account share the limit.
 const (
 	portalRate  = 20
 	portalBurst = 200
 )
 
-// scope is how an operation is confined to an account.
+// scope specifies how an operation is restricted to a portal user's account.
 type scope uint8
 
 const (
-	scopeNone    scope = 1 + iota // it is about no account
+	scopeNone    scope = 1 + iota // the operation does not concern any account
 	scopeList                     // the query selects the account
-	scopeTraffic                  // likewise
-	scopeAccount                  // the path names the account, or one of these of it:
+	scopeTraffic                  // the traffic query selects the account
+	scopeAccount                  // the path names the account; for the scopes below, an object of the account
 	scopePhone
 	scopeRateTable
 	scopeCall
@@ -53,12 +55,12 @@ var portalOperations = map[string]scope{
 	"list-phones": scopeList, "search-calls": scopeList, "search-cdrs": scopeList, "list-traffic": scopeTraffic,
 	"get-account": scopeAccount, "account-ledger": scopeAccount, "list-purchases": scopeAccount,
 	"get-rate-table": scopeRateTable, "list-rates": scopeRateTable, "get-rate": scopeRateTable, "export-rates": scopeRateTable,
-	"list-reports": scopeNone, "get-report": scopeNone, "export-report": scopeNone, // confined by reports.narrow
-	"get-phone": scopePhone, "get-call": scopeCall, "get-cdr": scopeCDR,
+	"list-reports": scopeNone, "get-report": scopeNone, "export-report": scopeNone, // restricted by reports.narrow
+	"get-phone": scopePhone, "patch-phone": scopePhone, "get-call": scopeCall, "get-cdr": scopeCDR,
 }
 
-// confine narrows the request of a portal user to the account. What belongs to another
-// one gets the same answer as what is not there.
+// confine restricts a portal user's request to the user's account. An object of another account gets the same response
+// as an object that does not exist.
 func (s *server) confine(ctx huma.Context, who asker) *problem.Error {
 	if who.token.Agent != "" {
 		return s.confineAgent(ctx, who)
@@ -68,25 +70,26 @@ func (s *server) confine(ctx huma.Context, who asker) *problem.Error {
 		return nil
 	}
 	if !s.portalLimits.Allow(p.ID, time.Now()) {
-		return problem.New(http.StatusTooManyRequests, client.CodeRateLimited, "account %q makes more than %d requests a second", p.ID, portalRate).WithHint("slow down")
+		return problem.New(http.StatusTooManyRequests, client.CodeRateLimited, "account %q is sending more than %d requests per second", p.ID, portalRate).WithHint("send fewer requests, and retry after a second")
 	}
 	scope := portalOperations[ctx.Operation().OperationID]
 	if !s.owns(ctx.Context(), p, scope, ctx.Param("id")+ctx.Param("seq")) {
-		return problem.NotFound("%s", who.request.URL.Path).WithHint("you see account %q only", p.ID)
+		return problem.NotFound("%s", who.request.URL.Path).WithHint("you can see only account %q", p.ID)
 	}
 	who.request.URL.RawQuery = narrow(p, scope, who.request.URL.Query()).Encode()
 	return nil
 }
 
-// narrow restricts the query of an operation to the account p.
+// narrow changes the query parameters of a portal user's request, so that it covers only that user's account.
 func narrow(p redact.Portal, scope scope, q url.Values) url.Values {
 	switch scope {
 	case scopeList:
 		q.Set("account", p.ID)
-		q.Del("gateway")             // trying names would tell whom we do business with
-		if p.Type == ledger.Vendor { // and trying numbers, who has called
+		q.Del("gateway")             // filtering by guessed gateway names would reveal our business partners
+		if p.Type == ledger.Vendor { // a carrier could discover callers by trying numbers
 			q.Del("number")
 			q.Del("part")
+			q.Del("source")
 		}
 	case scopeTraffic:
 		q.Set("by", "account")
@@ -94,7 +97,7 @@ func narrow(p redact.Portal, scope scope, q url.Values) url.Values {
 		if p.Type == ledger.Vendor {
 			q.Set("by", "vendor")
 		}
-	case scopeRateTable: // only the version in force
+	case scopeRateTable: // show only the active version
 		q.Del("version")
 		q.Del("at")
 	}
@@ -122,14 +125,34 @@ func (s *server) owns(ctx context.Context, p redact.Portal, scope scope, id stri
 			})
 		}
 	case scopeCDR:
-		seq, _ := strconv.ParseUint(id, 10, 64) // 0 is no record
+		seq, _ := strconv.ParseUint(id, 10, 64) // invalid input gives 0, which matches no CDR
 		r, _, err := s.numbered(ctx, seq)
 		return err == nil && r.Involves(p.ID) && r.At >= p.Created
 	}
 	return own
 }
 
-// redactAnswer is a huma transformer. It removes from an answer what a reseller or a portal user must not see.
+// confineEdit restricts the edits of a portal user. Such a user may change only the call forwarding of the phones in
+// the user's own account.
+func confineEdit(ctx context.Context, e *edit) error {
+	p, confined := portalOf(asking(ctx))
+	if !confined {
+		return nil
+	}
+	if phone, ok := e.old.(*directory.Phone); !ok || phone.Account != p.ID {
+		return problem.Missing(e.about)
+	}
+	for _, f := range e.named {
+		if !access.PortalMaySet(e.about.Kind, f.Name) {
+			return problem.New(http.StatusForbidden, client.CodeForbidden, "only the provider can change %s", f.Name).WithHint("ask your provider")
+		}
+	}
+	// The phone must still belong to the account when the change is applied.
+	e.pinned = true
+	return nil
+}
+
+// redactAnswer is a huma transformer. It removes the data that a reseller or portal user must not see.
 func redactAnswer(ctx huma.Context, _ string, body any) (any, error) {
 	if agent := confinedTo(ctx.Context()); agent != "" {
 		return redact.Branch(agent).Redact(body)

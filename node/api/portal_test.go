@@ -18,8 +18,8 @@ import (
 	"tandem/node/client"
 )
 
-// Each portal user tries every operation on every object. No answer has anything of the
-// other side of a call or of another customer, and nothing changes.
+// Each portal user tries every operation on every object. No response contains data about the other side of a call or
+// about another customer, and nothing is changed.
 func TestPortalSeesOnlyItsOwn(t *testing.T) {
 	w := newWorld(t)
 	w.business()
@@ -46,7 +46,7 @@ func TestPortalSeesOnlyItsOwn(t *testing.T) {
 			requests[strings.NewReplacer("{id}", id, "{seq}", "1", "{number}", "44").Replace(op)] = true
 		}
 	}
-	own := regexp.MustCompile(`^\w+ /(session\b|schemas)`)
+	own := regexp.MustCompile(`^\w+ /(session\b|schemas|password-reset)`)
 
 	for account, c := range map[string]struct{ shown, hidden string }{
 		"acme":  {`"fee":"0.01 "revenue":{ 8613800138001 "number":"1001" London`, `telco|wholesale|rival|203\.0\.113|cost_rate|vendor_price|"cost":\{`},
@@ -54,11 +54,11 @@ func TestPortalSeesOnlyItsOwn(t *testing.T) {
 		"rival": {`"items":[]`, `acme|telco|8613|London|attempts|"next"`},
 	} {
 		v := w.user("of-"+account, client.Patch{"role": access.RolePortal, "account": account})
-		v.ip = "127.0.0.1" // where w.request comes from
+		v.ip = "127.0.0.1" // the source address of w.request
 		v.signIn(200, "of-"+account, userPassword, "")
 		seen := ""
 		for request := range requests {
-			if own.MatchString(request) {
+			if own.MatchString(request) || account == "acme" && request == "PATCH /phones/1001" { // see TestPortalForwarding
 				continue
 			}
 			switch answer := v.send(request, ""); {
@@ -87,5 +87,25 @@ func TestPortalSeesOnlyItsOwn(t *testing.T) {
 		if res, _ := w.request(http.MethodGet, "/metrics", v.ticket, ""); res.StatusCode == http.StatusOK {
 			t.Errorf("%s reads the metrics", account)
 		}
+	}
+}
+
+// A customer can change the forwarding of its own phones, and nothing else.
+func TestPortalForwarding(t *testing.T) {
+	w := newWorld(t)
+	w.business()
+	w.must(&fsm.Put{Record: &ledger.Account{ID: "rival", Type: ledger.Client, Currency: "USD"}})
+	w.must(&fsm.Put{Record: &directory.Phone{Number: "1001", Account: "acme", LockOut: true}})
+	w.must(&fsm.Put{Record: &directory.Phone{Number: "1002", Account: "rival"}})
+	v := w.user("ann", client.Patch{"role": access.RolePortal, "account": "acme"})
+	v.signIn(200, "ann", userPassword, "")
+	const forward = `{"forward_busy":["4420"]}`
+	v.gets(404, "PATCH /phones/1002", forward)
+	for _, body := range []string{`{"lock_out":false}`, `{"account":"rival"}`, `{"password":"a long secret text"}`, `{"profile":{"trusted":true}}`} {
+		v.gets(403, "PATCH /phones/1001", body)
+	}
+	v.gets(422, "PATCH /phones/1001", `{"forward_busy":["voicemail"]}`)
+	if got := v.gets(200, "PATCH /phones/1001", forward).Body.String(); !strings.Contains(got, `"forward_busy":["4420"]`) || strings.Contains(got, "lock_out") {
+		t.Error(got)
 	}
 }

@@ -2,6 +2,9 @@ package api
 
 import (
 	"fmt"
+	"regexp"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -14,8 +17,8 @@ import (
 	"tandem/node/client"
 )
 
-// resale adds the reseller north with its customer bakery, and a vendor in euros. A minute
-// costs bakery 0.60 and north 0.30 USD, and us 0.20 EUR. CDR 1 is such a minute.
+// resale adds the reseller north, its customer bakery, and a carrier that bills in euros. A minute costs bakery 0.60
+// USD, north 0.30 USD and the operator 0.20 EUR. CDR 1 is a one-minute call at these rates.
 func (w *world) resale() client.ExternalCall {
 	w.t.Helper()
 	w.business()
@@ -69,7 +72,7 @@ func TestProfit(t *testing.T) {
 		t.Errorf("%+v, %v", r, err)
 	}
 
-	// Two late facts: the call counts once, as the second one has it.
+	// The CDR is amended twice. The call counts once, with the values of the second amendment.
 	first, _, _ := w.cdrs.Get(t.Context(), 1)
 	second, third := first, first
 	second.Seq, second.Amends, second.Cost = 2, 1, 150_000
@@ -78,4 +81,99 @@ func TestProfit(t *testing.T) {
 		t.Fatal(err)
 	}
 	expect(client.ReportQuery{}, "north 1 0.19 USD;")
+}
+
+func TestIncomeByCardAndPhone(t *testing.T) {
+	w := newWorld(t)
+	w.resale()
+	first, _, _ := w.cdrs.Get(t.Context(), 1)
+	var rows []calls.CDR
+	for i, account := range []string{"card.spring-00001", "card.spring-00001", "card.spring-00002", "card.new-year-00001", "card.shop"} {
+		r := first
+		r.Seq, r.Account, r.Agents, r.Fee, r.CostCurrency = uint64(i+2), account, nil, billing.Unit, r.Currency
+		if i == 4 {
+			r.Ingress = "phone:1001"
+		}
+		rows = append(rows, r)
+	}
+	if err := w.cdrs.Append(&fsm.Applied{Index: w.index + 1, CDRs: rows}); err != nil {
+		t.Fatal(err)
+	}
+	for q, want := range map[client.ReportQuery]string{
+		{By: "batch"}:                       "new-year 1 1.00;spring 3 3.00;",
+		{By: "card"}:                        "new-year-00001 1 1.00;spring-00002 1 1.00;spring-00001 2 2.00;",
+		{By: "phone"}:                       "1001 1 1.00;",
+		{By: "card", Period: "yesterday"}:   "",
+		{Batch: "spring"}:                   "spring-00002 1 1.00;spring-00001 2 2.00;",
+		{Batch: "spring", By: "carrier"}:    "eurotel 3 3.00;",
+		{Card: "spring-00001"}:              "Germany 2 2.00;",
+		{Card: "spring-00001", By: "batch"}: "spring 2 2.00;",
+	} {
+		r, err := w.admin.Report(t.Context(), "profit", q)
+		if err != nil {
+			t.Fatal(err)
+		}
+		got := ""
+		for _, row := range r.Tables[0].Rows {
+			got += fmt.Sprintf("%s %s %s;", row[0], row[1], row[3])
+		}
+		if got != want {
+			t.Errorf("%+v: %s, want %s", q, got, want)
+		}
+	}
+}
+
+// Nothing that a reseller sets for its customers appears in the totals of the operator or in a carrier's statement.
+func TestResellerCannotWriteTheOperatorsBooks(t *testing.T) {
+	w := newWorld(t)
+	call := w.resale()
+	w.script(w.agentToken("north"), `200 POST /accounts/bakery/topups {"amount":"9223372036000"}
+		200 PUT /rate-tables/bakery/rates/49 {"price":"0","connect_fee":"1000000","area":"Advert"}`)
+	w.at = w.at.Add(2 * time.Minute)
+	call.Reference, call.Answered = "b", view.Time(w.at.Add(-90*time.Second))
+	if _, _, err := w.admin.ChargeExternal(t.Context(), call); err != nil {
+		t.Fatal(err)
+	}
+	shown := func(kind string, q client.ReportQuery) string {
+		t.Helper()
+		q.Period = "24h"
+		r, err := w.admin.Report(t.Context(), kind, q)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return fmt.Sprint(slices.DeleteFunc(r.Tables, func(t client.ReportTable) bool { return t.Key == "resold" }))
+	}
+	sums, err := w.admin.Cluster().LedgerSums(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	shown("bill", client.ReportQuery{}) // a report waits until the CDRs have been counted
+	traffic, err := w.admin.Traffic(t.Context(), client.TrafficQuery{Minutes: 60})
+	if err != nil {
+		t.Fatal(err)
+	}
+	foreign := regexp.MustCompile(`Advert|bakery|\d{7}\.`)
+	for _, text := range []string{
+		shown("bill", client.ReportQuery{}), shown("bill", client.ReportQuery{By: "destination"}), shown("morning", client.ReportQuery{}),
+		shown("balance", client.ReportQuery{}), shown("top", client.ReportQuery{}), shown("statement", client.ReportQuery{Account: "eurotel"}),
+		shown("statement", client.ReportQuery{Account: "north"}), fmt.Sprint(sums.Items), fmt.Sprint(traffic.Items[0].Revenue),
+	} {
+		if foreign.MatchString(text) {
+			t.Errorf("%q appears in %s", foreign.FindString(text), text)
+		}
+	}
+	if own := shown("bill", client.ReportQuery{Account: "bakery"}); !strings.Contains(own, "Advert 1 1.00 1000000.") {
+		t.Errorf("the customer's own bill is %s", own)
+	}
+
+	for _, id := range []string{"rich", "richer"} {
+		w.must(&fsm.Put{Record: &ledger.Account{ID: id, Type: ledger.Client, Currency: "USD"}})
+	}
+	w.must(&ledger.TopUp{Account: "rich", Amount: billing.MaxAmount / 4 * 3})
+	w.must(&fsm.Put{Record: &ledger.Account{ID: "poor", Type: ledger.Client, Currency: "USD", AllowDebt: true}})
+	w.must(&ledger.TopUp{Account: "poor", Amount: -billing.MaxAmount / 4 * 3})
+	w.must(&ledger.TopUp{Account: "richer", Amount: billing.MaxAmount / 4 * 3})
+	if sums, err := w.admin.Cluster().LedgerSums(t.Context()); err == nil {
+		t.Errorf("balances that overflow add up to %+v", sums.Items)
+	}
 }

@@ -3,9 +3,7 @@ package api
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"net/http"
-	"reflect"
 	"slices"
 	"strings"
 
@@ -16,8 +14,10 @@ import (
 	"tandem/fsm/rates"
 	"tandem/node/api/openapi"
 	"tandem/node/api/problem"
+	"tandem/node/api/sheet"
 	"tandem/node/api/view"
 	"tandem/node/client"
+	"tandem/node/office/deck"
 )
 
 type rateTableResource = resource[*rates.RateTable, client.RateTableSettings, client.RateTable]
@@ -31,15 +31,14 @@ func (s ratesAPI) rateTables() rateTableResource {
 	}
 }
 
-// checkDeck validates the layout of a table's files, which is opaque to the state.
+// checkDeck validates the import profile of a rate table, because the state machine stores it without parsing it.
 func checkDeck(t *rates.RateTable, _ map[string]any) error {
-	text := []byte(cmp.Or(t.Layout, "{}"))
-	var layout any
-	if err := cmp.Or(json.Unmarshal(text, &layout), json.Unmarshal(text, new(client.DeckLayout))); err != nil {
-		return problem.BadField("body.deck", "", "%v", err)
+	profile, err := sheet.LayoutOf("body.deck", t.Layout)
+	if err != nil {
+		return err
 	}
-	if errs := huma.NewModelValidator().Validate(reflect.TypeFor[client.DeckLayout](), layout); len(errs) > 0 {
-		return problem.BadField("body.deck", "", "%s", shown(errs[0]))
+	if err := deck.CheckProfile(profile); err != nil {
+		return problem.BadField("body.deck", "", "%s", sheet.ReasonOf(err))
 	}
 	return nil
 }
@@ -50,14 +49,16 @@ func (s ratesAPI) addRates(api huma.API) {
 	}
 	openapi.Register(api, op(http.MethodGet, "/rate-tables/{id}/rates", "list-rates", "List the rates in force"), s.rates)
 	openapi.Register(api, op(http.MethodGet, "/rate-tables/{id}/rates/{number}", "get-rate",
-		"Show the rate that prices a number"), s.rateOf)
+		"Show the rate that applies to a number"), s.rateOf)
 	export := op(http.MethodGet, "/rate-tables/{id}/export", "export-rates", "Export the rates in force as CSV")
 	export.Responses["200"], export.Middlewares = csvResponse(), huma.Middlewares{s.inTurn}
 	openapi.Register(api, export, s.exportRates)
 	imports := op(http.MethodPost, "/rate-tables/{id}/imports", "import-rates",
-		"Bring a price list into a table", client.RoleBilling, client.RoleRouting)
-	imports = s.takingFile(imports, "CSV of any make, or XLSX. Columns are recognised by what carriers call them; the answer says how the file was read, "+
-		"and the table's deck says what it does not say itself. If any row is wrong nothing is imported and each wrong row is reported with its column and the reason. ")
+		"Import a rate deck into a rate table", client.RoleBilling, client.RoleRouting)
+	imports = s.takingFile(imports, "The body is a CSV or XLSX file. The deck is imported only if every row is valid, "+
+		"and every column and note is either understood or ignored. "+
+		"Otherwise the error lists the invalid rows or the open questions, "+
+		"and its field reading shows how the file was read. Send your answers in the parameter layout. ")
 	openapi.Register(api, openapi.Once(imports), s.importRates)
 	s.addRateChanges(api)
 	s.addPriceLists(api)
@@ -66,33 +67,15 @@ func (s ratesAPI) addRates(api huma.API) {
 func csvResponse() *huma.Response {
 	return &huma.Response{
 		Description: "CSV with a header line",
-		Content:     map[string]*huma.MediaType{csvType: {Schema: &huma.Schema{Type: huma.TypeString}}},
+		Content:     map[string]*huma.MediaType{sheet.CSVType: {Schema: &huma.Schema{Type: huma.TypeString}}},
 	}
-}
-
-// version returns a rate table with the rows of a version; 0: that in force now.
-func (s ratesAPI) version(id string, version uint64) (priceList, error) {
-	if version == 0 {
-		return s.priceListOf(id, func(t rates.RateTable) uint64 { return t.InForce(now()) })
-	}
-	var l priceList
-	var found bool
-	s.cfg.State.View(func(st *fsm.State) {
-		l.table, _ = st.Rates.RateTable(id)
-		l.rows, found = st.Rates.RateChunks(id, version)
-		l.index = st.Index()
-	})
-	if !found {
-		return l, problem.NotFound("version %d of rate table %q", version, id).WithHint("tandem rate versions %s", id)
-	}
-	return l, nil
 }
 
 type listRates struct {
 	Named
 	Paging
-	Prefix  string `query:"prefix" maxLength:"32" doc:"Rates of this prefix and of longer ones"`
-	Version uint64 `query:"version" doc:"Of the table; absent: that in force"`
+	Prefix  string `query:"prefix" maxLength:"32" doc:"Only rates whose prefix starts with these digits"`
+	Version uint64 `query:"version" doc:"Version of the rate table; default: the version in force"`
 }
 
 func (s ratesAPI) rates(ctx context.Context, in *listRates) (*page[client.Rate], error) {
@@ -100,15 +83,15 @@ func (s ratesAPI) rates(ctx context.Context, in *listRates) (*page[client.Rate],
 	if err != nil {
 		return nil, err
 	}
-	l, err := s.version(in.ID, in.Version)
+	l, err := s.book().Version(in.ID, in.Version)
 	if err != nil {
 		return nil, err
 	}
-	// The cursor is "=" and the last prefix. Rows of one prefix come together, even if a
-	// page has a few more rows for it.
+	// The cursor is "=" followed by the last prefix. All rows of a prefix stay on the same page, even if the page then
+	// slightly exceeds its limit.
 	last := strings.TrimPrefix(after, "=")
 	items, next := []client.Rate{}, ""
-	for r := range l.rows.From(max(in.Prefix, last)) {
+	for r := range l.Rows.From(max(in.Prefix, last)) {
 		if !strings.HasPrefix(r.Prefix, in.Prefix) {
 			break
 		}
@@ -121,14 +104,14 @@ func (s ratesAPI) rates(ctx context.Context, in *listRates) (*page[client.Rate],
 		}
 		items = append(items, view.Rate(r))
 	}
-	return listed(ctx, items, next, l.index), nil
+	return listed(ctx, items, next, l.Index), nil
 }
 
 type getRate struct {
 	Named
 	Reading
 	Number string `path:"number" minLength:"1" maxLength:"63"`
-	At     string `query:"at" maxLength:"40" doc:"A day, or a day and a time, where the table's calendar is, or RFC 3339; absent: now"`
+	At     string `query:"at" maxLength:"40" doc:"Time at which the rate applies. A date, or a date and time, in the time zone of the table's calendar, or an RFC 3339 time; default: now"`
 }
 
 func (s ratesAPI) rateOf(_ context.Context, in *getRate) (*object[client.Rate], error) {
@@ -136,7 +119,7 @@ func (s ratesAPI) rateOf(_ context.Context, in *getRate) (*object[client.Rate], 
 	if err != nil {
 		return nil, problem.BadField("path.number", in.Number, "%v", err)
 	}
-	at, err := s.timeAt(in.ID, in.At)
+	at, err := s.book().TimeAt(in.ID, in.At)
 	if err != nil {
 		return nil, err
 	}
@@ -153,7 +136,8 @@ func (s ratesAPI) rateOf(_ context.Context, in *getRate) (*object[client.Rate], 
 	case !table:
 		return nil, problem.NotFound("rate table %q", in.ID).WithHint("tandem rate table list")
 	case !found:
-		return nil, problem.NotFound("a rate of table %q for %s", in.ID, n.Digits).WithHint("tandem rate list %s", in.ID)
+		return nil, problem.New(http.StatusNotFound, client.CodeNotFound, "rate table %q has no rate in force for %s", in.ID, n.Digits).
+			WithHint("check whether a rate is scheduled for a later date: tandem rate list %s; tandem rate versions %s", in.ID, in.ID)
 	}
 	out := &object[client.Rate]{Index: index, Body: view.Rate(&row)}
 	out.Body.Version, out.Body.Assumed = version, assumed

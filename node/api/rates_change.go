@@ -6,12 +6,11 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
-	"tandem/fsm"
 	"tandem/fsm/core"
 	"tandem/fsm/rates"
 	"tandem/node/api/openapi"
 	"tandem/node/api/problem"
-	"tandem/node/api/view"
+	"tandem/node/api/ratebook"
 	"tandem/node/client"
 	"tandem/node/office/deck"
 )
@@ -21,132 +20,61 @@ func (s ratesAPI) addRateChanges(api huma.API) {
 		return openapi.Tagged("rates", openapi.Operation(api, method, path, id, summary, roles...))
 	}
 	openapi.Register(api, op(http.MethodPut, "/rate-tables/{id}/rates/{number}", "set-rate",
-		"Change the price of one code, now or from a time to come", client.RoleBilling, client.RoleRouting), s.setRate)
+		"Change the price of one prefix, now or at a future time", client.RoleBilling, client.RoleRouting), s.setRate)
 	openapi.Register(api, op(http.MethodDelete, "/rate-tables/{id}/rates/{number}", "close-rate",
-		"Take the price of one code away: a shorter code counts", client.RoleBilling, client.RoleRouting), s.closeRate)
+		"Remove the price of one prefix, so that a shorter prefix applies", client.RoleBilling, client.RoleRouting), s.closeRate)
 	openapi.Register(api, op(http.MethodGet, "/rate-tables/{id}/versions", "list-rate-versions", "List the versions of a rate table"), s.rateVersions)
 	openapi.Register(api, op(http.MethodGet, "/rate-tables/{id}/diff", "diff-rates", "Compare two versions of a rate table"), s.rateDiff)
 	openapi.Register(api, op(http.MethodPost, "/rate-tables/{id}/rollback", "rollback-rates",
-		"Go back to the version before, or withdraw one that is to come", client.RoleBilling, client.RoleRouting), s.rollbackRates)
+		"Roll back to the previous version, or cancel a scheduled version", client.RoleBilling, client.RoleRouting), s.rollbackRates)
 }
 
 type setRate struct {
 	Named
 	Keyed
-	Number string `path:"number" minLength:"1" maxLength:"32" doc:"Code"`
+	Number string `path:"number" minLength:"1" maxLength:"32" doc:"Prefix"`
 	Body   client.RateChange
 }
 
 func (s ratesAPI) setRate(ctx context.Context, in *setRate) (*object[client.Rate], error) {
+	if err := deck.CheckPrefix(in.Number); err != nil {
+		return nil, problem.BadField("path.number", in.Number, "%v", err)
+	}
 	b := &in.Body
-	period := periodOf(b.Period)
-	from, err := s.timeAt(in.ID, b.From)
+	from, err := s.book().TimeAt(in.ID, b.From)
 	if err != nil {
 		return nil, err
 	}
-	change := &rates.SetRate{Table: in.ID, Row: rates.RateRow{Prefix: in.Number, Price: b.Price, From: core.InstantOf(from), Period: period}}
-	given := func(field rates.RateFields, is bool) bool {
-		if is {
-			change.Given |= field
-		}
-		return is
-	}
-	if given(rates.GivenArea, b.Area != nil) {
-		change.Row.Area = *b.Area
-	}
-	if given(rates.GivenConnectFee, b.ConnectFee != nil) {
-		change.Row.ConnectFee = *b.ConnectFee
-	}
-	if given(rates.GivenIncrements, b.First != 0 || b.Next != 0) { // one alone means both
-		change.Row.First, change.Row.Next = b.First, b.Next
-		if b.First == 0 {
-			change.Row.First = b.Next
-		}
-		if b.Next == 0 {
-			change.Row.Next = b.First
-		}
-	}
-	if given(rates.GivenMinimum, b.Minimum != nil) {
-		change.Row.Minimum = *b.Minimum
-	}
-	if given(rates.GivenFree, b.Free != nil) {
-		change.Row.Free = *b.Free
-	}
+	change := ratebook.Command(in.ID, in.Number, from, b)
 	r, err := s.commit(ctx, in.Key, change)
 	if err != nil {
 		return nil, err
 	}
-	out := &object[client.Rate]{Index: r.Index}
-	at := max(now(), r.At, from)
-	s.cfg.State.View(func(st *fsm.State) {
-		t, _ := st.Rates.RateTable(in.ID)
-		rows, _ := st.Rates.RateChunks(in.ID, t.InForce(at))
-		for row := range rows.From(in.Number) {
-			if row.Prefix != in.Number {
-				break
-			}
-			if row.Period == period && row.From.Time() <= at {
-				shown := *row
-				if end := core.InstantOf(replacedAt(&t, at)); end != 0 && (row.Until == 0 || row.Until > end) {
-					shown.Until = end
-				}
-				out.Body = view.Rate(&shown)
-			}
-		}
-	})
-	return out, nil
-}
-
-// periodOf brings hours in their usual form; other names are those of a calendar.
-func periodOf(text string) string {
-	if h, err := core.ParseHours(text); err == nil {
-		return h.String()
-	}
-	return text
+	rate := s.book().RateAt(in.ID, in.Number, change.Row.Period, max(now(), r.At, from))
+	return &object[client.Rate]{Index: r.Index, Body: rate}, nil
 }
 
 type closeRate struct {
 	Named
 	Keyed
-	Number string `path:"number" minLength:"1" maxLength:"32" doc:"Code"`
-	From   string `query:"from" maxLength:"40" doc:"As of a change; absent: now"`
+	Number string `path:"number" minLength:"1" maxLength:"32" doc:"Prefix"`
+	From   string `query:"from" maxLength:"40" doc:"When the removal takes effect, in the same formats as for a price change; default: now"`
 	Period string `query:"period" maxLength:"64" doc:"Only the price for these hours"`
 }
 
 func (s ratesAPI) closeRate(ctx context.Context, in *closeRate) (*object[client.Done], error) {
-	from, err := s.timeAt(in.ID, in.From)
+	from, err := s.book().TimeAt(in.ID, in.From)
 	if err != nil {
 		return nil, err
 	}
 	return s.remove(ctx, in.Key, &rates.SetRate{
-		Table: in.ID, Close: true, Row: rates.RateRow{Prefix: in.Number, From: core.InstantOf(from), Period: periodOf(in.Period)},
+		Table: in.ID, Close: true, Row: rates.RateRow{Prefix: in.Number, From: core.InstantOf(from), Period: ratebook.PeriodOf(in.Period)},
 	})
 }
 
-// rateVersions lists everything at once: a table has a few.
+// rateVersions lists a rate table's versions in a single page, because a table has only a few.
 func (s ratesAPI) rateVersions(ctx context.Context, in *getNamed) (*page[client.RateVersion], error) {
-	items, found := []client.RateVersion{}, false
-	var index uint64
-	s.cfg.State.View(func(st *fsm.State) {
-		var t rates.RateTable
-		t, found = st.Rates.RateTable(in.ID)
-		index = st.Index()
-		present := t.InForce(now())
-		for _, v := range st.Rates.RateVersions(in.ID) {
-			state := "unfinished"
-			switch {
-			case v.Version == present:
-				state = "in-force"
-			case v.From != 0:
-				state = "to-come"
-			case v.Version == t.Previous, v.Version == t.Active:
-				state = "before"
-			}
-			items = append(items, client.RateVersion{
-				Version: v.Version, State: state, Rows: v.Rows, Changes: v.Changes, Imported: view.Time(v.At), From: view.Time(v.From), Memo: v.Memo,
-			})
-		}
-	})
+	items, index, found := s.book().Versions(in.ID)
 	if !found {
 		return nil, problem.NotFound("rate table %q", in.ID).WithHint("tandem rate table list")
 	}
@@ -156,8 +84,8 @@ func (s ratesAPI) rateVersions(ctx context.Context, in *getNamed) (*page[client.
 type rateDiff struct {
 	Named
 	Paging
-	Old uint64 `query:"old" doc:"Version; absent: the one before that in force"`
-	New uint64 `query:"new" doc:"Version; absent: that in force"`
+	Old uint64 `query:"old" doc:"Older version; default: the version before the one in force"`
+	New uint64 `query:"new" doc:"Newer version; default: the version in force"`
 }
 
 func (s ratesAPI) rateDiff(ctx context.Context, in *rateDiff) (*page[client.RateDifference], error) {
@@ -165,37 +93,21 @@ func (s ratesAPI) rateDiff(ctx context.Context, in *rateDiff) (*page[client.Rate
 	if err != nil {
 		return nil, err
 	}
-	newer, err := s.version(in.ID, in.New)
+	newer, err := s.book().Version(in.ID, in.New)
 	if err != nil {
 		return nil, err
 	}
 	if in.Old == 0 {
-		if in.Old = newer.table.Previous; in.Old == 0 {
-			return nil, problem.New(http.StatusConflict, client.CodeConflict, "rate table %q has one version only", in.ID)
+		if in.Old = newer.Table.Previous; in.Old == 0 {
+			return nil, problem.New(http.StatusConflict, client.CodeConflict, "rate table %q has only one version", in.ID)
 		}
 	}
-	older, err := s.version(in.ID, in.Old)
+	older, err := s.book().Version(in.ID, in.Old)
 	if err != nil {
 		return nil, err
 	}
-	items, next := []client.RateDifference{}, ""
-	for d := range deck.Differences(older.rows.From(after), newer.rows.From(after)) {
-		if d.Prefix == after {
-			continue
-		}
-		if len(items) == in.Limit {
-			next = items[len(items)-1].Prefix
-			break
-		}
-		show := func(rows []rates.RateRow) (out []client.Rate) {
-			for i := range rows {
-				out = append(out, view.Rate(&rows[i]))
-			}
-			return out
-		}
-		items = append(items, client.RateDifference{Prefix: d.Prefix, Old: show(d.Old), New: show(d.New)})
-	}
-	return listed(ctx, items, next, newer.index), nil
+	items, next := ratebook.Differences(&older, &newer, after, in.Limit)
+	return listed(ctx, items, next, newer.Index), nil
 }
 
 type rollbackRates struct {

@@ -4,10 +4,9 @@ import (
 	"context"
 	"strconv"
 
+	"tandem/node/api/sheet"
 	"tandem/node/api/view"
 )
-
-const csvType = "text/csv"
 
 type csvAnswer struct {
 	Index       uint64 `header:"X-Tandem-Index"`
@@ -19,20 +18,17 @@ type csvAnswer struct {
 type exportRates struct {
 	Named
 	Reading
-	Version uint64 `query:"version" doc:"Of the table; absent: that in force"`
+	Version uint64 `query:"version" doc:"Version of the rate table; default: the version in force"`
 }
 
 func (s ratesAPI) exportRates(_ context.Context, in *exportRates) (*csvAnswer, error) {
-	l, err := s.version(in.ID, in.Version)
+	l, err := s.book().Version(in.ID, in.Version)
 	if err != nil {
 		return nil, err
 	}
-	body, err := view.RatesCSV(l.rows.From(""))
-	if err != nil {
-		return nil, err
-	}
+	body := view.RatesCSV(l.Rows.From(""))
 	return &csvAnswer{
-		Index: l.index, Type: csvType, Body: body,
+		Index: l.Index, Type: sheet.CSVType, Body: body,
 		Disposition: "attachment; filename=" + strconv.Quote(in.ID+".csv"),
 	}, nil
 }

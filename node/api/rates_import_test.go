@@ -14,7 +14,8 @@ import (
 	"tandem/node/client"
 )
 
-// clerk keeps a rate table that begins as sevenCodes. In its files and dates, @ is February of next year.
+// clerk maintains a rate table that starts with the rates in sevenCodes. In its files and dates, @ stands for February
+// of next year.
 type clerk struct {
 	t *testing.T
 	w *world
@@ -57,7 +58,7 @@ func allAt(price string) string { return strings.ReplaceAll(sevenCodes, ",1", ",
 
 const withStatus = "code,rate,effective date,end date,status\n"
 
-// byHalves prices the seven codes at 2 before noon and at 3 after it, from a date.
+// byHalves returns a deck that, from the given date, prices the seven prefixes at 2 before noon and at 3 after noon.
 func byHalves(date string) string {
 	file := "code,rate,period,effective date\n"
 	for code := range strings.FieldsSeq("4 44 45 46 47 48 49") {
@@ -66,7 +67,7 @@ func byHalves(date string) string {
 	return file
 }
 
-// A price begins and ends when it was said to, or the answer tells otherwise.
+// An imported price starts and ends on the dates given, unless the response says otherwise.
 func TestImportsKeepTheirDates(t *testing.T) {
 	for name, story := range map[string]func(c clerk){
 		"a dated list takes codes away on its day": func(c clerk) {
@@ -203,5 +204,40 @@ func TestRejectedImportCanBeRepeated(t *testing.T) {
 	}
 	if in, err := w.admin.ImportRates(t.Context(), "new", file, query); err != nil || in.Rows != 2000 {
 		t.Errorf("second attempt: %+v, %v", in, err)
+	}
+}
+
+// An import that does not understand a deck asks the user and changes nothing. The answers are saved for the next deck.
+func TestImportProfile(t *testing.T) {
+	w := newWorld(t)
+	ctx, c := t.Context(), w.as(client.RoleRouting)
+	if _, _, err := c.PutRateTable(ctx, "buy", client.RateTableSettings{Currency: "USD"}); err != nil {
+		t.Fatal(err)
+	}
+	file, before := []byte("Gold route\nCode,Rate,Per Call,Quality\n34,0.01,0.15,A\n"), w.index
+	asks := func(q client.ImportQuery) {
+		t.Helper()
+		_, err := c.ImportRates(ctx, "buy", file, q)
+		p := wants(t, err, http.StatusUnprocessableEntity, client.CodeUnanswered)
+		if len(p.Errors) != 3 || p.Reading.Columns[2].Samples[0] != "0.15" || p.Reading.Notes[0].Text != "Gold route" {
+			t.Errorf("%+v", p)
+		}
+	}
+	asks(client.ImportQuery{Accept: true})
+	answers := &client.DeckLayout{Columns: map[string]string{"connect_fee": "3"}, IgnoreColumns: []string{"4"}, IgnoreRows: []int{1}}
+	if _, err := c.ImportRates(ctx, "buy", file, client.ImportQuery{Layout: answers, DryRun: true}); err != nil || w.index != before {
+		t.Fatalf("dry run: %v, %d commands", err, w.index-before)
+	}
+	if _, err := c.ImportRates(ctx, "buy", file, client.ImportQuery{Layout: answers, Once: true}); err != nil {
+		t.Fatal(err)
+	}
+	asks(client.ImportQuery{})
+	if done, err := c.ImportRates(ctx, "buy", file, client.ImportQuery{Layout: answers}); err != nil || !done.Saved {
+		t.Fatalf("%+v, %v", done, err)
+	}
+	asks(client.ImportQuery{Once: true})
+	done, err := c.ImportRates(ctx, "buy", []byte("Quality,Per Call,Code,Rate\nB,0.2,34,0.01\nGold route\n"), client.ImportQuery{})
+	if err != nil || done.Saved || done.Altered != 1 || done.Reading.Rates[0].ConnectFee.String() != "0.20" {
+		t.Errorf("%+v, %v", done, err)
 	}
 }

@@ -12,14 +12,16 @@ import (
 	"tandem/fsm/rates"
 	"tandem/node/api/openapi"
 	"tandem/node/api/problem"
+	"tandem/node/api/sheet"
 	"tandem/node/client"
 	"tandem/node/office/deck"
 )
 
 func (s ratesAPI) addPriceLists(api huma.API) {
-	op := openapi.Tagged("rates", openapi.Operation(api, http.MethodPost, "/rate-tables/{id}/price-lists", "make-price-list", "Write the price list that a customer gets of a table"))
-	op.Responses["200"] = &huma.Response{Description: "The list", Content: map[string]*huma.MediaType{csvType: {}, workbookType: {}}}
-	openapi.Register(api, s.takingFile(op, "The body may be the list that the customer got before: changes are marked against it. Nothing is changed."), s.priceList)
+	op := openapi.Tagged("rates", openapi.Operation(api, http.MethodPost, "/rate-tables/{id}/price-lists", "make-price-list", "Create a rate deck from a rate table, to send to a customer"))
+	op.Responses["200"] = &huma.Response{Description: "The rate deck", Content: map[string]*huma.MediaType{sheet.CSVType: {}, sheet.WorkbookType: {}}}
+	openapi.Register(api, s.takingFile(op, "The optional body is the deck that the customer received last time. "+
+		"If you send it, the new deck marks the changes. Nothing is stored."), s.priceList)
 }
 
 type makePriceList struct {
@@ -30,21 +32,12 @@ type makePriceList struct {
 func (in *makePriceList) markup() (deck.Markup, error) {
 	var f problem.Fields
 	m := deck.Markup{
-		Percent:  parsedQuery(&f, "percent", in.Percent, billing.ParsePrice),
-		Fixed:    parsedQuery(&f, "fixed", in.Fixed, billing.ParsePrice),
-		Margin:   parsedQuery(&f, "min_margin", in.MinMargin, billing.ParsePrice),
-		Decimals: parsedQuery(&f, "decimals", in.Decimals, strconv.Atoi),
+		Percent:  problem.ParsedQuery(&f, "percent", in.Percent, billing.ParsePrice),
+		Fixed:    problem.ParsedQuery(&f, "fixed", in.Fixed, billing.ParsePrice),
+		Margin:   problem.ParsedQuery(&f, "min_margin", in.MinMargin, billing.ParsePrice),
+		Decimals: problem.ParsedQuery(&f, "decimals", in.Decimals, strconv.Atoi),
 	}
 	return m, f.Err()
-}
-
-// parsedQuery reads a parameter of the query, and notes it if it is wrong.
-func parsedQuery[T any](f *problem.Fields, name, text string, parse func(string) (T, error)) T {
-	v, err := parse(text)
-	if err != nil {
-		f.Add("query."+name, text, "%v", err)
-	}
-	return v
 }
 
 func (s ratesAPI) priceList(ctx context.Context, in *makePriceList) (*csvAnswer, error) {
@@ -52,12 +45,12 @@ func (s ratesAPI) priceList(ctx context.Context, in *makePriceList) (*csvAnswer,
 	if err != nil {
 		return nil, err
 	}
-	from, err := s.timeAt(in.ID, in.From)
+	from, err := s.book().TimeAt(in.ID, in.From)
 	if err != nil {
 		return nil, err
 	}
 	from = max(from, now())
-	l, err := s.priceListOf(in.ID, func(t rates.RateTable) uint64 { return t.InForce(from) })
+	l, err := s.book().PriceListOf(in.ID, func(t rates.RateTable) uint64 { return t.InForce(from) })
 	if err != nil {
 		return nil, err
 	}
@@ -65,12 +58,12 @@ func (s ratesAPI) priceList(ctx context.Context, in *makePriceList) (*csvAnswer,
 	if err != nil {
 		return nil, err
 	}
-	rows, err := markup.Apply(l.rows.From(""))
+	rows, err := markup.Apply(l.Rows.From(""))
 	if err != nil {
 		return nil, problem.BadField("query", "", "%v", err)
 	}
-	out := &csvAnswer{Index: l.index, Disposition: "attachment; filename=" + strconv.Quote(in.ID+"."+in.Format)}
-	out.Body, out.Type, err = tableFile(in.Format, deck.Offer(rows, before, l.table.Currency, core.InstantOf(from)))
+	out := &csvAnswer{Index: l.Index, Disposition: "attachment; filename=" + strconv.Quote(in.ID+"."+in.Format)}
+	out.Body, out.Type, err = sheet.Write(in.Format, deck.Offer(rows, before, l.Table.Currency, core.InstantOf(from)))
 	return out, err
 }
 
@@ -82,9 +75,9 @@ func previousList(ctx context.Context) (*deck.Deck, error) {
 	d, err := deck.Read(file, deck.Options{MaxRows: maxRowsFor(ctx)})
 	switch {
 	case err != nil:
-		return nil, unreadable(err, "send the previous list as the customer got it")
+		return nil, sheet.Unreadable(err, "send the previous rate deck exactly as the customer received it")
 	case d.Wrong > 0:
-		return nil, wrongRows(d)
+		return nil, sheet.WrongRows(d)
 	}
 	return d, nil
 }

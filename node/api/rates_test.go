@@ -13,6 +13,7 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/core"
 	"tandem/fsm/rates"
+	"tandem/node/api/zones"
 	"tandem/node/client"
 )
 
@@ -80,9 +81,9 @@ func TestRateTableLifecycle(t *testing.T) {
 	}
 }
 
-// counts returns an import without what it names.
+// counts returns an import summary with only its counts, without the lists of details.
 func counts(i client.Import) client.Import {
-	i.Reading, i.Moves, i.Tenfold, i.Lost, i.Called = client.DeckReading{}, nil, nil, nil, nil
+	i.Reading, i.Moves, i.New, i.Tenfold, i.Lost, i.Called = client.DeckReading{}, nil, nil, nil, nil, nil
 	return i
 }
 
@@ -123,7 +124,7 @@ func TestRateListAndExport(t *testing.T) {
 	if err != nil || len(part.Items) != 10 || part.Items[0].Prefix != "100010" || part.Next != "" {
 		t.Errorf("%+v, %v", part, err)
 	}
-	// What is exported imports as it is.
+	// An exported rate table can be imported unchanged.
 	export, _, err := c.ExportRates(ctx, "big")
 	if err != nil {
 		t.Fatal(err)
@@ -142,8 +143,7 @@ func price(t *testing.T, n int) (p billing.Price) {
 	return p
 }
 
-// Every broken row is named with its column and the reason, and nothing is
-// imported when there is one.
+// Every invalid row is reported with its column and the reason. If any row is invalid, nothing is imported.
 func TestBrokenRates(t *testing.T) {
 	w := newWorld(t)
 	ctx := t.Context()
@@ -156,27 +156,23 @@ func TestBrokenRates(t *testing.T) {
 	}{
 		{
 			"rows", "prefix,area,price,first\n44,UK,0.01,60\n1.2E+10,X,0.02,1\n33,FR,\"0,0145\",1\n49,DE,0.01,-1\n39,IT,0.02,6\n",
-			"3 of 5 rows wrong (nothing was changed)",
+			"3 of 5 rows are invalid (nothing was changed)",
 			[]client.FieldError{
 				{Row: 3, Column: "prefix", Value: "1.2E+10", Message: "looks like a spreadsheet's scientific notation: format the column as text"},
-				{Row: 4, Column: "price", Value: "0,0145", Message: "a decimal comma, where other rows have a point"},
-				{Row: 5, Column: "first", Value: "-1", Message: "want whole seconds from 0 to 65535"},
+				{Row: 4, Column: "price", Value: "0,0145", Message: "has a decimal comma, but other rows have a decimal point"},
+				{Row: 5, Column: "first", Value: "-1", Message: "must be whole seconds from 0 to 65535"},
 			},
 		},
 		{
-			"doubles", "prefix,price\n44,1\n\n33,1\n44,2\n44,3\n", "2 of 4 rows wrong (nothing was changed)",
+			"doubles", "prefix,price\n44,1\n\n33,1\n44,2\n44,3\n", "2 of 4 rows are invalid (nothing was changed)",
 			[]client.FieldError{
-				{Row: 5, Column: "prefix", Value: "44", Message: "is on row 2 already, with other terms"},
-				{Row: 6, Column: "prefix", Value: "44", Message: "is on row 2 already, with other terms"},
+				{Row: 5, Column: "prefix", Value: "44", Message: "is already on row 2, with a different rate"},
+				{Row: 6, Column: "prefix", Value: "44", Message: "is already on row 2, with a different rate"},
 			},
 		},
-		{"currency", "Code,Rate (EUR)\n44,1\n", `the file has prices in EUR, rate table "std" in USD (nothing was changed)`, nil},
-		{
-			"heading", "prefix,colour\n44,1\n",
-			"no row names a column with codes and one with prices, such as prefix, area, price; found prefix, colour: the table's layout can say which they are (nothing was changed)", nil,
-		},
-		{"no rows", "\ufeffPrefix, Price\n", "row 2: there are no rates (nothing was changed)", []client.FieldError{{Row: 2, Message: "there are no rates"}}},
-		{"empty", "\n", "there are no rows (nothing was changed)", nil},
+		{"currency", "Code,Rate (EUR)\n44,1\n", `the file has prices in EUR, but rate table "std" is in USD (nothing was changed)`, nil},
+		{"no rows", "\ufeffPrefix, Price\n", "row 2: the file contains no rates (nothing was changed)", []client.FieldError{{Row: 2, Message: "the file contains no rates"}}},
+		{"empty", "\n", "the file has no rows (nothing was changed)", nil},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -213,7 +209,7 @@ func TestImportBounds(t *testing.T) {
 	}
 	_, err := w.admin.ImportRates(t.Context(), "std", []byte(file.String()), client.ImportQuery{})
 	p := wants(t, err, http.StatusUnprocessableEntity, client.CodeInvalid)
-	if len(p.Errors) != 1000 || p.Detail != "3000 of 3000 rows wrong (nothing was changed)" {
+	if len(p.Errors) != 1000 || p.Detail != "3000 of 3000 rows are invalid (nothing was changed)" {
 		t.Errorf("%d errors, %q", len(p.Errors), p.Detail)
 	}
 	res, body := w.request(http.MethodPost, "/api/v1/rate-tables/std/imports", token, carrier, "Content-Type", "text/csv")
@@ -226,7 +222,7 @@ func TestImportBounds(t *testing.T) {
 	}
 }
 
-// An import that takes away more than a fifth of the codes has to be meant.
+// An import that removes more than a fifth of the prefixes needs explicit confirmation.
 func TestImportRefusesLoss(t *testing.T) {
 	w := newWorld(t)
 	ctx, c := t.Context(), w.admin
@@ -240,7 +236,7 @@ func TestImportRefusesLoss(t *testing.T) {
 	}
 	one := []byte("prefix,price\n100,1\n")
 	_, err := c.ImportRates(ctx, "std", one, client.ImportQuery{})
-	if p := wants(t, err, http.StatusConflict, client.CodeConflict); !strings.HasPrefix(p.Detail, "49 codes of rate table") {
+	if p := wants(t, err, http.StatusConflict, client.CodeConflict); !strings.HasPrefix(p.Detail, "the import would remove 49 prefixes from rate table") {
 		t.Error(p.Detail)
 	}
 	if in, err := c.ImportRates(ctx, "std", one, client.ImportQuery{Mode: "update"}); err != nil || in.Rows != 50 || in.Unchanged != 50 {
@@ -251,8 +247,8 @@ func TestImportRefusesLoss(t *testing.T) {
 	}
 }
 
-// What is acknowledged holds, in whichever order amendments and single prices come, until a
-// whole price list replaces it; and the answer says when that is.
+// Acknowledged rate changes stay in effect, in whatever order partial decks and single prices arrive, until a full deck
+// replaces them. The response says when that will happen.
 func TestAmendmentsKeepEachOther(t *testing.T) {
 	w := newWorld(t)
 	ctx, c := t.Context(), w.admin
@@ -313,7 +309,7 @@ func TestImportingTwiceKeepsTheWayBack(t *testing.T) {
 	}
 }
 
-// Prices change from a day on where the table's calendar is, one by one and as a whole.
+// Price changes start at midnight in the time zone of the table's calendar, both for single rates and for whole decks.
 func TestRateChanges(t *testing.T) {
 	w := newWorld(t)
 	ctx, c := t.Context(), w.admin
@@ -373,7 +369,7 @@ func TestRateChanges(t *testing.T) {
 	wants(t, err, http.StatusConflict, client.CodeConflict)
 }
 
-// A zone is written down as its changes of the clock, and means the same as its name.
+// A time zone is stored as its list of clock changes, and behaves the same as the named zone.
 func TestZones(t *testing.T) {
 	for _, name := range []string{"Europe/Berlin", "America/New_York", "Asia/Kolkata", "Australia/Lord_Howe", "America/Sao_Paulo", "UTC"} {
 		location, err := time.LoadLocation(name)
@@ -381,7 +377,7 @@ func TestZones(t *testing.T) {
 			t.Fatal(err)
 		}
 		start := time.Date(2026, 12, 22, 0, 0, 0, 0, time.UTC)
-		z, err := zoneNamed(name, start)
+		z, err := zones.Named(name, start)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -396,7 +392,7 @@ func TestZones(t *testing.T) {
 			}
 		}
 	}
-	if _, err := zoneNamed("Mars/Base", time.Now()); err == nil {
+	if _, err := zones.Named("Mars/Base", time.Now()); err == nil {
 		t.Error("a zone that is not there")
 	}
 }

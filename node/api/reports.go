@@ -7,13 +7,16 @@ import (
 	"mime"
 	"net/http"
 	"slices"
+	"strings"
 
 	"github.com/danielgtaylor/huma/v2"
 
 	"tandem/fsm"
+	"tandem/fsm/access"
 	"tandem/fsm/ledger"
 	"tandem/node/api/openapi"
 	"tandem/node/api/problem"
+	"tandem/node/api/rights"
 	"tandem/node/api/view"
 	"tandem/node/client"
 	"tandem/node/data/stats"
@@ -21,8 +24,8 @@ import (
 	"tandem/node/office/report/export"
 )
 
-// reports serves reports. One can take a core for seconds, so they wait for their turn:
-// the staff's in one queue, and those of customers and agents in another.
+// reports handles report requests. A report can occupy a CPU core for seconds, so requests are queued. The staff has
+// one queue, and customers and resellers share another.
 type reports struct {
 	server          *server
 	staff, confined chan struct{} // capacity 1
@@ -33,15 +36,15 @@ func (s callsAPI) addReports(api huma.API) {
 	op := func(method, path, id, summary string, roles ...string) huma.Operation {
 		return openapi.Tagged("reports", openapi.Operation(api, method, path, id, summary, roles...))
 	}
-	file := op(http.MethodGet, "/reports/{id}/file", "export-report", "Make a report or a statement as CSV, XLSX or PDF")
+	file := op(http.MethodGet, "/reports/{id}/file", "export-report", "Export a report or statement as CSV, XLSX or PDF")
 	file.Responses["200"] = &huma.Response{Description: "The file", Content: map[string]*huma.MediaType{}}
 	for _, mediaType := range export.Types {
 		file.Responses["200"].Content[mediaType] = &huma.MediaType{}
 	}
-	openapi.Register(api, op(http.MethodGet, "/reports", "list-reports", "List the reports that can be made"), x.list)
-	openapi.Register(api, op(http.MethodGet, "/reports/{id}", "get-report", "Make a report or a statement"), x.get)
+	openapi.Register(api, op(http.MethodGet, "/reports", "list-reports", "List the available reports"), x.list)
+	openapi.Register(api, op(http.MethodGet, "/reports/{id}", "get-report", "Run a report or statement"), x.get)
 	huma.Register(api, file, x.file)
-	openapi.Register(api, op(http.MethodDelete, "/statistics", "rebuild-statistics", "Drop this node's sums, and count its records again", client.RoleOperator), x.rebuild)
+	openapi.Register(api, op(http.MethodDelete, "/statistics", "rebuild-statistics", "Rebuild this node's statistics from its CDRs", client.RoleOperator), x.rebuild)
 	s.addReportSettings(api)
 }
 
@@ -49,13 +52,16 @@ func (s *server) reportMaker() report.Maker {
 	return report.Maker{State: s.cfg.State, Stats: s.cfg.Stats}
 }
 
-// reportsFor returns the reports that the asker may have, and the account that it is confined to.
+// reportsFor returns the reports that the API user may request, and the account to which the user is restricted.
 func reportsFor(ctx context.Context) (kinds []client.ReportKind, own string) {
 	allowed, own := []string{"statement", "bill", "profit"}, confinedTo(ctx)
 	if p, confined := portalOf(asking(ctx)); confined {
 		if allowed, own = []string{"statement", "bill"}, p.ID; p.Type == ledger.Vendor {
 			allowed[1] = "settlement"
 		}
+	}
+	if who := asking(ctx); who.token.Role == access.RoleCustom {
+		return slices.DeleteFunc(report.Kinds(), func(k client.ReportKind) bool { return !rights.SeesReport(who.rights, k.Name) }), ""
 	}
 	if own == "" {
 		return report.Kinds(), ""
@@ -78,14 +84,15 @@ func (x reports) list(ctx context.Context, _ *Reading) (*page[client.ReportKind]
 	return listed(ctx, kinds, "", 0), nil
 }
 
-// Reporting is what a report is asked for with.
+// Reporting holds the parameters of a report request.
 type Reporting struct {
 	Named
 	Reading
 	client.ReportQuery
 }
 
-// narrow confines the query of a customer, a carrier or an agent, and returns the asker's queue.
+// narrow restricts a report query to the user's own customer, carrier or reseller account. It returns the queue in
+// which this user's reports wait to be generated.
 func (x reports) narrow(ctx context.Context, in *Reporting) (chan struct{}, error) {
 	kinds, own := reportsFor(ctx)
 	i := slices.IndexFunc(kinds, func(k client.ReportKind) bool { return k.Name == in.ID })
@@ -94,8 +101,8 @@ func (x reports) narrow(ctx context.Context, in *Reporting) (chan struct{}, erro
 		return nil, problem.NotFound("report %q", in.ID).WithHint("tandem report --help")
 	case own == "":
 		return x.staff, nil
-	case in.By != "" && !slices.Contains(kinds[i].By, in.By):
-		return nil, problem.BadField("query.by", in.By, "is not possible for your account")
+	case in.By != "" && !slices.Contains(kinds[i].By, report.Grouping(in.By)):
+		return nil, problem.BadField("query.by", in.By, "is not available for your account. The groupings are %s", cmp.Or(strings.Join(kinds[i].By, ", "), "fixed"))
 	}
 	in.ReportQuery = client.ReportQuery{
 		By: in.By, Period: in.Period, From: in.From, To: in.To, Zone: in.Zone, Sort: in.Sort, Limit: in.Limit, Account: cmp.Or(in.Account, own),
@@ -105,7 +112,7 @@ func (x reports) narrow(ctx context.Context, in *Reporting) (chan struct{}, erro
 		x.server.cfg.State.View(func(st *fsm.State) { allowed = st.Ledger.InBranch(own, in.Account) })
 	}
 	if !allowed {
-		return nil, problem.NotFound("the account").WithHint("you see account %q only, and its customers if it is an agent", own)
+		return nil, problem.NotFound("account").WithHint("you can see only account %q, and its customers if it is a reseller", own)
 	}
 	if in.ID == "profit" {
 		in.Agent, in.Account = in.Account, ""
@@ -113,7 +120,7 @@ func (x reports) narrow(ctx context.Context, in *Reporting) (chan struct{}, erro
 	return x.confined, nil
 }
 
-// make makes a report when it is the asker's turn, and hands it to use.
+// make waits for the user's turn in the report queue, generates the report, and passes it to the callback.
 func (x reports) make(ctx context.Context, in *Reporting, use func(*client.Report) error) error {
 	queue, err := x.narrow(ctx, in)
 	if err != nil {
@@ -134,7 +141,7 @@ func (x reports) make(ctx context.Context, in *Reporting, use func(*client.Repor
 	return x.server.reportProblem(err)
 }
 
-// reportProblem turns an error of reports or statistics, which may be nil, into a problem.
+// reportProblem converts an error from reports or statistics to a problem. The error may be nil.
 func (s *server) reportProblem(err error) error {
 	switch wrong, _ := errors.AsType[*report.QueryError](err); {
 	case err == nil:
@@ -142,13 +149,14 @@ func (s *server) reportProblem(err error) error {
 	case wrong != nil:
 		return problem.BadField("query."+wrong.Field, wrong.Value, "%s", wrong.Problem)
 	case report.TooLarge(err):
-		return problem.New(http.StatusRequestEntityTooLarge, client.CodeTooLarge, "%v", err).WithHint("ask for one account, less time, a whole month, or whole days with zone UTC")
+		return problem.New(http.StatusRequestEntityTooLarge, client.CodeTooLarge, "%v", err).WithHint("select one account " +
+			"or a shorter period; a report also needs less data if its period consists of whole months or whole UTC days")
 	case errors.Is(err, export.ErrTooLong):
-		return problem.New(http.StatusRequestEntityTooLarge, client.CodeTooLarge, "%v", err).WithHint("take xlsx or csv")
+		return problem.New(http.StatusRequestEntityTooLarge, client.CodeTooLarge, "%v", err).WithHint("export it as XLSX or CSV instead")
 	case errors.Is(err, stats.ErrDamaged):
 		return problem.New(http.StatusInternalServerError, client.CodeInternal, "%v", err).WithHint("tandem report rebuild")
 	case errors.Is(err, report.ErrIncomplete), errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
-		p := problem.New(http.StatusServiceUnavailable, client.CodeBusy, "no report was made: %v", err).WithHint("try again later, or ask another node")
+		p := problem.New(http.StatusServiceUnavailable, client.CodeBusy, "the report could not be created: %v", err).WithHint("try again later, or use another node")
 		p.RetryAfter = retryAfter
 		return p
 	}
@@ -171,7 +179,7 @@ type exportReport struct {
 func (x reports) file(ctx context.Context, in *exportReport) (*huma.StreamResponse, error) {
 	var file export.File
 	err := x.make(ctx, &in.Reporting, func(r *client.Report) (err error) {
-		if r.Partial && in.Format == "csv" { // it has no place for the warning
+		if r.Partial && in.Format == "csv" { // CSV cannot carry a warning that the report is incomplete
 			return report.ErrIncomplete
 		}
 		file, err = export.As(in.Format, r)

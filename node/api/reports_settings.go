@@ -31,15 +31,15 @@ func (s callsAPI) addReportSettings(api huma.API) {
 
 func checkLogo(l *exports.Letterhead, _ map[string]any) error {
 	if _, err := export.Logo(l.Logo); l.Logo != "" && err != nil {
-		return problem.BadField("body.logo", shown(l.Logo), "%v", err)
+		return problem.BadField("body.logo", problem.Shown(l.Logo), "%v", err)
 	}
 	return nil
 }
 
-// checkSchedule refuses now what would fail when the first mail is due.
+// checkSchedule validates a report schedule when it is saved, so that errors do not wait until the first email is due.
 func (s callsAPI) checkSchedule(r *exports.ReportSchedule, _ map[string]any) error {
 	_, err := s.reportMaker().Check(r.Report, client.ReportQuery{By: r.By, Account: r.Account, Period: "1m"})
-	if wrong, ok := errors.AsType[*report.QueryError](err); ok && wrong.Value != "" {
+	if wrong, ok := errors.AsType[*report.QueryError](err); ok && wrong.Value != "" && r.Report != exports.LowBalance {
 		return problem.BadField("body."+wrong.Field, wrong.Value, "%s", wrong.Problem)
 	}
 	return nil
@@ -47,7 +47,7 @@ func (s callsAPI) checkSchedule(r *exports.ReportSchedule, _ map[string]any) err
 
 func checkTimeZone(a *ledger.Account, _ map[string]any) error {
 	if _, err := report.LoadZone(a.TimeZone); err != nil {
-		return problem.BadField("body.time_zone", shown(a.TimeZone), "%v", err)
+		return problem.BadField("body.time_zone", problem.Shown(a.TimeZone), "%v", err)
 	}
 	return nil
 }

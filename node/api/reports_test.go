@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/exports"
 	"tandem/fsm/ledger"
+	"tandem/fsm/rates"
 	"tandem/node/client"
 	"tandem/node/office/report"
 )
@@ -44,7 +46,7 @@ func TestStatement(t *testing.T) {
 		}
 	}
 
-	// A transfer that this node lacks would falsify every balance before it.
+	// A transfer that is missing on this node would make every earlier balance wrong.
 	w.mu.Lock()
 	w.index++
 	w.state.Apply(w.index, fsm.Entry{At: w.at, Commands: []core.Command{{Body: &ledger.TopUp{Account: "bakery", Amount: 1}}}})
@@ -54,6 +56,43 @@ func TestStatement(t *testing.T) {
 	}
 	if r, err := w.admin.Report(t.Context(), "bill", client.ReportQuery{}); err != nil || !r.Partial {
 		t.Errorf("not partial: %+v, %v", r, err)
+	}
+}
+
+// The area has a longer prefix than the rate, so its name cannot be derived from the rate's prefix.
+func TestAreaNameInReports(t *testing.T) {
+	w := newWorld(t)
+	call := w.resale()
+	w.must(&fsm.Put{Record: &rates.RateTable{ID: "plain", Currency: "USD"}})
+	w.must(&rates.ImportRates{Table: "plain", Version: 1, Rows: rates.PackRates([]rates.RateRow{{Prefix: "1", Price: 100e6, First: 1, Next: 1}})})
+	w.must(&rates.ActivateRates{Table: "plain", Version: 1, Rows: 1})
+	w.must(&fsm.Put{Record: &ledger.Account{ID: "diner", Type: ledger.Client, Currency: "USD", RateTable: "plain", AllowDebt: true}})
+	for id, area := range map[string]client.AreaSettings{
+		"ny": {Name: "New York", Prefixes: []string{"1212"}}, "berlin": {Name: "Berlin", Prefixes: []string{"4930"}},
+	} {
+		if _, _, err := w.admin.PutArea(t.Context(), id, area); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, c := range [][2]string{{"diner", "12125550100"}, {"diner", "13125550100"}, {"bakery", "4930123"}} {
+		call.Account, call.Callee, call.Reference, call.Vendor = c[0], c[1], c[1], ""
+		if _, _, err := w.admin.ChargeExternal(t.Context(), call); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, kind := range []string{"profit", "bill", "traffic"} {
+		r, err := w.admin.Report(t.Context(), kind, client.ReportQuery{By: "area", Period: "today"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		var names []string
+		for _, row := range r.Tables[0].Rows {
+			names = append(names, row[0])
+		}
+		slices.Sort(names)
+		if got := strings.Join(slices.Compact(names), ", "); got != "1, Germany, New York" { // Germany may have a row per currency
+			t.Errorf("%s: destinations %s", kind, got)
+		}
 	}
 }
 
@@ -77,7 +116,7 @@ func TestWrongReportQueries(t *testing.T) {
 	w.resale()
 	w.must(&ledger.ForgetDays{Before: core.DayOf(w.at)})
 	for query, field := range map[string]string{
-		"bill?by=colour": "by", "bill?account=eurotel": "account", "statement": "account", "statement?account=nobody": "account",
+		"bill?by=colour": "by", "profit?by=reseller": "by", "bill?account=eurotel": "account", "statement": "account", "statement?account=nobody": "account",
 		"profit?account=north&gateway=x": "gateway", "traffic?agent=north": "agent", "top?sort=beauty": "sort", "top?zone=../etc": "zone",
 		"traffic?by=5m&period=2000h": "by", "balance?period=yesterday": "from",
 	} {
@@ -87,7 +126,7 @@ func TestWrongReportQueries(t *testing.T) {
 	}
 }
 
-// Agents, customers and carriers try every report with every selection.
+// Resellers, customers and carriers try every report with every filter.
 func TestReportsAreConfined(t *testing.T) {
 	w := newWorld(t)
 	w.resale()

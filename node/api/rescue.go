@@ -9,7 +9,7 @@ import (
 	"tandem/node/client"
 )
 
-// RescueLifetime is how long a rescue token is good.
+// RescueLifetime is how long a rescue token is valid.
 const RescueLifetime = 10 * time.Minute
 
 const (
@@ -17,13 +17,13 @@ const (
 	rescueFile = "rescue.sha256"
 )
 
-// Rescue is the way back in when all passwords and tokens are lost. It returns an
-// administrator's token that one node accepts for a short while: the node to whose data
-// directory the caller can write, and whose keys they could take anyway.
+// Rescue restores access when all passwords and tokens are lost. It writes a short-lived administrator token to a
+// node's data directory and returns the token. Only that node accepts it. This is safe, because anyone who can write to
+// the directory could take the node's keys anyway.
 func Rescue(dataDir string) (string, error) {
 	made := client.Credential{ID: rescueID, Secret: client.NewCredential().Secret}
 	hash := made.Hash()
-	dir, err := os.OpenRoot(dataDir) // root must not follow a link that the node's user has laid
+	dir, err := os.OpenRoot(dataDir) // when run as root, do not follow symlinks created by the node's user
 	if err != nil {
 		return "", err
 	}
@@ -31,10 +31,11 @@ func Rescue(dataDir string) (string, error) {
 	if err := dir.WriteFile(rescueFile, hash[:], 0o644); err != nil {
 		return "", err
 	}
-	return made.String(), dir.Chmod(rescueFile, 0o644) // whatever root's umask is, the node has to read it
+	return made.String(), dir.Chmod(rescueFile, 0o644) // the node must be able to read the file regardless of root's umask
 }
 
-// rescueToken returns the token that [Rescue] has made for this node, while it is good.
+// rescueToken returns the short-lived administrator token that [Rescue] created to restore access to this node. It
+// returns false if there is no such token or the token has expired.
 func (s *server) rescueToken() (token access.Token, found bool) {
 	file := filepath.Join(s.cfg.DataDir, rescueFile)
 	if info, err := os.Stat(file); s.cfg.DataDir == "" || err != nil || time.Since(info.ModTime()).Abs() > RescueLifetime {

@@ -3,7 +3,6 @@ package api
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"net/http"
 	"reflect"
@@ -14,22 +13,28 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/core"
 	"tandem/fsm/schema"
+	"tandem/node/api/listing"
 	"tandem/node/api/openapi"
 	"tandem/node/api/problem"
+	"tandem/node/api/redact"
 	"tandem/node/client"
 )
 
-// resource is an entity as the API serves it: R is its record, S and T are the client's
-// types of its settings and of the whole object. Settings pass by their description; the
-// functions, any of which may be nil, are for what is not a plain setting.
+// resource serves one entity through the API. R is the entity's record in the state. S and T are the types in package
+// client for its settings and for the whole object. Plain settings are converted automatically from their schema.
+// Everything else is done by the optional callbacks in this struct.
 type resource[R core.Record, S client.Settings, T any] struct {
 	server  *server  // not embedded: each resource would get a copy of all its methods
-	tag     string   // of its operations in OpenAPI
-	roles   []string // who may change it
-	readers []string // who may see it; empty: all staff
-	// status shows what the state counts, detail what is too much for a list.
+	tag     string   // OpenAPI tag of the resource's operations
+	roles   []string // roles that may change the resource
+	readers []string // roles that may read the resource; empty means all staff
+	// The function "status" fills in an object's status fields. The function "detail" fills in the fields that are too
+	// large to be shown in lists.
 	status, detail func(*fsm.State, R, *T)
-	// prepare does for a changed record what Apply cannot, such as sealing a password.
+	// forList is called once for each list request. It returns a function that fills in the fields that an object has
+	// only when it is shown in a list.
+	forList func(context.Context) func(*fsm.State, R, *T)
+	// prepare does the work on a changed object that the state machine cannot do, such as encrypting a password.
 	prepare func(r R, given map[string]any) error
 }
 
@@ -38,7 +43,7 @@ func (resource[R, S, T]) entity() *core.Entity {
 	return settings.Entity()
 }
 
-// Named is an object's name in a path.
+// Named holds the object name from a URL path.
 type Named struct {
 	ID string `path:"id" minLength:"1" maxLength:"64"`
 }
@@ -61,7 +66,8 @@ type deleteSeen struct {
 
 type listObjects struct {
 	Paging
-	Account string `query:"account" maxLength:"64" doc:"Only those that belong to this account"`
+	listing.Query
+	Account string `query:"account" maxLength:"64" doc:"Only objects that belong to this account"`
 }
 
 // serve registers the five operations of the resource.
@@ -71,23 +77,24 @@ func (x resource[R, S, T]) serve(api huma.API) {
 	op := func(method, path, id, summary string, roles ...string) huma.Operation {
 		o := openapi.Tagged(x.tag, openapi.Operation(api, method, path, fmt.Sprintf(id, name), fmt.Sprintf(summary, e.Name()), roles...))
 		o.Description = e.Help + ". "
-		o.SkipValidateBody = true // the description does that, as it does for flags and files
+		o.SkipValidateBody = true // package schema validates the body, as it does for flags and files
 		return o
 	}
 	put := op(http.MethodPut, one, "put-%s", "Create one %s, or replace all its settings", x.roles...)
-	put.Description += "What is there is replaced only with If-Match or replace=true; PATCH changes single settings and leaves the others alone."
+	put.Description += "An existing object is replaced only if you send If-Match or replace=true. To change single settings, use PATCH."
 	put.RequestBody = openapi.BodyOf("application/json", api.OpenAPI().Components.Schemas.Schema(reflect.TypeFor[S](), true, ""))
 	patch := op(http.MethodPatch, one, "patch-%s", "Change some settings of one %s", x.roles...)
 	patch.RequestBody = openapi.BodyOf("application/merge-patch+json", &huma.Schema{
-		Type: huma.TypeObject, Description: "The settings that change, as in PUT; null: back to the default (RFC 7396)",
+		Type: huma.TypeObject, Description: "The settings to change, in the same format as for PUT. A null resets a setting to its default (RFC 7396).",
 	})
-	openapi.Register(api, op(http.MethodGet, e.Path, "list-%ss", "List %ss", x.readers...), x.list)
+	ending := strings.TrimPrefix(core.Plural(e.Name()), e.Name())
+	openapi.Register(api, op(http.MethodGet, e.Path, "list-%s"+ending, "List %s"+ending, x.readers...), x.list)
 	get := op(http.MethodGet, one, "get-%s", "Show one %s", x.readers...)
 	openapi.Register(api, get, x.get)
 	openapi.Register(api, put, x.put)
 	openapi.Register(api, patch, x.patch)
 	x.server.editors[e.Kind] = editor{read: &get, write: &patch, put: withoutAnswer(x.put), patch: withoutAnswer(x.patch)}
-	openapi.Register(api, op(http.MethodDelete, one, "delete-%s", "Delete one %s that is not in use; live calls go on", x.roles...), x.delete)
+	openapi.Register(api, op(http.MethodDelete, one, "delete-%s", "Delete one %s that is not in use; live calls continue", x.roles...), x.delete)
 }
 
 func (x resource[R, S, T]) list(ctx context.Context, in *listObjects) (*page[T], error) {
@@ -95,33 +102,31 @@ func (x resource[R, S, T]) list(ctx context.Context, in *listObjects) (*page[T],
 	if err != nil {
 		return nil, err
 	}
-	var records []core.Record
-	var items []T
-	var index uint64
-	next := ""
-	x.server.cfg.State.View(func(st *fsm.State) {
-		switch agent := confinedTo(ctx); {
-		case agent != "" && in.Account == "":
-			records = st.Access.BranchRecords(agent, x.entity(), after, in.Limit)
-		case agent != "" && !st.Ledger.InBranch(agent, in.Account):
-		case in.Account == "":
-			records = st.Records(x.entity(), after, in.Limit)
-		default: // chosen before the page is cut, or its cursor would name an object of another account
-			records = st.RecordsOf(in.Account, x.entity(), after, in.Limit)
-		}
-		if index = st.Index(); len(records) == in.Limit {
-			next = records[len(records)-1].Subject().ID
-		}
-		for _, r := range records {
-			items = append(items, shownBy(st, r.(R), x.status))
-		}
-	})
-	for i, r := range records { // outside the view, for which Apply waits
-		if err := showSettings(r, schema.Of(r).Where(func(f *schema.Field) bool { return !f.Bulky }), &items[i]); err != nil {
-			return nil, err
-		}
+	var extra func(*fsm.State, R, *T)
+	if x.forList != nil {
+		extra = x.forList(ctx)
 	}
-	return listed(ctx, items, next, index), nil
+	who, e, index := asking(ctx), x.entity(), uint64(0)
+	read := func(after string, limit int) (rows []listing.Row) {
+		x.server.cfg.State.View(func(st *fsm.State) {
+			for _, r := range listing.Records(st, e, who.token.Agent, in.Account, after, limit) {
+				rows = append(rows, listing.Row{Record: r, Object: new(shownBy(st, r.(R), x.status, extra))})
+			}
+			index = cmp.Or(index, st.Index())
+		})
+		return rows
+	}
+	source := listing.Source{Entity: e, Object: new(T), Read: read, Visible: redact.VisibleFields(who.token.Role, e.Kind)}
+	found, err := listing.Find(ctx, source, in.Query, after, in.Limit)
+	if err != nil {
+		return nil, err
+	}
+	out := listed[T](ctx, nil, found.Next, index)
+	for _, row := range found.Rows {
+		out.Body.Items = append(out.Body.Items, *row.Object.(*T))
+	}
+	out.Body.Totals = found.Totals
+	return out, nil
 }
 
 func shownBy[R, T any](st *fsm.State, r R, shows ...func(*fsm.State, R, *T)) (out T) {
@@ -133,22 +138,12 @@ func shownBy[R, T any](st *fsm.State, r R, shows ...func(*fsm.State, R, *T)) (ou
 	return out
 }
 
-// showSettings writes the name of a record and some of its settings into the client's object.
-func showSettings(r core.Record, fields schema.Fields, out any) error {
-	members := fields.Export()
-	members[fsm.EntityOf(r.Subject().Kind).Key] = r.Subject().ID
-	text, err := json.Marshal(members)
-	if err != nil {
-		return err
-	}
-	return json.Unmarshal(text, out)
-}
-
 func (x resource[R, S, T]) get(_ context.Context, in *getNamed) (*object[T], error) {
 	return x.find(in.ID, 0)
 }
 
-// find answers with an object, as of the index of its change if there was one.
+// find looks up an object by ID and returns it as an API response. The argument "changed" is the log index at which
+// this request modified the object, or 0 if it did not.
 func (x resource[R, S, T]) find(id string, changed uint64) (*object[T], error) {
 	about := core.Subject{Kind: x.entity().Kind, ID: id}
 	var r core.Record
@@ -159,14 +154,9 @@ func (x resource[R, S, T]) find(id string, changed uint64) (*object[T], error) {
 		}
 	})
 	if r == nil {
-		return nil, missing(about)
+		return nil, problem.Missing(about)
 	}
-	return out, showSettings(r, schema.Of(r), &out.Body)
-}
-
-func missing(about core.Subject) error {
-	command, flags := client.CommandOf(fsm.EntityOf(about.Kind))
-	return problem.NotFound("%s", about).WithHint("tandem %s list%s", command, flags)
+	return out, listing.ShowSettings(r, schema.Of(r), &out.Body)
 }
 
 func (x resource[R, S, T]) delete(ctx context.Context, in *deleteSeen) (*object[client.Done], error) {

@@ -22,7 +22,7 @@ func TestMappingGatewayLifecycle(t *testing.T) {
 	ctx, c := t.Context(), w.admin
 	settings := client.MappingSettings{
 		Account: "acme", Addrs: []string{"192.0.2.20", "2001:db8::/64"}, Port: 5070, TechPrefix: "99", MaxCalls: 10, MaxCPS: 5,
-		RateTable: "retail", Routes: []string{"telco-out"}, DenyRoutes: true, Media: "must-on", Source: "strict", NAT: true,
+		RateTable: "retail", Routes: []string{"telco-out"}, DenyRoutes: true, Media: "must-on", RTPSource: "strict", NAT: true,
 		Rules: client.NumberRules{
 			AllowCaller: []string{"44"}, DenyCaller: []string{"447"}, AllowCallee: []string{"86"}, DenyCallee: []string{"869"},
 			CallerPlan: []client.Transform{{From: "0", To: "44"}}, CalleePlan: []client.Transform{{From: "00", To: ""}}, Lengths: "3-15,17-17",
@@ -69,9 +69,9 @@ func TestRoutingGatewayLifecycle(t *testing.T) {
 	ctx, c := t.Context(), w.as(client.RoleRouting)
 	settings := client.RoutingSettings{
 		Account: "telco", Prefixes: []string{"44", "86"}, Mode: "terminate", Priority: -3, Addrs: []string{"203.0.113.7", "[2001:db8::7]:5080"},
-		Via: "tcp", Disabled: true, MaxCalls: 4, MaxCPS: 9, CPSPeriod: client.Seconds(2 * time.Second), MaxDuration: client.Seconds(time.Hour),
-		Ring: client.Seconds(20 * time.Second), FirstTry: client.Seconds(1500 * time.Millisecond), Standalone: true, CheckRate: true,
-		MinProfit: -1_000_000, MaxRate: 2_000_000_000, Source: "any", NAT: true,
+		Transport: "tcp", Disabled: true, MaxCalls: 4, MaxCPS: 9, CPSPeriod: client.Seconds(2 * time.Second), MaxDuration: client.Seconds(time.Hour),
+		Ring: client.Seconds(20 * time.Second), InviteTimeout: client.Seconds(1500 * time.Millisecond), OwnBlacklist: true, CheckRate: true,
+		MinProfit: -1_000_000, MaxRate: 2_000_000_000, RTPSource: "any", NAT: true,
 	}
 	g, _, err := c.PutRoutingGateway(ctx, "out2", settings)
 	if err != nil {
@@ -131,6 +131,21 @@ func TestParameters(t *testing.T) {
 	wants(t, err, http.StatusNotFound, client.CodeNotFound)
 }
 
+func TestBlacklistDirections(t *testing.T) {
+	w := newWorld(t)
+	ctx, c := t.Context(), w.as(client.RoleOperator)
+	for _, tc := range []struct{ list, direction, want string }{
+		{"", "", "both"}, {"", "from", "from"}, {"", "to", "to"}, {"", "both", "both"}, {"malicious", "", "from"}, {"no-answer", "", "to"},
+	} {
+		b, _, err := c.PutBlacklistEntry(ctx, "44207", client.BlacklistEntrySettings{List: tc.list, Direction: tc.direction})
+		if err != nil || b.Direction != tc.want {
+			t.Errorf("%+v: %+v, %v", tc, b, err)
+		}
+	}
+	_, _, err := c.PutBlacklistEntry(ctx, "44207", client.BlacklistEntrySettings{List: client.ListNoAnswer, Direction: client.DirectionBoth})
+	wants(t, err, http.StatusUnprocessableEntity, client.CodeInvalid)
+}
+
 func TestBlacklist(t *testing.T) {
 	w := newWorld(t)
 	w.business()
@@ -139,7 +154,7 @@ func TestBlacklist(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if b.Number != "44207" || b.List != client.ListMalicious || !b.Manual || b.Memo != "fraud" || receipt.Index != w.index {
+	if b.Number != "44207" || b.List != client.ListMalicious || b.Direction != client.DirectionBoth || !b.Manual || b.Memo != "fraud" || receipt.Index != w.index {
 		t.Errorf("%+v at %+v", b, receipt)
 	}
 	if lifetime := b.Until.Sub(b.Since.Time); lifetime.Round(time.Second) != time.Minute {
@@ -220,7 +235,7 @@ func TestNumberLists(t *testing.T) {
 	wants(t, err, http.StatusNotFound, client.CodeNotFound)
 }
 
-// A call is listed while it lives, ended by an operator, and then a record.
+// A call is listed while it is live. After an operator ends it, it appears as a CDR.
 func TestCallsAndRecords(t *testing.T) {
 	w := newWorld(t)
 	w.business()
@@ -320,7 +335,7 @@ func TestClusterViews(t *testing.T) {
 	if diff := cmp.Diff(want, s); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
-	members, err := c.Members(ctx)
+	members, err := c.Cluster().Members(ctx)
 	if err != nil || len(members.Items) != 3 {
 		t.Fatalf("%+v, %v", members, err)
 	}
@@ -330,7 +345,7 @@ func TestClusterViews(t *testing.T) {
 	if m := members.Items[2]; m.Node != "n3" || m.State != "dead" || m.Role != "voter" || m.Address != "10.0.0.13:7946" {
 		t.Errorf("%+v", m)
 	}
-	peers, err := c.Peers(ctx)
+	peers, err := c.Cluster().Peers(ctx)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -344,7 +359,7 @@ func TestClusterViews(t *testing.T) {
 	for w.index < 2048 {
 		w.apply("", &fsm.Tick{})
 	}
-	hashes, err := c.Checkpoints(ctx)
+	hashes, err := c.Cluster().Checkpoints(ctx)
 	if err != nil || len(hashes.Items) != 2 || hashes.Items[0].Index != 2048 || len(hashes.Items[0].Hash) != 32 {
 		t.Errorf("%+v, %v", hashes, err)
 	}
@@ -392,8 +407,9 @@ func TestSimulate(t *testing.T) {
 	}
 	_, _, err = c.Simulate(ctx, client.SimulateRequest{Account: "ghost", Callee: "44"})
 	wants(t, err, http.StatusNotFound, client.CodeNotFound)
-	_, _, err = c.Simulate(ctx, client.SimulateRequest{Account: "telco", Callee: "44"})
-	wants(t, err, http.StatusConflict, client.CodeConflict)
+	if s, _, err = c.Simulate(ctx, client.SimulateRequest{Account: "telco", Callee: "44"}); err != nil || s.Code != "ok" || s.Account != "telco" {
+		t.Errorf("the time that is available with a carrier: %+v, %v", s, err)
+	}
 	_, _, err = c.Simulate(ctx, client.SimulateRequest{Callee: "44"})
 	wants(t, err, http.StatusUnprocessableEntity, client.CodeInvalid)
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"strings"
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -15,22 +14,25 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/fsm/rates"
+	"tandem/node/api/callsearch"
 	"tandem/node/api/openapi"
 	"tandem/node/api/problem"
 	"tandem/node/api/view"
 	"tandem/node/client"
+	"tandem/node/monitor/doctor"
 )
 
 func (s routingAPI) addRoutes(api huma.API) {
 	op := func(method, path, id, summary string, roles ...string) huma.Operation {
 		return openapi.Tagged("routes", openapi.Operation(api, method, path, id, summary, roles...))
 	}
-	openapi.Register(api, op(http.MethodPost, "/routes/simulate", "simulate-route", "Say what would become of a call, without making it"), s.simulate)
-	openapi.Register(api, op(http.MethodGet, "/routes/quality", "list-quality", "Compare routing gateways by their recent calls"), s.quality)
+	openapi.Register(api, op(http.MethodPost, "/routes/simulate", "simulate-route", "Simulate the routing and pricing of a call without placing it"), s.simulate)
+	openapi.Register(api, op(http.MethodGet, "/routes/quality", "list-quality", "Compare the quality of routing gateways over their recent calls"), s.quality)
 	openapi.Register(api, op(http.MethodPost, "/gateways/routing/{id}/resume", "resume-routing-gateway",
-		"End a Retry-After or a demotion for poor quality", client.RoleOperator, client.RoleRouting), s.resume)
+		"Return a gateway to service after a Retry-After or a demotion for poor quality", client.RoleOperator, client.RoleRouting), s.resume)
 	openapi.Register(api, op(http.MethodPost, "/gateways/routing/{id}/ping", "ping-routing-gateway",
-		"Send OPTIONS to each address of a gateway", client.RoleOperator, client.RoleRouting), s.ping)
+		"Check each address of a gateway, by OPTIONS for SIP and by a TCP connection for H.323", client.RoleOperator, client.RoleRouting), s.ping)
+	openapi.Register(api, op(http.MethodGet, "/findings", "list-findings", "List settings that are valid but suspicious"), s.findings)
 	routing := []string{client.RoleRouting}
 	resource[*directory.GatewayGroup, client.GatewayGroupSettings, client.GatewayGroup]{
 		server: s.server, tag: "routes", roles: routing,
@@ -43,7 +45,7 @@ func (s routingAPI) addRoutes(api huma.API) {
 	}.serve(api)
 }
 
-// logTime returns the present log time, which in an idle cluster is later than the state's.
+// logTime returns the time on the cluster's clock. In an idle cluster, this is later than the last log entry's time.
 func (s *server) logTime(st *fsm.State) core.Time {
 	if s.cfg.Now == nil {
 		return st.At()
@@ -60,21 +62,28 @@ func (s routingAPI) ping(ctx context.Context, in *Named) (*page[client.Ping], er
 	var g *directory.RoutingGateway
 	s.cfg.State.View(func(st *fsm.State) { g, _ = st.Record(about).(*directory.RoutingGateway) })
 	if g == nil {
-		return nil, missing(about)
+		return nil, problem.Missing(about)
 	}
 	if s.cfg.Ping == nil {
-		return nil, problem.New(http.StatusConflict, client.CodeElsewhere, "node %s sends no SIP", s.cfg.Node).WithHint("ask a full node")
+		return nil, problem.New(http.StatusConflict, client.CodeElsewhere, "node %s does not handle SIP", s.cfg.Node).WithHint("use a node that is not a witness")
 	}
 	pings, err := s.cfg.Ping(ctx, g)
 	if err != nil {
 		return nil, s.unavailable(err)
 	}
+	if len(pings) == 0 && g.Login.Dynamic {
+		return nil, problem.New(http.StatusConflict, client.CodeConflict, "%s has not registered, so its address is unknown", about).
+			WithHint("check the gatekeeper address, user name and password on the device")
+	}
 	if len(pings) == 0 {
-		return nil, problem.New(http.StatusConflict, client.CodeConflict, "host %q of %s has no address", g.Host, about).WithHint("check the name, and the name servers of node %s", s.cfg.Node)
+		return nil, problem.New(http.StatusConflict, client.CodeConflict, "host name %q of %s does not resolve", g.Host, about).WithHint("check the host name and the DNS servers of node %s", s.cfg.Node)
 	}
 	items := make([]client.Ping, len(pings))
 	for i, p := range pings {
 		answer := cmp.Or(map[int]string{0: "not sent", 408: "none"}[p.Status], fmt.Sprint(p.Status))
+		if g.Protocol == directory.H323 && p.Status != 0 {
+			answer = cmp.Or(map[int]string{200: "connected"}[p.Status], "no connection")
+		}
 		items[i] = client.Ping{Node: s.cfg.Node, Address: p.Addr.String(), Answer: answer, Took: client.Seconds(p.Took.Round(time.Microsecond))}
 	}
 	return listed(ctx, items, "", 0), nil
@@ -82,14 +91,14 @@ func (s routingAPI) ping(ctx context.Context, in *Named) (*page[client.Ping], er
 
 type listQuality struct {
 	Reading
-	Gateway string `query:"gateway" maxLength:"64" doc:"This gateway by destination, in place of all gateways"`
+	Gateway string `query:"gateway" maxLength:"64" doc:"Show this gateway's quality by destination, instead of all gateways"`
 }
 
 func (s routingAPI) quality(ctx context.Context, in *listQuality) (out *page[client.Quality], err error) {
 	s.cfg.State.View(func(st *fsm.State) {
 		now := s.logTime(st)
 		if _, ok := st.Directory.RoutingGateway(in.Gateway); !ok && in.Gateway != "" {
-			err = missing(core.Subject{Kind: core.SubjectRouting, ID: in.Gateway})
+			err = problem.Missing(core.Subject{Kind: core.SubjectRouting, ID: in.Gateway})
 			return
 		}
 		var items []client.Quality
@@ -105,19 +114,28 @@ func (s routingAPI) quality(ctx context.Context, in *listQuality) (out *page[cli
 
 type simulate struct{ Body client.SimulateRequest }
 
-// simulate runs the state machine's own decision, for a call that arrives at this node now.
+// simulate returns how the state machine would handle a call that arrived at this node now.
 func (s routingAPI) simulate(ctx context.Context, in *simulate) (out *object[client.Simulation], err error) {
+	if _, err := directory.ParseCodecs(in.Body.Codec); err != nil {
+		return nil, problem.BadField("body.codec", in.Body.Codec, "%v", err)
+	}
 	start := calls.StartCall{SourceVia: "udp", Caller: in.Body.Caller, Callee: in.Body.Callee}
-	s.cfg.State.View(func(st *fsm.State) { err = identify(st, &in.Body, &start) })
-	if err != nil {
-		return nil, err
+	s.cfg.State.View(func(st *fsm.State) {
+		if bought, ok := view.CarrierSimulation(st, &in.Body, s.logTime(st)); ok {
+			out = &object[client.Simulation]{Index: st.Index(), Body: bought}
+		} else {
+			err = callsearch.SimulatedSource(st, &in.Body, &start)
+		}
+	})
+	if out != nil || err != nil {
+		return out, err
 	}
 	var questions []calls.Question
 	s.cfg.State.View(func(st *fsm.State) { questions = st.Calls.Questions(&start, s.logTime(st)) })
 	start.Answers = s.lookUp(ctx, questions)
 	s.cfg.State.View(func(st *fsm.State) {
 		x := st.Calls.Simulate(start, core.NodeID(s.cfg.Node), s.logTime(st))
-		out = &object[client.Simulation]{Index: st.Index(), Body: view.Simulation(st, &x)}
+		out = &object[client.Simulation]{Index: st.Index(), Body: view.Simulation(st, &x, in.Body.Codec)}
 	})
 	for _, a := range start.Answers {
 		out.Body.Lookups = append(out.Body.Lookups, a.String())
@@ -125,72 +143,18 @@ func (s routingAPI) simulate(ctx context.Context, in *simulate) (out *object[cli
 	return out, nil
 }
 
-// identify makes a simulated call come from where one of the asked ingress would.
-func identify(st *fsm.State, in *client.SimulateRequest, start *calls.StartCall) error {
-	if in.Source != "" {
-		a, err := core.ParseAddr(in.Source)
-		if err != nil {
-			return problem.BadField("body.source", in.Source, "%v", err)
-		}
-		start.Source = core.Addr{IP: a.IP, Port: cmp.Or(a.Port, core.SIPPort)}
-	}
-	if in.Ingress == "" && in.Source == "" {
-		in.Ingress = firstIngress(st, in.Account)
-	}
-	if phone, ok := strings.CutPrefix(in.Ingress, "phone:"); ok {
-		start.Phone = phone
-		return nil
-	}
-	if in.Ingress == "" && in.Source != "" {
-		return nil
-	}
-	g, err := ingressOf(st, in)
-	if err != nil {
-		return err
-	}
-	start.Ingress = g.ID
-	if in.Source == "" && len(g.Addrs) > 0 {
-		start.Source = core.AddrFrom16(g.Addrs[0].IP, cmp.Or(g.Port, core.SIPPort))
-	}
-	if callee := strings.TrimPrefix(start.Callee, "+"); !strings.HasPrefix(callee, g.TechPrefix) {
-		start.Callee = g.TechPrefix + callee
-	}
-	return nil
-}
-
-// firstIngress names the first mapping gateway of an account, else its first phone, or "".
-func firstIngress(st *fsm.State, account string) string {
-	if gateways := st.RecordsOf(account, fsm.EntityOf(core.SubjectMapping), "", 1); len(gateways) > 0 {
-		return gateways[0].Subject().ID
-	}
-	if phones := st.RecordsOf(account, fsm.EntityOf(core.SubjectPhone), "", 1); len(phones) > 0 {
-		return "phone:" + phones[0].Subject().ID
-	}
-	return ""
-}
-
-// ingressOf returns the mapping gateway that a request names, or says what it lacks.
-func ingressOf(st *fsm.State, in *client.SimulateRequest) (*directory.MappingGateway, error) {
-	if g, ok := st.Directory.MappingGateway(in.Ingress); ok {
-		return &g, nil
-	}
-	switch _, ok := st.Ledger.Account(in.Account); {
-	case in.Ingress != "":
-		return nil, missing(core.Subject{Kind: core.SubjectMapping, ID: in.Ingress})
-	case in.Account == "":
-		return nil, problem.BadField("body.ingress", "", "ingress, source or account is needed")
-	case !ok:
-		return nil, missing(core.Subject{Kind: core.SubjectAccount, ID: in.Account})
-	}
-	return nil, problem.New(http.StatusConflict, client.CodeConflict, "account %q has no mapping gateway or phone: its calls come from nowhere", in.Account).
-		WithHint("tandem gateway create --role mapping --account %s", in.Account)
-}
-
-// lookUp asks the servers of lookups, as a node does before it proposes a call.
+// lookUp sends the given queries to the external number lookup servers, in the same way as for a real call.
 func (s *server) lookUp(ctx context.Context, questions []calls.Question) []calls.LookupAnswer {
 	if s.cfg.Lookups == nil || len(questions) == 0 {
 		return nil
 	}
-	// A client that goes away must not cut the answer of a blacklist short.
+	// A client that disconnects must not cancel a blacklist lookup that is in progress.
 	return s.cfg.Lookups(context.WithoutCancel(ctx), questions)
+}
+
+func (s routingAPI) findings(context.Context, *Reading) (*object[client.List[client.SettingFinding]], error) {
+	out := new(object[client.List[client.SettingFinding]])
+	s.cfg.State.View(func(st *fsm.State) { out.Index = st.Index() })
+	out.Body.Items = doctor.Examine(s.cfg.State.View, s.cfg.Repair)
+	return out, nil
 }

@@ -9,7 +9,7 @@ import (
 func TestResumeGateway(t *testing.T) {
 	w := newWorld(t)
 	w.business()
-	settings := client.RoutingSettings{Account: "telco", Addrs: []string{"203.0.113.8"}}
+	settings := client.RoutingSettings{Account: "telco", Prefixes: []string{"7"}, Addrs: []string{"203.0.113.8"}}
 	if _, _, err := w.admin.PutRoutingGateway(t.Context(), "out", settings); err != nil {
 		t.Fatal(err)
 	}

@@ -3,11 +3,13 @@ package api
 import (
 	"context"
 	"net/http"
+	"slices"
 
 	"github.com/danielgtaylor/huma/v2"
 
 	"tandem/fsm"
 	"tandem/fsm/access"
+	"tandem/fsm/core"
 	"tandem/fsm/schema"
 	"tandem/node/api/openapi"
 	"tandem/node/api/view"
@@ -23,8 +25,25 @@ func (s clusterAPI) addSchemas(api huma.API) {
 			if confinedTo(ctx) != "" {
 				fields = fields.Where(func(f *schema.Field) bool { return access.AgentMaySet(e.Kind, f.Name) })
 			}
-			items = append(items, view.EntitySchema{Name: e.Name(), Path: e.Path, Key: e.Key, Help: e.Help, Fields: append([]view.FieldSchema{}, view.Fields(fields)...)})
+			if _, confined := portalOf(asking(ctx)); confined && e.Kind == core.SubjectPhone {
+				fields = fields.Where(func(f *schema.Field) bool { return access.PortalMaySet(e.Kind, f.Name) })
+			}
+			if e.Kind == core.SubjectUser && asking(ctx).token.Role == access.RoleCustom {
+				s.cfg.State.View(func(st *fsm.State) { offerRoles(fields, st.Access.Assignable(authorOf(ctx).Role)) })
+			}
+			items = append(items, view.Entity(&e, fields))
 		}
 		return listed(ctx, items, "", 0), nil
 	})
+}
+
+// offerRoles edits the description of the user settings, so that it lists only the given assignable roles as choices.
+// See [access.State.Assignable].
+func offerRoles(user schema.Fields, assignable []string) {
+	role, custom := user.Named("role"), user.Named("custom_role")
+	role.Values = []string{access.RoleCustom}
+	if i := slices.Index(assignable, access.RolePortal); i >= 0 {
+		role.Values, assignable = append(role.Values, access.RolePortal), slices.Delete(assignable, i, i+1)
+	}
+	custom.Ref, custom.Values, custom.Captions = "", assignable, assignable
 }

@@ -18,23 +18,24 @@ import (
 	"tandem/fsm/schema"
 	"tandem/node/api/openapi"
 	"tandem/node/api/problem"
+	"tandem/node/api/rights"
 	"tandem/node/api/view"
 	"tandem/node/client"
 	"tandem/node/host/login"
 	"tandem/sip"
 )
 
-// Checking a password costs 19 MiB and some tens of milliseconds, which calls need more.
-// A node checks one at a time, and answers 429 beyond these rates.
+// Rate limits for password checks. One check uses 19 MiB and tens of milliseconds of CPU time, which calls may need. A
+// node therefore checks one password at a time, and responds with 429 above these rates.
 const (
-	signInEvery       = 250 * time.Millisecond // from all sources together
+	signInEvery       = 250 * time.Millisecond // minimum interval between sign-ins, across all sources
 	sourceSignInEvery = 5 * time.Second
-	ownChangeEvery    = 10 * time.Minute // of a user's own password or authenticator
+	ownChangeEvery    = 10 * time.Minute // interval between changes of a user's own password or authenticator
 	signInBurst       = 10
 
 	maxSignInBytes = 2 << 10
 	maxAgent       = 200
-	touchEvery     = 30 * time.Second // a session's activity is committed no more often
+	touchEvery     = 30 * time.Second // minimum interval between commits of a session's activity
 )
 
 func (s accessAPI) addSession(api huma.API) {
@@ -44,41 +45,41 @@ func (s accessAPI) addSession(api huma.API) {
 	signIn := op(http.MethodPost, "", "sign-in", "Sign in with a password")
 	signIn.Security, signIn.MaxBodyBytes = nil, maxSignInBytes
 	openapi.Register(api, signIn, s.signIn)
-	whoAmI := op(http.MethodGet, "", "get-session", "Show who asks; with the session's cookie, get a ticket")
+	whoAmI := op(http.MethodGet, "", "get-session", "Show the current user or token; with a session cookie, also issue a ticket")
 	whoAmI.Metadata[openapi.MetaLocal], whoAmI.Metadata[openapi.MetaCookie] = true, true
 	openapi.Register(api, whoAmI, func(ctx context.Context, _ *Reading) (*object[client.Identity], error) {
 		return &object[client.Identity]{Body: s.identity(asking(ctx))}, nil
 	})
 	openapi.Register(api, op(http.MethodDelete, "", "sign-out", "Sign out"), personal(s.signOut))
-	huma.Register(api, op(http.MethodPost, "/activity", "touch-session", "Say that the user is still there"), personal(s.touchSession))
-	openapi.Register(api, op(http.MethodPut, "/password", "change-password", "Change one's own password"), personal(s.changePassword))
-	openapi.Register(api, op(http.MethodPost, "/totp", "offer-totp", "Make a key for an authenticator app"), personal(offerTOTP))
-	openapi.Register(api, op(http.MethodPut, "/totp", "enrol-totp", "Confirm the key, and need its codes from now on"), personal(s.enrolTOTP))
+	huma.Register(api, op(http.MethodPost, "/activity", "touch-session", "Keep the session alive"), personal(s.touchSession))
+	openapi.Register(api, op(http.MethodPut, "/password", "change-password", "Change your own password"), personal(s.changePassword))
+	openapi.Register(api, op(http.MethodPost, "/totp", "offer-totp", "Create a key for an authenticator app"), personal(offerTOTP))
+	openapi.Register(api, op(http.MethodPut, "/totp", "enrol-totp", "Confirm the key and turn on two-factor authentication"), personal(s.enrolTOTP))
 }
 
-// personal makes the handler of an operation that means nothing to a token.
+// personal wraps the handler of an operation that is only for signed-in users, not for API tokens.
 func personal[I, O any](handle func(context.Context, *signedIn, *I) (*O, error)) func(context.Context, *I) (*O, error) {
 	return func(ctx context.Context, in *I) (*O, error) {
 		if me := asking(ctx).signedIn; me != nil {
 			return handle(ctx, me, in)
 		}
-		return nil, problem.New(http.StatusConflict, client.CodeConflict, "a token has no session").WithHint("sign in as a user")
+		return nil, problem.New(http.StatusConflict, client.CodeConflict, "an API token has no session").WithHint("sign in as a user")
 	}
 }
 
-// withCookie is an answer that sets or removes the session's cookie.
+// withCookie is a response that sets or removes the session's cookie.
 type withCookie[T any] struct {
 	Cookie http.Cookie `header:"Set-Cookie"`
 	Body   T
 }
 
-// signIn does the same work and gives the same answer whatever is wrong, so that it tells
-// neither which users exist nor whether a guess during a lock-out was right.
+// signIn signs a user in. Every failure takes the same work and gets the same response, so that an attacker learns
+// neither which users exist nor whether a password tried during a lockout was correct.
 func (s accessAPI) signIn(ctx context.Context, in *struct{ Body client.SignIn }) (*withCookie[client.Identity], error) {
 	who, made := asking(ctx), client.NewCredential()
-	ip, _ := netip.ParseAddr(who.from) // all who have no address count as one source
+	ip, _ := netip.ParseAddr(who.from) // all clients without an IP address count as one source
 	attempt := &access.SignIn{
-		User: in.Body.User, Source: sip.Network(ip).String(),
+		User: access.UserID(in.Body.User), Source: sip.Network(ip).String(),
 		Session: access.Session{ID: made.ID, Hash: made.Hash(), From: who.from, Agent: agentOf(who.request)},
 	}
 	if !s.mayTry(attempt) {
@@ -103,8 +104,8 @@ func (s accessAPI) signIn(ctx context.Context, in *struct{ Body client.SignIn })
 	if r.Code != core.OK {
 		s.cfg.RefusedSignIns.Add(1)
 		s.log.Warn("sign-in refused", "user", user.ID, "from", who.from, "code", r.Code.String())
-		return nil, problem.New(http.StatusUnauthorized, client.CodeUnauthorized, "user, password or code is wrong, or the user is locked out from this address").
-			WithHint("after several failures wait, or ask an administrator: tandem user unlock NAME")
+		return nil, problem.New(http.StatusUnauthorized, client.CodeUnauthorized, "wrong user name, password or code, or the user is locked out from this address").
+			WithHint("after several failures, wait or ask an administrator to unlock the user: tandem user unlock NAME")
 	}
 	s.log.Info("signed in", "user", user.ID, "from", who.from)
 	s.cfg.Operator.Spread(ctx) // the next request may go to another node
@@ -115,15 +116,16 @@ func (s accessAPI) signIn(ctx context.Context, in *struct{ Body client.SignIn })
 	return &withCookie[client.Identity]{who.cookie(proof), s.identity(who)}, nil
 }
 
-// mayTry takes an attempt from the rates of sign-ins. A few sources can use up the shared
-// one, so it does not bind a user at the address from which they last signed in.
+// mayTry reports whether the rate limits allow a sign-in attempt, and counts the attempt. There is a limit per source
+// address and a global limit. A few attackers could exhaust the global limit, so it does not apply to users who connect
+// from the address of their last sign-in.
 func (s accessAPI) mayTry(attempt *access.SignIn) bool {
 	var user access.User
 	s.cfg.State.View(func(st *fsm.State) { user, _ = st.Access.User(attempt.User) })
 	return s.sourceSignIns.Allow(attempt.Source, time.Now()) && (user.LastSource == attempt.Source || s.signIns.Allow())
 }
 
-// agentOf returns as much of a User-Agent as is safe to keep and to print.
+// agentOf returns the request's User-Agent, reduced to the part that is safe to store and print.
 func agentOf(r *http.Request) string {
 	agent := strings.Join(strings.FieldsFunc(r.UserAgent(), func(c rune) bool { return c > unicode.MaxASCII || unicode.IsControl(c) }), " ")
 	return agent[:min(len(agent), maxAgent)]
@@ -137,15 +139,25 @@ func (s accessAPI) verify(u *access.User, password string) bool {
 
 func (s accessAPI) tooManyTries(wait time.Duration) error {
 	s.cfg.RefusedSignIns.Add(1)
-	p := problem.New(http.StatusTooManyRequests, client.CodeRateLimited, "too many passwords were tried").WithHint("try again in %v", wait)
+	p := problem.New(http.StatusTooManyRequests, client.CodeRateLimited, "too many sign-in attempts").WithHint("try again in %v", wait)
 	p.RetryAfter = wait
 	return p
 }
 
 func (s accessAPI) identity(who asker) client.Identity {
 	out := client.Identity{Name: actorOf(who.token), Role: who.token.Role, Account: who.token.Agent, Origins: s.origins(who.request)}
+	readOnly := false // a reseller on commission may change only its own login
+	s.cfg.State.View(func(st *fsm.State) {
+		a := st.Ledger.FindAccount(who.token.Agent)
+		out.SIPServers, out.H323Servers = view.Servers(st, s.cfg.SIPPort), view.Servers(st, s.cfg.H323Port)
+		readOnly = a != nil && !a.Resells()
+		if who.token.Role == access.RoleCustom {
+			out.CustomRole = who.signedIn.user.CustomRole
+			out.Assignable = st.Access.Assignable(out.CustomRole)
+		}
+	})
 	for _, op := range s.operations {
-		if permitted(who.token.Role, op) {
+		if who.permitted(op) && rights.CheckListening(&who.token, op) == nil && (!readOnly || op.Method == http.MethodGet || portalOperations[op.OperationID] == scopeNone) {
 			out.Operations = append(out.Operations, op.Method+" "+op.Path)
 		}
 	}
@@ -173,7 +185,8 @@ func (s accessAPI) touchSession(ctx context.Context, me *signedIn, _ *struct{}) 
 	return nil, err
 }
 
-// confirm asks for the password again, so that an unattended screen cannot be made one's own.
+// confirm asks a signed-in user to prove their identity again, by checking their current password. This stops someone
+// at an unattended screen from hijacking the user's login.
 func (s accessAPI) confirm(me *signedIn, password string) error {
 	if !s.ownChanges.Allow(me.user.ID, time.Now()) {
 		return s.tooManyTries(ownChangeEvery)
@@ -184,11 +197,12 @@ func (s accessAPI) confirm(me *signedIn, password string) error {
 	return nil
 }
 
-// changeOwn commits a change of the user's own login. It is refused if an administrator has
-// changed the user meanwhile: a thief's request must not undo the reset of a stolen password.
+// changeOwn commits a change that a signed-in user makes to their own credentials. It fails if the user's record has
+// changed since the request was authenticated. Otherwise a request made with a stolen password could undo an
+// administrator's reset of that password.
 func (s accessAPI) changeOwn(ctx context.Context, me *signedIn, body core.Body) (*object[client.Done], error) {
 	by := authorOf(ctx)
-	by.Agent = "" // a login is no part of an agent's branch
+	by.Agent = "" // a user's own login is not subject to reseller restrictions
 	return s.commitAt(ctx, "", by, me.revision, body)
 }
 
@@ -196,7 +210,7 @@ func (s accessAPI) changePassword(ctx context.Context, me *signedIn, in *struct{
 	if err := s.confirm(me, in.Body.Password); err != nil {
 		return nil, err
 	}
-	if err := setPassword(&me.user, in.Body.New); err != nil {
+	if err := s.setPassword(&me.user, in.Body.New); err != nil {
 		return nil, err
 	}
 	return s.changeOwn(ctx, me, fsm.Patch(me.user.Subject(), schema.Fields{schema.Of(&me.user).Named("password")}))
@@ -212,10 +226,13 @@ func offerTOTP(_ context.Context, me *signedIn, _ *struct{}) (*object[client.Aut
 func (s accessAPI) enrolTOTP(ctx context.Context, me *signedIn, in *struct{ Body client.Enrolment }) (*object[client.Done], error) {
 	step := login.Step(in.Body.Secret, in.Body.Code, time.Now())
 	if step == 0 {
-		return nil, problem.BadField("body.code", "", "is not the code of this key now").WithHint("check the key in the app, and the clock of its device")
+		return nil, problem.BadField("body.code", "", "does not match this key").WithHint("check that you entered the key " +
+			"correctly in the authenticator app, and that the clock of the app's device is correct")
 	}
 	if err := s.confirm(me, in.Body.Password); err != nil {
 		return nil, err
 	}
-	return s.changeOwn(ctx, me, &access.EnrolTOTP{User: me.user.ID, Key: []byte(s.cfg.Vault.Seal("user "+me.user.ID, in.Body.Secret)), Step: step})
+	return s.changeOwn(ctx, me, &access.EnrolTOTP{
+		User: me.user.ID, Key: []byte(s.cfg.Vault.Seal("user "+me.user.ID, in.Body.Secret)), Step: step, Session: me.session.ID,
+	})
 }

@@ -14,19 +14,19 @@ import (
 	"tandem/node/client"
 )
 
-// A session is proven in two ways. Its cookie, which no script can read, survives a reload
-// and is good for one thing: to get a ticket. The ticket is the bearer token of all other
-// requests. Unlike a cookie it can be shown to any node, so the page outlives the node that
-// served it; and it is sealed for one IP address, so it is worthless when carried off.
+// A session has two credentials. The cookie cannot be read by scripts, survives a page reload, and can only be used to
+// get a ticket. The ticket is the bearer token for all other requests. Unlike the cookie, the ticket is accepted by
+// every node, so the console keeps working if its node fails. A ticket is bound to one IP address, so a stolen ticket
+// cannot be used elsewhere.
 const (
 	cookieName   = "tandem_session"
 	ticketPrefix = "ticket_"
 )
 
-// sessionName is how the API names a session.
+// sessionName returns the ID of a session as shown in the API.
 func sessionName(user, id string) string { return user + ":" + id }
 
-// cookie returns the session's cookie; an empty value removes it.
+// cookie returns the session cookie. An empty value makes the browser delete the cookie.
 func (a asker) cookie(value string) http.Cookie {
 	c := http.Cookie{Name: cookieName, Value: value, Path: client.Prefix + "/session", HttpOnly: true, Secure: a.request.TLS != nil, SameSite: http.SameSiteStrictMode}
 	if value == "" {
@@ -35,7 +35,8 @@ func (a asker) cookie(value string) http.Cookie {
 	return c
 }
 
-// proofOf is the value of a cookie, and what a ticket has sealed.
+// proofOf returns the secret string with which a client proves that it owns a session. The session cookie contains this
+// string, and the session ticket contains an encrypted copy.
 func proofOf(user string, c client.Credential) string {
 	return c.Secret + ":" + sessionName(user, c.ID)
 }
@@ -44,7 +45,8 @@ func (s *server) ticket(proof, from string) string {
 	return ticketPrefix + base64.RawURLEncoding.EncodeToString([]byte(s.cfg.Vault.Seal("ticket "+from, proof)))
 }
 
-// openTicket returns the proof in a ticket, or "" if it was not made for this address.
+// openTicket decrypts a session ticket and returns the secret inside, which proves ownership of a login session. It
+// returns "" if the ticket is invalid or was issued to a different IP address.
 func (s *server) openTicket(text, from string) string {
 	sealed, err := base64.RawURLEncoding.DecodeString(text)
 	if err != nil {
@@ -57,8 +59,8 @@ func (s *server) openTicket(text, from string) string {
 	return proof
 }
 
-// bySession makes the asker the user whose session a proof is for. Role and networks are
-// read anew with each request, so a change of them counts at once.
+// bySession verifies a session proof (see proofOf) and stores the session's user in *who. The user's role and allowed
+// networks are read on every request, so changes to them apply immediately.
 func (s *server) bySession(who *asker, proof string) *problem.Error {
 	secret, name, _ := strings.Cut(proof, ":")
 	id, session, _ := strings.Cut(name, ":")
@@ -69,6 +71,7 @@ func (s *server) bySession(who *asker, proof string) *problem.Error {
 	s.cfg.State.View(func(st *fsm.State) {
 		user, _ = st.Access.User(id)
 		account, _ = st.Ledger.Account(user.Account)
+		who.rights = st.Access.Rights(user.CustomRole)
 		live, revision = user.LiveSessions(st.At()), st.Access.Revision(user.Subject())
 	})
 	hash := client.Credential{Secret: secret}.Hash()
@@ -77,11 +80,11 @@ func (s *server) bySession(who *asker, proof string) *problem.Error {
 	})
 	switch {
 	case i < 0 && s.ready() != nil:
-		return problem.New(http.StatusServiceUnavailable, client.CodeNoLeader, "this node cannot know the session yet: %v", s.ready()).WithHint("ask another node")
+		return problem.New(http.StatusServiceUnavailable, client.CodeNoLeader, "this node cannot verify the session yet: %v", s.ready()).WithHint("use another node")
 	case i < 0 || !user.MayComeFrom(who.from):
-		return problem.New(http.StatusUnauthorized, client.CodeUnauthorized, "the session has ended, or is not for this address").WithHint("sign in again")
+		return problem.New(http.StatusUnauthorized, client.CodeUnauthorized, "the session has expired, or was started from another IP address").WithHint("sign in again")
 	}
-	who.token = access.Token{ID: user.TokenID(), Name: user.ID, Role: user.Role}
+	who.token = access.Token{ID: user.TokenID(), Name: user.ID, Role: user.Role, MayListen: user.MayListen}
 	if user.Role == access.RoleAgent {
 		who.token.Agent = user.Account
 	}
@@ -89,11 +92,11 @@ func (s *server) bySession(who *asker, proof string) *problem.Error {
 	return nil
 }
 
-// signedIn is a user who asks.
+// signedIn describes the signed-in user who makes a request.
 type signedIn struct {
 	user     access.User
-	revision uint64         // of the user
-	account  ledger.Account // of a portal user
+	revision uint64         // revision of the user object
+	account  ledger.Account // set only for a portal user
 	session  access.Session
 	proof    string
 }

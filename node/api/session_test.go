@@ -154,7 +154,7 @@ func TestLockOut(t *testing.T) {
 	}
 }
 
-// Guessing from many addresses closes the door to new ones, but not to the user's own.
+// Password guessing from many addresses blocks sign-ins from new addresses, but not from the user's usual address.
 func TestGuessingFromEverywhere(t *testing.T) {
 	w := newWorld(t)
 	office, hotel := w.user("olga", client.Patch{"role": "viewer"}), &visitor{world: w, ip: "192.0.2.2"}
@@ -174,7 +174,7 @@ func TestFloodOfSignIns(t *testing.T) {
 	w := newWorld(t)
 	office := w.user("olga", client.Patch{"role": "viewer"})
 	office.signIn(200, "olga", userPassword, "")
-	w.breakWith(errors.New("no leader")) // the flood then takes no time for hashing
+	w.breakWith(errors.New("no leader")) // without a leader, the flood spends no time on hashing
 	refused := false
 	for i := 0; i < 250 && !refused; i++ {
 		guesser := &visitor{world: w, ip: fmt.Sprint("203.0.113.", i)}
@@ -252,7 +252,8 @@ func TestPeopleOfAReseller(t *testing.T) {
 	v.signIn(200, "nora", userPassword, "")
 	v.gets(200, "PATCH /accounts/bakery", `{"credit": "5"}`)
 	v.gets(403, "PATCH /accounts/north", `{"credit": "5"}`)
-	v.gets(403, "PATCH /users/nora", `{"role": "admin"}`)
+	v.gets(404, "PATCH /users/nora", `{"role": "admin"}`)
+	v.gets(403, "PUT /users/nora?replace=true", `{"role": "admin"}`)
 	v.gets(404, "GET /accounts/acme", "")
 	v.gets(404, "GET /calls/"+view.CallID(foreign), "")
 	for request, hidden := range map[string]string{"GET /calls/search?account=acme": "8613", "GET /schemas": `"max_owed"`} {
@@ -267,7 +268,7 @@ func TestPeopleOfAReseller(t *testing.T) {
 func TestUsersGetCompressedAnswers(t *testing.T) {
 	w := newWorld(t)
 	v := w.user("olga", client.Patch{"role": "admin"})
-	v.ip = "127.0.0.1" // where w.request comes from
+	v.ip = "127.0.0.1" // the source address of w.request
 	v.signIn(200, "olga", userPassword, "")
 	for path, want := range map[string]bool{"/schemas": true, "/params": true, "/session": false, "/accounts/ghost": false} {
 		if res, body := w.request(http.MethodGet, client.Prefix+path, v.ticket, ""); res.Uncompressed != want || !json.Valid([]byte(body)) {

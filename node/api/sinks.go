@@ -15,18 +15,19 @@ import (
 	"tandem/node/api/openapi"
 	"tandem/node/api/problem"
 	"tandem/node/client"
+	"tandem/node/data/recording/bucket"
 	"tandem/node/office/sink/target"
 )
 
-// addSinks leaves all changes to administrators: a sink gets every call, and has nodes connect
-// to an address of the asker's choice.
+// addSinks registers the sink operations. Only administrators may change sinks, because a sink receives data about
+// every call and makes the nodes connect to an arbitrary address.
 func (s clusterAPI) addSinks(api huma.API) {
 	resource[*exports.Sink, client.SinkSettings, client.Sink]{
 		server: s.server, tag: "sinks", roles: []string{client.RoleAdmin}, readers: []string{client.RoleOperator, client.RoleBilling, client.RoleAuditor},
 		status: s.sinkStatus, prepare: s.prepareSink,
 	}.serve(api)
 	openapi.Register(api, openapi.Tagged("sinks", openapi.Operation(api, http.MethodPost, "/sinks/{id}/seek", "seek-sink",
-		"Move a sink's cursor, to send CDRs again or to skip them", client.RoleAdmin)), s.seekSink)
+		"Resend or skip CDRs by setting the position from which a sink continues", client.RoleAdmin)), s.seekSink)
 	s.addEvents(api)
 }
 
@@ -38,6 +39,9 @@ func (s clusterAPI) sinkStatus(st *fsm.State, k *exports.Sink, out *client.Sink)
 
 func (s clusterAPI) prepareSink(k *exports.Sink, given map[string]any) error {
 	if _, err := target.ParseURL(k.URL); k.URL != "" && err != nil {
+		return problem.BadField("body.url", "", "%v", err)
+	}
+	if err := (bucket.Bucket{URL: k.URL}).Validate(); k.Type == exports.SinkS3 && k.URL != "" && err != nil {
 		return problem.BadField("body.url", "", "%v", err)
 	}
 	if password := passwordOf(given); password != "" {
@@ -58,7 +62,7 @@ func (s clusterAPI) seekSink(ctx context.Context, in *seekSink) (*object[client.
 	var ok bool
 	s.cfg.State.View(func(st *fsm.State) { next, ok = sequenceAt(st, in.Body.To) })
 	if !ok {
-		return nil, problem.BadField("body.to", in.Body.To, "want oldest, now, a day such as 2026-12-01, or the number of a CDR")
+		return nil, problem.BadField("body.to", in.Body.To, "must be oldest, now, a date such as 2026-12-01, or a CDR number")
 	}
 	return s.remove(ctx, in.Key, &exports.SeekSink{Sink: in.ID, Next: next})
 }

@@ -53,7 +53,7 @@ func TestSeekSink(t *testing.T) {
 			t.Errorf("%s: %+v, %v", to, done, err)
 		}
 	}
-	for _, to := range []string{"", "5", "2027-11-21", "1099511627778"} { // a slip must not skip the backlog
+	for _, to := range []string{"", "5", "2027-11-21", "1099511627778"} { // a typing error must not skip the backlog
 		if _, err := w.admin.SeekSink(t.Context(), "s", to); err == nil {
 			t.Errorf("%q is accepted", to)
 		}

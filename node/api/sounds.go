@@ -7,8 +7,8 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"tandem/fsm"
-	"tandem/fsm/calls"
 	"tandem/fsm/core"
+	"tandem/fsm/sounds"
 	"tandem/media"
 	"tandem/node/api/openapi"
 	"tandem/node/api/problem"
@@ -21,20 +21,25 @@ func (s callsAPI) addSounds(api huma.API) {
 		return openapi.Tagged("calls", openapi.Operation(api, method, path, id, summary, roles...))
 	}
 	get := op(http.MethodGet, "/sounds/{id}", "get-sound", "Download a sound")
-	get.Responses["200"] = &huma.Response{
-		Description: "The sound",
-		Content:     map[string]*huma.MediaType{client.SoundType: {Schema: &huma.Schema{Type: huma.TypeString, Format: "binary"}}},
-	}
+	get.Responses["200"] = soundResponse()
 	openapi.Register(api, op(http.MethodGet, "/sounds", "list-sounds", "List the sounds that can be played into calls"), s.sounds)
 	openapi.Register(api, get, s.sound)
 	openapi.Register(api, op(http.MethodPut, "/sounds/{id}", "put-sound",
-		"Store a sound: a mono WAV file of 8,000 Hz and at most a minute", client.RoleOperator, client.RoleBilling), s.putSound)
+		"Upload a sound: a mono WAV file at 8,000 Hz, up to one minute long", client.RoleOperator, client.RoleBilling), s.putSound)
 	openapi.Register(api, op(http.MethodDelete, "/sounds/{id}", "delete-sound", "Delete a sound", client.RoleOperator, client.RoleBilling), s.deleteSound)
+	s.addPrompts(api)
+}
+
+func soundResponse() *huma.Response {
+	return &huma.Response{
+		Description: "The sound",
+		Content:     map[string]*huma.MediaType{client.SoundType: {Schema: &huma.Schema{Type: huma.TypeString, Format: "binary"}}},
+	}
 }
 
 func (s callsAPI) sounds(ctx context.Context, in *Paging) (*page[client.Sound], error) {
-	page := func(st *fsm.State, after string, limit int) []calls.Sound { return st.Calls.Sounds(after, limit) }
-	return pageOf(ctx, s.server, in, page, func(n *calls.Sound) string { return n.ID }, nil, view.Sound)
+	page := func(st *fsm.State, after string, limit int) []sounds.Sound { return st.Calls.Sounds(after, limit) }
+	return pageOf(ctx, s.server, in, page, func(n *sounds.Sound) string { return n.ID }, nil, view.Sound)
 }
 
 type soundFile struct {
@@ -43,10 +48,10 @@ type soundFile struct {
 }
 
 func (s callsAPI) sound(_ context.Context, in *getNamed) (*soundFile, error) {
-	var n calls.Sound
+	var n sounds.Sound
 	s.cfg.State.View(func(st *fsm.State) { n, _ = st.Calls.Sound(in.ID) })
 	if n.ID == "" {
-		return nil, problem.NotFound("sound %q", in.ID).WithHint("tandem sound list")
+		return nil, problem.NotFound("sound %q", in.ID).WithHint("tandem calls sound list")
 	}
 	return &soundFile{Type: client.SoundType, Body: media.Sound(n.Audio).WAV()}, nil
 }
@@ -60,12 +65,12 @@ type putSound struct {
 func (s callsAPI) putSound(ctx context.Context, in *putSound) (*object[client.Sound], error) {
 	audio, err := media.ReadWAV(in.RawBody)
 	if err != nil {
-		return nil, problem.BadField("body", "", "%v", err).WithHint("convert it: ffmpeg -i FILE -ac 1 -ar 8000 sound.wav")
+		return nil, problem.BadField("body", "", "%v", err).WithHint("convert the file to a mono WAV file at 8,000 Hz")
 	}
-	n := &calls.Sound{ID: in.ID, Audio: string(audio)}
-	if n.Length() > calls.LongestSound {
-		return nil, problem.New(http.StatusRequestEntityTooLarge, client.CodeTooLarge, "the sound lasts %s, and may last %s", n.Length(), calls.LongestSound).
-			WithHint("cut it; a playback can repeat it")
+	n := &sounds.Sound{ID: in.ID, Audio: string(audio)}
+	if n.Length() > sounds.Longest {
+		return nil, problem.New(http.StatusRequestEntityTooLarge, client.CodeTooLarge, "the sound is %s long, but the limit is %s", n.Length(), sounds.Longest).
+			WithHint("upload a shorter sound; for a longer playback, set the number of repetitions when you play the sound")
 	}
 	r, err := s.commit(ctx, in.Key, &fsm.Put{Record: n})
 	if err != nil {

@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -12,6 +13,7 @@ import (
 	"tandem/fsm/core"
 	"tandem/node/api/openapi"
 	"tandem/node/api/problem"
+	"tandem/node/api/rights"
 	"tandem/node/api/view"
 	"tandem/node/client"
 )
@@ -21,7 +23,7 @@ func (s accessAPI) addTokens(api huma.API) {
 		return openapi.Tagged("tokens", openapi.Operation(api, method, path, id, summary, client.RoleAdmin))
 	}
 	openapi.Register(api, op(http.MethodGet, "/tokens", "list-tokens", "List API tokens, without their secrets"), s.tokens)
-	openapi.Register(api, op(http.MethodPost, "/tokens", "create-token", "Make an API token; its secret is shown once"), s.createToken)
+	openapi.Register(api, op(http.MethodPost, "/tokens", "create-token", "Create an API token; its secret is shown only once"), s.createToken)
 	openapi.Register(api, op(http.MethodDelete, "/tokens/{id}", "revoke-token", "Revoke an API token"), s.revokeToken)
 }
 
@@ -32,11 +34,11 @@ func (s accessAPI) tokens(ctx context.Context, in *Paging) (*page[client.Token],
 
 type createToken struct{ Body client.TokenSettings }
 
-// createToken has no key: its secret cannot be shown again, so a retry makes
-// another token and the one that nobody saw can be revoked.
+// createToken creates an API token. It uses no idempotency key, because the secret cannot be shown a second time. A
+// retry creates another token, and the unused first token can be revoked.
 func (s accessAPI) createToken(ctx context.Context, in *createToken) (*object[client.Token], error) {
 	made := client.NewCredential()
-	t := access.Token{ID: made.ID, Name: in.Body.Name, Hash: made.Hash(), Role: in.Body.Role, Agent: in.Body.Agent}
+	t := access.Token{ID: made.ID, Name: in.Body.Name, Hash: made.Hash(), Role: in.Body.Role, Agent: in.Body.Agent, MayListen: in.Body.MayListen}
 	if in.Body.Expires < 0 {
 		return nil, problem.BadField("body.expires", in.Body.Expires.String(), "is in the past")
 	}
@@ -59,8 +61,26 @@ func (s accessAPI) createToken(ctx context.Context, in *createToken) (*object[cl
 
 func (s accessAPI) revokeToken(ctx context.Context, in *deleteNamed) (*object[client.Done], error) {
 	if in.ID == asking(ctx).token.ID {
-		return nil, problem.New(http.StatusConflict, client.CodeConflict, "token %q is the one that asks", in.ID).
-			WithHint("revoke it with another administrator's token")
+		return nil, problem.New(http.StatusConflict, client.CodeConflict, "token %q cannot revoke itself", in.ID).
+			WithHint("use another administrator's token to revoke this token")
 	}
 	return s.remove(ctx, in.Key, &fsm.Delete{Entity: core.SubjectToken, ID: in.ID})
+}
+
+// restrict gives a new token its scopes and networks.
+func (s *server) restrict(t *access.Token, settings *client.TokenSettings) error {
+	for _, scope := range settings.Scopes {
+		if !rights.Covers(scope, rights.Metrics()) && !slices.ContainsFunc(s.operations, func(op *huma.Operation) bool { return rights.Covers(scope, op) }) {
+			return problem.BadField("body.scopes", scope, "is not a known scope").WithHint(`use a scope such as "calls", "cdrs:read" or "get-account": tandem help api`)
+		}
+	}
+	t.Scopes = settings.Scopes
+	for _, text := range settings.Networks {
+		network, err := core.ParsePrefix(text)
+		if err != nil {
+			return problem.BadField("body.networks", text, "%v", err)
+		}
+		t.Networks = append(t.Networks, network)
+	}
+	return nil
 }

@@ -18,14 +18,15 @@ import (
 	"tandem/node/data/trace"
 )
 
-// ring answers for all nodes; one of them is silent.
+// ring provides the SIP traces of all nodes, and simulates one node that does not respond.
 type ring struct{ *trace.Ring }
 
-func (r ring) Trace(_ context.Context, id core.CallID, callIDs []string) ([]trace.Message, error) {
-	return r.Find(trace.Query{CallIDs: callIDs, Prefix: view.CallID(id)}), errors.New("n3: no answer")
+func (r ring) Trace(_ context.Context, id core.CallID, q trace.Query) ([]trace.Message, error) {
+	q.Prefix = view.CallID(id)
+	return r.Find(q), errors.New("n3: no answer")
 }
 
-// keep records a message of a Call-ID.
+// keep records a SIP message with the given Call-ID.
 func (r ring) keep(first, callID string) {
 	r.Record(trace.Message{
 		At: time.Unix(1_700_000_000, 0), Transport: "udp",
@@ -58,8 +59,8 @@ func TestTrace(t *testing.T) {
 		t.Errorf("got %v, %x", err, pcap)
 	}
 	for _, bad := range []struct{ id, want string }{
-		{strings.Repeat("e", 32), "messages of call"},
-		{"7777", "cdr 7777"},
+		{strings.Repeat("e", 32), "trace of call"},
+		{"7777", "CDR 7777"},
 		{"xyz", "path.id"},
 	} {
 		if _, err := c.Trace(t.Context(), bad.id, "ladder"); err == nil || !strings.Contains(err.Error(), bad.want) {
@@ -68,8 +69,8 @@ func TestTrace(t *testing.T) {
 	}
 }
 
-// After a restore CDRs have numbers above their sequences: calls are traced by those,
-// and an ended call is named by its.
+// After a restore, CDR numbers are higher than the internal sequence numbers. Traces are requested by CDR number, and
+// an ended call is identified by its CDR number.
 func TestTraceOfANewGeneration(t *testing.T) {
 	w := newWorld(t)
 	w.business()
@@ -93,5 +94,20 @@ func TestTraceOfANewGeneration(t *testing.T) {
 	_, _, err = w.admin.Call(t.Context(), view.CallID(id))
 	if p := wants(t, err, http.StatusNotFound, client.CodeNotFound); !strings.HasSuffix(p.Hint, " "+number) {
 		t.Errorf("hint %q does not name cdr %s", p.Hint, number)
+	}
+}
+
+func TestTraceOfRegistrations(t *testing.T) {
+	w := newWorld(t)
+	w.kept.keep("REGISTER sip:x SIP/2.0\r\nTo: <sip:1001@x>\r\nCSeq: 1 REGISTER", "a")
+	w.kept.keep("SIP/2.0 401 Unauthorized\r\nt: <sip:1001@x>;tag=1\r\nCSeq: 1 REGISTER", "a")
+	w.kept.keep("REGISTER sip:x SIP/2.0\r\nTo: <sip:21001@x>\r\nCSeq: 1 REGISTER", "b")
+	w.kept.keep("INVITE sip:1001@x SIP/2.0\r\nTo: <sip:1001@x>\r\nCSeq: 1 INVITE", "c")
+	if _, err := w.admin.Trace(t.Context(), "register:1002", "text"); err == nil || !strings.Contains(err.Error(), "registrations of 1002") {
+		t.Errorf("without messages: %v", err)
+	}
+	text, err := w.admin.Trace(t.Context(), "register:1001", "text")
+	if err != nil || strings.Count(string(text), "Call-ID: a") != 2 || strings.Count(string(text), "Call-ID") != 2 {
+		t.Errorf("%v:\n%s", err, text)
 	}
 }

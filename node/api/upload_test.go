@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"testing"
@@ -11,11 +12,13 @@ import (
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
 	"tandem/fsm/access"
+	"tandem/node/api/intake"
+	"tandem/node/api/limit"
 )
 
 func TestQueuedFilesAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, arrived := &server{turns: newTurns()}, make(chan struct{})
+		s, arrived := &server{turns: intake.NewTurns(), resellerBytes: limit.NewRates(1, 1)}, make(chan struct{})
 		upload := func(token, agent string, want int) {
 			ctx := context.WithValue(t.Context(), askerKey{}, asker{token: access.Token{ID: token, Role: access.RoleAgent, Agent: agent}})
 			r, w := httptest.NewRequestWithContext(ctx, http.MethodPost, "/", nil), httptest.NewRecorder()
@@ -27,7 +30,7 @@ func TestQueuedFilesAreBounded(t *testing.T) {
 			}()
 			synctest.Wait()
 		}
-		for range maxQueuedFiles {
+		for range intake.MaxQueuedFiles {
 			upload("a", "north", http.StatusOK)
 		}
 		upload("b", "north", http.StatusTooManyRequests)
@@ -35,5 +38,31 @@ func TestQueuedFilesAreBounded(t *testing.T) {
 		close(arrived)
 		synctest.Wait()
 		upload("d", "north", http.StatusOK)
+	})
+}
+
+// A customer or reseller that stalls during an upload or a response does not keep others waiting.
+func TestStalledTenantHoldsNoTurn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, served := &server{turns: intake.NewTurns(), resellerBytes: limit.NewRates(1, 1)}, make(chan string, 3)
+		neverSent, sender := io.Pipe()
+		defer sender.Close()
+		upload := func(agent string, body io.Reader) {
+			ctx := context.WithValue(context.Background(), askerKey{}, asker{token: access.Token{Role: access.RoleAgent, Agent: agent}})
+			r := httptest.NewRequestWithContext(ctx, http.MethodPost, "/", body)
+			go s.inTurn(humago.NewContext(&huma.Operation{}, r, httptest.NewRecorder()), func(c huma.Context) {
+				_, _ = io.Copy(io.Discard, r.Body)
+				served <- agent
+				c.SetStatus(http.StatusOK)
+				<-t.Context().Done()
+			})
+			synctest.Wait()
+		}
+		upload("sends nothing", neverSent)
+		upload("reads nothing", nil)
+		upload("honest", nil)
+		if len(served) != 2 {
+			t.Errorf("%d tenants were served, want 2", len(served))
+		}
 	})
 }

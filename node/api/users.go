@@ -13,6 +13,7 @@ import (
 	"tandem/fsm/core"
 	"tandem/node/api/openapi"
 	"tandem/node/api/problem"
+	"tandem/node/api/reset"
 	"tandem/node/api/view"
 	"tandem/node/client"
 	"tandem/node/host/login"
@@ -26,26 +27,39 @@ func (s accessAPI) addUsers(api huma.API) {
 		server: s.server, tag: "users", roles: []string{client.RoleAdmin}, readers: []string{client.RoleAuditor}, status: view.UserStatus,
 		prepare: func(u *access.User, given map[string]any) error {
 			if password := passwordOf(given); password != "" {
-				return setPassword(u, password)
+				return s.setPassword(u, password)
 			}
 			return nil
 		},
 	}.serve(api)
-	openapi.Register(api, op(http.MethodPost, "/users/{id}/unlock", "unlock-user", "Forget a user's failed sign-ins", client.RoleAdmin), s.unlockUser)
-	openapi.Register(api, op(http.MethodGet, "/sessions", "list-sessions", "List who is signed in", client.RoleAuditor), s.sessions)
+	resource[*access.Role, client.RoleSettings, client.Role]{
+		server: s.server, tag: "users", roles: []string{client.RoleAdmin}, readers: []string{client.RoleAuditor},
+	}.serve(api)
+	openapi.Register(api, op(http.MethodPost, "/users/{id}/unlock", "unlock-user", "Unlock a user after failed sign-ins", client.RoleAdmin), s.unlockUser)
+	openapi.Register(api, op(http.MethodGet, "/sessions", "list-sessions", "List the sessions of signed-in users", client.RoleAuditor), s.sessions)
 	openapi.Register(api, op(http.MethodDelete, "/sessions/{id}", "end-session", "Sign a user out", client.RoleAdmin), s.endSession)
+	reset.API{
+		Mailer: s.cfg.Resets, CatchUp: s.catchUp, SetPassword: s.setPassword,
+		From: func(ctx context.Context) string { return asking(ctx).from },
+		Commit: func(ctx context.Context, body core.Body) (fsm.Result, error) {
+			defer s.cfg.Operator.Spread(ctx)
+			return s.propose(ctx, "", body)
+		},
+	}.Register(api)
 }
 
-// minUserPassword is the shortest password of a user, in characters.
+// minUserPassword is the minimum length of a user's password, in characters.
 const minUserPassword = 12
 
-func setPassword(u *access.User, password string) error {
+func (s accessAPI) setPassword(u *access.User, password string) error {
 	if utf8.RuneCountInString(password) < minUserPassword {
-		return problem.BadField("body.password", "", "is too short: at least %d characters", minUserPassword)
+		return problem.BadField("body.password", "", "must have at least %d characters", minUserPassword)
 	}
 	if why := client.WeakPassword(password, u.ID); why != "" {
 		return problem.BadField("body.password", "", "%s", why)
 	}
+	s.hashing.Lock()
+	defer s.hashing.Unlock()
 	u.Password = login.Hash(password)
 	return nil
 }
@@ -60,7 +74,8 @@ func (s accessAPI) unlockUser(ctx context.Context, in *unlockUser) (*object[clie
 	return s.remove(ctx, in.Key, &access.UnlockUser{User: in.ID, RemoveTOTP: in.Body.RemoveTOTP})
 }
 
-// sessions pages by users, so a page may have more or fewer items than its limit.
+// sessions lists the active sign-in sessions. The page size limits the number of users per page, not the number of
+// sessions.
 func (s accessAPI) sessions(ctx context.Context, in *Paging) (*page[client.Session], error) {
 	after, err := in.after()
 	if err != nil {

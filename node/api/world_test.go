@@ -23,14 +23,17 @@ import (
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
 	"tandem/fsm/members"
+	"tandem/node/api/reset"
 	"tandem/node/client"
 	"tandem/node/data/backup"
 	"tandem/node/data/cdr"
 	"tandem/node/data/events"
+	"tandem/node/data/recording"
 	"tandem/node/data/stats"
 	"tandem/node/data/trace"
 	"tandem/node/host/faults"
 	"tandem/node/host/vault"
+	"tandem/node/notify/channel"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -48,17 +51,19 @@ type world struct {
 	admin      *client.Client
 	logs       *bytes.Buffer
 	kept       ring      // SIP messages
-	overtaking core.Body // is applied just before each proposal
+	overtaking core.Body // a competing command that is applied just before each proposal
 	feed       *events.Feed
+	recordings *recording.Store
+	resets     *reset.Mailer // a test that needs mail must run it
 
-	mu     sync.Mutex // the fields below
+	mu     sync.Mutex // guards the fields below
 	state  *fsm.State
 	index  uint64
 	at     core.Time
 	status cluster.Status
-	err    error    // of consensus
-	late   error    // of proposals alone
-	asked  int      // ReadIndex calls
+	err    error    // error that all consensus operations return
+	late   error    // error that only proposals return
+	asked  int      // number of ReadIndex calls
 	gone   []string // nodes that were taken out of consensus
 	tokens map[string]client.Credential
 }
@@ -94,7 +99,11 @@ func newWorld(t *testing.T) *world {
 	if err != nil {
 		t.Fatal(err)
 	}
+	logs := slog.NewJSONHandler(w.logs, &slog.HandlerOptions{Level: slog.LevelDebug})
+	w.resets = reset.NewMailer(reset.Config{View: w.View, Propose: w.Propose, Channels: channel.Opener{Vault: v}, Logger: slog.New(logs)})
+	w.recordings = w.newRecordings()
 	handler, err := New(Config{
+		Resets: w.resets, Recordings: w.recordings,
 		Node: "n1", Version: "1.2.3", Proposer: w, State: w, Cluster: w, Operator: w, CDRs: store, Stats: sums, Traces: w.kept,
 		Lookups: refuseAll,
 		Chaos:   faults.New("n1", slog.New(slog.DiscardHandler)),
@@ -102,7 +111,7 @@ func newWorld(t *testing.T) *world {
 		Events:  w.feed,
 		Vault:   v,
 		DataDir: w.dataDir,
-		Logger:  slog.New(slog.NewJSONHandler(w.logs, &slog.HandlerOptions{Level: slog.LevelDebug})),
+		Logger:  slog.New(logs),
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -122,7 +131,7 @@ func newWorld(t *testing.T) *world {
 	return w
 }
 
-// as returns a client with a token of a role.
+// as returns a client whose token has the given role.
 func (w *world) as(role string) *client.Client {
 	w.t.Helper()
 	c, err := client.New(client.Config{Addrs: []string{w.url}, Token: w.token(role)})
@@ -142,7 +151,7 @@ func (w *world) token(role string) string {
 	return w.tokens[role].String()
 }
 
-// apply commits a command a millisecond later.
+// apply advances log time by a millisecond and commits a command.
 func (w *world) apply(key string, body core.Body) fsm.Result {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -189,7 +198,7 @@ func (w *world) failure() error {
 	return w.err
 }
 
-// Propose implements Proposer, by way of the encoding as in production.
+// Propose implements Proposer. It encodes and decodes the command, as in production.
 func (w *world) Propose(_ context.Context, _ cluster.Priority, key string, body core.Body) (fsm.Result, error) {
 	w.mu.Lock()
 	late := cmp.Or(w.err, w.late)
@@ -235,7 +244,7 @@ func (w *world) Status() cluster.Status {
 	return st
 }
 
-// Backup implements Operator: one with an index, or one that breaks off.
+// Backup implements Operator. It writes a complete backup, or stops partway if the test has set an error.
 func (w *world) Backup(_ context.Context, out io.Writer) (backup.Manifest, error) {
 	b := backup.NewWriter(out, []byte("key"), backup.Head{ClusterID: "c1"})
 	if _, err := io.WriteString(b.State(), strings.Repeat("state", 100_000)); err != nil {
@@ -255,21 +264,24 @@ func (w *world) Transfer(context.Context) error {
 	return w.err
 }
 
-// Remove implements Operator: a fourth node may go, a third one with force.
+// Remove implements Operator. It simulates a cluster of three voters, so a removal requires force.
 func (w *world) Remove(_ context.Context, node string, force bool) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if !force {
-		return fmt.Errorf("remove %s: %w: 2 voters would be left, at least 3", node, cluster.ErrQuorum)
+		return fmt.Errorf("remove %s: %w: 2 voters would be left, but at least 3 are required", node, cluster.ErrQuorum)
 	}
 	w.gone = append(w.gone, node)
 	return w.err
 }
 
+// HostsTime implements Cluster.
+func (*world) HostsTime() (time.Time, bool) { return time.Now(), true }
+
 // Spread implements Operator: there is no other replica to wait for.
 func (*world) Spread(context.Context) {}
 
-// request makes a plain HTTP request and returns the answer with its body.
+// request makes a plain HTTP request and returns the response and its body.
 func (w *world) request(method, path, token, body string, headers ...string) (*http.Response, string) {
 	w.t.Helper()
 	req, err := http.NewRequestWithContext(w.t.Context(), method, w.url+path, strings.NewReader(body))
@@ -291,7 +303,7 @@ func (w *world) request(method, path, token, body string, headers ...string) (*h
 	}
 	defer res.Body.Close()
 	if res.Header.Get("Content-Type") == client.EventStreamType {
-		return res, "" // it has no end
+		return res, "" // an event stream never ends
 	}
 	b, err := io.ReadAll(res.Body)
 	if err != nil {
@@ -300,7 +312,7 @@ func (w *world) request(method, path, token, body string, headers ...string) (*h
 	return res, string(b)
 }
 
-// problemOf returns the problem that an error is.
+// problemOf returns the API problem that err contains.
 func problemOf(t *testing.T, err error) *client.Problem {
 	t.Helper()
 	var p *client.Problem
@@ -310,7 +322,7 @@ func problemOf(t *testing.T, err error) *client.Problem {
 	return p
 }
 
-// wants checks status and code of a refusal.
+// wants checks the HTTP status and the problem code of an error.
 func wants(t *testing.T, err error, status int, code string) *client.Problem {
 	t.Helper()
 	p := problemOf(t, err)
@@ -329,8 +341,7 @@ const carrier = `prefix,area,price,first,next
 8613,China Mobile,0.0145,1,1
 `
 
-// business sets up a client with an ingress and a vendor with an egress, with
-// rates, and money.
+// business sets up a customer with a mapping gateway, a carrier with a routing gateway, rates and a balance.
 func (w *world) business() {
 	w.t.Helper()
 	c, ctx := w.admin, w.t.Context()
@@ -374,7 +385,7 @@ func (w *world) place(n byte, callee string) core.CallID {
 	return id
 }
 
-// owned commits a command of node n1.
+// owned commits a command on behalf of node n1.
 func (w *world) owned(body core.Body) fsm.Result {
 	w.t.Helper()
 	r := w.tryOwned(body)
@@ -384,7 +395,7 @@ func (w *world) owned(body core.Body) fsm.Result {
 	return r
 }
 
-// tryOwned is owned for a command that may be refused.
+// tryOwned is like owned, but the command may be rejected.
 func (w *world) tryOwned(body core.Body) fsm.Result {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -10,8 +10,7 @@ import (
 	"tandem/sip"
 )
 
-// action is what a step wants done: one of the types below. The shard executes
-// the actions of a step in order, after the step.
+// action is one of the types below. Call.step returns actions, and the shard then executes them in order.
 type action any
 
 // respond answers a received request.
@@ -20,25 +19,25 @@ type respond struct {
 	res *sip.Response
 }
 
-// rebuff refuses a request from a source that is no peer of the call.
+// rebuff is the action that rejects a SIP request whose sender is not a party to the call.
 type rebuff struct {
 	req    *sip.Request
 	tx     *sip.ServerTx
 	status int
 }
 
-// send sends a request without a transaction: an ACK.
+// send sends an ACK, the only request that has no transaction.
 type send struct{ req *sip.Request }
 
-// dial sends the INVITE of an attempt, or takes over one that another node sent.
+// dial sends the INVITE of an attempt, or takes over an INVITE that another node sent.
 type dial struct {
 	attempt *attempt
 	first   time.Duration // longest wait for the first response
-	// resend are the pauses between repetitions; empty: the endpoint\'s.
+	// resend lists the pauses between retransmissions. If it is empty, the endpoint's default applies.
 	resend []time.Duration
 }
 
-// withdraw cancels the re-INVITE that an update was passed on with.
+// withdraw is the action that sends a CANCEL for a re-INVITE that we forwarded to the other leg.
 type withdraw struct {
 	update  *update
 	headers []sip.Header
@@ -50,59 +49,63 @@ type cancel struct {
 	headers []sip.Header
 }
 
-// acknowledge sends the ACK to the refusal of an attempt, where that was deferred.
+// acknowledge sends the deferred ACK for the failure response of an attempt.
 type acknowledge struct{ tx *sip.ClientTx }
 
-// purpose says what a request of ours is for, and so what its reply means.
+// confirm stops the retransmission of our 200 to the caller.
+type confirm struct{ tx *sip.ServerTx }
+
+// purpose says why we sent a request, and therefore how its reply is handled.
 type purpose uint8
 
 const (
 	forBye      purpose = 1 + iota
-	forUpdate           // re-INVITE or UPDATE with SDP, passed through
-	forInfo             // passed through
-	forProbe            // OPTIONS: is anybody there?
-	forMove             // re-INVITE of a displaced call
+	forUpdate           // a forwarded re-INVITE or UPDATE with SDP
+	forInfo             // a forwarded INFO
+	forProbe            // OPTIONS that checks a leg after a node failover
+	forMove             // re-INVITE that moves a leg to another service address
 	forPrack            // acknowledges a reliable 18x
-	forRefresh          // session timer
+	forRefresh          // a session refresh (RFC 4028)
 	forDigit            // INFO with a digit that came as an RTP event
-	forLiveness         // OPTIONS: has it vanished?
+	forFax              // re-INVITE that changes a transcoded leg to G.711
+	forNotify           // NOTIFY with the state of a transfer
+	forLiveness         // OPTIONS that checks a leg that has been silent
 )
 
-// ask sends a request inside a dialog; its outcome comes back as a reply.
+// ask sends an in-dialog request. The outcome arrives as a reply event.
 type ask struct {
 	leg  media.Side
 	to   purpose
 	req  *sip.Request
 	peer *peer
-	// update is what the request passes on, so that it can be cancelled; nil: nothing.
+	// update is the forwarded re-INVITE or UPDATE, if any. It is needed to cancel the request.
 	update *update
-	// patience is how long the final response may take; 0: the endpoint's default.
+	// patience is the timeout for the response. Zero selects the SIP endpoint's default timeout.
 	patience time.Duration
 }
 
-// submit proposes a command; its outcome comes back as a committed.
+// submit is the action that proposes a command. The call later receives the result in an event of type committed.
 type submit struct{ cmd Command }
 
-// store puts a settlement into the outbox; its outcome comes back as a stored.
+// store writes the end of a call to the durable outbox. The outcome arrives as a stored event.
 type store struct {
 	body  core.Body
 	since time.Time
 }
 
-// retire keeps a relay session going for a while that the call has left to its new
-// owner, and closes it then.
+// retire keeps a relay session running for a while after the call has moved to another node, then closes it.
 type retire struct{ session *media.Session }
 
-// report tells the node of a call that was refused without the state machine.
+// report is an action that asks the node to record a call that was rejected before it reached the state machine.
 type report struct{ refused calls.Refused }
 
-// backoff tells the node of a gateway's Retry-After.
+// backoff tells the node that a gateway has responded with Retry-After.
 type backoff struct {
 	gateway string
 	wait    time.Duration
 }
 
-// count raises a counter.
+// count increments a counter.
 type count struct{ counter Counter }
 
 // note writes a log line.

@@ -13,8 +13,7 @@ import (
 	"tandem/sip"
 )
 
-// restart kills the node without a word and starts its next incarnation, which
-// adopts what it owned.
+// restart kills the node abruptly and starts its next incarnation, which adopts the node's calls.
 func (w *world) restart(away time.Duration, change ...func(*Config)) {
 	w.t.Helper()
 	w.node.stop()
@@ -25,8 +24,7 @@ func (w *world) restart(away time.Duration, change ...func(*Config)) {
 	settle()
 }
 
-// answerUnheard has a call answered whose caller does not get the 200, until the world
-// loses nothing any more.
+// answerUnheard has the callee answer a call, but drops the 200 to the caller until packet loss is turned off.
 func (w *world) answerUnheard() {
 	w.t.Helper()
 	w.lose(func(_, to netAddrPort, raw []byte) bool {
@@ -83,6 +81,7 @@ func TestAdoptAnswered(t *testing.T) {
 	bubble(t, "cut after the adoption", "0.30", func(t *testing.T, w *world) {
 		w.connect()
 		pause(10 * time.Second)
+		w.ledger.must(t, &calls.Beat{}) // as the node does every second
 		w.restart(2 * time.Second)
 		pause(19 * time.Second)
 		cdr := w.ledger.lastCDR(t)
@@ -147,6 +146,24 @@ func TestAdoptAnswered(t *testing.T) {
 			t.Errorf("the callee got %d BYEs, cdr: %+v", w.one.byes, cdr)
 		}
 		w.mute("")
+		w.over()
+	})
+	bubble(t, "the voice of one party does not prove that the call is alive", "10", func(t *testing.T, w *world) {
+		w.connect()
+		stop := w.talk()
+		w.lose(func(from, to netAddrPort, _ []byte) bool {
+			return from.Addr().String() == "10.1.0.1" || to.Addr().String() == "10.1.0.1"
+		})
+		w.restart(time.Second)
+		for _, want := range []int{1, 0} {
+			pause(12 * time.Second)
+			if silent, err := w.node.control.Silent(t.Context(), 5*time.Second); len(silent) != want || err != nil {
+				t.Errorf("%d calls are reported as silent, want %d: %v", len(silent), want, err)
+			}
+			w.lose(nil)
+		}
+		stop()
+		w.caller.sendBye()
 		w.over()
 	})
 	bubble(t, "silent legs with voice stay", "10", func(t *testing.T, w *world) {
@@ -350,6 +367,40 @@ func TestByeOfAnEndedCall(t *testing.T) {
 		if w.caller.byeStatus() != 200 {
 			t.Errorf("BYE answered %d", w.caller.byeStatus())
 		}
+		w.over()
+	})
+}
+
+// heldProposer keeps the first command pending, and passes all later commands on.
+type heldProposer struct {
+	Proposer
+	done chan func(fsm.Result, error)
+}
+
+func (p heldProposer) Submit(cmd Command, done func(fsm.Result, error)) {
+	select {
+	case p.done <- done:
+	default:
+		p.Proposer.Submit(cmd, done)
+	}
+}
+
+// A transfer can move a call between two addresses of one node, which then rebuilds the call from its record.
+func TestRebuiltCallIgnoresEarlierResults(t *testing.T) {
+	bubble(t, "", "10", func(t *testing.T, w *world) {
+		w.connect()
+		held := heldProposer{w.ledger, make(chan func(fsm.Result, error), 1)}
+		w.restart(time.Second, func(c *Config) { c.Proposer = held }) // the adopted call asks for more talk time
+		w.node.control.Moved(w.ledger.live()[0].ID)
+		w.adoptAll()
+		done := <-held.done
+		held.done <- nil // later commands are not held
+		done(fsm.Result{Code: core.StaleEpoch}, nil)
+		pause(time.Second)
+		if w.node.control.Live() != 1 || w.stat(Adoptions) != 2 {
+			t.Error("the rejection of a command with an older epoch has dropped the call")
+		}
+		w.caller.sendBye()
 		w.over()
 	})
 }

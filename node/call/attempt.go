@@ -7,30 +7,29 @@ import (
 	"tandem/sip"
 )
 
-// maxAttempts bounds the INVITEs of one call: hunting ends there, because a caller
-// has gone long before.
+// maxAttempts limits the INVITEs of one call. A caller gives up long before route failover reaches this limit.
 const maxAttempts = 24
 
-// maxForks bounds the early dialogs of one attempt (forking behind a gateway).
+// maxForks limits the early dialogs of one attempt. There are several if a gateway forks the call.
 const maxForks = 8
 
-// attempt is one INVITE to one address of one candidate.
+// attempt is one INVITE to one address of a candidate, which is a gateway or phone in the call's routing plan.
 type attempt struct {
 	candidate uint8
-	number    uint8 // of the address, within the candidate
-	turn      uint8 // of its INVITE: 0 is the first, then come those with our credentials
+	number    uint8 // index of the address within the candidate
+	turn      uint8 // 0 for the first INVITE; incremented for each retry with our credentials
 	req       *sip.Request
-	tx        *sip.ClientTx // set by the shard; nil: not sent
-	offerless bool          // its INVITE has no SDP
-	restored  bool          // sent by another node
+	tx        *sip.ClientTx // set by the shard; nil until the INVITE is sent
+	offerless bool          // the INVITE has no SDP
+	restored  bool          // the INVITE was sent by another node
 	started   time.Time
-	proved    bool // a refusal was answered with our credentials
-	rang      bool // a 18x came
+	proved    bool // we have responded to a challenge with our credentials
+	rang      bool // a 18x was received
 	canceled  bool
-	done      bool             // its transaction has ended
-	sdp       bool             // SDP came with one
-	heard     uint64           // packets of the callee's side before it
-	interval  time.Duration    // least Session-Expires, from a 422; 0: ours
+	done      bool             // the INVITE transaction has ended
+	sdp       bool             // a 18x with SDP was received
+	heard     uint64           // RTP packets received from the callee's side before this attempt
+	interval  time.Duration    // minimum Session-Expires demanded by a 422; 0: our default
 	forks     map[string]*fork // early dialogs by To-tag
-	cdr       calls.Attempt    // for the CDR
+	cdr       calls.Attempt    // the attempt as the CDR lists it
 }

@@ -7,11 +7,11 @@ import (
 	"tandem/fsm/directory"
 )
 
-// BenchmarkCall is one answered call through the state machine of call control:
-// names and SIP messages are made, nothing is relayed, sent or committed.
+// BenchmarkCall runs one answered call through call control. It builds identifiers and SIP messages, but does not
+// relay, send or commit anything.
 func BenchmarkCall(b *testing.B) {
 	bench := newBench(b)
-	bench.media = directory.MediaOff // ports rest before they are given again
+	bench.media = directory.MediaOff // freed ports cannot be reused immediately
 	fresh := *bench.call
 	b.ReportAllocs()
 	for b.Loop() {

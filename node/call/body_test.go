@@ -5,10 +5,11 @@ import (
 	"testing"
 
 	"tandem/fsm/core"
+	"tandem/node/call/sipbody"
 	"tandem/sip"
 )
 
-// mixed puts parts, each its headers and its body, into one body.
+// mixed builds a multipart body. Each part is given with its headers and its body.
 func mixed(parts ...string) (contentType, body string) {
 	for i := 0; i < len(parts); i += 2 {
 		body += "--b1\r\n" + parts[i] + "\r\n\r\n" + parts[i+1] + "\r\n"
@@ -39,9 +40,9 @@ func TestUnpack(t *testing.T) {
 			text = "--b1\r\n" + inParts + "\r\n\r\n" + offer
 		}
 		headers, body := sip.Headers{{Name: "Subject", Value: "x"}, {Name: "MIME-Version", Value: "1.0"}, {Name: "content-type", Value: kind}}, []byte(text)
-		unpack(&headers, &body)
+		sipbody.Unpack(&headers, &body)
 		switch {
-		case isSDP(headers, body) != tc.found:
+		case sipbody.IsSDP(headers, body) != tc.found:
 			t.Errorf("%s: %v, %q", name, headers, body)
 		case tc.found && (string(body) != offer+"\r\n" || len(headers) != 2):
 			t.Errorf("%s: %v, %q", name, headers, body)
@@ -51,8 +52,8 @@ func TestUnpack(t *testing.T) {
 	}
 }
 
-// TestBodiesOfCarriers: SDP is found beside other parts, in whichever message it
-// comes, and nothing else of them goes on. What cannot be read is refused with what can.
+// TestBodiesOfCarriers: the SDP is found in a multipart body of any message, and no other part is forwarded. An
+// unreadable body is rejected with a list of the accepted types.
 func TestBodiesOfCarriers(t *testing.T) {
 	packed := func(text string) (string, []byte) {
 		kind, body := mixed(isup, "\x01secret", inParts, text)
@@ -67,7 +68,7 @@ func TestBodiesOfCarriers(t *testing.T) {
 		w.one.says(200, false, func(res *sip.Response) { res.SetBody(packed(w.one.sdp)) })
 		settle()
 		w.caller.want(100, 200)
-		if res := w.caller.final(); !isSDP(res.Headers, res.Body) || strings.Contains(string(res.Body), "secret") {
+		if res := w.caller.final(); !sipbody.IsSDP(res.Headers, res.Body) || strings.Contains(string(res.Body), "secret") {
 			t.Errorf("the caller got %v, %s", res.Headers, res.Body)
 		}
 		w.caller.sendBye()
@@ -81,7 +82,7 @@ func TestBodiesOfCarriers(t *testing.T) {
 			w.caller.call("4420", change)
 			settle()
 			w.caller.want(415)
-			if h := w.caller.final().Headers; h.Get("Accept") != acceptedTypes || h.Get("Accept-Encoding") != "identity" {
+			if h := w.caller.final().Headers; h.Get("Accept") != sipbody.AcceptedTypes || h.Get("Accept-Encoding") != "identity" {
 				t.Errorf("headers: %v", h)
 			}
 			w.over()

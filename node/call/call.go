@@ -8,28 +8,30 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/media"
+	"tandem/node/call/legid"
+	"tandem/node/call/sipbody"
 	"tandem/sip"
 	"tandem/sip/auth"
 )
 
-// phase is how far a call is, as its owner sees it.
+// phase is the stage that a call has reached on the node that owns it.
 type phase uint8
 
 const (
-	starting  phase = 1 + iota // StartCall is under way; nothing has been dialled
+	starting  phase = 1 + iota // StartCall is being committed; nothing has been dialled
 	hunting                    // candidates are being tried
-	answering                  // a 200 is here, AnswerCall is under way
+	answering                  // the callee sent a 200; AnswerCall is in progress
 	talking                    // both sides know that they are connected
-	ending                     // EndCall is under way
-	over                       // only late messages are waited for
+	ending                     // EndCall is being committed
+	over                       // the call has ended and only waits for late messages
 )
 
-// Call is one call. It belongs to its shard: step is the only way in, and the actions that
-// step returns are the only way out (besides the media sessions, whose methods take effect
-// at once and never wait).
+// Call is one call. Only its shard (goroutine) may use it. Events enter through the step method, and all effects leave
+// as the actions that step returns. Media sessions are the exception: their methods take effect immediately and never
+// block.
 //
-// The work is done by its parts, each in the files of its name, with its own state and
-// deadlines. A part embeds its Call to reach the shared fields and the other parts.
+// A Call consists of parts, such as setup and hunt (route failover). Each part has its own files, state and deadlines.
+// A part embeds its Call to reach the shared fields and the other parts.
 type Call struct {
 	id       core.CallID
 	kit      *kit
@@ -37,7 +39,7 @@ type Call struct {
 	phase    phase
 	epoch    core.Epoch
 	plan     calls.Plan
-	asks     int // requests of ours without a reply
+	asks     int // number of our requests that await a reply
 	actions  []action
 
 	setup    setup
@@ -51,32 +53,35 @@ type Call struct {
 	journal  journal
 	takeover takeover
 	steering steering
+
+	announcer announcer
 }
 
-// kit is what all calls of a node share. It is read only.
+// kit holds the read-only data that all calls of a node share.
 type kit struct {
 	cfg   *Config
-	names names
-	plain *directory.Profile // that asks for nothing
+	names legid.Names
+	plain *directory.Profile // the empty profile, shared to save memory
 
 	trunks *auth.Trunks
 }
 
-// newCall makes a call in which nothing has happened.
+// newCall returns a call in its initial state.
 func newCall(id core.CallID, k *kit, l *Listener) *Call {
 	c := &Call{id: id, kit: k, listener: l}
 	c.setup.Call, c.hunt.Call, c.credit.Call, c.media.Call, c.offers.Call = c, c, c, c, c
 	c.liveness.Call, c.teardown.Call, c.journal.Call, c.takeover.Call, c.steering.Call = c, c, c, c, c
+	c.announcer.Call = c
 	c.legs = [2]leg{{Call: c, side: media.A}, {Call: c, side: media.B}}
 	return c
 }
 
-// step lets one event happen at now and returns what is to be done about it.
+// step applies one event to the call and returns the actions that the shard must execute.
 func (c *Call) step(now time.Time, ev event) []action {
 	c.actions = nil
 	switch ev := ev.(type) {
 	case invite:
-		unpack(&ev.req.Headers, &ev.req.Body)
+		sipbody.Unpack(&ev.req.Headers, &ev.req.Body)
 		c.setup.open(now, ev)
 	case canceled:
 		c.setup.callerCanceled(now, ev)
@@ -104,6 +109,8 @@ func (c *Call) step(now time.Time, ev event) []action {
 		c.takeover.adopt(now, ev)
 		if ev.record.Control != nil {
 			c.steering.changed(now)
+		} else {
+			c.steering.follow(now)
 		}
 	case controlled:
 		c.steering.changed(now)
@@ -125,8 +132,11 @@ func (c *Call) step(now time.Time, ev event) []action {
 
 func (c *Call) do(a action) { c.actions = append(c.actions, a) }
 
-// sendRequest sends a request inside a dialog. The call stays until its reply has come.
+// sendRequest sends an in-dialog request. The call stays in memory until the response arrives, even if it ends first.
 func (c *Call) sendRequest(a ask) {
+	if a.leg == media.A && (a.to == forUpdate || a.to == forRefresh) {
+		a.patience = c.params().IngressTimeout
+	}
 	c.asks++
 	c.do(a)
 }
@@ -137,13 +147,16 @@ func (c *Call) note(level slog.Level, text string, args ...any) {
 	c.do(note{level: level, text: text, args: args})
 }
 
-// idle reports that nothing is left to wait for: the shard forgets the call.
+// idle reports whether the call has nothing left to wait for, so that the shard can forget it.
 func (c *Call) idle() bool {
-	return c.phase == over && c.journal.drained() && c.asks == 0 && !c.hunt.dialling() && !c.teardown.pendingBye()
+	return c.phase == over && c.journal.drained() && c.asks == 0 && !c.hunt.dialling() && !c.teardown.pendingBye() &&
+		c.announcer.refusal == nil
 }
 
-// drop forgets a call that has another owner now, in silence (RULES.md, rule 6).
+// drop discards a call that has moved to another node, without sending any SIP message (RULES.md, rule 6). The
+// exception is a failed call that is playing an announcement: no node takes it over, so drop sends its final response.
 func (c *Call) drop() {
+	c.announcer.refuse(false)
 	c.media.retire()
 	c.stopDeadlines()
 	c.journal.inflight, c.journal.queue, c.hunt.attempts, c.asks = nil, nil, nil, 0
@@ -151,10 +164,10 @@ func (c *Call) drop() {
 	c.phase = over
 }
 
-// params are the system's parameters at this moment.
+// params returns the current system parameters.
 func (c *Call) params() *core.Params { return c.kit.cfg.Gateways.Params() }
 
-// deny refuses a request inside of a call, which goes on.
+// deny rejects an in-dialog request. The call continues.
 func (c *Call) deny(ev request, status int, headers ...sip.Header) {
 	c.count(Denied)
 	res := ev.req.Response(status, "")
@@ -162,7 +175,7 @@ func (c *Call) deny(ev request, status int, headers ...sip.Header) {
 	c.do(respond{ev.tx, res})
 }
 
-// movable says that a new owner would know as much of the call as this one.
+// movable reports whether the call is in a stable state, in which a new owner could take it over without loss.
 func (c *Call) movable() bool {
 	switch c.phase {
 	case starting, answering, ending:

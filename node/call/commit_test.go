@@ -9,6 +9,7 @@ import (
 	"tandem/cluster"
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
+	"tandem/fsm/directory"
 	"tandem/sip"
 )
 
@@ -48,8 +49,7 @@ func TestRefusals(t *testing.T) {
 	}
 }
 
-// TestRefusalInOtherWords: what the state machine refuses is told as the ingress wants
-// it.
+// TestRefusalInOtherWords checks that the mapping gateway's cause mapping applies to rejections by the state machine.
 func TestRefusalInOtherWords(t *testing.T) {
 	var asked *calls.StartCall
 	bubble(t, "no money", "0", func(t *testing.T, w *world) {
@@ -61,9 +61,9 @@ func TestRefusalInOtherWords(t *testing.T) {
 		}
 		w.over()
 	}, func(c *Config) {
-		fakeOf(c).causes = func(start *calls.StartCall) string {
+		fakeOf(c).sender = func(start *calls.StartCall) calls.Plan {
 			asked = start
-			return "403=404, 402=480;31"
+			return calls.Plan{Profile: directory.Profile{Causes: "403=404, 402=480;31"}}
 		}
 	})
 }
@@ -73,7 +73,7 @@ func TestHold(t *testing.T) {
 		w.ledger.setDeaf(true)
 		w.caller.call("4420")
 		pause(3 * time.Second)
-		w.caller.want() // he repeats his INVITE: a survivor would get it, too
+		w.caller.want() // the caller retransmits its INVITE, so a new owner would get it too
 		if w.one.count(sip.INVITE) != 0 || w.node.control.Pending() != 1 {
 			t.Error("dialled before the commit")
 		}
@@ -100,7 +100,7 @@ func TestHold(t *testing.T) {
 		w.ledger.setDeaf(true)
 		w.caller.call("4420")
 		pause(time.Second)
-		w.caller.tx.Cancel() // it leaves behind the first 1xx (RFC 3261 section 9.1)
+		w.caller.tx.Cancel() // sent after the first 1xx (RFC 3261 section 9.1)
 		settle()
 		w.caller.want()
 		w.ledger.setDeaf(false)

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"log/slog"
 	"net/netip"
 	"runtime"
@@ -17,61 +18,71 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
+	"tandem/fsm/sounds"
 	"tandem/media"
+	"tandem/node/call/announce"
+	"tandem/node/call/legid"
 	"tandem/node/call/lookup"
+	"tandem/node/call/pace"
+	"tandem/node/call/saved"
+	"tandem/node/host/vault"
+	"tandem/node/notify/alarm"
 	"tandem/sip/auth"
 )
 
-// Bounds and periods that are the same everywhere.
+// Limits and timeouts that are the same on all nodes.
 const (
 	// maxPending is how many INVITEs may wait for their first commit on a node.
 	maxPending = 1000
-	// defaultCommitWait is how long an INVITE, an answer or an end waits for a leader.
+	// defaultCommitWait is how long the commit of a call's start, answer or end waits for a Raft leader.
 	defaultCommitWait = 4 * time.Second
-	// defaultRetryAfter is what a refused caller is asked to wait: long enough for
-	// an election, short enough not to empty a trunk.
+	// defaultRetryAfter is the Retry-After sent to a rejected caller. It is long enough for a leader election, but
+	// short enough that the trunk does not lose all its traffic.
 	defaultRetryAfter = 5 * time.Second
 )
 
-// Command is one proposal of call control.
+// Command is a command that call control proposes to the replicated log.
 type Command struct {
 	Priority cluster.Priority
-	Flow     string    // fairness within cluster.PriorityStart: the ingress address
+	Flow     string    // source address, for fair queuing within cluster.PriorityStart
 	Body     core.Body //
-	Since    time.Time // when the event that it reports happened
-	Until    time.Time // when to give up
+	Since    time.Time // time of the event that the command reports
+	Until    time.Time // deadline for the commit
 }
 
-// Proposer commits commands. done is called exactly once, after this node's own
-// replica has applied the command or at Until at the latest, from any goroutine.
-// Errors are those of package cluster: ErrBusy, ErrTimeout, ErrUnsent, ErrClosed.
+// Proposer commits commands. Submit calls done exactly once, from any goroutine: after the local replica has applied
+// the command, or at cmd.Until at the latest. The errors are cluster.ErrBusy, ErrTimeout, ErrUnsent and ErrClosed.
 type Proposer interface {
 	Submit(cmd Command, done func(fsm.Result, error))
 }
 
-// Outbox keeps settlements that could not commit. Put returns after the fsync;
-// what it took is offered to the cluster until it commits.
+// Outbox stores call settlements that could not be committed, and retries them until they are committed. Put returns
+// after the fsync.
 type Outbox interface {
 	Put(body core.Body, since time.Time) error
 }
 
-// Records reads the local replica.
+// Records reads call records from this node's replica of the state.
 type Records interface {
 	// Call returns the record of a live call.
 	Call(id core.CallID) (calls.Call, bool)
-	// Ended says whether a call ended a short while ago.
+	// Ended reports whether a call ended recently.
 	Ended(id core.CallID) bool
-	// LogTime is this node's estimate of log time.
+	// AwaitsBye reports whether a call's end time is only an estimate that a BYE from the given party would correct.
+	AwaitsBye(id core.CallID, by core.Party) bool
+	// LogTime estimates the current log time: the cluster's clock, which stamps the entries of the Raft log.
 	LogTime() core.Time
-	// Sound returns a sound that calls may be played.
-	Sound(name string) (calls.Sound, bool)
+	// Sound returns a stored sound that can be played to a call.
+	Sound(name string) (sounds.Sound, bool)
+	// TalkTime returns how long a live call can last; see [calls.State.TalkTime].
+	TalkTime(id core.CallID) time.Duration
 }
 
-// Config is what call control works with. Key, Proposer, Outbox, Records and
-// Node are required; the zero value of all else is the documented default.
+// Config configures call control. The fields from Node to Observer are required. For the other fields, the zero value
+// selects the documented default.
 type Config struct {
 	Node     core.NodeID
-	Key      []byte // the cluster's key for identifiers
+	Key      []byte // the cluster-wide key from which call and SIP identifiers are derived
 	Proposer Proposer
 	Outbox   Outbox
 	Records  Records
@@ -79,20 +90,22 @@ type Config struct {
 	Gateways Gateways
 	Policy   Policy
 	Observer Observer
-	// Lookups is asked before a call is proposed. If it is nil, no server is asked.
+	Recorder Recorder
+	// Lookups queries portability and blacklist servers before a call is proposed. If it is nil, no lookups are made.
 	Lookups *lookup.Client
+	Vault   *vault.Vault // encrypts voice messages; required if a phone has voicemail
 
-	CommitWait time.Duration // sip.commit_wait; 0: 4 s
-	Ring       time.Duration // longest ringing; 0: the parameter's
-	FirstTry   time.Duration // longest wait for the first 1xx; 0: the parameter's
-	RetryAfter time.Duration // 0: 5 s
-	MaxCalls   int           // live calls of this node; 0: no limit
-	Media      media.Timeout // what silence of RTP means; 0: the parameters'
-	Shards     int           // 0: GOMAXPROCS
-	Logger     *slog.Logger  // nil discards
+	CommitWait time.Duration // the setting sip.commit_wait; 0 means 4 s
+	Ring       time.Duration // maximum ringing time; 0 selects the system parameter
+	FirstTry   time.Duration // timeout for the first 1xx; 0 selects the system parameter
+	RetryAfter time.Duration // Retry-After for rejected callers; 0 means 5 s
+	MaxCalls   int           // maximum number of live calls on this node; 0 means no limit
+	Media      media.Timeout // RTP timeouts; 0 selects the system parameters
+	Shards     int           // number of shards; 0 means GOMAXPROCS
+	Logger     *slog.Logger  // nil disables logging
 }
 
-// Validate reports the first key whose value cannot be used.
+// Validate returns an error for the first field that is missing or invalid.
 func (c *Config) Validate() error {
 	switch {
 	case c.Node == "":
@@ -111,8 +124,10 @@ func (c *Config) Validate() error {
 		return errors.New("call: Policy is missing")
 	case c.Observer == nil:
 		return errors.New("call: Observer is missing")
-	case len(c.Key) < minKey:
-		return fmt.Errorf("call: Key has %d bytes, needs at least %d", len(c.Key), minKey)
+	case c.Recorder == nil:
+		return errors.New("call: Recorder is missing")
+	case len(c.Key) < legid.MinKey:
+		return fmt.Errorf("call: Key has %d bytes, needs at least %d", len(c.Key), legid.MinKey)
 	case c.CommitWait < 0 || c.Ring < 0 || c.FirstTry < 0 || c.RetryAfter < 0:
 		return errors.New("call: CommitWait, Ring, FirstTry and RetryAfter must not be negative")
 	case c.MaxCalls < 0 || c.Shards < 0:
@@ -125,7 +140,7 @@ func (c *Config) Validate() error {
 // goroutine, before and during Run.
 type Control struct {
 	cfg       Config
-	names     names
+	names     legid.Names
 	log       *slog.Logger
 	stats     Stats
 	shards    []*shard
@@ -134,19 +149,22 @@ type Control struct {
 	pending   pending      // INVITEs that wait for their first commit
 	mailed    atomic.Int64 // INVITEs that wait for their shard
 	live      atomic.Int64 // calls in the shards
-	unmatched atomic.Int64 // BYEs under way to answers of unknown calls
-	asking    atomic.Int64 // requests of unknown dialogs that wait for the cluster's word
-	trunks    auth.Trunks  // what gateways have asked of us
-	reaper    *reaper
-	invites   pace // of re-INVITEs to calls whose address could not move
+	unmatched atomic.Int64 // pending BYEs sent in reply to the 2xx of unknown calls
+	asking    atomic.Int64 // requests of unknown dialogs that wait for Host.Confirm
+	trunks    auth.Trunks  // authentication challenges received from gateways
+	reaper    *pace.Reaper
+	invites   pace.Pace // paces re-INVITEs for calls whose service address could not move
 	noPorts   repeatedAlarm
-	paths     paths // of callers
+	noCPU     repeatedAlarm
+	paths     paths // verified pairs of callers' signalling and media addresses
+
+	announcements announce.Slots
 
 	mu        sync.Mutex // guards listeners
 	listeners map[netip.Addr]*Listener
 }
 
-// New makes a call control without calls.
+// New returns a Control that has no calls yet.
 func New(cfg Config) (*Control, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -157,23 +175,23 @@ func New(cfg Config) (*Control, error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	made, err := newNames(cfg.Key)
+	made, err := legid.New(cfg.Key)
 	if err != nil {
 		return nil, err
 	}
 	c := &Control{cfg: cfg, names: made, log: cfg.Logger, listeners: map[netip.Addr]*Listener{}}
 	c.writer = newWriter(cfg.Outbox, c.log)
-	c.reaper = newReaper(c)
-	c.invites.every = time.Second / movesPerSecond
-	c.noPorts.pace.every = alarmEvery
+	c.reaper = pace.NewReaper(c.Live, func(text string) { cfg.Observer.Alarm(alarm.Reaper, text) })
+	c.invites.Every = time.Second / movesPerSecond
+	c.noPorts.pace.Every, c.noCPU.pace.Every = alarmEvery, alarmEvery
 	for range cfg.Shards {
 		c.shards = append(c.shards, newShard(c))
 	}
 	return c, nil
 }
 
-// Run serves calls until ctx ends and returns after its goroutines have. Calls
-// are left as they are: their records live on in the cluster.
+// Run serves calls until ctx is done and its goroutines have stopped. It does not end the calls: their records stay in
+// the cluster.
 func (c *Control) Run(ctx context.Context) error {
 	var wg sync.WaitGroup
 	for _, s := range c.shards {
@@ -187,22 +205,22 @@ func (c *Control) Run(ctx context.Context) error {
 // Stats returns the live counters.
 func (c *Control) Stats() *Stats { return &c.stats }
 
-// Live is the number of calls that this node serves, in whatever state.
+// Live returns the number of calls that this node serves, in any state.
 func (c *Control) Live() int { return int(c.live.Load()) }
 
 // Pending is the number of INVITEs that wait for their first commit.
 func (c *Control) Pending() int { return max(c.pending.all()-c.lookingUp(), 0) + int(c.mailed.Load()) }
 
-// InDialog reports whether a message that has not been parsed carries a tag of ours, which
-// only the peers of a call can know.
+// InDialog reports whether an unparsed message carries a tag that we generated. Only the peers of a call can know such
+// a tag.
 func (c *Control) InDialog(packet []byte) bool {
-	size := c.names.encoding.EncodedLen(nameBytes + macBytes)
-	for range 2 { // From and To
+	size := c.names.Encoding.EncodedLen(legid.NameBytes + legid.MacBytes)
+	for range 2 { // check both the From tag and the To tag
 		_, packet, _ = bytes.Cut(packet, []byte(";tag="))
 		if bytes.IndexAny(packet, ";\r\n ") != size {
 			continue
 		}
-		if _, ok := c.names.parse(string(packet[:size])); ok {
+		if _, ok := c.names.Parse(string(packet[:size])); ok {
 			return true
 		}
 	}
@@ -212,49 +230,69 @@ func (c *Control) InDialog(packet []byte) bool {
 // Drain starts or stops refusing new calls.
 func (c *Control) Drain(on bool) { c.drain.Store(on) }
 
-// Adopt takes over a call that the state says belongs to this node. at is the
-// log time now. A call that is served already only learns its new epoch, so the
-// caller may repeat itself.
+// Adopt takes over a call that the cluster has assigned to this node. The second argument is the current Raft log time.
+// If this node already serves the call, Adopt only updates the call's epoch, which counts its changes of owner.
 func (c *Control) Adopt(record calls.Call, at core.Time) {
 	c.shard(record.ID).post(item{id: record.ID, ev: adopted{record: record, at: at}, sure: true})
 }
 
-// Ended tells that a call was ended by a command that its owner did not propose
-// (core.EventCallEnded): what is left of it gets a BYE.
+// AdoptAll takes over several calls at once, as after a node failover, and returns their number. Calls that already
+// have media ports reopen them first. Calls that need new ports come last, so that they cannot take a port that another
+// call is still using. AdoptAll stops waiting when ctx is done.
+func (c *Control) AdoptAll(ctx context.Context, records iter.Seq[calls.Call], at core.Time) (n int) {
+	var portless []calls.Call
+	for rec := range records {
+		n++
+		if ip, _ := netip.ParseAddr(rec.ServiceAddr); unprepared(&rec) || c.listener(ip) == nil || saved.Moving(&rec, ip) {
+			portless = append(portless, rec)
+		} else {
+			c.Adopt(rec, at)
+		}
+	}
+	_, _ = c.gather(ctx, func(*Call) {}) // it fails only when ctx is done
+	for _, rec := range portless {
+		c.Adopt(rec, at)
+	}
+	return n
+}
+
+// Ended notifies call control that a call was ended by a command that did not come from the call's owner
+// (core.EventCallEnded). The remaining legs get a BYE.
 func (c *Control) Ended(id core.CallID, reason core.EndReason) {
 	c.shard(id).post(item{id: id, ev: endedElsewhere{reason: reason}, sure: true})
 }
 
-// Moved tells that a call belongs to another node now: it is dropped in silence.
-// Its relay goes on for a grace, until the new owner has the packets.
+// Moved notifies call control that a call now belongs to another node. The call is dropped without any message. Its RTP
+// is still relayed for a grace period, until the packets reach the new owner.
 func (c *Control) Moved(id core.CallID) {
 	c.shard(id).post(item{id: id, ev: moved{}, sure: true})
 }
 
-// Orphan takes over the end of a call whose owner died before both legs knew of it: they are
-// notified, and nothing is committed. The caller may repeat itself.
+// Orphan tells the parties of a call that it has ended, if the node that served the call died before it could do so. It
+// changes no replicated state and may be called repeatedly.
 func (c *Control) Orphan(o calls.Orphan, at core.Time) {
 	c.shard(o.ID).post(item{id: o.ID, ev: orphaned{orphan: o, record: o.Call(), at: at}, sure: true})
 }
 
-// Shortened tells that the state has taken a part of a call's grant back.
+// Shortened notifies call control that the state machine has reduced the talk time granted to a call.
 func (c *Control) Shortened(id core.CallID) {
 	c.shard(id).post(item{id: id, ev: shortened{}, sure: true})
 }
 
-// Controlled tells that an order has opened a call of this node, or changed its calls.Control.
+// Controlled notifies call control that an API request has created a call on this node, or has changed the call's
+// instructions (calls.Control), such as the sound to play.
 func (c *Control) Controlled(id core.CallID) {
 	c.shard(id).post(item{id: id, ev: controlled{}, sure: true})
 }
 
-// Funded tells that an account has money again: its calls may ask for more.
+// Funded notifies call control that an account has money again, so its calls may request more talk time.
 func (c *Control) Funded(account string) {
 	for _, s := range c.shards {
 		s.post(item{ev: funded{account: account}, sure: true})
 	}
 }
 
-// listener returns the service address ip, or nil if it is not here or not open yet.
+// listener returns the Listener for the service address ip, or nil if it is not on this node or not open yet.
 func (c *Control) listener(ip netip.Addr) *Listener {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -264,8 +302,7 @@ func (c *Control) listener(ip netip.Addr) *Listener {
 	return nil
 }
 
-// listenerFor returns the listener on which a call of a service address is served: that
-// address, or the one that stands in for it.
+// listenerFor returns the Listener of a service address, or if there is none, the Listener that took over its calls.
 func (c *Control) listenerFor(ip netip.Addr) *Listener {
 	if l := c.listener(ip); l != nil {
 		return l
@@ -280,11 +317,17 @@ func (c *Control) shard(id core.CallID) *shard {
 	return c.shards[(uint(id[0])<<8|uint(id[1]))%uint(len(c.shards))]
 }
 
-// serving says whether a new call may be taken, and why not.
+// serving reports whether the node accepts new calls.
 func (c *Control) serving() bool {
 	return !c.drain.Load() && c.cfg.Host.Serving() &&
 		(c.cfg.MaxCalls == 0 || c.live.Load() < int64(c.cfg.MaxCalls))
 }
 
-// AdminFlow is the share of administration in the priority class of new calls.
+// AdminFlow is the Command.Flow of administrative commands. Their queue is served in turn with the queues of new calls.
 const AdminFlow = "admin"
+
+// CallOf returns the ID of the call, given the SIP Call-ID of one of our legs.
+func (c *Control) CallOf(sipCallID string) (core.CallID, bool) {
+	nm, ok := c.names.Parse(sipCallID)
+	return nm.Call, ok
+}

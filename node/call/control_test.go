@@ -26,6 +26,7 @@ func TestConfig(t *testing.T) {
 		"Gateways":   func(c *Config) { c.Gateways = nil },
 		"Policy":     func(c *Config) { c.Policy = nil },
 		"Observer":   func(c *Config) { c.Observer = nil },
+		"Recorder":   func(c *Config) { c.Recorder = nil },
 		"Key":        func(c *Config) { c.Key = c.Key[:15] },
 		"CommitWait": func(c *Config) { c.CommitWait = -1 },
 		"MaxCalls":   func(c *Config) { c.MaxCalls = -1 },
@@ -48,14 +49,14 @@ func TestConfig(t *testing.T) {
 	}
 }
 
-// TestMailbox: new calls are refused first, messages of calls are dropped later,
-// and results always find room.
+// TestMailbox checks that a filling mailbox first rejects new calls and then drops messages of existing calls, but
+// always accepts commit results.
 func TestMailbox(t *testing.T) {
 	c, err := New(withFake(Config{Node: "n1", Key: make([]byte, 16), Proposer: nobody{}, Outbox: nobody{}, Records: nobody{}, Shards: 1}))
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := c.shards[0] // nobody empties it
+	s := c.shards[0] // no goroutine empties this shard's mailbox
 	fresh, messages := 0, 0
 	for s.post(item{fresh: true}) {
 		fresh++
@@ -76,7 +77,7 @@ func TestAdoptedIsSilentUntilHeard(t *testing.T) {
 		w.connect()
 		w.restart(time.Second)
 		silent, err := w.node.control.Silent(t.Context(), 5*time.Second)
-		probed := w.caller.count(sip.OPTIONS) > 0 && w.one.count(sip.OPTIONS) > 0 // some are at once
+		probed := w.caller.count(sip.OPTIONS) > 0 && w.one.count(sip.OPTIONS) > 0 // some probes are sent immediately
 		if err != nil || len(silent) != 1 && !probed {
 			t.Errorf("adopted: silent %v, %v", silent, err)
 		}

@@ -10,32 +10,31 @@ import (
 )
 
 const (
-	// cutEarly is how long before the end of the grant the cut is proposed, so that
-	// commit and BYE fit in (RULES.md, rule 3).
+	// cutEarly is how early we propose to end a call whose talk time is running out. This leaves time for the commit
+	// and the BYE (RULES.md, rule 3).
 	cutEarly = 100 * time.Millisecond
-	// fundedSpread is how long a call with money for the time being waits until it
-	// asks for more of what its account got.
+	// fundedSpread delays a call's request for more talk time after a top-up, to avoid a burst of commits.
 	fundedSpread = 2 * time.Second
-	// extendRetry is the pause after an ExtendCall that did not commit.
+	// extendRetry is the delay before retrying a request for more talk time (ExtendCall) that failed to commit.
 	extendRetry = 500 * time.Millisecond
-	// minExtend is the least time that an ExtendCall gets to commit.
+	// minExtend is the shortest timeout for committing a request for more talk time (ExtendCall).
 	minExtend = time.Second
 )
 
-// credit keeps an answered call within the talk time that the cluster has granted: it
-// requests the next quota in time, and cuts the call when there is none.
+// credit keeps an answered call within its grant, which is the talk time for which the cluster has reserved money. It
+// requests more talk time before the grant runs out, and ends the call when no more is granted.
 type credit struct {
 	*Call
-	answeredAt time.Time // when the winner's 200 came: the call is charged from there
+	answeredAt time.Time // when the callee's 200 arrived; billing starts here
 	grant      calls.Grant
-	last       bool // the grant is the last until the account is funded
-	shortened  bool // the state has taken a part of some grant back
-	cutDue     bool // the grant ends while ExtendCall is under way
+	last       bool // no more talk time is granted until the account receives money
+	shortened  bool // the state machine has reduced a grant of this call
+	cutDue     bool // the grant ran out while an ExtendCall was in progress
 
-	extendAt deadline // the next quota is requested
-	cutAt    deadline // the grant is nearly over
-	muteAt   deadline // the grant is over: media stops, committed or not
-	limitAt  deadline // the longest duration of the call
+	extendAt deadline // when to request the next quota of talk time
+	cutAt    deadline // when to end the call, shortly before its talk time runs out
+	muteAt   deadline // when the talk time runs out and media stops, even if the end is not committed
+	limitAt  deadline // when the call reaches its maximum duration
 }
 
 func (cr *credit) advance(now time.Time) {
@@ -52,10 +51,10 @@ func (cr *credit) advance(now time.Time) {
 	}
 }
 
-// setGrant takes the talk time that the state machine has granted. Its times are
-// log time; what counts here is the distance to the answer, on our own clock.
+// setGrant schedules the timers for the talk time that the state machine has granted. The grant uses the cluster's
+// clock, so its times are converted to offsets from the answer on this node's clock.
 func (cr *credit) setGrant(g calls.Grant) {
-	if cr.shortened { // a result may come after the event that has made it obsolete
+	if cr.shortened { // a commit result can arrive after the event that reduced its grant
 		if rec, ok := cr.kit.cfg.Records.Call(cr.id); ok && rec.Granted < g.For {
 			g = rec.Grant()
 		}
@@ -71,24 +70,28 @@ func (cr *credit) setGrant(g calls.Grant) {
 	if !g.Last && g.Next != 0 {
 		cr.extendAt.set(end.Add(-g.Until.Sub(g.Next)))
 	}
+	cr.announcer.watchTalkTime()
 }
 
-// shorten follows the state, in which another call has got some of this one's money.
+// shorten lowers the call's maximum talk time after part of its reserved money was freed for another call.
 func (cr *credit) shorten() {
 	if cr.shortened = true; cr.phase == talking {
 		cr.setGrant(cr.grant)
 	}
 }
 
-// endAt arms the end of the talk time.
+// endAt sets the deadlines for the end of the talk time.
 func (cr *credit) endAt(end time.Time) {
 	if longest := cr.limitAt; longest.IsZero() || longest.After(end) {
 		cr.cutAt.set(end.Add(-cutEarly))
 	}
 	cr.muteAt.set(end)
+	for s := range cr.media.openStreams {
+		s.session.LimitKernel(end)
+	}
 }
 
-// limit arms the longest call: the plan's, or the gateway's if that is shorter.
+// limit schedules the end of the call at the maximum duration of the route plan or gateway, whichever is shorter.
 func (cr *credit) limit(candidate *calls.Candidate) {
 	longest := cr.plan.MaxDuration
 	if l := candidate.Limit; l > 0 && (longest == 0 || l < longest) {
@@ -99,7 +102,7 @@ func (cr *credit) limit(candidate *calls.Candidate) {
 	}
 }
 
-// extend asks for the next quota. The answer comes before the grant is cut.
+// extend requests the next quota of talk time. The result arrives before the current grant runs out.
 func (cr *credit) extend(now time.Time) {
 	if cr.phase != talking || cr.extending() {
 		return
@@ -115,25 +118,25 @@ func (cr *credit) request(now time.Time, quota uint32) {
 	}
 	until := cr.muteAt.Add(-cutEarly)
 	if soonest := now.Add(minExtend); until.Before(soonest) {
-		until = soonest // an adopted call may come after the end of its grant (RULES.md, rule 3)
+		until = soonest // the grant may have expired before the call was adopted (RULES.md, rule 3)
 	}
 	cr.journal.propose(cluster.PriorityExtend, body, now, until)
 }
 
-// extending reports whether an ExtendCall is under way, or behind another command.
+// extending reports whether an ExtendCall is in progress or queued.
 func (cr *credit) extending() bool {
 	extends := func(cmd Command) bool { return cmd.Body.Kind() == core.KindExtendCall }
 	return cr.journal.inflight != nil && (extends(*cr.journal.inflight) || slices.ContainsFunc(cr.journal.queue, extends))
 }
 
-// extended takes the outcome of ExtendCall.
+// extended handles the result of ExtendCall.
 func (cr *credit) extended(now time.Time, ev committed) {
 	if cr.phase != talking {
 		return
 	}
 	switch {
-	case ev.err != nil: // no leader is not a refusal: ask until the grant ends
-		cr.legs[0].changed = true // what it carried is not committed
+	case ev.err != nil: // a failed commit is not a rejection: retry until the grant ends
+		cr.legs[0].changed = true // the leg state in the command was not committed
 		cr.extendAt.set(now.Add(extendRetry))
 	case ev.result.Code == core.OK:
 		if ev.result.Grant.QuotaSeq > cr.grant.QuotaSeq {
@@ -146,18 +149,18 @@ func (cr *credit) extended(now time.Time, ev committed) {
 	case ev.result.Code == core.CallEnded, ev.result.Code == core.UnknownCall:
 		cr.teardown.endedElsewhere(now)
 		return
-	default: // the grant stands until it ends
+	default: // the current grant remains valid until it runs out
 		cr.count(ExtendRefused)
 		cr.last = true
 		cr.endAt(cr.answeredAt.Add(cr.grant.For))
+		cr.announcer.watchTalkTime()
 	}
 	if cr.cutDue {
 		cr.cut(now)
 	}
 }
 
-// cut ends the call because its reservation is used up. While an ExtendCall is under way its
-// answer decides.
+// cut ends a call whose reserved money is used up. If a request for more talk time is pending, cut waits for it first.
 func (cr *credit) cut(now time.Time) {
 	if cr.phase != talking {
 		return
@@ -170,17 +173,17 @@ func (cr *credit) cut(now time.Time) {
 	cr.teardown.decide(now, core.EndCredit)
 }
 
-// grantOver runs when the granted time has passed. Media stops, whether the end could be
-// committed or not; without a quorum the BYE has to wait (RULES.md, rule 1).
+// grantOver stops a call's media when its granted talk time runs out, even if the end of the call is not committed yet.
+// If the cluster has no quorum, only the BYE is delayed (RULES.md, rule 1).
 func (cr *credit) grantOver() {
 	if cr.phase == talking || cr.phase == ending {
 		cr.media.close()
 	}
 }
 
-// funded lets a call on its last grant ask again, since its account has received money. All
-// calls of the account hear of it each time that one of them gives something back, so they ask
-// within a while, and only where the grant is nearly over at once.
+// funded is called when an account has money again. If this call was denied more talk time, funded schedules a retry.
+// All calls of the account are notified at once, so each delays its retry by up to fundedSpread to avoid a burst of
+// commits. The delay is shorter if the call's talk time is about to run out.
 func (cr *credit) funded(now time.Time, account string) {
 	if cr.phase != talking || !cr.last || cr.plan.Account != account {
 		return

@@ -7,13 +7,13 @@ import (
 	"tandem/media"
 )
 
-// deadline is when a part of a call has to act. The zero value is off.
+// deadline is a time at which a part of a call has to act. The zero value means that no deadline is set.
 type deadline struct{ time.Time }
 
 func (d *deadline) set(at time.Time) { d.Time = at }
 func (d *deadline) stop()            { *d = deadline{} }
 
-// passed reports whether the deadline has come, and turns it off if so.
+// passed reports whether the deadline has expired, and clears the deadline if so.
 func (d *deadline) passed(now time.Time) bool {
 	if d.IsZero() || d.After(now) {
 		return false
@@ -22,8 +22,7 @@ func (d *deadline) passed(now time.Time) bool {
 	return true
 }
 
-// advance lets each part act on one deadline that has passed. The shard repeats it until
-// none is left.
+// advance lets each part of the call handle one expired deadline. The shard calls advance until none is left.
 func (c *Call) advance(now time.Time) {
 	c.setup.advance(now)
 	c.hunt.advance(now)
@@ -32,22 +31,24 @@ func (c *Call) advance(now time.Time) {
 	c.liveness.advance(now)
 	c.takeover.advance(now)
 	c.steering.advance(now)
+	c.announcer.advance(now)
 	c.legs[media.A].advance(now)
 	c.legs[media.B].advance(now)
 	c.teardown.advance(now)
 }
 
-// deadlines lists the deadlines of all parts.
-func (c *Call) deadlines() [22]*deadline {
+// deadlines returns all timers of the call, such as those for setup, credit and teardown.
+func (c *Call) deadlines() [23]*deadline {
 	return [...]*deadline{
 		&c.setup.startBy, &c.setup.answerBy, &c.setup.ackBy, &c.setup.resendAt, &c.hunt.ringBy, &c.hunt.timerC,
 		&c.credit.extendAt, &c.credit.cutAt, &c.credit.muteAt, &c.credit.limitAt, &c.journal.saveAt, &c.journal.releaseBy,
 		&c.teardown.endBy, &c.teardown.byeAt, &c.teardown.forgetAt, &c.liveness.checkAt, &c.liveness.probeAt, &c.takeover.moveAt,
 		&c.legs[media.A].sessionAt, &c.legs[media.B].sessionAt, &c.steering.followAt, &c.steering.markAt,
+		&c.announcer.dueAt,
 	}
 }
 
-// nextDeadline returns when advance has something to do, or the zero time.
+// nextDeadline returns the call's earliest deadline, or the zero time if none is set.
 func (c *Call) nextDeadline() (next time.Time) {
 	for _, d := range c.deadlines() {
 		if !d.IsZero() && (next.IsZero() || d.Before(next)) {
@@ -57,7 +58,7 @@ func (c *Call) nextDeadline() (next time.Time) {
 	return next
 }
 
-// stopDeadlines turns off all deadlines but those named.
+// stopDeadlines turns off all deadlines except the given ones.
 func (c *Call) stopDeadlines(except ...*deadline) {
 	for _, d := range c.deadlines() {
 		if !slices.Contains(except, d) {

@@ -8,8 +8,8 @@ import (
 	"tandem/fsm/core"
 )
 
-// A deadline that is not listed would never wake the shard, and one that no part acts on
-// would keep it spinning.
+// Every deadline must be listed in Call.deadlines, or it would never wake the shard. Some part of the call must handle
+// it, or the shard would spin.
 func TestEveryDeadlineIsServed(t *testing.T) {
 	var count func(reflect.Type) int
 	count = func(of reflect.Type) (n int) {

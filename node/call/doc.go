@@ -1,19 +1,18 @@
-// Package call is the call control of the back-to-back user agent: it joins the
-// two legs of a call, lets the state machine decide whether it may be placed and
-// go on, and tells the outside only what has been committed.
+// Package call is the call control of the back-to-back user agent. It joins the two legs of a call (A to the caller, B
+// to the callee), asks the replicated state machine whether the call may start and continue, and tells the peers only
+// what has been committed.
 //
-// A [Control] owns a few shards. A shard is one goroutine that owns many calls; a call belongs
-// to the shard that its identifier names, until it ends. Everything that concerns a call (SIP
-// messages, timers, results of commits, media and cluster events) comes to its shard as an
-// event; the call's step function changes the call and returns actions, and the shard executes
-// them. Neither ever blocks: commits, sends and fsyncs report back by events.
+// A [Control] owns a few shards. A shard is one goroutine that owns many calls; the call's ID selects its shard.
+// Everything that concerns a call (SIP messages, timers, commit results, media and cluster events) reaches the shard as
+// an event. The call's step function updates the call and returns actions, which the shard executes. Neither ever
+// blocks: commits, sends and fsyncs report their results as new events.
 //
-// A [Call] is made of parts, each in the files of its name: setup, hunt, leg, media,
-// offers, credit, liveness, teardown, journal, takeover and steering.
+// A [Call] consists of parts, each in the files named after it: setup, hunt (route failover), leg, media, offers,
+// credit, liveness, teardown, journal, takeover (node failover), steering and announcer.
 //
-// It never decides about money, numbers or routes (the plan of StartCall does),
-// never parses SIP or SDP beyond what packages sip and media offer, and never
-// ends a call that it does not own: a decision carries the call's epoch.
+// The package never decides about money, numbers or routes (the plan returned by StartCall does), and leaves the
+// parsing of SIP and SDP to packages sip and media. It never ends a call that this node does not own: each decision
+// carries the call's epoch, which grows with every change of owner.
 //
 //	control, err := call.New(call.Config{Key: key, Proposer: p, Outbox: o, Records: r, ...})
 //	listener, err := control.Listener(call.ListenerConfig{IP: ip, Relay: relay})
@@ -21,9 +20,8 @@
 //	listener.Serve(endpoint)
 //	go control.Run(ctx)
 //	go endpoint.Run(ctx)
-//	control.Adopt(record, logTime)   // for each call that the state says is ours
+//	control.AdoptAll(ctx, records, logTime) // the calls that the replicated state assigns to this node
 //
-// The identifiers of our legs are keyed hashes of the call (names.go), so every
-// node can name the transactions of a call that it never saw, and finds the call
-// of a message without a table.
+// The identifiers of our legs are keyed hashes of the call ID (package legid). So every node can compute the
+// transaction identifiers of a call that it never saw, and can find the call of a message without a lookup table.
 package call

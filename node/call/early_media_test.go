@@ -4,10 +4,11 @@ import (
 	"strings"
 	"testing"
 
+	"tandem/node/call/sipbody"
 	"tandem/sip"
 )
 
-// TestAnswerWithoutSDP: a 200 without SDP stands for that of its own early dialog.
+// TestAnswerWithoutSDP: a 200 without SDP uses the SDP from its own early dialog.
 func TestAnswerWithoutSDP(t *testing.T) {
 	bubble(t, "of a fork that was not heard last", "10", func(t *testing.T, w *world) {
 		w.caller.call("4420")
@@ -16,7 +17,7 @@ func TestAnswerWithoutSDP(t *testing.T) {
 		w.one.says(183, true)
 		w.one.says(183, false, func(res *sip.Response) {
 			res.To, res.ToTag = res.To+"2", res.ToTag+"2"
-			res.SetBody(sdpType, []byte(sdp(gwOneAddr, 41000, 1)))
+			res.SetBody(sipbody.SDP, []byte(sdp(gwOneAddr, 41000, 1)))
 		})
 		w.one.says(200, false)
 		settle()
@@ -57,7 +58,7 @@ func TestDigitsBeforeTheAnswer(t *testing.T) {
 	})
 }
 
-// TestAnswerOvertakesPrack: the callee offers unreliably and answers at once.
+// TestAnswerOvertakesPrack checks a callee that sends its offer in an unreliable response and answers immediately.
 func TestAnswerOvertakesPrack(t *testing.T) {
 	bubble(t, "", "10", func(t *testing.T, w *world) {
 		w.caller.call("4420", inviteHeader("Require", "100rel"), func(s *sip.InviteSpec) { s.Body = nil })

@@ -2,17 +2,19 @@ package call
 
 import (
 	"net/netip"
+	"sync/atomic"
 	"time"
 
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
+	"tandem/media/record"
 	"tandem/node/notify/alarm"
 	"tandem/sip"
 	"tandem/sip/auth"
 )
 
-// fake is the Host, Gateways, Policy and Observer of a test. A test replaces the functions that it is about.
+// fake is the Host, Gateways, Policy, Observer and Recorder of a test. Each test replaces the functions that it needs.
 type fake struct {
 	confirm      func(done func(ok bool))
 	standIn      func(ip netip.Addr) (netip.Addr, bool)
@@ -25,10 +27,11 @@ type fake struct {
 	backoff      func(gateway string, wait time.Duration)
 	reaches      func(gateway string, ingress bool, to netip.Addr) bool
 	encrypted    func(peer sip.Peer) bool
-	causes       func(refused *calls.StartCall) string
+	sender       func(refused *calls.StartCall) calls.Plan
 	reaperDryRun func() bool
 	alarm        func(kind alarm.Kind, text string)
 	refused      func(r calls.Refused)
+	taps         atomic.Pointer[record.Tap] // the newest tap of a recording
 }
 
 // withFake completes cfg with a node that serves, knows no gateway and allows everything.
@@ -46,12 +49,12 @@ func withFake(cfg Config) Config {
 		backoff:      func(gateway string, wait time.Duration) {},
 		reaches:      func(gateway string, ingress bool, to netip.Addr) bool { return true },
 		encrypted:    func(peer sip.Peer) bool { return peer.Transport == sip.TLS || peer.Transport == sip.WSS },
-		causes:       func(refused *calls.StartCall) string { return "" },
+		sender:       func(refused *calls.StartCall) calls.Plan { return calls.Plan{} },
 		reaperDryRun: func() bool { return false },
 		alarm:        func(kind alarm.Kind, text string) {},
 		refused:      func(r calls.Refused) {},
 	}
-	cfg.Host, cfg.Gateways, cfg.Policy, cfg.Observer = f, f, f, f
+	cfg.Host, cfg.Gateways, cfg.Policy, cfg.Observer, cfg.Recorder = f, f, f, f, f
 	return cfg
 }
 
@@ -97,7 +100,7 @@ func (f *fake) Encrypted(peer sip.Peer) bool { return f.encrypted(peer) }
 
 func (f *fake) Bindings(number string) []directory.Binding { return nil }
 
-func (f *fake) Causes(refused *calls.StartCall) string { return f.causes(refused) }
+func (f *fake) Sender(refused *calls.StartCall) calls.Plan { return f.sender(refused) }
 
 func (f *fake) ReaperDryRun() bool { return f.reaperDryRun() }
 

@@ -5,72 +5,73 @@ import (
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
 	"tandem/media"
+	"tandem/node/call/legid"
 	"tandem/sip"
 )
 
-// event is what happens to a call: one of the types below.
+// event is something that happens to a call. It is one of the types below.
 type event any
 
-// invite opens the call.
+// invite is the caller's initial INVITE.
 type invite struct {
 	req *sip.Request
 	tx  *sip.ServerTx
 }
 
-// canceled says that the caller gave up before the final response.
+// canceled says that the caller sent a CANCEL before the final response.
 type canceled struct{ cancel *sip.Request }
 
-// withdrawn says that a leg has cancelled its re-INVITE.
+// withdrawn is the event for a CANCEL with which a party cancels its re-INVITE.
 type withdrawn struct {
 	leg    media.Side
 	cancel *sip.Request
 }
 
-// request is a later request of one leg. tx is nil for an ACK.
+// request is an in-dialog request from one leg. tx is nil for an ACK.
 type request struct {
 	leg media.Side
 	req *sip.Request
 	tx  *sip.ServerTx
-	// confirmed: the replica was up to date after the request had come.
+	// confirmed is true if, after the request arrived, this node checked that its copy of the state is up to date.
 	confirmed bool
 }
 
-// unmatched is a response to an INVITE of ours that no transaction here sent.
+// unmatched is a response to one of our INVITEs that matches no transaction on this node.
 type unmatched struct {
-	to  name // of our side of its dialog
+	to  legid.Name // our tag in the response's dialog, parsed
 	res *sip.Response
 }
 
-// response is what an INVITE that we sent as an attempt brought.
+// response is a response to the INVITE of an attempt, or the error that ended its transaction.
 type response struct {
 	attempt *attempt
 	res     *sip.Response
 	err     error
 }
 
-// cancelAccepted is the 200 to the CANCEL of an INVITE that was sent from a lost address.
+// cancelAccepted is the 200 response to our CANCEL of an INVITE that a failed node had sent.
 type cancelAccepted struct {
 	invite *sip.Request
 	res    *sip.Response
 }
 
-// reply is what another request of ours brought: BYE, re-INVITE, INFO, OPTIONS.
+// reply is the response to a request that we sent in a dialog (BYE, re-INVITE, INFO, OPTIONS), or the request's error.
 type reply struct {
 	leg  media.Side
 	to   purpose
 	req  *sip.Request
-	peer *peer // request of the other leg that waits for it; nil: none
+	peer *peer // the other leg's request that is waiting for this reply, or nil
 	res  *sip.Response
 	err  error
 }
 
-// committed is the answer to the command under way.
+// committed is the event that tells a call the result of the Raft command that it submitted.
 type committed struct {
 	result fsm.Result
 	err    error
 }
 
-// stored says that the outbox has taken the end of the call, or has not.
+// stored is the event that reports whether the call's EndCall command was saved in the on-disk outbox.
 type stored struct{ err error }
 
 // timeUp says that a deadline of the call has passed.
@@ -79,7 +80,7 @@ type timeUp struct{}
 // mediaEvent comes from the call's media session.
 type mediaEvent struct{ event media.Event }
 
-// The cluster's events.
+// Events that come from the cluster.
 type (
 	adopted struct {
 		record calls.Call
@@ -92,8 +93,8 @@ type (
 		at     core.Time
 	}
 	moved        struct{}
-	listenerGone struct{ listener *Listener } // of all calls on it
-	flush        struct{ listener *Listener } // of all calls on it
+	listenerGone struct{ listener *Listener } // sent to all calls on the listener
+	flush        struct{ listener *Listener } // sent to all calls on the listener
 	controlled   struct{}
 	shortened    struct{}
 	funded       struct{ account string }

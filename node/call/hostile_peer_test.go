@@ -13,14 +13,14 @@ import (
 	"tandem/fsm/directory"
 	"tandem/fsm/members"
 	"tandem/media"
+	"tandem/node/call/sipbody"
 	"tandem/sip"
 )
 
-// fork sends a 200 with a To-tag of its own beside the transaction of an INVITE,
-// with a Contact of its own choice.
+// fork sends a 200 with the given To-tag and Contact, bypassing the INVITE's server transaction.
 func (w *world) fork(from *phone, tag, contact string) { w.final(from, tag, contact, "") }
 
-// answers is fork with SDP.
+// answers is like fork, but the 200 has an SDP.
 func (w *world) answers(from *phone, tag, contact string) {
 	w.final(from, tag, contact+"Content-Type: application/sdp\r\n", from.sdp)
 }
@@ -38,7 +38,7 @@ func (w *world) final(from *phone, tag, headers, body string) {
 	}
 }
 
-// sent counts the messages of the node to an address.
+// sent counts the messages that the node has sent to an address.
 func (w *world) sent(to string) (n int) {
 	w.net.mu.Lock()
 	defer w.net.mu.Unlock()
@@ -50,8 +50,8 @@ func (w *world) sent(to string) (n int) {
 	return n
 }
 
-// A gateway that answers a thousand times, from a thousand forks at an address of
-// its choice, does not make us send there without end.
+// A gateway sends a thousand 200s from different forks, with a Contact of its choice. The number of requests that we
+// send to that Contact must be limited.
 func TestAnswersWithoutEnd(t *testing.T) {
 	const victim = "198.51.100.9"
 	for _, ended := range []bool{false, true} {
@@ -79,8 +79,8 @@ func TestAnswersWithoutEnd(t *testing.T) {
 	}
 }
 
-// Whoever sends a 200 has lifted the receiver, and his carrier has begun to charge: what
-// belongs to the call goes to where it came from when its Contact is of no use.
+// A 200 means that the callee has picked up and its carrier has begun to charge. If the Contact is unusable, the
+// requests of the call go to the source address of the 200.
 func TestAnswerWithoutContact(t *testing.T) {
 	for name, contact := range map[string]string{
 		"none":                   "",
@@ -106,8 +106,7 @@ func TestAnswerWithoutContact(t *testing.T) {
 	}
 }
 
-// Neither a route that is too long to be kept nor an answer without media makes a
-// call that somebody pays for.
+// A call is not charged if its route set is too long to be stored, or if its answer has no media.
 func TestAnswersThatCannotBeServed(t *testing.T) {
 	bubble(t, "a route of 6 kB", "10", func(t *testing.T, w *world) {
 		w.caller.call("4420")
@@ -131,14 +130,13 @@ func TestAnswersThatCannotBeServed(t *testing.T) {
 	})
 }
 
-// Two parties that change their media without end get a commit a second, and the
-// last change is committed.
+// If both parties keep changing their media, at most one commit per second is made, and the last change is committed.
 func TestUpdatesWithoutEnd(t *testing.T) {
 	bubble(t, "100 re-INVITEs in 2 s", "1000", func(t *testing.T, w *world) {
 		w.connect()
 		w.one.invite = func(req *sip.Request, tx *sip.ServerTx) {
 			res := w.one.state(req).response(200)
-			res.SetBody(sdpType, []byte(w.one.sdp))
+			res.SetBody(sipbody.SDP, []byte(w.one.sdp))
 			w.one.reply(tx, res)
 		}
 		before := w.commits(core.KindExtendCall)
@@ -174,7 +172,7 @@ func (w *world) commits(kind core.Kind) (n int) {
 	return n
 }
 
-// What we could not send says nothing about the other leg: the call goes on.
+// A request that we could not send says nothing about the other leg, so the call continues.
 func TestRequestThatCannotBeSent(t *testing.T) {
 	bubble(t, "INFO too large", "10", func(t *testing.T, w *world) {
 		w.connect()
@@ -195,7 +193,7 @@ func TestRequestThatCannotBeSent(t *testing.T) {
 	}
 }
 
-// The rule of whose RTP is believed holds for callers without an offer too.
+// RTP source validation also applies to callers whose INVITE has no offer.
 func TestLateOfferKeepsTheSourceRule(t *testing.T) {
 	bubble(t, "strict", "10", func(t *testing.T, w *world) {
 		prefix, err := core.ParsePrefix("10.1.0.0/16")
@@ -223,8 +221,7 @@ func TestLateOfferKeepsTheSourceRule(t *testing.T) {
 	})
 }
 
-// A call of ours that cannot be served is ended: nobody else would ever free its
-// money.
+// A call that this node owns but cannot serve is ended, because no other node would ever release its money.
 func TestUnservableCallIsReaped(t *testing.T) {
 	bubble(t, "record is unreadable", "10", func(t *testing.T, w *world) {
 		w.connect()
@@ -245,15 +242,14 @@ func TestUnservableCallIsReaped(t *testing.T) {
 	})
 }
 
-// Calls that share the last of an account's money do not all ask for more each time
-// that one of them gives something back.
+// When an account is nearly out of money, its calls do not all request more talk time whenever one call releases money.
 func TestPoorCallsAskSeldom(t *testing.T) {
 	const calls, ends = 300, 100
 	bubble(t, "300 calls, a few ending early", "90", func(t *testing.T, w *world) {
 		w.ledger.must(t, &core.SetParameter{Name: "CALL_LIVENESS_CHECK", Value: core.None}) // these phones know one dialog each
 		w.one.invite = func(req *sip.Request, tx *sip.ServerTx) {
 			res := w.one.state(req).response(200)
-			res.SetBody(sdpType, []byte(w.one.sdp))
+			res.SetBody(sipbody.SDP, []byte(w.one.sdp))
 			w.one.reply(tx, res)
 		}
 		var dialogs []sip.Dialog
@@ -280,14 +276,14 @@ func TestPoorCallsAskSeldom(t *testing.T) {
 	})
 }
 
-// An ACK for a dialog that nobody knows is met with silence: it has no transaction
-// that could be answered. The ACK to a refusal by the endpoint is such a one.
+// An ACK for an unknown dialog gets no response, because an ACK has no transaction. One example is the ACK for a
+// rejection that the endpoint sent.
 func TestUnmatchedAck(t *testing.T) {
 	bubble(t, "to a tag that is not ours", "10", func(t *testing.T, w *world) {
 		w.caller.call("4420", func(s *sip.InviteSpec) { s.URI = "http:4420" })
 		settle()
 		w.caller.want(416)
-		for _, tag := range []string{"x", w.node.control.names.toTag(core.CallID{1})} {
+		for _, tag := range []string{"x", w.node.control.names.ToTag(core.CallID{1})} {
 			w.caller.send(&sip.Request{
 				Method: sip.ACK, URI: "sip:x@" + nodeAddr, From: "<sip:1@x>;tag=1", To: "<sip:2@x>;tag=" + tag,
 				CallID: "nobody", CSeq: 1, MaxForwards: 70, Dest: sip.Peer{Addr: netip.MustParseAddrPort(nodeAddr)},
@@ -303,8 +299,8 @@ func TestUnmatchedAck(t *testing.T) {
 	})
 }
 
-// TestLongOffers: browsers offer up to 10 kB. What is longer than any real offer is
-// refused, since a survivor has to have it all.
+// TestLongOffers checks that offers of up to 10 kB, as browsers send them, are accepted. Unrealistically long offers
+// are rejected, because the whole offer must be replicated for node failover.
 func TestLongOffers(t *testing.T) {
 	for size, want := range map[int]int{12 << 10: 200, 20 << 10: 413} {
 		bubble(t, fmt.Sprint(size), "10", func(t *testing.T, w *world) {
@@ -328,7 +324,7 @@ func TestLongOffers(t *testing.T) {
 	}
 }
 
-// TestPrackWithoutDialog: it belongs to nothing, as any request of a dialog that is not here.
+// TestPrackWithoutDialog checks that a PRACK for an unknown dialog is treated like any other request for one.
 func TestPrackWithoutDialog(t *testing.T) {
 	bubble(t, "481", "10", func(t *testing.T, w *world) {
 		status := 0
@@ -344,7 +340,7 @@ func TestPrackWithoutDialog(t *testing.T) {
 	})
 }
 
-// TestAnswerOfEndedDialog: after a BYE of either side, a 2xx of that dialog answers nothing.
+// TestAnswerOfEndedDialog checks that a 2xx does not answer the call if either side has ended its dialog with a BYE.
 func TestAnswerOfEndedDialog(t *testing.T) {
 	for name, end := range map[string]func(*world, *sip.Request){
 		"by the callee": func(w *world, req *sip.Request) {

@@ -10,8 +10,8 @@ import (
 	"tandem/sip"
 )
 
-// deafened commits every command, but the answer to those of one kind gets lost:
-// the link to the leader broke behind the request.
+// deafened commits every command, but loses the results of one kind of command, as if the link to the leader broke
+// after the request was sent.
 type deafened struct {
 	*books
 	kind core.Kind
@@ -26,8 +26,7 @@ func (d deafened) Submit(cmd Command, done func(fsm.Result, error)) {
 	time.AfterFunc(time.Until(cmd.Until), func() { done(fsm.Result{}, cluster.ErrTimeout) })
 }
 
-// A StartCall whose outcome nobody here learns may have committed: its hold must
-// not stay for ever.
+// A StartCall whose result is lost may have committed. Its money must not stay reserved forever.
 func TestStartWithoutOutcomeIsVoided(t *testing.T) {
 	bubble(t, "refused", "10", func(t *testing.T, w *world) {
 		w.node.stop()
@@ -42,8 +41,8 @@ func TestStartWithoutOutcomeIsVoided(t *testing.T) {
 	})
 }
 
-// An AnswerCall whose outcome nobody here learns may have committed: the caller was
-// told 504, so nothing is charged.
+// An AnswerCall whose result is lost may have committed. The caller got a 504, so it is not charged. The carrier is
+// still owed its cost.
 func TestAnswerWithoutOutcomeIsFree(t *testing.T) {
 	bubble(t, "released", "10", func(t *testing.T, w *world) {
 		w.node.stop()
@@ -57,7 +56,7 @@ func TestAnswerWithoutOutcomeIsFree(t *testing.T) {
 			t.Error("callee was not released")
 		}
 		pause(2 * time.Second)
-		if cdr := w.ledger.lastCDR(t); cdr.Fee != 0 || cdr.Cost != 0 {
+		if cdr := w.ledger.lastCDR(t); cdr.Fee != 0 || cdr.Unsold < 4*time.Second || cdr.Cost == 0 {
 			t.Errorf("cdr: %+v", cdr)
 		}
 		w.over()

@@ -10,10 +10,11 @@ import (
 	"testing/synctest"
 	"time"
 
+	"tandem/node/call/sipbody"
 	"tandem/sip"
 )
 
-// eavesdropper keeps what was sent to the node, to send it again otherwise.
+// eavesdropper records the messages sent to the node, so that they can be replayed in altered form.
 type eavesdropper struct {
 	w    *world
 	r    *rand.Rand
@@ -21,7 +22,7 @@ type eavesdropper struct {
 	from []netip.AddrPort
 }
 
-// maxHeard bounds what is kept: the beginning of every kind of message comes early.
+// maxHeard limits the recorded messages. Every kind of message occurs early in the test.
 const maxHeard = 400
 
 func (e *eavesdropper) hear(from, to netip.AddrPort, raw []byte) (lost bool) {
@@ -31,7 +32,7 @@ func (e *eavesdropper) hear(from, to netip.AddrPort, raw []byte) (lost bool) {
 	return false
 }
 
-// distort makes another message of one that was heard.
+// distort returns an altered copy of a recorded message.
 func (e *eavesdropper) distort() []byte {
 	methods := []string{"INVITE", "ACK", "BYE", "CANCEL", "UPDATE", "INFO", "OPTIONS", "PRACK", "REFER"}
 	r, raw := e.r, bytes.Clone(e.raw[e.r.IntN(len(e.raw))])
@@ -55,7 +56,7 @@ func (e *eavesdropper) distort() []byte {
 	return raw
 }
 
-// send sends a message to the node from an address that was heard.
+// send sends a message to the node from one of the recorded source addresses.
 func (e *eavesdropper) send(raw []byte) {
 	e.w.net.mu.Lock()
 	conn := e.w.net.conns[e.from[e.r.IntN(len(e.from))]]
@@ -65,8 +66,8 @@ func (e *eavesdropper) send(raw []byte) {
 	}
 }
 
-// Calls go on beside thousands of messages that are nearly right: nothing is left of
-// any of them in the node, in the state, in the relay or of the money.
+// Calls continue while thousands of slightly malformed messages arrive. These messages leave nothing behind in the
+// node, the state or the relay, and reserve no money.
 func TestDistortedMessages(t *testing.T) {
 	for seed := range uint64(12) {
 		bubble(t, fmt.Sprint("seed ", seed), "1000", func(t *testing.T, w *world) {
@@ -78,7 +79,7 @@ func TestDistortedMessages(t *testing.T) {
 					statuses := []int{180, 183, 200, 200, 302, 486, 503}
 					res := p.state(req).response(statuses[r.IntN(len(statuses))])
 					if r.IntN(3) > 0 {
-						res.SetBody(sdpType, []byte(p.sdp))
+						res.SetBody(sipbody.SDP, []byte(p.sdp))
 					}
 					p.reply(tx, res)
 				}

@@ -12,25 +12,27 @@ import (
 	"tandem/fsm/calls"
 	"tandem/fsm/directory"
 	"tandem/media"
+	"tandem/node/call/verdict"
 	"tandem/sip"
 )
 
-// hunt tries the candidates of the plan until one answers.
+// hunt implements route failover: it tries the plan's candidates (gateways or phones) until one answers.
 type hunt struct {
 	*Call
 	attempts  []*attempt
-	next      place           // where hunting goes on
-	seized    int             // candidate at which the cluster has made room for the call
-	best      outcome         // best final answer so far
-	redirects []redirection   // places that gateways have named
-	followed  int             // how many were dialled
-	contacts  []string        // of a 3xx that goes on to the caller
-	dead      []sip.DialogKey // dialogs of callees that were ended before any had won
-	winner    *attempt        // whose 200 is taken
-	inherited bool            // it was being set up by another owner, who may have sent INVITEs
+	next      place           // the next candidate and address to dial
+	seized    int             // index of the candidate at which the cluster has reserved a line
+	best      verdict.Outcome // best failure response so far
+	redirects []redirection   // targets from 3xx responses, not dialled yet
+	followed  int             // number of redirects followed
+	contacts  []string        // Contacts of a 3xx that is passed to the caller
+	dead      []sip.DialogKey // early dialogs that were ended before the call was answered
+	winner    *attempt        // the attempt whose 200 answered the call
+	forwarded bool            // the state machine has been asked to forward the call
+	inherited bool            // a former owner began the setup and may have sent INVITEs
 
-	ringBy deadline // the present attempt rings too long
-	timerC deadline // it has no final response (RFC 3261 section 16.6)
+	ringBy deadline // ringing timeout of the current attempt
+	timerC deadline // timeout for the current attempt's final response (RFC 3261 section 16.6)
 }
 
 func (h *hunt) advance(now time.Time) {
@@ -39,10 +41,10 @@ func (h *hunt) advance(now time.Time) {
 	}
 }
 
-// place is where hunting goes on: the next address of a candidate.
+// place identifies a candidate routing gateway and one of its addresses, both by index.
 type place struct{ candidate, address int }
 
-// proceed dials the next address of the plan, or ends the call when none is left.
+// proceed dials the next gateway address in the call's list of routes. If none is left, the call fails.
 func (h *hunt) proceed(now time.Time) {
 	if h.followRedirect(now) || h.dialNext(now) {
 		for h.forks() && h.phase == hunting && h.dialNext(now) {
@@ -52,17 +54,23 @@ func (h *hunt) proceed(now time.Time) {
 	h.teardown.failWith(now, h.best)
 }
 
-// dialNext dials the next address of the plan, or asks for room there, and reports
-// whether there was one.
+// dialNext dials the plan's next address, reserving a gateway line first if needed. It returns false if none is left.
 func (h *hunt) dialNext(now time.Time) bool {
 	for ; h.next.candidate < len(h.plan.Candidates) && len(h.attempts) < maxAttempts; h.next = (place{candidate: h.next.candidate + 1}) {
 		candidate := &h.plan.Candidates[h.next.candidate]
+		if candidate.Service != "" {
+			h.setup.answerHere(now, h.next.candidate)
+			return true
+		}
+		if candidate.Superseded(h.lastRoute()) {
+			continue // the phone has forwarded the call
+		}
 		addrs := h.addresses(candidate)
 		if len(addrs) == 0 {
 			h.skip(candidate, "unresolved")
 			continue
 		}
-		if h.next.address == 0 && candidate.Contact == "" && !h.mayTurn() {
+		if h.next.address == 0 && !isPhone(candidate.Gateway) && !h.mayTurn() {
 			break
 		}
 		if h.next.address == 0 && candidate.Limited && h.next.candidate != h.seized {
@@ -83,16 +91,15 @@ func (h *hunt) dialNext(now time.Time) bool {
 	return false
 }
 
-// dialing is one INVITE to be sent.
+// dialing describes an INVITE that is about to be sent.
 type dialing struct {
-	place    // its name: candidate, and number within it
+	place    // candidate and attempt number, from which the SIP identifiers are derived
 	addr     netip.AddrPort
 	callee   string
-	interval time.Duration // least Session-Expires, from a 422; 0: ours
+	interval time.Duration // minimum Session-Expires demanded by a 422; 0: our default
 }
 
-// mayTurn counts the turn from one gateway to another and reports whether there
-// may be one more. The first gateway is none.
+// mayTurn reports whether the call may fail over to one more gateway without exceeding the parameter SwitchLimit.
 func (h *hunt) mayTurn() bool {
 	last := -1
 	turns := uint32(0)
@@ -108,8 +115,7 @@ func (h *hunt) mayTurn() bool {
 	return last < 0 || turns < h.params().SwitchLimit
 }
 
-// passOver reports that one address of a gateway is down, and that one behind it
-// is not.
+// passOver reports whether to skip a gateway address because it is down and a later address of the gateway is up.
 func (h *hunt) passOver(candidate *calls.Candidate, addrs []netip.AddrPort, number int) bool {
 	down := h.kit.cfg.Gateways.PeerDown
 	if !down(addrs[number], candidate.Via) {
@@ -123,15 +129,18 @@ func (h *hunt) passOver(candidate *calls.Candidate, addrs []netip.AddrPort, numb
 	return false
 }
 
-// skip records a candidate that is not tried. Its attempt has no request.
+// skip records, for the CDR, that a gateway in the route plan was skipped without an INVITE, and why.
 func (h *hunt) skip(candidate *calls.Candidate, reason string) {
 	h.attempts = append(h.attempts, &attempt{done: true, cdr: calls.Attempt{Gateway: candidate.Gateway, Skipped: reason}})
 }
 
-// addresses are the candidate's, or those of its name.
+// addresses returns the candidate's configured addresses, or else the resolved addresses of its host name.
 func (h *hunt) addresses(candidate *calls.Candidate) []netip.AddrPort {
+	if candidate.Forward != "" {
+		return []netip.AddrPort{h.listener.self().Addr}
+	}
 	if len(candidate.Addrs) == 0 && candidate.Host != "" {
-		// The call's own order, so that a survivor finds an address by its number.
+		// The call ID seeds the order of the gateway's addresses, so the order stays the same after a node failover.
 		return h.kit.cfg.Gateways.Resolve(candidate.Host, candidate.Via, binary.BigEndian.Uint64(h.id[:8]))
 	}
 	addrs := make([]netip.AddrPort, 0, len(candidate.Addrs))
@@ -146,10 +155,10 @@ func (h *hunt) ringTime(candidate *calls.Candidate) time.Duration {
 	return cmp.Or(candidate.Ring, h.kit.cfg.Ring, h.params().RingTime)
 }
 
-// dial sends the INVITE of a new attempt. It returns false if it cannot be made.
+// dial sends the INVITE of a new attempt. It returns false if the attempt cannot be made.
 func (h *hunt) dial(now time.Time, d dialing) bool {
 	candidate := &h.plan.Candidates[d.candidate]
-	// Another attempt is another peer: nothing is known of it, and it gets keys of its own.
+	// Each attempt calls a different peer. Clear the previous peer's media state, so the new peer gets fresh SRTP keys.
 	h.legs[media.B].sent = nil
 	h.media.forgetCallee()
 	h.legs[media.B].setProfile(&candidate.Profile)
@@ -167,12 +176,15 @@ func (h *hunt) dial(now time.Time, d dialing) bool {
 	h.skipUsedTurns(now, t)
 	req, err := h.inviteTo(t, candidate, d.addr)
 	if err != nil {
-		h.note(slog.LevelWarn, "invite cannot be made", "gateway", candidate.Gateway, "err", err)
-		if o := (outcome{status: 488, cause: 88}); errors.Is(err, media.ErrNoAudio) && o.better(h.best) {
+		h.note(slog.LevelInfo, "cannot build the INVITE", "gateway", candidate.Gateway, "err", err)
+		if o := (verdict.Outcome{Status: 488, Cause: 88}); errors.Is(err, media.ErrNoAudio) && o.Better(h.best) {
 			h.best = o // no codec that both gateways allow
-			h.teardown.explain("no codec that the caller offers (%s first) is allowed at gateway %s and at its own", h.media.codec, candidate.Gateway)
+			h.teardown.explain("the caller offered no codec that both gateway %s and the mapping gateway allow (its first codec is %s)",
+				candidate.Gateway, h.media.codec)
 		}
-		t.done, t.cdr.Skipped = true, "invalid"
+		if t.done, t.cdr.Skipped = true, "invalid"; errors.Is(err, errNoCPU) {
+			h.withoutCPU(now, t)
+		}
 		h.attempts = append(h.attempts, t)
 		return false
 	}
@@ -184,7 +196,7 @@ func (h *hunt) dial(now time.Time, d dialing) bool {
 	return true
 }
 
-// sendInvite sends the INVITE of an attempt and starts its clocks.
+// sendInvite sends the INVITE of an attempt and starts its timers.
 func (h *hunt) sendInvite(now time.Time, t *attempt) {
 	candidate := &h.plan.Candidates[t.candidate]
 	wait := h.ringTime(candidate)
@@ -192,14 +204,14 @@ func (h *hunt) sendInvite(now time.Time, t *attempt) {
 	h.timerC.set(now.Add(h.params().TimerC))
 	var resend []time.Duration
 	if t.req.Dest.Transport == sip.UDP {
-		resend, _ = directory.ParseResend(candidate.Profile.Resend) // checked when it was set
+		resend, _ = directory.ParseResend(candidate.Profile.Resend) // validated when the profile was saved
 	}
 	first := cmp.Or(candidate.FirstTry, lasts(resend), h.kit.cfg.FirstTry, h.params().FirstResponse)
 	h.do(dial{attempt: t, first: min(first, wait), resend: resend})
 }
 
-// lasts is how long a gateway has that is invited by a list of pauses: as long again
-// after the last one, and then the next gateway gets the call.
+// lasts returns how long to wait for a response to an INVITE before trying the next gateway. It adds up the intervals
+// between retransmissions, and repeats the last interval to wait for a response to the last retransmission.
 func lasts(pauses []time.Duration) (all time.Duration) {
 	for i, pause := range pauses {
 		all += pause
@@ -210,8 +222,8 @@ func lasts(pauses []time.Duration) (all time.Duration) {
 	return all
 }
 
-// number is the name of the next attempt of a candidate beyond its addresses: of a
-// redirection, or of an INVITE that is sent again with other headers.
+// number returns an unused attempt number for a redirect, or for an INVITE that is resent with other headers. The
+// lowest numbers are reserved for the candidate's own addresses. It returns false if the call has too many attempts.
 func (h *hunt) number(candidate int) (int, bool) {
 	next := h.takeover.firstNumber() + len(h.addresses(&h.plan.Candidates[candidate]))
 	for _, t := range h.attempts {
@@ -222,7 +234,7 @@ func (h *hunt) number(candidate int) (int, bool) {
 	return next, next <= math.MaxUint8 && len(h.attempts) < maxAttempts
 }
 
-// cancelAttempt cancels an attempt; a 200 that crosses is ended by accepted.
+// cancelAttempt sends CANCEL for an outgoing INVITE. If the callee answers anyway, hunt.accepted hangs up.
 func (h *hunt) cancelAttempt(t *attempt, headers ...sip.Header) {
 	if t.done || t.canceled {
 		return
@@ -241,7 +253,7 @@ func (h *hunt) records() []calls.Attempt {
 	return records
 }
 
-// egress is the gateway that was tried last.
+// egress returns the routing gateway that was tried last.
 func (h *hunt) egress() string {
 	if len(h.attempts) == 0 {
 		return ""
@@ -249,7 +261,7 @@ func (h *hunt) egress() string {
 	return h.attempts[len(h.attempts)-1].cdr.Gateway
 }
 
-// dialling reports whether an INVITE of ours may still be answered.
+// dialling reports whether any of our INVITEs still awaits its final response.
 func (h *hunt) dialling() bool {
 	for _, t := range h.attempts {
 		if !t.done {
@@ -259,7 +271,7 @@ func (h *hunt) dialling() bool {
 	return false
 }
 
-// forget drops what only an unanswered call needs.
+// forget frees the data that is needed only until the call is answered.
 func (h *hunt) forget() {
 	h.plan.Candidates, h.plan.Skipped = nil, nil
 	h.redirects, h.contacts, h.dead = nil, nil, nil
@@ -268,11 +280,15 @@ func (h *hunt) forget() {
 	}
 }
 
-// restore adds the finished attempts of a former owner.
+// restore adds the call attempts that another node had finished before this node took the call over.
 func (h *hunt) restore(records []calls.Attempt) {
 	for _, cdr := range records {
 		h.attempts = append(h.attempts, &attempt{done: true, cdr: cdr})
 	}
 }
 
-func (h *hunt) stopTimers() { h.ringBy, h.timerC = deadline{}, deadline{} }
+// stopTimers stops the timers and the local ringback of the current attempt.
+func (h *hunt) stopTimers() {
+	h.ringBy, h.timerC = deadline{}, deadline{}
+	h.announcer.hush()
+}

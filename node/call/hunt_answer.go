@@ -9,14 +9,17 @@ import (
 
 	"tandem/fsm/core"
 	"tandem/media"
+	"tandem/node/call/announce"
+	"tandem/node/call/sipbody"
+	"tandem/node/call/verdict"
 	"tandem/sip"
 )
 
-// response takes what an attempt brought. Late ones find their call in any phase.
+// response handles a response or error of an attempt. Late responses can arrive in any phase.
 func (h *hunt) response(now time.Time, ev response) {
 	t := ev.attempt
 	if ev.res != nil {
-		unpack(&ev.res.Headers, &ev.res.Body)
+		sipbody.Unpack(&ev.res.Headers, &ev.res.Body)
 	}
 	switch {
 	case ev.err != nil:
@@ -30,20 +33,19 @@ func (h *hunt) response(now time.Time, ev response) {
 		if h.failed(now, t, ev.res); h.phase == ending && !ended {
 			h.journal.withheld = append(h.journal.withheld, ack)
 		} else {
-			h.actions = slices.Insert(h.actions, 0, action(ack)) // ahead of the next INVITE
+			h.actions = slices.Insert(h.actions, 0, action(ack)) // send the ACK before the next INVITE
 		}
 	default:
 		h.failed(now, t, ev.res)
 	}
 }
 
-// defersAcks reports that a refusal which ends the call is acknowledged only after the commit. A
-// failover target that had missed it would wait out the ringing time, and the first party of a
-// callback would pay for that.
+// defersAcks reports whether the ACK for a callee's failure response must wait until the call's end is committed. If
+// this node dies first, the callee's retransmissions tell the new node of the failure. This keeps a party that is
+// waiting to be connected to the callee from being charged further.
 func (h *hunt) defersAcks() bool { return h.legs[media.A].vacant() }
 
-// unreached runs when no answer came in time, or the message could not be sent. Another
-// address of the same gateway may do better.
+// unreached handles an INVITE that timed out or could not be sent. The gateway's next address is tried, if it has one.
 func (h *hunt) unreached(now time.Time, t *attempt, err error) {
 	silent := errors.Is(err, sip.ErrTimeout)
 	if silent {
@@ -55,7 +57,7 @@ func (h *hunt) unreached(now time.Time, t *attempt, err error) {
 		return
 	}
 	h.note(slog.LevelInfo, "gateway does not answer", "gateway", t.cdr.Gateway, "err", err)
-	if h.contactRefused(now, outcome{}) {
+	if h.contactRefused(now, verdict.Outcome{}) {
 		return
 	}
 	h.stopTimers()
@@ -66,26 +68,30 @@ func (h *hunt) unreached(now time.Time, t *attempt, err error) {
 	h.proceed(now)
 }
 
-// failed takes a final response above 2xx.
+// failed handles a final response of 300 or above.
 func (h *hunt) failed(now time.Time, t *attempt, res *sip.Response) {
 	mine := h.waits(t)
 	t.done = true
-	if !t.canceled || t.cdr.Status == 0 { // else its record says why we have cancelled it
+	if !t.canceled || t.cdr.Status == 0 { // otherwise the CDR already says why we cancelled
 		t.cdr.Status = uint16(res.Status)
 		h.refusedMedia(t, res.Status)
-		t.cdr.Q850 = cmp.Or(peerCause(res.Headers), causeOf(res.Status))
+		t.cdr.Q850 = cmp.Or(sip.PeerCause(res.Headers), sip.CauseOf(res.Status))
 	}
-	if wait := retryAfter(res.Headers); res.Status == 503 && wait > 0 {
+	if wait := verdict.RetryAfter(res.Headers); res.Status == 503 && wait > 0 {
 		h.do(backoff{gateway: t.cdr.Gateway, wait: wait})
 	}
 	switch {
 	case !mine,
 		(res.Status == 401 || res.Status == 407) && h.authenticate(now, t, res),
-		res.Status == 422 && h.longerSession(now, t, res):
+		res.Status == 422 && h.longerSession(now, t, res),
+		refusesMedia(res.Status) && h.offerOtherCodecs(now, t):
 		return
 	}
 	profile := &h.plan.Candidates[t.candidate].Profile
-	o := failureOf(profile, res)
+	o := verdict.FailureOf(profile, res)
+	if h.plan.Candidates[t.candidate].Forward != "" {
+		o = o.Forwarded()
+	}
 	if h.contactRefused(now, o) {
 		return
 	}
@@ -93,22 +99,22 @@ func (h *hunt) failed(now time.Time, t *attempt, res *sip.Response) {
 	if res.Status < 400 && h.redirected(now, t, res) {
 		return
 	}
-	if h.forks() && h.best.better(o) {
-		o = h.best // of another contact
+	if h.forks() && h.best.Better(o) {
+		o = h.best // the best response of the phone's other contacts
 	}
 	if !h.huntsOn(t, res.Status, o) {
 		h.teardown.failWith(now, o)
 		return
 	}
-	if o.better(h.best) {
+	if o.Better(h.best) {
 		h.best = o
 	}
 	h.next = h.after(t)
 	h.proceed(now)
 }
 
-// provisional takes a 1xx. Every 18x goes on to the caller at once; the first
-// one of a candidate is committed, and nobody waits for that.
+// provisional handles a 1xx from the callee. A 18x is forwarded to the caller immediately. The first 18x on each route
+// is also recorded in the Raft log, in the background.
 func (h *hunt) provisional(now time.Time, t *attempt, res *sip.Response) {
 	if !h.waits(t) {
 		return
@@ -118,14 +124,14 @@ func (h *hunt) provisional(now time.Time, t *attempt, res *sip.Response) {
 		return
 	}
 	prack, ok := h.earlyDialog(t, res)
-	if !ok || res.Status == 199 { // RFC 6228: one fork has ended, and not the caller's dialog with us
+	if !ok || res.Status == 199 { // RFC 6228: 199 ends one fork, not the caller's dialog with us
 		h.actions = append(h.actions, prack...)
 		return
 	}
 	before := h.legs[media.B].received
 	h.passProgress(now, t, res)
 	if t.rang && h.legs[media.B].received != before {
-		h.journal.afterCommit(now, prack...) // after the PRACK the callee need never send this SDP again
+		h.journal.afterCommit(now, prack...) // after the PRACK, the callee need not send this SDP again
 		return
 	}
 	h.actions = append(h.actions, prack...)
@@ -136,30 +142,36 @@ func (h *hunt) provisional(now time.Time, t *attempt, res *sip.Response) {
 	t.cdr.PDD = now.Sub(t.started)
 	h.ringBy.set(now.Add(h.ringTime(&h.plan.Candidates[t.candidate])))
 	h.commitProgress(now, t, res.Status)
+	h.announcer.rang(now, t)
 }
 
 // passProgress passes a 18x on to the caller, and opens its early media.
 func (h *hunt) passProgress(now time.Time, t *attempt, res *sip.Response) {
 	h.selectCallee(t)
-	out := h.setup.invite.Response(res.Status)
-	if isSDP(res.Headers, res.Body) && (!h.setup.late || h.setup.offersEarly()) {
+	early := sipbody.IsSDP(res.Headers, res.Body) && (!h.setup.late || h.setup.offersEarly())
+	status := res.Status
+	if h.plan.Candidates[t.candidate].Together { // one target's announcement would mislead the caller while others ring
+		early, status = false, 180
+	}
+	out := h.setup.invite.Response(announce.Status(&h.plan.Profile, &h.plan.Candidates[t.candidate].Profile, status, early))
+	if early {
 		t.sdp = true
 		if body, err := h.media.carrySDP(h.setup.late, media.B, res.Body, res.Source.Addr.Addr(), h.media.sourceOf(t)); err == nil {
-			out.SetBody(sdpType, body)
+			out.SetBody(sipbody.SDP, body)
 		} else {
-			h.note(slog.LevelWarn, "early sdp is unusable", "gateway", t.cdr.Gateway, "err", err)
+			h.note(slog.LevelWarn, "the SDP in a provisional response cannot be used", "gateway", t.cdr.Gateway, "err", err)
 		}
 	}
 	h.setup.dialogA()
 	h.setup.addContact(out)
 	out.Headers.Add("Allow", sip.Allow)
-	if t.rang || len(out.Body) > 0 || !h.someRing() { // else the caller hears ringing already
+	if t.rang || len(out.Body) > 0 || !h.someRing() { // otherwise the caller already hears ringing
 		h.setup.sendProgress(now, out)
 	}
 }
 
-// ringTimeout gives up on the present attempt. One that rang was no answer; one that
-// only said 100 is a gateway that cannot deliver.
+// ringTimeout gives up on a gateway that has not answered in time. If the gateway signalled ringing, the outcome is "no
+// answer". If it sent only 100 Trying, it is treated as having failed.
 func (h *hunt) ringTimeout(now time.Time) {
 	t := h.current()
 	if t == nil {
@@ -171,23 +183,23 @@ func (h *hunt) ringTimeout(now time.Time) {
 			t.cdr.Status, rang = 408, rang || t.rang
 		}
 	}
-	h.cancelPending(sip.Header{Name: "Reason", Value: "Q.850;cause=102"})
-	o := outcome{status: 480, cause: 19, timedOut: true}
+	h.cancelPending(sip.ReasonHeader(102))
+	o := verdict.Outcome{Status: 480, Cause: 19, TimedOut: true}
 	if rang && !h.mayGoOn(t, onRinging) {
 		h.teardown.failWith(now, o)
 		return
 	}
-	if rang && o.better(h.best) {
+	if rang && o.Better(h.best) {
 		h.best = o
 	}
 	h.next = h.after(t)
 	h.proceed(now)
 }
 
-// longerSession sends an INVITE that was refused with a 422 again, with the
-// interval that the gateway wants (RFC 4028 section 7.3).
+// longerSession resends an INVITE after a 422, with the session interval that the gateway demands (RFC 4028 section
+// 7.3).
 func (h *hunt) longerSession(now time.Time, t *attempt, res *sip.Response) bool {
-	wanted := minSE(res.Headers)
+	wanted := sip.MinSE(res.Headers)
 	number, ok := h.number(int(t.candidate))
 	if !ok || wanted <= max(h.params().MinSE, t.interval) {
 		return false
@@ -197,19 +209,14 @@ func (h *hunt) longerSession(now time.Time, t *attempt, res *sip.Response) bool 
 	})
 }
 
-// refusedMedia keeps that a gateway did not take what it was offered.
+// refusesMedia reports whether a status says that the offered codecs are not acceptable.
+func refusesMedia(status int) bool { return status == 415 || status == 488 || status == 606 }
+
+// refusedMedia records in the CDR that a gateway rejected the offered codecs.
 func (h *hunt) refusedMedia(t *attempt, status int) {
-	if t.req == nil { // another contact has answered the call meanwhile
+	if t.req == nil || !refusesMedia(status) || t.refusedBefore() { // without a request, another contact has answered the call meanwhile
 		return
 	}
-	switch status {
-	case 415, 488, 606:
-		codecs := "no SDP"
-		if d, err := media.Parse(t.req.Body); err == nil {
-			if audio, err := d.Audio(); err == nil {
-				codecs = audio.Codec
-			}
-		}
-		h.teardown.explain("gateway %s did not accept the codecs that it was offered (%d), first of all %s", t.cdr.Gateway, status, codecs)
-	}
+	_, audio, _ := parseAudio(t.req.Body)
+	h.teardown.explain("gateway %s rejected the offered codecs with status %d (first codec: %s)", t.cdr.Gateway, status, cmp.Or(audio.Codec, "no SDP"))
 }

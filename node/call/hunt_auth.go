@@ -7,21 +7,21 @@ import (
 	"time"
 
 	"tandem/media"
+	"tandem/node/call/legid"
 	"tandem/sip"
 	"tandem/sip/auth"
 )
 
-// An INVITE is sent in turns: as it is, with our credentials, and once more when their
-// nonce had become stale. A gateway that still refuses has failed. A failover target who does
-// not know how far its predecessor has come begins at a turn of its own.
+// A "turn" is one transmission of an INVITE during digest authentication: first without credentials, then with
+// credentials, then again after a stale nonce. After maxTurns rejected turns, the gateway counts as failed. A node that
+// takes over a call and does not know the current turn starts at takeoverTurn.
 const (
 	takeoverTurn = 2
-	maxTurns     = 4
+	maxTurns     = legid.Turns
 )
 
-// authenticate answers the 401 or 407 of a gateway that we have credentials for, with an
-// INVITE of the same dialog (RFC 3261 section 22.2). Its name follows from the call
-// as that of the first one, so that a survivor can go on with it.
+// authenticate resends the INVITE with our credentials after a gateway's 401 or 407 (RFC 3261 section 22.2). The new
+// Via branch is derived from the call ID, so that a node that takes over the call can continue the transaction.
 func (h *hunt) authenticate(now time.Time, t *attempt, res *sip.Response) bool {
 	if t.turn+1 >= maxTurns || t.proved && !refusalOf(res).Stale() {
 		return false
@@ -34,15 +34,15 @@ func (h *hunt) authenticate(now time.Time, t *attempt, res *sip.Response) bool {
 	t.proved = true
 	t.done, t.restored, t.cdr.Status, t.cdr.Q850 = false, false, 0, 0
 	t.req = withProof(t.req, uint32(t.turn)+1, proof)
-	t.req.Branch = h.kit.names.branch(h.id, t.candidate, t.number, t.turn)
+	t.req.Branch = h.kit.names.Branch(h.id, t.candidate, t.number, t.turn)
 	h.count(Proofs)
 	h.sendInvite(now, t)
 	return true
 }
 
-// skipUsedTurns prepares the INVITE of a failover target to a gateway that may have asked for proof. One
-// of the turns before may ring, of another one a repetition would be absorbed: they
-// are cancelled, and the gateway is invited under a name that it has not heard.
+// skipUsedTurns prepares an INVITE after a node failover, if the gateway may require authentication. An INVITE from the
+// failed node may still be ringing there, and a new INVITE could be mistaken for its retransmission. So skipUsedTurns
+// cancels the earlier INVITEs and picks a Via branch that the gateway has not seen.
 func (h *hunt) skipUsedTurns(now time.Time, t *attempt) {
 	if !h.inherited {
 		return
@@ -53,7 +53,7 @@ func (h *hunt) skipUsedTurns(now time.Time, t *attempt) {
 	}
 }
 
-// cancelTurns cancels the first turns of an INVITE that another node may have sent.
+// cancelTurns cancels an INVITE that the call's previous node may have sent, and its retries with credentials.
 func (h *hunt) cancelTurns(now time.Time, candidate, number uint8, addr netip.AddrPort, turns uint32) {
 	for seq := uint32(1); seq <= turns && len(h.attempts) < maxAttempts; seq++ {
 		if t := h.takeover.adoptAttempt(now, candidate, number, seq, addr); t != nil {
@@ -62,8 +62,8 @@ func (h *hunt) cancelTurns(now time.Time, candidate, number uint8, addr netip.Ad
 	}
 }
 
-// authenticateInDialog does the same for a request inside the callee's dialog, once. A BYE is
-// not worth an answer: an attacker who wants our digest would only have to let a call end.
+// authenticateInDialog answers a 401 or 407 to an in-dialog request by resending the request to the callee once, with
+// credentials. BYE is excluded: an attacker could otherwise get our digest by challenging the BYE of any call.
 func (h *hunt) authenticateInDialog(ev reply) bool {
 	status := ev.status()
 	if status != 401 && status != 407 || ev.leg != media.B || ev.req.Method == sip.BYE || len(h.attempts) == 0 || h.legs[media.B].closed {
@@ -81,8 +81,8 @@ func (h *hunt) authenticateInDialog(ev reply) bool {
 	return true
 }
 
-// proof answers a challenge that comes from the gateway itself: from nobody who is
-// called through it, nor from where it has sent the call on.
+// proof computes our response to a digest challenge, but only if the challenge comes from the gateway's own IP address.
+// Challenges from a party behind the gateway or from a redirect target are not answered.
 func (h *hunt) proof(gateway string, req *sip.Request, res *sip.Response) (auth.Proof, bool) {
 	from := res.Source.Addr.Addr().Unmap()
 	if behind := h.legs[media.B].behind; behind.IsValid() {
@@ -99,7 +99,7 @@ func (h *hunt) proof(gateway string, req *sip.Request, res *sip.Response) (auth.
 	return p, err == nil
 }
 
-// proofAhead is for an INVITE to a gateway that has asked before.
+// proofAhead adds our credentials to an INVITE in advance if the gateway has challenged us before.
 func (h *hunt) proofAhead(gateway string, to netip.Addr, req *sip.Request) {
 	if !h.isGateway(gateway, to) {
 		return
@@ -111,7 +111,7 @@ func (h *hunt) proofAhead(gateway string, to netip.Addr, req *sip.Request) {
 	}
 }
 
-// isGateway says whether an address is one of a routing gateway's own.
+// isGateway reports whether ip is one of a routing gateway's own addresses.
 func (h *hunt) isGateway(gateway string, ip netip.Addr) bool {
 	if h.kit.cfg.Gateways.Belongs(gateway, false, ip) {
 		return true
@@ -136,7 +136,7 @@ func refusalOf(res *sip.Response) auth.Refusal {
 	return auth.Refusal{Status: res.Status, Challenges: res.Headers.All(name)}
 }
 
-// withProof is a request once more, with our credentials in place of earlier ones.
+// withProof returns a copy of a request with a new CSeq and the digest credentials p. It drops older credentials.
 func withProof(req *sip.Request, seq uint32, p auth.Proof) *sip.Request {
 	again := *req
 	again.CSeq, again.Branch = seq, ""
@@ -147,7 +147,7 @@ func withProof(req *sip.Request, seq uint32, p auth.Proof) *sip.Request {
 	return &again
 }
 
-// passedBy is the update that a request of ours passes on, if it does.
+// passedBy returns the forwarded re-INVITE or UPDATE to which ev is the response. Otherwise it returns nil.
 func (h *hunt) passedBy(ev reply) *update {
 	if ev.to != forUpdate {
 		return nil

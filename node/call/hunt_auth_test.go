@@ -10,7 +10,7 @@ import (
 	"tandem/sip/auth"
 )
 
-// trunkLogin is ours towards the first gateway.
+// trunkLogin configures our credentials for the first gateway.
 func trunkLogin(c *Config) {
 	fakeOf(c).belongs = func(gateway string, ingress bool, ip netip.Addr) bool {
 		return gateway == "gw1" && !ingress && ip == netip.MustParseAddrPort(gwOneAddr).Addr()
@@ -20,7 +20,7 @@ func trunkLogin(c *Config) {
 	}
 }
 
-// realm is a gateway that wants proof.
+// realm is a gateway that requires digest authentication.
 type realm struct {
 	*auth.Server
 	name string
@@ -54,9 +54,8 @@ func (r realm) check(req *sip.Request) auth.Code {
 	}).Code
 }
 
-// TestProve: a gateway that asks for our password gets an INVITE of the same dialog
-// with the better digest, which a survivor can go on with. The next call brings its
-// proof along.
+// TestProve: a gateway that challenges us gets a new INVITE in the same dialog with the stronger digest, which a new
+// owner can continue. The next call sends its credentials without being challenged.
 func TestProve(t *testing.T) {
 	bubble(t, "asked, ringing, taken over", "10", func(t *testing.T, w *world) {
 		carrier := newRealm(t, "carrier.example")
@@ -154,8 +153,7 @@ func TestProve(t *testing.T) {
 	}, trunkLogin)
 }
 
-// TestNoProof: whoever else asks gets no digest of ours (CVE-2021-41158): another
-// realm, another gateway, the caller, and nobody for a BYE.
+// TestNoProof: we send no digest (CVE-2021-41158) for another realm, to another gateway, to the caller, or for a BYE.
 func TestNoProof(t *testing.T) {
 	none := func(t *testing.T, p *phone) {
 		t.Helper()
@@ -218,7 +216,7 @@ func TestNoProof(t *testing.T) {
 		w.one.says(407, false, carrier.ask(false))
 		settle()
 		if req, _ := w.one.last(sip.INVITE); carrier.check(req) != auth.Good || !strings.Contains(string(req.Body), "sendonly") {
-			t.Errorf("a re-INVITE of ours that the gateway asks proof for: %+v", req)
+			t.Errorf("our re-INVITE after the gateway's challenge: %+v", req)
 		}
 		w.one.says(200, true)
 		settle()

@@ -9,28 +9,28 @@ import (
 
 	"tandem/fsm/calls"
 	"tandem/media"
+	"tandem/node/call/sipbody"
 	"tandem/sip"
 )
 
-// fork is an early dialog of an attempt: a gateway may fork the call behind itself.
+// fork is an early dialog of an attempt. An attempt has several if the gateway forks the call.
 type fork struct {
 	dialog sip.Dialog
-	rseq   uint32        // of the newest reliable response
-	agreed bool          // offer and answer are complete: UPDATE may change them
-	offer  *sip.Response // reliable, whose offer waits for the caller's answer
-	sdp    []byte        // its newest, which its 200 need not repeat
-	update bool          // it takes UPDATE
+	rseq   uint32        // RSeq of the latest reliable response
+	agreed bool          // offer and answer are complete, so UPDATE may change them
+	offer  *sip.Response // reliable response whose offer waits for the caller's answer
+	sdp    []byte        // latest SDP received, which the 200 need not repeat
+	update bool          // the peer supports UPDATE
 }
 
-// maxSurplus bounds the BYEs to surplus answers that a call has under way, so that
-// a gateway cannot make us send more and more requests to wherever it says.
+// maxSurplus limits a call's pending BYEs for unwanted 2xx responses, so that a gateway cannot make us send unlimited
+// requests to addresses of its choice.
 const maxSurplus = 2 * maxForks
 
-// errDialogEnded says that a gateway has answered in a dialog that a BYE had ended.
-var errDialogEnded = errors.New("2xx of a dialog that has ended")
+// errDialogEnded means that a gateway sent a 2xx in an early dialog that a BYE had already ended.
+var errDialogEnded = errors.New("received a 2xx response for a dialog that has already ended")
 
-// forkDialog makes the dialog of a 2xx from the response alone, since it repeats
-// all that is needed of our INVITE.
+// forkDialog builds a dialog from a 2xx response without the original INVITE. The 2xx has all the needed fields.
 func forkDialog(res *sip.Response) (sip.Dialog, error) {
 	if res.CSeqMethod != sip.INVITE {
 		return sip.Dialog{}, errors.New("not a response to an invite")
@@ -43,21 +43,21 @@ func forkDialog(res *sip.Response) (sip.Dialog, error) {
 		Method: sip.INVITE, URI: called, From: res.From, FromTag: res.FromTag, CallID: res.CallID, CSeq: res.CSeq, Dest: res.Source,
 	}, res)
 	if errors.Is(err, sip.ErrDialogSize) {
-		err = nil // it is not kept
+		err = nil // the size does not matter, because the dialog is not stored
 	}
-	d.Jump(maxJumps) // its BYE is the last request, above each PRACK of whichever owner
-	d.NAT = true     // what it names may be the address of a phone at home
+	d.Jump(maxJumps) // the BYE's CSeq must be higher than that of any PRACK sent by any node
+	d.NAT = true     // the Contact may be the private address of a phone behind NAT
 	return d, err
 }
 
-// earlyDialog keeps the early dialog of a 18x, and returns the PRACK of a reliable one
-// (RFC 3262 section 4). It returns false for what has come before, or too early.
+// earlyDialog stores the early dialog of a 18x and, if the 18x is reliable, returns its PRACK (RFC 3262 section 4). It
+// returns false for a reliable response that is a retransmission or out of order.
 func (h *hunt) earlyDialog(t *attempt, res *sip.Response) (prack []action, ok bool) {
 	rseq, reliable := res.Reliable()
 	d, err := sip.NewClientDialog(t.req, res)
 	f := t.forks[d.RemoteTag]
 	if err != nil || f == nil && len(t.forks) >= maxForks {
-		return nil, !reliable // what cannot be acknowledged comes to nothing
+		return nil, !reliable // ignore a reliable response that we cannot acknowledge
 	}
 	if f == nil {
 		h.completeDialog(&d, &h.plan.Candidates[t.candidate])
@@ -72,46 +72,46 @@ func (h *hunt) earlyDialog(t *attempt, res *sip.Response) (prack []action, ok bo
 			return nil, false
 		}
 		f.rseq = rseq
-		if h.setup.offersEarly() && isSDP(res.Headers, res.Body) {
+		if h.setup.offersEarly() && sipbody.IsSDP(res.Headers, res.Body) {
 			f.offer = res
 		} else {
 			prack = h.acknowledge(f, res, h.owedAnswer(t, res))
 		}
-		f.agreed = f.agreed || !h.setup.late && isSDP(res.Headers, res.Body)
+		f.agreed = f.agreed || !h.setup.late && sipbody.IsSDP(res.Headers, res.Body)
 	}
-	if isSDP(res.Headers, res.Body) {
+	if sipbody.IsSDP(res.Headers, res.Body) {
 		f.sdp = res.Body
 	}
 	f.update = f.update || res.Headers.HasTag("Allow", "UPDATE")
 	b := &h.legs[media.B]
-	b.dialog, b.update = f.dialog, f.update // the latest fork is the one that is heard
+	b.dialog, b.update = f.dialog, f.update // the caller hears the fork that responded last
 	return prack, true
 }
 
-// owedAnswer returns the answer to the offer in a response, where the caller has given one
-// that this early dialog has not been sent: it has offered unreliably, or to a former owner.
+// owedAnswer returns the caller's SDP answer if the callee's response carries an SDP offer that still needs one, or
+// else nil. This happens if the offer first came in an unreliable 18x, or was sent to the call's previous node.
 func (h *hunt) owedAnswer(t *attempt, res *sip.Response) []byte {
-	if f := t.forks[res.ToTag]; !t.offerless || h.setup.late || f != nil && f.agreed || !isSDP(res.Headers, res.Body) {
+	if f := t.forks[res.ToTag]; !t.offerless || h.setup.late || f != nil && f.agreed || !sipbody.IsSDP(res.Headers, res.Body) {
 		return nil
 	}
-	answer, _ := h.media.offerTo(&h.plan.Candidates[t.candidate]) // without one the callee ends the call
+	answer, _ := h.media.offerTo(t) // on error the callee ends the call
 	return answer
 }
 
-// acknowledge makes the PRACK of a reliable response, with the answer to its offer.
+// acknowledge builds the PRACK for a reliable response, including the SDP answer if there is one.
 func (h *hunt) acknowledge(f *fork, res *sip.Response, answer []byte) []action {
 	req, err := f.dialog.Prack(res)
 	if err != nil {
 		return nil
 	}
 	if answer != nil {
-		req.SetBody(sdpType, answer)
+		req.SetBody(sipbody.SDP, answer)
 	}
 	h.asks++
 	return []action{ask{leg: media.B, to: forPrack, req: req}}
 }
 
-// owing is the early dialog whose offer the caller has to answer.
+// owing returns the early dialog whose SDP offer is waiting for the caller's SDP answer, or nil.
 func (h *hunt) owing() *fork {
 	for _, t := range h.attempts {
 		for _, f := range t.forks {
@@ -123,7 +123,7 @@ func (h *hunt) owing() *fork {
 	return nil
 }
 
-// earlyFork finds the early dialog that a request of the callee's side belongs to.
+// earlyFork returns the early dialog in which the callee uses the given tag, or nil if there is none.
 func (h *hunt) earlyFork(tag string) *fork {
 	for _, t := range h.attempts {
 		if f := t.forks[tag]; f != nil && h.waits(t) {
@@ -133,23 +133,23 @@ func (h *hunt) earlyFork(tag string) *fork {
 	return nil
 }
 
-// completeDialog completes a dialog with a gateway.
+// completeDialog fills in the CSeq, NAT and routing fields of a new dialog between us and a candidate.
 func (h *hunt) completeDialog(d *sip.Dialog, candidate *calls.Candidate) {
 	d.Jump(uint32(min(h.epoch-1, maxJumps))) // a former owner may have sent a PRACK
-	d.NAT, d.Flow, d.LocalAddr = candidate.NAT, candidate.Contact != "", netip.AddrPortFrom(h.listener.ip, 0)
+	d.NAT, d.Flow, d.LocalAddr = candidate.NAT, isPhone(candidate.Gateway), netip.AddrPortFrom(h.listener.ip, 0)
 	h.kit.aim(d, candidate.Gateway, false)
 }
 
-// noteEnded remembers that a callee's dialog has ended while the call hunts, so that a 2xx
-// of it is not taken as the answer: the caller would pay for a call with nobody.
+// noteEnded remembers that an early dialog with a callee has ended. A later 2xx in that dialog must not count as an
+// answer, or the caller would pay for a call with nobody at the other end.
 func (h *hunt) noteEnded(key sip.DialogKey) {
 	if h.phase == hunting && len(h.dead) < maxSurplus && !slices.Contains(h.dead, key) {
 		h.dead = append(h.dead, key)
 	}
 }
 
-// accepted takes a 2xx: the one that wins, one of its repetitions, or one that
-// comes from another fork or after a CANCEL and has to be ended again.
+// accepted handles a 2xx, which normally answers the call or is a retransmission. If the 2xx comes from another fork or
+// after our CANCEL, its dialog is ended.
 func (h *hunt) accepted(now time.Time, t *attempt, res *sip.Response) {
 	if h.waits(t) && slices.Contains(h.dead, res.DialogKey()) {
 		h.endFork(res, t.offerless)
@@ -162,7 +162,7 @@ func (h *hunt) accepted(now time.Time, t *attempt, res *sip.Response) {
 	}
 	t.done = true
 	if t != h.winner || res.ToTag != h.legs[media.B].dialog.RemoteTag {
-		// RFC 3261 section 13.2.2.4: every 2xx is acknowledged, the surplus ones ended.
+		// RFC 3261 section 13.2.2.4: acknowledge every 2xx, and end the unwanted dialogs with a BYE.
 		h.endFork(res, t.offerless)
 		return
 	}
@@ -171,15 +171,14 @@ func (h *hunt) accepted(now time.Time, t *attempt, res *sip.Response) {
 	}
 }
 
-// endFork acknowledges and ends a 2xx that nobody wants. If our INVITE had no offer, the 2xx
-// has one.
+// endFork sends ACK and BYE for an unwanted 2xx. If offerless is set, the SDP offer is in the 2xx, not in our INVITE.
 func (h *hunt) endFork(res *sip.Response, offerless bool) {
 	if h.asks >= maxSurplus {
-		return // it is repeated, when some of the others have ended
+		return // too many BYEs are pending; the peer will retransmit the 2xx
 	}
 	d, err := forkDialog(res)
 	if err != nil {
-		h.note(slog.LevelWarn, "surplus answer makes no dialog", "err", err)
+		h.note(slog.LevelWarn, "cannot create a dialog for an additional answer", "err", err)
 		return
 	}
 	h.noteEnded(d.Key())
@@ -192,22 +191,21 @@ func (h *hunt) endFork(res *sip.Response, offerless bool) {
 	h.sendRequest(ask{leg: media.B, to: forBye, req: d.Request(sip.BYE)})
 }
 
-// decline gives the ACK of an unwanted 2xx the answer that it owes (RFC 3261 section 13.2.2.4),
-// if there is an offer that can be read.
+// decline adds the mandatory SDP answer to the ACK of an unwanted 2xx (RFC 3261 section 13.2.2.4), provided that the
+// offer can be parsed.
 func decline(ack *sip.Request, offer []byte) {
 	if answer, err := media.Decline(offer); err == nil {
-		ack.SetBody(sdpType, answer)
+		ack.SetBody(sipbody.SDP, answer)
 	}
 }
 
-// unmatched takes a response that found no transaction: its INVITE was sent by another
-// node, or long ago.
+// unmatched handles a response without a transaction: another node sent the INVITE, or the transaction has expired.
 func (h *hunt) unmatched(now time.Time, ev unmatched) {
 	if t := h.takeover.triedBefore(now, ev); t != nil {
 		h.response(now, response{attempt: t, res: ev.res})
 		return
 	}
-	l := &h.legs[ev.to.leg()]
+	l := &h.legs[ev.to.Leg()]
 	known := ev.res.ToTag == l.dialog.RemoteTag
 	switch {
 	case ev.res.Status/100 != 2, known && h.phase == answering:

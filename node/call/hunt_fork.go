@@ -6,21 +6,27 @@ import (
 
 	"tandem/cluster"
 	"tandem/fsm/calls"
+	"tandem/fsm/directory"
 	"tandem/media"
+	"tandem/node/call/verdict"
 	"tandem/sip"
 )
 
-// A phone rings at all of its contacts at once (RFC 3261 section 16.6), each of them a
-// candidate with names of its own. One that is busy ends only itself, the first that
-// answers ends the others, and a failover target finds all of them by their names.
+// All registered contacts of a phone ring in parallel (RFC 3261 section 16.6). Each contact is a candidate with its own
+// SIP identifiers, by which a new owner can find it. If one contact is busy, the others keep ringing. When one answers,
+// the others are cancelled. Forwarding targets that ring all at once are treated in the same way.
 
-// forks reports that the candidates of a call are the contacts of one phone.
-func (h *hunt) forks() bool { return len(h.plan.Candidates) > 0 && h.plan.Candidates[0].Contact != "" }
+// forks reports whether the call rings in parallel, either at all contacts of a phone or at several forwarding targets.
+func (h *hunt) forks() bool { return len(h.plan.Candidates) > 0 && h.lastRoute().Parallel() }
 
-// waits reports that an attempt may still win the call.
+func (h *hunt) lastRoute() *directory.Egress {
+	return h.plan.Candidates[len(h.plan.Candidates)-1].Egress
+}
+
+// waits reports whether a route attempt is still pending, so that its gateway or phone may yet answer the call.
 func (h *hunt) waits(t *attempt) bool { return h.phase == hunting && !t.done && !t.canceled }
 
-// current is the newest attempt that may still win, or nil.
+// current returns the latest attempt that can still answer the call, or nil.
 func (h *hunt) current() *attempt {
 	for i := len(h.attempts) - 1; i >= 0; i-- {
 		if h.waits(h.attempts[i]) {
@@ -30,12 +36,12 @@ func (h *hunt) current() *attempt {
 	return nil
 }
 
-// someRing reports that somebody rings who may still win.
+// someRing reports whether any outgoing attempt is ringing and may still be answered.
 func (h *hunt) someRing() bool {
 	return slices.ContainsFunc(h.attempts, func(t *attempt) bool { return t.rang && h.waits(t) })
 }
 
-// after is where hunting goes on after an attempt: of a phone everybody has been called.
+// after returns the route to try when attempt t has failed. With parallel ringing, no route is left to try.
 func (h *hunt) after(t *attempt) place {
 	if h.forks() {
 		return place{candidate: len(h.plan.Candidates)}
@@ -43,7 +49,7 @@ func (h *hunt) after(t *attempt) place {
 	return place{candidate: int(t.candidate) + 1}
 }
 
-// cancelPending cancels whoever may still win; a 200 that crosses is ended by accepted.
+// cancelPending cancels all outgoing attempts still pending. If one is answered anyway, hunt.accepted hangs it up.
 func (h *hunt) cancelPending(headers ...sip.Header) {
 	for _, t := range h.attempts {
 		if h.waits(t) {
@@ -52,13 +58,13 @@ func (h *hunt) cancelPending(headers ...sip.Header) {
 	}
 }
 
-// elsewhere tells a phone that it need not show a missed call (RFC 3326 section 2).
+// elsewhere returns the Reason header that tells a phone not to show a missed call (RFC 3326 section 2).
 func elsewhere() sip.Header {
 	return sip.Header{Name: "Reason", Value: `SIP;cause=200;text="Call completed elsewhere"`}
 }
 
-// selectCallee makes an attempt the callee's side, whose SDP is about to be read: what was sent to it
-// counts, and not what another contact was sent.
+// selectCallee makes attempt t the current leg B. It must run before the attempt's SDP is read, so that the SDP is
+// matched against the offer that was sent to this contact.
 func (h *hunt) selectCallee(t *attempt) {
 	b := &h.legs[media.B]
 	if tried := [2]uint8{t.candidate, t.number}; h.forks() && b.tried != tried {
@@ -68,21 +74,21 @@ func (h *hunt) selectCallee(t *attempt) {
 	}
 }
 
-// contactRefused takes the refusal of one contact while others still ring, and reports whether
-// they do. Only a 6xx speaks for the user everywhere (RFC 3261 section 16.7, step 5).
-func (h *hunt) contactRefused(now time.Time, o outcome) bool {
+// contactRefused handles a failure response from one of a phone's contacts, and reports whether other contacts are
+// still ringing. Only a 6xx response can also cancel the other contacts (RFC 3261 section 16.7, step 5).
+func (h *hunt) contactRefused(now time.Time, o verdict.Outcome) bool {
 	left := h.current()
 	if left == nil {
 		return false
 	}
-	if o.status/100 == 6 && o.status != 606 {
+	if o.Status/100 == 6 && o.Status != 606 && !h.lastRoute().Together {
 		h.cancelPending()
 		return false
 	}
-	if o.better(h.best) {
+	if o.Better(h.best) {
 		h.best = o
 	}
-	for _, t := range h.attempts { // a failover target must not wait for a contact that has refused
+	for _, t := range h.attempts { // a new owner must not wait for a contact that has rejected the call
 		if h.waits(t) && t.rang {
 			h.commitProgress(now, t, 180)
 			break
@@ -91,7 +97,7 @@ func (h *hunt) contactRefused(now time.Time, o outcome) bool {
 	return true
 }
 
-// commitProgress has the cluster know who rings.
+// commitProgress records in the cluster which attempt is ringing.
 func (h *hunt) commitProgress(now time.Time, t *attempt, status int) {
 	progress := &calls.Progress{Call: h.id, Epoch: h.epoch, Candidate: t.candidate, Status: uint16(status), Attempts: h.records()}
 	progress.DialogA, progress.DialogB, progress.Media = h.journal.record(t)

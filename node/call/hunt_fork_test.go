@@ -13,7 +13,7 @@ import (
 // thirdAddr is where the third contact of a phone is.
 const thirdAddr = "10.2.0.3:5060"
 
-// registers makes a phone of a number that has three contacts.
+// registers creates a phone with three registered contacts.
 func (w *world) registers() (all []*phone) {
 	w.t.Helper()
 	w.ledger.must(w.t, &fsm.Put{Record: &directory.Phone{Number: "4420", Account: "c1"}})
@@ -27,8 +27,8 @@ func (w *world) registers() (all []*phone) {
 	return all
 }
 
-// TestContactsRingTogether: a phone rings at all of its contacts. One that is busy ends
-// only itself, and the first that answers the others, who are told why.
+// TestContactsRingTogether checks that all contacts of a phone ring in parallel. A busy contact does not affect the
+// others. When one contact answers, the others get a CANCEL with the reason.
 func TestContactsRingTogether(t *testing.T) {
 	bubble(t, "the last one answers", "10", func(t *testing.T, w *world) {
 		all := w.registers()
@@ -144,8 +144,8 @@ func TestContactsRingTogether(t *testing.T) {
 	})
 }
 
-// TestForksAreInherited: the owner of a call dies while a phone rings at its contacts. Each
-// of them may answer the failover target, and the others stop ringing.
+// TestForksAreInherited kills the owner of a call while the contacts of a phone are ringing. Any contact can still
+// answer the call on the failover target, and the other contacts then stop ringing.
 func TestForksAreInherited(t *testing.T) {
 	for name, rang := range map[string]int{"before anybody has rung": 0, "one rings": 1, "all ring": 3} {
 		for winner := range 3 {

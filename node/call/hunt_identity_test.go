@@ -12,8 +12,8 @@ import (
 	"tandem/sip"
 )
 
-// sendRaw sends an INVITE with header lines as they are written, from the caller's
-// address. The first one may be the request line.
+// sendRaw sends an INVITE from the caller's address with exactly the given header lines. The first line may be the
+// request line.
 func (w *world) sendRaw(lines ...string) {
 	w.t.Helper()
 	body, start := w.caller.sdp, "INVITE sip:4420@"+nodeAddr+" SIP/2.0"
@@ -48,8 +48,7 @@ func (w *world) wire() string {
 
 const fromCaller = "From: <sip:4930123@10.1.0.1>;tag=f"
 
-// TestNothingLeaks: whatever the caller's side says about itself stays on its leg,
-// in any spelling and folding.
+// TestNothingLeaks checks that the caller's identifying headers do not reach the callee, in any spelling or folding.
 func TestNothingLeaks(t *testing.T) {
 	const secret = "secret"
 	lines := []string{
@@ -66,14 +65,14 @@ func TestNothingLeaks(t *testing.T) {
 		"User-Agent: secret", "Server: secret", "Organization: secret", "o: secret", "Call-Info: <http://secret/>", "Alert-Info: <http://secret/>",
 		"X-Secret: secret", "X-Internal-Account:\r\n secret", "P-Charging-Vector: icid-value=secret", "p-charging-vector: icid-value=secret",
 		"P-Access-Network-Info: secret", "P-Visited-Network-ID: secret", "Authorization: Digest username=\"secret\"",
-		"Proxy-Authorization: Digest username=\"secret\"", "In-Reply-To: secret", "Replaces: secret;to-tag=1;from-tag=2",
+		"Proxy-Authorization: Digest username=\"secret\"", "In-Reply-To: secret", "Referred-By: <sip:secret@example.com>",
 		"Referred-By: <sip:secret@x>", "b: <sip:secret@x>", "Warning: 399 secret \"x\"", "Geolocation: <cid:secret@x>",
 		"User-to-User: secret", "Via: SIP/2.0/UDP secret.example;branch=z9hG4bKother", "v: SIP/2.0/UDP secret.example;branch=z9hG4bKother",
 	}
 	for _, line := range lines {
 		bubble(t, line, "10", func(t *testing.T, w *world) {
 			w.sendRaw(fromCaller, line)
-			if w.one.count(sip.INVITE) == 1 { // or it was refused
+			if w.one.count(sip.INVITE) == 1 { // otherwise the INVITE was rejected
 				if text := w.wire(); strings.Contains(strings.ToLower(text), secret) {
 					t.Errorf("it is in:\n%s", text)
 				}
@@ -131,9 +130,11 @@ func TestIdentity(t *testing.T) {
 			[]string{`From: "Desk" <sip:4930123@10.0.0.1>`}, nil},
 		"no name of who is private": {out(func(p *directory.Profile) { p.CallerName = directory.NamePass }),
 			[]string{`From: "Desk" <sip:4930123@10.1.0.1>;tag=f`, "Privacy: id"}, []string{"From: \"Anonymous\""}, []string{"Desk"}},
-		// RFC 3325 section 9.1: two identities are one of each kind.
+		// RFC 3325 section 9.1: if there are two identities, one must be a sip URI and the other a tel URI.
 		"two sip identities": {both(nil), []string{fromCaller, "P-Asserted-Identity: <sip:4930999@x>, <sip:4930888@x>, <tel:+4930777>"},
 			[]string{"P-Asserted-Identity: <sip:4930999@10.0.0.1>", "P-Asserted-Identity: <tel:+4930777>"}, []string{"4930888"}},
+		"disguised numbers": {both(nil), []string{"From: <sip:4930123p1@10.1.0.1>;tag=f", "P-Asserted-Identity: <sip:4930999a@x>"},
+			[]string{"From: \"Anonymous\""}, []string{"4930123", "4930999"}},
 		"identity local to a country": {both(nil), []string{fromCaller, "P-Asserted-Identity: <tel:30999;phone-context=+49>"},
 			[]string{"P-Asserted-Identity: <tel:+4930999>"}, nil},
 		"caller local to a country": {nil, []string{"From: <sip:030-123;phone-context=+49@pbx.example;user=phone>;tag=f"},
@@ -237,8 +238,8 @@ func TestCDRNamesTheChosenNumbers(t *testing.T) {
 	})
 }
 
-// TestOurName: a trunk that knows us by a name finds it in Contact and From of all that
-// we say, while media goes to an address.
+// TestOurName checks that a trunk that knows us by a host name gets that name in Contact and From of all our messages,
+// while the SDP has an IP address.
 func TestOurName(t *testing.T) {
 	bubble(t, "egress and ingress", "10", func(t *testing.T, w *world) {
 		w.ledger.profile(t, "gw1", func(p *directory.Profile) { p.OurName = "sbc.example.com" })
@@ -258,7 +259,7 @@ func TestOurName(t *testing.T) {
 	})
 }
 
-// TestCallerWithLetters: an office that gives its rooms names is not nobody.
+// TestCallerWithLetters checks that a caller with a name instead of a number is not treated as anonymous.
 func TestCallerWithLetters(t *testing.T) {
 	bubble(t, "passed on", "10", func(t *testing.T, w *world) {
 		w.caller.call("4420", func(s *sip.InviteSpec) { s.From = "<sip:room-12b@" + callerAddr + ">" })

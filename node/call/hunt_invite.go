@@ -11,6 +11,9 @@ import (
 	"tandem/fsm/directory"
 	"tandem/fsm/number"
 	"tandem/media"
+	"tandem/node/call/callerid"
+	"tandem/node/call/refer"
+	"tandem/node/call/sipbody"
 	"tandem/sip"
 )
 
@@ -20,37 +23,37 @@ func (h *hunt) inviteTo(t *attempt, candidate *calls.Candidate, addr netip.AddrP
 	}
 	dest := sip.Peer{Transport: transportOf(candidate.Via), Addr: addr}
 	route := h.through(candidate, &dest)
-	own := h.kit.names.legB(h.id, t.candidate, t.number)
+	own := h.kit.names.LegB(h.id, t.candidate, t.number)
 	from, identity := h.present(candidate)
-	callee, host, hostPort := userPart(cmp.Or(t.cdr.Callee, candidate.Callee)), hostOf(addr.Addr()), addr.String()
-	if candidate.Host != "" && slices.Contains(h.addresses(candidate), addr) { // and not where it has sent us on to
-		// A gateway that serves several domains at one address tells them apart by this name.
+	callee, host, hostPort := callerid.UserPart(cmp.Or(t.cdr.Callee, candidate.Callee)), hostOf(addr.Addr()), addr.String()
+	if candidate.Host != "" && slices.Contains(h.addresses(candidate), addr) { // not for the target of a redirect
+		// A gateway that serves several domains at one address needs the host name to tell them apart.
 		hostPort = candidate.Host
 		host, _, _ = strings.Cut(hostPort, ":")
 	}
 	uri := "sip:" + callee + "@" + hostPort
-	if ported := h.portedTo(candidate); ported != "" { // RFC 3261 section 19.1.6: as of a tel URI
+	if ported := h.portedTo(candidate); ported != "" { // RFC 3261 section 19.1.6: converted tel URI
 		uri = "sip:" + callee + ported + "@" + hostPort + ";user=phone"
 	}
 	uri = h.setup.withScheme(uri)
 	if candidate.Contact != "" {
-		uri = candidate.Contact // of a registered phone (RFC 3261 section 16.5)
+		uri = candidate.Contact // the contact of a registered phone (RFC 3261 section 16.5)
 	}
 	spec := sip.InviteSpec{
 		URI: uri, Dest: dest,
 		From: from, To: "<sip:" + callee + "@" + host + ">",
-		CallID: own.callID, FromTag: own.fromTag, Branch: h.kit.names.branch(h.id, t.candidate, t.number, t.turn), CSeq: uint32(t.turn) + 1,
-		Contact: h.setup.withScheme(h.listener.contact(candidate.Profile.OurName, own.contact, dest.Transport)), MaxForwards: h.setup.invite.MaxForwards - 1,
-		Pass: append(append(passedOn(h.setup.pass), identity...), h.extensions(t, candidate)...),
+		CallID: own.CallID, FromTag: own.FromTag, Branch: h.kit.names.Branch(h.id, t.candidate, t.number, t.turn), CSeq: uint32(t.turn) + 1,
+		Contact: h.setup.withScheme(h.listener.contact(candidate.Profile.OurName, own.Contact, dest.Transport)), MaxForwards: h.setup.invite.MaxForwards - 1,
+		Pass: append(append(callerid.PassedOn(h.setup.pass), identity...), h.extensions(t, candidate)...),
 	}
 	h.legs[media.B].tried = [2]uint8{t.candidate, t.number}
 	t.offerless = h.setup.late || t.restored && h.setup.settled18x
 	if onlyCanceled := t.restored && h.takeover.displaced != nil; !h.setup.late && !onlyCanceled {
-		body, err := h.media.offerTo(candidate)
+		body, err := h.media.offerTo(t)
 		if err != nil {
 			return nil, err
 		}
-		spec.ContentType, spec.Body = sdpType, body
+		spec.ContentType, spec.Body = sipbody.SDP, body
 	}
 	for i := len(candidate.Path) - 1; i >= 0; i-- { // RFC 3327 section 5.5
 		spec.Pass = append(sip.Headers{{Name: "Route", Value: "<" + candidate.Path[i] + ">"}}, spec.Pass...)
@@ -60,12 +63,12 @@ func (h *hunt) inviteTo(t *attempt, candidate *calls.Candidate, addr netip.AddrP
 	}
 	req, err := sip.NewInvite(spec)
 	if err == nil && candidate.Contact != "" && route == "" {
-		req.Flow = addr // the phone's own connection, if it came by one
+		req.Flow = addr // reuse the phone's own connection, if it has one
 	}
 	return req, err
 }
 
-// hostOf is an address as a URI has it.
+// hostOf formats an IP address as the host part of a URI.
 func hostOf(ip netip.Addr) string {
 	if ip.Is6() {
 		return "[" + ip.WithZone("").String() + "]"
@@ -73,8 +76,8 @@ func hostOf(ip netip.Addr) string {
 	return ip.String()
 }
 
-// domain is the host of the caller's addresses towards a gateway: ours, or the gateway's
-// own where we have an account, whose address of record is there (RFC 3261 section 8.1.1.3).
+// domain returns the host part of the caller's URIs in an INVITE to a gateway. It is normally our own host. If we log
+// in to the gateway, it is the gateway's host, which is the domain of our SIP account (RFC 3261 section 8.1.1.3).
 func (h *hunt) domain(candidate *calls.Candidate) string {
 	if candidate.Host != "" {
 		if _, ok := h.kit.cfg.Gateways.Login(candidate.Gateway); ok {
@@ -85,16 +88,8 @@ func (h *hunt) domain(candidate *calls.Candidate) string {
 	return cmp.Or(candidate.Profile.OurName, h.listener.host())
 }
 
-// from is the From of leg B.
-func from(name, caller, host string) string {
-	if caller == "" {
-		return `"Anonymous" <sip:anonymous@anonymous.invalid>`
-	}
-	return quoted(name) + "<sip:" + userPart(caller) + "@" + host + ">"
-}
-
-// portedTo is the URI parameters of a ported number, so that the gateway need not ask the
-// database again (RFC 4694 section 5).
+// portedTo returns the URI parameters of a ported number, so that the gateway need not repeat the portability lookup
+// (RFC 4694 section 5).
 func (h *hunt) portedTo(candidate *calls.Candidate) (parameters string) {
 	if !candidate.Profile.Porting.Or(h.params().RoutePorted) {
 		return ""
@@ -108,15 +103,12 @@ func (h *hunt) portedTo(candidate *calls.Candidate) (parameters string) {
 	return parameters
 }
 
-// userPart escapes what our number alphabet has beyond RFC 3261's user part.
-func userPart(number string) string { return strings.ReplaceAll(number, "#", "%23") }
-
 func transportOf(via string) sip.Transport {
 	t, _ := sip.ParseTransport(via)
 	return t
 }
 
-// extensions are the headers with which an INVITE offers what we can do.
+// extensions returns the headers that announce our SIP extensions in an INVITE.
 func (h *hunt) extensions(t *attempt, candidate *calls.Candidate) (headers sip.Headers) {
 	p := &candidate.Profile
 	var supported, required []string
@@ -132,6 +124,9 @@ func (h *hunt) extensions(t *attempt, candidate *calls.Candidate) (headers sip.H
 	if len(supported) > 0 {
 		headers.Add("Supported", strings.Join(supported, ", "))
 	}
+	if candidate.Contact != "" {
+		headers = append(headers, refer.Capabilities()...)
+	}
 	if len(required) > 0 {
 		headers.Add("Require", strings.Join(required, ", "))
 	}
@@ -143,9 +138,9 @@ func (h *hunt) extensions(t *attempt, candidate *calls.Candidate) (headers sip.H
 	return headers
 }
 
-// detour returns the service address by which a candidate is called, if the call is on
-// another one: where a phone has registered, since only there is its connection, or the
-// hole in its NAT; or the one that a gateway knows us by.
+// detour returns the service address through which a candidate must be called, if that is not the call's own address. A
+// phone's connection or NAT binding exists only at the address where the phone registered. A gateway may accept calls
+// from only one of our addresses.
 func (h *hunt) detour(candidate *calls.Candidate) (service netip.Addr, ok bool) {
 	if candidate.Flow.ServiceAddr != "" {
 		service, _ = netip.ParseAddr(candidate.Flow.ServiceAddr)
@@ -155,14 +150,14 @@ func (h *hunt) detour(candidate *calls.Candidate) (service netip.Addr, ok bool) 
 	return service, service.IsValid() && service != h.listener.ip
 }
 
-// through returns the Route to a candidate by way of a detour, and sets the first hop.
-// Empty: there is none.
+// through returns the Route header that sends an INVITE through another service address of the cluster, and sets dest
+// to the first hop. It returns "" if the gateway or phone is called directly.
 func (h *hunt) through(candidate *calls.Candidate, dest *sip.Peer) (route string) {
 	service, ok := h.detour(candidate)
 	if !ok {
 		return ""
 	}
-	conn, _ := strconv.ParseUint(candidate.Flow.ID, 10, 64) // none: datagrams
+	conn, _ := strconv.ParseUint(candidate.Flow.ID, 10, 64) // 0 for UDP
 	route, first := h.listener.endpoint.Load().Through(service, *dest, sip.Conn(conn))
 	if route != "" {
 		*dest = first
@@ -170,11 +165,19 @@ func (h *hunt) through(candidate *calls.Candidate, dest *sip.Peer) (route string
 	return route
 }
 
-// noteCallee notes where the messages of a callee who is called at an address really come from.
+// noteCallee records the callee's real address. The source of its messages may instead be a node that forwards them.
 func (h *hunt) noteCallee(candidate *calls.Candidate, at netip.AddrPort) {
 	b := &h.legs[media.B]
 	b.behind, b.at = netip.Addr{}, sip.Peer{Transport: transportOf(candidate.Via), Addr: at}
 	if _, ok := h.detour(candidate); ok {
 		b.behind = at.Addr()
 	}
+}
+
+// present builds the caller's identity for a candidate: From and the headers that its profile asks for.
+func (h *hunt) present(candidate *calls.Candidate) (sender string, headers sip.Headers) {
+	caller := callerid.Caller{
+		From: h.setup.invite.From, To: h.setup.invite.To, Kept: h.setup.pass, Number: h.plan.Caller, Profile: &h.plan.Profile,
+	}
+	return caller.Present(candidate, h.domain(candidate), isPhone(candidate.Gateway))
 }

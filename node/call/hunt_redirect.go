@@ -12,22 +12,23 @@ import (
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
+	"tandem/node/call/callerid"
+	"tandem/node/call/verdict"
 	"tandem/sip"
 )
 
-// maxRedirects bounds the Contacts of redirections that one call follows.
+// maxRedirects limits the number of 3xx Contacts that one call follows.
 const maxRedirects = 5
 
-// redirection is a place that a gateway has named.
+// redirection is a target from the Contact header of a 3xx.
 type redirection struct {
 	candidate int
 	addr      netip.AddrPort
 	callee    string
-	q         int // thousandths
+	q         int // q-value in thousandths
 }
 
-// redirected takes a 3xx by the gateway's profile. It reports whether it has dealt
-// with it; if not, the gateway has failed.
+// redirected handles a 3xx as the gateway's profile says. If it returns false, the 3xx counts as a failure.
 func (h *hunt) redirected(now time.Time, t *attempt, res *sip.Response) bool {
 	switch h.plan.Candidates[t.candidate].Profile.Redirect {
 	case directory.RedirectPass:
@@ -47,21 +48,24 @@ func (h *hunt) redirected(now time.Time, t *attempt, res *sip.Response) bool {
 	return false
 }
 
-// divert asks the state machine for the way to another number that a gateway has named:
-// it was not rated, may be forbidden, or cost more than the one that was dialled.
+// divert asks the state machine to route the call to a different number named in a 3xx. That number has not been rated
+// yet, and may be forbidden or more expensive than the dialled one.
 func (h *hunt) divert(now time.Time, t *attempt, res *sip.Response) bool {
 	if h.followed >= maxRedirects {
 		return false
 	}
-	sent := digitsOf(t.cdr.Callee)
+	sent := callerid.DigitsOf(t.cdr.Callee)
 	for _, value := range res.Headers.List("Contact") {
 		a, err := sip.ParseAddress(value)
 		if err != nil {
 			continue
 		}
-		callee := subscriber(a.URI)
-		if len(callee) > maxRaw || digitsOf(callee) == "" || digitsOf(callee) == sent {
+		callee := callerid.Subscriber(a.URI)
+		if len(callee) > maxRaw || callerid.DigitsOf(callee) == "" || callerid.DigitsOf(callee) == sent {
 			continue
+		}
+		if h.forks() {
+			return h.forward(now, directory.ForwardDeflected, callee)
 		}
 		h.followed++
 		body := &calls.DivertCall{Call: h.id, Epoch: h.epoch, Candidate: t.candidate, Callee: callee}
@@ -71,8 +75,8 @@ func (h *hunt) divert(now time.Time, t *attempt, res *sip.Response) bool {
 	return false
 }
 
-// diverted goes on at the gateways of the other number, or, where the call may not go
-// there, as after any failure of the one that has named it.
+// diverted continues a call once the cluster has decided whether to follow a SIP redirect (DivertCall). If so, it dials
+// the gateways for the new number. If not, it tries the next gateway of the original route.
 func (h *hunt) diverted(now time.Time, body *calls.DivertCall, ev committed) {
 	if h.phase != hunting {
 		return
@@ -83,20 +87,24 @@ func (h *hunt) diverted(now time.Time, body *calls.DivertCall, ev committed) {
 		h.drop()
 		return
 	case ev.err != nil || ev.result.Code != core.OK || ev.result.Plan == nil:
-		h.note(slog.LevelInfo, "redirection is not followed", "callee", body.Callee, "code", ev.result.Code, "why", ev.result.Detail, "err", ev.err)
+		h.note(slog.LevelInfo, "redirect not followed", "callee", body.Callee, "code", ev.result.Code, "why", ev.result.Detail, "err", ev.err)
 	default:
 		h.plan.Candidates, h.plan.Ported = ev.result.Plan.Candidates, ev.result.Plan.Ported
+		h.plan.Media, h.plan.MayRecord = ev.result.Plan.Media, ev.result.Plan.MayRecord
+		if body.Why != "" {
+			h.best, h.forwarded = verdict.Outcome{}, false
+		}
 	}
 	h.proceed(now)
 }
 
-// namedBy reads the Contacts of a 3xx, best first. A gateway may say where it wants
-// the call, and not whom: the number was rated, and another one was not.
+// namedBy returns the usable Contacts of a 3xx, highest q-value first. A Contact may change the address but not the
+// called number, because only the original number has been rated.
 func (h *hunt) namedBy(t *attempt, res *sip.Response) (list []redirection) {
 	candidate := &h.plan.Candidates[t.candidate]
 	for _, value := range res.Headers.List("Contact") {
 		a, err := sip.ParseAddress(value)
-		if err != nil || digitsOf(a.URI.User) == "" || digitsOf(a.URI.User) != digitsOf(candidate.Callee) {
+		if err != nil || callerid.DigitsOf(a.URI.User) == "" || callerid.DigitsOf(a.URI.User) != callerid.DigitsOf(candidate.Callee) {
 			continue
 		}
 		addr, ok := h.kit.locate(a.URI.String(), res.Source)
@@ -118,8 +126,7 @@ func (h *hunt) namedBy(t *attempt, res *sip.Response) (list []redirection) {
 	return list[:min(len(list), left)]
 }
 
-// wasTried reports a place where the call has been, so that two gateways cannot
-// send it to and fro.
+// wasTried reports whether an address was already dialled or is queued. This prevents redirect loops.
 func (h *hunt) wasTried(candidate uint8, addr netip.AddrPort) bool {
 	for _, t := range h.attempts {
 		if t.req != nil && t.candidate == candidate && netAddr(t.cdr.Address) == addr {
@@ -129,7 +136,7 @@ func (h *hunt) wasTried(candidate uint8, addr netip.AddrPort) bool {
 	return slices.ContainsFunc(h.redirects, func(r redirection) bool { return r.addr == addr })
 }
 
-// followRedirect dials the best place that a gateway has named.
+// followRedirect dials the next queued redirect target and reports whether there was one.
 func (h *hunt) followRedirect(now time.Time) bool {
 	for len(h.redirects) > 0 {
 		r := h.redirects[0]

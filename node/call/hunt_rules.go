@@ -5,23 +5,26 @@ import (
 
 	"tandem/fsm/directory"
 	"tandem/media"
+	"tandem/node/call/verdict"
 )
 
-// turn says why hunting would go on to another gateway.
+// turn is the reason why a call fails over to the next gateway.
 type turn uint8
 
 const (
-	onFailure turn = 1 + iota // it said that it cannot
+	onFailure turn = 1 + iota // the gateway sent a failure response
 	onBusy                    // the callee is busy
-	onSilence                 // it said nothing at all
-	onRinging                 // it rang, too long or until the callee declined
+	onSilence                 // the gateway did not respond at all
+	onRinging                 // the ringing timed out, or the callee declined
 )
 
-// mayGoOn reports whether hunting goes on after an attempt. How far the attempt
-// has got counts first, then what has ended it.
+// mayGoOn reports whether route failover is allowed after an attempt. It first checks how far the attempt got (SDP or
+// RTP received), then why it ended.
 func (h *hunt) mayGoOn(t *attempt, why turn) bool {
 	profile, params := &h.plan.Candidates[t.candidate].Profile, h.params()
 	switch {
+	case h.plan.Candidates[t.candidate].Forward != "":
+		return true
 	case t.sdp && !profile.AfterSDP.Or(!params.StopAfterSDP),
 		h.heardFrom(t) && !profile.AfterRTP.Or(!params.StopAfterRTP):
 		return false
@@ -37,24 +40,26 @@ func (h *hunt) mayGoOn(t *attempt, why turn) bool {
 	return !t.rang || profile.AfterRing.Or(true)
 }
 
-// heardFrom reports that RTP has come from the callee's side during an attempt.
+// heardFrom reports whether RTP arrived from the callee's side during an attempt.
 func (h *hunt) heardFrom(t *attempt) bool {
 	return h.media.session != nil && h.media.session.Stats().From[media.B].Packets > t.heard
 }
 
-// huntsOn reports whether the next gateway is tried after a final answer. Before anything
-// rang, a refusal is one carrier's opinion of the number; after that it is the callee's.
-func (h *hunt) huntsOn(t *attempt, status int, o outcome) bool {
+// huntsOn reports whether the next gateway is tried after a failure response. A rejection before any ringing is
+// attributed to the carrier; a rejection after ringing is attributed to the callee.
+func (h *hunt) huntsOn(t *attempt, status int, o verdict.Outcome) bool {
 	profile := &h.plan.Candidates[t.candidate].Profile
-	on, stop, _ := directory.ParseErrorCodes(profile.ErrorCodes) // checked when it was set
+	on, stop, _ := directory.ParseErrorCodes(profile.ErrorCodes) // validated when the profile was saved
 	switch {
+	case h.plan.Candidates[t.candidate].Forward != "":
+		return true
 	case slices.Contains(stop, uint16(status)):
 		return false
-	case slices.Contains(on, uint16(status)), judge(status) == tryNext, o.congested():
+	case slices.Contains(on, uint16(status)), verdict.Classify(status) == verdict.TryNext, o.Congested():
 		return h.mayGoOn(t, onFailure)
-	case status == 482, status == 483: // a loop would multiply with each gateway
+	case status == 482, status == 483: // a routing loop would multiply with each gateway tried
 		return false
-	case status == 607, status == 608: // the call is unwanted by any route (RFC 8197, RFC 8688)
+	case status == 607, status == 608: // the call is unwanted, whichever route it takes (RFC 8197, RFC 8688)
 		return false
 	case isBusy(status):
 		return h.mayGoOn(t, onBusy)
@@ -64,6 +69,5 @@ func (h *hunt) huntsOn(t *attempt, status int, o outcome) bool {
 	return h.mayGoOn(t, onFailure)
 }
 
-// isBusy reports the answers of a callee who is there and does not want to be
-// called now.
+// isBusy reports whether a status means that the callee is busy.
 func isBusy(status int) bool { return status == 486 || status == 600 }

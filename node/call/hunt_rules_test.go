@@ -11,7 +11,7 @@ import (
 	"tandem/sip"
 )
 
-// profile changes the profile of a gateway, or with an empty id of the ingress.
+// profile changes the profile of a routing gateway or, if id is empty, of the mapping gateway.
 func (l *books) profile(t testing.TB, id string, change func(*directory.Profile)) {
 	t.Helper()
 	if id == "" {
@@ -96,7 +96,7 @@ func TestHuntingRules(t *testing.T) {
 			tc.first(w)
 			settle()
 			if goes := w.two.count(sip.INVITE) == 1; goes != tc.goes {
-				t.Errorf("hunting goes on: %v, want %v", goes, tc.goes)
+				t.Errorf("route failover: %v, want %v", goes, tc.goes)
 			}
 			if w.two.count(sip.INVITE) == 1 {
 				w.two.says(404, false)
@@ -110,7 +110,7 @@ func TestHuntingRules(t *testing.T) {
 	}
 }
 
-// TestNoTurnAfterRTP: once the callee's side has been heard, the call stays there.
+// TestNoTurnAfterRTP checks that there is no route failover once RTP has arrived from the callee's side.
 func TestNoTurnAfterRTP(t *testing.T) {
 	for value, want := range map[string]int{"1": 0, "0": 1} {
 		bubble(t, value, "10", func(t *testing.T, w *world) {
@@ -144,7 +144,7 @@ func TestTimerC(t *testing.T) {
 		settle()
 		w.one.says(180, false)
 		pause(170 * time.Second)
-		w.one.says(180, false) // starts it anew
+		w.one.says(180, false) // restarts the timer
 		pause(170 * time.Second)
 		if w.one.count(sip.CANCEL) != 0 {
 			t.Error("cancelled in spite of a 18x")
@@ -157,7 +157,7 @@ func TestTimerC(t *testing.T) {
 	})
 }
 
-// TestCauses: failures become what the tables of both gateways make of them.
+// TestCauses checks that the cause mappings of both gateways are applied to failure responses.
 func TestCauses(t *testing.T) {
 	bubble(t, "egress, then ingress", "10", func(t *testing.T, w *world) {
 		w.ledger.profile(t, "gw1", func(p *directory.Profile) { p.Causes = "404;3=604;1" })
@@ -200,9 +200,9 @@ func TestRedirect(t *testing.T) {
 		if three.count(sip.INVITE) != 1 {
 			t.Fatal("the best contact was not tried")
 		}
-		three.says(302, false, contacts("<sip:4420@10.2.0.1:5060>", "<sip:4420@10.2.0.3>")) // round and round
+		three.says(302, false, contacts("<sip:4420@10.2.0.1:5060>", "<sip:4420@10.2.0.3>")) // a redirect loop
 		settle()
-		pause(5 * time.Second) // nobody is at the last one
+		pause(5 * time.Second) // the last address does not respond
 		if w.two.count(sip.INVITE) != 1 || w.one.count(sip.INVITE) != 1 || three.count(sip.INVITE) != 1 {
 			t.Error("not the next gateway after that")
 		}
@@ -259,8 +259,7 @@ func TestRedirect(t *testing.T) {
 	})
 }
 
-// TestAddressDown: of several addresses those that are down are passed over, and
-// if all are, the first one is tried.
+// TestAddressDown checks that a gateway's addresses are skipped if they are down. If all are down, the first is tried.
 func TestAddressDown(t *testing.T) {
 	for down, want := range map[string]string{gwOneAddr: gwTwoAddr, gwTwoAddr: gwOneAddr, "": gwOneAddr, "both": gwOneAddr} {
 		bubble(t, "down "+down, "10", func(t *testing.T, w *world) {

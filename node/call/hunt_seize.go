@@ -8,14 +8,14 @@ import (
 	"tandem/fsm/core"
 )
 
-// seize asks the cluster for room at the next candidate. When a large carrier fails, all
-// its calls hunt on at once, and each of their plans has seen the same free lines.
+// seize asks the cluster to reserve a line at the next candidate. When a large carrier goes down, all its calls fail
+// over at once. Without a reservation, they would all see the same free lines and overload the next gateway.
 func (h *hunt) seize(now time.Time) {
 	body := &calls.SeizeGateway{Call: h.id, Epoch: h.epoch, Candidate: uint8(h.next.candidate), Attempts: h.records()}
 	h.journal.commit(now, cluster.PriorityExtend, body)
 }
 
-// seizeDecided dials the candidate, or passes over it if it has no room.
+// seizeDecided handles the result of reserving a line on a gateway: it dials the gateway, or skips it if it is full.
 func (h *hunt) seizeDecided(now time.Time, body *calls.SeizeGateway, ev committed) {
 	switch {
 	case h.phase != hunting:
@@ -32,7 +32,7 @@ func (h *hunt) seizeDecided(now time.Time, body *calls.SeizeGateway, ev committe
 		h.skip(&h.plan.Candidates[body.Candidate], ev.result.Detail)
 		h.next = place{candidate: int(body.Candidate) + 1}
 		h.proceed(now)
-	default: // an answer could not be committed either
+	default: // do not dial, because an answer from the callee could not be committed either
 		h.teardown.failWith(now, h.best)
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"tandem/sip"
 )
 
-// bubble runs a test in a world of its own.
+// bubble runs a test with a new world in a synctest bubble.
 func bubble(t *testing.T, name, funds string, body func(t *testing.T, w *world), change ...func(*Config)) {
 	t.Helper()
 	t.Run(name, func(t *testing.T) {
@@ -23,6 +23,7 @@ func bubble(t *testing.T, name, funds string, body func(t *testing.T, w *world),
 func TestFailOver(t *testing.T) {
 	for status, want := range map[int]int{408: 2, 500: 2, 502: 2, 503: 2, 504: 2, 302: 2, 407: 2, 403: 2, 488: 2, 606: 2, 505: 2, 404: 2, 480: 2, 484: 2, 603: 2, 482: 1, 486: 1, 600: 1, 607: 1} {
 		bubble(t, sip.ReasonPhrase(status), "10", func(t *testing.T, w *world) {
+			w.ledger.profile(t, "", func(p *directory.Profile) { p.NoTranscoding = true })
 			w.caller.call("4420")
 			settle()
 			w.one.says(status, false)
@@ -177,7 +178,7 @@ func TestRinging(t *testing.T) {
 		w.two.says(486, false)
 		settle()
 		cdr := w.ledger.lastCDR(t)
-		if a := cdr.Attempts; len(a) != 2 || a[0].Status != 408 { // and not the 487 that our CANCEL brought
+		if a := cdr.Attempts; len(a) != 2 || a[0].Status != 408 { // not the 487 that our CANCEL caused
 			t.Errorf("attempts: %+v", a)
 		}
 		if reported := w.caller.final().Headers.Get("Reason"); reported != "Q.850;cause=17" || cdr.Q850 != 17 {
@@ -220,7 +221,7 @@ func TestForks(t *testing.T) {
 		}
 		w.one.says(200, true)
 		settle()
-		// Another fork answers as well: its 200 reaches us beside the transaction.
+		// Another fork answers too. Its 200 bypasses the gateway's server transaction.
 		state := req.Invite("other")
 		other := callee{state, w.one}.response(200)
 		raw := w.copyOf(other, w.one)

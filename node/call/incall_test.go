@@ -8,6 +8,8 @@ import (
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
 	"tandem/fsm/ledger"
+	"tandem/node/call/saved"
+	"tandem/node/call/sipbody"
 	"tandem/sip"
 )
 
@@ -79,7 +81,7 @@ func TestCut(t *testing.T) {
 			t.Error("a decision was told without its commit")
 		}
 		if n := w.node.relay.Totals().Sessions; n != 0 {
-			t.Error("media goes on beyond the grant")
+			t.Error("media still flows after the grant has ended")
 		}
 		w.ledger.setDeaf(false)
 		pause(2 * time.Second)
@@ -133,8 +135,8 @@ func TestReinvite(t *testing.T) {
 		if w.one.count(sip.ACK) != 2 {
 			t.Errorf("callee got %d ACKs", w.one.count(sip.ACK))
 		}
-		if leg, err := readLeg(w.ledger.live()[0].DialogB); err != nil || !bytes.Contains(leg.sent, []byte("sendonly")) {
-			t.Errorf("the new SDP was not committed: %q, %v", leg.sent, err)
+		if leg, err := saved.ReadLeg(w.ledger.live()[0].DialogB); err != nil || !bytes.Contains(leg.Sent, []byte("sendonly")) {
+			t.Errorf("the new SDP was not committed: %q, %v", leg.Sent, err)
 		}
 		if w.stat(Extended) != 0 {
 			t.Error("a change of SDP asked for money")
@@ -279,7 +281,7 @@ func TestReinvite(t *testing.T) {
 		req, tx := w.one.last(sip.UPDATE)
 		res := req.Response(200, "")
 		res.Headers.Add("Contact", "<"+w.one.Contact("callee", sip.UDP)+">")
-		res.SetBody(sdpType, []byte(w.one.sdp))
+		res.SetBody(sipbody.SDP, []byte(w.one.sdp))
 		w.one.reply(tx, res)
 		settle()
 		if a := w.caller.answers(); len(a) != 1 || a[0].Status != 200 || len(a[0].Body) == 0 {
@@ -299,7 +301,7 @@ func TestInDialog(t *testing.T) {
 		settle()
 		w.one.asks(sip.UPDATE, "")
 		settle()
-		w.one.asks("REFER", "")
+		w.one.asks(sip.MESSAGE, "")
 		settle()
 		var got []int
 		for _, res := range w.one.answers() {
@@ -402,15 +404,15 @@ func TestLateOffer(t *testing.T) {
 	})
 }
 
-// TestCancelOfReinvite: who withdraws his re-INVITE hears 487 once the other side has, and
-// the call goes on as it was.
+// TestCancelOfReinvite: a party that cancels its re-INVITE gets 487 once the other side has responded, and the call
+// continues unchanged.
 func TestCancelOfReinvite(t *testing.T) {
 	bubble(t, "withdrawn", "10", func(t *testing.T, w *world) {
 		w.connect()
 		w.caller.mu.Lock()
 		req := w.caller.dialog.Request(sip.INVITE)
 		w.caller.mu.Unlock()
-		req.SetBody(sdpType, []byte(sdp(callerAddr, 40002, 2)))
+		req.SetBody(sipbody.SDP, []byte(sdp(callerAddr, 40002, 2)))
 		status := 0
 		tx, err := w.caller.Endpoint.Request(req, sip.Options{}, func(res *sip.Response, _ error) {
 			if res != nil {
@@ -418,7 +420,7 @@ func TestCancelOfReinvite(t *testing.T) {
 			}
 		})
 		w.check(err)
-		pause(5 * time.Second) // until both sides have a 100: none is cancelled before (RFC 3261 section 9.1)
+		pause(5 * time.Second) // wait for a 100 on both legs, which a CANCEL needs (RFC 3261 section 9.1)
 		w.check(tx.Cancel())
 		settle()
 		if status != 487 || w.one.count(sip.CANCEL) != 1 {

@@ -7,34 +7,37 @@ import (
 	"tandem/cluster"
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
+	"tandem/fsm/ivr"
+	"tandem/fsm/voicemail"
 	"tandem/media"
 )
 
-// What two sides have agreed on in the middle of a call is committed before they hear that it
-// is agreed: a failover target that knew nothing of it would send their voice to where they
-// are no more. Until then one repeats its request, and the other one its 200.
+// A mid-call session change is committed to the log before it is confirmed to the two parties. Otherwise a node that
+// takes over the call would send RTP to their old addresses. While the commit is pending, one party retransmits its
+// request and the other party retransmits its 200.
 
 const (
-	// saveEvery is the least time between two commits of changed media.
+	// saveEvery is the minimum interval at which changes to a call's media state are committed to the cluster.
 	saveEvery = time.Second
-	// maxWithhold is how long they wait for the commit: longer than an election. Without a
-	// majority nobody could take the call over.
+	// maxWithhold is how long the confirmation of a session change, such as a re-INVITE, may wait for its Raft commit.
+	// It covers a leader election. Waiting longer would not help: without a majority, no node can take the call over.
 	maxWithhold = 2 * time.Second
-	// maxBurst changes one after the other are committed so, and one a second from then on. Faster
-	// changes are confirmed at once, and committed with the next save.
+	// maxBurst is how many session changes of a call may be committed in quick succession. After that, the limit is one
+	// per second. Normally a change is confirmed to the parties only after its commit. A change above the limit is
+	// confirmed immediately and committed later.
 	maxBurst = 4
 )
 
 // journal orders the commands of a call, and keeps the cluster's record of its legs up to date.
 type journal struct {
 	*Call
-	inflight *Command  // one command at a time (RULES.md, rule 4)
-	queue    []Command // behind it
-	withheld []action  // messages that leave once the legs are committed
-	pace     time.Time // paces such commits
+	inflight *Command  // the command in progress; there is at most one (RULES.md, rule 4)
+	queue    []Command // commands that wait for the command in progress to finish
+	withheld []action  // messages that are sent once the legs are committed
+	pace     time.Time // rate limiter for commits that withhold messages
 
-	saveAt    deadline // changes may be committed again
-	releaseBy deadline // withheld messages wait no longer
+	saveAt    deadline // when changes may be committed again
+	releaseBy deadline // when withheld messages are sent even without a commit
 }
 
 func (j *journal) advance(now time.Time) {
@@ -46,7 +49,7 @@ func (j *journal) advance(now time.Time) {
 	}
 }
 
-// afterCommit says something once dialogs and media are committed as they are now.
+// afterCommit commits the call's dialogs and media state, and delays the given actions until the commit is done.
 func (j *journal) afterCommit(now time.Time, about ...action) {
 	j.withheld = append(j.withheld, about...)
 	if j.pace.After(now.Add((maxBurst - 1) * saveEvery)) {
@@ -69,12 +72,12 @@ func later(a, b time.Time) time.Time {
 	return b
 }
 
-// updated takes the outcome of UpdateLegs.
+// updated handles the result of UpdateLegs.
 func (j *journal) updated(now time.Time, ev committed) {
 	switch {
-	case j.phase >= ending: // the end has said it
+	case j.phase >= ending: // ending the call has already released the messages
 	case ev.err != nil:
-		j.legs[0].changed = true // the next save has it
+		j.legs[0].changed = true // retry with the next save
 		j.release()
 		j.save(now)
 	case ev.result.Code == core.StaleEpoch:
@@ -82,11 +85,13 @@ func (j *journal) updated(now time.Time, ev committed) {
 	case ev.result.Code == core.CallEnded, ev.result.Code == core.UnknownCall:
 		j.teardown.endedElsewhere(now)
 	default:
-		j.release()
+		if j.release(); j.legs[media.B].vacant() {
+			j.steering.follow(now) // after a late offer, sounds wait until the record has the caller's codec
+		}
 	}
 }
 
-// release says what waits, committed or not.
+// release sends the SIP messages that were held back for a commit, even if that commit has not finished.
 func (j *journal) release() {
 	j.releaseBy.stop()
 	for _, a := range j.withheld {
@@ -97,15 +102,15 @@ func (j *journal) release() {
 	}
 }
 
-// drained reports whether every command has its result.
+// drained reports whether no command is in progress or queued.
 func (j *journal) drained() bool { return j.inflight == nil && len(j.queue) == 0 }
 
-// commit proposes a command about what has happened now, with the usual patience.
+// commit proposes a command to the cluster with the default timeout. The current time is used as the event's time.
 func (j *journal) commit(now time.Time, class cluster.Priority, body core.Body) {
 	j.propose(class, body, now, now.Add(j.kit.cfg.CommitWait))
 }
 
-// propose commits a command, after the one that is under way.
+// propose submits a command, or queues it if another one is in progress.
 func (j *journal) propose(class cluster.Priority, body core.Body, since, until time.Time) {
 	cmd := Command{Priority: class, Body: body, Since: since, Until: until}
 	if class == cluster.PriorityStart {
@@ -119,7 +124,7 @@ func (j *journal) propose(class cluster.Priority, body core.Body, since, until t
 	j.do(submit{cmd})
 }
 
-// committed takes the answer to the command under way and sends the next one.
+// committed handles the result of the command in progress and submits the next one.
 func (j *journal) committed(now time.Time, ev committed) {
 	cmd := j.inflight
 	if cmd == nil {
@@ -141,16 +146,23 @@ func (j *journal) committed(now time.Time, ev committed) {
 		} else {
 			j.updated(now, ev)
 		}
+	case *calls.ReferCall:
+		j.steering.referred(now, body, ev)
+	case *voicemail.Record:
+		j.steering.messageStored(now, ev)
+	case *ivr.Continue:
+		j.steering.continued(now, ev)
 	case *calls.DivertCall:
 		j.hunt.diverted(now, body, ev)
 	case *calls.SeizeGateway:
 		j.hunt.seizeDecided(now, body, ev)
 	case *calls.Progress:
-		// Not waited for: a lost race or a stale epoch shows at the answer.
+		// The result is ignored: if the call has ended or changed its owner, the later AnswerCall will fail.
 	}
+	j.announcer.tellPeer()
 	if j.inflight == nil && len(j.queue) > 0 {
 		next := j.queue[0]
-		j.queue = j.queue[1:]
+		j.queue = slices.Delete(j.queue, 0, 1) // slicing would keep the command in memory
 		j.inflight = &next
 		j.do(submit{next})
 	}
@@ -161,9 +173,8 @@ func (j *journal) dropQueued(kinds ...core.Kind) {
 	j.queue = slices.DeleteFunc(j.queue, func(cmd Command) bool { return slices.Contains(kinds, cmd.Body.Kind()) })
 }
 
-// save commits dialogs and media that have changed, and no money: it asks for the
-// quota that the call has. Two parties that change their media without end get one
-// commit a second, since each costs the whole cluster.
+// save replicates changes to the call's dialogs and media. It commits an ExtendCall with an unchanged talk time, which
+// reserves no more money. A call is saved at most once per second, because every commit is work for all nodes.
 func (j *journal) save(now time.Time) {
 	if j.phase != talking || !j.saveAt.IsZero() {
 		return
@@ -174,14 +185,14 @@ func (j *journal) save(now time.Time) {
 	}
 }
 
-// saveAgain commits what has changed since the last time.
+// saveAgain commits the changes made since the last save.
 func (j *journal) saveAgain(now time.Time) {
 	if j.legs[0].changed || j.legs[1].changed {
 		j.save(now)
 	}
 }
 
-// flush commits what has changed, without regard to the last time.
+// flush commits any changes immediately, ignoring saveEvery.
 func (j *journal) flush(now time.Time) {
 	if j.legs[media.A].changed || j.legs[media.B].changed {
 		j.saveAt.stop()
@@ -189,19 +200,18 @@ func (j *journal) flush(now time.Time) {
 	}
 }
 
-// changed reports whether a dialog or the media changed since the last commit,
-// and takes note that they are being committed.
+// changed reports whether a dialog or the media changed since the last commit, and clears the changed flags.
 func (j *journal) changed() bool {
 	changed := j.legs[0].changed || j.legs[1].changed
 	j.legs[0].changed, j.legs[1].changed = false, false
 	return changed
 }
 
-// record is what the state keeps of the call beyond its own fields: both dialogs
-// and the media session. t is the attempt that rings or answers, nil once answered.
+// record encodes both dialogs and the media session for the replicated state. The argument is the outgoing INVITE
+// attempt that is ringing or being answered, or nil if the call is already connected.
 func (j *journal) record(t *attempt) (dialogA, dialogB, session []byte) {
 	session = j.media.record()
-	if t != nil && j.legs[media.B].dialog.CallID == "" {
+	if b := &j.legs[media.B]; t != nil && b.dialog.CallID == "" && !b.vacant() {
 		return j.legs[media.A].record(), nil, session
 	}
 	return j.legs[media.A].record(), j.legs[media.B].record(), session

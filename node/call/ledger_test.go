@@ -15,15 +15,15 @@ import (
 	"tandem/fsm/ledger"
 	"tandem/fsm/members"
 	"tandem/fsm/rates"
+	"tandem/fsm/sounds"
 )
 
-// ledger is a cluster of one: a real state machine behind a commit that takes a
-// millisecond, or does not come at all.
+// books is a single-node cluster: a real state machine whose commits take a millisecond or never finish.
 type books struct {
 	mu        sync.Mutex
 	state     *fsm.State
 	seq       uint64
-	deaf      bool // no leader
+	deaf      bool // simulates a cluster without a leader
 	refuse    error
 	cdrs      []calls.CDR
 	transfers []ledger.Transfer
@@ -31,9 +31,9 @@ type books struct {
 	box       []core.Body
 	boxErr    error
 	applied   func(fsm.Applied)
-	forgotten int // commands before this one died with their node
+	forgotten int // commands before this index were lost when their node died
 	submitted int
-	dead      func() bool     // the proposer is, whatever it says; nil: never
+	dead      func() bool     // reports whether the proposing node has died; may be nil
 	committed func(core.Kind) // called with each proposed command; may be nil
 }
 
@@ -52,7 +52,7 @@ func (l *books) apply(body core.Body, since time.Time) fsm.Result {
 	return l.applyOf(l.incarnation(), body, since)
 }
 
-// applyOf commits a command of one of the node's lives.
+// applyOf commits a command on behalf of the given incarnation of the node.
 func (l *books) applyOf(incarnation uint64, body core.Body, since time.Time) fsm.Result {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -77,7 +77,7 @@ func (l *books) applyOf(incarnation uint64, body core.Body, since time.Time) fsm
 	return out.Results[0]
 }
 
-// incarnation is the node's present incarnation: what older ones proposed is fenced.
+// incarnation returns the node's current incarnation. Commands from older incarnations are fenced.
 func (l *books) incarnation() uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -94,8 +94,8 @@ func (l *books) must(t testing.TB, body core.Body) fsm.Result {
 	return r
 }
 
-// Submit commits after a millisecond. Without a leader it keeps the command until
-// there is one again, or its time is up.
+// Submit commits a command after a millisecond. Without a leader, the command waits until there is a leader or until it
+// times out.
 func (l *books) Submit(cmd Command, done func(fsm.Result, error)) {
 	incarnation := l.incarnation()
 	l.mu.Lock()
@@ -105,7 +105,7 @@ func (l *books) Submit(cmd Command, done func(fsm.Result, error)) {
 	time.AfterFunc(commitTime, func() { l.commit(incarnation, number, cmd, done) })
 }
 
-// forget drops what is under way, as when its node dies, and hears again.
+// forget drops the pending commands, as if their node had died, and restores the leader.
 func (l *books) forget() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -140,7 +140,7 @@ func (l *books) commit(incarnation uint64, number int, cmd Command, done func(fs
 	done(r, nil)
 }
 
-// watch says when the proposer is dead, and hears of its commits.
+// watch sets two callbacks: dead reports whether the proposer has died, and committed is called for each commit.
 func (l *books) watch(dead func() bool, committed func(core.Kind)) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -153,7 +153,7 @@ func (l *books) setDeaf(on bool) {
 	l.deaf = on
 }
 
-// Put takes a settlement, durably enough for a test.
+// Put stores a settlement in memory.
 func (l *books) Put(body core.Body, since time.Time) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -177,9 +177,15 @@ func (l *books) Ended(id core.CallID) bool {
 	return ok
 }
 
+func (l *books) AwaitsBye(id core.CallID, by core.Party) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.state.Calls.AwaitsBye(id, by, logTime())
+}
+
 func (l *books) LogTime() core.Time { return logTime() }
 
-// params are the system parameters as they stand.
+// params returns the current system parameters.
 func (l *books) params() *core.Params {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -210,12 +216,12 @@ func (l *books) account(t testing.TB, id string) ledger.Account {
 	defer l.mu.Unlock()
 	a, ok := l.state.Ledger.Account(id)
 	if !ok {
-		t.Fatalf("account %s is not there", id)
+		t.Fatalf("account %s not found", id)
 	}
 	return a
 }
 
-// setUp makes a customer with money, a vendor, an ingress and the gateways.
+// setUp creates a customer with money, a carrier, a mapping gateway and the routing gateways.
 func (l *books) setUp(t testing.TB, funds string, source string, gateways map[string]string) {
 	t.Helper()
 	l.must(t, &fsm.Put{Record: &rates.RateTable{ID: "retail", Currency: "EUR"}})
@@ -268,8 +274,20 @@ func price4(t testing.TB, s string) billing.Price {
 
 var errDisk = errors.New("disk is gone")
 
-func (l *books) Sound(name string) (calls.Sound, bool) {
+func (l *books) Sound(name string) (sounds.Sound, bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.state.Calls.Sound(name)
+}
+
+func (l *books) TalkTime(id core.CallID) time.Duration {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.state.Calls.TalkTime(id)
+}
+
+func (l *books) sender(refused *calls.StartCall) calls.Plan {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.state.Calls.Sender(refused)
 }

@@ -4,47 +4,52 @@ import (
 	"net/netip"
 	"time"
 
-	"tandem/cluster/wire"
 	"tandem/fsm/directory"
 	"tandem/media"
+	"tandem/node/call/announce"
+	"tandem/node/call/saved"
+	"tandem/node/call/sipbody"
 	"tandem/sip"
 )
 
-// leg is what we know of one party once a dialog with it exists.
+// leg is the state of the dialog with one party.
 type leg struct {
 	*Call
 	side      media.Side
-	sessionAt deadline // its session is refreshed, or has expired
+	sessionAt deadline // when the session must be refreshed, or expires
 
 	dialog   sip.Dialog
-	open     bool   // the dialog is confirmed: it must be ended with a BYE
+	open     bool   // the dialog is confirmed and must be ended with a BYE
 	acked    bool   // our 2xx was acknowledged; always true for a dialog that we opened
-	hangup   bool   // send the BYE as soon as the ACK is here
+	hangup   bool   // send the BYE as soon as the ACK arrives
 	closed   bool   // a BYE was sent or received
-	sent     []byte // newest SDP sent to it
-	version  uint64 // its o= version
-	received uint64 // hash of the newest SDP from it; 0: none came
-	changed  bool   // since the last commit
-	answered uint32 // CSeq of its INVITE that our last 2xx was for; 0: not known
-	inAck    uint32 // CSeq of our INVITE whose ACK had the SDP that was sent last
-	update   bool   // it takes UPDATE
+	sent     []byte // latest SDP sent to the party
+	version  uint64 // o= version of the latest SDP sent
+	received uint64 // hash of the latest SDP from the party; 0: none
+	changed  bool   // the leg has changed since the last commit
+	answered uint32 // CSeq of the party's INVITE that we last answered with a 2xx; 0 if unknown
+	inAck    uint32 // CSeq of our INVITE whose ACK carried the latest SDP sent
+	update   bool   // the party supports UPDATE
 	timing   timing
-	events   uint8              // payload type of its telephone events; 0: none
-	tried    [2]uint8           // candidate and number of the attempt that it is
-	settings *directory.Profile // of its gateway; nil: the ingress's
+	events   uint8              // the party's payload type for telephone events; 0: none
+	tried    [2]uint8           // candidate and attempt number of this leg
+	settings *directory.Profile // the gateway's profile; nil selects the mapping gateway's profile
 	source   media.Source
-	reason   []sip.Header // of the BYE that waits
-	moved    bool         // it has followed a displaced call
-	at       sip.Peer     // where the callee is called
-	moving   bool         // it is being asked to
-	moves    int          // how often it was
-	behind   netip.Addr   // who it is, where its messages pass another service address of ours
-	device   string       // names the phone's contact that it is; empty: none that is known
-	lost     string       // name of its connection that has ended
-	missed   bool         // a BYE has found no way to it
-	seen     time.Time    // when its newest message came
-	asked    int          // questions without an answer, see liveness.go
-	mark     sequenceMark
+	reason   []sip.Header // headers for the BYE that waits for the ACK
+	moved    bool         // the party accepted the re-INVITE to our new service address
+	at       sip.Peer     // address at which the callee is called
+	moving   bool         // our re-INVITE to a new service address or for a fax is pending
+	moves    int          // number of such re-INVITEs sent
+	behind   netip.Addr   // the party's real address, if another service address relays its messages
+	device   string       // ID of the phone's registration binding; empty: unknown
+	lost     string       // ID of the phone's connection that was lost
+	missed   bool         // a BYE could not be delivered to the phone
+	seen     time.Time    // when the party's latest message arrived
+	asked    int          // number of unanswered OPTIONS probes, see liveness.go
+	mark     saved.SequenceMark
+	warning  announce.Warning
+
+	keys []media.Digit // DTMF digits to send as INFO; the first one has been sent and awaits its response
 }
 
 func (l *leg) advance(now time.Time) {
@@ -55,7 +60,7 @@ func (l *leg) advance(now time.Time) {
 
 func (l *leg) other() *leg { return &l.legs[l.side.Other()] }
 
-// reset replaces all that is known of the party.
+// reset replaces all state of the leg.
 func (l *leg) reset(to leg) {
 	to.Call, to.side = l.Call, l.side
 	*l = to
@@ -64,30 +69,29 @@ func (l *leg) reset(to leg) {
 	}
 }
 
-// ackTo acknowledges a 2xx, a repeated one as the first time: with the answer, if the
-// leg had made the offer (RFC 3261 section 13.2.2.4).
+// ackTo builds the ACK for a 2xx. If the 2xx carried the offer, the ACK carries the SDP answer, also when the 2xx is a
+// retransmission (RFC 3261 section 13.2.2.4).
 func (l *leg) ackTo(res *sip.Response) *sip.Request {
 	ack := l.dialog.AckTo(res)
 	if l.inAck == res.CSeq && len(res.Body) > 0 {
-		ack.SetBody(sdpType, l.sent)
+		ack.SetBody(sipbody.SDP, l.sent)
 	}
 	return ack
 }
 
-// ack acknowledges the 2xx to our last INVITE, with the answer if that has made the offer.
+// ack builds the ACK for our last successful INVITE. If the 2xx had an SDP offer, the ACK contains the SDP answer.
 func (l *leg) ack() *sip.Request {
 	ack := l.dialog.Ack()
 	if l.inAck == ack.CSeq {
-		ack.SetBody(sdpType, l.sent)
+		ack.SetBody(sipbody.SDP, l.sent)
 	}
 	return ack
 }
 
-// offering reports that an offer of ours to a leg has no answer: a refresh by
-// re-INVITE, or the one of a displaced call.
+// offering reports whether we have a re-INVITE pending (a session refresh, or a change of our address or codec).
 func (l *leg) offering() bool { return l.timing.pending && !l.update || l.moving }
 
-// profile is that of a leg's gateway.
+// profile returns the profile of the leg's gateway.
 func (l *leg) profile() *directory.Profile {
 	if p := l.settings; p != nil {
 		return p
@@ -95,7 +99,7 @@ func (l *leg) profile() *directory.Profile {
 	return &l.plan.Profile
 }
 
-// setProfile keeps how a leg's gateway wants to be treated, beyond the plan.
+// setProfile stores a copy of the gateway's profile, because the plan's candidates are freed after the answer.
 func (l *leg) setProfile(p *directory.Profile) {
 	kept := l.kit.plain
 	if *p != (directory.Profile{}) {
@@ -106,7 +110,7 @@ func (l *leg) setProfile(p *directory.Profile) {
 	l.media.setTones()
 }
 
-// requestTo makes the next request to a leg, and keeps the early dialog in step.
+// requestTo builds the next request in the leg's dialog. It also updates the CSeq in the stored early dialog, if any.
 func (l *leg) requestTo(method sip.Method) *sip.Request {
 	req := l.dialog.Request(method)
 	if l.side == media.B {
@@ -117,8 +121,8 @@ func (l *leg) requestTo(method sip.Method) *sip.Request {
 	return req
 }
 
-// sendBye ends a leg, once. The caller's leg waits for its ACK: a UAS must not
-// send a BYE before it (RFC 3261 section 15).
+// sendBye ends a leg with a BYE, at most once. On the caller's leg the BYE waits for the ACK, because a UAS must not
+// send a BYE before the ACK arrives (RFC 3261 section 15).
 func (l *leg) sendBye(headers []sip.Header) {
 	if !l.open || l.closed {
 		return
@@ -128,10 +132,10 @@ func (l *leg) sendBye(headers []sip.Header) {
 	case l.side == media.A:
 		l.hangup, l.reason = true, headers
 		return
-	default: // B's 200 is acknowledged before it is ended
+	default: // the callee's 200 must be acknowledged before the BYE is sent
 		l.acked = true
 		ack := l.ack()
-		if l.setup.late { // its offer has gone to the caller, whose answer has not come
+		if l.setup.late { // the callee's offer went to the caller, which has not answered it yet
 			decline(ack, l.other().sent)
 		}
 		l.do(send{ack})
@@ -142,27 +146,21 @@ func (l *leg) sendBye(headers []sip.Header) {
 	l.sendRequest(ask{leg: l.side, to: forBye, req: req})
 }
 
-// usualRecord is room for most records of a dialog or an INVITE.
-const usualRecord = 768
-
 func (l *leg) record() []byte {
 	l.dialog.SDPSent, l.dialog.SDPReceived = l.version, l.received
-	r := legRecord{dialog: l.dialog, listener: l.listener.ip, acked: l.acked, sent: l.sent, update: l.update, device: l.device, mark: l.mark}
+	r := saved.Leg{Dialog: l.dialog, Listener: l.listener.ip, Acked: l.acked, Sent: l.sent, Update: l.update, Device: l.device, Mark: l.mark}
+	r.Warning = l.warning
+	if d := l.takeover.displaced; d != nil && d.early {
+		r.Listener = d.from // the differing address tells a new owner that it must send the re-INVITEs again
+	}
 	if t := &l.timing; !t.probing {
-		r.interval, r.ours = t.interval, t.ours
+		r.Interval, r.Ours = t.interval, t.ours
 	}
-	e := wire.Encoder(make([]byte, 0, usualRecord))
-	if r.wire(e); e.Err() == nil && e.Len() <= maxDialog {
-		return e.Buffer()
-	}
-	r.sent = nil
-	e = wire.Encoder(nil)
-	r.wire(e)
-	return e.Buffer()
+	return r.Encode()
 }
 
-// encrypts reports that the leg's signalling is encrypted: only then may it be sent a key (RFC
-// 4568 section 9).
+// encrypts reports whether the leg's signalling is encrypted. Only then may we send it an SRTP key (RFC 4568 section
+// 9).
 func (l *leg) encrypts() bool {
 	at := l.legs[media.B].at
 	if l.side == media.A {
@@ -174,20 +172,25 @@ func (l *leg) encrypts() bool {
 	return l.kit.cfg.Policy.Encrypted(at)
 }
 
-// breaksSIPS reports a promise of TLS that the hop to a side does not keep.
+// breaksSIPS reports whether the call is to a sips URI but the signalling of this leg is not encrypted.
 func (l *leg) breaksSIPS() bool { return l.setup.sips() && !l.encrypts() }
 
-// lastHeard is when the last sign of life came from a side; zero: none has come to this owner.
+// lastHeard returns when this node last received SIP or media from the party, or the zero time if it never has.
 func (l *leg) lastHeard() time.Time {
 	seen := l.seen
 	if l.media.session != nil {
 		seen = later(seen, l.media.session.Heard(l.side))
 	}
+	for _, s := range l.media.secondary {
+		if s.session != nil {
+			seen = later(seen, s.session.Heard(l.side))
+		}
+	}
 	return seen
 }
 
-// unchanged reports that a leg repeats its last SDP. Its o= version should tell, but
-// some change the rest and not that, and would talk past the relay (RFC 3264 section 8).
+// unchanged reports whether body equals the party's last SDP. It compares the whole body, because some peers change
+// their SDP without raising the o= version (RFC 3264 section 8), and the relay would miss the change.
 func (l *leg) unchanged(body []byte) bool {
-	return l.received != 0 && l.sent != nil && l.received == sumOf(body)
+	return l.received != 0 && l.sent != nil && l.received == sipbody.Sum(body)
 }

@@ -12,12 +12,12 @@ import (
 	"tandem/sip"
 )
 
-// phonePrefix is how the state machine names a phone as a side of a call.
+// phonePrefix marks a gateway name that stands for a registered phone rather than a real gateway.
 const phonePrefix = "phone:"
 
 func isPhone(gateway string) bool { return strings.HasPrefix(gateway, phonePrefix) }
 
-// bindings are the contacts of the phone that a leg is, none if it is a gateway.
+// bindings returns the registered contacts of the leg's phone, or nil if the party is a gateway.
 func (l *leg) bindings() []directory.Binding {
 	gateway := l.plan.Ingress
 	if l.side == media.B {
@@ -33,7 +33,7 @@ func (l *leg) bindings() []directory.Binding {
 	return l.kit.cfg.Policy.Bindings(number)
 }
 
-// deviceAt names the phone that has registered from where a message of a leg came from.
+// deviceAt returns the ID of the registration that this leg's phone made over the given connection, or "" if none.
 func (l *leg) deviceAt(flow directory.Flow) string {
 	for _, b := range l.bindings() {
 		if b.Flow.Peer == flow.Peer && b.Flow.ServiceAddr == flow.ServiceAddr && b.Flow.ID == flow.ID {
@@ -43,10 +43,9 @@ func (l *leg) deviceAt(flow directory.Flow) string {
 	return ""
 }
 
-// binding returns the contact of the phone that a leg is, as it is registered now: a phone
-// that has lost its connection, or got another address, comes back by another way. One
-// without an instance is named by its Contact, which may have changed with the way: then
-// it is the one with the same user part that has come since the call began.
+// binding returns the current registration of the leg's phone, which changes when the phone reconnects or gets a new
+// address. A phone without an instance ID may come back with a different Contact. In that case, binding accepts a
+// Contact that has the same user part and was registered after the call began.
 func (l *leg) binding(now time.Time) (at directory.Binding, ok bool) {
 	if l.device == "" {
 		return at, false
@@ -62,15 +61,15 @@ func (l *leg) binding(now time.Time) (at directory.Binding, ok bool) {
 	return at, ok
 }
 
-// routeToBinding sends a request inside a dialog to where its phone is registered now.
+// routeToBinding directs an in-dialog request to the address at which the leg's phone is currently registered.
 func (l *leg) routeToBinding(now time.Time, req *sip.Request) {
 	b, ok := l.binding(now)
 	e := l.listener.endpoint.Load()
 	if !ok || len(b.Path) > 0 || !e.OnlyFlows(l.dialog.Routes) {
-		return // proxies of its own are in between
+		return // the phone is behind its own proxies
 	}
 	peer := sip.Peer{Transport: transportOf(b.Flow.Via), Addr: netAddr(b.Flow.Peer)}
-	conn, _ := strconv.ParseUint(b.Flow.ID, 10, 64) // none: datagrams
+	conn, _ := strconv.ParseUint(b.Flow.ID, 10, 64) // 0 for UDP
 	req.Headers = slices.DeleteFunc(req.Headers, func(h sip.Header) bool { return h.Name == "Route" })
 	req.Dest, req.Flow, req.FlowConn, req.FlowLast = peer, netip.AddrPort{}, 0, false
 	if service, err := netip.ParseAddr(b.Flow.ServiceAddr); err == nil && service != l.listener.ip {
@@ -85,7 +84,7 @@ func (l *leg) routeToBinding(now time.Time, req *sip.Request) {
 	}
 }
 
-// registeredAt reports that the phone that a leg is has registered from an address.
+// registeredAt reports whether the leg's phone has a registration from ip.
 func (l *leg) registeredAt(ip netip.Addr) bool {
 	for _, b := range l.bindings() {
 		if netAddr(b.Flow.Peer).Addr() == ip {

@@ -5,78 +5,48 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"strconv"
-	"strings"
 	"time"
 
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
+	"tandem/node/call/sipbody"
 	"tandem/sip"
 )
 
 const (
 	tagTimer = "timer" // option tag of session timers (RFC 4028)
-	// expiryMargin is how long before its end a session without refresh is ended
-	// (RFC 4028 section 10).
+	// expiryMargin is how long before its expiry we end a session that was not refreshed (RFC 4028 section 10).
 	expiryMargin = 32 * time.Second
-	// refreshLater is the pause of a refresh that has to wait for another request.
+	// refreshLater is how long a session refresh is postponed while another request is in progress.
 	refreshLater = time.Second
-	// maxInterval bounds what a peer may ask for: a day, in whose seconds all our
-	// arithmetic is safe.
-	maxInterval = 24 * time.Hour
 )
 
 // timing is the session timer of one leg. Each leg has its own.
 type timing struct {
 	interval time.Duration // Session-Expires; 0: none
-	ours     bool          // we refresh
-	probing  bool          // the peer knows no timers: a refresh is a probe
-	pending  bool          // a refresh of ours is under way
-	since    time.Time     // of the last refresh
-	least    time.Duration // what the peer's 422 has asked for
+	ours     bool          // we are the side that sends the session refreshes
+	probing  bool          // the peer has no session timer, so a refresh is only a probe
+	pending  bool          // our refresh request is in progress
+	since    time.Time     // time of the last refresh
+	least    time.Duration // Min-SE from the peer's 422
 }
 
-// wantedInterval is our own Session-Expires for a leg.
+// wantedInterval returns the Session-Expires interval that we request for a leg.
 func (k *kit) wantedInterval(p *directory.Profile) time.Duration {
 	return max(cmp.Or(p.SessionExpires, k.cfg.Gateways.Params().SessionExpires), k.cfg.Gateways.Params().MinSE)
 }
 
 func seconds(d time.Duration) string { return strconv.FormatInt(int64(d/time.Second), 10) }
 
-// sessionExpires reads Session-Expires and its refresher ("uac", "uas" or "").
-func sessionExpires(headers sip.Headers) (interval time.Duration, refresher string) {
-	text, params, _ := strings.Cut(headers.Get("Session-Expires"), ";")
-	interval = deltaSeconds(text)
-	for param := range strings.SplitSeq(params, ";") {
-		if key, value, _ := strings.Cut(strings.TrimSpace(param), "="); strings.EqualFold(key, "refresher") {
-			refresher = strings.ToLower(strings.TrimSpace(value))
-		}
-	}
-	return interval, refresher
-}
-
-func minSE(headers sip.Headers) time.Duration {
-	text, _, _ := strings.Cut(headers.Get("Min-SE"), ";")
-	return deltaSeconds(text)
-}
-
-// deltaSeconds reads a number of seconds; what is none is 0.
-func deltaSeconds(text string) time.Duration {
-	n, err := strconv.ParseUint(strings.TrimSpace(text), 10, 32)
-	if err != nil {
-		return 0
-	}
-	return min(time.Duration(n)*time.Second, maxInterval)
-}
-
-// tooSmall reports a session interval below ours, which gets a 422 with our own
-// (RFC 4028 section 8.1). Only a peer that knows timers understands that.
+// tooSmall reports whether a request must get a 422 because its session interval is below our Min-SE (RFC 4028 section
+// 8.1). Only a peer that supports session timers understands a 422.
 func (k *kit) tooSmall(headers sip.Headers, p *directory.Profile) bool {
-	asked, _ := sessionExpires(headers)
+	asked, _ := sip.SessionExpires(headers)
 	return p.Timer != directory.SupportOff && asked > 0 && asked < k.cfg.Gateways.Params().MinSE && headers.HasTag("Supported", tagTimer)
 }
 
-// grantSession answers a peer's INVITE or UPDATE as far as its session timer goes:
-// it writes the headers of the 2xx and starts the clock (RFC 4028 section 9).
+// grantSession adds the session timer headers to our 2xx for a peer's INVITE or UPDATE, and starts the timer (RFC 4028
+// section 9).
 func (l *leg) grantSession(now time.Time, asked sip.Headers, res *sip.Response) {
 	p, t := l.profile(), &l.timing
 	if p.Timer == directory.SupportOff {
@@ -89,10 +59,10 @@ func (l *leg) grantSession(now time.Time, asked sip.Headers, res *sip.Response) 
 		l.arm(now)
 		return
 	}
-	interval, refresher := sessionExpires(asked)
+	interval, refresher := sip.SessionExpires(asked)
 	wanted := l.kit.wantedInterval(p)
 	if interval == 0 || interval > wanted {
-		interval = max(wanted, minSE(asked))
+		interval = max(wanted, sip.MinSE(asked))
 	}
 	t.interval, t.ours, t.probing = max(interval, l.params().MinSE), !knows || refresher != "uac", false
 	who := "uac"
@@ -106,14 +76,14 @@ func (l *leg) grantSession(now time.Time, asked sip.Headers, res *sip.Response) 
 	l.arm(now)
 }
 
-// keepSession takes what a 2xx to a request of ours says about the session.
+// keepSession updates the session timer (RFC 4028) when the peer accepts one of our requests with a 2xx response.
 func (l *leg) keepSession(now time.Time, res *sip.Response) {
 	p, t := l.profile(), &l.timing
 	t.probing = false
-	if interval, refresher := sessionExpires(res.Headers); interval > 0 && p.Timer != directory.SupportOff {
+	if interval, refresher := sip.SessionExpires(res.Headers); interval > 0 && p.Timer != directory.SupportOff {
 		t.interval, t.ours = max(interval, l.params().MinSE), refresher != "uas"
 	} else if p.Timer == directory.SupportRequired {
-		t.interval, t.ours = l.kit.wantedInterval(p), true // the peer lets us do it alone
+		t.interval, t.ours = l.kit.wantedInterval(p), true // the peer has no timer, so we refresh on our own
 	} else {
 		t.interval = 0
 	}
@@ -123,7 +93,7 @@ func (l *leg) keepSession(now time.Time, res *sip.Response) {
 	l.arm(now)
 }
 
-// askSession adds the session timer of a leg to a re-INVITE or UPDATE of ours.
+// askSession adds the leg's session timer headers (RFC 4028) to a re-INVITE or UPDATE that we send.
 func (l *leg) askSession(req *sip.Request) {
 	t := &l.timing
 	if t.interval == 0 || t.probing {
@@ -138,8 +108,7 @@ func (l *leg) askSession(req *sip.Request) {
 	req.Headers.Add("Min-SE", seconds(max(l.params().MinSE, t.least))) // RFC 4028 section 7.4
 }
 
-// arm starts a leg's clock anew: towards our refresh, or towards the end of a
-// session that the peer should refresh.
+// arm restarts the session timer. It fires when our refresh is due or, if the peer refreshes, when the session expires.
 func (l *leg) arm(now time.Time) {
 	t, params := &l.timing, l.params()
 	t.since = now
@@ -161,7 +130,7 @@ func (k *kit) margin(t *timing) time.Duration {
 	return max(min(expiryMargin, t.interval/3), min(k.cfg.Gateways.Params().SessionGrace, t.interval/2))
 }
 
-// sessionDue refreshes a leg's session, or ends the call of a peer that did not.
+// sessionDue refreshes the leg's session, or ends the call if the session has expired.
 func (l *leg) sessionDue(now time.Time) {
 	t := &l.timing
 	switch {
@@ -171,16 +140,15 @@ func (l *leg) sessionDue(now time.Time) {
 		l.note(slog.LevelInfo, "session expired", "leg", l.side)
 		l.teardown.decide(now, core.EndTimeout)
 	case !t.ours:
-		l.arm(t.since) // a peer's refresh came between
-	case t.pending || l.offers.pending != nil || !l.acked:
-		l.sessionAt.set(now.Add(refreshLater)) // one request at a time in a direction
+		l.arm(t.since) // the peer has refreshed in the meantime
+	case t.pending || l.offers.pending != nil || !l.acked || !l.kit.cfg.Host.Serving():
+		l.sessionAt.set(now.Add(refreshLater)) // another request is pending, or the node has no lease
 	default:
 		l.refresh(now)
 	}
 }
 
-// refresh tells a peer that we are there, by UPDATE or else by a re-INVITE with the
-// SDP that it has.
+// refresh sends a session refresh: an UPDATE if the peer supports it, or else a re-INVITE with unchanged SDP.
 func (l *leg) refresh(now time.Time) {
 	method := sip.UPDATE
 	if !l.update && l.sent != nil {
@@ -188,7 +156,7 @@ func (l *leg) refresh(now time.Time) {
 	}
 	req := l.dialog.Request(method)
 	if method == sip.INVITE {
-		req.SetBody(sdpType, l.sent)
+		req.SetBody(sipbody.SDP, l.sent)
 	}
 	l.askSession(req)
 	l.timing.pending = true
@@ -197,7 +165,7 @@ func (l *leg) refresh(now time.Time) {
 	l.sendRequest(ask{leg: l.side, to: forRefresh, req: req})
 }
 
-// refreshed takes the answer to a refresh.
+// refreshed handles the reply to a session refresh.
 func (l *leg) refreshed(now time.Time, ev reply) {
 	t := &l.timing
 	status := ev.status()
@@ -221,22 +189,22 @@ func (l *leg) refreshed(now time.Time, ev reply) {
 	case status == 491:
 		l.count(Glares)
 		l.sessionAt.set(now.Add(glareWait(&l.dialog)))
-	case status == 422 && minSE(ev.res.Headers) > t.interval:
-		t.least = minSE(ev.res.Headers)
+	case status == 422 && sip.MinSE(ev.res.Headers) > t.interval:
+		t.least = sip.MinSE(ev.res.Headers)
 		t.interval = t.least
 		l.refresh(now)
 	case ev.req.Method == sip.UPDATE && (status == 405 || status == 501) && l.sent != nil:
 		l.update = false
 		l.refresh(now)
-	case t.probing && status/100 == 4: // it is there, and that was the question
+	case t.probing && status/100 == 4: // even a rejection proves that the peer is alive
 		l.arm(now)
-	default: // the session goes on to its end, and is tried again before
+	default: // retry before the session expires
 		l.sessionAt.set(now.Add(max(t.interval/8, refreshLater)))
 	}
 }
 
-// glareWait is the pause after a 491 (RFC 3261 section 14.1): the side that owns
-// the Call-ID waits longer.
+// glareWait returns a random delay before a request that got a 491 response is retried (RFC 3261 section 14.1). The
+// side that generated the Call-ID waits longer.
 func glareWait(d *sip.Dialog) time.Duration {
 	if d.Role == sip.UAC {
 		return 2100*time.Millisecond + rand.N(1900*time.Millisecond)
@@ -244,7 +212,7 @@ func glareWait(d *sip.Dialog) time.Duration {
 	return rand.N(2 * time.Second)
 }
 
-// accept2xx completes our 2xx to a re-INVITE or UPDATE.
+// accept2xx records our 2xx to a re-INVITE or UPDATE and adds its session timer headers.
 func (l *leg) accept2xx(now time.Time, req *sip.Request, res *sip.Response) {
 	if req.Method == sip.INVITE {
 		l.answered = req.CSeq
@@ -254,24 +222,29 @@ func (l *leg) accept2xx(now time.Time, req *sip.Request, res *sip.Response) {
 	}
 }
 
-// accept makes our own 200 to a re-INVITE or UPDATE.
+// accept builds a local 200 response to a re-INVITE or UPDATE.
 func (l *leg) accept(now time.Time, req *sip.Request, body []byte) *sip.Response {
 	res := req.Response(200, "")
 	l.accept2xx(now, req, res)
 	res.Headers.Add("Contact", "<"+l.dialog.Contact+">")
 	res.Headers.Add("Allow", sip.Allow)
 	if body != nil {
-		res.SetBody(sdpType, body)
+		res.SetBody(sipbody.SDP, body)
 	}
 	return res
 }
 
-// answerRefresh answers a refresh from here.
+// answerRefresh responds to a session refresh locally, without forwarding it to the other leg.
 func (l *leg) answerRefresh(now time.Time, ev request, body []byte) {
 	before := l.timing
-	l.do(respond{ev.tx, l.accept(now, ev.req, body)})
+	ok := respond{ev.tx, l.accept(now, ev.req, body)}
+	if l.changed && l.phase == talking && l.dialog.Transport == sip.H323 { // the Contact holds the H.323 call state
+		l.journal.afterCommit(now, ok)
+		return
+	}
+	l.do(ok)
 	if l.timing.interval != before.interval || l.timing.ours != before.ours {
-		l.changed = true // a new owner has to know who refreshes
+		l.changed = true // a new owner must know which side refreshes the session
 	}
 	if l.changed {
 		l.journal.save(now)

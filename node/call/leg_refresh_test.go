@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"tandem/fsm/core"
+	"tandem/node/call/sipbody"
 	"tandem/sip"
 )
 
@@ -25,7 +26,7 @@ func agrees(req *sip.Request) *sip.Response {
 	return res
 }
 
-// connectTimed brings a call up with headers on both sides.
+// connectTimed sets up a call with the given headers on both legs.
 func (w *world) connectTimed(in []func(*sip.InviteSpec), out ...func(*sip.Response)) {
 	w.t.Helper()
 	w.caller.call("4420", in...)
@@ -118,7 +119,7 @@ func TestSessionRefresh(t *testing.T) {
 		res := again.Response(200, "")
 		res.Headers.Add("Contact", "<"+w.one.Contact("callee", sip.UDP)+">")
 		res.Headers.Add("Session-Expires", "180;refresher=uac")
-		res.SetBody(sdpType, []byte(w.one.sdp))
+		res.SetBody(sipbody.SDP, []byte(w.one.sdp))
 		w.one.reply(tx, res)
 		settle()
 		if w.one.count(sip.ACK) != 2 || w.caller.count(sip.INVITE) != 0 {
@@ -156,7 +157,7 @@ func TestSessionRefresh(t *testing.T) {
 		w.one.mu.Unlock()
 		pause(95 * time.Second)
 		if w.caller.count(sip.BYE) != 1 {
-			t.Error("the other leg goes on without it")
+			t.Error("the other leg was not ended")
 		}
 		if cdr := w.ledger.lastCDR(t); cdr.EndedBy != core.ByCallee {
 			t.Errorf("cdr: %+v", cdr)
@@ -200,7 +201,7 @@ func TestSessionRefresh(t *testing.T) {
 		w.connectTimed(nil)
 		pause(10 * time.Minute)
 		if w.one.byes != 0 {
-			t.Errorf("%v: he is there", w.ledger.lastCDR(t).Reason)
+			t.Errorf("%v: ended although the peer is alive", w.ledger.lastCDR(t).Reason)
 		}
 		w.caller.hangUp()
 		w.over()
@@ -219,7 +220,7 @@ func TestSessionRefresh(t *testing.T) {
 	})
 }
 
-// TestSessionSurvives: the new owner of a call refreshes in its old owner's place.
+// TestSessionSurvives checks that the new owner of a call continues to send session refreshes.
 func TestSessionSurvives(t *testing.T) {
 	bubble(t, "the caller has left it to us", "10", func(t *testing.T, w *world) {
 		w.caller.refreshes, w.one.refreshes = agrees, agrees
@@ -248,7 +249,7 @@ func TestSessionSurvives(t *testing.T) {
 		settle()
 		w.restart(100 * time.Millisecond)
 		if got := w.caller.final().Headers.Get("Session-Expires"); got != "180;refresher=uac" {
-			t.Errorf("caller's session is %q: he will not refresh it", got)
+			t.Errorf("caller's session is %q: it will not refresh it", got)
 		}
 		w.caller.sendBye()
 		w.over()

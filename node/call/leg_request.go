@@ -9,24 +9,25 @@ import (
 
 	"tandem/fsm/core"
 	"tandem/media"
+	"tandem/node/call/sipbody"
 	"tandem/sip"
 )
 
-// request takes a later request of a leg.
+// request handles an in-dialog request from the party.
 func (l *leg) request(now time.Time, ev request) {
-	if ev.req.Method != sip.INFO { // whose bodies go on as they are
-		unpack(&ev.req.Headers, &ev.req.Body)
+	if ev.req.Method != sip.INFO { // INFO bodies are forwarded unchanged
+		sipbody.Unpack(&ev.req.Headers, &ev.req.Body)
 	}
 	d := l.dialogOf(ev)
 	switch {
-	case d == nil && ev.tx == nil: // an ACK of another dialog, or to a refusal
+	case d == nil && ev.tx == nil: // an ACK in another dialog, or for a failure response
 		return
 	case d == nil:
 		l.count(Denied)
 		l.do(rebuff{ev.req, ev.tx, 481})
 		return
 	case !l.fromPeer(d, ev):
-		if ev.tx != nil { // else it is an ACK, maybe that to our refusal
+		if ev.tx != nil { // an ACK gets no response; it may acknowledge our own rejection
 			l.count(WrongSource)
 			l.do(rebuff{ev.req, ev.tx, 403})
 		}
@@ -50,20 +51,29 @@ func (l *leg) request(now time.Time, ev request) {
 		return
 	}
 	if d.RemoteTarget != before {
-		l.changed = true // a survivor has to find the peer there
+		l.changed = true // a new owner needs the peer's new Contact
 		l.aim(d)
 	}
 	if d.RemoteTag == l.dialog.RemoteTag {
 		l.dialog = *d
 	}
+	l.dispatch(now, ev)
+}
+
+// dispatch passes a request that belongs to the leg's dialog to the part that handles its method.
+func (l *leg) dispatch(now time.Time, ev request) {
 	switch ev.req.Method {
 	case sip.PRACK:
 		l.setup.prack(now, ev)
 	case sip.BYE:
-		l.teardown.bye(now, ev)
+		if !l.steering.leaves(now, ev) {
+			l.teardown.bye(now, ev)
+		}
+	case sip.REFER:
+		l.steering.refer(now, ev)
 	case sip.INVITE:
-		// A peer sends a re-INVITE only after it has received our 200, so the re-INVITE stands in for an ACK that is
-		// lost or late (RFC 5407 section 3.1.4). It cannot replace an ACK that has to carry the answer to our offer.
+		// A peer sends a re-INVITE only after it has received our 200, so the re-INVITE can replace a lost or late ACK
+		// (RFC 5407 section 3.1.4). This does not apply if the ACK has to carry the SDP answer to our offer.
 		if l.phase == talking && !l.acked && !l.setup.late && l.setup.answer == nil {
 			l.acknowledged(now)
 		}
@@ -71,19 +81,19 @@ func (l *leg) request(now time.Time, ev request) {
 	case sip.UPDATE:
 		l.offers.receive(now, ev)
 	case sip.INFO:
-		l.info(ev)
+		l.info(now, ev)
 	case sip.OPTIONS:
 		res := ev.req.Response(200, "")
 		res.Headers.Add("Allow", sip.Allow)
-		res.Headers.Add("Accept", acceptedTypes)
+		res.Headers.Add("Accept", sipbody.AcceptedTypes)
 		l.do(respond{ev.tx, res})
 	default:
 		l.deny(ev, 405, sip.Header{Name: "Allow", Value: sip.Allow})
 	}
 }
 
-// dialogOf finds the dialog of a request: one leg's, or while the callee's side
-// rings that of one of its forks. It returns nil when there is none.
+// dialogOf returns the SIP dialog that a request belongs to, or nil. Before the call is answered, this can be an early
+// dialog from a forked INVITE. Otherwise it is the leg's own dialog.
 func (l *leg) dialogOf(ev request) *sip.Dialog {
 	if l.side == media.B && l.phase == hunting {
 		if f := l.hunt.earlyFork(ev.req.FromTag); f != nil && f.dialog.Key() == ev.req.DialogKey() {
@@ -96,10 +106,9 @@ func (l *leg) dialogOf(ev request) *sip.Dialog {
 	return nil
 }
 
-// fromPeer reports that a request comes from where its dialog's peer is: its last
-// source, its Contact, the first of its route, or another address of its gateway.
-// Tags are no secret to everybody on the way, and whoever has them could end or
-// divert the call from anywhere.
+// fromPeer reports whether a request comes from the dialog's peer: from its last source address, its Contact, the first
+// Route, or another address of its gateway. Tags alone prove nothing, because anyone on the path can read them and
+// could then end or divert the call from anywhere.
 func (l *leg) fromPeer(d *sip.Dialog, ev request) bool {
 	src := ev.req.Source.Addr.Addr().Unmap()
 	if src == d.Peer.Addr().Unmap() || src == d.Resolved.Addr() || isHost(d.RemoteTarget, src) || l.registeredAt(src) {
@@ -117,72 +126,73 @@ func (l *leg) fromPeer(d *sip.Dialog, ev request) bool {
 	return len(l.hunt.attempts) > 0 && belongs(l.hunt.egress(), false, src)
 }
 
-// isHost reports that a URI names an address by its number.
+// isHost reports whether the host of uri is the IP literal ip.
 func isHost(uri string, ip netip.Addr) bool {
-	at, ok := literal(uri)
+	at, ok := sip.LiteralHost(uri)
 	return ok && at.Addr() == ip
 }
 
-// takeAck takes the ACK of our 2xx. Its SDP is the answer to an offer that we passed on in
-// that 2xx, and the ACK that the other leg waits for carries it on.
+// takeAck handles the ACK for our 2xx. If that 2xx forwarded an SDP offer, the ACK carries the SDP answer. The answer
+// is then forwarded to the other leg in our own ACK.
 func (l *leg) takeAck(now time.Time, ev request) {
 	other := l.other()
 	if l.answered != 0 && ev.req.CSeq != l.answered {
-		return // to another INVITE
+		return // the ACK belongs to another INVITE
 	}
 	late := l.side == media.A && l.phase == talking && !l.acked && l.setup.late
-	silent := late // until the caller's answer has come
+	silent := late // no media until the caller's SDP answer is accepted
 	l.acked = true
 	if u := l.offers.pending; u != nil && u.from == l.side && u.lateOffer && u.answered {
 		l.offers.pending = nil
 		late = true
 	}
 	if other.vacant() {
+		l.answerInAck(now, ev.req, silent)
 		late, silent = false, false
-		l.answerInAck(now, ev.req)
 	}
 	if late {
 		ack := other.dialog.Ack()
-		if isSDP(ev.req.Headers, ev.req.Body) {
+		if sipbody.IsSDP(ev.req.Headers, ev.req.Body) {
 			body, err := l.media.carry(l.side, ev.req.Body, ev.req.Source.Addr.Addr(), l.source)
 			if err != nil {
-				l.note(slog.LevelWarn, "answer in ack is unusable", "leg", l.side, "err", err)
+				l.note(slog.LevelWarn, "the SDP answer in the ACK cannot be used", "leg", l.side, "err", err)
 			} else {
-				ack.SetBody(sdpType, body)
+				ack.SetBody(sipbody.SDP, body)
 				other.inAck, silent = ack.CSeq, false
 				l.media.closeRefused()
-				l.journal.save(now) // no earlier commit says where this leg's media is
+				l.journal.save(now) // no earlier commit contains this leg's media address
+				l.steering.follow(now)
 			}
 		}
 		other.acked = true
 		l.do(send{ack})
 	}
-	if silent && !l.hangup { // RFC 3261 section 13.2.1: nobody shall pay for a call without media
+	if silent && !l.hangup { // RFC 3261 section 13.2.1; a call without media must not be charged
 		l.teardown.decide(now, core.EndMalformed)
 	}
 	l.acknowledged(now)
 }
 
-// acknowledged resumes everything that had to wait until the peer had received our 2xx.
+// acknowledged handles the peer's ACK for our 2xx, and sends any re-INVITE or BYE that was waiting for it.
 func (l *leg) acknowledged(now time.Time) {
 	l.acked = true
 	l.offers.ackCame(now)
 	if l.takeover.displaced != nil && l.phase == talking && l.other().moved && l.moves == 0 {
-		l.takeover.moveDue(now) // a caller keeps to the SDP of an 18x, which may name the lost address
+		l.takeover.moveDue(now) // the caller still uses the SDP of a 18x, which may name the lost address
 	}
 	if l.hangup {
 		l.sendBye(l.reason)
 	}
 }
 
-// info passes an INFO through; its answer is the other leg's.
-func (l *leg) info(ev request) {
+// info forwards an INFO to the other leg. The response of that leg is passed back later.
+func (l *leg) info(now time.Time, ev request) {
 	other := l.other()
 	if other.vacant() {
-		l.infoHere(ev)
+		l.infoHere(now, ev)
 		return
 	}
-	// Before the answer, digits go to a menu that the callee's side plays as early media.
+	// Before the call is answered, the caller may send digits to a voice menu that plays as early media.
 	early := l.phase == hunting && l.hunt.earlyFork(l.legs[media.B].dialog.RemoteTag) != nil && other.dialog.CallID != ""
 	if l.phase != talking && !early || other.closed {
 		l.deny(ev, 491)
@@ -199,13 +209,13 @@ func (l *leg) info(ev request) {
 	l.sendRequest(ask{leg: l.side.Other(), to: forInfo, req: req, peer: &peer{tx: ev.tx, req: ev.req}})
 }
 
-// reply takes what a request of ours brought.
+// reply handles the response or error for an in-dialog request that we sent.
 func (l *leg) reply(now time.Time, ev reply) {
 	if ev.res != nil && ev.res.Status < 200 {
 		return
 	}
 	if ev.res != nil {
-		unpack(&ev.res.Headers, &ev.res.Body)
+		sipbody.Unpack(&ev.res.Headers, &ev.res.Body)
 	}
 	if l.hunt.authenticateInDialog(ev) {
 		return
@@ -219,12 +229,14 @@ func (l *leg) reply(now time.Time, ev reply) {
 	if ev.res != nil && status != 481 {
 		l.seen = now
 	}
-	if l.vacant() && ev.to != forInfo && ev.to != forBye {
-		return // what a released party says of the call means nothing
+	if l.vacant() && ev.to != forInfo && ev.to != forBye && ev.to != forNotify {
+		return // ignore replies from a party that a transfer has released
 	}
 	switch ev.to {
 	case forMove:
 		l.takeover.moveReply(now, ev)
+	case forFax:
+		l.faxReply(now, ev)
 	case forRefresh:
 		l.refreshed(now, ev)
 	case forInfo:
@@ -240,12 +252,17 @@ func (l *leg) reply(now time.Time, ev reply) {
 		l.liveness.probed(now, l.side, status)
 	case forBye:
 		l.teardown.byeLost(now, ev)
-	case forPrack, forDigit: // whatever it says, the leg is gone, or the response was
+	case forDigit:
+		l.keys = l.keys[min(1, len(l.keys)):]
+		l.sendKey()
+	case forNotify:
+		l.steering.notifyReply(ev)
+	case forPrack: // ignored: a failure means that the leg or its provisional response is gone
 	}
 }
 
-// status is that of the answer. No answer counts as 408, and a request that could
-// not be sent as 503 (RFC 3261 section 8.1.3.1): that says nothing about the peer.
+// status returns the status code of the reply. A timeout counts as 408. A request that could not be sent counts as 503
+// (RFC 3261 section 8.1.3.1), which says nothing about the peer.
 func (r *reply) status() int {
 	switch {
 	case r.res != nil:

@@ -7,15 +7,14 @@ import (
 	"tandem/sip"
 )
 
-// aim looks at where a dialog leads. Its peer names the next hop, in a Contact or a
-// Record-Route, and whoever may have us send to any place reaches what only we can reach. A
-// next hop counts if the peer talks from there or its gateway has that address, and else if it
-// is public (Config.Reaches); what is for another one goes to the peer.
+// aim decides where a dialog's requests are sent. The peer names the next hop in Contact or Record-Route, and could
+// abuse this to reach our private network. We therefore use that hop only if Policy.Reaches allows it, as it does for
+// public addresses and the gateway's own addresses. Otherwise requests go to the peer's source address.
 func (k *kit) aim(d *sip.Dialog, gateway string, ingress bool) {
 	d.Unreachable, d.Resolved = false, netip.AddrPort{}
 	uri := d.NextHop()
-	hop, ok := literal(uri)
-	if !ok && !d.NAT && !d.Flow { // behind a NAT, a name leads to the router at best
+	hop, ok := sip.LiteralHost(uri)
+	if !ok && !d.NAT && !d.Flow { // behind NAT, a host name leads to the router at best
 		hop, ok = k.locate(uri, sip.Peer{Transport: d.Transport, Addr: d.Peer})
 		d.Resolved = hop
 	}
@@ -24,17 +23,7 @@ func (k *kit) aim(d *sip.Dialog, gateway string, ingress bool) {
 	}
 }
 
-// literal is the address that a URI names by its number.
-func literal(uri string) (netip.AddrPort, bool) {
-	u, err := sip.ParseURI(uri)
-	if err != nil {
-		return netip.AddrPort{}, false
-	}
-	at, ok := u.AddrPort()
-	return netip.AddrPortFrom(at.Addr().Unmap(), at.Port()), ok
-}
-
-// aim is the same for a dialog of a leg of the call.
+// aim resolves a dialog's next hop and marks it unreachable if the policy for this leg's gateway forbids the address.
 func (l *leg) aim(d *sip.Dialog) {
 	gateway := l.plan.Ingress
 	if l.side == media.B {
@@ -43,8 +32,7 @@ func (l *leg) aim(d *sip.Dialog) {
 	l.kit.aim(d, gateway, l.side == media.A)
 }
 
-// answeredBy takes a 2xx to a request of ours inside a dialog: it may have moved the
-// peer to another Contact (RFC 3261 section 12.2.1.2).
+// answeredBy handles a 2xx to our in-dialog request, which may change the peer's Contact (RFC 3261 section 12.2.1.2).
 func (l *leg) answeredBy(res *sip.Response) {
 	d := &l.dialog
 	before := d.RemoteTarget

@@ -5,35 +5,41 @@ import (
 	"time"
 
 	"tandem/fsm/calls"
+	"tandem/fsm/core"
 	"tandem/media"
+	"tandem/node/call/codecs"
+	"tandem/node/call/sipbody"
 	"tandem/sip"
 )
 
-// Where one side of a call is vacant, the requests of the other one end here: a bridge carries
-// voice and digits, and no signalling.
+// One side of a call is "vacant" if its party has left, for example after a transfer. We then answer the remaining
+// party's SIP requests ourselves. Only its audio and DTMF are passed on to the other call that it is bridged to.
 
-// bit is the leg as the state machine names it.
+// bit returns this leg as a bit in the state machine's set of legs: calls.LegA (caller) or calls.LegB (callee).
 func (l *leg) bit() calls.Legs {
 	return [2]calls.Legs{media.A: calls.LegA, media.B: calls.LegB}[l.side]
 }
 
-// vacant reports a side without a party.
+// vacant reports whether this side of the call has no party.
 func (l *leg) vacant() bool { return l.steering.vacancy == l.bit() }
 
-// requestOfReleased answers a party that a transfer has released. Its BYE may have crossed ours,
-// and ends nothing.
+// requestOfReleased responds to a request from a party that we disconnected during a call transfer. If that party sent
+// its own BYE at the same time, its BYE does not end the call.
 func (l *leg) requestOfReleased(ev request) {
 	switch ev.req.Method {
 	case sip.ACK:
 	case sip.BYE:
+		if o := l.steering.orders; o != nil {
+			o.success = nil // the party needs no BYE from us
+		}
 		l.do(respond{ev.tx, ev.req.Response(200, "")})
 	default:
 		l.deny(ev, 481)
 	}
 }
 
-// ownOffer is what we offer a party unasked: the session as it is, but never on hold in the name
-// of nobody.
+// ownOffer returns the SDP for an offer that the switch itself makes. The offer repeats the current session. If the
+// other side of the call has no party, as after a transfer, the offer also takes the call off hold.
 func (l *leg) ownOffer() ([]byte, error) {
 	if l.other().vacant() {
 		return l.media.rewrite(l.side, media.Resume(l.sent, l.listener.ip))
@@ -41,8 +47,8 @@ func (l *leg) ownOffer() ([]byte, error) {
 	return l.media.rewrite(l.side, l.sent)
 }
 
-// negotiateHere answers a re-INVITE or UPDATE. The party may move and hold as it likes, but has
-// to keep the codec, which its peer talks in.
+// negotiateHere answers a re-INVITE or UPDATE locally. The party may change its address or put the call on hold. It
+// must keep the codec, because the bridged party uses the same codec.
 func (l *leg) negotiateHere(now time.Time, ev request) {
 	var body []byte
 	var err error
@@ -63,7 +69,13 @@ func (l *leg) ownAnswer(req *sip.Request) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	answer, err := media.Answer(offer, media.Restriction{Codecs: []string{l.steering.orders.voice.codec}, NoFax: true})
+	answer, err := media.Answer(offer, media.Restriction{Codecs: []string{l.steering.orders.voice.Codec}, NoFax: true})
+	if _, audio, _ := parseAudio(offer); err != nil && l.side == media.A && req.Source.Transport == sip.H323 && audio.Known.Len() > 0 &&
+		l.media.pointOffer(l.side, req.Body, req.Source.Addr.Addr(), l.source) == nil {
+		if format, ok := l.setup.agreeHere(); ok { // a caller with slow start lacks the codec that we had to guess
+			answer, err = codecs.LocalAnswer(offer, format, l.profile())
+		}
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -73,21 +85,30 @@ func (l *leg) ownAnswer(req *sip.Request) ([]byte, error) {
 	return l.media.rewrite(l.side, answer)
 }
 
-// answerInAck takes the answer to an offer that negotiateHere has made.
-func (l *leg) answerInAck(now time.Time, ack *sip.Request) {
-	if l.phase != talking || !isSDP(ack.Headers, ack.Body) {
+// answerInAck handles the SDP answer in an ACK, when the switch has made the SDP offer itself.
+func (l *leg) answerInAck(now time.Time, ack *sip.Request, first bool) {
+	if l.phase != talking || !first && !sipbody.IsSDP(ack.Headers, ack.Body) {
 		return
 	}
 	if err := l.media.point(l.side, ack.Body, ack.Source.Addr.Addr(), l.source); err != nil {
-		l.note(slog.LevelWarn, "answer in ack is unusable", "leg", l.side, "err", err)
+		l.note(slog.LevelWarn, "the SDP answer in the ACK cannot be used", "leg", l.side, "err", err)
+	}
+	if first && l.media.session != nil {
+		if _, ok := l.setup.agreeHere(); !ok {
+			l.teardown.decide(now, core.EndMalformed) // a call without media must not be charged
+			return
+		}
 	}
 	l.journal.afterCommit(now)
 }
 
-// infoHere passes a digit over the bridge. Whatever else an INFO says has nowhere to go.
-func (l *leg) infoHere(ev request) {
-	if d, ok := readDigit(ev.req.Headers.Get("Content-Type"), string(ev.req.Body)); ok && l.media.session != nil {
-		_ = l.media.session.SendDigitAcross(d) // as a key that is pressed while nobody listens
+// infoHere answers an INFO locally. It passes a DTMF digit to the voice menu or bridged call, and drops other content.
+func (l *leg) infoHere(now time.Time, ev request) {
+	if d, ok := sipbody.ReadDigit(ev.req.Headers.Get("Content-Type"), string(ev.req.Body)); ok && l.media.session != nil {
+		if l.steering.pressed(now, l.side, d, &peer{tx: ev.tx, req: ev.req}) {
+			return
+		}
+		_ = l.media.session.SendDigitAcross(d) // on error the digit is simply lost
 	}
 	l.do(respond{ev.tx, ev.req.Response(200, "")})
 }

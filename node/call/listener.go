@@ -12,16 +12,21 @@ import (
 
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
+	"tandem/fsm/directory"
 	"tandem/media"
+	"tandem/node/call/sipbody"
 	"tandem/sip"
+	"tandem/sip/h323"
 )
 
-// Listener is one service address of the node as call control sees it: the signalling
-// endpoint and the media relay that stand behind it. It is the endpoint's handler.
+// Listener is one service address of the node, with its SIP endpoint and media relay. It implements sip.Handler for the
+// endpoint.
 type Listener struct {
 	control  *Control
 	ip       netip.Addr
+	fixed    bool
 	relay    *media.Relay
+	h323     *h323.Adapter
 	endpoint atomic.Pointer[sip.Endpoint]
 	ringing  ringing
 }
@@ -30,10 +35,12 @@ type Listener struct {
 type ListenerConfig struct {
 	IP    netip.Addr
 	Relay *media.Relay
+	H323  *h323.Adapter // required only if the address has H.323 calls
+	Fixed bool          // the address cannot move, so its calls continue at another address after a node failover
 }
 
-// Listener adds a service address. Serve must be called before its endpoint runs. A
-// listener is added before the calls on it are adopted.
+// Listener adds a service address. It must be called before the calls on that address are adopted. [Listener.Serve]
+// must then be called before the SIP endpoint runs.
 func (c *Control) Listener(cfg ListenerConfig) (*Listener, error) {
 	switch {
 	case !cfg.IP.IsValid():
@@ -44,15 +51,15 @@ func (c *Control) Listener(cfg ListenerConfig) (*Listener, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if _, there := c.listeners[cfg.IP]; there {
-		return nil, fmt.Errorf("call: listener %s is there already", cfg.IP)
+		return nil, fmt.Errorf("call: listener %s already exists", cfg.IP)
 	}
-	l := &Listener{control: c, ip: cfg.IP, relay: cfg.Relay}
+	l := &Listener{control: c, ip: cfg.IP, fixed: cfg.Fixed, relay: cfg.Relay, h323: cfg.H323}
 	c.listeners[cfg.IP] = l
 	return l, nil
 }
 
-// Remove takes a service address away. Calls that are still on it are dropped in
-// silence: they have another owner, or will have.
+// Remove stops serving a service address. The calls on that address are dropped from this node without sending any SIP
+// message, because another node has taken them over or will do so.
 func (c *Control) Remove(l *Listener) {
 	c.mu.Lock()
 	if c.listeners[l.ip] == l {
@@ -64,20 +71,19 @@ func (c *Control) Remove(l *Listener) {
 	}
 }
 
-// Extensions are the option tags that call control knows: an endpoint answers 420
-// to requests that demand others (RFC 3261 section 8.2.2.3).
-func Extensions() []string { return []string{sip.Tag100rel, tagTimer} }
+// Extensions returns the option tags that call control supports. The endpoint responds with 420 to requests that
+// require any other tag (RFC 3261 section 8.2.2.3).
+func Extensions() []string { return []string{sip.Tag100rel, tagTimer, "replaces"} }
 
-// Serve names the endpoint that the listener answers through.
+// Serve sets the SIP endpoint that the listener uses to send messages.
 func (l *Listener) Serve(e *sip.Endpoint) { l.endpoint.Store(e) }
 
-// contact is our Contact URI with a user part, under the name by which its reader knows
-// us, if there is one.
+// contact returns our Contact URI with the given user part. If name is not empty, it is used as the host.
 func (l *Listener) contact(name, user string, transport sip.Transport) string {
 	return l.endpoint.Load().ContactAs(name, user, transport)
 }
 
-// host is the address that From headers carry.
+// host returns the host part for our From headers.
 func (l *Listener) host() string {
 	hostport := strings.TrimPrefix(l.endpoint.Load().Contact("", sip.UDP), "sip:@")
 	host, _, err := net.SplitHostPort(hostport)
@@ -90,36 +96,36 @@ func (l *Listener) host() string {
 	return host
 }
 
-// mediaNotify passes on what the relay says about a call's session.
+// mediaNotify returns a callback that posts the relay's events to the call's shard.
 func (l *Listener) mediaNotify(id core.CallID) func(media.Event) {
 	return func(ev media.Event) {
 		l.control.shard(id).post(item{id: id, listener: l, ev: mediaEvent{event: ev}, sure: ev.Kind == media.EventTimeout})
 	}
 }
 
-// Request is the endpoint's: a new request, for the call that its tags name. An
-// INVITE without a To-tag opens one.
+// Request implements sip.Handler. It posts a request to the call that its To-tag identifies. An INVITE without a To-tag
+// starts a new call.
 func (l *Listener) Request(req *sip.Request, tx *sip.ServerTx) {
 	c := l.control
 	if req.ToTag == "" {
 		l.outside(req, tx)
 		return
 	}
-	nm, ok := c.names.parse(req.ToTag)
+	nm, ok := c.names.Parse(req.ToTag)
 	if !ok {
 		c.stats.add(Unmatched)
-		if tx != nil { // an ACK, also that to a refusal by the endpoint, gets no answer
+		if tx != nil { // an ACK never gets a response
 			l.rebuff(req, tx, 481)
 		}
 		return
 	}
-	ev := request{leg: nm.leg(), req: req, tx: tx}
-	if !c.shard(nm.call).post(item{id: nm.call, listener: l, ev: ev}) {
-		c.stats.add(Dropped) // the peer repeats it
+	ev := request{leg: nm.Leg(), req: req, tx: tx}
+	if !c.shard(nm.Call).post(item{id: nm.Call, listener: l, ev: ev}) {
+		c.stats.add(Dropped) // the peer will retransmit
 	}
 }
 
-// outside answers requests that belong to no dialog.
+// outside responds to requests that belong to no dialog.
 func (l *Listener) outside(req *sip.Request, tx *sip.ServerTx) {
 	switch req.Method {
 	case sip.INVITE:
@@ -131,7 +137,7 @@ func (l *Listener) outside(req *sip.Request, tx *sip.ServerTx) {
 			res.Headers.Add("Retry-After", strconv.Itoa(int(l.control.cfg.RetryAfter/time.Second)))
 		}
 		res.Headers.Add("Allow", sip.Allow)
-		res.Headers.Add("Accept", acceptedTypes)
+		res.Headers.Add("Accept", sipbody.AcceptedTypes)
 		l.answer(tx, res)
 	case sip.ACK:
 		l.control.stats.add(Unmatched)
@@ -146,18 +152,18 @@ func (l *Listener) outside(req *sip.Request, tx *sip.ServerTx) {
 	}
 }
 
-// invite gives a new call to its shard, unless the node is full or going away.
+// invite posts a new call to its shard, or rejects it with 503 if the node is full or not serving.
 func (l *Listener) invite(req *sip.Request, tx *sip.ServerTx) {
 	c := l.control
 	id := c.names.Call(req)
 	refuse := func(why Counter) {
 		c.stats.add(Received)
 		c.stats.add(why)
-		invite := req.Invite(c.names.toTag(id))
+		invite := req.Invite(c.names.ToTag(id))
 		l.answer(tx, refusalTo(&invite, 503, 0, c.cfg.RetryAfter))
 		c.cfg.Observer.Refused(calls.Refused{
 			Source: fsmAddr(req.Source.Addr), Reason: core.EndOverload, Count: 1, Status: 503,
-			Caller: callerOf(req), Callee: calleeOf(req),
+			Caller: callerOf(req), Callee: calleeOf(req), Protocol: directory.ProtocolOf(strings.ToLower(req.Source.Transport.String())),
 		})
 	}
 	switch {
@@ -170,7 +176,7 @@ func (l *Listener) invite(req *sip.Request, tx *sip.ServerTx) {
 	}
 }
 
-// Canceled is the endpoint's: the caller gave up, or one side the re-INVITE that it sent.
+// Canceled implements sip.Handler. It handles the CANCEL of an initial INVITE or of a re-INVITE.
 func (l *Listener) Canceled(tx *sip.ServerTx, cancel *sip.Request) {
 	c := l.control
 	if cancel.ToTag == "" {
@@ -178,47 +184,48 @@ func (l *Listener) Canceled(tx *sip.ServerTx, cancel *sip.Request) {
 		c.shard(id).post(item{id: id, listener: l, ev: canceled{cancel: cancel}, sure: true})
 		return
 	}
-	if nm, ok := c.names.parse(cancel.ToTag); ok {
-		c.shard(nm.call).post(item{id: nm.call, listener: l, ev: withdrawn{leg: nm.leg(), cancel: cancel}, sure: true})
+	if nm, ok := c.names.Parse(cancel.ToTag); ok {
+		c.shard(nm.Call).post(item{id: nm.Call, listener: l, ev: withdrawn{leg: nm.Leg(), cancel: cancel}, sure: true})
 	}
 }
 
-// AckTimeout is the endpoint's: a 2xx was never acknowledged. The call has its own
-// clock for that, which a survivor has as well, so this is only counted.
+// AckTimeout implements sip.Handler. It only counts the unacknowledged 2xx, because the call has its own ACK timer,
+// which also works after a node failover.
 func (l *Listener) AckTimeout(*sip.ServerTx) { l.control.stats.add(AckTimeouts) }
 
-// UnmatchedResponse is the endpoint's: a response to no transaction here. One to an INVITE
-// of ours is for its call, which may have had another owner.
+// UnmatchedResponse implements sip.Handler. A response to an INVITE is passed to its call even without a matching
+// transaction, because another node may have sent the INVITE before a node failover.
 func (l *Listener) UnmatchedResponse(res *sip.Response) {
 	c := l.control
-	nm, ok := c.names.parse(res.FromTag)
+	nm, ok := c.names.Parse(res.FromTag)
 	if !ok || res.CSeqMethod != sip.INVITE || res.Status == 100 {
 		c.stats.add(Unmatched)
 		return
 	}
-	c.shard(nm.call).post(item{id: nm.call, listener: l, ev: unmatched{to: nm, res: res}})
+	c.shard(nm.Call).post(item{id: nm.Call, listener: l, ev: unmatched{to: nm, res: res}})
 }
 
 func (l *Listener) answer(tx *sip.ServerTx, res *sip.Response) {
 	if err := tx.Respond(res); err != nil {
-		l.control.log.Warn("cannot answer", "status", res.Status, "err", err)
+		l.control.log.Warn("sending a response failed", "status", res.Status, "err", err)
 	}
 }
 
-// rebuff refuses a source that is no peer of a call here. The refusal is not retransmitted, so
+// rebuff rejects a request whose source is not the peer of a call on this node. The response is not retransmitted, so
 // that forged requests are not amplified (RFC 3261 section 26.3.2.4).
-func (l *Listener) rebuff(req *sip.Request, tx *sip.ServerTx, status int) {
+func (l *Listener) rebuff(req *sip.Request, tx *sip.ServerTx, status int, headers ...sip.Header) {
 	res := req.Response(status, "")
+	res.Headers = append(res.Headers, headers...)
 	send := func() error { return tx.Once(res) }
 	if !l.control.cfg.Policy.Answers(req, res.Len()) {
 		send = tx.Drop
 	}
 	if err := send(); err != nil {
-		l.control.log.Debug("refusal not sent", "to", req.Source, "err", err)
+		l.control.log.Debug("sending a rejection failed", "to", req.Source, "err", err)
 	}
 }
 
-// byeOnly ends a dialog of which nothing is known here but its 2xx.
+// byeOnly acknowledges a 2xx whose call is unknown on this node, and then ends its dialog with a BYE.
 func (l *Listener) byeOnly(res *sip.Response) {
 	d, err := forkDialog(res)
 	if err != nil {
@@ -228,7 +235,7 @@ func (l *Listener) byeOnly(res *sip.Response) {
 	(&kit{cfg: &c.cfg}).aim(&d, "", false)
 	if c.unmatched.Add(1) > maxUnmatched {
 		c.unmatched.Add(-1)
-		c.stats.add(Dropped) // it is repeated
+		c.stats.add(Dropped) // the peer will retransmit the 2xx
 		return
 	}
 	if err := e.Send(d.Ack()); err != nil {
@@ -242,12 +249,12 @@ func (l *Listener) byeOnly(res *sip.Response) {
 	})
 	if err != nil {
 		c.unmatched.Add(-1)
-		c.log.Warn("cannot end an unmatched answer", "err", err)
+		c.log.Warn("cannot hang up an answered leg that belongs to no call", "err", err)
 	}
 }
 
-// maxUnmatched bounds the BYEs to answers of unknown calls that are under way: many after a
-// takeover, but an attacker must not make us send without limit.
+// maxUnmatched limits the BYEs in progress that we send in reply to a 2xx for an unknown call. Such responses are
+// common after a node failover, but an attacker must not be able to trigger unlimited BYEs by forging them.
 const maxUnmatched = 1024
 
 var _ sip.Handler = (*Listener)(nil)

@@ -10,20 +10,19 @@ import (
 	"tandem/sip"
 )
 
-// Nothing says that a party has vanished: its BYE never comes, and the call would be charged
-// until its money is gone. So a side from which neither RTP nor RTCP nor SIP has come for a
-// while is asked (OPTIONS in its dialog), whatever the other one does; a party that is on hold
-// or muted answers that. One that leaves all questions unanswered ends the call, which is
-// charged to the last that came from there (RULES.md, rule 12).
+// A party that crashes or loses its network never sends a BYE, so its call would be charged until the money runs out.
+// Each side that has sent no RTP, RTCP or SIP for a while is therefore probed with an in-dialog OPTIONS, even if the
+// other side is active. A party that is on hold or muted still responds. If a party responds to none of the probes, the
+// call ends and is charged up to that party's last packet (RULES.md, rule 12).
 
 // liveness finds the parties that have vanished without a BYE.
 type liveness struct {
 	*Call
-	watched time.Time // since when the legs are watched
+	watched time.Time // when monitoring of the legs began
 	probe   probe
 
-	checkAt deadline // silent legs are asked
-	probeAt deadline // an adopted call asks its legs
+	checkAt deadline // when silent legs are probed next
+	probeAt deadline // when the legs of an adopted call are probed next
 }
 
 func (lv *liveness) advance(now time.Time) {
@@ -43,11 +42,14 @@ func (lv *liveness) start(now time.Time) {
 	lv.watched = now
 }
 
-// check asks the sides that have been silent for long, and ends the call of one that
-// has not answered.
+// check sends OPTIONS to each party that has been silent too long. After maxProbes unanswered probes, it ends the call.
 func (lv *liveness) check(now time.Time) {
 	every := lv.params().LivenessCheck
 	if lv.phase != talking || every == 0 {
+		return
+	}
+	if !lv.kit.cfg.Host.Serving() { // without a lease, no OPTIONS can be sent
+		lv.start(now)
 		return
 	}
 	next := now.Add(every)
@@ -78,22 +80,22 @@ func sooner(a, b time.Time) time.Time {
 	return b
 }
 
-// vanished ends a call one of whose sides is there no more, as of the last that came from it.
+// vanished ends a call because one side has disappeared. The end time is when that side was last heard.
 func (lv *liveness) vanished(now time.Time, side media.Side) {
-	if lv.phase != talking { // the answer to a question has crossed the end
+	if lv.phase != talking { // the reply to a probe arrived after the call ended
 		return
 	}
-	if wait := lv.listener.control.reaper.ask(now); wait > 0 {
+	if wait := lv.listener.control.askReaper(now); wait > 0 {
 		lv.checkAt.set(now.Add(wait))
 		return
 	}
 	since := lv.legs[side].lastHeard()
-	lv.note(slog.LevelInfo, "a side has vanished", "leg", side, "since", now.Sub(later(since, lv.credit.answeredAt)).Round(time.Second))
+	lv.note(slog.LevelInfo, "a party stopped responding", "leg", side, "since", now.Sub(later(since, lv.credit.answeredAt)).Round(time.Second))
 	lv.count(Vanished)
 	lv.offers.abort()
 	end := &calls.EndCall{
 		How: calls.EndDecision, Reason: core.EndReaped, By: core.ByCaller + core.Party(side), Dated: !since.IsZero(),
-		Detail: "the " + partyName(side) + " has vanished: nothing came from there any more, and no answer to three questions",
+		Detail: "the " + partyName(side) + " stopped sending RTP and SIP, and did not answer three probes",
 	}
 	if since = later(since, lv.credit.answeredAt); !end.Dated {
 		since = now
@@ -101,7 +103,7 @@ func (lv *liveness) vanished(now time.Time, side media.Side) {
 	lv.teardown.finish(now, end, since)
 }
 
-// partyName is a side in words.
+// partyName returns "caller" or "callee".
 func partyName(side media.Side) string {
 	if side == media.A {
 		return "caller"

@@ -1,6 +1,7 @@
 package call
 
 import (
+	"cmp"
 	"time"
 
 	"tandem/fsm/calls"
@@ -9,7 +10,7 @@ import (
 	"tandem/sip"
 )
 
-// probeDue asks the legs that have not answered yet whether they are there.
+// probeDue runs for a call that this node has taken over. It sends OPTIONS to each leg that has shown no sign of life.
 func (lv *liveness) probeDue(now time.Time) {
 	if lv.phase != talking {
 		return
@@ -30,7 +31,7 @@ func (lv *liveness) probeDue(now time.Time) {
 	case again:
 		lv.probeAt.set(now.Add(probeEvery))
 	case p.alive[media.A] && p.alive[media.B]:
-	case lively: // the other leg may only be slow to answer what it does not know
+	case lively: // one leg is alive; the other may just be slow to respond to an unexpected request
 		p.sent = [2]int{}
 		lv.probeAt.set(now.Add(probeAgain))
 	case now.Sub(p.since) >= probeSilence && lv.media.silentSince(now.Add(-probeSilence)):
@@ -40,8 +41,7 @@ func (lv *liveness) probeDue(now time.Time) {
 	}
 }
 
-// probed takes the answer to a probe. 481 is a fact; anything else but silence is
-// a sign of life.
+// probed handles the response to a request that checks whether a party is still in the call. 481 means that it is not.
 func (lv *liveness) probed(now time.Time, side media.Side, status int) {
 	switch status {
 	case 481:
@@ -50,7 +50,7 @@ func (lv *liveness) probed(now time.Time, side media.Side, status int) {
 			return
 		}
 		lv.missed(now, side)
-	case 408, 503: // no answer, or not even sent
+	case 408, 503: // the probe timed out or could not be sent
 	default:
 		lv.probe.alive[side] = true
 		if lv.legs[side.Other()].vacant() {
@@ -59,15 +59,22 @@ func (lv *liveness) probed(now time.Time, side media.Side, status int) {
 	}
 }
 
-// unproven reports that nothing shows that an adopted call is still there: no RTP,
-// and not a word from each of the legs.
+// unproven reports whether it is still unknown if a call survived a node failover. That is the case while no RTP has
+// arrived and at least one leg has not responded to a liveness probe.
 func (lv *liveness) unproven() bool {
 	p := &lv.probe
 	return !p.since.IsZero() && !(p.alive[media.A] && p.alive[media.B]) && lv.media.silentSince(p.since)
 }
 
-// missed runs when a leg is over and was so before the adoption, or since: its BYE came while
-// nobody was here. The call is charged to its last proof of life (RULES.md, rule 12).
+// lacksParty reports whether the caller or callee has sent nothing since this node took over the call. The silent party
+// may have hung up during the takeover, so the other party's RTP does not prove that the call is still alive.
+func (lv *liveness) lacksParty() bool {
+	unheard := func(l *leg) bool { return !l.vacant() && l.lastHeard().IsZero() }
+	return !lv.probe.since.IsZero() && (unheard(&lv.legs[media.A]) || unheard(&lv.legs[media.B]))
+}
+
+// missed ends a call whose BYE was lost during a node failover, when no node served the call. The call is charged up to
+// the last time it was known to be alive (RULES.md, rule 12).
 func (lv *liveness) missed(now time.Time, side media.Side) {
 	if lv.phase != talking {
 		return
@@ -79,10 +86,10 @@ func (lv *liveness) missed(now time.Time, side media.Side) {
 	})
 }
 
-// reapLater ends a call without any proof of life, if the node may end one just
-// now; else the call is probed again.
+// reapLater ends a dead call by calling the given function. The rate at which dead calls are ended is limited (see
+// pace.Reaper). If that limit is reached, the call stays up and is probed again later.
 func (lv *liveness) reapLater(now time.Time, end func()) {
-	wait := lv.listener.control.reaper.ask(now)
+	wait := lv.listener.control.askReaper(now)
 	if wait == 0 {
 		lv.count(Reaped)
 		end()
@@ -92,10 +99,43 @@ func (lv *liveness) reapLater(now time.Time, end func()) {
 	lv.probeAt.set(now.Add(wait))
 }
 
-// patience is how long a side has to answer an OPTIONS.
+// patience returns how long a side may take to respond to an OPTIONS probe.
 func (lv *liveness) patience(side media.Side) time.Duration {
 	if side == media.A {
-		return lv.params().IngressTimeout
+		return cmp.Or(lv.params().IngressTimeout, probeWait)
 	}
 	return probeWait
+}
+
+// askReaper returns how long to wait before ending a call that seems dead. It returns 0 if the call may be ended now.
+func (c *Control) askReaper(now time.Time) time.Duration {
+	dryRun := c.cfg.Policy.ReaperDryRun()
+	if dryRun {
+		c.stats.add(ReapSkipped)
+	}
+	return c.reaper.Ask(now, dryRun)
+}
+
+// hungUpAt estimates when a side hung up. Normally this is the arrival time of its BYE or 481 response. It is the time
+// of a node failover if the message arrived soon after the failover and only the other side has sent RTP.
+func (lv *liveness) hungUpAt(side media.Side, at time.Time, within time.Duration) time.Time {
+	adopted := lv.probe.since
+	if at.Sub(adopted) <= within && lv.media.session != nil && lv.media.session.Missing(side) {
+		return adopted
+	}
+	return at
+}
+
+// reportLateBye records a BYE for an ended call whose end time was only estimated, to correct it (RULES.md, rule 1).
+func (c *Control) reportLateBye(id core.CallID, ev request) {
+	if ev.req.Method != sip.BYE || !c.cfg.Records.AwaitsBye(id, core.ByCaller+core.Party(ev.leg)) {
+		return
+	}
+	end := byeEnd(ev)
+	end.Call = id
+	c.writer.put(store{body: end, since: time.Now()}, func(err error) {
+		if err != nil {
+			c.log.Warn("a late BYE could not be stored, so the call's end time remains an estimate", "call", idText(id), "err", err)
+		}
+	})
 }

@@ -9,11 +9,12 @@ import (
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
 	"tandem/media"
+	"tandem/node/call/sipbody"
 	"tandem/sip"
 )
 
-// TestVanished: who is gone without a BYE ends the call within minutes, and nobody pays
-// for more than he was there.
+// TestVanished: if a party disappears without a BYE, the call ends within minutes and is charged only for the time that
+// the party was present.
 func TestVanished(t *testing.T) {
 	for name, lost := range map[string]func(from, to netAddrPort, raw []byte) bool{
 		"both": func(_, _ netAddrPort, _ []byte) bool { return true },
@@ -33,14 +34,31 @@ func TestVanished(t *testing.T) {
 			}
 			cdr := w.ledger.lastCDR(t)
 			if d := cdr.Duration.Round(time.Second); cdr.Reason != core.EndReaped || !cdr.Estimated || d != 30*time.Second ||
-				!strings.Contains(cdr.Detail, "has vanished") {
+				!strings.Contains(cdr.Detail, "stopped sending") {
 				t.Errorf("charged %v for %s: %q", cdr.Reason, d, cdr.Detail)
+			}
+			if cdr.Unsold < time.Minute || cdr.Cost != cdr.CostRate.Cost(cdr.Duration+cdr.Unsold) {
+				t.Errorf("the carrier's leg stayed up for %v more, and its cost is %s", cdr.Unsold, cdr.Cost)
 			}
 			hush()
 			w.lose(nil)
 			w.over()
 		})
 	}
+	bubble(t, "a packet on a second stream is a sign of life", "10", func(t *testing.T, w *world) {
+		w.caller.sdp += videoAt(40004)
+		w.one.sdp += videoAt(40004)
+		w.connect()
+		pause(30 * time.Second)
+		w.passes("10.1.0.1:40004", w.relayAt(w.caller.final().Body, 1), "10.2.0.1:40004")
+		w.lose(func(_, to netAddrPort, _ []byte) bool { return to.Addr().String() == "10.1.0.1" })
+		pause(2 * time.Minute)
+		if cdr := w.ledger.lastCDR(t); cdr.Duration.Round(time.Second) != 30*time.Second {
+			t.Errorf("charged for %v, want 30s", cdr.Duration)
+		}
+		w.lose(nil)
+		w.over()
+	})
 	bubble(t, "no voice, and both answer", "1000", func(t *testing.T, w *world) {
 		w.connect()
 		pause(time.Hour)
@@ -52,7 +70,29 @@ func TestVanished(t *testing.T) {
 	})
 }
 
-// TestSilentCalls: the state is told of calls in which nobody is heard, and of none on hold.
+// TestMappingGatewayTimeout checks how long a re-INVITE to a silent caller is waited for.
+func TestMappingGatewayTimeout(t *testing.T) {
+	for value, wait := range map[string]time.Duration{"3": 3 * time.Second, "20": 20 * time.Second, core.None: 32 * time.Second} {
+		bubble(t, value, "10", func(t *testing.T, w *world) {
+			w.set("SS_MAPPING_GATEWAY_TIMEOUT", value)
+			w.connect()
+			w.lose(func(_, to netAddrPort, _ []byte) bool { return to.Addr().String() == "10.1.0.1" })
+			w.one.asks(sip.INVITE, sdp(gwOneAddr, 40002, 2))
+			pause(wait - time.Second)
+			if len(w.ledger.live()) != 1 {
+				t.Error("the call ended too early")
+			}
+			pause(2 * time.Second)
+			if answers := w.one.answers(); len(w.ledger.live()) != 0 || len(answers) == 0 || answers[0].Status != 408 {
+				t.Errorf("%d calls are left, and the callee got %v", len(w.ledger.live()), answers)
+			}
+			w.lose(nil)
+			w.over()
+		})
+	}
+}
+
+// TestSilentCalls checks that silent calls are reported to the state machine, unless they are on hold.
 func TestSilentCalls(t *testing.T) {
 	bubble(t, "silent", "10", func(t *testing.T, w *world) {
 		silent := func() int {
@@ -70,7 +110,7 @@ func TestSilentCalls(t *testing.T) {
 		}
 		w.one.invite = func(req *sip.Request, tx *sip.ServerTx) {
 			res := w.one.state(req).response(200)
-			res.SetBody(sdpType, []byte(strings.Replace(sdp(gwOneAddr, 40000, 2), "sendrecv", "inactive", 1)))
+			res.SetBody(sipbody.SDP, []byte(strings.Replace(sdp(gwOneAddr, 40000, 2), "sendrecv", "inactive", 1)))
 			w.one.reply(tx, res)
 		}
 		w.caller.asks(sip.INVITE, strings.Replace(sdp(callerAddr, 40000, 2), "sendrecv", "inactive", 1))
@@ -83,12 +123,12 @@ func TestSilentCalls(t *testing.T) {
 	})
 }
 
-// TestForgedCaller: an INVITE in somebody's name brings him no bill, and nobody a flood.
+// TestForgedCaller: an INVITE with a forged source neither bills that customer nor floods anybody with packets.
 func TestForgedCaller(t *testing.T) {
 	const victim = "198.51.100.6:40000"
 	bubble(t, "never acknowledged", "10", func(t *testing.T, w *world) {
 		flood := 0
-		var reads atomic.Bool // he has no answer until then
+		var reads atomic.Bool // the caller gets no response until this is set
 		w.lose(func(from, to netAddrPort, raw []byte) bool {
 			if to.String() == victim {
 				flood++
@@ -149,23 +189,23 @@ func TestForgedCaller(t *testing.T) {
 		pause(time.Second)
 		hush()
 		if n := len(heard.(*packetConn).in); n < 45 {
-			t.Errorf("a caller with media of his own hears %d packets", n)
+			t.Errorf("a caller with a separate media address receives %d packets", n)
 		}
 		w.caller.sendBye()
 		w.over()
 	})
 }
 
-// TestWordsOfCDR: support can tell a customer why his call failed.
+// TestWordsOfCDR: the CDR explains why a call failed, so that support can tell the customer.
 func TestWordsOfCDR(t *testing.T) {
 	bubble(t, "codecs", "10", func(t *testing.T, w *world) {
 		w.caller.call("4420")
+		for _, gateway := range []*phone{w.one, w.one, w.two, w.two} { // each gateway also rejects our other codecs
+			settle()
+			gateway.says(488, false)
+		}
 		settle()
-		w.one.says(488, false)
-		settle()
-		w.two.says(488, false)
-		settle()
-		contains(t, w.ledger.lastCDR(t).Detail, "did not accept the codecs that it was offered (488), first of all PCMA")
+		contains(t, w.ledger.lastCDR(t).Detail, "rejected the offered codecs with status 488 (first codec: PCMA)")
 		w.over()
 	})
 	bubble(t, "RTP from elsewhere", "10", func(t *testing.T, w *world) {
@@ -179,7 +219,7 @@ func TestWordsOfCDR(t *testing.T) {
 		settle()
 		w.caller.sendBye()
 		settle()
-		contains(t, w.ledger.lastCDR(t).Detail, "50 packets of voice for the caller's side were refused")
+		contains(t, w.ledger.lastCDR(t).Detail, "50 RTP packets from the caller's side were dropped")
 		w.over()
 	})
 	var refused []calls.Refused
@@ -192,8 +232,8 @@ func TestWordsOfCDR(t *testing.T) {
 	}, func(c *Config) { fakeOf(c).refused = func(r calls.Refused) { refused = append(refused, r) } })
 }
 
-// TestQuestionCrossesTheEnd: a side that was asked whether it is there hangs up, and then
-// says that it knows no such call. The call has ended once.
+// TestQuestionCrossesTheEnd checks that a call ends only once if a side hangs up during an OPTIONS probe and then
+// responds to the probe with 481.
 func TestQuestionCrossesTheEnd(t *testing.T) {
 	b := newBench(t)
 	for _, words := range []string{"invite", "commit", "200", "commit", "ack"} {

@@ -4,14 +4,15 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
+	"tandem/fsm/ivr"
 )
 
-// submit proposes a command of a call. A StartCall first gets the answers of the lookups that
-// apply to it; their time counts towards the time that it may take.
+// submit proposes a command to the cluster. If the command dials a number or continues a voice menu, submit first runs
+// any external lookups and adds their answers to it. The lookups count towards the command's timeout.
 func (c *Control) submit(cmd Command, done func(fsm.Result, error)) {
 	if start, ok := cmd.Body.(*calls.StartCall); ok && c.cfg.Lookups != nil {
 		if questions := c.cfg.Lookups.Questions(start); len(questions) > 0 {
-			informed := *start // the call may read its own meanwhile
+			informed := *start // copy, because the call may read the original concurrently
 			c.submitAnswered(cmd, &informed, questions, &informed.Answers, done)
 			return
 		}
@@ -23,10 +24,24 @@ func (c *Control) submit(cmd Command, done func(fsm.Result, error)) {
 			return
 		}
 	}
+	if order, ok := cmd.Body.(*calls.ReferCall); ok && c.cfg.Lookups != nil {
+		if questions := c.cfg.Lookups.TransferQuestions(order); len(questions) > 0 {
+			informed := *order
+			c.submitAnswered(cmd, &informed, questions, &informed.Answers, done)
+			return
+		}
+	}
+	if input, ok := cmd.Body.(*ivr.Continue); ok && input.Key == 0 && c.cfg.Lookups != nil {
+		c.cfg.Lookups.Inform(*input, func(informed *ivr.Continue) {
+			cmd.Body = informed
+			c.cfg.Proposer.Submit(cmd, done)
+		})
+		return
+	}
 	c.cfg.Proposer.Submit(cmd, done)
 }
 
-// submitAnswered proposes a command with another body, once the answers have been put into that.
+// submitAnswered queries the lookup servers, stores their answers in *into, and then submits cmd to the cluster.
 func (c *Control) submitAnswered(cmd Command, body core.Body, questions []calls.Question, into *[]calls.LookupAnswer, done func(fsm.Result, error)) {
 	c.cfg.Lookups.Ask(questions, func(answers []calls.LookupAnswer) {
 		*into, cmd.Body = answers, body
@@ -34,7 +49,7 @@ func (c *Control) submitAnswered(cmd Command, body core.Body, questions []calls.
 	})
 }
 
-// lookingUp returns how many calls wait for a server. They say nothing about the cluster's load.
+// lookingUp returns the number of calls waiting for a lookup server. These calls put no load on the cluster.
 func (c *Control) lookingUp() int {
 	if c.cfg.Lookups == nil {
 		return 0

@@ -5,11 +5,12 @@ import (
 	"time"
 
 	"tandem/media"
+	"tandem/node/call/sipbody"
 	"tandem/sip"
 )
 
-// TestLoop: an INVITE of ours that comes back to us is refused with 482 if it comes from
-// where the call has come from; with another number, or from elsewhere, it is a call.
+// TestLoop: our own INVITE that comes back from the call's original source is rejected with 482. With another number,
+// or from another source, it is a new call.
 func TestLoop(t *testing.T) {
 	for name, tc := range map[string]struct {
 		callee, from string
@@ -35,8 +36,8 @@ func TestLoop(t *testing.T) {
 	}
 }
 
-// TestComesBack: a gateway without media sends a call back to us, with our own relay port
-// in its SDP; both calls are relayed, one to the other.
+// TestComesBack checks a gateway that does not relay media and routes a call back to us with our own relay port in the
+// SDP. The relays of the two calls then forward to each other.
 func TestComesBack(t *testing.T) {
 	bubble(t, "", "10", func(t *testing.T, w *world) {
 		w.caller.call("4420")
@@ -49,12 +50,12 @@ func TestComesBack(t *testing.T) {
 		w.one.says(200, true)
 		settle()
 		proxy.want(100, 200)
-		w.one.mu.Lock() // it answers the first call with what it has got for the second
+		w.one.mu.Lock() // the gateway answers the first call with the SDP that it got in the second
 		for i, req := range w.one.requests {
 			if req.CallID == out.CallID && req.Method == sip.INVITE {
 				res := req.Response(200, "proxy")
 				res.Headers.Add("Contact", "<"+w.one.Contact("proxy", sip.UDP)+">")
-				res.SetBody(sdpType, proxy.gotten[len(proxy.gotten)-1].Body)
+				res.SetBody(sipbody.SDP, proxy.gotten[len(proxy.gotten)-1].Body)
 				w.one.reply(w.one.txs[i], res)
 			}
 		}

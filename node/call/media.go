@@ -12,39 +12,33 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/media"
-	"tandem/sip"
+	"tandem/node/call/announce"
+	"tandem/node/call/codecs"
+	"tandem/node/call/sipbody"
 )
 
-// maxCodec is what a CDR holds of a codec's name.
+// maxCodec is the maximum length of a codec name in a CDR.
 const maxCodec = 64
 
 // mediaPath owns the relayed streams of a call, and rewrites the SDP between its legs.
 // It has no deadlines: the relay reports silence as an event.
 type mediaPath struct {
 	*Call
-	stream              // the voice
-	secondary []*stream // video, text and further audio
-	relayed   bool      // RTP goes through us
-	rings     bool      // counted among the calls that have ports and no answer
-	codec     string
-	rtp       [2]netip.AddrPort // signalled media addresses, for the CDR
-	salt      [16]byte          // of our SRTP keys
-	claimed   path              // of a caller who has not proven it
+	stream                // the main audio or fax stream
+	secondary   []*stream // video, text and further audio
+	relayed     bool      // RTP goes through us
+	rings       bool      // the call has ports but is not answered, so it is counted in Listener.ringing
+	codec       string
+	callerCodec string            // set only if the call is transcoded; codec is then the callee's
+	rtp         [2]netip.AddrPort // signalled media addresses, for the CDR
+	salt        [16]byte          // random input for our SRTP keys
+	claimed     path              // the caller's addresses while they are unverified
 }
 
-// relays says whether the media of a call between two gateways passes through us.
-// A side that must have us wins, then one that wants us, then one that
-// does not; two sides that do not care have us.
-func relays(a, b directory.MediaMode) bool {
-	has := func(m directory.MediaMode) bool { return a == m || b == m }
-	return has(directory.MediaMustOn) || has(directory.MediaOn) || !has(directory.MediaOff)
-}
-
-// open opens the relay session and points it at the caller. It returns false when it has ended
-// the call. Once the caller has been sent our address the media stays here, whatever the next
-// gateway wants.
+// open opens the relay session and gives it the caller's media address. On failure it ends the call and returns false.
+// Once the caller has been sent our address, the media stays relayed, whatever the next gateway's setting is.
 func (mp *mediaPath) open(now time.Time, candidate *calls.Candidate) bool {
-	wanted := relays(mp.plan.Media, candidate.Media) || mp.needsRelay()
+	wanted := codecs.Relays(mp.plan.Media, candidate.Media) || mp.needsRelay()
 	if mp.relayed && (mp.legs[media.A].sent != nil || wanted) {
 		return mp.legs[media.A].sent != nil || mp.pointCaller(now)
 	}
@@ -61,12 +55,11 @@ func (mp *mediaPath) open(now time.Time, candidate *calls.Candidate) bool {
 		return false
 	}
 	mp.session, mp.relayed = session, true
-	mp.legs[media.A].source = sourceRule(mp.plan.Source)
+	mp.legs[media.A].source = codecs.SourceRule(mp.plan.Source)
 	return mp.pointCaller(now)
 }
 
-// pointCaller points the relay at the caller, as the gateway that is dialled wants the media
-// treated.
+// pointCaller tells the RTP relay where to send the caller's audio. It applies the settings of the gateway being tried.
 func (mp *mediaPath) pointCaller(now time.Time) bool {
 	if mp.setup.late || mp.legs[media.A].vacant() {
 		return true
@@ -74,7 +67,7 @@ func (mp *mediaPath) pointCaller(now time.Time) bool {
 	mp.openSecondary()
 	a := &mp.legs[media.A]
 	if err := mp.pointOffer(media.A, mp.setup.offer, mp.setup.invite.Source.Addr.Addr(), a.source); err != nil {
-		mp.note(slog.LevelInfo, "offer is unusable", "err", err)
+		mp.note(slog.LevelInfo, "the SDP offer cannot be used", "err", err)
 		mp.teardown.explain("%s", sdpDetail("caller", err))
 		mp.teardown.abandon(now, core.EndMalformed, sdpStatus(err), 0)
 		return false
@@ -89,13 +82,13 @@ func (mp *mediaPath) sessionConfig() media.SessionConfig {
 		params := mp.params()
 		timeout = media.Timeout{Alarm: params.RTPAlarm, End: params.RTPTimeout}
 		if timeout.Alarm == 0 {
-			timeout.Alarm = -1 // off
+			timeout.Alarm = -1 // disable the silence alarm
 		}
 	}
-	return media.SessionConfig{ID: idText(mp.id), Timeout: timeout, Notify: mp.listener.mediaNotify(mp.id)}
+	return media.SessionConfig{ID: idText(mp.id), Timeout: timeout, KernelLimit: mp.credit.muteAt.Time, Notify: mp.listener.mediaNotify(mp.id)}
 }
 
-// close stops the relay. The session stays, for its last statistics.
+// close stops the relay. The session is kept so that its final statistics can be read.
 func (mp *mediaPath) close() {
 	mp.free()
 	for s := range mp.openStreams {
@@ -103,7 +96,7 @@ func (mp *mediaPath) close() {
 	}
 }
 
-// carrySDP passes on the SDP of a response: an offer if the request had none, else the answer.
+// carrySDP forwards the SDP of a response. That SDP is an offer if the request had no SDP, and an answer otherwise.
 func (mp *mediaPath) carrySDP(offer bool, from media.Side, body []byte, signalling netip.Addr, rule media.Source) ([]byte, error) {
 	if offer {
 		return mp.carryOffer(from, body, signalling, rule)
@@ -111,10 +104,9 @@ func (mp *mediaPath) carrySDP(offer bool, from media.Side, body []byte, signalli
 	return mp.carry(from, body, signalling, rule)
 }
 
-// carry takes the answer that a leg sent: its media is pointed there, and what is
-// returned is for the other leg, which has made the offer.
+// carry passes the media address in a leg's SDP answer to the relay, and rewrites the answer for the other leg.
 func (mp *mediaPath) carry(from media.Side, body []byte, signalling netip.Addr, rule media.Source) ([]byte, error) {
-	received := sumOf(body)
+	received := sipbody.Sum(body)
 	if offer := mp.legs[from].sent; offer != nil {
 		var err error
 		if body, err = media.Match(offer, body); err != nil {
@@ -125,11 +117,15 @@ func (mp *mediaPath) carry(from media.Side, body []byte, signalling netip.Addr, 
 		return nil, err
 	}
 	mp.legs[from].received = received
-	return mp.rewrite(from.Other(), body)
+	body, err := mp.agree(from, body)
+	if err != nil {
+		return nil, err
+	}
+	to := from.Other()
+	return mp.rewrite(to, announce.HoldAnswer(mp.legs[to].profile(), &mp.remote[to], body, mp.listener.ip))
 }
 
-// carryOffer is carry for SDP that a leg was asked for: an offer, of which the other
-// leg must not see what is not allowed.
+// carryOffer forwards an SDP offer to the other leg, without the codecs and streams that the other leg may not use.
 func (mp *mediaPath) carryOffer(from media.Side, body []byte, signalling netip.Addr, rule media.Source) ([]byte, error) {
 	mp.addSecondary(from, body)
 	if err := mp.pointOffer(from, body, signalling, rule); err != nil {
@@ -138,7 +134,7 @@ func (mp *mediaPath) carryOffer(from media.Side, body []byte, signalling netip.A
 	return mp.reoffer(from.Other(), body)
 }
 
-// pointOffer is point for an offer.
+// pointOffer tells the RTP relay to send a leg's media to the address in that leg's SDP offer.
 func (mp *mediaPath) pointOffer(from media.Side, body []byte, signalling netip.Addr, rule media.Source) error {
 	usable, err := mp.usable(from, body)
 	if err != nil {
@@ -147,19 +143,19 @@ func (mp *mediaPath) pointOffer(from media.Side, body []byte, signalling netip.A
 	if err := mp.point(from, usable, signalling, rule); err != nil {
 		return err
 	}
-	mp.legs[from].received = sumOf(body)
+	mp.legs[from].received = sipbody.Sum(body)
 	return nil
 }
 
-// point tells the relay where a leg's media is.
+// point tells the relay to send a leg's media to the address in that leg's SDP.
 func (mp *mediaPath) point(from media.Side, body []byte, signalling netip.Addr, rule media.Source) error {
 	d, audio, err := parseAudio(body)
 	if err != nil {
 		return err
 	}
-	mp.rtp[from], mp.codec = audio.RTP, audio.Codec[:min(len(audio.Codec), maxCodec)]
+	mp.rtp[from], mp.codec = audio.RTP, strings.Clone(audio.Codec[:min(len(audio.Codec), maxCodec)])
 	l := &mp.legs[from]
-	l.received = sumOf(body)
+	l.received = sipbody.Sum(body)
 	l.changed = true
 	if mp.session == nil {
 		return nil
@@ -180,63 +176,32 @@ func (mp *mediaPath) point(from media.Side, body []byte, signalling netip.Addr, 
 	return nil
 }
 
-// offerTo is the caller's offer as a candidate gets it.
-func (mp *mediaPath) offerTo(candidate *calls.Candidate) ([]byte, error) {
-	body, err := mp.usable(media.A, mp.setup.offer)
-	if err != nil {
-		return nil, err
-	}
-	body, err = restrict(body, &mp.plan.Profile, &candidate.Profile)
-	if err != nil {
-		return nil, err
-	}
-	return mp.rewrite(media.B, body)
+// offerTo returns the caller's SDP offer, filtered and rewritten for the gateway that attempt t dials.
+func (mp *mediaPath) offerTo(t *attempt) ([]byte, error) {
+	path := codecs.Path{From: &mp.plan.Profile, To: &mp.plan.Candidates[t.candidate].Profile}
+	return mp.offerFor(media.B, path, mp.setup.offer, t.refusedBefore())
 }
 
-// reoffer is an offer of one leg as the other one gets it.
+// reoffer filters and rewrites one leg's SDP offer for sending to the other leg.
 func (mp *mediaPath) reoffer(to media.Side, body []byte) ([]byte, error) {
-	body, err := mp.usable(to.Other(), body)
-	if err != nil {
-		return nil, err
+	if mp.canDecode(body) {
+		body = announce.HoldOffer(mp.legs[to.Other()].profile(), body, mp.listener.ip)
 	}
-	body, err = restrict(body, mp.legs[to.Other()].profile(), mp.legs[to].profile())
-	if err != nil {
-		return nil, err
-	}
-	return mp.rewrite(to, body)
+	return mp.offerFor(to, codecs.Path{From: mp.legs[to.Other()].profile(), To: mp.legs[to].profile()}, body, false)
 }
 
-// restrict takes out of an offer what one of the two gateways must not use: codecs
-// and fax.
-func restrict(body []byte, from, to *directory.Profile) ([]byte, error) {
-	for _, p := range []*directory.Profile{from, to} {
-		if p.Codecs == "" && !p.NoFax {
-			continue
-		}
-		codecs, err := directory.ParseCodecs(p.Codecs)
-		if err != nil {
-			return nil, err // it was checked when it was set
-		}
-		if body, err = media.Restrict(body, media.Restriction{Codecs: codecs, NoFax: p.NoFax}); err != nil {
-			return nil, err
-		}
-	}
-	return body, nil
-}
-
-// rewrite makes the SDP that goes to a leg. Its o= version grows with each
-// change (RFC 3264 section 8).
+// rewrite builds the SDP to send to a leg. The o= version increases with each change (RFC 3264 section 8).
 func (mp *mediaPath) rewrite(to media.Side, body []byte) ([]byte, error) {
 	l := &mp.legs[to]
 	if !mp.relayed && media.HasSRTP(body) && !l.encrypts() {
-		return nil, fmt.Errorf("a key would go unencrypted, past the relay: %w", media.ErrNoAudio)
+		return nil, fmt.Errorf("an SRTP key would be sent unencrypted, bypassing the relay: %w", media.ErrNoAudio)
 	}
 	if !mp.relayed {
-		l.sent, l.changed = body, true // the other side's own, version and all
+		l.sent, l.changed = body, true // forward the SDP unchanged, including its version
 		return body, nil
 	}
 	rw := media.Rewriting{
-		Local: mp.session.Local(to), SessionID: mp.kit.names.session(mp.id, to), Version: max(l.version, 1),
+		Local: mp.session.Local(to), SessionID: mp.kit.names.Session(mp.id, to), Version: max(l.version, 1),
 	}
 	body, ports, err := mp.localize(to, body)
 	if err != nil {
@@ -257,8 +222,8 @@ func (mp *mediaPath) rewrite(to media.Side, body []byte) ([]byte, error) {
 	return out, nil
 }
 
-// interrupted reports that the silence of a side ends the call, by the wish of one
-// of its gateways. Where neither has one, both sides have to be silent.
+// interrupted reports whether the call must end because one side sends no RTP. The Interrupt settings of the call's two
+// gateways decide this. By default, the call ends only if both sides are silent.
 func (mp *mediaPath) interrupted(now time.Time, silent media.Side) bool {
 	a, b := mp.legs[media.A].profile().Interrupt, mp.legs[media.B].profile().Interrupt
 	for side, mode := range [2]directory.InterruptMode{a, b} {
@@ -275,30 +240,14 @@ func (mp *mediaPath) interrupted(now time.Time, silent media.Side) bool {
 	return a != directory.InterruptNone && b != directory.InterruptNone && mp.silentSince(now.Add(-limit))
 }
 
-// sourceOf is the rule for whose RTP is believed behind a candidate's gateway.
+// sourceOf sets and returns the RTP source validation rule for the gateway of an attempt.
 func (mp *mediaPath) sourceOf(t *attempt) media.Source {
-	rule := sourceRule(mp.plan.Candidates[t.candidate].Source)
+	rule := codecs.SourceRule(mp.plan.Candidates[t.candidate].Source)
 	mp.legs[media.B].source = rule
 	return rule
 }
 
-func sourceRule(p directory.SourcePolicy) media.Source {
-	switch p {
-	case directory.SourceStrict:
-		return media.SourceStrict
-	case directory.SourceAny:
-		return media.SourceAny
-	}
-	return media.SourceAuto
-}
-
-// isSDP reports whether a message carries a session description.
-func isSDP(headers sip.Headers, body []byte) bool {
-	kind, _, _ := strings.Cut(headers.Get("Content-Type"), ";")
-	return len(body) > 0 && !encoded(headers) && strings.EqualFold(strings.TrimSpace(kind), sdpType)
-}
-
-// silentSince reports that a relayed call has had no RTP from either side since t.
+// silentSince reports whether no RTP has arrived from either side since t.
 func (mp *mediaPath) silentSince(t time.Time) bool {
 	if mp.session == nil {
 		return true
@@ -308,7 +257,7 @@ func (mp *mediaPath) silentSince(t time.Time) bool {
 	return silent(media.A) && silent(media.B)
 }
 
-// checkOffer returns the voice of an offer, if it has one that we may send to.
+// checkOffer returns the audio stream of an SDP offer. It fails if there is none, or if its RTP address is not allowed.
 func (mp *mediaPath) checkOffer(from media.Side, body []byte) (audio media.Media, err error) {
 	if body, err = mp.usable(from, body); err != nil {
 		return audio, err
@@ -319,8 +268,7 @@ func (mp *mediaPath) checkOffer(from media.Side, body []byte) (audio media.Media
 	return audio, mp.listener.relay.Check(audio.RTP)
 }
 
-// event reacts to the media session. Silence alone is only reported: the
-// relay raises EventTimeout where the policy says that it ends the call.
+// event handles an event of the media session. EventSilent is only logged; EventTimeout can end the call.
 func (mp *mediaPath) event(now time.Time, ev media.Event) {
 	switch ev.Kind {
 	case media.EventLearned:
@@ -328,9 +276,13 @@ func (mp *mediaPath) event(now time.Time, ev media.Event) {
 	case media.EventSilent:
 		mp.note(slog.LevelWarn, "no rtp", "leg", ev.Side)
 	case media.EventAnySource:
-		mp.note(slog.LevelWarn, "rtp source believed without proof", "leg", ev.Side)
+		mp.note(slog.LevelWarn, "rtp source accepted without validation", "leg", ev.Side)
 	case media.EventDigit:
-		mp.pressed(ev.Side, ev.Digit)
+		if !mp.steering.pressed(now, ev.Side, ev.Digit, nil) {
+			mp.pressed(ev.Side, ev.Digit)
+		}
+	case media.EventFax:
+		mp.switchToFax()
 	case media.EventTimeout:
 		if mp.phase == talking && mp.interrupted(now, ev.Side) {
 			mp.count(MediaTimeouts)
@@ -339,9 +291,8 @@ func (mp *mediaPath) event(now time.Time, ev media.Event) {
 	}
 }
 
-// learned runs when the relay has locked a side's source, or the counters of its SRTP have
-// moved on. A new owner needs a source where the SDP does not say it, and counters always: an
-// index used twice gives the key away.
+// learned saves a call's media state when the relay learns an RTP source address or its SRTP counters advance. A node
+// that takes over the call needs the address if it differs from the SDP, and must not reuse an SRTP index.
 func (mp *mediaPath) learned(now time.Time, side media.Side) {
 	mp.legs[side].changed = true
 	for s := range mp.openStreams {
@@ -354,11 +305,11 @@ func (mp *mediaPath) learned(now time.Time, side media.Side) {
 	}
 }
 
-// retire leaves the open sessions to the shard, which relays until the new owner does.
+// retire gives up the media sessions of a call that moved to another node. They relay RTP until that node takes over.
 func (mp *mediaPath) retire() {
 	if mp.session != nil && mp.phase < over {
 		mp.free()
-		mp.session.Play(media.A, media.Playback{}) // the new owner goes on with it
+		mp.session.Play(media.A, media.Playback{}) // the new owner continues the playback
 		mp.session.Play(media.B, media.Playback{})
 		for s := range mp.openStreams {
 			mp.do(retire{s.session})

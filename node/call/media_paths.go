@@ -8,17 +8,15 @@ import (
 	"tandem/sip"
 )
 
-// maxPaths bounds the pairs of addresses that are known to belong together. When there are
-// more, they are learnt anew.
+// maxPaths limits how many verified pairs of signalling and RTP addresses are cached. A full cache is emptied.
 const maxPaths = 4096
 
-// path is where a caller's signalling comes from, and where its RTP is to go.
+// path pairs the source address of a caller's signalling with the address at which the caller wants to receive RTP.
 type path struct{ signalling, voice netip.Addr }
 
-// paths are those that some caller has proven: it has acknowledged what was sent to one, and
-// had named the other. An INVITE over UDP can come in anybody's name, and could aim a voice at
-// whoever it likes: it goes where it is wanted once that is proven, or once voice has come
-// from there.
+// paths is the set of verified pairs of signalling and RTP addresses. A pair is verified when the caller, having named
+// the RTP address in its SDP, acknowledges one of our SIP messages. A forged UDP INVITE could direct RTP at a victim,
+// so we send RTP only to a verified address, or to an address from which RTP has arrived.
 type paths struct {
 	mu    sync.Mutex // guards known
 	known map[path]struct{}
@@ -40,18 +38,18 @@ func (p *paths) add(at path) {
 	p.known[at] = struct{}{}
 }
 
-// callerPath is that of the caller as its offer has it.
+// callerPath returns the caller's signalling and RTP addresses, as given by its INVITE and SDP offer.
 func (mp *mediaPath) callerPath() path {
 	return path{signalling: mp.setup.invite.Source.Addr.Addr().Unmap(), voice: mp.rtp[media.A].Addr().Unmap()}
 }
 
-// withhold keeps the voice for a caller from an address that may not be its own.
+// withhold stops sending RTP to the caller while its media address is unverified.
 func (mp *mediaPath) withhold() {
 	at := mp.callerPath()
 	proven := mp.setup.invite.Source.Transport != sip.UDP || mp.listener.control.paths.has(at) ||
 		mp.kit.cfg.Gateways.Belongs(mp.plan.Ingress, true, at.voice)
 	for s := range mp.openStreams {
-		// A secondary stream may name another address than the voice, for which nothing vouches.
+		// A secondary stream may name a different address than the main audio stream. That address is not verified.
 		if !proven || mp.setup.invite.Source.Transport == sip.UDP && s.remote[media.A].RTP.Addr().Unmap() != at.voice {
 			mp.claimed = at
 			s.session.Withhold(media.A, true)
@@ -59,8 +57,7 @@ func (mp *mediaPath) withhold() {
 	}
 }
 
-// proven releases the withheld media: the caller has replied to a message that only it
-// received.
+// proven starts sending RTP to the caller. Call it once a reply shows that the caller's address is not spoofed.
 func (mp *mediaPath) proven() {
 	if mp.claimed == (path{}) {
 		return

@@ -10,19 +10,20 @@ import (
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
 	"tandem/media"
+	"tandem/node/call/pace"
+	"tandem/node/call/saved"
 	"tandem/node/notify/alarm"
 )
 
-// The ports of a call are chosen before its first commit, which stores them, and are opened
-// when an SDP names them. So a failover target opens the ports that the two sides know,
-// however little was committed since: a gateway that has the INVITE takes that of the failover
-// target for a repetition, and keeps to the SDP that it has.
+// A call's media ports are reserved early and stored with its first commit. After a node failover, the new node must
+// use the same ports, because the gateway treats the repeated INVITE as a retransmission and keeps the original SDP.
+// The sockets are not opened until the ports are advertised in an SDP.
 
-// errShare says that a customer's ringing calls have their share of the ports.
-var errShare = errors.New("ringing calls of the account have taken their share of the media ports")
+// errShare means that a customer's ringing calls already use their whole share of the media ports.
+var errShare = errors.New("this account's ringing calls already use the maximum share of the media ports")
 
-// reserve chooses the ports of a call that begins here. There may be none: what that
-// means is known with the plan, since the media of some calls goes past us.
+// reserve reserves the media ports for a new call. A failure is ignored for now, because it is not known whether the
+// call needs the relay until the call has been routed.
 func (mp *mediaPath) reserve() {
 	if ports, err := mp.listener.relay.Reserve(); err == nil {
 		mp.ports = ports
@@ -30,20 +31,18 @@ func (mp *mediaPath) reserve() {
 	}
 }
 
-// keepPorts opens the ports with which the call began in another incarnation of this node, in
-// place of those that were chosen now.
+// keepPorts replaces the newly reserved ports with the ports that the call was given before this node restarted.
 func (mp *mediaPath) keepPorts() {
 	mp.free()
 	if rec, ok := mp.kit.cfg.Records.Call(mp.id); ok {
-		if r, err := readInvite(rec.Invite); err == nil {
-			mp.salt = r.salt
+		if r, err := saved.ReadInvite(rec.Invite); err == nil {
+			mp.salt = r.Salt
 		}
 		mp.takeover.reopenMedia(&rec)
 	}
 }
 
-// free gives back what the call does not need any more: ports that were never opened,
-// and its place among those that ring.
+// free releases the reserved ports that were never opened, and stops counting the call as ringing.
 func (mp *mediaPath) free() {
 	if mp.ports != [2]uint16{} {
 		mp.listener.relay.Free(mp.ports)
@@ -71,7 +70,7 @@ func (mp *mediaPath) openSession(now time.Time) (*media.Session, error) {
 	if err == nil {
 		return session, nil
 	}
-	// Another program has one of them: a failover target has to know the others.
+	// Another process has bound a reserved port. Open new ports, and store them in the cluster for node failover.
 	mp.note(slog.LevelWarn, "reserved media ports cannot be opened", "err", err)
 	if session, err = mp.listener.relay.Open(mp.sessionConfig()); err != nil {
 		return nil, err
@@ -81,30 +80,30 @@ func (mp *mediaPath) openSession(now time.Time) (*media.Session, error) {
 	return session, nil
 }
 
-// withoutMedia ends a call that nobody would hear: past us the two sides might not
-// reach each other, and would see each other's addresses.
+// withoutMedia rejects a call that has no relay ports. Direct media is not a fallback: the two sides might not reach
+// each other, and would see each other's addresses.
 func (mp *mediaPath) withoutMedia(now time.Time, err error) {
-	mp.note(slog.LevelDebug, "no media session", "err", err) // the alarm tells once a minute
+	mp.note(slog.LevelDebug, "cannot open a media session", "err", err) // the alarm below reports it once per minute
 	mp.count(NoPorts)
-	mp.listener.control.noPorts.raise(now, mp.listener.control, alarm.Ports, "refuses calls for want of media ports: "+err.Error())
+	mp.listener.control.noPorts.raise(now, mp.listener.control, alarm.Ports, "is rejecting calls because no media port is available: "+err.Error())
 	mp.count(Failed)
 	wait := mp.kit.cfg.RetryAfter
 	if errors.Is(err, errShare) {
-		wait = 0 // of this customer alone: its trunk is to stay in use
+		wait = 0 // no Retry-After, so that the customer keeps using its trunk
 	}
 	mp.setup.refuse(503, 34, wait)
 	mp.teardown.fail(now, core.EndOverload, 503, 34)
 }
 
-// ringing counts the calls of each account that have ports and were not answered: they
-// cost nothing, so that one customer could take all ports with them.
+// ringing counts, for each account, the unanswered calls that hold media ports. Such calls are free of charge, so
+// without a limit one customer could take all ports.
 type ringing struct {
 	mu sync.Mutex // guards by
 	by map[string]int
 }
 
-// enter counts a call, if its account has fewer than there is room for: one customer
-// alone can take half of the ports so, and each one more leaves enough for the next.
+// enter counts a new ringing call for an account, or returns false if the account already has too many. The limit,
+// room, is the number of calls that the free media ports could serve, so one customer gets at most half of the ports.
 func (r *ringing) enter(account string, room int) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -118,7 +117,7 @@ func (r *ringing) enter(account string, room int) bool {
 	return true
 }
 
-// leave takes a call off.
+// leave decrements the number of ringing calls of an account.
 func (r *ringing) leave(account string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -127,14 +126,14 @@ func (r *ringing) leave(account string) {
 	}
 }
 
-// alarmEvery is the pause between two alarms that say the same.
+// alarmEvery is the minimum time between two identical alarms.
 const alarmEvery = time.Minute
 
-// repeatedAlarm is raised for each of many calls, and reported once a minute.
-type repeatedAlarm struct{ pace pace }
+// repeatedAlarm is an alarm that many calls may raise, but that is reported at most once per minute.
+type repeatedAlarm struct{ pace pace.Pace }
 
 func (a *repeatedAlarm) raise(now time.Time, c *Control, kind alarm.Kind, text string) {
-	if a.pace.take(now) {
+	if a.pace.Take(now) {
 		c.cfg.Observer.Alarm(kind, text)
 	}
 }

@@ -13,7 +13,7 @@ import (
 	"tandem/sip"
 )
 
-// mediaOf is where the SDP of a message wants media.
+// mediaOf returns the media address in an SDP.
 func (w *world) mediaOf(body []byte) netip.AddrPort {
 	w.t.Helper()
 	d, err := media.Parse(body)
@@ -23,15 +23,14 @@ func (w *world) mediaOf(body []byte) netip.AddrPort {
 	return audio.RTP
 }
 
-// TestTargetOpensWhatWasAnnounced: the owner dies when a gateway has the INVITE and nothing was
-// committed since. The gateway takes the failover target's INVITE for a repetition and goes on with
-// the SDP that it has.
+// TestTargetOpensWhatWasAnnounced: the owner dies after a gateway has received the INVITE and before any further
+// commit. The gateway treats the failover target's INVITE as a retransmission and keeps the first SDP.
 func TestTargetOpensWhatWasAnnounced(t *testing.T) {
 	for _, early := range []bool{false, true} {
 		bubble(t, fmt.Sprintf("early media: %t", early), "10", func(t *testing.T, w *world) {
 			w.caller.call("4420")
 			settle()
-			var reported netip.AddrPort // to the caller
+			var reported netip.AddrPort // the media address that was sent to the caller
 			if early {
 				w.ledger.setDeaf(true) // the Progress is never committed
 				w.one.says(183, true)
@@ -49,7 +48,7 @@ func TestTargetOpensWhatWasAnnounced(t *testing.T) {
 			if answer := w.mediaOf(w.caller.final().Body); early && answer != reported {
 				t.Errorf("the caller was told %s, and then %s", reported, answer)
 			}
-			hush := w.talk() // to what the first INVITE said
+			hush := w.talk() // sends RTP to the address in the first INVITE
 			pause(time.Second)
 			hush()
 			if n := w.node.relay.Totals().Packets; n < 98 {
@@ -61,8 +60,8 @@ func TestTargetOpensWhatWasAnnounced(t *testing.T) {
 	}
 }
 
-// TestRingingCallsLeavePorts: one customer's calls that ring take no more ports than
-// are left, the next one finds some, and nobody is called without a relay.
+// TestRingingCallsLeavePorts checks that one customer's ringing calls take at most half of the free ports, that the
+// next customer still gets ports, and that no call is dialled without a relay.
 func TestRingingCallsLeavePorts(t *testing.T) {
 	bubble(t, "ringing", "1000", func(t *testing.T, w *world) {
 		w.node.stop()
@@ -94,15 +93,15 @@ func TestRingingCallsLeavePorts(t *testing.T) {
 			t.Errorf("cdr: %+v", cdr)
 		}
 		w.over()
-		pause(3 * time.Second) // freed ports rest for a while
+		pause(3 * time.Second) // wait for the quarantine of the freed ports
 		if in, rest := w.node.relay.Totals().PortsInUse, w.node.relay.Room(); in != 0 || rest != 45 {
 			t.Errorf("%d ports are in use, there is room for %d calls", in, rest)
 		}
 	})
 }
 
-// TestTargetRepeatsTheInvite: to the byte, with the keys that are in it: nobody knows whether
-// the gateway has the first one.
+// TestTargetRepeatsTheInvite checks that the failover target resends the INVITE byte for byte, including its SRTP keys,
+// because it cannot know whether the gateway received the original.
 func TestTargetRepeatsTheInvite(t *testing.T) {
 	bubble(t, "SRTP", "10", func(t *testing.T, w *world) {
 		w.ledger.profile(t, "gw1", func(p *directory.Profile) { p.SRTP = directory.SRTPOn })

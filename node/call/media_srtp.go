@@ -8,22 +8,24 @@ import (
 
 	"tandem/fsm/directory"
 	"tandem/media"
+	"tandem/sip"
 )
 
-// endsSRTP reports that encryption ends at the relay, because one of the two gateways has it
-// its own way or must not be sent a key. Otherwise keys pass from side to side in the SDP.
+// endsSRTP reports whether the relay terminates SRTP instead of passing the keys end to end in the SDP. It does so if a
+// gateway has its own SRTP setting, if a gateway must not be sent a key, or if the call may be recorded.
 func (mp *mediaPath) endsSRTP() bool {
 	return mp.relayed && (mp.legs[media.A].profile().SRTP != directory.SRTPPass || mp.legs[media.B].profile().SRTP != directory.SRTPPass ||
-		!mp.legs[media.A].encrypts() || !mp.legs[media.B].encrypts() || mp.steering.vacancy != 0)
+		!mp.legs[media.A].encrypts() || !mp.legs[media.B].encrypts() || mp.steering.vacancy != 0 || mp.plan.MayRecord)
 }
 
-// needsRelay reports a caller under SRTP whose key the callee must not be sent: the two can
-// only talk through us.
+// needsRelay reports whether the call must be relayed because the caller uses SRTP and the callee must not get its key,
+// or because both use H.323. An H.323 device may choose a new port whenever the other device does, which never ends.
 func (mp *mediaPath) needsRelay() bool {
-	return media.HasSRTP(mp.setup.offer) && mp.legs[media.A].encrypts() && !mp.legs[media.B].encrypts()
+	return media.HasSRTP(mp.setup.offer) && mp.legs[media.A].encrypts() && !mp.legs[media.B].encrypts() ||
+		mp.setup.invite.Source.Transport == sip.H323 && mp.legs[media.B].at.Transport == sip.H323
 }
 
-// usable is an offer without the streams that could only be answered with a key in the clear.
+// usable removes the SRTP streams from an offer if answering them would send a key over unencrypted signalling.
 func (mp *mediaPath) usable(from media.Side, body []byte) ([]byte, error) {
 	if !media.HasSRTP(body) || mp.legs[from].encrypts() {
 		return body, nil
@@ -31,8 +33,8 @@ func (mp *mediaPath) usable(from media.Side, body []byte) ([]byte, error) {
 	return media.WithoutSRTP(body)
 }
 
-// keysOf takes a side's keys out of its SDP. Ours to it are kept while the suite
-// stays: those that the relay has, or those that it was sent.
+// keysOf returns the two SRTP keys for one side of a call: the key in that side's SDP, and our own key. Our previous
+// key for that side, if there is one, is reused unless the crypto suite has changed.
 func (mp *mediaPath) keysOf(s *stream, from media.Side, body []byte, m media.Media) (media.Crypto, error) {
 	if !mp.endsSRTP() || m.Fax() {
 		return media.Crypto{}, nil
@@ -48,7 +50,7 @@ func (mp *mediaPath) keysOf(s *stream, from media.Side, body []byte, m media.Med
 		return media.Crypto{}, err
 	}
 	if len(lines) == 0 {
-		return media.Crypto{}, fmt.Errorf("%s without a key of use: %w", m.Proto, media.ErrNoAudio)
+		return media.Crypto{}, fmt.Errorf("%s has no usable key: %w", m.Proto, media.ErrNoAudio)
 	}
 	keys := media.Crypto{Suite: lines[0].Suite, Theirs: lines[0].Key}
 	s.keyTag[from] = lines[0].Tag
@@ -62,18 +64,18 @@ func (mp *mediaPath) keysOf(s *stream, from media.Side, body []byte, m media.Med
 	return keys, nil
 }
 
-// keying is our key towards a side. It follows from the call and, on the callee's side,
-// from the attempt: the failover target of a call has to encrypt as the SDP says that is out already.
-// A secondary stream adds its port, so that no two streams share a key.
+// keying derives our SRTP key for one side. The inputs are the call, the route attempt (for the callee) and the port
+// (for a secondary stream, so that no two streams share a key). The result is deterministic, because after a node
+// failover the new owner must use the key that was already sent in an SDP.
 func (mp *mediaPath) keying(s *stream, to media.Side, suite media.Suite) media.Keying {
 	use := mp.legs[to].tried[:]
 	if s != &mp.stream {
 		use = binary.BigEndian.AppendUint16(use, s.session.Local(to).Port())
 	}
-	return media.NewKeying(suite, mp.kit.names.secret(mp.salt, to, use))
+	return media.NewKeying(suite, mp.kit.names.Secret(mp.salt, to, use))
 }
 
-// sentKey is the key in the newest SDP that a leg was sent; the zero line: none.
+// sentKey returns the a=crypto line in the latest SDP sent to a leg, or the zero value if there is none.
 func sentKey(l *leg, section int) media.CryptoLine {
 	lines, err := media.CryptoLines(l.sent, section)
 	if err != nil || len(lines) == 0 {
@@ -82,23 +84,23 @@ func sentKey(l *leg, section int) media.CryptoLine {
 	return lines[0]
 }
 
-// rekeys reports that a description must get profiles and keys of ours before it goes to a leg.
+// rekeys reports whether we must rewrite the RTP profiles and SRTP keys in an SDP before we send it to a leg.
 func (mp *mediaPath) rekeys(to media.Side, body []byte) (bool, error) {
 	if mp.legs[to].profile().SRTP == directory.SRTPOn && !mp.legs[to].encrypts() {
-		return false, fmt.Errorf("srtp is on for a gateway without tls: %w", media.ErrNoAudio)
+		return false, fmt.Errorf("SRTP is enabled for a gateway that does not use TLS: %w", media.ErrNoAudio)
 	}
 	return mp.endsSRTP() && (mp.wantsSRTP(to) || media.HasSRTP(body)), nil
 }
 
-// wantsSRTP reports that a leg is offered new streams encrypted: its gateway demands it, or its voice is.
+// wantsSRTP reports whether new streams to a leg use SRTP, because its gateway demands SRTP or its main stream uses it.
 func (mp *mediaPath) wantsSRTP(to media.Side) bool {
 	return mp.legs[to].profile().SRTP == directory.SRTPOn || mp.remote[to].Crypto.Suite != media.SuiteNone
 }
 
-// keyLines returns the a=crypto line of a stream towards a leg, or none for plain RTP: as
-// the leg has the stream, or as it wants it while nothing has come from there.
+// keyLines returns the a=crypto line for a stream sent to a leg, or nil for plain RTP. The leg's own SDP for the stream
+// decides whether SRTP is used. If the leg has sent no SDP yet, wantsSRTP decides.
 func (mp *mediaPath) keyLines(s *stream, to media.Side, section int) []media.CryptoLine {
-	const suite = media.SuiteAES128SHA80 // the one that everybody has (RFC 4568 section 6.2.1)
+	const suite = media.SuiteAES128SHA80 // the suite that every peer supports (RFC 4568 section 6.2.1)
 	key := sentKey(&mp.legs[to], section)
 	switch remote := &s.remote[to]; {
 	case remote.Crypto.Suite != media.SuiteNone:

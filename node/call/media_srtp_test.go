@@ -13,7 +13,7 @@ import (
 	"tandem/sip"
 )
 
-// secured makes a phone's SDP one of SRTP, with a key under a tag.
+// secured converts a phone's SDP to SRTP, with one key under the given tag.
 func secured(t *testing.T, body string, tag int, suite media.Suite) (string, media.Keying) {
 	t.Helper()
 	key := media.NewKeying(suite, [64]byte{byte(tag)})
@@ -60,7 +60,7 @@ func TestSRTP(t *testing.T) {
 		w.check(err)
 		plain := append([]byte{0x80, 8, 0, 1, 0, 0, 0, 0, 0, 0, 0, 7}, bytes.Repeat([]byte{0x55}, 160)...)
 		buf := make([]byte, 300)
-		for n := range 8 { // five of them make the source known
+		for n := range 8 { // five packets lock the source
 			plain[3] = byte(n)
 			_, err = from.WriteTo(plain, udpAddr(d.Media[0].RTP))
 			w.check(err)
@@ -91,7 +91,7 @@ func TestSRTP(t *testing.T) {
 		if len(lines) != 1 || lines[0].Tag != 7 || lines[0].Suite != media.SuiteAES128SHA32 {
 			t.Errorf("answer:\n%s", w.caller.final().Body)
 		}
-		// The key stays while the call goes on, also under another owner.
+		// The key stays the same for the whole call, also under another owner.
 		w.node.stop()
 		w.start()
 		w.adoptAll()
@@ -118,7 +118,7 @@ func TestSRTP(t *testing.T) {
 	})
 	bubble(t, "no key in the clear to the gateway", "10", func(t *testing.T, w *world) {
 		w.public[gwOneAddr] = true
-		w.ledger.must(t, &fsm.Put{Record: &directory.RoutingGateway{ // whatever is wanted of the relay
+		w.ledger.must(t, &fsm.Put{Record: &directory.RoutingGateway{ // whatever the media relay setting is
 			ID: "gw1", Account: "v1", Prefixes: []string{"44"}, Addrs: []core.Addr{fsmAddr(netipAddr(gwOneAddr))}, Media: directory.MediaOff,
 		}})
 		w.caller.sdp, _ = secured(t, w.caller.sdp, 1, media.SuiteAES128SHA80)

@@ -6,26 +6,24 @@ import (
 	"slices"
 
 	"tandem/media"
+	"tandem/node/call/saved"
 )
 
-// Each relayed m= section of a call is a stream with a media session of its own. The voice is
-// the first audio stream that is open, or else the fax: digits, signs of life and the CDR's
-// statistics are taken from it, and the call fails without it. All others (video, text, more
-// audio) are secondary: one that cannot be relayed is refused with port 0.
-
-// maxSecondary bounds the secondary streams of a call.
-const maxSecondary = 3
+// Each relayed m= section of a call is a stream with its own media session. The main stream, or "voice", is the first
+// enabled audio stream, or else the fax stream. DTMF, the RTP timeout and the CDR's statistics use the main stream, and
+// the call fails without it. All other streams (video, text, more audio) are secondary. A secondary stream that cannot
+// be relayed is rejected with port 0.
 
 // stream is one relayed m= section.
 type stream struct {
 	section int
 	session *media.Session
 	ports   [2]uint16       // reserved for a session that is not open yet
-	remote  [2]media.Remote // by side
-	keyTag  [2]int          // of each side's a=crypto line
+	remote  [2]media.Remote // indexed by side
+	keyTag  [2]int          // tag of each side's a=crypto line
 }
 
-// secondaryAt returns the secondary stream of a section, or nil.
+// secondaryAt returns the additional stream, such as video, at the given SDP m= section, or nil if there is none.
 func (mp *mediaPath) secondaryAt(section int) *stream {
 	for _, s := range mp.secondary {
 		if s.section == section {
@@ -35,9 +33,8 @@ func (mp *mediaPath) secondaryAt(section int) *stream {
 	return nil
 }
 
-// streamAt returns the stream that relays a section of a description whose first open
-// audio is in section audio, or nil. The voice keeps its ports when it moves to a new
-// section, as it does when a call turns to T.38.
+// streamAt returns the stream that relays an SDP's m= section, or nil. The arguments are the indexes of that section
+// and of the first enabled audio section. The main stream can move to another section, as in a switch to T.38.
 func (mp *mediaPath) streamAt(section, audio int) *stream {
 	if s := mp.secondaryAt(section); s != nil {
 		return s
@@ -48,7 +45,7 @@ func (mp *mediaPath) streamAt(section, audio int) *stream {
 	return nil
 }
 
-// openStreams yields the streams that have a session, the voice first.
+// openStreams yields the streams that have a session, starting with the main audio stream.
 func (mp *mediaPath) openStreams(yield func(*stream) bool) {
 	if mp.session == nil || !yield(&mp.stream) {
 		return
@@ -60,7 +57,7 @@ func (mp *mediaPath) openStreams(yield func(*stream) bool) {
 	}
 }
 
-// parseAudio reads a description and finds the stream that carries the call.
+// parseAudio parses an SDP and finds its main audio or fax stream.
 func parseAudio(body []byte) (media.Description, media.Media, error) {
 	d, err := media.Parse(body)
 	if err != nil {
@@ -70,15 +67,14 @@ func parseAudio(body []byte) (media.Description, media.Media, error) {
 	return d, audio, err
 }
 
-// reserveSecondary chooses ports for the streams of an offer that have none, and reports
-// whether there were any.
+// reserveSecondary reserves ports for the new secondary streams of an offer, and reports whether it added any.
 func (mp *mediaPath) reserveSecondary(from media.Side, offer []byte) (added bool) {
 	if !media.SeveralStreams(offer) {
 		return false
 	}
 	offer, err := mp.usable(from, offer)
 	if err != nil {
-		return false // whoever passes the offer on refuses it
+		return false // the offer is rejected later, when it is forwarded
 	}
 	d, audio, err := parseAudio(offer)
 	if err != nil {
@@ -88,7 +84,7 @@ func (mp *mediaPath) reserveSecondary(from media.Side, offer []byte) (added bool
 		if !m.Relayable() || mp.streamAt(m.Section, audio.Section) != nil {
 			continue
 		}
-		if len(mp.secondary) < maxSecondary {
+		if len(mp.secondary) < saved.MaxSecondary {
 			if ports, err := mp.listener.relay.ReserveSecondary(); err == nil {
 				mp.secondary, added = append(mp.secondary, &stream{section: m.Section, ports: ports}), true
 				continue
@@ -99,7 +95,7 @@ func (mp *mediaPath) reserveSecondary(from media.Side, offer []byte) (added bool
 	return added
 }
 
-// openSecondary opens the ports that secondary streams have reserved.
+// openSecondary opens the reserved ports of the call's additional media streams, such as video.
 func (mp *mediaPath) openSecondary() {
 	mp.closeSecondary(func(s *stream) bool {
 		if s.session != nil {
@@ -116,19 +112,19 @@ func (mp *mediaPath) openSecondary() {
 func (mp *mediaPath) addSecondary(from media.Side, offer []byte) {
 	if mp.relayed && mp.reserveSecondary(from, offer) {
 		mp.openSecondary()
-		// A former owner may have passed the same offer on with other ports.
+		// Raise the SDP version by one per node failover: a failed node may have used this version with other ports.
 		mp.legs[from.Other()].version += uint64(mp.epoch - firstEpoch)
 	}
 }
 
-// secondaryConfig has no limit on silence: video and text may pause as long as they like.
+// secondaryConfig returns a session config without RTP timeout, because video and text may pause for any time.
 func (mp *mediaPath) secondaryConfig() media.SessionConfig {
 	cfg := mp.sessionConfig()
 	cfg.Timeout = media.Timeout{Alarm: -1}
 	return cfg
 }
 
-// streamFailed counts and logs the error of a secondary stream, and reports whether there was one.
+// streamFailed reports whether err is non-nil. If so, it counts and logs that the secondary stream is not relayed.
 func (mp *mediaPath) streamFailed(s *stream, err error) bool {
 	if err != nil {
 		mp.count(StreamsRefused)
@@ -152,8 +148,8 @@ func (mp *mediaPath) closeSecondary(drop func(*stream) bool) {
 	})
 }
 
-// closeRefused frees the ports of secondary streams that either side has refused. While
-// the call hunts they stay, since the next gateway may take them.
+// closeRefused frees the ports of secondary streams that either side has rejected. During route failover the ports are
+// kept, since the next gateway may accept the streams.
 func (mp *mediaPath) closeRefused() {
 	if len(mp.secondary) == 0 || mp.phase == hunting {
 		return
@@ -165,8 +161,7 @@ func (mp *mediaPath) closeRefused() {
 	}
 }
 
-// chooseVoice makes the stream of a section the voice: a peer may refuse the first audio
-// stream and take the second.
+// chooseVoice selects the SDP section that carries the voice. It is not the first if a peer has rejected that stream.
 func (mp *mediaPath) chooseVoice(section int) {
 	if s := mp.secondaryAt(section); s != nil && s.session != nil {
 		mp.stream, *s = *s, mp.stream
@@ -176,7 +171,7 @@ func (mp *mediaPath) chooseVoice(section int) {
 	mp.section = section
 }
 
-// pointStream tells the session of a stream where one side has it.
+// pointStream sets a stream's remote address and SRTP keys for one side, as given in that side's SDP.
 func (mp *mediaPath) pointStream(s *stream, from media.Side, body []byte, m media.Media, signalling netip.Addr, rule media.Source) (err error) {
 	remote := m.Remote(signalling)
 	remote.Source = rule
@@ -187,7 +182,7 @@ func (mp *mediaPath) pointStream(s *stream, from media.Side, body []byte, m medi
 		return err
 	}
 	s.remote[from] = remote
-	// One port for RTP and RTCP needs both sides' consent (RFC 5761 section 5.1.1).
+	// Multiplexing RTP and RTCP on one port needs the consent of both sides (RFC 5761 section 5.1.1).
 	if other := &s.remote[from.Other()]; other.Mux && !remote.Mux {
 		other.Mux = false
 		return s.session.SetRemote(from.Other(), *other)
@@ -195,15 +190,14 @@ func (mp *mediaPath) pointStream(s *stream, from media.Side, body []byte, m medi
 	return nil
 }
 
-// forgetCallee drops what a callee has said about its media, before another one is heard.
+// forgetCallee discards the callee's media addresses and keys before the SDP of another callee is read.
 func (mp *mediaPath) forgetCallee() {
 	for s := range mp.openStreams {
 		s.remote[media.B] = media.Remote{}
 	}
 }
 
-// localize gives each relayed stream of a description its encryption towards a leg, and
-// returns our ports for media.Rewriting.
+// localize sets the SRTP keys and RTP profile in an SDP that we send to a leg. It also returns our RTP ports.
 func (mp *mediaPath) localize(to media.Side, body []byte) (_ []byte, ports []uint16, err error) {
 	rekey, err := mp.rekeys(to, body)
 	if err != nil || !rekey && len(mp.secondary) == 0 {
@@ -216,7 +210,8 @@ func (mp *mediaPath) localize(to media.Side, body []byte) (_ []byte, ports []uin
 	ports = make([]uint16, len(d.Media))
 	for i, m := range d.Media {
 		s := mp.streamAt(i, audio.Section)
-		// Where we choose the profile, the voice in a second profile would be the same offer twice.
+		// Skip a stream that differs from the main stream only in its RTP profile. We overwrite the profile, so the two
+		// streams would be identical.
 		twin := rekey && i != audio.Section && m.Type == audio.Type && m.RTP == audio.RTP
 		if s == nil || s.session == nil || !m.Relayable() || twin {
 			continue
@@ -231,20 +226,19 @@ func (mp *mediaPath) localize(to media.Side, body []byte) (_ []byte, ports []uin
 	return body, ports, nil
 }
 
-// record encodes the state of all streams; it is nil while none is open.
+// record encodes the state of all streams. It returns nil if no stream is open.
 func (mp *mediaPath) record() []byte {
 	if mp.session == nil {
 		return nil
 	}
-	states := make([]media.StreamState, 0, 1+maxSecondary)
+	states := make([]media.StreamState, 0, 1+saved.MaxSecondary)
 	for s := range mp.openStreams {
 		states = append(states, media.StreamState{Section: s.section, State: s.session.State()})
 	}
 	return media.AppendStreams(nil, states)
 }
 
-// restoreStreams opens the streams of a former owner, the first of which is the voice.
-// Only the voice's failure is an error.
+// restoreStreams reopens a call's media streams after a node failover. It fails only if the main stream cannot open.
 func (mp *mediaPath) restoreStreams(states []media.StreamState, open func(media.SessionConfig, media.State) (*media.Session, error)) error {
 	voice := states[0]
 	session, err := open(mp.sessionConfig(), voice.State)

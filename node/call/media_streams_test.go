@@ -12,7 +12,7 @@ import (
 	"tandem/sip"
 )
 
-// streamsIn are the m= lines of a body.
+// streamsIn returns the m= lines of an SDP.
 func streamsIn(body []byte) (list []string) {
 	for line := range strings.Lines(string(body)) {
 		if strings.HasPrefix(line, "m=") {
@@ -26,8 +26,8 @@ func streamsIn(body []byte) (list []string) {
 	return list
 }
 
-// TestShortAnswer: a carrier leaves refused streams out of its answers, and the caller
-// gets as many as he has offered (RFC 3264 section 6).
+// TestShortAnswer: a carrier omits rejected streams from its answers, but the caller gets as many streams as it offered
+// (RFC 3264 section 6).
 func TestShortAnswer(t *testing.T) {
 	const video = "m=video 40004 RTP/AVP 96\r\na=rtpmap:96 H264/90000\r\n"
 	bubble(t, "", "10", func(t *testing.T, w *world) {
@@ -72,12 +72,12 @@ func TestShortAnswer(t *testing.T) {
 	})
 }
 
-// videoAt is the section of a video stream.
+// videoAt returns the m= section of a video stream on the given port.
 func videoAt(port int) string {
 	return fmt.Sprintf("m=video %d RTP/AVP 96\r\na=rtpmap:96 H264/90000\r\n", port)
 }
 
-// relayAt is where an SDP of ours wants the packets of a section.
+// relayAt returns the address that an SDP from us gives for the packets of a section.
 func (w *world) relayAt(body []byte, section int) netip.AddrPort {
 	w.t.Helper()
 	d, err := media.Parse(body)
@@ -102,7 +102,7 @@ func (w *world) passesAs(payload byte, from string, relay netip.AddrPort, to str
 	_, err = out.WriteTo([]byte{0x80, payload, 0, 1, 0, 0, 0, 0, 0, 0, 0, 7, 5, 10, 0, 160}, udpAddr(relay))
 	w.check(err)
 	got := make([]byte, 100)
-	if _, _, err := in.ReadFrom(got); err != nil || got[1] != payload {
+	if _, _, err := in.ReadFrom(got); err != nil || got[1]&0x7f != payload { // the top bit is the marker
 		w.t.Errorf("what %s sends to %s does not arrive at %s", from, relay, to)
 	}
 	if timeout.Stop() {
@@ -110,8 +110,8 @@ func (w *world) passesAs(payload byte, from string, relay netip.AddrPort, to str
 	}
 }
 
-// bothWays checks a section between the caller and the first gateway, who have it at the
-// same port and were sent these descriptions.
+// bothWays checks that one stream passes in both directions between the caller and the first gateway. Both use the
+// given port. The arguments toCaller and toCallee are the SDPs that they were sent.
 func (w *world) bothWays(toCaller, toCallee []byte, section, port int) {
 	w.t.Helper()
 	caller, callee := fmt.Sprint("10.1.0.1:", port), fmt.Sprint("10.2.0.1:", port)
@@ -227,7 +227,7 @@ func TestSeveralStreams(t *testing.T) {
 	})
 }
 
-// TestHoldOutlastsMediaTimeout: missing RTP ends a call only after it has been resumed.
+// TestHoldOutlastsMediaTimeout checks that missing RTP does not end a call on hold, but does once the call is resumed.
 func TestHoldOutlastsMediaTimeout(t *testing.T) {
 	for _, direction := range []string{"inactive", "sendonly"} {
 		bubble(t, direction, "10", func(t *testing.T, w *world) {
@@ -239,15 +239,15 @@ func TestHoldOutlastsMediaTimeout(t *testing.T) {
 			}
 			w.reinvite(caller, callee)
 			if pause(15 * time.Second); w.caller.inDialog() {
-				t.Error("the silent call goes on")
+				t.Error("the silent call was not ended")
 			}
 			w.over()
 		}, func(c *Config) { c.Media.End = 10 * time.Second })
 	}
 }
 
-// TestDigitsUnderTwoNumbers: each side learns the payload type under which the other wants
-// its digits (RFC 3264 section 6.1), and the relay passes packets as they are.
+// TestDigitsUnderTwoNumbers checks sides that use different payload types for DTMF. Each side learns the other side's
+// payload type (RFC 3264 section 6.1), and the relay forwards the packets unchanged.
 func TestDigitsUnderTwoNumbers(t *testing.T) {
 	bubble(t, "", "10", func(t *testing.T, w *world) {
 		w.caller.sdp = strings.ReplaceAll(w.caller.sdp, "101", "96")
@@ -262,7 +262,7 @@ func TestDigitsUnderTwoNumbers(t *testing.T) {
 	})
 }
 
-// TestUselessAnswerToReinvite: the offerer is refused, and the call goes on as it was.
+// TestUselessAnswerToReinvite: the re-INVITE is rejected, and the call continues unchanged.
 func TestUselessAnswerToReinvite(t *testing.T) {
 	bubble(t, "", "10", func(t *testing.T, w *world) {
 		w.connect()
@@ -281,7 +281,7 @@ func TestUselessAnswerToReinvite(t *testing.T) {
 	})
 }
 
-// TestAnswerInAckIsCommitted: after a late offer only the ACK says where the caller listens.
+// TestAnswerInAckIsCommitted checks that the caller's media address is committed if it arrives only in the ACK.
 func TestAnswerInAckIsCommitted(t *testing.T) {
 	bubble(t, "", "1000", func(t *testing.T, w *world) {
 		w.caller.ackBody = w.caller.sdp

@@ -91,7 +91,7 @@ func (c *packetConn) LocalAddr() net.Addr              { return net.UDPAddrFromA
 func (c *packetConn) SetDeadline(time.Time) error      { return nil }
 func (c *packetConn) SetWriteDeadline(time.Time) error { return nil }
 
-// SetReadDeadline knows one deadline, the one that has passed.
+// SetReadDeadline supports only a deadline that has already passed.
 func (c *packetConn) SetReadDeadline(at time.Time) error {
 	if !at.IsZero() && !at.After(time.Now()) {
 		return os.ErrNoDeadline

@@ -11,40 +11,41 @@ import (
 	"testing"
 	"time"
 
+	"tandem/fsm/calls"
 	"tandem/fsm/core"
 	"tandem/media"
+	"tandem/node/call/sipbody"
 	"tandem/sip"
 )
 
-// stage is a call between two parties that do what their SDP says, and an owner that
-// dies once.
+// stage simulates a call between two parties that follow their SDP. The call's owner dies once.
 type stage struct {
 	*world
 	late, reliable bool
 	ringsFirst     bool   // a 180 comes before the early media
 	pracks         bool   // the caller requires reliable responses
-	rseq           uint32 // of the last one that he has acknowledged
-	first          int    // answer of the first gateway, who then is not the callee
+	rseq           uint32 // RSeq that the caller acknowledged last
+	first          int    // status with which the first gateway rejects the call, if it does
 
-	mu      sync.Mutex // guards the next five
-	at, n   int        // the event behind which the owner dies, and events so far
-	died    string     // that event
+	mu      sync.Mutex // guards the next five fields
+	at, n   int        // the event after which the owner dies, and the number of events so far
+	died    string     // the event after which the owner died
 	ears    map[netip.Addr]*ear
 	lost    []string
 	dead    atomic.Bool
 	changes int
 }
 
-// ear is a party's side of the media.
+// ear is the media state of one party.
 type ear struct {
-	version string         // o= of the newest SDP that it took
-	body    string         // its rest
-	to      netip.AddrPort // where it sends
-	port    int            // where it listens
+	version string         // o= line of the newest SDP that the party accepted
+	body    string         // the rest of that SDP
+	to      netip.AddrPort // where the party sends RTP
+	port    int            // where the party receives RTP
 	heard   int
-	newest  uint16          // sequence number
-	voices  map[[4]byte]int // heard by speaker; zero: a sound of the node
-	seen    map[string]bool // INVITEs that it has, by branch
+	newest  uint16          // newest sequence number received
+	voices  map[[4]byte]int // packets received per speaker; the zero key is a sound that we play
+	seen    map[string]bool // INVITEs received, by branch
 	conns   map[int]net.PacketConn
 }
 
@@ -77,7 +78,7 @@ func (s *stage) miss(format string, args ...any) {
 	s.t.Error(text)
 }
 
-// event counts a moment, and is the last one of the owner if it is his turn.
+// event counts one moment of the call, and kills the owner if this is the moment chosen for its death.
 func (s *stage) event(what string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -90,7 +91,7 @@ func (s *stage) event(what string) {
 	}
 }
 
-// pass is the network: nothing comes to a dead node, or from it.
+// pass decides whether the network delivers a packet. A dead node neither sends nor receives.
 func (s *stage) pass(from, to netip.AddrPort, raw []byte) bool {
 	if s.dead.Load() {
 		return true
@@ -113,8 +114,8 @@ func (s *stage) pass(from, to netip.AddrPort, raw []byte) bool {
 	return false
 }
 
-// hear takes the SDP of a message as a strict party does: not that of a repeated
-// request, and none that has changed without a new version (RFC 3264 section 8).
+// hear reads the SDP of a message like a strict peer. It ignores the SDP in a retransmitted request, and an SDP that
+// has changed without a new version (RFC 3264 section 8).
 func (s *stage) hear(who netip.Addr, raw []byte) {
 	head, body, _ := strings.Cut(string(raw), "\r\n\r\n")
 	if body == "" {
@@ -145,15 +146,15 @@ func (s *stage) hear(who netip.Addr, raw []byte) {
 	e.version, e.body, e.to = version, rest, audio.RTP
 }
 
-// mediaAt is where a party listens: behind some gateways each call has another media
-// server, and changes to a third one.
+// mediaAt returns a party's media address. Some gateways use a different media server for each call, and switch to yet
+// another during the call.
 func mediaAt(party netip.Addr, port int) netip.AddrPort {
 	ip := party.As4()
 	public := [4]byte{198, 51, 10*ip[1] + ip[3], byte(port / 1000)}
 	return netip.AddrPortFrom(netip.AddrFrom4(public), uint16(port))
 }
 
-// speak has each party send RTP where it was told, from where it listens.
+// speak makes each party send RTP from its own media address to the address in the SDP that it received.
 func (s *stage) speak() (stop func()) {
 	done := make(chan struct{})
 	var wg sync.WaitGroup
@@ -178,7 +179,7 @@ func (s *stage) speak() (stop func()) {
 			})
 		}
 		wg.Go(func() {
-			for n := 20000 / uint16(who.As4()[1]*who.As4()[3]); ; n++ { // each party further back than the one before
+			for n := 20000 / uint16(who.As4()[1]*who.As4()[3]); ; n++ { // each party starts lower than the one before
 				packet := append([]byte{0x80, 8, byte(n >> 8), byte(n), 0, 0, 0, 0, 0, 0, 0, 7}, make([]byte, 160)...)
 				copy(packet[12:], who.AsSlice())
 				s.mu.Lock()
@@ -206,8 +207,8 @@ func (s *stage) speak() (stop func()) {
 	}
 }
 
-// take counts a packet by the party that has signed it in speak. As some phones do, it drops one
-// with an earlier sequence number, whatever its SSRC.
+// take counts a received packet under the party that sent it. Like some phones, it drops a packet with an earlier
+// sequence number, whatever its SSRC.
 func (e *ear) take(packet []byte) {
 	sequence, who := uint16(packet[2])<<8|uint16(packet[3]), [4]byte{}
 	if [4]byte(packet[8:]) == [4]byte{0, 0, 0, 7} {
@@ -219,7 +220,7 @@ func (e *ear) take(packet []byte) {
 	}
 }
 
-// wait lets time pass; if the owner dies meanwhile, another one is there soon.
+// wait lets time pass. If the owner dies meanwhile, a new owner takes over shortly afterwards.
 func (s *stage) wait(d time.Duration) {
 	s.t.Helper()
 	for end := time.Now().Add(d); time.Now().Before(end); {
@@ -230,9 +231,10 @@ func (s *stage) wait(d time.Duration) {
 	}
 }
 
-// inherit is the takeover.
+// inherit performs the node failover.
 func (s *stage) inherit() {
 	s.node.stop()
+	s.ledger.must(s.t, &calls.Beat{}) // a real node sends one every second, so the time before its death is not an outage
 	pause(150 * time.Millisecond)
 	s.ledger.forget()
 	s.dead.Store(false)
@@ -251,8 +253,7 @@ func (s *stage) inherit() {
 	}
 }
 
-// until waits for something that has to happen within the time that a takeover and a
-// repetition take.
+// until waits for a condition that must become true within the time of a node failover and a retransmission.
 func (s *stage) until(what string, happened func() bool) {
 	s.t.Helper()
 	for range 1200 {
@@ -272,7 +273,7 @@ func (s *stage) callee() *phone {
 	return s.one
 }
 
-// cast gives the parties their media, and has them accept changes.
+// cast sets up the parties' media and makes them accept session changes.
 func (s *stage) cast() {
 	for _, p := range []*phone{s.caller, s.one, s.two} {
 		p.mu.Lock()
@@ -282,7 +283,7 @@ func (s *stage) cast() {
 			res := req.Response(200, "")
 			res.Headers.Add("Contact", "<"+p.Contact("party", sip.UDP)+">")
 			if len(req.Body) > 0 {
-				res.SetBody(sdpType, []byte(p.sdp))
+				res.SetBody(sipbody.SDP, []byte(p.sdp))
 			}
 			return res
 		}
@@ -290,7 +291,7 @@ func (s *stage) cast() {
 	}
 }
 
-// ring brings the call up.
+// ring sets up the call.
 func (s *stage) ring(status int, early bool) {
 	s.t.Helper()
 	var change []func(*sip.InviteSpec)
@@ -330,7 +331,7 @@ func (s *stage) ring(status int, early bool) {
 	s.voice("after the answer")
 }
 
-// acknowledge has the caller send his PRACKs. If the first answers an offer, his ACK does not.
+// acknowledge makes the caller send its PRACKs. If the first PRACK answers an offer, the ACK carries no answer.
 func (s *stage) acknowledge() {
 	p := s.caller
 	p.mu.Lock()
@@ -348,7 +349,7 @@ func (s *stage) acknowledge() {
 		req, err := p.dialog.Prack(res)
 		s.check(err)
 		if p.ackBody != "" {
-			req.SetBody(sdpType, []byte(p.ackBody))
+			req.SetBody(sipbody.SDP, []byte(p.ackBody))
 			p.ackBody = ""
 		}
 		_, err = p.Endpoint.Request(req, sip.Options{}, nil)
@@ -363,12 +364,12 @@ func (s *stage) answerer(p *phone) func(*sip.Request, *sip.ServerTx) {
 			return
 		}
 		res := p.state(req).response(200)
-		res.SetBody(sdpType, []byte(p.sdp))
+		res.SetBody(sipbody.SDP, []byte(p.sdp))
 		p.reply(tx, res)
 	}
 }
 
-// voice checks that both hear each other, a while after the last takeover.
+// voice checks that both parties hear each other, some time after the last node failover.
 func (s *stage) voice(when string) {
 	s.t.Helper()
 	s.wait(time.Second)
@@ -385,7 +386,7 @@ func (s *stage) voice(when string) {
 	}
 }
 
-// change has a party go to another port.
+// change makes a party move its media to another port.
 func (s *stage) change(p *phone, by sip.Method, port int) {
 	s.t.Helper()
 	s.changes++

@@ -9,10 +9,9 @@ import (
 	"tandem/sip"
 )
 
-// TestEachMoment lets the owner of a call die behind each message that it gets or sends,
-// and behind each of its commits. Nobody may lose anything: the call comes up, each
-// request of a party is answered, both hear each other by what they were told, and one
-// CDR has the length of it. With -v it prints the moments and what was lost.
+// TestEachMoment kills the owner of a call after each message that it receives or sends, and after each of its commits.
+// Nothing may be lost: the call connects, every request gets a response, both parties hear each other at the addresses
+// that they were given, and one CDR has the call's duration. With -v it prints the moments and what was lost.
 func TestEachMoment(t *testing.T) {
 	eachMoment(t, map[string]func(*stage){
 		"ringing, re-INVITEs, the caller hangs up": func(s *stage) {
@@ -84,6 +83,9 @@ func eachMoment(t *testing.T, stories map[string]func(*stage)) {
 				failed := !t.Run(fmt.Sprint(at), func(t *testing.T) {
 					synctest.Test(t, func(t *testing.T) { s = perform(t, at, story) })
 				})
+				if s == nil { // -run has skipped this moment, or the test has stopped early
+					continue
+				}
 				lost := "nothing"
 				if failed {
 					lost = strings.Join(s.lost, "; ")

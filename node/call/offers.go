@@ -1,61 +1,63 @@
 package call
 
 import (
-	"hash/fnv"
 	"log/slog"
 	"time"
 
 	"tandem/media"
+	"tandem/node/call/codecs"
+	"tandem/node/call/sipbody"
 	"tandem/sip"
 )
 
 // offerExchange passes a re-INVITE or UPDATE from one leg to the other.
 type offerExchange struct {
 	*Call
-	pending *update // nil: none
+	pending *update // the update being forwarded, or nil
 }
 
-// update is a re-INVITE or UPDATE with SDP on its way from one leg to the other.
-// One at a time (RFC 3261 section 14.1, RFC 3311 section 5.2).
+// update is a re-INVITE or UPDATE with SDP that is being forwarded from one leg to the other. A call has at most one at
+// a time (RFC 3261 section 14.1, RFC 3311 section 5.2).
 type update struct {
 	from       media.Side
 	peer       peer
-	lateOffer  bool          // the other leg's 2xx has the offer, the ACK the answer
-	answered   bool          // passed on; a late offer waits for its ACK
-	committing bool          // both sides are about to hear that it is agreed
-	waits      bool          // for the caller's first ACK, before it goes on
-	before     []byte        // SDP last sent to the other leg, if this one is refused
-	tx         *sip.ClientTx // of the request to the other leg, set by the shard
+	lateOffer  bool          // the SDP offer is in the other leg's 2xx, and the answer is in the ACK
+	answered   bool          // the 2xx was forwarded; a late offer still waits for the ACK
+	committing bool          // the confirmations to both sides wait for the commit
+	waits      bool          // not forwarded until the caller's first ACK arrives
+	before     []byte        // previous SDP sent to the other leg, restored on rejection
+	tx         *sip.ClientTx // transaction towards the other leg, set by the shard
 }
 
-// peer is a received request whose answer has to wait for the other leg's.
+// peer holds a request from one leg whose response must wait until the other leg has responded.
 type peer struct {
 	tx  *sip.ServerTx
 	req *sip.Request
 }
 
-// receive takes a re-INVITE or UPDATE. What changes nothing is answered here,
-// everything else end to end.
+// receive handles a re-INVITE or UPDATE. It is answered locally if it changes nothing, and otherwise forwarded.
 func (ex *offerExchange) receive(now time.Time, ev request) {
 	l, other := &ex.legs[ev.leg], &ex.legs[ev.leg.Other()]
-	hasSDP := isSDP(ev.req.Headers, ev.req.Body)
+	hasSDP := sipbody.IsSDP(ev.req.Headers, ev.req.Body)
 	if ev.req.Headers.Get("Allow") != "" {
 		l.update = ev.req.Headers.HasTag("Allow", "UPDATE")
 	}
 	switch {
+	case hasSDP && ev.req.Source.Transport == sip.H323 && ex.pending == nil && ex.repoint(l, ev.req.Body):
+		l.answerRefresh(now, ev, l.sent)
 	case ex.phase == ending || ex.phase == over:
 		ex.deny(ev, 481)
 	case ex.kit.tooSmall(ev.req.Headers, ex.legs[ev.leg].profile()):
 		ex.deny(ev, 422, sip.Header{Name: "Min-SE", Value: seconds(ex.params().MinSE)})
 	case !hasSDP && len(ev.req.Body) > 0:
-		ex.deny(ev, 415, readable()...)
+		ex.deny(ev, 415, sipbody.Readable()...)
 	case ev.req.Method == sip.UPDATE && !hasSDP:
-		ex.legs[ev.leg].answerRefresh(now, ev, nil) // a new Contact or a session timer, of this leg alone
+		ex.legs[ev.leg].answerRefresh(now, ev, nil) // affects only this leg: Contact or session timer
 	case ex.phase == hunting && ev.req.Method == sip.INVITE:
-		ex.glare(ev, 500) // RFC 3261 section 14.2: the first INVITE has no answer yet
+		ex.glare(ev, 500) // RFC 3261 section 14.2: the initial INVITE has not been answered yet
 	case ex.pending != nil && ex.pending.from == ev.leg:
-		ex.glare(ev, 500) // RFC 3261 section 14.2: one offer after the other
-	case ex.pending != nil || l.offering() || other.offering():
+		ex.glare(ev, 500) // RFC 3261 section 14.2: an earlier offer is still pending
+	case ex.pending != nil || ex.takeover.displaced != nil && len(ex.takeover.displaced.media) > 0 || l.offering() || other.offering():
 		ex.glare(ev, 491)
 	case ex.phase == hunting:
 		ex.earlyUpdate(now, ev)
@@ -65,14 +67,25 @@ func (ex *offerExchange) receive(now time.Time, ev request) {
 		ex.legs[ev.leg].answerRefresh(now, ev, l.sent)
 	case other.vacant():
 		l.negotiateHere(now, ev)
-	case !other.acked: // RFC 3261 section 14.1: the caller's first INVITE is not over
+	case !other.acked: // RFC 3261 section 14.1: the caller has not acknowledged our 200 yet
 		ex.pending = &update{from: ev.leg, peer: peer{tx: ev.tx, req: ev.req}, waits: true}
 	default:
-		ex.pass(ev, hasSDP)
+		ex.pass(now, ev, hasSDP)
 	}
 }
 
-// ackCame takes up the update that has waited for the caller's first ACK.
+// repoint applies an offer that changes only the RTP address of a relayed leg, and returns false for any other offer.
+// An H.323 caller with slow start reveals its address in this way, even during early media or an announcement.
+func (ex *offerExchange) repoint(l *leg, offer []byte) bool {
+	mp := &ex.media
+	remote, ok := codecs.Moved(mp.remote[l.side], l.events, offer, l.sent)
+	if ok = ok && mp.relayed && mp.session != nil && mp.session.SetRemote(l.side, remote) == nil; ok {
+		mp.remote[l.side], mp.rtp[l.side], l.changed = remote, remote.RTP, true
+	}
+	return ok
+}
+
+// ackCame resumes the re-INVITE or UPDATE that was waiting for the caller's first ACK.
 func (ex *offerExchange) ackCame(now time.Time) {
 	if u := ex.pending; u != nil && u.waits {
 		ex.pending = nil
@@ -80,8 +93,8 @@ func (ex *offerExchange) ackCame(now time.Time) {
 	}
 }
 
-// earlyUpdate takes an UPDATE with SDP before the call is answered (RFC 3311
-// section 5.1). It goes on where the other side has an agreed session as well.
+// earlyUpdate handles an UPDATE with SDP before the call is answered (RFC 3311 section 5.1). It is forwarded only if
+// the other side has completed its offer/answer exchange too.
 func (ex *offerExchange) earlyUpdate(now time.Time, ev request) {
 	f := ex.hunt.earlyFork(ex.legs[media.B].dialog.RemoteTag)
 	callerSettled := ex.setup.progress.on && ex.setup.progress.seq > 0 && ex.setup.progress.out == nil
@@ -93,20 +106,24 @@ func (ex *offerExchange) earlyUpdate(now time.Time, ev request) {
 	case !callerSettled || !ex.legs[ev.leg.Other()].update:
 		ex.acceptHere(now, ev)
 	default:
-		ex.pass(ev, true)
+		ex.pass(now, ev, true)
 	}
 }
 
-// acceptHere answers an offer of the callee's side for a caller who cannot be asked before its
-// INVITE is answered. The answer is made from the caller's own offer. The relay follows the
-// callee to its new address, so nothing changes for the caller.
+// acceptHere answers an SDP offer from the callee without forwarding it, because we cannot send an offer to the caller
+// while the caller's INVITE is unanswered. Our answer is based on the caller's original SDP. The RTP relay switches to
+// the callee's new media address, so the caller notices no change.
 func (ex *offerExchange) acceptHere(now time.Time, ev request) {
 	if ev.leg == media.A || !ex.media.relayed || ex.setup.offer == nil {
 		ex.deny(ev, 488) // the session stays as it is
 		return
 	}
 	l := &ex.legs[media.B]
-	body, err := media.Accept(ev.req.Body, ex.setup.offer)
+	known := ex.setup.offer
+	if ex.media.transcodes() { // the callee keeps its codec; if that fails, known is nil and Accept fails too
+		known, _ = media.WithFormats(known, media.Formats{ex.media.session.Format(media.B)})
+	}
+	body, err := media.Accept(ev.req.Body, known)
 	if err == nil {
 		err = ex.media.point(media.B, ev.req.Body, ev.req.Source.Addr.Addr(), l.source)
 	}
@@ -129,16 +146,8 @@ func (ex *offerExchange) glare(ev request, status int) {
 	ex.do(respond{ev.tx, res})
 }
 
-// sumOf is the hash of an SDP, the same on every node.
-func sumOf(body []byte) uint64 {
-	h := fnv.New64a()
-	h.Write(body)
-	return max(h.Sum64(), 1)
-}
-
-// pass sends the update on to the other leg. The relay is pointed anew only
-// when the other side has agreed.
-func (ex *offerExchange) pass(ev request, hasSDP bool) {
+// pass forwards the update to the other leg. The relay switches to the new addresses only after that leg accepts.
+func (ex *offerExchange) pass(now time.Time, ev request, hasSDP bool) {
 	side := ev.leg.Other()
 	other := &ex.legs[side]
 	u := &update{from: ev.leg, peer: peer{tx: ev.tx, req: ev.req}, lateOffer: !hasSDP, before: other.sent}
@@ -160,22 +169,25 @@ func (ex *offerExchange) pass(ev request, hasSDP bool) {
 			ex.deny(ev, sdpStatus(err))
 			return
 		}
-		req.SetBody(sdpType, body)
+		req.SetBody(sipbody.SDP, body)
 	}
 	if ev.req.Method == sip.INVITE && ev.req.Source.Transport != sip.UDP {
-		// Over UDP the endpoint sends the 100 much later, and until then the peer retransmits, to a
-		// survivor as well.
+		// Over UDP, the SIP endpoint sends 100 Trying later. Until then the peer keeps retransmitting the re-INVITE, so
+		// the request is not lost if this node fails.
 		ex.do(respond{ev.tx, ev.req.Response(100, "")})
 	}
 	if ex.phase == talking {
 		other.askSession(req)
 	}
+	if ev.req.Source.Transport == sip.H323 { // the device has changed its channels already, and will not repeat that
+		ex.journal.save(now)
+	}
 	ex.pending = u
 	ex.sendRequest(ask{leg: side, to: forUpdate, req: req, update: u})
 }
 
-// withdraw takes the CANCEL of a re-INVITE. It is passed on to the other leg, whose answer
-// counts: it may have agreed already (RFC 3261 section 9.1).
+// withdraw forwards the CANCEL of a re-INVITE to the other leg. That leg's response decides the outcome, because it may
+// have accepted already (RFC 3261 section 9.1).
 func (ex *offerExchange) withdraw(ev withdrawn) {
 	u := ex.pending
 	switch {
@@ -188,13 +200,13 @@ func (ex *offerExchange) withdraw(ev withdrawn) {
 	}
 }
 
-// reply takes the other leg's answer to an update.
+// reply handles the other leg's response to a forwarded update.
 func (ex *offerExchange) reply(now time.Time, ev reply) {
 	l := &ex.legs[ev.leg]
 	u := ex.pending
 	if u == nil || u.from == ev.leg || u.answered {
 		if ev.res != nil && ev.res.Status < 300 && ev.req.Method == sip.INVITE && !l.closed && (u == nil || !u.lateOffer && !u.committing) {
-			ex.do(send{l.ackTo(ev.res)}) // repeated: our ACK was lost
+			ex.do(send{l.ackTo(ev.res)}) // a retransmission: our ACK was lost
 		}
 		return
 	}
@@ -219,12 +231,12 @@ func (ex *offerExchange) reply(now time.Time, ev reply) {
 	res.Headers.Add("Allow", sip.Allow)
 	ex.legs[u.from].accept2xx(now, u.peer.req, res)
 	if body := ex.agreed(u, ev); body != nil {
-		res.SetBody(sdpType, body)
+		res.SetBody(sipbody.SDP, body)
 	}
 	ex.legs[u.from].changed, l.changed = true, true
 	u.answered = true
 	if u.lateOffer && ev.req.Method == sip.INVITE {
-		ex.do(respond{u.peer.tx, res}) // our ACK waits for the answer in theirs
+		ex.do(respond{u.peer.tx, res}) // our ACK waits for the SDP answer in the requester's ACK
 		return
 	}
 	u.committing = true
@@ -234,9 +246,10 @@ func (ex *offerExchange) reply(now time.Time, ev reply) {
 		about = append(about, send{l.ackTo(ev.res)})
 	}
 	ex.journal.afterCommit(now, about...)
+	ex.steering.follow(now) // starts or stops music on hold
 }
 
-// answers reports that a 2xx has an answer to an offer that leaves something to talk by.
+// answers reports whether a 2xx carries an SDP answer that matches the offer and has a usable audio stream.
 func answers(offer []byte, res *sip.Response) bool {
 	body, err := media.Match(offer, res.Body)
 	if err == nil {
@@ -245,28 +258,26 @@ func answers(offer []byte, res *sip.Response) bool {
 	return err == nil
 }
 
-// agreed points the relay at what both sides have agreed on and returns the SDP
-// for the side that asked.
+// agreed applies a completed offer/answer exchange to the relay, and returns the SDP for the requesting side.
 func (ex *offerExchange) agreed(u *update, ev reply) []byte {
 	if !u.lateOffer {
 		rule := ex.legs[u.from].source
 		if err := ex.media.pointOffer(u.from, u.peer.req.Body, u.peer.req.Source.Addr.Addr(), rule); err != nil {
-			ex.note(slog.LevelWarn, "offer is unusable", "leg", u.from, "err", err)
+			ex.note(slog.LevelWarn, "the SDP offer cannot be used", "leg", u.from, "err", err)
 		}
 	}
-	if !isSDP(ev.res.Headers, ev.res.Body) {
+	if !sipbody.IsSDP(ev.res.Headers, ev.res.Body) {
 		return nil
 	}
 	body, err := ex.media.carrySDP(u.lateOffer, ev.leg, ev.res.Body, ev.res.Source.Addr.Addr(), ex.legs[ev.leg].source)
 	if err != nil {
-		ex.note(slog.LevelWarn, "answer is unusable", "leg", ev.leg, "err", err)
+		ex.note(slog.LevelWarn, "the SDP answer cannot be used", "leg", ev.leg, "err", err)
 		return nil
 	}
 	return body
 }
 
-// refuse passes a refusal on. The session stays as it was, unless the other
-// leg is gone (RFC 3261 section 14.1).
+// refuse passes on the rejection of a re-INVITE or UPDATE. Only a 408 or 481 ends the call (RFC 3261 section 14.1).
 func (ex *offerExchange) refuse(now time.Time, ev reply) {
 	u := ex.pending
 	ex.pending = nil
@@ -274,7 +285,7 @@ func (ex *offerExchange) refuse(now time.Time, ev reply) {
 	ex.media.closeRefused()
 	status := ev.status()
 	if status == 401 || status == 407 || status < 400 {
-		status = 488 // credentials, redirections and useless answers are between us and the other leg
+		status = 488 // challenges, redirects and unusable answers concern only us and the other leg
 	}
 	ex.do(respond{u.peer.tx, u.peer.req.Response(status, "")})
 	if status == 481 || status == 408 {
@@ -282,7 +293,7 @@ func (ex *offerExchange) refuse(now time.Time, ev reply) {
 	}
 }
 
-// abort ends a pending update because the call ends.
+// abort rejects any unanswered re-INVITE or UPDATE with 487, because the call is ending.
 func (ex *offerExchange) abort() {
 	ex.journal.release()
 	if u := ex.pending; u != nil && !u.answered {

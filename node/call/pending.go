@@ -5,17 +5,16 @@ import (
 	"sync"
 )
 
-// pending counts the INVITEs that wait for their first commit, by the address that
-// they came from, so that one customer cannot take all the room while there is no
-// leader.
+// pending counts, per source address, the INVITEs that wait for their first commit. This keeps one customer from
+// filling the whole queue while there is no leader.
 type pending struct {
-	mu    sync.Mutex // guards all below
+	mu    sync.Mutex // guards the fields below
 	by    map[netip.Addr]int
 	total int
 }
 
-// room reports whether one more of a source may wait. The room is shared by those
-// who use it, and a share is left for the next one to come.
+// room reports whether the limit on pending INVITEs allows another one from the given source address. The limit is
+// divided equally among the active sources, with one share kept free for a new source.
 func (h *pending) room(src netip.Addr) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -26,7 +25,7 @@ func (h *pending) room(src netip.Addr) bool {
 	return h.total < maxPending && h.by[src] < max(maxPending/(sources+1), 1)
 }
 
-// add counts one of a source, or with -1 takes it off.
+// add adds n, which may be negative, to the number of waiting INVITEs from the source address src.
 func (h *pending) add(src netip.Addr, n int) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -39,7 +38,7 @@ func (h *pending) add(src netip.Addr, n int) {
 	}
 }
 
-// all is how many wait.
+// all returns the total number of INVITEs that are waiting for their first commit.
 func (h *pending) all() int {
 	h.mu.Lock()
 	defer h.mu.Unlock()

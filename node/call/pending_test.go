@@ -5,8 +5,7 @@ import (
 	"testing"
 )
 
-// TestHeldIsBounded: however many sources there are, the whole stays within its
-// bound, and each of them gets something.
+// TestHeldIsBounded checks that the total of pending INVITEs stays within its limit and that each source gets a share.
 func TestHeldIsBounded(t *testing.T) {
 	var h pending
 	for round := range maxPending {

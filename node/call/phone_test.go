@@ -8,11 +8,11 @@ import (
 	"sync"
 	"testing"
 
+	"tandem/node/call/sipbody"
 	"tandem/sip"
 )
 
-// phone is a user agent: a test calls its methods, and scripts what it does with
-// the requests that come in.
+// phone is a SIP user agent. A test calls its methods and scripts its responses to incoming requests.
 type phone struct {
 	*sip.Endpoint
 	t    *testing.T
@@ -23,20 +23,20 @@ type phone struct {
 	invite   func(req *sip.Request, tx *sip.ServerTx) // nil: the INVITE stays unanswered
 	requests []*sip.Request                           // received, in order
 	txs      []*sip.ServerTx
-	gotten   []*sip.Response // to its INVITE
+	gotten   []*sip.Response // responses to the phone's INVITE
 	tx       *sip.ClientTx
 	out      *sip.Request
 	dialog   sip.Dialog
-	byes     int             // received and answered
+	byes     int             // number of BYEs received and answered
 	bye      int             // status of the answer to its own BYE
-	again    []*sip.Response // to its re-INVITE or INFO
+	again    []*sip.Response // responses to the phone's re-INVITE or INFO
 	ackBody  string
-	forgets  bool // knows its dialogs no more
+	forgets  bool // the phone has forgotten its dialogs
 	hung     bool // has sent a BYE
 	canceled map[string]bool
-	// refuseBye makes a 407 of the answer to a BYE; nil: it gets a 200.
+	// refuseBye turns the response to a BYE into a 407. If it is nil, a BYE gets a 200.
 	refuseBye func(*sip.Response)
-	// refreshes makes the answer to an UPDATE; nil: it stays unanswered.
+	// refreshes builds the response to an UPDATE. If it is nil, an UPDATE gets no response.
 	refreshes func(req *sip.Request) *sip.Response
 }
 
@@ -70,7 +70,7 @@ func (p *phone) call(callee string, change ...func(*sip.InviteSpec)) {
 		URI: "sip:" + callee + "@" + nodeAddr, Dest: sip.Peer{Addr: netip.MustParseAddrPort(nodeAddr)},
 		From: "<sip:4930123@" + p.addr.String() + ">", To: "<sip:" + callee + "@" + nodeAddr + ">",
 		CallID: p.NewIdentifier(), FromTag: "caller", Branch: sip.Branch(p.NewIdentifier()),
-		Contact: p.Contact("caller", sip.UDP), MaxForwards: 70, ContentType: sdpType, Body: []byte(p.sdp),
+		Contact: p.Contact("caller", sip.UDP), MaxForwards: 70, ContentType: sipbody.SDP, Body: []byte(p.sdp),
 	}
 	for _, f := range change {
 		f(&spec)
@@ -104,7 +104,7 @@ func (p *phone) response(res *sip.Response, err error) {
 		p.dialog = d
 		ack := d.Ack()
 		if p.ackBody != "" {
-			ack.SetBody(sdpType, []byte(p.ackBody))
+			ack.SetBody(sipbody.SDP, []byte(p.ackBody))
 		}
 		p.send(ack)
 	}
@@ -243,13 +243,13 @@ func (p *phone) count(m sip.Method) (n int) {
 	return n
 }
 
-// says answers the newest INVITE; 18x and 2xx with SDP when withSDP.
+// says responds to the newest INVITE. If withSDP is set, a 18x or 2xx has an SDP.
 func (p *phone) says(status int, withSDP bool, change ...func(*sip.Response)) {
 	p.t.Helper()
 	req, tx := p.last(sip.INVITE)
 	res := p.state(req).response(status)
 	if withSDP {
-		res.SetBody(sdpType, []byte(p.sdp))
+		res.SetBody(sipbody.SDP, []byte(p.sdp))
 	}
 	for _, f := range change {
 		f(res)
@@ -284,7 +284,7 @@ func (p *phone) sendBye() {
 	}
 }
 
-// hangUp sends a BYE, or none when there is nothing to end.
+// hangUp sends a BYE if the phone has a dialog to end.
 func (p *phone) hangUp() {
 	p.t.Helper()
 	p.mu.Lock()
@@ -316,7 +316,7 @@ func (p *phone) asks(m sip.Method, body string) {
 	req := p.dialog.Request(m)
 	p.mu.Unlock()
 	if body != "" {
-		req.SetBody(sdpType, []byte(body))
+		req.SetBody(sipbody.SDP, []byte(body))
 	}
 	_, err := p.Endpoint.Request(req, sip.Options{}, func(res *sip.Response, err error) {
 		p.mu.Lock()
@@ -326,7 +326,7 @@ func (p *phone) asks(m sip.Method, body string) {
 			if m == sip.INVITE && res.Status < 300 {
 				ack := p.dialog.Ack()
 				if body == "" { // the 2xx has the offer
-					ack.SetBody(sdpType, []byte(p.sdp))
+					ack.SetBody(sipbody.SDP, []byte(p.sdp))
 				}
 				p.send(ack)
 			}

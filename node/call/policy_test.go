@@ -58,8 +58,7 @@ func TestMediaOff(t *testing.T) {
 	})
 }
 
-// TestTrying: over TCP the caller learns at once that we have his INVITE; over UDP
-// the commit comes first.
+// TestTrying: over TCP the caller gets 100 Trying immediately; over UDP only after the commit.
 func TestTrying(t *testing.T) {
 	for transport, want := range map[sip.Transport]string{
 		sip.UDP: "submit StartCall", sip.TCP: "submit StartCall, A 100",
@@ -181,7 +180,7 @@ func TestHostOf(t *testing.T) {
 	}
 }
 
-// TestMaxCalls: a full node refuses and says when to come back.
+// TestMaxCalls checks that a full node rejects calls with Retry-After.
 func TestMaxCalls(t *testing.T) {
 	bubble(t, "full", "10", func(t *testing.T, w *world) {
 		w.connect()

@@ -10,11 +10,12 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/media"
+	"tandem/node/call/codecs"
+	"tandem/node/call/sipbody"
 	"tandem/sip"
 )
 
-// reinvite sends a re-INVITE of the caller through to the callee, whose answer it
-// returns to him.
+// reinvite sends a re-INVITE from the caller to the callee, and returns the response that the caller gets.
 func (w *world) reinvite(offer, answer string) *sip.Response {
 	w.t.Helper()
 	before := w.one.count(sip.INVITE)
@@ -24,7 +25,7 @@ func (w *world) reinvite(offer, answer string) *sip.Response {
 		req, tx := w.one.last(sip.INVITE)
 		res := req.Response(200, "")
 		res.Headers.Add("Contact", "<"+w.one.Contact("callee", sip.UDP)+">")
-		res.SetBody(sdpType, []byte(answer))
+		res.SetBody(sipbody.SDP, []byte(answer))
 		w.one.reply(tx, res)
 		settle()
 	}
@@ -92,7 +93,7 @@ func TestFax(t *testing.T) {
 	})
 }
 
-// TestCodecs: an egress is offered what both gateways allow.
+// TestCodecs checks that a routing gateway is offered only the codecs that both gateways allow.
 func TestCodecs(t *testing.T) {
 	bubble(t, "intersection", "10", func(t *testing.T, w *world) {
 		w.ledger.profile(t, "", func(p *directory.Profile) { p.Codecs = "PCMA, PCMU, G729" })
@@ -123,7 +124,7 @@ func TestCodecs(t *testing.T) {
 		w.over()
 	})
 	bubble(t, "none: the next gateway", "10", func(t *testing.T, w *world) {
-		w.ledger.profile(t, "gw1", func(p *directory.Profile) { p.Codecs = "G729" })
+		w.ledger.profile(t, "gw1", func(p *directory.Profile) { p.Codecs, p.NoTranscoding = "G729", true })
 		w.caller.call("4420")
 		settle()
 		if w.one.count(sip.INVITE) != 0 || w.two.count(sip.INVITE) != 1 {
@@ -144,7 +145,7 @@ func TestCodecs(t *testing.T) {
 	})
 }
 
-// TestDigits: digits change their form where a gateway wants another.
+// TestDigits checks that DTMF is converted if a gateway wants another method.
 func TestDigits(t *testing.T) {
 	bubble(t, "INFO becomes events", "10", func(t *testing.T, w *world) {
 		w.ledger.profile(t, "gw1", func(p *directory.Profile) { p.DTMF = directory.DTMFRTP })
@@ -152,7 +153,7 @@ func TestDigits(t *testing.T) {
 		w.caller.mu.Lock()
 		req := w.caller.dialog.Request(sip.INFO)
 		w.caller.mu.Unlock()
-		req.SetBody(dtmfType, []byte("Signal=5\r\nDuration=100\r\n"))
+		req.SetBody(sip.DTMFType, []byte("Signal=5\r\nDuration=100\r\n"))
 		var got *sip.Response
 		_, err := w.caller.Endpoint.Request(req, sip.Options{}, func(res *sip.Response, _ error) { got = res })
 		w.check(err)
@@ -184,7 +185,7 @@ func TestDigits(t *testing.T) {
 			t.Fatalf("%d INFOs for one digit", w.one.count(sip.INFO))
 		}
 		info, _ := w.one.last(sip.INFO)
-		if string(info.Body) != "Signal=#\r\nDuration=100\r\n" || info.Headers.Get("Content-Type") != dtmfType {
+		if string(info.Body) != "Signal=#\r\nDuration=100\r\n" || info.Headers.Get("Content-Type") != sip.DTMFType {
 			t.Errorf("INFO has %q", info.Body)
 		}
 		w.caller.sendBye()
@@ -193,23 +194,23 @@ func TestDigits(t *testing.T) {
 	for body, want := range map[string]byte{
 		"Signal=5\r\nDuration=160": '5', "Signal= *\r\n": '*', "signal=11\n": '#', "Signal=d": 'D', "Signal=55": 0, "Duration=100": 0, "": 0,
 	} {
-		if d, ok := readDigit("application/dtmf-relay; x=y", body); ok != (want != 0) || d.Key != want {
+		if d, ok := sipbody.ReadDigit("application/dtmf-relay; x=y", body); ok != (want != 0) || d.Key != want {
 			t.Errorf("%q is %q", body, d.Key)
 		}
 	}
-	if d, ok := readDigit("application/dtmf", "7\r\n"); !ok || d.Key != '7' {
+	if d, ok := sipbody.ReadDigit("application/dtmf", "7\r\n"); !ok || d.Key != '7' {
 		t.Error("application/dtmf is not read")
 	}
-	if _, ok := readDigit("text/plain", "7"); ok {
+	if _, ok := sipbody.ReadDigit("text/plain", "7"); ok {
 		t.Error("any text is a digit")
 	}
 }
 
-// TestInterrupt: whose silence ends a call.
+// TestInterrupt checks which side's missing RTP ends a call.
 func TestInterrupt(t *testing.T) {
 	for name, tc := range map[string]struct {
 		mode directory.InterruptMode
-		talk string // who goes on
+		talk string // who keeps sending RTP
 		ends bool
 	}{
 		"both, one talks":        {directory.InterruptBoth, "10.1.0.1:40000", false},
@@ -244,7 +245,7 @@ func TestInterrupt(t *testing.T) {
 	}
 }
 
-// TestMediaModes: whether RTP passes through us is both gateways' choice.
+// TestMediaModes checks how the settings of both gateways decide whether RTP is relayed.
 func TestMediaModes(t *testing.T) {
 	for _, tc := range []struct {
 		a, b directory.MediaMode
@@ -253,7 +254,7 @@ func TestMediaModes(t *testing.T) {
 		{directory.MediaAuto, directory.MediaAuto, true}, {directory.MediaOff, directory.MediaAuto, false}, {directory.MediaAuto, directory.MediaOff, false},
 		{directory.MediaOff, directory.MediaOn, true}, {directory.MediaMustOn, directory.MediaOff, true}, {directory.MediaOff, directory.MediaOff, false},
 	} {
-		if relays(tc.a, tc.b) != tc.want {
+		if codecs.Relays(tc.a, tc.b) != tc.want {
 			t.Errorf("%d with %d: relayed %v", tc.a, tc.b, !tc.want)
 		}
 	}
@@ -274,7 +275,7 @@ func TestMediaModes(t *testing.T) {
 	})
 }
 
-// TestResend: an INVITE is repeated by its gateway's list.
+// TestResend checks that an INVITE is retransmitted at the intervals that its gateway configures.
 func TestResend(t *testing.T) {
 	bubble(t, "list", "10", func(t *testing.T, w *world) {
 		w.ledger.profile(t, "gw1", func(p *directory.Profile) { p.Resend = "200, 300" })

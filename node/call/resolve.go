@@ -10,27 +10,26 @@ import (
 	"tandem/sip"
 )
 
-// A peer may write host names where we need addresses: into Contact, Record-Route and SDP. A
-// call's step never waits, so a message with a name that is not in the cache waits before its
-// call, and the call's later messages wait behind it. Where a name has no address, the one that
-// the message came from stands in.
+// A peer may use host names in Contact, Record-Route and SDP. Call processing must never block, so a message with an
+// uncached name is held back ("parked") until the DNS lookup finishes. Later messages of the call wait behind it. If a
+// name does not resolve, the message's source address is used instead.
 
 const (
-	// maxParked messages of a call may wait. With one more, all go on unresolved.
+	// maxParked limits a call's SIP messages that wait for DNS. At the limit, they are processed without the result.
 	maxParked = 32
-	// maxHostNames of one SDP are looked up.
+	// maxHostNames limits the host names that are looked up per SDP.
 	maxHostNames = 4
-	// anyPort keeps the lookup of a media host from asking for SIP's SRV records.
+	// anyPort is appended to a media host name so that its lookup does not query SIP SRV records.
 	anyPort = ":0"
 )
 
-// resolved says that the name which a call's messages wait for has been looked up.
+// resolved is the event that signals the end of the DNS lookup that a call's messages are waiting for.
 type resolved struct{}
 
-// received is the part of a SIP message that may have host names.
+// received holds the parts of a SIP message that may contain host names.
 type received struct {
 	hop    string
-	body   *[]byte // nil: it has no offer or answer
+	body   *[]byte // nil if the message has no SDP offer or answer
 	source sip.Peer
 }
 
@@ -62,8 +61,8 @@ func receivedIn(ev event) (m received, ok bool) {
 	return m, true
 }
 
-// park reports that a message has to wait for a name. If it need not, its SDP has
-// addresses in the place of names.
+// park sets a SIP message aside and returns true if the message must wait for a DNS lookup. Otherwise it replaces the
+// host names in the message's SDP with IP addresses and returns false.
 func (s *shard) park(it item) bool {
 	m, ok := receivedIn(it.ev)
 	if !ok {
@@ -79,18 +78,18 @@ func (s *shard) park(it item) bool {
 	return true
 }
 
-// unpark delivers the messages of a call that have waited. They may wait for a further name.
+// unpark delivers the SIP messages that a call queued during a DNS lookup. mayWait lets them wait for another lookup.
 func (s *shard) unpark(id core.CallID, mayWait bool) {
 	items := s.parked[id]
 	delete(s.parked, id)
 	for _, it := range items {
-		if it.hurried = !mayWait; s.control.listener(it.listener.ip) == it.listener { // else the address has left
+		if it.hurried = !mayWait; s.control.listener(it.listener.ip) == it.listener { // otherwise the listener is gone
 			s.deliver(it)
 		}
 	}
 }
 
-// resolve looks the names of a message up, and reports that none of them is pending.
+// resolve looks up the host names in a message. It returns false if a lookup is still pending.
 func (s *shard) resolve(id core.CallID, m received, mayWait bool) bool {
 	source, pending, names, missing := m.source.Addr.Addr().Unmap(), false, 0, false
 	find := func(name string, by sip.Transport) (at netip.AddrPort) {
@@ -126,8 +125,8 @@ func (s *shard) resolve(id core.CallID, m received, mayWait bool) bool {
 	return true
 }
 
-// find returns the address of a name that a peer has written: the peer's own if the name has
-// that one, since a dialog lives on one host of a pool, and else the best of its family.
+// find resolves a host name from a peer's SIP message. If the peer's own IP address is among the results, find returns
+// it, because only that server knows the dialog. Otherwise it returns the first address of the same IP version.
 func (k *kit) find(name string, by sip.Transport, peer netip.Addr, done func()) (at netip.AddrPort, pending bool) {
 	addrs, pending := k.cfg.Gateways.Find(name, strings.ToLower(by.String()), done)
 	i := slices.IndexFunc(addrs, func(a netip.AddrPort) bool { return a.Addr() == peer })
@@ -140,11 +139,11 @@ func (k *kit) find(name string, by sip.Transport, peer netip.Addr, done func()) 
 	return addrs[i], false
 }
 
-// locate returns the address of a URI that a peer has named, and whether it has one.
+// locate resolves a URI that a peer has sent to an IP address and port. It returns false if no address is known.
 func (k *kit) locate(uri string, peer sip.Peer) (netip.AddrPort, bool) {
 	name, by := sip.NamedHop(uri, peer.Transport)
 	if name == "" {
-		return literal(uri)
+		return sip.LiteralHost(uri)
 	}
 	at, _ := k.find(name, by, peer.Addr.Addr().Unmap(), nil)
 	return at, at.IsValid()

@@ -77,7 +77,7 @@ func TestAddressesNeedNoLookup(t *testing.T) {
 	}
 }
 
-// A carrier's element that we have never dialled is known by the tag that it repeats.
+// A carrier's server that we have never dialled is recognised because its messages carry our tag.
 func TestOurTagsAreRecognised(t *testing.T) {
 	bubble(t, "", "10", func(t *testing.T, w *world) {
 		w.connect()

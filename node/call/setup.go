@@ -10,48 +10,49 @@ import (
 	"time"
 
 	"tandem/cluster"
-	"tandem/cluster/wire"
 	"tandem/fsm"
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/media"
+	"tandem/node/call/callerid"
+	"tandem/node/call/legid"
+	"tandem/node/call/saved"
+	"tandem/node/call/sipbody"
+	"tandem/node/call/verdict"
 	"tandem/sip"
 )
 
-// Bounds of what the record of a call can hold; they are those of package fsm.
+// Size limits that package fsm sets for the record of a call.
 const (
 	maxOffer  = calls.MaxSDP
 	maxInvite = calls.MaxInvite
-	maxRaw    = core.MaxRaw // numbers as received, Call-IDs
+	maxRaw    = core.MaxRaw // maximum length of a Call-ID or of a number as received
 )
 
-// sdpType is the only body that is understood.
-const sdpType = "application/sdp"
-
-// setup serves the caller's INVITE, from its arrival to the ACK of its answer. It commits
+// setup handles the caller's INVITE, from its arrival until the caller acknowledges the 200. It commits the commands
 // StartCall and AnswerCall.
 type setup struct {
 	*Call
 	invite     sip.InviteState
-	tx         *sip.ServerTx // nil: the transaction is not here
-	replied    bool          // some response went out
-	final      bool          // a final one did
-	pass       sip.Headers   // of the INVITE, that a survivor needs as well
-	progress   progress      // of 18x
-	offer      []byte        // its SDP
-	settled18x bool          // it had none, and the answer came with the PRACK of a 18x
-	late       bool          // it had none: B's 200 has the offer, the caller's ACK the answer
+	tx         *sip.ServerTx // nil if this node does not have the transaction
+	replied    bool          // a response has been sent
+	final      bool          // a final response has been sent
+	pass       sip.Headers   // headers of the INVITE that a new owner needs too
+	progress   progress      // state of reliable 18x responses
+	offer      []byte        // SDP of the INVITE
+	settled18x bool          // the INVITE had no SDP, and the caller's SDP answer came in a PRACK
+	late       bool          // late offer: the SDP offer is in the callee's 200, the answer in the caller's ACK
 	arrived    time.Time
 	warning    string         // why the INVITE cannot be used (RFC 3261 section 20.43)
 	answer     *sip.Response  // our 200
-	earlyBye   *deferredBye   // a BYE that came while AnswerCall was under way
-	earlyEnd   core.EndReason // a decision that came then
+	earlyBye   *deferredBye   // a BYE that arrived while AnswerCall was being committed
+	earlyEnd   core.EndReason // why we decided to end the call while AnswerCall was being committed
 
-	startBy  deadline // StartCall takes too long
-	answerBy deadline // AnswerCall takes too long
-	ackBy    deadline // the caller's ACK is missing
-	resendAt deadline // a reliable 18x is retransmitted
+	startBy  deadline // timeout for committing StartCall
+	answerBy deadline // timeout for committing AnswerCall
+	ackBy    deadline // timeout for the caller's ACK
+	resendAt deadline // when to retransmit a reliable 18x
 }
 
 func (s *setup) advance(now time.Time) {
@@ -67,10 +68,9 @@ func (s *setup) advance(now time.Time) {
 	}
 }
 
-// open takes the INVITE: what can be seen without the state machine is refused
-// here, everything else is its decision (commit 1).
+// open handles the initial INVITE. It rejects a malformed INVITE locally, and otherwise proposes StartCall.
 func (s *setup) open(now time.Time, ev invite) {
-	if s.phase != 0 { // repeated: the transaction was lost with a former owner
+	if s.phase != 0 { // a retransmission; the transaction was lost with the former owner
 		if s.tx == nil && !s.final {
 			s.tx = ev.tx
 		}
@@ -79,8 +79,8 @@ func (s *setup) open(now time.Time, ev invite) {
 	s.phase = starting
 	s.arrived = now
 	s.tx = ev.tx
-	s.invite = ev.req.Invite(s.kit.names.toTag(s.id))
-	s.pass = keptHeaders(ev.req.Headers)
+	s.invite = ev.req.Invite(s.kit.names.ToTag(s.id))
+	s.pass = callerid.KeptHeaders(ev.req.Headers)
 	s.count(Received)
 	start, status := s.read(ev.req)
 	if status != 0 {
@@ -95,16 +95,25 @@ func (s *setup) open(now time.Time, ev invite) {
 	}
 }
 
-// read takes out of an INVITE what StartCall needs. A status other than 0 says
-// that the INVITE cannot be used.
+// read builds StartCall from an INVITE. A non-zero result is the SIP status with which to reject the INVITE.
 func (s *setup) read(req *sip.Request) (*calls.StartCall, int) {
 	start := &calls.StartCall{
 		Call: s.id, Source: fsmAddr(req.Source.Addr), SourceVia: strings.ToLower(req.Source.Transport.String()),
 		SIPCallID: req.CallID, Caller: callerOf(req), Callee: calleeOf(req), ServiceAddr: s.listener.ip.String(),
 		Phone: req.User, Ingress: req.Gateway, Over: req.Over,
 	}
+	from, forwarded := s.listener.Forwarded(req)
+	if forwarded {
+		s.count(Forwarded)
+		start.Forwarded, start.Target, start.SIPCallID = from.Call, from.Candidate, "" // customers must not see the Call-ID
+	}
+	if req.Headers.Get("Replaces") != "" {
+		if status := s.steering.readReplaces(req, start); status != 0 {
+			return start, status
+		}
+	}
 	switch {
-	case req.MaxForwards < 2: // one hop is ours
+	case req.MaxForwards < 2: // forwarding the INVITE uses up one hop
 		return start, 483
 	case start.Callee == "", len(start.Callee) > maxRaw, len(start.Caller) > maxRaw:
 		return start, 484
@@ -112,7 +121,7 @@ func (s *setup) read(req *sip.Request) (*calls.StartCall, int) {
 		return start, 400
 	case len(req.Body) > maxOffer:
 		return start, 413
-	case s.loops(req, start.Callee):
+	case !forwarded && s.loops(req, start.Callee):
 		return start, 482
 	case s.legs[media.A].breaksSIPS():
 		s.warning = `380 ` + s.listener.host() + ` "SIPS Not Allowed"` // RFC 5630
@@ -124,7 +133,7 @@ func (s *setup) read(req *sip.Request) (*calls.StartCall, int) {
 	switch _, err := s.invite.Dialog(s.contactA()); {
 	case errors.Is(err, sip.ErrDialogSize):
 		return start, 513
-	case err != nil: // nowhere to send a BYE to
+	case err != nil: // the INVITE gives no address to send a BYE to
 		return start, 400
 	}
 	if len(req.Body) > 0 {
@@ -132,8 +141,8 @@ func (s *setup) read(req *sip.Request) (*calls.StartCall, int) {
 			return start, status
 		}
 	}
-	who := readIdentity(req.From, req.To, req.Headers)
-	start.Identity = who.choices()
+	who := callerid.ReadIdentity(req.From, req.To, req.Headers)
+	start.Identity = who.Choices()
 	start.Offer, s.late = s.offer, s.offer == nil
 	s.media.reserve()
 	rand.Read(s.media.salt[:]) // never fails
@@ -144,21 +153,21 @@ func (s *setup) read(req *sip.Request) (*calls.StartCall, int) {
 	return start, 0
 }
 
-// loops reports an INVITE of ours that has come back with the number that it left
-// with, from where the call itself came from (RFC 3261 section 16.3, item 4). With another
-// number it is a spiral, which Max-Forwards ends; so it is from elsewhere, where a proxy
-// knows that the number is with us and another ingress leads to other gateways.
+// loops reports whether req is our own INVITE coming back in a loop (RFC 3261 section 16.3, item 4). It is a loop if
+// the called number is unchanged and the source is that of the original call. Otherwise it is a spiral, which only
+// Max-Forwards limits. For example, a proxy may send the call back because it knows that we serve the number. The call
+// then arrives through the proxy's mapping gateway, which may have different routes.
 func (s *setup) loops(req *sip.Request, callee string) bool {
-	nm, ok := s.kit.names.parse(req.CallID)
-	if !ok || nm.label != labelCallID {
+	nm, ok := s.kit.names.Parse(req.CallID)
+	if !ok || nm.Label != legid.LabelCallID {
 		return false
 	}
-	rec, ok := s.kit.cfg.Records.Call(nm.call)
-	return ok && rec.Source.IP == fsmAddr(req.Source.Addr).IP && int(nm.candidate) < len(rec.Candidates) && digitsOf(rec.Candidates[nm.candidate].Callee) == digitsOf(callee)
+	rec, ok := s.kit.cfg.Records.Call(nm.Call)
+	return ok && rec.Source.IP == fsmAddr(req.Source.Addr).IP && int(nm.Candidate) < len(rec.Candidates) && callerid.DigitsOf(rec.Candidates[nm.Candidate].Callee) == callerid.DigitsOf(callee)
 }
 
 func (s *setup) readOffer(req *sip.Request, start *calls.StartCall) int {
-	if !isSDP(req.Headers, req.Body) {
+	if !sipbody.IsSDP(req.Headers, req.Body) {
 		return 415
 	}
 	audio, err := s.media.checkOffer(media.A, req.Body)
@@ -172,7 +181,7 @@ func (s *setup) readOffer(req *sip.Request, start *calls.StartCall) int {
 	return 0
 }
 
-// sdpStatus is the answer to SDP that cannot be used (RULES.md, Refusals).
+// sdpStatus returns the SIP status for an unusable SDP (RULES.md, Refusals).
 func sdpStatus(err error) int {
 	if errors.Is(err, media.ErrSDP) {
 		return 400
@@ -180,20 +189,20 @@ func sdpStatus(err error) int {
 	return 488
 }
 
-// callerOf returns the calling number as received: the user part of From, or of
-// P-Asserted-Identity where From names nobody.
+// callerOf returns the calling number as received. It is the user part of From or, if From identifies no caller, the
+// user part of P-Asserted-Identity.
 func callerOf(req *sip.Request) string {
 	from, err := sip.ParseAddress(req.From)
 	if err == nil && from.URI.User != "" && !strings.EqualFold(from.URI.User, "anonymous") {
-		return subscriber(from.URI)
+		return callerid.Subscriber(from.URI)
 	}
-	if pai := people(req.Headers, "P-Asserted-Identity"); len(pai) > 0 {
-		return pai[0].user
+	if pai := callerid.People(req.Headers, "P-Asserted-Identity"); len(pai) > 0 {
+		return pai[0].User
 	}
 	if err != nil {
 		return ""
 	}
-	return subscriber(from.URI)
+	return callerid.Subscriber(from.URI)
 }
 
 // calleeOf returns the called number as received.
@@ -202,12 +211,11 @@ func calleeOf(req *sip.Request) string {
 	if err != nil {
 		return ""
 	}
-	return subscriber(uri)
+	return callerid.Subscriber(uri)
 }
 
-// trying tells the caller that we have its INVITE. Over UDP it waits for the commit, however
-// long that takes: the caller must keep retransmitting until then, or the INVITE would be lost
-// with this node.
+// trying sends 100 Trying. Over UDP it is called only after StartCall is committed, however long that takes. The caller
+// must keep retransmitting until then, so that the INVITE is not lost if this node fails.
 func (s *setup) trying() {
 	if !s.replied && !s.final && s.tx != nil {
 		s.replied = true
@@ -215,10 +223,10 @@ func (s *setup) trying() {
 	}
 }
 
-// started takes the outcome of StartCall.
+// started handles the result of StartCall.
 func (s *setup) started(now time.Time, start *calls.StartCall, ev committed) {
 	s.startBy.stop()
-	late := s.phase != starting // cancelled or timed out: never dialled
+	late := s.phase != starting // the call was cancelled or timed out, so it is not dialled
 	switch {
 	case ev.err != nil:
 		if !late {
@@ -229,10 +237,10 @@ func (s *setup) started(now time.Time, start *calls.StartCall, ev committed) {
 			s.unheard(now)
 		}
 	case ev.result.Code == core.CallExists && !s.ours():
-		s.phase = over // a retransmission: the node that has the call answers it
+		s.phase = over // the INVITE was a retransmission; the call's owner responds to it
 	case ev.result.Code == core.OK || ev.result.Code == core.CallExists:
 		if ev.result.Plan == nil {
-			s.note(slog.LevelError, "plan is missing", "code", ev.result.Code)
+			s.note(slog.LevelError, "the call was admitted without a list of routes", "code", ev.result.Code)
 			s.refuse(500, 41, 0)
 			s.phase = over
 			return
@@ -250,22 +258,22 @@ func (s *setup) started(now time.Time, start *calls.StartCall, ev committed) {
 		s.trying()
 		s.count(Placed)
 		s.phase = hunting
-		s.hunt.proceed(now)
+		s.announcer.dial(now)
 	default:
 		if !late {
-			s.refusedByState(start, ev.result)
+			s.refusedByState(now, start, ev.result)
 		}
 		s.phase = over
 	}
 }
 
-// ours reports that the state says the call is this node's.
+// ours reports whether the replicated state assigns the call to this node.
 func (s *setup) ours() bool {
 	rec, ok := s.kit.cfg.Records.Call(s.id)
 	return ok && rec.Owner == s.kit.cfg.Node
 }
 
-// notStarted answers a caller whose StartCall did not commit.
+// notStarted rejects a call whose StartCall did not commit.
 func (s *setup) notStarted(err error) {
 	if errors.Is(err, cluster.ErrTimeout) {
 		s.count(RefusedLate)
@@ -276,21 +284,22 @@ func (s *setup) notStarted(err error) {
 	s.refuseHere(503, core.EndOverload, nil)
 }
 
-// refusedByState answers a caller whom the state machine refused, with the status that its
-// ingress maps that to. The CDR has been written with the refusal.
-func (s *setup) refusedByState(start *calls.StartCall, r fsm.Result) {
+// refusedByState sends the failure response for a call that the state machine rejected. The mapping gateway's cause
+// mapping is applied to the response. The state machine has already written the CDR.
+func (s *setup) refusedByState(now time.Time, start *calls.StartCall, r fsm.Result) {
 	s.count(RefusedState)
-	answer := refusal(r.Code)
+	answer := verdict.Refusal(r.Code)
 	wait := time.Duration(0)
 	if answer.RetryAfter {
 		wait = s.kit.cfg.RetryAfter
 	}
-	status, cause := int(answer.Status), answer.Q850
-	status, cause = mapped(&directory.Profile{Causes: s.kit.cfg.Policy.Causes(start)}, status, cause)
+	s.plan = s.kit.cfg.Policy.Sender(start)
+	status, cause := verdict.Mapped(&s.plan.Profile, int(answer.Status), answer.Q850)
+	s.announcer.explain(now, core.Refusal{Status: uint16(status), Q850: cause, Reason: answer.Reason})
 	s.refuse(status, cause, wait)
 }
 
-// commitTimedOut gives up on StartCall. A plan that still comes is voided.
+// commitTimedOut rejects a call with 504 because StartCall was not committed in time. The call is never dialled.
 func (s *setup) commitTimedOut(now time.Time) {
 	if s.phase != starting {
 		return
@@ -300,12 +309,11 @@ func (s *setup) commitTimedOut(now time.Time) {
 	s.teardown.giveUp(now, core.EndCommitTimeout, 504, 102)
 }
 
-// firstEpoch is that of a call in its first owner's hands.
+// firstEpoch is the epoch of a call that has never changed its owner.
 const firstEpoch core.Epoch = 1
 
-// unheard ends a call whose StartCall may have committed without our learning it: its money
-// would be reserved for ever. A StartCall that comes later than this end does not count: its
-// number is below those that still may (RULES.md, rule 4).
+// unheard ends a call whose StartCall command timed out. That command may still commit and reserve money, so an EndCall
+// is submitted. If the EndCall commits first, the state machine ignores the StartCall (RULES.md, rule 4).
 func (s *setup) unheard(now time.Time) {
 	if s.teardown.end == nil {
 		s.teardown.giveUp(now, core.EndCommitTimeout, 504, 102)
@@ -314,30 +322,29 @@ func (s *setup) unheard(now time.Time) {
 	s.void(now)
 }
 
-// void ends a plan that came too late.
+// void ends a call whose routing plan (the result of StartCall) arrived too late to be dialled.
 func (s *setup) void(now time.Time) {
 	s.count(Voided)
 	s.teardown.submitEnd(now)
 }
 
-// refuseHere answers a call that the state machine has not seen, and has it
-// reported to the cluster in a batch.
+// refuseHere rejects a call on this node, without a StartCall. Such rejections are reported to the cluster in batches.
 func (s *setup) refuseHere(status int, reason core.EndReason, start *calls.StartCall) {
 	wait := time.Duration(0)
 	if reason == core.EndOverload {
 		wait = s.kit.cfg.RetryAfter
 	}
-	s.refuse(status, causeOf(status), wait)
+	s.refuse(status, sip.CauseOf(status), wait)
 	r := calls.Refused{Source: fsmAddr(s.invite.Source.Addr), Reason: reason, Count: 1, Status: uint16(status), Detail: s.teardown.detail}
-	if start != nil {
+	if r.Protocol = directory.ProtocolOf(strings.ToLower(s.invite.Source.Transport.String())); start != nil {
 		r.Caller, r.Callee = start.Caller, start.Callee
 		s.phase = over
 	}
 	s.do(report{r})
 }
 
-// refuse gives the caller's INVITE its final answer. Only a wait of more than
-// zero sends Retry-After: with it, the caller stops using the whole trunk.
+// refuse sends the final failure response to the caller's INVITE. It adds Retry-After only if wait is positive, because
+// that header makes the caller stop using the whole trunk.
 func (s *setup) refuse(status int, cause uint8, wait time.Duration) {
 	if s.final {
 		return
@@ -353,7 +360,7 @@ func (s *setup) refuse(status int, cause uint8, wait time.Duration) {
 	}
 	switch {
 	case status == 415:
-		res.Headers = append(res.Headers, readable()...)
+		res.Headers = append(res.Headers, sipbody.Readable()...)
 	case status == 422:
 		res.Headers.Add("Min-SE", seconds(s.params().MinSE))
 	case status < 400:
@@ -364,11 +371,11 @@ func (s *setup) refuse(status int, cause uint8, wait time.Duration) {
 	s.do(respond{s.tx, res})
 }
 
-// refusalTo makes a final response with its Q.850 cause (RFC 3326).
+// refusalTo builds a failure response with a Q.850 cause in its Reason header (RFC 3326).
 func refusalTo(s *sip.InviteState, status int, cause uint8, wait time.Duration) *sip.Response {
 	res := s.Response(status)
-	if cause = cmp.Or(cause, causeOf(status)); cause != 0 {
-		res.Headers.Add("Reason", "Q.850;cause="+strconv.Itoa(int(cause)))
+	if cause = cmp.Or(cause, sip.CauseOf(status)); cause != 0 {
+		res.Headers = append(res.Headers, sip.ReasonHeader(cause))
 	}
 	if wait > 0 {
 		res.Headers.Add("Retry-After", strconv.Itoa(int(wait/time.Second)))
@@ -376,20 +383,16 @@ func refusalTo(s *sip.InviteState, status int, cause uint8, wait time.Duration) 
 	return res
 }
 
-// inviteRecord returns nil when the INVITE cannot be kept.
+// inviteRecord encodes the INVITE for the call's record. It returns nil if the INVITE is too large.
 func (s *setup) inviteRecord() []byte {
-	r := inviteRecord{listener: s.listener.ip, pass: s.pass, invite: s.invite, ports: s.media.ports, salt: s.media.salt}
+	r := saved.Invite{Listener: s.listener.ip, Pass: s.pass, Invite: s.invite, Ports: s.media.ports, Salt: s.media.salt}
 	for _, st := range s.media.secondary {
-		r.secondary = append(r.secondary, media.StreamState{Section: st.section, State: media.State{Port: st.ports}})
+		r.Secondary = append(r.Secondary, media.StreamState{Section: st.section, State: media.State{Port: st.ports}})
 	}
-	e := wire.Encoder(make([]byte, 0, usualRecord))
-	if r.wire(e); e.Err() != nil {
-		return nil
-	}
-	return e.Buffer()
+	return r.Encode()
 }
 
-// callerFlow is the way that the caller's INVITE has come by.
+// callerFlow returns the flow (service address, source and connection) over which the caller's INVITE arrived.
 func (s *setup) callerFlow() directory.Flow {
 	f := directory.Flow{ServiceAddr: s.listener.ip.String(), Peer: fsmAddr(s.invite.Source.Addr)}
 	if s.invite.Source.Transport.Stream() {

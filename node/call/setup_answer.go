@@ -9,18 +9,20 @@ import (
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
 	"tandem/media"
+	"tandem/node/call/refer"
+	"tandem/node/call/sipbody"
 	"tandem/sip"
 )
 
-// ackSoon is how long an ACK over UDP may take if nothing else has come from the caller: our
-// 200 has gone out five times by then.
+// ackSoon is a shortened timeout for the ACK of our 200. It applies over UDP if the caller has sent nothing but its
+// INVITE. It is long enough to send the 200 five times.
 const ackSoon = 8 * time.Second
 
 // ackTime is how long the caller may take to acknowledge our 200: 64*T1.
 const ackTime = 32 * time.Second
 
-// win takes the 200 that answers the call. Its media path opens at once; the caller gets its
-// 200 after the commit, and until then B repeats its 200.
+// win handles the callee's 200 OK. The media path opens immediately, but the caller gets its 200 only after the answer
+// has been committed. Until then, the callee retransmits its 200.
 func (s *setup) win(now time.Time, t *attempt, res *sip.Response) {
 	t.done = true
 	s.hunt.cancelPending(elsewhere())
@@ -29,15 +31,15 @@ func (s *setup) win(now time.Time, t *attempt, res *sip.Response) {
 	s.hunt.stopTimers()
 	dialog, err := sip.NewClientDialog(t.req, res)
 	if err != nil {
-		// Somebody may be listening there: another callee would be the second one.
-		s.note(slog.LevelWarn, "answer makes no dialog that can be kept", "gateway", t.cdr.Gateway, "err", err)
+		// The 2xx is unusable, but the callee may have picked up. End the call instead of trying another gateway.
+		s.note(slog.LevelWarn, "cannot create a dialog from the answer", "gateway", t.cdr.Gateway, "err", err)
 		s.hunt.endFork(res, t.offerless)
 		s.teardown.abandon(now, core.EndFailed, 502, 38)
 		return
 	}
 	candidate := &s.plan.Candidates[t.candidate]
 	s.hunt.completeDialog(&dialog, candidate)
-	if f := t.forks[dialog.RemoteTag]; f != nil { // requests have gone to and fro already
+	if f := t.forks[dialog.RemoteTag]; f != nil { // continue the CSeq numbers of the early dialog
 		dialog.LocalSeq, dialog.RemoteSeq = max(dialog.LocalSeq, f.dialog.LocalSeq), f.dialog.RemoteSeq
 	}
 	b := &s.legs[media.B]
@@ -46,21 +48,29 @@ func (s *setup) win(now time.Time, t *attempt, res *sip.Response) {
 	b.keepSession(now, res)
 	body, err := s.answerBody(t, res)
 	if err != nil {
-		s.note(slog.LevelWarn, "answer has unusable sdp", "gateway", t.cdr.Gateway, "err", err)
+		s.note(slog.LevelWarn, "the SDP in the callee's answer cannot be used", "gateway", t.cdr.Gateway, "err", err)
 		s.teardown.explain("%s", sdpDetail("callee at gateway "+t.cdr.Gateway, err))
 		b.sendBye(nil)
 		s.teardown.abandon(now, core.EndRejected, 488, 88)
 		return
 	}
+	s.commitAnswer(now, t, res.Status, body)
+}
+
+// commitAnswer prepares the 2xx for the caller, with the given SDP, and proposes AnswerCall.
+func (s *setup) commitAnswer(now time.Time, t *attempt, status int, body []byte) {
 	s.dialogA()
-	s.hunt.winner, s.credit.answeredAt, s.answer = t, now, s.invite.Response(res.Status)
+	s.hunt.winner, s.credit.answeredAt, s.answer = t, now, s.invite.Response(status)
 	s.answer.Headers.Add("Allow", sip.Allow)
+	if isPhone(s.plan.Ingress) {
+		s.answer.Headers = append(s.answer.Headers, refer.Capabilities()...)
+	}
 	s.addContact(s.answer)
 	s.legs[media.A].answered = s.invite.CSeq
 	s.legs[media.A].update = s.pass.HasTag("Allow", "UPDATE")
 	s.legs[media.A].grantSession(now, s.pass, s.answer)
 	if len(body) > 0 {
-		s.answer.SetBody(sdpType, body)
+		s.answer.SetBody(sipbody.SDP, body)
 	}
 	s.phase = answering
 	s.media.closeRefused()
@@ -68,15 +78,16 @@ func (s *setup) win(now time.Time, t *attempt, res *sip.Response) {
 	s.proposeAnswer(now, t)
 }
 
-// answerBody is the SDP of the 200 for the caller: B's, or what we sent the caller in an 18x
-// when B does not repeat it (RFC 3261 section 13.2.1).
+// answerBody returns the SDP for our 200 to the caller. This is the SDP of the callee's 200 or, if that has none, the
+// SDP that we already sent the caller in a 18x (RFC 3261 section 13.2.1).
 func (s *setup) answerBody(t *attempt, res *sip.Response) ([]byte, error) {
 	if s.hunt.owedAnswer(t, res) != nil {
 		s.legs[media.B].inAck = res.CSeq
 	}
-	if !isSDP(res.Headers, res.Body) {
+	if !sipbody.IsSDP(res.Headers, res.Body) {
 		if f := t.forks[res.ToTag]; f != nil && f.sdp != nil && !s.late && (len(t.forks) > 1 || s.hunt.forks()) {
-			return s.media.carry(media.B, f.sdp, res.Source.Addr.Addr(), s.media.sourceOf(t)) // another fork may have been heard last
+			// Apply this fork's SDP again, because another fork of the INVITE may have sent its own SDP since.
+			return s.media.carry(media.B, f.sdp, res.Source.Addr.Addr(), s.media.sourceOf(t))
 		}
 		if s.settled18x {
 			return nil, nil
@@ -92,7 +103,7 @@ func (s *setup) answerBody(t *attempt, res *sip.Response) ([]byte, error) {
 
 func (s *setup) proposeAnswer(now time.Time, t *attempt) {
 	body := &calls.AnswerCall{
-		Call: s.id, Epoch: s.epoch, Candidate: t.candidate, Codec: s.media.codec,
+		Call: s.id, Epoch: s.epoch, Candidate: t.candidate, Codec: s.media.codec, CallerCodec: s.media.callerCodec,
 		PeerMedia: fsmAddr(s.media.rtp[media.B]), Attempts: s.hunt.records(),
 	}
 	body.DialogA, body.DialogB, body.Media = s.journal.record(t)
@@ -100,10 +111,10 @@ func (s *setup) proposeAnswer(now time.Time, t *attempt) {
 	s.journal.commit(now, cluster.PriorityUrgent, body)
 }
 
-// answered takes the outcome of AnswerCall.
+// answered continues call setup when the cluster has committed, or failed to commit, the AnswerCall command.
 func (s *setup) answered(now time.Time, ev committed) {
 	if s.phase != answering {
-		return // given up before
+		return // we have already stopped waiting for this result
 	}
 	switch {
 	case ev.err != nil:
@@ -111,6 +122,10 @@ func (s *setup) answered(now time.Time, ev committed) {
 		return
 	case ev.result.Code == core.StaleEpoch:
 		s.drop()
+		return
+	case ev.result.Code == core.Conflict: // a forwarded call that is not needed any more
+		s.legs[media.B].sendBye(nil)
+		s.hunt.notSelected(now)
 		return
 	case ev.result.Code != core.OK:
 		s.lostAnswer(now, ev.result.Code)
@@ -122,7 +137,7 @@ func (s *setup) answered(now time.Time, ev committed) {
 	s.media.free()
 	s.credit.limit(&s.plan.Candidates[s.hunt.winner.candidate])
 	s.liveness.start(now)
-	s.teardown.detail = "" // of the gateways before
+	s.teardown.detail = "" // the old explanation described the failures of earlier gateways
 	s.credit.setGrant(ev.result.Grant)
 	s.connect(now)
 	switch {
@@ -138,8 +153,8 @@ func (s *setup) answered(now time.Time, ev committed) {
 	s.steering.follow(now)
 }
 
-// connect says 200 to the caller and ACK to the callee. After a late offer the
-// ACK waits for the caller's answer (RFC 3261 section 13.2.1).
+// connect sends 200 to the caller and ACK to the callee. After a late offer the ACK waits for the caller's answer
+// (RFC 3261 section 13.2.1).
 func (s *setup) connect(now time.Time) {
 	a, b := &s.legs[media.A], &s.legs[media.B]
 	a.open, s.final = true, true
@@ -147,7 +162,7 @@ func (s *setup) connect(now time.Time) {
 	if !held {
 		s.sendAnswer(now)
 	}
-	if !s.late {
+	if !s.late && !b.vacant() {
 		b.acked = true
 		s.do(send{b.ack()})
 	}
@@ -170,17 +185,16 @@ func (s *setup) sendAnswer(now time.Time) {
 	}
 }
 
-// forget drops what an answered call needs no more: most calls spend most of their time idle,
-// and there are many of them.
+// forget frees the setup data of an answered call. This saves memory, because a node holds many calls at once.
 func (s *setup) forget() {
 	s.tx, s.answer, s.pass, s.offer = nil, nil, nil, nil
 	s.invite = sip.InviteState{}
 	s.hunt.forget()
 }
 
-// lostAnswer runs when the call was ended or won by another candidate before our commit.
+// lostAnswer hangs up on a callee that answered too late: the call had ended, or another callee had answered first.
 func (s *setup) lostAnswer(now time.Time, code core.Code) {
-	s.note(slog.LevelInfo, "answer came too late", "code", code)
+	s.note(slog.LevelInfo, "the callee answered too late for the call to be connected", "code", code)
 	s.count(Failed)
 	s.answerBy.stop()
 	s.legs[media.B].sendBye(nil)
@@ -190,8 +204,8 @@ func (s *setup) lostAnswer(now time.Time, code core.Code) {
 	s.teardown.linger(now)
 }
 
-// answerTimedOut runs when AnswerCall did not commit in time. The callee is released, the
-// caller refused, nothing charged (RULES.md, Telling the outside).
+// answerTimedOut runs when AnswerCall did not commit in time. It hangs up on the callee and rejects the caller's
+// INVITE. Nothing is charged (RULES.md, Telling the outside).
 func (s *setup) answerTimedOut(now time.Time) {
 	if s.phase != answering {
 		return
@@ -203,27 +217,29 @@ func (s *setup) answerTimedOut(now time.Time) {
 	s.teardown.fail(now, core.EndCommitTimeout, 504, 102)
 }
 
-// callerCanceled takes the caller's CANCEL. Once B's 200 is here the answer wins: the caller
-// gets it and hangs up (RFC 3261 section 9.1 tells it to expect that).
+// callerCanceled handles the caller's CANCEL. If the callee's 200 has already arrived, the CANCEL has no effect. The
+// caller then receives the 200 and must hang up with a BYE (RFC 3261 section 9.1).
 func (s *setup) callerCanceled(now time.Time, ev canceled) {
 	switch s.phase {
 	case starting:
 		s.count(Canceled)
 		s.refuse(487, 0, 0)
-		s.teardown.giveUp(now, core.EndCanceled, 487, peerCause(ev.cancel.Headers))
+		s.teardown.giveUp(now, core.EndCanceled, 487, sip.PeerCause(ev.cancel.Headers))
 	case hunting:
 		s.count(Canceled)
 		s.hunt.cancelPending(sip.PassedHeaders(ev.cancel.Headers)...)
 		s.teardown.finish(now, &calls.EndCall{
 			How: calls.EndFact, Reason: core.EndCanceled, By: core.ByCaller,
-			SIPStatus: 487, Q850: peerCause(ev.cancel.Headers),
+			SIPStatus: 487, Q850: sip.PeerCause(ev.cancel.Headers),
 		}, now)
 	case talking:
 		s.releaseAnswer(now)
+	case over:
+		s.announcer.refuse(true)
 	}
 }
 
-// dialogA makes the caller's dialog with our first 18x or 2xx.
+// dialogA creates the dialog with the caller when we send our first 18x or 2xx.
 func (s *setup) dialogA() {
 	a := &s.legs[media.A]
 	if a.dialog.CallID != "" || a.vacant() {
@@ -231,7 +247,7 @@ func (s *setup) dialogA() {
 	}
 	d, err := s.invite.Dialog(s.contactA())
 	if err != nil {
-		s.note(slog.LevelWarn, "invite makes no dialog", "err", err)
+		s.note(slog.LevelWarn, "cannot create a dialog from the INVITE", "err", err)
 		return
 	}
 	d.NAT, d.Flow, d.LocalAddr = d.NAT || s.plan.NAT, isPhone(s.plan.Ingress), netip.AddrPortFrom(s.listener.ip, 0)
@@ -240,7 +256,7 @@ func (s *setup) dialogA() {
 }
 
 func (s *setup) contactA() string {
-	return s.withScheme(s.listener.contact(s.plan.Profile.OurName, s.kit.names.contactA(s.id), s.invite.Source.Transport))
+	return s.withScheme(s.listener.contact(s.plan.Profile.OurName, s.kit.names.ContactA(s.id), s.invite.Source.Transport))
 }
 
 func (s *setup) addContact(res *sip.Response) {
@@ -265,8 +281,8 @@ func (s *setup) ackMissing(now time.Time) {
 		a.sendBye(a.reason)
 		return
 	}
-	if !s.liveness.probe.since.IsZero() { // of an adopted call: it may have gone to the former owner
-		s.legs[media.B].acked = true // by the former owner, if the caller's ACK had the answer
+	if !s.liveness.probe.since.IsZero() { // adopted call: the ACK may have gone to the former owner
+		s.legs[media.B].acked = true // if that ACK had the SDP answer, the former owner forwarded it
 		s.offers.ackCame(now)
 		return
 	}
@@ -276,17 +292,21 @@ func (s *setup) ackMissing(now time.Time) {
 	}
 	s.count(Unacknowledged)
 	s.kit.cfg.Observer.Unacknowledged(s.plan.Ingress)
-	s.teardown.finish(now, unacknowledged(), now)
+	end, ended := unacknowledged(), now
+	if bye := s.teardown.deferred; bye != nil {
+		end.Notified, ended = calls.LegB, bye.at
+	}
+	s.teardown.finish(now, end, ended)
 }
 
-// callerHeard reports whether the caller has sent anything since its INVITE. Voice counts only
-// from an address that is known to be the caller's: a forger can name any in the SDP.
+// callerHeard reports whether the caller has sent anything since its INVITE. RTP counts only if it comes from an
+// address known to be the caller's, because a forged INVITE can name any address in its SDP.
 func (s *setup) callerHeard() bool {
 	return !s.legs[media.A].seen.IsZero() || s.media.claimed == (path{}) && s.media.session != nil && !s.media.session.Heard(media.A).IsZero()
 }
 
-// mayBeForged reports whether one datagram is all that speaks for the caller. The ACK of an
-// adopted call may have gone to its former owner.
+// mayBeForged reports whether the caller has sent nothing but one UDP INVITE, whose source could be forged. It is false
+// for a call taken over from another node, because that node may have received the ACK.
 func (s *setup) mayBeForged() bool {
 	return s.invite.Source.Transport == sip.UDP && !s.legs[media.A].acked && s.liveness.probe.since.IsZero() && !s.callerHeard()
 }

@@ -54,12 +54,12 @@ func TestAckMissing(t *testing.T) {
 		settle()
 		w.caller.asks(sip.INVITE, sdp(callerAddr, 40010, 2))
 		settle()
-		w.one.says(491, false) // his first INVITE is not over
+		w.one.says(491, false) // the first INVITE is not over yet
 		pause(time.Second)
 		if w.one.count(sip.INVITE) != 2 || !slices.ContainsFunc(w.one.requests, func(r *sip.Request) bool {
 			return r.Method == sip.ACK && r.CSeq == 1
 		}) {
-			t.Error("the callee waits for the ACK to his 200, and will hang up")
+			t.Error("the callee waits for the ACK for its 200, and will hang up")
 		}
 		w.caller.sendBye()
 		w.over()

@@ -8,31 +8,32 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/media"
+	"tandem/node/call/sipbody"
 	"tandem/sip"
 )
 
 const (
-	// t1 is RFC 3261's estimate of the round trip, from which reliable provisional
-	// responses are repeated (RFC 3262 section 3).
+	// t1 is the round-trip estimate T1 of RFC 3261. It is the first retransmission interval of reliable provisional
+	// responses (RFC 3262 section 3).
 	t1 = sip.DefaultT1
-	// maxProgress bounds the 18x that wait for the PRACK of the one before them.
+	// maxProgress limits the 18x responses that are queued while an earlier one waits for its PRACK.
 	maxProgress = 4
 )
 
-// offersEarly reports a caller who has made no offer and takes reliable responses: the first
-// of them has the callee's, and the caller's PRACK the answer (RFC 3262 section 5).
+// offersEarly reports whether the INVITE had no SDP offer and our 18x responses are sent reliably. The first reliable
+// 18x then carries the callee's offer, and the caller's PRACK carries the answer (RFC 3262 section 5).
 func (s *setup) offersEarly() bool { return s.late && s.wantsReliable() }
 
-// answerEarly takes the caller's answer to the callee's offer out of its PRACK. From then on
-// the call is as if the caller had made the offer.
+// answerEarly reads the caller's SDP answer to the callee's offer from a PRACK. From then on, the call is handled as if
+// the caller had made the offer.
 func (s *setup) answerEarly(now time.Time, ev request) {
 	a, err := &s.legs[media.A], error(media.ErrNoAudio)
 	var body []byte
-	if isSDP(ev.req.Headers, ev.req.Body) {
+	if sipbody.IsSDP(ev.req.Headers, ev.req.Body) {
 		body, err = s.media.carry(media.A, ev.req.Body, ev.req.Source.Addr.Addr(), a.source)
 	}
 	if err != nil {
-		s.note(slog.LevelWarn, "answer in prack is unusable", "err", err)
+		s.note(slog.LevelWarn, "the SDP answer in the PRACK cannot be used", "err", err)
 		s.deny(ev, sdpStatus(err))
 		s.teardown.decide(now, core.EndMalformed)
 		return
@@ -59,16 +60,16 @@ func (s *setup) answerEarly(now time.Time, ev request) {
 // progress holds the reliable provisional responses that the caller has not acknowledged.
 type progress struct {
 	on    bool   // the caller gets reliable responses
-	seq   uint32 // RSeq of the last one
+	seq   uint32 // RSeq of the last reliable response
 	out   *sip.Response
-	queue []*sip.Response // behind it
+	queue []*sip.Response // responses that wait for the PRACK of the outstanding response
 	pause time.Duration
 	until time.Time
 	held  bool // the 200 waits for the PRACK
 }
 
-// wantsReliable decides whether the caller gets reliable provisional responses: it demands
-// them, or takes them and its gateway's profile asks for them.
+// wantsReliable reports whether the caller gets reliable provisional responses: either it requires them, or it supports
+// them and its gateway's profile asks for them.
 func (s *setup) wantsReliable() bool {
 	mode := s.plan.Profile.Reliable
 	demands := s.pass.HasTag("Require", sip.Tag100rel)
@@ -83,9 +84,10 @@ func (s *setup) sendProgress(now time.Time, out *sip.Response) {
 	s.replied = true
 	p := &s.progress
 	if p.seq == 0 {
-		p.on = s.epoch == firstEpoch && s.wantsReliable() // a survivor knows no RSeq
+		p.on = s.epoch == firstEpoch && s.wantsReliable() // a new owner does not know the last RSeq
 		if s.offersEarly() {
-			// The first reliable response must have the offer, so every owner knows its RSeq.
+			// Use 100rel only from the first 18x response that has an SDP offer. That response then always has RSeq 1,
+			// so a node that takes over the call knows the RSeq.
 			p.on = len(out.Body) > 0
 		}
 	}
@@ -95,7 +97,7 @@ func (s *setup) sendProgress(now time.Time, out *sip.Response) {
 	case p.out == nil:
 		s.sendReliably(now, out)
 	case len(p.queue) < maxProgress:
-		// RFC 3262 section 3: the second one waits until the first is acknowledged.
+		// RFC 3262 section 3: the next reliable response waits until the previous one is acknowledged.
 		p.queue = append(p.queue, out)
 	}
 }
@@ -110,8 +112,8 @@ func (s *setup) sendReliably(now time.Time, out *sip.Response) {
 	s.do(respond{s.tx, out})
 }
 
-// retransmit repeats a reliable response until its PRACK. A caller that never sends the PRACK
-// is taken to be gone (RFC 3262 section 3).
+// retransmit resends a reliable response until its PRACK arrives. A caller that never sends the PRACK is assumed to be
+// gone (RFC 3262 section 3).
 func (s *setup) retransmit(now time.Time) {
 	p := &s.progress
 	switch {
@@ -122,7 +124,7 @@ func (s *setup) retransmit(now time.Time) {
 		}
 		s.resendAt.set(now.Add(p.pause))
 		s.do(respond{s.tx, p.out})
-	case p.held: // the caller has never heard of the answer, and does not pay for it
+	case p.held: // the caller never received the 200 and must not pay for the call
 		p.held, s.final = false, false
 		s.refuse(504, 102, 0)
 		s.legs[media.A].closed = true
@@ -133,7 +135,7 @@ func (s *setup) retransmit(now time.Time) {
 	}
 }
 
-// prack takes a PRACK of the caller.
+// prack handles a PRACK from the caller.
 func (s *setup) prack(now time.Time, ev request) {
 	p := &s.progress
 	rack, err := sip.ParseRAck(ev.req.Headers.Get("RAck"))
@@ -141,7 +143,7 @@ func (s *setup) prack(now time.Time, ev request) {
 	case err != nil:
 		s.deny(ev, 400)
 		return
-	case ev.leg == media.A && p.seq == 0 && s.epoch != firstEpoch: // of what a former owner has said
+	case ev.leg == media.A && p.seq == 0 && s.epoch != firstEpoch: // acknowledges a former owner's response
 		s.answerPrack(now, ev)
 		return
 	case ev.leg != media.A || p.out == nil || rack != sip.RAck{RSeq: p.seq, CSeq: s.invite.CSeq, Method: sip.INVITE}:
@@ -161,28 +163,28 @@ func (s *setup) prack(now time.Time, ev request) {
 	}
 }
 
-// answerPrack answers a PRACK. A new offer in it would have to go on to a callee
-// who may be any of several forks: it is refused, and the session stays.
+// answerPrack responds to a PRACK. If the PRACK contains a new SDP offer, the offer is rejected and the session stays
+// unchanged. We cannot forward the offer, because the callee may be any of several forks.
 func (s *setup) answerPrack(now time.Time, ev request) {
 	l := &s.legs[media.A]
 	switch {
 	case s.late && s.phase < ending:
 		s.answerEarly(now, ev)
-	case !isSDP(ev.req.Headers, ev.req.Body):
+	case !sipbody.IsSDP(ev.req.Headers, ev.req.Body):
 		s.do(respond{ev.tx, ev.req.Response(200, "")})
-	case s.settled18x && l.unchanged(ev.req.Body): // the caller's answer, repeated to a new owner
+	case s.settled18x && l.unchanged(ev.req.Body): // the caller's answer, retransmitted to a new owner
 		s.do(respond{ev.tx, ev.req.Response(200, "")})
 	case l.unchanged(ev.req.Body):
 		res := ev.req.Response(200, "")
-		res.SetBody(sdpType, l.sent)
+		res.SetBody(sipbody.SDP, l.sent)
 		s.do(respond{ev.tx, res})
 	default:
 		s.deny(ev, 488)
 	}
 }
 
-// releaseAnswer sends the 200 that waits for a PRACK. It waits no longer when the call ends,
-// or the caller gives up: neither side can send a BYE before the 200.
+// releaseAnswer sends the 200 that was waiting for a PRACK. It is also called when the call ends or the caller gives
+// up, because neither side can send a BYE before the 200.
 func (s *setup) releaseAnswer(now time.Time) {
 	p := &s.progress
 	if !p.held {
@@ -194,8 +196,7 @@ func (s *setup) releaseAnswer(now time.Time) {
 	s.forget()
 }
 
-// answerWaits reports that the 200 has to wait for the PRACK of a 18x with SDP
-// (RFC 3262 section 3).
+// answerWaits reports whether the 200 has to wait for the PRACK of a 18x with SDP (RFC 3262 section 3).
 func (s *setup) answerWaits() bool {
 	p := &s.progress
 	p.queue = nil

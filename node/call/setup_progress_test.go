@@ -7,6 +7,7 @@ import (
 
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
+	"tandem/node/call/sipbody"
 	"tandem/sip"
 )
 
@@ -18,7 +19,7 @@ func reliably(rseq string) func(*sip.Response) {
 	}
 }
 
-// prack acknowledges the newest 18x in the way of a caller.
+// prack makes the caller acknowledge the newest 18x.
 func (p *phone) prack(rseq string, answer ...string) *sip.Response {
 	p.t.Helper()
 	last := p.final()
@@ -35,7 +36,7 @@ func (p *phone) prack(rseq string, answer ...string) *sip.Response {
 	p.mu.Unlock()
 	req.Headers.Add("RAck", rseq+" 1 INVITE")
 	for _, body := range answer {
-		req.SetBody(sdpType, []byte(body))
+		req.SetBody(sipbody.SDP, []byte(body))
 	}
 	var got *sip.Response
 	if _, err := p.Endpoint.Request(req, sip.Options{}, func(res *sip.Response, _ error) { got = res }); err != nil {
@@ -57,7 +58,7 @@ func TestPrackToCallee(t *testing.T) {
 		settle()
 		w.one.says(183, true, reliably("7")) // repeated
 		settle()
-		w.one.says(180, false, reliably("9")) // one is missing before it
+		w.one.says(180, false, reliably("9")) // RSeq 8 is missing
 		settle()
 		prack, _ := w.one.last(sip.PRACK)
 		if w.one.count(sip.PRACK) != 1 || prack.Headers.Get("RAck") != "7 1 INVITE" || prack.CSeq != 2 {
@@ -149,7 +150,7 @@ func TestPrackOfCaller(t *testing.T) {
 			if w.caller.final().Status != 200 {
 				t.Errorf("the caller got %v", w.caller.statuses())
 			}
-			w.caller.hangUp() // unless he got a BYE
+			w.caller.hangUp() // unless the caller got a BYE
 			w.over()
 		})
 	}
@@ -164,7 +165,7 @@ func TestPrackOfCaller(t *testing.T) {
 			t.Errorf("caller got %v, callee %d BYEs", w.caller.statuses(), w.one.byes)
 		}
 		if cdr := w.ledger.lastCDR(t); cdr.Fee != 0 || cdr.SIPStatus != 504 {
-			t.Errorf("charged for an answer that he never heard: %+v", cdr)
+			t.Errorf("charged for an answer that the caller never received: %+v", cdr)
 		}
 		w.over()
 	})
@@ -174,7 +175,7 @@ func TestPrackOfCaller(t *testing.T) {
 		w.one.says(183, true)
 		settle()
 		w.restart(time.Second)
-		if res := w.caller.prack("1"); res == nil || res.Status != 200 { // a 481 would end his call
+		if res := w.caller.prack("1"); res == nil || res.Status != 200 { // a 481 would end the call
 			t.Errorf("PRACK: %+v", res)
 		}
 		w.one.says(200, true)
@@ -234,7 +235,7 @@ func TestEarlyUpdate(t *testing.T) {
 		contains(t, string(update.Body), "c=IN IP4 10.0.0.1")
 		res := update.Response(200, "")
 		res.Headers.Add("Contact", "<"+w.one.Contact("callee", sip.UDP)+">")
-		res.SetBody(sdpType, []byte(sdp(gwOneAddr, 40000, 2)))
+		res.SetBody(sipbody.SDP, []byte(sdp(gwOneAddr, 40000, 2)))
 		w.one.reply(tx, res)
 		settle()
 		if got := w.caller.answers(); len(got) != 1 || got[0].Status != 200 || len(got[0].Body) == 0 {
@@ -270,7 +271,7 @@ func TestEarlyUpdate(t *testing.T) {
 	})
 }
 
-// TestUpdateBecomesReinvite: a peer that takes no UPDATE gets a re-INVITE in its place.
+// TestUpdateBecomesReinvite checks that a peer without UPDATE support gets a re-INVITE instead.
 func TestUpdateBecomesReinvite(t *testing.T) {
 	bubble(t, "established", "10", func(t *testing.T, w *world) {
 		w.caller.call("4420")
@@ -287,7 +288,7 @@ func TestUpdateBecomesReinvite(t *testing.T) {
 		again, tx := w.one.last(sip.INVITE)
 		res := again.Response(200, "")
 		res.Headers.Add("Contact", "<"+w.one.Contact("callee", sip.UDP)+">")
-		res.SetBody(sdpType, []byte(sdp(gwOneAddr, 40000, 2)))
+		res.SetBody(sipbody.SDP, []byte(sdp(gwOneAddr, 40000, 2)))
 		w.one.reply(tx, res)
 		settle()
 		if got := w.caller.answers(); len(got) != 1 || got[0].Status != 200 || w.one.count(sip.ACK) != 2 {
@@ -298,7 +299,7 @@ func TestUpdateBecomesReinvite(t *testing.T) {
 	})
 }
 
-// TestPrackOfForks: each early dialog behind a gateway has its own numbers.
+// TestPrackOfForks checks that each early dialog of a forking gateway has its own sequence numbers.
 func TestPrackOfForks(t *testing.T) {
 	bubble(t, "two tags", "10", func(t *testing.T, w *world) {
 		w.caller.call("4420")
@@ -306,7 +307,7 @@ func TestPrackOfForks(t *testing.T) {
 		req, tx := w.one.last(sip.INVITE)
 		say := func(tag string, status int, change ...func(*sip.Response)) {
 			res := callee{req.Invite(tag), w.one}.response(status)
-			res.SetBody(sdpType, []byte(w.one.sdp))
+			res.SetBody(sipbody.SDP, []byte(w.one.sdp))
 			for _, f := range change {
 				f(res)
 			}
@@ -342,7 +343,7 @@ func TestPrackOfForks(t *testing.T) {
 	bubble(t, "of a former owner", "10", func(t *testing.T, w *world) {
 		w.caller.call("4420")
 		settle()
-		w.ledger.setDeaf(true) // nobody learns that it rings
+		w.ledger.setDeaf(true) // the ringing is never committed
 		w.one.says(183, true, reliably("11"))
 		settle()
 		w.node.stop()
@@ -372,8 +373,8 @@ func TestPrackOfForks(t *testing.T) {
 	})
 }
 
-// TestExtensionsByProfile: a gateway that must not see extensions sees none, and one that
-// refuses them is a failed gateway.
+// TestExtensionsByProfile checks that a gateway's profile can turn SIP extensions off, and that a gateway that rejects
+// an extension counts as failed.
 func TestExtensionsByProfile(t *testing.T) {
 	bubble(t, "off, and required", "10", func(t *testing.T, w *world) {
 		w.ledger.profile(t, "gw1", func(p *directory.Profile) { p.Reliable, p.Timer = directory.SupportRequired, directory.SupportRequired })
@@ -389,15 +390,15 @@ func TestExtensionsByProfile(t *testing.T) {
 		w.two.says(500, false)
 		settle()
 		w.caller.want(100, 500)
-		if cdr := w.ledger.lastCDR(t); cdr.Attempts[0].Status != 420 { // as its stack says by itself
+		if cdr := w.ledger.lastCDR(t); cdr.Attempts[0].Status != 420 { // sent by the gateway's SIP stack
 			t.Errorf("required of who cannot: %+v", cdr.Attempts)
 		}
 		w.over()
 	})
 }
 
-// TestLateOfferReliably: a caller without SDP who demands reliable responses gets the
-// callee's offer in the first of them, and answers it in his PRACK (RFC 3262 section 5).
+// TestLateOfferReliably: a caller that sends no SDP and requires reliable responses gets the callee's offer in the
+// first reliable response, and answers it in the PRACK (RFC 3262 section 5).
 func TestLateOfferReliably(t *testing.T) {
 	bubble(t, "offer, answer, no third one", "10", func(t *testing.T, w *world) {
 		w.caller.call("4420", inviteHeader("Require", "100rel"), func(s *sip.InviteSpec) { s.Body = nil })
@@ -428,8 +429,8 @@ func TestLateOfferReliably(t *testing.T) {
 	})
 }
 
-// TestUpdateOfCalleeBeforeTheAnswer: carriers move their media from an announcement to the
-// callee; a caller who cannot be asked before he has his 200 hears no difference.
+// TestUpdateOfCalleeBeforeTheAnswer: carriers move their media from an announcement to the callee. A caller that cannot
+// be sent a new offer before its 200 notices no difference.
 func TestUpdateOfCalleeBeforeTheAnswer(t *testing.T) {
 	bubble(t, "accepted here", "10", func(t *testing.T, w *world) {
 		w.caller.call("4420")

@@ -7,8 +7,7 @@ import (
 	"tandem/sip"
 )
 
-// TestSIPS: who calls a sips URI gets TLS on the whole way, or no call (RFC 3261 section
-// 26.2.2).
+// TestSIPS checks that a call to a sips URI uses TLS on every hop or fails (RFC 3261 section 26.2.2).
 func TestSIPS(t *testing.T) {
 	call := func(w *world) {
 		w.caller.call("4420", func(s *sip.InviteSpec) { s.URI = "sips:4420@" + nodeAddr })

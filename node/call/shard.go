@@ -14,10 +14,9 @@ import (
 	"tandem/sip"
 )
 
-// The bounds of a shard's mailbox. New calls are refused with 503 above the first;
-// above the second, messages of calls are dropped, which their senders repeat.
-// Results of commits, cluster events and timers are always taken: a call has at
-// most one command under way.
+// Limits of a shard's mailbox. Above maxFresh, new calls are rejected with 503. Above maxMessages, messages of existing
+// calls are dropped, and their senders retransmit them. Commit results, cluster events and timers are always accepted;
+// a call has at most one command in progress.
 const (
 	maxFresh    = 2048
 	maxMessages = 16384
@@ -26,37 +25,38 @@ const (
 // item is one event in a shard's mailbox.
 type item struct {
 	id       core.CallID
-	listener *Listener // that it came through; nil: none
+	listener *Listener // where the event arrived; may be nil
+	call     *Call     // if not nil, the event is only for this instance of the call, not for a rebuilt instance
 	ev       event
-	fresh    bool // opens a call
-	sure     bool // must not be lost
-	hurried  bool // must not wait for a host name
+	fresh    bool // the event starts a new call
+	sure     bool // the event must not be dropped
+	hurried  bool // the event must not wait for a DNS lookup
 }
 
-// shard is one goroutine and the calls that it owns.
+// shard is a goroutine together with the calls that it owns.
 type shard struct {
 	control *Control
 	kit     kit
-	wake    chan struct{} // capacity 1: the mailbox is not empty
+	wake    chan struct{} // capacity 1; signals that the mailbox is not empty
 
 	mu   sync.Mutex // guards mail
 	mail []item
 
-	// Only the shard's goroutine touches what follows.
+	// Only the shard's goroutine uses the fields below.
 	calls   map[core.CallID]*entry
 	parked  map[core.CallID][]item // messages that wait for a host name, see resolve.go
 	alarms  alarms
-	local   []item // events that executing an action brought about
+	local   []item // events caused by executing an action
 	retired retirees
 }
 
-// entry is a call in its shard.
+// entry is the shard's bookkeeping for one call.
 type entry struct {
 	call    *Call
-	at      time.Time  // of its earliest timer
-	slot    int        // in the heap; -1: no timer
-	pending bool       // counted among those that wait for their first commit,
-	from    netip.Addr // as one of this source
+	at      time.Time  // time of the call's earliest deadline
+	slot    int        // index in the heap; -1: no timer
+	pending bool       // counted in Control.pending
+	from    netip.Addr // source address under which the call is counted in Control.pending
 }
 
 func newShard(c *Control) *shard {
@@ -66,8 +66,7 @@ func newShard(c *Control) *shard {
 	}
 }
 
-// post puts an event into the mailbox, from any goroutine. It returns false when
-// the mailbox is at its bound.
+// post puts an event into the mailbox. It may be called from any goroutine. It returns false if the mailbox is full.
 func (s *shard) post(it item) bool {
 	s.mu.Lock()
 	n := len(s.mail)
@@ -88,8 +87,7 @@ func (s *shard) post(it item) bool {
 	return true
 }
 
-// run executes events and timers until ctx ends. The media sessions that are open
-// then are closed.
+// run processes events and timers until ctx is done, and then closes the open media sessions.
 func (s *shard) run(ctx context.Context) {
 	clock := time.NewTimer(time.Hour)
 	defer clock.Stop()
@@ -120,7 +118,7 @@ func (s *shard) run(ctx context.Context) {
 	}
 }
 
-// close leaves the calls as the cluster's records have them.
+// close closes the media and forgets all calls without ending them. Their records stay in the cluster.
 func (s *shard) close() {
 	for id, e := range s.calls {
 		e.call.media.close()
@@ -128,7 +126,7 @@ func (s *shard) close() {
 	}
 }
 
-// handle gives an event to its call, and then those that it brings about.
+// handle delivers an event to its call, followed by the events that it causes.
 func (s *shard) handle(it item) {
 	if it.fresh {
 		defer s.control.mailed.Add(-1)
@@ -137,7 +135,7 @@ func (s *shard) handle(it item) {
 	s.settle()
 }
 
-// settle delivers what executing actions has brought about.
+// settle delivers the follow-up events that were queued in s.local while earlier events were handled.
 func (s *shard) settle() {
 	for len(s.local) > 0 {
 		next := s.local[0]
@@ -170,6 +168,16 @@ func (s *shard) deliver(it item) {
 		return
 	}
 	e := s.calls[it.id]
+	if it.call != nil && (e == nil || e.call != it.call) {
+		return
+	}
+	if ev, ok := it.ev.(request); ok && !ev.confirmed && (e == nil || e.call.phase == over) {
+		s.control.reportLateBye(it.id, ev)
+	}
+	if ev, ok := it.ev.(adopted); ok && e != nil && e.call.relocated(&ev.record) {
+		s.step(it.id, e, moved{})
+		e = s.calls[it.id]
+	}
 	if e == nil {
 		if e = s.meet(it); e == nil {
 			return
@@ -178,12 +186,11 @@ func (s *shard) deliver(it item) {
 	s.step(it.id, e, it.ev)
 }
 
-// meet makes the call of an event that is the first one here, or answers an event
-// whose call is not here.
+// meet handles an event for a call that is not in the shard. It creates or adopts the call, or returns nil.
 func (s *shard) meet(it item) *entry {
 	switch ev := it.ev.(type) {
 	case invite:
-		// It may be older than the adoption of its call: it has waited in the socket.
+		// This node may have taken over the call while the INVITE was waiting in the socket buffer.
 		if rec, ok := s.control.cfg.Records.Call(it.id); ok && rec.Owner == s.control.cfg.Node {
 			if e := s.addAdopted(adopted{record: rec, at: s.control.cfg.Records.LogTime()}); e != nil {
 				return e
@@ -209,7 +216,7 @@ func (s *shard) meet(it item) *entry {
 			if rec.Owner == s.control.cfg.Node {
 				return s.addAdopted(adopted{record: rec, at: s.control.cfg.Records.LogTime()})
 			}
-			return nil // its owner will say
+			return nil // the call's owner will handle it
 		}
 		if ev.res.Status/100 != 2 {
 			s.control.stats.add(Unmatched)
@@ -220,21 +227,28 @@ func (s *shard) meet(it item) *entry {
 	return nil
 }
 
-// unknown takes a request for a call that is not here: it is adopted if the state
-// says that it is ours, left to its owner if there is one, and else over.
+// unknown handles a SIP request for a call that is not in this shard's memory. If the replicated state assigns the call
+// to this node, the shard takes it over. Another node's call is left to that node. Any other call has ended.
 func (s *shard) unknown(it item, ev request) *entry {
 	c := s.control
 	rec, ok := c.cfg.Records.Call(it.id)
 	switch {
 	case ok && rec.Owner == c.cfg.Node:
 		return s.addAdopted(adopted{record: rec, at: c.cfg.Records.LogTime()})
+	case ok && ev.req.Method == sip.BYE && rec.Controlled().Vacant != 0 && partyWithout(rec.Control.Vacant) != ev.leg:
+		it.listener.answer(ev.tx, ev.req.Response(200, "")) // a transfer has released the party and moved the call
+		return nil
+	case ok && it.listener.fixed && (ev.req.Method == sip.INVITE || ev.req.Method == sip.UPDATE):
+		// We cannot pass this on to the call's owner. If left pending, it would block the owner's re-INVITE.
+		it.listener.rebuff(ev.req, ev.tx, 500, sip.Header{Name: "Retry-After", Value: "2"})
+		return nil
 	case ok || ev.tx == nil:
-		return nil // silence: the peer repeats it, to the owner
+		return nil // no response, so that the peer retransmits to the owner
 	case !ev.confirmed:
 		s.confirm(it, ev)
 		return nil
 	case ev.req.Method == sip.BYE && c.cfg.Records.Ended(it.id):
-		// This BYE ended the call before this process began; the 200 was lost with the one before.
+		// This is a retransmission of the BYE that ended the call before the node restarted. Our first 200 was lost.
 		it.listener.answer(ev.tx, ev.req.Response(200, ""))
 		return nil
 	}
@@ -243,25 +257,20 @@ func (s *shard) unknown(it item, ev request) *entry {
 	return nil
 }
 
-// addAdopted makes a call of its record. It is the one way into the shard besides
-// an INVITE.
+// addAdopted rebuilds a call from its record and adds it to the shard.
 func (s *shard) addAdopted(ev adopted) *entry {
 	s.retired.close(ev.record.ID) // the ports are needed again
 	call, err := fromRecord(&ev.record, &s.kit, s.control.listenerFor)
 	switch {
 	case errors.Is(err, errNotHere):
-		s.control.log.Debug("call waits for its address", "call", idText(ev.record.ID), "err", err)
+		s.control.log.Debug("call is waiting for its service address", "call", idText(ev.record.ID), "err", err)
 		return nil
 	case err != nil:
-		s.control.log.Error("call cannot be adopted", "call", idText(ev.record.ID), "err", err)
+		s.control.log.Error("call cannot be taken over", "call", idText(ev.record.ID), "err", err)
 		s.control.reap(&ev.record)
 		return nil
 	}
-	if call.takeover.mayWait(&ev.record, ev.at) {
-		if call.setup.tx, err = call.listener.endpoint.Load().Restore(call.setup.invite); err != nil {
-			s.control.log.Warn("caller's transaction cannot be restored", "call", idText(call.id), "err", err)
-		}
-	}
+	s.restore(call, &ev.record, ev.at, ev.record.Controlled().Vacant)
 	e := s.add(call)
 	if ev.record.Epoch > firstEpoch || !unprepared(&ev.record) {
 		s.control.stats.add(Adoptions)
@@ -277,13 +286,13 @@ func (s *shard) add(call *Call) *entry {
 	return e
 }
 
-// step lets an event happen to a call, executes what follows from it, and keeps
-// timer, bounds and the table in line with the call.
+// step applies an event to a call, executes the resulting actions, and updates the shard's timers, counts and table.
 func (s *shard) step(id core.CallID, e *entry, ev event) {
 	now := time.Now()
 	for _, a := range e.call.step(now, ev) {
 		s.execute(e.call, a)
 	}
+	e.call.actions = nil // the actions refer to whole messages, and the next event may be minutes away
 	s.countPending(e, e.call.phase == starting)
 	if e.call.idle() {
 		s.forget(id, e)
@@ -296,11 +305,16 @@ func (s *shard) forget(id core.CallID, e *entry) {
 	s.alarms.update(e, time.Time{})
 	s.countPending(e, false)
 	e.call.media.free()
+	for i := range e.call.legs {
+		if d := &e.call.legs[i].dialog; d.Transport == sip.H323 {
+			e.call.listener.h323.Forget(d.CallID)
+		}
+	}
 	delete(s.calls, id)
 	s.control.live.Add(-1)
 }
 
-// countPending counts a call among those that wait for their first commit, or not.
+// countPending adds a call to, or removes it from, the count of new calls that still await their first Raft commit.
 func (s *shard) countPending(e *entry, pending bool) {
 	switch {
 	case pending && !e.pending:
@@ -321,19 +335,19 @@ func (s *shard) fire(now time.Time) {
 	}
 }
 
-// execute does what a step wants done. Nothing in here waits.
+// execute performs one action. It never blocks.
 func (s *shard) execute(call *Call, a action) {
 	c, id := s.control, call.id
 	switch a := a.(type) {
 	case respond:
 		if err := a.tx.Respond(a.res); err != nil {
-			c.log.Warn("cannot answer", "call", idText(id), "status", a.res.Status, "err", err)
+			c.log.Warn("sending a response failed", "call", idText(id), "status", a.res.Status, "err", err)
 		}
 	case rebuff:
 		call.listener.rebuff(a.req, a.tx, a.status)
 	case send:
 		if err := call.listener.endpoint.Load().Send(a.req); err != nil {
-			c.log.Warn("cannot send", "call", idText(id), "method", a.req.Method, "err", err)
+			c.log.Warn("sending a request failed", "call", idText(id), "method", a.req.Method, "err", err)
 		}
 	case dial:
 		s.dial(call, a)
@@ -342,7 +356,9 @@ func (s *shard) execute(call *Call, a action) {
 			a.attempt.tx.Cancel(a.headers...)
 		}
 	case acknowledge:
-		_ = a.tx.Acknowledge() // or the refusal is repeated
+		_ = a.tx.Acknowledge() // on failure, the peer retransmits its response
+	case confirm:
+		_ = a.tx.Confirm() // on failure, the 200 is just retransmitted for longer
 	case ask:
 		s.ask(call, a)
 	case withdraw:
@@ -351,10 +367,10 @@ func (s *shard) execute(call *Call, a action) {
 		}
 	case submit:
 		c.submit(a.cmd, func(r fsm.Result, err error) {
-			s.post(item{id: id, ev: committed{result: r, err: err}, sure: true})
+			s.post(item{id: id, call: call, ev: committed{result: r, err: err}, sure: true})
 		})
 	case store:
-		c.writer.put(a, func(err error) { s.post(item{id: id, ev: stored{err: err}, sure: true}) })
+		c.writer.put(a, func(err error) { s.post(item{id: id, call: call, ev: stored{err: err}, sure: true}) })
 	case retire:
 		s.retired.add(id, a.session, time.Now())
 	case report:
@@ -378,7 +394,7 @@ func (s *shard) dial(call *Call, a dial) {
 			}
 		}
 	}
-	ended := false // of the endpoint's shard: a retransmitted answer may be dropped
+	ended := false // used only by the endpoint's goroutine; events after the final response may be dropped
 	tx, err := listener.endpoint.Load().Request(t.req, opts, func(res *sip.Response, err error) {
 		final := err != nil || res.Status >= 200
 		s.post(item{id: id, listener: listener, ev: response{attempt: t, res: res, err: err}, sure: final && !ended})
@@ -397,8 +413,9 @@ func (s *shard) ask(call *Call, a ask) {
 	brought := func(res *sip.Response, err error) item {
 		return item{id: id, listener: listener, sure: true, ev: reply{leg: a.leg, to: a.to, req: a.req, peer: a.peer, res: res, err: err}}
 	}
+	opts := sip.Options{FirstResponse: a.patience, Hangup: a.to == forBye && call.teardown.byeHeard}
 	ended := false // as in dial
-	tx, err := listener.endpoint.Load().Request(a.req, sip.Options{FirstResponse: a.patience}, func(res *sip.Response, err error) {
+	tx, err := listener.endpoint.Load().Request(a.req, opts, func(res *sip.Response, err error) {
 		it := brought(res, err)
 		it.sure = !ended && (err != nil || res.Status >= 200)
 		ended = ended || it.sure
@@ -412,7 +429,7 @@ func (s *shard) ask(call *Call, a ask) {
 	}
 }
 
-// alarms is the shard's heap of calls by their earliest timer.
+// alarms is a heap of the shard's calls, ordered by their earliest deadline.
 type alarms []*entry
 
 func (h alarms) Len() int           { return len(h) }
@@ -422,7 +439,7 @@ func (h alarms) Swap(i, j int) {
 	h[i].slot, h[j].slot = i, j
 }
 
-// Push and Pop are heap.Interface's.
+// Push implements heap.Interface.
 func (h *alarms) Push(x any) {
 	e := x.(*entry)
 	e.slot = len(*h)
@@ -439,7 +456,7 @@ func (h *alarms) Pop() any {
 	return e
 }
 
-// update keeps the heap in line with the earliest timer of a call.
+// update moves a call's entry in the heap to deadline at. The zero time removes it.
 func (h *alarms) update(e *entry, at time.Time) {
 	switch on := !at.IsZero(); {
 	case on && e.slot < 0:
@@ -453,7 +470,7 @@ func (h *alarms) update(e *entry, at time.Time) {
 	}
 }
 
-// wait is how long the shard may sleep.
+// wait returns how long the shard may sleep.
 func (h alarms) wait(now time.Time) time.Duration {
 	if len(h) == 0 {
 		return time.Hour

@@ -7,33 +7,34 @@ import (
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
 	"tandem/media"
+	"tandem/sip"
+	"tandem/sip/h323"
 )
 
-// The relay of a call that has another owner goes on here as long as packets still
-// come: the failover target may need a while to open the call, a script to move its address, and
-// a re-INVITE its turn (RULES.md, rule 21).
+// After a call has moved to another node, this node keeps relaying its RTP as long as packets arrive here. Packets keep
+// arriving until the new owner has opened the call and has redirected the RTP, either by moving the service address or
+// with re-INVITEs (RULES.md, rule 21).
 const (
-	// retireQuiet without a packet say that the failover target has them.
+	// retireQuiet is how long a call that has moved to another node must send us no RTP before we stop relaying it.
 	retireQuiet = 500 * time.Millisecond
-	// retireMax is the end of it in any case.
+	// retireMax is the longest time that we keep relaying the RTP of a call that has moved to another node.
 	retireMax = 30 * time.Second
 )
 
-// maxAsking bounds the requests of unknown dialogs that wait for the cluster's
-// word. Beyond it they are dropped, and repeated.
+// maxAsking limits the queue of SIP requests for unknown dialogs. They wait there until Host.Confirm has checked that
+// this node's state is up to date. If the queue is full, requests are dropped and their senders retransmit them.
 const maxAsking = 1024
 
-// retired is the relay session of a call that has left.
+// retired is the relay session of a call that has moved to another node.
 type retired struct {
 	id      core.CallID
 	session *media.Session
-	relayed uint64    // packets, at the last look
-	look    time.Time // when it is looked at next
+	relayed uint64    // packet count at the last check
+	look    time.Time // time of the next check
 	end     time.Time
 }
 
-// retirees are in the order in which they are looked at, since each waits as long as
-// the others.
+// retirees holds the relay sessions of calls that moved to another node, in the order of their next check for idleness.
 type retirees []retired
 
 func (r *retirees) add(id core.CallID, session *media.Session, now time.Time) {
@@ -42,7 +43,7 @@ func (r *retirees) add(id core.CallID, session *media.Session, now time.Time) {
 	})
 }
 
-// expire closes the sessions to which nothing comes any more.
+// expire closes the relay sessions of moved calls once they are idle, or at the latest after the time retireMax.
 func (r *retirees) expire(now time.Time) {
 	due := 0
 	for due < len(*r) && !(*r)[due].look.After(now) {
@@ -60,7 +61,7 @@ func (r *retirees) expire(now time.Time) {
 	*r = slices.Delete(*r, 0, due)
 }
 
-// close closes the session of one call at once.
+// close immediately closes the media session that remains here for a call that has moved to another node.
 func (r *retirees) close(id core.CallID) {
 	*r = slices.DeleteFunc(*r, func(left retired) bool {
 		if left.id == id {
@@ -70,7 +71,7 @@ func (r *retirees) close(id core.CallID) {
 	})
 }
 
-// wait is how long nothing has to be looked at.
+// wait returns the time until the next of these relay sessions must be checked for idleness.
 func (r retirees) wait(now time.Time) time.Duration {
 	if len(r) == 0 {
 		return time.Hour
@@ -78,7 +79,7 @@ func (r retirees) wait(now time.Time) time.Duration {
 	return max(r[0].look.Sub(now), 0)
 }
 
-// dropListener forgets the calls on a service address that is not here any more.
+// dropListener forgets the calls on a service address that has left this node.
 func (s *shard) dropListener(l *Listener) {
 	for id, e := range s.calls {
 		if e.call.listener == l {
@@ -87,27 +88,45 @@ func (s *shard) dropListener(l *Listener) {
 	}
 }
 
-// addOrphan makes the rest of a call whose legs have to be notified of its end.
+// addOrphan partly rebuilds an ended call taken over from another node, so that both parties can be told of its end.
 func (s *shard) addOrphan(ev orphaned) *entry {
 	c := s.control
 	o := &ev.orphan
 	call, err := fromRecord(ev.record, &s.kit, c.listenerFor)
 	if err != nil {
-		c.log.Warn("legs of an ended call are not notified", "call", idText(o.ID), "err", err)
+		c.log.Warn("cannot send BYE for an ended call", "call", idText(o.ID), "err", err)
 		return nil
 	}
-	if o.Notified&calls.LegA == 0 && call.takeover.mayWait(ev.record, ev.at) {
-		if call.setup.tx, err = call.listener.endpoint.Load().Restore(call.setup.invite); err != nil {
-			c.log.Warn("caller's transaction cannot be restored", "call", idText(call.id), "err", err)
-		}
-	}
+	s.restore(call, ev.record, ev.at, o.Notified|ev.record.Controlled().Vacant)
 	c.stats.add(Orphaned)
 	return s.add(call)
 }
 
-// confirm asks the cluster whether a call is unknown, or only to this replica: it may have
-// been moved here a moment ago. Nothing is said meanwhile, and nothing at all when the cluster
-// does not answer: the peer retransmits.
+// restore recreates the state that other packages hold for a call: the H.323 calls of its legs and, if the caller may
+// still be waiting for a response, the caller's INVITE transaction. It skips the given legs, which have ended,
+// because their TCP ports may belong to newer calls by now.
+func (s *shard) restore(call *Call, rec *calls.Call, at core.Time, ended calls.Legs) {
+	var invite *sip.InviteState
+	if ended&calls.LegA == 0 && call.takeover.mayWait(rec, at) {
+		var err error
+		invite = &call.setup.invite
+		if call.setup.tx, err = call.listener.endpoint.Load().Restore(*invite); err != nil {
+			s.control.log.Warn("caller's transaction cannot be restored", "call", idText(call.id), "err", err)
+		}
+	}
+	for i := range call.legs {
+		l := &call.legs[i]
+		if ended&l.bit() == 0 && l.dialog.Transport == sip.H323 || invite != nil && invite.Source.Transport == sip.H323 {
+			call.listener.h323.Resume(h323.Leg{
+				Dialog: l.dialog, Invite: invite, SDP: l.sent, Answered: rec.State == calls.CallAnswered, Displaced: call.takeover.displaced != nil,
+			})
+		}
+		invite = nil // only the first leg, the caller's, has an incoming INVITE
+	}
+}
+
+// confirm brings the local replica up to date before we reject a request for an unknown call, because the call may just
+// have moved to this node. If the cluster does not answer, we send no response and the peer retransmits.
 func (s *shard) confirm(it item, ev request) {
 	c := s.control
 	if c.asking.Add(1) > maxAsking {
@@ -125,7 +144,7 @@ func (s *shard) confirm(it item, ev request) {
 	})
 }
 
-// flushListener has the calls on a listener commit what has changed.
+// flushListener tells each call on one service address to commit its unsaved changes.
 func (s *shard) flushListener(ev flush) {
 	for id, e := range s.calls {
 		if e.call.listener == ev.listener {

@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"testing"
 
+	"tandem/node/call/sipbody"
 	"tandem/sip"
 )
 
@@ -14,7 +15,7 @@ func (w *world) asIf(p *phone, from *phone, m sip.Method, body string) (got *sip
 	req := p.dialog.Request(m)
 	p.mu.Unlock()
 	if body != "" {
-		req.SetBody(sdpType, []byte(body))
+		req.SetBody(sipbody.SDP, []byte(body))
 	}
 	if m == sip.ACK {
 		from.send(req)
@@ -31,8 +32,8 @@ func (w *world) asIf(p *phone, from *phone, m sip.Method, body string) (got *sip
 	return got
 }
 
-// TestUnknownSources: who knows the tags of a call, and is not its peer, cannot end or
-// divert it: not another gateway, and not the other side's.
+// TestUnknownSources checks that knowing the tags of a call is not enough to end or divert it. Requests from another
+// gateway, including the other leg's gateway, are rejected.
 func TestUnknownSources(t *testing.T) {
 	bubble(t, "with the right tags", "10", func(t *testing.T, w *world) {
 		w.connect()
@@ -86,14 +87,14 @@ func TestUnknownSources(t *testing.T) {
 		ack.CSeq = 7
 		w.caller.send(ack)
 		settle()
-		w.one.sendBye() // it waits for the caller's own ACK
+		w.one.sendBye() // the BYE waits for the real caller's ACK
 		settle()
 		if w.caller.count(sip.BYE) != 0 {
-			t.Error("an ACK that is not his counts")
+			t.Error("an ACK with a wrong source or CSeq was accepted")
 		}
 		w.asIf(w.caller, w.caller, sip.ACK, "")
 		if w.caller.count(sip.BYE) != 1 {
-			t.Error("no BYE after his own ACK")
+			t.Error("no BYE after the caller's own ACK")
 		}
 		w.over()
 	})

@@ -6,27 +6,48 @@ import (
 
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
+	"tandem/fsm/menu"
+	"tandem/fsm/sounds"
 	"tandem/media"
+	"tandem/media/prompt"
+	"tandem/media/record"
+	"tandem/node/call/announce"
+	"tandem/node/call/saved"
+	"tandem/node/host/vault"
+	"tandem/sip"
 )
 
-// steering carries out third-party call control (RULES.md, Call control). It keeps no intent of
-// its own: it brings the call in line with the Control in its record, which is all that a
-// failover target has to do, too.
+// steering implements third-party call control (RULES.md, Call control). API requests change the Control field of the
+// call's replicated record, and steering applies that field to the call. This also works after a node failover.
 type steering struct {
 	*Call
-	vacancy calls.Legs  // the side without a party
-	orders  *ordersDone // nil: no order has touched the call
+	vacancy   calls.Legs  // the side without a party
+	orders    *ordersDone // nil if no API order has affected the call
+	recording *recording  // nil unless this node records the call
 
-	followAt deadline // the record is looked at again
-	markAt   deadline // the RTP sequence numbers are committed
+	followAt deadline // when the record is checked again
+	markAt   deadline // when to commit the RTP sequence numbers
 }
 
-// ordersDone is how far the owner has followed the record.
+// ordersDone records which third-party call control commands (see calls.Control) this node has carried out.
 type ordersDone struct {
-	voice    voice
-	playing  [2]calls.Playback // by side
-	settled  bool              // the rest of the call is free
-	markedBy time.Time         // see awaitsMarks; zero: it has not run
+	voice    saved.Voice
+	menu     conversation
+	playing  [2]calls.Playback // indexed by side
+	settled  bool              // the CDR has been written, and the rest of the call is not charged
+	numbered bool              // the relay continues the committed RTP sequence numbers
+	markedBy time.Time         // deadline for committing the first RTP sequence numbers; zero until awaitsMarks runs
+
+	referring []request      // the REFER and the BYE after it, while they wait for their commits
+	refers    int            // number of REFER requests received
+	notified  calls.Referral // the state of the transfer that was last reported
+	left      bool           // the transferring party has hung up
+	success   *sip.Request   // the pending NOTIFY that reports success; our BYE must not overtake it
+
+	greeting calls.Playback  // of a voicemail call
+	message  *record.Tap     // nil until the greeting has ended
+	envelope *vault.Envelope // encrypts message
+	private  bool            // the caller of a voicemail call has withheld its number
 }
 
 func (st *steering) advance(now time.Time) {
@@ -38,7 +59,7 @@ func (st *steering) advance(now time.Time) {
 	}
 }
 
-// changed runs when the record has a Control that may be new.
+// changed applies any new call control orders, such as a transfer, from the Control field of the call's record.
 func (st *steering) changed(now time.Time) {
 	if st.orders == nil {
 		st.orders = &ordersDone{}
@@ -46,28 +67,39 @@ func (st *steering) changed(now time.Time) {
 	st.follow(now)
 }
 
-// follow acts on the difference between the record and the call. It may be repeated.
+// follow carries out the call control instructions (calls.Control) in the call's record. It is idempotent.
 func (st *steering) follow(now time.Time) {
+	st.record(now)
+	if st.orders == nil && st.renumbers() {
+		st.orders = &ordersDone{} // the relay numbers the packets itself, so the numbers must be committed
+	}
 	if st.orders == nil || st.phase != hunting && st.phase != talking {
-		return // an answer that is being committed comes back here
+		return // setup.answered calls follow again once the answer is committed
 	}
 	rec, ok := st.kit.cfg.Records.Call(st.id)
-	if !ok || rec.Owner != st.kit.cfg.Node {
+	if !ok || rec.Owner != st.kit.cfg.Node || len(st.orders.referring) > 0 { // a REFER gets its response first
 		return
 	}
 	k, logTime := rec.Controlled(), st.kit.cfg.Records.LogTime()
 	local := func(t core.Time) time.Time { return now.Add(t.Sub(logTime)) }
 	if st.phase == hunting {
+		if st.announcer.spoke() && st.media.session != nil {
+			st.resumeSequences(&rec)
+		}
 		if k.Deserted != 0 {
 			st.count(Canceled)
 			st.teardown.failBy(now, core.ByCaller, core.EndCanceled, 487, 0)
 		}
 		return
 	}
-	st.orders.voice, _ = voiceOf(&rec) // without one nothing is played, and offers are refused
+	st.orders.voice, _ = saved.VoiceOf(&rec) // on error, nothing is played and SDP offers are rejected
+	st.orders.menu.dialogue = k.Dialogue
 	if st.vacancy = k.Vacant; st.awaitsMarks(now, &rec) {
 		st.followAt.set(now.Add(markPoll))
 		return
+	}
+	if st.notify(k.Referral); k.Dialogue != nil {
+		st.announcer.watchTalkTime()
 	}
 	if k.Vacant != 0 {
 		st.bridge(now, &rec)
@@ -75,27 +107,32 @@ func (st *steering) follow(now time.Time) {
 	end := &calls.EndCall{How: calls.EndDecision, Reason: core.EndNormal, By: core.ByServer}
 	switch played := local(k.Playback.Ends(rec.Answered)); {
 	case k.Deserted != 0:
-		end.Detail = "the call that it was connected with has ended, failed or been transferred"
+		end.Detail = "the call that this call was connected to has ended, failed or been transferred"
 		st.teardown.finish(now, end, local(k.Deserted))
+	case k.Service == calls.ServiceVoicemail:
+		st.takeMessage(now, &rec)
 	case played.After(now):
 		st.followAt.set(played)
-		st.play(k.Playback, played)
+		st.play(now, k.Playback, played)
 	case k.Playback.HangUp:
 		st.teardown.finish(now, end, now)
+	case k.Dialogue != nil && k.Dialogue.Wait != menu.Talking:
+		st.converse(now, local(k.Dialogue.Since))
 	case k.Pending != core.CallID{} && k.Vacant != 0 && (k.Peer == k.Pending || k.Peer == core.CallID{}):
-		st.play(calls.Playback{Sound: ringback, To: ^k.Vacant, Length: calls.LongestPlayback}, now.Add(calls.LongestPlayback))
+		st.play(now, calls.Playback{Sound: ringback, To: ^k.Vacant, Length: calls.LongestPlayback}, now.Add(calls.LongestPlayback))
 	default:
-		st.play(calls.Playback{}, now)
+		st.play(now, calls.Playback{}, now)
 	}
+	st.reportKey(now)
 }
 
-// bridge releases the party that the record has no more, and connects the other one with the peer.
+// bridge hangs up on the party that leaves the call, and connects the remaining party's media to the other call.
 func (st *steering) bridge(now time.Time, rec *calls.Call) {
 	k := rec.Control
 	gone := &st.legs[partyWithout(k.Vacant).Other()]
-	if !gone.closed { // a failover target repeats the BYE, since it cannot know
+	if !gone.closed { // a new owner sends the BYE again, since it cannot know whether it was sent
 		st.offers.abort()
-		gone.acked = true
+		gone.acked, gone.closed = true, st.orders.left || st.orders.success != nil && st.orders.notified.By == k.Vacant
 		gone.sendBye(reasonHeader(core.EndTransferred))
 		st.vacate(k.Vacant)
 		st.resume(now, gone.other())
@@ -110,11 +147,15 @@ func (st *steering) bridge(now time.Time, rec *calls.Call) {
 		st.media.remote[gone.side] = media.Remote{}
 		st.media.closeSecondary(func(*stream) bool { return true })
 		st.media.setTones()
-		session.Bridge(idText(k.Peer))
+		if k.Dialogue != nil && k.Dialogue.Wait == menu.Echoing {
+			session.Bridge(idText(st.id))
+		} else {
+			session.Bridge(idText(k.Peer))
+		}
 	}
 }
 
-// vacate makes a side one that is neither waited for nor sent anything.
+// vacate marks one leg of the call as having no party. No more SIP messages are sent or expected on that leg.
 func (st *steering) vacate(vacant calls.Legs) {
 	st.vacancy = vacant
 	party := partyWithout(vacant)
@@ -123,8 +164,8 @@ func (st *steering) vacate(vacant calls.Legs) {
 	st.liveness.probe.alive[l.side] = st.liveness.probe.alive[party]
 }
 
-// resume takes a party off the hold on which the released one has left it. That takes the same
-// re-INVITE as a move to another address.
+// resume takes a party off hold if the other party put it on hold and then left the call. To send the re-INVITE, it
+// reuses the code that moves a call to another service address.
 func (st *steering) resume(now time.Time, l *leg) {
 	_, audio, err := parseAudio(l.sent)
 	held := audio.Direction == media.SendOnly || audio.Direction == media.Inactive || audio.RTP.Addr().IsUnspecified()
@@ -135,46 +176,65 @@ func (st *steering) resume(now time.Time, l *leg) {
 	}
 }
 
-// ringback stands for the ringing tone. No stored sound can have this name.
+// ringback is the sound name for the ringback tone. No stored sound can have this name.
 const ringback = "(ringback)"
 
-// play has each party hear what it should until a time, unless it does already.
-func (st *steering) play(p calls.Playback, until time.Time) {
-	v := st.orders.voice
-	if st.media.session == nil || !media.Playable(v.codec) {
+// play plays sound p to its target parties until the given time. The cut-off warning and the call recording notice take
+// precedence over it. A party with nothing else to hear may get music on hold. A sound that is already playing is not
+// restarted.
+func (st *steering) play(now time.Time, p calls.Playback, until time.Time) {
+	if st.media.session == nil {
 		return
 	}
 	for i := range st.legs {
-		l, want := &st.legs[i], p
-		if p.To&l.bit() == 0 || l.vacant() {
+		l := &st.legs[i]
+		want, end := st.announcer.warning(now, l)
+		if !end.After(now) {
+			want, end = st.recordingNotice(l)
+		}
+		switch {
+		case l.vacant(), st.orders.voice.Codec == "": // the media bypasses the relay, is a fax, or is encrypted from end to end
 			want = calls.Playback{}
+		case end.After(now):
+			if st.followAt.IsZero() || st.followAt.After(end) {
+				st.followAt.set(end)
+			}
+		case p.To&l.bit() != 0:
+			want, end = p, until
+		default:
+			want, end = calls.Playback{Sound: st.announcer.music(l), Length: announce.Endless}, now.Add(announce.Endless)
+			if want != st.orders.playing[i] && !st.media.affordsMusic(l.side) {
+				want = calls.Playback{}
+			}
 		}
 		if want != st.orders.playing[i] {
 			st.orders.playing[i] = want
-			st.media.session.Play(l.side, media.Playback{
-				Sound: st.sound(want.Sound), Codec: v.codec, Payload: v.payload, Start: until.Add(-p.Length), End: until,
-			})
+			st.media.session.Play(l.side, media.Playback{Sound: st.sound(want.Sound), Start: end.Add(-want.Length), End: end})
 		}
 	}
 }
 
-func (st *steering) sound(name string) media.Sound {
-	switch name {
+// sound returns the audio of a named sound or of a spoken phrase (see package prompt). It is empty if there is none.
+func (st *steering) sound(phrase string) media.Sound {
+	switch phrase {
 	case "":
 		return ""
 	case ringback:
 		return media.Ringback()
-	case calls.SoundTone:
+	case sounds.Tone:
 		return media.Tone()
 	}
-	sound, ok := st.kit.cfg.Records.Sound(name)
-	if !ok {
-		st.note(slog.LevelWarn, "sound has been removed", "sound", name)
+	sound, err := prompt.Say(phrase, "", func(id string) media.Sound {
+		uploaded, _ := st.kit.cfg.Records.Sound(id)
+		return media.Sound(uploaded.Audio)
+	})
+	if err != nil {
+		st.note(slog.LevelWarn, "cannot play a sound", "phrase", phrase, "err", err)
 	}
-	return media.Sound(sound.Audio)
+	return sound
 }
 
-// partyWithout returns the side that has a party when the other one is vacant.
+// partyWithout takes the leg that has no party connected, and returns the media side of the other leg.
 func partyWithout(vacant calls.Legs) media.Side {
 	if vacant == calls.LegA {
 		return media.B

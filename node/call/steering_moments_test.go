@@ -13,10 +13,11 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/ledger"
 	"tandem/fsm/members"
+	"tandem/fsm/sounds"
 	"tandem/sip"
 )
 
-// TestEachMomentOfControl is TestEachMoment for calls that orders place and change.
+// TestEachMomentOfControl is like TestEachMoment, for calls that are placed and changed through the API.
 func TestEachMomentOfControl(t *testing.T) {
 	eachMoment(t, map[string]func(*stage){
 		"callback, a party moves": func(s *stage) {
@@ -35,7 +36,7 @@ func TestEachMomentOfControl(t *testing.T) {
 			s.books("c2 gw2 busy", "c1 gw1 normal")
 		},
 		"announcement": func(s *stage) {
-			s.order(&calls.Originate{First: via("gw1", "c1"), Playback: calls.Playback{Sound: calls.SoundTone, Times: 4, HangUp: true}})
+			s.order(&calls.Originate{First: via("gw1", "c1"), Playback: calls.Playback{Sound: sounds.Tone, Times: 4, HangUp: true}})
 			s.pickUp(s.one, 200)
 			s.hears(s.one, nil)
 			s.released(s.one)
@@ -46,7 +47,7 @@ func TestEachMomentOfControl(t *testing.T) {
 		},
 		"play, transfer of the caller": func(s *stage) {
 			id := s.established()
-			s.order(&calls.Play{Call: id, Playback: calls.Playback{Sound: calls.SoundTone, Times: 60, To: calls.LegA}})
+			s.order(&calls.Play{Call: id, Playback: calls.Playback{Sound: sounds.Tone, Times: 60, To: calls.LegA}})
 			s.hears(s.caller, nil)
 			s.hears(s.one, s.caller)
 			s.order(&calls.Play{Call: id})
@@ -78,7 +79,7 @@ func via(gateway, account string) calls.Dial {
 	return calls.Dial{Account: account, Caller: "4930123", Callee: "4421", Gateway: gateway}
 }
 
-// takeOrders gives the node its service address, and the world a second customer.
+// takeOrders gives the node its service address and creates a second customer.
 func (w *world) takeOrders() {
 	w.ledger.must(w.t, &members.NodeUp{
 		Node: "n1", Incarnation: w.ledger.incarnation() + 1, Level: fsm.Level,
@@ -88,14 +89,14 @@ func (w *world) takeOrders() {
 	w.ledger.must(w.t, &ledger.TopUp{Account: "c2", Amount: 10_000_000})
 }
 
-// order commits what an operator has asked any node for.
+// order commits a call control order, as if an operator had sent it to any node.
 func (s *stage) order(body core.Body) core.CallID {
 	s.t.Helper()
 	s.event(fmt.Sprint("order ", body.Kind()))
 	return s.ledger.must(s.t, body).Call
 }
 
-// established brings an ordinary call up. Its moments are those of TestEachMoment.
+// established sets up an ordinary call. TestEachMoment covers node failures during this setup.
 func (s *stage) established() core.CallID {
 	s.mu.Lock()
 	at := s.at
@@ -120,7 +121,7 @@ func (s *stage) callBack() core.CallID {
 	return id
 }
 
-// pickUp lets a party ring, once, and give its final answer.
+// pickUp makes a party ring once and then send its final response.
 func (s *stage) pickUp(p *phone, status int) {
 	s.t.Helper()
 	s.until("INVITE", func() bool { return p.count(sip.INVITE) > 0 })
@@ -133,7 +134,7 @@ func (s *stage) pickUp(p *phone, status int) {
 	}
 }
 
-// hears checks that a party hears another one, or with nil a sound of ours, and nothing else.
+// hears checks that party p hears speaker and nothing else. If speaker is nil, p must hear a sound that we play.
 func (s *stage) hears(p, speaker *phone) {
 	s.t.Helper()
 	s.wait(300 * time.Millisecond)
@@ -145,7 +146,7 @@ func (s *stage) hears(p, speaker *phone) {
 	e.heard, e.voices = 0, map[[4]byte]int{}
 	s.mu.Unlock()
 	pause(200 * time.Millisecond)
-	if s.dead.Load() { // in the middle of it
+	if s.dead.Load() { // the owner died during the check
 		s.hears(p, speaker)
 		return
 	}
@@ -179,7 +180,7 @@ func (s *stage) part(p, other *phone) {
 	s.released(other)
 }
 
-// books checks account, gateway and reason of all CDRs, and that each second has cost its cent.
+// books checks the account, gateway and reason of all CDRs, and that each second was charged one cent.
 func (s *stage) books(want ...string) {
 	s.t.Helper()
 	s.wait(300 * time.Millisecond)

@@ -1,37 +1,53 @@
 package call
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
 	"tandem/fsm/calls"
-	"tandem/fsm/core"
+	"tandem/media"
+	"tandem/node/call/saved"
 )
 
-// The relay renumbers the RTP to a party who hears several sources in turn. A failover target
-// has to go on above the last number, which it cannot know. So the number is committed now and
-// then, and the target skips as many as can have been sent since.
+// The relay renumbers RTP packets when a party hears several sources in turn. After a node failover, the call's new
+// owner must not reuse a sequence number. The current number (the "mark") is therefore committed periodically. The new
+// owner starts from the mark and skips as many numbers as may have been used since.
 const (
-	// markEvery keeps that skip below 3,000, beyond which receivers see a restart (RFC 3550 appendix A.1).
+	// markEvery is how often the current RTP sequence number is replicated, so that it jumps by less than 3,000 after a
+	// node failover. Receivers treat a larger jump as a restart of the stream (RFC 3550 appendix A.1).
 	markEvery = 25 * time.Second
-	// shortestPacket is the least voice in a packet.
+	// shortestPacket is the shortest audio duration of one RTP packet.
 	shortestPacket = 10 * time.Millisecond
-	// maxSkipped stays within half of the sequence space, after however long an outage.
+	// maxSkipped limits the outage time by which RTP sequence numbers advance, keeping the jump below 32768.
 	maxSkipped = 4 * time.Minute
-	// markWait bounds the wait for the first mark: a party on hold is sent no packets.
+	// markWait is how long to wait for the relay to send its first RTP packet to a party. A party on hold may get none.
 	markWait, markPoll = 200 * time.Millisecond, 10 * time.Millisecond
 )
 
-// sequenceMark is the RTP sequence number towards a party at a time; zero: none is known.
-type sequenceMark struct {
-	at     core.Time
-	number uint16
+// renumbers reports whether the relay must rewrite RTP sequence numbers for transcoding, a warning or music on hold.
+func (st *steering) renumbers() bool {
+	for i := range st.legs {
+		if l := &st.legs[i]; l.mark.At != 0 || l.warning.At != 0 || st.phase == talking && st.announcer.music(l) != "" {
+			return true
+		}
+	}
+	return st.media.transcodes()
 }
 
-// awaitsMarks reports that a party has to keep its source until its first mark is committed.
+// numberEarlyMedia notes the last RTP sequence number sent to the caller before early media. It is replicated later.
+func (st *steering) numberEarlyMedia() {
+	last, _ := st.media.session.Sequence(media.A)
+	st.media.session.Renumber(media.A, last)
+	st.legs[media.A].mark = saved.SequenceMark{At: st.kit.cfg.Records.LogTime(), Number: last}
+	st.orders = cmp.Or(st.orders, &ordersDone{})
+	st.orders.numbered = true
+}
+
+// awaitsMarks reports whether we must commit the RTP sequence numbers to the cluster before switching the audio source.
 func (st *steering) awaitsMarks(now time.Time, rec *calls.Call) bool {
 	o := st.orders
-	if o.voice.codec == "" || st.media.session == nil {
+	if o.voice.Codec == "" || st.media.session == nil {
 		return false
 	}
 	if o.markedBy.IsZero() {
@@ -45,30 +61,35 @@ func (st *steering) awaitsMarks(now time.Time, rec *calls.Call) bool {
 }
 
 func (st *steering) unmarked() bool {
-	return slices.ContainsFunc(st.legs[:], func(l leg) bool { return l.mark.at == 0 && !l.vacant() })
+	return slices.ContainsFunc(st.legs[:], func(l leg) bool { return l.mark.At == 0 && !l.vacant() })
 }
 
-// resumeSequences goes on above all that a former owner can have sent.
+// resumeSequences advances our RTP sequence numbers after a node failover, so that they are higher than any that the
+// previous node may have sent. Calling it again has no effect.
 func (st *steering) resumeSequences(rec *calls.Call) {
+	if st.orders.numbered {
+		return
+	}
+	st.orders.numbered = true
 	for i := range st.legs {
 		l := &st.legs[i]
-		if l.mark.at == 0 && l.other().dialog.CallID == "" {
-			l.mark.at = rec.Answered // we have placed the call, and begin at 0
+		if l.mark.At == 0 && l.other().dialog.CallID == "" {
+			l.mark.At = rec.Answered // we originated the call, so numbering began at 0
 		}
-		if l.mark.at != 0 {
-			since := min(st.kit.cfg.Records.LogTime().Sub(l.mark.at)+time.Second, maxSkipped)
-			st.media.session.Renumber(l.side, l.mark.number+uint16(since/shortestPacket))
+		if l.mark.At != 0 {
+			since := min(st.kit.cfg.Records.LogTime().Sub(l.mark.At)+time.Second, maxSkipped)
+			st.media.session.Renumber(l.side, l.mark.Number+uint16(since/shortestPacket))
 		}
 	}
 }
 
-// markSequences commits the marks that are missing or old.
+// markSequences commits each leg's current RTP sequence number, unless one was committed recently (see markEvery).
 func (st *steering) markSequences(now time.Time) {
 	at, renewed := st.kit.cfg.Records.LogTime(), false
 	for i := range st.legs {
 		l := &st.legs[i]
-		if number, ok := st.media.session.Sequence(l.side); ok && !l.vacant() && at.Sub(l.mark.at) >= markEvery {
-			l.mark, l.changed, renewed = sequenceMark{at, number}, true, true
+		if number, ok := st.media.session.Sequence(l.side); ok && !l.vacant() && at.Sub(l.mark.At) >= markEvery {
+			l.mark, l.changed, renewed = saved.SequenceMark{At: at, Number: number}, true, true
 		}
 	}
 	if renewed {

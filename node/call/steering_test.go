@@ -12,7 +12,9 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/fsm/fraud"
+	"tandem/fsm/sounds"
 	"tandem/media"
+	"tandem/node/call/saved"
 	"tandem/sip"
 )
 
@@ -75,7 +77,7 @@ func TestControl(t *testing.T) {
 			s.part(s.one, s.two)
 		},
 		"a test call cannot be kept up": func(s *stage) {
-			id := s.order(&calls.Originate{First: via("gw1", "c1"), Playback: calls.Playback{Sound: calls.SoundTone, HangUp: true}})
+			id := s.order(&calls.Originate{First: via("gw1", "c1"), Playback: calls.Playback{Sound: sounds.Tone, HangUp: true}})
 			s.pickUp(s.one, 200)
 			s.ledger.apply(&calls.Play{Call: id}, time.Now())
 			s.released(s.one)
@@ -85,7 +87,7 @@ func TestControl(t *testing.T) {
 			s.pickUp(s.one, 200)
 			s.pickUp(s.two, 180)
 			s.mu.Lock()
-			s.ears[s.two.addr.Addr()].version = "" // it is called anew
+			s.ears[s.two.addr.Addr()].version = "" // it gets a new call
 			s.mu.Unlock()
 			s.displace()
 			s.hears(s.one, nil)
@@ -172,11 +174,11 @@ func TestTransfer(t *testing.T) {
 
 func TestCodecOfCallsBeyondReach(t *testing.T) {
 	for want, prepare := range map[error]func(*world){
-		errEndToEnd: func(w *world) {
+		saved.ErrEndToEnd: func(w *world) {
 			w.caller.sdp, _ = secured(w.t, w.caller.sdp, 1, media.SuiteAES128SHA80)
 			w.one.sdp, _ = secured(w.t, w.one.sdp, 1, media.SuiteAES128SHA80)
 		},
-		errNotRelayed: func(w *world) {
+		saved.ErrNotRelayed: func(w *world) {
 			g, _ := w.ledger.state.Directory.RoutingGateway("gw1")
 			g.Media = directory.MediaOff
 			w.ledger.must(w.t, &fsm.Put{Record: &g})

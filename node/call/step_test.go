@@ -12,13 +12,14 @@ import (
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
+	"tandem/fsm/sounds"
 	"tandem/media"
+	"tandem/node/call/sipbody"
 	"tandem/sip"
 )
 
-// TestStep pins what a call does in each order of events, without any I/O. A line
-// is an event and the actions that follow from it; counters and log lines are left
-// out. The state machine is a script here: "commit" is its OK.
+// TestStep checks what a call does for each order of events, without any I/O. Each line lists an event and the actions
+// that follow, except for counters and log lines. The state machine is scripted: "commit" means that it returned OK.
 func TestStep(t *testing.T) {
 	for name, script := range map[string][]string{
 		"answered and ended by the caller": {
@@ -260,7 +261,7 @@ func TestStep(t *testing.T) {
 	}
 }
 
-// bench is one call on a bench: events go in as words, actions come out as words.
+// bench drives a single call. Events are given as words, and actions are returned as words.
 type bench struct {
 	t       testing.TB
 	call    *Call
@@ -296,7 +297,7 @@ func newBench(t testing.TB) *bench {
 		Source: sip.Peer{Addr: netip.MustParseAddrPort(callerAddr)},
 	}
 	b.invite.Headers.Add("Contact", "<sip:caller@10.1.0.1>")
-	b.invite.SetBody(sdpType, []byte(sdp(callerAddr, 40000, 1)))
+	b.invite.SetBody(sipbody.SDP, []byte(sdp(callerAddr, 40000, 1)))
 	b.call = newCall(control.names.Call(b.invite), &control.shards[0].kit, listener)
 	return b
 }
@@ -307,8 +308,10 @@ type nobody struct{}
 func (nobody) Submit(Command, func(fsm.Result, error)) {}
 func (nobody) Put(core.Body, time.Time) error          { return nil }
 func (nobody) Call(core.CallID) (calls.Call, bool)     { return calls.Call{}, false }
+func (nobody) AwaitsBye(core.CallID, core.Party) bool  { return false }
 func (nobody) Ended(core.CallID) bool                  { return false }
-func (nobody) Sound(string) (calls.Sound, bool)        { return calls.Sound{}, false }
+func (nobody) TalkTime(core.CallID) time.Duration      { return 0 }
+func (nobody) Sound(string) (sounds.Sound, bool)       { return sounds.Sound{}, false }
 func (nobody) LogTime() core.Time                      { return 0 }
 
 func (b *bench) check(err error) {
@@ -318,7 +321,7 @@ func (b *bench) check(err error) {
 	}
 }
 
-// happen lets an event happen and says what follows.
+// happen applies an event and returns the resulting actions as words.
 func (b *bench) happen(words string) string {
 	b.t.Helper()
 	b.now = b.now.Add(10 * time.Millisecond)
@@ -414,14 +417,14 @@ func (b *bench) response(words string) response {
 	if strings.HasSuffix(words, "fork") {
 		tag = "fork"
 	}
-	own := b.call.kit.names.legB(b.call.id, b.attempt.candidate, b.attempt.number)
+	own := b.call.kit.names.LegB(b.call.id, b.attempt.candidate, b.attempt.number)
 	res := &sip.Response{
-		Status: status, From: "<sip:4930@10.0.0.1>;tag=" + own.fromTag, FromTag: own.fromTag, To: "<sip:4420@x>;tag=" + tag, ToTag: tag,
-		CallID: own.callID, CSeq: 1, CSeqMethod: sip.INVITE, Source: sip.Peer{Addr: netip.MustParseAddrPort(gwOneAddr)},
+		Status: status, From: "<sip:4930@10.0.0.1>;tag=" + own.FromTag, FromTag: own.FromTag, To: "<sip:4420@x>;tag=" + tag, ToTag: tag,
+		CallID: own.CallID, CSeq: 1, CSeqMethod: sip.INVITE, Source: sip.Peer{Addr: netip.MustParseAddrPort(gwOneAddr)},
 	}
 	res.Headers.Add("Contact", "<sip:callee@10.2.0.1>")
 	if status == 183 || status == 200 {
-		res.SetBody(sdpType, []byte(sdp(gwOneAddr, 40000, 1)))
+		res.SetBody(sipbody.SDP, []byte(sdp(gwOneAddr, 40000, 1)))
 	}
 	return response{attempt: b.attempt, res: res}
 }

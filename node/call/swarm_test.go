@@ -10,14 +10,14 @@ import (
 	"time"
 
 	"tandem/fsm/core"
+	"tandem/node/call/sipbody"
 	"tandem/sip"
 )
 
 var seeds = flag.Uint64("call.seeds", 80, "number of random stories")
 
-// TestSwarm tells random stories: callers, callees, networks and leaders that do
-// what they like, a node that dies and comes back. Whatever happened, in the end
-// every call is over exactly once, nothing is held, and no leg is left alone.
+// TestSwarm runs random scenarios with misbehaving callers, callees, networks and leaders, and a node that dies and
+// restarts. In the end every call must have ended exactly once, no money may be reserved, and no leg may be left open.
 func TestSwarm(t *testing.T) {
 	for seed := range *seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -55,7 +55,7 @@ func (s *story) note(format string, args ...any) {
 	s.notes = append(s.notes, fmt.Sprintf(format, args...))
 }
 
-// calleeOf makes a gateway that answers INVITEs as its own dice say.
+// calleeOf returns a gateway handler that responds to INVITEs at random.
 func (s *story) calleeOf(gw *phone, dice *rand.Rand) func(*sip.Request, *sip.ServerTx) {
 	return func(req *sip.Request, tx *sip.ServerTx) {
 		if req.ToTag != "" {
@@ -82,7 +82,7 @@ func (s *story) calleeOf(gw *phone, dice *rand.Rand) func(*sip.Request, *sip.Ser
 			}
 			res := gw.state(req).response(final)
 			if final == 200 {
-				res.SetBody(sdpType, []byte(gw.sdp))
+				res.SetBody(sipbody.SDP, []byte(gw.sdp))
 				state := req.Invite("callee")
 				d, err := state.Dialog(gw.Contact("callee", sip.UDP))
 				if err != nil {
@@ -97,7 +97,7 @@ func (s *story) calleeOf(gw *phone, dice *rand.Rand) func(*sip.Request, *sip.Ser
 	}
 }
 
-// tell lets things happen for a minute, heals the world and looks at what is left.
+// tell runs random events for a minute, then removes all faults and checks the remaining state.
 func (s *story) tell() {
 	s.caller.call("4420")
 	start := time.Now()
@@ -114,7 +114,7 @@ func (s *story) tell() {
 	pause(2 * time.Minute)
 	s.drainBox()
 	s.over()
-	s.judge()
+	s.checkInvariants()
 	if s.t.Failed() {
 		s.t.Logf("story: %q\nmessages:\n%s", s.notes, s.net.transcript())
 	}
@@ -151,7 +151,7 @@ func (s *story) happen(at time.Duration) {
 	}
 }
 
-// drainBox is what the outbox does when there is a leader.
+// drainBox commits the contents of the outbox, as the real outbox does when there is a leader.
 func (s *story) drainBox() {
 	s.ledger.mu.Lock()
 	box := s.ledger.box
@@ -162,15 +162,15 @@ func (s *story) drainBox() {
 	}
 }
 
-// ended reports that a phone's dialog is over, or never was.
+// ended reports whether a phone's dialog has ended or never existed.
 func (s *story) ended(p *phone) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.dialog.CallID == "" || p.byes > 0 || p.hung
 }
 
-// judge checks what must be true after any story.
-func (s *story) judge() {
+// checkInvariants verifies the invariants that must hold after every run.
+func (s *story) checkInvariants() {
 	finals := 0
 	for _, status := range slices.Compact(s.caller.statuses()) {
 		if status >= 200 {
@@ -181,8 +181,8 @@ func (s *story) judge() {
 		s.t.Errorf("the caller got %d final answers: %v", finals, s.caller.statuses())
 	}
 	for _, p := range []*phone{s.one, s.two} {
-		// A BYE that was lost is not repeated by the next life of the node: the end
-		// was committed, so nothing of the call is left in the state.
+		// A restarted node does not resend a lost BYE, because the end was committed and the state has nothing left of
+		// the call.
 		if !s.ended(p) && !(s.died && s.lossy) {
 			s.t.Errorf("%s has an answered call that nobody ended", p.addr)
 		}

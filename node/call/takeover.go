@@ -12,32 +12,35 @@ import (
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
 	"tandem/media"
+	"tandem/node/call/saved"
+	"tandem/node/call/sipbody"
 	"tandem/sip"
 )
 
-// The probes of an adopted call (RULES.md, rule 12).
+// Timing of the OPTIONS probes that check an adopted call (RULES.md, rule 12).
 const (
-	// probeSpread is the time over which the first probes of adopted calls are
-	// spread, by the call's id.
+	// probeSpread is the period over which the first liveness probes are staggered after a node failover.
 	probeSpread = 10 * time.Second
-	// probeEvery is the pause between probes, probeWait how long one is waited for.
+	// probeDelay is the minimum time from a takeover to the first liveness probe of a leg. A party that hung up
+	// meanwhile would reject the probe with 481, so we first wait one retransmission interval (T2) for its BYE.
+	probeDelay = sip.DefaultT2 + 500*time.Millisecond
+	// probeEvery is the interval between probes, and probeWait is the timeout of one probe.
 	probeEvery = 10 * time.Second
 	probeWait  = 5 * time.Second
-	// maxProbes without any answer make a leg silent.
+	// maxProbes is how many OPTIONS probes a leg may leave unanswered after a node failover before it counts as silent.
 	maxProbes = 3
-	// probeSilence without RTP makes a call with two silent legs dead. All in all
-	// its money is free again after less than 100 s.
+	// probeSilence is how long a call may go without RTP before it counts as dead, if neither leg answers OPTIONS. The
+	// value is chosen so that a dead call's reserved money is released within 100 s.
 	probeSilence = 30 * time.Second
-	// probeAgain is the pause before a leg that was silent is asked anew, while the
-	// other one lives.
+	// probeAgain is the pause before a silent leg is probed again while the other leg is alive.
 	probeAgain = 30 * time.Second
 )
 
 // takeover rebuilds a call from the record that its former owner has committed.
 type takeover struct {
 	*Call
-	displaced *displacement // nil unless its service address is on no node
-	moveAt    deadline      // a displaced call invites its legs to this node
+	displaced *displacement // nil unless no node owns the call's service address
+	moveAt    deadline      // when a displaced call sends its re-INVITEs
 }
 
 func (tk *takeover) advance(now time.Time) {
@@ -46,59 +49,61 @@ func (tk *takeover) advance(now time.Time) {
 	}
 }
 
-// probe is what the probes of an adopted call have found.
+// probe holds the results of the OPTIONS probes of an adopted call.
 type probe struct {
-	since time.Time // of the adoption
-	sent  [2]int    // without an answer
+	since time.Time // time of the adoption
+	sent  [2]int    // unanswered probes, by side
 	alive [2]bool
 }
 
-// errNotHere says that a call's service address is not open on this node: it is
-// about to come, or to go, and the calls on it are adopted or dropped with it.
-var errNotHere = errors.New("service address is not here")
+// errNotHere means that this node is not listening on a call's service address, because the address is moving between
+// nodes. Its calls are taken over if it moves to this node, and dropped if it moves away.
+var errNotHere = errors.New("this node does not serve the service address")
 
-// fromRecord makes the call of a record as far as the record goes; the adopted event then
-// resumes it. listener finds what serves an address, nil if nothing here does.
+// fromRecord rebuilds a call from its replicated record during a takeover. The call resumes when it gets the "adopted"
+// event. The last argument looks up the Listener of an address, and returns nil if there is none.
 func fromRecord(rec *calls.Call, k *kit, listener func(netip.Addr) *Listener) (*Call, error) {
 	r, err := inviteOf(rec)
 	if err != nil {
 		return nil, err
 	}
-	ip := r.listener
+	ip := r.Listener
 	if at, err := netip.ParseAddr(rec.ServiceAddr); err == nil {
-		ip = at // a call that has left the address of its INVITE
+		ip = at // the call may have moved away from the address of its INVITE
 	}
 	l := listener(ip)
 	if l == nil {
 		return nil, fmt.Errorf("%w: %s", errNotHere, ip)
 	}
 	c := newCall(rec.ID, k, l)
-	c.setup.invite, c.setup.pass, c.setup.offer, c.setup.replied = r.invite, r.pass, rec.Offer, true
+	c.setup.invite, c.setup.pass, c.setup.offer, c.setup.replied = r.Invite, r.Pass, rec.Offer, true
 	c.setup.late = len(rec.Offer) == 0
-	c.epoch, c.media.salt = rec.Epoch, r.salt
+	c.epoch, c.media.salt = rec.Epoch, r.Salt
 	c.plan = calls.Plan{
 		Call: rec.ID, Epoch: rec.Epoch, Ingress: rec.Ingress, Account: rec.Account, Caller: rec.Caller, Callee: rec.Callee,
 		Candidates: rec.Candidates, Skipped: rec.Skipped, MaxDuration: rec.MaxLength,
 		Media: rec.MediaMode, Source: rec.Policy, NAT: rec.NAT, Profile: rec.Profile, Ported: rec.Ported,
+		MayRecord: rec.Recording.Possible,
 	}
 	for side, b := range [][]byte{rec.DialogA, rec.DialogB} {
 		if len(b) == 0 {
 			continue
 		}
-		r, err := readLeg(b)
+		r, err := saved.ReadLeg(b)
 		if err != nil {
 			return nil, err
 		}
-		if r.listener != l.ip {
-			ip = r.listener // a former owner had begun to move the call to its address
+		if r.Listener != l.ip {
+			ip = r.Listener // a former owner had begun to move the call to its address
 		}
-		if r.dialog.RemoteSeq > 0 {
-			r.dialog.RemoteSeq-- // its last request comes again, if nobody has answered it
+		if r.Dialog.RemoteSeq > 0 {
+			r.Dialog.RemoteSeq-- // accept a retransmission of the peer's last request
 		}
 		c.legs[side].reset(leg{
-			dialog: r.dialog, acked: r.acked, sent: r.sent,
-			version: r.dialog.SDPSent, received: r.dialog.SDPReceived,
-			timing: timing{interval: r.interval, ours: r.ours}, update: r.update, device: r.device, mark: r.mark,
+			dialog: r.Dialog, acked: r.Acked, sent: r.Sent,
+			version: r.Dialog.SDPSent, received: r.Dialog.SDPReceived,
+			timing: timing{interval: r.Interval, ours: r.Ours}, update: r.Update, device: r.Device, mark: r.Mark,
+			warning: r.Warning,
 		})
 	}
 	if b := &c.legs[media.B]; c.setup.late && b.sent != nil { // the caller has answered the callee's offer
@@ -107,17 +112,19 @@ func fromRecord(rec *calls.Call, k *kit, listener func(netip.Addr) *Listener) (*
 			b.inAck = b.dialog.InviteSeq
 		}
 	}
-	if rec.Controlled().Vacant == calls.LegA && c.legs[media.A].dialog.CallID == "" {
-		c.steering.vacate(calls.LegA)
+	if vacant := rec.Controlled().Vacant; vacant != 0 && c.legs[partyWithout(vacant).Other()].dialog.CallID == "" {
+		c.steering.vacate(vacant)
 	}
 	if ip != l.ip {
-		c.takeover.displaced = &displacement{from: ip, media: rec.Media}
+		c.takeover.displaced = &displacement{from: ip, media: rec.Media, early: rec.ServiceAddr == l.ip.String()}
+		c.legs[media.A].followForwarding()
+		c.legs[media.B].followForwarding()
 	}
 	return c, nil
 }
 
-// reap ends a call that is ours and whose record cannot be read. It is charged to its last
-// proof of life (RULES.md, rule 12), and its reservation is released.
+// reap ends a call that this node owns but whose record cannot be read. The call is charged up to its last proof of
+// life (RULES.md, rule 12), and its reserved money is released.
 func (c *Control) reap(rec *calls.Call) {
 	now := time.Now()
 	end := &calls.EndCall{
@@ -125,16 +132,15 @@ func (c *Control) reap(rec *calls.Call) {
 	}
 	c.stats.add(Reaped)
 	c.cfg.Proposer.Submit(Command{Priority: cluster.PriorityUrgent, Body: end, Since: now, Until: now.Add(c.cfg.CommitWait)}, func(_ fsm.Result, err error) {
-		if err != nil { // the next comparison with the state finds it again
-			c.log.Warn("lost call not ended", "call", idText(end.Call), "err", err)
+		if err != nil { // the next comparison with the replicated state finds the call again
+			c.log.Warn("ending a lost call failed", "call", idText(end.Call), "err", err)
 		}
 	})
 }
 
-// adopt resumes the call of a record under its new epoch. From here on the same code serves it
-// as if it had begun here.
+// adopt resumes a call that this node has taken over. Afterwards the call is served as if it had begun on this node.
 func (tk *takeover) adopt(now time.Time, ev adopted) {
-	if tk.phase != 0 { // served already
+	if tk.phase != 0 { // this node already serves the call
 		tk.epoch = max(tk.epoch, ev.record.Epoch)
 		return
 	}
@@ -148,12 +154,12 @@ func (tk *takeover) adopt(now time.Time, ev adopted) {
 		tk.reopenMedia(rec)
 	}
 	for i := range tk.legs {
-		// The requests of former owners stay below ours (RFC 3261 section 12.2.2).
+		// Raise our CSeq above any request that a former owner has sent (RFC 3261 section 12.2.2).
 		tk.legs[i].dialog.Jump(uint32(min(rec.Epoch-1, maxJumps)))
 	}
 	b := &tk.legs[media.B]
 	switch {
-	case rec.State == calls.CallAnswered && b.dialog.CallID != "":
+	case rec.State == calls.CallAnswered && (b.dialog.CallID != "" || b.vacant()):
 		tk.adoptAnswered(now, ev)
 	case tk.displaced != nil:
 		tk.restartSetup(now)
@@ -162,39 +168,42 @@ func (tk *takeover) adopt(now time.Time, ev adopted) {
 	default:
 		tk.adoptStarting(now, rec)
 	}
+	tk.hunt.checkCaller(now, rec)
+	if t := tk.hunt.current(); t != nil && t.rang {
+		tk.announcer.rang(now, t)
+	}
 }
 
-// maxJumps bounds the raises of CSeq: 31 bits have room for two million epochs.
+// maxJumps limits how many times a dialog's CSeq may jump ahead after node failovers, so that it fits in 31 bits.
 const maxJumps = 1 << 20
 
-// reopenMedia opens the ports that the two sides were sent, or may have been.
+// reopenMedia reopens the RTP ports that the call's previous node sent, or may have sent, in SDP to the two parties.
 func (tk *takeover) reopenMedia(rec *calls.Call) {
 	states, err := announcedStreams(rec)
 	if err == nil && len(states) > 0 {
 		err = tk.media.restoreStreams(states, tk.listener.relay.Reopen)
 	}
 	if err != nil {
-		// The call goes on: its signalling and its money do not depend on the relay.
+		// The call continues, because signalling and billing do not depend on the relay.
 		tk.note(slog.LevelError, "media cannot be reopened", "err", err)
 		return
 	}
 	tk.media.relayed = len(rec.Media) > 0
 }
 
-// announcedStreams returns the streams of a record: those that were committed open, or else
-// those that the call has reserved ports for.
+// announcedStreams returns a call's stored media streams. If there are none, it returns the ports reserved at setup.
 func announcedStreams(rec *calls.Call) ([]media.StreamState, error) {
 	if len(rec.Media) > 0 {
 		return media.ReadStreams(rec.Media)
 	}
-	r, err := readInvite(rec.Invite)
-	if err != nil || rec.State == calls.CallAnswered || r.ports == [2]uint16{} {
+	r, err := saved.ReadInvite(rec.Invite)
+	if err != nil || rec.State == calls.CallAnswered || r.Ports == [2]uint16{} {
 		return nil, err
 	}
-	return append([]media.StreamState{{State: media.State{Port: r.ports}}}, r.secondary...), nil
+	return append([]media.StreamState{{State: media.State{Port: r.Ports}}}, r.Secondary...), nil
 }
 
-// mayWait reports that the caller may still wait for a final response.
+// mayWait reports whether the caller may still be waiting for a final response.
 func (tk *takeover) mayWait(rec *calls.Call, at core.Time) bool {
 	if rec.Controlled().Vacant == calls.LegA {
 		return false
@@ -202,22 +211,22 @@ func (tk *takeover) mayWait(rec *calls.Call, at core.Time) bool {
 	return rec.State != calls.CallAnswered || !tk.legs[media.A].acked && at.Sub(rec.Answered) < ackTime
 }
 
-// ackAgain is how long a failover target waits for the ACK to a 200 that it repeats, four
-// times in all (RFC 3261 section 13.3.1.4).
+// ackAgain is how long a new owner waits for the ACK after resending the 200. In this time the 200 is sent four times
+// (RFC 3261 section 13.3.1.4).
 const ackAgain = 4 * time.Second
 
-// repeatAnswer says 200 to a caller who may not have got the former owner's (RULES.md, rule
-// 5). The ACK's absence ends nothing, since it may have gone to that owner. A BYE waits for
-// it, or it could overtake the 200: the caller would pay for a call that it never saw
-// answered. In a stream nothing overtakes, and the one that the 200 belongs to may be gone.
+// repeatAnswer resends the 200, because the former owner's 200 may have been lost (RULES.md, rule 5). A missing ACK
+// does not end the call, since the ACK may have gone to the former owner. Over UDP, a BYE waits for the ACK so that it
+// cannot overtake the 200. Otherwise the caller would pay for a call that it never saw answered. Over TCP or TLS the
+// BYE does not wait, because messages stay in order and the original connection may be gone.
 func (tk *takeover) repeatAnswer(now time.Time) {
 	a := &tk.legs[media.A]
 	res := tk.setup.invite.Response(200)
 	res.Headers.Add("Allow", sip.Allow)
 	tk.setup.addContact(res)
-	a.grantSession(now, tk.setup.pass, res) // or the caller would not know that it has to refresh it
+	a.grantSession(now, tk.setup.pass, res) // tells the caller if it must refresh the session
 	if a.sent != nil {
-		res.SetBody(sdpType, a.sent)
+		res.SetBody(sipbody.SDP, a.sent)
 	}
 	tk.do(respond{tk.setup.tx, res})
 	if a.acked = tk.setup.invite.Source.Transport != sip.UDP && !tk.setup.late; !a.acked {
@@ -235,7 +244,7 @@ func (tk *takeover) adoptAnswered(now time.Time, ev adopted) {
 	if tk.setup.tx != nil {
 		tk.repeatAnswer(now)
 	}
-	tk.setup.late = tk.setup.late && !a.acked // the caller's ACK has the answer, for which the callee waits as well
+	tk.setup.late = tk.setup.late && !a.acked // the callee still waits for the SDP answer in the caller's ACK
 	b.acked = !tk.setup.late
 	tk.hunt.attempts = []*attempt{{candidate: rec.Candidate, done: true}}
 	tk.hunt.winner = tk.hunt.attempts[0]
@@ -245,10 +254,11 @@ func (tk *takeover) adoptAnswered(now time.Time, ev adopted) {
 	}
 	tk.credit.setGrant(calls.Grant{QuotaSeq: rec.QuotaSeq, For: rec.Granted, Last: rec.LastGrant})
 	if tk.displaced != nil {
-		tk.moveAt.set(tk.listener.control.invites.next(now))
+		tk.displaced.answer = tk.setup.tx
+		tk.moveAt.set(tk.listener.control.invites.Next(now))
 	}
 	if end := tk.credit.answeredAt.Add(rec.Granted); end.Before(now.Add(tk.kit.cfg.CommitWait)) {
-		tk.credit.endAt(now.Add(tk.kit.cfg.CommitWait)) // the extension decides first (RULES.md, rule 3)
+		tk.credit.endAt(now.Add(tk.kit.cfg.CommitWait)) // wait for ExtendCall before cutting (RULES.md, rule 3)
 	}
 	if int(rec.Candidate) < len(rec.Candidates) {
 		tk.legs[media.B].setProfile(&rec.Candidates[rec.Candidate].Profile)
@@ -260,13 +270,13 @@ func (tk *takeover) adoptAnswered(now time.Time, ev adopted) {
 	tk.media.retune()
 	tk.liveness.probe.since = now
 	tk.liveness.start(now)
-	tk.liveness.probeAt.set(now.Add(spread(tk.id)))
+	tk.liveness.probeAt.set(now.Add(probeDelay + spread(tk.id)/2))
 	tk.setup.forget()
-	// Also of a last grant: the account may have been funded while nobody was here.
+	// Ask for more talk time even if it was denied before, because the account may have been funded since.
 	tk.credit.extend(now)
 }
 
-// keepAttempts restores the CDR's earlier attempts.
+// keepAttempts restores the route attempts that were made before the takeover, so that they appear in the CDR.
 func (tk *takeover) keepAttempts(records []calls.Attempt) {
 	if len(records) == 0 {
 		return
@@ -276,17 +286,17 @@ func (tk *takeover) keepAttempts(records []calls.Attempt) {
 	tk.hunt.winner = tk.hunt.attempts[len(tk.hunt.attempts)-1]
 }
 
-// spread paces the probes of many calls that are adopted at once.
+// spread returns a delay derived from the call ID, so that calls adopted together are not all probed at once.
 func spread(id core.CallID) time.Duration {
 	return time.Duration(uint(id[2])<<8|uint(id[3])) * probeSpread / (1 << 16)
 }
 
-// adoptRinging takes a call over whose callee rings: both transactions go on.
+// adoptRinging takes over a call whose callee is ringing. The INVITE transactions of both legs continue.
 func (tk *takeover) adoptRinging(now time.Time, ev adopted) {
 	rec := &ev.record
-	nm, ok := tk.kit.names.parse(tk.legs[media.B].dialog.LocalTag)
-	last := len(rec.Attempts) - 1 // it rings
-	if !ok || int(nm.candidate) >= len(tk.plan.Candidates) || last < 0 {
+	nm, ok := tk.kit.names.Parse(tk.legs[media.B].dialog.LocalTag)
+	last := len(rec.Attempts) - 1 // the attempt that is ringing
+	if !ok || int(nm.Candidate) >= len(tk.plan.Candidates) || last < 0 {
 		tk.adoptStarting(now, rec)
 		return
 	}
@@ -296,7 +306,7 @@ func (tk *takeover) adoptRinging(now time.Time, ev adopted) {
 	}
 	tk.phase = hunting
 	tk.hunt.restore(rec.Attempts[:last])
-	t := tk.adoptAttempt(now, nm.candidate, nm.attempt, tk.legs[media.B].dialog.InviteSeq, netAddr(rec.Attempts[last].Address))
+	t := tk.adoptAttempt(now, nm.Candidate, nm.Attempt, tk.legs[media.B].dialog.InviteSeq, netAddr(rec.Attempts[last].Address))
 	if t == nil {
 		tk.adoptStarting(now, rec)
 		return
@@ -304,14 +314,14 @@ func (tk *takeover) adoptRinging(now time.Time, ev adopted) {
 	t.rang, t.cdr = true, rec.Attempts[last]
 	b := &tk.legs[media.B]
 	t.forks = map[string]*fork{b.dialog.RemoteTag: {dialog: b.dialog, update: b.update}}
-	tk.hunt.next = place{candidate: int(nm.candidate), address: int(nm.attempt) + 1}
-	ring := tk.hunt.ringTime(&tk.plan.Candidates[nm.candidate])
+	tk.hunt.next = place{candidate: int(nm.Candidate), address: int(nm.Attempt) + 1}
+	ring := tk.hunt.ringTime(&tk.plan.Candidates[nm.Candidate])
 	tk.hunt.ringBy.set(now.Add(ring - ev.at.Sub(rec.Ringing)))
 }
 
-// adoptAttempt takes over the INVITE that the former owner sent to an address of a
-// candidate, or may have sent, with its CSeq. It returns nil if there can be none. The
-// address is the former owner's: a name may have others by now, or none here.
+// adoptAttempt takes over an outgoing INVITE that the call's previous node may have sent to a gateway. It returns nil
+// if no INVITE with the given CSeq can exist. It takes the address that the previous node used, because the gateway's
+// host name may resolve differently now.
 func (tk *takeover) adoptAttempt(now time.Time, candidate, number uint8, seq uint32, addr netip.AddrPort) *attempt {
 	cand := &tk.plan.Candidates[candidate]
 	if seq == 0 || seq > maxTurns {
@@ -322,7 +332,7 @@ func (tk *takeover) adoptAttempt(now time.Time, candidate, number uint8, seq uin
 	}}
 	req, err := tk.hunt.inviteTo(t, cand, addr)
 	if err != nil {
-		tk.note(slog.LevelWarn, "attempt cannot be adopted", "gateway", cand.Gateway, "err", err)
+		tk.note(slog.LevelWarn, "call attempt cannot be taken over", "gateway", cand.Gateway, "err", err)
 		return nil
 	}
 	if tk.displaced != nil && cand.Profile.OurName == "" {
@@ -335,12 +345,11 @@ func (tk *takeover) adoptAttempt(now time.Time, candidate, number uint8, seq uin
 	return t
 }
 
-// triedBefore returns the attempt of a response to an INVITE of a former owner. That owner may
-// have gone on to another gateway since it committed the one that rang: the call is there, and
-// goes on from there.
+// triedBefore matches a response to an INVITE that another node sent before a node failover. It returns the attempt, or
+// nil. If that node had moved on to another gateway without committing this, the call continues with that gateway.
 func (tk *takeover) triedBefore(now time.Time, ev unmatched) *attempt {
 	current, at := tk.hunt.current(), ev.to
-	if current == nil || tk.epoch == firstEpoch || tk.displaced != nil || at.leg() != media.B || int(at.candidate) >= len(tk.plan.Candidates) ||
+	if current == nil || tk.epoch == firstEpoch || tk.displaced != nil || at.Leg() != media.B || int(at.Candidate) >= len(tk.plan.Candidates) ||
 		len(tk.hunt.attempts) >= maxAttempts {
 		return nil
 	}
@@ -348,36 +357,35 @@ func (tk *takeover) triedBefore(now time.Time, ev unmatched) *attempt {
 		switch {
 		case t.cdr.CallID != ev.res.CallID:
 		case tk.hunt.waits(t) && t.req.CSeq == ev.res.CSeq:
-			return t // its transaction is about to be here
+			return t // the transaction is just being restored
 		default:
-			return nil // the former owner had gone on from it
+			return nil // the former owner had already given up this attempt
 		}
 	}
 	addr := ev.res.Source.Addr
-	if addrs := tk.hunt.addresses(&tk.plan.Candidates[at.candidate]); int(at.attempt) < len(addrs) {
-		addr = addrs[at.attempt]
+	if addrs := tk.hunt.addresses(&tk.plan.Candidates[at.Candidate]); int(at.Attempt) < len(addrs) {
+		addr = addrs[at.Attempt]
 	}
 	if tk.hunt.forks() {
-		return tk.adoptAttempt(now, at.candidate, at.attempt, ev.res.CSeq, addr)
+		return tk.adoptAttempt(now, at.Candidate, at.Attempt, ev.res.CSeq, addr)
 	}
 	tk.legs[media.B].reset(leg{})
-	t := tk.adoptAttempt(now, at.candidate, at.attempt, ev.res.CSeq, addr)
+	t := tk.adoptAttempt(now, at.Candidate, at.Attempt, ev.res.CSeq, addr)
 	if t == nil {
 		return nil
 	}
 	tk.hunt.cancelAttempt(current)
-	tk.hunt.next = place{candidate: int(at.candidate), address: int(at.attempt) + 1}
-	tk.hunt.ringBy.set(now.Add(tk.hunt.ringTime(&tk.plan.Candidates[at.candidate])))
+	tk.hunt.next = place{candidate: int(at.Candidate), address: int(at.Attempt) + 1}
+	tk.hunt.ringBy.set(now.Add(tk.hunt.ringTime(&tk.plan.Candidates[at.Candidate])))
 	return t
 }
 
-// adoptStarting takes over a call of which nobody knows whom it rings: it is run
-// again from the candidate that has room for it. The names of legs are the same on every
-// node, so that an INVITE which is out already is only repeated, and its answer comes to us
-// (RULES.md, rule 5): nobody rings twice, and nobody rings alone.
+// adoptStarting takes over a call that was not yet ringing. It sends the INVITE again, starting with the gateway on
+// which the call has reserved a line. All nodes derive the same SIP identifiers, so the gateway treats the INVITE as a
+// retransmission and responds to us (RULES.md, rule 5). No callee rings twice or is left ringing.
 func (tk *takeover) adoptStarting(now time.Time, rec *calls.Call) {
 	tk.phase, tk.hunt.inherited = hunting, true
-	tk.setup.dialogA() // the caller may have had a 18x, and send a PRACK
+	tk.setup.dialogA() // the caller may have received a 18x and may send a PRACK
 	tk.legs[media.B].reset(leg{})
 	if rec.State == calls.CallStarting {
 		tk.hunt.seized, tk.hunt.next = int(rec.Candidate), place{candidate: int(rec.Candidate)}
@@ -386,20 +394,22 @@ func (tk *takeover) adoptStarting(now time.Time, rec *calls.Call) {
 	tk.hunt.proceed(now)
 }
 
-// adoptForks takes over a call to a phone: what the former owner has sent to its contacts goes
-// on, and those that it had not come to are called now.
+// adoptForks takes over a call that rings several contacts or forwarding targets. It continues the INVITEs that the
+// former owner sent to them, and dials the remaining ones.
 func (tk *takeover) adoptForks(now time.Time, ev adopted) {
 	rec := &ev.record
 	tk.phase = hunting
 	early := tk.legs[media.B].dialog
 	for _, cdr := range rec.Attempts {
-		nm, ok := tk.kit.names.parse(cdr.CallID)
-		if !ok || cdr.Status != 0 || int(nm.candidate) >= len(tk.plan.Candidates) {
+		nm, ok := tk.kit.names.Parse(cdr.CallID)
+		if ok = ok && rec.Awaits(nm.Candidate); ok {
+			tk.hunt.next = place{candidate: max(tk.hunt.next.candidate, int(nm.Candidate)+1)}
+		}
+		if !ok || cdr.Status != 0 {
 			tk.hunt.attempts = append(tk.hunt.attempts, &attempt{done: true, cdr: cdr})
 			continue
 		}
-		tk.hunt.next = place{candidate: int(nm.candidate) + 1}
-		t := tk.adoptAttempt(now, nm.candidate, nm.attempt, 1, netAddr(cdr.Address))
+		t := tk.adoptAttempt(now, nm.Candidate, nm.Attempt, 1, netAddr(cdr.Address))
 		if t == nil {
 			continue
 		}
@@ -414,12 +424,12 @@ func (tk *takeover) adoptForks(now time.Time, ev adopted) {
 		tk.hunt.proceed(now)
 		return
 	}
-	ring := tk.hunt.ringTime(&tk.plan.Candidates[0])
+	ring := tk.hunt.ringTime(&tk.plan.Candidates[len(tk.plan.Candidates)-1])
 	tk.hunt.ringBy.set(now.Add(ring - ev.at.Sub(rec.Ringing)))
 }
 
-// rearm starts the clocks of an adopted call. When the former owner last refreshed
-// is not known, but it was due once more after at least half the interval.
+// rearm restarts the session timers of a call that this node has taken over. We do not know when the previous node last
+// refreshed the session, but we can assume that at least half of the session interval remains.
 func (tk *takeover) rearm(now time.Time) {
 	for i := range tk.legs {
 		side, t := media.Side(i), &tk.legs[i].timing

@@ -9,77 +9,80 @@ import (
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
 	"tandem/media"
+	"tandem/node/call/sipbody"
 	"tandem/sip"
 )
 
-// A displaced call is one whose service address cannot move to its new owner: it
-// goes on from an address of the owner's own, and both legs are invited to it
-// (RULES.md, rule 16).
+// A call is "displaced" if its service address cannot move to the new owner. The call continues on one of the new
+// owner's addresses, and both legs get a re-INVITE that points there (RULES.md, rule 16).
 
 const (
-	// movesPerSecond paces the displaced calls of a node: two re-INVITEs each, to
-	// trunks that carry other calls as well. A thousand calls have their voice back in 5 s.
+	// movesPerSecond limits how many calls per second a node moves to its own address after a takeover. Each move sends
+	// two re-INVITEs to trunks that carry other calls too. At this rate, 1,000 calls have their audio back in 5 s.
 	movesPerSecond = 200
-	// moveRetry is the pause after a leg refused the re-INVITE because of another
-	// one (RFC 3261 section 14.1, without its dice: the other side is the one that
-	// owns the Call-ID and waits longer or shorter).
+	// moveRetry is the pause before we retry a re-INVITE after glare (RFC 3261 section 14.1). A fixed pause is enough,
+	// because it lies outside the range from which the peer picks its own random pause.
 	moveRetry = 1500 * time.Millisecond
-	// maxMoves bounds the re-INVITEs to a leg that refuses them: a trunk that is busy, or
-	// that counts them as new calls, takes a later one.
+	// maxMoves is the maximum number of attempts to move a leg to a new address with a re-INVITE. A rejected re-INVITE
+	// is retried because the peer may only have been busy, or may count re-INVITEs against its limit for new calls.
 	maxMoves = 20
-	// redialAfter gives a callee the time to end the cancelled call, or it would be busy.
+	// redialAfter is the pause between cancelling a call and redialling, so that the callee is not still busy.
 	redialAfter = 200 * time.Millisecond
-	// Each owner of a displaced call numbers its attempts in a range of its own, so that a
-	// gateway cannot take them for retransmissions. The ranges fill a byte.
+	// A node that takes over a call at a new address numbers its route attempts from its own range, so that a gateway
+	// cannot mistake the new INVITEs for retransmissions. The highest attempt number must fit in a byte.
 	numbersPerOwner, ownerRanges = 64, 3
 )
 
-// displacement is what a displaced call keeps of the address that it has lost.
+// displacement holds what a call must remember about its old service address after it has moved to a new address.
 type displacement struct {
-	from  netip.Addr
-	media []byte        // the state of its streams; empty: they did not pass the relay
-	ended sip.DialogKey // the early dialog that the record had, which has got its BYE
+	from   netip.Addr
+	media  []byte        // encoded state of the call's streams; empty if they were not relayed
+	ended  sip.DialogKey // the early dialog from the call's record, already ended with a BYE
+	answer *sip.ServerTx // resends the former owner's 200, whose ACK goes to the old address; may be nil
+	early  bool          // the record already names the new service address, as after an attended transfer
 }
 
-// restartSetup takes over a displaced call that has no answer. The callee would answer to the
-// lost address, so it is cancelled and called again from here. The caller's transaction goes
-// on, since a response is matched by its Via and not by its source (RFC 3261 section 17.1.3).
+// restartSetup takes over an unanswered call whose service address could not be moved to this node. The callee still
+// responds to that unreachable address, so we cancel the callee's leg and dial again. The caller's INVITE transaction
+// continues, because the caller matches responses by Via, not by source address (RFC 3261 section 17.1.3).
 func (tk *takeover) restartSetup(now time.Time) {
 	tk.phase = hunting
 	tk.cancelPlan(now)
-	tk.hunt.attempts = nil // they are no attempts of the CDR: most of them were never made
+	tk.hunt.attempts = nil // keep these attempts out of the CDR, since most were never dialled
 	if early := &tk.legs[media.B].dialog; early.CallID != "" {
-		// Unlike the CANCEL, this also ends a call that it has answered meanwhile.
+		// End the early dialog with BYE rather than CANCEL, because BYE also works if the callee has just answered.
 		tk.sendRequest(ask{leg: media.B, to: forBye, req: early.Request(sip.BYE)})
 		tk.displaced.ended = early.Key()
 	}
-	// The caller may have one SDP more than was committed. The next callee will know no other address.
+	// Skip one SDP version number. The failed node may have sent it to the caller without committing it.
 	tk.legs[media.A].reset(leg{version: tk.legs[media.A].version + 2})
 	tk.legs[media.B].reset(leg{moved: true})
 	tk.displaced.media = nil
-	if tk.setup.settled18x { // of the caller's answer only the copy with the lost address is left
+	// End the call if the caller has already accepted our SDP, because that SDP contains the failed node's address.
+	// Also end it if it is the internal leg of a forwarded call, because the original call will dial again.
+	if tk.setup.settled18x || tk.setup.invite.Source.Addr.Addr() == tk.displaced.from && !tk.legs[media.A].vacant() {
 		tk.teardown.abandon(now, core.EndInternal, 503, 41)
 		return
 	}
 	tk.media.reserve()
-	tk.moveAt.set(tk.listener.control.invites.next(now).Add(redialAfter))
+	tk.moveAt.set(tk.listener.control.invites.Next(now).Add(redialAfter))
 }
 
-// endLostDialog hangs up on a callee who may have answered to the lost address, and would wait
-// 32 s for the ACK. All that we can learn of that dialog is its tag, which the 200 to our CANCEL
-// repeats (RFC 3261 section 9.2). A callee who had not answered says 481.
+// endLostDialog sends ACK and BYE to a callee whose 200 OK may have been lost with the failed node. Such a callee would
+// otherwise wait 32 s for the ACK. The dialog's To tag is taken from the 200 response to our CANCEL (RFC 3261 section
+// 9.2). A callee that had not answered responds to the BYE with 481.
 func (tk *takeover) endLostDialog(ev cancelAccepted) {
 	d, err := sip.NewClientDialog(ev.invite, ev.res)
 	if err != nil || ev.res.ToTag == "" || tk.displaced != nil && tk.displaced.ended == d.Key() {
 		return
 	}
 	d.Jump(maxJumps)
-	d.NAT = true // to where the 200 came from, whatever it names
+	d.NAT = true // send to the source of the 200, not to its Contact
 	tk.do(send{d.Ack()})
 	tk.sendRequest(ask{leg: media.B, to: forBye, req: d.Request(sip.BYE)})
 }
 
-// firstNumber is the number of the attempt to a candidate's first address.
+// firstNumber returns the number from which this node counts its INVITE attempts to a route's IP addresses.
 func (tk *takeover) firstNumber() int {
 	if tk.displaced == nil {
 		return 0
@@ -87,23 +90,22 @@ func (tk *takeover) firstNumber() int {
 	return numbersPerOwner * (1 + int(tk.epoch%ownerRanges))
 }
 
-// formerHost is the host that the Via of the former owner had. A CANCEL has to repeat it
-// (RFC 3261 section 17.2.3).
+// formerHost returns the Via host of the call's previous node, which a CANCEL must repeat (RFC 3261 section 17.2.3).
 func (tk *takeover) formerHost() string {
 	return tk.kit.cfg.Host.PublicHost(tk.displaced.from)
 }
 
-// moveDue invites both legs to this node, or dials again if nobody had answered.
+// moveDue sends both legs a re-INVITE that moves the call to this node's address. An unanswered call is dialled again.
 func (tk *takeover) moveDue(now time.Time) {
 	switch {
 	case tk.displaced == nil:
 	case tk.phase == hunting:
 		tk.hunt.proceed(now)
 	case tk.phase != talking:
-	case !tk.openHere(), tk.offers.pending != nil, !tk.legs[media.B].acked: // no ports, or an offer is open
+	case !tk.openHere(), tk.offers.pending != nil, !tk.legs[media.B].acked: // no ports, or an offer is pending
 		tk.moveAt.set(now.Add(moveRetry))
 	default:
-		if tk.steering.follow(now); tk.phase != talking { // bridge and playback have waited for the ports
+		if tk.steering.follow(now); tk.phase != talking { // bridging and playback were waiting for the ports
 			return
 		}
 		tk.inviteHere(media.A)
@@ -111,7 +113,7 @@ func (tk *takeover) moveDue(now time.Time) {
 	}
 }
 
-// openHere opens the call's media on the new address, pointed at where both sides were. It
+// openHere opens the call's media ports on the new service address, keeping the remote addresses of both sides. It
 // reports whether the media is ready.
 func (tk *takeover) openHere() bool {
 	if len(tk.displaced.media) == 0 {
@@ -122,7 +124,7 @@ func (tk *takeover) openHere() bool {
 		err = tk.media.restoreStreams(states, tk.listener.relay.Relocate)
 	}
 	if err != nil {
-		tk.note(slog.LevelError, "no media session", "err", err)
+		tk.note(slog.LevelError, "cannot open a media session", "err", err)
 		return false
 	}
 	tk.displaced.media, tk.media.relayed = nil, true
@@ -136,10 +138,10 @@ func (tk *takeover) inviteHere(side media.Side) {
 	if l.closed || l.moved || l.moving {
 		return
 	}
-	user := tk.kit.names.contactA(tk.id)
+	user := tk.kit.names.ContactA(tk.id)
 	if side == media.B {
-		nm, _ := tk.kit.names.parse(l.dialog.LocalTag)
-		user = tk.kit.names.legB(tk.id, nm.candidate, nm.attempt).contact
+		nm, _ := tk.kit.names.Parse(l.dialog.LocalTag)
+		user = tk.kit.names.LegB(tk.id, nm.Candidate, nm.Attempt).Contact
 	}
 	l.dialog.Contact = tk.listener.contact(l.profile().OurName, user, l.dialog.Transport)
 	l.dialog.LocalAddr = netip.AddrPortFrom(tk.listener.ip, 0)
@@ -147,10 +149,10 @@ func (tk *takeover) inviteHere(side media.Side) {
 	if l.sent != nil {
 		body, err := l.ownOffer()
 		if err != nil {
-			tk.note(slog.LevelWarn, "media cannot be offered anew", "leg", side, "err", err)
+			tk.note(slog.LevelWarn, "cannot send a new media offer", "leg", side, "err", err)
 			return
 		}
-		req.SetBody(sdpType, body)
+		req.SetBody(sipbody.SDP, body)
 	}
 	l.moving = true
 	l.moves++
@@ -158,7 +160,7 @@ func (tk *takeover) inviteHere(side media.Side) {
 	tk.sendRequest(ask{leg: side, to: forMove, req: req})
 }
 
-// moveReply takes a leg's answer to our re-INVITE.
+// moveReply handles the response to a re-INVITE that moves a call leg to this node's address after a node failover.
 func (tk *takeover) moveReply(now time.Time, ev reply) {
 	l := &tk.legs[ev.leg]
 	l.moving = false
@@ -169,12 +171,15 @@ func (tk *takeover) moveReply(now time.Time, ev reply) {
 		l.answeredBy(ev.res)
 		tk.do(send{l.ackTo(ev.res)})
 		if !first {
-			return // repeated: our ACK was lost
+			return // a retransmission: our ACK was lost
 		}
 		l.moved = true
-		if isSDP(ev.res.Headers, ev.res.Body) {
+		if d := tk.displaced; ev.leg == media.A && d != nil && d.answer != nil {
+			tk.do(confirm{d.answer}) // a caller that accepts a re-INVITE has received the 200
+		}
+		if sipbody.IsSDP(ev.res.Headers, ev.res.Body) {
 			if err := tk.media.point(ev.leg, ev.res.Body, ev.res.Source.Addr.Addr(), l.source); err != nil {
-				tk.note(slog.LevelWarn, "answer is unusable", "leg", ev.leg, "err", err)
+				tk.note(slog.LevelWarn, "the SDP answer cannot be used", "leg", ev.leg, "err", err)
 			}
 		}
 		tk.arrivedHere(now)
@@ -185,12 +190,12 @@ func (tk *takeover) moveReply(now time.Time, ev reply) {
 			tk.moveAt.set(now.Add(moveRetry))
 		}
 		if status != 491 && (l.moves == 1 || l.moves == maxMoves) {
-			tk.note(slog.LevelWarn, "leg does not follow to the new address", "leg", ev.leg, "status", status, "tries", l.moves)
+			tk.note(slog.LevelWarn, "leg did not move to the new address", "leg", ev.leg, "status", status, "tries", l.moves)
 		}
 	}
 }
 
-// arrivedHere commits where the call is now, once both legs have followed.
+// arrivedHere commits the call's new service address once both legs have accepted their re-INVITEs.
 func (tk *takeover) arrivedHere(now time.Time) {
 	if tk.phase != talking || !tk.legs[media.A].moved || !tk.legs[media.B].moved {
 		return

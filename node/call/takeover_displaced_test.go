@@ -1,20 +1,33 @@
 package call
 
 import (
+	"bytes"
 	"net/netip"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"tandem/fsm"
+	"tandem/fsm/calls"
 	"tandem/fsm/directory"
+	"tandem/fsm/members"
+	"tandem/fsm/sounds"
 	"tandem/media"
+	"tandem/node/call/sipbody"
 	"tandem/sip"
 )
 
-// displace kills the node and lets one at another address adopt its calls. Both parties
-// accept re-INVITEs.
+// displace kills the node and lets a node at another address adopt its calls. Both parties accept re-INVITEs.
 func (w *world) displace() {
+	w.t.Helper()
+	w.startElsewhere()
+	w.adoptAll()
+	pause(time.Second)
+}
+
+// startElsewhere is like displace, but the new node adopts no calls.
+func (w *world) startElsewhere() {
 	w.t.Helper()
 	w.node.stop()
 	for _, p := range []*phone{w.caller, w.one} {
@@ -23,7 +36,7 @@ func (w *world) displace() {
 			if req.ToTag != "" {
 				w.noError(p.dialog.Receive(req))
 				res := p.state(req).response(200)
-				res.SetBody(sdpType, []byte(p.sdp))
+				res.SetBody(sipbody.SDP, []byte(p.sdp))
 				p.reply(tx, res)
 			}
 		}
@@ -33,8 +46,17 @@ func (w *world) displace() {
 		fakeOf(c).standIn = func(netip.Addr) (netip.Addr, bool) { return netipAddr(otherAddr).Addr(), true }
 	})
 	w.t.Cleanup(w.node.stop)
-	w.adoptAll()
+}
+
+// assignElsewhere changes the record of the only call as an attended transfer does: the call is controlled by the
+// switch, and is assigned to otherAddr before its parties have been told.
+func (w *world) assignElsewhere() {
+	w.t.Helper()
+	rec := w.ledger.live()[0]
+	w.ledger.must(w.t, &calls.Play{Call: rec.ID, Playback: calls.Playback{Sound: sounds.Tone, To: calls.LegA, Length: time.Second}})
 	pause(time.Second)
+	w.node.stop()
+	w.ledger.must(w.t, &calls.UpdateLegs{Call: rec.ID, Epoch: rec.Epoch, ServiceAddr: netipAddr(otherAddr).Addr().String()})
 }
 
 func TestDisplacedInSetUp(t *testing.T) {
@@ -48,7 +70,7 @@ func TestDisplacedInSetUp(t *testing.T) {
 			w.displace()
 			second, _ := w.one.last(sip.INVITE)
 			if w.one.count(sip.CANCEL) != 1 || second.CallID == first.CallID {
-				t.Fatalf("the callee must be cancelled and called anew:\n%s", w.net.transcript())
+				t.Fatalf("the callee must be cancelled and called again:\n%s", w.net.transcript())
 			}
 			w.one.says(200, true)
 			settle()
@@ -105,5 +127,97 @@ func TestDisplacedMedia(t *testing.T) {
 		}
 		w.caller.sendBye()
 		w.over()
+	})
+}
+
+func TestDisplacedLeavesNothingPending(t *testing.T) {
+	bubble(t, "the first 200 is not repeated once the caller has followed", "10", func(t *testing.T, w *world) {
+		w.connect()
+		var answers atomic.Int32
+		w.lose(func(_, to netAddrPort, raw []byte) bool {
+			if to.String() == callerAddr && bytes.HasPrefix(raw, []byte("SIP/2.0 200")) {
+				answers.Add(1)
+			}
+			return to.String() == otherAddr && bytes.HasPrefix(raw, []byte("ACK")) // it goes to the lost address
+		})
+		w.displace()
+		pause(20 * time.Second)
+		if n := answers.Load(); n != 1 {
+			t.Errorf("the 200 was sent %d times", n)
+		}
+	})
+	bubble(t, "a node that is back rejects the re-INVITE of a call that has moved", "10", func(t *testing.T, w *world) {
+		w.connect()
+		w.node.stop()
+		var rejected atomic.Bool
+		w.lose(func(_, to netAddrPort, raw []byte) bool {
+			if to.String() == callerAddr && bytes.HasPrefix(raw, []byte("SIP/2.0 500")) && bytes.Contains(raw, []byte("Retry-After")) {
+				rejected.Store(true)
+			}
+			return false
+		})
+		w.start(func(c *Config) { c.Node = "n9" })
+		t.Cleanup(w.node.stop)
+		w.node.control.listenerFor(netipAddr(nodeAddr).Addr()).fixed = true
+		w.caller.asks(sip.INVITE, sdp(w.caller.addr.String(), 40010, 2))
+		if settle(); !rejected.Load() {
+			t.Errorf("no 500 with Retry-After:\n%s", w.net.transcript())
+		}
+	})
+}
+
+func TestOwnerDiesWhileTransferMovesCall(t *testing.T) {
+	bubble(t, "the next owner repeats the re-INVITE", "10", func(t *testing.T, w *world) {
+		w.connect()
+		stop := w.talk()
+		pause(time.Second)
+		w.assignElsewhere()
+		stop()
+		pause(markEvery) // the next owner has to commit new RTP sequence numbers
+		w.lose(func(_, _ netAddrPort, raw []byte) bool { return hasPrefix(raw, "INVITE") })
+		w.startElsewhere()
+		w.adoptAll()
+		pause(saveEvery + 200*time.Millisecond)
+		w.node.stop()
+		w.lose(nil)
+		w.displace()
+		toCaller, _ := w.caller.last(sip.INVITE)
+		toCallee, _ := w.one.last(sip.INVITE)
+		w.bothWays(toCaller.Body, toCallee.Body, 0, 40000)
+		w.caller.sendBye()
+		w.over()
+	})
+}
+
+// A call that a transfer is moving needs new ports, and must not take the ports that another call is about to reopen.
+func TestMovingCallTakesNoPortOfAnotherCall(t *testing.T) {
+	bubble(t, "", "10", func(t *testing.T, w *world) {
+		w.connect()
+		w.assignElsewhere()
+		moving := w.ledger.live()[0]
+
+		w.startElsewhere()
+		w.caller.call("4420", func(s *sip.InviteSpec) { s.Dest.Addr = netipAddr(otherAddr) })
+		settle()
+		w.one.says(200, true)
+		settle()
+		offer, _ := w.one.last(sip.INVITE)
+		answer := w.caller.final()
+
+		w.startElsewhere()
+		w.ledger.must(t, &members.NodeUp{Node: "n1", Incarnation: w.ledger.incarnation() + 1, Level: fsm.Level})
+		w.node.control.AdoptAll(t.Context(), func(yield func(calls.Call) bool) {
+			for _, first := range []bool{true, false} {
+				for _, rec := range w.ledger.live() {
+					if first == (rec.ID == moving.ID) {
+						yield(rec)
+					}
+				}
+				settle() // it takes time to read thousands of records
+			}
+		}, logTime())
+		settle()
+		w.wantSessions(2)
+		w.bothWays(answer.Body, offer.Body, 0, 40000)
 	})
 }

@@ -7,8 +7,8 @@ import (
 	"tandem/fsm/calls"
 )
 
-// endOrphan tells the legs of a call that it is over, in place of an owner who died between
-// the commit and its BYE (RULES.md, rule 1).
+// endOrphan tells the legs of a call that it has ended. It is needed when the call's owner died after committing the
+// end but before sending its BYEs (RULES.md, rule 1).
 func (tk *takeover) endOrphan(now time.Time, ev orphaned) {
 	if tk.phase != 0 {
 		return
@@ -30,16 +30,15 @@ func (tk *takeover) endOrphan(now time.Time, ev orphaned) {
 	} else {
 		tk.refuseOrphan(now, o)
 	}
-	tk.asks++ // it stays for as long as the node may repeat itself, or the legs would hear it again
+	tk.asks++ // keep the call in memory, so that a repeated event does not notify the legs again
 	tk.teardown.linger(now)
 }
 
-// refuseOrphan ends an unanswered call: whoever may ring is cancelled, and the caller gets its
-// answer.
+// refuseOrphan ends an unanswered call: it cancels any callee that may be ringing and sends the caller its response.
 func (tk *takeover) refuseOrphan(now time.Time, o *calls.Orphan) {
 	if o.Notified&calls.LegB == 0 {
 		tk.cancelPlan(now)
-		tk.setup.late, tk.setup.settled18x = false, false // an orphan keeps no offer, whether it had one or not
+		tk.setup.late, tk.setup.settled18x = false, false // unknown: an orphan's record keeps no offer
 		for _, t := range tk.hunt.attempts {
 			t.offerless = false
 		}
@@ -49,7 +48,7 @@ func (tk *takeover) refuseOrphan(now time.Time, o *calls.Orphan) {
 	}
 }
 
-// cancelPlan cancels the INVITEs that a former owner may have sent to any address of the plan.
+// cancelPlan sends a CANCEL to every gateway address that the call's previous node may have sent an INVITE to.
 func (tk *takeover) cancelPlan(now time.Time) {
 	for i := range tk.plan.Candidates {
 		for n, addr := range tk.hunt.addresses(&tk.plan.Candidates[i]) {
@@ -58,8 +57,7 @@ func (tk *takeover) cancelPlan(now time.Time) {
 	}
 }
 
-// cancelAll cancels an INVITE to one address, and those with our credentials if its
-// gateway may have asked for them.
+// cancelAll cancels the INVITE sent to one address of a gateway, and any retries of that INVITE with credentials.
 func (tk *takeover) cancelAll(now time.Time, candidate, number uint8, addr netip.AddrPort) {
 	turns := uint32(1)
 	if _, proves := tk.kit.cfg.Gateways.Login(tk.plan.Candidates[candidate].Gateway); proves {

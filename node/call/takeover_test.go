@@ -12,15 +12,16 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/members"
 	"tandem/media"
+	"tandem/node/call/sipbody"
 	"tandem/node/notify/alarm"
 	"tandem/sip"
 )
 
-// otherAddr is where a node stands in for an address that cannot move.
+// otherAddr is the address at which calls continue when their own service address cannot move.
 const otherAddr = "10.0.0.9:5060"
 
-// TestRelayedForTarget: the voice of a call that has another owner is relayed here until
-// it goes there, but not for ever.
+// TestRelayedForTarget checks that the RTP of a moved call is relayed here until it reaches the new owner, but only for
+// a limited time.
 func TestRelayedForTarget(t *testing.T) {
 	for name, leave := range map[string]func(*Control, core.CallID){
 		"the call": func(c *Control, id core.CallID) { c.Moved(id) },
@@ -70,7 +71,7 @@ func TestOrphan(t *testing.T) {
 		for _, o := range left {
 			w.node.control.Orphan(o, logTime())
 			settle()
-			w.node.control.Orphan(o, logTime()) // the node may repeat itself
+			w.node.control.Orphan(o, logTime()) // the node may report the same call twice
 		}
 		settle()
 	}
@@ -132,8 +133,8 @@ func TestOrphan(t *testing.T) {
 	})
 }
 
-// TestDisplaced: the address of a call cannot move; its failover target invites both legs to
-// an address of its own, and the call goes on there.
+// TestDisplaced: the service address of a call cannot move. The failover target sends both legs a re-INVITE to its own
+// address, and the call continues there.
 func TestDisplaced(t *testing.T) {
 	bubble(t, "both follow", "10", func(t *testing.T, w *world) {
 		w.connect()
@@ -147,7 +148,7 @@ func TestDisplaced(t *testing.T) {
 					t.Error(err)
 				}
 				res := p.state(req).response(200)
-				res.SetBody(sdpType, []byte(p.sdp))
+				res.SetBody(sipbody.SDP, []byte(p.sdp))
 				p.reply(tx, res)
 			}
 			p.mu.Unlock()
@@ -185,8 +186,8 @@ func TestDisplaced(t *testing.T) {
 	})
 }
 
-// TestUnknownDialogIsSilentUntilAsked: a request for a call that is not here gets
-// 481 only when the cluster has said that there is none.
+// TestUnknownDialogIsSilentUntilAsked checks that a request for an unknown call gets a 481 only after the cluster has
+// confirmed that the call does not exist.
 func TestUnknownDialogIsSilentUntilAsked(t *testing.T) {
 	var asked []func(bool)
 	bubble(t, "unknown", "10", func(t *testing.T, w *world) {
@@ -223,24 +224,23 @@ func TestReaperIsSlowAndRaisesAnAlarm(t *testing.T) {
 	ended := 0
 	for range 2000 { // two seconds
 		now = now.Add(time.Millisecond)
-		if c.reaper.ask(now) == 0 {
+		if c.askReaper(now) == 0 {
 			ended++
 		}
 		if ended == 50 && alarms > 0 {
 			t.Fatal("an alarm below 5 % of the calls")
 		}
 	}
-	if ended < 95 || ended > 2*reapsPerSecond+1 || alarms != 1 {
+	if ended < 95 || ended > 101 || alarms != 1 {
 		t.Errorf("%d calls ended within 2 s, %d alarms", ended, alarms)
 	}
 	dry = true
-	if wait := c.reaper.ask(now.Add(time.Second)); wait == 0 || c.stats.Get(ReapSkipped) != 1 {
+	if wait := c.askReaper(now.Add(time.Second)); wait == 0 || c.stats.Get(ReapSkipped) != 1 {
 		t.Errorf("spared: wait %v, counted %d", wait, c.stats.Get(ReapSkipped))
 	}
 }
 
-// TestKilledBetweenGateways: the owner dies when the first gateway has failed and the
-// second one has his INVITE.
+// TestKilledBetweenGateways: the owner dies after the first gateway has failed and the second has received its INVITE.
 func TestKilledBetweenGateways(t *testing.T) {
 	for _, rang := range []bool{false, true} {
 		bubble(t, fmt.Sprintf("the first one rang: %t", rang), "10", func(t *testing.T, w *world) {
@@ -266,14 +266,14 @@ func TestKilledBetweenGateways(t *testing.T) {
 	}
 }
 
-// TestKilledWithRequestsUnderWay: what the owner had not answered when he died is
-// repeated to the failover target, who does it.
+// TestKilledWithRequestsUnderWay: requests that the owner had not answered when it died are retransmitted to the
+// failover target, which handles them.
 func TestKilledWithRequestsUnderWay(t *testing.T) {
 	bubble(t, "BYE", "10", func(t *testing.T, w *world) {
 		w.connect()
 		pause(10 * time.Second)
 		w.node.stop()
-		w.caller.sendBye() // nobody hears it
+		w.caller.sendBye() // no node receives the BYE
 		pause(time.Second)
 		w.start()
 		t.Cleanup(w.node.stop)
@@ -298,7 +298,7 @@ func TestKilledWithRequestsUnderWay(t *testing.T) {
 			settle()
 			asked, _ := to.last(sip.INVITE)
 			w.node.stop()
-			to.says(200, true) // and again, until he hears the ACK
+			to.says(200, true) // retransmitted until the ACK arrives
 			w.start()
 			t.Cleanup(w.node.stop)
 			w.adoptAll()
@@ -322,7 +322,7 @@ func TestKilledWithRequestsUnderWay(t *testing.T) {
 				t.Fatalf("%d INVITEs passed on", w.one.count(sip.INVITE))
 			}
 			w.restart(100 * time.Millisecond)
-			pause(2 * time.Second) // repeated by then
+			pause(2 * time.Second) // the request has been retransmitted by then
 			if w.one.count(sip.INVITE) != 3 {
 				t.Fatalf("%d INVITEs passed on: the failover target did not pass on what was repeated", w.one.count(sip.INVITE))
 			}
@@ -341,8 +341,8 @@ func TestKilledWithRequestsUnderWay(t *testing.T) {
 	}
 }
 
-// TestContactMoves: after an UPDATE with another Contact what follows goes there (RFC 3311
-// section 5.1), from a survivor as well.
+// TestContactMoves checks that after an UPDATE with a new Contact, later requests go to that Contact (RFC 3311 section
+// 5.1), also after a node failover.
 func TestContactMoves(t *testing.T) {
 	for _, dies := range []bool{false, true} {
 		bubble(t, fmt.Sprintf("owner dies: %t", dies), "10", func(t *testing.T, w *world) {

@@ -30,7 +30,7 @@ func TestCall(t *testing.T) {
 	})
 }
 
-// The first call has reserved half of the money. It gives some back, and ends with the others.
+// The first call has reserved half of the money. Its grant is reduced, and it ends together with the other calls.
 func TestShortenedGrant(t *testing.T) {
 	bubble(t, "five calls, money for 400 s", "4", func(t *testing.T, w *world) {
 		for range 5 {

@@ -9,16 +9,15 @@ import (
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
 	"tandem/media"
+	"tandem/node/call/verdict"
 	"tandem/sip"
 )
 
-// lingerTime is how long a finished call waits for what is still under way: longer than 64*T1,
-// the lifetime of the longest transaction.
+// lingerTime is how long an ended call waits for late messages. It exceeds 64*T1, the longest transaction lifetime.
 const lingerTime = 34 * time.Second
 
-// endRetry is the pause before an end that could not be committed or stored is
-// tried again: often enough for a leader that comes back, seldom enough for a
-// node full of calls without one.
+// endRetry is the pause before retrying an EndCall that could not be committed or stored. It is short enough to react
+// to a new leader, and long enough not to overload a node that has many calls and no leader.
 const endRetry = time.Second
 
 // teardown ends a call: it commits EndCall, then releases the legs and waits for late messages.
@@ -26,14 +25,15 @@ type teardown struct {
 	*Call
 	end      *calls.EndCall
 	endSince time.Time
-	waiting  []respond // go out once the end is committed
+	waiting  []respond // responses that are sent once the end is committed
 	outboxed bool
-	deferred *deferredBye // of the callee
-	detail   string       // why it ends, for the CDR
+	byeHeard bool         // a party has hung up, so our BYE may be sent even without a lease
+	deferred *deferredBye // the callee's BYE, deferred until the caller is verified
+	detail   string       // why the call ends, for the CDR
 
-	endBy    deadline // EndCall takes too long
-	byeAt    deadline // a phone is looked for again, to be sent its BYE
-	forgetAt deadline // late messages are no longer waited for
+	endBy    deadline // timeout for committing EndCall
+	byeAt    deadline // when an undelivered BYE to a phone is retried
+	forgetAt deadline // when to stop waiting for late messages
 }
 
 func (td *teardown) advance(now time.Time) {
@@ -48,17 +48,21 @@ func (td *teardown) advance(now time.Time) {
 	}
 }
 
-// fail ends a call that was not answered. The caller learns it after the commit.
+// fail ends a call that was not answered. The caller gets the failure response after the end is committed.
 func (td *teardown) fail(now time.Time, reason core.EndReason, status int, cause uint8) {
 	td.failBy(now, partyOf(reason), reason, status, cause)
 }
 
-// failWith ends a call whose hunting has ended with an outcome.
-func (td *teardown) failWith(now time.Time, o outcome) {
-	reason := o.endReason()
+// failWith ends or forwards a call after its last route has failed. The argument o describes the failure.
+func (td *teardown) failWith(now time.Time, o verdict.Outcome) {
+	if td.hunt.forward(now, o.ForwardReason(), "") {
+		td.hunt.best = o // the result if the phone does not forward the call
+		return
+	}
+	reason := o.EndReason()
 	by := partyOf(reason)
 	switch {
-	case o.timedOut:
+	case o.TimedOut:
 		by = core.ByServer
 		td.count(NoAnswerCalls)
 	case by == core.ByCallee:
@@ -66,25 +70,25 @@ func (td *teardown) failWith(now time.Time, o outcome) {
 	default:
 		td.count(Failed)
 	}
-	status, cause := o.forCaller()
+	status, cause := o.ForCaller()
 	td.failBy(now, by, reason, status, cause)
 }
 
 func (td *teardown) failBy(now time.Time, by core.Party, reason core.EndReason, status int, cause uint8) {
-	status, cause = mapped(&td.plan.Profile, status, cause)
+	status, cause = verdict.Mapped(&td.plan.Profile, status, cause)
 	td.finish(now, &calls.EndCall{
 		How: calls.EndDecision, Reason: reason, By: by,
-		SIPStatus: uint16(status), Q850: cmp.Or(cause, causeOf(status)), // what the caller receives
+		SIPStatus: uint16(status), Q850: cmp.Or(cause, sip.CauseOf(status)), // what the caller receives
 	}, now)
 }
 
-// abandon is fail for a call that counts as failed.
+// abandon ends an unanswered call with the given SIP status, and counts it in the statistics as failed.
 func (td *teardown) abandon(now time.Time, reason core.EndReason, status int, cause uint8) {
 	td.count(Failed)
 	td.fail(now, reason, status, cause)
 }
 
-// partyOf says who ended an unanswered call.
+// partyOf returns who ended an unanswered call, the callee or the switch, based on the end reason.
 func partyOf(reason core.EndReason) core.Party {
 	switch reason {
 	case core.EndBusy, core.EndRejected, core.EndNoAnswer:
@@ -93,11 +97,12 @@ func partyOf(reason core.EndReason) core.Party {
 	return core.ByServer
 }
 
-// finish begins the end of a call: commit first, then tell the outside.
+// finish starts to end a call. The end is committed first, and the peers are told afterwards.
 func (td *teardown) finish(now time.Time, end *calls.EndCall, since time.Time) {
 	td.setup.releaseAnswer(now)
 	td.hunt.cancelPending()
 	td.journal.release()
+	td.steering.storeMessage(now)
 	td.phase = ending
 	td.stopDeadlines(&td.credit.muteAt, &td.setup.ackBy, &td.byeAt)
 	end.Call, end.Epoch, end.Attempts = td.id, td.epoch, td.hunt.records()
@@ -110,14 +115,14 @@ func (td *teardown) finish(now time.Time, end *calls.EndCall, since time.Time) {
 	td.end, td.endSince = end, since
 	td.journal.dropQueued(core.KindProgress, core.KindSeizeGateway, core.KindExtendCall)
 	if end.How != calls.EndDecision || !td.legs[media.A].open {
-		td.media.close() // media that a decision ends goes on until the commit, within the grant
+		td.media.close() // if we decide to end an answered call, media flows until the commit
 	}
 	td.submitEnd(now)
 }
 
-// flow is what one side has sent, as the CDR has it.
+// flow converts one side's RTP statistics to the form used in the CDR.
 func flow(f media.Flow) calls.MediaStats {
-	return calls.MediaStats{Packets: f.Packets, Bytes: f.Bytes, Lost: f.Lost, Jitter: f.Jitter}
+	return calls.MediaStats{Packets: f.Packets, Bytes: f.Bytes, Lost: f.Lost, Jitter: f.Jitter, RoundTrip: f.RoundTrip}
 }
 
 func (td *teardown) submitEnd(now time.Time) {
@@ -128,11 +133,11 @@ func (td *teardown) submitEnd(now time.Time) {
 	td.journal.propose(cluster.PriorityUrgent, td.end, td.endSince, until)
 }
 
-// ended takes the outcome of EndCall.
+// ended handles the result of EndCall.
 func (td *teardown) ended(now time.Time, body *calls.EndCall, ev committed) {
 	switch {
 	case td.phase != ending || body != td.end:
-		return // a fact has taken the place of this decision
+		return // a newer EndCall, such as for a BYE, has replaced this one
 	case ev.err != nil && td.end.How == calls.EndDecision:
 		td.endBy.set(now.Add(endRetry))
 		return
@@ -140,7 +145,7 @@ func (td *teardown) ended(now time.Time, body *calls.EndCall, ev committed) {
 		td.endLate(now)
 		return
 	case ev.result.Code == core.StaleEpoch:
-		// The call has another owner, and the legs have heard nothing from us yet.
+		// Another node owns the call now. We have sent no BYE or final response yet, so we can just forget the call.
 		td.drop()
 		return
 	}
@@ -148,8 +153,9 @@ func (td *teardown) ended(now time.Time, body *calls.EndCall, ev committed) {
 	td.settled(now)
 }
 
-// endLate runs when the end did not commit in time. A fact goes to the durable outbox; a
-// decision is proposed again, since it may not outlive this owner.
+// endLate handles a timeout of the EndCall command. If an outside event such as a BYE ended the call, the command is
+// saved on disk (the outbox) for later delivery. If this node decided to end the call, the command is only retried, not
+// saved, because the decision is valid only while this node owns the call.
 func (td *teardown) endLate(now time.Time) {
 	td.endBy.stop()
 	switch {
@@ -160,7 +166,7 @@ func (td *teardown) endLate(now time.Time) {
 		td.do(store{body: td.end, since: td.endSince})
 	default:
 		if !td.legs[media.A].open {
-			td.sendWaiting() // the caller of a call that failed waits no longer
+			td.sendWaiting() // do not keep the caller of a failed call waiting
 		}
 		if td.journal.inflight == nil {
 			td.submitEnd(now)
@@ -168,19 +174,19 @@ func (td *teardown) endLate(now time.Time) {
 	}
 }
 
-// endStored takes the outbox's reply. Once the end is on the disk, the legs may hear of it.
+// endStored handles the result of saving the call's end in the on-disk outbox. A failed write is retried.
 func (td *teardown) endStored(now time.Time, ev stored) {
 	if ev.err != nil {
-		td.note(slog.LevelError, "outbox does not take the end of the call", "err", ev.err)
+		td.note(slog.LevelError, "storing the end of the call in the outbox failed", "err", ev.err)
 		td.outboxed = false
-		td.endBy.set(now.Add(endRetry)) // not safe: the peer repeats its BYE meanwhile
+		td.endBy.set(now.Add(endRetry)) // not durable yet; the peer retransmits its BYE meanwhile
 		return
 	}
 	td.journal.queue = nil
 	td.settled(now)
 }
 
-// settled releases the legs, now that the end is durable. Everybody may know.
+// settled closes the call's media and releases its legs, after the end of the call has been committed.
 func (td *teardown) settled(now time.Time) {
 	decision := td.end.How == calls.EndDecision
 	if td.legs[media.A].open {
@@ -191,12 +197,14 @@ func (td *teardown) settled(now time.Time) {
 		td.offers.abort() // RFC 3261 section 15.1.2
 		td.byeBoth(reasonHeader(td.end.Reason))
 	}
+	if end := td.end; end.MediaB.Packets == 0 { // otherwise the carrier has played its own announcement
+		td.announcer.explain(now, core.Refusal{Status: end.SIPStatus, Q850: end.Q850, Reason: end.Reason})
+	}
 	td.sendWaiting()
 	td.linger(now)
 }
 
-// sendWaiting sends what waited for the commit: the 200 to a BYE, or the final
-// answer to an INVITE that failed.
+// sendWaiting sends the responses that waited for the commit: the 200 to a BYE, or the failure response to an INVITE.
 func (td *teardown) sendWaiting() {
 	td.journal.release()
 	for _, w := range td.waiting {
@@ -208,15 +216,15 @@ func (td *teardown) sendWaiting() {
 	}
 }
 
-// linger leaves the call to late messages.
+// linger marks the call as ended and keeps it for lingerTime to handle late messages.
 func (td *teardown) linger(now time.Time) {
 	td.phase = over
-	td.stopDeadlines(&td.setup.ackBy, &td.byeAt)
+	td.stopDeadlines(&td.setup.ackBy, &td.byeAt, &td.announcer.dueAt)
 	td.forgetAt.set(now.Add(lingerTime))
 }
 
-// decide ends an answered call by our own decision: its BYEs go out after the
-// commit. An unanswered one is cancelled and refused.
+// decide ends a call on the switch's initiative. If the call was answered, the BYEs are sent after the end has been
+// committed. Otherwise the INVITE to the callee is cancelled and the caller's INVITE is rejected.
 func (td *teardown) decide(now time.Time, reason core.EndReason) {
 	switch td.phase {
 	case talking:
@@ -229,13 +237,14 @@ func (td *teardown) decide(now time.Time, reason core.EndReason) {
 	}
 }
 
-// bye takes a BYE. It is relayed at once; its own 200 waits for the commit, so
-// that a survivor would hear it again (RULES.md, rule 1).
+// bye handles a BYE. The BYE is forwarded immediately, but our 200 waits for the commit. If this node fails before
+// then, the peer retransmits the BYE to the new owner (RULES.md, rule 1).
 func (td *teardown) bye(now time.Time, ev request) {
 	ok := respond{ev.tx, ev.req.Response(200, "")}
 	if td.phase == over || td.phase == hunting && ev.leg == media.B {
+		td.announcer.refuse(true)
 		td.hunt.noteEnded(ev.req.DialogKey())
-		td.do(ok) // a callee refuses an INVITE by its answer, not by a BYE
+		td.do(ok) // a callee must reject an INVITE with a response, not with a BYE
 		return
 	}
 	td.legs[ev.leg].closed = true
@@ -243,21 +252,21 @@ func (td *teardown) bye(now time.Time, ev request) {
 	switch td.phase {
 	case hunting: // the caller ends an early dialog (RFC 3261 section 15)
 		td.setup.callerCanceled(now, canceled{cancel: ev.req})
-	case answering: // first things first: the answer is being committed
+	case answering: // defer the BYE until the answer is committed
 		td.setup.earlyBye = cmp.Or(td.setup.earlyBye, &deferredBye{ev, now})
 	case talking:
 		td.hungUp(now, ev, now)
 	case ending:
 		if td.end.How == calls.EndDecision && td.legs[media.A].open && !td.outboxed {
-			// The fact needs no epoch and is final: it takes the decision's place.
+			// Commit the peer's BYE instead of our own pending hang-up: a BYE stays valid after a node failover.
 			td.hungUp(now, ev, now)
 		}
 	}
 }
 
-// hungUp ends an answered call by the BYE of one leg. That of the callee waits until the
-// caller has shown that it is there: otherwise the owner of a dear number could forge an
-// INVITE, answer it, and hang up before the ACK is missed.
+// hungUp ends an answered call after a BYE. A BYE from the callee is held until the caller's address is verified,
+// normally by its ACK. This prevents a fraud: the owner of a premium number forges a customer's INVITE, answers it, and
+// hangs up before the missing ACK is noticed, leaving the customer with the charge.
 func (td *teardown) hungUp(now time.Time, ev request, since time.Time) {
 	switch {
 	case ev.leg == media.B && td.end != nil && td.end.Reason == core.EndUnacknowledged:
@@ -270,14 +279,14 @@ func (td *teardown) hungUp(now time.Time, ev request, since time.Time) {
 	}
 }
 
-// deferredBye is a BYE that waits for the commit of the answer or for the caller's ACK. The call
-// is charged until it came.
+// deferredBye is a received BYE that is held until the call's answer is committed or the caller's ACK arrives. Charging
+// stops at the time when the BYE arrived.
 type deferredBye struct {
 	bye request
 	at  time.Time
 }
 
-// resumeBye ends the call as of the callee's BYE, once the caller has been heard.
+// resumeBye handles a callee's BYE that was held back while the INVITE might be forged. Its arrival time ends the call.
 func (td *teardown) resumeBye(now time.Time) {
 	if td.phase == talking && td.deferred != nil && !td.setup.mayBeForged() {
 		td.endByBye(now, td.deferred.bye, td.deferred.at)
@@ -285,36 +294,39 @@ func (td *teardown) resumeBye(now time.Time) {
 }
 
 func (td *teardown) endByBye(now time.Time, ev request, since time.Time) {
+	td.byeHeard = true
 	td.offers.abort()
 	td.legs[ev.leg.Other()].sendBye(sip.PassedHeaders(ev.req.Headers))
-	td.finish(now, td.byeEnd(ev), since)
+	td.finish(now, byeEnd(ev), td.liveness.hungUpAt(ev.leg, since, sip.DefaultT2))
 }
 
-func (td *teardown) byeEnd(ev request) *calls.EndCall {
+func byeEnd(ev request) *calls.EndCall {
 	return &calls.EndCall{
-		How: calls.EndFact, Reason: core.EndNormal, By: core.ByCaller + core.Party(ev.leg), Q850: peerCause(ev.req.Headers),
+		How: calls.EndFact, Reason: core.EndNormal, By: core.ByCaller + core.Party(ev.leg), Q850: sip.PeerCause(ev.req.Headers),
 	}
 }
 
-// gone runs when a leg says that it knows no such call (481), or does not answer any more
-// (408). That is a fact, like a BYE (RFC 3261 section 12.2.1.2).
+// gone ends the call when one party responds with 481 (unknown dialog) or no longer responds (408). This is treated
+// like a BYE (RFC 3261 section 12.2.1.2).
 func (td *teardown) gone(now time.Time, side media.Side) {
-	if td.phase != talking || td.legs[side].vacant() {
+	// A node that has lost its cluster lease stops sending requests, so a timeout does not mean that the peer is gone.
+	if td.phase != talking || td.legs[side].vacant() || !td.kit.cfg.Host.Serving() {
 		return
 	}
 	td.legs[side].closed = true
 	td.offers.abort()
 	td.legs[side.Other()].sendBye(nil)
-	td.finish(now, &calls.EndCall{How: calls.EndFact, Reason: core.EndNormal, By: core.ByCaller + core.Party(side)}, now)
+	end := &calls.EndCall{How: calls.EndFact, Reason: core.EndNormal, By: core.ByCaller + core.Party(side)}
+	td.finish(now, end, td.liveness.hungUpAt(side, now, probeSpread+probeWait))
 }
 
-// endedElsewhere runs when a command of another node ended the call (an earlier fact, an
-// operator). What is left of it gets a BYE.
+// endedElsewhere sends a BYE on the remaining legs of a call that another node has ended in the replicated state, for
+// example because an operator hung it up.
 func (td *teardown) endedElsewhere(now time.Time) {
 	switch td.phase {
 	case answering:
-		// The answer may have been committed before the end, and then it is charged: its
-		// result decides whether the caller gets a 200 and a BYE, or a refusal.
+		// Wait for the result of AnswerCall. If the answer was committed first, the call is charged and the caller gets
+		// a 200 followed by a BYE. Otherwise the caller gets a rejection.
 		td.setup.earlyEnd = core.EndOperator
 		return
 	case hunting:
@@ -328,7 +340,7 @@ func (td *teardown) endedElsewhere(now time.Time) {
 		td.offers.abort()
 		td.byeBoth(nil)
 	default:
-		return // our own EndCall brings the same answer
+		return // the result of our own EndCall will also report that the call has ended
 	}
 	td.media.close()
 	td.linger(now)
@@ -340,19 +352,19 @@ func (td *teardown) byeBoth(headers []sip.Header) {
 	td.legs[media.B].sendBye(headers)
 }
 
-// reasonHeader tells the peers why we hang up.
+// reasonHeader returns the Reason header that tells the peers why we hang up.
 func reasonHeader(reason core.EndReason) []sip.Header {
-	cause := "16" // normal clearing
+	cause := uint8(16) // normal clearing
 	switch reason {
 	case core.EndCredit, core.EndLimit, core.EndOperator:
-		cause = "31" // normal, unspecified
+		cause = 31 // normal, unspecified
 	case core.EndMediaTimeout, core.EndReaped, core.EndTimeout:
-		cause = "102" // recovery on timer expiry
+		cause = 102 // recovery on timer expiry
 	}
-	return []sip.Header{{Name: "Reason", Value: "Q.850;cause=" + cause}}
+	return []sip.Header{sip.ReasonHeader(cause)}
 }
 
-// giveUp ends a call that has no plan yet: nothing was dialled.
+// giveUp ends a call that has not been routed yet. No INVITE has been sent to a callee at that point.
 func (td *teardown) giveUp(now time.Time, reason core.EndReason, status uint16, cause uint8) {
 	td.phase = ending
 	td.endSince = now
@@ -364,13 +376,13 @@ func (td *teardown) giveUp(now time.Time, reason core.EndReason, status uint16, 
 	}
 }
 
-// pendingBye reports whether a BYE waits for the caller's ACK, or for its phone.
+// pendingBye reports whether a BYE is waiting for the caller's ACK or for a phone to become reachable.
 func (td *teardown) pendingBye() bool {
 	a := &td.legs[media.A]
 	return a.hangup && !a.closed || a.missed || td.legs[media.B].missed
 }
 
-// byeLost has a BYE repeated that found no way to its phone.
+// byeLost schedules a retry of a BYE that could not be delivered to a phone.
 func (td *teardown) byeLost(now time.Time, ev reply) {
 	l := &td.legs[ev.leg]
 	if status := ev.status(); l.device == "" || status != 503 && status != 430 {
@@ -383,7 +395,7 @@ func (td *teardown) byeLost(now time.Time, ev reply) {
 	td.byeAt.set(now.Add(byeAgain))
 }
 
-// hangUpAgain sends the BYEs that have found no way so far.
+// hangUpAgain resends the undelivered BYEs to phones that have registered again.
 func (td *teardown) hangUpAgain(now time.Time) {
 	for side := range td.legs {
 		l := &td.legs[side]
@@ -399,6 +411,6 @@ func (td *teardown) hangUpAgain(now time.Time) {
 	}
 }
 
-// byeAgain is the pause before a phone without a connection is looked for again, to be
-// hung up on. It is given up with the call (lingerTime).
+// byeAgain is how often we check whether a disconnected phone is back and can be sent its BYE. We give up after
+// lingerTime.
 const byeAgain = time.Second

@@ -9,11 +9,11 @@ import (
 	"tandem/media"
 )
 
-// visit is an event for a shard: look at every call.
+// visit is an event that makes a shard run a function on its calls.
 type visit struct {
-	only core.CallID // unless it is zero: at this one alone
+	only core.CallID // if not zero, visit only this call
 	each func(*Call)
-	done chan<- int // hears how many calls have left whose relay goes on
+	done chan<- int // receives the number of moved calls whose RTP is still relayed here
 }
 
 func (s *shard) visit(v visit) {
@@ -27,9 +27,9 @@ func (s *shard) visit(v visit) {
 	v.done <- len(s.retired)
 }
 
-// gather lets every shard look at its calls, one shard after the other, so that
-// each needs no lock. It returns how many calls have left whose relay goes on, and
-// early when ctx ends.
+// gather runs the given function on every call, one shard at a time, so the function needs no lock. It stops early if
+// ctx is done. It also counts the calls that another node has taken over but that this node still relays, and returns
+// that count.
 func (c *Control) gather(ctx context.Context, each func(*Call)) (relayed int, err error) {
 	for _, s := range c.shards {
 		done := make(chan int, 1)
@@ -44,9 +44,8 @@ func (c *Control) gather(ctx context.Context, each func(*Call)) (relayed int, er
 	return relayed, nil
 }
 
-// Needed returns how many calls would hear nothing for a while if this process ended
-// now: those that it serves, and those that have a new owner to whom their packets do
-// not go yet.
+// Needed returns how many calls would lose audio for a while if this process stopped now. It counts the calls that this
+// node serves, and calls that have moved to another node but whose RTP still passes through this one.
 func (c *Control) Needed(ctx context.Context) (int, error) {
 	served := 0
 	relayed, err := c.gather(ctx, func(call *Call) {
@@ -57,8 +56,8 @@ func (c *Control) Needed(ctx context.Context) (int, error) {
 	return served + relayed, err
 }
 
-// Served returns the calls that this node serves and that have not ended, for the
-// comparison with those that the state says are its own (RULES.md, rule 6).
+// Served returns the live calls that this node serves, for comparison with the calls that the replicated state assigns
+// to it (RULES.md, rule 6).
 func (c *Control) Served(ctx context.Context) ([]core.CallID, error) {
 	var ids []core.CallID
 	_, err := c.gather(ctx, func(call *Call) {
@@ -72,17 +71,16 @@ func (c *Control) Served(ctx context.Context) ([]core.CallID, error) {
 	return ids, nil
 }
 
-// Silent returns the answered calls in which nobody has been heard for as long as quiet,
-// although both sides should be, for the node's Beat (RULES.md, rule 12): on hold nothing
-// is to come, and media that goes past us is not known. An adopted call is among them
-// until something of it has been heard.
+// Silent returns the answered calls that have had no RTP or SIP from either side for the given duration. The node
+// reports them in its Beat command (RULES.md, rule 12). Calls on hold or with direct media are left out: no RTP is
+// expected. A call taken over from another node is included until we have heard from both parties.
 func (c *Control) Silent(ctx context.Context, quiet time.Duration) ([]core.CallID, error) {
 	since := time.Now().Add(-quiet)
 	var ids []core.CallID
 	_, err := c.gather(ctx, func(call *Call) {
 		stopped := call.media.session != nil && call.media.relayed && call.media.session.Silence() >= quiet &&
-			call.legs[0].seen.Before(since) && call.legs[1].seen.Before(since) // an answer is proof of life as well
-		if call.phase == talking && (stopped || call.liveness.unproven()) {
+			call.legs[0].seen.Before(since) && call.legs[1].seen.Before(since) // SIP messages are proof of life too
+		if call.phase == talking && (stopped || call.liveness.lacksParty()) {
 			ids = append(ids, call.id)
 		}
 	})
@@ -92,8 +90,8 @@ func (c *Control) Silent(ctx context.Context, quiet time.Duration) ([]core.CallI
 	return ids, nil
 }
 
-// MediaStats returns what the relay has counted so far of the caller's and the callee's
-// RTP: nothing for a call that is not relayed here.
+// MediaStats returns the relay's current counters for the caller's and the callee's RTP. They are zero for a call that
+// is not relayed here.
 func (c *Control) MediaStats(ctx context.Context, id core.CallID) ([2]calls.MediaStats, error) {
 	var stats media.Stats
 	done := make(chan int, 1)
@@ -101,7 +99,7 @@ func (c *Control) MediaStats(ctx context.Context, id core.CallID) ([2]calls.Medi
 		if call.media.session != nil {
 			stats = call.media.session.Stats()
 		}
-	}}}) // a full mailbox has better things to do, and ctx ends
+	}}}) // if the mailbox is full, the visit is dropped and we wait until ctx is done
 	select {
 	case <-done:
 		return [2]calls.MediaStats{flow(stats.From[media.A]), flow(stats.From[media.B])}, nil
@@ -110,9 +108,8 @@ func (c *Control) MediaStats(ctx context.Context, id core.CallID) ([2]calls.Medi
 	}
 }
 
-// Settled says that no call on a listener is in the middle of something that a new
-// owner could not see: set-up before the callee rings, an answer or an offer under
-// way. A call that is over is none of these.
+// Settled reports whether all calls on a listener can move to another node without loss. A call cannot move before it
+// rings, or while an answer or an offer is in progress. Ended calls are ignored.
 func (c *Control) Settled(ctx context.Context, l *Listener) (bool, error) {
 	settled := true
 	_, err := c.gather(ctx, func(call *Call) {
@@ -123,14 +120,14 @@ func (c *Control) Settled(ctx context.Context, l *Listener) (bool, error) {
 	return settled, err
 }
 
-// Flush commits what has changed in the calls on a listener since their last commit.
+// Flush starts to commit the pending state changes of all calls on listener l.
 func (c *Control) Flush(l *Listener) {
 	for _, s := range c.shards {
 		s.post(item{ev: flush{listener: l}, sure: true})
 	}
 }
 
-// Flushed says that no call on a listener waits for a commit.
+// Flushed reports whether all calls on the given SIP listener have committed their pending commands to the Raft log.
 func (c *Control) Flushed(ctx context.Context, l *Listener) (bool, error) {
 	flushed := true
 	_, err := c.gather(ctx, func(call *Call) {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -17,9 +18,10 @@ import (
 	"tandem/fsm/members"
 	"tandem/media"
 	"tandem/sip"
+	"tandem/sip/h323"
 )
 
-// The addresses of the little world of these tests.
+// The addresses that these tests use.
 const (
 	callerAddr = "10.1.0.1:5060"
 	nodeAddr   = "10.0.0.1:5060"
@@ -31,26 +33,31 @@ const (
 type world struct {
 	t      *testing.T
 	net    *network
+	tcp    *streams
 	ledger *books
 	node   *node
 	caller *phone
 	one    *phone
 	two    *phone
-	ports  media.PortRange // of the relay
-	public map[string]bool // addresses whose signalling everybody can read; the others' is as over TLS
+	ports  media.PortRange // port range of the relay
+	budget *media.Budget
+	public map[string]bool // addresses with unencrypted signalling; all others count as using TLS
 }
 
 // node is call control with its endpoint and relay, until it is killed.
 type node struct {
 	control *Control
 	relay   *media.Relay
+	h323    *h323.Adapter
 	stop    func()
 }
 
-// newWorld makes the world; it must be called inside a bubble.
+// newWorld creates a world. It must be called inside a synctest bubble.
 func newWorld(t *testing.T, funds string, change ...func(*Config)) *world {
 	t.Helper()
 	w := &world{t: t, net: newNetwork(), ledger: newLedger(t), ports: media.PortRange{First: 20000, Last: 20999}, public: map[string]bool{}}
+	w.tcp = &streams{listeners: map[netip.AddrPort]*streamListener{}, ends: map[string]*streamEnd{}}
+	w.budget = &media.Budget{Limit: time.Second}
 	w.ledger.setUp(t, funds, "10.1.0.0/16", map[string]string{"gw1": gwOneAddr, "gw2": gwTwoAddr})
 	w.caller = w.phone(callerAddr)
 	w.one, w.two = w.phone(gwOneAddr), w.phone(gwTwoAddr)
@@ -58,7 +65,7 @@ func newWorld(t *testing.T, funds string, change ...func(*Config)) *world {
 	t.Cleanup(func() {
 		w.node.stop()
 		w.mute("")
-		time.Sleep(2 * time.Minute) // what is under way ends
+		time.Sleep(2 * time.Minute) // let pending transactions end
 	})
 	return w
 }
@@ -75,7 +82,7 @@ func (w *world) startAt(at string, change ...func(*Config)) {
 	cfg := withFake(Config{
 		Node: "n1", Key: []byte("0123456789abcdef"), Proposer: w.ledger, Outbox: w.ledger, Records: w.ledger, Shards: 2,
 	})
-	fakeOf(&cfg).params = w.ledger.params
+	fakeOf(&cfg).params, fakeOf(&cfg).sender = w.ledger.params, w.ledger.sender
 	fakeOf(&cfg).encrypted = func(p sip.Peer) bool { return !w.public[p.Addr.String()] }
 	for _, f := range change {
 		f(&cfg)
@@ -84,31 +91,38 @@ func (w *world) startAt(at string, change ...func(*Config)) {
 	w.check(err)
 	addr := netip.MustParseAddrPort(at)
 	relay, err := media.New(media.Config{
-		IP: addr.Addr(), Listen: w.net.listen, Ports: w.ports,
+		IP: addr.Addr(), Listen: w.net.listen, Ports: w.ports, Budget: w.budget,
+		Rand: func(int) int { return 0 }, // a new call prefers the ports that a former owner used, so that conflicts show
 	})
 	w.check(err)
-	listener, err := control.Listener(ListenerConfig{IP: addr.Addr(), Relay: relay})
+	adapter, err := h323.New(h323.Config{Local: nodePort, Network: w.tcp, Options: w.tcp.optionsOf})
+	w.check(err)
+	listener, err := control.Listener(ListenerConfig{IP: addr.Addr(), Relay: relay, H323: adapter})
 	w.check(err)
 	w.ledger.mu.Lock()
 	w.ledger.applied = func(out fsm.Applied) { dispatch(control, out) }
 	w.ledger.mu.Unlock()
 	conn, err := w.net.listen(addr)
 	w.check(err)
-	endpoint, err := sip.New(sip.Config{Packet: conn, Handler: listener, Shards: 2, Supported: Extensions(), NoTrying: true})
+	endpoint, err := sip.New(sip.Config{Packet: conn, Handler: listener, Shards: 2, Supported: Extensions(), NoTrying: true, H323: adapter.Inject})
 	w.check(err)
 	listener.Serve(endpoint)
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
 	wg.Go(func() { w.noError(control.Run(ctx)) })
 	wg.Go(func() { w.noError(endpoint.Run(ctx)) })
-	w.node = &node{control: control, relay: relay, stop: sync.OnceFunc(func() {
+	port := w.tcp.listen(nodePort)
+	wg.Go(func() { w.noError(adapter.Run(ctx, endpoint)) })
+	wg.Go(func() { adapter.Serve(port) })
+	w.node = &node{control: control, relay: relay, h323: adapter, stop: sync.OnceFunc(func() {
+		port.Close()
 		cancel()
 		wg.Wait()
 		w.noError(relay.Close())
 	})}
 }
 
-// dispatch is what a node does with the events of the state machine.
+// dispatch passes the events of the state machine to call control, as a node does.
 func dispatch(c *Control, out fsm.Applied) {
 	for _, ev := range out.Events {
 		switch ev.Kind {
@@ -124,16 +138,14 @@ func dispatch(c *Control, out fsm.Applied) {
 	}
 }
 
-// adoptAll starts the node's next incarnation and adopts what it owned.
+// adoptAll starts the node's next incarnation and adopts the node's calls.
 func (w *world) adoptAll() {
 	w.t.Helper()
 	w.ledger.mu.Lock()
 	m, _ := w.ledger.state.Members.Member("n1")
 	w.ledger.mu.Unlock()
 	w.ledger.must(w.t, &members.NodeUp{Node: "n1", Incarnation: m.Incarnation + 1, Level: fsm.Level, Addresses: m.Addresses})
-	for _, rec := range w.ledger.live() {
-		w.node.control.Adopt(rec, logTime())
-	}
+	w.node.control.AdoptAll(w.t.Context(), slices.Values(w.ledger.live()), logTime())
 }
 
 func (w *world) check(err error) {
@@ -174,7 +186,7 @@ func (w *world) over() {
 func (w *world) counted() {
 	w.t.Helper()
 	if w.stat(Adoptions)+w.stat(Orphaned) > 0 {
-		return // their counters are those of another life
+		return // those calls were counted by an earlier incarnation
 	}
 	results := uint64(0)
 	for _, c := range []Counter{
@@ -194,7 +206,7 @@ func pause(d time.Duration) {
 	synctest.Wait()
 }
 
-// settle waits for what takes a few commits.
+// settle waits long enough for a few commits.
 func settle() { pause(20 * time.Millisecond) }
 
 // endByOperator ends the only live call with the command that the API sends.
@@ -229,8 +241,8 @@ type netAddrPort = netip.AddrPort
 
 func hasPrefix(raw []byte, text string) bool { return strings.HasPrefix(string(raw), text) }
 
-// copyOf returns a function that sends a response from a phone as it is, beside
-// its transaction: a fork behind a gateway does so.
+// copyOf returns a function that sends a response from a phone without using its transaction, as a fork behind a
+// gateway would.
 func (w *world) copyOf(res *sip.Response, from *phone) func() {
 	w.t.Helper()
 	var via string
@@ -255,7 +267,7 @@ func (w *world) lose(lost func(from, to netip.AddrPort, raw []byte) bool) {
 	w.net.lost = lost
 }
 
-// loseOnce loses the first datagram to an address that begins like this.
+// loseOnce drops the first datagram to an address that begins with the given text.
 func (w *world) loseOnce(address, text string) {
 	lost := false
 	w.lose(func(_, to netip.AddrPort, raw []byte) bool {
@@ -265,7 +277,7 @@ func (w *world) loseOnce(address, text string) {
 	})
 }
 
-// mute loses everything that an address sends; an empty one loses nothing.
+// mute drops everything that an address sends. An empty address turns this off.
 func (w *world) mute(address string) {
 	w.lose(func(from, _ netip.AddrPort, _ []byte) bool { return from.String() == address })
 }
@@ -292,7 +304,7 @@ func (w *world) talk() (stop func()) {
 		for n := uint16(0); ; n++ {
 			packet := append([]byte{0x80, 8, byte(n >> 8), byte(n), 0, 0, 0, 0, 0, 0, 0, 7}, make([]byte, 160)...)
 			for to, conn := range conns {
-				_, _ = conn.WriteTo(packet, to) // the node may be away
+				_, _ = conn.WriteTo(packet, to) // the node may be down
 			}
 			select {
 			case <-done:

@@ -6,12 +6,12 @@ import (
 	"sync"
 )
 
-// writer is the one goroutine that waits for the outbox's disk, so that no shard
-// does. Its queue is bounded by the calls of the node: each stores one end.
+// writer is the goroutine that writes to the outbox, so that no shard blocks on the disk. Its queue is bounded, because
+// each call on the node adds at most one EndCall.
 type writer struct {
 	box  Outbox
 	log  *slog.Logger
-	wake chan struct{} // capacity 1: something is queued
+	wake chan struct{} // capacity 1; signals that the queue is not empty
 
 	mu    sync.Mutex // guards queue
 	queue []write
@@ -26,7 +26,7 @@ func newWriter(box Outbox, log *slog.Logger) *writer {
 	return &writer{box: box, log: log, wake: make(chan struct{}, 1)}
 }
 
-// put stores a settlement and then calls done.
+// put queues the end of a call for the outbox, and calls done after the write.
 func (w *writer) put(s store, done func(error)) {
 	w.mu.Lock()
 	w.queue = append(w.queue, write{s, done})
@@ -37,7 +37,7 @@ func (w *writer) put(s store, done func(error)) {
 	}
 }
 
-// run writes until ctx ends, and then what is queued still.
+// run writes queued entries to the outbox until ctx is done, and then writes the remaining entries.
 func (w *writer) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		select {

@@ -16,59 +16,61 @@ const (
 type Account struct {
 	ID string `json:"id"`
 	AccountSettings
-	Balance    billing.Amount `json:"balance" doc:"What the account has; negative is what it owes"`
-	Reserved   billing.Amount `json:"reserved" doc:"What live calls have set aside"`
-	Available  billing.Amount `json:"available" doc:"Balance and credit, less what is reserved"`
-	Arrears    billing.Amount `json:"arrears,omitzero" doc:"What came due and could not be paid; the next money goes there first"`
-	Spent      billing.Amount `json:"spent" doc:"Today"`
-	Live       uint32         `json:"live" doc:"Calls at this moment"`
+	State      string         `json:"state" enum:"active,low,empty,expired,locked" doc:"low: the balance is below its alarm threshold; empty: no money is left for calls"`
+	DaysLeft   *int64         `json:"days_left,omitempty" doc:"Whole days until the money runs out, at the average daily cost of the last 7 days or at today's cost if that is higher. Only lists have this field, and only for accounts that had calls and can run out"`
+	Balance    billing.Amount `json:"balance" doc:"Funds of a customer, or the amount that we owe a carrier. Negative if the customer owes us, or if we have prepaid the carrier"`
+	Reserved   billing.Amount `json:"reserved" doc:"Amount reserved for live calls"`
+	Available  billing.Amount `json:"available" doc:"Balance plus credit limit, minus the reserved amount. For a carrier that is prepaid or has max_owed, the amount that further calls may cost"`
+	Arrears    billing.Amount `json:"arrears,omitzero" doc:"Charges that were due and could not be paid. The next payment settles them first"`
+	Spent      billing.Amount `json:"spent" doc:"Amount spent today"`
+	Live       uint32         `json:"live" doc:"Number of live calls"`
 	CallsTotal uint64         `json:"calls_total"`
 	Created    Time           `json:"created,omitzero"`
 }
 
 // Payment is a request to add money to an account or to deduct money from it.
 type Payment struct {
-	Amount    billing.Amount `json:"amount" doc:"Negative amounts deduct" example:"100.00"`
-	Currency  string         `json:"currency,omitempty" doc:"When given, it has to be the account's"`
-	Memo      string         `json:"memo,omitempty" maxLength:"256" doc:"Kept in the ledger"`
+	Amount    billing.Amount `json:"amount" doc:"Negative amounts deduct. A payment to a carrier reduces what we owe it, with either sign; book a refund from a carrier as an adjustment" example:"100.00"`
+	Currency  string         `json:"currency,omitempty" doc:"If given, must match the account's currency"`
+	Memo      string         `json:"memo,omitempty" maxLength:"256" doc:"Description stored with the ledger entry"`
 	Method    string         `json:"method,omitempty" maxLength:"64" example:"bank"`
-	Reference string         `json:"reference,omitempty" maxLength:"64" doc:"Of the bank or the invoice; an account takes each one once"`
-	Opening   bool           `json:"opening,omitempty" doc:"It is the balance that the account brings along"`
+	Reference string         `json:"reference,omitempty" maxLength:"64" doc:"Bank or invoice reference. Each reference can be used only once per account"`
+	Opening   bool           `json:"opening,omitempty" doc:"Marks the amount as the account's opening balance"`
 }
 
 // Posted is the response to a payment. A repeated request returns the same response as the first.
 type Posted struct {
-	Number   uint64         `json:"number,omitempty" doc:"Of the payment"`
+	Number   uint64         `json:"number,omitempty" doc:"Payment number"`
 	Account  string         `json:"account"`
 	Kind     string         `json:"kind" enum:"payment,adjustment"`
-	Amount   billing.Amount `json:"amount"`
+	Amount   billing.Amount `json:"amount" doc:"Change of the balance; negative for a payment to a carrier"`
 	Currency string         `json:"currency"`
 	Memo     string         `json:"memo,omitempty"`
-	Index    uint64         `json:"index" doc:"Log index at which the money moved"`
+	Index    uint64         `json:"index" doc:"Log index at which the payment was booked"`
 	At       Time           `json:"at"`
 }
 
 // Done is the response to a deletion, or to another change that has no result of its own.
 type Done struct {
-	Index uint64 `json:"index" doc:"Log index at which it took effect"`
+	Index uint64 `json:"index" doc:"Log index at which the change took effect"`
 	At    Time   `json:"at"`
-	Count uint64 `json:"count,omitempty" doc:"How many were affected, when that is not one"`
+	Count uint64 `json:"count,omitempty" doc:"Number of objects affected, if the request can affect several"`
 }
 
 // Transfer is one double entry of the ledger.
 type Transfer struct {
-	Seq      uint64         `json:"seq" doc:"Dense within a generation of the cluster, never given out again"`
+	Seq      uint64         `json:"seq" doc:"Sequence number. Numbers are never reused, and have no gaps except after a restore"`
 	At       Time           `json:"at"`
 	Index    uint64         `json:"index"`
 	Kind     string         `json:"kind" enum:"payment,adjustment,charge,cost,loss,amendment,use,package,lapse,tax,commission,rent,minimum,gift,arrears"`
 	Debit    string         `json:"debit" doc:"Ledger account that pays" example:"client:acme"`
 	Credit   string         `json:"credit" doc:"Ledger account that receives" example:"house:revenue"`
 	Amount   billing.Amount `json:"amount"`
-	Currency string         `json:"currency" doc:"Of money; sec:ID: seconds of a package, 1.00 is a second"`
+	Currency string         `json:"currency" doc:"Currency of the amount. For the talk time of a package it is sec:ID, and 1.00 means one second"`
 	Call     string         `json:"call,omitempty"`
 	CDR      uint64         `json:"cdr,omitempty"`
 	Memo     string         `json:"memo,omitempty"`
-	Actor    string         `json:"actor,omitempty" doc:"Token that asked for it"`
+	Actor    string         `json:"actor,omitempty" doc:"Token or user that requested the transfer"`
 }
 
 // LedgerQuery selects the transfers of an account, newest first.
@@ -83,8 +85,8 @@ func (q LedgerQuery) At(cursor string) LedgerQuery {
 	return q
 }
 
-// TopUp pays money into an account. The key is an idempotency key: repeating a request with the same key never pays
-// twice. If key is empty, a new key is generated.
+// TopUp books a payment from a customer or to a carrier. The key is an idempotency key: repeating a request with the
+// same key never pays twice. If key is empty, a new key is generated.
 func (c *Client) TopUp(ctx context.Context, id string, p Payment, key string) (Posted, error) {
 	return c.pay(ctx, path("accounts", id, "topups"), p, key)
 }

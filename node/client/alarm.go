@@ -5,24 +5,24 @@ import (
 	"fmt"
 )
 
-// Symptom is one problem with one subject, such as a node or a gateway.
+// Symptom is one problem that affects one object, such as a node or a gateway.
 type Symptom struct {
-	Severity string   `json:"severity" enum:"critical,major,minor,warning" doc:"critical: calls or money suffer, or will with the next failure; warning: nobody suffers yet"`
-	Kind     string   `json:"kind" doc:"The name of its rule" example:"disk"`
-	Subject  string   `json:"subject" doc:"What it is about: a node, a gateway, an address" example:"n3"`
-	Text     string   `json:"text" doc:"What is wrong with the subject"`
-	Meaning  string   `json:"meaning" doc:"For calls and money"`
-	Next     string   `json:"next" doc:"A command, or what to do"`
+	Severity string   `json:"severity" enum:"critical,major,minor,warning" doc:"critical means that calls or money are affected, or will be after one more failure; warning means that nobody is affected yet"`
+	Kind     string   `json:"kind" doc:"Name of the alarm rule" example:"disk"`
+	Subject  string   `json:"subject" doc:"The affected object, such as a node, gateway or address" example:"n3"`
+	Text     string   `json:"text" doc:"Description of the problem"`
+	Meaning  string   `json:"meaning" doc:"Effect of the problem on calls and money"`
+	Next     string   `json:"next" doc:"Recommended action or command"`
 	Since    Time     `json:"since"`
-	Gone     Time     `json:"gone,omitzero" doc:"Since when it has been good again; absent: it is still wrong"`
-	Nodes    []string `json:"nodes" nullable:"false" doc:"That see it; empty: it is measured for the whole cluster"`
+	Gone     Time     `json:"gone,omitzero" doc:"When the problem ended; absent while it persists"`
+	Nodes    []string `json:"nodes" nullable:"false" doc:"Nodes that report the problem; empty if it is measured for the whole cluster"`
 }
 
 // Line returns the symptom as a one-line sentence.
 func (y Symptom) Line() string {
 	line := y.Kind + " " + y.Subject + " " + y.Text
 	if !y.Gone.IsZero() {
-		line += " (good again)"
+		line += " (resolved)"
 	}
 	return line
 }
@@ -30,17 +30,18 @@ func (y Symptom) Line() string {
 // AlarmPending is the state of an alarm that nodes have detected but that is not recorded in the replicated state.
 const AlarmPending = "pending"
 
-// Alarm groups the symptoms of one carrier, node or customer. The embedded Symptom is the main symptom.
+// Alarm groups the reported problems (symptoms) that concern one carrier, node or customer. The embedded Symptom is the
+// main problem.
 type Alarm struct {
-	ID    uint64 `json:"id,omitempty" doc:"Absent while it is pending"`
-	State string `json:"state" enum:"pending,open,acknowledged,silenced,closed" doc:"pending: nodes see it, but it is too young, its rule excludes it, or there is no quorum to record it"`
-	Group string `json:"group" doc:"What all its symptoms are about" example:"carrier telco"`
+	ID    uint64 `json:"id,omitempty" doc:"Alarm number; absent while the alarm is pending"`
+	State string `json:"state" enum:"pending,open,acknowledged,silenced,closed" doc:"pending means that nodes report the problem, but it is too recent, its rule excludes it, or there is no quorum to record it"`
+	Group string `json:"group" doc:"The carrier, customer or node that all symptoms of the alarm concern" example:"carrier telco"`
 	Symptom
-	Others []Symptom `json:"others,omitempty" nullable:"false" doc:"Its other symptoms"`
+	Others []Symptom `json:"others,omitempty" nullable:"false" doc:"Further symptoms of this alarm"`
 	Opened Time      `json:"opened,omitzero"`
 	Closed Time      `json:"closed,omitzero"`
-	Until  Time      `json:"until,omitzero" doc:"The end of its silence"`
-	By     string    `json:"by,omitempty" doc:"Who has set its state"`
+	Until  Time      `json:"until,omitzero" doc:"When the silence ends"`
+	By     string    `json:"by,omitempty" doc:"Who last changed the alarm's state"`
 	Note   string    `json:"note,omitempty"`
 }
 
@@ -57,7 +58,7 @@ type AlarmEvent struct {
 	Seq    uint64 `json:"seq"`
 	At     Time   `json:"at"`
 	Change string `json:"change" enum:"opened,worsened,acknowledged,silenced,reopened,closed"`
-	Alarm  Alarm  `json:"alarm" doc:"As the change left it; if it has worsened, with the new symptom"`
+	Alarm  Alarm  `json:"alarm" doc:"The alarm after this event. If the alarm has worsened, it shows the new symptom"`
 }
 
 // Notification is a message about an alarm. It is the request body of a webhook whose format is json.
@@ -67,29 +68,32 @@ type Notification struct {
 	Change  string `json:"change"`  // opened, worsened, reminded, reopened, closed or test
 	At      Time   `json:"at"`
 	Cluster string `json:"cluster"`
-	Node    string `json:"node"`  // the node that sends the message
-	Alarm   Alarm  `json:"alarm"` // the alarm at the time the message is sent
+	Node    string `json:"node"`           // the node that sends the message
+	Alarm   Alarm  `json:"alarm"`          // the alarm at the time the message is sent
+	Link    string `json:"link,omitempty"` // the alarm in the console of the node that sends the message
 }
 
 // AlarmUpdate is a request to change the state of an alarm.
 type AlarmUpdate struct {
 	State string  `json:"state" enum:"open,acknowledged,silenced,closed"`
-	For   Seconds `json:"for,omitzero" doc:"Length of a silence, at most 31 days"`
+	For   Seconds `json:"for,omitzero" doc:"How long to silence the alarm, up to 31 days"`
 	Note  string  `json:"note,omitempty" maxLength:"256"`
 }
 
 // ExternalAlarm is an alarm that another system raises.
 type ExternalAlarm struct {
-	Subject  string `json:"subject" pattern:"^[A-Za-z0-9._-]+$" maxLength:"64" doc:"One subject has one alarm: raising it again updates that" example:"ups-1"`
+	Subject  string `json:"subject" pattern:"^[A-Za-z0-9._-]+$" maxLength:"64" doc:"The affected object. Raising an alarm for the same subject again updates the existing alarm" example:"ups-1"`
 	Text     string `json:"text" minLength:"1" maxLength:"256" example:"runs on battery"`
-	Severity string `json:"severity,omitempty" enum:"critical,major,minor,warning" doc:"Default: major"`
-	Next     string `json:"next,omitempty" maxLength:"256" doc:"What to do"`
+	Severity string `json:"severity,omitempty" enum:"critical,major,minor,warning" doc:"Severity of the alarm; default: major"`
+	Next     string `json:"next,omitempty" maxLength:"256" doc:"Recommended action"`
 }
 
 // AlarmRule says when an alarm opens and closes.
 type AlarmRule struct {
 	ID string `json:"id"`
 	AlarmRuleSettings
+	Text   string `json:"text,omitempty" doc:"What an alarm of this rule says at the threshold"`
+	Impact string `json:"impact,omitempty" doc:"What the problem means for calls and money"`
 }
 
 // Channel is a destination for alarm notifications: a mail server, a webhook or a chat.
@@ -107,14 +111,14 @@ type Delivery struct {
 	Change   string `json:"change"`
 	Alarm    Alarm  `json:"alarm"`
 	Attempts uint32 `json:"attempts"`
-	Due      Time   `json:"due,omitzero" doc:"Of the next attempt; absent: it was given up after a day"`
-	Error    string `json:"error,omitempty" doc:"Of the last attempt"`
+	Due      Time   `json:"due,omitzero" doc:"Time of the next attempt; absent if delivery was abandoned after a day"`
+	Error    string `json:"error,omitempty" doc:"Error of the last attempt"`
 }
 
 // ChannelTest is the outcome of a test message.
 type ChannelTest struct {
-	Node  string `json:"node" doc:"That has sent it"`
-	Error string `json:"error,omitempty" doc:"Absent: the server has accepted it"`
+	Node  string `json:"node" doc:"Node that sent the test message"`
+	Error string `json:"error,omitempty" doc:"Why the test failed; absent if the server accepted the message"`
 }
 
 // AlarmQuery selects events from the alarm history.

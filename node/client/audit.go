@@ -4,26 +4,26 @@ import "context"
 
 // AuditedChange is one entry of the audit trail.
 type AuditedChange struct {
-	Seq      uint64        `json:"seq" doc:"Dense, never given out again"`
+	Seq      uint64        `json:"seq" doc:"Sequence number. Numbers have no gaps and are never reused"`
 	At       Time          `json:"at"`
-	Index    uint64        `json:"index" doc:"Log index at which it took effect"`
-	By       string        `json:"by" doc:"Name of the token that asked for it, or of the node that did it by itself"`
-	Token    string        `json:"token,omitempty" doc:"Its id; absent: a node did it by itself"`
-	From     string        `json:"from,omitempty" doc:"IP address that asked"`
-	Reason   string        `json:"reason,omitempty" doc:"What for, as X-Tandem-Reason said"`
+	Index    uint64        `json:"index" doc:"Log index at which the change took effect"`
+	By       string        `json:"by" doc:"Name of the token or user that requested the change, or of the node that made it automatically"`
+	Token    string        `json:"token,omitempty" doc:"ID of the token; absent if a node made the change automatically"`
+	From     string        `json:"from,omitempty" doc:"IP address that the request came from"`
+	Reason   string        `json:"reason,omitempty" doc:"Reason given in the X-Tandem-Reason header"`
 	Action   string        `json:"action" example:"change"`
-	Kind     string        `json:"kind" doc:"Of what was changed" example:"account"`
-	ID       string        `json:"id" doc:"Of what was changed" example:"acme"`
-	Changes  []FieldChange `json:"changes" nullable:"false" doc:"What was, and what is since"`
-	Undoable bool          `json:"undoable,omitempty" doc:"The old values are known"`
-	Hash     string        `json:"hash" doc:"SHA-256 of this change, which includes that of the one before"`
+	Kind     string        `json:"kind" doc:"Kind of the changed object" example:"account"`
+	ID       string        `json:"id" doc:"ID of the changed object" example:"acme"`
+	Changes  []FieldChange `json:"changes" nullable:"false" doc:"Old and new value of each changed setting"`
+	Undoable bool          `json:"undoable,omitempty" doc:"True if the old values are stored, so that the change can be undone"`
+	Hash     string        `json:"hash" doc:"SHA-256 hash of this change, which includes the hash of the previous change"`
 }
 
 // FieldChange is one setting before and after a change.
 type FieldChange struct {
 	Field  string `json:"field"`
-	Before string `json:"before,omitempty" doc:"Absent: nothing"`
-	After  string `json:"after,omitempty" doc:"Absent: nothing"`
+	Before string `json:"before,omitempty" doc:"Old value; absent if the setting was not set"`
+	After  string `json:"after,omitempty" doc:"New value; absent if the setting is no longer set"`
 }
 
 // AuditQuery selects entries of the audit trail, newest first. An empty field matches every entry.
@@ -59,8 +59,9 @@ func (c *Client) Audit(ctx context.Context, q AuditQuery) (List[AuditedChange], 
 
 // AuditChain is the result of a successful check of the audit trail's hash chain.
 type AuditChain struct {
-	Changes int    `json:"changes" doc:"That are kept, and were checked"`
-	Hash    string `json:"hash" doc:"Of the newest; note it down outside the cluster"`
+	Changes int    `json:"changes" doc:"Number of changes that were checked"`
+	First   uint64 `json:"first" doc:"Sequence number of the oldest change that was checked; above 1 if this node lacks older changes"`
+	Hash    string `json:"hash" doc:"Hash of the newest change. Store it outside the cluster to detect tampering later"`
 }
 
 // VerifyAudit checks the hash chain of the audit trail. If contains is not empty, it also checks that the chain

@@ -14,9 +14,14 @@ const BackupType = "application/vnd.tandem.backup"
 // Backup downloads a backup of the cluster from the first node that responds and writes it to w. To check that the
 // download is complete and intact, read it with backup.Read.
 func (c *Client) Backup(ctx context.Context, w io.Writer) error {
+	return c.download(ctx, "/backup", BackupType, w)
+}
+
+// download fetches a resource of any size and writes it to w. It uses the first node that responds.
+func (c *Client) download(ctx context.Context, path, accept string, w io.Writer) error {
 	var last error
 	for _, base := range c.bases {
-		res, err := c.do(ctx, base, request{method: http.MethodGet, path: "/backup", accept: BackupType})
+		res, err := c.do(ctx, base, request{method: http.MethodGet, path: path, accept: accept})
 		if err != nil {
 			last = err
 			continue
@@ -26,7 +31,7 @@ func (c *Client) Backup(ctx context.Context, w io.Writer) error {
 			return errors.Join(problemOf(res, body, 0), err, res.Body.Close())
 		}
 		if _, err = io.Copy(w, res.Body); errors.Is(err, io.ErrUnexpectedEOF) {
-			err = fmt.Errorf("the node broke off the backup, its alarms or its log say why: %w", err)
+			err = fmt.Errorf("the node aborted the download; see its alarms or its log: %w", err)
 		}
 		return errors.Join(err, res.Body.Close())
 	}

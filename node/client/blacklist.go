@@ -13,41 +13,50 @@ const (
 	ListAddress    = "address"    // IP addresses banned for wrong passwords or by an operator
 )
 
+// The directions of the calls that a blacklist entry blocks.
+const (
+	DirectionFrom = "from" // calls from the number
+	DirectionTo   = "to"   // calls to the number
+	DirectionBoth = "both"
+)
+
 // BlacklistEntry is one entry of the dynamic blacklist, with its evidence.
 type BlacklistEntry struct {
-	Number   string  `json:"number" doc:"Or an IP address"`
-	List     string  `json:"list" enum:"malicious,no-answer,concurrent,address"`
-	Scope    string  `json:"scope,omitempty" doc:"Routing gateway; of an address the user whose password was wrong; absent: everywhere"`
-	Account  string  `json:"account,omitempty" doc:"Ingress account whose calls are refused; absent: all"`
-	Manual   bool    `json:"manual,omitempty" doc:"Added by an operator"`
-	Since    Time    `json:"since"`
-	Until    Time    `json:"until,omitzero" doc:"absent: until it is deleted"`
-	Limit    uint32  `json:"limit,omitempty" doc:"Evidence: count reached limit within window"`
-	Count    uint32  `json:"count,omitempty"`
-	Window   Seconds `json:"window,omitzero"`
-	First    Time    `json:"first,omitzero" doc:"First and last event of the window"`
-	LastCall Time    `json:"last_call,omitzero"`
-	Node     string  `json:"node,omitempty" doc:"That saw the last call"`
-	Sample   string  `json:"sample,omitempty" doc:"An example of the other party"`
-	Hits     uint64  `json:"hits" doc:"Calls refused by this entry"`
-	Memo     string  `json:"memo,omitempty"`
+	Number    string  `json:"number" doc:"Blocked number or IP address"`
+	List      string  `json:"list" enum:"malicious,no-answer,concurrent,address"`
+	Direction string  `json:"direction,omitempty" enum:"from,to,both" doc:"Whether calls from the number, to it or both are blocked; absent for an IP address"`
+	Scope     string  `json:"scope,omitempty" doc:"For a number, the routing gateway on which it is blocked. For an IP address, the user whose password was wrong. Absent if the entry applies everywhere"`
+	Account   string  `json:"account,omitempty" doc:"Customer account whose calls are blocked; absent for all accounts"`
+	Manual    bool    `json:"manual,omitempty" doc:"Added by an operator"`
+	Since     Time    `json:"since"`
+	Until     Time    `json:"until,omitzero" doc:"When the entry expires; absent if it stays until it is deleted"`
+	Limit     uint32  `json:"limit,omitempty" doc:"The limit that count reached within window"`
+	Count     uint32  `json:"count,omitempty"`
+	Window    Seconds `json:"window,omitzero"`
+	First     Time    `json:"first,omitzero" doc:"Time of the first event that was counted"`
+	LastCall  Time    `json:"last_call,omitzero"`
+	Node      string  `json:"node,omitempty" doc:"Node that handled the last counted call"`
+	Sample    string  `json:"sample,omitempty" doc:"Example of a number that this number called, or was called by"`
+	Hits      uint64  `json:"hits" doc:"Number of calls that this entry has blocked"`
+	Memo      string  `json:"memo,omitempty"`
 }
 
 // BlacklistEntrySettings holds the settings of a blacklist entry that an operator adds.
 type BlacklistEntrySettings struct {
-	List    string  `json:"list,omitempty" enum:"malicious,no-answer,concurrent,address" doc:"absent: malicious, or address for an IP address"`
-	Scope   string  `json:"scope,omitempty" doc:"Routing gateway; absent: everywhere"`
-	Account string  `json:"account,omitempty" doc:"Ingress account; absent: all"`
-	For     Seconds `json:"for,omitzero" doc:"How long; absent: as SS_SIP_DYNAMIC_BLACKLIST_EXPIRE says"`
-	Forever bool    `json:"forever,omitempty" doc:"Until it is deleted"`
-	Memo    string  `json:"memo,omitempty" maxLength:"256" doc:"For people: why"`
+	List      string  `json:"list,omitempty" enum:"malicious,no-answer,concurrent,address" doc:"List to add the entry to; default: the list that matches direction, or address for an IP address"`
+	Direction string  `json:"direction,omitempty" enum:"from,to,both" doc:"Block calls from the number, to it, or both; default: both, or the direction of the given list"`
+	Scope     string  `json:"scope,omitempty" doc:"Routing gateway on which to block the number; default: all gateways"`
+	Account   string  `json:"account,omitempty" doc:"Customer account whose calls are blocked; absent for all accounts"`
+	For       Seconds `json:"for,omitzero" doc:"How long to block; default: the parameter SS_SIP_DYNAMIC_BLACKLIST_EXPIRE"`
+	Forever   bool    `json:"forever,omitempty" doc:"Keep the entry until it is deleted"`
+	Memo      string  `json:"memo,omitempty" maxLength:"256" doc:"Why the number is blocked"`
 }
 
 // BlacklistQuery selects entries of the dynamic blacklist.
 type BlacklistQuery struct {
 	Page
 	List    string // name of a list; empty selects all lists
-	Scope   string // routing gateway; empty: all
+	Scope   string // ID of a routing gateway; empty selects all
 	Account string // account ID; empty selects all accounts
 }
 
@@ -57,12 +66,13 @@ func (q BlacklistQuery) At(cursor string) BlacklistQuery {
 	return q
 }
 
-// NumberList is a named list of complete phone numbers, not prefixes. The list "whitelist" overrides every blacklist.
-// Numbers on the list "emergency" bypass account locks, balance checks, limits and other lists.
+// NumberList is a named list of complete phone numbers, not prefixes. The list "whitelist" overrides the blacklist
+// entries for its numbers. Numbers on the list "emergency" bypass account locks, balance checks, limits and other
+// lists.
 type NumberList struct {
 	Name string `json:"name"`
 	NumberListSettings
-	Count int `json:"count" doc:"Of its numbers, which a page of lists leaves out"`
+	Count int `json:"count" doc:"How many numbers the list has. The numbers themselves are omitted when lists are listed"`
 }
 
 // BlacklistEntries returns a page of the dynamic blacklist.
@@ -103,25 +113,25 @@ type NumberGroup struct {
 
 // BlacklistTrial holds the parameter values to test in a dry run of the blacklist.
 type BlacklistTrial struct {
-	Parameters map[string]string `json:"parameters,omitempty" maxProperties:"32" doc:"Values in place of those in force, by name"`
+	Parameters map[string]string `json:"parameters,omitempty" maxProperties:"32" doc:"Parameter values to try instead of the current values, by parameter name"`
 }
 
 // BlacklistDryRun reports how the blacklist would have affected past calls.
 type BlacklistDryRun struct {
-	Since    Time      `json:"since" doc:"A day ago, or the end of the 500,000th call from now back"`
-	Records  int       `json:"records" doc:"That were read"`
-	Numbers  int       `json:"numbers" doc:"That would have been blocked"`
-	Refused  int       `json:"refused" doc:"Calls that would have been refused"`
-	Answered int       `json:"answered" doc:"Of those, the calls that were in fact answered"`
-	Listings []Listing `json:"listings" nullable:"false" doc:"The 200 numbers with the most refused calls"`
+	Since    Time      `json:"since" doc:"Start of the simulated period: 24 hours ago, or later if there were more than 500,000 calls"`
+	Records  int       `json:"records" doc:"Number of CDRs read"`
+	Numbers  int       `json:"numbers" doc:"How many numbers would have been blocked"`
+	Refused  int       `json:"refused" doc:"Number of calls that would have been rejected"`
+	Answered int       `json:"answered" doc:"How many of the calls that would have been rejected were actually answered"`
+	Listings []Listing `json:"listings" nullable:"false" doc:"The 200 numbers with the most rejected calls"`
 }
 
 // Listing is a number that would have been blocked, according to a dry run.
 type Listing struct {
 	Number   string `json:"number"`
 	List     string `json:"list" enum:"malicious,no-answer,concurrent"`
-	Account  string `json:"account,omitempty" doc:"absent: for all accounts"`
-	At       Time   `json:"at" doc:"For the first time"`
+	Account  string `json:"account,omitempty" doc:"Account for which the number would have been blocked; absent for all accounts"`
+	At       Time   `json:"at" doc:"When the number would first have been blocked"`
 	Refused  int    `json:"refused"`
 	Answered int    `json:"answered"`
 }

@@ -1,6 +1,6 @@
 package client
 
-// Calendar assigns names to hours of the week in a time zone.
+// Calendar divides the week into named periods, such as peak and off-peak, in a given time zone.
 type Calendar struct {
 	ID string `json:"id"`
 	CalendarSettings

@@ -10,50 +10,67 @@ import (
 
 // Call is a live call.
 type Call struct {
-	ID        string         `json:"id"`
-	State     string         `json:"state" enum:"starting,ringing,answered"`
-	Node      string         `json:"node" doc:"Owner"`
-	Epoch     uint64         `json:"epoch" doc:"Counts its owners"`
-	Account   string         `json:"account"`
-	Ingress   string         `json:"ingress" doc:"Mapping gateway"`
-	Egress    string         `json:"egress,omitempty" doc:"Routing gateway that rings or answered"`
-	Caller    string         `json:"caller" doc:"Normalised"`
-	Callee    string         `json:"callee" doc:"Normalised"`
-	RawCaller string         `json:"raw_caller,omitempty" doc:"As received"`
-	RawCallee string         `json:"raw_callee,omitempty" doc:"As received"`
-	Source    string         `json:"source" doc:"Where the INVITE came from"`
-	Routing   string         `json:"routing_number,omitempty" doc:"That route and price follow, since the callee was ported"`
-	SIPCallID string         `json:"sip_call_id,omitempty"`
-	Codec     string         `json:"codec,omitempty"`
-	Started   Time           `json:"started"`
-	Ringing   Time           `json:"ringing,omitzero"`
-	Answered  Time           `json:"answered,omitzero"`
-	Duration  Seconds        `json:"duration" doc:"Since the answer"`
-	Currency  string         `json:"currency"`
-	Price     billing.Price  `json:"price" doc:"Per minute"`
-	Prefix    string         `json:"prefix,omitempty" doc:"Of the rate"`
-	Area      string         `json:"area,omitempty"`
-	Cost      billing.Amount `json:"cost" doc:"So far"`
-	Reserved  billing.Amount `json:"reserved"`
-	Granted   Seconds        `json:"granted" doc:"Talk time that is paid for"`
-	Packages  []PackageUse   `json:"packages,omitempty" nullable:"false" doc:"Talk of packages that it has reserved: the beginning of what is granted"`
-	Last      bool           `json:"last,omitempty" doc:"The reserved money was the account's last"`
-	Silent    bool           `json:"silent,omitempty" doc:"No RTP arrives"`
-	Owners    []Owner        `json:"owners,omitempty" nullable:"false"`
+	ID          string         `json:"id"`
+	State       string         `json:"state" enum:"starting,ringing,answered"`
+	Node        string         `json:"node" doc:"Node that handles the call"`
+	Epoch       uint64         `json:"epoch" doc:"Increases each time another node takes over the call"`
+	Account     string         `json:"account"`
+	Ingress     string         `json:"ingress" doc:"Mapping gateway"`
+	Egress      string         `json:"egress,omitempty" doc:"Routing gateway that is ringing or has answered"`
+	Caller      string         `json:"caller" doc:"Caller number after normalization"`
+	Callee      string         `json:"callee" doc:"Callee number after normalization"`
+	RawCaller   string         `json:"raw_caller,omitempty" doc:"Caller number as received"`
+	RawCallee   string         `json:"raw_callee,omitempty" doc:"Callee number as received"`
+	Source      string         `json:"source" doc:"Address that the INVITE came from"`
+	ProtocolA   string         `json:"protocol_a,omitempty" enum:"sip,h323" doc:"Signalling protocol of the caller's side"`
+	ProtocolB   string         `json:"protocol_b,omitempty" enum:"sip,h323" doc:"Signalling protocol of the callee's side"`
+	Routing     string         `json:"routing_number,omitempty" doc:"Routing number of a ported callee, used for routing and pricing"`
+	SIPCallID   string         `json:"sip_call_id,omitempty"`
+	Codec       string         `json:"codec,omitempty"`
+	CallerCodec string         `json:"caller_codec,omitempty" doc:"Set if the call is transcoded. The field codec is then the callee's codec"`
+	Recorded    bool           `json:"recorded,omitempty" doc:"The call is selected for recording"`
+	Started     Time           `json:"started"`
+	Ringing     Time           `json:"ringing,omitzero"`
+	Answered    Time           `json:"answered,omitzero"`
+	Duration    Seconds        `json:"duration" doc:"Talk time since the call was answered"`
+	Currency    string         `json:"currency"`
+	Price       billing.Price  `json:"price" doc:"Price per minute"`
+	Prefix      string         `json:"prefix,omitempty" doc:"Prefix of the customer's rate"`
+	Area        string         `json:"area,omitempty"`
+	Cost        billing.Amount `json:"cost" doc:"The customer's charge so far"`
+	Reserved    billing.Amount `json:"reserved"`
+	Granted     Seconds        `json:"granted" doc:"Talk time for which money or package time is reserved"`
+	Packages    []PackageUse   `json:"packages,omitempty" nullable:"false" doc:"Part of the granted time that packages pay for; it is used first"`
+	Last        bool           `json:"last,omitempty" doc:"True if the account has no money left to extend the call"`
+	Silent      bool           `json:"silent,omitempty" doc:"True if no RTP is arriving"`
+	Owners      []Owner        `json:"owners,omitempty" nullable:"false"`
 
-	VendorPrice    billing.Price  `json:"vendor_price,omitzero" doc:"Per minute, of the routing gateway that rings or answered"`
-	Vendor         string         `json:"vendor,omitempty" doc:"The account of that gateway"`
-	VendorCost     billing.Amount `json:"vendor_cost,omitzero" doc:"So far"`
+	VendorPrice    billing.Price  `json:"vendor_price,omitzero" doc:"The carrier's price per minute on the routing gateway that is ringing or has answered"`
+	Vendor         string         `json:"vendor,omitempty" doc:"Carrier account of that routing gateway"`
+	VendorCost     billing.Amount `json:"vendor_cost,omitzero" doc:"The carrier's cost so far"`
 	VendorCurrency string         `json:"vendor_currency,omitempty"`
-	SentCallee     string         `json:"sent_callee,omitempty" doc:"As that gateway got it"`
+	SentCallee     string         `json:"sent_callee,omitempty" doc:"Callee number as sent to that routing gateway"`
 
-	MediaA Media `json:"media_a,omitzero" doc:"RTP from the caller since the call came to its owner; not in lists"`
-	MediaB Media `json:"media_b,omitzero" doc:"The same from the callee"`
+	MediaA Media `json:"media_a,omitzero" doc:"RTP received from the caller since the current node took the call; omitted in lists"`
+	MediaB Media `json:"media_b,omitzero" doc:"RTP received from the callee since the current node took the call; omitted in lists"`
 
-	Peer      string `json:"peer,omitempty" doc:"The call that a callback or a transfer connects it with"`
-	Pending   string `json:"pending,omitempty" doc:"The call that is being set up to become its peer"`
-	OnlyParty string `json:"only_party,omitempty" enum:"caller,callee" doc:"absent: it has both"`
+	Peer      string `json:"peer,omitempty" doc:"The call that a callback or transfer has bridged with this call"`
+	Pending   string `json:"pending,omitempty" doc:"The call that is being set up to be bridged with this call"`
+	OnlyParty string `json:"only_party,omitempty" enum:"caller,callee" doc:"The only party of this call; absent if it has both a caller and a callee"`
 	Playing   string `json:"playing,omitempty" doc:"The sound that is being played"`
+}
+
+// Protocols describes the signalling protocols of a call's two sides, as in "H.323 to SIP". It returns "" if no side
+// uses H.323.
+func Protocols(a, b string) string {
+	names := map[string]string{"sip": "SIP", "h323": "H.323"}
+	switch {
+	case a != "h323" && b != "h323":
+		return ""
+	case a == "" || b == "":
+		return "H.323"
+	}
+	return names[a] + " to " + names[b]
 }
 
 // Owner is one entry in the history of the nodes that have owned a call.
@@ -82,7 +99,7 @@ func (q CallQuery) At(cursor string) CallQuery {
 // Ended is the response to a request to end a call.
 type Ended struct {
 	Call  string         `json:"call"`
-	CDR   uint64         `json:"cdr" doc:"Sequence of its record; 0: none was written"`
+	CDR   uint64         `json:"cdr" doc:"Number of the call's CDR; 0 if no CDR was written"`
 	Fee   billing.Amount `json:"fee"`
 	Index uint64         `json:"index"`
 	At    Time           `json:"at"`
@@ -92,13 +109,13 @@ type Ended struct {
 type Attempt struct {
 	Gateway string  `json:"gateway"`
 	Address string  `json:"address,omitempty"`
-	Caller  string  `json:"caller,omitempty" doc:"As sent"`
-	Callee  string  `json:"callee,omitempty" doc:"As sent"`
-	Start   Seconds `json:"start" doc:"After the call's start"`
-	PDD     Seconds `json:"pdd,omitzero" doc:"To the first ringing"`
+	Caller  string  `json:"caller,omitempty" doc:"Caller number as sent"`
+	Callee  string  `json:"callee,omitempty" doc:"Callee number as sent"`
+	Start   Seconds `json:"start" doc:"Time from the start of the call to this attempt"`
+	PDD     Seconds `json:"pdd,omitzero" doc:"Post-dial delay: time until the first ringing"`
 	Status  uint16  `json:"status,omitempty" doc:"Final SIP status"`
-	Q850    uint8   `json:"q850,omitempty" doc:"Cause"`
-	Skipped string  `json:"skipped,omitempty" doc:"Why it was not tried"`
+	Q850    uint8   `json:"q850,omitempty" doc:"Q.850 cause"`
+	Skipped string  `json:"skipped,omitempty" doc:"Why the gateway was skipped"`
 	CallID  string  `json:"call_id,omitempty" doc:"SIP Call-ID"`
 }
 
@@ -108,6 +125,8 @@ type Media struct {
 	Bytes   uint64  `json:"bytes"`
 	Lost    uint64  `json:"lost"`
 	Jitter  Seconds `json:"jitter"`
+
+	RoundTrip Seconds `json:"round_trip,omitzero" doc:"Average delay from the relay to the sender of this RTP and back. Measured only if both parties send RTCP reports"`
 }
 
 // CallRate is the rate that was used to price a call.
@@ -116,89 +135,97 @@ type CallRate struct {
 	Version    uint64         `json:"version,omitempty"`
 	Prefix     string         `json:"prefix"`
 	Area       string         `json:"area,omitempty"`
-	Price      billing.Price  `json:"price" doc:"Per minute"`
+	Price      billing.Price  `json:"price" doc:"Price per minute"`
 	ConnectFee billing.Amount `json:"connect_fee,omitzero"`
 	First      Seconds        `json:"first"`
 	Next       Seconds        `json:"next"`
 	Minimum    Seconds        `json:"minimum,omitzero"`
 	Free       Seconds        `json:"free,omitzero"`
 	Unrounded  string         `json:"unrounded,omitempty" doc:"The fee before rounding"`
-	Period     string         `json:"period,omitempty" doc:"Hours that it is for; absent: all"`
-	Changes    []PriceChange  `json:"changes,omitempty" doc:"Of the price during the call, where a table charges by parts"`
+	Period     string         `json:"period,omitempty" doc:"Hours in which the rate applies; absent if it always applies"`
+	Changes    []PriceChange  `json:"changes,omitempty" doc:"Price changes during the call, if the rate table splits calls at period boundaries"`
 }
 
 // PriceChange is a price that took effect during a call.
 type PriceChange struct {
-	After Seconds       `json:"after" doc:"Since the answer"`
-	Price billing.Price `json:"price" doc:"Per minute"`
+	After Seconds       `json:"after" doc:"Time from the answer to the price change"`
+	Price billing.Price `json:"price" doc:"Price per minute"`
 }
 
 // CDR is the call detail record of one call or rejected call attempt.
 type CDR struct {
-	Seq          uint64         `json:"seq" doc:"Dense within a generation of the cluster, never given out again"`
-	Index        uint64         `json:"index" doc:"Log index that wrote it"`
+	Seq          uint64         `json:"seq" doc:"Sequence number. Numbers are never reused, and have no gaps except after a restore"`
+	Index        uint64         `json:"index" doc:"Log index at which the CDR was written"`
 	Call         string         `json:"call,omitempty"`
-	Amends       uint64         `json:"amends,omitempty" doc:"Sequence of the record that this one corrects"`
-	Peer         string         `json:"peer,omitempty" doc:"The call that a callback or a transfer has connected it with, or was to"`
-	Mode         string         `json:"mode" enum:"none,phone,mapping,external,illegal" doc:"What it was billed on"`
+	Amends       uint64         `json:"amends,omitempty" doc:"Number of the CDR that this CDR corrects"`
+	Peer         string         `json:"peer,omitempty" doc:"The call that a callback or transfer bridged, or tried to bridge, with this call"`
+	Mode         string         `json:"mode" enum:"none,phone,mapping,external,illegal,purged" doc:"Billing mode"`
+	Method       string         `json:"method,omitempty" enum:"caller,external" doc:"Billing method: the caller pays, or another switch carried the call. Absent if nobody pays."`
 	Account      string         `json:"account,omitempty"`
 	Vendor       string         `json:"vendor,omitempty"`
 	Ingress      string         `json:"ingress,omitempty"`
 	Egress       string         `json:"egress,omitempty"`
-	Source       string         `json:"source,omitempty" doc:"Where the INVITE came from"`
-	EgressAddr   string         `json:"egress_addr,omitempty" doc:"Where it was sent"`
-	CallerMedia  string         `json:"caller_media,omitempty" doc:"As signalled"`
-	CalleeMedia  string         `json:"callee_media,omitempty" doc:"As signalled"`
+	Source       string         `json:"source,omitempty" doc:"Address that the INVITE came from"`
+	EgressAddr   string         `json:"egress_addr,omitempty" doc:"Address that the INVITE was sent to"`
+	ProtocolA    string         `json:"protocol_a,omitempty" enum:"sip,h323" doc:"Signalling protocol of the caller's side"`
+	ProtocolB    string         `json:"protocol_b,omitempty" enum:"sip,h323" doc:"Signalling protocol of the callee's side"`
+	CallerMedia  string         `json:"caller_media,omitempty" doc:"Media address in the caller's SDP"`
+	CalleeMedia  string         `json:"callee_media,omitempty" doc:"Media address in the callee's SDP"`
 	SIPCallIDA   string         `json:"sip_call_id_a,omitempty"`
 	SIPCallIDB   string         `json:"sip_call_id_b,omitempty"`
-	RawCaller    string         `json:"raw_caller,omitempty" doc:"As received"`
-	RawCallee    string         `json:"raw_callee,omitempty" doc:"As received"`
-	Caller       string         `json:"caller,omitempty" doc:"Normalised"`
-	Callee       string         `json:"callee,omitempty" doc:"Normalised"`
-	Routing      string         `json:"routing_number,omitempty" doc:"That route and price followed, since the callee was ported"`
+	RawCaller    string         `json:"raw_caller,omitempty" doc:"Caller number as received"`
+	RawCallee    string         `json:"raw_callee,omitempty" doc:"Callee number as received"`
+	Caller       string         `json:"caller,omitempty" doc:"Caller number after normalization"`
+	Callee       string         `json:"callee,omitempty" doc:"Callee number after normalization"`
+	Routing      string         `json:"routing_number,omitempty" doc:"Routing number of a ported callee, used for routing and pricing"`
+	AreaName     string         `json:"area_name,omitempty" doc:"Current display name of the callee's area"`
 	SentCaller   string         `json:"sent_caller,omitempty"`
 	SentCallee   string         `json:"sent_callee,omitempty"`
 	Started      Time           `json:"started"`
 	Ringing      Time           `json:"ringing,omitzero"`
 	Answered     Time           `json:"answered,omitzero"`
 	Ended        Time           `json:"ended"`
-	Booked       Time           `json:"booked,omitzero" doc:"When it was written and charged: the time by which reports count it"`
+	Booked       Time           `json:"booked,omitzero" doc:"When the CDR was written and charged. Reports count the call at this time"`
 	PDD          Seconds        `json:"pdd,omitzero"`
-	Duration     Seconds        `json:"duration" doc:"Answer to end"`
+	Duration     Seconds        `json:"duration" doc:"Talk time, from answer to end"`
 	Billed       Seconds        `json:"billed"`
 	EndedBy      string         `json:"ended_by,omitempty" enum:"caller,callee,server"`
 	Reason       string         `json:"reason" example:"normal"`
 	SIPStatus    uint16         `json:"sip_status,omitempty"`
 	Q850         uint8          `json:"q850,omitempty"`
 	Codec        string         `json:"codec,omitempty"`
-	MediaA       Media          `json:"media_a" doc:"Received from the caller's side"`
-	MediaB       Media          `json:"media_b" doc:"Received from the callee's side"`
+	CallerCodec  string         `json:"caller_codec,omitempty" doc:"Set if the call is transcoded. The field codec is then the callee's codec"`
+	Recorded     bool           `json:"recorded,omitempty" doc:"The call is selected for recording"`
+	MediaA       Media          `json:"media_a" doc:"RTP received from the caller"`
+	MediaB       Media          `json:"media_b" doc:"RTP received from the callee"`
 	Rate         *CallRate      `json:"rate,omitempty"`
 	CostRate     *CallRate      `json:"cost_rate,omitempty"`
 	Currency     string         `json:"currency,omitempty"`
 	CostCurrency string         `json:"cost_currency,omitempty"`
-	Packages     []PackageUse   `json:"packages,omitempty" nullable:"false" doc:"Talk that packages paid for; the fee is for the rest"`
+	Packages     []PackageUse   `json:"packages,omitempty" nullable:"false" doc:"Talk time paid by packages. The fee covers only the remaining time"`
 	Fee          billing.Amount `json:"fee"`
-	Cost         billing.Amount `json:"cost" doc:"What the vendor is paid"`
-	Reserved     billing.Amount `json:"reserved" doc:"At the end"`
-	OverGrant    Seconds        `json:"over_grant,omitzero" doc:"Talk time beyond the grant, not charged"`
-	Estimated    bool           `json:"estimated,omitempty" doc:"Ended without a message; charged to the last proof of life"`
-	Aggregate    uint32         `json:"aggregate,omitempty" doc:"Refused attempts that this record stands for"`
+	Cost         billing.Amount `json:"cost" doc:"Amount owed to the carrier"`
+	Reserved     billing.Amount `json:"reserved" doc:"Amount that was reserved when the call ended"`
+	OverGrant    Seconds        `json:"over_grant,omitzero" doc:"Talk time beyond the reserved time, which is not charged"`
+	Unrelayed    Seconds        `json:"unrelayed,omitzero" doc:"Part of the duration in which no node relayed the audio; the customer is not charged for it"`
+	Unsold       Seconds        `json:"unsold,omitzero" doc:"Time for which the carrier is paid in addition to the duration, for example because the caller never acknowledged the answer or had disappeared"`
+	Estimated    bool           `json:"estimated,omitempty" doc:"True if the call ended without a BYE and was charged up to its last known activity"`
+	Aggregate    uint32         `json:"aggregate,omitempty" doc:"Number of rejected calls that this CDR summarizes"`
 	Attempts     []Attempt      `json:"attempts,omitempty" nullable:"false"`
-	Skipped      []Skipped      `json:"skipped,omitempty" nullable:"false" doc:"The first 8 gateways that matched and were left out"`
+	Skipped      []Skipped      `json:"skipped,omitempty" nullable:"false" doc:"The first 8 gateways that matched the number but were skipped"`
 	Owners       []Owner        `json:"owners,omitempty" nullable:"false"`
-	Node         string         `json:"node,omitempty" doc:"That proposed the end"`
+	Node         string         `json:"node,omitempty" doc:"Node that ended the call"`
 	Detail       string         `json:"detail,omitempty"`
-	ChargeSeq    uint64         `json:"charge_seq,omitempty" doc:"Transfer of the fee"`
-	CostSeq      uint64         `json:"cost_seq,omitempty" doc:"Transfer of the cost"`
+	ChargeSeq    uint64         `json:"charge_seq,omitempty" doc:"Number of the ledger transfer for the fee"`
+	CostSeq      uint64         `json:"cost_seq,omitempty" doc:"Number of the ledger transfer for the cost"`
 
-	Tax     billing.Amount  `json:"tax,omitzero" doc:"On top of the fee"`
+	Tax     billing.Amount  `json:"tax,omitzero" doc:"Tax added to the fee"`
 	TaxRate billing.Percent `json:"tax_rate,omitzero"`
-	CostTax billing.Amount  `json:"cost_tax,omitzero" doc:"On top of the cost"`
-	Agents  []Share         `json:"agents,omitempty" nullable:"false" doc:"Above the account, the nearest first"`
+	CostTax billing.Amount  `json:"cost_tax,omitzero" doc:"Tax added to the cost"`
+	Agents  []Share         `json:"agents,omitempty" nullable:"false" doc:"Shares of the resellers above the account, nearest reseller first"`
 
-	Profit         billing.Amount `json:"profit,omitzero" doc:"What the house has got, less commissions and cost, before tax"`
-	ProfitCurrency string         `json:"profit_currency,omitempty" doc:"Absent: the call was not answered, or an exchange rate is missing"`
+	Profit         billing.Amount `json:"profit,omitzero" doc:"The provider's revenue minus commissions and cost, before tax"`
+	ProfitCurrency string         `json:"profit_currency,omitempty" doc:"Currency of the profit; absent if the call was not answered or an exchange rate is missing"`
 }
 
 // CDRQuery selects CDRs, newest first.
@@ -211,6 +238,10 @@ type CDRQuery struct {
 	Gateway  string // mapping gateway or routing gateway
 	Reason   string
 	Answered bool // answered calls only
+
+	Mode                     string // billing mode, such as "illegal"
+	Source                   string // IP address or network that the INVITE came from
+	MinDuration, MaxDuration uint32 // inclusive bounds of the talk time in seconds; 0 means no bound
 }
 
 // At returns a copy of the query with its cursor set to cursor.
@@ -228,6 +259,14 @@ func (q CDRQuery) values() query {
 	v.set("part", q.Part)
 	v.set("gateway", q.Gateway)
 	v.set("reason", q.Reason)
+	v.set("mode", q.Mode)
+	v.set("source", q.Source)
+	if q.MinDuration > 0 {
+		v.set("min_duration", formatUint(uint64(q.MinDuration)))
+	}
+	if q.MaxDuration > 0 {
+		v.set("max_duration", formatUint(uint64(q.MaxDuration)))
+	}
 	if q.Answered {
 		v.set("answered", "true")
 	}
@@ -281,9 +320,17 @@ func (c *Client) Trace(ctx context.Context, id, form string) ([]byte, error) {
 	return body, err
 }
 
-// CallWindow is a range of the live calls that match a search, oldest first.
+// CallWindow is one page of the live calls that match a search, oldest first.
 type CallWindow struct {
-	Total  int    `json:"total" doc:"Calls that match"`
-	Offset int    `json:"offset" doc:"How many of them come before the items"`
+	Total  int    `json:"total" doc:"Number of matching calls"`
+	Offset int    `json:"offset" doc:"Number of matching calls before the first item"`
 	Items  []Call `json:"items" nullable:"false"`
+}
+
+// Codecs describes the codecs of a call: "PCMA", or "G729 to PCMA" if the caller's codec is transcoded.
+func Codecs(caller, callee string) string {
+	if caller == "" {
+		return callee
+	}
+	return caller + " to " + callee
 }

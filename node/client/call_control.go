@@ -3,37 +3,39 @@ package client
 import (
 	"context"
 	"net/http"
+	"net/url"
+	"slices"
 )
 
 // Dial specifies the number to call and the account that pays for the call.
 type Dial struct {
 	Callee  string `json:"callee" minLength:"1" maxLength:"63"`
-	Caller  string `json:"caller,omitempty" maxLength:"63" doc:"Number that is shown; absent: that of the other party, or none"`
-	Account string `json:"account,omitempty" maxLength:"64" doc:"Who pays; absent: as for the call that it is connected with"`
-	Ingress string `json:"ingress,omitempty" maxLength:"69" doc:"Mapping gateway or phone:NUMBER of the account, whose rules and prices apply"`
+	Caller  string `json:"caller,omitempty" maxLength:"63" doc:"Caller ID to show; default: the number of the other party, if there is one"`
+	Account string `json:"account,omitempty" maxLength:"64" doc:"Account that pays; default: the account of the call that this call is bridged with"`
+	Ingress string `json:"ingress,omitempty" maxLength:"69" doc:"Mapping gateway or phone:NUMBER of the account. Its rules and prices apply to the call"`
 	Gateway string `json:"gateway,omitempty" maxLength:"64" doc:"The only routing gateway to try, even if it is disabled or has no prefix for the number"`
 }
 
 // Playback is a request to play a sound to the parties of a call. They hear the sound instead of each other.
 type Playback struct {
-	Sound  string `json:"sound" minLength:"1" maxLength:"64" doc:"A stored sound, or tone: one second of 400 Hz"`
-	To     string `json:"to,omitempty" enum:"both,caller,callee" doc:"absent: both"`
-	Times  uint16 `json:"times,omitempty" maximum:"30000" doc:"absent: once; at most ten minutes in all"`
-	HangUp bool   `json:"hang_up,omitempty" doc:"End the call afterwards"`
+	Sound  string `json:"sound" minLength:"1" maxLength:"256" doc:"Name of a stored sound or a prompt, a phrase such as balance,amount:12.50:USD, or tone for one second at 400 Hz"`
+	To     string `json:"to,omitempty" enum:"both,caller,callee" doc:"Party that hears the sound; default: both"`
+	Times  uint16 `json:"times,omitempty" maximum:"30000" doc:"How often to play the sound, up to ten minutes in total; default: once"`
+	HangUp bool   `json:"hang_up,omitempty" doc:"Hang up the call after the sound"`
 }
 
 // Origination is a request to place a call.
 type Origination struct {
 	First  Dial     `json:"first"`
-	Second Dial     `json:"second,omitzero" doc:"A callback: called when the first party answers, and connected with it"`
-	Play   Playback `json:"play,omitzero" doc:"For the first party, when it answers"`
+	Second Dial     `json:"second,omitzero" doc:"For a callback, the party to call and connect after the first party answers"`
+	Play   Playback `json:"play,omitzero" doc:"Sound to play to the first party when it answers"`
 }
 
 // CallTransfer is a request to connect one party of a call with another number.
 type CallTransfer struct {
 	To    Dial   `json:"to"`
-	Keep  string `json:"keep,omitempty" enum:"caller,callee" doc:"Who stays; absent: the caller, if the call has one"`
-	Blind bool   `json:"blind,omitempty" doc:"Release the other party at once, and not when the new one answers"`
+	Keep  string `json:"keep,omitempty" enum:"caller,callee" doc:"Party that stays on the call; default: the caller, if the call has one"`
+	Blind bool   `json:"blind,omitempty" doc:"Hang up the other party immediately, instead of when the new party answers"`
 }
 
 // Placed identifies the call that an origination or a call transfer is setting up.
@@ -49,6 +51,21 @@ type Sound struct {
 	Length Seconds `json:"length"`
 }
 
+// Prompt is a sentence or word that announcements are made of.
+type Prompt struct {
+	Name   string `json:"name"`
+	Text   string `json:"text" doc:"The words in English"`
+	Sound  string `json:"sound" doc:"Name under which the prompt is uploaded in the requested language"`
+	Status string `json:"status" enum:"uploaded,built-in,missing" doc:"A missing prompt is played in English"`
+}
+
+// The values of Prompt.Status.
+const (
+	PromptUploaded = "uploaded"
+	PromptBuiltIn  = "built-in"
+	PromptMissing  = "missing"
+)
+
 // SoundType is the media type of a sound file.
 const SoundType = "audio/wav"
 
@@ -59,8 +76,8 @@ func (c *Client) Originate(ctx context.Context, key string, o Origination) (p Pl
 	return p, err
 }
 
-// TransferCall transfers one party of call id by placing a new call to connect it with. The key is an idempotency key,
-// as in Originate.
+// TransferCall transfers one party of the call with the given ID. It places a new call and connects the party to that
+// call. The key is an idempotency key, as in Originate.
 func (c *Client) TransferCall(ctx context.Context, id, key string, t CallTransfer) (p Placed, err error) {
 	_, err = c.post(ctx, path("calls", id, "transfer"), key, t, &p)
 	return p, err
@@ -78,9 +95,29 @@ func (c *Client) StopPlayback(ctx context.Context, id string) (d Done, err error
 	return d, err
 }
 
-// Sounds returns all sounds in a single page, sorted by name.
-func (c *Client) Sounds(ctx context.Context) (List[Sound], error) {
-	return fetch[Sound](ctx, c, "/sounds", Page{}.values())
+// Sounds returns all sounds, sorted by name.
+func (c *Client) Sounds(ctx context.Context) (all List[Sound], err error) {
+	for more := true; more && err == nil; more = all.Next != "" {
+		before := all.Items
+		all, err = fetch[Sound](ctx, c, "/sounds", Page{Cursor: all.Next, Limit: 1000}.values())
+		all.Items = slices.Insert(all.Items, 0, before...)
+	}
+	return all, err
+}
+
+// Prompts returns the built-in prompts and their status in a language. An empty language selects the system's default.
+func (c *Client) Prompts(ctx context.Context, language string) (List[Prompt], error) {
+	q := Page{}.values()
+	q.set("language", language)
+	return fetch[Prompt](ctx, c, "/prompts", q)
+}
+
+// Say returns a prompt or a phrase as a WAV file. An empty language selects the system's default.
+func (c *Client) Say(ctx context.Context, phrase, language string) ([]byte, error) {
+	q := query{url.Values{"phrase": {phrase}}}
+	q.set("language", language)
+	wav, _, err := c.send(ctx, request{method: http.MethodGet, path: "/prompts/audio", query: q.Values, accept: SoundType})
+	return wav, err
 }
 
 // PutSound stores a WAV file under a name.

@@ -4,24 +4,24 @@ import "context"
 
 // Game describes the faults that are currently injected into the cluster for chaos testing.
 type Game struct {
-	By     string   `json:"by,omitempty" doc:"Who asked for it"`
+	By     string   `json:"by,omitempty" doc:"Who requested the faults"`
 	Reason string   `json:"reason,omitempty"`
-	Until  Time     `json:"until,omitzero" doc:"The asked node heals by itself then"`
-	Faults []string `json:"faults" nullable:"false" doc:"One each, such as \"10s slowdisk n1 300ms for 5s\""`
+	Until  Time     `json:"until,omitzero" doc:"When this node clears the faults automatically"`
+	Faults []string `json:"faults" nullable:"false" doc:"One fault per item, such as \"10s slowdisk n1 300ms for 5s\""`
 }
 
 // GameRequest replaces the injected faults of one node. A request without faults removes them all.
 type GameRequest struct {
-	Reason string   `json:"reason,omitempty" maxLength:"200" doc:"Needed with faults: it is shown and logged"`
-	For    Seconds  `json:"for,omitzero" doc:"How long, at most a minute: ask again before it is over"`
-	Faults []string `json:"faults" nullable:"false" maxItems:"64" doc:"Of the whole cluster, with names of nodes"`
+	Reason string   `json:"reason,omitempty" maxLength:"200" doc:"Why the faults are injected. Required with faults; shown in the status and logged"`
+	For    Seconds  `json:"for,omitzero" doc:"How long the faults last, up to one minute. Repeat the request to extend them"`
+	Faults []string `json:"faults" nullable:"false" maxItems:"64" doc:"Faults for the whole cluster; each names the nodes that it affects"`
 }
 
 // StrikeRequest is a request to kill, restart or pause the process of one node.
 type StrikeRequest struct {
 	Reason string  `json:"reason" minLength:"1" maxLength:"200"`
 	Fault  string  `json:"fault" enum:"kill,restart,pause"`
-	For    Seconds `json:"for,omitzero" doc:"Of a pause"`
+	For    Seconds `json:"for,omitzero" doc:"Length of a pause"`
 }
 
 // Game returns the injected faults that the queried node knows of.

@@ -40,8 +40,8 @@ const (
 	HeaderKey   = "Idempotency-Key" // makes it safe to repeat a change
 	// HeaderReason gives the reason for a change, which is stored in the audit trail.
 	HeaderReason = "X-Tandem-Reason"
-	// HeaderBatch marks a request as part of a batch of changes, so that the changes do not each wait for the slowest
-	// node.
+	// HeaderBatch is the HTTP header that marks a request as part of a batch of changes. The API then waits for all
+	// nodes to apply the changes only once, at the end of the batch.
 	HeaderBatch = "X-Tandem-Batch"
 )
 
@@ -82,7 +82,7 @@ type conn struct {
 // New returns a client for cfg. It returns an error if cfg has no address or an invalid address.
 func New(cfg Config) (*Client, error) {
 	if len(cfg.Addrs) == 0 {
-		return nil, errors.New("no address of a node")
+		return nil, errors.New("no node address given")
 	}
 	if cfg.HTTP == nil {
 		cfg.HTTP = http.DefaultClient
@@ -101,8 +101,9 @@ func New(cfg Config) (*Client, error) {
 	return c, nil
 }
 
-// Batch calls do with a client for making many changes. Instead of waiting after each change until all nodes have
-// applied it, Batch waits once at the end. It returns the error of do.
+// Batch speeds up a series of changes. It passes a client to the given function, which makes the changes, and returns
+// that function's error. Instead of waiting after each change until all nodes have applied it, Batch waits once at the
+// end.
 func (c *Client) Batch(ctx context.Context, do func(*Client) error) error {
 	within, last := *c, *c
 	within.batch, last.batch = BatchGoesOn, BatchEnds
@@ -117,7 +118,7 @@ func baseURL(addr string) (string, error) {
 		scheme := "https://"
 		host, _, err := net.SplitHostPort(addr)
 		if err != nil {
-			return "", fmt.Errorf("address %q: want host:port or a URL", addr)
+			return "", fmt.Errorf("address %q must be host:port or a URL", addr)
 		}
 		if ip := net.ParseIP(host); host == "localhost" || ip != nil && ip.IsLoopback() {
 			scheme = "http://"
@@ -126,7 +127,7 @@ func baseURL(addr string) (string, error) {
 	}
 	u, err := url.Parse(addr)
 	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
-		return "", fmt.Errorf("address %q: want host:port or a URL", addr)
+		return "", fmt.Errorf("address %q must be host:port or a URL", addr)
 	}
 	return strings.TrimSuffix(u.String(), "/"), nil
 }
@@ -160,7 +161,8 @@ func (e *UnreachableError) Error() string {
 // Unwrap returns the underlying error, e.Err.
 func (e *UnreachableError) Unwrap() error { return e.Err }
 
-// Receipt gives the log position at which a change took effect or that a read reflects.
+// Receipt identifies the position in the Raft log that an API response reflects. After a change, this is the log index
+// at which the change took effect. After a read, the response includes all changes up to this index.
 type Receipt struct {
 	Index uint64 // log index
 	Node  string // the node that responded
@@ -282,12 +284,12 @@ func (c *conn) get(ctx context.Context, path string, query url.Values, out any) 
 	return c.exchange(ctx, request{method: http.MethodGet, path: path, query: query}, nil, out)
 }
 
-// put writes in to a resource and decodes the response into out.
+// put sends a PUT request with the body "in" and decodes the response into "out".
 func (c *conn) put(ctx context.Context, path string, in, out any) (Receipt, error) {
 	return c.exchange(ctx, request{method: http.MethodPut, path: path}, in, out)
 }
 
-// post sends in with an idempotency key, which may be empty, and decodes the response into out.
+// post sends a POST request with the body "in" and decodes the response into "out". The idempotency key may be empty.
 func (c *conn) post(ctx context.Context, path, key string, in, out any) (Receipt, error) {
 	return c.exchange(ctx, request{method: http.MethodPost, path: path, key: key}, in, out)
 }
@@ -311,7 +313,7 @@ func (c *conn) exchange(ctx context.Context, r request, in, out any) (Receipt, e
 		return receipt, err
 	}
 	if err := json.Unmarshal(body, out); err != nil {
-		return receipt, fmt.Errorf("answer of %s %s: %w", r.method, r.path, err)
+		return receipt, fmt.Errorf("response to %s %s: %w", r.method, r.path, err)
 	}
 	return receipt, nil
 }

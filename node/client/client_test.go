@@ -39,8 +39,8 @@ var (
 	errReset = &net.OpError{Op: "read", Err: errors.New("reset")}
 )
 
-// A request goes on to the next node when it reached nobody. What may have
-// happened goes on only if it is harmless to repeat.
+// A request that reached no node is retried on the next node. A request that may have been executed is retried only if
+// it is safe to repeat.
 func TestNextAddress(t *testing.T) {
 	tests := []struct {
 		name string
@@ -82,7 +82,7 @@ func TestNextAddress(t *testing.T) {
 	}
 }
 
-// A node that says "slow down" is asked again after as long as it says.
+// A request that gets status 429 is retried after the delay that the node specifies.
 func TestSlowDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		asked := 0
@@ -115,7 +115,7 @@ func TestProblems(t *testing.T) {
 	if !errors.As(err, &p) || p.Code != CodeNoLeader || p.RetryAfter != 2*time.Second || p.Status != 503 || err.Error() != "no leader" {
 		t.Errorf("%+v, %v", p, err)
 	}
-	_, err = c.Members(t.Context())
+	_, err = c.Cluster().Members(t.Context())
 	if !errors.As(err, &p) || p.Code != CodeInternal || !strings.Contains(p.Detail, "<html>") {
 		t.Errorf("%+v, %v", p, err)
 	}

@@ -16,53 +16,65 @@ const (
 
 // Certificate gives the expiry time of a certificate.
 type Certificate struct {
-	Name string `json:"name" doc:"What it is for: sip, trunk ID, cluster ca, cluster node"`
+	Name string `json:"name" doc:"Purpose of the certificate: sip, trunk ID, cluster ca or cluster node"`
 	Ends Time   `json:"ends"`
 }
 
 // Status is a one-screen summary of the cluster, as the queried node sees it.
 type Status struct {
-	Cluster   string `json:"cluster" doc:"Identifier of the cluster"`
-	Node      string `json:"node" doc:"That answered"`
-	Version   string `json:"version" doc:"Of the answering node"`
-	Health    string `json:"health" enum:"healthy,degraded,no-quorum"`
-	Survives  int    `json:"survives" doc:"How many more nodes may fail"`
-	Leader    string `json:"leader,omitempty"`
-	Term      uint64 `json:"term"`
-	Commit    uint64 `json:"commit"`
-	Applied   uint64 `json:"applied"`
-	At        Time   `json:"at" doc:"Log time"`
-	Level     uint16 `json:"level" doc:"Feature level in force"`
-	Voters    int    `json:"voters"`
-	VotersUp  int    `json:"voters_up"`
-	InStep    int    `json:"in_step" doc:"Voters that are up and have caught up"`
-	Calls     int    `json:"calls" doc:"Live calls of the whole cluster, on nodes that are up"`
-	Waiting   int    `json:"waiting,omitempty" doc:"Live calls of nodes that are down, which no node could take over yet"`
-	Accounts  int    `json:"accounts"`
-	Gateways  int    `json:"gateways" doc:"Mapping and routing"`
-	Tables    int    `json:"rate_tables"`
-	Blocked   int    `json:"blocked" doc:"Entries of the dynamic blacklist"`
-	CDRs      uint64 `json:"cdrs" doc:"How many were ever written"`
-	Transfers uint64 `json:"transfers" doc:"How many were ever written"`
-	Ready     bool   `json:"ready" doc:"The answering node takes calls"`
-	NotReady  string `json:"not_ready,omitempty" doc:"Why not"`
+	Cluster     string `json:"cluster" doc:"Identifier of the cluster"`
+	Node        string `json:"node" doc:"Node that sent this response"`
+	Version     string `json:"version" doc:"Software version of the responding node"`
+	Health      string `json:"health" enum:"healthy,degraded,no-quorum"`
+	Survives    int    `json:"survives" doc:"How many more voters may fail"`
+	Leader      string `json:"leader,omitempty"`
+	Term        uint64 `json:"term"`
+	Commit      uint64 `json:"commit"`
+	Applied     uint64 `json:"applied"`
+	At          Time   `json:"at" doc:"The cluster's current time"`
+	Level       uint16 `json:"level" doc:"Feature level in force"`
+	Voters      int    `json:"voters"`
+	VotersUp    int    `json:"voters_up"`
+	InStep      int    `json:"in_step" doc:"Number of voters that are up and have caught up with the leader"`
+	NonVoters   int    `json:"non_voters" doc:"Number of nodes that carry calls without voting"`
+	NonVotersUp int    `json:"non_voters_up"`
+	Calls       int    `json:"calls" doc:"Live calls of the whole cluster, on nodes that are up"`
+	Waiting     int    `json:"waiting,omitempty" doc:"Live calls of nodes that are down, which no node could take over yet"`
+	Accounts    int    `json:"accounts"`
+	Gateways    int    `json:"gateways" doc:"Number of mapping and routing gateways"`
+	Tables      int    `json:"rate_tables"`
+	Blocked     int    `json:"blocked" doc:"Number of entries in the dynamic blacklist"`
+	CDRs        uint64 `json:"cdrs" doc:"Number of CDRs written since the cluster was created"`
+	Transfers   uint64 `json:"transfers" doc:"Number of ledger transfers written since the cluster was created"`
+	Ready       bool   `json:"ready" doc:"True if the responding node takes calls"`
+	NotReady    string `json:"not_ready,omitempty" doc:"Why the responding node does not take calls"`
+	Relay       Relay  `json:"rtp_relay,omitzero" doc:"Where the responding node relays RTP. Absent for a witness."`
 
-	Alarms       []Alarm          `json:"alarms" nullable:"false" doc:"What is wrong at this moment, the gravest first"`
-	Certificates []Certificate    `json:"certificates,omitempty" nullable:"false" doc:"That the answering node shows or relies on"`
+	Alarms       []Alarm          `json:"alarms" nullable:"false" doc:"Current problems, most severe first"`
+	Certificates []Certificate    `json:"certificates,omitempty" nullable:"false" doc:"Certificates that the responding node presents or trusts"`
 	Down         []string         `json:"down,omitempty" nullable:"false" doc:"Nodes that have been declared dead"`
-	Draining     []Node           `json:"draining,omitempty" nullable:"false" doc:"Nodes that run empty"`
-	Away         []ServiceAddress `json:"away,omitempty" nullable:"false" doc:"Service addresses that are not at home"`
-	Game         *Game            `json:"game,omitempty" doc:"What is broken on purpose just now"`
+	Draining     []Node           `json:"draining,omitempty" nullable:"false" doc:"Nodes that are being drained"`
+	Away         []ServiceAddress `json:"away,omitempty" nullable:"false" doc:"Service addresses that are not on their home node"`
+	Game         *Game            `json:"game,omitempty" doc:"Faults that are currently being injected"`
+	Zones        []Zone           `json:"zones,omitempty" nullable:"false" doc:"Nodes and voters by zone; absent if no node has a zone"`
+}
+
+// Zone counts the nodes in one room, rack or availability zone.
+type Zone struct {
+	Zone   string `json:"zone" doc:"Name of the zone; empty for the nodes that have no zone"`
+	Nodes  int    `json:"nodes"`
+	Up     int    `json:"up" doc:"Number of nodes that are up"`
+	Voters int    `json:"voters"`
 }
 
 // LedgerSum holds the totals of all ledger accounts in one currency.
 type LedgerSum struct {
 	Currency string         `json:"currency"`
-	Clients  billing.Amount `json:"clients" doc:"What clients have with us"`
-	Vendors  billing.Amount `json:"vendors" doc:"What we owe vendors"`
-	House    billing.Amount `json:"house" doc:"Cash, revenue, cost and loss"`
-	Reserved billing.Amount `json:"reserved" doc:"Set aside for live calls"`
-	Sum      billing.Amount `json:"sum" doc:"Of clients, vendors and house: zero, always"`
+	Clients  billing.Amount `json:"clients" doc:"Total balance of the provider's own customers, excluding the customers of resellers"`
+	Vendors  billing.Amount `json:"vendors" doc:"Total amount owed to carriers"`
+	House    billing.Amount `json:"house" doc:"Total of the provider's own books: cash, revenue, cost and loss"`
+	Reserved billing.Amount `json:"reserved" doc:"Amount reserved for live calls"`
+	Sum      billing.Amount `json:"sum" doc:"Sum of all books, including those of resellers; always zero"`
 }
 
 // Member describes a node, combining its liveness according to the gossip protocol with its record in the replicated
@@ -70,32 +82,33 @@ type LedgerSum struct {
 type Member struct {
 	Node        string   `json:"node"`
 	Address     string   `json:"address,omitempty"`
-	State       string   `json:"state" enum:"alive,dead,unknown" doc:"By gossip"`
-	Since       Time     `json:"since,omitzero" doc:"Of that state"`
-	Role        string   `json:"role,omitempty" enum:"leader,voter,non-voter" doc:"In consensus"`
-	Witness     bool     `json:"witness,omitempty" doc:"Votes and stores, takes no calls"`
-	Up          bool     `json:"up" doc:"By the state machine: may own calls"`
-	Incarnation uint64   `json:"incarnation,omitempty" doc:"Counts its starts"`
+	State       string   `json:"state" enum:"alive,dead,unknown" doc:"State of the node according to the gossip protocol"`
+	Since       Time     `json:"since,omitzero" doc:"When the node entered this state"`
+	Role        string   `json:"role,omitempty" enum:"leader,voter,non-voter" doc:"The node's role in Raft"`
+	Witness     bool     `json:"witness,omitempty" doc:"True if the node votes and stores data, but takes no calls"`
+	Zone        string   `json:"zone,omitempty" doc:"Room, rack or availability zone in the node's configuration"`
+	Up          bool     `json:"up" doc:"True if the cluster has not declared the node dead, so that it can handle calls"`
+	Incarnation uint64   `json:"incarnation,omitempty" doc:"Increases each time the node restarts or rejoins"`
 	Version     string   `json:"version,omitempty"`
-	Level       uint16   `json:"level,omitempty" doc:"Newest feature level that it can apply"`
-	Calls       int      `json:"calls" doc:"That it owns"`
-	Services    []string `json:"services,omitempty" nullable:"false" doc:"Its service addresses"`
+	Level       uint16   `json:"level,omitempty" doc:"Highest feature level that the node supports"`
+	Calls       int      `json:"calls" doc:"Number of calls that the node handles"`
+	Services    []string `json:"services,omitempty" nullable:"false" doc:"Service addresses that the node serves"`
 }
 
 // Peer is a node in the Raft configuration, as the queried node sees it.
 type Peer struct {
 	Node        string  `json:"node"`
 	Address     string  `json:"address"`
-	State       string  `json:"state" enum:"leader,follower,silent"`
+	State       string  `json:"state" enum:"leader,follower,silent,unknown" doc:"unknown means that neither the peer nor the responding node votes. They exchange no status, so the remaining fields are empty"`
 	Voter       bool    `json:"voter"`
-	LastContact Seconds `json:"last_contact" doc:"Since its last answer; negative: never"`
+	LastContact Seconds `json:"last_contact" doc:"Time since the peer last responded; negative if it never has"`
 	Commit      uint64  `json:"commit"`
 	Applied     uint64  `json:"applied"`
 	LastLog     uint64  `json:"last_log"`
-	Lag         uint64  `json:"lag" doc:"Entries behind the asked node's commit index"`
+	Lag         uint64  `json:"lag" doc:"Number of log entries by which the peer is behind the responding node's commit index"`
 	Snapshot    uint64  `json:"snapshot"`
-	WallOffset  Seconds `json:"wall_offset" doc:"Its wall clock minus the asked node's"`
-	DiskStalled Seconds `json:"disk_stalled,omitzero" doc:"How long a write to its log hangs"`
+	WallOffset  Seconds `json:"wall_offset" doc:"The peer's clock minus the responding node's clock"`
+	DiskStalled Seconds `json:"disk_stalled,omitzero" doc:"How long a write to the peer's log has been blocked"`
 }
 
 // Checkpoint is the hash of the queried node's state immediately after it applied a log entry. All nodes should have
@@ -111,24 +124,29 @@ func (c *Client) Status(ctx context.Context) (s Status, r Receipt, err error) {
 	return s, r, err
 }
 
-// LedgerSums returns the totals of all ledger accounts for each currency. The node has to read every account to compute
-// them.
-func (c *Client) LedgerSums(ctx context.Context) (List[LedgerSum], error) {
+// Cluster holds the operations on nodes, service addresses and Raft.
+type Cluster struct{ *conn }
+
+// Cluster returns the operations on nodes, service addresses and Raft.
+func (c *Client) Cluster() Cluster { return Cluster{&c.conn} }
+
+// LedgerSums returns the totals of all ledger accounts for each currency.
+func (c Cluster) LedgerSums(ctx context.Context) (List[LedgerSum], error) {
 	return fetch[LedgerSum](ctx, c, "/ledger", Page{}.values())
 }
 
 // Members returns all nodes in order of their names.
-func (c *Client) Members(ctx context.Context) (List[Member], error) {
+func (c Cluster) Members(ctx context.Context) (List[Member], error) {
 	return fetch[Member](ctx, c, "/members", Page{}.values())
 }
 
 // Peers returns the nodes in the Raft configuration.
-func (c *Client) Peers(ctx context.Context) (List[Peer], error) {
+func (c Cluster) Peers(ctx context.Context) (List[Peer], error) {
 	return fetch[Peer](ctx, c, "/raft/peers", Page{}.values())
 }
 
 // Checkpoints returns the state hashes of the queried node, newest first.
-func (c *Client) Checkpoints(ctx context.Context) (List[Checkpoint], error) {
+func (c Cluster) Checkpoints(ctx context.Context) (List[Checkpoint], error) {
 	return fetch[Checkpoint](ctx, c, "/raft/hashes", Page{}.values())
 }
 
@@ -139,10 +157,10 @@ type Election struct {
 	At     Time    `json:"at"`
 	Term   uint64  `json:"term"`
 	Leader string  `json:"leader"`
-	Gap    Seconds `json:"gap" doc:"For how long the node knew no leader before"`
+	Gap    Seconds `json:"gap" doc:"How long the node was without a leader before this election"`
 }
 
 // Elections returns the elections that the queried node has observed since it started, newest first.
-func (c *Client) Elections(ctx context.Context) (List[Election], error) {
+func (c Cluster) Elections(ctx context.Context) (List[Election], error) {
 	return fetch[Election](ctx, c, "/raft/elections", Page{}.values())
 }

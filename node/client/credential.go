@@ -16,7 +16,7 @@ type Credential struct {
 }
 
 // ErrCredential is returned for a string that is not an API token.
-var ErrCredential = errors.New("not an API token: want tandem_<id>_<secret>")
+var ErrCredential = errors.New("not an API token: a token looks like tandem_<id>_<secret>")
 
 const (
 	credentialPrefix = "tandem_"

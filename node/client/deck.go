@@ -1,63 +1,109 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
+	"maps"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 
 	"tandem/billing"
 )
 
-// DeckLayout specifies how to read a rate deck where the file itself is unclear or ambiguous. Empty fields are detected
-// from each file.
+// DeckLayout holds a user's choices about how to read a carrier's rate decks. A rate table saves these choices as its
+// import profile.
 type DeckLayout struct {
-	Sheet      string      `json:"sheet,omitempty" maxLength:"64" doc:"Of a workbook"`
-	Heading    int         `json:"heading,omitempty" minimum:"1" maximum:"10000" doc:"Row that names the columns"`
-	Separator  string      `json:"separator,omitempty" enum:"comma,semicolon,tab,pipe"`
-	Decimal    string      `json:"decimal,omitempty" enum:"point,comma"`
-	Dates      string      `json:"dates,omitempty" enum:"day-month-year,month-day-year"`
-	Codes      string      `json:"codes,omitempty" enum:"range,joined" doc:"What a dash in a code means: 44-49 all codes from 44 to 49, or 4449"`
-	Increments string      `json:"increments,omitempty" maxLength:"20" doc:"Of files that have none, such as 60/1; default 1/1"`
-	Columns    DeckColumns `json:"columns,omitzero" doc:"Columns by their title or their number"`
+	Sheet         string            `json:"sheet,omitempty" maxLength:"64" doc:"The sheet of a workbook to read; the other sheets are ignored"`
+	Heading       int               `json:"heading,omitempty" minimum:"1" maximum:"10000" doc:"Number of the header row"`
+	Separator     string            `json:"separator,omitempty" enum:"comma,semicolon,tab,pipe"`
+	Decimal       string            `json:"decimal,omitempty" enum:"point,comma"`
+	Dates         string            `json:"dates,omitempty" enum:"day-month-year,month-day-year"`
+	Zone          string            `json:"zone,omitempty" maxLength:"64" doc:"UTC offset of dates that name no time zone, such as -05:00; default: the zone of the rate table"`
+	Codes         string            `json:"codes,omitempty" enum:"range,joined" doc:"What a dash in a prefix means: 44-49 is either all prefixes from 44 to 49, or 4449"`
+	CountryCode   string            `json:"country_code,omitempty" maxLength:"8" doc:"Country code to put before every prefix, for a deck of national prefixes"`
+	Increments    string            `json:"increments,omitempty" maxLength:"20" doc:"Billing increments of rows that have none, such as 60/1; default 1/1"`
+	Columns       map[string]string `json:"columns,omitempty" doc:"For each field, such as price, the title or number of its column"`
+	IgnoreColumns []string          `json:"ignore_columns,omitempty" nullable:"false" doc:"Titles or numbers of the columns to ignore"`
+	IgnoreRows    []int             `json:"ignore_rows,omitempty" nullable:"false" doc:"Numbers of the rows to ignore; an import saves their text in ignore_notes"`
+	IgnoreNotes   []string          `json:"ignore_notes,omitempty" nullable:"false" doc:"Texts of the notes to ignore, in which * stands for any text"`
 }
 
-// DeckColumns identifies the columns of a rate deck, each by its title or its number.
-type DeckColumns struct {
-	Code        string `json:"code,omitempty" maxLength:"64"`
-	CountryCode string `json:"country_code,omitempty" maxLength:"64"`
-	AreaCode    string `json:"area_code,omitempty" maxLength:"64"`
-	Name        string `json:"name,omitempty" maxLength:"64"`
-	Price       string `json:"price,omitempty" maxLength:"64"`
-	ConnectFee  string `json:"connect_fee,omitempty" maxLength:"64"`
-	Increments  string `json:"increments,omitempty" maxLength:"64"`
-	First       string `json:"first,omitempty" maxLength:"64"`
-	Next        string `json:"next,omitempty" maxLength:"64"`
-	Minimum     string `json:"minimum,omitempty" maxLength:"64"`
-	Free        string `json:"free,omitempty" maxLength:"64"`
-	From        string `json:"from,omitempty" maxLength:"64"`
-	Until       string `json:"until,omitempty" maxLength:"64"`
-	Period      string `json:"period,omitempty" maxLength:"64"`
-	Change      string `json:"change,omitempty" maxLength:"64"`
+// With merges two rate deck layouts and returns the result. Values that are set in the newer layout override those in
+// l.
+func (l DeckLayout) With(newer DeckLayout) DeckLayout {
+	columns := map[string]string{}
+	maps.Copy(columns, l.Columns)
+	mapped := slices.Collect(maps.Values(newer.Columns))
+	maps.DeleteFunc(columns, func(_, c string) bool { return slices.Contains(mapped, c) || slices.Contains(newer.IgnoreColumns, c) })
+	maps.Copy(columns, newer.Columns)
+	return DeckLayout{
+		Sheet: cmp.Or(newer.Sheet, l.Sheet), Heading: cmp.Or(newer.Heading, l.Heading),
+		Separator: cmp.Or(newer.Separator, l.Separator), Decimal: cmp.Or(newer.Decimal, l.Decimal),
+		Dates: cmp.Or(newer.Dates, l.Dates), Zone: cmp.Or(newer.Zone, l.Zone), Codes: cmp.Or(newer.Codes, l.Codes),
+		CountryCode: cmp.Or(newer.CountryCode, l.CountryCode), Increments: cmp.Or(newer.Increments, l.Increments),
+		Columns: columns, IgnoreColumns: union(l.IgnoreColumns, newer.IgnoreColumns),
+		IgnoreRows: union(l.IgnoreRows, newer.IgnoreRows), IgnoreNotes: union(l.IgnoreNotes, newer.IgnoreNotes),
+	}
 }
 
-// DeckReading describes how the import interpreted a rate deck.
+func union[T cmp.Ordered](a, b []T) []T {
+	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(a, b))))
+}
+
+// DeckReading describes how a carrier's file was interpreted.
 type DeckReading struct {
 	Encoding  string       `json:"encoding,omitempty"`
 	Separator string       `json:"separator,omitempty"`
 	Sheet     string       `json:"sheet,omitempty"`
-	Heading   int          `json:"heading" doc:"Row that names the columns"`
-	Columns   []DeckColumn `json:"columns" nullable:"false"`
-	Ignored   []string     `json:"ignored,omitempty" doc:"Titles of the columns that were not read"`
-	Currency  string       `json:"currency,omitempty" doc:"That the file names"`
-	Notes     int          `json:"notes,omitempty" doc:"Rows left out that have neither code nor price"`
+	Heading   int          `json:"heading" doc:"Number of the header row; 0 if the file has none"`
+	Columns   []DeckColumn `json:"columns" nullable:"false" doc:"All columns of the file"`
+	Rows      [][]string   `json:"rows,omitempty" nullable:"false" doc:"The cells of the first rows below the header row"`
+	Fields    []string     `json:"fields" nullable:"false" doc:"The fields that a column can be read as"`
+	Currency  string       `json:"currency,omitempty" doc:"The currency that the file names"`
+	Notes     []DeckNote   `json:"notes,omitempty" nullable:"false" doc:"The first rows that hold neither column titles nor data"`
+	Rates     []DeckRate   `json:"rates,omitempty" nullable:"false" doc:"The first rates as they would be imported"`
+	Profile   *DeckLayout  `json:"from_profile,omitempty" doc:"Answers taken from the import profile of the rate table"`
 }
 
-// DeckColumn gives the field that a column of a rate deck was mapped to.
+// Values of DeckColumn.Field and DeckNote.Meaning for the parts of a file that are not imported.
+const (
+	DeckIgnored = "ignored" // the user has chosen to ignore the column or note
+	DeckEmpty   = "empty"   // the column is empty in all rows
+)
+
+// DeckColumn is a column of a carrier's file.
 type DeckColumn struct {
-	Field string `json:"field"`
-	Title string `json:"title" doc:"In the file"`
+	Number  int      `json:"number" doc:"Position in the file, from 1"`
+	Title   string   `json:"title"`
+	Field   string   `json:"field,omitempty" doc:"The field that the column is read as, or ignored, or empty; absent if the column is not understood"`
+	Samples []string `json:"samples,omitempty" nullable:"false" doc:"The first values in the column"`
+}
+
+// DeckNote is a row of a carrier's file that holds neither column titles nor data.
+type DeckNote struct {
+	Row     int    `json:"row"`
+	Text    string `json:"text"`
+	Meaning string `json:"meaning,omitempty" enum:"effective date,time zone,currency,ignored" doc:"What the note means; absent if it is not understood"`
+}
+
+// DeckRate is a row of a rate deck as it would be imported.
+type DeckRate struct {
+	Row        int            `json:"row"`
+	Prefixes   string         `json:"prefixes" doc:"The first prefixes of the row, separated by spaces"`
+	Area       string         `json:"area,omitempty"`
+	Closed     bool           `json:"closed,omitempty" doc:"The row removes the rate of its prefixes"`
+	Price      billing.Price  `json:"price"`
+	ConnectFee billing.Amount `json:"connect_fee"`
+	First      int            `json:"first" doc:"First billing increment in seconds"`
+	Next       int            `json:"next" doc:"Further billing increments in seconds"`
+	Minimum    int            `json:"minimum,omitempty" doc:"Minimum duration in seconds"`
+	Free       int            `json:"free,omitempty" doc:"Free seconds"`
+	Period     string         `json:"period,omitempty"`
+	From       Time           `json:"from,omitzero"`
+	Until      Time           `json:"until,omitzero"`
 }
 
 // ImportQuery holds the options for importing a rate deck into a rate table.
@@ -67,7 +113,9 @@ type ImportQuery struct {
 	DryRun bool   // only report the changes or errors, without importing
 	Accept bool   // import even if over a fifth of the prefixes would lose their rate
 	Memo   string // where the file came from
+	// Layout holds the user's choices about how to read the file. An import adds them to the table's import profile.
 	Layout *DeckLayout
+	Once   bool   // neither use nor change the import profile
 	Key    string // idempotency key; if empty, a new key is generated
 }
 
@@ -78,8 +126,8 @@ type PriceMove struct {
 	Old    billing.Price `json:"old"`
 	New    billing.Price `json:"new"`
 	From   Time          `json:"from,omitzero"`
-	Row    int           `json:"row" doc:"Of the file"`
-	Column string        `json:"column" doc:"Its title"`
+	Row    int           `json:"row" doc:"Row number in the file"`
+	Column string        `json:"column" doc:"Title of the column"`
 }
 
 // CodeCalls gives the number of calls made to a prefix.
@@ -91,32 +139,34 @@ type CodeCalls struct {
 // Import summarizes the changes that a rate deck import made or, in a dry run, would make.
 type Import struct {
 	Table      string      `json:"table"`
-	Version    uint64      `json:"version,omitempty" doc:"Version that was made; absent in a dry run, and when nothing changes"`
-	Rows       int         `json:"rows" doc:"Rates that the table has then"`
-	Codes      int         `json:"codes" doc:"Codes in the file"`
-	Added      int         `json:"added" doc:"Codes that the table did not have"`
-	Removed    int         `json:"removed" doc:"Codes that lose their price"`
-	Raised     int         `json:"raised" doc:"Prices that go up"`
-	Lowered    int         `json:"lowered" doc:"Prices that go down"`
-	Altered    int         `json:"altered" doc:"The same price with other terms"`
-	Unchanged  int         `json:"unchanged" doc:"Codes that stay wholly as they are"`
-	Later      int         `json:"later" doc:"Codes whose price changes at a time to come"`
-	Moves      []PriceMove `json:"moves" nullable:"false" doc:"The ten largest"`
-	Tenfold    []PriceMove `json:"tenfold" nullable:"false" doc:"Prices of ten times the old one, or a tenth: often a lost decimal sign"`
-	Lost       []string    `json:"lost" nullable:"false" doc:"Some of the codes that lose their price"`
-	Superseded []string    `json:"superseded,omitzero" nullable:"false" doc:"Some of the codes with a price to come that the file takes back"`
-	Called     []CodeCalls `json:"called" nullable:"false" doc:"Codes that lose their price although calls went there in the last 7 days"`
+	Version    uint64      `json:"version,omitempty" doc:"The new version; absent in a dry run or if nothing changes"`
+	Rows       int         `json:"rows" doc:"Number of rates in the table after the import"`
+	Codes      int         `json:"codes" doc:"Number of prefixes in the file"`
+	Added      int         `json:"added" doc:"Number of new prefixes"`
+	Removed    int         `json:"removed" doc:"Number of prefixes that are removed"`
+	Raised     int         `json:"raised" doc:"Number of price increases"`
+	Lowered    int         `json:"lowered" doc:"Number of price decreases"`
+	Altered    int         `json:"altered" doc:"Number of rates that keep their price but change other terms, such as increments"`
+	Unchanged  int         `json:"unchanged" doc:"Number of unchanged prefixes"`
+	Later      int         `json:"later" doc:"Number of prefixes whose price changes at a future time"`
+	Moves      []PriceMove `json:"moves" nullable:"false" doc:"The ten largest price changes"`
+	Tenfold    []PriceMove `json:"tenfold" nullable:"false" doc:"Prices that change by a factor of ten or more, which often indicates a missing decimal separator"`
+	New        []PriceMove `json:"new,omitempty" doc:"Examples of added prefixes, whose old price is 0"`
+	Lost       []string    `json:"lost" nullable:"false" doc:"Examples of removed prefixes"`
+	Superseded []string    `json:"superseded,omitzero" nullable:"false" doc:"Examples of prefixes whose scheduled price the file cancels"`
+	Called     []CodeCalls `json:"called" nullable:"false" doc:"Removed prefixes that were called in the last 7 days"`
 	Reading    DeckReading `json:"reading"`
+	Saved      bool        `json:"profile_saved,omitempty" doc:"The answers were saved in the import profile of the rate table"`
 	DryRun     bool        `json:"dry_run,omitempty"`
 	Index      uint64      `json:"index,omitempty" doc:"Log index at which the import was complete"`
 	Previous   uint64      `json:"previous,omitempty" doc:"Version that was in force before"`
-	From       Time        `json:"from,omitzero" doc:"When all of it comes into force; absent: at once, or at the dates of the rows"`
-	Pending    bool        `json:"pending,omitempty" doc:"The version is still to come. That of an amendment takes the place of the previous one"`
-	Until      Time        `json:"until,omitzero" doc:"When a price list that was imported earlier replaces all of this"`
+	From       Time        `json:"from,omitzero" doc:"When the whole import takes effect; absent if it takes effect immediately or at the dates in its rows"`
+	Pending    bool        `json:"pending,omitempty" doc:"True if the version is scheduled for later. The version created by an amendment replaces the previous version"`
+	Until      Time        `json:"until,omitzero" doc:"When a previously imported rate deck is scheduled to replace this import"`
 }
 
-// ImportRates imports a rate deck in any supported format into a rate table. If any row is invalid, nothing changes,
-// and the returned [*Problem] lists each invalid row.
+// ImportRates imports a rate deck in any supported format into a rate table. The import changes nothing if a row is
+// invalid, or if a column or note in the file is not understood. The returned [*Problem] then lists these faults.
 func (c *Client) ImportRates(ctx context.Context, table string, file []byte, q ImportQuery) (out Import, err error) {
 	if q.Key == "" {
 		q.Key = NewKey()
@@ -129,6 +179,9 @@ func (c *Client) ImportRates(ctx context.Context, table string, file []byte, q I
 	}
 	if q.Accept {
 		v.set("accept", strconv.FormatBool(q.Accept))
+	}
+	if q.Once {
+		v.set("once", strconv.FormatBool(q.Once))
 	}
 	v.set("from", q.From)
 	if q.Layout != nil {

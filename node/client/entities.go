@@ -12,7 +12,7 @@ import (
 
 // NumberTableSettings is what operators decide about number tables.
 type NumberTableSettings struct {
-	Note string `json:"note,omitzero" maxLength:"256" doc:"Free text for people"`
+	Note string `json:"note,omitzero" maxLength:"256" doc:"Free text for your own use. It has no effect on calls"`
 }
 
 // Entity implements [Settings].
@@ -23,36 +23,37 @@ func (c *Client) NumberTables(ctx context.Context, q ObjectQuery) (List[NumberTa
 	return fetch[NumberTable](ctx, c, "/number-tables", q.values())
 }
 
-// NumberTable returns the number table of a name.
+// NumberTable returns the number table with the given name.
 func (c *Client) NumberTable(ctx context.Context, id string) (out NumberTable, r Receipt, err error) {
 	r, err = c.get(ctx, "/number-tables"+path(id), nil, &out)
 	return out, r, err
 }
 
-// PutNumberTable creates the number table of a name, or replaces all its settings.
+// PutNumberTable creates the number table with the given name, or replaces all its settings.
 func (c *Client) PutNumberTable(ctx context.Context, id string, s NumberTableSettings, on ...Condition) (out NumberTable, r Receipt, err error) {
 	r, err = c.replace(ctx, "/number-tables"+path(id), s, &out, on...)
 	return out, r, err
 }
 
-// PatchNumberTable changes some settings of the number table of a name.
+// PatchNumberTable changes some settings of the number table with the given name.
 func (c *Client) PatchNumberTable(ctx context.Context, id string, p Patch, on ...Condition) (out NumberTable, r Receipt, err error) {
 	r, err = c.patch(ctx, "/number-tables"+path(id), p, &out, on...)
 	return out, r, err
 }
 
-// DeleteNumberTable removes the number table of a name, unless it is in use.
+// DeleteNumberTable removes the number table with the given name, unless it is in use.
 func (c *Client) DeleteNumberTable(ctx context.Context, id string) (Done, error) {
 	return c.DeleteObject(ctx, fsm.EntityNamed("number table"), id)
 }
 
 // AreaSettings is what operators decide about areas.
 type AreaSettings struct {
-	Prefixes  []string `json:"prefixes" nullable:"false" maxItems:"4096" doc:"What its numbers begin with, from the country code on; of an emergency area, the whole numbers"`
-	Type      string   `json:"type,omitzero" enum:"fixed,mobile,toll-free,premium,satellite,emergency" doc:"Kind of service"`
-	Country   string   `json:"country,omitzero" maxLength:"64" doc:"Tells countries apart that share a country code, such as CA; default: its country code"`
-	Locations string   `json:"locations,omitzero" maxLength:"64" doc:"Number table that gives its numbers a prefix of the area where they are at home"`
-	Note      string   `json:"note,omitzero" maxLength:"256" doc:"Free text for people"`
+	Prefixes  []string `json:"prefixes" nullable:"false" maxItems:"4096" doc:"The prefixes of the area's numbers, including the country code. For an emergency area, enter the complete numbers; example: 4420,4421"`
+	Type      string   `json:"type,omitzero" enum:"fixed,mobile,toll-free,premium,satellite,emergency" doc:"The kind of service that these numbers provide. Accounts and gateways can block calls by type; default: fixed"`
+	Country   string   `json:"country,omitzero" maxLength:"64" doc:"A label for the area's country. It tells apart countries that share a country code, such as Canada and the United States; example: CA; default: the country code"`
+	Locations string   `json:"locations,omitzero" maxLength:"64" doc:"For mobile numbers: a number table that gives the home location of each number in this area. For example, the row 861380010*,8610 places numbers that start with 861380010 in the geographic area with the prefix 8610"`
+	Name      string   `json:"name,omitzero" maxLength:"64" doc:"Name that CDRs and reports show for calls to this area; example: New York, USA"`
+	Note      string   `json:"note,omitzero" maxLength:"256" doc:"Free text for your own use. It has no effect on calls"`
 }
 
 // Entity implements [Settings].
@@ -63,36 +64,36 @@ func (c *Client) Areas(ctx context.Context, q ObjectQuery) (List[Area], error) {
 	return fetch[Area](ctx, c, "/areas", q.values())
 }
 
-// Area returns the area of a name.
+// Area returns the area with the given name.
 func (c *Client) Area(ctx context.Context, id string) (out Area, r Receipt, err error) {
 	r, err = c.get(ctx, "/areas"+path(id), nil, &out)
 	return out, r, err
 }
 
-// PutArea creates the area of a name, or replaces all its settings.
+// PutArea creates the area with the given name, or replaces all its settings.
 func (c *Client) PutArea(ctx context.Context, id string, s AreaSettings, on ...Condition) (out Area, r Receipt, err error) {
 	r, err = c.replace(ctx, "/areas"+path(id), s, &out, on...)
 	return out, r, err
 }
 
-// PatchArea changes some settings of the area of a name.
+// PatchArea changes some settings of the area with the given name.
 func (c *Client) PatchArea(ctx context.Context, id string, p Patch, on ...Condition) (out Area, r Receipt, err error) {
 	r, err = c.patch(ctx, "/areas"+path(id), p, &out, on...)
 	return out, r, err
 }
 
-// DeleteArea removes the area of a name, unless it is in use.
+// DeleteArea removes the area with the given name, unless it is in use.
 func (c *Client) DeleteArea(ctx context.Context, id string) (Done, error) {
 	return c.DeleteObject(ctx, fsm.EntityNamed("area"), id)
 }
 
 // NumberGroupSettings is what operators decide about number groups.
 type NumberGroupSettings struct {
-	Numbers  []string `json:"numbers,omitzero" nullable:"false" maxItems:"24576" doc:"Whole numbers"`
-	Prefixes []string `json:"prefixes,omitzero" nullable:"false" maxItems:"4096" doc:"All numbers that begin with one of these"`
-	Ranges   []string `json:"ranges,omitzero" nullable:"false" maxItems:"4096" doc:"All numbers from one to another, such as 4420700-4420799"`
-	Table    string   `json:"table,omitzero" maxLength:"64" doc:"Number table whose rows are members, too: for millions of them"`
-	Note     string   `json:"note,omitzero" maxLength:"256" doc:"Free text for people"`
+	Numbers  []string `json:"numbers,omitzero" nullable:"false" maxItems:"24576" doc:"Numbers that must match exactly; example: 442079460001,442079460002"`
+	Prefixes []string `json:"prefixes,omitzero" nullable:"false" maxItems:"4096" doc:"The group contains all numbers that start with these prefixes; example: 4470,449"`
+	Ranges   []string `json:"ranges,omitzero" nullable:"false" maxItems:"4096" doc:"The group contains all numbers in these ranges, including both ends; example: 4420700-4420799"`
+	Table    string   `json:"table,omitzero" maxLength:"64" doc:"The group also contains all numbers in this table. Use a table for millions of numbers"`
+	Note     string   `json:"note,omitzero" maxLength:"256" doc:"Free text for your own use. It has no effect on calls"`
 }
 
 // Entity implements [Settings].
@@ -103,34 +104,34 @@ func (c *Client) NumberGroups(ctx context.Context, q ObjectQuery) (List[NumberGr
 	return fetch[NumberGroup](ctx, c, "/number-groups", q.values())
 }
 
-// NumberGroup returns the number group of a name.
+// NumberGroup returns the number group with the given name.
 func (c *Client) NumberGroup(ctx context.Context, id string) (out NumberGroup, r Receipt, err error) {
 	r, err = c.get(ctx, "/number-groups"+path(id), nil, &out)
 	return out, r, err
 }
 
-// PutNumberGroup creates the number group of a name, or replaces all its settings.
+// PutNumberGroup creates the number group with the given name, or replaces all its settings.
 func (c *Client) PutNumberGroup(ctx context.Context, id string, s NumberGroupSettings, on ...Condition) (out NumberGroup, r Receipt, err error) {
 	r, err = c.replace(ctx, "/number-groups"+path(id), s, &out, on...)
 	return out, r, err
 }
 
-// PatchNumberGroup changes some settings of the number group of a name.
+// PatchNumberGroup changes some settings of the number group with the given name.
 func (c *Client) PatchNumberGroup(ctx context.Context, id string, p Patch, on ...Condition) (out NumberGroup, r Receipt, err error) {
 	r, err = c.patch(ctx, "/number-groups"+path(id), p, &out, on...)
 	return out, r, err
 }
 
-// DeleteNumberGroup removes the number group of a name, unless it is in use.
+// DeleteNumberGroup removes the number group with the given name, unless it is in use.
 func (c *Client) DeleteNumberGroup(ctx context.Context, id string) (Done, error) {
 	return c.DeleteObject(ctx, fsm.EntityNamed("number group"), id)
 }
 
 // NumberListSettings is what operators decide about number lists.
 type NumberListSettings struct {
-	Numbers []string `json:"numbers,omitzero" nullable:"false" maxItems:"24576" doc:"Whole numbers"`
-	Groups  []string `json:"groups,omitzero" nullable:"false" maxItems:"16" doc:"Number groups whose members are on the list, too"`
-	Memo    string   `json:"memo,omitzero" maxLength:"256" doc:"Free text for people"`
+	Numbers []string `json:"numbers,omitzero" nullable:"false" maxItems:"24576" doc:"Numbers that must match exactly; example: 442079460001,442079460002"`
+	Groups  []string `json:"groups,omitzero" nullable:"false" maxItems:"16" doc:"The list also contains all members of these number groups"`
+	Memo    string   `json:"memo,omitzero" maxLength:"256" doc:"Free text for your own use. It has no effect on calls"`
 }
 
 // Entity implements [Settings].
@@ -141,47 +142,47 @@ func (c *Client) NumberLists(ctx context.Context, q ObjectQuery) (List[NumberLis
 	return fetch[NumberList](ctx, c, "/number-lists", q.values())
 }
 
-// NumberList returns the number list of a name.
+// NumberList returns the number list with the given name.
 func (c *Client) NumberList(ctx context.Context, id string) (out NumberList, r Receipt, err error) {
 	r, err = c.get(ctx, "/number-lists"+path(id), nil, &out)
 	return out, r, err
 }
 
-// PutNumberList creates the number list of a name, or replaces all its settings.
+// PutNumberList creates the number list with the given name, or replaces all its settings.
 func (c *Client) PutNumberList(ctx context.Context, id string, s NumberListSettings, on ...Condition) (out NumberList, r Receipt, err error) {
 	r, err = c.replace(ctx, "/number-lists"+path(id), s, &out, on...)
 	return out, r, err
 }
 
-// PatchNumberList changes some settings of the number list of a name.
+// PatchNumberList changes some settings of the number list with the given name.
 func (c *Client) PatchNumberList(ctx context.Context, id string, p Patch, on ...Condition) (out NumberList, r Receipt, err error) {
 	r, err = c.patch(ctx, "/number-lists"+path(id), p, &out, on...)
 	return out, r, err
 }
 
-// DeleteNumberList removes the number list of a name, unless it is in use.
+// DeleteNumberList removes the number list with the given name, unless it is in use.
 func (c *Client) DeleteNumberList(ctx context.Context, id string) (Done, error) {
 	return c.DeleteObject(ctx, fsm.EntityNamed("number list"), id)
 }
 
 // Period is a value of "periods".
 type Period struct {
-	Name  string `json:"name" maxLength:"64" doc:"Name of the period"`
-	Hours string `json:"hours" maxLength:"256" doc:"Such as mon-fri 08:00-18:00; sat 08:00-13:00"`
+	Name  string `json:"name" maxLength:"64" doc:"The name by which rates and rules refer to the period; example: peak"`
+	Hours string `json:"hours" maxLength:"256" doc:"The days and hours that belong to the period; example: mon-fri 08:00-18:00; sat 08:00-13:00"`
 }
 
 // SpecialDay is a value of "special".
 type SpecialDay struct {
-	Date string `json:"date" doc:"Such as 2026-12-25"`
-	As   string `json:"as,omitzero" enum:"mon,tue,wed,thu,fri,sat,sun" doc:"The day that it counts as; default: sun"`
-	Name string `json:"name,omitzero" maxLength:"64" doc:"Name for people"`
+	Date string `json:"date" doc:"The date of the holiday or special day; example: 2026-12-25"`
+	As   string `json:"as,omitzero" enum:"mon,tue,wed,thu,fri,sat,sun" doc:"The day of the week whose hours apply on this date; default: sun"`
+	Name string `json:"name,omitzero" maxLength:"64" doc:"A name for your own use"`
 }
 
 // CalendarSettings is what operators decide about calendars.
 type CalendarSettings struct {
-	Zone    string       `json:"zone,omitzero" doc:"Time zone such as Europe/Berlin, or an offset such as +01:00; default: that of TIME_ZONE"`
-	Periods []Period     `json:"periods,omitzero" nullable:"false" maxItems:"16" doc:"Names for hours of the week, such as peak=mon-fri 08:00-18:00"`
-	Special []SpecialDay `json:"special,omitzero" nullable:"false" maxItems:"1000" doc:"Days that count as another day of the week, such as 2026-12-25,2026-12-26=sat"`
+	Zone    string       `json:"zone,omitzero" doc:"The time zone of the calendar's hours and dates: a name, or an offset such as +01:00; example: Europe/Berlin; default: UTC (parameter TIME_ZONE)"`
+	Periods []Period     `json:"periods,omitzero" nullable:"false" maxItems:"16" doc:"Named periods of the week, such as peak and off-peak. Rates and rules can refer to a period by its name; example: peak=mon-fri 08:00-18:00"`
+	Special []SpecialDay `json:"special,omitzero" nullable:"false" maxItems:"1000" doc:"Holidays and other dates that are treated as a different day of the week. Each date is treated as a Sunday unless you name another day; example: 2026-12-25,2026-12-26=sat"`
 }
 
 // Entity implements [Settings].
@@ -192,41 +193,42 @@ func (c *Client) Calendars(ctx context.Context, q ObjectQuery) (List[Calendar], 
 	return fetch[Calendar](ctx, c, "/calendars", q.values())
 }
 
-// Calendar returns the calendar of a name.
+// Calendar returns the calendar with the given name.
 func (c *Client) Calendar(ctx context.Context, id string) (out Calendar, r Receipt, err error) {
 	r, err = c.get(ctx, "/calendars"+path(id), nil, &out)
 	return out, r, err
 }
 
-// PutCalendar creates the calendar of a name, or replaces all its settings.
+// PutCalendar creates the calendar with the given name, or replaces all its settings.
 func (c *Client) PutCalendar(ctx context.Context, id string, s CalendarSettings, on ...Condition) (out Calendar, r Receipt, err error) {
 	r, err = c.replace(ctx, "/calendars"+path(id), s, &out, on...)
 	return out, r, err
 }
 
-// PatchCalendar changes some settings of the calendar of a name.
+// PatchCalendar changes some settings of the calendar with the given name.
 func (c *Client) PatchCalendar(ctx context.Context, id string, p Patch, on ...Condition) (out Calendar, r Receipt, err error) {
 	r, err = c.patch(ctx, "/calendars"+path(id), p, &out, on...)
 	return out, r, err
 }
 
-// DeleteCalendar removes the calendar of a name, unless it is in use.
+// DeleteCalendar removes the calendar with the given name, unless it is in use.
 func (c *Client) DeleteCalendar(ctx context.Context, id string) (Done, error) {
 	return c.DeleteObject(ctx, fsm.EntityNamed("calendar"), id)
 }
 
 // ChannelSettings is what operators decide about channels.
 type ChannelSettings struct {
-	URL        string   `json:"url" maxLength:"1024" doc:"smtp://HOST (STARTTLS), smtps://HOST, smtp+plain://HOST, or the http(s) URL of a webhook"`
-	Username   string   `json:"username,omitzero" maxLength:"256" doc:"Account at the mail server"`
-	Password   string   `json:"password,omitzero" writeOnly:"true" maxLength:"128" doc:"Of that account; for a webhook the signing key, or what {password} in its path stands for"`
-	From       string   `json:"from,omitzero" maxLength:"256" doc:"Sender of mail"`
-	To         []string `json:"to,omitzero" nullable:"false" maxItems:"32" doc:"Recipients of alarms"`
-	Alarms     string   `json:"alarms,omitzero" enum:"critical,major,minor,warning" doc:"It gets all alarms that are at least this severe; default: only those of rules that name it"`
-	SendClosed bool     `json:"send_closed,omitzero" doc:"It also gets a message when an alarm closes"`
-	Delay      Seconds  `json:"delay,omitzero" minimum:"1" maximum:"3600" doc:"How long a message waits for more symptoms of the same alarm; default: 45 s"`
-	Format     string   `json:"format,omitzero" enum:"json,text,slack,discord,telegram,dingtalk,wecom,feishu" doc:"Body of a webhook; default: json"`
-	Template   string   `json:"template,omitzero" maxLength:"4096" doc:"A body of your own, with placeholders such as {summary} and {next}"`
+	URL        string   `json:"url" maxLength:"1024" doc:"For mail, enter smtp://HOST (STARTTLS), smtps://HOST or smtp+plain://HOST. For a webhook or chat, enter its http or https URL; example: smtp://mail.example.com:587"`
+	Username   string   `json:"username,omitzero" maxLength:"256" doc:"The user name for signing in to the mail server; example: alarms@example.com"`
+	Password   string   `json:"password,omitzero" writeOnly:"true" maxLength:"128" doc:"For mail, the SMTP password. For a webhook, the key that signs each request. If the URL contains {password}, this value replaces it"`
+	From       string   `json:"from,omitzero" maxLength:"256" doc:"The From address of all mail sent through this channel; example: switch@example.com"`
+	To         []string `json:"to,omitzero" nullable:"false" maxItems:"32" doc:"The mail addresses that receive alarms; example: noc@example.com"`
+	ResetURL   string   `json:"reset_url,omitzero" maxLength:"256" doc:"The URL of the console, which is used in password reset links. Reset mails are sent only through the channel named \"default\" and through channels that are named after a reseller; example: https://switch.example.com:8443; default: no password resets"`
+	Alarms     string   `json:"alarms,omitzero" enum:"critical,major,minor,warning" doc:"Send all alarms of this severity or higher to this channel; default: only alarms whose rule names this channel"`
+	SendClosed bool     `json:"send_closed,omitzero" doc:"Also send a message when an alarm closes"`
+	Delay      Seconds  `json:"delay,omitzero" minimum:"1" maximum:"3600" doc:"Wait this long before sending, so that related problems arrive in one message; default: 45 s"`
+	Format     string   `json:"format,omitzero" enum:"json,text,slack,discord,telegram,dingtalk,wecom,feishu" doc:"The format of webhook messages. Choose your chat service, or json for your own program; default: json"`
+	Template   string   `json:"template,omitzero" maxLength:"4096" doc:"Send this text as the body of the webhook request. Placeholders are replaced by details of the alarm, such as {summary} for its summary and {next} for the advice on what to do; example: {severity}: {summary}"`
 }
 
 // Entity implements [Settings].
@@ -237,48 +239,48 @@ func (c *Client) Channels(ctx context.Context, q ObjectQuery) (List[Channel], er
 	return fetch[Channel](ctx, c, "/channels", q.values())
 }
 
-// Channel returns the channel of a name.
+// Channel returns the channel with the given name.
 func (c *Client) Channel(ctx context.Context, id string) (out Channel, r Receipt, err error) {
 	r, err = c.get(ctx, "/channels"+path(id), nil, &out)
 	return out, r, err
 }
 
-// PutChannel creates the channel of a name, or replaces all its settings.
+// PutChannel creates the channel with the given name, or replaces all its settings.
 func (c *Client) PutChannel(ctx context.Context, id string, s ChannelSettings, on ...Condition) (out Channel, r Receipt, err error) {
 	r, err = c.replace(ctx, "/channels"+path(id), s, &out, on...)
 	return out, r, err
 }
 
-// PatchChannel changes some settings of the channel of a name.
+// PatchChannel changes some settings of the channel with the given name.
 func (c *Client) PatchChannel(ctx context.Context, id string, p Patch, on ...Condition) (out Channel, r Receipt, err error) {
 	r, err = c.patch(ctx, "/channels"+path(id), p, &out, on...)
 	return out, r, err
 }
 
-// DeleteChannel removes the channel of a name, unless it is in use.
+// DeleteChannel removes the channel with the given name, unless it is in use.
 func (c *Client) DeleteChannel(ctx context.Context, id string) (Done, error) {
 	return c.DeleteObject(ctx, fsm.EntityNamed("channel"), id)
 }
 
 // AlarmRuleSettings is what operators decide about alarm rules.
 type AlarmRuleSettings struct {
-	Disabled   bool     `json:"disabled,omitzero" doc:"It opens no alarms"`
-	Metric     string   `json:"metric,omitzero" enum:"egress-asr,egress-acd,egress-pdd,egress-failures,egress-drop,egress-rise,ingress-asr,ingress-acd,ingress-drop,ingress-rise,call-duration,spend,illegal-calls,cpu,memory,disk-usage,rx-packets,tx-packets,rx-bandwidth,tx-bandwidth,sign-ins,pending-cdrs,replica-lag,restart,failover,backup-age,undelivered" doc:"What is measured; default: the built-in check of the rule's name"`
-	Subjects   []string `json:"subjects,omitzero" nullable:"false" maxItems:"256" doc:"Gateways, accounts or nodes that it watches; default: all"`
-	Except     []string `json:"except,omitzero" nullable:"false" maxItems:"256" doc:"Those that it does not watch"`
-	Threshold  uint32   `json:"threshold,omitzero" minimum:"0" maximum:"4294967295" doc:"In the metric's unit: ASR and ACD are bad below it, all others from it on"`
-	ClearAt    uint32   `json:"clear_at,omitzero" minimum:"0" maximum:"4294967295" doc:"What the metric has to pass to be good again; default: a tenth better than the threshold"`
-	Window     Seconds  `json:"window,omitzero" minimum:"60" maximum:"86400" doc:"The calls that ended within this time are measured; default: 15 minutes"`
-	MinCalls   uint32   `json:"min_calls,omitzero" minimum:"0" maximum:"4294967295" doc:"Fewer calls are not judged; default: 20"`
-	For        Seconds  `json:"for,omitzero" minimum:"1" maximum:"86400" doc:"How long it has to be bad before an alarm opens; default: at once"`
-	ClearAfter Seconds  `json:"clear_after,omitzero" minimum:"1" maximum:"86400" doc:"How long it has to be good before the alarm closes; default: 2 minutes"`
-	Hours      string   `json:"hours,omitzero" maxLength:"256" doc:"When it applies: such as mon-fri 08:00-18:00, or a period of the calendar; default: always"`
-	QuietHours string   `json:"quiet_hours,omitzero" maxLength:"256" doc:"When it does not apply, written likewise"`
-	Calendar   string   `json:"calendar,omitzero" maxLength:"64" doc:"Has the time zone, holidays and periods; default: TIME_ZONE, no holidays"`
-	Severity   string   `json:"severity,omitzero" enum:"critical,major,minor,warning" doc:"How urgent its alarms are; default: that of the metric or check"`
-	Channels   []string `json:"channels,omitzero" nullable:"false" maxItems:"64" doc:"Channels that get its alarms whatever their severity"`
-	Remind     Seconds  `json:"remind,omitzero" minimum:"60" maximum:"604800" doc:"An alarm that nobody acknowledges is sent again after this time; default: never"`
-	Next       string   `json:"next,omitzero" maxLength:"256" doc:"What to do; NAME stands for the subject; default: that of the metric or check"`
+	Disabled   bool     `json:"disabled,omitzero" doc:"Turn this rule off, so that it opens no alarms"`
+	Metric     string   `json:"metric,omitzero" enum:"egress-asr,egress-acd,egress-pdd,egress-failures,egress-drop,egress-rise,ingress-asr,ingress-acd,ingress-drop,ingress-rise,call-duration,spend,illegal-calls,cpu,memory,disk-usage,rx-packets,tx-packets,rx-bandwidth,tx-bandwidth,sign-ins,pending-cdrs,replica-lag,restart,failover,backup-age,undelivered" doc:"The measurement that the rule compares with its threshold. You cannot change the metric later; default: the built-in check with this rule's name"`
+	Subjects   []string `json:"subjects,omitzero" nullable:"false" maxItems:"256" doc:"The names of the gateways, accounts or nodes that the rule watches; example: carrier-a,carrier-b; default: all"`
+	Except     []string `json:"except,omitzero" nullable:"false" maxItems:"256" doc:"The names of the gateways, accounts or nodes that the rule ignores; example: test-trunk"`
+	Threshold  uint32   `json:"threshold,omitzero" minimum:"0" maximum:"4294967295" doc:"The value at which an alarm opens, in the metric's unit. For ASR and ACD, the alarm opens below this value. For other metrics, it opens at or above this value"`
+	ClearAt    uint32   `json:"clear_at,omitzero" minimum:"0" maximum:"4294967295" doc:"An open alarm closes only when the metric has recovered beyond this value; default: 10 % better than the threshold"`
+	Window     Seconds  `json:"window,omitzero" minimum:"60" maximum:"86400" doc:"Compute the metric from the calls that ended within this time; default: 900 s"`
+	MinCalls   uint32   `json:"min_calls,omitzero" minimum:"0" maximum:"4294967295" doc:"Raise no alarm if fewer calls than this were measured in the time window; default: 20"`
+	For        Seconds  `json:"for,omitzero" minimum:"1" maximum:"86400" doc:"Open an alarm only if the problem lasts this long; default: immediately"`
+	ClearAfter Seconds  `json:"clear_after,omitzero" minimum:"1" maximum:"86400" doc:"Close the alarm after the problem has been gone for this long; default: 120 s"`
+	Hours      string   `json:"hours,omitzero" maxLength:"256" doc:"Apply the rule only during these hours. Enter days and times, or the name of a period in the calendar; example: mon-fri 08:00-18:00; default: always"`
+	QuietHours string   `json:"quiet_hours,omitzero" maxLength:"256" doc:"Do not apply the rule during these hours. Enter days and times, or the name of a period in the calendar; example: sun 02:00-04:00"`
+	Calendar   string   `json:"calendar,omitzero" maxLength:"64" doc:"The calendar that supplies the time zone, holidays and named periods; default: the system time zone, no holidays"`
+	Severity   string   `json:"severity,omitzero" enum:"critical,major,minor,warning" doc:"The severity of the alarms that this rule opens; default: the severity built into the metric or check"`
+	Channels   []string `json:"channels,omitzero" nullable:"false" maxItems:"64" doc:"Send this rule's alarms to these channels, regardless of severity"`
+	Remind     Seconds  `json:"remind,omitzero" minimum:"60" maximum:"604800" doc:"Send the alarm again after this time if nobody has acknowledged it; default: never"`
+	Next       string   `json:"next,omitzero" maxLength:"256" doc:"The advice that is shown with the alarm. If the text contains the word NAME, it is replaced by the name of the affected gateway, account or node; example: Call the NOC of NAME; default: the advice built into the metric or check"`
 }
 
 // Entity implements [Settings].
@@ -289,44 +291,44 @@ func (c *Client) AlarmRules(ctx context.Context, q ObjectQuery) (List[AlarmRule]
 	return fetch[AlarmRule](ctx, c, "/alarm-rules", q.values())
 }
 
-// AlarmRule returns the alarm rule of a name.
+// AlarmRule returns the alarm rule with the given name.
 func (c *Client) AlarmRule(ctx context.Context, id string) (out AlarmRule, r Receipt, err error) {
 	r, err = c.get(ctx, "/alarm-rules"+path(id), nil, &out)
 	return out, r, err
 }
 
-// PutAlarmRule creates the alarm rule of a name, or replaces all its settings.
+// PutAlarmRule creates the alarm rule with the given name, or replaces all its settings.
 func (c *Client) PutAlarmRule(ctx context.Context, id string, s AlarmRuleSettings, on ...Condition) (out AlarmRule, r Receipt, err error) {
 	r, err = c.replace(ctx, "/alarm-rules"+path(id), s, &out, on...)
 	return out, r, err
 }
 
-// PatchAlarmRule changes some settings of the alarm rule of a name.
+// PatchAlarmRule changes some settings of the alarm rule with the given name.
 func (c *Client) PatchAlarmRule(ctx context.Context, id string, p Patch, on ...Condition) (out AlarmRule, r Receipt, err error) {
 	r, err = c.patch(ctx, "/alarm-rules"+path(id), p, &out, on...)
 	return out, r, err
 }
 
-// DeleteAlarmRule removes the alarm rule of a name, unless it is in use.
+// DeleteAlarmRule removes the alarm rule with the given name, unless it is in use.
 func (c *Client) DeleteAlarmRule(ctx context.Context, id string) (Done, error) {
 	return c.DeleteObject(ctx, fsm.EntityNamed("alarm rule"), id)
 }
 
 // Rounding is a value of "rounding".
 type Rounding struct {
-	ThresholdMs uint16 `json:"threshold_ms,omitzero" minimum:"0" maximum:"999" doc:"Fraction of a second from which a duration is rounded up; 1 bills every started second; default: 50"`
-	Decimals    uint8  `json:"decimals" minimum:"0" maximum:"6" doc:"Decimals of fees"`
-	Mode        string `json:"mode" enum:"half-up,up,down,half-even" doc:"What becomes of further decimals"`
+	ThresholdMs uint16 `json:"threshold_ms,omitzero" minimum:"0" maximum:"999" doc:"Round a partial second up to a full second if it has at least this many milliseconds. Enter 1 to bill every started second; default: 50"`
+	Decimals    uint8  `json:"decimals" minimum:"0" maximum:"6" doc:"Fees are rounded to this many decimal places"`
+	Mode        string `json:"mode" enum:"half-up,up,down,half-even" doc:"The direction in which fees are rounded"`
 }
 
 // RateTableSettings is what operators decide about rate tables.
 type RateTableSettings struct {
-	Currency string      `json:"currency" maxLength:"64" doc:"Currency of its prices (ISO 4217), such as USD"`
-	Rounding *Rounding   `json:"rounding,omitzero" doc:"How durations and fees are rounded; default: as the system's parameters say"`
-	Calendar string      `json:"calendar,omitzero" maxLength:"64" doc:"Calendar that names periods and has the time zone; default: TIME_ZONE, no names"`
-	Split    bool        `json:"split,omitzero" doc:"Calls that go on into other hours are charged by parts, not by their start"`
-	Agent    string      `json:"agent,omitzero" maxLength:"64" doc:"The reseller that sets its prices, for its customers; default: none"`
-	Deck     *DeckLayout `json:"deck,omitzero" doc:"How its files are read, where they do not say it themselves"`
+	Currency string      `json:"currency" maxLength:"64" doc:"The ISO 4217 currency of all rates in the table; example: USD"`
+	Rounding *Rounding   `json:"rounding,omitzero" doc:"How this table rounds talk time and fees. For example, 50/4/up means that a partial second of at least 50 ms is billed as a full second, that fees have 4 decimals, and that fees are rounded up; example: 50/4/up; default: the system's billing parameters"`
+	Calendar string      `json:"calendar,omitzero" maxLength:"64" doc:"The calendar that supplies the time zone and named periods, such as peak and off-peak; default: the system time zone, no named periods"`
+	Split    bool        `json:"split,omitzero" doc:"If a call spans several periods, such as peak and off-peak, charge each part at the rate of its period. Otherwise, the rate at the start applies to the whole call"`
+	Agent    string      `json:"agent,omitzero" maxLength:"64" doc:"The reseller that may edit this table and assign it to its customers"`
+	Deck     *DeckLayout `json:"deck,omitzero" doc:"The import profile, in JSON. It stores how to read the columns and notes of this table's rate decks, and each import updates it; example: {\"increments\":\"60/60\"}"`
 }
 
 // Entity implements [Settings].
@@ -337,71 +339,82 @@ func (c *Client) RateTables(ctx context.Context, q ObjectQuery) (List[RateTable]
 	return fetch[RateTable](ctx, c, "/rate-tables", q.values())
 }
 
-// RateTable returns the rate table of a name.
+// RateTable returns the rate table with the given name.
 func (c *Client) RateTable(ctx context.Context, id string) (out RateTable, r Receipt, err error) {
 	r, err = c.get(ctx, "/rate-tables"+path(id), nil, &out)
 	return out, r, err
 }
 
-// PutRateTable creates the rate table of a name, or replaces all its settings.
+// PutRateTable creates the rate table with the given name, or replaces all its settings.
 func (c *Client) PutRateTable(ctx context.Context, id string, s RateTableSettings, on ...Condition) (out RateTable, r Receipt, err error) {
 	r, err = c.replace(ctx, "/rate-tables"+path(id), s, &out, on...)
 	return out, r, err
 }
 
-// PatchRateTable changes some settings of the rate table of a name.
+// PatchRateTable changes some settings of the rate table with the given name.
 func (c *Client) PatchRateTable(ctx context.Context, id string, p Patch, on ...Condition) (out RateTable, r Receipt, err error) {
 	r, err = c.patch(ctx, "/rate-tables"+path(id), p, &out, on...)
 	return out, r, err
 }
 
-// DeleteRateTable removes the rate table of a name, unless it is in use.
+// DeleteRateTable removes the rate table with the given name, unless it is in use.
 func (c *Client) DeleteRateTable(ctx context.Context, id string) (Done, error) {
 	return c.DeleteObject(ctx, fsm.EntityNamed("rate table"), id)
 }
 
 // Tax is a value of "taxes".
 type Tax struct {
-	Percent billing.Percent `json:"percent,omitzero" doc:"Rate of the tax"`
-	Calls   string          `json:"calls,omitzero" maxLength:"63" doc:"A prefix of callees, or net for calls to our phones; default: all others, and rents"`
+	Percent billing.Percent `json:"percent,omitzero" doc:"The tax rate; example: 19"`
+	Calls   string          `json:"calls,omitzero" maxLength:"63" doc:"The tax applies to calls to numbers with this prefix. Enter \"net\" to tax on-net calls, which go to phones on this switch; example: 49; default: all other calls, and fees"`
+}
+
+// PhoneBookEntry is a value of "phone_book".
+type PhoneBookEntry struct {
+	Short  string `json:"short" maxLength:"63" doc:"Number that the caller dials; example: 11"`
+	Number string `json:"number" maxLength:"63" doc:"Number that is called instead; example: 442079460000"`
+	Name   string `json:"name,omitzero" maxLength:"64" doc:"The name of the person or company that has this number; example: Head office"`
 }
 
 // AccountSettings is what operators decide about accounts.
 type AccountSettings struct {
-	Name          string          `json:"name,omitzero" maxLength:"64" doc:"Name for people"`
-	Type          string          `json:"type" enum:"client,vendor" doc:"A client pays us; a vendor is paid, as the clearing account of routing gateways"`
-	Currency      string          `json:"currency" maxLength:"64" doc:"Currency of its money (ISO 4217), such as USD"`
-	Language      string          `json:"language,omitzero" enum:"en,de,es,fr,ru,zh" doc:"Language of its statements; default: en"`
-	TimeZone      string          `json:"time_zone,omitzero" maxLength:"64" doc:"Time zone of its statements, such as Europe/Berlin; default: that of TIME_ZONE"`
-	Address       string          `json:"address,omitzero" maxLength:"256" doc:"Postal address, with semicolons between its lines"`
-	Email         []string        `json:"email,omitzero" nullable:"false" maxItems:"32" doc:"Where scheduled statements are sent"`
-	Note          string          `json:"note,omitzero" maxLength:"256" doc:"Free text for people"`
-	Credit        billing.Amount  `json:"credit,omitzero" doc:"How far the balance may go below zero"`
-	AllowDebt     bool            `json:"allow_debt,omitzero" doc:"Calls go on when the money is used up: anti-overdraft is off"`
-	RateTable     string          `json:"rate_table,omitzero" maxLength:"64" doc:"What its calls cost; of a vendor, what we pay"`
-	Advance       Seconds         `json:"advance,omitzero" minimum:"0" maximum:"3162240000" doc:"Talk time that a call has to be able to pay for before it starts"`
-	MaxSpend      billing.Amount  `json:"max_spend,omitzero" doc:"Most that may be spent in a day; default: no limit"`
-	LowBalance    billing.Amount  `json:"low_balance,omitzero" doc:"Balance below which the account is reported; of a vendor, what calls may still cost"`
-	Prepaid       bool            `json:"prepaid,omitzero" doc:"We pay this vendor ahead: its gateways are skipped when that is used up"`
-	MaxOwed       billing.Amount  `json:"max_owed,omitzero" doc:"The gateways of this vendor are skipped when we owe it so much; default: no limit"`
-	Taxes         []Tax           `json:"taxes,omitzero" nullable:"false" maxItems:"64" doc:"Taxes on top of its prices, as PERCENT or PERCENT:CALLS"`
-	Agent         string          `json:"agent,omitzero" maxLength:"64" doc:"The agent whose customer it is; default: none"`
-	IsAgent       bool            `json:"is_agent,omitzero" doc:"It may have customers, and pays for their calls by its own rate table"`
-	Commission    billing.Percent `json:"commission,omitzero" doc:"The agent does not pay for its customers' calls, but earns so many percent of their fees"`
-	AgentNumbers  []string        `json:"agent_numbers,omitzero" nullable:"false" maxItems:"4096" doc:"Prefixes of the numbers for which the reseller may create phones; default: none"`
-	AgentNetworks []string        `json:"agent_networks,omitzero" nullable:"false" maxItems:"32" doc:"Networks in which the reseller may create mapping gateways; default: none"`
-	AgentChanges  uint32          `json:"agent_changes,omitzero" minimum:"0" maximum:"4294967295" doc:"Most changes and payments that the reseller may make in a day; default: 1000"`
-	Locked        bool            `json:"locked,omitzero" doc:"All its calls are refused"`
-	Expiry        Time            `json:"expiry,omitzero" doc:"Its calls are refused from then on; default: never"`
-	AccessIPs     []string        `json:"access_ips,omitzero" nullable:"false" maxItems:"32" doc:"Networks that calls may come from, when SS_ACCESS_IP_CHECK is 1; default: any"`
-	MaxCalls      uint32          `json:"max_calls,omitzero" minimum:"0" maximum:"4294967295" doc:"Most calls at once; default: no limit"`
-	MaxCPS        uint32          `json:"max_cps,omitzero" minimum:"0" maximum:"4294967295" doc:"Most new calls in a second, over the whole cluster; default: no limit"`
-	MaxDuration   Seconds         `json:"max_duration,omitzero" minimum:"0" maximum:"3162240000" doc:"Longest call; default: that of the system"`
-	AllowCallee   []string        `json:"allow_callee,omitzero" nullable:"false" maxItems:"4096" doc:"Prefixes that may be called; default: all"`
-	BlockCallee   []string        `json:"block_callee,omitzero" nullable:"false" maxItems:"4096" doc:"Prefixes that may not be called"`
-	Reach         string          `json:"reach,omitzero" enum:"international,domestic,local,internal" doc:"How far from the home area calls may go; internal is to phones of this switch"`
-	HomeArea      string          `json:"home_area,omitzero" maxLength:"64" doc:"Area from which local and domestic are reckoned"`
-	DenyTypes     []string        `json:"deny_types,omitzero" nullable:"false" maxItems:"5" enum:"fixed,mobile,toll-free,premium,satellite" doc:"Types of areas that may not be called, such as premium,satellite"`
+	Name               string           `json:"name,omitzero" maxLength:"64" doc:"The name of the company or person, as shown in lists and on statements"`
+	Type               string           `json:"type" enum:"client,vendor" doc:"A customer pays us for calls. A carrier delivers calls through its routing gateways, and we pay it"`
+	Currency           string           `json:"currency" maxLength:"64" doc:"The ISO 4217 currency of the balance. The account's rate table must use the same currency; example: USD"`
+	Language           string           `json:"language,omitzero" enum:"en,de,es,fr,ru,zh" doc:"The language in which statements are written; default: en"`
+	TimeZone           string           `json:"time_zone,omitzero" maxLength:"64" doc:"The time zone for the dates and periods on statements; example: Europe/Berlin; default: UTC (parameter TIME_ZONE)"`
+	Address            string           `json:"address,omitzero" maxLength:"256" doc:"Printed on statements. Separate the lines with semicolons; example: 1 High Street; London"`
+	Email              []string         `json:"email,omitzero" nullable:"false" maxItems:"32" doc:"Scheduled statements are sent to these addresses; example: billing@example.com"`
+	Note               string           `json:"note,omitzero" maxLength:"256" doc:"Free text for your own use. It has no effect on calls"`
+	Credit             billing.Amount   `json:"credit,omitzero" doc:"How far the balance may fall below zero. Leave empty for a prepaid customer; example: 500.00; default: 0"`
+	AllowDebt          bool             `json:"allow_debt,omitzero" doc:"Allow calls even after the balance and the credit are used up. The debt can then grow without limit. In VOS3000, this corresponds to disabling anti-overdraft"`
+	RateTable          string           `json:"rate_table,omitzero" maxLength:"64" doc:"The rate table with the prices that a customer pays us, or that we pay a carrier"`
+	Advance            Seconds          `json:"advance,omitzero" minimum:"0" maximum:"3162240000" doc:"Reject a call unless the account can pay for at least this much talk time"`
+	MaxSpend           billing.Amount   `json:"max_spend,omitzero" doc:"Reject calls once the account has spent this much in one day; example: 200.00; default: no limit"`
+	LowBalance         billing.Amount   `json:"low_balance,omitzero" doc:"Raise an alarm when a customer's balance falls below this amount. For a carrier, the amount is compared with the prepayment or credit that we have left; example: 50.00"`
+	TestCalls          bool             `json:"test_calls,omitzero" doc:"Allow users with the \"operator\" or \"routing\" role to place test calls that this account pays for"`
+	Prepaid            bool             `json:"prepaid,omitzero" doc:"Skip this carrier's gateways when our prepayment is used up"`
+	MaxOwed            billing.Amount   `json:"max_owed,omitzero" doc:"Skip this carrier's gateways when we owe it this much; example: 5000.00; default: no limit"`
+	Taxes              []Tax            `json:"taxes,omitzero" nullable:"false" maxItems:"64" doc:"Taxes that are added to the prices. Write PERCENT for a general tax, or PERCENT:PREFIX for a tax on calls to that prefix; example: 19,7:49"`
+	Agent              string           `json:"agent,omitzero" maxLength:"64" doc:"The reseller that this customer buys from. Leave empty for a direct customer"`
+	IsAgent            bool             `json:"is_agent,omitzero" doc:"Allow this account to have its own customers. The reseller pays us for their calls at the prices in its own rate table"`
+	Commission         billing.Percent  `json:"commission,omitzero" doc:"Pay the reseller this percentage of its customers' call fees. If a commission is set, the reseller is not charged for its customers' calls; example: 12.5"`
+	AgentNumbers       []string         `json:"agent_numbers,omitzero" nullable:"false" maxItems:"4096" doc:"The reseller may create phones only with numbers that start with these prefixes; example: 4420794; default: none"`
+	AgentNetworks      []string         `json:"agent_networks,omitzero" nullable:"false" maxItems:"32" doc:"The reseller may create mapping gateways only with addresses in these networks; example: 203.0.113.0/24; default: none"`
+	AgentChanges       uint32           `json:"agent_changes,omitzero" minimum:"0" maximum:"4294967295" doc:"The highest number of changes and payments that the reseller may make in one day; default: 1000"`
+	Locked             bool             `json:"locked,omitzero" doc:"Reject all new calls from this account. A locked carrier still receives calls unless the parameter SERVER_VERIFY_CLEARING_CUSTOMER is 1"`
+	Expiry             Time             `json:"expiry,omitzero" doc:"Treat the account as locked after this time; example: 2030-01-01; default: never"`
+	AccessIPs          []string         `json:"access_ips,omitzero" nullable:"false" maxItems:"32" doc:"Accept calls only from these addresses or networks. This applies only if SS_ACCESS_IP_CHECK is 1; example: 203.0.113.0/24; default: any address"`
+	MaxCalls           uint32           `json:"max_calls,omitzero" minimum:"0" maximum:"4294967295" doc:"The highest number of calls in progress at the same time; default: no limit"`
+	MaxCPS             uint32           `json:"max_cps,omitzero" minimum:"0" maximum:"4294967295" doc:"Reject new calls above this rate (CPS), counted over the whole cluster; default: no limit"`
+	MaxDuration        Seconds          `json:"max_duration,omitzero" minimum:"0" maximum:"3162240000" doc:"Hang up calls that last longer than this; default: 14400 s (parameter CALL_MAX_DURATION)"`
+	AllowCallee        []string         `json:"allow_callee,omitzero" nullable:"false" maxItems:"4096" doc:"Accept only calls to numbers that start with one of these prefixes; example: 44,49; default: all numbers"`
+	BlockCallee        []string         `json:"block_callee,omitzero" nullable:"false" maxItems:"4096" doc:"Reject calls to numbers that start with one of these prefixes; example: 4470,449"`
+	Reach              string           `json:"reach,omitzero" enum:"international,domestic,local,internal" doc:"The farthest destinations that may be called: \"local\", \"domestic\" or \"international\", relative to the home area. The value \"internal\" allows only calls to phones on this switch; default: international"`
+	HomeArea           string           `json:"home_area,omitzero" maxLength:"64" doc:"The area that defines which calls are local and which are domestic"`
+	DenyTypes          []string         `json:"deny_types,omitzero" nullable:"false" maxItems:"5" enum:"fixed,mobile,toll-free,premium,satellite" doc:"Reject calls to areas of these types"`
+	PhoneBook          []PhoneBookEntry `json:"phone_book,omitzero" nullable:"false" maxItems:"200" doc:"Short numbers that the account's phones and gateways can dial, as SHORT:NUMBER or SHORT:NUMBER:NAME; example: 11:442079460000:Head office"`
+	Record             uint32           `json:"record,omitzero" minimum:"0" maximum:"100" doc:"Record this percentage of the answered calls. Enter 100 to record every call. The media of a recorded call is always relayed; example: 100; default: 0"`
+	RecordAnnouncement string           `json:"record_announcement,omitzero" enum:"nobody,caller,callee,both" doc:"Tell these parties at the start of a recorded call that the call is recorded; default: nobody"`
 }
 
 // Entity implements [Settings].
@@ -412,39 +425,39 @@ func (c *Client) Accounts(ctx context.Context, q ObjectQuery) (List[Account], er
 	return fetch[Account](ctx, c, "/accounts", q.values())
 }
 
-// Account returns the account of a name.
+// Account returns the account with the given name.
 func (c *Client) Account(ctx context.Context, id string) (out Account, r Receipt, err error) {
 	r, err = c.get(ctx, "/accounts"+path(id), nil, &out)
 	return out, r, err
 }
 
-// PutAccount creates the account of a name, or replaces all its settings.
+// PutAccount creates the account with the given name, or replaces all its settings.
 func (c *Client) PutAccount(ctx context.Context, id string, s AccountSettings, on ...Condition) (out Account, r Receipt, err error) {
 	r, err = c.replace(ctx, "/accounts"+path(id), s, &out, on...)
 	return out, r, err
 }
 
-// PatchAccount changes some settings of the account of a name.
+// PatchAccount changes some settings of the account with the given name.
 func (c *Client) PatchAccount(ctx context.Context, id string, p Patch, on ...Condition) (out Account, r Receipt, err error) {
 	r, err = c.patch(ctx, "/accounts"+path(id), p, &out, on...)
 	return out, r, err
 }
 
-// DeleteAccount removes the account of a name, unless it is in use.
+// DeleteAccount removes the account with the given name, unless it is in use.
 func (c *Client) DeleteAccount(ctx context.Context, id string) (Done, error) {
 	return c.DeleteObject(ctx, fsm.EntityNamed("account"), id)
 }
 
 // ExchangeChange is a value of "changes".
 type ExchangeChange struct {
-	From  Time          `json:"from" doc:"When it takes effect"`
-	Value billing.Price `json:"value" doc:"One unit in BASE_CURRENCY"`
+	From  Time          `json:"from" doc:"The time at which the new exchange rate takes effect; example: 2030-01-01"`
+	Value billing.Price `json:"value" doc:"The value of one unit of this currency in the base currency; example: 1.08"`
 }
 
 // ExchangeRateSettings is what operators decide about exchange rates.
 type ExchangeRateSettings struct {
-	Value   billing.Price    `json:"value" doc:"One unit of it in BASE_CURRENCY, until the first change"`
-	Changes []ExchangeChange `json:"changes,omitzero" nullable:"false" maxItems:"400" doc:"Later values, each with the time from which it counts"`
+	Value   billing.Price    `json:"value" doc:"The initial exchange rate: the value of one unit of this currency in the base currency (BASE_CURRENCY). It applies until the first dated change takes effect; example: 1.08"`
+	Changes []ExchangeChange `json:"changes,omitzero" nullable:"false" maxItems:"400" doc:"New exchange rates, each with the time at which it takes effect; example: 2030-01-01=1.10"`
 }
 
 // Entity implements [Settings].
@@ -455,51 +468,51 @@ func (c *Client) ExchangeRates(ctx context.Context, q ObjectQuery) (List[Exchang
 	return fetch[ExchangeRate](ctx, c, "/exchange-rates", q.values())
 }
 
-// ExchangeRate returns the exchange rate of a name.
+// ExchangeRate returns the exchange rate with the given name.
 func (c *Client) ExchangeRate(ctx context.Context, id string) (out ExchangeRate, r Receipt, err error) {
 	r, err = c.get(ctx, "/exchange-rates"+path(id), nil, &out)
 	return out, r, err
 }
 
-// PutExchangeRate creates the exchange rate of a name, or replaces all its settings.
+// PutExchangeRate creates the exchange rate with the given name, or replaces all its settings.
 func (c *Client) PutExchangeRate(ctx context.Context, id string, s ExchangeRateSettings, on ...Condition) (out ExchangeRate, r Receipt, err error) {
 	r, err = c.replace(ctx, "/exchange-rates"+path(id), s, &out, on...)
 	return out, r, err
 }
 
-// PatchExchangeRate changes some settings of the exchange rate of a name.
+// PatchExchangeRate changes some settings of the exchange rate with the given name.
 func (c *Client) PatchExchangeRate(ctx context.Context, id string, p Patch, on ...Condition) (out ExchangeRate, r Receipt, err error) {
 	r, err = c.patch(ctx, "/exchange-rates"+path(id), p, &out, on...)
 	return out, r, err
 }
 
-// DeleteExchangeRate removes the exchange rate of a name, unless it is in use.
+// DeleteExchangeRate removes the exchange rate with the given name, unless it is in use.
 func (c *Client) DeleteExchangeRate(ctx context.Context, id string) (Done, error) {
 	return c.DeleteObject(ctx, fsm.EntityNamed("exchange rate"), id)
 }
 
 // FraudRuleSettings is what operators decide about fraud rules.
 type FraudRuleSettings struct {
-	Disabled      bool           `json:"disabled,omitzero" doc:"It has no effect, but can be tried on past calls"`
-	Accounts      []string       `json:"accounts,omitzero" nullable:"false" maxItems:"256" doc:"Customers that it watches; default: all"`
-	Except        []string       `json:"except,omitzero" nullable:"false" maxItems:"256" doc:"Customers that it does not watch"`
-	Prefixes      []string       `json:"prefixes,omitzero" nullable:"false" maxItems:"4096" doc:"It watches callees with these prefixes; any is every callee"`
-	List          string         `json:"list,omitzero" maxLength:"64" doc:"It watches the callees of this number list"`
-	MinPrice      billing.Price  `json:"min_price,omitzero" doc:"It watches callees whose first minute costs the customer at least this"`
-	HighRisk      bool           `json:"high_risk,omitzero" doc:"It watches the built-in high-risk codes, as does a rule that names no callees"`
-	Types         []string       `json:"types,omitzero" nullable:"false" maxItems:"5" enum:"fixed,mobile,toll-free,premium,satellite" doc:"It watches callees in areas of these types"`
-	Hours         string         `json:"hours,omitzero" maxLength:"256" doc:"When it applies: such as mon-fri 08:00-18:00, or a period of the calendar; default: always"`
-	Calendar      string         `json:"calendar,omitzero" maxLength:"64" doc:"Has the time zone, holidays and periods; default: TIME_ZONE, no holidays"`
-	Window        Seconds        `json:"window,omitzero" minimum:"60" maximum:"2678400" doc:"Sliding window of the limits; default: an hour"`
-	MaxParallel   uint32         `json:"max_parallel,omitzero" minimum:"0" maximum:"4294967295" doc:"Most calls at once; default: 10 if no limit is set"`
-	MaxAttempts   uint32         `json:"max_attempts,omitzero" minimum:"0" maximum:"4294967295" doc:"Most calls in the window; default: 100 if no limit is set"`
-	MaxSpend      billing.Amount `json:"max_spend,omitzero" doc:"Most money in the window, in the customer's currency; default: 25 if no limit is set"`
-	MaxShort      uint32         `json:"max_short,omitzero" minimum:"0" maximum:"4294967295" doc:"Most calls shorter than 10 s in the window"`
-	MaxUnanswered uint32         `json:"max_unanswered,omitzero" minimum:"0" maximum:"100" doc:"Highest share of unanswered calls in the window, from 20 calls on"`
-	MaxSequential uint32         `json:"max_sequential,omitzero" minimum:"0" maximum:"4294967295" doc:"Most calls in a row to numbers that differ only in their last two digits"`
-	Learn         Seconds        `json:"learn,omitzero" minimum:"0" maximum:"3162240000" doc:"After watching a customer for so long, a destination that it has never called breaks the rule"`
-	Action        string         `json:"action,omitzero" enum:"block,alarm,limit,block-account,forbid" doc:"What follows from a broken limit; forbid refuses every call"`
-	Lasts         Seconds        `json:"lasts,omitzero" minimum:"0" maximum:"3162240000" doc:"How long a block and its alarm last; default: a day"`
+	Disabled      bool           `json:"disabled,omitzero" doc:"The rule has no effect on calls. You can still test it against past calls"`
+	Accounts      []string       `json:"accounts,omitzero" nullable:"false" maxItems:"256" doc:"The customers and resellers to watch. For a reseller, the calls of all its customers count together; default: all customers"`
+	Except        []string       `json:"except,omitzero" nullable:"false" maxItems:"256" doc:"The rule does not apply to these customers"`
+	Prefixes      []string       `json:"prefixes,omitzero" nullable:"false" maxItems:"4096" doc:"Apply the rule to calls to numbers that start with these prefixes. Enter \"any\" for all numbers; example: 882,883"`
+	List          string         `json:"list,omitzero" maxLength:"64" doc:"Apply the rule to calls to the numbers on this list"`
+	MinPrice      billing.Price  `json:"min_price,omitzero" doc:"Apply the rule to calls whose first minute costs at least this much, either for the customer or for one of its resellers; example: 0.50"`
+	HighRisk      bool           `json:"high_risk,omitzero" doc:"Apply the rule to calls to high-risk prefixes, which come from a built-in list. The rule also uses this list if you select no other destinations"`
+	Types         []string       `json:"types,omitzero" nullable:"false" maxItems:"5" enum:"fixed,mobile,toll-free,premium,satellite" doc:"Apply the rule to calls to these types of number, such as mobile numbers"`
+	Hours         string         `json:"hours,omitzero" maxLength:"256" doc:"Apply the rule only during these hours. Enter days and times, or the name of a period in the calendar; example: mon-fri 08:00-18:00; default: always"`
+	Calendar      string         `json:"calendar,omitzero" maxLength:"64" doc:"The calendar that supplies the time zone, holidays and named periods; default: the system time zone, no holidays"`
+	Window        Seconds        `json:"window,omitzero" minimum:"60" maximum:"2678400" doc:"Calls and spending are counted over this sliding window; default: 3600 s"`
+	MaxParallel   uint32         `json:"max_parallel,omitzero" minimum:"0" maximum:"4294967295" doc:"The highest number of concurrent calls from one customer to the destinations that this rule applies to; default: 10 with high_risk or if no limit is set"`
+	MaxAttempts   uint32         `json:"max_attempts,omitzero" minimum:"0" maximum:"4294967295" doc:"The highest number of call attempts that one customer may make in the time window; default: 100 with high_risk or if no limit is set"`
+	MaxSpend      billing.Amount `json:"max_spend,omitzero" doc:"The most that one customer may spend in the time window on the calls that this rule applies to, in the customer's currency. Each call counts with the highest of three amounts: the customer's fee, the reseller's fee and the carrier's cost; example: 50.00; default: 25 with high_risk or if no limit is set"`
+	MaxShort      uint32         `json:"max_short,omitzero" minimum:"0" maximum:"4294967295" doc:"The highest number of calls shorter than 10 seconds that one customer may make in the time window; default: no limit"`
+	MaxUnanswered uint32         `json:"max_unanswered,omitzero" minimum:"0" maximum:"100" doc:"The highest percentage of a customer's calls that may go unanswered in the time window. The limit applies once the customer has made 20 calls; default: no limit"`
+	MaxSequential uint32         `json:"max_sequential,omitzero" minimum:"0" maximum:"4294967295" doc:"The highest number of consecutive calls to numbers that differ only in their last two digits; default: no limit"`
+	Learn         Seconds        `json:"learn,omitzero" minimum:"0" maximum:"3162240000" doc:"Learn each customer's usual destinations for this long. After that, a call to a destination that the customer has never called violates the rule"`
+	Action        string         `json:"action,omitzero" enum:"block,alarm,limit,block-account,forbid" doc:"What happens when a customer exceeds a limit. The value \"forbid\" is an exception: it rejects every call that this rule applies to, even if no limit is exceeded; default: block"`
+	Lasts         Seconds        `json:"lasts,omitzero" minimum:"0" maximum:"3162240000" doc:"How long a customer stays blocked after exceeding a limit. The alarm stays open for the same time; default: 24h"`
 }
 
 // Entity implements [Settings].
@@ -510,35 +523,35 @@ func (c *Client) FraudRules(ctx context.Context, q ObjectQuery) (List[FraudRule]
 	return fetch[FraudRule](ctx, c, "/fraud-rules", q.values())
 }
 
-// FraudRule returns the fraud rule of a name.
+// FraudRule returns the fraud rule with the given name.
 func (c *Client) FraudRule(ctx context.Context, id string) (out FraudRule, r Receipt, err error) {
 	r, err = c.get(ctx, "/fraud-rules"+path(id), nil, &out)
 	return out, r, err
 }
 
-// PutFraudRule creates the fraud rule of a name, or replaces all its settings.
+// PutFraudRule creates the fraud rule with the given name, or replaces all its settings.
 func (c *Client) PutFraudRule(ctx context.Context, id string, s FraudRuleSettings, on ...Condition) (out FraudRule, r Receipt, err error) {
 	r, err = c.replace(ctx, "/fraud-rules"+path(id), s, &out, on...)
 	return out, r, err
 }
 
-// PatchFraudRule changes some settings of the fraud rule of a name.
+// PatchFraudRule changes some settings of the fraud rule with the given name.
 func (c *Client) PatchFraudRule(ctx context.Context, id string, p Patch, on ...Condition) (out FraudRule, r Receipt, err error) {
 	r, err = c.patch(ctx, "/fraud-rules"+path(id), p, &out, on...)
 	return out, r, err
 }
 
-// DeleteFraudRule removes the fraud rule of a name, unless it is in use.
+// DeleteFraudRule removes the fraud rule with the given name, unless it is in use.
 func (c *Client) DeleteFraudRule(ctx context.Context, id string) (Done, error) {
 	return c.DeleteObject(ctx, fsm.EntityNamed("fraud rule"), id)
 }
 
 // NetworkListSettings is what operators decide about network lists.
 type NetworkListSettings struct {
-	Networks []string `json:"networks" nullable:"false" maxItems:"16384" doc:"Addresses and networks, such as 203.0.113.0/24"`
-	Allow    bool     `json:"allow,omitzero" doc:"It is a geofence: what is on no such list is refused"`
-	Accounts []string `json:"accounts,omitzero" nullable:"false" maxItems:"256" doc:"Customers that it watches; default: all"`
-	Expires  Time     `json:"expires,omitzero" doc:"It has no effect from then on; default: never"`
+	Networks []string `json:"networks" nullable:"false" maxItems:"16384" doc:"Calls and registrations from these addresses or networks are rejected, unless this is an allow list; example: 203.0.113.0/24"`
+	Allow    bool     `json:"allow,omitzero" doc:"Allow these networks instead of blocking them (a geofence). The affected customers can then call and register only from networks on an allow list"`
+	Accounts []string `json:"accounts,omitzero" nullable:"false" maxItems:"256" doc:"The list applies only to these customers; default: all customers"`
+	Expires  Time     `json:"expires,omitzero" doc:"The list has no effect after this time; example: 2030-01-01; default: never"`
 }
 
 // Entity implements [Settings].
@@ -549,33 +562,33 @@ func (c *Client) NetworkLists(ctx context.Context, q ObjectQuery) (List[NetworkL
 	return fetch[NetworkList](ctx, c, "/network-lists", q.values())
 }
 
-// NetworkList returns the network list of a name.
+// NetworkList returns the network list with the given name.
 func (c *Client) NetworkList(ctx context.Context, id string) (out NetworkList, r Receipt, err error) {
 	r, err = c.get(ctx, "/network-lists"+path(id), nil, &out)
 	return out, r, err
 }
 
-// PutNetworkList creates the network list of a name, or replaces all its settings.
+// PutNetworkList creates the network list with the given name, or replaces all its settings.
 func (c *Client) PutNetworkList(ctx context.Context, id string, s NetworkListSettings, on ...Condition) (out NetworkList, r Receipt, err error) {
 	r, err = c.replace(ctx, "/network-lists"+path(id), s, &out, on...)
 	return out, r, err
 }
 
-// PatchNetworkList changes some settings of the network list of a name.
+// PatchNetworkList changes some settings of the network list with the given name.
 func (c *Client) PatchNetworkList(ctx context.Context, id string, p Patch, on ...Condition) (out NetworkList, r Receipt, err error) {
 	r, err = c.patch(ctx, "/network-lists"+path(id), p, &out, on...)
 	return out, r, err
 }
 
-// DeleteNetworkList removes the network list of a name, unless it is in use.
+// DeleteNetworkList removes the network list with the given name, unless it is in use.
 func (c *Client) DeleteNetworkList(ctx context.Context, id string) (Done, error) {
 	return c.DeleteObject(ctx, fsm.EntityNamed("network list"), id)
 }
 
 // GatewayGroupSettings is what operators decide about gateway groups.
 type GatewayGroupSettings struct {
-	MaxCalls uint32 `json:"max_calls,omitzero" minimum:"0" maximum:"4294967295" doc:"Most calls at once; default: no limit"`
-	MaxCPS   uint32 `json:"max_cps,omitzero" minimum:"0" maximum:"4294967295" doc:"Most new calls in a second; default: no limit"`
+	MaxCalls uint32 `json:"max_calls,omitzero" minimum:"0" maximum:"4294967295" doc:"The highest number of concurrent calls on all gateways of the group together; default: no limit"`
+	MaxCPS   uint32 `json:"max_cps,omitzero" minimum:"0" maximum:"4294967295" doc:"The highest number of new calls per second on all gateways of the group together; default: no limit"`
 }
 
 // Entity implements [Settings].
@@ -586,73 +599,73 @@ func (c *Client) GatewayGroups(ctx context.Context, q ObjectQuery) (List[Gateway
 	return fetch[GatewayGroup](ctx, c, "/gateway-groups", q.values())
 }
 
-// GatewayGroup returns the gateway group of a name.
+// GatewayGroup returns the gateway group with the given name.
 func (c *Client) GatewayGroup(ctx context.Context, id string) (out GatewayGroup, r Receipt, err error) {
 	r, err = c.get(ctx, "/gateway-groups"+path(id), nil, &out)
 	return out, r, err
 }
 
-// PutGatewayGroup creates the gateway group of a name, or replaces all its settings.
+// PutGatewayGroup creates the gateway group with the given name, or replaces all its settings.
 func (c *Client) PutGatewayGroup(ctx context.Context, id string, s GatewayGroupSettings, on ...Condition) (out GatewayGroup, r Receipt, err error) {
 	r, err = c.replace(ctx, "/gateway-groups"+path(id), s, &out, on...)
 	return out, r, err
 }
 
-// PatchGatewayGroup changes some settings of the gateway group of a name.
+// PatchGatewayGroup changes some settings of the gateway group with the given name.
 func (c *Client) PatchGatewayGroup(ctx context.Context, id string, p Patch, on ...Condition) (out GatewayGroup, r Receipt, err error) {
 	r, err = c.patch(ctx, "/gateway-groups"+path(id), p, &out, on...)
 	return out, r, err
 }
 
-// DeleteGatewayGroup removes the gateway group of a name, unless it is in use.
+// DeleteGatewayGroup removes the gateway group with the given name, unless it is in use.
 func (c *Client) DeleteGatewayGroup(ctx context.Context, id string) (Done, error) {
 	return c.DeleteObject(ctx, fsm.EntityNamed("gateway group"), id)
 }
 
 // Transform is a value of "caller_plan".
 type Transform struct {
-	From string `json:"from,omitzero" maxLength:"256" doc:"What the number begins with"`
-	To   string `json:"to,omitzero" maxLength:"256" doc:"What replaces it"`
+	From string `json:"from,omitzero" maxLength:"256" doc:"The digits with which a number must start for the rule to apply. A question mark (?) matches one digit, and an asterisk (*) matches any digits; example: 0"`
+	To   string `json:"to,omitzero" maxLength:"256" doc:"The digits that replace the matched part. If empty, the matched part is removed; example: 44"`
 }
 
 // Pair is a value of "deny_pairs".
 type Pair struct {
-	Caller string `json:"caller,omitzero" maxLength:"63" doc:"What the caller begins with"`
-	Callee string `json:"callee,omitzero" maxLength:"63" doc:"What the callee begins with"`
+	Caller string `json:"caller,omitzero" maxLength:"63" doc:"This entry applies to calls whose caller number starts with this prefix; example: 8625"`
+	Callee string `json:"callee,omitzero" maxLength:"63" doc:"This entry applies to calls whose called number starts with this prefix; example: 8610"`
 }
 
 // NumberRules is the settings under "rules".
 type NumberRules struct {
-	AllowCaller    []string    `json:"allow_caller,omitzero" nullable:"false" maxItems:"4096" doc:"Prefixes of the callers that pass; default: all"`
-	DenyCaller     []string    `json:"deny_caller,omitzero" nullable:"false" maxItems:"4096" doc:"Prefixes of callers that are refused"`
-	AllowCallee    []string    `json:"allow_callee,omitzero" nullable:"false" maxItems:"4096" doc:"Prefixes of the callees that pass; default: all"`
-	DenyCallee     []string    `json:"deny_callee,omitzero" nullable:"false" maxItems:"4096" doc:"Prefixes of callees that are refused"`
-	CallerPlan     []Transform `json:"caller_plan,omitzero" nullable:"false" maxItems:"1024" doc:"How the caller is rewritten, such as 00:,0:44"`
-	CalleePlan     []Transform `json:"callee_plan,omitzero" nullable:"false" maxItems:"1024" doc:"How the callee is rewritten, such as 00:,0:44"`
-	CallerWhite    string      `json:"caller_white,omitzero" maxLength:"64" doc:"Number list: these callers only"`
-	CallerBlack    string      `json:"caller_black,omitzero" maxLength:"64" doc:"Number list: not these callers"`
-	CalleeWhite    string      `json:"callee_white,omitzero" maxLength:"64" doc:"Number list: these callees only"`
-	CalleeBlack    string      `json:"callee_black,omitzero" maxLength:"64" doc:"Number list: not these callees"`
-	Lengths        string      `json:"lengths,omitzero" doc:"Allowed lengths of the callee, such as 3-15,17; default: all"`
-	Reach          string      `json:"reach,omitzero" enum:"international,domestic,local,internal" doc:"How far from the home area calls may go; internal is to phones of this switch"`
-	HomeArea       string      `json:"home_area,omitzero" maxLength:"64" doc:"Area from which local and domestic are reckoned"`
-	DenyTypes      []string    `json:"deny_types,omitzero" nullable:"false" maxItems:"5" enum:"fixed,mobile,toll-free,premium,satellite" doc:"Types of areas that may not be called, such as premium,satellite"`
-	SameArea       string      `json:"same_area,omitzero" enum:"any,only,never" doc:"Calls whose caller and callee are at home in one area"`
-	ToPhones       string      `json:"to_phones,omitzero" enum:"any,only,never" doc:"Calls to phones of this switch"`
-	DenyPairs      []Pair      `json:"deny_pairs,omitzero" nullable:"false" maxItems:"1024" doc:"Prefixes of callers with those of the callees that they may not call, such as 8625:8610"`
-	AllowForwarder []string    `json:"allow_forwarder,omitzero" nullable:"false" maxItems:"4096" doc:"Prefixes of the numbers whose forwarded calls pass; default: all"`
-	DenyForwarder  []string    `json:"deny_forwarder,omitzero" nullable:"false" maxItems:"4096" doc:"Prefixes of numbers whose forwarded calls are refused"`
-	CallerTable    string      `json:"caller_table,omitzero" maxLength:"64" doc:"Number table: a caller in it is replaced by its value"`
-	CalleeTable    string      `json:"callee_table,omitzero" maxLength:"64" doc:"Number table: a callee in it is replaced by its value"`
+	AllowCaller     []string    `json:"allow_caller,omitzero" nullable:"false" maxItems:"4096" doc:"Accept only calls whose caller number starts with one of these prefixes; example: 44,49; default: all numbers"`
+	DenyCaller      []string    `json:"deny_caller,omitzero" nullable:"false" maxItems:"4096" doc:"Reject calls whose caller number starts with one of these prefixes; example: 4470,449"`
+	AllowCallee     []string    `json:"allow_callee,omitzero" nullable:"false" maxItems:"4096" doc:"Accept only calls to numbers that start with one of these prefixes; example: 44,49; default: all numbers"`
+	DenyCallee      []string    `json:"deny_callee,omitzero" nullable:"false" maxItems:"4096" doc:"Reject calls to numbers that start with one of these prefixes; example: 4470,449"`
+	CallerPlan      []Transform `json:"caller_plan,omitzero" nullable:"false" maxItems:"1024" doc:"Rules that rewrite the caller number. Each rule replaces a prefix, and the longest match applies; example: 00:,0:44"`
+	CalleePlan      []Transform `json:"callee_plan,omitzero" nullable:"false" maxItems:"1024" doc:"Rules that rewrite the called number. Each rule replaces a prefix, and the longest match applies; example: 00:,0:44"`
+	CallerWhitelist string      `json:"caller_whitelist,omitzero" maxLength:"64" doc:"Accept only callers that are on this number list"`
+	CallerBlacklist string      `json:"caller_blacklist,omitzero" maxLength:"64" doc:"Reject callers that are on this number list"`
+	CalleeWhitelist string      `json:"callee_whitelist,omitzero" maxLength:"64" doc:"Accept only calls to numbers on this number list"`
+	CalleeBlacklist string      `json:"callee_blacklist,omitzero" maxLength:"64" doc:"Reject calls to numbers on this number list"`
+	Lengths         string      `json:"lengths,omitzero" doc:"Accept only called numbers of these lengths; example: 3-15,17; default: any length"`
+	Reach           string      `json:"reach,omitzero" enum:"international,domestic,local,internal" doc:"The farthest destinations that may be called: \"local\", \"domestic\" or \"international\", relative to the home area. The value \"internal\" allows only calls to phones on this switch; default: international"`
+	HomeArea        string      `json:"home_area,omitzero" maxLength:"64" doc:"The area that defines which calls are local and which are domestic"`
+	DenyTypes       []string    `json:"deny_types,omitzero" nullable:"false" maxItems:"5" enum:"fixed,mobile,toll-free,premium,satellite" doc:"Reject calls to areas of these types"`
+	SameArea        string      `json:"same_area,omitzero" enum:"any,only,never" doc:"Restrict calls whose caller and callee are in the same area. You can accept only these calls, or reject them; default: any"`
+	ToPhones        string      `json:"to_phones,omitzero" enum:"any,only,never" doc:"Restrict calls to phones that are registered on this switch. You can accept only these calls, or reject them; default: any"`
+	DenyPairs       []Pair      `json:"deny_pairs,omitzero" nullable:"false" maxItems:"1024" doc:"Reject calls by the combination of caller and callee. Each entry has a caller prefix and a callee prefix, and rejects the calls that match both; example: 8625:8610"`
+	AllowForwarder  []string    `json:"allow_forwarder,omitzero" nullable:"false" maxItems:"4096" doc:"Accept a forwarded call only if the number that forwarded it starts with one of these prefixes; example: 4420; default: all numbers"`
+	DenyForwarder   []string    `json:"deny_forwarder,omitzero" nullable:"false" maxItems:"4096" doc:"Reject a forwarded call if the number that forwarded it starts with one of these prefixes; example: 4470"`
+	CallerTable     string      `json:"caller_table,omitzero" maxLength:"64" doc:"If the caller number is in this number table, replace it with the value from the table"`
+	CalleeTable     string      `json:"callee_table,omitzero" maxLength:"64" doc:"If the called number is in this number table, replace it with the value from the table"`
 }
 
 // TimeRuleSettings is what operators decide about time rules.
 type TimeRuleSettings struct {
-	Hours    string      `json:"hours" maxLength:"256" doc:"When it applies: such as mon-fri 08:00-18:00, or a period of the calendar"`
-	Calendar string      `json:"calendar,omitzero" maxLength:"64" doc:"Has the time zone, holidays and periods; default: TIME_ZONE, no holidays"`
-	Closed   bool        `json:"closed,omitzero" doc:"The gateway takes no new calls"`
-	MaxCalls uint32      `json:"max_calls,omitzero" minimum:"0" maximum:"4294967295" doc:"Most calls at once; default: the gateway's"`
-	Priority int32       `json:"priority,omitzero" minimum:"-2147483648" maximum:"2147483647" doc:"Smaller is tried first; default: the gateway's"`
+	Hours    string      `json:"hours" maxLength:"256" doc:"Apply the rule only during these hours. Enter days and times, or the name of a period in the calendar; example: mon-fri 08:00-18:00"`
+	Calendar string      `json:"calendar,omitzero" maxLength:"64" doc:"The calendar that supplies the time zone, holidays and named periods; default: the system time zone, no holidays"`
+	Closed   bool        `json:"closed,omitzero" doc:"The gateway takes no new calls during these hours"`
+	MaxCalls uint32      `json:"max_calls,omitzero" minimum:"0" maximum:"4294967295" doc:"Replaces the gateway's concurrent call limit during these hours; default: the gateway's own value"`
+	Priority int32       `json:"priority,omitzero" minimum:"-2147483648" maximum:"2147483647" doc:"Replaces a routing gateway's priority during these hours. A lower number is tried first; default: the gateway's own value"`
 	Rules    NumberRules `json:"rules,omitzero"`
 }
 
@@ -664,114 +677,133 @@ func (c *Client) TimeRules(ctx context.Context, q ObjectQuery) (List[TimeRule], 
 	return fetch[TimeRule](ctx, c, "/time-rules", q.values())
 }
 
-// TimeRule returns the time rule of a name.
+// TimeRule returns the time rule with the given name.
 func (c *Client) TimeRule(ctx context.Context, id string) (out TimeRule, r Receipt, err error) {
 	r, err = c.get(ctx, "/time-rules"+path(id), nil, &out)
 	return out, r, err
 }
 
-// PutTimeRule creates the time rule of a name, or replaces all its settings.
+// PutTimeRule creates the time rule with the given name, or replaces all its settings.
 func (c *Client) PutTimeRule(ctx context.Context, id string, s TimeRuleSettings, on ...Condition) (out TimeRule, r Receipt, err error) {
 	r, err = c.replace(ctx, "/time-rules"+path(id), s, &out, on...)
 	return out, r, err
 }
 
-// PatchTimeRule changes some settings of the time rule of a name.
+// PatchTimeRule changes some settings of the time rule with the given name.
 func (c *Client) PatchTimeRule(ctx context.Context, id string, p Patch, on ...Condition) (out TimeRule, r Receipt, err error) {
 	r, err = c.patch(ctx, "/time-rules"+path(id), p, &out, on...)
 	return out, r, err
 }
 
-// DeleteTimeRule removes the time rule of a name, unless it is in use.
+// DeleteTimeRule removes the time rule with the given name, unless it is in use.
 func (c *Client) DeleteTimeRule(ctx context.Context, id string) (Done, error) {
 	return c.DeleteObject(ctx, fsm.EntityNamed("time rule"), id)
 }
 
 // Profile is the settings under "profile".
 type Profile struct {
-	Trusted        bool    `json:"trusted,omitzero" doc:"It may say who calls, and learns it (RFC 3325)"`
-	CallerFrom     string  `json:"caller_from,omitzero" enum:"auto,from,display,rpid,pai,ppi" doc:"Where an ingress has the caller; default: From, or P-Asserted-Identity where From is anonymous"`
-	CalleeFrom     string  `json:"callee_from,omitzero" enum:"uri,to,diversion" doc:"Where an ingress has the callee; default: the Request-URI"`
-	PAI            string  `json:"pai,omitzero" enum:"auto,none,pass,caller" doc:"P-Asserted-Identity that an egress gets; default: between trusted gateways, as it came"`
-	PPI            string  `json:"ppi,omitzero" enum:"auto,none,pass,caller" doc:"P-Preferred-Identity that an egress gets; default: none"`
-	RPID           string  `json:"rpid,omitzero" enum:"auto,none,pass,caller" doc:"Remote-Party-ID that an egress gets; default: none"`
-	Privacy        string  `json:"privacy,omitzero" enum:"honour,pass,id,none" doc:"What becomes of a caller's wish to stay anonymous; default: an untrusted egress learns no caller"`
-	CallerName     string  `json:"caller_name,omitzero" enum:"auto,none,pass" doc:"The caller's name that an egress gets; default: between trusted gateways"`
-	Contexts       string  `json:"contexts,omitzero" maxLength:"256" doc:"Prefixes for local numbers by their phone-context (RFC 3966), such as pbx.example=4420; default: +44 gives 44, a name is refused"`
-	RoutingNumber  string  `json:"routing_number,omitzero" enum:"system,on,off" doc:"Route and price follow the routing number (rn, RFC 4694); an egress gets it; default: CALL_ROUTING_NUMBER"`
-	Diversion      bool    `json:"diversion,omitzero" doc:"Diversion is passed on"`
-	Reliable       string  `json:"reliable,omitzero" enum:"auto,off,required" doc:"Reliable provisional responses (100rel, RFC 3262); default: where the other side wants them"`
-	Timer          string  `json:"timer,omitzero" enum:"auto,off,required" doc:"Session timers (RFC 4028); default: where the other side wants them"`
-	SessionExpires Seconds `json:"session_expires,omitzero" minimum:"90" maximum:"3162240000" doc:"Session interval, at least 90 s; default: that of the system"`
-	Redirect       string  `json:"redirect,omitzero" enum:"fail,recurse,pass" doc:"What a 3xx of an egress means; default: it has failed"`
-	Progress       Seconds `json:"progress,omitzero" minimum:"0" maximum:"3162240000" doc:"Longest wait for a 18x after the 100 of an egress; default: that for ringing"`
-	Resend         string  `json:"resend,omitzero" maxLength:"256" doc:"Pauses between retransmissions over UDP in ms, such as 500,1000,2000; default: those of RFC 3261"`
-	Causes         string  `json:"causes,omitzero" maxLength:"256" doc:"What failures become, such as 503=480,486=486;17,;34=503"`
-	OurName        string  `json:"our_name,omitzero" maxLength:"256" doc:"What our name is in Contact, From and Via, such as that of our certificate; default: the service address"`
-	Codecs         string  `json:"codecs,omitzero" maxLength:"256" doc:"Allowed codecs, such as PCMA,G729; default: all"`
-	DTMF           string  `json:"dtmf,omitzero" enum:"auto,rtp,info" doc:"The form in which it gets digits; default: as they come"`
-	SRTP           string  `json:"srtp,omitzero" enum:"pass,off,on" doc:"Whether its media is SRTP, whose keys are sent over TLS alone; default: as the other leg has it"`
-	NoFax          bool    `json:"no_fax,omitzero" doc:"T.38 is refused"`
-	Interrupt      string  `json:"interrupt,omitzero" enum:"both,none,here,there,either" doc:"Which missing RTP ends a call after RTP_TIMEOUT; default: that of both sides"`
-	AfterRing      string  `json:"after_ring,omitzero" enum:"system,on,off" doc:"Hunting goes on after it has rung"`
-	AfterSDP       string  `json:"after_sdp,omitzero" enum:"system,on,off" doc:"Hunting goes on after it has sent SDP"`
-	AfterRTP       string  `json:"after_rtp,omitzero" enum:"system,on,off" doc:"Hunting goes on after RTP has come from it"`
-	AfterBusy      string  `json:"after_busy,omitzero" enum:"system,on,off" doc:"Hunting goes on when it says busy"`
-	AfterTimeout   string  `json:"after_timeout,omitzero" enum:"system,on,off" doc:"Hunting goes on when it says nothing at all"`
-	ErrorCodes     string  `json:"error_codes,omitzero" maxLength:"256" doc:"Further final answers on which hunting goes on, or with a minus not, such as 404,-503"`
+	Trusted            bool    `json:"trusted,omitzero" doc:"Trust the caller identity that this device sends in P-Asserted-Identity, and send that header to the device (RFC 3325)"`
+	CallerFrom         string  `json:"caller_from,omitzero" enum:"auto,from,display,rpid,pai,ppi" doc:"Which header of an incoming INVITE supplies the caller number. The value \"auto\" uses the From header. If that header is anonymous, \"auto\" uses P-Asserted-Identity; default: auto"`
+	CalleeFrom         string  `json:"callee_from,omitzero" enum:"uri,to,diversion" doc:"The part of an incoming INVITE that holds the called number; default: uri"`
+	PAI                string  `json:"pai,omitzero" enum:"auto,none,pass,caller" doc:"What the P-Asserted-Identity header contains in calls to this device. The value \"auto\" passes the header on only if both the calling device and this device are marked as trusted; default: auto"`
+	PPI                string  `json:"ppi,omitzero" enum:"auto,none,pass,caller" doc:"Whether calls to this device include a P-Preferred-Identity header, and which number it contains. The default, \"auto\", does not send the header; default: auto"`
+	RPID               string  `json:"rpid,omitzero" enum:"auto,none,pass,caller" doc:"Whether calls to this device include a Remote-Party-ID header, and which number it contains. The default, \"auto\", does not send the header; default: auto"`
+	Privacy            string  `json:"privacy,omitzero" enum:"honour,pass,id,none" doc:"How the caller's identity is sent to this device if the caller asks for privacy. The value \"honour\" hides the identity unless this device is marked as trusted; default: honour"`
+	CallerName         string  `json:"caller_name,omitzero" enum:"auto,none,pass" doc:"Whether this device receives the caller's display name. The value \"auto\" sends the name only if both the calling device and this device are marked as trusted; default: auto"`
+	Contexts           string  `json:"contexts,omitzero" maxLength:"256" doc:"The prefix to add to local numbers that arrive with a phone-context parameter (RFC 3966), written as CONTEXT=PREFIX. If a call's context is not listed here but is a number, such as +44, that number is used as the prefix. If an unlisted context is not a number, the call is rejected; example: pbx.example=4420"`
+	RoutingNumber      string  `json:"routing_number,omitzero" enum:"system,on,off" doc:"Route and price a ported number by its routing number (rn, RFC 4694). On a routing gateway, also send the routing number to the carrier; default: off (parameter CALL_ROUTING_NUMBER)"`
+	Diversion          bool    `json:"diversion,omitzero" doc:"Send this device a Diversion header with the number that forwarded the call. This applies only to forwarded calls that come from a trusted device"`
+	Prack              string  `json:"prack,omitzero" enum:"auto,off,required" doc:"Whether provisional responses such as 180 Ringing are acknowledged with PRACK (RFC 3262). The value \"auto\" uses PRACK if the device asks for it; default: auto"`
+	SessionTimer       string  `json:"session_timer,omitzero" enum:"auto,off,required" doc:"Whether calls are refreshed periodically to detect dead calls (RFC 4028). The value \"auto\" uses session timers if the device asks for them; default: auto"`
+	SessionExpires     Seconds `json:"session_expires,omitzero" minimum:"90" maximum:"3162240000" doc:"A call with session timers ends if it is not refreshed within this time. At least 90 seconds; default: 1800 s (parameter SS_SIP_SESSION_TTL)"`
+	Redirect           string  `json:"redirect,omitzero" enum:"fail,recurse,pass" doc:"What happens when this device answers a call with a redirect; default: fail"`
+	Progress           Seconds `json:"progress,omitzero" minimum:"0" maximum:"3162240000" doc:"Give up the call attempt if the device sends 100 Trying but then no ringing response (18x) within this time; default: the ring timeout"`
+	Resend             string  `json:"resend,omitzero" maxLength:"256" doc:"The pauses between retransmissions of a request over UDP, in milliseconds; example: 500,1000,2000; default: 500 ms, doubling each time"`
+	Causes             string  `json:"causes,omitzero" maxLength:"256" doc:"Replace the SIP status or Q.850 cause of a failed call. Write each rule as OLD=NEW. For example, 503=480 replaces status 503 with 480. A Q.850 cause follows a semicolon, with a status (486;17) or alone (;34). The first matching rule applies; example: 503=480,486=486;17,;34=503"`
+	OurName            string  `json:"our_name,omitzero" maxLength:"256" doc:"Use this name instead of our IP address in Contact, From and Via, for example to match our TLS certificate; example: sbc.example.com; default: the service address"`
+	Codecs             string  `json:"codecs,omitzero" maxLength:"256" doc:"Allow only these codecs, in this order of preference. If the other side of a call has none of them, the call is transcoded; example: PCMA,G729; default: all codecs"`
+	DTMF               string  `json:"dtmf,omitzero" enum:"auto,rtp,info,inband,h245-signal,h245-alphanumeric,q931-keypad" doc:"How key presses (DTMF) are sent to this device. The value \"auto\" keeps the format in which they arrive. The value \"inband\" sends them as audio tones, and also makes the switch detect the tones that this device sends. The H.245 and Q.931 methods are for H.323 gateways only; default: auto"`
+	SRTP               string  `json:"srtp,omitzero" enum:"pass,off,on" doc:"Whether media to and from this device is encrypted. SRTP needs TLS as the SIP transport; default: pass"`
+	NoFax              bool    `json:"no_fax,omitzero" doc:"Reject requests to switch a call to T.38"`
+	RTPTimeoutSide     string  `json:"rtp_timeout_side,omitzero" enum:"both,none,here,there,either" doc:"Which side of a call is monitored for missing RTP. The call is hung up if that side sends no RTP for the time set in the system parameter RTP_TIMEOUT. If RTP_TIMEOUT is not set, this setting has no effect; default: both"`
+	NoTranscoding      bool    `json:"no_transcoding,omitzero" doc:"Reject a call with 488 instead of transcoding it if the two sides share no codec. This also turns off the conversion of in-band DTMF"`
+	G729Annexb         string  `json:"g729_annexb,omitzero" enum:"pass,yes,no,omit" doc:"The annexb parameter in the SDP sent to this device. It controls silence suppression in G.729. The value \"no\" turns silence suppression off on both sides of the call; default: pass"`
+	G723Annexa         string  `json:"g723_annexa,omitzero" enum:"pass,yes,no,omit" doc:"The annexa parameter in the SDP sent to this device. It controls silence suppression in G.723.1. The value \"no\" turns silence suppression off on both sides of the call; default: pass"`
+	Announce           string  `json:"announce,omitzero" enum:"system,on,off" doc:"Tell callers why a call has failed, for example because of a low balance. The announcement is early media and is not charged; default: off (parameter CALL_ANNOUNCEMENTS)"`
+	Language           string  `json:"language,omitzero" maxLength:"64" doc:"The language of the announcements. Prompts that have not been uploaded in this language are played in English; example: de; default: en (parameter CALL_LANGUAGE)"`
+	AnnounceTime       bool    `json:"announce_time,omitzero" doc:"Tell callers how long they can talk, before the number is dialled. The announcement is not charged"`
+	CutoffWarning      Seconds `json:"cutoff_warning,omitzero" minimum:"5" maximum:"3600" doc:"Warn the caller this long before the call is cut off because the balance runs out or the maximum duration is reached; default: no warning"`
+	Ringback           Seconds `json:"ringback,omitzero" minimum:"1" maximum:"60" doc:"Play a ringback tone to the caller if a call to this device has been ringing for this long and the device has sent no early media; default: no local ringback"`
+	Ringing            string  `json:"ringing,omitzero" enum:"pass,183,180" doc:"Which SIP response tells the caller that the call is ringing. If you choose 183, a 180 response with SDP is sent on as 183. If you choose 180, every 183 response is sent on as 180. If both gateways of a call set this, the caller's gateway takes precedence; default: pass"`
+	HoldMusic          string  `json:"hold_music,omitzero" maxLength:"64" doc:"The sound that the other party hears while this device has put a call on hold. A sound named \"hold-music\" is built in; example: hold-music; default: none"`
+	Record             uint32  `json:"record,omitzero" minimum:"0" maximum:"100" doc:"Record this percentage of the answered calls. Enter 100 to record every call. The media of a recorded call is always relayed; example: 100; default: 0"`
+	RecordAnnouncement string  `json:"record_announcement,omitzero" enum:"nobody,caller,callee,both" doc:"Tell these parties at the start of a recorded call that the call is recorded; default: nobody"`
+	AfterRing          string  `json:"after_ring,omitzero" enum:"system,on,off" doc:"Try the next route if a call rang at this gateway and was then declined or not answered; default: off (parameter SS_GATEWAY_SWITCH_UNTIL_CONNECT)"`
+	AfterSDP           string  `json:"after_sdp,omitzero" enum:"system,on,off" doc:"Allow trying the next route after this gateway has sent SDP; default: on (parameter SS_SIP_STOP_SWITCH_AFTER_SDP)"`
+	AfterRTP           string  `json:"after_rtp,omitzero" enum:"system,on,off" doc:"Allow trying the next route after this gateway has sent early media; default: off (parameter SS_GATEWAY_SWITCH_STOP_AFTER_RTP_START)"`
+	AfterBusy          string  `json:"after_busy,omitzero" enum:"system,on,off" doc:"Try the next route if this gateway reports that the callee is busy; default: off (parameter SS_GATEWAY_SWITCH_UNTIL_CONNECT)"`
+	AfterTimeout       string  `json:"after_timeout,omitzero" enum:"system,on,off" doc:"Try the next route if this gateway does not respond to the INVITE; default: on (parameter SS_SIP_USER_AGENT_STOP_SWITCH_AFTER_INVITE_TIMEOUT)"`
+	ErrorCodes         string  `json:"error_codes,omitzero" maxLength:"256" doc:"Additional SIP status codes after which the next route is tried. To prevent failover after a status code, write it with a minus sign, such as -503; example: 404,-503"`
 }
 
 // RoutingSettings is what operators decide about routing gateways.
 type RoutingSettings struct {
-	Account        string        `json:"account" maxLength:"64" doc:"The vendor that is paid for its calls"`
-	Addrs          []string      `json:"addrs,omitzero" nullable:"false" maxItems:"32" doc:"IP addresses with port, tried in order"`
-	Host           string        `json:"host,omitzero" maxLength:"256" doc:"Name that calls are sent to; nodes resolve it when there are no addresses"`
-	Via            string        `json:"via,omitzero" enum:"udp,tcp,tls" doc:"Transport of its signalling; default: udp"`
-	Check          string        `json:"check,omitzero" doc:"Where OPTIONS go; default: to its addresses"`
-	NoCheck        bool          `json:"no_check,omitzero" doc:"It is never checked by OPTIONS"`
-	Sources        []string      `json:"sources,omitzero" nullable:"false" maxItems:"32" doc:"Further networks that its requests come from; no calls are sent there"`
-	Note           string        `json:"note,omitzero" maxLength:"256" doc:"Free text for people"`
-	Disabled       bool          `json:"disabled,omitzero" doc:"It gets no new calls; live ones go on"`
-	MaxCalls       uint32        `json:"max_calls,omitzero" minimum:"0" maximum:"4294967295" doc:"Most calls at once; default: no limit"`
-	MaxCPS         uint32        `json:"max_cps,omitzero" minimum:"0" maximum:"4294967295" doc:"Most new calls in cps_period; default: no limit"`
-	CPSPeriod      Seconds       `json:"cps_period,omitzero" minimum:"0" maximum:"3162240000" doc:"Period of max_cps; default: a second"`
-	MaxDuration    Seconds       `json:"max_duration,omitzero" minimum:"0" maximum:"3162240000" doc:"Longest call; default: that of the system"`
-	Ring           Seconds       `json:"ring,omitzero" minimum:"0" maximum:"3162240000" doc:"Longest ringing; default: that of the system"`
-	FirstTry       Seconds       `json:"first_try,omitzero" minimum:"0" maximum:"3162240000" doc:"Longest wait for a first provisional response; default: that of the system"`
-	Group          string        `json:"group,omitzero" maxLength:"64" doc:"Gateway group whose limits it shares"`
-	Reserve        uint32        `json:"reserve,omitzero" minimum:"0" maximum:"4294967295" doc:"Lines of its group that it leaves free for the other gateways"`
-	TimeRules      []string      `json:"time_rules,omitzero" nullable:"false" maxItems:"8" doc:"What is different at some hours; the first that applies counts"`
-	DurationSpread Seconds       `json:"duration_spread,omitzero" minimum:"0" maximum:"3162240000" doc:"Calls are cut at a random time up to so long before max_duration"`
-	Prefixes       []string      `json:"prefixes,omitzero" nullable:"false" maxItems:"4096" doc:"Callees that it takes; the empty prefix (any) is every callee"`
-	Mode           string        `json:"mode,omitzero" enum:"continue,terminate" doc:"Whether shorter prefixes are tried when this one cannot deliver"`
-	Priority       int32         `json:"priority,omitzero" minimum:"-2147483648" maximum:"2147483647" doc:"Smaller is tried first"`
-	Standalone     bool          `json:"standalone,omitzero" doc:"It has a dynamic blacklist of its own"`
-	CheckRate      bool          `json:"check_rate,omitzero" doc:"Skipped for numbers without a clearing rate"`
-	MinProfit      billing.Price `json:"min_profit,omitzero" doc:"Skipped below this margin per minute, which may be negative"`
-	MaxRate        billing.Price `json:"max_rate,omitzero" doc:"Skipped above this clearing rate; default: no limit"`
-	MinMargin      int32         `json:"min_margin,omitzero" minimum:"-10000" maximum:"100" doc:"Skipped below this margin in percent of the selling price, which may be negative"`
-	AllowLoss      bool          `json:"allow_loss,omitzero" doc:"It also takes calls that cost more than the customer pays"`
-	Weight         uint32        `json:"weight,omitzero" minimum:"0" maximum:"1000000" doc:"Its share of the calls among gateways of equal rank; default: 1"`
-	MinASR         uint32        `json:"min_asr,omitzero" minimum:"0" maximum:"100" doc:"Demoted while fewer of its calls are answered"`
-	MinACD         Seconds       `json:"min_acd,omitzero" minimum:"0" maximum:"3162240000" doc:"Demoted while its calls are shorter on average"`
-	SuspendPoor    bool          `json:"suspend_poor,omitzero" doc:"Below min_asr or min_acd it is skipped, and not tried last"`
-	CallerPool     string        `json:"caller_pool,omitzero" maxLength:"64" doc:"Number list whose numbers are sent in place of the caller's"`
-	PoolRandom     bool          `json:"pool_random,omitzero" doc:"Numbers of the pool are drawn at random, not in turn"`
-	PoolMaxCalls   uint32        `json:"pool_max_calls,omitzero" minimum:"0" maximum:"4294967295" doc:"Most calls at once with one number of the pool; default: no limit"`
-	Username       string        `json:"username,omitzero" maxLength:"256" doc:"Whom we authenticate and register as; default: we do not"`
-	Password       string        `json:"password,omitzero" writeOnly:"true" maxLength:"128" doc:"Password of that user; never shown again"`
-	Realm          string        `json:"realm,omitzero" maxLength:"256" doc:"The only realm that gets an answer; default: the first that asks"`
-	Register       bool          `json:"register,omitzero" doc:"We register there"`
-	Expires        Seconds       `json:"expires,omitzero" minimum:"20" maximum:"7200" doc:"Length of a registration; default: an hour"`
-	ServiceAddress string        `json:"service_address,omitzero" maxLength:"64" doc:"Service address that registers, and that calls it; default: any"`
-	Ingress        string        `json:"ingress,omitzero" maxLength:"64" doc:"Mapping gateway of the calls that come over the registration; default: by their source"`
-	Anywhere       bool          `json:"anywhere,omitzero" doc:"Calls over the registration may come from anyone who has seen our Contact"`
-	Transit        bool          `json:"transit,omitzero" doc:"Calls over the registration may go on to gateways, not only to phones"`
-	Media          string        `json:"media,omitzero" enum:"auto,on,off,must-on" doc:"Whether RTP passes through us"`
-	Source         string        `json:"source,omitzero" enum:"auto,strict,any" doc:"Which senders of RTP are believed"`
-	NAT            bool          `json:"nat,omitzero" doc:"Requests within a dialog go to where its messages come from"`
-	Rules          NumberRules   `json:"rules,omitzero"`
-	Profile        Profile       `json:"profile,omitzero"`
+	Account         string        `json:"account" maxLength:"64" doc:"The carrier that we pay for these calls. Its rate table gives our cost"`
+	Addrs           []string      `json:"addrs,omitzero" nullable:"false" maxItems:"32" doc:"The carrier's signalling addresses, tried in this order. The default port is 5060 for SIP and 1720 for H.323; example: 203.0.113.20,203.0.113.21:5080"`
+	Host            string        `json:"host,omitzero" maxLength:"256" doc:"The carrier's host name or SIP domain. It is resolved by DNS if no IP addresses are set; example: sip.example.com"`
+	Transport       string        `json:"transport,omitzero" enum:"udp,tcp,tls" doc:"The protocol over which SIP messages are sent to the carrier; default: udp"`
+	HealthCheckAddr string        `json:"health_check_addr,omitzero" doc:"Send the health checks to this address; example: 203.0.113.22:5060; default: the gateway's addresses"`
+	NoHealthCheck   bool          `json:"no_health_check,omitzero" doc:"Do not check the gateway with OPTIONS (SIP) or with a TCP connection (H.323). Use this if the carrier does not answer the checks"`
+	Protocol        string        `json:"protocol,omitzero" enum:"sip,h323" doc:"The protocol in which calls are sent to the carrier; default: sip"`
+	Sources         []string      `json:"sources,omitzero" nullable:"false" maxItems:"32" doc:"Also accept the carrier's requests from these networks. No calls are sent to them. A gateway with a dynamic address may register only from these networks; example: 198.51.100.0/24"`
+	Note            string        `json:"note,omitzero" maxLength:"256" doc:"Free text for your own use. It has no effect on calls"`
+	Disabled        bool          `json:"disabled,omitzero" doc:"Stop new calls on this gateway. Calls in progress continue"`
+	MaxCalls        uint32        `json:"max_calls,omitzero" minimum:"0" maximum:"4294967295" doc:"The highest number of calls in progress at the same time; default: no limit"`
+	MaxCPS          uint32        `json:"max_cps,omitzero" minimum:"0" maximum:"4294967295" doc:"The highest number of new calls per second, or per CPS period if you set a different period. Calls above the limit skip this gateway; default: no limit"`
+	CPSPeriod       Seconds       `json:"cps_period,omitzero" minimum:"0" maximum:"3162240000" doc:"The interval in which calls are counted for the calls-per-second limit; default: 1 s"`
+	MaxDuration     Seconds       `json:"max_duration,omitzero" minimum:"0" maximum:"3162240000" doc:"Hang up calls that last longer than this; default: 14400 s (parameter CALL_MAX_DURATION)"`
+	Ring            Seconds       `json:"ring,omitzero" minimum:"0" maximum:"3162240000" doc:"Cancel the attempt if the call rings for this long without an answer; default: 60 s (parameter CALL_RING_TIME)"`
+	InviteTimeout   Seconds       `json:"invite_timeout,omitzero" minimum:"0" maximum:"3162240000" doc:"Give up the attempt if the gateway does not respond to the INVITE within this time; default: 4 s (parameter SS_SIP_TIMEOUT_INVITE)"`
+	Group           string        `json:"group,omitzero" maxLength:"64" doc:"The gateway shares the call limits of this group with the other members"`
+	Reserve         uint32        `json:"reserve,omitzero" minimum:"0" maximum:"4294967295" doc:"Keep this many lines of the gateway group for the group's other gateways. This gateway is skipped when the group has no more than this many free lines"`
+	TimeRules       []string      `json:"time_rules,omitzero" nullable:"false" maxItems:"8" doc:"Rules that change limits and number rules during certain hours. The first rule whose hours match applies"`
+	DurationSpread  Seconds       `json:"duration_spread,omitzero" minimum:"0" maximum:"3162240000" doc:"Shorten each call's maximum duration by a random time of up to this value, so that long calls do not all end after exactly the same time"`
+	Prefixes        []string      `json:"prefixes,omitzero" nullable:"false" maxItems:"4096" doc:"The gateway carries calls to numbers that start with these prefixes. Enter \"any\" for all numbers. Leave empty only if the gateway registers with the carrier just to receive incoming calls; example: 44,49"`
+	Mode            string        `json:"mode,omitzero" enum:"continue,terminate" doc:"Whether a call that fails on this gateway may fail over to gateways with a shorter matching prefix, for example from a gateway for 4420 to a gateway for 44; default: continue"`
+	Priority        int32         `json:"priority,omitzero" minimum:"-2147483648" maximum:"2147483647" doc:"Gateways with a lower number are tried first; default: 0"`
+	OwnBlacklist    bool          `json:"own_blacklist,omitzero" doc:"Keep a separate dynamic blacklist for this gateway. A number on that blacklist is blocked only on this gateway"`
+	CheckRate       bool          `json:"check_rate,omitzero" doc:"Skip this gateway if the carrier's rate table has no rate for the called number"`
+	MinProfit       billing.Price `json:"min_profit,omitzero" doc:"Skip this gateway if the selling price minus the cost is below this amount. A negative amount permits a loss; example: 0.002"`
+	MaxRate         billing.Price `json:"max_rate,omitzero" doc:"Skip this gateway if the carrier's rate is above this amount; example: 0.25; default: no limit"`
+	MinMargin       int32         `json:"min_margin,omitzero" minimum:"-10000" maximum:"100" doc:"Skip this gateway if the profit is below this percentage of the selling price. A negative value permits a loss"`
+	AllowLoss       bool          `json:"allow_loss,omitzero" doc:"Use this gateway even if a call costs more than the customer pays"`
+	Weight          uint32        `json:"weight,omitzero" minimum:"0" maximum:"1000000" doc:"Gateways that rank equally in the route order share calls in proportion to their weights; default: 1"`
+	MinASR          uint32        `json:"min_asr,omitzero" minimum:"0" maximum:"100" doc:"Try this gateway last while its answer-seizure ratio is below this value"`
+	MinACD          Seconds       `json:"min_acd,omitzero" minimum:"0" maximum:"3162240000" doc:"Try this gateway last while its average call duration is below this value"`
+	SuspendPoor     bool          `json:"suspend_poor,omitzero" doc:"If this gateway is below its minimum ASR or ACD, skip it completely instead of trying it last"`
+	CallerPool      string        `json:"caller_pool,omitzero" maxLength:"64" doc:"Replace the caller ID with a number from this number list (the caller ID pool). Number groups in the list also supply numbers"`
+	PoolRandom      bool          `json:"pool_random,omitzero" doc:"Pick numbers from the caller ID pool at random instead of in turn"`
+	PoolMaxCalls    uint32        `json:"pool_max_calls,omitzero" minimum:"0" maximum:"4294967295" doc:"The highest number of concurrent calls that may use the same number from the caller ID pool; default: no limit"`
+	Username        string        `json:"username,omitzero" maxLength:"256" doc:"The user name with which we authenticate and register at the carrier, or with which a gateway with a dynamic address registers with us; example: trunk1"`
+	Password        string        `json:"password,omitzero" writeOnly:"true" maxLength:"128" doc:"The password that belongs to the user name. It cannot be displayed after it is saved"`
+	Realm           string        `json:"realm,omitzero" maxLength:"256" doc:"Answer authentication challenges only for this realm; example: sip.example.com; default: the realm of the first challenge"`
+	Register        bool          `json:"register,omitzero" doc:"Register with the carrier's SIP registrar or H.323 gatekeeper, using the user name and password"`
+	Expires         Seconds       `json:"expires,omitzero" minimum:"20" maximum:"7200" doc:"The expiry time that we request when we register; default: 3600 s"`
+	ServiceAddress  string        `json:"service_address,omitzero" maxLength:"64" doc:"The service address (one of the cluster's IP addresses) from which we register with the carrier and send it calls; example: 192.0.2.10; default: any service address"`
+	Ingress         string        `json:"ingress,omitzero" maxLength:"64" doc:"Handle calls that arrive through our registration with this carrier as if they came from this mapping gateway; default: chosen by source address"`
+	AcceptAnySource bool          `json:"accept_any_source,omitzero" doc:"Accept incoming calls for this registration from any IP address, not only from the carrier. Anyone who learns our registered SIP address can then send calls"`
+	Transit         bool          `json:"transit,omitzero" doc:"Allow calls that arrive through our registration with this carrier to go out again through routing gateways. Otherwise, these calls can reach only phones"`
+	Dynamic         bool          `json:"dynamic,omitzero" doc:"The gateway has no fixed address, and registers with this switch under the user name. Calls go to the address from which it has registered"`
+	GatekeeperPort  uint16        `json:"gatekeeper_port,omitzero" minimum:"0" maximum:"65535" doc:"The UDP port of the carrier's gatekeeper, at the gateway's first IP address; default: 1719"`
+	GatekeeperID    string        `json:"gatekeeper_id,omitzero" maxLength:"64" doc:"Register only with the gatekeeper that has this identifier (zone name); example: zone1; default: any gatekeeper"`
+	NoFastConnect   bool          `json:"no_fast_connect,omitzero" doc:"Negotiate the audio by H.245 (slow start) instead of Fast Connect. Use this if calls with this gateway connect without audio"`
+	NoTunnelling    bool          `json:"no_tunnelling,omitzero" doc:"Send H.245 messages on a separate TCP connection instead of inside the call signalling messages"`
+	G729Names       string        `json:"g729_names,omitzero" enum:"both,g729,g729a" doc:"The names under which G.729 is offered to this gateway. The audio is the same, but some gateways accept only one of the names; default: both"`
+	Media           string        `json:"media,omitzero" enum:"auto,on,off,must-on" doc:"Whether the switch relays the audio (RTP). The audio bypasses the switch only if both gateways of the call are set to \"off\", or if one is set to \"off\" and the other to \"auto\"; default: auto"`
+	RTPSource       string        `json:"rtp_source,omitzero" enum:"auto,strict,any" doc:"The addresses from which the switch accepts this device's RTP. The value \"strict\" accepts only the address in the SDP. The value \"auto\" also accepts a device behind NAT. The value \"any\" accepts the first address that sends RTP; default: auto"`
+	NAT             bool          `json:"nat,omitzero" doc:"During a call, send SIP requests to the device's source address instead of the address in its Contact header"`
+	Rules           NumberRules   `json:"rules,omitzero"`
+	Profile         Profile       `json:"profile,omitzero"`
 }
 
 // Entity implements [Settings].
@@ -782,53 +814,58 @@ func (c *Client) RoutingGateways(ctx context.Context, q ObjectQuery) (List[Routi
 	return fetch[RoutingGateway](ctx, c, "/gateways/routing", q.values())
 }
 
-// RoutingGateway returns the routing gateway of a name.
+// RoutingGateway returns the routing gateway with the given name.
 func (c *Client) RoutingGateway(ctx context.Context, id string) (out RoutingGateway, r Receipt, err error) {
 	r, err = c.get(ctx, "/gateways/routing"+path(id), nil, &out)
 	return out, r, err
 }
 
-// PutRoutingGateway creates the routing gateway of a name, or replaces all its settings.
+// PutRoutingGateway creates the routing gateway with the given name, or replaces all its settings.
 func (c *Client) PutRoutingGateway(ctx context.Context, id string, s RoutingSettings, on ...Condition) (out RoutingGateway, r Receipt, err error) {
 	r, err = c.replace(ctx, "/gateways/routing"+path(id), s, &out, on...)
 	return out, r, err
 }
 
-// PatchRoutingGateway changes some settings of the routing gateway of a name.
+// PatchRoutingGateway changes some settings of the routing gateway with the given name.
 func (c *Client) PatchRoutingGateway(ctx context.Context, id string, p Patch, on ...Condition) (out RoutingGateway, r Receipt, err error) {
 	r, err = c.patch(ctx, "/gateways/routing"+path(id), p, &out, on...)
 	return out, r, err
 }
 
-// DeleteRoutingGateway removes the routing gateway of a name, unless it is in use.
+// DeleteRoutingGateway removes the routing gateway with the given name, unless it is in use.
 func (c *Client) DeleteRoutingGateway(ctx context.Context, id string) (Done, error) {
 	return c.DeleteObject(ctx, fsm.EntityNamed("routing gateway"), id)
 }
 
 // MappingSettings is what operators decide about mapping gateways.
 type MappingSettings struct {
-	Account          string      `json:"account" maxLength:"64" doc:"The client that pays for its calls"`
-	RateTable        string      `json:"rate_table,omitzero" maxLength:"64" doc:"What its calls cost; default: the account's"`
-	Addrs            []string    `json:"addrs,omitzero" nullable:"false" maxItems:"32" doc:"Networks that its signalling comes from; default: any, with a password"`
-	Port             uint16      `json:"port,omitzero" minimum:"0" maximum:"65535" doc:"Port that its signalling comes from; default: any"`
-	Username         string      `json:"username,omitzero" maxLength:"64" doc:"It has to authenticate as this user; default: its address says who calls"`
-	Password         string      `json:"password,omitzero" writeOnly:"true" maxLength:"128" doc:"Password of that user; never shown again"`
-	TechPrefix       string      `json:"tech_prefix,omitzero" maxLength:"63" doc:"Stripped from the callee; tells gateways on one address apart"`
-	Note             string      `json:"note,omitzero" maxLength:"256" doc:"Free text for people"`
-	Disabled         bool        `json:"disabled,omitzero" doc:"It gets no new calls; live ones go on"`
-	MaxCalls         uint32      `json:"max_calls,omitzero" minimum:"0" maximum:"4294967295" doc:"Most calls at once; default: no limit"`
-	MaxCPS           uint32      `json:"max_cps,omitzero" minimum:"0" maximum:"4294967295" doc:"Most new calls in a second; default: 200 on each node"`
-	MaxCPSByIp       uint32      `json:"max_cps_by_ip,omitzero" minimum:"0" maximum:"4294967295" doc:"Most new calls in a second from one of its addresses; default: no limit"`
-	TimeRules        []string    `json:"time_rules,omitzero" nullable:"false" maxItems:"8" doc:"What is different at some hours; the first that applies counts"`
-	Routes           []string    `json:"routes,omitzero" nullable:"false" maxItems:"4096" doc:"Routing gateways that it may use; default: all"`
-	DenyRoutes       bool        `json:"deny_routes,omitzero" doc:"Routes names those that it may not use"`
-	RouteGroups      []string    `json:"route_groups,omitzero" nullable:"false" maxItems:"4096" doc:"Gateway groups whose members count as named in routes"`
-	RouteOrder       string      `json:"route_order,omitzero" doc:"Keys by which its gateways are ranked: cost, asr, acd, pdd, load, prefix, priority, share; default: ROUTE_ORDER"`
-	SameAreaRates    string      `json:"same_area_rates,omitzero" maxLength:"64" doc:"Rate table for calls within one area, such as intrastate ones"`
-	UnknownAreaRates string      `json:"unknown_area_rates,omitzero" maxLength:"64" doc:"Rate table for calls whose caller or callee is in no area"`
-	Media            string      `json:"media,omitzero" enum:"auto,on,off,must-on" doc:"Whether RTP passes through us"`
-	Source           string      `json:"source,omitzero" enum:"auto,strict,any" doc:"Which senders of RTP are believed"`
-	NAT              bool        `json:"nat,omitzero" doc:"Requests within a dialog go to where its messages come from"`
+	Account          string      `json:"account" maxLength:"64" doc:"The customer that pays for these calls"`
+	RateTable        string      `json:"rate_table,omitzero" maxLength:"64" doc:"Price these calls with this rate table instead of the account's rate table; default: the account's rate table"`
+	Addrs            []string    `json:"addrs,omitzero" nullable:"false" maxItems:"32" doc:"The addresses or networks from which the customer sends calls. Leave empty to identify the customer by user name and password only; example: 203.0.113.10,198.51.100.0/24"`
+	Port             uint16      `json:"port,omitzero" minimum:"0" maximum:"65535" doc:"Accept calls only from this SIP port; example: 5060; default: any port"`
+	Username         string      `json:"username,omitzero" maxLength:"64" doc:"With SIP, require digest authentication with this user name. With H.323, require the gateway to register with this H.323 ID. If empty, the IP address alone identifies the customer; example: trunk1"`
+	Password         string      `json:"password,omitzero" writeOnly:"true" maxLength:"128" doc:"The password that belongs to the user name. It cannot be displayed after it is saved"`
+	TechPrefix       string      `json:"tech_prefix,omitzero" maxLength:"63" doc:"Digits that the customer dials before each number, so that several gateways can share one IP address. The switch removes these digits from the called number; example: 7001"`
+	Protocol         string      `json:"protocol,omitzero" enum:"sip,h323" doc:"The protocol in which the customer sends calls. A customer that uses both protocols needs one gateway for each; default: sip"`
+	Note             string      `json:"note,omitzero" maxLength:"256" doc:"Free text for your own use. It has no effect on calls"`
+	Disabled         bool        `json:"disabled,omitzero" doc:"Stop new calls on this gateway. Calls in progress continue"`
+	MaxCalls         uint32      `json:"max_calls,omitzero" minimum:"0" maximum:"4294967295" doc:"The highest number of calls in progress at the same time; default: no limit"`
+	MaxCPS           uint32      `json:"max_cps,omitzero" minimum:"0" maximum:"4294967295" doc:"Reject new calls above this rate (CPS); default: 200 on each node"`
+	MaxCPSByIp       uint32      `json:"max_cps_by_ip,omitzero" minimum:"0" maximum:"4294967295" doc:"Reject new calls from one IP address above this number per second; default: no limit"`
+	TimeRules        []string    `json:"time_rules,omitzero" nullable:"false" maxItems:"8" doc:"Rules that change limits and number rules during certain hours. The first rule whose hours match applies"`
+	Routes           []string    `json:"routes,omitzero" nullable:"false" maxItems:"4096" doc:"Send calls only to these routing gateways; default: all gateways"`
+	DenyRoutes       bool        `json:"deny_routes,omitzero" doc:"Turn the list of routing gateways and gateway groups into a deny list. Calls may then use every routing gateway except the listed ones"`
+	RouteGroups      []string    `json:"route_groups,omitzero" nullable:"false" maxItems:"4096" doc:"Treat all gateways in these groups as if they were in the list of allowed routing gateways"`
+	RouteOrder       string      `json:"route_order,omitzero" doc:"The criteria by which routing gateways are sorted, most important first. Choose from \"cost\", \"asr\", \"acd\", \"pdd\", \"load\", \"prefix\", \"priority\" and \"share\". Put \"cost\" first for least-cost routing; example: cost,asr; default: prefix,priority,share (parameter ROUTE_ORDER)"`
+	SameAreaRates    string      `json:"same_area_rates,omitzero" maxLength:"64" doc:"Price calls within one area, such as intrastate calls, with this rate table"`
+	UnknownAreaRates string      `json:"unknown_area_rates,omitzero" maxLength:"64" doc:"Price a call with this rate table if its caller or callee belongs to no area"`
+	AllowTransfer    bool        `json:"allow_transfer,omitzero" doc:"Accept this gateway's requests to transfer a call (SIP REFER). The gateway's account pays for the new call"`
+	NoFastConnect    bool        `json:"no_fast_connect,omitzero" doc:"Negotiate the audio by H.245 (slow start) instead of Fast Connect. Use this if calls with this gateway connect without audio"`
+	NoTunnelling     bool        `json:"no_tunnelling,omitzero" doc:"Send H.245 messages on a separate TCP connection instead of inside the call signalling messages"`
+	G729Names        string      `json:"g729_names,omitzero" enum:"both,g729,g729a" doc:"The names under which G.729 is offered to this gateway. The audio is the same, but some gateways accept only one of the names; default: both"`
+	Media            string      `json:"media,omitzero" enum:"auto,on,off,must-on" doc:"Whether the switch relays the audio (RTP). The audio bypasses the switch only if both gateways of the call are set to \"off\", or if one is set to \"off\" and the other to \"auto\"; default: auto"`
+	RTPSource        string      `json:"rtp_source,omitzero" enum:"auto,strict,any" doc:"The addresses from which the switch accepts this device's RTP. The value \"strict\" accepts only the address in the SDP. The value \"auto\" also accepts a device behind NAT. The value \"any\" accepts the first address that sends RTP; default: auto"`
+	NAT              bool        `json:"nat,omitzero" doc:"During a call, send SIP requests to the device's source address instead of the address in its Contact header"`
 	Rules            NumberRules `json:"rules,omitzero"`
 	Profile          Profile     `json:"profile,omitzero"`
 }
@@ -841,40 +878,40 @@ func (c *Client) MappingGateways(ctx context.Context, q ObjectQuery) (List[Mappi
 	return fetch[MappingGateway](ctx, c, "/gateways/mapping", q.values())
 }
 
-// MappingGateway returns the mapping gateway of a name.
+// MappingGateway returns the mapping gateway with the given name.
 func (c *Client) MappingGateway(ctx context.Context, id string) (out MappingGateway, r Receipt, err error) {
 	r, err = c.get(ctx, "/gateways/mapping"+path(id), nil, &out)
 	return out, r, err
 }
 
-// PutMappingGateway creates the mapping gateway of a name, or replaces all its settings.
+// PutMappingGateway creates the mapping gateway with the given name, or replaces all its settings.
 func (c *Client) PutMappingGateway(ctx context.Context, id string, s MappingSettings, on ...Condition) (out MappingGateway, r Receipt, err error) {
 	r, err = c.replace(ctx, "/gateways/mapping"+path(id), s, &out, on...)
 	return out, r, err
 }
 
-// PatchMappingGateway changes some settings of the mapping gateway of a name.
+// PatchMappingGateway changes some settings of the mapping gateway with the given name.
 func (c *Client) PatchMappingGateway(ctx context.Context, id string, p Patch, on ...Condition) (out MappingGateway, r Receipt, err error) {
 	r, err = c.patch(ctx, "/gateways/mapping"+path(id), p, &out, on...)
 	return out, r, err
 }
 
-// DeleteMappingGateway removes the mapping gateway of a name, unless it is in use.
+// DeleteMappingGateway removes the mapping gateway with the given name, unless it is in use.
 func (c *Client) DeleteMappingGateway(ctx context.Context, id string) (Done, error) {
 	return c.DeleteObject(ctx, fsm.EntityNamed("mapping gateway"), id)
 }
 
 // LookupSettings is what operators decide about lookups.
 type LookupSettings struct {
-	Disabled  bool     `json:"disabled,omitzero" doc:"It has no effect"`
-	Ingresses []string `json:"ingresses,omitzero" nullable:"false" maxItems:"256" doc:"Mapping gateways whose calls are looked up; default: all, and phones"`
-	Prefixes  []string `json:"prefixes,omitzero" nullable:"false" maxItems:"4096" doc:"Prefixes of the callees that are looked up; default: all"`
-	Table     string   `json:"table,omitzero" maxLength:"64" doc:"Number table of ported numbers with their routing numbers"`
-	URL       string   `json:"url,omitzero" maxLength:"256" doc:"Server for what the table lacks: https://HOST/PATH with {callee} or {caller}, or enum://HOST/SUFFIX"`
-	Password  string   `json:"password,omitzero" writeOnly:"true" maxLength:"128" doc:"Bearer token, or what stands for {password} in the URL; never shown again"`
-	Timeout   Seconds  `json:"timeout,omitzero" minimum:"0" maximum:"2" doc:"Longest wait for the server; default: 500ms"`
-	Cache     Seconds  `json:"cache,omitzero" minimum:"0" maximum:"2678400" doc:"How long a node keeps an answer; default: an hour"`
-	Required  bool     `json:"required,omitzero" doc:"Without an answer the call is refused, and not routed as dialled"`
+	Disabled  bool     `json:"disabled,omitzero" doc:"Turn this lookup off, so that calls are routed without it"`
+	Ingresses []string `json:"ingresses,omitzero" nullable:"false" maxItems:"256" doc:"Look up only the calls from these mapping gateways; default: all mapping gateways and phones"`
+	Prefixes  []string `json:"prefixes,omitzero" nullable:"false" maxItems:"4096" doc:"Look up only called numbers that start with these prefixes; example: 1,44; default: all numbers"`
+	Table     string   `json:"table,omitzero" maxLength:"64" doc:"The number table that maps ported numbers to their routing numbers"`
+	URL       string   `json:"url,omitzero" maxLength:"256" doc:"The server to query for numbers that are not in the table. Enter an HTTPS URL that contains {callee} or {caller}, or enum://HOST/SUFFIX for an ENUM server; example: https://lrn.example.com/{callee}"`
+	Password  string   `json:"password,omitzero" writeOnly:"true" maxLength:"128" doc:"The secret for the lookup server. It is sent as a bearer token, or replaces {password} in the URL. It cannot be displayed after it is saved"`
+	Timeout   Seconds  `json:"timeout,omitzero" minimum:"0" maximum:"2" doc:"How long a call waits for the server's answer; default: 500ms"`
+	Cache     Seconds  `json:"cache,omitzero" minimum:"0" maximum:"2678400" doc:"How long a node reuses an answer before it asks again; default: 3600 s"`
+	Required  bool     `json:"required,omitzero" doc:"Reject the call if the server does not answer. Otherwise the call is routed as dialled"`
 }
 
 // Entity implements [Settings].
@@ -885,55 +922,68 @@ func (c *Client) Lookups(ctx context.Context, q ObjectQuery) (List[Lookup], erro
 	return fetch[Lookup](ctx, c, "/lookups", q.values())
 }
 
-// Lookup returns the lookup of a name.
+// Lookup returns the lookup with the given name.
 func (c *Client) Lookup(ctx context.Context, id string) (out Lookup, r Receipt, err error) {
 	r, err = c.get(ctx, "/lookups"+path(id), nil, &out)
 	return out, r, err
 }
 
-// PutLookup creates the lookup of a name, or replaces all its settings.
+// PutLookup creates the lookup with the given name, or replaces all its settings.
 func (c *Client) PutLookup(ctx context.Context, id string, s LookupSettings, on ...Condition) (out Lookup, r Receipt, err error) {
 	r, err = c.replace(ctx, "/lookups"+path(id), s, &out, on...)
 	return out, r, err
 }
 
-// PatchLookup changes some settings of the lookup of a name.
+// PatchLookup changes some settings of the lookup with the given name.
 func (c *Client) PatchLookup(ctx context.Context, id string, p Patch, on ...Condition) (out Lookup, r Receipt, err error) {
 	r, err = c.patch(ctx, "/lookups"+path(id), p, &out, on...)
 	return out, r, err
 }
 
-// DeleteLookup removes the lookup of a name, unless it is in use.
+// DeleteLookup removes the lookup with the given name, unless it is in use.
 func (c *Client) DeleteLookup(ctx context.Context, id string) (Done, error) {
 	return c.DeleteObject(ctx, fsm.EntityNamed("lookup"), id)
 }
 
 // PhoneSettings is what operators decide about phones.
 type PhoneSettings struct {
-	Account           string         `json:"account" maxLength:"64" doc:"The client that pays for its calls"`
-	RateTable         string         `json:"rate_table,omitzero" maxLength:"64" doc:"What its calls cost; default: the account's"`
-	User              string         `json:"user,omitzero" maxLength:"64" doc:"Whom it authenticates as; default: its number"`
-	Password          string         `json:"password,omitzero" writeOnly:"true" maxLength:"128" doc:"At least 8 characters, and not its number; only digests for SIP_REALM are kept"`
-	Aliases           []string       `json:"aliases,omitzero" nullable:"false" maxItems:"1000" doc:"Further numbers (DID) that ring it, and that it may show as caller"`
-	MonthlyFee        billing.Amount `json:"monthly_fee,omitzero" doc:"Charged at the start of each month"`
-	MonthlyMin        billing.Amount `json:"monthly_min,omitzero" doc:"What its calls of a whole month fall short of it is charged at the end"`
-	MonthlyMax        billing.Amount `json:"monthly_max,omitzero" doc:"Most that its calls may cost in a month, before tax; default: no limit"`
-	LockIn            bool           `json:"lock_in,omitzero" doc:"It cannot be called"`
-	LockOut           bool           `json:"lock_out,omitzero" doc:"It cannot call"`
-	MaxIn             uint32         `json:"max_in,omitzero" minimum:"0" maximum:"4294967295" doc:"Most calls to it at once; default: no limit"`
-	MaxOut            uint32         `json:"max_out,omitzero" minimum:"0" maximum:"4294967295" doc:"Most calls from it at once; default: no limit"`
-	MaxCalls          uint32         `json:"max_calls,omitzero" minimum:"0" maximum:"4294967295" doc:"Most calls of both kinds; default: no limit"`
-	MaxContacts       uint8          `json:"max_contacts,omitzero" minimum:"0" maximum:"32" doc:"Most registered contacts; default: 10"`
-	TimeRules         []string       `json:"time_rules,omitzero" nullable:"false" maxItems:"8" doc:"What is different at some hours; the first that applies counts"`
-	Routes            []string       `json:"routes,omitzero" nullable:"false" maxItems:"4096" doc:"Routing gateways that it may use; default: all"`
-	DenyRoutes        bool           `json:"deny_routes,omitzero" doc:"Routes names those that it may not use"`
-	RouteGroups       []string       `json:"route_groups,omitzero" nullable:"false" maxItems:"4096" doc:"Gateway groups whose members count as named in routes"`
-	RouteOrder        string         `json:"route_order,omitzero" doc:"Keys by which its gateways are ranked: cost, asr, acd, pdd, load, prefix, priority, share; default: ROUTE_ORDER"`
-	InboundCallerPlan []Transform    `json:"inbound_caller_plan,omitzero" nullable:"false" maxItems:"1024" doc:"How the caller is rewritten in calls to it, such as 44:0"`
-	InboundCalleePlan []Transform    `json:"inbound_callee_plan,omitzero" nullable:"false" maxItems:"1024" doc:"How the callee is rewritten in calls to it"`
-	Media             string         `json:"media,omitzero" enum:"auto,on,off,must-on" doc:"Whether RTP passes through us"`
-	Source            string         `json:"source,omitzero" enum:"auto,strict,any" doc:"Which senders of RTP are believed"`
-	NAT               bool           `json:"nat,omitzero" doc:"Requests within a dialog go to where its messages come from"`
+	Account           string         `json:"account" maxLength:"64" doc:"The customer that pays for these calls"`
+	RateTable         string         `json:"rate_table,omitzero" maxLength:"64" doc:"Price these calls with this rate table instead of the account's rate table; default: the account's rate table"`
+	User              string         `json:"user,omitzero" maxLength:"64" doc:"The user name with which the phone authenticates; example: alice; default: the phone's number"`
+	Password          string         `json:"password,omitzero" writeOnly:"true" maxLength:"128" doc:"At least 8 characters. It must not contain the user name or phone number, and cannot be displayed after it is saved"`
+	Aliases           []string       `json:"aliases,omitzero" nullable:"false" maxItems:"1000" doc:"Calls to these numbers also ring this phone, and the phone may use them as its caller ID; example: 442079460001,442079460002"`
+	MonthlyFee        billing.Amount `json:"monthly_fee,omitzero" doc:"A fee that is charged to the phone's account at the start of each month; example: 5.00"`
+	MonthlyMin        billing.Amount `json:"monthly_min,omitzero" doc:"If the phone's calls cost less than this in a full month, the shortfall is charged at the end of the month; example: 10.00"`
+	MonthlyMax        billing.Amount `json:"monthly_max,omitzero" doc:"Reject calls once the phone has spent this much in a month, before tax; example: 100.00; default: no limit"`
+	LockIn            bool           `json:"lock_in,omitzero" doc:"Reject all calls to this phone"`
+	LockOut           bool           `json:"lock_out,omitzero" doc:"Reject all calls from this phone"`
+	MaxIn             uint32         `json:"max_in,omitzero" minimum:"0" maximum:"4294967295" doc:"The highest number of concurrent calls to this phone; default: no limit"`
+	MaxOut            uint32         `json:"max_out,omitzero" minimum:"0" maximum:"4294967295" doc:"The highest number of concurrent calls from this phone; default: no limit"`
+	MaxCalls          uint32         `json:"max_calls,omitzero" minimum:"0" maximum:"4294967295" doc:"The highest number of incoming and outgoing calls together; default: no limit"`
+	MaxContacts       uint8          `json:"max_contacts,omitzero" minimum:"0" maximum:"32" doc:"How many devices may be registered for this phone at the same time; default: 10, or 1 if SS_ENDPOINT_REGISTER_REPLACE is set"`
+	TimeRules         []string       `json:"time_rules,omitzero" nullable:"false" maxItems:"8" doc:"Rules that change limits and number rules during certain hours. The first rule whose hours match applies"`
+	Routes            []string       `json:"routes,omitzero" nullable:"false" maxItems:"4096" doc:"Send calls only to these routing gateways; default: all gateways"`
+	DenyRoutes        bool           `json:"deny_routes,omitzero" doc:"Turn the list of routing gateways and gateway groups into a deny list. Calls may then use every routing gateway except the listed ones"`
+	RouteGroups       []string       `json:"route_groups,omitzero" nullable:"false" maxItems:"4096" doc:"Treat all gateways in these groups as if they were in the list of allowed routing gateways"`
+	RouteOrder        string         `json:"route_order,omitzero" doc:"The criteria by which routing gateways are sorted, most important first. Choose from \"cost\", \"asr\", \"acd\", \"pdd\", \"load\", \"prefix\", \"priority\" and \"share\". Put \"cost\" first for least-cost routing; example: cost,asr; default: prefix,priority,share (parameter ROUTE_ORDER)"`
+	InboundCallerPlan []Transform    `json:"inbound_caller_plan,omitzero" nullable:"false" maxItems:"1024" doc:"Rules that rewrite the caller number in calls to this phone; example: 44:0"`
+	InboundCalleePlan []Transform    `json:"inbound_callee_plan,omitzero" nullable:"false" maxItems:"1024" doc:"Rules that rewrite the called number in calls to this phone; example: 44:0"`
+	DoNotDisturb      bool           `json:"do_not_disturb,omitzero" doc:"The phone does not ring. Calls are handled as if the phone were busy"`
+	ForwardAlways     []string       `json:"forward_always,omitzero" nullable:"false" maxItems:"5" doc:"Forward all calls to these numbers. Enter \"voicemail\" to let the caller leave a message. The phone's account pays for forwarded calls; example: 442079460001,voicemail"`
+	ForwardBusy       []string       `json:"forward_busy,omitzero" nullable:"false" maxItems:"5" doc:"Forward calls to these numbers if the phone is busy, declines the call or is set to do not disturb; example: 442079460001,voicemail"`
+	ForwardNoAnswer   []string       `json:"forward_no_answer,omitzero" nullable:"false" maxItems:"5" doc:"Forward calls to these numbers if the phone rings and nobody answers; example: 442079460001,voicemail"`
+	ForwardOffline    []string       `json:"forward_offline,omitzero" nullable:"false" maxItems:"5" doc:"Forward calls to these numbers if the phone is not registered or cannot be reached; example: 442079460001,voicemail"`
+	ForwardAfter      Seconds        `json:"forward_after,omitzero" minimum:"0" maximum:"3162240000" doc:"How long the phone or a forwarding number rings before the call is forwarded to the next number; default: 20s"`
+	ForwardScheduled  []string       `json:"forward_scheduled,omitzero" nullable:"false" maxItems:"5" doc:"Forward all calls to these numbers during the forwarding hours; example: 442079460001,voicemail"`
+	ForwardHours      string         `json:"forward_hours,omitzero" maxLength:"256" doc:"The hours during which scheduled forwarding applies. Enter days and times, or the name of a period in the calendar; example: mon-fri 08:00-18:00"`
+	ForwardCalendar   string         `json:"forward_calendar,omitzero" maxLength:"64" doc:"The calendar that supplies the time zone, holidays and named periods; default: the system time zone, no holidays"`
+	VoicemailTo       []string       `json:"voicemail_to,omitzero" nullable:"false" maxItems:"32" doc:"Mail each voice message to these addresses, as a WAV file; example: alice@example.com"`
+	VoicemailGreeting string         `json:"voicemail_greeting,omitzero" maxLength:"64" doc:"The name of the sound that callers hear before they leave a message; example: alice; default: the built-in greeting"`
+	NoTransfer        bool           `json:"no_transfer,omitzero" doc:"Reject the phone's requests to transfer a call (SIP REFER)"`
+	ForwardOrder      string         `json:"forward_order,omitzero" enum:"in-order,random,all" doc:"The order in which the numbers of a forwarding list are called. The value \"all\" rings them together, and the first to answer gets the call. With the values \"random\" and \"all\", voicemail is tried last; default: in-order"`
+	Media             string         `json:"media,omitzero" enum:"auto,on,off,must-on" doc:"Whether the switch relays the audio (RTP). The audio bypasses the switch only if both gateways of the call are set to \"off\", or if one is set to \"off\" and the other to \"auto\"; default: auto"`
+	RTPSource         string         `json:"rtp_source,omitzero" enum:"auto,strict,any" doc:"The addresses from which the switch accepts this device's RTP. The value \"strict\" accepts only the address in the SDP. The value \"auto\" also accepts a device behind NAT. The value \"any\" accepts the first address that sends RTP; default: auto"`
+	NAT               bool           `json:"nat,omitzero" doc:"During a call, send SIP requests to the device's source address instead of the address in its Contact header"`
 	Rules             NumberRules    `json:"rules,omitzero"`
 	Profile           Profile        `json:"profile,omitzero"`
 }
@@ -946,43 +996,44 @@ func (c *Client) Phones(ctx context.Context, q ObjectQuery) (List[Phone], error)
 	return fetch[Phone](ctx, c, "/phones", q.values())
 }
 
-// Phone returns the phone of a name.
+// Phone returns the phone with the given name.
 func (c *Client) Phone(ctx context.Context, id string) (out Phone, r Receipt, err error) {
 	r, err = c.get(ctx, "/phones"+path(id), nil, &out)
 	return out, r, err
 }
 
-// PutPhone creates the phone of a name, or replaces all its settings.
+// PutPhone creates the phone with the given name, or replaces all its settings.
 func (c *Client) PutPhone(ctx context.Context, id string, s PhoneSettings, on ...Condition) (out Phone, r Receipt, err error) {
 	r, err = c.replace(ctx, "/phones"+path(id), s, &out, on...)
 	return out, r, err
 }
 
-// PatchPhone changes some settings of the phone of a name.
+// PatchPhone changes some settings of the phone with the given name.
 func (c *Client) PatchPhone(ctx context.Context, id string, p Patch, on ...Condition) (out Phone, r Receipt, err error) {
 	r, err = c.patch(ctx, "/phones"+path(id), p, &out, on...)
 	return out, r, err
 }
 
-// DeletePhone removes the phone of a name, unless it is in use.
+// DeletePhone removes the phone with the given name, unless it is in use.
 func (c *Client) DeletePhone(ctx context.Context, id string) (Done, error) {
 	return c.DeleteObject(ctx, fsm.EntityNamed("phone"), id)
 }
 
 // PackageSettings is what operators decide about packages.
 type PackageSettings struct {
-	Name      string         `json:"name,omitzero" maxLength:"64" doc:"Name for people"`
-	Currency  string         `json:"currency" maxLength:"64" doc:"Currency (ISO 4217) of the accounts that can buy it"`
-	Price     billing.Amount `json:"price,omitzero" doc:"Price of one purchase, or rent of one period; default: a gift"`
-	Time      Seconds        `json:"time,omitzero" minimum:"1" maximum:"360000000" doc:"Talk time of one purchase or period, in whole seconds"`
-	Prefixes  []string       `json:"prefixes,omitzero" nullable:"false" maxItems:"4096" doc:"Callees that it is for; default: all"`
-	Validity  Seconds        `json:"validity,omitzero" minimum:"0" maximum:"3162240000" doc:"Time from the purchase in which it has to be used; default: no end"`
-	Priority  int32          `json:"priority,omitzero" minimum:"-2147483648" maximum:"2147483647" doc:"Smaller is used first; then what ends first, then what was bought first"`
-	Hours     string         `json:"hours,omitzero" maxLength:"256" doc:"When its talk time may be used, such as mon-fri 18:00-08:00; sat,sun; default: always"`
-	Period    string         `json:"period,omitzero" enum:"once,day,month,year" doc:"How often a subscription pays the price and gets time and gift anew"`
-	Gift      billing.Amount `json:"gift,omitzero" doc:"Money for calls in each period; what is not used lapses"`
-	MinSpend  billing.Amount `json:"min_spend,omitzero" doc:"What the calls of a period fall short of it is charged at its end"`
-	RateTable string         `json:"rate_table,omitzero" maxLength:"64" doc:"Prices that go before the subscriber's own, where it has one for the number"`
+	Name      string         `json:"name,omitzero" maxLength:"64" doc:"The name of the package that customers see"`
+	Currency  string         `json:"currency" maxLength:"64" doc:"Only accounts in this ISO 4217 currency can buy the package; example: USD"`
+	Price     billing.Amount `json:"price,omitzero" doc:"The price of one purchase, or the fee for one subscription period; example: 9.90; default: 0"`
+	Time      Seconds        `json:"time,omitzero" minimum:"1" maximum:"360000000" doc:"The talk time that one purchase or one period includes"`
+	Prefixes  []string       `json:"prefixes,omitzero" nullable:"false" maxItems:"4096" doc:"The talk time can be used for numbers that start with these prefixes; example: 44,49; default: all numbers"`
+	Validity  Seconds        `json:"validity,omitzero" minimum:"0" maximum:"3162240000" doc:"Unused talk time expires this long after the purchase; default: no expiry"`
+	Priority  int32          `json:"priority,omitzero" minimum:"-2147483648" maximum:"2147483647" doc:"Packages with a lower number are used first. If the numbers are equal, the package that expires first is used, and then the oldest purchase; default: 0"`
+	Hours     string         `json:"hours,omitzero" maxLength:"256" doc:"The talk time can be used only during these hours of the week; example: mon-fri 18:00-08:00; sat,sun; default: always"`
+	Increment Seconds        `json:"increment,omitzero" minimum:"1" maximum:"3600" doc:"Talk time is deducted from the package in steps of this length. With steps of 60 seconds, every started minute counts in full; default: 1 s"`
+	Period    string         `json:"period,omitzero" enum:"once,day,month,year" doc:"How often a subscription is charged and receives new talk time and call credit; default: once"`
+	Gift      billing.Amount `json:"gift,omitzero" doc:"Money that the subscriber receives in each period and can spend only on calls. Unused credit expires at the end of the period; example: 5.00"`
+	MinSpend  billing.Amount `json:"min_spend,omitzero" doc:"If the calls of a period cost less than this, the shortfall is charged at the end of the period; example: 20.00"`
+	RateTable string         `json:"rate_table,omitzero" maxLength:"64" doc:"Subscribers pay the prices in this rate table for the numbers that it covers. Calls to other numbers are priced by the subscriber's usual rate table"`
 }
 
 // Entity implements [Settings].
@@ -993,38 +1044,38 @@ func (c *Client) Packages(ctx context.Context, q ObjectQuery) (List[Package], er
 	return fetch[Package](ctx, c, "/packages", q.values())
 }
 
-// Package returns the package of a name.
+// Package returns the package with the given name.
 func (c *Client) Package(ctx context.Context, id string) (out Package, r Receipt, err error) {
 	r, err = c.get(ctx, "/packages"+path(id), nil, &out)
 	return out, r, err
 }
 
-// PutPackage creates the package of a name, or replaces all its settings.
+// PutPackage creates the package with the given name, or replaces all its settings.
 func (c *Client) PutPackage(ctx context.Context, id string, s PackageSettings, on ...Condition) (out Package, r Receipt, err error) {
 	r, err = c.replace(ctx, "/packages"+path(id), s, &out, on...)
 	return out, r, err
 }
 
-// PatchPackage changes some settings of the package of a name.
+// PatchPackage changes some settings of the package with the given name.
 func (c *Client) PatchPackage(ctx context.Context, id string, p Patch, on ...Condition) (out Package, r Receipt, err error) {
 	r, err = c.patch(ctx, "/packages"+path(id), p, &out, on...)
 	return out, r, err
 }
 
-// DeletePackage removes the package of a name, unless it is in use.
+// DeletePackage removes the package with the given name, unless it is in use.
 func (c *Client) DeletePackage(ctx context.Context, id string) (Done, error) {
 	return c.DeleteObject(ctx, fsm.EntityNamed("package"), id)
 }
 
 // SubscriptionSettings is what operators decide about subscriptions.
 type SubscriptionSettings struct {
-	Account  string          `json:"account" maxLength:"64" doc:"The client that pays the rent"`
-	Package  string          `json:"package" maxLength:"64" doc:"What it rents"`
-	Start    Time            `json:"start,omitzero" doc:"The first period begins then, but never in the past; default: at once"`
-	Until    Time            `json:"until,omitzero" doc:"No period begins from then on; one that is paid for runs to its end; default: no end"`
-	Priority int32           `json:"priority,omitzero" minimum:"-2147483648" maximum:"2147483647" doc:"Prices, gift money and talk time of the smaller are used first"`
-	Discount billing.Percent `json:"discount,omitzero" doc:"Percent off the rent"`
-	Unpaid   string          `json:"unpaid,omitzero" enum:"wait,skip,cancel" doc:"When the rent cannot be paid: wait for money, skip the period, or cancel"`
+	Account  string          `json:"account" maxLength:"64" doc:"The customer that pays for the subscription"`
+	Package  string          `json:"package" maxLength:"64" doc:"The package that is renewed each period"`
+	Start    Time            `json:"start,omitzero" doc:"The first period starts at this time. A time in the past means now; example: 2030-01-01; default: immediately"`
+	Until    Time            `json:"until,omitzero" doc:"No new period starts after this time. A period that is already paid for runs to its end; example: 2030-12-31; default: never"`
+	Priority int32           `json:"priority,omitzero" minimum:"-2147483648" maximum:"2147483647" doc:"If a customer has several subscriptions, the one with the lowest priority number is used first for rates, call credit and talk time; default: 0"`
+	Discount billing.Percent `json:"discount,omitzero" doc:"Reduces the fee of each period by this percentage; example: 10"`
+	Unpaid   string          `json:"unpaid,omitzero" enum:"wait,skip,cancel" doc:"What happens when the account cannot pay for the next period; default: wait"`
 }
 
 // Entity implements [Settings].
@@ -1035,46 +1086,47 @@ func (c *Client) Subscriptions(ctx context.Context, q ObjectQuery) (List[Subscri
 	return fetch[Subscription](ctx, c, "/subscriptions", q.values())
 }
 
-// Subscription returns the subscription of a name.
+// Subscription returns the subscription with the given name.
 func (c *Client) Subscription(ctx context.Context, id string) (out Subscription, r Receipt, err error) {
 	r, err = c.get(ctx, "/subscriptions"+path(id), nil, &out)
 	return out, r, err
 }
 
-// PutSubscription creates the subscription of a name, or replaces all its settings.
+// PutSubscription creates the subscription with the given name, or replaces all its settings.
 func (c *Client) PutSubscription(ctx context.Context, id string, s SubscriptionSettings, on ...Condition) (out Subscription, r Receipt, err error) {
 	r, err = c.replace(ctx, "/subscriptions"+path(id), s, &out, on...)
 	return out, r, err
 }
 
-// PatchSubscription changes some settings of the subscription of a name.
+// PatchSubscription changes some settings of the subscription with the given name.
 func (c *Client) PatchSubscription(ctx context.Context, id string, p Patch, on ...Condition) (out Subscription, r Receipt, err error) {
 	r, err = c.patch(ctx, "/subscriptions"+path(id), p, &out, on...)
 	return out, r, err
 }
 
-// DeleteSubscription removes the subscription of a name, unless it is in use.
+// DeleteSubscription removes the subscription with the given name, unless it is in use.
 func (c *Client) DeleteSubscription(ctx context.Context, id string) (Done, error) {
 	return c.DeleteObject(ctx, fsm.EntityNamed("subscription"), id)
 }
 
 // SinkSettings is what operators decide about sinks.
 type SinkSettings struct {
-	Type     string   `json:"type" enum:"file,postgres,clickhouse,webhook,radius,nats,otlp,events,hep" doc:"What it is; events is a webhook for events, otlp gets traces, hep gets SIP messages"`
-	URL      string   `json:"url,omitzero" maxLength:"256" doc:"Where it is, such as postgres://db.example.com/billing; without a password"`
-	Username string   `json:"username,omitzero" maxLength:"64" doc:"User at the target"`
-	Password string   `json:"password,omitzero" writeOnly:"true" maxLength:"128" doc:"Password, token, shared secret or signing key; never shown again"`
-	Node     string   `json:"node,omitzero" maxLength:"64" doc:"The only node that delivers; files need one; default: any"`
-	Paused   bool     `json:"paused,omitzero" doc:"Nothing is sent; CDRs wait"`
-	Note     string   `json:"note,omitzero" maxLength:"256" doc:"Free text for people"`
-	Table    string   `json:"table,omitzero" maxLength:"48" doc:"Table in PostgreSQL or ClickHouse; created if it is not there; default: tandem_cdr"`
-	Subject  string   `json:"subject,omitzero" maxLength:"64" doc:"Subject in NATS JetStream; default: tandem.cdr"`
-	Format   string   `json:"format,omitzero" enum:"csv,jsonl,pipe" doc:"Format of the hourly files; default: csv"`
-	Backfill bool     `json:"backfill,omitzero" doc:"A new sink begins with the oldest CDR that is kept, not with the next one"`
-	Accounts []string `json:"accounts,omitzero" nullable:"false" maxItems:"256" doc:"Only what concerns these accounts; default: all"`
-	Answered bool     `json:"answered,omitzero" doc:"Only CDRs of answered calls"`
-	Slow     Seconds  `json:"slow,omitzero" minimum:"0" maximum:"3162240000" doc:"Calls with this post-dial delay or more are traced, besides failed ones; default: 5s"`
-	Topics   []string `json:"topics,omitzero" nullable:"false" maxItems:"5" enum:"call,balance,charge,phone,alarm" doc:"Only events of these topics; default: all"`
+	Type     string   `json:"type" enum:"file,postgres,clickhouse,webhook,radius,nats,otlp,events,hep,audit,s3" doc:"The kind of target system. Most types receive CDRs, but five receive other data: \"events\" (events, by webhook), \"audit\" (the audit trail, by webhook), \"otlp\" (call traces), \"hep\" (SIP messages) and \"s3\" (recordings)"`
+	URL      string   `json:"url,omitzero" maxLength:"256" doc:"The address of the target system, without a password; example: postgres://db.example.com/billing"`
+	Username string   `json:"username,omitzero" maxLength:"64" doc:"The user name for signing in to the target system"`
+	Password string   `json:"password,omitzero" writeOnly:"true" maxLength:"128" doc:"The password, token, shared secret or signing key. It cannot be displayed after it is saved"`
+	Node     string   `json:"node,omitzero" maxLength:"64" doc:"Send the data only from this node. Required if the sink's type is \"file\": the files are then written on this node; example: n1; default: any node"`
+	Paused   bool     `json:"paused,omitzero" doc:"Send nothing for now. CDRs are kept and sent after the pause"`
+	Note     string   `json:"note,omitzero" maxLength:"256" doc:"Free text for your own use. It has no effect on calls"`
+	Table    string   `json:"table,omitzero" maxLength:"48" doc:"The table that receives the CDRs. It is created if it does not exist; example: cdrs; default: tandem_cdr"`
+	Subject  string   `json:"subject,omitzero" maxLength:"64" doc:"The JetStream subject under which CDRs are published; example: billing.cdr; default: tandem.cdr"`
+	Format   string   `json:"format,omitzero" enum:"csv,jsonl,pipe" doc:"The format of the hourly CDR files; default: csv"`
+	Region   string   `json:"region,omitzero" maxLength:"64" doc:"The region of the S3 bucket. Requests are signed for this region; example: eu-central-1; default: us-east-1"`
+	Backfill bool     `json:"backfill,omitzero" doc:"When the sink is created, first send the CDRs that are already stored. If the sink's type is \"audit\", it first sends the last 20,000 changes in the audit trail"`
+	Accounts []string `json:"accounts,omitzero" nullable:"false" maxItems:"256" doc:"Send only data about these accounts; default: all accounts"`
+	Answered bool     `json:"answered,omitzero" doc:"Do not send the CDRs of unanswered calls"`
+	Slow     Seconds  `json:"slow,omitzero" minimum:"0" maximum:"3162240000" doc:"Also trace calls whose post-dial delay is at least this long. Failed calls are always traced; default: 5s"`
+	Topics   []string `json:"topics,omitzero" nullable:"false" maxItems:"5" enum:"call,balance,charge,phone,alarm" doc:"Send only events with these topics; default: all topics"`
 }
 
 // Entity implements [Settings].
@@ -1085,39 +1137,269 @@ func (c *Client) Sinks(ctx context.Context, q ObjectQuery) (List[Sink], error) {
 	return fetch[Sink](ctx, c, "/sinks", q.values())
 }
 
-// Sink returns the sink of a name.
+// Sink returns the sink with the given name.
 func (c *Client) Sink(ctx context.Context, id string) (out Sink, r Receipt, err error) {
 	r, err = c.get(ctx, "/sinks"+path(id), nil, &out)
 	return out, r, err
 }
 
-// PutSink creates the sink of a name, or replaces all its settings.
+// PutSink creates the sink with the given name, or replaces all its settings.
 func (c *Client) PutSink(ctx context.Context, id string, s SinkSettings, on ...Condition) (out Sink, r Receipt, err error) {
 	r, err = c.replace(ctx, "/sinks"+path(id), s, &out, on...)
 	return out, r, err
 }
 
-// PatchSink changes some settings of the sink of a name.
+// PatchSink changes some settings of the sink with the given name.
 func (c *Client) PatchSink(ctx context.Context, id string, p Patch, on ...Condition) (out Sink, r Receipt, err error) {
 	r, err = c.patch(ctx, "/sinks"+path(id), p, &out, on...)
 	return out, r, err
 }
 
-// DeleteSink removes the sink of a name, unless it is in use.
+// DeleteSink removes the sink with the given name, unless it is in use.
 func (c *Client) DeleteSink(ctx context.Context, id string) (Done, error) {
 	return c.DeleteObject(ctx, fsm.EntityNamed("sink"), id)
 }
 
+// MenuStep is a value of "steps".
+type MenuStep struct {
+	Name    string  `json:"name" maxLength:"64" doc:"The name by which other steps refer to this step. If this step is named choice, later steps can use {choice} to insert the digits or the HTTP response that it received; example: choice"`
+	Action  string  `json:"action" enum:"play,collect,branch,ask,dial,hangup,card,balance,topup,echo" doc:"What the step does"`
+	Say     string  `json:"say,omitzero" maxLength:"160" doc:"The prompts or uploaded sounds that the step plays first, separated by spaces; example: welcome enter-number"`
+	Value   string  `json:"value,omitzero" maxLength:"256" doc:"The meaning depends on the step's action. For \"branch\", enter which keys lead to which step, such as 1=sales 2=support. For \"ask\", enter the URL to request. For \"dial\", enter the number to call; example: 1=sales 2=support"`
+	Next    string  `json:"next,omitzero" maxLength:"64" doc:"The step that follows if this step succeeds; example: choice; default: the following step"`
+	Else    string  `json:"else,omitzero" maxLength:"64" doc:"The step that follows if this step fails or times out. A \"branch\" step also continues there if the caller's input matches none of its choices; example: choice; default: ask again or hang up"`
+	Digits  uint8   `json:"digits,omitzero" minimum:"0" maximum:"63" doc:"In a step that collects digits, stop reading keys after this many digits. The caller can finish earlier by pressing #; default: until the # key"`
+	Timeout Seconds `json:"timeout,omitzero" minimum:"0" maximum:"600" doc:"How long the step waits for each key press (default 6 s) or for an HTTP response (default 2 s). If the step's action is \"echo\", this is the length of the echo test (default 300 s)"`
+	Tries   uint8   `json:"tries,omitzero" minimum:"0" maximum:"20" doc:"How many times a caller may reach this step before the switch hangs up. This prevents endless loops; default: 3"`
+	Secret  bool    `json:"secret,omitzero" doc:"Treat the collected digits as a secret, such as a PIN. They do not appear in events, and are erased after the menu's next HTTP request"`
+}
+
+// MenuSettings is what operators decide about menus.
+type MenuSettings struct {
+	Steps   []MenuStep `json:"steps" nullable:"false" maxItems:"64" doc:"The steps of the menu. A call begins at the first step; example: hello|play|welcome,bye|hangup|goodbye"`
+	Account string     `json:"account,omitzero" maxLength:"64" doc:"The customer account that pays for calls that the menu places. If the caller has signed in with a calling card, the card pays instead"`
+	Memo    string     `json:"memo,omitzero" maxLength:"256" doc:"Free text for your own use. It has no effect on calls"`
+}
+
+// Entity implements [Settings].
+func (MenuSettings) Entity() *core.Entity { return fsm.EntityNamed("menu") }
+
+// Menus returns a page of menus in the order of their names.
+func (c *Client) Menus(ctx context.Context, q ObjectQuery) (List[Menu], error) {
+	return fetch[Menu](ctx, c, "/menus", q.values())
+}
+
+// Menu returns the menu with the given name.
+func (c *Client) Menu(ctx context.Context, id string) (out Menu, r Receipt, err error) {
+	r, err = c.get(ctx, "/menus"+path(id), nil, &out)
+	return out, r, err
+}
+
+// PutMenu creates the menu with the given name, or replaces all its settings.
+func (c *Client) PutMenu(ctx context.Context, id string, s MenuSettings, on ...Condition) (out Menu, r Receipt, err error) {
+	r, err = c.replace(ctx, "/menus"+path(id), s, &out, on...)
+	return out, r, err
+}
+
+// PatchMenu changes some settings of the menu with the given name.
+func (c *Client) PatchMenu(ctx context.Context, id string, p Patch, on ...Condition) (out Menu, r Receipt, err error) {
+	r, err = c.patch(ctx, "/menus"+path(id), p, &out, on...)
+	return out, r, err
+}
+
+// DeleteMenu removes the menu with the given name, unless it is in use.
+func (c *Client) DeleteMenu(ctx context.Context, id string) (Done, error) {
+	return c.DeleteObject(ctx, fsm.EntityNamed("menu"), id)
+}
+
+// AccessNumberSettings is what operators decide about access numbers.
+type AccessNumberSettings struct {
+	Service     string `json:"service" enum:"menu,cards,callback,echo" doc:"The service that answers calls to this number: a voice menu, calling cards, a callback or an echo test"`
+	Menu        string `json:"menu,omitzero" maxLength:"64" doc:"The voice menu that callers hear. The calling card, callback and echo test services each have a built-in menu, which is used if you leave this empty"`
+	Language    string `json:"language,omitzero" maxLength:"64" doc:"Play the prompts that were uploaded for this language; example: de; default: en"`
+	Free        bool   `json:"free,omitzero" doc:"Never charge calls to this number. Otherwise a call is charged if the caller's rate table has a rate for the number"`
+	ExitPrefix  string `json:"exit_prefix,omitzero" maxLength:"63" doc:"Remove this international prefix from the start of the numbers that the menu dials; example: 00"`
+	FirstPayer  string `json:"first_payer,omitzero" maxLength:"64" doc:"In a callback, the customer account that pays for the first call, from the switch to the caller; default: the caller's card or account"`
+	SecondPayer string `json:"second_payer,omitzero" maxLength:"64" doc:"In a callback, the switch calls the caller back, and the caller then dials a destination. This customer account pays for the call to that destination; default: the caller's card or account"`
+	Memo        string `json:"memo,omitzero" maxLength:"256" doc:"Free text for your own use. It has no effect on calls"`
+}
+
+// Entity implements [Settings].
+func (AccessNumberSettings) Entity() *core.Entity { return fsm.EntityNamed("access number") }
+
+// AccessNumbers returns a page of access numbers in the order of their names.
+func (c *Client) AccessNumbers(ctx context.Context, q ObjectQuery) (List[AccessNumber], error) {
+	return fetch[AccessNumber](ctx, c, "/access-numbers", q.values())
+}
+
+// AccessNumber returns the access number with the given name.
+func (c *Client) AccessNumber(ctx context.Context, id string) (out AccessNumber, r Receipt, err error) {
+	r, err = c.get(ctx, "/access-numbers"+path(id), nil, &out)
+	return out, r, err
+}
+
+// PutAccessNumber creates the access number with the given name, or replaces all its settings.
+func (c *Client) PutAccessNumber(ctx context.Context, id string, s AccessNumberSettings, on ...Condition) (out AccessNumber, r Receipt, err error) {
+	r, err = c.replace(ctx, "/access-numbers"+path(id), s, &out, on...)
+	return out, r, err
+}
+
+// PatchAccessNumber changes some settings of the access number with the given name.
+func (c *Client) PatchAccessNumber(ctx context.Context, id string, p Patch, on ...Condition) (out AccessNumber, r Receipt, err error) {
+	r, err = c.patch(ctx, "/access-numbers"+path(id), p, &out, on...)
+	return out, r, err
+}
+
+// DeleteAccessNumber removes the access number with the given name, unless it is in use.
+func (c *Client) DeleteAccessNumber(ctx context.Context, id string) (Done, error) {
+	return c.DeleteObject(ctx, fsm.EntityNamed("access number"), id)
+}
+
+// CardBatchSettings is what operators decide about card batches.
+type CardBatchSettings struct {
+	Value       billing.Amount `json:"value" doc:"The money on each new card. It cannot be changed after cards have been generated; example: 10.00"`
+	Currency    string         `json:"currency" maxLength:"64" doc:"The ISO 4217 currency of the cards. The rate table must use the same currency; example: USD"`
+	RateTable   string         `json:"rate_table" maxLength:"64" doc:"The rate table that prices calls made with these cards. A change applies only to cards that have not been used yet"`
+	Expiry      Time           `json:"expiry,omitzero" doc:"No card of the batch can be used after this time; example: 2030-01-01; default: never"`
+	Validity    Seconds        `json:"validity,omitzero" minimum:"0" maximum:"3162240000" doc:"A card expires this long after its first use; default: no limit"`
+	MaxCalls    uint32         `json:"max_calls,omitzero" minimum:"0" maximum:"4294967295" doc:"The highest number of calls that one card may have at the same time; default: no limit"`
+	AllowCallee []string       `json:"allow_callee,omitzero" nullable:"false" maxItems:"4096" doc:"Accept only calls to numbers that start with one of these prefixes; example: 44,49; default: all numbers"`
+	BlockCallee []string       `json:"block_callee,omitzero" nullable:"false" maxItems:"4096" doc:"Reject calls to numbers that start with one of these prefixes; example: 4470,449"`
+	Memo        string         `json:"memo,omitzero" maxLength:"256" doc:"Free text for your own use. It has no effect on calls"`
+}
+
+// Entity implements [Settings].
+func (CardBatchSettings) Entity() *core.Entity { return fsm.EntityNamed("card batch") }
+
+// CardBatches returns a page of card batches in the order of their names.
+func (c *Client) CardBatches(ctx context.Context, q ObjectQuery) (List[CardBatch], error) {
+	return fetch[CardBatch](ctx, c, "/card-batches", q.values())
+}
+
+// CardBatch returns the card batch with the given name.
+func (c *Client) CardBatch(ctx context.Context, id string) (out CardBatch, r Receipt, err error) {
+	r, err = c.get(ctx, "/card-batches"+path(id), nil, &out)
+	return out, r, err
+}
+
+// PutCardBatch creates the card batch with the given name, or replaces all its settings.
+func (c *Client) PutCardBatch(ctx context.Context, id string, s CardBatchSettings, on ...Condition) (out CardBatch, r Receipt, err error) {
+	r, err = c.replace(ctx, "/card-batches"+path(id), s, &out, on...)
+	return out, r, err
+}
+
+// PatchCardBatch changes some settings of the card batch with the given name.
+func (c *Client) PatchCardBatch(ctx context.Context, id string, p Patch, on ...Condition) (out CardBatch, r Receipt, err error) {
+	r, err = c.patch(ctx, "/card-batches"+path(id), p, &out, on...)
+	return out, r, err
+}
+
+// DeleteCardBatch removes the card batch with the given name, unless it is in use.
+func (c *Client) DeleteCardBatch(ctx context.Context, id string) (Done, error) {
+	return c.DeleteObject(ctx, fsm.EntityNamed("card batch"), id)
+}
+
+// BoundNumberSettings is what operators decide about bound numbers.
+type BoundNumberSettings struct {
+	Account string `json:"account,omitzero" maxLength:"64" doc:"The customer account that pays for this caller's calls. Leave empty if a card pays"`
+	Card    string `json:"card,omitzero" maxLength:"64" doc:"The ID of the active calling card that pays for this caller's calls. Entering a card here counts as its first use, which starts its validity period; example: spring-00017"`
+	Memo    string `json:"memo,omitzero" maxLength:"256" doc:"Free text for your own use. It has no effect on calls"`
+}
+
+// Entity implements [Settings].
+func (BoundNumberSettings) Entity() *core.Entity { return fsm.EntityNamed("bound number") }
+
+// BoundNumbers returns a page of bound numbers in the order of their names.
+func (c *Client) BoundNumbers(ctx context.Context, q ObjectQuery) (List[BoundNumber], error) {
+	return fetch[BoundNumber](ctx, c, "/bound-numbers", q.values())
+}
+
+// BoundNumber returns the bound number with the given name.
+func (c *Client) BoundNumber(ctx context.Context, id string) (out BoundNumber, r Receipt, err error) {
+	r, err = c.get(ctx, "/bound-numbers"+path(id), nil, &out)
+	return out, r, err
+}
+
+// PutBoundNumber creates the bound number with the given name, or replaces all its settings.
+func (c *Client) PutBoundNumber(ctx context.Context, id string, s BoundNumberSettings, on ...Condition) (out BoundNumber, r Receipt, err error) {
+	r, err = c.replace(ctx, "/bound-numbers"+path(id), s, &out, on...)
+	return out, r, err
+}
+
+// PatchBoundNumber changes some settings of the bound number with the given name.
+func (c *Client) PatchBoundNumber(ctx context.Context, id string, p Patch, on ...Condition) (out BoundNumber, r Receipt, err error) {
+	r, err = c.patch(ctx, "/bound-numbers"+path(id), p, &out, on...)
+	return out, r, err
+}
+
+// DeleteBoundNumber removes the bound number with the given name, unless it is in use.
+func (c *Client) DeleteBoundNumber(ctx context.Context, id string) (Done, error) {
+	return c.DeleteObject(ctx, fsm.EntityNamed("bound number"), id)
+}
+
+// RoleSettings is what operators decide about roles.
+type RoleSettings struct {
+	Accounts   string `json:"accounts,omitzero" enum:"none,view,edit" doc:"Customers, carriers and resellers, with their balances, credit limits, packages and subscriptions; default: none"`
+	Payments   string `json:"payments,omitzero" enum:"none,view,edit" doc:"Payments, adjustments, package purchases and the ledger; default: none"`
+	Rates      string `json:"rates,omitzero" enum:"none,view,edit" doc:"Buying and selling rate tables, calendars and exchange rates; default: none"`
+	Gateways   string `json:"gateways,omitzero" enum:"none,view,edit" doc:"Gateways, gateway groups and time rules. Editing includes SIP passwords and the account that pays; default: none"`
+	Phones     string `json:"phones,omitzero" enum:"none,view,edit" doc:"Phones and their registrations. Editing includes SIP passwords and the account that pays; default: none"`
+	Numbers    string `json:"numbers,omitzero" enum:"none,view,edit" doc:"Number lists, number groups, number tables and areas, including emergency numbers; default: none"`
+	Fraud      string `json:"fraud,omitzero" enum:"none,view,edit" doc:"The blacklist, fraud rules, fraud incidents and network lists; default: none"`
+	Calls      string `json:"calls,omitzero" enum:"none,view,edit" doc:"Live calls, SIP traces and sounds. Placing or transferring a call also needs the right to edit payments; default: none"`
+	Cdrs       string `json:"cdrs,omitzero" enum:"none,view" doc:"Searching and exporting CDRs, which include charges and costs; default: none"`
+	Reports    string `json:"reports,omitzero" enum:"none,view,edit" doc:"Charts and reports, which include revenue and costs. Editing covers report schedules and letterheads; default: none"`
+	Alarms     string `json:"alarms,omitzero" enum:"none,view,edit" doc:"Alarms and alarm rules. Editing includes acknowledging alarms and testing channels; default: none"`
+	Parameters string `json:"parameters,omitzero" enum:"none,view,edit" doc:"The parameters that apply to the whole cluster, including how long CDRs are kept; default: none"`
+	Nodes      string `json:"nodes,omitzero" enum:"none,view,edit" doc:"The state of the nodes. Editing covers draining a node and changing the leader; default: none"`
+	Users      string `json:"users,omitzero" enum:"none,view,edit" doc:"Users and their sessions. Editing is limited to users who have no more rights than this role; default: none"`
+	Audit      string `json:"audit,omitzero" enum:"none,view" doc:"The history of changes to everything that this role can view; default: none"`
+}
+
+// Entity implements [Settings].
+func (RoleSettings) Entity() *core.Entity { return fsm.EntityNamed("role") }
+
+// Roles returns a page of roles in the order of their names.
+func (c *Client) Roles(ctx context.Context, q ObjectQuery) (List[Role], error) {
+	return fetch[Role](ctx, c, "/roles", q.values())
+}
+
+// Role returns the role with the given name.
+func (c *Client) Role(ctx context.Context, id string) (out Role, r Receipt, err error) {
+	r, err = c.get(ctx, "/roles"+path(id), nil, &out)
+	return out, r, err
+}
+
+// PutRole creates the role with the given name, or replaces all its settings.
+func (c *Client) PutRole(ctx context.Context, id string, s RoleSettings, on ...Condition) (out Role, r Receipt, err error) {
+	r, err = c.replace(ctx, "/roles"+path(id), s, &out, on...)
+	return out, r, err
+}
+
+// PatchRole changes some settings of the role with the given name.
+func (c *Client) PatchRole(ctx context.Context, id string, p Patch, on ...Condition) (out Role, r Receipt, err error) {
+	r, err = c.patch(ctx, "/roles"+path(id), p, &out, on...)
+	return out, r, err
+}
+
+// DeleteRole removes the role with the given name, unless it is in use.
+func (c *Client) DeleteRole(ctx context.Context, id string) (Done, error) {
+	return c.DeleteObject(ctx, fsm.EntityNamed("role"), id)
+}
+
 // UserSettings is what operators decide about users.
 type UserSettings struct {
-	Name         string   `json:"name,omitzero" maxLength:"64" doc:"Full name"`
-	Role         string   `json:"role" enum:"viewer,auditor,operator,billing,routing,chaos,admin,portal,agent" doc:"What the user may do; portal: see one account and nothing else; agent: manage the customers of one"`
-	Account      string   `json:"account,omitzero" maxLength:"64" doc:"With the role portal or agent: the customer, carrier or agent that the user belongs to"`
-	Password     string   `json:"password,omitzero" writeOnly:"true" maxLength:"128" doc:"At least 12 characters; a new one ends the user's sessions"`
+	Name         string   `json:"name,omitzero" maxLength:"64" doc:"The name of the person who uses this login"`
+	Role         string   `json:"role" enum:"viewer,auditor,operator,billing,routing,chaos,admin,custom,portal,agent" doc:"The role decides what the user may do. A portal user sees only one account, and a reseller user manages the customers of one reseller"`
+	Account      string   `json:"account,omitzero" maxLength:"64" doc:"The customer, carrier or reseller that the user works for. Only for portal users and reseller users"`
+	Password     string   `json:"password,omitzero" writeOnly:"true" maxLength:"128" doc:"At least 12 characters. Changing the password ends the user's sessions"`
 	Disabled     bool     `json:"disabled,omitzero" doc:"The user cannot sign in"`
-	Networks     []string `json:"networks,omitzero" nullable:"false" maxItems:"32" doc:"Addresses or networks that the user may come from; default: anywhere"`
-	IdleLimit    Seconds  `json:"idle_limit,omitzero" minimum:"300" maximum:"2592000" doc:"A session ends after so long without a key or a click; default: 30m"`
-	SessionLimit Seconds  `json:"session_limit,omitzero" minimum:"300" maximum:"2592000" doc:"A session ends after so long in any case; default: 12h"`
+	CustomRole   string   `json:"custom_role,omitzero" maxLength:"64" doc:"The custom role that defines what the user can view and edit. Required if the access role is set to \"custom\""`
+	Email        string   `json:"email,omitzero" maxLength:"256" doc:"If the user forgets the password, a reset link is sent to this address; example: olga@example.com; default: the user name, if it is an email address"`
+	Networks     []string `json:"networks,omitzero" nullable:"false" maxItems:"32" doc:"The user can sign in only from these addresses or networks; example: 203.0.113.0/24; default: any address"`
+	IdleLimit    Seconds  `json:"idle_limit,omitzero" minimum:"300" maximum:"2592000" doc:"Sign the user out after this long without a key press or click; default: 30m"`
+	SessionLimit Seconds  `json:"session_limit,omitzero" minimum:"300" maximum:"2592000" doc:"Sign the user out after this long, even if the user is active; default: 12h"`
+	MayListen    bool     `json:"may_listen,omitzero" doc:"Allow playing and downloading recordings, and listening to live calls. No role includes this permission. It has no effect for portal users and resellers"`
 }
 
 // Entity implements [Settings].
@@ -1128,35 +1410,35 @@ func (c *Client) Users(ctx context.Context, q ObjectQuery) (List[User], error) {
 	return fetch[User](ctx, c, "/users", q.values())
 }
 
-// User returns the user of a name.
+// User returns the user with the given name.
 func (c *Client) User(ctx context.Context, id string) (out User, r Receipt, err error) {
 	r, err = c.get(ctx, "/users"+path(id), nil, &out)
 	return out, r, err
 }
 
-// PutUser creates the user of a name, or replaces all its settings.
+// PutUser creates the user with the given name, or replaces all its settings.
 func (c *Client) PutUser(ctx context.Context, id string, s UserSettings, on ...Condition) (out User, r Receipt, err error) {
 	r, err = c.replace(ctx, "/users"+path(id), s, &out, on...)
 	return out, r, err
 }
 
-// PatchUser changes some settings of the user of a name.
+// PatchUser changes some settings of the user with the given name.
 func (c *Client) PatchUser(ctx context.Context, id string, p Patch, on ...Condition) (out User, r Receipt, err error) {
 	r, err = c.patch(ctx, "/users"+path(id), p, &out, on...)
 	return out, r, err
 }
 
-// DeleteUser removes the user of a name, unless it is in use.
+// DeleteUser removes the user with the given name, unless it is in use.
 func (c *Client) DeleteUser(ctx context.Context, id string) (Done, error) {
 	return c.DeleteObject(ctx, fsm.EntityNamed("user"), id)
 }
 
 // LetterheadSettings is what operators decide about letterheads.
 type LetterheadSettings struct {
-	Name    string `json:"name" maxLength:"64" doc:"Name of the company"`
-	Address string `json:"address,omitzero" maxLength:"256" doc:"Postal address, with semicolons between its lines"`
-	Footer  string `json:"footer,omitzero" maxLength:"256" doc:"Text at the foot of each page, such as tax number and bank account"`
-	Logo    string `json:"logo,omitzero" maxLength:"131072" doc:"A PNG or JPEG file in base64"`
+	Name    string `json:"name" maxLength:"64" doc:"Printed as the sender of statements"`
+	Address string `json:"address,omitzero" maxLength:"256" doc:"Printed on statements. Separate the lines with semicolons; example: 1 High Street; London"`
+	Footer  string `json:"footer,omitzero" maxLength:"256" doc:"Printed at the bottom of each page, for example your tax number and bank account"`
+	Logo    string `json:"logo,omitzero" maxLength:"131072" doc:"A PNG or JPEG image that is printed on statements. The API takes it in base64"`
 }
 
 // Entity implements [Settings].
@@ -1167,42 +1449,43 @@ func (c *Client) Letterheads(ctx context.Context, q ObjectQuery) (List[Letterhea
 	return fetch[Letterhead](ctx, c, "/letterheads", q.values())
 }
 
-// Letterhead returns the letterhead of a name.
+// Letterhead returns the letterhead with the given name.
 func (c *Client) Letterhead(ctx context.Context, id string) (out Letterhead, r Receipt, err error) {
 	r, err = c.get(ctx, "/letterheads"+path(id), nil, &out)
 	return out, r, err
 }
 
-// PutLetterhead creates the letterhead of a name, or replaces all its settings.
+// PutLetterhead creates the letterhead with the given name, or replaces all its settings.
 func (c *Client) PutLetterhead(ctx context.Context, id string, s LetterheadSettings, on ...Condition) (out Letterhead, r Receipt, err error) {
 	r, err = c.replace(ctx, "/letterheads"+path(id), s, &out, on...)
 	return out, r, err
 }
 
-// PatchLetterhead changes some settings of the letterhead of a name.
+// PatchLetterhead changes some settings of the letterhead with the given name.
 func (c *Client) PatchLetterhead(ctx context.Context, id string, p Patch, on ...Condition) (out Letterhead, r Receipt, err error) {
 	r, err = c.patch(ctx, "/letterheads"+path(id), p, &out, on...)
 	return out, r, err
 }
 
-// DeleteLetterhead removes the letterhead of a name, unless it is in use.
+// DeleteLetterhead removes the letterhead with the given name, unless it is in use.
 func (c *Client) DeleteLetterhead(ctx context.Context, id string) (Done, error) {
 	return c.DeleteObject(ctx, fsm.EntityNamed("letterhead"), id)
 }
 
 // ReportScheduleSettings is what operators decide about report schedules.
 type ReportScheduleSettings struct {
-	Report   string   `json:"report" enum:"morning,statement,bill,settlement,balance,profit,traffic,causes,distribution,fraud,top,worst" doc:"What is sent"`
-	By       string   `json:"by,omitzero" enum:"customer,carrier,ingress,gateway,destination,caller-country,callee-country,day,hour" doc:"What its rows are; default: as usual for the report"`
-	Account  string   `json:"account,omitzero" maxLength:"64" doc:"Only this customer or carrier; default: all; statements for each customer with an email"`
-	Format   string   `json:"format,omitzero" enum:"pdf,xlsx,csv" doc:"Of the attachment; default: pdf"`
-	To       []string `json:"to,omitzero" nullable:"false" maxItems:"32" doc:"Mail addresses; default: for a statement, the email of its account"`
-	Channel  string   `json:"channel" maxLength:"64" doc:"The mail server"`
-	Every    string   `json:"every" enum:"day,week,month" doc:"The period that is reported when it is over; weeks begin on Monday"`
-	At       string   `json:"at,omitzero" maxLength:"64" doc:"Time of day at which it is sent; default: 07:00"`
-	Calendar string   `json:"calendar,omitzero" maxLength:"64" doc:"Gives the time zone and the holidays; default: TIME_ZONE, no holidays"`
-	Workdays bool     `json:"workdays,omitzero" doc:"Mail waits for a day that counts as Monday to Friday"`
-	Paused   bool     `json:"paused,omitzero" doc:"Nothing is sent, now or later, of what comes due meanwhile"`
+	Report   string   `json:"report" enum:"morning,statement,bill,settlement,balance,profit,traffic,causes,distribution,fraud,top,worst,low-balance" doc:"The report that is attached to the mail"`
+	By       string   `json:"by,omitzero" enum:"customer,carrier,ingress,gateway,destination,caller-country,callee-country,phone,batch,card,day,hour" doc:"What each row of the report stands for, such as a customer, a carrier or a day; default: the report's usual grouping"`
+	Account  string   `json:"account,omitzero" maxLength:"64" doc:"Limit the report to this customer or carrier. If empty, statements go to every customer that has an email address; default: all accounts"`
+	Format   string   `json:"format,omitzero" enum:"pdf,xlsx,csv" doc:"The format of the attached file; default: pdf"`
+	To       []string `json:"to,omitzero" nullable:"false" maxItems:"32" doc:"The addresses that receive the report. If empty, a statement goes to the email address of its account; example: billing@example.com"`
+	Channel  string   `json:"channel" maxLength:"64" doc:"The channel whose mail server sends the report"`
+	Agent    string   `json:"agent,omitzero" maxLength:"64" doc:"Statements or low-balance reminders go to the customers of this reseller instead of your own customers; default: your own customers"`
+	Every    string   `json:"every" enum:"day,week,month" doc:"Send the report after the end of each day, week or month. Weeks start on Monday"`
+	At       string   `json:"at,omitzero" maxLength:"64" doc:"The report is sent at this time, in the calendar's time zone; example: 07:30; default: 07:00"`
+	Calendar string   `json:"calendar,omitzero" maxLength:"64" doc:"The calendar that supplies the time zone and holidays; default: the system time zone, no holidays"`
+	Workdays bool     `json:"workdays,omitzero" doc:"Delay a report that is due on a weekend or holiday until the next workday"`
+	Paused   bool     `json:"paused,omitzero" doc:"Send no reports. Reports that fall due during the pause are not sent later"`
 }
 
 // Entity implements [Settings].
@@ -1213,25 +1496,25 @@ func (c *Client) ReportSchedules(ctx context.Context, q ObjectQuery) (List[Repor
 	return fetch[ReportSchedule](ctx, c, "/report-schedules", q.values())
 }
 
-// ReportSchedule returns the report schedule of a name.
+// ReportSchedule returns the report schedule with the given name.
 func (c *Client) ReportSchedule(ctx context.Context, id string) (out ReportSchedule, r Receipt, err error) {
 	r, err = c.get(ctx, "/report-schedules"+path(id), nil, &out)
 	return out, r, err
 }
 
-// PutReportSchedule creates the report schedule of a name, or replaces all its settings.
+// PutReportSchedule creates the report schedule with the given name, or replaces all its settings.
 func (c *Client) PutReportSchedule(ctx context.Context, id string, s ReportScheduleSettings, on ...Condition) (out ReportSchedule, r Receipt, err error) {
 	r, err = c.replace(ctx, "/report-schedules"+path(id), s, &out, on...)
 	return out, r, err
 }
 
-// PatchReportSchedule changes some settings of the report schedule of a name.
+// PatchReportSchedule changes some settings of the report schedule with the given name.
 func (c *Client) PatchReportSchedule(ctx context.Context, id string, p Patch, on ...Condition) (out ReportSchedule, r Receipt, err error) {
 	r, err = c.patch(ctx, "/report-schedules"+path(id), p, &out, on...)
 	return out, r, err
 }
 
-// DeleteReportSchedule removes the report schedule of a name, unless it is in use.
+// DeleteReportSchedule removes the report schedule with the given name, unless it is in use.
 func (c *Client) DeleteReportSchedule(ctx context.Context, id string) (Done, error) {
 	return c.DeleteObject(ctx, fsm.EntityNamed("report schedule"), id)
 }

@@ -26,11 +26,12 @@ const (
 
 // Event is something that has happened in the cluster.
 type Event struct {
-	ID       string          `json:"id" doc:"The same on all nodes and in each repetition"`
-	Type     string          `json:"type" doc:"TOPIC.WHAT, or gap: events before this one may be missing" example:"call.answered"`
+	ID       string          `json:"id" doc:"Event ID. It is the same on all nodes, and when the event is sent again"`
+	Type     string          `json:"type" doc:"Event type in the form TOPIC.WHAT. The type gap means that earlier events may be missing" example:"call.answered"`
 	At       Time            `json:"at,omitzero"`
 	Account  string          `json:"account,omitempty"`
-	Subject  string          `json:"subject,omitempty" doc:"A phone's number, or what an alarm is about"`
+	Subject  string          `json:"subject,omitempty" doc:"Number of the phone, step of the menu, or subject of the alarm"`
+	Key      string          `json:"key,omitempty" doc:"DTMF key that the caller has pressed"`
 	Reason   string          `json:"reason,omitempty" doc:"Why a call ended, money moved or an alarm was raised"`
 	Call     string          `json:"call,omitempty"`
 	Caller   string          `json:"caller,omitempty"`
@@ -39,10 +40,10 @@ type Event struct {
 	Egress   string          `json:"egress,omitempty"`
 	CDR      uint64          `json:"cdr,omitempty"`
 	Duration Seconds         `json:"duration,omitzero"`
-	Amount   *billing.Amount `json:"amount,omitempty" doc:"A call's fee, or by how much a balance has changed"`
-	Balance  *billing.Amount `json:"balance,omitempty" doc:"After the change"`
+	Amount   *billing.Amount `json:"amount,omitempty" doc:"Fee of the call, or change of the balance"`
+	Balance  *billing.Amount `json:"balance,omitempty" doc:"Balance after the change"`
 	Currency string          `json:"currency,omitempty"`
-	Alarm    uint64          `json:"alarm,omitempty" doc:"Its id"`
+	Alarm    uint64          `json:"alarm,omitempty" doc:"Alarm number"`
 	Severity string          `json:"severity,omitempty"`
 }
 

@@ -25,30 +25,30 @@ type Incident struct {
 	Rule     string `json:"rule"`
 	Action   string `json:"action"`
 	Since    Time   `json:"since"`
-	Until    Time   `json:"until,omitzero" doc:"Absent: until it is cleared"`
+	Until    Time   `json:"until,omitzero" doc:"When the incident expires; absent if it lasts until it is cleared"`
 	Evidence string `json:"evidence"`
-	Caller   string `json:"caller,omitempty" doc:"Of the call that broke the rule"`
+	Caller   string `json:"caller,omitempty" doc:"Caller of the call that triggered the rule"`
 	Callee   string `json:"callee"`
-	Refused  uint64 `json:"refused" doc:"Calls refused since"`
-	Ended    uint32 `json:"ended" doc:"Live calls that were ended"`
+	Refused  uint64 `json:"refused" doc:"Number of calls rejected since the incident began"`
+	Ended    uint32 `json:"ended" doc:"Number of live calls that were hung up"`
 }
 
 // DryRun reports how a fraud rule would have affected the calls of the last day.
 type DryRun struct {
-	Since    Time      `json:"since" doc:"Later than a day ago if there were too many records"`
-	Records  int       `json:"records" doc:"How many were read"`
-	Watched  int       `json:"watched" doc:"Of them, calls that the rule counts"`
+	Since    Time      `json:"since" doc:"Start of the simulated period: 24 hours ago, or later if there were too many CDRs"`
+	Records  int       `json:"records" doc:"Number of CDRs read"`
+	Watched  int       `json:"watched" doc:"Number of those calls that the rule applies to"`
 	Findings []Finding `json:"findings" nullable:"false"`
 }
 
 // Finding is a customer that would have violated a fraud rule, according to a dry run.
 type Finding struct {
 	Account  string         `json:"account"`
-	At       Time           `json:"at" doc:"The first time"`
+	At       Time           `json:"at" doc:"When the rule would first have been triggered"`
 	Evidence string         `json:"evidence"`
 	Callee   string         `json:"callee"`
-	Refused  int            `json:"refused" doc:"Watched calls that would have been refused"`
-	Fees     billing.Amount `json:"fees" doc:"What the customer paid for them"`
+	Refused  int            `json:"refused" doc:"Number of calls that the rule would have rejected"`
+	Fees     billing.Amount `json:"fees" doc:"Amount that the customer paid for those calls"`
 }
 
 // Incidents returns the open fraud incidents.

@@ -6,31 +6,56 @@ import "fmt"
 type MappingGateway struct {
 	ID string `json:"id"`
 	MappingSettings
-	Live        uint32 `json:"live" doc:"Calls at this moment"`
+	Live        uint32 `json:"live" doc:"Number of live calls"`
 	CallsTotal  uint64 `json:"calls_total"`
-	Idle        bool   `json:"idle,omitempty" doc:"It has had no call for MAPPING_GATEWAY_IDLE_TIMEOUT"`
+	Idle        bool   `json:"idle,omitempty" doc:"True if the gateway has had no call for MAPPING_GATEWAY_IDLE_TIMEOUT"`
 	HasPassword bool   `json:"has_password,omitempty"`
+
+	Binding *GatewayBinding `json:"binding,omitempty" doc:"Registration of the gateway with this switch, if the gateway has a dynamic address"`
 }
 
 // RoutingGateway is an outbound trunk: a gateway through which calls are sent to a carrier.
 type RoutingGateway struct {
 	ID string `json:"id"`
 	RoutingSettings
-	Live       uint32 `json:"live" doc:"Calls at this moment"`
+	Live       uint32 `json:"live" doc:"Number of live calls"`
 	CallsTotal uint64 `json:"calls_total"`
-	OutUntil   Time   `json:"out_until,omitzero" doc:"Out of plans until then, as it asked"`
+	OutUntil   Time   `json:"out_until,omitzero" doc:"The gateway gets no calls until this time, because it sent Retry-After"`
 	OutReason  string `json:"out_reason,omitempty"`
 
-	HasPassword  bool          `json:"has_password,omitempty"`
-	Registration *Registration `json:"registration,omitempty" doc:"Of ours there"`
+	HasPassword  bool            `json:"has_password,omitempty"`
+	Registration *Registration   `json:"registration,omitempty" doc:"Status of our registration with the carrier"`
+	Binding      *GatewayBinding `json:"binding,omitempty" doc:"Registration of the gateway with this switch, if the gateway has a dynamic address"`
 }
 
-// Registration is the result of the switch's latest SIP registration with a gateway.
+// GatewayBinding is the registration of a gateway that has a dynamic address.
+type GatewayBinding struct {
+	Registered  bool   `json:"registered"`
+	Contact     string `json:"contact,omitempty" doc:"Address at which the gateway accepts calls"`
+	Source      string `json:"source,omitempty" doc:"Source address of the latest registration"`
+	ServiceAddr string `json:"service_address,omitempty" doc:"Service address that received the latest registration"`
+	Product     string `json:"product,omitempty" doc:"Make and version, according to the gateway"`
+	Since       Time   `json:"since,omitzero"`
+	Expires     Time   `json:"expires,omitzero"`
+}
+
+// String returns a short description of the registration.
+func (b *GatewayBinding) String() string {
+	switch {
+	case b == nil:
+		return ""
+	case !b.Registered:
+		return "no"
+	}
+	return "yes, at " + b.Contact
+}
+
+// Registration is the result of the switch's latest registration with a gateway.
 type Registration struct {
-	Status      uint16 `json:"status" doc:"200: it stands; 0: nobody has answered yet"`
+	Status      uint16 `json:"status" doc:"SIP status of the last REGISTER: 200 if registered, or 0 if there is no response yet. For H.323, 403 is a rejection and 408 a timeout"`
 	Reason      string `json:"reason,omitempty"`
 	ServiceAddr string `json:"service_address,omitempty" doc:"Service address that registers"`
-	Node        string `json:"node,omitempty" doc:"Its owner"`
+	Node        string `json:"node,omitempty" doc:"Node that serves the service address"`
 	Since       Time   `json:"since,omitzero"`
 }
 

@@ -6,32 +6,32 @@ import (
 	"tandem/billing"
 )
 
-// Share is a reseller's share in the money for a call.
+// Share is a reseller's share of the revenue from a call.
 type Share struct {
 	Account    string          `json:"account"`
-	Rate       *CallRate       `json:"rate,omitempty" doc:"That a reseller pays by"`
-	Fee        billing.Amount  `json:"fee" doc:"What a reseller has paid"`
-	Tax        billing.Amount  `json:"tax,omitzero" doc:"On top of that"`
+	Rate       *CallRate       `json:"rate,omitempty" doc:"Rate at which the reseller is charged"`
+	Fee        billing.Amount  `json:"fee" doc:"Amount charged to the reseller"`
+	Tax        billing.Amount  `json:"tax,omitzero" doc:"Tax added to the fee"`
 	Commission billing.Percent `json:"commission,omitzero"`
-	Profit     billing.Amount  `json:"profit" doc:"The agent's margin or commission"`
+	Profit     billing.Amount  `json:"profit" doc:"The reseller's margin or commission"`
 }
 
 // ExternalCall is a call that another switch carried and that is to be charged here.
 type ExternalCall struct {
-	Account   string  `json:"account" minLength:"1" maxLength:"64" doc:"The client that pays"`
-	Reference string  `json:"reference" minLength:"1" maxLength:"128" doc:"Idempotency key: the account is charged once for it, whoever repeats it and whenever"`
+	Account   string  `json:"account" minLength:"1" maxLength:"64" doc:"Customer account that pays"`
+	Reference string  `json:"reference" minLength:"1" maxLength:"128" doc:"Unique reference of the call. The account is charged only once for each reference"`
 	Caller    string  `json:"caller,omitempty" maxLength:"63"`
 	Callee    string  `json:"callee" minLength:"1" maxLength:"63"`
-	Answered  Time    `json:"answered" doc:"Within the last 7 days"`
+	Answered  Time    `json:"answered" doc:"When the call was answered; must be within the last 7 days"`
 	Duration  Seconds `json:"duration"`
-	Vendor    string  `json:"vendor,omitempty" maxLength:"64" doc:"Is owed the cost, by its rate table"`
+	Vendor    string  `json:"vendor,omitempty" maxLength:"64" doc:"Carrier account that is credited with the cost, according to its rate table"`
 }
 
-// Charged is the response to an ExternalCall.
+// Charged is the API's response to a request to charge for a call that another switch carried (ExternalCall).
 type Charged struct {
 	CDR       uint64         `json:"cdr"`
 	Fee       billing.Amount `json:"fee"`
-	Duplicate bool           `json:"duplicate" doc:"It had been charged before, and nothing has changed"`
+	Duplicate bool           `json:"duplicate" doc:"True if the call had already been charged, so nothing changed"`
 }
 
 // ChargeExternal charges for a call that another switch carried. It is safe to repeat, because each Reference is

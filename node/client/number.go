@@ -12,8 +12,8 @@ type NumberTable struct {
 	ID string `json:"id"`
 	NumberTableSettings
 	Active   NumberVersion `json:"active,omitzero" doc:"The version that calls use"`
-	Previous NumberVersion `json:"previous,omitzero" doc:"The version that a rollback brings back"`
-	Staged   NumberVersion `json:"staged,omitzero" doc:"How far an import is that is under way, or broke off"`
+	Previous NumberVersion `json:"previous,omitzero" doc:"The version that a rollback restores"`
+	Staged   NumberVersion `json:"staged,omitzero" doc:"Progress of an import that is running or was interrupted"`
 }
 
 // NumberVersion is one imported version of a number table.
@@ -21,7 +21,7 @@ type NumberVersion struct {
 	Version uint64 `json:"version"`
 	At      Time   `json:"at"`
 	Rows    uint32 `json:"rows"`
-	Bytes   uint64 `json:"bytes" doc:"What it takes on each node"`
+	Bytes   uint64 `json:"bytes" doc:"Size of the version on each node, in bytes"`
 }
 
 // Area is a call destination and its type.
@@ -43,8 +43,8 @@ type NumberFacts struct {
 	Area    string            `json:"area,omitempty"`
 	Type    string            `json:"type"`
 	Country string            `json:"country,omitempty"`
-	Lists   []string          `json:"lists" nullable:"false" doc:"Number lists that have it, by themselves or by a group"`
-	Tables  map[string]string `json:"tables" doc:"Number tables that have it, with its values"`
+	Lists   []string          `json:"lists" nullable:"false" doc:"Number lists that contain the number, directly or through a group"`
+	Tables  map[string]string `json:"tables" doc:"Number tables that contain the number, with its value in each"`
 }
 
 // NumberOwner is a number together with the phone that it is assigned to.
@@ -69,7 +69,7 @@ func (c *Client) ImportNumbers(ctx context.Context, table, mode string, file []b
 
 // NumberActivation selects the version of a number table that calls will use.
 type NumberActivation struct {
-	Version uint64 `json:"version" minimum:"1" doc:"The previous version"`
+	Version uint64 `json:"version" minimum:"1" doc:"The version to restore; must be the previous version"`
 }
 
 // RollBackNumbers reactivates the previous version of a number table.
@@ -78,7 +78,8 @@ func (c *Client) RollBackNumbers(ctx context.Context, table string, version uint
 	return out, r, err
 }
 
-// NumberFacts looks a number up in areas, lists, tables and phones.
+// NumberFacts returns what the switch knows about a phone number from its areas, number lists, number tables and
+// phones.
 func (c *Client) NumberFacts(ctx context.Context, number string) (out NumberFacts, err error) {
 	_, err = c.get(ctx, path("numbers", number), nil, &out)
 	return out, err

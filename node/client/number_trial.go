@@ -14,9 +14,9 @@ type DialPlanTrial struct {
 
 // NumberMatch is the result of testing a number against a dial plan, a number list or a number group.
 type NumberMatch struct {
-	Number  string `json:"number" doc:"Normalised"`
-	Matches bool   `json:"matches" doc:"A rule applies to it, or the list or group contains it"`
-	Result  string `json:"result,omitempty" doc:"Of a dial plan; random digits differ from call to call"`
+	Number  string `json:"number" doc:"The number after normalization"`
+	Matches bool   `json:"matches" doc:"True if a rule of the dial plan matches the number, or if the list or group contains it"`
+	Result  string `json:"result,omitempty" doc:"The number as rewritten by the dial plan. Random digits differ from call to call"`
 }
 
 // TestDialPlan rewrites a number as a gateway with these rules would.

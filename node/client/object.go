@@ -30,6 +30,9 @@ func PatchOf(s Settings) Patch {
 type ObjectQuery struct {
 	Page
 	Account string // the account that the objects belong to; empty: all
+	Search  string // words that must all occur in the ID or the text settings
+	Where   string // conditions separated by commas, such as "type=client,days_left<7"
+	Sort    string // the field to sort by, such as "balance", or "-balance" for descending order
 }
 
 // At returns a copy of the query with its cursor set to cursor.
@@ -41,6 +44,9 @@ func (q ObjectQuery) At(cursor string) ObjectQuery {
 func (q ObjectQuery) values() query {
 	v := q.Page.values()
 	v.set("account", q.Account)
+	v.set("q", q.Search)
+	v.set("where", q.Where)
+	v.set("sort", q.Sort)
 	return v
 }
 
@@ -55,8 +61,8 @@ type Object struct {
 // MarshalJSON returns the object as the API returned it.
 func (o Object) MarshalJSON() ([]byte, error) { return o.JSON, nil }
 
-// read fills in the ID and the settings from o.JSON. The argument failed is the error of the request that fetched the
-// object. If it is not nil, read returns that error and an object whose settings are all zero.
+// read fills in the ID and the settings from o.JSON. The last argument is the error of the request that fetched the
+// object. If that error is not nil, read returns it, together with an object whose settings are all zero.
 func (o Object) read(e *core.Entity, failed error) (Object, error) {
 	o.Settings = e.Fields()
 	if failed != nil {
@@ -103,14 +109,43 @@ func (c *Client) DeleteObject(ctx context.Context, e *core.Entity, id string) (d
 	return d, err
 }
 
-// CommandOf returns the command-line command for an entity and the flags that must follow it, for example "gateway" and
-// " --role routing".
+// CommandOf returns the CLI command that manages an entity, and the flags that the command needs. For example, a
+// routing gateway has the command "gateway" and the flags " --role routing".
 func CommandOf(e *core.Entity) (command, flags string) {
 	if role, ok := strings.CutSuffix(e.Name(), " gateway"); ok {
 		return "gateway", " --role " + role
 	}
-	if e.Kind == core.SubjectRateTable {
-		return e.Name(), ""
+	switch e.Kind {
+	case core.SubjectPackage, core.SubjectSubscription:
+		return "account " + e.Name(), ""
+	case core.SubjectArea, core.SubjectLookup:
+		return "number " + e.Name(), ""
+	case core.SubjectMenu:
+		return "number menu", ""
+	case core.SubjectAccessNumber:
+		return "number access", ""
+	case core.SubjectBoundNumber:
+		return "number bound", ""
+	case core.SubjectCardBatch:
+		return "account card batch", ""
+	case core.SubjectTimeRule:
+		return "gateway time-rule", ""
+	case core.SubjectCalendar:
+		return "rate calendar", ""
+	case core.SubjectExchangeRate:
+		return "rate currency history", ""
+	case core.SubjectNetworkList:
+		return "fraud network", ""
+	case core.SubjectChannel:
+		return "alarm channel", ""
+	case core.SubjectLetterhead:
+		return "report letterhead", ""
+	case core.SubjectSink:
+		return "cdr sink", ""
+	case core.SubjectSound:
+		return "calls sound", ""
+	case core.SubjectToken, core.SubjectRole:
+		return "user " + e.Name(), ""
 	}
-	return strings.ReplaceAll(e.Name(), " ", "-"), ""
+	return e.Name(), ""
 }

@@ -17,25 +17,25 @@ type Package struct {
 type Subscription struct {
 	ID string `json:"id"`
 	SubscriptionSettings
-	Status   string         `json:"status" enum:"pending,active,waiting,skipped,ended" doc:"Waiting and skipped: the rent could not be paid"`
-	Began    Time           `json:"began,omitzero" doc:"The present period"`
-	Due      Time           `json:"due,omitzero" doc:"The next booking"`
-	Spent    billing.Amount `json:"spent" doc:"By calls in this period, before tax"`
-	GiftLeft billing.Amount `json:"gift_left" doc:"The part of the balance that lapses with this period"`
+	Status   string         `json:"status" enum:"pending,active,waiting,skipped,ended" doc:"Status of the subscription. waiting and skipped mean that the rent could not be paid"`
+	Began    Time           `json:"began,omitzero" doc:"Start of the current period"`
+	Due      Time           `json:"due,omitzero" doc:"When the next charge is due"`
+	Spent    billing.Amount `json:"spent" doc:"Amount spent on calls in this period, before tax"`
+	GiftLeft billing.Amount `json:"gift_left" doc:"Unused gift money, which expires at the end of this period"`
 }
 
 // Buy is a request to buy a package.
 type Buy struct {
 	Package string `json:"package" minLength:"1" maxLength:"64"`
-	Memo    string `json:"memo,omitempty" maxLength:"256" doc:"Kept in the ledger"`
+	Memo    string `json:"memo,omitempty" maxLength:"256" doc:"Description stored with the ledger entry"`
 }
 
 // Bought is the response to a purchase. A repeated request returns the same response as the first.
 type Bought struct {
 	Account  string `json:"account"`
 	Package  string `json:"package"`
-	Purchase uint64 `json:"purchase" doc:"Number of the purchase, and sequence of the transfer that issued its seconds"`
-	Index    uint64 `json:"index" doc:"Log index at which it was bought"`
+	Purchase uint64 `json:"purchase" doc:"Number of the purchase, which is also the number of the ledger transfer that issued its talk time"`
+	Index    uint64 `json:"index" doc:"Log index at which the package was bought"`
 	At       Time   `json:"at"`
 }
 
@@ -43,8 +43,8 @@ type Bought struct {
 type Purchase struct {
 	ID        uint64   `json:"id"`
 	Package   string   `json:"package"`
-	Left      Seconds  `json:"left" doc:"What is not used yet"`
-	Reserved  Seconds  `json:"reserved" doc:"Of it, what live calls have set aside"`
+	Left      Seconds  `json:"left" doc:"Remaining talk time"`
+	Reserved  Seconds  `json:"reserved" doc:"Part of the remaining talk time that is reserved for live calls"`
 	Prefixes  []string `json:"prefixes,omitempty" nullable:"false"`
 	Hours     string   `json:"hours,omitempty"`
 	Priority  int32    `json:"priority,omitempty"`

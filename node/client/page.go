@@ -5,6 +5,8 @@ import (
 	"iter"
 	"net/url"
 	"strconv"
+
+	"tandem/billing"
 )
 
 // Page selects one page of a list.
@@ -15,10 +17,17 @@ type Page struct {
 
 // List is one page of a list.
 type List[T any] struct {
-	Items   []T    `json:"items" nullable:"false"`
-	Next    string `json:"next,omitempty" doc:"Cursor of the next page; absent on the last"`
-	Index   uint64 `json:"index" doc:"Log index that the list is as of"`
-	Partial bool   `json:"partial,omitempty" doc:"The node has gaps that it is still filling, so rows may be missing"`
+	Items   []T     `json:"items" nullable:"false"`
+	Next    string  `json:"next,omitempty" doc:"Cursor of the next page; absent on the last page"`
+	Index   uint64  `json:"index" doc:"Log index at which the list was read"`
+	Partial bool    `json:"partial,omitempty" doc:"True if the node is still fetching data from other nodes, so that items may be missing"`
+	Totals  *Totals `json:"totals,omitempty" doc:"Present if the request asks for totals"`
+}
+
+// Totals describes all objects that match a search, on all its pages.
+type Totals struct {
+	Count int                                  `json:"count"`
+	Sums  map[string]map[string]billing.Amount `json:"sums,omitempty" doc:"Sums of amounts such as balance, by currency and then by field"`
 }
 
 // pager is a list query that can be moved to another page.
@@ -73,8 +82,13 @@ func (q query) set(name, value string) {
 	}
 }
 
+// getter is a [Client] or one of its groups of operations, such as [Cluster].
+type getter interface {
+	get(ctx context.Context, path string, query url.Values, out any) (Receipt, error)
+}
+
 // fetch reads one page of a list.
-func fetch[T any](ctx context.Context, c *Client, path string, q query) (List[T], error) {
+func fetch[T any](ctx context.Context, c getter, path string, q query) (List[T], error) {
 	var out List[T]
 	_, err := c.get(ctx, path, q.Values, &out)
 	return out, err

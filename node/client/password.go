@@ -26,15 +26,15 @@ func WeakPassword(password string, names ...string) string {
 	bare := strings.TrimRight(lower, "0123456789!.?-_")
 	switch {
 	case len([]rune(password)) < minPassword:
-		return "is too short: at least 8 characters"
+		return "must have at least 8 characters"
 	case len(different) < minDifferent:
-		return "repeats itself: at least 5 different characters"
+		return "must have at least 5 different characters"
 	case slices.ContainsFunc(names, func(n string) bool { return len(n) > 2 && strings.Contains(lower, strings.ToLower(n)) }):
-		return "contains the name or number that it is for"
+		return "must not contain the user name or phone number"
 	case isRow(lower):
-		return "is a row of neighbours"
+		return "must not be a simple sequence such as 12345678"
 	case slices.Contains(commonPasswords(), bare):
-		return "is among the first that are tried"
+		return "is too common"
 	}
 	return ""
 }

@@ -14,28 +14,29 @@ type PaymentRecord struct {
 	At        Time           `json:"at"`
 	Account   string         `json:"account"`
 	Type      string         `json:"type" enum:"recharge,debit,opening,adjustment,zeroing,reversal"`
-	Amount    billing.Amount `json:"amount" doc:"Added to the balance"`
+	Amount    billing.Amount `json:"amount" doc:"Amount added to the balance"`
 	Currency  string         `json:"currency"`
 	Method    string         `json:"method,omitempty"`
 	Reference string         `json:"reference,omitempty"`
 	Memo      string         `json:"memo,omitempty"`
-	Actor     string         `json:"actor,omitempty" doc:"Who made it"`
-	Undoes    uint64         `json:"undoes,omitempty" doc:"Number of the payment that it reverses"`
+	Actor     string         `json:"actor,omitempty" doc:"Token or user that booked the payment"`
+	Undoes    uint64         `json:"undoes,omitempty" doc:"Number of the payment that this payment reverses"`
 	UndoneBy  uint64         `json:"undone_by,omitempty"`
 }
 
 // Remark is a request body that gives the reason for an operation.
 type Remark struct {
-	Memo string `json:"memo,omitempty" maxLength:"256" doc:"Kept in the ledger"`
+	Memo string `json:"memo,omitempty" maxLength:"256" doc:"Description stored with the ledger entry"`
 }
 
 // PaymentQuery selects payments. An empty field matches every payment.
 type PaymentQuery struct {
 	Page
 	Account, Type, Method, Reference, Actor string
+	Search                                  string // text that occurs in the account, reference, method, memo or amount
 }
 
-// At returns a copy of the query with its cursor set to cursor.
+// At returns a copy of the query that requests the page at the given cursor.
 func (q PaymentQuery) At(cursor string) PaymentQuery {
 	q.Cursor = cursor
 	return q
@@ -49,6 +50,7 @@ func (c *Client) Payments(ctx context.Context, q PaymentQuery) (List[PaymentReco
 	v.set("method", q.Method)
 	v.set("reference", q.Reference)
 	v.set("actor", q.Actor)
+	v.set("q", q.Search)
 	return fetch[PaymentRecord](ctx, c, "/payments", v)
 }
 

@@ -10,27 +10,27 @@ import (
 type Phone struct {
 	Number string `json:"number"`
 	PhoneSettings
-	HasPassword bool             `json:"has_password" doc:"For the realm that is in force"`
-	LiveIn      uint32           `json:"live_in" doc:"Calls to it at this moment"`
-	LiveOut     uint32           `json:"live_out" doc:"Calls from it at this moment"`
-	CallsTotal  uint64           `json:"calls_total" doc:"From it"`
-	MonthSpent  billing.Amount   `json:"month_spent,omitzero" doc:"By its calls of this month, if it has monthly terms"`
-	Contacts    []Contact        `json:"contacts,omitempty" nullable:"false" doc:"Where it has registered"`
-	Blocked     []BlacklistEntry `json:"blocked,omitempty" nullable:"false" doc:"Addresses where it is not heard, since its password was wrong there"`
+	HasPassword bool             `json:"has_password" doc:"True if the phone has a password for the current SIP realm"`
+	LiveIn      uint32           `json:"live_in" doc:"Number of live calls to the phone"`
+	LiveOut     uint32           `json:"live_out" doc:"Number of live calls from the phone"`
+	CallsTotal  uint64           `json:"calls_total" doc:"Total number of calls from the phone"`
+	MonthSpent  billing.Amount   `json:"month_spent,omitzero" doc:"Amount spent on calls this month, if the phone has a monthly fee, minimum or limit"`
+	Contacts    []Contact        `json:"contacts,omitempty" nullable:"false" doc:"Registered contacts of the phone"`
+	Blocked     []BlacklistEntry `json:"blocked,omitempty" nullable:"false" doc:"IP addresses from which the phone is blocked after too many wrong passwords"`
 }
 
 // Contact is a contact that a phone has registered.
 type Contact struct {
 	ID          string  `json:"id"`
 	URI         string  `json:"uri"`
-	ServiceAddr string  `json:"service_address" doc:"Service address that it registered at"`
+	ServiceAddr string  `json:"service_address" doc:"Service address at which the contact registered"`
 	Via         string  `json:"via"`
-	Source      string  `json:"source" doc:"Where its REGISTER came from"`
+	Source      string  `json:"source" doc:"Address that the REGISTER came from"`
 	Q           float64 `json:"q"`
 	UserAgent   string  `json:"user_agent,omitempty"`
 	Since       Time    `json:"since"`
 	Expires     Time    `json:"expires"`
-	Reachable   bool    `json:"reachable" doc:"A node can use its flow"`
+	Reachable   bool    `json:"reachable" doc:"True if a node can currently send requests to this contact"`
 }
 
 // DropContacts removes the registered contacts of a phone, so that it has to register again.

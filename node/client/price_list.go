@@ -10,11 +10,11 @@ import (
 
 // PriceListQuery holds the markup and format of a customer rate deck that is generated from a rate table.
 type PriceListQuery struct {
-	Percent   string `query:"percent" maxLength:"20" default:"0" doc:"Markup on prices and connect fees"`
-	Fixed     string `query:"fixed" maxLength:"20" default:"0" doc:"Markup on the price of a minute"`
-	MinMargin string `query:"min_margin" maxLength:"20" default:"0" doc:"Least markup on the price of a minute"`
-	Decimals  string `query:"decimals" pattern:"^[0-9]$" default:"9" doc:"Prices are rounded up to so many"`
-	From      string `query:"from" maxLength:"40" doc:"The list has the prices in force then, and dates its changes so: a day, or a day and a time, where the table's calendar is, or RFC 3339; absent: now"`
+	Percent   string `query:"percent" maxLength:"20" default:"0" doc:"Percentage added to prices and connect fees"`
+	Fixed     string `query:"fixed" maxLength:"20" default:"0" doc:"Fixed amount added to each price per minute"`
+	MinMargin string `query:"min_margin" maxLength:"20" default:"0" doc:"Minimum amount added to each price per minute"`
+	Decimals  string `query:"decimals" pattern:"^[0-9]$" default:"9" doc:"Number of decimals to which prices are rounded up"`
+	From      string `query:"from" maxLength:"40" doc:"Effective date of the deck, which contains the prices in force at that time. A date, or a date and time, in the time zone of the table's calendar, or an RFC 3339 time; default: now"`
 	Format    string `query:"format" enum:"csv,xlsx" default:"csv"`
 }
 
@@ -46,7 +46,8 @@ func queryOf(values map[string]string) query {
 	return q
 }
 
-// upload posts a file to a read-only operation and returns the response body.
+// upload sends a file in a POST request and returns the response body. It is for API operations that process a file
+// without changing anything.
 func (c *conn) upload(ctx context.Context, path string, q query, file []byte) ([]byte, error) {
 	body, _, err := c.send(ctx, request{method: http.MethodPost, path: path, query: q.Values, kind: "application/octet-stream", body: file})
 	return body, err

@@ -11,15 +11,18 @@ import (
 // Problem is an error response of the API (RFC 9457). Detail says what was rejected and why, and Hint says what to do
 // next.
 type Problem struct {
-	Type   string       `json:"type" doc:"Stable reference of the kind of problem"`
-	Title  string       `json:"title" doc:"The kind of problem in words"`
+	Type   string       `json:"type" doc:"Stable URI reference that identifies the kind of error"`
+	Title  string       `json:"title" doc:"Short description of the kind of error"`
 	Status int          `json:"status" doc:"HTTP status"`
-	Code   string       `json:"code" doc:"The kind of problem for programs" example:"no-leader"`
-	Detail string       `json:"detail" doc:"What was refused, and why"`
+	Code   string       `json:"code" doc:"Machine-readable error code" example:"no-leader"`
+	Detail string       `json:"detail" doc:"What failed, and why"`
 	Hint   string       `json:"hint,omitempty" doc:"What to do next"`
-	Errors []FieldError `json:"errors,omitempty" nullable:"false" doc:"What is wrong with the request, in full"`
-	Index  uint64       `json:"index,omitempty" doc:"Log index of the decision"`
-	Node   string       `json:"node,omitempty" doc:"Node that answered"`
+	Errors []FieldError `json:"errors,omitempty" nullable:"false" doc:"All invalid fields of the request"`
+	Index  uint64       `json:"index,omitempty" doc:"Log index at which the request was rejected"`
+	Node   string       `json:"node,omitempty" doc:"Node that sent this response"`
+	// Reading describes how a rejected rate deck was interpreted. It lets the user check the file and answer the
+	// importer's questions about its format.
+	Reading *DeckReading `json:"reading,omitempty" doc:"How a rejected rate deck was interpreted"`
 
 	// RetryAfter is the value of the Retry-After header, or 0 if the header is absent.
 	RetryAfter time.Duration `json:"-"`
@@ -27,21 +30,22 @@ type Problem struct {
 
 // FieldError describes one invalid part of a request.
 type FieldError struct {
-	Location string `json:"location,omitempty" doc:"Where: body.currency, query.limit, row 17 column prefix"`
-	Message  string `json:"message" doc:"Why"`
-	Value    string `json:"value,omitempty" doc:"What was sent"`
+	Location string `json:"location,omitempty" doc:"Location of the invalid value, such as body.currency, query.limit or row 17 column prefix"`
+	Message  string `json:"message" doc:"Why the value is invalid"`
+	Value    string `json:"value,omitempty" doc:"The invalid value"`
 	Row      int    `json:"row,omitempty" doc:"Line of an imported file; the header is line 1"`
 	Column   string `json:"column,omitempty" doc:"Column of an imported file"`
 }
 
-// The values of Problem.Code that programs act on. Any other value is the name of a rejection code of the state
-// machine.
+// These are the values of Problem.Code that API clients are expected to handle. The field can also hold the name of any
+// reason for which the state machine rejects a command.
 const (
 	CodeNoLeader     = "no-leader"
 	CodeTimeout      = "not-committed"
 	CodeBusy         = "busy"
 	CodeUnauthorized = "unauthorized"
 	CodeForbidden    = "forbidden"
+	CodeUnanswered   = "open-questions"
 	CodeNotFound     = "not-found"
 	CodeConflict     = "conflict"
 	CodeInvalid      = "invalid"
@@ -56,11 +60,12 @@ const (
 	CodeElsewhere    = "ask-another-node" // the node is a witness and did not run the request
 	CodeExists       = "exists"           // the object to be created already exists
 	CodeOutdated     = "outdated"         // the object has changed since it was read
-	// CodeUnconditional means that a PUT would replace an existing object but did not explicitly ask to.
+	// CodeUnconditional means that a PUT was rejected because the object already exists and the request did not
+	// explicitly ask to replace it.
 	CodeUnconditional = "precondition-required"
 )
 
-// Error returns the detail.
+// Error implements the error interface by returning p.Detail.
 func (p *Problem) Error() string { return p.Detail }
 
 // GetStatus returns the HTTP status.
@@ -85,13 +90,13 @@ func problemOf(res *http.Response, body []byte, wait time.Duration) *Problem {
 func GeneralHint(status int) string {
 	switch status {
 	case http.StatusNotFound, http.StatusGone:
-		return "check the name against the list of its kind"
+		return "check the spelling, or look the name up in the list"
 	case http.StatusUnauthorized, http.StatusForbidden:
 		return "ask an administrator for access"
 	case http.StatusConflict, http.StatusPreconditionFailed:
-		return "nothing was changed; resolve that first, then ask again"
+		return "nothing was changed; resolve the conflict and try again"
 	case http.StatusRequestEntityTooLarge:
-		return "send less at a time"
+		return "split the request into smaller parts"
 	case http.StatusTooManyRequests, http.StatusServiceUnavailable:
 		return "try again in a moment"
 	}

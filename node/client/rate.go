@@ -14,27 +14,27 @@ var RateColumns = [...]string{"prefix", "area", "price", "connect_fee", "first",
 type RateTable struct {
 	ID string `json:"id"`
 	RateTableSettings
-	Version  uint64 `json:"version,omitempty" doc:"Version that new calls are priced by; absent: none yet"`
-	Rows     uint32 `json:"rows" doc:"Rates of that version"`
-	Previous uint64 `json:"previous,omitempty" doc:"Version before it"`
-	Pending  int    `json:"pending,omitempty" doc:"Versions that are to come"`
+	Version  uint64 `json:"version,omitempty" doc:"Version that prices new calls; absent if no rates have been imported"`
+	Rows     uint32 `json:"rows" doc:"Number of rates in that version"`
+	Previous uint64 `json:"previous,omitempty" doc:"The previous version"`
+	Pending  int    `json:"pending,omitempty" doc:"Versions that are scheduled for later"`
 }
 
 // Rate is one row of a rate table.
 type Rate struct {
 	Prefix     string         `json:"prefix"`
 	Area       string         `json:"area,omitempty"`
-	Price      billing.Price  `json:"price" doc:"Per minute"`
-	ConnectFee billing.Amount `json:"connect_fee,omitzero" doc:"For each call of at least a second"`
-	First      uint16         `json:"first" doc:"First increment, seconds"`
-	Next       uint16         `json:"next" doc:"Later increments, seconds"`
-	Minimum    uint16         `json:"minimum,omitempty" doc:"Billed at least, seconds"`
-	Free       uint16         `json:"free,omitempty" doc:"Not billed at the start, seconds"`
-	From       Time           `json:"from,omitzero" doc:"In force from then on; absent: always was"`
-	Until      Time           `json:"until,omitzero" doc:"In force until then"`
-	Period     string         `json:"period,omitempty" doc:"Hours that it is for; absent: all that no other rate of the prefix is for"`
-	Version    uint64         `json:"version,omitempty" doc:"That has it; only of the rate of a number"`
-	Assumed    bool           `json:"assumed,omitempty" doc:"The time that was asked for is before the oldest version that is kept, which answers instead"`
+	Price      billing.Price  `json:"price" doc:"Price per minute"`
+	ConnectFee billing.Amount `json:"connect_fee,omitzero" doc:"Fee for each call that lasts at least one second"`
+	First      uint16         `json:"first" doc:"First billing increment in seconds"`
+	Next       uint16         `json:"next" doc:"Further billing increments in seconds"`
+	Minimum    uint16         `json:"minimum,omitempty" doc:"Minimum billed duration in seconds"`
+	Free       uint16         `json:"free,omitempty" doc:"Seconds at the start of a call that are not billed"`
+	From       Time           `json:"from,omitzero" doc:"When the rate takes effect; absent if it has no start date"`
+	Until      Time           `json:"until,omitzero" doc:"When the rate expires"`
+	Period     string         `json:"period,omitempty" doc:"Hours in which the rate applies; absent for all hours that no other rate of the prefix covers"`
+	Version    uint64         `json:"version,omitempty" doc:"Version that contains the rate; present only when you look up the rate of a number"`
+	Assumed    bool           `json:"assumed,omitempty" doc:"True if the requested time is before the oldest stored version, so that version was used instead"`
 }
 
 // RateQuery selects the rates of a table's active version, by prefix.

@@ -9,25 +9,25 @@ import (
 
 // RateChange is a new rate for one prefix. Omitted fields keep their current values.
 type RateChange struct {
-	Price      billing.Price   `json:"price" doc:"Per minute"`
+	Price      billing.Price   `json:"price" doc:"Price per minute"`
 	Area       *string         `json:"area,omitempty" maxLength:"64"`
 	ConnectFee *billing.Amount `json:"connect_fee,omitempty"`
-	First      uint16          `json:"first,omitempty" doc:"First increment, seconds; given alone it is the later ones, too"`
+	First      uint16          `json:"first,omitempty" doc:"First billing increment in seconds. If next is omitted, it also sets the further increments"`
 	Next       uint16          `json:"next,omitempty"`
 	Minimum    *uint16         `json:"minimum,omitempty"`
 	Free       *uint16         `json:"free,omitempty"`
-	From       string          `json:"from,omitempty" maxLength:"40" doc:"A day, a day and a time such as 2027-01-04 06:00, both where the table's calendar is, or RFC 3339; absent: now"`
-	Period     string          `json:"period,omitempty" maxLength:"64" doc:"Hours such as mon-fri 08:00-18:00, or a period of the table's calendar; absent: all others"`
+	From       string          `json:"from,omitempty" maxLength:"40" doc:"When the change takes effect. A date, or a date and time such as 2027-01-04 06:00, in the time zone of the table's calendar, or an RFC 3339 time; default: now"`
+	Period     string          `json:"period,omitempty" maxLength:"64" doc:"Hours such as mon-fri 08:00-18:00, or a period of the table's calendar; absent for all remaining hours"`
 }
 
 // RateVersion is a version of a rate table.
 type RateVersion struct {
 	Version  uint64 `json:"version"`
 	State    string `json:"state" enum:"in-force,before,to-come,unfinished"`
-	Rows     uint32 `json:"rows" doc:"That were imported"`
-	Changes  int    `json:"changes,omitempty" doc:"Codes that were changed one by one since"`
+	Rows     uint32 `json:"rows" doc:"Number of imported rates"`
+	Changes  int    `json:"changes,omitempty" doc:"Number of prefixes edited individually since the import"`
 	Imported Time   `json:"imported,omitzero"`
-	From     Time   `json:"from,omitzero" doc:"When it comes into force"`
+	From     Time   `json:"from,omitzero" doc:"When the version takes effect"`
 	Memo     string `json:"memo,omitempty" doc:"Where the rates came from"`
 }
 
@@ -53,7 +53,7 @@ func (q RateDiffQuery) At(cursor string) RateDiffQuery {
 
 // RateRollback selects the version of a rate table to withdraw.
 type RateRollback struct {
-	Version uint64 `json:"version,omitempty" doc:"One that is to come; absent: that in force"`
+	Version uint64 `json:"version,omitempty" doc:"Scheduled version to cancel; omit it to roll back the version in force"`
 }
 
 // SetRate changes the rate of one prefix, immediately or from a future time.

@@ -9,16 +9,16 @@ import (
 
 // Report is a report or an account statement. It consists of tables that cover a period.
 type Report struct {
-	Name      string        `json:"name" doc:"For its file, without an extension"`
+	Name      string        `json:"name" doc:"Suggested file name, without an extension"`
 	Title     string        `json:"title"`
-	Number    string        `json:"number,omitempty" doc:"Of a statement whose period is over"`
+	Number    string        `json:"number,omitempty" doc:"Statement number; present only after the statement's period has ended"`
 	From      Time          `json:"from"`
-	To        Time          `json:"to" doc:"The first moment after the period"`
-	Partial   bool          `json:"partial,omitempty" doc:"This node has not counted all records of the period"`
+	To        Time          `json:"to" doc:"End of the period, exclusive"`
+	Partial   bool          `json:"partial,omitempty" doc:"True if this node has not yet counted all CDRs of the period"`
 	Language  string        `json:"language"`
 	Issuer    Party         `json:"issuer,omitzero"`
 	Recipient Party         `json:"recipient,omitzero"`
-	Facts     []ReportFact  `json:"facts" doc:"What stands above the tables, the period first"`
+	Facts     []ReportFact  `json:"facts" doc:"Labels and values shown above the tables, starting with the period"`
 	Tables    []ReportTable `json:"tables"`
 	Notes     []string      `json:"notes,omitempty"`
 }
@@ -42,15 +42,15 @@ type ReportTable struct {
 	Key     string         `json:"key"`
 	Title   string         `json:"title"`
 	Columns []ReportColumn `json:"columns"`
-	Rows    [][]string     `json:"rows" doc:"A cell for each column; empty: there is no value"`
-	Totals  [][]string     `json:"totals,omitempty" doc:"One for each currency; rows beyond the limit count, too"`
+	Rows    [][]string     `json:"rows" doc:"Rows with one cell per column. An empty cell has no value"`
+	Totals  [][]string     `json:"totals,omitempty" doc:"One row of totals per currency, including rows beyond the limit"`
 }
 
 // ReportColumn describes a column of a [ReportTable].
 type ReportColumn struct {
-	Key     string `json:"key" doc:"The same in all languages"`
+	Key     string `json:"key" doc:"Column identifier, which is the same in all languages"`
 	Title   string `json:"title"`
-	Numeric bool   `json:"numeric,omitempty" doc:"Its cells are decimal numbers"`
+	Numeric bool   `json:"numeric,omitempty" doc:"True if the cells are decimal numbers"`
 }
 
 // ReportKind describes an available type of report.
@@ -58,33 +58,36 @@ type ReportKind struct {
 	Name       string   `json:"name"`
 	Title      string   `json:"title"`
 	Help       string   `json:"help"`
-	By         []string `json:"by,omitempty" doc:"What its rows can be, the usual one first"`
-	Selections []string `json:"selections,omitempty" doc:"The parameters of which one may select calls"`
-	Period     string   `json:"period" doc:"The usual one"`
+	By         []string `json:"by,omitempty" doc:"Allowed values of the parameter by, starting with the default"`
+	Selections []string `json:"selections,omitempty" doc:"Filter parameters that the report accepts; only one can be used at a time"`
+	Period     string   `json:"period" doc:"Default period"`
 }
 
 // ReportQuery holds the parameters of a report. At most one of Account, Agent, Ingress, Gateway and Destination may be
 // used to filter the calls.
 type ReportQuery struct {
-	By          string `query:"by" maxLength:"32" doc:"What the rows are; see the list of reports"`
+	By          string `query:"by" maxLength:"32" doc:"How to group the rows; the list of reports gives the allowed values"`
 	Period      string `query:"period" maxLength:"40" doc:"today, yesterday, this-week, last-week, this-month, last-month, 2026-11, 2026-11-21, or an age such as 24h"`
-	From        string `query:"from" maxLength:"40" doc:"In place of period: 2026-11-21, 2026-11-21T10:00, RFC 3339 or an age"`
-	To          string `query:"to" maxLength:"40" doc:"The first moment after the period, as from; absent: now"`
-	Zone        string `query:"zone" maxLength:"64" doc:"Of days and times; absent: TIME_ZONE, but the account's for its statement, bill or settlement"`
-	Account     string `query:"account" maxLength:"64" doc:"Only this customer, agent or carrier"`
-	Agent       string `query:"agent" maxLength:"64" doc:"The profit of this agent in place of ours"`
+	From        string `query:"from" maxLength:"40" doc:"Start of the period, instead of the parameter period: 2026-11-21, 2026-11-21T10:00, RFC 3339 or an age such as 24h"`
+	To          string `query:"to" maxLength:"40" doc:"End of the period, exclusive, in the same formats as from; default: now"`
+	Zone        string `query:"zone" maxLength:"64" doc:"Time zone of dates and times; default: the account's time zone for its statement, bill or settlement, otherwise TIME_ZONE"`
+	Account     string `query:"account" maxLength:"64" doc:"Only this customer, reseller or carrier"`
+	Agent       string `query:"agent" maxLength:"64" doc:"Show this reseller's profit instead of the provider's"`
 	Ingress     string `query:"ingress" maxLength:"80" doc:"Only calls from this mapping gateway or phone"`
 	Gateway     string `query:"gateway" maxLength:"80" doc:"Only attempts at this routing gateway"`
 	Destination string `query:"destination" maxLength:"256" doc:"Only calls to this area"`
-	Sort        string `query:"sort" maxLength:"32" doc:"The key of a column; with - before it, descending"`
-	Limit       int    `query:"limit" minimum:"0" doc:"Most rows; 0: as usual for the report"`
+	Batch       string `query:"batch" maxLength:"64" doc:"Only calls that the calling cards of this batch have paid for"`
+	Card        string `query:"card" maxLength:"64" doc:"Only calls that this calling card has paid for, such as spring-00017"`
+	Sort        string `query:"sort" maxLength:"32" doc:"Key of the column to sort by; prefix it with - for descending order"`
+	Limit       int    `query:"limit" minimum:"0" doc:"Maximum number of rows; 0 uses the report's default"`
 }
 
 func (q *ReportQuery) values() url.Values {
 	v := query{url.Values{}}
 	for name, value := range map[string]string{
 		"by": q.By, "period": q.Period, "from": q.From, "to": q.To, "zone": q.Zone, "account": q.Account, "agent": q.Agent,
-		"ingress": q.Ingress, "gateway": q.Gateway, "destination": q.Destination, "sort": q.Sort, "limit": strconv.Itoa(q.Limit),
+		"ingress": q.Ingress, "gateway": q.Gateway, "destination": q.Destination, "batch": q.Batch, "card": q.Card,
+		"sort": q.Sort, "limit": strconv.Itoa(q.Limit),
 	} {
 		v.set(name, value)
 	}
@@ -105,8 +108,8 @@ func (c *Client) ReportFile(ctx context.Context, kind string, q ReportQuery, for
 	return file, err
 }
 
-// RebuildStatistics makes one node recompute its statistics from its records. Done.Count is the number of records,
-// which the node processes in the background.
+// RebuildStatistics makes one node recompute its statistics from its stored records in the background. The response
+// says in Done.Count how many records the node will process.
 func (c *Client) RebuildStatistics(ctx context.Context) (d Done, r Receipt, err error) {
 	r, err = c.remove(ctx, "/statistics", nil, &d)
 	return d, r, err
@@ -119,8 +122,8 @@ type ReportSchedule struct {
 	Next        Time     `json:"next,omitzero" doc:"When the next mail is due"`
 	Sent        uint64   `json:"sent"`
 	LastSent    Time     `json:"last_sent,omitzero"`
-	Error       string   `json:"error,omitempty" doc:"Why the next mail has failed; it is tried again"`
-	Undelivered []string `json:"undelivered,omitempty" doc:"Mail of the latest period that was given up, and why"`
+	Error       string   `json:"error,omitempty" doc:"Why the last attempt to send the mail failed; it will be retried"`
+	Undelivered []string `json:"undelivered,omitempty" doc:"Mails of the latest period that could not be delivered, with the reasons"`
 }
 
 // Letterhead holds the seller's details that are printed on statements.

@@ -9,51 +9,57 @@ import (
 // SimulateRequest describes a call to simulate. The first of Ingress, Source and Account that is set determines where
 // the call comes from.
 type SimulateRequest struct {
-	Callee  string `json:"callee" minLength:"1" maxLength:"256" doc:"As the caller would dial it"`
+	Callee  string `json:"callee" minLength:"1" maxLength:"256" doc:"Callee number as the caller would dial it"`
 	Caller  string `json:"caller,omitempty" maxLength:"256"`
-	Ingress string `json:"ingress,omitempty" doc:"Mapping gateway, whose tech prefix is added unless the callee has it; or phone:NUMBER"`
+	Ingress string `json:"ingress,omitempty" doc:"Mapping gateway, or phone:NUMBER. The gateway's tech prefix is added if the callee does not have it"`
 	Source  string `json:"source,omitempty" doc:"Address that the INVITE would come from" example:"192.0.2.10:5060"`
-	Account string `json:"account,omitempty" doc:"The first mapping gateway of this account"`
+	Account string `json:"account,omitempty" doc:"Simulate a call from the first mapping gateway of this account"`
+	Codec   string `json:"codec,omitempty" maxLength:"32" doc:"Codec that the caller offers. By default, it offers the allowed codecs of its gateway" example:"G729"`
 }
 
 // Simulation is what the state machine would decide about a call.
 type Simulation struct {
-	Code       string         `json:"code" doc:"ok, or why the call would be refused" example:"ok"`
+	Code       string         `json:"code" doc:"ok, or the reason why the call would be rejected" example:"ok"`
 	Detail     string         `json:"detail,omitempty"`
-	SIPStatus  uint16         `json:"sip_status,omitempty" doc:"What the caller would get"`
+	SIPStatus  uint16         `json:"sip_status,omitempty" doc:"SIP status that the caller would receive"`
 	Ingress    string         `json:"ingress,omitempty"`
+	Protocol   string         `json:"protocol,omitempty" enum:"sip,h323" doc:"Signalling protocol of the mapping gateway"`
 	Account    string         `json:"account,omitempty"`
-	Caller     string         `json:"caller,omitempty" doc:"Normalised"`
-	Callee     string         `json:"callee,omitempty" doc:"Normalised"`
-	Routing    string         `json:"routing_number,omitempty" doc:"That route and price follow, since the callee was ported"`
-	Lookups    []string       `json:"lookups,omitempty" nullable:"false" doc:"What the servers of lookups have said"`
+	Caller     string         `json:"caller,omitempty" doc:"Caller number after normalization"`
+	Callee     string         `json:"callee,omitempty" doc:"Callee number after normalization"`
+	Routing    string         `json:"routing_number,omitempty" doc:"Routing number of a ported callee, used for routing and pricing"`
+	Lookups    []string       `json:"lookups,omitempty" nullable:"false" doc:"Results of the number lookups"`
 	Currency   string         `json:"currency,omitempty"`
-	Rate       *CallRate      `json:"rate,omitempty" doc:"What the client would pay"`
+	Rate       *CallRate      `json:"rate,omitempty" doc:"Rate that the customer would pay"`
 	Available  billing.Amount `json:"available"`
-	Affords    Seconds        `json:"affords" doc:"Talk time that money, packages and limits allow"`
+	Affords    Seconds        `json:"affords" doc:"Maximum talk time that the balance, packages and limits allow"`
 	Quota      Seconds        `json:"quota" doc:"Talk time that would be reserved first"`
-	Prepaid    Seconds        `json:"prepaid,omitzero" doc:"The beginning of it, paid by packages"`
+	Prepaid    Seconds        `json:"prepaid,omitzero" doc:"Part of that talk time that packages would pay for"`
 	Order      string         `json:"order,omitempty" doc:"Keys by which the gateways were ranked"`
-	Candidates []Candidate    `json:"candidates" nullable:"false" doc:"In the order in which they would be tried"`
+	Candidates []Candidate    `json:"candidates" nullable:"false" doc:"Routes in the order in which they would be tried"`
 	Skipped    []Skipped      `json:"skipped" nullable:"false"`
 }
 
 // Candidate is a routing gateway that a simulated call would try.
 type Candidate struct {
-	Gateway  string         `json:"gateway"`
-	Vendor   string         `json:"vendor"`
-	Prefix   string         `json:"prefix" doc:"By which it was found"`
-	Priority int32          `json:"priority"`
-	Caller   string         `json:"caller" doc:"As it would be sent"`
-	Callee   string         `json:"callee" doc:"As it would be sent"`
-	Addrs    []string       `json:"addrs,omitempty" nullable:"false"`
-	Host     string         `json:"host,omitempty"`
-	Cost     billing.Price  `json:"cost" doc:"Per minute"`
-	Live     uint32         `json:"live"`
-	MaxCalls uint32         `json:"max_calls,omitempty"`
-	Profit   *billing.Price `json:"profit,omitempty" doc:"Per minute of a call of ROUTE_EXPECTED_DURATION, in the caller's currency; absent: unknown"`
-	Quality  Measured       `json:"quality" doc:"For this destination if it had enough calls, else for all"`
-	Trouble  string         `json:"trouble,omitempty" doc:"Why it is demoted, on trial, or the last resort"`
+	Gateway     string         `json:"gateway"`
+	Protocol    string         `json:"protocol" enum:"sip,h323"`
+	Vendor      string         `json:"vendor"`
+	Prefix      string         `json:"prefix" doc:"Prefix of the gateway that matched the callee"`
+	Priority    int32          `json:"priority"`
+	Caller      string         `json:"caller" doc:"Caller number as it would be sent"`
+	Callee      string         `json:"callee" doc:"Callee number as it would be sent"`
+	Addrs       []string       `json:"addrs,omitempty" nullable:"false"`
+	Host        string         `json:"host,omitempty"`
+	CallerCodec string         `json:"caller_codec,omitempty" doc:"Codec that the caller would use; absent if that is unknown"`
+	Codec       string         `json:"codec,omitempty" doc:"Codec that the gateway would use. If it differs from caller_codec, the call is transcoded. If only caller_codec is set, the gateway cannot take the call"`
+	Cost        billing.Price  `json:"cost" doc:"Carrier's price per minute"`
+	Affords     *Seconds       `json:"affords,omitempty" doc:"Talk time that the money left with the carrier pays for; absent: the carrier has no limit"`
+	Live        uint32         `json:"live"`
+	MaxCalls    uint32         `json:"max_calls,omitempty"`
+	Profit      *billing.Price `json:"profit,omitempty" doc:"Profit per minute for a call of ROUTE_EXPECTED_DURATION, in the customer's currency; absent if unknown"`
+	Quality     Measured       `json:"quality" doc:"The gateway's quality for this destination, or for all destinations if this one had too few calls"`
+	Trouble     string         `json:"trouble,omitempty" doc:"Why the gateway is demoted, on trial, or used only as a last resort"`
 }
 
 // Skipped is a routing gateway that was left out of a call's routing plan, with the reason.
@@ -77,15 +83,15 @@ type Measured struct {
 	PDD      Seconds `json:"pdd" doc:"Average post-dial delay"`
 	Answered uint32  `json:"answered"`
 	Busy     uint32  `json:"busy"`
-	NoAnswer uint32  `json:"no_answer" doc:"It rang in vain, or the caller gave up"`
-	Rejected uint32  `json:"rejected" doc:"4xx and 6xx without ringing"`
-	Failed   uint32  `json:"failed" doc:"5xx, or silence"`
+	NoAnswer uint32  `json:"no_answer" doc:"Attempts that rang without an answer, or that the caller cancelled"`
+	Rejected uint32  `json:"rejected" doc:"Attempts rejected with 4xx or 6xx before ringing"`
+	Failed   uint32  `json:"failed" doc:"Attempts that got 5xx or no response"`
 }
 
 // Quality holds the statistics by which a routing gateway is ranked.
 type Quality struct {
 	Gateway     string `json:"gateway"`
-	Destination string `json:"destination,omitempty" doc:"First digits of the callees; absent: all"`
+	Destination string `json:"destination,omitempty" doc:"First digits of the callee numbers; absent for all destinations"`
 	Trouble     string `json:"trouble,omitempty" doc:"Why the gateway does not have its usual rank"`
 	Measured
 }
@@ -107,9 +113,9 @@ func (c *Client) ResumeGateway(ctx context.Context, id string) (d Done, err erro
 
 // Ping is the response of one address of a gateway to an OPTIONS request.
 type Ping struct {
-	Node    string  `json:"node" doc:"That has sent it"`
+	Node    string  `json:"node" doc:"Node that sent the OPTIONS request"`
 	Address string  `json:"address"`
-	Answer  string  `json:"answer" doc:"The SIP status, none, or not sent"`
+	Answer  string  `json:"answer" doc:"SIP status of the response, none if there was no response, or not sent"`
 	Took    Seconds `json:"took"`
 }
 
@@ -123,7 +129,7 @@ func (c *Client) PingGateway(ctx context.Context, id string) (out List[Ping], er
 type GatewayGroup struct {
 	ID string `json:"id"`
 	GatewayGroupSettings
-	Live uint32 `json:"live" doc:"Calls at all its gateways"`
+	Live uint32 `json:"live" doc:"Number of live calls on all gateways of the group"`
 }
 
 // TimeRule overrides gateway settings during certain hours.
@@ -132,7 +138,7 @@ type TimeRule struct {
 	TimeRuleSettings
 }
 
-// ExchangeRate is the exchange rate of a currency.
+// ExchangeRate holds a currency's exchange rate settings and its current rate.
 type ExchangeRate struct {
 	ID string `json:"id"`
 	ExchangeRateSettings

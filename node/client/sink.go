@@ -22,8 +22,8 @@ const (
 type SinkStatus struct {
 	State        string `json:"state" enum:"ok,failing,paused"`
 	Runner       string `json:"runner,omitempty" doc:"The node that delivers"`
-	Cursor       uint64 `json:"cursor,omitempty" doc:"Number of the last CDR that is done"`
-	Backlog      uint64 `json:"backlog" doc:"CDRs after the cursor"`
+	Cursor       uint64 `json:"cursor,omitempty" doc:"Number of the last CDR that has been processed"`
+	Backlog      uint64 `json:"backlog" doc:"Number of CDRs waiting for delivery"`
 	Delivered    uint64 `json:"delivered"`
 	DeliveredAt  Time   `json:"delivered_at,omitzero"`
 	Lost         uint64 `json:"lost" doc:"CDRs deleted before their delivery, gaps in the events, or SIP messages dropped"`
@@ -33,7 +33,7 @@ type SinkStatus struct {
 
 // Seek specifies the position from which delivery to a sink continues.
 type Seek struct {
-	To string `json:"to" maxLength:"32" doc:"oldest, now, a day in UTC, or the number of the next CDR" example:"2026-12-01"`
+	To string `json:"to" maxLength:"32" doc:"New position: oldest, now, a date in UTC, or the number of the next CDR to send" example:"2026-12-01"`
 }
 
 // SeekSink moves a sink's cursor. Done.Count is the sink's backlog after the move.

@@ -7,11 +7,11 @@ import "context"
 const (
 	RoleViewer   = "viewer"
 	RoleAuditor  = "auditor"  // also reads the audit trail, users and sessions
-	RoleOperator = "operator" // calls, blacklist, locks
-	RoleBilling  = "billing"  // accounts, payments, rates
-	RoleRouting  = "routing"  // gateways, number lists, carriers' rates
-	RoleChaos    = "chaos"    // fault injection, if the cluster allows it
-	RoleAdmin    = "admin"    // everything, including parameters and tokens
+	RoleOperator = "operator" // manages calls, the blacklist and locks
+	RoleBilling  = "billing"  // manages accounts, payments and rates
+	RoleRouting  = "routing"  // manages gateways, number lists and carriers' rates
+	RoleChaos    = "chaos"    // injects faults, if the cluster allows it
+	RoleAdmin    = "admin"    // may do everything, including changing parameters and tokens
 )
 
 // Token is an API token without its secret.
@@ -19,24 +19,28 @@ type Token struct {
 	ID      string `json:"id"`
 	Name    string `json:"name,omitempty"`
 	Role    string `json:"role" enum:"viewer,auditor,operator,billing,routing,chaos,admin,agent"`
-	Agent   string `json:"agent,omitempty" maxLength:"64" doc:"With the role agent: the account whose branch it is confined to"`
+	Agent   string `json:"agent,omitempty" maxLength:"64" doc:"For the role agent, the reseller account that the token is limited to"`
 	Expires Time   `json:"expires,omitzero"`
 	Created Time   `json:"created,omitzero"`
-	Secret  string `json:"token,omitempty" doc:"The token itself, tandem_<id>_<secret>: shown once, when it is made"`
+	Secret  string `json:"token,omitempty" doc:"The token to send, in the form tandem_<id>_<secret>. It is shown only once, when it is created"`
 
-	Scopes   []string `json:"scopes,omitempty" maxItems:"64" nullable:"false" doc:"Within its role it may use only these: accounts, cdrs:read, or the id of an operation"`
-	Networks []string `json:"networks,omitempty" maxItems:"32" nullable:"false" doc:"The only addresses or networks that it may be used from"`
+	Scopes   []string `json:"scopes,omitempty" maxItems:"64" nullable:"false" doc:"Limits the token to parts of the API that its role allows, such as accounts, cdrs:read or an operation ID"`
+	Networks []string `json:"networks,omitempty" maxItems:"32" nullable:"false" doc:"IP addresses or networks from which the token may be used"`
+
+	MayListen bool `json:"may_listen,omitempty" doc:"The token may download recordings and listen to live calls. No role includes this permission"`
 }
 
 // TokenSettings holds the settings of a new API token.
 type TokenSettings struct {
-	Name    string  `json:"name" minLength:"1" maxLength:"64" doc:"For the ledger and for people"`
+	Name    string  `json:"name" minLength:"1" maxLength:"64" doc:"Name of the token, shown in the ledger and the audit trail"`
 	Role    string  `json:"role" enum:"viewer,auditor,operator,billing,routing,chaos,admin,agent"`
-	Agent   string  `json:"agent,omitempty" maxLength:"64" doc:"With the role agent: the account whose branch it is confined to"`
-	Expires Seconds `json:"expires,omitzero" doc:"Life from now; absent: for ever"`
+	Agent   string  `json:"agent,omitempty" maxLength:"64" doc:"For the role agent, the reseller account that the token is limited to"`
+	Expires Seconds `json:"expires,omitzero" doc:"Lifetime of the token from now; omit it for a token that never expires"`
 
-	Scopes   []string `json:"scopes,omitempty" maxItems:"64" nullable:"false" doc:"Within its role it may use only these: accounts, cdrs:read, or the id of an operation"`
-	Networks []string `json:"networks,omitempty" maxItems:"32" nullable:"false" doc:"The only addresses or networks that it may be used from"`
+	Scopes   []string `json:"scopes,omitempty" maxItems:"64" nullable:"false" doc:"Limits the token to parts of the API that its role allows, such as accounts, cdrs:read or an operation ID"`
+	Networks []string `json:"networks,omitempty" maxItems:"32" nullable:"false" doc:"IP addresses or networks from which the token may be used"`
+
+	MayListen bool `json:"may_listen,omitempty" doc:"The token may download recordings and listen to live calls. No role includes this permission"`
 }
 
 // TokenQuery selects tokens.

@@ -9,24 +9,30 @@ import (
 
 // Traffic holds the totals of the calls that ended in a period.
 type Traffic struct {
-	Name     string  `json:"name,omitempty" doc:"Of the account or gateway"`
+	Name     string  `json:"name,omitempty" doc:"Name of the account or gateway"`
 	From     Time    `json:"from"`
 	Attempts uint64  `json:"attempts"`
 	Answered uint64  `json:"answered"`
-	CPS      float64 `json:"cps" doc:"Attempts a second"`
+	CPS      float64 `json:"cps" doc:"Call attempts per second"`
 	ASR      float64 `json:"asr" doc:"Answer-seizure ratio, in percent"`
 	ACD      Seconds `json:"acd" doc:"Average duration of answered calls"`
 	PDD      Seconds `json:"pdd" doc:"Average post-dial delay"`
 	Talk     Seconds `json:"talk"`
 
-	Failures map[uint16]uint64         `json:"failures,omitempty" doc:"Unanswered attempts by final SIP status; 0: none came. Only where one item is asked for"`
-	Revenue  map[string]billing.Amount `json:"revenue,omitempty" doc:"Charged to clients, by currency"`
-	Cost     map[string]billing.Amount `json:"cost,omitempty" doc:"Owed to vendors, likewise"`
+	Loss   *float64 `json:"loss,omitempty" doc:"Percentage of the RTP packets from the gateway that were lost. Only for gateways whose voice was relayed."`
+	Jitter Seconds  `json:"jitter,omitzero" doc:"Average variation in the delay of these packets (RFC 3550)"`
+
+	RoundTrip Seconds `json:"round_trip,omitzero" doc:"Average delay from the relay to the gateway and back, in calls where both parties sent RTCP reports"`
+
+	Failures map[string]uint64         `json:"failures,omitempty" doc:"Unanswered attempts by final SIP status and end reason, such as 503 no-route. Status 0 means no response. Present only if you request a single item"`
+	Revenue  map[string]billing.Amount `json:"revenue,omitempty" doc:"Amount charged to customers, by currency"`
+	Cost     map[string]billing.Amount `json:"cost,omitempty" doc:"Amount owed to carriers, by currency"`
 }
 
-// TrafficQuery selects the traffic of a period that ends now.
+// TrafficQuery selects the traffic of a period.
 type TrafficQuery struct {
 	Minutes int    // length of the period
+	To      Time   // end of the period; zero: now
 	Step    int    // minutes per item; 0: one item for the whole period
 	By      string // account, vendor, ingress or egress; empty: all calls together
 	Name    string // only this account or gateway; empty: each of them
@@ -37,6 +43,7 @@ func (c *Client) Traffic(ctx context.Context, q TrafficQuery) (List[Traffic], er
 	v := Page{}.values()
 	v.set("minutes", strconv.Itoa(q.Minutes))
 	v.set("step", strconv.Itoa(q.Step))
+	v.set("to", q.To.String())
 	v.set("by", q.By)
 	v.set("name", q.Name)
 	return fetch[Traffic](ctx, c, "/traffic", v)

@@ -7,56 +7,84 @@ type User struct {
 	ID string `json:"id"`
 	UserSettings
 	HasPassword bool     `json:"has_password"`
-	HasTOTP     bool     `json:"has_totp" doc:"Signing in takes a one-time code"`
+	HasTOTP     bool     `json:"has_totp" doc:"True if the user signs in with two-factor authentication"`
 	LastSignIn  Time     `json:"last_sign_in,omitzero"`
-	LockedOut   []string `json:"locked_out,omitempty" nullable:"false" doc:"Sources that have failed too often"`
+	LockedOut   []string `json:"locked_out,omitempty" nullable:"false" doc:"IP addresses that are locked out after too many failed sign-ins"`
 }
 
-// Unlock specifies what to reset in addition to a user's failed sign-in attempts.
+// Role is a custom role. It sets its users' access level (none, view or edit) for each kind of resource.
+type Role struct {
+	ID string `json:"id"`
+	RoleSettings
+}
+
+// Unlock holds the options for unlocking a user. Unlocking always clears the user's failed sign-in attempts.
 type Unlock struct {
-	RemoveTOTP bool `json:"remove_totp,omitempty" doc:"The authenticator is lost"`
+	RemoveTOTP bool `json:"remove_totp,omitempty" doc:"Also turn off two-factor authentication, for a user who has lost the authenticator"`
 }
 
 // SignIn holds the credentials with which a user signs in.
 type SignIn struct {
-	User     string `json:"user" maxLength:"48" pattern:"^[A-Za-z0-9._-]+$" patternDescription:"a user's name"`
+	User     string `json:"user" maxLength:"59" pattern:"^[A-Za-z0-9._+@-]+$" patternDescription:"a user's name or email address"`
 	Password string `json:"password" maxLength:"128"`
-	Code     string `json:"code,omitempty" maxLength:"16" doc:"Of the user's authenticator, if there is one"`
+	Code     string `json:"code,omitempty" maxLength:"16" doc:"Code from the user's authenticator app, if two-factor authentication is on"`
 }
 
 // Identity describes the user or token that made a request, and its permissions.
 type Identity struct {
-	Name       string   `json:"name"`
-	Role       string   `json:"role"`
-	Account    string   `json:"account,omitempty" doc:"The only one that the user sees, or the agent whose branch they see"`
-	Session    string   `json:"session,omitempty" doc:"absent: a token asks"`
-	HasTOTP    bool     `json:"has_totp,omitempty"`
-	Ticket     string   `json:"ticket,omitempty" doc:"A bearer token for all nodes, good from this IP address while the session lasts"`
-	Operations []string `json:"operations" nullable:"false" doc:"Method and path of each that the role may use"`
-	Origins    []string `json:"origins" nullable:"false" doc:"Where a browser finds the cluster's nodes"`
+	Name        string   `json:"name"`
+	Role        string   `json:"role"`
+	CustomRole  string   `json:"custom_role,omitempty" doc:"The name of the role, if role is custom"`
+	Assignable  []string `json:"assignable_roles,omitempty" nullable:"false" doc:"For a custom role, the roles that have no additional rights. Only users with these roles can be managed"`
+	Account     string   `json:"account,omitempty" doc:"The only account that a portal user can see, or the reseller account of a reseller's user"`
+	Session     string   `json:"session,omitempty" doc:"The current session; absent if the request used an API token"`
+	HasTOTP     bool     `json:"has_totp,omitempty"`
+	Ticket      string   `json:"ticket,omitempty" doc:"Bearer token that all nodes accept from this IP address until the session ends"`
+	Operations  []string `json:"operations" nullable:"false" doc:"Method and path of each operation that the role may use"`
+	Origins     []string `json:"origins" nullable:"false" doc:"URLs at which a browser can reach the cluster's nodes"`
+	SIPServers  []string `json:"sip_servers,omitempty" nullable:"false" doc:"The addresses and ports to which customers and phones send calls"`
+	H323Servers []string `json:"h323_servers,omitempty" nullable:"false" doc:"The addresses and ports to which H.323 gateways send calls"`
 }
 
 // Session is a user's signed-in session.
 type Session struct {
 	ID      string `json:"id"`
 	User    string `json:"user"`
-	From    string `json:"from" doc:"IP address"`
+	From    string `json:"from" doc:"IP address that the user signed in from"`
 	Agent   string `json:"agent,omitempty"`
 	Started Time   `json:"started"`
-	Expires Time   `json:"expires" doc:"Unless the user does something"`
+	Expires Time   `json:"expires" doc:"When the session expires if the user stays idle"`
 }
 
 // PasswordChange is a user's request to change their own password.
 type PasswordChange struct {
-	Password string `json:"password" maxLength:"128" doc:"The current one"`
+	Password string `json:"password" maxLength:"128" doc:"The current password"`
 	New      string `json:"new" maxLength:"128"`
+}
+
+// ResetOffer says whether users can reset a forgotten password.
+type ResetOffer struct {
+	Available bool `json:"available" doc:"True if a mail channel is set up to send password reset links"`
+}
+
+// ResetRequest asks for a password reset link.
+type ResetRequest struct {
+	User     string `json:"user" minLength:"1" maxLength:"64"`
+	Language string `json:"language,omitempty" enum:"en,zh-CN" doc:"Language of the mail; default: en"`
+}
+
+// PasswordReset sets a new password with the values from a reset link.
+type PasswordReset struct {
+	User     string `json:"user" maxLength:"64"`
+	Token    string `json:"token" maxLength:"128"`
+	Password string `json:"password" maxLength:"128" doc:"The new password"`
 }
 
 // Authenticator is a new key for an authenticator app. It takes effect once an [Enrolment] confirms it.
 type Authenticator struct {
-	Secret string   `json:"secret" doc:"Base32"`
-	URI    string   `json:"uri" doc:"The same for apps that follow links"`
-	QRCode []string `json:"qr_code" nullable:"false" doc:"The URI as rows of modules: 1 is dark, 0 light"`
+	Secret string   `json:"secret" doc:"Key for the authenticator app, in base32"`
+	URI    string   `json:"uri" doc:"The key as an otpauth URI"`
+	QRCode []string `json:"qr_code" nullable:"false" doc:"The URI as a QR code, one string per row, where 1 is a dark module and 0 a light module"`
 }
 
 // Enrolment is a user's request to activate an [Authenticator], by sending a one-time code that was generated from its
@@ -64,7 +92,7 @@ type Authenticator struct {
 type Enrolment struct {
 	Password string `json:"password" maxLength:"128"`
 	Secret   string `json:"secret" maxLength:"32"`
-	Code     string `json:"code" maxLength:"16" doc:"That the app shows now"`
+	Code     string `json:"code" maxLength:"16" doc:"The code that the authenticator app currently shows"`
 }
 
 // Sessions returns a page of the active sessions, sorted by user.
@@ -82,4 +110,11 @@ func (c *Client) EndSession(ctx context.Context, id string) (d Done, err error) 
 func (c *Client) UnlockUser(ctx context.Context, id string, u Unlock) (d Done, err error) {
 	_, err = c.post(ctx, path("users", id, "unlock"), NewKey(), u, &d)
 	return d, err
+}
+
+// RequestReset asks the cluster to mail a password reset link to a user. The result does not say whether the user
+// exists or whether the mail was sent.
+func RequestReset(ctx context.Context, c *Client, user string) (o ResetOffer, err error) {
+	_, err = c.post(ctx, "/password-reset", "", ResetRequest{User: user}, &o)
+	return o, err
 }

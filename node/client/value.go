@@ -12,8 +12,7 @@ import (
 // timeFormat is RFC 3339 in UTC with milliseconds.
 const timeFormat = "2006-01-02T15:04:05.000Z07:00"
 
-// Time is a point in log time. In JSON it is RFC 3339 in UTC with milliseconds;
-// the zero Time is left out.
+// Time is a time on the cluster's clock. In JSON it is RFC 3339 in UTC with milliseconds; the zero Time is left out.
 type Time struct{ time.Time }
 
 // MarshalText formats the time as RFC 3339 in UTC with milliseconds.
@@ -25,7 +24,7 @@ func (t Time) MarshalText() ([]byte, error) {
 func (t *Time) UnmarshalText(text []byte) error {
 	parsed, err := time.Parse(time.RFC3339Nano, string(text))
 	if err != nil {
-		return fmt.Errorf("time %q: want RFC 3339, such as 2026-11-21T10:42:07Z", text)
+		return fmt.Errorf("invalid time %q: use RFC 3339, such as 2026-11-21T10:42:07Z", text)
 	}
 	t.Time = parsed.UTC()
 	return nil
@@ -77,7 +76,7 @@ func (s Seconds) MarshalJSON() ([]byte, error) {
 func (s *Seconds) UnmarshalJSON(b []byte) error {
 	f, err := strconv.ParseFloat(string(b), 64)
 	if err != nil || f > maxSeconds || f < -maxSeconds {
-		return fmt.Errorf("duration %s: want a number of seconds", b)
+		return fmt.Errorf("invalid duration %s: use a number of seconds", b)
 	}
 	*s = Seconds(time.Duration(math.Round(f*1e6)) * time.Microsecond)
 	return nil

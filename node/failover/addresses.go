@@ -37,7 +37,7 @@ func (f *Agent) SyncAddresses(ctx context.Context) {
 		case !ok:
 			f.listeners.Leave(l, f.movedOn(l.IP))
 		case a.Public != l.Address.Public || a.Move != l.Address.Move:
-			f.listeners.Leave(l, false) // the address's home node restarted with a different configuration
+			f.listeners.Leave(l, false) // the node that configures the address restarted with other settings
 		case a.Epoch != l.Address.Epoch:
 			f.listeners.Leave(l, false) // the address moved away and back; this listener is stale
 		case l.Failed():
@@ -54,8 +54,8 @@ func (f *Agent) SyncAddresses(ctx context.Context) {
 	}
 }
 
-// movedOn reports whether this node has handed the address over to another owner. It returns false if this node was
-// declared dead, because such a node releases its addresses immediately.
+// movedOn reports whether this node has handed a service address over to another node while both were running. It
+// returns false if this node was declared dead, because it must then release its addresses immediately.
 func (f *Agent) movedOn(ip netip.Addr) (moved bool) {
 	f.cfg.State.View(func(s *fsm.State) {
 		a, ok := s.Members.Address(ip.String())
@@ -65,8 +65,8 @@ func (f *Agent) movedOn(ip netip.Addr) (moved bool) {
 	return moved
 }
 
-// handedOver reports whether the previous owner of an address is still running. A running owner releases the address
-// itself, once this node has announced the address on the network.
+// handedOver reports whether the node that previously owned a service address is still running. If so, that node
+// releases the address itself, after this node has announced the address on the network.
 func (f *Agent) handedOver(ip netip.Addr) (handed bool) {
 	from := f.former[ip]
 	if from == "" || from == f.id {
@@ -83,8 +83,8 @@ func (f *Agent) handedOver(ip netip.Addr) (handed bool) {
 func (f *Agent) takeListener(ctx context.Context, a members.Address) {
 	began := time.Now()
 	calls, handed := 0, f.handedOver(netip.MustParseAddr(a.IP))
-	if err := f.listeners.Open(ctx, a, handed, func(l *listener.Listener) { calls = f.adoptListener(l) }); err != nil {
-		f.log.Error("service address not opened", "ip", a.IP, "err", err)
+	if err := f.listeners.Open(ctx, a, handed, func(l *listener.Listener) { calls = f.adoptListener(ctx, l) }); err != nil {
+		f.log.Error("opening a service address failed", "ip", a.IP, "err", err)
 		return // the next SyncAddresses retries
 	}
 	f.cfg.Opened()
@@ -92,9 +92,10 @@ func (f *Agent) takeListener(ctx context.Context, a members.Address) {
 	f.log.Info("service address opened", "ip", a.IP, "epoch", a.Epoch, "calls", calls, "took", time.Since(began))
 }
 
-// StandIn returns this node's substitute for the service address ip, which belongs to another node and cannot move.
-// Calls from ip continue on the substitute, which is one of this node's own addresses. StandIn returns false if ip can
-// move, if this node owns ip, or if this node has no address of the same IP family.
+// StandIn returns the address of this node that replaces ip, a failed node's address, during node failover. A
+// replacement is needed if ip cannot move between hosts. Its calls are then moved to the replacement by re-INVITE.
+//
+// StandIn returns false if ip can move, if this node owns ip, or if this node has no address of the same IP family.
 func (f *Agent) StandIn(ip netip.Addr) (own netip.Addr, ok bool) {
 	var a members.Address
 	f.cfg.State.View(func(s *fsm.State) { a, ok = s.Members.Address(ip.String()) })

@@ -9,19 +9,20 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
+	"tandem/node/call/announce"
 	"tandem/node/failover/listener"
 )
 
 const (
-	// compareEvery is how often the calls that this node owns are compared with the calls that it serves. compareWait
-	// is how long a comparison waits for a leader.
+	// compareEvery is how often this node looks for calls that the replicated state assigns to it but that it does not
+	// serve. compareWait is how long that check waits for a leader.
 	compareEvery = 5 * time.Second
 	compareWait  = 2 * time.Second
 )
 
-// RunAdoption periodically adopts calls that the replicated state assigns to this node but that the node does not
-// serve. Such a call results from a StartCall that commits after its INVITE was rejected, and nothing else would
-// release its reservation. RunAdoption runs until ctx is done.
+// RunAdoption periodically looks for calls that belong to this node according to the replicated state, but that the
+// node is not handling, and takes them over. This happens when a StartCall commits after its INVITE was rejected.
+// Without the takeover, the money reserved for the call would never be released. RunAdoption runs until ctx is done.
 func (f *Agent) RunAdoption(ctx context.Context) error {
 	t := time.NewTicker(compareEvery)
 	defer t.Stop()
@@ -32,13 +33,13 @@ func (f *Agent) RunAdoption(ctx context.Context) error {
 		case <-t.C:
 		}
 		if err := f.adoptLost(ctx); err != nil && ctx.Err() == nil {
-			f.log.Debug("calls not compared", "err", err)
+			f.log.Debug("checking for calls to take over failed", "err", err)
 		}
 	}
 }
 
-// adoptLost adopts the calls that this node owns but does not serve. It first waits for the replica to catch up,
-// because a lagging replica may still list calls that have ended.
+// adoptLost takes over calls that the replicated state assigns to this node, but that the node is not handling. It
+// first waits for the local replica to catch up, because a lagging replica may still list calls that have ended.
 func (f *Agent) adoptLost(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, compareWait)
 	defer cancel()
@@ -60,36 +61,42 @@ func (f *Agent) adoptLost(ctx context.Context) error {
 	f.cfg.State.View(func(s *fsm.State) {
 		lost = slices.DeleteFunc(s.Calls.OwnedCalls(f.id, f.cluster.Incarnation()), func(id core.CallID) bool { return served[id] })
 	})
-	f.adopt(lost)
+	f.adopt(ctx, lost, nil)
 	return nil
 }
 
-// adopt resumes the given calls on this node from their replicated records.
-func (f *Agent) adopt(ids []core.CallID) {
-	at := f.cfg.State.LogTime()
-	for _, id := range ids {
-		if record, ok := f.cfg.State.Call(id); ok {
-			f.calls.Adopt(record, at)
-		}
+// adopt resumes the given calls on this node from their replicated records, and returns their number. If l is not nil,
+// only the calls that l serves are resumed.
+func (f *Agent) adopt(ctx context.Context, ids []core.CallID, l *listener.Listener) int {
+	if len(ids) == 0 {
+		return 0
 	}
+	return f.calls.AdoptAll(ctx, func(yield func(calls.Call) bool) {
+		for _, id := range ids { // copying all records at once would block Apply for too long
+			c, ok := f.cfg.State.Call(id)
+			if ok && c.Owner == f.id && (l == nil || f.onListener(l, c.ServiceAddr)) && !yield(c) {
+				return
+			}
+		}
+	}, f.cfg.State.LogTime())
 }
 
 // AdoptAll adopts every call that the replicated state assigns to this node. For a call that the node already serves,
-// adoption only refreshes the epoch.
-func (f *Agent) AdoptAll() {
+// adoption only updates the epoch, which counts the call's changes of owner.
+func (f *Agent) AdoptAll(ctx context.Context) {
 	if f.calls == nil || !f.Serving() {
 		return
 	}
 	var mine []core.CallID
 	f.cfg.State.View(func(s *fsm.State) { mine = s.Calls.OwnedCalls(f.id, f.cluster.Incarnation()) })
-	f.adopt(mine)
+	f.adopt(ctx, mine, nil)
 	if len(mine) > 0 {
 		f.log.Info("calls adopted", "calls", len(mine))
 	}
 }
 
-// CheckServed recovers from lost events. It notifies call control of served calls that have since ended, moved to
-// another node, or may have received new funds.
+// CheckServed recovers from lost events by comparing the calls that this node serves with the replicated state. It
+// notifies call control of each call that has ended, has moved to another node, or may have received new funds.
 func (f *Agent) CheckServed(ctx context.Context) {
 	if f.calls == nil || !f.Serving() {
 		return
@@ -105,7 +112,7 @@ func (f *Agent) CheckServed(ctx context.Context) {
 		switch {
 		case !ok && f.cfg.State.Ended(id):
 			f.calls.Ended(id, core.EndNormal)
-		case !ok: // its StartCall has not been applied yet
+		case !ok: // the call's StartCall has not been applied yet
 		case record.Owner != f.id:
 			f.calls.Moved(id)
 		case record.LastGrant:
@@ -116,31 +123,24 @@ func (f *Agent) CheckServed(ctx context.Context) {
 
 // adoptListener adopts the calls of a service address. It also hangs up the orphans, which are ended calls whose legs
 // may not have received a BYE from the former owner. It returns the number of adopted calls.
-func (f *Agent) adoptListener(l *listener.Listener) int {
-	var mine []calls.Call
-	f.cfg.State.View(func(s *fsm.State) {
-		for _, id := range s.Calls.OwnedCalls(f.id, f.cluster.Incarnation()) {
-			if c, ok := s.Calls.Call(id); ok && f.onListener(l, c.ServiceAddr) {
-				mine = append(mine, c)
-			}
-		}
-	})
-	at := f.cfg.State.LogTime()
-	for i := range mine {
-		f.calls.Adopt(mine[i], at)
-	}
+func (f *Agent) adoptListener(ctx context.Context, l *listener.Listener) int {
+	var mine []core.CallID
+	f.cfg.State.View(func(s *fsm.State) { mine = s.Calls.OwnedCalls(f.id, f.cluster.Incarnation()) })
+	adopted := f.adopt(ctx, mine, l)
 	f.NotifyOrphans()
-	return len(mine)
+	return adopted
 }
 
-// onListener reports whether l serves the calls of the service address ip, either because ip is the listener's address
-// or because ip cannot move and l is on one of this node's own addresses.
+// onListener reports whether the given listener handles the calls of the service address ip. A listener handles the
+// calls of its own IP address. If this node has no listener for ip, the listeners on the node's own addresses handle
+// them instead.
 func (f *Agent) onListener(l *listener.Listener, ip string) bool {
 	return ip == l.Address.IP || f.listeners.Find(ip) == nil && l.Address.Home == f.id
 }
 
-// serves reports whether the calls of a service address continue on this node, either on that address or, if it cannot
-// move, on one of the node's own addresses.
+// serves reports whether this node handles the calls of a service address. That is true if the node listens on the
+// address. It is also true if the address cannot be moved to this node, and the node uses one of its own addresses
+// instead.
 func (f *Agent) serves(ip string) bool {
 	if f.listeners.Find(ip) != nil {
 		return true
@@ -153,15 +153,18 @@ func (f *Agent) serves(ip string) bool {
 	return ok
 }
 
-// tellsWithin is the time that a running owner needs to signal the end of a call to both legs, with four transmissions
-// over UDP. Calls that ended longer ago need no BYE from the new owner after a hand-over.
+// tellsWithin is how long a node may need to deliver the BYEs of an ended call, allowing for four transmissions over
+// UDP. A node that takes over from a running node sends BYEs only for calls that ended less than this time ago.
 const tellsWithin = 4 * time.Second
 
-// NotifyOrphans hangs up the legs of calls whose end a former owner committed but may not have signalled. Each call is
-// handled only once.
+// NotifyOrphans hangs up the legs of orphaned calls. Such a call has ended in the replicated state, but the node that
+// owned it may not have told the parties. Each call is handled only once.
 func (f *Agent) NotifyOrphans() {
 	var left []calls.Orphan
-	f.cfg.State.View(func(s *fsm.State) { left = s.Calls.Orphans(f.id, f.cluster.Incarnation()) })
+	var announces bool
+	f.cfg.State.View(func(s *fsm.State) {
+		left, announces = s.Calls.Orphans(f.id, f.cluster.Incarnation()), s.Params().Announce
+	})
 	if len(left) == 0 {
 		clear(f.notified)
 		return
@@ -172,8 +175,19 @@ func (f *Agent) NotifyOrphans() {
 			continue
 		}
 		f.notified[o.ID] = struct{}{}
-		if l := f.listeners.Find(o.ServiceAddr); l == nil || !l.Handed || at.Sub(o.Ended) < tellsWithin {
+		if l := f.listeners.Find(o.ServiceAddr); l == nil || !l.Handed || at.Sub(o.Ended) < tellsWithin || mayBeAnnounced(&o, at, announces) {
 			f.calls.Orphan(o, at)
 		}
 	}
+}
+
+// mayBeAnnounced reports whether the node that owned a failed call may have been playing a failure announcement. If so,
+// the caller may still be waiting for the final response. The argument byDefault is the system-wide setting that
+// enables announcements.
+func mayBeAnnounced(o *calls.Orphan, at core.Time, byDefault bool) bool {
+	if o.Status < 300 || at.Sub(o.Ended) >= announce.Longest+tellsWithin {
+		return false
+	}
+	c := o.Call()
+	return c.Account == "" || c.Profile.Announce.Or(byDefault) // a rejected call has no account, and is an orphan only if announced
 }

@@ -10,39 +10,41 @@ import (
 	"tandem/node/failover/listener"
 )
 
-// A node whose disk hangs or is full no longer applies log entries, so its new calls wait in vain and its live calls
-// get no further quotas. If the other nodes can continue without it, the node steps aside: it releases everything that
-// it serves and tells the other nodes that its incarnation has ended. They take over as if its process had died. The
-// node rejoins when its disk works again.
+// A node whose disk hangs or is full no longer applies log entries, so its new calls time out and its live calls get no
+// more talk time. If the other nodes can continue without it, the node steps aside: it releases its addresses and calls
+// and tells the other nodes that its current run (incarnation) has ended. They take over as if its process had died.
+// The node rejoins when its disk works again.
 const (
-	// diskPatience is how long a disk write may hang before the node gives up its addresses and calls to other nodes.
-	// It is shorter than the commit timeout of an INVITE.
+	// diskPatience is how long a disk write may hang. After this time, other nodes take over this node's service
+	// addresses and calls. It is shorter than the commit timeout of an INVITE.
 	diskPatience = 2 * time.Second
 	// diskPoll is how often the disk is checked for a hung write.
 	diskPoll = 250 * time.Millisecond
-	// asideFlush is how long the node waits for the pending commands of its calls to commit before it steps aside (see
-	// [Agent.stepAside]). The wait is needed because a former leader has only just learned of the new leader to which
-	// it must send those commands.
+	// asideFlush is how long a node with a hung disk waits before it hands its calls over to other nodes. The wait lets
+	// the pending commands of those calls commit. If the node was the Raft leader, it needs this time to send the
+	// commands to the new leader.
 	asideFlush = 500 * time.Millisecond
 )
 
 // A disk that has hung twice is likely to hang again, and callers hear an interruption each time their calls move. The
 // node therefore waits longer after each recurrence before it takes its addresses back.
 const (
-	// firstAway is how long the addresses stay on other nodes after the second hang. The delay doubles with each
-	// further hang, up to longestAway.
+	// firstAway is how long a node must wait to get its service addresses back after its disk has hung for the second
+	// time. The wait doubles with each further hang, up to longestAway.
 	firstAway   = 30 * time.Second
 	longestAway = 30 * time.Minute
-	// diskTrusted is how long a disk must work before its earlier hangs are forgotten.
+	// diskTrusted is how long a disk must work without stalling before its earlier stalls no longer count against the
+	// node.
 	diskTrusted = time.Hour
 )
 
 var (
-	errDisk    = errors.New("the node's disk hangs or is full: others have its calls")
-	errRelapse = errors.New("the node's disk has hung again and again: its addresses stay away for a while")
+	errDisk    = errors.New("the node's disk hangs or is full, so other nodes have taken over its calls")
+	errRelapse = errors.New("the node's disk has hung repeatedly, so its addresses stay on other nodes for a while")
 )
 
-// relapses tracks repeated disk hangs and the resulting delay before the node's addresses return.
+// relapses tracks how often this node's disk hangs. Repeated hangs delay the return of the node's service addresses
+// from the nodes that took them over.
 type relapses struct {
 	mu   sync.Mutex // guards the fields below
 	last time.Time  // when the disk last recovered
@@ -62,7 +64,8 @@ func (r *relapses) recovered(now time.Time) time.Duration {
 	return r.away
 }
 
-// over reports whether the delay has passed, so that the node's addresses may return.
+// over reports whether this node may take its service addresses back, because it has waited long enough since its disk
+// last hung.
 func (r *relapses) over(now time.Time) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -76,19 +79,20 @@ func (f *Agent) isStuck(ctx context.Context) bool {
 	if !hangs() || !f.cluster.OthersStore() || f.calls == nil {
 		return false
 	}
-	_, ok := f.target(ctx)
-	return ok && hangs() // check again: the target may be ready only because shared storage recovered
+	_, ok := f.target(ctx, f.cfg.Link().Doubt)
+	return ok && hangs() // check the disk again, because shared storage may have just recovered
 }
 
-// TakesCalls reports whether a new call can succeed on this node. A node whose disk hangs and that has no failover
-// target keeps its live calls, but rejects new calls that would only time out.
+// TakesCalls reports whether this node can accept new calls. If its disk hangs and no other node can take over, the
+// node keeps its live calls. It rejects new calls, because they would time out.
 func (f *Agent) TakesCalls() bool {
 	return f.Serving() && f.cluster.DiskStalled() < cmp.Or(f.cfg.CommitWait, 2*diskPatience)
 }
 
-// stepAside gives up all addresses and calls to the other nodes and returns when the disk works again.
+// stepAside lets the other nodes take over this node's service addresses and calls, because its disk hangs or is full.
+// It blocks until the disk works again.
 func (f *Agent) stepAside(ctx context.Context) error {
-	f.log.Error("alarm", "kind", "disk", "text", "it hangs or is full: the others take over until it works")
+	f.log.Error("alarm", "kind", "disk", "text", "the disk hangs or is full: other nodes take over until it works again")
 	f.counters.aside.Add(1)
 	f.aside.Store(true)
 	defer f.aside.Store(false)
@@ -112,7 +116,7 @@ func (f *Agent) stepAside(ctx context.Context) error {
 		case <-time.After(diskPoll):
 		}
 	}
-	f.log.Info("the disk works again", "addresses stay away for", f.relapses.recovered(time.Now()))
+	f.log.Info("the disk works again", "return_delay", f.relapses.recovered(time.Now()))
 	return nil
 }
 

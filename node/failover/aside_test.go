@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// A disk that hangs again and again keeps its node's addresses away ever longer, until it
-// has worked for an hour.
+// Each time that a disk hangs again, the node's addresses stay on other nodes for longer. The delay is reset after the
+// disk has worked for an hour.
 func TestRelapses(t *testing.T) {
 	var r relapses
 	now := time.Unix(1_700_000_000, 0)

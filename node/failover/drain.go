@@ -70,7 +70,8 @@ func (f *Agent) Drain(ctx context.Context, progress func(DrainStep)) error {
 	}
 }
 
-// Undrain lets the node accept calls again. Its own service addresses return automatically.
+// Undrain lets the node accept calls again. The service addresses that it handed over during the drain move back to it
+// automatically.
 func (f *Agent) Undrain(ctx context.Context) error {
 	return f.setDrain(ctx, false)
 }
@@ -80,8 +81,8 @@ func (f *Agent) setDrain(ctx context.Context, on bool) error {
 	return err
 }
 
-// drainStep returns the progress of a drain: the calls, addresses and leadership that this node still has. Addresses
-// that cannot move are not counted, because they stay on this node after their calls have left.
+// drainStep reports how far this node has been drained: how many calls and service addresses it still has, and whether
+// it is still the leader. Addresses that cannot move to another node are not counted.
 func (f *Agent) drainStep(ctx context.Context) (s DrainStep) {
 	f.cfg.State.View(func(st *fsm.State) {
 		s.Calls = len(st.Calls.OwnedCalls(f.id, f.cluster.Incarnation()))
@@ -102,8 +103,8 @@ func (f *Agent) drainStep(ctx context.Context) (s DrainStep) {
 }
 
 // relayed returns the number of calls that have moved to other nodes but whose media this process still relays. The
-// result left is true if that number is zero and the process has released every movable address. The process keeps an
-// address until the new owner has opened it.
+// boolean result is true when no such call remains and the process has released every movable address. An address is
+// released only after its new owner has opened it.
 func (f *Agent) relayed(ctx context.Context) (calls int, left bool) {
 	if f.calls == nil {
 		return 0, true
@@ -117,16 +118,17 @@ func (f *Agent) relayed(ctx context.Context) (calls int, left bool) {
 // ErrNoTarget is returned when no other node can take over this node's addresses and calls.
 var ErrNoTarget = errors.New("no other node can take over")
 
-// targetPoll is how often a stopping node checks that another node can take over. targetWait is how long the drain
-// continues while no node can. The wait is needed because a lease is briefly in doubt while the leadership moves.
+// targetPoll is how often a stopping node checks whether another node can take over its calls. If none can, the node
+// keeps trying for targetWait before it gives up. It does not give up at once, because a healthy node's lease can be
+// briefly in doubt during a change of leader.
 const (
 	targetPoll = 100 * time.Millisecond
 	targetWait = time.Second
 )
 
-// Leave is like Drain, for a node that is about to stop. It returns [ErrNoTarget] as soon as it is clear that no other
-// node can take over. The node's addresses and calls then remain in the replicated state until its next process starts
-// or another node takes them first.
+// Leave moves this node's service addresses and calls to other nodes before the node stops. It returns [ErrNoTarget] as
+// soon as it is clear that no other node can take over. The addresses and calls then stay assigned to this node until
+// it restarts or another node takes them over.
 func (f *Agent) Leave(ctx context.Context, progress func(DrainStep)) error {
 	if f.cfg.Self.Witness || !f.hasTarget() {
 		return ErrNoTarget
@@ -155,8 +157,8 @@ func (f *Agent) Leave(ctx context.Context, progress func(DrainStep)) error {
 	}
 }
 
-// hasTarget reports whether this node is able to hand over its addresses and calls and another node is available to
-// take them.
+// hasTarget reports whether this node can hand over its addresses and calls. This node must be in service, and another
+// node must be available to take them.
 func (f *Agent) hasTarget() (ok bool) {
 	if !f.Serving() {
 		return false

@@ -1,9 +1,11 @@
-// Package failover keeps calls alive when nodes die, hang or drain. Its [Agent] announces the node's incarnation,
-// commits the deaths that the failure detector reports, opens the service addresses and adopts the calls that are
-// assigned to the node, and hands them over to other nodes.
+// Package failover keeps calls alive when nodes die, hang or drain. Its [Agent] announces each run of the node (an
+// incarnation) to the cluster. When the failure detector reports a dead node, the agent records this in the replicated
+// state. The agent also starts serving the service addresses and calls that are assigned to this node, and hands them
+// over when they move to another node.
 //
-// The package never chooses which node takes over from a dead node. The state machine makes that choice, and the agent
-// acts on the difference between what the node owns and what it serves (RULES.md, rule 6).
+// The package never chooses which node takes over from a dead node. The state machine makes that choice. The agent
+// compares what is assigned to this node with what the node currently serves, and corrects any difference (RULES.md,
+// rule 6).
 package failover
 
 import (
@@ -20,6 +22,7 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/members"
 	"tandem/node/call"
+	"tandem/node/failover/address"
 	"tandem/node/failover/listener"
 )
 
@@ -31,13 +34,14 @@ type State interface {
 
 // Config holds the dependencies and callbacks that a node provides to its Agent.
 type Config struct {
-	Self       members.NodeUp // the node's NodeUp command, without the incarnation
+	Self       members.NodeUp // the command that announces this node; the incarnation is filled in later
 	State      State
 	Commit     func(ctx context.Context, class cluster.Priority, key string, body core.Body) (fsm.Result, error)
 	CommitWait time.Duration               // how long an INVITE waits for its commit
 	Announced  func(context.Context)       // called when the node's NodeUp has been committed and applied locally
 	Opened     func()                      // called when a service address is open
 	LeaveAll   func(context.Context) error // asks the goroutine that runs SyncAddresses to release all addresses
+	Link       func() address.LinkState    // returns the state of the links that carry the node's calls
 	Logger     *slog.Logger
 }
 
@@ -77,8 +81,8 @@ func (f *Agent) Attach(c *cluster.Cluster, calls *call.Control) {
 	f.handleReady()
 }
 
-// propose waits until the node's NodeUp has been applied locally and then commits a command. Any result code other than
-// OK is returned as an error.
+// propose waits until the node has joined the cluster (see [Agent.Announced]) and then commits a command. Any result
+// code other than OK is returned as an error.
 func (f *Agent) propose(ctx context.Context, body core.Body) (r fsm.Result, err error) {
 	if err = f.AwaitAnnounced(ctx); err == nil {
 		r, err = f.cfg.Commit(ctx, cluster.PriorityUrgent, "", body)

@@ -8,22 +8,23 @@ import (
 	"time"
 
 	"tandem/cluster"
+	"tandem/cluster/pace"
 	"tandem/fsm"
 	"tandem/fsm/core"
 	"tandem/fsm/members"
 )
 
 const (
-	// announceRetry is the pause between attempts to announce the node while the
+	// announceRetry is how long a starting node waits before it tries again to commit its NodeUp command, if the
 	// cluster has no leader.
 	announceRetry = 500 * time.Millisecond
 	// announceWait is the timeout of one attempt to announce the node.
 	announceWait = 5 * time.Second
 )
 
-// Run announces the node to the cluster by committing a NodeUp, which starts an incarnation. If that incarnation is
-// declared dead while the process is paused or partitioned, Run releases all addresses and calls and starts the next
-// incarnation (RULES.md, rule 14). It does the same when the node's disk hangs.
+// Run announces the node to the cluster by committing a NodeUp, which starts an incarnation: one numbered run of the
+// node. If that incarnation is declared dead while the process is paused or partitioned, Run releases all addresses and
+// calls and starts the next incarnation (RULES.md, rule 14). It does the same when the node's disk hangs.
 func (f *Agent) Run(ctx context.Context) error {
 	f.clearAddresses(ctx)
 	for {
@@ -34,7 +35,7 @@ func (f *Agent) Run(ctx context.Context) error {
 		switch {
 		case errors.Is(err, errOver):
 			f.incarnation.Store(0)
-			f.log.Error("alarm", "kind", "fenced", "text", "this node was declared dead while it was alive: it begins anew")
+			f.log.Error("alarm", "kind", "fenced", "text", "this node was declared dead while it was running, and is rejoining the cluster")
 			f.counters.fenced.Add(1)
 			err = f.cfg.LeaveAll(ctx)
 		case errors.Is(err, errDisk):
@@ -51,8 +52,8 @@ func (f *Agent) Run(ctx context.Context) error {
 	}
 }
 
-// errOver means that the node's current incarnation was declared dead. If the process stalls for too long, this can
-// happen even before the node learns that its NodeUp was committed.
+// errOver means that the cluster has declared the node's current run (its incarnation) dead. If the process stalls for
+// too long, this can happen while the node is still waiting for the result of its NodeUp command.
 var errOver = errors.New("this incarnation is over")
 
 // announce commits the node's own NodeUp, retrying on failure. The node serves nothing until that entry is applied
@@ -66,14 +67,14 @@ func (f *Agent) announce(ctx context.Context) error {
 		if err == nil {
 			f.incarnation.Store(up.Incarnation)
 			f.cluster.Announced()
-			f.log.Info("announced", "incarnation", up.Incarnation, "index", index)
+			f.log.Info("node announced to the cluster", "incarnation", up.Incarnation, "index", index)
 			f.cfg.Announced(ctx)
 			return nil
 		}
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		f.log.Warn("not announced yet", "err", err)
+		f.log.Warn("announcing this node to the cluster failed, retrying", "err", err)
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
@@ -85,13 +86,18 @@ func (f *Agent) announce(ctx context.Context) error {
 	}
 }
 
-// announceOnce commits a NodeUp and waits until the local replica has caught up to a point after it. It also catches up
-// before committing, because the other members expect the node to respond from its NodeUp onwards (RULES.md, rule 17).
+// announceOnce tells the cluster that this node is up, by committing a NodeUp command. It waits for the local replica
+// to catch up with the log both before and after the commit. The first wait is needed because other members expect the
+// node to respond as soon as the command is committed (RULES.md, rule 17).
 func (f *Agent) announceOnce(ctx context.Context, up *members.NodeUp) (uint64, error) {
 	ctx, cancel := context.WithTimeout(ctx, announceWait)
 	defer cancel()
 	if _, err := f.cluster.ReadIndex(ctx); err != nil {
 		return 0, err
+	}
+	up.Voters = nil
+	for _, id := range f.cluster.Voters() {
+		up.Voters = append(up.Voters, core.NodeID(id))
 	}
 	r, err := f.cfg.Commit(ctx, cluster.PriorityUrgent, "", up)
 	switch {
@@ -108,15 +114,13 @@ func (f *Agent) announceOnce(ctx context.Context, up *members.NodeUp) (uint64, e
 
 // lived blocks until the current incarnation must end and returns the reason: errOver, errDisk or ctx.Err().
 func (f *Agent) lived(ctx context.Context) error {
-	look := time.NewTicker(diskPoll)
-	defer look.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-f.fenced:
 			return errOver
-		case <-look.C:
+		case <-pace.After(diskPoll):
 			if f.isStuck(ctx) {
 				return errDisk
 			}
@@ -124,7 +128,8 @@ func (f *Agent) lived(ctx context.Context) error {
 	}
 }
 
-// Fence ends the current incarnation. It may be called from any goroutine.
+// Fence ends the node's current incarnation, so that [Agent.Run] releases all addresses and calls and announces the
+// node again. It may be called from any goroutine.
 func (f *Agent) Fence() {
 	select {
 	case f.fenced <- struct{}{}:
@@ -132,7 +137,8 @@ func (f *Agent) Fence() {
 	}
 }
 
-// Announced reports whether the NodeUp of the node's current incarnation has been applied locally.
+// Announced reports whether this node has applied its own NodeUp command, which announces its current run (incarnation)
+// to the cluster.
 func (f *Agent) Announced() bool {
 	incarnation := f.incarnation.Load()
 	return incarnation != 0 && incarnation == f.cluster.Incarnation()
@@ -141,9 +147,8 @@ func (f *Agent) Announced() bool {
 // announcedPoll is how often AwaitAnnounced checks whether the node is announced.
 const announcedPoll = 20 * time.Millisecond
 
-// AwaitAnnounced waits until the node is announced. It waits no longer than a command waits for a leader, because a
-// node whose disk hangs may have no incarnation for hours. On timeout it returns an error that wraps
-// [cluster.ErrUnsent].
+// AwaitAnnounced waits until the cluster has recorded that this node has started. A hung disk can delay that for hours,
+// so the wait is limited to [cluster.DefaultCommitWait]. On timeout it returns an error that wraps [cluster.ErrUnsent].
 func (f *Agent) AwaitAnnounced(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, cluster.DefaultCommitWait)
 	defer cancel()
@@ -157,11 +162,12 @@ func (f *Agent) AwaitAnnounced(ctx context.Context) error {
 	return nil
 }
 
-// Serving reports whether the node may accept new calls and signal for its existing calls: its current incarnation is
-// announced and it holds a lease.
+// Serving reports whether the node may accept new calls and send SIP messages for its existing calls: its current
+// incarnation is announced and it holds a lease.
 func (f *Agent) Serving() bool { return f.Announced() && f.cluster.Lease() }
 
-// CheckIncarnation starts a new incarnation if the replicated state shows that the current one has ended.
+// CheckIncarnation checks whether the cluster has declared this node's process dead. If so, the node rejoins under a
+// new incarnation number, as if it had restarted.
 func (f *Agent) CheckIncarnation() {
 	if !f.Announced() {
 		return
@@ -176,10 +182,10 @@ func (f *Agent) CheckIncarnation() {
 	}
 }
 
-// Reasons why a node does not accept calls.
+// Errors that explain why a node does not accept calls.
 var (
-	errStarting = errors.New("the node is starting: its announcement is not committed yet")
-	errNoLease  = errors.New("the node has no lease: it does not reach a majority of the members")
+	errStarting = errors.New("the node is starting and has not joined the cluster yet")
+	errNoLease  = errors.New("the node has no lease: it cannot reach a majority of the voters")
 	errDraining = errors.New("the node is draining")
 )
 
@@ -206,7 +212,7 @@ func (f *Agent) clearAddresses(ctx context.Context) {
 			err = m.Remove(ctx, netip.MustParseAddr(a.IP))
 		}
 		if err != nil {
-			f.log.Warn("service address of an earlier process not removed", "ip", a.IP, "err", err)
+			f.log.Warn("removing a service address left by an earlier process failed", "ip", a.IP, "err", err)
 		}
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"tandem/cluster"
 )
 
-// Who asks a node without an incarnation for a change hears so, however long he would wait.
+// A change on a node without an incarnation fails with ErrUnsent, even if the caller would wait forever.
 func TestChangeWithoutAnIncarnation(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		if err := new(Agent).AwaitAnnounced(t.Context()); !errors.Is(err, cluster.ErrUnsent) {

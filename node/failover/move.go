@@ -1,14 +1,15 @@
 package failover
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"time"
 
+	"tandem/cluster/pace"
 	"tandem/fsm"
 	"tandem/fsm/core"
 	"tandem/fsm/members"
+	"tandem/node/failover/address"
 	"tandem/node/failover/listener"
 )
 
@@ -16,32 +17,34 @@ import (
 // its address is moving gets no response, and its retransmission 500 ms later (RFC 3261 section 17.1.1.2, Timer A)
 // reaches the new owner.
 const (
-	// settleTime is how long calls in setup are given to start ringing or be answered before their address moves. The
-	// new owner restarts any call that is neither ringing nor answered by then.
+	// settleTime is how long the handover of a service address waits for new calls to start ringing or be answered. The
+	// node that receives the address restarts any call that is neither ringing nor answered by then.
 	settleTime = 200 * time.Millisecond
-	// flushTime is how long a move waits for the latest dialog and media state to commit.
+	// flushTime is how long a node waits for its calls' latest dialog and media state to commit before it hands a
+	// service address to another node.
 	flushTime = 100 * time.Millisecond
 	// settlePoll is the polling interval during settleTime and flushTime.
 	settlePoll = 5 * time.Millisecond
-	// handOverTime is the timeout for committing a move, and for asking a node whether it can take over.
+	// handOverTime is the timeout for two steps of moving a service address to another node: asking that node whether
+	// it is ready, and committing the move.
 	handOverTime = time.Second
 
 	// moveEvery is how often a node checks whether it must hand over an address.
 	moveEvery = 500 * time.Millisecond
-	// homeStable is how long a node must have been up before it gets its own address back. Otherwise the calls on that
-	// address would go through a takeover each time that a node in a crash loop fails.
+	// homeStable is how long a node must have been up before its own service address is moved back to it. Without this
+	// delay, a node that keeps crashing would cause another failover of the address's calls with each crash.
 	homeStable = 5 * time.Second
-	// movePause is the delay after one address is returned to the node that configured it, before the next address is
-	// returned.
+	// movePause is the pause between two moves when this node hands addresses back to their original nodes.
 	movePause = time.Second
 )
 
-// rpcReady is the RPC that asks a node whether it can take over an address. A non-empty body asks whether the node can
-// take back its own address.
+// rpcReady is the RPC that asks a node whether it is ready to take over a service address. The request body is
+// non-empty if the address originally belonged to that node and is being returned to it.
 const rpcReady = "line.ready" // do not rename: rolling upgrades depend on it
 
 // handleReady registers the handler of rpcReady. The RPC succeeds if this node accepts calls and has applied every
-// entry that was committed when the request arrived.
+// entry that was committed when the request arrived. The response is one byte, which gives the worst fault of this
+// node's network link in the last few seconds ([address.LinkState.Doubt]).
 func (f *Agent) handleReady() {
 	f.cluster.Handle(rpcReady, func(ctx context.Context, _ string, home []byte) ([]byte, error) {
 		if err := f.Ready(); err != nil {
@@ -51,34 +54,36 @@ func (f *Agent) handleReady() {
 			return nil, errRelapse
 		}
 		_, err := f.cluster.ReadIndex(ctx)
-		return nil, err
+		return []byte{byte(f.cfg.Link().Doubt)}, err
 	})
 }
 
-// RunMoves hands addresses over to other nodes until ctx is done. While this node drains, it hands over all addresses.
-// Otherwise it returns each address that it took over to the node that configured it, once that node is up again.
+// RunMoves hands addresses over to other nodes until ctx is done. While this node drains or has lost the network link
+// that carries its calls, it hands over all addresses. Otherwise it returns each address that it took over to the node
+// that configured it, once that node is up again.
 func (f *Agent) RunMoves(ctx context.Context) error {
-	t := time.NewTicker(moveEvery)
-	defer t.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-t.C:
+		case <-pace.After(moveEvery):
 		case <-f.moves:
 		}
 		if f.calls == nil || !f.Serving() {
 			continue
 		}
-		if f.draining() {
+		switch lost := f.cfg.Link().Lost; {
+		case f.draining():
 			f.empty(ctx)
-		} else {
+		case lost != address.Working:
+			f.evacuate(ctx, lost)
+		default:
 			f.sendHome(ctx)
 		}
 	}
 }
 
-// Poke makes RunMoves check for addresses to move immediately.
+// Poke wakes RunMoves, so that it checks at once whether any service address must be moved.
 func (f *Agent) Poke() {
 	select {
 	case f.moves <- struct{}{}:
@@ -95,22 +100,37 @@ func (f *Agent) draining() (on bool) {
 	return on
 }
 
-// empty hands the leadership and all addresses over to other nodes. If no node can take them, existing calls continue
-// until they end and new calls are rejected.
+// empty hands this node's Raft leadership and all its service addresses over to other nodes. If no other node can take
+// the addresses, this node keeps its existing calls until they end and rejects new calls.
 func (f *Agent) empty(ctx context.Context) {
 	if f.leads() {
 		if err := f.cluster.Transfer(ctx); err != nil {
-			f.log.Warn("leadership not handed over", "err", err)
+			f.log.Warn("leadership transfer failed", "err", err)
 		}
 	}
 	for _, a := range f.served() {
-		to, ok := f.target(ctx)
+		to, ok := f.target(ctx, f.cfg.Link().Doubt)
 		f.calls.Drain(!ok)
 		if !ok || ctx.Err() != nil {
 			return
 		}
 		if _, err := f.handOver(ctx, a, to); err != nil {
-			f.log.Warn("service address not handed over", "ip", a.IP, "to", to, "err", err)
+			f.log.Warn("handing over a service address failed", "ip", a.IP, "to", to, "err", err)
+			return
+		}
+	}
+}
+
+// evacuate hands all addresses over to nodes whose links work better than this node's link. If all nodes have the same
+// fault, such as a failed router, nothing moves.
+func (f *Agent) evacuate(ctx context.Context, lost address.Fault) {
+	for _, a := range f.served() {
+		to, ok := f.target(ctx, lost-1)
+		if !ok {
+			return
+		}
+		if _, err := f.handOver(ctx, a, to); err != nil {
+			f.log.Warn("handing over a service address failed", "ip", a.IP, "to", to, "err", err)
 			return
 		}
 	}
@@ -118,8 +138,8 @@ func (f *Agent) empty(ctx context.Context) {
 
 func (f *Agent) leads() bool { return f.cluster.Status().Leader == string(f.id) }
 
-// served returns the movable addresses that this process owns, and the addresses that cannot move but have calls on
-// this node.
+// served returns the service addresses that matter when this node is drained: its movable addresses, and any fixed
+// address that still has calls on this node.
 func (f *Agent) served() (all []members.Address) {
 	f.cfg.State.View(func(s *fsm.State) {
 		calls := map[string]bool{}
@@ -138,52 +158,44 @@ func (f *Agent) served() (all []members.Address) {
 	return all
 }
 
-// target selects the failover target for a drain: the ready node with the fewest calls, with ties broken by name.
-func (f *Agent) target(ctx context.Context) (core.NodeID, bool) {
-	type candidate struct {
-		id    core.NodeID
-		calls int
-	}
-	var all []candidate
+// target selects the node that takes over when this node is drained. It returns the first ready node in the order of
+// [members.State.Targets]. A node is skipped if its network link has a more serious fault than the given one.
+func (f *Agent) target(ctx context.Context, tolerated address.Fault) (core.NodeID, bool) {
+	var all []core.NodeID
 	f.cfg.State.View(func(s *fsm.State) {
-		for _, m := range s.Members.List() {
-			if m.Up && !m.Witness && !m.Draining && m.Node != f.id {
-				all = append(all, candidate{m.Node, len(s.Calls.OwnedCalls(m.Node, m.Incarnation))})
-			}
-		}
+		all = slices.DeleteFunc(s.Members.Targets(f.id), func(id core.NodeID) bool { return s.Members.FindMember(id).Draining })
 	})
-	slices.SortFunc(all, func(a, b candidate) int {
-		return cmp.Or(cmp.Compare(a.calls, b.calls), cmp.Compare(a.id, b.id))
-	})
-	for _, c := range all {
-		if f.isReady(ctx, c.id, nil) {
-			return c.id, true
+	for _, id := range all {
+		if f.isReady(ctx, id, nil, tolerated) {
+			return id, true
 		}
 	}
 	return "", false
 }
 
-// isReady asks a node whether it can take over an address or, if home is not empty, take back its own address. See
-// rpcReady.
-func (f *Agent) isReady(ctx context.Context, node core.NodeID, home []byte) bool {
+// isReady asks a node whether it can take over a service address. A non-empty argument "home" asks whether the node can
+// take back its own address (see rpcReady). The argument "tolerated" is the worst network link fault that the node may
+// have and still count as ready.
+func (f *Agent) isReady(ctx context.Context, node core.NodeID, home []byte, tolerated address.Fault) bool {
 	ctx, cancel := context.WithTimeout(ctx, handOverTime)
 	defer cancel()
-	_, err := f.cluster.Call(ctx, string(node), rpcReady, home)
+	link, err := f.cluster.Call(ctx, string(node), rpcReady, home)
 	if err != nil {
-		f.log.Debug("node takes nothing over", "node", node, "err", err)
+		f.log.Debug("node is not ready to take over", "node", node, "err", err)
 	}
-	return err == nil
+	return err == nil && len(link) == 1 && address.Fault(link[0]) <= tolerated
 }
 
 // sendHome returns addresses to their home nodes, which are the nodes that have them in their configuration.
 func (f *Agent) sendHome(ctx context.Context) {
 	f.calls.Drain(false)
 	for _, a := range f.served() {
-		if a.Home == f.id || a.Home == "" || a.Move == members.MoveReinvite || !f.settledHome(a.Home) || !f.isReady(ctx, a.Home, []byte(a.IP)) {
+		if a.Home == f.id || a.Home == "" || a.Move == members.MoveReinvite || !f.settledHome(a.Home) ||
+			!f.isReady(ctx, a.Home, []byte(a.IP), f.cfg.Link().Doubt) {
 			continue
 		}
 		if _, err := f.handOver(ctx, a, a.Home); err != nil {
-			f.log.Warn("service address not given back", "ip", a.IP, "to", a.Home, "err", err)
+			f.log.Warn("returning a service address to its home node failed", "ip", a.IP, "to", a.Home, "err", err)
 		}
 		select {
 		case <-ctx.Done():

@@ -8,17 +8,18 @@ import (
 	"time"
 
 	"tandem/cluster"
+	"tandem/cluster/voting"
 	"tandem/fsm"
 	"tandem/fsm/core"
 	"tandem/fsm/members"
 )
 
-// declareWait is the timeout for committing a NodeDown. If the commit fails, the cluster requests it again, on this
-// node or on another surviving node.
+// declareWait is the timeout for committing a NodeDown command. If the commit fails, the cluster asks this node or
+// another surviving node to try again.
 const declareWait = time.Second
 
-// Declare commits a NodeDown, which records that an incarnation of a member has ended. This is the only way in which
-// calls move away from a node without its consent.
+// Declare commits a NodeDown, which records that a member's process (its current incarnation) is dead. This is the only
+// way in which calls move away from a node without its consent.
 func (f *Agent) Declare(d cluster.Death) {
 	down := &members.NodeDown{Node: core.NodeID(d.Node), Incarnation: d.Incarnation, Exited: d.Exited}
 	for _, p := range d.FencingVotes {
@@ -28,7 +29,7 @@ func (f *Agent) Declare(d cluster.Death) {
 	defer cancel()
 	r, err := f.propose(ctx, down)
 	if err != nil {
-		f.log.Warn("node not declared dead", "node", d.Node, "incarnation", d.Incarnation, "err", err)
+		f.log.Warn("declaring a node dead failed", "node", d.Node, "incarnation", d.Incarnation, "err", err)
 		return
 	}
 	f.counters.declared.Add(1)
@@ -36,25 +37,43 @@ func (f *Agent) Declare(d cluster.Death) {
 		"exited", d.Exited, "votes", len(d.FencingVotes), "index", r.Index)
 }
 
-// Peers returns the cluster members, sorted by ID, for use by the lease protocol. The result version is the log time of
-// the latest change to a member, which is the same on every replica and in every snapshot.
-func (f *Agent) Peers() (set []cluster.LeaseMember, version uint64) {
+// Peers returns the cluster's current members and voters. The lease protocol uses this list.
+func (f *Agent) Peers() (r voting.Roster) {
 	f.cfg.State.View(func(s *fsm.State) {
+		r.Members = make([]voting.Member, 0, s.Members.Count())
 		s.Members.EachMember(func(m *members.Member) {
-			set = append(set, cluster.LeaseMember{ID: string(m.Node), Incarnation: m.Incarnation, Up: m.Up, Witness: m.Witness})
-			version = max(version, uint64(m.Since))
+			r.Members = append(r.Members, voting.Member{
+				ID: string(m.Node), Incarnation: m.Incarnation, Up: m.Up, Witness: m.Witness, Draining: m.Draining, Zone: m.Zone,
+			})
 		})
+		voters, params := s.Members.Voters(), s.Params()
+		for _, id := range voters.Names {
+			r.Voters = append(r.Voters, string(id))
+		}
+		r.Version, r.Changing = voters.Version, voters.Changing
+		r.Want, r.LostAfter = int(params.Voters), params.VoterTimeout
 	})
-	slices.SortFunc(set, func(a, b cluster.LeaseMember) int { return strings.Compare(a.ID, b.ID) })
-	return set, version
+	slices.SortFunc(r.Members, func(a, b voting.Member) int { return strings.Compare(a.ID, b.ID) })
+	return r
 }
 
-// probeAfter is how long a process must have owned an address before an unbound SIP port on that address proves that
-// the process is dead. A new owner needs a moment to open its sockets.
+// ChangeVoters commits the leader's decision to change the set of voting nodes. If the commit fails, the leader
+// requests the change again.
+func (f *Agent) ChangeVoters(c cluster.VoterChange) {
+	ctx, cancel := context.WithTimeout(context.Background(), declareWait)
+	defer cancel()
+	if _, err := f.propose(ctx, &members.ChangeVoters{Version: c.Version, Node: core.NodeID(c.Node), Vote: c.Vote}); err != nil {
+		f.log.Warn("recording a change of the voters failed", "node", c.Node, "err", err)
+	}
+}
+
+// probeAfter is how long a node that acquires a service address may take to open its sockets. If nothing listens on the
+// address's SIP port after this time, the node's process must be dead.
 const probeAfter = 2 * time.Second
 
-// Probe reports whether a member's process has certainly exited. That is the case if the members share a kernel and the
-// SIP port is free on every address that the member has owned for longer than probeAfter (RULES.md, rule 18).
+// Probe reports whether another node's process has certainly exited. This can be known only if both nodes run on the
+// same kernel. The process has exited if the SIP port is free on all of that node's service addresses, ignoring
+// addresses that it acquired within the last probeAfter (RULES.md, rule 18).
 func (f *Agent) Probe(node string) bool {
 	var ips []netip.Addr
 	at := f.cfg.State.LogTime()

@@ -24,13 +24,13 @@ func (m *Monitor) deliver(ctx context.Context, senders *sync.WaitGroup, st *clus
 	for name := range due {
 		m.occupy(senders, name, func() {
 			if err := m.drain(ctx, st, name); err != nil && ctx.Err() == nil {
-				m.cfg.Logger.Warn("alarm not delivered", "channel", name, "err", err)
+				m.cfg.Logger.Warn("delivering an alarm message failed", "channel", name, "err", err)
 			}
 		})
 	}
 }
 
-// occupy runs send in a new goroutine, unless a goroutine is already sending to the named channel.
+// occupy runs send in a new goroutine, unless a goroutine is already sending notifications to the named channel.
 func (m *Monitor) occupy(senders *sync.WaitGroup, name string, send func()) {
 	if _, busy := m.sending.LoadOrStore(name, true); !busy {
 		senders.Go(func() {
@@ -40,7 +40,7 @@ func (m *Monitor) occupy(senders *sync.WaitGroup, name string, send func()) {
 	}
 }
 
-// drain sends the due notifications of a channel and stops at the first failure.
+// drain sends the alarm notifications that are due on a channel and stops at the first failure.
 func (m *Monitor) drain(ctx context.Context, st *cluster.Status, name string) error {
 	for {
 		var d alarms.Delivery
@@ -56,7 +56,8 @@ func (m *Monitor) drain(ctx context.Context, st *cluster.Status, name string) er
 
 func (m *Monitor) attempt(ctx context.Context, st *cluster.Status, d *alarms.Delivery) error {
 	n := client.Notification{
-		// A restored cluster reuses delivery IDs, so the event time is added to keep the ID unique.
+		// The ID includes the event time to stay unique, because a cluster that was restored from a backup reuses
+		// delivery IDs.
 		ID:      fmt.Sprintf("alarm-%d-%d", d.ID, d.Event.At),
 		Attempt: d.Attempts + 1, Change: d.Event.Change.String(), At: timeOf(d.Event.At), Cluster: st.ClusterID, Node: st.ID,
 	}
@@ -85,16 +86,16 @@ func (m *Monitor) attempt(ctx context.Context, st *cluster.Status, d *alarms.Del
 // between its attempts.
 const isolationPatience = 30 * time.Second
 
-// isolation tracks one period during which the node has no leader.
+// isolation tracks one period during which this node sees no cluster leader, and the notifications sent about it.
 type isolation struct {
 	since    time.Time
 	attempts uint32
 	notified sync.Map // names of the channels that have accepted the message
 }
 
-// reportIsolation sends a notification that this node has lost the quorum. It is the only notification that is not
-// committed first, because nothing can be committed without a quorum. Every remaining node sends it to the channels in
-// its last known state.
+// reportIsolation notifies the operators that this node has lost the quorum. Other notifications are committed to the
+// log first, but that is impossible without a quorum. Each surviving node therefore sends this one itself, to the
+// notification channels that it last knew of.
 func (m *Monitor) reportIsolation(ctx context.Context, senders *sync.WaitGroup, st *cluster.Status, lost *isolation) {
 	if time.Since(lost.since) < time.Duration(lost.attempts+1)*isolationPatience {
 		return
@@ -102,7 +103,7 @@ func (m *Monitor) reportIsolation(ctx context.Context, senders *sync.WaitGroup, 
 	lost.attempts++
 	found := alarm.Alarm{
 		Kind: alarm.Lease, Subject: st.ID, Severity: alarm.Critical, Text: "has no quorum", Since: lost.since, Nodes: []string{st.ID},
-		Meaning: "it takes no new calls; unless it alone is cut off, no node does", Next: "tandem status on each node; bring the missing ones back",
+		Meaning: "this node takes no new calls; the other nodes take new calls only if a majority of them can still reach each other", Next: "check each node, and restart the nodes that are down: tandem status",
 	}
 	var symptoms []alarms.Symptom
 	var channels []alarms.Channel
@@ -121,7 +122,7 @@ func (m *Monitor) reportIsolation(ctx context.Context, senders *sync.WaitGroup, 
 				return
 			}
 			if err := m.cfg.Notify(ctx, &c, &n); err != nil {
-				m.cfg.Logger.Warn("alarm not delivered", "channel", c.ID, "err", err)
+				m.cfg.Logger.Warn("delivering an alarm message failed", "channel", c.ID, "err", err)
 				return
 			}
 			lost.notified.Store(c.ID, true)

@@ -23,20 +23,21 @@ const (
 	ofRule // one alarm for all subjects of the rule
 )
 
-// checkScopes holds the scope of each check whose scope is not alone.
+// checkScopes says, for each health check, which of its symptoms are combined into one alarm, for example all symptoms
+// of one carrier. A check that is not listed raises a separate alarm for each affected object.
 var checkScopes = map[alarm.Kind]scope{
 	alarm.Gateway: ofCarrier, alarm.Registration: ofCarrier, alarm.Quality: ofCarrier, alarm.NoACK: ofCustomer, alarm.Phone: ofRule,
 	alarm.Node: ofNode, alarm.Lease: ofNode, alarm.Disk: ofNode, alarm.Clock: ofNode, alarm.Records: ofNode,
-	alarm.Snapshot: ofRule, alarm.Backup: ofRule, alarm.Invariant: ofRule,
-	alarm.State: ofRule, alarm.Overload: ofRule, alarm.Ports: ofRule, alarm.Reaper: ofRule, alarm.Certificate: ofRule,
+	alarm.Snapshot: ofRule, alarm.Backup: ofRule, alarm.Invariant: ofRule, alarm.Recording: ofRule,
+	alarm.State: ofRule, alarm.Overload: ofRule, alarm.Ports: ofRule, alarm.Transcoding: ofRule, alarm.Reaper: ofRule, alarm.Certificate: ofRule,
 }
 
-// aftermath is how long after the start of an outage new symptoms are attributed to that outage. The time is limited so
-// that a gateway that stays down for weeks does not hide other problems.
+// aftermath is the period after the start of an outage during which new symptoms are attributed to that outage. The
+// period is limited so that a gateway that stays down for weeks does not hide other problems.
 const aftermath = 30 * time.Minute
 
-// grouped limits the number of current symptoms per rule and assigns each symptom to the group that determines its
-// alarm. The argument present holds the current symptoms, and recorded holds the symptoms in the replicated state.
+// grouped assigns each symptom (a detected problem) to an alarm group, after limiting the number of symptoms per rule.
+// It takes two lists: the symptoms that are detected now, and the symptoms already recorded in the replicated state.
 func grouped(s *fsm.State, present, recorded []alarms.Symptom, now core.Time) []alarms.Symptom {
 	was := byKey(recorded)
 	present = bounded(present, was)
@@ -62,7 +63,8 @@ func grouped(s *fsm.State, present, recorded []alarms.Symptom, now core.Time) []
 	return present
 }
 
-// causesOf returns the kinds of outages that usually cause the symptom y.
+// causesOf returns the kinds of alarms that are likely root causes of a problem. For example, a node failure is a
+// likely cause of a quorum alarm.
 func causesOf(s *fsm.State, y *alarms.Symptom) []alarm.Kind {
 	rule, _ := s.Alarms.AlarmRule(y.Kind)
 	switch kind := alarm.Kind(y.Kind); {
@@ -92,8 +94,9 @@ func ownGroup(s *fsm.State, y *alarms.Symptom) string {
 	return alarms.SymptomText(group)
 }
 
-// bounded keeps at most maxSubjects symptoms per rule and summarizes the rest in one further symptom. Symptoms that are
-// already in the replicated state are kept first. Otherwise their alarms would close although nothing was fixed.
+// bounded limits the reported problems (symptoms) to maxSubjects per alarm rule, and replaces the excess with a single
+// summary. Problems that are already recorded have priority, because dropping them would close their alarms although
+// nothing was fixed.
 func bounded(present []alarms.Symptom, recorded map[alarms.SymptomKey]alarms.Symptom) (out []alarms.Symptom) {
 	var old, fresh []alarms.Symptom
 	for _, y := range present {
@@ -103,7 +106,7 @@ func bounded(present []alarms.Symptom, recorded map[alarms.SymptomKey]alarms.Sym
 			fresh = append(fresh, y)
 		}
 	}
-	count, rest := map[string]int{}, map[string]int{} // per kind: count of symptoms, and index of their summary in out
+	count, rest := map[string]int{}, map[string]int{} // per kind: number of symptoms, and index of the summary in the result
 	for _, y := range append(old, fresh...) {
 		switch count[y.Kind]++; {
 		case count[y.Kind] <= maxSubjects:

@@ -11,10 +11,12 @@ import (
 	"tandem/fsm/alarms"
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
+	"tandem/node/data/replica"
 	"tandem/node/data/stats"
 )
 
-// measure computes the values of a metric by subject. Subjects with too few calls are omitted.
+// measure computes the values of a metric for each subject, such as a gateway or customer. Subjects with too few calls
+// are omitted.
 type measure func(context.Context, *survey, *alarms.AlarmRule) (map[string]float64, error)
 
 // wholeCluster is the subject of metrics that apply to the cluster as a whole.
@@ -45,8 +47,8 @@ func newSurvey(cfg *Config, st *cluster.Status, now core.Time) *survey {
 	return &survey{Config: cfg, status: st, now: now, traffic: map[span]map[string]*stats.Totals{}}
 }
 
-// ended returns the totals of the calls that ended in the window, grouped by the given dimension. The window ends at
-// the last full minute.
+// ended returns statistics on recently ended calls, grouped by the given dimension. They cover a period of the given
+// length that ends at the last full minute.
 func (v *survey) ended(ctx context.Context, by stats.Dimension, window time.Duration) (_ map[string]*stats.Totals, err error) {
 	if v.Stats.Behind() {
 		return nil, errors.New("this node's statistics are still being counted")
@@ -64,14 +66,14 @@ func (v *survey) talking() *liveCalls {
 		return v.live
 	}
 	in, out, longest := map[string]float64{}, map[string]float64{}, map[string]float64{}
-	v.Node.View(func(s *fsm.State) {
-		s.Calls.EachCall(func(c *calls.Call) {
+	replica.EachCall(v.Node, func(batch []*calls.Call) {
+		for _, c := range batch {
 			if c.Answered != 0 {
 				in[c.Ingress]++
 				out[c.Candidates[c.Candidate].Gateway]++
 				longest[c.Account] = max(longest[c.Account], v.now.Sub(c.Answered).Minutes())
 			}
-		})
+		}
 	})
 	v.live = &liveCalls{map[stats.Dimension]map[string]float64{stats.Ingress: in, stats.Gateway: out}, longest}
 	return v.live
@@ -93,7 +95,8 @@ func failures(t *stats.Totals) (sum float64, calls int64) {
 	return 100 * float64(t[stats.Attempts]-t[stats.Answered]-t[stats.Declined]), t[stats.Attempts]
 }
 
-// ratio returns a measure that averages a value over the calls in the rule's window.
+// ratio builds a metric for alarm rules. The metric is the average of a value over the calls that ended within the
+// rule's time window.
 func ratio(by stats.Dimension, of func(*stats.Totals) (sum float64, calls int64)) measure {
 	return func(ctx context.Context, v *survey, r *alarms.AlarmRule) (map[string]float64, error) {
 		traffic, err := v.ended(ctx, by, r.Window)
@@ -107,8 +110,8 @@ func ratio(by stats.Dimension, of func(*stats.Totals) (sum float64, calls int64)
 	}
 }
 
-// drop returns the fraction by which the number of concurrent calls has fallen from before to now. It returns 0 if
-// before is less than the minimum, least.
+// drop returns the fraction by which the number of concurrent calls has fallen. For example, a fall from 100 to 75
+// calls gives 0.25. It returns 0 if the earlier call count is below the minimum given in the last argument.
 func drop(now, before, least float64) float64 {
 	if before < least {
 		return 0
@@ -116,13 +119,13 @@ func drop(now, before, least float64) float64 {
 	return 1 - now/before
 }
 
-// rise returns the fraction by which the number of concurrent calls has risen from before to now. If before is less
-// than the minimum, least, as for an idle gateway, the minimum is used instead.
+// rise returns the relative increase in concurrent calls, such as 0.5 for 50% more calls. The earlier number of calls
+// is first raised to the given minimum, so that an idle gateway does not show a huge increase.
 func rise(now, before, least float64) float64 { return now/max(before, least) - 1 }
 
-// swing returns a measure that compares the current number of answered calls with the average over the rule's window.
-// The function share (drop or rise) computes the change, which is reported in percent. The average is derived from the
-// CDRs, so a new leader knows it immediately.
+// swing returns a metric for the change in concurrent answered calls, in percent. It compares the current number with
+// the average over the alarm rule's time window. Pass the function drop to measure a decrease, or the function rise to
+// measure an increase. The average is computed from CDRs, so a new leader can use it immediately.
 func swing(by stats.Dimension, share func(now, before, least float64) float64) measure {
 	return func(ctx context.Context, v *survey, r *alarms.AlarmRule) (map[string]float64, error) {
 		traffic, err := v.ended(ctx, by, r.Window)
@@ -162,7 +165,7 @@ func illegalCalls(ctx context.Context, v *survey, r *alarms.AlarmRule) (map[stri
 	return values, err
 }
 
-// gauge is the measure for metrics that each node measures itself.
+// gauge returns the value of an alarm rule's metric on each node, keyed by node name.
 func gauge(ctx context.Context, v *survey, r *alarms.AlarmRule) (map[string]float64, error) {
 	if v.gauges == nil {
 		v.gauges = v.Gauges(ctx)
@@ -189,8 +192,8 @@ func (v *survey) inState(count func(s *fsm.State, values map[string]float64)) (m
 	return values, nil
 }
 
-// restarts finds the nodes that restarted within the window. Such a node may have returned too quickly for the check
-// for absent nodes to notice.
+// restarts finds the nodes that restarted within the window. A quick restart may go unnoticed by the check for absent
+// nodes.
 func restarts(_ context.Context, v *survey, r *alarms.AlarmRule) (map[string]float64, error) {
 	return v.inState(func(s *fsm.State, values map[string]float64) {
 		for _, m := range s.Members.List() {

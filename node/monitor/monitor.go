@@ -32,11 +32,11 @@ import (
 const (
 	checkEvery   = 5 * time.Second
 	measureEvery = 30 * time.Second
-	// rewordEvery is the minimum interval between commits of a symptom whose only change is its text.
+	// rewordEvery is the minimum interval between updates of an alarm symptom if only its text has changed.
 	rewordEvery = time.Minute
-	// maxSubjects is the maximum number of subjects per rule that get their own symptom.
+	// maxSubjects is the maximum number of subjects, such as gateways, that one alarm rule reports individually.
 	maxSubjects = 50
-	// others is the subject of the symptom that summarizes all subjects beyond maxSubjects.
+	// others is the subject name under which all subjects beyond maxSubjects are reported together.
 	others = "others"
 )
 
@@ -100,7 +100,7 @@ func (m *Monitor) Run(ctx context.Context) error {
 		}
 		if lost = nil; m.inCharge(&st) {
 			if err := m.evaluate(ctx, &st); err != nil && ctx.Err() == nil {
-				m.cfg.Logger.Warn("alarms not updated", "err", err)
+				m.cfg.Logger.Warn("updating alarms failed", "err", err)
 			}
 			m.deliver(ctx, &senders, &st)
 		}
@@ -118,9 +118,10 @@ func (m *Monitor) inCharge(st *cluster.Status) (yes bool) {
 	return yes
 }
 
-// evaluate updates the symptoms in the replicated state. It commits nothing as long as nothing changes.
+// evaluate evaluates the alarm rules and commits the detected problems (symptoms) to the replicated state. It commits
+// nothing if the symptoms have not changed.
 func (m *Monitor) evaluate(ctx context.Context, st *cluster.Status) error {
-	// Do not block indefinitely: if quorum is lost, Run must go on to report the loss.
+	// Do not block indefinitely: if quorum is lost, Run must continue so that it can report the loss.
 	ctx, cancel := context.WithTimeout(ctx, measureEvery)
 	defer cancel()
 	if err := m.installRules(ctx); err != nil {
@@ -134,17 +135,17 @@ func (m *Monitor) evaluate(ctx context.Context, st *cluster.Status) error {
 		recorded = s.Alarms.Symptoms()
 		present, _ = checked(s, seen, now)
 	})
-	judged := time.Since(m.measured) >= measureEvery
-	if judged {
+	measuring := time.Since(m.measured) >= measureEvery
+	if measuring {
 		m.measured = time.Now()
 	}
 	unknown := map[string]bool{alarms.ExternalAlarm: true} // kinds of symptoms that are left unchanged in this round
 	round := newSurvey(&m.cfg, st, now)
 	for _, r := range rules {
-		if unknown[r.ID] = !judged; judged {
-			found, err := round.judge(ctx, r, recorded)
+		if unknown[r.ID] = !measuring; measuring {
+			found, err := round.evaluate(ctx, r, recorded)
 			if unknown[r.ID] = err != nil; err != nil {
-				m.cfg.Logger.Warn("alarm rule not evaluated", "rule", r.ID, "err", err)
+				m.cfg.Logger.Warn("evaluating an alarm rule failed", "rule", r.ID, "err", err)
 			}
 			present = append(present, found...)
 		}
@@ -164,8 +165,8 @@ func (m *Monitor) evaluate(ctx context.Context, st *cluster.Status) error {
 	return nil
 }
 
-// installRules adds the missing built-in rules: all of them in a new cluster, new ones after an upgrade, and any rule
-// that an operator has removed in order to restore its defaults.
+// installRules adds the built-in alarm rules that are missing. This covers a new cluster, rules added by an upgrade,
+// and rules that an operator has deleted in order to restore their defaults.
 func (m *Monitor) installRules(ctx context.Context) error {
 	missing := ReadyRules()
 	m.cfg.Node.View(func(s *fsm.State) {
@@ -189,8 +190,8 @@ func (m *Monitor) commit(ctx context.Context, body core.Body) error {
 	return err
 }
 
-// checked converts the findings of the nodes' checks into symptoms. wanted holds the symptoms that an active rule
-// covers, and critical holds the remaining symptoms of critical severity.
+// checked converts the problems found by the nodes' health checks into alarm symptoms. It returns two lists: the
+// symptoms that match an active alarm rule, and the critical symptoms that match no active rule.
 func checked(s *fsm.State, seen []alarm.Alarm, now core.Time) (wanted, critical []alarms.Symptom) {
 	for _, a := range seen {
 		y := alarms.Symptom{

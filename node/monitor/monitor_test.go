@@ -32,7 +32,7 @@ type world struct {
 	t    *testing.T
 	stop func()
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	state   *fsm.State
 	status  cluster.Status
 	seen    []alarm.Alarm
@@ -40,7 +40,7 @@ type world struct {
 	behind  bool
 	gauges  monitor.Gauges
 	sent    []client.Notification
-	hang    string // the channel that takes messages and never answers
+	hang    string // name of a channel that accepts messages but never responds
 }
 
 func inWorld(t *testing.T, test func(*testing.T, *world)) {
@@ -55,7 +55,7 @@ func inWorld(t *testing.T, test func(*testing.T, *world)) {
 	})
 }
 
-// start runs a monitor that knows nothing, as that of a new leader.
+// start runs a monitor with empty state, as a new leader does.
 func (w *world) start() {
 	m := monitor.New(monitor.Config{
 		Node:   w,
@@ -127,7 +127,7 @@ func (w *world) do(body core.Body) {
 	}
 }
 
-// after lets virtual time pass and returns the alarms in a line.
+// after lets virtual time pass and returns the alarms as one line of text.
 func (w *world) after(d time.Duration) string {
 	time.Sleep(d)
 	synctest.Wait()
@@ -193,29 +193,29 @@ func TestEveryMetricRaisesItsAlarm(t *testing.T) {
 		return func(w *world) { w.with(func() { w.gauges = monitor.Gauges{name: v} }) }
 	}
 	cases := map[string]func(*world){
-		"egress-asr x answers 14%":             had(stats.Gateway, calls{stats.Attempts: 100, stats.Answered: 14}),
-		"egress-acd x has calls of 3 s":        had(stats.Gateway, calls{stats.Answered: 20, stats.Talk: 60_000}),
-		"egress-pdd x takes 9.0 s":             had(stats.Gateway, calls{stats.Rung: 20, stats.Delay: 180_000}),
-		"egress-failures x fails 50%":          had(stats.Gateway, calls{stats.Attempts: 20, stats.Answered: 5, stats.Declined: 5}),
-		"egress-drop x has 100% fewer":         had(stats.Gateway, calls{stats.Talk: 20 * 15 * 60_000}),
-		"ingress-asr x has 5%":                 had(stats.Ingress, calls{stats.Attempts: 20, stats.Answered: 1}),
-		"ingress-acd x has calls of 3 s":       had(stats.Ingress, calls{stats.Answered: 20, stats.Talk: 60_000}),
-		"ingress-drop x has 100% fewer":        had(stats.Ingress, calls{stats.Talk: 20 * 15 * 60_000}),
-		"egress-rise out0 has 200% more":       func(w *world) { w.talk(60) },
-		"ingress-rise in has 200% more":        func(w *world) { w.talk(60) },
-		"illegal-calls cluster has refused 10": func(w *world) { w.had(stats.All, "", calls{stats.Unauthorised: 1000}) },
-		"cpu n1 uses 85%":                      gauge("cpu", 85),
-		"memory n1 uses 90%":                   gauge("memory", 90),
-		"disk-usage n1 uses 85%":               gauge("disk-usage", 85),
-		"rx-packets n1 receives 500000":        gauge("rx-packets", 5e5),
-		"tx-packets n1 sends 500000":           gauge("tx-packets", 5e5),
-		"rx-bandwidth n1 receives 800":         gauge("rx-bandwidth", 800),
-		"tx-bandwidth n1 sends 800":            gauge("tx-bandwidth", 800),
-		"sign-ins n1 refuses 10":               gauge("sign-ins", 10),
-		"pending-cdrs n1 has 100":              gauge("pending-cdrs", 100),
-		"replica-lag n2 is 10000":              func(w *world) { w.with(func() { w.status.Peers = []cluster.Peer{{ID: "n2", Lag: 10_000}} }) },
-		"restart n1 has had":                   func(w *world) { w.do(&members.NodeUp{Node: "n1", Incarnation: 2, Level: fsm.Level}) },
-		"call-duration acme has a call of 1": func(w *world) {
+		"egress-asr x has an ASR of 14%":              had(stats.Gateway, calls{stats.Attempts: 100, stats.Answered: 14}),
+		"egress-acd x has an ACD of 3 s":              had(stats.Gateway, calls{stats.Answered: 20, stats.Talk: 60_000}),
+		"egress-pdd x has a post-dial delay of 9.0 s": had(stats.Gateway, calls{stats.Rung: 20, stats.Delay: 180_000}),
+		"egress-failures x fails 50%":                 had(stats.Gateway, calls{stats.Attempts: 20, stats.Answered: 5, stats.Declined: 5}),
+		"egress-drop x has 100% fewer":                had(stats.Gateway, calls{stats.Talk: 20 * 15 * 60_000}),
+		"ingress-asr x has an ASR of 5%":              had(stats.Ingress, calls{stats.Attempts: 20, stats.Answered: 1}),
+		"ingress-acd x has an ACD of 3 s":             had(stats.Ingress, calls{stats.Answered: 20, stats.Talk: 60_000}),
+		"ingress-drop x has 100% fewer":               had(stats.Ingress, calls{stats.Talk: 20 * 15 * 60_000}),
+		"egress-rise out0 has 200% more":              func(w *world) { w.talk(60) },
+		"ingress-rise in has 200% more":               func(w *world) { w.talk(60) },
+		"illegal-calls cluster has rejected 10":       func(w *world) { w.had(stats.All, "", calls{stats.Unauthorised: 1000}) },
+		"cpu n1 uses 85%":                             gauge("cpu", 85),
+		"memory n1 uses 90%":                          gauge("memory", 90),
+		"disk-usage n1 uses 85%":                      gauge("disk-usage", 85),
+		"rx-packets n1 receives 500000":               gauge("rx-packets", 5e5),
+		"tx-packets n1 sends 500000":                  gauge("tx-packets", 5e5),
+		"rx-bandwidth n1 receives 800":                gauge("rx-bandwidth", 800),
+		"tx-bandwidth n1 sends 800":                   gauge("tx-bandwidth", 800),
+		"sign-ins n1 rejects 10":                      gauge("sign-ins", 10),
+		"pending-cdrs n1 has 100":                     gauge("pending-cdrs", 100),
+		"replica-lag n2 is 10000":                     func(w *world) { w.with(func() { w.status.Peers = []cluster.Peer{{ID: "n2", Lag: 10_000}} }) },
+		"restart n1 has restarted":                    func(w *world) { w.do(&members.NodeUp{Node: "n1", Incarnation: 2, Level: fsm.Level}) },
+		"call-duration acme has a call that has lasted 1": func(w *world) {
 			w.talk(1)
 			w.do(&fsm.Put{Record: &alarms.AlarmRule{ID: "call-duration", Metric: "call-duration", Threshold: 10}})
 		},
@@ -223,7 +223,7 @@ func TestEveryMetricRaisesItsAlarm(t *testing.T) {
 			w.had(stats.Customer, "x", calls{stats.Charge: int64(5 * billing.Unit)})
 			w.do(&fsm.Put{Record: &alarms.AlarmRule{ID: "spend", Metric: "spend", Threshold: 5}})
 		},
-		"failover n2 does not serve 1": func(w *world) {
+		"failover n2 is not serving 1": func(w *world) {
 			w.do(&members.NodeUp{Node: "n2", Incarnation: 1, Level: fsm.Level, Addresses: []members.ServiceAddress{{IP: "192.0.2.9", Move: members.MoveNetlink}}})
 			w.do(&members.NodeDown{Node: "n2", Incarnation: 1, Exited: true})
 		},
@@ -234,7 +234,7 @@ func TestEveryMetricRaisesItsAlarm(t *testing.T) {
 			time.Sleep(48 * time.Hour)
 			w.start()
 		},
-		"undelivered broken has not accepted": func(w *world) {
+		"undelivered broken has 2 undelivered": func(w *world) {
 			w.do(&fsm.Put{Record: &alarms.Channel{ID: "broken", URL: "https://example.com", Alarms: core.Major}})
 			w.do(&alarms.RaiseAlarm{Subject: "ups", Text: "fails"})
 		},
@@ -256,7 +256,7 @@ func TestEveryMetricRaisesItsAlarm(t *testing.T) {
 
 func TestQuietClusterCommitsNothing(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		w.had(stats.Gateway, "x", stats.Totals{stats.Attempts: 19}) // too few to judge
+		w.had(stats.Gateway, "x", stats.Totals{stats.Attempts: 19}) // too few calls to evaluate the rule
 		var before uint64
 		w.View(func(s *fsm.State) { before = s.Index() })
 		w.want(15*time.Minute, "")
@@ -288,20 +288,20 @@ func TestHysteresisAcrossLeaders(t *testing.T) {
 			w.had(stats.Gateway, "x", stats.Totals{stats.Attempts: 100, stats.Answered: n, stats.Declined: 100 - n})
 		}
 		answers(14)
-		for range 5 { // no leader lasts as long as the rule asks
+		for range 5 { // each leader stops before the rule's delay has passed
 			w.want(time.Minute, "")
 			w.stop()
 			w.start()
 		}
-		w.want(time.Minute, "open egress-asr x answers 14% of its calls (threshold 15)")
+		w.want(time.Minute, "open egress-asr x has an ASR of 14% (threshold 15)")
 		answers(16)
-		const still = "open egress-asr x answers 16% of its calls (threshold 15)"
+		const still = "open egress-asr x has an ASR of 16% (threshold 15)"
 		w.want(10*time.Minute, still)
 		w.with(func() { w.traffic, w.behind = nil, true })
 		w.want(5*time.Minute, still)
 		w.with(func() { w.behind = false })
 		answers(17)
-		w.want(time.Minute, still+" (good again)")
+		w.want(time.Minute, still+" (resolved)")
 		w.want(2*time.Minute, "")
 		if sent := w.messages(); len(sent) != 1 {
 			t.Errorf("sent %+v", sent)
@@ -321,12 +321,12 @@ func TestOneCarrierIsOneAlarm(t *testing.T) {
 			w.after(time.Second / 2)
 		}
 		w.had(stats.Ingress, "in", stats.Totals{stats.Attempts: 100})
-		w.want(time.Hour, "open gateway out0 is dead (and 52 more)") // 49 gateways, the others, the demotion and the customer
+		w.want(time.Hour, "open gateway out0 is dead (and 52 more)") // 49 gateways, "others", the demotion and the customer
 		if sent := w.messages(); len(sent) != 1 || sent[0].Alarm.Group != "carrier telco" {
 			t.Errorf("sent %d", len(sent))
 		}
 		w.had(stats.Ingress, "late", stats.Totals{stats.Attempts: 100})
-		w.want(6*time.Minute, "open gateway out0 is dead (and 51 more); open ingress-asr late has 0% of its calls answered (threshold 10)")
+		w.want(6*time.Minute, "open gateway out0 is dead (and 51 more); open ingress-asr late has an ASR of 0% (threshold 10)")
 	})
 }
 

@@ -54,8 +54,8 @@ func (p *Peers) Alarms(ctx context.Context) []alarm.Alarm {
 		}
 		if err != nil {
 			found = []alarm.Alarm{{
-				Kind: alarm.Node, Subject: peer, Severity: alarm.Warning, Text: "does not say what is wrong with it: " + err.Error(),
-				Meaning: "this list may lack something", Next: "tandem raft peers", Since: time.Now(), Nodes: []string{st.ID},
+				Kind: alarm.Node, Subject: peer, Severity: alarm.Warning, Text: "did not report its alarms: " + err.Error(),
+				Meaning: "this list of alarms may be incomplete", Next: "check the connections between the nodes: tandem cluster raft peers", Since: time.Now(), Nodes: []string{st.ID},
 			}}
 		}
 		lists = append(lists, found)
@@ -76,8 +76,8 @@ func (p *Peers) Gauges(ctx context.Context) map[string]Gauges {
 	return all
 }
 
-// ask sends an RPC to all other live nodes concurrently. It then passes every reply or error to the callback each, in
-// order of node name.
+// ask sends an RPC to all other live nodes concurrently. It then calls the given function with each node's reply or
+// error, in order of node name.
 func (p *Peers) ask(ctx context.Context, st *cluster.Status, rpc string, each func(peer string, answer []byte, err error)) {
 	ctx, cancel := context.WithTimeout(ctx, peerWait)
 	defer cancel()
@@ -100,8 +100,9 @@ func (p *Peers) ask(ctx context.Context, st *cluster.Status, rpc string, each fu
 	}
 }
 
-// findingsOf decodes the findings that a peer has sent. Findings end up in the Raft log and in email, so they are not
-// trusted: findingsOf attributes them to the sending peer only, and drops the findings of unknown checks.
+// findingsOf decodes the problems that another node has reported. The report is not trusted, because it ends up in the
+// Raft log and in email. Each problem is therefore attributed only to the node that sent it, and problems of an unknown
+// kind are dropped.
 func findingsOf(peer string, answer []byte) (found []alarm.Alarm, _ error) {
 	in := wire.Decoder(answer)
 	wire.Slice(in, &found, maxFindings, finding)

@@ -44,99 +44,116 @@ type metric struct {
 var metrics = map[string]metric{
 	"egress-asr": {
 		measure: ratio(stats.Gateway, asr), scope: ofCarrier, low: true, threshold: 15, patience: 5 * time.Minute, severity: core.Major,
-		text: "answers %.0f%% of its calls", meaning: "calls fail or go to dearer gateways", next: "tandem route quality NAME; then ask the carrier",
+		text: "has an ASR of %.0f%%", meaning: "calls fail or go to more expensive gateways", next: "review the gateway's " +
+			"quality, then contact the carrier: tandem route quality NAME",
 	},
 	"egress-acd": {
 		measure: ratio(stats.Gateway, acd), scope: ofCarrier, low: true, threshold: 15, patience: 10 * time.Minute, severity: core.Minor,
-		text: "has calls of %.0f s on average", meaning: "people hang up early: poor voice, or false answers", next: "tandem route quality NAME; make a test call",
+		text: "has an ACD of %.0f s", meaning: "callers hang up early, which suggests poor audio or false answer supervision", next: "review the " +
+			"gateway's quality and make a test call: tandem route quality NAME",
 	},
 	"egress-pdd": {
 		measure: ratio(stats.Gateway, pdd), scope: ofCarrier, threshold: 8, patience: 10 * time.Minute, severity: core.Minor,
-		text: "takes %.1f s to ring", meaning: "callers give up before it rings", next: "tandem route quality NAME; then ask the carrier",
+		text: "has a post-dial delay of %.1f s", meaning: "callers may give up before they hear ringing", next: "review the gateway's quality, " +
+			"then contact the carrier: tandem route quality NAME",
 	},
 	"egress-failures": {
 		measure: ratio(stats.Gateway, failures), scope: ofCarrier, threshold: 50, patience: 5 * time.Minute, severity: core.Major,
-		text: "fails %.0f%% of its calls", meaning: "the fault is in the carrier's network, not with the callees", next: "tandem route quality NAME; then ask the carrier",
+		text: "fails %.0f%% of its calls", meaning: "the failures come from the carrier's network, not from the callees", next: "review the " +
+			"gateway's quality, then contact the carrier: tandem route quality NAME",
 	},
 	"egress-drop": {
 		measure: swing(stats.Gateway, drop), scope: ofCarrier, threshold: 80, patience: 3 * time.Minute, severity: core.Minor,
-		text: "has %.0f%% fewer calls than before", meaning: "its calls fail, or go elsewhere", next: "tandem gateway show NAME; tandem audit search --since 1h",
+		text: "has %.0f%% fewer calls than before", meaning: "its calls are failing or going to other gateways", next: "check the gateway " +
+			"and recent changes to its settings: tandem gateway show NAME; tandem user audit search --since 1h",
 	},
 	"egress-rise": {
 		measure: swing(stats.Gateway, rise), scope: ofCarrier, followsCarrier: true, threshold: 200, patience: 2 * time.Minute, severity: core.Warning,
-		text: "has %.0f%% more calls than before", meaning: "it carries the calls of another gateway, or fraud", next: "tandem route quality; tandem calls list",
+		text: "has %.0f%% more calls than before", meaning: "it is taking over the calls of another gateway, " +
+			"or the traffic is fraudulent", next: "review the quality " +
+			"of the other gateways, and the live calls: tandem route quality; tandem calls list",
 	},
 	"ingress-asr": {
 		measure: ratio(stats.Ingress, asr), scope: ofCustomer, low: true, followsCarrier: true, threshold: 10, patience: 5 * time.Minute, severity: core.Minor,
-		text: "has %.0f%% of its calls answered", meaning: "the customer is refused, or dials bad numbers", next: "look at the reasons: tandem cdr search --gateway NAME",
+		text: "has an ASR of %.0f%%", meaning: "the customer's calls are being rejected, " +
+			"or the customer dials invalid numbers", next: "check the end reasons in the CDRs: tandem cdr search --gateway NAME",
 	},
 	"ingress-acd": {
 		measure: ratio(stats.Ingress, acd), scope: ofCustomer, low: true, followsCarrier: true, threshold: 10, patience: 10 * time.Minute, severity: core.Warning,
-		text: "has calls of %.0f s on average", meaning: "a dialler, which carriers surcharge, or poor voice", next: "tandem cdr search --gateway NAME",
+		text: "has an ACD of %.0f s", meaning: "the cause may be poor audio or an autodialler; carriers may add a surcharge " +
+			"for autodialler traffic", next: "review the gateway's CDRs: tandem cdr search --gateway NAME",
 	},
 	"ingress-drop": {
 		measure: swing(stats.Ingress, drop), scope: ofCustomer, followsCarrier: true, threshold: 80, patience: 3 * time.Minute, severity: core.Minor,
-		text: "has %.0f%% fewer calls than before", meaning: "the customer does not get through, or has gone elsewhere", next: "tandem cdr search --gateway NAME; then ask the customer",
+		text: "has %.0f%% fewer calls than before", meaning: "the customer cannot get through, or has moved its traffic to another provider", next: "review the " +
+			"gateway's CDRs, then contact the customer: tandem cdr search --gateway NAME",
 	},
 	"ingress-rise": {
 		measure: swing(stats.Ingress, rise), scope: ofCustomer, threshold: 200, patience: 2 * time.Minute, severity: core.Minor,
-		text: "has %.0f%% more calls than before", meaning: "a campaign, or somebody calls at the customer's expense", next: "tandem calls list; then ask the customer",
+		text: "has %.0f%% more calls than before", meaning: "the customer is running a calling campaign, or an attacker is " +
+			"making calls on the customer's account", next: "review the live calls, then contact the customer: tandem calls list",
 	},
 	"call-duration": {
 		measure: longestCalls, threshold: 120, severity: core.Warning,
-		text: "has a call of %.0f minutes", meaning: "a call that was never hung up, or fraud, is being charged", next: "tandem calls list --account NAME",
+		text: "has a call that has lasted %.0f minutes", meaning: "the customer may be paying for a call that was never " +
+			"hung up, or for fraud", next: "review the account's live calls: tandem calls list --account NAME",
 	},
 	"spend": {
 		measure: spending, threshold: 1000, severity: core.Major, disabled: true,
-		text: "has spent %.2f of its currency", meaning: "somebody may be calling at this customer's expense", next: "tandem cdr search --account NAME",
+		text: "has spent %.2f in its currency", meaning: "somebody may be calling at this customer's expense", next: "review the account's CDRs: tandem cdr search --account NAME",
 	},
 	"illegal-calls": {
 		measure: illegalCalls, threshold: 1000, patience: 5 * time.Minute, severity: core.Warning,
-		text: "has refused %.0f unauthorised calls", meaning: "a scanner, a customer at a new address, or calls to forbidden numbers", next: "tandem cdr search --reason unknown-source",
+		text: "has rejected %.0f unauthorised calls", meaning: "the cause may be a scanner, a customer with a new IP " +
+			"address, or calls to forbidden numbers", next: "check the source " +
+			"addresses in the CDRs: tandem cdr search --reason unknown-source",
 	},
 	"cpu": {
 		measure: gauge, scope: ofNode, threshold: 85, patience: 5 * time.Minute, severity: core.Major,
-		text: "uses %.0f%% of its CPUs", meaning: "voice may stutter, and it cannot take over from another node", next: "on NAME: top; add CPUs or nodes",
+		text: "uses %.0f%% of its CPUs", meaning: "audio may stutter, and the node has no capacity to take " +
+			"over from another node", next: "check which processes use the CPUs of NAME; add CPUs or nodes",
 	},
 	"memory": {
 		measure: gauge, scope: ofNode, threshold: 90, patience: 5 * time.Minute, severity: core.Major,
-		text: "uses %.0f%% of its memory", meaning: "the kernel may kill the node", next: "on NAME: top -o RES; add memory",
+		text: "uses %.0f%% of its memory", meaning: "the kernel may kill the Tandem process", next: "check which processes use the memory of NAME; add memory",
 	},
 	"disk-usage": {
 		measure: gauge, scope: ofNode, threshold: 85, patience: 5 * time.Minute, severity: core.Minor,
-		text: "uses %.0f%% of its disk", meaning: "when it is full, the other nodes have to take its calls over", next: "enlarge the disk of NAME, or keep CDRs for fewer days",
+		text: "uses %.0f%% of its disk", meaning: "when the disk is full, other nodes must take over this node's calls", next: "enlarge the disk of NAME, or keep CDRs for fewer days",
 	},
-	"rx-packets":   network("receives %.0f packets a second", 500_000),
-	"tx-packets":   network("sends %.0f packets a second", 500_000),
+	"rx-packets":   network("receives %.0f packets per second", 500_000),
+	"tx-packets":   network("sends %.0f packets per second", 500_000),
 	"rx-bandwidth": network("receives %.0f Mbit/s", 800),
 	"tx-bandwidth": network("sends %.0f Mbit/s", 800),
 	"sign-ins": {
 		measure: gauge, scope: ofRule, threshold: 10, patience: time.Minute, severity: core.Minor,
-		text: "refuses %.0f sign-ins a minute", meaning: "somebody is guessing passwords of the console", next: "tandem user list; close the API's port to the Internet",
+		text: "rejects %.0f sign-ins per minute", meaning: "somebody is guessing console passwords", next: "block the API port " +
+			"from the Internet, and review the users: tandem user list",
 	},
 	"pending-cdrs": {
 		measure: gauge, scope: ofNode, threshold: 100, patience: time.Minute, severity: core.Major,
-		text: "has %.0f ended calls to settle", meaning: "their money stays reserved, and their CDRs are late", next: "tandem raft peers",
+		text: "has %.0f ended calls waiting to be settled", meaning: "the money for these calls stays reserved, and their CDRs are delayed", next: "check the connections between the nodes: tandem cluster raft peers",
 	},
 	"replica-lag": {
 		measure: replicaLag, scope: ofNode, threshold: 10_000, patience: time.Minute, severity: core.Major,
-		text: "is %.0f entries behind the leader", meaning: "it is slow to take calls over", next: "tandem raft peers; look at the disk and the network of NAME",
+		text: "is %.0f entries behind the leader", meaning: "the node would be slow to take over calls", next: "check the disk and the network of NAME: tandem cluster raft peers",
 	},
 	"restart": {
 		measure: restarts, scope: ofNode, threshold: 1, patience: time.Minute, severity: core.Warning,
-		text: "has had at least %.0f restart", meaning: "unless that was planned, it has crashed or was cut off", next: "on NAME: journalctl -u tandem",
+		text: "has restarted at least %.0f time(s)", meaning: "unless the restart was planned, the node crashed or lost its network", next: "read the log on NAME: journalctl -u tandem",
 	},
 	"failover": {
 		measure: addressesAway, scope: ofNode, threshold: 1, patience: 2 * time.Minute, severity: core.Minor,
-		text: "does not serve %.0f of its addresses", meaning: "another node carries its calls as well", next: "tandem members",
+		text: "is not serving %.0f of its service addresses", meaning: "another node is carrying this node's calls in addition to its own", next: "check the state of the nodes: tandem cluster members",
 	},
 	"backup-age": {
 		measure: backupAge, threshold: 48, severity: core.Minor,
-		text: "has had no backup for %.0f hours", meaning: "what was changed since would be lost with the cluster", next: "tandem backup create FILE",
+		text: "has had no backup for %.0f hours", meaning: "changes since the last backup are lost if all nodes lose their disks", next: "create a backup: tandem cluster backup create FILE",
 	},
 	"undelivered": {
 		measure: undelivered, threshold: 1, patience: 10 * time.Minute, severity: core.Major,
-		text: "has not accepted %.0f of its messages", meaning: "those who rely on this channel hear of no alarms", next: "tandem channel undelivered; tandem channel test NAME",
+		text: "has %.0f undelivered messages", meaning: "the recipients of this channel are not being notified of alarms", next: "check the channel's " +
+			"settings and send a test message: tandem alarm channel undelivered; tandem alarm channel test NAME",
 	},
 }
 
@@ -145,7 +162,8 @@ var metrics = map[string]metric{
 func network(text string, threshold uint32) metric {
 	return metric{
 		measure: gauge, scope: ofNode, threshold: threshold, patience: 2 * time.Minute, severity: core.Minor,
-		text: text, meaning: "a flood, or more voice than the link carries", next: "on NAME: ip -s link; on a faster link raise this rule's threshold",
+		text: text, meaning: "the node is being flooded with packets, or carries more audio than its network link can handle", next: "check the traffic on NAME, " +
+			"or raise this rule's threshold if the link is faster than 1 Gbit/s: ip -s link",
 	}
 }
 
@@ -154,8 +172,8 @@ func ReadyRules() (rules []alarms.AlarmRule) {
 	for _, k := range alarm.Kinds() {
 		rule := alarms.AlarmRule{ID: string(k.Kind), For: checkPatience}
 		if k.Kind == alarm.Quality {
-			// A dead gateway is demoted for poor quality before the OPTIONS checks detect the outage. Delay the quality
-			// alarm, so that operators are notified only of the outage, which is more severe.
+			// When a gateway goes down, its call quality drops before the OPTIONS checks detect the outage. Delay the
+			// quality alarm, so that operators get only the more severe outage alarm.
 			rule.For = 2 * time.Minute
 		}
 		rules = append(rules, rule)
@@ -167,21 +185,30 @@ func ReadyRules() (rules []alarms.AlarmRule) {
 	return rules
 }
 
+// ExplainRule returns an example of a rule's alarm text, using the rule's threshold as the measured value. It also
+// returns the impact of the problem. The text is empty for a built-in check, which has no threshold.
+func ExplainRule(r *alarms.AlarmRule) (text, impact string) {
+	if m, ok := metrics[r.Metric]; ok {
+		return fmt.Sprintf(m.text, float64(r.Threshold)), m.meaning
+	}
+	return "", alarm.Kind(r.ID).Impact()
+}
+
 // CheckRule validates the parts of an alarm rule that Apply cannot check. The error is a [*schema.Error].
 func CheckRule(r *alarms.AlarmRule) error {
 	switch low, check := metrics[r.Metric].low, alarm.Kind(r.ID).Known(); {
 	case r.Metric == "" && !check:
-		return &schema.Error{Path: "metric", Err: fmt.Errorf("is required, since no built-in check is called %q", r.ID)}
+		return &schema.Error{Path: "metric", Err: fmt.Errorf("is required, because there is no built-in check named %q", r.ID)}
 	case r.Metric != "" && check:
 		return &schema.Error{Path: "metric", Err: fmt.Errorf("%q is a built-in check: give your rule another name", r.ID)}
 	case r.ClearAt != 0 && (low && r.ClearAt < r.Threshold || !low && r.ClearAt > r.Threshold):
-		return &schema.Error{Path: "clear_at", Err: errors.New("lies on the bad side of the threshold")}
+		return &schema.Error{Path: "clear_at", Err: errors.New("must be better than the threshold, so that the alarm can close")}
 	}
 	return nil
 }
 
-// judge evaluates a rule and returns the symptoms that it finds.
-func (v *survey) judge(ctx context.Context, r alarms.AlarmRule, recorded []alarms.Symptom) (found []alarms.Symptom, _ error) {
+// evaluate checks a rule and returns the symptoms that it finds.
+func (v *survey) evaluate(ctx context.Context, r alarms.AlarmRule, recorded []alarms.Symptom) (found []alarms.Symptom, _ error) {
 	m := metrics[r.Metric]
 	r.Window, r.MinCalls = cmp.Or(r.Window, defaultWindow).Truncate(time.Minute), cmp.Or(r.MinCalls, defaultMinCalls)
 	values, err := m.measure(ctx, v, &r)
@@ -197,7 +224,7 @@ func (v *survey) judge(ctx context.Context, r alarms.AlarmRule, recorded []alarm
 		}
 		text := fmt.Sprintf(m.text, values[subject])
 		if r.Threshold > 1 {
-			text += fmt.Sprintf(" (threshold %d)", r.Threshold)
+			text = fmt.Sprintf("%s (threshold %d)", text, r.Threshold)
 		}
 		found = append(found, ruled(&r, alarms.Symptom{
 			SymptomKey: alarms.SymptomKey{Kind: r.ID, Subject: subject}, Severity: m.severity, Text: text, Meaning: m.meaning, Next: m.next,
@@ -206,8 +233,8 @@ func (v *survey) judge(ctx context.Context, r alarms.AlarmRule, recorded []alarm
 	return found, err
 }
 
-// bad reports whether value violates the rule. It compares value with the threshold or, if the subject is already
-// alarming, with the level that clears the alarm.
+// bad reports whether a measured value violates the rule. It normally compares the value with the rule's threshold. If
+// the alarm is already raised for the subject, it uses the level at which the alarm clears instead.
 func (m *metric) bad(r *alarms.AlarmRule, value float64, alarming bool) bool {
 	limit, margin := float64(r.Threshold), -hysteresis
 	if m.low {

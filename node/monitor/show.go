@@ -12,11 +12,11 @@ import (
 )
 
 // Current returns the alarms that are not closed, most severe first. It starts from the alarms in the replicated state
-// and updates them with seen, the current findings of the nodes' checks. Findings that are not in the state yet appear
-// as pending. The list is therefore correct even without a quorum, when the state cannot change.
+// and updates them with the current findings of the nodes' checks (the argument "seen"). Findings that are not in the
+// state yet appear as pending. The list is therefore correct even without a quorum, when the state cannot change.
 func Current(s *fsm.State, seen []alarm.Alarm, now core.Time) []client.Alarm {
 	recorded := s.Alarms.Symptoms()
-	// Always include critical findings, even if their rule is disabled. They mark the cluster as degraded, and
+	// Always include critical findings, even if their rule is disabled. Most of them mark the cluster as degraded, and
 	// operators must be able to see why.
 	wanted, critical := checked(s, seen, now)
 	symptoms := byKey(grouped(s, append(wanted, critical...), recorded, now))

@@ -1,14 +1,12 @@
 // Package auth is digest authentication for SIP (RFC 8760, RFC 7616), as server
 // and as client.
 //
-// A server's nonces are stateless: any process with the same key knows its own. Each
-// is bound to the address that asked and to the address that was asked, so that what
-// is overheard at one place is worth nothing at another, on no node. What has been
-// used is remembered for as long as a nonce lives.
+// A server's nonces are stateless, so any process with the same key can verify them. Each nonce is bound to the
+// client's address and our service address, so an overheard response cannot be replayed from or to another address, on
+// any node. Used nonce counts are remembered until the nonce expires.
 //
-// It never sees a password of a user that it serves (it compares with HA1), never
-// knows who a user is beyond that, and never answers for an unknown user in another
-// way than for a wrong password.
+// The server never sees a user's password, because it works with HA1 hashes, and it knows nothing else about users. It
+// never treats an unknown user differently from a wrong password.
 //
 //	s, err := auth.NewServer(auth.Config{Key: key, Realm: "example.net"})
 //	verdict := s.Check(auth.Request{...}, secrets)
@@ -38,13 +36,13 @@ import (
 // Algorithm is a digest algorithm, as it is written in SIP.
 type Algorithm string
 
-// The algorithms, the better one first (RFC 8760 section 2.3).
+// The digest algorithms, strongest first (RFC 8760 section 2.3).
 const (
 	SHA256 Algorithm = "SHA-256"
 	MD5    Algorithm = "MD5"
 )
 
-// size is the length of a hash.
+// size returns the length in bytes of the algorithm's hash.
 func (a Algorithm) size() int {
 	if a == SHA256 {
 		return sha256.Size
@@ -52,25 +50,25 @@ func (a Algorithm) size() int {
 	return md5.Size
 }
 
-// Bounds of authentication.
+// Limits for digest authentication.
 const (
-	// defaultAge is how long a nonce is good: a phone that registers each minute
-	// needs no challenge each time.
+	// defaultAge is the default lifetime of a nonce. It is long enough that a phone that registers every minute is not
+	// challenged every time.
 	defaultAge = 5 * time.Minute
-	// maxUsed bounds the nonces whose counts are remembered. Beyond it the oldest
-	// are forgotten, and with them all nonces of their age and above, so that
-	// nothing can be played back: their users are challenged once more.
+	// maxUsed is the maximum number of digest nonces for which the server remembers the nonce count. When it is
+	// exceeded, the oldest nonces are forgotten. To prevent replays, those nonces and all older ones are then rejected
+	// as stale, and the client gets a new challenge.
 	maxUsed = 100_000
-	// maxHeader is the longest Authorization that is read.
+	// maxHeader is the maximum length in bytes of an Authorization header.
 	maxHeader = 2048
 	minKey    = 16
 )
 
-// Config says how a server works. Key and Realm are required.
+// Config configures a Server. Key and Realm are required.
 type Config struct {
-	Key   []byte // the same on all nodes
+	Key   []byte // the key for nonces, which must be the same on all nodes
 	Realm string
-	Age   time.Duration    // of a nonce; 0: 5 minutes
+	Age   time.Duration    // lifetime of a nonce; 0: 5 minutes
 	Now   func() time.Time // nil: time.Now
 }
 
@@ -78,22 +76,22 @@ type Config struct {
 // goroutine.
 type Server struct {
 	cfg   Config
-	since time.Time // older nonces were checked by another process, which knows their counts
+	since time.Time // older nonces are stale, because this process does not know their counts
 
-	mu   sync.Mutex // guards what follows
+	mu   sync.Mutex // guards the fields below
 	used map[[macSize]byte]*use
-	old  []*use // by time of first use
+	old  []*use // used nonces, ordered by time of first use
 }
 
-// use is what is known of a nonce that was used.
+// use records which nonce counts of a digest nonce have been used, so that a replayed request can be detected.
 type use struct {
 	mac   [macSize]byte
 	made  time.Time
-	highs uint64 // nonce counts: bit n is highest-n
+	highs uint64 // bit n is set if the nonce count high-n was used
 	high  uint32
 }
 
-// NewServer makes a server.
+// NewServer returns a Server.
 func NewServer(cfg Config) (*Server, error) {
 	if len(cfg.Key) < minKey {
 		return nil, errors.New("auth: Key is too short")
@@ -116,42 +114,41 @@ func (s *Server) Realm() string { return s.cfg.Realm }
 // Code is the outcome of a check.
 type Code uint8
 
-// The outcomes.
+// The outcomes of a credentials check.
 const (
 	Good     Code = iota
 	Missing       // no credentials for this realm
-	Stale         // a right answer to a nonce that is no longer good: not a failure of the user
-	Wrong         // unknown user, wrong password, or an answer that was given before
+	Stale         // the nonce is no longer valid; not the user's fault
+	Wrong         // unknown user, wrong password, or a replayed response
 	Unusable      // credentials that cannot be read, or that are for another request
-	Barred        // not judged, since Request.Barred said so: the same answer may come again
+	Barred        // not checked because of Request.Barred; the same response may be sent again
 )
 
 // Verdict is the result of a check.
 type Verdict struct {
 	Code Code
-	User string // as claimed; proven if Code is Good
-	// Algorithm is the one that was used; empty: none that is known.
+	User string // the user name in the credentials; verified only if Code is Good
+	// Algorithm is the algorithm that the client used, or empty if it is unknown.
 	Algorithm Algorithm
 }
 
-// Request is a SIP request as far as a digest covers it.
+// Request holds the parts of a SIP request that a digest check needs.
 type Request struct {
 	Method        string
-	URI           string   // of the request line
+	URI           string   // the Request-URI
 	Authorization []string // all values of Authorization, or of Proxy-Authorization
 	Source        netip.Addr
-	Local         netip.Addr // service address that it came to
-	// Barred is asked whether a user's answer, which is one to a question of ours, is not to
-	// be judged. nil: it is.
+	Local         netip.Addr // service address at which the request arrived
+	// Barred, if not nil, is called when a request has credentials with a nonce that we issued. If it returns true, the
+	// check fails with the code Barred, even if the password is right.
 	Barred func(user string) bool
 }
 
-// Secrets returns HA1 (RFC 7616 section 3.4.2) of a user, and false for one that is
-// unknown or has none of that algorithm.
+// Secrets returns a user's HA1 hash (RFC 7616 section 3.4.2). It returns false if the user is unknown or has no hash
+// for the algorithm.
 type Secrets func(user string, algorithm Algorithm) (ha1 []byte, ok bool)
 
-// Check judges the credentials of a request. It takes the same time for unknown
-// users as for known ones.
+// Check verifies the credentials of a request. It takes the same time for unknown users as for known ones.
 func (s *Server) Check(r Request, secrets Secrets) (v Verdict) {
 	c, verdict := s.credentials(&r)
 	if c == nil {
@@ -168,7 +165,7 @@ func (s *Server) Check(r Request, secrets Secrets) (v Verdict) {
 	v = Verdict{User: c.Username, Algorithm: algorithm}
 	ha1, known := secrets(c.Username, algorithm)
 	if !known {
-		ha1 = make([]byte, algorithm.size()) // of nobody, and as much to hash
+		ha1 = make([]byte, algorithm.size()) // hash a dummy value, so that an unknown user takes as long
 	}
 	want, err := digest.Digest(&digest.Challenge{
 		Realm: c.Realm, Nonce: c.Nonce, Algorithm: string(algorithm), QOP: qopOf(c),
@@ -180,7 +177,7 @@ func (s *Server) Check(r Request, secrets Secrets) (v Verdict) {
 	right := subtle.ConstantTimeCompare([]byte(want.Response), []byte(strings.ToLower(c.Response))) == 1
 	made, mac, ours := s.read(c.Nonce, r.Source, r.Local)
 	switch {
-	case !ours: // whoever answers has never heard the question: it says nothing of the source
+	case !ours: // the sender never received our challenge, so its address may be forged
 		v.Code = Stale
 	case r.Barred != nil && r.Barred(c.Username):
 		v.Code = Barred
@@ -194,14 +191,15 @@ func (s *Server) Check(r Request, secrets Secrets) (v Verdict) {
 	return v
 }
 
-// credentials finds those for this realm and this request.
+// credentials returns the request's credentials for our realm and for the request's URI. If there are no usable
+// credentials, it returns nil and a verdict that says why.
 func (s *Server) credentials(r *Request) (*digest.Credentials, Verdict) {
 	for _, value := range r.Authorization {
 		if len(value) > maxHeader {
 			return nil, Verdict{Code: Unusable}
 		}
 		if !digest.IsDigest(value) {
-			continue // of another scheme: they are asked for what we take (RFC 7235 section 3.1)
+			continue // another scheme; the client is challenged for Digest (RFC 7235 section 3.1)
 		}
 		c, err := digest.ParseCredentials(value)
 		if err != nil {
@@ -210,7 +208,7 @@ func (s *Server) credentials(r *Request) (*digest.Credentials, Verdict) {
 		if c.Realm != s.cfg.Realm {
 			continue
 		}
-		// RFC 7616 section 3.4.6: proxies rewrite it, and phones spell it in their own way.
+		// RFC 7616 section 3.4.6: compare leniently, because proxies rewrite the URI and phones spell it differently.
 		if !sip.SameURI(c.URI, r.URI) || c.Username == "" || c.QOP != "" && c.QOP != "auth" || c.QOP != "" && (c.Nc <= 0 || c.Cnonce == "") {
 			return nil, Verdict{Code: Unusable, User: c.Username}
 		}
@@ -226,7 +224,7 @@ func qopOf(c *digest.Credentials) []string {
 	return []string{c.QOP}
 }
 
-// spend notes that a nonce was used with a count. Without qop it is good once.
+// spend records that a nonce was used with a count. Without qop, a nonce can be used only once.
 func (s *Server) spend(mac [macSize]byte, made time.Time, c *digest.Credentials) Code {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -234,7 +232,7 @@ func (s *Server) spend(mac [macSize]byte, made time.Time, c *digest.Credentials)
 	u := s.used[mac]
 	if u == nil {
 		if made.Before(s.since) {
-			return Stale // forgotten a moment ago
+			return Stale // the nonce has just been forgotten
 		}
 		u = &use{mac: mac, made: made}
 		s.used[mac] = u
@@ -248,8 +246,8 @@ func (s *Server) spend(mac [macSize]byte, made time.Time, c *digest.Credentials)
 	return Good
 }
 
-// take reports whether a count was not used before. Counts may come a little out of
-// order; what is too far back to be known was used.
+// take marks a nonce count as used and reports whether it was unused. Counts may arrive slightly out of order. A count
+// that is 64 or more below the highest count so far is treated as used.
 func (u *use) take(n uint32) bool {
 	const window = 64
 	switch {
@@ -268,7 +266,7 @@ func (u *use) take(n uint32) bool {
 	return true
 }
 
-// forget drops nonces that are no longer good, and above the bound the oldest.
+// forget drops expired nonces, and also the oldest ones if there are more than maxUsed.
 func (s *Server) forget() {
 	now := s.cfg.Now()
 	drop := 0
@@ -283,8 +281,8 @@ func (s *Server) forget() {
 	s.old = s.old[drop:]
 }
 
-// Challenges are the values of WWW-Authenticate, one for each algorithm that is
-// offered, the best one first; none offers all.
+// Challenges returns one WWW-Authenticate value for each of the given algorithms. If no algorithm is given, it offers
+// all algorithms, strongest first.
 func (s *Server) Challenges(source, local netip.Addr, stale bool, offered ...Algorithm) []string {
 	nonce := s.nonce(s.cfg.Now(), source, local)
 	if len(offered) == 0 {
@@ -298,8 +296,8 @@ func (s *Server) Challenges(source, local netip.Addr, stale bool, offered ...Alg
 	return values
 }
 
-// The sizes of a nonce: time in milliseconds, something random (phones behind one
-// address must not share a nonce), and a keyed hash of both and of what it is bound to.
+// Sizes in bytes of the parts of a nonce: a time in milliseconds, a random salt and a MAC. The salt gives phones behind
+// one address different nonces. The MAC covers the time, the salt, the addresses and the realm.
 const (
 	timeSize  = 8
 	saltSize  = 6
@@ -315,7 +313,8 @@ func (s *Server) nonce(at time.Time, source, local netip.Addr) string {
 	return base64.RawURLEncoding.EncodeToString(append(b, mac[:]...))
 }
 
-// read checks that a nonce was made here for these addresses, and says when.
+// read verifies that we issued the nonce for the given source and local IP addresses. It also returns the time at which
+// the nonce was issued.
 func (s *Server) read(nonce string, source, local netip.Addr) (made time.Time, mac [macSize]byte, ours bool) {
 	b, err := base64.RawURLEncoding.DecodeString(nonce)
 	if err != nil || len(b) != stampSize+macSize {
@@ -338,7 +337,7 @@ func (s *Server) mac(stamp []byte, source, local netip.Addr) (out [macSize]byte)
 	return out
 }
 
-// HA1 is what a server keeps of a password.
+// HA1 returns the hash that a server stores instead of a password.
 func HA1(user, realm, password string, a Algorithm) []byte {
 	return sum(a, user+":"+realm+":"+password)
 }

@@ -3,6 +3,7 @@ package auth
 import (
 	"errors"
 	"fmt"
+	"math"
 	"net/netip"
 	"runtime"
 	"strings"
@@ -107,29 +108,29 @@ func TestCheck(t *testing.T) {
 	}
 }
 
-// A wrong password of a known user and any of an unknown one cost the same work, so that
-// time tells nothing (threat 2): as many allocations and bytes, for the same hashes of
-// texts of the same length.
+// A wrong password and an unknown user cause the same work, so that timing does not reveal which users exist. Both hash
+// texts of the same length, with the same number of allocations and bytes.
 func TestUnknownUsersTakeAsLong(t *testing.T) {
 	for i, algorithm := range []Algorithm{SHA256, MD5} {
 		alice, carol := wrongAnswer(t, i, "alice"), wrongAnswer(t, i, "carol")
-		if a, c := testing.AllocsPerRun(100, alice), testing.AllocsPerRun(100, carol); a != c {
-			t.Errorf("%s: %v allocations for a known user, %v for an unknown one", algorithm, a, c)
-		}
-		bytes := func(check func()) uint64 {
-			const times = 1000
-			var before, after runtime.MemStats
-			runtime.ReadMemStats(&before)
-			for range times {
-				check()
-			}
-			runtime.ReadMemStats(&after)
-			return (after.TotalAlloc - before.TotalAlloc + times/2) / times
-		}
-		if a, c := bytes(alice), bytes(carol); max(a, c)-min(a, c) > 8 {
-			t.Errorf("%s: %d bytes for a known user, %d for an unknown one", algorithm, a, c)
+		if a, c := leastAllocated(alice), leastAllocated(carol); a != c {
+			t.Errorf("%s: %v allocations and bytes for a known user, %v for an unknown one", algorithm, a, c)
 		}
 	}
+}
+
+// leastAllocated returns the lowest number of allocations and of bytes in 100 runs of a function. An average would vary,
+// because the race detector makes sync.Pool drop items at random.
+func leastAllocated(run func()) [2]uint64 {
+	least := [2]uint64{math.MaxUint64, math.MaxUint64}
+	for range 100 {
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		run()
+		runtime.ReadMemStats(&after)
+		least = [2]uint64{min(least[0], after.Mallocs-before.Mallocs), min(least[1], after.TotalAlloc-before.TotalAlloc)}
+	}
+	return least
 }
 
 // wrongAnswer checks a user's wrong password, with the algorithm of a challenge.
@@ -157,8 +158,7 @@ func BenchmarkWrong(b *testing.B) {
 	}
 }
 
-// The same on the node that takes the address over: it does not know which counts
-// were used, so it asks again.
+// A node that takes over the address does not know which nonce counts were used, so it sends a new challenge.
 func TestTargetAsksAgain(t *testing.T) {
 	c := start()
 	first := server(t, c)
@@ -175,7 +175,7 @@ func TestTargetAsksAgain(t *testing.T) {
 	}
 }
 
-// No count of a nonce is good twice, in whatever order counts come.
+// No nonce count is accepted twice, in whatever order the counts arrive.
 func TestCounts(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		u := &use{}
@@ -192,7 +192,7 @@ func TestCounts(t *testing.T) {
 	})
 }
 
-// The memory is bounded, and what is forgotten cannot be played back.
+// The table of used nonces is limited, and a forgotten nonce cannot be replayed.
 func TestForgetting(t *testing.T) {
 	c := start()
 	s := server(t, c)

@@ -20,20 +20,20 @@ func sum(a Algorithm, text string) []byte {
 	return h[:]
 }
 
-// Credentials are ours towards one trunk.
+// Credentials are our login at one trunk.
 type Credentials struct {
 	User, Password string
-	// Realm is the only one that gets an answer; empty: any. A peer that asks for
-	// another one may want to use our answer elsewhere.
+	// Realm, if not empty, is the only realm whose challenges we answer. A peer that asks for another realm may want to
+	// use our response elsewhere.
 	Realm string
 }
 
-// ErrChallenge says that none of a peer's challenges can be answered.
+// ErrChallenge means that none of a peer's challenges can be answered.
 var ErrChallenge = errors.New("no challenge that can be answered")
 
-// Answer makes the value of Authorization (or Proxy-Authorization) for a request
-// from the challenges of its refusal: to the best algorithm, with qop where it is
-// offered. count is 1 for a nonce's first use.
+// Answer returns the Authorization or Proxy-Authorization value for the challenges in a 401 or 407. It picks the
+// strongest algorithm and uses qop if it is offered. The last argument is the nonce count (nc), which is 1 for the
+// first use of a nonce.
 func Answer(challenges []string, c Credentials, method, uri string, count int) (string, error) {
 	best, err := choose(challenges, c.Realm)
 	if err != nil {
@@ -42,7 +42,7 @@ func Answer(challenges []string, c Credentials, method, uri string, count int) (
 	return sign(best, c, method, uri, count)
 }
 
-// choose returns the best challenge of a realm, or of any if it is empty.
+// choose returns the strongest challenge for a realm. If realm is empty, it considers all realms.
 func choose(challenges []string, realm string) (best *digest.Challenge, err error) {
 	for _, value := range challenges {
 		if len(value) > maxHeader || !digest.IsDigest(value) {
@@ -55,7 +55,7 @@ func choose(challenges []string, realm string) (best *digest.Challenge, err erro
 		for i, qop := range chal.QOP {
 			chal.QOP[i] = strings.ToLower(strings.TrimSpace(qop))
 		}
-		if len(chal.QOP) > 0 && !slices.Contains(chal.QOP, "auth") { // auth-int alone covers bodies that others rewrite
+		if len(chal.QOP) > 0 && !slices.Contains(chal.QOP, "auth") { // proxies may break auth-int by editing the body
 			continue
 		}
 		if digest.CanDigest(chal) && (best == nil || strength(chal) > strength(best)) {
@@ -76,7 +76,7 @@ func sign(to *digest.Challenge, c Credentials, method, uri string, count int) (s
 	return made.String(), nil
 }
 
-// strength orders algorithms.
+// strength ranks a challenge by the strength of its algorithm.
 func strength(c *digest.Challenge) int {
 	switch strings.ToUpper(c.Algorithm) {
 	case "SHA-512", "SHA-512-256":

@@ -6,36 +6,34 @@ import (
 	"github.com/icholy/digest"
 )
 
-// Trunks proves who we are to the peers that we have credentials for. It remembers
-// the last nonce of each, so that most requests carry their proof at once and are
-// not refused first. The zero value is ready; its methods may be called from any
-// goroutine.
+// Trunks authenticates us to the peers that we have credentials for. It remembers each peer's last nonce, so that most
+// requests can carry credentials without being challenged first. The zero value is ready to use, from any goroutine.
 type Trunks struct {
-	mu       sync.Mutex // guards what follows
+	mu       sync.Mutex // guards the fields below
 	sessions map[string]*session
 }
 
-// session is what is known of a peer's challenges.
+// session holds the state of our authentication with one peer.
 type session struct {
 	as        Credentials
-	realm     string // the first that has asked, where the credentials name none
+	realm     string // from the credentials, or else from the peer's first challenge
 	status    int
 	challenge *digest.Challenge
-	count     int // uses of its nonce
+	count     int // number of times that the peer's nonce was used
 }
 
-// Refusal is a 401 or 407.
+// Refusal holds the challenges of a 401 or 407 response.
 type Refusal struct {
 	Status     int
 	Challenges []string // values of WWW-Authenticate or Proxy-Authenticate
 }
 
-// Proof is the header that a request needs.
+// Proof is the Authorization or Proxy-Authorization header to add to a request.
 type Proof struct{ Name, Value string }
 
-// Answer makes the proof that a refusal asks for. Where the credentials name no realm, the
-// first one that a peer has asked for is the only one from then on: somebody behind it may
-// send a challenge of its own. The error is ErrChallenge.
+// Answer returns the credentials header for a 401 or 407, or ErrChallenge. If the credentials name no realm, Answer
+// remembers the realm of the peer's first challenge and later answers only that realm. Otherwise a third party behind
+// the peer could obtain our digest response by sending its own challenge.
 func (t *Trunks) Answer(peer string, as Credentials, r Refusal, method, uri string) (Proof, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -56,13 +54,13 @@ func (t *Trunks) Answer(peer string, as Credentials, r Refusal, method, uri stri
 	return s.prove(method, uri)
 }
 
-// Ahead makes the proof for a request that nobody has refused yet; false: the peer
-// has not asked so far.
+// Ahead returns the credentials header for a request that has not been challenged yet. It returns false if there is no
+// reusable nonce from the peer.
 func (t *Trunks) Ahead(peer string, as Credentials, method, uri string) (Proof, bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	s := t.session(peer, as)
-	if s == nil || len(s.challenge.QOP) == 0 { // without a count a nonce is good once
+	if s == nil || len(s.challenge.QOP) == 0 { // without qop, a nonce can be used only once
 		return Proof{}, false
 	}
 	s.count++
@@ -70,7 +68,7 @@ func (t *Trunks) Ahead(peer string, as Credentials, method, uri string) (Proof, 
 	return p, err == nil
 }
 
-// session returns what is known of a peer, as long as our credentials are the same.
+// session returns the authentication state for a peer, or nil if there is none or our credentials have changed.
 func (t *Trunks) session(peer string, as Credentials) *session {
 	if s := t.sessions[peer]; s != nil && s.as == as {
 		return s
@@ -87,7 +85,7 @@ func (s *session) prove(method, uri string) (Proof, error) {
 	return Proof{name, value}, err
 }
 
-// Stale reports a refusal that says that only the nonce was too old.
+// Stale reports whether the 401 or 407 says that only the nonce was too old.
 func (r Refusal) Stale() bool {
 	for _, value := range r.Challenges {
 		if c, err := digest.ParseChallenge(value); err == nil && c.Stale {

@@ -1,8 +1,7 @@
 // Package registrar reads and answers REGISTER (RFC 3261 section 10, RFC 3327, RFC 5626):
 // which contacts a phone asks for, for how long, and what the reply says.
 //
-// It keeps nothing and commits nothing: who may register, and where bindings live,
-// is the caller's.
+// It never stores or commits anything. The caller decides who may register and where bindings are kept.
 //
 //	reg, refusal := registrar.Parse(req, registrar.Limits{})
 //	if refusal != nil { tx.Respond(refusal.Response(req, tag)); return }
@@ -21,15 +20,15 @@ import (
 	"tandem/sip"
 )
 
-// Limits are what a registrar grants. The zero value has the defaults.
+// Limits restricts the expiry and the contacts of a registration. The zero value selects the defaults.
 type Limits struct {
-	Default  time.Duration // where nothing is asked for; 0: Longest
-	Shortest time.Duration // 0: 60 s; below it 423 (RFC 3261 section 10.3, step 7)
-	Longest  time.Duration // 0: 1 h; what is above gets this
-	// Contacts is how many a REGISTER may carry; 0: 10.
+	Default  time.Duration // expiry if the phone requests none; 0 means Longest
+	Shortest time.Duration // shorter expiries get 423 (RFC 3261 section 10.3, step 7); 0: 60 s
+	Longest  time.Duration // longer expiries are reduced to this; 0: 1 h
+	// Contacts is the maximum number of contacts in a REGISTER. 0 means 10.
 	Contacts int
-	// Own is the service address and what it is known as outside: a contact there
-	// would have us call ourselves.
+	// Own lists our service address and its public address. A contact at one of these addresses is rejected, because
+	// calls to that contact would loop back to us.
 	Own []netip.Addr
 }
 
@@ -37,9 +36,9 @@ const (
 	defaultShortest = time.Minute
 	defaultLongest  = time.Hour
 	defaultContacts = 10
-	// maxText bounds each text that is kept of a REGISTER.
+	// maxText is the maximum length of each string that is stored from a REGISTER.
 	maxText = 512
-	// maxPath bounds the proxies between a phone and us (RFC 3327).
+	// maxPath is the maximum number of proxies between a phone and us (RFC 3327).
 	maxPath = 4
 )
 
@@ -47,32 +46,32 @@ const (
 type Contact struct {
 	URI      string
 	Instance string        // +sip.instance (RFC 5626 section 4.1)
-	RegID    uint32        // reg-id, from 1; 0: none
-	Q        uint16        // thousandths; 1000 where nothing is said
-	For      time.Duration // 0: it is to go
+	RegID    uint32        // the reg-id parameter, starting at 1; 0 if absent
+	Q        uint16        // q-value in thousandths; default 1000
+	For      time.Duration // time until expiry; 0: remove the contact
 }
 
-// Register is a REGISTER.
+// Register is a parsed REGISTER request.
 type Register struct {
 	User      string // user part of To: the address of record
 	Host      string
 	CallID    string
 	CSeq      uint32
 	UserAgent string
-	Path      []string  // URIs
-	Contacts  []Contact // none: the phone asks what is known
-	All       bool      // "*": all contacts are to go
-	// Outbound: the phone keeps its flow open and wants to be called over it.
+	Path      []string  // URIs in the Path header
+	Contacts  []Contact // empty: the phone only queries its bindings
+	All       bool      // "Contact: *": remove all contacts
+	// Outbound is set if the phone keeps its connection or NAT binding open and wants to be called over it (RFC 5626).
 	Outbound bool
 }
 
-// Refusal is why a REGISTER cannot be served.
+// Refusal is the reason for rejecting a REGISTER.
 type Refusal struct {
 	Status int
 	Header []sip.Header
 }
 
-// Response makes the answer.
+// Response builds the response that rejects req.
 func (r *Refusal) Response(req *sip.Request, tag string) *sip.Response {
 	res := req.Response(r.Status, tag)
 	res.Headers = append(res.Headers, r.Header...)
@@ -124,8 +123,8 @@ func Parse(req *sip.Request, l Limits) (Register, *Refusal) {
 	return reg, nil
 }
 
-// readPath takes the proxies that the phone is behind. Without its leave they must
-// not be used (RFC 3327 section 5.3).
+// readPath reads the Path header, which lists the proxies between the phone and us. A REGISTER with a Path header is
+// rejected unless its Supported header includes "path" (RFC 3327 section 5.3).
 func (r *Register) readPath(req *sip.Request) *Refusal {
 	path := req.Headers.List("Path")
 	if len(path) == 0 {
@@ -147,7 +146,7 @@ func (r *Register) readPath(req *sip.Request) *Refusal {
 	return nil
 }
 
-// unasked is an Expires that is not there.
+// unasked is the expiry value that stands for a REGISTER that requests no expiry time.
 const unasked = -1
 
 // expires reads a number of seconds.
@@ -166,7 +165,7 @@ func expires(text string) (seconds int64, refusal *Refusal) {
 func readContact(value string, asked int64, l *Limits) (Contact, *Refusal) {
 	a, err := sip.ParseAddress(value)
 	if err != nil || len(value) > maxText {
-		return Contact{}, refuse(400) // "*" beside others is one of these
+		return Contact{}, refuse(400) // includes "*" combined with other contacts
 	}
 	if a.URI.Scheme != "sip" && a.URI.Scheme != "sips" {
 		return Contact{}, refuse(400)
@@ -213,7 +212,7 @@ func readContact(value string, asked int64, l *Limits) (Contact, *Refusal) {
 	return c, refusal
 }
 
-// grant bounds how long a contact is kept.
+// grant returns the expiry for a contact, given the requested number of seconds.
 func (l *Limits) grant(asked int64) (time.Duration, *Refusal) {
 	d := time.Duration(asked) * time.Second
 	switch {
@@ -229,13 +228,13 @@ func (l *Limits) grant(asked int64) (time.Duration, *Refusal) {
 	return min(d, l.Longest), nil
 }
 
-// Bound is a contact as it is known after a REGISTER.
+// Bound is a registered contact.
 type Bound struct {
 	Contact
 	Path []string
 }
 
-// Answer makes the 200 with all contacts that are known. For is what is left.
+// Answer builds the 200 that lists all registered contacts. The For field of each contact must hold its remaining time.
 func Answer(req *sip.Request, tag string, bound []Bound) *sip.Response {
 	res := req.Response(200, tag)
 	for _, b := range bound {
@@ -260,7 +259,7 @@ func Answer(req *sip.Request, tag string, bound []Bound) *sip.Response {
 	return res
 }
 
-// pad writes thousandths as three digits.
+// pad formats the thousandths of a q-value as three digits.
 func pad(q uint16) string {
 	text := strconv.Itoa(int(q))
 	return strings.Repeat("0", 3-len(text)) + text

@@ -1,15 +1,15 @@
-// Command exact prepares a build of the simulator's tests in which a seed gives
-// the same run, packet by packet, in every process.
+// Command exact prepares a build of the simulator's tests in which a seed gives the same run, packet by packet, in
+// every process.
 //
-// It writes patched copies of files of this machine's Go runtime, and the
-// overlay.json by which "go test -overlay" uses them; `make swarm` does that.
-// The patches let select, map iteration and ties between timers draw from one
-// stream that a test resets, take away preemption by time, and give timers in a
-// bubble the race context of the thread that runs them (go.dev/issue/76691). What
-// depends on real time, such as contended locks, keeps the runtime's own stream.
-// Each patch must match its file exactly once: after an upgrade of Go the command
-// stops and never builds something that half works. It never touches GOROOT. The
-// directory's name begins with a dot, which hides it from the pattern "./...".
+// It writes patched copies of some files of the local Go runtime, and an overlay.json with which "go test -overlay"
+// uses them. `make swarm` runs it. The patches make select, map iteration and ties between timers draw from one random
+// stream that a test can reset. They also disable time-based preemption, and give timers in a bubble the race context
+// of the thread that runs them (go.dev/issue/76691). Anything that depends on real time, such as contended locks, keeps
+// using the runtime's own random stream.
+//
+// Each patch must match its file exactly once, so after an upgrade of Go the command fails rather than produce a
+// half-working build. It never modifies GOROOT. The output directory's name begins with a dot, which hides it from the
+// pattern "./...".
 //
 //	go run ./chaos/sim/exact -out bin/.exact
 //	go test -c -tags simexact -overlay bin/.exact/overlay.json -o bin/.exact/sim.test ./chaos/sim
@@ -28,20 +28,21 @@ import (
 	"strings"
 )
 
-// patch replaces a text that occurs once in a file of package runtime; an empty
-// old appends.
+// patch replaces a text that occurs once in a file of package runtime. If the field old is empty, the new text is
+// appended to the file.
 type patch struct{ file, old, new string }
 
 var patches = []patch{
-	// The start-up seed: hash keys of maps made before the first reset.
+	// Give the Go runtime a constant random seed at start-up. The seed determines the hashing of any map that is
+	// created before the simulation first resets the random number generator.
 	{"rand.go", "\tseed := &globalRand.seed\n\tif len(startupRand) >= 16 &&",
 		"\tseed := &globalRand.seed\n\tif simFixed {\n\t\tfor i := range seed {\n\t\t\tseed[i] = byte(i + 1)\n\t\t}\n\t} else if len(startupRand) >= 16 &&"},
-	// Map iteration, and math/rand/v2 where it is not seeded.
+	// Make map iteration and unseeded math/rand/v2 deterministic.
 	{"rand.go", "func rand() uint64 {\n",
 		"func rand() uint64 {\n\tif simState != 0 {\n\t\treturn uint64(simRand())<<32 | uint64(simRand())\n\t}\n"},
 	{"rand.go", "", stream},
 	{"proc.go", "const forcePreemptNS = 10 * 1000 * 1000", "const forcePreemptNS = 3600 * 1000 * 1000 * 1000"},
-	// Nor does anybody else run while a goroutine writes a file, however long it takes.
+	// This patch keeps the Go scheduler from running another goroutine during a slow system call, such as a file write.
 	{"proc.go", "!sysretake && int64(pd.syscalltick) != syst {", "simFixed || !sysretake && int64(pd.syscalltick) != syst {"},
 	{"select.go", "cheaprandn(uint32(norder + 1))", "simRandN(uint32(norder + 1))"},
 	{"sema.go", "s.ticket = cheaprand() | 1", "s.ticket = simRand() | 1"},
@@ -50,12 +51,12 @@ var patches = []patch{
 		"\t\ttsLocal := &gp.m.p.ptr().timers\n"},
 	{"time.go", "\t\tif bubble == nil {\n\t\t\tgp.racectx = gp.m.p.ptr().timers.raceCtx\n\t\t} else {\n\t\t\tgp.racectx = bubble.timers.raceCtx\n\t\t}\n",
 		"\t\tgp.racectx = gp.m.p.ptr().timers.raceCtx\n"},
-	// Without garbage collection every page is touched for the first time.
+	// Without garbage collection, memory is never reused, so huge pages save many page faults.
 	{"mem_linux.go", "\tsetVMAName(p, n, vmaName)\n\n\t// Disable huge pages", "\tsetVMAName(p, n, vmaName)\n\tsysHugePageOS(v, n)\n\n\t// Disable huge pages"},
 }
 
-// stream is the generator that the patched places draw from: wyrand, as the
-// runtime's own.
+// stream is the Go source code of the random number generator that the patched code uses. The algorithm is wyrand, as
+// in the Go runtime.
 const stream = `
 
 const simFixed = true
@@ -122,7 +123,8 @@ func run(out string) error {
 	return os.WriteFile(filepath.Join(out, "overlay.json"), overlay, 0o644)
 }
 
-// apply returns the patched files of the runtime in dir, by their names.
+// apply patches the Go runtime's source files in dir. It changes nothing on disk, and returns the patched texts by file
+// name.
 func apply(dir string) (map[string]string, error) {
 	texts := map[string]string{}
 	for _, p := range patches {

@@ -29,11 +29,22 @@ type Session struct {
 	Version     string // the version of this build
 	In          io.Reader
 	Out, ErrOut io.Writer
+	Raw         io.Writer // Out without escaping, for binary files and for moving the cursor
 	Env         func(string) string
 	Terminal    bool // whether Out is a terminal
 	Keyboard    bool // whether In is a terminal
 	Unicode     bool // whether Out can display non-ASCII characters
 	Flags       Flags
+}
+
+// EscapeOutput makes Out and ErrOut neutralise terminal escapes, and keeps the unfiltered output stream in Raw. It does
+// nothing if it has been called before.
+func (a *Session) EscapeOutput() {
+	if a.Raw != nil {
+		return
+	}
+	color := func() bool { return a.Printer().Color }
+	a.Raw, a.Out, a.ErrOut = a.Out, render.Escaper{Out: a.Out, Color: color}, render.Escaper{Out: a.ErrOut, Color: color}
 }
 
 // Flags holds the global flags, which every command accepts. Each flag can also be set by an environment variable, for
@@ -64,16 +75,16 @@ const (
 // Bind defines the global flags in fs.
 func (g *Flags) Bind(fs *pflag.FlagSet) {
 	g.Set = fs
-	fs.StringSliceVar(&g.Addrs, "addr", []string{defaultAddr}, "API of a node, HOST:PORT or URL; repeat for more, tried in order")
+	fs.StringSliceVar(&g.Addrs, "addr", []string{defaultAddr}, "a node's API address, as HOST:PORT or URL; repeat it to try several nodes in order")
 	fs.StringVar(&g.Token, "token", "", "API token, tandem_<id>_<secret>")
-	fs.StringVar(&g.context, "context", "", "saved context that names the cluster; default: the one in use, unless --addr or --token are given")
+	fs.StringVar(&g.context, "context", "", "saved context to use (default: the current context, unless --addr or --token is given)")
 	fs.StringVar(&g.CA, "ca", "", "file with the cluster's CA certificate (pki/ca.pem)")
-	fs.StringVarP(&g.output, "output", "o", "table", "table, json, ndjson or csv")
-	fs.DurationVar(&g.Timeout, "timeout", defaultTimeout, "for the whole command")
-	fs.BoolVarP(&g.Quiet, "quiet", "q", false, "print nothing when all is well")
-	fs.BoolVarP(&g.Yes, "yes", "y", false, "do what is refused otherwise (exit code 6)")
-	fs.BoolVar(&g.noColor, "no-color", false, "no colours (NO_COLOR)")
-	fs.BoolVar(&g.stale, "stale", false, "read from the asked node without asking the leader")
+	fs.StringVarP(&g.output, "output", "o", "table", "output format: table, json, ndjson or csv")
+	fs.DurationVar(&g.Timeout, "timeout", defaultTimeout, "timeout for the whole command")
+	fs.BoolVarP(&g.Quiet, "quiet", "q", false, "print only errors")
+	fs.BoolVarP(&g.Yes, "yes", "y", false, "confirm a risky action; without this flag, such an action fails with exit code 6")
+	fs.BoolVar(&g.noColor, "no-color", false, "disable colours (NO_COLOR)")
+	fs.BoolVar(&g.stale, "stale", false, "read from the contacted node without checking with the leader; works without a majority")
 	fs.BoolVar(&g.UTC, "utc", false, "print times in UTC")
 }
 
@@ -144,15 +155,15 @@ func (a *Session) Transport() (*http.Client, error) {
 		}
 		roots := x509.NewCertPool()
 		if !roots.AppendCertsFromPEM(pem) {
-			return nil, BadUsage("--ca %s: no certificate in it", a.Flags.CA)
+			return nil, BadUsage("--ca %s: the file contains no certificate", a.Flags.CA)
 		}
 		transport.TLSClientConfig = &tls.Config{MinVersion: tls.VersionTLS13, RootCAs: roots}
 	}
 	return &http.Client{Transport: transport}, nil
 }
 
-// API adapts do for use as a command's RunE function. It passes do an API client and a context that expires after
-// --timeout.
+// API adapts the given function for use as a command's RunE. The function receives an API client and a context that
+// expires after --timeout.
 func (a *Session) API(do func(context.Context, *client.Client, []string) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
 		c, err := a.Client()
@@ -168,7 +179,7 @@ func (a *Session) API(do func(context.Context, *client.Client, []string) error) 
 // Group returns a command that only has subcommands. If the first subcommand is "list", it is the default.
 func Group(use, short string, below ...*cobra.Command) *cobra.Command {
 	c := &cobra.Command{Use: use, Short: short, Args: cobra.NoArgs, RunE: func(cmd *cobra.Command, _ []string) error {
-		return BadUsage("%s needs a command: %s", cmd.CommandPath(), strings.Join(names(below), ", "))
+		return BadUsage("%s needs a command: %s", cmd.CommandPath(), strings.Join(names(cmd.Commands()), ", "))
 	}}
 	if below[0].Use == "list" {
 		c.RunE = below[0].RunE
@@ -183,9 +194,11 @@ func Group(use, short string, below ...*cobra.Command) *cobra.Command {
 }
 
 func names(commands []*cobra.Command) []string {
-	out := make([]string, len(commands))
-	for i, c := range commands {
-		out[i] = c.Name()
+	var out []string
+	for _, c := range commands {
+		if !c.Hidden {
+			out = append(out, c.Name())
+		}
 	}
 	return out
 }

@@ -27,7 +27,7 @@ type Contexts struct {
 	Contexts map[string]Context `toml:"context"`
 }
 
-var errNoHome = errors.New("neither XDG_CONFIG_HOME nor HOME names a directory for saved contexts")
+var errNoHome = errors.New("cannot find the directory for saved contexts: set XDG_CONFIG_HOME or HOME")
 
 // contextFile returns the path of the current user's file of saved contexts. It returns errNoHome if the environment
 // does not name an absolute configuration directory.
@@ -105,8 +105,8 @@ func (g *Flags) fromContext(env func(string) string) error {
 		return nil
 	case !ok:
 		return &Failure{
-			Code: ExitUsage, What: fmt.Sprintf("there is no context %q", name),
-			Why: "saved are: " + listed(slices.Sorted(maps.Keys(p.Contexts))), Next: "tandem context save " + name,
+			Code: ExitUsage, What: fmt.Sprintf("context %q not found", name),
+			Why: "saved are: " + listed(slices.Sorted(maps.Keys(p.Contexts))), Next: "tandem config context save " + name,
 		}
 	}
 	if !given("addr") && len(at.Addrs) > 0 {
@@ -128,10 +128,10 @@ func listed(names []string) string {
 	return fmt.Sprint(names)
 }
 
-// Has returns a usage error if there is no saved context with the given name.
+// Has checks that a CLI context with the given name has been saved, and returns a usage error if not.
 func (p *Contexts) Has(name string) error {
 	if _, ok := p.Contexts[name]; !ok {
-		return &Failure{Code: ExitUsage, What: fmt.Sprintf("there is no context %q", name), Next: "tandem context list"}
+		return &Failure{Code: ExitUsage, What: fmt.Sprintf("context %q not found", name), Next: "tandem config context list"}
 	}
 	return nil
 }

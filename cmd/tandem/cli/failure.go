@@ -42,7 +42,7 @@ type Failure struct {
 // Error implements error.
 func (f *Failure) Error() string { return f.What }
 
-// Text formats What, Why and Next for display to the user.
+// Text formats the failure for the user: what failed, why it failed, and what to do next.
 func (f *Failure) Text(p render.Printer) string {
 	var b strings.Builder
 	what, rest, _ := strings.Cut(f.What, "\n")
@@ -91,41 +91,43 @@ func Explain(err error) *Failure {
 		return ExplainProblem(err, problem)
 	case errors.As(err, &untrusted):
 		return &Failure{
-			Code: ExitUnreachable, What: "the node's certificate is not of a known CA", Why: err.Error(),
-			Next: "--ca FILE with the cluster's ca.pem (TANDEM_CA)",
+			Code: ExitUnreachable, What: "the node's certificate is not signed by a trusted CA", Why: err.Error(),
+			Next: "set --ca or TANDEM_CA to the cluster's ca.pem",
 		}
 	case errors.As(err, &away):
 		return &Failure{
 			Code: ExitUnreachable, What: strings.TrimSuffix(err.Error(), away.Error()) + "no node answers at " + strings.Join(away.Addrs, ", "),
-			Why: away.Err.Error(), Next: "tandem serve on that machine, or another node: --addr HOST:PORT (TANDEM_ADDR)",
+			Why: away.Err.Error(), Next: "start tandem serve on that machine, or choose another node with --addr HOST:PORT (TANDEM_ADDR)",
 		}
 	case errors.Is(err, datadir.ErrNotInitialized):
 		return &Failure{Code: ExitFailed, What: err.Error(), Next: "tandem init --nodes NAME=IP,... --dir DIR"}
 	case errors.As(err, &file):
 		next := "tandem config check " + file.File
 		if _, err := os.Stat(file.File); errors.Is(err, fs.ErrNotExist) {
-			next = "--config FILE (TANDEM_CONFIG); tandem init makes one"
+			next = "name the file with --config or TANDEM_CONFIG; tandem init creates it"
 		}
 		return &Failure{Code: ExitFailed, What: err.Error(), Next: next}
 	case errors.Is(err, node.ErrInUse):
-		return &Failure{Code: ExitFailed, What: err.Error(), Next: "see who has it open: fuser FILE; a node runs once on its data_dir"}
+		return &Failure{Code: ExitFailed, What: err.Error(), Next: "only one process can use a data directory; find the other process with fuser FILE"}
 	case errors.Is(err, node.ErrCorrupt):
 		return &Failure{
-			Code: ExitFailed, What: err.Error(), Why: "the disk does not hold what was written; nothing of it was used",
-			Next: "if most of the other nodes are up, move raft/ out of the data_dir and start again: it is fetched from them",
+			Code: ExitFailed, What: err.Error(), Why: "the data on the disk is damaged, so the node did not use it",
+			Next: "if a majority of the voters is up, move raft/ out of the data directory and start the node again; it " +
+				"then fetches the state from the other nodes",
 		}
 	case errors.Is(err, node.ErrRemoved):
 		return &Failure{
-			Code: ExitFailed, What: err.Error(), Why: "its certificate is not enough to come back",
-			Next: "where TANDEM_ADDR leads to the others: tandem members admit NODE; then start it with an empty data_dir that has only pki/ and cluster.json",
+			Code: ExitFailed, What: err.Error(), Why: "a removed node cannot rejoin until an administrator admits it",
+			Next: "run tandem node admit NODE against a running node; then start this node with a data directory that " +
+				"contains only pki/ and cluster.json",
 		}
 	case errors.Is(err, setup.ErrExists):
 		return &Failure{
 			Code: ExitFailed, What: err.Error(), Why: "keys and certificates are never overwritten",
-			Next: "give other nodes, or another --dir",
+			Next: "choose other node names, or another --dir",
 		}
 	case errors.Is(err, context.DeadlineExceeded):
-		return &Failure{Code: ExitUnreachable, What: "no answer in time", Why: err.Error(), Next: "a longer --timeout, or another node: --addr"}
+		return &Failure{Code: ExitUnreachable, What: "the request timed out", Why: err.Error(), Next: "raise --timeout, or choose another node with --addr"}
 	case errors.Is(err, context.Canceled):
 		return &Failure{Code: ExitFailed, What: "interrupted"}
 	}
@@ -145,11 +147,11 @@ func ExplainProblem(err error, p *client.Problem) *Failure {
 	case client.CodeNoLeader, client.CodeTimeout, client.CodeBusy:
 		f.Code = ExitNoLeader
 	case client.CodeUnauthorized:
-		f.Next = cmp.Or(f.Next, "--token tandem_<id>_<secret> (TANDEM_TOKEN); tandem init printed the first one")
+		f.Next = cmp.Or(f.Next, "set --token or TANDEM_TOKEN to an API token; tandem init printed the first token")
 	case client.CodeConflict:
-		f.Next = cmp.Or(f.Next, "change what stands in the way first, then repeat")
+		f.Next = cmp.Or(f.Next, "resolve the conflict, then repeat the command")
 	case client.CodeInvalid:
-		f.Next = cmp.Or(f.Next, "correct it and repeat; nothing was changed")
+		f.Next = cmp.Or(f.Next, "correct the command and repeat it; nothing was changed")
 	}
 	lines := make([]string, 0, len(p.Errors))
 	for i, e := range p.Errors {
@@ -160,12 +162,13 @@ func ExplainProblem(err error, p *client.Problem) *Failure {
 		}
 		lines = append(lines, fieldText(e))
 	}
-	// A single field error without a row number would only repeat the problem's detail.
+	// List the field errors, unless there is only one and it has no row number. That error would only repeat the main
+	// error message.
 	if len(lines) > 1 || len(p.Errors) == 1 && p.Errors[0].Row > 0 {
 		f.Why = strings.Join(lines, "\n")
 	}
 	if p.Code == client.CodeNoLeader {
-		f.Why, f.Next = p.Hint, "tandem members --stale"
+		f.Why, f.Next = p.Hint, "tandem cluster members --stale"
 	}
 	return f
 }
@@ -191,17 +194,18 @@ func fieldText(e client.FieldError) string {
 	return text + " " + e.Message
 }
 
-// Unpaid returns the error for a failed payment request. If the payment was certainly not made, it prefixes err with
-// what. If the outcome is unknown, it warns that the money may have been moved and suggests the command line in again,
-// which must repeat the same request with the same idempotency key.
+// Unpaid returns the error to show for a failed payment request. If the payment was certainly not made, it returns err
+// with the first argument as a prefix. If the outcome is unknown, the error warns that the payment may have been
+// booked, and suggests a command for retrying. The last argument is that command, which must reuse the idempotency key
+// of the failed request.
 func Unpaid(what string, err error, again string) error {
 	if !client.InDoubt(err) {
 		return fmt.Errorf("%s: %w", what, err)
 	}
 	f := Explain(err)
 	return &Failure{
-		Code: f.Code, What: "no answer: the money may have been moved all the same",
-		Why: strings.TrimSpace(f.What + "\n" + f.Why), Next: again + "   (moves it once, however often it is repeated)",
+		Code: f.Code, What: "no answer: the payment may or may not have been booked",
+		Why: strings.TrimSpace(f.What + "\n" + f.Why), Next: again + "   (safe to repeat: the payment is booked only once)",
 	}
 }
 
@@ -214,8 +218,8 @@ func Once(key, memo string) string {
 	return flags
 }
 
-// NotFound filters the error of a request for an object that may be missing. It returns true and nil if allowed is true
-// and err is a not-found error (404). Otherwise it returns false and err.
+// NotFound lets a command ignore a 404 error. It returns true and nil if err is a 404 and the allowed argument is true.
+// Otherwise it returns false and err.
 func NotFound(err error, allowed bool) (bool, error) {
 	if allowed && IsNotFound(err) {
 		return true, nil
@@ -230,11 +234,11 @@ func IsNotFound(err error) bool {
 		return p.Code == client.CodeNotFound
 	}
 	var f *Failure
-	return errors.As(err, &f) && strings.HasSuffix(f.What, "is not there")
+	return errors.As(err, &f) && strings.HasSuffix(f.What, "not found")
 }
 
 // Exists returns the error for an attempt to create an object that already exists. The argument next tells the user
 // what to do instead.
 func Exists(kind, id, next string) error {
-	return &Failure{Code: ExitFailed, What: fmt.Sprintf("%s %q is there already", kind, id), Why: "nothing was changed", Next: next}
+	return &Failure{Code: ExitFailed, What: fmt.Sprintf("%s %q already exists", kind, id), Why: "nothing was changed", Next: next}
 }

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/spf13/cobra"
+
 	"tandem/cmd/tandem/render"
 	"tandem/cmd/tandem/settings"
 	"tandem/node/client"
@@ -50,7 +52,7 @@ func (a *Session) Changed(c Change) error {
 		})
 	}
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s at index %s\n", c.What, render.Group(fmt.Sprint(c.Index)))
+	fmt.Fprintln(&b, c.What)
 	b.WriteString(changeLines(c.Changes))
 	if c.Undo != "" {
 		fmt.Fprintf(&b, "  undo: %s\n", c.Undo)
@@ -78,10 +80,10 @@ func changeLines(changes []settings.Change) string {
 	var b strings.Builder
 	width := 0
 	for _, c := range changes {
-		width = max(width, utf8.RuneCountInString(c.Name))
+		width = max(width, utf8.RuneCountInString(settings.Term(c.Name)))
 	}
 	for _, c := range changes {
-		fmt.Fprintf(&b, "  %-*s  %s -> %s\n", width, c.Name, Shown(c.Old), Shown(c.New))
+		fmt.Fprintf(&b, "  %-*s  %s -> %s\n", width, settings.Term(c.Name), Shown(c.Old), Shown(c.New))
 	}
 	return b.String()
 }
@@ -94,7 +96,7 @@ func Shown(s string) string {
 	return s
 }
 
-// Count formats n followed by the singular or plural of thing, for example "1 node" or "12 904 nodes".
+// Count formats n followed by the singular or plural of the given noun, for example "1 node" or "12 904 nodes".
 func Count[N int | uint64](n N, thing string) string {
 	if n != 1 {
 		thing += "s"
@@ -102,8 +104,29 @@ func Count[N int | uint64](n N, thing string) string {
 	return render.Group(fmt.Sprint(n)) + " " + thing
 }
 
-// Collect returns up to limit items from the iterator each, or all items if limit is 0. It stops at the first error and
-// returns that error.
+// Size returns a number of bytes for a cell: as text such as "1.5 GB" in a table, and as a number in other formats.
+func (a *Session) Size(bytes uint64) any {
+	if a.Flags.Format != render.Table {
+		return bytes
+	}
+	size, unit := float64(bytes)/1000, 0
+	for ; size >= 1000 && unit < 3; unit++ {
+		size /= 1000
+	}
+	return fmt.Sprintf("%.1f %cB", size, "kMGT"[unit])
+}
+
+// ListFlags adds the flags that search, filter and sort a list of objects, and returns the query that they fill in.
+func ListFlags(cmd *cobra.Command) *client.ObjectQuery {
+	q := &client.ObjectQuery{Page: Page(0)}
+	cmd.Flags().StringVar(&q.Search, "search", "", "list only objects whose ID or text settings contain these `words`")
+	cmd.Flags().StringVar(&q.Where, "where", "", "list only objects that meet these `conditions`, such as 'max_calls>10,locked=false'")
+	cmd.Flags().StringVar(&q.Sort, "sort", "", "sort by this `field`; a leading minus sorts in descending order")
+	return q
+}
+
+// Collect returns the items of an iterator, up to the given limit. A limit of 0 means all items. It stops at the first
+// error and returns that error.
 func Collect[T any](limit int, each func(func(T, error) bool)) ([]T, error) {
 	var out []T
 	for item, err := range each {
@@ -123,7 +146,7 @@ func Collect[T any](limit int, each func(func(T, error) bool)) ([]T, error) {
 func Listing[T any](a *Session, items []T, limit int, columns []render.Column[T]) error {
 	err := render.List(a.Printer(), items, columns)
 	if err == nil && limit > 0 && len(items) == limit && a.Flags.Format == render.Table {
-		_, err = fmt.Fprintf(a.ErrOut, "these are the first %s; all of them: --limit 0\n", render.Group(fmt.Sprint(limit)))
+		_, err = fmt.Fprintf(a.ErrOut, "showing the first %s; add --limit 0 to list all\n", render.Group(fmt.Sprint(limit)))
 	}
 	return err
 }
@@ -140,7 +163,7 @@ func Page(limit int) client.Page {
 	return client.Page{Limit: limit}
 }
 
-// Col returns a table column with the given heading, whose cells are computed by value.
+// Col returns a table column with the given heading. The given function computes the column's cells.
 func Col[T any](head string, value func(T) any) render.Column[T] {
 	return render.Column[T]{Head: head, Value: value}
 }

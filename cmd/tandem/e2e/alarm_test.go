@@ -22,8 +22,8 @@ import (
 	"tandem/node/notify/webhook"
 )
 
-// An operator sets up mail in the console. A carrier dies; a mail and a signed webhook say so, the
-// latter when it is repeated. She takes the alarm on, and it closes when the carrier is back.
+// An operator sets up mail in the console, and a carrier fails. A mail and a signed webhook report the failure; the
+// webhook succeeds only on a retry. The operator acknowledges the alarm, which closes when the carrier is back.
 func TestAlarmReachesTheOperator(t *testing.T) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -55,28 +55,33 @@ func TestAlarmReachesTheOperator(t *testing.T) {
 			}
 		}
 	})
-	d.create("Channels", "ID", "noc", "URL", "smtp+plain://"+listener.Addr().String(), "From", "tandem@example.com", "To", "noc@example.com")
+	d.create("Channels", "ID", "noc", "Server URL", "smtp+plain://"+listener.Addr().String(),
+		"Sender address", "tandem@example.com", "Alarm recipients", "noc@example.com")
 	d.click("Send a test")
-	d.until("the outcome", `return document.body.innerText.includes("has accepted the test message")`)
+	d.until("the outcome", `return document.body.innerText.includes("accepted the test message")`)
 	d.picture("alarms channel")
 	if got := arrival(t, smtp.Inbox); !strings.Contains(got.Subject, "tested by olga") {
 		t.Errorf("test mail %q", got.Subject)
 	}
-	l.must("channel", "set", "noc", "--delay", "1s")
-	l.must("channel", "create", "hook", "--url", hook.URL, "--password", "key", "--delay", "1s", "--send-closed")
+	l.must("alarm", "channel", "set", "noc", "--delay", "1s")
+	l.must("alarm", "channel", "create", "hook", "--url", hook.URL, "--password", "key", "--delay", "1s", "--send-closed")
 	within(t, time.Minute, "the ready rules", func() (bool, string) {
-		_, stderr, code := l.command("alarm-rule", "show", "gateway")
+		_, stderr, code := l.command("alarm", "rule", "show", "gateway")
 		return code == 0, stderr
 	})
-	l.must("alarm-rule", "set", "gateway", "--for", "0", "--clear-after", "1s", "--channels", "noc,hook", "--subjects", "reserve")
+	l.must("alarm", "rule", "set", "gateway", "--for", "0", "--clear-after", "1s", "--channels", "noc,hook", "--subjects", "reserve")
 	l.must("param", "set", "SS_SIP_OPTIONS_CHECK_PERIOD", "5")
 	l.must("param", "set", "SIP_OPTIONS_MISSES", "1")
 	l.must("gateway", "create", "reserve", "--role", "routing", "--account", "carrier", "--prefixes", "44", "--addrs", net.JoinHostPort(otherVendor, strconv.Itoa(vendorPort)))
 
-	if got := arrival(t, smtp.Inbox); got.Subject != "[critical] gateway reserve does not answer" {
+	if got := arrival(t, smtp.Inbox); got.Subject != "[critical] gateway reserve does not answer OPTIONS" {
 		t.Errorf("mail %q", got.Subject)
+	} else if !strings.Contains(got.Text, "/#/alarms?open=") {
+		t.Errorf("the mail does not link to the console:\n%s", got.Text)
 	}
 	d.open("Alarms", "Screen")
+	d.sees("Test the gateway")
+	d.seesNo("tandem gateway")
 	d.click("Undelivered")
 	d.sees("hook", "503")
 	mended.Store(true)
@@ -115,8 +120,8 @@ func arrival[T any](t *testing.T, from <-chan T) (got T) {
 	return got
 }
 
-// prometheus has a real one scrape the nodes. The function that it returns checks that each
-// panel of our boards gets data.
+// prometheus starts a real Prometheus server that scrapes the nodes. The returned function checks that each panel of
+// our dashboards gets data.
 func (l *lab) prometheus() (queriesAnswer func()) {
 	t, deploy := l.t, filepath.Join("..", "..", "..", "deploy")
 	promtool := func(args ...string) string {

@@ -28,9 +28,9 @@ import (
 	"tandem/node/data/cdr"
 )
 
-// archive is what a cluster has after long use. The state machine makes it of the
-// commands that nodes send, only faster than through SIP: accounts with money, and
-// calls of the last ten days, each with its record and its two transfers.
+// archive is the data of a cluster after long use: funded accounts, and the calls of the last ten days, each with its
+// CDR and two ledger transfers. It is built by applying the nodes' commands directly to the state machine, which is
+// faster than placing calls over SIP.
 type archive struct {
 	l      *lab
 	secret []byte
@@ -44,13 +44,13 @@ type archive struct {
 
 const (
 	archiveDays    = 10
-	archiveAtOnce  = 50     // calls in an entry
-	archiveRows    = 30_000 // written at once
-	archiveTalkers = 1000   // accounts that call
+	archiveAtOnce  = 50     // calls per log entry
+	archiveRows    = 30_000 // rows per write
+	archiveTalkers = 1000   // number of accounts that place calls
 	archiveTalk    = 40 * time.Second
 )
 
-// aged gives all nodes, which have never started, an archive.
+// aged installs an archive on all nodes. The nodes must not have been started yet.
 func (l *lab) aged(accounts, calls int) {
 	l.t.Helper()
 	text, err := os.ReadFile(filepath.Join(l.dir, "cluster", "n1", "pki", "cluster.key"))
@@ -77,8 +77,9 @@ func (l *lab) aged(accounts, calls int) {
 		l.t.Fatal(err)
 	}
 	a.backup("archive.backup")
-	l.must("backup", "restore", "archive.backup", "--config", l.nodes[0].file())
-	// The others get records before their first start, so they are not empty and would keep their generation.
+	l.must("cluster", "backup", "restore", "archive.backup", "--config", l.nodes[0].file())
+	// The other nodes get CDRs before their first start. They therefore do not count as empty and would keep their old
+	// generation, so give them the identity of the restored node.
 	identity, err := os.ReadFile(filepath.Join(l.dir, "cluster", l.nodes[0].name, "cluster.json"))
 	for _, m := range l.nodes {
 		if err := errors.Join(err, os.WriteFile(filepath.Join(l.dir, "cluster", m.name, "cluster.json"), identity, 0o600)); err != nil {
@@ -101,7 +102,7 @@ func (a *archive) key(purpose string) []byte {
 	return mac.Sum(nil)[:16]
 }
 
-// apply commits commands after some time.
+// apply advances the time and then commits the commands.
 func (a *archive) apply(after time.Duration, bodies ...core.Body) {
 	a.l.t.Helper()
 	a.at = a.at.Add(after)
@@ -119,7 +120,7 @@ func (a *archive) apply(after time.Duration, bodies ...core.Body) {
 	a.write(archiveRows)
 }
 
-// write stores the rows if there are so many.
+// write stores the pending rows once their number reaches the given minimum.
 func (a *archive) write(least int) {
 	a.l.t.Helper()
 	if len(a.cdrs)+len(a.transfers) < least {
@@ -131,7 +132,7 @@ func (a *archive) write(least int) {
 	a.cdrs, a.transfers = a.cdrs[:0], a.transfers[:0]
 }
 
-// source is where an account calls from.
+// source returns the address from which an account calls.
 func source(account int) core.Addr {
 	return core.Addr{IP: [16]byte{10: 0xff, 11: 0xff, 12: 10, 13: 1, 14: byte(account >> 8), 15: byte(account)}, Port: 5060}
 }
@@ -156,7 +157,7 @@ func (a *archive) provision(accounts int) {
 	}
 }
 
-// talk is some calls that begin, are answered and end together.
+// talk applies a batch of calls that start, are answered and end together.
 func (a *archive) talk(first int, every time.Duration) {
 	a.l.t.Helper()
 	var starts, answers, ends []core.Body
@@ -175,10 +176,10 @@ func (a *archive) talk(first int, every time.Duration) {
 	a.apply(archiveTalk, ends...)
 }
 
-// snapshotMagic begins a snapshot of a node.
+// snapshotMagic marks the start of a node's snapshot.
 const snapshotMagic = "tdm1"
 
-// backup writes the state as "tandem backup create" does, without the rows.
+// backup writes the state as "tandem cluster backup create" does, without the rows.
 func (a *archive) backup(name string) {
 	a.l.t.Helper()
 	var id struct {

@@ -15,22 +15,22 @@ import (
 	"time"
 )
 
-// The addresses of attackers, and of a friend who knows his password.
+// The addresses of the attackers, and of a legitimate user who knows the password.
 const (
-	crackerIP = "127.0.0.1" // of sipvicious, whatever it is told
+	crackerIP = "127.0.0.1" // sipvicious always sends from this address
 	scannerIP = "127.0.0.91"
 	friendIP  = "127.0.0.92"
 	spooferIP = "127.0.0.93"
 )
 
-// TestAttackers turns the tools and tricks of attackers on a cluster that has a phone,
-// a customer and live calls. What single messages can do is tested in the packages;
-// here it is their number, and that all nodes stand together.
+// TestAttackers runs common attack tools and techniques against a cluster that has a phone, a customer and live calls.
+// The unit tests cover individual hostile messages. This test covers large volumes, and checks that a block applies on
+// all nodes.
 func TestAttackers(t *testing.T) {
-	l := newLab(t, "1000", "", askForMD5) // all that svcrack knows
+	l := newLab(t, "1000", "", askForMD5) // svcrack supports only MD5
 	l.vendor("vendor")
 	l.must("phone", "create", "1001", "--account", "acme", "--password", "wonderwall")
-	// The tools are behind the address of a phone, or they would hear next to nothing.
+	// The tools use the address of a registered phone, because an unknown source would get almost no responses.
 	registerPhone(t, &net.UDPAddr{IP: net.ParseIP(crackerIP), Port: 5099}, l.nodes[0], "1001", "wonderwall")
 	t.Run("wrong-source", l.strange)
 	t.Run("scanner", l.scanned)
@@ -41,8 +41,7 @@ func TestAttackers(t *testing.T) {
 	l.balanced(l.settled(10 * time.Second))
 }
 
-// vicious runs a tool of sipvicious and returns what it says. It is ended when it waits
-// for answers that do not come.
+// vicious runs a sipvicious tool and returns its output. The tool is stopped if it keeps waiting for responses.
 func (l *lab) vicious(t *testing.T, tool string, args ...string) string {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 12*time.Second)
@@ -56,9 +55,9 @@ func (l *lab) vicious(t *testing.T, tool string, args ...string) string {
 	return string(out)
 }
 
-// strange asks all nodes for users from an address where nobody has ever shown a
-// password. It hears five answers at most, and later one now and then: who is new there
-// must not pay for what was sent in his name (figure 19).
+// strange sends requests to all nodes from an address that has never authenticated. It gets at most five responses. A
+// later request is answered again, because a new phone at that address must not suffer for requests that were forged in
+// its name.
 func (l *lab) strange(t *testing.T) {
 	scanner := newRaw(t, scannerIP)
 	methods := []string{"REGISTER", "INVITE", "OPTIONS", "SUBSCRIBE", "MESSAGE"}
@@ -85,12 +84,12 @@ func (l *lab) strange(t *testing.T) {
 	}
 	time.Sleep(4 * time.Second)
 	if m := l.nodes[0]; !strings.HasPrefix(scanner.ask(m, outside("REGISTER", m, scanner, "later"), 3*time.Second), "SIP/2.0 401") {
-		t.Errorf("%s does not ask who is new at the address for his password", m.name)
+		t.Errorf("%s does not challenge a new phone at the address", m.name)
 	}
 	t.Logf("%d answers to 300 requests", len(answers))
 }
 
-// scanned looks for switches and for phones, and finds none.
+// scanned scans for SIP servers and for extensions, and checks that none are found.
 func (l *lab) scanned(t *testing.T) {
 	var wg sync.WaitGroup
 	for i, args := range [][]string{
@@ -108,8 +107,8 @@ func (l *lab) scanned(t *testing.T) {
 	wg.Wait()
 }
 
-// cracked guesses the phone's password at one node until he is not heard any more, at no
-// node. Others are asked for theirs as before.
+// cracked guesses the phone's password at one node, until all nodes ignore the attacker. Other users are still
+// challenged as before.
 func (l *lab) cracked(t *testing.T) {
 	words := strings.Repeat("guess\n", 50) + "wonderwall\n"
 	out := l.vicious(t, "svcrack", "--maximumtime", "1", "-u", "1001", "-d", l.file("words", "%s", words), l.nodes[0].ip)
@@ -123,12 +122,12 @@ func (l *lab) cracked(t *testing.T) {
 	friend := newRaw(t, friendIP)
 	for i, m := range l.nodes {
 		if got := friend.ask(m, outside("REGISTER", m, friend, fmt.Sprintf("friend%d", i)), 3*time.Second); !strings.HasPrefix(got, "SIP/2.0 401") {
-			t.Errorf("%s does not ask a friend for his password: %q", m.name, got)
+			t.Errorf("%s does not challenge a legitimate user: %q", m.name, got)
 		}
 	}
 }
 
-// spoofed sends requests into live calls that look as if they came from their ends.
+// spoofed sends forged in-dialog requests that appear to come from the parties of live calls.
 func (l *lab) spoofed(t *testing.T) {
 	const calls = 10
 	customer, unknown := newRaw(t, customerIP), newRaw(t, spooferIP)
@@ -153,7 +152,7 @@ func (l *lab) spoofed(t *testing.T) {
 			customer.send(m, strings.Replace(text, ";tag=", ";tag=x", 1+n%2))
 		}
 		if n%100 == 99 {
-			time.Sleep(time.Millisecond) // the kernel drops what comes faster
+			time.Sleep(time.Millisecond) // the kernel drops packets at a higher rate
 		}
 	}
 	within(t, 10*time.Second, "all calls are still up", func() (bool, string) {
@@ -204,7 +203,7 @@ func (l *lab) flooded(t *testing.T) {
 	t.Logf("%d calls beside %d hostile packets, %d failed, set up in %v at most", len(phones), sent, failed, slowest(phones))
 }
 
-// raw is a peer that sends what it likes.
+// raw is a peer that can send arbitrary bytes.
 type raw struct {
 	t    *testing.T
 	conn *net.UDPConn
@@ -220,12 +219,12 @@ func newRaw(t *testing.T, ip string) *raw {
 	return &raw{t, conn}
 }
 
-// send ignores errors: what the kernel drops has no effect, either.
+// send ignores errors, because a packet that the kernel drops cannot affect the node.
 func (r *raw) send(to *member, text string) {
 	_, _ = r.conn.WriteToUDP([]byte(text), &net.UDPAddr{IP: net.ParseIP(to.ip), Port: sipPort})
 }
 
-// ask sends a request and returns its final answer, or "" when none comes.
+// ask sends a request and returns its final response, or "" if there is none.
 func (r *raw) ask(to *member, text string, within time.Duration) string {
 	r.t.Helper()
 	r.send(to, text)
@@ -245,8 +244,7 @@ func (r *raw) ask(to *member, text string, within time.Duration) string {
 	}
 }
 
-// insist is ask with the repetitions of a peer, for a socket that is too full to take the first
-// answer.
+// insist is like ask, but retransmits the request, because a full socket buffer may drop the first response.
 func (r *raw) insist(to *member, text string) (answer string) {
 	r.t.Helper()
 	for wait := 500 * time.Millisecond; answer == "" && wait <= 4*time.Second; wait *= 2 {
@@ -255,7 +253,7 @@ func (r *raw) insist(to *member, text string) (answer string) {
 	return answer
 }
 
-// outside is a request outside of dialogs.
+// outside returns an out-of-dialog request.
 func outside(method string, to *member, from *raw, id string) string {
 	addr := from.conn.LocalAddr().String()
 	host, _, _ := net.SplitHostPort(addr)
@@ -265,7 +263,7 @@ func outside(method string, to *member, from *raw, id string) string {
 		"Contact: <sip:x@%[3]s>\r\nContent-Type: application/sdp\r\nContent-Length: %[5]d\r\n\r\n%[6]s", method, to.ip, addr, id, len(body), body)
 }
 
-// inside is a request within the dialog that an answer made.
+// inside returns a request within the dialog that a response has established.
 func inside(method, answer string, from *raw, seq int) string {
 	text := fmt.Sprintf("%s sip:x@%s SIP/2.0\r\nVia: SIP/2.0/UDP %[2]s;branch=z9hG4bK%s%d;rport\r\nMax-Forwards: 70\r\n",
 		method, from.conn.LocalAddr(), method, seq)

@@ -26,10 +26,10 @@ import (
 	"tandem/node/host/datadir"
 )
 
-// attacker is a machine of the Ethernet that sends packets in anybody's name.
+// attacker is a host on the Ethernet that can forge any source address.
 type attacker struct {
 	*host
-	raw int // a socket that takes whole IP packets
+	raw int // raw socket for sending whole IP packets
 }
 
 func (e *ethernet) attacker() *attacker {
@@ -50,8 +50,8 @@ func succeeds(t *testing.T, err error) {
 	}
 }
 
-// forge sends a datagram from any address. The kernel fills in length and checksum of IP;
-// that of UDP is optional (RFC 768).
+// forge sends a datagram with any source address. The kernel fills in the IP length and checksum. The UDP checksum is
+// optional (RFC 768).
 func (a *attacker) forge(from, to netip.AddrPort, payload string) error {
 	b := slices.Concat([]byte{0x45, 0, 0, 0, 0, 0, 0, 0, 64, unix.IPPROTO_UDP, 0, 0}, from.Addr().AsSlice(), to.Addr().AsSlice())
 	for _, field := range []uint16{from.Port(), to.Port(), uint16(8 + len(payload)), 0} {
@@ -60,7 +60,7 @@ func (a *attacker) forge(from, to netip.AddrPort, payload string) error {
 	return unix.Sendto(a.raw, append(b, payload...), 0, &unix.SockaddrInet4{Addr: to.Addr().As4()})
 }
 
-// paced calls do so often a second, until ctx ends. It returns how often that worked.
+// paced calls the function do at the given rate per second until ctx ends. It returns the number of successful calls.
 func paced(ctx context.Context, rate int, do func(n int) error) (done int) {
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()
@@ -74,8 +74,8 @@ func paced(ctx context.Context, rate int, do func(n int) error) (done int) {
 	return done
 }
 
-// occupy keeps so many silent connections open and renews rate of them a second, until ctx
-// ends. It returns how many it has begun.
+// occupy keeps the given number of idle connections open until ctx ends, and replaces rate of them per second. It
+// returns the number of connections that it has attempted.
 func (a *attacker) occupy(ctx context.Context, sources []netip.Addr, to netip.AddrPort, conns, rate int) (begun int) {
 	var open []int
 	err := a.do(func() error {
@@ -107,7 +107,7 @@ func (a *attacker) occupy(ctx context.Context, sources []netip.Addr, to netip.Ad
 	return begun
 }
 
-// stolen is what the disk of a node gives away.
+// stolen holds the secrets that an attacker can read from a node's disk.
 type stolen struct {
 	datadir.Identity
 	name string
@@ -136,7 +136,7 @@ func (a *attacker) pose(t *testing.T, as stolen, at *host) impostor {
 		Certificates: []tls.Certificate{as.cert}, InsecureSkipVerify: true,
 		NextProtos: []string{fmt.Sprintf("tandem-rpc/1/%s/%d", as.ClusterID, as.Generation)},
 	})}
-	_ = c.frame(counted(as.name), counted(as.ClusterID), []byte{byte(as.Generation)}) // call tells of a refusal
+	_ = c.frame(counted(as.name), counted(as.ClusterID), []byte{byte(as.Generation)}) // a later call reports any rejection
 	return c
 }
 
@@ -166,7 +166,7 @@ func (c impostor) call(name string, body []byte) (string, error) {
 	return string(answer), err
 }
 
-// socket is a UDP port that a test speaks SIP or RTP on by hand.
+// socket is a UDP socket on which a test sends hand-written SIP or RTP.
 type socket struct {
 	t    *testing.T
 	conn net.PacketConn
@@ -188,7 +188,7 @@ func (s socket) send(to netip.AddrPort, text string) {
 	succeeds(s.t, err)
 }
 
-// next returns the next datagram, or false when none comes until a time.
+// next returns the next datagram, or false if none arrives before the deadline.
 func (s socket) next(until time.Time) (string, bool) {
 	b := make([]byte, 1<<16)
 	succeeds(s.t, s.conn.SetReadDeadline(until))
@@ -213,7 +213,7 @@ func (s socket) await(pattern string) string {
 	}
 }
 
-// during returns all that comes within a time.
+// during returns everything that arrives within the given time.
 func (s socket) during(d time.Duration) (all string) {
 	for until := time.Now().Add(d); ; {
 		text, ok := s.next(until)
@@ -231,7 +231,7 @@ func (s socket) final(to netip.AddrPort, request string) string {
 	return s.await(`^SIP/2.0 [2-6].*` + regexp.QuoteMeta(found(request, "Call-ID: (.*)\r")))
 }
 
-// found returns the first group of a pattern in a text, or nothing.
+// found returns the first submatch of a pattern in a text, or "" if the pattern does not match.
 func found(text, pattern string) string {
 	if m := regexp.MustCompile(pattern).FindStringSubmatch(text); m != nil {
 		return m[1]
@@ -239,7 +239,8 @@ func found(text, pattern string) string {
 	return ""
 }
 
-// sipRequest writes a request outside of any dialog. voice is the address in its SDP; empty: it has none.
+// sipRequest returns an out-of-dialog request. voice is the media address in its SDP. If voice is empty, the request
+// has no SDP.
 func sipRequest(method, uri string, from netip.AddrPort, voice string) string {
 	return fmt.Sprintf("%s %s SIP/2.0\r\nVia: SIP/2.0/UDP %s;branch=z9hG4bK%s\r\nMax-Forwards: 70\r\nFrom: <sip:4420777@x>;tag=a\r\n"+
 		"To: <%[2]s>\r\nCall-ID: %[4]s\r\nCSeq: 1 %[1]s\r\nContact: <sip:u@%[3]s>\r\n", method, uri, from, rand.Text()) + sdpBody(voice)

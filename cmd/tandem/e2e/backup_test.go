@@ -13,8 +13,8 @@ import (
 	"tandem/node/client"
 )
 
-// emptied moves a node's data away, leaves what "tandem init" made, and returns
-// where the data is now.
+// emptied moves a node's data to another directory and returns that directory. The files that "tandem init" created
+// stay in place.
 func (l *lab) emptied(m *member) (old string) {
 	l.t.Helper()
 	dir := filepath.Join(l.dir, "cluster", m.name)
@@ -35,7 +35,7 @@ func (l *lab) emptied(m *member) (old string) {
 	return old
 }
 
-// begun is a cluster with a call that goes on and calls that are over.
+// begun returns a cluster with one live call and some calls that have ended.
 func begun(t *testing.T) (l *lab, over uint64) {
 	t.Helper()
 	l = newLab(t, "1000", "")
@@ -51,48 +51,46 @@ func begun(t *testing.T) (l *lab, over uint64) {
 	return l, over
 }
 
-// A cluster is backed up, lost, and restored on one node; the others join it. Calls
-// that were live are charged to their last proof of life, the books add up, and
-// nodes of the old generation stay outside.
+// A cluster is backed up, lost, and restored on one node, which the other nodes then join. Live calls must be charged
+// up to their last sign of activity, the ledger must balance, and nodes of the old generation must be rejected.
 func TestBackup(t *testing.T) {
 	l, over := begun(t)
-	l.must("backup", "create", "b1")
-	l.must("backup", "verify", "b1", "--key", filepath.Join("cluster", "n1", "pki", "cluster.key"))
+	l.must("cluster", "backup", "create", "b1")
+	l.must("cluster", "backup", "verify", "b1", "--key", filepath.Join("cluster", "n1", "pki", "cluster.key"))
 	l.must("account", "topup", "acme", "77", "--key", "lost")
 	for _, m := range l.nodes {
 		m.proc.kill()
 	}
-	out, errs, code := l.command("backup", "restore", "b1", "--config", l.nodes[0].file())
-	if code != 1 || !strings.Contains(errs, "holds a node's data") {
+	out, errs, code := l.command("cluster", "backup", "restore", "b1", "--config", l.nodes[0].file())
+	if code != 1 || !strings.Contains(errs, "already contains a node's data") {
 		t.Fatalf("restored over data: %d\n%s%s", code, out, errs)
 	}
 	old := l.emptied(l.nodes[0])
-	if _, errs, code := l.command("backup", "restore", "b1", "--config", l.nodes[0].file(), "--survivor", l.dir); code != 1 || !strings.Contains(errs, "raft/") {
+	if _, errs, code := l.command("cluster", "backup", "restore", "b1", "--config", l.nodes[0].file(), "--survivor", l.dir); code != 1 || !strings.Contains(errs, "raft/") {
 		t.Errorf("a directory without data is a survivor: %d %s", code, errs)
 	}
-	report := l.must("backup", "restore", "b1", "--config", l.nodes[0].file(), "--survivor", old)
+	report := l.must("cluster", "backup", "restore", "b1", "--config", l.nodes[0].file(), "--survivor", old)
 	if !strings.Contains(report, "house:cash -> client:acme  77") || strings.Count(report, "  lost ") != 1 {
 		t.Errorf("the report does not name the payment that is lost:\n%s", report)
 	}
 	l.generation(over)
 }
 
-// The majority is lost for good: the cluster goes on from the one node that is
-// left.
+// The majority is lost permanently, and the cluster is recovered from the one remaining node.
 func TestRecover(t *testing.T) {
 	l, over := begun(t)
 	for _, m := range l.nodes {
 		m.proc.kill()
 	}
-	if _, errs, code := l.command("recover", "--config", l.nodes[0].file()); code != 6 {
+	if _, errs, code := l.command("cluster", "recover", "--config", l.nodes[0].file()); code != 6 {
 		t.Fatalf("recovered without --yes: %d %s", code, errs)
 	}
-	t.Log(l.must("recover", "--yes", "--config", l.nodes[0].file()))
+	t.Log(l.must("cluster", "recover", "--yes", "--config", l.nodes[0].file()))
 	l.generation(over)
 }
 
-// generation starts the first node in its new generation, sees that one of the old
-// generation stays out, has the others join, and checks the books.
+// generation starts the first node in its new generation and checks that a node of the old generation cannot join. It
+// then lets the other nodes join, and checks the ledger.
 func (l *lab) generation(over uint64) {
 	t := l.t
 	t.Helper()
@@ -104,7 +102,7 @@ func (l *lab) generation(over uint64) {
 	})
 	l.start(l.nodes[1]) // with the old generation
 	time.Sleep(2 * time.Second)
-	if list, err := first.api.Members(t.Context()); err != nil || len(list.Items) != 1 {
+	if list, err := first.api.Cluster().Members(t.Context()); err != nil || len(list.Items) != 1 {
 		t.Errorf("members %+v, %v", list.Items, err)
 	}
 	l.nodes[1].proc.kill()
@@ -117,7 +115,7 @@ func (l *lab) generation(over uint64) {
 	if err != nil || s.Calls != 0 || s.CDRs != over+3 {
 		t.Errorf("status %+v, %v; there were %d records", s, err, over)
 	}
-	const second = 1 << 40 // numbers of the second generation are above this
+	const second = 1 << 40 // serial numbers of the second generation are above this
 	restored := 0
 	for _, c := range all(t, client.CDRQuery{Page: client.Page{Limit: 1000}}, first.api.CDRs) {
 		if c.Seq > second != (c.Reason == "restored") {
@@ -142,7 +140,7 @@ func (l *lab) generation(over uint64) {
 		}
 		return true, ""
 	})
-	sums, err := l.api.LedgerSums(t.Context())
+	sums, err := l.api.Cluster().LedgerSums(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -157,8 +155,8 @@ func (l *lab) generation(over uint64) {
 // and backup unreadable.
 func TestRestartAfterRejectedImport(t *testing.T) {
 	l := newLab(t, "1000", "")
-	l.must("calendar", "set", "work", "--period", "peak=mon-fri 08:00-18:00")
-	l.must("calendar", "set", "uk", "--period", "weekend=sat,sun")
+	l.must("rate", "calendar", "set", "work", "--period", "peak=mon-fri 08:00-18:00")
+	l.must("rate", "calendar", "set", "uk", "--period", "weekend=sat,sun")
 	l.must("rate", "table", "create", "new", "--currency", "USD", "--calendar", "work")
 	var deck strings.Builder
 	for prefix := 441000; prefix < 443000; prefix++ {
@@ -175,7 +173,7 @@ func TestRestartAfterRejectedImport(t *testing.T) {
 		for _, m := range l.nodes {
 			last = fmt.Sprintf("%s-%d.backup", m.name, round)
 			l.must("account", "topup", "acme", "1")
-			l.must("backup", "create", last, "--addr", "http://"+m.http())
+			l.must("cluster", "backup", "create", last, "--addr", "http://"+m.http())
 		}
 	}
 	funded := func(when string) {
@@ -197,7 +195,7 @@ func TestRestartAfterRejectedImport(t *testing.T) {
 		m.proc.kill()
 		l.emptied(m)
 	}
-	l.must("backup", "restore", last, "--config", l.nodes[0].file())
+	l.must("cluster", "backup", "restore", last, "--config", l.nodes[0].file())
 	l.start(l.nodes[0])
 	within(t, 20*time.Second, "the restored node serves", func() (bool, string) {
 		s, _, err := l.nodes[0].api.Status(t.Context())

@@ -14,7 +14,7 @@ import (
 	"tandem/node/client"
 )
 
-// The customers of this test are told apart by their ports.
+// The customers of this test are identified by their source ports.
 const poorPort, unknownIP = 5990, "127.0.0.79"
 
 const poorCustomer = `
@@ -31,7 +31,7 @@ addrs   = ["127.0.0.71"]
 port    = 5990
 `
 
-// What is wrong gets a clear answer and changes nothing.
+// Invalid input must get a clear error and change nothing.
 func TestBadInput(t *testing.T) {
 	l := newLab(t, "1000", poorCustomer)
 	l.vendor("vendor")
@@ -40,7 +40,7 @@ func TestBadInput(t *testing.T) {
 	for name, c := range map[string]struct {
 		prefix string
 		status int
-		reason string // of the CDR
+		reason string // end reason in the CDR
 		port   int
 		edits  []string
 	}{
@@ -84,10 +84,10 @@ func TestBadInput(t *testing.T) {
 	}
 }
 
-// malformed makes an SDP that is none.
+// malformed returns the scenario edit that makes the SDP invalid.
 func malformed() []string { return []string{"m=audio [media_port] RTP/AVP 8 0", "m=audio RTP"} }
 
-// refused makes a call on each node, which has to be refused, for free.
+// refused places a call through each node. Each call must be rejected and must not be charged.
 func (l *lab) refused(t *testing.T, prefix string, port int, edits []string, status int, reason string) {
 	t.Helper()
 	for i, m := range l.nodes {
@@ -127,7 +127,7 @@ func (l *lab) refused(t *testing.T, prefix string, port int, edits []string, sta
 	}
 }
 
-// unknown calls from an address that nobody knows, and hears nothing.
+// unknown calls from an unknown address, and checks that there is no response.
 func (l *lab) unknown(t *testing.T, name string, edits ...string) {
 	s := l.sipp(name, "customer", edits, unknownIP, customerPort,
 		l.nodes[0].sip(), "-key", "prefix", "49", "-key", "caller", "442079460000", "-m", "1", "-recv_timeout", "2500")
@@ -146,12 +146,12 @@ func (l *lab) unknown(t *testing.T, name string, edits ...string) {
 	}
 }
 
-// brokenRates imports a file with three wrong rows among right ones.
+// brokenRates imports a file that has three invalid rows among valid rows.
 func (l *lab) brokenRates(t *testing.T) {
 	before := l.must("rate", "export", "--table", "sell")
 	file := l.file("broken.csv", "prefix,price,first,next\n33,0.07,1,1\n4x,0.07,1,1\n45,\"0,07\",1,1\n46,0.07,1,-1\n47,0.07,60,60\n")
 	out, errs, code := l.command("rate", "import", file, "--table", "sell")
-	for _, want := range []string{"3 rows wrong", "nothing was changed", "row 3", "prefix", "row 4", "price", "0,07", "row 5", "next"} {
+	for _, want := range []string{"errors in 3 rows", "nothing was changed", "row 3", "prefix", "row 4", "price", "0,07", "row 5", "next"} {
 		if !strings.Contains(errs, want) {
 			t.Errorf("the error does not say %q", want)
 		}
@@ -165,7 +165,7 @@ func (l *lab) brokenRates(t *testing.T) {
 	t.Logf("\n%s", errs)
 }
 
-// wrongToken asks with a token that is none.
+// wrongToken sends a request with an invalid token.
 func (l *lab) wrongToken(t *testing.T) {
 	good := l.token
 	defer func() { l.token = good }()
@@ -177,7 +177,7 @@ func (l *lab) wrongToken(t *testing.T) {
 	t.Logf("\n%s", errs)
 }
 
-// unknownKey starts a node whose file has a key that does not exist.
+// unknownKey starts a node whose configuration file has an unknown key.
 func (l *lab) unknownKey(t *testing.T) {
 	text, err := os.ReadFile(l.dir + "/" + l.nodes[0].file())
 	if err != nil {
@@ -198,8 +198,7 @@ func (l *lab) unknownKey(t *testing.T) {
 	}
 }
 
-// entities is everything that an operator has decided, and all money, as texts
-// by name.
+// entities returns all configured objects and all balances as text, by name.
 func (l *lab) entities() map[string]string {
 	l.t.Helper()
 	out := map[string]string{}

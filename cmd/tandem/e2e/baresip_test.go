@@ -18,8 +18,7 @@ import (
 	"time"
 )
 
-// baresip is a phone that is not ours, told what to do over its control port: JSON
-// in netstrings.
+// baresip is the third-party softphone baresip. The test controls it through its control port, with JSON in netstrings.
 type baresip struct {
 	*process
 	dir     string // its files and recordings
@@ -27,10 +26,10 @@ type baresip struct {
 
 	mu     sync.Mutex // guards events
 	events []baresipEvent
-	read   int // events that have been waited for
+	read   int // number of events that wait has consumed
 }
 
-// baresipEvent is what it says without being asked, or the answer to a command.
+// baresipEvent is an unsolicited event from baresip, or its response to a command.
 type baresipEvent struct {
 	Response bool   `json:"response"`
 	OK       bool   `json:"ok"`
@@ -64,13 +63,17 @@ func newBaresip(t *testing.T, p phoneSet) *baresip {
 		_ = b.control.Close()
 		<-over
 	})
+	codecs := "PCMU/8000/1,PCMA/8000/1"
+	if p.Opus {
+		codecs = "opus/8000/1"
+	}
 	b.do("uanew", fmt.Sprintf(`<sip:%s@tandem;transport=udp>;auth_user=%[1]s;auth_pass=%s;outbound="sip:%s;transport=udp";regint=60;`+
-		`audio_codecs=PCMU/8000/1,PCMA/8000/1;answermode=auto`, p.User, p.Password, p.Registrar))
+		`audio_codecs=%s;answermode=auto`, p.User, p.Password, p.Registrar, codecs))
 	b.wait("REGISTER_OK")
 	return b
 }
 
-// listen notes events until the connection ends.
+// listen records events until the connection ends.
 func (b *baresip) listen(from *bufio.Reader) {
 	for {
 		length, err := from.ReadString(':')
@@ -81,7 +84,7 @@ func (b *baresip) listen(from *bufio.Reader) {
 		if err != nil {
 			return
 		}
-		text := make([]byte, n+1) // and a comma
+		text := make([]byte, n+1) // a netstring ends with a comma
 		if _, err := io.ReadFull(from, text); err != nil {
 			return
 		}
@@ -94,7 +97,7 @@ func (b *baresip) listen(from *bufio.Reader) {
 	}
 }
 
-// do gives a command.
+// do sends a command.
 func (b *baresip) do(command, params string) {
 	b.t.Helper()
 	text, err := json.Marshal(map[string]string{"command": command, "params": params})
@@ -106,7 +109,7 @@ func (b *baresip) do(command, params string) {
 	}
 }
 
-// wait waits for the next event of a type, and passes over what came before it.
+// wait waits for the next event of a type, and skips all earlier events.
 func (b *baresip) wait(kind string) (param string) {
 	b.t.Helper()
 	within(b.t, 10*time.Second, "baresip says "+kind, func() (bool, string) {
@@ -122,7 +125,7 @@ func (b *baresip) wait(kind string) (param string) {
 	return param
 }
 
-// hears waits until the phone has heard more of a tone.
+// hears waits until the phone has received more of the given tone.
 func (b *baresip) hears(hz int) {
 	b.t.Helper()
 	hearsMore(b.t, filepath.Join(b.dir, "dump-*-dec.wav"), hz)

@@ -11,8 +11,7 @@ import (
 	"tandem/node/client"
 )
 
-// The limit of the tests: the thirtieth attempt within a minute is the first
-// that is refused.
+// The blacklist limit in these tests. The thirtieth attempt within a minute is the first to be rejected.
 const (
 	attackLimit    = 30
 	attackAttempts = 40
@@ -39,8 +38,8 @@ numbers = ["442079460009"]
 `, attackLimit, int(attackExpiry.Seconds()))
 }
 
-// A caller tries too often, spread over all nodes. The count is one count, the
-// block is known everywhere, outlives the leader, and ends in time.
+// A caller makes too many attempts, spread over all nodes. The nodes must count the attempts together. The block must
+// apply on every node, survive the death of the leader, and expire on time.
 func TestCallerBlacklisted(t *testing.T) {
 	l := newLab(t, "1000", attackParameters())
 	vendor := l.vendor("vendor")
@@ -74,8 +73,8 @@ func TestCallerBlacklisted(t *testing.T) {
 	l.balanced(l.settled(20 * time.Second))
 }
 
-// knownAfter is how long it may take until all nodes show a block; in the short form other
-// tests have the processors. Refusals do not wait for it: they are decided in Apply.
+// knownAfter is the time within which all nodes must list a block. The short run allows more, because it shares the CPU
+// with other tests. Calls are rejected without this delay, because Apply makes the decision.
 func knownAfter() time.Duration { return length(2*time.Second, 250*time.Millisecond) }
 
 // attack makes short calls of one caller through all nodes at once.
@@ -97,8 +96,8 @@ func (l *lab) attack(caller string, attempts int) (passed, refused int) {
 	return passed, refused
 }
 
-// spread watches for a block on each node; the returned function says how much
-// later than the first the last node had it.
+// spread watches for a block on each node. The returned function gives the time between the first and the last node
+// listing the block.
 func (l *lab) spread(number string) func() time.Duration {
 	seen := make(chan time.Time, len(l.nodes))
 	for _, m := range l.nodes {
@@ -121,7 +120,7 @@ func (l *lab) spread(number string) func() time.Duration {
 	}
 }
 
-// block returns the one entry of a number, which all nodes have.
+// block returns the only blacklist entry for a number, and checks that all nodes have it.
 func (l *lab) block(number string) client.BlacklistEntry {
 	l.t.Helper()
 	var out client.BlacklistEntry
@@ -135,7 +134,7 @@ func (l *lab) block(number string) client.BlacklistEntry {
 	return out
 }
 
-// expires waits for the end of a block on all nodes: within a second of its time.
+// expires waits until a block has ended on all nodes, which must be within a second of its expiry time.
 func (l *lab) expires(number string, block client.BlacklistEntry) {
 	l.t.Helper()
 	within(l.t, attackExpiry+5*time.Second, "the block ends", func() (bool, string) {
@@ -160,7 +159,7 @@ func (l *lab) expires(number string, block client.BlacklistEntry) {
 	})
 }
 
-// problemCode is the code of a refusal of the API; empty: there is none.
+// problemCode returns the code of an API error, or "" if there is none.
 func problemCode(err error) string {
 	var p *client.Problem
 	if errors.As(err, &p) {

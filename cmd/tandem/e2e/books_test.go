@@ -18,14 +18,14 @@ import (
 	"tandem/node/client"
 )
 
-// books are the records of a cluster whose calls are over.
+// books holds the CDRs of a cluster after all its calls have ended.
 type books struct {
 	cdrs   []client.CDR            // oldest first
-	byCall map[string][]client.CDR // by the customer's Call-ID; amendments stand beside what they amend
+	byCall map[string][]client.CDR // by the customer's Call-ID; includes amendments
 }
 
-// settled waits until no call is live and all nodes have the same records. Those that are
-// written later are no part of the books: refusals are reported for seconds after an attack.
+// settled waits until no call is live and all nodes have the same CDRs. CDRs that are written later are ignored,
+// because nodes keep reporting rejected calls for seconds after an attack.
 func (l *lab) settled(limit time.Duration) *books {
 	l.t.Helper()
 	var last uint64
@@ -91,12 +91,12 @@ func firstDifference(a, b []client.CDR) int {
 	return -1
 }
 
-// balanced checks the sums: every currency is at zero, nothing is held, each CDR
-// is charged as its rate says, and what the ledger took is what the CDRs say.
+// balanced checks the ledger. The balances in each currency must sum to zero, no money may be reserved, each CDR must
+// be charged according to its rate, and the transfers must match the CDRs.
 func (l *lab) balanced(b *books) {
 	l.t.Helper()
 	for _, m := range l.nodes {
-		sums, err := m.api.LedgerSums(l.t.Context())
+		sums, err := m.api.Cluster().LedgerSums(l.t.Context())
 		if err != nil {
 			l.t.Fatal(err)
 		}
@@ -135,7 +135,7 @@ func (l *lab) transfers() map[uint64]client.Transfer {
 	return out
 }
 
-// claim takes the transfer of a CDR out of those that nobody has claimed.
+// claim finds the transfer that belongs to a CDR, and removes it from the unmatched transfers.
 func claim(t *testing.T, open map[uint64]client.Transfer, c *client.CDR, seq uint64, amount billing.Amount) {
 	t.Helper()
 	if seq == 0 {
@@ -151,12 +151,12 @@ func claim(t *testing.T, open map[uint64]client.Transfer, c *client.CDR, seq uin
 	delete(open, seq)
 }
 
-// charged works out again what a CDR says, in exact decimals: whole seconds (a
-// fraction from 50 ms on counts), increments, price, connect fee, six
-// decimals half up. What was talked beyond the grant is not charged.
+// charged recomputes the charge of a CDR in exact decimals. It rounds the duration to whole seconds (up from 50 ms),
+// applies the increments, the price and the connect fee, and rounds half up to six decimals. Talk time beyond the grant
+// is not charged.
 func charged(t *testing.T, c *client.CDR) {
 	t.Helper()
-	talk := exact(millis(c.Duration - c.OverGrant))
+	talk := exact(millis(c.Duration - c.Unrelayed - c.OverGrant))
 	for _, side := range []struct {
 		name   string
 		rate   *client.CallRate
@@ -177,7 +177,7 @@ func charged(t *testing.T, c *client.CDR) {
 	}
 }
 
-// price is what a call of so many seconds costs.
+// price returns the cost of a call that lasts the given number of seconds.
 func price(r *client.CallRate, talk decimal.Decimal) decimal.Decimal {
 	seconds := talk.Floor()
 	if talk.Sub(seconds).GreaterThanOrEqual(exact("0.05")) {
@@ -203,8 +203,8 @@ func millis(s client.Seconds) string {
 
 func exact(s string) decimal.Decimal { return decimal.RequireFromString(s) }
 
-// sameHashes compares the state of all nodes at the next checkpoint. Until the
-// log is that long, a parameter is set to the value that it has.
+// sameHashes compares the state hashes of all nodes at the next checkpoint. To reach the checkpoint, it fills the log
+// by repeatedly setting a parameter to its current value.
 func (l *lab) sameHashes() {
 	l.t.Helper()
 	const every, askers, parameter = 1024, 8, "SS_GATEWAY_SWITCH_LIMIT"
@@ -237,7 +237,7 @@ func (l *lab) sameHashes() {
 	hashes := map[string]string{}
 	within(l.t, 10*time.Second, "a hash at index "+strconv.FormatUint(next, 10), func() (bool, string) {
 		for _, m := range l.nodes {
-			checks, err := m.api.Checkpoints(l.t.Context())
+			checks, err := m.api.Cluster().Checkpoints(l.t.Context())
 			if err != nil {
 				return false, err.Error()
 			}

@@ -10,12 +10,12 @@ import (
 	"time"
 )
 
-// longestSilence is what a node may take to answer whatever it was sent before; in
-// the short form other tests have the processors.
+// longestSilence is the time within which a node must respond, even after a malformed message. The short run allows
+// more, because it shares the CPU with other tests.
 func longestSilence() time.Duration { return length(1500*time.Millisecond, 500*time.Millisecond) }
 
-// damages are ways to break a line of a message; L is the line, N what stands before its
-// first colon or sign, V what stands behind.
+// damages lists ways to corrupt a line of a message. L stands for the whole line, N for the name before its first
+// separator, and V for the value after the separator.
 var damages = []string{
 	"", "L\r\nL", "N", "N:", "N :V", "N:\r\n V", "N;V", ":V", "n: V", "L\rL", "L\nL", " L", "L\x00", "L\xff\xfe", "N: \"V", "N: <V", "N: V>",
 	"N: -1", "N: 99999999999999999999", "N: 0x10", "N: %00%0d%0a", "N: V;V;V", "N: V,V", "N=V", "L\r\n\r\nL", "L" + strings.Repeat(";a=b", 1000),
@@ -37,14 +37,14 @@ func breaks(r *rand.Rand, text string) string {
 	return strings.Join(lines, "\r\n")
 }
 
-// broken sends thousands of INVITEs that are wrong in one to three places, and looks
-// after each of them whether the node still answers.
+// broken sends thousands of INVITEs with one to three defects each. After each INVITE, it checks that the node still
+// responds.
 func (l *lab) broken(t *testing.T) {
-	customer, asker := newRaw(t, customerIP), newRaw(t, customerIP) // repeated refusals fill the socket of the first
+	customer, asker := newRaw(t, customerIP), newRaw(t, customerIP) // retransmitted rejections fill the customer's socket
 	var slowest time.Duration
 	for i := range length(2000, 50_000) {
 		m := l.nodes[i%len(l.nodes)]
-		invite := strings.ReplaceAll(outside("INVITE", m, customer, fmt.Sprintf("broken%d", i)), "4930123456", "7730123456") // has no rate
+		invite := strings.ReplaceAll(outside("INVITE", m, customer, fmt.Sprintf("broken%d", i)), "4930123456", "7730123456") // this number has no rate
 		text := breaks(rand.New(rand.NewPCG(uint64(i), 0)), invite)
 		customer.send(m, text)
 		began := time.Now()

@@ -16,17 +16,16 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-// browser is a person at the console. It finds things by what they say, as people do, and
-// sees only the topmost dialog.
+// browser simulates a user of the console. It finds elements by their visible text, and sees only the topmost dialog.
 type browser struct {
 	t   *testing.T
 	tab context.Context
 }
 
-// patience is how long the console may take for anything, on a machine that is busy with other tests.
+// patience is the timeout for each step in the console. It allows for a machine that is busy with other tests.
 const patience = 45 * time.Second
 
-// helpers are in scope of every script.
+// helpers are JavaScript functions that every script can use.
 const helpers = `
 	const top = [...document.querySelectorAll("body, dialog[open]")].at(-1);
 	const find = (selector, text) => [...top.querySelectorAll(selector)].findLast((e) => e.checkVisibility() && e.innerText.trim() === text);
@@ -43,7 +42,7 @@ func newBrowser(t *testing.T, url, user, password string, more ...chromedp.ExecA
 	b := &browser{t, tab}
 	b.do(chromedp.EmulateViewport(1440, 900), chromedp.Navigate(url))
 	b.signIn(user, password)
-	b.do(chromedp.Reload()) // the cookie carries the session on
+	b.do(chromedp.Reload()) // the cookie keeps the session
 	b.sees("Sign out")
 	b.run(`window.faults = [];
 		for (const kind of ["error", "unhandledrejection", "securitypolicyviolation"])
@@ -73,7 +72,7 @@ func (b *browser) do(steps ...chromedp.Action[chromedp.Void]) {
 // eval runs the body of an asynchronous function, which has its arguments in args.
 func eval[T any](b *browser, script string, args ...any) T {
 	b.t.Helper()
-	list, _ := json.Marshal(args) // texts and numbers
+	list, _ := json.Marshal(args) // cannot fail for strings and numbers
 	call := fmt.Sprintf("(async (args) => { %s %s })(%s)", helpers, script, list)
 	value, err := chromedp.Run(b.tab, chromedp.Evaluate[T](call, chromedp.EvalAwaitPromise))
 	if err != nil {
@@ -112,12 +111,14 @@ func (b *browser) seesNo(text string) {
 	b.until("the page does not say "+text, `return !top.innerText.includes(args[0])`, text)
 }
 
-// click presses buttons and follows links, one after the other.
+// click presses buttons and follows links, one after the other. It unfolds a group of the menu if necessary.
 func (b *browser) click(texts ...string) {
 	b.t.Helper()
 	for _, text := range texts {
 		b.until("something to click says "+text, `
 			const target = find("a, button:enabled, .linked td, summary span, summary b", args[0]);
+			const folded = [...top.querySelectorAll("nav details:not([open]) a")].find((a) => a.textContent === args[0]);
+			if (!target && folded) folded.parentElement.open = true;
 			target?.click();
 			await new Promise((painted) => requestAnimationFrame(() => setTimeout(painted)));
 			return !!target`, text)

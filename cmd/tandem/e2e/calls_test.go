@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// Calls through all nodes of a cluster, twenty a second: every one works, has
-// one CDR with one charge and one cost, and all nodes have the same books.
+// Twenty calls per second go through all nodes of a cluster. Every call must succeed and have one CDR with one charge
+// and one cost, and all nodes must have the same CDRs and ledger.
 func TestCalls(t *testing.T) {
 	l := newLab(t, "1000", "")
 	vendor := l.vendor("vendor")
@@ -47,8 +47,7 @@ func TestCalls(t *testing.T) {
 	t.Logf("%d calls, set up in %v at most", len(phones), slowest(phones))
 }
 
-// recorded checks that a call that a customer ended has one CDR, of as many
-// seconds as he talked.
+// recorded checks that a call that the customer ended has one CDR, whose duration matches the customer's talk time.
 func (l *lab) recorded(b *books, p *phone) {
 	l.t.Helper()
 	cdrs := b.byCall[p.id]
@@ -60,16 +59,15 @@ func (l *lab) recorded(b *books, p *phone) {
 	if p.answer < 0 || p.bye < 0 {
 		return
 	}
-	// The answer counts from the carrier's 200, which the caller hears of after
-	// the commit.
+	// The answer counts from the carrier's 200. The caller receives its 200 only after the commit.
 	talked := time.Duration(p.bye-p.answer) * time.Millisecond
 	if off := c.Duration.Duration() - talked; c.Answered.IsZero() || off < -slack || off > slack {
 		l.t.Errorf("CDR %d says %v, the customer talked %v: %+v", c.Seq, c.Duration, talked, *c)
 	}
 }
 
-// slack is what the two ends of a call may differ by: sipp reads its clock once a
-// round and is late by as much when the machine is busy.
+// slack is the allowed difference between the times measured at the two ends of a call. SIPp reads its clock only once
+// per loop iteration, so its times are late on a busy machine.
 const slack = 1500 * time.Millisecond
 
 // slowest is the longest set-up of the calls that were answered.

@@ -16,16 +16,17 @@ import (
 //go:embed testdata/*.conf
 var phoneFiles embed.FS
 
-// phoneSet is what the configuration file of a phone is made of. All phones live
-// on one address: they are told apart by their ports and passwords.
+// phoneSet holds the values for a softphone's configuration file. All phones share one IP address, and are identified
+// by their ports and passwords.
 type phoneSet struct {
 	User, Password string
-	Registrar      string // service address that it registers at
-	Addr           string // its own, where it listens
-	Control        string // where it takes commands
-	Ports          string // of its media
+	Registrar      string // service address at which the phone registers
+	Addr           string // address at which the phone listens for SIP
+	Control        string // address of the phone's control port
+	Ports          string // RTP port range
 	Play           string // file that it plays
 	Dir            string
+	Opus           bool // baresip offers only Opus
 }
 
 // write makes the configuration file of a phone.
@@ -57,13 +58,12 @@ func (l *lab) phone(number string, at *member, hz int) phoneSet {
 // Tones of the phones, in Hz.
 const baresipTone, linphoneTone = 440, 880
 
-// talkTime is long enough to be heard.
+// talkTime is long enough for a tone to be detected.
 const talkTime = 3 * enoughTone
 
-// TestClients has phones that we did not write call each other, a carrier and a
-// customer, each through another node: they talk, hold and resume, press keys and hang
-// up, and all of it is heard at the other end. One of them listens nowhere: calls to it
-// go down the connection that it has made.
+// TestClients makes calls between third-party softphones, a carrier and a customer, each through a different node. The
+// phones talk, hold, resume, send DTMF and hang up, and the other end must receive all of it. One phone has no
+// listening port, so calls to it must use the connection that it has opened.
 func TestClients(t *testing.T) {
 	l := newLab(t, "1000", "\n"+peerGateways())
 	l.carrier("vendor", "vendor", vendorPort, nil, "-rtp_echo")
@@ -139,7 +139,7 @@ func TestClients(t *testing.T) {
 	got := ""
 	for _, c := range b.cdrs {
 		got += fmt.Sprintf("%s calls %s, ended by the %s\n", c.Caller, c.Callee, c.EndedBy)
-		inside := strings.HasPrefix(c.Ingress, "phone:") && strings.HasPrefix(c.Egress, "phone:") // of one account: free
+		inside := strings.HasPrefix(c.Ingress, "phone:") && strings.HasPrefix(c.Egress, "phone:") // calls within one account are free
 		if c.Answered.IsZero() || (c.Fee == 0) != inside || c.MediaA.Packets == 0 || c.MediaB.Packets == 0 {
 			t.Errorf("CDR %d: %+v", c.Seq, c)
 		}

@@ -28,7 +28,7 @@ func (s *installed) browse(node int) *browser {
 	return newBrowser(s.t, "https://"+s.hosts[node].ip.String()+":8443", "olga", deskPassword, atDesk, chromedp.Env("HOME="+home))
 }
 
-// A cluster as "tandem init" installs it is looked after from another machine, over TLS.
+// A cluster that "tandem init" has installed is administered from another machine, over TLS.
 func TestConsoleOverTLS(t *testing.T) {
 	e := newEthernet(t)
 	e.edit = func(config string) string { return config + "\n[chaos]\nenabled = true\n" }
@@ -43,7 +43,7 @@ func TestConsoleOverTLS(t *testing.T) {
 	b.click("Cluster")
 	b.sees("survives the failure of any one node", "Without a leader")
 	backup, _ := b.download("Download backup")
-	s.tandem("backup", "verify", backup)
+	s.tandem("cluster", "backup", "verify", backup)
 
 	const elections = `find("h2", "Elections")?.closest("section").querySelectorAll("tr").length`
 	before := eval[int](b, "return "+elections)
@@ -58,6 +58,6 @@ func TestConsoleOverTLS(t *testing.T) {
 
 	s.kill(0, false)
 	b.click("Undrain", "Confirm")
-	b.sees("survives no further node failure")
+	b.sees("cannot survive another node failure")
 	b.seesNo("Drained")
 }

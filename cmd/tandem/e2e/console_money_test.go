@@ -12,16 +12,16 @@ import (
 func (d *desk) priceListAndBill() {
 	d.click("For a customer")
 	d.fill("Markup in percent", "12")
-	d.click("Save the price list")
+	d.click("Save the rate deck")
 	d.until("the list is saved", `return document.body.textContent.includes("Done: prices.xlsx")`)
 	d.picture("job price list")
 
 	d.open("Reconciliation", "Screen")
 	d.lab.file("bill.csv", "Start,Number,Seconds,Amount\n%s,4420123456,61,1.25\n", time.Now().UTC().Format(time.DateTime))
-	d.fill("Vendor", "carrier")
+	d.fill("Carrier", "carrier")
 	d.do(chromedp.SetUploadFiles(chromedp.CSS("input[type=file]"), []string{filepath.Join(d.lab.dir, "bill.csv")}))
 	d.sees("bill.csv")
 	d.click("Compare")
-	d.sees("Disputed\n1.25", "4420123456", "Save all for the carrier")
+	d.sees("Disputed\n1.25", "4420123456", "Download the dispute report")
 	d.picture("job reconciliation")
 }

@@ -20,37 +20,40 @@ import (
 	"tandem/node/client"
 )
 
-// consoleScreens has the address of each screen, and a text that shows that its data has come.
+// consoleScreens lists the URL of each screen, and a text that appears once the screen's data has loaded.
 var consoleScreens = []struct{ name, address, text string }{
 	{"records", "/cdrs", "northwind"},
 	{"record", "/cdrs?open=500", "Customer's side"},
+	{"illegal", "/cdrs?mode=illegal", "203.0.113."},
+	{"report", "/reports?tab=profit", "Per hour"},
 	{"simulator", "/simulator?callee=861380013800&account=bluebird", "would go to pacific"},
 	{"blacklist", "/blacklist", "By hand: wangiri"},
-	{"accounts", "/accounts", "Harbour Hotels"},
-	{"account", "/accounts?open=harbour", "Call record "},
+	{"customers", "/customers", "Harbour Hotels"},
+	{"carriers", "/carriers", "eurolink"},
+	{"account", "/accounts?open=harbour&tab=ledger", "Call record "},
 	{"gateways", "/gateways/routing", " %"},
 	{"gateway", "/gateways/routing?open=pacific", "Service Unavailable"},
-	{"settings", "/gateways/routing?open=pacific&tab=settings", "Prefixes"},
+	{"settings", "/gateways/routing?open=pacific&tab=settings", "Destination prefixes"},
 	{"rates", "/rate-tables?open=retail", "Nigeria Mobile"},
 	{"cluster", "/cluster", "Follower"},
+	{"resources", "/cluster?tab=resources", " ms"},
+	{"storage", "/cluster?tab=storage", " MB"},
 	{"parameters", "/params?q=login", "SS_MAX_LOGIN_FAILED"},
 	{"audit", "/audit", "wangiri"},
 	{"users", "/users", "Portal"},
 	{"sessions", "/sessions", "This session"},
 	{"tokens", "/tokens", "Revoke"},
-	{"help", "/help", "VOS3000"},
-	{"overview", "/?minutes=1440", "USD a minute"},
+	{"help", "/help", "Tutorial: your first billed call"},
+	{"help-search", "/help?q=quorum", "Handle the loss of the majority"},
+	{"help-page", "/help?topic=routing", "Route failover"},
+	{"overview", "/?minutes=1440", "USD per minute"},
 	{"calls", "/calls", "Answered"},
 }
 
 // Every screen of "tandem demo --keep" has data, fits a phone, and passes axe.
 func TestConsoleScreens(t *testing.T) {
 	b, password := showcase(t)
-	axe, err := os.ReadFile("../../../node/api/console/node_modules/axe-core/axe.min.js")
-	if err != nil {
-		t.Fatalf("%v: run make console", err)
-	}
-	b.run(string(axe))
+	b.loadAxe()
 	b.click("Blacklist", "Block")
 	b.fill("Number or address", "22455501", "Memo", "wangiri")
 	b.click("Confirm")
@@ -65,11 +68,16 @@ func TestConsoleScreens(t *testing.T) {
 	b.inspect("call")
 
 	b.click("✕")
-	b.visitMenu(func(screen string) {
-		if full() {
-			b.inspect("menu " + screen)
-		}
-	})
+	b.zoomChart()
+	b.purgeIllegalCalls()
+	inspectMenu := func(name string) {
+		b.visitMenu(func(screen string) {
+			if full() {
+				b.inspect(name + " " + screen)
+			}
+		})
+	}
+	inspectMenu("menu")
 
 	b.open("Overview", "Screen")
 	b.click("中文")
@@ -78,8 +86,8 @@ func TestConsoleScreens(t *testing.T) {
 	b.click("English", "Sign out")
 
 	b.signIn("northwind", password)
-	b.visitMenu(func(screen string) { b.picture("portal " + screen) })
-	for screen, text := range map[string]string{"Overview": "USD a minute", "Call records": "Normal", "Ledger": "Call record ", "Prices": "Nigeria", "Live calls": "Duration"} {
+	inspectMenu("portal")
+	for screen, text := range map[string]string{"Overview": "USD per minute", "Call records": "Normal", "Ledger": "Call record ", "Prices": "Nigeria", "Live calls": "Duration"} {
 		b.click(screen)
 		b.sees(text)
 		b.picture("portal " + screen)
@@ -89,17 +97,27 @@ func TestConsoleScreens(t *testing.T) {
 	}
 }
 
-// visitMenu opens every screen that the user is offered. None may show a refusal.
+// loadAxe adds the accessibility checker that [browser.inspect] needs to the page.
+func (b *browser) loadAxe() {
+	b.t.Helper()
+	axe, err := os.ReadFile("../../../node/api/console/node_modules/axe-core/axe.min.js")
+	if err != nil {
+		b.t.Fatalf("%v: run make console", err)
+	}
+	b.run(string(axe))
+}
+
+// visitMenu opens every screen in the user's menu. No screen may show an error.
 func (b *browser) visitMenu(look func(screen string)) {
 	b.t.Helper()
-	for _, screen := range eval[[]string](b, `return [...top.querySelectorAll("nav details a")].map((a) => a.textContent)`) {
+	for _, screen := range eval[[]string](b, `return [...top.querySelectorAll("nav a:not(.brand)")].map((a) => a.textContent)`) {
 		b.run(`[...top.querySelectorAll("nav a")].find((a) => a.textContent === args[0]).click()`, screen)
 		b.until(screen+" is loaded", `return !!find("nav [aria-current=page]", args[0]) && !top.querySelector("[aria-busy], [role=alert]")`, screen)
 		look(screen)
 	}
 }
 
-// showcase runs the demo, and signs in as it says.
+// showcase runs the demo, and signs in with the credentials that the demo prints.
 func showcase(t *testing.T) (_ *browser, password string) {
 	program, err := binary()
 	if err != nil {
@@ -111,7 +129,7 @@ func showcase(t *testing.T) (_ *browser, password string) {
 	var printed string
 	within(t, 3*time.Minute, "the demo runs", func() (bool, string) {
 		printed = tail(demo.log)
-		return strings.Contains(printed, "calls are flowing") || !demo.running(), printed
+		return strings.Contains(printed, "calls are running") || !demo.running(), printed
 	})
 	said := regexp.MustCompile(`console: (\S+) user (\w+), password (\S+)`).FindStringSubmatch(printed)
 	if said == nil || !demo.running() {
@@ -136,7 +154,7 @@ func awaitHistory(t *testing.T, token string) {
 	}
 }
 
-// inspect looks at the screen in both themes and at several widths.
+// inspect checks the screen in both themes and at several widths.
 func (b *browser) inspect(name string) {
 	b.t.Helper()
 	type look struct {
@@ -148,11 +166,10 @@ func (b *browser) inspect(name string) {
 		b.do(chromedp.EmulateViewport(l.width, l.height))
 		findings := eval[[]string](b, `
 			document.documentElement.style.colorScheme = args[0];
-			const alike = "tbody tr:nth-child(n+9)"; // further rows cost time and tell nothing new
+			const alike = "tbody tr:nth-child(n+9)"; // checking more rows is slow and finds nothing new
 			const { violations } = await axe.run({ include: top, exclude: alike }, { preload: false, resultTypes: ["violations"] });
-			const serious = violations.filter((v) => ["serious", "critical"].includes(v.impact));
 			const wide = [...document.querySelectorAll("html, main, dialog")].filter((e) => e.scrollWidth > e.clientWidth);
-			return [...serious.map((v) => v.help + ": " + v.nodes[0].html), ...wide.map((e) => e.tagName + " scrolls sideways")]`, l.theme)
+			return [...violations.map((v) => v.help + ": " + v.nodes[0].html), ...wide.map((e) => e.tagName + " scrolls sideways")]`, l.theme)
 		title := fmt.Sprint(name, " ", l.theme, " ", l.width)
 		for _, finding := range findings {
 			b.t.Errorf("%s: %s", title, finding)
@@ -161,8 +178,8 @@ func (b *browser) inspect(name string) {
 	}
 }
 
-// The list of live calls stays quick and small with 20,000 real calls. Times are judged at
-// full length only, when the test has the machine to itself.
+// The list of live calls stays quick and small with 20,000 real calls. Times are checked only in the full-length run,
+// when the test has the machine to itself.
 func TestConsoleBudgets(t *testing.T) {
 	calls := length(300, 20_000)
 	d := newDesk(t, "1000000")
@@ -224,12 +241,12 @@ func (b *browser) memory() (most int) {
 	return most
 }
 
-// costOfWatching returns the percentage of a core that the node spends on the open
-// screen. One refresh is too little to measure, so the page's clock jumps from each refresh
-// to the next. What the node does for its calls meanwhile is counted, too.
+// costOfWatching returns the percentage of a core that the node uses to serve the open screen. One refresh is too short
+// to measure, so the page's clock is advanced from one refresh to the next. The result includes the node's work for its
+// calls during that time.
 func (d *desk) costOfWatching() float64 {
 	seconds := length(20, 200)
-	hundredths := func() (sum int) { // of a second, in user and kernel mode
+	hundredths := func() (sum int) { // CPU time in 1/100 s, in user and kernel mode
 		stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", d.home.proc.cmd.Process.Pid))
 		if err != nil {
 			d.t.Fatal(err)

@@ -30,12 +30,15 @@ const (
 type desk struct {
 	*browser
 	lab   *lab
-	home  *member // has served the page
+	home  *member // the node that served the page
 	peers sync.WaitGroup
 }
 
 func newDesk(t *testing.T, funds string) *desk {
-	l := newLab(t, funds, "")
+	return deskAt(t, newLab(t, funds, ""))
+}
+
+func deskAt(t *testing.T, l *lab) *desk {
 	l.must("user", "create", "olga", "--role", "admin", "--password", deskPassword)
 	d := &desk{lab: l, home: l.leader()}
 	t.Cleanup(d.peers.Wait)
@@ -54,7 +57,7 @@ func (d *desk) answerAt(ip string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	d.peers.Go(func() { _ = carrier.Run(t.Context()) }) // calls that it does not answer show on the screen
+	d.peers.Go(func() { _ = carrier.Run(t.Context()) }) // a failure shows as unanswered calls on the screen
 }
 
 // dial makes calls in the background, until stop is called.
@@ -117,23 +120,28 @@ func (d *desk) upload(deck string) {
 }
 
 func (d *desk) newCustomer() {
-	d.create("Rate tables", "ID", "gold", "Currency", "USD")
-	d.upload("Destination,Code,Rate,Increments\nGermany,49,0.25,60/60\nFrance,33,0.10,60/60\n")
-	d.click("Import 2 codes")
+	d.create("Rate tables", "ID", "gold", "Rate currency", "USD")
+	d.upload("Our best prices\nDestination,Code,Rate,Blocks\nGermany,49,0.25,60/60\nFrance,33,0.10,60/60\n")
+	d.sees("not recognised")
+	d.fill("Blocks", "increments")
+	d.until("the note is ignored", `find("label", "Ignore the note in row 1").click(); return true`)
+	d.click("Read again")
+	d.sees("Added prefix")
+	d.click("Import 2 prefixes")
 	d.sees("deck.csv", "Version")
-	d.create("Accounts", "ID", "blue", "Type", "client", "Currency", "USD", "Rate table", "gold")
+	d.create("Accounts", "ID", "blue", "Account type", "client", "Account currency", "USD", "Rate table", "gold")
 	d.click("Gateways", "Add gateway")
-	d.fill("ID", "blue-sbc", "Addresses", newCustomer)
+	d.fill("ID", "blue-sbc", "IP addresses", newCustomer)
 	d.click("Create")
 	d.sees("In service")
 }
 
-// findRecord searches until the record of a call is there, and opens it.
+// findRecord searches until the CDR of a call appears, and opens it.
 func (d *desk) findRecord(callee string) {
 	d.t.Helper()
 	d.open(callee, "Call records")
 	d.until("the record of "+callee, `
-		if (top.innerText.includes("No records match")) find("button", "Search")?.click();
+		if (top.innerText.includes("No CDRs match")) find("button", "Search")?.click();
 		return !!find("td", args[0])`, callee)
 	d.click(callee)
 }
@@ -143,9 +151,9 @@ func (d *desk) whyRefused() {
 	d.findRecord("4930100000")
 	d.sees("402 No money")
 	d.click("Simulate")
-	d.sees("The call would be refused: 402", "0.00 USD available")
+	d.sees("The call would be rejected: 402", "0.00 USD available")
 	d.picture("job refused")
-	d.click("blue", "Payment")
+	d.click("Book a payment", "Payment")
 	d.fill("Amount (USD)", "20")
 	d.click("Confirm")
 	d.sees("+20.00 USD")
@@ -160,16 +168,16 @@ func (d *desk) firstCall() {
 	d.picture("job live call")
 	d.downloads("Download pcap", "INVITE sip:4930200000")
 	id := eval[string](d.browser, `return location.hash.split("open=")[1]`)
-	for _, m := range d.lab.nodes { // two of them have to ask the owner
+	for _, m := range d.lab.nodes { // two of the nodes must ask the call's owner
 		within(d.t, patience, m.name+" knows the call's RTP", func() (bool, string) {
 			call, _, err := m.api.Call(d.t.Context(), id)
 			return call.MediaA.Packets > 0, fmt.Sprint(err)
 		})
 	}
-	d.click("Hang up", "Confirm", "Find its record", "4930200000")
+	d.click("Hang up", "Confirm", "Find its CDR", "4930200000")
 	d.sees("Operator", "Charged\n0.25 USD")
 	d.picture("job record")
-	d.click("blue")
+	d.click("blue", "Ledger")
 	d.sees("19.75", "Call record ")
 	d.downloads("Export CSV", `"20.00"`)
 }
@@ -186,7 +194,7 @@ func (d *desk) deckForMonday() {
 	d.sees("Raised\n1", "40.0 %")
 	d.fill("In force from", "2090-01-02T00:00")
 	d.picture("job import")
-	d.click("Import 2 codes")
+	d.click("Import 2 prefixes")
 	d.sees("To come")
 	d.picture("job versions")
 	priceIs("0.35")
@@ -199,7 +207,7 @@ func (d *desk) deckForMonday() {
 
 func (d *desk) badCarrier() {
 	d.answerAt(otherVendor)
-	d.create("Routing gateways", "ID", "reserve", "Account", "carrier", "Addresses", otherVendor, "Prefixes", "any", "Priority", "9")
+	d.create("Routing gateways", "ID", "reserve", "Carrier account", "carrier", "IP addresses", otherVendor, "Destination prefixes", "any", "Route priority", "9")
 	defer d.dial(customerIP, "33", load.CallersConfig{CPS: 5, Talk: time.Second})()
 	d.open("Live calls", "Screen")
 	d.sees("carrier")
@@ -217,21 +225,21 @@ func (d *desk) badCarrier() {
 func (d *desk) editAgainstAColleague() {
 	d.open("blue", "Account")
 	d.click("Settings")
-	d.fill("Name", "Blue Ltd")
+	d.fill("Display name", "Blue Ltd")
 	d.lab.must("account", "set", "blue", "--name", "Blue GmbH")
 	d.click("Save")
-	d.sees(`account "blue" has changed`)
+	d.sees(`account "blue" was changed`)
 	d.click("Discard")
-	d.until("the colleague's name", `return find("label", "Name").control.value === "Blue GmbH"`)
-	d.fill("Name", "Blue SE")
+	d.until("the colleague's name", `return find("label", "Display name").control.value === "Blue GmbH"`)
+	d.fill("Display name", "Blue SE")
 	d.click("Save", "History")
 	d.sees("Blue GmbH Blue SE")
 }
 
 func (d *desk) dialPlan() {
 	d.open("blue-sbc", "Mapping gateway")
-	d.click("Settings", "Numbers")
-	d.run(`top.querySelector("[aria-label='Callee plan'] .members input").focus()`)
+	d.click("Settings", "Number rules")
+	d.run(`top.querySelector("[aria-label='Callee dial plan'] .members input").focus()`)
 	d.press("0\t49")
 	d.tryNumber("030123", "030123 → 4930123")
 	d.picture("job dial plan")
@@ -243,7 +251,7 @@ func (d *desk) dialPlan() {
 	d.sees("030123 → 4930123")
 }
 
-// What "Copy as command" copies, the program understands.
+// The command line that "Copy as command" copies must be accepted by the program.
 func (d *desk) copyCommands() {
 	d.run(`navigator.clipboard.writeText = async (text) => (window.copied = text)`)
 	try := func() string {
@@ -263,9 +271,9 @@ func (d *desk) copyCommands() {
 	}
 	d.open("reserve", "Routing gateway")
 	d.click("Settings")
-	d.fill("Prefixes", "44, 49", "Priority", "")
+	d.fill("Destination prefixes", "44, 49", "Route priority", "")
 	try()
-	d.click("History")
+	d.click("History", "Discard changes")
 	d.sees("any 44,49")
 }
 
@@ -308,7 +316,7 @@ func (d *desk) tightenBlacklist() {
 	d.open("Blacklist", "Screen")
 	d.click("Rules and dry run")
 	d.fill("Malicious call limit (calls)", "4")
-	d.click("Try on the last day")
+	d.click("Test on recent calls")
 	d.sees(robot, "Calls refused\n2")
 	d.picture("job dry run")
 	d.click("Put in force", "Confirm")
@@ -323,15 +331,15 @@ func (d *desk) tightenBlacklist() {
 }
 
 func (d *desk) numberGroup() {
-	d.create("Number groups", "ID", "premium", "Prefixes", "49900")
+	d.create("Number groups", "ID", "premium", "Number prefixes", "49900")
 	d.tryNumber("+49 900 1", "Contains 499001")
 	d.tryNumber("4930", "Does not contain 4930")
 	d.click("History", "Undo", "Confirm")
-	d.sees("is not there")
+	d.sees("not found")
 }
 
 func (d *desk) liftFraudIncident() {
-	d.lab.must("fraud-rule", "create", "few", "--prefixes", "338", "--max-attempts", "1")
+	d.lab.must("fraud", "rule", "create", "few", "--prefixes", "338", "--max-attempts", "1")
 	defer d.dial(customerIP, "338", load.CallersConfig{CPS: 10, Calls: 2, Talk: time.Millisecond})()
 	d.open("Route quality", "Screen")
 	d.sees("reserve", "100")
@@ -345,17 +353,17 @@ func (d *desk) liftFraudIncident() {
 
 func (d *desk) reseller() {
 	d.lab.must("account", "create", "north", "--type", "client", "--currency", "USD", "--rate-table", "sell", "--is-agent")
-	d.create("Users", "ID", "nora", "Role", "agent", "Account", "north", "Password", deskPassword)
+	d.create("Users", "ID", "nora", "Access role", "agent", "Own account", "north", "Login password", deskPassword)
 	d.click("✕", "Sign out")
 	d.signIn("nora", deskPassword)
 	d.click("Accounts", "New")
-	d.fill("ID", "north.bakery", "Type", "client", "Currency", "USD", "Rate table", "sell")
+	d.fill("ID", "north.bakery", "Account type", "client", "Account currency", "USD", "Rate table", "sell")
 	d.picture("job reseller form")
 	d.click("Create", "Payment")
 	d.fill("Amount (USD)", "7")
 	d.click("Confirm")
 	d.sees("+7.00 USD")
-	d.click("✕", "Overview")
+	d.click("Overview")
 	d.sees("Your customers", "north.bakery")
 	d.picture("job reseller")
 	d.visitMenu(func(screen string) {
@@ -370,21 +378,21 @@ func (d *desk) reseller() {
 func (d *desk) secondFactor() {
 	d.open("Your login", "Screen")
 	d.click("Set up an authenticator app")
-	d.sees("Scan this")
+	d.sees("Scan the QR code")
 	d.picture("job authenticator")
 	secret := eval[string](d.browser, `return top.querySelector("code").innerText.replaceAll(" ", "")`)
 	d.fill("One-time code", login.Code(secret, time.Now()), "Current password", deskPassword)
 	d.click("Confirm", "Sign out")
 	d.fill("User", "olga", "Password", deskPassword)
 	d.click("Sign in")
-	d.sees("password or code is wrong")
+	d.sees("wrong user name, password or code")
 	d.picture("job sign in")
 	d.fill("One-time code", login.Code(secret, time.Now().Add(30*time.Second)))
 	d.signIn("olga", deskPassword)
 }
 
-// The worst moment: the payment is committed, and the node that leads and has served the
-// page dies before the page hears of it.
+// This is the worst moment for a failure: the payment is committed, but the leader, which also served the page, dies
+// before the page gets the response.
 func (d *desk) payWhileTheLeaderDies() {
 	d.open("blue", "Account")
 	d.run(`const real = fetch;
@@ -407,16 +415,16 @@ func (d *desk) payWhileTheLeaderDies() {
 		d.t.Errorf("balance %s, %v", account.Balance, err)
 	}
 	d.open("Overview", "Screen")
-	d.sees("survives no further node failure", d.home.name+" · Down")
+	d.sees("cannot survive another node failure", d.home.name+" · Down")
 	d.picture("job failover")
 
 	d.lab.leader().proc.kill()
 	d.open("Accounts", "Screen")
-	d.sees("No quorum", "519.75")
+	d.sees("no quorum, so you cannot make changes", "519.75")
 	for _, m := range d.lab.nodes {
 		if m.proc.running() {
 			m.proc.kill()
 		}
 	}
-	d.sees("What you see is from", "519.75")
+	d.sees("This page was last updated at", "519.75")
 }

@@ -4,7 +4,10 @@ package e2e_test
 
 import (
 	"fmt"
+	"net/url"
+	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -13,9 +16,9 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-// TestCallControl connects phones that we did not write by a callback, plays a sound to one of
-// them, kills the owner meanwhile, and transfers the call. Each phone hears what it should.
-// TestEachMomentOfControl of package node/call has all other moments.
+// TestCallControl connects two third-party softphones by a callback, plays a sound to one of them, kills the call's
+// owner meanwhile, and transfers the call. Each phone must receive the right audio. TestEachMomentOfControl in package
+// node/call covers kills at all other moments.
 func TestCallControl(t *testing.T) {
 	l := newLab(t, "10", "")
 	l.must("account", "create", "shop", "--type", "client", "--currency", "USD", "--rate-table", "sell")
@@ -28,7 +31,7 @@ func TestCallControl(t *testing.T) {
 	}
 	const notice = 1100
 	writeTone(t, filepath.Join(l.dir, "notice.wav"), notice)
-	l.must("sound", "import", "notice", "notice.wav")
+	l.must("calls", "sound", "import", "notice", "notice.wav")
 
 	id := strings.TrimSpace(l.must("calls", "originate", "3301", "3302", "--account", "shop", "--second-account", "acme", "--quiet"))
 	phones[0].hears(tones[1])
@@ -86,6 +89,13 @@ func TestConsoleCallControl(t *testing.T) {
 	d.click("Confirm")
 	d.sees("1:00")
 	d.picture("job sounds")
+	d.click("Upload a language")
+	d.fill("Language code", "de")
+	d.do(chromedp.SetUploadFiles(chromedp.CSS("input[type=file]"), []string{wav}))
+	d.click("Confirm")
+	d.sees("Prompts missing in this language", "Your balance is too low")
+	d.click("Listen now")
+	d.picture("job prompts")
 
 	d.open("carrier", "Routing gateway")
 	d.click("Test call")
@@ -107,4 +117,50 @@ func TestConsoleCallControl(t *testing.T) {
 	d.fill("Number to call", "3304")
 	d.click("Confirm", "Hang up", "Confirm")
 	d.sees("This call has ended.")
+}
+
+// TestAttendedTransfer lets a third-party softphone connect a caller to a colleague. The two calls are on different nodes,
+// and the node that joins them is killed afterwards.
+func TestAttendedTransfer(t *testing.T) {
+	l := newLab(t, "10", "")
+	tones, phones := []int{500, 700, 900}, []*baresip{}
+	for i, hz := range tones {
+		set := l.phone(fmt.Sprint(3301+i), l.nodes[i], hz)
+		set.Addr, set.Control, set.Ports = fmt.Sprint("127.0.0.1:", 5071+2*i), fmt.Sprint("127.0.0.1:", 5080+i), fmt.Sprintf("4%[1]d000-4%[1]d100", i+1)
+		phones = append(phones, newBaresip(t, set))
+	}
+	caller, desk, colleague := phones[0], phones[1], phones[2]
+	caller.do("dial", "3302")
+	caller.hears(tones[1])
+	desk.wait("CALL_ESTABLISHED")
+
+	// The caller is not put on hold, because baresip would stop recording what it hears.
+	desk.do("dial", "3303")
+	desk.wait("CALL_ESTABLISHED")
+	colleague.hears(tones[1])
+	// This version of baresip has no key for an attended transfer, so the Replaces header is taken from its SIP trace.
+	trace, err := os.ReadFile(desk.log)
+	acks := regexp.MustCompile(`(?s)ACK sip:.*?To: <sip:3303[^\n]*tag=(\w+).*?From: [^\n]*tag=(\w+).*?Call-ID: (\S+)`).FindAllSubmatch(trace, -1)
+	if err != nil || len(acks) == 0 {
+		t.Fatalf("no ACK in the trace: %v", err)
+	}
+	ack := acks[len(acks)-1]
+	desk.do("line", "1")
+	desk.do("transfer", "sip:3303@tandem?Replaces="+url.QueryEscape(fmt.Sprintf("%s;to-tag=%s;from-tag=%s", ack[3], ack[1], ack[2])))
+	desk.wait("CALL_CLOSED")
+	desk.wait("CALL_CLOSED")
+	caller.hears(tones[2])
+	colleague.hears(tones[0])
+
+	l.nodes[0].proc.kill()
+	caller.hears(tones[2])
+	colleague.hears(tones[0])
+	colleague.do("hangup", "")
+	caller.wait("CALL_CLOSED")
+	l.start(l.nodes[0])
+	l.ready()
+	books := l.settled(10 * time.Second)
+	if l.balanced(books); len(books.cdrs) != 2 {
+		t.Errorf("want two CDRs: %+v", books.cdrs)
+	}
 }

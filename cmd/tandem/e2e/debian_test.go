@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// The Debian package is installed, upgraded, removed and purged in a copy of this
-// system that ends with the test: an overlay in a mount namespace of its own. It needs to be root.
+// The Debian package is installed, upgraded, removed and purged in a temporary copy of this system, which is an overlay
+// file system in a private mount namespace. The test requires root.
 func TestDebianPackage(t *testing.T) {
 	program, err := binary()
 	if err != nil {

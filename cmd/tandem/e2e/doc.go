@@ -1,14 +1,12 @@
-// Package e2e is the acceptance test of the product: the real binary as three
-// processes on loopback, set up by its own command line, with sipp as customers
-// and as carriers around it.
+// Package e2e is the acceptance test of the product. It runs the real binary as three processes on loopback, and sets
+// them up through the command line. SIPp plays the customers and the carriers.
 //
-// It looks at a cluster as a user would, through SIP, the API and the command
-// line, and never into a process. What is charged is worked out again here, from
-// what sipp saw and from the fields of the records, not with the product's own
+// The tests observe a cluster as a user would, through SIP, the API and the command line, and never look inside a
+// process. They recompute each charge from SIPp's observations and the CDR fields, without using the product's own
 // arithmetic.
 //
-// The rules of signalling are rows of a matrix: ladders in testdata/matrix, each
-// played over UDP and TCP, with what every side sees, the record and the charge.
+// The signalling rules are tested by a matrix. Each row is a SIP ladder diagram in testdata/matrix, and is run over
+// both UDP and TCP. A row specifies the messages that each side sees, the CDR and the charge.
 //
 //	make e2e
 //	make matrix ROW=hold

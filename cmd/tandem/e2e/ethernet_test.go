@@ -18,9 +18,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ethernet is a network of hosts, each with a kernel's network of its own: a switch,
-// what is plugged into it, and offices behind routers with NAT. Nothing is on loopback,
-// and nothing leads out of it.
+// ethernet is an isolated network of hosts, each in its own network namespace. It consists of an Ethernet switch, the
+// hosts that are connected to it, and offices behind NAT routers. No traffic uses loopback or leaves this network.
 //
 //	e := newEthernet(t)
 //	carrier := e.host("carrier", "10.0.0.51")
@@ -30,24 +29,28 @@ import (
 type ethernet struct {
 	t    *testing.T
 	edit func(string) string // changes the configuration files that install makes; may be nil
-	// files limits the descriptors of a node; 0: to those of the test.
+	// nodes is the number of nodes that install creates, at most 9. If it is 0, there are three.
+	nodes int
+	// files is the limit on a node's file descriptors. If it is 0, the node inherits the test's limit.
 	files int
+	// prepare is called for the host of each node before install starts the node; may be nil.
+	prepare func(node int, h *host)
 }
 
-// host is a machine, or what stands for one: a network namespace.
+// host is a network namespace that simulates a machine.
 type host struct {
 	t    *testing.T
 	name string
-	ip   netip.Addr // its first one
+	ip   netip.Addr // the host's first address
 }
 
-// The switch, and where namespaces have their names.
+// The namespace of the Ethernet switch, and the directory that holds the names of namespaces.
 const (
 	netSwitch = "tandem-switch"
 	netnsDir  = "/run/netns"
 )
 
-// newEthernet lays the cables of an empty network. It needs to be root.
+// newEthernet creates a network without hosts. It requires root.
 func newEthernet(t *testing.T) *ethernet {
 	t.Helper()
 	e := &ethernet{t: t}
@@ -65,10 +68,10 @@ func (e *ethernet) ip(args ...string) {
 	}
 }
 
-// space makes a namespace that goes with the test.
+// space creates a network namespace that is deleted when the test ends.
 func (e *ethernet) space(name string) {
 	e.t.Helper()
-	exec.Command("ip", "netns", "del", name).Run() //nolint:errcheck // of a test that was killed
+	exec.Command("ip", "netns", "del", name).Run() //nolint:errcheck // may be left over from a test that was killed
 	e.ip("netns", "add", name)
 	e.t.Cleanup(func() { e.ip("netns", "del", name) })
 	e.ip("-n", name, "link", "set", "lo", "up")
@@ -87,9 +90,9 @@ func (e *ethernet) host(name, ip string) *host {
 	return h
 }
 
-// office plugs a router into the switch, with NAT like that of the router of an office,
-// and returns the machine behind it. That has 192.168.1.10 to .19, and reaches the
-// Ethernet as the public address. Ports of forward lead from there to 192.168.1.10.
+// office connects a typical office NAT router to the Ethernet switch, and returns the machine behind it. The machine
+// has the addresses 192.168.1.10 to .19, and appears on the Ethernet as the public address. The router forwards the
+// ports in forward to 192.168.1.10.
 func (e *ethernet) office(name, public string, forward ...string) *host {
 	e.t.Helper()
 	router := e.host(name+"-gw", public)
@@ -142,12 +145,12 @@ func (h *host) plug(in bool) {
 	}
 }
 
-// do runs a function on the machine. Sockets that it opens stay there; goroutines that it
-// starts do not.
+// do runs a function in the machine's namespace. Sockets that the function opens stay in the namespace, but goroutines
+// that it starts run outside.
 func (h *host) do(fn func() error) error {
 	done := make(chan error)
 	go func() {
-		// The thread is never given back: it ends with the goroutine, and the namespace with it.
+		// The thread is never unlocked, so it exits with the goroutine and no other code runs in its namespace.
 		runtime.LockOSThread()
 		space, err := os.Open(filepath.Join(netnsDir, h.name))
 		if err == nil {
@@ -161,7 +164,7 @@ func (h *host) do(fn func() error) error {
 	return <-done
 }
 
-// listen opens a UDP socket on the machine, as callers and carriers of package load want it.
+// listen opens a UDP socket on the machine, for the callers and carriers of package load.
 func (h *host) listen(a netip.AddrPort) (conn net.PacketConn, err error) {
 	err = h.do(func() error {
 		conn, err = net.ListenUDP("udp", net.UDPAddrFromAddrPort(a))
@@ -179,7 +182,8 @@ func (h *host) dial(ctx context.Context, network, addr string) (conn net.Conn, e
 	return conn, err
 }
 
-// command is a program that is to run on the machine. Its process is the program itself.
+// command returns a command that runs a program on the machine. No wrapper process remains, so signals reach the
+// program directly.
 func (h *host) command(program string, args ...string) *exec.Cmd {
 	return exec.Command("ip", append([]string{"netns", "exec", h.name, program}, args...)...)
 }

@@ -25,25 +25,24 @@ import (
 	"tandem/node/client"
 )
 
-// held is a cluster with calls that are up all the time while something is done
-// to it. The first part of the calls has voice.
+// held is a cluster whose calls stay up while the test injects faults. Only the calls of the first [part] have audio.
 type held struct {
 	t     *testing.T
 	c     *local.Cluster
 	api   *client.Client
 	parts []*part
-	begun time.Time // of the first call
-	full  int       // nodes that take calls, the first ones
-	end   func()    // of the carriers
+	begun time.Time // start of the first call
+	full  int       // number of nodes that take calls; they come first in the list
+	end   func()    // stops the carriers
 }
 
-// part is one customer with his carrier.
+// part is one customer and its carrier.
 type part struct {
 	name    string
 	calls   int
 	callers *load.Callers
 	carrier *load.Carrier
-	done    chan error // of the callers
+	done    chan error // receives the result of the callers
 
 	mu       sync.Mutex // guards outcomes
 	outcomes []load.Outcome
@@ -54,8 +53,8 @@ const heldNet = "127.0.0."
 
 func heldIP(n int) netip.Addr { return netip.MustParseAddr(heldNet + strconv.Itoa(80+n)) }
 
-// heldNodes are the addresses of so many nodes; those of the customers and carriers
-// lie between the third and the fourth.
+// heldNodes returns the addresses of n nodes. The customers and carriers use the addresses between the third and the
+// fourth node.
 func heldNodes(n int) []netip.Addr {
 	return []netip.Addr{heldIP(1), heldIP(2), heldIP(3), heldIP(8), heldIP(9)}[:n]
 }
@@ -66,7 +65,7 @@ type holding struct {
 	voice, silent int
 	cps           float64
 	nodes         int // 0: three
-	witnesses     int // of them, the last ones
+	witnesses     int // how many of the nodes are witnesses; they come last
 }
 
 // longTalk is longer than any test.
@@ -123,7 +122,7 @@ func newHeld(t *testing.T, h holding) *held {
 // till is an account without calls.
 const till = "till"
 
-// heldBusiness is two customers, each with a carrier of his own.
+// heldBusiness returns the configuration of two customers, each with its own carrier.
 func heldBusiness() *objects.Document {
 	rates := []byte("prefix,area,price,first,next\n1,One,0.06,1,1\n2,Two,0.03,1,1\n")
 	doc := &objects.Document{}
@@ -142,13 +141,13 @@ func heldBusiness() *objects.Document {
 	return doc
 }
 
-// place starts a customer and his carrier; the first pair has voice.
+// place starts a customer and its carrier. Only the first pair sends voice.
 func (s *held) place(ctx context.Context, carriers *sync.WaitGroup, i, calls int, cps float64) *part {
 	p := &part{name: []string{"voice", "silent"}[i], calls: calls}
 	return s.placeWith(ctx, carriers, ctx, i, p, load.CallersConfig{CPS: cps, Calls: calls, Talk: longTalk, RTP: i == 0})
 }
 
-// placeWith starts the ith customer with his own traffic, until calling ends.
+// placeWith starts the ith customer with the given traffic, which runs until calling ends.
 func (s *held) placeWith(ctx context.Context, carriers *sync.WaitGroup, calling context.Context, i int, p *part, cfg load.CallersConfig) *part {
 	s.t.Helper()
 	listen := func(a netip.AddrPort) (net.PacketConn, error) {
@@ -202,8 +201,7 @@ func (s *held) calls() int {
 	return n
 }
 
-// gaps returns what calls have heard since the last time, by the address that
-// they came to.
+// gaps returns the gaps in the calls' audio since it was last called, by service address.
 func (s *held) gaps() map[netip.Addr][]time.Duration {
 	out := map[netip.Addr][]time.Duration{}
 	for _, p := range s.parts {
@@ -214,13 +212,13 @@ func (s *held) gaps() map[netip.Addr][]time.Duration {
 	return out
 }
 
-// node is a node as the cluster sees it.
+// node returns the status of a node as the cluster reports it.
 func (s *held) node(name string) (client.Node, error) {
-	n, _, err := s.api.Node(s.t.Context(), name)
+	n, _, err := s.api.Cluster().Node(s.t.Context(), name)
 	return n, err
 }
 
-// quiet waits until every node is up, none drains and every address is at home.
+// quiet waits until every node is up, no node is draining, and every address is on its home node.
 func (s *held) quiet() {
 	s.t.Helper()
 	within(s.t, 60*time.Second, "all addresses are at home", func() (bool, string) {
@@ -254,7 +252,7 @@ func killWatchdog(pid int) error {
 	return fmt.Errorf("process %d has no watchdog", pid)
 }
 
-// kill ends a node without notice, and its watchdog before it if asked.
+// kill kills a node with SIGKILL. If requested, it kills the node's watchdog first.
 func (s *held) kill(i int, watchdog bool) {
 	s.t.Helper()
 	if watchdog {
@@ -267,12 +265,11 @@ func (s *held) kill(i int, watchdog bool) {
 	}
 }
 
-// finish hangs up all calls, half of them from each side, and compares what
-// became of them, and of others that were answered and are over, with what the
-// cluster has written down.
+// finish hangs up all calls, half of them from each side. It then compares their outcomes, and the outcomes of other
+// completed calls, with the cluster's CDRs.
 func (s *held) finish(others ...load.Outcome) {
 	s.t.Helper()
-	const atOnce = 10 // every tenth of a second
+	const atOnce = 10 // calls to hang up every 100 ms
 	for _, p := range s.parts {
 		for left := p.calls / 2; left > 0; time.Sleep(100 * time.Millisecond) {
 			left -= max(1, p.carrier.HangUp(min(left, atOnce)))
@@ -307,7 +304,7 @@ func (s *held) finish(others ...load.Outcome) {
 	for _, o := range others {
 		ended[o.CallID] = o
 	}
-	judge(s.t, s.c, ended)
+	checkBilling(s.t, s.c, ended)
 }
 
 // percentiles are the percentiles of gaps.

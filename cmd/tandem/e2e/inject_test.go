@@ -15,15 +15,16 @@ import (
 	"time"
 
 	"github.com/pion/rtp"
+
+	"tandem/node/client"
 )
 
-// injectorIP is where false voice comes from.
+// injectorIP is the source address of the injected RTP.
 const injectorIP = "127.0.0.94"
 
-// TestInjectedMedia sends RTP to the relay ports of a live call from a strange address,
-// with the numbers of the right streams, and a packet to every other relay port of the
-// node. Nothing reaches either side of the call, nothing comes back, and the voice goes
-// on (threats 14 and 15, figure 21).
+// TestInjectedMedia sends RTP from a foreign address to the relay ports of a live call, with the SSRCs of the real
+// streams. It also sends a packet to every other relay port of the node. Nothing reaches either side of the call,
+// nothing comes back, and the voice continues.
 func TestInjectedMedia(t *testing.T) {
 	l := newLab(t, "10", "")
 	m := l.nodes[0]
@@ -46,11 +47,11 @@ func TestInjectedMedia(t *testing.T) {
 			injector.say(a.relay, falseVoice, a.ssrc, n)
 			injector.say(b.relay, falseVoice, b.ssrc, n)
 			if n%20 == 0 {
-				time.Sleep(time.Millisecond) // the kernel drops what comes faster
+				time.Sleep(time.Millisecond) // the kernel drops packets at a higher rate
 			}
 		}
 	}
-	attack() // before anybody has spoken
+	attack() // before either party has sent RTP
 	for _, side := range []*talker{a, b} {
 		all.Go(func() { side.listen(stop) })
 		all.Go(func() { side.talk(stop) })
@@ -64,6 +65,11 @@ func TestInjectedMedia(t *testing.T) {
 		})
 	}
 	flowing("both sides hear each other")
+	within(t, 10*time.Second, "the kernel relays the call", func() (bool, string) {
+		s, _, err := m.api.Status(t.Context())
+		packets := found(l.metrics(m), `(?m)^tandem_rtp_kernel_packets_total (\S+)`)
+		return s.Relay.Mode == client.RelayKernel && packets != "" && packets != "0", fmt.Sprint(s.Relay, packets, err)
+	})
 	for range 5 {
 		attack()
 	}
@@ -88,20 +94,20 @@ func TestInjectedMedia(t *testing.T) {
 	l.balanced(l.settled(10 * time.Second))
 }
 
-// What packets are filled with.
+// The payloads of the RTP packets.
 const (
 	rightVoice = 0xd5
 	falseVoice = 0xee
 )
 
-// talker is one end of a call's voice, or somebody who would like to be.
+// talker sends and receives RTP, either as a party of the call or as the attacker.
 type talker struct {
 	t     *testing.T
 	conn  *net.UDPConn
 	ssrc  uint32
 	relay *net.UDPAddr
-	right atomic.Int64 // packets of the other side
-	wrong atomic.Int64 // injected ones
+	right atomic.Int64 // packets received from the other party
+	wrong atomic.Int64 // injected packets received
 }
 
 func newTalker(t *testing.T, ip string) *talker {
@@ -112,7 +118,7 @@ func newTalker(t *testing.T, ip string) *talker {
 
 func (v *talker) port() string { return strconv.Itoa(v.conn.LocalAddr().(*net.UDPAddr).Port) }
 
-// say sends one packet; what the kernel drops has no effect.
+// say sends one packet and ignores errors.
 func (v *talker) say(to *net.UDPAddr, fill byte, ssrc uint32, seq int) {
 	packet, err := (&rtp.Packet{
 		Header:  rtp.Header{Version: 2, PayloadType: 8, SequenceNumber: uint16(seq), Timestamp: uint32(seq * 160), SSRC: ssrc},
@@ -138,7 +144,7 @@ func (v *talker) talk(stop <-chan struct{}) {
 	}
 }
 
-// listen counts what comes.
+// listen counts the packets that arrive.
 func (v *talker) listen(stop <-chan struct{}) {
 	for buf := make([]byte, 2048); ; {
 		select {
@@ -161,7 +167,7 @@ func (v *talker) listen(stop <-chan struct{}) {
 	}
 }
 
-// relayOf reads where an SDP wants the voice.
+// relayOf returns the media address in an SDP.
 func relayOf(t *testing.T, message string) *net.UDPAddr {
 	t.Helper()
 	ip := regexp.MustCompile(`(?m)^c=IN IP4 ([\d.]+)`).FindStringSubmatch(message)
@@ -169,7 +175,7 @@ func relayOf(t *testing.T, message string) *net.UDPAddr {
 	if ip == nil || port == nil {
 		t.Fatalf("no voice in %s", message)
 	}
-	n, _ := strconv.Atoi(port[1]) // digits
+	n, _ := strconv.Atoi(port[1]) // the pattern matches only digits
 	return &net.UDPAddr{IP: net.ParseIP(ip[1]), Port: n}
 }
 
@@ -184,7 +190,7 @@ func newRawAt(t *testing.T, ip string, port int) *raw {
 	return &raw{t, conn}
 }
 
-// next waits for a message that begins so.
+// next waits for a message that starts with the given text.
 func (r *raw) next(begin string) (string, *net.UDPAddr) {
 	r.t.Helper()
 	if err := r.conn.SetReadDeadline(time.Now().Add(10 * time.Second)); err != nil {
@@ -201,7 +207,7 @@ func (r *raw) next(begin string) (string, *net.UDPAddr) {
 	}
 }
 
-// reply answers a request, with voice at a talker.
+// reply responds to a request, with the talker's address in the SDP.
 func (r *raw) reply(to *net.UDPAddr, request, status string, voice *talker) {
 	text := "SIP/2.0 " + status + "\r\n"
 	for _, line := range regexp.MustCompile(`(?m)^(Via|From|To|Call-ID|CSeq): .*\r\n`).FindAllString(request, -1) {

@@ -3,6 +3,7 @@
 package e2e_test
 
 import (
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -21,35 +22,38 @@ import (
 	"tandem/node/host/config"
 )
 
-// installed is a cluster of three hosts of an Ethernet, set up by "tandem init" alone, and
-// the desk from which it is operated.
+// installed is a cluster of hosts on an Ethernet that was set up only with "tandem init". A further host, the
+// desk, runs the operator's commands.
 type installed struct {
 	*ethernet
 	*local.Cluster
 	api   *client.Client
 	desk  *host
-	hosts []*host    // n1 to n3, at 10.0.0.11 to .13
-	procs []*process // their present lives
+	hosts []*host    // n1 at 10.0.0.11, n2 at 10.0.0.12, and so on
+	procs []*process // the nodes' current processes
 	sip   []netip.AddrPort
 	dir   string
-	env   []string // of the command line
+	env   []string // environment for the command line
 	exe   string
-	token string // of the administrator
+	token string // the administrator's API token
 	web   *http.Client
 }
 
-// install makes a cluster with further arguments of "tandem init" and starts it. Its nodes
-// take calls when it returns; sip says where.
+// install runs "tandem init" with additional arguments and starts the cluster. It returns when the nodes accept calls
+// at the addresses in sip.
 func (e *ethernet) install(args ...string) *installed {
 	e.t.Helper()
-	s := &installed{ethernet: e, desk: e.host("desk", "10.0.0.9"), dir: e.t.TempDir(), procs: make([]*process, 3)}
+	s := &installed{ethernet: e, desk: e.host("desk", "10.0.0.9"), dir: e.t.TempDir(), procs: make([]*process, cmp.Or(e.nodes, 3))}
 	var err error
 	if s.exe, err = binary(); err != nil {
 		e.t.Fatal(err)
 	}
 	var nodes, apis []string
-	for i := range 3 {
+	for i := range s.procs {
 		h := e.host(fmt.Sprintf("n%d", i+1), fmt.Sprintf("10.0.0.%d", 11+i))
+		if e.prepare != nil {
+			e.prepare(i, h)
+		}
 		s.hosts = append(s.hosts, h)
 		nodes = append(nodes, fmt.Sprintf("n%d=%s", i+1, h.ip))
 		apis = append(apis, h.ip.String()+":8443")
@@ -93,7 +97,7 @@ func (s *installed) connect() {
 	s.api = s.Client()
 }
 
-// get asks a node for a page. Status 0 comes with the text of an error.
+// get requests a page from a node. If the request fails, it returns status 0 and the text of the error.
 func (s *installed) get(i int, path, token string) (status int, body string) {
 	req, err := http.NewRequestWithContext(s.t.Context(), http.MethodGet, "https://"+s.hosts[i].ip.String()+":8443"+path, nil)
 	if err != nil {
@@ -122,7 +126,7 @@ func (s *installed) file(i int) string {
 	return filepath.Join(s.dir, fmt.Sprintf("n%d", i+1), "tandem.toml")
 }
 
-// start begins a life of a node.
+// start starts a node's process.
 func (s *installed) start(i int) {
 	s.t.Helper()
 	serve := []string{s.exe, "serve", "--config", s.file(i)}
@@ -132,7 +136,7 @@ func (s *installed) start(i int) {
 	s.procs[i] = launch(s.t, s.dir, fmt.Sprintf("n%d", i+1), s.hosts[i].command(serve[0], serve[1:]...))
 }
 
-// kill ends a node without notice; its watchdog sees that, unless it is killed first.
+// kill kills a node with SIGKILL. The node's watchdog reports the exit, unless the watchdog is killed first.
 func (s *installed) kill(i int, watchdog bool) {
 	s.t.Helper()
 	if watchdog {
@@ -143,7 +147,7 @@ func (s *installed) kill(i int, watchdog bool) {
 	s.procs[i].kill()
 }
 
-// run runs the command line at the desk to its end.
+// run runs a tandem command on the desk host and waits for it to exit.
 func (s *installed) run(args ...string) (string, error) {
 	cmd := s.desk.command(s.exe, args...)
 	cmd.Dir, cmd.Env = s.dir, append(os.Environ(), s.env...)
@@ -156,7 +160,7 @@ func (s *installed) run(args ...string) (string, error) {
 	return string(out), err
 }
 
-// tandem is run for what has to work.
+// tandem is like run, but fails the test if the command fails.
 func (s *installed) tandem(args ...string) string {
 	s.t.Helper()
 	out, err := s.run(args...)

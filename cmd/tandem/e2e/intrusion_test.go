@@ -34,13 +34,13 @@ type intrusion struct {
 }
 
 const (
-	bystanderPublic = "198.51.100.6" // voice goes to a private address in no case
+	bystanderPublic = "198.51.100.6" // public, because RTP would never be sent to a private address
 	publicOfN3      = "203.0.113.23"
 	customerVoice   = "10.0.0.41:40000"
 )
 
-// TestIntrusions plays each attack that has worked once, with forged sources in raw packets.
-// Those that exhaust connections or logs are in TestFloods.
+// TestIntrusions replays each attack that has succeeded in the past, using raw packets with forged source addresses.
+// TestFloods covers the attacks that exhaust connections or logs.
 func TestIntrusions(t *testing.T) {
 	e := newEthernet(t)
 	e.edit = strings.NewReplacer("20000-39999", "20000-20199", `ip = "10.0.0.23"`, "public = \""+publicOfN3+"\"\nip = \"10.0.0.23\"").Replace
@@ -68,13 +68,14 @@ func TestIntrusions(t *testing.T) {
 	t.Run("the certificate of the CA", x.certificateOfTheCA)
 }
 
-// The Contact that we register is no password: not from elsewhere, and not for calls to carriers.
+// The Contact that we register with a carrier must not work as a password. It is not accepted from other addresses, or
+// for calls to carriers.
 func (x *intrusion) stolenMark(t *testing.T) {
 	registrar, carrier, own := x.carrier.socket(t, "10.0.0.53:5060"), x.carrier.socket(t, carrierIP+":5060"), x.attacker.socket(t, "10.0.0.66:5060")
 	x.tandem("gateway", "create", "reg1", "--role", "routing", "--account", "telco", "--addrs", "10.0.0.53:5060", "--prefixes", "33",
 		"--username", "u", "--password", "p", "--register", "--ingress", "acme")
 	uri := "sip:15550001@x;" + found(registrar.await("^REGISTER.*;reg="), `;(reg=[^>;]+)`)
-	x.tandem("gateway", "list") // the node that is called has applied the mark after a read
+	x.tandem("gateway", "list") // a read makes the node apply all earlier changes
 	if got := own.final(x.sip[0], sipRequest("INVITE", uri, own.at, "10.0.0.66:4000")); !strings.HasPrefix(got, "SIP/2.0 407") {
 		t.Errorf("from elsewhere: %.40q", got)
 	}
@@ -92,8 +93,8 @@ func (x *intrusion) stolenMark(t *testing.T) {
 	x.tandem("gateway", "rm", "reg1", "--yes")
 }
 
-// INVITEs in a customer's name cost him nothing, aim neither voice nor connections at
-// anybody, and raise an alarm. In the last one the callee hangs up before the ACK is missed.
+// INVITEs that are forged in a customer's name cost the customer nothing, direct no voice or connections at a third
+// party, and raise an alarm. In the last call, the callee hangs up before the ACK times out.
 func (x *intrusion) forgedCalls(t *testing.T) {
 	carrier, voice := x.carrier.socket(t, carrierIP+":5060"), x.carrier.socket(t, carrierIP+":30000")
 	customer, victim := x.customer.socket(t, "10.0.0.41:5060"), x.bystander.socket(t, bystanderPublic+":40000")
@@ -157,7 +158,7 @@ func (x *intrusion) forbiddenTargets(t *testing.T) {
 	}
 }
 
-// Whatever is sent in a bystander's name, he gets no more bytes than that, but for one advance.
+// A bystander never receives more bytes than were forged in its name, apart from a one-time allowance.
 func (x *intrusion) amplification(t *testing.T) {
 	const advance = 512
 	victims, sent := map[string]socket{}, map[string]int{}
@@ -190,7 +191,7 @@ func (x *intrusion) amplification(t *testing.T) {
 	}
 }
 
-// REGISTERs in a phone's name, with wrong passwords too, do not keep it from registering.
+// Forged REGISTERs in a phone's name, even with wrong passwords, must not prevent the phone from registering.
 func (x *intrusion) silencing(t *testing.T) {
 	phone := x.bystander.socket(t, "10.0.0.77:5060")
 	register := func(nonce, password string) string {
@@ -218,7 +219,7 @@ func (x *intrusion) silencing(t *testing.T) {
 }
 
 func (x *intrusion) secretsAndRights(t *testing.T) {
-	x.tandem("backup", "create", "backup")
+	x.tandem("cluster", "backup", "create", "backup")
 	backup, err := os.ReadFile(filepath.Join(x.dir, "backup"))
 	digest := md5.Sum([]byte("2001:tandem:long-enough-1"))
 	if err != nil || bytes.Contains(backup, digest[:]) || bytes.Contains(backup, []byte("telco")) {
@@ -227,7 +228,7 @@ func (x *intrusion) secretsAndRights(t *testing.T) {
 	if status, _ := x.get(0, "/metrics", ""); status != http.StatusUnauthorized {
 		t.Errorf("metrics without a token: %d", status)
 	}
-	routing := found(x.tandem("token", "create", "planner", "--role", "routing"), `(tandem_\S+)`)
+	routing := found(x.tandem("user", "token", "create", "planner", "--role", "routing"), `(tandem_\S+)`)
 	for _, command := range []string{
 		"phone create 2999 --account acme --password long-enough-2",
 		"phone set 2001 --rate-table buy",
@@ -252,8 +253,8 @@ func (x *intrusion) secretsAndRights(t *testing.T) {
 	carrier.send(x.sip[0], sipResponse(invite, "486 Busy Here", carrier.at.Addr()))
 }
 
-// A call to the phone, which has registered at n1, comes in at n2. Its SDP may have keys in
-// it: nobody can read what passes between the two, or speak for n2.
+// A call to the phone, which has registered at n1, arrives at n2. Its SDP may contain keys, so an attacker must not be
+// able to read the traffic between the two nodes or to impersonate n2.
 func (x *intrusion) betweenNodes(t *testing.T) {
 	customer, phone, tap := x.customer.socket(t, "10.0.0.41:5063"), x.bystander.socket(t, "10.0.0.77:5060"), socket{t: t}
 	x.tandem("rate", "set", "sell", "2", "0.01")
@@ -278,7 +279,7 @@ func (x *intrusion) betweenNodes(t *testing.T) {
 	x.reports(t, 0, `"forged"} 1`)
 }
 
-// One customer's ringing calls leave ports for others, and none goes without the relay.
+// One customer's ringing calls must leave RTP ports for other customers, and no call may bypass the media relay.
 func (x *intrusion) ringingCalls(t *testing.T) {
 	customer, carrier := x.customer.socket(t, "10.0.0.41:5064"), x.carrier.socket(t, carrierIP+":5060")
 	for n := range 60 {
@@ -294,17 +295,17 @@ func (x *intrusion) ringingCalls(t *testing.T) {
 	}
 }
 
-// The disk of a removed node does not make an administrator.
+// The secrets on the disk of a removed node must not give administrator access.
 func (x *intrusion) removedNode(t *testing.T) {
 	disk, ghost := x.steal(2), client.NewCredential()
 	x.kill(2, false)
 	within(t, 20*time.Second, "n3 is removed", func() (bool, string) {
-		_, err := x.run("members", "remove", "n3", "--yes")
+		_, err := x.run("node", "remove", "n3", "--yes")
 		return err == nil, fmt.Sprint(err)
 	})
 	const incarnation = 1<<33 - 1
 	for _, h := range x.hosts[:2] {
-		x.tandem("token", "list", "--addr", h.ip.String()+":8443") // it has applied the removal after a read
+		x.tandem("user", "token", "list", "--addr", h.ip.String()+":8443") // a read makes the node apply the removal
 		for seq, body := range []core.Body{
 			&members.NodeUp{Node: "n3", Incarnation: incarnation, Level: fsm.Level},
 			&fsm.Put{Record: &access.Token{ID: ghost.ID, Name: "ghost", Role: "admin", Hash: ghost.Hash()}},
@@ -318,12 +319,12 @@ func (x *intrusion) removedNode(t *testing.T) {
 			}
 		}
 	}
-	if strings.Contains(x.tandem("token", "list"), "ghost") {
+	if strings.Contains(x.tandem("user", "token", "list"), "ghost") {
 		t.Error("the token was made")
 	}
 }
 
-// Every user of the API has the CA's certificate, and can show it without its key.
+// Every API user has the CA's certificate, and can present it without having its private key.
 func (x *intrusion) certificateOfTheCA(t *testing.T) {
 	text, err := os.ReadFile(filepath.Join(x.dir, "cluster", datadir.FileCA))
 	succeeds(t, err)

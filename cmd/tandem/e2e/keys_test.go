@@ -21,9 +21,9 @@ import (
 	"time"
 )
 
-// While calls go on, the certificate of SIP is renewed on the disk, and then the CA, all
-// keys and all nodes' certificates are replaced: no call is lost, and a node that is
-// killed afterwards comes back. Then one is removed and stays out.
+// While calls are running, the SIP certificate is renewed on disk, and then the CA, all keys and all node certificates
+// are replaced. No call is lost, and a node that is killed afterwards can rejoin. Finally, a node is removed and cannot
+// rejoin.
 func TestKeysChangeUnderCalls(t *testing.T) {
 	l := initialized(t, `transports = ["udp", "tcp", "tls"]`, `certificate = "sip.crt"`, `key = "sip.key"`)
 	l.certify("first")
@@ -39,7 +39,7 @@ func TestKeysChangeUnderCalls(t *testing.T) {
 
 	l.shows("first", 5*time.Second)
 	key, crt := certificate(t, "second")
-	l.file("sip.key", "%s", key) // half a pair changes nothing
+	l.file("sip.key", "%s", key) // a new key without its certificate has no effect
 	if err := l.nodes[0].proc.cmd.Process.Signal(syscall.SIGHUP); err != nil {
 		t.Fatal(err)
 	}
@@ -65,22 +65,22 @@ func TestKeysChangeUnderCalls(t *testing.T) {
 	l.nodes[1].proc.kill()
 	l.start(l.nodes[1])
 	l.ready()
-	l.must("backup", "create", "b1")
-	l.must("backup", "verify", "b1", "--key", filepath.Join("cluster", "cluster", "pki", "cluster.key"))
+	l.must("cluster", "backup", "create", "b1")
+	l.must("cluster", "backup", "verify", "b1", "--key", filepath.Join("cluster", "cluster", "pki", "cluster.key"))
 
 	gone := l.nodes[2]
 	gone.proc.signal(syscall.SIGTERM, 40*time.Second)
 	within(t, 20*time.Second, "it is removed", func() (bool, string) {
-		_, errs, code := l.command("members", "remove", gone.name, "--yes")
+		_, errs, code := l.command("node", "remove", gone.name, "--yes")
 		return code == 0, errs
 	})
 	if _, errs, code := l.command("serve", "--config", gone.file()); code != 1 || !strings.Contains(errs, "was removed") {
 		t.Errorf("a removed node starts: %d %s", code, errs)
 	}
-	l.must("members", "admit", gone.name)
+	l.must("node", "admit", gone.name)
 }
 
-// certificate makes a pair in the name of a host.
+// certificate creates a certificate and a private key for a host name.
 func certificate(t *testing.T, host string) (key, crt string) {
 	t.Helper()
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -101,7 +101,7 @@ func certificate(t *testing.T, host string) (key, crt string) {
 		string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
 }
 
-// certify puts a pair where the nodes look for it.
+// certify writes a certificate and its key to the files that the nodes read.
 func (l *lab) certify(host string) {
 	l.t.Helper()
 	key, crt := certificate(l.t, host)
@@ -109,7 +109,7 @@ func (l *lab) certify(host string) {
 	l.file("sip.crt", "%s", crt)
 }
 
-// shows waits until all nodes show the certificate of a host to who connects.
+// shows waits until all nodes present the certificate for a host name to TLS clients.
 func (l *lab) shows(host string, limit time.Duration) {
 	l.t.Helper()
 	within(l.t, limit, "the certificate of "+host, func() (bool, string) {

@@ -21,8 +21,8 @@ import (
 	"tandem/node/client"
 )
 
-// The addresses of the tests, all on loopback. Those of the nodes are written by
-// "tandem init" into the configuration files.
+// The addresses that the tests use, all on loopback. "tandem init" writes the nodes' addresses into the configuration
+// files.
 const (
 	customerIP   = "127.0.0.71"
 	customerPort = 5070
@@ -36,7 +36,7 @@ const (
 type member struct {
 	name, ip string
 	proc     *process
-	api      *client.Client // of this node alone; reads do not ask the leader
+	api      *client.Client // talks only to this node; reads do not ask the leader
 }
 
 func (m *member) sip() string  { return net.JoinHostPort(m.ip, strconv.Itoa(sipPort)) }
@@ -47,18 +47,18 @@ func (m *member) file() string { return filepath.Join("cluster", m.name, "tandem
 // it.
 type lab struct {
 	t      *testing.T
-	dir    string // of everything; the cluster's files are in its sub-directory "cluster"
+	dir    string // holds all files of the test; the cluster's files are in its sub-directory "cluster"
 	binary string
 	token  string
 	api    *client.Client // any node
 	nodes  []*member
-	runs   int // of customers
+	runs   int // number of customer runs so far
 }
 
 // full says whether the tests run at full length.
 func full() bool { return os.Getenv("TANDEM_E2E_FULL") != "" }
 
-// length is the short or the full length of something.
+// length chooses between the value for the short run and the value for the full-length run.
 func length[T any](short, long T) T {
 	if full() {
 		return long
@@ -66,9 +66,8 @@ func length[T any](short, long T) T {
 	return short
 }
 
-// newLab starts a cluster and gives it a customer with funds, a carrier and what
-// else the test wants, in the language of "tandem apply". Lines of sip go into that
-// section of all nodes' configuration.
+// newLab starts a cluster with a funded customer, a carrier, and any further objects, which are given in the format of
+// "tandem apply". The lines in sip are added to the [sip] section of each node's configuration.
 func newLab(t *testing.T, funds, more string, sip ...string) *lab {
 	t.Helper()
 	l := initialized(t, sip...)
@@ -80,15 +79,21 @@ func newLab(t *testing.T, funds, more string, sip ...string) *lab {
 	return l
 }
 
-// initialized is a lab whose nodes have not started yet.
+// initialized returns a lab whose nodes have not started yet.
 func initialized(t *testing.T, sip ...string) *lab {
+	t.Helper()
+	return initializedWith(t, 3, sip...)
+}
+
+// initializedWith is like initialized, for the given number of nodes.
+func initializedWith(t *testing.T, size int, sip ...string) *lab {
 	t.Helper()
 	program, err := binary()
 	if err != nil {
 		t.Fatal(err)
 	}
 	l := &lab{t: t, dir: t.TempDir(), binary: program}
-	for i := range 3 {
+	for i := range size {
 		l.nodes = append(l.nodes, &member{name: fmt.Sprintf("n%d", i+1), ip: fmt.Sprintf("127.0.0.%d", 61+i)})
 	}
 	var nodes []string
@@ -113,8 +118,7 @@ func initialized(t *testing.T, sip ...string) *lab {
 	return l
 }
 
-// binary is the program under test: made once, or the one that TANDEM_E2E_BIN
-// names.
+// binary returns the program under test. It is built once, unless TANDEM_E2E_BIN names an existing binary.
 var binary = sync.OnceValues(func() (string, error) {
 	if path := os.Getenv("TANDEM_E2E_BIN"); path != "" {
 		return path, nil
@@ -131,10 +135,10 @@ var binary = sync.OnceValues(func() (string, error) {
 	return path, nil
 })
 
-// askForMD5 is for peers that know nothing better.
+// askForMD5 is the configuration for peers that support only MD5 digest authentication.
 const askForMD5 = `digest = ["MD5"]`
 
-// configure adds lines to the section of signalling.
+// configure adds lines to the [sip] section of the configuration.
 func (l *lab) configure(m *member, sip []string) {
 	l.t.Helper()
 	text, err := os.ReadFile(filepath.Join(l.dir, m.file()))
@@ -142,7 +146,7 @@ func (l *lab) configure(m *member, sip []string) {
 		l.t.Fatal(err)
 	}
 	more := strings.Join(sip, "\n")
-	if strings.Contains(more, "transports") { // in place of those that "tandem init" wrote
+	if strings.Contains(more, "transports") { // replaces the transports that "tandem init" wrote
 		text = regexp.MustCompile(`(?m)^transports .*$`).ReplaceAll(text, nil)
 	}
 	l.file(m.file(), "%s", strings.Replace(string(text), "[sip]\n", "[sip]\n"+more+"\n", 1))
@@ -156,7 +160,7 @@ func (l *lab) addrs() []string {
 	return out
 }
 
-// start begins a life of a node.
+// start starts a node's process.
 func (l *lab) start(m *member) {
 	l.t.Helper()
 	m.proc = start(l.t, l.dir, m.name, l.binary, "serve", "--config", m.file())
@@ -176,7 +180,7 @@ func (l *lab) ready() {
 	})
 }
 
-// leader returns the node that leads, and its place.
+// leader returns the leader and its index in the list of nodes.
 func (l *lab) leader() *member {
 	l.t.Helper()
 	var found *member
@@ -204,8 +208,8 @@ func (l *lab) status() (out string) {
 	return out
 }
 
-// listening waits until somebody has taken a port, for UDP or for TCP. It asks the kernel,
-// since whoever tries a port takes it for a moment.
+// listening waits until a UDP or TCP port is in use. It reads the kernel's socket table, because a trial bind would
+// briefly occupy the port.
 func listening(t *testing.T, host string, port int) {
 	t.Helper()
 	ip := net.ParseIP(host).To4()

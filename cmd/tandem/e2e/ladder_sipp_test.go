@@ -8,37 +8,37 @@ import (
 	"strings"
 )
 
-// script makes the scenario of one party for sipp out of its part of a ladder.
+// script generates the SIPp scenario for one party from that party's steps in a ladder.
 type script struct {
 	run   *run
 	party string
 	steps []step
 	xml   strings.Builder
 
-	seq      int        // CSeq of its requests
-	sent     []*request // by it
+	seq      int        // CSeq of the party's requests
+	sent     []*request // requests that the party has sent
 	received []*request
-	latest   *request     // that the last received message was; nil: a response
+	latest   *request     // the last received message if it was a request; nil if it was a response
 	peer     bool         // the dialog's other side is known
 	sdp      int          // o= version
 	saved    map[int]bool // steps whose headers a later response needs
 
-	refused   []*request // whose ACKs are due
+	refused   []*request // rejected requests whose ACKs have not been sent yet
 	variables []string
 }
 
-// request is one on its way, either way.
+// request is a request that the party has sent or received.
 type request struct {
 	step, seq int
 	method    string
 	branch    string
 	uri, to   string
-	txn       string // sipp's name for its transaction; empty: it has none
+	txn       string // SIPp's name for the transaction; empty if it has none
 	initial   bool   // it opened the dialog
-	answered  bool   // no 100 may come any more
-	done      bool   // it has a final answer
-	accepted  bool   // a 2xx
-	name      string // by which a ladder tells it from others of its method
+	answered  bool   // a 100 Trying is no longer allowed
+	done      bool   // it has a final response
+	accepted  bool   // the final response was a 2xx
+	name      string // distinguishes requests with the same method in a ladder
 }
 
 func isCaller(p string) bool { return p == "a" || p == "z" }
@@ -51,12 +51,12 @@ func (r *run) scenario(party string) string {
 			s.steps = append(s.steps, st)
 		}
 	}
-	s.walk() // finds out which requests are answered later than at once
+	s.walk() // a first pass finds the requests that are not answered immediately
 	s.xml.Reset()
 	*s = script{run: r, party: party, steps: s.steps, saved: s.saved}
 	fmt.Fprintf(&s.xml, "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<scenario name=%q>\n", party)
 	s.walk()
-	if len(s.variables) > 0 { // sipp refuses those that nothing reads
+	if len(s.variables) > 0 { // SIPp rejects variables that are never read
 		fmt.Fprintf(&s.xml, "<Reference variables=%q/>\n", strings.Join(s.variables, ","))
 	}
 	s.xml.WriteString("</scenario>\n")
@@ -90,8 +90,8 @@ func (s *script) walk() {
 	s.acknowledge()
 }
 
-// last finds the request that a step is about: by its name, or the newest of a method
-// that has no final answer yet; for an ACK, that was accepted.
+// last finds the request that a step refers to, by the name that the step gives or else by method. It prefers the
+// newest request that has no final response yet or, for an ACK, the newest accepted request.
 func last(list []*request, st *step, method string) *request {
 	name, named := st.arg("re")
 	var newest *request
@@ -107,8 +107,8 @@ func last(list []*request, st *step, method string) *request {
 	return newest
 }
 
-// answered reports whether responses to the request of a step are waited for; sipp
-// wants no transaction without.
+// answered reports whether the party waits for responses to the request of a step. SIPp rejects a transaction for which
+// no response is expected.
 func (s *script) answered(i int) (responses, acked bool) {
 	method := s.steps[i].what
 	for _, st := range s.steps[i+1:] {
@@ -139,12 +139,12 @@ func (s *script) request(i int, st *step) {
 	case st.what == "CANCEL" && invite != nil:
 		r.seq, r.uri, r.to, r.branch = invite.seq, invite.uri, invite.to, invite.branch
 	default:
-		if st.has("again") { // the same, byte for byte
+		if st.has("again") { // a retransmission, identical byte for byte
 			before := last(s.sent, st, st.what)
 			r.seq, r.branch, r.uri, r.to = before.seq, before.branch, before.uri, before.to
 			break
 		}
-		if st.has("merged") { // the same by another way
+		if st.has("merged") { // the same request, arriving by another path
 			before := last(s.sent, st, st.what)
 			r.seq, r.uri, r.to = before.seq, before.uri, before.to
 			break
@@ -191,7 +191,7 @@ func (s *script) request(i int, st *step) {
 	s.send(attr, r.method+" "+r.uri+" "+version, headers, st)
 }
 
-// contact is where a party wants its requests.
+// contact returns the party's Contact.
 func (s *script) contact() string {
 	return "Contact: <sip:" + s.party + "@[local_ip]:[local_port];transport=[transport]>"
 }
@@ -229,8 +229,8 @@ func (s *script) respond(i int, st *step) {
 	}
 }
 
-// repeats lets sipp repeat a message until something comes, but only where it waits:
-// it sends nothing else meanwhile.
+// repeats lets SIPp retransmit a message until a reply arrives. This is done only where the party waits anyway, because
+// SIPp sends nothing else meanwhile.
 func (s *script) repeats(i int) string {
 	if s.run.row.exact || i+1 == len(s.steps) || s.steps[i+1].verb != "<" {
 		return ""
@@ -238,10 +238,10 @@ func (s *script) repeats(i int) string {
 	return ` retrans="2000"`
 }
 
-// allow is what all parties say that they take.
+// allow is the Allow header of all parties.
 const allow = "Allow: INVITE, ACK, BYE, CANCEL, OPTIONS, INFO, PRACK, UPDATE"
 
-// reasons are phrases for people.
+// reasons holds the reason phrases of the status codes.
 var reasons = map[string]string{"180": "Ringing", "183": "Session Progress", "200": "OK", "486": "Busy Here"}
 
 func (s *script) send(attr, start string, headers []string, st *step) {
@@ -251,7 +251,7 @@ func (s *script) send(attr, start string, headers []string, st *step) {
 			return strings.HasPrefix(old, name+":") || strings.HasPrefix(old, "[last_"+name+":]")
 		})
 		if h[0] != '-' {
-			headers = append(headers, strings.ReplaceAll(h, `\n `, "\n\\x20")) // sipp drops blanks before a line
+			headers = append(headers, strings.ReplaceAll(h, `\n `, "\n\\x20")) // SIPp drops spaces at the start of a line
 		}
 	}
 	kind, body := s.body(st)
@@ -269,7 +269,7 @@ func (s *script) send(attr, start string, headers []string, st *step) {
 	fmt.Fprintf(&s.xml, "<send%s><![CDATA[\n%s\n%s\n\n%s\n]]></send>\n", attr, s.run.fill(start, s.party), s.run.fill(strings.Join(headers, "\n"), s.party), s.run.fill(body, s.party))
 }
 
-// body makes what the arguments of a step ask for.
+// body returns the message body that the arguments of a step ask for.
 func (s *script) body(st *step) (kind, text string) {
 	if key, ok := st.arg("dtmf"); ok {
 		return "application/dtmf-relay", "Signal=" + key + "\nDuration=160"
@@ -357,9 +357,9 @@ func (s *script) awaitResponse(_ int, st *step) {
 	}
 }
 
-// acknowledge sends the ACKs to refusals, when the party has something to send or
-// nothing more to wait for: sipp reads all that a connection has at once, and takes
-// nothing while it has to send.
+// acknowledge sends the pending ACKs for error responses. They are postponed until the party has something to send or
+// nothing more to wait for, because SIPp reads all data on a connection at once and accepts no message while it has one
+// to send.
 func (s *script) acknowledge() {
 	for _, r := range s.refused {
 		to, txn := "[last_To:]", ""
@@ -376,7 +376,7 @@ func (s *script) acknowledge() {
 	s.refused = nil
 }
 
-// trying lets a 100 come for each INVITE that has no other answer.
+// trying allows an optional 100 Trying for each INVITE that has no other response yet.
 func (s *script) trying() {
 	for _, r := range s.sent {
 		if r.method == "INVITE" && !r.answered {

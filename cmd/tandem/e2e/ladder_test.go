@@ -10,21 +10,21 @@ import (
 	"testing"
 )
 
-// A row of the matrix is a ladder: the messages of all parties in their order, one
-// a line. Each party's part of it becomes a scenario of sipp. The files in
-// testdata/matrix begin with a guide to the language.
+// A row is one test case of the signalling matrix. It is written as a ladder, which lists the messages of all parties
+// in order, one per line. Each party's steps become a SIPp scenario. The files in testdata/matrix begin with a guide to
+// the syntax.
 type row struct {
 	name     string
 	where    string            // file and line
-	bothWays bool              // x and y are caller and carrier, then carrier and caller
+	bothWays bool              // run twice: with x as caller and y as carrier, and then swapped
 	only     string            // transport; empty: UDP and TCP
-	exact    bool              // sipp takes no message for a repetition: the ladder shows them all
+	exact    bool              // SIPp does not absorb retransmissions, so the ladder must list them all
 	patient  bool              // a minute may pass without a message
-	numbers  string            // what the callee begins with; it chooses the rate
-	each     []string          // the row is played for each of these, in place of {each}
-	twice    string            // parties that take two calls, both as the ladder says
+	numbers  string            // prefix of the called number, which selects the rate
+	each     []string          // the row runs once for each of these values, which replaces {each}
+	twice    string            // parties that receive two calls, both of which follow the ladder
 	settings map[string]string // JSON by object: "account", or a party for its gateway
-	cdrs     []string          // what its records say
+	cdrs     []string          // the expected CDRs
 	steps    []step
 }
 
@@ -33,16 +33,16 @@ type step struct {
 	line  string // as written
 	party string
 	verb  string // ">", "<", "pause", "start", "press"
-	what  string // method or status; milliseconds of a pause, who starts, the digit
-	of    string // method that a response belongs to; empty: that of the last request
+	what  string // method or status; or the milliseconds to pause, the party to start, or the digit to press
+	of    string // method that a response belongs to; empty: the last request's method
 	args  []string
-	more  []string // headers of what is sent, checks of what is received
+	more  []string // headers for a sent message, or checks for a received message
 }
 
 func (s *step) response() bool { return s.what[0] >= '0' && s.what[0] <= '9' || s.what[0] == '{' }
 
-// refusal reports a response above 2xx. The ACK to one belongs to the transaction of
-// its INVITE, so ladders do not show it.
+// refusal reports whether the step is a response with a status of 300 or more. The ACK for such a response belongs to
+// the INVITE transaction, so ladders do not show it.
 func (s *step) refusal() bool { return s.response() && s.what >= "300" }
 
 // arg returns the value of an argument NAME=VALUE, or what a bare NAME means.
@@ -58,12 +58,12 @@ func (s *step) arg(name string) (value string, given bool) {
 
 func (s *step) has(name string) bool { _, ok := s.arg(name); return ok }
 
-// readRows reads a file of ladders. Fragments are lines that several rows have.
+// readRows reads a file of ladders. A fragment is a group of lines that several rows share.
 func readRows(t *testing.T, file, text string, fragments map[string][]step) []*row {
 	t.Helper()
 	var rows []*row
 	var r *row
-	var steps *[]step // that lines are added to
+	var steps *[]step // the list to which lines are currently added
 	fragment := ""
 	keep := func() {
 		if fragment != "" {
@@ -113,7 +113,7 @@ func readRows(t *testing.T, file, text string, fragments map[string][]step) []*r
 	return rows
 }
 
-// setting takes a line that says something about the row.
+// setting parses a line that sets an option of the row.
 func (r *row) setting(words []string, line string) bool {
 	rest := strings.TrimSpace(strings.TrimPrefix(line, words[0]))
 	switch {
@@ -141,7 +141,7 @@ func (r *row) setting(words []string, line string) bool {
 	return true
 }
 
-// one is the row for one of its cases.
+// one returns a copy of the row for one of its {each} values.
 func (r *row) one(value string) *row {
 	fill := func(text string) string { return strings.ReplaceAll(text, "{each}", value) }
 	out := *r
@@ -167,7 +167,7 @@ func (r *row) one(value string) *row {
 	return &out
 }
 
-// turned is the ladder with x and y as caller and carrier, or the other way round.
+// turned returns the ladder with x and y as caller and carrier, or the other way round.
 func (r *row) turned(x, y string) *row {
 	names := strings.NewReplacer("{x}", "{"+x+"}", "{y}", "{"+y+"}", "{by}", map[string]string{"a": "caller", "b": "callee"}[x])
 	out := *r
@@ -196,7 +196,7 @@ func (r *row) turned(x, y string) *row {
 	return &out
 }
 
-// parties are all who send or receive something.
+// parties returns all parties that send or receive a message.
 func (r *row) parties() []string {
 	var list []string
 	for _, s := range r.steps {

@@ -7,13 +7,13 @@ import (
 	"time"
 )
 
-// outage is the time in which a node was away, with a margin for sipp's clock.
+// outage is the period in which a node was down, with a margin for SIPp's clock.
 type outage struct {
 	node     int
 	from, to time.Time
 }
 
-// hits says whether a call was on the node while it was away.
+// hits reports whether a call was on the node while the node was down.
 func (o *outage) hits(p *phone) bool {
 	last := max(p.invite, p.answer, p.bye, p.done)
 	if p.done < 0 {
@@ -22,11 +22,10 @@ func (o *outage) hits(p *phone) bool {
 	return p.node == o.node && p.at(p.invite).Before(o.to) && p.at(last).After(o.from)
 }
 
-// giveUp is how long sipp repeats a request without an answer, in milliseconds
-// (RFC 3261 timers B and F).
+// giveUp is how long SIPp retransmits a request that gets no response, in milliseconds (RFC 3261 timers B and F).
 const giveUp = 32_000
 
-// kill ends a node without notice and starts it again after pause.
+// kill kills a node with SIGKILL and starts it again after pause.
 func (l *lab) kill(m *member, pause time.Duration) outage {
 	l.t.Helper()
 	o := outage{from: time.Now().Add(-margin)}
@@ -44,12 +43,11 @@ func (l *lab) kill(m *member, pause time.Duration) outage {
 	return o
 }
 
-// margin is what sipp's clock may be off.
+// margin is the maximum error of SIPp's clock.
 const margin = 500 * time.Millisecond
 
-// The leader is killed twice under traffic and comes back. No call on another
-// node fails, none waits longer than an INVITE may be held, and every call that
-// anybody heard of is charged once.
+// The leader is killed twice under traffic, and restarts. No call on another node fails, no INVITE waits longer than
+// allowed, and every call that either party saw is charged once.
 func TestLeaderKilled(t *testing.T) {
 	l := newLab(t, "1000", "")
 	vendor := l.vendor("vendor")
@@ -97,12 +95,11 @@ func TestLeaderKilled(t *testing.T) {
 		len(phones), failed, away, held)
 }
 
-// longestHold is the longest that an INVITE waits for a leader (sip.commit_wait), with
-// what the rest of the call's set-up takes.
+// longestHold is the longest time that an INVITE waits for a leader (sip.commit_wait), plus the rest of the call setup.
 const longestHold = 4*time.Second + 500*time.Millisecond
 
-// carried checks that each call that the carrier answered is in one CDR, and was
-// charged if its customer was told.
+// carried checks that each call that the carrier answered has exactly one CDR, and was charged if the customer received
+// the answer.
 func (l *lab) carried(b *books, calls map[string]*phone) {
 	l.t.Helper()
 	records := map[string]int{}

@@ -14,18 +14,17 @@ import (
 	"time"
 )
 
-// linphone is linphonec, a phone that is not ours, told what to do as by a person
-// at a terminal.
+// linphone is the third-party softphone linphonec. The test controls it by typing commands on its standard input.
 type linphone struct {
 	*process
 	dir   string
 	play  string // file that it plays
 	keys  io.Writer
-	read  int      // bytes of its output that have been waited for
+	read  int      // bytes of output that wait has consumed
 	files []string // recordings; they are written when their streams end
 }
 
-// newLinphone starts linphonec and registers it; it answers calls by itself.
+// newLinphone starts linphonec and registers it. It answers calls automatically.
 func newLinphone(t *testing.T, p phoneSet) *linphone {
 	t.Helper()
 	p.write(t, "linphone.conf", "rc")
@@ -56,7 +55,7 @@ func (l *linphone) do(command string) {
 	}
 }
 
-// wait waits for the next output that matches, and passes over what came before it.
+// wait waits for the next output that matches, and skips all earlier output.
 func (l *linphone) wait(pattern string) {
 	l.t.Helper()
 	match := regexp.MustCompile(pattern)
@@ -74,13 +73,13 @@ func (l *linphone) wait(pattern string) {
 	})
 }
 
-// record begins a new file with the next stream.
+// record starts a new recording file for the next audio stream.
 func (l *linphone) record() {
 	l.files = append(l.files, filepath.Join(l.dir, fmt.Sprintf("heard%d.wav", l.read)))
 	l.do("record " + l.files[len(l.files)-1])
 }
 
-// speak begins to play its file, as it has to for each stream.
+// speak starts playing the phone's audio file. It must be called again for each stream.
 func (l *linphone) speak() {
 	l.t.Helper()
 	l.wait("Media streams established")

@@ -3,6 +3,7 @@
 package e2e_test
 
 import (
+	"context"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -15,8 +16,40 @@ import (
 	"tandem/cmd/tandem/manual"
 )
 
-// The manual's commands do what they promise: each block is run as it stands, page by
-// page, against the example cluster, which is started as the first page says.
+// The tutorial must lead from an empty directory to a billed call, with the amounts that it states.
+func TestManualTutorial(t *testing.T) {
+	program, err := binary()
+	if err != nil {
+		t.Fatal(err)
+	}
+	page, _ := manual.Find("tutorial")
+	bin, script := t.TempDir(), ""
+	if err := os.Symlink(program, filepath.Join(bin, "tandem")); err != nil {
+		t.Fatal(err)
+	}
+	for _, b := range page.Blocks() {
+		if b.Kind == "sh" {
+			script += b.Text
+		}
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, "bash", "-euxo", "pipefail", "-c", script+"wait\n")
+	cmd.Dir, cmd.Env = t.TempDir(), []string{"PATH=" + bin + ":" + os.Getenv("PATH")}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	out, err := cmd.CombinedOutput()
+	if cmd.Process != nil {
+		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) // the node is still running if a step has failed
+	}
+	for _, want := range []string{`the call would be tried`, `(?m)^acme .* 9\.97 `, `(?m)^telco .* 0\.01 `} {
+		if err != nil || !regexp.MustCompile(want).Match(out) {
+			t.Fatalf("want %s: %v\n%s", want, err, out)
+		}
+	}
+}
+
+// The manual's commands must work as described. Each code block is run unchanged, page by page, against the example
+// cluster, which is started as the first page describes.
 func TestManual(t *testing.T) {
 	program, err := binary()
 	if err != nil {
@@ -51,7 +84,7 @@ func TestManual(t *testing.T) {
 	})
 	for _, p := range manual.Pages() {
 		for _, b := range p.Blocks() {
-			if b.Kind != "sh" {
+			if b.Kind != "sh" || p.Topic == "tutorial" {
 				continue
 			}
 			cmd := exec.CommandContext(t.Context(), "bash", "-euxo", "pipefail", "-c", b.Text)

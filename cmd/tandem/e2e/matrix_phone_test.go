@@ -18,8 +18,8 @@ import (
 
 const phonePassword = "matrix-1"
 
-// register makes a party the phone that has the run's called number, and registers
-// it. sipp cannot: it knows no SHA-256, which is the first choice of a node.
+// register turns a party into a phone with the run's called number, and registers it. SIPp cannot register itself,
+// because it does not support SHA-256, which a node offers first.
 func (r *run) register(t *testing.T, party string) {
 	t.Helper()
 	ctx := t.Context()

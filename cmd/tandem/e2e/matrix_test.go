@@ -22,8 +22,7 @@ import (
 	"tandem/node/client"
 )
 
-// sideBySide is how many rows of the matrix are played at once: they wait much and
-// compute little.
+// sideBySide is the number of rows of the matrix that run in parallel. Rows mostly wait and need little CPU.
 const sideBySide = 24
 
 func TestMain(m *testing.M) {
@@ -34,14 +33,14 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// The rules of signalling, one a row, each with what everybody sees, the record and
-// the charge: over UDP and TCP, and where it makes sense with the callee in the
-// caller's place. testdata/matrix has the rows; one by its name:
+// TestMatrix checks one rule of signalling per row: the messages that each party sees, the CDR and the charge. Each row
+// runs over UDP and TCP and, where it makes sense, with caller and callee swapped. The rows are in testdata/matrix. To
+// run one row by name:
 //
 //	make matrix ROW=hold
 func TestMatrix(t *testing.T) {
 	l := newLab(t, "1", matrixParameters)
-	if _, err := l.api.DeleteRoutingGateway(t.Context(), "carrier"); err != nil { // it takes every number
+	if _, err := l.api.DeleteRoutingGateway(t.Context(), "carrier"); err != nil { // this gateway would match every number
 		t.Fatal(err)
 	}
 	rows := readMatrix(t)
@@ -65,8 +64,8 @@ func TestMatrix(t *testing.T) {
 	l.balanced(l.settled(10 * time.Second))
 }
 
-// matrixParameters let a session of 90 s be refreshed after 9 s, or end after 45 s, and a
-// call go to three gateways. Phones are probed as seldom as can be: no ladder expects it.
+// matrixParameters are the system parameters for the matrix. A session of 90 s is refreshed after 9 s or ends after 45
+// s, and a call may try three gateways. Phones are probed as rarely as possible, because no ladder expects a probe.
 const matrixParameters = `
 [[parameter]]
 name  = "SS_ENDPOINTTIMETOLIVE"
@@ -85,7 +84,7 @@ name  = "SS_GATEWAY_SWITCH_LIMIT"
 value = "2"
 `
 
-// readMatrix reads all rows, those that take long first: the others are played meanwhile.
+// readMatrix reads all rows. Slow rows come first, so that the other rows run in parallel with them.
 func readMatrix(t *testing.T) []*row {
 	t.Helper()
 	files, err := filepath.Glob("testdata/matrix/*.txt")
@@ -105,7 +104,7 @@ func readMatrix(t *testing.T) []*row {
 	return rows
 }
 
-// ways are the directions that a row is played in.
+// ways returns the directions in which a row runs.
 func (r *row) ways() []*row {
 	if len(r.each) > 0 {
 		var all []*row
@@ -123,8 +122,7 @@ func (r *row) ways() []*row {
 	return []*row{there, back}
 }
 
-// run is one row over one transport, with addresses, gateways and an account of its
-// own.
+// run is one execution of a row over one transport. It has its own addresses, gateways and account.
 type run struct {
 	l      *lab
 	row    *row
@@ -135,7 +133,7 @@ type run struct {
 	dir    string
 }
 
-// ip is a party's address. The second caller shares the first one's.
+// ip returns a party's address. The second caller shares the first caller's address.
 func (r *run) ip(party string) string {
 	return fmt.Sprintf("127.%d.%d.%d", 1+r.number/200, 1+r.number%200, 1+strings.Index("abcdep", strings.Replace(party, "z", "a", 1)))
 }
@@ -153,12 +151,11 @@ func (r *run) caller() string { return fmt.Sprintf("4420%04d", r.number) }
 
 func (r *run) file(party, kind string) string { return filepath.Join(r.dir, party+"."+kind) }
 
-// paid is what every call of up to 6 seconds costs by the rates of numbers that
-// begin with 1: a minute at 0.3333 with 0.05 for the connection, and 6 seconds at
-// 0.2007 a minute to the carrier.
+// paid is the charge and cost of any call of up to 6 seconds to a number that begins with 1. The customer pays one
+// minute at 0.3333 plus a connect fee of 0.05. The carrier gets 6 seconds at 0.2007 per minute.
 const paid = "billed=1m0s fee=0.3833 cost=0.02007"
 
-// fill puts the names of this run into a text of a ladder.
+// fill replaces the placeholders in a ladder's text with the values of this run.
 func (r *run) fill(text, party string) string {
 	pairs := []string{
 		"{callee}", r.callee(), "{caller}", r.caller(), "{node}", r.node.ip, "{via}", r.via,
@@ -172,12 +169,13 @@ func (r *run) fill(text, party string) string {
 }
 
 func (r *run) test(t *testing.T) {
-	// It is looked for in all messages. With a zero, no name that a node makes up has it by chance.
+	// All messages are searched for this ID. It contains a zero, so it cannot occur by chance in an identifier that a
+	// node generates.
 	r.id, r.dir = fmt.Sprintf("m%04d", r.number), t.TempDir()
 	r.prepare(t)
 	heard := r.play(t)
 	for _, party := range r.row.parties() {
-		r.judge(t, party, heard[party])
+		r.checkMessages(t, party, heard[party])
 	}
 	r.record(t)
 	if t.Failed() {
@@ -220,7 +218,7 @@ func (r *run) prepare(t *testing.T) {
 			continue
 		}
 		egress := client.RoutingSettings{
-			Account: "carrier", Prefixes: []string{r.callee()}, Priority: int32(i), Via: r.via, NoCheck: true,
+			Account: "carrier", Prefixes: []string{r.callee()}, Priority: int32(i), Transport: r.via, NoHealthCheck: true,
 			Addrs: []string{net.JoinHostPort(r.ip(party), strconv.Itoa(vendorPort))},
 		}
 		settings(party, &egress)
@@ -229,8 +227,7 @@ func (r *run) prepare(t *testing.T) {
 	}
 }
 
-// play runs a sipp for each party, those who are called first, and returns what
-// each has received.
+// play runs SIPp for each party, starting with the called parties, and returns the messages that each has received.
 func (r *run) play(t *testing.T) map[string][]message {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 90*time.Second)
@@ -269,7 +266,7 @@ func (r *run) play(t *testing.T) map[string][]message {
 		e := <-ends
 		heard[e.party] = readMessages(t, r.file(e.party, "messages"))
 		if e.err != nil {
-			errs, _ := os.ReadFile(r.file(e.party, "errors")) // there is none when sipp saw nothing wrong
+			errs, _ := os.ReadFile(r.file(e.party, "errors")) // the file exists only if SIPp saw an error
 			t.Errorf("%s: %v\n%s%s", e.party, e.err, errs[:min(len(errs), shownTail)], tailOf(e.out.String()))
 			cancel()
 		}

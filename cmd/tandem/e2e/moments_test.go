@@ -10,10 +10,10 @@ import (
 	"time"
 )
 
-// TestKilledBehindTheInvite kills the owner of a call when the carrier has the INVITE and
-// has said nothing yet. The carrier takes the failover target's INVITE for a repetition and sends its
-// voice to where the first one said; both sides hear each other all the same. What happens
-// behind each other message is in TestEachMoment of package node/call.
+// TestKilledBehindTheInvite kills the owner of a call after the carrier has received the INVITE, but before it has
+// responded. The carrier treats the failover target's INVITE as a retransmission, and sends its RTP to the address in
+// the first INVITE. Both sides must still get audio. TestEachMoment in package node/call covers kills after every other
+// message.
 func TestKilledBehindTheInvite(t *testing.T) {
 	l := newLab(t, "10", "")
 	m := l.nodes[0]
@@ -23,7 +23,7 @@ func TestKilledBehindTheInvite(t *testing.T) {
 	invite, from := carrier.next("INVITE ")
 	m.proc.kill()
 	acknowledged := make(chan struct{})
-	go func() { // it repeats its answer until somebody is there
+	go func() { // the carrier retransmits its response until a node receives it
 		for {
 			carrier.reply(from, invite, "200 OK", b)
 			select {

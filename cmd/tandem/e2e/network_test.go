@@ -16,15 +16,15 @@ const (
 	carrierIP    = "10.0.0.51"
 )
 
-// strike is something that ends what a node serves, for a while.
+// strike is a fault that takes a node out of service for a while.
 type strike struct {
 	name string
 	do   func(node int)
 	undo func(node int)
-	away time.Duration // in between
+	away time.Duration // how long the fault lasts
 }
 
-// strikes are what a cluster has to bear whatever its network.
+// strikes lists the faults that a cluster must survive in any kind of network.
 func (s *installed) strikes() []strike {
 	send := func(i int, signal syscall.Signal) {
 		if err := s.procs[i].cmd.Process.Signal(signal); err != nil {
@@ -40,8 +40,8 @@ func (s *installed) strikes() []strike {
 	}
 }
 
-// TestAddressesMove: nodes whose calls have addresses of their own end in every way and come
-// back, and no call notices.
+// TestAddressesMove stops and restarts nodes in every possible way, in a cluster with floating service addresses. No
+// call may be affected.
 func TestAddressesMove(t *testing.T) {
 	e := newEthernet(t)
 	office := e.office("office", officePublic)
@@ -49,8 +49,8 @@ func TestAddressesMove(t *testing.T) {
 	s.bear(office, true, s.strikes()[1:], 3*time.Second)
 }
 
-// TestAddressesStay: the same where nodes have nothing but the addresses of their hosts. The
-// office lets calls in, as one does that has a trunk.
+// TestAddressesStay is like TestAddressesMove, but the nodes have only their hosts' addresses. The office's router
+// forwards incoming calls, as it would for a SIP trunk.
 func TestAddressesStay(t *testing.T) {
 	e := newEthernet(t)
 	office := e.office("office", officePublic, "5060")
@@ -58,9 +58,9 @@ func TestAddressesStay(t *testing.T) {
 	s.bear(office, false, s.strikes()[:3], 5*time.Second)
 }
 
-// bear lets an office call all the time while nodes are struck, and holds both sides to what
-// they heard. In full length each node is killed and restarted twice. Customers go on calling
-// an address that moves, and call other nodes when it cannot.
+// bear places calls from an office while faults are injected into the nodes, and checks the voice that both sides
+// received. The full-length run kills and restarts each node twice. Customers keep calling the same address if it can
+// move, and otherwise call other nodes.
 func (s *installed) bear(office *host, moves bool, all []strike, gap time.Duration) {
 	s.t.Helper()
 	f := s.call(voicePlan{

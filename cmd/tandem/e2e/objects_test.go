@@ -4,8 +4,7 @@ package e2e_test
 
 import "fmt"
 
-// What the customers pay and what the carrier gets. "33" is a thousandth a
-// second, billed by the second.
+// The customers' rates and the carrier's rates. The prefix 33 costs 0.001 per second, billed by the second.
 const (
 	sellRates = `prefix,price,connect_fee,first,next,minimum
 33,0.06,,1,1,
@@ -20,8 +19,8 @@ const (
 `
 )
 
-// objects is a customer with money, the carrier, and the way between them; more
-// is appended. The tables' rates lie beside the file.
+// objects returns the configuration of a funded customer, the carrier and their gateways, followed by more. The rate
+// decks are files in the same directory.
 func (l *lab) objects(funds, more string) string {
 	l.file("sell.csv", sellRates)
 	l.file("buy.csv", buyRates)

@@ -18,7 +18,7 @@ import (
 
 const (
 	officePassword = "horse-battery"
-	// officeWait is how long a phone's user waits for anything.
+	// officeWait is the timeout for each step of a phone.
 	officeWait = 10 * time.Second
 	officeSDP  = "v=0\r\no=- 1 %d IN IP4 %[2]s\r\ns=-\r\nc=IN IP4 %[2]s\r\nt=0 0\r\nm=audio 4000 RTP/AVP 8\r\na=rtpmap:8 PCMA/8000\r\na=%[3]s\r\n"
 )
@@ -35,7 +35,7 @@ type deskPhone struct {
 
 	mu     sync.Mutex // guards dialog
 	dialog sip.Dialog
-	heard  chan string // what comes in a call: INVITE, ACK, hold, BYE
+	heard  chan string // events received in a call: INVITE, ACK, hold, BYE
 }
 
 // phone puts a phone into an office.
@@ -61,7 +61,7 @@ func (s *installed) phone(office *host, ip, number, password string) *deskPhone 
 	return p
 }
 
-// Request takes calls, and what belongs to them.
+// Request handles incoming calls and in-dialog requests.
 func (p *deskPhone) Request(req *sip.Request, tx *sip.ServerTx) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -96,7 +96,7 @@ func (p *deskPhone) Canceled(*sip.ServerTx, *sip.Request) {}
 func (p *deskPhone) AckTimeout(*sip.ServerTx)             { p.t.Errorf("%s: no ACK came for 32 s", p.number) }
 func (p *deskPhone) UnmatchedResponse(*sip.Response)      {}
 
-// hears waits for something to come in a call.
+// hears waits for an event in the phone's call.
 func (p *deskPhone) hears(what string) {
 	p.t.Helper()
 	for end := time.After(officeWait); ; {
@@ -111,14 +111,14 @@ func (p *deskPhone) hears(what string) {
 	}
 }
 
-// ask sends a request and returns its final answer; nil: none came.
+// ask sends a request and returns its final response, or nil if there is none.
 func (p *deskPhone) ask(req *sip.Request) *sip.Response {
 	answer := make(chan *sip.Response, 1)
 	_, err := p.Endpoint.Request(req, sip.Options{FirstResponse: officeWait}, func(res *sip.Response, err error) {
 		if err != nil || res.Status >= 200 {
 			select {
 			case answer <- res:
-			default: // a 200 that is repeated
+			default: // a retransmitted 200
 			}
 		}
 	})
@@ -129,7 +129,7 @@ func (p *deskPhone) ask(req *sip.Request) *sip.Response {
 	return <-answer
 }
 
-// prove sends a request, and once more with its password if it is asked for one.
+// prove sends a request. If the request is challenged, it sends it again with credentials.
 func (p *deskPhone) prove(req *sip.Request) (*sip.Request, *sip.Response) {
 	res := p.ask(req)
 	if res == nil || res.Status != 401 && res.Status != 407 {
@@ -147,7 +147,7 @@ func (p *deskPhone) prove(req *sip.Request) (*sip.Request, *sip.Response) {
 	return &again, p.ask(&again)
 }
 
-// register registers the phone, and returns the answer's status; 0: none came.
+// register registers the phone, and returns the response's status, or 0 if there is no response.
 func (p *deskPhone) register() int {
 	req := &sip.Request{
 		Method: sip.REGISTER, URI: "sip:" + p.at.Addr().String(), Dest: sip.Peer{Addr: p.at}, MaxForwards: 70,
@@ -212,8 +212,8 @@ func (p *deskPhone) inside(method sip.Method, direction string) {
 	}
 }
 
-// TestOffice: five phones behind one NAT, one with a wrong password, one that never shows
-// any. The three others call, are called, hold and hang up as if they were alone.
+// TestOffice puts five phones behind one NAT. One has a wrong password, and one never sends credentials. The other
+// three must be able to call, be called, hold and hang up without being affected.
 func TestOffice(t *testing.T) {
 	last := 10 * time.Second
 	if os.Getenv("TANDEM_E2E_FULL") != "" {
@@ -250,7 +250,7 @@ func TestOffice(t *testing.T) {
 			}
 		})
 	}
-	time.Sleep(2 * time.Second) // they have made themselves known
+	time.Sleep(2 * time.Second) // let these two phones fail for a while first
 
 	var phones []*deskPhone
 	for i := range 3 {
@@ -274,7 +274,7 @@ func TestOffice(t *testing.T) {
 			t.Fatalf("call %d, from %s to %s: %d", calls+1, a.number, b.number, status)
 		}
 		b.hears("ACK")
-		time.Sleep(150 * time.Millisecond) // they talk: a phone may make ten calls a second
+		time.Sleep(150 * time.Millisecond) // talk time; also keeps a phone below ten calls per second
 		a.inside(sip.INVITE, "sendonly")
 		b.hears("hold")
 		a.inside(sip.INVITE, "sendrecv")

@@ -12,8 +12,8 @@ import (
 	"tandem/node/client"
 )
 
-// TestOpenAPI has tools that we did not write validate a node's document and generate a client
-// from it, which then works against that node. "make e2e" installs them.
+// TestOpenAPI uses third-party tools to validate a node's OpenAPI document and to generate a client from it. The client
+// must work against that node. "make e2e" installs the tools.
 func TestOpenAPI(t *testing.T) {
 	l := newLab(t, "10", "")
 	l.carrier("vendor", "vendor", vendorPort, nil)

@@ -11,10 +11,9 @@ import (
 	"github.com/shopspring/decimal"
 )
 
-// Fifty calls share money for exactly ten minutes (one, by default: the first to
-// come may hold half of it) and talk until they are cut:
-// they cost what there was, to less than a second for each, and no node ever saw
-// money that was not there.
+// Fifty calls share money for exactly ten minutes, and talk until they are cut off. (The short run has money for one
+// minute, of which the first call may reserve half.) Together they cost the whole balance, to within a second per call,
+// and no node ever shows an overdraft.
 func TestAccountRunsDry(t *testing.T) {
 	const calls, perSecond = 50, "0.001" // prefix 33
 	funds := length("0.06", "0.6")
@@ -56,9 +55,8 @@ func TestAccountRunsDry(t *testing.T) {
 	t.Logf("%d calls cut, %d refused, %v talked, %v billed of %v, funds seen %d times", cut, refused, talked, billed, funds, polls)
 }
 
-// watchFunds polls an account on every node until ctx ends, and fails the test
-// when money was spent that is not there. The returned function waits for the
-// end and says how often it looked.
+// watchFunds polls an account on every node until ctx ends, and fails the test if the account is overdrawn. The
+// returned function waits for the end and returns the number of polls.
 func (l *lab) watchFunds(ctx context.Context, account string) (wait func() int) {
 	var group sync.WaitGroup
 	counts := make([]int, len(l.nodes))

@@ -11,15 +11,15 @@ import (
 	"tandem/node/client"
 )
 
-// Gateways of the peers' test, by what their carriers do. All fall back to the
-// carrier that takes every number. sipp takes media ports at the same distance.
+// The ports of this test's gateways, named after the behaviour of their carriers. All gateways fail over to the carrier
+// that accepts every number. The ports are four apart, because SIPp's media ports follow the same spacing.
 const (
 	tcpPort     = vendorPort + 4*(1+iota) // answers over TCP
 	heldPort                              // is put on hold
 	ringPort                              // rings until it is cancelled
 	brokenPort                            // 503
 	busyPort                              // 486
-	silencePort                           // never says a word
+	silencePort                           // never responds
 )
 
 func peerGateways() string {
@@ -29,7 +29,7 @@ func peerGateways() string {
 		port       int
 		more       string
 	}{
-		{"tcp", "441", tcpPort, `via = "tcp"`},
+		{"tcp", "441", tcpPort, `transport = "tcp"`},
 		{"held", "442", heldPort, ""},
 		{"rings", "443", ringPort, ""},
 		{"broken", "444", brokenPort, ""},
@@ -42,7 +42,7 @@ func peerGateways() string {
 	return text
 }
 
-// What peers do beside answering and hanging up, and over which transport.
+// TestPeers covers calls over TCP, and carriers that are put on hold, keep ringing, reject calls or never respond.
 func TestPeers(t *testing.T) {
 	l := newLab(t, "1000", "\n"+peerGateways())
 	l.vendor("vendor")
@@ -87,7 +87,7 @@ func TestPeers(t *testing.T) {
 	l.balanced(l.settled(10 * time.Second))
 }
 
-// firstAnswer is how long a carrier may take to its first provisional response.
+// firstAnswer is the timeout for a carrier's first provisional response.
 const firstAnswer = 4 * time.Second
 
 // place makes one call through each node, and checks that the CDRs name the
@@ -121,7 +121,7 @@ func gateways(attempts []client.Attempt) string {
 	return fmt.Sprint(names)
 }
 
-// works is place for calls that are answered and end well.
+// works is like place, for calls that are answered and end normally.
 func (l *lab) works(t *testing.T, c traffic, tried ...string) map[string]*phone {
 	t.Helper()
 	phones := l.place(t, c, tried)
@@ -133,7 +133,7 @@ func (l *lab) works(t *testing.T, c traffic, tried ...string) map[string]*phone 
 	return phones
 }
 
-// fails is place for calls that end with a status.
+// fails is like place, for calls that are rejected with a status.
 func (l *lab) fails(t *testing.T, c traffic, status int, tried ...string) {
 	t.Helper()
 	for id, p := range l.place(t, c, tried) {

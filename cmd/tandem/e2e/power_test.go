@@ -13,9 +13,8 @@ import (
 	"tandem/node/client"
 )
 
-// All nodes lose power under load. Whatever was acknowledged is there after they
-// have come back; the calls that are gone cost what they talked as far as
-// anybody knows, and their money is free again.
+// All nodes lose power under load. Everything that was acknowledged must still exist after the restart. The interrupted
+// calls are charged for their known talk time, and their reservations are released.
 func TestPowerCut(t *testing.T) {
 	l := newLab(t, "1000", "")
 	vendor := l.vendor("vendor")
@@ -79,14 +78,14 @@ func TestPowerCut(t *testing.T) {
 		done, estimated, len(acknowledged), released.Round(time.Second))
 }
 
-// estimated checks the CDR of a call that was up when the power went: charged to
-// its last proof of life, which is not later than the cut.
+// estimated checks the CDR of a call that was live during the power cut. The call must be charged up to its last sign
+// of activity, which cannot be later than the power cut.
 func (l *lab) estimated(c *client.CDR, cut time.Time) {
 	l.t.Helper()
 	talked := c.Answered.Add(c.Duration.Duration())
 	switch {
 	case !c.Estimated:
-		// Its BYE was committed and its 200 was not sent: a call like others.
+		// The BYE was committed but its 200 was not sent, so the call has ended normally.
 		if c.Reason != "normal" {
 			l.t.Errorf("CDR %d is not estimated: %+v", c.Seq, *c)
 		}
@@ -97,19 +96,18 @@ func (l *lab) estimated(c *client.CDR, cut time.Time) {
 	}
 }
 
-// proofEvery is how often a node proves its calls alive (RULES.md, rule 12: 5 s), twice,
-// and room for a busy machine.
+// proofEvery is the maximum age of a call's last sign of activity. It adds up the interval at which a node confirms its
+// calls (RULES.md, rule 12), the time to detect silence, and a margin for a busy machine.
 const proofEvery = 11 * time.Second
 
-// payment is one that the test wants made.
+// payment is a payment that the test requests.
 type payment struct {
 	key    string
 	amount billing.Amount
 }
 
-// payAlong pays small amounts, each under its own key, until ctx ends. The
-// returned function gives those that were acknowledged; then each of them is
-// asked for again.
+// payAlong makes small payments, each with its own idempotency key, until ctx ends. The returned function gives the
+// payments that were acknowledged, so that the test can retry each of them.
 func (l *lab) payAlong(ctx context.Context) func() []payment {
 	var group sync.WaitGroup
 	var mu sync.Mutex
@@ -134,8 +132,7 @@ func (l *lab) payAlong(ctx context.Context) func() []payment {
 	}
 }
 
-// paid asks for each payment again, which must not pay twice, and finds it in
-// the ledger once.
+// paid retries each payment, and checks that it appears in the ledger exactly once.
 func (l *lab) paid(payments []payment) {
 	l.t.Helper()
 	for _, p := range payments {

@@ -22,10 +22,10 @@ type process struct {
 	cmd  *exec.Cmd
 	log  string        // file with standard output and error
 	over chan struct{} // closed when it has ended
-	err  error         // of Wait; read after over
+	err  error         // result of Wait; valid once over is closed
 }
 
-// shownTail is how much of a program's output stands in a failed test.
+// shownTail is how much of a program's output a failed test prints.
 const shownTail = 4096
 
 // start runs a program in dir.
@@ -34,7 +34,7 @@ func start(t *testing.T, dir, name, program string, args ...string) *process {
 	return launch(t, dir, name, exec.Command(program, args...))
 }
 
-// launch is start for a command that needs more than arguments.
+// launch is like start, but takes a prepared command.
 func launch(t *testing.T, dir, name string, cmd *exec.Cmd) *process {
 	t.Helper()
 	p := &process{t: t, name: name, cmd: cmd, log: filepath.Join(dir, name+".log"), over: make(chan struct{})}
@@ -60,7 +60,7 @@ func launch(t *testing.T, dir, name string, cmd *exec.Cmd) *process {
 	return p
 }
 
-// kill ends the process without notice, and returns when it has ended.
+// kill sends SIGKILL, and returns when the process has exited.
 func (p *process) kill() { p.signal(syscall.SIGKILL, 10*time.Second) }
 
 // signal sends a signal and waits for the end.
@@ -103,8 +103,8 @@ func tail(path string) string {
 	return string(b[max(0, len(b)-shownTail):])
 }
 
-// within polls until what holds, and fails the test after limit. The last
-// answer says what is missing.
+// within polls a condition until it holds, and fails the test after limit. The failure message includes the text from
+// the last poll.
 func within(t *testing.T, limit time.Duration, what string, holds func() (bool, string)) {
 	t.Helper()
 	var missing string
@@ -119,7 +119,7 @@ func within(t *testing.T, limit time.Duration, what string, holds func() (bool, 
 
 const pollEvery = 50 * time.Millisecond
 
-// command runs the product's command line to its end.
+// command runs a tandem command and waits for it to exit.
 func (l *lab) command(args ...string) (stdout, stderr string, code int) {
 	l.t.Helper()
 	cmd := exec.CommandContext(l.t.Context(), l.binary, args...)
@@ -135,7 +135,7 @@ func (l *lab) command(args ...string) (stdout, stderr string, code int) {
 	return out.String(), errs.String(), cmd.ProcessState.ExitCode()
 }
 
-// must is command for what has to work.
+// must is like command, but fails the test if the command fails.
 func (l *lab) must(args ...string) string {
 	l.t.Helper()
 	out, errs, code := l.command(args...)

@@ -19,13 +19,12 @@ import (
 	"tandem/node/client"
 )
 
-// back is when new calls and the calls of a silent node are both back at the latest.
+// back is the time within which the cluster must accept new calls again and take over the calls of a silent node.
 const back = 3 * time.Second
 
-// Nodes fall silent without having died: they are stopped, cut off or hear only some
-// of the others. No call is lost, nobody is charged wrongly, new calls are soon taken
-// again, and who wakes says nothing that is outdated. With two full nodes and a
-// witness the same holds as with three.
+// Nodes stop responding without dying: they are frozen, isolated, or reach only some of the other nodes. No call may be
+// lost or charged wrongly, new calls must soon be accepted again, and a node that returns must not serve outdated data.
+// The same holds for two full nodes and a witness.
 func TestSilentNodes(t *testing.T) {
 	cuts := []string{
 		"partition n1|n2,n3", "partition n2|n1,n3", "partition n3|n1,n2",
@@ -60,7 +59,7 @@ func TestSurviveWithWitness(t *testing.T) {
 	s.finish()
 }
 
-// silence lets one fault happen under short calls, and asks the nodes at its end.
+// silence injects one fault while short calls are placed, and queries the nodes when the fault ends.
 func (s *held) silence(text string) {
 	s.t.Helper()
 	s.quiet()
@@ -100,7 +99,7 @@ func (s *held) silence(text string) {
 	outcomes := end()
 	var slowest time.Duration
 	for _, o := range outcomes {
-		struck := o.Finished.After(begun) && o.Start.Before(begun.Add(back)) // also one that was just being set up
+		struck := o.Finished.After(begun) && o.Start.Before(begun.Add(back)) // includes calls that were still being set up
 		healing := o.Start.After(over) && o.Start.Before(over.Add(back))
 		failed := !o.Answered() && !struck && !healing
 		if failed || o.Cut || o.ByeLost {
@@ -124,7 +123,7 @@ func (s *held) silence(text string) {
 // incarnations are the incarnations of all nodes.
 func (s *held) incarnations() map[string]uint64 {
 	s.t.Helper()
-	members, err := s.api.Members(s.t.Context())
+	members, err := s.api.Cluster().Members(s.t.Context())
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -135,8 +134,8 @@ func (s *held) incarnations() map[string]uint64 {
 	return all
 }
 
-// pay makes payments of 1 to an account without calls until the function that it
-// returns is called, which says how many were acknowledged.
+// pay makes payments of 1 to an account without calls. The returned function stops the payments and returns how many
+// were acknowledged.
 func (s *held) pay() func() int {
 	ctx, cancel := context.WithCancel(s.t.Context())
 	paid := 0
@@ -157,7 +156,7 @@ func (s *held) pay() func() int {
 	}
 }
 
-// reads asks every node: none may answer with less than what was acknowledged.
+// reads asks every node for the balance. No node may report less than the acknowledged payments.
 func (s *held) reads(paid billing.Amount) {
 	s.t.Helper()
 	for i := range s.c.Nodes() {
@@ -170,9 +169,8 @@ func (s *held) reads(paid billing.Amount) {
 	}
 }
 
-// Two nodes of five are lost, then a third: who is left takes no new calls and says
-// so at once, its calls talk on with the money that is reserved for them, and nothing is
-// granted. When one comes back, everything goes on.
+// Two of five nodes are lost, and then a third. The remaining nodes reject new calls at once and grant no quotas, while
+// their calls continue on the money already reserved. When one node returns, service resumes.
 func TestQuorumLost(t *testing.T) {
 	s := newHeld(t, holding{voice: length(20, 100), cps: 20, nodes: 5})
 	alive := func(target netip.AddrPort) bool {
@@ -257,10 +255,10 @@ func TestQuorumLost(t *testing.T) {
 	s.finish()
 }
 
-// held is what one replica says is held for calls.
+// held returns the money that is reserved for calls, according to one replica.
 func (s *held) held(node int) string {
 	s.t.Helper()
-	sums, err := s.c.Replica(node).LedgerSums(s.t.Context())
+	sums, err := s.c.Replica(node).Cluster().LedgerSums(s.t.Context())
 	if err != nil {
 		s.t.Fatal(err)
 	}

@@ -17,12 +17,13 @@ import (
 	"time"
 
 	"tandem/billing"
+	"tandem/cmd/tandem/cli"
 	"tandem/cmd/tandem/lab/load"
 	"tandem/node/client"
-	"tandem/node/office/deck"
+	"tandem/node/office/tabular"
 )
 
-// steadyCalls makes 50 calls a second through all nodes, until finish returns them.
+// steadyCalls makes 50 calls per second through all nodes. Calling finish stops them and returns their outcomes.
 func (l *lab) steadyCalls(ring time.Duration) (finish func() []load.Outcome) {
 	var mu sync.Mutex // guards calls
 	var calls []load.Outcome
@@ -48,21 +49,22 @@ func (l *lab) steadyCalls(ring time.Duration) (finish func() []load.Outcome) {
 	}
 	ctx, stop := context.WithCancel(l.t.Context())
 	var calling, answering sync.WaitGroup
-	answering.Go(func() { _ = carrier.Run(l.t.Context()) }) // what goes wrong shows in the calls
+	answering.Go(func() { _ = carrier.Run(l.t.Context()) }) // a failure shows as failed calls
 	calling.Go(func() { _, _ = callers.Run(ctx) })
 	l.t.Cleanup(answering.Wait)
 	l.t.Cleanup(calling.Wait)
 	return func() []load.Outcome {
 		last := time.Now()
-		time.Sleep(ring + cfg.Talk) // calls of this time may be cut short, and do not count
+		time.Sleep(ring + cfg.Talk) // calls that start now may be cut short, and are not counted
 		stop()
 		calling.Wait()
 		return slices.DeleteFunc(calls, func(o load.Outcome) bool { return o.Start.After(last) })
 	}
 }
 
-// A deck and a vendor's single price come into force a second after the leader is killed. Every
-// call is charged by the prices at its answer, and the carrier's bill by them is not disputed.
+// A rate deck and a single price of a carrier take effect one second after the leader is killed. Every call must be
+// charged at the prices in effect when it was answered. A carrier's bill at those prices must reconcile without
+// differences.
 func TestPricesChangeDuringCalls(t *testing.T) {
 	l, half := newLab(t, "1000", ""), length(4*time.Second, 51*time.Second)
 	change := time.Now().Add(half).Truncate(time.Second)
@@ -93,7 +95,7 @@ func TestPricesChangeDuringCalls(t *testing.T) {
 		}
 		bill = fmt.Appendf(bill, "%s;%s;%s;%s\n", c.SIPCallIDB, call.Start.Add(call.Setup).UTC().Format(time.RFC3339), millis(c.Duration), cost(buy))
 	}
-	found := l.must("reconcile", "carrier", l.file("bill.csv", "%s", bill), "--cost-tolerance=0", "-o", "csv")
+	found := l.must("cdr", "reconcile", "carrier", l.file("bill.csv", "%s", bill), "--cost-tolerance=0", "-o", "csv")
 	if across == 0 || !strings.Contains(found, fmt.Sprintf("matched,%d,", len(calls))) {
 		t.Errorf("want all calls matched, and some that rang across the change:\n%s", found)
 	}
@@ -107,9 +109,9 @@ func largeDeck(t *testing.T, codes, variant int, write func(io.Writer, iter.Seq[
 	err := write(&file, func(yield func([]any) bool) {
 		more := yield([]any{"Dial Code", "Destination", "Rate", "Interval"})
 		for i := 0; more && i < codes; i++ {
-			area := i / 200 * 7919 % (codes / 200) // carriers sort by name, not by code
+			area := i / 200 * 7919 % (codes / 200) // carriers sort by destination name, not by prefix
 			code := fmt.Sprint(49_000_000 + 1000*area + i%200*5)
-			more = yield([]any{code, fmt.Sprint("Area ", area), deck.Number(fmt.Sprintf("0.%d", 1000+(i*37+variant)%8999)), "60/1"})
+			more = yield([]any{code, fmt.Sprint("Area ", area), tabular.Number(fmt.Sprintf("0.%d", 1000+(i*37+variant)%8999)), "60/1"})
 		}
 	})
 	if err != nil {
@@ -118,12 +120,12 @@ func largeDeck(t *testing.T, codes, variant int, write func(io.Writer, iter.Seq[
 	return file.Bytes()
 }
 
-// Two large decks are imported into the table that prices the calls. At full length, which needs
-// the machine for itself, each takes 20 s at most and does not double any node's set-up p99. Imports
-// alternate with quiet times for some rounds, so that a machine whose speed drifts slows both alike.
+// Two large decks are imported into the table that prices the calls. In the full-length run, which needs an otherwise
+// idle machine, each import must take at most 20 s and must not double any node's p99 setup time. Imports alternate
+// with idle periods for several rounds, so that a change in the machine's speed affects both equally.
 func TestLargeDecks(t *testing.T) {
 	l, codes := newLab(t, "10000", ""), length(60_000, 1_000_000)
-	files := []string{l.file("deck.xlsx", "%s", largeDeck(t, codes, 0, deck.WriteXLSX)), l.file("deck.csv", "%s", largeDeck(t, codes, 1, deck.WriteCSV))}
+	files := []string{l.file("deck.xlsx", "%s", largeDeck(t, codes, 0, tabular.WriteXLSX)), l.file("deck.csv", "%s", largeDeck(t, codes, 1, tabular.WriteCSV))}
 	finish := l.steadyCalls(0)
 	time.Sleep(length(0, 2*time.Second))
 	var quiet []timeSpan
@@ -132,7 +134,7 @@ func TestLargeDecks(t *testing.T) {
 		rested := time.Now()
 		time.Sleep(length(time.Second/2, 12*time.Second))
 		begun := time.Now()
-		if out := l.must("rate", "import", "sell", file, "--mode=update"); !strings.Contains(out, fmt.Sprint(codes+4, " rates")) {
+		if out := l.must("rate", "import", "sell", file, "--mode=update"); !strings.Contains(out, cli.Count(codes+4, "rate")) {
 			t.Error(out)
 		}
 		took := time.Since(begun)
@@ -157,7 +159,7 @@ func TestLargeDecks(t *testing.T) {
 
 type timeSpan struct{ from, to time.Time }
 
-// setupP99 is of the calls to a node that began within some spans.
+// setupP99 returns the 99th percentile of the setup time of the calls to a node that started within the given periods.
 func setupP99(t *testing.T, calls []load.Outcome, m *member, spans []timeSpan) time.Duration {
 	times := []time.Duration{0}
 	for _, c := range calls {

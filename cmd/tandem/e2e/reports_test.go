@@ -25,9 +25,9 @@ import (
 	"tandem/node/notify/mail/mailtest"
 )
 
-// TestReports gives one node a week of business, which the others fetch from it. A script
-// that shares no code with the switch then recounts every report of every node from CDRs and
-// transfers, and reads the statements' PDFs. TANDEM_E2E_PICTURES keeps those.
+// TestReports gives one node a week of CDRs and transfers, which the other nodes fetch from it. An independent script
+// then recomputes every report of every node from these rows, and reads the PDFs of the statements. Set
+// TANDEM_E2E_PICTURES to keep the PDFs.
 func TestReports(t *testing.T) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -48,9 +48,9 @@ func TestReports(t *testing.T) {
 		l.start(m)
 	}
 	l.ready()
-	l.must("letterhead", "create", "default", "--name", "Example Telecom Ltd", "--address", "1 Wire Street; London E1 6AN; United Kingdom",
+	l.must("report", "letterhead", "create", "default", "--name", "Example Telecom Ltd", "--address", "1 Wire Street; London E1 6AN; United Kingdom",
 		"--footer", "Example Telecom Ltd · VAT GB 123 4567 89 · IBAN GB33 BUKB 2020 1555 5555 55")
-	l.must("letterhead", "logo", "default", l.file("logo.png", "%s", logo(t)))
+	l.must("report", "letterhead", "logo", "default", l.file("logo.png", "%s", logo(t)))
 	l.counted()
 	l.mailedOnce(listener.(*net.TCPListener))
 	l.must("report", "rebuild", "--addr", l.nodes[1].http())
@@ -68,7 +68,7 @@ func TestReports(t *testing.T) {
 	l.readReportsInConsole()
 }
 
-// counted waits until each node can state all balances.
+// counted waits until each node can report all balances.
 func (l *lab) counted() {
 	for _, m := range l.nodes {
 		within(l.t, length(time.Minute, 10*time.Minute), m.name+" has counted all records", func() (bool, string) {
@@ -91,8 +91,8 @@ func (r *resumedListener) Accept() (conn net.Conn, _ error) {
 	return r.Listener.Accept()
 }
 
-// mailedOnce moves the leadership while the leader waits for the mail server with the first
-// of the last days' statements.
+// mailedOnce transfers the leadership while the leader is waiting for the mail server to accept the first daily
+// statement.
 func (l *lab) mailedOnce(listener *net.TCPListener) {
 	const recipients = 9 // all but the reseller's customer
 	err := listener.SetDeadline(time.Now().Add(time.Minute))
@@ -101,7 +101,7 @@ func (l *lab) mailedOnce(listener *net.TCPListener) {
 		l.t.Fatal(err)
 	}
 	within(l.t, time.Minute, "another node leads", func() (bool, string) {
-		_, why, code := l.command("raft", "transfer") // refused until the others vote
+		_, why, code := l.command("cluster", "raft", "transfer") // rejected until the other nodes are voters
 		return code == 0, why
 	})
 	got, post := map[string]bool{}, mailtest.Serve(&resumedListener{listener, first}, mailtest.Config{})

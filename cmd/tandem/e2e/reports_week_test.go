@@ -25,15 +25,15 @@ import (
 	"tandem/fsm/rates"
 )
 
-// week plays made-up business into a state machine: resellers, commission, taxes, packages,
-// three currencies, hunting, fraud and late BYEs. It has two days more, to be compared with.
+// week applies simulated traffic to a state machine. It covers resellers, commission, taxes, packages, three
+// currencies, route failover, fraud and late BYEs. It includes two extra days, for comparisons between periods.
 type week struct {
 	t       *testing.T
 	apply   func(fsm.Entry) (fsm.Applied, error)
 	random  *rand.Rand
 	now     core.Time
 	second  int
-	pending map[int][]core.Command // by their second
+	pending map[int][]core.Command // by the second in which they are due
 	calls   uint64
 }
 
@@ -153,7 +153,7 @@ func (w *week) call() {
 		end.MediaA = calls.MediaStats{Packets: 5000, Lost: uint64(n(200)), Jitter: time.Duration(n(40)) * time.Millisecond}
 		end.MediaB = calls.MediaStats{Packets: uint64(n(9) * 600), Lost: uint64(n(20))}
 		last += 1 + n(320)
-		for late := 1; late <= 2 && n(10) == 0; late++ { // a BYE that was earlier arrives later
+		for late := 1; late <= 2 && n(10) == 0; late++ { // an earlier BYE is reported late
 			w.after(last+20*late, time.Duration(28*late)*time.Second, end)
 		}
 	}

@@ -23,8 +23,8 @@ import (
 	"tandem/node/client"
 )
 
-// A live cluster is rolled from the previous program to this one and
-// back, under traffic: no call is lost, none fails, and the states stay the same.
+// A cluster under traffic gets a rolling upgrade from the previous version to this version, and back. No call may be
+// lost or fail, and the nodes' states must stay equal.
 func TestRoll(t *testing.T) {
 	old, fresh := previous(t), build(t, "../../..", "next")
 	s := newHeld(t, holding{exe: old, voice: length(40, 200), cps: 20})
@@ -46,7 +46,7 @@ func TestRoll(t *testing.T) {
 func TestRollingRestart(t *testing.T) {
 	s := newHeld(t, holding{voice: length(40, 200), cps: 20})
 	churn := s.churn(length(5.0, 20.0))
-	var moves, others []time.Duration // p99 of what calls heard in each move; all that the others heard meanwhile
+	var moves, others []time.Duration // audio gaps: the p99 of the calls in each move, and all gaps of the other calls
 	for i := range s.c.Nodes() {
 		s.quiet()
 		s.gaps()
@@ -77,10 +77,10 @@ func TestRollingRestart(t *testing.T) {
 		}
 	}
 	const goal = 40 * time.Millisecond // two packets
-	// The short form shares its processors: one move may meet a pause of just that node.
+	// The short run shares the CPU with other tests, so one move may coincide with a pause of the node involved.
 	slices.Sort(moves)
 	moved := moves[len(moves)-length(2, 1)]
-	_, stayed, longest := percentiles(others) // the machine's fault
+	_, stayed, longest := percentiles(others) // these gaps are caused by the machine's load
 	t.Logf("calls that did not move were silent for p99 %v, at most %v", round(stayed), round(longest))
 	if moved > stayed+goal {
 		t.Errorf("p99 of the gaps of planned moves is %v, of calls that did not move %v", round(moved), round(stayed))
@@ -145,8 +145,7 @@ func (s *held) fill() (intact func()) {
 	}
 }
 
-// churn places short calls until the function that it returns is called, which
-// checks that none has failed.
+// churn places short calls. The returned function stops them and checks that none has failed.
 func (s *held) churn(cps float64) func() {
 	s.t.Helper()
 	end := s.short(cps, nil)
@@ -158,8 +157,8 @@ func (s *held) churn(cps float64) func() {
 	}
 }
 
-// short places short calls, not to targets that skip names, until the function that
-// it returns is called, which says what became of them.
+// short places short calls to all targets except the ones that skip excludes. The returned function stops the calls and
+// returns their outcomes.
 func (s *held) short(cps float64, skip func(netip.AddrPort) bool) func() []load.Outcome {
 	s.t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
@@ -193,7 +192,7 @@ func previous(t *testing.T) string {
 	return build(t, dir, "previous")
 }
 
-// build links the program of a source tree with a version of its own.
+// build builds the program from a source tree, with its own version number.
 func build(t *testing.T, dir, version string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "tandem-"+version)

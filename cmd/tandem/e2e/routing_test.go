@@ -23,11 +23,11 @@ import (
 // routingDesk has a second carrier, "mobile", for numbers that begin with 4917.
 type routingDesk struct {
 	*desk
-	refusal atomic.Int32 // what that carrier answers; 0: it connects
+	refusal atomic.Int32 // status with which that carrier rejects calls; 0: it answers them
 }
 
-// Ported numbers, a carrier that turns bad and toll fraud, on real processes and in the console.
-// With TANDEM_E2E_FULL=1 the table has ten million rows, and routing has its default times.
+// This test covers ported numbers, a carrier whose quality drops, and toll fraud, with real processes and in the
+// console. With TANDEM_E2E_FULL=1, the number table has ten million rows and routing uses its default timing.
 func TestRouting(t *testing.T) {
 	d := &routingDesk{desk: newDesk(t, "10000")}
 	carrier, err := load.NewCarrier(load.CarrierConfig{
@@ -37,7 +37,7 @@ func TestRouting(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	d.peers.Go(func() { _ = carrier.Run(t.Context()) }) // calls that it does not answer fail the test
+	d.peers.Go(func() { _ = carrier.Run(t.Context()) }) // a failure shows as unanswered calls
 	d.tandem("gateway create mobile --role routing --account carrier --prefixes 4917 --addrs " + otherVendor)
 	d.portsByTable()
 	d.portsByServer()
@@ -60,7 +60,7 @@ func (d *routingDesk) call(prefix string) load.Outcome {
 	return <-ended
 }
 
-// routes checks the record of a call.
+// routes checks the CDR of a call.
 func (d *routingDesk) routes(prefix, routing, egress string) {
 	d.t.Helper()
 	d.call(prefix)
@@ -92,15 +92,15 @@ func (d *routingDesk) portsByTable() {
 		file = fmt.Appendf(file, "49%010d,4917%07d\n", (1_510_000_000+i*2_654_435_761)%10_000_000_000, i%30_000*331)
 	}
 	d.lab.file("ported.csv", "%s", file)
-	d.tandem("number-table create ported")
-	d.tandem("lookup create ported --table ported --prefixes 4915")
+	d.tandem("number table create ported")
+	d.tandem("number lookup create ported --table ported --prefixes 4915")
 	stop, begun := d.steady("4930"), time.Now()
 	var importing sync.WaitGroup
 	importing.Go(func() {
-		out, errs, _ := d.lab.command("number-table", "import", "ported", "ported.csv") // the table says how it went
+		out, errs, _ := d.lab.command("number", "table", "import", "ported", "ported.csv") // the result is checked in the table
 		d.t.Logf("%s%safter %s", out, errs, time.Since(begun))
 	})
-	if full() { // the command goes on at the next node
+	if full() { // the command continues at the next node
 		within(d.lab.t, time.Minute, "the import is under way", func() (bool, string) {
 			table, _, err := d.lab.api.NumberTable(d.t.Context(), "ported")
 			return table.Staged.Rows > 1_000_000, fmt.Sprint(err)
@@ -130,7 +130,7 @@ func (d *routingDesk) portsByServer() {
 		fmt.Fprint(w, answer)
 	}))
 	defer server.Close()
-	d.tandem("lookup create lrn --prefixes 4916 --required --timeout 2s --password sesame --url " + server.URL + "/{callee}")
+	d.tandem("number lookup create lrn --prefixes 4916 --required --timeout 2s --password sesame --url " + server.URL + "/{callee}")
 	if out := d.tandem("route simulate 4916100000 --account acme"); !strings.Contains(out, "lrn: ported to 491799") {
 		d.t.Error(out)
 	}
@@ -157,7 +157,7 @@ func (d *routingDesk) demotes() {
 	}
 }
 
-// stopsFraud has a stolen trunk call satellite numbers beside another customer's traffic.
+// stopsFraud makes a stolen trunk call satellite numbers while another customer places normal calls.
 func (d *routingDesk) stopsFraud() {
 	d.tandem("rate set sell 8816 0.50")
 	d.tandem("account create victim --currency USD --rate-table sell --credit 10000")
@@ -186,12 +186,12 @@ func (d *routingDesk) stopsFraud() {
 func (d *routingDesk) showsNumbers() {
 	closeDrawer := func() { d.until("the drawer is closed", `top.close?.(); return !document.querySelector("dialog")`) }
 	d.click("Fraud")
-	d.sees("victim", "more than 10 calls at once")
-	d.click("Rules", "high-risk", "Try it on the last day")
-	d.sees("It watches")
+	d.sees("victim", "more than 10 concurrent calls")
+	d.click("Rules", "high-risk", "Test on calls of the last day")
+	d.sees("The rule applies to")
 	d.picture("fraud rule")
 	closeDrawer()
-	d.click("Routing gateways", "mobile", "Ping", "Send OPTIONS")
+	d.click("Routing gateways", "mobile", "Ping", "Check the connection")
 	d.until("the carrier has answered", `return !!find("td", "200")`)
 	d.picture("ping")
 	closeDrawer()

@@ -17,7 +17,7 @@ import (
 
 const movingAddresses = "n1=10.0.0.21,n2=10.0.0.22,n3=10.0.0.23"
 
-// busy begins 20 calls a second with voice.
+// busy starts 20 calls per second with voice.
 func (s *installed) busy() *voices {
 	return s.call(voicePlan{
 		customer: s.host("customer", "10.0.0.41"), from: netip.MustParseAddrPort("10.0.0.41:5060"), seenAs: "10.0.0.41",
@@ -25,19 +25,19 @@ func (s *installed) busy() *voices {
 	})
 }
 
-// TestFloods: 50 sources flood SIP, HTTP, the cluster port and gossip at once, while the
-// leader is killed and started again. It is back soon, no call fails, operators get in, and
-// the logs stay short.
+// TestFloods floods SIP, HTTP, the cluster port and gossip from 50 sources at once, while the leader is killed and
+// restarted. The node must be back soon, no call may fail, operators must still reach the API, and the logs must stay
+// short.
 //
-// Silent connections are closed after 5 s, so it takes 820 a second to fill the API at its usual
-// size, which a small machine may not reach. In the short form the nodes have few descriptors,
-// a quarter of which is the size of the API, and fewer datagrams are sent.
+// Idle connections are closed after 5 s, so filling the API's usual connection limit takes 820 connections per second,
+// which a small machine may not reach. The short run therefore gives the nodes few file descriptors, of which the API
+// may use a quarter. It also sends fewer datagrams.
 func TestFloods(t *testing.T) {
 	e := newEthernet(t)
 	e.files = length(4096, 0)
 	s, a := e.install("--service", movingAddresses), e.attacker()
 	calls := s.busy()
-	s.tandem("phone", "create", "2001", "--account", "acme", "--password", "long-enough-1") // now anybody is heard
+	s.tandem("phone", "create", "2001", "--account", "acme", "--password", "long-enough-1") // with a phone, the nodes accept messages from unknown sources
 	status, _, err := s.api.Status(t.Context())
 	succeeds(t, err)
 	leader := int(status.Leader[1] - '1')
@@ -67,7 +67,7 @@ func TestFloods(t *testing.T) {
 	}
 }
 
-// flood attacks all ports of all nodes, and fills the API of one, until stop is called.
+// flood attacks all ports of all nodes, and uses up the API connections of one node, until stop is called.
 func (s *installed) flood(a *attacker, filled int) (stop func()) {
 	var sources []netip.Addr
 	for i := range byte(50) {
@@ -108,13 +108,13 @@ func (s *installed) flood(a *attacker, filled int) (stop func()) {
 	}
 }
 
-// TestRotationShutsThievesOut: CA, certificates and keys are replaced twice, over TLS and
-// under calls. No call is lost, and what was stolen before is good for nothing afterwards.
+// TestRotationShutsThievesOut replaces the CA, the certificates and the keys twice, over TLS and during calls. No call
+// may be lost, and secrets that were stolen earlier must no longer work.
 func TestRotationShutsThievesOut(t *testing.T) {
 	e := newEthernet(t)
 	s, a := e.install("--service", movingAddresses), e.attacker()
 	calls := s.busy()
-	s.tandem("backup", "create", "before")
+	s.tandem("cluster", "backup", "create", "before")
 	for range 2 {
 		disk := s.steal(2)
 		open := a.pose(t, disk, s.hosts[0])
@@ -140,12 +140,12 @@ func TestRotationShutsThievesOut(t *testing.T) {
 	if err != nil || len(retired) != 2 {
 		t.Fatalf("retired keys: %v, %v", retired, err)
 	}
-	s.tandem("backup", "verify", "before", "--key", retired[0])
+	s.tandem("cluster", "backup", "verify", "before", "--key", retired[0])
 	for _, name := range []string{"cluster.key", "names.key", "node.key"} {
 		file := filepath.Join(s.dir, "n1", "pki", name)
 		info, err := os.Stat(file)
 		succeeds(t, err)
-		if _, err := s.run("backup", "verify", "before", "--key", file); err == nil || info.Mode().Perm() != 0o600 {
+		if _, err := s.run("cluster", "backup", "verify", "before", "--key", file); err == nil || info.Mode().Perm() != 0o600 {
 			t.Errorf("%s has mode %v, and opens the old backup: %t", name, info.Mode(), err == nil)
 		}
 	}

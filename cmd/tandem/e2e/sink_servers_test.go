@@ -24,13 +24,13 @@ const (
 	sinkPassword = "open-sesame"
 )
 
-// sinkServer is a real server that takes CDRs.
+// sinkServer is a real server that receives CDRs.
 type sinkServer struct {
 	kind, url, user string
 	command         []string
-	ready           string                           // what its log says when it takes requests
-	sql             func(string) (string, error)     // rows with tabs; nil: it is no database
-	ids             func() (ids []string, err error) // of the CDRs that it has
+	ready           string                           // text in its log that shows that it is ready
+	sql             func(string) (string, error)     // runs a query and returns tab-separated rows; nil if it is not a database
+	ids             func() (ids []string, err error) // returns the IDs of the CDRs that it has received
 
 	t    *testing.T
 	dir  string
@@ -49,8 +49,8 @@ func sinkServers(t *testing.T) (out []*sinkServer) {
 	return out
 }
 
-// contained runs a program as nobody, since servers refuse root, and as the first process of a
-// namespace, so that all its children die with it as in a crash of the machine.
+// contained runs a program as the user nobody, because the servers refuse to run as root. The program is the first
+// process of a PID namespace, so all its children die with it, as in a crash of the machine.
 func contained(command ...string) *exec.Cmd {
 	const nobody = 65534
 	cmd := exec.Command(command[0], command[1:]...)
@@ -91,7 +91,7 @@ func (s *sinkServer) column(query string) func() ([]string, error) {
 }
 
 func (s *sinkServer) postgres() {
-	bin := "" // Debian keeps the programs off the path
+	bin := "" // on Debian, the programs are not in PATH
 	if found, _ := filepath.Glob("/usr/lib/postgresql/*/bin/initdb"); len(found) > 0 {
 		bin = strings.TrimSuffix(found[0], "initdb")
 	}
@@ -101,7 +101,8 @@ func (s *sinkServer) postgres() {
 		s.t.Fatalf("initdb: %v\n%s", err, out)
 	}
 	s.kind, s.user, s.url, s.ready = "postgres", "tandem", "postgres://"+sinkIP+":15432/postgres", "ready to accept"
-	// Without synchronous commits the server forgets its last seconds, unless the sink insists.
+	// With synchronous commits off, a crash loses the last seconds of data, unless the sink turns them on for its own
+	// transactions.
 	s.command = []string{bin + "postgres", "-D", data, "-h", sinkIP, "-p", "15432", "-k", "", "-F",
 		"--synchronous_commit=off", "--wal_writer_delay=10s", "--dynamic_shared_memory_type=mmap"}
 	s.sql = func(query string) (string, error) {
@@ -183,7 +184,7 @@ func (s *sinkServer) freeRADIUS() {
 		}
 	`)
 	s.command = []string{"freeradius", "-f", "-l", "stdout", "-d", s.dir}
-	s.ids = func() ([]string, error) { // a detail file has no key, so it keeps repetitions
+	s.ids = func() ([]string, error) { // a detail file has no unique key, so it keeps duplicates
 		text, err := os.ReadFile(filepath.Join(s.dir, "detail"))
 		return withoutRepeats(submatches(`Cisco-AVPair = "tandem-id=(\d+)"`, string(text))), err
 	}

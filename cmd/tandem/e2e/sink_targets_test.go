@@ -11,7 +11,7 @@ import (
 	"tandem/node/office/sink/target"
 )
 
-// sampleRecords are a call that is amended twice, one at a loss, and a flood from a hostile caller.
+// sampleRecords holds the CDRs of a call that is amended twice, a call at a loss, and a flood from a hostile caller.
 func sampleRecords() []target.Record {
 	at := time.Now().Add(-time.Hour)
 	first := target.Record{
@@ -30,7 +30,7 @@ func sampleRecords() []target.Record {
 	return []target.Record{first, second, third, loss, flood}
 }
 
-// sampleReports is how the one row of each shipped query ends for sampleRecords.
+// sampleReports holds, for each query that we ship, the end of the single row that it returns for sampleRecords.
 var sampleReports = []string{
 	"acme USD 2 120 6.000001 0", "telco USD 2 120 4", "Germany USD 6.000001 4 2.000001", "acme out 49 USD 1 1", "out 2 100 3600",
 	"out 1000 1000", "blocked 403 21 7", " 9 2", "acme 44 USD 1 6.000001", "out 10 1",
@@ -49,8 +49,8 @@ func (s *sinkServer) send(password, table string, records []target.Record) error
 	return to.Write(s.t.Context(), target.Batch{Records: records})
 }
 
-// Real servers take hostile texts, drop what is repeated after their crash, and give the
-// right answers to the queries that we ship.
+// Real servers must accept hostile text, drop the duplicates that are sent after they crash, and return the right
+// results for the queries that we ship.
 func TestSinkTargets(t *testing.T) {
 	records, servers := sampleRecords(), sinkServers(t)
 	check := func(err error) {
@@ -98,7 +98,7 @@ func TestSinkTargets(t *testing.T) {
 	ids, _ := postgres.column("SELECT id FROM own")()
 	eachOnce(t, "the operator's own table", ids, len(records))
 	records[0].Call = "of another cluster"
-	if err := postgres.send("w", "own", records); err == nil || !strings.Contains(err.Error(), "another call") {
+	if err := postgres.send("w", "own", records); err == nil || !strings.Contains(err.Error(), "a different call") {
 		t.Errorf("two clusters share a table: %v", err)
 	}
 }

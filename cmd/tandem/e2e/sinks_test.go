@@ -22,11 +22,11 @@ import (
 
 // hookReceiver keeps the bodies of signed messages, and refuses every fifth request.
 func hookReceiver(t *testing.T) (url string, received func() string) {
-	var mu sync.Mutex // bodies, requests
+	var mu sync.Mutex // guards bodies and requests
 	var bodies strings.Builder
 	requests := 0
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		body, _ := io.ReadAll(r.Body) // the signature of a part is wrong
+		body, _ := io.ReadAll(r.Body) // a truncated body fails the signature check
 		mu.Lock()
 		defer mu.Unlock()
 		if requests++; requests%5 == 0 || webhook.Verify(sinkPassword, r.Header, body, time.Now()) != nil {
@@ -51,25 +51,25 @@ func (l *lab) sinkCursor(id string) uint64 {
 func concatenated(pattern ...string) (text string) {
 	names, _ := filepath.Glob(filepath.Join(pattern...))
 	for _, name := range names {
-		b, _ := os.ReadFile(name) // what is missing shows in the comparison
+		b, _ := os.ReadFile(name) // a read error shows in the comparison
 		text += string(b)
 	}
 	return text
 }
 
-// The servers are killed five times and each node once, at full length under 50 calls a second.
-// Each target has each CDR once, and subscribers miss no event.
+// The servers are killed five times and each node once; the full-length run has 50 calls per second. Each target
+// receives each CDR once, and subscribers miss no event.
 func TestSinksSurvive(t *testing.T) {
 	l, servers := newLab(t, "10000", ""), sinkServers(t)
 	for _, s := range servers {
-		l.must("sink", "create", s.kind, "--type", s.kind, "--url", s.url, "--username", s.user, "--password", sinkPassword)
+		l.must("cdr", "sink", "create", s.kind, "--type", s.kind, "--url", s.url, "--username", s.user, "--password", sinkPassword)
 	}
 	cdrURL, postedCDRs := hookReceiver(t)
 	eventURL, postedEvents := hookReceiver(t)
-	l.must("sink", "create", "webhook", "--type", "webhook", "--url", cdrURL, "--password", sinkPassword)
-	l.must("sink", "create", "events", "--type", "events", "--url", eventURL, "--password", sinkPassword, "--topics", "call")
-	l.must("sink", "create", "files", "--type", "file", "--node", "n2", "--format", "jsonl")
-	follower := start(t, l.dir, "events", l.binary, "events", "--topics", "call", "--after", "1-1-0", "--token", l.token, "--addr", strings.Join(l.addrs(), ","))
+	l.must("cdr", "sink", "create", "webhook", "--type", "webhook", "--url", cdrURL, "--password", sinkPassword)
+	l.must("cdr", "sink", "create", "events", "--type", "events", "--url", eventURL, "--password", sinkPassword, "--topics", "call")
+	l.must("cdr", "sink", "create", "files", "--type", "file", "--node", "n2", "--format", "jsonl")
+	follower := start(t, l.dir, "events", l.binary, "calls", "events", "--topics", "call", "--after", "1-1-0", "--token", l.token, "--addr", strings.Join(l.addrs(), ","))
 
 	l.vendor("vendor")
 	cps, seconds := length(15, 50), length(18, 90)
@@ -84,7 +84,7 @@ func TestSinksSurvive(t *testing.T) {
 			})
 			s.proc.kill()
 		}
-		if round < len(l.nodes) { // sinks move on in the order of names, so this is the one that delivers
+		if round < len(l.nodes) { // sinks move between nodes in name order, so this node is delivering
 			l.kill(l.nodes[round], time.Second)
 		}
 		for _, s := range servers {
@@ -97,7 +97,7 @@ func TestSinksSurvive(t *testing.T) {
 		sinks := all(t, client.ObjectQuery{}, l.api.Sinks)
 		return !slices.ContainsFunc(sinks, func(k client.Sink) bool { return k.Backlog > 0 }), fmt.Sprint(sinks)
 	})
-	t.Log("\n" + l.must("sink", "list"))
+	t.Log("\n" + l.must("cdr", "sink", "list"))
 
 	fees, total := map[string]billing.Amount{}, billing.Amount(0)
 	for _, c := range cdrs {
@@ -127,7 +127,7 @@ func TestSinksSurvive(t *testing.T) {
 	})
 }
 
-// A capture server that is not ours reads both legs of calls from our HEP.
+// A third-party capture server must be able to read both legs of a call from our HEP packets.
 func TestSinkOfSIPMessages(t *testing.T) {
 	l := newLab(t, "100", "")
 	start(t, l.dir, "sngrep", "sngrep", "-F", "-N", "-q", "-L", "udp:"+sinkIP+":9060", "-O", "hep.pcap")
@@ -141,9 +141,9 @@ func TestSinkOfSIPMessages(t *testing.T) {
 	if caller, callee := captured(); caller || callee {
 		t.Fatal("sngrep sees calls without a sink")
 	}
-	l.must("sink", "create", "homer", "--type", "hep", "--url", "udp://"+sinkIP)
+	l.must("cdr", "sink", "create", "homer", "--type", "hep", "--url", "udp://"+sinkIP)
 	within(t, 30*time.Second, "sngrep has both legs", func() (bool, string) {
 		caller, callee := captured()
-		return caller && callee, l.must("sink", "list")
+		return caller && callee, l.must("cdr", "sink", "list")
 	})
 }

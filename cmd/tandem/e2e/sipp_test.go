@@ -18,40 +18,39 @@ import (
 //go:embed testdata/*.xml
 var scenarios embed.FS
 
-// sipp is one run of the SIP test tool that is not ours. Its scenarios log what
-// each call went through.
+// sipp is one run of the SIP test tool SIPp. Its scenarios log the events of each call.
 type sipp struct {
 	*process
 	l    *lab
-	born time.Time // zero of its clock
+	born time.Time // the time at which SIPp's clock was 0
 	logs string    // file with the scenario's log lines
-	errs string    // file with what sipp did not expect; missing when there was nothing
+	errs string    // file with SIPp's unexpected messages; exists only if there were any
 }
 
-// phone is what sipp knows of one call, in milliseconds of its own clock; -1:
-// has not happened.
+// phone holds the events of one call as SIPp logged them. Times are in milliseconds on SIPp's clock, and are -1 if the
+// event has not happened.
 type phone struct {
 	id      string // SIP Call-ID
 	node    int    // customers: the node that they called
 	invite  int
-	answer  int // customers: 200 received; vendors: ACK received
-	bye     int // customers: sent; vendors: received
+	answer  int // customers: 200 received; carriers: ACK received
+	bye     int // customers: BYE sent; carriers: BYE received
 	done    int // customers: 200 to the BYE received
 	cut     int // customers: BYE received
-	refused int // when a refusal came
-	status  int // of the refusal
+	refused int // when the call was rejected
+	status  int // status of the rejection
 
-	born time.Time // zero of the clock
+	born time.Time // the time at which SIPp's clock was 0
 }
 
-// at is when something happened that sipp's clock shows.
+// at converts a time on SIPp's clock to real time.
 func (p *phone) at(clock int) time.Time { return p.born.Add(time.Duration(clock) * time.Millisecond) }
 
 // setUp is how long the caller waited for the answer.
 func (p *phone) setUp() time.Duration { return time.Duration(p.answer-p.invite) * time.Millisecond }
 
-// sippArgs are those of all runs: nothing from the terminal, room for bursts on a
-// busy machine, no judgement by sipp's watchdog, OPTIONS answered.
+// sippArgs holds the arguments for every run of SIPp. They ignore the terminal, enlarge the buffers for a busy machine,
+// disable SIPp's watchdog, and answer OPTIONS automatically.
 func sippArgs() []string {
 	return []string{
 		"-nostdin", "-aa", "-buff_size", "4194304", "-timer_resol", "5", "-max_recv_loops", "2000", "-l", "5000",
@@ -60,9 +59,8 @@ func sippArgs() []string {
 	}
 }
 
-// sipp starts a run. name is unique in the lab; edits are pairs of what is
-// replaced in the scenario, where sipp takes no variables; args are the remote address and what else the
-// scenario needs.
+// sipp starts a run of SIPp. name must be unique in the lab. edits holds pairs of old and new text for the places in
+// the scenario where SIPp accepts no variables. args holds the remote address and any other arguments for the scenario.
 func (l *lab) sipp(name, scenario string, edits []string, ip string, port int, args ...string) *sipp {
 	l.t.Helper()
 	text, err := scenarios.ReadFile("testdata/" + scenario + ".xml")
@@ -85,7 +83,7 @@ func (l *lab) sipp(name, scenario string, edits []string, ip string, port int, a
 	return s
 }
 
-// mediaOffset is from a sipp's signalling port to its media port.
+// mediaOffset is the distance between the signalling port and the media port of a SIPp process.
 const mediaOffset = 10_000
 
 // vendor starts the carrier that all customers can reach.
@@ -102,10 +100,10 @@ func (l *lab) carrier(name, scenario string, port int, edits []string, args ...s
 	return s
 }
 
-// traffic is what customers are to do.
+// traffic describes the calls that the customers place.
 type traffic struct {
 	scenario string // empty: customer
-	prefix   string // of callees
+	prefix   string // prefix of the called numbers
 	caller   string
 	cps      int           // over all nodes
 	calls    int           // over all nodes
@@ -123,7 +121,7 @@ func (l *lab) customers(c traffic) []*sipp {
 		if i < c.calls%len(l.nodes) {
 			share++
 		}
-		// A rate of cps/3 as so many calls in three seconds.
+		// Each node gets a third of the rate, which is cps calls every three seconds.
 		args := append([]string{
 			m.sip(), "-key", "prefix", c.prefix, "-key", "caller", c.caller, "-m", strconv.Itoa(share),
 			"-r", strconv.Itoa(c.cps), "-rp", strconv.Itoa(1000 * len(l.nodes)),
@@ -150,7 +148,7 @@ func (l *lab) finish(customers []*sipp, limit time.Duration) map[string]*phone {
 	return all
 }
 
-// stop ends a run in the middle.
+// stop ends a run before it has finished.
 func (s *sipp) stop() { s.signal(syscall.SIGKILL, 5*time.Second) }
 
 // calls reads the log. A line is EVENT CLOCK CALL-ID [STATUS].

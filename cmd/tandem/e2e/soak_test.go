@@ -18,7 +18,7 @@ import (
 	"tandem/cmd/tandem/lab/load"
 )
 
-// usage is what a node's process holds.
+// usage is the resource usage of a node's process.
 type usage struct {
 	goroutines, descriptors int
 	heap                    float64 // bytes in use
@@ -28,7 +28,7 @@ func (u usage) String() string {
 	return fmt.Sprintf("%d goroutines, %d descriptors, %.1f MB", u.goroutines, u.descriptors, u.heap/1e6)
 }
 
-// use reads what a node holds, from its metrics and from the kernel.
+// use reads a node's resource usage from its metrics and from the kernel.
 func (s *held) use(i int) usage {
 	s.t.Helper()
 	read := scraped(s.t, s.c.API(i), s.c.Token())
@@ -46,7 +46,7 @@ func (s *held) use(i int) usage {
 	return usage{goroutines: int(metric("go_goroutines")), descriptors: len(files), heap: metric("go_memstats_heap_inuse_bytes")}
 }
 
-// soakFor is how long the soak lasts: SOAK, such as "10m".
+// soakFor returns the duration of the soak test, from the environment variable SOAK, such as "10m".
 func soakFor(t *testing.T) time.Duration {
 	t.Helper()
 	if text := os.Getenv("SOAK"); text != "" {
@@ -59,12 +59,12 @@ func soakFor(t *testing.T) time.Duration {
 	return length(15*time.Second, 2*time.Hour)
 }
 
-// missed is how many calls of a soak may fail: one of 10,000.
+// missed is the allowed failure rate in a soak test: one call in 10,000.
 const missed = 1e-4
 
-// For a long time there is a fault every 20 s, under calls that are held and under
-// short ones. In the end no held call is lost, of the others less than one in 10,000
-// has failed, the books add up, and nodes hold no more than at the beginning.
+// A fault is injected every 20 s for a long time, during both long and short calls. No long call may be lost, and fewer
+// than one in 10,000 short calls may fail. At the end, the ledger must balance and the nodes' resource usage must not
+// have grown.
 func TestSoak(t *testing.T) {
 	every := length(10*time.Second, 20*time.Second)
 	s := newHeld(t, holding{voice: length(20, 100), cps: 20})
@@ -107,7 +107,7 @@ func TestSoak(t *testing.T) {
 	s.finish(good...)
 }
 
-// answered returns those of short calls that went well, and logs the others.
+// answered returns the short calls that succeeded, and logs the others.
 func answered(t *testing.T, calls []load.Outcome) []load.Outcome {
 	t.Helper()
 	var good []load.Outcome
@@ -124,7 +124,7 @@ func answered(t *testing.T, calls []load.Outcome) []load.Outcome {
 	return good
 }
 
-// fault does the nth thing to a node and waits until it serves again.
+// fault injects the nth fault into a node and waits until the node serves again.
 func (s *held) fault(ctx context.Context, n, node int) {
 	s.t.Helper()
 	switch n % 4 {
@@ -157,7 +157,7 @@ func (s *held) fault(ctx context.Context, n, node int) {
 	}
 }
 
-// scraped reads the metrics of the API at an address that have no labels.
+// scraped reads the metrics from the API at an address, and returns the metrics that have no labels.
 func scraped(t *testing.T, addr, token string) map[string]float64 {
 	t.Helper()
 	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+addr+"/metrics", nil)

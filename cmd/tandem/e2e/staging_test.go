@@ -14,20 +14,20 @@ import (
 	"time"
 )
 
-// TestGameDay follows deploy/chaos/README.md on a cluster that the tool has not
-// started: it is left alone until it allows faults, says meanwhile what is broken, by
-// whom and why, and keeps its promises.
+// TestGameDay follows deploy/chaos/README.md on a cluster that the chaos tool has not started. The tool must not touch
+// the cluster until its configuration allows faults. During the faults, the cluster must show what is broken, by whom
+// and why, and must keep its guarantees.
 func TestGameDay(t *testing.T) {
 	l := newLab(t, "100", "")
 	l.file("day.toml", "about = %q\nnodes = 3\nduration = %q\nfaults = %q\n[traffic]\ncps = 2\ntalk = %q\n[limits]\nlost = 0\n",
 		"a node is cut off, another one dies", "14s", "2s partition n1|n2,n3 for 3s\n9s kill n3 for 1s\n", "2s")
 	admin := l.token
-	l.token = strings.TrimSpace(l.must("token", "create", "game-day", "--role", "chaos", "--expires", "1h", "--quiet"))
+	l.token = strings.TrimSpace(l.must("user", "token", "create", "game-day", "--role", "chaos", "--expires", "1h", "--quiet"))
 	run := []string{
-		"chaos", "run", "./day.toml", "--staging", "--reason", "exercise 12", "--yes", "--callee", "4930",
+		"lab", "chaos", "run", "./day.toml", "--staging", "--reason", "exercise 12", "--yes", "--callee", "4930",
 		"--from", net.JoinHostPort(customerIP, strconv.Itoa(customerPort)), "--carrier", net.JoinHostPort(vendorIP, strconv.Itoa(vendorPort)),
 	}
-	if out, errs, code := l.command(run...); code == 0 || !strings.Contains(errs, "not struck") {
+	if out, errs, code := l.command(run...); code == 0 || !strings.Contains(errs, "no faults injected") {
 		t.Fatalf("a cluster that does not allow it was struck: exit code %d\n%s%s", code, out, errs)
 	}
 	l.allowFaults()
@@ -38,7 +38,7 @@ func TestGameDay(t *testing.T) {
 	l.token = admin
 	within(t, 20*time.Second, "the status says what is broken", func() (bool, string) {
 		out, errs, _ := l.command("status", "--stale")
-		return strings.Contains(out, "faults on purpose by game-day: exercise 12") && strings.Contains(out, "partition n1|n2,n3"), out + errs
+		return strings.Contains(out, "faults injected by game-day: exercise 12") && strings.Contains(out, "partition n1|n2,n3"), out + errs
 	})
 	third := l.nodes[2]
 	within(t, 20*time.Second, "n3 is killed", func() (bool, string) { return !third.proc.running(), "it runs" })
@@ -46,12 +46,12 @@ func TestGameDay(t *testing.T) {
 	if code := game.wait(2 * time.Minute); code != 0 {
 		t.Errorf("exit code %d", code)
 	}
-	if out := l.status(); strings.Contains(out, "on purpose") {
+	if out := l.status(); strings.Contains(out, "faults injected") {
 		t.Errorf("something is still broken:\n%s", out)
 	}
 }
 
-// allowFaults starts all nodes again with a configuration that allows them.
+// allowFaults restarts all nodes with a configuration that allows injected faults.
 func (l *lab) allowFaults() {
 	l.t.Helper()
 	for _, m := range l.nodes {

@@ -26,7 +26,7 @@ type streamed struct {
 	headers []string // "Name: value"
 }
 
-// read returns the next message. Keep-alives are passed over.
+// read returns the next message. It skips keep-alives.
 func read(in *bufio.Reader) (m streamed, err error) {
 	for m.start == "" {
 		line, err := in.ReadString('\n')
@@ -60,7 +60,7 @@ func (m streamed) get(name string) string {
 	return ""
 }
 
-// method is that of a request, or of the request that is answered.
+// method returns the method of a request or, for a response, the method of the request that it answers.
 func (m streamed) method() string {
 	_, method, _ := strings.Cut(m.get("CSeq"), " ")
 	return method
@@ -73,7 +73,7 @@ func (m streamed) uri(name string) string {
 	return value
 }
 
-// answer is a 200 to a request, with more headers and a body.
+// answer returns a 200 response to a request, with additional headers and a body.
 func (m streamed) answer(more, body string) string {
 	text := "SIP/2.0 200 OK\r\n"
 	for _, h := range m.headers {
@@ -92,24 +92,24 @@ func (m streamed) answer(more, body string) string {
 	return fmt.Sprintf("%s%sContent-Length: %d\r\n\r\n%s", text, more, len(body), body)
 }
 
-// voice is a description of one medium at an address.
+// voice returns an SDP with one media stream at an address.
 func voice(ip string) string {
 	return fmt.Sprintf("v=0\r\no=- 1 1 IN IP4 %[1]s\r\ns=-\r\nc=IN IP4 %[1]s\r\nt=0 0\r\nm=audio 40000 RTP/AVP 8\r\n", ip)
 }
 
-// caller is a customer with a TCP connection of his own, and no port to be called at.
+// caller is a customer that has its own TCP connection and does not listen on any port.
 type caller struct {
 	t       *testing.T
 	id      string
 	to      string // the service address
 	conn    net.Conn
 	in      *bufio.Reader
-	contact string // the far end's
-	tagged  string // its To
+	contact string // Contact of the far end
+	tagged  string // To header of the far end, with its tag
 	seq     int
 }
 
-// connect dials the service address until somebody answers there.
+// connect dials the service address until the connection is accepted.
 func (c *caller) connect() {
 	c.t.Helper()
 	from := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(customerIP)}, Timeout: time.Second}
@@ -127,7 +127,7 @@ func (c *caller) connect() {
 // lost waits until the connection has ended.
 func (c *caller) lost() {
 	c.t.Helper()
-	c.conn.SetReadDeadline(time.Now().Add(10 * time.Second)) //nolint:errcheck // Read says so
+	c.conn.SetReadDeadline(time.Now().Add(10 * time.Second)) //nolint:errcheck // any error shows in the next Read
 	if _, err := c.in.ReadByte(); err == nil || strings.Contains(err.Error(), "timeout") {
 		c.t.Fatalf("%s: the connection to a dead node: %v", c.id, err)
 	}
@@ -147,10 +147,10 @@ func (c *caller) send(method, more, body string) {
 	}
 }
 
-// await returns the next request, or final answer to one, of a method. Others are answered.
+// await returns the next request or final response with the given method. It answers all other requests.
 func (c *caller) await(method string) streamed {
 	c.t.Helper()
-	c.conn.SetReadDeadline(time.Now().Add(10 * time.Second)) //nolint:errcheck // Read says so
+	c.conn.SetReadDeadline(time.Now().Add(10 * time.Second)) //nolint:errcheck // any error shows in the next Read
 	for {
 		m, err := read(c.in)
 		if err != nil {
@@ -172,7 +172,7 @@ func (c *caller) answer(m streamed) {
 	}
 }
 
-// call has a number answered.
+// call calls a number and waits for the answer.
 func (c *caller) call(number string) {
 	c.t.Helper()
 	c.connect()
@@ -187,7 +187,7 @@ func (c *caller) call(number string) {
 	c.send("ACK", "", "")
 }
 
-// authority writes a certificate of its own authority for addresses, and its key.
+// authority writes a self-signed certificate for the given addresses, and its key.
 func authority(t *testing.T, ips ...string) (cert, key string, pair tls.Certificate) {
 	t.Helper()
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)

@@ -10,27 +10,26 @@ import (
 	"time"
 )
 
-// goals are the longest silences that a kill may make.
+// goals holds the longest audio gaps that killing a node may cause.
 type goals struct{ p50, p99, longest time.Duration }
 
-// Calls live on when their node is killed: no call is lost, it can be hung up from
-// either side, has one record, and its voice is back soon. In full length these
-// are the acceptance figures, reported apart for nodes that led.
+// Calls must survive when their node is killed. No call may be lost. Each call can be hung up from either side, has one
+// CDR, and soon has audio again. The full-length run measures the acceptance figures, separately for leaders and
+// followers.
 func TestSurvive(t *testing.T) {
 	s := newHeld(t, holding{voice: length(40, envInt(t, "SURVIVE_VOICE", 250)), silent: length(40, envInt(t, "SURVIVE_SILENT", 750)), cps: length(20.0, 40.0)})
 	s.killOwners(length(2, 20), false, length(goals{longest: 2 * time.Second}, goals{300 * time.Millisecond, 600 * time.Millisecond, time.Second}))
 	s.finish()
 }
 
-// The same when the watchdog dies with its node: then there is only the lease.
+// Calls must also survive if the watchdog dies with its node. The death is then detected only when the lease expires.
 func TestSurviveWithoutWatchdog(t *testing.T) {
 	s := newHeld(t, holding{voice: length(40, envInt(t, "SURVIVE_VOICE", 250)), silent: length(40, envInt(t, "SURVIVE_SILENT", 750)), cps: length(20.0, 40.0)})
 	s.killOwners(length(2, 20), true, length(goals{longest: 4 * time.Second}, goals{longest: 2500 * time.Millisecond, p99: 2500 * time.Millisecond}))
 	s.finish()
 }
 
-// killOwners kills nodes that own calls, every other one the leader, and holds the
-// gaps to the goals.
+// killOwners kills nodes that own calls, and compares the audio gaps with the goals. Every second victim is the leader.
 func (s *held) killOwners(kills int, watchdog bool, g goals) {
 	s.t.Helper()
 	rng := rand.New(rand.NewPCG(1, uint64(kills)))
@@ -69,12 +68,11 @@ func (s *held) killOwners(kills int, watchdog bool, g goals) {
 	}
 }
 
-// afterwards is how long calls are listened to after they have moved: longer than
-// the longest gap, or it would not be seen.
+// afterwards is how long the audio is measured after calls have moved. It must exceed the longest gap, or that gap
+// would be missed.
 const afterwards = 1500 * time.Millisecond
 
-// killOne kills a node, waits until another one has its calls, and returns how long
-// these were silent.
+// killOne kills a node, waits until another node has taken over its calls, and returns their audio gaps.
 func (s *held) killOne(victim int, watchdog bool) []time.Duration {
 	s.t.Helper()
 	name := s.c.Name(victim)

@@ -16,7 +16,7 @@ import (
 	"time"
 )
 
-// manager is systemd as a node hears of it: a socket for what the node says.
+// manager stands in for systemd. It is a socket that receives a node's notifications.
 type manager struct {
 	path string
 	mu   sync.Mutex // guards said
@@ -48,7 +48,7 @@ func newManager(t *testing.T) *manager {
 	return m
 }
 
-// heard returns the place of the first line that begins with text, or -1.
+// heard returns the index of the first line that begins with text, or -1.
 func (m *manager) heard(text string) int {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -65,8 +65,7 @@ func (m *manager) await(t *testing.T, text string) {
 	})
 }
 
-// systemd starts a node and hears when it serves, that it lives, and that it needs time to
-// stop.
+// A node must notify systemd when it is ready, while it is alive, and when it needs more time to stop.
 func TestSystemd(t *testing.T) {
 	l := newLab(t, "10", "")
 	n := l.nodes[2]

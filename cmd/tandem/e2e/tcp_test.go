@@ -15,13 +15,13 @@ import (
 	"time"
 )
 
-// streamCarrier answers every call over TCP or TLS, and in-dialog requests on whichever
-// connection they come. sipp ends when the connection of a call is lost.
+// streamCarrier answers every call over TCP or TLS, and answers in-dialog requests on any connection. SIPp cannot be
+// used for this, because it exits when the connection of a call is lost.
 type streamCarrier struct {
 	addr, transport string
 	secure          *tls.Config // nil: TCP
 
-	mu      sync.Mutex          // guards what follows
+	mu      sync.Mutex          // guards the fields below
 	heard   map[string][]string // by Call-ID: methods, each with the number of its connection
 	invites map[string]streamed // by the number that was called
 }
@@ -75,12 +75,12 @@ func (c *streamCarrier) serve(conn net.Conn, number int) {
 			more, body = fmt.Sprintf("Contact: <sip:far@%s;transport=%s>\r\nContent-Type: application/sdp\r\n", c.addr, c.transport), voice(vendorIP)
 		}
 		if m.method() != "ACK" {
-			io.WriteString(conn, m.answer(more, body)) //nolint:errcheck // the next read says so
+			io.WriteString(conn, m.answer(more, body)) //nolint:errcheck // any error shows in the next read
 		}
 	}
 }
 
-// connection returns the number of the connection on which a method came last.
+// connection returns the number of the connection on which the given method was last received.
 func (c *streamCarrier) connection(id, method string) (number string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -99,8 +99,8 @@ func (c *streamCarrier) invite(number string) streamed {
 	return c.invites[number]
 }
 
-// hangUp ends the call to a number from the carrier's side, over a new connection to
-// where the node says it is, and returns the answer.
+// hangUp ends the call to a number from the carrier's side, over a new connection to the node's Contact. It returns the
+// response.
 func (c *streamCarrier) hangUp(number string) (string, error) {
 	m := c.invite(number)
 	to := m.uri("Contact")
@@ -116,12 +116,12 @@ func (c *streamCarrier) hangUp(number string) (string, error) {
 	}
 	fmt.Fprintf(conn, "BYE %s SIP/2.0\r\nVia: SIP/2.0/%s %s;branch=z9hG4bKbye%s\r\nMax-Forwards: 70\r\nFrom: %s;tag=far\r\nTo: %s\r\nCall-ID: %s\r\nCSeq: 1 BYE\r\nContent-Length: 0\r\n\r\n",
 		to, strings.ToUpper(c.transport), conn.LocalAddr(), number, m.get("To"), m.get("From"), m.get("Call-ID"))
-	conn.SetReadDeadline(time.Now().Add(10 * time.Second)) //nolint:errcheck // Read says so
+	conn.SetReadDeadline(time.Now().Add(10 * time.Second)) //nolint:errcheck // any error shows in the next Read
 	r, err := read(bufio.NewReader(conn))
 	return r.start, err
 }
 
-// Gateways that are reached over a stream.
+// Gateways that are reached over TCP or TLS.
 const securePort = vendorPort + 32
 
 func streamGateways() string {
@@ -130,15 +130,14 @@ func streamGateways() string {
 		id, prefix string
 		port       int
 	}{{"tcp", "441", tcpPort}, {"tls", "442", securePort}} {
-		text += fmt.Sprintf("\n[[routing_gateway]]\nid = %[1]q\naccount = \"carrier\"\nprefixes = [%[2]q]\naddrs = [\"%[3]s:%[4]d\"]\nvia = %[1]q\n",
+		text += fmt.Sprintf("\n[[routing_gateway]]\nid = %[1]q\naccount = \"carrier\"\nprefixes = [%[2]q]\naddrs = [\"%[3]s:%[4]d\"]\ntransport = %[1]q\n",
 			g.id, g.prefix, vendorIP, g.port)
 	}
 	return text
 }
 
-// The carrier is reached over a TCP connection of a node that dies: the new owner of
-// the calls dials him, in the same dialogs, and every call is hung up on both sides and
-// charged for what it talked.
+// The node that holds the TCP connection to the carrier dies. The new owner of the calls reconnects to the carrier and
+// continues the same dialogs. Every call is hung up on both sides and charged for its talk time.
 func TestTCPTrunkIsRedialled(t *testing.T) {
 	const calls = 30
 	l := newLab(t, "1000", streamGateways())
@@ -148,7 +147,7 @@ func TestTCPTrunkIsRedialled(t *testing.T) {
 		s, _, err := l.api.Status(t.Context())
 		return err == nil && s.Calls == calls, fmt.Sprint(s.Calls, err)
 	})
-	time.Sleep(time.Second) // the last of them has to be answered
+	time.Sleep(time.Second) // wait for the last call to be answered
 	l.kill(l.leader(), 10*time.Second)
 	phones := l.finish(customers, 30*time.Second)
 	b := l.settled(10 * time.Second)
@@ -177,9 +176,9 @@ func TestTCPTrunkIsRedialled(t *testing.T) {
 	l.balanced(b)
 }
 
-// Customers have TCP connections to a node that dies, and their carriers have it over TCP
-// and TLS. They connect again to the same address, which a survivor has now, and each call
-// ends from either side as if nothing had been.
+// Customers have TCP connections to a node that dies, and that node has TCP and TLS connections to the carriers. The
+// peers reconnect to the same address, which has moved to a surviving node. Each call must end normally, whichever side
+// hangs up.
 func TestStreamsOutliveTheirNode(t *testing.T) {
 	cert, key, pair := authority(t, vendorIP, "127.0.0.61", "127.0.0.62", "127.0.0.63")
 	l := newLab(t, "1000", streamGateways(), `transports = ["udp", "tcp", "tls"]`,
@@ -200,7 +199,7 @@ func TestStreamsOutliveTheirNode(t *testing.T) {
 		carrier := carriers[number[:3]]
 		c.lost()
 		c.connect()
-		c.send("OPTIONS", "", "") // says where he is now
+		c.send("OPTIONS", "", "") // tells the switch about the new connection
 		if m := c.await("OPTIONS"); !strings.HasPrefix(m.start, "SIP/2.0 200") {
 			t.Errorf("%s: OPTIONS after the takeover: %s", number, m.start)
 		}

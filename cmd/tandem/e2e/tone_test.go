@@ -15,18 +15,18 @@ import (
 
 // The recordings of the tests: 16 bits, one channel.
 const (
-	toneRate   = 8000          // samples a second
-	toneLevel  = 0.3           // of the loudest
-	toneWindow = toneRate / 10 // samples that are looked at together
-	toneShare  = 0.8           // of a window's energy that is the tone, or it is not heard
-	toneFloor  = 100           // what is quieter than this is silence
+	toneRate   = 8000          // samples per second
+	toneLevel  = 0.3           // fraction of the maximum amplitude
+	toneWindow = toneRate / 10 // samples in one analysis window
+	toneShare  = 0.8           // minimum share of a window's energy for the tone to be detected
+	toneFloor  = 100           // any lower level counts as silence
 	toneLength = time.Minute   // baresip hangs up at the end of its file
 )
 
-// enoughTone is what a phone has to hear of a tone.
+// enoughTone is the minimum length of a tone that a phone must receive.
 const enoughTone = 500 * time.Millisecond
 
-// writeTone writes a WAV file with a tone of so many Hz.
+// writeTone writes a WAV file with a tone of the given frequency in Hz.
 func writeTone(t *testing.T, path string, hz int) {
 	t.Helper()
 	samples := make([]int16, int(toneLength.Seconds()*toneRate))
@@ -48,8 +48,7 @@ func writeTone(t *testing.T, path string, hz int) {
 	}
 }
 
-// hearsMore waits until the recordings that match a pattern hold so much more of a
-// tone.
+// hearsMore waits until the length of a tone in the recordings that match a pattern has grown by the given time.
 func hearsMore(t *testing.T, pattern string, hz int) {
 	t.Helper()
 	sum := func() (d time.Duration) {
@@ -73,7 +72,7 @@ func hearsMore(t *testing.T, pattern string, hz int) {
 	})
 }
 
-// heard is for how long a recording holds a tone.
+// heard returns the length of a tone in a recording.
 func heard(path string, hz int) (time.Duration, error) {
 	file, err := os.ReadFile(path)
 	if err != nil {
@@ -81,12 +80,12 @@ func heard(path string, hz int) (time.Duration, error) {
 	}
 	_, sound, ok := bytes.Cut(file, []byte("data"))
 	if !ok || len(sound) < 4 {
-		return 0, nil // it has only begun
+		return 0, nil // the recording has only just started
 	}
 	if rate := endian.LittleEndian.Uint32(file[24:]); rate != toneRate {
 		return 0, fmt.Errorf("%s: %d samples a second, want %d", path, rate, toneRate)
 	}
-	sound = sound[4:] // the length is written last: a live recording has none
+	sound = sound[4:] // skip the length field, which is not set until the recording ends
 	samples := make([]float64, len(sound)/2)
 	for i := range samples {
 		samples[i] = float64(int16(endian.LittleEndian.Uint16(sound[2*i:])))

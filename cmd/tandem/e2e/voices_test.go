@@ -20,38 +20,38 @@ import (
 	"tandem/node/client"
 )
 
-// voices are calls with voice to a cluster on an Ethernet: from a customer, who may be
-// behind a NAT, to a carrier. Both sides write down what they heard.
+// voices places calls with audio through a cluster on an Ethernet. The calls go from a customer, which may be behind a
+// NAT, to a carrier. Both sides record the audio that they receive.
 type voices struct {
 	t       *testing.T
 	s       *installed
 	callers *load.Callers
 	carrier *load.Carrier
-	stop    func() // no new calls
+	stop    func() // stops placing new calls
 	done    chan error
-	over    func() // of the carrier
+	over    func() // stops the carrier
 
-	skipped [3]atomic.Bool // nodes that the customer does not call now
-	ends    []end          // of nodes whose addresses stay behind
+	skipped [9]atomic.Bool // nodes that the customer does not call now
+	ends    []end          // exits of nodes whose addresses cannot move
 
-	mu        sync.Mutex // guards what follows
+	mu        sync.Mutex // guards the fields below
 	outcomes  []load.Outcome
 	legs      map[string]load.LegOutcome // by callee
 	redialled int
 }
 
-// end is the end of a node's life.
+// end records the exit of a node.
 type end struct {
-	at   netip.AddrPort // where calls came in
+	at   netip.AddrPort // the node's service address
 	time time.Time
 }
 
-// around is how long before the end of a node a message to it may be lost for good, and how
-// long after it the customer has not noticed.
+// around is the margin around a node's exit. A message that was sent to the node this long before may be lost, and the
+// customer may take this long to notice the exit.
 const around = 2 * time.Second
 
-// unheard says that a message of a call went to an address that had ended with its node:
-// nobody can answer there, and the customer has to try the next one.
+// unheard reports whether a message of a call went to the address of a dead node, and that address cannot move. Such a
+// message gets no response, so the customer has to try the next node.
 func (f *voices) unheard(target netip.AddrPort, sent time.Time) bool {
 	return slices.ContainsFunc(f.ends, func(e end) bool { return e.at == target && sent.Sub(e.time).Abs() < around })
 }
@@ -60,7 +60,7 @@ func (f *voices) unheard(target netip.AddrPort, sent time.Time) bool {
 type voicePlan struct {
 	customer *host
 	from     netip.AddrPort // on the customer's machine
-	seenAs   string         // the address from which the cluster gets his messages
+	seenAs   string         // the customer's source address as the cluster sees it
 	carrier  *host
 	cps      float64
 	talk     time.Duration
@@ -68,6 +68,14 @@ type voicePlan struct {
 
 // business is one customer and one carrier with a price each.
 func business(customer, carrier string) *objects.Document {
+	doc := accountsWithRates()
+	doc.Add("acme", client.MappingSettings{Account: "acme", Addrs: []string{customer}, NAT: true})
+	doc.Add("telco", client.RoutingSettings{Account: "telco", Prefixes: []string{"1"}, Addrs: []string{carrier + ":5060"}})
+	return doc
+}
+
+// accountsWithRates is like business, without the gateways.
+func accountsWithRates() *objects.Document {
 	rates := []byte("prefix,area,price,first,next\n1,One,0.06,1,1\n")
 	doc := &objects.Document{}
 	for _, id := range []string{"sell", "buy"} {
@@ -75,8 +83,6 @@ func business(customer, carrier string) *objects.Document {
 	}
 	doc.Add("acme", client.AccountSettings{Type: client.AccountClient, Currency: "USD", RateTable: "sell"})
 	doc.Add("telco", client.AccountSettings{Type: client.AccountVendor, Currency: "USD", RateTable: "buy"})
-	doc.Add("acme", client.MappingSettings{Account: "acme", Addrs: []string{customer}, NAT: true})
-	doc.Add("telco", client.RoutingSettings{Account: "telco", Prefixes: []string{"1"}, Addrs: []string{carrier + ":5060"}})
 	doc.TopUps = []objects.TopUp{{Account: "acme", Amount: 100_000 * billing.Unit, Key: "first"}}
 	return doc
 }
@@ -94,7 +100,7 @@ func (s *installed) call(p voicePlan) *voices {
 		OnEnd: func(o load.LegOutcome) {
 			f.mu.Lock()
 			defer f.mu.Unlock()
-			// Where an address stays behind, a callee who rang is called again. The later leg is the call.
+			// If an address cannot move, a callee that was ringing is called again. Only the later leg counts.
 			other, twice := f.legs[o.Callee]
 			if twice {
 				f.redialled++
@@ -140,12 +146,11 @@ func (s *installed) call(p voicePlan) *voices {
 	return f
 }
 
-// skip has the customer call other nodes than one, as a trunk does whose OPTIONS it does
-// not answer, or call it again.
+// skip makes the customer stop or resume calling a node, as a trunk does when a node stops answering its OPTIONS.
 func (f *voices) skip(node int, on bool) { f.skipped[node].Store(on) }
 
-// finish waits for the end of all calls and holds what both sides heard against what the
-// cluster has written down. No call may be silent for longer than gap in either direction.
+// finish waits until all calls have ended, and compares what both sides observed with the cluster's CDRs. No call may
+// be silent for longer than gap in either direction.
 func (f *voices) finish(gap time.Duration) {
 	f.t.Helper()
 	f.stop()
@@ -184,12 +189,12 @@ func (f *voices) finish(gap time.Duration) {
 	if len(failed) > 0 {
 		f.t.Errorf("calls that were not answered, by status (0: silence): %v", failed)
 	}
-	judge(f.t, f.s.Cluster, answered)
+	checkBilling(f.t, f.s.Cluster, answered)
 }
 
-// judge compares the records of answered calls with what the callers saw, each charge with
-// its rate, and the states of all nodes with each other.
-func judge(t *testing.T, c *local.Cluster, ended map[string]load.Outcome) {
+// checkBilling compares the CDRs of answered calls with what the callers saw, each charge with its rate, and the states
+// of all nodes with each other.
+func checkBilling(t *testing.T, c *local.Cluster, ended map[string]load.Outcome) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 	defer cancel()
@@ -210,8 +215,8 @@ func judge(t *testing.T, c *local.Cluster, ended map[string]load.Outcome) {
 			continue
 		}
 		seen[r.SIPCallIDA]++
-		// It counts from the callee's 200, which a failover target may pass on later, to the BYE that
-		// is heard: one that a dying node has not read is repeated.
+		// The duration starts at the callee's 200, which a failover target may forward later. It ends at the first BYE
+		// that a node reads, which is a retransmission if the dying node did not read the original.
 		if off := r.Duration.Duration() - o.Talk; off < -time.Second || off > o.Setup+o.ByeTook+time.Second {
 			t.Errorf("call %s talked %v after %v, its BYE was answered after %v, its record says %v", o.CallID, o.Talk, o.Setup, o.ByeTook, r.Duration)
 		}

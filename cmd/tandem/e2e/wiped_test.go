@@ -12,9 +12,8 @@ import (
 	"tandem/node/monitor/metrics"
 )
 
-// A node of a cluster with many accounts and records loses its disk. It gets all of
-// it back from the others within a minute, while calls go on through every address
-// and none fails.
+// A node of a cluster with many accounts and CDRs loses its disk. It fetches all data from the other nodes within a
+// minute, while calls continue through every address and none fails.
 func TestWipedNode(t *testing.T) {
 	const goal = 60 * time.Second
 	accounts, records := length(1_000, 100_000), length(10_000, 1_000_000)
@@ -25,7 +24,7 @@ func TestWipedNode(t *testing.T) {
 	}
 	l.ready()
 	l.must("apply", "--file", l.file("objects.toml", "%s", l.objects("1000", "")))
-	if full() { // those who join vote after ten seconds
+	if full() { // new nodes become voters after ten seconds
 		for _, m := range l.nodes {
 			l.complete(m, goal)
 		}
@@ -54,7 +53,7 @@ func TestWipedNode(t *testing.T) {
 	}
 
 	for _, c := range customers {
-		c.signal(syscall.SIGUSR1, 20*time.Second) // no new calls, and the end when the last one is over
+		c.signal(syscall.SIGUSR1, 20*time.Second) // SIPp places no new calls, and exits after the last call
 	}
 	phones := l.finish(customers, time.Second)
 	vendor.stop()
@@ -69,7 +68,7 @@ func TestWipedNode(t *testing.T) {
 	t.Logf("%d calls meanwhile, set up in %v at most", len(phones), slowest(phones))
 }
 
-// complete waits until a node votes and has all records.
+// complete waits until a node is a voter and has all CDRs.
 func (l *lab) complete(m *member, limit time.Duration) {
 	l.t.Helper()
 	within(l.t, limit, m.name+" is complete", func() (bool, string) {
@@ -78,7 +77,7 @@ func (l *lab) complete(m *member, limit time.Duration) {
 	})
 }
 
-// lacks says what a node is still without: its vote, or records.
+// lacks describes what a node is still missing: its vote, or CDRs.
 func (l *lab) lacks(m *member) string {
 	l.t.Helper()
 	s, _, err := m.api.Status(l.t.Context())

@@ -22,15 +22,15 @@ import (
 )
 
 func (a commands) chaosCommand() *cobra.Command {
-	return cli.Group("chaos", "Break a cluster on purpose, and see what callers notice",
+	return cli.Group("chaos", "Inject faults into a cluster and measure the effect on calls",
 		a.chaosListCommand(), a.chaosRunCommand(), a.chaosStopCommand(), a.chaosHealCommand(), a.chaosReportCommand(),
 		a.chaosHealerCommand(), a.chaosFreezeCommand())
 }
 
 func (a commands) chaosListCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "list", Args: cobra.NoArgs, Short: "Scenarios that are known by name",
-		Long: "A scenario is a file: copy one from deploy/chaos, change it, and run it by its path.",
+		Use: "list", Args: cobra.NoArgs, Short: "List the built-in failure scenarios",
+		Long: "Lists the built-in scenarios. To write your own, copy a file from deploy/chaos, edit it, and pass its path to\ntandem lab chaos run.",
 		RunE: func(*cobra.Command, []string) error {
 			var all []game.Scenario
 			for _, name := range game.Names() {
@@ -65,25 +65,26 @@ type chaosOptions struct {
 func (a commands) chaosRunCommand() *cobra.Command {
 	var o chaosOptions
 	cmd := &cobra.Command{
-		Use: "run SCENARIO", Args: cobra.ExactArgs(1), Short: "Start a cluster, call through it, break it, and judge",
-		Long: "Starts nodes of its own on 127.0.0.11 and following, and ends with a verdict: each threshold with what was\n" +
-			"measured, and exit code 5 when one was breached. Ctrl-C heals everything, and so does a healer process when\n" +
-			"this one dies.\n\n" +
-			"With --staging it strikes the cluster at --addr instead, all of whose nodes must allow it ([chaos] enabled) and\n" +
-			"must be among --addr. It needs a token of the role chaos, a --reason, which \"tandem status\" shows meanwhile, and\n" +
-			"--yes. Nodes heal by themselves 10 s after they have last heard of the game.",
-		Example: "  tandem chaos run leader-kill\n  tandem chaos run ./ours.toml --html ours.html --junit ours.xml\n" +
-			"  tandem chaos run freeze --staging --reason \"game day 12\" --yes --from 10.0.0.51:5060",
+		Use: "run SCENARIO", Args: cobra.ExactArgs(1), Short: "Run a scenario: start a cluster, place calls, inject faults and check the results",
+		Long: "Starts a test cluster on 127.0.0.11 and the following addresses. At the end it prints each threshold with the measured\n" +
+			"value, and exits with code 5 if a threshold was exceeded. All faults are undone when you press Ctrl-C, and also when\n" +
+			"this process dies.\n\n" +
+			"With --staging, it injects the faults into an existing cluster instead. List every node in --addr, and set\n" +
+			"enabled = true in the [chaos] section of each node's configuration. Use a token with the role \"chaos\".\n" +
+			"Confirm with --yes, and describe the test with --reason; \"tandem status\" shows this description.\n" +
+			"Nodes undo the faults themselves 10 s after they lose contact with this command.",
+		Example: "  tandem lab chaos run leader-kill\n  tandem lab chaos run ./ours.toml --html ours.html --junit ours.xml\n" +
+			"  tandem lab chaos run freeze --staging --reason \"game day 12\" --yes --from 10.0.0.51:5060",
 		RunE: func(cmd *cobra.Command, args []string) error { return a.chaosRun(cmd.Context(), args[0], o) },
 	}
 	f := cmd.Flags()
 	f.StringVar(&o.html, "html", "", "file for the report; default: chaos-SCENARIO-TIME.html")
-	f.StringVar(&o.json, "json", "", "file for the result as JSON, which \"chaos report\" reads")
+	f.StringVar(&o.json, "json", "", "file for the result as JSON, which \"tandem lab chaos report\" reads")
 	f.StringVar(&o.junit, "junit", "", "file for the thresholds as JUnit XML")
-	f.DurationVar(&o.duration, "duration", 0, "of the traffic; default: the scenario's")
-	f.Uint8Var(&o.first, "first", 11, "the nodes are 127.0.0.N and following")
-	f.Float64Var(&o.cps, "cps", 0, "new calls a second; default: the scenario's")
-	f.Uint64Var(&o.seed, "seed", 0, "invent other faults, for a scenario that has a seed")
+	f.DurationVar(&o.duration, "duration", 0, "how long to place calls (default: as in the scenario)")
+	f.Uint8Var(&o.first, "first", 11, "last number of the first node's address, as in 127.0.0.N")
+	f.Float64Var(&o.cps, "cps", 0, "calls per second (default: as in the scenario)")
+	f.Uint64Var(&o.seed, "seed", 0, "seed for the random faults, in place of the scenario's seed")
 	o.staging.bind(f)
 	return cmd
 }
@@ -91,7 +92,7 @@ func (a commands) chaosRunCommand() *cobra.Command {
 func (a commands) chaosRun(ctx context.Context, name string, o chaosOptions) error {
 	s, err := game.Load(name)
 	if errors.Is(err, game.ErrUnknown) {
-		return &cli.Failure{Code: cli.ExitUsage, What: err.Error(), Why: "known are: " + strings.Join(game.Names(), ", "), Next: "tandem chaos list"}
+		return &cli.Failure{Code: cli.ExitUsage, What: err.Error(), Why: "built-in scenarios: " + strings.Join(game.Names(), ", "), Next: "tandem lab chaos list"}
 	}
 	if err == nil {
 		err = s.Possible()
@@ -104,7 +105,7 @@ func (a commands) chaosRun(ctx context.Context, name string, o chaosOptions) err
 	}
 	if o.seed != 0 {
 		if s.Seed == 0 {
-			return cli.BadUsage("--seed: the faults of %s are written down; storm invents them", s.Name)
+			return cli.BadUsage("--seed: scenario %s has fixed faults; use a random scenario such as storm", s.Name)
 		}
 		s.Seed = o.seed
 	}
@@ -166,7 +167,7 @@ func (a commands) chaosVerdict(r game.Result, o chaosOptions) error {
 		return err
 	}
 	if !r.Kept() {
-		return &cli.Failure{Code: cli.ExitBreached, What: "a threshold was breached", Next: "open " + o.html + ": what happened, and when"}
+		return &cli.Failure{Code: cli.ExitBreached, What: "a threshold was exceeded", Next: "open " + o.html + " to see what happened and when"}
 	}
 	return nil
 }
@@ -194,8 +195,8 @@ func chaosDir() (string, error) {
 	return dir, os.MkdirAll(dir, 0o700)
 }
 
-// withHealer starts a healer process, which undoes all faults when limit has passed, or when this process exits without
-// calling the returned release function.
+// withHealer starts a healer process. The healer undoes all faults when the time limit has passed, or when this process
+// exits without calling the returned function.
 func withHealer(exe string, limit time.Duration) (*live.Safety, func(), error) {
 	dir, err := chaosDir()
 	if err != nil {
@@ -206,7 +207,7 @@ func withHealer(exe string, limit time.Duration) (*live.Safety, func(), error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	cmd := exec.Command(exe, "chaos", "healer", path)
+	cmd := exec.Command(exe, "lab", "chaos", "healer", path)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // keep Ctrl-C from reaching the healer
 	alive, err := cmd.StdinPipe()
 	if err == nil {
@@ -216,7 +217,7 @@ func withHealer(exe string, limit time.Duration) (*live.Safety, func(), error) {
 		return nil, nil, errors.Join(fmt.Errorf("healer: %w", err), safety.Done())
 	}
 	return safety, func() {
-		_ = safety.Done() // leaves the healer no faults to undo
+		_ = safety.Done() // tells the healer that no faults are left to undo
 		_ = alive.Close()
 		_ = cmd.Wait()
 	}, nil
@@ -224,7 +225,7 @@ func withHealer(exe string, limit time.Duration) (*live.Safety, func(), error) {
 
 func (a commands) chaosHealerCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "healer FILE", Args: cobra.ExactArgs(1), Hidden: true, Short: "Mend what FILE says when standard input ends",
+		Use: "healer FILE", Args: cobra.ExactArgs(1), Hidden: true, Short: "Wait until standard input is closed, then undo the injected faults listed in FILE",
 		RunE: func(cmd *cobra.Command, args []string) error { return live.Heal(args[0], a.In) },
 	}
 }
@@ -241,7 +242,7 @@ func runs() ([]string, error) {
 func (a commands) chaosHealCommand() *cobra.Command {
 	staging := false
 	cmd := &cobra.Command{
-		Use: "heal", Args: cobra.NoArgs, Short: "Mend at once what any run here has broken",
+		Use: "heal", Args: cobra.NoArgs, Short: "Undo the faults of all chaos runs on this machine now",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if staging {
 				return a.healStaging(cmd.Context())
@@ -251,18 +252,18 @@ func (a commands) chaosHealCommand() *cobra.Command {
 				err = errors.Join(err, live.Mend(f))
 			}
 			if err == nil {
-				fmt.Fprintf(a.Out, "mended %d runs\n", len(files))
+				fmt.Fprintf(a.Out, "undid the faults of %d runs\n", len(files))
 			}
 			return err
 		},
 	}
-	cmd.Flags().BoolVar(&staging, "staging", false, "have the nodes at --addr heal themselves, whoever broke them")
+	cmd.Flags().BoolVar(&staging, "staging", false, "undo all injected faults on the nodes at --addr")
 	return cmd
 }
 
 func (a commands) chaosStopCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "stop", Args: cobra.NoArgs, Short: "End the runs on this machine: they heal what they broke",
+		Use: "stop", Args: cobra.NoArgs, Short: "Stop the chaos runs on this machine and undo their faults",
 		RunE: func(*cobra.Command, []string) error {
 			files, err := runs()
 			if err != nil {
@@ -290,7 +291,7 @@ func (a commands) chaosStopCommand() *cobra.Command {
 func (a commands) chaosReportCommand() *cobra.Command {
 	var o chaosOptions
 	cmd := &cobra.Command{
-		Use: "report RESULT.json", Args: cobra.ExactArgs(1), Short: "Show a result again, and write its page",
+		Use: "report RESULT.json", Args: cobra.ExactArgs(1), Short: "Show the saved result of a chaos run and write its HTML report",
 		RunE: func(_ *cobra.Command, args []string) error {
 			f, err := os.Open(args[0])
 			if err != nil {
@@ -304,7 +305,7 @@ func (a commands) chaosReportCommand() *cobra.Command {
 			return a.chaosVerdict(r, o)
 		},
 	}
-	cmd.Flags().StringVar(&o.html, "html", "report.html", "file for the page")
+	cmd.Flags().StringVar(&o.html, "html", "report.html", "file for the HTML report")
 	cmd.Flags().StringVar(&o.junit, "junit", "", "file for the thresholds as JUnit XML")
 	return cmd
 }

@@ -30,12 +30,12 @@ type stagingOptions struct {
 }
 
 func (o *stagingOptions) bind(f *pflag.FlagSet) {
-	f.BoolVar(&o.on, "staging", false, "strike the cluster at --addr, which has to allow it")
-	f.StringVar(&o.reason, "reason", "", "staging: why, for those who look at the cluster meanwhile")
-	f.StringVar(&o.from, "from", "", "staging: place calls from this address of a mapping gateway; default: no calls")
-	f.StringVar(&o.carrier, "carrier", "", "staging: answer calls at this address of a routing gateway")
-	f.StringVar(&o.callee, "callee", "8613", "staging: what called numbers begin with")
-	f.Uint16Var(&o.port, "sip-port", 5060, "staging: where the nodes take calls")
+	f.BoolVar(&o.on, "staging", false, "inject the faults into the cluster at --addr, which must allow it")
+	f.StringVar(&o.reason, "reason", "", "with --staging: reason to show to other operators")
+	f.StringVar(&o.from, "from", "", "with --staging: place calls from this address of a mapping gateway (default: no calls)")
+	f.StringVar(&o.carrier, "carrier", "", "with --staging: answer calls at this address of a routing gateway")
+	f.StringVar(&o.callee, "callee", "8613", "with --staging: prefix of the called numbers")
+	f.Uint16Var(&o.port, "sip-port", 5060, "with --staging: SIP port of the nodes")
 }
 
 // staging checks that the cluster at --addr allows fault injection, and returns the configuration for a run against
@@ -45,7 +45,7 @@ func (a commands) staging(ctx context.Context, o stagingOptions) (*game.Staging,
 		return nil, nil
 	}
 	if o.reason == "" {
-		return nil, cli.BadUsage("--staging needs a --reason: others will see what happens, and ask")
+		return nil, cli.BadUsage("--staging needs a --reason, which tells other operators why there are faults")
 	}
 	s := &game.Staging{Reason: o.reason, Callee: o.callee}
 	for _, at := range []struct {
@@ -71,7 +71,7 @@ func (a commands) staging(ctx context.Context, o stagingOptions) (*game.Staging,
 		for _, m := range members {
 			names = append(names, m.Name)
 		}
-		return nil, cli.Refused("break "+strings.Join(names, ", ")+" on purpose", "calls on this cluster may suffer")
+		return nil, cli.Refused("break "+strings.Join(names, ", ")+" on purpose", "calls on this cluster may be disrupted")
 	}
 	via, err := a.Transport()
 	if err != nil {
@@ -82,7 +82,7 @@ func (a commands) staging(ctx context.Context, o stagingOptions) (*game.Staging,
 }
 
 // strikable returns the nodes at the --addr addresses, sorted by name. It checks that each node allows fault injection
-// by sending it a game with no faults. It returns an error unless the addresses cover every node of the cluster.
+// by sending it an empty list of faults. It returns an error unless the addresses cover every node of the cluster.
 func (a commands) strikable(ctx context.Context, port uint16) ([]local.Member, error) {
 	var members []local.Member
 	var homes client.List[client.ServiceAddress]
@@ -97,13 +97,13 @@ func (a commands) strikable(ctx context.Context, port uint16) ([]local.Member, e
 			_, _, err = c.PlayGame(ctx, client.GameRequest{Faults: []string{}})
 		}
 		if err == nil && len(members) == 0 {
-			homes, err = c.ServiceAddresses(ctx)
+			homes, err = c.Cluster().ServiceAddresses(ctx)
 		}
 		if err == nil && len(members) == 0 {
-			all, err = c.Nodes(ctx)
+			all, err = c.Cluster().Nodes(ctx)
 		}
 		if err != nil {
-			return nil, fmt.Errorf("not struck: %w", err)
+			return nil, fmt.Errorf("no faults injected: %w", err)
 		}
 		m := local.Member{Name: status.Node, API: addr}
 		for _, h := range homes.Items {
@@ -115,14 +115,14 @@ func (a commands) strikable(ctx context.Context, port uint16) ([]local.Member, e
 	}
 	for _, n := range all.Items {
 		if !slices.ContainsFunc(members, func(m local.Member) bool { return m.Name == n.Node }) {
-			return nil, cli.BadUsage("no --addr for %s: each node is sent its faults directly, also when it is cut off", n.Node)
+			return nil, cli.BadUsage("no --addr for %s: list every node, because each node receives its faults directly", n.Node)
 		}
 	}
 	slices.SortFunc(members, func(a, b local.Member) int { return strings.Compare(a.Name, b.Name) })
 	return members, nil
 }
 
-// healStaging ends all chaos games on the nodes at --addr, which undoes their faults.
+// healStaging undoes all injected faults on the nodes at --addr.
 func (a commands) healStaging(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, a.Flags.Timeout)
 	defer cancel()
@@ -133,7 +133,7 @@ func (a commands) healStaging(ctx context.Context) error {
 			_, _, err = c.PlayGame(ctx, client.GameRequest{Faults: []string{}})
 		}
 		if err != nil {
-			failed = errors.Join(failed, fmt.Errorf("%s not healed: %w", addr, err))
+			failed = errors.Join(failed, fmt.Errorf("faults on %s not undone: %w", addr, err))
 		}
 	}
 	if failed != nil {
@@ -146,7 +146,7 @@ func (a commands) healStaging(ctx context.Context) error {
 // a stopped process cannot resume itself.
 func (a commands) chaosFreezeCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "freeze PID FOR", Args: cobra.ExactArgs(2), Hidden: true, Short: "Stop a process for a time",
+		Use: "freeze PID FOR", Args: cobra.ExactArgs(2), Hidden: true, Short: "Pause a process for the given time",
 		RunE: func(_ *cobra.Command, args []string) error {
 			pid, err := strconv.Atoi(args[0])
 			if err != nil {

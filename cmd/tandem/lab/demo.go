@@ -14,23 +14,24 @@ import (
 
 func (a commands) demoCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "demo", Args: cobra.NoArgs, Short: "Three nodes here, calls, a killed leader and a verdict",
-		Long: "Starts three nodes on 127.0.0.11 to 13 as processes of their own, loads objects and rates, lets two\n" +
-			"customers call through two carriers with voice, kills the leader with SIGKILL in mid-traffic, starts it\n" +
-			"again, and compares what customers saw with what the nodes wrote down. It leaves nothing behind.",
+		Use: "demo", Args: cobra.NoArgs, Short: "Run a demo: start three local nodes, kill the leader during calls and check that no call is lost",
+		Long: "Starts three nodes on 127.0.0.11 to 13, and lets two customers place calls with audio through two carriers.\n" +
+			"It kills the leader with SIGKILL during the calls and restarts it. Then it compares what the customers saw with the\n" +
+			"CDRs and balances. All processes and files are removed at the end.",
 	}
 	f := cmd.Flags()
-	duration := f.Duration("duration", time.Minute, "of the whole demo")
-	cps := f.Float64("cps", 10, "new calls a second")
+	duration := f.Duration("duration", time.Minute, "length of the whole demo")
+	cps := f.Float64("cps", 10, "calls per second")
 	talk := f.Duration("talk", 4*time.Second, "talk time of each call")
 	cli.AliasFlags(cmd, map[string]string{"hold": "talk"}) // VOS3000 calls the talk time "hold time"
-	rates := f.Int("rates", 2000, "rows in each rate table")
-	keep := f.Bool("keep", false, "kill nothing and stay up until Ctrl-C, with a simulated day of history for the console")
-	dir := f.String("dir", "", "keep the nodes' files below this directory")
-	assert := f.Bool("assert", false, "exit with 5 when the promise was broken")
+	rates := f.Int("rates", 2000, "number of rates in each rate table")
+	keep := f.Bool("keep", false, "kill no node; instead, add a simulated day of history and keep running until "+
+		"Ctrl-C, so that you can explore the console")
+	dir := f.String("dir", "", "keep the nodes' files in this directory")
+	assert := f.Bool("assert", false, "exit with code 5 if a check fails")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if *duration < minDemo {
-			return cli.BadUsage("--duration %v: want at least %v", *duration, minDemo)
+			return cli.BadUsage("--duration %v is too short: the minimum is %v", *duration, minDemo)
 		}
 		exe, err := os.Executable()
 		if err != nil {
@@ -39,7 +40,7 @@ func (a commands) demoCommand() *cobra.Command {
 		p := a.Printer()
 		cfg := demo.Config{
 			Exe: exe, Duration: *duration, CPS: *cps, Talk: *talk, Rates: *rates, Dir: *dir,
-			Live: a.Terminal && p.Format == render.Table, Unicode: a.Unicode, Out: a.Out, Printer: p,
+			Live: a.Terminal && p.Format == render.Table, Unicode: a.Unicode, Out: a.Raw, Printer: p,
 		}
 		if p.Format != render.Table {
 			cfg.Out = a.ErrOut
@@ -72,7 +73,7 @@ func (a commands) verdict(v demo.Verdict, assert bool) error {
 		})
 	}
 	if err == nil && assert && !v.Kept() {
-		return &cli.Failure{Code: cli.ExitBreached, What: "the promise was broken", Why: "see the failed lines above", Next: "repeat with --dir DIR and look at the nodes' logs"}
+		return &cli.Failure{Code: cli.ExitBreached, What: "the demo's checks failed", Why: "see the failed lines above", Next: "repeat with --dir DIR and look at the nodes' logs"}
 	}
 	return err
 }

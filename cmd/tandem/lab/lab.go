@@ -13,8 +13,13 @@ import (
 // commands implements the commands that test a cluster.
 type commands struct{ *cli.Session }
 
-// Commands returns the commands demo, load, chaos and bench.
+// Commands returns the commands demo and lab.
 func Commands(s *cli.Session) []*cobra.Command {
 	a := commands{s}
-	return []*cobra.Command{a.demoCommand(), a.loadCommand(), a.chaosCommand(), a.benchCommand()}
+	shortcut := a.benchCommand() // "tandem bench" is short for "tandem lab bench"
+	shortcut.Hidden = true
+	return []*cobra.Command{
+		a.demoCommand(), shortcut,
+		cli.Group("lab", "Generate test calls, inject faults and run benchmarks", a.loadCommand(), a.chaosCommand(), a.benchCommand()),
+	}
 }

@@ -21,34 +21,34 @@ import (
 )
 
 func (a commands) loadCommand() *cobra.Command {
-	return cli.Group("load", "Built-in SIP load with voice", a.loadRunCommand(), a.loadAnswerCommand())
+	return cli.Group("load", "Generate SIP test calls with audio", a.loadRunCommand(), a.loadAnswerCommand())
 }
 
 func (a commands) loadRunCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "run", Args: cobra.NoArgs, Short: "Place calls at a rate, and with --carrier answer them too",
-		Long: "Calls the given nodes in turn from one address and reports set-up times, refusals, lost packets and silences.\n" +
-			"Both addresses have to be those of a mapping and of a routing gateway of the cluster. What a limit says is\n" +
-			"judged: exit code 5 when it is breached. Calls leave this machine only with --anywhere.",
-		Example: "  tandem load run --carrier 127.0.0.52:5060 --cps 20 --calls 1200 --talk 30s\n" +
-			"  tandem load run --target 10.0.0.11:5060 --from 10.0.0.51:5060 --anywhere --max-setup 500ms --max-loss 0.1",
+		Use: "run", Args: cobra.NoArgs, Short: "Place test calls, and optionally answer them as a simulated carrier",
+		Long: "Calls the given nodes in turn, and reports set-up times, rejected calls, packet loss and audio gaps.\n" +
+			"Set --from to the address of a mapping gateway, and --carrier to the address of a routing gateway. The exit code is 5\n" +
+			"if a threshold such as --max-loss is exceeded. To send calls to other machines, you must add --anywhere.",
+		Example: "  tandem lab load run --carrier 127.0.0.52:5060 --cps 20 --calls 1200 --talk 30s\n" +
+			"  tandem lab load run --target 10.0.0.11:5060 --from 10.0.0.51:5060 --anywhere --max-setup 500ms --max-loss 0.1",
 	}
 	var o loadOptions
 	f := cmd.Flags()
 	f.StringSliceVar(&o.targets, "target", []string{"127.0.0.11:5060", "127.0.0.12:5060", "127.0.0.13:5060"}, "SIP addresses of nodes")
 	f.StringVar(&o.from, "from", "127.0.0.51:5060", "the customer's SIP address")
 	f.StringVar(&o.carrier, "carrier", "", "answer calls at this SIP address too")
-	f.Float64Var(&o.cps, "cps", 10, "new calls a second")
-	f.IntVar(&o.calls, "calls", 100, "calls in all; 0: until interrupted")
-	f.IntVar(&o.most, "max-live", 0, "most calls at once; 0: no limit")
-	f.DurationVar(&o.talk, "talk", 10*time.Second, "talk time; 0: until the switch ends the call")
+	f.Float64Var(&o.cps, "cps", 10, "calls per second")
+	f.IntVar(&o.calls, "calls", 100, "total number of calls; 0 runs until Ctrl-C")
+	f.IntVar(&o.most, "max-live", 0, "maximum number of concurrent calls; 0 means no limit")
+	f.DurationVar(&o.talk, "talk", 10*time.Second, "talk time of each call; 0 waits until the switch hangs up")
 	cli.AliasFlags(cmd, map[string]string{"hold": "talk"}) // VOS3000 calls the talk time "hold time"
-	f.StringVar(&o.caller, "caller", "", "number of all callers; default: another one each")
-	f.StringVar(&o.callee, "callee", "8613", "what called numbers begin with")
-	f.IntVar(&o.limits.failed, "max-failed", 0, "calls that may stay unanswered, be cut by the switch, or lose their BYE")
-	f.DurationVar(&o.limits.setup, "max-setup", 0, "longest set-up time of 99 in 100 calls; 0: not judged")
-	f.Float64Var(&o.limits.loss, "max-loss", 0, "lost voice packets in percent; 0: not judged")
-	f.DurationVar(&o.limits.gap, "max-gap", 0, "longest silence in a call; 0: not judged")
+	f.StringVar(&o.caller, "caller", "", "caller ID of all calls (default: a different number for each call)")
+	f.StringVar(&o.callee, "callee", "8613", "prefix of the called numbers")
+	f.IntVar(&o.limits.failed, "max-failed", 0, "threshold for the number of failed calls: unanswered, cut off by the switch, or with a lost BYE")
+	f.DurationVar(&o.limits.setup, "max-setup", 0, "threshold for the 99th percentile of the set-up time; 0 means no check")
+	f.Float64Var(&o.limits.loss, "max-loss", 0, "threshold for lost RTP packets in percent; 0 means no check")
+	f.DurationVar(&o.limits.gap, "max-gap", 0, "threshold for the longest audio gap; 0 means no check")
 	o.bind(f)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error { return a.loadRun(cmd.Context(), o) }
 	return cmd
@@ -56,8 +56,8 @@ func (a commands) loadRunCommand() *cobra.Command {
 
 func (a commands) loadAnswerCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "answer ADDRESS", Args: cobra.ExactArgs(1), Short: "Be the carrier: answer calls until interrupted",
-		Example: "  tandem load answer 127.0.0.52:5060 --ring 2s",
+		Use: "answer ADDRESS", Args: cobra.ExactArgs(1), Short: "Answer test calls like a carrier until Ctrl-C",
+		Example: "  tandem lab load answer 127.0.0.52:5060 --ring 2s",
 	}
 	var o loadOptions
 	o.bind(cmd.Flags())
@@ -87,8 +87,8 @@ type loadLimits struct {
 
 func (o *loadOptions) bind(f *pflag.FlagSet) {
 	f.DurationVar(&o.ring, "ring", 100*time.Millisecond, "how long the carrier rings")
-	f.BoolVar(&o.rtp, "rtp", true, "send and check voice")
-	f.BoolVar(&o.anywhere, "anywhere", false, "use addresses beyond loopback and network namespaces of their own")
+	f.BoolVar(&o.rtp, "rtp", true, "send and check audio")
+	f.BoolVar(&o.anywhere, "anywhere", false, "allow addresses outside loopback and private network namespaces")
 }
 
 // listenUDP opens a UDP socket for the test callers or the test carrier.
@@ -116,7 +116,7 @@ func (a commands) loadRun(ctx context.Context, o loadOptions) error {
 	if err != nil {
 		return err
 	}
-	thresholds := o.limits.judge(report)
+	thresholds := o.limits.evaluate(report)
 	p := a.Printer()
 	if p.Format == render.JSON {
 		err = render.Object(p, struct {
@@ -132,16 +132,17 @@ func (a commands) loadRun(ctx context.Context, o loadOptions) error {
 	}
 	if slices.ContainsFunc(thresholds, func(t game.Threshold) bool { return !t.OK }) {
 		return &cli.Failure{
-			Code: cli.ExitBreached, What: "a threshold was breached",
-			Next: "tandem cdr search --limit 10 shows why calls failed; silence means an unknown source or no node",
+			Code: cli.ExitBreached, What: "a threshold was exceeded",
+			Next: "tandem cdr search --limit 10 shows why calls failed; if the calls got no response, the node is down " +
+				"or does not know the source address",
 		}
 	}
 	return nil
 }
 
-// judge compares the report with the limits and returns one result per limit. The number of failed calls is always
+// evaluate compares the report with the limits and returns one result per limit. The number of failed calls is always
 // checked; the other limits are checked only if they are set.
-func (l *loadLimits) judge(r load.Report) []game.Threshold {
+func (l *loadLimits) evaluate(r load.Report) []game.Threshold {
 	failed := r.Failed() + r.Cut + r.ByesLost
 	out := []game.Threshold{{Name: "failed calls", Value: fmt.Sprint(failed), Limit: fmt.Sprintf("≤ %d", l.failed), OK: failed <= l.failed}}
 	span := func(name string, value, limit time.Duration) {
@@ -150,7 +151,7 @@ func (l *loadLimits) judge(r load.Report) []game.Threshold {
 		}
 	}
 	span("set-up p99", r.SetupP99, l.setup)
-	span("silence, the longest", r.LongestGap, l.gap)
+	span("longest audio gap", r.LongestGap, l.gap)
 	if l.loss > 0 {
 		lost := 100 * r.Loss()
 		out = append(out, game.Threshold{Name: "voice packets lost", Value: fmt.Sprintf("%.2f %%", lost), Limit: fmt.Sprintf("≤ %g %%", l.loss), OK: lost <= l.loss})
@@ -178,7 +179,7 @@ func (o loadOptions) callers() (load.CallersConfig, error) {
 		cfg.Targets = append(cfg.Targets, target)
 	}
 	if o.cps <= 0 {
-		return cfg, cli.BadUsage("--cps %v: want more than 0", o.cps)
+		return cfg, cli.BadUsage("--cps %v: must be more than 0", o.cps)
 	}
 	return cfg, nil
 }
@@ -193,7 +194,7 @@ func (o *loadOptions) address(flag, text string) (netip.AddrPort, error) {
 	if !a.Addr().IsLoopback() && !o.anywhere && !ownNetwork() {
 		return a, &cli.Failure{
 			Code: cli.ExitRefused, What: fmt.Sprintf("refusing to use %s %s", flag, text),
-			Why: "it is no loopback address, and this process shares the machine's network: others may get the load", Next: "repeat with --anywhere",
+			Why: "it is not a loopback address, so the calls could reach other machines", Next: "repeat with --anywhere",
 		}
 	}
 	return a, nil

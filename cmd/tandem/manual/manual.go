@@ -1,17 +1,18 @@
-// Package manual holds the operator's manual: one short Markdown page a topic, in the
-// binary, so that it fits the program that shows it.
+// Package manual holds the operator's manual. It is embedded in the binary, so it always matches the program.
 //
-// The first line of a page is its title, the paragraph below says what it is about.
-// Commands stand in fenced blocks, one a line: those marked "sh" are run by a test, in
-// the order of the page, against the cluster of deploy/examples/three-nodes; those marked
-// "console" need other machines, and a test checks that they exist with all their flags.
+// Each topic is a Markdown file whose first line is the title. README.md is the table of contents, and sets the sections
+// and the order of the pages. The reference pages are generated from the descriptions of settings and parameters.
 //
-// The package never prints anything: its caller does.
+// Commands are written in fenced blocks, one per line. A test runs the blocks marked "sh" in the order of the pages:
+// the tutorial on a node of its own, and the other pages against the cluster of deploy/examples/three-nodes. Blocks
+// marked "console" need other machines, so a test checks only that their commands and flags exist.
+//
+// The package never prints anything. Use [Pages], [Find] and [Search] to get the text.
 package manual
 
 import (
 	"embed"
-	"path"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -19,42 +20,45 @@ import (
 //go:embed *.md
 var files embed.FS
 
-// order is how the pages are listed: as a newcomer needs them.
-var order = []string{
-	"start", "console", "network", "trunks", "phones", "apply", "routing", "rates", "money", "agents", "reports", "numbers", "porting", "blacklist", "fraud",
-	"calls", "control", "sinks", "events", "cluster", "backup", "security", "alarms", "monitoring", "chaos", "api", "vos3000",
-}
+// Reference is the title of the manual's section that holds the generated pages.
+const Reference = "Reference pages"
 
-// Page is one topic.
+// Page is one topic of the manual.
 type Page struct {
-	Topic string // what "tandem help" is asked for
-	Title string
-	Text  string // Markdown, with the title
+	Topic   string // the argument of "tandem help"
+	Section string
+	Title   string
+	Text    string // Markdown, including the title
 }
 
-// Pages returns all pages in the order in which they are read.
-func Pages() []Page {
-	found, err := files.ReadDir(".")
+// NewPage returns a page whose title is the first line of text.
+func NewPage(topic, section, text string) Page {
+	title, _, _ := strings.Cut(strings.TrimPrefix(text, "# "), "\n")
+	return Page{Topic: topic, Section: section, Title: title, Text: text}
+}
+
+// entry matches a section heading or a link to a page in README.md.
+var entry = regexp.MustCompile(`(?m)^## (.+)$|\]\(([a-z0-9-]+)\.md\)`)
+
+// Pages returns all pages in the order of the table of contents.
+func Pages() (pages []Page) {
+	section := ""
+	for _, m := range entry.FindAllStringSubmatch(read("README"), -1) {
+		if topic := m[2]; topic != "" {
+			pages = append(pages, NewPage(topic, section, read(topic)))
+		} else {
+			section = m[1]
+		}
+	}
+	return append(pages, settingsPage(), parametersPage())
+}
+
+func read(topic string) string {
+	text, err := files.ReadFile(topic + ".md")
 	if err != nil {
 		panic("manual: embedded pages: " + err.Error())
 	}
-	out := []Page{settingsPage()}
-	for _, f := range found {
-		text, err := files.ReadFile(f.Name())
-		if err != nil {
-			panic("manual: embedded pages: " + err.Error())
-		}
-		title, _, _ := strings.Cut(strings.TrimPrefix(string(text), "# "), "\n")
-		out = append(out, Page{Topic: strings.TrimSuffix(f.Name(), path.Ext(f.Name())), Title: title, Text: string(text)})
-	}
-	place := func(p Page) int {
-		if i := slices.Index(order, p.Topic); i >= 0 {
-			return i
-		}
-		return len(order)
-	}
-	slices.SortStableFunc(out, func(a, b Page) int { return place(a) - place(b) })
-	return out
+	return string(text)
 }
 
 // Find returns the page of a topic.
@@ -70,7 +74,7 @@ func Find(topic string) (Page, bool) {
 // Block is a fenced block of a page.
 type Block struct {
 	Kind string // "sh", "console", "toml" and so on
-	Line int    // of its first line in the page, from 1
+	Line int    // line number of the block's first line in the page, starting at 1
 	Text string
 }
 

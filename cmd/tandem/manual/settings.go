@@ -10,19 +10,18 @@ import (
 	"tandem/fsm/schema"
 )
 
-const settingsTitle = "All settings of accounts, gateways, phones and lists"
-
-// settingsPage is made of the descriptions, so that it cannot go stale.
+// settingsPage generates the reference of settings from their descriptions.
 func settingsPage() Page {
 	var b strings.Builder
-	b.WriteString("# " + settingsTitle + "\n\n" +
-		"A setting has one name: `profile.no_fax` in the API and in files for `tandem apply` is `--no-fax` on the command line.\n" +
-		"A change touches only the settings that it names; an empty value (`null` in the API) brings the default back.\n")
+	b.WriteString("# Settings of accounts, gateways and other objects\n\n" +
+		"The tables show the names that the API and `tandem apply` use. On the command line, `profile.no_fax` becomes `--no-fax`.\n" +
+		"The command line also says customer, carrier and reseller where the API says `client`, `vendor` and `agent`.\n" +
+		"A change affects only the settings that you give. An empty value (`null` in the API) restores the default.\n")
 	parts := map[schema.Part]bool{}
 	for _, e := range fsm.Entities() {
 		fmt.Fprintf(&b, "\n## %s\n\n%s.\n", e.Name(), e.Help)
 		if e.Path != "" {
-			fmt.Fprintf(&b, "In files it is `[[%s]]`, named by `%s`.\n", strings.ReplaceAll(e.Name(), " ", "_"), e.Key)
+			fmt.Fprintf(&b, "Its TOML table is `[[%s]]`, and the key `%s` holds its name.\n", strings.ReplaceAll(e.Name(), " ", "_"), e.Key)
 		}
 		b.WriteString("\n| Setting | Value | Meaning | VOS3000 |\n|---|---|---|---|\n")
 		var rows []string
@@ -38,7 +37,7 @@ func settingsPage() Page {
 			parts[f.Part] = f.Part.Name != ""
 		}
 	}
-	return Page{Topic: "settings", Title: settingsTitle, Text: b.String()}
+	return NewPage("settings", Reference, b.String())
 }
 
 func valueOf(f *schema.Field) string {

@@ -10,32 +10,32 @@ import (
 	"tandem/node/client"
 )
 
-// Options say how a document is applied.
+// Options controls how a document is applied.
 type Options struct {
 	DryRun bool
-	Accept bool       // rates, too, that take the price of more than a fifth of a table's codes away
+	Accept bool       // allow rate imports that remove over a fifth of a table's prefixes
 	Report func(Step) // called for each object in turn; may be nil
 }
 
-// The actions.
+// The actions that a Step can report.
 const (
 	Created   = "created"
 	Changed   = "changed"
 	Unchanged = "unchanged"
 )
 
-// Step is what happened, or in a dry run would happen, to one object.
+// Step describes what happened to one object, or what would happen in a dry run.
 type Step struct {
 	Kind    string            `json:"kind"`
 	ID      string            `json:"id"`
 	Action  string            `json:"action"`
 	Changes []settings.Change `json:"changes,omitempty"`
 	Note    string            `json:"note,omitempty"`
-	Index   uint64            `json:"index,omitempty"` // 0: nothing was written
+	Index   uint64            `json:"index,omitempty"` // log index of the change; 0 if nothing was written
 }
 
-// Apply brings the cluster to what the document says, object by object, and
-// stops at the first that is refused: running it again goes on from there.
+// Apply creates or updates the document's objects one at a time, and stops at the first object that the cluster
+// rejects. Running Apply again continues from that object.
 func (d *Document) Apply(ctx context.Context, c *client.Client, o Options) error {
 	return c.Batch(ctx, func(c *client.Client) error { return applier{ctx, c, o}.document(d) })
 }
@@ -79,7 +79,7 @@ func (a applier) report(s Step) {
 	}
 }
 
-// absent turns a 404 into "not there".
+// absent returns true and no error if err is a not-found error (404). Otherwise it returns false and err.
 func absent(err error) (bool, error) {
 	var p *client.Problem
 	if errors.As(err, &p) && p.Code == client.CodeNotFound {
@@ -108,8 +108,8 @@ func (a applier) parameter(p Parameter) error {
 	return nil
 }
 
-// topUp pays once. The cluster forgets idempotency keys after a day, but not the memos of
-// payments: so the memo carries the key.
+// topUp books a payment unless it was booked before. The cluster forgets idempotency keys after a day but keeps memos,
+// so the key is also stored in the payment's memo.
 func (a applier) topUp(t TopUp) error {
 	memo := "key " + t.Key
 	if t.Memo != "" {
@@ -121,7 +121,7 @@ func (a applier) topUp(t TopUp) error {
 		return err
 	case paid == 0:
 	case paid != max(t.Amount, -t.Amount):
-		return fmt.Errorf("top-up %s: paid %s already, not %s; give another payment another key", s.ID, paid, t.Amount)
+		return fmt.Errorf("top-up %s was already booked with the amount %s, not %s; give each payment its own key", s.ID, paid, t.Amount)
 	default:
 		a.report(s)
 		return nil
@@ -138,8 +138,9 @@ func (a applier) topUp(t TopUp) error {
 	return nil
 }
 
-// paid returns how much money has moved under a memo, in either direction. The record of a
-// payment outlives the days of the ledger; one from before there were records is there alone.
+// paid returns the absolute amount of the payment with the given memo, or 0 if there is none. It searches the payment
+// records first, because they are kept longer than the ledger. It then searches the ledger, which is the only place
+// that has payments from before payment records were introduced.
 func (a applier) paid(account, memo string) (billing.Amount, error) {
 	page := client.Page{Limit: ledgerPage}
 	for p, err := range client.Each(a.ctx, client.PaymentQuery{Page: page, Account: account}, a.c.Payments) {
@@ -150,7 +151,7 @@ func (a applier) paid(account, memo string) (billing.Amount, error) {
 	for transfer, err := range client.Each(a.ctx, client.LedgerQuery{Page: page, Account: account}, a.whole) {
 		missing, err := absent(err)
 		if missing && !a.o.DryRun {
-			return 0, fmt.Errorf("account %q is not there", account)
+			return 0, fmt.Errorf("account %q not found", account)
 		}
 		if err != nil || transfer.Memo == memo {
 			return transfer.Amount, err
@@ -159,10 +160,12 @@ func (a applier) paid(account, memo string) (billing.Amount, error) {
 	return 0, nil
 }
 
-// errPartial says that the ledger of the asked node may lack the payment that is looked for.
-var errPartial = errors.New("the node is still filling gaps in its ledger: nobody knows whether it was paid; wait, or ask another one with --addr")
+// errPartial means that the contacted node cannot tell whether a payment was already booked, because its copy of the
+// ledger is incomplete.
+var errPartial = errors.New("cannot tell whether the payment was already booked, because this node is still fetching " +
+	"its ledger; wait, or choose another node with --addr")
 
-// whole is a page of a ledger of which nothing is missing.
+// whole fetches a page of the ledger. It returns errPartial if transfers may be missing from the page.
 func (a applier) whole(ctx context.Context, q client.LedgerQuery) (client.List[client.Transfer], error) {
 	list, err := a.c.Ledger(ctx, q)
 	if err == nil && list.Partial {
@@ -171,6 +174,5 @@ func (a applier) whole(ctx context.Context, q client.LedgerQuery) (client.List[c
 	return list, err
 }
 
-// ledgerPage is how many transfers are asked for at once, the most that the API
-// gives.
+// ledgerPage is the number of transfers requested per page, which is the API's maximum.
 const ledgerPage = 1000

@@ -6,20 +6,23 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"tandem/cmd/tandem/settings"
 	"tandem/fsm"
 	"tandem/fsm/core"
+	"tandem/fsm/directory"
 	"tandem/fsm/schema"
 	"tandem/node/client"
 )
 
-// objects applies objects in the order of their entities. A reference that goes against that
-// order may close a circle, so it is set when all objects are there.
+// objects creates or updates the objects, one kind at a time. A setting may refer to a kind of object that has not been
+// created yet, for example in a circular reference. Such settings are written in a second pass, after all objects
+// exist.
 func (a applier) objects(all []Object) error {
 	var again []Object
-	var behind []string // names of entities
+	var behind []string // names of the entities handled so far
 	for _, e := range fsm.Entities() {
 		behind = append(behind, e.Name())
 		for _, o := range ordered(all, &e) {
@@ -40,8 +43,8 @@ func (a applier) objects(all []Object) error {
 	return nil
 }
 
-// ordered returns the objects of an entity, each behind those of them that it names: a
-// customer behind its agent.
+// ordered returns the objects of an entity, sorted so that each object follows the objects that it refers to. For
+// example, a customer follows its reseller.
 func ordered(all []Object, e *core.Entity) (out []Object) {
 	refs := e.Fields().Where(func(f *schema.Field) bool { return f.Ref == e.Name() })
 	all = slices.DeleteFunc(slices.Clone(all), func(o Object) bool { return o.Entity.Kind != e.Kind })
@@ -68,7 +71,9 @@ func ordered(all []Object, e *core.Entity) (out []Object) {
 	return out
 }
 
-// split sets the references apart that are not to one of some entities.
+// split divides the settings of o into those that can be written now and those that must be written later. The argument
+// lists the object types that have already been applied. A setting must wait if it refers to an object of a type that
+// is not in this list.
 func (o Object) split(entities []string) (now, later Object) {
 	now, later = o, Object{Entity: o.Entity, ID: o.ID, Settings: client.Patch{}}
 	now.Settings = maps.Clone(o.Settings)
@@ -81,8 +86,9 @@ func (o Object) split(entities []string) (now, later Object) {
 	return now, later
 }
 
-// object writes the settings that are not yet as wanted. Unless it is the first step for
-// this object, only a change is reported.
+// object creates the object o, or updates the existing object to match the imported document. An import makes two
+// passes over the document, and the boolean argument is true in the first pass. The second pass lists an object in the
+// output only if it changes that object.
 func (a applier) object(o Object, first bool) error {
 	old, err := a.c.Object(a.ctx, o.Entity, o.ID)
 	missing, err := absent(err)
@@ -101,7 +107,7 @@ func (a applier) object(o Object, first bool) error {
 		s.Action = Changed
 	}
 	for _, f := range named.Where(func(f *schema.Field) bool { return f.Secret }) {
-		patch[f.Name], s.Note = o.Settings[f.Name], "with its password" // it cannot be read back and compared
+		patch[f.Name], s.Note = o.Settings[f.Name], "with its password" // a password cannot be read back
 	}
 	var made client.Object
 	switch {
@@ -112,7 +118,9 @@ func (a applier) object(o Object, first bool) error {
 		made, err = a.c.PatchObject(a.ctx, o.Entity, o.ID, patch, on...)
 	}
 	if s.Index = made.Index; err == nil && o.Rates != nil {
-		err = a.rates(o, missing, &s)
+		if err = a.rates(o, missing, &s); err != nil && made.Index != 0 {
+			err = a.withoutRates(o, missing, err)
+		}
 	}
 	if err == nil && (first || s.Action == Changed) {
 		a.report(s)
@@ -120,8 +128,21 @@ func (a applier) object(o Object, first bool) error {
 	return err
 }
 
-// over returns the settings that o names, as they are to be in the object that is there. A
-// number list keeps its numbers, on the condition that nobody changes them meanwhile.
+// withoutRates cleans up after a rate table was saved but the import of its rates failed. A newly created table is
+// deleted. For an existing table, the returned error also says that its settings have changed.
+func (a applier) withoutRates(t Object, created bool, rejected error) error {
+	if !created {
+		return fmt.Errorf("its settings were saved, but not its rates: %w", rejected)
+	}
+	if _, err := a.c.DeleteObject(a.ctx, t.Entity, t.ID); err != nil {
+		return fmt.Errorf("it was created without rates and could not be deleted (%v): %w", err, rejected)
+	}
+	return rejected
+}
+
+// over returns the settings to write when o is applied to an existing object (the argument old). For a number list, the
+// new numbers are merged with the existing numbers. In that case it also returns a precondition, which makes the write
+// fail if someone else has changed the list.
 func (o Object) over(old client.Object) (named schema.Fields, on []client.Condition, err error) {
 	given := maps.Clone(o.Settings)
 	if numbers, ok := given["numbers"].([]any); ok && o.Entity.Kind == core.SubjectNumberList {
@@ -133,19 +154,36 @@ func (o Object) over(old client.Object) (named schema.Fields, on []client.Condit
 		given["numbers"], on = slices.Collect(maps.Keys(all)), []client.Condition{client.IfMatch(old.ETag)}
 	}
 	named, err = o.Entity.Fields().Import(given)
+	if err == nil && o.Entity.Kind == core.SubjectRouting {
+		err = withH323Ports(named, old.Settings)
+	}
 	return named, on, err
 }
 
-// rates imports a table's file unless it would change nothing.
+// withH323Ports sets the default H.323 port in the addresses of an H.323 gateway, as the cluster does when it stores
+// them. Otherwise an address without a port would count as changed each time the document is applied.
+func withH323Ports(named, old schema.Fields) (err error) {
+	if p := cmp.Or(named.Named("protocol"), old.Named("protocol")); p == nil || p.Value() != directory.H323 {
+		return nil
+	}
+	from, to := fmt.Sprintf(":%d,", core.SIPPort), fmt.Sprintf(":%d,", directory.H323Port)
+	for _, f := range named.Where(func(f *schema.Field) bool { return f.Name == "addrs" || f.Name == "health_check_addr" }) {
+		err = cmp.Or(err, f.Parse(strings.TrimSuffix(strings.ReplaceAll(f.String()+",", from, to), ",")))
+	}
+	return err
+}
+
+// rates imports a rate deck into a rate table. It skips the import if no rate would change.
 func (a applier) rates(t Object, missing bool, s *Step) error {
 	q := client.ImportQuery{DryRun: true, From: t.RatesFrom, Memo: t.RatesFile}
-	deck, err := json.Marshal(t.Settings["deck"]) // in a dry run the table does not have it yet
+	deck, err := json.Marshal(t.Settings["deck"]) // not yet saved in the table in a dry run
 	if err = cmp.Or(err, json.Unmarshal(deck, &q.Layout)); err != nil {
 		return err
 	}
+	q.Once = q.Layout != nil // the document defines the import profile
 	s.Note = "rates of " + t.RatesFile
 	if missing && a.o.DryRun {
-		return nil // nothing yet to try it on
+		return nil // the table does not exist yet, so the import cannot be tested
 	}
 	would, err := a.c.ImportRates(a.ctx, t.ID, t.Rates, q)
 	if err != nil {
@@ -165,9 +203,9 @@ func (a applier) rates(t Object, missing bool, s *Step) error {
 		}
 		s.Index = would.Index
 	}
-	s.Note = fmt.Sprintf("%d rates: %d new, %d gone, %d raised, %d lowered", would.Rows, would.Added, would.Removed, would.Raised, would.Lowered)
+	s.Note = fmt.Sprintf("%d rates: %d new, %d removed, %d raised, %d lowered", would.Rows, would.Added, would.Removed, would.Raised, would.Lowered)
 	if !would.Until.IsZero() {
-		s.Note += fmt.Sprintf("; on %s a list that was imported earlier replaces them", would.Until.Local().Format(time.DateOnly))
+		s.Note += fmt.Sprintf("; on %s, a rate deck that was imported earlier replaces these rates", would.Until.Local().Format(time.DateOnly))
 	}
 	return nil
 }

@@ -16,8 +16,8 @@ import (
 	"tandem/node/client"
 )
 
-// server keeps what is PUT, rates and payments, and normalises as a node does: a
-// choice that was left open comes back as its default, an address with a mask.
+// server is a fake API that stores objects, rates and payments. It normalises objects as a node does: an omitted choice
+// gets its default, and an address gets a mask.
 type server struct {
 	objects  map[string]map[string]any
 	rates    map[string]string
@@ -39,6 +39,12 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	parts := strings.Split(path, "/")
 	switch {
+	case strings.HasSuffix(path, "/imports") && string(body) == "invalid":
+		w.WriteHeader(http.StatusUnprocessableEntity)
+		fmt.Fprintf(w, `{"code": %q, "detail": "invalid deck (nothing was changed)"}`, client.CodeInvalid)
+	case r.Method == http.MethodDelete:
+		delete(s.objects, path)
+		io.WriteString(w, "{}")
 	case strings.HasSuffix(path, "/imports"):
 		out := client.Import{Table: parts[2], Rows: 1, Added: 1, Index: uint64(len(s.writes))}
 		if s.rates[parts[2]] == string(body) {
@@ -67,9 +73,9 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			panic(err)
 		}
 		if strings.HasPrefix(path, "/gateways/mapping/") {
-			object["media"], object["source"], object["addrs"] = "auto", "auto", []string{"127.0.0.51/32"}
+			object["media"], object["rtp_source"], object["addrs"] = "auto", "auto", []string{"127.0.0.51/32"}
 		}
-		delete(object, "password") // as a node never shows one
+		delete(object, "password") // a node never returns a password
 		s.objects[path] = object
 		json.NewEncoder(w).Encode(object)
 	case r.Method == http.MethodPatch:
@@ -111,8 +117,8 @@ func apply(t *testing.T, c *client.Client, doc objects.Document, dryRun bool) []
 	return steps
 }
 
-// What is applied twice is written once, a dry run writes nothing, and a change
-// in the file is the only thing that is written then.
+// Applying a file twice writes it once, and a dry run writes nothing. After a change to the file, only that change is
+// written.
 func TestApply(t *testing.T) {
 	doc, err := objects.Parse("t.toml", []byte(good))
 	if err != nil {
@@ -147,8 +153,7 @@ func TestApply(t *testing.T) {
 	}
 }
 
-// Nobody can compare a password: it is written again, and neither reported as a
-// change nor shown.
+// A password cannot be read back, so it is always written again. It is neither reported as a change nor shown.
 func TestApplyPassword(t *testing.T) {
 	doc, err := objects.Parse("t.toml", []byte("[[phone]]\nnumber = \"1001\"\naccount = \"acme\"\npassword = \"wonder\"\n"))
 	if err != nil {
@@ -168,14 +173,25 @@ func TestApplyPassword(t *testing.T) {
 	}
 }
 
-// A key that has paid is not taken for another amount.
+// The address of an H.323 gateway has the default port 1720, also when the document is compared with the cluster.
+func TestApplyH323Port(t *testing.T) {
+	doc := objects.Document{}
+	doc.Add("out", client.RoutingSettings{Account: "telco", Protocol: "h323", Addrs: []string{"192.0.2.7", "192.0.2.8:1721"}})
+	s, c := start(t)
+	s.objects["/gateways/routing/out"] = map[string]any{"account": "telco", "protocol": "h323", "addrs": []string{"192.0.2.7:1720", "192.0.2.8:1721"}}
+	if steps := apply(t, c, doc, false); len(s.writes) > 0 {
+		t.Errorf("steps %q, wrote %v", steps, s.writes)
+	}
+}
+
+// A payment key that was already used must be rejected with a different amount.
 func TestApplyOtherAmount(t *testing.T) {
 	doc := objects.Document{TopUps: []objects.TopUp{{Account: "acme", Amount: 100_000, Key: "first"}}}
 	_, c := start(t)
 	apply(t, c, doc, false)
 	doc.TopUps[0].Amount++
 	err := doc.Apply(t.Context(), c, objects.Options{})
-	if err == nil || !strings.Contains(err.Error(), "top-up acme/first: paid 0.10 already, not 0.100001") {
+	if err == nil || !strings.Contains(err.Error(), "top-up acme/first was already booked with the amount 0.10, not 0.100001") {
 		t.Errorf("error %v", err)
 	}
 }
@@ -188,7 +204,7 @@ func TestApplyAfterTheLedgerHasExpired(t *testing.T) {
 	}
 }
 
-// A node that misses transfers cannot tell what was paid.
+// A node whose ledger is incomplete cannot tell whether a payment was already made.
 func TestApplyWithoutTheLedger(t *testing.T) {
 	s, c := start(t)
 	s.partial = true
@@ -198,7 +214,7 @@ func TestApplyWithoutTheLedger(t *testing.T) {
 	}
 }
 
-// The object that was refused is named.
+// The error must name the rejected object.
 func TestApplyStops(t *testing.T) {
 	_, c := start(t)
 	doc := objects.Document{
@@ -215,7 +231,7 @@ func object(doc objects.Document, id string) *objects.Object {
 	return &doc.Objects[slices.IndexFunc(doc.Objects, func(o objects.Object) bool { return o.ID == id })]
 }
 
-// A lock and a number that somebody has added by hand outlive the next run.
+// A lock and a number that were added by hand must survive the next run.
 func TestApplyLeavesWhatItDoesNotName(t *testing.T) {
 	doc, err := objects.Parse("t.toml", []byte(good))
 	if err != nil {
@@ -231,7 +247,7 @@ func TestApplyLeavesWhatItDoesNotName(t *testing.T) {
 	}
 }
 
-// Two new gateways may name each other.
+// Two new gateways may refer to each other.
 func TestApplyCircle(t *testing.T) {
 	var doc objects.Document
 	doc.Add("in", client.MappingSettings{Account: "acme", Routes: []string{"out"}})
@@ -240,5 +256,17 @@ func TestApplyCircle(t *testing.T) {
 	apply(t, c, doc, false)
 	if d := cmp.Diff([]string{"PUT /gateways/routing/out", "PUT /gateways/mapping/in", "PATCH /gateways/routing/out"}, s.writes); d != "" {
 		t.Error(d)
+	}
+}
+
+func TestRejectedRatesLeaveNoEmptyTable(t *testing.T) {
+	doc, err := objects.Parse("t.toml", []byte(good))
+	if err != nil {
+		t.Fatal(err)
+	}
+	object(doc, "std").Rates = []byte("invalid")
+	s, c := start(t)
+	if err := doc.Apply(t.Context(), c, objects.Options{}); err == nil || s.objects["/rate-tables/std"] != nil {
+		t.Errorf("error %v, rate table %v", err, s.objects["/rate-tables/std"])
 	}
 }

@@ -11,8 +11,7 @@ import (
 	"tandem/node/client"
 )
 
-// PriceList is what a customer gets of a rate table: as a file, as the prices of another table,
-// or both.
+// PriceList exports a rate table for a customer: to a file, into another rate table, or both.
 type PriceList struct {
 	Name, Table, Into string
 	File, Previous    string
@@ -20,7 +19,7 @@ type PriceList struct {
 	Query             client.PriceListQuery
 }
 
-// Reconciliation compares a vendor's file of calls with our records.
+// Reconciliation compares a carrier's file of calls with our CDRs.
 type Reconciliation struct {
 	File, Vendor, Report string
 	Query                client.ReconcileQuery
@@ -35,37 +34,38 @@ var (
 
 // Describe implements [schema.Record].
 func (p *PriceList) Describe(d *schema.Description) {
-	schema.Add(d, 1, "name", &p.Name, anyText, "Tells the list from the others").Required()
-	schema.Add(d, 2, "table", &p.Table, anyText, "Whose prices it is made of").Required()
-	schema.Add(d, 3, "into", &p.Into, anyText, "Rate table that gets its prices")
-	schema.Add(d, 4, "file", &p.File, anyText, "Where it is written, .xlsx or .csv")
-	schema.Add(d, 5, "previous", &p.Previous, anyText, "The list that the customer got before")
-	schema.Add(d, 6, "from", &p.Query.From, anyText, "When its changes count")
-	schema.Add(d, 7, "percent", &p.Query.Percent, anyText, "Markup on prices and connect fees")
-	schema.Add(d, 8, "fixed", &p.Query.Fixed, anyText, "Markup on the price of a minute")
-	schema.Add(d, 9, "min_margin", &p.Query.MinMargin, anyText, "Least markup on the price of a minute")
-	schema.Add(d, 10, "decimals", &p.Decimals, decimals, "Prices are rounded up to so many")
+	schema.Add(d, 1, "name", &p.Name, anyText, "A unique name for this rate deck").Required()
+	schema.Add(d, 2, "table", &p.Table, anyText, "The rate table that supplies the prices").Required()
+	schema.Add(d, 3, "into", &p.Into, anyText, "The rate table into which the marked-up prices are imported")
+	schema.Add(d, 4, "file", &p.File, anyText, "The file to write, .xlsx or .csv")
+	schema.Add(d, 5, "previous", &p.Previous, anyText, "The rate deck that the customer received last time")
+	schema.Add(d, 6, "from", &p.Query.From, anyText, "The date or time from which the exported rates apply")
+	schema.Add(d, 7, "percent", &p.Query.Percent, anyText, "The markup in percent on prices and connect fees")
+	schema.Add(d, 8, "fixed", &p.Query.Fixed, anyText, "The fixed markup on the price per minute")
+	schema.Add(d, 9, "min_margin", &p.Query.MinMargin, anyText, "The minimum markup on the price per minute")
+	schema.Add(d, 10, "decimals", &p.Decimals, decimals, "Round prices up to this many decimals")
 }
 
 // Describe implements [schema.Record].
 func (r *Reconciliation) Describe(d *schema.Description) {
-	schema.Add(d, 1, "file", &r.File, anyText, "The vendor's calls").Required()
-	schema.Add(d, 2, "vendor", &r.Vendor, anyText, "Its account").Required()
-	schema.Add(d, 3, "report", &r.Report, anyText, "Where the differences are written, .xlsx or .csv")
-	schema.Add(d, 4, "from", &r.Query.From, anyText, "Begin of the billed period")
-	schema.Add(d, 5, "to", &r.Query.To, anyText, "Its end")
-	schema.Add(d, 6, "zone", &r.Query.Zone, anyText, "Of the times in the file")
-	schema.Add(d, 7, "prefix", &r.Query.Prefix, anyText, "Tech prefix that the file leaves out")
-	schema.Add(d, 8, "time_tolerance", &r.Query.TimeTolerance, anyText, "How far the two clocks may differ")
-	schema.Add(d, 9, "duration_tolerance", &r.Query.DurationTolerance, anyText, "How far two durations may differ")
-	schema.Add(d, 10, "cost_tolerance", &r.Query.CostTolerance, anyText, "How far two costs may differ")
-	schema.Add(d, 11, "column", &r.Query.Columns, anyTexts, "Titles of columns, such as cost=Total")
-	schema.Add(d, 12, "sheet", &r.Query.Sheet, anyText, "Of a workbook")
-	schema.Add(d, 13, "decimal", &r.Query.Decimal, anyText, "point or comma")
-	schema.Add(d, 14, "dates", &r.Query.Dates, anyText, "day-month-year or month-day-year")
+	schema.Add(d, 1, "file", &r.File, anyText, "The carrier's call list, CSV or XLSX").Required()
+	schema.Add(d, 2, "vendor", &r.Vendor, anyText, "The carrier's account").Required()
+	schema.Add(d, 3, "report", &r.Report, anyText, "The file to which the differences are written, .xlsx or .csv")
+	schema.Add(d, 4, "from", &r.Query.From, anyText, "The start of the billing period")
+	schema.Add(d, 5, "to", &r.Query.To, anyText, "The end of the billing period, exclusive")
+	schema.Add(d, 6, "zone", &r.Query.Zone, anyText, "The time zone of the times in the file")
+	schema.Add(d, 7, "prefix", &r.Query.Prefix, anyText, "The tech prefix that we add to numbers sent to this carrier. Needed only if the numbers in the file lack this prefix")
+	schema.Add(d, 8, "time_tolerance", &r.Query.TimeTolerance, anyText, "The maximum difference between the start times of matching calls")
+	schema.Add(d, 9, "duration_tolerance", &r.Query.DurationTolerance, anyText, "Ignore differences in call duration up to this value")
+	schema.Add(d, 10, "cost_tolerance", &r.Query.CostTolerance, anyText, "Ignore differences in a call's cost up to this amount")
+	schema.Add(d, 11, "column", &r.Query.Columns, anyTexts, "Which column of the file holds a field, as FIELD=COLUMN. COLUMN is a title or a number. Example: cost=Total")
+	schema.Add(d, 12, "sheet", &r.Query.Sheet, anyText, "The sheet of a workbook to read")
+	schema.Add(d, 13, "decimal", &r.Query.Decimal, anyText, "The decimal separator in the file: point or comma")
+	schema.Add(d, 14, "dates", &r.Query.Dates, anyText, "The order of dates in the file: day-month-year or month-day-year")
+	schema.Add(d, 15, "separator", &r.Query.Separator, anyText, "The separator of a CSV file: comma, semicolon, tab or pipe")
 }
 
-// path returns where a file is that the document names.
+// path resolves the name of a file that the document refers to.
 func (d *Document) path(name string) string {
 	if filepath.IsAbs(name) {
 		return name
@@ -73,7 +73,8 @@ func (d *Document) path(name string) string {
 	return filepath.Join(d.Dir, name)
 }
 
-// write saves a file that the document asks for, if it does, and adds that to the step.
+// write saves an output file and adds the file's name to the step's note. It does nothing in a dry run, or if the name
+// is empty.
 func (a applier) write(d *Document, name string, content []byte, s *Step) error {
 	if name == "" || a.o.DryRun {
 		return nil
@@ -84,7 +85,7 @@ func (a applier) write(d *Document, name string, content []byte, s *Step) error 
 
 func (a applier) priceList(d *Document, p PriceList) (err error) {
 	if p.Into == p.Table {
-		return errors.New("into names the table that it is made of: each run would add the markup again")
+		return errors.New("into and table must name different rate tables, because each run would otherwise add the markup again")
 	}
 	var previous []byte
 	if p.Previous != "" {

@@ -1,10 +1,9 @@
-// Package objects reads a file of business objects (any entity, parameters, payments) and
-// brings a cluster to what it says.
+// Package objects reads a file of business objects (entities, parameters and payments) and updates a cluster to match
+// the file.
 //
-// It never deletes: objects and settings that the file does not name stay as they are, and
-// so do numbers that were added to a list by hand. Applying a file twice changes nothing the
-// second time, payments included, since each of them has a key. The keys of the file are
-// the API's field names.
+// It never deletes anything. Objects and settings that the file does not mention stay unchanged, and so do numbers that
+// were added to a list by hand. Applying a file a second time changes nothing. That includes payments, because each
+// payment has an idempotency key. The file uses the API's field names.
 //
 //	doc, err := objects.Load("objects.toml")
 //	err = doc.Apply(ctx, client, objects.Options{Report: func(s objects.Step) { ... }})
@@ -30,7 +29,7 @@ import (
 	"tandem/node/host/config"
 )
 
-// Document is the content of a file, in the order in which it is applied.
+// Document is the content of an objects file. Its fields are in the order in which they are applied.
 type Document struct {
 	Parameters []Parameter
 	Objects    []Object
@@ -38,25 +37,25 @@ type Document struct {
 
 	PriceLists      []PriceList
 	Reconciliations []Reconciliation
-	Dir             string // that the names of files are relative to
+	Dir             string // directory against which relative file names are resolved
 }
 
-// Object is an object of an entity with the settings that a document gives it.
+// Object is one object in a document, with the settings that the document specifies.
 type Object struct {
 	Entity   *core.Entity
 	ID       string
 	Settings client.Patch
-	// A rate table gets the rates of a file, whose name is relative to the document;
-	// without one it keeps those that it has.
+	// RatesFile is the rate deck to import into a rate table. Its path is relative to the document. If it is empty, the
+	// table keeps its current rates.
 	RatesFile string
-	RatesFrom string // when they come into force; empty: now, or at the dates of the rows
+	RatesFrom string // when the rates take effect; empty: now, or at the dates in the rows
 	Rates     []byte // content of RatesFile
 }
 
 // Parameter is a system parameter's value.
 type Parameter struct{ Name, Value string }
 
-// TopUp is a payment. The account gets it once for each key.
+// TopUp is a payment into an account. Key is an idempotency key: a payment with the same Key is booked only once.
 type TopUp struct {
 	Account   string
 	Amount    billing.Amount
@@ -71,37 +70,38 @@ var (
 	amount  = schema.Scalar(schema.Shape{Kind: schema.KindAmount}, nil, billing.Amount.String, billing.ParseAmount)
 )
 
-// Describe implements [schema.Record] for the keys that are not settings.
+// Describe implements [schema.Record]. It describes only the TOML keys that are not settings, such as the object's
+// name.
 func (o *Object) Describe(d *schema.Description) {
 	schema.Add(d, 1, o.Entity.Key, &o.ID, anyText, "Name of the object").Required()
 	if o.Entity.Kind == core.SubjectRateTable {
-		schema.Add(d, 2, "rates_file", &o.RatesFile, anyText, "Price list")
-		schema.Add(d, 3, "rates_from", &o.RatesFrom, anyText, "When it comes into force")
+		schema.Add(d, 2, "rates_file", &o.RatesFile, anyText, "The file with the complete rate deck")
+		schema.Add(d, 3, "rates_from", &o.RatesFrom, anyText, "The date or time at which the rate deck takes effect")
 	}
 }
 
 // Describe implements [schema.Record].
 func (p *Parameter) Describe(d *schema.Description) {
-	schema.Add(d, 1, "name", &p.Name, anyText, "Name or alias").Required()
-	schema.Add(d, 2, "value", &p.Value, anyText, "Its value")
+	schema.Add(d, 1, "name", &p.Name, anyText, "The name or alias of the parameter").Required()
+	schema.Add(d, 2, "value", &p.Value, anyText, "The new value of the parameter")
 }
 
 // Describe implements [schema.Record].
 func (t *TopUp) Describe(d *schema.Description) {
-	schema.Add(d, 1, "key", &t.Key, anyText, "Tells the payment from all others").Required()
-	schema.Add(d, 2, "account", &t.Account, anyText, "Who gets it").Required()
-	schema.Add(d, 3, "amount", &t.Amount, amount, "How much")
-	schema.Add(d, 4, "memo", &t.Memo, anyText, "For the ledger")
-	schema.Add(d, 5, "method", &t.Method, anyText, "How it was paid")
-	schema.Add(d, 6, "reference", &t.Reference, anyText, "Of the bank or the invoice")
+	schema.Add(d, 1, "key", &t.Key, anyText, "A unique key, which ensures that the payment is booked only once").Required()
+	schema.Add(d, 2, "account", &t.Account, anyText, "The account on which the payment is booked").Required()
+	schema.Add(d, 3, "amount", &t.Amount, amount, "The amount of the payment")
+	schema.Add(d, 4, "memo", &t.Memo, anyText, "A note to store in the ledger")
+	schema.Add(d, 5, "method", &t.Method, anyText, "The payment method, such as bank, card or cash")
+	schema.Add(d, 6, "reference", &t.Reference, anyText, "The bank reference or invoice number")
 }
 
-// Add adds an object with those of its settings that are not zero.
+// Add adds an object to the document. Settings with a zero value are omitted.
 func (d *Document) Add(id string, s client.Settings) {
 	d.Objects = append(d.Objects, Object{Entity: s.Entity(), ID: id, Settings: client.PatchOf(s)})
 }
 
-// AddRates adds a rate table with its price list.
+// AddRates adds a rate table with its rate deck.
 func (d *Document) AddRates(id, currency string, rates []byte) {
 	d.Add(id, client.RateTableSettings{Currency: currency})
 	table := &d.Objects[len(d.Objects)-1]
@@ -132,7 +132,7 @@ func Load(path string) (Document, error) {
 	return doc, nil
 }
 
-// Parse is Load for a text without its rates files; name stands in errors.
+// Parse is like Load, but parses text and does not read rate files. Error messages use name as the file name.
 func Parse(name string, text []byte) (doc Document, _ error) {
 	var tables map[string][]map[string]any
 	if err := toml.Unmarshal(text, &tables); err != nil {
@@ -143,7 +143,7 @@ func Parse(name string, text []byte) (doc Document, _ error) {
 		for i, table := range tables[title] {
 			id, err := doc.read(title, table)
 			if err == nil && seen[id] {
-				err = fmt.Errorf("%q is there twice", id)
+				err = fmt.Errorf("%q is listed twice", id)
 			}
 			if seen[id] = true; err == nil {
 				continue
@@ -159,7 +159,8 @@ func Parse(name string, text []byte) (doc Document, _ error) {
 	return doc, nil
 }
 
-// read adds one table of a file, and returns what tells it from the others of its title.
+// read adds one TOML table to the document. It returns the ID that distinguishes the table from other tables with the
+// same title.
 func (d *Document) read(title string, table map[string]any) (id string, _ error) {
 	var own, settings schema.Fields
 	switch e := fsm.EntityNamed(strings.ReplaceAll(title, "_", " ")); {
@@ -174,7 +175,7 @@ func (d *Document) read(title string, table map[string]any) (id string, _ error)
 	case e != nil && e.Path != "":
 		own, settings = schema.Of(grow(&d.Objects, Object{Entity: e, Settings: table})), e.Fields()
 	default:
-		return "", fmt.Errorf("%w: tandem help apply says what a file may have", schema.ErrUnknown)
+		return "", fmt.Errorf("%w: see tandem help apply for the file format", schema.ErrUnknown)
 	}
 	_, err := slices.Concat(own, settings).Import(table)
 	for _, f := range own {
@@ -183,7 +184,7 @@ func (d *Document) read(title string, table map[string]any) (id string, _ error)
 	return own[0].String(), cmp.Or(err, own.Check())
 }
 
-// grow appends to a list and points to the new element.
+// grow appends an element to a list and returns a pointer to the new element.
 func grow[T any](list *[]T, v T) *T {
 	*list = append(*list, v)
 	return &(*list)[len(*list)-1]

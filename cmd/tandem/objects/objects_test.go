@@ -88,7 +88,7 @@ func TestParse(t *testing.T) {
 	}
 }
 
-// Each bad document names the line and what is wrong in it.
+// The error for each invalid document must give the line and the problem.
 func TestBadDocuments(t *testing.T) {
 	tests := []struct{ name, old, new, want string }{
 		{"unknown key", "credit =", "kredit =", "t.toml:19: account.kredit: unknown key\n"},
@@ -96,10 +96,10 @@ func TestBadDocuments(t *testing.T) {
 		{"seven decimals", `"0.000001"`, `"0.0000001"`, `t.toml:20`},
 		{"duration", `"1m"`, `"soon"`, `"soon" is not a duration`},
 		{"no id", `id = "in"`, ``, "t.toml:25: mapping_gateway.id: is required"},
-		{"twice", `name = "whitelist"`, "name = \"a\"\n[[number_list]]\nname = \"a\"", `number_list: "a" is there twice`},
+		{"twice", `name = "whitelist"`, "name = \"a\"\n[[number_list]]\nname = \"a\"", `number_list: "a" is listed twice`},
 		{"inner table", `from = "00"`, `form = "00"`, "t.toml:30: mapping_gateway.rules.callee_plan[0].form: unknown key"},
-		{"inexact money", "credit = 500", "credit = 123456789012.123456", "t.toml:19: account.credit: want a string"},
-		{"digits as a number", `["86"]`, "[86]", "routing_gateway.prefixes[0]: want a string"},
+		{"inexact money", "credit = 500", "credit = 123456789012.123456", "t.toml:19: account.credit: must be a string"},
+		{"digits as a number", `["86"]`, "[86]", "routing_gateway.prefixes[0]: must be a string"},
 		{"syntax", `id = "in"`, `id = in`, "t.toml:26"},
 	}
 	for _, tt := range tests {

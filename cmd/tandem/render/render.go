@@ -1,9 +1,7 @@
-// Package render prints what the API returned: as a table that can be pasted
-// into a ticket, or as JSON, NDJSON or CSV for programs. All of them come from
-// the same values.
+// Package render prints API results, either as a table that can be pasted into a ticket, or as JSON, NDJSON or CSV for
+// programs. All formats are produced from the same values.
 //
-// It never fetches anything and never changes a value: JSON is the API's object
-// as it came.
+// It never fetches anything and never changes a value. JSON output is the API's object, unmodified.
 //
 //	p := render.Printer{Out: os.Stdout, Format: render.Table}
 //	err := render.List(p, accounts, []render.Column[client.Account]{
@@ -12,19 +10,20 @@
 package render
 
 import (
-	"encoding/csv"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
 	"strings"
 	"time"
-	"unicode/utf8"
+
+	"tandem/node/office/tabular"
 )
 
-// Format is a way to print.
+// Format is an output format.
 type Format string
 
-// The formats.
+// The output formats.
 const (
 	Table  Format = "table"
 	JSON   Format = "json"
@@ -38,28 +37,24 @@ func ParseFormat(s string) (Format, error) {
 	case Table, JSON, NDJSON, CSV:
 		return f, nil
 	}
-	return "", fmt.Errorf("output %q: want table, json, ndjson or csv", s)
+	return "", fmt.Errorf("invalid output format %q: use table, json, ndjson or csv", s)
 }
 
-// Printer says where to print and how.
+// Printer holds the destination and the options of the output.
 type Printer struct {
 	Out    io.Writer
 	Format Format         // empty: Table
-	Color  bool           // terminal escapes in tables
-	Zone   *time.Location // of times in tables; nil: UTC
+	Color  bool           // use terminal colors in tables
+	Zone   *time.Location // time zone for tables; nil: UTC
 }
 
 // Column is one column of a list, or one line of a single object.
 type Column[T any] struct {
 	Head  string
-	Value func(T) any // see Text for what is printed well
+	Value func(T) any // see Text for the supported types
 }
 
-// gap is between the columns of a table.
-const gap = "  "
-
-// List prints items. In a table numbers stand right, and a list without items is
-// one line that says so.
+// List prints a list of items. In a table, numbers are right-aligned, and an empty list is shown as a one-line notice.
 func List[T any](p Printer, items []T, columns []Column[T]) error {
 	switch p.Format {
 	case JSON:
@@ -86,8 +81,7 @@ func List[T any](p Printer, items []T, columns []Column[T]) error {
 	return table(p, items, columns)
 }
 
-// Object prints one value: a line for each column in a table, where empty ones
-// are left out.
+// Object prints a single value. In table format, it prints one line for each column and omits empty values.
 func Object[T any](p Printer, v T, columns []Column[T]) error {
 	switch p.Format {
 	case JSON:
@@ -95,18 +89,18 @@ func Object[T any](p Printer, v T, columns []Column[T]) error {
 	case NDJSON, CSV:
 		return List(p, []T{v}, columns)
 	}
-	width := 0
+	var rows [][]string
 	for _, c := range columns {
-		if p.Text(c.Value(v)) != "" {
-			width = max(width, utf8.RuneCountInString(c.Head))
+		if text := p.Text(c.Value(v)); text != "" {
+			rows = append(rows, []string{c.Head, text})
 		}
 	}
-	for _, c := range columns {
-		text := p.Text(c.Value(v))
-		if text == "" {
-			continue
-		}
-		if _, err := fmt.Fprintf(p.Out, "%s%s%s\n", pad(c.Head, width), gap, text); err != nil {
+	return p.lines(tabular.Lines(rows, []bool{false, false}))
+}
+
+func (p Printer) lines(lines []string) error {
+	for _, line := range lines {
+		if _, err := fmt.Fprintln(p.Out, line); err != nil {
 			return err
 		}
 	}
@@ -120,73 +114,31 @@ func (p Printer) json(v any) error {
 	return enc.Encode(v)
 }
 
-// table prints a head and a row for each item.
+// table prints a header row, and one row for each item.
 func table[T any](p Printer, items []T, columns []Column[T]) error {
-	rows := make([][]string, len(items)+1)
-	rows[0] = make([]string, len(columns))
-	widths, right := make([]int, len(columns)), make([]bool, len(columns))
+	rows, right := make([][]string, len(items)+1), make([]bool, len(columns))
 	for i, c := range columns {
-		rows[0][i], widths[i] = c.Head, utf8.RuneCountInString(c.Head)
-	}
-	for n, item := range items {
-		rows[n+1] = make([]string, len(columns))
-		for i, c := range columns {
+		rows[0] = append(rows[0], c.Head)
+		for n, item := range items {
 			v := c.Value(item)
-			text := p.Text(v)
-			if text == "" {
-				text = "-"
-			}
-			rows[n+1][i] = text
-			widths[i] = max(widths[i], utf8.RuneCountInString(text))
-			right[i] = right[i] || isNumber(v)
+			rows[n+1], right[i] = append(rows[n+1], cmp.Or(p.Text(v), "-")), right[i] || isNumber(v)
 		}
 	}
-	for n, row := range rows {
-		var line strings.Builder
-		for i, text := range row {
-			if i > 0 {
-				line.WriteString(gap)
-			}
-			fill := strings.Repeat(" ", widths[i]-utf8.RuneCountInString(text))
-			if right[i] {
-				line.WriteString(fill + text)
-			} else {
-				line.WriteString(text + fill)
-			}
-		}
-		text := strings.TrimRight(line.String(), " ")
-		if n == 0 {
-			text = p.Bold(text)
-		}
-		if _, err := fmt.Fprintln(p.Out, text); err != nil {
-			return err
-		}
-	}
-	return nil
+	lines := tabular.Lines(rows, right)
+	lines[0] = p.Bold(lines[0])
+	return p.lines(lines)
 }
 
 func writeCSV[T any](out io.Writer, items []T, columns []Column[T]) error {
-	w := csv.NewWriter(out)
-	row := make([]string, len(columns))
-	for i, c := range columns {
-		row[i] = strings.ReplaceAll(strings.ToLower(c.Head), " ", "_")
-	}
-	if err := w.Write(row); err != nil {
-		return err
-	}
-	for _, item := range items {
+	return tabular.WriteCSV(out, func(yield func([]any) bool) {
+		row := make([]any, len(columns))
 		for i, c := range columns {
-			row[i] = Plain(c.Value(item))
+			row[i] = strings.ReplaceAll(strings.ToLower(c.Head), " ", "_")
 		}
-		if err := w.Write(row); err != nil {
-			return err
+		for n := 0; yield(row) && n < len(items); n++ {
+			for i, c := range columns {
+				row[i] = Plain(c.Value(items[n]))
+			}
 		}
-	}
-	w.Flush()
-	return w.Error()
-}
-
-// pad fills up with spaces to a width in runes.
-func pad(s string, width int) string {
-	return s + strings.Repeat(" ", max(0, width-utf8.RuneCountInString(s)))
+	})
 }

@@ -123,3 +123,23 @@ func TestColor(t *testing.T) {
 		t.Errorf("%q", got)
 	}
 }
+
+func TestForeignTextIsDisarmed(t *testing.T) {
+	const hostile = "=A1\x1b[2K\r\u009b"
+	for format, want := range map[render.Format]string{
+		render.Table: "ID\n=A1\ufffd[2K\ufffd\ufffd\n", render.CSV: "id\n'=A1\ufffd[2K\ufffd\ufffd\n",
+	} {
+		var out strings.Builder
+		err := render.List(render.Printer{Out: &out, Format: format}, []row{{ID: hostile}}, columns[:1])
+		if err != nil || out.String() != want {
+			t.Errorf("%s: %q, %v", format, &out, err)
+		}
+	}
+	for color, end := range map[bool]string{true: "\x1b[0m\r\n", false: `\u001b[0m` + "\r\n"} {
+		var out strings.Builder
+		_, err := render.Escaper{Out: &out, Color: func() bool { return color }}.Write([]byte(hostile + "\x1b[0m\r\n"))
+		if want := `=A1\u001b[2K\u000d\u009b` + end; err != nil || out.String() != want {
+			t.Errorf("got %q, %v; want %q", &out, err, want)
+		}
+	}
+}

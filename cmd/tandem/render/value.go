@@ -10,8 +10,8 @@ import (
 	"tandem/node/client"
 )
 
-// Text prints a value for people: thousands apart, times in the printer's zone,
-// "yes" or nothing for flags. A zero time and an empty list are nothing.
+// Text formats a value for human readers. It separates thousands, shows times in the printer's zone, and shows true as
+// "yes". False, a zero time and an empty list become the empty string.
 func (p Printer) Text(v any) string {
 	switch v := v.(type) {
 	case nil:
@@ -39,7 +39,7 @@ func (p Printer) Text(v any) string {
 	return fmt.Sprint(v)
 }
 
-// Plain prints a value for programs: RFC 3339, plain numbers, seconds.
+// Plain formats a value for programs: times in RFC 3339, numbers without separators, and durations in seconds.
 func Plain(v any) string {
 	switch v := v.(type) {
 	case nil:
@@ -64,7 +64,7 @@ func (p Printer) Time(t client.Time) string {
 	return t.In(zone).Format("2006-01-02 15:04:05 MST")
 }
 
-// Group sets thousands of a decimal number apart: "918221.50" is "918 221.50".
+// Group inserts spaces between the thousands of a decimal number: "918221.50" becomes "918 221.50".
 func Group(s string) string {
 	digits, sign := strings.CutPrefix(s, "-")
 	whole, fraction, point := strings.Cut(digits, ".")
@@ -84,8 +84,7 @@ func Group(s string) string {
 	return b.String()
 }
 
-// duration prints whole seconds as time.Duration does, and what is shorter than
-// ten of them with milliseconds.
+// duration formats a duration. It rounds to milliseconds below 10 s, and to whole seconds otherwise.
 func duration(d time.Duration) string {
 	if d.Abs() < 10*time.Second {
 		return d.Round(time.Millisecond).String()
@@ -93,7 +92,7 @@ func duration(d time.Duration) string {
 	return d.Round(time.Second).String()
 }
 
-// isNumber says whether a value stands right in its column.
+// isNumber reports whether a value is numeric, and so is right-aligned in its column.
 func isNumber(v any) bool {
 	switch v.(type) {
 	case int, int32, uint16, uint32, uint64, billing.Amount, billing.Price, client.Seconds, time.Duration:
@@ -102,7 +101,7 @@ func isNumber(v any) bool {
 	return false
 }
 
-// The escapes of a terminal (ECMA-48 SGR).
+// Terminal escape sequences (ECMA-48 SGR).
 const (
 	bold   = "\x1b[1m"
 	red    = "\x1b[31m"
@@ -118,14 +117,14 @@ func (p Printer) paint(escape, s string) string {
 	return escape + s + plain
 }
 
-// Bold marks a head.
+// Bold formats text as a heading.
 func (p Printer) Bold(s string) string { return p.paint(bold, s) }
 
-// Good marks what is well.
+// Good colors text that reports a healthy state.
 func (p Printer) Good(s string) string { return p.paint(green, s) }
 
-// Warn marks what needs attention.
+// Warn colors text that reports a warning.
 func (p Printer) Warn(s string) string { return p.paint(yellow, s) }
 
-// Bad marks what is broken.
+// Bad colors text that reports a failure.
 func (p Printer) Bad(s string) string { return p.paint(red, s) }

@@ -1,11 +1,11 @@
-// Package service tells systemd how the process is: ready, alive, stopping.
+// Package service tells systemd whether the process is ready, alive or stopping.
 //
-// It owns nothing but the messages of sd_notify(3). The watchdog is fed only when
-// the process has shown that its work moves, so a process that hangs is ended by
-// systemd although it still answers signals. Without systemd it does nothing.
+// It only sends the messages of sd_notify(3). It feeds systemd's watchdog only when the process has shown that it makes
+// progress, so systemd ends a process that hangs even if it still handles signals. Without systemd, the package does
+// nothing.
 //
 //	m := service.New(log)
-//	go m.Run(ctx, node)   // READY=1 once it is, WATCHDOG=1 as long as it moves
+//	go m.Run(ctx, node)   // READY=1 when the node serves, WATCHDOG=1 while it makes progress
 //	m.Stopping(30 * time.Second)
 package service
 
@@ -18,21 +18,21 @@ import (
 	"github.com/coreos/go-systemd/v22/daemon"
 )
 
-// Process is what is watched.
+// Process is the process whose health a Manager reports.
 type Process interface {
-	// Ready says why the process does not serve; nil: it does.
+	// Ready returns nil if the process is serving, or else the reason why it is not.
 	Ready() error
-	// Pulse returns when the process has shown that its work moves, and says what
-	// hangs when ctx ends before.
+	// Pulse returns nil once the process has shown that it makes progress. If ctx ends first, the error says which part
+	// hangs.
 	Pulse(ctx context.Context) error
 }
 
-// Manager speaks to systemd.
+// Manager sends status notifications to systemd.
 type Manager struct {
 	log *slog.Logger
-	// notify sends a message; false: there is no systemd.
+	// notify sends a message. It returns false if the process does not run under systemd.
 	notify func(state string) (bool, error)
-	// interval is how often systemd expects a keep-alive; 0: never.
+	// interval returns how often systemd expects a keep-alive, or 0 if systemd expects none.
 	interval func() (time.Duration, error)
 }
 
@@ -46,14 +46,15 @@ func New(log *slog.Logger) *Manager {
 }
 
 const (
-	// readyPoll is how often it is looked whether the process serves.
+	// readyPoll is how often Run checks whether the process is serving.
 	readyPoll = 100 * time.Millisecond
-	// margin is what systemd waits longer than a stop may take.
+	// margin is a safety margin for shutdown. The node asks systemd to wait for the expected shutdown time plus this
+	// margin.
 	margin = 15 * time.Second
 )
 
-// Run tells systemd when the process serves for the first time, and feeds the
-// watchdog from the start, until ctx ends.
+// Run notifies systemd when the process first becomes ready. It also sends keep-alives to systemd's watchdog, from the
+// start until ctx ends.
 func (m *Manager) Run(ctx context.Context, p Process) error {
 	interval, err := m.interval()
 	if err != nil {
@@ -96,7 +97,7 @@ func (m *Manager) Run(ctx context.Context, p Process) error {
 	}
 }
 
-// feed shows systemd a sign of life, if there is one.
+// feed sends a keep-alive to systemd's watchdog if the process shows progress within the given time.
 func (m *Manager) feed(ctx context.Context, p Process, within time.Duration) {
 	pulse, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
@@ -104,13 +105,13 @@ func (m *Manager) feed(ctx context.Context, p Process, within time.Duration) {
 	switch {
 	case ctx.Err() != nil:
 	case err != nil:
-		m.log.Error("no keep-alive for systemd's watchdog", "err", err)
+		m.log.Error("skipping the keep-alive to systemd because the node is unhealthy", "err", err)
 	default:
 		m.send(daemon.SdNotifyWatchdog)
 	}
 }
 
-// Stopping tells that the process is about to end, within a time.
+// Stopping tells systemd that the process will end within the given time.
 func (m *Manager) Stopping(within time.Duration) {
 	m.send(fmt.Sprintf("%s\nSTATUS=stopping\nEXTEND_TIMEOUT_USEC=%d", daemon.SdNotifyStopping, (within + margin).Microseconds()))
 }
@@ -120,6 +121,6 @@ func (m *Manager) Status(text string) { m.send("STATUS=" + text) }
 
 func (m *Manager) send(state string) {
 	if _, err := m.notify(state); err != nil {
-		m.log.Warn("systemd not notified", "state", state, "err", err)
+		m.log.Warn("notifying systemd failed", "state", state, "err", err)
 	}
 }

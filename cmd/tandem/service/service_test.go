@@ -12,9 +12,9 @@ import (
 	"time"
 )
 
-// process is one that can be made to hang.
+// process is a fake Process that can be made to hang.
 type process struct {
-	mu    sync.Mutex // guards what follows
+	mu    sync.Mutex // guards the fields below
 	ready error
 	hangs bool
 }
@@ -42,7 +42,7 @@ func (p *process) Pulse(ctx context.Context) error {
 	return nil
 }
 
-// systemd keeps what it is told.
+// systemd is a fake that records the notifications that it receives.
 type systemd struct {
 	mu       sync.Mutex // guards told
 	reported []string
@@ -68,8 +68,7 @@ func (s *systemd) manager(interval time.Duration) *Manager {
 	}
 }
 
-// systemd hears of readiness once it is there, and of life only while the work
-// moves.
+// systemd is notified when the process becomes ready, and gets keep-alives only while the process makes progress.
 func TestRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, p := &systemd{}, &process{ready: errors.New("catching up")}
@@ -107,7 +106,7 @@ func TestRun(t *testing.T) {
 	})
 }
 
-// A process that systemd did not start says nothing and waits for nothing.
+// A process that systemd did not start sends no notifications and never waits.
 func TestAlone(t *testing.T) {
 	m := New(slog.New(slog.DiscardHandler))
 	m.notify = func(string) (bool, error) { return false, nil }

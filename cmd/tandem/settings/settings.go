@@ -1,8 +1,8 @@
-// Package settings makes flags of the settings of entities, and texts of what changed in
-// them: the setting rate_table is the flag --rate-table, and its description is the help.
+// Package settings turns the settings of entities into command-line flags, and describes changes to settings. For
+// example, the setting rate_table becomes the flag --rate-table, and its description becomes the flag's help.
 //
-// It never talks to the API, and it has no list of settings: what a description gains,
-// the command line gains.
+// It never calls the API and has no list of settings of its own. A setting that is added to an entity's description
+// gets a flag automatically.
 //
 //	settings.Bind(cmd.Flags(), entity)
 //	...
@@ -21,17 +21,15 @@ import (
 	"tandem/fsm/schema"
 )
 
-// Bind adds a flag for each setting of some entities, in the order of their descriptions.
-// Settings of the same name share one.
+// Bind adds a flag for each setting of the given entities, in the order in which the settings are described. Settings
+// with the same name share one flag.
 func Bind(fs *pflag.FlagSet, entities ...*core.Entity) {
 	fs.SortFlags = false
 	for _, e := range entities {
 		for _, f := range e.Fields() {
 			switch old := fs.Lookup(f.Flag()); {
 			case old == nil:
-				if added := fs.VarPF(&Flag{Field: f}, f.Flag(), "", usage(f)); f.Kind == schema.KindBoolean {
-					added.NoOptDefVal = "true"
-				}
+				BindFields(fs, schema.Fields{f})
 			case old.Usage != usage(f):
 				old.Usage = fmt.Sprintf("%s: %s\n%s: %s", entities[0].Name(), old.Usage, e.Name(), usage(f))
 			}
@@ -39,17 +37,31 @@ func Bind(fs *pflag.FlagSet, entities ...*core.Entity) {
 	}
 }
 
+// BindFields adds a flag for each field, in the given order.
+func BindFields(fs *pflag.FlagSet, fields schema.Fields) {
+	UseTerms(fs)
+	fs.SortFlags = false
+	for _, f := range fields {
+		if added := fs.VarPF(&Flag{Field: f}, f.Flag(), "", usage(f)); f.Kind == schema.KindBoolean {
+			added.NoOptDefVal = "true"
+		}
+	}
+}
+
 func usage(f *schema.Field) string {
 	switch {
 	case f.Secret:
-		return f.Doc() + " (-: from standard input; new: make one and show it)"
+		return f.Doc() + " (- reads it from standard input; new generates and prints one)"
 	case f.Values != nil:
-		return f.Doc() + " (" + strings.Join(f.Values, ", ") + ")"
+		return f.Doc() + " (" + Term(strings.Join(f.Values, ", ")) + ")"
+	case f.Required:
+		return f.Doc() + " (required)"
 	}
 	return f.Doc()
 }
 
-// Flag is the value of a flag that [Bind] has made. It keeps the text until the entity is known.
+// Flag is the value of a command-line flag added by [Bind]. It keeps the text unparsed, because the kind of object that
+// the setting belongs to may not be known yet.
 type Flag struct {
 	Field *schema.Field
 	text  string
@@ -67,7 +79,7 @@ func (f *Flag) Set(text string) error {
 // String implements pflag.Value.
 func (f *Flag) String() string { return f.text }
 
-// Type implements pflag.Value: the placeholder in the help.
+// Type implements pflag.Value. It returns the placeholder that the help shows.
 func (f *Flag) Type() string {
 	if f.Field.Items > 0 {
 		return "list"
@@ -76,8 +88,8 @@ func (f *Flag) Type() string {
 	return cmp.Or(words[f.Field.Kind], string(f.Field.Kind))
 }
 
-// Given returns the settings of an entity that flags name, and apart from them the texts of
-// secrets by name. The error names the first flag that is wrong.
+// Given returns the settings of an entity that were set by flags. Secrets are returned separately, as text by setting
+// name. The error names the first invalid flag.
 func Given(fs *pflag.FlagSet, e *core.Entity) (named schema.Fields, secrets map[string]string, err error) {
 	fields, secrets := e.Fields(), map[string]string{}
 	fs.VisitAll(func(each *pflag.Flag) {
@@ -87,12 +99,12 @@ func Given(fs *pflag.FlagSet, e *core.Entity) (named schema.Fields, secrets map[
 		}
 		switch f := fields.Named(given.Field.Name); {
 		case f == nil:
-			err = fmt.Errorf("--%s is no setting of a %s", each.Name, e.Name())
+			err = fmt.Errorf("--%s does not apply to a %s", each.Name, e.Name())
 		case f.Secret:
 			secrets[f.Name] = given.text
 		default:
 			named = append(named, f)
-			if err = cmp.Or(f.Parse(given.text), f.Check()); err != nil {
+			if err = cmp.Or(f.Parse(FromTerm(given.text, f.Values...)), f.Check()); err != nil {
 				if at, ok := errors.AsType[*schema.Error](err); ok {
 					err = at.Err
 				}
@@ -103,26 +115,26 @@ func Given(fs *pflag.FlagSet, e *core.Entity) (named schema.Fields, secrets map[
 	return named, secrets, err
 }
 
-// Change is a setting whose value is another one.
+// Change describes a setting whose value has changed.
 type Change struct {
 	Name string `json:"name"`
 	Old  string `json:"old"`
 	New  string `json:"new"`
 }
 
-// Diff lists those of the settings after that were different before.
+// Diff compares two versions of a record's settings, and lists the settings whose values have changed.
 func Diff(before, after schema.Fields) (out []Change) {
 	for _, f := range after.Unlike(before) {
-		out = append(out, Change{Name: f.Name, Old: before.Named(f.Name).String(), New: f.String()})
+		out = append(out, Change{Name: f.Name, Old: Text(before.Named(f.Name)), New: Text(f)})
 	}
 	return out
 }
 
-// Undo returns the flags that bring the old values back.
+// Undo returns the flags that restore the old values.
 func Undo(changes []Change) string {
 	args := make([]string, len(changes))
 	for i, c := range changes {
-		args[i] = "--" + strings.ReplaceAll(c.Name, "_", "-") + "=" + Quote(c.Old)
+		args[i] = "--" + strings.ReplaceAll(Term(c.Name), "_", "-") + "=" + Quote(c.Old)
 	}
 	return strings.Join(args, " ")
 }

@@ -16,7 +16,7 @@ import (
 	"tandem/fsm/schema"
 )
 
-// given reads arguments as the flags of both kinds of gateway, or of another entity.
+// given parses arguments as the flags of both kinds of gateway, or of another entity.
 func given(t *testing.T, kind core.SubjectKind, args ...string) (schema.Fields, error) {
 	t.Helper()
 	fs := pflag.NewFlagSet("test", pflag.ContinueOnError)
@@ -41,14 +41,14 @@ func TestFlagsNameTheirSettings(t *testing.T) {
 
 func TestBadFlags(t *testing.T) {
 	for arg, want := range map[string]string{
-		"--tech-prefix=9":  "--tech-prefix is no setting of a routing gateway",
-		"--max-calls=-1":   `--max-calls: "-1": want a whole number, 0 to 4294967295 calls`,
+		"--tech-prefix=9":  "--tech-prefix does not apply to a routing gateway",
+		"--max-calls=-1":   `--max-calls: "-1" must be a whole number from 0 to 4294967295 calls`,
 		"--ring=soon":      `--ring: "soon" is not a duration such as 90s or 1h30m`,
-		"--expires=5":      "--expires: 5s: want 20 to 7200 seconds",
-		"--callee-plan=00": `--callee-plan: "00": want the form FROM:TO`,
-		"--media=maybe":    `--media: "maybe": want one of auto, on, off, must-on`,
+		"--expires=5":      "--expires: 5s is out of range: use 20 to 7200 seconds",
+		"--callee-plan=00": `--callee-plan: "00": must have the form FROM:TO`,
+		"--media=maybe":    `--media: "maybe" must be one of auto, on, off, must-on`,
 		"--account=":       "--account: is required",
-		"--host=a\r\nVia":  `--host: "a\r\nVia" has a control character`,
+		"--host=a\r\nVia":  `--host: "a\r\nVia" contains a control character`,
 	} {
 		if _, err := given(t, core.SubjectRouting, arg); err == nil || err.Error() != want {
 			t.Errorf("%s: %v, want %s", arg, err, want)
@@ -56,7 +56,7 @@ func TestBadFlags(t *testing.T) {
 	}
 }
 
-// What a change prints as its undo brings back each setting of each entity, set or not.
+// The undo flags that a change prints must restore every setting of every entity, whether or not it was set before.
 func TestUndo(t *testing.T) {
 	text, err := os.ReadFile("../../../fsm/testdata/versions/level-1/settings.json")
 	filled, bad := schema.Decode(text)

@@ -14,8 +14,8 @@ import (
 	"tandem/node/client"
 )
 
-// Install puts a program at path in one step: whoever starts it gets the old one
-// or the new one, and processes that run the old one keep it.
+// Install atomically replaces the file at path with a copy of program. A new process gets either the old or the new
+// program, never a mixture, and running processes keep the old program.
 func Install(program, path string) error {
 	from, err := os.Open(program)
 	if err != nil {
@@ -42,19 +42,19 @@ func VersionOf(ctx context.Context, program string) (string, error) {
 	out, err := exec.CommandContext(ctx, program, "version").Output()
 	version, ok := strings.CutPrefix(strings.TrimSpace(string(out)), "tandem ")
 	if err == nil && !ok {
-		err = fmt.Errorf("it says %q", out)
+		err = fmt.Errorf("its version output is %q", out)
 	}
 	if err != nil {
-		return "", fmt.Errorf("%s is no tandem: %w", program, err)
+		return "", fmt.Errorf("%s is not a tandem binary: %w", program, err)
 	}
 	return version, nil
 }
 
-// maxOutput is what an error shows of a command's output.
+// maxOutput is how many bytes from the end of a command's output an error includes.
 const maxOutput = 1000
 
-// Command returns what runs an operator's command for a node, in a shell:
-// TANDEM_NODE is the node's name, TANDEM_IP its first service address.
+// Command returns a function that runs an operator's shell command for a node. The environment has the node's name in
+// TANDEM_NODE, and its first service address in TANDEM_IP.
 func Command(line string) func(ctx context.Context, node client.Node) error {
 	return func(ctx context.Context, node client.Node) error {
 		cmd := exec.CommandContext(ctx, "/bin/sh", "-c", line)

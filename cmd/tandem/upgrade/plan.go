@@ -9,14 +9,14 @@ import (
 	"tandem/node/client"
 )
 
-// Fleet is the way to every node of a cluster.
+// Fleet holds an API client for every node of a cluster.
 type Fleet struct {
-	any *client.Client            // whichever answers
-	of  map[string]*client.Client // each node by itself, by name; reads are its own
+	any *client.Client            // uses any node that responds
+	of  map[string]*client.Client // by node name; reads from that node's own replica
 }
 
-// NewFleet asks each address which node it is. Every node of the cluster has to be
-// there: what cannot be looked at cannot be upgraded.
+// NewFleet asks each address for the name of its node. It returns an error unless the addresses cover every node of the
+// cluster, because an upgrade must be able to check each node directly.
 func NewFleet(ctx context.Context, any *client.Client, each []*client.Client) (*Fleet, error) {
 	f := &Fleet{any: any, of: map[string]*client.Client{}}
 	for _, c := range each {
@@ -26,7 +26,7 @@ func NewFleet(ctx context.Context, any *client.Client, each []*client.Client) (*
 		}
 		f.of[s.Node] = c
 	}
-	nodes, err := any.Nodes(ctx)
+	nodes, err := any.Cluster().Nodes(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -37,29 +37,29 @@ func NewFleet(ctx context.Context, any *client.Client, each []*client.Client) (*
 		}
 	}
 	if len(missing) > 0 {
-		return nil, fmt.Errorf("no --addr for %s: each node is looked at by itself", strings.Join(missing, ", "))
+		return nil, fmt.Errorf("no --addr for %s: list every node, because each node is checked directly", strings.Join(missing, ", "))
 	}
 	return f, nil
 }
 
-// Plan is what a run would do, in this order.
+// Plan describes the cluster, and the order in which a run would upgrade its nodes.
 type Plan struct {
 	Cluster  string        `json:"cluster"`
 	Leader   string        `json:"leader"`
 	Health   string        `json:"health"`
-	Behind   int           `json:"behind"`   // voters that are away or have not caught up
-	Level    uint16        `json:"level"`    // in force
-	Possible uint16        `json:"possible"` // that all nodes can apply by now
-	Nodes    []client.Node `json:"nodes"`    // the leader last
+	Behind   int           `json:"behind"`   // voters that are down or have not caught up
+	Level    uint16        `json:"level"`    // the feature level in force
+	Possible uint16        `json:"possible"` // the highest level that all nodes support
+	Nodes    []client.Node `json:"nodes"`    // in upgrade order, with the leader last
 }
 
-// Look makes the plan.
+// Look queries the cluster's status and nodes, and returns the plan for a rolling upgrade.
 func Look(ctx context.Context, f *Fleet) (Plan, error) {
 	s, _, err := f.any.Status(ctx)
 	if err != nil {
 		return Plan{}, err
 	}
-	nodes, err := f.any.Nodes(ctx)
+	nodes, err := f.any.Cluster().Nodes(ctx)
 	if err != nil {
 		return Plan{}, err
 	}
@@ -81,8 +81,8 @@ func Look(ctx context.Context, f *Fleet) (Plan, error) {
 	return p, nil
 }
 
-// next returns the node to be rolled: the one that was begun, or the first that is
-// not done.
+// next returns the node to upgrade next: the node whose upgrade was interrupted, or else the first node that is not
+// done.
 func (p *Plan) next(s State) (client.Node, bool) {
 	for _, n := range p.Nodes {
 		if n.Node == s.Node && !s.done(n.Node) {
@@ -97,8 +97,8 @@ func (p *Plan) next(s State) (client.Node, bool) {
 	return client.Node{}, false
 }
 
-// sound says why a node must not be taken away now. One that is away already, from
-// a run before, may be brought back.
+// sound returns an error if it is not safe to stop the given node now. Normally all voters must be up and caught up.
+// That check is skipped if the node is already down, for example after an interrupted run.
 func (p *Plan) sound(node string) error {
 	away := false
 	for _, n := range p.Nodes {
@@ -108,11 +108,11 @@ func (p *Plan) sound(node string) error {
 		case !n.Up:
 			return fmt.Errorf("node %s is down", n.Node)
 		case n.Draining:
-			return fmt.Errorf("node %s drains", n.Node)
+			return fmt.Errorf("node %s is draining", n.Node)
 		}
 	}
 	if p.Behind > 0 && !away {
-		return fmt.Errorf("%d voters are away or have not caught up", p.Behind)
+		return fmt.Errorf("%d voters are down or have not caught up", p.Behind)
 	}
 	return nil
 }

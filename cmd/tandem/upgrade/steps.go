@@ -12,13 +12,13 @@ import (
 	"tandem/node/client"
 )
 
-// poll is how often a run looks whether what it waits for has come.
+// poll is the interval at which a run checks the condition that it waits for.
 const poll = 200 * time.Millisecond
 
-// fill puts a node's name into a command.
+// fill substitutes a node's name into a command line.
 func fill(command, node string) string { return strings.ReplaceAll(command, "NODE", node) }
 
-// wait polls until done says so. The last reason why not is the error.
+// wait polls until done returns nil. After the time limit, it returns the last error of done.
 func wait(ctx context.Context, limit time.Duration, done func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
@@ -31,20 +31,20 @@ func wait(ctx context.Context, limit time.Duration, done func(context.Context) e
 			return nil
 		}
 		if why == nil || ctx.Err() == nil {
-			why = err // not that the look itself was cut short
+			why = err // keep the last error, unless the timeout caused it
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("not within %v: %w", limit, why)
+			return fmt.Errorf("timed out after %v: %w", limit, why)
 		case <-tick.C:
 		}
 	}
 }
 
-// retryFor is how long a cluster may be without a leader before that is a doubt.
+// retryFor is how long a request is retried while the cluster has no leader. After that, the upgrade stops.
 const retryFor = 15 * time.Second
 
-// retry repeats what was refused for want of a leader.
+// retry repeats a request while it fails with 503, as it does during an election.
 func retry(ctx context.Context, do func(context.Context) error) error {
 	var final error
 	err := wait(ctx, retryFor, func(ctx context.Context) error {
@@ -60,8 +60,8 @@ func retry(ctx context.Context, do func(context.Context) error) error {
 	return final
 }
 
-// check waits until the cluster can do without the node: the one before has just
-// come back.
+// check waits until the node can be stopped safely. Waiting may be necessary because the previous node in the upgrade
+// has just restarted and is still catching up.
 func (r *run) check(ctx context.Context, n client.Node) error {
 	return wait(ctx, r.Waits.Home, func(ctx context.Context) error {
 		plan, err := Look(ctx, r.Fleet)
@@ -72,15 +72,15 @@ func (r *run) check(ctx context.Context, n client.Node) error {
 	})
 }
 
-// drain lets the node run empty.
+// drain drains the node, and waits until it has no calls or addresses and is not the leader.
 func (r *run) drain(ctx context.Context, n client.Node) error {
 	if n.Witness || !n.Up {
-		return nil // it has nothing
+		return nil // the node has no calls or addresses
 	}
 	begun := time.Now()
 	if !n.Draining {
 		err := retry(ctx, func(ctx context.Context) error {
-			_, _, err := r.Fleet.any.Drain(ctx, n.Node, client.DrainRequest{Reason: r.Reason})
+			_, _, err := r.Fleet.any.Cluster().Drain(ctx, n.Node, client.DrainRequest{Reason: r.Reason})
 			return err
 		})
 		if err != nil {
@@ -88,7 +88,7 @@ func (r *run) drain(ctx context.Context, n client.Node) error {
 		}
 	}
 	err := wait(ctx, r.Waits.Drain, func(ctx context.Context) error {
-		now, _, err := r.Fleet.any.Node(ctx, n.Node)
+		now, _, err := r.Fleet.any.Cluster().Node(ctx, n.Node)
 		switch {
 		case err != nil:
 			return err
@@ -97,7 +97,7 @@ func (r *run) drain(ctx context.Context, n client.Node) error {
 		}
 		s, _, err := r.Fleet.any.Status(ctx)
 		if err == nil && s.Leader == n.Node {
-			err = errors.New("it still leads")
+			err = errors.New("it is still the leader")
 		}
 		return err
 	})
@@ -118,17 +118,17 @@ func (r *run) replace(ctx context.Context, n client.Node) error {
 	return nil
 }
 
-// await waits until a new process of the node serves and has caught up.
+// await waits until the restarted node is serving and has caught up with the cluster.
 func (r *run) await(ctx context.Context, n client.Node) error {
 	begun := time.Now()
 	var version string
 	err := wait(ctx, r.Waits.Return, func(ctx context.Context) error {
-		now, _, err := r.Fleet.any.Node(ctx, n.Node)
+		now, _, err := r.Fleet.any.Cluster().Node(ctx, n.Node)
 		switch {
 		case err != nil:
 			return err
 		case !now.Up || now.Incarnation <= n.Incarnation:
-			return errors.New("its new process has not announced itself")
+			return errors.New("the restarted node has not joined the cluster yet")
 		case r.Want != "" && now.Version != r.Want:
 			return fmt.Errorf("it runs version %s, not %s", now.Version, r.Want)
 		}
@@ -145,26 +145,24 @@ func (r *run) await(ctx context.Context, n client.Node) error {
 	return err
 }
 
-// same compares the node's state with that of the others at an index that the new
-// program has applied itself.
+// same checks that the node's state hash equals the other nodes' hashes. It uses a log index from after the node's
+// restart, so that the check covers the new program.
 func (r *run) same(ctx context.Context, n client.Node) error {
 	s, _, err := r.Fleet.of[n.Node].Status(ctx)
 	if err != nil {
 		return err
 	}
-	var at uint64
 	compare := func(ctx context.Context) error {
-		at, err = r.compare(ctx, n.Node, s.Applied)
+		err = r.compare(ctx, n.Node, s.Applied)
 		if d := new(differs); errors.As(err, &d) {
-			at, err = 0, d
-			return nil // waiting changes nothing
+			err = d
+			return nil // a mismatch is final, so stop waiting
 		}
 		return err
 	}
 	if waited := wait(ctx, r.Waits.Hash, compare); waited != nil {
-		// Nothing happens on this cluster: the next index at which states are hashed by
-		// themselves is far away.
-		if _, err := r.Fleet.any.CompareStates(ctx); err != nil {
+		// Nodes do not compare their state hashes often in an idle cluster, so request a comparison now.
+		if _, err := r.Fleet.any.Cluster().CompareStates(ctx); err != nil {
 			return err
 		}
 		if waited = wait(ctx, r.Waits.Hash, compare); waited != nil {
@@ -174,21 +172,21 @@ func (r *run) same(ctx context.Context, n client.Node) error {
 	if err != nil {
 		return err
 	}
-	r.Report(n.Node, fmt.Sprintf("has the same state as the others at index %d", at))
+	r.Report(n.Node, "has the same state as the other nodes")
 	return nil
 }
 
-// differs says that states are not the same.
+// differs is the error for state hashes that do not match.
 type differs struct{ text string }
 
 func (d *differs) Error() string { return d.text }
 
-// compare returns the newest index above from at which a node and all others have
-// the same hash.
-func (r *run) compare(ctx context.Context, node string, from uint64) (uint64, error) {
-	own, err := r.Fleet.of[node].Checkpoints(ctx)
+// compare checks that a node's state hashes match those of all other nodes. It compares only the hashes taken after the
+// given log index.
+func (r *run) compare(ctx context.Context, node string, from uint64) error {
+	own, err := r.Fleet.of[node].Cluster().Checkpoints(ctx)
 	if err != nil {
-		return 0, err
+		return err
 	}
 	for _, k := range own.Items {
 		if k.Index <= from {
@@ -199,26 +197,26 @@ func (r *run) compare(ctx context.Context, node string, from uint64) (uint64, er
 			if name == node {
 				continue
 			}
-			list, err := c.Checkpoints(ctx)
+			list, err := c.Cluster().Checkpoints(ctx)
 			if err != nil {
-				return 0, fmt.Errorf("hashes of %s: %w", name, err)
+				return fmt.Errorf("hashes of %s: %w", name, err)
 			}
 			i := slices.IndexFunc(list.Items, func(o client.Checkpoint) bool { return o.Index == k.Index })
 			if i < 0 {
 				continue
 			}
 			if others++; list.Items[i].Hash != k.Hash {
-				return 0, &differs{fmt.Sprintf("its state differs from that of %s at index %d: %s, %s", name, k.Index, k.Hash, list.Items[i].Hash)}
+				return &differs{fmt.Sprintf("its state differs from the state of %s at log entry %d (hashes %s and %s)", name, k.Index, k.Hash, list.Items[i].Hash)}
 			}
 		}
 		if others == len(r.Fleet.of)-1 {
-			return k.Index, nil
+			return nil
 		}
 	}
-	return 0, fmt.Errorf("no state hash above index %d that all nodes have", from)
+	return fmt.Errorf("the nodes have no common state hash after log entry %d", from)
 }
 
-// home waits until the node has its addresses back.
+// home waits until an upgraded node has taken its service addresses back from the other nodes.
 func (r *run) home(ctx context.Context, n client.Node) error {
 	var calls int
 	err := wait(ctx, r.Waits.Home, func(ctx context.Context) error {
@@ -231,14 +229,14 @@ func (r *run) home(ctx context.Context, n client.Node) error {
 				return fmt.Errorf("its address %s is on %s", a.IP, a.Owner)
 			}
 		}
-		now, _, err := r.Fleet.any.Node(ctx, n.Node)
+		now, _, err := r.Fleet.any.Cluster().Node(ctx, n.Node)
 		if calls = now.Calls; err == nil && now.Draining {
-			err = errors.New("it drains")
+			err = errors.New("it is draining")
 		}
 		return err
 	})
 	if err == nil {
-		r.Report(n.Node, fmt.Sprintf("has its addresses back, and %d calls", calls))
+		r.Report(n.Node, fmt.Sprintf("serves its addresses again, with %d calls", calls))
 	}
 	return err
 }

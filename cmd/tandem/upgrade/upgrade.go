@@ -1,11 +1,10 @@
-// Package upgrade rolls a cluster to another program, node by node: drain,
-// replace, restart, and no step further before the node has proven itself. It
-// stops at the first doubt and says why, so that nobody has to watch it.
+// Package upgrade performs a rolling upgrade of a cluster, one node at a time. It drains the node, replaces its
+// program, restarts it, and verifies it before it moves to the next node. It stops at the first failed check and says
+// why, so it can run unattended.
 //
-// What has been done is kept in a small file, so that a run that was stopped,
-// paused or interrupted goes on where it was. It never touches a second node
-// while one is away, never decides that a call may be lost, and knows nothing of
-// how a program comes to a machine: that is the operator's command.
+// Progress is kept in a small file, so a run that was stopped, paused or interrupted continues where it left off. The
+// package never touches a second node while one node is down, and never accepts the loss of a call. It does not know
+// how a program gets onto a machine; the operator provides a command for that.
 //
 //	plan, err := upgrade.Look(ctx, fleet)
 //	err = upgrade.Run(ctx, upgrade.Config{Fleet: fleet, Store: store, Replace: ..., Restart: ...})
@@ -20,33 +19,31 @@ import (
 	"tandem/node/client"
 )
 
-// Config says what to do and how.
+// Config configures a rolling upgrade.
 type Config struct {
 	Fleet *Fleet
 	Store *Store // where the state of the run is kept
-	// Want is the version that each node has to report afterwards; empty: any.
+	// Want is the version that each node must report after its upgrade. If it is empty, any version is accepted.
 	Want string
-	// Replace puts the new program in its place on a node's machine. Nil: it is
-	// there already.
+	// Replace installs the new program on a node's machine. It is nil if the program is already installed.
 	Replace func(ctx context.Context, node client.Node) error
 	// Restart restarts a node's process.
 	Restart func(ctx context.Context, node client.Node) error
-	// Reason is shown at the nodes that drain.
+	// Reason is displayed as the reason for each node's drain.
 	Reason string
-	// KeepLevel leaves the feature level as it is, and so the way back open.
+	// KeepLevel leaves the feature level unchanged, so that a downgrade remains possible.
 	KeepLevel bool
-	// Report hears of each step.
+	// Report is called after each step.
 	Report func(node, text string)
 	Waits  Waits
 }
 
-// Waits are how long a run waits for something before it doubts. Zeros take the
-// defaults.
+// Waits holds the timeouts after which a run stops. Zero fields take the defaults.
 type Waits struct {
-	Drain  time.Duration // until a node owns nothing: 10 min
-	Return time.Duration // until a restarted node serves and has caught up: 2 min
-	Home   time.Duration // until it has its addresses back: 1 min
-	Hash   time.Duration // for state hashes that can be compared to come by themselves: 10 s
+	Drain  time.Duration // timeout for a node to hand over all calls and addresses; default 10 min
+	Return time.Duration // timeout for a restarted node to serve and catch up; default 2 min
+	Home   time.Duration // timeout for a node to get its addresses back; default 1 min
+	Hash   time.Duration // how long to wait for a regular state hash before requesting one; default 10 s
 }
 
 func (w Waits) withDefaults() Waits {
@@ -61,7 +58,7 @@ func (w Waits) withDefaults() Waits {
 	return w
 }
 
-// Doubt is why a run stopped: what, why and what to do next.
+// Doubt is the error returned when a rolling upgrade stops early. It says which step failed, why, and what to do next.
 type Doubt struct {
 	Node string
 	Step string
@@ -69,7 +66,7 @@ type Doubt struct {
 	Next string
 }
 
-// Error says what was in doubt.
+// Error returns a message that names the step at which the upgrade stopped, and the reason.
 func (d *Doubt) Error() string {
 	if d.Node == "" {
 		return fmt.Sprintf("upgrade stopped before %s: %v", d.Step, d.Err)
@@ -80,10 +77,10 @@ func (d *Doubt) Error() string {
 // Unwrap returns the reason.
 func (d *Doubt) Unwrap() error { return d.Err }
 
-// Run rolls all nodes that the store does not name as done: those that do not
-// lead first. It returns a *Doubt when it stops, ErrPaused when somebody asked
-// for a pause, and nil when all nodes are done and the newest feature level that
-// all can apply is in force.
+// Run upgrades the nodes one by one, the leader last. It skips nodes that are already recorded as upgraded. Unless
+// KeepLevel is set, it then raises the cluster to the highest feature level that all nodes support.
+//
+// Run returns a *Doubt error if a step fails, and ErrPaused if a pause was requested.
 func Run(ctx context.Context, cfg Config) error {
 	cfg.Waits = cfg.Waits.withDefaults()
 	r := &run{Config: cfg}
@@ -110,41 +107,41 @@ func Run(ctx context.Context, cfg Config) error {
 	}
 }
 
-// run is an upgrade under way.
+// run is an upgrade in progress.
 type run struct{ Config }
 
-// The steps behind the restart of a node.
+// The upgrade steps that follow the restart of a node.
 const (
 	stepReturn = "return"
 	stepHash   = "hash"
 	stepHome   = "home"
 )
 
-// step is one of the things done to a node.
+// step is one step in the upgrade of a node.
 type step struct {
 	name string
 	do   func(ctx context.Context, n client.Node) error
-	next string // command, if it fails; NODE is replaced
+	next string // advice if the step fails; NODE stands for the node's name
 }
 
-// roll takes one node through all steps, or through those behind its restart.
+// roll upgrades one node. If the node has already been restarted, roll runs only the steps that follow the restart.
 func (r *run) roll(ctx context.Context, node client.Node, restarted bool) error {
 	steps := []step{
 		{"check", r.check, "tandem status"},
 		{"drain", r.drain, "tandem node drain NODE"},
 		{"replace", r.replace, "tandem node undrain NODE, then correct the command"},
-		{"restart", r.Restart, "look at the node's log; go back to the old program if it does not start"},
-		{stepReturn, r.await, "look at NODE's log; go back to the old program if it does not serve"},
-		{stepHash, r.same, "tandem node drain NODE; keep both states for the maintainers"},
+		{"restart", r.Restart, "read the node's log; if the node does not start, reinstall the old binary"},
+		{stepReturn, r.await, "read the log of NODE; if the node does not take calls, reinstall the old binary"},
+		{stepHash, r.same, "tandem node drain NODE; keep the data directories of both nodes for a bug report"},
 		{stepHome, r.home, "tandem node list"},
 	}
 	if restarted {
-		node.Incarnation = 0 // the one that it has now is the new one
+		node.Incarnation = 0 // accept the current incarnation as the new one
 		steps = steps[slices.IndexFunc(steps, func(s step) bool { return s.name == stepReturn }):]
 	}
 	for _, s := range steps {
 		if err := r.Store.Step(node.Node, s.name); err != nil {
-			return err // also ErrPaused
+			return err // may be ErrPaused
 		}
 		if err := s.do(ctx, node); err != nil {
 			return r.stop(node.Node, s.name, err, s.next)
@@ -153,28 +150,28 @@ func (r *run) roll(ctx context.Context, node client.Node, restarted bool) error 
 	return r.Store.Done(node.Node)
 }
 
-// stop keeps why the run stopped.
+// stop saves the reason why the upgrade has stopped, and returns that reason as an error of type *Doubt.
 func (r *run) stop(node, step string, err error, next string) error {
 	d := &Doubt{Node: node, Step: step, Err: err, Next: fill(next, node)}
 	if serr := r.Store.Stopped(d.Error()); serr != nil {
-		return fmt.Errorf("%w (and not noted down: %w)", d, serr)
+		return fmt.Errorf("%w (and the progress could not be saved: %w)", d, serr)
 	}
 	return d
 }
 
-// finish puts the newest feature level in force that all nodes can apply.
+// finish raises the feature level to the highest that all nodes support, unless KeepLevel is set, and ends the run.
 func (r *run) finish(ctx context.Context, plan Plan) error {
 	if plan.Possible > plan.Level && r.KeepLevel {
-		r.Report("all", fmt.Sprintf("feature level %d stays in force, all nodes know %d: the way back is open", plan.Level, plan.Possible))
+		r.Report("all", fmt.Sprintf("feature level %d stays active although all nodes support %d, so you can still downgrade", plan.Level, plan.Possible))
 	} else if plan.Possible > plan.Level {
 		err := retry(ctx, func(ctx context.Context) error {
-			_, _, err := r.Fleet.any.RaiseLevel(ctx, plan.Possible)
+			_, _, err := r.Fleet.any.Cluster().RaiseLevel(ctx, plan.Possible)
 			return err
 		})
 		if err != nil {
-			return r.stop("", "the new feature level", err, "tandem upgrade run")
+			return r.stop("", "the new feature level", err, "tandem cluster upgrade run")
 		}
-		r.Report("all", fmt.Sprintf("feature level %d is in force, before it %d: there is no way back to programs below it", plan.Possible, plan.Level))
+		r.Report("all", fmt.Sprintf("feature level %d is active instead of %d; you cannot downgrade to binaries that do not support it", plan.Possible, plan.Level))
 	}
 	return r.Store.Finish()
 }

@@ -17,17 +17,16 @@ import (
 	"tandem/node/client"
 )
 
-// world is a cluster that plays its part: a drain takes a moment, a restart makes
-// a new life with the version that is installed.
+// world is a fake cluster. A drain takes a moment, and a restart begins a new incarnation with the installed version.
 type world struct {
 	t *testing.T
 
-	mu        sync.Mutex // guards what follows
+	mu        sync.Mutex // guards the fields below
 	nodes     map[string]*client.Node
 	leader    string
 	level     uint16
-	installed string   // version
-	log       []string // what was done
+	installed string   // the installed version
+	log       []string // the actions performed so far
 	wrongHash string   // node whose state differs
 	dead      string   // node that does not come back
 }
@@ -111,7 +110,7 @@ func (w *world) handler(name string) http.Handler {
 	return mux
 }
 
-// config rolls the world to v2, whose programs know feature level 2.
+// config returns a configuration that upgrades the fake cluster to v2, which supports feature level 2.
 func (w *world) config(f *Fleet, path string) Config {
 	return Config{
 		Fleet: f, Store: NewStore(path), Want: "v2", Report: func(string, string) {},
@@ -130,7 +129,7 @@ func (w *world) config(f *Fleet, path string) Config {
 	}
 }
 
-// did returns what was done since the last time.
+// did returns the actions performed since the last call.
 func (w *world) did() string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -145,7 +144,7 @@ func TestRun(t *testing.T) {
 	if err := Run(t.Context(), w.config(f, path)); err != nil {
 		t.Fatal(err)
 	}
-	// n1 leads at first, so it is not the first.
+	// n1 is the leader, so it is upgraded last.
 	if did := w.did(); did != "drain n2, restart n2, drain n3, restart n3, drain n1, restart n1, level 2" {
 		t.Error(did)
 	}
@@ -155,14 +154,14 @@ func TestRun(t *testing.T) {
 	}
 }
 
-// A run stops at the first doubt, leaves the other nodes alone, and goes on at that
-// node when the reason has gone.
+// A run stops at the first failed check and leaves the other nodes alone. Once the cause is fixed, it continues with
+// the same node.
 func TestDoubt(t *testing.T) {
 	for _, c := range []struct {
 		name, step, why string
 		breaks, heals   func(*world)
 	}{
-		{"the new program does not start", "return", "not announced itself",
+		{"the new program does not start", "return", "not joined the cluster",
 			func(w *world) { w.dead = "n2" }, func(w *world) { w.dead = "" }},
 		{"it is not the new program", "return", "runs version v1, not v2",
 			func(w *world) { w.installed = "v1" }, func(w *world) { w.installed = "v2" }},
@@ -199,7 +198,7 @@ func TestDoubt(t *testing.T) {
 	}
 }
 
-// A pause takes effect before the next step; the next run goes on at the same node.
+// A pause takes effect before the next step. The next run continues with the same node.
 func TestPause(t *testing.T) {
 	w, f := newWorld(t)
 	cfg := w.config(f, filepath.Join(t.TempDir(), "upgrade.json"))

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Starts the three nodes of this example, loads objects.toml, says what to try,
-# and stops the nodes on Ctrl-C. What they wrote stays in data/three-nodes.
+# Starts the three nodes of this example, loads objects.toml, prints commands to try,
+# and stops the nodes on Ctrl-C. Their data stays in data/three-nodes.
 set -euo pipefail
 cd "$(dirname "$0")/../../.."
 tandem=${TANDEM:-bin/tandem}
@@ -34,7 +34,7 @@ for _ in {1..60}; do
 	for n in 0 1 2; do
 		kill -0 "${pids[n]}" 2>/dev/null || { tail -n 3 "$data/n$((n + 1)).log"; exit 1; }
 	done
-	"$tandem" param list --quiet >/dev/null 2>&1 && break # answers when the first token is stored
+	"$tandem" param list --quiet >/dev/null 2>&1 && break # succeeds once the first token is stored
 	sleep 0.5
 done
 "$tandem" apply -f "$here/objects.toml"
@@ -43,9 +43,9 @@ cat <<END
 
 export TANDEM_ADDR=$TANDEM_ADDR
 export TANDEM_TOKEN=\$(<data/token)
-try:  $tandem members
+try:  $tandem cluster members
       $tandem route simulate 8613800138000 --account acme
-      $tandem load run --from 127.0.0.51:5060 --carrier 127.0.0.52:5060 --cps 5 --calls 50 --talk 5s
+      $tandem lab load run --from 127.0.0.51:5060 --carrier 127.0.0.52:5060 --cps 5 --calls 50 --talk 5s
 or:   sipp -sn uas -i 127.0.0.52 -p 5060
       sipp -sn uac -i 127.0.0.51 -p 5060 -s 8613800138000 -r 5 -m 50 -d 5000 127.0.0.11:5060
 then: $tandem cdr search; $tandem account show acme

@@ -1,4 +1,5 @@
-// Package callsearch matches live calls against search words and sorts the matches.
+// Package callsearch selects calls for the API. It matches live calls against search words and sorts the matches,
+// converts a [CDRFilter] to a query of the CDR store, and selects the source of a simulated call.
 //
 // It does not decide which side of a call the API user may search. Collect a [Match] for each matching call, then order
 // the visible rows with [SortWindow].
@@ -15,7 +16,7 @@ import (
 	"tandem/node/api/view"
 )
 
-// Batch is the approximate number of calls that fit in the processor's L1 cache.
+// Batch is how many call records a search should prefetch at a time. About this many fit in the processor's L1 cache.
 const Batch = 64
 
 // Prefetch loads the fields that a search reads into the processor's cache. A search spends most of its time waiting
@@ -40,9 +41,8 @@ func (a *Match) before(b *Match) bool {
 	return a.Started < b.Started || a.Started == b.Started && bytes.Compare(a.ID[:], b.ID[:]) < 0
 }
 
-// SortWindow partially sorts m, so that the positions from (inclusive) to until (exclusive) hold the same matches as
-// after a full sort. It is a quicksort that skips the partitions outside that range, and so takes linear time for one
-// screen of rows.
+// SortWindow partially sorts m, so that m[from:until] holds the same matches as after a full sort. It is a quicksort
+// that skips the partitions outside that range, and so takes linear time for one screen of rows.
 func SortWindow(m []Match, from, until int) {
 	if len(m) < 2 || until <= 0 || from >= len(m) {
 		return
@@ -66,7 +66,8 @@ func CarrierSideHas(c *calls.Call, word string) bool {
 	return k != nil && (strings.Contains(k.Gateway, word) || word == k.Vendor)
 }
 
-// CustomerSideHas reports whether word matches a field on the customer's side of a call.
+// CustomerSideHas reports whether a search word matches one of the customer-side fields of a call, such as the caller,
+// the callee or the account.
 func CustomerSideHas(c *calls.Call, word string) bool {
 	for _, text := range [...]string{c.Caller, c.Callee, c.Account, c.Ingress, c.Area} {
 		if strings.Contains(text, word) {

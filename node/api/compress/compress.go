@@ -12,10 +12,11 @@ import (
 	"tandem/node/client"
 )
 
-// Handler compresses the JSON responses to GET requests of signed-in users, because the console polls and may be on a
-// slow link. Responses to programs that use API tokens are not compressed, to save CPU time. The session response is
-// not compressed either, because it contains a secret that the compressed length could reveal. tickets is the prefix of
-// the bearer tokens of signed-in users.
+// Handler compresses the JSON responses to GET requests from signed-in users, because the console polls and may be on a
+// slow link. The last argument is the prefix that identifies these users' bearer tokens.
+//
+// Responses to programs that use API tokens are not compressed, to save CPU time. The response of GET /session is not
+// compressed either, because its compressed length could reveal the secret in it.
 func Handler(next http.Handler, tickets string) http.Handler {
 	pool := &sync.Pool{New: func() any {
 		w, _ := gzip.NewWriterLevel(nil, gzip.BestSpeed) // cannot fail, because the compression level is valid

@@ -23,10 +23,10 @@ import (
 //go:embed dist
 var dist embed.FS
 
-// policy is the Content Security Policy, which allows only the console's own files. Requiring Trusted Types while
-// allowing no Trusted Types policy makes the browser reject every assignment of a string to markup. A display name from
-// a SIP header can therefore never become a script.
-const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; base-uri 'none'; form-action 'none'; " +
+// policy is the Content Security Policy, which allows only the console's own files. It requires Trusted Types but
+// allows no Trusted Types policy, so the browser refuses to insert any string as HTML. A display name from a SIP header
+// can therefore never become a script.
+const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; media-src blob:; base-uri 'none'; form-action 'none'; " +
 	"frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'; connect-src 'self' "
 
 // Register adds the console's files to mux. The function origins returns the origins of the cluster's nodes, which the

@@ -24,21 +24,24 @@ func get(t *testing.T, path string, header http.Header) *httptest.ResponseRecord
 	return w
 }
 
-// All of the console is within the budget of its first screen, and is sent only once.
+// The first screen and the whole console are within their size limits, and each file is sent only once.
 func TestSize(t *testing.T) {
-	const budget = 60_000
 	size := 0
-	for _, path := range []string{"/", "/console.min.js", "/console.min.css", "/icon.svg"} {
-		first := get(t, path, http.Header{"Accept-Encoding": {"gzip"}})
-		again := get(t, path, http.Header{"If-None-Match": {first.Header().Get("ETag")}})
-		if first.Code != http.StatusOK || again.Code != http.StatusNotModified {
-			t.Errorf("%s: %d, then %d", path, first.Code, again.Code)
+	load := func(budget int, paths ...string) {
+		for _, path := range paths {
+			first := get(t, path, http.Header{"Accept-Encoding": {"gzip"}})
+			again := get(t, path, http.Header{"If-None-Match": {first.Header().Get("ETag")}})
+			if first.Code != http.StatusOK || again.Code != http.StatusNotModified {
+				t.Errorf("%s: %d, then %d", path, first.Code, again.Code)
+			}
+			size += first.Body.Len()
 		}
-		size += first.Body.Len()
+		if t.Logf("%d bytes compressed", size); size > budget {
+			t.Errorf("the budget is %d", budget)
+		}
 	}
-	if t.Logf("%d bytes compressed", size); size > budget {
-		t.Errorf("the budget is %d", budget)
-	}
+	load(60_000, "/", "/console.min.js", "/chunk.min.js", "/console.min.css", "/icon.svg")
+	load(120_000, "/deferred.min.js")
 }
 
 func TestPolicy(t *testing.T) {

@@ -30,7 +30,10 @@ func NewRates(r rate.Limit, burst int) *Rates {
 }
 
 // Allow reports whether a request by the given token is within its rate limit, and if so counts the request.
-func (l *Rates) Allow(token string, now time.Time) bool {
+func (l *Rates) Allow(token string, now time.Time) bool { return l.AllowN(token, now, 1) }
+
+// AllowN reports whether the given token may make n more requests within its rate limit, and if so counts them.
+func (l *Rates) AllowN(token string, now time.Time, n int) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	one := l.of[token]
@@ -41,7 +44,7 @@ func (l *Rates) Allow(token string, now time.Time) bool {
 		one = rate.NewLimiter(l.rate, l.burst)
 		l.of[token] = one
 	}
-	return one.AllowN(now, 1)
+	return one.AllowN(now, n)
 }
 
 // Limited counts the requests that were rejected because they were too large, exceeded a rate limit, or would have
@@ -58,8 +61,8 @@ func (l *Limited) Totals() map[[2]string]uint64 {
 	return maps.Clone(l.counts)
 }
 
-// Count records p for the operation op if p is a rejection by a limit (HTTP status 413, 429 or 507). It does nothing if
-// l is nil.
+// Count counts an API request that was rejected for exceeding a limit (HTTP status 413, 429 or 507), by operation and
+// error code. It ignores all other errors, and does nothing if the receiver is nil.
 func (l *Limited) Count(op *huma.Operation, p *problem.Error) {
 	if l == nil || p.Status != http.StatusRequestEntityTooLarge && p.Status != http.StatusTooManyRequests && p.Status != http.StatusInsufficientStorage {
 		return
@@ -72,6 +75,6 @@ func (l *Limited) Count(op *huma.Operation, p *problem.Error) {
 	l.counts[[2]string{op.OperationID, p.Code}]++
 }
 
-// maxLimited is the maximum number of callers whose request rates are tracked. When it is reached, all limiters are
+// maxLimited is the maximum number of API clients whose request rates are tracked. When it is reached, all limiters are
 // discarded.
 const maxLimited = 10_000

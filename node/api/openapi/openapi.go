@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"net/http"
 	"reflect"
+	"sync"
 
 	"github.com/danielgtaylor/huma/v2"
 
@@ -15,10 +16,10 @@ import (
 	"tandem/node/client"
 )
 
-// Once adds to an operation's description that it requires an Idempotency-Key, so that a retry does not execute it
-// twice.
+// Once appends a note to an operation's description. The note says that the operation requires an Idempotency-Key,
+// which prevents a retry from executing it twice.
 func Once(op huma.Operation) huma.Operation {
-	op.Description += "Needs an Idempotency-Key: a retry with the same key gets the first answer, another request with it is refused."
+	op.Description += "Requires an Idempotency-Key header. A retry with the same key returns the first response. A different request with the same key is rejected."
 	return op
 }
 
@@ -51,23 +52,26 @@ func Operation(api huma.API, method, path, id, summary string, roles ...string) 
 	}
 }
 
-// Document is the OpenAPI document, rendered once as JSON.
-type Document struct{ json []byte }
-
-// NewDocument renders the document. Call it after all operations are registered.
-func NewDocument(o *huma.OpenAPI) (*Document, error) {
+// Document returns a handler that serves the OpenAPI document as JSON. Call it after all operations are registered.
+// The document is rendered at the first request, because most nodes are never asked for it.
+func Document(o *huma.OpenAPI) http.HandlerFunc {
 	// The API never sends huma's own error type, because server.finish converts it into a problem.
 	schemas := o.Components.Schemas.Map()
 	delete(schemas, "ErrorModel")
 	delete(schemas, "ErrorDetail")
-	b, err := json.MarshalIndent(o, "", "  ")
-	return &Document{json: append(b, '\n')}, err
-}
-
-// Serve writes the OpenAPI document as the HTTP response.
-func (d *Document) Serve(w http.ResponseWriter, _ *http.Request) {
-	w.Header().Set("Content-Type", "application/openapi+json")
-	_, _ = w.Write(d.json) // fails only if the client has disconnected
+	render := sync.OnceValues(func() ([]byte, error) {
+		b, err := json.MarshalIndent(o, "", "  ")
+		return append(b, '\n'), err
+	})
+	return func(w http.ResponseWriter, _ *http.Request) {
+		document, err := render()
+		if err != nil {
+			http.Error(w, "cannot render the OpenAPI document: "+err.Error(), http.StatusInternalServerError)
+			return
+		}
+		w.Header().Set("Content-Type", "application/openapi+json")
+		_, _ = w.Write(document) // fails only if the client has disconnected
+	}
 }
 
 // BodyOf returns the description of a required request body with the given content type and schema.

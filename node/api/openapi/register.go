@@ -10,8 +10,9 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 )
 
-// response is the only output type that huma sees. It has every field that the output of a handler may have. A nil
-// header is not sent. The headers are hidden because [describe] documents them for each operation.
+// response is the single output type with which operations are registered in the huma framework. It combines all fields
+// that a handler can return. A nil header is not sent. The headers are hidden from huma's generated documentation,
+// because [describe] documents them for each operation.
 type response struct {
 	Index       *uint64      `hidden:"true" header:"X-Tandem-Index"`
 	ETag        *string      `hidden:"true" header:"ETag"`
@@ -39,8 +40,9 @@ func Register[I, O any](api huma.API, op huma.Operation, handler func(context.Co
 	})
 }
 
-// describe documents the body and the headers of an output type in op. It returns a function that converts a pointer
-// to such an output into a response. It panics if the output has no Body or has a header that response lacks.
+// describe adds the body and the headers of a handler's output type to the documentation in op. It returns a function
+// that converts a pointer to such an output into a [response]. It panics if the output has no Body, or has a header
+// that is not a field of [response].
 func describe(schemas huma.Registry, op *huma.Operation, output reflect.Type) func(any) *response {
 	if _, ok := output.FieldByName("Body"); !ok {
 		panic("api: the output of " + op.OperationID + " has no Body")

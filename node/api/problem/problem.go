@@ -82,8 +82,8 @@ func (r *Error) WithHint(format string, args ...any) *Error {
 const (
 	// MediaType is the content type of a problem response.
 	MediaType = "application/problem+json"
-	// problemBase, followed by the problem code, forms the type of a problem, which is a stable URI reference (RFC 9457
-	// section 3.1.1).
+	// problemBase is the prefix of a problem's "type" field, and is followed by the problem code. The type is a stable
+	// URI reference (RFC 9457 section 3.1.1).
 	problemBase = "/problems/"
 )
 
@@ -97,7 +97,7 @@ func New(status int, code, format string, args ...any) *Error {
 
 // NotFound returns a 404 problem for the object that format and args describe.
 func NotFound(format string, args ...any) *Error {
-	return New(http.StatusNotFound, client.CodeNotFound, "%s is not there", fmt.Sprintf(format, args...))
+	return New(http.StatusNotFound, client.CodeNotFound, "%s not found", fmt.Sprintf(format, args...))
 }
 
 // FromResult converts the result of a command that the state machine rejected into a problem.
@@ -125,14 +125,14 @@ func FromResult(r fsm.Result) *Error {
 	p.Index = r.Index
 	switch r.Code {
 	case core.Outdated:
-		p.WithHint("read it again, and repeat the change if it is still right")
+		p.WithHint("reload the object to see its current settings, and repeat your change if it is still needed")
 	case core.KeyReused:
-		p.WithHint("take a new %s for a new request", client.HeaderKey)
+		p.WithHint("use a new %s for each new request", client.HeaderKey)
 	case core.Unsupported:
-		p.WithHint("upgrade all nodes first: tandem upgrade run raises the feature level in the end")
+		p.WithHint("upgrade all nodes first; the upgrade also activates the new features: tandem cluster upgrade run")
 	case core.Full:
-		p.Detail = "a bound of the state is reached: " + detail
-		p.WithHint("delete what is not needed any more")
+		p.Detail = "limit reached: " + detail
+		p.WithHint("this is a fixed limit, so more disk space does not help: add fewer entries, or remove entries that you no longer need")
 	case core.Invalid:
 		// The state machine reports an invalid field in the form "field: reason".
 		if field, reason, ok := strings.Cut(detail, ": "); ok && !strings.ContainsAny(field, " \"") {
@@ -140,4 +140,10 @@ func FromResult(r fsm.Result) *Error {
 		}
 	}
 	return p
+}
+
+// Missing returns the error for an object that does not exist, with a hint that lists the existing objects.
+func Missing(about core.Subject) error {
+	command, flags := client.CommandOf(fsm.EntityOf(about.Kind))
+	return NotFound("%s", about).WithHint("tandem %s list%s", command, flags)
 }

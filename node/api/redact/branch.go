@@ -32,6 +32,8 @@ func (agent Branch) Redact(body any) (any, error) {
 	case client.List[client.PaymentRecord]:
 		replaceEach(b.Items, agent.payment)
 	case client.PaymentRecord, client.Import, client.List[client.RateVersion], client.List[client.RateDifference]:
+	case client.User, client.List[client.User], client.Letterhead, client.List[client.Letterhead],
+		client.ReportSchedule, client.List[client.ReportSchedule]:
 	case client.CDR:
 		return agent.cdr(b), nil
 	case client.List[client.Account]:
@@ -50,23 +52,24 @@ func (agent Branch) Redact(body any) (any, error) {
 		client.List[client.Rate], client.List[client.RateTable], client.List[client.Purchase], client.List[client.Subscription],
 		client.Report, client.List[client.ReportKind], client.List[view.EntitySchema]:
 	default:
-		return nil, fmt.Errorf("%T is not meant for agents", body)
+		return nil, fmt.Errorf("%T is not available to resellers", body)
 	}
 	return body, nil
 }
 
-// Portal returns the reseller's view as a customer, which shows only the customer's side of its calls.
+// Portal returns a filter that treats the reseller as an ordinary customer. The filter shows only the customer's side
+// of each call.
 func (agent Branch) Portal() Portal { return Portal{&ledger.Account{ID: string(agent)}} }
 
 func (Branch) account(a client.Account) client.Account {
-	a.Note = ""
+	a.Note, a.Record, a.RecordAnnouncement = "", 0, "" // the provider may be recording the reseller to investigate fraud
 	return a
 }
 
 func (Branch) phone(p client.Phone) client.Phone {
 	out := Portal{}.phone(p)
 	out.User, out.HasPassword, out.RateTable, out.LockIn, out.LockOut = p.User, p.HasPassword, p.RateTable, p.LockIn, p.LockOut
-	out.MaxContacts, out.NAT = p.MaxContacts, p.NAT
+	out.MaxContacts, out.NAT, out.NoTransfer = p.MaxContacts, p.NAT, p.NoTransfer
 	out.MaxIn, out.MaxOut, out.MaxCalls = p.MaxIn, p.MaxOut, p.MaxCalls
 	out.MonthlyFee, out.MonthlyMin, out.MonthlyMax, out.MonthSpent = p.MonthlyFee, p.MonthlyMin, p.MonthlyMax, p.MonthSpent
 	return out

@@ -6,7 +6,10 @@ package redact
 
 import (
 	"fmt"
+	"slices"
 
+	"tandem/fsm/access"
+	"tandem/fsm/core"
 	"tandem/fsm/ledger"
 	"tandem/node/api/view"
 	"tandem/node/client"
@@ -44,9 +47,24 @@ func (p Portal) Redact(body any) (any, error) {
 	case *client.Problem, client.Done, client.Identity, client.Authenticator, client.Rate,
 		client.List[client.Rate], client.List[client.Purchase], client.Report, client.List[client.ReportKind], client.List[view.EntitySchema]:
 	default:
-		return nil, fmt.Errorf("%T is not meant for the portal", body)
+		return nil, fmt.Errorf("%T is not available in the portal", body)
 	}
 	return body, nil
+}
+
+// VisibleFields returns a function that reports whether a role may search, filter and sort a list by a field. It accepts
+// only fields that Redact leaves in the response.
+func VisibleFields(role string, kind core.SubjectKind) func(field string) bool {
+	status := []string{"state", "balance", "reserved", "available", "spent", "days_left", "live", "live_in", "live_out", "version", "rows", "last_sign_in"}
+	return func(field string) bool {
+		switch role {
+		case access.RolePortal:
+			return field == "account" || slices.Contains(status, field)
+		case access.RoleAgent:
+			return access.AgentMaySet(kind, field) || field == "role" || slices.Contains(status, field)
+		}
+		return true
+	}
 }
 
 func replaceEach[T any](items []T, by func(T) T) {
@@ -57,7 +75,7 @@ func replaceEach[T any](items []T, by func(T) T) {
 
 func (Portal) account(a client.Account) client.Account {
 	return client.Account{
-		ID: a.ID, Balance: a.Balance, Reserved: a.Reserved, Available: a.Available, Spent: a.Spent, Live: a.Live, Arrears: a.Arrears,
+		ID: a.ID, State: a.State, Created: a.Created, Balance: a.Balance, Reserved: a.Reserved, Available: a.Available, Spent: a.Spent, Live: a.Live, Arrears: a.Arrears,
 		AccountSettings: client.AccountSettings{
 			Name: a.Name, Type: a.Type, Currency: a.Currency, Credit: a.Credit, RateTable: a.RateTable,
 			Locked: a.Locked, Expiry: a.Expiry, LowBalance: a.LowBalance, MaxCalls: a.MaxCalls,
@@ -66,7 +84,12 @@ func (Portal) account(a client.Account) client.Account {
 }
 
 func (Portal) phone(p client.Phone) client.Phone {
-	return client.Phone{Number: p.Number, PhoneSettings: client.PhoneSettings{Account: p.Account}, Contacts: p.Contacts, LiveIn: p.LiveIn, LiveOut: p.LiveOut}
+	settings := client.PhoneSettings{
+		Account: p.Account, DoNotDisturb: p.DoNotDisturb, VoicemailTo: p.VoicemailTo,
+		ForwardAlways: p.ForwardAlways, ForwardBusy: p.ForwardBusy, ForwardNoAnswer: p.ForwardNoAnswer, ForwardOffline: p.ForwardOffline,
+		ForwardAfter: p.ForwardAfter, ForwardScheduled: p.ForwardScheduled, ForwardHours: p.ForwardHours, ForwardOrder: p.ForwardOrder,
+	}
+	return client.Phone{Number: p.Number, PhoneSettings: settings, Contacts: p.Contacts, LiveIn: p.LiveIn, LiveOut: p.LiveOut}
 }
 
 func (p Portal) call(c client.Call) client.Call {
@@ -91,21 +114,22 @@ func (p Portal) cdr(r client.CDR) client.CDR {
 		return Branch(p.ID).cdr(r)
 	}
 	out := client.CDR{
-		Seq: r.Seq, Amends: r.Amends, Mode: r.Mode, Started: r.Started, Answered: r.Answered, Ended: r.Ended, Booked: r.Booked,
+		Seq: r.Seq, Amends: r.Amends, Mode: r.Mode, Method: r.Method, Started: r.Started, Answered: r.Answered, Ended: r.Ended, Booked: r.Booked,
 		PDD: r.PDD, Duration: r.Duration, EndedBy: r.EndedBy, Reason: r.Reason, SIPStatus: r.SIPStatus, Codec: r.Codec,
 	}
 	if r.Account == p.ID {
 		out.Account, out.Ingress, out.Source, out.SIPCallIDA, out.MediaA = r.Account, r.Ingress, r.Source, r.SIPCallIDA, r.MediaA
 		out.Caller, out.Callee, out.RawCaller, out.RawCallee = r.Caller, r.Callee, r.RawCaller, r.RawCallee
 		out.Rate, out.Billed, out.Fee, out.Currency, out.Packages = r.Rate, r.Billed, r.Fee, r.Currency, r.Packages
-		out.Tax, out.TaxRate = r.Tax, r.TaxRate
+		out.Tax, out.TaxRate, out.Unrelayed, out.AreaName = r.Tax, r.TaxRate, r.Unrelayed, r.AreaName
+		out.ProtocolA = r.ProtocolA
 		return out
 	}
-	// The calling number is omitted, because the CDR contains it even if it was withheld from the carrier.
+	// Do not show the calling number to the carrier. The CDR contains that number even if it was withheld in the call.
 	out.Vendor, out.Egress, out.EgressAddr, out.SIPCallIDB, out.MediaB = r.Vendor, r.Egress, r.EgressAddr, r.SIPCallIDB, r.MediaB
 	out.Callee, out.SentCallee = r.SentCallee, r.SentCallee
 	out.CostRate, out.Cost, out.CostCurrency = r.CostRate, r.Cost, r.CostCurrency
-	out.CostTax = r.CostTax
+	out.CostTax, out.Unsold, out.ProtocolB = r.CostTax, r.Unsold, r.ProtocolB
 	return out
 }
 

@@ -2,8 +2,10 @@ package view
 
 import (
 	"fmt"
+	"maps"
 	"reflect"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -29,7 +31,7 @@ func SettingChanges(was, is schema.Fields, withheld []uint16) (out []client.Fiel
 		case hidden && f.Secret:
 			out = append(out, client.FieldChange{Field: f.Path(), After: "(changed, hidden)"})
 		case hidden:
-			out = append(out, client.FieldChange{Field: f.Path(), After: "(changed, too long to keep)"})
+			out = append(out, client.FieldChange{Field: f.Path(), After: "(changed, too long to store)"})
 		case f.IsSet() || was[i].IsSet():
 			out = append(out, client.FieldChange{Field: f.Path(), Before: text(was[i]), After: text(f)})
 		}
@@ -59,8 +61,8 @@ func AuditAction(a *access.Audited) string {
 	return words.String()
 }
 
-// CommandFields adds the non-zero fields of a command to out as text, keyed by lower-case field name. It omits call IDs
-// and byte slices.
+// CommandFields adds the non-zero fields of a command to out as text, keyed by lower-case field name. It omits call
+// IDs, hashes and byte slices.
 func CommandFields(out map[string]string, command reflect.Value) {
 	for i := range command.NumField() {
 		v, name := command.Field(i), strings.ToLower(command.Type().Field(i).Name)
@@ -70,14 +72,22 @@ func CommandFields(out map[string]string, command reflect.Value) {
 				out[name] = x.String()
 			}
 			continue
-		case calls.Dial: // a callback has two Dials, so their keys need a prefix
+		case calls.Dial: // a callback has two Dial fields, so their keys need a prefix
 			dial := map[string]string{}
 			CommandFields(dial, v)
 			for field, value := range dial {
 				out[name+"."+field] = value
 			}
 			continue
-		case core.CallID, []byte:
+		case core.Prefix:
+			if x != (core.Prefix{}) {
+				out[name] = x.String()
+			}
+			continue
+		case []core.Hash: // hashes of PINs
+			out[name] = strconv.Itoa(len(x))
+			continue
+		case core.CallID, core.Hash, []byte:
 			continue
 		}
 		if v.Kind() == reflect.Struct {
@@ -94,6 +104,7 @@ func AuditHash(a *access.Audited) string { return fmt.Sprintf("%x", a.Hash()) }
 // Token converts an API token to its API representation, without the secret.
 func Token(t *access.Token) client.Token {
 	out := client.Token{ID: t.ID, Name: t.Name, Role: t.Role, Agent: t.Agent, Expires: Time(t.Expires), Created: Time(t.Created), Scopes: t.Scopes}
+	out.MayListen = t.MayListen
 	for _, network := range t.Networks {
 		out.Networks = append(out.Networks, network.String())
 	}
@@ -104,9 +115,29 @@ func Token(t *access.Token) client.Token {
 // sources that are locked out.
 func UserStatus(st *fsm.State, u *access.User, out *client.User) {
 	out.HasPassword, out.HasTOTP, out.LastSignIn = u.Password != "", u.TOTP != "", Time(u.LastSignIn)
-	for _, f := range u.Failures {
-		if f.Until > st.At() && f.Count >= st.Params().LoginTries {
-			out.LockedOut = append(out.LockedOut, f.Source)
+	out.LockedOut = u.LockedOut(st.At(), st.Params().LoginTries)
+}
+
+// AuditedChange converts a change of the audit trail for the API and for sinks. It leaves Undoable unset.
+func AuditedChange(a *access.Audited) client.AuditedChange {
+	out := client.AuditedChange{
+		Seq: a.Seq, At: Time(a.At), Index: a.Index, By: a.By.Name, Token: a.By.Token, From: a.By.From, Reason: a.By.Reason,
+		Kind: a.About.Kind.String(), ID: a.About.ID, Action: AuditAction(a), Changes: []client.FieldChange{},
+		Hash: AuditHash(a),
+	}
+	if before, after := fsm.AuditedRecords(a); before != nil && after != nil {
+		out.Changes = append(out.Changes, SettingChanges(schema.Of(before), schema.Of(after), a.Withheld)...)
+	} else if attempt, ok := fsm.AuditedCommand(a).(*access.SignIn); ok {
+		out.Changes = append(out.Changes, client.FieldChange{Field: "device", After: attempt.Session.Agent})
+		if !attempt.Verified {
+			out.Action = "locked out"
+		}
+	} else if command := fsm.AuditedCommand(a); command != nil {
+		said := map[string]string{}
+		CommandFields(said, reflect.ValueOf(command).Elem())
+		for _, name := range slices.Sorted(maps.Keys(said)) {
+			out.Changes = append(out.Changes, client.FieldChange{Field: name, After: said[name]})
 		}
 	}
+	return out
 }

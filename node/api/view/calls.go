@@ -1,10 +1,16 @@
 package view
 
 import (
+	"fmt"
+	"strings"
+	"time"
+
 	"tandem/billing"
 	"tandem/fsm"
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
+	"tandem/fsm/directory"
+	"tandem/fsm/sounds"
 	"tandem/node/client"
 )
 
@@ -30,11 +36,15 @@ func Call(st *fsm.State, c *calls.Call) client.Call {
 	out := client.Call{
 		ID: CallID(c.ID), State: c.State.String(), Node: string(c.Owner), Epoch: uint64(c.Epoch), Account: c.Account,
 		Ingress: c.Ingress, Egress: Egress(c), Caller: c.Caller, Callee: c.Callee, RawCaller: c.RawCaller, RawCallee: c.RawCallee, Routing: c.Ported.Routing,
-		Source: c.Source.String(), SIPCallID: c.SIPCallID, Codec: c.Codec, Started: Time(c.Started), Ringing: Time(c.Ringing),
+		Source: c.Source.String(), SIPCallID: c.SIPCallID, Codec: c.Codec, CallerCodec: c.CallerCodec, Recorded: c.Recording.On, Started: Time(c.Started), Ringing: Time(c.Ringing),
 		Answered: Time(c.Answered), Currency: c.Currency, Price: c.Rate.Price, Prefix: c.RatePrefix, Area: c.Area, Reserved: c.Reserved,
 		Granted: client.Seconds(c.Granted), Packages: showPrepaid(c.Prepaid), Last: c.LastGrant, Silent: c.Flags&calls.FlagSilent != 0, Owners: showOwners(c.Owners),
 	}
+	if c.SourceVia != "" {
+		out.ProtocolA = directory.ProtocolOf(c.SourceVia).String()
+	}
 	if k := Dialled(c); k != nil {
+		out.ProtocolB = directory.ProtocolOf(k.Via).String()
 		vendor, _ := st.Ledger.Account(k.Vendor)
 		out.Vendor, out.VendorPrice, out.VendorCurrency, out.SentCallee = k.Vendor, k.Cost.Price, vendor.Currency, k.Callee
 		if c.Answered != 0 {
@@ -43,7 +53,7 @@ func Call(st *fsm.State, c *calls.Call) client.Call {
 	}
 	if c.Answered != 0 {
 		talk := max(at.Sub(c.Answered), 0)
-		out.Duration, out.Cost = client.Seconds(talk), min(c.Cover().Cost(talk), c.Reserved)
+		out.Duration, out.Cost = client.Seconds(talk), min(c.Cover().Cost(talk-c.Unrelayed(at)), c.Reserved)
 	}
 	showControl(c, at, &out)
 	return out
@@ -57,8 +67,8 @@ func showOwners(list []calls.Owner) []client.Owner {
 	return out
 }
 
-// showControl adds to out the state that results from call control commands: the bridged and pending calls, the only
-// remaining party, and the sound that is playing.
+// showControl fills in the API fields that describe third-party control of a call. They give the IDs of related calls,
+// the party that remains if the other has left, and the sound that is playing.
 func showControl(c *calls.Call, at core.Time, out *client.Call) {
 	k := c.Controlled()
 	out.Peer, out.Pending = CallID(k.Peer), CallID(k.Pending)
@@ -79,14 +89,26 @@ func CDR(r *calls.CDR, serials core.Serials) client.CDR {
 		Seq: serials.CDR(r.Seq), Index: r.Index, Call: CallID(r.Call), Peer: CallID(r.Peer), Amends: serials.CDR(r.Amends), Mode: r.Mode.String(), Account: r.Account, Vendor: r.Vendor,
 		Ingress: r.Ingress, Egress: r.Egress, Source: r.Source.String(), EgressAddr: r.EgressAddr.String(),
 		CallerMedia: r.CallerMedia.String(), CalleeMedia: r.CalleeMedia.String(), SIPCallIDA: r.SIPCallIDA, SIPCallIDB: r.SIPCallIDB,
-		RawCaller: r.RawCaller, RawCallee: r.RawCallee, Caller: r.Caller, Callee: r.Callee, SentCaller: r.SentCaller, SentCallee: r.SentCallee, Routing: r.Ported.Routing,
+		RawCaller: r.RawCaller, RawCallee: r.RawCallee, SentCaller: r.SentCaller, SentCallee: r.SentCallee, Routing: r.Ported.Routing,
 		Started: Time(r.Started), Ringing: Time(r.Ringing), Answered: Time(r.Answered), Ended: Time(r.Ended), Booked: Time(r.At),
 		PDD: client.Seconds(r.PDD), Duration: client.Seconds(r.Duration), Billed: client.Seconds(r.Billed),
-		Reason: r.Reason.String(), SIPStatus: r.SIPStatus, Q850: r.Q850, Codec: r.Codec, MediaA: Media(r.MediaA), MediaB: Media(r.MediaB),
+		Reason: r.Reason.String(), SIPStatus: r.SIPStatus, Q850: r.Q850, Codec: r.Codec, CallerCodec: r.CallerCodec, Recorded: r.Recorded, MediaA: Media(r.MediaA), MediaB: Media(r.MediaB),
 		Currency: r.Currency, CostCurrency: r.CostCurrency, Fee: r.Fee, Cost: r.Cost, Reserved: r.Reserved, OverGrant: client.Seconds(r.OverGrant),
 		Tax: r.Tax(), TaxRate: r.TaxRate, CostTax: r.CostTax(), Agents: showShares(r),
+		Unrelayed: client.Seconds(r.Unrelayed()), Unsold: client.Seconds(r.Unsold),
 		Estimated: r.Estimated, Aggregate: r.Aggregate, Attempts: showAttempts(r.Attempts), Skipped: showSkipped(r.Skipped), Owners: showOwners(r.Owners), Node: string(r.Node),
 		Packages: showPrepaid(r.Prepaid), Detail: r.Detail, ChargeSeq: serials.Transfer(r.ChargeSeq), CostSeq: serials.Transfer(r.CostSeq),
+	}
+	out.Caller, out.Callee = r.Numbers()
+	out.Method = r.Mode.Method()
+	if !r.Source.IsZero() {
+		out.ProtocolA = r.ProtocolA.String()
+	}
+	if !r.EgressAddr.IsZero() {
+		out.ProtocolB = r.ProtocolB.String()
+	}
+	if r.Mode == calls.ModePurged {
+		out.Call = "" // in this case the field holds a checksum, not a call ID
 	}
 	if r.EndedBy != 0 {
 		out.EndedBy = r.EndedBy.String()
@@ -95,10 +117,14 @@ func CDR(r *calls.CDR, serials core.Serials) client.CDR {
 		out.Rate = showCallRate(r.RateTable, r.RateVersion, r.RatePrefix, r.Area, r.RatePeriod, r.Rate)
 	}
 	if r.CostVersion != 0 {
-		out.CostRate = showCallRate("", r.CostVersion, r.CostPrefix, "", r.CostPeriod, r.CostRate)
+		out.CostRate = showCallRate("", r.CostVersion, r.CostPrefix, r.CostArea, r.CostPeriod, r.CostRate)
+	}
+	if d := r.Unrelayed(); d > 0 {
+		note := fmt.Sprintf("no node relayed the audio for %v; this time is not charged", d.Round(100*time.Millisecond))
+		out.Detail = strings.TrimPrefix(out.Detail+"; "+note, "; ")
 	}
 	if r.Answered != 0 && out.Rate != nil {
-		covered, rest := r.Cover().Split(r.Duration - r.OverGrant)
+		covered, rest := r.Cover().Split(r.Charged())
 		out.Rate.Unrounded = r.Rate.Since(covered).Unrounded(rest)
 	}
 	return out
@@ -109,7 +135,7 @@ func showShares(r *calls.CDR) (out []client.Share) {
 		revenue, cost, _ := r.Margin(h.Account)
 		shown := client.Share{Account: h.Account, Fee: h.Fee, Tax: h.TaxRate.Of(h.Fee), Commission: h.Commission, Profit: revenue - cost}
 		if h.Commission == 0 {
-			shown.Rate = showCallRate("", 0, "", "", "", h.Rate)
+			shown.Rate = showCallRate("", 0, h.Prefix, h.Area, "", h.Rate)
 		}
 		out = append(out, shown)
 	}
@@ -130,7 +156,7 @@ func showCallRate(table string, version uint64, prefix, area, period string, r b
 
 // Media converts the RTP statistics of one side of a call.
 func Media(m calls.MediaStats) client.Media {
-	return client.Media{Packets: m.Packets, Bytes: m.Bytes, Lost: m.Lost, Jitter: client.Seconds(m.Jitter)}
+	return client.Media{Packets: m.Packets, Bytes: m.Bytes, Lost: m.Lost, Jitter: client.Seconds(m.Jitter), RoundTrip: client.Seconds(m.RoundTrip)}
 }
 
 func showAttempts(list []calls.Attempt) []client.Attempt {
@@ -145,6 +171,19 @@ func showAttempts(list []calls.Attempt) []client.Attempt {
 }
 
 // Sound converts a sound to its API representation, without the audio data.
-func Sound(n *calls.Sound) client.Sound {
+func Sound(n *sounds.Sound) client.Sound {
 	return client.Sound{ID: n.ID, Length: client.Seconds(n.Length())}
+}
+
+// Profit returns the operator's profit on one call. It is in the call's currency if the carrier uses the same currency,
+// and otherwise in the base currency. The currency is "" if an exchange rate is missing.
+func Profit(st *fsm.State, r *calls.CDR) (profit billing.Amount, currency string) {
+	if r.Cost == 0 || r.CostCurrency == r.Currency {
+		return r.Revenue() - r.Cost, r.Currency
+	}
+	revenue, sold := st.Rates.InBase(r.Revenue(), r.Currency, r.Ended)
+	if cost, bought := st.Rates.InBase(r.Cost, r.CostCurrency, r.Ended); bought == sold {
+		return revenue - cost, sold
+	}
+	return 0, ""
 }

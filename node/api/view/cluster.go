@@ -2,6 +2,8 @@ package view
 
 import (
 	"cmp"
+	"net"
+	"strconv"
 
 	"tandem/fsm"
 	"tandem/fsm/core"
@@ -9,11 +11,17 @@ import (
 	"tandem/node/client"
 )
 
-// NoteOwners adds to out the call counts and any unusual ownership: nodes that are down or draining, and service
-// addresses that are not on their home node.
+// NoteOwners fills in part of the cluster status. It counts calls, non-voting nodes and zones. It also lists the nodes
+// that are down or draining, and the service addresses that are not on their home node.
 func NoteOwners(out *client.Status, st *fsm.State) {
 	for _, m := range st.Members.List() {
 		n := Node(st, &m)
+		if !n.Voter {
+			out.NonVoters++
+			if m.Up {
+				out.NonVotersUp++
+			}
+		}
 		switch {
 		case !m.Up:
 			out.Down = append(out.Down, n.Node)
@@ -29,6 +37,11 @@ func NoteOwners(out *client.Status, st *fsm.State) {
 			out.Away = append(out.Away, Address(&a))
 		}
 	}
+	if zones := st.Members.Zones(); len(zones) > 0 && zones[len(zones)-1].Name != "" {
+		for _, z := range zones {
+			out.Zones = append(out.Zones, client.Zone{Zone: z.Name, Nodes: z.Nodes, Up: z.Up, Voters: z.Voters})
+		}
+	}
 }
 
 // Node converts a cluster member to its API representation.
@@ -36,7 +49,7 @@ func Node(st *fsm.State, m *members.Member) client.Node {
 	n := client.Node{
 		Node: string(m.Node), Up: m.Up, Since: Time(m.Since), Witness: m.Witness, Incarnation: m.Incarnation,
 		Version: m.Version, Level: m.Level, Calls: st.Calls.CountOwnedCalls(m.Node, m.Incarnation), Addresses: []client.ServiceAddress{},
-		Draining: m.Draining, DrainBy: m.DrainBy, DrainReason: m.DrainReason,
+		Draining: m.Draining, DrainBy: m.DrainBy, DrainReason: m.DrainReason, Voter: st.Members.Votes(m.Node), Zone: m.Zone,
 	}
 	movable := 0
 	for _, a := range st.Members.OwnedAddresses(m.Node, m.Incarnation) {
@@ -71,5 +84,14 @@ func Parameter(st *fsm.State, p *core.Parameter) client.Parameter {
 	return client.Parameter{
 		Name: p.Name, Value: value, Default: p.Default, Changed: value != p.Default, Vendor: p.Vendor, Group: p.Group,
 		Kind: nameOf(parameterKinds(), int(p.Kind)), Unit: p.Unit, Range: p.Range(), About: p.About, Aliases: p.Aliases,
+		Label: p.Label, Example: p.Example, Level: string(p.Level), Choices: p.Choices,
 	}
+}
+
+// Servers returns the public service addresses with the given port, as in "203.0.113.1:5060".
+func Servers(st *fsm.State, port uint16) (servers []string) {
+	for _, a := range st.Members.Addresses() {
+		servers = append(servers, net.JoinHostPort(cmp.Or(a.Public, a.IP), strconv.Itoa(int(port))))
+	}
+	return servers
 }

@@ -1,8 +1,6 @@
 package view
 
 import (
-	"bytes"
-	"encoding/csv"
 	"iter"
 	"strconv"
 	"time"
@@ -12,6 +10,7 @@ import (
 	"tandem/fsm/ledger"
 	"tandem/fsm/rates"
 	"tandem/node/client"
+	"tandem/node/office/tabular"
 )
 
 // Transfer converts a ledger transfer to its API representation.
@@ -57,23 +56,15 @@ func Rate(r *rates.RateRow) client.Rate {
 }
 
 // RatesCSV formats rate rows as CSV, in the format that a rate import accepts.
-func RatesCSV(rows iter.Seq[*rates.RateRow]) ([]byte, error) {
-	var b bytes.Buffer
-	w := csv.NewWriter(&b)
-	if err := w.Write(client.RateColumns[:]); err != nil {
-		return nil, err
-	}
+func RatesCSV(rows iter.Seq[*rates.RateRow]) []byte {
+	b := tabular.AppendCSV(nil, client.RateColumns[:])
 	for r := range rows {
-		err := w.Write([]string{
+		b = tabular.AppendCSV(b, []string{
 			r.Prefix, r.Area, r.Price.String(), r.ConnectFee.String(), seconds(r.First), seconds(r.Next), seconds(r.Minimum), seconds(r.Free),
 			instant(r.From), instant(r.Until), r.Period,
 		})
-		if err != nil {
-			return nil, err
-		}
 	}
-	w.Flush()
-	return b.Bytes(), w.Error()
+	return b
 }
 
 func seconds(n uint16) string { return strconv.Itoa(int(n)) }

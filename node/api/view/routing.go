@@ -12,7 +12,11 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/fsm/fraud"
+	"tandem/fsm/ledger"
 	"tandem/fsm/members"
+	"tandem/fsm/number"
+	"tandem/fsm/route"
+	"tandem/node/call/codecs"
 	"tandem/node/client"
 )
 
@@ -21,22 +25,51 @@ func BlacklistKinds() []string {
 	return []string{"", client.ListMalicious, client.ListNoAnswer, client.ListConcurrent, client.ListAddress}
 }
 
+// BlockedDirection returns the direction of the calls that a blacklist entry blocks, or "" for an IP address.
+func BlockedDirection(b *fraud.BlacklistEntry) string {
+	switch {
+	case b.List == fraud.Addresses:
+		return ""
+	case b.List == fraud.NoAnswer:
+		return client.DirectionTo
+	case b.Both:
+		return client.DirectionBoth
+	}
+	return client.DirectionFrom
+}
+
 // BlacklistEntry converts an entry of a dynamic blacklist to its API representation.
 func BlacklistEntry(b *fraud.BlacklistEntry) client.BlacklistEntry {
 	return client.BlacklistEntry{
-		Number: b.Number, List: b.List.String(), Scope: b.Scope, Account: b.Account, Manual: b.Manual,
+		Number: b.Number, List: b.List.String(), Direction: BlockedDirection(b), Scope: b.Scope, Account: b.Account, Manual: b.Manual,
 		Since: Time(b.Since), Until: Time(b.Until), Limit: b.Limit, Count: b.Count, Window: client.Seconds(b.Window),
 		First: Time(b.First), LastCall: Time(b.LastCall), Node: string(b.Node), Sample: b.Sample, Hits: b.Hits, Memo: b.Memo,
 	}
 }
 
-// RoutingStatus adds a routing gateway's status to out: its call counts, whether it has a password, until when and why
-// it is out of service, and its registration with the carrier.
+// RoutingStatus adds a routing gateway's status to out: its call counts, whether it has a password, and its
+// registration with the carrier. If the gateway is out of service, it also adds the reason and the end of that period.
 func RoutingStatus(_ *fsm.State, g *directory.RoutingGateway, out *client.RoutingGateway) {
 	out.Live, out.CallsTotal, out.HasPassword = g.Live, g.CallsTotal, g.Login.Password != ""
 	out.OutUntil, out.OutReason = Time(g.OutUntil), g.OutReason
+	out.Binding = GatewayBinding(g.Login.Dynamic, &g.Binding)
 	if r := g.Registration; g.Login.Register {
 		out.Registration = &client.Registration{Status: r.Status, Reason: r.Reason, ServiceAddr: r.ServiceAddr, Node: string(r.Node), Since: Time(r.Since)}
+	}
+}
+
+// GatewayBinding converts a gateway's registration with this switch to its API representation. It returns nil if the
+// gateway has no dynamic address.
+func GatewayBinding(dynamic bool, b *directory.GatewayBinding) *client.GatewayBinding {
+	switch {
+	case !dynamic:
+		return nil
+	case !b.Active():
+		return &client.GatewayBinding{}
+	}
+	return &client.GatewayBinding{
+		Registered: true, Contact: b.Contact().String(), Source: b.Source.String(), ServiceAddr: b.ServiceAddr, Product: b.Product,
+		Since: Time(b.Since), Expires: Time(b.Expires),
 	}
 }
 
@@ -66,7 +99,8 @@ func showContact(b *directory.Binding, reachable bool) client.Contact {
 	}
 }
 
-// Trouble returns the reason why a gateway does not have its usual position in the route order, or "" if it does.
+// Trouble describes the problem that currently demotes a gateway in routing, such as unanswered OPTIONS requests. It
+// returns "" if there is no such problem.
 func Trouble(st *fsm.State, g *directory.RoutingGateway, now core.Time) string {
 	var nodes []string
 	st.Members.EachMember(func(m *members.Member) {
@@ -75,10 +109,14 @@ func Trouble(st *fsm.State, g *directory.RoutingGateway, now core.Time) string {
 		}
 	})
 	switch slices.Sort(nodes); {
+	case g.Unregistered():
+		return route.Unregistered.String()
 	case now < g.OutUntil:
 		return fmt.Sprintf("%s, %s left", g.OutReason, g.OutUntil.Sub(now).Round(time.Second))
+	case len(nodes) > 0 && g.Protocol == directory.H323:
+		return "does not accept H.323 connections from " + strings.Join(nodes, ", ")
 	case len(nodes) > 0:
-		return "does not answer OPTIONS of " + strings.Join(nodes, ", ")
+		return "does not answer OPTIONS from " + strings.Join(nodes, ", ")
 	}
 	return g.Poor()
 }
@@ -93,7 +131,8 @@ func Measured(q *directory.Quality) client.Measured {
 }
 
 // Simulation converts the explanation of how a call would be routed to its API representation.
-func Simulation(st *fsm.State, x *calls.Explanation) client.Simulation {
+// The argument offered is the codec that the caller offers, or empty.
+func Simulation(st *fsm.State, x *calls.Explanation, offered string) client.Simulation {
 	out := client.Simulation{
 		Code: x.Code.String(), Detail: x.Detail, SIPStatus: x.Refusal.Status, Ingress: x.Ingress, Account: x.Account,
 		Caller: x.Caller, Callee: x.Callee, Routing: x.Ported.Routing, Quota: client.Seconds(x.Talk), Prepaid: client.Seconds(x.Prepaid),
@@ -102,6 +141,15 @@ func Simulation(st *fsm.State, x *calls.Explanation) client.Simulation {
 	if a, ok := st.Ledger.Account(x.Account); ok {
 		out.Currency, out.Available = a.Currency, a.Balance.Available()
 		out.Affords = client.Seconds(x.Affords)
+		if a.Type == ledger.Vendor {
+			out.Available = 0
+			if left, capped := a.Headroom(); capped {
+				out.Available = left
+			}
+		}
+	}
+	if g, ok := st.Directory.MappingGateway(x.Ingress); ok {
+		out.Protocol = g.Protocol.String()
 	}
 	if x.RateTable != "" {
 		out.Rate = showCallRate(x.RateTable, x.RateVer, x.RatePrefix, x.Area, x.RatePeriod, x.Rate)
@@ -110,8 +158,9 @@ func Simulation(st *fsm.State, x *calls.Explanation) client.Simulation {
 		c := &x.Candidates[i]
 		shown := client.Candidate{
 			Gateway: c.Gateway, Vendor: c.Vendor, Prefix: c.Prefix, Priority: c.Priority, Caller: c.Caller, Callee: c.Callee,
-			Host: c.Host, Cost: c.Cost.Price,
+			Host: c.Host, Cost: c.Cost.Price, Protocol: directory.ProtocolOf(c.Via).String(),
 		}
+		shown.CallerCodec, shown.Codec = codecs.Path{From: &x.Profile, To: &c.Profile}.Predict(offered, codecs.Relays(x.Media, c.Media))
 		for _, a := range c.Addrs {
 			shown.Addrs = append(shown.Addrs, a.String())
 		}
@@ -120,9 +169,23 @@ func Simulation(st *fsm.State, x *calls.Explanation) client.Simulation {
 			shown.Live, shown.MaxCalls, shown.Quality = g.Live, g.MaxCalls, Measured(&m.Quality)
 			shown.Profit, shown.Trouble = m.Profit, m.Trouble
 		}
+		if carrier, _ := st.Ledger.Account(c.Vendor); carrier.Prepaid || carrier.MaxOwed > 0 {
+			shown.Affords = new(client.Seconds(st.Calls.CarrierTime(&carrier, cmp.Or(x.Ported.Routing, x.Callee), st.At()).Affords))
+		}
 		out.Candidates = append(out.Candidates, shown)
 	}
 	return out
+}
+
+// CarrierSimulation returns the talk time that can be bought from a carrier. The request must name a carrier's account
+// and a valid callee, and must not name a mapping gateway or source address. Otherwise CarrierSimulation returns false.
+func CarrierSimulation(st *fsm.State, in *client.SimulateRequest, now core.Time) (_ client.Simulation, ok bool) {
+	carrier, _ := st.Ledger.Account(in.Account)
+	callee, err := number.Normalise(in.Callee)
+	if carrier.Type != ledger.Vendor || in.Ingress != "" || in.Source != "" || err != nil {
+		return client.Simulation{}, false
+	}
+	return Simulation(st, new(st.Calls.CarrierTime(&carrier, callee.Digits, now)), ""), true
 }
 
 func showSkipped(list []calls.Skip) []client.Skipped {

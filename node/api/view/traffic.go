@@ -12,12 +12,11 @@ import (
 // TrafficStep accumulates the totals for one row of traffic statistics.
 type TrafficStep struct {
 	stats.Totals
-	Failures      map[uint16]uint64
+	Failures      map[string]uint64
 	Revenue, Cost map[string]billing.Amount
 }
 
-// Increase adds the amount by to the entry for key in *m, and creates the map if needed. It does nothing if the amount
-// is 0.
+// Increase adds an amount to (*m)[key], and creates the map if needed. It does nothing if the amount is 0.
 func Increase[K comparable, V uint64 | billing.Amount](m *map[K]V, key K, by V) {
 	if by == 0 {
 		return
@@ -28,7 +27,8 @@ func Increase[K comparable, V uint64 | billing.Amount](m *map[K]V, key K, by V) 
 	(*m)[key] += by
 }
 
-// Traffic returns the totals as a row for the period that starts at the time from and has the given length.
+// Traffic returns the totals as one row of statistics. The arguments from and length are the start and the duration of
+// the row's period.
 func (t *TrafficStep) Traffic(name string, from time.Time, length time.Duration) client.Traffic {
 	ratio := func(n uint64, of float64) float64 { return math.Round(float64(n)/max(of, 1)*1000) / 1000 }
 	attempts, answered := uint64(t.Totals[stats.Attempts]), uint64(t.Totals[stats.Answered])

@@ -20,7 +20,7 @@ func nameOf(names []string, i int) string {
 	return strconv.Itoa(i)
 }
 
-// Time converts a log time to the API's time type. A log time of 0 becomes the zero time.
+// Time converts a time on the cluster's clock to the API's time type. The value 0 becomes the zero time.
 func Time(t core.Time) client.Time {
 	if t == 0 {
 		return client.Time{}

@@ -18,7 +18,12 @@ import (
 const (
 	maxVisitors       = 4096
 	maxSourceVisitors = 512 // per source address; enough for an office of consoles or a load test
-	// visitorShare limits API connections to 1/visitorShare of the process's file descriptors.
+	// maxTenantVisitors is the number of API connections per tenant (portal account or reseller) that are protected
+	// from being closed when the server needs room for new connections. All tenants together get at most half of the
+	// connection limit. The rest is for the staff and for probes.
+	maxTenantVisitors = 32
+	// API connections may use only part of the process's file descriptors. The file descriptor limit is divided by
+	// visitorShare, so 4 allows a quarter.
 	visitorShare = 4
 	// anonymousIdle is the idle timeout of a connection on which no request has authenticated.
 	anonymousIdle = 5 * time.Second
@@ -33,9 +38,9 @@ func visitorRoom() int {
 	return int(min(files.Cur/visitorShare, maxVisitors))
 }
 
-// visitors tracks the connections to the API. A new connection cannot present a token before it is accepted, so
-// rejecting new connections at the limit would let a flood lock operators out. Instead, the oldest unauthenticated
-// connection is closed, from the source that has the most of them.
+// visitors tracks and limits the connections to the API. At the limit, it makes room by closing the oldest
+// unauthenticated connection of the source that has the most such connections. Rejecting new connections instead would
+// let a flood lock operators out.
 type visitors struct {
 	all, each int // connection limits, in total and per source
 
@@ -43,14 +48,17 @@ type visitors struct {
 	open      map[net.Conn]*visitor
 	sources   map[netip.Addr]int
 	anonymous map[netip.Addr][]*visitor // unauthenticated connections by source, oldest first
+	tenants   map[string]int            // protected connections by account
+	ofTenants int                       // total number of protected connections of all accounts
 	refused   uint64
 }
 
 // visitor is one connection to the API.
 type visitor struct {
-	conn net.Conn
-	from netip.Addr
-	idle *time.Timer // closes the connection; nil once it has authenticated or ended
+	conn   net.Conn
+	from   netip.Addr
+	tenant string      // the account that the connection counts against, if any
+	idle   *time.Timer // closes the connection; nil once it has authenticated or ended
 }
 
 type visitorKey struct{}
@@ -58,7 +66,8 @@ type visitorKey struct{}
 func newVisitors(all, each int) *visitors {
 	return &visitors{
 		all: all, each: each,
-		open: map[net.Conn]*visitor{}, sources: map[netip.Addr]int{}, anonymous: map[netip.Addr][]*visitor{},
+		tenants: map[string]int{},
+		open:    map[net.Conn]*visitor{}, sources: map[netip.Addr]int{}, anonymous: map[netip.Addr][]*visitor{},
 	}
 }
 
@@ -76,8 +85,8 @@ func (v *visitors) enter(ctx context.Context, conn net.Conn) context.Context {
 	return context.WithValue(ctx, visitorKey{}, in)
 }
 
-// add registers a connection and returns the connection that must be closed to stay within the limits, if any. If all
-// other connections have authenticated, it returns the new connection.
+// add registers a new connection. If a connection limit is now exceeded, it returns a connection that the caller must
+// close. That is the new connection itself if all the others have authenticated.
 func (v *visitors) add(in *visitor) (out *visitor) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -101,14 +110,27 @@ func (v *visitors) add(in *visitor) (out *visitor) {
 	return out
 }
 
-// Authenticated marks the connection of a request as authenticated, so that it is neither closed to make room nor
-// subject to the short idle timeout.
-func (v *visitors) Authenticated(request context.Context) {
-	if c, ok := request.Value(visitorKey{}).(*visitor); ok {
-		v.mu.Lock()
-		defer v.mu.Unlock()
-		v.unwatch(c)
+// Authenticated marks the connection of a request as authenticated. Such a connection is protected: it is not closed to
+// make room for new connections, and the short idle timeout does not apply.
+//
+// The tenant argument is the account of a portal user or reseller, or "" for the staff. The number of protected
+// connections per account is limited. Further connections work, but are not protected.
+func (v *visitors) Authenticated(request context.Context, tenant string) {
+	c, ok := request.Value(visitorKey{}).(*visitor)
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if !ok || c.idle == nil {
+		return
 	}
+	if tenant != "" {
+		if v.tenants[tenant] >= maxTenantVisitors || v.ofTenants >= v.all/2 {
+			return
+		}
+		c.tenant = tenant
+		v.tenants[tenant]++
+		v.ofTenants++
+	}
+	v.unwatch(c)
 }
 
 // turned is the http.Server.ConnState hook. It removes closed connections and resets the timeouts of unauthenticated
@@ -131,6 +153,12 @@ func (v *visitors) turned(conn net.Conn, state http.ConnState) {
 func (v *visitors) remove(c *visitor) {
 	v.unwatch(c)
 	delete(v.open, c.conn)
+	if c.tenant != "" {
+		v.ofTenants--
+		if v.tenants[c.tenant]--; v.tenants[c.tenant] == 0 {
+			delete(v.tenants, c.tenant)
+		}
+	}
 	if v.sources[c.from]--; v.sources[c.from] == 0 {
 		delete(v.sources, c.from)
 	}

@@ -3,6 +3,7 @@ package web
 import (
 	"net"
 	"net/http"
+	"strconv"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -23,7 +24,7 @@ func TestFloodDoesNotLockOperatorsOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		v := newVisitors(20, 8)
 		working, arriving := &visit{host: 1}, &visit{host: 99}
-		v.Authenticated(v.enter(t.Context(), working))
+		v.Authenticated(v.enter(t.Context(), working), "")
 		flood := func(hosts, want int) {
 			t.Helper()
 			for i := range 100 {
@@ -55,4 +56,25 @@ func TestFloodDoesNotLockOperatorsOut(t *testing.T) {
 			t.Errorf("left: %v %v %v", v.open, v.sources, v.anonymous)
 		}
 	})
+}
+
+func TestTenantsDoNotLockOperatorsOut(t *testing.T) {
+	for accounts, protected := range map[int]int{1: maxTenantVisitors, 50: 100} {
+		synctest.Test(t, func(t *testing.T) {
+			v := newVisitors(200, 100)
+			for i := range 1000 {
+				v.Authenticated(v.enter(t.Context(), &visit{host: byte(1 + i%9)}), strconv.Itoa(i%accounts))
+			}
+			probe := &visit{host: 99}
+			if v.enter(t.Context(), probe); probe.closed.Load() || v.ofTenants != protected {
+				t.Errorf("%d accounts hold %d connections, want %d; probe closed: %t", accounts, v.ofTenants, protected, probe.closed.Load())
+			}
+			for conn := range v.open {
+				v.turned(conn, http.StateClosed)
+			}
+			if len(v.tenants) != 0 || v.ofTenants != 0 {
+				t.Errorf("closed connections still count: %v", v.tenants)
+			}
+		})
+	}
 }

@@ -20,7 +20,7 @@ import (
 func askENUM(ctx context.Context, q *calls.Question) (answer, error) {
 	u, err := url.Parse(q.URL)
 	if err != nil {
-		return answer{}, errors.New("its URL is malformed")
+		return answer{}, errors.New("the lookup URL is malformed")
 	}
 	labels := strings.Split(q.Callee, "")
 	slices.Reverse(labels)

@@ -19,7 +19,7 @@ import (
 // maxAnswer is the maximum size in bytes of the headers of a response, and also of its body.
 const maxAnswer = 16 << 10
 
-var errAnswer = errors.New("its answer is neither a routing number nor JSON with rn, lrn or block")
+var errAnswer = errors.New("the response is neither a routing number nor JSON with rn, lrn or block")
 
 // askHTTP performs a lookup with an HTTP GET request. It does not follow redirects, which would send the password to
 // another server.
@@ -27,13 +27,13 @@ func (c *Client) askHTTP(ctx context.Context, q *calls.Question) (_ answer, err 
 	password := ""
 	if owner, sealed := q.Sealed(); *sealed != "" {
 		if password, err = c.vault.Open(owner, *sealed); err != nil {
-			return answer{}, errors.New("its password cannot be read: set it again")
+			return answer{}, errors.New("the lookup password cannot be decrypted: set it again")
 		}
 	}
 	target := strings.NewReplacer("{callee}", q.Callee, "{caller}", q.Caller, "{password}", url.QueryEscape(password)).Replace(q.URL)
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, target, nil)
 	if err != nil {
-		return answer{}, errors.New("its URL is malformed")
+		return answer{}, errors.New("the lookup URL is malformed")
 	}
 	req.Header.Set("User-Agent", "tandem")
 	if password != "" && !strings.Contains(q.URL, "{password}") {
@@ -41,7 +41,7 @@ func (c *Client) askHTTP(ctx context.Context, q *calls.Question) (_ answer, err 
 	}
 	res, err := c.http.RoundTrip(req)
 	if _, untrusted := errors.AsType[*tls.CertificateVerificationError](err); untrusted {
-		return answer{}, errors.New("the certificate of its server is not trusted")
+		return answer{}, errors.New("the server's certificate is not trusted")
 	}
 	if err != nil {
 		return answer{}, errUnreachable

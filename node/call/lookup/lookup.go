@@ -1,5 +1,6 @@
 // Package lookup queries external servers about the numbers of a call, over HTTP or ENUM: whether the called number was
-// ported and to which routing number, and whether a blacklist blocks the call.
+// ported and to which routing number, and whether a blacklist blocks the call. It also asks the HTTP services
+// of voice menus.
 //
 // The package makes no decisions. The state machine says which queries are needed ([calls.State.Questions]). The answers,
 // including failures, become part of the StartCall command, so that all replicas reach the same decision.
@@ -52,7 +53,8 @@ type Client struct {
 	counts map[Outcome]uint64
 }
 
-// Outcome identifies a counter by lookup and result. Result is "answered", "cached", "failed" or "overloaded".
+// Outcome is the key under which number lookups are counted: the name of the lookup and its result. Result is
+// "answered", "cached", "failed" or "overloaded".
 type Outcome struct{ Lookup, Result string }
 
 // query is the cache key. It holds everything that an answer depends on.
@@ -98,9 +100,17 @@ func (c *Client) Run(ctx context.Context) error {
 	}
 }
 
-// DiversionQuestions returns the lookups that are needed before a DivertCall is proposed.
+// DiversionQuestions returns the external lookups that must be made before a call is diverted with a DivertCall
+// command.
 func (c *Client) DiversionQuestions(b *calls.DivertCall) (all []calls.Question) {
 	c.state.View(func(s *fsm.State) { all = b.Questions(s.Calls) })
+	return all
+}
+
+// TransferQuestions returns the external lookups that must be made before a call transfer (ReferCall) is proposed.
+func (c *Client) TransferQuestions(b *calls.ReferCall) (all []calls.Question) {
+	now := c.now()
+	c.state.View(func(s *fsm.State) { all = b.Questions(s.Calls, now) })
 	return all
 }
 
@@ -141,13 +151,13 @@ func (c *Client) Ask(questions []calls.Question, done func([]calls.LookupAnswer)
 		}
 	default:
 		for _, i := range open {
-			answers[i] = c.conclude(&questions[i], "overloaded", answer{}, fmt.Errorf("%d calls wait for servers already", maxWaiting))
+			answers[i] = c.conclude(&questions[i], "overloaded", answer{}, fmt.Errorf("%d calls are already waiting for lookups", maxWaiting))
 		}
 		done(answers)
 	}
 }
 
-// Answers is the blocking form of Ask. It returns nil if ctx is done first.
+// Answers sends queries to the lookup servers and waits for the answers. It returns nil if ctx is done first.
 func (c *Client) Answers(ctx context.Context, questions []calls.Question) []calls.LookupAnswer {
 	result := make(chan []calls.LookupAnswer, 1)
 	c.Ask(questions, func(answers []calls.LookupAnswer) { result <- answers })
@@ -203,12 +213,10 @@ func (c *Client) ask(ctx context.Context, q *calls.Question) calls.LookupAnswer 
 
 // errUnreachable replaces network errors, whose messages contain addresses and possibly the password. The error message
 // ends up in a CDR, which the customer can read.
-var errUnreachable = errors.New("its server cannot be reached")
+var errUnreachable = errors.New("the server is unreachable")
 
 func (c *Client) conclude(q *calls.Question, result string, a answer, err error) calls.LookupAnswer {
-	c.mu.Lock()
-	c.counts[Outcome{q.ID, result}]++
-	c.mu.Unlock()
+	c.count(q.ID, result)
 	out := calls.LookupAnswer{Lookup: q.ID, Callee: q.Callee, Routing: a.routing, Blocked: a.blocked}
 	if err != nil {
 		out.Failure = err.Error()

@@ -105,7 +105,7 @@ func TestSlowServer(t *testing.T) {
 	for range maxWaiting {
 		c.Ask([]calls.Question{{Lookup: l}}, func([]calls.LookupAnswer) { t.Error("refused below the bound") })
 	}
-	if got := c.says(l, "", "44"); !strings.Contains(got, "wait for servers") || c.Counts()[Outcome{"slow", "overloaded"}] != 1 || c.Waiting() != maxWaiting {
+	if got := c.says(l, "", "44"); !strings.Contains(got, "waiting for lookups") || c.Counts()[Outcome{"slow", "overloaded"}] != 1 || c.Waiting() != maxWaiting {
 		t.Errorf("%q, %v", got, c.Counts())
 	}
 }

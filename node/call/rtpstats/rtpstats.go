@@ -75,9 +75,6 @@ func (f *Fetcher) answer(ctx context.Context, _ string, request []byte) ([]byte,
 
 func fields(c *wire.Codec, sides *[2]calls.MediaStats) {
 	for i := range sides {
-		c.Uint(&sides[i].Packets)
-		c.Uint(&sides[i].Bytes)
-		c.Uint(&sides[i].Lost)
-		wire.Int(c, &sides[i].Jitter)
+		sides[i].Fields(c)
 	}
 }

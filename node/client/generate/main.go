@@ -16,6 +16,7 @@ import (
 	"strings"
 
 	"tandem/fsm"
+	"tandem/fsm/core"
 	"tandem/fsm/schema"
 )
 
@@ -44,35 +45,35 @@ import (
 `
 
 // methods is the format string for an entity's methods. Its arguments are the object type, the settings type, the
-// entity name and the URL path.
+// entity name, the URL path, and the plurals of the object type and of the entity name.
 const methods = `
 // Entity implements [Settings].
 func (%[2]s) Entity() *core.Entity { return fsm.EntityNamed(%[3]q) }
 
-// %[1]ss returns a page of %[3]ss in the order of their names.
-func (c *Client) %[1]ss(ctx context.Context, q ObjectQuery) (List[%[1]s], error) {
+// %[5]s returns a page of %[6]s in the order of their names.
+func (c *Client) %[5]s(ctx context.Context, q ObjectQuery) (List[%[1]s], error) {
 	return fetch[%[1]s](ctx, c, %[4]q, q.values())
 }
 
-// %[1]s returns the %[3]s of a name.
+// %[1]s returns the %[3]s with the given name.
 func (c *Client) %[1]s(ctx context.Context, id string) (out %[1]s, r Receipt, err error) {
 	r, err = c.get(ctx, %[4]q+path(id), nil, &out)
 	return out, r, err
 }
 
-// Put%[1]s creates the %[3]s of a name, or replaces all its settings.
+// Put%[1]s creates the %[3]s with the given name, or replaces all its settings.
 func (c *Client) Put%[1]s(ctx context.Context, id string, s %[2]s, on ...Condition) (out %[1]s, r Receipt, err error) {
 	r, err = c.replace(ctx, %[4]q+path(id), s, &out, on...)
 	return out, r, err
 }
 
-// Patch%[1]s changes some settings of the %[3]s of a name.
+// Patch%[1]s changes some settings of the %[3]s with the given name.
 func (c *Client) Patch%[1]s(ctx context.Context, id string, p Patch, on ...Condition) (out %[1]s, r Receipt, err error) {
 	r, err = c.patch(ctx, %[4]q+path(id), p, &out, on...)
 	return out, r, err
 }
 
-// Delete%[1]s removes the %[3]s of a name, unless it is in use.
+// Delete%[1]s removes the %[3]s with the given name, unless it is in use.
 func (c *Client) Delete%[1]s(ctx context.Context, id string) (Done, error) {
 	return c.DeleteObject(ctx, fsm.EntityNamed(%[3]q), id)
 }
@@ -90,8 +91,8 @@ func source() ([]byte, error) {
 	for _, e := range fsm.Entities() {
 		object := identifier(e.Name())
 		settings := strings.TrimSuffix(object, "Gateway") + "Settings"
-		w.declare(settings, "what operators decide about "+e.Name()+"s", e.Fields(), schema.Part{})
-		fmt.Fprintf(&w, methods, object, settings, e.Name(), e.Path)
+		w.declare(settings, "what operators decide about "+core.Plural(e.Name()), e.Fields(), schema.Part{})
+		fmt.Fprintf(&w, methods, object, settings, e.Name(), e.Path, core.Plural(object), core.Plural(e.Name()))
 	}
 	return format.Source(w.Bytes())
 }

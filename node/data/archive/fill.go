@@ -38,7 +38,7 @@ func (r *rows) fields(c *wire.Codec) {
 	wire.Slice(c, &r.transfers, fillRows, each)
 }
 
-// wanted is a request for a range of CDRs and a range of transfers.
+// wanted is the body of a request to another node. It names the ranges of CDRs and ledger transfers to send.
 type wanted struct{ cdrs, transfers cdr.Span }
 
 func (w *wanted) fields(c *wire.Codec) {
@@ -67,18 +67,21 @@ func (k *Keeper) handleFill() {
 	})
 }
 
-// Fill deletes expired rows and then fetches missing CDRs and transfers from other nodes. It returns when no gap is
-// left or when no node can supply the next gap.
+// Fill deletes expired rows and then fetches missing rows from other nodes. It returns when no gap is left
+// or when no node can supply the next gap.
 func (k *Keeper) Fill(ctx context.Context) {
 	k.expire()
+	if err := k.fillChanges(ctx); err != nil {
+		k.Logger.Warn("storing a missing part of the audit trail failed", "err", err)
+	}
 	for w, missing := k.gap(); missing && ctx.Err() == nil; w, missing = k.gap() {
 		begun := time.Now()
 		filled, err := k.fill(ctx, w)
 		if err != nil {
-			k.Logger.Warn("missing cdrs not filled", "first", w.cdrs.First, "last", w.cdrs.Last, "filled", filled, "err", err)
+			k.Logger.Warn("fetching missing cdrs failed", "first", w.cdrs.First, "last", w.cdrs.Last, "filled", filled, "err", err)
 			return
 		}
-		k.Logger.Info("missing cdrs filled", "first", w.cdrs.First, "last", w.cdrs.Last, "filled", filled, "took", time.Since(begun))
+		k.Logger.Info("missing cdrs fetched", "first", w.cdrs.First, "last", w.cdrs.Last, "filled", filled, "took", time.Since(begun))
 	}
 }
 
@@ -96,15 +99,16 @@ func (k *Keeper) gap() (w wanted, missing bool) {
 	return w, len(cdrs)+len(transfers) > 0
 }
 
-// part returns the first part of w, limited to what fits in one response.
+// part returns the first part of a request for missing CDRs and ledger transfers. It shortens both ranges of sequence
+// numbers, so that the requested rows fit in one response.
 func (w wanted) part() wanted {
 	w.cdrs.Last = min(w.cdrs.Last, w.cdrs.First+fillRows/2-1)
 	w.transfers.Last = min(w.transfers.Last, w.transfers.First+fillRows/2-1)
 	return w
 }
 
-// behind removes the given number of rows from the start of s and returns the remainder, or the zero Span if nothing
-// remains.
+// behind removes the given number of rows from the start of a range of sequence numbers and returns the rest. It
+// returns the zero Span if nothing remains.
 func behind(s cdr.Span, rows int) cdr.Span {
 	if s.First += uint64(rows); s.First > s.Last {
 		return cdr.Span{}
@@ -114,7 +118,7 @@ func behind(s cdr.Span, rows int) cdr.Span {
 
 // fill asks each live node in turn until one supplies rows of the gap. It returns the number of rows stored.
 func (k *Keeper) fill(ctx context.Context, w wanted) (filled int, err error) {
-	last := errors.New("no peer has them")
+	last := errors.New("no other node has the missing data")
 	for _, m := range k.Cluster.Status().Members {
 		if m.ID == string(k.Node) || !m.Alive {
 			continue
@@ -163,8 +167,9 @@ func (k *Keeper) fillFrom(ctx context.Context, peer string, w wanted) (filled in
 	return filled + writing, err
 }
 
-// fetch fetches the next batch of missing rows from peer and removes their range from w. It sets *before to the hash
-// chain link of the last CDR fetched. The result more is false when the gap is filled or the peer has no further rows.
+// fetch gets the next batch of missing CDRs and ledger transfers from another node. It removes them from w, which lists
+// the missing ranges, and sets *before to the chain hash of the last CDR fetched. The boolean result is false once
+// nothing is missing or the other node has nothing more to send.
 func (k *Keeper) fetch(ctx context.Context, peer string, w *wanted, before *core.Hash) (l load, more bool, err error) {
 	for l.rows() < fillLoad {
 		if w.cdrs.Last == 0 && w.transfers.Last == 0 {
@@ -220,7 +225,8 @@ func decodeRows(b []byte) (cdrs []calls.CDR, transfers []ledger.Transfer, err er
 	return cdrs, transfers, nil
 }
 
-// unbroken sorts rows and returns the run of consecutive sequence numbers that starts at the beginning of gap.
+// unbroken sorts rows by sequence number and returns the leading rows that are numbered gap.First, gap.First+1 and so
+// on. It stops at the first missing number.
 func unbroken[T any](rows []T, gap cdr.Span, seq func(*T) uint64) []T {
 	if gap.Last == 0 {
 		return nil
@@ -247,9 +253,9 @@ func (k *Keeper) linkBefore(ctx context.Context, gap cdr.Span) (before core.Hash
 	return r.Link, nil
 }
 
-// verified returns the consecutive CDRs at the beginning of gap after checking them against the hash chain. The first
-// CDR must continue the chain from before, the link of the CDR that precedes the gap. If the CDRs fill the whole gap,
-// the stored CDR after the gap must continue their chain too.
+// verified checks CDRs that were fetched to fill a gap in the local store. It returns the CDRs that follow
+// consecutively from the start of the gap. They must continue the hash chain from the CDR that precedes the gap, whose
+// hash is passed in. If they fill the whole gap, the chain must also continue into the next stored CDR.
 func (k *Keeper) verified(ctx context.Context, before core.Hash, gap cdr.Span, rows []calls.CDR) ([]calls.CDR, error) {
 	rows = unbroken(rows, gap, func(r *calls.CDR) uint64 { return r.Seq })
 	check := rows

@@ -16,13 +16,13 @@ import (
 	"tandem/node/data/replica/replicatest"
 )
 
-// lagging is a node that has all of the log but only some of the rows, as after a
-// snapshot install, and the rows that its peers have.
+// lagging returns a node that has the whole log but only some CDRs, as after installing a snapshot. It also returns the
+// CDRs that the node's peers have.
 func lagging(t *testing.T, has ...uint64) (*Keeper, []calls.CDR) {
 	t.Helper()
 	full, all := replicatest.New(t, nil)
 	replicatest.Apply(t, full, 1, &members.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level})
-	for i := range uint64(8) { // each refusal of an unknown source is a row
+	for i := range uint64(8) { // each rejected call from an unknown source creates a CDR
 		replicatest.Apply(t, full, 2+i, &calls.Refused{Reason: core.EndUnknownSource, Count: 1, Status: 403, Callee: "86138"})
 	}
 	page, err := all.Search(t.Context(), cdr.Query{})
@@ -38,11 +38,10 @@ func lagging(t *testing.T, has ...uint64) (*Keeper, []calls.CDR) {
 			t.Fatal(err)
 		}
 	}
-	return &Keeper{Config{State: state, CDRs: mine, Logger: slog.New(slog.DiscardHandler)}}, rows
+	return &Keeper{Config: Config{State: state, CDRs: mine, Logger: slog.New(slog.DiscardHandler)}}, rows
 }
 
-// Rows from a peer are stored only if the chain holds from the row before the gap
-// to the one behind it.
+// CDRs from a peer are stored only if the hash chain is intact from the CDR before the gap to the CDR after the gap.
 func TestRowsOfPeersAreVerified(t *testing.T) {
 	k, rows := lagging(t, 1, 2, 6, 7, 8)
 	w, missing := k.gap()
@@ -66,7 +65,7 @@ func TestRowsOfPeersAreVerified(t *testing.T) {
 			t.Errorf("%s: %d rows, %v, want ErrChain", name, len(got), err)
 		}
 	}
-	// A row that is itself right, but before another history than ours.
+	// This CDR has a valid hash, but the CDR that we have after it does not link to it.
 	forked := slices.Clone(rows[2:5])
 	forked[2].Detail = "forked"
 	k.State.View(func(s *fsm.State) { forked[2].Link = s.Calls.Chain().Link(forked[1].Link, forked[2]) })
@@ -89,7 +88,7 @@ func TestRowsOfPeersAreVerified(t *testing.T) {
 	}
 }
 
-// What is below the horizon is neither missing nor an anchor, nor asked for by a node that
+// Expired CDRs do not count as missing, are not needed to verify the hash chain, and are not requested by a node that
 // has just started.
 func TestHorizon(t *testing.T) {
 	k, _ := lagging(t, 6, 7, 8)

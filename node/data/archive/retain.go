@@ -21,8 +21,9 @@ const (
 	retainEvery = 10 * time.Minute
 	// retainWait is the timeout for asking a member whether it is missing rows.
 	retainWait = 3 * time.Second
-	// retainGrace is the number of extra days for which rows are kept while a member is missing some rows or does not
-	// respond. To limit disk usage, the rows are then deleted anyway and an alarm is logged.
+	// retainGrace is the number of extra days for which expired CDRs and transfers are kept, in case another node still
+	// needs to fetch them. This applies while a node is missing rows or does not respond. After these days, the rows
+	// are deleted anyway to limit disk usage, and an alarm is logged.
 	retainGrace = 30
 )
 
@@ -44,14 +45,13 @@ func (k *Keeper) Retain(ctx context.Context) error {
 	}
 }
 
-// expire passes the retention horizon, the oldest CDR and transfer that the cluster retains, to the store, which
-// deletes older rows. A store that was just opened does not know the horizon and would otherwise report expired rows as
-// missing.
+// expire tells the CDR store to delete the CDRs and ledger transfers that are past the cluster's retention period.
+// Without this call, a newly opened store would report the expired rows as missing.
 func (k *Keeper) expire() {
 	var h cdr.Horizon
 	k.State.View(func(s *fsm.State) { h = Horizon(s) })
 	if err := k.CDRs.Expire(h); err != nil {
-		k.Logger.Error("old cdrs not deleted", "err", err)
+		k.Logger.Error("deleting expired cdrs failed", "err", err)
 	}
 }
 
@@ -93,27 +93,28 @@ func (k *Keeper) forget(ctx context.Context) {
 	}
 	if err := k.complete(ctx); err != nil {
 		if oldest >= before-retainGrace {
-			k.Logger.Warn("old cdrs are kept: a member may miss some of them", "err", err)
+			k.Logger.Warn("expired cdrs are kept, because another node may still need them", "err", err)
 			return
 		}
-		k.Logger.Error("alarm", "kind", "cdr", "text", fmt.Sprintf("cdrs are deleted %d days after their time, although a member may miss some of them: %v", retainGrace, err))
+		k.Logger.Error("alarm", "kind", "cdr", "text", fmt.Sprintf("deleting cdrs %d days after they expired, "+
+			"although another node may be missing some of them: %v", retainGrace, err))
 	}
 	r, err := k.Propose(ctx, cluster.PriorityStart, "", &ledger.ForgetDays{Before: before})
 	if err != nil || r.Code != core.OK {
-		k.Logger.Warn("old cdrs not forgotten", "code", r.Code, "detail", r.Detail, "err", err)
+		k.Logger.Warn("recording the expiry of cdrs failed", "code", r.Code, "detail", r.Detail, "err", err)
 	}
 }
 
-// firstKept returns the oldest day to retain. A day that has not been delivered to a sink is kept longer, but by at
-// most retainGrace days, so that an abandoned sink cannot fill the disks.
+// firstKept returns the oldest day whose CDRs must be kept. CDRs that a sink has not received yet are kept for up to
+// retainGrace extra days. That limit keeps an abandoned sink from filling the disks.
 func firstKept(s *fsm.State) int32 {
 	due := core.DayOf(s.At()) - int32(s.Params().CDRDays)
 	return max(min(due, s.Exports.OldestUndeliveredDay()), due-retainGrace)
 }
 
-// incomplete reports whether any CDR or transfer is missing from this node's disk. It first waits up to retainWait for
-// queued rows to be written, and returns an error if they are not. The wait is limited because a full disk blocks those
-// writes, and only deleting old rows can make room for them.
+// incomplete reports whether any CDR or ledger transfer is missing from this node's disk. It first waits for pending
+// writes, and returns an error if they take longer than retainWait. The timeout prevents a deadlock on a full disk,
+// where the writes cannot finish until old data has been deleted.
 func (k *Keeper) incomplete(ctx context.Context) (bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, retainWait)
 	defer cancel()
@@ -124,7 +125,7 @@ func (k *Keeper) incomplete(ctx context.Context) (bool, error) {
 	return missing, nil
 }
 
-// complete returns nil if every member confirms that it is missing no rows.
+// complete returns nil if every node confirms that its CDR store has no gaps.
 func (k *Keeper) complete(ctx context.Context) error {
 	if missing, err := k.incomplete(ctx); err != nil || missing {
 		return errors.Join(err, fmt.Errorf("%s may have gaps", k.Node))

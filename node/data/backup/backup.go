@@ -51,7 +51,7 @@ var (
 	// ErrDamaged means that the file was truncated or changed after it was written.
 	ErrDamaged = errors.New("backup is damaged or incomplete")
 	// ErrForeign means that the file was not written by this cluster.
-	ErrForeign = errors.New("backup is not of this cluster")
+	ErrForeign = errors.New("backup belongs to another cluster")
 )
 
 // Head identifies the cluster and the node that wrote a backup.
@@ -74,10 +74,10 @@ type Manifest struct {
 	CDRs      uint64    `json:"cdrs"` // number of CDRs
 	Transfers uint64    `json:"transfers"`
 	Missing   uint64    `json:"rows_missing,omitempty"` // CDRs and transfers that the node was missing
-	// Inconsistent names the invariants that the state breaks. Such a backup can still be restored.
+	// Inconsistent names the consistency checks (invariants) that the state fails. Such a backup can still be restored.
 	Inconsistent string `json:"inconsistent,omitempty"`
 	SHA256       string `json:"sha256"`
-	Seal         string `json:"seal"` // HMAC-SHA-256 with the cluster's secret
+	Seal         string `json:"seal"` // HMAC-SHA-256 of the contents, keyed with the cluster's secret
 }
 
 // Writer writes a backup. Use its methods in the order of the frames: State, then Rows, then Close.
@@ -89,12 +89,12 @@ type Writer struct {
 	err    error
 }
 
-// sums holds the running SHA-256 hash and HMAC that form a file's seal.
+// sums holds the running SHA-256 hash and HMAC that are written at the end of a backup file to protect its integrity.
 type sums struct{ plain, keyed hash.Hash }
 
 func newSums(key []byte) sums { return sums{sha256.New(), hmac.New(sha256.New, key)} }
 
-// add adds a frame to both hashes.
+// add feeds a frame of the backup into the backup's SHA-256 hash and its HMAC.
 func (s sums) add(kind uint8, payload []byte) {
 	for _, h := range []hash.Hash{s.plain, s.keyed} {
 		h.Write([]byte{kind}) // hashes never fail
@@ -161,11 +161,11 @@ func (b *Writer) Rows(cdrs []calls.CDR, transfers []ledger.Transfer) error {
 // Lacks records in the manifest how many CDRs and transfers are missing from the backup.
 func (b *Writer) Lacks(rows uint64) { b.m.Missing = rows }
 
-// Inconsistent records in the manifest that the state breaks an invariant.
+// Inconsistent adds a note to the backup's manifest that the state has failed a consistency check with the given error.
 func (b *Writer) Inconsistent(err error) { b.m.Inconsistent = err.Error() }
 
-// Close writes the seal, flushes the backup and returns its manifest. The arguments are the log index and the log time
-// of the state that was written.
+// Close writes the final hash and HMAC, flushes the backup and returns its manifest. The arguments are the log index
+// and the log time of the state that was written.
 func (b *Writer) Close(index uint64, at time.Time) (Manifest, error) {
 	b.m.Index, b.m.At = index, at
 	b.m.SHA256, b.m.Seal = b.sums.texts()
@@ -191,7 +191,8 @@ const rowsAtOnce = 30_000
 
 // Sink receives the contents of a backup. Either function may be nil.
 type Sink struct {
-	// State is called once and must read the whole state.
+	// State receives the snapshot of the replicated state from the backup. It is called once and must read the snapshot
+	// to its end.
 	State func(io.Reader) error
 	Rows  func([]calls.CDR, []ledger.Transfer) error
 }
@@ -208,11 +209,11 @@ func Read(r io.Reader, keys [][]byte, sink Sink) (Manifest, error) {
 	plain, keyed := in.sums.texts()
 	switch {
 	case plain != m.SHA256:
-		return m, fmt.Errorf("%w: it does not add up to its sum", ErrDamaged)
+		return m, fmt.Errorf("%w: checksum mismatch", ErrDamaged)
 	case len(keys) == 0:
 		return m, nil
 	case in.m.State != m.State || in.m.CDRs != m.CDRs || in.m.Transfers != m.Transfers:
-		return m, fmt.Errorf("%w: its parts do not add up to its manifest", ErrDamaged)
+		return m, fmt.Errorf("%w: its contents do not match its manifest", ErrDamaged)
 	case !hmac.Equal([]byte(keyed), []byte(m.Seal)):
 		return m, fmt.Errorf("%w: its seal was not made with this cluster's secret", ErrForeign)
 	}

@@ -16,7 +16,7 @@ import (
 
 var key = []byte("the secret of the cluster")
 
-// written is a backup with a state of some chunks and 2,500 rows.
+// written returns a backup with a state of several chunks and 2,500 rows.
 func written(t *testing.T, state string) []byte {
 	t.Helper()
 	var out bytes.Buffer
@@ -72,7 +72,7 @@ func TestRoundTrip(t *testing.T) {
 	}
 }
 
-// A file that was cut or changed anywhere, or made with another secret, is refused.
+// A backup that was truncated, modified anywhere, or made with another secret is rejected.
 func TestDamage(t *testing.T) {
 	file := written(t, "state")
 	read := func(b []byte, keys ...[]byte) error {
@@ -100,7 +100,7 @@ func TestDamage(t *testing.T) {
 	}
 }
 
-// A sink that fails ends the reading with its error.
+// If the sink fails, reading stops and returns the sink's error.
 func TestSinkFails(t *testing.T) {
 	file := written(t, strings.Repeat("x", 1<<20))
 	full := errors.New("full")
@@ -114,7 +114,7 @@ func TestSinkFails(t *testing.T) {
 	}
 }
 
-// Whoever finds a backup reads neither passwords nor customers in it.
+// A backup file contains neither passwords nor customer data in plain text.
 func TestNothingIsReadable(t *testing.T) {
 	file := written(t, strings.Repeat("the digest of a phone ", 10_000))
 	if bytes.Contains(file, []byte("digest")) {

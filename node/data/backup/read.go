@@ -44,7 +44,7 @@ func (r *reader) read() (m Manifest, err error) {
 			return m, fmt.Errorf("%w: %w", ErrDamaged, err)
 		}
 		if first != (f.Kind == frameHead) {
-			return m, fmt.Errorf("%w: a frame of kind %d stands where none belongs", ErrDamaged, f.Kind)
+			return m, fmt.Errorf("%w: unexpected frame of kind %d", ErrDamaged, f.Kind)
 		}
 		if f.Kind == frameSeal {
 			if err := errors.Join(r.endState(), r.flush(0)); err != nil {
@@ -68,7 +68,7 @@ func (r *reader) read() (m Manifest, err error) {
 	}
 }
 
-// begin parses the head and selects the key that decrypts the file.
+// begin parses the header of a backup file and selects the key that decrypts the file.
 func (r *reader) begin(head []byte) error {
 	var h Head
 	if err := json.Unmarshal(head, &h); err != nil {
@@ -88,7 +88,7 @@ func (r *reader) begin(head []byte) error {
 	return fmt.Errorf("%w: it is encrypted with the key %s, which is not this cluster's", ErrForeign, h.Key)
 }
 
-// take decrypts and processes one frame between the head and the seal.
+// take decrypts and processes one frame of the backup's body, between the file header and the final hash.
 func (r *reader) take(f wire.Frame) (err error) {
 	if f.Payload, err = r.cipher.open(f.Kind, f.Payload); err != nil {
 		return fmt.Errorf("%w: a frame of kind %d was changed", ErrDamaged, f.Kind)
@@ -117,7 +117,8 @@ func (r *reader) take(f wire.Frame) (err error) {
 	return r.flush(rowsAtOnce)
 }
 
-// takeState passes a part of the state to Sink.State, which it starts on the first call.
+// takeState passes the next chunk of the backup's state snapshot through a pipe to the callback Sink.State. The first
+// call starts the callback in its own goroutine.
 func (r *reader) takeState(part []byte) error {
 	if r.sink.State == nil {
 		return nil
@@ -132,7 +133,7 @@ func (r *reader) takeState(part []byte) error {
 		}()
 	}
 	if r.state == nil {
-		return fmt.Errorf("%w: state behind rows", ErrDamaged)
+		return fmt.Errorf("%w: the state comes after the CDRs", ErrDamaged)
 	}
 	if _, err := r.state.Write(part); err != nil {
 		r.state = nil
@@ -141,10 +142,12 @@ func (r *reader) takeState(part []byte) error {
 	return nil
 }
 
-// errEnough closes the state pipe when the sink has stopped reading.
+// errEnough signals that the consumer of a backup (Sink.State) has returned without reading the whole state snapshot.
+// Further writes of snapshot data fail with this error.
 var errEnough = errors.New("state was not read to its end")
 
-// endState closes the state pipe and waits for Sink.State to return.
+// endState signals the end of the backup's state machine snapshot to the callback that reads it (Sink.State), and waits
+// for that callback to return.
 func (r *reader) endState() error {
 	if r.state == nil {
 		return nil
@@ -154,8 +157,8 @@ func (r *reader) endState() error {
 	return errors.Join(err, <-r.stateDone)
 }
 
-// flush passes the buffered CDRs and transfers to the sink, unless there are fewer of them than the minimum given in
-// least.
+// flush passes the buffered CDRs and transfers to the sink. It does nothing if fewer rows are buffered than the given
+// minimum.
 func (r *reader) flush(least int) error {
 	n := len(r.cdrs) + len(r.transfers)
 	if n == 0 || n < least {

@@ -1,13 +1,14 @@
 // Package cdr stores the rows that the state machine produces, call detail records (CDRs) and ledger transfers, in one
-// bbolt file per UTC day.
+// bbolt file per UTC day. It stores the audit trail in the same way, but in a single file.
 //
 // The rows are derived from the log and have consecutive sequence numbers, so the store can write them asynchronously.
 // Apply queues the rows, and the store writes and fsyncs them in groups. When the log is replayed, duplicates are
-// recognised by their sequence numbers. A gap, which installing a snapshot leaves, is detected and can be filled from
-// any other node. A snapshot at an index may be persisted only after [Store.Sync] has returned for that index, because
-// the log below the index is then compacted (RULES.md, rule 8).
+// recognised by their sequence numbers. Installing a snapshot leaves a gap in the rows. The store detects the gap,
+// which can be filled from any other node. A snapshot at an index may be persisted only after [Store.Sync] has returned
+// for that index, because the log below the index is then compacted (RULES.md, rule 8).
 //
-// The package never makes decisions about money and never changes a row.
+// The package never makes decisions about money and never changes a row, except that [Store.Purge] replaces CDRs with
+// placeholders.
 package cdr
 
 import (
@@ -24,6 +25,7 @@ import (
 
 	"tandem/cluster"
 	"tandem/fsm"
+	"tandem/fsm/access"
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
 	"tandem/fsm/ledger"
@@ -44,7 +46,8 @@ const (
 // roomEvery is the interval between retries of a write that failed because the disk was full.
 const roomEvery = time.Second
 
-// ErrClosed is returned after the store has been closed, including by calls that were waiting at that moment.
+// ErrClosed is returned by the store's methods after the store has been closed. Methods that are blocked when the store
+// closes also return it.
 var ErrClosed = errors.New("cdr store closed")
 
 // Store is the CDR store of one node.
@@ -58,12 +61,13 @@ type Store struct {
 	mu      sync.Mutex
 	pending batch
 	writing batch      // the batch that is being written
-	free    *sync.Cond // signalled when pending shrinks, synced grows or the store closes
+	free    *sync.Cond // signalled when the queue shrinks, rows reach the disk or the store closes
 	queued  uint64     // last log index passed to Append
 	synced  uint64     // all rows up to this log index are on disk
 	err     error      // why the writer stopped
 
-	days *days
+	days  *days
+	audit *auditTrail
 }
 
 // batch holds the rows that are written to disk together.
@@ -71,9 +75,10 @@ type batch struct {
 	index     uint64
 	cdrs      []calls.CDR
 	transfers []ledger.Transfer
+	changes   []access.Audited
 }
 
-func (b *batch) rows() int { return len(b.cdrs) + len(b.transfers) }
+func (b *batch) rows() int { return len(b.cdrs) + len(b.transfers) + len(b.changes) }
 
 // Open opens the store in dir, creating the directory if necessary.
 func Open(dir string, log *slog.Logger) (*Store, error) {
@@ -90,12 +95,15 @@ func Open(dir string, log *slog.Logger) (*Store, error) {
 		return nil, err
 	}
 	s.days = days
+	if s.audit, err = openAuditTrail(filepath.Join(dir, auditFile)); err != nil {
+		return nil, errors.Join(err, days.close())
+	}
 	return s, nil
 }
 
-// Run writes appended rows until ctx ends, then writes the remaining rows and closes the files. It returns on a write
-// error, because a record must never be skipped. If the disk is full, it instead retries until there is space; the log
-// still holds the rows.
+// Run writes queued records to disk until ctx ends. It then writes the remaining records and closes the files. If the
+// disk is full, it retries until there is space; meanwhile the records are safe in the Raft log. Any other write error
+// stops Run, because a record must never be skipped.
 func (s *Store) Run(ctx context.Context) error {
 	for {
 		select {
@@ -116,8 +124,8 @@ func (s *Store) Run(ctx context.Context) error {
 	}
 }
 
-// Append queues the CDRs and transfers that one log entry produced. It blocks only while maxPending rows are already
-// queued. Entries must be appended in index order. Replayed rows that are already stored are ignored.
+// Append queues the rows that one log entry produced. It blocks only while maxPending rows are already queued.
+// Entries must be appended in index order. Replayed rows that are already stored are ignored.
 func (s *Store) Append(a *fsm.Applied) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -129,12 +137,13 @@ func (s *Store) Append(a *fsm.Applied) error {
 	}
 	s.queued = a.Index
 	s.pending.index = a.Index
-	if len(a.CDRs)+len(a.Transfers) == 0 && s.pending.rows()+s.writing.rows() == 0 {
+	if len(a.CDRs)+len(a.Transfers)+len(a.Changes) == 0 && s.pending.rows()+s.writing.rows() == 0 {
 		s.synced = a.Index
 		return nil
 	}
 	s.pending.cdrs = append(s.pending.cdrs, a.CDRs...)
 	s.pending.transfers = append(s.pending.transfers, a.Transfers...)
+	s.pending.changes = append(s.pending.changes, a.Changes...)
 	if s.pending.rows() >= maxLinger {
 		poke(s.flush)
 	}
@@ -171,7 +180,7 @@ func (s *Store) writeRoomy(ctx context.Context) error {
 			return err
 		}
 		if !waited {
-			s.log.Error("no room for call records: free some, they wait", "err", err)
+			s.log.Error("no disk space for CDRs: free some space; CDRs are held until then", "err", err)
 		}
 		select {
 		case <-ctx.Done():
@@ -185,10 +194,11 @@ func (s *Store) writePending() error {
 	b := s.pending
 	s.pending, s.writing = b.successor(), b
 	s.mu.Unlock()
-	if err := s.days.write(&b); err != nil {
+	if err := errors.Join(s.days.write(&b), s.audit.write(b.changes)); err != nil {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.pending.cdrs, s.pending.transfers = append(b.cdrs, s.pending.cdrs...), append(b.transfers, s.pending.transfers...)
+		s.pending.changes = append(b.changes, s.pending.changes...)
 		s.writing = batch{}
 		return err
 	}
@@ -202,8 +212,8 @@ func (s *Store) writePending() error {
 	return nil
 }
 
-// successor returns the empty batch that follows b. Its capacity is slightly larger than the size of b, because rows
-// are large and growing the slices would copy each row several times.
+// successor returns the empty batch that follows b. Its capacity is based on the size of b, plus a margin, because rows
+// are large and growing a slice would copy them.
 func (b *batch) successor() batch {
 	room := func(n int) int { return min(n, maxLinger) * 5 / 4 }
 	return batch{index: b.index, cdrs: make([]calls.CDR, 0, room(len(b.cdrs))), transfers: make([]ledger.Transfer, 0, room(len(b.transfers)))}
@@ -217,7 +227,7 @@ func (s *Store) finish(err error) error {
 	}
 	s.free.Broadcast()
 	s.mu.Unlock()
-	return errors.Join(err, s.days.close())
+	return errors.Join(err, s.days.close(), s.audit.db.Close())
 }
 
 // Fill stores rows that another node sent to fill a gap. Rows that are not in a gap are ignored.
@@ -249,7 +259,7 @@ type Span struct{ First, Last uint64 }
 // Len returns the number of sequence numbers in the span.
 func (s Span) Len() uint64 { return s.Last - s.First + 1 }
 
-// meets reports whether two spans overlap. A span that ends at 0 is empty.
+// meets reports whether two ranges of sequence numbers overlap. A range whose Last is 0 is empty.
 func (s Span) meets(r Span) bool {
 	return s.Last > 0 && r.Last > 0 && s.First <= r.Last && r.First <= s.Last
 }

@@ -48,7 +48,7 @@ func start(t *testing.T, dir string) (*Store, func()) {
 
 var midnight = core.Time(time.Date(2026, 11, 21, 0, 0, 0, 0, time.UTC).UnixMicro())
 
-// record makes the nth CDR: one every ten minutes, so 144 a day.
+// record returns the nth CDR. The CDRs are ten minutes apart, so a day has 144.
 func record(n uint64) calls.CDR {
 	at := midnight.Add(time.Duration(n) * 10 * time.Minute)
 	return calls.CDR{
@@ -57,8 +57,8 @@ func record(n uint64) calls.CDR {
 	}
 }
 
-// TestSyncWaitsForRowsOnTheirWay: an entry without rows that comes while older rows are
-// being written does not make them durable. A snapshot would cut the log above them.
+// TestSyncWaitsForRowsOnTheirWay appends an entry without rows while older rows are still being written. Sync must
+// still wait for the older rows, or a snapshot would discard their log entries too early.
 func TestSyncWaitsForRowsOnTheirWay(t *testing.T) {
 	s, _ := start(t, t.TempDir())
 	s.days.writing.Lock() // the disk is busy
@@ -119,8 +119,7 @@ func sequences(rows []calls.CDR) []uint64 {
 	return out
 }
 
-// A search sees what was appended before it, newest first, over all days, and
-// its pages join without a gap.
+// A search returns all rows that were appended before it, newest first and across all days, with no gaps between pages.
 func TestSearchPages(t *testing.T) {
 	s, _ := start(t, t.TempDir())
 	const last = 500 // over four days
@@ -151,8 +150,8 @@ func TestSearchPages(t *testing.T) {
 	}
 }
 
-// Calls that end at midnight are settled in any order: each is found by its number, and
-// is on one page.
+// Calls that end around midnight may be settled in any order. Each CDR can be found by its number and appears on
+// exactly one page.
 func TestRowsOfMidnight(t *testing.T) {
 	s, _ := start(t, t.TempDir())
 	a := applied(1, 1, 2, 3, 4, 5, 6)
@@ -218,8 +217,8 @@ func TestSearchFilters(t *testing.T) {
 	}
 }
 
-// The log is replayed after a restart: rows that are there are not written
-// twice, and what Sync promised is there.
+// When the log is replayed after a restart, stored rows are not written twice, and all rows that Sync confirmed are
+// present.
 func TestRestartAndReplay(t *testing.T) {
 	dir := t.TempDir()
 	s, stop := start(t, dir)
@@ -247,8 +246,8 @@ func TestRestartAndReplay(t *testing.T) {
 	}
 }
 
-// A snapshot install leaves a gap; the store knows it, over restarts too, and
-// a peer's rows fill it.
+// Installing a snapshot leaves a gap in the rows. The store detects the gap, even after a restart, and rows from a peer
+// fill it.
 func TestGapsAreKnownAndFilled(t *testing.T) {
 	peer, _ := start(t, t.TempDir())
 	fill(t, peer, 1, 300)
@@ -291,7 +290,7 @@ func TestGet(t *testing.T) {
 	}
 }
 
-// A file that cannot be read is named, not passed over.
+// An unreadable day file is reported by name and is not silently skipped.
 func TestDamagedDay(t *testing.T) {
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "20261121.cdr"), []byte("not a database"), 0o600); err != nil {
@@ -342,8 +341,8 @@ func BenchmarkAppend(b *testing.B) {
 	<-done
 }
 
-// Days below the horizon go, their rows are neither missed nor taken back, and what
-// is above stays, also for the next start.
+// Expired days are deleted, and their rows are neither reported as missing nor accepted again. Newer rows are kept,
+// also across a restart.
 func TestExpire(t *testing.T) {
 	dir := t.TempDir()
 	s, stop := start(t, dir)
@@ -401,8 +400,8 @@ func TestExpire(t *testing.T) {
 	}
 }
 
-// TestEncoded: a peer gets the oldest rows first, as many as fit, and what is on the
-// disk without a wait for what is not.
+// TestEncoded checks that a peer gets the oldest rows first, as many as fit. Rows that are on disk are returned without
+// waiting for pending writes.
 func TestEncoded(t *testing.T) {
 	s, _ := start(t, t.TempDir())
 	var cdrs []calls.CDR
@@ -425,10 +424,10 @@ func TestEncoded(t *testing.T) {
 	}{
 		{Span{100, 350}, Span{}, 1000, 1 << 20, 251, 0},
 		{Span{100, 350}, Span{1, 10}, 1000, 1 << 20, 251, 10},
-		{Span{100, 350}, Span{1, 10}, 120, 1 << 20, 110, 10}, // a day's transfers come behind its records
+		{Span{100, 350}, Span{1, 10}, 120, 1 << 20, 110, 10}, // a day's transfers follow its CDRs
 		{Span{300, 350}, Span{}, 1000, 10*size - 1, 10, 0},
 		{Span{}, Span{390, 500}, 1000, 1 << 20, 0, 11},
-		{Span{400, 401}, Span{}, 1000, 1 << 20, 2, 0}, // the last one is on its way
+		{Span{400, 401}, Span{}, 1000, 1 << 20, 2, 0}, // the last CDR is still being written
 	} {
 		gotC, gotT, err := s.Encoded(t.Context(), c.cdrs, c.transfers, c.rows, c.size)
 		if err != nil || len(gotC) != c.wantC || len(gotT) != c.wantT {
@@ -439,6 +438,36 @@ func TestEncoded(t *testing.T) {
 			if r, err := fsm.DecodeCDR(b); err != nil || r.Seq != c.cdrs.First+uint64(i) {
 				t.Errorf("%+v: record %d at place %d, %v", c, r.Seq, i, err)
 			}
+		}
+	}
+}
+
+func TestSearchByModeSourceAndDuration(t *testing.T) {
+	s, _ := start(t, t.TempDir())
+	a := applied(1, 1, 2, 3)
+	a.CDRs[0].Duration, a.CDRs[1].Duration = 5*time.Second, time.Minute
+	a.CDRs[2] = calls.CDR{
+		Seq: 3, Ended: midnight, Mode: calls.ModeIllegal, RawCaller: "scanner", RawCallee: "+972-595551234",
+		Source: core.AddrFrom4([4]byte{203, 0, 113, 9}, 5071),
+	}
+	if err := s.Append(a); err != nil {
+		t.Fatal(err)
+	}
+	_, callee := a.CDRs[2].Numbers()
+	network, _ := core.ParsePrefix("203.0.113.0/24")
+	for name, tt := range map[string]struct {
+		q    Query
+		want []uint64
+	}{
+		"number of an illegal call": {Query{Number: callee}, []uint64{3}},
+		"mode":                      {Query{Mode: "illegal"}, []uint64{3}},
+		"source":                    {Query{Source: network}, []uint64{3}},
+		"long calls":                {Query{MinDuration: time.Minute}, []uint64{2}},
+		"short calls":               {Query{MinDuration: time.Second, MaxDuration: 5 * time.Second}, []uint64{1}},
+	} {
+		page, err := s.Search(t.Context(), tt.q)
+		if diff := cmp.Diff(tt.want, sequences(page.CDRs)); diff != "" || err != nil {
+			t.Errorf("%s: %v (-want +got):\n%s", name, err, diff)
 		}
 	}
 }

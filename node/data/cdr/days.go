@@ -29,6 +29,10 @@ var (
 	bucketLedger   = []byte("transfer.account")
 )
 
+func dayBuckets() [][]byte {
+	return [][]byte{bucketCDR, bucketAccount, bucketNumber, bucketGateway, bucketTransfer, bucketLedger}
+}
+
 // lockWait is how long opening a day file waits for another process's lock.
 const lockWait = 2 * time.Second
 
@@ -39,14 +43,14 @@ const maxOpenDays = 8
 // blocks readers and makes the writer copy the data of its open transaction.
 const initialMap = 256 << 20
 
-// days is the set of day files.
+// days manages the CDR database files. There is one file per day.
 type days struct {
 	dir string
 
 	mu        sync.Mutex // guards the fields below; never held during a file write
 	names     []string   // oldest first
 	open      map[string]*bolt.DB
-	order     []string // the keys of open, least recently used first
+	order     []string // names of the open files, least recently used first
 	cdrs      spans
 	transfers spans
 	rows      map[string]Span // range of CDR sequence numbers in each day
@@ -91,7 +95,7 @@ func (d *days) scan(day string) error {
 	})
 }
 
-// note extends the range of sequence numbers that a day is known to hold so that it includes r.
+// note records that a day file holds the sequence numbers in r, by extending the day's known range to include r.
 func note(known map[string]Span, day string, r Span) {
 	if have, ok := known[day]; ok {
 		r.First, r.Last = min(r.First, have.First), max(r.Last, have.Last)
@@ -128,11 +132,11 @@ func (d *days) db(day string) (*bolt.DB, error) {
 	return d.get(day)
 }
 
-// errDeleted means that a day was deleted after it was listed.
+// errDeleted means that the CDR file of a day was deleted between being listed and being opened.
 var errDeleted = errors.New("day deleted")
 
-// listed returns a day's file for reading. Unlike db, it does not create the file, and returns errDeleted if the day no
-// longer exists.
+// listed returns the database file of a day for reading. It never creates the file, and returns errDeleted if the file
+// does not exist.
 func (d *days) listed(day string) (*bolt.DB, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -142,23 +146,15 @@ func (d *days) listed(day string) (*bolt.DB, error) {
 	return d.get(day)
 }
 
-// get is like db, but the caller must hold d.mu.
+// get returns the database of a day, opening or creating its file if necessary. The caller must hold d.mu.
 func (d *days) get(day string) (*bolt.DB, error) {
 	if db := d.open[day]; db != nil {
 		d.use(day)
 		return db, nil
 	}
-	if err := removeTorn(dayPath(d.dir, day)); err != nil {
-		return nil, fmt.Errorf("open cdr day %s: %w", day, err)
-	}
-	db, err := bolt.Open(dayPath(d.dir, day), 0o640, &bolt.Options{
-		Timeout: lockWait, NoFreelistSync: true, FreelistType: bolt.FreelistMapType, InitialMmapSize: initialMap,
-	})
+	db, err := openFile(dayPath(d.dir, day), initialMap, dayBuckets()...)
 	if err != nil {
 		return nil, fmt.Errorf("open cdr day %s: %w", day, err)
-	}
-	if err := prepare(db); err != nil {
-		return nil, errors.Join(fmt.Errorf("prepare cdr day %s: %w", day, err), db.Close())
 	}
 	d.addName(day)
 	d.open[day] = db
@@ -166,11 +162,29 @@ func (d *days) get(day string) (*bolt.DB, error) {
 	return db, d.evict()
 }
 
+// openFile opens a bbolt file with the given initial size of its memory map. It creates the file and its buckets if
+// necessary.
+func openFile(path string, mapSize int, buckets ...[]byte) (*bolt.DB, error) {
+	if err := removeTorn(path); err != nil {
+		return nil, err
+	}
+	db, err := bolt.Open(path, 0o640, &bolt.Options{
+		Timeout: lockWait, NoFreelistSync: true, FreelistType: bolt.FreelistMapType, InitialMmapSize: mapSize,
+	})
+	if err != nil {
+		return nil, err
+	}
+	if err := prepare(db, buckets); err != nil {
+		return nil, errors.Join(err, db.Close())
+	}
+	return db, nil
+}
+
 // emptySize is the minimum size of an empty bbolt file: four pages of at least 4 KiB.
 const emptySize = 4 * 4096
 
-// sectorSize is the unit in which a full disk truncates a write. A short file whose size is not a multiple of
-// sectorSize is damaged in some other way.
+// sectorSize is the size of a disk sector in bytes. A file that was cut short by a full disk has a size that is a
+// multiple of sectorSize. A short file of any other size has a different kind of damage.
 const sectorSize = 512
 
 // removeTorn removes a day file whose creation was cut short by a full disk. Such a file holds no rows, and bbolt would
@@ -183,17 +197,17 @@ func removeTorn(path string) error {
 }
 
 // prepare creates the buckets of a new file.
-func prepare(db *bolt.DB) error {
+func prepare(db *bolt.DB, buckets [][]byte) error {
 	ready := false
 	err := db.View(func(tx *bolt.Tx) error {
-		ready = tx.Bucket(bucketLedger) != nil
+		ready = tx.Bucket(buckets[0]) != nil
 		return nil
 	})
 	if err != nil || ready {
 		return err
 	}
 	return db.Update(func(tx *bolt.Tx) error {
-		for _, b := range [][]byte{bucketCDR, bucketAccount, bucketNumber, bucketGateway, bucketTransfer, bucketLedger} {
+		for _, b := range buckets {
 			if _, err := tx.CreateBucketIfNotExists(b); err != nil {
 				return err
 			}
@@ -239,7 +253,8 @@ func (d *days) evict() error {
 	return db.Close()
 }
 
-// write stores the rows of b that are neither stored already nor expired, using one transaction for each day.
+// write stores the rows of a batch, with one database transaction for each day. It skips rows that are already stored
+// or have expired.
 func (d *days) write(b *batch) error {
 	d.writing.Lock()
 	defer d.writing.Unlock()
@@ -336,10 +351,11 @@ func (k indexKeys) cdr(r *calls.CDR) {
 	for i := range r.Agents {
 		k.add(bucketAccount, r.Agents[i].Account, r.Seq)
 	}
-	k.add(bucketNumber, r.Caller, r.Seq)
+	caller, callee := r.Numbers()
+	k.add(bucketNumber, caller, r.Seq)
 	k.add(bucketGateway, r.Ingress, r.Seq)
-	if r.Callee != r.Caller {
-		k.add(bucketNumber, r.Callee, r.Seq)
+	if callee != caller {
+		k.add(bucketNumber, callee, r.Seq)
 	}
 	if r.Vendor != r.Account {
 		k.add(bucketAccount, r.Vendor, r.Seq)
@@ -355,6 +371,9 @@ func (k indexKeys) put(tx *bolt.Tx) error {
 	for bucket, keys := range k {
 		slices.SortFunc(keys, bytes.Compare)
 		b := tx.Bucket([]byte(bucket))
+		if bucket != string(bucketNumber) {
+			b.FillPercent = 0.95 // the keys of an account or a gateway only increase
+		}
 		for _, key := range keys {
 			if err := b.Put(key, nil); err != nil {
 				return err
@@ -372,7 +391,8 @@ func indexKey(text string, seq uint64) []byte {
 	return binary.BigEndian.AppendUint64(k, seq)
 }
 
-// missing returns the ranges of sequence numbers that are neither in the day files nor in the waiting batches.
+// missing returns the ranges of sequence numbers for which this node lacks CDRs or transfers. A record counts as
+// present if it is in a daily file, or in one of the given batches that are waiting to be written.
 func (d *days) missing(lastCDR, lastTransfer uint64, waiting ...*batch) (cdrs, transfers []Span) {
 	d.mu.Lock()
 	haveCDRs, haveTransfers, horizon := d.cdrs, d.transfers, d.horizon

@@ -11,7 +11,8 @@ import (
 // do not count as missing. The zero Horizon keeps everything.
 type Horizon struct{ CDR, Transfer uint64 }
 
-// Expire advances the horizon, which never moves backwards, and deletes the day files that hold only expired rows.
+// Expire advances the retention horizon, below which rows have expired, and deletes the day files that hold only
+// expired rows. The horizon never moves backwards.
 func (s *Store) Expire(h Horizon) error {
 	for _, day := range s.days.expire(h) {
 		if err := s.days.remove(day); err != nil {
@@ -22,33 +23,45 @@ func (s *Store) Expire(h Horizon) error {
 	return nil
 }
 
-// Horizon returns the sequence numbers at which the retained rows begin.
+// Horizon returns the sequence numbers of the oldest CDR and the oldest ledger transfer that have not expired.
 func (s *Store) Horizon() Horizon {
 	s.days.mu.Lock()
 	defer s.days.mu.Unlock()
 	return s.days.horizon
 }
 
-// Size returns the total size of all day files in bytes.
-func (s *Store) Size() (total int64, err error) {
-	s.days.mu.Lock()
-	names := s.days.names
-	s.days.mu.Unlock()
-	for _, day := range names {
+// DayFile describes the file of one UTC day.
+type DayFile struct {
+	Day   string // as YYYYMMDD
+	Bytes int64
+}
+
+// Files returns the day files, newest first.
+func (s *Store) Files() (files []DayFile, err error) {
+	for _, day := range s.days.newestFirst(Query{}) {
 		info, err := os.Stat(dayPath(s.dir, day))
 		if errors.Is(err, fs.ErrNotExist) {
 			continue // the file has just been deleted
 		}
 		if err != nil {
-			return total, err
+			return files, err
 		}
-		total += info.Size()
+		files = append(files, DayFile{day, info.Size()})
 	}
-	return total, nil
+	return files, nil
 }
 
-// expire advances the horizon and returns the days that lie entirely below it. It never returns the newest day, which
-// is still being written.
+// Size returns the total size of all day files in bytes.
+func (s *Store) Size() (total int64, err error) {
+	files, err := s.Files()
+	for _, f := range files {
+		total += f.Bytes
+	}
+	return total, err
+}
+
+// expire marks all CDRs and ledger transfers below the given sequence numbers as expired. It returns the names of the
+// day files that hold only expired rows. It never returns the newest file, which is still being written.
 func (d *days) expire(h Horizon) (old []string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

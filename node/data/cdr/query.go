@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	bolt "go.etcd.io/bbolt"
 	bolterrors "go.etcd.io/bbolt/errors"
@@ -24,23 +25,28 @@ const (
 	MaxLimit     = 1000
 )
 
-// maxScanned is the maximum number of rows examined for one page. A page that reaches this limit is returned short,
-// with a cursor to continue from.
+// maxScanned is the maximum number of rows examined for one page. If the limit is reached, the page is returned with
+// fewer rows and with a cursor to continue from.
 const maxScanned = 200_000
 
 // Query selects CDRs. An empty field matches every CDR. Results are ordered newest first: by the day on which the call
 // ended, and within a day by sequence number.
 type Query struct {
-	From, To core.Time // From <= CDR.Filed() < To (usually call end time); 0 means no bound
-	Account  string    // customer, reseller or carrier
-	Number   string    // normalised caller or callee
-	Part     string    // part of a raw, normalised or sent number; or a call ID or SIP Call-ID
-	Gateway  string    // mapping gateway or routing gateway
-	Reason   core.EndReason
-	Answered bool   // answered calls only
-	Before   uint64 // cursor: only lower sequence numbers; 0: start at the newest
-	Day      string // cursor: the day that Before applies to; empty: all days
-	Limit    int    // rows per page; 0 means DefaultLimit
+	From, To  core.Time // From <= CDR.Filed() < To (usually call end time); 0 means no bound
+	Account   string    // customer, reseller or carrier
+	Number    string    // normalised caller or callee
+	Part      string    // part of a raw, normalised or sent number; or a call ID or SIP Call-ID
+	Gateway   string    // mapping gateway or routing gateway
+	Reason    core.EndReason
+	Answered  bool   // answered calls only
+	Connected bool   // only calls that a carrier answered, even if the caller never got the answer
+	Before    uint64 // cursor: only lower sequence numbers; 0: start at the newest
+	Day       string // cursor: the day that Before applies to; empty: all days
+	Limit     int    // rows per page; 0 means DefaultLimit
+
+	Mode                     string        // billing mode, as [calls.BillingMode.String] names it
+	Source                   core.Prefix   // network that the INVITE came from
+	MinDuration, MaxDuration time.Duration // inclusive bounds of the talk time; 0 means no bound
 
 	CallerSide bool // do not match Part against the numbers sent to a carrier
 }
@@ -50,7 +56,7 @@ type Page struct {
 	CDRs    []calls.CDR
 	Next    uint64 // Query.Before for the next page; 0 on the last page
 	Day     string // Query.Day for the next page
-	Partial bool   // the node has gaps, so rows may be missing
+	Partial bool   // this node has not fetched all rows yet, so results may be incomplete
 }
 
 // Search returns a page of CDRs, newest first, including every row appended
@@ -85,9 +91,9 @@ func (s *Store) Search(ctx context.Context, q Query) (Page, error) {
 	return page, nil
 }
 
-// on returns the query to run on one day. A call that ended before midnight may have been settled after midnight, so
-// the sequence numbers of two days can overlap. The cursor Before therefore applies only to the day q.Day, and is
-// cleared for older days.
+// on returns a copy of the query for searching the CDR file of one day. The paging cursor (q.Before, a sequence number)
+// is cleared for days before q.Day. Sequence numbers of adjacent days can overlap, because a call that ended before
+// midnight may be settled after midnight.
 func (q Query) on(day string) *Query {
 	if q.Day > day {
 		q.Before = 0
@@ -135,9 +141,9 @@ func (q *Query) sequences(tx *bolt.Tx) func() (uint64, bool) {
 	return indexWalk(tx.Bucket(bucketCDR), "", q.Before)
 }
 
-// indexWalk returns an iterator over the sequence numbers that the index b lists for text, in descending order. It
-// yields only numbers lower than the argument before, or all numbers if before is 0. If text is empty, b must be keyed
-// by sequence number alone.
+// indexWalk searches the index b for the given text. It returns an iterator over the sequence numbers of the matching
+// CDRs, newest first. If the last argument is not 0, only lower sequence numbers are returned. Pass an empty text only
+// for an index whose keys are plain sequence numbers.
 func indexWalk(b *bolt.Bucket, text string, before uint64) func() (uint64, bool) {
 	var prefix []byte
 	if text != "" {
@@ -169,14 +175,19 @@ func indexWalk(b *bolt.Bucket, text string, before uint64) func() (uint64, bool)
 }
 
 func (q *Query) match(r *calls.CDR) bool {
-	return (q.From == 0 || r.Filed() >= q.From) &&
+	caller, callee := r.Numbers()
+	return r.Mode != calls.ModePurged &&
+		(q.From == 0 || r.Filed() >= q.From) &&
 		(q.To == 0 || r.Filed() < q.To) &&
 		(q.Account == "" || r.Involves(q.Account)) &&
-		(q.Number == "" || r.Caller == q.Number || r.Callee == q.Number) &&
+		(q.Number == "" || caller == q.Number || callee == q.Number) &&
+		(q.Mode == "" || r.Mode.String() == q.Mode) &&
+		(q.Source == core.Prefix{} || q.Source.Contains(r.Source)) &&
+		r.Duration >= q.MinDuration && (q.MaxDuration == 0 || r.Duration <= q.MaxDuration) &&
 		(q.Part == "" || q.hasPart(r)) &&
 		(q.Gateway == "" || r.Ingress == q.Gateway || r.Egress == q.Gateway) &&
 		(q.Reason == 0 || r.Reason == q.Reason) &&
-		(!q.Answered || r.Answered != 0)
+		(!q.Answered || r.Answered != 0) && (!q.Connected || r.Answered != 0 || r.Unsold > 0)
 }
 
 func (q *Query) hasPart(r *calls.CDR) bool {
@@ -273,7 +284,7 @@ func (s *Store) Encoded(ctx context.Context, cdrs, transfers Span, rows, size in
 	return outC, outT, err
 }
 
-// rows calls cdr and transfer for the stored rows in the two spans until either function returns false.
+// rows passes each stored CDR and transfer in the given spans to the matching callback, until a callback returns false.
 func (s *Store) rows(ctx context.Context, cdrs, transfers Span, cdr, transfer func([]byte) (bool, error)) error {
 	if !s.days.hold(cdrs, transfers) { // the rows may still be queued for writing
 		if err := s.SyncAll(ctx); err != nil {
@@ -321,14 +332,14 @@ func eachIn(b *bolt.Bucket, span Span, visit func([]byte) (bool, error)) error {
 	return nil
 }
 
-// hold reports whether all rows in the two spans are on disk.
+// hold reports whether all CDRs and ledger transfers in the given ranges of sequence numbers are on disk.
 func (d *days) hold(cdrs, transfers Span) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.cdrs.covers(cdrs) && d.transfers.covers(transfers)
 }
 
-// with returns the days that may hold rows in either span, oldest first.
+// with returns the days whose files may hold CDRs or transfers in the given ranges of sequence numbers, oldest first.
 func (d *days) with(cdrs, transfers Span) []string {
 	d.mu.Lock()
 	defer d.mu.Unlock()

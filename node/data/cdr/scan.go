@@ -10,19 +10,20 @@ import (
 	"tandem/fsm/ledger"
 )
 
-// Dir returns the directory of the store. Data derived from the rows should be kept there, so that it is deleted when
-// the rows are replaced.
+// Dir returns the directory of the CDR store. Keep data that is derived from the CDRs in this directory, so that it is
+// deleted when the store's contents are replaced.
 func (s *Store) Dir() string { return s.dir }
 
-// OnDisk returns, in order, the ranges of sequence numbers that can be read without waiting for a write.
+// OnDisk returns the sequence number ranges of the CDRs and ledger transfers that have already been written to disk, in
+// order.
 func (s *Store) OnDisk() (cdrs, transfers []Span) {
 	s.days.mu.Lock()
 	defer s.days.mu.Unlock()
 	return s.days.cdrs, s.days.transfers
 }
 
-// EachCDR calls visit, in no particular order, for the stored CDRs in span that involve account, or for all of them if
-// account is "". The function visit must not retain the CDR or use the store.
+// EachCDR calls visit for each stored CDR in span, in no particular order. If account is not empty, only the CDRs of
+// that account are visited. The function visit must not retain the CDR or use the store.
 func (s *Store) EachCDR(span Span, account string, visit func(*calls.CDR)) error {
 	var r calls.CDR
 	return s.scan(s.days.with(span, Span{}), bucketCDR, bucketAccount, account, span, func(row []byte) (_ bool, err error) {
@@ -33,7 +34,8 @@ func (s *Store) EachCDR(span Span, account string, visit func(*calls.CDR)) error
 	})
 }
 
-// EachTransfer is like [Store.EachCDR] but visits the transfers of a ledger account.
+// EachTransfer calls visit for each stored transfer of a ledger account in span, in no particular order. The function
+// visit must not retain the transfer or use the store.
 func (s *Store) EachTransfer(span Span, account string, visit func(*ledger.Transfer)) error {
 	var t ledger.Transfer
 	return s.scan(s.days.with(Span{}, span), bucketTransfer, bucketLedger, account, span, func(row []byte) (_ bool, err error) {
@@ -58,8 +60,9 @@ func (s *Store) Superseded(amendment *calls.CDR) (last calls.CDR, err error) {
 	return last, err
 }
 
-// scan visits the rows in span that index lists under text, or all rows in span if text is "". It visits each day's
-// rows newest first, and moves on to the next day when visit returns false.
+// scan passes each stored row in a range of sequence numbers to the callback. If a search text is given, scan uses the
+// given index to find only the matching rows. Each day's rows come newest first. If the callback returns false, scan
+// skips to the next day.
 func (s *Store) scan(days []string, bucket, index []byte, text string, span Span, visit func([]byte) (bool, error)) error {
 	if text == "" {
 		index = bucket

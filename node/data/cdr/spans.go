@@ -12,7 +12,7 @@ func (s spans) has(n uint64) bool {
 	return i < len(s) && s[i].First <= n
 }
 
-// covers reports whether all of r is in the set. A span that ends at 0 is empty.
+// covers reports whether the set contains the whole range r. If r.Last is 0, the range is empty and the result is true.
 func (s spans) covers(r Span) bool {
 	i := sort.Search(len(s), func(i int) bool { return s[i].Last >= r.Last })
 	return r.Last == 0 || i < len(s) && s[i].First <= r.First
@@ -30,7 +30,7 @@ func (s *spans) add(r Span) {
 	*s = append(old[:i:i], append(spans{r}, old[j:]...)...)
 }
 
-// addEach adds number(0) to number(n-1) to the set. It is efficient when most of the numbers are consecutive.
+// addEach adds n numbers to the set: number(0), ..., number(n-1). It is efficient when most of them are consecutive.
 func (s *spans) addEach(n int, number func(i int) uint64) {
 	for i := 0; i < n; {
 		r := Span{number(i), number(i)}
@@ -41,7 +41,7 @@ func (s *spans) addEach(n int, number func(i int) uint64) {
 	}
 }
 
-// gaps returns the ranges between first and last, inclusive, that are not in the set. A first of 0 is treated as 1.
+// gaps returns the ranges between first and last, inclusive, that are not in the set. If first is 0, it starts at 1.
 func (s spans) gaps(first, last uint64) []Span {
 	var out []Span
 	next := max(first, 1)

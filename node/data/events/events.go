@@ -28,7 +28,7 @@ const (
 	// maxKept is the number of events kept per topic, about 5 MB. The limit is per topic so that a flood of calls does
 	// not evict a payment.
 	maxKept = 32_768
-	// pageSize is the maximum number of bytes of encoded notices that share an allocation.
+	// pageSize is the size in bytes of the memory blocks in which encoded events are stored.
 	pageSize = 32 << 10
 	// maxRead is the approximate limit on the events per topic that one Read returns. The events of a log entry are
 	// never split between reads.
@@ -42,7 +42,8 @@ type Position struct {
 	Count      uint32 // how many of the entry's events precede the position; 0 means all
 }
 
-// String formats the position as "generation-index-count", which is the ID of the event just before it.
+// String formats the position as "generation-index-count". This text is also the ID of the last event before the
+// position.
 func (p Position) String() string { return fmt.Sprintf("%d-%d-%d", p.Generation, p.Index, p.Count) }
 
 // ParsePosition parses an event ID as formatted by [Position.String] and reports whether it is valid.
@@ -70,8 +71,8 @@ type Feed struct {
 	coder  *wire.Codec
 }
 
-// event stores a notice of the state machine in encoded form. Separate strings for its fields would account for half of
-// the garbage collector's marking work on a busy node.
+// event stores one notification from the state machine, encoded as a single byte slice to reduce garbage collection.
+// With one string per field, these events would account for half of the collector's marking work on a busy node.
 type event struct {
 	id     Position
 	at     core.Time
@@ -80,7 +81,7 @@ type event struct {
 
 func noticeFields(c *wire.Codec, n *core.Notice) {
 	wire.Text(c, &n.Type, math.MaxInt32)
-	for _, text := range [...]*string{&n.Account, &n.Subject, &n.Reason, &n.Caller, &n.Callee, &n.Ingress, &n.Egress, &n.Currency} {
+	for _, text := range [...]*string{&n.Account, &n.Subject, &n.Reason, &n.Caller, &n.Callee, &n.Ingress, &n.Egress, &n.Currency, &n.Key} {
 		c.String(text, math.MaxInt32)
 	}
 	c.Fixed(n.Call[:])
@@ -110,7 +111,8 @@ func (f *Feed) Reset(index uint64) {
 	}
 }
 
-// Publish adds copies of the notices of the log entry at index to the feed.
+// Publish adds the notifications that one Raft log entry produced to the event feed. It copies them, so the caller may
+// reuse the slice.
 func (f *Feed) Publish(index uint64, at core.Time, notices []core.Notice) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -181,7 +183,7 @@ func (f *Feed) copyAfter(after Position, topics []string) (found []event, next P
 
 func (e *event) show(n core.Notice) client.Event {
 	out := client.Event{
-		ID: e.id.String(), Type: string(n.Type), At: client.Time{Time: e.at.Std()}, Account: n.Account, Subject: n.Subject, Reason: n.Reason,
+		ID: e.id.String(), Type: string(n.Type), At: client.Time{Time: e.at.Std()}, Account: n.Account, Subject: n.Subject, Reason: n.Reason, Key: n.Key,
 		Caller: n.Caller, Callee: n.Callee, Ingress: n.Ingress, Egress: n.Egress, CDR: n.CDR, Duration: client.Seconds(n.Duration), Currency: n.Currency,
 	}
 	if n.Call != (core.CallID{}) {
@@ -231,7 +233,7 @@ func (r *ring) add(e event) {
 
 func (r *ring) at(i int) *event { return &r.events[(r.oldest+i)%len(r.events)] }
 
-// after returns the index of the first event after p.
+// after returns the index of the first event that follows the given position.
 func (r *ring) after(p Position) int {
 	return sort.Search(len(r.events), func(i int) bool { return r.at(i).id.compare(p) > 0 })
 }

@@ -75,7 +75,7 @@ func TestFloodOfOneTopic(t *testing.T) {
 	}
 }
 
-// A field that is added to notices must not be forgotten here.
+// If a field is added to core.Notice, it must also be added to noticeFields.
 func TestNoticeIsKeptWhole(t *testing.T) {
 	same := func(n core.Notice) bool {
 		var back core.Notice

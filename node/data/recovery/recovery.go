@@ -33,7 +33,7 @@ type Recovered struct {
 	Generation uint32          `json:"generation"`
 	Index      uint64          `json:"index"` // index at which the log continues
 	At         time.Time       `json:"log_time"`
-	Ended      int             `json:"calls_ended"` // live calls ended, each charged until it was last known to be alive
+	Ended      int             `json:"calls_ended"` // number of live calls that were ended; each is charged up to its last heartbeat
 	Charged    []calls.CDR     `json:"-"`           // CDRs of the calls that were ended
 	Missing    []cdr.Span      `json:"records_missing,omitempty"`
 	Behind     int             `json:"records_behind"`          // records in the backup that are newer than its state and were dropped
@@ -42,11 +42,11 @@ type Recovered struct {
 }
 
 // ErrDataThere is returned when a restore would overwrite a node's data.
-var ErrDataThere = errors.New("data directory holds a node's data")
+var ErrDataThere = errors.New("data directory already contains a node's data")
 
-// Inspect reads a whole backup and verifies it, including its state. keys are the cluster's keys, one of which must
-// have made the backup. Without keys, Inspect only detects corruption. A state that can be restored but breaks an
-// invariant is no error; the manifest reports it.
+// Inspect reads a whole backup and verifies it, including its state. The backup must have been written with one of the
+// given cluster keys. Without keys, Inspect only detects corruption. A state that can be restored but breaks an
+// invariant is not an error; the manifest reports it.
 func Inspect(r io.Reader, keys [][]byte) (backup.Manifest, fsm.Counts, error) {
 	var state *fsm.State
 	var head cluster.BackupHead
@@ -63,9 +63,9 @@ func Inspect(r io.Reader, keys [][]byte) (backup.Manifest, fsm.Counts, error) {
 	if state == nil {
 		return m, fsm.Counts{}, fmt.Errorf("%w: it has no state", backup.ErrDamaged)
 	}
-	// The state's own index is lower if the last entries changed only Raft's membership.
+	// The state's log index can be lower than the backup's, if the last entries changed only Raft membership.
 	if head.Index != m.Index || state.Index() > m.Index {
-		return m, state.Counts(), fmt.Errorf("%w: its state is that of index %d, not %d", backup.ErrDamaged, state.Index(), m.Index)
+		return m, state.Counts(), fmt.Errorf("%w: its state has index %d, not %d", backup.ErrDamaged, state.Index(), m.Index)
 	}
 	if err := state.Check(); err != nil {
 		m.Inconsistent = err.Error()
@@ -75,8 +75,8 @@ func Inspect(r io.Reader, keys [][]byte) (backup.Manifest, fsm.Counts, error) {
 
 // Restore starts a new generation of a cluster from a backup, in the empty data directory of a node created by "tandem
 // init". The other nodes join that node afterwards. The backup is read twice, so that nothing is written before it has
-// been verified. survivors lists the remaining data directories of the old generation, which are searched for payments
-// that the backup lacks.
+// been verified. The argument survivors lists the remaining data directories of the old generation. Restore searches
+// them for payments that the backup lacks.
 func Restore(file config.Config, from io.ReadSeeker, survivors []string, log *slog.Logger) (Recovered, error) {
 	r, err := openRecovery(file, log)
 	if err != nil {
@@ -87,7 +87,7 @@ func Restore(file config.Config, from io.ReadSeeker, survivors []string, log *sl
 	case err != nil:
 		return Recovered{}, err
 	case m.ClusterID != r.id.ClusterID:
-		return Recovered{}, fmt.Errorf("%w: it is of cluster %s, this is %s", backup.ErrForeign, m.ClusterID, r.id.ClusterID)
+		return Recovered{}, fmt.Errorf("%w: it belongs to cluster %s, but this is cluster %s", backup.ErrForeign, m.ClusterID, r.id.ClusterID)
 	}
 	if _, err := from.Seek(0, io.SeekStart); err != nil {
 		return Recovered{}, err
@@ -103,9 +103,9 @@ func Restore(file config.Config, from io.ReadSeeker, survivors []string, log *sl
 	})
 }
 
-// Recover starts a new generation of a cluster that has permanently lost its majority, from the data directory of a
-// surviving node. survivors lists the data directories of other nodes, which are searched for payments that this node
-// had not received.
+// Recover starts a new generation of a cluster that has permanently lost its majority. It uses the data directory of a
+// surviving node. The argument survivors lists the data directories of other nodes. Recover searches them for payments
+// that this node had not received.
 func Recover(file config.Config, survivors []string, log *slog.Logger) (Recovered, error) {
 	r, err := openRecovery(file, log)
 	if err != nil {
@@ -125,7 +125,7 @@ func Recover(file config.Config, survivors []string, log *slog.Logger) (Recovere
 	return r.run(func() error { return r.recover(nil) })
 }
 
-// recovery holds the state of an operation that creates a new generation.
+// recovery holds the state of a disaster recovery, which starts a new generation of the cluster from saved data.
 type recovery struct {
 	file    config.Config
 	dir     datadir.Dir
@@ -149,7 +149,8 @@ func openRecovery(file config.Config, log *slog.Logger) (*recovery, error) {
 	return r, err
 }
 
-// run opens the stores and calls work. Once all results are on disk, it records the new generation.
+// run opens the node's data stores and calls the given recovery function. Once the recovered data is on disk, it
+// records the cluster's new generation number.
 func (r *recovery) run(work func() error) (Recovered, error) {
 	if !r.keep {
 		if used, err := r.dir.Used(); (used != "" || err != nil) && !r.begun() {
@@ -181,8 +182,8 @@ func (r *recovery) run(work func() error) (Recovered, error) {
 	return r.out, err
 }
 
-// begun reports whether the data directory holds the remains of an interrupted attempt at this recovery. The remains of
-// a restore from a different backup count as data that must not be overwritten.
+// begun reports whether the data directory holds files from an interrupted attempt at this same recovery. It returns
+// false for files from a restore of a different backup, because those must not be overwritten.
 func (r *recovery) begun() bool {
 	b, err := os.ReadFile(r.dir.Path(fileBegun))
 	return err == nil && (r.keep || string(b) == r.out.Manifest.SHA256)
@@ -191,8 +192,8 @@ func (r *recovery) begun() bool {
 // fileBegun is a marker file that exists while a restore is in progress. It contains the SHA-256 hash of the backup.
 const fileBegun = "restore.begun"
 
-// recover makes the consensus layer adopt the state of a backup or, if state is nil, the state in the node's own
-// stores.
+// recover initializes Raft with the given state, which was read from a backup. If state is nil, it uses the log and
+// snapshots on the node's own disk instead.
 func (r *recovery) recover(state io.Reader) (err error) {
 	again := r.begun()
 	if err := os.WriteFile(r.dir.Path(fileBegun), []byte(r.out.Manifest.SHA256), 0o600); err != nil {
@@ -210,8 +211,8 @@ func (r *recovery) recover(state io.Reader) (err error) {
 	return err
 }
 
-// rows stores the CDRs and transfers of a backup. It drops records that are newer than the backup's state, because
-// their events have not happened in the restored cluster.
+// rows stores the CDRs and ledger transfers of a backup. It drops those that are newer than the backup's snapshot of
+// the state, because the restored cluster knows nothing about those calls and transfers.
 func (r *recovery) rows(cdrs []calls.CDR, transfers []ledger.Transfer) error {
 	last := r.machine.before
 	keptC, keptT := cdrs[:0], transfers[:0]

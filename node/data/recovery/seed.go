@@ -10,9 +10,9 @@ import (
 	"tandem/node/host/datadir"
 )
 
-// Seed gives a new cluster a history, for use in demonstrations. The history function applies entries to an empty state
-// machine. The resulting state and records are written to the empty data directory of the first node, as if they came
-// from a backup.
+// Seed fills a new cluster with past activity, for use in demonstrations. It calls the given function, which applies
+// log entries to an empty state machine. The resulting state and records are written to the first node's empty data
+// directory, as if restored from a backup.
 func Seed(file config.Config, history func(apply func(fsm.Entry) (fsm.Applied, error)) error) error {
 	r, err := openRecovery(file, slog.New(slog.DiscardHandler))
 	if err != nil {

@@ -15,8 +15,8 @@ import (
 
 // successor is the state machine of a cluster's new generation, which a restore or recovery creates. Before its first
 // snapshot, it ends everything that belonged to the old generation. Live calls are charged up to the last time they
-// were known to be alive. All members are removed, so that the first node alone is a majority; a node that returns
-// joins as a new member. With no members left, the feature level can safely be raised to the newest.
+// were known to be alive. All members are removed, so that the first node alone is a majority, and nodes that return
+// join as new members. With no members left, the feature level can safely be raised to the newest level.
 type successor struct {
 	*replica.Replica
 	cdrs   *cdr.Store
@@ -38,8 +38,8 @@ func (s *successor) Snapshot() (cluster.SnapshotWriter, error) {
 	return s.Replica.Snapshot()
 }
 
-// begin ends the calls and memberships of the old generation. When an interrupted recovery is repeated, the state may
-// already be in the new generation, and then nothing is left to end.
+// begin ends all calls and node memberships from before the recovery, and starts the cluster's new generation. If an
+// interrupted recovery has already done this, there is nothing left to end.
 func (s *successor) begin(st *fsm.State) error {
 	s.before = st.Counts()
 	s.out.Ended = s.before.Calls

@@ -33,15 +33,16 @@ type LostPayment struct {
 	Actor    string         `json:"actor,omitempty"`
 }
 
-// maxLost is the maximum number of transfers newer than the backup that are examined in one data directory.
+// maxLost limits the search for payments that were lost in a restore. At most this many ledger transfers made after the
+// backup are examined in each old data directory.
 const maxLost = 1 << 20
 
 // ErrNoSurvivor is returned for a directory that holds no node data.
-var ErrNoSurvivor = errors.New("holds no node's data")
+var ErrNoSurvivor = errors.New("contains no node data")
 
 // lost searches the remaining data directories of the old generation for payments and adjustments that the new
-// generation lacks, and adds them to r.out.Lost. last is the sequence number of the last transfer that the new
-// generation has. A payment that is in none of the directories cannot be detected.
+// generation lacks, and adds them to r.out.Lost. The argument last is the sequence number of the new generation's
+// newest transfer. A payment that is in none of the directories cannot be detected.
 func (r *recovery) lost(survivors []string, last uint64) error {
 	found := map[uint64]LostPayment{}
 	for _, dir := range survivors {
@@ -65,9 +66,9 @@ func (r *recovery) lost(survivors []string, last uint64) error {
 	return nil
 }
 
-// transfersOf returns the sequence number of the last transfer known to a stopped node, and the node's transfers after
-// the given sequence number. The newest records may exist only in the node's log, so transfersOf writes them to the CDR
-// store, as the node would at its next start. Nothing else in the directory changes.
+// transfersOf reads ledger transfers from the data directory of a stopped node. It returns the node's last transfer
+// sequence number, and the transfers after the given sequence number. Records that exist only in the Raft log are first
+// written to the CDR store, as the node would do at its next start. Nothing else in the directory changes.
 func (r *recovery) transfersOf(dir string, behind uint64) (last uint64, moved []ledger.Transfer, err error) {
 	if used, err := store.Used(dir); err != nil || used == "" {
 		return 0, nil, errors.Join(ErrNoSurvivor, err)

@@ -6,8 +6,7 @@ import (
 	"tandem/fsm/core"
 )
 
-// The queue of changes is bounded; what does not fit makes the reader compare
-// All.
+// The queue of changes has a size limit. On overflow, the reader is told to reconcile with the whole state.
 func TestChangesAreBounded(t *testing.T) {
 	c := newChanges()
 	for range maxChanges + 1 {

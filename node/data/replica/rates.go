@@ -78,8 +78,8 @@ func (r *Replica) WantRates(table string, version uint64) {
 	r.indexes.want(rateVersion{table, version})
 }
 
-// WantActiveRates requests the indexes of the active, previous and pending versions of all rate tables. A state
-// restored from a snapshot lacks these indexes.
+// WantActiveRates asks for the prefix lookup indexes of all rate tables to be built, for their active, previous and
+// pending versions. A snapshot does not contain these indexes, so they are missing after a restore.
 func (r *Replica) WantActiveRates() {
 	var tables []rates.RateTable
 	r.View(func(s *fsm.State) {
@@ -94,8 +94,8 @@ func (r *Replica) WantActiveRates() {
 	}
 }
 
-// buildRates builds the index of a rate table version outside Apply, provided that the version is complete and has no
-// index yet (RULES.md, rule 10).
+// buildRates builds the prefix index of an activated rate table version, unless the index exists already. This slow
+// work is done outside the state machine's Apply (RULES.md, rule 10).
 func (r *Replica) buildRates(v rateVersion) {
 	var chunks rates.RateChunks
 	var ok bool
@@ -110,7 +110,7 @@ func (r *Replica) buildRates(v rateVersion) {
 	start := time.Now()
 	built, err := rates.BuildIndex(chunks, func() { time.Sleep(indexPause) })
 	if err != nil {
-		r.log.Error("rate table not built", "table", v.table, "version", v.version, "err", err)
+		r.log.Error("building the index of a rate table failed", "table", v.table, "version", v.version, "err", err)
 		return
 	}
 	r.Update(func(s *fsm.State) { s.Rates.InstallIndex(built) })

@@ -16,7 +16,7 @@ import (
 	"tandem/node/data/replica/replicatest"
 )
 
-// lineLog keeps what is logged.
+// lineLog collects log output.
 type lineLog struct {
 	mu   sync.Mutex // guards text
 	text strings.Builder
@@ -28,8 +28,8 @@ func (l *lineLog) Write(b []byte) (int, error) {
 	return l.text.Write(b)
 }
 
-// An import of many chunks does not have the reconciliation make an index for each of
-// them: it has to be there when a node dies.
+// Rate indexes are built once per complete version and outside the reconciliation loop, because that loop must stay
+// free to react when a node dies.
 func TestRatesOfManyChunks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log lineLog

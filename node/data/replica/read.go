@@ -2,9 +2,11 @@ package replica
 
 import (
 	"net/netip"
+	"slices"
 
 	"tandem/cluster"
 	"tandem/fsm"
+	"tandem/fsm/calls"
 	"tandem/fsm/core"
 	"tandem/fsm/table"
 )
@@ -41,4 +43,35 @@ func AddrPort(a core.Addr) netip.AddrPort {
 func (r *Replica) InCharge(st cluster.Status) (yes bool) {
 	r.View(func(s *fsm.State) { yes = s.Members.InCharge(core.NodeID(st.Leader)) == core.NodeID(st.ID) })
 	return yes
+}
+
+// Viewer provides read access to the replicated state. [Replica] implements it.
+type Viewer interface{ View(func(*fsm.State)) }
+
+// Pages reads a whole list from the replicated state, one page at a time. The state may change between pages, so the
+// result is not a consistent snapshot.
+func Pages[T any](v Viewer, page func(s *fsm.State, after string, limit int) []T, id func(T) string) []T {
+	return All(func(after string, limit int) (items []T) {
+		v.View(func(s *fsm.State) { items = page(s, after, limit) })
+		return items
+	}, id)
+}
+
+// EachCall passes the live calls to visit, in no particular order and at most [table.MaxPage] at a time. Apply can run
+// between the batches, so calls that start or end meanwhile may be missing. visit must not modify or retain the calls.
+func EachCall(v Viewer, visit func(batch []*calls.Call)) {
+	var ids []core.CallID
+	v.View(func(s *fsm.State) { ids = s.Calls.IDs() })
+	var batch []*calls.Call
+	for part := range slices.Chunk(ids, table.MaxPage) {
+		v.View(func(s *fsm.State) {
+			batch = batch[:0]
+			for _, id := range part {
+				if c := s.Calls.Find(id); c != nil {
+					batch = append(batch, c)
+				}
+			}
+			visit(batch)
+		})
+	}
 }

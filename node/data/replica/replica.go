@@ -41,7 +41,7 @@ type Replica struct {
 	state *fsm.State
 }
 
-// New returns the replica of a new cluster, which writes its records to cdrs.
+// New returns a replica with the empty state of a new cluster. The replica writes its CDRs to the given store.
 func New(cfg fsm.Config, cdrs *cdr.Store, log *slog.Logger) *Replica {
 	return &Replica{
 		log: log, cdrs: cdrs, Changes: newChanges(), indexes: newIndexes(),
@@ -64,8 +64,8 @@ func (r *Replica) View(fn func(*fsm.State)) {
 	fn(r.state)
 }
 
-// Update calls fn with the state, which fn may modify. It is used to install an index, and to start a new generation
-// while the cluster is not running.
+// Update calls fn with the state, which fn may modify. It is used to install the lookup index of a rate table, and to
+// start a new generation while the cluster is not running.
 func (r *Replica) Update(fn func(*fsm.State)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -150,7 +150,8 @@ func (r *Replica) Verify(from io.Reader) ([16]byte, error) {
 	return state.Hash(), nil
 }
 
-// Inconsistency returns the invariants that the latest verified snapshot breaks, or nil.
+// Inconsistency returns an error that describes the invariants violated by the most recently checked snapshot, or nil
+// if there was no violation.
 func (r *Replica) Inconsistency() error {
 	if flaw := r.flaw.Load(); flaw != nil {
 		return *flaw
@@ -163,6 +164,14 @@ func (r *Replica) WantsTick() bool {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	return r.state.WantsTick()
+}
+
+// Time returns the log time of the replicated state. The second result is true if the cluster has no members yet, as in
+// a new or restored cluster. See [cluster.Config.MachineTime].
+func (r *Replica) Time() (at int64, founding bool) {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	return int64(r.state.At()), r.state.Members.Count() == 0
 }
 
 // Checkpoints returns the newest state hashes, for comparison between nodes.
@@ -180,12 +189,12 @@ func (r *Replica) Checkpoints() []cluster.Checkpoint {
 // snapshotSync is how long a snapshot waits for the CDRs up to its index to reach the disk.
 const snapshotSync = 30 * time.Second
 
-// snapshot writes a view of the state. It first waits until the CDRs up to its index are on disk, because Raft discards
-// the log before that index (RULES.md, rule 8).
+// snapshot writes a Raft snapshot of the state. It first waits until all CDRs up to the snapshot's log index are on
+// disk, because Raft then discards that part of the log (RULES.md, rule 8).
 type snapshot struct {
 	view *fsm.View
 	of   *Replica
-	hash core.Hash // hash of the records in the view; set by WriteTo
+	hash core.Hash // hash of the snapshot's records; set by WriteTo
 }
 
 func (s *snapshot) WriteTo(w io.Writer) (int64, error) {
@@ -207,7 +216,7 @@ func (s *snapshot) verify() {
 	if full != kept {
 		s.of.Broken.Add(1)
 		s.of.log.Error("alarm", "kind", "hash", "index", s.view.Index(),
-			"text", fmt.Sprintf("the records hash to %x, kept was %x", full, kept))
+			"text", fmt.Sprintf("the records hash to %x, but the stored hash is %x", full, kept))
 	}
 }
 
@@ -222,7 +231,7 @@ const maxChanges = 16_384
 // Changes is the queue of state machine events between Apply, which must not block, and the goroutine that acts on the
 // events.
 type Changes struct {
-	wake chan struct{} // capacity 1; signals that there is something to take
+	wake chan struct{} // capacity 1; signals that Take has something to return
 
 	mu     sync.Mutex // guards the fields below
 	events []core.Event
@@ -245,7 +254,7 @@ func (c *Changes) add(events []core.Event) {
 	c.poke()
 }
 
-// Lost discards the queued events and tells the reader to reconcile with the whole state.
+// Lost discards the queued change events and tells their consumer to read the whole state again.
 func (c *Changes) Lost() {
 	c.mu.Lock()
 	c.events, c.all = nil, true
@@ -260,11 +269,11 @@ func (c *Changes) poke() {
 	}
 }
 
-// Wake returns a channel that receives a value when Take has something to return.
+// Wake returns a channel that signals when new events are queued. Call Take to fetch them.
 func (c *Changes) Wake() <-chan struct{} { return c.wake }
 
-// Take removes and returns the queued events. If all is true, events were lost and the caller must first reconcile with
-// the whole state.
+// Take removes and returns the queued events. The result "all" is true if some events were lost. The caller must then
+// re-read the whole state before it handles the events.
 func (c *Changes) Take() (events []core.Event, all bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -273,15 +282,16 @@ func (c *Changes) Take() (events []core.Event, all bool) {
 	return events, all
 }
 
-// leftBehind returns an error if the members have raised the feature level beyond this program. That happens when an
-// older program replays the log. Its state differs from theirs from that entry on, so the replica must stop.
+// leftBehind returns an error if the cluster has enabled features (raised its feature level) that this version of the
+// program does not support. This happens when an older version replays the log. The replica must then stop, because its
+// state would differ from the state of the other members.
 func leftBehind(commands []core.Command, results []fsm.Result) error {
 	for i := range commands {
 		if results[i].Code != core.Unsupported {
 			continue
 		}
 		if body, _, _ := fsm.Asked(&commands[i]); body.Kind() == core.KindRaiseFeatureLevel {
-			return fmt.Errorf("%s: start the newer program", results[i].Detail)
+			return fmt.Errorf("%s: start a newer version of Tandem", results[i].Detail)
 		}
 	}
 	return nil

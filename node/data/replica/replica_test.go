@@ -13,7 +13,7 @@ import (
 	"tandem/node/data/replica/replicatest"
 )
 
-// A snapshot carries the state and its records add up to the hash that was kept.
+// A snapshot contains the state, and the hash of its records equals the incrementally maintained hash.
 func TestSnapshotIsVerified(t *testing.T) {
 	r, _ := replicatest.New(t, nil)
 	replicatest.Apply(t, r, 1, &members.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level})
@@ -51,7 +51,7 @@ func TestSnapshotIsVerified(t *testing.T) {
 	}
 }
 
-// What cannot be decoded stops the replica with the index and the sender.
+// An entry that cannot be decoded stops the replica with an error that names the log index and the sender.
 func TestUndecodableEntry(t *testing.T) {
 	r, _ := replicatest.New(t, nil)
 	_, err := r.Apply(7, 1, []cluster.Envelope{{Node: "n2", Body: []byte{1, 250, 0}}})

@@ -14,13 +14,16 @@ import (
 	"tandem/fsm/core"
 )
 
-// A block holds the cells of one view for one period, sorted by key. A cell holds the totals for one combination of
-// names and currencies. A block is written once, as chunks that are indexed by the start of the period and the last key
-// in the chunk. A cell is encoded as the length of the prefix that its key shares with the previous key, the rest of
-// the key, and its totals. A chunk consists of its cells (compressed if that is worthwhile), a byte that says whether
-// they are compressed, and a checksum.
+// A block holds the statistics of one view for one period. A view groups calls by dimensions such as customer and
+// carrier. The block consists of cells, sorted by key. A cell holds the totals of one such group and its currencies.
+//
+// A block is written once, as a series of chunks. Each chunk is indexed by the start of the period and the last key in
+// the chunk. A chunk consists of its cells (compressed if that is worthwhile), a byte that says whether they are
+// compressed, and a checksum. A cell is encoded as the length of the prefix that its key shares with the previous key,
+// the rest of the key, and its totals.
 
-// chunkSize is the size in bytes at which a chunk is closed. A query for one name reads about this much of each block.
+// chunkSize is the size in bytes at which a chunk is complete. A query for one account or gateway reads about this many
+// bytes for each stored period.
 const chunkSize = 64 << 10
 
 // leastCompressed is the minimum size in bytes at which a chunk is compressed.
@@ -39,7 +42,7 @@ type codec struct {
 }
 
 func newCodec() codec {
-	// The numbers rarely repeat, so most of the compression comes from the entropy coding of literals.
+	// The stored counters rarely repeat, so zstd gains most from entropy coding. Enable it for all literals.
 	encoder, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithEncoderCRC(false),
 		zstd.WithWindowSize(2*chunkSize), zstd.WithAllLitEntropyCompression(true), zstd.WithEncoderLevel(zstd.SpeedFastest))
 	decoder, decoderErr := zstd.NewReader(nil, zstd.WithDecoderMaxMemory(4*chunkSize))
@@ -49,7 +52,7 @@ func newCodec() codec {
 	return codec{encoder, decoder}
 }
 
-// ErrDamaged is returned when the stored sums are corrupt.
+// ErrDamaged is returned when the statistics stored on disk are corrupt.
 var ErrDamaged = errors.New("the statistics on this node's disk are damaged")
 
 func timeKey(t core.Time) []byte { return binary.BigEndian.AppendUint64(nil, uint64(max(t, 0))) }
@@ -112,8 +115,8 @@ type blockReader struct {
 	unpacked      []byte // decompression buffer, reused for each chunk
 }
 
-// seek positions the reader in the block that begins at start, so that next returns the cells with the given key
-// prefix.
+// seek selects the block of statistics with the given start time. Later calls of the method next return the entries of
+// that block whose keys have the given prefix.
 func (r *blockReader) seek(b *bolt.Bucket, start core.Time, prefix []byte) {
 	r.cursor, r.start, r.prefix = b.Cursor(), timeKey(start), prefix
 	r.load(r.cursor.Seek(append(timeKey(start), prefix...)))
@@ -159,8 +162,8 @@ func (c codec) writeBlock(b *bolt.Bucket, start core.Time, t *table) error {
 	return w.flush()
 }
 
-// mergeBlocks builds the block of a grain (a period length) from the blocks of the next finer grain. It merges cell by
-// cell, so that a day with millions of cells is never fully unpacked in memory.
+// mergeBlocks builds the statistics block for a longer period from the blocks of the next shorter period, such as a day
+// from its hours. It merges cell by cell, so that a day with millions of cells is never fully unpacked in memory.
 func (c codec) mergeBlocks(coarse, fine *bolt.Bucket, grain int, start core.Time) error {
 	var parts []*blockReader
 	for t := start; t < start+grains[grain]; t += grains[grain-1] {

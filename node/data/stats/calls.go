@@ -7,7 +7,9 @@ import (
 	"strings"
 	"time"
 
+	"tandem/billing"
 	"tandem/fsm/calls"
+	"tandem/fsm/cards"
 	"tandem/fsm/core"
 	"tandem/node/data/cdr"
 )
@@ -23,6 +25,10 @@ func (s callSource) stored() ([]cdr.Span, uint64) {
 func (s callSource) read(span cdr.Span, account string, b *batch) error {
 	var amendments []calls.CDR
 	err := s.rows.EachCDR(span, account, func(r *calls.CDR) {
+		if r.Mode == calls.ModePurged {
+			b.add(r.Seq, r.At, b.facts)
+			return
+		}
 		if r.Amends != 0 {
 			amendments = append(amendments, *r)
 			return
@@ -43,7 +49,8 @@ func (s callSource) read(span cdr.Span, account string, b *batch) error {
 	return nil
 }
 
-// appendAmendment appends facts that subtract the superseded CDR of a call and add the amended CDR.
+// appendAmendment updates the statistics for an amended CDR. It appends entries (facts) that subtract the superseded
+// CDR and add the amended CDR.
 func appendAmendment(facts []fact, is, was *calls.CDR) []fact {
 	if was.Seq == 0 {
 		return facts // the superseded CDR has expired
@@ -57,30 +64,47 @@ func appendAmendment(facts []fact, is, was *calls.CDR) []fact {
 	return appendCall(facts, is)
 }
 
-// appendCall appends the facts for a call, for its attempts and for its resellers.
+// appendCall appends the statistics entries (facts) for a call, for its route attempts and for its resellers.
 func appendCall(facts []fact, r *calls.CDR) []fact {
 	call := fact{names: [dimensions]string{
 		Customer: r.Account, Ingress: r.Ingress, Carrier: r.Vendor, Gateway: r.Egress, Buyer: r.Buyer(""),
-		Destination: cmp.Or(r.Area, r.RatePrefix), Cause: strconv.Itoa(int(r.SIPStatus)) + " " + r.Reason.String(),
+		PayerDestination: cmp.Or(r.Area, r.AreaName, r.RatePrefix), CarrierDestination: cmp.Or(r.CostArea, r.CostPrefix),
+		Cause:         strconv.Itoa(int(r.SIPStatus)) + " " + r.Reason.String(),
 		CallerCountry: callingCode(r.Caller), CalleeCountry: callingCode(r.Callee),
 	}}
+	if len(r.Agents) == 0 { // a reseller's customer is never a card, whatever its ID is
+		call.names[CardBatch], call.names[Card] = cards.OfAccount(r.Account)
+	}
 	call.countAttempts(int64(max(r.Aggregate, 1)), r.SIPStatus, r.PDD)
 	call.countAbuse(r)
-	// An unanswered call has no cost. Use the customer's currency as its cost currency, so that it is summed under the
+	// For a call without a cost, use the customer's currency as the cost currency, so that the call is summed under the
 	// same key as most answered calls.
-	if call.currency, call.costCurrency = r.Currency, r.Currency; r.Answered != 0 {
+	if call.currency, call.costCurrency = r.Currency, r.Currency; r.Answered != 0 || r.Unsold > 0 {
 		call.costCurrency = r.CostCurrency
+		call.countCost(r)
+	}
+	if r.Answered != 0 {
 		call.countAnswer(r)
+	}
+	call.names[Destination] = call.names[PayerDestination]
+	for i := range r.Agents {
+		if h := &r.Agents[i]; h.Pays() { // the last reseller buys from the operator
+			call.names[Destination] = cmp.Or(h.Area, r.AreaName, h.Prefix)
+			call.countResale(r, h)
+		}
 	}
 	facts = appendAttempts(append(facts, call), &call, r)
 	for i := range r.Agents {
 		share, f := &r.Agents[i], call
 		f.unit, f.names[Agent], f.names[Buyer] = Agent, share.Account, r.Buyer(share.Account)
+		if share.Pays() {
+			f.names[PayerDestination] = cmp.Or(share.Area, r.AreaName, share.Prefix)
+		}
 		income, paid, _ := r.Margin(share.Account)
 		t := &f.Totals
 		t[Income], t[Charge], t[Tax], t[Shared] = int64(income), int64(paid), int64(share.TaxRate.Of(paid)), int64(paid-r.Revenue())
 		if t[Billed] = 0; r.Answered != 0 && share.Commission == 0 {
-			t[Billed] = int64(share.Rate.Billed(r.Duration-r.OverGrant) / time.Second)
+			t[Billed] = int64(share.Rate.Billed(r.Charged()) / time.Second)
 		} else {
 			t[Commissioned] = t[Answered]
 		}
@@ -89,12 +113,13 @@ func appendCall(facts []fact, r *calls.CDR) []fact {
 	return facts
 }
 
-// appendAttempts appends facts that describe the call from the point of view of each gateway that was tried.
+// appendAttempts appends one statistics entry (fact) for each gateway that the call tried.
 func appendAttempts(facts []fact, call *fact, r *calls.CDR) []fact {
-	answered := r.Answered != 0 && r.Egress != ""
+	answered := (r.Answered != 0 || r.Unsold > 0) && r.Egress != ""
 	if answered {
 		facts = append(facts, *call)
 		facts[len(facts)-1].unit = Gateway
+		facts[len(facts)-1].countMedia(r.MediaB)
 	}
 	for i := range r.Attempts {
 		a := &r.Attempts[i]
@@ -137,21 +162,42 @@ func (t *Totals) countAbuse(r *calls.CDR) {
 	}
 }
 
+// countResale sets the counters for the resellers' margin on a call. For charge, tax and billed time, the margin is
+// what the customer was billed minus what the reseller was billed. The argument h is the reseller's share of the call.
+func (t *Totals) countResale(r *calls.CDR, h *billing.Share) {
+	t[ResoldCharge], t[ResoldTax] = t[Charge]-int64(h.Fee), t[Tax]-int64(h.TaxRate.Of(h.Fee))
+	t[ResoldBilled] = t[Billed] - int64(h.Rate.Billed(r.Charged())/time.Second)
+}
+
+func (t *Totals) countCost(r *calls.CDR) {
+	if r.CostCurrency != "" {
+		t[Cost], t[CostTax], t[CostBilled] = int64(r.Cost), int64(r.CostTax()), int64(r.CostRate.Billed(r.CarrierTime())/time.Second)
+	}
+}
+
 func (t *Totals) countAnswer(r *calls.CDR) {
 	t[Answered], t[Talk], t[Billed] = 1, r.Duration.Milliseconds(), int64(r.Billed/time.Second)
 	t[Charge], t[Tax], t[Shared] = int64(r.Fee), int64(r.Tax()), int64(r.Fee-r.Revenue())
-	if r.CostCurrency != "" {
-		t[Cost], t[CostTax], t[CostBilled] = int64(r.Cost), int64(r.CostTax()), int64(r.CostRate.Billed(r.Duration)/time.Second)
-	}
 	if len(r.Prepaid) > 0 && r.Buyer("") == r.Account {
 		t[PackageRevenue], t[PackageCost] = int64(r.Revenue()), t[Cost]
 	}
 	if t.observe(TalkBuckets, r.Duration); r.Duration < ShortCall {
 		t[Short] = 1
 	}
+	t.countMedia(r.MediaA)
 	if r.MediaA.Packets > 0 && r.MediaB.Packets > 0 {
 		t[Scored], t[Score] = 1, min(score(r.MediaA), score(r.MediaB))
 	}
+}
+
+// countMedia sets the RTP counters. The peer controls these values, so they are capped to keep the sums from overflowing.
+func (t *Totals) countMedia(m calls.MediaStats) {
+	const most = 1_000_000 // limit in packets, which is more than five hours of audio
+	t[Lost] = int64(min(m.Lost, most))
+	t[Packets] = int64(min(m.Packets, most)) + t[Lost]
+	t[Jitter] = t[Packets] * min(max(m.Jitter, 0), time.Second).Microseconds()
+	t[RoundTrips] = min(max(m.RoundTrip, 0), time.Minute).Microseconds()
+	t[Timed] = min(t[RoundTrips], 1)
 }
 
 // score estimates the MOS of one direction, in hundredths. It uses the E-model (ITU-T G.107) for G.711 with packet loss

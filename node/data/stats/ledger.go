@@ -10,13 +10,13 @@ import (
 	"tandem/node/data/cdr"
 )
 
-// These constants are the names under which the [Movement] dimension reports the transfers that belong to CDRs.
+// Values of the [Movement] dimension for the ledger transfers that calls cause: the charges and the tax on them.
 const (
 	CallCharges = "calls"
 	CallTaxes   = "call tax"
 )
 
-// ledgerSource reads transfers.
+// ledgerSource supplies the stored ledger transfers to the statistics.
 type ledgerSource struct{ rows *cdr.Store }
 
 func (s ledgerSource) stored() ([]cdr.Span, uint64) {
@@ -32,7 +32,8 @@ func appendTransfer(facts []fact, t *ledger.Transfer) []fact {
 	return appendSide(appendSide(facts, t, t.Debit, -int64(t.Amount)), t, t.Credit, int64(t.Amount))
 }
 
-// appendSide appends the facts for one side of a transfer, if that side is a customer or a carrier.
+// appendSide appends the statistics entries (facts) for one side of a ledger transfer, if that side is a customer or a
+// carrier.
 func appendSide(facts []fact, t *ledger.Transfer, book string, gain int64) []fact {
 	if !strings.HasPrefix(book, "client:") && !strings.HasPrefix(book, "vendor:") {
 		return facts
@@ -45,8 +46,9 @@ func appendSide(facts []fact, t *ledger.Transfer, book string, gain int64) []fac
 	return facts
 }
 
-// PaymentOf decodes a name in the [Payment] dimension. The name contains the time and memo that a statement shows, so a
-// statement does not have to open the files of past days. The names sort in chronological order.
+// PaymentOf decodes the time and memo of a payment from the name under which the statistics store it (see [Payment]).
+// Because the name contains both, an account statement does not have to read the files of past days. The names sort in
+// chronological order.
 func PaymentOf(name string) (at core.Time, memo string) {
 	micros, _ := strconv.ParseInt(name[16:32], 16, 64) // appendSide wrote the name, so it is valid
 	return core.Time(micros), name[32:]

@@ -13,12 +13,13 @@ import (
 	"tandem/node/data/cdr"
 )
 
-// MaxRecount is the maximum number of CDRs or transfers that one query may read for the parts of its period that no
-// stored sums cover. Counting that many rows takes a few seconds.
+// MaxRecount is the maximum number of CDRs or transfers that one query may read. A query reads rows only for the parts
+// of its period that have no precomputed totals. Counting this many rows takes a few seconds.
 const MaxRecount = 2_000_000
 
-// ErrTooFine is returned for a query that would have to count more than [MaxRecount] rows.
-var ErrTooFine = errors.New("no sums are kept at this detail, and the records are too many to count")
+// ErrTooFine is returned if a query cannot be answered from stored totals, and would have to read more than
+// [MaxRecount] individual records.
+var ErrTooFine = errors.New("no totals are stored at this level of detail, and there are too many CDRs to count")
 
 // Query selects the sums of a period, optionally filtered by one dimension and broken down by another.
 type Query struct {
@@ -27,16 +28,18 @@ type Query struct {
 	By       Dimension
 	Where    Dimension // dimension to filter by; All means no filter
 	Name     string    // value that the dimension Where must have, such as an account ID
-	// EveryName selects all names in the dimension Where. Key.Selected then holds the name that the totals belong to.
+	// If EveryName is set, the query does not filter by one value of the dimension in Query.Where. It returns separate
+	// totals for each value instead, such as for each customer. Key.Selected holds the value for each result row.
 	EveryName bool
-	// Last is the sequence number of the last row to count in the period's last minute, so that the sums correspond to
-	// one log index. If Last is 0, all rows are counted.
+	// Last is the highest sequence number of a CDR or ledger transfer to include in the totals; 0 means no limit. The
+	// limit applies only to the final minute of the query period. Use it to get totals that match the replicated state
+	// at a particular log index.
 	Last uint64
 }
 
 func (q *Query) selects() bool { return q.Where != All && !q.EveryName }
 
-// Key identifies what a set of totals refers to.
+// Key identifies one row in the result of a statistics query.
 type Key struct {
 	Name                   string // value of the dimension By, such as an account ID; empty if there is none
 	Selected               string // value of the dimension Where
@@ -45,10 +48,13 @@ type Key struct {
 	Currency, CostCurrency string
 }
 
-// Each calls visit with partial totals that add up to the result of a query. The same key may be visited many times.
-// Each does not wait for rows that are not yet on disk, so that monitoring causes no disk syncs; call [Store.Sync]
-// first to include them. The visit function must not retain the totals or use the store.
+// Each runs a statistics query and passes the result to visit in pieces. A key may be visited many times, and the
+// caller must add up its totals. The visit function must not retain the totals or use the store.
+//
+// Rows that are not yet on disk are left out, so that monitoring causes no disk syncs. Call [Store.Sync] first to
+// include them.
 func (s *Store) Each(ctx context.Context, q Query, visit func(Key, *Totals)) error {
+	q.By = q.By.seenBy(q.Where)
 	from := s.calls
 	if max(q.By, q.Where) >= Book {
 		from = s.ledger
@@ -77,8 +83,8 @@ func (s *Store) Sum(ctx context.Context, q Query) (map[string]*Totals, error) {
 	})
 }
 
-// Margins returns the operator's profit for each name, by currency. Calls paid for by packages are excluded, because
-// their CDRs do not show that revenue.
+// Margins returns the operator's profit by currency for each group of the query, such as each customer or gateway.
+// Calls paid for by packages are excluded, because their CDRs do not show that revenue.
 func (s *Store) Margins(ctx context.Context, q Query) (map[string]map[string]billing.Amount, error) {
 	margins := map[string]map[string]billing.Amount{}
 	add := func(name, currency string, amount billing.Amount) {
@@ -96,8 +102,8 @@ func (s *Store) Margins(ctx context.Context, q Query) (map[string]map[string]bil
 	})
 }
 
-// Complete reports whether all rows booked at or after from have been counted, up to the sequence numbers lastCDR and
-// lastTransfer.
+// Complete reports whether the statistics include every CDR and ledger transfer booked at or after the given time. It
+// ignores those with sequence numbers above lastCDR and lastTransfer.
 func (s *Store) Complete(ctx context.Context, from core.Time, lastCDR, lastTransfer uint64) bool {
 	whole := s.Backlog(lastCDR, lastTransfer) == 0
 	for _, each := range []*series{s.calls, s.ledger} {
@@ -120,11 +126,11 @@ type scan struct {
 	reader blockReader
 }
 
-// edge is a part of the period that no stored sums cover, so its rows must be counted. It lies within one step and one
-// day.
+// edge is a time range of a query for which there are no precomputed totals, so its rows must be read one by one. An
+// edge never crosses a day boundary or a boundary between the query's time steps.
 type edge struct {
 	from, to core.Time
-	rows     cdr.Span // range of rows that may fall in the edge
+	rows     cdr.Span // range of rows that may belong to this part of the period
 }
 
 func (s *series) each(ctx context.Context, q Query, maxRecount int, visit func(Key, *Totals)) error {
@@ -155,7 +161,8 @@ func (s *series) each(ctx context.Context, q Query, maxRecount int, visit func(K
 	return sc.recount(ctx, s.source, maxRecount)
 }
 
-// stepAt returns the index and the end time of the step that contains t.
+// stepAt returns the index and the end time of the time step that contains t. A query divides its period into such
+// steps.
 func (sc *scan) stepAt(t core.Time) (step int, end core.Time) {
 	if step, _ = slices.BinarySearch(sc.Cuts, t+1); step < len(sc.Cuts) {
 		return step, sc.Cuts[step]
@@ -163,15 +170,15 @@ func (sc *scan) stepAt(t core.Time) (step int, end core.Time) {
 	return step, sc.To
 }
 
-// fits reports whether the query can use the precomputed sums for [from, to) without splitting them. The interval must
-// lie within one step of the query, and the query's view must be stored.
+// fits reports whether the query can use the precomputed sums for the interval [from, to) as they are. This requires
+// that such sums are stored for the query's view, and that the interval lies within a single time step of the result.
 func (sc *scan) fits(from, to core.Time) bool {
 	_, end := sc.stepAt(from)
 	return sc.view.retention != retention{} && sc.From <= from && to <= end && (sc.Last == 0 || to <= floor(sc.To-1, minute))
 }
 
-// readOpen reads the newest minute, whose sums are still in memory. If the query cannot use those sums as a whole, it
-// records the minute's rows for recounting.
+// readOpen adds the newest minute's statistics, which are still in memory, to the query result. If the query cannot use
+// the totals of a whole minute, readOpen instead notes that the CDRs of that minute must be read individually.
 func (sc *scan) readOpen(s *series, index int) {
 	if sc.fits(s.open.at, s.newest+1) {
 		sc.emitTable(s.open.at, &s.open.tables[index])
@@ -184,8 +191,9 @@ func (sc *scan) readOpen(s *series, index int) {
 	}
 }
 
-// readStored reads the stored sums for the time before the newest minute, using the longest periods that fit the query.
-// It records the remaining intervals in sc.edges for recounting.
+// readStored reads the precomputed totals for the query's time range, except for the newest minute. It uses the
+// coarsest totals that fit, such as a day instead of its minutes. Any interval that has no suitable total is added to
+// sc.edges, and is later computed from the individual CDRs or transfers.
 func (sc *scan) readStored(ctx context.Context, tx *bolt.Tx, open *period) error {
 	oldest, _ := tx.Bucket(bucketMinutes).Cursor().First()
 	if oldest == nil {
@@ -211,8 +219,8 @@ func (sc *scan) readStored(ctx context.Context, tx *bolt.Tx, open *period) error
 	return ctx.Err()
 }
 
-// coarsest returns the index in grains of the longest period that begins at t and whose stored sums the query can use,
-// or -1 if there is none.
+// coarsest selects the longest period that starts at t and has precomputed sums that the query can use. It returns the
+// index of the period's length in the array grains, or -1 if there is no such period.
 func (sc *scan) coarsest(t, now core.Time) int {
 	for g, length := range slices.Backward(grains[:]) {
 		if t%length == 0 && t+length <= now && sc.fits(t, t+length) && sc.view.keeps(g, t, now) {
@@ -222,9 +230,9 @@ func (sc *scan) coarsest(t, now core.Time) int {
 	return -1
 }
 
-// recount counts the rows in the parts of the period that no stored sums cover (sc.edges). It returns ErrTooFine if
-// there are more rows than budget. The rows of a single account are found through an index. For any other query, the
-// number of rows is known in advance and is checked first.
+// recount reads individual rows for the parts of the query period that have no precomputed totals (sc.edges). It
+// returns ErrTooFine if the number of rows exceeds the given budget. A query for a single account finds its rows
+// through an index. Any other query knows the number of rows in advance and checks the budget before reading.
 func (sc *scan) recount(ctx context.Context, from source, budget int) error {
 	account, rows := "", 0
 	if slices.Contains([]Dimension{Customer, Carrier, Agent, Book}, sc.Where) && !sc.EveryName {

@@ -19,9 +19,9 @@ import (
 	"tandem/node/data/cdr"
 )
 
-// wholesaler makes up the calls of a switch with 10 million a day: 200 customers on 400
-// trunks, 30 carriers on 60, 1,500 destinations. All are as uneven as Zipf's law has it,
-// each customer calls 300 of the destinations, and each destination has four carriers.
+// wholesaler generates the traffic of a switch with 10 million calls a day: 200 customers on 400 trunks, 30 carriers on
+// 60 trunks, and 1,500 destinations. All of them follow a Zipf distribution. Each customer calls 300 of the
+// destinations, and each destination has four carriers.
 type wholesaler struct {
 	random                            *rand.Rand
 	customer, area                    *rand.Zipf
@@ -67,7 +67,7 @@ func (w *wholesaler) call(seq uint64) calls.CDR {
 	return r
 }
 
-// BenchmarkIngest is the work for one call, from reading its rows to the sums on the disk.
+// BenchmarkIngest measures the work for one call, from reading its rows to storing the sums on disk.
 func BenchmarkIngest(b *testing.B) {
 	const n = 75_000 // more than ten minutes
 	s, w := newStore(b), newWholesaler()
@@ -98,7 +98,7 @@ func cpuTime(b *testing.B) time.Duration {
 	return time.Duration(used.Utime.Nano() + used.Stime.Nano())
 }
 
-// As a source the wholesaler has one day, and the row that ends it.
+// stored reports the rows of one day, plus one more row that completes the day.
 func (*wholesaler) stored() ([]cdr.Span, uint64) {
 	return []cdr.Span{{First: 1, Last: callsADay + 1}}, 0
 }
@@ -111,7 +111,8 @@ func (w *wholesaler) read(span cdr.Span, _ string, b *batch) error {
 	return nil
 }
 
-// year counts one day, and copies its last block of each grain to all periods of a year that are kept.
+// year counts one day of traffic. It then copies the day's last block of each period length to all retained periods of
+// a year.
 func year(b *testing.B) *series {
 	one, all := newSeries(filepath.Join(b.TempDir(), "day"), callViews, newWholesaler()), newSeries(filepath.Join(b.TempDir(), "year"), callViews, nil)
 	b.Cleanup(func() { must(b, all.close()) })
@@ -147,8 +148,8 @@ func year(b *testing.B) *series {
 	return all
 }
 
-// BenchmarkYear is the size of a year's sums, and the time for a month in Shanghai: of each
-// selection with each kind of rows, in the oldest month that has their sums.
+// BenchmarkYear measures the size of a year's sums, and the time to query one month in the Shanghai time zone. It
+// queries each combination of filter and grouping, in the oldest month for which their sums are kept.
 func BenchmarkYear(b *testing.B) {
 	s := year(b)
 	file, err := os.Stat(s.path)
@@ -182,7 +183,7 @@ func BenchmarkYear(b *testing.B) {
 		case where == by:
 			measure(All, by)
 			measure(where, All)
-		case where != Agent: // the wholesaler has none
+		case where != Agent: // the generated traffic has no resellers
 			measure(where, by)
 		}
 	}

@@ -17,8 +17,8 @@ import (
 const (
 	// stepRows is the number of rows read in one step. Queries can run between steps.
 	stepRows = 1000
-	// gapPatience is how long counting waits for missing rows that other nodes have not supplied. After that it
-	// continues without them, and starts over if they arrive later.
+	// gapPatience is how long the statistics wait for missing CDRs or ledger transfers to arrive from other nodes.
+	// After this time, the missing ones are skipped. If they arrive later, the statistics are recomputed.
 	gapPatience = 5 * time.Minute
 )
 
@@ -27,11 +27,12 @@ type source interface {
 	// stored returns the ranges of sequence numbers that are on disk, and the first sequence number that has not
 	// expired.
 	stored() (spans []cdr.Span, horizon uint64)
-	// read adds the rows of a span to a batch. If account is not "", it adds only the rows of that account.
+	// read adds the CDRs or transfers in a range of sequence numbers to a batch. If account is not "", it adds only
+	// those of that account.
 	read(span cdr.Span, account string, into *batch) error
 }
 
-// batch holds rows that have been converted to facts. Its memory is reused.
+// batch holds rows that have been converted to statistics entries (facts). Its memory is reused.
 type batch struct {
 	rows  []row
 	facts []fact
@@ -43,7 +44,8 @@ type row struct {
 	from, to int // range of the row's facts in batch.facts
 }
 
-// add adds a row. The facts argument must be b.facts with the row's facts appended.
+// add adds a CDR or ledger transfer to the batch. The last argument must be b.facts with this record's statistics
+// entries appended.
 func (b *batch) add(seq uint64, at core.Time, facts []fact) {
 	b.rows, b.facts = append(b.rows, row{seq, at, len(b.facts), len(facts)}), facts
 }
@@ -55,8 +57,8 @@ func (b *batch) load(from source, span cdr.Span, account string) error {
 	return err
 }
 
-// series holds the sums of one source. The newest minute, called the open minute, is in memory, and all earlier minutes
-// are in a file.
+// series holds the sums for one kind of row, either CDRs or transfers. The newest minute, called the open minute, is in
+// memory, and all earlier minutes are in a file.
 type series struct {
 	path   string
 	views  []view
@@ -88,7 +90,8 @@ type period struct {
 
 func (p *period) start() core.Time { return floor(p.at, minute) }
 
-// gap describes the most recent range of missing rows that counting has skipped.
+// gap describes the most recent range of CDRs or ledger transfers that the statistics skipped because this node does
+// not have them.
 type gap struct {
 	last   uint64
 	before core.Time // the skipped rows were booked at or before this time
@@ -111,7 +114,8 @@ func (s *series) exclusively(ctx context.Context, do func() error) error {
 	return do()
 }
 
-// follow counts new rows for at most the given number of steps, and reports whether more rows are waiting.
+// follow adds newly stored rows to the statistics, in batches. It processes at most the given number of batches, and
+// reports whether more rows are waiting.
 func (s *series) follow(ctx context.Context, steps int) (more bool, err error) {
 	for more = true; more && err == nil && steps > 0; steps-- {
 		err = s.exclusively(ctx, func() (err error) {
@@ -160,7 +164,8 @@ func (s *series) step() (more bool, _ error) {
 	return span.Last < spans[len(spans)-1].Last, nil
 }
 
-// count adds rows to the open minute, and returns the minutes that ended because a later row arrived.
+// count adds a batch of rows to the statistics of the current minute. A minute is complete once a row from a later
+// minute arrives. The result lists the minutes that this batch completed.
 func (s *series) count(b *batch) (ended []period) {
 	for rows := b.rows; len(rows) > 0; {
 		if r := rows[0]; s.open.first == 0 {
@@ -169,7 +174,8 @@ func (s *series) count(b *batch) (ended []period) {
 			ended = append(ended, s.open)
 			s.begin(r)
 		}
-		// Count a whole run of rows for one view at a time, so that the view's table stays in the CPU cache.
+		// Add all consecutive rows of this minute to one statistics table before going on to the next table, so that
+		// each table stays in the CPU cache.
 		n := 1
 		for n < len(rows) && rows[n].from == rows[n-1].to && rows[n].at < s.open.start()+minute {
 			n++
@@ -182,7 +188,7 @@ func (s *series) count(b *batch) (ended []period) {
 	return ended
 }
 
-// begin opens a new minute that starts with the given row.
+// begin starts collecting the totals of a new minute. The argument is the first row in that minute.
 func (s *series) begin(first row) {
 	if s.free == nil {
 		s.free = make([]table, len(s.views))

@@ -18,10 +18,10 @@ import (
 
 // format is the version of the file format. Increase it with every change to what is counted or how it is stored. A
 // file with a different version is rebuilt, after either an upgrade or a rollback.
-const format = 3
+const format = 8
 
-// Buckets that a file contains in addition to the buckets of sums, of which there is one for each view and period
-// length.
+// Names of the bbolt buckets that hold the metadata of a statistics file. The totals themselves are in other buckets,
+// one for each view and interval length.
 var (
 	bucketMinutes  = []byte("minutes") // first sequence number of each minute that has rows
 	bucketProgress = []byte("progress")
@@ -32,7 +32,7 @@ func (v *view) bucket(grain int) []byte { return []byte{byte(v.first), byte(v.se
 // progress records where counting resumes after a restart.
 type progress struct {
 	format  uint64
-	next    row // the first row of the open minute
+	next    row // the first row of the current, unfinished minute
 	skipped gap
 }
 
@@ -48,8 +48,8 @@ func openFile(path string) (*bolt.DB, error) {
 	return bolt.Open(path, 0o640, &bolt.Options{Timeout: time.Second})
 }
 
-// readAhead cancels bbolt's advice to the kernel that access is random, which would make an old month load from disk
-// one page at a time. The open transaction keeps the memory map from moving.
+// readAhead re-enables the kernel's read-ahead, which bbolt disables. Without read-ahead, the data of an old month
+// would load from disk one page at a time. The open transaction keeps the memory map from moving.
 func readAhead(tx *bolt.Tx) {
 	_, _, _ = unix.Syscall(unix.SYS_MADVISE, tx.DB().Info().Data, uintptr(tx.Size()), unix.MADV_NORMAL) // only advice, so errors do not matter
 }
@@ -102,11 +102,38 @@ func (s *series) unload() (err error) {
 	return err
 }
 
-// discard drops all sums and deletes the file.
+// discard drops all accumulated statistics of the series and deletes its file.
 func (s *series) discard() error {
 	err := errors.Join(s.unload(), os.RemoveAll(s.path))
 	s.loaded = err == nil
 	return err
+}
+
+// rewind deletes all statistics from the given time onwards, so that they are counted again. The time must be the
+// beginning of a UTC day.
+func (s *series) rewind(start core.Time) error {
+	if err := s.load(); err != nil || s.db == nil {
+		return errors.Join(err, s.unload())
+	}
+	err := s.db.Update(func(tx *bolt.Tx) error {
+		first := firstRow(tx, start, s.open.first)
+		if err := s.batch.load(s.source, cdr.Span{First: first, Last: first}, ""); err != nil {
+			return err
+		}
+		next := row{seq: first} // if the row has expired, load discards the file
+		if len(s.batch.rows) > 0 {
+			next.at = s.batch.rows[0].at
+		}
+		for _, name := range s.bucketsByTime() {
+			if err := dropBlocks(tx.Bucket(name), start, forever, func(core.Time) bool { return false }); err != nil {
+				return err
+			}
+		}
+		c := wire.Encoder(nil)
+		(&progress{format, next, s.skipped}).fields(c)
+		return tx.Bucket(bucketProgress).Put(bucketProgress, c.Buffer())
+	})
+	return errors.Join(err, s.unload())
 }
 
 // create creates the file under a temporary name and then renames it, because bbolt crashes on a file whose first pages
@@ -144,7 +171,7 @@ func (s *series) bucketsByTime() [][]byte {
 	return names
 }
 
-// save stores the minutes that have ended and the progress in one transaction.
+// save stores the sums of the finished minutes in one transaction, together with the position where counting resumes.
 func (s *series) save(ended []period, horizon uint64) error {
 	if s.db == nil {
 		if err := s.create(); err != nil {
@@ -164,8 +191,8 @@ func (s *series) save(ended []period, horizon uint64) error {
 	})
 }
 
-// saveMinute stores the sums of a finished minute. It also builds the sums of each longer period (5 minutes, hour, day)
-// that has ended by the time next, which is the start of the next minute that has rows.
+// saveMinute stores the sums of a finished minute. The argument next is the start of the next minute that has rows. If
+// a longer period (5 minutes, hour, day) has ended by then, saveMinute also builds the sums of that period.
 func (s *series) saveMinute(tx *bolt.Tx, p *period, next core.Time) error {
 	for i, v := range s.views {
 		err := s.codec.writeBlock(tx.Bucket(v.bucket(0)), p.start(), &p.tables[i])
@@ -179,7 +206,8 @@ func (s *series) saveMinute(tx *bolt.Tx, p *period, next core.Time) error {
 	return tx.Bucket(bucketMinutes).Put(timeKey(p.start()), binary.BigEndian.AppendUint64(nil, p.first))
 }
 
-// thin deletes the sums whose retention period ended between the time since and the start of the newest minute.
+// thin deletes aggregated statistics that have outlived their retention period. To save work, it examines only the
+// statistics that have expired since the given time.
 func (s *series) thin(tx *bolt.Tx, since core.Time) error {
 	now := s.open.start()
 	for _, v := range s.views {
@@ -209,8 +237,8 @@ func (s *series) expire(tx *bolt.Tx, horizon uint64) error {
 	return nil
 }
 
-// firstRow returns the first sequence number of the first stored minute that begins at or after t. If there is no such
-// minute, it returns the default value given as its last argument.
+// firstRow looks up the earliest stored minute at or after time t, and returns the sequence number of that minute's
+// first row. If there is no such minute, it returns the given default value.
 func firstRow(tx *bolt.Tx, t core.Time, otherwise uint64) uint64 {
 	if key, seq := tx.Bucket(bucketMinutes).Cursor().Seek(timeKey(t)); key != nil {
 		return binary.BigEndian.Uint64(seq)

@@ -20,14 +20,15 @@ import (
 	"sync/atomic"
 	"time"
 
+	"tandem/fsm/core"
 	"tandem/node/data/cdr"
 )
 
 const (
-	// followEvery is how often new rows are counted when there are no queries.
+	// followEvery is how often the statistics are updated from newly stored rows while nobody queries them.
 	followEvery = 5 * time.Second
-	// syncSteps is the number of steps, each of up to stepRows uncounted rows, that a report processes before it
-	// accepts a partial result. It amounts to about one second of work.
+	// syncSteps limits how long a report waits for the statistics to catch up with new rows. At most this many batches
+	// of stepRows rows are processed first, which takes about one second.
 	syncSteps = 100
 )
 
@@ -77,8 +78,8 @@ func (s *Store) follow(ctx context.Context, steps int) (more bool, _ error) {
 	return moreCalls || moreTransfers, errors.Join(err, ledgerErr)
 }
 
-// Sync counts the rows that were appended before Sync was called. It stops after about one second of work, so a large
-// backlog may remain.
+// Sync updates the statistics with the CDRs and ledger transfers that were stored before the call to Sync. It stops
+// after about one second of work, so part of a large backlog may remain.
 func (s *Store) Sync(ctx context.Context) error {
 	if err := s.rows.SyncAll(ctx); err != nil {
 		return err
@@ -87,18 +88,18 @@ func (s *Store) Sync(ctx context.Context) error {
 	return err
 }
 
-// Backlog returns the number of rows, up to the sequence numbers lastCDR and lastTransfer, that have not been counted
-// yet.
+// Backlog returns the number of CDRs and ledger transfers that are not yet included in the statistics. The arguments
+// are the sequence numbers of the newest CDR and the newest transfer.
 func (s *Store) Backlog(lastCDR, lastTransfer uint64) uint64 {
 	kept := s.rows.Horizon()
 	return s.calls.backlog(kept.CDR, lastCDR) + s.ledger.backlog(kept.Transfer, lastTransfer)
 }
 
-// Behind reports whether the sums of calls lag by more than a few seconds.
+// Behind reports whether the call statistics are more than a few seconds out of date.
 func (s *Store) Behind() bool { return s.calls.behind.Load() }
 
-// Restarts returns how often counting has restarted from an earlier row. If the value changes while sums are being
-// read, those sums may be incomplete.
+// Restarts returns how often the statistics have been rewound to count CDRs or transfers again. If the value changes
+// during a query, the query's totals may be incomplete.
 func (s *Store) Restarts() uint64 { return s.calls.restarts.Load() + s.ledger.restarts.Load() }
 
 // Refused returns the number of queries that failed with [ErrTooFine].
@@ -107,4 +108,10 @@ func (s *Store) Refused() uint64 { return s.refused.Load() }
 // Rebuild drops all sums, so that they are counted again from the rows.
 func (s *Store) Rebuild(ctx context.Context) error {
 	return errors.Join(s.calls.exclusively(ctx, s.calls.discard), s.ledger.exclusively(ctx, s.ledger.discard))
+}
+
+// Recount discards the call statistics from the start of the given time's UTC day onwards, so that they are computed
+// again from the CDRs. It must be called after CDRs have been purged.
+func (s *Store) Recount(ctx context.Context, from core.Time) error {
+	return s.calls.exclusively(ctx, func() error { return s.calls.rewind(floor(from, day)) })
 }

@@ -30,7 +30,7 @@ func must(t testing.TB, err error) {
 	}
 }
 
-// closing runs a part's shutdown at the end of the test.
+// closing runs a component and shuts it down at the end of the test.
 func closing(t testing.TB, run func(context.Context) error) {
 	t.Cleanup(func() { must(t, run(t.Context())) })
 }
@@ -56,7 +56,7 @@ func sum(t *testing.T, s *Store, q Query) map[string]*Totals {
 	return sums
 }
 
-// calls returns answered calls, each some time after the one before.
+// drawCalls returns answered calls, each some time after the previous call.
 func drawCalls(n int, pause func() core.Time) (out []calls.CDR) {
 	at := midnight
 	for i := range n {
@@ -85,7 +85,7 @@ func TestWhatACallCounts(t *testing.T) {
 	s := newStore(t, first, second, refused, third)
 
 	want := map[string]*Totals{
-		"good": {Attempts: 1, Answered: 1, Rung: 1, Delay: 1000, Talk: 5000, Short: 1, Charge: 26, Shared: 1, DelayBuckets + 1: 1, TalkBuckets: 1},
+		"good": {Attempts: 1, Answered: 1, Rung: 1, Delay: 1000, Talk: 5000, Short: 1, Charge: 26, Shared: 1, ResoldCharge: 1, ResoldBilled: -5, DelayBuckets + 1: 1, TalkBuckets: 1},
 		"bad":  {Attempts: 1},
 	}
 	if diff := cmp.Diff(want, sum(t, s, Query{By: Gateway})); diff != "" {
@@ -99,7 +99,7 @@ func TestWhatACallCounts(t *testing.T) {
 	}
 }
 
-// Any period equals a recount: whichever grains are left of it, and across restarts.
+// The sums of any period equal a recount of its rows, whichever period lengths are still stored, and across restarts.
 func TestEqualsRecount(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	lengths := []core.Time{1, minute / 4, minute, 5 * minute, hour, day}
@@ -249,5 +249,47 @@ func TestCallingCode(t *testing.T) {
 		if got := callingCode(number); got != want {
 			t.Errorf("%s: %q, want %q", number, got, want)
 		}
+	}
+}
+
+func TestRecountAfterPurge(t *testing.T) {
+	rows := drawCalls(40, every(2*hour))
+	for i := 15; i < 30; i++ {
+		rows[i].Mode, rows[i].Answered, rows[i].Fee = calls.ModeIllegal, 0, 0
+	}
+	s := newStore(t, rows...)
+	sum(t, s, Query{})
+	p := core.Purge{From: rows[20].At, To: rows[39].At, Last: 40}
+	_, err := s.rows.Purge(t.Context(), &p, calls.Chain{})
+	must(t, err)
+	must(t, s.Recount(t.Context(), p.From))
+	if got := sum(t, s, Query{})[""]; got[Attempts] != 30 || got[Answered] != 25 {
+		t.Errorf("%d attempts and %d answers, want 30 and 25", got[Attempts], got[Answered])
+	}
+}
+
+func TestRoundTripByGateway(t *testing.T) {
+	rows := slices.Repeat(drawCalls(1, every(minute)), 3)
+	for i, delay := range []time.Duration{40 * time.Millisecond, 0, 80 * time.Millisecond} { // the second call has no RTCP
+		rows[i].Seq += uint64(i)
+		rows[i].Egress, rows[i].MediaA.RoundTrip, rows[i].MediaB.RoundTrip = "out", 5*time.Millisecond, delay
+	}
+	s := newStore(t, rows...)
+	in, out := sum(t, s, Query{By: Ingress})["in0"].RoundTrip(), sum(t, s, Query{By: Gateway})["out"].RoundTrip()
+	if in != 5*time.Millisecond || out != 60*time.Millisecond {
+		t.Errorf("mapping gateway %v, routing gateway %v", in, out)
+	}
+}
+
+func TestNetworkQualityByGateway(t *testing.T) {
+	rows := drawCalls(1, every(minute))
+	rows[0].Egress = "out"
+	rows[0].MediaA, rows[0].MediaB = calls.MediaStats{Packets: 300}, calls.MediaStats{Packets: 270, Lost: 30, Jitter: 8 * time.Millisecond}
+	s := newStore(t, rows...)
+	if loss, jitter, _ := sum(t, s, Query{By: Gateway})["out"].Network(); loss != 10 || jitter != 8*time.Millisecond {
+		t.Errorf("routing gateway: loss %v %%, jitter %v", loss, jitter)
+	}
+	if loss, _, ok := sum(t, s, Query{By: Ingress})["in0"].Network(); loss != 0 || !ok {
+		t.Errorf("mapping gateway: loss %v %%, measured %v", loss, ok)
 	}
 }

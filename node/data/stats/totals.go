@@ -11,8 +11,9 @@ import (
 // Counter is the index of one sum in [Totals].
 type Counter uint8
 
-// The counters. Their numeric values are part of the file format (see format), and the counters that most calls use
-// come first. Amounts are in the Currency of the [Key], except that amounts owed to a carrier are in its CostCurrency.
+// These constants identify the statistics counters. Their values are part of the file format. The counters that most
+// calls use come first. Amounts of money are in Key.Currency, except that amounts owed to a carrier are in
+// Key.CostCurrency.
 const (
 	Attempts   Counter = iota
 	Declined           // attempts unanswered because of a user (such as busy), not the network
@@ -29,17 +30,28 @@ const (
 	Short              // answered calls shorter than ShortCall
 	Tax
 	CostTax
-	Shared         // part of Charge that resellers keep and that is not the operator's revenue
-	Income         // for Agent: the reseller's income; Charge is then what the reseller paid
-	Commissioned   // for Agent: answered calls that the reseller was not billed for
+	Shared // part of Charge that resellers keep and that is not the operator's revenue
+	// These counters hold the share of Charge, Tax and Billed that resellers bill to their own customers.
+	ResoldCharge
+	ResoldTax
+	ResoldBilled
+	Income         // in the Agent dimension: the reseller's income; Charge is what the reseller paid
+	Commissioned   // in the Agent dimension: answered calls that the reseller was not billed for
 	PackageRevenue // revenue of calls paid wholly or partly by the operator's packages
 	PackageCost
 	Blocked      // attempts blocked by the blacklist
 	Fraud        // attempts rejected or ended by a fraud rule
 	Unauthorised // attempts from unknown or wrong addresses, or to forbidden numbers
+	// The following counters describe the RTP received from the caller. In statistics that are grouped by routing
+	// gateway, they describe the RTP received from the callee.
+	Packets // packets that were sent, including lost packets
+	Lost
+	Jitter     // sum of each call's jitter in microseconds, weighted by its packets
+	Timed      // calls whose round-trip delay was measured
+	RoundTrips // sum of the round-trip delays of these calls, in microseconds
 
-	// DelayBuckets and TalkBuckets are the first counters of the histograms of post-dial delay and talk time. The
-	// histograms are zero if a query uses two dimensions.
+	// DelayBuckets is the index of the first counter of the post-dial delay histogram. TalkBuckets is the index of the
+	// first counter of the talk time histogram. Both histograms are empty if a query uses two dimensions.
 	DelayBuckets
 	TalkBuckets = DelayBuckets + Buckets
 	counters    = TalkBuckets + Buckets
@@ -62,24 +74,46 @@ func Bounds(histogram Counter) [Buckets]int64 {
 // Totals are sums over calls or transfers.
 type Totals [counters]int64
 
-// Add adds the counters of o to t.
-func (t *Totals) Add(o *Totals) {
+// Add adds the counters of o to t. It reports false if a counter overflows.
+func (t *Totals) Add(o *Totals) (ok bool) {
+	ok = true
 	for i := range o {
-		t[i] += o[i]
+		sum := t[i] + o[i]
+		t[i], ok = sum, ok && (sum < t[i]) == (o[i] < 0)
 	}
+	return ok
 }
 
-// Amount returns a counter as an amount of money.
+// Amount returns the value of counter c as an amount of money.
 func (t *Totals) Amount(c Counter) billing.Amount { return billing.Amount(t[c]) }
 
 // Revenue returns the operator's revenue from the calls, before tax and without the resellers' share.
 func (t *Totals) Revenue() billing.Amount { return billing.Amount(t[Charge] - t[Shared]) }
+
+// SoldByOperator returns a copy of the totals in which the counters Charge, Tax and Billed exclude sales by resellers.
+// They then cover only what the switch's operator bills to its direct customers.
+func (t Totals) SoldByOperator() *Totals {
+	t[Charge], t[Tax], t[Billed] = t[Charge]-t[ResoldCharge], t[Tax]-t[ResoldTax], t[Billed]-t[ResoldBilled]
+	return &t
+}
 
 // ACD returns the average duration of answered calls.
 func (t *Totals) ACD() time.Duration { return t.mean(Talk, Answered) }
 
 // PDD returns the average post-dial delay.
 func (t *Totals) PDD() time.Duration { return t.mean(Delay, Rung) }
+
+// Network returns the percentage of RTP packets that were lost, and the average jitter. It returns ok == false if no
+// RTP arrived.
+func (t *Totals) Network() (loss float64, jitter time.Duration, ok bool) {
+	packets := max(t[Packets], 1)
+	return 100 * float64(t[Lost]) / float64(packets), time.Duration(t[Jitter]/packets) * time.Microsecond, t[Packets] > 0
+}
+
+// RoundTrip returns the average round-trip delay of the calls in which it was measured, or zero if there were none.
+func (t *Totals) RoundTrip() time.Duration {
+	return time.Duration(t[RoundTrips]/max(t[Timed], 1)) * time.Microsecond
+}
 
 func (t *Totals) mean(sum, count Counter) time.Duration {
 	if t[count] == 0 {

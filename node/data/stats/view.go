@@ -11,7 +11,8 @@ import (
 // Dimension is an attribute by which sums are grouped or filtered.
 type Dimension uint8
 
-// Statistics are grouped by these dimensions. Book and the later ones apply to transfers, and the others to calls.
+// The dimensions by which statistics can be grouped. The constants before Book apply to calls, and the rest apply to
+// ledger transfers.
 const (
 	All      Dimension = iota
 	Customer           // the account that placed the call
@@ -19,11 +20,19 @@ const (
 	Carrier // the last carrier that the call was sent to
 	Gateway // counts every attempt, including those followed by route failover
 	Agent   // counts a call once for each reseller above its customer
-	Buyer   // direct customer of the operator or, with Agent, of that reseller
-	Destination
-	Cause         // SIP status and end reason, such as "486 busy"
-	CallerCountry // country calling code
+	Buyer   // the operator's direct customer; combined with Agent, the reseller's direct customer
+	// Destination names come from rate tables. Each customer, reseller or carrier sees the names from the rate table
+	// that prices its own calls. No account can therefore make its own names appear in another account's reports.
+	Destination        // name in the rate table by which the operator sells the call
+	PayerDestination   // name in the customer's rate table; combined with Agent, in the reseller's
+	CarrierDestination // name in the carrier's rate table
+	Cause              // SIP status and end reason, such as "486 busy"
+	CallerCountry      // country calling code
 	CalleeCountry
+	// A view by CardBatch or Card counts only the calls that were paid for with a calling card. Its size therefore
+	// depends on how many cards were used in a period, not on how many exist.
+	CardBatch
+	Card
 
 	Book     // an account of the ledger, such as "client:acme"
 	Movement // CallCharges, CallTaxes, or the kind of the transfer
@@ -36,7 +45,7 @@ const (
 	minute = core.Time(time.Minute / time.Microsecond)
 	hour   = 60 * minute
 	day    = 24 * hour
-	// lastMonth is long enough to reach the start of the previous month in any time zone.
+	// lastMonth is a retention period that always covers the whole previous calendar month, in any time zone.
 	lastMonth = 64 * day
 	forever   = core.Time(math.MaxInt64 / 2)
 )
@@ -46,32 +55,35 @@ var grains = [...]core.Time{minute, 5 * minute, hour, day}
 
 func floor(t, grain core.Time) core.Time { return t - t%grain }
 
-// retention specifies how long the sums of each grain (period length) are kept. They are kept at least until they have
-// been merged into the next longer grain, and at most as long as the CDRs and transfers.
+// retention specifies how long statistics are kept at each time resolution. Totals are kept at least until they have
+// been merged into the next coarser resolution. They are never kept longer than the CDRs and ledger transfers.
 type retention struct {
 	age [len(grains)]core.Time
-	// monthly is the finest grain whose sums are kept longer around the turn of a month, so that queries for whole
-	// months are fast in every time zone.
+	// monthly is the shortest interval whose totals are kept longer than usual around month boundaries. For example, if
+	// it is one hour, the hourly totals near the start and end of each month are kept longer. These totals make queries
+	// for whole months fast in every time zone.
 	monthly core.Time
 }
 
-// Retention policies, named after the number of distinct values, such as customers or destinations, that a view has.
-// The more values a view has, the sooner its fine-grained sums are dropped.
+// Retention policies for statistics. The names few to myriads say how many distinct customers, destinations or other
+// keys a statistic is expected to have. A statistic with more keys needs more space, so its per-minute and other
+// short-interval totals are deleted sooner.
 var (
 	few       = retention{[...]core.Time{8 * day, forever, forever, forever}, 5 * minute}
 	hundreds  = retention{[...]core.Time{25 * hour, 9 * day, forever, forever}, 5 * minute}
 	thousands = retention{[...]core.Time{25 * hour, 9 * day, lastMonth, forever}, 5 * minute}
 	myriads   = retention{[...]core.Time{2 * hour, 2 * hour, 9 * day, forever}, hour}
-	// charted is like myriads, but keeps the 5-minute sums that the console needs for the last 24 hours.
+	// charted is the retention policy for statistics that have very many distinct values and appear in the console's
+	// charts. It keeps the 5-minute totals for 25 hours, because the charts show the last day.
 	charted = retention{[...]core.Time{2 * hour, 25 * hour, 9 * day, forever}, hour}
-	// rare is for pairs of dimensions that are seldom queried. Keeping all of them for a year would double the size of
-	// the file.
+	// rare is the retention policy for statistics that are seldom queried and are broken down by two dimensions at
+	// once. Keeping all of these statistics for a year would double the size of the statistics file.
 	rare = retention{[...]core.Time{2 * hour, 2 * hour, 2 * day, lastMonth}, hour}
 )
 
 func (r *retention) longest() core.Time { return r.age[len(grains)-1] }
 
-// keeps reports whether the sums of a grain for the period that begins at start are still retained at the time now.
+// keeps reports whether the sums of the period with the given length and start are still retained at the given time.
 func (r *retention) keeps(grain int, start, now core.Time) bool {
 	if now-start > r.longest() {
 		return false
@@ -83,7 +95,8 @@ func (r *retention) keeps(grain int, start, now core.Time) bool {
 	return now-start <= r.age[grain] || grains[grain] >= r.monthly && (start+before).Std().Month() != (start-after).Std().Month()
 }
 
-// view is a breakdown of sums by up to two dimensions. Filtering by the first dimension is faster than by the second.
+// view describes call or ledger totals that are grouped by up to two dimensions, such as customer and carrier.
+// Filtering by the first dimension is faster than filtering by the second.
 type view struct {
 	first, second Dimension
 	retention     // zero if the view is not stored
@@ -95,27 +108,42 @@ var callViews = withRarePairs([]view{
 	{Ingress, All, thousands}, {Buyer, All, thousands}, {Destination, All, thousands},
 	{CallerCountry, All, thousands}, {CalleeCountry, All, thousands},
 	{Customer, Cause, charted}, {Ingress, Cause, charted}, {Carrier, Cause, charted}, {Gateway, Cause, thousands},
-	{Customer, Destination, myriads}, {Carrier, Destination, myriads}, {Customer, Carrier, myriads},
-	{Agent, Destination, myriads}, {Agent, Buyer, myriads}, {Agent, Carrier, myriads},
+	{Customer, PayerDestination, myriads}, {Carrier, CarrierDestination, myriads}, {Customer, Carrier, myriads},
+	{Agent, PayerDestination, myriads}, {Agent, Buyer, myriads}, {Agent, Carrier, myriads},
 	{Customer, Ingress, myriads}, {Carrier, Gateway, myriads}, {Agent, Ingress, myriads},
+	{CardBatch, All, hundreds}, {CardBatch, Card, myriads}, {CardBatch, Destination, myriads},
 })
 
-// reportPairs yields every combination of filter and grouping that a report can request.
+// seenBy adapts the grouping dimension d to a query's filter. Customers, resellers and carriers each have their own
+// names for destinations. Grouping by Destination therefore becomes PayerDestination if the query filters by customer
+// or reseller, and CarrierDestination if it filters by carrier. In all other cases, seenBy returns d.
+func (d Dimension) seenBy(where Dimension) Dimension {
+	switch {
+	case d == Destination && (where == Customer || where == Agent):
+		return PayerDestination
+	case d == Destination && where == Carrier:
+		return CarrierDestination
+	}
+	return d
+}
+
+// reportPairs yields every combination of filter and grouping that a report can request, except combinations that
+// involve calling cards. A report on a combination without precomputed totals is computed from the CDRs.
 func reportPairs(yield func(where, by Dimension) bool) {
 	for _, where := range [...]Dimension{Customer, Carrier, Agent, Ingress, Gateway, Destination} {
 		for _, by := range [...]Dimension{Customer, Carrier, Ingress, Gateway, Destination, Cause, CallerCountry, CalleeCountry} {
 			if where == Agent && by == Customer {
 				by = Buyer
 			}
-			if !yield(where, by) {
+			if !yield(where, by.seenBy(where)) {
 				return
 			}
 		}
 	}
 }
 
-// withRarePairs adds a view with rare retention for each pair of dimensions that reports can request and that views
-// does not cover.
+// withRarePairs adds the missing statistics views, so that there is a view for every pair of dimensions that a report
+// can filter and group by. The added views are seldom used and get the retention policy "rare".
 func withRarePairs(views []view) []view {
 	for where, by := range reportPairs {
 		if viewFor(views, where, by) < 0 {
@@ -134,8 +162,9 @@ var ledgerViews = []view{{Book, Movement, hundreds}, {Book, Payment, few}}
 
 func (v *view) has(d Dimension) bool { return d == All || d == v.first || d == v.second }
 
-// unit returns what the view counts: a call once per reseller (Agent), attempts at gateways (Gateway), payments
-// (Payment), or whole CDRs and transfers (All).
+// unit returns the dimension that determines what a statistics view counts. Agent means that a call is counted once for
+// each reseller. Gateway means that route attempts are counted, and Payment that payments are counted. All means that
+// each CDR or transfer is counted once.
 func (v *view) unit() Dimension {
 	for _, d := range [...]Dimension{Agent, Gateway, Payment} {
 		if v.has(d) {
@@ -145,8 +174,8 @@ func (v *view) unit() Dimension {
 	return All
 }
 
-// fact holds the amounts that one CDR or transfer adds to the sums. A row can produce several facts, and a view counts
-// only the facts whose unit equals its own.
+// fact holds the amounts that one CDR or transfer adds to the sums. A CDR can produce several facts, such as one for
+// the call and one per route attempt. Each view counts only one kind of fact (see view.unit).
 type fact struct {
 	unit                   Dimension // what is counted: All (the whole row), Gateway, Agent or Payment
 	names                  [dimensions]string
@@ -161,7 +190,7 @@ type table struct {
 	width Counter // counters per cell; views with two dimensions have no histograms
 }
 
-// totals copies the counters of a cell into to and returns to.
+// totals copies the counters of a cell into the given Totals and returns them.
 func (t *table) totals(to *Totals, cell int) *Totals {
 	copy(to[:t.width], t.cells[cell:])
 	return to
@@ -177,16 +206,16 @@ func (t *table) count(v *view, facts []fact) {
 		t.index = map[string]int{}
 	}
 	var buffer [160]byte
-	unit := v.unit()
+	unit, onlyCards := v.unit(), v.has(CardBatch) || v.has(Card)
 	if t.width = counters; v.second != All {
 		t.width = DelayBuckets
 	}
 	for i := range facts {
 		f := &facts[i]
-		if f.unit != unit {
+		if f.unit != unit || onlyCards && f.names[Card] == "" {
 			continue
 		}
-		// The parts that adjacent keys share come first, because a block stores a shared prefix only once.
+		// The key starts with the parts that adjacent keys have in common, because a shared prefix is stored only once.
 		key := appendName(appendName(appendName(buffer[:0], f.names[v.first]), f.currency), f.costCurrency)
 		key = append(key, f.names[v.second]...)
 		cell, known := t.index[string(key)]

@@ -16,11 +16,13 @@ func JSON(w io.Writer, messages []Message) error {
 		Summary string         `json:"summary"`
 		Text    string         `json:"text"`
 	}
+	messages = inColumns(messages)
 	out := make([]shown, len(messages))
 	for i := range messages {
 		m := &messages[i]
 		from, to := ends(m)
-		out[i] = shown{m.At.UTC(), from, to, Summary(m.Raw), string(m.Raw)}
+		summary, text := m.describe()
+		out[i] = shown{m.At.UTC(), from, to, summary, text}
 	}
 	return json.NewEncoder(w).Encode(out)
 }

@@ -10,8 +10,12 @@ import (
 	"strings"
 )
 
-// column is the distance between two parties in a ladder diagram, in characters.
-const column = 28
+// The distance between two parties in a ladder diagram, in characters. It grows up to wideColumn for H.323, whose
+// messages are labelled with the H.245 messages inside them.
+const narrowColumn, wideColumn = 28, 58
+
+// arrowEnds is the number of characters in a column that a label cannot use.
+const arrowEnds = 7
 
 // maxParties is the maximum number of parties in a ladder diagram. Messages of further parties are omitted.
 const maxParties = 8
@@ -20,6 +24,14 @@ const maxParties = 8
 // message and an arrow from sender to receiver, labelled with a summary of the message.
 func Ladder(w io.Writer, messages []Message) error {
 	out := bufio.NewWriter(w)
+	column := narrowColumn
+	for i := range messages {
+		if messages[i].isH323() {
+			summary, _ := messages[i].describe()
+			column = min(max(column, len(summary)+arrowEnds), wideColumn)
+		}
+	}
+	messages = inColumns(messages)
 	parties := partiesOf(messages)
 	if len(messages) == 0 || len(parties) < 2 {
 		return out.Flush()
@@ -36,7 +48,8 @@ func Ladder(w io.Writer, messages []Message) error {
 		if a < 0 || b < 0 || a == b {
 			continue
 		}
-		fmt.Fprintf(out, "%8.3f %s\n", m.At.Sub(messages[0].At).Seconds(), arrow(a, b, len(parties), Summary(m.Raw)))
+		summary, _ := m.describe()
+		fmt.Fprintf(out, "%8.3f %s\n", m.At.Sub(messages[0].At).Seconds(), arrow(a, b, len(parties), column, summary))
 	}
 	return out.Flush()
 }
@@ -49,8 +62,8 @@ func ends(m *Message) (from, to netip.AddrPort) {
 	return m.Local, m.Peer
 }
 
-// partiesOf returns up to maxParties parties in order of first appearance, which puts each node between the parties
-// that it talks to.
+// partiesOf returns the addresses for the columns of a SIP ladder diagram, at most maxParties of them. They are in
+// order of first appearance, so each node appears between the peers that it exchanges messages with.
 func partiesOf(messages []Message) []netip.AddrPort {
 	var parties []netip.AddrPort
 	for i := range messages {
@@ -65,7 +78,7 @@ func partiesOf(messages []Message) []netip.AddrPort {
 }
 
 // arrow draws one message: |--- INVITE sdp ------>|
-func arrow(from, to, parties int, text string) string {
+func arrow(from, to, parties, column int, text string) string {
 	left, right := min(from, to), max(from, to)
 	var b strings.Builder
 	for i := range parties - 1 {
@@ -96,7 +109,15 @@ func shaft(text string, width int, head, tail bool) string {
 	return line
 }
 
-// Summary describes a message in a few words: its method or status, followed by "sdp" if it carries a session
+// describe returns a summary of the message and its full text.
+func (m *Message) describe() (summary, text string) {
+	if m.isH323() {
+		return m.decodeH323()
+	}
+	return Summary(m.Raw), string(m.Raw)
+}
+
+// Summary describes a SIP message in a few words: its method or status, followed by "sdp" if it carries a session
 // description.
 func Summary(raw []byte) string {
 	first, _, _ := bytes.Cut(raw, []byte{'\n'})
@@ -133,7 +154,8 @@ func Text(w io.Writer, messages []Message) error {
 		m := &messages[i]
 		from, to := ends(m)
 		fmt.Fprintf(out, "%s  %s %s > %s\n\n", m.At.UTC().Format("2006-01-02T15:04:05.000Z"), m.Transport, from, to)
-		for line := range bytes.Lines(m.Raw) {
+		_, text := m.describe()
+		for line := range bytes.Lines([]byte(text)) {
 			fmt.Fprintf(out, "  %s\n", printable(bytes.TrimRight(line, "\r\n")))
 		}
 		fmt.Fprintln(out)

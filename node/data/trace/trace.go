@@ -1,9 +1,9 @@
-// Package trace keeps the SIP messages of the last few minutes, so that a call can be shown as a ladder diagram or
-// saved as a capture file.
+// Package trace keeps the SIP and H.323 messages of the last few minutes, so that a call can be shown as a ladder
+// diagram or saved as a capture file.
 //
 // It records the messages that pass through the sockets in ring buffers of fixed size. New messages overwrite the
-// oldest, recording a message allocates no memory, and nothing is written to disk. The package never filters messages
-// by importance and never waits for a reader.
+// oldest, recording a SIP message allocates no memory, and nothing is written to disk. The package never filters
+// messages by importance and never waits for a reader.
 //
 //	r := trace.New(trace.Config{})
 //	r.Record(trace.Message{...})                  // at each socket
@@ -33,14 +33,16 @@ const (
 	Out
 )
 
-// Message is one SIP message as it was sent or received on a socket.
+// Message is one SIP or H.323 message as it was sent or received on a socket.
 type Message struct {
 	At        time.Time
 	Direction Direction
-	Transport string // "udp", "tcp", "tls", "ws"
+	Transport string // "udp", "tcp", "tls", "ws", "wss", [H323] or [H245]
 	Local     netip.AddrPort
 	Peer      netip.AddrPort
 	Raw       []byte
+	// Dialog is the SIP Call-ID under which [Ring.Record] stores an H.323 message. [Ring.Find] leaves it empty.
+	Dialog string
 }
 
 // CallID returns the Call-ID of the message, or "".
@@ -57,8 +59,7 @@ type Config struct {
 const (
 	defaultBytes = 32 << 20
 	minBytes     = 1 << 20
-	// stripes is the number of separately locked buffers, which keep the messages of different calls from waiting for
-	// each other.
+	// stripes is the number of message buffers. Each has its own lock, which reduces lock contention between calls.
 	stripes = 16
 	// maxRaw is the maximum number of bytes kept of a message. Longer messages are truncated.
 	maxRaw = 16 << 10
@@ -83,6 +84,10 @@ func New(cfg Config) *Ring {
 
 // Record stores a message until newer messages overwrite it. It copies m.Raw, and ignores a message without a Call-ID.
 func (r *Ring) Record(m Message) {
+	if m.isH323() {
+		// Prefix the message with a SIP Call-ID header, so that the same search finds SIP and H.323 messages.
+		m.Raw = slices.Concat([]byte("i:"+m.Dialog+labelEnd), m.Raw)
+	}
 	id := callIDOf(m.Raw)
 	if len(id) == 0 {
 		return
@@ -93,15 +98,25 @@ func (r *Ring) Record(m Message) {
 	s.put(&m)
 }
 
+// labelEnd ends the label in front of a stored H.323 message.
+const labelEnd = "\n\n"
+
 // Query selects the messages of a call.
 type Query struct {
 	CallIDs []string
-	// Prefix, if not empty, also selects the messages whose Call-ID begins with it. Call control gives all legs of a
-	// call towards gateways the same Call-ID prefix.
+	// Prefix, if not empty, also selects the messages whose Call-ID begins with it. All outbound legs of a call have
+	// the same Call-ID prefix.
 	Prefix string
+	// Registrant is an optional SIP user name. If it is set, the search also returns the REGISTER requests and
+	// responses whose To header names this user.
+	Registrant string
 }
 
-func (q *Query) match(id []byte) bool {
+func (q *Query) match(raw []byte) bool {
+	if q.Registrant != "" && bytes.HasSuffix(headerOf(raw, "CSeq", ""), []byte("REGISTER")) {
+		return bytes.Contains(headerOf(raw, "To", "t"), []byte(":"+q.Registrant+"@"))
+	}
+	id := callIDOf(raw)
 	return q.Prefix != "" && bytes.HasPrefix(id, []byte(q.Prefix)) || slices.Contains(q.CallIDs, string(id))
 }
 
@@ -117,13 +132,14 @@ func (r *Ring) Find(q Query) []Message {
 	return Newest(found)
 }
 
-// Newest sorts messages, which may come from several nodes, by time and returns the newest maxFound of them.
+// Newest sorts SIP messages by time and returns the most recent ones, up to the limit maxFound. The messages may come
+// from several nodes.
 func Newest(messages []Message) []Message {
 	slices.SortStableFunc(messages, func(a, b Message) int { return a.At.Compare(b.At) })
 	return messages[max(0, len(messages)-maxFound):]
 }
 
-// stripeOf returns the index of the stripe for a Call-ID.
+// stripeOf returns the index of the buffer that holds the messages with a Call-ID.
 func stripeOf(id []byte) uint32 {
 	h := fnv.New32a()
 	h.Write(id)
@@ -131,8 +147,8 @@ func stripeOf(id []byte) uint32 {
 }
 
 // stripe is a ring buffer of records, each consisting of a header and a message. A record never wraps around: if it
-// does not fit before the end of the slab, it is written at the beginning. The skipped space is padding, marked by a
-// length of zero if there is room for a length.
+// does not fit before the end of the buffer, it is written at the beginning. The skipped space is padding, which is
+// marked by a length of zero if a length field fits there.
 type stripe struct {
 	mu     sync.Mutex // guards the fields below
 	slab   []byte
@@ -148,7 +164,7 @@ const header = 4 + 8 + 1 + 1 + 18 + 18 // length, time, direction, transport, lo
 func (s *stripe) put(m *Message) {
 	raw := m.Raw[:min(len(m.Raw), maxRaw)]
 	need := header + len(raw)
-	if rest := len(s.slab) - s.head; rest < need { // the record does not fit before the end of the slab
+	if rest := len(s.slab) - s.head; rest < need { // the record does not fit before the end of the buffer
 		s.room(rest)
 		if rest >= 4 {
 			binary.BigEndian.PutUint32(s.slab[s.head:], 0)
@@ -171,7 +187,7 @@ func (s *stripe) put(m *Message) {
 	}
 }
 
-// room drops the oldest records until n bytes are free after head.
+// room drops the oldest records from the ring buffer until n bytes are free at the write position.
 func (s *stripe) room(n int) {
 	for len(s.slab)-s.filled < n {
 		size := s.sizeAt(s.tail)
@@ -182,7 +198,7 @@ func (s *stripe) room(n int) {
 	}
 }
 
-// sizeAt returns the length of the record at an offset. For padding, it returns the number of bytes left in the slab.
+// sizeAt returns the length of the record at an offset. For padding, it returns the number of bytes left in the buffer.
 func (s *stripe) sizeAt(at int) int {
 	if len(s.slab)-at >= 4 {
 		if n := binary.BigEndian.Uint32(s.slab[at:]); n != 0 {
@@ -198,7 +214,7 @@ func (s *stripe) find(found []Message, q *Query) []Message {
 		size := s.sizeAt(at)
 		if size >= header && binary.BigEndian.Uint32(s.slab[at:]) != 0 {
 			record := s.slab[at : at+size]
-			if q.match(callIDOf(record[header:])) {
+			if q.match(record[header:]) {
 				found = append(found, read(record))
 			}
 		}
@@ -220,11 +236,14 @@ func read(record []byte) Message {
 	if int(record[13]) < len(transports) {
 		m.Transport = transports[record[13]]
 	}
+	if m.isH323() {
+		_, m.Raw, _ = bytes.Cut(m.Raw, []byte(labelEnd))
+	}
 	return m
 }
 
 // transports lists the known transports. A record stores its transport as an index into this list.
-var transports = [...]string{"udp", "tcp", "tls", "ws", "wss"}
+var transports = [...]string{"udp", "tcp", "tls", "ws", "wss", H323, H245}
 
 func appendAddr(b []byte, a netip.AddrPort) []byte {
 	ip := a.Addr().As16()
@@ -235,9 +254,11 @@ func readAddr(b []byte) netip.AddrPort {
 	return netip.AddrPortFrom(netip.AddrFrom16([16]byte(b)).Unmap(), binary.BigEndian.Uint16(b[16:]))
 }
 
-// callIDOf finds the Call-ID of a message by the header's long or compact name (RFC 3261 section 7.3). It does not
+func callIDOf(raw []byte) []byte { return headerOf(raw, "Call-ID", "i") }
+
+// headerOf finds the value of a header of a message by its long or compact name (RFC 3261 section 7.3). It does not
 // parse the rest, because a traced message may be invalid.
-func callIDOf(raw []byte) []byte {
+func headerOf(raw []byte, long, compact string) []byte {
 	for len(raw) > 0 {
 		line, rest, _ := bytes.Cut(raw, []byte{'\n'})
 		line = bytes.TrimSuffix(line, []byte{'\r'})
@@ -246,7 +267,7 @@ func callIDOf(raw []byte) []byte {
 		}
 		if name, value, ok := bytes.Cut(line, []byte{':'}); ok && len(name) <= 16 {
 			switch name = bytes.TrimRight(name, " \t"); {
-			case len(name) == 1 && name[0]|0x20 == 'i', len(name) == 7 && strings.EqualFold(string(name), "Call-ID"):
+			case len(name) == 1 && compact != "" && name[0]|0x20 == compact[0], len(name) == len(long) && strings.EqualFold(string(name), long):
 				return bytes.TrimSpace(value)
 			}
 		}

@@ -26,7 +26,7 @@ func message(direction Direction, peer netip.AddrPort, ms int, first, callID, bo
 	}
 }
 
-// call is a call of two legs, recorded out of order.
+// call records the messages of a call with two legs, out of order.
 func call(r *Ring) {
 	for _, m := range []Message{
 		message(Out, carrier, 5, "INVITE sip:1@192.0.2.9 SIP/2.0", "leg-b", "v=0\r\n"),

@@ -7,9 +7,9 @@ import (
 )
 
 // secrets matches values that would allow impersonation or eavesdropping: digest responses (RFC 7616 section 3.4), SRTP
-// keys (RFC 4568 section 6.1, RFC 8866 section 5.12), and the reg parameter in our own Contact headers. The second
-// capture group is the secret.
-const secrets = `(?im)(\b(?:response|rspauth|reg)\s*=\s*"?|\binline:|^k=[a-z0-9]+:)([^"\s;,|>]+)`
+// keys (RFC 4568 section 6.1, RFC 8866 section 5.12), the reg parameter in our own Contact headers, and the DTMF keys
+// in INFO bodies, which may be the digits of a PIN. The second capture group is the secret.
+const secrets = `(?im)(\b(?:response|rspauth|reg)\s*=\s*"?|\binline:|^k=[a-z0-9]+:|^[ \t]*signal[ \t]*=[ \t]*|application/dtmf[ \t]*(?:;.*)?\r?\n(?:.*\S.*\n)*\r?\n\s*)([^"\s;,|>]+)`
 
 // Veil returns copies of the messages with their secrets masked. Each byte of a secret is replaced by '*', so that
 // lengths stay correct.
@@ -17,6 +17,10 @@ func Veil(messages []Message) []Message {
 	veiler := NewVeiler()
 	out := slices.Clone(messages)
 	for i := range out {
+		if out[i].isH323() {
+			out[i].veilH323()
+			continue
+		}
 		out[i].Raw = bytes.Clone(out[i].Raw)
 		veiler.Veil(out[i].Raw)
 	}
@@ -29,10 +33,10 @@ type Veiler struct {
 	lower   []byte
 }
 
-// NewVeiler returns a veiler.
+// NewVeiler returns a Veiler, which masks the secrets in SIP messages.
 func NewVeiler() *Veiler { return &Veiler{pattern: regexp.MustCompile(secrets)} }
 
-// Veil masks the secrets of a message in place.
+// Veil overwrites the secrets in a raw SIP message, such as digest responses and SRTP keys. It modifies raw in place.
 func (v *Veiler) Veil(raw []byte) {
 	// Most messages contain no secrets, and searching for the keywords is much faster than matching the pattern.
 	v.lower = append(v.lower[:0], raw...)
@@ -40,7 +44,7 @@ func (v *Veiler) Veil(raw []byte) {
 		v.lower[i] |= 'a' - 'A'
 	}
 	has := func(word string) bool { return bytes.Contains(v.lower, []byte(word)) }
-	if !has("response") && !has("rspauth") && !has("reg") && !has("inline:") && !has("k=") {
+	if !has("response") && !has("rspauth") && !has("reg") && !has("inline:") && !has("k=") && !has("dtmf") {
 		return
 	}
 	for _, at := range v.pattern.FindAllSubmatchIndex(raw, -1) {

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// Whoever may see a call does not thereby get what its parties prove themselves by.
+// A SIP trace does not reveal the credentials of the call's parties.
 func TestVeil(t *testing.T) {
 	const text = "INVITE sip:1@x;reg=SECRET SIP/2.0\r\n" +
 		"Contact: <sip:a@x;reg=SECRET>\r\n" +

@@ -18,17 +18,20 @@ import (
 
 	"github.com/gaissmai/bart"
 
+	"tandem/cluster/pace"
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
+	"tandem/fsm/directory"
 )
 
-// Limits of a reporting round, which lasts one second.
+// Limits for the reports of rejections, which are sent in rounds of one second.
 const (
 	reportEvery = time.Second
-	// maxReports is the number of sources that get their own report in each round. The remaining sources are reported
-	// together under the zero address.
+	// maxReports limits how many source addresses are listed individually in each periodic report of rejected traffic.
+	// The counts of all other sources are added up in an entry without an address.
 	maxReports = 32
-	// maxSources is the maximum number of sources that are counted individually in a round.
+	// maxSources is the maximum number of source addresses whose rejected requests are counted separately in one
+	// reporting interval.
 	maxSources = 4096
 	// maxSeen is the maximum number of packets remembered to distinguish a retransmission from a new call. Beyond this
 	// limit, every packet counts as new. seenFor is how long a caller retransmits an unanswered INVITE (RFC 3261 timer
@@ -51,7 +54,8 @@ type View struct {
 	Ingress []Ingress
 	// Peers holds the addresses of the routing gateways, which may also send to this node.
 	Peers []netip.Prefix
-	// Trusted holds the networks whose rejected requests get a response. Other sources are ignored silently.
+	// Trusted lists the networks to which the node sends an error response when it rejects a request. Rejected requests
+	// from other networks are dropped silently.
 	Trusted []netip.Prefix
 	// AnswerAll makes the node respond to rejected requests from every source (SS_REPLY_UNAUTHORIZED).
 	AnswerAll bool
@@ -71,12 +75,13 @@ type Control struct {
 	mu      sync.Mutex // guards the counters below
 	counts  map[key]*count
 	totals  map[core.EndReason]uint64
-	dropped uint64             // rejections counted under the zero address since the start
+	dropped uint64             // total rejections that were reported without their source address
 	seen    [2]map[uint64]bool // packets rejected in the current and the previous seenFor period
-	turned  time.Time          // start of the period of seen[0]
+	turned  time.Time          // when the period covered by seen[0] began
 }
 
-// table is the immutable lookup form of a View. It is replaced atomically as a whole.
+// table holds the source addresses of a View in a form that is fast to search. It is never modified, only replaced
+// atomically.
 type table struct {
 	known   bart.Table[*bucket] // the bucket is nil for a peer that is not a mapping gateway
 	trusted bart.Lite
@@ -92,6 +97,7 @@ type count struct {
 	n              uint32
 	first, last    time.Time
 	port           uint16
+	protocol       directory.Protocol
 	caller, callee string
 	status         uint16
 	detail         string
@@ -107,7 +113,8 @@ func New(submit Submit) *Control {
 	return g
 }
 
-// Configure replaces the view. A gateway whose ID and rate limit are unchanged keeps its token bucket.
+// Configure replaces the gateways and networks that Control knows. A gateway whose ID and rate limit are unchanged
+// keeps its token bucket.
 func (g *Control) Configure(v View, now time.Time) {
 	old := map[string]*bucket{}
 	for _, b := range g.table.Load().known.All() {
@@ -145,14 +152,14 @@ func (g *Control) Known(src netip.Addr) bool {
 	return ok
 }
 
-// Trusted reports whether a rejected request from src should get a response.
+// Trusted reports whether the source address is trusted. A trusted source gets a response when we reject its request.
 func (g *Control) Trusted(src netip.Addr) bool {
 	t := g.table.Load()
 	return t.all || t.trusted.Contains(src.Unmap())
 }
 
 // Admit takes a token for one new call from the mapping gateway that src belongs to. It returns false if that gateway
-// is over its rate limit or if src is unknown. Peers have no limit.
+// is over its rate limit or if src is unknown. Routing gateways ([View.Peers]) have no limit.
 func (g *Control) Admit(now time.Time, src netip.Addr) bool {
 	b, ok := g.table.Load().known.Lookup(src.Unmap())
 	return ok && (b == nil || b.take(now))
@@ -161,16 +168,17 @@ func (g *Control) Admit(now time.Time, src netip.Addr) bool {
 // Refusal describes a call or packet that this node rejected locally, without asking the state machine.
 type Refusal struct {
 	Source         netip.AddrPort
+	Protocol       directory.Protocol
 	Reason         core.EndReason
 	Caller, Callee string // as received; may be empty
 	Status         uint16 // SIP status of the response; 0 if none was sent
 	Detail         string // human-readable reason; may be empty
-	// Packet is the packet that was dropped without a response. An identical packet that arrives later is a
-	// retransmission and is not counted. If Packet is nil, the rejection is always counted.
+	// Packet holds the raw request if it was dropped without a response. It is used to recognise retransmissions, so
+	// that they are not counted as further rejections. If Packet is nil, the rejection is always counted.
 	Packet []byte
 }
 
-// Refused counts a rejection for the next report.
+// Refused counts a request that admission control has rejected. The counts are reported to the cluster periodically.
 func (g *Control) Refused(now time.Time, r Refusal) {
 	var print uint64
 	if r.Packet != nil {
@@ -190,7 +198,10 @@ func (g *Control) Refused(now time.Time, r Refusal) {
 			g.dropped++
 		}
 		if c = g.counts[k]; c == nil {
-			c = &count{first: now, port: r.Source.Port(), caller: r.Caller, callee: r.Callee, status: r.Status, detail: r.Detail}
+			c = &count{first: now, port: r.Source.Port(), protocol: r.Protocol, caller: r.Caller, callee: r.Callee, status: r.Status, detail: r.Detail}
+			if r.Packet != nil && r.Callee == "" {
+				c.caller, c.callee = numbersIn(r.Packet)
+			}
 			g.counts[k] = c
 		}
 	}
@@ -225,13 +236,11 @@ func (g *Control) Totals() map[core.EndReason]uint64 {
 
 // Run submits the reports of rejections once per second until ctx ends.
 func (g *Control) Run(ctx context.Context) error {
-	t := time.NewTicker(reportEvery)
-	defer t.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
-		case now := <-t.C:
+		case now := <-pace.After(reportEvery):
 			for _, r := range g.round(now) {
 				g.submit(r)
 			}
@@ -281,7 +290,7 @@ func (g *Control) round(now time.Time) []calls.Refused {
 
 func (c *count) report(k key, now time.Time) calls.Refused {
 	return calls.Refused{
-		Source: core.Addr{IP: k.source.As16(), Port: c.port}, Reason: k.reason, Count: c.n,
+		Source: core.Addr{IP: k.source.As16(), Port: c.port}, Protocol: c.protocol, Reason: k.reason, Count: c.n,
 		First: now.Sub(c.first), Last: now.Sub(c.last),
 		Caller: c.caller, Callee: c.callee, Status: c.status, Detail: c.detail,
 	}

@@ -42,8 +42,8 @@ func TestKnown(t *testing.T) {
 	}
 }
 
-// An ingress may send its limit at once and its limit a second from then on,
-// and a new configuration does not fill its bucket.
+// A mapping gateway may send a burst as large as its limit, and then that many calls per second. A new configuration
+// does not refill its token bucket.
 func TestAdmit(t *testing.T) {
 	g := New(nil)
 	now := time.Unix(1000, 0)
@@ -73,8 +73,7 @@ func TestAdmit(t *testing.T) {
 	}
 }
 
-// However many sources a flood has, a round makes a bounded number of reports,
-// and they add up to what was refused.
+// However many sources a flood has, each round produces a limited number of reports, which add up to all rejections.
 func TestRoundIsBoundedAndComplete(t *testing.T) {
 	g := New(nil)
 	start := time.Unix(1000, 0)
@@ -112,7 +111,7 @@ func TestRoundIsBoundedAndComplete(t *testing.T) {
 	}
 }
 
-// A phone that repeats its INVITE until it gives up made one call.
+// Retransmissions of a rejected INVITE count as one call.
 func TestRetransmissionsCountOnce(t *testing.T) {
 	g := New(nil)
 	now := time.Unix(1000, 0)
@@ -155,8 +154,7 @@ func BenchmarkKnown(b *testing.B) {
 	}
 }
 
-// A sender has so many tokens a second, whoever else sends, and a flood of others takes
-// no more memory than the bound.
+// Each sender gets its own rate, regardless of other senders. A flood of senders uses only a limited amount of memory.
 func TestWithin(t *testing.T) {
 	g, now := New(nil), time.Unix(1000, 0)
 	spend := func(from Sender) (n int) {

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// maxSenders is the maximum number of senders that are tracked. Beyond it, the senders that have been idle the longest
-// are forgotten and start again with a full bucket.
+// maxSenders is the maximum number of SIP senders whose request rates are tracked. Above this number, the senders that
+// have been idle the longest are forgotten, which resets their rate limits.
 const maxSenders = 50_000
 
 // Sender identifies the subject of a rate limit: either an IP address, or the name of a phone or gateway that has

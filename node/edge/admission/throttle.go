@@ -6,30 +6,32 @@ import (
 )
 
 const (
-	// MinThrottled is the rate of new calls per second up to which the Throttle rejects no call. If call setup is slow
-	// at such a low rate, the load is not the cause, and rejecting calls would not help.
+	// MinThrottled is a rate in calls per second. Up to this rate, the Throttle accepts all new calls. If call setup is
+	// slow at such a low rate, the load is not the cause, and rejecting calls would not help.
 	MinThrottled = 100
-	// queueTarget is how much longer a call may wait under full load than on an idle cluster.
-	queueTarget = 30 * time.Millisecond
-	// queueSlack is the additional wait allowed when the load is close to the capacity. At such a load, a queue caused
-	// by a brief slowdown drains by itself, and every rejection is a call lost needlessly. The slack shrinks to zero as
-	// the rejected fraction of calls rises to slackUntil.
-	queueSlack, slackUntil = 40 * time.Millisecond, 0.25
+	// queueTarget is how much longer a call's commit may take under full load than on an idle cluster. Above this
+	// target, the throttle admits fewer new calls.
+	//
+	// The target must exceed delays that do not depend on the load, such as a slow fsync. Otherwise the throttle would
+	// reject more and more calls without reducing the delay. The sum of queueTarget and maxBaseDelay must stay below
+	// 500 ms, after which a caller retransmits its INVITE.
+	queueTarget = 250 * time.Millisecond
 	// maxBaseDelay is the upper limit for the estimated commit delay of an idle cluster.
 	maxBaseDelay = 200 * time.Millisecond
-	// minWindow is the smallest window of a [Throttle], which is the number of calls that may wait for their first
-	// commit. Up to maxBurst calls beyond the window are admitted as long as the node is not overloaded.
-	minWindow, maxBurst = 8, 50
-	// standingAfter is how long a queue must persist to count as an overload rather than a slow write. Time during
-	// which the queue shrinks is subtracted.
-	standingAfter = 150 * time.Millisecond
-	// overAfter is how long the node must go without rejecting a call before an overload counts as ended. When the load
-	// is close to the capacity, overloads end and return frequently. Treating each return as a new overload would let a
-	// queue build up for standingAfter every time.
-	overAfter = 5 * time.Second
-	// idleAfter is how long the rate of served calls must stay low on an overloaded node before the current commit
-	// delay is used to estimate the delay of an idle cluster. A shorter drop in the rate is caused by the overload
-	// itself.
+	// minWindow is the smallest window of a [Throttle]. The window is the number of new calls that may wait for their
+	// first commit at the same time. While the node is not overloaded, up to maxBurst more calls may wait. A larger
+	// burst would take seconds to serve at the start of an overload.
+	minWindow, maxBurst = 8, 500
+	// growingAfter is how long the queue of waiting calls must be over its limit (see [Throttle]) and still growing
+	// before the node counts as overloaded. Time during which the queue shrinks is subtracted.
+	growingAfter = 300 * time.Millisecond
+	// overAfter is how long a node still counts as overloaded after it last rejected a call. Once this time has passed,
+	// the node accepts bursts of calls again.
+	overAfter = time.Second
+	// reportFor is how long [Throttle.Share] reports an overload after the last rejection.
+	reportFor = 5 * time.Second
+	// idleAfter is how long an overloaded node must serve calls at a low rate before it accepts the current commit
+	// delay as normal for an idle cluster. A shorter drop in the rate is attributed to the overload itself.
 	idleAfter = 3 * time.Second
 	// sampleEvery is the interval at which rates are measured, and smoothOver is the period over which they are
 	// averaged.
@@ -38,25 +40,27 @@ const (
 	shareOver = 2 * time.Second
 )
 
-// Throttle keeps a node from accepting more new calls than the cluster can set up. Beyond the cluster's capacity every
-// call would wait for all the others, until callers retransmit and nodes lose their leases. Excess calls are therefore
-// rejected at the socket, where rejecting is cheap.
+// Throttle keeps a node from accepting more new calls than the cluster can set up. Without it, overload would delay
+// every call until callers retransmit and nodes lose their leases. Excess calls are rejected as soon as they are read
+// from the socket, which costs little.
 //
-// Throttle limits the number of waiting calls, in all queues together, to a window: the number of calls that the node
-// serves within the target delay (Little's law). The window grows while calls wait less than the target, and it takes
-// effect immediately when the load jumps. As in CoDel (RFC 8289), only a standing queue counts, so a burst, a slow
-// write or an election causes no rejections. The zero value is ready to use.
+// Throttle limits the total number of calls that wait in the node's queues. The limit, called the window, is the number
+// of calls that the node can serve within the target delay (Little's law). The window grows while calls wait less than
+// the target delay. It applies immediately when the load jumps.
+//
+// The node counts as overloaded only if the queue keeps growing although Raft commits succeed. A burst, a slow disk or
+// an election therefore causes no rejections. The zero value is ready to use.
 type Throttle struct {
-	mu       sync.Mutex    // guards the fields below
-	rate     float64       // calls served per second
-	demand   float64       // calls offered per second
-	base     time.Duration // commit delay of the idle cluster
-	standing time.Duration // how long the window has been full and the queue not shrinking
-	sparse   time.Duration // how long the rate of served calls has been low
-	burst    float64       // calls admitted beyond the window and the usual rate
-	refused  time.Time     // when a call was last rejected
-	share    float64       // fraction of new calls that are rejected, 0 to 1
-	free     bucket        // token bucket that admits calls beyond the window while demand is low
+	mu      sync.Mutex    // guards the fields below
+	rate    float64       // calls served per second
+	demand  float64       // calls offered per second
+	base    time.Duration // commit delay of the idle cluster
+	growing time.Duration // how long the queue has been growing beyond the window
+	left    int           // calls waiting after the last measurement interval that had commits
+	sparse  time.Duration // how long the rate of served calls has been low
+	refused time.Time     // when a call was last rejected
+	share   float64       // fraction of new calls that are rejected, 0 to 1
+	free    bucket        // admits calls above the limit on waiting calls while demand is low
 
 	// The following fields describe the current measurement interval (see sampleEvery).
 	sampled           time.Time
@@ -65,7 +69,8 @@ type Throttle struct {
 }
 
 // Admit reports whether there is room for a new call, given the number of calls that are waiting for their first
-// commit. It calls delay at most every 50 ms to get the current commit delay, if that is known.
+// commit. The argument delay is a function that returns the current commit delay, or false if the delay is unknown. It
+// is called at most every 50 ms.
 func (t *Throttle) Admit(now time.Time, waiting int, delay func() (d time.Duration, ok bool)) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -78,9 +83,8 @@ func (t *Throttle) Admit(now time.Time, waiting int, delay func() (d time.Durati
 	t.offered++
 	switch free := t.free.take(now); {
 	case !t.full(waiting):
-		t.standing, t.burst = 0, 0
-	case !t.overloaded(now) && t.standing < standingAfter && t.burst < maxBurst:
-		t.burst++
+		t.growing = 0
+	case !t.overloaded(now) && t.growing < growingAfter && !t.full(waiting-maxBurst):
 	case !free || t.demand > 1.5*MinThrottled:
 		t.refused = now
 		return false
@@ -93,7 +97,7 @@ func (t *Throttle) Admit(now time.Time, waiting int, delay func() (d time.Durati
 func (t *Throttle) Share(now time.Time) float64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if !t.overloaded(now) {
+	if now.Sub(t.refused) >= reportFor {
 		return 0
 	}
 	return t.share
@@ -102,8 +106,7 @@ func (t *Throttle) Share(now time.Time) float64 {
 func (t *Throttle) overloaded(now time.Time) bool { return now.Sub(t.refused) < overAfter }
 
 func (t *Throttle) full(waiting int) bool {
-	slack := queueSlack.Seconds() * max(1-t.share/slackUntil, 0)
-	return float64(waiting) >= max(minWindow, t.rate*((t.base+queueTarget).Seconds()+slack))
+	return float64(waiting) >= max(minWindow, t.rate*(t.base+queueTarget).Seconds())
 }
 
 // sample updates the measurements. The caller must hold mu.
@@ -111,18 +114,21 @@ func (t *Throttle) sample(now time.Time, waiting int, delay func() (time.Duratio
 	elapsed := now.Sub(t.sampled)
 	weight := min(float64(elapsed)/float64(smoothOver), 1)
 	served := max(float64(t.admitted+t.waiting-waiting), 0) / elapsed.Seconds()
-	// A stall must not lower the estimate of the rate that the node can sustain.
+	// A temporary stall in processing must not lower the estimated call rate that the node can sustain.
 	if served > t.rate || !t.full(waiting) || t.overloaded(now) {
 		t.rate += weight * (served - t.rate)
 	}
 	t.demand += weight * (float64(t.offered)/elapsed.Seconds() - t.demand)
 	t.share += min(float64(elapsed)/float64(shareOver), 1) * (float64(t.offered-t.admitted)/float64(max(t.offered, 1)) - t.share)
 	if d, committing := delay(); committing {
-		if waiting >= t.waiting {
-			t.standing += elapsed
+		// The queue of waiting calls fills between commits and shrinks at each commit. To see whether it grows over
+		// time, compare its length only at the samples that follow a commit.
+		if waiting > t.left {
+			t.growing += min(elapsed, 2*sampleEvery)
 		} else {
-			t.standing = max(t.standing-elapsed, 0)
+			t.growing = max(t.growing-elapsed, 0)
 		}
+		t.left = waiting
 		if t.sparse += elapsed; t.rate >= 1.2*MinThrottled {
 			t.sparse = 0
 		}
@@ -131,11 +137,6 @@ func (t *Throttle) sample(now time.Time, waiting int, delay func() (time.Duratio
 		} else if t.sparse > 0 && !t.overloaded(now) || t.sparse > idleAfter {
 			t.base += time.Duration(weight * float64(min(d, maxBaseDelay)-t.base))
 		}
-	} else if served == 0 {
-		// Nothing is being committed, for example after the leader has died. The dead node's callers now come to this
-		// node too, so allow a larger burst.
-		t.burst -= t.rate * elapsed.Seconds()
 	}
-	t.burst = max(t.burst-t.rate*elapsed.Seconds(), 0)
 	t.sampled, t.waiting, t.offered, t.admitted = now, waiting, 0, 0
 }

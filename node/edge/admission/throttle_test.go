@@ -1,23 +1,24 @@
 package admission
 
 import (
+	"math/rand/v2"
 	"testing"
 	"time"
 )
 
-// queue serves so many calls a second, one after the other, and each takes a commit on top.
+// queue serves a fixed number of calls per second, one at a time. Each call then also waits for a commit.
 type queue struct {
 	throttle Throttle
 	now      time.Time
 	capacity float64
 	commit   time.Duration
-	busy     time.Time   // until when
-	stalled  time.Time   // until when nothing is committed
-	done     []time.Time // of the calls that wait
+	busy     time.Time   // the queue is busy until this time
+	stalled  time.Time   // nothing is committed until this time
+	done     []time.Time // when each waiting call will be finished
 }
 
-// serve offers calls at a rate for so long. It returns the part that was refused, and of the
-// second half how many a second were taken and the longest delay.
+// serve offers calls at the given rate for the given time. It returns the fraction that was rejected. For the second
+// half of the time, it also returns the calls served per second and the longest delay.
 func (q *queue) serve(rate float64, length time.Duration) (refused, served float64, delay time.Duration) {
 	calls := rate * length.Seconds()
 	for i := range int(calls) {
@@ -25,7 +26,7 @@ func (q *queue) serve(rate float64, length time.Duration) (refused, served float
 		for len(q.done) > 0 && q.done[0].Before(q.now) {
 			q.done = q.done[1:]
 		}
-		// The queue is before the log, where the delay of commits does not show it.
+		// The queue is in front of the log, so the commit delay does not include the time spent in it.
 		if !q.throttle.Admit(q.now, len(q.done), func() (time.Duration, bool) { return q.commit, q.now.After(q.stalled) }) {
 			refused += 1 / calls
 			continue
@@ -40,8 +41,7 @@ func (q *queue) serve(rate float64, length time.Duration) (refused, served float
 	return refused, served, delay
 }
 
-// Whatever is offered, what is served stays at the capacity, and nobody waits long: on
-// one Ethernet and with nodes that are far apart.
+// Under any load, throughput stays at the capacity and no call waits long, both on a LAN and with distant nodes.
 func TestThrottleHoldsTheCapacity(t *testing.T) {
 	const capacity = 500
 	for _, commit := range []time.Duration{2 * time.Millisecond, 80 * time.Millisecond} {
@@ -49,17 +49,17 @@ func TestThrottleHoldsTheCapacity(t *testing.T) {
 			q := &queue{capacity: capacity, commit: commit, now: time.Unix(1000, 0)}
 			_, served, delay := q.serve(load*capacity, 20*time.Second)
 			want := min(load, 1) * capacity
-			if served < 0.95*want || served > 1.02*want || delay > 2*queueTarget {
-				t.Errorf("load %g, commits of %v: %.0f calls a second of %.0f, delay up to %v", load, commit, served, want, delay)
+			if served < 0.95*want || served > 1.02*want || delay > queueTarget*11/10 {
+				t.Errorf("load %g, commits of %v: %.0f calls per second of %.0f, delay up to %v", load, commit, served, want, delay)
 			}
 			if _, served, _ = q.serve(0.5*capacity, 10*time.Second); served < 0.499*capacity || q.throttle.Share(q.now) != 0 {
-				t.Errorf("after load %g: %.0f calls a second of %.0f, %.3f are refused", load, served, 0.5*capacity, q.throttle.Share(q.now))
+				t.Errorf("after load %g: %.0f calls per second of %.0f, %.3f are refused", load, served, 0.5*capacity, q.throttle.Share(q.now))
 			}
 		}
 	}
 }
 
-// A slow write or an election below the capacity refuses nobody.
+// While the load is below the capacity, a slow write or an election causes no rejections.
 func TestThrottleBearsAStall(t *testing.T) {
 	for _, stall := range []time.Duration{100 * time.Millisecond, 400 * time.Millisecond, time.Second} {
 		q := &queue{capacity: 1000, commit: 2 * time.Millisecond, now: time.Unix(1000, 0)}
@@ -71,7 +71,7 @@ func TestThrottleBearsAStall(t *testing.T) {
 	}
 }
 
-// At the capacity, pauses such as those of the garbage collector cost few calls.
+// At full capacity, short pauses such as garbage collections cause few rejections.
 func TestThrottleRidesOutPauses(t *testing.T) {
 	q := &queue{capacity: 550, commit: 2 * time.Millisecond, now: time.Unix(1000, 0)}
 	q.serve(600, 5*time.Second)
@@ -83,7 +83,7 @@ func TestThrottleRidesOutPauses(t *testing.T) {
 	}
 }
 
-// Commits that are slow with hardly any calls refuse none: it is the disk, or somebody else.
+// Slow commits at a very low call rate cause no rejections, because the load cannot be their cause.
 func TestThrottleRefusesNobodyAtLowRates(t *testing.T) {
 	q := &queue{capacity: 10, commit: time.Second, now: time.Unix(1000, 0)}
 	if refused, _, _ := q.serve(MinThrottled, 10*time.Second); refused > 0 {
@@ -94,12 +94,93 @@ func TestThrottleRefusesNobodyAtLowRates(t *testing.T) {
 	}
 }
 
-// An overloaded node that slows down to less than MinThrottled builds no queue either.
+// An overloaded node builds up no queue even if its capacity falls below MinThrottled.
 func TestThrottleFollowsAFallingCapacity(t *testing.T) {
 	q := &queue{capacity: 500, commit: 2 * time.Millisecond, now: time.Unix(1000, 0)}
 	q.serve(1000, 5*time.Second)
 	q.capacity = MinThrottled / 2
-	if _, served, delay := q.serve(1000, 10*time.Second); served < 0.95*q.capacity || delay.Seconds() > minWindow/q.capacity {
-		t.Errorf("%.0f calls a second, delay up to %v", served, delay)
+	if _, served, delay := q.serve(1000, 10*time.Second); served < 0.95*q.capacity || delay > queueTarget*11/10 {
+		t.Errorf("%.0f calls per second, delay up to %v", served, delay)
+	}
+}
+
+// batches simulates group commit. Each commit takes all calls that are waiting. It lasts for one write to the disk,
+// which does not depend on the load, plus the CPU time of its calls.
+type batches struct {
+	throttle        Throttle
+	now, done       time.Time // done is when the current commit ends
+	capacity        float64   // calls per second of CPU time
+	write           func() time.Duration
+	queued, writing int
+	delay           time.Duration // duration of the last commit; 0 after the throttle has read it
+}
+
+// serve offers calls in groups of the given size. It returns the rejected fraction and the calls served per second.
+func (b *batches) serve(rate float64, group int, length time.Duration) (refused, served float64) {
+	calls := rate * length.Seconds()
+	var took time.Duration
+	for i := range int(calls) {
+		if i%group == 0 {
+			b.now = b.now.Add(time.Duration(float64(group) * float64(time.Second) / rate))
+		}
+		for b.queued+b.writing > 0 && !b.now.Before(b.done) {
+			served += float64(b.writing) / length.Seconds()
+			b.delay, b.writing, b.queued = took, b.queued, 0
+			took = b.write() + time.Duration(float64(b.writing)/b.capacity*float64(time.Second))
+			b.done = b.done.Add(took)
+		}
+		if b.queued+b.writing == 0 {
+			b.done = b.now
+		}
+		if b.throttle.Admit(b.now, b.queued+b.writing, b.takeDelay) {
+			b.queued++
+		} else {
+			refused += 1 / calls
+		}
+	}
+	return refused, served
+}
+
+func (b *batches) takeDelay() (time.Duration, bool) {
+	d := b.delay
+	b.delay = 0
+	return d, d > 0
+}
+
+// A disk that becomes slow delays every commit, but group commit still serves all calls. No call may be rejected.
+func TestThrottleIgnoresASlowDisk(t *testing.T) {
+	for _, slowest := range []time.Duration{20 * time.Millisecond, 80 * time.Millisecond, 200 * time.Millisecond} {
+		for _, rate := range []float64{200, 700} {
+			b := &batches{capacity: 3000, now: time.Unix(1000, 0), write: func() time.Duration { return time.Millisecond }}
+			b.serve(50, 1, 5*time.Second)
+			random := rand.New(rand.NewPCG(1, 2))
+			b.write = func() time.Duration { return time.Duration(random.Int64N(int64(slowest))) }
+			if refused, served := b.serve(rate, 1, time.Minute); refused > 0 {
+				t.Errorf("writes of up to %v at %g calls per second: %.3f are rejected, %.0f served", slowest, rate, refused, served)
+			}
+		}
+	}
+}
+
+// A dialler may send the calls of a whole second at once.
+func TestThrottleAdmitsBursts(t *testing.T) {
+	b := &batches{capacity: 1000, now: time.Unix(1000, 0), write: func() time.Duration { return 5 * time.Millisecond }}
+	if refused, _ := b.serve(200, 200, 30*time.Second); refused > 0 {
+		t.Errorf("%.3f are rejected", refused)
+	}
+}
+
+// With group commit, four times the capacity is served at the capacity. The rejections end when the overload ends.
+func TestThrottleRecoversFromOverload(t *testing.T) {
+	const capacity = 700
+	random := rand.New(rand.NewPCG(1, 2))
+	b := &batches{capacity: capacity, now: time.Unix(1000, 0)}
+	b.write = func() time.Duration { return time.Duration(random.Int64N(int64(15 * time.Millisecond))) }
+	if _, served := b.serve(4*capacity, 1, 30*time.Second); served < 0.9*capacity {
+		t.Errorf("%.0f calls per second are served, want at least 90%% of %d", served, capacity)
+	}
+	b.serve(0.8*capacity, 1, time.Second)
+	if refused, _ := b.serve(0.8*capacity, 1, 30*time.Second); refused > 0 {
+		t.Errorf("%.3f are rejected after the overload", refused)
 	}
 }

@@ -11,16 +11,16 @@ import (
 	"tandem/node/call"
 )
 
-// backoffs takes a routing gateway out of routing when it responds with Retry-After, by committing a GatewayHealth
-// command. It commits one command per back-off period, even though an overloaded gateway repeats Retry-After in every
-// rejection. Retry-After from other peers, such as phones, is ignored.
+// backoffs suspends routing to a gateway that responds with Retry-After. An overloaded gateway repeats the header in
+// every rejection, but only one GatewayHealth command is committed for each suspension. Retry-After is ignored unless
+// it comes from a routing gateway.
 type backoffs struct {
 	out     func(gateway string) (out, known bool) // reports whether the gateway is already backed off, and whether it exists
 	propose call.Proposer
 	log     *slog.Logger
 
 	mu    sync.Mutex      // guards the map below
-	under map[string]bool // gateways with a command in flight
+	under map[string]bool // gateways whose GatewayHealth command is being committed
 }
 
 // Backoff takes a routing gateway out of routing for the time that the gateway has requested with Retry-After. It does
@@ -50,12 +50,13 @@ func (b *backoffs) take(gateway string, d time.Duration) {
 		delete(b.under, gateway)
 		b.mu.Unlock()
 		if err != nil {
-			b.log.Warn("gateway back-off not committed", "gateway", gateway, "err", err)
+			b.log.Warn("recording a gateway's Retry-After pause failed", "gateway", gateway, "err", err)
 		}
 	})
 }
 
-// begin marks a command for the gateway as in flight. It returns false if one already is.
+// begin records that this node is reporting a gateway's Retry-After to the cluster. It returns false if a report for
+// that gateway is already in progress.
 func (b *backoffs) begin(gateway string) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()

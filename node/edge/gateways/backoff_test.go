@@ -11,7 +11,7 @@ import (
 	"tandem/node/call"
 )
 
-// commits keeps what is proposed until the test answers it.
+// commits holds proposed commands until the test supplies their results.
 type commits struct {
 	bodies []core.Body
 	done   []func(fsm.Result, error)
@@ -21,7 +21,7 @@ func (c *commits) Submit(cmd call.Command, done func(fsm.Result, error)) {
 	c.bodies, c.done = append(c.bodies, cmd.Body), append(c.done, done)
 }
 
-// A gateway that refuses hundreds of calls with its Retry-After costs one commit.
+// If a gateway rejects hundreds of calls with Retry-After, only one command is committed.
 func TestBackoffIsCommittedOnce(t *testing.T) {
 	out, log := map[string]bool{"telco": false, "other": false}, new(commits)
 	b := &backoffs{propose: log, log: slog.New(slog.DiscardHandler), under: map[string]bool{}, out: func(id string) (bool, bool) {
@@ -48,7 +48,7 @@ func TestBackoffIsCommittedOnce(t *testing.T) {
 	if all(); len(log.bodies) != 2 {
 		t.Error("a gateway that is out was taken out again")
 	}
-	out["telco"] = false // its time is over
+	out["telco"] = false // the back-off has expired
 	if all(); len(log.bodies) != 3 {
 		t.Error("a new wish was not heard")
 	}

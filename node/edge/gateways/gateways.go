@@ -33,6 +33,7 @@ import (
 	"tandem/node/host/vault"
 	"tandem/sip"
 	"tandem/sip/auth"
+	"tandem/sip/h323"
 )
 
 // Config holds the dependencies of a [Directory].
@@ -70,6 +71,7 @@ type owners struct {
 	names   map[netip.Addr]string // host name of each routing gateway address; "" if none
 	ours    map[netip.Addr]string // host name that we present to each routing gateway address, if set
 	pinned  map[netip.Addr]string // by gateway address: IDs of gateways that require a fixed service address
+	h323    h323Gateways
 }
 
 // checkWait is the timeout of a health check. It is longer than a busy gateway takes to respond and shorter than the
@@ -91,7 +93,7 @@ func New(cfg Config) (d *Directory, err error) {
 	if d.Check, err = health.New(check); err != nil {
 		return nil, err
 	}
-	d.Trunks, err = trunks.New(trunks.Config{Send: d.sendRegister, Report: d.registered, Logger: cfg.Logger})
+	d.Trunks, err = trunks.New(trunks.Config{Send: d.sendRegister, Report: d.Registered, Logger: cfg.Logger})
 	d.backoffs = d.newBackoffs()
 	return d, err
 }
@@ -99,7 +101,7 @@ func New(cfg Config) (d *Directory, err error) {
 // Params returns the system parameters as of the last [Directory.Configure].
 func (d *Directory) Params() *core.Params { return d.params.Load() }
 
-// PeerDown reports whether an address of a gateway does not answer this node.
+// PeerDown reports whether the gateway at addr is unreachable from this node.
 func (d *Directory) PeerDown(addr netip.AddrPort, via string) bool {
 	return d.Check.PeerDown(addr, via)
 }
@@ -122,8 +124,8 @@ func (d *Directory) Find(host, via string, done func()) ([]netip.AddrPort, bool)
 	return d.Names.Find(host, via, done)
 }
 
-// Belongs reports whether ip is an address of the gateway id, which is a mapping gateway if ingress is set and a
-// routing gateway otherwise.
+// Belongs reports whether ip is an address of the gateway with the given ID. If ingress is true, the ID names a mapping
+// gateway; otherwise it names a routing gateway.
 func (d *Directory) Belongs(id string, ingress bool, ip netip.Addr) bool {
 	table := d.owners.Load().egress
 	if ingress {
@@ -143,9 +145,9 @@ func (d *Directory) IsEgress(ip netip.Addr) bool {
 	return is
 }
 
-// Behind adapts cfg for a TLS connection to a next hop that is not a configured gateway address. A peer can name such a
-// hop in a SIP message, for example a server behind a carrier's dispatcher. The hop's certificate is accepted if it is
-// valid for the host name of any routing gateway or for the hop's own address.
+// Behind sets up certificate verification for a server that is not a configured gateway but was named in a SIP message,
+// such as a server behind a carrier's load balancer. The server's TLS certificate must be valid for its own address or
+// for the host name of any routing gateway.
 func (d *Directory) Behind(cfg *tls.Config) {
 	host, roots := cfg.ServerName, cfg.RootCAs
 	cfg.InsecureSkipVerify = true // verified below against several names
@@ -171,8 +173,10 @@ func (d *Directory) Behind(cfg *tls.Config) {
 func (d *Directory) Configure(mappings []directory.MappingGateway, routings []directory.RoutingGateway, params core.Params) (peers []netip.Prefix) {
 	d.params.Store(&params)
 	own := owners{ingress: map[string][]netip.Prefix{}, egress: map[string][]netip.Prefix{}, names: map[netip.Addr]string{}, ours: map[netip.Addr]string{}, pinned: map[netip.Addr]string{}}
+	own.h323.routings = map[netip.AddrPort]h323.Options{}
 	for i := range mappings {
-		for _, p := range mappings[i].Addrs {
+		own.h323.addMapping(&mappings[i])
+		for _, p := range slices.Concat(mappings[i].Addrs, mappings[i].Networks()) {
 			own.ingress[mappings[i].ID] = append(own.ingress[mappings[i].ID], replica.Prefix(p))
 		}
 	}
@@ -180,8 +184,8 @@ func (d *Directory) Configure(mappings []directory.MappingGateway, routings []di
 	var hosts []health.Host
 	for i := range routings {
 		r := &routings[i]
-		t := health.Target{Gateway: r.ID, Via: viaOf(r), Host: r.Host}
-		for _, a := range r.Addrs {
+		t := health.Target{Gateway: r.ID, Via: r.Transport(), Host: r.Host}
+		for _, a := range r.Targets() {
 			t.Addrs = append(t.Addrs, replica.AddrPort(a))
 		}
 		at := t.Addrs
@@ -189,6 +193,7 @@ func (d *Directory) Configure(mappings []directory.MappingGateway, routings []di
 			hosts = append(hosts, health.Host{Name: r.Host, Via: t.Via})
 			at = d.Resolve(r.Host, t.Via, 0)
 		}
+		own.h323.addRouting(r, at)
 		if r.Check != (core.Addr{}) {
 			t.Check = replica.AddrPort(r.Check)
 			at = append(slices.Clone(at), t.Check)
@@ -206,7 +211,8 @@ func (d *Directory) Configure(mappings []directory.MappingGateway, routings []di
 			own.egress[r.ID] = append(own.egress[r.ID], replica.Prefix(p))
 		}
 		peers = append(peers, own.egress[r.ID]...)
-		if !r.NoCheck && !r.Disabled {
+		// A gatekeeper might not accept TCP connections, so our registration with it replaces the health check.
+		if !r.NoCheck && !r.Disabled && !r.Unregistered() && (r.Protocol == directory.SIP || !r.Login.Register) {
 			targets = append(targets, t)
 		}
 	}
@@ -231,7 +237,7 @@ func (d *Directory) Unreachable() (ids []string, changed bool) {
 }
 
 // Leaves returns the fixed service address from which calls to a routing gateway must be sent. It returns the zero
-// address if the gateway requires none or no node owns it.
+// address if the gateway requires no fixed address, or if no node owns that address.
 func (d *Directory) Leaves(gateway string) (service netip.Addr) {
 	d.cfg.State.View(func(s *fsm.State) {
 		g, _ := s.Directory.RoutingGateway(gateway)
@@ -256,17 +262,10 @@ func (d *Directory) Login(gateway string) (auth.Credentials, bool) {
 	}
 	password, err := d.cfg.Vault.Open(gateway, l.Password)
 	if err != nil {
-		d.cfg.Logger.Error("password of a gateway cannot be read", "gateway", gateway, "err", err)
+		d.cfg.Logger.Error("cannot decrypt a gateway's password", "gateway", gateway, "err", err)
 		return auth.Credentials{}, false
 	}
 	return auth.Credentials{User: l.User, Password: password, Realm: l.Realm}, true
-}
-
-func viaOf(g *directory.RoutingGateway) string {
-	if g.Via == "" {
-		return "udp"
-	}
-	return g.Via
 }
 
 // probeGateway sends an OPTIONS request from a service address of this node and calls done with the final status, or

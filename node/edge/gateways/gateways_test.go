@@ -14,8 +14,8 @@ import (
 	"tandem/sip"
 )
 
-// TestGatewaysKnowTheirAddresses: whose an address is follows from the state, the
-// alternate address of checks included.
+// TestGatewaysKnowTheirAddresses checks that addresses are mapped to their gateways, including separate health check
+// addresses.
 func TestGatewaysKnowTheirAddresses(t *testing.T) {
 	check, err := health.New(health.Config{Probe: func(health.Peer, func(int)) {}})
 	if err != nil {
@@ -64,8 +64,8 @@ func TestGatewaysKnowTheirAddresses(t *testing.T) {
 	}
 }
 
-// TestOptionsCarryOurName: a trunk that knows us by the name of our certificate answers
-// OPTIONS only if Contact and From have it, and only if it is called by its own.
+// TestOptionsCarryOurName checks that OPTIONS has our certificate's name in Contact and From, and addresses the trunk
+// by its own host name. Some trunks do not respond otherwise.
 func TestOptionsCarryOurName(t *testing.T) {
 	check, err := health.New(health.Config{Probe: func(health.Peer, func(int)) {}})
 	if err != nil {

@@ -14,15 +14,15 @@ import (
 // checks turned off. The results do not affect the gateway's health status.
 func (d *Directory) Ping(ctx context.Context, g *directory.RoutingGateway) (all []health.Ping, _ error) {
 	var addrs []netip.AddrPort
-	for _, a := range g.Addrs {
+	for _, a := range g.Targets() {
 		addrs = append(addrs, replica.AddrPort(a))
 	}
-	if len(addrs) == 0 {
-		addrs = d.Resolve(g.Host, viaOf(g), 0)
+	if len(addrs) == 0 && g.Host != "" {
+		addrs = d.Resolve(g.Host, g.Transport(), 0)
 	}
 	results, sent := make(chan health.Ping, len(addrs)), time.Now()
 	for _, addr := range addrs {
-		d.probeGateway(health.Peer{Addr: addr, Via: viaOf(g)}, func(status int) {
+		d.probeGateway(health.Peer{Addr: addr, Via: g.Transport()}, func(status int) {
 			results <- health.Ping{Addr: addr, Status: status, Took: time.Since(sent)}
 		})
 	}

@@ -39,7 +39,7 @@ func (d *Directory) RefreshTrunks() {
 			mine[ip] = err == nil && a.Owner == d.cfg.Node && a.Incarnation == d.cfg.Cluster.Incarnation()
 		}
 		for _, g := range replica.All(s.Directory.RoutingGateways, func(g directory.RoutingGateway) string { return g.ID }) {
-			if a, ok := s.Directory.Registrant(&g); ok && a.Owner == d.cfg.Node {
+			if a, ok := s.Directory.Registrant(&g); ok && a.Owner == d.cfg.Node && g.Protocol == directory.SIP {
 				wishes = append(wishes, wish{g, a})
 			}
 		}
@@ -53,15 +53,15 @@ func (d *Directory) RefreshTrunks() {
 	d.Trunks.Configure(wanted, func(service netip.Addr) bool { return mine[service] })
 }
 
-// trunk returns the registration to maintain with gateway g from the service address at. It returns false if the
-// registrar's address, the listener or the token for our Contact (see contactMark) is not available yet.
+// trunk returns the settings for registering with gateway g from the given service address. It returns false if any of
+// these is not available yet: the registrar's address, the listener, or the token for our Contact (see contactMark).
 func (d *Directory) trunk(g *directory.RoutingGateway, at members.Address) (t trunks.Trunk, ok bool) {
-	via, _ := sip.ParseTransport(viaOf(g))
+	via, _ := sip.ParseTransport(g.Transport())
 	ip := netip.MustParseAddr(at.IP)
 	t = trunks.Trunk{Gateway: g.ID, ServiceAddr: ip, Via: via, Domain: g.Host, Expires: g.Login.Expires}
 	if len(g.Addrs) > 0 {
 		t.To = replica.AddrPort(g.Addrs[0])
-	} else if found := d.Resolve(g.Host, viaOf(g), 0); len(found) > 0 {
+	} else if found := d.Resolve(g.Host, g.Transport(), 0); len(found) > 0 {
 		t.To = found[0]
 	}
 	l := d.cfg.Listeners.Get(ip)
@@ -82,16 +82,16 @@ func (d *Directory) trunk(g *directory.RoutingGateway, at members.Address) (t tr
 		d.renewMark(g.ID, at.IP)
 	}
 	if r.Mark == "" {
-		return t, false // retried when the new mark is committed
+		return t, false // retried when the new Contact token is committed
 	}
 	t.Contact = l.Endpoint.Contact(t.As.User, via) + ";" + contactMark + "=" + markOf(g.ID, r.Mark)
 	return t, true
 }
 
 const (
-	// contactMark is the URI parameter in our Contact that identifies incoming calls on a registration. Its value is a
-	// random token called the mark. A registrar sends calls to the Contact URI unchanged (RFC 3261 section 16.6, step
-	// 2).
+	// contactMark is the name of a URI parameter in the Contact of our outbound registrations. Its value is a random
+	// token. A registrar sends calls to our Contact URI unchanged (RFC 3261 section 16.6, step 2), so the token shows
+	// which registration an incoming call belongs to.
 	contactMark = "reg"
 	// markLifetime is how long the random token in our Contact (see contactMark) is used before it is replaced. The
 	// token is sent unencrypted, so it must expire. It is not replaced more often because a registrar may mishandle any
@@ -101,31 +101,32 @@ const (
 	MarksEvery = time.Hour
 )
 
-// markNames returns the encoding of the gateway ID in the value of the contactMark parameter.
+// markNames returns the base32 encoding that is used for the gateway ID in the "reg" parameter of our Contact URI.
 func markNames() *base32.Encoding { return base32.StdEncoding.WithPadding(base32.NoPadding) }
 
-// markOf returns the value of the Contact parameter for a mark: the encoded gateway ID, a dot, and the mark.
+// markOf returns the value of our Contact's "reg" parameter: the encoded gateway ID, a dot, and the random token.
 func markOf(gateway, mark string) string {
 	return strings.ToLower(markNames().EncodeToString([]byte(gateway)) + "." + mark)
 }
 
-// renewMark commits a new mark (the random token in our Contact) for a gateway. The new Contact is registered only
-// after the mark is in the replicated state, so that a node that takes over the address recognises the calls that carry
-// the mark.
+// renewMark commits a new random token for the Contact that we register with a gateway. The new Contact is registered
+// only after the commit, so that a node that takes over the address recognises calls that carry the token.
 func (d *Directory) renewMark(gateway, service string) {
 	body := &directory.Registered{Gateway: gateway, ServiceAddr: service, Mark: rand.Text()}
 	now := time.Now()
 	d.cfg.Proposer.Submit(call.Command{Priority: cluster.PriorityStart, Flow: call.AdminFlow, Body: body, Since: now, Until: now.Add(registeredWait)}, func(r fsm.Result, err error) {
 		if err != nil || r.Code != core.OK {
-			d.cfg.Logger.Warn("registration has no new mark", "gateway", gateway, "code", r.Code, "err", err)
+			d.cfg.Logger.Warn("renewing the token in the registration's Contact failed", "gateway", gateway, "code", r.Code, "err", err)
 		}
 	})
 }
 
-// IngressOf identifies a call that arrives on one of our outbound registrations, by the token in its Request-URI (see
-// contactMark). It returns the mapping gateway that the call belongs to and the routing gateway that we registered
-// with, or empty strings for any other call. The token alone is no proof because it is sent unencrypted, so the call
-// must also come from that routing gateway, unless Login.Anywhere is set.
+// IngressOf identifies an inbound call from a carrier with which we have registered. It recognizes the call by the
+// token that we put in our Contact, which comes back in the Request-URI (see contactMark). It returns the call's
+// mapping gateway and the routing gateway that we registered with, or empty strings for any other call.
+//
+// The token is sent unencrypted and could be copied. The call must therefore also come from that routing gateway,
+// unless Login.Anywhere is set.
 func (d *Directory) IngressOf(req *sip.Request) (ingress, over string) {
 	if !strings.Contains(req.URI, contactMark+"=") {
 		return "", ""
@@ -167,8 +168,8 @@ func (d *Directory) sendRegister(service netip.Addr, req *sip.Request, wait time
 	return err
 }
 
-// registered commits the outcome of a registration, unless the replicated state already has it.
-func (d *Directory) registered(r trunks.Report) {
+// Registered commits the outcome of a registration, unless the replicated state already records the same outcome.
+func (d *Directory) Registered(r trunks.Report) {
 	service, known := r.ServiceAddr.String(), false
 	d.cfg.State.View(func(s *fsm.State) {
 		g, ok := s.Directory.RoutingGateway(r.Gateway)
@@ -178,17 +179,17 @@ func (d *Directory) registered(r trunks.Report) {
 	if known {
 		return
 	}
-	d.cfg.Logger.Info("registration", "gateway", r.Gateway, "service_address", service, "status", r.Status, "reason", r.Reason)
+	d.cfg.Logger.Info("registration status changed", "gateway", r.Gateway, "service_address", service, "status", r.Status, "reason", r.Reason)
 	body := &directory.Registered{Gateway: r.Gateway, ServiceAddr: service, Status: uint16(r.Status), Reason: clipped(r.Reason)}
 	now := time.Now()
 	d.cfg.Proposer.Submit(call.Command{Priority: cluster.PriorityStart, Flow: call.AdminFlow, Body: body, Since: now, Until: now.Add(registeredWait)}, func(_ fsm.Result, err error) {
 		if err != nil {
-			d.cfg.Logger.Warn("registration not noted", "gateway", r.Gateway, "err", err)
+			d.cfg.Logger.Warn("recording the registration status failed", "gateway", r.Gateway, "err", err)
 		}
 	})
 }
 
-// registeredWait is how long a Registered command waits for a leader.
+// registeredWait is the timeout for committing a Registered command, including any wait for a Raft leader.
 const registeredWait = 10 * time.Second
 
 // clipped truncates a peer's reason phrase to 200 bytes and makes it valid UTF-8.

@@ -13,7 +13,8 @@ const (
 	findTime = 1500 * time.Millisecond
 	// maxQueries is the maximum number of pending lookups. Further names are treated as not found.
 	maxQueries = 256
-	// maxWaiting is the maximum number of messages that wait for one name. Further messages proceed without the result.
+	// maxWaiting is the maximum number of SIP messages that wait for the DNS lookup of one host name. Any further
+	// messages are processed without waiting.
 	maxWaiting = 1024
 	// maxFound is the maximum number of cached names. When the cache is full, a new name evicts an arbitrary entry.
 	maxFound = 4096

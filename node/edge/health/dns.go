@@ -30,7 +30,7 @@ func NewDNS(file string) (*DNS, error) {
 		return nil, fmt.Errorf("read name servers: %w", err)
 	}
 	if len(cfg.Servers) == 0 {
-		return nil, fmt.Errorf("read name servers: %s names none", file)
+		return nil, fmt.Errorf("read name servers: %s lists none", file)
 	}
 	port := cfg.Port
 	if _, err := strconv.ParseUint(port, 10, 16); err != nil {

@@ -26,11 +26,13 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"tandem/cluster/pace"
 )
 
 const (
 	// defaultPeriod is the default interval between checks of an address. defaultMisses is the default number of
-	// consecutive failed checks after which the address is down.
+	// consecutive failed checks after which the address counts as down.
 	defaultPeriod = 30 * time.Second
 	defaultMisses = 3
 	// minPeriod is the shortest interval between checks, so that they do not burden a gateway.
@@ -211,13 +213,11 @@ func (c *Checker) publish() {
 
 // Run sends checks as they become due, until ctx is done.
 func (c *Checker) Run(ctx context.Context) error {
-	t := time.NewTicker(wakeEvery)
-	defer t.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
-		case now := <-t.C:
+		case now := <-pace.After(wakeEvery):
 			for _, p := range c.due(now) {
 				c.cfg.Probe(p, func(status int) { c.heard(p, status) })
 			}
@@ -241,8 +241,8 @@ func (c *Checker) due(now time.Time) []Peer {
 	return due
 }
 
-// heard records the result of a check. Any status other than 408 and 503 shows that the peer is up, including 404, 405
-// and 501.
+// heard records the SIP response to a health check. 408 and 503 count as failures. Any other status, even 404, 405 or
+// 501, shows that the peer is up.
 func (c *Checker) heard(p Peer, status int) {
 	alive := status != 408 && status != 503
 	if status != 0 {

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// gateways answers checks as a test says.
+// gateways responds to health checks as the test specifies.
 type gateways struct {
 	mu     sync.Mutex
 	status map[netip.AddrPort]int
@@ -56,8 +56,8 @@ func startChecker(t *testing.T, resolve func(string, string, uint64) []netip.Add
 
 func addr(text string) netip.AddrPort { return netip.MustParseAddrPort(text) }
 
-// TestOutAndBack: three misses in a row take an address out, any answer but 408
-// and 503 brings it back, and a gateway is down when all its addresses are.
+// TestOutAndBack checks that an address is down after three failed checks in a row, and up again after any response
+// other than 408 and 503. A gateway is down when all its addresses are down.
 func TestOutAndBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, c := startChecker(t, nil)
@@ -85,7 +85,7 @@ func TestOutAndBack(t *testing.T) {
 	})
 }
 
-// TestPauses: an address is asked once a period, never twice within 10 s.
+// TestPauses checks that an address is checked once per period, and never twice within 10 s.
 func TestPauses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, c := startChecker(t, nil)

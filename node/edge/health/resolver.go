@@ -36,6 +36,7 @@ const (
 	maxServers = 16
 	// sipPort and sipsPort are the default ports for SIP and for SIP over TLS (RFC 3261 section 19.1.2).
 	sipPort, sipsPort = 5060, 5061
+	h323Port          = 1720
 )
 
 // Service is one SRV record (RFC 2782).
@@ -230,12 +231,12 @@ func (r *Resolver) keep(h Host, servers []server, ttl time.Duration, err error) 
 		changed = len(a.servers) > 0
 		a.servers = nil
 	}
-	r.cfg.Logger.Warn("gateway's name is not resolved", "host", h.Name, "via", h.Via, "err", err)
+	r.cfg.Logger.Warn("resolving a gateway's host name failed", "host", h.Name, "via", h.Via, "err", err)
 	return changed
 }
 
 // ask resolves a name to its servers (RFC 3263 section 4.2). It uses SRV records if the name has no port. If the name
-// has a port or no SRV records, it uses the address records.
+// has a port or no SRV records, or belongs to an H.323 gateway, it uses the address records.
 func (r *Resolver) ask(ctx context.Context, h Host) ([]server, time.Duration, error) {
 	port := uint16(sipPort)
 	if h.Via == "tls" {
@@ -248,6 +249,9 @@ func (r *Resolver) ask(ctx context.Context, h Host) ([]server, time.Duration, er
 			return nil, 0, ErrNoName
 		}
 		return r.hosts(ctx, name, Service{Port: uint16(n)})
+	}
+	if h.Via == "h323" {
+		return r.hosts(ctx, h.Name, Service{Port: h323Port})
 	}
 	services, ttl, err := r.cfg.Lookup.Services(ctx, serviceName(h))
 	switch {

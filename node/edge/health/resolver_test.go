@@ -128,8 +128,8 @@ func TestResolve(t *testing.T) {
 	})
 }
 
-// TestExpiry: answers live as long as they say, negative ones shortly, and silence of
-// the name servers changes nothing.
+// TestExpiry checks that DNS answers are cached for their TTL and negative answers briefly, and that the cache is kept
+// while the name servers do not respond.
 func TestExpiry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		z := &zone{ttl: time.Minute, hosts: map[string][]string{"gw.example": {"192.0.2.1"}}}
@@ -165,7 +165,7 @@ func TestExpiry(t *testing.T) {
 	})
 }
 
-// TestOrder: weights share the calls out, one call sees one order.
+// TestOrder checks that calls are distributed by SRV weight, and that one call always gets the same order.
 func TestOrder(t *testing.T) {
 	servers := []server{{addr("192.0.2.1:1"), 10, 30}, {addr("192.0.2.2:2"), 10, 10}, {addr("192.0.2.3:3"), 5, 0}}
 	first := map[string]int{}
@@ -234,7 +234,7 @@ func TestDNS(t *testing.T) {
 		t.Errorf("hosts %v for %s, %v", hosts, ttl, err)
 	}
 	if _, _, err := d.Hosts(t.Context(), "nobody.example"); !errors.Is(err, ErrNoName) {
-		t.Errorf("a name that is not there: %v", err)
+		t.Errorf("a name that does not exist: %v", err)
 	}
 }
 
@@ -249,7 +249,7 @@ func TestFind(t *testing.T) {
 		<-done
 		z.change(func() { z.hosts["pbx.example"] = []string{"192.0.2.2"} })
 		time.Sleep(time.Hour)
-		for _, want := range []string{"192.0.2.1:5080", "192.0.2.2:5080"} { // nobody waits for a name twice
+		for _, want := range []string{"192.0.2.1:5080", "192.0.2.2:5080"} { // only the first lookup of a name waits
 			if got, pending := r.Find("pbx.example:5080", "udp", func() {}); pending || len(got) != 1 || got[0].String() != want {
 				t.Errorf("got %v, pending %v, want %s", got, pending, want)
 			}
@@ -259,7 +259,7 @@ func TestFind(t *testing.T) {
 }
 
 func TestFindIsBounded(t *testing.T) {
-	r, err := NewResolver(ResolverConfig{Lookup: &zone{}}) // it does not run: no query ends
+	r, err := NewResolver(ResolverConfig{Lookup: &zone{}}) // the resolver does not run, so no query finishes
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,5 +1,5 @@
 // Package ingress filters traffic between the sockets and call control. It decides which packets are parsed, which
-// senders must authenticate, and which new calls are rejected before they cost a commit.
+// senders must authenticate, and which new calls are rejected locally, before anything is written to the Raft log.
 //
 // The package never makes billing or routing decisions, and its limits apply to this node only. [Filter.Attach]
 // installs the filter on a listener.
@@ -16,6 +16,7 @@ import (
 
 	"tandem/fsm"
 	"tandem/fsm/core"
+	"tandem/fsm/directory"
 	"tandem/fsm/number"
 	"tandem/node/call"
 	"tandem/node/data/replica"
@@ -32,13 +33,18 @@ var (
 	optionsLine  = []byte("OPTIONS ")
 	registerLine = []byte("REGISTER ")
 	cancelLine   = []byte("CANCEL ")
+	byeLine      = []byte("BYE ")
+	byeCSeq      = []byte(" BYE\r\n")
 	ackLine      = []byte("ACK ")
 	responseLine = []byte("SIP/2.0 ")
 )
 
-// Rate limits for phones, per second: REGISTER requests per IP address and calls per phone. After a power cut, all
-// phones that share an address register at the same time. A REGISTER above the limit is dropped, and the phone
-// retransmits it.
+// h323Via is the Via protocol of the internal SIP messages of an H.323 call. It is used only to label rejections.
+var h323Via = []byte("SIP/2.0/" + sip.H323.String())
+
+// Rate limits for phones: REGISTER requests per second from one IP address, and calls per second from one phone. After
+// a power cut, all phones that share an address register at the same time. A REGISTER above the limit is dropped, and
+// the phone retransmits it.
 const (
 	registersOfAddress = 100
 	callsOfPhone       = 10
@@ -59,20 +65,21 @@ type Filter struct {
 	Logger      *slog.Logger
 }
 
-// Attach installs the filter in cfg, which configures the SIP endpoint of l. Incoming messages then pass through the
-// filter before they reach the listener's call control.
+// Attach adds the filter to cfg, the configuration of the SIP endpoint of listener l. Incoming messages then pass
+// through the filter before they reach call control.
 func (f *Filter) Attach(l *listener.Listener, cfg *sip.Config) (err error) {
 	a := &admitter{f: f, listener: l, next: l.Calls}
 	cfg.Handler, cfg.Gate, cfg.Room = a, a.gate, f.room
-	cfg.Known = func(src netip.Addr) bool { return f.Admission.Known(src) || !f.Phones.Unproven(src) }
+	cfg.Known = func(src netip.Addr) bool { return src == l.IP || f.Admission.Known(src) || !f.Phones.Unproven(src) }
 	a.phones, err = f.Phones.Listener(l.IP, l.Public)
 	return err
 }
 
-// gate reports whether a packet should be parsed. It drops packets that the listener does not currently accept (see
-// [listener.Listener.Intake]) and packets from unknown sources. While the node is not serving, it drops everything
-// except INVITEs, which are rejected later. The sender retransmits a dropped packet, which then reaches the node that
-// owns the address. Packets from trusted networks pass, and call control answers them.
+// gate reports whether a SIP packet should be parsed. It drops packets from unknown sources, unless they come from a
+// trusted network. It also drops packets that the listener does not currently accept (see [listener.Listener.Intake]).
+//
+// While the node is out of service, only hang-ups and INVITEs pass, and the INVITEs are then rejected. Other packets
+// are dropped, so that their retransmissions can reach the node that owns the address.
 func (a *admitter) gate(src netip.AddrPort, packet []byte) bool {
 	f := a.f
 	isInvite := bytes.HasPrefix(packet, inviteLine)
@@ -80,7 +87,7 @@ func (a *admitter) gate(src netip.AddrPort, packet []byte) bool {
 	switch {
 	case takes == listener.TakesNothing, takes == listener.TakesCalls && isInvite:
 		return false
-	case !f.Serving() && len(packet) > 0 && !isInvite:
+	case !f.Serving() && len(packet) > 0 && !isInvite && !isHangup(packet):
 		return false
 	case f.Admission.Known(src.Addr()) || f.Admission.Trusted(src.Addr()):
 		return true
@@ -90,14 +97,23 @@ func (a *admitter) gate(src netip.AddrPort, packet []byte) bool {
 		return f.hears(src, packet)
 	}
 	if isInvite { // count it as an unauthorized call attempt
-		f.Admission.Refused(time.Now(), admission.Refusal{Source: src, Reason: core.EndUnknownSource, Packet: packet})
+		refused := admission.Refusal{Source: src, Reason: core.EndUnknownSource, Packet: packet}
+		if bytes.Contains(packet, h323Via) {
+			refused.Protocol = directory.H323
+		}
+		f.Admission.Refused(time.Now(), refused)
 	}
 	return false
 }
 
-// hears reports whether a packet that is not from a gateway should be parsed because it may be from a phone. OPTIONS
-// requests, which scanners use, are dropped unless a phone is registered from the source. A source that has not
-// authenticated yet must begin with a REGISTER or an INVITE. Any message that may belong to a call passes.
+// isHangup reports whether an unparsed message is a BYE or a response to a BYE.
+func isHangup(packet []byte) bool {
+	return bytes.HasPrefix(packet, byeLine) || bytes.HasPrefix(packet, responseLine) && bytes.Contains(packet, byeCSeq)
+}
+
+// hears reports whether to parse a packet that does not come from a gateway but may come from a phone. OPTIONS requests
+// are dropped unless a phone is registered from the source, because scanners use them. An unauthenticated source must
+// begin with a REGISTER or an INVITE. Any message that may belong to a call is accepted.
 func (f *Filter) hears(src netip.AddrPort, packet []byte) bool {
 	switch {
 	case len(packet) == 0: // a new connection that has sent nothing yet
@@ -133,11 +149,12 @@ type admitter struct {
 	next     sip.Handler
 }
 
-// Rejections that a node sends on its own, without a log entry.
+// Rejections that a node sends on its own, without committing anything to the replicated log.
 var (
 	sipForbidden = refusal{status: 403, cause: 21}
 	sipCPS       = refusal{status: 503, cause: 42}
-	// sipFull asks the caller to use another node for one second, which is the period of the node's call rate limit.
+	// sipFull is the rejection for calls above this node's calls-per-second limit. Its Retry-After is one second,
+	// because the limit is counted per second.
 	sipFull = refusal{status: 503, cause: 42, wait: 1}
 )
 
@@ -159,13 +176,13 @@ func (a *admitter) Request(req *sip.Request, tx *sip.ServerTx) {
 		}
 		return
 	}
-	if req.Method == sip.INVITE && req.ToTag == "" && tx != nil {
+	if req.Method == sip.INVITE && req.ToTag == "" && tx != nil && !a.forwarded(req) {
 		now, src := time.Now(), req.Source.Addr
 		req.Gateway, req.Over = a.f.Gateways.IngressOf(req)
 		proven := req.Gateway != ""
 		switch {
 		case proven:
-		case !a.f.Admission.Known(src.Addr()) && a.f.Open.Load():
+		case !a.f.Admission.Known(src.Addr()) && a.f.Open.Load() && protocolOf(req) == directory.SIP:
 			if req.User, req.Gateway, proven = a.phones.Caller(req, tx); !proven {
 				return
 			}
@@ -180,13 +197,21 @@ func (a *admitter) Request(req *sip.Request, tx *sip.ServerTx) {
 			a.refuse(now, req, tx, core.EndCPS, sipCPS)
 			return
 		}
-		// Check the node's limit last, so that callers who are rejected for other reasons do not use it up.
+		// Check the node's own limit last, so that calls rejected for other reasons do not count against that limit.
 		if !a.f.hasRoom(now) && !a.f.urgent(req) {
 			a.refuse(now, req, tx, core.EndOverload, sipFull)
 			return
 		}
 	}
 	a.next.Request(req, tx)
+}
+
+// protocolOf returns H323 if the request was translated from an H.323 call, and SIP otherwise.
+func protocolOf(req *sip.Request) directory.Protocol {
+	if req.Source.Transport == sip.H323 {
+		return directory.H323
+	}
+	return directory.SIP
 }
 
 // mayRegister reports whether a REGISTER is within the rate limit of its source address. Each transport has its own
@@ -197,7 +222,8 @@ func (f *Filter) mayRegister(from sip.Peer) bool {
 		f.Admission.Within(time.Now(), admission.Sender{Addr: sip.Network(src), Name: from.Transport.String()}, registersOfAddress)
 }
 
-// hasRoom reports whether a new call is within the node's own limit, MaxCPS, and counts the call against it.
+// hasRoom reports whether a new call is within this node's limit of calls per second, MaxCPS. It also counts the call
+// toward that limit.
 func (f *Filter) hasRoom(now time.Time) bool {
 	most := f.MaxCPS
 	return most <= 0 || f.Admission.Within(now, admission.Sender{Name: "this node"}, uint32(most))
@@ -210,7 +236,7 @@ func (f *Filter) room(src netip.AddrPort, req *sip.Request, queued int) bool {
 	if f.Throttle.Admit(now, queued+f.Calls.Pending(), f.CommitDelay) || f.urgent(req) {
 		return true
 	}
-	f.Admission.Refused(now, admission.Refusal{Source: src, Reason: core.EndOverload, Status: 503})
+	f.Admission.Refused(now, admission.Refusal{Source: src, Protocol: protocolOf(req), Reason: core.EndOverload, Status: 503})
 	return false
 }
 
@@ -229,8 +255,9 @@ func (f *Filter) urgent(req *sip.Request) (urgent bool) {
 	return urgent
 }
 
-// mayCall reports whether a call is within the rate limit of a sender that is identified by more than its address: a
-// phone or mapping gateway that authenticated with a password, or a gateway that calls on one of our registrations.
+// mayCall reports whether a call is within its sender's limit of calls per second. It applies to senders that are not
+// identified by IP address alone. These are phones and mapping gateways that use a password, and gateways with which
+// this switch has registered.
 func (f *Filter) mayCall(now time.Time, req *sip.Request) bool {
 	if req.Gateway == "" {
 		return f.Admission.Within(now, admission.Sender{Name: "phone " + req.User}, callsOfPhone)
@@ -252,22 +279,26 @@ func (a *admitter) AckTimeout(tx *sip.ServerTx) { a.next.AckTimeout(tx) }
 // UnmatchedResponse implements sip.Handler.
 func (a *admitter) UnmatchedResponse(res *sip.Response) { a.next.UnmatchedResponse(res) }
 
-// refusal is a SIP rejection that needs no log entry (RULES.md, Refusals).
+// refusal is a SIP rejection that this node sends without committing anything to the Raft log (RULES.md, Refusals).
 type refusal struct {
 	status, cause int
 	wait          int // Retry-After in seconds; 0 omits the header
 }
 
-// refuse rejects a call and counts the rejection for the next report of admission control.
+// refuse rejects an incoming call. It also records the rejection, which admission control reports later.
 func (a *admitter) refuse(now time.Time, req *sip.Request, tx *sip.ServerTx, why core.EndReason, with refusal) {
-	a.f.Admission.Refused(now, admission.Refusal{Source: req.Source.Addr, Reason: why, Status: uint16(with.status)})
+	refused := admission.Refusal{Source: req.Source.Addr, Protocol: protocolOf(req), Reason: why, Status: uint16(with.status)}
+	if why == core.EndUnknownSource { // security reviews need the numbers; skip them for overload rejections
+		refused.Caller, refused.Callee = admission.UserOf(req.From), admission.UserOf(req.URI)
+	}
+	a.f.Admission.Refused(now, refused)
 	res := req.Response(with.status, a.listener.Endpoint.NewIdentifier())
 	res.Headers.Add("Reason", "Q.850;cause="+strconv.Itoa(with.cause))
 	if with.wait > 0 {
 		res.Headers.Add("Retry-After", strconv.Itoa(with.wait))
 	}
 	if err := tx.Respond(res); err != nil {
-		a.f.Logger.Debug("refusal not sent", "to", req.Source.Addr, "err", err)
+		a.f.Logger.Debug("sending a rejection failed", "to", req.Source.Addr, "err", err)
 	}
 }
 
@@ -283,7 +314,10 @@ func (f *Filter) shutOut(source netip.Addr) (out bool) {
 // shut drops a request from an address that an operator has banned, without a response.
 func (a *admitter) shut(req *sip.Request, tx *sip.ServerTx) {
 	if req.Method == sip.INVITE {
-		a.f.Admission.Refused(time.Now(), admission.Refusal{Source: req.Source.Addr, Reason: core.EndBlocked})
+		a.f.Admission.Refused(time.Now(), admission.Refusal{
+			Source: req.Source.Addr, Protocol: protocolOf(req), Reason: core.EndBlocked,
+			Caller: admission.UserOf(req.From), Callee: admission.UserOf(req.URI),
+		})
 	}
 	a.drop(req, tx)
 }
@@ -291,7 +325,7 @@ func (a *admitter) shut(req *sip.Request, tx *sip.ServerTx) {
 // drop discards a request without a response.
 func (a *admitter) drop(req *sip.Request, tx *sip.ServerTx) {
 	if err := tx.Drop(); err != nil {
-		a.f.Logger.Debug("request not dropped", "from", req.Source.Addr, "err", err)
+		a.f.Logger.Debug("dropping a request failed", "from", req.Source.Addr, "err", err)
 	}
 }
 
@@ -300,6 +334,16 @@ func (a *admitter) later(req *sip.Request, tx *sip.ServerTx) {
 	res := req.Response(500, "")
 	res.Headers.Add("Retry-After", "5")
 	if err := tx.Once(res); err != nil {
-		a.f.Logger.Debug("refusal not sent", "to", req.Source.Addr, "err", err)
+		a.f.Logger.Debug("sending a rejection failed", "to", req.Source.Addr, "err", err)
 	}
+}
+
+// forwarded reports whether an INVITE is one that the switch sent to itself to forward a call. Such a call has already
+// passed admission control.
+func (a *admitter) forwarded(req *sip.Request) bool {
+	if req.Source.Addr.Addr() != a.listener.IP {
+		return false
+	}
+	_, ok := a.listener.Calls.Forwarded(req)
+	return ok
 }

@@ -27,14 +27,14 @@ import (
 	"tandem/sip"
 )
 
-// nothing is a directory and a proposer that are not asked.
+// nothing is a stub directory and proposer that is never called.
 type nothing struct{}
 
 func (nothing) View(func(*fsm.State))                        {}
 func (nothing) LogTime() core.Time                           { return 0 }
 func (nothing) Submit(call.Command, func(fsm.Result, error)) {}
 
-// From who is no gateway, what may be a phone's is heard, and what belongs to a call.
+// From a source that is not a gateway, only messages that may come from a phone or belong to a call are accepted.
 func TestWhatUnknownSourcesMaySay(t *testing.T) {
 	service, err := phones.New(phones.Config{Directory: nothing{}, Proposer: nothing{}, Incarnation: func() uint64 { return 1 }})
 	if err != nil {
@@ -49,8 +49,8 @@ func TestWhatUnknownSourcesMaySay(t *testing.T) {
 	}{
 		{other, "REGISTER sip:x SIP/2.0\r\n", true},
 		{other, "BYE sip:x SIP/2.0\r\nTo: <sip:x@y>;tag=1\r\n\r\n", true},
-		{other, "BYE sip:x SIP/2.0\r\nTo: <sip:x@y>\r\n\r\n", false}, // of no call
-		{other, "", true}, // a connection
+		{other, "BYE sip:x SIP/2.0\r\nTo: <sip:x@y>\r\n\r\n", false}, // belongs to no call
+		{other, "", true}, // a new connection
 		{other, "SUBSCRIBE sip:x SIP/2.0\r\nTo: <sip:x@y>\r\n\r\n", false},
 		{other, "ACK sip:x SIP/2.0\r\n", true},
 		{other, "INVITE sip:x SIP/2.0\r\nt : <sip:x@y>;tag=1\r\n\r\n", true},
@@ -64,8 +64,7 @@ func TestWhatUnknownSourcesMaySay(t *testing.T) {
 	}
 }
 
-// An address may register so often a second, and phones behind it the same, whatever
-// they have shown.
+// REGISTERs are rate-limited per address, whether or not the phones at that address have authenticated.
 func TestRegistersOfAnAddress(t *testing.T) {
 	f := &Filter{Admission: admission.New(nil)}
 	office := netip.MustParseAddrPort("198.51.100.7:5060")
@@ -86,8 +85,7 @@ func TestRegistersOfAnAddress(t *testing.T) {
 	}
 }
 
-// calls sends INVITEs to a node's admission and returns their first answers, with the
-// time that they took.
+// calls sends INVITEs through the filter, and returns the first response to each and the total time taken.
 func calls(t *testing.T, f *Filter, uri string, count int) (answers []string, took time.Duration) {
 	t.Helper()
 	packet, err := net.ListenPacket("udp", "127.0.0.1:0")
@@ -126,7 +124,7 @@ func calls(t *testing.T, f *Filter, uri string, count int) (answers []string, to
 			if err != nil {
 				t.Fatal(err)
 			}
-			if text := string(b[:size]); strings.Contains(text, fmt.Sprintf("Call-ID: %d\r\n", i)) { // else an old answer, repeated
+			if text := string(b[:size]); strings.Contains(text, fmt.Sprintf("Call-ID: %d\r\n", i)) { // skip old responses
 				answers = append(answers, text)
 			}
 		}
@@ -134,8 +132,8 @@ func calls(t *testing.T, f *Filter, uri string, count int) (answers []string, to
 	return answers, time.Since(began)
 }
 
-// within checks that as many calls were taken as there is room for, and the others
-// refused with a 503 that has a header or has none.
+// within checks that only as many calls were accepted as the limit allows. The other calls must get a 503, with or
+// without Retry-After as expected.
 func within(t *testing.T, most int, answers []string, took time.Duration, retry bool) (refused uint64) {
 	t.Helper()
 	taken := 0
@@ -153,8 +151,7 @@ func within(t *testing.T, most int, answers []string, took time.Duration, retry 
 	return uint64(len(answers) - taken)
 }
 
-// A node takes so many new calls a second, and sends the others elsewhere, but for those
-// to emergency numbers.
+// A node accepts a limited number of new calls per second and sends the rest elsewhere, except for emergency calls.
 func TestNewCallsOfANode(t *testing.T) {
 	const most = 3
 	state, _ := replicatest.New(t, nil)
@@ -172,8 +169,7 @@ func TestNewCallsOfANode(t *testing.T) {
 	}
 }
 
-// Calls that come over a registration of ours are held to the limit of their gateway,
-// from wherever they come.
+// Calls that arrive over one of our registrations are subject to their gateway's rate limit, whatever their source.
 func TestNewCallsOverARegistration(t *testing.T) {
 	const most = 3
 	state, _ := replicatest.New(t, nil)

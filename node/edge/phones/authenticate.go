@@ -50,8 +50,8 @@ func (l *Listener) authenticate(req *sip.Request, tx *sip.ServerTx, how challeng
 		}
 		l.postpone(req, tx)
 	case auth.Good:
-		if s.bans.good(req.Source.Addr, v.User, time.Now()) && s.cfg.Tell != nil {
-			s.cfg.Tell(src)
+		if s.bans.good(req.Source.Addr, v.User, time.Now()) {
+			s.tell(Login{Source: req.Source.Addr, User: v.User})
 		}
 		return v.User, true
 	case auth.Unusable:
@@ -63,13 +63,31 @@ func (l *Listener) authenticate(req *sip.Request, tx *sip.ServerTx, how challeng
 		}
 	case auth.Wrong:
 		s.stats.Wrong.Add(1)
-		s.failed(src, v.User)
+		s.tell(Login{Source: req.Source.Addr, User: v.User, Wrong: true, Banned: s.failed(src, v.User, true)})
 		l.once(req, tx, l.demand(req, how, false))
 	default:
 		s.stats.Challenged.Add(1)
 		l.challenge(req, tx, how, v.Code == auth.Stale)
 	}
 	return "", false
+}
+
+// Prove applies the wrong-password limits and bans of SIP to a login in another protocol, such as H.323. Unless the
+// user or the source is banned, Prove calls verify and records the result. It reports whether the password was checked
+// and is correct.
+func (s *Service) Prove(from netip.AddrPort, user string, verify func() bool) bool {
+	switch {
+	case s.barred(from, user) != notBarred:
+		s.stats.Suspended.Add(1)
+		return false
+	case !verify():
+		s.stats.Wrong.Add(1)
+		s.tell(Login{Source: from, User: user, Wrong: true, Banned: s.failed(from.Addr(), user, true)})
+		return false
+	case s.bans.good(from, user, time.Now()):
+		s.tell(Login{Source: from, User: user})
+	}
+	return true
 }
 
 // challenge sends a digest challenge. If the source has not authenticated yet (see [Service.Unproven]), responses to it
@@ -108,15 +126,17 @@ func (l *Listener) demand(req *sip.Request, how challenge, stale bool) *sip.Resp
 	return res
 }
 
-// once responds to an unauthenticated request without keeping the transaction, so a retransmission is evaluated again.
+// once sends a stateless response to an unauthenticated request. No transaction is kept, so a retransmission is handled
+// like a new request.
 func (l *Listener) once(req *sip.Request, tx *sip.ServerTx, res *sip.Response) {
 	if err := tx.Once(res); err != nil {
-		l.s.log.Debug("answer not sent", "to", req.Source, "status", res.Status, "err", err)
+		l.s.log.Debug("sending a response failed", "to", req.Source, "status", res.Status, "err", err)
 	}
 }
 
-// postpone makes the sender repeat a request whose credentials are not checked now. Over a connection it responds with
-// 503 and Retry-After. Over UDP it drops the request, which the sender retransmits.
+// postpone makes the sender repeat a request later, when this node cannot check its credentials now. Over a stream
+// transport such as TCP, it responds with 503 and Retry-After. Over UDP it drops the request, so that the sender
+// retransmits it.
 func (l *Listener) postpone(req *sip.Request, tx *sip.ServerTx) {
 	if req.Source.Transport.Stream() {
 		l.later(req, tx)
@@ -129,11 +149,11 @@ func (l *Listener) postpone(req *sip.Request, tx *sip.ServerTx) {
 func (l *Listener) drop(req *sip.Request, tx *sip.ServerTx) {
 	l.s.stats.Silenced.Add(1)
 	if err := tx.Drop(); err != nil {
-		l.s.log.Debug("request not dropped", "from", req.Source, "err", err)
+		l.s.log.Debug("dropping a request failed", "from", req.Source, "err", err)
 	}
 }
 
-// bar is the reason why the credentials of a request are not checked.
+// bar is the reason why a phone's request is rejected without checking its password.
 type bar uint8
 
 const (
@@ -142,21 +162,24 @@ const (
 	barredAddress     // too many different users have failed from this address
 )
 
-// barred returns the reason not to check a user's credentials from an address, or notBarred. Credentials are always
-// checked if the user has registered or authenticated from that address and port. Credentials from a banned address are
-// still checked occasionally, because a legitimate phone may share the address with the attacker.
+// barred returns the reason to reject a request without checking its password, or notBarred if there is none. A user
+// who has already registered or authenticated from the same IP address and port is never barred. Requests from a banned
+// address are occasionally let through, because a legitimate phone may share the address with the attacker.
 func (s *Service) barred(from netip.AddrPort, user string) bar {
 	now := time.Now()
+	var ban fraud.BlacklistEntry
 	ofUser, all, at := false, false, false
 	s.cfg.Directory.View(func(st *fsm.State) {
 		peer := addrOf(netip.AddrPortFrom(sip.Network(from.Addr()), from.Port()))
-		_, ofUser = st.Fraud.AddressBan(peer, user)
+		ban, ofUser = st.Fraud.AddressBan(peer, user)
 		_, all = st.Fraud.AddressBan(peer, "")
 		phone, _ := st.Directory.PhoneOf(user)
 		at = slices.ContainsFunc(st.Directory.Bindings(phone.Number), func(b directory.Binding) bool { return b.Flow.Peer == addrOf(from) })
 	})
 	switch {
 	case at || s.bans.shown(from, user):
+	case ofUser && s.cfg.Directory.LogTime().Sub(ban.LastCall) < lookEvery: // this node may have missed the failures
+		return barredUser
 	case ofUser && !s.bans.look(from.Addr(), user, now), s.bans.besieged(user, now):
 		return barredUser
 	case all && !s.bans.lookAt(from.Addr(), now):
@@ -165,21 +188,48 @@ func (s *Service) barred(from netip.AddrPort, user string) bar {
 	return notBarred
 }
 
-// failed counts a wrong password. After too many, it bans the user at that address. If many different users fail from
-// the address, it bans the address for all users that have not authenticated from it.
-func (s *Service) failed(src netip.Addr, user string) {
-	l := limitsOf(s.params())
-	ofUser, all := s.bans.failed(src, user, time.Now(), l)
-	if ofUser > 0 {
-		s.block(src, user, ofUser, l.tries)
-	}
-	if all > 0 {
-		s.block(src, "", all, l.failures)
+// Login is the result of a password check. The nodes send these results to each other, so that wrong passwords count
+// for the whole cluster. The results are not committed to the log, because anybody could flood the log with failed
+// logins. If a result is lost, each node still enforces the limits with the results that it has.
+type Login struct {
+	Source netip.AddrPort
+	User   string
+	Wrong  bool
+	Banned bool // the node that checked the password has proposed a ban
+}
+
+func (s *Service) tell(l Login) {
+	if s.cfg.Tell != nil && len(l.User) <= core.MaxName {
+		s.cfg.Tell(l)
 	}
 }
 
-// block commits a ban of an address for duration d. The ban applies to the given user or, if user is empty, to all
-// users that have not authenticated from the address.
+// Hear records the result of a password check that another node has made.
+func (s *Service) Hear(l Login) {
+	if l.Wrong {
+		s.failed(l.Source.Addr().Unmap(), l.User, !l.Banned)
+		return
+	}
+	s.bans.good(l.Source, l.User, time.Now())
+}
+
+// failed counts a wrong password and reports whether a limit on failures is reached. If banning is requested, reaching
+// the limit bans the user at the source address. If many different users fail from one address, the address is banned
+// for all users except those who have already authenticated from it.
+func (s *Service) failed(src netip.Addr, user string, ban bool) bool {
+	l := limitsOf(s.params())
+	ofUser, all := s.bans.failed(src, user, time.Now(), l)
+	if ban && ofUser > 0 {
+		s.block(src, user, ofUser, l.tries)
+	}
+	if ban && all > 0 {
+		s.block(src, "", all, l.failures)
+	}
+	return ofUser > 0 || all > 0
+}
+
+// block bans an IP address for the duration d and commits the ban. If a username is given, only that user is banned
+// from the address. Otherwise all users are, except those that have already authenticated from it.
 func (s *Service) block(src netip.Addr, user string, d time.Duration, count int) {
 	s.stats.Blocked.Add(1)
 	s.log.Warn("source blocked: too many wrong passwords", "source", src, "user", user, "for", d)
@@ -189,7 +239,7 @@ func (s *Service) block(src netip.Addr, user string, d time.Duration, count int)
 	}}
 	s.cfg.Proposer.Submit(call.Command{Priority: cluster.PriorityStart, Flow: "phones", Body: body, Since: now, Until: now.Add(commitWait)}, func(r fsm.Result, err error) {
 		if err != nil || r.Code != core.OK {
-			s.log.Warn("source not blocked", "source", src, "code", r.Code, "detail", r.Detail, "err", err)
+			s.log.Warn("blocking a source failed", "source", src, "code", r.Code, "detail", r.Detail, "err", err)
 		}
 	})
 }

@@ -36,17 +36,19 @@ type limits struct {
 	block    time.Duration
 }
 
-// Limits on the tracked sources and users. When the table of sources is full, the least recently seen sources are
-// forgotten. A source that keeps sending therefore cannot get its failures erased by a distributed flood.
+// Limits on the number of source addresses and users whose failed logins are tracked. When the table is full, the
+// source that was seen least recently is removed. An active attacker therefore stays in the table, even if it floods
+// the table from other addresses.
 const (
 	maxSources = 50_000
 	maxUsers   = 64 // users tracked per source
-	// maxGuesses is the number of wrong passwords for one user, from all sources together, that is tolerated within
-	// guessesFor. Beyond it, all sources are throttled except those from which the user has registered.
+	// maxGuesses is how many wrong passwords are tolerated for one user within the period guessesFor, counting all IP
+	// addresses together. After that, login attempts for the user are throttled, except from addresses where the user
+	// has registered before.
 	maxGuesses = 30
 	guessesFor = time.Minute
-	// lookEvery is how often a user's credentials are still checked from an address that is banned for that user. The
-	// user's real phone may be behind the same address.
+	// lookEvery is how often a password is still checked for a user who is banned at an IP address. These occasional
+	// checks let the user's real phone authenticate even if it shares that address with the attacker.
 	lookEvery = 30 * time.Second
 	// forgetAfter is how long a failed authentication counts towards a ban.
 	forgetAfter = time.Hour
@@ -59,7 +61,7 @@ type bans struct {
 	mu      sync.Mutex // guards the fields below
 	sources map[netip.Addr]*source
 	old     map[netip.Addr]*source // previous generation of sources; discarded when sources fills up again
-	guesses map[string]int         // wrong passwords per user since the time in the field minute
+	guesses map[string]int         // wrong passwords per user in the period that began at bans.minute
 	minute  time.Time
 	missed  [2]map[uint64]struct{}        // hashes of recent unauthenticated requests, to detect retransmissions
 	calls   map[netip.Addr]*unprovenCalls // challenged calls whose source has not authenticated yet
@@ -69,7 +71,7 @@ type bans struct {
 type source struct {
 	proven time.Time // when the source last sent a correct password
 	spread time.Time // when the other nodes were last told that the source authenticated
-	next   time.Time // earliest time of the next response until the source authenticates
+	next   time.Time // earliest time of the next response, while the source is unauthenticated
 	looked time.Time // when credentials were last checked despite a ban
 	credit int       // bytes received from the source minus bytes sent to it
 	users  map[string]*attempts
@@ -118,8 +120,8 @@ func (b *bans) known(a netip.Addr) *source {
 	return b.old[a]
 }
 
-// user returns the attempts of the named user from this source, creating the record if necessary. The caller holds
-// bans.mu.
+// user returns the record of a user's authentication attempts from this source address, and creates it if necessary.
+// The caller must hold bans.mu.
 func (s *source) user(name string) *attempts {
 	if t := s.users[name]; t != nil {
 		return t
@@ -139,19 +141,25 @@ func (s *source) user(name string) *attempts {
 	return t
 }
 
-// good records a correct password and reports whether the other nodes must be told that the source has authenticated.
+// good records a correct password and reports whether the other nodes must be told about it.
 func (b *bans) good(from netip.AddrPort, user string, now time.Time) (tell bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	s := b.of(from.Addr())
-	*s.user(user) = attempts{port: from.Port()}
+	t := s.user(user)
+	changed := t.wrong > 0 || t.blocks > 0 || t.port != from.Port()
+	*t = attempts{port: from.Port()}
 	s.proven = now
 	delete(b.calls, sip.Network(from.Addr()))
-	return now.Sub(s.spread) > provenAgain
+	if tell = changed || now.Sub(s.spread) > provenAgain; tell {
+		s.spread = now
+	}
+	return tell
 }
 
-// failed counts a wrong password and returns the durations of the resulting bans, or 0 for no ban. The ban ofUser
-// applies to this user at the address. The ban all applies to every user who has not authenticated from the address.
+// failed records a wrong password from an IP address and returns two ban durations, where 0 means no ban. The first ban
+// blocks only the given user at that address. The second ban blocks the address for all users who have never
+// authenticated from it.
 func (b *bans) failed(a netip.Addr, user string, now time.Time, l limits) (ofUser, all time.Duration) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -167,13 +175,13 @@ func (b *bans) failed(a netip.Addr, user string, now time.Time, l limits) (ofUse
 		t.wrong, t.blocks = 0, 0
 	}
 	t.wrong++
-	t.since = now
+	t.since, t.looked = now, now
 	if l.tries > 0 && t.wrong >= l.tries {
 		ofUser = min(l.suspend<<min(t.blocks, 10), max(l.block, l.suspend))
-		t.wrong, t.looked = 0, now
+		t.wrong = 0
 		t.blocks++
 	}
-	// One wrong password for each of many users indicates a password spraying attack.
+	// Detect password spraying: an attacker tries one wrong password for each of many users.
 	if t.wrong == 1 && t.blocks == 0 && l.failures > 0 {
 		failing := 0
 		for _, t := range s.users {
@@ -188,7 +196,8 @@ func (b *bans) failed(a netip.Addr, user string, now time.Time, l limits) (ofUse
 	return ofUser, all
 }
 
-// shown reports whether the user's last correct password from this address came from the same port.
+// shown reports whether the user has authenticated from the given IP address and port. For each IP address, only the
+// port of the latest successful authentication is remembered.
 func (b *bans) shown(from netip.AddrPort, user string) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -196,7 +205,8 @@ func (b *bans) shown(from netip.AddrPort, user string) bool {
 	return s != nil && s.users[user] != nil && s.users[user].port == from.Port()
 }
 
-// look reports whether a user's credentials are checked despite a ban, which is allowed once per lookEvery.
+// look reports whether a user's credentials may be checked although the source address is banned. One such check is
+// allowed in each lookEvery interval.
 func (b *bans) look(a netip.Addr, user string, now time.Time) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -208,8 +218,9 @@ func (b *bans) look(a netip.Addr, user string, now time.Time) bool {
 	return true
 }
 
-// lookAt reports whether credentials are checked although the address is banned for all users that have not
-// authenticated from it. It allows one check per askedEvery.
+// lookAt reports whether to check a password that was sent from a banned IP address. It allows one check per address in
+// each interval (askedEvery). It is used for the kind of ban that blocks every user who has never authenticated from
+// that address.
 func (b *bans) lookAt(a netip.Addr, now time.Time) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()

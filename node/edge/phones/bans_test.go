@@ -14,9 +14,8 @@ import (
 	"tandem/sip"
 )
 
-// Who guesses a password is not heard any more as this user at this address. His
-// neighbours are, the phone whose password it is among them, and everybody can see why,
-// and lift it.
+// Guessing passwords gets that user name banned at that address. Other phones at the address are still served,
+// including the phone that owns the password. The ban shows its reason and can be lifted.
 func TestGuessing(t *testing.T) {
 	w := newWorld(t)
 	const contact = "Contact: <sip:a@198.51.100.7>"
@@ -49,12 +48,12 @@ func TestGuessing(t *testing.T) {
 	}
 }
 
-// Somebody who tries many users from one address is slowed down, and not those there who
-// know their passwords.
+// An attacker who tries many user names from one address is slowed down. Phones at that address with correct passwords
+// are not affected.
 func TestManyUsersGuessed(t *testing.T) {
 	w := newWorld(t)
 	const contact = "Contact: <sip:a@198.51.100.7>"
-	hasty := func(user, password string) *phone { // its answers are put off
+	hasty := func(user, password string) *phone { // responses to this phone are postponed
 		p := w.phone(user, password)
 		p.hasty = true
 		return p
@@ -72,8 +71,8 @@ func TestManyUsersGuessed(t *testing.T) {
 	}
 }
 
-// A password that is guessed from many addresses is guessed a few times a minute. Who
-// has registered with it is not kept out.
+// Guessing one password from many addresses is limited to a few attempts per minute. The registered phone is not locked
+// out.
 func TestGuessingFromEverywhere(t *testing.T) {
 	w := newWorld(t)
 	const contact = "Contact: <sip:a@198.51.100.7>"
@@ -98,8 +97,8 @@ func TestGuessingFromEverywhere(t *testing.T) {
 	}
 }
 
-// A phone that has failed too often from an address is not listened to there until its
-// time is over, not even with the right password.
+// A phone that has failed too often from an address is ignored there until its ban expires, even with the correct
+// password.
 func TestSuspended(t *testing.T) {
 	w := newWorld(t)
 	for name, value := range map[string]string{
@@ -121,6 +120,37 @@ func TestSuspended(t *testing.T) {
 	w.apply(&fsm.Tick{})
 	if a := p.register(); a.status != 200 {
 		t.Errorf("after the suspension the right password got %d", a.status)
+	}
+}
+
+// Wrong passwords count across nodes, and so does the correct password that resets the count.
+func TestGuessingAtTwoNodes(t *testing.T) {
+	one, two := newWorld(t), newWorld(t)
+	one.peer.Store(two.service)
+	two.peer.Store(one.service)
+	guess := func(times int) {
+		for i := range times {
+			if a := []*world{one, two}[i%2].phone("1001", "guess").register(); a.status != 401 {
+				t.Fatalf("wrong password %d got %d", i+1, a.status)
+			}
+		}
+	}
+	guess(4)
+	if a := one.phone("1001", "wonder").register(); a.status != 200 {
+		t.Fatalf("the correct password got %d", a.status)
+	}
+	guess(6)
+	if first, second := one.service.Stats().Blocked.Load(), two.service.Stats().Blocked.Load(); first != 0 || second != 1 {
+		t.Errorf("the nodes proposed %d and %d bans, want one ban by the node that saw the sixth guess", first, second)
+	}
+}
+
+// A ban also holds at a node that has not seen the wrong passwords.
+func TestBanOfAnotherNode(t *testing.T) {
+	w := newWorld(t)
+	w.apply(&fraud.PutBlacklistEntry{BlacklistEntry: fraud.BlacklistEntry{Number: "127.0.0.1", List: fraud.Addresses, Scope: "1001", Node: "n2"}})
+	if a := w.phone("1001", "wonder").register(); a.status != 403 {
+		t.Errorf("the suspended phone got %d", a.status)
 	}
 }
 
@@ -155,7 +185,7 @@ func TestSuspensionsGrow(t *testing.T) {
 	}
 	b.good(netip.AddrPortFrom(src, 5060), "1001", now)
 	if !b.shown(netip.AddrPortFrom(src, 5060), "1001") || b.shown(netip.AddrPortFrom(src, 5061), "1001") {
-		t.Error("who has shown his password is known by another port than his")
+		t.Error("an authenticated user must be recognised on its own port and no other")
 	}
 }
 

@@ -10,15 +10,15 @@ import (
 )
 
 const (
-	// weakFor is how long a phone that failed to answer a challenge with SHA-256 is offered only MD5.
+	// weakFor is how long we offer only MD5 to a phone after it has ignored a digest challenge that included SHA-256.
 	weakFor = 7 * 24 * time.Hour
 	// maxPhones is the maximum number of phones whose digest support is tracked.
 	maxPhones = 50_000
 )
 
-// digests tracks the phones that give up when a challenge offers SHA-256 alongside MD5, instead of choosing the
-// algorithm that they support (RFC 8760 section 2.3). Such a phone ignores the challenge and sends a new request, and
-// is then offered only MD5. All other phones are offered both algorithms.
+// digests tracks the phones that cannot handle a digest challenge that offers both SHA-256 and MD5. A phone should
+// choose the algorithm that it supports (RFC 8760 section 2.3), but these phones ignore the challenge and send a new
+// request. They are then offered only MD5. All other phones are offered both algorithms.
 type digests struct {
 	mu     sync.Mutex // guards phones
 	phones map[string]*ability
@@ -71,7 +71,7 @@ func (d *digests) makeRoom() {
 	}
 }
 
-// answered records that a phone has answered a challenge with the given algorithm.
+// answered records which digest algorithm a phone used in its response to a challenge.
 func (d *digests) answered(req *sip.Request, with auth.Algorithm) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -83,8 +83,9 @@ func (d *digests) answered(req *sip.Request, with auth.Algorithm) {
 	}
 }
 
-// givesUp reports whether a User-Agent is known to give up on SHA-256 challenges. These phones are common, and
-// detecting the problem would delay each of them by half a minute.
+// givesUp reports whether a User-Agent names a phone that is known to stop authenticating when it receives a SHA-256
+// challenge. These common phones are listed by name, because detecting the problem by trial takes half a minute per
+// phone.
 func givesUp(agent string) bool {
 	for _, old := range []string{"baresip v0.", "baresip v1."} {
 		if strings.HasPrefix(agent, old) {

@@ -31,21 +31,23 @@ import (
 // Directory gives read access to the local replica of the state.
 type Directory interface {
 	View(fn func(*fsm.State))
-	// LogTime returns this node's estimate of the current log time.
+	// LogTime estimates the current time on the cluster's clock. Raft log entries take their timestamps from this
+	// clock.
 	LogTime() core.Time
 }
 
 // Config configures a Service. Key, Incarnation, Directory and Proposer are required.
 type Config struct {
 	Node core.NodeID
-	// Incarnation returns the node's current incarnation, which can change while the node runs.
+	// Incarnation returns the number under which the node last announced itself to the cluster. The number can change
+	// while the process runs.
 	Incarnation func() uint64
 	Key         []byte // the cluster's key for nonces
 	Directory   Directory
 	Proposer    call.Proposer
-	// Tell is called with a source that has sent a correct password, so that the other nodes can be told. It must not
+	// Tell broadcasts the result of a password check to the other nodes, which pass it to [Service.Hear]. Tell must not
 	// block. It may be nil if there are no other nodes.
-	Tell func(source netip.Addr)
+	Tell func(Login)
 	// Unknown, if not nil, is called with a summary of the calls from a source that was challenged and did not
 	// authenticate in time. It must not block.
 	Unknown func(UnprovenCalls)
@@ -53,11 +55,11 @@ type Config struct {
 	// sources that have not authenticated. If Known is nil, no source is exempt.
 	Known func(source netip.Addr) bool
 	// Within reports whether the phone with the given number is within its rate limit for registrations. If Within is
-	// nil, there is no limit.
+	// nil, registrations are not limited.
 	Within func(number string) bool
 	// Offered lists the digest algorithms offered in challenges. If it is empty, all algorithms are offered, except to
-	// phones that give up on an algorithm they do not know. Credentials that use an algorithm that was not offered are
-	// also accepted.
+	// phones that fail when a challenge contains an unknown algorithm. The list affects only challenges: a phone may
+	// respond with an algorithm that was not offered.
 	Offered []auth.Algorithm
 	// Open decrypts an HA1 digest from the replicated state. The argument owner names the phone or mapping gateway that
 	// the digest was encrypted for, as "phone NUMBER" or "customer GATEWAY". If Open is nil, digests are not encrypted.
@@ -115,13 +117,14 @@ type Listener struct {
 	digest atomic.Pointer[auth.Server]
 }
 
-// Listener returns a Listener for the service address ip, which phones know as public.
+// Listener returns a Listener that serves phones on a service address. The second argument is the corresponding public
+// IP address, to which the phones send their requests.
 func (s *Service) Listener(ip, public netip.Addr) (*Listener, error) {
 	l := &Listener{s: s, ip: ip, public: public}
 	return l, l.ask(s.params().Realm)
 }
 
-// ask replaces the digest server with a new one for the given realm.
+// ask sets the realm of digest authentication challenges, by replacing the listener's auth.Server.
 func (l *Listener) ask(realm string) error {
 	d, err := auth.NewServer(auth.Config{Key: l.s.cfg.Key, Realm: realm})
 	if err == nil {
@@ -208,8 +211,9 @@ func (l *Listener) Register(req *sip.Request, tx *sip.ServerTx) {
 	}, func(r fsm.Result, err error) {
 		switch {
 		case errors.Is(err, cluster.ErrTimeout):
-			// Respond with 504 rather than 503. A node sends 503 even after it has lost its lease, but other responses
-			// only while it holds the lease. By now another node may own this address and may have answered the phone.
+			// Respond with 504 rather than 503, because a node that has lost its lease suppresses a 504 but still sends
+			// a 503. Such a node must stay silent: another node may have taken over this address and already answered
+			// the phone.
 			s.stats.Uncommitted.Add(1)
 			l.respond(req, tx, 504)
 		case err != nil:
@@ -230,7 +234,7 @@ func (l *Listener) Register(req *sip.Request, tx *sip.ServerTx) {
 // command returns the command to commit for a REGISTER, or nil if the request only queries the bindings.
 func (l *Listener) command(req *sip.Request, reg *registrar.Register, number string) core.Body {
 	if reg.All {
-		return &directory.DropBinding{Number: number, CallID: reg.CallID, CSeq: reg.CSeq, Reason: "the phone's wish"}
+		return &directory.DropBinding{Number: number, CallID: reg.CallID, CSeq: reg.CSeq, Reason: "requested by the phone"}
 	}
 	if len(reg.Contacts) == 0 {
 		return nil
@@ -270,8 +274,8 @@ func (s *Service) unchanged(body core.Body) bool {
 	return true
 }
 
-// same reports whether known has a binding that is identical to contact c and has more than half of the requested
-// lifetime left.
+// same reports whether a REGISTER would leave contact c essentially unchanged. This is the case if the contact is
+// already registered with the same details, and more than half of the requested lifetime is left.
 func same(known []directory.Binding, put *directory.PutBinding, c *directory.Contact, at core.Time) bool {
 	for i := range known {
 		b := &known[i]
@@ -329,6 +333,6 @@ func (l *Listener) later(req *sip.Request, tx *sip.ServerTx) {
 
 func (l *Listener) send(req *sip.Request, tx *sip.ServerTx, res *sip.Response) {
 	if err := tx.Respond(res); err != nil {
-		l.s.log.Debug("answer not sent", "to", req.Source, "status", res.Status, "err", err)
+		l.s.log.Debug("sending a response failed", "to", req.Source, "status", res.Status, "err", err)
 	}
 }

@@ -36,15 +36,16 @@ type world struct {
 	line    *Listener
 	addr    netip.AddrPort
 	service *Service
-	proven  atomic.Int64 // right passwords that the other nodes were told of
-	full    atomic.Bool  // phones register too often
+	proven  atomic.Int64            // correct passwords that were reported to the other nodes
+	full    atomic.Bool             // simulates phones that exceed their registration rate limit
+	peer    atomic.Pointer[Service] // another node of the cluster; nil: none
 	overdue chan UnprovenCalls
 
-	mu    sync.Mutex // the fields below
+	mu    sync.Mutex // guards the fields below
 	state *fsm.State
 	index uint64
 	at    core.Time
-	err   error // of consensus
+	err   error // the error that commits fail with
 }
 
 func newWorld(t *testing.T, offered ...auth.Algorithm) *world {
@@ -71,7 +72,7 @@ func newWorld(t *testing.T, offered ...auth.Algorithm) *world {
 	w.addr = conn.LocalAddr().(*net.UDPAddr).AddrPort()
 	w.service, err = New(Config{
 		Node: "n1", Incarnation: func() uint64 { return 1 }, Key: []byte("0123456789abcdef"), Directory: w, Proposer: w,
-		Tell: func(netip.Addr) { w.proven.Add(1) }, Unknown: func(k UnprovenCalls) { w.overdue <- k }, Offered: offered,
+		Tell: w.tell, Unknown: func(k UnprovenCalls) { w.overdue <- k }, Offered: offered,
 		Within: func(string) bool { return !w.full.Load() },
 	})
 	if err != nil {
@@ -94,6 +95,15 @@ func newWorld(t *testing.T, offered ...auth.Algorithm) *world {
 		}
 	})
 	return w
+}
+
+func (w *world) tell(l Login) {
+	if !l.Wrong {
+		w.proven.Add(1)
+	}
+	if peer := w.peer.Load(); peer != nil {
+		peer.Hear(l)
+	}
 }
 
 // Request implements sip.Handler as a node does.
@@ -156,7 +166,7 @@ func (w *world) pass(d time.Duration) {
 	w.at = w.at.Add(d)
 }
 
-// commands is how many commands there were.
+// commands returns the number of commands so far.
 func (w *world) commands() uint64 {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -170,8 +180,8 @@ type phone struct {
 	user, password string
 	cseq           int
 	count          int
-	once           bool // it sends nothing again
-	hasty          bool // it repeats its credentials as soon as anything else
+	once           bool // the phone never retransmits
+	hasty          bool // the phone retransmits requests with credentials as quickly as other requests
 }
 
 func (w *world) phone(user, password string) *phone {
@@ -189,15 +199,14 @@ func (w *world) phoneAt(ip, user, password string) *phone {
 	return &phone{t: w.t, conn: conn, user: user, password: password}
 }
 
-// answer is what a phone hears: status and headers.
+// answer is the response that a phone receives: its status and headers.
 type answer struct {
 	status int
 	header textproto.MIMEHeader
 	text   string
 }
 
-// send sends a request without or with credentials and waits for its answer; status
-// 0 is none.
+// send sends a request, with or without credentials, and waits for the response. Status 0 means no response.
 func (p *phone) send(method string, challenge []string, lines ...string) answer {
 	p.t.Helper()
 	p.cseq++
@@ -222,7 +231,7 @@ func (p *phone) send(method string, challenge []string, lines ...string) answer 
 	}
 	pause := shortPause
 	if challenge != nil && !p.hasty && !p.once {
-		pause = longPause // a wrong password counts each time that it comes
+		pause = longPause // each retransmission of a wrong password would count again
 	}
 	for end := time.Now().Add(longPause); time.Now().Before(end); {
 		if _, err := p.conn.Write([]byte(text + "\r\n")); err != nil {
@@ -235,10 +244,10 @@ func (p *phone) send(method string, challenge []string, lines ...string) answer 
 	return answer{}
 }
 
-// How long a phone waits for an answer that may not come, and for one that will.
+// shortPause is the wait for a response that may not come. longPause is the wait for a response that is expected.
 const shortPause, longPause = 100 * time.Millisecond, 10 * time.Second
 
-// read waits for an answer. A phone that repeats itself passes over those to earlier requests.
+// read waits for a response. If the phone retransmits, responses to earlier requests are skipped.
 func (p *phone) read(within time.Duration) answer {
 	p.t.Helper()
 	if err := p.conn.SetReadDeadline(time.Now().Add(within)); err != nil {
@@ -262,7 +271,7 @@ func (p *phone) read(within time.Duration) answer {
 	return answer{status, header, string(b[:n])}
 }
 
-// register asks, is challenged, and answers.
+// register sends a REGISTER and answers the challenge.
 func (p *phone) register(lines ...string) answer {
 	p.t.Helper()
 	a := p.send("REGISTER", nil, lines...)
@@ -358,13 +367,13 @@ func TestMD5Alone(t *testing.T) {
 	}
 }
 
-// Unknown users get the same answers as known ones, byte for byte but for their names
-// and for what is random (threat 2). That it takes as long is shown in sip/auth.
+// Unknown users get the same responses as known users, byte for byte, apart from their names and random values. A test
+// in sip/auth checks that the timing is the same too.
 func TestUnknownUsersLookAlike(t *testing.T) {
 	w := newWorld(t)
 	hear := func(user string) (texts []string) {
 		p := w.phone(user, "guess")
-		random := regexp.MustCompile(`(nonce=".{8}|tag=).{16}[^" ;\r]*`) // as long as it is
+		random := regexp.MustCompile(`(nonce=".{8}|tag=).{16}[^" ;\r]*`) // the length must stay the same
 		for _, method := range []string{"REGISTER", "INVITE"} {
 			asked := p.send(method, nil)
 			challenge := append(asked.header.Values("Www-Authenticate"), asked.header.Values("Proxy-Authenticate")...)

@@ -21,7 +21,8 @@ const (
 	natEvery = 25 * time.Second
 	// maxMisses is the number of consecutive unanswered probes after which a phone is unreachable.
 	maxMisses = 3
-	// probeWait is the timeout of a probe, and missedAgain is the delay before an unanswered probe is retried.
+	// probeWait is the timeout of an OPTIONS probe to a phone. missedAgain is the delay before an unanswered probe is
+	// retried.
 	probeWait   = 5 * time.Second
 	missedAgain = 5 * time.Second
 	// maxBurst is the maximum number of probes sent in one burst, and burstEvery is the pause between bursts.
@@ -29,12 +30,12 @@ const (
 	burstEvery = 100 * time.Millisecond
 )
 
-// Probe sends an OPTIONS request over a phone's flow and calls done exactly once. The status is that of the final
-// response, 408 on a timeout, 503 if the flow is gone, or 0 if the request could not be sent, which says nothing about
-// the phone. A Probe must not block.
+// Probe sends an OPTIONS request over a phone's flow and calls done exactly once, with the status of the final
+// response. The status is 408 on a timeout, 503 if the flow is gone, or 0 if the request could not be sent, which says
+// nothing about the phone. A Probe must not block.
 type Probe func(to directory.Binding, done func(status int))
 
-// watched is the probing state of a contact whose flow this node owns.
+// watched is the probing state of a contact that registered through one of this node's service addresses.
 type watched struct {
 	binding directory.Binding
 	next    time.Time // time of the next probe; zero while a probe is in progress
@@ -48,8 +49,9 @@ type watch struct {
 	mu    sync.Mutex                     // guards the fields below; never held during I/O
 	all   bool                           // Run must reload the contacts of all phones
 	flows map[string]map[string]*watched // keyed by phone number, then by binding ID
-	// homes counts the registered contacts at each source address, across all nodes. ports counts them by address and
-	// port. housed lists the source addresses of each phone number.
+	// These maps index the registered contacts of the whole cluster by source address. The first counts the contacts
+	// per IP address, and the second counts them per IP address and port. The third lists the source addresses of each
+	// phone number.
 	homes  map[netip.Addr]int
 	ports  map[netip.AddrPort]int
 	housed map[string][]netip.AddrPort
@@ -62,8 +64,8 @@ func newWatch() watch {
 	}
 }
 
-// Follow reloads a phone's contacts from the replicated state. From then on, this node probes the contacts whose flows
-// it owns.
+// Follow reloads a phone's contacts from the replicated state. From then on, this node probes the contacts that
+// registered through its own service addresses.
 func (s *Service) Follow(number string) {
 	var mine []directory.Binding
 	var homes []netip.AddrPort
@@ -97,7 +99,8 @@ func (s *Service) Follow(number string) {
 	w.poke()
 }
 
-// FollowAll makes Run call Follow for every phone. It is needed after a takeover or when events were lost.
+// FollowAll schedules a call of [Service.Follow] for every phone, to refresh which contacts this node probes. It is
+// needed after a node failover or when events were lost.
 func (s *Service) FollowAll() {
 	s.watch.mu.Lock()
 	s.watch.all = true
@@ -239,7 +242,7 @@ func (s *Service) lost(b directory.Binding) {
 	body := &directory.DropBinding{Number: b.Number, ID: b.ID, Flow: b.Flow, Reason: "no answer to OPTIONS"}
 	s.cfg.Proposer.Submit(call.Command{Priority: cluster.PriorityStart, Flow: "phones", Body: body, Since: now, Until: now.Add(commitWait)}, func(_ fsm.Result, err error) {
 		if err != nil {
-			s.log.Debug("contact not removed", "phone", b.Number, "err", err)
+			s.log.Debug("removing a phone's registration failed", "phone", b.Number, "err", err)
 		}
 	})
 }

@@ -14,9 +14,9 @@ import (
 	"tandem/fsm/members"
 )
 
-// TestProbe: a phone that answers keeps its contact, and behind a NAT is asked often
-// enough; one that does not is unreachable long before its registration ends, one
-// whose connection has ended at once.
+// TestProbe checks that a responding phone keeps its contact and is probed often enough to keep a NAT mapping open. A
+// silent phone becomes unreachable long before its registration expires. A phone whose connection has closed becomes
+// unreachable immediately.
 func TestProbe(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := &world{t: t, state: fsm.New(fsm.Config{}), at: core.Time(1_700_000_000_000_000)}
@@ -58,7 +58,7 @@ func TestProbe(t *testing.T) {
 		if bound("1001") != 1 || bound("1002") != 0 || bound("1003") != 0 {
 			t.Errorf("contacts left: %d, %d, %d", bound("1001"), bound("1002"), bound("1003"))
 		}
-		s.Follow("1002") // as the node does when it hears of the change
+		s.Follow("1002") // as the node does when it is notified of the change
 		s.Follow("1003")
 		mu.Lock()
 		if asked["1001"] < 11 || asked["1001"] > 13 { // each 25 s

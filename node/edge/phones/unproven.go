@@ -10,29 +10,31 @@ import (
 
 // An unproven source is an address that has not sent a correct password to any node within provenFor, and at which no
 // phone is registered. It is either a new device or a scanner that looks for user names. Anybody can forge datagrams
-// from such an address, so two things must be prevented: forged requests must not make us send the address more bytes
-// than they contain, and they must not crowd out the genuine requests of the address.
+// from such an address. Our responses to forged requests must therefore not be larger than the requests, and forged
+// requests must not crowd out genuine requests from the address.
 const (
-	// askedEvery is the minimum interval between two responses to an unproven source (see [Service.Unproven]).
-	// Retransmitted requests are exempt, because phones retransmit and scanners do not.
+	// askedEvery is the minimum interval between two responses to a source address that has not authenticated (see
+	// [Service.Unproven]). The limit does not apply to retransmitted requests, because real phones retransmit and SIP
+	// scanners do not.
 	askedEvery = 3 * time.Second
-	// maxAdvance is how many bytes an unproven source may receive, in total, beyond the bytes that it has sent. The
+	// maxAdvance is how many more bytes we may send to an unauthenticated source, in total, than it has sent to us. The
 	// allowance is needed because a short REGISTER is smaller than its challenge.
 	maxAdvance = 512
-	// maxCredit is the maximum number of bytes that an unproven source can save up for later responses by sending
-	// requests that get no response.
+	// maxCredit is the most credit, in bytes, that an unauthenticated source can build up. A source earns credit with
+	// the requests that it sends, and our responses to it use the credit up.
 	maxCredit = 8 << 10
-	// maxMissed is the maximum number of requests remembered in each of the two sets that detect retransmissions. At
-	// the highest rate allowed for unproven sources, the sets cover two seconds.
+	// Recent requests from unauthenticated sources are remembered in two sets, so that retransmissions can be detected.
+	// maxMissed is the capacity of each set. At the highest allowed request rate, the sets cover two seconds.
 	maxMissed = 8192
 
 	provenFor = 24 * time.Hour
-	// provenAgain is how often the other nodes are told that an address has sent a correct password.
+	// provenAgain is the interval at which this node reminds the other nodes that a phone has authenticated from an IP
+	// address.
 	provenAgain = time.Hour
 )
 
-// maySend reports whether a response of size bytes may be sent to an unproven source, and whether the request is a
-// retransmission.
+// maySend reports whether a response of the given size may be sent to a source that has not authenticated. Its second
+// result reports whether the request is a retransmission.
 func (b *bans) maySend(req *sip.Request, size int, now time.Time) (may, again bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -51,7 +53,8 @@ func (b *bans) maySend(req *sip.Request, size int, now time.Time) (may, again bo
 	return true, again
 }
 
-// missedBefore records a request and reports whether it had been seen before. The caller must hold b.mu.
+// missedBefore records a SIP request and reports whether the same request was recorded earlier, which means that it is
+// a retransmission. The caller must hold b.mu.
 func (b *bans) missedBefore(req *sip.Request) bool {
 	var h maphash.Hash
 	h.SetSeed(b.seed)
@@ -72,23 +75,14 @@ func (b *bans) missedBefore(req *sip.Request) bool {
 	return false
 }
 
-// Answers reports whether a response of size bytes may be sent to a request whose source has no call on this node.
+// Answers reports whether we may send a response of the given size, in bytes, to a request from outside any call.
+// Responses to unauthenticated sources are rate-limited.
 func (s *Service) Answers(req *sip.Request, size int) bool {
 	if !s.Unproven(req.Source.Addr.Addr()) {
 		return true
 	}
 	may, _ := s.bans.maySend(req, size, time.Now())
 	return may
-}
-
-// Proven records another node's report that a source has sent a correct password.
-func (s *Service) Proven(source netip.Addr) {
-	b := &s.bans
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	k := b.of(source)
-	k.proven = time.Now()
-	k.spread = k.proven
 }
 
 // resident reports whether a source is treated as authenticated without a password, because a phone is registered there
@@ -114,11 +108,11 @@ const (
 	// proofWait is how long an unproven source has to authenticate after it places a call. After that, the call is
 	// reported as coming from an unknown source.
 	proofWait = 5 * time.Second
-	// maxUnproven is the maximum number of addresses whose calls are waiting for authentication.
+	// maxUnproven limits how many source addresses are tracked that have placed a call but not yet authenticated.
 	maxUnproven = 4096
 )
 
-// UnprovenCalls summarizes the calls of an unproven source that did not authenticate.
+// UnprovenCalls summarizes the calls from one source address that got a digest challenge but did not authenticate.
 type UnprovenCalls struct {
 	Source         netip.AddrPort
 	Caller, Callee string // numbers of the first call
@@ -130,7 +124,7 @@ type unprovenCalls struct {
 	since time.Time
 }
 
-// noteUnproven records a call from an unproven source that was not admitted.
+// noteUnproven records a call that was not admitted because its source has not authenticated yet.
 func (b *bans) noteUnproven(req *sip.Request, now time.Time) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -154,7 +148,7 @@ func userOf(address string) string {
 	return a.URI.User
 }
 
-// overdue removes and returns the calls whose source has not authenticated within proofWait.
+// overdue removes and returns the records of challenged calls whose senders have not authenticated in time (proofWait).
 func (b *bans) overdue(now time.Time) (over []UnprovenCalls) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -12,7 +12,7 @@ import (
 	"tandem/sip/auth"
 )
 
-// Who looks for users is answered now and then, and never gets more than he has sent.
+// A scanner that looks for user names gets only occasional responses, and never more bytes than it has sent.
 func TestUnknownSources(t *testing.T) {
 	w := newWorld(t)
 	scanner := w.phoneAt("127.0.3.1", "2001", "")
@@ -31,7 +31,7 @@ func TestUnknownSources(t *testing.T) {
 	}
 	short := w.phoneAt("127.0.3.2", "2001", "")
 	sent, got := 0, 0
-	for range 30 { // the same again, which is always answered
+	for range 30 { // retransmissions, which are always answered
 		text := "REGISTER sip:x SIP/2.0\r\nVia: SIP/2.0/UDP h;rport;branch=z9hG4bK1\r\nFrom: <sip:2@x>;tag=f\r\nTo: <sip:2@x>\r\n" +
 			"Call-ID: c\r\nCSeq: 1 REGISTER\r\nContent-Length: 0\r\n\r\n"
 		if _, err := short.conn.Write([]byte(text)); err != nil {
@@ -52,8 +52,8 @@ func TestUnknownSources(t *testing.T) {
 	}
 }
 
-// Datagrams can be sent in anybody's name. However many are, a phone that has just got
-// this address is asked for its password, and then heard.
+// Source addresses can be forged. However many forged datagrams arrive, a real phone at that address is still
+// challenged and then served.
 func TestForgedSources(t *testing.T) {
 	w := newWorld(t)
 	forger := w.phoneAt("127.0.3.4", "1001", "")
@@ -81,14 +81,14 @@ func TestForgedSources(t *testing.T) {
 		t.Errorf("the other nodes have heard %d times of a right password", n)
 	}
 	office := netip.MustParseAddr("198.51.100.7")
-	w.service.Proven(office)
+	w.service.Hear(Login{Source: netip.AddrPortFrom(office, 5060), User: "1001"})
 	if w.service.Unproven(office) {
 		t.Error("who has shown a password to another node is an unproven source")
 	}
 }
 
-// A phone that does not answer when it is asked for SHA-256 beside MD5, and begins anew, is
-// asked for MD5 alone from then on. Others are not.
+// A phone that ignores a challenge with both SHA-256 and MD5 and starts a new request is offered only MD5 from then on.
+// Other phones are still offered both.
 func TestPhonesThatGiveUp(t *testing.T) {
 	w := newWorld(t, auth.SHA256, auth.MD5) // as a node offers them by default
 	old, modern := w.phoneAt("127.0.3.5", "1001", "wonder"), w.phoneAt("127.0.3.5", "1002", "wonder")
@@ -116,8 +116,7 @@ func TestPhonesThatGiveUp(t *testing.T) {
 	}
 }
 
-// An address where a phone is registered is no unproven source's on any node, and is one again
-// when the phone has gone.
+// An address with a registered phone counts as authenticated on every node, until the registration ends.
 func TestHomes(t *testing.T) {
 	w := newWorld(t)
 	home := netip.MustParseAddr("198.51.100.7")

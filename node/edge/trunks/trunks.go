@@ -40,15 +40,15 @@ const (
 	shortest = 10 * time.Second
 	// answerWait is the timeout for the response to a REGISTER.
 	answerWait = 32 * time.Second
-	// maxTurns is the maximum number of REGISTERs in one registration attempt: the initial request, and retries with
-	// credentials, with a fresh nonce, and with the expiry that the gateway requires.
+	// maxTurns is the maximum number of REGISTERs in one registration attempt. It allows the initial request and three
+	// retries: with credentials, with a fresh nonce, and with the expiry that the gateway requires.
 	maxTurns = 4
 	// hereAgain is the delay before a retry when the service address is not on this host yet.
 	hereAgain = time.Second
 )
 
 // ErrNotHere means that this node cannot currently send from a service address.
-var ErrNotHere = errors.New("trunks: the service address is not here")
+var ErrNotHere = errors.New("trunks: this node does not serve the service address")
 
 // Trunk describes a registration that this node has to maintain. Equal values describe the same registration.
 type Trunk struct {
@@ -80,7 +80,7 @@ type Config struct {
 	Logger *slog.Logger // nil disables logging
 }
 
-// Stats are counters since the start of the process.
+// Stats holds the counters of outbound registrations since the process started.
 type Stats struct {
 	Sent   atomic.Uint64 // REGISTER requests sent
 	Failed atomic.Uint64 // registration attempts that were rejected or timed out
@@ -97,11 +97,12 @@ type Registrations struct {
 	kept map[string]*registration
 }
 
-// former is appended to a gateway's name to form the key of its old contact, which is unregistered while the new
-// contact is registered. No real gateway name contains this suffix.
+// former marks the map key of an outdated registration. When our Contact address at a gateway changes, the old
+// registration must still be removed from the gateway. Until then, its key is the gateway's name plus this suffix. No
+// real gateway name contains the suffix.
 const former = "\x00former"
 
-// registration is the state of a contact that is being kept registered or being unregistered.
+// registration tracks one of our contacts at a gateway, while we refresh its registration or unregister it.
 type registration struct {
 	Trunk
 	key     string // key in Registrations.kept
@@ -129,9 +130,9 @@ func New(cfg Config) (*Registrations, error) {
 // Stats returns the live counters.
 func (r *Registrations) Stats() *Stats { return &r.stats }
 
-// Configure sets the registrations that this node maintains from now on. The mine function reports whether this node
-// still owns a service address. A registration that is no longer wanted is unregistered if this node owns its address,
-// and is otherwise left to the new owner of the address.
+// Configure replaces the list of SIP registrations that this node maintains with carriers. If a registration is no
+// longer on the list, this node unregisters it, unless its service address has moved to another node. The second
+// argument is a function that reports whether this node still owns a service address.
 func (r *Registrations) Configure(wanted []Trunk, mine func(service netip.Addr) bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -214,7 +215,7 @@ func (r *Registrations) sendDue(now time.Time) time.Duration {
 	return wait
 }
 
-// request makes the next REGISTER (RFC 3261 section 10.2).
+// request builds the next REGISTER (RFC 3261 section 10.2).
 func (k *registration) request(proofs *auth.Trunks) *sip.Request {
 	k.seq++
 	k.turn++
@@ -238,7 +239,7 @@ func (k *registration) request(proofs *auth.Trunks) *sip.Request {
 	return req
 }
 
-// asked returns the expiry that the next REGISTER requests.
+// asked returns the Expires value to send in the next REGISTER.
 func (k *registration) asked() time.Duration {
 	switch {
 	case k.leaving:

@@ -13,15 +13,15 @@ import (
 	"tandem/sip/auth"
 )
 
-// registrar is the other side: it asks for a password, and answers as it is told.
+// registrar is a fake registrar that challenges each REGISTER and then responds as the test specifies.
 type registrar struct {
 	t      *testing.T
 	server *auth.Server
 
-	mu      sync.Mutex     // guards what follows; the test has it, save while time passes
-	answers []sip.Response // to the next REGISTERs with a good proof; none: 200
+	mu      sync.Mutex     // guards the fields below; the test holds it except while time passes
+	answers []sip.Response // responses to the next authenticated REGISTERs; 200 if none is left
 	silent  bool
-	got     []*sip.Request // that were proven
+	got     []*sip.Request // the REGISTERs that were authenticated
 	times   []time.Time
 	asked   int
 	reports []Report
@@ -105,7 +105,7 @@ func answer(status int, headers ...string) sip.Response {
 
 func here(netip.Addr) bool { return true }
 
-// pass lets time go by, and everything happen that is due then.
+// pass advances the time and lets all due work finish.
 func (r *registrar) pass(d time.Duration) {
 	r.mu.Unlock()
 	time.Sleep(d)
@@ -113,7 +113,7 @@ func (r *registrar) pass(d time.Duration) {
 	r.mu.Lock()
 }
 
-// TestRegister: proven, refreshed at half of what was granted, and taken back.
+// TestRegister checks that a registration authenticates, is refreshed after half of its lifetime, and is unregistered.
 func TestRegister(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, regs := newRegistrar(t)
@@ -143,7 +143,7 @@ func TestRegister(t *testing.T) {
 	})
 }
 
-// TestMoved: an address that another node has is left to it.
+// TestMoved checks that a registration is left alone when its address moves to another node.
 func TestMoved(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, regs := newRegistrar(t)
@@ -157,8 +157,8 @@ func TestMoved(t *testing.T) {
 	})
 }
 
-// TestRefused: a gateway that fails is asked again after a minute, or when it says,
-// and a wrong password is tried once.
+// TestRefused checks that a failed registration is retried after a minute or after Retry-After, and that a wrong
+// password is sent only once.
 func TestRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, regs := newRegistrar(t)
@@ -191,7 +191,7 @@ func TestRefused(t *testing.T) {
 	})
 }
 
-// A new contact takes the place of the old one, which would ring beside it.
+// A new contact replaces the old contact. Otherwise calls would ring at both.
 func TestContactChanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, regs := newRegistrar(t)

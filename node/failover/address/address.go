@@ -34,14 +34,15 @@ const (
 // Mover adds and removes service addresses on this host, using one method of moving them. Its methods are idempotent
 // and may be called from any goroutine, but not concurrently for the same address.
 type Mover interface {
-	// Add makes the host answer for ip. If handed is true, the former owner is alive and will release the address
-	// itself. Otherwise no other host may still answer for ip, and Add returns ErrConflict if one does.
+	// Add configures ip on this host. The argument "handed" is true for a planned handover, in which the former owner
+	// is alive and will release the address itself. In any other case, Add returns ErrConflict if another host still
+	// answers for ip.
 	Add(ctx context.Context, ip netip.Addr, handed bool) error
-	// Keep maintains an added address until ctx ends. If another host claims the address while this node's lease is in
-	// doubt, Keep removes the address and returns ErrConflict.
+	// Keep maintains an IP address that was added to this host, until ctx ends. If another host starts to use the
+	// address while this node has no lease, Keep removes the address and returns ErrConflict.
 	Keep(ctx context.Context, ip netip.Addr) error
-	// Yield keeps an address that was handed over until its new owner has announced it, for at most yieldTime, and then
-	// removes it. Cancelling ctx means that the address is about to be added to this host again.
+	// Yield removes an IP address from this host after a hand-over. It first waits until the new owner has announced
+	// the address, but no longer than yieldTime. The caller cancels ctx if this host is about to get the address back.
 	Yield(ctx context.Context, ip netip.Addr) error
 	// Remove removes ip from the host immediately, even if an earlier process added it.
 	Remove(ctx context.Context, ip netip.Addr) error
@@ -53,12 +54,12 @@ var ErrConflict = errors.New("address conflict")
 const (
 	// defaultHookTimeout is the timeout of a hook script if the configuration sets none.
 	defaultHookTimeout = 5 * time.Second
-	// yieldTime is the longest time for which the former owner keeps an address after a hand-over. It is longer than
-	// the new owner needs to adopt a thousand calls.
+	// yieldTime is the longest time for which a node keeps a service address after handing it over to another node.
+	// This leaves the other node enough time to take over a thousand calls.
 	yieldTime = 500 * time.Millisecond
 )
 
-// Way holds the settings for adding an address to this host.
+// Way specifies how a service address is added to this host: through netlink or by a script.
 type Way struct {
 	// Interface names the interface that a netlink address is added to. If it is empty, the interface whose network
 	// contains the address is used.
@@ -71,17 +72,20 @@ type Way struct {
 
 // Config configures the movers of a node.
 type Config struct {
-	// Own holds the settings for the node's own service addresses. Addresses of other nodes use the embedded Way,
-	// except that a netlink address within a network of this host is added to the interface of that network.
+	// Own holds the failover settings for each of this node's own service addresses. Addresses taken over from other
+	// nodes use the defaults in the embedded Way. There is one exception for the netlink method: an address that lies
+	// in one of this host's subnets is added to the interface of that subnet.
 	Own map[netip.Addr]Way
 	Way
-	// Leased reports whether the node holds its lease. Without the lease no address is renewed or announced. If Leased
-	// is nil, the node is assumed always to hold the lease.
+	// Leased reports whether the node holds its lease, which is the cluster's permission to serve calls. A node without
+	// a lease gives up an address added through netlink as soon as another host claims it or starts to take it over. If
+	// Leased is nil, the node is assumed to hold the lease at all times.
 	Leased func() bool
 	// Moving reports whether ip is being handed over, in which case a claim by its new owner is not a conflict. If
 	// Moving is nil, no address is considered to be moving.
 	Moving func(ip netip.Addr) bool
-	// Alarm is called when another host answers for an address. It must not block, and it may be nil.
+	// Alarm is called when another host uses a service address that this node holds or is taking over. It must not
+	// block, and it may be nil.
 	Alarm  func(ip netip.Addr, text string)
 	Logger *slog.Logger // nil disables logging
 }
@@ -103,8 +107,8 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// New returns a function that returns the Mover for a kind, such as Netlink. That function returns an error if the kind
-// is unknown or if cfg lacks a setting that the kind needs.
+// New returns a factory for Movers. The factory takes the name of a method of moving addresses, such as Netlink. It
+// returns an error if the method is unknown or needs a setting that cfg lacks.
 func New(cfg Config) func(kind string) (Mover, error) {
 	cfg = cfg.withDefaults()
 	return func(kind string) (Mover, error) {
@@ -118,7 +122,7 @@ func New(cfg Config) func(kind string) (Mover, error) {
 		case kind == Hook:
 			return &script{way: cfg.way}, nil
 		}
-		return nil, fmt.Errorf("address.move %q: want bind, netlink, hook or reinvite", kind)
+		return nil, fmt.Errorf("address.move %q must be bind, netlink, hook or reinvite", kind)
 	}
 }
 

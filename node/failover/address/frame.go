@@ -1,6 +1,7 @@
 package address
 
 import (
+	"bytes"
 	"encoding/binary"
 	"net"
 	"net/netip"
@@ -28,7 +29,9 @@ const (
 	icmpv6         = 58
 	ndSolicit      = 135
 	ndAdvert       = 136
+	optSourceAddr  = 1
 	optTargetAddr  = 2
+	optNonce       = 14
 	advertOverride = 0x20 // Override flag: replaces the neighbour's cache entry
 	hopLimit       = 255
 )
@@ -42,7 +45,7 @@ var (
 // section 3) or an unsolicited neighbour advertisement (RFC 4861 section 7.2.6).
 func announcement(ip netip.Addr, mac net.HardwareAddr) []byte {
 	if ip.Is4() {
-		// Send a request, because some hosts ignore unsolicited ARP replies.
+		// Announce the address with an ARP request, because some hosts ignore unsolicited ARP replies.
 		return arp(mac, ip, make(net.HardwareAddr, len(broadcast)), ip)
 	}
 	body := make([]byte, ndSize+optSize)
@@ -53,16 +56,61 @@ func announcement(ip netip.Addr, mac net.HardwareAddr) []byte {
 	return discovery(mac, ip, allNodes, body)
 }
 
+// intent is a marker that tells other Tandem nodes why this node probes for an IP address. It is carried in a field
+// that other hosts ignore: the target hardware address of an ARP request, or the nonce of a neighbour solicitation (RFC
+// 7527).
+type intent [6]byte
+
+var (
+	// takeover is the marker in an ARP or neighbour discovery probe that says: the sending node has been assigned this
+	// IP address and holds a valid lease.
+	takeover = intent{0x02, 't', 'a', 'k', 'e', 's'}
+	// standby marks an ARP or neighbour discovery probe sent by a node that has no lease from the cluster. Such a node
+	// uses the service address only as long as no other host uses it.
+	standby = intent{0x02, 'w', 'a', 'i', 't', 's'}
+)
+
 // probe builds the frame that asks whether any host uses ip, without claiming the address: an ARP probe (RFC 5227
 // section 2.1.1) or a neighbour solicitation for duplicate address detection (RFC 4862 section 5.4.2).
-func probe(ip netip.Addr, mac net.HardwareAddr) []byte {
+func probe(ip netip.Addr, mac net.HardwareAddr, why intent) []byte {
 	if ip.Is4() {
-		return arp(mac, netip.IPv4Unspecified(), make(net.HardwareAddr, len(broadcast)), ip)
+		return arp(mac, netip.IPv4Unspecified(), why[:], ip)
 	}
-	body := make([]byte, ndSize)
+	return solicitation(mac, netip.IPv6Unspecified(), ip, optNonce, why[:])
+}
+
+// query builds the frame that asks a neighbour for its MAC address. The last argument is the source IP address. If that
+// address is invalid, the frame is a probe without a source address.
+func query(ip netip.Addr, mac net.HardwareAddr, from netip.Addr) []byte {
+	switch {
+	case !from.IsValid():
+		return probe(ip, mac, intent{})
+	case ip.Is4():
+		return arp(mac, from, make(net.HardwareAddr, len(broadcast)), ip)
+	}
+	return solicitation(mac, from, ip, optSourceAddr, mac)
+}
+
+// solicitation builds a neighbour solicitation with one option of six bytes (RFC 4861 section 4.3).
+func solicitation(mac net.HardwareAddr, from, target netip.Addr, option byte, value []byte) []byte {
+	body := make([]byte, ndSize+optSize)
 	body[0] = ndSolicit
-	copy(body[8:], ip.AsSlice())
-	return discovery(mac, netip.IPv6Unspecified(), solicitedNode(ip), body)
+	copy(body[8:], target.AsSlice())
+	body[ndSize], body[ndSize+1] = option, 1
+	copy(body[ndSize+2:], value)
+	return discovery(mac, from, solicitedNode(target), body)
+}
+
+// probedBy checks whether an Ethernet frame is an address probe for ip, sent for the given purpose. If so, it returns
+// the sender's MAC address. Otherwise it returns nil.
+func probedBy(frame []byte, ip netip.Addr, why intent) net.HardwareAddr {
+	if len(frame) < etherSize {
+		return nil
+	}
+	if mac := net.HardwareAddr(frame[6:12]); bytes.HasPrefix(frame, probe(ip, mac, why)) {
+		return mac
+	}
+	return nil
 }
 
 // claim returns the IP address that a frame claims and the MAC address of the claiming host. It returns ok == false if
@@ -81,8 +129,8 @@ func claim(frame []byte) (ip netip.Addr, mac net.HardwareAddr, ok bool) {
 	return ip, nil, false
 }
 
-// claimARP treats an ARP request or reply as a claim to its sender address. A probe has no sender address and so claims
-// nothing.
+// claimARP returns the IP and MAC address of the sender of an ARP request or reply. Such a packet shows that the sender
+// is using the IP address. ok is false for a malformed packet, and for an ARP probe, which has no sender IP address.
 func claimARP(b []byte) (ip netip.Addr, mac net.HardwareAddr, ok bool) {
 	if len(b) < arpSize || b[4] != 6 || b[5] != 4 {
 		return ip, nil, false
@@ -91,8 +139,9 @@ func claimARP(b []byte) (ip netip.Addr, mac net.HardwareAddr, ok bool) {
 	return ip, net.HardwareAddr(b[8:14]), !ip.IsUnspecified()
 }
 
-// claimND parses a neighbour advertisement. If the target link-layer address option is missing, it returns from, the
-// source MAC address of the frame.
+// claimND returns the IP address and MAC address that an IPv6 neighbour advertisement announces. If the advertisement
+// has no target link-layer address option, the returned MAC address is the frame's source address, which is passed as
+// the first argument.
 func claimND(from, b []byte) (ip netip.Addr, mac net.HardwareAddr, ok bool) {
 	if len(b) < ipv6Size+ndSize || b[6] != icmpv6 || b[7] != hopLimit || b[ipv6Size] != ndAdvert {
 		return ip, nil, false

@@ -9,7 +9,7 @@ import (
 
 var ours = net.HardwareAddr{2, 0, 0, 0, 0, 1}
 
-// TestFramesAreOnTheWireAsWritten pins the bytes, the checksum computed apart.
+// TestFramesAreOnTheWireAsWritten checks the exact bytes of the frames. The checksum was computed independently.
 func TestFramesAreOnTheWireAsWritten(t *testing.T) {
 	for _, c := range []struct {
 		name string
@@ -18,7 +18,7 @@ func TestFramesAreOnTheWireAsWritten(t *testing.T) {
 	}{
 		{"arp announcement", announcement(netip.MustParseAddr("10.1.2.3"), ours),
 			"ffffffffffff020000000001" + "0806" + "0001080006040001" + "0200000000010a010203" + "0000000000000a010203"},
-		{"arp probe", probe(netip.MustParseAddr("10.1.2.3"), ours),
+		{"arp probe", probe(netip.MustParseAddr("10.1.2.3"), ours, intent{}),
 			"ffffffffffff020000000001" + "0806" + "0001080006040001" + "02000000000100000000" + "0000000000000a010203"},
 		{"neighbour advertisement", announcement(netip.MustParseAddr("fe80::1"), ours),
 			"333300000001020000000001" + "86dd" + "6000000000203aff" +
@@ -38,15 +38,19 @@ func TestAnnouncementsAreClaimsAndProbesAreNot(t *testing.T) {
 		if whose, mac, ok := claim(frame); !ok || whose != ip || mac.String() != ours.String() {
 			t.Errorf("%s: announcement reads as %v at %v, %v", ip, whose, mac, ok)
 		}
-		if _, _, ok := claim(probe(ip, ours)); ok {
-			t.Errorf("%s: a probe is no claim", ip)
+		if _, _, ok := claim(probe(ip, ours, takeover)); ok {
+			t.Errorf("%s: a probe must not count as a claim", ip)
+		}
+		padded := append(probe(ip, ours, takeover), 0, 0)
+		if probedBy(padded, ip, takeover) == nil || probedBy(padded, ip, standby) != nil || probedBy(padded, ip.Next(), takeover) != nil {
+			t.Errorf("%s: the intent or the address of a probe is misread", ip)
 		}
 		for n := range frame {
 			claim(frame[:n]) // must not panic
 		}
 	}
 	reply := announcement(netip.MustParseAddr("192.0.2.7"), ours)
-	reply[etherSize+7] = 2 // an answer to somebody's question
+	reply[etherSize+7] = 2 // turn the frame into an ARP reply
 	if _, _, ok := claim(reply); !ok {
 		t.Error("an ARP reply claims its sender's address")
 	}

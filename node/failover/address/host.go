@@ -56,7 +56,7 @@ func prefixOf(n *net.IPNet) (netip.Prefix, bool) {
 	return netip.PrefixFrom(ip.Unmap(), ones), ok
 }
 
-// OwnerOf returns the name of the interface that has ip as one of the host's own addresses.
+// OwnerOf returns the name of the host's network interface on which the given IP address is configured.
 func OwnerOf(all []Interface, ip netip.Addr) (name string, ok bool) {
 	for _, i := range all {
 		if slices.ContainsFunc(i.Addrs, func(p netip.Prefix) bool { return p.Addr() == ip }) {
@@ -80,9 +80,9 @@ func NetworkOf(all []Interface, ip netip.Addr) (name string, ok bool) {
 	return name, best >= 0
 }
 
-// Place returns the name of the interface that the movable address ip should be added to. The argument given is the
-// configured interface, which must be an Ethernet interface. If given is empty, ip must lie in a network of this host.
-// Place returns an error wrapping ErrOwn if ip is one of the host's own addresses.
+// Place chooses the network interface to which the service address ip should be added, and returns its name. The
+// argument "given" names the configured interface, which must be an Ethernet interface. If it is empty, ip must lie in
+// a network of this host. Place returns an error wrapping ErrOwn if ip is one of the host's own addresses.
 func Place(all []Interface, ip netip.Addr, given string) (string, error) {
 	if at, ok := OwnerOf(all, ip); ok {
 		return "", fmt.Errorf("%s is %w, on %s", ip, ErrOwn, at)
@@ -90,23 +90,23 @@ func Place(all []Interface, ip netip.Addr, given string) (string, error) {
 	if given == "" {
 		at, ok := NetworkOf(all, ip)
 		if !ok {
-			return "", fmt.Errorf("%s is in no network of this host (%s)", ip, Describe(all))
+			return "", fmt.Errorf("%s is not in any network of this host (%s)", ip, Describe(all))
 		}
 		return at, nil
 	}
 	n := slices.IndexFunc(all, func(i Interface) bool { return i.Name == given })
 	switch {
 	case n < 0:
-		return "", fmt.Errorf("interface %s is not there (%s)", given, Describe(all))
+		return "", fmt.Errorf("interface %s not found (%s)", given, Describe(all))
 	case !all[n].Ethernet:
-		return "", fmt.Errorf("interface %s is no Ethernet: nobody would hear there that %s has moved", given, ip)
+		return "", fmt.Errorf("interface %s is not Ethernet, so the move of %s could not be announced with ARP", given, ip)
 	}
 	return given, nil
 }
 
 // ErrOwn is returned for an address that belongs to the host itself. Moving such an address would take the host off the
 // network.
-var ErrOwn = errors.New("an address of this host itself")
+var ErrOwn = errors.New("one of this host's own addresses")
 
 // Describe lists the interfaces other than lo with their networks, for use in error messages.
 func Describe(all []Interface) string {
@@ -117,13 +117,13 @@ func Describe(all []Interface) string {
 		}
 	}
 	if len(parts) == 0 {
-		return "it has no interface but lo"
+		return "its only interface is lo"
 	}
 	return "it has " + strings.Join(parts, ", ")
 }
 
-// Here asks the kernel whether packets to ip are delivered to this host, either because ip is on an interface or
-// because its whole network is routed as local.
+// Here reports whether the kernel delivers packets for ip to this host. That is the case if ip is assigned to an
+// interface, or if its whole network is routed as local.
 func Here(ip netip.Addr) (bool, error) {
 	routes, err := netlink.RouteGet(ip.AsSlice())
 	if errors.Is(err, unix.ENETUNREACH) || errors.Is(err, unix.EHOSTUNREACH) {

@@ -27,13 +27,18 @@ const (
 	probePause = 10 * time.Millisecond
 )
 
+// yieldPatience is how long a node that takes over an IP address waits for another host to release it. The node keeps
+// probing during this time, and then reports a conflict. A former owner that has lost its lease releases the address at
+// the first probe.
+const yieldPatience = 200 * time.Millisecond
+
 // defendEvery is the minimum interval between two announcements that defend an address (RFC 5227 section 2.4,
 // DEFEND_INTERVAL).
 const defendEvery = 10 * time.Second
 
-// announceAt returns the delays after which a newly added address is announced. The first announcement is immediate,
-// and the following announcements are for hosts that missed the first. The last is sent when the address has certainly
-// expired on the former owner's host, even if that owner's process is frozen.
+// announceAt returns the times at which a newly added IP address is announced to the network, as delays after it was
+// added. The first announcement is immediate, and the others repeat it in case it was missed. By the last announcement,
+// the address has expired on the host that held it before, even if the node process there is frozen.
 func announceAt() []time.Duration {
 	return []time.Duration{
 		0, 100 * time.Millisecond, 500 * time.Millisecond, time.Second, 1500 * time.Millisecond, 2 * time.Second,
@@ -54,9 +59,9 @@ func newLink(cfg Config) *link {
 	return &link{place: cfg.place, leased: cfg.Leased, moving: cfg.Moving, alarm: cfg.Alarm, log: cfg.Logger}
 }
 
-// place returns the name of the interface for ip. One of the node's own service addresses goes to its configured
-// interface, if it has one. Any other address goes to the interface whose network contains it or, failing that, to the
-// default interface in the embedded Way.
+// place returns the name of the network interface to which ip should be added. This node's own service addresses use
+// their configured interface, if any. Other addresses use the interface whose subnet contains them, or else the
+// configured default interface.
 func (c *Config) place(ip netip.Addr) (string, error) {
 	all, err := Interfaces()
 	if err != nil {
@@ -74,8 +79,14 @@ func (c *Config) place(ip netip.Addr) (string, error) {
 // Add implements Mover.
 func (l *link) Add(ctx context.Context, ip netip.Addr, handed bool) error {
 	name, err := l.place(ip)
-	if err == nil && !handed {
-		err = l.probe(ctx, ip, name)
+	switch {
+	case err != nil:
+	case !l.leased():
+		if err = carrier(name); err == nil {
+			_, err = l.probe(ctx, ip, name, standby)
+		}
+	case !handed:
+		err = l.takeOver(ctx, ip, name)
 	}
 	if err != nil {
 		return err
@@ -83,24 +94,43 @@ func (l *link) Add(ctx context.Context, ip netip.Addr, handed bool) error {
 	return l.renew(ip, name)
 }
 
-// probe checks whether another host answers for ip on the named interface. If so, it raises an alarm and returns
-// ErrConflict.
-func (l *link) probe(ctx context.Context, ip netip.Addr, name string) error {
+// takeOver waits until no other host on the local network uses ip. If another host still answers probes for ip after
+// the timeout yieldPatience, takeOver raises an alarm and returns ErrConflict.
+func (l *link) takeOver(ctx context.Context, ip netip.Addr, name string) error {
+	for began := time.Now(); ; {
+		mac, err := l.probe(ctx, ip, name, takeover)
+		if mac == nil {
+			return err
+		}
+		if time.Since(began) >= yieldPatience {
+			l.alarm(ip, fmt.Sprintf("the host with the MAC address %s also uses this address", mac))
+			return err
+		}
+		select {
+		case <-ctx.Done():
+			return err
+		case <-time.After(probePause):
+		}
+	}
+}
+
+// probe checks whether another host answers for ip on the named interface. If so, it returns that host's MAC address
+// and ErrConflict.
+func (l *link) probe(ctx context.Context, ip netip.Addr, name string, why intent) (net.HardwareAddr, error) {
 	w, err := openWatch(name)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer w.close()
 	for range probes {
-		if err := w.send(probe(ip, w.mac)); err != nil {
-			return err
+		if err := w.send(probe(ip, w.mac, why)); err != nil {
+			return nil, err
 		}
 		if mac := w.claimed(ctx, ip, probePause); mac != nil {
-			l.alarm(ip, fmt.Sprintf("%s answers for it", mac))
-			return fmt.Errorf("%s is at %s: %w", ip, mac, ErrConflict)
+			return mac, fmt.Errorf("%s is at %s: %w", ip, mac, ErrConflict)
 		}
 	}
-	return nil
+	return nil, ctx.Err()
 }
 
 // renew adds the address or extends its lifetime in the kernel.
@@ -180,7 +210,7 @@ func (l *link) Yield(ctx context.Context, ip netip.Addr) error {
 	defer w.close()
 	for end := time.Now().Add(yieldTime); ctx.Err() == nil && time.Now().Before(end); {
 		if err := l.renew(ip, name); err != nil {
-			l.log.Warn("address not kept while it moves", "ip", ip, "err", err)
+			l.log.Warn("keeping the address during its move failed", "ip", ip, "err", err)
 		}
 		if w.claimed(ctx, ip, min(renewEvery, time.Until(end))) != nil {
 			break
@@ -196,39 +226,59 @@ type holding struct {
 	watch    *watch
 	ip       netip.Addr
 	began    time.Time
-	rounds   []time.Duration // delays from announceAt that are still pending
+	rounds   []time.Duration // delays of the announcements that are still to be sent
 	renewed  time.Time
 	defended time.Time
 	lapsed   bool // the node's lease was in doubt at the last check
 }
 
-// step renews and announces the address if either is due. Until the next renewal or announcement, it then listens for
-// other hosts that claim the address.
+// step runs one round of maintaining a service address on this host. It renews and announces the address when these
+// tasks are due. Until the next task, it listens for other hosts that claim the address or probe for it.
 func (h *holding) step(ctx context.Context) error {
-	now := time.Now()
-	if !h.leased() {
-		h.lapsed = true // without renewal, the kernel drops the address
-	} else {
-		if h.lapsed { // announce again: ARP queries may have gone unanswered without the lease
-			h.lapsed, h.began, h.rounds = false, now, announceAt()
-		}
-		if now.Sub(h.renewed) >= renewEvery {
-			if err := h.renew(h.ip, h.name); err != nil {
-				return err
+	now, leased := time.Now(), h.leased()
+	if leased && h.lapsed { // announce again: another host may have had the address in the meantime
+		h.began, h.rounds = now, announceAt()
+	}
+	h.lapsed = !leased
+	if now.Sub(h.renewed) >= renewEvery {
+		if !leased {
+			if err := h.standBy(now); err != nil {
+				return errors.Join(err, h.Remove(ctx, h.ip))
 			}
-			h.renewed = now
 		}
-		for len(h.rounds) > 0 && now.Sub(h.began) >= h.rounds[0] {
-			h.rounds = h.rounds[1:]
-			if err := h.watch.send(announcement(h.ip, h.watch.mac)); err != nil {
-				return err
-			}
+		if err := h.renew(h.ip, h.name); err != nil {
+			return err
+		}
+		h.renewed = now
+	}
+	for len(h.rounds) > 0 && now.Sub(h.began) >= h.rounds[0] {
+		h.rounds = h.rounds[1:]
+		if err := h.watch.send(announcement(h.ip, h.watch.mac)); err != nil {
+			return err
 		}
 	}
-	if mac := h.watch.claimed(ctx, h.ip, h.pause(now)); mac != nil {
+	switch mac, why := h.watch.await(ctx, h.ip, h.pause(now), takeover, standby); {
+	case mac == nil:
+	case why == intent{}, why == takeover && !h.leased():
 		return h.contested(ctx, mac)
+	case why == standby && h.leased() && !h.moving(h.ip):
+		// Announce the IP address again. Neighbouring hosts may have mapped it to the MAC address of the other node.
+		return h.watch.send(announcement(h.ip, h.watch.mac))
 	}
 	return nil
+}
+
+// standBy checks whether a node that has lost its lease may keep its service address. It returns an error if the node's
+// process was paused for too long or its interface has no link, because another node may have taken over unnoticed.
+// Otherwise it sends a probe to find out whether another host has the address.
+func (h *holding) standBy(now time.Time) error {
+	if !h.renewed.IsZero() && now.Sub(h.renewed) >= validSeconds*time.Second {
+		return fmt.Errorf("%s expired while the node had no lease", h.ip)
+	}
+	if err := carrier(h.name); err != nil {
+		return err
+	}
+	return h.watch.send(probe(h.ip, h.watch.mac, standby))
 }
 
 // pause returns the time until the next renewal or announcement is due, at least a millisecond.
@@ -240,9 +290,9 @@ func (h *holding) pause(now time.Time) time.Duration {
 	return max(d, time.Millisecond)
 }
 
-// contested handles a claim to the address by another host. It defends the address at most once per defendEvery. If
-// this node's lease is in doubt, the other host wins: contested removes the address and returns ErrConflict (RULES.md,
-// rule 20).
+// contested is called when another host claims our IP address on the local network. It responds by announcing the
+// address again, at most once per defendEvery. But if this node may have lost its lease in the cluster, contested
+// removes the address from this host and returns ErrConflict (RULES.md, rule 20).
 func (h *holding) contested(ctx context.Context, mac net.HardwareAddr) error {
 	if !h.leased() {
 		return errors.Join(fmt.Errorf("%s is at %s: %w", h.ip, mac, ErrConflict), h.Remove(ctx, h.ip))
@@ -252,7 +302,7 @@ func (h *holding) contested(ctx context.Context, mac net.HardwareAddr) error {
 	}
 	if now := time.Now(); now.Sub(h.defended) >= defendEvery {
 		h.defended = now
-		h.alarm(h.ip, fmt.Sprintf("%s claims it too", mac))
+		h.alarm(h.ip, fmt.Sprintf("the host with the MAC address %s also claims this address", mac))
 		return h.watch.send(announcement(h.ip, h.watch.mac))
 	}
 	return nil

@@ -21,8 +21,8 @@ import (
 // insideEnv is set in the process that runs in a network namespace of its own.
 const insideEnv = "TANDEM_TEST_NETNS"
 
-// inside runs the test once more in a network namespace with a switch and two
-// interfaces on it, host0 and host1, as of two hosts of one network.
+// inside reruns the test in a network namespace. The namespace has a switch with two interfaces, host0 and host1, which
+// simulate two hosts on one network.
 func inside(t *testing.T) (runs bool) {
 	t.Helper()
 	if os.Getenv(insideEnv) == "" {
@@ -47,10 +47,10 @@ func inside(t *testing.T) (runs bool) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		// One kernel stands for two: each interface answers for its own addresses.
-		if err := os.WriteFile("/proc/sys/net/ipv4/conf/"+name+"/arp_ignore", []byte("1"), 0); err != nil {
-			t.Fatal(err)
-		}
+	}
+	// One kernel stands for two hosts, so each interface must answer only for its own addresses.
+	if err := os.WriteFile("/proc/sys/net/ipv4/conf/all/arp_ignore", []byte("1"), 0); err != nil {
+		t.Fatal(err)
 	}
 	return true
 }
@@ -81,7 +81,7 @@ func has(t *testing.T, name string, ip netip.Addr) bool {
 	return false
 }
 
-// host is one of the two.
+// host is one of the two simulated hosts.
 type host struct {
 	address.Mover
 	leased atomic.Bool
@@ -93,7 +93,8 @@ func newHost(t *testing.T, name string) *host {
 	h := &host{}
 	h.leased.Store(true)
 	m, err := address.New(address.Config{
-		Own: map[netip.Addr]address.Way{service: {Interface: name}}, Leased: h.leased.Load, Alarm: func(netip.Addr, string) { h.alarms.Add(1) },
+		Own:    map[netip.Addr]address.Way{service: {Interface: name}, service6: {Interface: name}},
+		Leased: h.leased.Load, Alarm: func(netip.Addr, string) { h.alarms.Add(1) },
 	})(address.Netlink)
 	if err != nil {
 		t.Fatal(err)
@@ -102,7 +103,7 @@ func newHost(t *testing.T, name string) *host {
 	return h
 }
 
-// hold holds an address until stop is called, which returns what Keep said.
+// hold keeps an address until stop is called. The function stop returns the result of Keep.
 func (h *host) hold(ip netip.Addr) (stop func() error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	said := make(chan error, 1)
@@ -113,10 +114,10 @@ func (h *host) hold(ip netip.Addr) (stop func() error) {
 	}
 }
 
-var service = netip.MustParseAddr("192.0.2.20")
+var service, service6 = netip.MustParseAddr("192.0.2.20"), netip.MustParseAddr("2001:db8::20")
 
-// TestAddressIsTakenWhenNobodyAnswers: an owner that renews is left alone; one that
-// has stopped loses the address by his own kernel.
+// TestAddressIsTakenWhenNobodyAnswers checks that an owner that renews its address keeps it. When the owner stops
+// renewing, its own kernel removes the address.
 func TestAddressIsTakenWhenNobodyAnswers(t *testing.T) {
 	if !inside(t) {
 		return
@@ -150,7 +151,7 @@ func TestAddressIsTakenWhenNobodyAnswers(t *testing.T) {
 	}
 }
 
-// TestAddressIsHandedOver: the former owner keeps it until he sees the new one.
+// TestAddressIsHandedOver checks that the former owner keeps the address until it sees the new owner's announcement.
 func TestAddressIsHandedOver(t *testing.T) {
 	if !inside(t) {
 		return
@@ -185,8 +186,8 @@ func TestAddressIsHandedOver(t *testing.T) {
 	}
 }
 
-// TestLoserLetsGo: who is in doubt of his lease and hears another's claim removes
-// the address; who is not defends it.
+// TestLoserLetsGo checks how a node reacts to another host's claim. It removes the address if its lease is in doubt,
+// and defends the address otherwise.
 func TestLoserLetsGo(t *testing.T) {
 	if !inside(t) {
 		return
@@ -224,7 +225,7 @@ func TestLoserLetsGo(t *testing.T) {
 	}
 }
 
-// TestOwnAddressStays: what the host has by itself is neither taken nor removed.
+// TestOwnAddressStays checks that the host's own addresses are neither taken nor removed.
 func TestOwnAddressStays(t *testing.T) {
 	if !inside(t) {
 		return
@@ -244,8 +245,43 @@ func TestOwnAddressStays(t *testing.T) {
 	if err := errors.Join(h.Remove(ctx, service), h.Yield(ctx, service)); err != nil && !errors.Is(err, address.ErrOwn) {
 		t.Error(err)
 	}
-	time.Sleep(1500 * time.Millisecond) // longer than an address lives that moves
+	time.Sleep(1500 * time.Millisecond) // longer than the lifetime of a movable address
 	if here, err := address.Here(service); err != nil || !here || !has(t, "host0", service) {
 		t.Errorf("the host has lost its address: %v", err)
+	}
+}
+
+// TestAddressIsKeptWithoutALease checks that a node without a lease keeps its address, that it gives way to the rightful
+// owner at once and without an alarm, and that it gets the address back only when that owner is gone.
+func TestAddressIsKeptWithoutALease(t *testing.T) {
+	if !inside(t) {
+		return
+	}
+	ctx := context.Background()
+	for _, ip := range []netip.Addr{service, service6} {
+		a, b := newHost(t, "host0"), newHost(t, "host1")
+		a.leased.Store(false)
+		if err := a.Add(ctx, ip, false); err != nil {
+			t.Fatal(err)
+		}
+		held := make(chan error, 1)
+		go func() { held <- a.Keep(ctx, ip) }()
+		time.Sleep(2500 * time.Millisecond) // longer than the announcements and the kernel's lifetime of the address
+		if !has(t, "host0", ip) {
+			t.Fatalf("%s is not kept without a lease", ip)
+		}
+		if err := b.Add(ctx, ip, false); err != nil || b.alarms.Load() != 0 {
+			t.Fatalf("takeover of %s: %v, %d alarms", ip, err, b.alarms.Load())
+		}
+		if err := <-held; !errors.Is(err, address.ErrConflict) || has(t, "host0", ip) {
+			t.Fatalf("%s was not given up: %v", ip, err)
+		}
+		stop := b.hold(ip)
+		if err := a.Add(ctx, ip, false); !errors.Is(err, address.ErrConflict) {
+			t.Errorf("%s was taken from its owner: %v", ip, err)
+		}
+		if err := errors.Join(stop(), b.Remove(ctx, ip), a.Add(ctx, ip, false)); err != nil || b.alarms.Load() != 0 {
+			t.Errorf("%s was not retaken: %v, %d alarms", ip, err, b.alarms.Load())
+		}
 	}
 }

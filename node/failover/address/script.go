@@ -26,9 +26,11 @@ func (s *script) Keep(ctx context.Context, _ netip.Addr) error {
 	return nil
 }
 
-// Yield waits for yieldTime so that the new owner's "add" runs first, and then runs "del". The "del" affects only this
-// host; without it, a route announced here would keep attracting calls. Once started, "del" is not cancelled, because
-// whatever it has triggered in other systems would continue anyway.
+// Yield gives up an address that is moving to another node. It waits for yieldTime, so that the new owner can add the
+// address first, and then runs the script with "del". Otherwise this host might keep announcing a route to the address
+// and attracting calls.
+//
+// Once the script has started, it is not cancelled, because its effects in other systems would continue anyway.
 func (s *script) Yield(ctx context.Context, ip netip.Addr) error {
 	select {
 	case <-ctx.Done():
@@ -51,7 +53,7 @@ func (s *script) run(ctx context.Context, verb string, ip netip.Addr) error {
 	case err == nil:
 		return nil
 	case ctx.Err() != nil:
-		return fmt.Errorf("hook %s %s %s: not done within %v", w.Script, verb, ip, w.Timeout)
+		return fmt.Errorf("hook %s %s %s: timed out after %v", w.Script, verb, ip, w.Timeout)
 	}
 	out = bytes.TrimSpace(out[:min(len(out), maxOutput)])
 	return fmt.Errorf("hook %s %s %s: %w: %s", w.Script, verb, ip, err, out)

@@ -51,7 +51,7 @@ func TestHookIsAnnouncedVerbAndAddress(t *testing.T) {
 	}
 }
 
-// An address that is wanted here again is not taken away first.
+// If an address returns to this host, the hook does not remove it first.
 func TestHookOfAnAddressThatStays(t *testing.T) {
 	reported := filepath.Join(t.TempDir(), "told")
 	ctx, cancel := context.WithCancel(t.Context())
@@ -72,7 +72,7 @@ func TestHookThatFailsOrHangsIsAnError(t *testing.T) {
 	}
 	start := time.Now()
 	err = hook(t, "sleep 60", 50*time.Millisecond).Add(ctx, ip, false)
-	if err == nil || !strings.Contains(err.Error(), "not done within 50ms") {
+	if err == nil || !strings.Contains(err.Error(), "timed out after 50ms") {
 		t.Errorf("a hook that hangs: %v", err)
 	}
 	if took := time.Since(start); took > 5*time.Second {

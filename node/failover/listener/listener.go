@@ -22,6 +22,7 @@ import (
 	"tandem/node/call"
 	"tandem/node/failover/address"
 	"tandem/sip"
+	"tandem/sip/h323"
 )
 
 // Intake selects which SIP messages a listener accepts.
@@ -45,18 +46,19 @@ type Listener struct {
 
 	cfg     *Config
 	relay   *media.Relay
+	h323    *h323.Adapter
 	streams []*streams // TCP, TLS and WebSocket
 	mover   address.Mover
 	intake  atomic.Int32
 	broken  atomic.Bool   // the SIP endpoint has failed
 	present atomic.Bool   // the address is on this host, according to the mover
-	absence atomic.Value  // a string: why the address is not on this host
+	absence atomic.Value  // holds a string that says why the address is not on this host
 	adopted chan struct{} // closed when the calls of the address have been adopted
 
 	cancel  context.CancelFunc // stops the listener; set by start
 	unclaim context.CancelFunc // stops keeping the address on this host
 	stay    context.CancelFunc // cancels Mover.Yield if the address returns here; set by leave
-	gone    chan struct{}      // closed when the listener has released the address after leave
+	gone    chan struct{}      // closed when the leaving listener has released the address
 	former  []*Listener        // earlier listeners of the same address that are still closing
 	done    chan struct{}      // closed when the listener has stopped completely
 	end     func()             // stops the listener and waits for it
@@ -96,12 +98,18 @@ func (l *Listener) open() (err error) {
 
 // connect creates the SIP endpoint and connects it to call control.
 func (l *Listener) connect(packet net.PacketConn) (err error) {
-	if l.Calls, err = l.cfg.Calls.Listener(call.ListenerConfig{IP: l.IP, Relay: l.relay}); err != nil {
+	calls := call.ListenerConfig{IP: l.IP, Relay: l.relay, Fixed: l.Address.Move == members.MoveReinvite}
+	if l.h323, err = l.newAdapter(calls.Fixed); err != nil {
+		return err
+	}
+	calls.H323 = l.h323
+	if l.Calls, err = l.cfg.Calls.Listener(calls); err != nil {
 		return err
 	}
 	tcp := l.addStreams(l.cfg.Port, l.cfg.TCP)
 	public := net.JoinHostPort(cmp.Or(l.Address.Public, l.Address.IP), strconv.Itoa(int(l.cfg.Port)))
-	if l.Endpoint, err = l.cfg.Endpoint(l, sip.Config{Packet: packet, Listener: tcp, Dial: tcp.Dial, Public: public}); err != nil {
+	cfg := sip.Config{Packet: packet, Listener: tcp, Dial: tcp.Dial, H323: l.h323.Inject, Public: public}
+	if l.Endpoint, err = l.cfg.Endpoint(l, cfg); err != nil {
 		l.cfg.Calls.Remove(l.Calls)
 		return err
 	}
@@ -135,7 +143,7 @@ func (l *Listener) Absence() string {
 	if why, ok := l.absence.Load().(string); ok && !l.present.Load() {
 		return why
 	}
-	return "no interface has it"
+	return "the address is not on any network interface"
 }
 
 // start runs the listener in the background until l.end is called or ctx is done.
@@ -149,26 +157,28 @@ func (l *Listener) start(ctx context.Context) {
 	})
 	var parts sync.WaitGroup
 	parts.Go(func() {
-		// Leave incoming messages in the socket buffer until the calls are adopted. Otherwise a response or a CANCEL
-		// would find no transaction and be rejected.
+		// Do not read SIP messages until this node has taken over the address's calls. A response or CANCEL that is
+		// read earlier would match no transaction and be rejected. Until then, the socket buffers the messages.
 		_ = l.callsOpen(ctx)
 		if err := l.Endpoint.Run(ctx); err != nil {
 			l.cfg.Logger.Error("alarm", "kind", "address", "text", fmt.Sprintf("%s: %v", l.IP, err))
 			l.broken.Store(true)
 		}
 	})
+	parts.Go(func() { _ = l.h323.Run(ctx, l.Endpoint) }) // it has no socket of its own that could fail
+	parts.Go(func() { l.listenH323(claiming) })
 	parts.Go(func() { l.claim(claiming) })
 	go func() {
 		parts.Wait()
 		if err := l.relay.Close(); err != nil {
-			l.cfg.Logger.Warn("relay not closed", "ip", l.IP, "err", err)
+			l.cfg.Logger.Warn("closing the media relay failed", "ip", l.IP, "err", err)
 		}
 		unclaim()
 		close(l.done)
 	}()
 }
 
-// callsOpen waits until the calls of the address have been adopted here.
+// callsOpen waits until this node has taken over the live calls on the listener's service address.
 func (l *Listener) callsOpen(ctx context.Context) error {
 	select {
 	case <-l.adopted:
@@ -186,23 +196,29 @@ func (l *Listener) Failed() bool { return l.broken.Load() }
 // the address.
 const claimAgain = 100 * time.Millisecond
 
-// claim adds the address to this host and keeps it there until ctx is done. It does not remove the address when it
-// returns. After a hand-over, claim waits until the calls are adopted before it adds the address. The previous owner
-// keeps relaying the media in the meantime.
+// retakeAfter is how long a node that has lost both its lease and a service address waits before it tries to put the
+// address back on its network interface. The delay lets another node take the address first (RULES.md, rule 20).
+const retakeAfter = 2 * time.Second
+
+// claim adds the service address to this host and keeps it there until ctx is done. It does not remove the address when
+// it returns. If another node has handed the address over, claim first waits until this node has taken over the calls
+// on the address. Until then, the other node keeps relaying their media. If H.323 gateways exist, claim also waits for
+// the takeover of the calls, because this host would reset any TCP connection that is not restored yet.
 func (l *Listener) claim(ctx context.Context) {
-	if l.Handed && l.callsOpen(ctx) != nil || !l.vacated(ctx) {
+	if (l.Handed || l.cfg.H323.enabled()) && l.callsOpen(ctx) != nil || !l.vacated(ctx) {
 		return
 	}
-	warned := false
+	warned, handed, tried := false, l.Handed, time.Now()
 	for ctx.Err() == nil {
 		err := errors.New("no lease")
-		if l.cfg.Leased() {
-			if err = l.mover.Add(ctx, l.IP, l.Handed); err == nil {
-				warned = false
+		if l.cfg.Leased() || l.Address.Move == members.MoveNetlink && time.Since(tried) >= retakeAfter {
+			if err = l.mover.Add(ctx, l.IP, handed); err == nil {
+				warned, handed = false, false
 				l.present.Store(true)
 				err = l.mover.Keep(ctx, l.IP)
 				l.present.Store(err == nil)
 			}
+			tried = time.Now()
 		}
 		if ctx.Err() != nil {
 			return
@@ -221,8 +237,8 @@ func (l *Listener) claim(ctx context.Context) {
 	}
 }
 
-// vacated waits until all earlier listeners of the address have released it, so that a hook that removes the address
-// cannot run after the address is added again. It returns false if ctx is done first.
+// vacated waits until all earlier listeners for this IP address have released it. Otherwise the hook script of an
+// earlier listener could remove the address just after this listener has added it. It returns false if ctx ends first.
 func (l *Listener) vacated(ctx context.Context) bool {
 	for _, old := range l.former {
 		old.stay()
@@ -242,6 +258,11 @@ func (l *Listener) leave(handed bool, done func()) {
 	l.SetIntake(TakesNothing)
 	l.unclaim()
 	l.CloseStreams()
+	l.h323.Leave()
+	sharesHost := l.Address.Move == members.MoveBind || l.IP.IsLoopback() // the new owner may run on this host
+	if handed && sharesHost {
+		l.relay.LeaveKernel()
+	}
 	ctx, cancel := context.WithTimeout(context.Background(), leaveTime)
 	letGo := l.mover.Remove
 	if l.stay = func() {}; handed {
@@ -250,9 +271,13 @@ func (l *Listener) leave(handed bool, done func()) {
 	go func() {
 		defer done()
 		defer cancel()
-		if err := letGo(ctx, l.IP); err != nil {
-			l.cfg.Logger.Warn("service address not removed from this host", "ip", l.IP, "err", err)
+		if sharesHost {
+			l.h323.Close() // the new owner cannot restore connections that are still open here
 		}
+		if err := letGo(ctx, l.IP); err != nil {
+			l.cfg.Logger.Warn("removing a service address from this host failed", "ip", l.IP, "err", err)
+		}
+		l.h323.Close()
 		close(l.gone)
 		if handed {
 			l.relayOn()
@@ -261,8 +286,8 @@ func (l *Listener) leave(handed bool, done func()) {
 	}()
 }
 
-// relayOn keeps the relay running until the media of all calls goes directly to the new owner, and for at least
-// listenerGrace. Call control closes each media session when its packets stop arriving.
+// relayOn keeps the media relay running after a hand-over, until the media of all calls goes directly to the new owner.
+// It runs for at least listenerGrace. Call control closes each media session when its packets stop arriving.
 func (l *Listener) relayOn() {
 	look := time.NewTicker(listenerPoll)
 	defer look.Stop()

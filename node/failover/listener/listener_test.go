@@ -11,9 +11,10 @@ import (
 	"time"
 
 	"tandem/node/failover/address"
+	"tandem/sip/h323"
 )
 
-// slowHook takes two seconds to take an address away.
+// slowHook takes two seconds to remove an address.
 type slowHook struct {
 	address.Mover
 	mu   sync.Mutex // guards done
@@ -34,14 +35,14 @@ func (h *slowHook) Remove(context.Context, netip.Addr) error {
 	return h.note("del")
 }
 
-// An address that comes back while a hook still takes it away is on this host in the
-// end: nobody would add it a second time.
+// If an address returns while a hook is still removing it, the address must end up on this host. Nothing would add it a
+// second time.
 func TestAddressBackDuringItsHook(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		hook, ip := &slowHook{}, netip.MustParseAddr("203.0.113.20")
 		old := &Listener{
 			IP: ip, mover: hook, cfg: &Config{Logger: slog.New(slog.DiscardHandler)}, gone: make(chan struct{}),
-			unclaim: func() {}, end: func() {},
+			unclaim: func() {}, end: func() {}, h323: new(h323.Adapter),
 		}
 		old.leave(false, func() {})
 		again := &Listener{former: []*Listener{old}}

@@ -3,6 +3,7 @@ package listener
 import (
 	"cmp"
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"net"
@@ -10,8 +11,11 @@ import (
 	"strings"
 	"syscall"
 	"time"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"tandem/node/failover/repair"
 )
 
 // Network opens the sockets of service addresses. [SystemNetwork] uses the operating system, and simulators provide
@@ -21,6 +25,11 @@ type Network interface {
 	Listen(addr netip.AddrPort) (net.Listener, error)
 	// Dial connects from a service address, so that the peer sees the source address that it expects.
 	Dial(ctx context.Context, from netip.Addr, network, addr string) (net.Conn, error)
+	// Movable returns a TCP connection in a form that can move to another node (see [h323.Movable]). If this process
+	// cannot move connections, it returns its argument.
+	Movable(net.Conn) net.Conn
+	// Restore recreates a connection that has moved here from another node.
+	Restore(saved []byte) (net.Conn, error)
 	// Free reports whether no process on this machine has a UDP socket bound to addr.
 	Free(addr netip.AddrPort) bool
 }
@@ -32,9 +41,14 @@ const receiveBuffer = 4 << 20
 // dialTimeout is the timeout for connecting to a peer that does not respond.
 const dialTimeout = 4 * time.Second
 
-// SystemNetwork is the operating system's network. It sets the IP type of service of outgoing packets: Voice for
-// sockets from Open, and Signalling for all others.
-type SystemNetwork struct{ Signalling, Voice uint8 }
+// SystemNetwork opens real sockets of the operating system.
+type SystemNetwork struct {
+	// Signalling and Voice are the IP type of service (TOS) values for outgoing packets: Voice for media sockets, and
+	// Signalling for all other sockets.
+	Signalling, Voice uint8
+	// Repair wraps and restores the TCP connections that can move to another node.
+	Repair *repair.Keeper
+}
 
 // ListenPacket opens a UDP socket. It can bind an address that the host does not have yet, because a takeover opens the
 // sockets before it adds the address. It can also bind a port that a frozen process still holds, in which case the
@@ -50,9 +64,9 @@ func (s SystemNetwork) ListenPacket(addr netip.AddrPort) (net.PacketConn, error)
 
 // Open opens a UDP socket for media like ListenPacket, but returns a raw file descriptor.
 func (s SystemNetwork) Open(addr netip.AddrPort) (int, error) {
-	family, to := unix.AF_INET6, unix.Sockaddr(&unix.SockaddrInet6{Port: int(addr.Port()), Addr: addr.Addr().As16()})
-	if ip := addr.Addr().Unmap(); ip.Is4() {
-		family, to = unix.AF_INET, &unix.SockaddrInet4{Port: int(addr.Port()), Addr: ip.As4()}
+	family := unix.AF_INET6
+	if addr.Addr().Unmap().Is4() {
+		family = unix.AF_INET
 	}
 	fd, err := unix.Socket(family, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
 	if err != nil {
@@ -62,7 +76,7 @@ func (s SystemNetwork) Open(addr netip.AddrPort) (int, error) {
 		err = mark(fd, family == unix.AF_INET6, s.Voice)
 	}
 	if err == nil {
-		err = unix.Bind(fd, to)
+		err = bind(fd, addr)
 	}
 	if err != nil {
 		return 0, errors.Join(fmt.Errorf("open udp %s: %w", addr, err), unix.Close(fd))
@@ -89,6 +103,23 @@ func (s SystemNetwork) Dial(ctx context.Context, from netip.Addr, network, addr 
 	return d.DialContext(ctx, network, addr)
 }
 
+// Movable implements Network.
+func (s SystemNetwork) Movable(nc net.Conn) net.Conn {
+	if tcp, ok := nc.(*net.TCPConn); ok && s.Repair != nil && s.Repair.Usable() {
+		return s.Repair.Wrap(tcp)
+	}
+	return nc
+}
+
+// Restore implements Network.
+func (s SystemNetwork) Restore(saved []byte) (net.Conn, error) {
+	nc, err := s.Repair.Restore(saved)
+	if err != nil {
+		return nil, err
+	}
+	return nc, nil
+}
+
 // Free reports whether addr can be bound without SO_REUSEADDR. The bind fails if another process has the port, even if
 // that process is stopped.
 func (SystemNetwork) Free(addr netip.AddrPort) bool {
@@ -103,26 +134,26 @@ func setUDP(fd int) error {
 	if err := setFreeBind(fd); err != nil {
 		return err
 	}
-	if err := unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_REUSEADDR, 1); err != nil {
+	if err := setOption(fd, unix.SOL_SOCKET, unix.SO_REUSEADDR, 1); err != nil {
 		return err
 	}
 	// SO_RCVBUF is capped at net.core.rmem_max. SO_RCVBUFFORCE is not, but it requires privileges.
-	if unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, receiveBuffer) == nil {
+	if setOption(fd, unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, receiveBuffer) == nil {
 		return nil
 	}
-	return unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUF, receiveBuffer)
+	return setOption(fd, unix.SOL_SOCKET, unix.SO_RCVBUF, receiveBuffer)
 }
 
 func setFreeBind(fd int) error {
-	return unix.SetsockoptInt(fd, unix.IPPROTO_IP, unix.IP_FREEBIND, 1)
+	return setOption(fd, unix.IPPROTO_IP, unix.IP_FREEBIND, 1)
 }
 
 // mark sets the type of service (IPv4) or traffic class (IPv6) of a socket's outgoing packets.
 func mark(fd int, inet6 bool, service uint8) error {
 	if inet6 {
-		return unix.SetsockoptInt(fd, unix.IPPROTO_IPV6, unix.IPV6_TCLASS, int(service))
+		return setOption(fd, unix.IPPROTO_IPV6, unix.IPV6_TCLASS, int(service))
 	}
-	return unix.SetsockoptInt(fd, unix.IPPROTO_IP, unix.IP_TOS, int(service))
+	return setOption(fd, unix.IPPROTO_IP, unix.IP_TOS, int(service))
 }
 
 // control returns a function that configures a signalling socket before it is bound.
@@ -136,4 +167,30 @@ func (s SystemNetwork) control(set func(fd int) error) func(network, _ string, c
 		})
 		return cmp.Or(cerr, err)
 	}
+}
+
+// setOption sets an integer option of a socket. Every phone call needs several sockets, so setOption and bind use raw
+// system calls for speed. These system calls never block, and the wrappers in package unix would needlessly wake the Go
+// runtime's monitor thread.
+func setOption(fd, level, option, value int) error {
+	v := int32(value)
+	_, _, errno := unix.RawSyscall6(unix.SYS_SETSOCKOPT, uintptr(fd), uintptr(level), uintptr(option),
+		uintptr(unsafe.Pointer(&v)), unsafe.Sizeof(v), 0)
+	if errno != 0 {
+		return errno
+	}
+	return nil
+}
+
+// bind binds a socket of the address's family.
+func bind(fd int, addr netip.AddrPort) error {
+	port := binary.NativeEndian.Uint16([]byte{byte(addr.Port() >> 8), byte(addr.Port())})
+	to := unix.RawSockaddrInet6{Family: unix.AF_INET6, Port: port, Addr: addr.Addr().As16()} // large enough for both families
+	if ip := addr.Addr().Unmap(); ip.Is4() {
+		*(*unix.RawSockaddrInet4)(unsafe.Pointer(&to)) = unix.RawSockaddrInet4{Family: unix.AF_INET, Port: port, Addr: ip.As4()}
+	}
+	if _, _, errno := unix.RawSyscall(unix.SYS_BIND, uintptr(fd), uintptr(unsafe.Pointer(&to)), unsafe.Sizeof(to)); errno != 0 {
+		return errno
+	}
+	return nil
 }

@@ -34,8 +34,8 @@ func serviceOf(t *testing.T, fd int, inet6 bool) int {
 	return got
 }
 
-// TestTypeOfService: what leaves is marked, signalling and voice each in its own way,
-// over UDP and over connections of either direction.
+// TestTypeOfService checks that outgoing signalling and voice packets get their own type of service, over UDP and over
+// inbound and outbound connections.
 func TestTypeOfService(t *testing.T) {
 	const signalling, voice = 0x68, 0xb8
 	system := SystemNetwork{Signalling: signalling, Voice: voice}

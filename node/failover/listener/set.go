@@ -30,12 +30,13 @@ type Config struct {
 	Port    uint16       // SIP port
 	TCP     bool         // SIP is accepted over TCP too
 	Media   media.Config // each listener fills in the addresses and sockets
+	H323    H323Config
 	Calls   *call.Control
 	Movers  func(kind string) (address.Mover, error)
 	// Endpoint creates the SIP endpoint of a listener. The configuration passed to it already contains the listener's
 	// sockets.
 	Endpoint func(*Listener, sip.Config) (*sip.Endpoint, error)
-	Leased   func() bool // an address is acquired only while the node has a lease
+	Leased   func() bool // reports whether the node holds its lease
 	ResetTCP func() bool // reports whether to close connections with RST instead of FIN
 	Logger   *slog.Logger
 }
@@ -55,8 +56,9 @@ func NewSet() *Set {
 	return &Set{open: map[netip.Addr]*Listener{}, leaving: map[*Listener]struct{}{}}
 }
 
-// Open serves an address until Leave is called or ctx is done. The sockets are not read until adopt has returned, so
-// that incoming messages find their calls.
+// Open serves SIP on a service address until Leave is called or ctx is done. It first runs the callback adopt, which
+// takes over the address's existing calls. Only then does it read the sockets, so that incoming messages can be matched
+// to those calls.
 func (s *Set) Open(ctx context.Context, a members.Address, handed bool, adopt func(*Listener)) error {
 	l := New(&s.Config, a)
 	l.Handed, l.former = handed, s.former(l.IP)
@@ -84,7 +86,7 @@ func (s *Set) Leave(l *Listener, handed bool) {
 	s.mu.Unlock()
 	s.Calls.Remove(l.Calls)
 	l.leave(handed, func() { s.forget(l) })
-	s.Logger.Info("service address left", "ip", l.IP, "handed over", handed)
+	s.Logger.Info("service address released", "ip", l.IP, "handed over", handed)
 }
 
 // LeaveAll stops serving all addresses and waits until their listeners have ended.
@@ -106,7 +108,8 @@ func (s *Set) Find(text string) *Listener {
 	return s.Get(ip)
 }
 
-// Moving reports whether an address is being handed over or is not served by this node.
+// Moving reports whether this node has stopped handling messages for a service address. That is the case in the last
+// stage of a hand-over, and when the node has no listener for the address.
 func (s *Set) Moving(ip netip.Addr) bool {
 	l := s.Get(ip)
 	return l == nil || l.Intake() == TakesNothing

@@ -12,8 +12,8 @@ import (
 // listenAgain is the delay between attempts to open a TCP port that the previous owner of the address still holds.
 const listenAgain = 20 * time.Millisecond
 
-// busyAfter is how long the previous owner may normally hold the port. After that time, the port is reported as used by
-// another process.
+// busyAfter is how long a TCP port may stay busy after its service address has moved to this node, because the previous
+// owner may not have closed it yet. After that time, the port is reported as used by another process.
 const busyAfter = 5 * time.Second
 
 // streams manages one TCP port of a service address and its connections. It is both the net.Listener and the dialer of
@@ -30,7 +30,7 @@ type streams struct {
 	mu       sync.Mutex // guards the fields below
 	listener net.Listener
 	conns    map[*stream]struct{}
-	cut      bool // Cut was called: no new ports or connections
+	cut      bool // Cut was called, so no new ports or connections are allowed
 	ended    bool
 }
 
@@ -45,7 +45,7 @@ func (l *Listener) addStreams(port uint16, listens bool) *streams {
 	s := newStreams(l.cfg.Network, netip.AddrPortFrom(l.IP, port), listens)
 	s.resets = l.cfg.ResetTCP
 	s.busy = func(err error) {
-		l.cfg.Logger.Error("alarm", "kind", "port", "text", fmt.Sprintf("nobody can connect to %s: %v", s.at, err))
+		l.cfg.Logger.Error("alarm", "kind", "port", "text", fmt.Sprintf("cannot listen on %s: %v", s.at, err))
 	}
 	l.streams = append(l.streams, s)
 	return s
@@ -97,7 +97,8 @@ func (s *streams) Accept() (net.Conn, error) {
 	}
 }
 
-// open returns the net.Listener, opening the port if necessary. It returns nil and no error if s should not listen.
+// open returns the listening socket, and opens it first if necessary. It returns nil and no error if the port is not
+// supposed to accept connections at present.
 func (s *streams) open() (net.Listener, error) {
 	s.mu.Lock()
 	l, none := s.listener, s.cut || s.ended || !s.listens
@@ -137,7 +138,8 @@ func (s *streams) Dial(ctx context.Context, network, addr string) (net.Conn, err
 	return s.keep(conn)
 }
 
-// keep tracks a connection until it is closed. After Cut or Close, it closes the connection and returns net.ErrClosed.
+// keep adds a connection to the set of open connections. If Cut or Close has already been called, keep closes the
+// connection instead and returns net.ErrClosed.
 func (s *streams) keep(conn net.Conn) (net.Conn, error) {
 	c := &stream{Conn: conn, of: s}
 	s.mu.Lock()
@@ -192,7 +194,7 @@ func (s *streams) Close() error {
 	return nil
 }
 
-// stream is a TCP connection that a streams tracks.
+// stream wraps a TCP connection. Closing it also removes it from the set of open connections on its listening port.
 type stream struct {
 	net.Conn
 	of *streams

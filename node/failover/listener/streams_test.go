@@ -51,7 +51,7 @@ func (h *oneHost) release() {
 	h.taken = false
 }
 
-// pipes is its listener.
+// pipes is the listener of a oneHost network.
 type pipes struct {
 	host  *oneHost
 	conns chan net.Conn
@@ -82,8 +82,8 @@ func ended(c net.Conn) bool {
 	return errors.Is(err, io.EOF)
 }
 
-// TestStreamsAreCutWhenTheAddressMoves: the port opens once the former owner has
-// let go of it, and what is connected ends when the address goes on.
+// TestStreamsAreCutWhenTheAddressMoves checks that the port opens once the former owner has released it, and that its
+// connections close when the address moves again.
 func TestStreamsAreCutWhenTheAddressMoves(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		host := &oneHost{taken: true}
@@ -98,7 +98,7 @@ func TestStreamsAreCutWhenTheAddressMoves(t *testing.T) {
 			}
 		}()
 		time.Sleep(time.Second)
-		host.release() // the former owner
+		host.release() // the former owner releases the port
 		time.Sleep(2 * listenAgain)
 		connect := func() net.Conn {
 			near, far := net.Pipe()
@@ -134,7 +134,7 @@ func TestStreamsAreCutWhenTheAddressMoves(t *testing.T) {
 	})
 }
 
-// TestResetInsteadOfFIN: an operator chooses how connections are closed.
+// TestResetInsteadOfFIN checks that the configuration decides whether connections are closed with a FIN or a reset.
 func TestResetInsteadOfFIN(t *testing.T) {
 	var resets atomic.Bool
 	s := newStreams(SystemNetwork{}, netip.MustParseAddrPort("127.0.0.1:0"), true)
@@ -164,7 +164,7 @@ func TestResetInsteadOfFIN(t *testing.T) {
 	}
 }
 
-// A port that another program has is told once: who connects gets that program.
+// If another program holds the port, this is reported once, because peers would connect to that program.
 func TestPortOfAnotherProgram(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStreams(&oneHost{taken: true}, netip.MustParseAddrPort("192.0.2.1:5060"), true)
@@ -199,8 +199,8 @@ func (l lastComer) Accept() (net.Conn, error) {
 	return l.pipes.Accept()
 }
 
-// TestConnectionDuringTheCut: an error of Accept would end the endpoint, and with it the
-// relay, which still carries the voice of an address that is being handed over.
+// TestConnectionDuringTheCut checks that Accept does not fail when the port is closed during a hand-over. An error
+// would stop the endpoint and the relay, which still carries the RTP of the moving calls.
 func TestConnectionDuringTheCut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		host := &oneHost{}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"time"
 
@@ -68,3 +69,39 @@ func Urgent() error { return unix.Setpriority(unix.PRIO_PGRP, 0, urgentNice) }
 
 // urgentNice is the nice value of a watchdog. A node runs at 0 (see setpriority(2)).
 const urgentNice = -10
+
+// sharedFD is the watchdog's file descriptor for the socket to its node. It is the first descriptor after stderr.
+const sharedFD = 3
+
+// Shared returns the watchdog's end of the socket that the node's [KeepConfig.Share] writes to. It may be called only
+// once, and only in a process that [Keep] has started.
+func Shared() (*net.UnixConn, error) {
+	if kind, err := unix.GetsockoptInt(sharedFD, unix.SOL_SOCKET, unix.SO_TYPE); err != nil || kind != unix.SOCK_SEQPACKET {
+		return nil, ErrNotChild
+	}
+	return unixConn(sharedFD)
+}
+
+// socketPair returns the node's and the watchdog's end of a new socket.
+func socketPair() (*net.UnixConn, *os.File, error) {
+	fds, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_SEQPACKET|unix.SOCK_CLOEXEC, 0)
+	if err != nil {
+		return nil, nil, fmt.Errorf("socket for the watchdog: %w", err)
+	}
+	ours, err := unixConn(fds[0])
+	if err != nil {
+		return nil, nil, errors.Join(err, unix.Close(fds[1]))
+	}
+	return ours, os.NewFile(uintptr(fds[1]), "shared"), nil
+}
+
+// unixConn turns a descriptor into a connection, and closes the descriptor.
+func unixConn(fd int) (*net.UnixConn, error) {
+	f := os.NewFile(uintptr(fd), "shared")
+	defer f.Close() // FileConn makes a copy of the descriptor
+	c, err := net.FileConn(f)
+	if err != nil {
+		return nil, fmt.Errorf("socket for the watchdog: %w", err)
+	}
+	return c.(*net.UnixConn), nil
+}

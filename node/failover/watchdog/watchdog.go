@@ -3,11 +3,12 @@
 // A killed process cannot report its own death, and other nodes need a full lease period to tell death from silence.
 // Each node therefore runs a second, small process that holds a handle to the node's process and a connection to every
 // peer. When the kernel reports that the node has exited, the watchdog removes the node's service addresses from the
-// machine and notifies the peers. This gives them proof of death within milliseconds.
+// machine and notifies the peers. This gives them proof of death within milliseconds. The watchdog also
+// holds copies of the node's H.323 connections, so that the node's death does not close them (see package repair).
 //
 // The watchdog makes no decisions: the peers decide how to react to a death. It outlives its node only for as long as
-// the report takes, and ignores every signal that asks a process to terminate. The death of the watchdog itself proves
-// nothing, and the node simply starts a new watchdog.
+// the report takes, or up to 5 s if it holds connections. It ignores every signal that asks a process to terminate.
+// The death of the watchdog itself proves nothing, and the node simply starts a new watchdog.
 //
 //	err := watchdog.Watch(ctx, watchdog.Config{PID: os.Getppid(), ...})    // in the watchdog
 //	err := watchdog.Keep(ctx, watchdog.KeepConfig{Command: watchdog, ...}) // in the node
@@ -31,9 +32,9 @@ type Status struct {
 	Took        []string `json:"took,omitempty"` // service addresses that the node serves
 }
 
-// Voice communicates with the peers on behalf of the node.
+// Voice is the interface through which the watchdog tells the other nodes that its node has exited.
 type Voice interface {
-	// Greet ensures that there is a connection to each peer.
+	// Greet opens a connection to each peer that is not connected yet.
 	Greet(ctx context.Context, peers []string) error
 	// Exited tells all peers that this incarnation of the node has ended.
 	Exited(ctx context.Context, incarnation uint64, peers []string) error
@@ -44,29 +45,32 @@ type Config struct {
 	PID    int       // PID of the node, which must be the parent process
 	Status io.Reader // status updates from the node; EOF does not prove its death
 	Voice  Voice
-	// Release removes the node's service addresses from this machine, before the peers are notified. It is nil if there
-	// is nothing to remove.
+	// Release removes the node's service addresses from this machine. The watchdog calls it before telling the other
+	// nodes that this node has failed. It is nil if there is nothing to remove.
 	Release func(ctx context.Context, ips []string) error
-	// Withdraw performs the slower part of giving up the service addresses, after the peers have been notified. It is
-	// nil if there is no such work.
+	// Withdraw runs the slow steps of removing the service addresses from this host. The watchdog calls it after
+	// telling the other nodes that this node has died. It may be nil.
 	Withdraw func(ctx context.Context, ips []string) error
-	Logger   *slog.Logger // nil disables logging
+	// Close closes the watchdog's copies of the node's sockets. It is called when the node has exited, and runs
+	// concurrently with the other steps.
+	Close  func() error
+	Logger *slog.Logger // nil disables logging
 }
 
 const (
 	// greetEvery is how often the connections to the peers are checked. It is also the timeout of each check.
 	greetEvery = time.Second
-	// releaseTimeout limits the wait for Release. The peers are notified even after a timeout, because the death is
-	// proven and the kernel drops the addresses by itself.
+	// releaseTimeout is how long the watchdog waits for Release. After a timeout it notifies the peers anyway: the
+	// node's process has certainly died, and the kernel removes its addresses automatically.
 	releaseTimeout = 200 * time.Millisecond
-	// withdrawTimeout limits the wait for Withdraw. A restarted node gets its addresses back after 5 s. The timeout is
-	// shorter than that, because a later withdrawal would remove an address from the restarted node.
+	// withdrawTimeout is how long the watchdog waits for Withdraw. It must be less than 5 s, the time after which a
+	// restarted node gets its addresses back. Otherwise a slow Withdraw could remove an address that is in use again.
 	withdrawTimeout = 4 * time.Second
-	// tellTimeout is how long the watchdog tries to notify all peers of the death. Peers that were not reached detect
-	// the death within that time through the expiry of the lease.
+	// tellTimeout is how long the watchdog keeps trying to tell the peers that its node has died. By the end of this
+	// time the node's lease has expired, so the peers detect the failure anyway.
 	tellTimeout = 3 * time.Second
-	// tryTimeout limits one attempt to notify the peers, so that an unreachable peer does not delay the retry for peers
-	// whose connection has just broken. tellPause is the pause between attempts.
+	// tryTimeout is the timeout for one attempt to tell the other nodes that this node has exited. Without it, one
+	// unreachable node would delay the next attempt for all nodes. tellPause is the pause between attempts.
 	tryTimeout = 300 * time.Millisecond
 	tellPause  = 50 * time.Millisecond
 )
@@ -96,6 +100,12 @@ func Watch(ctx context.Context, cfg Config) error {
 	all.Wait()
 	select {
 	case <-g.ended:
+		defer all.Wait()
+		all.Go(func() {
+			if err := cfg.Close(); err != nil {
+				cfg.Logger.Warn("closing the connections of the dead node failed", "err", err)
+			}
+		})
 		g.tell(ctx, last)
 		if cfg.Withdraw != nil && len(last.Took) > 0 {
 			try, cancel := context.WithTimeout(ctx, withdrawTimeout)
@@ -131,7 +141,8 @@ func (g *watcher) read() {
 	}
 }
 
-// greet keeps the connections to the peers alive until ctx ends, and returns the node's last status.
+// greet keeps the watchdog's connections to the other nodes alive until ctx ends. It returns the last status that the
+// watched node reported.
 func (g *watcher) greet(ctx context.Context) Status {
 	var last Status
 	known := true
@@ -157,7 +168,7 @@ func (g *watcher) greet(ctx context.Context) Status {
 		cancel()
 		if ctx.Err() == nil && known != (err == nil) {
 			known = err == nil
-			g.cfg.Logger.Info("watchdog's connections", "complete", known, "err", err)
+			g.cfg.Logger.Info("the watchdog's connections to the peers changed", "complete", known, "err", err)
 		}
 	}
 }
@@ -168,7 +179,7 @@ func (g *watcher) tell(ctx context.Context, last Status) {
 	if g.cfg.Release != nil && len(last.Took) > 0 {
 		try, cancel := context.WithTimeout(ctx, releaseTimeout)
 		if err := g.cfg.Release(try, last.Took); err != nil {
-			g.cfg.Logger.Error("addresses of the dead node not taken off", "err", err)
+			g.cfg.Logger.Error("removing the addresses of the dead node failed", "err", err)
 		}
 		cancel()
 	}
@@ -182,13 +193,13 @@ func (g *watcher) tell(ctx context.Context, last Status) {
 		err := g.cfg.Voice.Exited(try, last.Incarnation, last.Peers)
 		done()
 		if err == nil {
-			g.cfg.Logger.Info("peers know that the node has ended", "incarnation", last.Incarnation,
+			g.cfg.Logger.Info("peers were notified that the node has exited", "incarnation", last.Incarnation,
 				"planned", last.Stopping, "took", time.Since(start))
 			return
 		}
 		select {
 		case <-ctx.Done():
-			g.cfg.Logger.Warn("not every peer knows that the node has ended", "incarnation", last.Incarnation, "err", err)
+			g.cfg.Logger.Warn("not all peers could be notified that the node has exited", "incarnation", last.Incarnation, "err", err)
 			return
 		case <-time.After(tellPause):
 		}

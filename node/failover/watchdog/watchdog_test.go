@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"tandem/node/failover/repair"
 	"tandem/node/failover/watchdog"
 )
 
@@ -21,7 +22,7 @@ import (
 // the watchdog.
 const (
 	part   = "WATCHDOG_PART"
-	listen = "WATCHDOG_LISTEN" // where the test hears of everything
+	listen = "WATCHDOG_LISTEN" // address at which the test receives all reports
 )
 
 func TestMain(m *testing.M) {
@@ -54,6 +55,7 @@ func node() error {
 			cmd.Stderr = os.Stderr
 			return cmd
 		},
+		Share: new(repair.Keeper).Share,
 		Status: func() watchdog.Status {
 			return watchdog.Status{Incarnation: 7, Peers: []string{os.Getenv(listen)}, Took: []string{"192.0.2.1"}}
 		},
@@ -64,9 +66,13 @@ func watcher() error {
 	if err := say("watchdog " + strconv.Itoa(os.Getpid())); err != nil {
 		return err
 	}
+	shared, err := watchdog.Shared()
+	if err != nil {
+		return err
+	}
 	fmt.Println(watchdog.Watching)
 	return watchdog.Watch(context.Background(), watchdog.Config{
-		PID: os.Getppid(), Status: os.Stdin, Voice: voice{},
+		PID: os.Getppid(), Status: os.Stdin, Voice: voice{}, Close: repair.Hold(shared).Release,
 		Release:  func(_ context.Context, ips []string) error { return say("release " + strings.Join(ips, ",")) },
 		Withdraw: func(_ context.Context, ips []string) error { return say("withdraw " + strings.Join(ips, ",")) },
 	})
@@ -96,13 +102,13 @@ func (voice) Exited(_ context.Context, incarnation uint64, peers []string) error
 	return say(fmt.Sprint("exited ", incarnation))
 }
 
-// stage is where a test hears what happens.
+// stage receives the reports of the node and the watchdog for a test.
 type stage struct {
 	t     *testing.T
 	addr  string
-	lines chan string // some that the test is not yet ready for
+	lines chan string // buffers lines until the test reads them
 	node  *exec.Cmd
-	end   func() // tells the node to stop in good order
+	end   func() // tells the node to stop gracefully
 }
 
 func newStage(t *testing.T) *stage {
@@ -143,7 +149,7 @@ func newStage(t *testing.T) *stage {
 	return s
 }
 
-// hears waits for a line that begins so and returns the rest of it.
+// hears waits for a line with the given prefix and returns the rest of the line.
 func (s *stage) hears(prefix string) string {
 	s.t.Helper()
 	deadline := time.After(10 * time.Second)
@@ -185,8 +191,7 @@ func (s *stage) gone(pid int) {
 	s.t.Errorf("process %d is still there", pid)
 }
 
-// A node that is killed is reported within milliseconds, after its addresses were
-// taken off, and the watchdog does not stay.
+// When a node is killed, the watchdog removes its addresses, reports the death within milliseconds, and exits.
 func TestKilled(t *testing.T) {
 	s := newStage(t)
 	pid := s.watching()
@@ -200,14 +205,14 @@ func TestKilled(t *testing.T) {
 	if incarnation := s.hears("exited "); incarnation != "7" {
 		t.Errorf("incarnation %s", incarnation)
 	}
-	if ips := s.hears("withdraw "); ips != "192.0.2.1" { // slow things last
+	if ips := s.hears("withdraw "); ips != "192.0.2.1" { // the slow step comes last
 		t.Errorf("withdrew %q", ips)
 	}
 	t.Logf("heard after %v", time.Since(start))
 	s.gone(pid)
 }
 
-// A node that ends in good order is reported when it has ended, not before.
+// A node that stops gracefully is reported only after it has exited.
 func TestStopped(t *testing.T) {
 	s := newStage(t)
 	pid := s.watching()
@@ -219,8 +224,7 @@ func TestStopped(t *testing.T) {
 	s.gone(pid)
 }
 
-// A watchdog that is killed is no death of its node: another one takes its place.
-// Signals that ask a process to end do not reach it.
+// A killed watchdog is replaced, and its node is not reported as dead. The watchdog ignores termination signals.
 func TestWatchdogKilled(t *testing.T) {
 	s := newStage(t)
 	pid := s.watching()
@@ -238,7 +242,7 @@ func TestWatchdogKilled(t *testing.T) {
 	s.gone(second)
 }
 
-// Nobody can be guarded by a process that is not its child.
+// A watchdog can watch only its parent process.
 func TestUnknownProcess(t *testing.T) {
 	err := watchdog.Watch(t.Context(), watchdog.Config{PID: os.Getpid(), Status: strings.NewReader(""), Voice: voice{}})
 	if !errors.Is(err, watchdog.ErrNotChild) {

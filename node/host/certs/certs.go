@@ -25,10 +25,11 @@ type Secure struct {
 	WebPort uint16 // 0 disables WebSocket
 	Web     bool   // WebSocket uses TLS (wss) if true, and no encryption (ws) if false
 	Origins []string
-	// Certificate is presented on both incoming and outgoing connections. Peers holds the certificate authorities that
-	// verify the certificates of peers. Trunks present a certificate, but phones need not. If Peers is nil, incoming
-	// connections are verified only against the authorities in Trunks, and outgoing connections use the system's
-	// authorities unless the gateway has its own.
+	// Certificate is this node's SIP certificate, for both incoming and outgoing connections. Peers holds the
+	// certificate authorities (CAs) that the node trusts. Gateways present a certificate, but phones need not.
+	//
+	// If Peers is nil, the node verifies incoming connections only against the CAs in the field Trunks. It verifies
+	// outgoing connections against the gateway's own CAs, or against the system's CAs if the gateway has none.
 	Certificate tls.Certificate
 	Peers       *x509.CertPool
 	Trunks      map[string]Trunk // keyed by gateway ID
@@ -37,8 +38,8 @@ type Secure struct {
 
 // Trunk holds the TLS settings of one gateway, which override the node's settings.
 type Trunk struct {
-	Certificate *tls.Certificate // presented to the gateway; nil: the node's certificate
-	Peers       *x509.CertPool   // the only authorities trusted for the gateway; nil: the node's authorities
+	Certificate *tls.Certificate // presented to the gateway; if nil, the node's certificate is used
+	Peers       *x509.CertPool   // the only CAs trusted for the gateway; if nil, the node's CAs are used
 }
 
 // Load reads the certificates that the configuration names.
@@ -64,7 +65,7 @@ func Load(c *config.SIP) (s Secure, err error) {
 		}
 		s.Peers = x509.NewCertPool()
 		if !s.Peers.AppendCertsFromPEM(pem) || !all.AppendCertsFromPEM(pem) {
-			return s, &config.Error{Key: "sip.peers", Problem: c.Peers + " holds no certificate"}
+			return s, &config.Error{Key: "sip.peers", Problem: c.Peers + " contains no certificate"}
 		}
 	}
 	if c.Trunks != "" {
@@ -78,9 +79,9 @@ func Load(c *config.SIP) (s Secure, err error) {
 	return s, nil
 }
 
-// loadTrunks reads the TLS settings of individual gateways from a directory. For a gateway named ID, ID.crt and ID.key
-// hold the certificate and key that we present to that gateway. ID.ca holds the authorities that verify the gateway's
-// certificate; they are also added to the pool all.
+// loadTrunks reads the TLS settings of individual gateways from a directory. For a gateway named ID, the files ID.crt
+// and ID.key hold the certificate and key that we present to that gateway. The file ID.ca holds the authorities that
+// verify the gateway's certificate. These authorities are also added to the given certificate pool.
 func loadTrunks(dir string, all *x509.CertPool) (map[string]Trunk, error) {
 	files, err := os.ReadDir(dir)
 	if err != nil {
@@ -106,7 +107,7 @@ func loadTrunks(dir string, all *x509.CertPool) (map[string]Trunk, error) {
 			}
 			t.Peers = x509.NewCertPool()
 			if !t.Peers.AppendCertsFromPEM(pem) || !all.AppendCertsFromPEM(pem) {
-				return nil, fmt.Errorf("%s holds no certificate", path)
+				return nil, fmt.Errorf("%s contains no certificate", path)
 			}
 		default:
 			continue
@@ -126,9 +127,9 @@ func (s *Secure) Server() *tls.Config {
 	return cfg
 }
 
-// Client returns the TLS configuration for an outgoing connection, using the gateway's own settings t where they are
-// set. The peer's certificate must be valid for name, which is the gateway's configured host name or, if it has none,
-// its IP address (RFC 5922).
+// Client returns the TLS configuration for an outgoing connection. The gateway's own settings in t override the node's
+// settings. The peer's certificate must be valid for the given name (RFC 5922). That name is the gateway's configured
+// host name, or its IP address if it has no host name.
 func (s *Secure) Client(name string, t Trunk) *tls.Config {
 	return &tls.Config{
 		Certificates: []tls.Certificate{*cmp.Or(t.Certificate, &s.Certificate)}, RootCAs: cmp.Or(t.Peers, s.Peers),

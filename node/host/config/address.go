@@ -8,7 +8,8 @@ import (
 	"tandem/fsm/directory"
 )
 
-// The values of address.move, which determines how calls continue when the node that has their address dies.
+// These are the values of the setting address.move. It determines how calls continue after the node that serves their
+// IP address has failed.
 const (
 	moveBind     = "bind"
 	moveNetlink  = "netlink"
@@ -16,7 +17,8 @@ const (
 	moveReinvite = "reinvite"
 )
 
-// Moves reports whether the address moves to a host that does not already have it (netlink or hook).
+// Moves reports whether Tandem itself adds this IP address to the new host during a node failover. It does so if the
+// address is configured to move through netlink or with a hook.
 func (a *Address) Moves() bool { return a.Move == moveNetlink || a.Move == moveHook }
 
 // service returns the configured service address with the given IP address, or nil if there is none.
@@ -35,9 +37,9 @@ func (c *Config) checkService() (key, problem string) {
 	case len(c.Address) == 0 && !c.Witness():
 		return "address", "is missing: a full node needs at least one [[address]] with an ip"
 	case len(c.Address) > 0 && c.Witness():
-		return "address", "is there, but a witness takes no calls: remove it, or the role"
+		return "address", "is not allowed on a witness, which takes no calls: remove the address or the witness role"
 	case len(c.Address) > maxAddresses:
-		return "address", fmt.Sprintf("has %d entries, the most are %d", len(c.Address), maxAddresses)
+		return "address", fmt.Sprintf("has %d entries, but the limit is %d", len(c.Address), maxAddresses)
 	}
 	return "", ""
 }
@@ -50,10 +52,10 @@ func (c *Config) checkAddress(i int) (key, problem string) {
 		return "address.ip", fmt.Sprintf("%q is not an IP address (wildcards are not allowed)", a.IP)
 	}
 	if slices.ContainsFunc(c.Address[:i], func(other Address) bool { return other.IP == a.IP }) {
-		return "address.ip", a.IP + " is there twice"
+		return "address.ip", a.IP + " is listed twice"
 	}
 	if _, err := netip.ParseAddr(a.Public); err != nil && (len(a.Public) > maxName || !directory.IsHostName(a.Public)) {
-		return "address.public", fmt.Sprintf("%q is neither an IP address nor a host name of up to %d letters", a.Public, maxName)
+		return "address.public", fmt.Sprintf("%q is neither an IP address nor a host name of up to %d characters", a.Public, maxName)
 	}
 	if key, problem := oneOf("address.move", a.Move, moveBind, moveNetlink, moveHook, moveReinvite); problem != "" {
 		return key, problem
@@ -62,27 +64,27 @@ func (c *Config) checkAddress(i int) (key, problem string) {
 	case a.Move == moveHook && a.Hook == "":
 		return "address.hook", "is missing: move = \"hook\" needs a program"
 	case a.Move != moveHook && a.Hook != "":
-		return "address.hook", fmt.Sprintf("is never called: move is %q, not \"hook\"", a.Move)
+		return "address.hook", fmt.Sprintf(`has no effect, because move is %q and not "hook"`, a.Move)
 	case a.Move != moveNetlink && a.Interface != "":
-		return "address.interface", fmt.Sprintf("says nothing: move is %q, not \"netlink\"", a.Move)
+		return "address.interface", fmt.Sprintf(`has no effect, because move is %q and not "netlink"`, a.Move)
 	case a.Move == moveNetlink && ip.IsLoopback():
-		return "address.move", a.IP + " is a loopback address, which every node has: want \"bind\""
+		return "address.move", a.IP + ` is a loopback address, which exists on every node: use "bind"`
 	case a.Moves():
 		return c.checkOwn(a)
 	}
 	return "", ""
 }
 
-// checkOwn rejects a movable address that is a host's own address, because moving it would take that host off the
-// network.
+// checkOwn rejects a movable service address that is also a host's permanent IP address, because moving it would take
+// that host off the network.
 func (c *Config) checkOwn(a *Address) (key, problem string) {
-	const instead = "write an address that no host has, or move = \"reinvite\", with which calls go on from the address of another node"
+	const instead = `use a spare address that no host has, or set move = "reinvite" so that calls continue on another node's address`
 	if a.IP == c.Cluster.Bind {
-		return "address.ip", a.IP + " is this host's own address (cluster.bind): if it moved, the host would be off the network; " + instead
+		return "address.ip", a.IP + " is this host's own address (cluster.bind), and moving it would take the host off the network; " + instead
 	}
 	for _, peer := range c.Cluster.Join {
 		if at, err := netip.ParseAddrPort(peer); err == nil && at.Addr().String() == a.IP {
-			return "address.ip", a.IP + " is the own address of another host (cluster.join); " + instead
+			return "address.ip", a.IP + " belongs to another host (cluster.join); " + instead
 		}
 	}
 	return "", ""

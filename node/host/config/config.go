@@ -8,6 +8,7 @@ package config
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -93,6 +94,7 @@ func (c *Config) complete() error {
 	orPort(&c.SIP.Port, 5060)
 	orPort(&c.SIP.TLSPort, 5061)
 	orPort(&c.SIP.WebPort, 8088)
+	orPort(&c.H323.Port, 1720)
 	if c.SIP.Transports == nil {
 		c.SIP.Transports = []string{"udp", "tcp"}
 	}
@@ -108,6 +110,8 @@ func (c *Config) complete() error {
 			*qos = new(uint8(defaultQoS))
 		}
 	}
+	c.Media.TranscodingCPU = cmp.Or(c.Media.TranscodingCPU, new(uint8(40)))
+	c.Media.Kernel = cmp.Or(c.Media.Kernel, new(true))
 	orText(&c.HTTP.Listen, "127.0.0.1:8443")
 	orText(&c.Log.Level, "info")
 	for i := range c.Address {
@@ -153,4 +157,17 @@ func (c *Config) Witness() bool { return c.Node.Role == "witness" }
 func (h HTTP) Loopback() bool {
 	ap, err := netip.ParseAddrPort(h.Listen)
 	return err == nil && ap.Addr().IsLoopback()
+}
+
+// ConsoleURL returns the address at which a browser finds this node's console, such as "https://10.0.0.11:8443". If the
+// API listens on all addresses, the URL has the node's cluster address.
+func (c *Config) ConsoleURL() string {
+	host, port, _ := net.SplitHostPort(c.HTTP.Listen) // validation has checked both addresses
+	if c.HTTP.Loopback() {
+		return "http://" + c.HTTP.Listen
+	}
+	if net.ParseIP(host).IsUnspecified() {
+		host, _, _ = net.SplitHostPort(c.Advertise())
+	}
+	return "https://" + net.JoinHostPort(host, port)
 }

@@ -47,40 +47,43 @@ func TestDefaults(t *testing.T) {
 	}
 }
 
-// onEthernet is a file whose service address moves.
+// onEthernet returns a configuration file with a movable service address.
 func onEthernet(service, api string) string {
 	return fmt.Sprintf("[cluster]\nbind = \"10.0.0.11\"\njoin = [\"10.0.0.12\"]\nexpect = 2\n\n[[address]]\nip = %q\nmove = \"netlink\"\n[http]\nlisten = \"%s:8443\"\n", service, api)
 }
 
-// Each bad file names its key, its line, and what would be right.
+// The error for each invalid file names the key, the line and the valid values.
 func TestBadFiles(t *testing.T) {
 	tests := []struct{ name, text, want string }{
 		{"unknown key", good + "prot = 5060\n", "t.toml:10: address.prot: unknown key\n"},
 		{"unknown table", good + "[spi]\nport = 1\n", "unknown key"},
-		{"type", good + "[sip]\nport = \"x\"\n", "t.toml:11: sip.port: is of the kind string, want a whole number\n"},
-		{"list", good + "[sip]\ntransports = \"udp\"\n", "~~~~~ is of the kind string, want a list"},
+		{"type", good + "[sip]\nport = \"x\"\n", "t.toml:11: sip.port: has the type string, but must be a whole number\n"},
+		{"list", good + "[sip]\ntransports = \"udp\"\n", "~~~~~ has the type string, but must be a list"},
 		{"after a comment", good + "[sip] # port 5060\ntransports = [\"sctp\"]\n", "t.toml:11: sip.transports: \"sctp\""},
 		{"syntax", "[node\n", "t.toml:1"},
-		{"digest", good + "[sip]\ndigest = [\"SHA\"]\n", "t.toml:11: sip.digest: \"SHA\": want SHA-256 or MD5"},
+		{"digest", good + "[sip]\ndigest = [\"SHA\"]\n", "t.toml:11: sip.digest: \"SHA\" must be SHA-256 or MD5"},
 		{"duration", good + "[sip]\ncommit_wait = \"4\"\n", "is not a duration"},
-		{"role", strings.Replace(good, `name = "n1"`, "role = \"boss\"", 1), "t.toml:3: node.role: \"boss\": want one of full, witness\n3| role = \"boss\"\n   ^^^^"},
-		{"witness with an address", strings.Replace(good, `name = "n1"`, "name = \"n1\"\nrole = \"witness\"", 1), "address: is there, but a witness takes no calls"},
+		{"role", strings.Replace(good, `name = "n1"`, "role = \"boss\"", 1), "t.toml:3: node.role: \"boss\" must be one of full, non-voter, witness\n3| role = \"boss\"\n   ^^^^"},
+		{"witness with an address", strings.Replace(good, `name = "n1"`, "name = \"n1\"\nrole = \"witness\"", 1), "address: is not allowed on a witness"},
 		{"name", strings.Replace(good, `"n1"`, `"n 1"`, 1), "node.name: \"n 1\""},
+		{"zone", strings.Replace(good, `name = "n1"`, `zone = "`+strings.Repeat("z", 65)+`"`, 1), "must have at most 64 bytes"},
+		{"too many founders", strings.Replace(good, "expect = 3", "expect = 26", 1), "and 25 nodes"},
 		{"bind", strings.Replace(good, `"127.0.0.11"`, `"0.0.0.0"`, 1), "t.toml:5: cluster.bind"},
 		{"nobody to join", "[node]\nname=\"a\"\n[[address]]\nip=\"127.0.0.1\"\n", "neither start a cluster nor join one"},
 		{"wildcard", strings.Replace(good, `ip = "127.0.0.11"`, `ip = "0.0.0.0"`, 1), "t.toml:9: address.ip"},
 		{"ports", good + "[media]\nports = \"20000\"\n", "t.toml:11: media.ports"},
 		{"ports of signalling", good + "[media]\nports = \"5000-5999\"\n", "t.toml:11: media.ports"},
+		{"H.323 on the port of SIP", good + "[h323]\nport = 5060\n", "t.toml:11: h323.port"},
 		{"tls without a certificate", good + "[sip]\ntransports = [\"udp\", \"tls\"]\n", "sip.certificate: is missing"},
 		{"ws and wss", good + "[sip]\ntransports = [\"udp\", \"ws\", \"wss\"]\n", "t.toml:11: sip.transports: ws and wss"},
 		{"ws for nobody", good + "[sip]\ntransports = [\"udp\", \"ws\"]\n", "sip.origins: is missing"},
 		{"hook", good + "move = \"hook\"\n", "t.toml:8: address.hook: is missing"},
-		{"hook for nothing", good + "hook = \"/bin/true\"\n", "t.toml:10: address.hook: is never called"},
-		{"interface for nothing", good + "interface = \"eth0\"\n", "t.toml:10: address.interface: says nothing"},
+		{"hook for nothing", good + "hook = \"/bin/true\"\n", "t.toml:10: address.hook: has no effect"},
+		{"interface for nothing", good + "interface = \"eth0\"\n", "t.toml:10: address.interface: has no effect"},
 		{"loopback address that moves", good + "move = \"netlink\"\n", "t.toml:10: address.move: 127.0.0.11 is a loopback address"},
-		{"second address", good + "[[address]]\nip = \"127.0.0.11\"\n", "t.toml:11: address.ip: 127.0.0.11 is there twice"},
+		{"second address", good + "[[address]]\nip = \"127.0.0.11\"\n", "t.toml:11: address.ip: 127.0.0.11 is listed twice"},
 		{"own address that moves", onEthernet("10.0.0.11", "10.0.0.11"), "t.toml:7: address.ip: 10.0.0.11 is this host's own address"},
-		{"address of another host", onEthernet("10.0.0.12", "10.0.0.11"), "t.toml:7: address.ip: 10.0.0.12 is the own address of another host"},
+		{"address of another host", onEthernet("10.0.0.12", "10.0.0.11"), "t.toml:7: address.ip: 10.0.0.12 belongs to another host"},
 		{"api at an address that moves", onEthernet("10.0.0.21", "10.0.0.21"), "t.toml:10: http.listen: 10.0.0.21 is a service address"},
 	}
 	for _, tt := range tests {

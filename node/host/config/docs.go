@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// examples has complete configuration files of single nodes, one .toml for each kind of
+// examples holds complete configuration files for single nodes, one .toml file for each kind of
 // network.
 //
 //go:embed examples/*.toml
@@ -77,7 +77,7 @@ func Examples() []string {
 func Example(name string) ([]byte, error) {
 	text, err := examples.ReadFile("examples/" + name + ".toml")
 	if err != nil {
-		return nil, fmt.Errorf("no example %q: there are %s", name, strings.Join(Examples(), ", "))
+		return nil, fmt.Errorf("example %q not found: choose one of %s", name, strings.Join(Examples(), ", "))
 	}
 	return text, nil
 }

@@ -10,17 +10,17 @@ import (
 	"tandem/node/host/config"
 )
 
-// TestKeys: every key is explained, and its default is the one that a file gets which does
-// not have it.
+// TestKeys checks that every key is documented, and that its documented default is the value used when a file omits the
+// key.
 func TestKeys(t *testing.T) {
 	c, err := config.Parse("t.toml", []byte("[cluster]\nexpect = 1\n[[address]]\nip = \"127.0.0.11\"\n"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	// What depends on the host or on other keys is described in words.
+	// Defaults that depend on the host or on other keys are described in words.
 	words := map[string]string{
 		"node.name": "the host's name", "address.public": "ip", "address.move": "bind on loopback, else reinvite",
-		"address.interface": "the one in whose network ip lies", "log.format": "text on a terminal, else json",
+		"address.interface": "the interface whose network contains ip", "log.format": "text on a terminal, else json",
 	}
 	given := map[string]bool{"cluster.expect": true, "address.ip": true}
 	for _, k := range config.Keys() {
@@ -41,7 +41,7 @@ func TestKeys(t *testing.T) {
 	}
 }
 
-// valueOf is a key's value as the default tags write it; zeros are empty.
+// valueOf formats a key's value as in the default struct tags. A zero value becomes "".
 func valueOf(t *testing.T, c *config.Config, table, name string) string {
 	t.Helper()
 	field := func(v reflect.Value, key string) reflect.Value {
@@ -73,10 +73,10 @@ func valueOf(t *testing.T, c *config.Config, table, name string) string {
 	return fmt.Sprint(v.Interface())
 }
 
-// TestExamples: each can be used as it is, and together they show every way in which calls
-// outlive their node.
+// TestExamples checks that each example configuration is valid as it is, and that the examples together cover every
+// method of node failover.
 func TestExamples(t *testing.T) {
-	moves := map[string]bool{"bind": true} // on loopback only
+	moves := map[string]bool{"bind": true} // this method is for loopback only and needs no example
 	for _, name := range config.Examples() {
 		text, err := config.Example(name)
 		if err != nil {
@@ -93,6 +93,6 @@ func TestExamples(t *testing.T) {
 		t.Errorf("the examples show %v", moves)
 	}
 	if _, err := config.Example("none"); err == nil || !strings.Contains(err.Error(), "ethernet") {
-		t.Errorf("an example that is not there: %v", err)
+		t.Errorf("an example that does not exist: %v", err)
 	}
 }

@@ -39,8 +39,9 @@ func (e *Error) Error() string {
 	return text
 }
 
-// In adds the location in the file at path to an *Error that was found after the file had been loaded. Other errors are
-// returned unchanged.
+// In adds the file name, line and excerpt to an *Error that has no location yet, by looking up the error's key in the
+// configuration file at path. Use it for problems that are detected after the file was loaded. Other errors are returned
+// unchanged.
 func In(path string, err error) error {
 	var at *Error
 	if errors.As(err, &at) && at.File == "" {
@@ -93,18 +94,18 @@ func inWords(said string) string {
 	if i := strings.LastIndex(target, " of type "); i >= 0 {
 		target = target[i+len(" of type "):]
 	}
-	problem := "is of the kind " + got
+	problem := "has the type " + got
 	switch {
 	case strings.HasPrefix(target, "[]"):
-		problem += ", want a list"
+		problem += ", but must be a list"
 	case strings.HasPrefix(target, "int"), strings.HasPrefix(target, "uint"):
-		problem += ", want a whole number"
+		problem += ", but must be a whole number"
 	case target == "bool":
-		problem += ", want true or false"
+		problem += ", but must be true or false"
 	case target == "string":
-		problem += ", want a text in quotes"
+		problem += ", but must be a string in quotes"
 	case strings.HasPrefix(target, "struct"), strings.HasPrefix(target, "map["):
-		problem += ", want a table"
+		problem += ", but must be a table"
 	}
 	return problem
 }

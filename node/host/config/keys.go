@@ -5,73 +5,84 @@ package config
 
 // Config is a node's configuration file.
 type Config struct {
-	Node    Node      `toml:"node" doc:"Who the process is"`
+	Node    Node      `toml:"node" doc:"Name, role and data directory of this node"`
 	Cluster Cluster   `toml:"cluster" doc:"How the nodes find each other"`
-	Address []Address `toml:"address" doc:"A service address: what customers and carriers call, what Contacts and SDP carry, and what a survivor takes over. Written once for each"`
-	SIP     SIP       `toml:"sip" doc:"Signalling on every service address"`
-	Media   Media     `toml:"media" doc:"Voice on every service address"`
+	Address []Address `toml:"address" doc:"A service address, which customers and carriers call and which another node takes over after a failure. Repeat the section for each address"`
+	SIP     SIP       `toml:"sip" doc:"SIP settings for all service addresses"`
+	H323    H323      `toml:"h323" doc:"H.323 settings for all service addresses"`
+	Media   Media     `toml:"media" doc:"RTP settings for all service addresses"`
 	HTTP    HTTP      `toml:"http" doc:"The API and the metrics"`
-	Sinks   Sinks     `toml:"sinks" doc:"Where this node may send CDRs, events and SIP messages, whatever is asked for through the API"`
-	Log     Log       `toml:"log" doc:"The process's own log, on standard error"`
-	Chaos   Chaos     `toml:"chaos" doc:"Faults on purpose: never in production"`
+	Sinks   Sinks     `toml:"sinks" doc:"Limits on where this node may send CDRs, events and SIP messages. The API cannot override them"`
+	Log     Log       `toml:"log" doc:"The node's log, which is written to standard error"`
+	Chaos   Chaos     `toml:"chaos" doc:"Fault injection. Never enable it in production"`
 }
 
 // Node is the [node] table, which identifies the node.
 type Node struct {
-	Name    string    `toml:"name" default:"the host's name" doc:"Names the node for ever, as its certificate does"`
-	Zone    string    `toml:"zone" doc:"The room, rack or zone that can fail as a whole; shown only"`
-	DataDir string    `toml:"data_dir" default:"/var/lib/tandem" doc:"The directory that \"tandem init\" has made for this node: keys, log, records"`
-	Role    string    `toml:"role" default:"full" doc:"\"full\", or \"witness\": it votes and stores, and has no calls and no service address"`
-	Drain   *Duration `toml:"drain" default:"30s" doc:"How long a node that is asked to stop (SIGTERM) may take to give its calls and addresses to others; \"0s\": it stops at once"`
+	Name    string    `toml:"name" default:"the host's name" doc:"Permanent name of the node; must match its certificate"`
+	Zone    string    `toml:"zone" doc:"The room, rack or availability zone of the node. Voters are spread over the zones, and a failed node's calls preferably move to another zone"`
+	DataDir string    `toml:"data_dir" default:"/var/lib/tandem" doc:"The directory that \"tandem init\" created for this node, with its keys, Raft log and CDRs"`
+	Role    string    `toml:"role" default:"full" doc:"\"full\" for a node that carries calls and votes if needed, \"non-voter\" for a node that carries calls and does not vote if three other nodes can, or \"witness\" for a node that only votes and stores data, without calls or a service address"`
+	Drain   *Duration `toml:"drain" default:"30s" doc:"How long the node may take to hand over its calls and addresses after SIGTERM; \"0s\" stops it immediately"`
 }
+
+// NonVoter is the value of Node.Role for a node that is never promoted to a voter.
+const NonVoter = "non-voter"
 
 // Cluster is the [cluster] table, which specifies how the nodes find each other.
 type Cluster struct {
-	Bind   string   `toml:"bind" default:"127.0.0.1" doc:"The host's own IP address, at which the other nodes reach it. It never moves"`
-	Port   uint16   `toml:"port" default:"7946" doc:"TCP and UDP between the nodes; nobody else needs it"`
+	Bind   string   `toml:"bind" default:"127.0.0.1" doc:"The host's own IP address, at which the other nodes reach it. It never moves to another node"`
+	Port   uint16   `toml:"port" default:"7946" doc:"TCP and UDP port for traffic between the nodes; only the nodes need access to it"`
 	Join   []string `toml:"join" doc:"Other nodes, each as IP or IP:port"`
-	Expect int      `toml:"expect" doc:"How many nodes found the cluster together, at most 9; 0: this one joins a cluster that is there"`
+	Expect int      `toml:"expect" doc:"Number of nodes that create the cluster together, at most 25; 0 joins an existing cluster"`
 }
 
 // Address is an [[address]] table. It defines a service address, which is used in Contact headers and SDP and moves to
 // a surviving node after a failure.
 type Address struct {
-	IP          string   `toml:"ip" doc:"Where calls come in. With move = \"netlink\" or \"hook\" it is an address of its own, never that of a host"`
-	Public      string   `toml:"public" default:"ip" doc:"What Contacts and SDP carry instead, where a NAT or a cloud leads this address to ip; or a host name, for Contacts alone"`
-	Move        string   `toml:"move" default:"bind on loopback, else reinvite" doc:"How calls go on when the node dies. \"netlink\": a survivor on the same Ethernet takes the address. \"hook\": a program of yours leads it there. \"reinvite\": it stays, and a survivor invites both sides of each call to its own address; trunks have to allow the addresses of all nodes. \"bind\": every node has the address already, as on loopback"`
-	Interface   string   `toml:"interface" default:"the one in whose network ip lies" doc:"Where move = \"netlink\" puts the address"`
-	Hook        string   `toml:"hook" doc:"The program of move = \"hook\", called as \"HOOK add IP\" and \"HOOK del IP\", perhaps twice; exit status 0 is done"`
+	IP          string   `toml:"ip" doc:"IP address that receives calls. With move = \"netlink\" or \"hook\" it must be a spare address, not the address of a host"`
+	Public      string   `toml:"public" default:"ip" doc:"Public IP address to use in Contact headers and SDP when the node is behind NAT. A host name is used only in Contact headers"`
+	Move        string   `toml:"move" default:"bind on loopback, else reinvite" doc:"How calls continue when the node fails. \"netlink\": another node on the same Ethernet takes over the address. \"hook\": your own program moves the address. \"reinvite\": the address stays, and another node re-INVITEs both sides of each call to its own address; trunks must allow the addresses of all nodes. \"bind\": every node has the address already, as on loopback"`
+	Interface   string   `toml:"interface" default:"the interface whose network contains ip" doc:"Network interface to which move = \"netlink\" adds the address"`
+	Hook        string   `toml:"hook" doc:"Program for move = \"hook\". It is run as \"HOOK add IP\" and \"HOOK del IP\", possibly more than once, and must exit with status 0 on success"`
 	HookTimeout Duration `toml:"hook_timeout" default:"5s" doc:"How long the program may take"`
 }
 
 // SIP is the [sip] table, which configures signalling on every service address.
 type SIP struct {
-	Port        uint16   `toml:"port" default:"5060" doc:"For UDP and TCP"`
-	TLSPort     uint16   `toml:"tls_port" default:"5061" doc:"For TLS"`
-	WebPort     uint16   `toml:"ws_port" default:"8088" doc:"For WebSocket"`
-	Transports  []string `toml:"transports" default:"udp, tcp" doc:"udp and any of tcp, tls, and one of ws and wss"`
-	Certificate string   `toml:"certificate" doc:"PEM file, for tls and wss"`
+	Port        uint16   `toml:"port" default:"5060" doc:"SIP port for UDP and TCP"`
+	TLSPort     uint16   `toml:"tls_port" default:"5061" doc:"SIP port for TLS"`
+	WebPort     uint16   `toml:"ws_port" default:"8088" doc:"SIP port for WebSocket"`
+	Transports  []string `toml:"transports" default:"udp, tcp" doc:"Enabled transports: udp, optionally tcp and tls, and either ws or wss"`
+	Certificate string   `toml:"certificate" doc:"PEM file with the certificate for tls and wss"`
 	Key         string   `toml:"key" doc:"PEM file with the certificate's key"`
-	Peers       string   `toml:"peers" doc:"PEM file with the authorities whose certificates trunks show"`
-	Trunks      string   `toml:"trunks" doc:"Directory of what single gateways want: ID.crt and ID.key to be shown, ID.ca to vouch for it"`
+	Peers       string   `toml:"peers" doc:"PEM file with the certificate authorities that sign the certificates of trunks"`
+	Trunks      string   `toml:"trunks" doc:"Directory with files for individual gateways: ID.crt and ID.key to present to the gateway, and ID.ca to verify it"`
 	Origins     []string `toml:"origins" doc:"Web pages that may use ws or wss, such as \"https://phone.example.com\"; \"*\": all"`
 	CommitWait  Duration `toml:"commit_wait" default:"4s" doc:"How long an INVITE waits while the cluster has no leader"`
-	MaxCalls    int      `toml:"max_calls" doc:"Live calls of this node; leave room for the share of one that dies. 0: no limit"`
-	MaxCPS      int      `toml:"max_cps" doc:"New calls a second of this node; 0: no limit"`
-	Trusted     []string `toml:"trusted" doc:"Networks that get a 403 where others get silence"`
-	Digest      []string `toml:"digest" default:"SHA-256, MD5" doc:"How phones may prove themselves, the best one first"`
-	QoS         *uint8   `toml:"qos" default:"160" doc:"Type of service of what is sent: 160 is DSCP 40"`
+	MaxCalls    int      `toml:"max_calls" doc:"Maximum live calls on this node; leave room for the calls of a failed node. 0 means no limit"`
+	MaxCPS      int      `toml:"max_cps" doc:"Maximum new calls per second on this node; 0 means no limit"`
+	Trusted     []string `toml:"trusted" doc:"Networks whose unknown sources get a 403 response instead of being ignored"`
+	Digest      []string `toml:"digest" default:"SHA-256, MD5" doc:"Digest algorithms that phones may use, in order of preference"`
+	QoS         *uint8   `toml:"qos" default:"160" doc:"IP type-of-service byte of SIP packets; 160 is DSCP 40"`
+}
+
+// H323 is the [h323] table, which configures H.323 call signalling on every service address.
+type H323 struct {
+	Port uint16 `toml:"port" default:"1720" doc:"TCP port for H.323 calls. It is open only while the cluster has an H.323 gateway"`
 }
 
 // Media is the [media] table, which configures the RTP relay.
 type Media struct {
-	Ports string `toml:"ports" default:"20000-39999" doc:"For RTP and RTCP: two for each side of a call"`
-	QoS   *uint8 `toml:"qos" default:"160" doc:"As that of signalling"`
+	Ports          string `toml:"ports" default:"20000-39999" doc:"Port range for RTP and RTCP; each side of a call uses two ports"`
+	QoS            *uint8 `toml:"qos" default:"160" doc:"IP type-of-service byte of RTP packets"`
+	TranscodingCPU *uint8 `toml:"transcoding_cpu" default:"40" doc:"Percentage of this host's CPU cores that transcoding may use, from 0 to 100. Further calls that need transcoding go to another route or get 503"`
+	Kernel         *bool  `toml:"kernel" default:"true" doc:"Relay RTP inside the Linux kernel where possible, which takes less CPU time. If false, all RTP is relayed in user space"`
 }
 
 // HTTP is the [http] table, which configures the listener for the API and the metrics.
 type HTTP struct {
-	Listen string `toml:"listen" default:"127.0.0.1:8443" doc:"IP:port; with TLS unless the address is a loopback one"`
+	Listen string `toml:"listen" default:"127.0.0.1:8443" doc:"IP:port of the API. TLS is used unless the address is a loopback address"`
 }
 
 // Log is the [log] table, which configures the process's log output on standard error.
@@ -82,11 +93,12 @@ type Log struct {
 
 // Chaos is the [chaos] table, which can enable fault injection.
 type Chaos struct {
-	Enabled bool `toml:"enabled" doc:"The node may be broken from outside, by \"tandem chaos\""`
+	Enabled bool `toml:"enabled" doc:"Allow faults to be injected into this node with \"tandem lab chaos\""`
 }
 
-// Sinks is the [sinks] table, which restricts the destinations of the sinks that administrators create.
+// Sinks is the [sinks] section of the configuration file. It restricts the directories and networks to which export
+// sinks may send data.
 type Sinks struct {
-	Dir   string   `toml:"dir" doc:"Each sink of type file writes into a directory of its name below this one. Without it: export in data_dir"`
-	Allow []string `toml:"allow" doc:"The only networks that sinks may connect to. Without any: all but link-local and multicast addresses"`
+	Dir   string   `toml:"dir" doc:"Each sink of type file writes to its own subdirectory of this directory; default: export in data_dir"`
+	Allow []string `toml:"allow" doc:"Networks that sinks may connect to. If empty, all addresses except link-local and multicast are allowed"`
 }

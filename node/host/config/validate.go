@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode"
 )
 
 // Limits of the configuration.
@@ -37,17 +38,23 @@ func (c *Config) Validate() error {
 
 func (c *Config) checkNode() (key, problem string) {
 	if len(c.Node.Name) > maxName || strings.ContainsFunc(c.Node.Name, notNameRune) {
-		return "node.name", fmt.Sprintf("%q: want 1 to %d letters, digits, '-', '_' or '.'", c.Node.Name, maxName)
+		return "node.name", fmt.Sprintf("%q must be 1 to %d letters, digits, '-', '_' or '.'", c.Node.Name, maxName)
 	}
 	if d := c.Node.Drain; d != nil && (*d < 0 || time.Duration(*d) > maxDrain) {
-		return "node.drain", fmt.Sprintf("%v: want 0s to %v", time.Duration(*d), maxDrain)
+		return "node.drain", fmt.Sprintf("%v must be between 0s and %v", time.Duration(*d), maxDrain)
 	}
-	return oneOf("node.role", c.Node.Role, "full", "witness")
+	if len(c.Node.Zone) > maxName || strings.ContainsFunc(c.Node.Zone, unicode.IsControl) {
+		return "node.zone", fmt.Sprintf("%q must have at most %d bytes and no control characters", c.Node.Zone, maxName)
+	}
+	return oneOf("node.role", c.Node.Role, "full", NonVoter, "witness")
 }
 
 func notNameRune(r rune) bool {
 	return !(r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || r == '-' || r == '_' || r == '.')
 }
+
+// maxExpect is the largest number of nodes that can create a cluster together. Further nodes join it afterwards.
+const maxExpect = 25
 
 func (c *Config) checkCluster() (key, problem string) {
 	ip, err := netip.ParseAddr(c.Cluster.Bind)
@@ -57,8 +64,8 @@ func (c *Config) checkCluster() (key, problem string) {
 	if ip.IsUnspecified() {
 		return "cluster.bind", "must be an address that peers can reach, not " + c.Cluster.Bind
 	}
-	if c.Cluster.Expect < 0 || c.Cluster.Expect > 9 {
-		return "cluster.expect", "want 0 (join only) to 9 voters"
+	if c.Cluster.Expect < 0 || c.Cluster.Expect > maxExpect {
+		return "cluster.expect", fmt.Sprintf("must be between 0 (join an existing cluster) and %d nodes", maxExpect)
 	}
 	if c.Cluster.Expect > 1 && len(c.Cluster.Join) == 0 {
 		return "cluster.join", fmt.Sprintf("is empty, but expect = %d nodes must find each other", c.Cluster.Expect)
@@ -82,7 +89,7 @@ func (c *Config) checkSIP() (key, problem string) {
 		return key, problem
 	}
 	if h := time.Duration(c.SIP.CommitWait); h < 0 || h > maxCommitWait {
-		return "sip.commit_wait", fmt.Sprintf("%v: want 0s to %v", h, maxCommitWait)
+		return "sip.commit_wait", fmt.Sprintf("%v must be between 0s and %v", h, maxCommitWait)
 	}
 	if c.SIP.MaxCalls < 0 {
 		return "sip.max_calls", "must not be negative"
@@ -97,11 +104,14 @@ func (c *Config) checkSIP() (key, problem string) {
 	}
 	for _, a := range c.SIP.Digest {
 		if a != "SHA-256" && a != "MD5" {
-			return "sip.digest", fmt.Sprintf("%q: want SHA-256 or MD5", a)
+			return "sip.digest", fmt.Sprintf("%q must be SHA-256 or MD5", a)
 		}
 	}
+	if p := c.H323.Port; p == c.SIP.Port || p == c.SIP.TLSPort || p == c.SIP.WebPort {
+		return "h323.port", fmt.Sprintf("port %d is already used in [sip]; choose another H.323 port", p)
+	}
 	if len(c.SIP.Digest) == 0 {
-		return "sip.digest", "is empty: want SHA-256, MD5 or both"
+		return "sip.digest", "is empty: list SHA-256, MD5 or both"
 	}
 	return "", ""
 }
@@ -112,13 +122,13 @@ func (c *Config) checkSecure() (key, problem string) {
 	encrypted := wss || slices.Contains(c.SIP.Transports, "tls")
 	switch {
 	case ws && wss:
-		return "sip.transports", "ws and wss share a port: want one of them"
+		return "sip.transports", "ws and wss use the same port: choose one of them"
 	case encrypted && c.SIP.Certificate == "":
 		return "sip.certificate", "is missing: tls and wss need a PEM file"
 	case encrypted && c.SIP.Key == "":
 		return "sip.key", "is missing: tls and wss need a PEM file"
 	case (ws || wss) && len(c.SIP.Origins) == 0:
-		return "sip.origins", "is missing: which web pages may call, for example [\"https://phone.example.com\"]; \"*\" lets all"
+		return "sip.origins", `is missing: list the web origins that may place calls, such as ["https://phone.example.com"], or "*" for all`
 	}
 	return "", ""
 }
@@ -126,10 +136,13 @@ func (c *Config) checkSecure() (key, problem string) {
 func (c *Config) checkMedia() (key, problem string) {
 	first, last, ok := c.Media.Range()
 	if !ok || first < 1024 || first%2 != 0 || last <= first {
-		return "media.ports", fmt.Sprintf("%q: want \"FIRST-LAST\", FIRST even and at least 1024", c.Media.Ports)
+		return "media.ports", fmt.Sprintf(`%q must be "FIRST-LAST", where FIRST is even and at least 1024`, c.Media.Ports)
 	}
 	if first <= c.SIP.Port && c.SIP.Port <= last {
-		return "media.ports", fmt.Sprintf("%q: has sip.port %d in it, and a call on that port would get all signalling", c.Media.Ports, c.SIP.Port)
+		return "media.ports", fmt.Sprintf("%q includes sip.port %d: choose a range without the SIP port", c.Media.Ports, c.SIP.Port)
+	}
+	if percent := *c.Media.TranscodingCPU; percent > 100 {
+		return "media.transcoding_cpu", fmt.Sprintf("%d is not a percentage: use 0 to 100", percent)
 	}
 	return "", ""
 }
@@ -148,7 +161,7 @@ func (c *Config) checkHTTP() (key, problem string) {
 		return "http.listen", fmt.Sprintf("%q is not an IP:port", c.HTTP.Listen)
 	}
 	if a := c.service(at.Addr()); a != nil && a.Moves() && a.IP != c.Cluster.Bind {
-		return "http.listen", fmt.Sprintf("%s is a service address, which goes to other nodes: take the host's own, %s", at.Addr(), c.Cluster.Bind)
+		return "http.listen", fmt.Sprintf("%s is a service address, which can move to another node: use the host's own address %s", at.Addr(), c.Cluster.Bind)
 	}
 	return "", ""
 }
@@ -173,5 +186,5 @@ func oneOf(key, got string, want ...string) (string, string) {
 	if slices.Contains(want, got) {
 		return "", ""
 	}
-	return key, fmt.Sprintf("%q: want one of %s", got, strings.Join(want, ", "))
+	return key, fmt.Sprintf("%q must be one of %s", got, strings.Join(want, ", "))
 }

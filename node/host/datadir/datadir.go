@@ -31,6 +31,7 @@ const (
 	FileCluster    = "cluster.json"
 	FileOutbox     = "outbox.db"
 	DirCDRs        = "cdr"
+	DirRecordings  = "recordings"
 )
 
 // Dir is a node's data directory.
@@ -92,7 +93,8 @@ func (d Dir) Identity() (Identity, pki.Credentials, error) {
 	switch {
 	case creds.ClusterID != id.ClusterID:
 		return id, creds, &config.Error{Key: "node.data_dir", Problem: fmt.Sprintf(
-			"%s is of cluster %s, the certificate beside it of %s: one of them was copied from elsewhere", d.Path(FileCluster), id.ClusterID, creds.ClusterID)}
+			"%s belongs to cluster %s, but the node's certificate belongs to cluster %s: "+
+				"one of them was copied from another cluster", d.Path(FileCluster), id.ClusterID, creds.ClusterID)}
 	case creds.Node != d.Node:
 		return id, creds, &config.Error{Key: "node.name", Problem: fmt.Sprintf(
 			"%q, but the certificate in %s is for %q", d.Node, d.Path("pki"), creds.Node)}
@@ -107,7 +109,7 @@ func (id Identity) Token() (access.Token, error) {
 	}
 	hash, err := hex.DecodeString(id.AdminToken.SHA256)
 	if err != nil || len(hash) != 32 {
-		return access.Token{}, fmt.Errorf("%s: admin_token.sha256: want 64 hex digits", FileCluster)
+		return access.Token{}, fmt.Errorf("%s: admin_token.sha256 must be 64 hex digits", FileCluster)
 	}
 	return access.Token{ID: id.AdminToken.ID, Name: "admin", Hash: [32]byte(hash), Role: "admin"}, nil
 }

@@ -34,27 +34,28 @@ func parseKeys(name string, b []byte) (keys [][]byte, err error) {
 		}
 		key, err := hex.DecodeString(line)
 		if err != nil || len(key) != keySize {
-			return nil, fmt.Errorf("%s: want %d bytes as %d hex digits on each line", name, keySize, 2*keySize)
+			return nil, fmt.Errorf("%s: each line must be a key of %d bytes, written as %d hex digits", name, keySize, 2*keySize)
 		}
 		keys = append(keys, key)
 	}
 	if len(keys) == 0 || len(keys) > maxKeys {
-		return nil, fmt.Errorf("%s: %d keys, want 1 to %d", name, len(keys), maxKeys)
+		return nil, fmt.Errorf("%s has %d keys, but must have 1 to %d", name, len(keys), maxKeys)
 	}
 	return keys, nil
 }
 
-// NamesKey derives the naming key from a cluster's original key. The naming key is used to compute the Call-IDs and
-// tags of calls. These cannot change during a call, so the naming key stays the same across key rotations. It is a
-// one-way derivation, so it cannot decrypt the backups that were encrypted with the original key.
+// NamesKey derives the naming key from a cluster's original key. The naming key is used to compute SIP Call-IDs and
+// tags. It stays the same across key rotations, because Call-IDs and tags must not change during a call. The derivation
+// is one-way, so the naming key cannot decrypt backups that were encrypted with the original key.
 func NamesKey(first []byte) []byte {
 	mac := hmac.New(sha256.New, first)
 	mac.Write([]byte("tandem names"))
 	return mac.Sum(nil)
 }
 
-// readSecrets reads the cluster's keys and the naming key, from which Call-IDs and tags are computed. The naming key
-// has its own file after the first key rotation; until then it is derived with NamesKey.
+// readSecrets reads the cluster's keys and the naming key, which is the secret used to generate Call-IDs and tags.
+// Until the first key rotation, NamesKey derives the naming key from the cluster key. Afterwards the naming key is read
+// from its own file.
 func readSecrets(path func(name string) string) (naming []byte, keys [][]byte, err error) {
 	if keys, err = ReadKeys(path(FileClusterKey)); err != nil {
 		return nil, nil, err
@@ -95,7 +96,7 @@ func BackupKeys(keys [][]byte) [][]byte { return DeriveAll(keys, "backup") }
 // HashKey derives the key for hashing the replicated state.
 func HashKey(secret []byte) [16]byte { return [16]byte(Derive(secret, "state hash")) }
 
-// NameKey returns an identifier for a key or a certificate that reveals nothing about its contents.
+// NameKey returns a short fingerprint of a key or certificate. The key cannot be derived from the fingerprint.
 func NameKey(b []byte) string {
 	sum := sha256.Sum256(append([]byte("tandem name of a key "), b...))
 	return hex.EncodeToString(sum[:8])

@@ -28,7 +28,7 @@ func (d Dir) ReplaceKeys(clusterID string, files map[string]string) error {
 	names := []string{FileCA, FileCert, FileKey, FileGossipKey, FileClusterKey, FileNamesKey}
 	for name := range files {
 		if !slices.Contains(names, dirPKI+"/"+name) {
-			return fmt.Errorf("%q is no file of keys", name)
+			return fmt.Errorf("%q is not a key file", name)
 		}
 	}
 	next := d.Path(dirNextPKI)
@@ -94,7 +94,7 @@ func (d Dir) checkKeys(clusterID, dir string) error {
 		return err
 	}
 	if c.Node != d.Node || c.ClusterID != clusterID {
-		return fmt.Errorf("the certificate is of %s in cluster %s", c.Node, c.ClusterID)
+		return fmt.Errorf("the certificate is for node %s in cluster %s", c.Node, c.ClusterID)
 	}
 	if _, err := ReadKeys(at(FileGossipKey)); err != nil {
 		return err
@@ -105,7 +105,7 @@ func (d Dir) checkKeys(clusterID, dir string) error {
 	}
 	naming, _, err := readSecrets(at)
 	if err == nil && !bytes.Equal(naming, was) {
-		return errors.New("names.key is missing or another one: after a restart this node would not recognize the calls of the others")
+		return errors.New("names.key is missing or different: after a restart, this node would not recognize the calls of the other nodes")
 	}
 	return err
 }

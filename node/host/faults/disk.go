@@ -9,9 +9,9 @@ import (
 	"tandem/cluster/outbox"
 )
 
-// write calls do, which writes to disk, with the active disk faults applied: the write may be slow, hang, fail with
-// EIO, or fail with ENOSPC. ENOSPC occurs only if grows is set, because overwriting data needs no space. The errors
-// have the same form as the operating system's.
+// write runs a disk write and applies the active disk faults to it. The write may be slow, hang, or fail with EIO or
+// ENOSPC. ENOSPC is possible only if the first argument is true, which means that the write needs more disk space. The
+// errors have the same form as the operating system's errors.
 func (f *Faults) write(grows bool, do func() error) error {
 	for {
 		var slow time.Duration

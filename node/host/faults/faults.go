@@ -3,8 +3,8 @@
 //
 // It is the only injection point for faults, and is present only with "[chaos] enabled". A [Game] lists the faults of
 // the whole cluster. Every node receives the entire game, applies the faults that concern it, and can report the others
-// to operators. A game expires unless the chaos tool keeps extending it, so a node recovers by itself if the tool dies
-// or cannot reach the node.
+// to operators. A game expires unless the chaos tool keeps extending it, so a node recovers automatically if the tool
+// dies or cannot reach the node.
 //
 // The package never decides which faults occur, and does not touch calls, media or customers.
 //
@@ -40,7 +40,7 @@ const MaxFor = time.Minute
 const maxFaults = 64
 
 // ErrGame is wrapped by every error that rejects an invalid request to inject faults.
-var ErrGame = errors.New("not a game")
+var ErrGame = errors.New("invalid fault request")
 
 // Faults is the fault injector of one node.
 type Faults struct {
@@ -71,17 +71,17 @@ func (f *Faults) Wrap(c *cluster.Config) {
 	c.Wall = func() time.Time { return wall().Add(f.clock()) }
 }
 
-// Play replaces the current game with g. A game without faults removes all faults. Play returns an error that wraps
-// ErrGame if g is invalid.
+// Play replaces the currently injected faults with the faults in g, which may be empty. Play returns an error that
+// wraps ErrGame if g is invalid.
 func (f *Faults) Play(g Game) error {
 	left := time.Until(g.Until)
 	switch {
 	case len(g.Faults) > maxFaults:
-		return fmt.Errorf("%w: %d faults, at most %d", ErrGame, len(g.Faults), maxFaults)
+		return fmt.Errorf("%w: %d faults, but the limit is %d", ErrGame, len(g.Faults), maxFaults)
 	case len(g.Faults) > 0 && g.Reason == "":
-		return fmt.Errorf("%w: it has no reason", ErrGame)
+		return fmt.Errorf("%w: a reason is required", ErrGame)
 	case len(g.Faults) > 0 && (left <= 0 || left > MaxFor+time.Second):
-		return fmt.Errorf("%w: it ends in %v, want up to %v", ErrGame, left.Round(time.Second), MaxFor)
+		return fmt.Errorf("%w: it ends in %v, but must end within %v", ErrGame, left.Round(time.Second), MaxFor)
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -89,7 +89,7 @@ func (f *Faults) Play(g Game) error {
 		f.heal.Stop()
 	}
 	if fresh := g.Faults.String(); fresh != f.game.Faults.String() {
-		f.log.Warn("faults on purpose", "by", g.By, "reason", g.Reason, "faults", fresh)
+		f.log.Warn("injecting faults", "by", g.By, "reason", g.Reason, "faults", fresh)
 	}
 	for text := range f.failed {
 		if !slices.ContainsFunc(g.Faults, func(x chaos.Fault) bool { return x.String() == text }) {
@@ -103,12 +103,13 @@ func (f *Faults) Play(g Game) error {
 	return nil
 }
 
-// expire removes all faults, unless their deadline is no longer until because they have been extended or replaced.
+// expire removes all injected faults when their deadline arrives. It does nothing if the deadline is no longer the
+// given time, because the faults have then been extended or replaced.
 func (f *Faults) expire(until time.Time) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if len(f.game.Faults) > 0 && f.game.Until.Equal(until) {
-		f.log.Warn("faults healed: nobody has asked for them again")
+		f.log.Warn("injected faults expired")
 		f.set(Game{})
 	}
 }
@@ -119,7 +120,7 @@ func (f *Faults) set(g Game) {
 	f.changed = make(chan struct{})
 }
 
-// Playing returns the faults that are currently injected into the cluster. Its Faults field is empty if there are none.
+// Playing returns the list of test faults that are currently injected into the cluster. The list may be empty.
 func (f *Faults) Playing() Game {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -51,7 +51,7 @@ func node(t *testing.T) (*faults.Faults, *cluster.Config, pipes) {
 	return f, c, p
 }
 
-// play asks for faults for ten seconds.
+// play injects the given faults for ten seconds.
 func play(t *testing.T, f *faults.Faults, text string) {
 	t.Helper()
 	plan, err := chaos.ParseSchedule(text)
@@ -63,7 +63,7 @@ func play(t *testing.T, f *faults.Faults, text string) {
 	}
 }
 
-// TestDisk: each fault of a disk is what the operating system would say.
+// TestDisk checks that each disk fault produces the same error as the operating system would.
 func TestDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, c, _ := node(t)
@@ -85,7 +85,7 @@ func TestDisk(t *testing.T) {
 		if err := store(true); !errors.Is(err, syscall.EIO) || cluster.NoRoom(err) {
 			t.Errorf("failing: %v", err)
 		}
-		play(t, f, "0s faildisk n1") // asked for again: it has happened
+		play(t, f, "0s faildisk n1") // requested again, but this one-time fault has already occurred
 		if err := store(true); err != nil {
 			t.Errorf("failing twice: %v", err)
 		}
@@ -94,15 +94,15 @@ func TestDisk(t *testing.T) {
 		if err := store(true); err != nil || time.Since(begin) != 10*time.Second {
 			t.Errorf("hanging: %v after %v, want the end of the game", err, time.Since(begin))
 		}
-		play(t, f, "0s fulldisk n2") // another's
+		play(t, f, "0s fulldisk n2") // a fault of another node
 		if err := store(true); err != nil || wrote != 5 {
 			t.Errorf("%v, %d entries written", err, wrote)
 		}
 	})
 }
 
-// TestLinks: what is sent over a way that is cut arrives when it is open again, and in
-// order; other ways are as they were.
+// TestLinks checks that data sent over a cut link arrives in order once the link is restored, and that other links are
+// not affected.
 func TestLinks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, c, p := node(t)
@@ -144,7 +144,7 @@ func TestLinks(t *testing.T) {
 	})
 }
 
-// TestHealsByItself: a game that nobody extends is over, and one that is extended is not.
+// TestHealsByItself checks that injected faults expire unless they are extended.
 func TestHealsByItself(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, c, _ := node(t)
@@ -168,9 +168,9 @@ func TestRefusals(t *testing.T) {
 	plan := chaos.Schedule{{Kind: chaos.SlowDisk, Groups: [][]string{{"n1"}}}}
 	soon := time.Now().Add(time.Second)
 	for want, g := range map[string]faults.Game{
-		"no reason":  {Until: soon, Faults: plan},
-		"want up to": {Reason: "x", Until: soon.Add(time.Hour), Faults: plan},
-		"at most":    {Reason: "x", Until: soon, Faults: make(chaos.Schedule, 1000)},
+		"a reason is required": {Until: soon, Faults: plan},
+		"must end within":      {Reason: "x", Until: soon.Add(time.Hour), Faults: plan},
+		"the limit is":         {Reason: "x", Until: soon, Faults: make(chaos.Schedule, 1000)},
 	} {
 		if err := f.Play(g); !errors.Is(err, faults.ErrGame) || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %s", err, want)

@@ -228,7 +228,7 @@ func (c *conn) drain() {
 	}
 }
 
-// pass waits until the time due has passed and the link is not cut.
+// pass blocks until the given time. If an injected fault has cut the link, it also waits until the link is restored.
 func (c *conn) pass(due time.Time) error {
 	late := time.NewTimer(time.Until(due))
 	defer late.Stop()

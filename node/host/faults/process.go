@@ -11,13 +11,14 @@ import (
 	"tandem/chaos"
 )
 
-// answerFirst is how long Strike delays the fault, so that the node can first reply to the request.
+// answerFirst is how long Strike waits before it injects a fault. The delay lets the node reply to the request that
+// asked for the fault.
 const answerFirst = 100 * time.Millisecond
 
 // FreezeCommand returns the arguments that make this program pause the process pid for d. A separate process is needed
 // because a stopped process cannot resume itself.
 func FreezeCommand(pid int, d time.Duration) []string {
-	return []string{"chaos", "freeze", strconv.Itoa(pid), d.String()}
+	return []string{"lab", "chaos", "freeze", strconv.Itoa(pid), d.String()}
 }
 
 // Freeze stops a process with SIGSTOP and resumes it after d.
@@ -35,9 +36,9 @@ func (f *Faults) Strike(by, reason string, kind chaos.Kind, d time.Duration) err
 	pid := os.Getpid()
 	switch {
 	case reason == "":
-		return fmt.Errorf("%w: it has no reason", ErrGame)
+		return fmt.Errorf("%w: a reason is required", ErrGame)
 	case kind == chaos.Pause && (d <= 0 || d > MaxFor):
-		return fmt.Errorf("%w: a pause of %v, want up to %v", ErrGame, d, MaxFor)
+		return fmt.Errorf("%w: a pause of %v is outside the allowed range of up to %v", ErrGame, d, MaxFor)
 	}
 	var hit func() error
 	switch kind {
@@ -54,12 +55,12 @@ func (f *Faults) Strike(by, reason string, kind chaos.Kind, d time.Duration) err
 		cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 		hit = cmd.Run
 	default:
-		return fmt.Errorf("%w: %s does not strike a process", ErrGame, kind)
+		return fmt.Errorf("%w: %s is not a process fault", ErrGame, kind)
 	}
-	f.log.Warn("struck on purpose", "by", by, "reason", reason, "fault", kind, "for", d)
+	f.log.Warn("injecting a process fault", "by", by, "reason", reason, "fault", kind, "for", d)
 	time.AfterFunc(answerFirst, func() {
 		if err := hit(); err != nil {
-			f.log.Error("not struck", "fault", kind, "err", err)
+			f.log.Error("process fault not injected", "fault", kind, "err", err)
 		}
 	})
 	return nil

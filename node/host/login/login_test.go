@@ -12,7 +12,7 @@ func TestPassword(t *testing.T) {
 	}
 }
 
-// The code is from RFC 6238 appendix B.
+// The one-time code is from RFC 6238 appendix B.
 func TestStep(t *testing.T) {
 	const secret, code, step = "GEZDGNBVGY3TQOJQGEZDGNBVGY3TQOJQ", "081804", 0x23523EC
 	for off, want := range map[int64]uint64{-60: 0, -30: step, 0: step, 30: step, 60: 0} {

@@ -34,11 +34,11 @@ const (
 type Rotation struct {
 	root     string
 	old, new authority
-	names    []byte // contents of the key file for computing Call-IDs and tags
+	names    []byte // contents of the key file from which Call-IDs and tags are computed
 }
 
-// authority holds the secrets in a cluster's directory: the CA and the contents of the gossip and cluster key files,
-// each with one key.
+// authority holds the secrets that are stored in a cluster's directory: the CA, the gossip key and the cluster key.
+// Each key is held as the contents of its key file.
 type authority struct {
 	ca              pki.CA
 	gossip, cluster []byte
@@ -80,8 +80,8 @@ func Rotate(dir string, now time.Time) (*Rotation, error) {
 	return r, replace(filepath.Join(r.root, datadir.FileCA), slices.Concat(r.old.ca.CertPEM, r.new.ca.CertPEM))
 }
 
-// namesKey returns the contents of the key file from which Call-IDs and tags are computed. Before the first rotation
-// the file does not exist, and the key is derived from the cluster key.
+// namesKey returns the secret key from which Call-IDs and tags are computed, in the format of its key file. That file
+// is created by the first key rotation. Until then, namesKey derives the key from the cluster key.
 func namesKey(root string) ([]byte, error) {
 	file, err := os.ReadFile(filepath.Join(root, datadir.FileNamesKey))
 	if !errors.Is(err, fs.ErrNotExist) {
@@ -138,13 +138,13 @@ func replace(path string, b []byte) error {
 	return os.Rename(part, path)
 }
 
-// nameOf returns the name by which nodes report a CA's certificate.
+// nameOf returns the identifier of a CA certificate, in the form that nodes use when they list their trusted CAs.
 func nameOf(ca pki.CA) string {
 	block, _ := pem.Decode(ca.CertPEM)
 	return datadir.NameKey(block.Bytes)
 }
 
-// Stage returns the stage that a node has reached, given the keys that it reports.
+// Stage returns the stage of the key rotation that a node has reached, based on the keys that the node reports.
 func (r *Rotation) Stage(k client.NodeKeys) Stage {
 	newest := nameOf(r.new.ca)
 	switch {
@@ -158,7 +158,7 @@ func (r *Rotation) Stage(k client.NodeKeys) Stage {
 	return Forgets
 }
 
-// Files returns the key files that advance a node from the previous stage to the given stage.
+// Files returns the key files that a node must install to enter the given stage of a key rotation.
 func (r *Rotation) Files(to Stage, k client.NodeKeys, now time.Time) (client.KeyFiles, error) {
 	files := map[string]string{"names.key": string(r.names)}
 	put := func(first, second authority) {
@@ -182,7 +182,7 @@ func (r *Rotation) Files(to Stage, k client.NodeKeys, now time.Time) (client.Key
 	return client.KeyFiles{Files: files}, nil
 }
 
-// lines concatenates key files, with one key per line.
+// lines joins the contents of several key files into one text, which has one key per line.
 func lines(files ...[]byte) string {
 	var b strings.Builder
 	for _, f := range files {

@@ -40,6 +40,7 @@ type Node struct {
 	Public  netip.Addr // public NAT address that forwards to the service address; zero if none
 	// Witness makes the node a witness, which votes and stores data but has no service address.
 	Witness bool
+	Zone    string // room, rack or availability zone; may be empty
 }
 
 // Config describes the nodes and directories that Run creates.
@@ -50,8 +51,11 @@ type Config struct {
 	// Interface is the network interface for movable service addresses. If it is empty, the interface whose network
 	// contains the address is used.
 	Interface string
-	Ports     Ports
-	Chaos     bool // allow fault injection on the nodes; for tests and staging only
+	// Replace is the name of a dead node to replace in the existing cluster. If it is set, the field Nodes must list
+	// exactly one new node, which inherits the dead node's service address and public address.
+	Replace string
+	Ports   Ports
+	Chaos   bool // allow fault injection on the nodes; for tests and staging only
 }
 
 // Ports holds the ports that every node uses. A zero value selects the default.
@@ -60,7 +64,7 @@ type Ports struct {
 	Media              string
 }
 
-// Made holds the nodes and first credentials that Run created.
+// Made is the result of [Run]: the nodes and the initial credentials that it created.
 type Made struct {
 	ClusterID string
 	Token     string // administrator's token in plain text; empty for an existing cluster
@@ -86,7 +90,7 @@ const (
 )
 
 // ErrExists is returned when a node's directory already exists.
-var ErrExists = errors.New("is there already")
+var ErrExists = errors.New("already exists")
 
 // Run creates a directory for each node, and the cluster's directory if it does not exist yet. If Run fails, it removes
 // the directories that it created.
@@ -101,6 +105,9 @@ func Run(cfg Config, now time.Time) (made Made, err error) {
 	}
 	nodes, old, err := members(dir)
 	if err != nil {
+		return Made{}, err
+	}
+	if nodes, err = cfg.inherit(nodes); err != nil {
 		return Made{}, err
 	}
 	if err := cfg.check(nodes, old); err != nil {
@@ -136,23 +143,48 @@ func Run(cfg Config, now time.Time) (made Made, err error) {
 		}
 		made.Nodes = append(made.Nodes, m)
 	}
-	return made, nil
+	if cfg.Replace != "" { // later runs of setup must not treat the dead node as a member
+		file := filepath.Join(dir, cfg.Replace, fileConfig)
+		err = os.Rename(file, file+".replaced")
+	}
+	return made, err
 }
 
-// check validates the configuration before anything is created, because a half-created cluster would have a token that
-// nobody has seen.
+// inherit handles the replacement of a node. It gives the old node's addresses to the new node, and returns the
+// existing nodes without the old one.
+func (cfg *Config) inherit(there []Node) ([]Node, error) {
+	i := slices.IndexFunc(there, func(n Node) bool { return n.Name == cfg.Replace })
+	switch {
+	case cfg.Replace == "":
+		return there, nil
+	case i < 0:
+		return nil, fmt.Errorf("node %s, which is to be replaced, was not found in %s", cfg.Replace, cfg.Dir)
+	case len(cfg.Nodes) != 1 || cfg.Nodes[0].Name == cfg.Replace:
+		return nil, fmt.Errorf("node %s must be replaced by exactly one node with a new name", cfg.Replace)
+	}
+	if there[i].Public == there[i].IP { // the dead host's own address cannot move to the new host
+		there[i].Public = netip.Addr{}
+	}
+	n := cfg.Nodes[0]
+	n.Service, n.Public = cmp.Or(n.Service, there[i].Service), cmp.Or(n.Public, there[i].Public)
+	cfg.Nodes = []Node{n}
+	return slices.Delete(there, i, i+1), nil
+}
+
+// check validates the configuration before anything is created, because a half-created cluster would have an
+// administrator token that was never shown to the user.
 func (cfg *Config) check(there []Node, old []string) error {
 	full := func(n Node) bool { return !n.Witness }
 	if len(old) == 0 && !slices.ContainsFunc(cfg.Nodes, full) {
-		return errors.New("a cluster of witnesses takes no calls: it needs a full node")
+		return errors.New("a cluster needs at least one node that is not a witness")
 	}
 	names := map[string]bool{}
 	for _, n := range cfg.Nodes {
 		switch {
 		case names[n.Name]:
-			return fmt.Errorf("node %s is given twice", n.Name)
+			return fmt.Errorf("node %s is listed twice", n.Name)
 		case n.Name == dirCluster:
-			return fmt.Errorf("%q is no name for a node: the cluster's own files lie in that directory", dirCluster)
+			return fmt.Errorf("a node cannot be named %q, because that directory holds the cluster's own files", dirCluster)
 		}
 		names[n.Name] = true
 		dir := filepath.Join(cfg.Dir, n.Name)
@@ -173,15 +205,17 @@ func (cfg *Config) check(there []Node, old []string) error {
 	return nil
 }
 
-// checkHosts verifies that the hosts have distinct addresses, of a kind that lets them reach each other.
+// checkHosts verifies that the hosts have distinct addresses and can reach each other. IPv4 must not be mixed with
+// IPv6, and loopback addresses must not be mixed with other addresses.
 func checkHosts(nodes []Node) error {
 	for i, n := range nodes {
 		for _, other := range nodes[:i] {
 			switch {
 			case n.IP == other.IP:
-				return fmt.Errorf("nodes %s and %s both have %s: each needs an address of its own; if one replaces the other, remove the old directory first", other.Name, n.Name, n.IP)
+				return fmt.Errorf("nodes %s and %s both have the address %s: give each its own address, "+
+					"or use --replace if one replaces the other", other.Name, n.Name, n.IP)
 			case n.Public.IsValid() && n.Public == other.Public:
-				return fmt.Errorf("nodes %s and %s both have the public address %s: a NAT can lead it to only one of them", other.Name, n.Name, n.Public)
+				return fmt.Errorf("nodes %s and %s both have the public address %s, but NAT can forward it to only one of them", other.Name, n.Name, n.Public)
 			case n.IP.Is4() != other.IP.Is4() || n.IP.IsLoopback() != other.IP.IsLoopback():
 				return fmt.Errorf("node %s at %s cannot reach node %s at %s: use one kind of address for all hosts", n.Name, n.IP, other.Name, other.IP)
 			}
@@ -204,11 +238,11 @@ func checkService(nodes []Node) error {
 		switch other, double := taken[n.Service]; {
 		case !n.Service.IsValid():
 		case n.Witness:
-			return fmt.Errorf("node %s is a witness: no calls come there, and it needs no service address", n.Name)
+			return fmt.Errorf("node %s is a witness and takes no calls, so it cannot have a service address", n.Name)
 		case without != "":
-			return fmt.Errorf("node %s has a service address of its own and node %s has none: calls of one of them would go on otherwise than those of the other", n.Name, without)
+			return fmt.Errorf("node %s has a separate service address, but node %s has none: give one to every node or to none", n.Name, without)
 		case double:
-			return fmt.Errorf("%s is an address of node %s already: calls of node %s need one that no host has", n.Service, other, n.Name)
+			return fmt.Errorf("%s is already an address of node %s: the service address of node %s must be a spare address that no host has", n.Service, other, n.Name)
 		}
 		taken[n.Service] = n.Name
 	}
@@ -230,12 +264,16 @@ func members(dir string) (nodes []Node, addrs []string, err error) {
 		if len(c.Address) > 0 && c.Address[0].IP != c.Cluster.Bind {
 			n.Service = netip.MustParseAddr(c.Address[0].IP)
 		}
+		if len(c.Address) > 0 {
+			n.Public, _ = netip.ParseAddr(c.Address[0].Public) // it may be empty or a host name
+		}
 		nodes, addrs = append(nodes, n), append(addrs, c.Advertise())
 	}
 	return nodes, addrs, nil
 }
 
-// found creates a new cluster's CA, keys, first token and first user in root, and returns the token.
+// found sets up a new cluster in the directory root. It creates the CA, the keys, the first API token and the first
+// user, and returns the token.
 func found(root, password string, now time.Time) (token string, err error) {
 	ca, err := pki.CreateCA(pki.NewClusterID(), now)
 	if err != nil {
@@ -283,9 +321,9 @@ func load(root string) (pki.CA, map[string][]byte, error) {
 	return ca, shared, err
 }
 
-// newest returns the identity file of the cluster's newest generation. A restore records the new generation only in the
-// directory of the node on which it ran. A node added with the previous generation would be rejected by all other
-// nodes.
+// newest returns the identity file (cluster.json) with the highest cluster generation. A restore starts a new
+// generation, but records it only in the directory of the node on which it ran. A node added with the previous
+// generation would be rejected by all other nodes.
 func newest(dir, clusterID string, identity []byte) ([]byte, error) {
 	var best datadir.Identity
 	if err := json.Unmarshal(identity, &best); err != nil {

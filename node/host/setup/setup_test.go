@@ -80,8 +80,7 @@ func TestNewCluster(t *testing.T) {
 	}
 }
 
-// Nothing but the owner reads what was made, the CA's key and the token are not
-// with the nodes.
+// Only the owner can read the created files. The nodes' directories contain neither the CA's key nor the token.
 func TestSecretsStayPut(t *testing.T) {
 	dir := t.TempDir()
 	made, err := setup.Run(three(dir), time.Now())
@@ -117,7 +116,8 @@ func TestSecretsStayPut(t *testing.T) {
 	}
 }
 
-// TestServiceAddresses: calls outlive a node in every network, and no host's own address moves.
+// TestServiceAddresses checks that calls survive a node failure in every kind of network, and that a host's own address
+// never moves.
 func TestServiceAddresses(t *testing.T) {
 	ip := netip.MustParseAddr
 	for _, tt := range []struct {
@@ -150,11 +150,11 @@ func TestServiceAddresses(t *testing.T) {
 		want  string
 		nodes []setup.Node
 	}{
-		{"is an address of node n1", []setup.Node{{Name: "n1", IP: ip("10.0.0.11"), Service: ip("10.0.0.11")}}},
+		{"is already an address of node n1", []setup.Node{{Name: "n1", IP: ip("10.0.0.11"), Service: ip("10.0.0.11")}}},
 		{"node n2 has none", []setup.Node{{Name: "n1", IP: ip("10.0.0.11"), Service: ip("10.0.0.21")}, {Name: "n2", IP: ip("10.0.0.12")}}},
-		{"is an address of node n2", []setup.Node{{Name: "n1", IP: ip("10.0.0.11"), Service: ip("10.0.0.12")}, {Name: "n2", IP: ip("10.0.0.12"), Service: ip("10.0.0.22")}}},
-		{"is an address of node n1", []setup.Node{{Name: "n1", IP: ip("10.0.0.11"), Service: ip("10.0.0.21")}, {Name: "n2", IP: ip("10.0.0.12"), Service: ip("10.0.0.21")}}},
-		{"both have 10.0.0.11", []setup.Node{{Name: "n1", IP: ip("10.0.0.11")}, {Name: "n2", IP: ip("10.0.0.11")}}},
+		{"is already an address of node n2", []setup.Node{{Name: "n1", IP: ip("10.0.0.11"), Service: ip("10.0.0.12")}, {Name: "n2", IP: ip("10.0.0.12"), Service: ip("10.0.0.22")}}},
+		{"is already an address of node n1", []setup.Node{{Name: "n1", IP: ip("10.0.0.11"), Service: ip("10.0.0.21")}, {Name: "n2", IP: ip("10.0.0.12"), Service: ip("10.0.0.21")}}},
+		{"both have the address 10.0.0.11", []setup.Node{{Name: "n1", IP: ip("10.0.0.11")}, {Name: "n2", IP: ip("10.0.0.11")}}},
 		{"both have the public", []setup.Node{{Name: "n1", IP: ip("10.0.0.11"), Public: ip("203.0.113.1")}, {Name: "n2", IP: ip("10.0.0.12"), Public: ip("203.0.113.1")}}},
 		{"cannot reach", []setup.Node{{Name: "n1", IP: ip("127.0.0.1")}, {Name: "n2", IP: ip("10.0.0.12")}}},
 		{"cannot reach", []setup.Node{{Name: "n1", IP: ip("fd00::1")}, {Name: "n2", IP: ip("10.0.0.12")}}},
@@ -166,8 +166,7 @@ func TestServiceAddresses(t *testing.T) {
 	}
 }
 
-// What is refused leaves nothing behind: the next run would find a cluster whose
-// token nobody was told.
+// A rejected setup leaves no files behind. Otherwise the next run would find a cluster whose token was never shown.
 func TestRefusedLeavesNothing(t *testing.T) {
 	ip := netip.MustParseAddr("127.0.0.11")
 	for _, nodes := range [][]setup.Node{
@@ -186,10 +185,10 @@ func TestRefusedLeavesNothing(t *testing.T) {
 	}
 }
 
-// A witness has no service address, and is no cluster by itself.
+// A witness has no service address, and cannot form a cluster alone.
 func TestWitness(t *testing.T) {
 	cfg := three(t.TempDir())
-	cfg.Nodes[2].Witness = true
+	cfg.Nodes[2].Witness, cfg.Nodes[2].Zone = true, "third site"
 	made, err := setup.Run(cfg, time.Now())
 	if err != nil {
 		t.Fatal(err)
@@ -199,7 +198,7 @@ func TestWitness(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if file.Witness() != (i == 2) || (len(file.Address) == 0) != (i == 2) || file.Cluster.Expect != 3 {
+		if file.Witness() != (i == 2) || (len(file.Address) == 0) != (i == 2) || file.Cluster.Expect != 3 || file.Node.Zone != cfg.Nodes[i].Zone {
 			t.Errorf("%s: %+v", n.Name, file)
 		}
 	}
@@ -242,10 +241,10 @@ func TestAddNode(t *testing.T) {
 	}
 }
 
-// What cannot be made to its end leaves nothing: the next attempt would find a cluster
-// whose token nobody was told.
+// A setup that fails partway leaves no files behind. Otherwise the next run would find a cluster whose token was never
+// shown.
 func TestNothingIsHalfMade(t *testing.T) {
-	const longest = 4060 // of a path in which there is room for the cluster's files, and not for those of the node
+	const longest = 4060 // a path length that fits the cluster's files but not the node's
 	dir := t.TempDir()
 	for len(dir) < longest-200 {
 		dir = filepath.Join(dir, strings.Repeat("d", 100))
@@ -264,7 +263,7 @@ func TestNothingIsHalfMade(t *testing.T) {
 	}
 }
 
-// TestAddNodeAfterRestore: a further node is one of the generation that a restore has begun.
+// TestAddNodeAfterRestore checks that a node added after a restore belongs to the restored generation.
 func TestAddNodeAfterRestore(t *testing.T) {
 	dir := t.TempDir()
 	if _, err := setup.Run(three(dir), time.Now()); err != nil {
@@ -290,7 +289,7 @@ func TestAddNodeAfterRestore(t *testing.T) {
 	}
 }
 
-// A further node is checked against those that are there.
+// An added node is validated against the existing nodes.
 func TestAddedNodeMustFit(t *testing.T) {
 	ip, dir := netip.MustParseAddr, t.TempDir()
 	add := func(n setup.Node) error {
@@ -301,9 +300,9 @@ func TestAddedNodeMustFit(t *testing.T) {
 		t.Fatal(err)
 	}
 	for want, n := range map[string]setup.Node{
-		"node n2 has none":         {Name: "n2", IP: ip("10.0.0.12")},
-		"is an address of node n1": {Name: "n2", IP: ip("10.0.0.12"), Service: ip("10.0.0.21")},
-		"is an address of node n2": {Name: "n2", IP: ip("10.0.0.21"), Service: ip("10.0.0.22")},
+		"node n2 has none":                 {Name: "n2", IP: ip("10.0.0.12")},
+		"is already an address of node n1": {Name: "n2", IP: ip("10.0.0.12"), Service: ip("10.0.0.21")},
+		"is already an address of node n2": {Name: "n2", IP: ip("10.0.0.21"), Service: ip("10.0.0.22")},
 	} {
 		if err := add(n); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v: %v, want %s", n, err, want)
@@ -327,5 +326,35 @@ func TestRotationsInOneSecond(t *testing.T) {
 			t.Fatalf("keys retired to %q after %q: %v", retired, last, err)
 		}
 		last = retired
+	}
+}
+
+func TestReplaceNode(t *testing.T) {
+	dir, ip := t.TempDir(), netip.MustParseAddr
+	run := func(replace string, nodes ...setup.Node) (setup.Made, error) {
+		return setup.Run(setup.Config{Dir: dir, Nodes: nodes, Replace: replace}, time.Now())
+	}
+	n1, n2 := setup.Node{Name: "n1", IP: ip("10.0.0.11"), Service: ip("10.0.0.21")}, setup.Node{Name: "n2", IP: ip("10.0.0.12"), Service: ip("10.0.0.22")}
+	if _, err := run("", n1, n2); err != nil {
+		t.Fatal(err)
+	}
+	n4 := setup.Node{Name: "n4", IP: ip("10.0.0.14")}
+	if _, err := run("n9", n4); err == nil {
+		t.Error("an unknown node was replaced")
+	}
+	if made, err := run("n2", n4); err != nil || made.Nodes[0].Calls != "10.0.0.22" {
+		t.Fatalf("replacement: %+v, %v", made, err)
+	}
+	if _, err := run("", setup.Node{Name: "n5", IP: n2.IP, Service: ip("10.0.0.25")}); err != nil {
+		t.Errorf("the replaced node still counts: %v", err)
+	}
+
+	// Without service addresses, the dead host's own address must not be advertised by its replacement.
+	dir, n1.Service, n2.Service = t.TempDir(), netip.Addr{}, netip.Addr{}
+	if _, err := run("", n1, n2); err != nil {
+		t.Fatal(err)
+	}
+	if made, err := run("n2", n4); err != nil || made.Nodes[0].Calls != "10.0.0.14" {
+		t.Errorf("replacement without service addresses: %+v, %v", made, err)
 	}
 }

@@ -16,8 +16,8 @@ const (
 	mediaPorts  = "20000-39999"
 )
 
-// text returns a node's configuration file. The nodes of a new cluster wait for each other, while an added node joins
-// the existing nodes, whose addresses are in old.
+// text returns the contents of a node's configuration file. The argument "old" lists the addresses of the existing
+// nodes, which the node will join. If the list is empty, the cluster is new and its nodes wait for each other.
 func (cfg *Config) text(n Node, dir string, old []string) []byte {
 	port := cmp.Or(cfg.Ports.Cluster, clusterPort)
 	join, expect := old, 0
@@ -31,14 +31,17 @@ func (cfg *Config) text(n Node, dir string, old []string) []byte {
 	}
 	role, service := "", cfg.serviceText(n)
 	if n.Witness {
-		role, service = "role     = \"witness\"           # votes and stores; no calls, no media, no address\n", ""
+		role, service = "role     = \"witness\"           # only votes and stores data; takes no calls\n", ""
+	}
+	if n.Zone != "" {
+		role += fmt.Sprintf("zone     = %q\n", n.Zone)
 	}
 	quoted := make([]string, len(join))
 	for i, j := range join {
 		quoted[i] = strconv.Quote(j)
 	}
-	return fmt.Appendf(nil, `# Tandem, node %[1]s. What is not here is at its default: tandem config docs;
-# accounts, gateways, rates and parameters live in the cluster, not in this file.
+	return fmt.Appendf(nil, `# Configuration of the Tandem node %[1]s. "tandem config docs" lists all keys and their defaults.
+# Accounts, gateways, rates and parameters are stored in the cluster, not in this file.
 
 [node]
 name     = %[2]q
@@ -48,9 +51,9 @@ data_dir = %[3]q
 bind   = "%[4]s"
 port   = %[5]d
 join   = [%[6]s]
-expect = %[7]d                    # nodes that found the cluster together; 0: join only
+expect = %[7]d                    # number of nodes that form a new cluster; 0 joins an existing cluster
 %[8]s
-[http]                        # API and metrics; TLS unless the address is a loopback one
+[http]                        # API and metrics; uses TLS, except on a loopback address
 listen = "%[9]s"
 %[11]s`, n.Name, n.Name, cmp.Or(cfg.DataDir, dir), n.IP, port, strings.Join(quoted, ", "), expect,
 		service, netip.AddrPortFrom(n.IP, cmp.Or(cfg.Ports.HTTP, httpPort)), role, cfg.chaosText())
@@ -61,7 +64,7 @@ func (cfg *Config) chaosText() string {
 	if !cfg.Chaos {
 		return ""
 	}
-	return "\n[chaos]                       # faults on purpose: never in production\nenabled = true\n"
+	return "\n[chaos]                       # fault injection; never enable in production\nenabled = true\n"
 }
 
 // serviceText returns the configuration sections that set where a node receives calls and how the calls move on node
@@ -70,12 +73,12 @@ func (cfg *Config) serviceText(n Node) string {
 	lines := []string{fmt.Sprintf("ip = %q", cmp.Or(n.Service, n.IP))}
 	switch {
 	case n.Service.IsValid():
-		lines = append(lines, "move = \"netlink\"              # another node takes it when this one dies")
+		lines = append(lines, `move = "netlink"              # another node takes over this address if this node fails`)
 		if cfg.Interface != "" {
 			lines = append(lines, fmt.Sprintf("interface = %q", cfg.Interface))
 		}
 	case !n.IP.IsLoopback():
-		lines = append(lines, "move = \"reinvite\"             # it stays: another node invites both sides of each call to its own")
+		lines = append(lines, `move = "reinvite"             # if this node fails, another node re-INVITEs its calls to its own address`)
 	}
 	if n.Public.IsValid() {
 		lines = append(lines, fmt.Sprintf("public = %q", n.Public))

@@ -23,15 +23,16 @@ import (
 	"sync/atomic"
 )
 
-// ErrSealed is returned for a value that was sealed with an unknown key or for a different owner.
-var ErrSealed = errors.New("vault: sealed with another key, or for another owner")
+// ErrSealed means that a secret cannot be decrypted. It was encrypted with an unknown key, or it belongs to a different
+// object.
+var ErrSealed = errors.New("vault: encrypted with a different key or for a different object")
 
 // Vault encrypts and decrypts secrets. The zero value is not usable. A Vault is safe for concurrent use.
 type Vault struct {
 	locks atomic.Pointer[[]lock] // the first key encrypts; all keys decrypt
 }
 
-// lock holds the cipher and the nonce key that are derived from one key.
+// lock holds the two things that are derived from one vault key: the cipher, and the HMAC key that generates nonces.
 type lock struct {
 	aead  cipher.AEAD
 	names []byte // HMAC key from which nonces are derived
@@ -79,8 +80,8 @@ func (v *Vault) Open(owner, sealed string) (string, error) {
 	return secret, err
 }
 
-// Reseal returns a sealed secret encrypted with the newest key. stale reports whether the result differs from the
-// input. A value that cannot be opened is returned unchanged.
+// Reseal re-encrypts a sealed secret with the newest key. The second result is true if the input was encrypted with an
+// older key. A value that cannot be decrypted is returned unchanged.
 func (v *Vault) Reseal(owner, sealed string) (again string, stale bool) {
 	secret, key, err := v.open(owner, sealed)
 	if err != nil || key == 0 {

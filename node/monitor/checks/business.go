@@ -42,17 +42,19 @@ func (c *Checker) lookAtBusiness(scan *balanceScan) {
 func balanceAlarm(a *ledger.Account) alarm.Alarm {
 	if left, capped := a.Headroom(); capped {
 		return alarm.Alarm{
-			Subject: a.ID, Text: fmt.Sprintf("carries calls for %s %s more", max(left, 0), a.Currency),
-			Meaning: "the vendor's gateways are skipped when that is used up", Next: "pay the vendor; tandem account debit " + a.ID + " AMOUNT",
+			Subject: a.ID, Text: fmt.Sprintf("has %s %s of credit left for our calls", max(left, 0), a.Currency),
+			Meaning: "the carrier's gateways are skipped when the credit is used up", Next: "pay the carrier and book the payment: tandem account debit " + a.ID + " AMOUNT",
 		}
 	}
-	return alarm.Alarm{Subject: a.ID, Text: fmt.Sprintf("has %s %s left", a.Balance.Funds, a.Currency), Next: "tell the customer; tandem account topup " + a.ID + " AMOUNT"}
+	return alarm.Alarm{Subject: a.ID, Text: fmt.Sprintf("has %s %s left", a.Balance.Funds, a.Currency), Next: "ask the customer to " +
+		"pay, and book the payment: tandem account topup " + a.ID + " AMOUNT"}
 }
 
 func fraudAlarms(incidents []fraud.Incident) (out []alarm.Alarm) {
 	for _, i := range incidents {
-		text := fmt.Sprintf("%s, such as to %s (action: %s)", i.Evidence, i.Callee, i.Action)
-		out = append(out, alarm.Alarm{Subject: i.Account + "/" + i.Rule, Text: text, Next: "tandem fraud list; ask the customer, then tandem fraud clear " + i.Account})
+		text := fmt.Sprintf("%s, for example to %s (action: %s)", i.Evidence, i.Callee, i.Action)
+		out = append(out, alarm.Alarm{Subject: i.Account + "/" + i.Rule, Text: text, Next: "check the calls with the " +
+			"customer, then clear the incident: tandem fraud clear " + i.Account})
 	}
 	return out
 }
@@ -61,7 +63,7 @@ func qualityAlarms(s *fsm.State) (out []alarm.Alarm) {
 	for page := s.Directory.RoutingGateways("", table.MaxPage); len(page) > 0; page = s.Directory.RoutingGateways(page[len(page)-1].ID, table.MaxPage) {
 		for i := range page {
 			if g := &page[i]; g.Poor() != "" && !g.Disabled {
-				out = append(out, alarm.Alarm{Subject: g.ID, Text: g.Poor(), Next: "tandem route quality " + g.ID})
+				out = append(out, alarm.Alarm{Subject: g.ID, Text: g.Poor(), Next: "review the gateway's quality: tandem route quality " + g.ID})
 			}
 		}
 	}

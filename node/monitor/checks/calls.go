@@ -12,11 +12,11 @@ import (
 const (
 	// CallAlarmFor is how long an alarm about faulty calls stays raised after the last such call.
 	CallAlarmFor = 5 * time.Minute
-	// unacknowledgedAlarm is the number of calls without an ACK from one gateway that raises an alarm. A single such
-	// call is more likely caused by a caller that has crashed.
+	// unacknowledgedAlarm is how many calls from one gateway must lack an ACK before an alarm is raised. A single
+	// missing ACK more likely means that a caller has crashed.
 	unacknowledgedAlarm = 3
-	// maxUnacknowledged is the maximum number of gateways that are counted separately. Further gateways are counted
-	// together as "others".
+	// maxUnacknowledged is the maximum number of gateways that have their own count of calls with a missing ACK. All
+	// further gateways share one count, named "others".
 	maxUnacknowledged = 200
 )
 
@@ -29,7 +29,8 @@ type Unacknowledged struct {
 	recent map[string]series
 }
 
-// series counts consecutive unacknowledged calls that are less than CallAlarmFor apart.
+// series counts answered calls for which the caller sent no ACK. Such calls belong to one series as long as they are
+// less than CallAlarmFor apart.
 type series struct {
 	calls int
 	last  time.Time

@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// endsSoon is how long before a certificate expires its alarm is raised, and endsNow is how long before expiry the
-	// alarm becomes critical.
+	// endsSoon is how long before a certificate expires its alarm is raised. The alarm becomes critical when less than
+	// endsNow remains.
 	endsSoon = 30 * 24 * time.Hour
 	endsNow  = 7 * 24 * time.Hour
 	// certificatePatience delays the alarm, to allow for a renewal that is in progress.
@@ -24,15 +24,15 @@ func certificateAlarms(node string, certificates []certs.Certificate, now time.T
 		if left > endsSoon {
 			continue
 		}
-		a := alarm.Alarm{Subject: node + " " + c.Name, Text: "ends in " + days(left), Severity: alarm.Warning, After: certificatePatience}
+		a := alarm.Alarm{Subject: node + " " + c.Name, Text: "expires in " + days(left), Severity: alarm.Warning, After: certificatePatience}
 		if left <= endsNow {
 			a.Severity = alarm.Critical
 		}
 		if left <= 0 {
-			a.Text = "has expired on " + c.Ends.UTC().Format(time.DateOnly)
+			a.Text = "expired on " + c.Ends.UTC().Format(time.DateOnly)
 		}
 		if c.Name == "cluster ca" || c.Name == "cluster node" {
-			a.Next = "tandem cluster rotate"
+			a.Next = "renew the cluster's certificates: tandem cluster rotate"
 		}
 		all = append(all, a)
 	}

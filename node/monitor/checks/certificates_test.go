@@ -8,8 +8,8 @@ import (
 	"tandem/node/notify/alarm"
 )
 
-// The end of a certificate is an alarm thirty days before, and a grave one seven days
-// before and from then on.
+// A certificate raises an alarm thirty days before it expires. The alarm is critical from seven days before expiry
+// onwards.
 func TestCertificateAlarms(t *testing.T) {
 	ends := time.Date(2027, 3, 1, 0, 0, 0, 0, time.UTC)
 	for _, c := range []struct {
@@ -18,9 +18,9 @@ func TestCertificateAlarms(t *testing.T) {
 		text     string
 	}{
 		{31 * 24 * time.Hour, 0, ""},
-		{29 * 24 * time.Hour, alarm.Warning, "ends in 29 days"},
-		{25 * time.Hour, alarm.Critical, "ends in 1 day"},
-		{-time.Hour, alarm.Critical, "has expired on 2027-03-01"},
+		{29 * 24 * time.Hour, alarm.Warning, "expires in 29 days"},
+		{25 * time.Hour, alarm.Critical, "expires in 1 day"},
+		{-time.Hour, alarm.Critical, "expired on 2027-03-01"},
 	} {
 		got := certificateAlarms("n1", []certs.Certificate{{Name: "sip", Ends: ends}}, ends.Add(-c.left))
 		if c.text == "" && len(got) == 0 {

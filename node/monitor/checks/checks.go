@@ -24,6 +24,7 @@ import (
 	"tandem/node/edge/admission"
 	"tandem/node/edge/gateways"
 	"tandem/node/failover"
+	"tandem/node/failover/address"
 	"tandem/node/failover/listener"
 	"tandem/node/host/certs"
 	"tandem/node/notify/alarm"
@@ -32,8 +33,8 @@ import (
 // Every is how often a node calls [Checker.Check].
 const Every = time.Second
 
-// How long a condition must last before it raises an alarm. These conditions are normal after a start and usually clear
-// by themselves.
+// How long a condition must last before it raises an alarm. These conditions are normal just after a node has started,
+// and usually clear without intervention.
 const (
 	leasePatience   = 2 * time.Second
 	diskWarning     = time.Second
@@ -41,13 +42,14 @@ const (
 	recordsPatience = time.Minute
 	addressPatience = 3 * time.Second
 	gatewayPatience = 2 * time.Second
+	timePatience    = 15 * time.Second
 	loginPatience   = 10 * time.Second
 
 	overloadPatience = 2 * time.Second
 )
 
-// A disk raises a warning when its free space is both less than a tenth of its size and less than roomBytes, which is
-// what a node writes in a few days.
+// The disk space warning is raised when free space is below 10% of the disk and also below roomBytes. That amount is
+// about what a node writes in a few days.
 const (
 	roomShare = 10
 	roomBytes = 2 << 30
@@ -77,6 +79,7 @@ type Checker struct {
 	Stats     *stats.Store
 	Failover  *failover.Agent
 	Listeners *listener.Set
+	Links     *address.Uplinks
 	Throttle  *admission.Throttle
 	Gateways  *gateways.Directory // nil on a node that handles no calls
 	Room      Room                // nil if the free disk space is unknown
@@ -85,8 +88,8 @@ type Checker struct {
 	balances balanceScan // used only by Check
 }
 
-// Check runs all checks except the check for losses, and reports the problems that it finds to c.Alarms. The checks
-// cover this node, the other nodes, gateways, phones and accounts.
+// Check runs the checks on this node, the other nodes, gateways, phones and accounts, and reports any problems to
+// c.Alarms. Calls that lose money are checked separately, by [Checker.CheckLosses].
 func (c *Checker) Check(context.Context) {
 	c.lookAtBusiness(&c.balances)
 	st := c.Cluster.Status()
@@ -96,37 +99,62 @@ func (c *Checker) Check(context.Context) {
 	c.Alarms.Report(alarm.Snapshot, errorAlarm(self, st.BadSnapshot)...)
 	c.Alarms.Report(alarm.Invariant, errorAlarm(self, c.Node.Inconsistency())...)
 	c.Alarms.Report(alarm.Quorum, quorumAlarm(&st)...)
-	var lease, clock, records []alarm.Alarm
+	var lease, link, clock, records []alarm.Alarm
+	if reason := c.Links.State().Reason; reason != "" {
+		link = append(link, alarm.Alarm{Subject: self, Text: "has lost its network link for calls: " + reason})
+	}
 	if c.Failover.Announced() && !c.Cluster.Lease() {
-		lease = append(lease, alarm.Alarm{Subject: self, Text: "does not reach a majority of the nodes", After: leasePatience})
+		lease = append(lease, alarm.Alarm{Subject: self, Text: "cannot reach a majority of the voters", After: leasePatience})
 	}
 	if off := c.Cluster.ClockOff(); off != 0 {
-		clock = append(clock, alarm.Alarm{Subject: self, Text: fmt.Sprintf("its clock is %s off the other nodes'", off.Round(time.Second/10))})
+		clock = append(clock, alarm.Alarm{Subject: self, Text: fmt.Sprintf("has a clock that differs from the other nodes by %s", off.Round(time.Second/10))})
 	}
 	if rows := c.missingRows(); rows > 0 {
-		records = append(records, alarm.Alarm{Subject: self, Text: fmt.Sprintf("lacks %d call records and transfers", rows), After: recordsPatience})
+		records = append(records, alarm.Alarm{Subject: self, Text: fmt.Sprintf("is missing %d CDRs and transfers", rows), After: recordsPatience})
 	}
 	for _, a := range c.unreachable() {
 		c.Alarms.Raise(a)
 	}
 	var overload []alarm.Alarm
 	if share := c.Throttle.Share(time.Now()); share > 0 {
-		overload = append(overload, alarm.Alarm{Subject: self, Text: fmt.Sprintf("refuses %.0f%% of new calls", 100*share), After: overloadPatience})
+		overload = append(overload, alarm.Alarm{Subject: self, Text: fmt.Sprintf("is rejecting %.0f%% of new calls", 100*share), After: overloadPatience})
 	}
 	c.Alarms.Report(alarm.Overload, overload...)
 	c.Alarms.Report(alarm.Certificate, certificateAlarms(self, c.Node.Certificates(), time.Now())...)
 	c.Alarms.Report(alarm.Lease, lease...)
+	c.Alarms.Report(alarm.Link, link...)
 	c.Alarms.Report(alarm.Clock, clock...)
+	c.Alarms.Report(alarm.Time, c.timeAlarm()...)
 	c.Alarms.Report(alarm.Records, records...)
-	var away, logins, unheard []alarm.Alarm
-	var silent []string
+	var away, zones, logins, silent, unheard []alarm.Alarm
 	c.Node.View(func(s *fsm.State) {
-		away, logins, silent, unheard = awayAlarms(s), loginAlarms(s), c.silentGateways(s), phoneAlarms(s)
+		away, logins, silent, unheard = awayAlarms(s), loginAlarms(s), c.gatewayAlarms(s), phoneAlarms(s)
+		zones = zoneAlarms(s.Members.Zones())
 	})
+	c.Alarms.Report(alarm.Zone, zones...)
 	c.Alarms.Report(alarm.Node, away...)
 	c.Alarms.Report(alarm.Registration, logins...)
 	c.Alarms.Report(alarm.Phone, unheard...)
-	c.Alarms.Report(alarm.Gateway, gatewayAlarms(silent)...)
+	c.Alarms.Report(alarm.Gateway, silent...)
+}
+
+// maxTimeOffset is the largest difference between the cluster's clock and the hosts' clocks that raises no alarm. The
+// cluster's clock provides the timestamps of Raft log entries.
+const maxTimeOffset = 4 * time.Second
+
+// timeAlarm returns an alarm if the hosts' clocks agree with each other but differ from the cluster's clock, which
+// provides the timestamps of Raft log entries.
+func (c *Checker) timeAlarm() []alarm.Alarm {
+	hosts, agreed := c.Cluster.HostsTime()
+	ahead := c.Node.LogTime().Std().Sub(hosts)
+	if !agreed || ahead.Abs() <= maxTimeOffset || !c.Failover.Serving() {
+		return nil
+	}
+	text := "is %v behind the hosts' clocks"
+	if ahead > 0 {
+		text = "is %v ahead of the hosts' clocks"
+	}
+	return []alarm.Alarm{{Subject: "cluster", Text: fmt.Sprintf(text, ahead.Abs().Round(time.Second)), After: timePatience}}
 }
 
 // phoneAlarms returns an alarm for each phone that is banned at some address because of wrong passwords.
@@ -138,7 +166,8 @@ func phoneAlarms(s *fsm.State) (out []alarm.Alarm) {
 		}
 	}
 	for number, at := range where {
-		out = append(out, alarm.Alarm{Subject: number, Next: "tandem phone show " + number, Text: "gave a wrong password too often at " + strings.Join(at[:min(len(at), 3)], ", ")})
+		out = append(out, alarm.Alarm{Subject: number, Next: "check the password in the phone: tandem phone show " + number, Text: "sent a wrong " +
+			"password too often from " + strings.Join(at[:min(len(at), 3)], ", ")})
 	}
 	return out
 }
@@ -148,9 +177,9 @@ func (c *Checker) diskAlarm(st *cluster.Status) []alarm.Alarm {
 	a := alarm.Alarm{Subject: st.ID}
 	switch {
 	case st.DiskStalled > diskWarning && st.DiskFull:
-		a.Text = "its disk is full"
+		a.Text = "has a full disk"
 	case st.DiskStalled > diskWarning || c.Failover.SteppedAside():
-		a.Text = fmt.Sprintf("its disk hangs: a write has been waiting for %s", st.DiskStalled.Round(time.Second))
+		a.Text = fmt.Sprintf("has a disk that hangs: a write has been waiting for %s", st.DiskStalled.Round(time.Second))
 	case c.Room == nil:
 		return nil
 	default:
@@ -158,18 +187,18 @@ func (c *Checker) diskAlarm(st *cluster.Status) []alarm.Alarm {
 		if err != nil || free >= roomBytes || free > total/roomShare {
 			return nil
 		}
-		a.Severity, a.Text = alarm.Warning, fmt.Sprintf("its disk is nearly full: %d MB left", free>>20)
+		a.Severity, a.Text = alarm.Warning, fmt.Sprintf("has a nearly full disk: %d MB left", free>>20)
 		if free < fullBytes {
 			a.Severity = alarm.Critical
 		}
-		a.Meaning = "when it is full, the other nodes have to take its calls over"
+		a.Meaning = "when the disk is full, other nodes must take over this node's calls"
 	}
 	return []alarm.Alarm{a}
 }
 
 func stateAlarms(st *cluster.Status, differing []string) (out []alarm.Alarm) {
 	for _, id := range differing {
-		out = append(out, alarm.Alarm{Subject: id, Text: "its state differs from that of " + st.ID, After: hashPatience})
+		out = append(out, alarm.Alarm{Subject: id, Text: "has a state that differs from the state of " + st.ID, After: hashPatience})
 	}
 	return out
 }
@@ -186,20 +215,39 @@ func quorumAlarm(st *cluster.Status) []alarm.Alarm {
 			}
 		}
 	}
-	a := alarm.Alarm{Subject: "cluster", Text: fmt.Sprintf("%d of %d voters are up", up, voters), After: hashPatience}
+	a := alarm.Alarm{Subject: "cluster", Text: fmt.Sprintf("has %d of %d voters up", up, voters), After: hashPatience}
 	switch majority := voters/2 + 1; {
 	case voters < 3 || up > majority:
 		return nil
 	case up < majority:
-		a.Meaning = "nothing can be committed: no new calls and no changes, and calls end with the money that is reserved for them"
+		a.Meaning = "new calls and changes are rejected, and live calls end when their reserved money runs out"
 	}
 	return []alarm.Alarm{a}
+}
+
+// zonePatience is the delay before an alarm reports that one zone has too many voters. It gives the leader time to
+// spread the voters over the zones.
+const zonePatience = 2 * time.Minute
+
+// zoneAlarms returns an alarm for each zone whose failure would leave the cluster without a majority of its voters. A
+// cluster with only one zone gets no alarm, because it is not meant to survive a zone failure.
+func zoneAlarms(zones []members.Zone) (out []alarm.Alarm) {
+	voters := 0
+	for _, z := range zones {
+		voters += z.Voters
+	}
+	for _, z := range zones {
+		if len(zones) > 1 && z.Name != "" && 2*z.Voters >= voters {
+			out = append(out, alarm.Alarm{Subject: z.Name, Text: fmt.Sprintf("has %d of the %d voters", z.Voters, voters), After: zonePatience})
+		}
+	}
+	return out
 }
 
 func awayAlarms(s *fsm.State) (out []alarm.Alarm) {
 	for _, m := range s.Members.List() {
 		if !m.Up {
-			out = append(out, alarm.Alarm{Subject: string(m.Node), Text: "is down since " + m.Since.Std().UTC().Format(time.DateTime) + " UTC"})
+			out = append(out, alarm.Alarm{Subject: string(m.Node), Text: "is down (since " + m.Since.Std().UTC().Format(time.DateTime) + " UTC)"})
 		}
 	}
 	return out
@@ -212,8 +260,8 @@ func loginAlarms(s *fsm.State) (out []alarm.Alarm) {
 		for i := range page {
 			g := &page[i]
 			if r := &g.Registration; g.Login.Register && !g.Disabled && r.Status >= 300 {
-				text := fmt.Sprintf("does not register us: %d %s", r.Status, r.Reason)
-				out = append(out, alarm.Alarm{Subject: g.ID, Text: strings.TrimSpace(text), Next: "tandem gateway show " + g.ID, After: loginPatience})
+				text := fmt.Sprintf("rejects our registration: %d %s", r.Status, r.Reason)
+				out = append(out, alarm.Alarm{Subject: g.ID, Text: strings.TrimSpace(text), Next: "check the user name, password and realm: tandem gateway show " + g.ID, After: loginPatience})
 			}
 		}
 		if len(page) < table.MaxPage {
@@ -223,27 +271,21 @@ func loginAlarms(s *fsm.State) (out []alarm.Alarm) {
 	}
 }
 
-// silentGateways returns the IDs of the enabled routing gateways that do not respond to this node.
-func (c *Checker) silentGateways(s *fsm.State) (out []string) {
+// gatewayAlarms returns an alarm for each enabled routing gateway that does not respond to this node.
+func (c *Checker) gatewayAlarms(s *fsm.State) (out []alarm.Alarm) {
 	if c.Gateways == nil {
 		return nil
 	}
 	for _, id := range c.Gateways.Check.AllDown() {
 		if g, ok := s.Directory.RoutingGateway(id); ok && !g.Disabled {
-			out = append(out, id)
+			out = append(out, alarm.Alarm{Subject: id, Text: g.Protocol.Unreachable(), Next: "check the gateway's address, " +
+				"then contact the carrier: tandem gateway show " + id, After: gatewayPatience})
 		}
 	}
 	return out
 }
 
-func gatewayAlarms(down []string) (out []alarm.Alarm) {
-	for _, id := range down {
-		out = append(out, alarm.Alarm{Subject: id, Text: "does not answer", Next: "tandem gateway show " + id, After: gatewayPatience})
-	}
-	return out
-}
-
-// RoomIn returns a Room function for the file system that contains dir.
+// RoomIn returns a function that reports the free and total space of the file system that contains dir.
 func RoomIn(dir string) Room {
 	return func() (free, total uint64, err error) {
 		var fs syscall.Statfs_t
@@ -256,7 +298,7 @@ func RoomIn(dir string) Room {
 }
 
 // unreachable returns an alarm for each service address that the replicated state assigns to this process but that
-// cannot receive traffic here. An address counts as present only if the kernel delivers its packets to this host.
+// cannot receive traffic here. Either its ports could not be opened, or the kernel does not deliver its packets.
 func (c *Checker) unreachable() (out []alarm.Alarm) {
 	if c.Gateways == nil || !c.Failover.Serving() {
 		return nil // a node that is not serving is covered by another alarm
@@ -264,19 +306,19 @@ func (c *Checker) unreachable() (out []alarm.Alarm) {
 	var mine []members.Address
 	c.Node.View(func(s *fsm.State) { mine = s.Members.OwnedAddresses(c.Node.ID(), c.Cluster.Incarnation()) })
 	for _, a := range mine {
-		why := "its ports are not open, as the log says"
+		why := "its ports could not be opened; see the node's log"
 		if l := c.Listeners.Find(a.IP); l != nil {
 			why = l.Absence()
 		}
 		if why == "" {
 			continue
 		}
-		next := "on " + string(c.Node.ID()) + ": ip address show; tandem config check FILE"
+		next := "check the network interfaces and the configuration of " + string(c.Node.ID()) + ": ip address show; tandem config check FILE"
 		if a.Move == members.MoveNetlink {
 			next += "; does another host have " + a.IP + "?"
 		}
 		out = append(out, alarm.Alarm{
-			Kind: alarm.Address, Subject: a.IP, Text: "is given to " + string(c.Node.ID()) + ", which does not have it: " + why, Next: next,
+			Kind: alarm.Address, Subject: a.IP, Text: "is assigned to " + string(c.Node.ID()) + ", which cannot serve it: " + why, Next: next,
 			After: addressPatience, For: 3 * Every,
 		})
 	}

@@ -22,8 +22,8 @@ const (
 	LossEvery = 20 * time.Second
 )
 
-// CheckLosses reports an alarm for each customer and carrier whose calls in the last lossWindow cost more than they
-// earned.
+// CheckLosses reports an alarm for each customer and each carrier whose calls made a loss in total during the last
+// lossWindow.
 func (c *Checker) CheckLosses(ctx context.Context) {
 	now := c.Node.LogTime()
 	q := stats.Query{To: core.Time(now.Std().Truncate(time.Minute).Add(time.Minute).UnixMicro())}
@@ -32,14 +32,14 @@ func (c *Checker) CheckLosses(ctx context.Context) {
 	for _, q.By = range []stats.Dimension{stats.Carrier, stats.Customer} {
 		totals, err := c.Stats.Margins(ctx, q)
 		if err != nil {
-			c.Logger.Debug("losses not looked for", "err", err)
+			c.Logger.Debug("checking for losses failed", "err", err)
 			return
 		}
 		for _, account := range slices.Sorted(maps.Keys(totals)) {
 			if sum, currency := c.sumInBase(totals[account], now); sum < 0 {
 				found = append(found, alarm.Alarm{
-					Subject: account, Text: fmt.Sprintf("calls have lost %s %s in %.0f minutes", -sum, currency, lossWindow.Minutes()),
-					Next: "tandem profit --by destination --from 1h --account " + account,
+					Subject: account, Text: fmt.Sprintf("made a loss of %s %s on calls in %.0f minutes", -sum, currency, lossWindow.Minutes()),
+					Next: "compare prices, increments and exchange rates: tandem report profit --by destination --from 1h --account " + account,
 				})
 			}
 		}

@@ -1,14 +1,17 @@
 package metrics
 
 import (
+	"sync/atomic"
+
 	"tandem/node/call"
 	"tandem/node/call/lookup"
+	"tandem/node/edge/gatekeeper"
 	"tandem/node/edge/health"
 	"tandem/node/edge/phones"
 )
 
-// result returns the label of a counter that records the outcome of a call, or "" for any other counter. The remaining
-// counters record events during calls and get their label from event.
+// result returns the metric label for a counter of call outcomes, such as "answered". It returns "" if the counter
+// counts mid-call events instead of outcomes.
 func result(c call.Counter) string {
 	switch c {
 	case call.Answered:
@@ -104,6 +107,30 @@ func event(c call.Counter) string {
 	case call.Dropped:
 		return "dropped"
 	}
+	return serviceEvent(c)
+}
+
+// serviceEvent returns the name under which a counter for announcements, menus or phone services appears in the
+// metrics, such as "menu-key".
+func serviceEvent(c call.Counter) string {
+	switch c {
+	case call.Announced:
+		return "announced"
+	case call.AnnouncementsSkipped:
+		return "announcement-skipped"
+	case call.MenuKeys:
+		return "menu-key"
+	case call.MenuKeysDropped:
+		return "menu-key-dropped"
+	case call.Transfers:
+		return "transferred"
+	case call.TransfersRefused:
+		return "transfer-refused"
+	case call.Forwarded:
+		return "forwarded"
+	case call.VoicemailLost:
+		return "voicemail-not-stored"
+	}
 	return ""
 }
 
@@ -139,6 +166,17 @@ func (s *scrape) phones(p *phones.Stats) {
 		{"refused", p.Refused.Load()}, {"limited", p.Limited.Load()}, {"blocked", p.Blocked.Load()}, {"silenced", p.Silenced.Load()}, {"probe", p.Probes.Load()}, {"lost", p.Lost.Load()},
 	} {
 		s.add(PhoneEventsTotal, float64(e.n), e.name)
+	}
+}
+
+// ras adds the metrics of the H.323 gatekeeper, and of the registrations with the carriers' gatekeepers.
+func (s *scrape) ras(g *gatekeeper.Stats) {
+	for event, n := range map[string]*atomic.Uint64{
+		"received": &g.Received, "sent": &g.Sent, "dropped": &g.Dropped, "malformed": &g.Malformed, "timeout": &g.Timeouts,
+		"bound": &g.Bound, "denied": &g.Denied, "stale": &g.Stale, "limited": &g.Limited, "silenced": &g.Silenced,
+		"uncommitted": &g.Uncommitted, "admitted": &g.Admitted, "not_admitted": &g.NotAdmitted,
+	} {
+		s.add(RASEventsTotal, float64(n.Load()), event)
 	}
 }
 

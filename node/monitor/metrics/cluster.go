@@ -11,8 +11,8 @@ import (
 // maxGateways is the maximum number of gateways per role (mapping or routing) that get their own metrics.
 const maxGateways = 1000
 
-// state adds the metrics of the replicated state. It reads each gateway's record, but only the counts of all other
-// kinds of records.
+// state adds the metrics that describe the replicated state. For gateways it reads each record. For all other kinds of
+// records it reads only their number.
 func (s *scrape) state(from interface{ View(func(*fsm.State)) }) {
 	var n fsm.Counts
 	var bounds []core.Bound
@@ -25,6 +25,7 @@ func (s *scrape) state(from interface{ View(func(*fsm.State)) }) {
 		mappings, routings = st.Directory.MappingGateways("", maxGateways), st.Directory.RoutingGateways("", maxGateways)
 	})
 	s.bounds(bounds)
+	from.View(s.members)
 	s.add(StateIndex, float64(index))
 	s.add(StateTime, float64(at)/1e6)
 	for kind, count := range map[string]int{
@@ -41,12 +42,18 @@ func (s *scrape) state(from interface{ View(func(*fsm.State)) }) {
 	s.add(TransferSequence, float64(n.Transfers))
 	for i := range mappings {
 		s.add(GatewayChannels, float64(mappings[i].Live), mappings[i].ID, "mapping")
+		if g := &mappings[i]; g.Dynamic() {
+			s.flag(GatewayBound, g.Binding.Active(), g.ID, "mapping")
+		}
 	}
 	for i := range routings {
 		g := &routings[i]
 		s.add(GatewayChannels, float64(g.Live), g.ID, "routing")
 		s.flag(GatewayUp, !g.Disabled && g.OutUntil <= at, g.ID)
 		s.flag(GatewayDemoted, g.Poor() != "", g.ID)
+		if g.Login.Dynamic {
+			s.flag(GatewayBound, g.Binding.Active(), g.ID, "routing")
+		}
 		if g.Login.Register {
 			registered := 0.0
 			if g.Registration.Status == 200 {
@@ -79,6 +86,19 @@ func (s *scrape) state(from interface{ View(func(*fsm.State)) }) {
 	}
 }
 
+// members adds the metrics about cluster members: whether each member is up, labelled with its role and zone, and the
+// number of voter changes.
+func (s *scrape) members(st *fsm.State) {
+	for _, m := range st.Members.List() {
+		role := "non-voter"
+		if st.Members.Votes(m.Node) {
+			role = "voter"
+		}
+		s.flag(MemberUp, m.Up, string(m.Node), role, m.Zone)
+	}
+	s.add(VoterChangesTotal, float64(st.Members.Voters().Version))
+}
+
 func (s *scrape) cluster(st cluster.Status, n cluster.Counters) {
 	s.flag(RaftIsLeader, st.Leader == st.ID && st.ID != "")
 	s.flag(RaftHasLeader, st.Leader != "")
@@ -87,7 +107,7 @@ func (s *scrape) cluster(st cluster.Status, n cluster.Counters) {
 	s.add(RaftAppliedIndex, float64(st.Applied))
 	s.add(RaftSnapshotIndex, float64(st.Snapshot))
 	for _, p := range st.Peers {
-		if p.ID != st.ID {
+		if p.ID != st.ID && !p.Unwatched {
 			s.add(RaftFollowerLag, float64(p.Lag), p.ID)
 		}
 	}
@@ -130,7 +150,8 @@ func (s *scrape) cluster(st cluster.Status, n cluster.Counters) {
 	}
 }
 
-// bounds adds the used fraction of each size limit of the replicated state.
+// bounds adds a metric for each size limit of the replicated state. The metric shows how much of the limit is used,
+// from 0 to 1.
 func (s *scrape) bounds(all []core.Bound) {
 	for _, b := range all {
 		s.add(StateBoundUsage, float64(b.Used)/float64(b.Most), b.Name)

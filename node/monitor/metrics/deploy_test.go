@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// The rules and boards that we ship name only metrics that exist, with labels that they have,
-// and take rates only of counters. An acceptance test runs them in a real Prometheus.
+// The alert rules and dashboards that we ship use only existing metrics and labels, and apply rate functions only to
+// counters. An acceptance test runs them in a real Prometheus.
 func TestShippedQueriesFitTheMetrics(t *testing.T) {
 	boards, _ := filepath.Glob("../../../deploy/grafana/*.json")
 	use := regexp.MustCompile(`(rate\(|increase\()?(tandem_\w+)`)

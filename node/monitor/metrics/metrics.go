@@ -21,17 +21,21 @@ import (
 	"tandem/cluster"
 	"tandem/fsm"
 	"tandem/media"
+	"tandem/media/kernel"
 	"tandem/node/call"
 	"tandem/node/call/lookup"
 	"tandem/node/client"
 	"tandem/node/data/cdr"
+	"tandem/node/data/recording"
 	"tandem/node/data/stats"
 	"tandem/node/edge/admission"
+	"tandem/node/edge/gatekeeper"
 	"tandem/node/edge/health"
 	"tandem/node/edge/phones"
 	"tandem/node/failover"
 	"tandem/node/notify/alarm"
 	"tandem/sip"
+	"tandem/sip/h323"
 )
 
 // Sources holds the components from which metrics are read. The metrics of a nil field are omitted.
@@ -45,11 +49,16 @@ type Sources struct {
 	Certificates   func() map[string]time.Time
 	Health         *health.Checker                  // nil on a witness
 	Lookups        func() map[lookup.Outcome]uint64 // nil on a witness
+	RAS            *gatekeeper.Stats                // nil on a witness
 	Phones         *phones.Stats                    // nil on a witness
 	CDRs           *cdr.Store
 	Stats          *stats.Store
-	SIP            func() []*sip.Stats    // one element per service address
-	Media          func() []media.Totals  // one element per service address
+	SIP            func() []*sip.Stats   // one element per service address
+	H323           func() []*h323.Stats  // one element per service address
+	Media          func() []media.Totals // one element per service address
+	Transcoding    *media.Budget
+	Kernel         *kernel.Relay // nil if RTP is relayed in user space
+	Recordings     func() recording.Stats
 	Outbox         interface{ Len() int } // settlements waiting to be committed
 	Sinks          func() map[string]client.SinkStatus
 	Takeover       func() failover.Takeover
@@ -117,6 +126,9 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 	if c.from.Lookups != nil {
 		s.lookups(c.from.Lookups())
 	}
+	if c.from.RAS != nil {
+		s.ras(c.from.RAS)
+	}
 	if c.from.Phones != nil {
 		s.phones(c.from.Phones)
 	}
@@ -131,11 +143,18 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 		}
 	}
 	s.api(&c.from)
+	if c.from.H323 != nil {
+		s.h323(c.from.H323())
+	}
 	if c.from.SIP != nil {
 		s.sip(c.from.SIP())
 	}
 	if c.from.Media != nil {
 		s.media(c.from.Media())
+		s.kernel(c.from.Kernel)
+	}
+	if c.from.Transcoding != nil {
+		s.transcoding(c.from.Transcoding)
 	}
 	if c.from.State != nil {
 		s.state(c.from.State)
@@ -148,6 +167,7 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 		s.takeover(c.from.Takeover(), c.from.Cluster.Counters())
 	}
 	s.sinks()
+	s.recordings()
 	if c.from.Outbox != nil {
 		s.add(OutboxDepth, float64(c.from.Outbox.Len()))
 	}
@@ -239,6 +259,7 @@ func (s *scrape) media(relays []media.Totals) {
 		sum.PortsInUse += r.PortsInUse
 		sum.PortsQuarantined += r.PortsQuarantined
 		sum.Packets += r.Packets
+		sum.KernelPackets += r.KernelPackets
 		sum.Bytes += r.Bytes
 		for i, n := range r.Dropped {
 			sum.Dropped[i] += n
@@ -248,10 +269,28 @@ func (s *scrape) media(relays []media.Totals) {
 	s.add(RTPPorts, float64(sum.PortsInUse), "used")
 	s.add(RTPPorts, float64(sum.PortsQuarantined), "quarantined")
 	s.add(RTPPacketsTotal, float64(sum.Packets))
+	s.add(RTPKernelPacketsTotal, float64(sum.KernelPackets))
 	s.add(RTPBytesTotal, float64(sum.Bytes))
 	for i, n := range sum.Dropped {
 		s.add(RTPDroppedTotal, float64(n), media.DropReason(i).String())
 	}
+}
+
+func (s *scrape) kernel(k *kernel.Relay) {
+	var used, limit int
+	if k != nil {
+		used, limit = k.Sessions(), kernel.MaxSessions
+	}
+	s.flag(RTPKernelActive, k != nil)
+	s.add(RTPKernelSessions, float64(used), "used")
+	s.add(RTPKernelSessions, float64(limit), "limit")
+}
+
+func (s *scrape) transcoding(b *media.Budget) {
+	s.add(TranscodingCalls, float64(b.Calls()))
+	s.add(TranscodingCores, b.Used().Seconds(), "used")
+	s.add(TranscodingCores, b.Limit.Seconds(), "limit")
+	s.add(TranscodingRejectedTotal, float64(b.Rejected()))
 }
 
 func (s *scrape) api(from *Sources) {

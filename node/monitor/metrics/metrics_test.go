@@ -21,18 +21,22 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/fsm/ledger"
+	"tandem/fsm/members"
 	"tandem/media"
 	"tandem/node/call"
 	"tandem/node/call/lookup"
 	"tandem/node/client"
 	"tandem/node/data/cdr"
+	"tandem/node/data/recording"
 	"tandem/node/data/stats"
 	"tandem/node/edge/admission"
+	"tandem/node/edge/gatekeeper"
 	"tandem/node/edge/health"
 	"tandem/node/edge/phones"
 	"tandem/node/failover"
 	"tandem/node/notify/alarm"
 	"tandem/sip"
+	"tandem/sip/h323"
 )
 
 type state struct{ *fsm.State }
@@ -43,13 +47,14 @@ type box int
 
 func (b box) Len() int { return int(b) }
 
-// sources are all that a test can have without sockets.
+// sources returns all metric sources that a test can provide without sockets.
 func sources(t *testing.T) Sources {
 	t.Helper()
 	st := fsm.New(fsm.Config{})
 	vendor := ledger.Account{ID: "telco", Type: ledger.Vendor, Currency: "USD"}
 	gateway := directory.RoutingGateway{ID: "out", Account: "telco", Host: "sip.example", Prefixes: []string{"44"}, Disabled: true, Login: directory.Login{User: "u", Register: true}}
-	for i, body := range []core.Body{&fsm.Put{Record: &vendor}, &fsm.Put{Record: &gateway}} {
+	dynamic := directory.RoutingGateway{ID: "roaming", Account: "telco", Protocol: directory.H323, Prefixes: []string{"49"}, Login: directory.Login{User: "gw1", Dynamic: true}}
+	for i, body := range []core.Body{&fsm.Put{Record: &vendor}, &fsm.Put{Record: &gateway}, &fsm.Put{Record: &dynamic}, &members.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level}} {
 		done := st.Apply(uint64(i+1), fsm.Entry{At: 1_000_000, Commands: []core.Command{{Body: body}}})
 		if r := done.Results[0]; r.Code != core.OK {
 			t.Fatal(r.Detail)
@@ -70,10 +75,12 @@ func sources(t *testing.T) Sources {
 	return Sources{
 		APILimited:     func() map[[2]string]uint64 { return map[[2]string]uint64{{"import-rates", "too-large"}: 1} },
 		RefusedSignIns: func() uint64 { return 1 },
+		Recordings:     func() recording.Stats { return recording.Stats{} },
 		Sinks:          func() map[string]client.SinkStatus { return map[string]client.SinkStatus{"db": {}} },
 		Visitors:       func() uint64 { return 1 },
-		Version:        "1.2.3", State: state{st}, Admission: g, Health: checks, Phones: &phones.Stats{}, CDRs: store, Stats: stats.New(store, nil), Outbox: box(7),
-		SIP: func() []*sip.Stats { return []*sip.Stats{endpoint, endpoint} },
+		Version:        "1.2.3", State: state{st}, Admission: g, Health: checks, Phones: &phones.Stats{}, RAS: &gatekeeper.Stats{}, CDRs: store, Stats: stats.New(store, nil), Outbox: box(7),
+		H323: func() []*h323.Stats { return []*h323.Stats{{}, {}} },
+		SIP:  func() []*sip.Stats { return []*sip.Stats{endpoint, endpoint} },
 		Alarms: func() []alarm.Alarm {
 			return []alarm.Alarm{{Kind: alarm.Gateway, Subject: "out", Severity: alarm.Critical}}
 		},
@@ -82,7 +89,10 @@ func sources(t *testing.T) Sources {
 		},
 		Unacknowledged: func() map[string]uint64 { return map[string]uint64{"in": 3} },
 		Certificates:   func() map[string]time.Time { return map[string]time.Time{"sip": time.Unix(1, 0)} },
-		Media:          func() []media.Totals { return []media.Totals{{Packets: 4, PortsInUse: 2}, {Packets: 5}} },
+		Media: func() []media.Totals {
+			return []media.Totals{{Packets: 4, PortsInUse: 2}, {Packets: 5, KernelPackets: 3}}
+		},
+		Transcoding: new(media.Budget),
 	}
 }
 
@@ -98,6 +108,7 @@ func TestScrape(t *testing.T) {
 	}
 	for _, line := range []string{
 		`tandem_build_info{go=`, `tandem_sip_responses_total{class="2xx",dir="out"} 6`, `tandem_rtp_packets_total 9`,
+		`tandem_rtp_kernel_packets_total 3`, `tandem_rtp_kernel_active 0`,
 		`tandem_alarm{kind="gateway",severity="critical",subject="out"} 1`,
 		`tandem_rtp_ports{state="used"} 2`, `tandem_gateway_up{gateway="out"} 0`, `tandem_gateway_channels{gateway="out",role="routing"} 0`,
 		`tandem_state_bound_usage_ratio{bound="fraud_rule"} 0.125`, `tandem_lookups_total{lookup="lrn",result="failed"} 2`,
@@ -110,15 +121,14 @@ func TestScrape(t *testing.T) {
 	}
 }
 
-// A witness has no calls and no media, and is scraped as well.
+// A witness has no calls and no media, but its metrics can still be scraped.
 func TestNothingThere(t *testing.T) {
 	if got := gather(t, newCollector(Sources{})); len(got) != 1 || got[0] != BuildInfo {
 		t.Errorf("metrics %v, want the build alone", got)
 	}
 }
 
-// gather returns the names of what a collector collects, after Prometheus has
-// checked it.
+// gather returns the names of a collector's metrics, after Prometheus has validated them.
 func gather(t *testing.T, c prometheus.Collector) (names []string) {
 	t.Helper()
 	r := prometheus.NewPedanticRegistry()
@@ -142,7 +152,7 @@ func gather(t *testing.T, c prometheus.Collector) (names []string) {
 	return names
 }
 
-// whole collects from every part, so that each name can be seen.
+// whole collects the metrics of every component, so that every metric name appears.
 type whole struct{ *collector }
 
 func (w whole) Collect(out chan<- prometheus.Metric) {
@@ -163,7 +173,7 @@ func (w whole) Collect(out chan<- prometheus.Metric) {
 	s.takeover(failover.Takeover{Serving: true, Open: 1}, cluster.Counters{LeaseLost: 1})
 }
 
-// Each documented name is collected, once, by the rules of Prometheus.
+// Each documented metric is collected exactly once and follows the Prometheus conventions.
 func TestNames(t *testing.T) {
 	collected := gather(t, whole{newCollector(sources(t))})
 	var documented []string
@@ -197,7 +207,7 @@ func constantsOf(t *testing.T, file string) (names []string) {
 	return names
 }
 
-// Every counter of call control is a result or an event, and no two share a name.
+// Every counter of call control is a result or an event, and no two counters share a name.
 func TestCallCounters(t *testing.T) {
 	seen := map[string]call.Counter{}
 	for i := range call.Counters {

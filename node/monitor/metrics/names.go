@@ -15,10 +15,11 @@ const (
 	Alarms = "tandem_cluster_alarms"
 	// AlarmMessagesFailing is the number of alarm notifications whose last delivery attempt failed.
 	AlarmMessagesFailing = "tandem_alarm_messages_failing"
-	// AlarmMessagesTotal counts alarm notifications that were delivered, or dropped to make room for newer ones.
+	// AlarmMessagesTotal counts alarm notifications that were delivered, or dropped to make room for newer
+	// notifications.
 	AlarmMessagesTotal = "tandem_alarm_messages_total"
-	// AlarmSymptomsDroppedTotal counts reported symptoms that were dropped because the replicated state had no room for
-	// them.
+	// AlarmSymptomsDroppedTotal counts the detected problems (symptoms) that were dropped because the replicated state
+	// had no room for them.
 	AlarmSymptomsDroppedTotal = "tandem_alarm_symptoms_dropped_total"
 
 	// CallsActive is the number of calls that this node serves, in any state.
@@ -41,6 +42,15 @@ const (
 	APILimitedTotal = "tandem_api_limited_total"
 	// SignInsRefusedTotal counts rejected sign-in attempts of console users.
 	SignInsRefusedTotal = "tandem_sign_ins_refused_total"
+
+	// H323Legs is the number of H.323 call legs on this node, including connections that have sent no Setup yet.
+	H323Legs = "tandem_h323_legs"
+	// H323MessagesTotal counts the packets on H.323 connections, by direction.
+	H323MessagesTotal = "tandem_h323_messages_total"
+	// H323ErrorsTotal counts the H.323 connections that were refused or closed, by reason.
+	H323ErrorsTotal = "tandem_h323_errors_total"
+	// H323FailoversTotal counts the H.323 call legs that this node has taken over, by result.
+	H323FailoversTotal = "tandem_h323_failovers_total"
 
 	// SIPRequestsTotal counts requests, by method and direction.
 	SIPRequestsTotal = "tandem_sip_requests_total"
@@ -73,22 +83,50 @@ const (
 	RTPBytesTotal = "tandem_rtp_bytes_total"
 	// RTPDroppedTotal counts packets that were not relayed, by reason.
 	RTPDroppedTotal = "tandem_rtp_dropped_packets_total"
+	// RTPKernelActive is 1 if the node relays RTP in the kernel, and 0 if it relays all RTP in user space.
+	RTPKernelActive = "tandem_rtp_kernel_active"
+	// RTPKernelSessions is the size of the kernel relay's table of sessions, by state: used or limit.
+	RTPKernelSessions = "tandem_rtp_kernel_sessions"
+	// RTPKernelPacketsTotal counts the part of RTPPacketsTotal that the kernel has forwarded.
+	RTPKernelPacketsTotal = "tandem_rtp_kernel_packets_total"
+	// TranscodingCalls is the number of calls for which this node transcodes or plays audio.
+	TranscodingCalls = "tandem_transcoding_calls"
+	// TranscodingCores is the node's CPU budget for transcoding, by state: used or limit.
+	TranscodingCores = "tandem_transcoding_cores"
+	// TranscodingRejectedTotal counts the call attempts that were skipped because the node had no CPU budget left for
+	// transcoding.
+	TranscodingRejectedTotal = "tandem_transcoding_rejected_total"
+
+	// RecordingCalls is the number of calls that this node is recording.
+	RecordingCalls = "tandem_recording_calls"
+	// RecordingBytes is the size of the recordings on this node's disk.
+	RecordingBytes = "tandem_recording_bytes"
+	// RecordingLostSecondsTotal counts the audio that was not recorded because the disk was slow or full.
+	RecordingLostSecondsTotal = "tandem_recording_lost_seconds_total"
+	// RecordingListeners is the number of recordings and live calls that this node is playing.
+	RecordingListeners = "tandem_recording_listeners"
+	// RecordingRejectedTotal counts the requests for audio that were rejected because of too many listeners.
+	RecordingRejectedTotal = "tandem_recording_rejected_total"
 
 	// GatewayChannels is the number of live calls of a gateway in the whole cluster, by gateway and role. Only the
 	// first 1000 gateways of each role are included.
 	GatewayChannels = "tandem_gateway_channels"
 	// GatewayUp is 0 while a routing gateway is disabled or has asked us to back off, and 1 otherwise.
 	GatewayUp = "tandem_gateway_up"
-	// GatewayAnswers is 0 while a routing gateway does not answer OPTIONS from this
-	// node at any of its addresses, else 1.
+	// GatewayAnswers is 0 if none of a routing gateway's addresses responds to this node's OPTIONS requests, and 1
+	// otherwise.
 	GatewayAnswers = "tandem_gateway_answers"
 	// GatewayRegistered is 1 while we are registered with a routing gateway that requires registration, and 0
 	// otherwise.
 	GatewayRegistered = "tandem_gateway_registered"
+	// GatewayBound is 1 if a gateway with a dynamic address is registered with the switch.
+	GatewayBound = "tandem_gateway_bound"
+	// RASEventsTotal counts the H.323 RAS messages, registrations and admissions on this node, by event.
+	RASEventsTotal = "tandem_ras_events_total"
 	// GatewayChecksTotal counts OPTIONS health checks of gateways, by result.
 	GatewayChecksTotal = "tandem_gateway_checks_total"
-	// PhoneEventsTotal counts the registrations, authentications and probes of phones on this node, by event. It
-	// includes senders that only claim to be phones.
+	// PhoneEventsTotal counts the registrations, authentications and probes of phones on this node, by event. The
+	// counts include senders that only claim to be phones.
 	PhoneEventsTotal = "tandem_phone_events_total"
 
 	// StateRecords is the number of records in the state machine, by kind.
@@ -97,7 +135,8 @@ const (
 	StateBoundUsage = "tandem_state_bound_usage_ratio"
 	// GatewayDemoted is 1 while a routing gateway is demoted or suspended for poor quality.
 	GatewayDemoted = "tandem_gateway_demoted"
-	// LookupsTotal counts number lookups, by lookup and result (answered, cached, failed or overloaded).
+	// LookupsTotal counts queries for ported and blocked numbers. Its labels are the lookup and the result (answered,
+	// cached, failed or overloaded).
 	LookupsTotal = "tandem_lookups_total"
 	// StateIndex is the index of the last log entry applied to the state.
 	StateIndex = "tandem_state_index"
@@ -105,8 +144,8 @@ const (
 	StateTime = "tandem_state_time_seconds"
 	// BlacklistEntries is the number of entries in the dynamic blacklist.
 	BlacklistEntries = "tandem_blacklist_entries"
-	// BlacklistEvictedTotal counts the time windows that were evicted to keep the dynamic blacklist within its size
-	// limit. The blacklist uses these windows to count recent events.
+	// BlacklistEvictedTotal is the number of per-number counters that the dynamic blacklist has discarded to stay
+	// within its size limit.
 	BlacklistEvictedTotal = "tandem_blacklist_evicted_windows_total"
 	// ClusterCallsActive is the number of live calls in the whole cluster.
 	ClusterCallsActive = "tandem_cluster_calls_active"
@@ -130,8 +169,8 @@ const (
 	LeasePingsTotal = "tandem_lease_pings_total"
 	// Addresses is the number of service addresses on this node, by state (open or leaving).
 	Addresses = "tandem_addresses"
-	// TakeoverEventsTotal counts the node failover events that this node saw, by event. The events concern service
-	// addresses and incarnations (an incarnation is one run of a node, from its start to its death).
+	// TakeoverEventsTotal counts the node failover events that this node has seen, by type of event. An event concerns
+	// either a service address or a node's process.
 	TakeoverEventsTotal = "tandem_takeover_events_total"
 
 	// RaftIsLeader is 1 on the leader.
@@ -169,6 +208,11 @@ const (
 	DiskStalledSeconds = "tandem_disk_stalled_seconds"
 	// GossipMembers is the number of nodes known to the gossip protocol, by state (alive or dead).
 	GossipMembers = "tandem_gossip_members"
+	// MemberUp is 1 for each member that is up and 0 for each member that is down, by member, role (voter or non-voter)
+	// and zone.
+	MemberUp = "tandem_member_up"
+	// VoterChangesTotal counts the changes of the cluster's list of voters.
+	VoterChangesTotal = "tandem_voter_changes_total"
 
 	// CDRSequence is the sequence number of the cluster's latest CDR.
 	CDRSequence = "tandem_cdr_sequence"
@@ -176,7 +220,7 @@ const (
 	CDRMissing = "tandem_cdr_missing"
 	// StatsBacklog is the number of CDRs and transfers that this node's reports do not include yet.
 	StatsBacklog = "tandem_stats_backlog"
-	// StatsRefusedTotal counts reports that were rejected because they would have had to read too many individual
+	// StatsRefusedTotal counts report requests that were rejected because they required scanning too many individual
 	// records.
 	StatsRefusedTotal = "tandem_stats_refused_total"
 	// TransferSequence is the sequence number of the ledger's latest transfer.
@@ -212,96 +256,115 @@ const (
 // all returns the descriptions of all metrics of this package, in the order of the name constants.
 func all() []metric {
 	return []metric{
-		{BuildInfo, "1, with the version of the build and of Go.", gauge, []string{"version", "go"}},
+		{BuildInfo, "Always 1; the labels give the Tandem and Go versions.", gauge, []string{"version", "go"}},
 
-		{Alarm, "1 for each thing that is wrong as this node sees it.", gauge, []string{"kind", "subject", "severity"}},
+		{Alarm, "1 for each problem that this node currently detects.", gauge, []string{"kind", "subject", "severity"}},
 		{Alarms, "Alarms of the cluster that are not closed.", gauge, []string{"severity", "state"}},
-		{AlarmMessagesFailing, "Messages about alarms whose last attempt has failed.", gauge, nil},
-		{AlarmMessagesTotal, "Messages about alarms that were delivered, or dropped to make room.", counter, []string{"result"}},
-		{AlarmSymptomsDroppedTotal, "Reports of symptoms for which the state had no room.", counter, nil},
+		{AlarmMessagesFailing, "Alarm messages whose last delivery attempt failed.", gauge, nil},
+		{AlarmMessagesTotal, "Alarm messages that were delivered, or dropped because the queue was full.", counter, []string{"result"}},
+		{AlarmSymptomsDroppedTotal, "Symptom reports dropped because the limit on stored symptoms was reached.", counter, nil},
 
-		{CallsActive, "Calls that this node serves.", gauge, nil},
-		{CallsPending, "INVITEs that wait for their first commit.", gauge, nil},
-		{CallsTotal, "Calls, by what became of them.", counter, []string{"result"}},
-		{CallEventsTotal, "What happened to calls on the way.", counter, []string{"event"}},
-		{RefusedEarlyTotal, "Calls and packets refused before the log.", counter, []string{"reason"}},
+		{CallsActive, "Live calls on this node.", gauge, nil},
+		{CallsPending, "INVITEs waiting for the cluster to admit or reject the call.", gauge, nil},
+		{CallsTotal, "Calls, by result.", counter, []string{"result"}},
+		{CallEventsTotal, "Events during calls, by type.", counter, []string{"event"}},
+		{RefusedEarlyTotal, "Calls and packets that this node rejected without consulting the cluster.", counter, []string{"reason"}},
 
 		{CallsUnacknowledgedTotal, "Calls whose caller never acknowledged the answer.", counter, []string{"gateway"}},
-		{HTTPRefusedTotal, "Connections to the API that were too many, of one source or in all.", counter, nil},
-		{APILimitedTotal, "Requests refused for their size, their rate or a bound of the state.", counter, []string{"operation", "code"}},
-		{SignInsRefusedTotal, "Sign-ins to the console that were wrong, locked out or too many.", counter, nil},
+		{HTTPRefusedTotal, "API connections rejected by the per-source or total connection limit.", counter, nil},
+		{APILimitedTotal, "API requests rejected by a size, rate or capacity limit.", counter, []string{"operation", "code"}},
+		{SignInsRefusedTotal, "Console sign-ins rejected for wrong credentials, a lockout or the rate limit.", counter, nil},
 
-		{SIPRequestsTotal, "SIP requests.", counter, []string{"method", "dir"}},
-		{SIPResponsesTotal, "SIP responses, by class of status.", counter, []string{"class", "dir"}},
-		{SIPRetransmissionsTotal, "SIP messages that came or left again.", counter, []string{"dir"}},
-		{SIPParseErrorsTotal, "Received SIP messages that were not taken.", counter, []string{"reason"}},
-		{SIPRefusedTotal, "Well-formed SIP requests refused before call control.", counter, []string{"status"}},
-		{SIPDroppedTotal, "SIP messages and connections that were dropped on purpose.", counter, []string{"reason"}},
-		{SIPTimeoutsTotal, "SIP transactions without an end.", counter, []string{"missing"}},
-		{SIPTransactionsActive, "SIP transactions alive.", gauge, []string{"role"}},
-		{SIPConnections, "Open connections of SIP: TCP, TLS, WebSocket.", gauge, nil},
+		{H323Legs, "H.323 call legs on this node, including connections that have sent no Setup yet.", gauge, nil},
+		{H323MessagesTotal, "H.323 messages on call signalling and H.245 connections.", counter, []string{"direction"}},
+		{H323ErrorsTotal, "H.323 connections that were refused or closed because of malformed input, a limit or a timeout.", counter, []string{"reason"}},
+		{H323FailoversTotal, "H.323 call legs of another node that this node has resumed, or has lost because their connections could not move.", counter, []string{"result"}},
+		{SIPRequestsTotal, "SIP requests, by method and direction.", counter, []string{"method", "dir"}},
+		{SIPResponsesTotal, "SIP responses, by status class and direction.", counter, []string{"class", "dir"}},
+		{SIPRetransmissionsTotal, "SIP retransmissions, by direction.", counter, []string{"dir"}},
+		{SIPParseErrorsTotal, "Received SIP messages that could not be parsed or were invalid.", counter, []string{"reason"}},
+		{SIPRefusedTotal, "Well-formed SIP requests rejected before they reached call control.", counter, []string{"status"}},
+		{SIPDroppedTotal, "SIP messages and connections that were dropped deliberately, by reason.", counter, []string{"reason"}},
+		{SIPTimeoutsTotal, "SIP transactions that timed out, by the message that was missing.", counter, []string{"missing"}},
+		{SIPTransactionsActive, "Active SIP transactions.", gauge, []string{"role"}},
+		{SIPConnections, "Open SIP connections over TCP, TLS and WebSocket.", gauge, nil},
 
-		{RTPSessionsActive, "Calls whose media is relayed here.", gauge, nil},
-		{RTPPorts, "Media ports that cannot be given.", gauge, []string{"state"}},
+		{RTPSessionsActive, "Calls whose media this node relays.", gauge, nil},
+		{RTPPorts, "Media ports that are not available for new calls, by state.", gauge, []string{"state"}},
 		{RTPPacketsTotal, "Relayed packets, RTP and RTCP.", counter, nil},
 		{RTPBytesTotal, "Relayed bytes of UDP payload.", counter, nil},
 		{RTPDroppedTotal, "Packets that were not relayed.", counter, []string{"reason"}},
+		{RTPKernelActive, "1 if this node relays RTP in the kernel, 0 if it relays all RTP in user space.", gauge, nil},
+		{RTPKernelSessions, "Media sessions in the kernel relay: the number in use, and the limit.", gauge, []string{"state"}},
+		{RTPKernelPacketsTotal, "Relayed packets that the kernel has forwarded.", counter, nil},
+		{TranscodingCalls, "Calls for which this node transcodes or plays audio.", gauge, nil},
+		{TranscodingCores, "CPU budget for transcoding in cores: the part in use, and the limit.", gauge, []string{"state"}},
+		{TranscodingRejectedTotal, "Call attempts that were not made because the CPU budget for transcoding was used up.", counter, nil},
+		{RecordingCalls, "Calls that this node is recording.", gauge, nil},
+		{RecordingBytes, "Size of the recordings on this node's disk.", gauge, nil},
+		{RecordingLostSecondsTotal, "Audio that was not recorded because the disk was slow or full.", counter, nil},
+		{RecordingListeners, "Recordings and live calls that this node is playing.", gauge, nil},
+		{RecordingRejectedTotal, "Requests for audio that were rejected because of too many listeners.", counter, nil},
 
-		{GatewayChannels, "Live calls of a gateway over the whole cluster.", gauge, []string{"gateway", "role"}},
-		{GatewayUp, "0 while a routing gateway is disabled or out of service by its own wish.", gauge, []string{"gateway"}},
-		{GatewayAnswers, "0 while a routing gateway does not answer OPTIONS from this node.", gauge, []string{"gateway"}},
-		{GatewayRegistered, "0 while a routing gateway that wants us registered has refused.", gauge, []string{"gateway"}},
+		{GatewayChannels, "Live calls of a gateway in the whole cluster.", gauge, []string{"gateway", "role"}},
+		{GatewayUp, "0 while a routing gateway is disabled or has asked for a pause with Retry-After, otherwise 1.", gauge, []string{"gateway"}},
+		{GatewayAnswers, "0 while a routing gateway does not answer OPTIONS from this node, otherwise 1.", gauge, []string{"gateway"}},
+		{GatewayRegistered, "0 while a routing gateway rejects our registration, otherwise 1.", gauge, []string{"gateway"}},
+		{GatewayBound, "1 if the gateway, which has a dynamic address, is registered with the switch.", gauge, []string{"gateway", "role"}},
+		{RASEventsTotal, "H.323 RAS messages, registrations and admissions.", counter, []string{"event"}},
 		{GatewayChecksTotal, "OPTIONS sent to gateways.", counter, []string{"result"}},
 		{PhoneEventsTotal, "Registrations, authentications and probes of phones.", counter, []string{"event"}},
 
-		{StateRecords, "Records of the state machine.", gauge, []string{"kind"}},
-		{StateBoundUsage, "Used fraction of a limit of the state.", gauge, []string{"bound"}},
+		{StateRecords, "Records in the replicated state, by kind.", gauge, []string{"kind"}},
+		{StateBoundUsage, "Used fraction of each capacity limit of the replicated state, from 0 to 1.", gauge, []string{"bound"}},
 		{GatewayDemoted, "1 while a routing gateway is demoted or suspended for its quality.", gauge, []string{"gateway"}},
-		{LookupsTotal, "Queries of lookups for ported and blocked numbers.", counter, []string{"lookup", "result"}},
-		{StateIndex, "Log index of the state.", gauge, nil},
-		{StateTime, "Log time, in seconds since 1970.", gauge, nil},
+		{LookupsTotal, "Lookup queries for ported and blocked numbers.", counter, []string{"lookup", "result"}},
+		{StateIndex, "Log index of the last entry applied to the state.", gauge, nil},
+		{StateTime, "The cluster's time, in seconds since 1970.", gauge, nil},
 		{BlacklistEntries, "Entries of the dynamic blacklist.", gauge, nil},
-		{BlacklistEvictedTotal, "Windows of the blacklist's counters dropped to keep within their bounds.", counter, nil},
+		{BlacklistEvictedTotal, "Counters of the dynamic blacklist that were evicted to limit memory use.", counter, nil},
 		{ClusterCallsActive, "Live calls of the whole cluster.", gauge, nil},
-		{HashMismatchTotal, "Checkpoints at which this node's state differed from another's, or from its own records.", counter, nil},
-		{VerificationFailuresTotal, "New snapshots and backups that could not be restored, and snapshots that break an invariant.", counter, []string{"kind"}},
+		{HashMismatchTotal, "State hash comparisons in which this node differed from another node or from its own records.", counter, nil},
+		{VerificationFailuresTotal, "New snapshots and backups that could not be restored, and snapshots that failed a consistency check.", counter, []string{"kind"}},
 
-		{Serving, "1 while this node takes calls: the cluster knows it, and it holds its lease.", gauge, nil},
-		{Draining, "1 while this node runs empty.", gauge, nil},
-		{LeaseHeld, "1 while this node may speak to the outside.", gauge, nil},
-		{LeaseLeftSeconds, "How long this node's lease lasts without a further answer.", gauge, nil},
-		{LeasePingsTotal, "Pings of leases: sent by this node, answered or refused by it.", counter, []string{"result"}},
+		{Serving, "1 while this node takes calls: it has joined the cluster and holds its lease.", gauge, nil},
+		{Draining, "1 while this node is draining.", gauge, nil},
+		{LeaseHeld, "1 while this node holds its lease, which it needs to send SIP and RTP.", gauge, nil},
+		{LeaseLeftSeconds, "Seconds until this node's lease expires unless it is renewed.", gauge, nil},
+		{LeasePingsTotal, "Lease pings that this node sent, answered or refused.", counter, []string{"result"}},
 		{Addresses, "Service addresses on this node.", gauge, []string{"state"}},
-		{TakeoverEventsTotal, "What happened to lives and addresses of nodes, as this node saw it.", counter, []string{"event"}},
+		{TakeoverEventsTotal, "Node failover events that this node observed, by type.", counter, []string{"event"}},
 
-		{RaftIsLeader, "1 on the leader.", gauge, nil},
+		{RaftIsLeader, "1 if this node is the Raft leader.", gauge, nil},
 		{RaftHasLeader, "1 while this node knows a leader.", gauge, nil},
-		{RaftTerm, "Raft's term.", gauge, nil},
-		{RaftCommitIndex, "Newest committed index that this node knows.", gauge, nil},
-		{RaftAppliedIndex, "Newest index that this node has applied.", gauge, nil},
+		{RaftTerm, "Current Raft term.", gauge, nil},
+		{RaftCommitIndex, "Highest committed log index that this node knows.", gauge, nil},
+		{RaftAppliedIndex, "Highest log index that this node has applied.", gauge, nil},
 		{RaftSnapshotIndex, "Index of this node's newest snapshot.", gauge, nil},
-		{RaftFollowerLag, "Entries that a peer is behind this node's commit index.", gauge, []string{"peer"}},
-		{RaftLeaderChangesTotal, "Changes of leadership that this node saw.", counter, nil},
+		{RaftFollowerLag, "Log entries by which a peer is behind this node's commit index.", gauge, []string{"peer"}},
+		{RaftLeaderChangesTotal, "Leader changes that this node observed.", counter, nil},
 		{RaftEntriesTotal, "Log entries that this node proposed as leader.", counter, nil},
 		{RaftEntryCommandsTotal, "Commands in the log entries that this node proposed as leader.", counter, nil},
-		{RaftMutesTotal, "How often this leader fell silent because its disk hung.", counter, nil},
+		{RaftMutesTotal, "Times that this node, as leader, stopped sending because its disk hung.", counter, nil},
 		{CommandsTotal, "Commands that this node proposed.", counter, []string{"result"}},
-		{ClockAlarmsTotal, "How often this node's wall clock was off the median.", counter, nil},
-		{ClusterRefusedTotal, "Connections and datagrams to the cluster port from who does not belong there.", counter, nil},
-		{CertificateEnds, "When a certificate that this node shows or relies on ends, in seconds since 1970.", gauge, []string{"name"}},
-		{DiskStalledSeconds, "How long a write to the log hangs.", gauge, nil},
-		{GossipMembers, "Nodes that gossip knows.", gauge, []string{"state"}},
+		{ClockAlarmsTotal, "Times that this node's clock differed too much from the median of all nodes.", counter, nil},
+		{ClusterRefusedTotal, "Connections and datagrams to the cluster port that were rejected as unauthorized.", counter, nil},
+		{CertificateEnds, "Expiry time of each certificate that this node presents or trusts, in seconds since 1970.", gauge, []string{"name"}},
+		{DiskStalledSeconds, "Seconds for which the current write to the Raft log has been blocked.", gauge, nil},
+		{GossipMembers, "Nodes known through gossip, by state.", gauge, []string{"state"}},
+		{MemberUp, "1 if a member is up, and 0 if it is down.", gauge, []string{"member", "role", "zone"}},
+		{VoterChangesTotal, "Changes of the cluster's list of voters.", counter, nil},
 
-		{CDRSequence, "Sequence of the cluster's last CDR.", gauge, nil},
-		{CDRMissing, "CDRs that this node still has to fill in.", gauge, nil},
-		{StatsBacklog, "CDRs and transfers that this node's reports do not count yet.", gauge, nil},
-		{StatsRefusedTotal, "Reports that would have had to count too many single records.", counter, nil},
-		{TransferSequence, "Sequence of the ledger's last transfer.", gauge, nil},
-		{TransferMissing, "Transfers that this node still has to fill in.", gauge, nil},
-		{SinkBacklog, "CDRs that wait for a sink.", gauge, []string{"sink"}},
-		{SinkFailing, "1 while a sink gets nothing.", gauge, []string{"sink"}},
-		{SinkDeliveredTotal, "CDRs or events that the cluster has delivered to a sink, or SIP messages that this node has.", counter, []string{"sink"}},
+		{CDRSequence, "Number of the cluster's last CDR.", gauge, nil},
+		{CDRMissing, "CDRs that this node still has to fetch from other nodes.", gauge, nil},
+		{StatsBacklog, "CDRs and transfers that this node's reports do not include yet.", gauge, nil},
+		{StatsRefusedTotal, "Reports rejected because they would have had to read too many CDRs.", counter, nil},
+		{TransferSequence, "Number of the ledger's last transfer.", gauge, nil},
+		{TransferMissing, "Transfers that this node still has to fetch from other nodes.", gauge, nil},
+		{SinkBacklog, "CDRs waiting for delivery to a sink.", gauge, []string{"sink"}},
+		{SinkFailing, "1 while delivery to a sink is failing.", gauge, []string{"sink"}},
+		{SinkDeliveredTotal, "CDRs or events that the cluster has delivered to a sink, or SIP messages that this node has delivered.", counter, []string{"sink"}},
 		{SinkLostTotal, "CDRs deleted before their delivery, gaps in the events, or SIP messages that this node has dropped.", counter, []string{"sink"}},
-		{OutboxDepth, "Settlements that wait for a leader.", gauge, nil},
+		{OutboxDepth, "Ended calls waiting for a leader so that they can be settled.", gauge, nil},
 	}
 }

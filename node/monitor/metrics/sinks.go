@@ -17,3 +17,15 @@ func (s *scrape) sinks() {
 		s.add(SinkLostTotal, float64(k.Lost), id)
 	}
 }
+
+func (s *scrape) recordings() {
+	if s.from.Recordings == nil {
+		return
+	}
+	r := s.from.Recordings()
+	s.add(RecordingCalls, float64(r.Calls))
+	s.add(RecordingBytes, float64(r.Bytes))
+	s.add(RecordingLostSecondsTotal, r.Lost.Seconds())
+	s.add(RecordingListeners, float64(r.Playing))
+	s.add(RecordingRejectedTotal, float64(r.Rejected))
+}

@@ -30,7 +30,7 @@ type Severity = core.Severity
 
 // The severities of checks. An alarm rule may override the severity of a check's findings.
 const (
-	Critical = core.Critical // the cluster counts as degraded
+	Critical = core.Critical // calls or money are affected now; see [Alarm.Degrades]
 	Major    = core.Major    // money is being lost fast
 	Minor    = core.Minor    // calls, CDRs or money will be lost unless someone acts
 	Warning  = core.Warning
@@ -48,12 +48,18 @@ type Alarm struct {
 	Since    time.Time // when it was first raised
 	Nodes    []string  // the nodes that see the problem
 
-	// After is how long the problem must last before it is shown, so that a brief problem causes no alarm. The alarm
-	// must be raised again during this time.
+	// After is how long the problem must last before it is shown, so that a brief problem causes no alarm. The caller
+	// must keep raising the alarm during this time.
 	After time.Duration
 	// For is how long the alarm stays in the list after it was last raised. If For is zero, the alarm stays until it is
 	// cleared.
 	For time.Duration
+}
+
+// Degrades reports whether the alarm marks the cluster as degraded. For example, a carrier failure is critical but does
+// not degrade the cluster.
+func (a Alarm) Degrades() bool {
+	return a.Severity == Critical && a.Kind != Gateway && a.Kind != Registration
 }
 
 // Size limits of a List. Alarms that exceed these limits are not shown until other alarms are cleared. The limit per
@@ -106,7 +112,7 @@ func (l *List) Clear(kind Kind, subject string) {
 	l.clear(time.Now(), key{kind, subject})
 }
 
-// Report raises the alarms in present and clears all other alarms of the given kind.
+// Report raises the given alarms and clears all other alarms of the given kind.
 func (l *List) Report(kind Kind, present ...Alarm) {
 	if len(present) > maxOfKind { // keep a stable subset, so that the alarms do not flap
 		present = sorted(slices.Clone(present))[:maxOfKind]
@@ -152,7 +158,7 @@ func (l *List) clear(now time.Time, k key) {
 	}
 	delete(l.all, k)
 	if e.reported {
-		l.log.Info("alarm is over", "kind", k.kind, "subject", k.subject, "after", now.Sub(e.Since))
+		l.log.Info("alarm cleared", "kind", k.kind, "subject", k.subject, "after", now.Sub(e.Since))
 	}
 }
 
@@ -166,10 +172,10 @@ func (l *List) sweep(now time.Time) bool {
 	return len(l.all) < maxAlarms
 }
 
-// over reports whether the entry has expired because it was not raised again within For.
+// over reports whether the entry has expired because it was not raised again in time (see Alarm.For).
 func (e *entry) over(now time.Time) bool { return e.For > 0 && now.Sub(e.last) >= e.For }
 
-// shown reports whether the entry has lasted long enough to be shown (Alarm.After).
+// shown reports whether the alarm has been active for at least its delay (Alarm.After) and should now be displayed.
 func (e *entry) shown(now time.Time) bool { return now.Sub(e.Since) >= e.After }
 
 // All returns the current alarms, the most severe first and, within a severity, the oldest first.

@@ -10,7 +10,7 @@ import (
 	"tandem/node/notify/alarm"
 )
 
-// subjects prints what is shown.
+// subjects formats the subjects of the given alarms.
 func subjects(list []alarm.Alarm) string {
 	var out []string
 	for _, a := range list {
@@ -124,5 +124,13 @@ func TestEveryKindHasMeaningAndNextStep(t *testing.T) {
 			t.Errorf("kind %+v", k)
 		}
 		seen[k.Kind] = true
+	}
+}
+
+func TestCarrierFailureDoesNotDegradeTheCluster(t *testing.T) {
+	for kind, want := range map[alarm.Kind]bool{alarm.Gateway: false, alarm.Registration: false, alarm.Node: true, alarm.Disk: true} {
+		if got := (alarm.Alarm{Kind: kind, Severity: alarm.Critical}).Degrades(); got != want {
+			t.Errorf("%s: got %t", kind, got)
+		}
 	}
 }

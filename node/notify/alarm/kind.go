@@ -7,10 +7,13 @@ type Kind string
 const (
 	Node         Kind = "node"         // a node is down; subject: its name
 	Quorum       Kind = "quorum"       // the cluster cannot survive another failure; subject: "cluster"
+	Zone         Kind = "zone"         // the cluster cannot survive the loss of one zone; subject: the zone
 	Lease        Kind = "lease"        // a node cannot reach a majority; subject: its name
 	Disk         Kind = "disk"         // a disk hangs, or is full or nearly so; subject: the node
 	Clock        Kind = "clock"        // a wall clock is wrong; subject: the node
+	Time         Kind = "time"         // the cluster's time differs from the hosts' clocks; subject: "cluster"
 	Address      Kind = "address"      // a service address does not work as assigned; subject: the IP
+	Link         Kind = "link"         // the interface for calls has no link or no router; subject: the node
 	Gateway      Kind = "gateway"      // a routing gateway does not answer; subject: its name
 	Registration Kind = "registration" // a gateway rejects our registration; subject: its name
 	Phone        Kind = "phone"        // a phone's requests from an address are ignored; subject: its number
@@ -21,7 +24,9 @@ const (
 	Invariant    Kind = "invariant"    // the latest snapshot breaks an invariant but can be restored; subject: the node
 	Records      Kind = "records"      // a node is missing CDRs; subject: its name
 	Sink         Kind = "sink"         // a sink fails, lags or has missed CDRs; subject: its name
+	Recording    Kind = "recording"    // recordings cannot be written or deleted; subject: the node
 	Overload     Kind = "overload"     // more new calls arrive than the cluster can set up; subject: the node
+	Transcoding  Kind = "transcoding"  // the CPU budget for transcoding is used up; subject: the node
 	Ports        Kind = "ports"        // calls are rejected for lack of media ports; subject: the node
 	Reaper       Kind = "reaper"       // many calls have lost one party at once; subject: the node
 	NoACK        Kind = "no-ack"       // callers send no ACK for answered calls; subject: their gateway
@@ -29,10 +34,11 @@ const (
 	Quality      Kind = "quality"      // a routing gateway is below its minimum ASR or ACD; subject: its name
 	Balance      Kind = "balance"      // a customer or carrier account has a low balance; subject: the account
 	Mailing      Kind = "mailing"      // a scheduled report was not delivered; subject: the schedule
+	Voicemail    Kind = "voicemail"    // a voice message cannot be mailed; subject: the phone
 	Loss         Kind = "loss"         // calls cost more than they earn; subject: the customer or the carrier
 )
 
-// About holds the default severity, impact and next step for all alarms of a kind.
+// About describes one kind of alarm: its default severity, its impact, and what the operator should do next.
 type About struct {
 	Kind     Kind
 	Severity Severity
@@ -43,36 +49,68 @@ type About struct {
 // Kinds returns the description of every kind of alarm.
 func Kinds() []About {
 	return []About{
-		{Node, Critical, "its calls and addresses are on other nodes; the cluster bears fewer failures", "start it again: systemctl start tandem, and look at its log: journalctl -u tandem"},
-		{Quorum, Critical, "one more failure stops new calls and all changes", "bring the missing nodes back: tandem members"},
-		{Lease, Critical, "it takes no calls, and what it served moves to other nodes", "look at its network to the others: tandem raft peers"},
-		{Disk, Critical, "it can neither commit nor store; others take its calls over", "make room in its data directory, or replace the disk; the node comes back by itself"},
-		{Clock, Critical, "times in its log are wrong, certificates may seem to have ended, and it does not lead", "set its clock: chronyc makestep (or timedatectl set-ntp true)"},
-		{Address, Critical, "calls to this address do not arrive, or only some of them", "tandem members, and on the node: ip address show"},
-		{Gateway, Critical, "calls go to the next gateway that has a route, or are refused", "tandem gateway show NAME; then ask the carrier"},
-		{Registration, Critical, "the carrier sends no calls, and may refuse ours", "check user, password and realm: tandem gateway show NAME"},
-		{Phone, Warning, "it can neither call nor be called from there until it has its password, or somebody stops guessing it", "tandem phone show NUMBER"},
-		{Certificate, Warning, "when it ends, nobody connects who checks it", "renew it, and reload: systemctl reload tandem"},
-		{State, Critical, "one of the nodes decides wrongly about calls or money", "tandem raft peers; send both nodes' logs to support before anything is restarted"},
-		{Snapshot, Critical, "the node keeps its older snapshots and can restart, but its log grows and it cannot make backups", "tandem help backup"},
-		{Backup, Critical, "changes since the last good backup are lost if all nodes lose their disks", "tandem help backup"},
-		{Invariant, Critical, "balances or settings may be wrong; the node can still restart and make backups", "tandem help backup"},
-		{Records, Warning, "this node's lists of call records are incomplete; nothing is lost while another node has them", "wait while it fetches them; if it lasts, look at its log"},
-		{Sink, Minor, "calls go on and CDRs wait for it; events and SIP messages are not kept for long", "tandem sink list"},
-		{Overload, Minor, "the surplus is refused with 503 and Retry-After, running calls are not touched", "give the nodes more CPU, or hold the callers down: tandem gateway set NAME --max-cps N"},
-		{Ports, Critical, "new calls get 503 until others have ended", "widen ports in the section [media] of all nodes, or limit the customer: tandem account set NAME --max-calls N"},
-		{Reaper, Minor, "these calls are ended and charged to their last sign of life", "look at the network to the peers: tandem cdr search --reason reaped"},
-		{NoACK, Minor, "somebody forges its address, or our answers do not reach it; the customer pays nothing, but carriers bill these calls", "tandem cdr search --reason unacknowledged; give the gateway a password"},
-		{Fraud, Major, "somebody may be calling at this customer's expense", "tandem fraud list; ask the customer, then tandem fraud clear ACCOUNT"},
-		{Quality, Warning, "other gateways get its calls until a few trial calls go well", "tandem route quality"},
-		{Balance, Minor, "calls are refused when the money and the credit are used up", "tell the customer; tandem account topup ACCOUNT AMOUNT"},
-		{Mailing, Minor, "somebody lacks a report or a statement", "tandem report-schedule show NAME"},
-		{Loss, Minor, "each further call may lose money", "tandem profit --by destination; compare prices, increments and exchange rates"},
+		{Node, Critical, "other nodes have taken over its calls and addresses, and the cluster can survive fewer failures", "start the node " +
+			"again and read its log: systemctl start tandem; journalctl -u tandem"},
+		{Quorum, Critical, "if one more node fails, new calls and all changes will be rejected", "restart the nodes that are down: tandem cluster members"},
+		{Zone, Warning, "if this zone fails, new calls and all changes will be rejected", "add nodes or a witness, so that " +
+			"there are at least three zones: tandem help capacity"},
+		{Lease, Critical, "the node takes no calls, and other nodes take over its calls and addresses", "check the network between this " +
+			"node and the other nodes: tandem cluster raft peers"},
+		{Disk, Critical, "the node cannot store data, so other nodes take over its calls", "free space in the node's data " +
+			"directory, or replace the disk; the node then recovers automatically"},
+		{Clock, Critical, "times in the node's log are wrong, certificates may appear to have expired, and the node cannot be the leader", "synchronize the " +
+			"node's clock with NTP: chronyc makestep (or timedatectl set-ntp true)"},
+		{Time, Critical, "CDRs have wrong times, and price changes, monthly fees and expiry dates take effect at the wrong moment", "check the hosts' " +
+			"clocks, then correct the cluster's time: tandem cluster clock"},
+		{Address, Critical, "some or all calls to this address do not arrive", "check which node serves the " +
+			"address, and that node's network interfaces: tandem cluster members; ip address show"},
+		{Link, Critical, "its addresses and calls move to a node with a working link; if there is none, " +
+			"its calls have no audio", "check the node's cable, switch port and router: ip link show"},
+		{Gateway, Critical, "calls fail over to the next route, or are rejected if there is none", "check the gateway's address, " +
+			"then contact the carrier: tandem gateway show NAME"},
+		{Registration, Critical, "the carrier sends us no calls, and may reject our calls", "check the user name, password and realm: tandem gateway show NAME"},
+		{Phone, Warning, "the phone is blocked at that IP address and cannot make or receive calls until it stops sending a " +
+			"wrong password", "check the password in the phone: tandem phone show NUMBER"},
+		{Certificate, Warning, "after it expires, peers that verify the certificate cannot connect", "renew the certificate and reload the node: systemctl reload tandem"},
+		{State, Critical, "one of the nodes may make wrong decisions about calls or money", "save the logs of both nodes and send " +
+			"them to support before you restart anything: tandem cluster raft peers"},
+		{Snapshot, Critical, "the node keeps its older snapshots and can restart, but its log grows and it cannot make backups", "keep your older " +
+			"backups, and read the manual page on backups: tandem help backup"},
+		{Backup, Critical, "changes since the last good backup are lost if all nodes lose their disks", "keep your older " +
+			"backups, and read the manual page on backups: tandem help backup"},
+		{Invariant, Critical, "balances or settings may be wrong; the node can still restart and make backups", "keep your older " +
+			"backups, and read the manual page on backups: tandem help backup"},
+		{Records, Warning, "CDR searches on this node are incomplete; nothing is lost as long as another node has the CDRs", "wait while the node " +
+			"fetches the CDRs; if the alarm persists, read the node's log"},
+		{Sink, Minor, "calls continue and CDRs are queued, but events and SIP messages are kept only briefly", "check the sink's last error: tandem cdr sink list"},
+		{Overload, Minor, "excess calls are rejected with 503 and Retry-After; live calls are not affected", "add CPU capacity, " +
+			"or limit the customers' calls per second: tandem gateway set NAME --max-cps N"},
+		{Ports, Critical, "new calls are rejected with 503 until other calls end", "widen media.ports in the configuration of all " +
+			"nodes, or limit the customer's concurrent calls: tandem account set NAME --max-calls N"},
+		{Recording, Minor, "recordings have gaps; the calls are not affected",
+			"free disk space, raise RECORDING_DISK_LIMIT or add an s3 sink: tandem help recording"},
+		{Transcoding, Major, "calls that need transcoding go to another route or are rejected with 503; live calls are not affected",
+			"add a node or CPU cores, or raise media.transcoding_cpu: tandem help transcoding"},
+		{Reaper, Minor, "these calls are ended and charged up to their last known activity", "check the network path to the " +
+			"customers and carriers: tandem cdr search --reason reaped"},
+		{NoACK, Minor, "the gateway's IP address is being spoofed, or our responses do not reach it; you pay the carriers " +
+			"for these calls, but the first five in each hour are free for a customer that uses UDP without a password", "review the CDRs, " +
+			"and give the gateway a password: tandem cdr search --reason unacknowledged"},
+		{Fraud, Major, "somebody may be calling at this customer's expense", "check the calls with the customer, then clear the incident: tandem fraud clear ACCOUNT"},
+		{Quality, Warning, "other gateways get its calls until a few trial calls succeed", "review the gateway's quality: tandem route quality"},
+		{Balance, Minor, "calls are rejected when the balance and the credit are used up", "ask the customer to pay, " +
+			"and book the payment: tandem account topup ACCOUNT AMOUNT"},
+		{Mailing, Minor, "a recipient has not received a report or statement", "check the schedule's recipients and mail channel: tandem report schedule show NAME"},
+		{Voicemail, Minor, "a voice message has not been mailed, and is retried for three days", "check the mail channel \"default\" and the phone's voicemail addresses"},
+		{Loss, Minor, "each further call may lose money", "compare prices, increments and exchange rates: tandem report profit --by destination"},
 	}
 }
 
-// Known reports whether there is a check of this kind.
+// Known reports whether k is one of the alarm kinds that [Kinds] lists.
 func (k Kind) Known() bool { return k.about().Next != "" }
+
+// Impact returns what an alarm of this kind means for calls and money.
+func (k Kind) Impact() string { return k.about().Meaning }
 
 func (k Kind) about() About {
 	for _, a := range Kinds() {

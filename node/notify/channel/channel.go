@@ -24,11 +24,13 @@ import (
 // channel's password.
 type Opener struct {
 	Vault *vault.Vault
+	// Console is the URL of this node's console, such as "https://10.0.0.11:8443". If it is empty, messages have no link.
+	Console string
 	// Dial opens the connection to the server. If it is nil, a net.Dialer is used.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
-// Mail returns the server of a mail channel.
+// Mail returns the SMTP server settings of an email notification channel, including the decrypted password.
 func (o Opener) Mail(c *alarms.Channel) (mail.Server, error) {
 	password, err := o.password(c)
 	return mail.Server{URL: c.URL, User: c.User, Password: password, From: c.From, Dial: o.Dial}, err
@@ -54,6 +56,12 @@ func (o Opener) password(c *alarms.Channel) (string, error) {
 
 // Notify makes one attempt to send an alarm notification through c.
 func (o Opener) Notify(ctx context.Context, c *alarms.Channel, n *client.Notification) error {
+	if n = new(*n); o.Console != "" {
+		n.Link = o.Console + "/#/alarms"
+		if n.Alarm.ID != 0 {
+			n.Link += fmt.Sprint("?open=", n.Alarm.ID)
+		}
+	}
 	body, contentType, err := render(c, n)
 	if err != nil {
 		return err

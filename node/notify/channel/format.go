@@ -15,8 +15,8 @@ import (
 	"tandem/node/client"
 )
 
-// maxMessage is the size limit in bytes for the human-readable text, because Discord and WeCom reject messages of more
-// than about 2,000 bytes. The list of additional symptoms is truncated to fit.
+// maxMessage is the maximum size in bytes of a notification's text, because Discord and WeCom reject messages of more
+// than about 2,000 bytes. The notification's list of related problems (symptoms) is truncated to fit.
 const maxMessage = 1900
 
 // templates holds the request body that each chat system expects, by format name.
@@ -53,7 +53,7 @@ func render(c *alarms.Channel, n *client.Notification) (body []byte, contentType
 	body = placeholder.ReplaceAllFunc([]byte(cmp.Or(template, templates["text"])), func(name []byte) []byte {
 		value, known := values[string(name)]
 		if !known {
-			err = fmt.Errorf("%s is none of %s", name, strings.Join(slices.Sorted(maps.Keys(values)), " "))
+			err = fmt.Errorf("unknown placeholder %s: use one of %s", name, strings.Join(slices.Sorted(maps.Keys(values)), " "))
 		}
 		if isJSON {
 			quoted, _ := json.Marshal(value) // marshalling a string cannot fail
@@ -65,7 +65,7 @@ func render(c *alarms.Channel, n *client.Notification) (body []byte, contentType
 		return body, "text/plain; charset=utf-8", err
 	}
 	if err == nil && !json.Valid(body) {
-		err = errors.New("it is no valid JSON; placeholders stand within quotes")
+		err = errors.New("does not produce valid JSON: put placeholders inside quotes")
 	}
 	return body, "application/json", err
 }
@@ -75,7 +75,7 @@ func placeholders(n *client.Notification) map[string]string {
 	return map[string]string{
 		"{summary}": summary(n), "{message}": message(n), "{change}": n.Change, "{cluster}": n.Cluster, "{repeated}": fmt.Sprint(n.Attempt > 1),
 		"{id}": fmt.Sprint(a.ID), "{state}": a.State, "{group}": a.Group, "{severity}": a.Severity, "{kind}": a.Kind,
-		"{subject}": a.Subject, "{text}": a.Text, "{meaning}": a.Meaning, "{next}": a.Next, "{since}": utc(a.Since),
+		"{subject}": a.Subject, "{text}": a.Text, "{meaning}": a.Meaning, "{next}": a.Next, "{since}": utc(a.Since), "{link}": n.Link,
 	}
 }
 
@@ -103,14 +103,17 @@ func message(n *client.Notification) string {
 	if a.Closed.IsZero() {
 		fmt.Fprintf(&b, "Means: %s\nNext:  %s\n", a.Meaning, a.Next)
 	} else {
-		fmt.Fprintf(&b, "Until: %s\nNext:  nothing, it is over; tandem alarm history %d\n", utc(a.Closed), a.ID)
+		fmt.Fprintf(&b, "Until: %s\nNext:  nothing, the alarm is resolved; details: tandem alarm history %d\n", utc(a.Closed), a.ID)
 	}
 	if a.ID != 0 && a.State == alarms.AlarmOpen.String() {
-		fmt.Fprintf(&b, "Take it on: tandem alarm ack %d\n", a.ID)
+		fmt.Fprintf(&b, "Acknowledge: tandem alarm ack %d\n", a.ID)
+	}
+	if n.Link != "" {
+		fmt.Fprintf(&b, "Open:  %s\n", n.Link)
 	}
 	fmt.Fprintf(&b, "From:  node %s of Tandem cluster %s\n", n.Node, n.Cluster)
 	if n.Attempt > 1 {
-		fmt.Fprintf(&b, "\nThis is attempt %d: you may have got this message before.\n", n.Attempt)
+		fmt.Fprintf(&b, "\nThis is delivery attempt %d, so you may have received this message before.\n", n.Attempt)
 	}
 	for i, y := range a.Others {
 		if b.Len()+len(y.Line()) > maxMessage {

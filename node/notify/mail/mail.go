@@ -96,7 +96,7 @@ func (s Server) client(ctx context.Context) (*gomail.Client, error) {
 	}
 	port, known := map[string]string{"smtp": "587", "smtps": "465", "smtp+plain": "25"}[u.Scheme]
 	if !known {
-		return nil, fmt.Errorf("%q: want smtp://, smtps:// or smtp+plain://", s.URL)
+		return nil, fmt.Errorf("%q must start with smtp://, smtps:// or smtp+plain://", s.URL)
 	}
 	if s.Dial == nil {
 		s.Dial = new(net.Dialer).DialContext
@@ -120,7 +120,7 @@ func (s Server) client(ctx context.Context) (*gomail.Client, error) {
 	}
 	if s.User != "" {
 		if u.Scheme == "smtp+plain" {
-			return nil, errors.New("a password is not sent without TLS: use smtp:// or smtps://")
+			return nil, errors.New("a password is never sent without TLS: use smtp:// or smtps://")
 		}
 		options = append(options, gomail.WithUsername(s.User), gomail.WithPassword(s.Password),
 			gomail.WithOpportunisticSMTPAuth(gomail.SMTPAuthPlain, gomail.SMTPAuthLogin, gomail.SMTPAuthSCRAMSHA256, gomail.SMTPAuthCramMD5))

@@ -28,7 +28,7 @@ func serve(t *testing.T, scheme string) (mail.Server, *mailtest.Server) {
 	account.Dial = func(context.Context, string, string) (net.Conn, error) { return net.Dial("tcp", l.Addr().String()) }
 	var cfg mailtest.Config
 	if scheme != "smtp+plain" {
-		web := httptest.NewTLSServer(nil) // for its certificate
+		web := httptest.NewTLSServer(nil) // started only to obtain its certificate
 		web.Close()
 		account.CA.AddCert(web.Certificate())
 		account.User, account.Password = "noc", "secret"

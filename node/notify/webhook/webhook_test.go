@@ -12,7 +12,7 @@ import (
 	"tandem/node/notify/webhook"
 )
 
-// The example is the one that the reference libraries of Standard Webhooks test with.
+// The example comes from the tests of the Standard Webhooks reference libraries.
 func TestSignatureIsTheStandards(t *testing.T) {
 	const secret, body = "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw", `{"test": 2432232314}`
 	h := http.Header{

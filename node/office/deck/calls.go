@@ -4,9 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"maps"
 	"math"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -30,44 +28,45 @@ type Call struct {
 
 // CallOptions supplies the information that a carrier's CDR file does not give itself.
 type CallOptions struct {
-	Layout client.DeckLayout // sheet, cell separator, decimal separator and day/month order
-	// Columns maps field names to column titles. The fields are caller, callee, start, time, duration, cost and
-	// call-id.
-	Columns  map[string]string
+	// Layout describes the format of the file. It can assign these meanings to columns: "caller", "callee", "start",
+	// "time", "duration", "cost" and "call-id".
+	Layout   client.DeckLayout
 	Zone     *time.Location // for times whose cell and column title name no zone; nil means UTC
 	Currency string         // a file that names another currency is rejected
 }
 
-// callColumns lists the fields of a call and the column titles that carriers use for them, best match first.
-var callColumns = []struct {
-	field         field
-	name, aliases string
-}{
-	{caller, "caller", "caller callingnumber calling callingparty callingpartynumber callernumber anumber aparty ani cli callerid src source sourcenumber " +
+// callTerms lists the fields of a call and the column titles that carriers use for them, best match first.
+var callTerms = []term{
+	{caller, "caller", "", "caller callingnumber calling callingparty callingpartynumber callernumber anumber aparty ani cli callerid src source sourcenumber " +
 		"originatingnumber origination fromnumber from callere164"},
-	{callee, "callee", "callee callednumber called calledparty calledpartynumber calleenumber bnumber bparty dnis cld dialednumber diallednumber " +
+	{callee, "callee", "", "callee callednumber called calledparty calledpartynumber calleenumber bnumber bparty dnis cld dialednumber diallednumber " +
 		"dialeddigits dialleddigits numberdialed numberdialled dst destinationnumber terminatingnumber tonumber calleee164 number to destination"},
-	{from, "start", "connecttime connectiontime answertime answered answer datetime calldatetime startdatetime calldate startdate date starttime " +
+	{from, "start", dateUnits, "connecttime connectiontime answertime answered answer datetime calldatetime startdatetime calldate startdate date starttime " +
 		"callstarttime callstart start begintime setuptime timestamp calltime time"},
-	{clock, "time", "time starttime calltime"},
-	{duration, "duration", "billsec duration callduration billedduration billableduration chargedduration billed billable holdtime talktime seconds minutes"},
-	{price, "cost", "cost amount charge charges chargedamount billedamount callcost callcharge totalcost totalcharge totalamount total fee price"},
-	{callID, "call-id", "sipcallid callid"},
+	{clock, "time", dateUnits, "time starttime calltime"},
+	{duration, "duration", secondUnits + " min mins minutes hh mm ss", "billsec duration callduration billedduration billableduration chargedduration billed billable holdtime talktime seconds minutes"},
+	{price, "cost", moneyUnits, "cost amount charge charges chargedamount billedamount callcost callcharge totalcost totalcharge totalamount total fee price"},
+	{callID, "call-id", "", "sipcallid callid"},
 }
 
-// ReadCalls reads a carrier's CDR file in any format that [Read] accepts and passes every call to the callback each. It
-// returns a description of how it interpreted the file. It stops with an error at the first row that cannot be parsed,
-// because the totals would be wrong without that row.
+// ReadCalls reads a carrier's CDR file in any format that [Read] accepts and passes every call to the given callback.
+// It returns a description of how it interpreted the file. It stops with an error at the first row that cannot be
+// parsed, because the totals would be wrong without that row.
 func ReadCalls(file []byte, o CallOptions, each func(Call)) (client.DeckReading, error) {
-	source, head, err := open(file, finder{DeckLayout: &o.Layout, calls: &o})
+	source, head, err := open(file, &finder{answers: o.Layout, terms: callTerms, complete: (*heading).hasCalls, bestMatch: true})
 	if err != nil {
 		return client.DeckReading{}, err
 	}
-	if named := head.reading.Currency; named != "" && named != o.Currency {
-		return head.reading, unclear("its amounts are in %s, the account in %s", named, o.Currency)
+	if !head.complete {
+		return head.reading, unclear("specify which columns hold the duration and the cost, "+
+			"and either the callee and start time or the call-id; the file has %s", clip(strings.Join(head.titles, ", ")))
 	}
-	zone := cmp.Or(zoneOfTitle(head.name(from)).zone, zoneOfTitle(head.name(clock)).zone)
-	r := callReader{o: o, head: head, style: styleOf(o.Layout, head, nil), unit: time.Second, zone: cmp.Or(zone, o.Zone, time.UTC)}
+	if named := head.reading.Currency; named != "" && named != o.Currency {
+		return head.reading, unclear("the file's amounts are in %s, but the account is in %s", named, o.Currency)
+	}
+	ofDate, _ := zoneIn(head.name(from))
+	ofClock, _ := zoneIn(head.name(clock))
+	r := callReader{o: o, head: head, style: styleOf(o.Layout, head, nil), unit: time.Second, zone: cmp.Or(ofDate, ofClock, o.Zone, time.UTC)}
 	if strings.Contains(strings.ToLower(head.name(duration)), "min") {
 		r.unit = time.Minute
 	}
@@ -81,13 +80,15 @@ func ReadCalls(file []byte, o CallOptions, each func(Call)) (client.DeckReading,
 			wrong = tooMany(MaxCalls, "calls")
 		case line <= head.line || blank(cells):
 		case !strings.ContainsAny(head.at(cells, callee)+head.at(cells, from), "0123456789") && head.at(cells, callID) == "":
-			head.reading.Notes++ // the row is a total or a remark
+			if len(head.reading.Notes) < maxNotes { // the row holds a total or a remark, not a call
+				head.reading.Notes = append(head.reading.Notes, noteOf(line, cells))
+			}
 		default:
+			head.sample(cells)
 			var c Call
 			switch c, wrong = r.call(line, cells); {
 			case wrong != nil:
-			case c.At.IsZero() && head.has(from):
-				head.reading.Notes++ // the call was not answered
+			case c.At.IsZero() && head.has(from): // the call was not answered
 			default:
 				each(c)
 			}
@@ -97,34 +98,10 @@ func ReadCalls(file []byte, o CallOptions, each func(Call)) (client.DeckReading,
 	return head.reading, cmp.Or(err, wrong)
 }
 
-// readCallHeading maps a row of column titles to the fields of a call.
-func readCallHeading(line int, cells []string, l finder) (heading, error) {
-	h := heading{line: line, titles: titlesOf(cells), reading: client.DeckReading{Heading: line}}
-	unused := maps.Clone(l.calls.Columns)
-	for _, c := range callColumns {
-		wanted, form := strings.Fields(c.aliases), plain
-		if title := l.calls.Columns[c.name]; title != "" {
-			wanted, form = []string{strings.ToLower(title)}, strings.ToLower
-		}
-		for _, alias := range wanted {
-			i := slices.IndexFunc(h.titles, func(title string) bool { return form(title) == alias })
-			if i >= 0 && !slices.Contains(h.columns[:], i+1) {
-				h.columns[c.field] = i + 1
-				h.score++
-				h.reading.Columns = append(h.reading.Columns, client.DeckColumn{Field: c.name, Title: h.titles[i]})
-				delete(unused, c.name)
-				break
-			}
-		}
-	}
-	found := clip(strings.Join(h.titles, ", "))
-	if len(unused) > 0 {
-		return h, unclear("no column for %s among %s", strings.Join(slices.Sorted(maps.Keys(unused)), ", "), found)
-	}
-	if !h.has(duration) || !h.has(price) || !h.has(callID) && !(h.has(callee) && h.has(from)) {
-		return h, unclear("no row names duration and cost, with callee and start or with call-id; found %s", found)
-	}
-	return h, h.units()
+// hasCalls reports whether a carrier's CDR file has the columns needed to reconcile calls: duration, price, and either
+// the Call-ID or the callee and the time.
+func (h *heading) hasCalls() bool {
+	return h.has(duration) && h.has(price) && (h.has(callID) || h.has(callee) && h.has(from))
 }
 
 // callReader converts the rows below a header row to calls.
@@ -137,7 +114,7 @@ type callReader struct {
 }
 
 // learn examines a row to detect the number and date formats, and reports whether it needs more rows. It may need many
-// rows: in a file that covers a month, dates show whether the day or the month comes first only from the 13th on.
+// rows, because only dates from the 13th of a month on show whether the day or the month is written first.
 func (r *callReader) learn(line int, cells []string) (more bool) {
 	if line <= r.head.line {
 		return true
@@ -171,7 +148,7 @@ func (r *callReader) call(line int, cells []string) (c Call, err error) {
 
 // cost parses an amount and rounds it to millionths of the currency unit.
 func (r *callReader) cost(value string) (billing.Amount, error) {
-	p, currency, err := r.style.priceOf(cmp.Or(value, "0"), r.head.cents)
+	p, currency, err := r.style.priceOf(cmp.Or(value, "0"), r.head.cents[price])
 	if currency != "" && currency != r.o.Currency {
 		return 0, fmt.Errorf("the account is in %s", r.o.Currency)
 	}
@@ -188,7 +165,7 @@ func (r *callReader) length(value string, unit time.Duration) (time.Duration, er
 		text, unclear := r.style.number(part)
 		n, err := strconv.ParseFloat(text, 64)
 		if sum = 60*sum + n; unclear != nil || err != nil || !(n >= 0 && sum*unit.Hours() <= 1000) {
-			return 0, errors.New("want a number, or a time such as 0:01:05")
+			return 0, errors.New("must be a number, or a duration such as 0:01:05")
 		}
 	}
 	return time.Duration(math.Round(sum*unit.Seconds()*1000)) * time.Millisecond, nil

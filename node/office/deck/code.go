@@ -12,11 +12,11 @@ import (
 // Errors from parsing prefixes.
 var (
 	errScientific = errors.New("looks like a spreadsheet's scientific notation: format the column as text")
-	errDigits     = errors.New("want digits, * and #")
-	errDash       = errors.New("a range, or a country and an area? the table's layout can say it (codes: range or joined)")
+	errDigits     = errors.New("may contain only digits, * and #")
+	errDash       = errors.New("could be a range, or a country code and an area code: set codes to range or joined")
 )
 
-// dash is the meaning of a dash between two numbers in a prefix cell.
+// dash says how to read a hyphen in a rate deck's prefix column: as a range (4420-4429) or as a separator (44-20).
 type dash uint8
 
 const (
@@ -30,7 +30,7 @@ const (
 func codesOf(dst []string, cell, country string, d dash) ([]string, error) {
 	country = strings.TrimPrefix(strings.TrimPrefix(country, "+"), "00")
 	if strings.Trim(country, "0123456789") != "" {
-		return dst, errors.New("want the digits of a country's code")
+		return dst, errors.New("must be a country code, such as 44")
 	}
 	start := len(dst)
 	if plainDigits(cell) && cell[0] != '0' {
@@ -53,7 +53,7 @@ func codesOf(dst []string, cell, country string, d dash) ([]string, error) {
 			return dst, err
 		}
 		if len(dst)-start > maxCell {
-			return dst, fmt.Errorf("more than %d codes in one cell", maxCell)
+			return dst, fmt.Errorf("more than %d prefixes in one cell", maxCell)
 		}
 	}
 	if len(dst) == start {
@@ -65,8 +65,8 @@ func codesOf(dst []string, cell, country string, d dash) ([]string, error) {
 	return dst, nil
 }
 
-// span returns the first and the last prefix of one list item in a cell. If behind is true, the country code is in a
-// separate column and is not part of the item.
+// span parses one item of a list of prefixes, such as a range, and returns the item's first and last prefix. The
+// boolean argument is true if the country code is in a separate column and is not part of the item.
 func span(part string, behind bool, d dash) (from, to string, err error) {
 	if scientific(part) {
 		return "", "", errScientific
@@ -92,9 +92,9 @@ func span(part string, behind bool, d dash) (from, to string, err error) {
 	return span2(a, b, d, behind)
 }
 
-// span2 returns the first and the last prefix that the text "a-b" stands for. The text is either a range or a country
-// code with an area code. If both readings are possible, span2 uses d, the meaning of a dash in the rest of the file.
-// It returns errDash if the meaning remains ambiguous.
+// span2 parses a rate deck entry of the form "a-b" and returns its first and last prefix. The dash can mark a range
+// (442070-79) or join a country code to an area code (44-20). If both are possible, span2 follows d, which says how the
+// rest of the file uses dashes. It returns errDash if that does not settle it.
 func span2(a, b string, d dash, behind bool) (from, to string, err error) {
 	switch could := couldBe(a, b, behind); {
 	case could == dashRange, could == dashUnknown && d == dashRange:
@@ -108,8 +108,8 @@ func span2(a, b string, d dash, behind bool) (from, to string, err error) {
 	return "", "", errDash
 }
 
-// couldBe returns the only possible meaning of a dash between a and b, or dashUnknown if the numbers do not determine
-// it.
+// couldBe decides what the dash means in a prefix written as "a-b". It can mark a range (4420-4429) or join a country
+// code and an area code (44-20). couldBe returns dashUnknown if the digits fit both meanings or neither.
 func couldBe(a, b string, behind bool) dash {
 	tail := a[max(len(a)-len(b), 0):]
 	isRange := len(b) <= len(a) && tail < b
@@ -125,8 +125,8 @@ func couldBe(a, b string, behind bool) dash {
 	return dashUnknown
 }
 
-// digitsOf returns the digits of one number without spaces, dots and parentheses. If begins is true, it also removes a
-// leading + or 00.
+// digitsOf returns the digits of one number without spaces, dots and parentheses. If the text is the start of a prefix,
+// it also removes a leading + or 00.
 func digitsOf(text string, begins bool) (string, error) {
 	text = strings.TrimSpace(text)
 	if plainDigits(text) && (!begins || !strings.HasPrefix(text, "00") || len(text) < 3) {
@@ -138,18 +138,29 @@ func digitsOf(text string, begins bool) (string, error) {
 			text = text[2:]
 		}
 	}
+	if strings.HasSuffix(text, ".0") || strings.Contains(text, "(0)") {
+		return "", errors.New("it is unclear whether the 0 is part of the prefix: write only the digits that are dialled from abroad")
+	}
 	groups := strings.Fields(separating.Replace(text))
 	for i := 1; i < len(groups); i++ {
 		if len(groups[0]) > 3 && len(groups[i]) >= len(groups[0]) {
-			return "", errors.New("several codes? write commas between them")
+			return "", errors.New("looks like several prefixes: separate them with commas")
 		}
 	}
 	text = strings.Join(groups, "")
-	signs := strings.TrimLeft(text, "*#")
-	if text == "" || strings.Trim(signs, "0123456789") != "" && signs == text || strings.Trim(signs, "0123456789*#") != "" {
-		return "", errDigits
+	return text, CheckPrefix(text)
+}
+
+// CheckPrefix returns an error unless text is a prefix that a rate may have: digits, * and #. It rejects a prefix such
+// as 4420*, whose * is more likely a wildcard or a footnote mark than a symbol that callers dial.
+func CheckPrefix(text string) error {
+	switch {
+	case text == "" || strings.Trim(text, "0123456789*#") != "":
+		return errDigits
+	case strings.HasSuffix(text, "*") && plainDigits(text[:1]):
+		return errors.New("a prefix already matches all longer numbers: leave out the * at its end")
 	}
-	return text, nil
+	return nil
 }
 
 // plainDigits reports whether text is not empty and consists only of digits, as nearly all prefixes do.
@@ -165,7 +176,7 @@ func plainDigits(text string) bool {
 // expand appends every prefix in the inclusive range to dst, with country prepended.
 func expand(dst []string, country, from, to string) ([]string, error) {
 	if len(country)+len(to) > billing.MaxPrefix {
-		return dst, fmt.Errorf("%d digits, at most %d are possible", len(country)+len(to), billing.MaxPrefix)
+		return dst, fmt.Errorf("has %d digits, but the limit is %d", len(country)+len(to), billing.MaxPrefix)
 	}
 	if from == to {
 		return append(dst, country+from), nil
@@ -174,9 +185,9 @@ func expand(dst []string, country, from, to string) ([]string, error) {
 	b, errB := strconv.ParseUint(to, 10, 63)
 	switch {
 	case errA != nil || errB != nil || b < a || len(from) != len(to):
-		return dst, fmt.Errorf("%s to %s is no range", from, to)
+		return dst, fmt.Errorf("%s to %s is not a valid range", from, to)
 	case b-a >= maxRange:
-		return dst, fmt.Errorf("a range of %d codes, at most %d are possible", b-a+1, maxRange)
+		return dst, fmt.Errorf("the range covers %d prefixes, but the limit is %d", b-a+1, maxRange)
 	}
 	for n := a; n <= b; n++ {
 		digits := strconv.FormatUint(n, 10)

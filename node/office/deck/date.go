@@ -1,9 +1,7 @@
 package deck
 
 import (
-	"cmp"
 	"errors"
-	"fmt"
 	"regexp"
 	"slices"
 	"strconv"
@@ -14,10 +12,10 @@ import (
 
 // Errors from parsing dates.
 var (
-	errDate      = errors.New("no date that is known here, such as 2026-01-31")
-	errDateOrder = errors.New("is the day or the month first? the table's layout can say it (dates: day-month-year or month-day-year)")
-	errClock     = errors.New("no time of day that is known here, such as 18:30")
-	errZone      = errors.New("no time zone that is known here, such as UTC or GMT+2")
+	errDate      = errors.New("not a recognized date, such as 2026-01-31")
+	errDateOrder = errors.New("the day or the month could come first: set dates to day-month-year or month-day-year")
+	errClock     = errors.New("not a recognized time of day, such as 18:30")
+	errZone      = errors.New("not a recognized time zone, such as UTC or GMT+2")
 )
 
 // stamp is a date and time as written in a file. If it has no time zone, the caller supplies a default zone.
@@ -27,7 +25,7 @@ type stamp struct {
 	timed bool           // a time of day is given
 }
 
-// in returns the time that s denotes, using zone if s has no time zone of its own.
+// in converts the date and time s to a time.Time. It uses the given time zone if s has no time zone of its own.
 func (s stamp) in(zone *time.Location) time.Time {
 	if s.zone != nil {
 		zone = s.zone
@@ -83,6 +81,9 @@ func (s *style) dayOf(day string) (time.Time, error) {
 		return t, nil
 	}
 	if a, b, ok := slashed(day); ok {
+		if !s.givenDates && a >= 20 && strings.LastIndexByte(day, '-') == len(day)-3 { // as in 27-01-15
+			return time.Time{}, errors.New("the first number may be the year: write the year with four digits, or set dates to day-month-year")
+		}
 		day = strings.ReplaceAll(day, "-", "/")
 		switch {
 		case s.dates == "mdy", s.dates == "" && b > 12:
@@ -117,8 +118,8 @@ func (s *style) dayOf(day string) (time.Time, error) {
 
 var weekday = regexp.MustCompile(`(?i)^(mon|tue|wed|thu|fri|sat|sun)`)
 
-// Spreadsheets store a date as a count of days. firstSerial is day 0, 1899-12-30, in Unix seconds. lastSerial is the
-// count at the end of the year 9999.
+// Spreadsheets store a date as a number of days. firstSerial is day 0 (1899-12-30) in Unix seconds. lastSerial is the
+// day number at the end of the year 9999.
 const firstSerial, lastSerial = -2_209_161_600, 2_958_466
 
 func parseDay(value string, layouts ...string) (time.Time, error) {
@@ -201,61 +202,17 @@ func zoneIn(title string) (zone *time.Location, rest string) {
 	return nil, title
 }
 
-var (
-	zoneName = regexp.MustCompile(`(?:^|[^\pL])((?i:GMT|UTC)(?: ?[+-] ?\d\d?(?:[:.]?\d\d?)?)?|CES?T|EES?T|MSK|HKT|SGT|JST|[EP][SD]T)(?:[^\pL]|$)`)
-	// otherZone matches the time zones that are not accepted. Their names are ambiguous, or nodes could disagree about
-	// their daylight saving rules.
-	otherZone = regexp.MustCompile(`\b([CMA][SD]T|[BI]ST|AE[SD]T|SAST|[EW]AT|WES?T|(Africa|America|Asia|Australia|Europe|Pacific|US)/\w+)\b`)
-)
-
-// zoneOfTitle finds the time zone in the title of a date column.
-func zoneOfTitle(title string) namedZone {
-	if zone, _ := zoneIn(title); zone != nil {
-		return namedZone{zone: zone}
-	}
-	return zoneNamedIn(title)
-}
-
-// spelledZone matches a spelled-out time zone such as "Eastern Standard Time (EST)" at the start of a text.
-var spelledZone = regexp.MustCompile(`^\W*(?:[A-Z][a-z]+ ){1,3}Time\b(?: \([^)]+\))?`)
-
-// leadingZone finds the time zone that a text begins with.
-func leadingZone(text string) namedZone {
-	if spelled := spelledZone.FindString(text); spelled != "" {
-		return cmp.Or(zoneNamedIn(strings.Replace(spelled, "Greenwich Mean Time", "GMT", 1)), unknownZone(spelled))
-	}
-	if first, _, _ := strings.Cut(text, " "); zoneNamedIn(first) == (namedZone{}) {
-		return namedZone{}
-	}
-	return zoneNamedIn(text)
-}
-
-// zoneNamedIn finds a time zone anywhere in a text.
-func zoneNamedIn(text string) namedZone {
-	name := otherZone.FindString(text)
-	if m := zoneName.FindStringSubmatch(text); m != nil {
-		if zone := zoneOf(m[1]); zone != nil {
-			return namedZone{zone: zone}
-		}
-		name = m[1]
-	}
-	if name == "" {
-		return namedZone{}
-	}
-	return unknownZone(name)
-}
-
-func unknownZone(name string) namedZone {
-	return namedZone{err: fmt.Errorf("is in %s, which is %w; if the layout names the column (from), the table's zone counts", clip(name), errZone)}
-}
+// anyDate matches any text that could contain a date.
+var anyDate = regexp.MustCompile(`20\d\d|\d[./-]\w+[./-]\d\d`)
 
 // timeOfDay reports whether a cell holds a time such as 18:30 without a date.
 func timeOfDay(value string) bool {
 	hour, minute, ok := strings.Cut(value, ":")
-	return ok && len(hour) <= 2 && isNumber(hour) && len(minute) >= 2 && !anyDate.MatchString(minute)
+	return ok && len(hour) <= 2 && plainDigits(hour) && len(minute) >= 2 && !anyDate.MatchString(minute)
 }
 
-// isClock reports whether a cell holds a single time of day, not a range, or a spreadsheet's fraction of a day.
+// isClock reports whether a cell holds a single time of day, either as text or as a spreadsheet's fraction of a day. It
+// returns false for a range of times.
 func isClock(value string) bool {
 	return timeOfDay(value) && !strings.Contains(value, "-") || strings.HasPrefix(value, "0.")
 }

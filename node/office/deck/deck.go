@@ -1,16 +1,17 @@
-// Package deck reads rate decks as carriers send them, in any CSV dialect or as XLSX. It never guesses when a file is
-// ambiguous, for example about which column holds the price or whether 1/2/2026 is in January. Instead it reports which
-// information is missing, and a stored layout supplies it.
+// Package deck reads rate decks as carriers send them, in any CSV dialect or as XLSX. It accepts a deck only if every
+// column, note and sheet is either understood or ignored by the user. Otherwise it returns a [QuestionError], and the
+// user's answers become the import profile for the carrier's next deck.
 //
 // The package knows nothing about stored rate tables; [Merge] computes how a deck changes the rows of a table.
 // [ReadCalls] reads a carrier's CDRs from the same formats, and [Offer] generates the rate deck for a customer.
 //
-//	d, err := deck.Read(file, deck.Options{Layout: layout, Zone: zone})
+//	d, err := deck.Read(file, deck.Options{Profile: saved, Answers: answers, Zone: zone})
 //	if len(d.Problems) > 0 { ... } // each problem has a row and a column
 //	m := deck.Merge(rowsInForce, d, deck.Replace, ...)
 package deck
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -25,24 +26,27 @@ import (
 
 // Limits on the contents of a file. A file that exceeds a limit is rejected with an error that names the limit.
 const (
-	MaxRows     = 2_000_000 // prefixes, after ranges have been expanded
+	MaxRows     = 2_000_000 // maximum number of prefixes, after ranges have been expanded
 	maxProblems = 1000      // row errors that are listed; further errors are only counted
-	maxTitle    = 50        // rows above the header row
+	maxTitle    = 50        // maximum number of rows above the header row
 	maxColumns  = 200
-	maxRange    = 10_000  // prefixes in one range
-	maxCell     = 100_000 // prefixes in one cell
+	maxRange    = 10_000  // maximum number of prefixes in one range
+	maxCell     = 100_000 // maximum number of prefixes in one cell
 	maxRowBytes = 1 << 20
 	maxShown    = 60   // bytes of a value quoted in an error message
+	shownRows   = 5    // sample values and sample rates in the preview
 	sampleRows  = 2000 // rows examined to detect the number and date formats
 )
 
 // Options supplies information that is not in the file.
 type Options struct {
-	Layout client.DeckLayout
-	Zone   core.Zone // used for dates that have no time zone
-	Now    core.Time // the current time; if 0, no date counts as a future date
-	// Dated is true if the operator has supplied the effective date. A date in a remark above the header row is then
-	// ignored.
+	Profile client.DeckLayout // the user's choices that were saved from earlier files
+	Answers client.DeckLayout // the user's choices for this file, which take precedence
+	Zone    core.Zone         // for dates that have no time zone, unless the user has chosen a zone
+	// IgnoreUnmapped applies to a file without a header row. It ignores the columns that the user has not assigned.
+	IgnoreUnmapped bool
+	// Dated is true if the operator has supplied the effective date, which then overrides any date stated in the file's
+	// notes.
 	Dated bool
 	// CodesOnly means that the file lists prefixes to take out of service and needs no prices.
 	CodesOnly bool
@@ -57,7 +61,7 @@ type Row struct {
 	end   ending
 }
 
-// ending says how a row takes its prefix out of service.
+// ending says whether a row of a rate deck deletes or blocks its prefix.
 type ending uint8
 
 const (
@@ -76,6 +80,7 @@ type Problem struct {
 // Deck is a parsed rate deck.
 type Deck struct {
 	Reading  client.DeckReading // how the file was interpreted
+	Profile  client.DeckLayout  // the import profile to save for the next file
 	Total    int                // rows with prices, both valid and invalid
 	Wrong    int
 	Problems []Problem    // up to 1,000 invalid rows, in row order
@@ -86,7 +91,8 @@ type Deck struct {
 	order       []entry
 }
 
-// entry holds the position of a row in Deck.blocks and the fields of the row that the blocks do not store.
+// entry indexes one row of a rate deck. It holds the row's position in Deck.blocks, plus the few fields that are not
+// packed into those blocks.
 type entry struct {
 	place, line int32
 	until       core.Instant
@@ -110,8 +116,9 @@ func (d *Deck) code(e entry) string {
 	return d.blocks[e.place/blockRows].Prefix(int(e.place % blockRows))
 }
 
-// ErrDeck is wrapped by the error for a file that is not a rate deck or cannot be read without a more specific layout.
-var ErrDeck = errors.New("not read")
+// ErrDeck is wrapped by the error for a file that is not a rate deck or cannot be read without more information about
+// its layout.
+var ErrDeck = errors.New("cannot read the file")
 
 // ErrTooLarge is wrapped in addition to [ErrDeck] when a file exceeds one of the limits.
 var ErrTooLarge = xlsx.ErrTooLarge
@@ -129,36 +136,44 @@ func unclear(format string, args ...any) error {
 // yielded.
 type table func(yield func(line int, cells []string) bool) error
 
-// Read parses a rate deck. An error concerns the file as a whole. Errors in individual rows are reported in
-// Deck.Problems.
+// Read parses a rate deck. An error concerns the file as a whole; it is a [*QuestionError] if the user can resolve it
+// by answering questions. Errors in individual rows are reported in Deck.Problems.
 func Read(file []byte, o Options) (*Deck, error) {
-	source, head, err := open(file, finder{DeckLayout: &o.Layout, codesOnly: o.CodesOnly})
+	l := &finder{saved: o.Profile, answers: o.Answers, terms: deckTerms}
+	if line, _, _ := bytes.Cut(file[:min(len(file), maxTitleBytes)], []byte("\n")); ownHeader(strings.Split(string(line), ",")) {
+		l.saved = client.DeckLayout{} // the profile describes the carrier's files, not our own export
+	}
+	l.complete = func(h *heading) bool {
+		return h.hasPrefixes(&l.DeckLayout) && (h.has(price) || h.has(peak) || o.CodesOnly)
+	}
+	source, head, err := open(file, l)
 	if err != nil {
+		return nil, err
+	}
+	if o.Zone, err = zoneOfLayout(l.DeckLayout, o.Zone); err != nil {
 		return nil, err
 	}
 	o.MaxRows = cmp.Or(o.MaxRows, MaxRows)
-	r := newReader(o, head)
-	err = r.read(source)
-	if below := r.datesBelow(); err == nil && len(below) > 0 {
-		head.remarks = slices.Concat(head.remarks, below)
-		r = newReader(o, head)
-		err = r.read(source)
-	}
-	if err != nil {
+	d := &Deck{priceColumn: cmp.Or(head.name(price), head.name(offPeak), head.name(peak))}
+	r := &reader{o: o, find: l, head: head, deck: d}
+	if err := r.read(source); err != nil {
 		return nil, err
 	}
+	if questions := r.questions(); len(questions) > 0 {
+		return nil, &QuestionError{r.head.reading, questions}
+	}
 	r.finish()
-	return r.deck, nil
-}
-
-func newReader(o Options, head heading) *reader {
-	d := &Deck{Reading: head.reading, priceColumn: cmp.Or(head.name(price), head.name(offPeak), head.name(peak))}
-	return &reader{o: o, head: head, deck: d}
+	r.head.reading.Profile = r.inherited()
+	if d.Reading, d.Profile = r.head.reading, r.profile(); head.own {
+		d.Profile = o.Profile
+	}
+	return d, nil
 }
 
 // reader converts the cells below the header row to Rows.
 type reader struct {
 	o       Options
+	find    *finder
 	head    heading
 	deck    *Deck
 	sample  []sampled // rows buffered until the number and date formats are known
@@ -167,7 +182,7 @@ type reader struct {
 	area    string // area of the previous row, shared by adjacent rows
 	codes   []string
 	block   []rates.RateRow // rows that have not been packed yet
-	entries [][]entry       // one slice per block; copying one large slice would stall goroutines
+	entries [][]entry       // one slice per block, as copying one large slice would stall goroutines
 	rows    int
 	priced  [4]priced // scratch space for the current row
 	current Row
@@ -178,17 +193,19 @@ type reader struct {
 	counted counted
 	dated   [2]dated
 
-	calendar calendar
-	footer   []string // remarks found after the last row with a price
+	calendar     calendar
+	ignoredNotes []string // the import profile's entries that match the file's ignored notes
+	openNotes    int
 }
 
-// counted is the text of a cell and the billing increments parsed from it.
+// counted holds the text of a cell in a rate deck, and the billing increments that were parsed from that text.
 type counted struct {
 	value                string
 	minimum, first, next uint16
 }
 
-// written is the text of a date cell, with the time of day and the time zone from separate cells.
+// written holds the unparsed text of a date in a rate deck. The time of day and the time zone are set only if the deck
+// has separate cells for them.
 type written struct{ value, clock, zone string }
 
 // dated is the text of a date and the time parsed from it.
@@ -212,7 +229,7 @@ func (r *reader) read(source table) error {
 			r.learn()
 			r.row(line, cells)
 		}
-		return !r.full()
+		return !r.full() && (r.head.complete || !r.known)
 	})
 	if err != nil {
 		return err
@@ -226,7 +243,7 @@ func (r *reader) read(source table) error {
 func (r *reader) full() bool { return max(r.rows, r.expanded) > r.o.MaxRows }
 
 // blockRows is the number of rows in one packed block, both in a Deck and in a command for the Raft log. It is small so
-// that the commands of calls are not delayed for long by an import.
+// that an import does not hold up the commands that start and end calls.
 const blockRows = 1024
 
 func (r *reader) add(row *Row) {
@@ -248,13 +265,15 @@ func (r *reader) add(row *Row) {
 	}
 }
 
-// learn detects the number and date formats from the buffered first rows and then parses these rows.
+// learn detects the rate deck's number and date formats from its first rows, which were buffered for this purpose. It
+// then parses the buffered rows.
 func (r *reader) learn() {
 	if r.known {
 		return
 	}
-	r.known, r.style = true, styleOf(r.o.Layout, r.head, r.sample)
-	r.readCalendar()
+	r.known, r.style = true, styleOf(r.find.DeckLayout, r.head, r.sample)
+	r.readNotesAbove()
+	r.withdrawDoubts()
 	for _, s := range r.sample {
 		if !r.full() { // a few rows with ranges can expand to millions of prefixes
 			r.row(s.line, s.cells)
@@ -295,7 +314,7 @@ func (r *reader) finish() {
 	d.blocks = append(d.blocks, rates.PackRates(r.block))
 	d.order, r.entries = slices.Concat(r.entries...), nil
 	if d.Total == 0 && d.Wrong == 0 {
-		r.problem(r.head.line+1, none, "", "there are no rates")
+		r.problem(r.head.line+1, none, "", "the file contains no rates")
 	}
 	slices.SortFunc(d.order, func(x, y entry) int {
 		if order := strings.Compare(d.code(x), d.code(y)); order != 0 {
@@ -327,9 +346,9 @@ func (r *reader) finish() {
 	slices.SortStableFunc(d.Problems, func(a, b Problem) int { return cmp.Compare(a.Row, b.Row) })
 }
 
-// moves reports whether two rows for the same prefix only move the prefix to another destination name. Carriers write
-// such a move as one row that deletes the prefix and another row that gives it a price. The priced row must take effect
-// on the date of the deletion or on the last day of the deleted row.
+// moves reports whether two rows of a rate deck together only move a prefix to another destination name. Carriers write
+// such a change as one row that deletes the prefix and another row that gives it a price. The two rows count as a move
+// only if the price takes effect on the date of the deletion, or on the deleted row's last valid day.
 func moves(deleted, priced *Row) bool {
 	const day = 25 * 60 * 60 // the longest day, in seconds, when daylight saving time ends
 	if !deleted.Close || deleted.end == blocked || priced.Close || priced.end == atEndDate || priced.From > deleted.From {
@@ -338,9 +357,9 @@ func moves(deleted, priced *Row) bool {
 	return priced.From == deleted.From || deleted.end == atEndDate && deleted.From-priced.From <= day
 }
 
-// follow handles two consecutive rows with the same prefix and period. If row starts later, follow makes the earlier
-// row (before) expire no later than that start, and returns true. If both rows start at the same time, it returns
-// false. In that case it also records a problem if the terms of the rows differ.
+// follow resolves the overlap of two consecutive rates for the same prefix and time-of-day period, and reports whether
+// to keep the second. If the second rate starts later, the first is made to end by that time. If both start at the same
+// time, the second is a duplicate, and an error is recorded if the rates differ.
 func (r *reader) follow(before, row *Row) bool {
 	if row.From > before.From {
 		if before.Until == 0 || before.Until > row.From {
@@ -351,7 +370,7 @@ func (r *reader) follow(before, row *Row) bool {
 	same := *row
 	same.Line, same.Area = before.Line, before.Area
 	if same != *before {
-		r.problem(int(row.Line), code, row.Prefix, "is on row %d already, with other terms", before.Line)
+		r.problem(int(row.Line), code, row.Prefix, "is already on row %d, with a different rate", before.Line)
 	}
 	return false
 }

@@ -17,9 +17,9 @@ import (
 
 var update = flag.Bool("update", false, "rewrite testdata/decks/*.want")
 
-// Each file of testdata/decks is a price list of another make: what carriers send, and what
-// comes out when people and programs have handled it. Beside it stands what has to be
-// read, or why nothing may be. A layout of the same name says what the file does not.
+// Each file in testdata/decks is a rate deck in a different format, either as carriers send it or after people and
+// programs have edited it. A companion file holds the expected rates or the expected error. An optional layout file of
+// the same name supplies information that the deck lacks.
 func TestDecks(t *testing.T) {
 	files, err := filepath.Glob("testdata/decks/*.*")
 	if err != nil {
@@ -51,9 +51,6 @@ func TestDecks(t *testing.T) {
 	}
 }
 
-// testNow is when the decks come.
-func testNow() core.Time { return core.Time(time.Date(2026, 12, 1, 12, 0, 0, 0, time.UTC).UnixMicro()) }
-
 func describe(t *testing.T, file, layout string) string {
 	text, err := os.ReadFile(file)
 	if err != nil {
@@ -64,16 +61,24 @@ func describe(t *testing.T, file, layout string) string {
 		t.Fatal(err)
 	}
 	if l, err := os.ReadFile(layout); err == nil {
-		if err := json.Unmarshal(l, &o.Layout); err != nil {
+		if err := json.Unmarshal(l, &o.Answers); err != nil {
 			t.Fatal(err)
 		}
 	}
 	d, err := Read(text, o)
 	if err != nil {
 		if !errors.Is(err, ErrDeck) {
-			t.Errorf("%v is no ErrDeck", err)
+			t.Errorf("%v does not wrap ErrDeck", err)
 		}
-		return err.Error() + "\n"
+		var open *QuestionError
+		if !errors.As(err, &open) {
+			return err.Error() + "\n"
+		}
+		text := ""
+		for _, q := range open.Questions {
+			text += "? " + q.Location + ": " + q.Message + "\n"
+		}
+		return text
 	}
 	var b strings.Builder
 	r := d.Reading
@@ -81,10 +86,7 @@ func describe(t *testing.T, file, layout string) string {
 	for _, c := range r.Columns {
 		fmt.Fprintf(&b, " %s=%q", c.Field, c.Title)
 	}
-	if len(r.Ignored) > 0 {
-		fmt.Fprintf(&b, " but not %q", r.Ignored)
-	}
-	fmt.Fprintf(&b, "\n%d rows, %d wrong, %d notes\n", d.Total, d.Wrong, r.Notes)
+	fmt.Fprintf(&b, "\n%d rows, %d wrong, %d notes\n", d.Total, d.Wrong, len(r.Notes))
 	for _, p := range d.Problems {
 		fmt.Fprintf(&b, "! row %d %s %q: %s\n", p.Row, p.Column, p.Value, p.Message)
 	}
@@ -116,7 +118,7 @@ func show(r *Row) string {
 	return text
 }
 
-// FuzzRead: no file makes the reader panic, and what it accepts can be kept.
+// FuzzRead checks that no file makes the reader panic, and that all accepted rates can be stored.
 func FuzzRead(f *testing.F) {
 	files, err := filepath.Glob("testdata/decks/*.csv")
 	if err != nil {
@@ -130,7 +132,7 @@ func FuzzRead(f *testing.F) {
 		f.Add(text)
 	}
 	f.Fuzz(func(t *testing.T, file []byte) {
-		d, err := Read(file, Options{Layout: client.DeckLayout{Dates: "day-month-year"}, Now: testNow()})
+		d, err := Read(file, Options{Answers: client.DeckLayout{Dates: "day-month-year"}})
 		if err != nil || d.Wrong > 0 {
 			return
 		}
@@ -147,7 +149,7 @@ func FuzzRead(f *testing.F) {
 func TestLongTitlesAreNotRepeated(t *testing.T) {
 	file := []byte("code,cost" + strings.Repeat(".", maxTitleBytes) + ",duration,call-id\n49,x,1,a\n")
 	var o Options
-	o.Layout.Columns.Price = "2"
+	o.Answers.Columns, o.Answers.IgnoreColumns = map[string]string{"price": "2"}, []string{"3", "4"}
 	if d, err := Read(file, o); err != nil || len(d.Problems) != 1 || d.Problems[0].Column != "column 2" {
 		t.Errorf("rates: %+v, %v", d, err)
 	}

@@ -14,7 +14,8 @@ type Difference struct {
 	Old, New []rates.RateRow // empty if that list has no rate for the prefix
 }
 
-// Differences yields the prefixes whose rates differ between the lists old and now, in order of prefix.
+// Differences compares two sorted sequences of rates, old and new. It yields the prefixes whose rates differ, in order
+// of prefix.
 func Differences(old, now iter.Seq[*rates.RateRow]) iter.Seq[Difference] {
 	return func(yield func(Difference) bool) {
 		nextOld, stopOld := iter.Pull(groups(old))

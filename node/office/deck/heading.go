@@ -1,107 +1,83 @@
 package deck
 
 import (
+	"cmp"
+	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
 	"unicode"
 
+	"tandem/fsm/core"
 	"tandem/node/client"
 )
 
-// field identifies the meaning of a column.
-type field uint8
-
-const (
-	none field = iota
-	code
-	country // country code, which precedes the area code
-	areaCode
-	name
-	price
-	oldPrice
-	connectFee
-	increments
-	first
-	next
-	minimum
-	free
-	from
-	until
-	days
-	period
-	change
-	peak    // this and the next two fields are prices for time periods
-	offPeak //
-	weekend //
-	clock   // time of day of the effective date (from)
-	zone    // time zone of from and until
-	caller  // this and the next three fields occur in CDR files
-	callee
-	duration
-	callID
-	fields // number of fields
-)
-
-// aliases returns, for each field, the column titles that carriers use for it, normalized by removing spaces,
-// punctuation and units.
-func aliases() [fields]string {
-	return [fields]string{
-		code: "code codes prefix prefixes dialcode dialcodes dialingcode dialingcodes diallingcode dialledcode dialprefix destinationcode " +
-			"numberprefix numberrange phonecode telephonecode digits e164 e164code codelist npanxx dialedprefix callprefix vorwahl indicatif prefijo prefisso",
-		country:  "countrycode countrycodes cc countryprefix ctrycode countrydialcode isdcode",
-		areaCode: "areacode areacodes citycode citycodes citiescode localcode regioncode networkcode ndc carriercode breakout breakoutcode areaprefix zonecode",
-		name: "area destination destinationname areaname name description region zone location country countryname operator network " +
-			"destinations countryregion carrier zielname destino ziel",
-		price: "price rate rates newrate newprice cost tariff charge priceperminute rateperminute buyrate sellrate voicerate callrate " +
-			"futurerate futureprice proposedrate preis tarif prix precio tarifa perminute pricesecond ratesecond termrate terminationrate",
-		oldPrice:   "oldrate oldprice currentrate currentprice previousrate previousprice existingrate lastrate",
-		connectFee: "connectfee connectionfee setupfee setupcharge connectioncharge connectioncost callsetupfee callsetup surcharge setup connect",
-		increments: "billingincrement billingincrements interval intervals increment increments billinginterval billing billingterms billingterm " +
-			"rounding charginginterval billingunit billingcycle billingpulse pulse chargingincrement roundingrules billingrule billingscheme taktung",
-		first:   "first firstincrement firstinterval initialinterval initialincrement interval1 increment1 1stinterval 1stincrement initialperiod minimumperiod initial",
-		next:    "next nextincrement nextinterval subsequentinterval subsequentincrement additionalincrement interval2 increment2 intervaln 2ndinterval 2ndincrement subsequent incrementalperiod",
-		minimum: "minimum minimumduration minduration minimumtime mintime",
-		free:    "free freeseconds freetime graceperiod",
-		from: "from effectivedate effective effectivefrom effectiveon validfrom startdate datefrom fromdate activationdate startingdate dateeffective " +
-			"effectivestartdate effdate gueltigab gültigab date effectivedatetime validitydate",
-		until:   "until to enddate validto validuntil expirydate expires expirationdate dateto todate effectiveto effectiveenddate expiry discontinueddate",
-		clock:   "effectivetime activationtime",
-		zone:    "timezone tz",
-		days:    "days weekdays day weekday dayofweek daysofweek",
-		period:  "period timeperiod timeclass timeband hours",
-		change:  "change changes status changetype ratechange action changecode changestatus ratestatus pricechange codestatus changeinrate",
-		peak:    "peakrate peakprice peak peakcost",
-		offPeak: "offpeakrate offpeakprice offpeak offpeakcost",
-		weekend: "weekendrate weekendprice weekend weekendcost",
-	}
+// finder holds the options for finding the header row.
+type finder struct {
+	client.DeckLayout // the saved import profile merged with the user's new choices
+	saved, answers    client.DeckLayout
+	terms             []term
+	complete          func(*heading) bool // reports whether all required columns are there
+	// bestMatch applies when several column titles match one field. If it is true, the best title is selected. If it is
+	// false, the user must choose.
+	bestMatch bool
 }
 
-// finder holds the options for finding the heading row.
-type finder struct {
-	*client.DeckLayout
-	codesOnly bool
-	calls     *CallOptions // nil if the file is a rate deck
+// CheckProfile returns an error that wraps [ErrDeck] if the import profile of a rate table has an invalid value.
+func CheckProfile(l client.DeckLayout) error {
+	if len(l.IgnoreRows) > 0 {
+		return unclear("an import profile cannot ignore rows by number, because row numbers differ from file to file: list the text of the notes in ignore_notes")
+	}
+	return checkLayout(l, deckTerms)
+}
+
+func checkLayout(l client.DeckLayout, terms []term) error {
+	var names []string
+	for _, t := range terms {
+		names = append(names, t.name)
+	}
+	for _, name := range slices.Sorted(maps.Keys(l.Columns)) {
+		if !slices.Contains(names, name) {
+			return unclear("a column cannot be read as %q: use one of %s", clip(name), strings.Join(names, ", "))
+		}
+	}
+	if _, _, _, err := incrementsOf(cmp.Or(l.Increments, "1")); err != nil {
+		return unclear("invalid increments %q: %v", clip(l.Increments), err)
+	}
+	if l.CountryCode != "" && !plainDigits(l.CountryCode) {
+		return unclear("invalid country code %q: use digits, such as 44", clip(l.CountryCode))
+	}
+	if _, err := zoneOfLayout(l, core.Zone{}); err != nil {
+		return unclear("invalid time zone: %v", err)
+	}
+	if slices.ContainsFunc(l.IgnoreNotes, func(p string) bool { return strings.Trim(p, "* ") == "" }) {
+		return unclear("a pattern for ignored notes needs some text, such as \"Total: * rows\"")
+	}
+	return nil
 }
 
 // ownColumns is the minimum number of columns in a rate deck that Tandem exported.
 const ownColumns = 8
 
-// heading is the row that names the columns.
+// heading describes the header row of a rate deck, and records which column holds which field.
 type heading struct {
-	line    int
-	columns [fields]int // column number of each field, from 1; 0 if absent
-	titles  []string
-	remarks []string // text of the rows above the heading
-	score   int      // grows with the number of recognised columns
-	own     bool     // the file is our own export, so values are taken literally
-	cents   bool
-	anyTime bool // ignore cells of the clock column that hold no time of day
-	partial bool // the prefix column has an area code title; country codes are separate
-	reading client.DeckReading
+	line     int         // line number after which the data rows begin
+	headless bool        // the file has no header row
+	columns  [fields]int // column number of each field, from 1; 0 if absent
+	chosen   [fields]bool
+	titles   []string // column titles, which are unique and never empty
+	ignored  []bool   // whether each column is ignored
+	above    []client.DeckNote
+	score    int  // the number of columns whose meaning is known
+	complete bool // all required columns are there
+	own      bool // the file is our own export, so values are taken literally
+	cents    [fields]bool
+	reading  client.DeckReading
 }
 
-// at returns the cleaned-up cell of field f in a row, or "" if the row has no such cell.
+// at returns the text that a rate deck row has for one field, such as the price. It returns "" if the row has no cell
+// for that field.
 func (h *heading) at(cells []string, f field) string {
 	if i := h.columns[f]; i > 0 && i <= len(cells) {
 		return tidy(cells[i-1])
@@ -119,294 +95,227 @@ func (h *heading) name(f field) string {
 	return ""
 }
 
-// findHeading returns the first row that has titles for a prefix column and a price column, or for the columns of a CDR
-// file if l.calls is set.
-func findHeading(t table, l finder) (found heading, err error) {
-	var remarks []string
-	seen, read := 0, readHeading
-	if l.calls != nil {
-		read = readCallHeading
+// fieldAt returns the field of the column at index i, or the constant none.
+func (h *heading) fieldAt(i int) field { return field(max(slices.Index(h.columns[:], i+1), 0)) }
+
+// beats reports whether h is more likely to be the header row than other.
+func (h *heading) beats(other *heading) bool {
+	if h.complete != other.complete {
+		return h.complete
 	}
-	failed := t(func(line int, cells []string) bool {
-		if l.Heading != 0 && line < l.Heading {
-			remarks = withRemark(remarks, cells)
+	return cmp.Or(h.score-other.score, len(h.titles)-len(other.titles)) > 0
+}
+
+// findHeading returns the first row in which all required columns are found. If there is none, it returns the most
+// likely header row, so that the user can be asked about its columns.
+func findHeading(t table, l *finder) (found heading, err error) {
+	var above []client.DeckNote
+	err = t(func(line int, cells []string) bool {
+		if blank(cells) {
 			return true
 		}
-		h, problem := read(line, cells, l)
-		if h.score > found.score || found.titles == nil {
-			found, err = h, problem
+		if line >= l.Heading {
+			if h := readHeading(line, cells, l); h.beats(&found) {
+				found, found.above = h, slices.Clip(above)
+			}
+			if found.complete || l.Heading != 0 || len(above) >= maxTitle {
+				return false
+			}
 		}
-		if problem == nil {
-			found.remarks = remarks
-			found.currencyOf(remarks)
-			return false
-		}
-		remarks = withRemark(remarks, cells)
-		seen++
-		return l.Heading == 0 && seen < maxTitle
+		above = append(above, noteOf(line, cells))
+		return true
 	})
-	switch {
-	case failed != nil:
-		return found, failed
-	case found.titles == nil:
-		return found, unclear("there are no rows")
+	if err == nil && found.titles == nil {
+		err = unclear("the file has no rows")
 	}
 	return found, err
 }
 
-// withRemark appends the text of a row that holds no rate to remarks. It keeps only the first maxTitle remarks.
-func withRemark(remarks, cells []string) []string {
-	if len(remarks) == maxTitle || blank(cells) {
-		return remarks
+// readHeading interprets a row as the header row. Columns that the user has assigned keep that assignment, and the
+// others are recognised by their titles.
+//
+// The user can also assign a column by position. If this row has a number in such a column, the row is treated as data
+// and the file as having no header.
+func readHeading(line int, cells []string, l *finder) heading {
+	h := heading{line: line, ignored: make([]bool, len(cells)), own: ownHeader(cells)}
+	for _, column := range l.Columns {
+		n, err := strconv.Atoi(strings.TrimPrefix(column, untitled))
+		h.headless = h.headless || err == nil && n > 0 && n <= len(cells) && numeric(tidy(cells[n-1]))
 	}
-	text := strings.Join(strings.Fields(strings.Join(cells, " ")), " ")
-	return append(remarks, strings.Clone(text[:min(len(text), maxRemark)]))
+	if h.reading.Heading = line; h.headless {
+		h.line, h.reading.Heading, cells = line-1, 0, make([]string, len(cells))
+	}
+	h.titles = titlesOf(cells)
+	for _, answers := range []*client.DeckLayout{&l.saved, &l.answers} {
+		h.choose(answers, l.terms, cells)
+	}
+	words := make([][]string, len(h.titles))
+	for i, title := range h.titles {
+		words[i] = titleWords(title)
+	}
+	for _, t := range l.terms {
+		h.recognise(&t, words, l.bestMatch)
+	}
+	for _, column := range h.columns {
+		h.score += min(column, 1)
+	}
+	h.complete = l.complete(&h)
+	return h
 }
 
-// maxTitleBytes limits the length of a column title, because the title is repeated in the error of each row.
-const maxTitleBytes = 256
+func ownHeader(cells []string) bool {
+	n := len(cells)
+	return n >= ownColumns && n <= len(client.RateColumns) && slices.Equal(cells, client.RateColumns[:n])
+}
 
-// titlesOf returns the column titles in a row. A title that is too long is replaced by its column number, because
-// truncating it could drop a unit.
+// numeric reports whether a cell has digits and no words.
+func numeric(cell string) bool {
+	return strings.ContainsAny(cell, "0123456789") && (!strings.ContainsFunc(cell, unicode.IsLetter) || scientific(cell))
+}
+
+const (
+	// maxTitleBytes limits the length of a column title, because the title is repeated in the error of each row.
+	maxTitleBytes = 256
+	// untitled is the start of a generated column title such as "column 3". A generated title replaces a title that is
+	// missing, repeated or too long.
+	untitled = "column "
+)
+
 func titlesOf(cells []string) (titles []string) {
 	for i, cell := range cells {
-		title := tidy(cell)
-		if len(title) > maxTitleBytes {
-			title = "column " + strconv.Itoa(i+1)
+		title := strings.Join(strings.Fields(tidy(cell)), " ")
+		repeated := slices.ContainsFunc(titles, func(t string) bool { return strings.EqualFold(t, title) })
+		if title == "" || len(title) > maxTitleBytes || repeated || plainDigits(title) {
+			title = untitled + strconv.Itoa(i+1)
 		}
-		titles = append(titles, title)
+		titles = append(titles, strings.Clone(title))
 	}
 	return titles
 }
 
-// readHeading tries to read a row as the heading and assigns a field to each title that it recognises.
-func readHeading(line int, cells []string, l finder) (heading, error) {
-	h := heading{line: line, own: len(cells) >= ownColumns && len(cells) <= len(client.RateColumns) && slices.Equal(cells, client.RateColumns[:len(cells)])}
-	var twice field
-	names := aliases()
-	h.titles = titlesOf(cells)
-	for i, title := range h.titles {
-		f := fieldOf(&names, title)
-		if f == name && h.has(name) && weak(h.name(name)) && !weak(title) {
-			h.columns[name] = 0
-		}
-		if f == none || f == name && h.has(name) {
-			continue
-		}
-		if h.columns[f] > 0 {
-			twice = f
-			continue
-		}
-		h.columns[f] = i + 1
-		h.score++
+// index returns the index of the column that has the given number or title, or -1.
+func (h *heading) index(column string) int {
+	if n, err := strconv.Atoi(column); err == nil && n > 0 && n <= len(h.titles) {
+		return n - 1
 	}
-	if err := h.choose(l.DeckLayout); err != nil {
-		return h, err
-	}
-	if c := chosenColumns(l.DeckLayout); isNumber(c[code]) && isNumber(c[price]) && decimalOf(h.name(price)) != 0 {
-		h.line-- // no heading row: the layout selects the columns by number
-		for i := range h.titles {
-			h.titles[i] = "column " + strconv.Itoa(i+1)
-		}
-	}
-	if twice != none && !chosen(l.DeckLayout, twice) {
-		return h, unclear("row %d has two columns for the same: %q is one; the table's layout has to say which", line, h.name(twice))
-	}
-	h.guess()
-	h.settle()
-	if h.has(code) && h.has(areaCode) {
-		return h, unclear("row %d has %q and %q: the table's layout has to say which is the code", line, h.name(code), h.name(areaCode))
-	}
-	if !h.has(code) || !h.has(price) && !h.has(peak) && !l.codesOnly {
-		h.score = min(h.score, 1) // a row without prefix and price titles is an unlikely heading
-		return h, unclear("no row names a column with codes and one with prices, such as %s; found %s: the table's layout can say which they are",
-			strings.Join(client.RateColumns[:3], ", "), clip(strings.Join(h.titles, ", ")))
-	}
-	h.describe()
-	return h, h.units()
+	column = strings.Join(strings.Fields(column), " ")
+	return slices.IndexFunc(h.titles, func(t string) bool { return strings.EqualFold(t, column) })
 }
 
-// guess recognises the remaining date and increment columns by keywords in their titles. Ignoring such a column would
-// silently change what calls cost.
-func (h *heading) guess() {
-	for i, title := range h.titles {
-		word := plain(title)
-		has := func(parts ...string) bool {
-			return slices.ContainsFunc(parts, func(p string) bool { return strings.Contains(word, p) })
+// choose applies the user's column assignments. They replace earlier assignments of the same columns and fields.
+func (h *heading) choose(l *client.DeckLayout, terms []term, cells []string) {
+	assign := func(i int, f field) {
+		old := h.fieldAt(i)
+		h.columns[old], h.chosen[old] = 0, false
+		if h.ignored[i] = f == none; f != none {
+			h.columns[f], h.chosen[f] = i+1, true
 		}
-		f := none
-		switch {
-		case slices.Contains(h.columns[:], i+1), has("old", "previous", "last", "current"):
-		case has("enddate", "until", "expir", "validto"), has("till", "todate", "through", "thru") && has("valid", "effective"):
-			f = until
-		case has("effective", "valid", "start") && has("date", "from"):
-			f = from
-		case (word == "time" || word == "starttime") && h.has(from) && !slices.ContainsFunc(h.titles, func(t string) bool { return plain(t) == "endtime" }):
-			f, h.anyTime = clock, !h.has(clock)
-		case has("increment", "interval") && has("first", "initial") == has("next", "subsequent") && !h.has(first) && !h.has(next):
-			f = increments
+	}
+	for _, column := range l.IgnoreColumns {
+		if i := h.index(column); i >= 0 {
+			assign(i, none)
 		}
-		if f != none && !h.has(f) {
-			h.columns[f] = i + 1
+	}
+	for _, t := range terms {
+		// Do not mistake a note above the header row for the header row. Most of a note's cells are empty.
+		column := l.Columns[t.name]
+		if i := h.index(column); i >= 0 && (h.headless || !plainDigits(column) || !mostlyEmpty(cells)) {
+			assign(i, t.field)
 		}
 	}
 }
 
-// settle reassigns ambiguous columns to fields that are still missing. For example, the area code column becomes the
-// prefix column if the file has no prefix column.
-func (h *heading) settle() {
-	move := func(to, from field) {
-		if !h.has(to) && h.has(from) {
-			h.columns[to], h.columns[from] = h.columns[from], 0
-		}
+// mostlyEmpty reports whether at most one cell of a row has text.
+func mostlyEmpty(cells []string) bool {
+	i := slices.IndexFunc(cells, func(c string) bool { return strings.TrimSpace(c) != "" })
+	return len(cells) > 1 && blank(cells[i+1:])
+}
+
+// recognise finds the rate deck column for the field that t describes, by matching the column titles. If several titles
+// match and bestMatch is true, the best match is used. If several match and bestMatch is false, no column is assigned.
+func (h *heading) recognise(t *term, titles [][]string, bestMatch bool) {
+	if h.has(t.field) {
+		return
 	}
-	h.partial = !h.has(code) && h.has(areaCode) && h.has(country)
-	move(code, areaCode)
-	move(code, country)
-	move(price, oldPrice)
-	move(from, clock)
-	if h.has(offPeak) && !h.has(peak) {
-		move(price, offPeak)
+	best := 0
+	for i, title := range titles {
+		switch rank := t.rank(title); {
+		case rank < 0 || h.ignored[i] || h.fieldAt(i) != none:
+		case h.has(t.field) && !bestMatch:
+			h.columns[t.field] = 0
+			h.score++ // the row is still a likely header row
+			return
+		case !h.has(t.field) || rank < best:
+			h.columns[t.field], best = i+1, rank
+		}
 	}
 }
 
-// weak reports whether a title, such as "Country" or "Operator", describes something broader than the destination of a
-// prefix.
-func weak(title string) bool {
-	switch plain(title) {
-	case "country", "countryname", "region", "operator", "network", "carrier", "location":
-		return true
-	}
-	return false
-}
-
-// fieldOf returns the field that a column title stands for, or the constant none if the title is not a known alias.
-func fieldOf(names *[fields]string, title string) field {
-	word := plain(title)
-	if word == "" {
-		return none
-	}
-	for f := code; f < fields; f++ {
-		for alias := range strings.FieldsSeq(names[f]) {
-			if alias == word {
-				return f
-			}
-		}
-	}
-	return none
-}
-
-// plain returns a title's letters and digits, without units, currencies and time zones.
-func plain(title string) string {
-	_, title = zoneIn(title)
-	words := strings.FieldsFunc(strings.ToLower(title), func(c rune) bool { return !unicode.IsLetter(c) && !unicode.IsDigit(c) })
-	left := slices.DeleteFunc(slices.Clone(words), func(w string) bool {
-		switch w {
-		case "per", "min", "mins", "minute", "in", "the", "of", "s", "sec", "secs", "seconds", "cent", "cents", "dd", "mm", "yyyy", "yy", "hh", "ss", "gmt", "utc":
-			return true
-		}
-		return len(w) == 3 && isCurrency(strings.ToUpper(w))
-	})
-	if len(left) == 0 {
-		left = words
-	}
-	return strings.Join(left, "")
-}
-
-func isCurrency(text string) bool {
-	switch text {
-	case "USD", "EUR", "GBP", "CHF", "CAD", "AUD", "JPY", "CNY", "INR", "AED", "RUB", "TRY", "BRL", "ZAR", "SEK", "NOK", "DKK", "PLN", "CZK", "HKD", "SGD", "MXN":
-		return true
-	}
-	return false
-}
-
-// choose applies the column assignments of the layout, which identifies each column by title or by number.
-func (h *heading) choose(l *client.DeckLayout) error {
-	for f, title := range chosenColumns(l) {
-		if title == "" {
-			continue
-		}
-		i := slices.IndexFunc(h.titles, func(t string) bool { return strings.EqualFold(t, strings.TrimSpace(title)) })
-		if n, err := strconv.Atoi(title); i < 0 && err == nil && n > 0 && n <= len(h.titles) {
-			i = n - 1
-		}
-		if i < 0 {
-			return unclear("the layout wants the column %q, which row %d has not", title, h.line)
-		}
-		for other := range h.columns {
-			if h.columns[other] == i+1 {
-				h.columns[other] = 0
-			}
-		}
-		h.columns[f] = i + 1
-		h.score += 2
-	}
-	return nil
-}
-
-func isNumber(text string) bool { return text != "" && strings.Trim(text, "0123456789") == "" }
-
-func chosen(l *client.DeckLayout, f field) bool { return chosenColumns(l)[f] != "" }
-
-func chosenColumns(l *client.DeckLayout) [fields]string {
-	c := &l.Columns
-	return [fields]string{
-		code: c.Code, country: c.CountryCode, areaCode: c.AreaCode, name: c.Name, price: c.Price, connectFee: c.ConnectFee,
-		increments: c.Increments, first: c.First, next: c.Next, minimum: c.Minimum, free: c.Free, from: c.From, until: c.Until,
-		period: c.Period, change: c.Change,
-	}
-}
-
-// describe records in h.reading which column was used for each field and which columns were ignored.
-func (h *heading) describe() {
-	h.reading.Heading = h.line
-	for f, label := range [...]string{
-		code: "code", country: "country code", areaCode: "area code", name: "name", price: "price", connectFee: "connect fee", increments: "increments",
-		first: "first increment", next: "next increment", minimum: "minimum", free: "free seconds", from: "from", until: "until",
-		clock: "time", zone: "time zone", days: "days", period: "period", change: "change", peak: "price of peak", offPeak: "price of off-peak", weekend: "price of weekend",
-	} {
-		if label != "" && h.has(field(f)) {
-			h.reading.Columns = append(h.reading.Columns, client.DeckColumn{Field: label, Title: h.name(field(f))})
-		}
+// describe records the title of each column of a rate deck, and the field that the column holds. It returns an error if
+// the user has just assigned a field to a column that does not exist in the file.
+func (h *heading) describe(l *finder) error {
+	for _, t := range l.terms {
+		h.reading.Fields = append(h.reading.Fields, t.name)
 	}
 	for i, title := range h.titles {
-		if title != "" && !slices.Contains(h.columns[:], i+1) {
-			h.reading.Ignored = append(h.reading.Ignored, title)
+		c := client.DeckColumn{Number: i + 1, Title: title}
+		if at := slices.IndexFunc(l.terms, func(t term) bool { return t.field == h.fieldAt(i) }); at >= 0 {
+			c.Field = l.terms[at].name
+		} else if h.ignored[i] {
+			c.Field = client.DeckIgnored
+		}
+		h.reading.Columns = append(h.reading.Columns, c)
+	}
+	for _, column := range slices.Concat(slices.Sorted(maps.Values(l.answers.Columns)), l.answers.IgnoreColumns) {
+		if h.index(column) < 0 {
+			return unclear("column %q not found; the file has %s", clip(column), clip(strings.Join(h.titles, ", ")))
 		}
 	}
+	return h.units()
 }
 
-// units detects from the title of the price column whether prices are in cents, and their currency. It returns an error
-// for prices per second.
+// units determines from the titles of the money columns which currency is used and whether the amounts are in cents. It
+// returns an error if prices are per second or if the titles name different currencies.
 func (h *heading) units() error {
-	title := strings.ToLower(h.name(price))
-	words := strings.FieldsFunc(title, func(c rune) bool { return !unicode.IsLetter(c) })
-	for _, w := range words {
-		switch w {
-		case "cent", "cents", "ct", "cts", "pence":
-			h.cents = true
-		case "sec", "second", "seconds":
-			return unclear("prices by the second (%q): those by the minute are needed", h.name(price))
-		}
-	}
-	h.currencyOf([]string{h.name(price)})
-	return nil
-}
-
-// currencyOf records the currency named in titles, if they name exactly one and no currency is known yet.
-func (h *heading) currencyOf(titles []string) {
-	found := map[string]bool{}
-	for _, title := range titles {
-		for _, w := range strings.FieldsFunc(title, func(c rune) bool { return !unicode.IsLetter(c) }) {
-			if isCurrency(w) {
-				found[w] = true
+	for _, f := range [...]field{price, peak, offPeak, weekend, connectFee} {
+		for _, w := range wordsOf(h.name(f)) {
+			switch w {
+			case "cent", "cents", "ct", "cts", "pence", "¢":
+				h.cents[f] = true
+			case "sec", "second", "seconds":
+				return unclear("column %q has prices per second: convert them to prices per minute", h.name(f))
+			}
+			if err := h.priceIn(currencyOf(w)); err != nil {
+				return unclear("%v", err)
 			}
 		}
 	}
-	if len(found) == 1 && h.reading.Currency == "" {
-		for c := range found {
-			h.reading.Currency = c
+	return nil
+}
+
+// priceIn records a currency found in a rate deck. It returns an error if a different currency was found earlier in the
+// same deck.
+func (h *heading) priceIn(currency string) error {
+	if seen := h.reading.Currency; currency != "" && seen != "" && seen != currency {
+		return fmt.Errorf("the file has prices in %s and in %s", seen, currency)
+	}
+	h.reading.Currency = cmp.Or(currency, h.reading.Currency)
+	return nil
+}
+
+// sample adds a row of the file to the import preview. The preview holds the first few rows, and the first few
+// non-empty values of each column.
+func (h *heading) sample(cells []string) {
+	if len(h.reading.Rows) < shownRows {
+		row := make([]string, len(h.titles))
+		for i := range min(len(cells), len(row)) {
+			row[i] = strings.Clone(clip(tidy(cells[i])))
+		}
+		h.reading.Rows = append(h.reading.Rows, row)
+	}
+	for i := range min(len(cells), len(h.titles)) {
+		if c := &h.reading.Columns[i]; len(c.Samples) < shownRows && cells[i] != "" && tidy(cells[i]) != "" {
+			c.Samples = append(c.Samples, strings.Clone(clip(tidy(cells[i]))))
 		}
 	}
 }

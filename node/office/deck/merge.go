@@ -23,18 +23,20 @@ const (
 	Close   Mode = "close"   // missing prefixes keep their rates; listed prefixes are removed
 )
 
-// Limits on the number of prefixes that the summary of a merge lists. Its counts include all prefixes.
+// Limits on how many prefixes are listed by name in the summary of a rate deck merge. The summary's totals still count
+// all prefixes.
 const (
 	maxMoves = 10
 	maxNamed = 50
 )
 
-// Merge applies the rate deck d to old, the sorted rows of a rate table. It returns the rows of a new table version
-// that begins at the time now, a summary of the changes, and the prefixes that lose their rate.
+// Merge applies the rate deck d to the sorted rows of a rate table. It returns the rows of a new table version, a
+// summary of the changes, and the prefixes that lose their rate. The argument "now" is the start time of the new
+// version. The argument "from" is the earliest time at which a row of the deck may take effect.
 //
-// No row of the deck takes effect earlier than the time from. A prefix in the deck keeps its existing rates until its
-// first date in the deck. After that date it has only the deck's rates. The rows are returned in chunks that fit in one
-// command each. The rows of a prefix are never split across chunks.
+// A prefix in the deck keeps its existing rates until its first date in the deck. After that date it has only the
+// deck's rates. The rows are returned in chunks that fit in one command each. The rows of a prefix are never split
+// across chunks.
 func Merge(old iter.Seq[*rates.RateRow], d *Deck, mode Mode, now, from core.Instant) (chunks []rates.PackedRates, out client.Import, lost []string) {
 	m := merger{column: d.priceColumn, mode: mode, now: now, from: max(now, from), begins: max(now, from, d.Begins), weeks: weeks{}}
 	m.out.Moves, m.out.Tenfold, m.out.Lost = []client.PriceMove{}, []client.PriceMove{}, []string{}
@@ -112,7 +114,7 @@ type merger struct {
 	lost      []string
 }
 
-// code merges the existing rows of one prefix (was) with its rows in the deck (says).
+// code merges the existing rows of one prefix with the rate deck's rows for that prefix.
 func (m *merger) code(was []rates.RateRow, says []Row) {
 	was = m.shortest(was, math.MaxUint32)
 	start := len(m.rows)
@@ -133,9 +135,10 @@ func (m *merger) code(was []rates.RateRow, says []Row) {
 	}
 }
 
-// shortest normalizes the sorted rows of a prefix in place so that they can be compared. It drops expired rows and
-// clears effective dates that have passed. It also joins consecutive rows with identical terms, unless their boundary
-// is earlier than the time since. Such a boundary is kept, because a rate that is set later may end there.
+// shortest simplifies the sorted rate rows of one prefix in place, so that they can be compared. It drops expired rows
+// and clears effective dates that have passed. It also merges consecutive rows with identical terms, but only if the
+// second row starts at or after the given time. Earlier boundaries are kept, because a rate that is added later may
+// have to end there.
 func (m *merger) shortest(rows []rates.RateRow, since core.Instant) []rates.RateRow {
 	out := rows[:0]
 	for _, r := range rows {
@@ -157,8 +160,8 @@ func (m *merger) shortest(rows []rates.RateRow, since core.Instant) []rates.Rate
 	return out
 }
 
-// named merges a prefix that is in the deck. It adds the deck's rows and keeps each existing row until the deck's rows
-// replace it.
+// named merges the rates of a prefix that appears in the rate deck. It adds the deck's rows. Each existing row stays
+// valid until the deck's rows take effect and replace it.
 func (m *merger) named(was []rates.RateRow, says []Row) {
 	start, first := len(m.rows), says[0].From
 	for i := range says {
@@ -191,12 +194,12 @@ func endBy(r rates.RateRow, latest core.Instant) core.Instant {
 	return min(cmp.Or(r.Until, latest), latest)
 }
 
-// takeOver returns the time at which an existing row for the given period expires because the deck replaces it. says
-// holds the deck's sorted rows for the prefix, and first is their earliest date.
+// takeOver returns the time at which the deck replaces an existing row for the given period. The argument "says" holds
+// the deck's sorted rows for the prefix. The argument "first" is the earliest date in those rows.
 //
 //   - If the deck has rows for the same period, the existing row expires at the first date of those rows.
 //   - Otherwise, an existing row for all hours stays in effect until all of the deck's periods have begun.
-//   - Any other row expires when the first overlapping period begins, or at the time first if no period overlaps.
+//   - Any other row expires when the first overlapping period begins, or at that earliest date if none overlaps.
 func (m *merger) takeOver(says []Row, period string, first core.Instant) core.Instant {
 	last, shared := first, core.Instant(math.MaxUint32)
 	for i := range says {
@@ -240,6 +243,9 @@ func (m *merger) count(was, now []rates.RateRow, says []Row) {
 		return
 	case len(was) == 0:
 		m.out.Added++
+		if after != nil && len(m.out.New) < maxNamed {
+			m.out.New = append(m.out.New, client.PriceMove{Prefix: after.Prefix, Area: after.Area, New: after.Price, Row: line, Column: m.column})
+		}
 	case after == nil || after.Until != 0, m.losesHours(was, now):
 		m.out.Removed++
 		m.lost = append(m.lost, was[0].Prefix)
@@ -272,7 +278,8 @@ func present(rows []rates.RateRow, now core.Instant) *rates.RateRow {
 	return nil
 }
 
-// last returns the row that covers the most hours once all scheduled changes have taken effect.
+// last returns a prefix's final rate row, after all scheduled changes. If the prefix has several time-of-day rates, it
+// picks the rate that covers the most hours.
 func last(rows []rates.RateRow) (found *rates.RateRow) {
 	for i := range rows {
 		if found == nil || rows[i].Period == found.Period || found.Until != 0 && rows[i].Until == 0 {
@@ -282,8 +289,8 @@ func last(rows []rates.RateRow) (found *rates.RateRow) {
 	return found
 }
 
-// move lists a price change in the summary if it is among the largest. It separately lists changes by a factor of ten
-// or more.
+// move reports a price change in the import summary if it is one of the largest changes. A change by a factor of ten or
+// more is also listed separately, in Tenfold.
 func (m *merger) move(before, after *rates.RateRow, line int) {
 	p := client.PriceMove{Prefix: after.Prefix, Area: after.Area, Old: before.Price, New: after.Price, Row: line, Column: m.column}
 	if after.From > m.now {

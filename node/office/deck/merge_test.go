@@ -39,7 +39,7 @@ func rowsOf(d *Deck) (rows []*rates.RateRow) {
 	return rows
 }
 
-// A code is as the deck says from its first date on, and until then as it was.
+// A prefix keeps its old rates until its first date in the deck, and has the deck's rates from then on.
 func TestMerge(t *testing.T) {
 	for _, tt := range []struct {
 		name string
@@ -99,18 +99,21 @@ func TestMerge(t *testing.T) {
 			if says := fmt.Sprint(out.Added, out.Removed, out.Raised, out.Lowered, out.Altered, out.Unchanged, out.Later); says != tt.says {
 				t.Errorf("%s, want %s", says, tt.says)
 			}
+			if len(out.New) != out.Added {
+				t.Errorf("%d prefixes are added, but the summary lists %v", out.Added, out.New)
+			}
 		})
 	}
 }
 
-// Amendments that come early and late, against a price for each day.
+// Partial decks with past and future dates are merged, and the result is compared with a model of one price per day.
 func TestMergeAgainstDays(t *testing.T) {
 	const codes, days = 3, 30
 	dice := rand.New(rand.NewPCG(1, 2))
 	day := func(d int) core.Instant { return core.Instant(time.Date(2027, 1, d, 0, 0, 0, 0, time.UTC).Unix()) }
 	for range 50 {
 		var rows []*rates.RateRow
-		var want [codes][days]billing.Price // 0: closed
+		var want [codes][days]billing.Price // 0 means that the prefix has no rate
 		for now := 1; now < 12; now += 1 + dice.IntN(3) {
 			from, file := max(now, dice.IntN(2)*dice.IntN(25)), "code,rate,effective date,status\n"
 			for c := range codes {
@@ -161,7 +164,7 @@ func TestMoves(t *testing.T) {
 	}
 }
 
-// A million codes are read and merged in a few seconds.
+// A million prefixes are read and merged in a few seconds.
 func BenchmarkMillion(b *testing.B) {
 	var text strings.Builder
 	text.WriteString("Dial Code,Destination,Rate,Interval,Effective Date\n")
@@ -179,3 +182,6 @@ func BenchmarkMillion(b *testing.B) {
 		Merge(slices.Values(rowsOf(d)), d, Replace, core.InstantOf(testNow()), 0)
 	}
 }
+
+// testNow is the time at which the test decks are imported.
+func testNow() core.Time { return core.Time(time.Date(2026, 12, 1, 12, 0, 0, 0, time.UTC).UnixMicro()) }

@@ -10,6 +10,7 @@ import (
 	"tandem/billing"
 	"tandem/fsm/core"
 	"tandem/fsm/rates"
+	"tandem/node/office/tabular"
 )
 
 // Markup derives selling prices from buying prices.
@@ -20,15 +21,15 @@ type Markup struct {
 	Decimals int           // 0 to 9; prices are rounded up to preserve the margin
 }
 
-// Apply returns the rows with the markup added. It checks all rows first, and returns an error if the markup or a
-// resulting increase is out of range.
+// Apply returns the rate rows with the markup added to their prices. It checks all rows first, and returns an error if
+// the markup is out of range or makes a price too high.
 func (m Markup) Apply(rows iter.Seq[*rates.RateRow]) (iter.Seq[*rates.RateRow], error) {
 	if min(m.Percent, m.Fixed, m.Margin) < 0 || max(m.Percent, m.Fixed, m.Margin) > maxPrice || m.Decimals < 0 || m.Decimals > 9 {
-		return nil, fmt.Errorf("a markup is from 0 to %s, and has 0 to 9 decimals", maxPrice)
+		return nil, fmt.Errorf("a markup must be between 0 and %s, and is rounded to 0 to 9 decimals", maxPrice)
 	}
 	for r := range rows {
 		if _, ok := m.raise(*r); !ok {
-			return nil, fmt.Errorf("code %s: %s%% more is too much", r.Prefix, m.Percent)
+			return nil, fmt.Errorf("prefix %s: a markup of %s%% makes the price too high", r.Prefix, m.Percent)
 		}
 	}
 	return func(yield func(*rates.RateRow) bool) {
@@ -53,9 +54,8 @@ func (m Markup) raise(r rates.RateRow) (rates.RateRow, bool) {
 	return r, ok && feeOK && more <= maxPrice && fee <= maxConnectFee
 }
 
-// Offer returns the rows of a rate deck for a customer, starting with the heading. The argument before is the last deck
-// that the customer received, and each row says how it differs from that deck. A change takes effect at the time since,
-// unless its row has a later effective date.
+// Offer returns the rows of a rate deck for a customer, starting with the header row. A "Change" column compares each
+// row with the given previous deck. Changes take effect at the given time, unless a row has a later effective date.
 func Offer(rows iter.Seq[*rates.RateRow], before *Deck, currency string, since core.Instant) iter.Seq[[]any] {
 	return func(yield func([]any) bool) {
 		if !yield([]any{
@@ -102,9 +102,9 @@ type previousList struct {
 	deleted []int // one row index per prefix and period missing from the new deck
 }
 
-// advance moves the cursor past all rows up to and including the prefix and period of the given row. It moves to the
-// end of the deck if the given row is nil. It returns the customer's previous rate for that prefix and period, or nil
-// if there was none.
+// advance moves through the customer's previous rate deck, up to and including the rows with the same prefix and period
+// as the given row. It returns the old rate for that prefix and period, or nil if there was none. If the given row is
+// nil, advance moves to the end of the deck.
 func (l *previousList) advance(to *rates.RateRow) (known *rates.RateRow) {
 	var last rates.RateRow // the row most recently added to deleted
 	for ; l.at < l.deck.Len(); l.at++ {
@@ -149,7 +149,7 @@ func offerCells(r *rates.RateRow, from core.Instant, change string) []any {
 		return time.Unix(int64(i), 0).UTC().Format(time.RFC3339)
 	}
 	return []any{
-		r.Area, r.Prefix, Number(r.Price.String()), Number(r.ConnectFee.String()), fmt.Sprintf("%d/%d", max(r.First, 1), max(r.Next, 1)),
-		Number(strconv.Itoa(int(r.Minimum))), Number(strconv.Itoa(int(r.Free))), r.Period, date(from), date(r.Until), change,
+		r.Area, r.Prefix, tabular.Number(r.Price.String()), tabular.Number(r.ConnectFee.String()), fmt.Sprintf("%d/%d", max(r.First, 1), max(r.Next, 1)),
+		tabular.Number(strconv.Itoa(int(r.Minimum))), tabular.Number(strconv.Itoa(int(r.Free))), r.Period, date(from), date(r.Until), change,
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"tandem/billing"
+	"tandem/node/office/tabular"
 )
 
 func mustRead(t *testing.T, file string) *Deck {
@@ -37,7 +38,7 @@ DE,49,0.55,0.00,60/60,0,0,,2033-05-18T03:33:20Z,,Changed
 CN,86,0.002,0.00,1/1,0,0,,2033-05-18T03:33:20Z,,New
 ,33,0.50,0.00,1/1,0,0,,2033-05-18T03:33:20Z,,Deleted
 `
-	for format, write := range map[string]func(io.Writer, iter.Seq[[]any]) error{"csv": WriteCSV, "xlsx": WriteXLSX} {
+	for format, write := range map[string]func(io.Writer, iter.Seq[[]any]) error{"csv": tabular.WriteCSV, "xlsx": tabular.WriteXLSX} {
 		var file bytes.Buffer
 		if err := write(&file, Offer(rows, before, "EUR", 2e9)); err != nil || format == "csv" && file.String() != want {
 			t.Fatalf("%s: %v\n%s", format, err, &file)
@@ -70,7 +71,7 @@ func TestReadCalls(t *testing.T) {
 	}
 }
 
-// Small files that would take gigabytes, or hours.
+// Small malicious files must not consume gigabytes of memory or hours of CPU time.
 func TestBombs(t *testing.T) {
 	ranges := strings.Repeat("10000-19999;", 50_000)
 	for name, rows := range map[string]string{

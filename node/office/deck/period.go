@@ -7,12 +7,12 @@ import (
 	"tandem/fsm/rates"
 )
 
-// weeks caches the minutes of the week that each rate period covers, keyed by the period's text. A lookup returns nil
-// for a named period, such as "peak", whose hours only a calendar defines. It also returns nil for any new period once
-// the cache has maxWeeks entries.
+// weeks is a cache that maps a rate period, such as "mon-fri 08:00-18:00", to the minutes of the week that it covers. A
+// named period such as "peak" maps to nil, because its hours are defined in a calendar. Once the cache has maxWeeks
+// entries, all further periods map to nil too.
 type weeks map[string]*core.Week
 
-// maxWeeks limits the number of periods that one merge parses.
+// maxWeeks limits how many different time-of-day periods are parsed during one rate deck import.
 const maxWeeks = 1000
 
 func (w weeks) of(period string) *core.Week {
@@ -45,9 +45,10 @@ func (w weeks) overlap(a, b string) bool {
 	return false
 }
 
-// cover reports whether the periods in the first list include every minute of the periods in the second list. The hours
-// of named periods, such as peak and off-peak, are not known here. If a list has a named period, two or more periods in
-// the first list are assumed to fill the week, unless they are only a subset of the second list.
+// cover reports whether the first list of rate periods includes every minute of the second list.
+//
+// If a period has only a name, such as "peak", its hours are unknown and cover has to guess. The guess is true if the
+// first list has at least two periods, and at least one of them is not in the second list.
 func (w weeks) cover(some, others []string) bool {
 	if slices.Contains(some, "") || containsAll(some, others) {
 		return true
@@ -82,9 +83,9 @@ func containsAll(list, wanted []string) bool {
 	return !slices.ContainsFunc(wanted, func(s string) bool { return !slices.Contains(list, s) })
 }
 
-// losesHours reports whether the merge leaves a prefix without a rate during hours of the week that had a rate before.
-// It applies only to prefixes with time-of-day rates. It compares the old and new rows at the current time and at the
-// end dates of the new rows.
+// losesHours reports whether a rate import would leave a prefix without a rate for some hours of the week that have a
+// rate now. Only prefixes with time-of-day rates are checked. The old and new rates are compared at the current time
+// and on each date when a new rate ends.
 func (m *merger) losesHours(was, now []rates.RateRow) bool {
 	byPeriod := func(r rates.RateRow) bool { return r.Period != "" }
 	if !slices.ContainsFunc(was, byPeriod) && !slices.ContainsFunc(now, byPeriod) {
@@ -103,7 +104,7 @@ func (m *merger) losesHours(was, now []rates.RateRow) bool {
 	})
 }
 
-// maxEnds is the number of end dates of a prefix that losesHours checks. It checks the latest dates.
+// maxEnds limits the work of losesHours: for each prefix, only this many of the latest rate end dates are checked.
 const maxEnds = 4
 
 // periodsAt returns the periods of the rows that are in effect at the given time.

@@ -1,13 +1,18 @@
 package deck
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"tandem/billing"
 	"tandem/fsm/core"
+	"tandem/fsm/schema"
+	"tandem/node/client"
 )
 
 // failure describes an invalid cell.
@@ -20,16 +25,17 @@ type failure struct {
 // row parses one row of the file and adds a rate for each of its prefixes and periods.
 func (r *reader) row(line int, cells []string) {
 	h := &r.head
-	if h.note(cells) {
-		r.deck.Reading.Notes++
-		r.footer = withRemark(r.footer, cells)
+	if h.complete && (h.isNote(cells) || slices.Contains(r.find.IgnoreRows, line)) {
+		r.note(noteOf(line, cells))
+		return
+	}
+	if h.sample(cells); !h.complete {
 		return
 	}
 	r.deck.Total++
-	r.footer = r.footer[:0]
 	for i := len(h.titles); i < len(cells); i++ {
 		if strings.TrimSpace(cells[i]) != "" {
-			r.problem(line, none, "", "%d columns, the heading has %d", len(cells), len(h.titles))
+			r.problem(line, none, "", "the row has %d columns, but the header has %d", len(cells), len(h.titles))
 			return
 		}
 	}
@@ -49,44 +55,83 @@ func (r *reader) row(line int, cells []string) {
 			row.Prefix = prefix
 			r.add(row)
 		}
+		if len(h.reading.Rates) < shownRows {
+			h.reading.Rates = append(h.reading.Rates, sampleOf(row, r.codes))
+		}
 	}
 }
 
-// note reports whether a row is a remark or a total rather than a rate. Such a row has neither a valid prefix nor a
-// price.
-func (h *heading) note(cells []string) bool {
-	for _, f := range [...]field{price, peak, offPeak, weekend, change} {
-		if h.at(cells, f) != "" {
-			return false
+// sampleOf describes a row and its prefixes for the preview.
+func sampleOf(row *Row, prefixes []string) client.DeckRate {
+	at := func(i core.Instant) (t client.Time) {
+		if i != 0 {
+			t.Time = time.Unix(int64(i), 0).UTC()
 		}
+		return t
 	}
-	at := h.at(cells, code)
-	return h.at(cells, country) == "" && (at == "" || strings.ContainsFunc(at, func(c rune) bool { return c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' }) && !scientific(at))
+	return client.DeckRate{
+		Row: int(row.Line), Prefixes: strings.Clone(clip(strings.Join(prefixes[:min(len(prefixes), maxShown)], " "))),
+		Area: row.Area, Closed: row.Close, Price: row.Price, ConnectFee: row.ConnectFee, First: int(row.First),
+		Next: int(row.Next), Minimum: int(row.Minimum), Free: int(row.Free), Period: row.Period,
+		From: at(row.From), Until: at(row.Until),
+	}
 }
 
 // expand sets r.codes to the individual prefixes of a row, expanding lists and ranges.
 func (r *reader) expand(cells []string) *failure {
-	at, cc := r.head.at(cells, code), r.head.at(cells, country)
+	h := &r.head
 	r.codes = r.codes[:0]
-	if len(cc) > billing.MaxPrefix {
-		return &failure{country, cc, errDigits}
-	}
-	if r.head.own {
+	if at := h.at(cells, code); h.own {
 		if len(at) > billing.MaxPrefix || strings.Trim(at, "0123456789*#") != "" || at == "" {
 			return &failure{code, at, errDigits}
 		}
 		r.codes = append(r.codes, at)
 		return nil
 	}
-	if r.style.full {
-		cc = ""
-	}
-	var err error
-	r.codes, err = codesOf(r.codes, at, cc, r.style.dash)
-	if r.expanded += len(r.codes); err != nil {
-		return &failure{code, at, err}
+	// A file can have several columns that give the prefix. The first is used, and the others must agree with it.
+	for _, f := range [...]field{code, npaNxx, npa, areaCode, country} {
+		if !h.has(f) || f == country && (h.has(areaCode) || len(r.codes) > 0 && h.at(cells, f) == "") {
+			continue
+		}
+		n := len(r.codes)
+		err := r.appendPrefixes(f, cells)
+		if r.expanded += len(r.codes) - n; err != nil {
+			return &failure{f, h.at(cells, f), err}
+		}
+		if n == 0 {
+			continue
+		}
+		used, other := r.codes[:n], r.codes[n:]
+		foreign := func(prefix string) bool { return len(other) > 1 || !strings.HasPrefix(prefix, other[0]) }
+		if !slices.Equal(used, other) && (f == areaCode || slices.ContainsFunc(used, foreign)) {
+			return &failure{f, h.at(cells, f), fmt.Errorf(
+				"does not match the prefix %s: say which column holds the complete prefix (code) and which holds only the area code (area_code)", used[0])}
+		}
+		r.codes = used
 	}
 	return nil
+}
+
+// appendPrefixes reads the prefixes from the column of field f, adds their country code, and appends them to r.codes.
+func (r *reader) appendPrefixes(f field, cells []string) (err error) {
+	h := &r.head
+	at, cc := h.at(cells, f), r.find.CountryCode
+	switch f {
+	case country:
+		cc = ""
+	case areaCode:
+		if cc = cmp.Or(h.at(cells, country), cc); cc == "" || len(cc) > billing.MaxPrefix {
+			return errors.New("needs a valid country code")
+		}
+	case npa, npaNxx:
+		// No area code of the North American Numbering Plan begins with 1, so a leading 1 is the country code.
+		at, cc = strings.TrimPrefix(plain(at+h.at(cells, nxx)), "1"), "1"
+		if !plainDigits(at) || len(at) != 3 && len(at) != 6 {
+			return errors.New("must have three digits for the NPA and three for the NXX")
+		}
+	}
+	r.codes, err = codesOf(r.codes, at, cc, r.style.dash)
+	return err
 }
 
 // priced is a price and the period in which it applies.
@@ -98,8 +143,11 @@ type priced struct {
 // terms parses every field of a row except the prefixes and returns the row's prices.
 func (r *reader) terms(row *Row, cells []string) ([]priced, *failure) {
 	h := &r.head
-	if text := h.at(cells, name); text != r.area || text == "" {
+	if text := cmp.Or(h.at(cells, name), h.at(cells, countryName)); text != r.area || text == "" {
 		r.area = strings.Clone(shorten(strings.Join(strings.Fields(text), " ")))
+	}
+	if err := schema.CheckText(r.area); err != nil {
+		return nil, &failure{name, r.area, err}
 	}
 	row.Area, row.Close = r.area, r.o.CodesOnly
 	for _, read := range [...]func(*Row, []string) *failure{r.closing, r.increments, r.fees, r.dates, r.hours} {
@@ -126,26 +174,36 @@ func shorten(text string) string {
 	return text
 }
 
-// closing sets row.Close if the change or price column says that the prefix is removed or blocked.
+// closing sets row.Close if the row's status column (the field "change") or price column says that the prefix is
+// removed or blocked. An unknown word in the status column is an error, because it could also mean removed or blocked.
 func (r *reader) closing(row *Row, cells []string) *failure {
 	for _, f := range [...]field{change, price} {
-		if value := r.head.at(cells, f); value == "" || plainNumber(value) {
+		value := r.head.at(cells, f)
+		if value == "" || plainNumber(value) {
 			continue
 		}
-		switch plain(r.head.at(cells, f)) {
-		case "closed", "close", "deleted", "delete", "removed", "remove", "discontinued", "withdrawn", "terminated", "na", "noservice", "notavailable", "closedcode", "codeclosed", "codedeleted", "deletion":
+		switch plain(value) {
+		case "closed", "close", "deleted", "delete", "removed", "remove", "discontinued", "withdrawn", "terminated",
+			"noservice", "notavailable", "closedcode", "codeclosed", "codedeleted", "deletion":
 			row.Close = true
-		case "d":
-			row.Close = row.Close || f == change
 		case "blocked":
 			row.Close, row.end = true, blocked
+		case "na":
+			row.Close = row.Close || f == price
+		case "", "new", "newcode", "added", "increase", "increased", "up", "decrease", "decreased", "down", "change",
+			"changed", "unchanged", "nochange", "same", "current", "active", "open", "none":
+		default:
+			if f == change && !numeric(value) {
+				return &failure{f, value, errors.New("unknown status: use New, Increase, Decrease, Unchanged, Deleted or Blocked")}
+			}
 		}
 	}
 	return nil
 }
 
-// endsLater handles a row that removes a prefix and also has an end date. A blocked prefix is removed on the row's
-// effective date. Any other prefix stays in service until the end date, at the price in the row if there is one.
+// endsLater handles a rate deck row that removes a prefix and also has an end date. If the row marks the prefix as
+// blocked, the prefix is removed on the row's effective date. Otherwise the prefix stays in service until the end date,
+// at the row's price if the row has one.
 func (r *reader) endsLater(row *Row, cells []string) {
 	if row.end == blocked && !r.o.CodesOnly {
 		row.Until = 0
@@ -170,7 +228,7 @@ func (r *reader) increments(row *Row, cells []string) (f *failure) {
 		}
 		n, err := strconv.ParseUint(strings.TrimSuffix(value, ".0"), 10, 16)
 		if err != nil {
-			return 0, &failure{f, value, errors.New("want whole seconds from 0 to 65535")}
+			return 0, &failure{f, value, errors.New("must be whole seconds from 0 to 65535")}
 		}
 		return uint16(n), nil
 	}
@@ -198,11 +256,10 @@ func (r *reader) increments(row *Row, cells []string) (f *failure) {
 	}
 	// If only one increment is given, it is used as both the first and the next increment.
 	switch {
-	case row.First == 0 && row.Next == 0 && r.o.Layout.Increments != "":
-		var err error
-		if row.Minimum, row.First, row.Next, err = incrementsOf(r.o.Layout.Increments); err != nil {
-			return &failure{increments, r.o.Layout.Increments, err}
-		}
+	case row.First == 0 && row.Next == 0 && r.find.Increments != "":
+		var least uint16
+		least, row.First, row.Next, _ = incrementsOf(r.find.Increments) // checkLayout has validated the text
+		row.Minimum = cmp.Or(row.Minimum, least)
 	case row.First == 0 && row.Next == 0:
 		row.First, row.Next = 1, 1
 	case row.First == 0:
@@ -221,8 +278,8 @@ func (r *reader) fees(row *Row, cells []string) *failure {
 	if value == "" || value == "-" {
 		return nil
 	}
-	p, _, err := r.style.priceOf(value, r.head.cents)
-	if err == nil && p%1000 != 0 {
+	p, currency, err := r.style.priceOf(value, r.head.cents[connectFee])
+	if err = cmp.Or(err, r.head.priceIn(currency)); err == nil && p%1000 != 0 {
 		err = errors.New("more than 6 decimals")
 	}
 	if row.ConnectFee = billing.Amount(p / 1000); err == nil && row.ConnectFee > maxConnectFee {
@@ -239,6 +296,9 @@ func (r *reader) hours(row *Row, cells []string) *failure {
 	h := &r.head
 	text := h.at(cells, period)
 	if text != "" {
+		if h.at(cells, days) != "" || timeOfDay(h.at(cells, until)) {
+			return &failure{period, text, errors.New("the row also has days or hours in other columns: ignore either this column or those columns")}
+		}
 		row.Period = strings.Clone(text)
 		if h, err := core.ParseHours(text); err == nil {
 			row.Period = h.String()
@@ -275,15 +335,12 @@ func (r *reader) prices(hours string, cells []string) (out []priced, f *failure)
 		if value == "" {
 			return nil, &failure{x.field, value, errors.New("is empty")}
 		}
-		p, currency, err := r.style.priceOf(value, r.head.cents)
-		if err != nil {
-			return nil, &failure{x.field, value, err}
+		if x.field != price && hours != "" {
+			return nil, &failure{x.field, value, errors.New("the row also names a time period in another column: ignore one of the two columns")}
 		}
-		if currency != "" {
-			if seen := r.deck.Reading.Currency; seen != "" && seen != currency {
-				return nil, &failure{x.field, value, fmt.Errorf("prices in %s and in %s", seen, currency)}
-			}
-			r.deck.Reading.Currency = currency
+		p, currency, err := r.style.priceOf(value, r.head.cents[x.field])
+		if err = cmp.Or(err, r.head.priceIn(currency)); err != nil {
+			return nil, &failure{x.field, value, err}
 		}
 		out = append(out, priced{p, x.period})
 	}

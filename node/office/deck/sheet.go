@@ -15,40 +15,35 @@ const (
 	anyUnpacked  = 16 << 20 // allowed for any file, however small
 )
 
-// openSheets returns the sheet of a workbook that contains rates, and its heading. It returns an error if several
-// sheets have rates and the layout does not select one.
-func openSheets(file []byte, l finder) (table, heading, error) {
+// openSheet returns the sheet of a workbook that the user has chosen, or else the only sheet that is not empty. It
+// never skips other sheets silently, because they could hold terms that apply to the rates.
+func openSheet(file []byte, l *finder) (table, heading, error) {
 	book, err := xlsx.Open(file, min(anyUnpacked+maxExpansion*int64(len(file)), maxUnpacked))
 	if err != nil {
-		return nil, heading{}, unreadable("no workbook that can be opened", err)
+		return nil, heading{}, unreadable("the workbook cannot be opened", err)
 	}
 	var from table
-	var best heading
-	var problem error
-	var names, with []string
+	var names, candidates []string
 	for _, s := range book.Sheets {
-		name := s.Name
-		names = append(names, name)
-		if l.Sheet != "" && !strings.EqualFold(l.Sheet, name) {
+		names = append(names, s.Name)
+		if l.Sheet != "" && !strings.EqualFold(l.Sheet, s.Name) {
 			continue
 		}
-		t := sheet(book, s)
-		h, err := findHeading(t, l)
-		if err == nil {
-			with = append(with, fmt.Sprintf("%q", name))
+		t, empty := sheet(book, s), true
+		if err := t(func(_ int, cells []string) bool { empty = blank(cells); return empty }); err != nil {
+			return nil, heading{}, err
 		}
-		if from == nil || err == nil || problem != nil && h.score > best.score {
-			h.reading.Sheet = name
-			from, best, problem = t, h, err
+		if !empty {
+			from, candidates = t, append(candidates, s.Name)
 		}
 	}
-	switch {
-	case from == nil:
-		return nil, best, unclear("there is no sheet %q: there are %s", l.Sheet, clip(strings.Join(names, ", ")))
-	case len(with) > 1:
-		return nil, best, unclear("several sheets have rates: %s; say which one", clip(strings.Join(with, ", ")))
+	if len(candidates) != 1 {
+		return nil, heading{}, unclear("say which sheet to read; the others are then ignored. The workbook has %s",
+			clip(strings.Join(names, ", ")))
 	}
-	return from, best, problem
+	h, err := findHeading(from, l)
+	h.reading.Sheet = candidates[0]
+	return from, h, err
 }
 
 // sheet returns a table that reads the rows of a worksheet.

@@ -2,6 +2,7 @@ package deck
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/csv"
 	"errors"
 	"io"
@@ -10,7 +11,7 @@ import (
 	"unicode/utf8"
 )
 
-// separators returns the supported cell separators and their names in a layout.
+// separators returns the characters that may separate the cells of a rate deck, each with its name, such as "comma".
 func separators() []struct {
 	name string
 	char rune
@@ -21,21 +22,33 @@ func separators() []struct {
 	}{{"comma", ','}, {"semicolon", ';'}, {"tab", '\t'}, {"pipe", '|'}}
 }
 
-// open detects the format of a file and returns its table and heading.
-func open(file []byte, l finder) (table, heading, error) {
+// open detects the format of a file and returns its rows and the meaning of its columns.
+func open(file []byte, l *finder) (table, heading, error) {
+	l.DeckLayout = l.saved.With(l.answers)
+	if err := checkLayout(l.DeckLayout, l.terms); err != nil {
+		return nil, heading{}, err
+	}
+	read := openText
 	switch {
 	case bytes.HasPrefix(file, []byte("PK\x03\x04")):
-		return openSheets(file, l)
+		read = openSheet
 	case bytes.HasPrefix(file, []byte("\xd0\xcf\x11\xe0")):
-		return nil, heading{}, unclear("a workbook of Excel before 2007: save it as XLSX or CSV")
+		return nil, heading{}, unclear("the Excel format from before 2007 is not supported: save the file as XLSX or CSV")
 	case bytes.HasPrefix(file, []byte("%PDF")):
-		return nil, heading{}, unclear("a PDF: ask the carrier for XLSX or CSV")
+		return nil, heading{}, unclear("PDF is not supported: ask the carrier for XLSX or CSV")
 	}
+	t, h, err := read(file, l)
+	if err == nil {
+		err = h.describe(l)
+	}
+	return t, h, err
+}
+
+// openText reads a CSV file with the separator that gives the best header row. If the file has no header row and more
+// than one separator fits, it returns an error that asks the user for the separator.
+func openText(file []byte, l *finder) (from table, best heading, problem error) {
 	text, encoding := decode(file)
 	text = plainFormulas(text)
-	var best heading
-	var from table
-	var problem error
 	for _, s := range separators() {
 		if l.Separator != "" && l.Separator != s.name {
 			continue
@@ -43,14 +56,19 @@ func open(file []byte, l finder) (table, heading, error) {
 		t := lines(text, s.char)
 		h, err := findHeading(t, l)
 		h.reading.Separator, h.reading.Encoding = s.name, encoding
-		if from == nil || problem != nil && err == nil || (problem == nil) == (err == nil) && h.score > best.score {
-			from, best, problem = t, h, err
+		switch {
+		case err != nil:
+			problem = cmp.Or(problem, err)
+		case h.headless && h.complete && best.complete && len(h.titles) > 1:
+			return nil, h, unclear("the separator could be %s or %s: say which it is", best.reading.Separator, s.name)
+		case h.beats(&best):
+			from, best = t, h
 		}
 	}
-	if from == nil {
-		return nil, best, unclear("separator %q: comma, semicolon, tab or pipe", l.Separator)
+	if from == nil || problem != nil && len(best.titles) == 1 && !best.complete {
+		return nil, best, cmp.Or(problem, unclear("invalid separator %q: use comma, semicolon, tab or pipe", l.Separator))
 	}
-	return from, best, problem
+	return from, best, nil
 }
 
 // plainFormulas removes the = from cells such as ="0044". People use this notation to keep a spreadsheet from treating
@@ -68,7 +86,7 @@ func plainFormulas(text []byte) []byte {
 // lines returns a table that reads text as CSV with the given separator.
 func lines(text []byte, separator rune) table {
 	return func(yield func(int, []string) bool) error {
-		row := &io.LimitedReader{R: bytes.NewReader(text)} // limit rows: the CSV reader allocates 40 bytes per separator
+		row := &io.LimitedReader{R: bytes.NewReader(text)} // limit the row length: the CSV reader allocates 40 bytes per separator
 		r := csv.NewReader(row)
 		r.Comma, r.FieldsPerRecord, r.ReuseRecord = separator, -1, true
 		for {
@@ -85,7 +103,7 @@ func lines(text []byte, separator rune) table {
 			case err != nil:
 				return err
 			case len(cells) > maxColumns:
-				return unclear("%d columns in a row, at most %d", len(cells), maxColumns)
+				return unclear("a row has %d columns, but the limit is %d", len(cells), maxColumns)
 			}
 			if line, _ := r.FieldPos(0); !yield(line, cells) {
 				return nil
@@ -122,7 +140,7 @@ func decode(file []byte) (text []byte, encoding string) {
 	return b.Bytes(), "Windows-1252"
 }
 
-// wide converts UTF-16 to UTF-8. low is the index of the low byte: 0 for little-endian, 1 for big-endian.
+// wide converts UTF-16 to UTF-8. The second argument is 0 for little-endian input and 1 for big-endian input.
 func wide(file []byte, low int) []byte {
 	var b bytes.Buffer
 	b.Grow(len(file) / 2)

@@ -1,8 +1,10 @@
 package deck
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -10,24 +12,26 @@ import (
 	"tandem/node/client"
 )
 
-// style records which conventions a file uses for values that can be read in two ways.
+// style records how a rate deck writes ambiguous values, such as the decimal separator and the order of day and month.
 type style struct {
 	decimal byte   // '.' or ','; 0 if unknown
 	dates   string // "dmy" or "mdy"; empty if unknown
 	dash    dash
-	full    bool // prefixes already include the country code
 	sheet   bool // numbers come from a spreadsheet's cells
+	// givenDecimal and givenDates are true if the user has specified the decimal separator and the date order,
+	// respectively. Otherwise these are inferred from the file.
+	givenDecimal, givenDates bool
 }
 
-// styleOf determines the style of a file from the layout and from a sample of its first rows.
+// styleOf determines how a rate deck writes decimal numbers, dates and prefixes with dashes. It uses the layout
+// settings and a sample of the first rows.
 func styleOf(l client.DeckLayout, h heading, sample []sampled) style {
 	s := style{
 		decimal: map[string]byte{"point": '.', "comma": ','}[l.Decimal],
 		dates:   map[string]string{"day-month-year": "dmy", "month-day-year": "mdy"}[l.Dates],
 		dash:    map[string]dash{"range": dashRange, "joined": dashJoined}[l.Codes],
-		sheet:   h.reading.Sheet != "",
+		sheet:   h.reading.Sheet != "", givenDecimal: l.Decimal != "", givenDates: l.Dates != "",
 	}
-	countries, other := map[string]bool{}, false
 	var seen [dashJoined + 1]bool
 	for i := range sample {
 		cells := sample[i].cells
@@ -41,13 +45,9 @@ func styleOf(l client.DeckLayout, h heading, sample []sampled) style {
 				s.dates = orderOf(h.at(cells, f))
 			}
 		}
-		at := h.at(cells, code)
+		at := cmp.Or(h.at(cells, code), h.at(cells, areaCode))
 		if a, b, ok := strings.Cut(at, "-"); ok && !strings.ContainsAny(at, ",;/") && !strings.Contains(b, "-") {
-			seen[couldBe(strings.TrimSpace(a), strings.TrimSpace(b), h.has(country))] = true
-		}
-		if cc := strings.TrimLeft(h.at(cells, country), "+0"); cc != "" {
-			countries[cc] = true
-			other = other || !strings.HasPrefix(strings.TrimLeft(at, "+0"), cc)
+			seen[couldBe(strings.TrimSpace(a), strings.TrimSpace(b), !h.has(code) || l.CountryCode != "")] = true
 		}
 	}
 	if s.dash == dashUnknown && seen[dashRange] != seen[dashJoined] { // the sample shows only one of the two meanings of a dash
@@ -56,9 +56,6 @@ func styleOf(l client.DeckLayout, h heading, sample []sampled) style {
 			s.dash = dashJoined
 		}
 	}
-	// If every prefix begins with its country code, the country code must not be prepended again. With only one or two
-	// countries the match may be a coincidence, so it is then ignored if the column is titled as area codes.
-	s.full = len(countries) > 0 && !other && (!h.partial || len(countries) > 2)
 	return s
 }
 
@@ -93,7 +90,7 @@ func (s *style) number(value string) (string, error) {
 	}
 	if strings.IndexByte(value, ',') < 0 {
 		if own := decimalOf(value); own == '.' && s.decimal == ',' && !s.sheet {
-			return "", errors.New("a decimal point, where other rows have a comma")
+			return "", errors.New("has a decimal point, but other rows have a decimal comma")
 		}
 		if s.decimal != ',' || strings.IndexByte(value, '.') < 0 || s.sheet {
 			return value, nil
@@ -102,9 +99,11 @@ func (s *style) number(value string) (string, error) {
 	own := decimalOf(value)
 	switch {
 	case own == 0 && s.decimal == 0:
-		return "", errors.New("is the comma a decimal one? the table's layout can say it (decimal: comma or point)")
+		return "", errors.New("the comma could be a decimal or a thousands separator: set decimal to comma or point")
 	case own != 0 && s.decimal != 0 && own != s.decimal:
-		return "", errors.New("a decimal comma, where other rows have a point")
+		return "", errors.New("has a decimal comma, but other rows have a decimal point")
+	case own == 0 && !s.givenDecimal && strings.IndexByte(value, s.decimal) < 0:
+		return "", errors.New("may have a thousands separator: if it does, set decimal to comma or point")
 	case own == 0:
 		own = s.decimal
 	}
@@ -125,7 +124,7 @@ func amount(value string) (number, currency string) {
 	}
 	value = strings.TrimSpace(value)
 	for _, word := range strings.Fields(value) {
-		if isCurrency(word) {
+		if currencyOf(word) == word {
 			value, currency = strings.TrimSpace(strings.Replace(value, word, "", 1)), word
 		}
 	}
@@ -137,10 +136,12 @@ func amount(value string) (number, currency string) {
 func incrementsOf(value string) (minimum, first, next uint16, err error) {
 	words := strings.FieldsFunc(strings.ToLower(value), func(c rune) bool { return c < '0' || c > '9' && c != '.' && (c < 'a' || c > 'z') })
 	var all []uint16
+	otherWords := false
 	for _, w := range words {
-		w = strings.TrimRight(w, "abcdefghijklmnopqrstuvwxyz")
-		if w == "" {
-			continue // a word such as "sec" or "and"
+		number := strings.TrimRight(w, "abcdefghijklmnopqrstuvwxyz")
+		otherWords = otherWords || !slices.Contains([]string{"", "s", "sec", "secs", "second", "seconds", "and"}, w[len(number):])
+		if w = number; w == "" {
+			continue
 		}
 		n, err := strconv.ParseUint(strings.TrimSuffix(w, ".0"), 10, 16)
 		if err != nil || n == 0 || n > 86_400 {
@@ -155,7 +156,7 @@ func incrementsOf(value string) (minimum, first, next uint16, err error) {
 		case "minute", "minutes", "per minute", "min", "per min":
 			all = []uint16{60}
 		}
-	} else if strings.Contains(strings.ToLower(value), "min") {
+	} else if otherWords {
 		return 0, 0, 0, errIncrements
 	}
 	switch len(all) {
@@ -172,7 +173,7 @@ func incrementsOf(value string) (minimum, first, next uint16, err error) {
 	return 0, 0, 0, errIncrements
 }
 
-var errIncrements = errors.New("want seconds such as 60/1, or one number for both increments")
+var errIncrements = errors.New("must be seconds such as 60/1, or one number for both increments")
 
 // priceOf parses a price per minute. It also returns the currency, if the value names one.
 func (s *style) priceOf(value string, cents bool) (billing.Price, string, error) {
@@ -187,18 +188,18 @@ func (s *style) priceOf(value string, cents bool) (billing.Price, string, error)
 	p, err := billing.ParsePrice(text)
 	switch {
 	case err != nil && strings.Trim(text, "0123456789.") != "":
-		return 0, "", errors.New("want a number")
+		return 0, "", errors.New("must be a number")
 	case err != nil:
 		return 0, "", err
 	case p < 0:
 		return 0, "", errors.New("is negative")
 	case cents && p%100 != 0:
-		return 0, "", errors.New("more than nine decimals of a unit")
+		return 0, "", errors.New("has more than nine decimals when converted from cents")
 	case cents:
 		p /= 100
 	}
 	if p > maxPrice {
-		return 0, "", fmt.Errorf("more than %s a minute", maxPrice)
+		return 0, "", fmt.Errorf("more than %s per minute", maxPrice)
 	}
 	return p, currency, nil
 }
@@ -213,7 +214,7 @@ func plainNumber(text string) bool {
 	return text != ""
 }
 
-// Limits on the values that the state machine stores.
+// Limits on the rates in a rate deck. The state machine does not store values that exceed them.
 const (
 	maxPrice      = billing.Price(1_000_000_000_000_000)
 	maxConnectFee = 1_000_000 * billing.Unit
@@ -221,5 +222,6 @@ const (
 	maxName       = 64
 )
 
-// exactDigits is the length up to which a number in a workbook has no floating-point error to round off.
+// exactDigits is the maximum length of a spreadsheet number that is imported without rounding. A longer number may
+// contain a floating-point error, which has to be rounded off.
 const exactDigits = 10

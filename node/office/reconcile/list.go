@@ -12,13 +12,13 @@ type Call struct {
 	Number            uint64 // our CDR number, or the row in the carrier's file; 0 if there is no call
 	CallID            string
 	Caller, Callee    string
-	Started, Answered int64         // Unix milliseconds; equal for a carrier, which lists only one time
-	Duration, Billed  time.Duration // equal for a carrier, which lists only one duration
+	Started, Answered int64         // Unix milliseconds; equal in a carrier's list, which has only one time
+	Duration, Billed  time.Duration // equal in a carrier's list, which has only one duration
 	Cost              billing.Amount
 }
 
-// List holds the calls of one side. It packs them without pointers, because a node compares millions of records while
-// it also serves calls. The zero value is an empty list.
+// List holds either our calls or the carrier's calls. It packs them without pointers, because a node compares millions
+// of records while it also serves calls. The zero value is an empty list.
 type List struct {
 	blocks []*block
 	count  int32
@@ -84,7 +84,8 @@ func (l *List) record(i int32) *record { return &l.blocks[i/blockCalls].records[
 
 func (l *List) paired(i int32) bool { return l.record(i).other != unpaired }
 
-// at unpacks the call at index i. It returns the zero Call if i is the constant unpaired.
+// at decodes and returns the call at index i. If i is the constant unpaired, which means that no matching call was
+// found, it returns the zero Call.
 func (l *List) at(i int32) Call {
 	if i == unpaired {
 		return Call{}

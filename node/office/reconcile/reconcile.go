@@ -17,7 +17,7 @@ import (
 	"tandem/billing"
 )
 
-// Rules holds the tolerances by which two records of the same call may differ, and selects which of our calls are
+// Rules sets how much our record of a call may differ from the carrier's record. It also selects which of our calls are
 // compared.
 type Rules struct {
 	Time, Duration time.Duration
@@ -61,8 +61,8 @@ func (k key) compare(o key) int {
 	return cmp.Or(cmp.Compare(k.answered, o.answered), cmp.Compare(k.place, o.place))
 }
 
-// unpairedBy returns the sorted keys of the calls in l that are not yet paired. The function text selects the field to
-// sort by. Calls in which that field is empty are omitted.
+// unpairedBy returns sorted lookup keys for the calls in l that reconciliation has not matched yet. The callback
+// returns the field of a call from which the key is built. Calls in which that field is empty are omitted.
 func (r *Report) unpairedBy(l *List, text func(Call) string) []key {
 	keys := make([]key, 0, l.count)
 	for i := range l.count {
@@ -86,7 +86,7 @@ func (r *Report) pairByCallID() {
 		if i == len(ours) || r.ours.paired(ours[i].place) {
 			continue
 		}
-		// A failed attempt has the same Call-ID as its retry with credentials, so the Call-ID alone is not enough.
+		// A rejected INVITE and its retry with credentials have the same Call-ID, so the Call-ID alone is not enough.
 		if o := r.ours.at(ours[i].place); o.CallID == c.CallID && (c.Duration > 0 || o.Duration < time.Second) {
 			r.pair(ours[i].place, their)
 		}
@@ -113,7 +113,7 @@ func (r *Report) pairByTime(ctx context.Context, exact bool) {
 			}
 			o := r.ours.at(our.place)
 			fits := !r.ours.paired(our.place) && o.Callee == c.Callee && o.Started-slack <= c.Answered && sameCaller(o.Caller, c.Caller)
-			if fits && (r.rules.judge(&o, &c) == Matched || !exact && c.Duration > 0) {
+			if fits && (r.rules.classify(&o, &c) == Matched || !exact && c.Duration > 0) {
 				r.pair(our.place, their.place)
 				break
 			}
@@ -128,9 +128,9 @@ func sameCaller(ours, theirs string) bool {
 	return theirs == "" || theirs == ours || len(theirs) >= shortestNational && strings.HasSuffix(ours, theirs)
 }
 
-// judge compares our record of a call with the carrier's. The carrier's duration may match either our talk time or our
-// billed duration, because carriers list one or the other.
-func (r *Rules) judge(ours, theirs *Call) Finding {
+// classify compares our CDR of a call with the carrier's CDR, and returns the kind of difference, if any. Some carriers
+// list the talk time as the duration and others list the billed time, so both are accepted.
+func (r *Rules) classify(ours, theirs *Call) Finding {
 	switch {
 	case ours.Number == 0:
 		return OnlyTheirs

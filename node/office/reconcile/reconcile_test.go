@@ -12,10 +12,11 @@ import (
 
 	"tandem/billing"
 	"tandem/node/office/deck"
+	"tandem/node/office/tabular"
 )
 
-// A carrier whose clock is off bills so many calls, a third of them with their Call-ID and
-// one in a hundred wrongly. Exactly those are found.
+// findPlanted generates the given number of calls, as billed by a carrier whose clock is off. A third of them have a
+// Call-ID, and one in a hundred is billed wrongly. Exactly the wrong calls must be found.
 func findPlanted(t testing.TB, calls int) {
 	random := rand.New(rand.NewPCG(1, 2))
 	file := []byte("Start Time;ANI;DNIS;Duration;Amount;Call-ID\n")
@@ -44,7 +45,7 @@ func findPlanted(t testing.TB, calls int) {
 			ours = append(ours, c)
 		}
 		if planted != OnlyOurs {
-			at = at.Add(time.Duration(3-9*(i%2)) * time.Second) // of the answer, or of the INVITE
+			at = at.Add(time.Duration(3-9*(i%2)) * time.Second) // the time of either the answer or the INVITE
 			file = fmt.Appendf(file, "%s;+%s;00%s;%d;%s;%s\n", at.UTC().Format(time.DateTime), c.Caller, c.Callee, seconds, cost, id)
 		}
 	}
@@ -120,7 +121,7 @@ func TestRedialsAndDoubleBilling(t *testing.T) {
 func TestReportKeepsWithheldCallers(t *testing.T) {
 	var file strings.Builder
 	r := compare(t, listOf(Call{Number: 7, Caller: "4420", Callee: "86", Answered: 1000, Cost: 10_000}), listOf(), Rules{})
-	if err := deck.WriteCSV(&file, r.Rows); err != nil || !strings.HasSuffix(file.String(), "\nonly ours,1970-01-01 00:00:01,,86,,0.00,,,,7,0.000,0.01\n") {
+	if err := tabular.WriteCSV(&file, r.Rows); err != nil || !strings.HasSuffix(file.String(), "\nonly ours,1970-01-01 00:00:01,,86,,0.00,,,,7,0.000,0.01\n") {
 		t.Errorf("%v\n%s", err, &file)
 	}
 }

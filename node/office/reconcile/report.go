@@ -7,7 +7,7 @@ import (
 
 	"tandem/billing"
 	"tandem/node/client"
-	"tandem/node/office/deck"
+	"tandem/node/office/tabular"
 )
 
 // Finding is the result of comparing the two records of one call.
@@ -45,7 +45,7 @@ func (r *Report) outcomes(yield func(outcome) bool) {
 	for i := range r.theirs.count {
 		theirs, ours := r.theirs.at(i), r.ours.at(r.theirs.record(i).other)
 		billed := r.theirs.paired(i) || theirs.Duration > 0 || theirs.Cost > 0
-		if billed && !yield(outcome{r.rules.judge(&ours, &theirs), ours, theirs}) {
+		if billed && !yield(outcome{r.rules.classify(&ours, &theirs), ours, theirs}) {
 			return
 		}
 	}
@@ -105,7 +105,7 @@ func (r *Report) Rows(yield func([]any) bool) {
 		if c == nil {
 			return make([]any, 3)
 		}
-		return []any{strconv.FormatUint(c.Number, 10), deck.Number(strconv.FormatFloat(c.Duration.Duration().Seconds(), 'f', 3, 64)), deck.Number(c.Cost.String())}
+		return []any{strconv.FormatUint(c.Number, 10), tabular.Number(strconv.FormatFloat(c.Duration.Duration().Seconds(), 'f', 3, 64)), tabular.Number(c.Cost.String())}
 	}
 	if !yield([]any{"Finding", "Time (UTC)", "Caller", "Callee", "Call-ID", "Disputed", "Your Row", "Your Seconds", "Your Cost", "Our CDR", "Our Seconds", "Our Cost"}) {
 		return
@@ -115,7 +115,7 @@ func (r *Report) Rows(yield func([]any) bool) {
 		if !d.At.IsZero() {
 			at = d.At.Format(time.DateTime)
 		}
-		row := []any{d.Finding, at, d.Caller, d.Callee, d.CallID, deck.Number(d.Disputed.String())}
+		row := []any{d.Finding, at, d.Caller, d.Callee, d.CallID, tabular.Number(d.Disputed.String())}
 		if !yield(append(append(row, side(d.Theirs)...), side(d.Ours)...)) {
 			return
 		}

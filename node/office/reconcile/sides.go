@@ -35,12 +35,12 @@ func ReadBill(file []byte, o deck.CallOptions) (b *Bill, err error) {
 	return b, err
 }
 
-// longestCall is how far past the end of a period Ours searches for CDRs, because CDRs are stored by the time at which
-// the call ended.
+// longestCall is how far [Ours] extends its search for CDRs past the end of a period. This is needed because CDRs are
+// stored by the time at which the call ended.
 const longestCall = 24 * time.Hour
 
 // ErrTooMany is returned when a period has more calls than one comparison can handle.
-var ErrTooMany = fmt.Errorf("we have more than %d calls in the period", deck.MaxCalls)
+var ErrTooMany = fmt.Errorf("the period has more than %d calls", deck.MaxCalls)
 
 // Ours returns our CDRs of the answered calls that a carrier carried between rules.From and rules.To. The period is
 // widened at both ends by the tolerance rules.Time. If a CDR was amended, its latest amendment is used. Ours returns
@@ -48,7 +48,7 @@ var ErrTooMany = fmt.Errorf("we have more than %d calls in the period", deck.Max
 func Ours(ctx context.Context, store *cdr.Store, serials core.Serials, vendor string, rules Rules) (*List, error) {
 	from, to := core.Time(rules.From*1000).Add(-rules.Time), core.Time(rules.To*1000).Add(rules.Time)
 	callList, amended := new(List), map[uint64]calls.CDR{}
-	err := eachRecord(ctx, store, cdr.Query{Account: vendor, Answered: true, From: from, To: to.Add(longestCall)}, func(r *calls.CDR) error {
+	err := eachRecord(ctx, store, cdr.Query{Account: vendor, Connected: true, From: from, To: to.Add(longestCall)}, func(r *calls.CDR) error {
 		switch {
 		case r.Vendor != vendor || r.Started > to:
 		case r.Amends != 0:
@@ -60,8 +60,8 @@ func Ours(ctx context.Context, store *cdr.Store, serials core.Serials, vendor st
 		default:
 			callList.Add(Call{
 				Number: serials.CDR(r.Seq), CallID: r.SIPCallIDB, Caller: r.SentCaller, Callee: strings.TrimPrefix(r.SentCallee, rules.Prefix),
-				Started: r.Started.Std().UnixMilli(), Answered: r.Answered.Std().UnixMilli(),
-				Duration: r.Duration, Billed: r.CostRate.Billed(r.Duration), Cost: r.Cost,
+				Started: r.Started.Std().UnixMilli(), Answered: cmp.Or(r.Answered, r.Ended.Add(-r.Unsold)).Std().UnixMilli(),
+				Duration: r.CarrierTime(), Billed: r.CostRate.Billed(r.CarrierTime()), Cost: r.Cost,
 			})
 		}
 		return nil

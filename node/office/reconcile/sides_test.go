@@ -17,7 +17,7 @@ func TestOursCountsTheLastAmendment(t *testing.T) {
 		t.Fatal(err)
 	}
 	var running sync.WaitGroup
-	running.Go(func() { _ = store.Run(t.Context()) }) // the search reports its errors
+	running.Go(func() { _ = store.Run(t.Context()) }) // any error shows up in the search
 	t.Cleanup(running.Wait)
 	const at = core.Time(18e14)
 	record := func(seq, amends uint64, vendor string, talk time.Duration) calls.CDR {

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"time"
 
+	"tandem/fsm"
+	"tandem/fsm/number"
 	"tandem/node/client"
 	"tandem/node/data/stats"
 )
@@ -28,18 +30,18 @@ type breakdown struct {
 	leastAttempts int64
 }
 
-// add adds the table to a report.
+// add computes the breakdown and adds it to a report as a table.
 func (b breakdown) add(j *job, ctx context.Context) error {
 	_, err := b.addTotalled(ctx, j)
 	return err
 }
 
-// addTotalled adds the table and returns its totals.
+// addTotalled adds this breakdown to the report as a table, and returns the table's totals.
 func (b breakdown) addTotalled(ctx context.Context, j *job) (sheet, error) {
 	by, times := groupings[cmp.Or(b.by, j.By)], []time.Time{j.from}
 	if by.step > 0 && j.from.Before(j.to) {
 		if times = j.steps(by.step); len(times) > maxSteps {
-			return nil, &QueryError{"by", j.By, fmt.Sprintf("makes more than %d rows: ask for less time", maxSteps)}
+			return nil, &QueryError{"by", j.By, fmt.Sprintf("gives more than %d rows: choose a shorter period", maxSteps)}
 		}
 		if b.limit == 0 {
 			b.sort = ""
@@ -68,20 +70,48 @@ func (b breakdown) addTotalled(ctx context.Context, j *job) (sheet, error) {
 	for _, row := range b.telling(totals) {
 		t.Totals = append(t.Totals, b.cells("Total", row))
 	}
+	if by.dimension == stats.Destination {
+		j.addAreaNames(&t)
+	}
 	j.out.Tables = append(j.out.Tables, t)
 	return totals, nil
 }
 
-// compare adds the values of a week earlier to the rows, adds columns for these values, and returns the totals. It
-// skips the comparison if the period is eight days or longer, because the two periods would overlap. It also skips the
-// comparison if the earlier period had no calls.
+// addAreaNames appends a column of area names to a table of destinations, unless no destination has an area name.
+// Destinations come from rate tables. A destination that is an area ID or a prefix is looked up to find its area name.
+func (j *job) addAreaNames(t *client.ReportTable) {
+	names := make([]string, len(t.Rows))
+	j.State.View(func(s *fsm.State) {
+		for i, row := range t.Rows {
+			if a := s.Lists.FindArea(row[0]); a != nil {
+				names[i] = a.Name
+			} else if number.Valid(row[0]) == nil {
+				names[i] = s.Lists.AreaName(row[0])
+			}
+		}
+	})
+	if cmp.Or(names...) == "" {
+		return
+	}
+	t.Columns = append(t.Columns, client.ReportColumn{Key: "area", Title: "Area"})
+	for i := range t.Rows {
+		t.Rows[i] = append(t.Rows[i], names[i])
+	}
+	for i := range t.Totals {
+		t.Totals[i] = append(t.Totals[i], "")
+	}
+}
+
+// compare adds columns that show each row's values from one week earlier, and returns the totals. It skips the
+// comparison if the period is eight days or longer, because the two periods would overlap. It also skips the comparison
+// if the earlier period had no calls.
 func (b *breakdown) compare(ctx context.Context, j *job, by grouping, rows sheet, times []time.Time) (sheet, error) {
 	if len(b.compared) == 0 || times[len(times)-1].Sub(times[0]) >= 8*day {
 		return rows.totals(), nil
 	}
 	before, err := j.sum(ctx, by.dimension, b.money, weekEarlier(times))
 	if errors.Is(err, stats.ErrTooFine) {
-		j.note("The week before is no longer kept at this detail.")
+		j.note("Data for the previous week is no longer kept at this level of detail.")
 		err = nil
 	}
 	if len(before) == 0 {
@@ -108,8 +138,8 @@ func byGroup(a, b *sums) int {
 	return cmp.Or(cmp.Compare(a.step, b.step), cmp.Compare(a.name, b.name), cmp.Compare(a.currency, b.currency))
 }
 
-// telling returns the rows that are worth showing, sorted by group. These are the rows with at least leastAttempts call
-// attempts and a nonzero value in some column.
+// telling returns the report rows that are worth showing, sorted by group. These are the rows with at least
+// leastAttempts call attempts and a nonzero value in some column.
 func (b *breakdown) telling(rows sheet) []*sums {
 	return slices.DeleteFunc(slices.SortedFunc(maps.Values(rows), byGroup), func(row *sums) bool {
 		return row.of[stats.Attempts] < b.leastAttempts || !slices.ContainsFunc(b.columns, func(c column) bool {
@@ -133,7 +163,7 @@ func (b *breakdown) order(rows sheet, sort string) ([]*sums, error) {
 	}
 	i := slices.Index(keys, key)
 	if i < 0 {
-		return nil, &QueryError{"sort", sort, "is no column: want " + strings.Join(keys, ", ")}
+		return nil, &QueryError{"sort", sort, "is not a column: use one of " + strings.Join(keys, ", ")}
 	}
 	rank := func(row *sums) float64 {
 		n, d := b.columns[i].value(row)

@@ -10,15 +10,15 @@ import (
 	"tandem/node/data/stats"
 )
 
-// column is a numeric report column that is computed from sums. Its value is a fraction, so that it is rounded only
-// once.
+// column is a numeric report column that is computed from sums. Its value is kept as a numerator and a denominator, so
+// that it is rounded only once.
 type column struct {
 	key, title string
 	decimals   int                                        // number of decimal places, or the constant exact
 	value      func(*sums) (numerator, denominator int64) // a denominator of 0 means no value
 }
 
-// exact is the value of column.decimals that marks a money column. Amounts of money are never rounded.
+// exact is used in place of a number of decimal places to mark a money column, whose amounts are never rounded.
 const exact = -1
 
 func count(key, title string, c stats.Counter) column {
@@ -64,8 +64,8 @@ func fraction(n, d int64, decimals int) string {
 	return big.NewRat(n, d).FloatString(decimals)
 }
 
-// newTable returns an empty table with the given column titles. The argument texts is the number of leading columns
-// that hold text. The remaining columns are numeric.
+// newTable returns an empty table with the given column titles. The argument named texts is the number of leading
+// columns that hold text. The remaining columns are numeric.
 func newTable(key, title string, texts int, columns ...string) client.ReportTable {
 	t := client.ReportTable{Key: key, Title: title, Rows: [][]string{}}
 	for i, title := range columns {

@@ -14,13 +14,14 @@ type kind struct {
 	make func(*job, context.Context) error
 }
 
-// forAccount reports whether the report is addressed to the selected account. Such a report uses the account's time
-// zone by default.
+// forAccount reports whether this kind of report is meant to be sent to the account holder: a statement, a bill or a
+// settlement. Such a report uses the account's time zone by default.
 func (k *kind) forAccount() bool {
 	return k.Name == "statement" || k.Name == "bill" || k.Name == "settlement"
 }
 
-// balances reports whether the report shows balances, which must never be computed from incomplete records.
+// balances reports whether this kind of report shows account balances. Such a report must never be computed from
+// incomplete records.
 func (k *kind) balances() bool { return k.Name == "statement" || k.Name == "balance" }
 
 // Kinds returns the descriptions of all available reports.
@@ -41,28 +42,28 @@ func kindNamed(name string) kind {
 }
 
 func kinds() []kind {
-	account, calls := []string{"account"}, []string{"account", "ingress", "gateway", "destination"}
+	account, calls := []string{"account"}, []string{"account", "ingress", "gateway", "destination", "batch", "card"}
 	of := func(name, title, period, by string, selections []string, make func(*job, context.Context) error, help string) kind {
 		k := kind{client.ReportKind{Name: name, Title: title, Help: help, Period: period, Selections: selections}, make}
 		if by != "" {
-			all := []string{"customer", "carrier", "ingress", "gateway", "destination", "caller-country", "callee-country", "day", "hour", "5m"}
+			all := []string{"customer", "carrier", "ingress", "gateway", "destination", "caller-country", "callee-country", "phone", "batch", "card", "day", "hour", "5m"}
 			k.By = append([]string{by}, slices.DeleteFunc(all, func(other string) bool { return other == by })...)
 		}
 		return k
 	}
 	return []kind{
-		of("morning", "Morning report", "24h", "", nil, (*job).morning, "What broke, what was earned, and what is to be billed"),
+		of("morning", "Morning report", "24h", "", nil, (*job).morning, "A daily summary of alarms, quality, profit and charges"),
 		of("profit", "Profit", "24h", "customer", append(calls, "agent"), profit().add, "Revenue, cost and profit of calls, the worst first"),
 		of("statement", "Statement", "last-month", "", account, (*job).statement, "The statement of one account, in its language and time zone"),
 		of("bill", "Bill", "this-month", "customer", calls, bill().add, "What customers were charged for calls"),
 		of("settlement", "Settlement", "this-month", "carrier", calls, settlement().add, "What carriers are owed for calls"),
 		of("balance", "Balances", "this-month", "", account, (*job).balance, "Opening balance, movements and closing balance of each account"),
-		of("traffic", "Traffic", "24h", "gateway", calls, traffic().add, "ASR, NER, ACD, PDD and MOS, beside those of a week before"),
+		of("traffic", "Traffic", "24h", "gateway", calls, traffic().add, "ASR, NER, ACD, PDD and MOS, compared with the previous week"),
 		of("causes", "Causes", "24h", "", calls, causes().add, "Why calls ended or failed"),
 		of("distribution", "Distribution", "24h", "", calls, (*job).distribution, "How long calls took to ring, and how long they lasted"),
-		of("fraud", "Fraud", "24h", "customer", calls, fraud().add, "Stopped attempts, short calls and jumps in traffic"),
-		of("top", "Top", "24h", "destination", calls, top().add, "The ten with the most minutes"),
-		of("worst", "Worst", "24h", "destination", calls, worst().add, "The ten with the lowest NER, of those with 20 attempts or more"),
+		of("fraud", "Fraud", "24h", "customer", calls, fraud().add, "Blocked call attempts, short calls and sudden increases in traffic"),
+		of("top", "Top", "24h", "destination", calls, top().add, "The ten entries with the most minutes"),
+		of("worst", "Worst", "24h", "destination", calls, worst().add, "The ten entries with the lowest NER, among entries with at least 20 attempts"),
 	}
 }
 

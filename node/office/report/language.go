@@ -2,8 +2,10 @@ package report
 
 import (
 	"cmp"
+	"fmt"
 	"time"
 
+	"tandem/fsm/ledger"
 	"tandem/node/client"
 )
 
@@ -51,7 +53,25 @@ func (l language) translate(r *client.Report) {
 	}
 }
 
+// Reminder returns the mail that tells a customer, in its language, that its balance is low.
+func Reminder(a *ledger.Account, seller string) (subject, text string) {
+	l := languageOf(a.Language)
+	text = fmt.Sprintf("%s\n\n%s: %s\n%s: %s %s\n\n%s\n", l.say(pleasePay), l.say("Account"), a.ID, l.say("Balance"), a.Balance.Funds, a.Currency, seller)
+	return l.say("Low balance") + ": " + a.ID, text
+}
+
+const pleasePay = "Your balance is low. Please make a payment so that your calls are not interrupted."
+
 var phrases = map[string][5]string{
+	pleasePay: {
+		"Ihr Guthaben ist niedrig. Bitte zahlen Sie ein, damit Ihre Anrufe nicht unterbrochen werden.",
+		"Su saldo es bajo. Realice un pago para que sus llamadas no se interrumpan.",
+		"Votre solde est faible. Veuillez effectuer un paiement pour que vos appels ne soient pas interrompus.",
+		"На вашем счёте мало средств. Пополните его, чтобы звонки не прерывались.",
+		"您的余额不足。请及时缴费，以免影响通话。",
+	},
+	"Low balance":     {"Niedriges Guthaben", "Saldo bajo", "Solde faible", "Низкий баланс", "余额不足"},
+	"Balance":         {"Saldo", "Saldo", "Solde", "Баланс", "余额"},
 	"Statement":       {"Kontoauszug", "Extracto de cuenta", "Relevé de compte", "Выписка по счёту", "对账单"},
 	"Period":          {"Zeitraum", "Periodo", "Période", "Период", "账期"},
 	"Time zone":       {"Zeitzone", "Zona horaria", "Fuseau horaire", "Часовой пояс", "时区"},

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"strings"
 	"time"
-	_ "time/tzdata" // a node knows all time zones, whatever its machine has
+	_ "time/tzdata" // embeds all time zones, so that the node does not depend on the host's database
 
 	"tandem/fsm/core"
 	"tandem/node/client"
@@ -32,11 +32,11 @@ func LoadZone(name string) (*time.Location, error) {
 	if zone, err := core.ParseZone(name); err == nil && zone.Name == name {
 		return time.FixedZone(name, int(zone.Offset.Seconds())), nil
 	}
-	return nil, errors.New("is no time zone such as Europe/Berlin or +05:30")
+	return nil, errors.New("is not a time zone such as Europe/Berlin or +05:30")
 }
 
-// Location converts a time zone of the replicated state. If LoadZone does not know the zone, Location returns a fixed
-// zone with the offset in effect at now.
+// Location converts a time zone of the replicated state to a time.Location. If LoadZone does not know the zone,
+// Location returns a fixed zone with the zone's current offset.
 func Location(z core.Zone, now core.Time) *time.Location {
 	if zone, err := LoadZone(z.Name); err == nil {
 		return zone
@@ -74,12 +74,13 @@ func Around(date time.Time, unit string) (first, next time.Time) {
 }
 
 func parsePeriod(q *client.ReportQuery, usual string, now time.Time) (p period, _ error) {
-	const moments = "is no time: want 2026-11-21, 2026-11-21T10:00, RFC 3339 or an age such as 24h"
+	const moments = "is not a valid time: use 2026-11-21, 2026-11-21T10:00, RFC 3339 or an age such as 24h"
 	var ok bool
 	switch {
 	case q.From+q.To == "":
 		if p, ok = namedPeriod(cmp.Or(q.Period, usual), now); !ok {
-			return p, &QueryError{"period", q.Period, "is none: want today, yesterday, this-week, last-week, this-month, last-month, 2026-11, 2026-11-21 or 24h"}
+			return p, &QueryError{"period", q.Period, "is not a valid period: use today, yesterday, this-week, last-week, " +
+				"this-month, last-month, 2026-11, 2026-11-21 or 24h"}
 		}
 	case q.Period != "":
 		return p, &QueryError{"period", q.Period, "cannot be combined with from and to"}
@@ -92,7 +93,7 @@ func parsePeriod(q *client.ReportQuery, usual string, now time.Time) (p period, 
 		}
 	}
 	if !p.from.Before(p.to) || p.from.Unix() < 0 {
-		return p, &QueryError{"from", p.from.Format(time.RFC3339), "has to be between 1970 and the end of the period"}
+		return p, &QueryError{"from", p.from.Format(time.RFC3339), "must be between 1970 and the end of the period"}
 	}
 	return p, nil
 }

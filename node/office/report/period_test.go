@@ -6,6 +6,7 @@ import (
 
 	"tandem/fsm"
 	"tandem/fsm/core"
+	"tandem/fsm/exports"
 	"tandem/node/client"
 )
 
@@ -19,7 +20,7 @@ func TestPeriods(t *testing.T) {
 		{"America/New_York", "last-month", "202609", 720, 30},
 		{"Europe/Berlin", "last-week", "20261019-20261025", 169, 7},
 		{"+05:30", "yesterday", "20261031", 24, 1},
-		{"America/Santiago", "2026-09-06", "20260906", 23, 1}, // it has no 00:00
+		{"America/Santiago", "2026-09-06", "20260906", 23, 1}, // this day has no 00:00
 		{"America/Santiago", "2026-04-04", "20260404", 25, 1},
 		{"UTC", "24h", "20261031T0200-20261101T0220", 25, 2},
 	} {
@@ -39,11 +40,12 @@ func TestPeriods(t *testing.T) {
 	}
 }
 
-// The state machine has lists of its own, since it must not change with this package.
+// The state machine has its own lists of reports, groupings and languages, because it must not change with this
+// package. The lists must match this package.
 func TestSettingsNameWhatThereIs(t *testing.T) {
 	schedule := fsm.EntityOf(core.SubjectReportSchedule).Fields()
 	for _, name := range schedule.Named("report").Values {
-		if kindNamed(name).make == nil {
+		if kindNamed(name).make == nil && name != exports.LowBalance { // a reminder is a mail without a report
 			t.Errorf("no report %q", name)
 		}
 	}

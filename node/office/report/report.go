@@ -28,14 +28,19 @@ const maxRows = 100_000
 
 var (
 	// errTooLarge is returned when a table would have more than maxRows rows.
-	errTooLarge = errors.New("a report has at most 100,000 rows")
+	errTooLarge = errors.New("a report can have at most 100,000 rows")
+	// errOverflow is returned when a total exceeds billing.MaxAmount.
+	errOverflow = errors.New("a total exceeds the largest possible amount of money")
 	// ErrIncomplete is returned for a report with balances if this node's statistics do not yet include all CDRs and
 	// transfers. The balances would be wrong.
-	ErrIncomplete = errors.New("this node has not counted all records since the start of the period")
+	ErrIncomplete = errors.New("this node has not yet counted all CDRs and transfers since the start of the period")
 )
 
-// TooLarge reports whether err means that a query asks for too many rows or for more detail than is stored.
-func TooLarge(err error) bool { return errors.Is(err, errTooLarge) || errors.Is(err, stats.ErrTooFine) }
+// TooLarge reports whether a report query failed for one of these reasons: it has too many rows, a sum overflows, or it
+// needs finer detail than the stored statistics have.
+func TooLarge(err error) bool {
+	return errors.Is(err, errTooLarge) || errors.Is(err, errOverflow) || errors.Is(err, stats.ErrTooFine)
+}
 
 // QueryError describes an invalid field of a report query.
 type QueryError struct{ Field, Value, Problem string }
@@ -87,7 +92,7 @@ func (m Maker) Make(ctx context.Context, name string, q client.ReportQuery) (*cl
 	if j.out.Partial = !whole || m.Stats.Restarts() != restarts; j.out.Partial && j.kind.balances() {
 		return nil, ErrIncomplete
 	} else if j.out.Partial {
-		j.note("This node is still counting records: some are missing.")
+		j.note("This node is still counting CDRs, so the figures are incomplete.")
 	}
 	for i := range j.out.Tables {
 		alignDecimals(&j.out.Tables[i])
@@ -107,7 +112,7 @@ func (m Maker) Check(name string, q client.ReportQuery) (end time.Time, _ error)
 func (m Maker) begin(name string, q client.ReportQuery) (_ *job, err error) {
 	j := &job{Maker: m, ReportQuery: q, kind: kindNamed(name)}
 	if j.kind.make == nil {
-		return nil, &QueryError{"report", name, "is none; tandem report lists them"}
+		return nil, &QueryError{"report", name, "is not a known report"}
 	}
 	j.out = &client.Report{Title: j.kind.Title, Language: "en"}
 	var zone *time.Location
@@ -146,42 +151,64 @@ func (m Maker) begin(name string, q client.ReportQuery) (_ *job, err error) {
 	return j, nil
 }
 
-// start returns the time from which sums are taken. It is never before the account's creation, because older records
-// belong to an earlier account with the same ID.
+// start returns the beginning of the time range that the report's totals cover. It is never before the account's
+// creation, because older records belong to an earlier account with the same ID.
 func (j *job) start() core.Time { return max(logTime(j.from), j.account.Created) }
 
 // selections returns the label and value of each filter that the query sets, such as the account or the gateway.
 func (j *job) selections() []client.ReportFact {
 	return slices.DeleteFunc([]client.ReportFact{
-		{Label: "Account", Value: j.Account}, {Label: "Agent", Value: j.Agent}, {Label: "Ingress", Value: j.Ingress},
+		{Label: "Account", Value: j.Account}, {Label: "Reseller", Value: j.Agent}, {Label: "Ingress", Value: j.Ingress},
 		{Label: "Gateway", Value: j.Gateway}, {Label: "Destination", Value: j.Destination},
+		{Label: "Batch", Value: j.Batch}, {Label: "Card", Value: j.Card},
 	}, func(f client.ReportFact) bool { return f.Value == "" })
 }
 
-func (j *job) check() error {
-	if j.By == "vendor" {
-		j.By = "carrier"
+// parameter returns the name of the query parameter that sets a filter.
+func parameter(filter client.ReportFact) string {
+	if filter.Label == "Reseller" {
+		return "agent"
 	}
+	return strings.ToLower(filter.Label)
+}
+
+// Grouping returns the name of the grouping that a user's word stands for, such as "destination" for "area".
+func Grouping(word string) string {
+	switch word {
+	case "vendor":
+		return "carrier"
+	case "area":
+		return "destination"
+	}
+	return word
+}
+
+func (j *job) check() error {
+	j.By = Grouping(j.By)
 	k, selected := &j.kind, j.selections()
 	switch {
+	case (j.By == "reseller" || j.By == "agent") && (k.Name == "profit" || k.Name == "bill"):
+		return &QueryError{"by", j.By, "is not a grouping. Use customer, which shows one row for each reseller. The groupings are " + strings.Join(k.By, ", ")}
 	case j.By != "" && !slices.Contains(k.By, j.By):
-		return &QueryError{"by", j.By, "is not possible for this report: want " + cmp.Or(strings.Join(k.By, ", "), "nothing")}
+		return &QueryError{"by", j.By, "is not available for this report. The groupings are " + cmp.Or(strings.Join(k.By, ", "), "fixed")}
 	case len(selected) > 1:
-		return &QueryError{strings.ToLower(selected[1].Label), selected[1].Value, "cannot be combined with " + strings.ToLower(selected[0].Label)}
-	case len(selected) > 0 && !slices.Contains(k.Selections, strings.ToLower(selected[0].Label)):
-		return &QueryError{strings.ToLower(selected[0].Label), selected[0].Value, "is not possible for this report"}
+		return &QueryError{parameter(selected[1]), selected[1].Value, "cannot be combined with " + strings.ToLower(selected[0].Label)}
+	case len(selected) > 0 && !slices.Contains(k.Selections, parameter(selected[0])):
+		return &QueryError{parameter(selected[0]), selected[0].Value, "is not available for this report"}
 	case k.Name == "statement" && j.Account == "":
 		return &QueryError{"account", "", "is required for a statement"}
 	case j.Account+j.Agent != j.account.ID:
-		return &QueryError{strings.ToLower(selected[0].Label), selected[0].Value, "is not there"}
+		return &QueryError{parameter(selected[0]), selected[0].Value, "not found"}
 	case k.Name == "bill" && j.account.Type == ledger.Vendor, k.Name == "settlement" && j.account.Type == ledger.Client:
-		return &QueryError{"account", j.Account, "is of the other type: customers have a bill, carriers a settlement"}
+		return &QueryError{"account", j.Account, "has the wrong type: use the bill report for customers and the settlement report for carriers"}
 	case j.Agent != "" && !slices.Contains([]string{"", "customer", "destination", "day"}, j.By):
-		return &QueryError{"by", j.By, "is not possible for an agent: want customer, destination or day"}
+		return &QueryError{"by", j.By, "is not available for a reseller: use customer, destination or day"}
 	}
 	if j.By == "" && len(k.By) > 0 {
-		if j.By = k.By[0]; j.Account != "" {
+		if j.By = k.By[0]; j.Account+j.Card != "" {
 			j.By = "destination"
+		} else if j.Batch != "" && j.By == "customer" {
+			j.By = "card"
 		}
 	}
 	return nil

@@ -12,15 +12,15 @@ import (
 	"tandem/node/data/stats"
 )
 
-// movements lists the lines of a statement's summary between the opening and the closing balance.
+// movements lists the kinds of credits and charges that an account statement shows, with the title of each line.
 var movements = [...]struct{ name, title string }{
 	{"payment", "Payments"}, {"adjustment", "Adjustments"}, {stats.CallCharges, "Calls"}, {stats.CallTaxes, "Tax on calls"},
 	{"rent", "Rents"}, {"package", "Packages"}, {"minimum", "Minimum spend"}, {"tax", "Tax on other charges"},
 	{"gift", "Bonus credit"}, {"lapse", "Expired bonus credit"}, {"commission", "Commission"}, {"arrears", "Arrears deferred or repaid"},
 }
 
-// statement adds an account's opening and closing balances and all movements between them. The summary table is taken
-// from the ledger.
+// statement builds an account statement: the opening and closing balances and all movements between them. The summary
+// table is taken from the ledger.
 func (j *job) statement(ctx context.Context) error {
 	a, words := &j.account, languageOf(j.account.Language)
 	j.Sort, j.Limit = "", 0

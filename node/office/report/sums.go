@@ -3,16 +3,21 @@ package report
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"tandem/billing"
 	"tandem/fsm"
+	"tandem/fsm/cards"
+	"tandem/fsm/core"
 	"tandem/fsm/ledger"
 	"tandem/node/data/stats"
 )
 
-// money selects which amounts a table shows, and therefore by which currency its rows are grouped.
+// money selects which amounts a table shows: charges, costs or both. This also determines the currency by which the
+// rows are grouped.
 type money uint8
 
 const (
@@ -22,7 +27,7 @@ const (
 	margins       // charges and costs, in BASE_CURRENCY where an exchange rate exists
 )
 
-// group is the key of a row.
+// group identifies one row of a report by its name, time step and currency.
 type group struct {
 	name     string
 	step     int
@@ -38,7 +43,7 @@ type sums struct {
 	before        *sums // the same row a week earlier; nil if there were no calls
 }
 
-// sheet holds the rows of a table, keyed by group.
+// sheet holds the totals for one table of a report. Each key identifies one row of the table.
 type sheet map[group]*sums
 
 func (s sheet) at(g group) *sums {
@@ -61,6 +66,22 @@ func (s sheet) totals() sheet {
 	return totals
 }
 
+// summable reports whether every amount that a table shows can be totalled without overflow.
+func (s sheet) summable(m money) bool {
+	shown := [...][]stats.Counter{charges: {stats.Charge, stats.Tax}, costs: {stats.Cost, stats.CostTax}, margins: nil}[m]
+	sums := map[string]billing.Amount{} // sums of absolute values, so that the order of the rows does not matter
+	for _, row := range s {
+		amounts := []int64{row.revenue, row.cost}
+		for _, c := range shown {
+			amounts = append(amounts, row.of[c])
+		}
+		for _, a := range amounts {
+			sums[row.currency] = sums[row.currency].Plus(billing.Amount(max(a, -a)))
+		}
+	}
+	return !slices.Contains(slices.Collect(maps.Values(sums)), billing.MaxAmount)
+}
+
 // grouping is a way to divide calls into rows, either by an attribute such as the customer or by time steps.
 type grouping struct {
 	title     string
@@ -73,18 +94,20 @@ var groupings = map[string]grouping{
 	"ingress": {"Ingress", stats.Ingress, 0}, "gateway": {"Gateway", stats.Gateway, 0},
 	"destination": {"Destination", stats.Destination, 0}, "cause": {"Cause", stats.Cause, 0},
 	"caller-country": {"Caller country", stats.CallerCountry, 0}, "callee-country": {"Callee country", stats.CalleeCountry, 0},
+	"phone": {"Phone", stats.Ingress, 0}, "batch": {"Batch", stats.CardBatch, 0}, "card": {"Card", stats.Card, 0},
 	"day": {"Day", stats.All, day}, "hour": {"Hour", stats.All, time.Hour}, "5m": {"Time", stats.All, 5 * time.Minute},
 }
 
-// queries returns the statistics queries whose results add up to the selected calls. times holds the start of each
-// step, followed by the end of the last step.
+// queries returns the statistics queries for the calls that the report selects. The results of the queries must be
+// added together. The last argument holds the boundaries of the report's time intervals, including the end of the last
+// interval.
 func (j *job) queries(by stats.Dimension, m money, times []time.Time) []stats.Query {
-	q := stats.Query{By: by, Name: j.account.ID + j.Ingress + j.Gateway + j.Destination}
+	q := stats.Query{By: by, Name: j.account.ID + j.Ingress + j.Gateway + j.Destination + j.Batch + j.Card}
 	for _, t := range times {
 		q.Cuts = append(q.Cuts, max(logTime(t), j.account.Created, j.kept))
 	}
 	q.From, q.To, q.Cuts = q.Cuts[0], q.Cuts[len(times)-1], q.Cuts[1:len(times)-1]
-	if m == margins && by == stats.Customer && q.Name == j.Agent {
+	if by == stats.Customer && (m == margins && q.Name == j.Agent || m == charges && q.Name == "") {
 		q.By = stats.Buyer // count the calls of a reseller's customers under the reseller
 	}
 	switch {
@@ -107,13 +130,19 @@ func (j *job) queries(by stats.Dimension, m money, times []time.Time) []stats.Qu
 		q.Where = stats.Gateway
 	case j.Destination != "":
 		q.Where = stats.Destination
+	case j.Batch != "":
+		q.Where = stats.CardBatch
+	case j.Card != "" && (by == stats.All || by == stats.Card || by == stats.CardBatch):
+		q.Where = stats.Card
+	case j.Card != "": // the sums of the card's account are stored in more detail
+		q.Where, q.Name = stats.Customer, cards.AccountID(j.Card)
 	}
 	return []stats.Query{q}
 }
 
 // sum adds up the selected calls into rows. It returns errTooLarge if there are too many rows.
 func (j *job) sum(ctx context.Context, by stats.Dimension, m money, times []time.Time) (sheet, error) {
-	rows, foreign, size := sheet{}, map[int32]sheet{}, 0
+	rows, foreign, size, fits := sheet{}, map[int32]sheet{}, 0, true
 	valued := func(g group, currency string, day int32) *sums {
 		if g.currency = currency; currency == j.base {
 			return rows.at(g)
@@ -128,11 +157,19 @@ func (j *job) sum(ctx context.Context, by stats.Dimension, m money, times []time
 	}
 	full := func() bool { return len(rows) > maxRows || size > maxForeignSums }
 	visit := func(k stats.Key, t *stats.Totals) {
+		if by == stats.Ingress && j.By == "phone" {
+			var isPhone bool
+			if k.Name, isPhone = strings.CutPrefix(k.Name, core.PhonePrefix); !isPhone {
+				return
+			}
+		}
 		g := group{k.Name, k.Step, [...]string{charges: k.Currency, costs: k.CostCurrency, margins: k.Currency}[m]}
 		switch {
 		case full(), m != noMoney && g.currency == "":
+		case m == charges && j.account.ID == "":
+			fits = rows.at(g).of.Add(t.SoldByOperator()) && fits
 		case m != margins:
-			rows.at(g).of.Add(t)
+			fits = rows.at(g).of.Add(t) && fits
 		case j.Agent != "":
 			row := rows.at(g)
 			row.of.Add(t)
@@ -152,13 +189,17 @@ func (j *job) sum(ctx context.Context, by stats.Dimension, m money, times []time
 	if j.convert(foreign, rows); full() {
 		return nil, errTooLarge
 	}
+	if !fits || !rows.summable(m) {
+		return nil, errOverflow
+	}
 	return rows, nil
 }
 
 // maxForeignSums is the maximum number of daily sums held for currency conversion. Each takes about 500 bytes.
 const maxForeignSums = 5 * maxRows
 
-// convert converts sums per UTC day to the base currency, at each day's last exchange rate, and adds them to rows.
+// convert converts daily totals (by UTC day) to the base currency and adds them to the given rows. It uses the last
+// exchange rate of each day.
 func (j *job) convert(foreign map[int32]sheet, rows sheet) {
 	for day, sheet := range foreign {
 		closing := min(startOfDay(day+1)-1, j.now)

@@ -20,7 +20,8 @@ const (
 	captureHealed = 15 * time.Second
 )
 
-// capture is a sink for SIP messages. Each node sends its own messages, and there is no cursor.
+// capture is an export destination (sink) for SIP messages. Each node sends its own messages as they occur, and no
+// delivery position is stored.
 type capture struct {
 	*hep.Exporter
 	sink    string

@@ -19,8 +19,8 @@ const (
 	// cdrsEvery is the pause between CDR batches once a sink has caught up. During the pause CDRs accumulate, so that
 	// many of them need only one batch and one commit of the cursor.
 	cdrsEvery = time.Second
-	// inFlight is the longest expected delay between the booking time of a CDR and the moment at which this node
-	// applies the CDR.
+	// inFlight is the longest expected delay between a CDR's booking time and the moment when this node applies the log
+	// entry that creates the CDR.
 	inFlight    = 10 * time.Second
 	defaultSlow = 5 * time.Second
 )
@@ -82,11 +82,11 @@ func (s *cdrStream) read(ctx context.Context, span cdr.Span) ([]calls.CDR, error
 	switch {
 	case n > 0:
 		return rows[:n], nil
-	case s.missed != span.First && sleep(ctx, firstRetry): // retry: a new CDR reaches the store shortly after the state
+	case s.missed != span.First && sleep(ctx, firstRetry): // retry, because a new CDR is stored shortly after the state counts it
 		s.missed = span.First
 		return s.read(ctx, span)
 	}
-	return nil, errors.New(`this node lacks the next CDR; if all nodes do, skip it with "tandem sink seek"`)
+	return nil, errors.New(`this node does not have the next CDR; if no node has it, skip it with "tandem cdr sink seek"`)
 }
 
 func (s *cdrStream) close() {
@@ -99,15 +99,18 @@ func (s *cdrStream) close() {
 // selects reports whether a CDR passes a sink's filters.
 func selects(k *exports.Sink, r *calls.CDR) bool {
 	switch {
+	case r.Mode == calls.ModePurged:
+		return false
 	case len(k.Accounts) > 0 && !slices.ContainsFunc(k.Accounts, r.Involves):
 		return false
 	case k.Type == exports.SinkOTLP:
 		return r.Amends == 0 && r.Mode != calls.ModeExternal && (failed(r) || silence(r) >= cmp.Or(k.Slow, defaultSlow))
 	}
-	return !k.Answered || r.Answered != 0
+	return !k.Answered || r.Answered != 0 || r.Unsold > 0
 }
 
-// failed reports whether a call ended for a reason other than a person's action or an agreed limit.
+// failed reports whether a call ended because of a fault. Outcomes such as a hang-up, busy, no answer or a reached
+// limit are not faults.
 func failed(r *calls.CDR) bool {
 	return !slices.Contains([]core.EndReason{core.EndNormal, core.EndCanceled, core.EndBusy, core.EndNoAnswer, core.EndCredit, core.EndLimit, core.EndOperator}, r.Reason)
 }

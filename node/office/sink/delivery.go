@@ -16,8 +16,8 @@ const (
 	attemptTimeout = 30 * time.Second
 	firstRetry     = 500 * time.Millisecond
 	longestRetry   = 8 * time.Second
-	// handOverAfter is how long a node keeps retrying before it reports a failure again. The repeated report hands the
-	// sink over to the next node.
+	// handOverAfter is how long a node retries a failed delivery before another node gets to try. After this time the
+	// node reports the failure again, and the state machine assigns the sink to the next node.
 	handOverAfter = 30 * time.Second
 	maxErrorText  = 240 // characters
 )
@@ -79,13 +79,13 @@ func (d *delivery) run(ctx context.Context) {
 	}
 }
 
-// commit proposes a progress report and reports whether the state machine accepted it. It retries until there is a
-// leader, because giving up would mean sending the batch again.
+// commit stores a sink's delivery progress in the replicated state, and reports whether the state machine accepted it.
+// It retries while there is no Raft leader, because a batch whose delivery is not recorded would be sent again.
 func (d *delivery) commit(ctx context.Context, report *exports.AdvanceSink) bool {
 	for ok := ctx.Err() == nil; ok; ok = sleep(ctx, firstRetry) {
 		if r, err := d.cfg.Node.Propose(ctx, cluster.PriorityStart, "", report); err == nil {
 			if report.Error != "" {
-				d.cfg.Logger.Warn("sink fails", "sink", report.Sink, "err", report.Error)
+				d.cfg.Logger.Warn("sink delivery failed", "sink", report.Sink, "err", report.Error)
 			}
 			return r.Code == core.OK
 		}

@@ -14,7 +14,7 @@ import (
 
 const (
 	eventsEvery = 250 * time.Millisecond
-	// quietEntries is the number of log entries without an event after which the sink's cursor is advanced anyway.
+	// quietEntries is the number of log entries without events after which the sink's cursor is advanced anyway.
 	// Advancing the cursor after every entry would loop forever, because committing the cursor creates another entry.
 	quietEntries = 64
 )

@@ -9,28 +9,30 @@ import (
 	"tandem/node/office/sink/target"
 )
 
-// recordOf converts a CDR to the form that targets receive. It numbers the CDR as the API does, so that IDs stay unique
-// across a restore (RULES.md, rule 19).
+// recordOf converts a CDR to the format that is exported to external systems. The result has the same CDR ID as in the
+// API, which stays unique even after a restore from backup (RULES.md, rule 19).
 func recordOf(r *calls.CDR, serials core.Serials) target.Record {
 	out := target.Record{
 		ID: serials.CDR(r.Seq), Amends: serials.CDR(r.Amends), Mode: r.Mode.String(),
 		Account: r.Account, Vendor: r.Vendor, Ingress: r.Ingress, Egress: r.Egress, SourceIP: ipOf(r.Source), EgressIP: ipOf(r.EgressAddr),
-		RawCaller: r.RawCaller, RawCallee: r.RawCallee, Caller: r.Caller, Callee: r.Callee, SentCaller: r.SentCaller, SentCallee: r.SentCallee,
+		RawCaller: r.RawCaller, RawCallee: r.RawCallee, SentCaller: r.SentCaller, SentCallee: r.SentCallee,
 		Prefix: r.RatePrefix, Area: r.Area, Started: r.Started.Std(), Ended: r.Ended.Std(), Booked: r.At.Std(),
 		PDD: r.PDD, Duration: r.Duration, Billed: r.Billed, Count: max(r.Aggregate, 1),
 		Reason: r.Reason.String(), SIPStatus: r.SIPStatus, Q850: r.Q850, Estimated: r.Estimated,
 		Currency: r.Currency, Fee: r.Fee, Tax: r.Tax(), Revenue: r.Revenue(), CostCurrency: r.CostCurrency, Cost: r.Cost, CostTax: r.CostTax(),
-		Codec: r.Codec, PacketsA: r.MediaA.Packets, LostA: r.MediaA.Lost, PacketsB: r.MediaB.Packets, LostB: r.MediaB.Lost,
+		Codec: r.Codec, CallerCodec: r.CallerCodec, PacketsA: r.MediaA.Packets, LostA: r.MediaA.Lost, PacketsB: r.MediaB.Packets, LostB: r.MediaB.Lost,
 		SIPCallIDA: r.SIPCallIDA, SIPCallIDB: r.SIPCallIDB, Node: string(r.Node), Failed: failed(r), Detail: r.Detail,
 	}
+	out.Caller, out.Callee = r.Numbers()
+	out.Method, out.Unrelayed, out.Unsold = r.Mode.Method(), r.Unrelayed(), r.Unsold
 	if r.Call != (core.CallID{}) {
 		out.Call = hex.EncodeToString(r.Call[:])
 	}
 	if r.Answered != 0 {
 		out.Answered = r.Answered.Std()
 	}
-	if r.Answered != 0 && r.Vendor != "" {
-		out.CostBilled = r.CostRate.Billed(r.Duration)
+	if r.Vendor != "" {
+		out.CostBilled = r.CostRate.Billed(r.CarrierTime())
 	}
 	if r.EndedBy != 0 {
 		out.EndedBy = r.EndedBy.String()

@@ -24,12 +24,12 @@ import (
 	"tandem/node/notify/alarm"
 )
 
-// world is one node with a sink of files, in virtual time.
+// world is one node with a file sink, running in virtual time.
 type world struct {
 	*Service
 	t *testing.T
 
-	mu         sync.Mutex // the fields below
+	mu         sync.Mutex // guards the fields below
 	state      *fsm.State
 	leaderless bool
 }
@@ -90,7 +90,7 @@ func (w *world) book(ago time.Duration) []calls.CDR {
 
 func (w *world) store(cdrs []calls.CDR) { w.check(w.cfg.CDRs.Fill(cdrs, nil)) }
 
-// expect lets the sink work for a while, and compares its alarm and its files.
+// expect lets the sink work for a while, and then checks its alarm and its files.
 func (w *world) expect(alarm string, ids ...uint64) {
 	w.t.Helper()
 	time.Sleep(2 * alarmPatience)
@@ -120,7 +120,7 @@ func TestWaitsAtAGap(t *testing.T) {
 		w.store(w.book(0))
 		missing := w.book(0)
 		w.store(w.book(time.Hour)) // stored under yesterday, and so read first
-		w.expect("lacks the next CDR", 1)
+		w.expect("does not have the next CDR", 1)
 		w.store(missing)
 		w.expect("none", 1, 2, 3)
 	})
@@ -149,7 +149,7 @@ func TestSeekWhileTheCursorWaitsForALeader(t *testing.T) {
 func TestRetentionPassesTheCursor(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		w.book(0)
-		w.expect("lacks the next CDR")
+		w.expect("does not have the next CDR")
 		tomorrow := w.LogTime().Add(24 * time.Hour)
 		w.View(func(s *fsm.State) { s.Apply(s.Index()+1, fsm.Entry{At: tomorrow}) })
 		w.store(w.book(0))

@@ -17,8 +17,8 @@ const (
 	alarmLostFor  = 24 * time.Hour
 )
 
-// Status returns the delivery status of a sink. The status is cluster-wide, except that for a sink of SIP messages it
-// covers only this node.
+// Status returns the delivery status of a sink. The status is cluster-wide, but for a sink of SIP messages or
+// recordings it covers only this node.
 func (s *Service) Status(st *fsm.State, k *exports.Sink) client.SinkStatus {
 	p := &k.Progress
 	out := client.SinkStatus{
@@ -27,6 +27,10 @@ func (s *Service) Status(st *fsm.State, k *exports.Sink) client.SinkStatus {
 	}
 	if k.TakesCDRs() {
 		out.Cursor = st.Serials().CDR(p.Cursor)
+	}
+	if k.Type == exports.SinkS3 {
+		u := s.cfg.Uploads(k.ID)
+		out.Runner, out.Delivered, out.Backlog, out.Error = string(s.cfg.ID), u.Done, uint64(u.Waiting), u.Error
 	}
 	for _, c := range *s.captures.Load() {
 		if c.sink == k.ID {
@@ -63,16 +67,16 @@ func (s *Service) reportAlarms() {
 	now := s.cfg.Node.LogTime()
 	s.cfg.Node.View(func(st *fsm.State) {
 		for _, k := range st.Exports.Sinks() {
-			a := alarm.Alarm{Subject: k.ID, Next: "tandem sink show " + k.ID, After: alarmPatience}
+			a := alarm.Alarm{Subject: k.ID, Next: "check the sink's last error: tandem cdr sink show " + k.ID, After: alarmPatience}
 			status, lost := s.Status(st, &k), k.Progress.Lost > 0 && now.Sub(k.Progress.LostAt) < alarmLostFor
 			switch {
 			case lost && k.TakesCDRs():
 				a.Text, a.After = fmt.Sprintf("has missed %d CDRs", status.Lost), 0
-				a.Severity, a.Meaning = alarm.Critical, "they were deleted before they could be delivered; only a backup has them"
+				a.Severity, a.Meaning = alarm.Critical, "the CDRs expired before they could be delivered, and now exist only in backups"
 			case status.State == client.SinkFailing:
-				a.Text = "gets nothing: " + status.Error
+				a.Text = "is failing: " + status.Error
 			case status.Backlog >= alarmBacklog:
-				a.Text = fmt.Sprintf("is %d CDRs behind", status.Backlog)
+				a.Text = fmt.Sprintf("is %d CDRs or changes behind", status.Backlog)
 			default:
 				continue
 			}

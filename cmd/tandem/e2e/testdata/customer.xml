@@ -1,8 +1,8 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- A customer: INVITE with SDP, and what comes of it. A refusal is logged with its
-     status; an answered call is ended after TALK ms, unless it is cut off before.
-     A 200 that is repeated gets its ACK again at any time. Lines of the log: event,
-     sipp's clock in ms, Call-ID. -key prefix: what the callee begins with. -->
+<!-- A customer that sends an INVITE with SDP. A rejection is logged with its status.
+     An answered call is ended after TALK ms, unless the switch ends it first. Each
+     retransmitted 200 gets another ACK. A log line holds the event, SIPp's clock in ms
+     and the Call-ID. The key "prefix" sets the start of the called number. -->
 <scenario name="customer">
   <nop><action><log message="invite [clock_tick] [call_id]"/></action></nop>
   <send retrans="500" start_txn="invite">

@@ -13,6 +13,7 @@ exec chroot /mnt/root bash -euxo pipefail -c '
 	export DEBIAN_FRONTEND=noninteractive PATH=/usr/sbin:/usr/bin:/sbin:/bin
 	getent passwd tandem && exit 1 # it would prove nothing
 	rm -f /usr/local/bin/tandem
+	rm -f /var/lib/man-db/auto-update # otherwise each dpkg command spends a long time indexing manual pages
 
 	dpkg -i /packages/1.0.0.deb
 	[[ $(command -v tandem) == /usr/bin/tandem ]]

@@ -92,19 +92,24 @@ def views(r):
         "customer": r.get("account", ""), "buyer": share["account"] if resold else r.get("account", ""), "carrier": r.get("vendor", ""),
         "ingress": r.get("ingress", ""), "destination": r.get("rate", {}).get("area", ""), "cause": f"{r.get('sip_status', 0)} {r['reason']}",
         "caller-country": country(r.get("caller")), "callee-country": country(r.get("callee")), "agent": share.get("account"),
+        "phone": r.get("ingress", "").partition("phone:")[2],  # the test places no calls with cards, so "batch" and "card" have no names
     }
     values = attempt(r.get("aggregate", 1), r.get("sip_status"), r.get("pdd"))
     if r["reason"] in ("blocked", "unknown-source"):
         values["unauthorised" if r["reason"] != "blocked" else "fraud_rules" if "fraud" in r["detail"] else "blacklist"] = values["attempts"]
     if "answered" in r:
+        charged = r["duration"] - r.get("unrelayed", 0) - r.get("over_grant", 0)
         names |= {"sold": r["currency"], "bought": r["cost_currency"]}
         values |= {
             "calls": 1, "talk": int(r["duration"] * 1000), "short": r["duration"] < 6,
             ("duration", bucket(r["duration"], (0, 6, 15, 30, 60, 120, 300, 600, 1800, 3600))): 1,
             "sold calls": 1, "sold seconds": r["billed"], "sold net": micros(r["fee"]), "sold tax": micros(r.get("tax")),
-            "bought calls": 1, "bought seconds": billed(r["cost_rate"], r["duration"]), "bought net": micros(r["cost"]), "bought tax": micros(r.get("cost_tax")),
+            "bought calls": 1, "bought seconds": billed(r["cost_rate"], r["duration"] + r.get("unsold", 0)), "bought net": micros(r["cost"]), "bought tax": micros(r.get("cost_tax")),
             "revenue": micros(share["fee"]) if resold else micros(r["fee"]) - micros(share.get("profit")),
         }
+        # The operator's own bill contains what a reseller pays, and not what the reseller's customer pays.
+        own = {"seconds": billed(share["rate"], charged), "net": micros(share["fee"]), "tax": micros(share.get("tax"))} if resold else {}
+        values |= {"own " + key: own.get(key, values["sold " + key]) for key in ("seconds", "net", "tax")}
         if r["media_a"]["packets"] and r["media_b"]["packets"]:
             values |= {"scored": 1, "mos": min(mos(r["media_a"]), mos(r["media_b"]))}
     yield "call", names, values
@@ -115,7 +120,7 @@ def views(r):
             yield "gateway", {"gateway": a["gateway"], "destination": names["destination"]}, attempt(1, a["status"], a.get("pdd"))
     if share and "answered" in r:
         yield "agent", names, values | {
-            "sold calls": int(resold), "sold seconds": billed(share["rate"], r["duration"] - r.get("over_grant", 0)) if resold else 0,
+            "sold calls": int(resold), "sold seconds": billed(share["rate"], charged) if resold else 0,
             "sold net": micros(share["fee"]), "sold tax": micros(share.get("tax")), "income": micros(share["profit"]) + micros(share["fee"]),
         }
 
@@ -155,7 +160,7 @@ def summed(kind, q, by, start, end, shift=timedelta()):
     """Returns the sums by row and currency, totals included."""
     side = {"bill": "sold", "profit": "sold", "top": "sold", "settlement": "bought"}.get(kind)
     converting = kind in ("profit", "top") and "agent" not in q
-    if converting and by == "customer" and not q.keys() & {"account", "destination"}:
+    if side == "sold" and by == "customer" and not q.keys() & {"account", "agent", "destination"}:
         by = "buyer"
     return add_up(side, converting, frozenset((q | {"by": by}).items()), start, end, shift).copy()
 
@@ -166,7 +171,7 @@ def add_up(side, converting, query, start, end, shift):
     by = q["by"]
     for at, names, values in selected(q, by, (start - shift).astimezone(UTC), (end - shift).astimezone(UTC)):
         name, currency = names.get(by, ""), names.get(side)
-        if side and not currency:
+        if side and not currency or by in ("phone", "batch", "card") and not name:
             continue
         if by in ("day", "hour", "5m"):
             local = at.astimezone(start.tzinfo) + shift
@@ -175,6 +180,8 @@ def add_up(side, converting, query, start, end, shift):
             daily[name, "in", currency, at.date()] += values["revenue"]
             daily[name, "out", names["bought"], at.date()] += values["bought net"]
             currency = "USD" if currency in rates else currency
+        elif side == "sold" and not q.keys() & {"account", "agent"}:
+            values = values | {"sold " + key: values["own " + key] for key in ("seconds", "net", "tax")}
         rows[name, currency].update(values)
         if "agent" in q:
             rows[name, currency].update({"in": values["income"], "out": values["sold net"]})

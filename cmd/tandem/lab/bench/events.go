@@ -14,23 +14,22 @@ import (
 	"tandem/node/client"
 )
 
-// EventResult is what bare events cost at one rate.
+// EventResult holds the cost of committing commands at one rate, measured without calls.
 type EventResult struct {
-	Rate    float64       `json:"rate"` // that was asked for
+	Rate    float64       `json:"rate"` // requested events per second
 	Events  int           `json:"events"`
 	Failed  int           `json:"failed"`
 	PerSec  float64       `json:"events_per_second"`
-	Entries float64       `json:"entries_per_second"` // of the log
-	P50     time.Duration `json:"latency_p50_ns"`     // of a request, committed and applied by the node that was asked
+	Entries float64       `json:"entries_per_second"` // log entries per second
+	P50     time.Duration `json:"latency_p50_ns"`     // time until the receiving node has applied the request
 	P99     time.Duration `json:"latency_p99_ns"`
-	CPU     time.Duration `json:"cpu_per_event_ns"`   // of committing, all nodes
-	API     time.Duration `json:"cpu_per_request_ns"` // of a request that is refused before the log, with the cluster's own work
+	CPU     time.Duration `json:"cpu_per_event_ns"`   // CPU time per commit, summed over all nodes
+	API     time.Duration `json:"cpu_per_request_ns"` // CPU time per request that bypasses the log, plus idle load
 }
 
-// Events measures commands without calls: at each rate, requests that go through
-// the log and change nothing (the deletion of a package that is not there) are
-// spread over all nodes. The same number of requests that a node refuses by
-// itself comes before them; the difference is what the log costs.
+// Events measures the cost of committing commands, without calls. At each rate, it sends all nodes requests that go
+// through the log but change nothing, because they delete a package that does not exist. As a baseline, it first sends
+// the same number of requests that the nodes reject locally. The difference is the cost of the log.
 func Events(ctx context.Context, cfg Config, rates []float64, report func(EventResult)) (err error) {
 	if cfg.Nodes == nil {
 		cfg.Nodes = defaultNodes()
@@ -55,18 +54,18 @@ func Events(ctx context.Context, cfg Config, rates []float64, report func(EventR
 		}
 		r, err := events(ctx, c, tokens, rate, cfg.Each)
 		if err != nil {
-			return fmt.Errorf("%g events a second: %w", rate, err)
+			return fmt.Errorf("%g events per second: %w", rate, err)
 		}
 		report(r)
 	}
 	return nil
 }
 
-// ofToken is what one token may ask of a node in a second, with some room: the API's own
-// limit is not what is measured.
+// ofToken is the number of requests per second that one token sends to one node. It is below the API's rate limit, so
+// that the limit does not affect the result.
 const ofToken = 300
 
-// enough makes the tokens that a rate needs.
+// enough creates as many API tokens as are needed for the given request rate.
 func enough(ctx context.Context, c *local.Cluster, rate float64) ([]string, error) {
 	tokens := make([]string, 1+int(rate)/c.Nodes()/ofToken)
 	for i := range tokens {
@@ -79,7 +78,7 @@ func enough(ctx context.Context, c *local.Cluster, rate float64) ([]string, erro
 	return tokens, nil
 }
 
-// events measures one rate.
+// events measures the cost of committing commands at the given number of API requests per second.
 func events(ctx context.Context, c *local.Cluster, tokens []string, rate float64, each time.Duration) (EventResult, error) {
 	refused := strings.Repeat("x", longestID+1)
 	if _, err := burst(ctx, c, tokens, rate, each/10, "none", client.CodeNotFound); err != nil { // opens connections
@@ -110,24 +109,24 @@ func events(ctx context.Context, c *local.Cluster, tokens []string, rate float64
 }
 
 const (
-	longestID = 64 // of objects, by the API
-	// maxInFlight bounds the requests to one node that wait: behind it the rate
-	// falls, which the result shows.
+	longestID = 64 // the API's limit on the length of an ID
+	// maxInFlight is the maximum number of outstanding requests to one node. At this limit the achieved rate falls,
+	// which shows in the result.
 	maxInFlight = 256
 )
 
-// flood is what became of requests at a rate.
+// flood holds the results of sending requests at one rate.
 type flood struct {
 	sent, failed int
 	took         time.Duration
 	cpu          time.Duration
-	latencies    []time.Duration // of those that were answered as they should be
+	latencies    []time.Duration // latencies of the requests that got the expected response
 }
 
 func (f *flood) cpuEach() time.Duration { return f.cpu / time.Duration(max(1, f.sent)) }
 
-// burst deletes a package that is not there, again and again, evenly from all
-// nodes, and expects the problem with the given code each time.
+// burst loads the API with requests at the given rate, spread evenly over all nodes. Each request is a DELETE of a
+// billing package that does not exist, so it changes nothing. The request must fail with the given error code.
 func burst(ctx context.Context, c *local.Cluster, tokens []string, rate float64, d time.Duration, id, code string) (flood, error) {
 	total := max(1, int(rate*d.Seconds()))
 	f := flood{sent: total}
@@ -170,7 +169,7 @@ func burst(ctx context.Context, c *local.Cluster, tokens []string, rate float64,
 	return f, ctx.Err()
 }
 
-// pause waits, and is false when ctx has ended.
+// pause waits for the given time. It returns false if ctx ends first.
 func pause(ctx context.Context, d time.Duration) bool {
 	if d <= 0 {
 		return ctx.Err() == nil

@@ -10,21 +10,20 @@ import (
 	"tandem/node/client"
 )
 
-// The money of the demo. Prices grow with the prefix, so that a wrong rate shows.
+// The prices and balances of the demo. Each prefix has a different price, so that a wrong rate is noticed.
 const (
 	sellBase   = billing.Price(20_000_000) // 0.02 a minute
 	buyBase    = billing.Price(14_000_000)
 	priceStep  = billing.Price(17_000)
 	prepaid    = 1000 * billing.Unit
-	firstArea  = 100 // prefixes are numbers from here on
-	splitDigit = "5" // carriers share the numbers: below it, and from it on
+	firstArea  = 100 // the first prefix; the others count up from it
+	splitDigit = "5" // first digit of the second carrier's numbers
 )
 
-// area is the nth prefix of the rate tables.
+// area returns the nth prefix of the rate tables.
 func area(n int) string { return fmt.Sprint(firstArea + n) }
 
-// business is what an operator would have loaded: customers and carriers with
-// their rates and gateways.
+// business returns the demo's configuration: customers and carriers with their rates and gateways.
 func business(cfg Config) objects.Document {
 	var doc objects.Document
 	doc.AddRates("sell", "USD", rateDeck(cfg.Rates, sellBase))
@@ -43,8 +42,8 @@ func business(cfg Config) objects.Document {
 	return doc
 }
 
-// share is the first digits that a carrier takes: the first one those below
-// splitDigit, the others the rest.
+// share returns the leading digits of the phone numbers that a demo carrier serves. Carrier 0 serves numbers that start
+// with a digit below splitDigit, and the other carriers serve all other numbers.
 func share(carrier int) []string {
 	var out []string
 	for digit := '1'; digit <= '9'; digit++ {
@@ -55,8 +54,8 @@ func share(carrier int) []string {
 	return out
 }
 
-// rates is a rates file: per-second, and every third row with a connect fee and
-// 30/6 increments.
+// rateDeck returns a rate deck with n rows. They are billed per second, except that every third row has a connect fee
+// and 30/6 increments.
 func rateDeck(n int, base billing.Price) []byte {
 	prefixes := make([]string, n)
 	for i := range prefixes {
@@ -75,8 +74,8 @@ func rateDeck(n int, base billing.Price) []byte {
 	return b.Bytes()
 }
 
-// callee is the number that the nth call goes to, all over the rate table.
+// callee returns the number for the nth call. The numbers are spread over the whole rate table.
 func callee(n, rates int) string {
-	const stride = 7919 // prime, so that all prefixes get their turn
+	const stride = 7919 // prime, so that every prefix is called
 	return fmt.Sprintf("%s%06d", area(n*stride%rates), n%1_000_000)
 }

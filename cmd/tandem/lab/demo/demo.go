@@ -1,11 +1,9 @@
-// Package demo shows the promise on one machine: three nodes as real processes,
-// customers and carriers that talk through them, the leader killed in the middle,
-// and a verdict from the records afterwards.
+// Package demo demonstrates node failover on one machine. It runs three nodes as real processes, places calls through
+// them, kills the leader in mid-traffic, and then checks the CDRs and the ledger.
 //
-// It uses nothing that an operator does not have: the nodes' API, their SIP and
-// RTP. It never counts in its own favour: customers go on calling the killed node's
-// address, and its calls must live. It ends every process that it started and
-// removes every file.
+// It uses only what an operator can use: the nodes' API, SIP and RTP. It makes no allowances for the failure: customers
+// keep calling the killed node's address, and that node's calls must survive. At the end it stops every process that it
+// started and removes every file.
 //
 //	verdict, err := demo.Run(ctx, demo.Config{Exe: exe, Out: os.Stdout, Duration: time.Minute, CPS: 10})
 package demo
@@ -27,32 +25,32 @@ import (
 	"tandem/node/host/config"
 )
 
-// Config says how long and how hard.
+// Config sets the duration, the load and the output of a demo.
 type Config struct {
-	Exe      string // the program
+	Exe      string // path of the tandem program
 	Env      []string
-	Duration time.Duration // of all, about
-	CPS      float64       // new calls a second
-	Talk     time.Duration // of each call
+	Duration time.Duration // approximate duration of the whole demo
+	CPS      float64       // new calls per second
+	Talk     time.Duration // talk time of each call
 	Rates    int           // rows in each rate table
 	Dir      string        // keep the nodes' files in this directory; empty: remove them
 	Live     bool          // Out is a terminal: redraw the last line
 	Unicode  bool
 	Out      io.Writer
-	Printer  render.Printer // colours
+	Printer  render.Printer // prints in colour
 
 	Nodes             []netip.Addr // nil: 127.0.0.11 to 13
 	Customers, Vendor []netip.Addr // nil: 127.0.0.16, 17 and 127.0.0.18, 19
 }
 
-// The parts of the demo, as shares of its duration. Start and verdict take about
-// ten seconds more than nothing.
+// The timing of the demo. Calls are placed during the fraction trafficShare of its duration. The rest of the time is
+// reserved for starting the nodes and for the final checks, which take about ten seconds.
 const (
 	trafficShare = 0.72
-	killShare    = 0.30 // of the traffic
+	killShare    = 0.30 // fraction of the time with traffic
 	restartShare = 0.60
 	sipPort      = 5060
-	verdictTime  = 45 * time.Second // for all questions to the nodes at the end
+	verdictTime  = 45 * time.Second // timeout for the final queries to the nodes
 )
 
 func (c *Config) complete() {
@@ -67,8 +65,8 @@ func (c *Config) complete() {
 	}
 }
 
-// Run runs the demo. The error is about the demo itself; whether the promise was
-// kept is in the verdict.
+// Run runs the demo. An error means that the demo could not be run. The verdict says whether the cluster kept its
+// guarantees.
 func Run(ctx context.Context, cfg Config) (verdict Verdict, err error) {
 	cfg.complete()
 	show := newShow(cfg)
@@ -84,7 +82,7 @@ func Run(ctx context.Context, cfg Config) (verdict Verdict, err error) {
 	if err := doc.Apply(ctx, cluster.Client(), objects.Options{Report: func(objects.Step) { count++ }}); err != nil {
 		return Verdict{}, err
 	}
-	show.event("loaded %d objects and %d rates", count, 2*cfg.Rates) // to sell and to buy
+	show.event("loaded %d objects and %d rates", count, 2*cfg.Rates) // one table for customers and one for carriers
 
 	traffic, err := startTraffic(ctx, cfg, cluster)
 	if err != nil {
@@ -96,20 +94,25 @@ func Run(ctx context.Context, cfg Config) (verdict Verdict, err error) {
 	if err != nil {
 		return Verdict{}, err
 	}
-	show.event("customers go on for %v and then end their calls", traffic.left().Round(time.Second))
+	show.event("customers keep calling for %v and then hang up", traffic.left().Round(time.Second))
 	if err := traffic.wait(ctx); err != nil {
 		return Verdict{}, err
 	}
-	show.event("comparing records, money and state of all nodes")
+	show.event("comparing the CDRs, balances and state of all nodes")
 	show.quiet()
 	last, cancel := context.WithTimeout(ctx, verdictTime)
 	defer cancel()
-	return judge(last, cluster, traffic, fault)
+	return evaluate(last, cluster, traffic, fault)
 }
 
-// start starts the nodes and says how to reach them. Stop also removes their files, unless
-// they are to be kept.
+// start starts the nodes and prints how to reach them. The returned stop function also removes their files, unless
+// cfg.Dir is set.
 func start(ctx context.Context, cfg Config, show *show, seed func(config.Config) error) (_ *local.Cluster, stop func() error, _ error) {
+	if cfg.Dir != "" {
+		if err := os.MkdirAll(cfg.Dir, 0o750); err != nil {
+			return nil, nil, err
+		}
+	}
 	dir, err := os.MkdirTemp(cfg.Dir, "tandem-demo-")
 	if err != nil {
 		return nil, nil, err
@@ -130,15 +133,15 @@ func start(ctx context.Context, cfg Config, show *show, seed func(config.Config)
 	return cluster, func() error { return errors.Join(cluster.Stop(), clean()) }, nil
 }
 
-// fault is what was done to the cluster.
+// fault records when the demo killed the leader node, and how long the cluster took to recover.
 type fault struct {
-	node           int // that led
+	node           int // the killed leader
 	name           string
 	killed         time.Time
-	led            time.Time // another node led
+	led            time.Time // when another node had become the leader
 	leader         string
 	restarted      time.Time
-	live           int // calls that it owned
+	live           int // live calls on the killed node
 	elected, ready time.Duration
 }
 
@@ -167,7 +170,7 @@ func killLeader(ctx context.Context, cfg Config, c *local.Cluster, t *traffic, s
 	}
 	f.led, f.leader = time.Now(), c.Name(next)
 	f.elected = f.led.Sub(f.killed)
-	show.event("%s leads, %v later", f.leader, f.elected.Round(10*time.Millisecond))
+	show.event("%s is the new leader after %v", f.leader, f.elected.Round(10*time.Millisecond))
 	if err := until(ctx, begin.Add(time.Duration(restartShare*float64(whole)))); err != nil {
 		return f, err
 	}
@@ -183,9 +186,9 @@ func killLeader(ctx context.Context, cfg Config, c *local.Cluster, t *traffic, s
 	return f, nil
 }
 
-// owned is how many live calls a node owns.
+// owned returns the number of live calls on a node.
 func owned(ctx context.Context, c *local.Cluster, node int) (int, error) {
-	members, err := c.Client().Members(ctx)
+	members, err := c.Client().Cluster().Members(ctx)
 	if err != nil {
 		return 0, err
 	}
@@ -197,7 +200,7 @@ func owned(ctx context.Context, c *local.Cluster, node int) (int, error) {
 	return 0, nil
 }
 
-// until waits for a time, or for the end of ctx.
+// until waits until the given time, or until ctx ends.
 func until(ctx context.Context, at time.Time) error {
 	t := time.NewTimer(time.Until(at))
 	defer t.Stop()
@@ -209,7 +212,7 @@ func until(ctx context.Context, at time.Time) error {
 	}
 }
 
-// occupied says what a port in use mostly means.
+// occupied adds the most likely cause to an "address already in use" error.
 func occupied(err error, cfg Config) error {
 	if strings.Contains(err.Error(), "address already in use") {
 		return fmt.Errorf("another demo or node uses the ports of %s: %w", join(cfg.Nodes), err)

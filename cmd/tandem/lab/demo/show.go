@@ -10,15 +10,14 @@ import (
 	"tandem/cmd/tandem/lab/local"
 )
 
-// redraw is how often the footer is drawn on a terminal, report how often a line
-// about the traffic is printed elsewhere.
+// The constant redraw is the interval at which the footer is redrawn on a terminal. The constant report is the interval
+// at which a status line is printed to other outputs.
 const (
 	redraw = 500 * time.Millisecond
 	report = 10 * time.Second
 )
 
-// show is what people see while the demo runs: a line for each event, and below
-// them, on a terminal, a footer that is redrawn.
+// show is the demo's output: one line for each event and, on a terminal, a status footer that is redrawn.
 type show struct {
 	cfg   Config
 	began time.Time
@@ -45,7 +44,7 @@ func (s *show) clock() string {
 	return fmt.Sprintf("%02d:%02d", int(d.Minutes()), int(d.Seconds())%60)
 }
 
-// wipe removes the footer.
+// wipe erases the status line at the bottom of the terminal.
 func (s *show) wipe() {
 	if s.footer {
 		fmt.Fprint(s.cfg.Out, "\r\x1b[K")
@@ -53,7 +52,7 @@ func (s *show) wipe() {
 	}
 }
 
-// follow draws the footer, or prints a line now and then, until quiet.
+// follow periodically draws the footer or prints a status line, until quiet is called.
 func (s *show) follow(ctx context.Context, c *local.Cluster, t *traffic) {
 	ctx, s.cancel = context.WithCancel(ctx)
 	every := report
@@ -86,7 +85,7 @@ func (s *show) follow(ctx context.Context, c *local.Cluster, t *traffic) {
 	})
 }
 
-// line is the state of things: nodes, leader, calls.
+// line returns a status line with the nodes, the leader and the calls.
 func (s *show) line(ctx context.Context, c *local.Cluster, t *traffic) string {
 	leader, nodes := "none", make([]string, c.Nodes())
 	if i, err := c.Leader(ctx); err == nil {
@@ -112,7 +111,7 @@ func (s *show) mark(good bool) string {
 	return s.cfg.Printer.Bad("-")
 }
 
-// quiet ends the footer.
+// quiet stops the status updates.
 func (s *show) quiet() {
 	s.cancel()
 	s.following.Wait()

@@ -17,8 +17,8 @@ import (
 	"tandem/node/host/config"
 )
 
-// Showcase runs a small wholesaler until ctx ends, for people to look around in the
-// console: three nodes, a simulated day behind them, and real calls from now on.
+// Showcase runs a small demo wholesaler until ctx ends, so that users can explore the console. It has three nodes, one
+// day of simulated history, and real calls from then on.
 func Showcase(ctx context.Context, cfg Config) (err error) {
 	cfg.complete()
 	show := newShow(cfg)
@@ -30,20 +30,37 @@ func Showcase(ctx context.Context, cfg Config) (err error) {
 	}
 	defer func() { err = errors.Join(err, stop()) }()
 
-	guest := customers[0].id
-	settings := client.Patch{"role": access.RolePortal, "account": guest, "password": cluster.Password()}
-	if _, err := cluster.Client().CreateObject(ctx, fsm.EntityOf(core.SubjectUser), guest, settings); err != nil {
-		return err
+	// Start the live calls immediately, so that the charts show no gap between the demo's simulated history and the
+	// live traffic.
+	calling, hangUp := context.WithCancel(ctx)
+	defer hangUp()
+	ended := make(chan error, 1)
+	go func() { ended <- callUntilDone(calling, cluster) }()
+	if err := welcome(ctx, cluster, show); err != nil {
+		hangUp()
+		return errors.Join(err, <-ended)
 	}
-	show.event("a customer's view: user %s, the same password", guest)
-	if err := awaitVoters(ctx, cluster); err != nil {
-		return err
-	}
-	show.event("calls are flowing; try kill -9 %d (%s) and watch the console; Ctrl-C ends it all", cluster.PID(0), cluster.Name(0))
-	return callUntilDone(ctx, cluster)
+	return <-ended
 }
 
-// awaitVoters waits until the nodes that have joined the first one vote, so that any may die.
+// welcome finishes setting up the demo cluster and prints suggestions for what the user can try.
+func welcome(ctx context.Context, cluster *local.Cluster, show *show) error {
+	guest := customers[0].id
+	for user, role := range map[string]string{guest: access.RolePortal, reseller: access.RoleAgent} {
+		settings := client.Patch{"role": role, "account": user, "password": cluster.Password()}
+		if _, err := cluster.Client().CreateObject(ctx, fsm.EntityOf(core.SubjectUser), user, settings); err != nil {
+			return err
+		}
+	}
+	show.event("to see the console as a customer, sign in as %s; as a reseller, sign in as %s; the password is the same", guest, reseller)
+	if err := errors.Join(furnish(ctx, cluster), awaitVoters(ctx, cluster)); err != nil {
+		return err
+	}
+	show.event("calls are running; try kill -9 %d (%s) and watch the console; press Ctrl-C to stop the demo", cluster.PID(0), cluster.Name(0))
+	return nil
+}
+
+// awaitVoters waits until all nodes are voters, so that the cluster survives the loss of any one node.
 func awaitVoters(ctx context.Context, cluster *local.Cluster) error {
 	for {
 		if status, _, err := cluster.Client().Status(ctx); err != nil || status.Survives > 0 {
@@ -70,10 +87,12 @@ func callUntilDone(parent context.Context, cluster *local.Cluster) error {
 		}
 		running.Go(func() { stop(carrier.Run(ctx)) })
 	}
+	running.Go(func() { stop(keepRegistered(ctx, cluster)) })
 	for _, c := range customers {
+		warmUp := int(50 * c.cps)
 		callers, err := load.NewCallers(load.CallersConfig{
 			Listen: listen, Addr: netip.AddrPortFrom(c.ip, sipPort), Targets: targets(cluster),
-			CPS: c.cps, RTP: true, Caller: anyCaller, Callee: anyCallee, Drain: time.Millisecond,
+			CPS: c.cps, RTP: true, Caller: anyCaller, Callee: calleesAfter(warmUp), Rush: warmUp, Drain: time.Millisecond,
 		})
 		if err != nil {
 			return err

@@ -11,16 +11,16 @@ import (
 	"tandem/cmd/tandem/lab/local"
 )
 
-// traffic is the customers and the carriers.
+// traffic runs the demo's simulated customers and carriers.
 type traffic struct {
 	duration time.Duration
-	ends     time.Time // of new calls
+	ends     time.Time // when the last new call is placed
 	callers  []*load.Callers
 	carriers []*load.Carrier
 	cancel   context.CancelFunc
-	running  sync.WaitGroup // callers
-	serving  sync.WaitGroup // carriers
-	errs     chan error     // one place for each of both
+	running  sync.WaitGroup // goroutines of the callers
+	serving  sync.WaitGroup // goroutines of the carriers
+	errs     chan error     // buffered for one error from each caller and carrier
 	hangup   context.CancelFunc
 
 	mu       sync.Mutex // guards the fields below
@@ -29,8 +29,8 @@ type traffic struct {
 
 const ring = 150 * time.Millisecond
 
-// startTraffic starts carriers and customers, who call for a part of the demo's
-// duration.
+// startTraffic starts the simulated carriers and customers. The customers place calls during the first part of the
+// demo.
 func startTraffic(ctx context.Context, cfg Config, c *local.Cluster) (*traffic, error) {
 	t := &traffic{
 		duration: time.Duration(trafficShare * float64(cfg.Duration)),
@@ -44,7 +44,7 @@ func startTraffic(ctx context.Context, cfg Config, c *local.Cluster) (*traffic, 
 		t.carriers = append(t.carriers, carrier)
 	}
 	for i, ip := range cfg.Customers {
-		offset := i * 1_000_000 // other numbers for each customer
+		offset := i * 1_000_000 // each customer calls different numbers
 		callers, err := load.NewCallers(load.CallersConfig{
 			Listen: listen, Addr: netip.AddrPortFrom(ip, sipPort), Targets: targets(c),
 			CPS: cfg.CPS / float64(len(cfg.Customers)), Talk: cfg.Talk, RTP: true,
@@ -68,7 +68,7 @@ func targets(c *local.Cluster) (nodes []netip.AddrPort) {
 }
 
 func (t *traffic) run(ctx context.Context) {
-	// Carriers answer until the last call is over, interrupt or not.
+	// Carriers keep answering until the last call is over, even after an interrupt.
 	carrying, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	t.cancel = cancel
 	for _, carrier := range t.carriers {
@@ -85,7 +85,7 @@ func (t *traffic) run(ctx context.Context) {
 	}
 }
 
-// left is how long customers will still place calls.
+// left returns how much longer the customers will place calls.
 func (t *traffic) left() time.Duration { return max(0, time.Until(t.ends)) }
 
 // wait returns when all calls are over.
@@ -103,7 +103,7 @@ func (t *traffic) wait(ctx context.Context) error {
 	return t.stop()
 }
 
-// stop ends customers and carriers. It may be called again.
+// stop shuts down the simulated customers and carriers. It is safe to call more than once.
 func (t *traffic) stop() error {
 	t.hangup()
 	t.running.Wait()
@@ -132,7 +132,7 @@ func (t *traffic) all() []load.Outcome {
 	return append([]load.Outcome(nil), t.outcomes...)
 }
 
-// totals sums up all customers.
+// totals returns the call statistics summed over all customers.
 func (t *traffic) totals() (placed, answered, failed int) {
 	for _, c := range t.callers {
 		r := c.Report()

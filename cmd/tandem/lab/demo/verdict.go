@@ -16,20 +16,20 @@ import (
 	"tandem/node/client"
 )
 
-// Verdict is what the records say about the promise.
+// Verdict holds the results of the checks at the end of a demo.
 type Verdict struct {
 	Checks []Check `json:"checks"`
 }
 
-// Check is one line of a verdict.
+// Check is the result of one check at the end of a demo. It is printed as one line.
 type Check struct {
 	Name string `json:"name"`
 	OK   bool   `json:"ok"`
-	Info bool   `json:"info,omitempty"` // nothing to be kept or broken
+	Info bool   `json:"info,omitempty"` // for information only; cannot fail
 	Text string `json:"text"`
 }
 
-// Kept says whether every check is good.
+// Kept reports whether all checks passed.
 func (v Verdict) Kept() bool {
 	for _, c := range v.Checks {
 		if !c.OK && !c.Info {
@@ -39,7 +39,7 @@ func (v Verdict) Kept() bool {
 	return true
 }
 
-// Text prints a verdict.
+// Text formats the results of the demo's checks for the terminal.
 func (v Verdict) Text(p render.Printer, unicode bool) string {
 	good, bad, info := "ok    ", "FAILED", "-     "
 	if unicode {
@@ -60,17 +60,17 @@ func (v Verdict) Text(p render.Printer, unicode bool) string {
 	return b.String()
 }
 
-// counts is the traffic, divided by what it was doing when the node was killed.
+// counts groups the calls by their state when the node was killed.
 type counts struct {
 	all     []load.Outcome
-	held    []load.Outcome // established on the killed node
-	setting []load.Outcome // in set-up on it
-	failed  []load.Outcome // of all but those in set-up
+	held    []load.Outcome // calls that were established on the killed node
+	setting []load.Outcome // calls that were being set up on the killed node
+	failed  []load.Outcome // failed calls, except those being set up on the killed node
 	slowest time.Duration
 }
 
-// divide finds the calls that the killed node had. A call in set-up may fail, since
-// its first INVITE may be lost with the node; all others must not.
+// divide groups the demo's calls by the state they were in when a node was killed. A call that the node was still
+// setting up is allowed to fail, because its INVITE may be lost with the node. All other calls must succeed.
 func divide(all []load.Outcome, node netip.AddrPort, f fault) counts {
 	t := counts{all: all}
 	for _, o := range all {
@@ -90,16 +90,15 @@ func divide(all []load.Outcome, node netip.AddrPort, f fault) counts {
 	return t
 }
 
-// broken says that a call was refused, cut, or could not be hung up.
+// broken reports whether a call went unanswered, was dropped by the switch, or could not be hung up.
 func broken(o load.Outcome) bool { return !o.Answered() || o.Cut || o.ByeLost }
 
-// settleTime is how long calls may take to be accounted for before the verdict is
-// made without them.
+// settleTime is how long the demo waits for the last calls to be billed before it checks the results.
 const settleTime = 20 * time.Second
 
-// judge asks all nodes what they have written down and compares it with what
-// customers saw.
-func judge(ctx context.Context, c *local.Cluster, t *traffic, f fault) (Verdict, error) {
+// evaluate reads the CDRs, the ledger and the state hashes from the nodes, and compares them with what the customers
+// saw.
+func evaluate(ctx context.Context, c *local.Cluster, t *traffic, f fault) (Verdict, error) {
 	calls := divide(t.all(), c.SIP(f.node), f)
 	settling, cancel := context.WithTimeout(ctx, settleTime)
 	open := c.Idle(settling, 0) != nil
@@ -113,27 +112,28 @@ func judge(ctx context.Context, c *local.Cluster, t *traffic, f fault) (Verdict,
 	v.held(calls, f)
 	v.records(calls, cdrs, open)
 	v.charges(cdrs)
-	v.ledger(ctx, c)
+	v.Ledger(ctx, c)
 	if err := v.replicas(ctx, c, cdrs); err != nil {
 		return v, err
 	}
 	return v, nil
 }
 
-func (v *Verdict) add(name string, ok bool, format string, args ...any) {
+// Add appends the result of a check.
+func (v *Verdict) Add(name string, ok bool, format string, args ...any) {
 	v.Checks = append(v.Checks, Check{Name: name, OK: ok, Text: fmt.Sprintf(format, args...)})
 }
 
-// callers judges what customers saw.
+// callers checks that no call failed or waited too long for its answer.
 func (v *Verdict) callers(t counts, f fault) {
-	text := fmt.Sprintf("%d placed on all addresses all the time, %d failed", len(t.all), len(t.failed))
+	text := fmt.Sprintf("%d placed across all addresses, %d failed", len(t.all), len(t.failed))
 	if len(t.failed) > 0 {
 		o := t.failed[0]
 		text += fmt.Sprintf(" (the first: status %d %s, cut %v, BYE lost %v, %v after the kill)",
 			o.Status, o.Reason, o.Cut, o.ByeLost, o.Start.Sub(f.killed).Round(10*time.Millisecond))
 	}
-	v.add("calls", len(t.failed) == 0, "%s", text)
-	v.add("failover", t.slowest <= waitLimit, "%s led %v after %s was killed, the slowest answer took %v",
+	v.Add("calls", len(t.failed) == 0, "%s", text)
+	v.Add("failover", t.slowest <= waitLimit, "%s became leader %v after %s was killed; the slowest answer took %v",
 		f.leader, f.elected.Round(time.Millisecond), f.name, t.slowest.Round(time.Millisecond))
 	done := 0
 	for _, o := range t.setting {
@@ -142,18 +142,19 @@ func (v *Verdict) callers(t counts, f fault) {
 		}
 	}
 	if len(t.setting) > 0 {
-		v.note("in set-up", "%d calls were in set-up on %s when it died, %d of them completed", len(t.setting), f.name, done)
+		v.Note("in set-up", "%d calls were in set-up on %s when it died, %d of them completed", len(t.setting), f.name, done)
 	}
 }
 
-func (v *Verdict) note(name, format string, args ...any) {
+// Note appends a line that is for information only.
+func (v *Verdict) Note(name, format string, args ...any) {
 	v.Checks = append(v.Checks, Check{Name: name, Info: true, OK: true, Text: fmt.Sprintf(format, args...)})
 }
 
-// gapLimit is the longest silence that a kill may make.
+// gapLimit is the longest gap in a call's audio that killing a node may cause.
 const gapLimit = time.Second
 
-// held judges the calls that were established on the killed node.
+// held checks that the calls that were established on the killed node have survived.
 func (v *Verdict) held(t counts, f fault) {
 	dropped := 0
 	gaps := make([]time.Duration, 0, len(t.held))
@@ -165,19 +166,19 @@ func (v *Verdict) held(t counts, f fault) {
 	}
 	slices.Sort(gaps)
 	if len(gaps) == 0 {
-		v.note("killed node", "%s had no established call", f.name)
+		v.Note("killed node", "%s had no established call", f.name)
 		return
 	}
-	v.add("killed node", dropped == 0, "%d established calls were on %s when it died, %d dropped", len(t.held), f.name, dropped)
+	v.Add("killed node", dropped == 0, "%d established calls were on %s when it died, %d dropped", len(t.held), f.name, dropped)
 	longest := gaps[len(gaps)-1]
-	v.add("their voice", longest <= gapLimit, "longest silence: median %v, worst %v",
+	v.Add("their voice", longest <= gapLimit, "longest silence: median %v, worst %v",
 		gaps[len(gaps)/2].Round(time.Millisecond), longest.Round(time.Millisecond))
 }
 
-// waitLimit is how long an INVITE may wait: sip.commit_wait, and the ring time.
+// waitLimit is the longest allowed wait for an answer: sip.commit_wait plus the ring time.
 const waitLimit = 4*time.Second + 500*time.Millisecond
 
-// bySIP finds records by the Call-ID of the customer's side.
+// bySIP groups CDRs by the Call-ID of the customer's leg.
 func bySIP(cdrs []client.CDR) map[string][]client.CDR {
 	out := map[string][]client.CDR{}
 	for _, r := range cdrs {
@@ -188,8 +189,8 @@ func bySIP(cdrs []client.CDR) map[string][]client.CDR {
 	return out
 }
 
-// records judges that each call has one record, and no call has two. What failed in
-// set-up with the killed node may never have been a call.
+// records checks that each answered call has a CDR, and that no call has two. An unanswered call may have no CDR,
+// because its INVITE may have been lost with the killed node.
 func (v *Verdict) records(t counts, cdrs []client.CDR, open bool) {
 	of := bySIP(cdrs)
 	missing, twice, estimated := 0, 0, 0
@@ -206,14 +207,14 @@ func (v *Verdict) records(t counts, cdrs []client.CDR, open bool) {
 			estimated++
 		}
 	}
-	text := fmt.Sprintf("%d records for %d calls: %d missing, %d twice, %d estimated", len(cdrs), len(t.all), missing, twice, estimated)
+	text := fmt.Sprintf("%d CDRs for %d calls: %d missing, %d duplicated, %d estimated", len(cdrs), len(t.all), missing, twice, estimated)
 	if open {
-		text += "; some are not over yet"
+		text += "; some calls have not ended yet"
 	}
-	v.add("records", missing == 0 && twice == 0, "%s", text)
+	v.Add("records", missing == 0 && twice == 0, "%s", text)
 }
 
-// charges judges that fees and costs are what the rates say.
+// charges checks that fees and costs match the rates.
 func (v *Verdict) charges(cdrs []client.CDR) {
 	wrong, paid := 0, 0
 	var first error
@@ -228,27 +229,28 @@ func (v *Verdict) charges(cdrs []client.CDR) {
 			}
 		}
 	}
-	text := fmt.Sprintf("%d calls charged, each rate x duration to the last unit", paid)
+	text := fmt.Sprintf("%d calls charged, each at exactly rate x duration", paid)
 	if first != nil {
-		text = fmt.Sprintf("%d of %d records are charged wrongly: %v", wrong, len(cdrs), first)
+		text = fmt.Sprintf("%d of %d CDRs have a wrong charge: %v", wrong, len(cdrs), first)
 	}
-	v.add("charges", first == nil, "%s", text)
+	v.Add("charges", first == nil, "%s", text)
 }
 
-func (v *Verdict) ledger(ctx context.Context, c *local.Cluster) {
+// Ledger checks that the ledger of each currency sums to zero.
+func (v *Verdict) Ledger(ctx context.Context, c *local.Cluster) {
 	sums, err := c.Balanced(ctx)
 	if err != nil {
-		v.add("ledger", false, "%v", err)
+		v.Add("ledger", false, "%v", err)
 		return
 	}
 	var parts []string
 	for _, s := range sums {
-		parts = append(parts, fmt.Sprintf("%s: clients %s + vendors %s + house %s = %s", s.Currency, s.Clients, s.Vendors, s.House, s.Sum))
+		parts = append(parts, fmt.Sprintf("%s: customers %s + carriers %s + house %s = %s", s.Currency, s.Clients, s.Vendors, s.House, s.Sum))
 	}
-	v.add("ledger", true, "%s", strings.Join(parts, ", "))
+	v.Add("ledger", true, "%s", strings.Join(parts, ", "))
 }
 
-// replicas judges that all nodes have the same records and the same state.
+// replicas checks that all nodes have the same CDRs and the same state.
 func (v *Verdict) replicas(ctx context.Context, c *local.Cluster, cdrs []client.CDR) error {
 	first, err := json.Marshal(cdrs)
 	if err != nil {
@@ -266,12 +268,17 @@ func (v *Verdict) replicas(ctx context.Context, c *local.Cluster, cdrs []client.
 		}
 		same = same && bytes.Equal(text, first)
 	}
-	v.add("same records", same, "%d records on each of %d nodes", len(cdrs), c.Nodes())
+	v.Add("same CDRs", same, "%d CDRs on each of %d nodes", len(cdrs), c.Nodes())
+	v.SameState(ctx, c)
+	return nil
+}
+
+// SameState checks that all running nodes have the same state.
+func (v *Verdict) SameState(ctx context.Context, c *local.Cluster) {
 	check, err := c.SameState(ctx)
 	if err != nil {
-		v.add("same state", false, "%v", err)
-		return nil
+		v.Add("same state", false, "%v", err)
+		return
 	}
-	v.add("same state", true, "all nodes have %s… at index %d", check.Hash[:min(len(check.Hash), 12)], check.Index)
-	return nil
+	v.Add("same state", true, "all nodes have the hash %s… at log entry %d", check.Hash[:min(len(check.Hash), 12)], check.Index)
 }

@@ -11,8 +11,8 @@ import (
 	"tandem/node/client"
 )
 
-// What the killed node had is told apart; a failure counts unless the call was in
-// set-up there.
+// The killed node's calls are counted separately. A failed call counts as an error unless it was being set up on that
+// node.
 func TestDivide(t *testing.T) {
 	at := func(s float64) time.Time { return time.Unix(0, 0).Add(time.Duration(s * float64(time.Second))) }
 	dead, alive := netip.MustParseAddrPort("127.0.0.11:5060"), netip.MustParseAddrPort("127.0.0.12:5060")
@@ -57,7 +57,7 @@ func TestDivide(t *testing.T) {
 	}
 }
 
-// A dropped call and a silence that is too long break the promise.
+// A dropped call, or too long a gap in the audio, must fail the verdict.
 func TestHeld(t *testing.T) {
 	good := load.Outcome{Status: 200}
 	cut, silent := good, good
@@ -78,7 +78,7 @@ func TestHeld(t *testing.T) {
 	}
 }
 
-// A missing record and a second one are both seen.
+// Both a missing CDR and a duplicate CDR must be detected.
 func TestRecords(t *testing.T) {
 	answered := func(id string) load.Outcome { return load.Outcome{CallID: id, Status: 200} }
 	calls := counts{all: []load.Outcome{answered("a"), answered("b"), {CallID: "refused", Status: 402}}}

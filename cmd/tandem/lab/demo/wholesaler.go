@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/netip"
+	"slices"
+	"strings"
 	"time"
 
 	"tandem/billing"
@@ -15,14 +17,18 @@ import (
 	"tandem/fsm/rates"
 )
 
-// This file describes the small wholesaler of [Showcase], for its past and its live calls alike.
+// This file defines the fictional wholesale business that [Showcase] demonstrates. The simulated call history and the
+// live calls both use this definition.
 
 type customer struct {
 	id, name string
 	ip       netip.Addr
-	cps      float64 // in the busy hour
+	cps      float64 // calls per second in the busy hour
 	funds    billing.Amount
 }
+
+// reseller is the account of the reseller. The IDs of its customers begin with this ID and a dot.
+const reseller = "partner"
 
 var customers = []customer{
 	{"northwind", "Northwind Contact Centres", loopback(21), 0.45, 5000 * billing.Unit},
@@ -30,6 +36,7 @@ var customers = []customer{
 	{"harbour", "Harbour Hotels", loopback(23), 0.15, 1500 * billing.Unit},
 	{"kestrel", "Kestrel Logistics", loopback(24), 0.08, 600 * billing.Unit},
 	{"lumen", "Lumen Calling Cards", loopback(25), 0.02, 0},
+	{reseller + ".shop", "Call shop", loopback(26), 0.03, 400 * billing.Unit},
 }
 
 type carrier struct {
@@ -37,7 +44,7 @@ type carrier struct {
 	ip        netip.Addr
 	prefixes  []string
 	pdd       time.Duration
-	congested int // percent of calls that it answers with 503
+	congested int // percentage of calls that the carrier rejects with 503
 }
 
 var carriers = []carrier{
@@ -48,7 +55,7 @@ var carriers = []carrier{
 
 var destinations = []struct {
 	prefix, area string
-	price        billing.Price // in thousandths a minute
+	price        billing.Price // per minute, in thousandths of the currency unit
 }{
 	{"1212", "USA New York", 9}, {"2348", "Nigeria Mobile", 118}, {"336", "France Mobile", 42}, {"3491", "Spain Madrid", 11},
 	{"4420", "UK London", 8}, {"447", "UK Mobile", 24}, {"4915", "Germany Mobile", 38}, {"4930", "Germany Berlin", 10},
@@ -63,8 +70,27 @@ func anyCallee(int) string {
 	return fmt.Sprintf("%s%08d", destinations[rand.N(len(destinations))].prefix, rand.N(100_000_000))
 }
 
-// talk is how long a callee talks: less than the first reservation of a call pays for.
+// warmUpSuffix ends the numbers that the demo's first calls dial. Calls to such numbers are short. If all the first
+// calls were long, no CDR would be written for a while, and the charts would show a dip.
+const warmUpSuffix = "00000"
+
+// calleesAfter returns a function that chooses the called number of the nth call. The first warmUp calls go to numbers
+// whose calls end quickly.
+func calleesAfter(warmUp int) func(n int) string {
+	return func(n int) string {
+		callee := anyCallee(n)
+		if n < warmUp {
+			return callee[:len(callee)-len(warmUpSuffix)] + warmUpSuffix
+		}
+		return callee
+	}
+}
+
+// talk returns the talk time of a call to callee. It is short enough for the call's first reservation to cover it.
 func talk(callee string) time.Duration {
+	if strings.HasSuffix(callee, warmUpSuffix) {
+		return (1 + time.Duration(sha256.Sum256([]byte(callee))[0])/3) * time.Second
+	}
 	return (10 + time.Duration(sha256.Sum256([]byte(callee))[0])) * time.Second
 }
 
@@ -77,13 +103,22 @@ func (c carrier) refusal(string) int {
 	return statuses[rand.N(len(statuses))]
 }
 
-// founding returns the commands that set the wholesaler up.
+// founding returns the commands that configure the demo wholesaler.
 func founding() []core.Body {
-	bodies := append(priceList("retail", 100), priceList("wholesale", 78)...)
+	bodies := slices.Concat(priceList("retail", 100), priceList("partner", 90), priceList("wholesale", 78))
 	put := func(r core.Record) { bodies = append(bodies, &fsm.Put{Record: r}) }
+	put(&ledger.Account{ID: reseller, Name: "Regional reseller", Type: ledger.Client, Currency: "USD", RateTable: "partner", IsAgent: true})
+	bodies = append(bodies, &ledger.TopUp{Account: reseller, Amount: 1000 * billing.Unit, Memo: "bank transfer", Actor: "admin"})
 	for _, c := range customers {
-		source, _ := core.ParsePrefix(c.ip.String()) // an address is a network
-		put(&ledger.Account{ID: c.id, Name: c.name, Type: ledger.Client, Currency: "USD", RateTable: "retail", LowBalance: 100 * billing.Unit})
+		source, _ := core.ParsePrefix(c.ip.String()) // a single address always parses as a network
+		account := &ledger.Account{ID: c.id, Name: c.name, Type: ledger.Client, Currency: "USD", RateTable: "retail", LowBalance: 100 * billing.Unit}
+		if strings.HasPrefix(c.id, reseller+".") {
+			account.Agent = reseller
+		}
+		if c.id == phoneCustomer {
+			account.PhoneBook = []ledger.PhoneBookEntry{{Short: "11", Number: phones[0], Name: "Reception"}}
+		}
+		put(account)
 		put(&directory.MappingGateway{ID: c.id + "-sbc", Account: c.id, Addrs: []core.Prefix{source}, MaxCalls: 120})
 		if c.funds > 0 {
 			bodies = append(bodies, &ledger.TopUp{Account: c.id, Amount: c.funds, Memo: "bank transfer", Actor: "admin"})
@@ -93,7 +128,7 @@ func founding() []core.Body {
 		put(&ledger.Account{ID: c.id, Name: c.name, Type: ledger.Vendor, Currency: "USD", RateTable: "wholesale"})
 		put(&directory.RoutingGateway{ID: c.id, Account: c.id, Prefixes: c.prefixes, Addrs: []core.Addr{sipAddr(c.ip)}, MaxCalls: 120})
 	}
-	return bodies
+	return append(bodies, office()...)
 }
 
 func priceList(table string, percent billing.Price) []core.Body {

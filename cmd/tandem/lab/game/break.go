@@ -13,16 +13,16 @@ import (
 )
 
 const (
-	// healAfter is when a node heals itself unless its faults are renewed.
+	// healAfter is how long an injected fault lasts. The node then undoes the fault, unless the test has renewed it.
 	healAfter = 10 * time.Second
 	askNode   = 2 * time.Second
-	// endsWithin is what a process may take to end by itself, or to refuse to start.
+	// endsWithin is how long to wait for a process that is expected to exit on its own, or to fail at startup.
 	endsWithin = 15 * time.Second
-	// leaveWithin is what a cluster may take to let a stopped node go.
+	// leaveWithin is how long the cluster may take to accept the removal of a stopped node.
 	leaveWithin = 20 * time.Second
 )
 
-// driver strikes the cluster's nodes.
+// driver returns the driver that injects faults into the cluster's nodes.
 func (m *match) driver() *live.Driver {
 	cfg := live.Config{Leader: m.leader, Safety: m.cfg.Safety, Notify: m.struck, Inside: m.inside}
 	for i := range m.cluster.Nodes() {
@@ -33,13 +33,13 @@ func (m *match) driver() *live.Driver {
 		}
 	}
 	cfg.Transfer = func(ctx context.Context, _ string) error {
-		_, _, err := m.cluster.Client().TransferLeadership(ctx)
+		_, _, err := m.cluster.Client().Cluster().TransferLeadership(ctx)
 		return err
 	}
 	return live.New(cfg)
 }
 
-// process is a node that we run ourselves.
+// process describes a node whose process this program has started.
 func (m *match) process(i int) live.Node {
 	c := m.cluster
 	n := c.Victims()[i]
@@ -65,8 +65,8 @@ func (m *match) process(i int) live.Node {
 	return n
 }
 
-// remote is a node of a staging cluster, which strikes itself. Whoever manages its
-// process starts it again.
+// remote describes a node of a staging cluster. The node injects faults into itself on request, and its service manager
+// restarts it.
 func (m *match) remote(i int) live.Node {
 	strike := func(kind chaos.Kind, d time.Duration) error {
 		ctx, cancel := context.WithTimeout(context.Background(), askNode)
@@ -82,20 +82,20 @@ func (m *match) remote(i int) live.Node {
 	}
 }
 
-// prove keeps what a fault has shown, for the verdict.
+// prove records whether a node reacted to a fault as expected, for the final report. A nil err means that it did.
 func (m *match) prove(what string, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.proofs = append(m.proofs, proof{what, err})
 }
 
-// proof is a promise about one fault; err says how it was broken.
+// proof is the result of checking that a node reacted to an injected fault as expected. If it did not, err says why.
 type proof struct {
 	what string
 	err  error
 }
 
-// remove stops a node in good order, takes it out of the cluster and lets it come back.
+// remove stops a node gracefully, removes it from the cluster, and allows it to join again.
 func (m *match) remove(ctx context.Context, i int) error {
 	if err := m.cluster.Terminate(ctx, i); err != nil {
 		return err
@@ -103,12 +103,12 @@ func (m *match) remove(ctx context.Context, i int) error {
 	ctx, cancel := context.WithTimeout(ctx, leaveWithin)
 	defer cancel()
 	for {
-		_, _, err := m.cluster.Client().RemoveNode(ctx, m.cluster.Name(i), true)
+		_, _, err := m.cluster.Client().Cluster().RemoveNode(ctx, m.cluster.Name(i), true)
 		if err == nil {
-			_, _, err = m.cluster.Client().AdmitNode(ctx, m.cluster.Name(i))
+			_, _, err = m.cluster.Client().Cluster().AdmitNode(ctx, m.cluster.Name(i))
 			return err
 		}
-		select { // the others have to notice first that it is gone
+		select { // wait until the other nodes notice that it has stopped
 		case <-ctx.Done():
 			return fmt.Errorf("remove %s: %w", m.cluster.Name(i), err)
 		case <-time.After(sampleEvery):
@@ -116,8 +116,9 @@ func (m *match) remove(ctx context.Context, i int) error {
 	}
 }
 
-// inside tells every node what is broken, so that it does its part. A node that is
-// away heals by itself; one that refuses ends the game.
+// inside sends the list of current test faults to every node, and each node injects the faults that apply to it. It
+// returns an error if a node rejects the request. An unreachable node is not an error, because its faults expire
+// automatically.
 func (m *match) inside(all []chaos.Fault) error {
 	ctx, cancel := context.WithTimeout(context.Background(), askNode)
 	defer cancel()

@@ -1,11 +1,10 @@
-// Package game plays a game day: a scenario of faults against a cluster of real processes
-// under calls, and a verdict that anyone can read.
+// Package game runs a game day: it injects a scenario of faults into a cluster of real processes that carries calls,
+// and produces a readable verdict.
 //
-// It owns the scenario's run from the first process to the last: cluster, callers
-// and carriers, the faults (package chaos/live), what was seen, the thresholds and
-// the report. It judges by what callers, carriers and the nodes' API say, with the
-// checkers of package chaos. It never touches a cluster that it has not started, but
-// for one that is given as [Staging] and whose nodes allow faults.
+// It owns the whole run: the cluster, the callers and carriers, the faults (package chaos/live), the observations, the
+// thresholds and the report. It evaluates what the callers, the carriers and the nodes' API report, using the checkers
+// of package chaos. It never touches a cluster that it has not started, unless that cluster is given as [Staging] and
+// its nodes allow faults.
 //
 //	s, err := game.Load("leader-kill")
 //	result, err := game.Run(ctx, s, game.Config{Exe: exe, Out: os.Stdout})
@@ -33,20 +32,21 @@ import (
 	"tandem/node/client"
 )
 
-// Config says with what and where to.
+// Config configures a fault-injection run: the tandem binary to use, the cluster to test, and where to write the
+// output.
 type Config struct {
-	Exe    string   // the program
-	Env    []string // of its processes
+	Exe    string   // path of the tandem program
+	Env    []string // added to the environment of the nodes
 	Out    io.Writer
 	Safety *live.Safety // may be nil
-	// First is the last part of the first node's address, 127.0.0.11 by default. The
-	// others follow, and behind them the customer and the carrier.
+	// First is the last byte of the first node's address. The default is 11, for 127.0.0.11. The other nodes use the
+	// following addresses, and the customer and the carrier come after them.
 	First byte
-	// Staging is a cluster to strike in place of one that is started; nil: none.
+	// Staging is an existing cluster to test. If it is nil, Run starts its own cluster.
 	Staging *Staging
 }
 
-// firstNode is the default of Config.First.
+// firstNode is the default last byte of the loopback address of the first node (see Config.First).
 const firstNode = 11
 
 func (c *Config) customer() netip.Addr { return loopback(c.First + maxNodes) }
@@ -58,8 +58,8 @@ const (
 )
 
 const (
-	settleTime  = 45 * time.Second // for calls to be over and nodes to be back
-	verdictTime = 2 * time.Minute  // for all questions to the nodes
+	settleTime  = 45 * time.Second // timeout for calls to end and nodes to return
+	verdictTime = 2 * time.Minute  // timeout for all final queries to the nodes
 	prepaid     = 10_000 * billing.Unit
 )
 
@@ -70,16 +70,16 @@ type match struct {
 	scenario Scenario
 	cfg      Config
 	cluster  *local.Cluster
-	begin    time.Time // of the traffic
+	begin    time.Time // when the traffic started
 	recorder chaos.Recorder
 
-	mu     sync.Mutex // guards cfg.Out and what follows
+	mu     sync.Mutex // guards cfg.Out and the fields below
 	result Result
 	proofs []proof
 }
 
-// Run plays a scenario. The error is about the game itself; whether the promises
-// were kept is in the result.
+// Run runs a scenario. An error means that the scenario could not be run. The result says whether the cluster stayed
+// within the limits.
 func Run(ctx context.Context, s Scenario, cfg Config) (result Result, err error) {
 	cfg.First = cmp.Or(cfg.First, firstNode)
 	plan, err := s.plan()
@@ -107,8 +107,8 @@ func Run(ctx context.Context, s Scenario, cfg Config) (result Result, err error)
 	return m.result, nil
 }
 
-// start runs a cluster of our own, with a customer and a carrier. What it returns
-// removes all of it, also after an error.
+// start starts a local cluster with a customer and a carrier. The returned function stops the cluster and removes its
+// files, and must be called even after an error.
 func (m *match) start(ctx context.Context) (stop func() error, err error) {
 	dir, err := os.MkdirTemp("", "tandem-chaos-")
 	if err != nil {
@@ -119,7 +119,7 @@ func (m *match) start(ctx context.Context) (stop func() error, err error) {
 	for i := range m.scenario.Nodes {
 		ips = append(ips, loopback(m.cfg.First+byte(i)))
 	}
-	m.say("starting %d nodes on %s and following", m.scenario.Nodes, ips[0])
+	m.say("starting %d nodes on %s and the following addresses", m.scenario.Nodes, ips[0])
 	m.cluster, err = local.Start(ctx, local.Config{Exe: m.cfg.Exe, Env: m.cfg.Env, Dir: dir, IPs: ips, Chaos: true})
 	if err != nil {
 		return stop, err
@@ -129,7 +129,7 @@ func (m *match) start(ctx context.Context) (stop func() error, err error) {
 	return stop, doc.Apply(ctx, m.cluster.Client(), objects.Options{})
 }
 
-// say prints a line with the time of the game.
+// say prints a line, prefixed with the time since the traffic started.
 func (m *match) say(format string, args ...any) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -140,7 +140,7 @@ func (m *match) say(format string, args ...any) {
 	fmt.Fprintf(m.cfg.Out, " %02d:%04.1f  %s\n", int(at.Minutes()), (at % time.Minute).Seconds(), fmt.Sprintf(format, args...))
 }
 
-// business is one customer with money and one carrier.
+// business returns the accounts, rate tables and gateways for a run: one customer with a balance, and one carrier.
 func business(cfg Config) objects.Document {
 	doc := objects.Document{TopUps: []objects.TopUp{{Account: "customer", Amount: prepaid, Key: "game"}}}
 	doc.AddRates("buy", "USD", []byte("prefix,area,price\n86,China,0.03\n"))
@@ -152,7 +152,7 @@ func business(cfg Config) objects.Document {
 	return doc
 }
 
-// play lets customers call while faults strike, and judges what was seen.
+// play runs a failure scenario: it places calls while injecting the planned faults, and then checks the results.
 func (m *match) play(ctx context.Context, plan chaos.Schedule) error {
 	vendor, callers, err := m.phones()
 	if err != nil {
@@ -167,7 +167,7 @@ func (m *match) play(ctx context.Context, plan chaos.Schedule) error {
 	defer close()
 
 	var all, phones sync.WaitGroup
-	errs := make(chan error, 2) // carrier, callers
+	errs := make(chan error, 2) // one slot for the carrier and one for the callers
 	if vendor != nil {
 		all.Go(func() { errs <- vendor.Run(serving) })
 	}
@@ -181,7 +181,7 @@ func (m *match) play(ctx context.Context, plan chaos.Schedule) error {
 		errs <- err
 	})
 	if callers != nil {
-		m.say("calls: %g a second, each %v with voice, at all %d addresses", m.scenario.Traffic.CPS, m.scenario.Traffic.Talk, m.cluster.Nodes())
+		m.say("placing %g calls per second, each with %v of audio, at all %d addresses", m.scenario.Traffic.CPS, m.scenario.Traffic.Talk, m.cluster.Nodes())
 	}
 	struck, err := m.driver().Run(ctx, plan)
 	phones.Wait()
@@ -203,7 +203,7 @@ func (m *match) play(ctx context.Context, plan chaos.Schedule) error {
 	}
 	last, cancel := context.WithTimeout(ctx, verdictTime)
 	defer cancel()
-	m.judge(last, struck, settled)
+	m.evaluate(last, struck, settled)
 	return nil
 }
 
@@ -238,7 +238,7 @@ func (m *match) phones() (vendor *load.Carrier, callers *load.Callers, err error
 	return vendor, callers, err
 }
 
-// leader names the node that leads; during an election it waits a moment.
+// leader returns the name of the leader. During an election, it waits briefly for the result.
 func (m *match) leader(ctx context.Context) string {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
@@ -258,7 +258,7 @@ func (m *match) struck(f chaos.Fault, over bool) {
 	m.say("%s", describe(f))
 }
 
-// describe is a fault without its time.
+// describe formats a fault without its start time.
 func describe(f chaos.Fault) string {
 	f.At = 0
 	return f.String()[len("0s "):]

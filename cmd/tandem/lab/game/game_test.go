@@ -15,8 +15,7 @@ import (
 	"tandem/cmd/tandem/lab/game"
 )
 
-// TestScenarios: every scenario that is shipped can be read, and says what it is
-// about and what it wants.
+// TestScenarios checks that every built-in scenario can be loaded, and has a description and limits.
 func TestScenarios(t *testing.T) {
 	names := game.Names()
 	if len(names) < 5 {
@@ -39,8 +38,8 @@ func TestLoadRefuses(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 	for text, want := range map[string]string{
-		`duration = "10s"` + "\nnodes = 2":                             "nodes = 2: want 3 to 7",
-		`duration = "1s"`:                                              "duration = 1s: want 5s",
+		`duration = "10s"` + "\nnodes = 2":                             "nodes = 2: must be between 3 and 7",
+		`duration = "1s"`:                                              "duration = 1s: must be between 5s",
 		`duration = "soon"`:                                            "is not a duration",
 		`duration = "10s"` + "\nfaults = \"1s kill\"":                  "faults: line 1",
 		`duration = "10s"` + "\nfaults = \"1s kill n1 for 10s\"":       "ends after the duration",
@@ -58,7 +57,7 @@ func TestLoadRefuses(t *testing.T) {
 	}
 }
 
-// result is a run with a kill, a failed call and a breached threshold.
+// result returns a sample run with a kill, a failed call and a breached threshold.
 func result(t *testing.T) game.Result {
 	t.Helper()
 	s, err := game.Load("leader-kill")
@@ -90,8 +89,7 @@ func result(t *testing.T) game.Result {
 	return r
 }
 
-// TestReport: the page is one file that needs nothing from elsewhere, and says
-// what happened.
+// TestReport checks that the HTML report is self-contained and describes what happened.
 func TestReport(t *testing.T) {
 	var b bytes.Buffer
 	if err := game.WriteHTML(&b, result(t)); err != nil {

@@ -14,22 +14,22 @@ import (
 	"tandem/chaos"
 )
 
-// page is the report's template: one file, no scripts, nothing from elsewhere.
+// page is the report's template. The report is a single file without scripts or external resources.
 //
 //go:embed report.html
 var page string
 
-// The drawing's measures, in units of its view box.
+// The dimensions of the chart, in units of the SVG view box.
 const (
 	chartWidth  = 1000.0
 	trackStep   = 27.0
 	plotHeight  = 78.0
 	plotStep    = plotHeight + 10
 	axisHeight  = 26.0
-	letterWidth = 7.0 // of a label in a bar
+	letterWidth = 7.0 // width of one letter in a bar's label
 )
 
-// chart is what the template draws: all tracks share one axis of time.
+// chart holds the data that the template draws. All tracks share one time axis.
 type chart struct {
 	Result
 	Verdict  string
@@ -38,8 +38,8 @@ type chart struct {
 	Tracks   []track
 	Plots    []plot
 	Shades   []bar
-	Height   float64 // of tracks and plots
-	Full     float64 // with the axis
+	Height   float64 // height of the tracks and plots
+	Full     float64 // height including the time axis
 	Schedule string
 }
 
@@ -48,7 +48,7 @@ type mark struct {
 	Text string
 }
 
-// track is one row of bars.
+// track is one named row of bars in the report's timeline chart.
 type track struct {
 	Name string
 	Y    float64
@@ -60,7 +60,8 @@ type bar struct {
 	Class, Text, Label string
 }
 
-// label shows a word in a bar that is wide enough.
+// label returns a copy of the chart bar with the given word as its label. If the word does not fit, the copy is
+// unchanged.
 func (b bar) label(word string) bar {
 	if float64(len(word))*letterWidth+8 < b.W {
 		b.Label = word
@@ -71,11 +72,11 @@ func (b bar) label(word string) bar {
 // plot is one row of values over time.
 type plot struct {
 	Name       string
-	Top        string // the value at the upper edge
+	Top        string // label of the highest value
 	Y          float64
-	Line, Area string // points
+	Line, Area string // SVG point lists
 	Dots       []dot
-	Limit      float64 // where the threshold lies; 0: nowhere
+	Limit      float64 // y coordinate of the threshold; 0: not drawn
 	Height     float64
 }
 
@@ -93,7 +94,7 @@ func WriteHTML(w io.Writer, r Result) error {
 	return t.Execute(w, draw(r))
 }
 
-// draw lays the tracks out.
+// draw builds the chart for the HTML report from the result of a scenario.
 func draw(r Result) chart {
 	c := chart{Result: r, Verdict: "kept", Length: time.Duration(r.Scenario.Duration)}
 	if !r.Kept() {
@@ -122,7 +123,7 @@ func draw(r Result) chart {
 	return c
 }
 
-// tick is a round time of which some ten make up the length.
+// tick returns a round interval that divides the time axis into about ten parts.
 func tick(length time.Duration) time.Duration {
 	for _, t := range []time.Duration{time.Second, 2 * time.Second, 5 * time.Second, 10 * time.Second, 30 * time.Second, time.Minute, 5 * time.Minute, 15 * time.Minute, time.Hour} {
 		if length/t <= 12 {
@@ -136,7 +137,7 @@ func (c *chart) x(at time.Duration) float64 {
 	return chartWidth * at.Seconds() / max(c.Length.Seconds(), 1)
 }
 
-// nodes draws a track for each node: what struck it, and where it did not answer.
+// nodes draws a track for each node, with its faults and the periods in which it did not respond.
 func (c *chart) nodes() {
 	for i, name := range c.Result.Nodes {
 		l := track{Name: name, Y: c.Height}
@@ -165,7 +166,7 @@ func (c *chart) nodes() {
 	}
 }
 
-// leaders draws who led.
+// leaders draws a track that shows which node was the leader.
 func (c *chart) leaders() {
 	l := track{Name: "leader", Y: c.Height}
 	for k := 0; k < len(c.Samples); {
@@ -191,7 +192,7 @@ func (c *chart) leaders() {
 	c.Height += trackStep + 6
 }
 
-// calls draws how many were up, and marks those that failed.
+// calls plots the number of live calls, and marks the calls that failed.
 func (c *chart) calls() {
 	most := 1
 	for _, s := range c.Samples {
@@ -222,7 +223,7 @@ func (c *chart) calls() {
 	c.Height += plotStep
 }
 
-// latency draws a duration of each call at its beginning.
+// latency plots a duration that was measured for each call, such as the setup time, against the call's start time.
 func (c *chart) latency(name string, limit *Duration, value func(chaos.Call) (time.Duration, bool)) {
 	most := 100 * time.Millisecond
 	for _, call := range c.Result.Calls {
@@ -248,14 +249,14 @@ func (c *chart) latency(name string, limit *Duration, value func(chaos.Call) (ti
 	c.Height += plotStep
 }
 
-// WriteJSON writes the result for programs; ReadJSON reads it back.
+// WriteJSON writes the result as JSON, which ReadJSON can read.
 func WriteJSON(w io.Writer, r Result) error {
 	e := json.NewEncoder(w)
 	e.SetIndent("", " ")
 	return e.Encode(r)
 }
 
-// ReadJSON reads what WriteJSON wrote.
+// ReadJSON parses the output of WriteJSON.
 func ReadJSON(from io.Reader) (r Result, err error) {
 	if err := json.NewDecoder(from).Decode(&r); err != nil {
 		return r, fmt.Errorf("result: %w", err)
@@ -263,7 +264,7 @@ func ReadJSON(from io.Reader) (r Result, err error) {
 	return r, nil
 }
 
-// suite and test are the JUnit form that build servers read.
+// suite and test define the JUnit XML format, which CI servers read.
 type suite struct {
 	XMLName  xml.Name `xml:"testsuite"`
 	Name     string   `xml:"name,attr"`
@@ -283,9 +284,9 @@ type failure struct {
 	Message string `xml:"message,attr"`
 }
 
-// WriteJUnit writes a test for each threshold.
+// WriteJUnit writes the result as JUnit XML, with one test case for each threshold.
 func WriteJUnit(w io.Writer, r Result) error {
-	s := suite{Name: "tandem chaos " + r.Scenario.Name, Time: time.Duration(r.Scenario.Duration).Seconds()}
+	s := suite{Name: "tandem lab chaos " + r.Scenario.Name, Time: time.Duration(r.Scenario.Duration).Seconds()}
 	for _, t := range r.Thresholds {
 		c := test{Name: t.Name, Class: r.Scenario.Name}
 		if !t.OK {

@@ -19,25 +19,25 @@ import (
 	scenarios "tandem/deploy/chaos"
 )
 
-// Scenario is a file of deploy/chaos.
+// Scenario is a chaos scenario, as defined by a file in deploy/chaos.
 type Scenario struct {
 	Name     string   `toml:"-" json:"name"`
 	About    string   `toml:"about" json:"about"`
 	Nodes    int      `toml:"nodes" json:"nodes"`         // 3 to 7; default 3
-	Duration Duration `toml:"duration" json:"duration"`   // of the traffic
-	Faults   string   `toml:"faults" json:"faults"`       // one a line, as chaos.ParseSchedule reads them
-	Seed     uint64   `toml:"seed" json:"seed,omitempty"` // not 0: the faults are invented from it, and "faults" is empty
+	Duration Duration `toml:"duration" json:"duration"`   // how long calls are placed
+	Faults   string   `toml:"faults" json:"faults"`       // one per line; see chaos.ParseSchedule
+	Seed     uint64   `toml:"seed" json:"seed,omitempty"` // if not 0, generates random faults; Faults must be empty
 	Traffic  Traffic  `toml:"traffic" json:"traffic"`
 	Limits   Limits   `toml:"limits" json:"limits"`
 }
 
-// Traffic is what callers do meanwhile. All calls have voice.
+// Traffic describes the calls that are placed during a scenario. All calls carry RTP.
 type Traffic struct {
 	CPS  float64  `toml:"cps" json:"cps"`   // default 5
 	Talk Duration `toml:"talk" json:"talk"` // default 12s
 }
 
-// Limits are thresholds. What is absent is measured, shown, and not judged.
+// Limits holds the thresholds of a scenario. A value without a threshold is measured and shown, but cannot fail.
 type Limits struct {
 	Lost   *int      `toml:"lost" json:"lost,omitempty"`
 	Failed *int      `toml:"failed" json:"failed,omitempty"`
@@ -66,14 +66,14 @@ func (d Duration) MarshalText() ([]byte, error) { return []byte(d.String()), nil
 
 func (d Duration) String() string { return time.Duration(d).String() }
 
-// The bounds of a scenario.
+// The limits on a scenario's values.
 const (
 	minNodes, maxNodes = 3, 7
 	minDuration        = 5 * time.Second
 	maxDuration        = 24 * time.Hour
 )
 
-// ErrUnknown says that there is no scenario of a name.
+// ErrUnknown means that no scenario has the given name.
 var ErrUnknown = errors.New("no such scenario")
 
 // Names lists the scenarios that can be loaded by name.
@@ -124,16 +124,16 @@ func parse(text []byte) (s Scenario, err error) {
 	return s, s.validate()
 }
 
-// validate names the first key that cannot be used.
+// validate returns an error for the first invalid key.
 func (s *Scenario) validate() error {
 	length := time.Duration(s.Duration)
 	switch {
 	case s.Nodes < minNodes || s.Nodes > maxNodes:
-		return fmt.Errorf("nodes = %d: want %d to %d", s.Nodes, minNodes, maxNodes)
+		return fmt.Errorf("nodes = %d: must be between %d and %d", s.Nodes, minNodes, maxNodes)
 	case length < minDuration || length > maxDuration:
-		return fmt.Errorf("duration = %v: want %v to %v", length, minDuration, maxDuration)
+		return fmt.Errorf("duration = %v: must be between %v and %v", length, minDuration, maxDuration)
 	case s.Traffic.CPS < 0 || s.Traffic.CPS > 1000:
-		return fmt.Errorf("traffic.cps = %v: want 0 to 1000", s.Traffic.CPS)
+		return fmt.Errorf("traffic.cps = %v: must be between 0 and 1000", s.Traffic.CPS)
 	}
 	plan, err := s.plan()
 	if err != nil {
@@ -147,13 +147,13 @@ func (s *Scenario) validate() error {
 	return nil
 }
 
-// plan is the schedule of faults.
+// plan returns the scenario's schedule of faults.
 func (s *Scenario) plan() (chaos.Schedule, error) {
 	if s.Seed == 0 {
 		return chaos.ParseSchedule(s.Faults)
 	}
 	if strings.TrimSpace(s.Faults) != "" {
-		return nil, errors.New("either seed or faults")
+		return nil, errors.New("a scenario can have a seed or a list of faults, but not both")
 	}
 	var names []string
 	for i := range s.Nodes {
@@ -168,13 +168,13 @@ func (s *Scenario) plan() (chaos.Schedule, error) {
 	}), nil
 }
 
-// Between and of invented faults.
+// The pause between random faults, and the maximum duration of a random fault.
 const (
 	stormQuiet   = 12 * time.Second
 	stormLongest = 6 * time.Second
 )
 
-// Possible says what of a scenario cannot be done on this machine, if anything.
+// Possible returns an error if the scenario has a fault that cannot be injected into real processes.
 func (s *Scenario) Possible() error {
 	plan, err := s.plan()
 	if err != nil {

@@ -10,19 +10,19 @@ import (
 	"tandem/cmd/tandem/lab/local"
 )
 
-// Staging is a cluster that somebody else runs, and whose nodes allow injected
-// faults.
+// Staging describes an existing test cluster whose nodes are configured to allow fault injection.
 type Staging struct {
 	Cluster *local.Cluster // from local.Attach
-	Reason  string         // shown by all nodes while something is broken
-	// Customer and Carrier are addresses of a mapping and of a routing gateway of the
-	// cluster. Without a customer no calls are placed: others' are not judged.
+	Reason  string         // shown by all nodes while a fault is active
+	// Customer and Carrier are the addresses of the simulated customer and carrier. The cluster must have a mapping
+	// gateway and a routing gateway with these addresses. If Customer is not set, the test places no calls. The test
+	// ignores other traffic on the cluster.
 	Customer, Carrier netip.AddrPort
-	Callee            string // what called numbers begin with
+	Callee            string // prefix of the called numbers
 }
 
-// named gives the faults of a scenario the names of these nodes: its n2 is the second
-// of them, unless one is called so.
+// named replaces the generic node names in a scenario with the names of the cluster's nodes. For example, n2 becomes
+// the second node, unless a node is really called n2.
 func (m *match) named(plan chaos.Schedule) chaos.Schedule {
 	var names []string
 	for i := range m.cluster.Nodes() {

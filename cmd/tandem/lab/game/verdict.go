@@ -15,41 +15,47 @@ import (
 	"tandem/node/client"
 )
 
-// Result is a game day as it was: what the report shows.
+// Result holds everything that the report of a chaos run (a game day) shows.
 type Result struct {
 	Scenario   Scenario       `json:"scenario"`
 	Began      time.Time      `json:"began"`
-	Nodes      []string       `json:"nodes"` // their names
+	Nodes      []string       `json:"nodes"` // names of the nodes
 	Thresholds []Threshold    `json:"thresholds"`
 	Struck     []chaos.Struck `json:"struck"`
 	Calls      []chaos.Call   `json:"calls"`
 	Samples    []Sample       `json:"samples"`
-	Violations []string       `json:"violations,omitempty"` // in words, at most 20 a checker
+	Violations []string       `json:"violations,omitempty"` // at most 20 per checker
 }
 
-// Threshold is one promise with its measured value.
+// Threshold is one measured value with its limit.
 type Threshold struct {
 	Name  string `json:"name"`
 	Value string `json:"value"`
-	Limit string `json:"limit,omitempty"` // empty: shown, not judged
+	Limit string `json:"limit,omitempty"` // empty if the value is only shown
 	OK    bool   `json:"ok"`
 }
 
-// Kept says whether no threshold was breached.
+// Kept reports whether the run stayed within all thresholds.
 func (r *Result) Kept() bool {
 	return !slices.ContainsFunc(r.Thresholds, func(t Threshold) bool { return !t.OK })
 }
 
-// recovery is what a cluster is given after a fault until it must answer again.
+// recovery is the time after a fault within which the cluster must answer calls again.
 const recovery = 3 * time.Second
 
-// judge holds what was seen against the limits.
-func (m *match) judge(ctx context.Context, struck []chaos.Struck, settled error) {
+// evaluate compares the observations with the scenario's limits.
+func (m *match) evaluate(ctx context.Context, struck []chaos.Struck, settled error) {
 	var names []string
 	for i := range m.cluster.Nodes() {
 		names = append(names, m.cluster.Name(i))
 	}
-	m.recorder.Promise(chaos.Windows(struck, names, recovery), chaos.Limits{})
+	voters := slices.Clone(names) // only voters form a majority; if no node can list them, all nodes count
+	if nodes, err := m.cluster.Client().Cluster().Nodes(ctx); err == nil {
+		for _, n := range nodes.Items {
+			voters = slices.DeleteFunc(voters, func(name string) bool { return name == n.Node && !n.Voter })
+		}
+	}
+	m.recorder.Promise(chaos.Windows(struck, voters, recovery), chaos.Limits{})
 	h := m.recorder.History()
 	r := &m.result
 	r.Nodes, r.Struck, r.Calls = names, struck, h.Calls
@@ -70,24 +76,24 @@ func (m *match) judge(ctx context.Context, struck []chaos.Struck, settled error)
 		Name: "calls", Value: fmt.Sprintf("%d placed, %d answered", len(r.Calls), answered), OK: answered > 0 || len(r.Calls) == 0,
 	})
 	r.number("answered calls lost", count["survival"], l.Lost)
-	r.number("calls failed in peace", count["liveness"], l.Failed)
+	r.number("calls failed outside faults", count["liveness"], l.Failed)
 	zero := 0
-	r.number("orphan legs, double callees", count["orphan legs"], &zero)
+	r.number("orphan legs or duplicate calls", count["orphan legs"], &zero)
 	gaps := r.gaps()
-	r.span("silence p50 of struck calls", percentile(gaps, 50), l.GapP50)
-	r.span("silence p99 of struck calls", percentile(gaps, 99), l.GapP99)
-	r.span("silence, the longest", percentile(r.allGaps(), 100), l.GapMax)
+	r.span("audio gap p50, affected calls", percentile(gaps, 50), l.GapP50)
+	r.span("audio gap p99, affected calls", percentile(gaps, 99), l.GapP99)
+	r.span("longest audio gap", percentile(r.allGaps(), 100), l.GapMax)
 	r.span("longest time without a leader", r.leaderless(), l.Leader)
 	r.span("set-up p99", percentile(r.setups(), 99), l.Setup)
-	r.fact("nodes came back and calls ended", settled)
+	r.fact("nodes recovered and calls ended", settled)
 	for _, p := range m.proofs {
 		r.fact(p.what, p.err)
 	}
 	m.books(ctx)
 }
 
-// books compares records, money and state of all nodes. One that does not answer any
-// more has broken a promise; the others are judged all the same.
+// books compares the CDRs, the ledger and the state of all nodes. A node that no longer responds fails the check, but
+// the other nodes are still compared.
 func (m *match) books(ctx context.Context) {
 	r := &m.result
 	all := map[string][]client.CDR{}
@@ -100,25 +106,25 @@ func (m *match) books(ctx context.Context) {
 		missing = errors.Join(missing, err)
 	}
 	if names := slices.Sorted(maps.Keys(all)); len(names) > 0 {
-		r.fact("one record per answered call", m.recorded(all[names[0]]))
-		r.fact("charges to the last unit", charges(all[names[0]]))
+		r.fact("one CDR per answered call", m.recorded(all[names[0]]))
+		r.fact("all charges are exact", charges(all[names[0]]))
 	}
 	_, err := m.cluster.Balanced(ctx)
 	r.fact("ledger sums to zero", err)
 	same := m.cluster.SameState
 	if m.cfg.Staging != nil {
-		same = m.cluster.Agree // what is not ours is only looked at
+		same = m.cluster.Agree // does not write to the staging cluster
 	}
 	check, err := same(ctx)
-	r.fact(fmt.Sprintf("all nodes have the same state (index %d)", check.Index), err)
+	r.fact(fmt.Sprintf("all nodes have the same state (log entry %d)", check.Index), err)
 	if m.cfg.Staging != nil {
 		sameAge(all)
 	}
-	r.fact("all nodes have the same records", errors.Join(missing, alike(all)))
+	r.fact("all nodes have the same CDRs", errors.Join(missing, alike(all)))
 }
 
-// sameAge leaves out what is newer than the newest record of any node: on a cluster
-// that is not ours calls go on ending while one node after the other is read.
+// sameAge drops the CDRs that not all nodes have received yet, so that the nodes' lists can be compared. This is needed
+// on a staging cluster, where calls keep ending while the nodes are read one after another.
 func sameAge(all map[string][]client.CDR) {
 	newest := uint64(math.MaxUint64)
 	for _, records := range all {
@@ -133,7 +139,7 @@ func sameAge(all map[string][]client.CDR) {
 	}
 }
 
-// alike wants as many records of each node.
+// alike checks that all nodes have the same number of CDRs.
 func alike(all map[string][]client.CDR) error {
 	names := slices.Sorted(maps.Keys(all))
 	for _, name := range names {
@@ -144,19 +150,21 @@ func alike(all map[string][]client.CDR) error {
 	return nil
 }
 
-// records reads what a node has written down since the game began.
+// records reads the CDRs that a node has stored since this chaos test began.
 func (m *match) records(ctx context.Context, node int) ([]client.CDR, error) {
 	if m.cfg.Staging == nil {
 		return m.cluster.CDRs(ctx, node)
 	}
-	// Nobody has waited until this cluster is idle. A read that asks the leader has the node catch up.
-	if _, err := m.cluster.Client(node).LedgerSums(ctx); err != nil {
+	// A staging cluster may still carry calls, so this node may lag behind the leader. Reading the ledger totals makes
+	// the node catch up first, because that read is linearizable.
+	if _, err := m.cluster.Client(node).Cluster().LedgerSums(ctx); err != nil {
 		return nil, fmt.Errorf("%s does not catch up: %w", m.cluster.Name(node), err)
 	}
 	return m.cluster.CDRsFrom(ctx, node, m.begin)
 }
 
-// recorded wants one original for each answered call, as long as the caller heard.
+// recorded checks that each answered call has exactly one CDR, not counting amendments. The CDR's duration must be at
+// least the talk time that the caller measured.
 func (m *match) recorded(cdrs []client.CDR) error {
 	of := map[string][]client.CDR{}
 	for _, c := range cdrs {
@@ -168,12 +176,12 @@ func (m *match) recorded(cdrs []client.CDR) error {
 		list := of[c.ID]
 		switch {
 		case len(list) > 1:
-			return fmt.Errorf("call %s has %d records", c.ID, len(list))
+			return fmt.Errorf("call %s has %d CDRs", c.ID, len(list))
 		case c.Answered == 0:
 		case len(list) == 0:
-			return fmt.Errorf("call %s was answered at %v and has no record", c.ID, c.Answered)
+			return fmt.Errorf("call %s was answered at %v and has no CDR", c.ID, c.Answered)
 		case c.Ended != 0 && !list[0].Estimated && list[0].Duration.Duration() < c.Ended-c.Answered-time.Second:
-			return fmt.Errorf("call %s lasted %v, its record says %v", c.ID, c.Ended-c.Answered, list[0].Duration.Duration())
+			return fmt.Errorf("call %s lasted %v, but its CDR says %v", c.ID, c.Ended-c.Answered, list[0].Duration.Duration())
 		}
 	}
 	return nil
@@ -188,7 +196,7 @@ func charges(cdrs []client.CDR) error {
 	return nil
 }
 
-// gaps are the silences of calls that were up when their node was struck.
+// gaps returns the longest audio gap of each call that was in progress when a fault was injected into the call's node.
 func (r *Result) gaps() (all []time.Duration) {
 	for _, c := range r.Calls {
 		hit := slices.ContainsFunc(r.Struck, func(s chaos.Struck) bool {
@@ -218,7 +226,7 @@ func (r *Result) setups() (all []time.Duration) {
 	return all
 }
 
-// leaderless is the longest time in which no node named a leader.
+// leaderless returns the longest period in which no node reported a leader.
 func (r *Result) leaderless() (longest time.Duration) {
 	var last time.Duration
 	for _, s := range r.Samples {
@@ -227,13 +235,13 @@ func (r *Result) leaderless() (longest time.Duration) {
 			last = s.At
 		}
 	}
-	if longest < 3*sampleEvery { // as exact as the samples
+	if longest < 3*sampleEvery { // too short to measure with these samples
 		return 0
 	}
 	return longest
 }
 
-// percentile of values, 0 without any.
+// percentile returns the given percentile of values, or 0 if values is empty.
 func percentile(values []time.Duration, p int) time.Duration {
 	if len(values) == 0 {
 		return 0
@@ -253,7 +261,7 @@ func (r *Result) number(name string, value int, limit *int) {
 }
 
 func (r *Result) span(name string, value time.Duration, limit *Duration) {
-	value = value.Round(time.Millisecond) // it is judged as it is shown
+	value = value.Round(time.Millisecond) // compare the rounded value that the report shows
 	t := Threshold{Name: name, Value: value.String(), OK: true}
 	if limit != nil {
 		t.Limit, t.OK = "≤ "+limit.String(), value <= time.Duration(*limit)
@@ -261,7 +269,7 @@ func (r *Result) span(name string, value time.Duration, limit *Duration) {
 	r.add(t)
 }
 
-// fact is a promise without a number; err says how it was broken.
+// fact adds a pass-or-fail check to the result. A nil error means that the check passed.
 func (r *Result) fact(name string, err error) {
 	t := Threshold{Name: name, Value: "yes", Limit: "yes", OK: err == nil}
 	if err != nil {
@@ -270,7 +278,7 @@ func (r *Result) fact(name string, err error) {
 	r.add(t)
 }
 
-// Text is the verdict for a terminal.
+// Text formats the verdict for a terminal.
 func (r *Result) Text(good, bad string) string {
 	var b strings.Builder
 	b.WriteString(Text(r.Thresholds, good, bad))
@@ -280,7 +288,7 @@ func (r *Result) Text(good, bad string) string {
 	return b.String()
 }
 
-// Text shows thresholds on a terminal, with these marks.
+// Text formats thresholds for a terminal, using the given marks for pass and fail.
 func Text(thresholds []Threshold, good, bad string) string {
 	var b strings.Builder
 	fmt.Fprintln(&b, "  THRESHOLDS")

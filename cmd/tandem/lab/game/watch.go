@@ -8,7 +8,7 @@ import (
 	"tandem/cmd/tandem/lab/load"
 )
 
-// Sample is a look at the cluster.
+// Sample is the status of the cluster at one moment.
 type Sample struct {
 	At     time.Duration `json:"at"`
 	Leader string        `json:"leader,omitempty"`
@@ -18,11 +18,11 @@ type Sample struct {
 
 const (
 	sampleEvery = 200 * time.Millisecond
-	askFor      = 150 * time.Millisecond // a node that takes longer does not answer
-	maxSamples  = 5000                   // then every other one goes
+	askFor      = 150 * time.Millisecond // timeout after which a node counts as not responding
+	maxSamples  = 5000                   // at this limit, every second sample is dropped
 )
 
-// watch looks at the cluster again and again.
+// watch samples the cluster's status until ctx ends.
 func (m *match) watch(ctx context.Context) {
 	every := sampleEvery
 	for ctx.Err() == nil {
@@ -67,7 +67,7 @@ func (m *match) ended(o load.Outcome) {
 	m.recorder.Call(c)
 }
 
-// nodeAt names the home of the address that a call went to.
+// nodeAt returns the name of the node whose SIP address a call was sent to, or the address if no node matches.
 func (m *match) nodeAt(o load.Outcome) string {
 	for i := range m.cluster.Nodes() {
 		if m.cluster.SIP(i) == o.Target {

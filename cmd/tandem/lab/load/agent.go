@@ -34,7 +34,8 @@ type agent struct {
 	acks  map[ackKey]chan struct{}
 }
 
-// socket remembers the error that ended sipgo's read loop, which sipgo only logs.
+// socket wraps a PacketConn and saves the error of the last read. The sipgo library stops reading after an error, but
+// logs the error instead of returning it.
 type socket struct {
 	net.PacketConn
 	err error
@@ -46,7 +47,7 @@ func (s *socket) ReadFrom(b []byte) (n int, from net.Addr, err error) {
 	return n, from, s.err
 }
 
-// newAgent opens the socket. The user is the user part of the agent's Contact.
+// newAgent creates a SIP user agent and opens its socket. The argument user is the user part of its Contact URI.
 func newAgent(listen Listen, addr netip.AddrPort, user string, handle handler) (*agent, error) {
 	a := &agent{addr: addr, closed: make(chan struct{}), acks: map[ackKey]chan struct{}{}}
 	quiet := slog.New(slog.DiscardHandler)
@@ -78,9 +79,8 @@ func newAgent(listen Listen, addr netip.AddrPort, user string, handle handler) (
 	}
 	a.socket = &socket{PacketConn: conn}
 	a.conn = &sip.UDPConnection{PacketConn: conn, Listener: true}
-	// When its pool has no entry for an address, sipgo opens a socket of its own and never closes it. That would happen
-	// to a request sent before the read loop starts, and to a request still being handled after the loop has ended.
-	// The loop removes only the entries that it added itself, so these entries cover both cases.
+	// Add our socket to sipgo's pool, or sipgo would open a socket of its own and never close it. sipgo's read loop
+	// adds pool entries too, but they exist only while the loop runs. Our entries also cover the time before and after.
 	pool := ua.TransportLayer().Pool("udp")
 	pool.Add(addr.String(), a.conn)
 	ua.TransportLayer().OnMessage(func(m sip.Message) { pool.Add(m.Source(), a.conn) })

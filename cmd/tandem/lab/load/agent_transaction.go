@@ -1,8 +1,8 @@
 package load
 
-// This file holds the duties that sipgo leaves to the user of its transactions. Its blocking dialog calls are not used
-// for them: WaitAnswer gives up after ten responses and loses a 200 that crosses a CANCEL, and Respond repeats a 200 at
-// the wrong intervals and without a time limit.
+// This file implements the SIP behaviour that sipgo leaves to the user of its transactions. It avoids sipgo's blocking
+// dialog calls. WaitAnswer gives up after ten responses and loses a 200 that crosses a CANCEL. Respond retransmits a
+// 200 at the wrong intervals and without a time limit.
 
 import (
 	"context"
@@ -27,14 +27,16 @@ func (a *agent) begin(method sip.RequestMethod, to, from sip.Uri, callID string,
 	return req
 }
 
-// await returns the final response to a request. It returns nil if the transaction times out or the agent shuts down.
-// If ringing is not 0, await cancels the request after that time.
+// await returns the final response to a request, or nil if the transaction times out or the agent shuts down. It
+// cancels the request if it is still unanswered after the given duration; 0 means no limit.
 //
-// sipgo holds the transaction's lock while it waits to deliver a response, so await must be called without delay.
+// Call await right after sending the request, because sipgo holds the transaction's lock while it waits to deliver a
+// response.
 func (a *agent) await(o outgoing, ringing time.Duration) (final *sip.Response) {
 	defer func() {
-		// Only an accepted INVITE keeps its transaction, to pass on repetitions of the 200. After a failure, sipgo would
-		// hold the lock for 4 s before it repeats the ACK, so ackRepeatedFailure does that instead.
+		// Keep the transaction only for an accepted INVITE, in order to receive retransmissions of the 200. End all
+		// other transactions. If a failure response were retransmitted, sipgo would take 4 s to resend the ACK, so
+		// ackRepeatedFailure resends it instead.
 		if final == nil || !final.IsSuccess() || !o.req.IsInvite() {
 			o.tx.Terminate()
 		}
@@ -57,7 +59,8 @@ func (a *agent) await(o outgoing, ringing time.Duration) (final *sip.Response) {
 		case <-a.closed:
 			return nil
 		}
-		// RFC 3261 section 9.1: a CANCEL waits for a provisional response, and the INVITE ends 64*T1 later at the latest.
+		// A CANCEL may be sent only after a provisional response. The INVITE transaction then ends within 64*T1 (RFC
+		// 3261 section 9.1).
 		if proceeding && overdue && abandon == nil {
 			abandon = time.After(64 * sip.T1)
 			a.cancel(o.req)
@@ -76,8 +79,8 @@ func (a *agent) cancel(invite *sip.Request) {
 	})
 }
 
-// derive returns an ACK or a CANCEL for the INVITE that a message belongs to. It copies the headers that identify the
-// INVITE, and the extra one.
+// derive builds an ACK or a CANCEL for the INVITE that the message m belongs to. It copies the headers that identify
+// the INVITE. The argument extra names one more header to copy.
 func (a *agent) derive(method sip.RequestMethod, to sip.Uri, m sip.Message, extra string) *sip.Request {
 	req, hops := a.newRequest(method, to), sip.MaxForwardsHeader(70)
 	for _, name := range []string{extra, "From", "To", "Call-ID"} {
@@ -89,8 +92,8 @@ func (a *agent) derive(method sip.RequestMethod, to sip.Uri, m sip.Message, extr
 	return req
 }
 
-// ackRepeatedFailure is called for a response that matches no transaction. If it repeats the failure of an INVITE, our
-// ACK was lost and is sent again (RFC 3261 section 17.1.1.2).
+// ackRepeatedFailure is called for a response that matches no transaction. If the response is a retransmitted failure
+// response to an INVITE, our ACK was lost, and is sent again (RFC 3261 section 17.1.1.2).
 func (a *agent) ackRepeatedFailure(res *sip.Response) {
 	if res.StatusCode < 300 || res.CSeq().MethodName != sip.INVITE || res.To() == nil {
 		return
@@ -142,7 +145,7 @@ func (a *agent) accept(tx sip.ServerTransaction, ok *sip.Response) (awaitAck fun
 	}
 }
 
-// stopRepeating ends the repetitions of a 200.
+// stopRepeating stops the retransmissions of a 200.
 func (a *agent) stopRepeating(key ackKey) {
 	a.state.Lock()
 	defer a.state.Unlock()
@@ -152,7 +155,7 @@ func (a *agent) stopRepeating(key ackKey) {
 	}
 }
 
-// response returns a response to an INVITE that carries our Contact and, unless it is nil, an SDP.
+// response builds a response to an INVITE. The response carries our Contact header, and the given SDP if there is one.
 func (a *agent) response(invite *sip.Request, status int, sdp []byte) *sip.Response {
 	res := sip.NewResponseFromRequest(invite, status, phrase(status), sdp)
 	res.AppendHeader(a.dialogs.ContactHDR.Clone())

@@ -15,46 +15,46 @@ import (
 type CallersConfig struct {
 	Listen  Listen
 	Addr    netip.AddrPort   // the customer's signalling address
-	Targets []netip.AddrPort // nodes, called in turn
-	CPS     float64          // new calls a second
-	Calls   int              // how many in all; 0: until ctx ends
-	MaxLive int              // most calls at once; 0: no limit
-	Talk    time.Duration    // from answer to BYE; 0: until the switch ends the call
-	Drain   time.Duration    // on top of Talk, for the last calls to end by themselves; 0: 10 s
+	Targets []netip.AddrPort // nodes to call, in round-robin order
+	CPS     float64          // new calls per second
+	Calls   int              // total number of calls; 0: until ctx ends
+	Rush    int              // the first Rush calls are placed at five times the rate
+	MaxLive int              // maximum number of concurrent calls; 0: no limit
+	Talk    time.Duration    // time from answer to BYE; 0: until the switch ends the call
+	Drain   time.Duration    // how much longer than Talk to wait for the last calls; 0: 10 s
 	RTP     bool
-	Change  time.Duration      // between two re-INVITEs of a call: hold and back; 0: none
-	Ringing time.Duration      // after which an unanswered call is cancelled; 0: never
-	Caller  func(n int) string // number of the nth call; nil: made up
+	Change  time.Duration      // interval of re-INVITEs that hold and resume a call; 0: none
+	Ringing time.Duration      // time after which an unanswered call is cancelled; 0: never
+	Caller  func(n int) string // returns the caller number of the nth call; nil: generated
 	Callee  func(n int) string
-	// OnEnd hears of each call when it is over. It may be called from several
-	// goroutines and must not block. May be nil.
+	// OnEnd is called when each call ends. It may be called from several goroutines and must not block. It may be nil.
 	OnEnd func(Outcome)
-	// Skip says that a target is not to be called now. May be nil.
+	// Skip reports whether a target should be left out for now. It may be nil.
 	Skip func(netip.AddrPort) bool
 }
 
-// Outcome is what became of one call.
+// Outcome is the result of one call.
 type Outcome struct {
 	CallID   string
 	Target   netip.AddrPort
 	Caller   string
 	Callee   string
-	Start    time.Time     // INVITE sent
-	Setup    time.Duration // to the 200; 0: not answered
-	Talk     time.Duration // answer to end
-	Status   int           // final status; 0: none came
+	Start    time.Time     // when the INVITE was sent
+	Setup    time.Duration // time from the INVITE to the 200; 0: not answered
+	Talk     time.Duration // time from the answer to the end of the call
+	Status   int           // final SIP status; 0: none was received
 	Reason   string        // Reason header of a refusal
 	Later    string        // Retry-After header of a refusal
 	Cut      bool          // the switch sent the BYE
 	ByeLost  bool          // our BYE was not answered with 200
-	ByeTook  time.Duration // until our BYE was answered
+	ByeTook  time.Duration // time until our BYE was answered
 	Changes  int           // re-INVITEs sent
-	Refused  int           // of them
+	Refused  int           // re-INVITEs that were rejected
 	RTP      media.StreamReport
 	Finished time.Time
 }
 
-// Gap is the longest time without voice, the time since the last packet included.
+// Gap is the longest time without received RTP, including the time since the last packet.
 func (o Outcome) Gap() time.Duration {
 	if o.RTP.Received == 0 {
 		return 0
@@ -62,7 +62,7 @@ func (o Outcome) Gap() time.Duration {
 	return max(o.RTP.LongestGap, o.Finished.Sub(o.RTP.Last))
 }
 
-// Answered says whether the call was answered.
+// Answered reports whether the call was answered.
 func (o Outcome) Answered() bool { return o.Status >= 200 && o.Status < 300 }
 
 // Callers places calls.
@@ -76,7 +76,7 @@ type Callers struct {
 // NewCallers opens the customer's socket.
 func NewCallers(cfg CallersConfig) (*Callers, error) {
 	if len(cfg.Targets) == 0 || cfg.CPS <= 0 {
-		return nil, fmt.Errorf("load: want targets and calls a second above 0, have %d and %v", len(cfg.Targets), cfg.CPS)
+		return nil, fmt.Errorf("load: need at least one target and more than 0 calls per second, got %d and %v", len(cfg.Targets), cfg.CPS)
 	}
 	if cfg.Caller == nil {
 		cfg.Caller = func(n int) string { return fmt.Sprintf("4420%07d", n%10_000_000) }
@@ -94,8 +94,8 @@ func NewCallers(cfg CallersConfig) (*Callers, error) {
 // drainTime is the default of CallersConfig.Drain.
 const drainTime = 10 * time.Second
 
-// Run places calls until their number is reached or ctx ends, waits for those in
-// progress, and returns the report.
+// Run places calls until the configured number is reached or ctx ends. It then waits for the calls in progress and
+// returns the report.
 func (c *Callers) Run(ctx context.Context) (Report, error) {
 	running, stop := context.WithCancel(context.WithoutCancel(ctx))
 	var failure error
@@ -110,7 +110,8 @@ func (c *Callers) Run(ctx context.Context) (Report, error) {
 	}
 	stop()
 	<-stopped
-	// An answered call that is still up is not reported. A call without a final response counts as failed.
+	// The test is over. Calls still waiting for a final response count as failed. Answered calls that are still
+	// connected are left out of the report.
 	for _, l := range c.takeAll() {
 		if l.out.Setup == 0 {
 			c.finish(l, time.Now(), func(*Outcome) {})
@@ -124,7 +125,7 @@ func (c *Callers) Run(ctx context.Context) (Report, error) {
 // Report returns the statistics so far.
 func (c *Callers) Report() Report { return c.report.snapshot(int(c.placed.Load()), c.Live()) }
 
-// place starts calls at the rate.
+// place starts calls at the configured rate.
 func (c *Callers) place(ctx context.Context) error {
 	next := time.Now()
 	every := time.Duration(float64(time.Second) / c.cfg.CPS)
@@ -139,7 +140,11 @@ func (c *Callers) place(ctx context.Context) error {
 			return nil
 		case <-timer.C:
 		}
-		next = next.Add(every)
+		if n < c.cfg.Rush {
+			next = next.Add(every / 5)
+		} else {
+			next = next.Add(every)
+		}
 		if c.cfg.MaxLive > 0 && c.Live() >= c.cfg.MaxLive {
 			n--
 			continue
@@ -151,7 +156,7 @@ func (c *Callers) place(ctx context.Context) error {
 	return nil
 }
 
-// drain waits until no call is left or its time is over.
+// drain waits until all calls have ended or the drain timeout expires.
 func (c *Callers) drain() {
 	t := time.NewTicker(20 * time.Millisecond)
 	defer t.Stop()
@@ -164,7 +169,8 @@ func (c *Callers) drain() {
 	}
 }
 
-// target picks the nth node that is not to be skipped.
+// target returns the address of the node to which the nth call is sent. It skips the nodes for which CallersConfig.Skip
+// returns true, unless that would leave no node.
 func (c *Callers) target(n int) netip.AddrPort {
 	for i := range c.cfg.Targets {
 		t := c.cfg.Targets[(n+i)%len(c.cfg.Targets)]

@@ -127,7 +127,7 @@ func (c *Callers) completeChange(l *leg, o outgoing) bool {
 	if res == nil || !res.IsSuccess() {
 		return false
 	}
-	// The session would give the ACK the CSeq of its latest request, which may already be the BYE.
+	// Build the ACK here. sipgo would use the CSeq of the latest request, which may already be the BYE.
 	ack := c.derive(sip.ACK, c.retarget(l, res.Contact()), o.req, "Route")
 	c.dialogs.Client.WriteRequest(ack)
 	c.repeatAck(o.tx, ack)
@@ -146,14 +146,15 @@ func (c *Callers) handle(req *sip.Request, tx sip.ServerTransaction) {
 	case req.IsInvite() && l != nil && c.hungUpAt(l).IsZero():
 		c.reinvited(l, req, tx)
 	case req.IsInvite(), l == nil && inDialog(req):
-		// The dialog is unknown (RFC 3261 section 12.2.2), or our BYE has ended it (section 15.1.1).
+		// Respond with 481 if the dialog is unknown (RFC 3261 section 12.2.2) or our BYE has ended it (section 15.1.1).
 		respond(req, tx, sip.StatusCallTransactionDoesNotExists)
 	default:
 		respond(req, tx, sip.StatusOK)
 	}
 }
 
-// byeReceived ends a call that the switch has hung up. If our own BYE crossed the switch's, the call was not cut.
+// byeReceived ends a call that the switch has hung up. If our own BYE crossed the switch's BYE, the call does not count
+// as dropped.
 func (c *Callers) byeReceived(l *leg, bye *sip.Request) {
 	if at := c.hungUpAt(l); !at.IsZero() {
 		c.end(l, at, func(*Outcome) {})
@@ -162,14 +163,15 @@ func (c *Callers) byeReceived(l *leg, bye *sip.Request) {
 	c.end(l, time.Now(), func(o *Outcome) { o.Cut, o.Reason = true, header(bye, "Reason") })
 }
 
-// end removes a call and reports it, unless it has ended before.
+// end removes a call and reports its outcome. It does nothing if the call has already ended.
 func (c *Callers) end(l *leg, at time.Time, note func(*Outcome)) {
 	if c.take(l) {
 		c.finish(l, at, note)
 	}
 }
 
-// finish stops a call that ended at the given time and reports its outcome, which note completes.
+// finish stops a call that ended at the given time, and reports the call's outcome. The argument note is a function
+// that can add details to the outcome before it is reported.
 func (c *Callers) finish(l *leg, at time.Time, note func(*Outcome)) {
 	took := time.Since(at)
 	rtp := l.stop()

@@ -11,39 +11,38 @@ import (
 	"github.com/emiago/sipgo/sip"
 )
 
-// CarrierConfig describes a carrier: the far end that answers.
+// CarrierConfig configures a simulated carrier, which answers calls.
 type CarrierConfig struct {
 	Listen Listen
 	Addr   netip.AddrPort
-	Think  time.Duration // from the INVITE to the 18x; 0: at once
-	Ring   time.Duration // from the 18x to the 200; 0: at once
-	Early  bool          // the 18x is a 183 with a description, and voice begins
+	Think  time.Duration // delay between the INVITE and the 18x; 0: none
+	Ring   time.Duration // delay between the 18x and the 200; 0: none
+	Early  bool          // send a 183 with SDP and start early media
 	RTP    bool          // send and receive voice
-	// Refuse returns the status with which a call is not answered: 180 rings for ever, 0 and
-	// nil answer it.
+	// Refuse returns the status with which to reject a call, or 0 to answer it. The status 180 lets the call ring
+	// forever. If Refuse is nil, all calls are answered.
 	Refuse func(callee string) int
-	// Talk says when the carrier hangs up a call, after its answer; 0 and nil: never.
+	// Talk returns the talk time after which the carrier hangs up. If Talk is nil or returns 0, the carrier never hangs
+	// up.
 	Talk func(callee string) time.Duration
-	// OnEnd hears of each leg when it is over. It may be called from several
-	// goroutines and must not block. May be nil.
+	// OnEnd is called when each leg ends. It may be called from several goroutines and must not block. It may be nil.
 	OnEnd func(LegOutcome)
 }
 
-// LegOutcome is what became of one call at the carrier.
+// LegOutcome is the result of one call at the carrier.
 type LegOutcome struct {
 	CallID   string
 	Callee   string
 	Start    time.Time
-	Answered time.Time // 200 sent; zero: never
-	Finished time.Time // zero: it is still there
-	Received uint64    // packets of voice
+	Answered time.Time // when the 200 was sent; zero: never
+	Finished time.Time // zero if the leg was still up
+	Received uint64    // RTP packets received
 	Gap      time.Duration
-	HungUp   bool // by the carrier
+	HungUp   bool // the carrier sent the BYE
 	ByeLost  bool // the carrier's BYE was not answered with 200
 }
 
-// Carrier answers every call and waits for its BYE, or hangs up itself. After
-// Register it is a phone.
+// Carrier answers calls, and then waits for the BYE or hangs up itself. After Register is called, it acts as a phone.
 type Carrier struct {
 	*phone
 	cfg      CarrierConfig
@@ -96,7 +95,7 @@ func (c *Carrier) handle(req *sip.Request, tx sip.ServerTransaction) {
 	}
 }
 
-// invited rejects a new call, or lets it ring and answers it.
+// invited handles a new INVITE at the test carrier. It either rejects the call, or rings and then answers.
 func (c *Carrier) invited(req *sip.Request, tx sip.ServerTransaction) {
 	l := newLeg(req.CallID().Value())
 	l.far = LegOutcome{CallID: l.id, Start: time.Now(), Callee: req.Recipient.User}
@@ -126,7 +125,7 @@ func (c *Carrier) invited(req *sip.Request, tx sip.ServerTransaction) {
 	}
 }
 
-// ring takes a call from its INVITE to the ACK of its answer, and reports whether the call got that far.
+// ring handles a call from its INVITE until the ACK for the 200, and reports whether the call was established.
 func (c *Carrier) ring(l *leg, d *sipgo.DialogServerSession, tx sip.ServerTransaction, forever bool) bool {
 	invite := d.InviteRequest // sipgo has added our To tag
 	// The 183 and the 200 must carry the same SDP (RFC 3261 section 13.2.1).
@@ -154,7 +153,7 @@ func (c *Carrier) ring(l *leg, d *sipgo.DialogServerSession, tx sip.ServerTransa
 	return c.answer(l, d, tx)
 }
 
-// wait lets a call ring until the channel delivers. It returns false if the call ends first.
+// wait lets a call ring until the given channel receives a value. It returns false if the call ends first.
 func (c *Carrier) wait(l *leg, d *sipgo.DialogServerSession, tx sip.ServerTransaction, until <-chan time.Time) bool {
 	select {
 	case <-until:
@@ -188,7 +187,7 @@ func (c *Carrier) setAnswered(l *leg, at time.Time) {
 	l.far.Answered = at
 }
 
-// talk waits for the end of an answered call, and hangs up when the configuration or HangUp says so.
+// talk waits until an answered call ends. It hangs up when the configured talk time is over or HangUp is called.
 func (c *Carrier) talk(l *leg, d dialog) {
 	var talked <-chan time.Time
 	if c.cfg.Talk != nil {
@@ -212,7 +211,8 @@ func (c *Carrier) talk(l *leg, d dialog) {
 	}
 }
 
-// end removes a call that the carrier did not hang up itself and reports it, unless it has ended before.
+// end removes a call that the carrier did not hang up itself, and reports its outcome. It does nothing if the call has
+// already ended.
 func (c *Carrier) end(l *leg) {
 	if c.take(l) {
 		c.ended.Add(1)
@@ -220,7 +220,8 @@ func (c *Carrier) end(l *leg) {
 	}
 }
 
-// finish stops a call that ended at the given time and reports its outcome, which note completes.
+// finish stops a call that ended at the given time, and reports the call's outcome. The argument note is a function
+// that can add details to the outcome before it is reported.
 func (c *Carrier) finish(l *leg, at time.Time, note func(*LegOutcome)) {
 	voice := l.stop()
 	c.mu.Lock()

@@ -6,13 +6,13 @@ import (
 	"github.com/emiago/sipgo/sip"
 )
 
-// dialog is the part of sipgo's client and server sessions that sends a request. The session adds the tags, the route
-// set and the next CSeq.
+// dialog is implemented by sipgo's client and server sessions. TransactionRequest adds the tags, the route set and the
+// next CSeq to a request, and sends the request within the dialog.
 type dialog interface {
 	TransactionRequest(context.Context, *sip.Request) (sip.ClientTransaction, error)
 }
 
-// send starts a request in the dialog of a call, with an SDP unless that is nil.
+// send starts a request in the dialog of a call. The request carries the given SDP, unless the SDP is nil.
 func (p *phone) send(l *leg, d dialog, method sip.RequestMethod, sdp []byte) (outgoing, error) {
 	req := p.newRequest(method, p.retarget(l, nil))
 	if sdp != nil {
@@ -23,8 +23,9 @@ func (p *phone) send(l *leg, d dialog, method sip.RequestMethod, sdp []byte) (ou
 	return outgoing{req, tx}, err
 }
 
-// retarget returns the URI that the requests of a call go to. A Contact that is not nil replaces the URI first
-// (RFC 3261 section 12.2), which is how a call follows the switch to another node. sipgo's sessions do not do that.
+// retarget returns the URI to which the requests of a call are sent. If contact is not nil, it becomes the new URI (RFC
+// 3261 section 12.2). This lets a call move to another node of the switch. sipgo's sessions do not update the URI
+// themselves.
 func (p *phone) retarget(l *leg, contact *sip.ContactHeader) sip.Uri {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -44,7 +45,7 @@ func (p *phone) bye(l *leg, d dialog) bool {
 	return res != nil && res.StatusCode == sip.StatusOK
 }
 
-// reinvited answers a re-INVITE and reports whether the ACK for its 200 timed out.
+// reinvited answers a re-INVITE with 200. It returns true if the ACK did not arrive in time.
 func (p *phone) reinvited(l *leg, req *sip.Request, tx sip.ServerTransaction) (timedOut bool) {
 	p.mu.Lock()
 	stale := l.remoteSeq != 0 && req.CSeq().SeqNo <= l.remoteSeq

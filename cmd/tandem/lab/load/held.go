@@ -5,15 +5,15 @@ import (
 	"time"
 )
 
-// Gap is a silence that a live call heard.
+// Gap is the longest interruption of the audio that a live call received.
 type Gap struct {
 	CallID  string
-	Target  netip.AddrPort // that the caller called; zero at a carrier
+	Target  netip.AddrPort // address that the caller dialed; zero at a carrier
 	Longest time.Duration
 }
 
-// TakeGaps returns, for each live call with voice, the longest time without a
-// packet since the last call of TakeGaps: what a fault in between cost.
+// TakeGaps returns, for each live call with RTP, the longest time without a packet since TakeGaps was last called.
+// Calling it before and after a fault measures the effect of that fault.
 func (p *phone) TakeGaps() []Gap {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -46,10 +46,11 @@ func (p *phone) answeredCalls(limit int) []*leg {
 	return out
 }
 
-// Established is the number of calls that were answered and not hung up.
+// Established returns the number of calls that were answered and not hung up.
 func (c *Callers) Established() int { return len(c.answeredCalls(-1)) }
 
-// HangUp hangs up at most limit answered calls and returns their number. It does not wait for the responses.
+// HangUp hangs up answered calls, up to the given limit, and returns how many it hung up. It does not wait for the
+// responses.
 func (p *phone) HangUp(limit int) int {
 	calls := p.answeredCalls(limit)
 	for _, l := range calls {

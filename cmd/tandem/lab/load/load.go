@@ -27,7 +27,7 @@ import (
 // Listen opens a UDP socket. Port 0 selects any free port.
 type Listen func(netip.AddrPort) (net.PacketConn, error)
 
-// phone is the part that Callers and Carrier share: a user agent and its calls by Call-ID.
+// phone holds the state that Callers and Carrier have in common: a SIP user agent and its calls, by Call-ID.
 type phone struct {
 	*agent
 	listen Listen
@@ -46,6 +46,7 @@ type leg struct {
 	// The phone's mutex guards the remaining fields.
 	target    sip.Uri    // the peer's latest Contact
 	remoteSeq uint32     // CSeq of the peer's latest INVITE
+	muLaw     bool       // the peer has offered PCMU but not PCMA
 	version   int        // version of our latest SDP
 	hungUp    time.Time  // when we decided to send our BYE
 	out       Outcome    // used by Callers
@@ -91,7 +92,8 @@ func (p *phone) get(id string) *leg {
 	return p.calls[id]
 }
 
-// take removes a call and reports whether it was still registered. Only the goroutine that takes a call may stop it.
+// take removes a call from the phone's list of calls, and reports whether it was still listed. Only the goroutine for
+// which take returned true may stop the call.
 func (p *phone) take(l *leg) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -134,7 +136,7 @@ func (p *phone) hungUpAt(l *leg) time.Time {
 	return l.hungUp
 }
 
-// after is like time.After, but the channel for a duration of 0 never delivers.
+// after is like time.After, except that the returned channel never fires if d is zero or negative.
 func after(d time.Duration) <-chan time.Time {
 	if d <= 0 {
 		return nil

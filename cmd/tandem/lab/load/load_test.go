@@ -19,7 +19,7 @@ func listen(a netip.AddrPort) (net.PacketConn, error) {
 	return net.ListenUDP("udp", net.UDPAddrFromAddrPort(a))
 }
 
-// free finds an address of loopback that nobody uses.
+// free finds an unused loopback address.
 func free(t *testing.T) netip.AddrPort {
 	t.Helper()
 	c, err := listen(netip.MustParseAddrPort("127.0.0.1:0"))
@@ -30,8 +30,8 @@ func free(t *testing.T) netip.AddrPort {
 	return netip.MustParseAddrPort(c.LocalAddr().String())
 }
 
-// Callers and carrier without a switch between them: every call is answered,
-// talked and hung up, and each of them heard the other.
+// Callers call a carrier directly, without a switch. Every call must be answered and hung up, and both sides must
+// receive RTP.
 func TestCallersAndCarrier(t *testing.T) {
 	carrier, err := load.NewCarrier(load.CarrierConfig{Listen: listen, Addr: free(t), Ring: 20 * time.Millisecond, RTP: true})
 	if err != nil {
@@ -85,8 +85,7 @@ func TestBadConfig(t *testing.T) {
 	}
 }
 
-// Calls that change: put on hold and back, hung up by the carrier, given up
-// while they ring.
+// Calls are put on hold and resumed, hung up by the carrier, or cancelled while they ring.
 func TestCallsThatChange(t *testing.T) {
 	for _, tc := range []struct {
 		name    string

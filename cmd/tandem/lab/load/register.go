@@ -11,19 +11,20 @@ import (
 	"github.com/emiago/sipgo/sip"
 )
 
-// Registration is what a phone asks of a registrar.
+// Registration holds the parameters of a phone's REGISTER request.
 type Registration struct {
 	Registrar netip.AddrPort
-	Number    string // also the user that the password is for
+	Number    string // also the user name for authentication
 	Password  string
-	For       time.Duration // 0: not to be called there any more
+	For       time.Duration // lifetime; 0 removes the registration
 }
 
-// maxRegisters limits the REGISTERs of one registration. A registrar challenges a second time if its nonce has expired.
+// maxRegisters is the maximum number of REGISTER requests for one registration. It allows for two challenges, because a
+// registrar challenges again if its nonce has expired.
 const maxRegisters = 3
 
-// Register registers the carrier as a phone, or removes the registration. It returns nil when the registrar has
-// answered 200. Every REGISTER has a higher CSeq than those of earlier calls of Register.
+// Register registers the test carrier as a phone, or removes the registration. It returns nil when the registrar has
+// answered 200. The CSeq keeps increasing from one invocation of Register to the next.
 func (c *Carrier) Register(ctx context.Context, r Registration) error {
 	if !c.enter() {
 		return fmt.Errorf("load: registrar %s: %w", r.Registrar, net.ErrClosed)

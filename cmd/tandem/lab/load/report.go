@@ -7,36 +7,36 @@ import (
 	"time"
 )
 
-// maxSample bounds the values kept for percentiles; beyond it every other one is
-// dropped and half as many are kept.
+// maxSample is the maximum number of values that are kept for percentiles. At this limit, every second value is dropped
+// and the sampling rate is halved.
 const maxSample = 1 << 16
 
-// maxProblems bounds the texts of problems that are kept.
+// maxProblems is the maximum number of problem descriptions that a report keeps.
 const maxProblems = 20
 
-// Report is what a load brought.
+// Report holds the statistics of a load run.
 type Report struct {
 	Placed     int           `json:"placed"`
 	Live       int           `json:"live"`
 	Answered   int           `json:"answered"`
-	Refused    map[int]int   `json:"refused"`      // by final status; 0: no answer at all
-	Completed  int           `json:"completed"`    // answered and over
-	Cut        int           `json:"cut"`          // of them, ended by the switch
-	ByesLost   int           `json:"byes_lost"`    // of them, our BYE was not answered with 200
-	SetupP50   time.Duration `json:"setup_p50_ns"` // from the INVITE to the 200
+	Refused    map[int]int   `json:"refused"`      // by final SIP status; 0: no response
+	Completed  int           `json:"completed"`    // calls that were answered and have ended
+	Cut        int           `json:"cut"`          // completed calls that the switch ended
+	ByesLost   int           `json:"byes_lost"`    // completed calls whose BYE got no 200
+	SetupP50   time.Duration `json:"setup_p50_ns"` // time from the INVITE to the 200
 	SetupP90   time.Duration `json:"setup_p90_ns"`
 	SetupP99   time.Duration `json:"setup_p99_ns"`
 	SetupMax   time.Duration `json:"setup_max_ns"`
 	RTPSent    uint64        `json:"rtp_sent"`
 	RTPGot     uint64        `json:"rtp_received"`
 	RTPLost    uint64        `json:"rtp_lost"`
-	GapP50     time.Duration `json:"gap_p50_ns"` // longest silences of calls with voice
+	GapP50     time.Duration `json:"gap_p50_ns"` // median of each call's longest gap in the audio
 	GapP99     time.Duration `json:"gap_p99_ns"`
 	LongestGap time.Duration `json:"longest_gap_ns"`
 	Problems   []string      `json:"problems"`
 }
 
-// Failed is the number of calls that were not answered.
+// Failed returns the number of calls that were not answered.
 func (r Report) Failed() int {
 	sum := 0
 	for _, n := range r.Refused {
@@ -45,7 +45,7 @@ func (r Report) Failed() int {
 	return sum
 }
 
-// Loss is the part of the voice packets that did not arrive.
+// Loss returns the fraction of RTP packets that were lost.
 func (r Report) Loss() float64 {
 	if r.RTPGot+r.RTPLost == 0 {
 		return 0
@@ -53,7 +53,8 @@ func (r Report) Loss() float64 {
 	return float64(r.RTPLost) / float64(r.RTPGot+r.RTPLost)
 }
 
-// sample keeps durations for percentiles: all, or every step-th one.
+// sample stores durations for computing percentiles. When there are many, it keeps only every nth duration, where n is
+// the field step.
 type sample struct {
 	values []time.Duration
 	step   int
@@ -74,7 +75,7 @@ func (s *sample) add(d time.Duration) {
 	}
 }
 
-// percentiles returns the given ones, zeros without any value.
+// percentiles returns the given percentiles, or zeros if the sample is empty.
 func (s *sample) percentiles(p ...int) []time.Duration {
 	out := make([]time.Duration, len(p))
 	if sorted := slices.Sorted(slices.Values(s.values)); len(sorted) > 0 {
@@ -85,9 +86,9 @@ func (s *sample) percentiles(p ...int) []time.Duration {
 	return out
 }
 
-// report collects.
+// report accumulates a Report. It is safe for concurrent use.
 type report struct {
-	mu     sync.Mutex // all fields
+	mu     sync.Mutex // guards all fields
 	sum    Report
 	setups sample
 	gaps   sample

@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"tandem/media"
+	"tandem/media/codec"
 )
 
 // The media directions of an SDP.
@@ -45,7 +46,7 @@ func (s *stream) port() uint16 {
 	return addr.Port()
 }
 
-// start sends audio to the address in the peer's SDP. A later call redirects the audio.
+// start sends audio to the address in the peer's SDP. Calling it again redirects the audio.
 func (s *stream) start(sdp []byte) error {
 	if s == nil {
 		return nil
@@ -79,7 +80,7 @@ func (s *stream) stop() media.StreamReport {
 	return s.voice.Report()
 }
 
-// describe returns the next SDP of a call, with one G.711 A-law stream. Each SDP of a call has a higher version than
+// describe returns the next SDP of a call, with one G.711 stream. Each SDP of a call has a higher version than
 // the one before (RFC 3264 section 8). A call without RTP names a port where nothing listens.
 func (p *phone) describe(l *leg, direction string) []byte {
 	ip, port, family := p.addr.Addr(), p.addr.Port()+2, "IP4"
@@ -92,14 +93,26 @@ func (p *phone) describe(l *leg, direction string) []byte {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	l.version++
+	id := codec.PCMA
+	if l.muLaw {
+		id = codec.PCMU
+	}
 	return fmt.Appendf(nil, "v=0\r\no=- 1 %[4]d IN %[1]s %[2]s\r\ns=-\r\nc=IN %[1]s %[2]s\r\nt=0 0\r\n"+
-		"m=audio %[3]d RTP/AVP 8\r\na=rtpmap:8 PCMA/8000\r\na=ptime:20\r\na=%[5]s\r\n",
-		family, ip, port, l.version, direction)
+		"m=audio %[3]d RTP/AVP %[6]d\r\na=rtpmap:%[6]d %[7]s/8000\r\na=ptime:20\r\na=%[5]s\r\n",
+		family, ip, port, l.version, direction, id.Payload(), id)
 }
 
-// answerOffer directs the audio of a call to the address in an offer and returns the SDP answer. For an INVITE without
-// an offer, the returned SDP is our own offer.
+// answerOffer sends the audio of a call to the address in an SDP offer, and returns the SDP answer. If the offer is
+// empty, it returns our own offer instead. The codec is A-law, unless the offer lists µ-law but not A-law.
 func (p *phone) answerOffer(l *leg, offer []byte) ([]byte, error) {
+	if bytes.Contains(offer, []byte(" PCMU/")) && !bytes.Contains(offer, []byte(" PCMA/")) {
+		p.mu.Lock()
+		l.muLaw = true
+		p.mu.Unlock()
+		if l.voice != nil {
+			l.voice.voice.UseMuLaw()
+		}
+	}
 	if len(offer) > 0 {
 		if err := l.voice.start(offer); err != nil {
 			return nil, err

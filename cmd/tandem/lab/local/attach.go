@@ -7,15 +7,14 @@ import (
 	"tandem/node/host/setup"
 )
 
-// Member is a node that somebody else runs.
+// Member describes a node that this package has not started.
 type Member struct {
 	Name string
 	API  string         // URL or host:port
-	SIP  netip.AddrPort // where it takes calls
+	SIP  netip.AddrPort // address at which the node accepts calls
 }
 
-// Attach looks at a cluster that somebody else runs. Its nodes can be asked, not
-// started, killed or damaged.
+// Attach returns a Cluster for nodes that are already running. They can be queried, but not started, killed or damaged.
 func Attach(members []Member, token string, via *http.Client) *Cluster {
 	c := &Cluster{token: token, http: via, procs: make([]*process, len(members)), sip: []netip.AddrPort{}}
 	for _, m := range members {

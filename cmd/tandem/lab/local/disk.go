@@ -13,13 +13,13 @@ import (
 	"tandem/node/host/datadir"
 )
 
-// issued lists what "tandem init" puts into a node's directory, and its log. All
-// else is what the node has stored.
+// issued lists the files in a node's directory that do not count as the node's data: its log file, and the files that
+// "tandem init" creates.
 var issued = []string{"pki", "tandem.toml", "log", datadir.FileCluster}
 
 func (c *Cluster) dir(i int) string { return filepath.Join(c.cfg.Dir, c.Name(i)) }
 
-// stored lists the files and directories that a node has made.
+// stored lists the files and directories that a node has created.
 func (c *Cluster) stored(i int) ([]string, error) {
 	entries, err := os.ReadDir(c.dir(i))
 	if err != nil {
@@ -34,7 +34,7 @@ func (c *Cluster) stored(i int) ([]string, error) {
 	return names, nil
 }
 
-// Forget removes all that a node has stored. It must not run.
+// Forget deletes all data of a node. The node must be stopped.
 func (c *Cluster) Forget(i int) error {
 	names, err := c.stored(i)
 	for _, name := range names {
@@ -43,8 +43,8 @@ func (c *Cluster) Forget(i int) error {
 	return err
 }
 
-// Lie keeps a copy of what a node that runs has stored so far. What it stores from
-// now on is lost when cut ends its power, as with a disk that says it has written.
+// Lie simulates a disk that acknowledges writes without storing them. It copies the data of a running node and returns
+// a function. That function kills the node and restores the copy, so that everything written in between is lost.
 func (c *Cluster) Lie(i int) (cut func() error, err error) {
 	pid, kept := c.PID(i), filepath.Join(c.cfg.Dir, "kept-"+c.Name(i))
 	cut = func() error {
@@ -58,9 +58,10 @@ func (c *Cluster) Lie(i int) (cut func() error, err error) {
 		return errors.Join(err, os.RemoveAll(kept))
 	}
 	if pid == 0 {
-		return cut, fmt.Errorf("node %s does not run", c.Name(i))
+		return cut, fmt.Errorf("node %s is not running", c.Name(i))
 	}
-	// Stopped, it stores nothing: the copy is what a power cut at this moment leaves.
+	// Pause the process so that its files do not change during the copy. The copy then looks like the disk after a
+	// power cut at this moment.
 	if err := syscall.Kill(pid, syscall.SIGSTOP); err != nil {
 		return cut, err
 	}
@@ -71,7 +72,7 @@ func (c *Cluster) Lie(i int) (cut func() error, err error) {
 	return cut, errors.Join(err, syscall.Kill(pid, syscall.SIGCONT))
 }
 
-// copyAll copies a file, or a directory with all that is in it.
+// copyAll copies a file, or a directory with all its contents.
 func copyAll(from, to string) error {
 	info, err := os.Stat(from)
 	if err != nil {
@@ -90,8 +91,7 @@ func copyAll(from, to string) error {
 	return os.WriteFile(to, b, info.Mode())
 }
 
-// Damage changes a byte of a node's log, amid what it has written last. The node must
-// not run.
+// Damage flips a bit in the middle of a node's newest log segment. The node must be stopped.
 func (c *Cluster) Damage(i int) error {
 	files, err := filepath.Glob(filepath.Join(c.dir(i), "raft", "*.log"))
 	if err != nil || len(files) == 0 {
@@ -106,7 +106,7 @@ func (c *Cluster) Damage(i int) error {
 	return os.WriteFile(path, b, 0o600)
 }
 
-// Ended waits until a node's process has ended by itself.
+// Ended waits until a node's process has exited.
 func (c *Cluster) Ended(ctx context.Context, i int) error {
 	c.mu.Lock()
 	p := c.procs[i]
@@ -119,6 +119,6 @@ func (c *Cluster) Ended(ctx context.Context, i int) error {
 		c.reap(i)
 		return nil
 	case <-ctx.Done():
-		return fmt.Errorf("node %s still runs: %w", c.Name(i), ctx.Err())
+		return fmt.Errorf("node %s is still running: %w", c.Name(i), ctx.Err())
 	}
 }

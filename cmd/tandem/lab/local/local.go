@@ -1,9 +1,8 @@
-// Package local runs a cluster of real processes on loopback addresses: for the
-// demo, the bench and the acceptance tests.
+// Package local runs a cluster of real processes on loopback addresses, for the demo, the benchmarks and the acceptance
+// tests.
 //
-// It owns the processes that it started and the directory that it was given. It
-// ends processes by their id, never by name, and they die with it even when it is
-// killed itself. It never looks into a node other than through its API.
+// It owns the processes that it started and the directory that it was given. It ends processes by their ID, never by
+// name, and they die with the parent process even if that is killed. It queries nodes only through their API.
 //
 //	c, err := local.Start(ctx, local.Config{Exe: exe, Dir: dir, IPs: ips})
 //	defer c.Stop()
@@ -31,16 +30,18 @@ import (
 	"tandem/node/host/setup"
 )
 
-// Config says what to run.
+// Config describes the cluster to start.
 type Config struct {
-	Exe   string   // the program
-	Env   []string // of its processes, on top of our own
+	Exe   string   // path of the tandem program
+	Env   []string // added to the environment of the nodes
 	Dir   string   // an empty directory for the nodes' data and logs
 	IPs   []netip.Addr
 	Ports setup.Ports
-	// Witnesses is how many of the nodes, the last ones, only vote and store.
+	// Witnesses is the number of witness nodes, which only vote and store the log. The last nodes become the witnesses.
 	Witnesses int
-	Chaos     bool // the nodes may be broken from inside
+	Chaos     bool // the nodes accept injected faults
+	// UserRelay keeps the nodes from relaying RTP in the kernel.
+	UserRelay bool
 	// Seed fills the data directory of the first node before it starts. May be nil.
 	Seed func(config.Config) error
 }
@@ -52,7 +53,7 @@ type Cluster struct {
 	token string
 	http  *http.Client
 
-	sip []netip.AddrPort // of nodes that somebody else runs; nil: they are ours
+	sip []netip.AddrPort // SIP addresses of attached nodes; nil if we started the nodes
 
 	mu    sync.Mutex // guards procs and spent
 	procs []*process // nil: not running
@@ -63,19 +64,18 @@ type Cluster struct {
 type process struct {
 	cmd  *exec.Cmd
 	log  *os.File
-	done chan struct{} // closed when it has been waited for
+	done chan struct{} // closed after the process has exited
 }
 
 const (
-	readyTimeout = 30 * time.Second // from the start of all nodes to a cluster that takes calls
-	stopTimeout  = 10 * time.Second // for a node that was asked to stop, then it is killed
+	readyTimeout = 30 * time.Second // timeout from starting the nodes until the cluster accepts calls
+	stopTimeout  = 10 * time.Second // timeout for a graceful stop, after which the node is killed
 	pollEvery    = 50 * time.Millisecond
-	keptConns    = 256  // to each node: requests that come together do not open them anew each time
+	keptConns    = 256  // idle connections per node, so that concurrent requests can reuse them
 	logTail      = 2000 // bytes of a node's log that are shown when it dies
 )
 
-// Start makes the nodes' directories, starts all nodes and waits until each of
-// them takes calls.
+// Start creates the nodes' directories, starts all nodes and waits until each of them accepts calls.
 func Start(ctx context.Context, cfg Config) (*Cluster, error) {
 	nodes := make([]setup.Node, len(cfg.IPs))
 	for i, ip := range cfg.IPs {
@@ -84,6 +84,11 @@ func Start(ctx context.Context, cfg Config) (*Cluster, error) {
 	made, err := setup.Run(setup.Config{Dir: cfg.Dir, Nodes: nodes, Ports: cfg.Ports, Chaos: cfg.Chaos}, time.Now())
 	if err != nil {
 		return nil, err
+	}
+	for i := 0; cfg.UserRelay && i < len(made.Nodes); i++ {
+		if err := relayInUserSpace(made.Nodes[i].File); err != nil {
+			return nil, err
+		}
 	}
 	if cfg.Seed != nil {
 		first, err := config.Load(made.Nodes[0].File)
@@ -110,12 +115,21 @@ func Start(ctx context.Context, cfg Config) (*Cluster, error) {
 	return c, nil
 }
 
-// Run starts a node that does not run.
+// relayInUserSpace turns the kernel relay off in a node's configuration file.
+func relayInUserSpace(file string) error {
+	text, err := os.ReadFile(file)
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(file, []byte(strings.Replace(string(text), "[media]\n", "[media]\nkernel = false\n", 1)), 0o600)
+}
+
+// Run starts a node that is not running.
 func (c *Cluster) Run(i int) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.procs[i] != nil {
-		return fmt.Errorf("node %s runs already", c.Name(i))
+		return fmt.Errorf("node %s is already running", c.Name(i))
 	}
 	log, err := os.OpenFile(c.LogFile(i), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
 	if err != nil {
@@ -124,8 +138,8 @@ func (c *Cluster) Run(i int) error {
 	cmd := exec.Command(c.cfg.Exe, "serve", "--config", c.made.Nodes[i].File)
 	cmd.Env = append(os.Environ(), c.cfg.Env...)
 	cmd.Stdout, cmd.Stderr = log, log
-	// A group of its own: Ctrl-C at the terminal is ours to handle. And no node
-	// outlives us.
+	// The node gets its own process group, so that Ctrl-C reaches only this process. It is killed when this process
+	// dies.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 	if err := cmd.Start(); err != nil {
 		return errors.Join(err, log.Close())
@@ -134,13 +148,13 @@ func (c *Cluster) Run(i int) error {
 	c.procs[i] = p
 	go func() {
 		defer close(p.done)
-		_ = cmd.Wait() // how it ended is in the log and in ProcessState
+		_ = cmd.Wait() // the log and ProcessState show how the process ended
 		_ = log.Close()
 	}()
 	return nil
 }
 
-// PID is the process id of a node that runs, else 0.
+// PID returns the process ID of a node, or 0 if the node is not running.
 func (c *Cluster) PID(i int) int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -150,21 +164,20 @@ func (c *Cluster) PID(i int) int {
 	return c.procs[i].cmd.Process.Pid
 }
 
-// SetExe has nodes that are started from now on run another program.
+// SetExe sets the program for the nodes that are started from now on.
 func (c *Cluster) SetExe(exe string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.cfg.Exe = exe
 }
 
-// Terminate asks a node to stop, which drains it first, and waits until it has
-// ended or ctx has.
+// Terminate asks a node to drain and stop. It waits until the process has exited or ctx ends.
 func (c *Cluster) Terminate(ctx context.Context, i int) error {
 	c.mu.Lock()
 	p := c.procs[i]
 	c.mu.Unlock()
 	if p == nil {
-		return fmt.Errorf("node %s does not run", c.Name(i))
+		return fmt.Errorf("node %s is not running", c.Name(i))
 	}
 	if err := p.cmd.Process.Signal(syscall.SIGTERM); err != nil {
 		return fmt.Errorf("node %s: %w", c.Name(i), err)
@@ -172,22 +185,22 @@ func (c *Cluster) Terminate(ctx context.Context, i int) error {
 	select {
 	case <-p.done:
 	case <-ctx.Done():
-		return fmt.Errorf("node %s still runs: %w", c.Name(i), ctx.Err())
+		return fmt.Errorf("node %s is still running: %w", c.Name(i), ctx.Err())
 	}
 	c.reap(i)
 	return nil
 }
 
-// Name is the name of a node, IP its address, API that of its API.
+// Name returns the name of a node.
 func (c *Cluster) Name(i int) string { return c.made.Nodes[i].Name }
 
-// IP is the address of a node.
+// IP returns the address of a node.
 func (c *Cluster) IP(i int) netip.Addr { return c.cfg.IPs[i] }
 
-// API is where a node's API listens.
+// API returns the address of a node's API.
 func (c *Cluster) API(i int) string { return c.made.Nodes[i].API }
 
-// SIP is a node's signalling address.
+// SIP returns a node's signalling address.
 func (c *Cluster) SIP(i int) netip.AddrPort {
 	if c.sip != nil {
 		return c.sip[i]
@@ -199,20 +212,19 @@ func (c *Cluster) SIP(i int) netip.AddrPort {
 	return netip.AddrPortFrom(c.cfg.IPs[i], port)
 }
 
-// Token is the administrator's token.
+// Token returns the administrator's API token.
 func (c *Cluster) Token() string { return c.token }
 
-// Password is that of the user admin.
+// Password returns the password of the user admin.
 func (c *Cluster) Password() string { return c.made.Password }
 
-// LogFile is where a node's output goes.
+// LogFile returns the path of the file that receives a node's output.
 func (c *Cluster) LogFile(i int) string { return filepath.Join(c.cfg.Dir, c.Name(i), "log") }
 
-// Nodes is how many there are.
+// Nodes returns the number of nodes.
 func (c *Cluster) Nodes() int { return len(c.made.Nodes) }
 
-// Running says whether a node's process is there. Those that somebody else runs are
-// taken to be.
+// Running reports whether a node's process is running. Attached nodes are always assumed to be running.
 func (c *Cluster) Running(i int) bool {
 	if c.sip != nil {
 		return true
@@ -231,15 +243,15 @@ func (c *Cluster) Running(i int) bool {
 	}
 }
 
-// Client talks to the given nodes, in that order; without any, to all of them.
+// Client returns an API client that tries the given nodes in order, or all nodes if none are given.
 func (c *Cluster) Client(nodes ...int) *client.Client { return c.client(false, nodes) }
 
-// ClientAs talks to one node with another token than the administrator's.
+// ClientAs returns an API client for one node that uses the given token instead of the administrator's token.
 func (c *Cluster) ClientAs(token string, i int) *client.Client {
 	return c.connect(client.Config{Token: token}, []int{i})
 }
 
-// Replica reads from one node's own replica.
+// Replica returns an API client that reads from one node's local replica.
 func (c *Cluster) Replica(i int) *client.Client { return c.client(true, []int{i}) }
 
 func (c *Cluster) client(stale bool, nodes []int) *client.Client {
@@ -258,7 +270,7 @@ func (c *Cluster) connect(cfg client.Config, nodes []int) *client.Client {
 	}
 	api, err := client.New(cfg)
 	if err != nil {
-		panic("local: " + err.Error()) // the addresses are those of configurations that were checked
+		panic("local: " + err.Error()) // the addresses come from validated configurations
 	}
 	return api
 }
@@ -308,7 +320,7 @@ func (c *Cluster) Stop() error {
 	c.mu.Unlock()
 	for _, p := range procs {
 		if p != nil {
-			_ = p.cmd.Process.Signal(syscall.SIGTERM) // it may be gone already
+			_ = p.cmd.Process.Signal(syscall.SIGTERM) // the process may have exited already
 		}
 	}
 	deadline := time.NewTimer(stopTimeout)
@@ -330,7 +342,7 @@ func (c *Cluster) Stop() error {
 	return err
 }
 
-// Ready waits until all nodes that run take calls and know a leader.
+// Ready waits until all running nodes accept calls and know a leader.
 func (c *Cluster) Ready(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
@@ -359,7 +371,7 @@ func (c *Cluster) Ready(ctx context.Context) error {
 	return nil
 }
 
-// notReady says why a node takes no calls yet.
+// notReady explains why a node does not accept calls yet.
 func (c *Cluster) notReady(ctx context.Context, i int) string {
 	s, _, err := c.Replica(i).Status(ctx)
 	switch {
@@ -373,7 +385,7 @@ func (c *Cluster) notReady(ctx context.Context, i int) string {
 	return ""
 }
 
-// ended reports a process that is gone.
+// ended returns an error if any of the processes has exited.
 func (c *Cluster) ended(procs []*process) error {
 	for i, p := range procs {
 		if p == nil {
@@ -388,7 +400,7 @@ func (c *Cluster) ended(procs []*process) error {
 	return nil
 }
 
-// tail is the end of a node's log.
+// tail returns the end of a node's log.
 func (c *Cluster) tail(i int) string {
 	if c.sip != nil {
 		return ""

@@ -15,10 +15,10 @@ import (
 	"tandem/node/client"
 )
 
-// ErrNoLeader says that no running node knows a leader.
+// ErrNoLeader means that no running node knows a leader.
 var ErrNoLeader = errors.New("no leader")
 
-// Leader returns the node that leads, as the first running node sees it.
+// Leader returns the leader, according to the first running node.
 func (c *Cluster) Leader(ctx context.Context) (int, error) {
 	for i := range c.Nodes() {
 		if !c.Running(i) {
@@ -37,7 +37,7 @@ func (c *Cluster) Leader(ctx context.Context) (int, error) {
 	return 0, ErrNoLeader
 }
 
-// Victims are the nodes as faults strike them.
+// Victims returns the nodes in the form that package live needs to inject faults into them.
 func (c *Cluster) Victims() []live.Node {
 	var out []live.Node
 	for i := range c.Nodes() {
@@ -64,8 +64,7 @@ func (c *Cluster) AwaitLeader(ctx context.Context) (int, error) {
 	}
 }
 
-// Idle waits until no call is live and at least so many CDRs are written on every
-// running node.
+// Idle waits until every running node has no live calls and at least the given number of CDRs.
 func (c *Cluster) Idle(ctx context.Context, cdrs uint64) error {
 	for i := range c.Nodes() {
 		for c.Running(i) {
@@ -83,12 +82,12 @@ func (c *Cluster) Idle(ctx context.Context, cdrs uint64) error {
 	return nil
 }
 
-// CDRs reads all records from one node's own store.
+// CDRs reads all CDRs from one node's local store.
 func (c *Cluster) CDRs(ctx context.Context, node int) ([]client.CDR, error) {
 	return c.CDRsFrom(ctx, node, time.Time{})
 }
 
-// CDRsFrom reads the records of calls that have ended since.
+// CDRsFrom reads the CDRs of the calls that ended at or after the given time, from one node's own store.
 func (c *Cluster) CDRsFrom(ctx context.Context, node int, since time.Time) ([]client.CDR, error) {
 	var out []client.CDR
 	q := client.CDRQuery{Page: client.Page{Limit: 1000}, From: client.Time{Time: since}}
@@ -103,7 +102,7 @@ func (c *Cluster) CDRsFrom(ctx context.Context, node int, since time.Time) ([]cl
 
 // Balanced checks that every currency's ledger sums to zero.
 func (c *Cluster) Balanced(ctx context.Context) ([]client.LedgerSum, error) {
-	sums, err := c.Client(c.running()...).LedgerSums(ctx)
+	sums, err := c.Client(c.running()...).Cluster().LedgerSums(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -125,8 +124,7 @@ func (c *Cluster) running() []int {
 	return out
 }
 
-// SameState has all nodes hash their state at one index, and compares the hashes of all
-// running nodes there.
+// SameState makes all running nodes hash their state at the same log index, and compares the hashes.
 func (c *Cluster) SameState(ctx context.Context) (client.Checkpoint, error) {
 	nodes := c.running()
 	leader, err := c.AwaitLeader(ctx)
@@ -134,7 +132,7 @@ func (c *Cluster) SameState(ctx context.Context) (client.Checkpoint, error) {
 		return client.Checkpoint{}, err
 	}
 	api := c.Client(leader)
-	done, err := api.CompareStates(ctx)
+	done, err := api.Cluster().CompareStates(ctx)
 	if err != nil {
 		return client.Checkpoint{}, err
 	}
@@ -155,12 +153,12 @@ func (c *Cluster) SameState(ctx context.Context) (client.Checkpoint, error) {
 	return first, nil
 }
 
-// Agree compares the newest state that all nodes have hashed by themselves. Unlike
-// SameState it writes nothing; a cluster that is new may have none.
+// Agree compares the newest state hash that all nodes have computed on their own schedule. Unlike SameState, it writes
+// nothing to the log. A new cluster may have no such hash yet, which is not an error.
 func (c *Cluster) Agree(ctx context.Context) (client.Checkpoint, error) {
 	var common []client.Checkpoint // newest first
 	for i := range c.Nodes() {
-		list, err := c.Replica(i).Checkpoints(ctx)
+		list, err := c.Replica(i).Cluster().Checkpoints(ctx)
 		if err != nil {
 			return client.Checkpoint{}, err
 		}
@@ -183,10 +181,10 @@ func (c *Cluster) Agree(ctx context.Context) (client.Checkpoint, error) {
 	return common[0], nil
 }
 
-// hashAt waits until a node has a hash at an index, or at the first one after.
+// hashAt waits until a node has a state hash for the given index, and returns it.
 func (c *Cluster) hashAt(ctx context.Context, node int, index uint64) (client.Checkpoint, error) {
 	for {
-		list, err := c.Replica(node).Checkpoints(ctx)
+		list, err := c.Replica(node).Cluster().Checkpoints(ctx)
 		if err != nil {
 			return client.Checkpoint{}, err
 		}
@@ -203,9 +201,8 @@ func (c *Cluster) hashAt(ctx context.Context, node int, index uint64) (client.Ch
 	}
 }
 
-// Charged checks that a record's fee and cost are what its rates say about its
-// duration, to the last unit. The tables have to round as the system does by
-// default.
+// Charged checks that a CDR's fee and cost follow exactly from its rates and its duration. The rate tables must use the
+// default rounding.
 func Charged(r client.CDR) error {
 	for _, side := range []struct {
 		name string
@@ -215,12 +212,14 @@ func Charged(r client.CDR) error {
 		var want billing.Amount
 		if side.rate != nil {
 			cover := billing.Cover{Rate: rateOf(side.rate)}
+			talk := r.Duration + r.Unsold
 			if side.name == "fee" {
+				talk = r.Duration - r.Unrelayed
 				for _, p := range r.Packages {
 					cover.Prepaid += p.Time.Duration()
 				}
 			}
-			want = cover.Cost(r.Duration.Duration())
+			want = cover.Cost(talk.Duration())
 		}
 		if side.got != want {
 			return fmt.Errorf("CDR %d: %s is %s for %v, want %s", r.Seq, side.name, side.got, r.Duration, want)
@@ -245,7 +244,7 @@ func rateOf(r *client.CallRate) billing.Rate {
 // Linux that Go runs on.
 const clockTick = 10 * time.Millisecond
 
-// CPU is the time that all nodes have spent, those that were killed too.
+// CPU returns the CPU time that all nodes have used, including nodes that were killed.
 func (c *Cluster) CPU() time.Duration {
 	c.mu.Lock()
 	sum := c.spent
@@ -253,9 +252,10 @@ func (c *Cluster) CPU() time.Duration {
 	for _, pid := range c.pids() {
 		b, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat")
 		if err != nil {
-			continue // it has just ended
+			continue // the process has just exited
 		}
-		// Fields 14 and 15 of the line, counted behind the name in brackets.
+		// The CPU times utime and stime are fields 14 and 15 of /proc/PID/stat. The process name in field 2 may contain
+		// spaces, so split only the text after the name.
 		_, rest, _ := strings.Cut(string(b), ") ")
 		f := strings.Fields(rest)
 		if len(f) < 13 {
@@ -269,7 +269,7 @@ func (c *Cluster) CPU() time.Duration {
 	return sum
 }
 
-// Memory is the resident memory of a node in bytes.
+// Memory returns the resident memory of a node in bytes.
 func (c *Cluster) Memory(i int) int64 {
 	c.mu.Lock()
 	p := c.procs[i]

@@ -10,7 +10,7 @@ import (
 	"tandem/node/client"
 )
 
-// A charge is right to the last unit or it is wrong.
+// A charge must be correct to the smallest unit.
 func TestCharged(t *testing.T) {
 	price := billing.Price(14_500_000) // 0.0145 a minute
 	good := client.CDR{

@@ -9,5 +9,5 @@ import (
 	_ "pgregory.net/rapid"
 )
 
-// Any uses the imports, so that only the rules complain.
+// Any uses the imported packages, so that this test file compiles and only the tidy rules report errors.
 func Any(a netip.Addr) (Duration, int) { return Until(Time{}), rand.Int() }

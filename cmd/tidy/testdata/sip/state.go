@@ -37,7 +37,7 @@ func (*refusal) Error() string { return ErrGone.Error() + version + text }
 
 func init() { reset() }
 
-// Use writes what may not be written, and a local of the same name.
+// Use writes to package-level variables, which is forbidden, and to a local variable that shadows one of them.
 func Use() *int {
 	table := table["one"]
 	table++

@@ -1,6 +1,5 @@
-// Command bundle compiles the console's sources in src into the files in dist, which are
-// committed so that "go build" needs nothing else. "go generate ./node/api/console" runs it.
-// It is never part of the program.
+// Command bundle compiles the console's sources in src into the files in dist, which are committed so that "go build"
+// needs nothing else. "go generate ./node/api/console" runs it. It is not linked into the tandem binary.
 package main
 
 import (
@@ -25,8 +24,8 @@ func main() {
 	}
 }
 
-// bundle compiles the console in dir. All screens go into one script, because a page whose node has died could not load
-// further scripts.
+// bundle compiles the console in dir. The screens in src/screens/deferred.ts go into a second script, and the code that
+// both scripts use goes into chunk.min.js.
 func bundle(dir string) ([]esbuild.OutputFile, error) {
 	dir, err := filepath.Abs(dir)
 	if err != nil {
@@ -48,6 +47,7 @@ func bundle(dir string) ([]esbuild.OutputFile, error) {
 		},
 		Banner: map[string]string{"js": "// Code generated from node/api/console/src. DO NOT EDIT. Includes Preact, MIT licence, (c) Jason Miller."},
 		Outdir: "dist", Bundle: true, Format: esbuild.FormatESModule, Charset: esbuild.CharsetUTF8,
+		Splitting: true, ChunkNames: "[name].min",
 		MinifyWhitespace: true, MinifyIdentifiers: true, MinifySyntax: true,
 	})
 	if messages := append(result.Errors, result.Warnings...); len(messages) > 0 {

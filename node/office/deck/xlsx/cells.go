@@ -58,7 +58,7 @@ func (r *row) cell(s *scanner) string {
 	}
 	i, err := strconv.Atoi(string(r.value))
 	if err != nil || i < 0 || i >= len(r.shared.ends) {
-		s.fail("row %d names the text %.20q, which is not there", r.number, r.value)
+		s.fail("row %d refers to the shared string %.20q, which does not exist", r.number, r.value)
 		return ""
 	}
 	text := r.shared.at(i)
@@ -118,7 +118,7 @@ func (t *sharedTexts) read(s *scanner) {
 			t.blocks, size, block = append(t.blocks, string(block)), size+len(block), block[:0]
 		}
 		if len(t.ends) > maxSharedTexts || size > maxSharedBytes {
-			s.fail("%w: more than %d texts, or %d MB of them", ErrTooLarge, maxSharedTexts, maxSharedBytes>>20)
+			s.fail("%w: more than %d shared strings, or more than %d MB of them", ErrTooLarge, maxSharedTexts, maxSharedBytes>>20)
 		}
 	}
 	t.blocks = append(t.blocks, string(block))

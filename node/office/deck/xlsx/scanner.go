@@ -152,7 +152,7 @@ func (s *scanner) appendValue(to []byte, element string) []byte {
 			phonetic = !s.end
 		}
 		if len(to) > most {
-			s.fail("%w: a text of more than %d bytes", ErrTooLarge, maxText)
+			s.fail("%w: a cell has more than %d bytes", ErrTooLarge, maxText)
 		}
 	}
 	return to

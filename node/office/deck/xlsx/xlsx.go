@@ -96,7 +96,7 @@ func (b *Book) readWorkbook(part string) error {
 	case len(workbook.Sheets) > maxSheets:
 		return fmt.Errorf("%w: more than %d sheets", ErrTooLarge, maxSheets)
 	case workbook.Properties.Date1904: // raw dates would be four years early
-		return errors.New("it counts its dates from 1904: save it as CSV")
+		return errors.New("the workbook uses the 1904 date system: save it as CSV")
 	}
 	for _, s := range workbook.Sheets {
 		b.Sheets = append(b.Sheets, Sheet{s.Name, related[s.ID]})
@@ -107,8 +107,8 @@ func (b *Book) readWorkbook(part string) error {
 	return nil
 }
 
-// relations returns the names of the parts that a part refers to, keyed both by relationship ID and by the last path
-// element of the relationship type.
+// relations returns the names of the parts (files in the workbook) that the given part refers to. The map holds each
+// name under two keys: the relationship ID and the last path element of the relationship type.
 func (b *Book) relations(part string) (map[string]string, error) {
 	var list struct {
 		Relationship []struct {
@@ -138,7 +138,7 @@ func (b *Book) relations(part string) (map[string]string, error) {
 func (b *Book) read(part string, with func(io.Reader) error) error {
 	f := b.parts[part]
 	if f == nil {
-		return fmt.Errorf("it lacks the part %.60q", part)
+		return fmt.Errorf("the workbook part %.60q is missing", part)
 	}
 	r, err := f.Open()
 	if err != nil {
@@ -148,7 +148,8 @@ func (b *Book) read(part string, with func(io.Reader) error) error {
 	return with(r)
 }
 
-// decode unmarshals a small XML part. Use scan for parts that can be of any size.
+// decode unmarshals a small XML file from the workbook's ZIP archive. For files that may be large, use Book.scan
+// instead.
 func (b *Book) decode(part string, into any) error {
 	return b.read(part, func(r io.Reader) error { return xml.NewDecoder(io.LimitReader(r, maxText)).Decode(into) })
 }

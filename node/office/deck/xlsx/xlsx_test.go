@@ -88,11 +88,11 @@ func TestOddAndHostileWorkbooks(t *testing.T) {
 	for want, file := range map[string][]byte{
 		`[[] ["Tokyo" "" "2" "" "A<&amp;>"]] <nil>`: workbook(t, "", oddTexts, oddRows),
 
-		"not there":       workbook(t, "", "", `<row><c t="s"><v>0</v></c></row>`),
+		"does not exist":  workbook(t, "", "", `<row><c t="s"><v>0</v></c></row>`),
 		"unexpected EOF":  workbook(t, "", "", `<row><c><v>1`),
 		"200 columns":     workbook(t, "", "", `<row><c r="ZZZZZZZZZZZZZZZZ1"><v>1</v></c></row>`),
 		"unpacks to more": workbook(t, "", "", strings.Repeat(long, 9)),
-		"a text of more":  workbook(t, "", "<si>"+strings.Repeat(long, 3)+"</si>", ""),
+		"a cell has more": workbook(t, "", "<si>"+strings.Repeat(long, 3)+"</si>", ""),
 		"repeat too much": workbook(t, "", wholeRow, strings.Repeat("<row>"+cell+"</row>", 160)),
 		"kB of text":      workbook(t, "", wholeRow, "<row>"+cell+cell+"</row>"),
 		"a name of more":  zipped(t, map[string]string{strings.Repeat("d", maxName) + "/w.xml": ""}),

@@ -11,10 +11,9 @@ import (
 	"io"
 	"slices"
 	"strings"
-	"unicode"
 
 	"tandem/node/client"
-	"tandem/node/office/deck"
+	"tandem/node/office/tabular"
 )
 
 // File is an exported report.
@@ -33,7 +32,7 @@ var Types = map[string]string{
 func As(format string, r *client.Report) (File, error) {
 	write := map[string]func(io.Writer, *client.Report) error{"csv": CSV, "xlsx": writeXLSX, "pdf": writePDF}[format]
 	if write == nil {
-		return File{}, fmt.Errorf("format %q: want csv, xlsx or pdf", format)
+		return File{}, fmt.Errorf("unknown format %q: use csv, xlsx or pdf", format)
 	}
 	var out bytes.Buffer
 	err := write(&out, r)
@@ -61,13 +60,13 @@ func CSV(out io.Writer, r *client.Report) error {
 			cells := make([]any, len(row))
 			for i, cell := range row {
 				if cells[i] = cell; t.Columns[i].Numeric {
-					cells[i] = deck.Number(cell)
+					cells[i] = tabular.Number(cell)
 				}
 			}
 			lines = append(lines, cells)
 		}
 	}
-	return deck.WriteCSV(out, slices.Values(lines))
+	return tabular.WriteCSV(out, slices.Values(lines))
 }
 
 // Text formats a report as plain text for a terminal or the body of an email.
@@ -75,7 +74,7 @@ func Text(r *client.Report) string {
 	var b strings.Builder
 	fmt.Fprintln(&b, r.Title)
 	for _, f := range r.Facts {
-		fmt.Fprintf(&b, "%s: %s\n", f.Label, printable(f.Value))
+		fmt.Fprintf(&b, "%s: %s\n", f.Label, tabular.Clean(f.Value))
 	}
 	for _, t := range r.Tables {
 		if fmt.Fprintln(&b); t.Title != r.Title {
@@ -85,36 +84,16 @@ func Text(r *client.Report) string {
 			fmt.Fprintln(&b, "none")
 			continue
 		}
-		rows, widths := display(&t, r.Language), make([]int, len(t.Columns))
-		for _, row := range rows {
-			for i, cell := range row {
-				widths[i] = max(widths[i], textWidth(cell))
-			}
+		var right []bool
+		for _, c := range t.Columns {
+			right = append(right, c.Numeric)
 		}
-		for _, row := range rows {
-			for i, cell := range row {
-				fill := strings.Repeat(" ", widths[i]-textWidth(cell))
-				if row[i] = cell + fill; t.Columns[i].Numeric {
-					row[i] = fill + cell
-				}
-			}
-			fmt.Fprintln(&b, strings.TrimRight(strings.Join(row, "  "), " "))
-		}
+		fmt.Fprintln(&b, strings.Join(tabular.Lines(display(&t, r.Language), right), "\n"))
 	}
 	if len(r.Notes) > 0 {
 		fmt.Fprintf(&b, "\n%s\n", strings.Join(r.Notes, "\n"))
 	}
 	return b.String()
-}
-
-// textWidth returns the number of terminal columns that text occupies.
-func textWidth(text string) (width int) {
-	for _, r := range text {
-		if width++; unicode.Is(unicode.Han, r) {
-			width++
-		}
-	}
-	return width
 }
 
 // display returns the header, rows and totals of a table, formatted for human readers of the given language.
@@ -126,7 +105,7 @@ func display(t *client.ReportTable, language string) [][]string {
 	for n, row := range slices.Concat(t.Rows, t.Totals) {
 		shown := make([]string, len(row))
 		for i, cell := range row {
-			if shown[i] = printable(cell); t.Columns[i].Numeric {
+			if shown[i] = tabular.Clean(cell); t.Columns[i].Numeric {
 				shown[i] = localNumber(cell, language)
 			}
 			if n < len(t.Rows) {
@@ -136,15 +115,6 @@ func display(t *client.ReportTable, language string) [][]string {
 		rows = append(rows, shown)
 	}
 	return rows
-}
-
-func printable(text string) string {
-	return strings.Map(func(r rune) rune {
-		if unicode.IsControl(r) {
-			return ' '
-		}
-		return r
-	}, text)
 }
 
 // localNumber formats a decimal number with the thousands and decimal separators of a language.

@@ -33,10 +33,10 @@ func written(t *testing.T, format string, r *client.Report) []byte {
 
 func TestHostileCellsStayText(t *testing.T) {
 	r := sample([]string{"=1+\x1b1", "-1234.50"})
-	if got := string(written(t, "csv", r)); got != "to,net\n'=1+\x1b1,-1234.50\n" {
+	if got := string(written(t, "csv", r)); got != "to,net\n'=1+\ufffd1,-1234.50\n" {
 		t.Errorf("CSV: %q", got)
 	}
-	if got := Text(r); !strings.HasSuffix(got, "=1+ 1    -1.234,50\nTotal  -123.456,50\n") {
+	if got := Text(r); !strings.HasSuffix(got, "=1+\ufffd1    -1.234,50\nTotal  -123.456,50\n") {
 		t.Errorf("text: %q", got)
 	}
 	book, err := excelize.OpenReader(bytes.NewReader(written(t, "xlsx", r)))

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"image"
 	"image/draw"
-	_ "image/jpeg" // a format of logos
+	_ "image/jpeg" // logos may be JPEG images
 	"image/png"
 )
 
@@ -20,14 +20,14 @@ const maxLogoSide = 2000
 func Logo(encoded string) ([]byte, error) {
 	file, err := base64.StdEncoding.DecodeString(encoded)
 	if err != nil {
-		return nil, errors.New("is not in base64")
+		return nil, errors.New("is not valid base64")
 	}
 	size, _, err := image.DecodeConfig(bytes.NewReader(file))
 	if err != nil {
-		return nil, errors.New("is no PNG or JPEG file")
+		return nil, errors.New("is not a PNG or JPEG file")
 	}
 	if max(size.Width, size.Height) > maxLogoSide {
-		return nil, fmt.Errorf("has %d by %d pixels, at most %d by %[3]d are possible", size.Width, size.Height, maxLogoSide)
+		return nil, fmt.Errorf("has %d by %d pixels, but the limit is %d by %[3]d", size.Width, size.Height, maxLogoSide)
 	}
 	logo, _, err := image.Decode(bytes.NewReader(file))
 	if err != nil {

@@ -31,7 +31,7 @@ const (
 )
 
 // ErrTooLong is returned when a table in a PDF would have more than maxPDFRows rows.
-var ErrTooLong = errors.New("a table in a PDF has at most 20,000 rows")
+var ErrTooLong = errors.New("a table in a PDF can have at most 20,000 rows")
 
 // document is a PDF being written.
 type document struct {

@@ -1,7 +1,7 @@
 package export
 
 import (
-	_ "embed" // the font for Chinese
+	_ "embed" // embeds the font for Chinese text
 	"strings"
 
 	"golang.org/x/image/font/gofont/gobold"
@@ -37,8 +37,8 @@ func (d *document) lacks(font string) func(rune) bool {
 	}
 }
 
-// use selects the font for a text and returns the text, with '?' in place of the characters that the font lacks. The Go
-// fonts cover Latin, Greek and Cyrillic.
+// use selects a font in which to draw the text. It returns the text with each character that the font lacks replaced by
+// '?'. The default fonts cover Latin, Greek and Cyrillic, and a separate font covers Chinese.
 func (d *document) use(text string, s style) string {
 	font := "regular"
 	if s.bold {

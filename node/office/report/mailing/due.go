@@ -13,7 +13,7 @@ import (
 
 const day = 24 * time.Hour
 
-// run is one reporting period of a schedule and the time at which its mail is due.
+// run is one scheduled report email: the period that the report covers and the time at which it must be sent.
 type run struct {
 	exports.ReportSchedule
 	zone *time.Location
@@ -29,8 +29,8 @@ func Due(s *fsm.State, schedule *exports.ReportSchedule) time.Time {
 	return nextRun(s, schedule).due
 }
 
-// nextRun returns the oldest reporting period whose mail has not all been sent. Reports that became due while no node
-// could send mail are therefore sent late rather than skipped.
+// nextRun returns the oldest reporting period that still has unsent mail. Reports that became due while no node could
+// send mail are therefore sent late rather than skipped.
 func nextRun(s *fsm.State, schedule *exports.ReportSchedule) run {
 	r := run{ReportSchedule: *schedule, zone: report.Location(s.Rates.ZoneOf(schedule.Calendar), s.At())}
 	done := time.Unix(0, 0).UTC().AddDate(0, 0, int(r.Done.Day))
@@ -50,23 +50,21 @@ func nextRun(s *fsm.State, schedule *exports.ReportSchedule) run {
 
 func dayNumber(date time.Time) int32 { return core.DayOf(core.Time(date.UnixMicro())) }
 
-// clock returns the schedule's time of day on a date.
+// clock returns the time at which the report is scheduled on the given date. The default is 07:00.
 func (r *run) clock(date time.Time) time.Time {
 	at, _ := exports.ParseTimeOfDay(cmp.Or(r.At, "07:00")) // the state machine has already validated r.At
 	return time.Date(date.Year(), date.Month(), date.Day(), at.Hour(), at.Minute(), 0, 0, r.zone)
 }
 
-// forEachCustomer reports whether the run sends a separate mail to each customer.
-func (r *run) forEachCustomer() bool { return r.Report == "statement" && r.Account == "" }
-
-// query returns the report query for the mail about an account, or about all accounts if account is "".
+// query builds the query for a scheduled report email. The report covers the given account, or all accounts if the
+// argument is empty.
 func (r *run) query(account string) client.ReportQuery {
 	first, _ := report.Around(r.end.Add(-day), r.Every)
 	q := client.ReportQuery{By: r.By, Account: account, From: first.Format(time.DateOnly), To: r.end.Format(time.DateOnly)}
 	if r.Calendar != "" && r.Report != "statement" {
 		q.Zone = r.zone.String()
 	}
-	if r.Report == "morning" { // include the past night, which matters most
+	if r.Report == "morning" { // the morning report must include the past night
 		q.From, q.To = r.clock(first).Format(time.RFC3339), r.clock(r.end).Format(time.RFC3339)
 	}
 	return q

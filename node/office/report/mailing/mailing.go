@@ -42,7 +42,7 @@ const (
 	maxRefusals = 3
 	// maxBodyRows is the maximum number of rows of each table shown in the body of a mail.
 	maxBodyRows = 20
-	// stopGrace is how long a node that is shutting down keeps working on a mail that it has claimed.
+	// stopGrace is how long a node may delay its shutdown to finish a report e-mail that it has taken on.
 	stopGrace = 5 * time.Second
 )
 
@@ -61,8 +61,8 @@ type Sender struct {
 	Log      *slog.Logger
 }
 
-// SendDue sends all mail that is due, if this node is in charge. It sends one mail of each schedule in turn, so that
-// thousands of statements do not delay the morning report.
+// SendDue sends all report emails that are due, if this node is the one responsible for sending them. It takes one
+// email from each schedule in turn, so that a schedule with thousands of statements does not delay the others.
 func (s *Sender) SendDue(ctx context.Context) {
 	for progress := true; progress && ctx.Err() == nil; {
 		progress = false
@@ -81,14 +81,15 @@ func (s *Sender) raiseAlarms(schedules []exports.ReportSchedule) {
 	var found []alarm.Alarm
 	for _, r := range schedules {
 		if problems := slices.Concat([]string{r.Error}, r.Undelivered); cmp.Or(problems...) != "" && !r.Paused {
-			found = append(found, alarm.Alarm{Subject: r.ID, Text: "has mail that was not delivered: " + cmp.Or(problems...), Next: "tandem report-schedule show " + r.ID})
+			found = append(found, alarm.Alarm{Subject: r.ID, Text: "has undelivered mail: " + cmp.Or(problems...),
+				Next: "check the schedule's recipients and mail channel: tandem report schedule show " + r.ID})
 		}
 	}
 	s.Alarms.Report(alarm.Mailing, found...)
 }
 
-// advance sends the next mail of a schedule if it is due, and reports whether the caller may go on to the schedule's
-// following mail.
+// advance emails the next report of a schedule if that report is due. It returns true if the schedule can move on to
+// the following report.
 func (s *Sender) advance(ctx context.Context, schedule *exports.ReportSchedule) bool {
 	var r run
 	var now core.Time
@@ -101,7 +102,7 @@ func (s *Sender) advance(ctx context.Context, schedule *exports.ReportSchedule) 
 		return false
 	}
 	step := exports.AdvanceMailing{Schedule: r.ID, Mailing: exports.Mailing{Day: dayNumber(r.end)}}
-	if r.forEachCustomer() {
+	if r.ForEachCustomer() {
 		if account = s.nextCustomer(&r); account.ID == "" {
 			step.Step = exports.MailingSkipped
 			return s.conclude(ctx, step)
@@ -112,8 +113,8 @@ func (s *Sender) advance(ctx context.Context, schedule *exports.ReportSchedule) 
 		return false // the period has not ended yet in the customer's time zone
 	}
 	message, err := s.compose(ctx, &r, &account)
-	// The claim reserves the mail for this node for exports.MailingLease. Compute the deadline for sending first, so
-	// that it passes before the claim expires, however long the claim takes to commit.
+	// Claiming the mail stops other nodes from sending it, until exports.MailingLease has passed. Compute the sending
+	// deadline first, so that this node always stops sending before its claim expires.
 	deadline := time.Now().Add(exports.MailingLease / 2)
 	claim, claimErr := s.Proposer.Propose(ctx, cluster.PriorityStart, "", new(step))
 	if claimErr != nil || claim.Code != core.OK {
@@ -125,7 +126,7 @@ func (s *Sender) advance(ctx context.Context, schedule *exports.ReportSchedule) 
 		err = s.send(ctx, deadline, r.Channel, message)
 	}
 	if step.Step, step.Claim = exports.MailingSent, uint32(claim.Count); err != nil {
-		s.Log.Warn("report not sent", "schedule", r.ID, "account", account.ID, "err", err)
+		s.Log.Warn("sending a report failed", "schedule", r.ID, "account", account.ID, "err", err)
 		step.Step, step.Error = exports.MailingFailed, channel.Reason(fmt.Errorf("%s: %w", cmp.Or(account.ID, r.Report), err))
 		if hopeless(err) && step.Claim >= maxRefusals {
 			step.Step = exports.MailingSkipped
@@ -144,8 +145,9 @@ func withGrace(parent context.Context) (context.Context, context.CancelFunc) {
 	}
 }
 
-// nextCustomer returns the next customer that should receive a statement, or the zero Account if there is none.
-// Customers of resellers are skipped, because the mail would tell them who operates the switch for their reseller.
+// nextCustomer returns the next customer that should receive a mail, or the zero Account if there is none. A schedule
+// covers only the direct customers of the operator or of one reseller. Mail from the operator to a reseller's customers
+// would reveal who runs the switch.
 func (s *Sender) nextCustomer(r *run) (next ledger.Account) {
 	after, end := "", report.Midnight(r.end, r.zone)
 	if r.Done.Day == dayNumber(r.end) {
@@ -157,7 +159,8 @@ func (s *Sender) nextCustomer(r *run) (next ledger.Account) {
 			more = len(page) > 0
 			for i := 0; i < len(page) && next.ID == ""; i++ {
 				a := &page[i]
-				if after = a.ID; a.Type == ledger.Client && len(a.Email) > 0 && a.Created.Std().Before(end) && !st.Ledger.Resold(a) {
+				if after = a.ID; a.Type == ledger.Client && len(a.Email) > 0 && a.Created.Std().Before(end) && st.Ledger.SellerOf(a) == r.Agent &&
+					(r.Report != exports.LowBalance || st.Ledger.LowOnMoney(a)) {
 					next = *a
 				}
 			}
@@ -166,7 +169,7 @@ func (s *Sender) nextCustomer(r *run) (next ledger.Account) {
 	return next
 }
 
-var errNoRecipient = errors.New("the account has no email")
+var errNoRecipient = errors.New("the account has no email address")
 
 func (s *Sender) compose(ctx context.Context, r *run, account *ledger.Account) (mail.Message, error) {
 	m := mail.Message{To: r.To}
@@ -174,6 +177,13 @@ func (s *Sender) compose(ctx context.Context, r *run, account *ledger.Account) (
 		if m.To = account.Email; len(m.To) == 0 {
 			return m, errNoRecipient
 		}
+	}
+	if r.Report == exports.LowBalance {
+		var seller exports.Letterhead
+		s.Reports.State.View(func(st *fsm.State) { seller = st.Exports.LetterheadFor(account) })
+		m.ID = fmt.Sprintf("%s.%d.%s.%d", r.ID, r.Since, account.ID, dayNumber(r.end))
+		m.Subject, m.Text = report.Reminder(account, seller.Name)
+		return m, nil
 	}
 	made, err := s.Reports.Make(ctx, r.Report, r.query(account.ID))
 	if err != nil {

@@ -31,8 +31,8 @@ type world struct {
 	state  *fsm.State
 	now    core.Time
 	server *mailtest.Server
-	before func(*exports.AdvanceMailing) (commit bool) // nil: all steps are committed
-	ids    []string                                    // of the mail so far
+	before func(*exports.AdvanceMailing) (commit bool) // if nil, all steps are committed
+	ids    []string                                    // IDs of the mail received so far
 }
 
 func newWorld(t *testing.T) *world {
@@ -81,7 +81,7 @@ func (w *world) schedule(r exports.ReportSchedule) {
 	w.put(&r)
 }
 
-// at lets it become a time in UTC, and expects mail with these subjects.
+// at advances the clock to the given UTC time, and expects mail with the given subjects.
 func (w *world) at(when string, want ...string) {
 	w.Helper()
 	t, err := time.Parse("2006-01-02 15:04", when)
@@ -129,6 +129,25 @@ func TestStatementsForEachCustomer(t *testing.T) {
 	w.at("2027-02-01 08:00", "Kontoauszug a, 01.01.2027 – 31.01.2027", "Statement d, 2027-01-01 – 2027-01-31")
 }
 
+func TestResellersCustomersAndLowBalances(t *testing.T) {
+	w := newWorld(t)
+	for _, a := range []ledger.Account{
+		{ID: "a", IsAgent: true, LowBalance: 5}, {ID: "b"}, {ID: "c", Agent: "a", LowBalance: 5, Language: "de"}, {ID: "d", Agent: "a"},
+	} {
+		a.Type, a.Currency, a.Email = ledger.Client, "USD", []string{"you@example.com"}
+		w.put(&a)
+	}
+	w.schedule(exports.ReportSchedule{Report: exports.LowBalance, Every: "day"})
+	w.at("2026-12-23 07:00", "Low balance: a")
+	w.at("2026-12-23 08:00")
+	w.schedule(exports.ReportSchedule{Report: exports.LowBalance, Every: "day", Agent: "a"})
+	w.at("2026-12-24 07:00", "Niedriges Guthaben: c")
+	w.put(&ledger.Account{ID: "c", Type: ledger.Client, Currency: "USD", Agent: "a", Language: "de", Email: []string{"you@example.com"}})
+	w.at("2026-12-25 07:00")
+	w.schedule(exports.ReportSchedule{Report: "statement", Every: "month", Agent: "a"})
+	w.at("2027-01-01 07:00", "Kontoauszug c, 01.12.2026 – 31.12.2026", "Statement d, 2026-12-01 – 2026-12-31")
+}
+
 func TestTwoLeaders(t *testing.T) {
 	for _, step := range []exports.MailingStep{exports.MailingClaim, exports.MailingSent} {
 		w := newWorld(t)
@@ -137,7 +156,7 @@ func TestTwoLeaders(t *testing.T) {
 		w.before = func(b *exports.AdvanceMailing) bool {
 			if b.Step == step {
 				w.before = nil
-				w.advance(w.Context(), &stale) // the other one
+				w.advance(w.Context(), &stale) // a second sender acts at the same time
 			}
 			return true
 		}
@@ -149,9 +168,9 @@ func TestTwoLeaders(t *testing.T) {
 func TestDeathOfTheSender(t *testing.T) {
 	w := newWorld(t)
 	w.schedule(exports.ReportSchedule{})
-	w.before = func(b *exports.AdvanceMailing) bool { w.apply(b); return false } // after its claim
+	w.before = func(b *exports.AdvanceMailing) bool { w.apply(b); return false } // the sender dies after its claim
 	w.at("2026-12-23 07:00")
-	w.before = func(b *exports.AdvanceMailing) bool { return b.Step == exports.MailingClaim } // after the server's acceptance
+	w.before = func(b *exports.AdvanceMailing) bool { return b.Step == exports.MailingClaim } // it dies after the server accepted the mail
 	w.at("2026-12-23 07:01")
 	w.at("2026-12-23 07:02", "Profit, 2026-12-22")
 	w.before = nil
@@ -184,7 +203,7 @@ func TestFailures(t *testing.T) {
 	for _, hour := range []string{"07", "08", "09"} {
 		w.at("2026-12-24 " + hour + ":00")
 	}
-	if alarms(1); !slices.Equal(w.state.Exports.ReportSchedules()[0].Undelivered, []string{"silent: the account has no email"}) {
+	if alarms(1); !slices.Equal(w.state.Exports.ReportSchedules()[0].Undelivered, []string{"silent: the account has no email address"}) {
 		t.Errorf("not given up: %+v", w.state.Exports.ReportSchedules())
 	}
 }

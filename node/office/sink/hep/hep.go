@@ -124,7 +124,8 @@ func (e *Exporter) dial(ctx context.Context) (net.Conn, error) {
 	return e.cfg.Dialer.DialContext(ctx, e.cfg.URL.Scheme, address)
 }
 
-// Generic chunk types of HEP 3. The type of each destination chunk is that of the matching source chunk plus one.
+// Generic chunk types of HEP 3. The types for the destination address and port are not listed: add 1 to the type for
+// the source address or port.
 const (
 	chunkFamily       = 1
 	chunkProtocol     = 2

@@ -28,7 +28,7 @@ func TestPacket(t *testing.T) {
 		At: time.Unix(258, 3000), Direction: trace.Out, Transport: "tls", Raw: raw,
 		Local: netip.MustParseAddrPort("10.0.0.1:1"), Peer: netip.MustParseAddrPort("10.0.0.2:2"),
 	})
-	clear(raw) // the socket uses its buffer again
+	clear(raw) // the socket reuses its buffer
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error)
 	go func() { done <- e.Run(ctx) }()

@@ -32,7 +32,7 @@ func (t *clickHouse) create(ctx context.Context) error {
 		case err != nil, exists == "1\n":
 		case exists == "0\n":
 			_, err = t.run(ctx, []byte(Schema("clickhouse", t.table)[i]))
-		default: // a server that answers every request with 200 would lose the records
+		default: // reject other servers, which could return 200 without storing the records
 			err = errors.New("the server is not ClickHouse: check the url")
 		}
 		if err != nil {

@@ -22,7 +22,7 @@ const (
 // while it grows. Once renamed to NAME it never changes, and collectors may remove it.
 //
 // Each record is in exactly one file. To ensure this, a checkpoint file stores the ID of the last record written and
-// the size of the growing file. Any data that a crash leaves beyond that size is overwritten. Records up to that ID are
+// the size of the current file. Any data that a crash leaves beyond that size is overwritten. Records up to that ID are
 // dropped if they are delivered again.
 type files struct {
 	dir    *os.Root
@@ -33,9 +33,9 @@ type files struct {
 type checkpoint struct {
 	Epoch  int64
 	Last   uint64    // ID of the last record written
-	Name   string    // final name of the growing file; empty if there is none
-	Size   int64     // size of the growing file, in bytes
-	Hour   time.Time // hour that the growing file covers
+	Name   string    // final name of the current file; empty if there is none
+	Size   int64     // size of the current file, in bytes
+	Hour   time.Time // hour that the current file covers
 	Newest time.Time // the latest hour for which a file has been started
 	Full   bool      // the file is complete and only needs to be renamed
 }
@@ -119,8 +119,9 @@ func (f *files) append(records []Record) (err error) {
 	return f.save()
 }
 
-// begin finishes the growing file and chooses the name of the next file, which starts with the given record. The name
-// is the record's hour. If a file may already have been written for that hour, the record's ID is added to the name.
+// begin finishes the current file and chooses the name of the next file, which starts with the given record. The file
+// is named after the date and hour of that record. If a file may already exist for that hour, the ID of the record is
+// added to the name.
 func (f *files) begin(first *Record) error {
 	if err := f.finish(); err != nil {
 		return err
@@ -141,7 +142,7 @@ func (f *files) exists(name string) bool {
 	return err == nil
 }
 
-// finish completes the growing file, if there is one, and renames it to its final name.
+// finish completes the current output file, if there is one, and renames it to its final name.
 func (f *files) finish() error {
 	if f.at.Name == "" {
 		return nil
@@ -166,10 +167,10 @@ func (f *files) finish() error {
 	return f.save()
 }
 
-// intact returns an error if the growing file is missing or shorter than the checkpoint says.
+// intact returns an error if the current output file is missing or shorter than the checkpoint says.
 func (f *files) intact() error {
 	if info, err := f.dir.Stat(f.at.Name + partSuffix); err != nil || info.Size() < f.at.Size {
-		return fmt.Errorf("%s%s was cut or taken away: put it back, or write it again with \"tandem sink seek\"", f.at.Name, partSuffix)
+		return fmt.Errorf("%s%s was truncated or removed: restore the file, or write it again with \"tandem cdr sink seek\"", f.at.Name, partSuffix)
 	}
 	return nil
 }

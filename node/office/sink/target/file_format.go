@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"strings"
 	"time"
+
+	"tandem/node/office/tabular"
 )
 
 // format is a file format with one record per line.
@@ -24,24 +26,11 @@ func appendJSON(b []byte, r *Record) ([]byte, error) {
 }
 
 func appendCSV(b []byte, r *Record) ([]byte, error) {
-	for _, c := range columns {
-		cell := text(c.of(r), timeLayout)
-		if isFormula(cell) {
-			cell = "'" + cell
-		}
-		if strings.ContainsAny(cell, `,;"`) {
-			cell = `"` + strings.ReplaceAll(cell, `"`, `""`) + `"`
-		}
-		b = append(append(b, cell...), ',')
+	cells := make([]string, len(columns))
+	for i, c := range columns {
+		cells[i] = text(c.of(r), timeLayout)
 	}
-	b[len(b)-1] = '\n'
-	return b, nil
-}
-
-// isFormula reports whether a spreadsheet would evaluate s as a formula. The check is needed because some of the text
-// in a CDR comes from the calling party and cannot be trusted.
-func isFormula(s string) bool {
-	return strings.IndexAny(s, "=+-@") == 0 && strings.Trim(s, "+-.0123456789") != ""
+	return tabular.AppendCSV(b, cells), nil
 }
 
 // The numeric codes that VOS3000 uses for the side that ended a call and for the billing mode.

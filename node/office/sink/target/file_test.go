@@ -14,7 +14,7 @@ import (
 
 var noon = time.Date(2026, 12, 1, 12, 0, 0, 0, time.UTC)
 
-// deliver opens the files anew, as after a crash. Ids from 10 on are of the next hour.
+// deliver reopens the files, as after a crash, and writes the records. IDs from 10 on belong to the next hour.
 func deliver(dir string, epoch int64, until time.Duration, ids ...uint64) error {
 	f, err := openFiles(Config{Dir: dir, Format: "pipe", Epoch: epoch})
 	if err != nil {

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"tandem/node/office/tabular"
 )
 
 // collector is a Target that sends each record as a trace, in the JSON encoding of OTLP/HTTP. The trace ID is the call
@@ -62,7 +64,8 @@ func (c collector) Write(ctx context.Context, b Batch) error {
 	return err
 }
 
-// spansOf returns a root span for the call, with child spans for each INVITE to a gateway and for the talk time.
+// spansOf returns the OpenTelemetry spans of a call. The root span covers the whole call. It has one child span for
+// each INVITE to a gateway and one for the talk time.
 func spansOf(r *Record) (spans []*span) {
 	add := func(name string, kind int, from, to time.Time) *span {
 		s := &span{
@@ -83,7 +86,7 @@ func spansOf(r *Record) (spans []*span) {
 		}
 	}
 	if r.Failed {
-		call.Status = object{"code": statusError, "message": printable(cmp.Or(r.Detail, r.Reason))}
+		call.Status = object{"code": statusError, "message": tabular.Clean(cmp.Or(r.Detail, r.Reason))}
 	}
 	for i, a := range r.Attempts {
 		end, last := cmp.Or(r.Answered, r.Ended), i == len(r.Attempts)-1

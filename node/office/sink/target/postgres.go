@@ -26,7 +26,7 @@ type postgres struct {
 const maxPostgresMessage = 1 << 20
 
 // begin is the SQL that starts a transaction. It forces a durable commit regardless of the server's default, because
-// the cursor advances after the commit. Its timeouts keep a frozen node from holding locks for long.
+// the sink's cursor advances after the commit. Its timeouts keep a frozen node from holding locks for long.
 const begin = `BEGIN; SET LOCAL idle_in_transaction_session_timeout = '20s'; SET LOCAL statement_timeout = '30s';
 SELECT set_config('synchronous_commit', 'on', true) WHERE current_setting('synchronous_commit') = 'off';`
 
@@ -94,13 +94,13 @@ func (p *postgres) Write(ctx context.Context, b Batch) error {
 		return err
 	}
 	if foreign != "" {
-		return fmt.Errorf("table %s has another call under id %s: give each cluster a table of its own", p.table, foreign)
+		return fmt.Errorf("table %s already has a different call with id %s: give each cluster its own table", p.table, foreign)
 	}
 	_, err = p.value(ctx, sql("INSERT INTO $table ($columns) SELECT * FROM $batch ON CONFLICT DO NOTHING; COMMIT"))
 	return err
 }
 
-// value executes statements and returns the last value that they selected, or "" for NULL.
+// value executes SQL statements and returns the last row of their results as text. NULL is returned as "".
 func (p *postgres) value(ctx context.Context, sql string) (last string, _ error) {
 	results := p.conn.Exec(ctx, sql)
 	for results.NextResult() {

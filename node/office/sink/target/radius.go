@@ -15,6 +15,8 @@ import (
 	"layeh.com/radius/rfc2865"
 	"layeh.com/radius/rfc2866"
 	"layeh.com/radius/rfc2869"
+
+	"tandem/node/office/tabular"
 )
 
 const (
@@ -68,7 +70,7 @@ func (a accounting) send(ctx context.Context, r *Record) error {
 	answer, err := client.Exchange(ctx, a.stop(r), net.JoinHostPort(a.URL.Hostname(), cmp.Or(a.URL.Port(), "1813")))
 	switch {
 	case errors.Is(err, context.DeadlineExceeded):
-		return fmt.Errorf("%s does not answer: check the shared secret, and that it knows each node as a client", a.URL.Host)
+		return fmt.Errorf("%s does not answer: check the shared secret, and that every node is configured as a RADIUS client", a.URL.Host)
 	case err == nil && answer.Code != radius.CodeAccountingResponse:
 		return fmt.Errorf("%s answers %s", a.URL.Host, answer.Code)
 	}
@@ -92,8 +94,8 @@ func (a accounting) stop(r *Record) *radius.Packet {
 	p.Add(rfc2866.AcctSessionTime_Type, radius.NewInteger(uint32(r.Duration.Round(time.Second)/time.Second)))
 	p.Add(rfc2869.EventTimestamp_Type, radius.NewInteger(uint32(r.Ended.Unix())))
 	add(rfc2866.AcctSessionID_Type, strconv.FormatUint(r.firstID(), 10))
-	// With a Class of this form, FreeRADIUS leaves the sender's address out of Acct-Unique-Session-Id, so it recognises
-	// a duplicate record sent by another node.
+	// With a Class attribute of this form, FreeRADIUS leaves the sender's address out of Acct-Unique-Session-Id. It can
+	// then recognise a duplicate record that another node sends.
 	add(rfc2865.Class_Type, "ai:"+r.traceID())
 	add(rfc2865.NASIdentifier_Type, "tandem")
 	add(rfc2865.UserName_Type, r.Account)
@@ -126,7 +128,7 @@ func disconnectCause(r *Record) uint8 {
 }
 
 func attribute(s string) []byte {
-	s = printable(s)
+	s = tabular.Clean(s)
 	return []byte(strings.ToValidUTF8(s[:min(len(s), maxAttribute)], ""))
 }
 

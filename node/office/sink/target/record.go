@@ -6,15 +6,16 @@ import (
 	"fmt"
 	"strings"
 	"time"
-	"unicode"
 
 	"tandem/billing"
+	"tandem/node/office/tabular"
 )
 
-// Record is a CDR in the form that is sent to other systems. The variable columns describes each field.
+// Record is a CDR in the form that is sent to other systems. Each field is described in the package variable named
+// columns.
 type Record struct {
 	ID, Amends                        uint64
-	Call, Mode                        string
+	Call, Mode, Method                string
 	Account, Vendor, Ingress, Egress  string
 	SourceIP, EgressIP                string
 	RawCaller, RawCallee              string
@@ -23,6 +24,7 @@ type Record struct {
 	Prefix, Area                      string
 	Started, Answered, Ended, Booked  time.Time
 	PDD, Duration, Billed, CostBilled time.Duration
+	Unrelayed, Unsold                 time.Duration
 	Count                             uint32
 	Reason, EndedBy                   string
 	SIPStatus                         uint16
@@ -30,7 +32,7 @@ type Record struct {
 	Currency, CostCurrency            string
 	Fee, Tax, Revenue, Cost, CostTax  billing.Amount
 	Estimated                         bool
-	Codec                             string
+	Codec, CallerCodec                string
 	PacketsA, LostA, PacketsB, LostB  uint64
 	SIPCallIDA, SIPCallIDB, Node      string
 
@@ -65,54 +67,58 @@ type column struct {
 
 // columns is the single definition of the columns in database tables, CSV and JSON. External programs depend on it.
 var columns = []column{
-	{"id", "the CDR's number, never given out twice", func(r *Record) any { return r.ID }},
-	{"amends", "id of the CDR that this one replaces, or 0", func(r *Record) any { return r.Amends }},
-	{"call_id", "the cluster's id of the call", func(r *Record) any { return r.Call }},
-	{"mode", "what was billed: mapping, phone, external, illegal or none", func(r *Record) any { return r.Mode }},
+	{"id", "CDR number; never reused", func(r *Record) any { return r.ID }},
+	{"amends", "id of the CDR that this CDR replaces, or 0", func(r *Record) any { return r.Amends }},
+	{"call_id", "the call's id in the cluster", func(r *Record) any { return r.Call }},
+	{"mode", "billing mode: mapping, phone, external, illegal or none", func(r *Record) any { return r.Mode }},
 	{"account", "the customer", func(r *Record) any { return r.Account }},
 	{"vendor", "the carrier", func(r *Record) any { return r.Vendor }},
-	{"ingress", "gateway or phone that called", func(r *Record) any { return r.Ingress }},
-	{"egress", "gateway or phone that was called last", func(r *Record) any { return r.Egress }},
-	{"source_ip", "of the ingress", func(r *Record) any { return r.SourceIP }},
-	{"egress_ip", "of the egress", func(r *Record) any { return r.EgressIP }},
-	{"raw_caller", "as it came", func(r *Record) any { return r.RawCaller }},
-	{"raw_callee", "as it came", func(r *Record) any { return r.RawCallee }},
-	{"caller", "as it was billed", func(r *Record) any { return r.Caller }},
-	{"callee", "as it was billed", func(r *Record) any { return r.Callee }},
-	{"sent_caller", "as the egress got it", func(r *Record) any { return r.SentCaller }},
-	{"sent_callee", "as the egress got it", func(r *Record) any { return r.SentCallee }},
-	{"prefix", "of the customer's rate", func(r *Record) any { return r.Prefix }},
+	{"ingress", "mapping gateway or phone that placed the call", func(r *Record) any { return r.Ingress }},
+	{"egress", "routing gateway or phone that was tried last", func(r *Record) any { return r.Egress }},
+	{"source_ip", "IP address of the caller", func(r *Record) any { return r.SourceIP }},
+	{"egress_ip", "IP address of the routing gateway or called phone", func(r *Record) any { return r.EgressIP }},
+	{"raw_caller", "as received", func(r *Record) any { return r.RawCaller }},
+	{"raw_callee", "as received", func(r *Record) any { return r.RawCallee }},
+	{"caller", "as billed", func(r *Record) any { return r.Caller }},
+	{"callee", "as billed", func(r *Record) any { return r.Callee }},
+	{"sent_caller", "as sent to the routing gateway", func(r *Record) any { return r.SentCaller }},
+	{"sent_callee", "as sent to the routing gateway", func(r *Record) any { return r.SentCallee }},
+	{"prefix", "prefix of the customer's rate", func(r *Record) any { return r.Prefix }},
 	{"area", "name of the destination", func(r *Record) any { return r.Area }},
-	{"started", "the INVITE", func(r *Record) any { return r.Started }},
-	{"answered", "null if nobody did", func(r *Record) any { return optional(r.Answered) }},
-	{"ended", "the first BYE, or the refusal", func(r *Record) any { return r.Ended }},
+	{"started", "when the INVITE arrived", func(r *Record) any { return r.Started }},
+	{"answered", "when the call was answered, or null", func(r *Record) any { return optional(r.Answered) }},
+	{"ended", "time of the first BYE or of the rejection", func(r *Record) any { return r.Ended }},
 	{"booked", "when the CDR was written", func(r *Record) any { return r.Booked }},
 	{"pdd_ms", "post-dial delay", func(r *Record) any { return r.PDD.Milliseconds() }},
-	{"duration_ms", "from answer to end", func(r *Record) any { return r.Duration.Milliseconds() }},
-	{"billed_ms", "to the customer", func(r *Record) any { return r.Billed.Milliseconds() }},
-	{"cost_billed_ms", "by the carrier", func(r *Record) any { return r.CostBilled.Milliseconds() }},
-	{"calls", "1, or how many refusals of a flood this CDR stands for", func(r *Record) any { return r.Count }},
-	{"gateways_tried", "INVITEs that were sent", func(r *Record) any { return uint16(len(r.Attempts)) }},
-	{"reason", "why it ended", func(r *Record) any { return r.Reason }},
+	{"duration_ms", "talk time, from answer to end", func(r *Record) any { return r.Duration.Milliseconds() }},
+	{"billed_ms", "time billed to the customer", func(r *Record) any { return r.Billed.Milliseconds() }},
+	{"cost_billed_ms", "time billed by the carrier", func(r *Record) any { return r.CostBilled.Milliseconds() }},
+	{"calls", "1, or the number of rejected calls that this CDR summarizes", func(r *Record) any { return r.Count }},
+	{"gateways_tried", "number of INVITEs sent", func(r *Record) any { return uint16(len(r.Attempts)) }},
+	{"reason", "why the call ended", func(r *Record) any { return r.Reason }},
 	{"ended_by", "caller, callee or server", func(r *Record) any { return r.EndedBy }},
-	{"sip_status", "the final answer", func(r *Record) any { return r.SIPStatus }},
-	{"q850", "the cause, or 0 if nobody gave one", func(r *Record) any { return uint16(r.Q850) }},
-	{"currency", "of fee, tax and revenue", func(r *Record) any { return r.Currency }},
+	{"sip_status", "final SIP status", func(r *Record) any { return r.SIPStatus }},
+	{"q850", "Q.850 cause, or 0 if there was none", func(r *Record) any { return uint16(r.Q850) }},
+	{"currency", "currency of fee, tax and revenue", func(r *Record) any { return r.Currency }},
 	{"fee", "what the customer pays, before tax", func(r *Record) any { return r.Fee }},
-	{"tax", "on the fee", func(r *Record) any { return r.Tax }},
-	{"revenue", "what resellers leave of it", func(r *Record) any { return r.Revenue }},
-	{"cost_currency", "of cost and cost_tax", func(r *Record) any { return r.CostCurrency }},
-	{"cost", "what the carrier gets, before tax", func(r *Record) any { return r.Cost }},
-	{"cost_tax", "on the cost", func(r *Record) any { return r.CostTax }},
-	{"estimated", "the end is the last sign of life", func(r *Record) any { return r.Estimated }},
-	{"codec", "of the answer", func(r *Record) any { return r.Codec }},
-	{"packets_a", "RTP from the caller", func(r *Record) any { return r.PacketsA }},
-	{"lost_a", "RTP from the caller", func(r *Record) any { return r.LostA }},
-	{"packets_b", "RTP from the callee", func(r *Record) any { return r.PacketsB }},
-	{"lost_b", "RTP from the callee", func(r *Record) any { return r.LostB }},
-	{"sip_call_id_a", "of the caller's leg", func(r *Record) any { return r.SIPCallIDA }},
-	{"sip_call_id_b", "of the callee's leg", func(r *Record) any { return r.SIPCallIDB }},
-	{"node", "that ended it", func(r *Record) any { return r.Node }},
+	{"tax", "tax on the fee", func(r *Record) any { return r.Tax }},
+	{"revenue", "the provider's share of the fee, after resellers", func(r *Record) any { return r.Revenue }},
+	{"cost_currency", "currency of cost and cost_tax", func(r *Record) any { return r.CostCurrency }},
+	{"cost", "what the carrier is owed, before tax", func(r *Record) any { return r.Cost }},
+	{"cost_tax", "tax on the cost", func(r *Record) any { return r.CostTax }},
+	{"estimated", "the end time is estimated from the call's last activity", func(r *Record) any { return r.Estimated }},
+	{"codec", "codec in the SDP answer", func(r *Record) any { return r.Codec }},
+	{"caller_codec", "codec of the caller, if the call was transcoded", func(r *Record) any { return r.CallerCodec }},
+	{"packets_a", "RTP packets received from the caller", func(r *Record) any { return r.PacketsA }},
+	{"lost_a", "RTP packets from the caller that were lost", func(r *Record) any { return r.LostA }},
+	{"packets_b", "RTP packets received from the callee", func(r *Record) any { return r.PacketsB }},
+	{"lost_b", "RTP packets from the callee that were lost", func(r *Record) any { return r.LostB }},
+	{"sip_call_id_a", "Call-ID of the caller's leg", func(r *Record) any { return r.SIPCallIDA }},
+	{"sip_call_id_b", "Call-ID of the callee's leg", func(r *Record) any { return r.SIPCallIDB }},
+	{"node", "node that ended the call", func(r *Record) any { return r.Node }},
+	{"method", "billing method: caller, external, or empty if nobody pays", func(r *Record) any { return r.Method }},
+	{"unrelayed_ms", "part of the duration without voice, which the customer does not pay for", func(r *Record) any { return r.Unrelayed.Milliseconds() }},
+	{"unsold_ms", "time beyond the duration that the carrier is paid for", func(r *Record) any { return r.Unsold.Milliseconds() }},
 }
 
 const timeLayout = "2006-01-02T15:04:05.000Z"
@@ -157,7 +163,7 @@ func isNull(v any) bool {
 func text(v any, layout string) string {
 	switch v := v.(type) {
 	case string:
-		return printable(v)
+		return tabular.Clean(v) // a row that a database rejects would block all later rows
 	case time.Time:
 		return v.UTC().Format(layout)
 	case optional:
@@ -172,15 +178,4 @@ func text(v any, layout string) string {
 		return "0"
 	}
 	return fmt.Sprint(v)
-}
-
-// printable replaces control characters and invalid UTF-8. Some of the text in a CDR comes from the calling party and
-// cannot be trusted, and one row that a database rejects would block all later rows.
-func printable(s string) string {
-	return strings.Map(func(r rune) rune {
-		if unicode.IsControl(r) {
-			return unicode.ReplacementChar
-		}
-		return r
-	}, s)
 }

@@ -30,7 +30,7 @@ type Target interface {
 // Batch is a list of records in ascending order of ID. It may be empty.
 type Batch struct {
 	Records []Record
-	// Until, if set, means that no more records booked before this time are expected.
+	// Until is an optional watermark: all records booked before this time should be in this batch or an earlier one.
 	Until time.Time
 	// Attempt counts the delivery attempts from 1. It is greater than 1 after a failed attempt.
 	Attempt int
@@ -48,7 +48,7 @@ type Config struct {
 
 	Dir    string // output directory of a file target
 	Format string // file format: "csv" (the default), "jsonl" or "pipe"
-	Epoch  int64  // when it increases, a file target writes repeated records again
+	Epoch  int64  // when it increases, a file target rewrites records that it already wrote
 }
 
 // DefaultTable is the table name used if a sink does not specify a table.
@@ -72,7 +72,7 @@ func Open(ctx context.Context, c Config) (Target, error) {
 	case "otlp":
 		return newCollector(c), nil
 	}
-	return nil, fmt.Errorf("type %q takes no call records", c.Type)
+	return nil, fmt.Errorf("a sink of type %q does not receive CDRs", c.Type)
 }
 
 // BatchSize returns the maximum number of records per batch for a type of target.
@@ -89,10 +89,10 @@ func BatchSize(kind string) int {
 func ParseURL(text string) (*url.URL, error) {
 	u, err := url.Parse(text)
 	if err != nil || u.Hostname() == "" || u.Fragment != "" {
-		return nil, errors.New("want SCHEME://HOST[:PORT][/PATH]")
+		return nil, errors.New("must have the form SCHEME://HOST[:PORT][/PATH]")
 	}
 	if u.User != nil || u.Query().Has("password") {
-		return nil, errors.New("it is shown to staff: use the settings username and password")
+		return nil, errors.New("must not contain credentials, because staff can read it: use the settings username and password")
 	}
 	modes := []string{"", "sslmode=disable", "sslmode=prefer", "sslmode=require", "sslmode=verify-ca", "sslmode=verify-full"}
 	if u.Scheme != "http" && u.Scheme != "https" && !slices.Contains(modes, u.RawQuery) {
@@ -114,7 +114,7 @@ func Dialer(allowed []netip.Prefix) *net.Dialer {
 	return &net.Dialer{Timeout: dialTimeout, Control: func(_, address string, _ syscall.RawConn) error {
 		to, err := netip.ParseAddrPort(address)
 		if err != nil {
-			return fmt.Errorf("%s is no IP address", address)
+			return fmt.Errorf("%s is not an IP address", address)
 		}
 		ip := to.Addr().Unmap().WithZone("")
 		usual := ip.IsLoopback() || ip.IsGlobalUnicast() && ip != metadataIPv6

@@ -1,31 +1,34 @@
-// The connection to the cluster: requests, their repetition, and the change to another node.
+// Sends requests to the cluster's API, retries them, and fails over to another node.
+import { serverText } from "./server-text";
 import { Store } from "./store";
 import { t } from "./text";
-import type { Identity, Problem } from "./types";
+import type { Identity, Problem, Totals } from "./types";
 
-export type List<T> = { items: T[]; next?: string; partial?: boolean };
+export type List<T> = { items: T[]; next?: string; partial?: boolean; totals?: Totals };
 
-/** identity is who is signed in; null: nobody; undefined: not known yet. */
+/** identity is the signed-in user. It is null if nobody is signed in, and undefined until that is known. */
 export const identity = new Store<Identity | null | undefined>(undefined);
 
-/** commits counts the changes that this page knows of. */
+/** commits counts the changes that this page knows about. Each increment makes the screen reload its data. */
 export const commits = new Store(0);
 
-/** refresh has everything on the screen read again. */
+/** refresh reloads all data on the screen. */
 export const refresh = () => commits.set(commits.value + 1);
 
 /** Refusal is a problem that the API has reported. Status 0 means that no node answered. */
 export class Refusal extends Error {
-  constructor(readonly problem: Pick<Problem, "status" | "code" | "detail" | "hint" | "errors" | "index">) {
-    super(problem.detail);
+  constructor(readonly problem: Pick<Problem, "status" | "code" | "detail" | "hint" | "errors" | "index" | "reading">) {
+    super(serverText(problem.detail));
+    problem.hint = serverText(problem.hint);
+    for (const e of problem.errors ?? []) e.message = serverText(e.message);
   }
 
-  /** decided: the cluster has said no for good. Other refusals leave open what became of an earlier attempt. */
+  /** decided is true if the rejection is final. After any other error, an earlier attempt may have succeeded. */
   get decided() {
     return !!this.problem.index && this.problem.code !== "key-reused";
   }
 
-  /** transient: another node, or this one a moment later, may do it. */
+  /** transient is true if a retry may succeed, either at another node or a moment later. */
   get transient() {
     return [0, 421, 502, 503, 504].includes(this.problem.status);
   }
@@ -33,18 +36,20 @@ export class Refusal extends Error {
 
 type Options = {
   body?: unknown;
-  /** key makes the cluster carry out a change once, however often it is sent. */
+  /** key is the idempotency key. The cluster applies a change only once, however often it is sent with this key. */
   key?: string;
-  /** etag is the revision that the user has seen; null: the object must not exist. */
+  /** etag is the revision that the user has seen. Null means that the object must not exist yet. */
   etag?: string | null;
-  /** token is used in place of the session. */
+  /** token is an API token that is used instead of the session cookie. */
   token?: string;
   timeout?: number;
+  /** quiet skips the refresh of the screen, so that the caller can refresh once after a series of changes. */
+  quiet?: boolean;
 };
 
-const answerTimeout = 6_000; // a node waits four seconds for a leader before it says so
+const answerTimeout = 6_000; // a node waits four seconds for a leader before it returns an error
 export const transferTimeout = 600_000;
-const retryFor = 15_000; // several elections long
+const retryFor = 15_000; // long enough for several leader elections
 const retryPause = 300;
 
 let origin = location.origin;
@@ -52,7 +57,9 @@ let origin = location.origin;
 export const urlOf = (path: string) => `${origin}/api/v1${path}`;
 export const newKey = () => crypto.getRandomValues(new BigUint64Array(2)).join("-");
 
-/** send makes one request. If the node cannot answer, the next request goes to another. */
+const unreachable = (node: string) => new Refusal({ status: 0, code: "unreachable", detail: t("{0} does not answer.", node) });
+
+/** send makes one request. If the node cannot answer, the next request goes to another node. */
 export async function send(method: string, path: string, options: Options = {}): Promise<Response> {
   const { body, timeout = body instanceof Blob ? transferTimeout : answerTimeout } = options;
   const asked = origin;
@@ -65,7 +72,7 @@ export async function send(method: string, path: string, options: Options = {}):
   if (response?.ok) return response;
 
   const problem = await response?.json().catch(() => undefined);
-  const refusal = new Refusal(problem ?? { status: 0, code: "unreachable", detail: t("{0} does not answer.", asked) });
+  const refusal = problem ? new Refusal(problem) : unreachable(asked);
   if (refusal.transient && asked === origin) nextNode();
   if (refusal.problem.status === 401) identity.set(null);
   throw refusal;
@@ -87,17 +94,23 @@ function nextNode() {
   origin = origins[(origins.indexOf(origin) + 1) % origins.length];
 }
 
-/** ask makes one request and returns its answer. */
-export const ask = async <T>(method: string, path: string, options?: Options): Promise<T> =>
-  (await send(method, path, options)).json();
+/** ask makes one request and returns the parsed body of the response. */
+export async function ask<T>(method: string, path: string, options?: Options): Promise<T> {
+  const asked = origin;
+  const response = await send(method, path, options);
+  // The timeout can also expire while the body is arriving.
+  return response.json().catch(() => Promise.reject(unreachable(asked)));
+}
 
-/** change returns when a change is committed. Through a failover it repeats the request under one key. */
+/**
+ * change sends a change and waits until it is committed. During a failover, it retries with the same idempotency key.
+ */
 export async function change<T>(method: string, path: string, options: Options = {}): Promise<T> {
   const keyed = { key: newKey(), ...options };
   for (const deadline = Date.now() + retryFor; Date.now() < deadline;) {
     try {
       const answer = await ask<T>(method, path, keyed);
-      refresh();
+      if (!options.quiet) refresh();
       return answer;
     } catch (error) {
       if (error instanceof Refusal && error.problem.code === "outdated") refresh();
@@ -109,11 +122,11 @@ export async function change<T>(method: string, path: string, options: Options =
     status: 0,
     code: "unconfirmed",
     detail: t("No node has confirmed this change. It may or may not have been made."),
-    hint: t("Leave this form open and send it again: it will not be made twice."),
+    hint: t("Keep this form open and submit it again. The change will not be applied twice."),
   });
 }
 
-/** download saves an answer of the API as a file. */
+/** download saves an API response as a file. */
 export async function download(path: string, name: string) {
   save(await (await send("GET", path, { timeout: transferTimeout })).blob(), name);
 }

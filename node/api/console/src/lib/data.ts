@@ -1,18 +1,18 @@
-// Reading from the API, again and again while a screen is visible.
+// Loads data from the API, and polls for updates while the screen is visible.
 import { useLayoutEffect, useState } from "preact/hooks";
 import { ask, commits, type List, Refusal, send } from "./api";
 import { type Query, withQuery } from "./route";
 import { Store, useStore } from "./store";
 import type { Status } from "./types";
 
-/** How often things are read again, in milliseconds. */
+/** pace holds the polling intervals, in milliseconds. */
 export const pace = { live: 2_000, normal: 10_000, once: Infinity };
 const retryPause = 500;
 
-/** status is the cluster's summary, which the frame around all screens keeps fresh. */
+/** status is the summary of the cluster's state. The frame around all screens polls it. */
 export const status = new Store<Status | undefined>(undefined);
 
-/** overdue has, for each reading that fails at present, the time of its last success. */
+/** overdue maps each request that is currently failing to the time of its last success. */
 export const overdue = new Store(new Map<string, number>());
 
 function setOverdue(key: string, since?: number) {
@@ -25,7 +25,10 @@ function setOverdue(key: string, since?: number) {
 
 export type Loaded<T> = { data?: T; error?: Error };
 
-/** useLoad calls load whenever key changes, after each commit, and at a pace. The last data stays while nodes fail. */
+/**
+ * useLoad calls load when key changes, after each commit, and at the interval given by every. If a request fails with a
+ * transient error, the previous data stays on the screen.
+ */
 export function useLoad<T>(key: string | false, load: () => Promise<T>, every = pace.normal): Loaded<T> {
   const [loaded, setLoaded] = useState<Loaded<T>>({});
   useLayoutEffect(() => {
@@ -64,38 +67,39 @@ export function useLoad<T>(key: string | false, load: () => Promise<T>, every = 
   return loaded;
 }
 
-// Without a quorum no read can be confirmed. A node then shows what it has, under a banner that says so.
+// Without a quorum, a node cannot confirm that its data is current. The console then accepts stale data and shows a
+// warning banner.
 const reading = (path: string, query?: Query) =>
   withQuery(path, { ...query, consistency: status.value?.health === "no-quorum" && "stale" });
 
 export const get = <T>(path: string, query?: Query, timeout?: number) => ask<T>("GET", reading(path, query), { timeout });
 
-/** useGet follows an answer of the API. A path of false reads nothing. */
+/** useGet polls a path of the API. If path is false, it loads nothing. */
 export const useGet = <T>(path: string | false, query?: Query, every?: number) =>
   useLoad(path && withQuery(path, query), () => get<T>(path as string, query), every);
 
 export const useList = <T>(path: string | false, query?: Query, every?: number) => useGet<List<T>>(path, query, every);
 
-/** useObject follows an object with its revision. */
+/** useObject polls an object, and returns it with its revision (ETag). */
 export const useObject = <T>(path: string) =>
   useLoad(path, async () => {
     const response = await send("GET", reading(path));
     return { object: (await response.json()) as T, etag: response.headers.get("ETag") ?? undefined };
   });
 
-/** getPages reads pages until it has at least so many items, or all. */
+/** getPages loads pages of a list until it has the wanted number of items or reaches the end. */
 export async function getPages<T>(path: string, query: Query, wanted: number): Promise<List<T>> {
   let list: List<T> = { items: [] };
   do {
     const page = await get<List<T>>(path, { ...query, cursor: list.next, limit: Math.min(wanted, 1000) });
-    list = { items: list.items.concat(page.items), next: page.next, partial: list.partial || page.partial };
+    list = { ...page, items: list.items.concat(page.items), partial: list.partial || page.partial };
   } while (list.next && list.items.length < wanted);
   return list;
 }
 
 export type Paged<T> = Loaded<List<T>> & { more?: () => void };
 
-/** usePages follows a list that grows by a page whenever the user asks for more. */
+/** usePages polls a list. The list grows by one page whenever the user asks for more. */
 export function usePages<T>(path: string, query: Query = {}, size = 100, every?: number): Paged<T> {
   const [limit, setLimit] = useState(size);
   const loaded = useLoad(withQuery(path, { ...query, limit }), () => getPages<T>(path, query, limit), every);

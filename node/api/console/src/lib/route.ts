@@ -1,5 +1,6 @@
-// All that a screen shows follows from the address, #/path?query, so every state can be sent to a colleague.
+// The URL fragment (#/path?query) determines what a screen shows, so any view can be shared as a link.
 import { Store, useStore } from "./store";
+import { confirmLeaving, unsavedForm } from "./unsaved";
 
 export type Query = Record<string, string | number | boolean | undefined>;
 
@@ -9,11 +10,17 @@ function parse(link = location.hash) {
 }
 
 const route = new Store(parse());
-addEventListener("hashchange", () => route.set(parse()));
+addEventListener("hashchange", () => {
+  if (!unsavedForm()) return route.set(parse());
+  // The browser has already changed the URL. Restore it until the user has decided whether to discard the input.
+  const link = location.hash || "#/";
+  history.replaceState(null, "", here({}));
+  confirmLeaving(() => go(link));
+});
 
 export const useRoute = () => useStore(route);
 
-/** withQuery appends the values that are not empty. */
+/** withQuery appends the non-empty values to a path as query parameters. */
 export function withQuery(path: string, query: Query = {}): string {
   const pairs = Object.entries(query).flatMap(([name, value]) => (value ? [[name, String(value)]] : []));
   return pairs.length ? `${path}?${new URLSearchParams(pairs)}` : path;
@@ -22,14 +29,14 @@ export function withQuery(path: string, query: Query = {}): string {
 /** child is the path of one object in a collection. Names may come from a link, so they are escaped. */
 export const child = (collection: string, name: string | number) => `${collection}/${encodeURIComponent(name)}`;
 
-/** to is the link to a screen. */
+/** to returns the link to a screen. */
 export const to = (path: string, query?: Query) => `#${withQuery(path, query)}`;
 
-/** here is the link to this screen with some values changed. */
+/** here returns the link to the current screen with some query parameters changed. */
 export const here = (change: Query) => to(route.value.path, { ...route.value.query, ...change });
 
 const typingPause = 250;
-let unwritten: number | undefined; // the timer that brings the address in line with the route
+let unwritten: number | undefined; // timer for the pending update of the URL
 
 function writeAddress() {
   if (unwritten) history.replaceState(null, "", here({}));
@@ -50,8 +57,8 @@ export function go(link: string) {
 }
 
 /**
- * refine changes values without a new entry in the browser's history, as typing should.
- * Writing the address is slow, so that waits for a pause or a click.
+ * refine changes query parameters without adding an entry to the browser's history, for example while typing.
+ * Updating the URL is slow, so the update is delayed until the user pauses or clicks.
  */
 export function refine(change: Query) {
   route.set(parse(here(change)));

@@ -1,4 +1,4 @@
-// Entities as the API describes them, and their settings as the texts of a form.
+// The API's descriptions of entities, and the conversion between their settings and the text in form fields.
 import { Store } from "./store";
 import { dateTime, instant, label } from "./text";
 import type { EntitySchema, FieldSchema } from "./types";
@@ -11,17 +11,18 @@ export type Item = Record<string, unknown>;
 
 export const entities = new Store<Entity[]>([]);
 
-export const titleOf = (entity: Entity) => label(`${entity.name}s`);
+export const titleOf = (entity: Entity) => label(`${entity.name.replace(/ch$/, "che")}s`);
 export const idOf = (item: Item) => String(item.id ?? item.number ?? item.name);
 
-/** pathOfRef is the collection whose names a setting takes. */
-export const pathOfRef = (field: Field) => entities.value.find((e) => e.name === field.ref)?.path;
+/** rolesOf returns the roles of an object, such as "carrier", given the text of each of its settings. */
+export const rolesOf = (entity: Entity, texts: Record<string, string>) =>
+  (entity.roles ?? []).filter((r) => !r.setting || texts[r.setting]?.startsWith(r.prefix ?? "")).map((r) => r.name);
 
-/** valueOf follows a dotted name, such as "profile.dtmf". */
+/** valueOf returns the value at a dotted path, such as "profile.dtmf". */
 export const valueOf = (item: Item, field: Field) =>
   field.name.split(".").reduce<unknown>((part, name) => (part as Item | undefined)?.[name], item);
 
-/** toText writes a value for its input. In a list "any" stands for the empty prefix, as on the command line. */
+/** toText formats a value for a form field. In a list, "any" stands for the empty prefix, as on the command line. */
 export function toText(field: Field, value: unknown): string {
   if (value === undefined || value === null || value === false) return "";
   if (field.type === "object") return JSON.stringify(value);
@@ -29,7 +30,10 @@ export function toText(field: Field, value: unknown): string {
   return field.type === "time" ? dateTime(value as string) : String(value);
 }
 
-/** fromText is the inverse of toText. Null restores the default. The API judges all values, and reads "90s" or "1h". */
+/**
+ * fromText is the inverse of toText. A null result restores the default. Validation is left to the API, which also
+ * parses durations such as "90s" or "1h".
+ */
 export function fromText(field: Field, text: string): unknown {
   if (text === "") return null;
   if (field.type === "object") return JSON.parse(text);
@@ -56,7 +60,7 @@ export function patchOf(item: Item, edits: Edit[]): Item {
   return patch;
 }
 
-/** replacing adds the nulls without which a merge patch would keep an object's old members. */
+/** replacing sets the members that were removed from an object to null, because a merge patch would keep them. */
 function replacing(old: unknown, next: unknown): unknown {
   const isObject = (value: unknown): value is Item => value?.constructor === Object;
   if (!isObject(old) || !isObject(next)) return next ?? null;

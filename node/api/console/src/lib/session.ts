@@ -7,6 +7,14 @@ export async function resume() {
   identity.set(await ask<Identity>("GET", "/session").catch(() => null));
 }
 
+/** followRights picks up a change of the user's role or rights without a new sign-in. */
+export async function followRights() {
+  const fresh = await ask<Identity>("GET", "/session");
+  const rights = (of: Identity) => [of.role, of.custom_role, of.account, of.assignable_roles, of.operations].join();
+  const known = identity.value;
+  if (known && known.session === fresh.session && rights(known) !== rights(fresh)) identity.set(fresh);
+}
+
 export async function signIn(body: SignIn) {
   identity.set(await ask<Identity>("POST", "/session", { body }));
 }
@@ -21,14 +29,20 @@ export async function signOut() {
   identity.set(null);
 }
 
-/** may says whether to offer an operation, such as "DELETE /calls/{id}". The API is what enforces it. */
+/** may reports whether to offer an operation, such as "DELETE /calls/{id}". Only the API enforces the rights. */
 export const may = (operation: string) => identity.value?.operations.includes(operation) ?? false;
 
-/** isStaff is false for the people of one customer, carrier or agent. */
+/** mayAssign is false if the user has a custom role, and the given role has rights that the user lacks. */
+export const mayAssign = (role = "") => !identity.value?.custom_role || !!identity.value.assignable_roles?.includes(role);
+
+/** isStaff is false for users who belong to one customer, carrier or reseller. */
 export const isStaff = () => !identity.value?.account;
 
-/** ownAgent is the agent whose customers the user manages, if any. */
+/** ownAgent returns the reseller whose customers the user manages, if any. */
 export const ownAgent = () => (identity.value?.role === "agent" ? identity.value.account : undefined);
+
+/** notOwnAccount is the condition that leaves a reseller's own account, which only the provider manages, out of a list. */
+export const notOwnAccount = () => ownAgent() && `id!=${ownAgent()}`;
 
 /** hasCustomers is true for users who see more than one account. */
 export const hasCustomers = () => isStaff() || !!ownAgent();
@@ -36,7 +50,7 @@ export const hasCustomers = () => isStaff() || !!ownAgent();
 const activityEvery = 60_000;
 let lastActivity = 0;
 
-// Refreshing a screen does not keep a session alive. Keys and clicks do.
+// Only key presses and clicks keep a session alive. Automatic refreshes do not.
 function reportActivity() {
   if (!identity.value?.session || Date.now() - lastActivity < activityEvery) return;
   lastActivity = Date.now();

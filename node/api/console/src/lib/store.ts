@@ -1,7 +1,7 @@
-// State that outlives a screen.
+// State that is kept when the user moves to another screen.
 import { useLayoutEffect, useState } from "preact/hooks";
 
-/** Store holds a value that components can follow. */
+/** Store holds a value that components can subscribe to. */
 export class Store<T> {
   private listeners = new Set<(value: T) => void>();
 
@@ -25,7 +25,7 @@ export function useStore<T>(store: Store<T>): T {
   return store.value;
 }
 
-/** preference is a store that this browser remembers. */
+/** preference returns a store whose value is saved in this browser. */
 export function preference<T>(name: string, initial: T): Store<T> {
   const store = new Store<T>(JSON.parse(localStorage.getItem(name) ?? "null") ?? initial);
   store.subscribe((value) => localStorage.setItem(name, JSON.stringify(value)));

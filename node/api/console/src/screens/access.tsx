@@ -1,4 +1,4 @@
-// Who may come in: users, their sessions, tokens, and the user's own login.
+// Sessions, tokens, and the user's own login.
 import { useState } from "preact/hooks";
 import { ask, change, identity, refresh } from "../lib/api";
 import { usePages } from "../lib/data";
@@ -8,46 +8,12 @@ import { entities } from "../lib/schema";
 import { resume } from "../lib/session";
 import { useStore } from "../lib/store";
 import { clock, label, t } from "../lib/text";
-import type { Authenticator, Session, Token, User } from "../lib/types";
+import type { Authenticator, Session, Token } from "../lib/types";
 import { Task, toast } from "../ui/feedback";
 import { Action, Form, Input, type Values } from "../ui/form";
 import { Badge, Card, Dialog, Facts, Page } from "../ui/layout";
 import { QRCode } from "../ui/qr-code";
 import { Table } from "../ui/table";
-import { type Extras, Ref } from "./entities";
-
-export const users: Extras<User> = {
-  columns: () => [
-    [t("Name"), (u) => u.name],
-    [t("Role"), (u) => label(u.role)],
-    [t("Account"), (u) => <Ref path="/accounts" id={u.account} />],
-    [t("State"), (u) => <State of={u} />],
-    [t("One-time code"), (u) => (u.has_totp ? t("Yes") : t("No"))],
-    [t("Last sign-in"), (u) => clock(u.last_sign_in)],
-  ],
-  actions: (u) => (
-    <Action
-      title={t("Unlock")}
-      subject={u.id}
-      needs="POST /users/{id}/unlock"
-      run={({ totp }, key) => change("POST", `${child("/users", u.id)}/unlock`, { key, body: { remove_totp: !!totp } })}
-    >
-      <p>{t("Wrong passwords of this user are forgotten.")}</p>
-      {u.has_totp && <Input name="totp" type="checkbox" title={t("Also remove the authenticator app")} />}
-    </Action>
-  ),
-};
-
-function State({ of }: { of: User }) {
-  if (of.disabled || !of.has_password) return <Badge tone="plain">{t("Disabled")}</Badge>;
-  return of.locked_out ? (
-    <Badge tone="bad">
-      {t("Locked")}: {of.locked_out.join(", ")}
-    </Badge>
-  ) : (
-    <Badge tone="good">{t("Active")}</Badge>
-  );
-}
 
 export function Sessions() {
   const end = (s: Session) =>
@@ -86,8 +52,8 @@ export function Tokens() {
   const roles = entities.value.find((e) => e.path === "/users")?.fields.find((f) => f.name === "role")?.values ?? [];
 
   // This request is not repeated through a failover: each one would make another token.
-  async function create({ days, scopes, networks, ...rest }: Values) {
-    const limits = { scopes: scopes?.match(/[^\s,]+/g), networks: networks?.match(/[^\s,]+/g) };
+  async function create({ days, scopes, networks, may_listen, ...rest }: Values) {
+    const limits = { scopes: scopes?.match(/[^\s,]+/g), networks: networks?.match(/[^\s,]+/g), may_listen: !!may_listen };
     setMade(await ask<Token>("POST", "/tokens", { body: { ...rest, ...limits, expires: Number(days ?? 0) * 86_400 } }));
     refresh();
   }
@@ -98,19 +64,20 @@ export function Tokens() {
       <Input
         name="role"
         title={t("Role")}
-        options={roles.filter((role) => role !== "portal").map((role) => [role, label(role)])}
+        options={roles.filter((role) => role !== "portal" && role !== "custom").map((role) => [role, label(role)])}
       />
-      <Input name="agent" title={t("Agent")} help={t("Only with the role agent.")} suggest="/accounts" />
+      <Input name="agent" title={t("Reseller")} help={t("Only for tokens with the reseller role.")} suggest="/accounts" />
       <Input name="days" title={t("Valid for days")} type="number" min={1} />
       <Input name="scopes" title={t("Scopes")} placeholder="calls, cdrs:read" />
       <Input name="networks" title={t("Only from")} placeholder="192.0.2.0/24" />
+      <Input name="may_listen" title={t("May listen to calls")} type="checkbox" />
     </Action>
   );
   return (
-    <Page title={t("Tokens")} actions={actions} command={command("token list")} curl={curl("/tokens")}>
+    <Page title={t("Tokens")} actions={actions} command={command("user token list")} curl={curl("/tokens")}>
       {made && (
         <p class="notice good">
-          {t("Copy it now. It is not shown again:")} <code class="secret">{made.token}</code>
+          {t("Copy the token now. It will not be shown again:")} <code class="secret">{made.token}</code>
         </p>
       )}
       <Card>
@@ -123,6 +90,7 @@ export function Tokens() {
             [t("Since"), (k) => clock(k.created)],
             [t("Until"), (k) => clock(k.expires)],
             [t("Scopes"), (k) => k.scopes?.join(", ")],
+            [t("Listen"), (k) => k.may_listen && t("Yes")],
             [t("Only from"), (k) => k.networks?.join(", ")],
             [
               "",
@@ -164,7 +132,7 @@ export function Profile() {
           title={t("New password")}
           type="password"
           autocomplete="new-password"
-          help={t("At least 12 characters. You then sign in again.")}
+          help={t("At least 12 characters. You must sign in again after the change.")}
           required
         />
       </Action>
@@ -177,7 +145,7 @@ export function Profile() {
         <Facts
           of={[
             [t("User"), me.name],
-            [t("Role"), label(me.role)],
+            [t("Role"), me.custom_role ?? label(me.role)],
             [t("Account"), me.account],
             [t("One-time code"), me.has_totp ? t("Yes") : t("No")],
           ]}
@@ -202,7 +170,9 @@ function Enrol() {
       <Task title={title} run={() => ask<Authenticator>("POST", "/session/totp").then(setOffer)} />
       {offer && (
         <Dialog title={title} onClose={() => setOffer(undefined)}>
-          <p>{t("Scan this with the app or enter the key, then type the code that it shows.")}</p>
+          <p>
+            {t("Scan the QR code with your authenticator app, or enter the key by hand. Then type the code that the app shows.")}
+          </p>
           <QRCode rows={offer.qr_code} title={t("QR code")} />
           <a href={offer.uri}>
             <code class="secret">{offer.secret.replace(/.{4}/g, "$& ")}</code>

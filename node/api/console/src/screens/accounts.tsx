@@ -1,38 +1,74 @@
-// What accounts and phones have beside their settings.
+// The lists of customers, resellers and carriers, the page of one account, and phones.
 import { change } from "../lib/api";
-import { useList, usePages } from "../lib/data";
+import { useGet, useList, usePages } from "../lib/data";
 import { exportList } from "../lib/export";
 import { child, to } from "../lib/route";
-import { may } from "../lib/session";
-import { aligned, clock, count, duration, label, money, t } from "../lib/text";
-import type { Account, Phone, Purchase, Transfer } from "../lib/types";
+import { isStaff, may, notOwnAccount, ownAgent } from "../lib/session";
+import { aligned, cents, clock, count, duration, label, money, t } from "../lib/text";
+import type { Account, Alarm, Phone, Purchase, RateTable, Transfer } from "../lib/types";
 import { Task } from "../ui/feedback";
 import { Action, Input } from "../ui/form";
-import { Badge, Card, Tile } from "../ui/layout";
-import { Table } from "../ui/table";
+import { Badge, Card, type Tab, Tile, type Tone } from "../ui/layout";
+import { type Column, Table } from "../ui/table";
+import { AlarmList } from "./alarms";
 import { Records } from "./cdrs";
+import { PhoneConnection } from "./connection";
 import { type Extras, Ref } from "./entities";
+import { Ladder } from "./ladder";
 import { GatewaysOf, Load } from "./gateways";
+import { LoginsOf } from "./logins";
+import { mayOnboard, NewCarrier, NewCustomer, NewReseller } from "./onboarding";
+import { Payment, PaymentList, standing } from "./payments";
+import { mayImport, Prices } from "./rates";
 import { Statements } from "./reports";
 import { Quality } from "./traffic";
 
 const pathOf = (a: Account) => child("/accounts", a.id);
+const roleOf = (a: Account) => (a.type === "vendor" ? t("Carrier") : a.is_agent ? t("Reseller") : t("Customer"));
 
-export const accounts: Extras<Account> = {
-  columns: () => [
-    [t("Name"), (a) => a.name],
-    [t("Type"), (a) => label(a.type)],
-    [t("State"), (a) => <State of={a} />],
-    [t("Rate table"), (a) => <Ref path="/rate-tables" id={a.rate_table} />],
-    [t("Live calls"), (a) => <Load of={a} />, "number"],
-    [t("Spent today"), (a) => aligned(a.spent), "number"],
-    [t("Balance"), (a) => <b>{aligned(a.balance, a.currency)}</b>, "number"],
+/** accountColumns returns the columns of a list of accounts. The given columns follow the name. */
+export const accountColumns = (...more: Column<Account>[]): Column<Account>[] => [
+  [t("Name"), (a) => a.name, undefined, "name"],
+  ...more,
+  [t("State"), (a) => <State of={a} />, undefined, "state"],
+  [t("Rate table"), (a) => <Ref path="/rate-tables" id={a.rate_table} />, undefined, "rate_table"],
+  [t("Live calls"), (a) => <Load of={a} />, "number", "live"],
+  [
+    t("Days left"),
+    (a) => a.days_left !== undefined && (a.days_left > 365 ? t("Over a year") : a.days_left),
+    "number",
+    "days_left",
   ],
+  [t("Balance"), (a) => <Standing of={a} />, "number", "balance"],
+];
+
+const payerColumns = (...more: Column<Account>[]) =>
+  accountColumns(...more).toSpliced(-2, 0, [t("Spent today"), (a) => cents(a.spent), "number", "spent"]);
+
+const runningOut = () => ({ name: "running-out", title: t("Runs out within 7 days"), where: "days_left<7", sort: "days_left" });
+
+/** accounts is the list of all accounts. Links to an account lead here, because they need not know its role. */
+export const accounts = (): Extras<Account> => ({
+  help: t("All customers, resellers and carriers."),
+  columns: () => accountColumns([t("Role"), roleOf]),
+  views: [runningOut(), { name: "locked", title: t("Locked"), where: "state=locked" }],
+  bulk: [
+    { title: t("Lock"), patch: () => ({ locked: true }) },
+    { title: t("Unlock"), patch: () => ({ locked: false }) },
+    {
+      title: t("Change rate table"),
+      patch: ({ rate_table }) => ({ rate_table }),
+      fields: <Input name="rate_table" title={t("Rate table")} suggest="/rate-tables" required />,
+    },
+  ],
+  where: notOwnAccount(),
+  pageTitle: (a) => `${roleOf(a)} ${a.id}${a.name ? ` · ${a.name}` : ""}`,
+  readOnly: (a) => a.id === ownAgent(),
   summary: (a) => <Balance of={a} />,
   actions: (a) => (
     <>
-      <Payment account={a} kind="topups" title={t("Payment")} />
-      <Payment account={a} kind="adjustments" title={t("Adjustment")} />
+      <Payment account={a} kind="topups" />
+      <Payment account={a} kind="adjustments" />
       <Action
         title={a.locked ? t("Unlock") : t("Lock")}
         subject={a.id}
@@ -41,61 +77,203 @@ export const accounts: Extras<Account> = {
       />
     </>
   ),
-  tabs: (a) => [
-    { name: "ledger", title: t("Ledger"), content: <Ledger of={a} /> },
-    { name: "statements", title: t("Statements"), content: <Statements account={a.id} /> },
+  tabs: tabsOf,
+});
+
+const Total = ({ title, amount, currency }: { title: string; amount: string; currency: string }) => (
+  <span>
+    {title} <b>{cents(amount, currency)}</b>
+  </span>
+);
+
+function payers(where: string): Extras<Account> {
+  const all = accounts();
+  return {
+    ...all,
+    where: [where, all.where].filter(Boolean).join(),
+    views: all.views!.toSpliced(
+      1,
+      0,
+      { name: "low", title: t("Low balance"), where: "state=low", sort: "balance" },
+      { name: "empty", title: t("No money"), where: "state=empty" },
+      { name: "in-debt", title: t("In debt"), where: "balance<0", sort: "balance" },
+    ),
+    totals: (sums, currency) => [
+      <Total title={t("Balance")} amount={sums.balance} currency={currency} />,
+      <Total title={t("Spent today")} amount={sums.spent} currency={currency} />,
+    ],
+  };
+}
+
+export const customers = (): Extras<Account> => ({
+  ...payers("type=client,is_agent=false"),
+  title: t("Customers"),
+  help: t("Customers send you calls and pay for them."),
+  columns: () => payerColumns([t("Reseller"), (a) => <Ref path="/accounts" id={a.agent} />, undefined, "agent"]),
+  create: mayOnboard("/gateways/mapping") ? { title: t("New customer"), form: <NewCustomer /> } : undefined,
+});
+
+export const resellers = (): Extras<Account> => ({
+  ...payers("is_agent=true"),
+  title: t("Resellers"),
+  help: t("Resellers buy calls from you and sell them to their own customers."),
+  columns: () => payerColumns(),
+  create: mayOnboard("/gateways/mapping") ? { title: t("New reseller"), form: <NewReseller /> } : undefined,
+});
+
+export const carriers = (): Extras<Account> => ({
+  ...accounts(),
+  title: t("Carriers"),
+  help: t("Carriers deliver your calls, and you pay them."),
+  where: "type=vendor",
+  columns: () => accountColumns().filter((column) => column[3] !== "live"), // only their gateways count calls
+  views: [
+    runningOut(),
+    { name: "owed", title: t("We owe"), where: "balance>0", sort: "-balance" },
+    { name: "prepaid", title: t("Prepaid left"), where: "balance<0", sort: "balance" },
+  ],
+  totals({ balance }, currency) {
+    const [title, amount] = standing({ type: "vendor", balance });
+    return <Total title={t("{0}, net", title)} amount={amount} currency={currency} />;
+  },
+  create: mayOnboard("/gateways/routing") ? { title: t("New carrier"), form: <NewCarrier /> } : undefined,
+});
+
+function tabsOf(a: Account): (Tab | false)[] {
+  const carrier = a.type === "vendor";
+  return [
+    may("GET /payments") && {
+      name: "payments",
+      title: t("Payments"),
+      content: <PaymentList search={{ account: a.id }} empty={t("No payments yet.")} />,
+    },
+    !!a.is_agent && { name: "customers", title: t("Customers"), content: <CustomersOf reseller={a.id} /> },
+    may("GET /gateways/mapping") &&
+      a.id !== ownAgent() && { name: "gateways", title: t("Gateways"), content: <GatewaysOf account={a} /> },
+    may("GET /rate-tables") && { name: "rates", title: t("Rates"), content: <RatesOf account={a} /> },
     may("GET /traffic") && {
       name: "traffic",
       title: t("Traffic"),
-      content: <Quality by={a.type === "vendor" ? "vendor" : "account"} name={a.id} />,
+      content: <Quality by={carrier ? "vendor" : "account"} name={a.id} />,
     },
-    { name: "cdrs", title: t("Calls"), content: <Records search={{ account: a.id }} /> },
-    may("GET /gateways/mapping") && { name: "gateways", title: t("Gateways"), content: <GatewaysOf account={a} /> },
-    a.type === "client" && { name: "packages", title: t("Packages"), content: <Purchases of={a} /> },
-  ],
-};
+    may("GET /cdrs") && { name: "cdrs", title: t("Calls"), content: <Records search={{ account: a.id }} /> },
+    may("GET /alarms") && { name: "alarms", title: t("Alarms"), content: <AlarmsOf account={a} /> },
+    may("GET /users") && a.id !== ownAgent() && { name: "logins", title: t("Logins"), content: <LoginsOf account={a.id} /> },
+    may("GET /payments") && { name: "ledger", title: t("Ledger"), content: <Ledger of={a} /> },
+    may("GET /payments") &&
+      may("GET /reports") && {
+        name: "statements",
+        title: t("Statements"),
+        content: <Statements account={a.id} since={a.created} />,
+      },
+    !carrier && { name: "packages", title: t("Packages"), content: <Purchases of={a} /> },
+  ];
+}
 
 function State({ of: a }: { of: Account }) {
-  if (a.locked) return <Badge tone="bad">{t("Locked")}</Badge>;
-  if (a.expiry && Date.parse(a.expiry) < Date.now()) return <Badge tone="bad">{t("Expired")}</Badge>;
-  if (a.type === "client" && Number(a.available) <= Number(a.low_balance ?? 0))
-    return <Badge tone="warn">{t("Low balance")}</Badge>;
-  return <Badge tone="good">{t("Active")}</Badge>;
+  const states: Record<Account["state"], [Tone, string]> = {
+    active: ["good", t("Active")],
+    low: ["warn", t("Low balance")],
+    empty: ["bad", t("No money")],
+    expired: ["bad", t("Expired")],
+    locked: ["bad", t("Locked")],
+  };
+  return <Badge tone={states[a.state][0]}>{states[a.state][1]}</Badge>;
+}
+
+function Standing({ of: a }: { of: Account }) {
+  const [title, amount] = standing(a);
+  return (
+    <>
+      {a.type === "vendor" && <small>{title} </small>}
+      <b title={money(amount)}>{cents(amount, a.currency)}</b>
+    </>
+  );
 }
 
 export function Balance({ of: a }: { of: Account }) {
+  const [title, amount] = standing(a);
+  const rounded = (amount: string) => <span title={money(amount)}>{cents(amount)}</span>;
   return (
     <div class="tiles">
-      <Tile title={`${t("Balance")} · ${a.currency}`} value={money(a.balance)} note={<State of={a} />} />
-      <Tile title={t("Available")} value={money(a.available)} note={`${t("Reserved")} ${money(a.reserved)}`} />
-      <Tile title={t("Spent today")} value={money(a.spent)} />
-      <Tile title={t("Live calls")} value={<a href={to("/calls", { q: a.id })}>{count(a.live)}</a>} />
+      <Tile title={`${title} · ${a.currency}`} value={rounded(amount)} note={<State of={a} />} />
+      {a.type === "vendor" ? (
+        isStaff() &&
+        !!a.max_owed && (
+          <Tile title={t("Available")} value={rounded(a.available)} note={`${t("Credit limit")} ${cents(a.max_owed)}`} />
+        )
+      ) : (
+        <>
+          <Tile title={t("Available")} value={rounded(a.available)} note={`${t("Reserved")} ${cents(a.reserved)}`} />
+          <Tile title={t("Spent today")} value={rounded(a.spent)} />
+          <Tile
+            title={t("Live calls")}
+            value={<a href={may("GET /calls/search") ? to("/calls", { q: a.id }) : undefined}>{count(a.live)}</a>}
+          />
+        </>
+      )}
     </div>
   );
 }
 
-/** Payment cannot pay twice: the form keeps its key through double clicks, lost answers and failovers. */
-function Payment({ account, kind, title }: { account: Account; kind: "topups" | "adjustments"; title: string }) {
-  const { id, currency } = account;
+export function CustomersOf({ reseller, title = t("Customers") }: { reseller: string; title?: string }) {
+  const add = may("PUT /accounts/{id}") && (
+    <a class="button" href={to("/customers", { create: true, agent: reseller })}>
+      {t("New customer")}
+    </a>
+  );
   return (
-    <Action
-      title={title}
-      subject={id}
-      primary={kind === "topups"}
-      needs={`POST /accounts/{id}/${kind}`}
-      run={(values, key) => change("POST", `${pathOf(account)}/${kind}`, { key, body: { ...values, currency } })}
-    >
-      <Input
-        name="amount"
-        title={`${t("Amount")} (${currency})`}
-        pattern="-?\d+(\.\d{1,6})?"
-        help={`${t("Balance")}: ${money(account.balance, currency)}`}
-        required
+    <Card title={title} actions={add}>
+      <Table
+        list={usePages<Account>("/accounts", { where: `agent=${reseller}` })}
+        link={(a) => to("/customers", { open: a.id })}
+        columns={[["ID", (a) => a.id], ...payerColumns()]}
+        empty={t("No customers yet.")}
       />
-      <Input name="reference" title={t("Reference")} help={t("Of the bank or the invoice. An account takes each one once.")} />
-      <Input name="memo" title={t("Memo")} required={kind === "adjustments"} />
+    </Card>
+  );
+}
+
+function RatesOf({ account: a }: { account: Account }) {
+  const table = useGet<RateTable>(!!a.rate_table && child("/rate-tables", a.rate_table)).data;
+  const choose = a.id !== ownAgent() && (
+    <Action
+      title={t("Change rate table")}
+      subject={a.id}
+      needs="PATCH /accounts/{id}"
+      run={(body, key) => change("PATCH", pathOf(a), { key, body })}
+    >
+      <Input name="rate_table" title={t("Rate table")} value={a.rate_table} suggest="/rate-tables" required />
     </Action>
   );
+  return (
+    <>
+      <div class="heading">
+        {a.rate_table ? (
+          <p>
+            {t("Rate table")} <Ref path="/rate-tables" id={a.rate_table} />.{" "}
+            <small>{t("Price changes affect all accounts that use this rate table.")}</small>
+          </p>
+        ) : (
+          <p class="notice warn">
+            {t("This account has no rate table, so its calls have no price unless its gateways have their own rate tables.")}
+          </p>
+        )}
+        {choose}
+        {table && mayImport(table) && (
+          <a class="button" href={to("/rate-tables", { open: table.id, tab: "import" })}>
+            {t("Import a rate deck")}
+          </a>
+        )}
+      </div>
+      {table && <Prices of={table} />}
+    </>
+  );
+}
+
+function AlarmsOf({ account: a }: { account: Account }) {
+  const group = `${a.type === "vendor" ? "carrier" : "customer"} ${a.id}`;
+  return <AlarmList alarms={useList<Alarm>("/alarms").data?.items.filter((alarm) => alarm.group === group)} />;
 }
 
 export function Ledger({ of: a }: { of: Account }) {
@@ -144,8 +322,9 @@ export function Purchases({ of }: { of: Account }) {
 }
 
 export const phones: Extras<Phone> = {
+  readOnly: (p) => p.account === ownAgent(),
   columns: () => [
-    [t("Account"), (p) => <Ref path="/accounts" id={p.account} />],
+    [t("Account"), (p) => <Ref path="/accounts" id={p.account} />, undefined, "account"],
     [
       t("State"),
       (p) => (p.contacts?.length ? <Badge tone="good">{t("Registered")}</Badge> : <Badge tone="plain">{t("Offline")}</Badge>),
@@ -154,18 +333,28 @@ export const phones: Extras<Phone> = {
     [t("Live calls"), (p) => p.live_in + p.live_out, "number"],
   ],
   summary: (p) => (
-    <Card>
-      <Table
-        rows={p.contacts ?? []}
-        empty={t("Offline")}
-        columns={[
-          [t("Device"), (c) => c.user_agent, "wrap"],
-          [t("Address"), (c) => `${c.source} ${c.via}`],
-          [t("Since"), (c) => clock(c.since)],
-          [t("Until"), (c) => clock(c.expires)],
-        ]}
-      />
-    </Card>
+    <>
+      <PhoneConnection of={p} />
+      <Card>
+        <Table
+          rows={p.contacts ?? []}
+          empty={t("Offline")}
+          columns={[
+            [t("Device"), (c) => c.user_agent, "wrap"],
+            [t("Address"), (c) => `${c.source} ${c.via}`],
+            [t("Since"), (c) => clock(c.since)],
+            [t("Until"), (c) => clock(c.expires)],
+          ]}
+        />
+      </Card>
+    </>
   ),
-  tabs: (p) => [{ name: "cdrs", title: t("Calls"), content: <Records search={{ part: p.number }} /> }],
+  tabs: (p) => [
+    may("GET /cdrs") && { name: "cdrs", title: t("Calls"), content: <Records search={{ part: p.number }} /> },
+    may("GET /traces/{id}") && {
+      name: "registrations",
+      title: t("Registrations"),
+      content: <Ladder id={`register:${p.number}`} />,
+    },
+  ],
 };

@@ -3,14 +3,16 @@ import { ask, change, transferTimeout } from "../lib/api";
 import { pace, useGet, useList, usePages } from "../lib/data";
 import { command, curl } from "../lib/export";
 import { child, to, useRoute } from "../lib/route";
+import { serverText } from "../lib/server-text";
 import { may } from "../lib/session";
 import { clock, label, t } from "../lib/text";
-import type { Alarm, AlarmEvent, Channel, ChannelTest, Delivery, Symptom } from "../lib/types";
+import type { Alarm, AlarmEvent, AlarmRule, Channel, ChannelTest, Delivery, Symptom } from "../lib/types";
 import { Failure, Task, toast } from "../ui/feedback";
 import { Action, Input } from "../ui/form";
 import { Badge, Card, Drawer, Facts, Page, Tabs } from "../ui/layout";
 import { type Column, Table } from "../ui/table";
 import { type Extras, Ref } from "./entities";
+import { AlarmRemedy } from "./remedy";
 
 export function Alarms() {
   const { open } = useRoute().query;
@@ -58,24 +60,33 @@ const sentence = (y: Symptom) => (
     <b>
       <Ref path={subjects.find(([kinds]) => kinds.test(y.kind))?.[1] ?? ""} id={y.subject} />
     </b>{" "}
-    {y.text}
+    {serverText(y.text)}
   </>
 );
 
 const symptomColumns = (): Column<Symptom & Partial<Alarm>>[] => [
-  [t("Severity"), (y) => (y.gone ? <Badge tone="good">{t("Good again")}</Badge> : severity(y))],
+  [t("Severity"), (y) => (y.gone ? <Badge tone="good">{t("Resolved")}</Badge> : severity(y))],
   [
     t("What"),
     (y) => (
       <>
         {sentence(y)} {y.others && <i>{t("and {0} more", y.others.length)}</i>}
         <br />
-        <small>{y.meaning}</small>
+        <small>{serverText(y.meaning)}</small>
       </>
     ),
     "wrap",
   ],
-  [t("Next step"), (y) => y.next, "wrap"],
+  [
+    t("Next step"),
+    (y) => (
+      <>
+        {serverText(y.next)}
+        {!y.gone && <AlarmRemedy of={y} />}
+      </>
+    ),
+    "wrap",
+  ],
   [t("Since"), (y) => clock(y.since)],
 ];
 
@@ -89,7 +100,7 @@ export function AlarmList({ alarms, title }: { alarms?: Alarm[]; title?: string 
     <Card title={title}>
       <Table<Alarm>
         rows={alarms}
-        empty={t("Nothing is wrong.")}
+        empty={t("No open alarms.")}
         link={(a) => to("/alarms", { open: a.id })}
         columns={[
           ...symptomColumns(),
@@ -201,7 +212,7 @@ function Undelivered() {
     <Card>
       <Table
         list={usePages<Delivery>("/deliveries")}
-        empty={t("All messages have arrived.")}
+        empty={t("All messages have been delivered.")}
         columns={[
           [t("Time"), (d) => clock(d.at)],
           [t("Channel"), (d) => <Ref path="/channels" id={d.channel} />],
@@ -228,8 +239,16 @@ function Undelivered() {
 async function test(c: Channel) {
   const { node, error } = await ask<ChannelTest>("POST", `${child("/channels", c.id)}/test`, { timeout: transferTimeout });
   if (error) throw new Error(`${node}: ${error}`);
-  toast(t("The server has accepted the test message from {0}.", node));
+  toast(t("The server accepted the test message that node {0} sent.", node));
 }
+
+export const alarmRules: Extras<AlarmRule> = {
+  columns: () => [
+    [t("Alarm threshold"), (r) => serverText(r.text) || t("Built-in check")],
+    [t("Impact"), (r) => serverText(r.impact), "wrap"],
+    [t("State"), (r) => (r.disabled ? t("Disabled") : t("Enabled"))],
+  ],
+};
 
 export const channels: Extras<Channel> = {
   actions: (c) => may("POST /channels/{id}/test") && <Task title={t("Send a test")} run={() => test(c)} />,

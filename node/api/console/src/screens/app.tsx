@@ -1,16 +1,17 @@
 // The frame around all screens: navigation, banners and keys.
 import { useEffect, useLayoutEffect, useState } from "preact/hooks";
 import { identity } from "../lib/api";
-import { overdue, pace, status, useGet, useList } from "../lib/data";
+import { overdue, pace, status, useGet, useList, useLoad } from "../lib/data";
 import { go, to, useRoute } from "../lib/route";
 import { type Entity, entities } from "../lib/schema";
-import { may, signOut } from "../lib/session";
+import { followRights, may, signOut } from "../lib/session";
 import { preference, useStore } from "../lib/store";
 import { clock, label, language, setLanguage, t } from "../lib/text";
 import type { Identity, Status } from "../lib/types";
 import { Task, Toast } from "../ui/feedback";
 import { Badge, Page } from "../ui/layout";
-import { healthTone } from "./cluster";
+import { Loading } from "../ui/table";
+import { healthTone, isSingle } from "./cluster";
 import { menu, screens } from "./menu";
 import { Palette } from "./palette";
 import { SignIn } from "./sign-in";
@@ -19,6 +20,7 @@ const theme = preference("theme", "light dark");
 
 export function App() {
   const user = useStore(identity);
+  const resetting = useRoute().path === "/reset-password";
   const [lang, scheme] = [useStore(language), useStore(theme)];
   useLayoutEffect(() => {
     document.documentElement.lang = lang;
@@ -26,9 +28,9 @@ export function App() {
   }, [lang, scheme]);
   return (
     <div key={lang}>
-      {user && <Frame user={user} />}
-      {user === null && (
-        <SignIn>
+      {user && !resetting && <Frame user={user} />}
+      {(user === null || resetting) && (
+        <SignIn resetting={resetting}>
           <Preferences />
         </SignIn>
       )}
@@ -44,6 +46,7 @@ function Frame({ user }: { user: Identity }) {
   const described = useList<Entity>("/schemas", {}, pace.once).data;
   useStore(entities);
   useLayoutEffect(() => entities.set(described?.items ?? []), [described]);
+  useLoad(!!user.session && "rights", followRights);
   useKeys(() => setPalette(true));
 
   const screen = screens().find((s) => s.path === path);
@@ -52,6 +55,9 @@ function Frame({ user }: { user: Identity }) {
       <nav class={menuOpen ? "open" : ""} onClick={() => setMenuOpen(false)}>
         <a class="brand" href={to("/")}>
           <img src="/icon.svg" alt="" /> Tandem
+        </a>
+        <a href={to("/")} aria-current={path === "/" && "page"}>
+          {t("Overview")}
         </a>
         {menu().map(([title, items, folded]) => (
           <details hidden={!items.length} open={!folded || items.some((item) => item.path === path)}>
@@ -78,7 +84,8 @@ function Frame({ user }: { user: Identity }) {
       </header>
       <main class="stack" key={path}>
         <Banners />
-        {screen?.content ?? (described && <Page title={t("There is no such screen for you.")} />)}
+        {screen?.content ??
+          (described ? <Page title={t("This page does not exist, or your role cannot open it.")} /> : <Loading />)}
       </main>
       {palette && <Palette onClose={() => setPalette(false)} />}
     </div>
@@ -91,10 +98,11 @@ function Health() {
   const unknown = useStore(overdue).has("/status");
   useLayoutEffect(() => status.set(data), [data]);
   if (!data) return null;
+  const alone = data.health === "healthy" && isSingle(data);
   return (
-    <a href={to("/cluster")}>
-      <Badge tone={unknown ? "plain" : healthTone[data.health]}>
-        {unknown ? t("No answer") : t("{0} · via {1}", label(data.health), data.node)}
+    <a href={may("GET /nodes") ? to("/cluster") : undefined}>
+      <Badge tone={unknown ? "plain" : alone ? "warn" : healthTone[data.health]}>
+        {unknown ? t("No answer") : t("{0} · via {1}", alone ? t("No standby") : label(data.health), data.node)}
       </Badge>
     </a>
   );
@@ -107,12 +115,19 @@ function Banners() {
     <div class="banners" role="status">
       {late.size > 0 && (
         <p class="notice warn">
-          {t("No answer. What you see is from {0}. Trying the other nodes…", clock(Math.min(...late.values())))}
+          {t(
+            "The node is not responding. This page was last updated at {0}. Trying the other nodes…",
+            clock(Math.min(...late.values())),
+          )}
         </p>
       )}
       {cluster?.health === "no-quorum" && (
         <p class="notice bad">
-          {t("No quorum: nothing can be changed. You see what {0} knew at {1}.", cluster.node, clock(cluster.at))}
+          {t(
+            "The cluster has no quorum, so you cannot make changes. This page shows the data of node {0} as of {1}.",
+            cluster.node,
+            clock(cluster.at),
+          )}
         </p>
       )}
       {cluster?.game && (

@@ -12,7 +12,7 @@ import { Table } from "../ui/table";
 
 async function verify() {
   const chain = await get<AuditChain>("/audit/chain");
-  toast(t("The chain of {0} changes is intact. It ends in {1}.", count(chain.changes), chain.hash));
+  toast(t("The audit trail is intact: {0} changes were verified. The newest hash is {1}.", count(chain.changes), chain.hash));
 }
 
 export function Audit() {
@@ -26,7 +26,7 @@ export function Audit() {
     </>
   );
   return (
-    <Page title={t("Audit trail")} actions={actions} command={command("audit search", [], search)} curl={curl(path)}>
+    <Page title={t("Audit trail")} actions={actions} command={command("user audit search", [], search)} curl={curl(path)}>
       <Form key={path} inline submit={t("Search")} run={(values) => go(to("/audit", values))}>
         <Input name="id" title="ID" value={id} />
         <Input name="kind" title={t("Kind")} value={kind} placeholder="account" />
@@ -85,8 +85,8 @@ function Difference({ of }: { of: AuditedChange }) {
 
 function Undo({ of }: { of: AuditedChange }) {
   const effects: Record<string, string> = {
-    create: t("It is removed again."),
-    remove: t("It is created again, with these settings:"),
+    create: t("Undoing this change deletes the object that it created."),
+    remove: t("Undoing this change restores the deleted object with these settings:"),
   };
   return (
     <Action
@@ -95,7 +95,7 @@ function Undo({ of }: { of: AuditedChange }) {
       needs="POST /audit/{seq}/undo"
       run={(_, key) => change("POST", `/audit/${of.seq}/undo`, { key })}
     >
-      <p>{effects[of.action] ?? t("These settings get their old values back:")}</p>
+      <p>{effects[of.action] ?? t("Undoing this change restores the previous values of these settings:")}</p>
       <Difference of={of} />
     </Action>
   );

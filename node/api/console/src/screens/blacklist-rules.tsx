@@ -35,7 +35,7 @@ export function BlacklistRules() {
     <Drawer title={t("Rules and dry run")}>
       <Failure error={error} />
       <Card>
-        <Form submit={t("Try on the last day")} disabled={!may(`POST ${path}`)} run={dryRun} onInput={() => setTrial(undefined)}>
+        <Form submit={t("Test on recent calls")} disabled={!may(`POST ${path}`)} run={dryRun} onInput={() => setTrial(undefined)}>
           {[...Map.groupBy(rules, (p) => p.name.replace(prefix, "").split("_")[0]).values()].map((ofOneList) => (
             <div class="fields">
               {ofOneList.map((p) => (

@@ -2,6 +2,7 @@ import { change } from "../lib/api";
 import { usePages } from "../lib/data";
 import { command, curl } from "../lib/export";
 import { child, here, to, useRoute, withQuery } from "../lib/route";
+import { may } from "../lib/session";
 import { clock, contains, count, duration, label, t } from "../lib/text";
 import type { BlacklistEntry } from "../lib/types";
 import { Action, Input, type Values } from "../ui/form";
@@ -12,10 +13,13 @@ import { BlacklistRules } from "./blacklist-rules";
 const evidence = (e: BlacklistEntry) =>
   e.manual
     ? `${t("By hand")}${e.memo ? `: ${e.memo}` : ""}`
-    : t("{0} counted between {1} and {2}; the limit is {3}", count(e.count), clock(e.first), clock(e.last_call), count(e.limit));
+    : t("{0} attempts between {1} and {2} (limit: {3})", count(e.count), clock(e.first), clock(e.last_call), count(e.limit));
+
+const direction = (e: BlacklistEntry) =>
+  e.direction === "both" ? t("From and to this number") : e.direction === "to" ? t("To this number") : t("From this number");
 
 const timeLeft = (e: BlacklistEntry) =>
-  e.until ? duration(Math.max(Date.parse(e.until) - Date.now(), 0) / 1000) : t("Until it is lifted");
+  e.until ? duration(Math.max(Date.parse(e.until) - Date.now(), 0) / 1000) : t("Until it is removed");
 
 export function Blacklist() {
   const { q = "", open } = useRoute().query;
@@ -24,9 +28,11 @@ export function Blacklist() {
     change("DELETE", withQuery(child("/blacklist", e.number), { list: e.list, scope: e.scope }));
   const actions = (
     <>
-      <a class="button" href={here({ open: "rules" })}>
-        {t("Rules and dry run")}
-      </a>
+      {may("GET /params") && (
+        <a class="button" href={here({ open: "rules" })}>
+          {t("Rules and dry run")}
+        </a>
+      )}
       <Add />
     </>
   );
@@ -41,6 +47,7 @@ export function Blacklist() {
           columns={[
             [t("Number or address"), (e) => <a href={to("/cdrs", { part: e.number })}>{e.number}</a>],
             [t("List"), (e) => <Badge tone={e.manual ? "plain" : "warn"}>{label(e.list)}</Badge>],
+            [t("Calls"), direction],
             [t("Applies to"), (e) => e.scope ?? e.account ?? t("All")],
             [t("Evidence"), evidence, "wrap"],
             [t("Since"), (e) => clock(e.since)],
@@ -69,18 +76,19 @@ function Add() {
     <Action title={t("Block")} primary needs="PUT /blacklist/{number}" run={add}>
       <Input name="number" title={t("Number or address")} required />
       <Input
-        name="list"
+        name="direction"
         title={t("Calls")}
         options={[
-          ["", t("From it")],
-          ["no-answer", t("To it")],
+          ["", t("From and to this number")],
+          ["from", t("From this number")],
+          ["to", t("To this number")],
         ]}
       />
       <Input
         name="seconds"
         title={t("Duration")}
         options={[
-          ["", t("Until it is lifted")],
+          ["", t("Until it is removed")],
           ["3600", t("1 h")],
           ["86400", t("24 h")],
         ]}

@@ -1,15 +1,13 @@
-// Placing, testing and transferring calls, and the sounds that are played into them.
-import { useId, useRef } from "preact/hooks";
-import { change, download } from "../lib/api";
-import { pace, useList, usePages } from "../lib/data";
-import { command, curl } from "../lib/export";
+// Placing, testing and transferring calls, and playing sounds into them.
+import { useRef } from "preact/hooks";
+import { change } from "../lib/api";
+import { pace, useList } from "../lib/data";
 import { child, go, to } from "../lib/route";
-import { count, duration, label, money, t } from "../lib/text";
-import type { Call, CDR, Origination, Placed, Sound } from "../lib/types";
-import { Task } from "../ui/feedback";
+import { may } from "../lib/session";
+import { count, codecs, duration, label, money, t } from "../lib/text";
+import type { Call, CDR, Origination, Placed } from "../lib/types";
 import { Action, Input, type Values } from "../ui/form";
-import { Card, Facts, Page } from "../ui/layout";
-import { Table } from "../ui/table";
+import { Card, Facts } from "../ui/layout";
 
 async function originate(body: Origination, key: string) {
   go(to("/calls", { open: (await change<Placed>("POST", "/calls", { key, body })).call }));
@@ -19,7 +17,7 @@ const FirstParty = () => (
   <>
     <Input name="callee" title={t("Number to call")} required />
     <Input name="account" title={t("Paid by")} suggest="/accounts" required />
-    <Input name="caller" title={t("Number that is shown")} />
+    <Input name="caller" title={t("Caller ID to show")} />
   </>
 );
 
@@ -48,7 +46,14 @@ export function Originate() {
   return (
     <Action title={t("Place a call")} primary needs="POST /calls/{id}/transfer" run={run}>
       <FirstParty />
-      <Input name="sound" title={t("Sound")} suggest="/sounds" help={t("Without a second number the call ends after it.")} />
+      <Input
+        name="sound"
+        title={t("Sound")}
+        suggest="/sounds"
+        help={t(
+          "The sound is played to the party that is called first. If you enter no second number, the call ends after the sound.",
+        )}
+      />
       <Input name="second" title={t("Then connect with")} />
       <Input name="payer" title={t("Second call paid by")} suggest="/accounts" placeholder={t("The same account")} />
     </Action>
@@ -85,7 +90,7 @@ export function Orders({ call }: { call: Call }) {
         <Input name="callee" title={t("Number to call")} required />
         <Input name="keep" title={t("Who stays")} options={parties.filter(([party]) => party === (call.only_party ?? party))} />
         <Input name="account" title={t("Paid by")} suggest="/accounts" placeholder={call.account} />
-        <Input name="blind" title={t("Release the other party at once")} type="checkbox" />
+        <Input name="blind" title={t("Hang up the other party at once (blind transfer)")} type="checkbox" />
       </Action>
     </>
   );
@@ -94,7 +99,7 @@ export function Orders({ call }: { call: Call }) {
 /** Outcome shows how a call went that has just ended. */
 export function Outcome({ id }: { id: string }) {
   const from = useRef(new Date(Date.now() - 3_600_000).toISOString()).current;
-  const record = useList<CDR>("/cdrs", { part: id, from, limit: 1 }, pace.once).data?.items[0];
+  const record = useList<CDR>(may("GET /cdrs") && "/cdrs", { part: id, from, limit: 1 }, pace.once).data?.items[0];
   if (!record) return null;
   return (
     <Card>
@@ -103,51 +108,11 @@ export function Outcome({ id }: { id: string }) {
           [t("Outcome"), `${record.sip_status ?? ""} ${label(record.reason)}`],
           ["PDD", record.pdd && `${record.pdd} s`],
           [t("Duration"), duration(record.duration)],
-          [t("Codec"), record.codec],
+          [t("Codec"), codecs(record)],
           [t("Packets from the callee"), record.media_b && count(record.media_b.packets)],
           [t("Charged"), money(record.fee, record.currency)],
         ]}
       />
     </Card>
-  );
-}
-
-export function Sounds() {
-  const id = useId();
-  const upload = ({ name, file }: Values, key: string) => change("PUT", child("/sounds", name), { key, body: file });
-  const actions = (
-    <Action title={t("New")} primary needs="PUT /sounds/{id}" run={upload}>
-      <Input name="name" title={t("Name")} required />
-      <div class="field">
-        <label for={id}>{t("WAV file: mono, 8,000 Hz, at most a minute")}</label>
-        <input id={id} name="file" type="file" accept=".wav" required />
-      </div>
-    </Action>
-  );
-  const buttons = (sound: Sound) => (
-    <div class="row">
-      <Task title={t("Download")} run={() => download(child("/sounds", sound.id), `${sound.id}.wav`)} />
-      <Action
-        title={t("Delete")}
-        subject={sound.id}
-        needs="DELETE /sounds/{id}"
-        danger
-        run={(_, key) => change("DELETE", child("/sounds", sound.id), { key })}
-      />
-    </div>
-  );
-  return (
-    <Page title={t("Sounds")} actions={actions} command={command("sound list")} curl={curl("/sounds")}>
-      <Card>
-        <Table
-          list={usePages<Sound>("/sounds")}
-          columns={[
-            [t("Name"), (sound) => sound.id],
-            [t("Duration"), (sound) => duration(sound.length), "number"],
-            [t("Actions"), buttons],
-          ]}
-        />
-      </Card>
-    </Page>
   );
 }

@@ -6,7 +6,7 @@ import { command, curl } from "../lib/export";
 import { child, here, to, useRoute, withQuery } from "../lib/route";
 import { isStaff } from "../lib/session";
 import { useStore } from "../lib/store";
-import { aligned, clock, count, duration, label, money, t } from "../lib/text";
+import { aligned, clock, codecs, count, duration, label, money, protocolName, t } from "../lib/text";
 import type { Call, CallWindow } from "../lib/types";
 import { Failure } from "../ui/feedback";
 import { Action } from "../ui/form";
@@ -16,6 +16,7 @@ import { audioText } from "./cdrs";
 import { Orders, Originate, Outcome } from "./call-control";
 import { Ref } from "./entities";
 import { Ladder } from "./ladder";
+import { Listen } from "./recording";
 import { SimulateLink } from "./simulator";
 
 const rowHeight = 34; // as in table.css
@@ -82,9 +83,10 @@ function LiveCall({ id }: { id: string }) {
   const actions = call && (
     <>
       <SimulateLink call={call} />
+      {call.state === "answered" && <Listen id={id} />}
       {call.state === "answered" && <Orders call={call} />}
       <Action title={t("Hang up")} needs="DELETE /calls/{id}" danger run={() => change("DELETE", path)}>
-        <p>{t("Both sides are disconnected. The call is charged up to now.")}</p>
+        <p>{t("Both parties will be disconnected. The talk time so far is charged.")}</p>
       </Action>
     </>
   );
@@ -92,7 +94,7 @@ function LiveCall({ id }: { id: string }) {
     <Drawer title={call ? `${call.caller} → ${call.callee}` : t("Call")} actions={actions}>
       {ended ? (
         <p class="notice plain">
-          {t("This call has ended.")} <a href={to("/cdrs", { part: id })}>{t("Find its record")}</a>
+          {t("This call has ended.")} <a href={to("/cdrs", { part: id })}>{t("Find its CDR")}</a>
         </p>
       ) : (
         <Failure error={error} />
@@ -104,12 +106,13 @@ function LiveCall({ id }: { id: string }) {
             of={[
               [t("State"), <State of={call} />],
               [t("Started"), clock(call.started)],
+              [t("Recording"), call.recorded && t("Recorded")],
               [t("Duration"), duration(call.duration)],
               [t("Area"), `${call.prefix ?? ""} ${call.area ?? ""}`],
-              [t("Price a minute"), money(call.price, call.currency)],
+              [t("Price per minute"), money(call.price, call.currency)],
               [t("Charged"), money(call.cost, call.currency)],
               [t("Reserved"), money(call.reserved, call.currency)],
-              [t("Carrier's price a minute"), call.vendor_price && money(call.vendor_price, call.vendor_currency)],
+              [t("Carrier's price per minute"), call.vendor_price && money(call.vendor_price, call.vendor_currency)],
               [t("Cost"), call.vendor_cost && money(call.vendor_cost, call.vendor_currency)],
               [t("Account"), <Ref path="/accounts" id={call.account} />],
               [t("Mapping gateway"), call.ingress && <Ref path="/gateways/mapping" id={call.ingress} />],
@@ -118,8 +121,9 @@ function LiveCall({ id }: { id: string }) {
               [t("Being called"), call.pending && <a href={here({ open: call.pending })}>{call.pending}</a>],
               [t("Sound"), call.playing],
               [t("Source"), call.source],
+              [t("Protocol"), [call.protocol_a, call.protocol_b].filter(Boolean).map(protocolName).join(" → ")],
               [t("Node"), call.owners?.map((owner) => owner.node).join(" → ") || call.node],
-              [t("Codec"), call.codec],
+              [t("Codec"), codecs(call)],
               [t("Audio from the caller"), call.media_a && audioText(call.media_a)],
               [t("Audio from the callee"), call.media_b && audioText(call.media_b)],
               ["Call-ID", call.sip_call_id],

@@ -1,10 +1,25 @@
 import { useState } from "preact/hooks";
 import { pace, useGet, usePages } from "../lib/data";
-import { command, curl, exportList } from "../lib/export";
+import { command, curl, exportColumns } from "../lib/export";
 import { child, go, here, type Query, to, useRoute, withQuery } from "../lib/route";
+import { serverText } from "../lib/server-text";
 import { hasCustomers, isStaff } from "../lib/session";
 import { preference, useStore } from "../lib/store";
-import { aligned, clock, count, dateTime, delay, duration, instant, label, money, percent, t } from "../lib/text";
+import {
+  aligned,
+  clock,
+  codecs,
+  count,
+  dateTime,
+  delay,
+  duration,
+  instant,
+  label,
+  money,
+  percent,
+  protocolName,
+  t,
+} from "../lib/text";
 import type { Attempt, CallRate, CDR, Media } from "../lib/types";
 import { Failure, Task } from "../ui/feedback";
 import { Action, Form, Input, type Values, valuesOf } from "../ui/form";
@@ -12,6 +27,8 @@ import { Badge, Card, Dialog, Drawer, Facts, Page } from "../ui/layout";
 import { type Column, Table } from "../ui/table";
 import { Ref } from "./entities";
 import { Ladder } from "./ladder";
+import { Player } from "./later";
+import { Remedy } from "./remedy";
 import { SimulateLink } from "./simulator";
 
 const chosenColumns = preference("cdr-columns", [
@@ -36,30 +53,103 @@ function Result({ of }: { of: CDR }) {
   );
 }
 
-const allColumns = (): Record<string, Column<CDR> | false> => ({
-  ended: [t("Ended"), (r) => clock(r.ended)],
-  caller: [t("Caller"), (r) => r.caller ?? r.raw_caller],
-  callee: [t("Callee"), (r) => r.callee ?? r.raw_callee],
-  area: [t("Area"), (r) => r.rate?.area],
-  result: [t("Result"), (r) => <Result of={r} />],
-  account: hasCustomers() && [t("Account"), (r) => r.account],
-  ingress: [t("Mapping gateway"), (r) => r.ingress],
-  egress: isStaff() && [t("Routing gateway"), (r) => r.egress],
-  source: [t("Source"), (r) => r.source],
-  codec: [t("Codec"), (r) => r.codec],
-  pdd: ["PDD", (r) => r.pdd && delay(r.pdd), "number"],
-  duration: [t("Duration"), (r) => r.answered && duration(r.duration), "number"],
-  fee: [
-    t("Charged"),
-    (r) => r.answered && (r.currency ? aligned(r.fee, r.currency) : aligned(r.cost, r.cost_currency)),
-    "number",
-  ],
-  cost: isStaff() && [t("Cost"), (r) => r.answered && aligned(r.cost, r.cost_currency), "number"],
+const modes = (): [string, string][] => [
+  ["mapping", t("Mapping gateway")],
+  ["phone", t("Phone")],
+  ["external", t("Another switch")],
+  ["illegal", t("Illegal call")],
+  ["none", t("Not billed")],
+];
+
+/** A field is a column of the table, and the titles and plain values of its cells in a CSV file. */
+type Field = { column: Column<CDR>; csv: [title: string, value: (r: CDR) => unknown][] };
+
+const text = (title: string, value: (r: CDR) => string | number | undefined): Field => ({
+  column: [title, value],
+  csv: [[title, value]],
 });
 
+const time = (title: string, value: (r: CDR) => string | undefined): Field => ({
+  column: [title, (r) => clock(value(r))],
+  csv: [[title, (r) => dateTime(value(r))]],
+});
+
+const seconds = (title: string, value: (r: CDR) => number | undefined, format = duration): Field => ({
+  column: [title, (r) => !!value(r) && format(value(r)), "number"],
+  csv: [[`${title} (s)`, (r) => value(r) ?? 0]],
+});
+
+const amount = (title: string, value: (r: CDR) => [amount?: string, currency?: string]): Field => ({
+  column: [title, (r) => (r.answered || r.unsold) && value(r)[0] && aligned(...value(r)), "number"],
+  csv: [
+    [title, (r) => value(r)[0]],
+    [`${title} (${t("Currency")})`, (r) => value(r)[1]],
+  ],
+});
+
+const allFields = (): Record<string, Field | false> => ({
+  ended: time(t("Ended"), (r) => r.ended),
+  started: time(t("Started"), (r) => r.started),
+  seq: text(t("CDR number"), (r) => r.seq),
+  caller: text(t("Caller"), (r) => r.caller ?? r.raw_caller),
+  callee: text(t("Callee"), (r) => r.callee ?? r.raw_callee),
+  area: text(t("Area"), (r) => r.area_name ?? r.rate?.area),
+  result: {
+    column: [t("Result"), (r) => <Result of={r} />],
+    csv: [
+      [t("Result"), (r) => label(r.reason)],
+      [t("SIP status"), (r) => r.sip_status],
+    ],
+  },
+  calls: text(t("Attempts"), (r) => r.aggregate ?? 1),
+  account: hasCustomers() && text(t("Account"), (r) => r.account),
+  vendor: isStaff() && text(t("Carrier"), (r) => r.vendor),
+  ingress: text(t("Mapping gateway"), (r) => r.ingress),
+  egress: isStaff() && text(t("Routing gateway"), (r) => r.egress),
+  source: text(t("Source"), (r) => r.source),
+  mode: text(t("Billing mode"), (r) => new Map(modes()).get(r.mode)),
+  method: text(t("Billing method"), (r) => r.method && label(r.method)),
+  codec: text(t("Codec"), codecs),
+  recorded: isStaff() && text(t("Recording"), (r) => (r.recorded ? t("Recorded") : undefined)),
+  pdd: seconds("PDD", (r) => r.pdd, delay),
+  duration: seconds(t("Duration"), (r) => r.duration),
+  unrelayed: seconds(t("Time without voice"), (r) => r.unrelayed),
+  unsold: isStaff() && seconds(t("Unsold time"), (r) => r.unsold),
+  fee: amount(t("Charged"), (r) => (r.currency ? [r.fee, r.currency] : [r.cost, r.cost_currency])),
+  // A reseller sees no reseller above itself, so the last share of a call is its own.
+  cost: hasCustomers() && amount(t("Cost"), (r) => (isStaff() ? [r.cost, r.cost_currency] : [r.agents?.at(-1)?.fee, r.currency])),
+  resold: isStaff() && amount(t("Paid by the reseller"), (r) => [r.agents?.at(-1)?.fee, r.agents && r.currency]),
+});
+
+/** visibleFields returns the chosen fields. A list of illegal calls has its own, because they have no account or money. */
+function visibleFields(search: Query, chosen: string[]): Field[] {
+  const names = search.mode === "illegal" ? ["ended", "source", "caller", "callee", "result", "calls"] : chosen;
+  const fields = allFields();
+  return names.flatMap((name) => fields[name] || []);
+}
+
+function exportCDRs(search: Query) {
+  const cells = visibleFields(search, chosenColumns.value).flatMap((field) => field.csv);
+  return exportColumns("/cdrs", search, "cdrs.csv", cells);
+}
+
 export function CDRs() {
-  const { open, part, account, gateway, reason, from, to: until, answered } = useRoute().query;
-  const search = { part, account, gateway, reason, from, to: until, answered };
+  const {
+    open,
+    part,
+    account,
+    gateway,
+    reason,
+    from,
+    to: until,
+    answered,
+    mode,
+    source,
+    min_duration,
+    max_duration,
+  } = useRoute().query;
+  const search = { part, account, gateway, reason, from, to: until, answered, mode, source, min_duration, max_duration };
+  const flags = Object.fromEntries(Object.entries(search).map(([name, value]) => [name.replace("_", "-"), value]));
   const [searches, setSearches] = useState(0); // the same search again finds newer records
   const link = to("/cdrs", search);
 
@@ -70,15 +160,15 @@ export function CDRs() {
 
   const actions = (
     <>
-      <ColumnChooser />
-      <Task title={t("Export CSV")} run={() => exportList("/cdrs", search, "cdrs.csv")} />
+      {mode !== "illegal" && <ColumnChooser />}
+      <Task title={t("Export CSV")} run={() => exportCDRs(search)} />
     </>
   );
   return (
     <Page
       title={t("Call records")}
       actions={actions}
-      command={command("cdr search", [], search)}
+      command={command("cdr search", [], flags)}
       curl={curl(withQuery("/cdrs", search))}
     >
       <Form key={link} inline submit={t("Search")} run={run}>
@@ -88,6 +178,10 @@ export function CDRs() {
         <Input name="reason" title={t("Result")} value={reason} placeholder="no-money" />
         <Input name="from" title={t("From")} type="datetime-local" value={dateTime(from)} />
         <Input name="to" title={t("Until")} type="datetime-local" value={dateTime(until)} />
+        <Input name="mode" title={t("Billing mode")} value={mode} options={[["", t("All")], ...modes()]} />
+        {hasCustomers() && <Input name="source" title={t("Source address")} value={source} placeholder="203.0.113.0/24" />}
+        <Input name="min_duration" title={t("Minimum seconds")} type="number" min={0} value={min_duration} />
+        <Input name="max_duration" title={t("Maximum seconds")} type="number" min={0} value={max_duration} />
         <Input name="answered" title={t("Answered")} type="checkbox" value={answered} />
       </Form>
       <Views current={link} />
@@ -105,14 +199,13 @@ export function Records({
   search: Query;
   link?: (r: CDR) => string;
 }) {
-  const columns = allColumns();
   return (
     <Card>
       <Table
         list={usePages<CDR>("/cdrs", search, 100, pace.once)}
-        columns={useStore(chosenColumns).map((name) => columns[name] ?? false)}
+        columns={visibleFields(search, useStore(chosenColumns)).map((field) => field.column)}
         link={link}
-        empty={t("No records match.")}
+        empty={t("No CDRs match.")}
       />
     </Card>
   );
@@ -126,10 +219,10 @@ function ColumnChooser() {
       {open && (
         <Dialog title={t("Columns")} onClose={() => setOpen(false)}>
           <form class="fields" onInput={(e) => chosenColumns.set(Object.keys(valuesOf(e.currentTarget)))}>
-            {Object.entries(allColumns()).map(
-              ([name, column]) =>
-                column && (
-                  <Input type="checkbox" name={name} title={column[0]} value={String(chosenColumns.value.includes(name))} />
+            {Object.entries(allFields()).map(
+              ([name, field]) =>
+                field && (
+                  <Input type="checkbox" name={name} title={field.column[0]} value={String(chosenColumns.value.includes(name))} />
                 ),
             )}
           </form>
@@ -143,6 +236,7 @@ function Views({ current }: { current: string }) {
   const views = useStore(savedViews);
   const others = views.filter(([, link]) => link !== current);
   const common = ["no-money", "no-route", "blocked", "failed"].map((reason) => [label(reason), to("/cdrs", { reason })]);
+  if (isStaff()) common.push([t("Illegal calls"), to("/cdrs", { mode: "illegal" })]);
   return (
     <div class="row">
       <div class="segments">
@@ -164,18 +258,28 @@ function Views({ current }: { current: string }) {
 }
 
 export const rateText = (rate: CallRate, currency?: string) =>
-  t("{0} a minute, {1}/{2}, prefix {3}", money(rate.price, currency), rate.first, rate.next, rate.prefix);
+  t("{0} per minute, increments {1}/{2}, prefix {3}", money(rate.price, currency), rate.first, rate.next, rate.prefix);
 
 export const audioText = (m: Media) =>
   m.packets > 0 &&
-  t("{0} packets, {1} lost, jitter {2}", count(m.packets), percent((100 * m.lost) / (m.packets + m.lost)), delay(m.jitter));
+  t("{0} packets, {1} lost, jitter {2}", count(m.packets), percent((100 * m.lost) / (m.packets + m.lost)), delay(m.jitter)) +
+    (m.round_trip ? t(", round trip {0}", delay(m.round_trip)) : "");
+
+/** failureText explains the last attempt of a call that no carrier completed. */
+const failureText = ({ gateway, status }: Attempt) =>
+  !status || status === 408
+    ? t("The call timed out at the routing gateway {0}.", gateway)
+    : t("The call failed at the routing gateway {0} with the SIP status {1}.", gateway, status);
 
 function CallRecord({ seq }: { seq: string }) {
   const { data: r, error } = useGet<CDR>(child("/cdrs", seq), {}, pace.once);
+  const tried = r?.attempts?.findLast((attempt) => !attempt.skipped);
   return (
     <Drawer title={t("Call record {0}", seq)} actions={r && <SimulateLink call={r} />}>
       <Failure error={error} />
-      {r?.detail && <p class={`notice ${r.answered ? "warn" : "bad"}`}>{r.detail}</p>}
+      {r?.detail && <p class={`notice ${r.answered ? "warn" : "bad"}`}>{serverText(r.detail)}</p>}
+      {r?.reason === "failed" && !r.detail && tried && <p class="notice bad">{failureText(tried)}</p>}
+      {r && !r.answered && <Remedy reason={r.reason} of={r} />}
       {r && (
         <Card>
           <Facts
@@ -187,15 +291,16 @@ function CallRecord({ seq }: { seq: string }) {
                 r.answered && (r.billed ? t("{0}, billed {1}", duration(r.duration), duration(r.billed)) : duration(r.duration)),
               ],
               [t("Ended by"), r.ended_by && label(r.ended_by)],
-              [t("Area"), r.rate?.area],
+              [t("Area"), r.area_name ?? r.rate?.area],
               ["PDD", r.pdd && delay(r.pdd)],
-              [t("Codec"), r.codec],
+              [t("Codec"), codecs(r)],
               [t("Node"), r.owners?.map((owner) => owner.node).join(" → ") || r.node],
               [t("Corrects"), r.amends && <a href={here({ open: r.amends })}>{r.amends}</a>],
             ]}
           />
         </Card>
       )}
+      {r?.recorded && <Player seq={seq} />}
       {r && <Legs of={r} />}
       {r?.attempts && <Attempts of={r.attempts} />}
       <Ladder id={seq} />
@@ -216,6 +321,7 @@ function Legs({ of: r }: { of: CDR }) {
               [t("Mapping gateway"), r.ingress && <Ref path="/gateways/mapping" id={r.ingress} />],
               [t("Charged"), money(r.fee, r.currency)],
               [t("Rate"), r.rate && rateText(r.rate, r.currency)],
+              [t("Protocol"), protocolName(r.protocol_a)],
               [t("Address"), r.source],
               ["Call-ID", r.sip_call_id_a],
               [t("Audio"), audioText(r.media_a)],
@@ -233,6 +339,7 @@ function Legs({ of: r }: { of: CDR }) {
               [t("Routing gateway"), <Ref path="/gateways/routing" id={r.egress} />],
               [t("Cost"), money(r.cost, r.cost_currency)],
               [t("Rate"), r.cost_rate && rateText(r.cost_rate, r.cost_currency)],
+              [t("Protocol"), r.protocol_b && protocolName(r.protocol_b)],
               [t("Address"), r.egress_addr],
               ["Call-ID", r.sip_call_id_b],
               [t("Audio"), audioText(r.media_b)],
@@ -252,7 +359,7 @@ function Attempts({ of }: { of: Attempt[] }) {
         columns={[
           [t("Routing gateway"), (a) => a.gateway],
           [t("Address"), (a) => a.address],
-          [t("Result"), (a) => a.skipped ?? a.status ?? t("No answer")],
+          [t("Result"), (a) => (a.skipped ? serverText(a.skipped) : (a.status ?? t("No answer")))],
           [t("Started"), (a) => `+${delay(a.start)}`, "number"],
           ["PDD", (a) => a.pdd && delay(a.pdd), "number"],
         ]}

@@ -8,19 +8,24 @@ import { clock, count, delay, label, t } from "../lib/text";
 import type { Checkpoint, Election, Node, Peer, ServiceAddress, Status } from "../lib/types";
 import { Task } from "../ui/feedback";
 import { Action, Input } from "../ui/form";
-import { Badge, Card, type Content, Page, Tile } from "../ui/layout";
+import { Badge, Card, type Content, Page, Tabs, Tile } from "../ui/layout";
 import { Table } from "../ui/table";
-import { Upgrade } from "./upgrade";
+import { Resources, StoredData, Upgrade } from "./later";
 
 export const healthTone = { healthy: "good", degraded: "warn", "no-quorum": "bad" } as const;
 
+/** isSingle reports whether the cluster has only one voter, so that no other node can take over. */
+export const isSingle = (cluster: Status) => cluster.voters === 1;
+
 /** Tolerance says the one thing that matters most about a cluster. */
 export function Tolerance({ of, children }: { of: Status; children?: Content }) {
-  const texts = [t("The cluster survives no further node failure"), t("The cluster survives the failure of any one node")];
+  const texts = [t("The cluster cannot survive another node failure"), t("The cluster survives the failure of any one node")];
   const text =
     of.health === "no-quorum"
       ? t("The cluster has no quorum and takes no new calls")
-      : (texts[of.survives] ?? t("The cluster survives {0} node failures", of.survives));
+      : isSingle(of)
+        ? t("This is a single node without a standby. If it fails, all calls stop.")
+        : (texts[of.survives] ?? t("The cluster survives {0} node failures", of.survives));
   return (
     <div class={`card tolerance ${of.health === "healthy" && !of.survives ? "warn" : healthTone[of.health]}`}>
       <strong>{text}</strong>
@@ -30,24 +35,38 @@ export function Tolerance({ of, children }: { of: Status; children?: Content }) 
 }
 
 export function Cluster() {
-  const cluster = useStore(status);
-  const addresses = useList<ServiceAddress>("/addresses");
-  const hashes = useList<Checkpoint>("/raft/hashes");
   const actions = (
     <>
       <Action title={t("Change leader")} needs="POST /raft/transfer" run={() => ask("POST", "/raft/transfer")}>
-        <p>{t("Another node takes the lead. Calls go on.")}</p>
+        <p>{t("Another node becomes the leader. Calls are not affected.")}</p>
       </Action>
       {may("GET /backup") && <Task title={t("Download backup")} run={() => download("/backup", "tandem.backup")} />}
     </>
   );
+  return (
+    <Page title={t("Cluster")} actions={actions} command={command("node list")} curl={curl("/nodes")}>
+      <Tabs
+        tabs={[
+          { name: "health", title: t("Health"), content: <Health /> },
+          may("GET /hosts") && { name: "resources", title: t("Resources"), content: <Resources /> },
+          may("GET /cdrs/days") && { name: "storage", title: t("Stored data"), content: <StoredData /> },
+        ]}
+      />
+    </Page>
+  );
+}
+
+function Health() {
+  const cluster = useStore(status);
+  const addresses = useList<ServiceAddress>("/addresses");
+  const hashes = useList<Checkpoint>("/raft/hashes");
   const compare = (
     <Action title={t("Compare now")} needs="POST /raft/compare" run={() => change("POST", "/raft/compare")}>
-      <p>{t("All nodes compare their states. A difference raises an alarm.")}</p>
+      <p>{t("All nodes compare their copies of the cluster's state. An alarm is raised if the copies differ.")}</p>
     </Action>
   );
   return (
-    <Page title={t("Cluster")} actions={actions} command={command("node list")} curl={curl("/nodes")}>
+    <>
       {cluster && <Tolerance of={cluster} />}
       {cluster && (
         <div class="tiles">
@@ -57,6 +76,9 @@ export function Cluster() {
             value={`${cluster.voters_up} / ${cluster.voters}`}
             note={t("{0} caught up", cluster.in_step)}
           />
+          {cluster.non_voters > 0 && (
+            <Tile title={t("Non-voters up")} value={`${cluster.non_voters_up} / ${cluster.non_voters}`} />
+          )}
           <Tile title={t("Log index")} value={count(cluster.commit)} />
           <Tile title={t("Call records")} value={count(cluster.cdrs)} />
         </div>
@@ -86,16 +108,13 @@ export function Cluster() {
         </Card>
       </div>
       <Elections />
-    </Page>
+    </>
   );
 }
 
 function Elections() {
   return (
-    <Card
-      title={t("Elections")}
-      actions={<small>{t("as {0} has seen them since its start", useStore(status)?.node ?? "")}</small>}
-    >
+    <Card title={t("Elections")} actions={<small>{t("seen by node {0} since it started", useStore(status)?.node ?? "")}</small>}>
       <Table
         list={useList<Election>("/raft/elections", {}, pace.live)}
         columns={[
@@ -113,6 +132,7 @@ function Nodes() {
   const nodes = useList<Node>("/nodes", {}, pace.live);
   const peers = useList<Peer>("/raft/peers", {}, pace.live).data?.items;
   const peer = (n: Node) => peers?.find((p) => p.node === n.node);
+  const watched = (n: Node) => (peer(n)?.state === "unknown" ? undefined : peer(n));
   return (
     <>
       {nodes.data && <Upgrade nodes={nodes.data.items} />}
@@ -122,13 +142,17 @@ function Nodes() {
           columns={[
             [t("Node"), (n) => <b>{n.node}</b>],
             [t("State"), (n) => <State of={n} />],
-            [t("Role"), (n) => `${label(peer(n)?.state ?? "")}${n.witness ? ` · ${t("Witness")}` : ""}`],
+            [
+              t("Role"),
+              (n) => `${n.voter ? label(peer(n)?.state ?? "") : t("Non-voter")}${n.witness ? ` · ${t("Witness")}` : ""}`,
+            ],
+            [t("Availability zone"), (n) => n.zone],
             [t("Address"), (n) => peer(n)?.address],
             [t("Version"), (n) => n.version],
             [t("Since"), (n) => clock(n.since)],
             [t("Live calls"), (n) => count(n.calls), "number"],
-            [t("Lag"), (n) => peer(n)?.lag, "number"],
-            [t("Clock offset"), (n) => delay(peer(n)?.wall_offset), "number"],
+            [t("Lag"), (n) => watched(n)?.lag, "number"],
+            [t("Clock offset"), (n) => watched(n) && delay(watched(n)?.wall_offset), "number"],
             ["", (n) => <Drain node={n} />, "number"],
           ]}
         />
@@ -166,7 +190,7 @@ function Drain({ node }: { node: Node }) {
       needs="POST /nodes/{id}/drain"
       run={(body) => change("POST", `${path}/drain`, { body })}
     >
-      <p>{t("The node hands its calls and addresses to the others. No call drops.")}</p>
+      <p>{t("The node moves its calls and addresses to the other nodes. No call is dropped.")}</p>
       <Input name="reason" title={t("Reason")} />
     </Action>
   );

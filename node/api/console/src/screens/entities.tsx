@@ -1,21 +1,30 @@
 // The list and the drawer of any entity that the API describes.
-import { useState } from "preact/hooks";
 import { change } from "../lib/api";
-import { useObject, usePages } from "../lib/data";
+import { useObject } from "../lib/data";
 import { command, curl } from "../lib/export";
-import { child, go, here, to, useRoute } from "../lib/route";
+import { child, go, here, to, useRoute, withQuery } from "../lib/route";
 import { type Entity, idOf, type Item, titleOf, toText, valueOf } from "../lib/schema";
 import { hasCustomers, may } from "../lib/session";
-import { contains, label, t } from "../lib/text";
+import { label, t } from "../lib/text";
 import { Failure } from "../ui/feedback";
 import { Action } from "../ui/form";
-import { Card, type Content, Drawer, Filter, Page, type Tab, Tabs } from "../ui/layout";
-import { type Column, Table } from "../ui/table";
+import { type Content, Drawer, Page, type Tab, Tabs } from "../ui/layout";
+import { type Column, Loading } from "../ui/table";
 import { History } from "./audit";
+import { type Bulk, EntityList, type ListOptions } from "./entity-list";
 import { commandOf, Create, Settings } from "./settings";
 
 /** Extras is what an entity shows beside its settings. Without any, its list has the common settings. */
-export type Extras<T> = {
+export type Extras<T> = ListOptions & {
+  /** title and help replace those of the entity, for a list that shows only a part of it. */
+  title?: string;
+  help?: string;
+  /** create replaces the form that is generated from the settings. */
+  create?: { title: string; form: Content };
+  /** pageTitle makes an object open as a page of its own instead of a drawer. */
+  pageTitle?: (item: T) => string;
+  /** readOnly is true for an object that the user may see but not change. */
+  readOnly?: (item: T) => boolean;
   /** columns is called while the list renders, so it may use hooks. */
   columns?: () => Column<T>[];
   summary?: (item: T) => Content;
@@ -25,9 +34,6 @@ export type Extras<T> = {
 
 type Props<T> = { entity: Entity; extras: Extras<T> };
 
-const loadAtOnce = 5_000;
-const showAtOnce = 200;
-
 /** Ref names an object, with a link for users who may follow it. */
 export function Ref({ path, id }: { path: string; id?: string }) {
   if (id?.startsWith("phone:")) return <Ref path="/phones" id={id.slice("phone:".length)} />;
@@ -35,43 +41,70 @@ export function Ref({ path, id }: { path: string; id?: string }) {
 }
 
 function commonColumns(entity: Entity): Column<Item>[] {
-  const listed = entity.fields.filter((f) => f.common && !f.secret && !f.bulky && f.type !== "object");
+  const listed = entity.fields.filter((f) => f.level === "basic" && !f.secret && !f.bulky && f.type !== "object");
   return listed.map((f) => [
-    label(f.flag),
-    (item) => valueOf(item, f) !== undefined && `${toText(f, valueOf(item, f))} ${t(f.unit ?? "")}`,
+    t(f.label),
+    (item) =>
+      valueOf(item, f) === true
+        ? t("Yes")
+        : valueOf(item, f) !== undefined && `${toText(f, valueOf(item, f))} ${t(f.unit ?? "")}`.trim(),
+    undefined,
+    f.name,
   ]);
 }
 
+/** switching offers to disable and enable the selected objects of any entity that has this setting. */
+const switching = (entity: Entity): Bulk[] =>
+  entity.fields.some((f) => f.name === "disabled")
+    ? [
+        { title: t("Disable"), patch: () => ({ disabled: true }) },
+        { title: t("Enable"), patch: () => ({ disabled: false }) },
+      ]
+    : [];
+
 export function Entities<T>({ entity, extras }: Props<T>) {
-  const { q = "", open, create } = useRoute().query;
-  const [shown, setShown] = useState(showAtOnce);
-  const list = usePages<T & Item>(entity.path, {}, loadAtOnce);
-  const rows = list.data?.items.filter((item) => contains(q, ...Object.values(item)));
-  const more = rows && rows.length > shown ? () => setShown(shown + showAtOnce) : list.more;
+  const { open } = useRoute().query;
+  const details = open && <Details key={open} entity={entity} extras={extras} id={open} />;
+  return (
+    <>
+      {!(open && extras.pageTitle) && <ListPage entity={entity} extras={extras} />}
+      {details}
+    </>
+  );
+}
+
+function ListPage<T>({ entity, extras }: Props<T>) {
+  const { create } = useRoute().query;
   const add = may(`PUT ${entity.path}/{id}`) && (
     <button class="primary" onClick={() => go(here({ create: true }))}>
-      {t("New")}
+      {extras.create?.title ?? t("New")}
     </button>
   );
   const { noun, role } = commandOf(entity);
+  const { title = titleOf(entity), help = t(entity.help), where } = extras;
   return (
-    <Page title={titleOf(entity)} actions={add} command={command(`${noun} list`, [], { role })} curl={curl(entity.path)}>
-      <div class="row">
-        <Filter />
-        <small>{t(entity.help)}</small>
-      </div>
-      <Card>
-        <Table<T & Item>
-          list={{ ...list, more }}
-          rows={rows?.slice(0, shown)}
-          link={(item) => here({ open: idOf(item) })}
-          columns={[[label(entity.key), idOf], ...(extras.columns?.() ?? commonColumns(entity))]}
-        />
-      </Card>
-      {open && <Details key={open} entity={entity} extras={extras} id={open} />}
+    <Page
+      title={title}
+      actions={add}
+      command={command(`${noun} list`, [], { role, where })}
+      curl={curl(withQuery(entity.path, { where }))}
+    >
+      <small>{help}</small>
+      <EntityList<T & Item>
+        {...extras}
+        entity={entity}
+        bulk={extras.bulk ?? switching(entity)}
+        columns={[[label(entity.key), idOf, undefined, entity.key], ...(extras.columns?.() ?? commonColumns(entity))]}
+        empty={
+          <>
+            {t("Nothing here yet.")}
+            {add}
+          </>
+        }
+      />
       {create && (
-        <Drawer title={`${t("New")} · ${label(entity.name)}`}>
-          <Create entity={entity} />
+        <Drawer title={extras.create?.title ?? `${t("New")} · ${label(entity.name)}`}>
+          {extras.create?.form ?? <Create entity={entity} />}
         </Drawer>
       )}
     </Page>
@@ -81,7 +114,9 @@ export function Entities<T>({ entity, extras }: Props<T>) {
 function Details<T>({ entity, extras, id }: Props<T> & { id: string }) {
   const path = child(entity.path, id);
   const { data, error } = useObject<T & Item>(path);
-  const actions = data && (
+  const writable = data && !extras.readOnly?.(data.object);
+  const Frame = extras.pageTitle ? Page : Drawer;
+  const actions = writable && (
     <>
       {extras.actions?.(data.object)}
       <Action
@@ -89,19 +124,21 @@ function Details<T>({ entity, extras, id }: Props<T> & { id: string }) {
         subject={id}
         needs={`DELETE ${entity.path}/{id}`}
         danger
-        run={(_, key) => change("DELETE", path, { key }).then(() => go(to(entity.path)))}
+        run={(_, key) => change("DELETE", path, { key }).then(() => go(here({ open: "", tab: "" })))}
       />
     </>
   );
   return (
-    <Drawer title={`${label(entity.name)} ${id}`} actions={actions}>
+    <Frame title={(data && extras.pageTitle?.(data.object)) ?? `${label(entity.name)} ${id}`} actions={actions}>
       <Failure error={error} />
+      {!data && !error && <Loading />}
       {data && extras.summary?.(data.object)}
       {data && (
         <Tabs
           tabs={[
             ...(extras.tabs?.(data.object) ?? []),
-            hasCustomers() &&
+            (hasCustomers() || may(`PATCH ${entity.path}/{id}`)) &&
+              !!writable &&
               entity.fields.length > 0 && {
                 name: "settings",
                 title: t("Settings"),
@@ -115,6 +152,6 @@ function Details<T>({ entity, extras, id }: Props<T> & { id: string }) {
           ]}
         />
       )}
-    </Drawer>
+    </Frame>
   );
 }

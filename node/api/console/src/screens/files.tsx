@@ -1,5 +1,6 @@
 // What the screens that take and make carriers' files have in common.
 import { label, t } from "../lib/text";
+import type { DeckLayout } from "../lib/types";
 import { Input } from "../ui/form";
 
 export const formats: [string, string][] = [
@@ -16,15 +17,23 @@ export function FileDrop({ file, hint, onChange }: { file?: File; hint: string; 
   );
 }
 
+/** choices returns the options of a field that the node can also detect by itself. */
+export const choices = (...values: string[]) =>
+  ["", ...values].map((value): [string, string] => [value, value ? label(value) : t("Auto")]);
+
 /** Notation has the fields for what a file may leave open. */
-export function Notation() {
-  const choice = (...values: string[]) =>
-    ["", ...values].map((value): [string, string] => [value, value ? label(value) : t("Auto")]);
+export function Notation({ of = {} }: { of?: DeckLayout }) {
   return (
     <>
-      <Input name="sheet" title={t("Sheet")} />
-      <Input name="dates" title={t("Dates")} options={choice("day-month-year", "month-day-year")} />
-      <Input name="decimal" title={t("Decimal")} options={choice("point", "comma")} />
+      <Input name="sheet" title={t("Sheet")} value={of.sheet} />
+      <Input
+        name="separator"
+        title={t("Separator")}
+        value={of.separator}
+        options={choices("comma", "semicolon", "tab", "pipe")}
+      />
+      <Input name="dates" title={t("Dates")} value={of.dates} options={choices("day-month-year", "month-day-year")} />
+      <Input name="decimal" title={t("Decimal")} value={of.decimal} options={choices("point", "comma")} />
     </>
   );
 }

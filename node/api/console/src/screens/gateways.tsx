@@ -2,9 +2,9 @@
 import { change } from "../lib/api";
 import { status, useList, usePages } from "../lib/data";
 import { child, to } from "../lib/route";
-import { may } from "../lib/session";
+import { isStaff, may, ownAgent } from "../lib/session";
 import { useStore } from "../lib/store";
-import { count, t } from "../lib/text";
+import { count, dateTime, protocolName, t } from "../lib/text";
 import type { Account, MappingGateway, RoutingGateway, Traffic } from "../lib/types";
 import { Bar } from "../ui/chart";
 import { Action } from "../ui/form";
@@ -12,6 +12,7 @@ import { Badge, Card, Facts } from "../ui/layout";
 import { type Column, Table } from "../ui/table";
 import { TestCall } from "./call-control";
 import { Records } from "./cdrs";
+import { CarrierConnection, CustomerConnection } from "./connection";
 import { type Extras, Ref } from "./entities";
 import { Pings } from "./routing";
 import { Quality, qualityColumns } from "./traffic";
@@ -33,6 +34,7 @@ function State({ of, routing }: { of: Gateway; routing: boolean }) {
     ?.alarms.flatMap((a) => [a, ...(a.others ?? [])])
     .some((a) => !a.gone && a.kind === "gateway" && a.subject === of.id);
   if (of.disabled) return <Badge tone="plain">{t("Out of service")}</Badge>;
+  if (of.binding && !of.binding.registered) return <Badge tone="warn">{t("Not registered")}</Badge>;
   if (routing && alarm) return <Badge tone="bad">{t("Down")}</Badge>;
   if (of.out_until && Date.parse(of.out_until) > Date.now()) return <Badge tone="warn">{of.out_reason}</Badge>;
   return <Badge tone="good">{t("In service")}</Badge>;
@@ -40,13 +42,23 @@ function State({ of, routing }: { of: Gateway; routing: boolean }) {
 
 const basics = (routing: boolean): Column<Gateway>[] => [
   [t("State"), (g) => <State of={g} routing={routing} />],
-  [t("Account"), (g) => <Ref path="/accounts" id={g.account} />],
-  [t("Address"), (g) => g.host ?? g.addrs?.join(", ")],
-  [t("Live calls"), (g) => <Load of={g} />, "number"],
+  [t("Account"), (g) => <Ref path="/accounts" id={g.account} />, undefined, "account"],
+  [t("Protocol"), (g) => protocolName(g.protocol)],
+  [t("Address"), (g) => g.binding?.contact ?? g.host ?? g.addrs?.join(", ")],
+  ...(routing ? routeColumns() : []),
+  [t("Live calls"), (g) => <Load of={g} />, "number", "live"],
+];
+
+const routeColumns = (): Column<Gateway>[] => [
+  [t("Prefixes"), (g) => g.prefixes?.map((prefix) => prefix || t("All")).join(", "), undefined, "prefixes"],
+  [t("Priority"), (g) => count(g.priority), "number", "priority"],
 ];
 
 function useRecentQuality(by: string): Column<Gateway>[] {
-  const recent = new Map(useList<Traffic>("/traffic", { by, minutes: 15 }).data?.items.map((row) => [row.name, row]));
+  const recent = new Map(
+    useList<Traffic>(may("GET /traffic") && "/traffic", { by, minutes: 15 }).data?.items.map((row) => [row.name, row]),
+  );
+  if (!may("GET /traffic")) return [];
   return qualityColumns().map(([title, cell, style], i) => [
     i ? title : `${title} · ${t("15 min")}`,
     (g) => recent.has(g.id) && cell(recent.get(g.id)!),
@@ -55,19 +67,38 @@ function useRecentQuality(by: string): Column<Gateway>[] {
 }
 
 const gateways = (path: string, by: "ingress" | "egress"): Extras<Gateway> => ({
+  readOnly: (g) => g.account === ownAgent(),
   columns: () => [...basics(by === "egress"), ...useRecentQuality(by)],
   summary: (g) => (
-    <Card>
-      <Facts of={basics(by === "egress").map(([title, cell]) => [title, cell(g)])} />
-    </Card>
+    <>
+      <Card>
+        <Facts of={basics(by === "egress").map(([title, cell]) => [title, cell(g)])} />
+      </Card>
+      {g.binding?.registered && (
+        <Card title={t("Registration")}>
+          <Facts
+            of={[
+              [t("Registered from"), g.binding.source],
+              [t("Service address"), g.binding.service_address],
+              [t("Product"), g.binding.product],
+              [t("Since"), dateTime(g.binding.since)],
+              [t("Expires"), dateTime(g.binding.expires)],
+            ]}
+          />
+        </Card>
+      )}
+      {by === "ingress" && <CustomerConnection of={g} />}
+    </>
   ),
   actions: (g) => (
     <>
-      <a class="button" href={to("/calls", { q: g.id })}>
-        {t("Live calls")}
-      </a>
+      {may("GET /calls/search") && (
+        <a class="button" href={to("/calls", { q: g.id })}>
+          {t("Live calls")}
+        </a>
+      )}
       {by === "egress" && <TestCall gateway={g.id} />}
-      {by === "ingress" && (
+      {by === "ingress" && may("POST /routes/simulate") && (
         <a class="button" href={to("/simulator", { ingress: g.id })}>
           {t("Simulate")}
         </a>
@@ -78,13 +109,17 @@ const gateways = (path: string, by: "ingress" | "egress"): Extras<Gateway> => ({
         needs={`PATCH ${path}/{id}`}
         run={(_, key) => change("PATCH", child(path, g.id), { key, body: { disabled: !g.disabled } })}
       >
-        <p>{t("This is for new calls. Calls in progress go on.")}</p>
+        <p>{t("This affects only new calls. Calls in progress continue.")}</p>
       </Action>
     </>
   ),
   tabs: (g) => [
-    { name: "traffic", title: t("Traffic"), content: <Quality by={by} name={g.id} /> },
-    { name: "cdrs", title: t("Calls"), content: <Records search={{ gateway: g.id }} /> },
+    may("GET /traffic") && { name: "traffic", title: t("Traffic"), content: <Quality by={by} name={g.id} /> },
+    may("GET /cdrs") && {
+      name: "cdrs",
+      title: t("Calls"),
+      content: <Records search={isStaff() ? { gateway: g.id } : { account: g.account }} />,
+    },
     by === "egress" && may(`POST ${path}/{id}/ping`) && { name: "ping", title: "Ping", content: <Pings gateway={g.id} /> },
   ],
 });
@@ -100,13 +135,23 @@ export function GatewaysOf({ account }: { account: Account }) {
       {t("Add gateway")}
     </a>
   );
+  const list = usePages<Gateway>(path, { account: account.id });
+  const gateways = list.data?.items ?? [];
   return (
-    <Card title={t("Gateways")} actions={add}>
-      <Table
-        list={usePages<Gateway>(path, { account: account.id })}
-        link={(g) => to(path, { open: g.id })}
-        columns={[["ID", (g) => g.id], ...basics(routing)]}
-      />
-    </Card>
+    <>
+      <Card title={t("Gateways")} actions={add}>
+        <Table
+          list={list}
+          link={(g) => to(path, { open: g.id })}
+          columns={[["ID", (g) => g.id], ...basics(routing).filter((column) => column[3] !== "account")]}
+          empty={t("No gateways yet.")}
+        />
+      </Card>
+      {routing ? (
+        <CarrierConnection protocol={gateways.length === 1 ? gateways[0].protocol : undefined} />
+      ) : (
+        gateways.length === 1 && <CustomerConnection of={gateways[0]} />
+      )}
+    </>
   );
 }

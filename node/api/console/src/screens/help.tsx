@@ -1,9 +1,71 @@
+import { pace, useGet, useList } from "../lib/data";
+import { child, to, useRoute } from "../lib/route";
 import { entities } from "../lib/schema";
+import { isStaff, may } from "../lib/session";
 import { label, t } from "../lib/text";
-import { Card, Page } from "../ui/layout";
+import type { ManualPage } from "../lib/types";
+import { Failure } from "../ui/feedback";
+import { Card, Filter, Page } from "../ui/layout";
+import { Markdown } from "../ui/markdown";
 import { Table } from "../ui/table";
 
+/** Help shows a page of the manual, search results, or the table of contents with short references. */
 export function Help() {
+  const { topic, q = "" } = useRoute().query;
+  const readsManual = may("GET /manual");
+  if (readsManual && topic) return <Topic key={topic} topic={topic} />;
+  return (
+    <Page title={t("Help")} actions={readsManual && <a href="/api/v1/openapi.json">OpenAPI</a>}>
+      {readsManual && <Contents query={q.trim().slice(0, 100)} />}
+      {!q && <References />}
+    </Page>
+  );
+}
+
+function Topic({ topic }: { topic: string }) {
+  const { data, error } = useGet<ManualPage>(child("/manual", topic), {}, pace.once);
+  return (
+    <Page title={data?.title ?? t("Manual")} actions={<a href={to("/help")}>{t("All pages")}</a>}>
+      <Card>{data ? <Markdown text={data.text ?? ""} /> : error ? <Failure error={error} /> : <p>{t("Loading…")}</p>}</Card>
+    </Page>
+  );
+}
+
+function Contents({ query }: { query: string }) {
+  const { data, error } = useList<ManualPage>("/manual", { q: query }, pace.once);
+  const pages = data?.items ?? [];
+  const links = (of: ManualPage[]) => (
+    <ul class="contents" lang="en">
+      {of.map((page) => (
+        <li>
+          <a href={to("/help", { topic: page.topic })}>{page.title}</a>
+          {page.excerpt && <small>{page.excerpt}</small>}
+        </li>
+      ))}
+    </ul>
+  );
+  return (
+    <>
+      <div class="row">
+        <Filter hint={t("Search the manual")} />
+      </div>
+      <Failure error={error} />
+      {query ? (
+        data && (
+          <Card>{pages.length ? links(pages) : <p class="empty">{t("No page of the manual contains these words.")}</p>}</Card>
+        )
+      ) : (
+        <div class="columns">
+          {[...new Set(pages.map((page) => page.section))].map((section) => (
+            <Card title={t(section)}>{links(pages.filter((page) => page.section === section))}</Card>
+          ))}
+        </div>
+      )}
+    </>
+  );
+}
+
+function References() {
   const keys = [
     ["Ctrl K", t("Find anything")],
     ["/", t("Filter")],
@@ -13,8 +75,8 @@ export function Help() {
     ["?", t("Help")],
   ];
   const words = [
-    [t("Mapping gateway"), t("Where a customer's calls come from; also called ingress.")],
-    [t("Routing gateway"), t("Where a carrier takes calls; also called egress.")],
+    [t("Mapping gateway"), t("An inbound trunk, through which a customer sends calls.")],
+    [t("Routing gateway"), t("An outbound trunk, through which calls go to a carrier.")],
     [t("Reserved"), t("Money set aside for calls in progress.")],
     ["ASR", t("Answered calls as a share of all attempts.")],
     ["ACD", t("The average duration of answered calls.")],
@@ -25,13 +87,10 @@ export function Help() {
     ["Rate group", t("Rate table")],
     ["Routing analysis", t("Route simulator")],
     ["System log", t("Audit trail")],
-    ...entities.value.flatMap((e) => e.fields.flatMap((f) => (f.vos ? [[f.vos, `${label(e.name)} › ${label(f.name)}`]] : []))),
+    ...entities.value.flatMap((e) => e.fields.flatMap((f) => (f.vos ? [[f.vos, `${label(e.name)} › ${t(f.label)}`]] : []))),
   ];
   return (
-    <Page title={t("Help")}>
-      <p>
-        {t("The manual is in the program:")} <code>tandem help console</code> · <a href="/api/v1/openapi.json">OpenAPI</a>
-      </p>
+    <>
       <div class="columns">
         <Card title={t("Keyboard")}>
           <Table
@@ -52,15 +111,17 @@ export function Help() {
           />
         </Card>
       </div>
-      <Card title={t("Coming from VOS3000")}>
-        <Table
-          rows={vocabulary}
-          columns={[
-            ["VOS3000", ([theirs]) => theirs],
-            ["Tandem", ([, ours]) => ours],
-          ]}
-        />
-      </Card>
-    </Page>
+      {isStaff() && (
+        <Card title={t("Coming from VOS3000")}>
+          <Table
+            rows={vocabulary}
+            columns={[
+              ["VOS3000", ([theirs]) => theirs],
+              ["Tandem", ([, ours]) => ours],
+            ]}
+          />
+        </Card>
+      )}
+    </>
   );
 }

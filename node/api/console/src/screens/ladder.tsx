@@ -8,7 +8,7 @@ import { Card } from "../ui/layout";
 
 type Message = { at: string; from: string; to: string; summary: string; text: string };
 
-/** Ladder draws the SIP messages of a call or record as arrows. Each opens to its text, SDP included. */
+/** Ladder draws the SIP and H.323 messages of a call or record as arrows. Each opens to its text, SDP included. */
 export function Ladder({ id }: { id: string }) {
   const path = may("GET /traces/{id}") && child("/traces", id);
   const { data: messages, error } = useGet<Message[]>(path, { form: "json" }, pace.once);
@@ -18,10 +18,14 @@ export function Ladder({ id }: { id: string }) {
   const parties = [...new Set(messages?.flatMap((m) => [m.from, m.to]))];
   return (
     <Card
-      title={t("SIP messages")}
+      title={t("Signalling messages")}
       actions={messages && <Task title={t("Download pcap")} run={() => download(`${path}?form=pcap`, `call-${id}.pcap`)} />}
     >
-      {expired ? <p class="empty">{t("Messages are kept for some minutes only.")}</p> : <Failure error={error} />}
+      {expired ? (
+        <p class="empty">{t("No signalling messages found. Nodes keep them for only a few minutes.")}</p>
+      ) : (
+        <Failure error={error} />
+      )}
       <div class="ladder" style={{ "--parties": parties.length }}>
         <div class="parties">
           {parties.map((party) => (

@@ -1,31 +1,29 @@
 // Which screens there are. A new screen is one line here; a new entity of the API needs none.
 import { entities, titleOf } from "../lib/schema";
-import { isStaff, may, ownAgent } from "../lib/session";
+import { hasCustomers, isStaff, may, ownAgent } from "../lib/session";
 import { t } from "../lib/text";
+import type { CardBatch } from "../lib/types";
 import type { Content } from "../ui/layout";
-import { Profile, Sessions, Tokens, users } from "./access";
-import { accounts, phones } from "./accounts";
-import { Alarms, channels } from "./alarms";
+import { accounts, carriers, customers, phones, resellers } from "./accounts";
+import { alarmRules, Alarms, channels } from "./alarms";
 import { Audit } from "./audit";
-import { Blacklist } from "./blacklist";
-import { Sounds } from "./call-control";
-import { Calls } from "./calls";
+import { BatchCards, Blacklist, Calls, Help, Parameters, Profile, Reconcile, Sessions, Sounds, Tokens } from "./later";
 import { CDRs } from "./cdrs";
 import { Cluster } from "./cluster";
 import { Entities, type Extras } from "./entities";
 import { mappingGateways, routingGateways } from "./gateways";
-import { Help } from "./help";
+import { NewLogin } from "./logins";
 import { NumberSearch, numberTables } from "./number-tables";
 import { numberSets } from "./numbers";
 import { Overview } from "./overview";
-import { Parameters } from "./parameters";
-import { AgentOverview, OwnLedger, OwnPrices, OwnStatements } from "./portal";
+import { Payments } from "./payments";
+import { AgentOverview, NewLetterhead, NewMailing, OwnLedger, OwnPrices, OwnStatements } from "./portal";
 import { rateTables } from "./rates";
-import { Reconcile } from "./reconcile";
 import { letterheads, Reports, schedules } from "./reports";
 import { fraudRules, Incidents, Qualities } from "./routing";
 import { Simulator } from "./simulator";
 import { sinks } from "./sinks";
+import { roles, users } from "./users";
 
 type Screen = { path: string; title: string; content: Content };
 
@@ -33,70 +31,123 @@ function screen(path: string, title: string, content: Content, needs = `GET ${pa
   return may(needs) ? [{ path, title, content }] : [];
 }
 
-function entity<T>(path: string, extras: Extras<T> = {}): Screen[] {
+/** entity returns the list of an entity. A list that shows only a part of the entity has an address of its own. */
+function entity<T>(path: string, extras: Extras<T> = {}, address = path): Screen[] {
   const described = entities.value.find((e) => e.path === path);
-  return described ? screen(path, titleOf(described), <Entities entity={described} extras={extras} />) : [];
+  if (!described) return [];
+  return screen(address, extras.title ?? titleOf(described), <Entities entity={described} extras={extras} />, `GET ${path}`);
 }
 
-/** menu returns the screens that the user may see, under their headings. */
+const plain = (...paths: string[]) => paths.flatMap((path) => entity(path));
+
+/** own returns a screen that only the users of a customer, carrier or reseller have. */
+const own = (path: string, title: string, content: Content) => (isStaff() ? [] : [{ path, title, content }]);
+
+const customerLogins = (): typeof users => ({
+  ...users,
+  create: { title: t("New"), form: <NewLogin /> },
+  readOnly: (user) => user.account === ownAgent(),
+});
+
+const home = (): Screen => ({ path: "/", title: t("Overview"), content: ownAgent() ? <AgentOverview /> : <Overview /> });
+
+/** menu returns the screens that the user may see, in at most eight groups. Rarely used groups start folded. */
 export function menu(): [heading: string, screens: Screen[], folded?: boolean][] {
-  const traffic = [
-    screen("/", t("Overview"), ownAgent() ? <AgentOverview /> : <Overview />, "GET /session"),
-    screen("/alarms", t("Alarms"), <Alarms />),
-    screen("/calls", t("Live calls"), <Calls />, "GET /calls/search"),
-    screen("/cdrs", t("Call records"), <CDRs />),
-    screen("/simulator", t("Route simulator"), <Simulator />, "POST /routes/simulate"),
-    screen("/quality", t("Route quality"), <Qualities />, "GET /routes/quality"),
-    screen("/fraud-incidents", t("Fraud"), <Incidents />),
-    screen("/blacklist", t("Blacklist"), <Blacklist />),
-  ].flat();
-  const business = [
-    isStaff()
-      ? []
-      : [
-          { path: "/ledger", title: t("Ledger"), content: <OwnLedger /> },
-          { path: "/statements", title: t("Statements"), content: <OwnStatements /> },
-          { path: "/prices", title: t("Prices"), content: <OwnPrices /> },
-        ],
-    screen("/reports", t("Reports"), <Reports />),
-    entity("/accounts", accounts),
-    entity("/gateways/mapping", mappingGateways),
-    entity("/gateways/routing", routingGateways),
-    entity("/phones", phones),
-    entity("/rate-tables", rateTables),
-    screen("/reconciliation", t("Reconciliation"), <Reconcile />, "POST /accounts/{id}/reconciliations"),
-  ].flat();
-  const system = [
+  const groups: [string, Screen[][], boolean?][] = [
+    [
+      hasCustomers() ? t("Customers") : t("Account"),
+      [
+        entity("/accounts", customers(), "/customers"),
+        entity("/accounts", resellers(), "/resellers"),
+        entity("/gateways/mapping", mappingGateways),
+        entity("/phones", phones),
+      ],
+    ],
+    [
+      t("Carriers"),
+      [
+        isStaff() ? entity("/accounts", carriers(), "/carriers") : [],
+        entity("/gateways/routing", routingGateways),
+        plain("/gateway-groups", "/time-rules"),
+        screen("/quality", t("Route quality"), <Qualities />, "GET /routes/quality"),
+      ],
+    ],
+    [
+      t("Numbers"),
+      [
+        screen("/numbers", t("Find a number"), <NumberSearch />),
+        screen("/blacklist", t("Blacklist"), <Blacklist />),
+        ...["/number-lists", "/number-groups"].map((path) => entity(path, numberSets(path))),
+        entity("/number-tables", numberTables),
+        plain("/areas", "/lookups", "/access-numbers", "/menus", "/bound-numbers"),
+      ],
+      true,
+    ],
+    [
+      t("Rates"),
+      [
+        own("/prices", t("Prices"), <OwnPrices />),
+        entity("/rate-tables", rateTables),
+        plain("/packages", "/calendars", "/exchange-rates"),
+      ],
+      true,
+    ],
+    [
+      t("Billing"),
+      [
+        screen("/payments", t("Payments"), <Payments />),
+        entity("/accounts", accounts()),
+        own("/ledger", t("Ledger"), <OwnLedger />),
+        own("/statements", t("Statements"), <OwnStatements />),
+        plain("/subscriptions"),
+        entity<CardBatch>("/card-batches", { summary: (batch) => <BatchCards batch={batch} /> }),
+        screen("/reconciliation", t("Reconciliation"), <Reconcile />, "POST /accounts/{id}/reconciliations"),
+        entity("/report-schedules", { ...schedules, create: ownAgent() ? { title: t("New"), form: <NewMailing /> } : undefined }),
+        entity("/letterheads", { ...letterheads, create: ownAgent() ? { title: t("New"), form: <NewLetterhead /> } : undefined }),
+      ],
+      true,
+    ],
+    [
+      t("Traffic"),
+      [
+        screen("/calls", t("Live calls"), <Calls />, "GET /calls/search"),
+        screen("/cdrs", t("Call records"), <CDRs />),
+        screen("/reports", t("Reports"), <Reports />),
+        screen("/simulator", t("Route simulator"), <Simulator />, "POST /routes/simulate"),
+      ],
+    ],
+    [
+      t("Alarms"),
+      [
+        screen("/alarms", t("Alarms"), <Alarms />),
+        entity("/alarm-rules", alarmRules),
+        entity("/channels", channels),
+        screen("/fraud-incidents", t("Fraud"), <Incidents />),
+        entity("/fraud-rules", fraudRules),
+      ],
+      true,
+    ],
+  ];
+  const settings = [
     screen("/cluster", t("Cluster"), <Cluster />, "GET /nodes"),
-    entity("/report-schedules", schedules),
-    entity("/letterheads", letterheads),
     screen("/params", t("Parameters"), <Parameters />),
     entity("/sinks", sinks),
     screen("/sounds", t("Sounds"), <Sounds />),
-    screen("/audit", t("Audit trail"), <Audit />),
-    entity("/channels", channels),
-    entity("/users", users),
+    entity("/users", ownAgent() ? customerLogins() : users),
+    entity("/roles", roles),
     screen("/sessions", t("Sessions"), <Sessions />),
     screen("/tokens", t("Tokens"), <Tokens />),
+    screen("/audit", t("Audit trail"), <Audit />),
     screen("/help", t("Help"), <Help />, "GET /session"),
-  ].flat();
-  const lists = [
-    screen("/numbers", t("Find a number"), <NumberSearch />),
-    ...["/number-lists", "/number-groups"].map((path) => entity(path, numberSets(path))),
-    entity("/number-tables", numberTables),
-    entity("/fraud-rules", fraudRules),
-  ].flat();
-  const placed = new Set([...traffic, ...lists, ...business, ...system].map((s) => s.path));
-  const others = entities.value.flatMap((e) => (placed.has(e.path) ? [] : entity(e.path)));
-  return [
-    [t("Traffic"), traffic],
-    [t("Business"), business],
-    [t("Rules and lists"), [...lists, ...others], isStaff()],
-    [t("System"), system],
   ];
+  groups.push([t("Settings"), settings, true]);
+  const placed = new Set(groups.flatMap(([, items]) => items.flat().map((s) => s.path)));
+  settings.splice(2, 0, plain(...entities.value.map((e) => e.path).filter((path) => !placed.has(path))));
+  return groups.map(([heading, items, folded]) => [heading, items.flat(), folded && isStaff()]);
 }
 
 export const screens = () => [
+  home(),
   ...menu().flatMap(([, items]) => items),
   ...screen("/profile", t("Your login"), <Profile />, "GET /session"),
 ];

@@ -27,14 +27,15 @@ function Import({ table }: { table: NumberTable }) {
 
   async function run({ mode }: Values, key: string) {
     const done = await change<NumberTable>("POST", withQuery(`${pathOf(table)}/imports`, { mode }), { body: file, key });
-    toast(t("Imported as version {0}.", done.active?.version));
+    toast(t("The table now has {0} rows.", count(done.active?.rows)));
   }
 
   return (
     <Card>
       <Form submit={t("Import the file")} run={run} disabled={!file}>
         <label class="drop">
-          {file?.name ?? t("Drop a file here: lines of NUMBER, FIRST-LAST or PREFIX*, with a value behind a comma.")}
+          {file?.name ??
+            t("Drop a file here. Each line is NUMBER, FIRST-LAST or PREFIX*, optionally followed by a comma and a value.")}
           <input type="file" onChange={(e) => setFile(e.currentTarget.files?.[0])} />
         </label>
         <Input name="mode" title={t("The file has")} options={modes} />

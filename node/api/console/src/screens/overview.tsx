@@ -1,14 +1,16 @@
 import { pace, status, useList } from "../lib/data";
 import { command, curl } from "../lib/export";
 import { to } from "../lib/route";
-import { isStaff } from "../lib/session";
+import { serverText } from "../lib/server-text";
+import { isStaff, may } from "../lib/session";
 import { useStore } from "../lib/store";
-import { count, delay, duration, percent, t } from "../lib/text";
-import type { Member, Status, Traffic } from "../lib/types";
+import { count, delay, duration, label, percent, t } from "../lib/text";
+import type { SettingFinding, Member, Status, Traffic } from "../lib/types";
 import { Badge, Card, Page, Tile } from "../ui/layout";
 import { Table } from "../ui/table";
 import { Balance } from "./accounts";
 import { AlarmList } from "./alarms";
+import { Checklist } from "./checklist";
 import { Tolerance } from "./cluster";
 import { useOwnAccount } from "./portal";
 import { Causes, Charts, currenciesOf, Periods, qualityColumns, type Subject, sumOf, usePeriod, useTotals } from "./traffic";
@@ -21,31 +23,36 @@ export function Overview() {
   return (
     <Page
       title={t("Overview")}
-      actions={<Periods />}
-      command={command("traffic", [], { last: `${minutes}m` })}
+      actions={may("GET /traffic") && <Periods />}
+      command={command("calls stats", [], { last: `${minutes}m` })}
       curl={curl(`/traffic?minutes=${minutes}`)}
     >
+      {cluster && <Checklist cluster={cluster} />}
       {cluster && (
         <Tolerance of={cluster}>
           <Nodes down={cluster.down ?? []} />
         </Tolerance>
       )}
       {cluster && cluster.alarms.length > 0 && <AlarmList title={t("Needs attention")} alarms={cluster.alarms} />}
-      {cluster?.cdrs === 0 && <FirstSteps />}
+      <Findings />
       {own && <Balance of={own} />}
-      <Figures cluster={cluster} total={total} />
-      <Charts />
-      <div class="columns">
-        {isStaff() && <Busiest title={t("Busiest routing gateways")} by="egress" path="/gateways/routing" />}
-        {isStaff() && <Busiest title={t("Busiest customers")} by="account" path="/accounts" />}
-        <Causes of={total} />
-      </div>
+      {may("GET /traffic") && (
+        <>
+          <Figures cluster={cluster} total={total} />
+          <Charts />
+          <div class="columns">
+            {isStaff() && <Busiest title={t("Busiest routing gateways")} by="egress" path="/gateways/routing" />}
+            {isStaff() && <Busiest title={t("Busiest customers")} by="account" path="/accounts" />}
+            <Causes of={total} />
+          </div>
+        </>
+      )}
     </Page>
   );
 }
 
 function Nodes({ down }: { down: string[] }) {
-  const members = useList<Member>("/members", {}, pace.normal / 2).data?.items ?? [];
+  const members = useList<Member>(may("GET /members") && "/members", {}, pace.normal / 2).data?.items ?? [];
 
   return members.map(({ node, role, calls }) =>
     down.includes(node) ? (
@@ -61,23 +68,21 @@ function Nodes({ down }: { down: string[] }) {
   );
 }
 
-function FirstSteps() {
-  const steps = {
-    "/rate-tables": t("Make a rate table and import prices"),
-    "/accounts": t("Open accounts for a customer and a carrier"),
-    "/gateways/mapping": t("Say where the customer's calls come from"),
-    "/gateways/routing": t("Say where the carrier takes calls"),
-    "/simulator": t("See where a call would go"),
-  };
+/** Findings lists the settings that are valid but suspicious. The node reads all settings for this, so it is asked once. */
+function Findings() {
+  const findings = useList<SettingFinding>(may("GET /findings") && "/findings", {}, pace.once).data?.items;
+  if (!findings?.length) return null;
   return (
-    <Card title={t("Five steps to the first call")}>
-      <ol>
-        {Object.entries(steps).map(([path, text]) => (
-          <li>
-            <a href={to(path)}>{text}</a>
-          </li>
-        ))}
-      </ol>
+    <Card title={t("Settings to check")}>
+      <Table
+        rows={findings}
+        link={(f) => to(f.path, { open: f.id })}
+        columns={[
+          [t("Name"), (f) => f.id],
+          [t("Kind"), (f) => label(f.entity)],
+          [t("Problem"), (f) => `${serverText(f.problem)} ${serverText(f.fix)}`, "wrap"],
+        ]}
+      />
     </Card>
   );
 }
@@ -86,7 +91,11 @@ function Figures({ cluster, total }: { cluster?: Status; total?: Traffic }) {
   return (
     <div class="tiles">
       {cluster && <Tile title={t("Live calls")} value={<a href={to("/calls")}>{count(cluster.calls)}</a>} note={t("now")} />}
-      <Tile title={t("Calls a second")} value={count(total?.cps)} note={t("{0} attempts", count(total?.attempts))} />
+      <Tile
+        title={t("Calls per second")}
+        value={count(total?.cps)}
+        note={total?.attempts ? t("{0} attempts", count(total.attempts)) : t("counted when a call ends")}
+      />
       <Tile title="ASR" value={total ? percent(total.asr) : "–"} note={t("{0} answered", count(total?.answered))} />
       <Tile title="ACD" value={total?.acd ? duration(total.acd) : "–"} note={t("average call duration")} />
       <Tile title="PDD" value={total?.pdd ? delay(total.pdd) : "–"} note={t("post-dial delay")} />

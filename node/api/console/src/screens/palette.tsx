@@ -47,7 +47,11 @@ function searches(text: string): Hit[] {
     ].flat();
   return text.length < 3
     ? []
-    : [on("/calls", { q: text }), on("/cdrs", { part: text }), on("/blacklist", { q: text }), on("/params", { q: text })].flat();
+    : [
+        on("/calls", { q: text }),
+        on("/cdrs", { part: text }),
+        ...["/payments", "/blacklist", "/params"].map((path) => on(path, { q: text })),
+      ].flat();
 }
 
 export function Palette({ onClose }: { onClose: () => void }) {

@@ -5,14 +5,16 @@ import { child, to, useRoute } from "../lib/route";
 import { contains, label, t } from "../lib/text";
 import type { Parameter } from "../lib/types";
 import { Failure } from "../ui/feedback";
-import { Action, Input } from "../ui/form";
+import { Action, Input, type InputProps } from "../ui/form";
 import { Badge, Card, Facts, Filter, Page } from "../ui/layout";
 import { Table } from "../ui/table";
+import { choicesOf } from "./settings-controls";
 
 export function Parameters() {
   const { q = "" } = useRoute().query;
   const { data, error } = useList<Parameter>("/params");
-  const matching = data?.items.filter((p) => contains(q, p.name, p.aliases, t(p.about), p.changed ? t("Changed") : "")) ?? [];
+  const matching =
+    data?.items.filter((p) => contains(q, p.name, p.aliases, t(p.label), t(p.about), p.changed ? t("Changed") : "")) ?? [];
   return (
     <Page title={t("Parameters")} command={command("param list")} curl={curl("/params")}>
       <Filter />
@@ -20,13 +22,13 @@ export function Parameters() {
       {[...Map.groupBy(matching, (p) => p.group)].map(([group, rows]) => (
         <Card title={label(group)} key={group}>
           <Table
-            rows={rows}
+            rows={rows.toSorted((a, b) => Number(b.level === "basic") - Number(a.level === "basic"))}
             columns={[
               [
                 t("Name"),
                 (p) => (
                   <>
-                    <code>{p.name}</code>
+                    <b>{t(p.label)}</b> <code>{p.name}</code>
                     <br />
                     <small>{t(p.about)}</small>
                   </>
@@ -62,6 +64,12 @@ function Origin({ of }: { of: Parameter }) {
   );
 }
 
+function controlOf(p: Parameter): Partial<InputProps> {
+  if (p.choices) return { options: p.choices.map((choice) => [choice, label(choice)]) };
+  if (p.kind === "order") return { choices: choicesOf("route-order"), multiple: true };
+  return p.kind === "zone" ? { choices: choicesOf("time-zone") } : {};
+}
+
 function Edit({ parameter: p }: { parameter: Parameter }) {
   return (
     <Action
@@ -70,7 +78,14 @@ function Edit({ parameter: p }: { parameter: Parameter }) {
       needs="PUT /params/{id}"
       run={({ value = "" }, key) => change("PUT", child("/params", p.name), { key, body: { value } })}
     >
-      <Input name="value" title={t("Value")} value={p.value} help={t(p.about)} />
+      <Input
+        name="value"
+        title={t("Value")}
+        value={p.value}
+        help={t(p.about)}
+        detail={p.example && t("Example: {0}", p.example)}
+        {...controlOf(p)}
+      />
       <Facts
         of={[
           [t("Range"), p.range],

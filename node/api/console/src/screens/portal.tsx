@@ -1,12 +1,14 @@
 // The screens that only the people of a customer, carrier or agent have. They share all others with the staff.
-import { identity } from "../lib/api";
-import { useGet, usePages } from "../lib/data";
-import { child, to } from "../lib/route";
+import { change, identity } from "../lib/api";
+import { useGet } from "../lib/data";
+import { child, go, to } from "../lib/route";
+import { ownAgent } from "../lib/session";
 import { t } from "../lib/text";
 import type { Account, RateTable } from "../lib/types";
-import { Card, Page } from "../ui/layout";
-import { Table } from "../ui/table";
-import { accounts, Balance, Ledger, Purchases } from "./accounts";
+import { Form, Input, type Values } from "../ui/form";
+import { Page } from "../ui/layout";
+import { Loading } from "../ui/table";
+import { Balance, CustomersOf, Ledger, Purchases } from "./accounts";
 import { Prices, rateTables } from "./rates";
 import { Statements } from "./reports";
 
@@ -19,18 +21,10 @@ export function useOwnAccount() {
 /** AgentOverview has an agent's own money, and its customers. */
 export function AgentOverview() {
   const own = useOwnAccount();
-  const list = usePages<Account>("/accounts");
   return (
     <Page title={t("Overview")}>
       {own && <Balance of={own} />}
-      <Card title={t("Your customers")}>
-        <Table
-          list={list}
-          rows={own && list.data?.items.filter((a) => a.id !== own.id)}
-          link={(a) => to("/accounts", { open: a.id })}
-          columns={[["ID", (a) => a.id], ...accounts.columns!()]}
-        />
-      </Card>
+      {own && <CustomersOf reseller={own.id} title={t("Your customers")} />}
     </Page>
   );
 }
@@ -48,7 +42,7 @@ export function OwnLedger() {
 
 export function OwnStatements() {
   const account = useOwnAccount();
-  return <Page title={t("Statements")}>{account && <Statements account={account.id} />}</Page>;
+  return <Page title={t("Statements")}>{account && <Statements account={account.id} since={account.created} />}</Page>;
 }
 
 export function OwnPrices() {
@@ -58,5 +52,48 @@ export function OwnPrices() {
     <Page title={t("Prices")} actions={table && rateTables.actions?.(table)}>
       {table && <Prices of={table} />}
     </Page>
+  );
+}
+
+/** NewLetterhead creates a reseller's own letterhead, which has the ID of the reseller's account. */
+export function NewLetterhead() {
+  const account = useOwnAccount();
+  if (!account) return <Loading />;
+  async function create(body: Values, key: string) {
+    await change("PUT", child("/letterheads", account!.id), { key, etag: null, body });
+    go(to("/letterheads", { open: account!.id }));
+  }
+  return (
+    <Form submit={t("Create")} run={create}>
+      <p>{t("Your letterhead appears on the statements of your customers. You can add a logo in the next step.")}</p>
+      <Input name="name" title={t("Company name")} value={account.name} required />
+      <Input name="address" title={t("Postal address")} value={account.address} help={t("Separate the lines with semicolons.")} />
+    </Form>
+  );
+}
+
+/** NewMailing schedules statements or reminders for a reseller's customers, through the reseller's own mail channel. */
+export function NewMailing() {
+  const own = ownAgent();
+  async function create({ report }: Values, key: string) {
+    const id = `${own}.${report}`;
+    const body = { report, every: report === "statement" ? "month" : "day", agent: own, channel: own };
+    await change("PUT", child("/report-schedules", id), { key, etag: null, body });
+    go(to("/report-schedules", { open: id }));
+  }
+  const reports: [string, string][] = [
+    ["statement", t("A statement every month")],
+    ["low-balance", t("A daily reminder while the balance is low")],
+  ];
+  return (
+    <Form submit={t("Create")} run={create}>
+      <p>
+        {t(
+          "This mail goes to each of your customers that has an email address. Before it can be sent, your provider must create a mail channel named {0}.",
+          own,
+        )}
+      </p>
+      <Input name="report" title={t("Report")} options={reports} />
+    </Form>
   );
 }

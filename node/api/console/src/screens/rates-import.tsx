@@ -1,102 +1,124 @@
 // Importing a price list: the file, its columns, a preview, and the time. The node reads the file; the preview is its dry run.
 import { useEffect, useState } from "preact/hooks";
-import { ask, change, newKey } from "../lib/api";
+import { ask, change, newKey, Refusal } from "../lib/api";
 import type { Loaded } from "../lib/data";
 import { go, here, type Query, withQuery } from "../lib/route";
 import { count, dateTime, instant, label, money, percent, t } from "../lib/text";
-import type { Import, PriceMove } from "../lib/types";
+import type { DeckLayout, Import, PriceMove } from "../lib/types";
 import { Failure, toast } from "../ui/feedback";
 import { Form, Input, type Values } from "../ui/form";
-import { Card, Facts, Tile } from "../ui/layout";
+import { Card, Tile } from "../ui/layout";
 import { Table } from "../ui/table";
-import { FileDrop, Notation } from "./files";
+import { FileDrop } from "./files";
+import { Questions, SampleRates } from "./rates-questions";
+
+type Attempt = { file?: File; mode?: string; answers: DeckLayout; number: number };
 
 export function ImportWizard({ path }: { path: string }) {
-  const [{ file, query, attempt }, setState] = useState<{ file?: File; query: Query; attempt: number }>({
-    query: {},
-    attempt: 0,
-  });
-  const update = (next: { file?: File; query?: Query }) => setState({ file, query, attempt: attempt + 1, ...next });
+  const [state, setState] = useState<Attempt>({ answers: {}, number: 0 });
+  const { file, mode, answers, number } = state;
+  const update = (next: Partial<Attempt>) => setState({ ...state, number: number + 1, ...next });
   const modes: [string, string][] = [
-    ["replace", t("All prices: codes that it lacks are closed")],
+    ["replace", t("All prices: prefixes that are not in the file are removed")],
     ["update", t("Changes only")],
-    ["close", t("Codes to close")],
+    ["close", t("Prefixes to remove")],
   ];
   return (
     <>
       <Card title={`1 · ${t("File")}`}>
         <FileDrop
           file={file}
-          hint={t("Drop a price list here (CSV or XLSX, as the carrier sent it), or click to choose one.")}
-          onChange={(file) => update({ file })}
+          hint={t("Drop a rate deck here (CSV or XLSX, as the carrier sent it), or click to choose a file.")}
+          onChange={(file) => update({ file, answers: {} })}
         />
-        <div onChange={(e) => update({ query: { ...query, mode: (e.target as HTMLSelectElement).value } })}>
+        <div onChange={(e) => update({ mode: (e.target as HTMLSelectElement).value })}>
           <Input name="mode" title={t("The file has")} options={modes} />
         </div>
-        {file && <Layout onChange={(layout) => update({ query: { ...query, layout } })} />}
       </Card>
-      {file && <Review key={attempt} path={`${path}/imports`} file={file} query={query} />}
+      {file && (
+        <Review
+          key={number}
+          path={`${path}/imports`}
+          file={file}
+          mode={mode}
+          answers={answers}
+          onAnswer={(answers) => update({ answers })}
+        />
+      )}
     </>
   );
 }
 
-/** Layout is for files whose columns, dates or decimal sign the node cannot tell by itself. */
-function Layout({ onChange }: { onChange: (layout: string) => void }) {
-  const run = ({ sheet, dates, decimal, ...columns }: Values) => onChange(JSON.stringify({ sheet, dates, decimal, columns }));
-  return (
-    <details>
-      <summary>{t("Say how to read it")}</summary>
-      <Form submit={t("Read again")} run={run}>
-        <div class="fields">
-          {["code", "name", "price", "connect_fee", "increments", "from"].map((name) => (
-            <Input name={name} title={label(name)} placeholder={t("Title or number of the column")} />
-          ))}
-          <Notation />
-        </div>
-      </Form>
-    </details>
-  );
-}
+type ReviewProps = { path: string; file: File; mode?: string; answers: DeckLayout; onAnswer: (answers: DeckLayout) => void };
 
-function Review({ path, file, query }: { path: string; file: File; query: Query }) {
+function Review({ path, file, mode, answers, onAnswer }: ReviewProps) {
+  const query: Query = { mode, layout: JSON.stringify(answers) };
   // A deck can take a minute to read, so the dry run is made once and not with each refresh.
   const [{ data: preview, error }, setResult] = useState<Loaded<Import>>({});
   useEffect(() => {
-    const dryRun = ask<Import>("POST", withQuery(path, { ...query, dry_run: true, accept: true }), { body: file, key: newKey() });
+    const dryRun = ask<Import>("POST", withQuery(path, { ...query, dry_run: true }), { body: file, key: newKey() });
     dryRun.then(
       (data) => setResult({ data }),
       (error) => setResult({ error }),
     );
   }, []);
-  if (!preview) return error ? <Failure error={error} /> : <p class="empty">{t("Loading…")}</p>;
+  if (!preview && !error) return <p class="empty">{t("Loading…")}</p>;
+  const reading = error instanceof Refusal ? error.problem.reading : preview?.reading;
+  const unassigned = !!error && reading?.columns.some((column) => !column.field);
+  const columns = (
+    <Card title={`2 · ${t("Columns")}`}>
+      {unassigned ? (
+        <p class="notice warn">
+          {t(
+            "Some columns were not recognised. Choose what each marked column contains, answer any questions below the table, and press “Read again”. The file must have a prefix column and a price column.",
+          )}
+        </p>
+      ) : (
+        <Failure error={error} />
+      )}
+      <Questions reading={reading} answers={answers} onChange={onAnswer} />
+      {reading?.from_profile && (
+        <p class="notice">
+          {t("These settings come from the saved import profile, not from this file: {0}", profileText(reading.from_profile))}
+        </p>
+      )}
+      {preview?.reading.rates && <SampleRates rates={preview.reading.rates} />}
+    </Card>
+  );
+  if (!preview) return columns;
 
   async function run({ from, accept }: Values, key: string) {
     const done = await change<Import>("POST", withQuery(path, { ...query, from: instant(from), accept, memo: file.name }), {
       body: file,
       key,
     });
-    toast(done.version ? t("Imported as version {0}.", done.version) : t("The table has these prices already."));
+    toast(done.version ? t("The rate deck was imported.") : t("The rate table already has these prices."));
     go(here({ tab: "versions" }));
   }
 
   return (
     <>
-      <Card title={`2 · ${t("Columns")}`}>
-        <Facts of={preview.reading.columns.map((column) => [label(column.field), column.title])} />
-        {preview.reading.ignored && <p class="notice">{t("Not read: {0}", preview.reading.ignored.join(", "))}</p>}
-      </Card>
+      {columns}
       <Card title={`3 · ${t("What would change")}`}>
         <Changes of={preview} />
       </Card>
       <Card title={`4 · ${t("When")}`}>
-        <Form submit={t("Import {0} codes", count(preview.codes))} run={run}>
-          <Input name="from" title={t("In force from")} type="datetime-local" help={t("Your local time. Empty: at once.")} />
+        <Form submit={t("Import {0} prefixes", count(preview.codes))} run={run}>
+          <Input
+            name="from"
+            title={t("In force from")}
+            type="datetime-local"
+            help={t("Your local time. If empty, the dates in the file apply, and rows without a date take effect now.")}
+          />
           {preview.removed > 0 && (
             <Input
               name="accept"
               type="checkbox"
-              title={t("Yes, {0} codes lose their price", count(preview.removed))}
-              help={preview.lost.join(", ")}
+              title={t("Yes, remove the prices of {0} prefixes", count(preview.removed))}
+              help={t(
+                "These prefixes are not in the file: {0}. To keep their prices, choose “Changes only” in step 1.",
+                preview.lost.join(", "),
+              )}
               required
             />
           )}
@@ -104,6 +126,16 @@ function Review({ path, file, query }: { path: string; file: File; query: Query 
       </Card>
     </>
   );
+}
+
+/** profileText lists the answers of an import profile, such as "increments 60/60; columns price = Rate". */
+function profileText(profile: DeckLayout) {
+  const columns = Object.entries(profile.columns ?? {}).map((pair) => pair.join(" = "));
+  return Object.entries({ ...profile, columns })
+    .map(([name, value]) => [label(name), [value].flat().join(", ")])
+    .filter(([, value]) => value)
+    .map((pair) => pair.join(" "))
+    .join("; ");
 }
 
 function Changes({ of }: { of: Import }) {
@@ -117,14 +149,25 @@ function Changes({ of }: { of: Import }) {
         ))}
       </div>
       {of.tenfold.length > 0 && (
-        <p class="notice warn">{t("Ten times the old price, or a tenth. Is a decimal sign lost? {0}", prefixes(of.tenfold))}</p>
+        <p class="notice warn">
+          {t("These prices changed by a factor of ten or more. Check for a missing decimal point: {0}", prefixes(of.tenfold))}
+        </p>
       )}
-      {of.superseded && <p class="notice warn">{t("Prices to come that the file takes back: {0}", of.superseded.join(", "))}</p>}
+      {of.superseded && (
+        <p class="notice warn">{t("This file cancels the scheduled prices of these prefixes: {0}", of.superseded.join(", "))}</p>
+      )}
       {of.until && (
-        <p class="notice warn">{t("On {0} a price list that was imported earlier replaces all of this.", dateTime(of.until))}</p>
+        <p class="notice warn">
+          {t(
+            "These prices apply only until {0}. On that date, a rate deck that is already scheduled replaces them.",
+            dateTime(of.until),
+          )}
+        </p>
       )}
       {of.called.length > 0 && (
-        <p class="notice warn">{t("Called in the last seven days, and about to lose their price: {0}", prefixes(of.called))}</p>
+        <p class="notice warn">
+          {t("This file removes the rates of prefixes that were called in the last seven days: {0}", prefixes(of.called))}
+        </p>
       )}
       {of.moves.length > 0 && (
         <Table
@@ -138,6 +181,17 @@ function Changes({ of }: { of: Import }) {
           ]}
         />
       )}
+      {of.new && (
+        <Table
+          rows={of.new}
+          columns={[
+            [t("Added prefix"), (m) => m.prefix],
+            [t("Area"), (m) => m.area],
+            [t("Price per minute"), (m) => money(m.new), "number"],
+          ]}
+        />
+      )}
+      {of.new && of.added > of.new.length && <small>{t("and {0} more", count(of.added - of.new.length))}</small>}
     </>
   );
 }

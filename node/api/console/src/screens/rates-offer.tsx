@@ -15,25 +15,30 @@ export function Offer({ path }: { path: string }) {
     const list = await send("POST", withQuery(`${path}/price-lists`, { ...markup, from: instant(from) }), {
       body: previous ?? new Blob(),
     });
-    const name = `prices.${markup.format}`; // the table's name may be that of a vendor
+    const name = `prices.${markup.format}`; // not the table's name, which could reveal a carrier
     save(await list.blob(), name);
     toast(t("Done: {0}", name));
   }
 
   return (
     <Card>
-      <Form submit={t("Save the price list")} run={run}>
+      <Form submit={t("Save the rate deck")} run={run}>
         <div class="fields">
           <Input name="percent" title={t("Markup in percent")} placeholder="0" />
-          <Input name="fixed" title={t("Markup a minute")} placeholder="0" />
-          <Input name="min_margin" title={t("Least margin a minute")} placeholder="0" />
-          <Input name="decimals" title={t("Round up to so many decimals")} type="number" min={0} max={9} />
-          <Input name="from" title={t("In force from")} type="datetime-local" help={t("Your local time. Empty: at once.")} />
+          <Input name="fixed" title={t("Markup per minute")} placeholder="0" />
+          <Input name="min_margin" title={t("Minimum margin per minute")} placeholder="0" />
+          <Input name="decimals" title={t("Decimals (prices are rounded up)")} type="number" min={0} max={9} />
+          <Input
+            name="from"
+            title={t("In force from")}
+            type="datetime-local"
+            help={t("Your local time. Leave empty to apply the prices immediately.")}
+          />
           <Input name="format" title={t("File format")} options={formats} />
         </div>
         <FileDrop
           file={previous}
-          hint={t("To have changes marked, drop the list that the customer got before here.")}
+          hint={t("Drop the customer's previous rate deck here. The new deck then marks the prices that have changed.")}
           onChange={setPrevious}
         />
       </Form>

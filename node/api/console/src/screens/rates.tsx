@@ -2,7 +2,7 @@
 import { change, download } from "../lib/api";
 import { useGet, useList, usePages } from "../lib/data";
 import { child, useRoute, withQuery } from "../lib/route";
-import { may } from "../lib/session";
+import { may, ownAgent } from "../lib/session";
 import { aligned, clock, count, dateTime, instant, label, t } from "../lib/text";
 import type { Rate, RateTable, RateVersion } from "../lib/types";
 import { Task } from "../ui/feedback";
@@ -10,22 +10,26 @@ import { Action, Input, type Values } from "../ui/form";
 import { Badge, Card, Filter } from "../ui/layout";
 import { Table } from "../ui/table";
 import type { Extras } from "./entities";
-import { ImportWizard } from "./rates-import";
-import { Offer } from "./rates-offer";
+import { ImportWizard, Offer } from "./later";
 
 const pathOf = (table: RateTable) => child("/rate-tables", table.id);
 
+/** isBought is true for the table that holds a reseller's buying prices. Only the reseller's provider may change it. */
+const isBought = (table: RateTable) => !!ownAgent() && table.agent !== ownAgent() && !table.id.startsWith(`${ownAgent()}.`);
+
+export const mayImport = (table: RateTable) => !isBought(table) && may("POST /rate-tables/{id}/imports");
+
 export const rateTables: Extras<RateTable> = {
   columns: () => [
-    [t("Currency"), (table) => table.currency],
+    [t("Currency"), (table) => table.currency, undefined, "currency"],
     [t("Calendar"), (table) => table.calendar],
-    [t("Version"), (table) => table.version, "number"],
-    [t("Prices"), (table) => count(table.rows), "number"],
+    [t("Prices"), (table) => count(table.rows), "number", "rows"],
   ],
+  readOnly: isBought,
   actions: (table) => <Task title={t("Export CSV")} run={() => download(`${pathOf(table)}/export`, `${table.id}.csv`)} />,
   tabs: (table) => [
     { name: "prices", title: t("Prices"), content: <Prices of={table} /> },
-    may("POST /rate-tables/{id}/imports") && {
+    mayImport(table) && {
       name: "import",
       title: t("Import"),
       content: <ImportWizard path={pathOf(table)} />,
@@ -35,7 +39,8 @@ export const rateTables: Extras<RateTable> = {
       title: t("For a customer"),
       content: <Offer path={pathOf(table)} />,
     },
-    may("GET /rate-tables/{id}/versions") && { name: "versions", title: t("Versions"), content: <Versions of={table} /> },
+    !isBought(table) &&
+      may("GET /rate-tables/{id}/versions") && { name: "versions", title: t("Versions"), content: <Versions of={table} /> },
   ],
 };
 
@@ -49,7 +54,7 @@ export function Prices({ of: table }: { of: RateTable }) {
     <>
       <div class="row">
         <Filter name="number" hint={t("Number or prefix")} />
-        <SetPrice path={path} title={t("Add price")} />
+        {!isBought(table) && <SetPrice path={path} title={t("Add price")} />}
       </div>
       <Card>
         <Table
@@ -62,12 +67,14 @@ export function Prices({ of: table }: { of: RateTable }) {
             [
               t("When"),
               (r) =>
-                [r.period, r.from && `${t("From")} ${clock(r.from)}`, r.until && `${t("Until")} ${clock(r.until)}`].join(" "),
+                [r.period, r.from && `${t("From")} ${clock(r.from)}`, r.until && `${t("Until")} ${clock(r.until)}`]
+                  .join(" ")
+                  .trim(),
             ],
             [t("Increments"), (r) => `${r.first}/${r.next}`, "number"],
             [t("Connect fee"), (r) => r.connect_fee && aligned(r.connect_fee), "number"],
-            [t("Price a minute"), (r) => <b>{aligned(r.price, table.currency)}</b>, "number"],
-            ["", (r) => <SetPrice path={path} title={t("Edit")} rate={r} />, "number"],
+            [t("Price per minute"), (r) => <b>{aligned(r.price, table.currency)}</b>, "number"],
+            !isBought(table) && ["", (r) => <SetPrice path={path} title={t("Edit")} rate={r} />, "number"],
           ]}
         />
       </Card>
@@ -83,18 +90,19 @@ function SetPrice({ path, title, rate }: { path: string; title: string; rate?: R
     <Action title={title} needs="PUT /rate-tables/{id}/rates/{number}" run={run}>
       <Input name="prefix" title={t("Prefix")} value={rate?.prefix} required />
       <Input name="area" title={t("Area")} value={rate?.area} />
-      <Input name="price" title={t("Price a minute")} value={rate?.price} required />
+      <Input name="price" title={t("Price per minute")} value={rate?.price} required />
       <Input
         name="from"
         title={t("In force from")}
         type="datetime-local"
         value={scheduled}
-        help={t("Your local time. Empty: at once.")}
+        help={t("Your local time. Leave empty to apply the prices immediately.")}
       />
     </Action>
   );
 }
 
+// Versions are shown by their dates. Their numbers are log indexes, which mean nothing to a user.
 const startOf = (v: RateVersion) => dateTime(v.from ?? v.imported);
 
 function Versions({ of: table }: { of: RateTable }) {
@@ -102,20 +110,21 @@ function Versions({ of: table }: { of: RateTable }) {
   const list = useList<RateVersion>(`${path}/versions`);
   const tones = { "in-force": "good", "to-come": "warn", before: "plain", unfinished: "bad" } as const;
 
-  function undo({ version, state }: RateVersion) {
+  function undo({ version, state, imported }: RateVersion) {
+    const previous = list.data?.items.find((v) => v.version === table.previous);
     const scheduled = state === "to-come";
     return (
       (scheduled || (state === "in-force" && table.previous)) && (
         <Action
           title={t("Undo")}
-          subject={`${t("Version")} ${version}`}
+          subject={t("Version of {0}", dateTime(imported))}
           needs="POST /rate-tables/{id}/rollback"
           run={(_, key) => change("POST", `${path}/rollback`, { key, body: scheduled ? { version } : {} })}
         >
           <p>
             {scheduled
-              ? t("This version will not come into force.")
-              : t("Version {0} is in force again at once.", table.previous)}
+              ? t("This scheduled version will be cancelled and never take effect.")
+              : t("The version that was imported on {0} will immediately become active again.", dateTime(previous?.imported))}
           </p>
         </Action>
       )
@@ -131,9 +140,7 @@ function Versions({ of: table }: { of: RateTable }) {
           .toSorted((a, b) => startOf(a).localeCompare(startOf(b)))
           .map((v) => (
             <li class={tones[v.state]}>
-              <b>
-                {t("Version")} {v.version}
-              </b>
+              <b>{label(v.state)}</b>
               <small>{startOf(v).slice(0, 16)}</small>
             </li>
           ))}
@@ -142,7 +149,7 @@ function Versions({ of: table }: { of: RateTable }) {
         list={list}
         rows={list.data?.items.toReversed()}
         columns={[
-          [t("Version"), (v) => v.version],
+          [t("Version"), (v) => dateTime(v.imported)],
           [t("State"), (v) => <Badge tone={tones[v.state]}>{label(v.state)}</Badge>],
           [t("In force from"), startOf],
           [t("Memo"), (v) => v.memo, "wrap"],

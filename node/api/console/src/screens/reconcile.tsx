@@ -9,7 +9,7 @@ import { Card, Facts, Page, Tile } from "../ui/layout";
 import { Table } from "../ui/table";
 import { FileDrop, formats, Notation } from "./files";
 
-const columns = ["caller", "callee", "start", "duration", "cost", "call-id"];
+const columns = ["caller", "callee", "start", "time", "duration", "cost", "call-id"];
 
 export function Reconcile() {
   const [file, setFile] = useState<File>();
@@ -30,25 +30,35 @@ export function Reconcile() {
         <Form submit={t("Compare")} run={run} disabled={!file}>
           <FileDrop
             file={file}
-            hint={t("Drop the carrier's list of calls here (CSV or XLSX), or click to choose one.")}
+            hint={t("Drop the carrier's call list here (CSV or XLSX), or click to choose a file.")}
             onChange={setFile}
           />
           <div class="fields">
-            <Input name="vendor" title={t("Vendor")} suggest="/accounts" required />
+            <Input name="vendor" title={t("Carrier")} suggest="/accounts" required />
             <Input name="zone" title={t("Time zone of the file")} placeholder="UTC" />
             <Input name="report" title={t("File format")} options={formats} />
           </div>
           <details>
             <summary>{t("Period, tolerances and columns")}</summary>
             <div class="fields">
-              <Input name="from" title={t("From")} type="datetime-local" help={t("Empty: the period of the file's calls.")} />
+              <Input
+                name="from"
+                title={t("From")}
+                type="datetime-local"
+                help={t("Leave empty to cover all calls in the file.")}
+              />
               <Input name="to" title={t("Until")} type="datetime-local" />
-              <Input name="prefix" title={t("Tech prefix that the file leaves out")} />
+              <Input
+                name="prefix"
+                title={t(
+                  "The tech prefix that we add to numbers sent to this carrier. Needed only if the numbers in the file lack this prefix",
+                )}
+              />
               <Input name="time_tolerance" title={t("Clocks may differ by")} placeholder="5s" />
               <Input name="duration_tolerance" title={t("Durations may differ by")} placeholder="1s" />
               <Input name="cost_tolerance" title={t("Costs may differ by")} placeholder="0.0001" />
               {columns.map((name) => (
-                <Input name={name} title={label(name)} placeholder={t("Title of the column")} />
+                <Input name={name} title={label(name)} placeholder={t("Title or number of the column")} />
               ))}
               <Notation />
             </div>
@@ -73,7 +83,7 @@ function Findings({ found, name }: { found: Reconciliation; name: string }) {
         <Tile
           title={t("Disputed")}
           value={money(total.disputed, found.currency)}
-          note={t("Billed above our cost, call by call")}
+          note={t("The sum of the overcharges on individual calls")}
         />
       </div>
       <Card title={`${dateTime(found.from)} – ${dateTime(found.to)}`}>
@@ -90,8 +100,8 @@ function Findings({ found, name }: { found: Reconciliation; name: string }) {
       </Card>
       {differing > 0 && (
         <Card
-          title={t("{0} of {1} differences", count(found.differences.length), count(differing))}
-          actions={<button onClick={() => save(report(), name)}>{t("Save all for the carrier")}</button>}
+          title={t("Differences ({0} of {1} shown)", count(found.differences.length), count(differing))}
+          actions={<button onClick={() => save(report(), name)}>{t("Download the dispute report")}</button>}
         >
           <Table
             rows={found.differences}
@@ -109,7 +119,7 @@ function Findings({ found, name }: { found: Reconciliation; name: string }) {
         </Card>
       )}
       <Card title={t("Columns")}>
-        <Facts of={found.reading.columns.map((column) => [label(column.field), column.title])} />
+        <Facts of={found.reading.columns.map((column) => [column.title, column.field ? label(column.field) : t("Not used")])} />
       </Card>
     </>
   );

@@ -12,6 +12,7 @@ import { Action, Form, Input, type Values } from "../ui/form";
 import { Badge, Card, Facts, Page } from "../ui/layout";
 import { Table } from "../ui/table";
 import type { Extras } from "./entities";
+import { Trend } from "./later";
 
 const periods = ["24h", "today", "yesterday", "this-week", "last-week", "this-month", "last-month"];
 const maxShown = 1000;
@@ -20,9 +21,24 @@ const collections: Values = {
   agent: "/accounts",
   ingress: "/gateways/mapping",
   gateway: "/gateways/routing",
+  batch: "/card-batches",
 };
 
-const choices = (names: string[]) => [...new Set(names)].map((name): [string, string] => [name, label(name)]);
+/** term translates a text of a report, where "Card" is a calling card and not a payment method. */
+const term = (text: string) => (text === "Card" ? t("Calling card") : t(text));
+
+const caption = (name: string) => (name === "card" ? term("Card") : name === "agent" ? t("Reseller") : label(name));
+
+const choices = (names: string[]) => [...new Set(names)].map((name): [string, string] => [name, caption(name)]);
+
+/** defaultGrouping returns the grouping that the API uses if the query has none. See check in package report. */
+function defaultGrouping([first]: string[], query: Values) {
+  if (query.card || (query.account && (isStaff() || first !== "customer"))) return "destination";
+  return query.batch && first === "customer" ? "card" : first;
+}
+
+/** local converts a time that a zoom has put into the address for a datetime-local input. */
+const local = (time?: string) => (time?.endsWith("Z") ? dateTime(time) : time);
 
 function saveAs(format: string, kind: string, query: Query, name: string) {
   return download(withQuery(`${child("/reports", kind)}/file`, { ...query, format }), `${name}.${format}`);
@@ -69,9 +85,16 @@ function Question({ kind, query }: Props) {
   return (
     <Form inline submit={t("Show")} run={run}>
       <Input name="period" title={t("Period")} value={period} options={choices([...periods, period])} />
-      <Input name="from" title={t("From")} type="datetime-local" value={query.from} />
-      <Input name="to" title={t("Until")} type="datetime-local" value={query.to} />
-      {kind.by && <Input name="by" title={t("Rows by")} value={query.by} options={[["", t("As usual")], ...choices(kind.by)]} />}
+      <Input name="from" title={t("From")} type="datetime-local" value={local(query.from)} />
+      <Input name="to" title={t("Until")} type="datetime-local" value={local(query.to)} />
+      {kind.by && (
+        <Input
+          name="by"
+          title={t("Rows by")}
+          value={query.by}
+          options={[["", t("Default: {0}", caption(defaultGrouping(kind.by, query)))], ...choices(kind.by)]}
+        />
+      )}
       {selections.length > 1 && <Input name="only" title={t("Only one")} value={selected} options={choices(selections)} />}
       {selected && (
         <Input
@@ -99,9 +122,10 @@ function Answer({ kind, query }: Props) {
   return (
     <>
       <Card title={t(kind.help)} actions={files}>
-        <Facts of={report.facts.map((fact) => [t(fact.label), fact.value])} />
+        <Facts of={report.facts.map((fact) => [term(fact.label), fact.value])} />
         {report.notes?.map((note) => (report.partial ? <p class="notice warn">{t(note)}</p> : <small>{t(note)}</small>))}
       </Card>
+      <Trend kind={kind.name} report={report} query={query} />
       {report.tables.map((table) => (
         <Card title={report.tables.length > 1 ? t(table.title) : undefined}>
           <Numbers of={table} kind={kind} query={query} />
@@ -111,8 +135,8 @@ function Answer({ kind, query }: Props) {
   );
 }
 
-/** A row of one of these leads to the same report with that selection, by destination or by carrier. */
-const details: Values = { customer: "account", carrier: "account", destination: "destination" };
+/** A row of one of these leads to the same report with that selection, by destination, carrier or card. */
+const details: Values = { customer: "account", carrier: "account", destination: "destination", batch: "batch", card: "card" };
 
 /** The columns that rows are compared by at a glance. */
 const withBar = ["profit", "gross", "share", "asr", "stopped"];
@@ -149,7 +173,7 @@ function Numbers({ of, kind, query }: Props & { of: ReportTable }) {
                 {kind.by && c.numeric ? (
                   <a href={here({ sort: query.sort === `-${c.key}` ? c.key : `-${c.key}` })}>{t(c.title)}</a>
                 ) : (
-                  t(c.title)
+                  term(c.title)
                 )}
               </th>
             ))}
@@ -176,15 +200,19 @@ function Numbers({ of, kind, query }: Props & { of: ReportTable }) {
           ))}
         </tfoot>
       </table>
-      {rows.length > maxShown && <p class="empty">{t("The first {0} rows. The files have all.", maxShown)}</p>}
+      {rows.length > maxShown && (
+        <p class="empty">{t("Only the first {0} rows are shown. Download the report to get all rows.", maxShown)}</p>
+      )}
     </div>
   );
 }
 
 /** Statements lists the last months of an account, for its own people and for the staff. */
-export function Statements({ account }: { account: string }) {
+export function Statements({ account, since }: { account: string; since?: string }) {
   const now = new Date();
-  const months = Array.from({ length: 13 }, (_, i) => dateTime(+new Date(now.getFullYear(), now.getMonth() - i)).slice(0, 7));
+  const months = Array.from({ length: 13 }, (_, i) =>
+    dateTime(+new Date(now.getFullYear(), now.getMonth() - i)).slice(0, 7),
+  ).filter((month, i) => !i || month >= dateTime(since).slice(0, 7));
   const file = (period: string, format: string) => (
     <Task
       title={format.toUpperCase()}

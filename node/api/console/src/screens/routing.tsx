@@ -4,6 +4,7 @@ import { ask, change, transferTimeout } from "../lib/api";
 import { useGet } from "../lib/data";
 import { command, curl } from "../lib/export";
 import { child, to, useRoute, withQuery } from "../lib/route";
+import { serverText } from "../lib/server-text";
 import { may } from "../lib/session";
 import { clock, count, duration, label, money, t } from "../lib/text";
 import type { DryRun, FraudRule, Incident, Ping, Quality } from "../lib/types";
@@ -21,7 +22,7 @@ export function Qualities() {
     q.trouble &&
     !q.destination && (
       <>
-        <Badge tone="warn">{q.trouble}</Badge>{" "}
+        <Badge tone="warn">{serverText(q.trouble)}</Badge>{" "}
         <Action
           title={t("Resume")}
           subject={q.gateway}
@@ -79,7 +80,7 @@ export function Incidents() {
           columns={[
             [t("Account"), (i) => <Ref path="/accounts" id={i.account} />],
             [t("Rule"), (i) => `${i.rule}: ${label(i.action)}`],
-            [t("Evidence"), (i) => i.evidence, "wrap"],
+            [t("Evidence"), (i) => serverText(i.evidence), "wrap"],
             [t("Callee"), (i) => <a href={to("/cdrs", { part: i.callee })}>{i.callee}</a>],
             [t("Since"), (i) => clock(i.since)],
             [t("Refused"), (i) => count(i.refused), "number"],
@@ -96,16 +97,16 @@ function RuleTrial({ id }: { id: string }) {
   const run = () => ask<DryRun>("GET", `${child("/fraud-rules", id)}/dry-run`, { timeout: transferTimeout }).then(setResult);
   return (
     <Card>
-      <Form submit={t("Try it on the last day")} run={run} />
-      {result && <p>{t("It watches {0} of {1} calls.", count(result.watched), count(result.records))}</p>}
+      <Form submit={t("Test on calls of the last day")} run={run} />
+      {result && <p>{t("The rule applies to {0} of {1} calls.", count(result.watched), count(result.records))}</p>}
       {result && (
         <Table
           rows={result.findings}
-          empty={t("It would have stopped no further call.")}
+          empty={t("The rule would not have stopped any additional calls.")}
           columns={[
             [t("Account"), (f) => <Ref path="/accounts" id={f.account} />],
             [t("Since"), (f) => clock(f.at)],
-            [t("Evidence"), (f) => f.evidence, "wrap"],
+            [t("Evidence"), (f) => serverText(f.evidence), "wrap"],
             [t("Refused"), (f) => count(f.refused), "number"],
             [t("Amount"), (f) => money(f.fees), "number"],
           ]}
@@ -124,7 +125,7 @@ export function Pings({ gateway }: { gateway: string }) {
   const run = () => ask<{ items: Ping[] }>("POST", `${child("/gateways/routing", gateway)}/ping`).then(setPings);
   return (
     <Card>
-      <Form submit={t("Send OPTIONS")} run={run} />
+      <Form submit={t("Check the connection")} run={run} />
       {pings && (
         <Table
           rows={pings.items}

@@ -1,31 +1,50 @@
 // Forms that follow from the description of an entity. No setting is known here by its name.
-import { useLayoutEffect, useRef, useState } from "preact/hooks";
+import { useState } from "preact/hooks";
 import { change } from "../lib/api";
+import { useGet, useList } from "../lib/data";
 import { command, curl } from "../lib/export";
 import { child, go, to, useRoute } from "../lib/route";
 import {
   type Edit,
+  entities,
   type Entity,
   type Field,
   fromText,
   idOf,
   type Item,
   patchOf,
-  pathOfRef,
+  rolesOf,
   toText,
   valueOf,
 } from "../lib/schema";
 import { may, ownAgent } from "../lib/session";
-import { label, t } from "../lib/text";
+import { contains, label, t } from "../lib/text";
+import type { Parameter } from "../lib/types";
 import { Copy, toast } from "../ui/feedback";
-import { Form, Input, type InputProps, type Values, valuesOf } from "../ui/form";
+import { Form, Input, type Values, valuesOf } from "../ui/form";
 import { Card, type Content } from "../ui/layout";
-import { DialPlanTester, isDialPlan } from "./numbers";
+import { Setting } from "./settings-controls";
+
+/** The commands of the entities whose command differs from their name, as in client.CommandOf. */
+const commands: Record<string, string> = {
+  package: "account package",
+  subscription: "account subscription",
+  area: "number area",
+  lookup: "number lookup",
+  "time rule": "gateway time-rule",
+  calendar: "rate calendar",
+  "exchange rate": "rate currency history",
+  "network list": "fraud network",
+  channel: "alarm channel",
+  letterhead: "report letterhead",
+  sink: "cdr sink",
+  role: "user role",
+};
 
 /** commandOf says how the command line calls an entity. */
 export function commandOf({ name }: Entity): { noun: string; role?: string } {
   if (name.endsWith(" gateway")) return { noun: "gateway", role: name.split(" ")[0] };
-  return { noun: name === "rate table" ? name : name.replaceAll(" ", "-") };
+  return { noun: commands[name] ?? name };
 }
 
 /** editsOf returns the settings whose inputs differ from an object. */
@@ -56,7 +75,13 @@ export function Create({ entity }: { entity: Entity }) {
           name={entity.key}
           title={label(entity.key)}
           value={agent && entity.key === "id" ? `${agent}.` : ""}
-          help={t("Cannot be changed later.")}
+          help={
+            entity.name === "user"
+              ? t("An email address in lower case, or a short name of letters, digits and . _ -")
+              : entity.key === "id"
+                ? t("A short name that cannot be changed later. Use letters, digits, dots, underscores and hyphens.")
+                : t("Cannot be changed later.")
+          }
           required
         />
       </Groups>
@@ -94,10 +119,12 @@ export function Settings({ entity, current }: { entity: Entity; current: Revisio
       <button type="button" onClick={reset}>
         {t("Discard")}
       </button>
-      <small>{draft.edits.map(({ field }) => label(field.flag)).join(", ")}</small>
+      <small>{draft.edits.map(({ field }) => t(field.label)).join(", ")}</small>
       <CopyEdits entity={entity} item={object} edits={draft.edits} />
       {etag !== current.etag && (
-        <p class="notice warn">{t("Somebody else has changed this meanwhile. Discard your edits to see how.")}</p>
+        <p class="notice warn">
+          {t("Someone else changed these settings while you were editing. Discard your edits to see the new values.")}
+        </p>
       )}
     </>
   );
@@ -125,100 +152,81 @@ function CopyEdits({ entity, item, edits }: { entity: Entity; item: Item; edits:
   );
 }
 
-/** Groups shows the common settings, and folds the others away by group unless one of them is set. */
-function Groups({ entity, item, disabled, children }: { entity: Entity; item: Item; disabled?: boolean; children?: Content }) {
-  const inputs = (fields: Field[]) =>
-    fields.map((field) => <Setting field={field} value={valueOf(item, field)} disabled={disabled} />);
-  const others = Map.groupBy(
-    entity.fields.filter((f) => !f.common),
-    (f) => f.group ?? "settings",
-  );
+type GroupsProps = { entity: Entity; item: Item; disabled?: boolean; children?: Content };
+
+/**
+ * Groups shows the basic settings, and folds the advanced settings away by group unless one of them is set. It leaves
+ * out the settings that do not apply to the roles of the object, as far as they are empty.
+ */
+function Groups({ entity, item, disabled, children }: GroupsProps) {
+  const [typed, setTyped] = useState<Values>();
+  const [search, setSearch] = useState("");
+  const texts =
+    typed ?? Object.fromEntries(entity.fields.map((f) => [f.name, toText(f, valueOf(item, f))]).filter(([, text]) => text));
+  const roles = rolesOf(entity, texts);
+  const applies = (f: Field) => !roles.includes(f.except ?? "") && (!f.roles || f.roles.some((role) => roles.includes(role)));
+  const fields = entity.fields.filter((f) => applies(f) || valueOf(item, f));
+  const defaultsOf = useDefaults(entity, texts);
+  const input = (f: Field) => <Setting key={f.name} field={f} value={valueOf(item, f)} disabled={disabled} {...defaultsOf(f)} />;
+  const advanced = fields.filter((f) => f.level !== "basic");
+  const matches = (f: Field) => contains(search, t(f.label), t(f.help), label(f.group ?? ""), f.name, f.vos);
   return (
-    <>
+    <div class="stack settings" onInput={(e) => disabled || setTyped(valuesOf(e.currentTarget.closest("form")!))}>
       <Card>
         <div class="fields">
           {children}
-          {inputs(entity.fields.filter((f) => f.common))}
+          {fields.filter((f) => f.level === "basic").map(input)}
         </div>
       </Card>
-      {[...others].map(([group, fields]) => (
-        <details class="card" open={fields.some((f) => valueOf(item, f))}>
+      {advanced.length > 0 && (
+        <div class="heading">
+          <h2>{t("Advanced settings")}</h2>
+          <input
+            type="search"
+            aria-label={t("Search advanced settings")}
+            placeholder={t("Search advanced settings")}
+            onInput={(e) => setSearch(e.currentTarget.value.trim())}
+            form="none" // or Enter would save the form
+          />
+        </div>
+      )}
+      {/* Settings that do not match are hidden and not removed, so that they keep their input. */}
+      {[...Map.groupBy(advanced, (f) => f.group ?? "settings")].map(([group, members]) => (
+        <details
+          key={group}
+          class="card"
+          hidden={!members.some(matches)}
+          open={!!search || members.some((f) => valueOf(item, f))}
+        >
           <summary>
-            <b>{label(group)}</b> <small>{fields.map((f) => label(f.flag)).join(" · ")}</small>
+            <b>{label(group)}</b> <small>{members.map((f) => t(f.label)).join(" · ")}</small>
           </summary>
-          <div class="fields">{inputs(fields)}</div>
+          <div class="fields">
+            {members.map((f) => (
+              <div key={f.name} class="setting" hidden={!matches(f)}>
+                {input(f)}
+              </div>
+            ))}
+          </div>
         </details>
       ))}
-    </>
-  );
-}
-
-type SettingProps = { field: Field; value: unknown; disabled?: boolean };
-
-function Setting(props: SettingProps) {
-  const { field, value, disabled } = props;
-  if (field.members && field.list) return <ObjectList {...props} />;
-  return (
-    <Input
-      name={field.name}
-      title={label(field.flag) + (field.unit && !field.name.includes(field.unit) ? ` (${t(field.unit)})` : "")}
-      value={toText(field, value)}
-      help={t(field.help)}
-      placeholder={field.default && t(field.default)}
-      required={field.required}
-      disabled={disabled}
-      {...controlOf(field)}
-    />
-  );
-}
-
-function controlOf(field: Field): Partial<InputProps> {
-  if (field.secret) return { type: "password", autocomplete: "new-password", required: false };
-  if (field.list || field.type === "object") return { type: "textarea" };
-  if (field.values)
-    return { options: [["", field.required ? "" : t("Default")], ...field.values.map((v): [string, string] => [v, label(v)])] };
-  if (field.type === "boolean") return { type: "checkbox" };
-  if (field.type === "integer") return { type: "number", min: field.min, max: field.max };
-  return field.type === "time" ? { type: "datetime-local" } : { suggest: pathOfRef(field) };
-}
-
-/** ObjectList edits a list such as a dial plan, a row for each element. There is always an empty row to add one. */
-function ObjectList({ field, value, disabled }: SettingProps) {
-  const [rows, setRows] = useState((value ?? []) as Item[]);
-  const whole = useRef<HTMLInputElement>(null);
-  // The form reads the list from a hidden input, whose changes the browser does not announce.
-  useLayoutEffect(() => {
-    if (!disabled) whole.current!.dispatchEvent(new Event("input", { bubbles: true }));
-  }, [rows]);
-  const filled = rows.filter((row) => Object.values(row).some(Boolean));
-  const edit = (i: number, member: Field, text: string) =>
-    setRows(rows.toSpliced(i, 1, { ...rows[i], [member.name]: fromText(member, text) }));
-  return (
-    <div class="field" role="group" aria-label={label(field.flag)}>
-      <label>{label(field.flag)}</label>
-      <input
-        ref={whole}
-        type="hidden"
-        name={field.name}
-        disabled={disabled}
-        value={filled.length ? JSON.stringify(filled) : ""}
-      />
-      {[...rows, {}].map((row, i) => (
-        <div class="members">
-          {field.members!.map((m) => (
-            <input
-              aria-label={m.name}
-              placeholder={m.name}
-              title={t(m.help)}
-              disabled={disabled}
-              value={toText(m, row[m.name])}
-              onInput={(e) => edit(i, m, e.currentTarget.value)}
-            />
-          ))}
-        </div>
-      ))}
-      <small>{t(field.help)}</small>
-      {isDialPlan(field) && filled.length > 0 && <DialPlanTester rules={filled} />}
+      {search && !advanced.some(matches) && <p class="empty">{t("No advanced setting matches your search.")}</p>}
     </div>
   );
+}
+
+/** useDefaults returns a function that finds the parameter or the other object that supplies a setting's default. */
+function useDefaults(entity: Entity, texts: Values) {
+  const inherits = entity.fields.some((f) => f.inherit);
+  const parameters = useList<Parameter>(inherits && may("GET /params") && "/params").data?.items;
+  const ref = entity.fields.find((r) => entity.fields.some((f) => f.inherit === r.name));
+  const path = entities.value.find((e) => e.name === ref?.ref)?.path;
+  const owner = useGet<Item>(!!ref && !!path && may(`GET ${path}`) && !!texts[ref.name] && child(path, texts[ref.name])).data;
+  return (f: Field) => ({
+    parameter: parameters?.find((p) => p.name === f.inherit),
+    inherited:
+      owner && f.inherit === ref?.name
+        ? ([toText(f, valueOf(owner, f)) || t("none"), `${label(ref!.ref!)} ${idOf(owner)}`] as [string, string])
+        : undefined,
+  });
 }

@@ -1,23 +1,33 @@
-import { useState } from "preact/hooks";
+import { useLayoutEffect, useState } from "preact/hooks";
 import { signIn, signInWithToken } from "../lib/session";
 import { t } from "../lib/text";
 import { Form, Input } from "../ui/form";
 import { Card, type Content } from "../ui/layout";
+import { ForgotPassword, ResetPassword } from "./later";
 
-export function SignIn({ children }: { children: Content }) {
-  const [byToken, setByToken] = useState(false);
-  const other = (
-    <button type="button" class="quiet" onClick={() => setByToken(!byToken)}>
-      {byToken ? t("Use a password") : t("Use a token")}
+export function SignIn({ resetting, children }: { resetting: boolean; children: Content }) {
+  const [step, setStep] = useState<"password" | "token" | "forgot">("password");
+  const button = (next: typeof step, title: string) => (
+    <button type="button" class="quiet" onClick={() => setStep(next)}>
+      {title}
     </button>
   );
+  const other =
+    step === "token"
+      ? button("password", t("Use a password"))
+      : [button("forgot", t("Forgot your password?")), button("token", t("Use a token"))];
+  useLayoutEffect(() => setStep("password"), [resetting]);
   return (
     <main class="sign-in stack">
       <h1 class="brand">
         <img src="/icon.svg" alt="" /> Tandem
       </h1>
       <Card>
-        {byToken ? (
+        {resetting ? (
+          <ResetPassword />
+        ) : step === "forgot" ? (
+          <ForgotPassword back={button("password", t("Back to sign-in"))} />
+        ) : step === "token" ? (
           <Form key="token" submit={t("Sign in")} footer={other} run={({ token }) => signInWithToken(token.trim())}>
             <Input name="token" title={t("API token")} type="password" required />
           </Form>

@@ -3,8 +3,9 @@ import { ask } from "../lib/api";
 import { useLoad } from "../lib/data";
 import { command, curl } from "../lib/export";
 import { go, to, useRoute } from "../lib/route";
+import { serverText } from "../lib/server-text";
 import { may } from "../lib/session";
-import { duration, label, money, t } from "../lib/text";
+import { codecs, duration, label, money, protocolName, t } from "../lib/text";
 import type { Call, CDR, Simulation } from "../lib/types";
 import { Failure } from "../ui/feedback";
 import { Form, Input } from "../ui/form";
@@ -12,6 +13,7 @@ import { Card, type Content, Page } from "../ui/layout";
 import { Table } from "../ui/table";
 import { rateText } from "./cdrs";
 import { Ref } from "./entities";
+import { Remedy } from "./remedy";
 
 /** SimulateLink asks what would become of the same INVITE now. */
 export function SimulateLink({ call }: { call: Call | CDR }) {
@@ -27,8 +29,8 @@ export function SimulateLink({ call }: { call: Call | CDR }) {
 }
 
 export function Simulator() {
-  const { callee = "", caller, account, ingress, source } = useRoute().query;
-  const flags = { caller, account, ingress, source };
+  const { callee = "", caller, account, ingress, source, codec } = useRoute().query;
+  const flags = { caller, account, ingress, source, codec };
   const body = { callee, ...flags };
   const key = JSON.stringify(body);
   const complete = Boolean(callee && (account || ingress || source));
@@ -45,9 +47,12 @@ export function Simulator() {
         <Input name="account" title={t("Account")} value={account} suggest="/accounts" />
         <Input name="ingress" title={t("or mapping gateway")} value={ingress} suggest="/gateways/mapping" />
         <Input name="source" title={t("or source address")} value={source} />
+        <Input name="codec" title={t("Caller's codec")} value={codec} />
       </Form>
       <Failure error={error} />
-      {!complete && <p class="empty">{t("Give a number and say who calls. No call is made and nothing is charged.")}</p>}
+      {!complete && (
+        <p class="empty">{t("Enter a number to call, and choose who is calling. No call is placed and nothing is charged.")}</p>
+      )}
       {data && <Decision of={data} dialled={callee} />}
     </Page>
   );
@@ -63,6 +68,7 @@ function stepsOf(s: Simulation, dialled: string): { title: string; refusals: str
       facts: s.ingress && (
         <>
           {t("Mapping gateway")} <Ref path="/gateways/mapping" id={s.ingress} /> · {t("Account")} {account}
+          {s.protocol && ` · ${protocolName(s.protocol)}`}
         </>
       ),
     },
@@ -76,25 +82,26 @@ function stepsOf(s: Simulation, dialled: string): { title: string; refusals: str
     {
       title: t("Limits"),
       refusals: ["account-limit", "gateway-limit", "caller-limit", "cps-limit"],
-      passed: t("There is room for another call."),
+      passed: t("No call limit has been reached."),
     },
     {
       title: t("Rate"),
       refusals: ["no-rate"],
       passed: s.rate && (
         <>
-          <Ref path="/rate-tables" id={s.rate.table} /> · {s.rate.area} · {rateText(s.rate, s.currency)}
+          <Ref path="/rate-tables" id={s.rate.table} /> · {s.rate.area && `${s.rate.area} · `}
+          {rateText(s.rate, s.currency)}
         </>
       ),
     },
-    { title: t("Fraud"), refusals: ["fraud-suspected"], passed: t("No rule refuses the call.") },
-    { title: t("Routes"), refusals: ["no-route", "callee-offline", "callee-busy"], facts: <Routes of={s} /> },
+    { title: t("Fraud"), refusals: ["fraud-suspected"], passed: t("No rule rejects the call.") },
+    { title: t("Routes"), refusals: ["looping", "no-route", "callee-offline", "callee-busy"], facts: <Routes of={s} /> },
     {
       title: t("Money"),
       refusals: ["no-money", "daily-spend"],
       facts: (
         <>
-          {account} · {t("{0} available, enough for {1}", money(s.available, s.currency), duration(s.affords))}
+          {account} · {t("{0} available, enough for {1} of talk time", money(s.available, s.currency), duration(s.affords))}
         </>
       ),
     },
@@ -104,17 +111,29 @@ function stepsOf(s: Simulation, dialled: string): { title: string; refusals: str
 function Decision({ of: s, dialled }: { of: Simulation; dialled: string }) {
   const steps = stepsOf(s, dialled);
   const ok = s.code === "ok";
+  const first = ok && s.ingress ? s.candidates[0] : undefined;
   const stop = ok ? steps.length : steps.findIndex((step) => step.refusals.includes(s.code));
   return (
     <>
       <p class={`notice ${ok ? "good" : "bad"}`}>
         <strong>
           {ok
-            ? t("The call would go to {0}.", s.candidates[0]?.gateway)
-            : t("The call would be refused: {0} {1}.", s.sip_status, label(s.code))}
+            ? s.ingress
+              ? t("The call would go to {0}.", first?.gateway)
+              : t("Our remaining funds with this carrier cover {0} of talk time.", duration(s.affords))
+            : t("The call would be rejected: {0} {1}.", s.sip_status, label(s.code))}
         </strong>{" "}
-        {s.detail}
+        {serverText(s.detail)}
       </p>
+      {first?.trouble && (
+        <p class="notice warn">{t("The call may fail at {0}: {1}", first.gateway, serverText(first.trouble))}</p>
+      )}
+      {first && !Number(first.cost) && (
+        <p class="notice warn">
+          {t("The cost at {0} is zero. Check that its rate table has a price for this number.", first.gateway)}
+        </p>
+      )}
+      <Remedy reason={s.code} of={s} skipped={s.skipped} />
       <Card>
         <ol class="steps">
           {steps.map((step, i) => (
@@ -122,7 +141,7 @@ function Decision({ of: s, dialled }: { of: Simulation; dialled: string }) {
               <strong>{step.title}</strong>
               <div>
                 {i < stop && step.passed}
-                {i === stop && <p>{s.detail}</p>}
+                {i === stop && <p>{serverText(s.detail)}</p>}
                 {i <= stop ? step.facts : <small>{t("Not reached")}</small>}
               </div>
             </li>
@@ -142,19 +161,23 @@ function Routes({ of: s }: { of: Simulation }) {
           link={(c) => to("/gateways/routing", { open: c.gateway })}
           columns={[
             [t("Routing gateway"), (c) => `${s.candidates.indexOf(c) + 1}. ${c.gateway}`],
+            [t("Protocol"), (c) => protocolName(c.protocol)],
             [t("Prefix"), (c) => c.prefix || t("All")],
             [t("Sent as"), (c) => c.callee],
+            [t("Codec"), (c) => c.caller_codec && (c.codec ? codecs(c) : t("No common codec"))],
             [t("Priority"), (c) => c.priority, "number"],
-            [t("Price a minute"), (c) => money(c.cost), "number"],
+            [t("Price per minute"), (c) => money(c.cost), "number"],
             [t("Profit"), (c) => c.profit && money(c.profit), "number"],
-            ["ASR", (c) => c.trouble ?? (c.quality.attempts > 0 && `${c.quality.asr} %`), "number"],
+            ["ASR", (c) => c.quality.attempts > 0 && `${c.quality.asr} %`, "number"],
+            [t("State"), (c) => serverText(c.trouble)],
+            [t("Available time"), (c) => c.affords !== undefined && duration(c.affords), "number"],
             [t("Live calls"), (c) => c.live, "number"],
           ]}
         />
       )}
       {s.skipped.map((k) => (
         <p>
-          <Ref path="/gateways/routing" id={k.gateway} /> <small>{t("skipped: {0}", k.reason)}</small>
+          <Ref path="/gateways/routing" id={k.gateway} /> <small>{t("skipped: {0}", serverText(k.reason))}</small>
         </p>
       ))}
     </>

@@ -12,14 +12,15 @@ function state(s: Sink) {
   return s.paused ? <Badge tone="warn">{t("Paused")}</Badge> : <Badge tone="good">{t("Delivering")}</Badge>;
 }
 
-const takesCDRs = (s: Sink) => s.type !== "events" && s.type !== "hep";
+const takesCDRs = (s: Sink) => !["events", "audit", "hep", "s3"].includes(s.type);
+const backlog = (s: Sink) => (takesCDRs(s) || s.type === "audit") && count(s.backlog);
 
 export const sinks: Extras<Sink> = {
   columns: () => [
     [t("Type"), (s) => s.type],
     [t("State"), state],
     [t("Node"), (s) => s.runner],
-    [t("Backlog"), (s) => takesCDRs(s) && count(s.backlog), "number"],
+    [t("Backlog"), backlog, "number"],
     [t("Delivered"), (s) => count(s.delivered), "number"],
     [t("Never delivered"), (s) => count(s.lost), "number"],
     [t("Last delivery"), (s) => clock(s.delivered_at)],
@@ -32,7 +33,7 @@ export const sinks: Extras<Sink> = {
           [t("State"), state(s)],
           [t("Since"), clock(s.failing_since)],
           [t("Node"), s.runner],
-          [t("Backlog"), takesCDRs(s) && count(s.backlog)],
+          [t("Backlog"), backlog(s)],
           [t("Delivered"), count(s.delivered)],
           [t("Cursor"), s.cursor],
         ]}
@@ -55,11 +56,11 @@ export const sinks: Extras<Sink> = {
           needs="POST /sinks/{id}/seek"
           run={({ to }, key) => change("POST", `${child("/sinks", s.id)}/seek`, { key, body: { to } })}
         >
-          <p>{t("Earlier CDRs that wait are skipped, and later ones are sent again.")}</p>
+          <p>{t("Unsent CDRs before this position are skipped. CDRs after it are sent, even if they were sent before.")}</p>
           <Input
             name="to"
             title={t("Go on from")}
-            help={t("oldest, now, a day such as 2026-12-01, or the number of a CDR")}
+            help={t("Enter “oldest”, “now”, a date such as 2026-12-01, or a CDR number.")}
             required
           />
         </Action>

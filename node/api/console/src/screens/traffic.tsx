@@ -1,45 +1,27 @@
 // Charts and tables of traffic, for the whole cluster or for one account or gateway.
-import { useList } from "../lib/data";
-import { here, useRoute } from "../lib/route";
-import { count, delay, duration, percent, t } from "../lib/text";
+import { useState } from "preact/hooks";
+import { pace, useList } from "../lib/data";
+import { may } from "../lib/session";
+import { count, delay, duration, label, percent, t } from "../lib/text";
 import type { Traffic } from "../lib/types";
 import { Bar, Chart } from "../ui/chart";
+import { Failure } from "../ui/feedback";
 import { Card } from "../ui/layout";
+import { Periods, usePeriod, zoom } from "../ui/period";
 import { type Column, Table } from "../ui/table";
+
+export { Periods, usePeriod };
 
 export type Subject = { by?: "account" | "vendor" | "ingress" | "egress"; name?: string };
 
-const periods = [
-  { title: "15 min", minutes: 15, step: 1 },
-  { title: "1 h", minutes: 60, step: 1 },
-  { title: "6 h", minutes: 360, step: 5 },
-  { title: "24 h", minutes: 1440, step: 15 },
-];
-
-/** usePeriod returns the period that the address names. The longer it is, the less often it is read. */
-export function usePeriod() {
-  const { query } = useRoute();
-  const period = periods.find((p) => p.minutes === Number(query.minutes)) ?? periods[1];
-  return { ...period, every: period.step * 10_000 };
-}
-
-export function Periods() {
-  const { minutes } = usePeriod();
-  return (
-    <div class="segments">
-      {periods.map((p) => (
-        <a href={here({ minutes: p.minutes })} aria-current={p.minutes === minutes}>
-          {t(p.title)}
-        </a>
-      ))}
-    </div>
-  );
-}
-
-/** useTotals returns the totals of the chosen period. */
+/** useTotals returns the totals of the chosen period. While there are none, it polls faster to show the first call. */
 export function useTotals(subject: Subject) {
-  const { minutes, every } = usePeriod();
-  return useList<Traffic>("/traffic", { ...subject, minutes }, every);
+  const { minutes, to, every } = usePeriod();
+  const [waiting, setWaiting] = useState(false);
+  const totals = useList<Traffic>(may("GET /traffic") && "/traffic", { ...subject, minutes, to }, waiting ? pace.live : every);
+  const empty = every === pace.normal && !!totals.data && !totals.data.items.some((row) => row.attempts);
+  if (empty !== waiting) setWaiting(empty);
+  return totals;
 }
 
 export const currenciesOf = (...rows: Traffic[]) => [
@@ -64,18 +46,28 @@ export const qualityColumns = (): Column<Traffic>[] => [
   ["PDD", (row) => delay(row.pdd), "number"],
 ];
 
+const lossText = (loss: number) => `${count(loss)} %`;
+
 export function Charts(subject: Subject) {
-  const { minutes, step, every } = usePeriod();
-  // The last step is not over yet, and would look like a slump.
-  const rows = useList<Traffic>("/traffic", { ...subject, minutes: minutes + step, step }, every).data?.items.slice(0, -1) ?? [];
+  const { minutes, step, to, every } = usePeriod();
+  const { data, error } = useList<Traffic>("/traffic", { ...subject, minutes: minutes + (to ? 0 : step), step, to }, every);
+  if (error) return <Failure error={error} />;
+  if (!data) return <Table columns={[]} />;
+  const rows = to ? data.items : data.items.slice(0, -1); // the current step is not over and would look like a slump
   if (!rows.some((row) => row.attempts))
     return (
       <Card>
-        <p class="empty">{t("Charts begin a minute after the first call has ended.")}</p>
+        <p class="empty">
+          {data.partial
+            ? t("The node is still calculating the statistics for this period.")
+            : data.items.some((row) => row.attempts)
+              ? t("The first calls have just ended. The charts will appear within {0} min.", step)
+              : t("No calls in this period.")}
+        </p>
       </Card>
     );
 
-  const times = rows.map((row) => row.from);
+  const axis = { times: rows.map((row) => Date.parse(row.from)), zoom };
   const series = (name: string, value: (row: Traffic) => number | undefined) => ({ name, values: rows.map(value) });
   const moneySeries = (name: string, side: "revenue" | "cost", currency: string) =>
     rows.some((row) => row[side]) ? [series(name, (row) => sumOf(row[side], currency) / step)] : [];
@@ -87,15 +79,15 @@ export function Charts(subject: Subject) {
     <>
       <div class="columns">
         <Chart
-          title={t("Calls a minute")}
-          times={times}
+          title={t("Calls per minute")}
+          {...axis}
           format={count}
           series={[series(t("Attempts"), (row) => row.attempts / step), series(t("Answered"), (row) => row.answered / step)]}
         />
         {currenciesOf(...rows).map((currency) => (
           <Chart
-            title={t("{0} a minute", currency)}
-            times={times}
+            title={t("{0} per minute", currency)}
+            {...axis}
             format={count}
             series={[
               ...moneySeries(t("Charged"), "revenue", currency),
@@ -106,16 +98,23 @@ export function Charts(subject: Subject) {
         ))}
       </div>
       <div class="columns narrow">
-        <Chart title="ASR" times={times} format={percent} series={[series("", (row) => (row.attempts ? row.asr : undefined))]} />
-        <Chart title="ACD" times={times} format={duration} series={[series("", (row) => row.acd || undefined)]} />
-        <Chart title="PDD" times={times} format={delay} series={[series("", (row) => row.pdd || undefined)]} />
+        <Chart title="ASR" {...axis} format={percent} series={[series("", (row) => (row.attempts ? row.asr : undefined))]} />
+        <Chart title="ACD" {...axis} format={duration} series={[series("", (row) => row.acd || undefined)]} />
+        <Chart title="PDD" {...axis} format={delay} series={[series("", (row) => row.pdd || undefined)]} />
       </div>
+      {rows.some((row) => row.loss !== undefined) && (
+        <div class="columns narrow">
+          <Chart title={t("Packet loss")} {...axis} format={lossText} series={[series("", (row) => row.loss)]} />
+          <Chart title={t("Jitter")} {...axis} format={delay} series={[series("", (row) => row.jitter)]} />
+          <Chart title={t("Round-trip delay")} {...axis} format={delay} series={[series("", (row) => row.round_trip)]} />
+        </div>
+      )}
     </>
   );
 }
 
 const phrases: Record<string, string> = {
-  0: "No answer",
+  0: "No response",
   402: "Payment Required",
   403: "Forbidden",
   404: "Not Found",
@@ -131,19 +130,31 @@ const phrases: Record<string, string> = {
 };
 
 export function Causes({ of }: { of?: Traffic }) {
-  const causes = Object.entries(of?.failures ?? {}).sort((a, b) => b[1] - a[1]);
+  const causes = Object.entries(of?.failures ?? {})
+    .map(([cause, attempts]) => ({ code: cause.split(" ")[0], reason: cause.split(" ")[1], attempts }))
+    .sort((a, b) => b.attempts - a.attempts);
   return (
     <Card title={t("Why calls failed")}>
       <Table
         rows={causes}
         empty={t("No call has failed.")}
         columns={[
-          [t("SIP status"), ([code]) => `${Number(code) || ""} ${t(phrases[code] ?? "")}`],
+          [
+            t("Result"),
+            ({ code, reason }) => (
+              <>
+                {label(reason)}{" "}
+                <small>
+                  {Number(code) || ""} {t(phrases[code] ?? "")}
+                </small>
+              </>
+            ),
+          ],
           [
             t("Attempts"),
-            ([, n]) => (
+            ({ attempts }) => (
               <>
-                {count(n)} <Bar share={n / causes[0][1]} />
+                {count(attempts)} <Bar share={attempts / causes[0].attempts} />
               </>
             ),
             "number",
@@ -160,13 +171,20 @@ export function Quality(subject: Subject) {
     useList<Traffic>("/traffic", { ...subject, minutes }).data?.items.map((row) => ({ ...row, name: t("{0} min", minutes) })) ??
     [];
   const recent = [...useLast(5), ...useLast(15), ...useLast(60)];
+  const relayed = recent.some((row) => row.loss !== undefined);
   return (
     <>
       <Card>
         <Table<Traffic>
           rows={recent}
           empty={t("No calls in this period.")}
-          columns={[[t("Period"), (row) => row.name], ...qualityColumns()]}
+          columns={[
+            [t("Period"), (row) => row.name],
+            ...qualityColumns(),
+            relayed && [t("Packet loss"), (row) => row.loss !== undefined && lossText(row.loss), "number"],
+            relayed && [t("Jitter"), (row) => row.loss !== undefined && delay(row.jitter), "number"],
+            relayed && [t("Round-trip delay"), (row) => !!row.round_trip && delay(row.round_trip), "number"],
+          ]}
         />
       </Card>
       <Periods />

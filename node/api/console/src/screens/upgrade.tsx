@@ -1,6 +1,7 @@
 // The progress of a rolling upgrade. It is read from the nodes, so it is right whichever tool replaces their programs.
 import { change } from "../lib/api";
 import { status } from "../lib/data";
+import { to } from "../lib/route";
 import { useStore } from "../lib/store";
 import { count, t } from "../lib/text";
 import type { Node, Status } from "../lib/types";
@@ -43,7 +44,7 @@ export function Upgrade({ nodes }: { nodes: Node[] }) {
           needs="PUT /level"
           run={(_, key) => change("PUT", "/level", { key, body: { level } })}
         >
-          <p>{t("Feature level {0} comes into force. After that there is no way back to the old program.", level)}</p>
+          <p>{t("This activates feature level {0}. Afterwards, you cannot downgrade to the previous version.", level)}</p>
         </Action>
       )}
     </>
@@ -60,7 +61,7 @@ export function Upgrade({ nodes }: { nodes: Node[] }) {
         ]}
       />
       <small>
-        {t("To see why it has stopped, or to pause it:")} <code>tandem upgrade status</code> · <code>tandem upgrade pause</code>
+        <a href={to("/help", { topic: "cluster" })}>{t("How to pause an upgrade, or find out why it has stopped")}</a>
       </small>
     </Card>
   );

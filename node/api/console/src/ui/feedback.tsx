@@ -1,4 +1,4 @@
-// Telling the user how something went.
+// Components that show the user whether an action has succeeded or failed.
 import { useEffect, useRef } from "preact/hooks";
 import { Refusal } from "../lib/api";
 import { Store, useStore } from "../lib/store";
@@ -9,7 +9,7 @@ const toastTime = 5_000;
 
 export const toast = (text: string) => message.set({ text });
 
-/** Toast is a popover, because nothing else can lie above an open dialog. */
+/** Toast shows a brief message. It is a popover, because no other element can appear above an open dialog. */
 export function Toast() {
   const shown = useStore(message);
   const box = useRef<HTMLDivElement>(null);
@@ -27,7 +27,7 @@ export function Toast() {
   );
 }
 
-/** Failure says what was refused, why, and what to do next. */
+/** Failure shows an error: what failed, why, and what to do next. */
 export function Failure({ error }: { error?: Error }) {
   if (!error) return null;
   const problem = error instanceof Refusal ? error.problem : undefined;
@@ -45,7 +45,7 @@ export function Failure({ error }: { error?: Error }) {
   );
 }
 
-/** Task is a button for something that needs no confirmation. */
+/** Task is a button for an action that needs no confirmation. */
 export function Task({ title, run, quiet }: { title: string; run: () => Promise<unknown>; quiet?: boolean }) {
   return (
     <button type="button" class={quiet ? "quiet" : ""} onClick={() => run().catch((error) => toast(error.message))}>

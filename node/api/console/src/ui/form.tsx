@@ -1,13 +1,16 @@
-// Forms, and buttons that ask before they change something.
-import { useId, useRef, useState } from "preact/hooks";
-import { newKey, Refusal } from "../lib/api";
-import { useList, pace } from "../lib/data";
+// Forms, and buttons that ask for confirmation before they make a change.
+import { createContext } from "preact";
+import { useContext, useEffect, useId, useLayoutEffect, useRef, useState } from "preact/hooks";
+import { identity, newKey, Refusal } from "../lib/api";
 import { may } from "../lib/session";
+import { useStore } from "../lib/store";
 import { t } from "../lib/text";
+import { leaving } from "../lib/unsaved";
 import { Failure, toast } from "./feedback";
 import { type Content, Dialog } from "./layout";
+import { type Choices, Picker } from "./picker";
 
-/** Values has the fields of a form that are not empty. */
+/** Values holds the non-empty fields of a form. */
 export type Values = Record<string, string>;
 
 export const valuesOf = (form: HTMLFormElement) =>
@@ -15,7 +18,9 @@ export const valuesOf = (form: HTMLFormElement) =>
 
 type FormProps = {
   submit: string;
-  /** run gets the same idempotency key until the cluster has said yes or no. */
+  /**
+   * run submits the form. Retries get the same idempotency key until the cluster has accepted or rejected the change.
+   */
   run: (values: Values, key: string) => unknown;
   onInput?: (form: HTMLFormElement) => void;
   inline?: boolean;
@@ -25,38 +30,105 @@ type FormProps = {
   children?: Content;
 };
 
+/** FieldErrors holds the error messages of the last rejected request, by field name. */
+const FieldErrors = createContext<Values>({});
+
+/**
+ * placeErrors assigns the errors of a rejected request to the fields of a form. Errors that match no field are
+ * returned, to be shown below the form.
+ */
+function placeErrors(form: HTMLFormElement, error: Error): { error: Error; fields?: Values } {
+  if (!(error instanceof Refusal) || !error.problem.errors?.length) return { error };
+  const plain = (text = "") => text.replace(/\b(body|query|path)\.(?=[a-z])/g, "");
+  const names = [...form.elements].map((element) => (element as HTMLInputElement).name).filter(Boolean);
+  const fields: Values = {};
+  const errors = error.problem.errors
+    .map((e) => ({ ...e, location: plain(e.location) }))
+    .filter(({ location, message }) => {
+      const [path, index] = location.split(/[[\]]/);
+      const name = names.find((n) => `${path}.`.startsWith(`${n}.`) || n.endsWith(`.${path}`));
+      if (name) fields[name] ??= index ? t("Entry {0}: {1}", Number(index) + 1, message) : message;
+      return !name;
+    });
+  if (!errors.length) return { fields, error: new Error(t("Correct the marked fields and try again.")) };
+  return { fields, error: new Refusal({ ...error.problem, detail: plain(error.message), errors }) };
+}
+
 export function Form({ submit, run, onInput, inline, danger, disabled, footer, children }: FormProps) {
-  const [state, setState] = useState<{ busy?: boolean; error?: Error }>({});
+  const [state, setState] = useState<{ busy?: boolean; error?: Error; fields?: Values }>({});
   const key = useRef(newKey());
+  const form = useRef<HTMLFormElement>(null);
+  const saved = useRef("");
+  const texts = (element: HTMLFormElement) => JSON.stringify(valuesOf(element));
+  useLayoutEffect(() => void (saved.current = texts(form.current!)), []);
+  // The fields show their errors only after this component has rendered, which is too late for a layout effect.
+  useEffect(() => {
+    const field = form.current!.querySelector(".field:has(.error)");
+    field?.closest("details")?.setAttribute("open", "");
+    field?.querySelector<HTMLElement>("input:not([type=hidden]), select, textarea")?.focus();
+  }, [state.fields]);
+
+  // Search forms and the sign-in form hold nothing that could be lost.
+  const markUnsaved = (element: HTMLFormElement) =>
+    element.toggleAttribute("data-unsaved", !inline && !!identity.value && texts(element) !== saved.current);
 
   async function onSubmit(event: SubmitEvent) {
     event.preventDefault();
+    const element = form.current!;
+    const sent = texts(element);
     setState({ busy: true });
+    element.removeAttribute("data-unsaved"); // run may navigate to another screen
     try {
-      await run(valuesOf(event.target as HTMLFormElement), key.current);
+      await run(valuesOf(element), key.current);
       key.current = newKey();
+      saved.current = sent;
       setState({});
     } catch (error) {
       if (error instanceof Refusal && error.decided) key.current = newKey();
-      setState({ error: error as Error });
+      markUnsaved(element);
+      setState(placeErrors(element, error as Error));
     }
   }
 
+  function onEdit() {
+    markUnsaved(form.current!);
+    onInput?.(form.current!);
+  }
+
+  const question = useStore(leaving);
   return (
-    <form class={inline ? "inline" : "stack"} onSubmit={onSubmit} onInput={(e) => onInput?.(e.currentTarget)}>
-      {children}
-      <div class="submit">
-        <Failure error={state.error} />
-        <button class={danger ? "danger" : "primary"} disabled={disabled || state.busy}>
-          {state.busy ? t("Waiting for the cluster…") : submit}
-        </button>
-        {footer}
-      </div>
-    </form>
+    <>
+      <form ref={form} class={inline ? "inline" : "stack"} onSubmit={onSubmit} onInput={onEdit}>
+        <FieldErrors.Provider value={state.fields ?? {}}>{children}</FieldErrors.Provider>
+        <div class="submit">
+          <Failure error={state.error} />
+          <button class={danger ? "danger" : "primary"} disabled={disabled || state.busy}>
+            {state.busy ? t("Waiting for the cluster…") : submit}
+          </button>
+          {footer}
+        </div>
+      </form>
+      {question && question.form === form.current && <DiscardQuestion discard={question.proceed} />}
+    </>
   );
 }
 
-export type InputProps = {
+function DiscardQuestion({ discard }: { discard: () => void }) {
+  const stay = () => leaving.set(undefined);
+  return (
+    <Dialog title={t("Discard your changes?")} onClose={stay}>
+      <p>{t("What you entered in this form has not been saved.")}</p>
+      <div class="submit">
+        <button class="primary" onClick={stay}>
+          {t("Keep editing")}
+        </button>
+        <button onClick={discard}>{t("Discard changes")}</button>
+      </div>
+    </Dialog>
+  );
+}
+
+export type InputProps = Choices & {
   name: string;
   title: string;
   value?: string;
@@ -64,8 +136,8 @@ export type InputProps = {
   help?: string;
   /** options are pairs of value and title to choose from. */
   options?: [string, string][];
-  /** suggest is the path of a collection whose names are offered. */
-  suggest?: string;
+  /** detail follows the help on a line of its own. */
+  detail?: string;
   required?: boolean;
   disabled?: boolean;
   placeholder?: string;
@@ -76,10 +148,12 @@ export type InputProps = {
 };
 
 /** Input is a labelled field. The browser owns its value, so a refresh of the screen never disturbs typing. */
-export function Input({ title, value = "", type = "text", help, options, suggest, ...rest }: InputProps) {
+export function Input({ title, value = "", type = "text", help, detail, options, ...others }: InputProps) {
+  const { suggest, where, choices, multiple, ...rest } = others;
   const id = useId();
   const [initial] = useState(value);
-  const common = { id, autocomplete: "off", "aria-describedby": help && `${id}-help`, ...rest };
+  const invalid = !!useContext(FieldErrors)[rest.name];
+  const common = { id, autocomplete: "off", "aria-describedby": `${id}-help`, "aria-invalid": invalid, ...rest };
 
   function control() {
     if (options)
@@ -92,29 +166,31 @@ export function Input({ title, value = "", type = "text", help, options, suggest
           ))}
         </select>
       );
+    if (suggest || choices)
+      return <Picker {...common} {...{ title, suggest, where, choices, multiple }} defaultValue={initial} />;
     if (type === "checkbox") return <input {...common} type="checkbox" value="true" defaultChecked={initial === "true"} />;
     if (type === "textarea") return <textarea {...common} defaultValue={initial} />;
-    return <input {...common} type={type as "text"} step="any" defaultValue={initial} list={suggest && `${id}-names`} />;
+    return <input {...common} type={type as "text"} step="any" defaultValue={initial} />;
   }
 
   return (
     <div class={`field ${type}`}>
       <label for={id}>{title}</label>
       {control()}
-      {suggest && <Names id={`${id}-names`} path={suggest} />}
-      {help && <small id={`${id}-help`}>{help}</small>}
+      <Notes id={`${id}-help`} name={rest.name} help={help} detail={detail} />
     </div>
   );
 }
 
-function Names({ id, path }: { id: string; path: string }) {
-  const { data } = useList<Values>(may(`GET ${path}`) && path, { limit: 1000 }, pace.once);
+/** Notes shows the error and the help of the field with the given name. */
+export function Notes({ id, name, help, detail }: { id?: string; name: string; help?: string; detail?: string }) {
+  const error = useContext(FieldErrors)[name];
   return (
-    <datalist id={id}>
-      {data?.items.map((item) => (
-        <option value={item.id ?? item.number ?? item.name} />
-      ))}
-    </datalist>
+    <div id={id} class="notes">
+      {error && <small class="error">{error}</small>}
+      {help && <small>{help}</small>}
+      {detail && <small class="detail">{detail}</small>}
+    </div>
   );
 }
 
@@ -125,9 +201,9 @@ type ActionProps = Pick<FormProps, "run" | "danger" | "children"> & {
   primary?: boolean;
 };
 
-/** Action is a button that opens a form, for users who may use the operation that it needs. */
+/** Action is a button that opens a form. It is shown only to users who may use the API operation that it needs. */
 export function Action({ title, subject, needs, primary, danger, run, children }: ActionProps) {
-  // The action is fixed when it opens: a refresh behind the dialog must not change what is confirmed.
+  // Keep the action as it was when the dialog opened. A background refresh must not change what the user confirms.
   const [opened, setOpened] = useState<Pick<ActionProps, "title" | "run" | "children">>();
   if (!may(needs)) return null;
 

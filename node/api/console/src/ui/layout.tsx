@@ -1,21 +1,24 @@
-// The parts that screens are laid out with.
+// Layout components for screens.
 import type { ComponentChildren } from "preact";
 import { useEffect, useId, useLayoutEffect, useRef } from "preact/hooks";
 import { go, here, refine, useRoute } from "../lib/route";
 import { isStaff } from "../lib/session";
 import { t } from "../lib/text";
+import { confirmLeaving, unsavedForm } from "../lib/unsaved";
 import { Copy } from "./feedback";
+import { ManualLink } from "./manual-link";
 
 export type Content = ComponentChildren;
 type Section = { title: string; actions?: Content; children?: Content };
 
-/** Page is a screen, with the command and the request that show the same. */
+/** Page is the frame of a screen. It offers the command line and the API request that return the same data. */
 export function Page({ title, actions, command, curl, children }: Section & { command?: string; curl?: string }) {
   useEffect(() => void (document.title = `${title} · Tandem`), [title]);
   return (
     <>
       <div class="heading">
         <h1>{title}</h1>
+        <ManualLink />
         {isStaff() && <Copy command={command} curl={curl} />}
         {actions}
       </div>
@@ -38,7 +41,7 @@ export function Card({ title, actions, children }: Partial<Section>) {
   );
 }
 
-/** Dialog is modal: the browser keeps the focus inside and closes it on Escape. */
+/** Dialog is modal: the browser keeps the focus inside and closes it on Escape. It asks before it discards input. */
 export function Dialog({ title, actions, kind, onClose, children }: Section & { kind?: "drawer"; onClose: () => void }) {
   const dialog = useRef<HTMLDialogElement>(null);
   const id = useId();
@@ -49,14 +52,22 @@ export function Dialog({ title, actions, kind, onClose, children }: Section & { 
     (dialog.current!.querySelector<HTMLElement>("input, select") ?? document.getElementById(id))?.focus();
     return () => queueMicrotask(() => opener.focus());
   }, []);
+  const close = () => confirmLeaving(onClose, dialog.current!);
+  // Browsers ignore a prevented cancel event on the second Escape, so the key itself is intercepted.
+  function onKeyDown(event: KeyboardEvent) {
+    const own = (event.target as Element).closest("dialog") === dialog.current;
+    if (event.key !== "Escape" || event.defaultPrevented || !own || !unsavedForm(dialog.current!)) return;
+    event.preventDefault();
+    close();
+  }
   return (
-    <dialog ref={dialog} class={kind} aria-labelledby={id} onClose={onClose}>
+    <dialog ref={dialog} class={kind} aria-labelledby={id} onClose={onClose} onKeyDown={onKeyDown}>
       <div class="heading">
         <h2 id={id} tabIndex={-1}>
           {title}
         </h2>
         {actions}
-        <button class="quiet close" aria-label={t("Close")} onClick={onClose}>
+        <button class="quiet close" aria-label={t("Close")} onClick={close}>
           ✕
         </button>
       </div>
@@ -65,18 +76,26 @@ export function Dialog({ title, actions, kind, onClose, children }: Section & { 
   );
 }
 
-/** Drawer shows the object that the address names as "open". */
-export const Drawer = (props: Section) => (
-  <Dialog kind="drawer" onClose={() => go(here({ open: "", tab: "", create: "" }))} {...props} />
+/** Drawer shows the object that the URL's query parameter "open" names. */
+export const Drawer = ({ title, actions, children }: Section) => (
+  <Dialog
+    kind="drawer"
+    title={title}
+    actions={[<ManualLink target="_blank" />, actions]}
+    onClose={() => go(here({ open: "", tab: "", create: "" }))}
+  >
+    {children}
+  </Dialog>
 );
 
 export type Tab = { name: string; title: string; content: Content };
 
-/** Tabs shows the tab that the address names, or the first. */
+/** Tabs shows the tab that the URL names, or else the first tab. */
 export function Tabs({ tabs }: { tabs: (Tab | false)[] }) {
   const { query } = useRoute();
   const offered = tabs.filter((tab) => tab !== false);
   const current = offered.find((tab) => tab.name === query.tab) ?? offered[0];
+  if (!current) return null;
   return (
     <>
       <div class="tabs">
@@ -93,7 +112,7 @@ export function Tabs({ tabs }: { tabs: (Tab | false)[] }) {
   );
 }
 
-/** Facts lists names with values, and leaves out those without. */
+/** Facts lists names with their values. It leaves out names that have no value. */
 export function Facts({ of }: { of: [string, Content][] }) {
   return (
     <dl class="facts">
@@ -123,7 +142,7 @@ export type Tone = "good" | "warn" | "bad" | "plain";
 
 export const Badge = ({ tone, children }: { tone: Tone; children: Content }) => <span class={`badge ${tone}`}>{children}</span>;
 
-/** Filter edits a value of the address as the user types. The key "/" leads here. */
+/** Filter updates a query parameter of the URL as the user types. Pressing "/" moves the focus to it. */
 export function Filter({ hint = t("Filter"), name = "q" }: { hint?: string; name?: string }) {
   const value = useRoute().query[name] ?? "";
   return (

@@ -1,6 +1,9 @@
-const quietZone = 4; // modules, as ISO/IEC 18004 asks for
+const quietZone = 4; // width of the blank margin in modules, as ISO/IEC 18004 requires
 
-/** QRCode draws rows of modules. It is black on white in both themes, since some scanners read nothing else. */
+/**
+ * QRCode draws a QR code from rows of modules (squares). It is black on white in both themes, because some scanners
+ * cannot read other colours.
+ */
 export function QRCode({ rows, title }: { rows: string[]; title: string }) {
   const size = rows.length + 2 * quietZone;
   const modules = rows.flatMap((row, y) =>

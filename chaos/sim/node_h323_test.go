@@ -1,0 +1,168 @@
+package sim_test
+
+import (
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"tandem/chaos"
+	"tandem/fsm"
+	"tandem/fsm/core"
+)
+
+// TestEachMomentOfH323 takes the owner of a call away after each H.323 message of that call. Every call that the caller
+// saw proceed must be answered, have voice, and end on both sides when one side hangs up. The checkers also require one
+// CDR with the right charge, and no orphan leg. With -v, the test prints the moments.
+func TestEachMomentOfH323(t *testing.T) {
+	stories := [][2]style{
+		{fastStart, slowStart}, {slowStart, fastStart}, {bySIP, fastStart}, {bySIP, slowStart}, {bySIP, separateH245},
+		{fastStart, bySIP}, {slowStart, bySIP}, {separateH245, bySIP},
+	}
+	for _, story := range sweep(stories) {
+		for _, kind := range sweep([]chaos.Kind{chaos.Kill, chaos.Power, drainFault}) {
+			t.Run(fmt.Sprintf("%v to %v/%v", story[0], story[1], kind), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) { eachMomentOfH323(t, story[0], story[1], kind) })
+			})
+		}
+	}
+}
+
+// drainFault stands for a drain among the kinds of fault.
+const drainFault chaos.Kind = "drain"
+
+func eachMomentOfH323(t *testing.T, from, to style, kind chaos.Kind) {
+	k := newDay(t, 1, wires[0].link).openTrunks()
+	k.limits.Cuts = from == separateH245 // see trunkCall.lost
+	// The sides take turns to hang up. The last messages depend on the side, so each side must get past its last message.
+	for moment, missed := 1, 0; missed < 2; moment++ {
+		c := &trunkCall{from: from, to: to, calleeHangsUp: moment%2 == 0}
+		if k.strikeAfter(c, moment, kind); c.struck == 0 {
+			missed++
+		} else if c.caller.ended < c.struck+trunkTalk/2 && c.caller.answered != 0 { // the moment belongs to the hang-up
+			c = &trunkCall{from: from, to: to, calleeHangsUp: !c.calleeHangsUp}
+			k.strikeAfter(c, moment, kind)
+		}
+	}
+	k.close()
+	for _, c := range k.calls {
+		lost := c.lost()
+		if t.Logf("%s  %-70s lost: %s", c.number, c.name, lost); !slices.Contains(bearable, lost) {
+			t.Errorf("%s: struck at %v\ncaller  %+v\ncallees %+v", c.name, c.struck, c.caller, c.callees)
+		}
+	}
+}
+
+// bearable lists the results of trunkCall.lost that cannot be avoided.
+var bearable = []string{"nothing", "the attempt", "the H.245 connection"}
+
+// lost says what the parties of a call have lost through its fault.
+func (c *trunkCall) lost() string {
+	callee, hangUp, struck := c.talker(), c.hangUp(), c.struck
+	switch {
+	case c.caller.answered == 0 && c.from != bySIP && (c.caller.proceeding == 0 || c.caller.proceeding > struck) && c.caller.ended != 0:
+		return "the attempt" // unlike an INVITE, a Setup is never retransmitted
+	case c.caller.answered == 0:
+		return "the answer"
+	case c.lostH245() && min(c.caller.ended, callee.ended) != 0 && max(c.caller.ended, callee.ended) < struck+2*recovery:
+		return "the H.245 connection" // see RULES.md, rule 24
+	case hangUp == 0 || min(c.caller.ended, callee.ended) < hangUp:
+		return "the call"
+	case max(c.caller.ended, callee.ended) > hangUp+2*recovery:
+		return "the hang-up"
+	case c.from != bySIP && c.caller.heard < hangUp-time.Second, c.to != bySIP && callee.heard < hangUp-time.Second:
+		return "the voice"
+	}
+	return "nothing"
+}
+
+// lostH245 reports whether the fault came while the caller was opening its H.245 connection, so that it got no voice.
+func (c *trunkCall) lostH245() bool {
+	return c.from == separateH245 && (c.struck-c.caller.answered).Abs() < 10*time.Millisecond && c.caller.heard < c.struck+recovery
+}
+
+// strikeAfter places a call and injects a fault into its owner after the nth H.323 message. There is no fault if the call
+// has fewer messages. The nodes take turns, so that the owner is sometimes the leader.
+func (k *trunks) strikeAfter(c *trunkCall, n int, kind chaos.Kind) {
+	victim := k.nodes[len(k.calls)%len(k.nodes)]
+	k.awaitHome(victim)
+	var seen atomic.Int32
+	var fault sync.WaitGroup
+	fault.Add(1)
+	c.name = "no fault"
+	c.observe = func(sent bool, what string) {
+		if int(seen.Add(1)) != n {
+			return
+		}
+		c.name = fmt.Sprintf("message %d, the node sent %.40s", n, what)
+		var delay time.Duration
+		if sent { // the node reads the message, but has no time to commit anything
+			c.name, delay = fmt.Sprintf("message %d, the node got %.40s", n, what), k.wire.Delay+k.wire.Jitter
+		}
+		time.AfterFunc(delay, func() {
+			defer fault.Done()
+			c.struck = k.now()
+			k.strikeOwner(victim, kind)
+		})
+	}
+	k.place(c, victim.home)
+	time.Sleep(100 * time.Millisecond) // the callee gets its last messages
+	if int(seen.Swap(int32(n))) >= n { // the swap also prevents a later fault
+		fault.Wait()
+	}
+}
+
+// strikeOwner injects a fault, and undoes it when the other nodes have had time to take over.
+func (k *trunks) strikeOwner(victim *softswitch, kind chaos.Kind) {
+	name := victim.Host.Name()
+	if kind != drainFault {
+		k.strikeAll(chaos.Schedule{{Kind: kind, Groups: [][]string{{name}}, For: recovery}})
+		return
+	}
+	from := k.now()
+	k.drain(core.NodeID(name), true)
+	time.Sleep(recovery)
+	k.drain(core.NodeID(name), false)
+	k.struck = append(k.struck, chaos.Struck{Fault: chaos.Fault{Kind: chaos.Restart, Groups: [][]string{{name}}}, From: from, To: k.now()})
+}
+
+// awaitHome waits until no call is live, all nodes serve, and the node has its own address.
+func (k *trunks) awaitHome(s *softswitch) {
+	k.settle()
+	for home := false; !home; time.Sleep(100 * time.Millisecond) {
+		s.running().View(func(state *fsm.State) {
+			a, _ := state.Members.Address(s.home.String())
+			home = string(a.Owner) == s.Host.Name()
+		})
+	}
+}
+
+// TestH323Swarm places calls of all styles through all addresses during random faults.
+func TestH323Swarm(t *testing.T) {
+	swarm(t, 1, func(t *testing.T, seed uint64) {
+		const length, every = 20 * time.Second, 700 * time.Millisecond
+		k := newDay(t, seed, wires[seed%uint64(len(wires))].link).openTrunks()
+		faults := without(t, chaos.Plan(seed, chaos.PlanConfig{
+			Nodes: []string{"n1", "n2", "n3"}, Length: length, Quiet: 5 * time.Second, Longest: 4 * time.Second,
+		}))
+		var all sync.WaitGroup
+		all.Go(func() { k.strikeAll(faults) })
+		for i := range int(length / every) {
+			n := i + int(seed)
+			c := &trunkCall{from: style(n % 3), to: style(n / 3 % 3), calleeHangsUp: n%2 == 0, name: fmt.Sprint("call ", i)}
+			all.Go(func() { k.place(c, services[n/2%3]) })
+			time.Sleep(every)
+		}
+		all.Wait()
+		if answered := len(slices.DeleteFunc(slices.Clone(k.calls), func(c *trunkCall) bool { return c.caller.answered == 0 })); answered < len(k.calls)/2 {
+			t.Errorf("only %d of %d calls were answered", answered, len(k.calls))
+		}
+		if k.close(); t.Failed() {
+			t.Logf("repeat with: go test ./chaos/sim -run TestH323Swarm -from %d -seeds 1\nthe schedule:\n%v", seed, faults)
+			k.keep(faults)
+		}
+	})
+}

@@ -1,0 +1,88 @@
+package cluster_test
+
+import (
+	"sync"
+	"testing"
+	"time"
+
+	"tandem/chaos/sim"
+	"tandem/cluster"
+)
+
+// TestBusyClusterSharesEntries offers the commands of 200 calls per second. Half of them are patient.
+func TestBusyClusterSharesEntries(t *testing.T) {
+	bubble(t, 3, func(t *testing.T, l *lab) {
+		leader := l.leader()
+		time.Sleep(time.Second)
+		var all sync.WaitGroup
+		var before uint64
+		const warm, perSecond = 200, 800
+		for i := range warm + perSecond {
+			if i == warm {
+				before = leader.cluster().Applied()
+			}
+			cmd, began := cluster.Command{Body: []byte("x"), Patient: i%2 == 0}, time.Now()
+			limit := 7 * time.Millisecond
+			if cmd.Patient {
+				limit += 10 * time.Millisecond
+			}
+			all.Add(1)
+			l.nodes[i%3].cluster().Submit(cmd, func(_ cluster.Result, err error) {
+				defer all.Done()
+				if d := time.Since(began); err != nil || d > limit {
+					t.Errorf("command %d took %v: %v", i, d, err)
+				}
+			})
+			time.Sleep(time.Second / perSecond)
+		}
+		if n := leader.cluster().Applied() - before; n > 201 {
+			t.Errorf("%d entries in one second", n)
+		}
+		all.Wait()
+		l.equal(warm + perSecond)
+	})
+}
+
+// TestReadCoversWhatAFollowerHasApplied checks reads while a follower knows of a commit that the leader does not know
+// of yet. A client may have seen that entry on the follower, so a later read on the leader must include it.
+func TestReadCoversWhatAFollowerHasApplied(t *testing.T) {
+	bubble(t, 3, func(t *testing.T, l *lab) {
+		leader, n := l.leader(), l.follower()
+		l.propose(leader, "first")
+		for _, other := range l.nodes {
+			if other != leader {
+				l.net.EditLink(other.host, leader.host, func(k *sim.Link) { k.Delay = 30 * time.Millisecond })
+			}
+		}
+		time.Sleep(time.Second)
+		leader.cluster().Submit(cluster.Command{Body: []byte("second")}, func(cluster.Result, error) {})
+		time.Sleep(10 * time.Millisecond)
+		seen := n.cluster().Applied()
+		if seen <= leader.cluster().Applied() {
+			t.Fatalf("the follower has applied only entry %d", seen)
+		}
+		if index, err := leader.cluster().ReadIndex(t.Context()); err != nil || index < seen {
+			t.Errorf("read at index %d after a follower has applied %d: %v", index, seen, err)
+		}
+	})
+}
+
+// TestTwoOfFiveVotersCommitNothing checks that a follower does not apply an entry that only the leader has stored too.
+func TestTwoOfFiveVotersCommitNothing(t *testing.T) {
+	bubble(t, 5, func(t *testing.T, l *lab) {
+		leader, n := l.leader(), l.follower()
+		l.propose(n, "first")
+		l.equal(1)
+		hang := func(on bool) {
+			for _, other := range l.nodes {
+				other.hang(on && other != leader && other != n)
+			}
+		}
+		hang(true)
+		n.cluster().Submit(cluster.Command{Body: []byte("second")}, func(cluster.Result, error) {})
+		time.Sleep(500 * time.Millisecond)
+		l.equal(1)
+		hang(false)
+		l.equal(2)
+	})
+}

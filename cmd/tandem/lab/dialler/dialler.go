@@ -1,0 +1,286 @@
+// Package dialler simulates a predictive dialler and two carriers, for benchmarks. Every call tries two routes: the
+// first carrier is congested and responds with 503, and at the second carrier the callee rings and may answer.
+//
+// The package uses the switch's own SIP stack and sends the voice of all calls through two sockets, so that it leaves
+// most of a small machine to the nodes. It therefore does not test interoperation; package load does that.
+//
+//	d, err := dialler.Start(dialler.Config{Customer: a, Congested: b, Carrier: c, Targets: nodes})
+//	defer d.Close()
+//	batch := d.Place(ctx, dialler.Load{CPS: 1200, Calls: 36000, AnswerEvery: 4, Talk: time.Second})
+//	calls := d.Wait(ctx, batch)
+package dialler
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"strconv"
+	"sync"
+	"time"
+
+	"tandem/sip"
+)
+
+// Config holds the addresses of the switch under test and of three simulated peers: a customer, a congested carrier and
+// a working carrier. The peers use SIP port 5060, or H.323 port 1720.
+type Config struct {
+	Customer, Congested, Carrier netip.Addr
+	Targets                      []netip.AddrPort // nodes to call, in round-robin order
+	H323                         bool             // all three peers speak H.323, and Targets holds H.323 addresses
+}
+
+func (c *Config) transport() sip.Transport {
+	if c.H323 {
+		return sip.H323
+	}
+	return sip.UDP
+}
+
+// Load describes a batch of calls.
+type Load struct {
+	CPS         float64
+	Calls       int
+	AnswerEvery int           // one call in this many is answered; the others get NoAnswer after ringing
+	Talk        time.Duration // time from the answer to the BYE; 0: until HangUp is called
+}
+
+// NoAnswer is the SIP status of a call that rang and was not answered.
+const NoAnswer = 480
+
+// Call records one test call, as observed by the simulated caller and carrier.
+type Call struct {
+	ID       string // Call-ID of the caller's leg
+	Target   netip.AddrPort
+	Status   int // final SIP status; 0: none was received
+	Start    time.Time
+	Setup    time.Duration // time from the INVITE to the final response
+	HungUp   time.Time     // when the caller sent its BYE
+	Finished time.Time     // zero while the call is in progress
+	Dropped  bool          // the switch ended the answered call, or did not accept the caller's BYE
+	Path     Path          // where the two parties send their voice
+
+	answers bool // the callee will answer
+	talk    time.Duration
+	dialog  sip.Dialog
+}
+
+// Served reports whether the caller got the callee's response, as opposed to a rejection by the switch.
+func (c *Call) Served() bool { return c.Status == 200 || c.Status == NoAnswer }
+
+// Batch identifies the calls that were started together by [Dialler.Place].
+type Batch struct{ calls []*Call }
+
+// Dialler places test calls and also simulates the two carriers that receive them. It is safe for concurrent use.
+type Dialler struct {
+	cfg     Config
+	caller  *sip.Endpoint
+	prefix  string // makes the Call-IDs unique
+	stop    context.CancelFunc
+	running sync.WaitGroup
+
+	mu     sync.Mutex       // guards the fields below and all calls
+	calls  []*Call          // indexed by the last digits of the called number
+	legs   map[string]*Call // answered calls, by the Call-ID of either leg
+	failed error
+}
+
+const (
+	sipPort      = 5060
+	voicePort    = 10000
+	socketBuffer = 4 << 20
+	ringTime     = 20 * time.Millisecond
+	pollEvery    = 50 * time.Millisecond
+	calleePrefix = "8613" // followed by the eight digits of the call's index
+)
+
+// Start opens the sockets of the three parties and serves them until Close is called.
+func Start(cfg Config) (*Dialler, error) {
+	ctx, stop := context.WithCancel(context.Background())
+	d := &Dialler{cfg: cfg, stop: stop, legs: map[string]*Call{}}
+	for _, ip := range []netip.Addr{cfg.Congested, cfg.Carrier, cfg.Customer} {
+		p := &party{Dialler: d, ip: ip}
+		if err := p.open(); err != nil {
+			return nil, errors.Join(err, d.Close())
+		}
+		d.caller, d.prefix = p.endpoint, p.endpoint.NewIdentifier()
+		d.running.Go(func() { d.fail(p.endpoint.Run(ctx)) })
+		if !cfg.H323 {
+			continue
+		}
+		if err := p.serveH323(ctx); err != nil {
+			return nil, errors.Join(err, d.Close())
+		}
+	}
+	return d, nil
+}
+
+func (p *party) open() error {
+	conn, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.AddrPortFrom(p.ip, sipPort)))
+	if err != nil {
+		return err
+	}
+	cfg := sip.Config{Packet: conn, Handler: p, Shards: 1}
+	if err = conn.SetReadBuffer(socketBuffer); err == nil && p.cfg.H323 {
+		err = p.newAdapter()
+		cfg.H323 = p.adapter.Inject
+	}
+	if err == nil {
+		p.endpoint, err = sip.New(cfg)
+	}
+	if err != nil {
+		return errors.Join(err, conn.Close())
+	}
+	return nil
+}
+
+// Close closes the sockets without hanging up. It returns the first error that occurred since Start.
+func (d *Dialler) Close() error {
+	d.stop()
+	d.running.Wait()
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.failed
+}
+
+func (d *Dialler) fail(err error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.failed == nil {
+		d.failed = err
+	}
+}
+
+// Place starts calls at a constant rate. It returns when it has started the last call or when ctx ends.
+func (d *Dialler) Place(ctx context.Context, l Load) (b Batch) {
+	pace(ctx, l.CPS, l.Calls, func(i int) {
+		c := &Call{Target: d.cfg.Targets[i%len(d.cfg.Targets)], answers: i%l.AnswerEvery == 0, talk: l.Talk}
+		b.calls = append(b.calls, c)
+		if err := d.invite(c); err != nil {
+			d.fail(fmt.Errorf("send INVITE: %w", err))
+		}
+	})
+	return b
+}
+
+// pace calls a function the given number of times at a constant rate. It stops early if ctx ends.
+func pace(ctx context.Context, perSecond float64, times int, do func(i int)) {
+	began := time.Now()
+	for i := 0; i < times && ctx.Err() == nil; i++ {
+		time.Sleep(time.Until(began.Add(time.Duration(float64(i) / perSecond * float64(time.Second)))))
+		do(i)
+	}
+}
+
+func (d *Dialler) invite(c *Call) error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	digits := fmt.Sprintf("%08d", len(d.calls))
+	d.calls = append(d.calls, c)
+	c.ID, c.Start = d.prefix+digits, time.Now()
+	uri := "sip:" + calleePrefix + digits + "@" + c.Target.String()
+	req, err := sip.NewInvite(sip.InviteSpec{
+		URI: uri, To: "<" + uri + ">", From: "<sip:4420" + digits + "@" + d.cfg.Customer.String() + ">",
+		Dest: sip.Peer{Transport: d.cfg.transport(), Addr: c.Target}, CallID: c.ID, FromTag: digits, Branch: sip.Branch(c.ID),
+		Contact: d.caller.Contact("dialler", d.cfg.transport()), MaxForwards: 70, ContentType: sdpType, Body: SDP(d.cfg.Customer),
+	})
+	if err == nil {
+		_, err = d.caller.Request(req, sip.Options{}, func(res *sip.Response, _ error) { d.responded(c, req, res) })
+	}
+	return err
+}
+
+// responded handles a response to the caller's INVITE. The response is nil if the INVITE has timed out.
+func (d *Dialler) responded(c *Call, invite *sip.Request, res *sip.Response) {
+	if res != nil && res.Status < 200 {
+		return
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if res != nil && c.Status == 0 {
+		c.Status, c.Setup = res.Status, time.Since(c.Start)
+	}
+	if res == nil || res.Status >= 300 {
+		c.Finished = time.Now()
+		return
+	}
+	if c.dialog.CallID == "" {
+		var err error
+		if c.dialog, err = sip.NewClientDialog(invite, res); err != nil {
+			c.Dropped, c.Finished = true, time.Now()
+			return
+		}
+		c.Path.Caller, d.legs[c.ID] = MediaAddr(res.Body), c
+		if c.talk > 0 {
+			time.AfterFunc(c.talk, func() { d.bye(c) })
+		}
+	}
+	_ = d.caller.Send(c.dialog.AckTo(res)) // on failure, the switch retransmits its 200
+}
+
+// bye hangs up a call if it is established.
+func (d *Dialler) bye(c *Call) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if c.Status != 200 || !c.Finished.IsZero() {
+		return
+	}
+	c.HungUp = time.Now()
+	_, err := d.caller.Request(c.dialog.Request(sip.BYE), sip.Options{}, func(res *sip.Response, _ error) {
+		if res != nil && res.Status < 200 {
+			return
+		}
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		c.Dropped, c.Finished = c.Dropped || res == nil || res.Status != 200, time.Now()
+		delete(d.legs, c.ID)
+	})
+	if err != nil {
+		c.Dropped, c.Finished = true, time.Now()
+	}
+}
+
+// HangUp hangs up the established calls of a batch at the given rate. It does not wait for the responses.
+func (d *Dialler) HangUp(ctx context.Context, b Batch, perSecond float64) {
+	pace(ctx, perSecond, len(b.calls), func(i int) { d.bye(b.calls[i]) })
+}
+
+// Wait returns the calls of a batch when all of them have ended, or when ctx ends.
+func (d *Dialler) Wait(ctx context.Context, b Batch) []Call {
+	return d.await(ctx, b, func(c *Call) bool { return !c.Finished.IsZero() })
+}
+
+// WaitAnswered returns the calls of a batch when all of them are answered or have ended, or when ctx ends.
+func (d *Dialler) WaitAnswered(ctx context.Context, b Batch) []Call {
+	return d.await(ctx, b, func(c *Call) bool { return c.Status != 0 || !c.Finished.IsZero() })
+}
+
+func (d *Dialler) await(ctx context.Context, b Batch, done func(*Call) bool) []Call {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	calls := make([]Call, len(b.calls))
+	for i, c := range b.calls {
+		for !done(c) && ctx.Err() == nil {
+			d.mu.Unlock()
+			time.Sleep(pollEvery)
+			d.mu.Lock()
+		}
+		calls[i] = *c
+	}
+	return calls
+}
+
+// called returns the call to which a carrier's INVITE belongs, or nil. It finds the call by the INVITE's Request-URI.
+// The caller must hold mu.
+func (d *Dialler) called(requestURI string) *Call {
+	uri, err := sip.ParseURI(requestURI)
+	if err != nil || len(uri.User) < len(calleePrefix) {
+		return nil
+	}
+	i, err := strconv.Atoi(uri.User[len(calleePrefix):])
+	if err != nil || i < 0 || i >= len(d.calls) {
+		return nil
+	}
+	return d.calls[i]
+}

@@ -1,0 +1,163 @@
+package dialler
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math"
+	"net/netip"
+	"slices"
+	"time"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+)
+
+// Path holds the IPv4 addresses to which the caller and the callee of one call send their RTP.
+type Path struct{ Caller, Callee netip.AddrPort }
+
+// Direct returns the path of a call whose parties send their RTP to each other without a relay.
+func Direct(caller, callee netip.Addr) Path {
+	return Path{Caller: netip.AddrPortFrom(callee, voicePort), Callee: netip.AddrPortFrom(caller, voicePort)}
+}
+
+// Voice sends and receives the RTP of many calls through one socket for all callers and one socket for all callees.
+// Only one goroutine may use it.
+type Voice struct {
+	sockets []int  // the callers' socket and the callees' socket
+	frame   uint32 // number of packets that each stream has sent
+
+	headers [voiceBatch]message
+	vectors [voiceBatch]unix.Iovec
+	names   [voiceBatch]unix.RawSockaddrInet4
+	packets [voiceBatch][packetSize]byte
+}
+
+// message is struct mmsghdr of sendmmsg(2).
+type message struct {
+	header unix.Msghdr
+	length uint32
+}
+
+// VoiceReport holds the statistics of all streams. A call has two streams.
+type VoiceReport struct {
+	Sent, Received int
+	LongestGap     time.Duration // longest time in which a stream received no packet
+	Silent         int           // streams that received no packet in the last second
+}
+
+const (
+	frameTime  = 20 * time.Millisecond
+	slots      = 10 // the streams are spread over this many moments of each frame
+	voiceBatch = 64
+	rtpHeader  = 12
+	samples    = 160
+	packetSize = rtpHeader + samples
+)
+
+// OpenVoice opens the RTP sockets that [SDP] describes. The sockets are not registered with Go's network poller, so an
+// arriving packet does not wake a thread.
+func OpenVoice(caller, callee netip.Addr) (*Voice, error) {
+	v := &Voice{}
+	for _, ip := range []netip.Addr{caller, callee} {
+		fd, err := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
+		if err == nil {
+			v.sockets = append(v.sockets, fd)
+			err = errors.Join(unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUF, socketBuffer),
+				unix.Bind(fd, &unix.SockaddrInet4{Addr: ip.As4(), Port: voicePort}))
+		}
+		if err != nil {
+			return nil, errors.Join(fmt.Errorf("open the voice socket on %s: %w", ip, err), v.Close())
+		}
+	}
+	for i := range v.headers {
+		v.vectors[i].Base = &v.packets[i][0]
+		v.vectors[i].SetLen(packetSize)
+		h := &v.headers[i].header
+		h.Name, h.Namelen, h.Iov = (*byte)(unsafe.Pointer(&v.names[i])), unix.SizeofSockaddrInet4, &v.vectors[i]
+		h.SetIovlen(1)
+	}
+	return v, nil
+}
+
+// Close closes the sockets.
+func (v *Voice) Close() (err error) {
+	for _, fd := range v.sockets {
+		err = errors.Join(err, unix.Close(fd))
+	}
+	v.sockets = nil
+	return err
+}
+
+// Play sends 50 packets per second in each direction of each path until ctx ends. It skips invalid paths, whose
+// streams then count as silent.
+func (v *Voice) Play(ctx context.Context, paths []Path) (r VoiceReport) {
+	heard := slices.Repeat([]time.Time{time.Now()}, 2*len(paths))
+	pace(ctx, slots/frameTime.Seconds(), math.MaxInt, func(tick int) {
+		if tick%slots == 0 {
+			v.frame++
+		}
+		for side := range v.sockets {
+			v.receive(side, heard, &r)
+		}
+		for side := range v.sockets {
+			r.Sent += v.send(side, paths, tick%slots)
+		}
+	})
+	for _, last := range heard {
+		if r.LongestGap = max(r.LongestGap, time.Since(last)); time.Since(last) > time.Second {
+			r.Silent++
+		}
+	}
+	return r
+}
+
+// send sends one RTP packet for each call in the given time slot, and returns the number of packets sent. The argument
+// side selects one of the call's two streams. Each payload begins with the number of its stream.
+func (v *Voice) send(side int, paths []Path, slot int) (sent int) {
+	for call := slot; call < len(paths); {
+		n := 0
+		for ; n < voiceBatch && call < len(paths); call += slots {
+			to := [2]netip.AddrPort{paths[call].Caller, paths[call].Callee}[side]
+			if !to.Addr().Is4() {
+				continue
+			}
+			port := binary.NativeEndian.Uint16([]byte{byte(to.Port() >> 8), byte(to.Port())})
+			v.names[n] = unix.RawSockaddrInet4{Family: unix.AF_INET, Addr: to.Addr().As4(), Port: port}
+			p, stream := v.packets[n][:], uint32(2*call+side)
+			p[0], p[1] = 0x80, 8 // version 2, A-law
+			binary.BigEndian.PutUint16(p[2:], uint16(v.frame))
+			binary.BigEndian.PutUint32(p[4:], v.frame*samples)
+			binary.BigEndian.PutUint32(p[8:], stream+1)
+			binary.BigEndian.PutUint32(p[rtpHeader:], stream)
+			n++
+		}
+		sent += v.transfer(unix.SYS_SENDMMSG, side, n)
+	}
+	return sent
+}
+
+// receive reads all packets that are waiting at one socket.
+func (v *Voice) receive(side int, heard []time.Time, r *VoiceReport) {
+	for n := voiceBatch; n == voiceBatch; {
+		n = v.transfer(unix.SYS_RECVMMSG, side, voiceBatch)
+		now := time.Now()
+		for i := range n {
+			stream := int(binary.BigEndian.Uint32(v.packets[i][rtpHeader:]))
+			if v.headers[i].length == packetSize && stream >= 0 && stream < len(heard) {
+				r.Received++
+				r.LongestGap, heard[stream] = max(r.LongestGap, now.Sub(heard[stream])), now
+			}
+		}
+	}
+}
+
+// transfer sends or receives at most n packets without waiting, and returns their number.
+func (v *Voice) transfer(call uintptr, side, n int) int {
+	done, _, errno := unix.Syscall6(call, uintptr(v.sockets[side]), uintptr(unsafe.Pointer(&v.headers[0])), uintptr(n), unix.MSG_DONTWAIT, 0, 0)
+	if errno != 0 {
+		return 0
+	}
+	return int(done)
+}

@@ -1,0 +1,217 @@
+package prices
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"tandem/billing"
+	"tandem/cmd/tandem/cli"
+	"tandem/cmd/tandem/render"
+	"tandem/cmd/tandem/settings"
+	"tandem/node/client"
+)
+
+func (a commands) rateAt() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "at TABLE NUMBER DATE", Short: "Show the rate that applies to a number at a given time",
+		Example: "  tandem rate at std 442071234567 2027-01-04\n  tandem rate at std 442071234567 \"2027-01-04 06:00\"",
+	}
+	a.inTable(cmd, 2, func(ctx context.Context, c *client.Client, table string, args []string) error {
+		rate, _, err := c.RateOf(ctx, table, args[0], args[1])
+		if err != nil {
+			return err
+		}
+		if err := render.Object(a.Printer(), rate, rateColumns()); err != nil || !rate.Assumed {
+			return err
+		}
+		return a.Say("this rate is from version %d, which was imported after the requested time; older versions are not kept, but each CDR stores its rate\n", rate.Version)
+	})
+	return cmd
+}
+
+const fromHelp = "date, or date and time, in the time zone of the table's calendar (default: now)"
+
+func (a commands) rateSet() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "set TABLE PREFIX PRICE", Short: "Set the price per minute of one prefix",
+		Long: "Sets the price per minute of one prefix, now or from a given date. Increments and other terms that you leave out keep\n" +
+			"their values. A new prefix inherits these terms from the longest existing prefix that matches it.",
+		Example: "  tandem rate set std 4420 0.0105\n  tandem rate set std 4420 0.012 --from 2027-01-04 --increments 60/1",
+	}
+	f := cmd.Flags()
+	from := f.String("from", "", fromHelp)
+	hours := f.String("hours", "", "apply the price only in these hours, such as \"mon-fri 08:00-18:00\", or in a period of the table's calendar")
+	increments := f.String("increments", "", "first and subsequent billing increments in seconds, such as 60/1; a single number sets both")
+	fee := f.String("connect-fee", "", "fee for each answered call")
+	name := f.String("area", "", "destination name, such as \"Germany Mobile\"")
+	a.inTable(cmd, 2, func(ctx context.Context, c *client.Client, table string, args []string) error {
+		code := args[0]
+		s := client.RateChange{From: *from, Period: *hours}
+		var err error
+		if s.Price, err = billing.ParsePrice(args[1]); err != nil {
+			return cli.BadUsage("%v", err)
+		}
+		if *increments != "" {
+			if n, _ := fmt.Sscanf(strings.ReplaceAll(*increments, "/", " "), "%d %d", &s.First, &s.Next); n == 0 {
+				return cli.BadUsage("invalid --increments %s: use seconds, such as 60/1", *increments)
+			}
+		}
+		if *fee != "" {
+			amount, err := billing.ParseAmount(*fee)
+			if err != nil {
+				return cli.BadUsage("--connect-fee: %v", err)
+			}
+			s.ConnectFee = &amount
+		}
+		if f.Changed("area") {
+			s.Area = name
+		}
+		old, _, before := c.RateOf(ctx, table, code, *from)
+		rate, r, err := c.SetRate(ctx, table, code, s)
+		if err != nil {
+			return fmt.Errorf("price of %s not changed: %w", code, err)
+		}
+		undo := fmt.Sprintf("tandem rate close %s %s", settings.Quote(table), settings.Quote(code))
+		if before == nil && old.Prefix == rate.Prefix && old.Period == rate.Period {
+			undo = fmt.Sprintf("tandem rate set %s %s %s", settings.Quote(table), settings.Quote(code), old.Price)
+		}
+		if *hours != "" {
+			undo += " --hours " + settings.Quote(*hours)
+		}
+		if *from != "" {
+			undo += " --from " + settings.Quote(*from)
+		}
+		return a.Changed(cli.Change{
+			What:  fmt.Sprintf("rate table %q: %s costs %s per minute%s, billed in increments of %d/%d s%s", table, code, rate.Price, plusFee(rate), rate.First, rate.Next, terms(rate)),
+			Index: r.Index, Undo: undo, Object: rate,
+		})
+	})
+	return cmd
+}
+
+func plusFee(r client.Rate) string {
+	if r.ConnectFee == 0 {
+		return ""
+	}
+	return " and " + r.ConnectFee.String() + " a call"
+}
+
+// terms describes the period and dates in which a rate applies. It returns "" if the rate always applies.
+func terms(r client.Rate) string {
+	text := ""
+	if r.Period != "" {
+		text += ", " + r.Period
+	}
+	if !r.From.IsZero() {
+		text += ", from " + r.From.Local().Format("2006-01-02 15:04 MST")
+	}
+	if !r.Until.IsZero() {
+		text += ", until " + r.Until.Local().Format("2006-01-02 15:04 MST")
+	}
+	return text
+}
+
+func (a commands) rateClose() *cobra.Command {
+	cmd := &cobra.Command{Use: "close TABLE PREFIX", Short: "Remove the rate of one prefix, so that a shorter prefix applies"}
+	from := cmd.Flags().String("from", "", fromHelp)
+	hours := cmd.Flags().String("hours", "", "remove only the rate for these hours")
+	a.inTable(cmd, 1, func(ctx context.Context, c *client.Client, table string, args []string) error {
+		old, _, before := c.RateOf(ctx, table, args[0], *from)
+		done, err := c.CloseRate(ctx, table, args[0], *from, *hours)
+		if err != nil {
+			return fmt.Errorf("price of %s not removed: %w", args[0], err)
+		}
+		undo := ""
+		if before == nil && old.Prefix == args[0] && *hours == "" && *from == "" {
+			undo = fmt.Sprintf("tandem rate set %s %s %s --increments %d/%d", settings.Quote(table), settings.Quote(args[0]), old.Price, old.First, old.Next)
+		}
+		return a.Changed(cli.Change{
+			What: fmt.Sprintf("rate table %q: the rate for prefix %s was removed", table, args[0]), Index: done.Index, Undo: undo, Object: done,
+		})
+	})
+	return cmd
+}
+
+func (a commands) rateVersions() *cobra.Command {
+	cmd := &cobra.Command{Use: "versions TABLE", Short: "List the previous, current and future versions of a rate table"}
+	a.inTable(cmd, 0, func(ctx context.Context, c *client.Client, table string, _ []string) error {
+		items, err := c.RateVersions(ctx, table)
+		if err != nil {
+			return err
+		}
+		type V = client.RateVersion
+		return render.List(a.Printer(), items, []render.Column[V]{
+			cli.Col("VERSION", func(v V) any { return v.Version }),
+			cli.Col("STATE", func(v V) any { return v.State }),
+			cli.Col("RATES", func(v V) any { return v.Rows }),
+			cli.Col("CHANGED SINCE", func(v V) any { return uint32(v.Changes) }),
+			cli.Col("IMPORTED", func(v V) any { return v.Imported }),
+			cli.Col("FROM", func(v V) any { return v.From }),
+			cli.Col("FILE", func(v V) any { return v.Memo }),
+		})
+	})
+	return cmd
+}
+
+func (a commands) rateDiff() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "diff TABLE [OLD NEW]", Short: "Compare two versions of a rate table",
+		Long: "Compares two versions of a rate table. By default, it compares the current version with the previous version.",
+		Args: cobra.MatchAll(cobra.MinimumNArgs(1), cobra.MaximumNArgs(3)),
+	}
+	limit := cmd.Flags().Int("limit", 100, "maximum number of prefixes; 0 lists all")
+	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
+		q := client.RateDiffQuery{Page: cli.Page(*limit), Table: args[0]}
+		for i, version := range []*uint64{&q.Old, &q.New} {
+			if len(args) > i+1 {
+				if _, err := fmt.Sscan(args[i+1], version); err != nil {
+					return cli.BadUsage("invalid version %q: tandem rate versions %s lists the versions", args[i+1], settings.Quote(args[0]))
+				}
+			}
+		}
+		items, err := cli.Collect(*limit, client.Each(ctx, q, c.RateDiff))
+		if err != nil {
+			return err
+		}
+		type D = client.RateDifference
+		show := func(rates []client.Rate) any {
+			parts := make([]string, 0, len(rates))
+			for _, r := range rates {
+				parts = append(parts, fmt.Sprintf("%s%s %d/%d%s", r.Price, plusFee(r), r.First, r.Next, terms(r)))
+			}
+			return strings.Join(parts, "; ")
+		}
+		return cli.Listing(a.Session, items, *limit, []render.Column[D]{
+			cli.Col("PREFIX", func(d D) any { return d.Prefix }),
+			cli.Col("OLD", func(d D) any { return show(d.Old) }),
+			cli.Col("NEW", func(d D) any { return show(d.New) }),
+		})
+	})
+	return cmd
+}
+
+func (a commands) rateRollback() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "rollback TABLE", Short: "Restore the previous version of a rate table, or withdraw a future version",
+		Long: "Restores the previous version of a rate table. To undo the rollback, run the command again.\n" +
+			"With --version, it instead cancels a scheduled version, together with all later changes to that version.",
+	}
+	version := cmd.Flags().Uint64("version", 0, "future version to withdraw")
+	a.inTable(cmd, 0, func(ctx context.Context, c *client.Client, table string, _ []string) error {
+		t, r, err := c.RollbackRates(ctx, table, *version)
+		if err != nil {
+			return fmt.Errorf("rate table %q not changed: %w", table, err)
+		}
+		ch := cli.Change{What: fmt.Sprintf("rate table %q: version %d is in force, %d rates", table, t.Version, t.Rows), Index: r.Index, Object: t}
+		if *version == 0 {
+			ch.Undo = "tandem rate rollback " + settings.Quote(table)
+		} else {
+			ch.What = fmt.Sprintf("rate table %q: version %d will not come into force", table, *version)
+		}
+		return a.Changed(ch)
+	})
+	return cmd
+}

@@ -1,0 +1,93 @@
+// Package prices holds the commands that list, change, import and export prices, and that check a carrier's bill. They
+// never decide about money: each one sends requests to the API and prints the responses. The commands that create and
+// delete rate tables are in package main. Add the results of [Commands] and [Reconcile] to the command tree.
+package prices
+
+import (
+	"context"
+
+	"github.com/spf13/cobra"
+
+	"tandem/cmd/tandem/cli"
+	"tandem/cmd/tandem/render"
+	"tandem/node/client"
+)
+
+type commands struct{ *cli.Session }
+
+// Commands returns the subcommands of "tandem rate" that read and change the prices in a rate table.
+func Commands(s *cli.Session) []*cobra.Command {
+	a := commands{s}
+	return []*cobra.Command{
+		a.rateList(), a.rateGet(), a.rateAt(), a.rateSet(), a.rateClose(),
+		a.rateImport(), a.rateExport(), a.rateVersions(), a.rateDiff(), a.rateRollback(),
+	}
+}
+
+// Reconcile returns the command "tandem cdr reconcile".
+func Reconcile(s *cli.Session) *cobra.Command { return commands{s}.reconcileCommand() }
+
+func rateColumns() []render.Column[client.Rate] {
+	type R = client.Rate
+	return []render.Column[R]{
+		cli.Col("PREFIX", func(r R) any { return r.Prefix }),
+		cli.Col("AREA", func(r R) any { return r.Area }),
+		cli.Col("PRICE", func(r R) any { return r.Price }),
+		cli.Col("CONNECT FEE", func(r R) any { return r.ConnectFee }),
+		cli.Col("FIRST", func(r R) any { return uint32(r.First) }),
+		cli.Col("NEXT", func(r R) any { return uint32(r.Next) }),
+		cli.Col("MINIMUM", func(r R) any { return uint32(r.Minimum) }),
+		cli.Col("FREE", func(r R) any { return uint32(r.Free) }),
+		cli.Col("HOURS", func(r R) any { return r.Period }),
+		cli.Col("FROM", func(r R) any { return r.From }),
+		cli.Col("UNTIL", func(r R) any { return r.Until }),
+	}
+}
+
+// inTable sets up a command that acts on a rate table. The user names the table in the first argument or with --table.
+// The parameter "others" is the number of command-line arguments besides the table.
+func (a commands) inTable(cmd *cobra.Command, others int, do func(ctx context.Context, c *client.Client, table string, args []string) error) {
+	table := cmd.Flags().String("table", "", "rate table, as an alternative to the first argument")
+	cmd.Args = func(_ *cobra.Command, args []string) error {
+		switch n := len(args); {
+		case *table == "" && n == others:
+			return cli.BadUsage("no rate table given")
+		case *table == "" && n != others+1, *table != "" && n != others:
+			return cli.BadUsage("%s given", cli.Count(n, "argument"))
+		}
+		return nil
+	}
+	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
+		if *table != "" {
+			return do(ctx, c, *table, args)
+		}
+		return do(ctx, c, args[0], args[1:])
+	})
+}
+
+func (a commands) rateList() *cobra.Command {
+	cmd := &cobra.Command{Use: "list TABLE", Short: "List the current rates of a rate table"}
+	prefix := cmd.Flags().String("prefix", "", "only rates whose prefix starts with these digits")
+	limit := cmd.Flags().Int("limit", 100, "maximum number of rates; 0 lists all")
+	a.inTable(cmd, 0, func(ctx context.Context, c *client.Client, table string, _ []string) error {
+		q := client.RateQuery{Page: cli.Page(*limit), Table: table, Prefix: *prefix}
+		items, err := cli.Collect(*limit, client.Each(ctx, q, c.Rates))
+		if err != nil {
+			return err
+		}
+		return cli.Listing(a.Session, items, *limit, rateColumns())
+	})
+	return cmd
+}
+
+func (a commands) rateGet() *cobra.Command {
+	cmd := &cobra.Command{Use: "get TABLE NUMBER", Short: "Show the rate that applies to a number"}
+	a.inTable(cmd, 1, func(ctx context.Context, c *client.Client, table string, args []string) error {
+		rate, _, err := c.RateOf(ctx, table, args[0], "")
+		if err != nil {
+			return err
+		}
+		return render.Object(a.Printer(), rate, rateColumns())
+	})
+	return cmd
+}

@@ -1,0 +1,184 @@
+package calls
+
+import (
+	"cmp"
+	"iter"
+	"slices"
+	"strings"
+	"time"
+
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
+	"tandem/fsm/number"
+)
+
+// A forwarded call consists of two calls (RULES.md, Phone services). For each forwarding target, the original call
+// sends an INVITE back to the switch itself. That INVITE starts a second call, which goes through all the usual checks
+// and is charged to the account of the forwarding phone.
+
+// These limits stop forwarding loops that pass through a carrier, which removes the forwarding history from the call.
+// They count the unanswered calls that one phone is forwarding to one number. maxSameForwards is the limit for calls
+// from the same caller, and maxRingingForwards is the limit for all callers together.
+const maxSameForwards, maxRingingForwards = 3, 50
+
+// forward handles a call that is forwarded without ringing the phone. It routes the call to the phone's forwarding
+// targets, or rejects the call.
+func (d *decision) forward(p *directory.Phone, why directory.ForwardReason) {
+	switch d.routes = forwardings(p.Forwarding(d.call, why, p.Targets(why)), d.caller); {
+	case len(d.routes) > 0:
+	case why == directory.ForwardOffline:
+		d.refuse(core.CalleeOffline, "phone %s is not registered", p.Number)
+	case why == directory.ForwardUndisturbed:
+		d.refuse(core.CalleeBusy, "phone %s is set to do not disturb", p.Number)
+	default:
+		d.refuse(core.CalleeBusy, "phone %s has reached its call limit (%d concurrent calls)", p.Number, p.LiveIn+p.LiveOut)
+	}
+}
+
+func forwardings(targets iter.Seq2[string, *directory.Egress], caller string) (all []Candidate) {
+	for target, route := range targets {
+		all = append(all, Candidate{Egress: route, Caller: caller, Callee: target})
+	}
+	return all
+}
+
+// forwardLater forwards a call that a phone did not take, by adding its forwarding targets to the candidates. If those
+// targets have already been rung in parallel and none answered, it adds voicemail instead.
+func (s *State) forwardLater(tx *core.Tx, c *Call, b *DivertCall) Result {
+	first, last := len(c.Candidates), c.Candidates[len(c.Candidates)-1]
+	p := s.directory.FindPhone(strings.TrimPrefix(last.Gateway, core.PhonePrefix))
+	if p == nil || last.Contact == "" && !last.Forwards {
+		return refuse(core.Conflict, "the call cannot be forwarded, because it is not ringing at a registered phone")
+	}
+	why, targets := b.Why, p.Targets(b.Why)
+	if last.Together {
+		why, targets = last.Forward, []string{directory.Voicemail}
+	} else if why == directory.ForwardDeflected {
+		targets = []string{b.Callee}
+	}
+	if len(targets) == 0 || first == maxCandidates {
+		return refuse(core.NoRoute, "the call cannot be forwarded: either the phone has no target for this type of forwarding, or the call has reached its limit of routes")
+	}
+	c = s.live.Edit(c.ID)
+	c.Candidates = slices.Concat(c.Candidates, forwardings(p.Forwarding(c.ID, why, targets[:min(len(targets), maxCandidates-first)]), c.Caller))
+	s.tryCandidate(tx, c, uint8(first), nil)
+	c.State, c.DialogB = CallStarting, nil // a new owner resumes at the first target
+	return Result{Plan: c.plan()}
+}
+
+// Awaits reports whether the given forwarding target (a candidate index) may still answer the call, or has answered it.
+func (c *Call) Awaits(target uint8) bool {
+	if c.State == CallAnswered {
+		return c.Candidate == target
+	}
+	return int(target) < len(c.Candidates) && !c.Candidates[target].Superseded(c.Candidates[len(c.Candidates)-1].Egress)
+}
+
+// original returns the first call in the forwarding chain of c, or nil if any call in that chain has ended.
+func (s *State) original(c *Call) *Call {
+	for i := 0; c != nil && c.Forwarded != (core.CallID{}) && i <= directory.MaxForwardings; i++ {
+		c = s.live.Get(c.Forwarded)
+	}
+	return c
+}
+
+// claimCaller reports whether a call may be answered. A forwarded call may be answered only while the original caller
+// is still waiting. If several forwarding targets ring at once, only the first to answer is accepted and charged. It is
+// recorded in Call.Winner. If it hangs up, another target may answer. If that target has itself forwarded the call,
+// Call.Winner is updated at each step as the answer travels back to the caller.
+func (s *State) claimCaller(c *Call) bool {
+	answered := c.ID
+	var won []core.CallID
+	for i := 0; c.Forwarded != (core.CallID{}) && i <= directory.MaxForwardings; i++ {
+		from := s.live.Get(c.Forwarded)
+		if from == nil || !from.Awaits(c.Target) {
+			return false
+		}
+		if from.State != CallAnswered && from.Candidates[c.Target].Together {
+			if winner := s.live.Get(from.Winner); winner != nil && winner.Forwarded != answered {
+				return false
+			}
+			won = append(won, from.ID)
+		}
+		c = from
+	}
+	for _, id := range won {
+		s.live.Edit(id).Winner = answered
+	}
+	return true
+}
+
+// findForwarder finds the phone that forwarded a call. Forwarding starts a second call, whose payer and numbers are
+// taken from the record of the original call, not from the INVITE.
+func (s *admission) findForwarder(d *decision, b *StartCall) {
+	c := s.calls.live.Get(b.Forwarded)
+	first := s.calls.original(c)
+	if first != nil && c.State != CallAnswered && int(b.Target) < len(c.Candidates) && c.Candidates[b.Target].Forward != "" {
+		d.phone = s.directory.FindPhone(strings.TrimPrefix(c.Candidates[b.Target].Gateway, core.PhonePrefix))
+	}
+	if d.phone == nil {
+		d.refuse(core.NoRoute, "the forwarded call has ended, or its phone has been deleted")
+		return
+	}
+	p, target := d.phone, c.Candidates[b.Target].Callee
+	d.dial, d.account, d.ingress = &Dial{}, s.ledger.FindAccount(p.Account), p.Ingress()
+	d.ingress.Profile, d.ingress.Media = directory.ForwardingProfile(c.Profile.NoTranscoding), directory.MediaMustOn
+	d.ingress.Source, d.ingress.NAT = 0, false
+	d.rawCaller, d.rawCallee, d.forwarder = c.RawCaller, target, p.Number
+	d.attended = first.Controlled().Vacant == 0
+	callee, err := number.Normalise(target)
+	if d.voicemail = target == directory.Voicemail && len(p.VoicemailTo) > 0; d.voicemail {
+		d.caller, d.callee, d.free, d.flags = c.Caller, p.Number, true, FlagUncounted
+		d.forwarders, d.maxLength = []string{p.Number}, longestVoicemailCall
+		d.routes = []Candidate{{Egress: &directory.Egress{Media: directory.MediaMustOn}, Service: ServiceVoicemail, Greeting: p.Greeting}}
+		s.findMoney(d, b)
+		return
+	}
+	if together := c.Candidates[b.Target].Together; together || c.Flags&FlagParallel != 0 {
+		d.flags |= FlagParallel | c.Flags&FlagUncounted
+		if together && b.Target > 0 && c.Candidates[b.Target-1].Together { // the blacklist counts only one attempt
+			d.flags |= FlagUncounted
+		}
+	}
+	d.callee, d.forwarders = callee.Digits, append(slices.Clip(c.Forwarders), p.Number)
+	err = cmp.Or(err, s.complete(d, number.Number{}, callee))
+	d.caller = c.Caller
+	d.numbers.Caller, d.numbers.Callee = number.Received(d.caller), number.Received(d.callee)
+	d.numbers.Caller.Show(c.givenCaller())
+	d.addShownCallers(b)
+	switch {
+	case err != nil || d.callee == "":
+		d.refuse(core.BadNumber, "forwarding target %q is not a valid number", target)
+	case slices.Contains(c.Forwarders, p.Number) || len(d.forwarders) > directory.MaxForwardings:
+		d.refuse(core.Looping, "forwarding loop: the call has been forwarded by the phones %s", strings.Join(d.forwarders, ", "))
+	case first.Offspring >= directory.MaxForwardedCalls:
+		d.refuse(core.Looping, "the call has already been forwarded to %d numbers", first.Offspring)
+	}
+}
+
+// checkForwarding rejects a forwarded call that loops back to us through a carrier repeatedly. It also rejects
+// forwarding to an emergency number, because emergency calls bypass all checks.
+func (s *admission) checkForwarding(d *decision, _ *StartCall) {
+	if d.forwarders == nil {
+		return
+	}
+	same, all := 0, 0
+	for id := range s.calls.ix.waiting[loopKey(d.callee)] {
+		if c := s.calls.live.Get(id); len(c.Forwarders) > 0 && c.Ingress == d.ingress.ID {
+			if all++; loopKey(c.Caller) == loopKey(d.caller) {
+				same++
+			}
+		}
+	}
+	if d.flags&FlagEmergency != 0 {
+		d.refuse(core.CalleeForbidden, "calls cannot be forwarded to the emergency number %q", d.callee)
+	} else if same >= maxSameForwards || all >= maxRingingForwards {
+		d.refuse(core.Looping, "forwarding loop: phone %s is already forwarding %d unanswered calls to %q", d.phone.Number, all, d.callee)
+	}
+}
+
+// ServiceVoicemail is the service that records a message for the phone whose number is the call's callee.
+const ServiceVoicemail = "voicemail"
+
+// longestVoicemailCall limits a call to voicemail. It is enough for the longest greeting plus the longest message.
+const longestVoicemailCall = 4 * time.Minute

@@ -1,0 +1,82 @@
+package calls
+
+import (
+	"time"
+
+	"tandem/billing"
+	"tandem/cluster/wire"
+	"tandem/fsm/core"
+)
+
+// estimateLifetime is how long a call's estimated end time may still be replaced by the real one. A partitioned or
+// restarting node may have received the call's BYE without having reported it yet.
+const estimateLifetime = 15 * time.Minute
+
+// estimate holds the data for correcting a call whose end time was estimated, in case its BYE is reported later
+// (RULES.md, rule 1). The zero value means that the end time is not an estimate.
+type estimate struct {
+	Granted time.Duration // talk time that the call had been granted
+	Prepaid time.Duration // the part of Granted that packages covered
+	Renewed core.Time     // when the tombstone's lifetime was last restarted; 0: never
+}
+
+// Fields implements [core.Encodable].
+func (e *estimate) Fields(c *wire.Codec) {
+	wire.Int(c, &e.Granted)
+	wire.Int(c, &e.Prepaid)
+	wire.Int(c, &e.Renewed)
+}
+
+// estimated returns the CDR of a call whose end is still an estimate, or nil.
+func (t *tombstone) estimated() *CDR {
+	if t == nil || t.Estimate.Granted == 0 {
+		return nil
+	}
+	if r := t.Final.Unpack(); r.Estimated {
+		return r
+	}
+	return nil
+}
+
+// AwaitsBye reports whether a BYE from the given party at the given time would correct a call's estimated end time. A
+// BYE that arrives after the switch ended the call counts only under two conditions: it comes from the party that had
+// seemed unreachable, and it is early enough to be a retransmission.
+func (s *State) AwaitsBye(id core.CallID, by core.Party, at core.Time) bool {
+	t := s.ended.Get(id)
+	r := t.estimated()
+	return r != nil && (at <= t.At || by == r.EndedBy && at.Sub(t.At) <= orphanLifetime)
+}
+
+// prolong handles a call that was billed for an estimated duration and turns out to have lasted longer. The argument r
+// is the corrected CDR. The call's reserved money has already been released, so the extra time is charged only if every
+// payer can still afford it. If so, prolong deducts the extra time from the packages and returns the talk time that the
+// call had been granted. If not, it returns false, and the resellers or the switch's operator bear the loss.
+func (s *cashier) prolong(tx *core.Tx, r *CDR, e estimate) (granted time.Duration, ok bool) {
+	talk := min(r.Relayed(), e.Granted)
+	cover := billing.Cover{Prepaid: e.Prepaid, Rate: r.Rate}
+	fee := min(cover.Cost(r.Relayed()), r.Reserved)
+	if left, limited := s.leftOfMonth(&Call{Account: r.Account, Ingress: r.Ingress}); limited && fee-r.Fee > left {
+		return 0, false
+	}
+	ok = s.affords(r, r.Account, r.TaxRate.Gross(fee)-r.TaxRate.Gross(r.Fee))
+	for _, h := range r.Agents {
+		if h.Pays() {
+			fee := min(h.Rate.Cost(r.Relayed()), h.Reserved)
+			ok = ok && s.affords(r, h.Account, h.TaxRate.Gross(fee)-h.TaxRate.Gross(h.Fee))
+		}
+	}
+	if covered, _ := cover.Split(talk); ok && covered > total(r.Prepaid) {
+		r.Prepaid, ok = s.ledger.UseMoreSeconds(tx, r.ref(), r.Ported.routed(r.Callee), r.Prepaid, covered-total(r.Prepaid))
+	}
+	return e.Granted, ok
+}
+
+// affords reports whether one of a call's payers still exists and may spend the given amount.
+func (s *cashier) affords(r *CDR, account string, amount billing.Amount) bool {
+	a := s.ledger.FindAccount(account)
+	if a == nil || a.Currency != r.Currency {
+		return false
+	}
+	free, limited := s.ledger.Spendable(a)
+	return !limited || amount <= free
+}

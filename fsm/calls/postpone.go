@@ -1,0 +1,38 @@
+package calls
+
+import (
+	"slices"
+	"time"
+
+	"tandem/fsm/core"
+)
+
+// Postpone moves all timestamps of the live calls forward by d. It is called when log time jumps forward by d, so that
+// the jump does not count as talk time.
+func (s *State) Postpone(_ *core.Tx, d time.Duration) {
+	move := func(times ...*core.Time) {
+		for _, t := range times {
+			if *t != 0 {
+				*t = t.Add(d)
+			}
+		}
+	}
+	for _, id := range s.live.Keys() {
+		c := s.live.Edit(id)
+		s.ix.remove(c)
+		c.Alive = s.alive(c)
+		move(&c.Started, &c.Ringing, &c.Answered, &c.Alive)
+		c.Owners, c.Outages = slices.Clone(c.Owners), slices.Clone(c.Outages)
+		for i := range c.Owners {
+			move(&c.Owners[i].Since)
+		}
+		for i := range c.Outages {
+			move(&c.Outages[i].From, &c.Outages[i].To)
+		}
+		if c.Control != nil {
+			c.Control = new(*c.Control)
+			move(&c.Control.Deserted, &c.Control.Playback.Since)
+		}
+		s.ix.add(c)
+	}
+}

@@ -1,0 +1,78 @@
+package calls
+
+import (
+	"strings"
+
+	"tandem/cluster/wire"
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
+	"tandem/fsm/number"
+)
+
+// Recording says whether a call is recorded. The zero value means that the call will not be recorded, whichever gateway
+// or phone answers it.
+type Recording struct {
+	Possible bool // at least one candidate would be recorded, so the relay must be able to read the media
+	On       bool // the call is recorded; final once the call is answered
+	Announce Legs // the parties that are told about the recording
+}
+
+// Fields implements [core.Encodable].
+func (r *Recording) Fields(c *wire.Codec) {
+	c.Bool(&r.Possible)
+	c.Bool(&r.On)
+	wire.Enum(c, &r.Announce, bothLegs)
+	c.Extra().End()
+}
+
+// selected reports whether the call is among the percentage of calls (r.Percent) that are recorded. The choice depends
+// only on the call's ID.
+func (c *Call) selected(r core.Recording) bool {
+	return r.Percent > 0 && number.Seed(c.ID[:], "recording")>>16%100 < uint64(r.Percent) // the low bits of FNV are weak
+}
+
+// planRecording applies the recording settings of the cluster, the caller's gateway and the caller's account to a new
+// call. If these settings or any candidate's settings select the call for recording, its media must use the relay.
+func (s *domains) planRecording(c *Call) {
+	caller := s.env.Params.Recording.Or(c.Profile.Recording)
+	if a := s.ledger.FindAccount(c.Account); a != nil {
+		caller = caller.Or(a.Recording)
+	}
+	widest := caller
+	for i := range c.Candidates {
+		widest = widest.Or(s.recordingOf(&c.Candidates[i]))
+	}
+	if c.selected(widest) {
+		c.Recording.Possible, c.MediaMode = true, directory.MediaMustOn
+		c.Recording.add(c.selected(caller), caller)
+	}
+}
+
+// startRecording is called when a call is answered. It applies the recording settings of the gateway or phone that has
+// answered, in addition to the recording settings of the caller's side.
+func (s *domains) startRecording(c *Call) {
+	if !c.Recording.Possible {
+		return
+	}
+	callee := s.recordingOf(c.candidate())
+	if c.Recording.add(c.selected(callee), callee); !c.Recording.On || c.Flags&FlagEmergency != 0 {
+		c.Recording.Announce = 0 // an announcement must not delay an emergency call
+	}
+}
+
+func (r *Recording) add(on bool, settings core.Recording) {
+	r.On, r.Announce = r.On || on, r.Announce|Legs(settings.Announce)
+}
+
+// recordingOf returns the recording settings of a candidate. For a phone, they are combined with the recording settings
+// of the phone's account.
+func (s *domains) recordingOf(to *Candidate) core.Recording {
+	if name, isPhone := strings.CutPrefix(to.Gateway, core.PhonePrefix); isPhone {
+		if p := s.directory.FindPhone(name); p != nil {
+			if a := s.ledger.FindAccount(p.Account); a != nil {
+				return to.Profile.Recording.Or(a.Recording)
+			}
+		}
+	}
+	return to.Profile.Recording
+}

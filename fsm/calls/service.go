@@ -1,0 +1,115 @@
+package calls
+
+import (
+	"time"
+
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
+	"tandem/fsm/members"
+	"tandem/fsm/menu"
+)
+
+// ServiceMenu is the name of the voice menu service, which answers calls to access numbers.
+const ServiceMenu = "menu"
+
+// Services describes the access numbers, which the switch answers itself. Package ivr implements it.
+type Services interface {
+	// AccessOf looks up an access number, such as a calling card number. It returns the zero Access for other numbers.
+	AccessOf(callee string) Access
+	// CallbackTo returns the callback that a caller requests by dialling the given access number. It returns nil if
+	// that caller gets no callback.
+	CallbackTo(access, caller string) *Dial
+	// RequestCallback schedules a callback to a caller who has dialled a callback access number. It returns a text that
+	// describes the outcome. The text is stored in the CDR of the call to the access number.
+	RequestCallback(tx *core.Tx, access, caller string, answers []LookupAnswer) string
+}
+
+// Access describes an access number, which callers dial to reach a service such as calling cards or callback.
+type Access struct {
+	Found     bool
+	Free      bool // its calls are never charged
+	CallsBack bool // its calls are rejected, and request a callback
+}
+
+// Connect tells the state where to look up access numbers. It must be called before the first command.
+func (s Attendant) Connect(services Services) { s.services = services }
+
+// findService handles a call whose callee is an access number. It connects the call to a voice menu or rejects it.
+func (s *admission) findService(d *decision) {
+	switch {
+	case d.dial != nil && (!d.attended || d.access.CallsBack): // there is no caller to use the menu or to call back
+		d.refuse(core.NoRoute, "%q is an access number: calls that the switch originates cannot reach it", d.callee)
+	case d.access.CallsBack: // every caller gets the same response, which does not reveal whether its number is bound
+		d.refuse(core.CalleeBusy, "%q is a callback number: the switch rejects calls to it and treats them as callback requests", d.callee)
+	default:
+		d.routes = []Candidate{{Egress: &directory.Egress{Media: directory.MediaMustOn}, Caller: d.caller, Callee: d.callee, Service: ServiceMenu}}
+	}
+}
+
+// Attendant wraps a State, and provides the operations on calls that the switch answers itself, such as calls to a
+// voice menu.
+type Attendant struct{ *State }
+
+// answerLocally records that a service of the switch, such as a voice menu, has answered a call. The call then has no
+// callee's leg.
+func (s Attendant) answerLocally(tx *core.Tx, c *Call) {
+	s.control(tx, c.ID, func(k *Control) {
+		if k.Vacant, k.Service = LegB, c.candidate().Service; k.Service == ServiceMenu {
+			k.Dialogue = &menu.Dialogue{Access: c.candidate().Callee, Caller: c.Caller}
+		}
+	})
+	if old := c.candidate().Replaces; old != (CallLeg{}) {
+		if s.join(tx, c.ID, core.ByCaller, c.Ingress, &ReferCall{Call: c.ID, Replaces: old.Call, Replaced: old.Leg}).Code != core.OK {
+			s.control(tx, c.ID, func(k *Control) { k.Deserted = c.Answered })
+		}
+	}
+}
+
+// Conversing returns the call with the given ID if it is answered and its caller is in a voice menu. Otherwise it
+// returns nil and the rejection.
+func (s Attendant) Conversing(id core.CallID, epoch core.Epoch) (*Call, Result) {
+	c, r := s.present(id, epoch)
+	if c != nil && (c.State != CallAnswered || c.Controlled().Dialogue == nil) {
+		return nil, Result{Code: core.Outdated}
+	}
+	return c, r
+}
+
+// SetDialogue stores the caller's current position in a voice menu. It does nothing if the call has ended.
+func (s Attendant) SetDialogue(tx *core.Tx, id core.CallID, d *menu.Dialogue) {
+	s.control(tx, id, func(k *Control) { k.Dialogue = d })
+}
+
+// DialInto places an outgoing call, and connects the callee to a voice menu when the call is answered.
+func (s Attendant) DialInto(tx *core.Tx, to *Dial, d *menu.Dialogue) {
+	if a := s.members.AddressToCallFrom(""); a != nil {
+		s.dial(tx, to, a, Control{Dialogue: d})
+	}
+}
+
+// QuoteTransfer returns how long the new call of a transfer could last, or 0 if it would be rejected. The transferred
+// call must be live.
+func (s Attendant) QuoteTransfer(b *TransferCall) time.Duration {
+	c := s.live.Get(b.Call)
+	_, to := b.complete(c)
+	d, _ := s.admission.decideDial(nil, to, &members.Address{IP: c.ServiceAddr, Owner: c.Owner})
+	if d.code != core.OK {
+		return 0
+	}
+	return s.admission.talkTime(d)
+}
+
+// ReleasePeer hangs up the call that is bridged to the given live call.
+func (s Attendant) ReleasePeer(tx *core.Tx, id core.CallID) {
+	s.desert(tx, s.live.Get(id).Controlled().Peer, id, s.env.Now)
+}
+
+// returnToMenu is called when call c ends. If a voice menu had dialled c on behalf of a caller, that caller returns to
+// the menu instead of being hung up.
+func (s Attendant) returnToMenu(tx *core.Tx, c *Call, reason core.EndReason) {
+	if peer := s.live.Get(c.Control.Peer); peer != nil && peer.Controlled().Dialogue != nil && peer.Control.Peer == c.ID {
+		s.control(tx, peer.ID, func(k *Control) {
+			k.Peer, k.Dialogue = core.CallID{}, k.Dialogue.Parted(c.Answered != 0, reason, s.env.Now)
+		})
+	}
+}

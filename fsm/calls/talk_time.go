@@ -1,0 +1,65 @@
+package calls
+
+import (
+	"cmp"
+	"time"
+
+	"tandem/billing"
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
+	"tandem/fsm/number"
+)
+
+// TalkTime returns how long a live call can last, counted from its answer, if no other call reserves more money. It
+// returns 0 for an unknown call, for an emergency call, and for a call whose CDR has already been written.
+func (s *State) TalkTime(id core.CallID) time.Duration {
+	c := s.live.Get(id)
+	if c == nil || c.Flags&FlagEmergency != 0 || c.Controlled().Settled != 0 {
+		return 0
+	}
+	longest := min(c.MaxLength, cmp.Or(c.candidate().Limit, c.MaxLength))
+	if k := c.Controlled(); k.Dialogue != nil && k.Dialogue.Payer != "" { // a card's money limits the call that it has dialled
+		if peer := s.live.Get(k.Peer); peer != nil && peer.Answered != 0 && peer.Controlled().Dialogue == nil {
+			longest = min(longest, peer.Answered.Sub(c.Answered)+cmp.Or(s.TalkTime(peer.ID), longest))
+		}
+	}
+	return max(s.cashier.talkTime(c, longest, s.env.Head.At), min(c.Granted, longest))
+}
+
+// talkTime returns how long a call could last, up to the given maximum. It counts what the call has already reserved,
+// plus the money and package time that its payers still have available. The call need not be live yet.
+func (s *cashier) talkTime(c *Call, longest time.Duration, at core.Time) time.Duration {
+	for _, h := range c.Agents {
+		if free, limited := s.ledger.Spendable(s.ledger.FindAccount(h.Account)); h.Pays() && limited {
+			longest = billing.Quota{Reserved: h.Reserved}.Afford(h.Rate, billing.BeforeTax(h.TaxRate, h.Reserved, free), longest)
+		}
+	}
+	m := s.means(s.ledger.FindAccount(c.Account), c, at)
+	if !m.Limited {
+		return longest
+	}
+	prepaid := min(c.prepaid(), longest)
+	if unit := c.Rate.Prepaid(); m.Seconds > 0 && c.Granted == prepaid { // see billing.Quota.Follow
+		prepaid = billing.Quota{Reserved: unit.Cost(prepaid)}.Afford(unit, m.Seconds, longest)
+	}
+	return prepaid + billing.Quota{Reserved: c.Reserved}.Afford(c.Rate.Since(prepaid), m.Money, longest-prepaid)
+}
+
+// Sender identifies the mapping gateway or phone from which a rejected call came. It returns a Plan with that sender's
+// settings and no routes, or an empty Plan if the sender is unknown.
+func (s *State) Sender(b *StartCall) Plan {
+	var g *directory.MappingGateway
+	switch phone := s.directory.FindPhone(b.Phone); {
+	case phone != nil:
+		g = phone.Ingress()
+	case b.Ingress != "":
+		g = s.directory.FindMappingGateway(b.Ingress)
+	case b.Phone == "":
+		callee, _ := number.Normalise(b.Callee) // if the callee is invalid, the gateway is found by IP address alone
+		g = s.directory.IngressAt(directory.ProtocolOf(b.SourceVia), b.Source, callee.Digits)
+	}
+	if g == nil {
+		return Plan{}
+	}
+	return Plan{Ingress: g.ID, Account: g.Account, Source: g.Source, NAT: g.NAT, Profile: g.LegProfile()}
+}

@@ -1,0 +1,67 @@
+package directory
+
+import (
+	"cmp"
+
+	"tandem/cluster/wire"
+	"tandem/fsm/core"
+)
+
+// Identity holds the caller and callee numbers from INVITE headers such as P-Asserted-Identity, To and Diversion. Each
+// number is a URI's user part as received, or empty if the header is missing. The mapping gateway's profile selects
+// which field is used.
+type Identity struct {
+	Display     string // display name of From
+	RemoteParty string
+	Asserted    string
+	Preferred   string
+	To          string
+	Diversion   string
+	Others      []string // the second value of each of the three identity headers, if it has one
+}
+
+// Fields implements [core.Encodable].
+func (i *Identity) Fields(c *wire.Codec) {
+	set := cmp.Or(i.Display, i.RemoteParty, i.Asserted, i.Preferred, i.To, i.Diversion) != "" || len(i.Others) > 0
+	if c.Bool(&set); !set {
+		return
+	}
+	core.WireRaw(c, &i.Display)
+	core.WireRaw(c, &i.RemoteParty)
+	core.WireRaw(c, &i.Asserted)
+	core.WireRaw(c, &i.Preferred)
+	core.WireRaw(c, &i.To)
+	core.WireRaw(c, &i.Diversion)
+	x := c.Extra()
+	wire.AddSlice(&x, 1, &i.Others, 3, core.WireRaw)
+	x.End()
+}
+
+// Numbers returns the caller and callee from the headers that profile p selects. If a selected header is missing, it
+// returns the given caller or callee instead.
+func (i *Identity) Numbers(p *Profile, caller, callee string) (string, string) {
+	other := ""
+	switch p.CallerFrom {
+	case CallerDisplay:
+		other = i.Display
+	case CallerRemoteParty:
+		other = i.RemoteParty
+	case CallerAsserted:
+		other = i.Asserted
+	case CallerPreferred:
+		other = i.Preferred
+	}
+	if other != "" {
+		caller = other
+	}
+	switch other = ""; p.CalleeFrom {
+	case CalleeTo:
+		other = i.To
+	case CalleeDiversion:
+		other = i.Diversion
+	}
+	if other != "" {
+		callee = other
+	}
+	return caller, callee
+}

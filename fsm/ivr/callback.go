@@ -1,0 +1,84 @@
+package ivr
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"tandem/cluster/wire"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
+	"tandem/fsm/menu"
+)
+
+const (
+	// callbackDelay gives the caller's network time to clear the rejected call, so that the callback does not find the
+	// caller busy.
+	callbackDelay = 3 * time.Second
+	// maxCallbacksEach limits the callbacks to one caller within countPeriod. A caller number can be forged, and each
+	// callback may cost money.
+	maxCallbacksEach = 3
+	// maxCallbacks limits the callbacks that wait to be dialled.
+	maxCallbacks = 1000
+)
+
+// callback is a pending request to call back a caller whose number is bound to a card or an account.
+type callback struct {
+	Access  string
+	Due     core.Time
+	Answers []calls.LookupAnswer // about the caller's number
+}
+
+// Fields implements [core.Encodable].
+func (b *callback) Fields(c *wire.Codec) {
+	core.WireDigits(c, &b.Access)
+	wire.Int(c, &b.Due)
+	wire.Slice(c, &b.Answers, directory.MaxLookups, core.WireEach[calls.LookupAnswer])
+	c.Extra().End()
+}
+
+// CallbackTo implements [calls.Services].
+func (s *State) CallbackTo(access, caller string) *calls.Dial {
+	a := s.numbers.Get(access)
+	payer, _ := s.cards.PayerOf(caller)
+	if a == nil || a.Service != ServiceCallback || payer == "" {
+		return nil
+	}
+	return &calls.Dial{Account: cmp.Or(a.FirstPayer, payer), Caller: access, Callee: caller}
+}
+
+// RequestCallback implements [calls.Services].
+func (s *State) RequestCallback(_ *core.Tx, access, caller string, answers []calls.LookupAnswer) string {
+	key := "callback/" + caller
+	switch {
+	case s.CallbackTo(access, caller) == nil:
+		return fmt.Sprintf("no callback: caller %q is not bound to an account or an active card", caller)
+	case s.callbacks.Get(caller) != nil:
+		return "a callback has already been requested"
+	case s.counted(key) >= maxCallbacksEach:
+		return fmt.Sprintf("no callback: caller %q has had %d callbacks within %s", caller, maxCallbacksEach, countPeriod)
+	case s.callbacks.Len() >= maxCallbacks || s.counters.Len() >= maxCounters:
+		return "no callback: too many callbacks have been requested"
+	}
+	s.count(key)
+	due := s.env.Now.Add(callbackDelay)
+	s.callbacks.Put(caller, callback{Access: access, Due: due, Answers: answers})
+	s.dueCallbacks.Add(due, caller)
+	return "callback requested"
+}
+
+// callBack dials a callback that is due. If the call is rejected, its CDR says why.
+func (s *State) callBack(tx *core.Tx, caller string) {
+	b := *s.callbacks.Get(caller)
+	s.callbacks.Remove(caller)
+	to := s.CallbackTo(b.Access, caller)
+	if to == nil {
+		return
+	}
+	d := &menu.Dialogue{Access: b.Access, Caller: caller}
+	if to.Answers = b.Answers; s.numbers.Get(b.Access).SecondPayer == "" {
+		d.Payer, d.Card = s.cards.PayerOf(caller)
+	}
+	s.calls.DialInto(tx, to, d)
+}

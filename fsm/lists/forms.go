@@ -1,0 +1,56 @@
+package lists
+
+import (
+	"slices"
+
+	"tandem/fsm/number"
+)
+
+// Has reports whether any form of a number, such as before or after a dial plan, is on the named list or in one of its
+// groups. An unknown list is treated as empty.
+func (s *State) Has(list string, n number.Form) bool {
+	l := s.lists.Get(list)
+	return l != nil && (number.Listed(l.Numbers, n.Digits) || slices.ContainsFunc(l.Groups, func(id string) bool { return s.inGroup(id, n) }))
+}
+
+// Admits reports whether a number is on a gateway's white list. If the gateway has no white list, it returns true.
+func (s *State) Admits(list string, f *number.Forms) bool {
+	return list == "" || number.Any(f.Admitting(true), func(n number.Form) bool { return s.Has(list, n) })
+}
+
+// Bars reports whether any form of a number is on a gateway's black list and is not exempted by the system's white
+// list.
+func (s *State) Bars(list string, f *number.Forms) bool {
+	return list != "" && number.Any(f.All(), func(n number.Form) bool { return s.Has(list, n) && !s.Lifted(f, n.Digits) })
+}
+
+// Lifted reports whether the system's white list exempts the number n from blacklists. The number may be listed in any
+// format, such as the national format. If a dial plan replaces n with a different number, an entry for that other
+// number does not exempt n. The first argument holds the variants of n before and after the dial plans.
+func (s *State) Lifted(f *number.Forms, n string) bool {
+	return s.lists.Get(Whitelist) != nil && (s.Listed(Whitelist, n) ||
+		number.Any(f.Admitting(true), func(w number.Form) bool { return f.Same(w.Digits, n) && s.Has(Whitelist, w) }))
+}
+
+// OfType reports whether the number n belongs to an area of one of the given types, such as premium rate. It returns
+// false if n is in a local format or matches no known area.
+func (s *State) OfType(n number.Form, types []AreaType) bool {
+	t, length := s.typeOf(n.Digits)
+	return !n.Local && length >= max(n.Least, 1) && slices.Contains(types, t)
+}
+
+// typeOf returns the type of an international number and the length of the prefix that determines the type. Well-known
+// premium and satellite prefixes are recognized even without a configured area.
+func (s *State) typeOf(n string) (AreaType, int) {
+	a, length := s.AreaOf(n)
+	if code, _ := number.Longest([]string{"1900", "979"}, n); len(code) > length {
+		return AreaPremium, len(code)
+	}
+	if code, _ := number.Longest([]string{"870", "881", "88216"}, n); len(code) > length {
+		return AreaSatellite, len(code)
+	}
+	if a == nil {
+		return AreaFixed, 0
+	}
+	return a.Type, length
+}

@@ -1,0 +1,38 @@
+// Texts that the server writes in English: errors, hints, alarms and the reasons for rejected calls.
+import { catalogue, language } from "./text";
+
+/** commandLine matches the parts of a hint that apply only to the command line or the API. The console hides them. */
+const commandLine = /(^|: )(tandem|systemctl|journalctl|chronyc|ip) .*$| \(--[^)]*\)/g;
+
+/** verb matches a verb of a Go format string, such as %q or %.0f. */
+const verb = /%[\d.*]*[a-z%]/g;
+const printed: Record<string, string> = { "%": "%", q: '("(?:[^"\\\\]|\\\\.)*"|\'.\')', d: "(-?\\d+)", f: "(-?[\\d.]+)" };
+
+type Format = { pattern: RegExp; translation: string; weight: number };
+const formats: Record<string, Format[]> = {};
+
+/** compile returns the entries of the catalogue whose key is a Go format string, with the most specific first. */
+function compile(): Format[] {
+  const entries = [...catalogue()].filter(([key]) => key.search(verb) >= 0);
+  const compiled = entries.map(([key, translation]) => {
+    const verbs = key.match(verb)!.map((v) => printed[v.slice(-1)] ?? "(.*?)");
+    const source = key.split(verb).map((literal, i) => literal.replace(/[^\w ]/g, "\\$&") + (verbs[i] ?? ""));
+    return { pattern: new RegExp(`^${source.join("")}$`), translation, weight: key.replace(verb, "").length };
+  });
+  return compiled.sort((a, b) => b.weight - a.weight);
+}
+
+function translate(text: string): string {
+  if (!text.includes(" ")) return text; // a name or a number
+  const exact = catalogue().get(text);
+  if (exact) return exact;
+  for (const { pattern, translation } of (formats[language.value] ??= compile())) {
+    const values = pattern.exec(text);
+    if (values) return translation.replace(/\{(\d)\}/g, (_, i) => translate(values[Number(i) + 1]));
+  }
+  // An error often starts with its context, as in "currency: is required".
+  return text.replace(/: (.+)/, (_, cause) => `: ${translate(cause)}`);
+}
+
+/** serverText prepares a text from the server for display. Parts without a translation stay in English. */
+export const serverText = (text = "") => translate(text.replace(commandLine, ""));

@@ -1,0 +1,184 @@
+// The list of any entity. The server searches, filters, sorts and totals it, so it works at any size.
+import { useEffect, useState } from "preact/hooks";
+import { change, refresh } from "../lib/api";
+import { usePages } from "../lib/data";
+import { exportTable } from "../lib/export";
+import { child, go, here, useRoute } from "../lib/route";
+import { type Entity, idOf, type Item } from "../lib/schema";
+import { hasCustomers } from "../lib/session";
+import { count, t } from "../lib/text";
+import { Task } from "../ui/feedback";
+import { Action, Input, type Values } from "../ui/form";
+import { Card, type Content, Filter } from "../ui/layout";
+import { type Column, Table } from "../ui/table";
+
+/** View is a ready-made filter. Its conditions and its order use the syntax of the API. */
+export type View = { name: string; title: string; where: string; sort?: string };
+
+/** Bulk is a change of settings that can be applied to all selected objects. The fields ask for its values. */
+export type Bulk = { title: string; patch: (values: Values) => Item; fields?: Content };
+
+export type ListOptions = {
+  /** where restricts the list to a part of the entity, such as "type=vendor". */
+  where?: string;
+  views?: View[];
+  bulk?: Bulk[];
+  /** totals shows the sums of the amounts in one currency. */
+  totals?: (sums: Record<string, string>, currency: string) => Content;
+};
+
+type Props<T> = ListOptions & { entity: Entity; columns: Column<T>[]; empty: Content; readOnly?: (item: T) => boolean };
+
+const typingPause = 200;
+
+/** useSettled returns a text once the user has stopped typing it. */
+export function useSettled(text = "") {
+  const [settled, setSettled] = useState(text);
+  useEffect(() => {
+    const timer = setTimeout(() => setSettled(text), typingPause);
+    return () => clearTimeout(timer);
+  }, [text]);
+  return settled;
+}
+
+export function EntityList<T extends Item>({ entity, columns, empty, views = [], ...options }: Props<T>) {
+  const route = useRoute().query;
+  const view = views.find((v) => v.name === route.view);
+  const q = useSettled(route.q);
+  const query = { q, where: [options.where, view?.where, route.where].filter(Boolean).join(), sort: route.sort ?? view?.sort };
+  const list = usePages<T>(entity.path, { ...query, totals: true });
+  const [ids, setIds] = useState<string[]>([]);
+  // Actions apply only to rows that the user can see.
+  const selected = list.data?.items.filter((item) => ids.includes(idOf(item))) ?? [];
+  const totals = list.data?.totals;
+  const save = () => exportTable(columns, selected.length ? selected : { path: entity.path, query }, entity.name);
+  const noMatch = (
+    <>
+      {t("Nothing matches these filters.")}
+      <a class="button" href={here({ q: "", view: "", where: "" })}>
+        {t("Clear filters")}
+      </a>
+    </>
+  );
+  return (
+    <>
+      <div class="row">
+        <Filter />
+        {views.length > 0 && (
+          <div class="segments">
+            {[{ name: "", title: t("All") }, ...views].map(({ name, title }) => (
+              <a href={here({ view: name, sort: "" })} aria-current={name === (view?.name ?? "")}>
+                {title}
+              </a>
+            ))}
+          </div>
+        )}
+        {hasCustomers() && <Conditions entity={entity} columns={columns} />}
+        <Task title={selected.length ? t("Export selected rows") : t("Export list")} run={save} />
+      </div>
+      <Card>
+        {!!totals?.count && (
+          <div class="row totals">
+            <span>{t("{0} in total", count(totals.count))}</span>
+            {Object.entries(totals.sums ?? {}).map(([currency, sums]) => options.totals?.(sums, currency))}
+          </div>
+        )}
+        <Table<T>
+          list={list}
+          columns={columns}
+          sort={query.sort ?? entity.key}
+          selection={{ idOf, ids, onChange: setIds }}
+          link={(item) => here({ open: idOf(item) })}
+          empty={q || view || route.where ? noMatch : empty}
+        />
+      </Card>
+      {selected.length > 0 && !selected.some((item) => options.readOnly?.(item)) && (
+        <BulkActions entity={entity} ids={selected.map(idOf)} bulk={options.bulk} onDone={() => setIds([])} />
+      )}
+    </>
+  );
+}
+
+/** Conditions shows the user's own filters, each with a button that removes it, and offers to add another. */
+function Conditions<T>({ entity, columns }: Pick<Props<T>, "entity" | "columns">) {
+  const conditions = useRoute().query.where?.split(",") ?? [];
+  const titles = new Map(columns.flatMap(([title, , , field]) => (field ? [[field, title] as const] : [])));
+  for (const f of entity.fields) if (!f.secret && !f.bulky && !titles.has(f.name)) titles.set(f.name, t(f.label));
+  const operators: [string, string][] = [
+    ["=", t("is")],
+    ["!=", t("is not")],
+    ["<", t("is less than")],
+    [">", t("is greater than")],
+  ];
+  const add = ({ field, operator, value = "" }: Values) => go(here({ where: [...conditions, field + operator + value].join() }));
+  return (
+    <>
+      {conditions.map((condition) => (
+        <a
+          class="button"
+          title={t("Remove this filter")}
+          href={here({ where: conditions.filter((c) => c !== condition).join() })}
+        >
+          {condition.replace(/^([\w.]+)([!<>=]+)/, (_, field, operator) => `${titles.get(field) ?? field} ${operator} `)} ✕
+        </a>
+      ))}
+      <Action title={t("Add filter")} needs={`GET ${entity.path}`} run={add}>
+        <Input name="field" title={t("Field")} options={[...titles]} />
+        <Input name="operator" title={t("Comparison")} options={operators} />
+        <Input name="value" title={t("Value")} pattern="[^,]*" help={t("Examples: 100.50, USD, true")} />
+      </Action>
+    </>
+  );
+}
+
+type BulkProps = { entity: Entity; ids: string[]; bulk?: Bulk[]; onDone: () => void };
+
+function BulkActions({ entity, ids, bulk = [], onDone }: BulkProps) {
+  const subject = t("{0} selected", count(ids.length));
+  const names = <p>{ids.slice(0, 20).join(", ") + (ids.length > 20 ? ", …" : "")}</p>;
+
+  // Each object has its own idempotency key, so confirming again after a failure repeats nothing.
+  async function apply(method: string, key: string, body?: Item) {
+    const failures = [];
+    for (const [i, id] of ids.entries()) {
+      try {
+        await change(method, child(entity.path, id), { key: `${key}-${i}`, body, quiet: true });
+      } catch (error) {
+        failures.push(`${id}: ${(error as Error).message}`);
+      }
+    }
+    refresh();
+    if (failures.length)
+      throw new Error(t("{0} of {1} failed. {2}", failures.length, ids.length, failures.slice(0, 5).join("; ")));
+    onDone();
+  }
+
+  return (
+    <div class="card bulk">
+      <b>{subject}</b>
+      {bulk.map(({ title, patch, fields }) => (
+        <Action
+          title={title}
+          subject={subject}
+          needs={`PATCH ${entity.path}/{id}`}
+          run={(values, key) => apply("PATCH", key, patch(values))}
+        >
+          {names}
+          {fields}
+        </Action>
+      ))}
+      <Action
+        title={t("Delete")}
+        subject={subject}
+        needs={`DELETE ${entity.path}/{id}`}
+        danger
+        run={(_, key) => apply("DELETE", key)}
+      >
+        {names}
+      </Action>
+      <button class="quiet" onClick={onDone}>
+        {t("Clear selection")}
+      </button>
+    </div>
+  );
+}

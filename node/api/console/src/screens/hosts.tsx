@@ -1,0 +1,161 @@
+// The resources of the nodes' machines, and the data that the nodes store.
+import { useState } from "preact/hooks";
+import { ask, change, transferTimeout } from "../lib/api";
+import { useList } from "../lib/data";
+import { serverText } from "../lib/server-text";
+import { may } from "../lib/session";
+import { count, dateTime, instant, percent, t } from "../lib/text";
+import type { Done, Host, StoredDay, Usage } from "../lib/types";
+import { Bar, Chart } from "../ui/chart";
+import { toast } from "../ui/feedback";
+import { Form, Input, type Values } from "../ui/form";
+import { Badge, Card } from "../ui/layout";
+import { Periods, usePeriod, zoom } from "../ui/period";
+import { type Column, Table } from "../ui/table";
+
+function size(bytes: number) {
+  const unit = Math.min(Math.max(Math.floor(Math.log10(bytes) / 3), 1), 4);
+  return `${(bytes / 1000 ** unit).toFixed(1)} ${" kMGT"[unit]}B`;
+}
+
+const latency = (seconds: number) => `${count(1000 * seconds)} ms`;
+
+const share = (value: number) => (
+  <>
+    {percent(value)} <Bar share={value / 100} />
+  </>
+);
+
+/** hostColumns puts the node's name before columns of numbers, which stay empty if the node does not answer. */
+const hostColumns = (...columns: Column<Host>[]): Column<Host>[] => [
+  [t("Node"), (h) => [<b>{h.node}</b>, " ", h.error && <Badge tone="bad">{t("No answer")}</Badge>]],
+  ...columns.map(([title, cell]): Column<Host> => [title, (h) => !h.error && cell(h), "number"]),
+];
+
+export function Resources() {
+  const { minutes, step, to, end, every } = usePeriod();
+  const hosts = useList<Host>("/hosts", { minutes, step, to }, every);
+  const length = step * 60_000;
+  const steps = Math.ceil(minutes / step);
+  const times = Array.from({ length: steps }, (_, i) => (Math.ceil(end / length) - steps + i) * length);
+  const series = (value: (u: Usage) => number | undefined) =>
+    (hosts.data?.items ?? []).map((h) => {
+      const values = new Map(h.history?.map((u) => [Date.parse(u.from), value(u)]));
+      return { name: h.node, values: times.map((time) => values.get(time)) };
+    });
+  return (
+    <>
+      <Card>
+        <Table
+          list={hosts}
+          columns={hostColumns(
+            ["CPU", (h) => share(h.now.cpu)],
+            [t("Memory"), (h) => share(h.now.memory)],
+            [t("Disk"), (h) => share(h.now.disk)],
+            [t("Commit latency"), (h) => (h.now.commit_latency ? latency(h.now.commit_latency) : "–")],
+            [t("Cores"), (h) => h.cores],
+            [t("Total memory"), (h) => size(h.memory)],
+            [t("Process memory"), (h) => size(h.process_memory)],
+            [t("Free disk"), (h) => size(h.disk_free)],
+          )}
+        />
+      </Card>
+      <Relays hosts={hosts} />
+      <Periods />
+      <div class="columns">
+        <Chart title="CPU" times={times} zoom={zoom} format={percent} series={series((u) => u.cpu)} />
+        <Chart title={t("Memory")} times={times} zoom={zoom} format={percent} series={series((u) => u.memory)} />
+      </div>
+      <div class="columns">
+        <Chart title={t("Disk")} times={times} zoom={zoom} format={percent} series={series((u) => u.disk)} />
+        <Chart title={t("Commit latency")} times={times} zoom={zoom} format={latency} series={series((u) => u.commit_latency)} />
+      </div>
+    </>
+  );
+}
+
+/** Relays shows whether each node relays RTP in the kernel, and why not. */
+function Relays({ hosts }: { hosts: ReturnType<typeof useList<Host>> }) {
+  return (
+    <Card title={t("RTP relay")}>
+      <Table
+        list={hosts}
+        rows={hosts.data?.items.filter((h) => h.rtp_relay)}
+        columns={[
+          [t("Node"), (h) => h.node],
+          [t("Mode"), (h) => (h.rtp_relay?.mode === "kernel" ? t("In the kernel") : t("In user space"))],
+          [t("Reason"), (h) => serverText(h.rtp_relay?.reason) || "–"],
+        ]}
+      />
+    </Card>
+  );
+}
+
+export function StoredData() {
+  return (
+    <>
+      <Card>
+        <Table
+          list={useList<Host>("/hosts")}
+          columns={hostColumns(
+            [t("CDRs and ledger"), (h) => size(h.stored.cdrs)],
+            [t("Statistics"), (h) => size(h.stored.statistics)],
+            [t("Audit trail"), (h) => size(h.stored.audit)],
+            [t("Log and snapshots"), (h) => size(h.stored.state)],
+            [t("Other"), (h) => size(h.stored.other)],
+            [t("Free disk"), (h) => size(h.disk_free)],
+          )}
+        />
+      </Card>
+      {may("POST /cdrs/purge") && <Purge />}
+      <Card title={t("CDRs by day (UTC)")}>
+        <Table
+          list={useList<StoredDay>("/cdrs/days")}
+          columns={[
+            [t("Day"), (d) => d.day],
+            [t("CDRs written"), (d) => count(d.cdrs), "number"],
+            [t("Ledger entries"), (d) => count(d.transfers), "number"],
+            [t("Size"), (d) => size(d.bytes), "number"],
+          ]}
+        />
+      </Card>
+    </>
+  );
+}
+
+/** Purge first counts the selected CDRs. The same button then erases them, unless the selection has changed. */
+function Purge() {
+  const [found, setFound] = useState<number>();
+  const daysAgo = (days: number) => dateTime(Date.now() - days * 86_400_000 + 60_000).slice(0, 16);
+
+  async function run({ from, to, source, unanswered }: Values, key: string) {
+    const body = { from: instant(from), to: instant(to), source, unanswered: !!unanswered, dry_run: !found };
+    if (!found) return setFound((await ask<Done>("POST", "/cdrs/purge", { body, timeout: transferTimeout })).count ?? 0);
+    await change("POST", "/cdrs/purge", { body, key });
+    toast(t("The nodes are erasing the CDRs."));
+    setFound(undefined);
+  }
+
+  return (
+    <Card title={t("Purge the CDRs of a flood")}>
+      <p>
+        {t(
+          "Permanently erases two kinds of CDR on all nodes: calls from unknown or blocked addresses, and calls with blocked numbers. CDRs of answered or charged calls are never erased.",
+        )}
+      </p>
+      <Form
+        inline
+        submit={found ? t("Erase {0} CDRs", count(found)) : t("Count CDRs")}
+        danger={!!found}
+        run={run}
+        onInput={() => setFound(undefined)}
+        footer={<span role="status">{found === 0 && t("No CDRs match.")}</span>}
+      >
+        <Input name="from" title={t("From")} type="datetime-local" value={daysAgo(1)} required />
+        <Input name="to" title={t("Until")} type="datetime-local" value={daysAgo(0)} required />
+        <Input name="source" title={t("Source address")} placeholder="203.0.113.0/24" />
+        <Input name="unanswered" title={t("Also erase all other unanswered calls")} type="checkbox" />
+      </Form>
+    </Card>
+  );
+}

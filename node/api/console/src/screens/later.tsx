@@ -1,0 +1,37 @@
+// Screens that the first page does not wait for. Their script is loaded at once and not on demand, because a page whose
+// node has died could not load it.
+import type { FunctionComponent } from "preact";
+import { Store, useStore } from "../lib/store";
+
+type Deferred = typeof import("./deferred");
+
+const loaded = new Store<Deferred | undefined>(undefined);
+import("./deferred").then((screens) => loaded.set(screens));
+
+function later<Name extends keyof Deferred>(name: Name) {
+  return ((props: object) => {
+    const Screen = useStore(loaded)?.[name] as FunctionComponent | undefined;
+    return Screen && <Screen {...props} />;
+  }) as Deferred[Name];
+}
+
+export const BatchCards = later("BatchCards");
+export const MenuEditor = later("MenuEditor");
+export const Blacklist = later("Blacklist");
+export const Calls = later("Calls");
+export const ForgotPassword = later("ForgotPassword");
+export const Help = later("Help");
+export const ImportWizard = later("ImportWizard");
+export const Offer = later("Offer");
+export const Parameters = later("Parameters");
+export const Player = later("Player");
+export const Profile = later("Profile");
+export const Reconcile = later("Reconcile");
+export const ResetPassword = later("ResetPassword");
+export const Resources = later("Resources");
+export const Sessions = later("Sessions");
+export const Sounds = later("Sounds");
+export const StoredData = later("StoredData");
+export const Tokens = later("Tokens");
+export const Trend = later("Trend");
+export const Upgrade = later("Upgrade");

@@ -1,0 +1,312 @@
+// "New customer", "New carrier" and "New reseller": one form creates the account, its prices, its trunk and its first payment.
+import { useRef, useState } from "preact/hooks";
+import { change, identity, newKey, Refusal } from "../lib/api";
+import { useGet, useList } from "../lib/data";
+import { child, to, useRoute } from "../lib/route";
+import type { Item } from "../lib/schema";
+import { may, ownAgent } from "../lib/session";
+import { t } from "../lib/text";
+import type { Account } from "../lib/types";
+import { Failure } from "../ui/feedback";
+import { Form, Input, type Values } from "../ui/form";
+import { Card, type Content } from "../ui/layout";
+import { Loading } from "../ui/table";
+import { CarrierConnection, ConsoleLogin, CustomerConnection, newPassword } from "./connection";
+import { Amount, Method } from "./payments";
+
+/** Steps sends the changes of one form. After a failure the form can be sent again, and nothing is created twice. */
+class Steps {
+  private state = new Map<string, { key: string; done?: boolean }>();
+
+  /** send keeps a step's idempotency key until the cluster has accepted or rejected the step. */
+  async send(method: string, path: string, body: unknown) {
+    const name = `${method} ${path}`;
+    const step = this.state.get(name) ?? { key: newKey() };
+    this.state.set(name, step);
+    const creating = method === "PUT" && !step.done;
+    try {
+      const target = method === "PUT" && step.done ? `${path}?replace=true` : path;
+      await change(method, target, { key: step.key, body, etag: creating ? null : undefined });
+      this.state.set(name, { key: newKey(), done: true });
+    } catch (error) {
+      if (error instanceof Refusal && error.decided) step.key = newKey();
+      throw error;
+    }
+  }
+}
+
+const words = (text?: string) => text?.split(/[\s,]+/).filter(Boolean);
+
+/** Kind is what differs between the three forms. */
+type Kind = {
+  submit: string;
+  example: string;
+  priceHelp: string;
+  /** reseller owns the new account. */
+  reseller?: string;
+  account: (values: Values) => Item;
+  /** connect creates the gateway or the login, and returns the details to show at the end. */
+  connect: (values: Values, steps: Steps) => Promise<Content>;
+  connection: Content;
+  money: Content;
+};
+
+/** flatRates is a rate deck with one price for every number. */
+const flatRates = (price: string) =>
+  new Blob(["Prefix,Rate,Increments\n", ...[..."123456789"].map((prefix) => `${prefix},${price},1/1\n`)]);
+
+function Onboarding({ kind, list }: { kind: Kind; list: string }) {
+  const steps = useRef(new Steps()).current;
+  const [created, setCreated] = useState<{ id: string; currency: string }>();
+  const [details, setDetails] = useState<Content>();
+  // A new account starts with the currency of its reseller, or of the busiest account.
+  const model = useList<Account>("/accounts", { account: kind.reseller, limit: 1, sort: "-spent" });
+
+  async function create(given: Values) {
+    const values = { ...given, ...created };
+    const { id, name, currency, price, rate_table, amount, method, reference }: Values = values;
+    if (!price === !rate_table) throw new Error(t("Enter either a price per minute or a rate table."));
+    const path = child("/accounts", id);
+    await steps.send("PUT", path, { name, currency, rate_table, agent: kind.reseller, ...kind.account(values) });
+    setCreated({ id, currency });
+    if (price) {
+      const table = child("/rate-tables", `${id}-rates`);
+      await steps.send("PUT", table, { currency, agent: kind.reseller });
+      await steps.send("POST", `${table}/imports?once=true`, flatRates(price));
+      await steps.send("PATCH", path, { rate_table: `${id}-rates` });
+    }
+    const connected = await kind.connect(values, steps);
+    if (Number(amount)) await steps.send("POST", `${path}/topups`, { amount, currency, method, reference });
+    setDetails(<>{connected}</>);
+  }
+
+  if (details && created)
+    return (
+      <>
+        <p class="notice good">{t("Created {0}.", created.id)}</p>
+        {details}
+        <div class="row">
+          <a class="button" href={to(list, { open: created.id })}>
+            {t("Open {0}", created.id)}
+          </a>
+          <a class="button" href={to("/")}>
+            {t("Back to the overview")}
+          </a>
+        </div>
+      </>
+    );
+  if (!model.data) return model.error ? <Failure error={model.error} /> : <Loading />;
+  const currency = model.data.items[0]?.currency ?? "USD";
+  const currencies = kind.reseller ? [currency] : [...new Set([currency, ...Intl.supportedValuesOf("currency")])];
+  const prefix = ownAgent() ? `${ownAgent()}.` : "";
+  const unfinished = created && (
+    <small>
+      {t(
+        "The account {0} has been created. If a later step fails, correct the form and submit it again. Nothing is created twice.",
+        created.id,
+      )}
+    </small>
+  );
+  return (
+    <Form submit={kind.submit} run={create} footer={unfinished}>
+      {kind.reseller !== ownAgent() && (
+        <p class="notice plain">{t("This customer belongs to the reseller {0}.", kind.reseller)}</p>
+      )}
+      <Section title={t("Account")}>
+        <Input
+          name="id"
+          title="ID"
+          value={prefix}
+          help={t("A short name that cannot be changed later. Example: {0}", prefix + kind.example)}
+          disabled={!!created}
+          required
+        />
+        <Input name="name" title={t("Company name")} />
+        <Input
+          name="currency"
+          title={t("Currency")}
+          value={currency}
+          options={currencies.map((c) => [c, c])}
+          disabled={!!created}
+        />
+      </Section>
+      {kind.connection}
+      <Section title={t("Prices")}>
+        <Amount name="price" title={t("Price per minute")} help={kind.priceHelp} />
+        <Input
+          name="rate_table"
+          title={t("Rate table")}
+          suggest="/rate-tables"
+          help={t("Or choose an existing rate table, and leave the price empty.")}
+        />
+      </Section>
+      <Section title={t("Money")}>
+        {kind.money}
+        <Method />
+        <Input name="reference" title={t("Reference")} />
+      </Section>
+    </Form>
+  );
+}
+
+const Section = ({ title, children }: { title: string; children: Content }) => (
+  <Card title={title}>
+    <div class="fields">{children}</div>
+  </Card>
+);
+
+const ProtocolChoice = () => (
+  <Input
+    name="protocol"
+    title={t("Signalling protocol")}
+    options={[
+      ["", "SIP"],
+      ["h323", "H.323"],
+    ]}
+  />
+);
+
+const funding = () => (
+  <>
+    <Amount
+      name="amount"
+      title={t("First payment")}
+      help={t("The account needs a payment, a credit limit or both before it can make calls.")}
+    />
+    <Amount name="credit" title={t("Credit limit")} help={t("How far the balance may go below zero.")} />
+  </>
+);
+
+function payer({ amount, credit }: Values): Item {
+  if (!Number(amount) && !Number(credit))
+    throw new Error(t("Enter a first payment or a credit limit. Without money, all calls are rejected."));
+  return { type: "client", credit };
+}
+
+export function NewCustomer() {
+  const reseller = ownAgent() ?? useRoute().query.agent;
+  const networks = useGet<Account>(!!ownAgent() && child("/accounts", reseller)).data?.agent_networks;
+  const trunk = !ownAgent() || !!networks;
+  const kind: Kind = {
+    submit: t("Create customer"),
+    example: "acme",
+    priceHelp: t(
+      "The price that this customer pays for all destinations, billed by the second. You can import a rate deck later.",
+    ),
+    reseller,
+    account: payer,
+    async connect({ id, addrs, protocol }, steps) {
+      if (!trunk) return null;
+      if (protocol && !addrs) throw new Error(t("Enter the IP addresses of the customer's H.323 gateway."));
+      const login = addrs ? undefined : { username: id, password: newPassword() };
+      const gateway = { account: id, protocol, addrs: words(addrs), ...login };
+      await steps.send("PUT", child("/gateways/mapping", id), gateway);
+      return <CustomerConnection of={gateway} />;
+    },
+    connection: !trunk ? (
+      <p class="notice warn">{t("To create trunks, ask your provider to assign you IP networks.")}</p>
+    ) : (
+      <Section title={t("Inbound trunk (mapping gateway)")}>
+        <ProtocolChoice />
+        <Input
+          name="addrs"
+          title={t("IP addresses")}
+          required={!!networks}
+          help={
+            networks
+              ? t("The IP addresses that the customer's calls come from. They must be in {0}.", networks.join(", "))
+              : t(
+                  "The IP addresses that the customer's calls come from, such as 203.0.113.7. Leave empty to use a SIP user name and password instead.",
+                )
+          }
+        />
+      </Section>
+    ),
+    money: funding(),
+  };
+  return <Onboarding kind={kind} list="/customers" />;
+}
+
+export function NewCarrier() {
+  const kind: Kind = {
+    submit: t("Create carrier"),
+    example: "telco",
+    priceHelp: t("The price that you pay for all destinations, billed by the second. You can import a rate deck later."),
+    account: ({ amount }) => ({ type: "vendor", prepaid: Number(amount) > 0 }),
+    async connect({ id, protocol, server, prefixes, username, password }, steps) {
+      const address = /^[\d.:,\s]+$|^\[|:.*:/.test(server) ? { addrs: words(server) } : { host: server };
+      const carried = words(prefixes)?.map((prefix) => prefix.replace(/^(\+|any$)/, "")) ?? [""];
+      // Without check_rate, a call to a destination that the carrier's deck omits would be booked with no cost.
+      const gateway = { account: id, protocol, ...address, prefixes: carried, username, password, check_rate: true };
+      await steps.send("PUT", child("/gateways/routing", id), gateway);
+      return <CarrierConnection protocol={protocol} />;
+    },
+    connection: (
+      <Section title={t("Outbound trunk (routing gateway)")}>
+        <ProtocolChoice />
+        <Input
+          name="server"
+          title={t("Server address")}
+          help={t("The carrier's IP address or host name, such as 198.51.100.5. Add a port only if it is not the usual port.")}
+          required
+        />
+        <Input
+          name="prefixes"
+          title={t("Prefixes")}
+          help={t("The prefixes that this carrier delivers calls to, such as 44, 49. Leave empty for all destinations.")}
+        />
+        <Input name="username" title={t("User name")} help={t("Only if the carrier requires a login.")} />
+        <Input name="password" title={t("Password")} type="password" autocomplete="new-password" />
+      </Section>
+    ),
+    money: (
+      <Amount
+        name="amount"
+        title={t("Prepayment")}
+        help={t("The carrier gets no more calls when the prepayment is used up. Leave empty if you pay afterwards.")}
+      />
+    ),
+  };
+  return <Onboarding kind={kind} list="/carriers" />;
+}
+
+export function NewReseller() {
+  const kind: Kind = {
+    submit: t("Create reseller"),
+    example: "north",
+    priceHelp: t("The price that you charge for all destinations, billed by the second. You can import a rate deck later."),
+    reseller: ownAgent(),
+    account: (values) => ({
+      ...payer(values),
+      is_agent: true,
+      agent_networks: words(values.networks),
+      agent_numbers: words(values.numbers),
+    }),
+    async connect({ id }, steps) {
+      if (identity.value?.role !== "admin") return null;
+      const password = newPassword();
+      await steps.send("PUT", child("/users", id), { role: "agent", account: id, password });
+      return <ConsoleLogin user={id} password={password} />;
+    },
+    connection: !ownAgent() && (
+      <Section title={t("What the reseller may assign")}>
+        <Input
+          name="networks"
+          title={t("Networks")}
+          help={t("The reseller may create trunks with addresses in these networks. Example: 203.0.113.0/24")}
+        />
+        <Input
+          name="numbers"
+          title={t("Number prefixes")}
+          help={t("The reseller may create phones whose numbers start with these prefixes. Example: 4930555")}
+        />
+      </Section>
+    ),
+    money: funding(),
+  };
+  return <Onboarding kind={kind} list="/resellers" />;
+}
+
+/** mayOnboard reports whether the user may make all the changes of a form that ends with a gateway under this path. */
+export const mayOnboard = (gateways: string) =>
+  ["PUT /accounts/{id}", "PUT /rate-tables/{id}", "POST /accounts/{id}/topups", `PUT ${gateways}/{id}`].every(may);

@@ -1,0 +1,198 @@
+// Booking, finding and undoing payments.
+import { useState } from "preact/hooks";
+import { change } from "../lib/api";
+import { usePages } from "../lib/data";
+import { command, curl, exportTable } from "../lib/export";
+import { child, here, type Query, to, useRoute } from "../lib/route";
+import { isStaff, may, ownAgent } from "../lib/session";
+import { cents, clock, money, plus, t } from "../lib/text";
+import type { Account, PaymentRecord } from "../lib/types";
+import { Task } from "../ui/feedback";
+import { Action, Input, type InputProps } from "../ui/form";
+import { Badge, Card, type Content, Filter, Page } from "../ui/layout";
+import { type Column, Table } from "../ui/table";
+import { Ref } from "./entities";
+import { useSettled } from "./entity-list";
+
+/** standing names an account's balance. A carrier's balance is what we owe it, or if negative, what we have prepaid. */
+export function standing({ type, balance }: Pick<Account, "type" | "balance">): [title: string, amount: string] {
+  if (type !== "vendor" || !isStaff()) return [t("Balance"), balance];
+  return balance.startsWith("-") ? [t("Prepaid left"), balance.slice(1)] : [t("We owe"), balance];
+}
+
+type AmountProps = InputProps & { signed?: boolean; preview?: (amount: string) => Content };
+
+/** Amount is a field for money. It explains a wrong format, because "1,000" means different amounts in different countries. */
+export function Amount({ signed, preview, ...input }: AmountProps) {
+  const [{ text, problem }, setState] = useState({ text: "", problem: "" });
+  function onInput(event: Event) {
+    const field = event.target as HTMLInputElement;
+    const text = field.value;
+    let problem = "";
+    if (text && !/^-?\d{1,12}(\.\d{1,6})?$/.test(text))
+      problem = t("Use only digits and a decimal point, without thousands separators. Example: 1000.50");
+    else if (!signed && text.startsWith("-")) problem = t("This amount cannot be negative.");
+    field.setCustomValidity(problem);
+    setState({ text, problem });
+  }
+  return (
+    <div onInput={onInput}>
+      <Input {...input} />
+      <div role="status">
+        {problem && !/^-?(\d+\.)?$/.test(text) && <p class="notice bad">{problem}</p>}
+        {text && !problem && preview?.(text)}
+      </div>
+    </div>
+  );
+}
+
+const methods = (): [string, string][] => [
+  ["bank", t("Bank transfer")],
+  ["card", t("Card")],
+  ["cash", t("Cash")],
+  ["other", t("Other")],
+];
+
+export const Method = () => <Input name="method" title={t("Payment method")} options={methods()} />;
+
+/** Payment cannot pay twice: the form keeps its key through double clicks, lost answers and failovers. */
+export function Payment({ account, kind }: { account: Account; kind: "topups" | "adjustments" }) {
+  const { id, type, currency } = account;
+  const carrier = type === "vendor";
+  const adjusting = kind === "adjustments";
+  const describe = (balance: string) => {
+    const [title, amount] = standing({ type, balance });
+    return `${title} ${money(amount, currency)}`;
+  };
+  const preview = (amount: string) => (
+    <p class="notice plain">
+      {t("Afterwards:")} <b>{describe(plus(account.balance, carrier && !adjusting ? `-${amount}` : amount))}</b>
+    </p>
+  );
+  const effect = carrier ? t("A positive amount increases what we owe.") : t("A negative amount reduces the balance.");
+  return (
+    <Action
+      title={adjusting ? t("Adjustment") : carrier ? t("Pay this carrier") : t("Payment")}
+      subject={id}
+      primary={!adjusting}
+      needs={`POST /accounts/{id}/${kind}`}
+      run={(values, key) => change("POST", `${child("/accounts", id)}/${kind}`, { key, body: { ...values, currency } })}
+    >
+      <Amount
+        name="amount"
+        title={`${t("Amount")} (${currency})`}
+        help={`${describe(account.balance)}. ${carrier && !adjusting ? t("The payment reduces what we owe.") : effect}`}
+        signed={adjusting || !carrier}
+        preview={preview}
+        required
+      />
+      {!adjusting && <Method />}
+      <Input
+        name="reference"
+        title={t("Reference")}
+        help={t("The number of the bank transfer or invoice. Each reference can be used only once per account.")}
+      />
+      <Input name="memo" title={t("Memo")} required={adjusting} />
+    </Action>
+  );
+}
+
+const kinds = (): Record<PaymentRecord["type"], string> => ({
+  recharge: t("Received"),
+  debit: t("Paid out"),
+  opening: t("Opening balance"),
+  adjustment: t("Adjustment"),
+  zeroing: t("Balance set to zero"),
+  reversal: t("Reversal"),
+});
+
+const signed = (p: PaymentRecord) => (p.amount.startsWith("-") ? "−" : "+") + cents(p.amount.replace("-", ""), p.currency);
+
+function Undo({ of: p }: { of: PaymentRecord }) {
+  if (p.undone_by) return <Badge tone="plain">{t("Undone")}</Badge>;
+  if (p.undoes || p.account === ownAgent()) return null;
+  return (
+    <Action
+      title={t("Undo")}
+      subject={t("Payment {0}", p.number)}
+      needs="POST /payments/{number}/undo"
+      danger
+      run={(body, key) => change("POST", `/payments/${p.number}/undo`, { key, body })}
+    >
+      <p>{t("This reverses {0} on the account {1}. Both entries stay in the ledger.", signed(p), p.account)}</p>
+      <Input name="memo" title={t("Reason")} />
+    </Action>
+  );
+}
+
+/** PaymentList shows the payments that match a search, newest first. */
+export function PaymentList({ search, empty }: { search: Query; empty: Content }) {
+  const offered: (Column<PaymentRecord> | false)[] = [
+    [t("Number"), (p) => p.number],
+    !search.account && [t("Account"), (p) => <Ref path="/accounts" id={p.account} />],
+    [t("Time"), (p) => clock(p.at), undefined, "at"],
+    [t("Kind"), (p) => (p.undoes ? t("Reversal of payment {0}", p.undoes) : kinds()[p.type])],
+    [t("Payment method"), (p) => new Map(methods()).get(p.method!) ?? p.method],
+    [t("Reference"), (p) => p.reference],
+    [t("Memo"), (p) => p.memo],
+    [t("By"), (p) => p.actor],
+    [
+      t("Amount"),
+      (p) => (
+        <>
+          <b title={money(p.amount)}>{signed(p)}</b>{" "}
+          <span class="undo">
+            <Undo key={p.number} of={p} />
+          </span>
+        </>
+      ),
+      "number",
+      "amount",
+    ],
+  ];
+  const columns = offered.filter((column) => column !== false);
+  const save = () => exportTable(columns, { path: "/payments", query: search }, "payment");
+  return (
+    <Card title={search.account ? t("Payments") : t("Newest first")} actions={<Task title={t("Export list")} run={save} />}>
+      <Table list={usePages<PaymentRecord>("/payments", search, 50)} columns={columns} empty={empty} />
+    </Card>
+  );
+}
+
+export function Payments() {
+  const { q, type = "" } = useRoute().query;
+  const { recharge, debit, adjustment, reversal } = kinds();
+  return (
+    <Page
+      title={t("Payments")}
+      command={command("account payment list", [], { type: type || undefined })}
+      curl={curl("/payments")}
+    >
+      <div class="row">
+        <Filter hint={t("Account, reference, memo or amount")} />
+        <div class="segments">
+          {Object.entries({ "": t("All"), recharge, debit, adjustment, reversal }).map(([name, title]) => (
+            <a href={here({ type: name })} aria-current={name === type}>
+              {title}
+            </a>
+          ))}
+        </div>
+      </div>
+      <PaymentList
+        search={{ q: useSettled(q), type }}
+        empty={
+          q || type
+            ? t("Nothing matches these filters.")
+            : [
+                t("No payments yet. Open a customer or a carrier to book one."),
+                may("GET /accounts") && (
+                  <a class="button" href={to("/accounts")}>
+                    {t("Book a payment")}
+                  </a>
+                ),
+              ]
+        }
+      />
+    </Page>
+  );
+}

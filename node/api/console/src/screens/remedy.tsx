@@ -1,0 +1,99 @@
+// Buttons that lead from an alarm or a rejected call to the screen where the cause can be fixed.
+import { type Query, to } from "../lib/route";
+import { t } from "../lib/text";
+import type { Symptom } from "../lib/types";
+import { screens } from "./menu";
+
+type Link = [title: string, path: string, query?: Query];
+
+/** Links leaves out links to screens that the user may not open, and links to an unknown object. */
+function Links({ links }: { links: Link[] }) {
+  const paths = screens().map((s) => s.path);
+  const usable = links.filter(([, path, query = {}]) => paths.includes(path) && (!("open" in query) || query.open));
+  if (!usable.length) return null;
+  return (
+    <div class="row">
+      {usable.map(([title, path, query]) => (
+        <a class="button" href={to(path, query)}>
+          {title}
+        </a>
+      ))}
+    </div>
+  );
+}
+
+type RemedyProps = {
+  /** reason is the result code of a simulation or the end reason of a CDR. */
+  reason?: string;
+  of: { account?: string; ingress?: string; callee?: string };
+  /** skipped lists the routing gateways that could not take the call. */
+  skipped?: { gateway: string }[];
+};
+
+export function Remedy({ reason = "", of: { account, ingress, callee }, skipped = [] }: RemedyProps) {
+  const settings: Link = [t("Account settings"), "/accounts", { open: account, tab: "settings" }];
+  const rates: Link = [t("Customer's rates"), "/accounts", { open: account, tab: "rates" }];
+  const trunk: Link = [
+    t("Gateway settings"),
+    "/gateways/mapping",
+    { open: !ingress?.startsWith("phone:") && ingress, tab: "settings" },
+  ];
+  const gateways = skipped
+    .slice(0, 3)
+    .map(({ gateway }): Link => [t("Open {0}", gateway), "/gateways/routing", { open: gateway, tab: "settings" }]);
+  const remedies: [RegExp, ...Link[]][] = [
+    [/^no-money$/, [t("Book a payment"), "/accounts", { open: account }], settings],
+    [/^no-rate$/, rates, trunk],
+    [/^no-route$/, ...gateways, [t("Routing gateways"), "/gateways/routing"], rates],
+    [/^unknown-source$/, [t("Mapping gateways"), "/gateways/mapping"]],
+    [/blocked$/, [t("Blacklist"), "/blacklist"]],
+    [/^(fraud.*|blocked)$/, [t("Fraud"), "/fraud-incidents"]],
+    [/^(locked|expired|daily-spend)$/, settings],
+    [/(limit|forbidden)$|^(cps|bad-number|wrong-address)$/, settings, trunk],
+  ];
+  return (
+    <>
+      {/^no-(rate|route)$/.test(reason) && callee?.startsWith("0") && (
+        <p>
+          {t(
+            "The number starts with 0 instead of a country code. A dial plan of the mapping gateway can remove the leading 0 or 00.",
+          )}
+        </p>
+      )}
+      <Links links={remedies.flatMap(([reasons, ...links]) => (reasons.test(reason) ? links : []))} />
+    </>
+  );
+}
+
+export function AlarmRemedy({ of: { kind, subject } }: { of: Symptom }) {
+  const open = subject;
+  const remedies: [RegExp, ...Link[]][] = [
+    [/^balance$/, [t("Book a payment"), "/accounts", { open }]],
+    [/^gateway$/, [t("Test the gateway"), "/gateways/routing", { open, tab: "ping" }]],
+    [/^(gateway|registration)$/, [t("Gateway settings"), "/gateways/routing", { open, tab: "settings" }]],
+    [/^(quality|egress-.*)$/, [t("Show traffic"), "/gateways/routing", { open }], [t("Route quality"), "/quality"]],
+    [/^(no-ack|ingress-.*)$/, [t("Show traffic"), "/gateways/mapping", { open }]],
+    [
+      /^(loss|spend|call-duration)$/,
+      [t("Show traffic"), "/accounts", { open, tab: "traffic" }],
+      [t("Rates"), "/accounts", { open, tab: "rates" }],
+    ],
+    [/^fraud$/, [t("Review the incident"), "/fraud-incidents"]],
+    [/^phone$/, [t("Open {0}", open), "/phones", { open }]],
+    [/^sink$/, [t("Open {0}", open), "/sinks", { open }]],
+    [/^mailing$/, [t("Open {0}", open), "/report-schedules", { open }]],
+    [/^undelivered$/, [t("Undelivered"), "/alarms", { tab: "undelivered" }]],
+    [/^reaper$/, [t("Show these calls"), "/cdrs", { reason: "reaped" }]],
+    [/^external$/],
+    [
+      /^(node|quorum|lease|disk|clock|time|address|link|certificate|state|snapshot|backup|invariant|records|overload|ports)$/,
+      [t("Show the cluster"), "/cluster"],
+    ],
+  ];
+  const matching = remedies.filter(([kinds]) => kinds.test(kind));
+  return (
+    <Links
+      links={matching.length ? matching.flatMap(([, ...links]) => links) : [[t("Show the rule"), "/alarm-rules", { open: kind }]]}
+    />
+  );
+}

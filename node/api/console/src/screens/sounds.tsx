@@ -1,0 +1,132 @@
+// The sounds that are played into calls, and the prompts of each language.
+import { useId, useRef } from "preact/hooks";
+import { change, download, refresh, send, transferTimeout } from "../lib/api";
+import { useList, usePages } from "../lib/data";
+import { command, curl } from "../lib/export";
+import { child, refine, useRoute, withQuery } from "../lib/route";
+import { duration, t } from "../lib/text";
+import type { Prompt, Sound } from "../lib/types";
+import { Task } from "../ui/feedback";
+import { Action, Form, Input, type Values } from "../ui/form";
+import { Card, Page, Tabs } from "../ui/layout";
+import { Table } from "../ui/table";
+
+let speaker: AudioContext | undefined;
+
+/** listen plays a WAV file of the API, and stops the file that was playing. */
+async function listen(path: string) {
+  speaker?.close();
+  const context = (speaker = new AudioContext());
+  const file = await (await send("GET", path, { timeout: transferTimeout })).arrayBuffer();
+  const source = new AudioBufferSourceNode(context, { buffer: await context.decodeAudioData(file) });
+  source.connect(context.destination);
+  source.start();
+}
+
+function Uploads() {
+  const buttons = (sound: Sound) => (
+    <div class="row">
+      <Task title={t("Listen now")} run={() => listen(child("/sounds", sound.id))} />
+      <Task title={t("Download")} run={() => download(child("/sounds", sound.id), `${sound.id}.wav`)} />
+      <Action
+        title={t("Delete")}
+        subject={sound.id}
+        needs="DELETE /sounds/{id}"
+        danger
+        run={(_, key) => change("DELETE", child("/sounds", sound.id), { key })}
+      />
+    </div>
+  );
+  return (
+    <Card>
+      <Table
+        list={usePages<Sound>("/sounds")}
+        empty={t("No sounds have been uploaded. The English prompts are built in.")}
+        columns={[
+          [t("Name"), (sound) => sound.id],
+          [t("Duration"), (sound) => duration(sound.length), "number"],
+          [t("Actions"), buttons],
+        ]}
+      />
+    </Card>
+  );
+}
+
+function Prompts() {
+  const { language = "", missing = "" } = useRoute().query;
+  const list = useList<Prompt>("/prompts", { language });
+  const lacking = list.data?.items.filter((prompt) => prompt.status === "missing");
+  const statuses = { uploaded: t("Uploaded"), "built-in": t("Built in"), missing: t("Missing: played in English") };
+  const say = (phrase: string) => listen(withQuery("/prompts/audio", { phrase, language }));
+  return (
+    <Card>
+      <Form inline submit={t("Show prompts")} run={(values) => refine({ language: values.language, missing: values.missing })}>
+        <Input name="language" title={t("Language code")} value={language} placeholder="de" />
+        <Input name="missing" title={t("Only missing prompts")} type="checkbox" value={missing} />
+      </Form>
+      {!!lacking?.length && <p class="notice warn">{t("Prompts missing in this language: {0}", lacking.length)}</p>}
+      <Table
+        list={list}
+        rows={missing ? lacking : list.data?.items}
+        empty={t("No prompts are missing in this language.")}
+        columns={[
+          [t("Name"), (prompt) => prompt.name],
+          [t("English text"), (prompt) => prompt.text],
+          [t("Status"), (prompt) => statuses[prompt.status]],
+          [t("Actions"), (prompt) => <Task title={t("Listen now")} run={() => say(prompt.name)} />],
+        ]}
+      />
+    </Card>
+  );
+}
+
+function UploadLanguage() {
+  const id = useId();
+  const files = useRef<HTMLInputElement>(null);
+  async function upload({ language }: Values) {
+    for (const file of Array.from(files.current!.files!)) {
+      const path = child("/sounds", `${language}.${file.name.replace(/\.wav$/i, "")}`);
+      await change("PUT", path, { body: file, quiet: true }).catch((error) => {
+        throw new Error(t("The upload stopped at {0}: {1}", file.name, error.message));
+      });
+    }
+    refine({ tab: "prompts", language });
+    refresh();
+  }
+  return (
+    <Action title={t("Upload a language")} needs="PUT /sounds/{id}" run={upload}>
+      <Input name="language" title={t("Language code")} placeholder="de" pattern="[A-Za-z0-9_\-]{1,32}" required />
+      <div class="field">
+        <label for={id}>{t("WAV files named after their prompts, such as no-balance.wav: mono, 8,000 Hz")}</label>
+        <input id={id} ref={files} type="file" accept=".wav" multiple required />
+      </div>
+    </Action>
+  );
+}
+
+export function Sounds() {
+  const id = useId();
+  const upload = ({ name, file }: Values, key: string) => change("PUT", child("/sounds", name), { key, body: file });
+  const actions = (
+    <>
+      <UploadLanguage />
+      <Action title={t("New")} primary needs="PUT /sounds/{id}" run={upload}>
+        <Input name="name" title={t("Name")} required />
+        <div class="field">
+          <label for={id}>{t("WAV file: mono, 8,000 Hz, at most a minute")}</label>
+          <input id={id} name="file" type="file" accept=".wav" required />
+        </div>
+      </Action>
+    </>
+  );
+  return (
+    <Page title={t("Sounds")} actions={actions} command={command("calls sound list")} curl={curl("/sounds")}>
+      <Tabs
+        tabs={[
+          { name: "uploads", title: t("Uploaded sounds"), content: <Uploads /> },
+          { name: "prompts", title: t("Prompts"), content: <Prompts /> },
+        ]}
+      />
+    </Page>
+  );
+}

@@ -1,0 +1,64 @@
+// Renders the subset of Markdown that the manual uses. It builds elements instead of HTML, so no text can inject markup.
+import { to } from "../lib/route";
+import type { Content } from "./layout";
+
+function inline(text: string): Content[] {
+  return text.split(/(`[^`]+`|\*\*[^*]+\*\*|\[[^\]]+\]\(https:[^)]+\))/).map((part, i) => {
+    if (i % 2 === 0) return part;
+    if (part.startsWith("**")) return <strong>{part.slice(2, -2)}</strong>;
+    if (part.startsWith("`")) {
+      const topic = /^`tandem\shelp\s([a-z0-9-]+)`$/.exec(part)?.[1];
+      return topic ? <a href={to("/help", { topic })}>{topic}</a> : <code>{part.slice(1, -1)}</code>;
+    }
+    const [title, url] = part.slice(1, -1).split("](");
+    return (
+      <a href={url} rel="noreferrer">
+        {title}
+      </a>
+    );
+  });
+}
+
+function table(text: string) {
+  const [head, , ...rows] = text.split("\n").map((row) => row.slice(1, -1).split("|"));
+  return (
+    <div class="scroll" tabIndex={0}>
+      <table>
+        <thead>
+          <tr>{head.map((cell) => (cell.trim() ? <th>{inline(cell)}</th> : <td />))}</tr>
+        </thead>
+        <tbody>
+          {rows.map((row) => (
+            <tr>
+              {row.map((cell) => (
+                <td>{inline(cell)}</td>
+              ))}
+            </tr>
+          ))}
+        </tbody>
+      </table>
+    </div>
+  );
+}
+
+function block(text: string): Content {
+  if (text.startsWith("#")) return text.startsWith("##") && <h2>{inline(text.replace(/^#+ /, ""))}</h2>;
+  if (text.startsWith("|")) return table(text);
+  if (!/^(\*|\d+\.) /.test(text)) return <p>{inline(text)}</p>;
+  const items = text.split(/^(?:\*|\d+\.) /m).flatMap((item) => (item ? [<li>{inline(item)}</li>] : []));
+  return text.startsWith("*") ? <ul>{items}</ul> : <ol start={parseInt(text)}>{items}</ol>;
+}
+
+/** Markdown shows a page of the manual without its title. */
+export function Markdown({ text }: { text: string }) {
+  const parts = text.split(/^ *```.*\n/m).map((part, i) => {
+    if (i % 2 === 0) return part.split(/\n\n+/).map((text) => text.trim() && block(text.trim()));
+    const indent = /^ */.exec(part)![0];
+    return <pre tabIndex={0}>{part.replace(new RegExp(`^${indent}`, "gm"), "")}</pre>;
+  });
+  return (
+    <div class="manual" lang="en">
+      {parts}
+    </div>
+  );
+}

@@ -1,0 +1,105 @@
+package listing
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"tandem/billing"
+	"tandem/fsm/ledger"
+	"tandem/node/client"
+)
+
+// accounts returns a source of n accounts. Every tenth account is a carrier, and every other account has a forecast.
+func accounts(n int) Source {
+	all := make([]ledger.Account, n)
+	for i := range all {
+		all[i] = ledger.Account{ID: fmt.Sprintf("a%06d", i), Name: fmt.Sprint("Shop ", i), Type: ledger.Client, Currency: "USD", Note: "private", MaxCalls: uint32(i)}
+		all[i].Balance.Funds = billing.Amount(i*7919%1000) * billing.Unit
+		if i%10 == 0 {
+			all[i].Type, all[i].Currency = ledger.Vendor, "EUR"
+		}
+	}
+	read := func(after string, limit int) (rows []Row) {
+		start, found := slices.BinarySearchFunc(all, after, func(a ledger.Account, id string) int { return strings.Compare(a.ID, id) })
+		if found {
+			start++
+		}
+		batch := slices.Clone(all[start:min(start+limit, n)])
+		for i := range batch {
+			object := &client.Account{Balance: batch[i].Balance.Funds}
+			if (start+i)%2 == 1 {
+				object.DaysLeft = new(int64(start + i))
+			}
+			rows = append(rows, Row{&batch[i], object})
+		}
+		return rows
+	}
+	return Source{Entity: &ledger.AccountEntity, Object: new(client.Account), Read: read, Visible: func(field string) bool { return field != "note" }}
+}
+
+func TestQueries(t *testing.T) {
+	source := accounts(12)
+	for q, want := range map[Query]string{
+		{}:                                      "0 1 2 3 4 5 6 7 8 9 10 11",
+		{Search: "SHOP 11"}:                     "11",
+		{Search: "private"}:                     "",
+		{Where: "type=vendor"}:                  "0 10",
+		{Where: "type!=vendor, max_calls>=9"}:   "9 11",
+		{Where: "days_left<7"}:                  "1 3 5",
+		{Where: "balance>800.50,locked=false"}:  "1 2",
+		{Where: "max_calls<=4", Sort: "-id"}:    "4 3 2 1 0",
+		{Where: "max_calls<5", Sort: "balance"}: "0 4 3 2 1",
+		{Sort: "-days_left"}:                    "11 9 7 5 3 1 0 2 4 6 8 10",
+	} {
+		var got []string
+		for cursor, first := "", true; first || cursor != ""; first = false {
+			page, err := Find(t.Context(), source, q, cursor, 2)
+			if err != nil {
+				t.Fatalf("%+v: %v", q, err)
+			}
+			for _, row := range page.Rows {
+				got = append(got, strings.TrimPrefix(row.Object.(*client.Account).Name, "Shop "))
+			}
+			cursor = page.Next
+		}
+		if strings.Join(got, " ") != want {
+			t.Errorf("%+v: got %v, want %s", q, got, want)
+		}
+	}
+	for _, q := range []Query{{Sort: "note"}, {Where: "note=private"}, {Where: "balance"}, {Where: "balance<much"}, {Where: "max_calls=-1"}} {
+		if _, err := Find(t.Context(), source, q, "", 2); err == nil {
+			t.Errorf("%+v is accepted", q)
+		}
+	}
+}
+
+func TestTotalsCoverAllPages(t *testing.T) {
+	page, err := Find(t.Context(), accounts(3000), Query{Sort: "-balance", Totals: true}, "", 3)
+	if err != nil {
+		t.Fatal(err)
+	}
+	sums := page.Totals.Sums
+	if page.Totals.Count != 3000 || sums["EUR"]["balance"] != 148_500*billing.Unit || sums["USD"]["balance"] != 1_350_000*billing.Unit {
+		t.Errorf("totals: %+v", page.Totals)
+	}
+	if last := page.Rows[2].Object.(*client.Account); last.Balance != 999*billing.Unit {
+		t.Errorf("the third largest balance is %s", last.Balance)
+	}
+}
+
+// BenchmarkFind reads the first page of 100,000 accounts, with totals.
+func BenchmarkFind(b *testing.B) {
+	source := accounts(100_000)
+	for name, q := range map[string]Query{"sort": {Sort: "-balance"}, "filter": {Where: "type=client,days_left<7"}, "search": {Search: "shop 4711"}} {
+		q.Totals = true
+		b.Run(name, func(b *testing.B) {
+			for b.Loop() {
+				if _, err := Find(b.Context(), source, q, "", 100); err != nil {
+					b.Fatal(err)
+				}
+			}
+		})
+	}
+}

@@ -1,0 +1,122 @@
+package ratebook
+
+import (
+	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/rates"
+	"tandem/node/api/view"
+	"tandem/node/client"
+	"tandem/node/office/deck"
+)
+
+// PeriodOf returns the normalized form of a rate's period. If the argument is not a range of hours, it is the name of a
+// calendar period and is returned unchanged.
+func PeriodOf(text string) string {
+	if h, err := core.ParseHours(text); err == nil {
+		return h.String()
+	}
+	return text
+}
+
+// Command returns the command that changes the price of a prefix from the given time on.
+func Command(table, prefix string, from core.Time, b *client.RateChange) *rates.SetRate {
+	change := &rates.SetRate{Table: table, Row: rates.RateRow{Prefix: prefix, Price: b.Price, From: core.InstantOf(from), Period: PeriodOf(b.Period)}}
+	given := func(field rates.RateFields, is bool) bool {
+		if is {
+			change.Given |= field
+		}
+		return is
+	}
+	if given(rates.GivenArea, b.Area != nil) {
+		change.Row.Area = *b.Area
+	}
+	if given(rates.GivenConnectFee, b.ConnectFee != nil) {
+		change.Row.ConnectFee = *b.ConnectFee
+	}
+	if given(rates.GivenIncrements, b.First != 0 || b.Next != 0) { // if only one increment is given, use it for both
+		change.Row.First, change.Row.Next = b.First, b.Next
+		if b.First == 0 {
+			change.Row.First = b.Next
+		}
+		if b.Next == 0 {
+			change.Row.Next = b.First
+		}
+	}
+	if given(rates.GivenMinimum, b.Minimum != nil) {
+		change.Row.Minimum = *b.Minimum
+	}
+	if given(rates.GivenFree, b.Free != nil) {
+		change.Row.Free = *b.Free
+	}
+	return change
+}
+
+// RateAt returns the rate in force at the given time for a prefix and a time-of-day period. The prefix must match
+// exactly; shorter prefixes are not searched.
+func (s Book) RateAt(table, prefix, period string, at core.Time) (out client.Rate) {
+	s.State.View(func(st *fsm.State) {
+		t, _ := st.Rates.RateTable(table)
+		rows, _ := st.Rates.RateChunks(table, t.InForce(at))
+		for row := range rows.From(prefix) {
+			if row.Prefix != prefix {
+				break
+			}
+			if row.Period == period && row.From.Time() <= at {
+				shown := *row
+				if end := core.InstantOf(replacedAt(&t, at)); end != 0 && (row.Until == 0 || row.Until > end) {
+					shown.Until = end
+				}
+				out = view.Rate(&shown)
+			}
+		}
+	})
+	return out
+}
+
+// Versions lists the versions of a rate table, with the log index that the list reflects.
+func (s Book) Versions(table string) (items []client.RateVersion, index uint64, found bool) {
+	items = []client.RateVersion{}
+	s.State.View(func(st *fsm.State) {
+		var t rates.RateTable
+		t, found = st.Rates.RateTable(table)
+		index = st.Index()
+		present := t.InForce(now())
+		for _, v := range st.Rates.RateVersions(table) {
+			state := "unfinished"
+			switch {
+			case v.Version == present:
+				state = "in-force"
+			case v.From != 0:
+				state = "to-come"
+			case v.Version == t.Previous, v.Version == t.Active:
+				state = "before"
+			}
+			items = append(items, client.RateVersion{
+				Version: v.Version, State: state, Rows: v.Rows, Changes: v.Changes, Imported: view.Time(v.At), From: view.Time(v.From), Memo: v.Memo,
+			})
+		}
+	})
+	return items, index, found
+}
+
+// Differences returns one page of the prefixes whose rates differ, and the cursor of the next page if there is one.
+func Differences(older, newer *PriceList, after string, limit int) ([]client.RateDifference, string) {
+	items, next := []client.RateDifference{}, ""
+	for d := range deck.Differences(older.Rows.From(after), newer.Rows.From(after)) {
+		if d.Prefix == after {
+			continue
+		}
+		if len(items) == limit {
+			next = items[len(items)-1].Prefix
+			break
+		}
+		show := func(rows []rates.RateRow) (out []client.Rate) {
+			for i := range rows {
+				out = append(out, view.Rate(&rows[i]))
+			}
+			return out
+		}
+		items = append(items, client.RateDifference{Prefix: d.Prefix, Old: show(d.Old), New: show(d.New)})
+	}
+	return items, next
+}

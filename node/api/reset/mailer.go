@@ -1,0 +1,152 @@
+package reset
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/url"
+	"strings"
+
+	"tandem/cluster"
+	"tandem/fsm"
+	"tandem/fsm/access"
+	"tandem/fsm/alarms"
+	"tandem/fsm/core"
+	"tandem/node/client"
+	"tandem/node/notify/channel"
+	"tandem/node/notify/mail"
+)
+
+// maxWaiting limits the requests that wait while the mail server is slow. Further requests are logged and dropped.
+const maxWaiting = 256
+
+// Config holds the dependencies of a [Mailer]. All fields are required.
+type Config struct {
+	View     func(func(*fsm.State))
+	Propose  func(ctx context.Context, class cluster.Priority, key string, body core.Body) (fsm.Result, error)
+	Channels channel.Opener
+	Logger   *slog.Logger
+}
+
+// Mailer creates reset links and mails them, one at a time. It tries each mail once; the user can ask again.
+type Mailer struct {
+	cfg     Config
+	waiting chan request
+}
+
+type request struct {
+	client.ResetRequest
+	from string // IP address
+}
+
+// NewMailer returns a mailer. It sends nothing until [Mailer.Run] is called.
+func NewMailer(cfg Config) *Mailer { return &Mailer{cfg: cfg, waiting: make(chan request, maxWaiting)} }
+
+// Run handles requests until ctx ends.
+func (m *Mailer) Run(ctx context.Context) error {
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case r := <-m.waiting:
+			if err := m.send(ctx, r); err != nil {
+				m.cfg.Logger.Warn("password reset link not sent", "user", r.User, "from", r.from, "err", channel.Reason(err))
+			}
+		}
+	}
+}
+
+func (m *Mailer) enqueue(r request) {
+	select {
+	case m.waiting <- r:
+	default:
+		m.cfg.Logger.Warn("password reset request dropped because too many are waiting", "from", r.from)
+	}
+}
+
+// send commits a password reset link and mails it. For an unknown user it returns no error, because errors are logged
+// with the user name, which might be a password typed into the wrong field.
+func (m *Mailer) send(ctx context.Context, r request) error {
+	var user access.User
+	var via *alarms.Channel
+	var allowed bool
+	secret := client.NewCredential()
+	b := &access.RequestReset{User: r.User, Hash: secret.Hash(), From: r.from}
+	m.cfg.View(func(st *fsm.State) {
+		user, _ = st.Access.User(r.User)
+		b.Revision, allowed, via = st.Access.Revision(user.Subject()), user.MayRequestReset(st.At(), r.from), channelOf(st, &user)
+	})
+	switch {
+	case user.ID == "":
+		return nil
+	case via == nil:
+		return errors.New(`the mail channel "default" does not exist or has no reset_url`)
+	case !allowed:
+		return errors.New("this user cannot get a reset link; possible causes are a missing email address or password, a " +
+			"disabled user, a forbidden IP address, or too many requested links")
+	}
+	server, err := m.cfg.Channels.Mail(via)
+	if err != nil {
+		return err
+	}
+	result, err := m.cfg.Propose(ctx, cluster.PriorityStart, "", b)
+	if err != nil {
+		return err
+	}
+	if result.Code != core.OK {
+		return errors.New(result.Detail)
+	}
+	// The reset token is in the URL's fragment, which browsers do not send to servers or proxies.
+	link := strings.TrimSuffix(via.ResetURL, "/") + "/#/reset-password?" + url.Values{"user": {user.ID}, "token": {secret.Secret}}.Encode()
+	subject, text := englishSubject, englishText
+	if r.Language == "zh-CN" {
+		subject, text = chineseSubject, chineseText
+	}
+	return server.Send(ctx, mail.Message{
+		To: []string{user.MailAddress()}, Subject: subject, Text: fmt.Sprintf(text, user.ID, r.from, access.ResetLifetime.Minutes(), link),
+	})
+}
+
+// defaultChannel is the ID of the mail channel for password reset links. It is used unless the user's reseller has its
+// own channel.
+const defaultChannel = "default"
+
+// channelOf returns the mail channel for a user's password reset links, or nil. A portal user gets the channel whose ID
+// equals the ID of the account's reseller, if there is one. All other users get defaultChannel.
+//
+// Whoever runs the mail server can read the links and take over logins. Channels are therefore selected only by ID,
+// which an administrator controls.
+func channelOf(st *fsm.State, u *access.User) *alarms.Channel {
+	ids := []string{defaultChannel}
+	if own, _ := st.Ledger.Account(u.Account); u.Role == access.RolePortal {
+		ids = []string{own.Agent, defaultChannel}
+	}
+	for _, id := range ids {
+		if c, _ := st.Alarms.Channel(id); c.ResetURL != "" {
+			return &c
+		}
+	}
+	return nil
+}
+
+const (
+	englishSubject = "Reset your password"
+	englishText    = `A password reset for the user %s was requested from the IP address %s.
+
+To choose a new password, open this link within %.0f minutes. It works only once.
+
+%s
+
+If you did not request this, ignore this message. Your password stays the same.
+`
+	chineseSubject = "重置密码"
+	chineseText    = `用户 %s 的密码重置请求来自 IP 地址 %s。
+
+请在 %.0f 分钟内打开以下链接设置新密码。该链接只能使用一次。
+
+%s
+
+如果这不是您本人的操作，请忽略此邮件，您的密码不会改变。
+`
+)

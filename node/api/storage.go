@@ -1,0 +1,63 @@
+package api
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
+	"tandem/node/api/callsearch"
+	"tandem/node/api/openapi"
+	"tandem/node/api/problem"
+	"tandem/node/api/view"
+	"tandem/node/client"
+)
+
+func (s callsAPI) addStorage(api huma.API) {
+	op := func(method, path, id, summary string, roles ...string) huma.Operation {
+		return openapi.Tagged("cdrs", openapi.Operation(api, method, path, id, summary, roles...))
+	}
+	openapi.Register(api, op(http.MethodGet, "/cdrs/days", "list-cdr-days", "List the days of CDRs with their sizes on this node"), s.storedDays)
+	openapi.Register(api, op(http.MethodPost, "/cdrs/purge", "purge-cdrs", "Erase the CDRs of illegal calls on all nodes, for example after a flood", client.RoleAdmin), s.purge)
+}
+
+func (s callsAPI) storedDays(ctx context.Context, _ *Reading) (out *page[client.StoredDay], _ error) {
+	files, err := s.cfg.CDRs.Files()
+	if err != nil {
+		return nil, s.unavailable(err)
+	}
+	s.cfg.State.View(func(st *fsm.State) { out = listed(ctx, view.StoredDays(st, files), "", st.Index()) })
+	return out, nil
+}
+
+type purgeCDRs struct {
+	Keyed
+	Body client.Purge
+}
+
+func (s callsAPI) purge(ctx context.Context, in *purgeCDRs) (*object[client.Done], error) {
+	b, err := callsearch.Purge(&in.Body)
+	if err != nil {
+		return nil, err
+	}
+	if !in.Body.DryRun {
+		return s.remove(ctx, in.Key, b)
+	}
+	var p core.Purge
+	var o core.Outcome
+	var r fsm.Result
+	s.cfg.State.View(func(st *fsm.State) {
+		p, o = st.Calls.PurgeOf(b)
+		r.Index, r.At = st.Index(), st.At()
+	})
+	if o.Code != core.OK {
+		return nil, problem.FromResult(calls.ResultOf(o))
+	}
+	if r.Count, err = s.cfg.CDRs.Purgeable(ctx, &p); err != nil {
+		return nil, s.unavailable(err)
+	}
+	return doneBy(r, nil)
+}

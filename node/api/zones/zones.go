@@ -1,0 +1,52 @@
+// Package zones converts the name of a time zone to the UTC offsets that the state machine stores. It reads this node's
+// time zone database and never the state. Call [Resolve] on a calendar before it is saved.
+package zones
+
+import (
+	"time"
+	_ "time/tzdata"
+
+	"tandem/fsm/core"
+	"tandem/fsm/rates"
+	"tandem/node/api/problem"
+)
+
+// Resolve replaces a time zone's name with its UTC offsets. The state machine must not use the time zone database,
+// because its version can differ between nodes.
+func Resolve(k *rates.Calendar, given map[string]any) (err error) {
+	if name, _ := given["zone"].(string); name != "" {
+		if k.Zone, err = Named(name, time.Now()); err != nil {
+			return problem.BadField("body.zone", problem.Shown(name), "%v", err)
+		}
+	}
+	return nil
+}
+
+// yearsAhead is the number of future years for which a time zone's clock changes are stored. Setting the zone again
+// restarts this period.
+const yearsAhead = 25
+
+// Named returns the offsets of a time zone, which is given by name or in the text format of package fsm.
+func Named(name string, at time.Time) (core.Zone, error) {
+	location, err := time.LoadLocation(name)
+	if err != nil || name == "" || name == "Local" {
+		return core.ParseZone(name)
+	}
+	t := at.AddDate(-1, 0, 0).In(location)
+	_, offset := t.Zone()
+	z := core.Zone{Name: name, Offset: time.Duration(offset) * time.Second}
+	for last := offset; ; {
+		_, end := t.ZoneBounds()
+		if end.IsZero() || end.After(at.AddDate(yearsAhead, 0, 0)) {
+			return z, nil
+		}
+		if !end.After(t) { // ZoneBounds does not advance on the last day of a leap year (Go 1.26)
+			end = t.AddDate(0, 0, 1)
+		}
+		t = end
+		if _, offset = t.Zone(); offset != last {
+			z.Transitions = append(z.Transitions, core.Transition{At: core.Time(end.UnixMicro()), Offset: time.Duration(offset) * time.Second})
+			last = offset
+		}
+	}
+}

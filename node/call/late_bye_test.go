@@ -1,0 +1,65 @@
+package call
+
+import (
+	"bytes"
+	"testing"
+	"time"
+
+	"tandem/fsm/core"
+	"tandem/sip"
+)
+
+func TestByeDuringTakeover(t *testing.T) {
+	bubble(t, "a retransmitted BYE arrives before the first probe", "10", func(t *testing.T, w *world) {
+		w.connect()
+		w.restart(time.Second)
+		pause(sip.DefaultT2)
+		if n := w.caller.count(sip.OPTIONS) + w.one.count(sip.OPTIONS); n != 0 {
+			t.Errorf("%d probes within one retransmission interval", n)
+		}
+		w.caller.sendBye()
+		w.over()
+	})
+	bubble(t, "a BYE corrects the estimate", "10", func(t *testing.T, w *world) {
+		w.connect()
+		pause(20 * time.Second)
+		w.caller.mu.Lock()
+		w.caller.forgets = true
+		w.caller.mu.Unlock()
+		w.restart(time.Second)
+		pause(probeSpread)
+		estimate := w.ledger.lastCDR(t)
+		w.caller.sendBye()
+		pause(2 * time.Second)
+		w.ledger.mu.Lock()
+		stored := w.ledger.box
+		w.ledger.mu.Unlock()
+		if len(stored) != 1 {
+			t.Fatalf("%d commands in the outbox, want the BYE", len(stored))
+		}
+		w.ledger.apply(stored[0], time.Now())
+		cdr := w.ledger.lastCDR(t)
+		if !estimate.Estimated || cdr.Estimated || cdr.Amends != estimate.Seq || cdr.Reason != core.EndNormal ||
+			cdr.Duration < 21*time.Second || cdr.Fee <= estimate.Fee || w.caller.byeStatus() != 200 {
+			t.Errorf("BYE answered %d\nestimate: %+v\nlast CDR: %+v", w.caller.byeStatus(), estimate, cdr)
+		}
+		w.over()
+	})
+	bubble(t, "a caller who sends no voice after the takeover hung up before it", "10", func(t *testing.T, w *world) {
+		w.connect()
+		stop := w.talk()
+		pause(10 * time.Second)
+		w.lose(func(from, _ netAddrPort, raw []byte) bool {
+			return isRTP(raw) && bytes.HasPrefix([]byte(callerAddr), []byte(from.Addr().String()+":"))
+		})
+		w.restart(time.Second)
+		pause(3 * time.Second)
+		w.caller.sendBye()
+		stop()
+		settle()
+		if cdr := w.ledger.lastCDR(t); cdr.Duration.Round(time.Second) != 11*time.Second {
+			t.Errorf("the call lasted %v, want 11s", cdr.Duration)
+		}
+		w.over()
+	})
+}

@@ -1,0 +1,216 @@
+package call
+
+import (
+	"cmp"
+	"errors"
+	"log/slog"
+	"time"
+
+	"tandem/media"
+	"tandem/media/codec"
+	"tandem/node/call/codecs"
+	"tandem/node/call/sipbody"
+	"tandem/node/call/verdict"
+	"tandem/node/notify/alarm"
+	"tandem/sip"
+)
+
+// errNoCPU means that a call needs transcoding, but the node's budget for it is used up.
+var errNoCPU = errors.New("the CPU budget for transcoding is used up")
+
+// transcodes reports whether the relay decodes the call's audio.
+func (mp *mediaPath) transcodes() bool { return mp.session != nil && mp.session.Transcodes() }
+
+// affordsMusic reports whether the node has enough spare CPU to play music on hold to one party of the call.
+func (mp *mediaPath) affordsMusic(to media.Side) bool {
+	return mp.session.Format(to).Codec.G711() || mp.transcodes() || mp.listener.relay.HasFreeCPU()
+}
+
+// canDecode reports whether the relay can read the audio of a call with the given SDP.
+func (mp *mediaPath) canDecode(body []byte) bool {
+	return mp.relayed && mp.session != nil && (mp.endsSRTP() || !media.HasSRTP(body))
+}
+
+// offerFor converts one leg's SDP offer into the offer for the other leg. The argument refused is true if the receiving
+// leg has already rejected the sender's codecs.
+func (mp *mediaPath) offerFor(to media.Side, path codecs.Path, body []byte, refused bool) ([]byte, error) {
+	body, err := mp.usable(to.Other(), body)
+	if err == nil {
+		body, err = codecs.Restrict(body, path.From)
+	}
+	if err != nil {
+		return nil, err
+	}
+	shared, err := codecs.Restrict(body, path.To)
+	if unshared := refused || errors.Is(err, media.ErrNoAudio); (unshared || path.ConvertsTones() || mp.legs[to].sent != nil) && mp.canDecode(body) {
+		if own, instead := mp.otherFormats(to, path, body, unshared); instead.Len() > 0 {
+			if !mp.session.Admit(own, instead.Costliest()) && !mp.transcodes() {
+				return nil, errNoCPU
+			}
+			if shared, err = path.Replace(body, instead); err == nil {
+				shared, err = codecs.Restrict(shared, path.To) // the other streams
+			}
+			if to == media.A {
+				mp.callerCodec = instead[0].Codec.String()
+			}
+		} else if refused {
+			err = media.ErrNoAudio
+		}
+	}
+	if err == nil {
+		shared, err = path.Annexes(shared)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return mp.rewrite(to, shared)
+}
+
+// otherFormats chooses the codecs for transcoding. It returns the codec that the sender of the offer will use, and the
+// formats to offer to the receiving leg. In an established transcoded call, each side keeps its codec.
+func (mp *mediaPath) otherFormats(to media.Side, path codecs.Path, offer []byte, unshared bool) (own codec.ID, instead media.Formats) {
+	_, audio, _ := parseAudio(offer) // a malformed offer has no formats
+	theirs, ours := mp.session.Format(to), mp.session.Format(to.Other())
+	established := mp.legs[to].sent != nil && theirs.Codec != codec.None && audio.Known.Has(ours.Codec)
+	if established && (!audio.Known.Has(theirs.Codec) || path.ConvertsTones()) {
+		return ours.Codec, media.Formats{theirs}
+	}
+	return audio.Known[0].Codec, path.Instead(audio.Known, unshared)
+}
+
+// agree handles an SDP answer from one leg. It sets both legs' codecs in the relay, and returns the answer to send on
+// the other leg. The call is transcoded if the answer chose a codec that the other leg did not offer.
+func (mp *mediaPath) agree(from media.Side, answer []byte) ([]byte, error) {
+	to := from.Other()
+	path := codecs.Path{From: mp.legs[from].profile(), To: mp.legs[to].profile()}
+	if mp.callerCodec = ""; !mp.canDecode(answer) || mp.remote[from].Opaque {
+		if mp.session != nil && !mp.remote[from].Opaque { // during a T.38 fax, the codecs are kept for later
+			mp.session.Agree([2]codec.ID{})
+		}
+		return path.Annexes(answer)
+	}
+	_, offered, _ := parseAudio(mp.legs[from].sent) // without a stored offer, nothing is transcoded
+	own := codecs.Allowed(mp.remote[to].Formats, path.To)
+	var chosen [2]codec.ID
+	for _, f := range mp.remote[from].Formats {
+		if offered.Known.Has(f.Codec) {
+			chosen = [2]codec.ID{f.Codec, f.Codec}
+			break
+		}
+	}
+	replaced := chosen[from] != codec.None && own.Len() > 0 && (!own.Has(chosen[from]) || path.ConvertsTones())
+	format := cmp.Or(own.Find(chosen[from]), own.Find(mp.session.Format(to).Codec), own[0])
+	// If the caller has already heard our early media, keep its codec, because many callers ignore a second SDP answer.
+	if kept := own.Find(mp.session.Format(to).Codec); to == media.A && mp.announcer.spoke() && path.MayTranscode() &&
+		chosen[from] != codec.None && kept.Codec != codec.None && kept != format && mp.session.Admit(kept.Codec, chosen[from]) {
+		replaced, format = true, kept
+	}
+	if replaced {
+		chosen[to] = format.Codec
+	}
+	if mp.session.Agree(chosen); chosen[media.A] != chosen[media.B] {
+		mp.callerCodec, mp.codec = chosen[media.A].String(), chosen[media.B].String()
+	}
+	if mp.setTones(); replaced {
+		var err error
+		if answer, err = path.Replace(answer, media.Formats{format}); err != nil {
+			return nil, err
+		}
+	}
+	return path.Annexes(answer)
+}
+
+// firstTranscoded splits each node's range of call attempt numbers in half. The upper half is for INVITEs that offer
+// other codecs after a gateway has rejected the caller's codecs. The attempt number is encoded in the SIP identifiers,
+// so a node that takes over the call can tell which codecs were offered.
+const firstTranscoded = numbersPerOwner / 2
+
+// refusedBefore reports whether this attempt is a retry after the gateway rejected the caller's codecs.
+func (t *attempt) refusedBefore() bool { return t.number%numbersPerOwner >= firstTranscoded }
+
+// offerOtherCodecs repeats an INVITE that was rejected because of its codecs, with the codecs that we can transcode to.
+// It returns false if that is impossible or has already been tried.
+func (h *hunt) offerOtherCodecs(now time.Time, t *attempt) bool {
+	if t.req == nil || t.refusedBefore() || !h.media.canDecode(h.setup.offer) {
+		return false
+	}
+	path := codecs.Path{From: &h.plan.Profile, To: &h.plan.Candidates[t.candidate].Profile}
+	_, sent, _ := parseAudio(t.req.Body) // an INVITE without SDP has no formats
+	_, offer, _ := parseAudio(h.setup.offer)
+	own := codecs.Allowed(offer.Known, path.From)
+	if instead := path.Instead(own, true); instead.Len() == 0 || !own.Has(sent.Known[0].Codec) {
+		return false
+	}
+	number, ok := h.number(int(t.candidate))
+	return ok && h.dial(now, dialing{
+		place: place{int(t.candidate), max(number, h.takeover.firstNumber()+firstTranscoded)},
+		addr:  netAddr(t.cdr.Address), callee: t.cdr.Callee, interval: t.interval,
+	})
+}
+
+// withoutCPU records that a gateway was skipped because the node has no CPU time left for transcoding.
+func (h *hunt) withoutCPU(now time.Time, t *attempt) {
+	t.cdr.Skipped = "no CPU for transcoding"
+	if o := (verdict.Outcome{Status: 503}); o.Better(h.best) {
+		h.best = o
+	}
+	h.teardown.explain("the call to gateway %s needs transcoding, but %v", t.cdr.Gateway, errNoCPU)
+	h.listener.control.noCPU.raise(now, h.listener.control, alarm.Transcoding, "has no CPU left for calls that need transcoding")
+}
+
+// switchToFax asks both parties of a transcoded call to change to G.711, because the other codecs destroy fax signals.
+// A party that prefers T.38 sends its own re-INVITE, which is forwarded.
+func (mp *mediaPath) switchToFax() {
+	if mp.phase != talking || mp.offers.pending != nil || mp.session == nil {
+		return
+	}
+	for i := range mp.legs {
+		l, current := &mp.legs[i], mp.session.Format(media.Side(i))
+		var formats media.Formats
+		for _, id := range []codec.ID{mp.session.Format(l.side.Other()).Codec, codec.PCMA, codec.PCMU} {
+			if id.G711() {
+				formats.Add(media.Format{Codec: id, Payload: id.Payload(), Millis: 20})
+			}
+		}
+		if formats = codecs.Allowed(formats, l.profile()); current.Codec.G711() || formats.Len() == 0 || l.closed || !l.acked || l.offering() {
+			continue
+		}
+		if current.EventKHz == 8 {
+			formats[0].Events, formats[0].EventKHz = current.Events, current.EventKHz
+		}
+		before := l.sent
+		body, err := media.WithFormats(before, formats)
+		if err == nil {
+			body, err = mp.rewrite(l.side, body)
+		}
+		if l.sent = before; err != nil { // the offer counts only once it is accepted
+			continue
+		}
+		req := l.dialog.Request(sip.INVITE)
+		req.SetBody(sipbody.SDP, body)
+		l.askSession(req)
+		l.moving = true
+		mp.sendRequest(ask{leg: l.side, to: forFax, req: req})
+	}
+}
+
+// faxReply handles a party's response to the re-INVITE that switchToFax sent. After a rejection the call continues with
+// its old codec.
+func (l *leg) faxReply(now time.Time, ev reply) {
+	first := l.moving
+	if l.moving = false; ev.status()/100 != 2 {
+		return
+	}
+	ack := send{l.ackTo(ev.res)}
+	if !first || l.phase != talking || !answers(ev.req.Body, ev.res) {
+		l.do(ack)
+		return
+	}
+	l.answeredBy(ev.res)
+	l.keepSession(now, ev.res)
+	l.sent = ev.req.Body
+	if err := l.media.point(l.side, ev.res.Body, ev.res.Source.Addr.Addr(), l.source); err != nil {
+		l.note(slog.LevelWarn, "the SDP answer cannot be used", "leg", l.side, "err", err)
+	}
+	l.journal.afterCommit(now, ack)
+}

@@ -1,0 +1,201 @@
+// Package saved encodes the parts of a call that only call control understands: the caller's INVITE and the two legs.
+//
+// The state machine keeps these records as opaque bytes, and never reads them. The owner of a call commits the output
+// of [Leg.Encode] and [Invite.Encode], and a node that takes the call over reads it with [ReadLeg] and [ReadInvite].
+package saved
+
+import (
+	"fmt"
+	"net/netip"
+	"time"
+
+	"tandem/cluster/wire"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
+	"tandem/media"
+	"tandem/node/call/announce"
+	"tandem/node/call/callerid"
+	"tandem/sip"
+)
+
+// recordVersion is the version of the leg encoding in a call's record. It is stored in the first byte.
+const recordVersion = 1
+
+// maxDialog is the maximum size in bytes of the saved state of one call leg. If the leg's SDP does not fit, it is not
+// saved. A node that takes over the call must then forward session refreshes instead of answering them itself.
+const maxDialog = calls.MaxDialog
+
+// Leg is the state of one leg that another node needs to take the call over.
+type Leg struct {
+	Dialog   sip.Dialog
+	Listener netip.Addr
+	Acked    bool
+	Sent     []byte // latest SDP sent to the party
+
+	Interval time.Duration // Session-Expires; 0: none
+	Ours     bool          // we are the side that sends the session refreshes
+	Update   bool          // the party supports UPDATE
+	Device   string        // ID of the phone's registration binding
+	Mark     SequenceMark
+	Warning  announce.Warning
+}
+
+func (r *Leg) wire(c *wire.Codec) {
+	version := uint8(recordVersion)
+	if c.U8(&version); version != recordVersion {
+		c.Fail("leg record of version %d: %w", version, wire.ErrVersion)
+		return
+	}
+	var dialog []byte
+	if !c.Decoding() {
+		dialog, _ = r.Dialog.MarshalBinary() // empty if a field is too long; decoding then fails
+	}
+	c.Bytes(&dialog, maxDialog)
+	wireAddr(c, &r.Listener)
+	c.Bool(&r.Acked)
+	c.Bytes(&r.Sent, maxDialog)
+	wire.Int(c, &r.Interval)
+	c.Bool(&r.Ours)
+	c.Bool(&r.Update)
+	c.String(&r.Device, maxDialog)
+	if c.Decoding() && c.Err() == nil {
+		if err := r.Dialog.UnmarshalBinary(dialog); err != nil {
+			c.Fail("%w", err)
+		}
+	}
+	if hasExtra(c, r.Dialog.Resolved.IsValid() || r.Mark.At != 0 || r.Warning.At != 0) {
+		x := c.Extra()
+		wire.Add(&x, 1, &r.Dialog.Resolved, func(c *wire.Codec, at *netip.AddrPort) {
+			ip, port := at.Addr(), at.Port()
+			wireAddr(c, &ip)
+			c.U16(&port)
+			*at = netip.AddrPortFrom(ip, port)
+		})
+		wire.Add(&x, 2, &r.Mark, func(c *wire.Codec, m *SequenceMark) {
+			wire.Int(c, &m.At)
+			c.U16(&m.Number)
+		})
+		wire.Add(&x, 70, &r.Warning.At, wire.Int)
+		wire.Add(&x, 71, &r.Warning.Left, wire.Int)
+		x.End()
+	}
+}
+
+// hasExtra reports whether optional numbered fields follow in an encoded record. A record extends to the end of its
+// buffer, so a record without such fields needs no end marker.
+func hasExtra(c *wire.Codec, set bool) bool { return set || c.Decoding() && c.Len() > 0 }
+
+func wireAddr(c *wire.Codec, a *netip.Addr) {
+	b := a.As16()
+	c.Fixed(b[:])
+	if c.Decoding() {
+		*a = netip.AddrFrom16(b).Unmap()
+	}
+}
+
+// ReadLeg decodes the output of [Leg.Encode].
+func ReadLeg(b []byte) (Leg, error) {
+	var r Leg
+	d := wire.Decoder(b)
+	r.wire(d)
+	if err := d.Finish(); err != nil {
+		return Leg{}, fmt.Errorf("leg record: %w", err)
+	}
+	return r, nil
+}
+
+// Moving reports whether an attended transfer has assigned a call to the service address ip, while a leg of the call
+// still uses another address. Such a call needs new media ports.
+func Moving(rec *calls.Call, ip netip.Addr) bool {
+	if rec.Control == nil {
+		return false // decoding the legs of every call would slow down a node failover
+	}
+	leg, err := ReadLeg(rec.DialogA) // both legs are always committed together
+	return err == nil && leg.Listener != ip
+}
+
+// Invite holds what any node needs to respond to the caller's INVITE and to forward the call.
+type Invite struct {
+	Listener  netip.Addr
+	Pass      sip.Headers
+	Invite    sip.InviteState
+	Ports     [2]uint16           // our RTP port for each side; 0 if no ports were free
+	Salt      [16]byte            // random input for our SRTP keys
+	Secondary []media.StreamState // section and ports of each further stream of the offer
+}
+
+func (r *Invite) wire(c *wire.Codec) {
+	wireAddr(c, &r.Listener)
+	wire.Slice(c, (*[]sip.Header)(&r.Pass), callerid.MaxHeaders, func(c *wire.Codec, h *sip.Header) {
+		c.String(&h.Name, callerid.MaxHeader)
+		c.String(&h.Value, callerid.MaxHeader)
+	})
+	var invite []byte
+	if !c.Decoding() {
+		invite, _ = r.Invite.MarshalBinary() // empty if a field is too long; decoding then fails
+	}
+	c.Bytes(&invite, calls.MaxInvite)
+	c.U16(&r.Ports[media.A])
+	c.U16(&r.Ports[media.B])
+	c.Fixed(r.Salt[:])
+	if hasExtra(c, len(r.Secondary) > 0) {
+		x := c.Extra()
+		wire.AddSlice(&x, 1, &r.Secondary, MaxSecondary, func(c *wire.Codec, s *media.StreamState) {
+			section := uint8(s.Section)
+			c.U8(&section)
+			s.Section = int(section)
+			c.U16(&s.Port[media.A])
+			c.U16(&s.Port[media.B])
+		})
+		x.End()
+	}
+	if c.Decoding() && c.Err() == nil {
+		if err := r.Invite.UnmarshalBinary(invite); err != nil {
+			c.Fail("%w", err)
+		}
+	}
+}
+
+// ReadInvite decodes the output of [Invite.Encode].
+func ReadInvite(b []byte) (Invite, error) {
+	var r Invite
+	d := wire.Decoder(b)
+	r.wire(d)
+	if err := d.Finish(); err != nil {
+		return Invite{}, fmt.Errorf("invite record: %w", err)
+	}
+	return r, nil
+}
+
+// SequenceMark is the RTP sequence number sent to a party at a given time. The zero value means unknown.
+type SequenceMark struct {
+	At     core.Time
+	Number uint16
+}
+
+// MaxSecondary is the maximum number of media streams that a call may have besides its main audio stream.
+const MaxSecondary = 3
+
+// usualRecord is a buffer size in bytes that fits most encoded dialogs and INVITEs.
+const usualRecord = 768
+
+// Encode returns the leg's record. An SDP that does not fit is left out.
+func (r Leg) Encode() []byte {
+	e := wire.Encoder(make([]byte, 0, usualRecord))
+	if r.wire(e); e.Err() == nil && e.Len() <= maxDialog {
+		return e.Buffer()
+	}
+	r.Sent = nil
+	e = wire.Encoder(nil)
+	r.wire(e)
+	return e.Buffer()
+}
+
+// Encode returns the saved INVITE in binary form, or nil if it cannot be encoded.
+func (r Invite) Encode() []byte {
+	e := wire.Encoder(make([]byte, 0, usualRecord))
+	if r.wire(e); e.Err() != nil {
+		return nil
+	}
+	return e.Buffer()
+}

@@ -1,0 +1,94 @@
+package saved
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
+	"tandem/media"
+	"tandem/media/codec"
+)
+
+// Voice describes the audio codec that the parties of a call have agreed on.
+type Voice struct {
+	Codec string
+	Offer []byte // SDP offer for a third party that is to be bridged to the call
+}
+
+// The reasons why the switch cannot reach the audio of a call.
+var (
+	ErrNotRelayed = errors.New("its media bypasses the relay")
+	ErrEndToEnd   = errors.New("its media is encrypted from end to end")
+)
+
+// VoiceOf returns the codec details of an answered call. It fails if we cannot play sounds into the call or bridge it.
+func VoiceOf(rec *calls.Call) (Voice, error) {
+	streams, err := media.ReadStreams(rec.Media)
+	if err != nil {
+		return Voice{}, ErrNotRelayed
+	}
+	k, dialogs := rec.Controlled(), [2][]byte{rec.DialogA, rec.DialogB}
+	side := partyOf(rec)
+	if k.Keep == core.ByCallee {
+		side = media.B
+	}
+	party, errParty := ReadLeg(dialogs[side])
+	other, errOther := ReadLeg(dialogs[side.Other()]) // the other leg was sent this party's SDP
+	if err := errors.Join(errParty, errOther); err != nil {
+		return Voice{}, err
+	}
+	format := streams[0].Remote[side].Formats.Find(streams[0].Codec[side])
+	offer, err := media.AgreedOffer(party.Listener, other.Sent, party.Sent, cmp.Or(format.Codec.String(), rec.Codec))
+	if err != nil && format.Codec != codec.None { // the call is transcoded
+		offer, err = media.WithFormats(media.PlayableOffer(party.Listener), media.Formats{format})
+	}
+	if err != nil {
+		return Voice{}, fmt.Errorf("its parties have not agreed on an audio codec: %w", err)
+	}
+	switch sent, _ := audioOf(party.Sent); {
+	case k.Vacant != 0:
+	case sent.RTP.Port() != streams[0].Port[side]:
+		return Voice{}, ErrNotRelayed
+	case media.HasSRTP(party.Sent) && media.HasSRTP(other.Sent) && streams[0].Remote[side].Crypto.Suite == media.SuiteNone:
+		return Voice{}, ErrEndToEnd
+	}
+	audio, err := audioOf(offer)
+	return Voice{Codec: audio.Codec, Offer: offer}, err
+}
+
+// partyOf returns side A (the caller) of a call, or side B (the callee) if the call has no caller leg.
+func partyOf(rec *calls.Call) media.Side {
+	if rec.Controlled().Vacant == calls.LegA {
+		return media.B
+	}
+	return media.A
+}
+
+func audioOf(sdp []byte) (media.Media, error) {
+	d, err := media.Parse(sdp)
+	if err != nil {
+		return media.Media{}, err
+	}
+	return d.Audio()
+}
+
+// PeerCodec returns the codec of the party that the given leg is talking to, even if that party is in another, bridged
+// call. It returns [codec.None] if the relay cannot decode that party's audio. The first argument looks up a live call
+// by its ID.
+func PeerCodec(find func(core.CallID) (calls.Call, bool), of calls.CallLeg) codec.ID {
+	rec, _ := find(of.Call)
+	side := media.A
+	if k := rec.Controlled(); k.Vacant != 0 {
+		rec, _ = find(k.Peer)
+		side = partyOf(&rec)
+	} else if of.Leg == calls.LegA {
+		side = media.B
+	}
+	streams, err := media.ReadStreams(rec.Media)
+	if err != nil {
+		return codec.None
+	}
+	return streams[0].Codec[side]
+}

@@ -1,0 +1,70 @@
+package verdict
+
+import (
+	"testing"
+	"time"
+
+	"tandem/fsm/core"
+	"tandem/sip"
+)
+
+func TestOutcome(t *testing.T) {
+	for _, tc := range []struct {
+		seen   []int
+		status int
+		cause  uint8
+		reason core.EndReason
+	}{
+		{nil, 503, 3, core.EndFailed},
+		{[]int{503}, 503, 3, core.EndFailed},
+		{[]int{503, 500}, 500, 41, core.EndFailed},
+		{[]int{500, 503}, 500, 41, core.EndFailed},
+		{[]int{408, 503}, 408, 102, core.EndFailed},
+		{[]int{302}, 502, 38, core.EndFailed},
+		{[]int{407, 502}, 502, 38, core.EndFailed},
+		{[]int{504, 302}, 504, 102, core.EndFailed},
+	} {
+		var best Outcome
+		for _, status := range tc.seen {
+			if Classify(status) != TryNext {
+				t.Errorf("%d stops hunting", status)
+			}
+			if o := (Outcome{Status: status, Cause: sip.CauseOf(status)}); o.Better(best) {
+				best = o
+			}
+		}
+		status, cause := best.ForCaller()
+		if status != tc.status || cause != tc.cause || best.EndReason() != tc.reason {
+			t.Errorf("after %v the caller gets %d;%d (%v), want %d;%d", tc.seen, status, cause, best.EndReason(), tc.status, tc.cause)
+		}
+	}
+	for status, reason := range map[int]core.EndReason{
+		486: core.EndBusy, 600: core.EndBusy, 480: core.EndNoAnswer, 404: core.EndRejected, 603: core.EndRejected,
+	} {
+		if got := (Outcome{Status: status}).EndReason(); Classify(status) != stopHunting || got != reason {
+			t.Errorf("%d ends as %v, want %v", status, got, reason)
+		}
+	}
+}
+
+func TestPeerHeaders(t *testing.T) {
+	for value, want := range map[string]uint8{
+		"Q.850;cause=17": 17,
+		`SIP ;cause=200 ;text="x", q.850; cause=34`: 34,
+		"Q.850;cause=999": 0,
+		"SIP;cause=486":   0,
+		"":                0,
+	} {
+		if got := sip.PeerCause(sip.Headers{{Name: "Reason", Value: value}}); got != want {
+			t.Errorf("%q has cause %d, want %d", value, got, want)
+		}
+	}
+	for value, want := range map[string]time.Duration{
+		"30": 30 * time.Second, "30 (busy)": 30 * time.Second, "18;duration=3": 18 * time.Second,
+		"x": 0, "": 0, "-1": 0, "99999999": maxRetryAfter,
+	} {
+		if got := RetryAfter(sip.Headers{{Name: "Retry-After", Value: value}}); got != want {
+			t.Errorf("%q is %s, want %s", value, got, want)
+		}
+	}
+}

@@ -1,0 +1,44 @@
+package node
+
+import (
+	"context"
+	"errors"
+
+	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/media/record"
+	"tandem/node/data/recording"
+	"tandem/node/host/datadir"
+)
+
+// newRecordings creates the store of call recordings. Their encryption key is derived from the cluster secret, which
+// stays the same when other keys are rotated. The key must never change, because recordings in S3 or on a node that is
+// down cannot be re-encrypted.
+func (n *Node) newRecordings() *recording.Store {
+	return recording.New(recording.Config{
+		Node: n.id, Dir: n.opts.Recordings, Key: datadir.Derive(n.opts.Secret, "recordings"), Peers: n.cluster,
+		Now: n.LogTime, Room: n.opts.Room, Archives: n.sinks.Archives, Alarms: n.alarms,
+		InCharge: func() bool { return n.replica.InCharge(n.cluster.Status()) },
+		Params: func() (params core.Params) {
+			n.View(func(s *fsm.State) { params = s.Params() })
+			return params
+		},
+		Tap: func(ctx context.Context, id core.CallID) (*record.Tap, error) {
+			if n.calls == nil {
+				return nil, errors.New("a witness relays no calls")
+			}
+			return n.calls.Tap(ctx, id)
+		},
+	})
+}
+
+// maintainRecordings uploads finished recordings and deletes expired ones. It does nothing unless the node is serving,
+// because a node that is catching up may not know the current retention period yet.
+func (n *Node) maintainRecordings(ctx context.Context) {
+	if n.Serving() {
+		n.recordings.Maintain(ctx)
+	}
+}
+
+// Recordings returns the node's store of recordings.
+func (n *Node) Recordings() *recording.Store { return n.recordings }

@@ -1,0 +1,271 @@
+package h323
+
+import (
+	"encoding/base64"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"time"
+
+	"tandem/sip"
+	"tandem/sip/h323/pdu"
+)
+
+// forgetAfter is the delay between [Adapter.Forget] and the release of the call. If the call is moving together with
+// its service address, the adapter hands the call over within this time, and the call continues on the other node.
+const forgetAfter = 2 * time.Second
+
+// stateVersion is the first byte of an encoded state.
+const stateVersion = 1
+
+// state is what another node needs to continue a call. All fields have a fixed size, for package encoding/binary.
+type state struct {
+	Reference            uint16
+	CallID, ConferenceID pdu.GUID
+	Incoming             bool // the device is the caller
+	Connected            bool // Connect was sent or received
+	Tunnelled            bool
+	Proposing            bool // Fast Connect proposals await their answer
+	WaitForConnect       bool // the caller accepts no early media
+
+	Negotiated bool // both sides have announced their capabilities, and the master is determined
+	Master     bool
+	Formats    capabilities // what the device can receive, or what it has proposed
+	Events     uint8        // the device's payload type for telephone events
+	Signals    bool         // the device accepts userInput signals
+	Held       bool         // the device has sent an empty capability set
+	Unreported bool         // the switch has not accepted an SDP with the device's current media yet
+
+	Format             pdu.Format // the format of both channels
+	Sending, Receiving uint16     // the numbers of the open channels; 0 if there is none
+	LastChannel        uint16     // the number of the last channel that we opened by H.245
+	Ours               address    // our RTP address for which the channels were opened
+	RTP, RTCP          address    // where the device receives
+}
+
+// address is a netip.AddrPort of fixed size.
+type address struct {
+	IP   [16]byte
+	Port uint16
+}
+
+func addressOf(at netip.AddrPort) address {
+	if !at.IsValid() {
+		return address{}
+	}
+	return address{at.Addr().As16(), at.Port()}
+}
+
+func (a address) get() netip.AddrPort {
+	if a.Port == 0 {
+		return netip.AddrPort{}
+	}
+	return netip.AddrPortFrom(netip.AddrFrom16(a.IP).Unmap(), a.Port)
+}
+
+// keep prepares the call's connections for a node failover, if the service address can move. If the callee has not
+// answered yet, keep calls only [Movable.Save], so the connections still close if this process dies. If the whole host
+// fails, the next owner uses the saved description to release the call.
+func (c *call) keep() {
+	for _, l := range [...]*link{c.signalling, c.control} {
+		if l == nil || c.a.cfg.Fixed {
+			continue
+		}
+		m, ok := l.Conn.(Movable)
+		if !ok {
+			continue
+		}
+		saved, err := m.Save()
+		if err == nil && (c.Incoming || c.Connected) {
+			err = m.Keep()
+		}
+		if err != nil {
+			c.a.cfg.Logger.Warn("an H.323 call will not survive a node failover", "peer", c.peer, "err", err)
+			saved = nil
+		}
+		l.saved = saved
+	}
+}
+
+// kept reports whether another node can continue the call.
+func (c *call) kept() bool { return c.signalling != nil && c.signalling.saved != nil }
+
+// contact returns the Contact URI of the call's SIP side. If the call can move to another node, the URI includes the
+// encoded call state.
+func (c *call) contact() string {
+	uri := "sip:h323@" + c.peer.String()
+	if !c.kept() {
+		return uri
+	}
+	c.Unreported = c.describe() != c.described
+	b, _ := binary.Append([]byte{stateVersion}, binary.BigEndian, &c.state) // the type has a fixed size
+	b = append(append(b, byte(len(c.signalling.saved))), c.signalling.saved...)
+	if c.control != nil {
+		b = append(b, c.control.saved...)
+	}
+	return uri + ";state=" + base64.RawURLEncoding.EncodeToString(b)
+}
+
+var errNotKept = errors.New("its connection could not be prepared for a node failover")
+
+// readContact decodes the result of contact. It returns the descriptions of the two connections as well.
+func readContact(contact string) (s state, signalling, control []byte, err error) {
+	uri, err := sip.ParseURI(contact)
+	text, ok := uri.Param("state")
+	if err != nil || !ok {
+		return s, nil, nil, errNotKept
+	}
+	b, err := base64.RawURLEncoding.DecodeString(text)
+	if err != nil || len(b) == 0 || b[0] != stateVersion {
+		return s, nil, nil, errors.New("its state has an unknown format")
+	}
+	n, err := binary.Decode(b[1:], binary.BigEndian, &s)
+	if b = b[1+n:]; err != nil || len(b) == 0 || len(b) <= int(b[0]) {
+		return s, nil, nil, errors.New("its state is incomplete")
+	}
+	return s, b[1 : 1+int(b[0])], b[1+int(b[0]):], nil
+}
+
+// Leg describes an H.323 leg of a call that this node has taken over, as the switch's SIP call logic sees it.
+type Leg struct {
+	Dialog   sip.Dialog       // the zero value if the device is the caller and has had no response yet
+	Invite   *sip.InviteState // the INVITE of a calling device that may still wait for the final response, or nil
+	SDP      []byte           // the latest SDP that the switch sent in the dialog
+	Answered bool
+	// Displaced means that the call continues on another service address, so its TCP connections cannot be restored.
+	Displaced bool
+}
+
+// Resume continues a leg that another node has served. It restores the connections before it returns, so call it before
+// the service address is added to this host. If the connections cannot be restored, Resume ends the leg's SIP dialog.
+func (a *Adapter) Resume(leg Leg) {
+	d := leg.Dialog
+	if leg.Invite != nil && d.CallID == "" {
+		d.CallID, d.Peer, d.RemoteTarget, d.Role = leg.Invite.CallID, leg.Invite.Source.Addr, leg.Invite.Contact, sip.UAS
+	}
+	if a.post(d.CallID, func(c *call) { c.forgotten = false }) {
+		return // the call has not left this adapter
+	}
+	if d.Role != sip.UAS && !leg.Answered { // the switch redials with this Call-ID while the old call is released
+		d.CallID = a.agent.NewIdentifier()
+	}
+	c := a.newCall(d.CallID, d.Peer, d.Role == sip.UAS)
+	conns, err := c.restore(d.RemoteTarget, leg.Displaced)
+	if err != nil && leg.Answered {
+		a.stats.Lost.Add(1)
+		a.cfg.Logger.Warn("an H.323 call ends because it cannot move to this node", "peer", d.Peer, "err", err)
+	}
+	if !a.start(c, func() { c.resume(leg, conns) }) {
+		for _, nc := range conns {
+			_ = abandon(nc) // leave the connection for the next owner of the address
+		}
+	}
+}
+
+// restore reads the call's state from a Contact URI. It returns the signalling connection and, if there is one, the
+// H.245 connection.
+func (c *call) restore(contact string, displaced bool) (conns []net.Conn, err error) {
+	if displaced {
+		return nil, errors.New("its service address has not moved with it")
+	}
+	s, signalling, control, err := readContact(contact)
+	if err != nil {
+		return nil, err
+	}
+	for _, saved := range [][]byte{signalling, control} {
+		if len(saved) == 0 {
+			continue
+		}
+		nc, err := c.a.cfg.Network.Restore(saved)
+		if err != nil {
+			for _, nc := range conns {
+				nc.Close()
+			}
+			return nil, fmt.Errorf("restore its connection: %w", err)
+		}
+		conns = append(conns, nc)
+	}
+	c.state, c.restored = s, [2][]byte{signalling, control}
+	return conns, nil
+}
+
+// resume rebuilds the parts of a call that are not in its state.
+func (c *call) resume(leg Leg, conns []net.Conn) {
+	c.began, c.proceeded = true, true
+	c.local, _ = parseSDP(leg.SDP) // without an SDP, the channels stay unchanged until the switch sends a new SDP
+	c.resumeDialog(leg)
+	if admit := c.a.cfg.Admit; admit != nil && len(conns) > 0 {
+		setup := &pdu.Message{Reference: c.Reference, CallID: c.CallID, ConferenceID: c.ConferenceID}
+		_, c.admitted, _ = admit(c.ctx, Admission{Peer: c.peer, Incoming: c.Incoming, Setup: setup, Resumed: true})
+	}
+	if len(conns) == 0 {
+		c.end(causeTemporary)
+		return
+	}
+	c.signalling = c.attach(conns[0], false)
+	c.signalling.saved = c.restored[0]
+	if len(conns) > 1 {
+		c.control = c.attach(conns[1], true)
+		c.control.saved = c.restored[1]
+	}
+	if !c.Incoming && !leg.Answered { // the switch dials the unanswered leg again
+		c.release(causeTemporary)
+		return
+	}
+	c.a.stats.Resumed.Add(1)
+	if !c.Unreported { // otherwise advanceDialog repeats the re-INVITE that the previous node did not complete
+		c.described = c.describe()
+	}
+	c.stored, c.guessing = c.contact(), c.Format.Codec == pdu.UnknownCodec && !c.Proposing
+	c.resumeControl()
+	// The peer may have sent a Release Complete that the previous node never handled. In that case, the peer answers
+	// this enquiry with the null call state.
+	c.send(&pdu.Message{Type: pdu.StatusEnquiry})
+}
+
+// Forget tells the adapter that the switch's SIP call logic no longer serves a dialog. Nothing else would release the
+// H.323 call after that, so the adapter releases it. The exception is a call that moves to another node together with
+// its service address.
+func (a *Adapter) Forget(callID string) {
+	a.post(callID, func(c *call) {
+		if !c.kept() || c.server != nil {
+			c.release(causeTemporary)
+			return
+		}
+		c.forgotten = true
+		c.after(forgetAfter, func() {
+			if c.forgotten {
+				c.release(causeTemporary)
+			}
+		})
+	})
+}
+
+// leave makes the call's goroutine hand the call over. It may be called from any goroutine.
+func (c *call) leave() {
+	c.leaving.Store(true)
+	select {
+	case c.mail <- func(*call) {}:
+	default: // the goroutine has events to handle anyway
+	}
+}
+
+// handOver stops serving the call on this node. If no other node can continue the call, handOver releases it.
+func (c *call) handOver() {
+	if !c.kept() || c.server != nil {
+		c.release(causeTemporary)
+		return
+	}
+	<-c.ctx.Done()
+	c.ended, c.sipSide = true, sipSide{}
+	c.closeLinks(abandon)
+}
+
+func abandon(nc net.Conn) error {
+	if m, ok := nc.(Movable); ok {
+		return m.Abandon()
+	}
+	return nc.Close()
+}
