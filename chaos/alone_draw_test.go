@@ -73,7 +73,8 @@ func (a *alone) reportStep() {
 			Action: oneOf(a, directory.Bind, directory.Bind, directory.Renew, directory.Unbind), For: time.Minute,
 		})
 	case 0:
-		a.do(&calls.Beat{Silent: a.calls[max(0, len(a.calls)-a.dice.IntN(3)):], Unreachable: oneOf(a, nil, []string{"main"})})
+		newest := func() []core.CallID { return a.calls[max(0, len(a.calls)-a.dice.IntN(4)):] }
+		a.do(&calls.Beat{Silent: newest(), Revived: newest(), Unreachable: oneOf(a, nil, []string{"main"})})
 	default:
 		g, _ := a.state.Directory.RoutingGateway("redirect")
 		if from, ok := a.state.Directory.Registrant(&g); ok {

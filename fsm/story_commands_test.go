@@ -301,6 +301,9 @@ var commands = map[string]func(*story, words) core.Body{
 		for _, c := range w.many("silent") {
 			b.Silent = append(b.Silent, call(c))
 		}
+		for _, c := range w.many("revived") {
+			b.Revived = append(b.Revived, call(c))
+		}
 		return b
 	},
 	"refused": func(_ *story, w words) core.Body {

@@ -130,8 +130,9 @@ func (n *Node) LogTime() core.Time { return core.Time(n.cluster.LogTime()) }
 const (
 	// silentAfter is how long a call must be without RTP before the node's heartbeat reports the call as silent.
 	silentAfter = 5 * time.Second
-	// maxSilent limits how many calls one heartbeat may report as silent, meaning that their RTP has stopped.
-	maxSilent = 8192
+	// maxListed limits how many calls one heartbeat may list as silent, and how many as revived. Further calls are
+	// listed by the next heartbeats.
+	maxListed = 8192
 )
 
 // beat commits a heartbeat that confirms that the node's calls are still alive, except for calls whose RTP has stopped
@@ -141,10 +142,16 @@ func (n *Node) beat(ctx context.Context) {
 	if !n.Serving() || n.calls.Live() == 0 && !changed {
 		return
 	}
-	silent, err := n.calls.Silent(ctx, silentAfter)
+	var wasSilent map[core.CallID]struct{}
+	n.replica.View(func(s *fsm.State) { wasSilent = s.Calls.SilentCalls(n.id) })
+	body, err := n.calls.Heartbeat(ctx, silentAfter, wasSilent)
 	if err != nil {
 		return // the node is stopping
 	}
-	body := &calls.Beat{Silent: silent[:min(len(silent), maxSilent)], Unreachable: unreachable, CutOff: n.uplinks.State().For}
+	body.Unreachable, body.CutOff = unreachable, n.uplinks.State().For
+	if body.CutOff == 0 { // while the link is down, each heartbeat extends the outage of the calls that it lists
+		body.Silent = slices.DeleteFunc(body.Silent, func(id core.CallID) bool { _, known := wasSilent[id]; return known })
+	}
+	body.Silent, body.Revived = body.Silent[:min(len(body.Silent), maxListed)], body.Revived[:min(len(body.Revived), maxListed)]
 	n.proposer.Submit(call.Command{Priority: cluster.PriorityExtend, Body: body}, func(fsm.Result, error) {})
 }

@@ -2,6 +2,7 @@ package calls
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -77,7 +78,7 @@ func (s *State) alive(c *Call) core.Time {
 	return max(c.Alive, m.LastBeat)
 }
 
-const maxCallIDs = 16 << 10 // silent calls in one Beat
+const maxCallIDs = 16 << 10 // calls in each list of a Beat
 
 // BeatEvery is how often a node with calls sends a [Beat]. Estimated end times and audio outages are only as accurate
 // as this interval.
@@ -86,6 +87,9 @@ const BeatEvery = time.Second
 // Beat is a node's heartbeat. It confirms that the node's calls are still alive.
 type Beat struct {
 	Silent []core.CallID // calls of this node whose RTP has stopped in both directions
+	// Revived lists calls that count as silent (see [State.SilentCalls]) and that the node has heard from. It is not
+	// enough to leave such a call out of Silent: the node also leaves out calls that it is ending or has not yet adopted.
+	Revived []core.CallID
 	// Unreachable lists up to [members.MaxUnreachable] routing gateways that do not answer this node's OPTIONS
 	// requests. The node's calls are routed without them.
 	Unreachable []string
@@ -103,22 +107,28 @@ func (b *Beat) Fields(c *wire.Codec) {
 	x := c.Extra()
 	wire.AddSlice(&x, 1, &b.Unreachable, members.MaxUnreachable, core.WireName)
 	wire.Add(&x, 2, &b.CutOff, wire.Int)
+	wire.AddSlice(&x, 3, &b.Revived, maxCallIDs, core.WireCallID)
 	x.End()
 }
 
-// Beat applies a node's heartbeat. It marks all of the node's calls as alive, except those whose RTP has stopped.
+// Beat applies a node's heartbeat. It marks all of the node's calls as alive, except those that count as silent.
 func (s *State) Beat(tx *core.Tx, cmd *core.Command, b *Beat) Result {
 	m := s.members.FindMember(cmd.Origin.Node)
 	if m == nil {
 		return refuse(core.NotFound, fmt.Sprintf("node %q is not a member", cmd.Origin.Node))
 	}
-	silent := make(map[core.CallID]bool, len(b.Silent))
+	owns := func(c *Call) bool { return c != nil && c.Owner == m.Node && c.Incarnation == m.Incarnation }
+	for _, id := range b.Revived {
+		if owns(s.live.Get(id)) {
+			s.live.Edit(id).Flags &^= FlagSilent
+			s.ix.silent.Remove(m.Node, id)
+		}
+	}
 	for _, id := range b.Silent {
 		c := s.live.Get(id)
-		if c == nil || c.Owner != m.Node || c.Incarnation != m.Incarnation {
+		if !owns(c) {
 			continue
 		}
-		silent[id] = true
 		if b.CutOff > 0 {
 			at := s.env.EventTime(cmd, 0)
 			s.live.Edit(id).addOutage(at.Add(-min(b.CutOff, core.LongestAge)), at)
@@ -131,15 +141,13 @@ func (s *State) Beat(tx *core.Tx, cmd *core.Command, b *Beat) Result {
 			s.ix.silent.Add(m.Node, id)
 		}
 	}
-	for id := range s.ix.silent[m.Node] { // in any order, because the calls do not affect each other
-		if !silent[id] {
-			s.live.Edit(id).Flags &^= FlagSilent
-			s.ix.silent.Remove(m.Node, id)
-		}
-	}
 	s.members.RecordBeat(tx, cmd, b.Unreachable)
-	return Result{Count: uint64(len(silent))}
+	return Result{Count: uint64(len(s.ix.silent[m.Node]))}
 }
+
+// SilentCalls returns a copy of the set of node n's calls that its heartbeats do not confirm as alive. A call joins the
+// set when a [Beat] lists it as silent or when its owner changes. It leaves the set when a Beat lists it as revived.
+func (s *State) SilentCalls(n core.NodeID) map[core.CallID]struct{} { return maps.Clone(s.ix.silent[n]) }
 
 // CountOwnedCalls returns the number of calls in [State.OwnedCalls], in constant time.
 func (s *State) CountOwnedCalls(n core.NodeID, incarnation uint64) int {

@@ -157,7 +157,7 @@ func TestAdoptAnswered(t *testing.T) {
 		w.restart(time.Second)
 		for _, want := range []int{1, 0} {
 			pause(12 * time.Second)
-			if silent, err := w.node.control.Silent(t.Context(), 5*time.Second); len(silent) != want || err != nil {
+			if silent, err := w.silentCalls(); len(silent) != want || err != nil {
 				t.Errorf("%d calls are reported as silent, want %d: %v", len(silent), want, err)
 			}
 			w.lose(nil)

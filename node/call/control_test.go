@@ -72,11 +72,43 @@ func TestMailbox(t *testing.T) {
 	}
 }
 
+// silentCalls returns the calls that the node's next heartbeat would list as silent.
+func (w *world) silentCalls() ([]core.CallID, error) {
+	beat, err := w.node.control.Heartbeat(w.t.Context(), 5*time.Second, nil)
+	if err != nil {
+		return nil, err
+	}
+	return beat.Silent, nil
+}
+
+// A heartbeat revives a call only while the node serves it and hears from it.
+func TestRevivedCalls(t *testing.T) {
+	bubble(t, "revived", "10", func(t *testing.T, w *world) {
+		w.connect()
+		wasSilent := map[core.CallID]struct{}{w.ledger.live()[0].ID: {}, {1}: {}} // the node has not adopted the second call
+		expect := func(when string, want int) {
+			t.Helper()
+			if beat, err := w.node.control.Heartbeat(t.Context(), 5*time.Second, wasSilent); err != nil || len(beat.Revived) != want {
+				t.Errorf("%s: heartbeat %+v, error %v; want %d revived calls", when, beat, err, want)
+			}
+		}
+		pause(10 * time.Second)
+		expect("without RTP", 0)
+		stop := w.talk()
+		pause(time.Second)
+		expect("with RTP", 1)
+		stop()
+		w.caller.sendBye()
+		settle()
+		expect("after the BYE", 0)
+	})
+}
+
 func TestAdoptedIsSilentUntilHeard(t *testing.T) {
 	bubble(t, "until both legs have answered a probe", "10", func(t *testing.T, w *world) {
 		w.connect()
 		w.restart(time.Second)
-		silent, err := w.node.control.Silent(t.Context(), 5*time.Second)
+		silent, err := w.silentCalls()
 		probed := w.caller.count(sip.OPTIONS) > 0 && w.one.count(sip.OPTIONS) > 0 // some probes are sent immediately
 		if err != nil || len(silent) != 1 && !probed {
 			t.Errorf("adopted: silent %v, %v", silent, err)
@@ -84,7 +116,7 @@ func TestAdoptedIsSilentUntilHeard(t *testing.T) {
 		hush := w.talk()
 		defer hush()
 		pause(11 * time.Second)
-		if silent, err = w.node.control.Silent(t.Context(), 5*time.Second); err != nil || len(silent) != 0 {
+		if silent, err = w.silentCalls(); err != nil || len(silent) != 0 {
 			t.Errorf("probed: silent %v, %v", silent, err)
 		}
 		w.caller.sendBye()
@@ -101,18 +133,18 @@ func TestServed(t *testing.T) {
 		if err != nil || len(served) != 1 || served[0] != id {
 			t.Errorf("served %v, %v", served, err)
 		}
-		silent, err := w.node.control.Silent(t.Context(), 5*time.Second)
+		silent, err := w.silentCalls()
 		if err != nil || len(silent) != 1 {
 			t.Errorf("never heard: silent %v, %v", silent, err)
 		}
 		stop := w.talk()
 		pause(2 * time.Second)
-		if silent, err = w.node.control.Silent(t.Context(), 5*time.Second); err != nil || len(silent) != 0 {
+		if silent, err = w.silentCalls(); err != nil || len(silent) != 0 {
 			t.Errorf("talking: silent %v, %v", silent, err)
 		}
 		stop()
 		pause(6 * time.Second)
-		if silent, err = w.node.control.Silent(t.Context(), 5*time.Second); err != nil || len(silent) != 1 {
+		if silent, err = w.silentCalls(); err != nil || len(silent) != 1 {
 			t.Errorf("stopped: silent %v, %v", silent, err)
 		}
 		gone, cancel := context.WithCancel(t.Context())

@@ -96,7 +96,7 @@ func TestMappingGatewayTimeout(t *testing.T) {
 func TestSilentCalls(t *testing.T) {
 	bubble(t, "silent", "10", func(t *testing.T, w *world) {
 		silent := func() int {
-			ids, err := w.node.control.Silent(t.Context(), 5*time.Second)
+			ids, err := w.silentCalls()
 			w.check(err)
 			return len(ids)
 		}

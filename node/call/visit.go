@@ -71,23 +71,27 @@ func (c *Control) Served(ctx context.Context) ([]core.CallID, error) {
 	return ids, nil
 }
 
-// Silent returns the answered calls that have had no RTP or SIP from either side for the given duration. The node
-// reports them in its Beat command (RULES.md, rule 12). Calls on hold or with direct media are left out: no RTP is
-// expected. A call taken over from another node is included until we have heard from both parties.
-func (c *Control) Silent(ctx context.Context, quiet time.Duration) ([]core.CallID, error) {
+// Heartbeat returns the lists of calls for the node's next Beat command (RULES.md, rule 12).
+//
+// An answered call is silent if it has had no RTP or SIP from either side for the duration quiet. Calls on hold or with
+// direct media are not silent, because no RTP is expected. A call taken over from another node is silent until we have
+// heard from both parties. A call in the set wasSilent is revived if this node serves it and it is no longer silent.
+func (c *Control) Heartbeat(ctx context.Context, quiet time.Duration, wasSilent map[core.CallID]struct{}) (*calls.Beat, error) {
 	since := time.Now().Add(-quiet)
-	var ids []core.CallID
+	var beat calls.Beat
 	_, err := c.gather(ctx, func(call *Call) {
 		stopped := call.media.session != nil && call.media.relayed && call.media.session.Silence() >= quiet &&
 			call.legs[0].seen.Before(since) && call.legs[1].seen.Before(since) // SIP messages are proof of life too
 		if call.phase == talking && (stopped || call.liveness.lacksParty()) {
-			ids = append(ids, call.id)
+			beat.Silent = append(beat.Silent, call.id)
+		} else if _, was := wasSilent[call.id]; was && call.phase >= starting && call.phase < ending {
+			beat.Revived = append(beat.Revived, call.id)
 		}
 	})
 	if err != nil {
 		return nil, err
 	}
-	return ids, nil
+	return &beat, nil
 }
 
 // MediaStats returns the relay's current counters for the caller's and the callee's RTP. They are zero for a call that
