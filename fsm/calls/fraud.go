@@ -31,14 +31,14 @@ func (s *State) watchEnd(tx *core.Tx, c *Call, e ending) {
 		s.fraud.UncountLive(tx, c.Account, c.attempt("").Caller)
 	}
 	overtaken := c.Flags&FlagParallel != 0 && e.reason == core.EndCanceled // another target may have answered first
-	if c.Flags&(FlagEmergency|FlagWhite) == 0 && (c.Answered != 0 || rangOut(c.Ringing, e.reason) && !overtaken) {
+	if c.Flags&(FlagEmergency|FlagWhite) == 0 && (c.Answered != 0 || RangOut(c.Ringing, e.reason) && !overtaken) {
 		s.fraud.CountAnswer(tx, c.attempt(e.node), c.gateway(), c.Answered != 0)
 	}
 }
 
-// rangOut reports whether an unanswered call counts toward blacklisting its callee. The call must have rung, because a
+// RangOut reports whether an unanswered call counts toward blacklisting its callee. The call must have rung, because a
 // 480 without ringing indicates a problem with the carrier rather than the callee.
-func rangOut(ringing core.Time, reason core.EndReason) bool {
+func RangOut(ringing core.Time, reason core.EndReason) bool {
 	return ringing != 0 && (reason == core.EndCanceled || reason == core.EndTimeout || reason == core.EndNoAnswer)
 }
 

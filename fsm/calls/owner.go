@@ -147,7 +147,9 @@ func (s *State) Beat(tx *core.Tx, cmd *core.Command, b *Beat) Result {
 
 // SilentCalls returns a copy of the set of node n's calls that its heartbeats do not confirm as alive. A call joins the
 // set when a [Beat] lists it as silent or when its owner changes. It leaves the set when a Beat lists it as revived.
-func (s *State) SilentCalls(n core.NodeID) map[core.CallID]struct{} { return maps.Clone(s.ix.silent[n]) }
+func (s *State) SilentCalls(n core.NodeID) map[core.CallID]struct{} {
+	return maps.Clone(s.ix.silent[n])
+}
 
 // CountOwnedCalls returns the number of calls in [State.OwnedCalls], in constant time.
 func (s *State) CountOwnedCalls(n core.NodeID, incarnation uint64) int {

@@ -134,7 +134,7 @@ func (d *Candidate) Fields(c *wire.Codec) {
 	core.WireRaw(c, &d.Callee)
 	core.WireRaw(c, &d.Caller)
 	core.WireDigits(c, &d.Prefix)
-	wireRate(c, &d.Cost)
+	core.WireRate(c, &d.Cost)
 	c.Uint(&d.CostVer)
 	core.WireDigits(c, &d.CostPrefix)
 	core.WireInt32(c, &d.Priority)

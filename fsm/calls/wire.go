@@ -1,40 +1,9 @@
 package calls
 
 import (
-	"tandem/billing"
 	"tandem/cluster/wire"
 	"tandem/fsm/core"
 )
-
-func wireRounding(c *wire.Codec, r *billing.Rounding) {
-	c.U16(&r.ThresholdMillis)
-	c.U8(&r.Drop)
-	wire.Enum(c, &r.Mode, billing.HalfEven)
-}
-
-func wireRate(c *wire.Codec, r *billing.Rate) {
-	wire.Int(c, &r.Price)
-	wire.Int(c, &r.ConnectFee)
-	wire.U32(c, &r.First)
-	wire.U32(c, &r.Next)
-	wire.U32(c, &r.Minimum)
-	wire.U32(c, &r.Free)
-	wireRounding(c, &r.Rounding)
-}
-
-func wireShare(c *wire.Codec, h *billing.Share) {
-	core.WireName(c, &h.Account)
-	core.WirePercent(c, &h.Commission)
-	wireRate(c, &h.Rate)
-	wire.Slice(c, &h.Rate.Changes, billing.MaxChanges, core.WirePriceChange)
-	core.WirePercent(c, &h.TaxRate)
-	wire.Int(c, &h.Reserved)
-	wire.Int(c, &h.Fee)
-	wire.Int(c, &h.Earned)
-	core.WireDigits(c, &h.Prefix)
-	core.WireName(c, &h.Area)
-	c.Extra().End()
-}
 
 func wirePorting(c *wire.Codec, p *Porting) {
 	core.WireDigits(c, &p.Routing)

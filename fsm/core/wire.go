@@ -104,3 +104,31 @@ func WirePercent(c *wire.Codec, p *billing.Percent) {
 		c.Fail("%s percent: %w", *p, wire.ErrMalformed)
 	}
 }
+
+// WireRate encodes or decodes a rate without its price changes.
+func WireRate(c *wire.Codec, r *billing.Rate) {
+	wire.Int(c, &r.Price)
+	wire.Int(c, &r.ConnectFee)
+	wire.U32(c, &r.First)
+	wire.U32(c, &r.Next)
+	wire.U32(c, &r.Minimum)
+	wire.U32(c, &r.Free)
+	c.U16(&r.Rounding.ThresholdMillis)
+	c.U8(&r.Rounding.Drop)
+	wire.Enum(c, &r.Rounding.Mode, billing.HalfEven)
+}
+
+// WireShare encodes or decodes a reseller's share in a call.
+func WireShare(c *wire.Codec, h *billing.Share) {
+	WireName(c, &h.Account)
+	WirePercent(c, &h.Commission)
+	WireRate(c, &h.Rate)
+	wire.Slice(c, &h.Rate.Changes, billing.MaxChanges, WirePriceChange)
+	WirePercent(c, &h.TaxRate)
+	wire.Int(c, &h.Reserved)
+	wire.Int(c, &h.Fee)
+	wire.Int(c, &h.Earned)
+	WireDigits(c, &h.Prefix)
+	WireName(c, &h.Area)
+	c.Extra().End()
+}

@@ -11,7 +11,6 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"tandem/fsm"
-	"tandem/fsm/calls"
 	"tandem/fsm/core"
 	"tandem/fsm/fraud"
 	"tandem/node/api/blocking"
@@ -19,6 +18,7 @@ import (
 	"tandem/node/api/problem"
 	"tandem/node/api/view"
 	"tandem/node/client"
+	"tandem/node/office/replay"
 )
 
 func (s routingAPI) addBlacklist(api huma.API) {
@@ -201,20 +201,19 @@ func (s routingAPI) dryRunBlacklist(ctx context.Context, in *struct{ Body client
 		return nil, p
 	}
 	defer s.replaying.Unlock()
-	var replay calls.BlacklistReplay
+	var trial replay.Blacklist
 	out := &object[client.BlacklistDryRun]{Body: client.BlacklistDryRun{Listings: []client.Listing{}}}
-	s.cfg.State.View(func(st *fsm.State) { replay.Params, out.Index = st.Params(), st.Index() })
+	s.cfg.State.View(func(st *fsm.State) { trial.Params, out.Index = st.Params(), st.Index() })
 	for name, value := range in.Body.Parameters {
-		if replay.Params, err = replay.Params.With(name, value); err != nil {
+		if trial.Params, err = trial.Params.With(name, value); err != nil {
 			return nil, problem.BadField("body.parameters", "", "%s", problem.Shown(err)).WithHint("tandem param list")
 		}
 	}
 	run := &out.Body
-	add := func(st *fsm.State, r *calls.CDR) { replay.Add(st.Calls, r) }
-	if run.Records, run.Since, err = s.eachOfLastDay(ctx, add); err != nil {
+	if run.Records, run.Since, err = s.eachOfLastDay(ctx, trial.Add); err != nil {
 		return nil, s.unavailable(err)
 	}
-	for i, l := range replay.Listings() {
+	for i, l := range trial.Listings() {
 		run.Numbers, run.Refused, run.Answered = i+1, run.Refused+l.Refused, run.Answered+l.Answered
 		if i < maxListings {
 			run.Listings = append(run.Listings, client.Listing{

@@ -10,6 +10,7 @@ import (
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
+	"tandem/node/call/pace"
 	"tandem/sip"
 )
 
@@ -137,18 +138,18 @@ func TestPendingBound(t *testing.T) {
 	bubble(t, "one source fills its half, another one finds room", "10", func(t *testing.T, w *world) {
 		other := w.phone("10.1.0.2:5060")
 		w.ledger.setDeaf(true)
-		for range maxPending / 2 {
+		for range pace.MaxPending / 2 {
 			w.caller.call("4420")
 			synctest.Wait()
 		}
 		w.caller.call("4420")
 		settle()
-		if w.stat(RefusedPending) != 1 || w.node.control.Pending() != maxPending/2 {
+		if w.stat(RefusedPending) != 1 || w.node.control.Pending() != pace.MaxPending/2 {
 			t.Errorf("refused %d, held %d", w.stat(RefusedPending), w.node.control.Pending())
 		}
 		other.call("4420")
 		settle()
-		if w.stat(RefusedPending) != 1 || w.node.control.Pending() != maxPending/2+1 {
+		if w.stat(RefusedPending) != 1 || w.node.control.Pending() != pace.MaxPending/2+1 {
 			t.Errorf("refused %d, held %d: the other customer has no room", w.stat(RefusedPending), w.node.control.Pending())
 		}
 		pause(5 * time.Second)

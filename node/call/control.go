@@ -32,8 +32,6 @@ import (
 
 // Limits and timeouts that are the same on all nodes.
 const (
-	// maxPending is how many INVITEs may wait for their first commit on a node.
-	maxPending = 1000
 	// defaultCommitWait is how long the commit of a call's start, answer or end waits for a Raft leader.
 	defaultCommitWait = 4 * time.Second
 	// defaultRetryAfter is the Retry-After sent to a rejected caller. It is long enough for a leader election, but
@@ -146,7 +144,7 @@ type Control struct {
 	shards    []*shard
 	writer    *writer
 	drain     atomic.Bool
-	pending   pending      // INVITEs that wait for their first commit
+	pending   pace.Pending // INVITEs that wait for their first commit
 	mailed    atomic.Int64 // INVITEs that wait for their shard
 	live      atomic.Int64 // calls in the shards
 	unmatched atomic.Int64 // pending BYEs sent in reply to the 2xx of unknown calls
@@ -209,7 +207,7 @@ func (c *Control) Stats() *Stats { return &c.stats }
 func (c *Control) Live() int { return int(c.live.Load()) }
 
 // Pending is the number of INVITEs that wait for their first commit.
-func (c *Control) Pending() int { return max(c.pending.all()-c.lookingUp(), 0) + int(c.mailed.Load()) }
+func (c *Control) Pending() int { return max(c.pending.All()-c.lookingUp(), 0) + int(c.mailed.Load()) }
 
 // InDialog reports whether an unparsed message carries a tag that we generated. Only the peers of a call can know such
 // a tag.

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"tandem/fsm/core"
 	"tandem/fsm/ledger"
 	"tandem/sip"
 )

@@ -169,7 +169,7 @@ func (l *Listener) invite(req *sip.Request, tx *sip.ServerTx) {
 	switch {
 	case !c.serving():
 		refuse(RefusedServing)
-	case !c.pending.room(req.Source.Addr.Addr()):
+	case !c.pending.Room(req.Source.Addr.Addr()):
 		refuse(RefusedPending)
 	case !c.shard(id).post(item{id: id, listener: l, ev: invite{req: req, tx: tx}, fresh: true}):
 		refuse(RefusedBusy)

@@ -319,9 +319,9 @@ func (s *shard) countPending(e *entry, pending bool) {
 	switch {
 	case pending && !e.pending:
 		e.from = e.call.setup.invite.Source.Addr.Addr()
-		s.control.pending.add(e.from, 1)
+		s.control.pending.Add(e.from, 1)
 	case !pending && e.pending:
-		s.control.pending.add(e.from, -1)
+		s.control.pending.Add(e.from, -1)
 	}
 	e.pending = pending
 }

@@ -1,5 +1,6 @@
 // Package pace slows down actions that call control would otherwise take for many calls at the same moment, such as
-// re-INVITEs after a node failover or ending calls that seem dead. It only keeps time and never touches a call.
+// re-INVITEs after a node failover or ending calls that seem dead. It also limits the INVITEs that wait for their first
+// commit. It only counts and keeps time, and never touches a call.
 //
 // Ask a [Pace] or the [Reaper] before the action, and set a timer if the answer is to wait:
 //

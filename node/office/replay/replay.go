@@ -1,35 +1,41 @@
-package calls
+// Package replay shows what the dynamic blacklist would have done to past calls under other settings. It only reads the
+// state and the CDRs, and never blocks a number.
+//
+// Set the parameters of a [Blacklist], pass each CDR to [Blacklist.Add], and then call [Blacklist.Listings].
+package replay
 
 import (
 	"time"
 
+	"tandem/fsm"
+	"tandem/fsm/calls"
 	"tandem/fsm/core"
 	"tandem/fsm/fraud"
 	"tandem/fsm/lists"
 	"tandem/fsm/number"
 )
 
-// BlacklistReplay simulates what the dynamic blacklist would have done to past calls, with the settings in Params. The
+// Blacklist simulates what the dynamic blacklist would have done to past calls, with the settings in Params. The
 // simulation does not give special treatment to gateways that have their own blacklist.
-type BlacklistReplay struct {
+type Blacklist struct {
 	Params   core.Params
 	attempts []fraud.PastAttempt
 }
 
 // Add feeds a past call into the blacklist simulation, unless the call is exempt, such as an emergency call.
-func (b *BlacklistReplay) Add(s *State, r *CDR) {
+func (b *Blacklist) Add(s *fsm.State, r *calls.CDR) {
 	given, _ := number.Normalise(r.RawCaller) // an invalid number is not counted
-	if s.lists.Emergency(r.Callee) || r.Ingress == "" || r.Amends != 0 {
+	if s.Lists.Emergency(r.Callee) || r.Ingress == "" || r.Amends != 0 {
 		return
 	}
 	a := fraud.PastAttempt{
-		Start: int64(r.Started), End: int64(r.Ended), Routed: r.Egress != "", Answered: r.Answered != 0, RangOut: rangOut(r.Ringing, r.Reason),
+		Start: int64(r.Started), End: int64(r.Ended), Routed: r.Egress != "", Answered: r.Answered != 0, RangOut: calls.RangOut(r.Ringing, r.Reason),
 	}
 	caller := number.Received(given.Digits)
-	if caller.Rewrite(r.Caller); !s.lists.Lifted(&caller, given.Digits) {
+	if caller.Rewrite(r.Caller); !s.Lists.Lifted(&caller, given.Digits) {
 		a.Caller = number.Identity(given.Digits, r.Caller)
 	}
-	if !s.lists.Listed(lists.Whitelist, r.Callee) {
+	if !s.Lists.Listed(lists.Whitelist, r.Callee) {
 		a.Callee = r.Callee
 	}
 	if !b.Params.CrossAccount {
@@ -39,7 +45,7 @@ func (b *BlacklistReplay) Add(s *State, r *CDR) {
 }
 
 // Listings returns the numbers that the blacklist settings under test would have blocked in the replayed calls.
-func (b *BlacklistReplay) Listings() []fraud.Listing {
+func (b *Blacklist) Listings() []fraud.Listing {
 	p := &b.Params
 	rule := func(list fraud.BlacklistKind, limit uint32, within, lasts time.Duration) fraud.ListRule {
 		return fraud.ListRule{List: uint8(list), Rule: fraud.Rule{Limit: limit, Within: within}, Lasts: lasts}
