@@ -15,6 +15,7 @@ import (
 	"tandem/fsm/directory"
 	"tandem/media"
 	"tandem/node/call/sipbody"
+	"tandem/node/call/verdict"
 	"tandem/sip"
 	"tandem/sip/h323"
 )
@@ -160,7 +161,7 @@ func (l *Listener) invite(req *sip.Request, tx *sip.ServerTx) {
 		c.stats.add(Received)
 		c.stats.add(why)
 		invite := req.Invite(c.names.ToTag(id))
-		l.answer(tx, refusalTo(&invite, 503, 0, c.cfg.RetryAfter))
+		l.answer(tx, verdict.Response(&invite, 503, 0, c.cfg.RetryAfter))
 		c.cfg.Observer.Refused(calls.Refused{
 			Source: fsmAddr(req.Source.Addr), Reason: core.EndOverload, Count: 1, Status: 503,
 			Caller: callerOf(req), Callee: calleeOf(req), Protocol: directory.ProtocolOf(strings.ToLower(req.Source.Transport.String())),

@@ -1,7 +1,6 @@
 package call
 
 import (
-	"cmp"
 	"crypto/rand"
 	"errors"
 	"log/slog"
@@ -354,7 +353,8 @@ func (s *setup) refuse(status int, cause uint8, wait time.Duration) {
 	if s.tx == nil {
 		return
 	}
-	res := refusalTo(&s.invite, status, cause, wait)
+	res := verdict.Response(&s.invite, status, cause, wait)
+	verdict.Repeat(res, s.hunt.best.Response)
 	if s.warning != "" {
 		res.Headers.Add("Warning", s.warning)
 	}
@@ -369,18 +369,6 @@ func (s *setup) refuse(status int, cause uint8, wait time.Duration) {
 		}
 	}
 	s.do(respond{s.tx, res})
-}
-
-// refusalTo builds a failure response with a Q.850 cause in its Reason header (RFC 3326).
-func refusalTo(s *sip.InviteState, status int, cause uint8, wait time.Duration) *sip.Response {
-	res := s.Response(status)
-	if cause = cmp.Or(cause, sip.CauseOf(status)); cause != 0 {
-		res.Headers = append(res.Headers, sip.ReasonHeader(cause))
-	}
-	if wait > 0 {
-		res.Headers.Add("Retry-After", strconv.Itoa(int(wait/time.Second)))
-	}
-	return res
 }
 
 // inviteRecord encodes the INVITE for the call's record. It returns nil if the INVITE is too large.

@@ -13,6 +13,7 @@ import (
 	"tandem/media/record"
 	"tandem/node/call/announce"
 	"tandem/node/call/saved"
+	"tandem/node/call/verdict"
 	"tandem/node/host/vault"
 	"tandem/sip"
 )
@@ -133,7 +134,7 @@ func (st *steering) bridge(now time.Time, rec *calls.Call) {
 	if !gone.closed { // a new owner sends the BYE again, since it cannot know whether it was sent
 		st.offers.abort()
 		gone.acked, gone.closed = true, st.orders.left || st.orders.success != nil && st.orders.notified.By == k.Vacant
-		gone.sendBye(reasonHeader(core.EndTransferred))
+		gone.sendBye(verdict.ReasonHeader(core.EndTransferred))
 		st.vacate(k.Vacant)
 		st.resume(now, gone.other())
 	}

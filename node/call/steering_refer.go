@@ -12,6 +12,7 @@ import (
 	"tandem/media/codec"
 	"tandem/node/call/refer"
 	"tandem/node/call/saved"
+	"tandem/node/call/verdict"
 	"tandem/node/notify/alarm"
 	"tandem/sip"
 )
@@ -146,7 +147,7 @@ func (st *steering) notifyReply(ev reply) {
 	}
 	if st.orders.success = nil; l.vacant() && !st.orders.left {
 		l.closed = false
-		l.sendBye(reasonHeader(core.EndTransferred))
+		l.sendBye(verdict.ReasonHeader(core.EndTransferred))
 	}
 }
 

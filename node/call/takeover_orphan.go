@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"tandem/fsm/calls"
+	"tandem/node/call/verdict"
 )
 
 // endOrphan tells the legs of a call that it has ended. It is needed when the call's owner died after committing the
@@ -25,7 +26,7 @@ func (tk *takeover) endOrphan(now time.Time, ev orphaned) {
 		if tk.setup.tx != nil {
 			tk.repeatAnswer(now)
 		}
-		tk.teardown.byeBoth(reasonHeader(o.Reason))
+		tk.teardown.byeBoth(verdict.ReasonHeader(o.Reason))
 		tk.setup.forget()
 	} else {
 		tk.refuseOrphan(now, o)
@@ -44,7 +45,7 @@ func (tk *takeover) refuseOrphan(now time.Time, o *calls.Orphan) {
 		}
 	}
 	if o.Notified&calls.LegA == 0 && tk.setup.tx != nil && o.Status >= 300 {
-		tk.do(respond{tk.setup.tx, refusalTo(&tk.setup.invite, int(o.Status), o.Q850, 0)})
+		tk.do(respond{tk.setup.tx, verdict.Response(&tk.setup.invite, int(o.Status), o.Q850, 0)})
 	}
 }
 

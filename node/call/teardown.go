@@ -55,9 +55,8 @@ func (td *teardown) fail(now time.Time, reason core.EndReason, status int, cause
 
 // failWith ends or forwards a call after its last route has failed. The argument o describes the failure.
 func (td *teardown) failWith(now time.Time, o verdict.Outcome) {
-	if td.hunt.forward(now, o.ForwardReason(), "") {
-		td.hunt.best = o // the result if the phone does not forward the call
-		return
+	if td.hunt.best = o; td.hunt.forward(now, o.ForwardReason(), "") {
+		return // o is the result if the phone does not forward the call
 	}
 	reason := o.EndReason()
 	by := partyOf(reason)
@@ -195,7 +194,7 @@ func (td *teardown) settled(now time.Time) {
 	td.media.close()
 	if decision {
 		td.offers.abort() // RFC 3261 section 15.1.2
-		td.byeBoth(reasonHeader(td.end.Reason))
+		td.byeBoth(verdict.ReasonHeader(td.end.Reason))
 	}
 	if end := td.end; end.MediaB.Packets == 0 { // otherwise the carrier has played its own announcement
 		td.announcer.explain(now, core.Refusal{Status: end.SIPStatus, Q850: end.Q850, Reason: end.Reason})
@@ -350,18 +349,6 @@ func (td *teardown) endedElsewhere(now time.Time) {
 func (td *teardown) byeBoth(headers []sip.Header) {
 	td.legs[media.A].sendBye(headers)
 	td.legs[media.B].sendBye(headers)
-}
-
-// reasonHeader returns the Reason header that tells the peers why we hang up.
-func reasonHeader(reason core.EndReason) []sip.Header {
-	cause := uint8(16) // normal clearing
-	switch reason {
-	case core.EndCredit, core.EndLimit, core.EndOperator:
-		cause = 31 // normal, unspecified
-	case core.EndMediaTimeout, core.EndReaped, core.EndTimeout:
-		cause = 102 // recovery on timer expiry
-	}
-	return []sip.Header{sip.ReasonHeader(cause)}
 }
 
 // giveUp ends a call that has not been routed yet. No INVITE has been sent to a callee at that point.

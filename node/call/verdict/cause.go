@@ -32,5 +32,5 @@ func Mapped(p *directory.Profile, status int, cause uint8) (int, uint8) {
 // FailureOf returns the outcome of a gateway's failure response after applying the gateway's cause mapping.
 func FailureOf(p *directory.Profile, res *sip.Response) Outcome {
 	status, cause := Mapped(p, res.Status, sip.PeerCause(res.Headers))
-	return Outcome{Status: status, Cause: cause}
+	return Outcome{Status: status, Cause: cause, Response: res}
 }

@@ -38,7 +38,8 @@ func Classify(status int) Verdict {
 type Outcome struct {
 	Status   int // 0: no response
 	Cause    uint8
-	TimedOut bool // the ringing timed out
+	TimedOut bool          // the ringing timed out
+	Response *sip.Response // the gateway's failure response; nil if there was none
 }
 
 // Congested reports whether the Q.850 cause is in the class "resource unavailable". Carriers send such causes with 480,
