@@ -165,7 +165,7 @@ func (a *alone) startCall(node core.NodeID) {
 	}
 	b.SIPCallID = fmt.Sprintf("%x", b.Call[:6])
 	for _, q := range a.state.Calls.Questions(b, a.at) {
-		b.Answers = append(b.Answers, calls.LookupAnswer{Lookup: q.ID, Callee: q.Callee, Routing: oneOf(a, "", "4930"), Blocked: a.dice.IntN(5) == 0})
+		b.Answers = append(b.Answers, directory.LookupAnswer{Lookup: q.ID, Callee: q.Callee, Routing: oneOf(a, "", "4930"), Blocked: a.dice.IntN(5) == 0})
 	}
 	a.calls = append(a.calls, b.Call)
 	if a.counts.calls++; a.from(node, b).Code == core.OK {

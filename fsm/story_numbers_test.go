@@ -28,11 +28,11 @@ func activateNumbers(_ *story, w words) core.Body {
 	return &lists.ActivateNumbers{Table: w.at(1), Version: w.number("version", 1), Rows: uint32(w.number("rows", 0)), Replaces: w.number("replaces", 0)}
 }
 
-func (w words) answers() []calls.LookupAnswer {
+func (w words) answers() []directory.LookupAnswer {
 	if w.text("lookup", "") == "" {
 		return nil
 	}
-	return []calls.LookupAnswer{{
+	return []directory.LookupAnswer{{
 		Lookup: w.text("lookup", ""), Callee: w.text("callee", ""), Routing: w.text("rn", ""), Blocked: w.has("blocked"), Failure: w.text("failure", ""),
 	}}
 }

@@ -51,7 +51,7 @@ func (b *TransferCall) complete(c *Call) (core.Party, *Dial) {
 }
 
 // Questions returns the queries that must be sent to lookup servers for the new call.
-func (b *TransferCall) Questions(s *State, at core.Time) []Question {
+func (b *TransferCall) Questions(s *State, at core.Time) []directory.Question {
 	c := s.live.Get(b.Call)
 	if c == nil {
 		return nil

@@ -56,8 +56,8 @@ type Dial struct {
 	Ingress string // mapping gateway or "phone:NUMBER" whose rules and prices apply; optional
 	Caller  string
 	Callee  string
-	Gateway string         // the only routing gateway to try; empty: normal routing
-	Answers []LookupAnswer // responses of the lookup servers, as in [StartCall]
+	Gateway string                   // the only routing gateway to try; empty: normal routing
+	Answers []directory.LookupAnswer // responses of the lookup servers, as in [StartCall]
 }
 
 // Fields implements [core.Encodable].
@@ -67,7 +67,7 @@ func (d *Dial) Fields(c *wire.Codec) {
 	core.WireName(c, &d.Caller)
 	core.WireName(c, &d.Callee)
 	core.WireName(c, &d.Gateway)
-	wire.Slice(c, &d.Answers, directory.MaxLookups, core.WireEach[LookupAnswer])
+	wire.Slice(c, &d.Answers, directory.MaxLookups, core.WireEach[directory.LookupAnswer])
 	c.Extra().End()
 }
 

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"time"
 
-	"tandem/cluster/wire"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/fsm/ledger"
@@ -12,49 +11,13 @@ import (
 	"tandem/fsm/route"
 )
 
-// LookupAnswer is the response of an external lookup server, such as a number portability database, for one call.
-type LookupAnswer struct {
-	Lookup  string
-	Callee  string // the number that was queried; a dial plan change may have made it outdated
-	Routing string // routing number; empty if the callee is not ported
-	Blocked bool
-	Failure string // why the query failed
-}
-
-// String returns a human-readable description of the answer.
-func (a LookupAnswer) String() string {
-	switch {
-	case a.Blocked:
-		return a.Lookup + ": blocked"
-	case a.Routing != "":
-		return a.Lookup + ": ported to " + a.Routing
-	}
-	return a.Lookup + ": " + cmp.Or(a.Failure, "neither ported nor blocked")
-}
-
-// Fields implements [core.Encodable].
-func (a *LookupAnswer) Fields(c *wire.Codec) {
-	core.WireName(c, &a.Lookup)
-	core.WireDigits(c, &a.Callee)
-	core.WireDigits(c, &a.Routing)
-	c.Bool(&a.Blocked)
-	core.WireMemo(c, &a.Failure)
-	c.Extra().End()
-}
-
-// Question is a query that a node must send to a lookup's server before it proposes a call.
-type Question struct {
-	directory.Lookup
-	Caller, Callee string
-}
-
 // Questions returns the lookup queries needed for a call that starts at the given time. Servers charge per query, so it
 // returns no queries for a call that would be rejected because of its source or its numbers.
-func (s *State) Questions(b *StartCall, at core.Time) []Question {
+func (s *State) Questions(b *StartCall, at core.Time) []directory.Question {
 	return s.admission.questions(b, nil, at)
 }
 
-func (s *admission) questions(b *StartCall, order *Dial, at core.Time) []Question {
+func (s *admission) questions(b *StartCall, order *Dial, at core.Time) []directory.Question {
 	if !s.directory.HasRemoteLookups() {
 		return nil
 	}
@@ -70,13 +33,13 @@ func (s *admission) questions(b *StartCall, order *Dial, at core.Time) []Questio
 }
 
 // questionsOf returns the external number lookups that a call needs, or nil if the call has already been rejected.
-func (s *admission) questionsOf(d *decision) (all []Question) {
+func (s *admission) questionsOf(d *decision) (all []directory.Question) {
 	if d.code != core.OK {
 		return nil
 	}
 	s.eachLookup(d, func(l *directory.Lookup) {
 		if _, found := s.lists.TableValue(l.Table, d.lookedUp()); !found && l.URL != "" {
-			all = append(all, Question{*l, number.Bare(d.caller), d.lookedUp()})
+			all = append(all, directory.Question{Lookup: *l, Caller: number.Bare(d.caller), Callee: d.lookedUp()})
 		}
 	})
 	return all
@@ -103,7 +66,7 @@ func (s *admission) applyLookups(d *decision, b *StartCall) {
 	}
 	routing := ""
 	s.eachLookup(d, func(l *directory.Lookup) {
-		switch a := s.answerOf(l, d.lookedUp(), b.Answers); {
+		switch a := s.directory.AnswerOf(l, d.lookedUp(), b.Answers); {
 		case a.Failure != "" && l.Required:
 			d.refuse(core.NoRoute, "lookup %q: %s", l.ID, a.Failure)
 		case a.Blocked && d.flags&FlagWhite == 0:
@@ -145,18 +108,6 @@ func (s *admission) plausibleRouting(d *decision) bool {
 		}
 	}
 	return !tooCheap(d.account, cmp.Or(s.ingressTable(d), d.account.RateTable), s.ratedTechPrefix(d))
-}
-
-func (s *admission) answerOf(l *directory.Lookup, callee string, answers []LookupAnswer) LookupAnswer {
-	if routing, found := s.lists.TableValue(l.Table, callee); found || l.URL == "" {
-		return LookupAnswer{Routing: routing}
-	}
-	for _, a := range answers {
-		if a.Lookup == l.ID && a.Callee == callee && number.Valid(a.Routing) == nil {
-			return a
-		}
-	}
-	return LookupAnswer{Failure: "the lookup server was not queried for this number"}
 }
 
 // lookedUp returns the called number as it is sent to lookup servers. Any prefix that a dial plan has added only to

@@ -214,25 +214,7 @@ func (s *admission) beyond(r *lists.Rights, d *decision) string {
 	if r.Reach == lists.ReachInternational && len(r.DenyTypes) == 0 || s.directory.CalledPhone(d.callee) != nil && !d.throughGateway() {
 		return ""
 	}
-	country := ""
-	if home := s.lists.FindArea(r.HomeArea); home != nil && len(home.Prefixes) > 0 {
-		country = cmp.Or(home.Country, number.Country(home.Prefixes[0]))
-	}
-	for _, f := range [...]*number.Forms{&d.numbers.Callee, &d.numbers.Routing} {
-		for i, t := range r.DenyTypes {
-			if number.Any(f.All(), func(n number.Form) bool { return s.lists.OfType(n, r.DenyTypes[i:i+1]) }) {
-				return "is a " + t.String() + " number"
-			}
-		}
-		switch to := s.lists.PlaceOf(f.Number); {
-		case f.Number == "":
-		case slices.Contains(r.DenyTypes, to.Type):
-			return "is a " + to.Type.String() + " number"
-		case r.Reach == lists.ReachInternal, r.Reach >= lists.ReachDomestic && to.Country != country, r.Reach == lists.ReachLocal && to.Area != r.HomeArea:
-			return "is not " + r.Reach.String()
-		}
-	}
-	return ""
+	return s.lists.Beyond(r, &d.numbers)
 }
 
 // sameArea reports whether the caller and the callee have the same home area, and whether both areas are known.

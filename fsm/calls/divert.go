@@ -20,7 +20,7 @@ type DivertCall struct {
 	Epoch     core.Epoch
 	Candidate uint8 // the candidate that redirected; later candidates are dropped
 	Callee    string
-	Answers   []LookupAnswer // as in [StartCall]
+	Answers   []directory.LookupAnswer // as in [StartCall]
 	// Why is the reason why a phone did not take the call, such as busy. It selects which of the phone's forwarding
 	// settings applies. It is set only if the call was routed to a phone.
 	Why directory.ForwardReason
@@ -36,7 +36,7 @@ func (b *DivertCall) Fields(c *wire.Codec) {
 	c.U8(&b.Candidate)
 	core.WireRaw(c, &b.Callee)
 	x := c.Extra()
-	wire.AddSlice(&x, 1, &b.Answers, directory.MaxLookups, core.WireEach[LookupAnswer])
+	wire.AddSlice(&x, 1, &b.Answers, directory.MaxLookups, core.WireEach[directory.LookupAnswer])
 	wire.Add(&x, 190, (*string)(&b.Why), core.WireName)
 	x.End()
 }
@@ -87,7 +87,7 @@ func (s *State) watchDiverted(tx *core.Tx, c *Call, d *decision) {
 }
 
 // Questions returns the lookup server queries that are needed to route the call to the number it is redirected to.
-func (b *DivertCall) Questions(s *State) []Question {
+func (b *DivertCall) Questions(s *State) []directory.Question {
 	c := s.live.Get(b.Call)
 	if c == nil || b.Why != "" {
 		return nil

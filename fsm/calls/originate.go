@@ -50,12 +50,12 @@ func (b *Originate) dials() (first, second *Dial) {
 }
 
 // Questions returns the lookup server queries, one list for each of the two calls that Originate places.
-func (b *Originate) Questions(s *State, at core.Time) (first, second []Question) {
+func (b *Originate) Questions(s *State, at core.Time) (first, second []directory.Question) {
 	one, two := b.dials()
 	return s.admission.dialQuestions(one, at), s.admission.dialQuestions(two, at)
 }
 
-func (s *admission) dialQuestions(to *Dial, at core.Time) []Question {
+func (s *admission) dialQuestions(to *Dial, at core.Time) []directory.Question {
 	return s.questions(s.startOf(to), to, at)
 }
 

@@ -18,9 +18,9 @@ type ReferCall struct {
 	CSeq     uint32 // of the REFER, so that a retransmission to a new owner is recognised
 	Callee   string
 	Replaces core.CallID
-	Replaced Legs           // the transferring party's leg in the call Replaces
-	Leave    bool           // the transferring party has hung up without waiting for the result
-	Answers  []LookupAnswer // as in [StartCall]
+	Replaced Legs                     // the transferring party's leg in the call Replaces
+	Leave    bool                     // the transferring party has hung up without waiting for the result
+	Answers  []directory.LookupAnswer // as in [StartCall]
 }
 
 // Kind returns [core.KindReferCall].
@@ -36,7 +36,7 @@ func (b *ReferCall) Fields(c *wire.Codec) {
 	core.WireCallID(c, &b.Replaces)
 	wire.Enum(c, &b.Replaced, LegB)
 	c.Bool(&b.Leave)
-	wire.Slice(c, &b.Answers, directory.MaxLookups, core.WireEach[LookupAnswer])
+	wire.Slice(c, &b.Answers, directory.MaxLookups, core.WireEach[directory.LookupAnswer])
 	c.Extra().End()
 }
 
@@ -127,7 +127,7 @@ func (b *ReferCall) consultation(s *State, c *Call) *Call {
 }
 
 // Questions returns the external number lookups that are needed before the target of the transfer is called.
-func (b *ReferCall) Questions(s *State, at core.Time) []Question {
+func (b *ReferCall) Questions(s *State, at core.Time) []directory.Question {
 	if c := s.live.Get(b.Call); c != nil {
 		if to, ok := b.dial(s, c); ok && to.Callee != "" {
 			return s.admission.dialQuestions(&to, at)

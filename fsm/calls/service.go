@@ -21,7 +21,7 @@ type Services interface {
 	CallbackTo(access, caller string) *Dial
 	// RequestCallback schedules a callback to a caller who has dialled a callback access number. It returns a text that
 	// describes the outcome. The text is stored in the CDR of the call to the access number.
-	RequestCallback(tx *core.Tx, access, caller string, answers []LookupAnswer) string
+	RequestCallback(tx *core.Tx, access, caller string, answers []directory.LookupAnswer) string
 }
 
 // Access describes an access number, which callers dial to reach a service such as calling cards or callback.

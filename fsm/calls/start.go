@@ -32,7 +32,7 @@ type StartCall struct {
 	// call was sent to the Contact URI of such a registration.
 	Over string
 	// Answers holds the results of the external number lookups that [State.Questions] listed for this call.
-	Answers []LookupAnswer
+	Answers []directory.LookupAnswer
 	// Forwarded is the ID of the original call if the switch sent this INVITE to itself to perform call forwarding.
 	// Target is then the index of the forwarding destination in the original call's list of routes.
 	Forwarded core.CallID
@@ -61,7 +61,7 @@ func (b *StartCall) Fields(c *wire.Codec) {
 	x := c.Extra()
 	wire.Add(&x, 1, &b.Ingress, core.WireName)
 	wire.Add(&x, 2, &b.Over, core.WireName)
-	wire.AddSlice(&x, 10, &b.Answers, directory.MaxLookups, core.WireEach[LookupAnswer])
+	wire.AddSlice(&x, 10, &b.Answers, directory.MaxLookups, core.WireEach[directory.LookupAnswer])
 	wire.Add(&x, 190, &b.Forwarded, core.WireCallID)
 	wire.Add(&x, 191, &b.Target, (*wire.Codec).U8)
 	wire.Add(&x, 220, &b.Replaces, wireCallLeg)

@@ -27,14 +27,14 @@ const (
 type callback struct {
 	Access  string
 	Due     core.Time
-	Answers []calls.LookupAnswer // about the caller's number
+	Answers []directory.LookupAnswer // about the caller's number
 }
 
 // Fields implements [core.Encodable].
 func (b *callback) Fields(c *wire.Codec) {
 	core.WireDigits(c, &b.Access)
 	wire.Int(c, &b.Due)
-	wire.Slice(c, &b.Answers, directory.MaxLookups, core.WireEach[calls.LookupAnswer])
+	wire.Slice(c, &b.Answers, directory.MaxLookups, core.WireEach[directory.LookupAnswer])
 	c.Extra().End()
 }
 
@@ -49,7 +49,7 @@ func (s *State) CallbackTo(access, caller string) *calls.Dial {
 }
 
 // RequestCallback implements [calls.Services].
-func (s *State) RequestCallback(_ *core.Tx, access, caller string, answers []calls.LookupAnswer) string {
+func (s *State) RequestCallback(_ *core.Tx, access, caller string, answers []directory.LookupAnswer) string {
 	key := "callback/" + caller
 	switch {
 	case s.CallbackTo(access, caller) == nil:

@@ -21,7 +21,7 @@ type Continue struct {
 	Seq   uint32 // the Seq of the dialogue that the input belongs to
 	Info  uint32 // for a key that came in a SIP INFO: the CSeq plus 1
 	menu.Input
-	Answers []calls.LookupAnswer // for the number that the dialogue is about to dial
+	Answers []directory.LookupAnswer // for the number that the dialogue is about to dial
 }
 
 // Kind returns [core.KindContinueMenu].
@@ -36,7 +36,7 @@ func (b *Continue) Fields(c *wire.Codec) {
 	c.U8(&b.Key)
 	c.Bool(&b.Answered)
 	core.WireName(c, &b.Answer)
-	wire.Slice(c, &b.Answers, directory.MaxLookups, core.WireEach[calls.LookupAnswer])
+	wire.Slice(c, &b.Answers, directory.MaxLookups, core.WireEach[directory.LookupAnswer])
 	c.Extra().End()
 }
 
@@ -70,7 +70,7 @@ type Errand struct {
 	Menu      string
 	URL       string // the HTTP service to ask; may contain secret digits
 	Timeout   time.Duration
-	Questions []calls.Question
+	Questions []directory.Question
 }
 
 // ErrandFor returns the external queries that a voice menu needs before it can process a [Continue] command. These are
@@ -101,10 +101,10 @@ type host struct {
 	relayed bool   // a phone has forwarded the call, so the paying account does not identify the caller
 	number  *AccessNumber
 	menu    *menu.Menu
-	answers []calls.LookupAnswer
+	answers []directory.LookupAnswer
 }
 
-func (s *State) hostOf(tx *core.Tx, c *calls.Call, answers []calls.LookupAnswer) *host {
+func (s *State) hostOf(tx *core.Tx, c *calls.Call, answers []directory.LookupAnswer) *host {
 	a := s.numbers.Get(c.Control.Dialogue.Access)
 	// Trust the caller number if the mapping gateway is marked as trusted and belongs to a direct customer. Ignore the
 	// mark on the gateway of a reseller's customer, because the reseller can set the mark itself.

@@ -1,6 +1,7 @@
 package lists
 
 import (
+	"cmp"
 	"slices"
 
 	"tandem/fsm/number"
@@ -53,4 +54,28 @@ func (s *State) typeOf(n string) (AreaType, int) {
 		return AreaFixed, 0
 	}
 	return a.Type, length
+}
+
+// Beyond checks a callee and its routing number against the calling rights r. It returns the reason why the call is
+// forbidden, or "" if the call is allowed.
+func (s *State) Beyond(r *Rights, n *number.Parties) string {
+	country := ""
+	if home := s.FindArea(r.HomeArea); home != nil && len(home.Prefixes) > 0 {
+		country = cmp.Or(home.Country, number.Country(home.Prefixes[0]))
+	}
+	for _, f := range [...]*number.Forms{&n.Callee, &n.Routing} {
+		for i, t := range r.DenyTypes {
+			if number.Any(f.All(), func(form number.Form) bool { return s.OfType(form, r.DenyTypes[i:i+1]) }) {
+				return "is a " + t.String() + " number"
+			}
+		}
+		switch to := s.PlaceOf(f.Number); {
+		case f.Number == "":
+		case slices.Contains(r.DenyTypes, to.Type):
+			return "is a " + to.Type.String() + " number"
+		case r.Reach == ReachInternal, r.Reach >= ReachDomestic && to.Country != country, r.Reach == ReachLocal && to.Area != r.HomeArea:
+			return "is not " + r.Reach.String()
+		}
+	}
+	return ""
 }

@@ -99,7 +99,7 @@ type Config struct {
 	Chaos      Breaker      // if nil, fault injection is disabled on this node
 	Vault      *vault.Vault // encrypts the passwords that we use to authenticate to gateways
 	// Lookups queries external number lookup servers. If it is nil, no server is queried.
-	Lookups func(context.Context, []calls.Question) []calls.LookupAnswer
+	Lookups func(context.Context, []directory.Question) []directory.LookupAnswer
 	// Ping sends OPTIONS to a gateway. It is nil if this node sends no SIP.
 	Ping func(context.Context, *directory.RoutingGateway) ([]health.Ping, error)
 	// Now returns the time on the cluster's clock (log time). If Now is nil, the time of the last log entry is used.

@@ -11,6 +11,7 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
+	"tandem/fsm/directory"
 	"tandem/fsm/sounds"
 	"tandem/media/codec"
 	"tandem/node/api/openapi"
@@ -57,7 +58,7 @@ func (s callsAPI) originate(ctx context.Context, in *originateCall) (*object[cli
 		return nil, problem.New(http.StatusForbidden, client.CodeForbidden, "only the roles billing and admin can place calls that are not test calls").
 			WithHint("your role can place test calls of up to %d s: tandem gateway test GATEWAY NUMBER --account ACCOUNT", maxTestTones)
 	}
-	var first, second []calls.Question
+	var first, second []directory.Question
 	s.cfg.State.View(func(st *fsm.State) { first, second = b.Questions(st.Calls, s.logTime(st)) })
 	b.First.Answers, b.Second.Answers = s.lookUp(ctx, first), s.lookUp(ctx, second)
 	return s.place(ctx, in.Key, in, b)
@@ -74,7 +75,7 @@ func (s callsAPI) transferCall(ctx context.Context, in *transferCall) (*object[c
 	}
 	keep := map[string]core.Party{"caller": core.ByCaller, "callee": core.ByCallee}[in.Body.Keep]
 	b := &calls.TransferCall{Call: in.id(), Keep: keep, To: dialOf(in.Body.To), Blind: in.Body.Blind}
-	var questions []calls.Question
+	var questions []directory.Question
 	s.cfg.State.View(func(st *fsm.State) { questions = b.Questions(st.Calls, s.logTime(st)) })
 	b.To.Answers = s.lookUp(ctx, questions)
 	return s.place(ctx, in.Key, in, b)

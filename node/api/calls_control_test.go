@@ -29,9 +29,9 @@ func callingWorld(t *testing.T) *world {
 }
 
 // refuseAll is a fake lookup server that rejects every number.
-func refuseAll(_ context.Context, questions []calls.Question) (answers []calls.LookupAnswer) {
+func refuseAll(_ context.Context, questions []directory.Question) (answers []directory.LookupAnswer) {
 	for _, q := range questions {
-		answers = append(answers, calls.LookupAnswer{Lookup: q.ID, Callee: q.Callee, Blocked: true})
+		answers = append(answers, directory.LookupAnswer{Lookup: q.ID, Callee: q.Callee, Blocked: true})
 	}
 	return answers
 }

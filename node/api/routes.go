@@ -130,7 +130,7 @@ func (s routingAPI) simulate(ctx context.Context, in *simulate) (out *object[cli
 	if out != nil || err != nil {
 		return out, err
 	}
-	var questions []calls.Question
+	var questions []directory.Question
 	s.cfg.State.View(func(st *fsm.State) { questions = st.Calls.Questions(&start, s.logTime(st)) })
 	start.Answers = s.lookUp(ctx, questions)
 	s.cfg.State.View(func(st *fsm.State) {
@@ -144,7 +144,7 @@ func (s routingAPI) simulate(ctx context.Context, in *simulate) (out *object[cli
 }
 
 // lookUp sends the given queries to the external number lookup servers, in the same way as for a real call.
-func (s *server) lookUp(ctx context.Context, questions []calls.Question) []calls.LookupAnswer {
+func (s *server) lookUp(ctx context.Context, questions []directory.Question) []directory.LookupAnswer {
 	if s.cfg.Lookups == nil || len(questions) == 0 {
 		return nil
 	}

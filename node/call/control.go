@@ -207,7 +207,9 @@ func (c *Control) Stats() *Stats { return &c.stats }
 func (c *Control) Live() int { return int(c.live.Load()) }
 
 // Pending is the number of INVITEs that wait for their first commit.
-func (c *Control) Pending() int { return max(c.pending.All()-c.lookingUp(), 0) + int(c.mailed.Load()) }
+func (c *Control) Pending() int {
+	return max(c.pending.All()-c.cfg.Lookups.Waiting(), 0) + int(c.mailed.Load())
+}
 
 // InDialog reports whether an unparsed message carries a tag that we generated. Only the peers of a call can know such
 // a tag.

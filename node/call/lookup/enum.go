@@ -12,12 +12,12 @@ import (
 
 	"github.com/miekg/dns"
 
-	"tandem/fsm/calls"
+	"tandem/fsm/directory"
 	"tandem/fsm/number"
 )
 
 // askENUM looks up the routing number of the callee in its NAPTR records (RFC 6116 section 3.2).
-func askENUM(ctx context.Context, q *calls.Question) (answer, error) {
+func askENUM(ctx context.Context, q *directory.Question) (answer, error) {
 	u, err := url.Parse(q.URL)
 	if err != nil {
 		return answer{}, errors.New("the lookup URL is malformed")

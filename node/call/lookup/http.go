@@ -12,7 +12,7 @@ import (
 	"net/url"
 	"strings"
 
-	"tandem/fsm/calls"
+	"tandem/fsm/directory"
 	"tandem/fsm/number"
 )
 
@@ -23,7 +23,7 @@ var errAnswer = errors.New("the response is neither a routing number nor JSON wi
 
 // askHTTP performs a lookup with an HTTP GET request. It does not follow redirects, which would send the password to
 // another server.
-func (c *Client) askHTTP(ctx context.Context, q *calls.Question) (_ answer, err error) {
+func (c *Client) askHTTP(ctx context.Context, q *directory.Question) (_ answer, err error) {
 	password := ""
 	if owner, sealed := q.Sealed(); *sealed != "" {
 		if password, err = c.vault.Open(owner, *sealed); err != nil {

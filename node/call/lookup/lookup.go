@@ -20,9 +20,8 @@ import (
 
 	lru "github.com/hashicorp/golang-lru"
 
-	"tandem/fsm"
-	"tandem/fsm/calls"
 	"tandem/fsm/core"
+	"tandem/fsm/directory"
 	"tandem/node/data/replica"
 	"tandem/node/host/vault"
 )
@@ -100,31 +99,10 @@ func (c *Client) Run(ctx context.Context) error {
 	}
 }
 
-// DiversionQuestions returns the external lookups that must be made before a call is diverted with a DivertCall
-// command.
-func (c *Client) DiversionQuestions(b *calls.DivertCall) (all []calls.Question) {
-	c.state.View(func(s *fsm.State) { all = b.Questions(s.Calls) })
-	return all
-}
-
-// TransferQuestions returns the external lookups that must be made before a call transfer (ReferCall) is proposed.
-func (c *Client) TransferQuestions(b *calls.ReferCall) (all []calls.Question) {
-	now := c.now()
-	c.state.View(func(s *fsm.State) { all = b.Questions(s.Calls, now) })
-	return all
-}
-
-// Questions returns the lookups that are needed before a StartCall is proposed. Most calls need none.
-func (c *Client) Questions(start *calls.StartCall) (all []calls.Question) {
-	now := c.now()
-	c.state.View(func(s *fsm.State) { all = s.Calls.Questions(start, now) })
-	return all
-}
-
 // Ask runs all lookups concurrently, each with its own timeout, and calls done with one answer per question. It never
 // blocks. It may call done before it returns.
-func (c *Client) Ask(questions []calls.Question, done func([]calls.LookupAnswer)) {
-	answers := make([]calls.LookupAnswer, len(questions))
+func (c *Client) Ask(questions []directory.Question, done func([]directory.LookupAnswer)) {
+	answers := make([]directory.LookupAnswer, len(questions))
 	var open []int
 	for i := range questions {
 		q := &questions[i]
@@ -158,9 +136,9 @@ func (c *Client) Ask(questions []calls.Question, done func([]calls.LookupAnswer)
 }
 
 // Answers sends queries to the lookup servers and waits for the answers. It returns nil if ctx is done first.
-func (c *Client) Answers(ctx context.Context, questions []calls.Question) []calls.LookupAnswer {
-	result := make(chan []calls.LookupAnswer, 1)
-	c.Ask(questions, func(answers []calls.LookupAnswer) { result <- answers })
+func (c *Client) Answers(ctx context.Context, questions []directory.Question) []directory.LookupAnswer {
+	result := make(chan []directory.LookupAnswer, 1)
+	c.Ask(questions, func(answers []directory.LookupAnswer) { result <- answers })
 	select {
 	case answers := <-result:
 		return answers
@@ -169,8 +147,14 @@ func (c *Client) Answers(ctx context.Context, questions []calls.Question) []call
 	}
 }
 
-// Waiting returns the number of calls that are waiting for a lookup server.
-func (c *Client) Waiting() int { return len(c.waiting) }
+// Waiting returns the number of calls that are waiting for a lookup server. These calls put no load on the
+// cluster. A nil Client has none.
+func (c *Client) Waiting() int {
+	if c == nil {
+		return 0
+	}
+	return len(c.waiting)
+}
 
 // Counts returns the number of finished queries by lookup and result.
 func (c *Client) Counts() map[Outcome]uint64 {
@@ -179,7 +163,7 @@ func (c *Client) Counts() map[Outcome]uint64 {
 	return maps.Clone(c.counts)
 }
 
-func queryOf(q *calls.Question) query {
+func queryOf(q *directory.Question) query {
 	k := query{lookup: q.ID, url: q.URL, callee: q.Callee}
 	if strings.Contains(q.URL, "{caller}") {
 		if k.caller = q.Caller; !strings.Contains(q.URL, "{callee}") {
@@ -189,7 +173,7 @@ func queryOf(q *calls.Question) query {
 	return k
 }
 
-func (c *Client) ask(ctx context.Context, q *calls.Question) calls.LookupAnswer {
+func (c *Client) ask(ctx context.Context, q *directory.Question) directory.LookupAnswer {
 	timeout, ask := cmp.Or(q.Timeout, defaultTimeout), c.askHTTP
 	if strings.HasPrefix(q.URL, "enum:") {
 		ask = askENUM
@@ -215,9 +199,9 @@ func (c *Client) ask(ctx context.Context, q *calls.Question) calls.LookupAnswer 
 // ends up in a CDR, which the customer can read.
 var errUnreachable = errors.New("the server is unreachable")
 
-func (c *Client) conclude(q *calls.Question, result string, a answer, err error) calls.LookupAnswer {
+func (c *Client) conclude(q *directory.Question, result string, a answer, err error) directory.LookupAnswer {
 	c.count(q.ID, result)
-	out := calls.LookupAnswer{Lookup: q.ID, Callee: q.Callee, Routing: a.routing, Blocked: a.blocked}
+	out := directory.LookupAnswer{Lookup: q.ID, Callee: q.Callee, Routing: a.routing, Blocked: a.blocked}
 	if err != nil {
 		out.Failure = err.Error()
 	}

@@ -13,7 +13,6 @@ import (
 
 	"github.com/miekg/dns"
 
-	"tandem/fsm/calls"
 	"tandem/fsm/directory"
 	"tandem/node/host/vault"
 )
@@ -31,8 +30,8 @@ func running(t *testing.T) *Client {
 }
 
 func (c *Client) says(l directory.Lookup, caller, callee string) string {
-	result := make(chan calls.LookupAnswer, 1)
-	c.Ask([]calls.Question{{Lookup: l, Caller: caller, Callee: callee}}, func(all []calls.LookupAnswer) { result <- all[0] })
+	result := make(chan directory.LookupAnswer, 1)
+	c.Ask([]directory.Question{{Lookup: l, Caller: caller, Callee: callee}}, func(all []directory.LookupAnswer) { result <- all[0] })
 	a := <-result
 	if a.Blocked {
 		return "blocked"
@@ -103,7 +102,7 @@ func TestSlowServer(t *testing.T) {
 	}
 	c := New(nil, nil, nil, nil) // it does not run, so all calls wait
 	for range maxWaiting {
-		c.Ask([]calls.Question{{Lookup: l}}, func([]calls.LookupAnswer) { t.Error("refused below the bound") })
+		c.Ask([]directory.Question{{Lookup: l}}, func([]directory.LookupAnswer) { t.Error("refused below the bound") })
 	}
 	if got := c.says(l, "", "44"); !strings.Contains(got, "waiting for lookups") || c.Counts()[Outcome{"slow", "overloaded"}] != 1 || c.Waiting() != maxWaiting {
 		t.Errorf("%q, %v", got, c.Counts())

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"tandem/fsm"
-	"tandem/fsm/calls"
+	"tandem/fsm/directory"
 	"tandem/fsm/ivr"
 	"tandem/fsm/menu"
 )
@@ -20,7 +20,7 @@ func (c *Client) Inform(input ivr.Continue, done func(*ivr.Continue)) {
 	now := c.now()
 	c.state.View(func(s *fsm.State) { e = s.IVR.ErrandFor(&input, now) })
 	if e.URL == "" {
-		c.Ask(e.Questions, func(answers []calls.LookupAnswer) {
+		c.Ask(e.Questions, func(answers []directory.LookupAnswer) {
 			input.Answers = answers
 			done(&input)
 		})
