@@ -136,6 +136,7 @@ e2e: console cmd/tandem/e2e/testdata/openapi/node_modules ## test real nodes aga
 	@.ci/need promtool prometheus
 	@.ci/need nft nftables
 	@.ci/need sngrep sngrep
+	@.ci/need pebble pebble
 	@.ci/need pg_ctlcluster postgresql
 	@.ci/need ffmpeg ffmpeg
 	@.ci/need gcc gcc libc6-dev

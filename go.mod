@@ -42,8 +42,9 @@ require (
 	github.com/xuri/excelize/v2 v2.11.1 // price lists in workbooks
 	go.etcd.io/bbolt v1.5.0 // log, outbox, CDRs
 	go.uber.org/goleak v1.3.0 // tests
-	golang.org/x/crypto v0.58.0 // argon2id
+	golang.org/x/crypto v0.58.0 // argon2id; the ACME client
 	golang.org/x/image v0.44.0 // fonts of statements
+	golang.org/x/net v0.62.0 // limits the connections of the ACME port
 	golang.org/x/sys v0.49.0 // socket options, boot time, epoll
 	golang.org/x/time v0.16.0 // request rates of the API
 	layeh.com/radius v0.0.0-20231213012653-1006025d24f8 // CDRs as RADIUS accounting
@@ -90,7 +91,6 @@ require (
 	github.com/vishvananda/netns v0.0.5 // indirect
 	github.com/xuri/efp v0.0.3-0.20260924042702-217b81952dec // indirect
 	github.com/xuri/nfp v0.0.2-0.20250530014748-2ddeb826f9a9 // indirect
-	golang.org/x/net v0.62.0 // indirect
 	golang.org/x/sync v0.24.0 // indirect
 	golang.org/x/text v0.43.0 // indirect
 	google.golang.org/protobuf v1.36.12 // indirect

@@ -8,6 +8,7 @@ import (
 	"tandem/chaos/workload"
 	"tandem/fsm"
 	"tandem/fsm/calls"
+	"tandem/fsm/certificates"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/fsm/ledger"
@@ -65,7 +66,12 @@ func (a *alone) adminStep() {
 
 // reportStep sends one of the reports that nodes make about their environment.
 func (a *alone) reportStep() {
-	switch a.dice.IntN(3) {
+	switch a.dice.IntN(4) {
+	case 3:
+		for _, c := range a.state.Certificates.All() {
+			issued := certificates.Issued{Chain: "chain", Key: "key", Expires: a.state.At().Add(time.Hour)}
+			a.do(&certificates.Ordered{ID: c.ID, Revision: c.Revision, Issued: issued, Error: oneOf(a, "", "failed")})
+		}
 	case 2:
 		source, _ := core.ParseIP(oneOf(a, "10.0.3.1", "10.0.3.2", "10.0.2.1"))
 		a.do(&directory.BindGateway{

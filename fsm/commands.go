@@ -8,6 +8,7 @@ import (
 	"tandem/fsm/alarms"
 	"tandem/fsm/calls"
 	"tandem/fsm/cards"
+	"tandem/fsm/certificates"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/fsm/exports"
@@ -107,6 +108,7 @@ var bodies = [core.LastKind + 1]func() core.Body{
 	core.KindPutBinding:           empty[directory.PutBinding],
 	core.KindDropBinding:          empty[directory.DropBinding],
 	core.KindBindGateway:          empty[directory.BindGateway],
+	core.KindOrdered:              empty[certificates.Ordered],
 	core.KindRegistered:           empty[directory.Registered],
 	core.KindAdvanceTime:          empty[AdvanceTime],
 	core.KindSetHome:              empty[members.SetHome],

@@ -11,6 +11,7 @@ import (
 	"tandem/fsm/alarms"
 	"tandem/fsm/calls"
 	"tandem/fsm/cards"
+	"tandem/fsm/certificates"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/fsm/exports"
@@ -221,6 +222,8 @@ func (s *State) body(cmd *core.Command) Result {
 		return calls.ResultOf(s.Voicemail.Record(s.tx, b))
 	case *voicemail.Mail:
 		return calls.ResultOf(s.Voicemail.Mail(s.tx, b))
+	case *certificates.Ordered:
+		return calls.ResultOf(s.Certificates.Ordered(s.tx, b))
 	case *exports.AdvanceMailing:
 		return calls.ResultOf(s.Exports.AdvanceMailing(s.tx, b))
 	case *exports.AdvanceSink:

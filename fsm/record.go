@@ -7,6 +7,7 @@ import (
 	"tandem/fsm/access"
 	"tandem/fsm/alarms"
 	"tandem/fsm/cards"
+	"tandem/fsm/certificates"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/fsm/exports"
@@ -43,6 +44,7 @@ var entities = []core.Entity{
 	ledger.PackageEntity,
 	ledger.SubscriptionEntity,
 	exports.SinkEntity,
+	certificates.Entity,
 	access.TokenEntity,
 	sounds.Entity,
 	menu.Entity,

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"tandem/cluster/wire"
+	"tandem/fsm/certificates"
 	"tandem/fsm/core"
 	"tandem/fsm/table"
 )
@@ -50,8 +51,8 @@ type Resealed struct {
 func (r *Resealed) Fields(c *wire.Codec) {
 	wire.Enum(c, &r.Keeper, KeeperVoicemail)
 	core.WireName(c, &r.ID)
-	c.String(&r.Old, core.MaxSealed)
-	c.String(&r.New, core.MaxSealed)
+	c.String(&r.Old, certificates.MaxKey) // the longest kind of secret
+	c.String(&r.New, certificates.MaxKey)
 	x := c.Extra()
 	wire.Add(&x, 1, &r.Entity, func(c *wire.Codec, k *core.SubjectKind) { wire.Enum(c, k, core.SubjectKinds-1) })
 	x.End()

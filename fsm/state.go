@@ -11,6 +11,7 @@ import (
 	"tandem/fsm/alarms"
 	"tandem/fsm/calls"
 	"tandem/fsm/cards"
+	"tandem/fsm/certificates"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/fsm/exports"
@@ -48,10 +49,12 @@ type State struct {
 	Cards     *cards.State
 	Calls     *calls.State
 	Voicemail *voicemail.State
-	IVR       *ivr.State
-	Alarms    *alarms.State
-	Exports   *exports.State
-	Access    *access.State
+
+	Certificates *certificates.State
+	IVR          *ivr.State
+	Alarms       *alarms.State
+	Exports      *exports.State
+	Access       *access.State
 
 	env *core.Env
 	tx  *core.Tx
@@ -103,6 +106,7 @@ func blank(cfg Config) *State {
 	s.IVR = ivr.New(env, s.Ledger, s.Directory, s.Cards, s.Calls)
 	s.Alarms = alarms.New(env, s.Rates)
 	s.Exports = exports.New(env, s.Members, s.Ledger, s.Alarms)
+	s.Certificates = certificates.New(env)
 	s.Access = access.New(env, s.Rates, s.Ledger, s.Directory, s.Fraud)
 
 	// To avoid import cycles, the packages of the state machine call each other through interfaces. Connect those

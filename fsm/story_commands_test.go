@@ -10,6 +10,7 @@ import (
 	"tandem/fsm/access"
 	"tandem/fsm/alarms"
 	"tandem/fsm/calls"
+	"tandem/fsm/certificates"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/fsm/exports"
@@ -129,6 +130,16 @@ var commands = map[string]func(*story, words) core.Body{
 		} else if w.has("unbind") {
 			b.Action = directory.Unbind
 		}
+		return b
+	},
+	"ordered": func(p *story, w words) core.Body {
+		b := &certificates.Ordered{ID: w.at(1), Error: w.text("error", "")}
+		for _, c := range p.state.Certificates.All() {
+			if c.ID == b.ID && !w.has("stale") {
+				b.Revision = c.Revision
+			}
+		}
+		b.Issued = certificates.Issued{Chain: "chain", Key: "key", Expires: p.state.At().Add(w.duration("valid")), Account: "first"}
 		return b
 	},
 	"health": func(_ *story, w words) core.Body {

@@ -121,6 +121,14 @@ var shows = map[string]func(*story, words) string{
 		}
 		return b.String()
 	},
+	"certificates": func(p *story, w words) (out string) {
+		now := p.state.At()
+		for _, c := range p.state.Certificates.All() {
+			out += fmt.Sprintf("%s: valid for %s, next order in %s, due %t, error %q\n", c.ID,
+				max(c.Issued.Expires, now).Sub(now), max(c.NextOrder, now).Sub(now), c.Due(now, w.text("account", "first")), c.Error)
+		}
+		return out
+	},
 	"sinks": func(p *story, _ words) (out string) {
 		for _, k := range p.state.Exports.Sinks() {
 			out += fmt.Sprintf("%s: by %q, cursor %d, backlog %d, lost %d, error %q\n", k.ID, p.state.Exports.SinkRunner(&k), k.Progress.Cursor, p.state.Exports.SinkBacklog(&k), k.Progress.Lost, k.Progress.Error)

@@ -64,8 +64,8 @@ func (n *Node) sources() metrics.Sources {
 	}
 	s.Certificates = func() map[string]time.Time {
 		ends := map[string]time.Time{}
-		for _, c := range n.Certificates() {
-			ends[c.Name] = c.Ends
+		for _, c := range n.showCertificates() {
+			ends[c.Name] = c.Ends.Time
 		}
 		return ends
 	}

@@ -14,9 +14,7 @@ package node
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
-	"net"
 	"net/http"
 	"net/netip"
 	"slices"
@@ -28,18 +26,13 @@ import (
 	"tandem/cluster/outbox"
 	"tandem/cluster/pki"
 	"tandem/fsm"
-	"tandem/fsm/access"
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
-	"tandem/media"
-	"tandem/media/kernel"
-	"tandem/node/api"
 	"tandem/node/api/limit"
 	"tandem/node/api/reset"
 	"tandem/node/api/web"
 	"tandem/node/call"
 	"tandem/node/call/lookup"
-	"tandem/node/client"
 	"tandem/node/data/archive"
 	"tandem/node/data/cdr"
 	"tandem/node/data/events"
@@ -47,17 +40,16 @@ import (
 	"tandem/node/data/replica"
 	"tandem/node/data/stats"
 	"tandem/node/data/trace"
+	"tandem/node/edge/acme"
 	"tandem/node/edge/admission"
 	"tandem/node/edge/gatekeeper"
 	"tandem/node/edge/gateways"
-	"tandem/node/edge/health"
 	"tandem/node/edge/phones"
 	"tandem/node/failover"
 	"tandem/node/failover/address"
 	"tandem/node/failover/listener"
 	"tandem/node/host/certs"
 	"tandem/node/host/datadir"
-	"tandem/node/host/faults"
 	"tandem/node/host/vault"
 	"tandem/node/monitor"
 	"tandem/node/monitor/checks"
@@ -68,127 +60,7 @@ import (
 	"tandem/node/office/report/mailing"
 	"tandem/node/office/sink"
 	"tandem/node/office/voicemail"
-	"tandem/sip/auth"
 )
-
-// Options holds the settings and resources of a node. The caller opens the resources.
-type Options struct {
-	// Cluster configures this node's cluster membership. Leave its fields Machine, Checkpoints and Notify unset,
-	// because the node sets them.
-	Cluster cluster.Config
-	// Secret is the cluster's original key, of at least 32 bytes. It is the same on all nodes and never changes,
-	// because call identifiers and state hashes are keyed with it.
-	Secret []byte
-	// Keys are the cluster's encryption keys, each of at least 32 bytes. The first key encrypts secrets and backups,
-	// and any of the keys can decrypt them. If Keys is empty, Secret is used.
-	Keys    [][]byte
-	Version string // version of the build, shown to operators
-	Console string // URL of this node's console, for links in alarm messages
-	Manual  api.Manual
-	Zone    string
-	Witness bool
-	// Features lets a test run the node as a later version of the program.
-	Features fsm.Features
-
-	CDRs *cdr.Store
-	// Recordings is the directory for the recordings of calls. If it is empty, none are stored.
-	Recordings string
-	// Outbox configures the durable queue of settlements; the node fills in Proposer, Done and Logger. A witness needs
-	// no outbox.
-	Outbox outbox.Config
-
-	Network listener.Network
-	// Addresses are the service addresses that this node normally serves. It also serves the addresses of other nodes
-	// when those nodes cannot.
-	Addresses []Address
-	// Dial connects to mail servers, webhooks and HTTP lookup servers. If it is nil, the host's network is used.
-	Dial func(ctx context.Context, network, address string) (net.Conn, error)
-	// Names resolves the host names of gateways. If it is nil, host names are not resolved.
-	Names health.Lookup
-	// Moving configures how service addresses are moved to this host. Leave its fields Leased, Alarm and Logger unset,
-	// because the node sets them.
-	Moving address.Config
-	// Movers creates the components that add service addresses to this host and remove them (address.Mover). If it is
-	// nil, address.New is used.
-	Movers      func(address.Config) func(kind string) (address.Mover, error)
-	SIP         SIP
-	H323Port    uint16 // TCP port for H.323 calls; 0 means 1720
-	Media       media.PortRange
-	Transcoding *media.Budget  // nil: no limit
-	Denied      []netip.Prefix // networks that media is never sent to, in addition to the relay's own rules
-	Trusted     []netip.Prefix // networks whose rejected requests get a response instead of silence
-
-	// Kernel relays RTP in the kernel. If it is nil, RTP is relayed in user space.
-	Kernel *kernel.Relay
-	// Relay tells operators whether RTP is relayed in the kernel or in user space. It is the zero value on a witness
-	// node and in simulations.
-	Relay client.Relay
-
-	// Faults injects faults for chaos tests. It is set only on staging clusters. Nil disables fault injection.
-	Faults *faults.Faults
-
-	// Room reports the free space on the data directory's file system. If it is nil, the free space is unknown.
-	Room checks.Room
-	// Proc is where procfs is mounted. If it is empty, the host's resource usage is not measured.
-	Proc string
-
-	// Trace limits the memory that holds recent SIP messages.
-	Trace trace.Config
-	// Sinks restricts where CDRs, events and SIP messages may be sent.
-	Sinks sink.Limits
-
-	// HTTP is the API's listener. If it is nil, the node serves no API.
-	HTTP net.Listener
-	// FirstToken is the administrator's token, which is stored if the state has no tokens. It is ignored if its ID is
-	// empty.
-	FirstToken access.Token
-	// FirstPassword is the hashed password of the user "admin", who is created together with FirstToken. If it is
-	// empty, no user is created.
-	FirstPassword string
-	// DataDir is where the API looks for a rescue token. If it is empty, rescue tokens are disabled.
-	DataDir string
-
-	Logger *slog.Logger // nil disables logging
-}
-
-// Address is a service address: an IP address for SIP and RTP that another node can take over.
-type Address struct {
-	IP     netip.Addr
-	Public netip.Addr // advertised in Contact and SDP; defaults to IP
-	Name   string     // advertised in Contact instead of Public, if set
-	Move   string     // how the address moves to another host; defaults to address.Bind
-}
-
-// SIP configures signalling on every service address.
-type SIP struct {
-	Port       uint16
-	TCP        bool
-	Secure     certs.Secure
-	CommitWait time.Duration
-	MaxCalls   int
-	MaxCPS     int              // new calls per second; 0 means no limit
-	Digest     []auth.Algorithm // algorithms offered to phones, preferred first; empty: all
-}
-
-// minSecret is the minimum length of Secret, in bytes.
-const minSecret = 32
-
-// Validate returns an error for the first invalid option.
-func (o *Options) Validate() error {
-	switch {
-	case len(o.Secret) < minSecret:
-		return fmt.Errorf("node: Secret has %d bytes, needs at least %d", len(o.Secret), minSecret)
-	case o.CDRs == nil:
-		return errors.New("node: CDRs is missing")
-	case !o.Witness && len(o.Addresses) == 0:
-		return errors.New("node: Addresses is empty: a full node needs a service address")
-	case len(o.Addresses) > 0 && o.Network == nil:
-		return errors.New("node: Network is missing")
-	case len(o.Addresses) > 0 && o.Outbox.Store == nil:
-		return errors.New("node: Outbox.Store is missing")
-	}
-	return nil
-}
 
 // Node is one process of the cluster.
 type Node struct {
@@ -224,6 +96,7 @@ type Node struct {
 	gateways   *gateways.Directory // nil on a witness
 	gatekeeper *gatekeeper.Service // nil on a witness
 	lookups    *lookup.Client
+	acme       *acme.Service
 
 	ours       atomic.Pointer[map[netip.Addr]netip.Addr] // maps service and public addresses to the bound address
 	leaderless atomic.Bool                               // no leader is known, so 100 Trying is withheld
@@ -304,6 +177,7 @@ func New(opts Options) (*Node, error) {
 	if n.vault, err = vault.New(datadir.DeriveAll(n.keys(), vaultPurpose)...); err != nil {
 		return nil, errors.Join(err, n.abandon())
 	}
+	n.acme = n.newACME()
 	n.channels = channel.Opener{Vault: n.vault, Console: opts.Console, Dial: opts.Dial}
 	n.logins = make(chan phones.Login, maxLogins)
 	n.admission = admission.New(n.report)
@@ -374,6 +248,7 @@ func (n *Node) Run(ctx context.Context) error {
 	if n.files != nil {
 		edge.every(filesEvery, func(context.Context) { n.lookAtFiles(time.Now()) })
 	}
+	n.runACME(edge)
 	edge.run("monitor", n.monitor.Run)
 	edge.every(checks.Every, n.checker.Check)
 	if !n.opts.Witness {

@@ -176,7 +176,8 @@ func (o *opening) options(version string, fatal func(error)) (Options, error) {
 	if opts.HTTP, err = o.http(creds); err != nil {
 		return Options{}, err
 	}
-	return opts, nil
+	opts.Challenges, err = o.challenges()
+	return opts, err
 }
 
 // addresses copies addresses, networks and digest algorithms from the validated configuration to opts.
@@ -278,6 +279,6 @@ func (o *opening) http(creds pki.Credentials) (net.Listener, error) {
 	}
 	return tls.NewListener(l, &tls.Config{
 		MinVersion:         tls.VersionTLS13,
-		GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return o.web.Load(), nil },
+		GetConfigForClient: o.webConfig,
 	}), nil
 }

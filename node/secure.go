@@ -3,12 +3,11 @@ package node
 import (
 	"cmp"
 	"crypto/tls"
-	"crypto/x509"
-	"errors"
 	"maps"
 	"net/netip"
 	"slices"
 
+	"tandem/fsm/certificates"
 	"tandem/node/failover/listener"
 	"tandem/node/host/certs"
 	"tandem/sip"
@@ -26,11 +25,20 @@ func (n *Node) secure() *certs.Secure {
 // current certificates.
 func (n *Node) listenSecure(l *listener.Listener, cfg *sip.Config) {
 	s := n.secure()
-	server := s.Server()
-	server.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) { return n.secure().Server(), nil }
 	if s.TLSPort != 0 {
-		cfg.TLS = sip.TLSConfig{Listener: l.Listen(s.TLSPort), Server: server, Verify: n.vouched, Client: func(dest netip.AddrPort) (*tls.Config, error) {
-			client := n.secure().Client(cmp.Or(n.gateways.NameAt(dest.Addr()), dest.Addr().String()), n.trunkAt(dest.Addr(), false))
+		server := &tls.Config{MinVersion: tls.VersionTLS12, GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+			src, _ := netip.ParseAddrPort(hello.Conn.RemoteAddr().String())
+			return n.secure().Server(n.sipCertificate(hello.ServerName), n.tlsPeer(src.Addr().Unmap())), nil
+		}}
+		verify := func(src netip.AddrPort, state tls.ConnectionState) error {
+			return n.secure().Verify(n.tlsPeer(src.Addr()), state.PeerCertificates)
+		}
+		cfg.TLS = sip.TLSConfig{Listener: l.Listen(s.TLSPort), Server: server, Verify: verify, Client: func(dest netip.AddrPort) (*tls.Config, error) {
+			trunk := n.trunkAt(dest.Addr(), false)
+			if trunk.Certificate == nil {
+				trunk.Certificate = n.sipCertificate(n.gateways.OurName(dest.Addr()))
+			}
+			client := n.secure().Client(cmp.Or(n.gateways.NameAt(dest.Addr()), dest.Addr().String()), trunk)
 			if !n.gateways.IsEgress(dest.Addr()) {
 				n.gateways.Behind(client)
 			}
@@ -40,9 +48,30 @@ func (n *Node) listenSecure(l *listener.Listener, cfg *sip.Config) {
 	if s.WebPort != 0 {
 		cfg.WebSocket = sip.WebSocketConfig{Listener: l.Listen(s.WebPort), Origins: s.Origins}
 		if s.Web {
-			cfg.WebSocket.Server = server
+			cfg.WebSocket.Server = &tls.Config{MinVersion: tls.VersionTLS12, GetCertificate: func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
+				return n.sipCertificate(hello.ServerName), nil
+			}}
 		}
 	}
+}
+
+// sipCertificate returns the certificate that we present to a SIP peer that knows us by the given name, which may be
+// empty. It prefers an ACME certificate for that name, then the node's certificate file, then any ACME certificate. The
+// result is an empty certificate if there is none at all, so the handshake fails.
+func (n *Node) sipCertificate(name string) (c *tls.Certificate) {
+	if name != "" {
+		c = n.acme.Find(certificates.SIP, name)
+	}
+	file := &n.secure().Certificate
+	if c == nil && len(file.Certificate) == 0 {
+		c = n.acme.Find(certificates.SIP, "")
+	}
+	return cmp.Or(c, file)
+}
+
+// tlsPeer returns the requirements for the certificate of a peer that connects from ip.
+func (n *Node) tlsPeer(ip netip.Addr) certs.Peer {
+	return certs.Peer{Authorities: n.trunkAt(ip, true).Peers, Names: n.gateways.TLSNames(ip), Known: append(n.gateways.HostNames(), ip.String())}
 }
 
 // trunkAt returns the TLS settings of the gateway with the given IP address. It returns the zero value if no gateway at
@@ -55,24 +84,4 @@ func (n *Node) trunkAt(ip netip.Addr, ingress bool) certs.Trunk {
 		}
 	}
 	return certs.Trunk{}
-}
-
-// vouched verifies the client certificate of a connection from a mapping gateway. If the gateway has its own
-// certificate authorities, the connection must present a certificate that one of them issued.
-func (n *Node) vouched(src netip.AddrPort, state tls.ConnectionState) error {
-	roots, shown := n.trunkAt(src.Addr(), true).Peers, state.PeerCertificates
-	switch {
-	case roots == nil:
-		return nil
-	case len(shown) == 0:
-		return errors.New("no certificate")
-	}
-	between := x509.NewCertPool()
-	for _, c := range shown[1:] {
-		between.AddCert(c)
-	}
-	_, err := shown[0].Verify(x509.VerifyOptions{
-		Roots: roots, Intermediates: between, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
-	})
-	return err
 }

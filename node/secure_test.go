@@ -10,6 +10,7 @@ import (
 	"crypto/x509"
 	"encoding/pem"
 	"fmt"
+	"log/slog"
 	"math/big"
 	"net"
 	"net/netip"
@@ -19,15 +20,21 @@ import (
 	"testing"
 	"time"
 
+	"tandem/fsm"
+	"tandem/fsm/core"
 	"tandem/fsm/members"
+	"tandem/node/data/replica"
+	"tandem/node/edge/acme"
 	"tandem/node/edge/gateways"
+	"tandem/node/edge/health"
 	"tandem/node/failover/listener"
 	"tandem/node/host/certs"
 	"tandem/node/host/config"
 	"tandem/sip"
 )
 
-// selfSigned writes a self-signed certificate for 127.0.0.1, and its key.
+// selfSigned writes a self-signed certificate for 127.0.0.1, and its key. Like the certificates of public
+// authorities, it lacks the usage clientAuth.
 func selfSigned(t *testing.T) (cert, key string) {
 	t.Helper()
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -37,7 +44,7 @@ func selfSigned(t *testing.T) (cert, key string) {
 	template := &x509.Certificate{
 		SerialNumber: big.NewInt(1), IsCA: true, BasicConstraintsValid: true,
 		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
-		IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
+		IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, &private.PublicKey, private)
 	if err != nil {
@@ -55,6 +62,20 @@ func selfSigned(t *testing.T) (cert, key string) {
 		return path
 	}
 	return write("cert.pem", "CERTIFICATE", der), write("key.pem", "EC PRIVATE KEY", secret)
+}
+
+// nodeWith returns the parts of a node that its TLS listeners need. The node has no ACME certificates.
+func nodeWith(t *testing.T, secure certs.Secure) *Node {
+	t.Helper()
+	check, err := health.New(health.Config{Probe: func(health.Peer, func(int)) {}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return &Node{
+		opts:     Options{Network: listener.SystemNetwork{}, SIP: SIP{Secure: secure}},
+		gateways: &gateways.Directory{Check: check},
+		acme:     &acme.Service{State: replica.New(fsm.Config{}, nil, slog.New(slog.DiscardHandler))},
+	}
 }
 
 // answering answers every request with 200.
@@ -83,7 +104,8 @@ func TestSecureListener(t *testing.T) {
 	if all := secure.Certificates(); len(all) != 1 || all[0].Name != "sip" || !all[0].Ends.Equal(secure.Certificate.Leaf.NotAfter) {
 		t.Errorf("certificates: %+v", all)
 	}
-	n := &Node{opts: Options{Network: listener.SystemNetwork{}, SIP: SIP{Secure: secure}}, gateways: new(gateways.Directory)}
+	n := nodeWith(t, secure)
+	n.gateways.Configure(nil, nil, core.DefaultParams())
 	l := listener.New(&listener.Config{Network: n.opts.Network}, members.Address{IP: "127.0.0.1"})
 	packet, err := net.ListenPacket("udp", "127.0.0.1:0")
 	if err != nil {
@@ -117,6 +139,10 @@ func TestSecureListener(t *testing.T) {
 		}
 		nc.Close()
 	}
+	theirs, theirKey := selfSigned(t)
+	if err := options(at, ours, theirs, theirKey); err == nil {
+		t.Error("a certificate from an unknown authority is accepted")
+	}
 	web := dialUntil(t, netip.AddrPortFrom(l.IP, secure.WebPort).String(), ours)
 	defer web.Close()
 	fmt.Fprint(web, "GET / HTTP/1.1\r\nHost: h\r\nUpgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n"+
@@ -129,6 +155,25 @@ func TestSecureListener(t *testing.T) {
 		nc.Close()
 		t.Error("a listener that is cut accepts connections")
 	}
+}
+
+// options presents the certificate in the given files to the SIP port at, and waits for a response to an OPTIONS request.
+func options(at string, cfg *tls.Config, cert, key string) error {
+	pair, err := tls.LoadX509KeyPair(cert, key)
+	if err != nil {
+		return err
+	}
+	cfg = cfg.Clone()
+	cfg.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &pair, nil }
+	nc, err := tls.Dial("tcp", at, cfg)
+	if err != nil {
+		return err
+	}
+	defer nc.Close()
+	fmt.Fprint(nc, "OPTIONS sip:127.0.0.1 SIP/2.0\r\nVia: SIP/2.0/TLS 127.0.0.1;branch=z9hG4bKx\r\nFrom: <sip:a@h>;tag=a\r\n"+
+		"To: <sip:b@h>\r\nCall-ID: x\r\nCSeq: 1 OPTIONS\r\nContent-Length: 0\r\n\r\n")
+	_, err = bufio.NewReader(nc).ReadString('\n')
+	return err
 }
 
 // dialUntil connects as soon as the port is open.

@@ -43,17 +43,13 @@ func TestTrunksOfTheirOwn(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	check, err := health.New(health.Config{Probe: func(health.Peer, func(int)) {}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	n := &Node{gateways: &gateways.Directory{Check: check}, opts: Options{SIP: SIP{Secure: secure}}}
+	n := nodeWith(t, secure)
 	telco, other := core.AddrFrom4([4]byte{203, 0, 113, 1}, 5061), core.AddrFrom4([4]byte{203, 0, 113, 2}, 5061)
 	network, err := core.ParsePrefix("192.0.2.0/28")
 	if err != nil {
 		t.Fatal(err)
 	}
-	n.gateways.Configure([]directory.MappingGateway{{ID: "pbx", Addrs: []core.Prefix{network}}}, []directory.RoutingGateway{
+	n.gateways.Configure([]directory.MappingGateway{{ID: "pbx", Addrs: []core.Prefix{network}, TLSNames: []string{"127.0.0.1"}}, {ID: "named", Addrs: []core.Prefix{other.Host()}, TLSNames: []string{"sbc.example.com"}}}, []directory.RoutingGateway{
 		{ID: "telco", Addrs: []core.Addr{telco}}, {ID: "other", Addrs: []core.Addr{other}},
 	}, core.DefaultParams())
 	var cfg sip.Config
@@ -88,6 +84,7 @@ func TestTrunksOfTheirOwn(t *testing.T) {
 		{"its own", "192.0.2.7:40000", []*x509.Certificate{its}, true},
 		{"another's", "192.0.2.7:40000", []*x509.Certificate{ours}, false},
 		{"none", "192.0.2.7:40000", nil, false},
+		{"without the gateway's name", "203.0.113.2:40000", []*x509.Certificate{ours}, false},
 		{"none, of a phone", "198.51.100.7:40000", nil, true},
 	} {
 		if err := cfg.TLS.Verify(netip.MustParseAddrPort(tc.from), tls.ConnectionState{PeerCertificates: tc.shown}); (err == nil) != tc.good {

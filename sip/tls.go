@@ -19,8 +19,8 @@ var errPeerRefused = errors.New("peer is refused")
 // TLSConfig configures SIP over TLS. The zero value disables TLS. Versions below 1.2 are never used.
 type TLSConfig struct {
 	Listener net.Listener // accepts TCP connections for TLS; if nil, inbound TLS is off
-	// Server holds the listener's certificates and, for mutual TLS, ClientCAs and
-	// ClientAuth. Required with Listener.
+	// Server holds the listener's certificates and, for mutual TLS, ClientCAs and ClientAuth. It is required with
+	// Listener. If it asks for client certificates without verifying them, Verify must verify them.
 	Server *tls.Config
 	// Client returns the configuration for an outbound connection to the trunk at dest. The configuration holds our
 	// client certificate, RootCAs and ServerName. ServerName is the name that the trunk's certificate must carry (RFC
@@ -90,8 +90,9 @@ func atLeast12(cfg *tls.Config) *tls.Config {
 	return cfg
 }
 
-// authentic reports whether the peer of a connection has presented a verified certificate.
+// authentic reports whether the peer of a connection has presented a certificate. The handshake or TLSConfig.Verify has
+// already closed the connection if the certificate is invalid.
 func authentic(nc net.Conn) bool {
 	tc, ok := nc.(*tls.Conn)
-	return ok && len(tc.ConnectionState().VerifiedChains) > 0
+	return ok && len(tc.ConnectionState().PeerCertificates) > 0
 }

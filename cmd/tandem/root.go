@@ -112,7 +112,7 @@ func (a *app) addCommands(root *cobra.Command) {
 		cluster.initCommand(), cluster.serveCommand(), cluster.statusCommand(),
 		with(cluster.nodeCommand(), cluster.removeCommand(), cluster.admitCommand()),
 		with(cluster.clusterCommand(), cluster.membersCommand(), cluster.raftCommand(), cluster.upgradeCommand(),
-			cluster.backupCommand(), cluster.recoverCommand()),
+			cluster.backupCommand(), cluster.recoverCommand(), cluster.certificateCommand()),
 		with(cluster.alarmCommand(), a.entityCommand(core.SubjectAlarmRule), cluster.channelCommand()),
 		with(cluster.configCommand(), a.doctorCommand(), a.contextCommand()),
 		a.paramCommand(),

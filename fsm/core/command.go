@@ -102,6 +102,7 @@ const (
 	KindRedeemCard
 	KindChangeVoters
 	KindBindGateway
+	KindOrdered
 )
 
 // commands holds the name of each kind of command, and whether operators send it.
@@ -143,6 +144,7 @@ var commands = [...]struct {
 	KindPutBinding:           {"PutBinding", false, 1},
 	KindDropBinding:          {"DropBinding", false, 1},
 	KindBindGateway:          {"BindGateway", false, 1},
+	KindOrdered:              {"Ordered", false, 1},
 	KindRegistered:           {"Registered", false, 1},
 	KindAdmitMember:          {"AdmitMember", true, 1},
 	KindSetRate:              {"SetRate", true, 1},

@@ -78,6 +78,7 @@ const (
 	RecordBoundNumber
 	RecordCallback
 	RecordAttempts
+	RecordCertificate
 )
 
 // VersionKey identifies a version of a rate table or number table.

@@ -51,6 +51,7 @@ const (
 	SubjectAccessNumber
 	SubjectCardBatch
 	SubjectBoundNumber
+	SubjectCertificate
 	SubjectKinds // one more than the last kind
 )
 
@@ -93,6 +94,7 @@ var subjectNames = [SubjectKinds]string{
 	SubjectAccessNumber:   "access number",
 	SubjectCardBatch:      "card batch",
 	SubjectBoundNumber:    "bound number",
+	SubjectCertificate:    "certificate",
 }
 
 // String returns the name of the kind, such as "rate table".

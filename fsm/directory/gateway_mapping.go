@@ -43,6 +43,7 @@ type MappingGateway struct {
 	SameAreaRates    string // rate table for calls within one area, such as intrastate calls
 	UnknownAreaRates string
 	AllowTransfer    bool
+	TLSNames         []string
 
 	// The state machine maintains the following fields. An fsm.Put does not change them.
 	Live          uint32
@@ -53,7 +54,10 @@ type MappingGateway struct {
 	Binding       GatewayBinding
 }
 
-var portNumber = schema.Integer[uint16]("", 0, math.MaxUint16)
+var (
+	portNumber = schema.Integer[uint16]("", 0, math.MaxUint16)
+	tlsNames   = schema.List(hostName, 8)
+)
 
 // MappingGatewayEntity defines the API path, help text and constructor of mapping gateway records.
 var MappingGatewayEntity = core.Entity{
@@ -97,6 +101,9 @@ func (g *MappingGateway) Describe(d *schema.Description) {
 	schema.Add(d, 8, "protocol", &g.Protocol, protocolName,
 		"The protocol in which the customer sends calls. A customer that uses both protocols needs one gateway for each").
 		Label("Signalling protocol").Default("sip").Basic()
+	schema.Add(d, 18, "tls_names", &g.TLSNames, tlsNames,
+		"Accept TLS connections from the gateway's IP addresses only if the peer's certificate is valid for one of these names").
+		Label("Certificate names").Example("sbc.example.com").Default("no name is required").NotFor(roleH323)
 	schema.Add(d, 19, "note", &g.Note, core.LongText,
 		"Free text for your own use. It has no effect on calls").
 		Label("Internal note")
@@ -169,6 +176,9 @@ func (s *State) admitMappingGateway(_ *core.Tx, g, old *MappingGateway) core.Out
 	}
 	if r := checkProtocol(g, g.Protocol, &g.Profile); r.Code != core.OK {
 		return r
+	}
+	if len(g.TLSNames) > 0 && len(g.Addrs) == 0 {
+		return core.Invalidf("tls_names", "the names are checked by source address, so enter the gateway's IP addresses too")
 	}
 	if old != nil {
 		g.discardStale(old)

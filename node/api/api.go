@@ -112,7 +112,7 @@ type Config struct {
 	// SinkStatus returns the delivery status of a sink. If it is nil, the status is unknown.
 	SinkStatus func(*fsm.State, *exports.Sink) client.SinkStatus
 	// Certificates returns the certificates that this node presents or trusts. It may be nil.
-	Certificates func() []client.Certificate
+	Certificates func() []client.CertificateExpiry
 	// Alarms returns the problems that all nodes have detected. It may be nil.
 	Alarms func(ctx context.Context) []alarm.Alarm
 	// Relay says where this node relays RTP.

@@ -62,7 +62,7 @@ func (s *server) addOperations(mux *http.ServeMux) {
 		routing.addGateways, routing.addPhones, routing.addBlacklist, routing.addNumberLists, routing.addRoutes,
 		routing.addFraud,
 		rate.rateTables().serve, rate.addRates, rate.addCalendars,
-		nodes.addParameters, nodes.addCluster, nodes.addNodes, nodes.addBackups, nodes.addChaos,
+		nodes.addParameters, nodes.addCluster, nodes.addNodes, nodes.addBackups, nodes.addChaos, nodes.addCertificates,
 		nodes.addAlarms, nodes.addChannels, nodes.addSinks, nodes.addSchemas, nodes.addManual,
 		call.addCalls, call.addCDRs, call.addReports, call.addTraces, call.addRecordings,
 		users.addTokens, users.addAudit, users.addUsers, users.addSession,

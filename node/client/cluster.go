@@ -14,9 +14,9 @@ const (
 	NoQuorum = "no-quorum" // nothing can be committed
 )
 
-// Certificate gives the expiry time of a certificate.
-type Certificate struct {
-	Name string `json:"name" doc:"Purpose of the certificate: sip, trunk ID, cluster ca or cluster node"`
+// CertificateExpiry gives the expiry time of a certificate.
+type CertificateExpiry struct {
+	Name string `json:"name" doc:"Purpose of the certificate: sip, trunk ID, acme ID, cluster ca or cluster node"`
 	Ends Time   `json:"ends"`
 }
 
@@ -50,13 +50,13 @@ type Status struct {
 	NotReady    string `json:"not_ready,omitempty" doc:"Why the responding node does not take calls"`
 	Relay       Relay  `json:"rtp_relay,omitzero" doc:"Where the responding node relays RTP. Absent for a witness."`
 
-	Alarms       []Alarm          `json:"alarms" nullable:"false" doc:"Current problems, most severe first"`
-	Certificates []Certificate    `json:"certificates,omitempty" nullable:"false" doc:"Certificates that the responding node presents or trusts"`
-	Down         []string         `json:"down,omitempty" nullable:"false" doc:"Nodes that have been declared dead"`
-	Draining     []Node           `json:"draining,omitempty" nullable:"false" doc:"Nodes that are being drained"`
-	Away         []ServiceAddress `json:"away,omitempty" nullable:"false" doc:"Service addresses that are not on their home node"`
-	Game         *Game            `json:"game,omitempty" doc:"Faults that are currently being injected"`
-	Zones        []Zone           `json:"zones,omitempty" nullable:"false" doc:"Nodes and voters by zone; absent if no node has a zone"`
+	Alarms       []Alarm             `json:"alarms" nullable:"false" doc:"Current problems, most severe first"`
+	Certificates []CertificateExpiry `json:"certificates,omitempty" nullable:"false" doc:"Certificates that the responding node presents or trusts"`
+	Down         []string            `json:"down,omitempty" nullable:"false" doc:"Nodes that have been declared dead"`
+	Draining     []Node              `json:"draining,omitempty" nullable:"false" doc:"Nodes that are being drained"`
+	Away         []ServiceAddress    `json:"away,omitempty" nullable:"false" doc:"Service addresses that are not on their home node"`
+	Game         *Game               `json:"game,omitempty" doc:"Faults that are currently being injected"`
+	Zones        []Zone              `json:"zones,omitempty" nullable:"false" doc:"Nodes and voters by zone; absent if no node has a zone"`
 }
 
 // Zone counts the nodes in one room, rack or availability zone.

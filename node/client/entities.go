@@ -847,6 +847,7 @@ type MappingSettings struct {
 	Password         string      `json:"password,omitzero" writeOnly:"true" maxLength:"128" doc:"The password that belongs to the user name. It cannot be displayed after it is saved"`
 	TechPrefix       string      `json:"tech_prefix,omitzero" maxLength:"63" doc:"Digits that the customer dials before each number, so that several gateways can share one IP address. The switch removes these digits from the called number; example: 7001"`
 	Protocol         string      `json:"protocol,omitzero" enum:"sip,h323" doc:"The protocol in which the customer sends calls. A customer that uses both protocols needs one gateway for each; default: sip"`
+	TlsNames         []string    `json:"tls_names,omitzero" nullable:"false" maxItems:"8" doc:"Accept TLS connections from the gateway's IP addresses only if the peer's certificate is valid for one of these names; example: sbc.example.com; default: no name is required"`
 	Note             string      `json:"note,omitzero" maxLength:"256" doc:"Free text for your own use. It has no effect on calls"`
 	Disabled         bool        `json:"disabled,omitzero" doc:"Stop new calls on this gateway. Calls in progress continue"`
 	MaxCalls         uint32      `json:"max_calls,omitzero" minimum:"0" maximum:"4294967295" doc:"The highest number of calls in progress at the same time; default: no limit"`
@@ -1158,6 +1159,47 @@ func (c *Client) PatchSink(ctx context.Context, id string, p Patch, on ...Condit
 // DeleteSink removes the sink with the given name, unless it is in use.
 func (c *Client) DeleteSink(ctx context.Context, id string) (Done, error) {
 	return c.DeleteObject(ctx, fsm.EntityNamed("sink"), id)
+}
+
+// CertificateSettings is what operators decide about certificates.
+type CertificateSettings struct {
+	Names       []string `json:"names" nullable:"false" maxItems:"50" doc:"The certificate is valid for these names. Each name must resolve to nodes of this cluster; example: sip.example.com,console.example.com"`
+	AcceptTerms bool     `json:"accept_terms,omitzero" doc:"Agree to the terms of service of the certificate authority. No certificate can be ordered without this"`
+	Email       string   `json:"email,omitzero" maxLength:"256" doc:"The certificate authority may send notices to this address; example: noc@example.com"`
+	Directory   string   `json:"directory,omitzero" maxLength:"256" doc:"Order the certificate from the ACME server with this directory URL; example: https://acme-staging-v02.api.letsencrypt.org/directory; default: Let's Encrypt"`
+	Ecdsa       bool     `json:"ecdsa,omitzero" doc:"Use an ECDSA key instead of an RSA key. TLS handshakes then need less CPU time, but some older devices cannot connect"`
+	Only        string   `json:"only,omitzero" enum:"sip,console" doc:"Present the certificate only on the SIP ports, or only on the port of the console and the API; default: both"`
+}
+
+// Entity implements [Settings].
+func (CertificateSettings) Entity() *core.Entity { return fsm.EntityNamed("certificate") }
+
+// Certificates returns a page of certificates in the order of their names.
+func (c *Client) Certificates(ctx context.Context, q ObjectQuery) (List[Certificate], error) {
+	return fetch[Certificate](ctx, c, "/certificates", q.values())
+}
+
+// Certificate returns the certificate with the given name.
+func (c *Client) Certificate(ctx context.Context, id string) (out Certificate, r Receipt, err error) {
+	r, err = c.get(ctx, "/certificates"+path(id), nil, &out)
+	return out, r, err
+}
+
+// PutCertificate creates the certificate with the given name, or replaces all its settings.
+func (c *Client) PutCertificate(ctx context.Context, id string, s CertificateSettings, on ...Condition) (out Certificate, r Receipt, err error) {
+	r, err = c.replace(ctx, "/certificates"+path(id), s, &out, on...)
+	return out, r, err
+}
+
+// PatchCertificate changes some settings of the certificate with the given name.
+func (c *Client) PatchCertificate(ctx context.Context, id string, p Patch, on ...Condition) (out Certificate, r Receipt, err error) {
+	r, err = c.patch(ctx, "/certificates"+path(id), p, &out, on...)
+	return out, r, err
+}
+
+// DeleteCertificate removes the certificate with the given name, unless it is in use.
+func (c *Client) DeleteCertificate(ctx context.Context, id string) (Done, error) {
+	return c.DeleteObject(ctx, fsm.EntityNamed("certificate"), id)
 }
 
 // MenuStep is a value of "steps".

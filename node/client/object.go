@@ -140,6 +140,8 @@ func CommandOf(e *core.Entity) (command, flags string) {
 		return "alarm channel", ""
 	case core.SubjectLetterhead:
 		return "report letterhead", ""
+	case core.SubjectCertificate:
+		return "cluster certificate", ""
 	case core.SubjectSink:
 		return "cdr sink", ""
 	case core.SubjectSound:

@@ -53,6 +53,7 @@ var entityTexts = map[core.SubjectKind]entityText{
 	core.SubjectChannel:        {"Manage mail, webhook and chat channels", "alarms", "noc --url smtp://mail.example.com --from tandem@example.com --to noc@example.com --alarms minor"},
 	core.SubjectLetterhead:     {"Manage the address and logo on statements", "reports", "default --name 'Example Telecom' --address '1 Wire Street; London'"},
 	core.SubjectReportSchedule: {"Schedule reports and statements by mail", "reports", "morning --report morning --every day --channel post --to noc@example.com"},
+	core.SubjectCertificate:    {"Obtain and renew TLS certificates by ACME", "certificates", "main --names sip.example.com --email noc@example.com --accept-terms"},
 	core.SubjectSink:           {"Export CDRs and events to other systems", "sinks", "hourly --type file --format csv --node n1"},
 }
 

@@ -41,7 +41,7 @@ var collections = map[access.Resource][]string{
 	access.Reports:    {"reports", "traffic", "report-schedules", "letterheads", "statistics"},
 	access.Alarms:     {"alarms", "alarm-rules", "alarm-events", "channels", "deliveries"},
 	access.Parameters: {"params"},
-	access.Cluster:    {"nodes", "members", "raft", "hosts", "addresses", "clock", "chaos"},
+	access.Cluster:    {"nodes", "members", "raft", "hosts", "addresses", "clock", "chaos", "certificates"},
 	access.Users:      {"users", "sessions", "roles"},
 	access.Audit:      {"audit"},
 }
@@ -92,6 +92,7 @@ var reserved = []string{
 	"tokens", "backup", "sinks", "level",
 	"put-role", "patch-role", "delete-role",
 	"put-channel", "patch-channel", "delete-channel",
+	"put-certificate", "patch-certificate", "delete-certificate",
 	"put-menu", "patch-menu", "delete-menu",
 	"put-lookup", "patch-lookup", "delete-lookup",
 	"get-node-keys", "put-node-keys", "admit-node", "remove-node", "retire-address", "rehome-address", "advance-clock",

@@ -10,6 +10,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"log/slog"
+	"maps"
 	"net"
 	"net/netip"
 	"slices"
@@ -72,6 +73,8 @@ type owners struct {
 	ours    map[netip.Addr]string // host name that we present to each routing gateway address, if set
 	pinned  map[netip.Addr]string // by gateway address: IDs of gateways that require a fixed service address
 	h323    h323Gateways
+
+	tlsNames map[string][]string // by ID, for the mapping gateways that require a certificate with one of these names
 }
 
 // checkWait is the timeout of a health check. It is longer than a busy gateway takes to respond and shorter than the
@@ -139,6 +142,25 @@ func (d *Directory) Belongs(id string, ingress bool, ip netip.Addr) bool {
 // certificates that list all their names.
 func (d *Directory) NameAt(ip netip.Addr) string { return d.owners.Load().names[ip] }
 
+// OurName returns the host name by which the routing gateway at ip knows us, or "".
+func (d *Directory) OurName(ip netip.Addr) string { return d.owners.Load().ours[ip] }
+
+// HostNames returns the host names of all routing gateways, in no particular order.
+func (d *Directory) HostNames() []string {
+	return slices.DeleteFunc(slices.Collect(maps.Values(d.owners.Load().names)), func(name string) bool { return name == "" })
+}
+
+// TLSNames returns the names that the mapping gateways at ip accept in a peer's certificate. It returns nil if none of
+// these gateways requires a name.
+func (d *Directory) TLSNames(ip netip.Addr) (all []string) {
+	for id, names := range d.owners.Load().tlsNames {
+		if d.Belongs(id, true, ip) {
+			all = append(all, names...)
+		}
+	}
+	return all
+}
+
 // IsEgress reports whether ip is the address of a routing gateway.
 func (d *Directory) IsEgress(ip netip.Addr) bool {
 	_, is := d.owners.Load().names[ip]
@@ -159,8 +181,8 @@ func (d *Directory) Behind(cfg *tls.Config) {
 		if _, err := leaf.Verify(x509.VerifyOptions{Roots: roots, Intermediates: between}); err != nil {
 			return err
 		}
-		for _, name := range d.owners.Load().names {
-			if name != "" && leaf.VerifyHostname(name) == nil {
+		for _, name := range d.HostNames() {
+			if leaf.VerifyHostname(name) == nil {
 				return nil
 			}
 		}
@@ -173,9 +195,12 @@ func (d *Directory) Behind(cfg *tls.Config) {
 func (d *Directory) Configure(mappings []directory.MappingGateway, routings []directory.RoutingGateway, params core.Params) (peers []netip.Prefix) {
 	d.params.Store(&params)
 	own := owners{ingress: map[string][]netip.Prefix{}, egress: map[string][]netip.Prefix{}, names: map[netip.Addr]string{}, ours: map[netip.Addr]string{}, pinned: map[netip.Addr]string{}}
-	own.h323.routings = map[netip.AddrPort]h323.Options{}
+	own.h323.routings, own.tlsNames = map[netip.AddrPort]h323.Options{}, map[string][]string{}
 	for i := range mappings {
 		own.h323.addMapping(&mappings[i])
+		if names := mappings[i].TLSNames; len(names) > 0 {
+			own.tlsNames[mappings[i].ID] = names
+		}
 		for _, p := range slices.Concat(mappings[i].Addrs, mappings[i].Networks()) {
 			own.ingress[mappings[i].ID] = append(own.ingress[mappings[i].ID], replica.Prefix(p))
 		}

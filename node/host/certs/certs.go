@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -25,8 +26,9 @@ type Secure struct {
 	WebPort uint16 // 0 disables WebSocket
 	Web     bool   // WebSocket uses TLS (wss) if true, and no encryption (ws) if false
 	Origins []string
-	// Certificate is this node's SIP certificate, for both incoming and outgoing connections. Peers holds the
-	// certificate authorities (CAs) that the node trusts. Gateways present a certificate, but phones need not.
+	// Certificate is this node's SIP certificate, for both incoming and outgoing connections. It is empty if the node
+	// uses only certificates that were obtained by ACME. Peers holds the certificate authorities (CAs) that the node
+	// trusts. Gateways present a certificate, but phones need not.
 	//
 	// If Peers is nil, the node verifies incoming connections only against the CAs in the field Trunks. It verifies
 	// outgoing connections against the gateway's own CAs, or against the system's CAs if the gateway has none.
@@ -54,8 +56,10 @@ func Load(c *config.SIP) (s Secure, err error) {
 	if s.TLSPort == 0 && !web {
 		return s, nil
 	}
-	if s.Certificate, err = tls.LoadX509KeyPair(c.Certificate, c.Key); err != nil {
-		return s, &config.Error{Key: "sip.certificate", Problem: err.Error()}
+	if c.Certificate != "" {
+		if s.Certificate, err = tls.LoadX509KeyPair(c.Certificate, c.Key); err != nil {
+			return s, &config.Error{Key: "sip.certificate", Problem: err.Error()}
+		}
 	}
 	all := x509.NewCertPool()
 	if c.Peers != "" {
@@ -117,14 +121,63 @@ func loadTrunks(dir string, all *x509.CertPool) (map[string]Trunk, error) {
 	return trunks, nil
 }
 
-// Server returns the TLS configuration for incoming connections. A client certificate is optional, but must be valid if
-// it is presented. A peer without a certificate is identified by its address or its password.
-func (s *Secure) Server() *tls.Config {
-	cfg := &tls.Config{Certificates: []tls.Certificate{s.Certificate}, MinVersion: tls.VersionTLS12}
-	if s.clients != nil {
-		cfg.ClientCAs, cfg.ClientAuth = s.clients, tls.VerifyClientCertIfGiven
+// Peer says which certificate a peer must present when it connects to us.
+type Peer struct {
+	Authorities *x509.CertPool // the gateway's own CAs; if set, the peer must present a certificate
+	Names       []string       // the gateway's TLS names; if set, the peer must present a certificate for one of them
+	// Known lists the peer's IP address and the host names of the routing gateways. A certificate that lacks the usage
+	// clientAuth must be valid for one of them, unless Names is set.
+	Known []string
+}
+
+// Server returns the TLS configuration for an incoming connection from p, on which we present the given certificate. The
+// configuration asks for the peer's certificate but does not check it, so the caller must call [Secure.Verify].
+func (s *Secure) Server(ours *tls.Certificate, p Peer) *tls.Config {
+	cfg := &tls.Config{Certificates: []tls.Certificate{*ours}, MinVersion: tls.VersionTLS12}
+	if roots := cmp.Or(p.Authorities, s.clients); roots != nil || len(p.Names) > 0 {
+		cfg.ClientCAs, cfg.ClientAuth = roots, tls.RequestClientCert
 	}
 	return cfg
+}
+
+// Verify checks the certificate chain that p has presented, which may be empty. A peer without a certificate is
+// identified by its address or its password.
+//
+// Public certificate authorities no longer issue certificates with the usage clientAuth, so carriers connect with their
+// server certificates. Anyone can obtain such a certificate for their own domain, so its name must be right as well
+// (RFC 5922 section 7.4).
+func (s *Secure) Verify(p Peer, chain []*x509.Certificate) error {
+	if len(chain) == 0 {
+		if p.Authorities != nil || len(p.Names) > 0 {
+			return errors.New("the peer presented no certificate")
+		}
+		return nil
+	}
+	leaf, names := chain[0], p.Names
+	options := x509.VerifyOptions{
+		Roots: cmp.Or(p.Authorities, s.clients), Intermediates: x509.NewCertPool(), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
+	}
+	if options.Roots == nil && len(names) == 0 {
+		return errors.New("no certificate authority is configured for the peer")
+	}
+	for _, c := range chain[1:] {
+		options.Intermediates.AddCert(c)
+	}
+	if _, err := leaf.Verify(options); err != nil {
+		options.KeyUsages = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}
+		if _, err := leaf.Verify(options); err != nil {
+			return err
+		}
+		if len(names) == 0 {
+			names = p.Known
+		}
+	} else if len(names) == 0 {
+		return nil
+	}
+	if !slices.ContainsFunc(names, func(name string) bool { return leaf.VerifyHostname(name) == nil }) {
+		return fmt.Errorf("the peer's certificate is for %q: if that is the right name, add it to the mapping gateway's tls_names", leaf.DNSNames)
+	}
+	return nil
 }
 
 // Client returns the TLS configuration for an outgoing connection. The gateway's own settings in t override the node's
@@ -139,8 +192,11 @@ func (s *Secure) Client(name string, t Trunk) *tls.Config {
 
 // Certificate holds the name and expiry time of a certificate that this node presents or trusts.
 type Certificate struct {
-	Name string // its purpose: "sip", "trunk telco", "cluster ca" or "cluster node"
-	Ends time.Time
+	Name string    // its purpose: "sip", "trunk telco", "acme main", "cluster ca" or "cluster node"
+	Ends time.Time // zero if the certificate has not been issued yet
+	// Renews is true if the cluster renews the certificate by ACME. Error then says why the last order failed, if it did.
+	Renews bool
+	Error  string
 }
 
 // Certificates returns the certificates that the node presents to SIP peers.
@@ -150,7 +206,7 @@ func (s *Secure) Certificates() (all []Certificate) {
 			return
 		}
 		if leaf, err := x509.ParseCertificate(c.Certificate[0]); err == nil {
-			all = append(all, Certificate{name, leaf.NotAfter})
+			all = append(all, Certificate{Name: name, Ends: leaf.NotAfter})
 		}
 	}
 	add("sip", &s.Certificate)

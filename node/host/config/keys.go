@@ -54,7 +54,7 @@ type SIP struct {
 	TLSPort     uint16   `toml:"tls_port" default:"5061" doc:"SIP port for TLS"`
 	WebPort     uint16   `toml:"ws_port" default:"8088" doc:"SIP port for WebSocket"`
 	Transports  []string `toml:"transports" default:"udp, tcp" doc:"Enabled transports: udp, optionally tcp and tls, and either ws or wss"`
-	Certificate string   `toml:"certificate" doc:"PEM file with the certificate for tls and wss"`
+	Certificate string   `toml:"certificate" doc:"PEM file with the certificate for tls and wss. It is optional if http.acme_listen is set"`
 	Key         string   `toml:"key" doc:"PEM file with the certificate's key"`
 	Peers       string   `toml:"peers" doc:"PEM file with the certificate authorities that sign the certificates of trunks"`
 	Trunks      string   `toml:"trunks" doc:"Directory with files for individual gateways: ID.crt and ID.key to present to the gateway, and ID.ca to verify it"`
@@ -82,7 +82,8 @@ type Media struct {
 
 // HTTP is the [http] table, which configures the listener for the API and the metrics.
 type HTTP struct {
-	Listen string `toml:"listen" default:"127.0.0.1:8443" doc:"IP:port of the API. TLS is used unless the address is a loopback address"`
+	Listen     string `toml:"listen" default:"127.0.0.1:8443" doc:"IP:port of the API. TLS is used unless the address is a loopback address"`
+	ACMEListen string `toml:"acme_listen" doc:"IP:port on which the node answers the challenges of an ACME certificate authority, normally \"0.0.0.0:80\". If it is empty, the port stays closed"`
 }
 
 // Log is the [log] table, which configures the process's log output on standard error.

@@ -123,9 +123,9 @@ func (c *Config) checkSecure() (key, problem string) {
 	switch {
 	case ws && wss:
 		return "sip.transports", "ws and wss use the same port: choose one of them"
-	case encrypted && c.SIP.Certificate == "":
-		return "sip.certificate", "is missing: tls and wss need a PEM file"
-	case encrypted && c.SIP.Key == "":
+	case encrypted && c.SIP.Certificate == "" && (c.HTTP.ACMEListen == "" || c.SIP.Key != ""):
+		return "sip.certificate", "is missing: tls and wss need a PEM file, or http.acme_listen for automatic certificates"
+	case encrypted && c.SIP.Certificate != "" && c.SIP.Key == "":
 		return "sip.key", "is missing: tls and wss need a PEM file"
 	case (ws || wss) && len(c.SIP.Origins) == 0:
 		return "sip.origins", `is missing: list the web origins that may place calls, such as ["https://phone.example.com"], or "*" for all`
@@ -162,6 +162,15 @@ func (c *Config) checkHTTP() (key, problem string) {
 	}
 	if a := c.service(at.Addr()); a != nil && a.Moves() && a.IP != c.Cluster.Bind {
 		return "http.listen", fmt.Sprintf("%s is a service address, which can move to another node: use the host's own address %s", at.Addr(), c.Cluster.Bind)
+	}
+	if c.HTTP.ACMEListen == "" {
+		return "", ""
+	}
+	if at, err = netip.ParseAddrPort(c.HTTP.ACMEListen); err != nil {
+		return "http.acme_listen", fmt.Sprintf(`%q is not an IP:port, such as "0.0.0.0:80"`, c.HTTP.ACMEListen)
+	}
+	if a := c.service(at.Addr()); a != nil && a.Moves() && a.IP != c.Cluster.Bind {
+		return "http.acme_listen", fmt.Sprintf(`%s is a service address, which can move to another node: use "0.0.0.0:%d"`, at.Addr(), at.Port())
 	}
 	return "", ""
 }

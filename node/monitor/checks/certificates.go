@@ -17,11 +17,12 @@ const (
 	certificatePatience = 30 * time.Second
 )
 
-// certificateAlarms reports the certificates that have expired or will expire soon.
+// certificateAlarms reports the certificates that have expired or will expire soon. A certificate that the cluster
+// renews by ACME may live for less than endsSoon, so it is reported only if its order has failed or it has expired.
 func certificateAlarms(node string, certificates []certs.Certificate, now time.Time) (all []alarm.Alarm) {
 	for _, c := range certificates {
 		left := c.Ends.Sub(now)
-		if left > endsSoon {
+		if c.Error == "" && (left > endsSoon || c.Renews && (left > 0 || c.Ends.IsZero())) {
 			continue
 		}
 		a := alarm.Alarm{Subject: node + " " + c.Name, Text: "expires in " + days(left), Severity: alarm.Warning, After: certificatePatience}
@@ -30,6 +31,13 @@ func certificateAlarms(node string, certificates []certs.Certificate, now time.T
 		}
 		if left <= 0 {
 			a.Text = "expired on " + c.Ends.UTC().Format(time.DateOnly)
+		}
+		if c.Ends.IsZero() {
+			a.Text = "has not been issued"
+		}
+		if c.Error != "" {
+			a.Text += "; the last order failed: " + c.Error
+			a.Next = "fix the cause; to retry at once, change any setting of the certificate"
 		}
 		if c.Name == "cluster ca" || c.Name == "cluster node" {
 			a.Next = "renew the cluster's certificates: tandem cluster rotate"

@@ -31,3 +31,22 @@ func TestCertificateAlarms(t *testing.T) {
 		}
 	}
 }
+
+// A certificate that the cluster renews by itself raises an alarm only if its order has failed.
+func TestRenewedCertificateAlarms(t *testing.T) {
+	now := time.Date(2027, 3, 1, 0, 0, 0, 0, time.UTC)
+	for c, want := range map[certs.Certificate]string{
+		{Renews: true}: "",
+		{Renews: true, Ends: now.AddDate(0, 0, 2)}:                    "",
+		{Renews: true, Error: "refused"}:                              "has not been issued; the last order failed: refused",
+		{Renews: true, Ends: now.AddDate(0, 0, 40), Error: "refused"}: "expires in 40 days; the last order failed: refused",
+	} {
+		got := ""
+		for _, a := range certificateAlarms("n1", []certs.Certificate{c}, now) {
+			got += a.Text
+		}
+		if got != want {
+			t.Errorf("%+v: alarm %q, want %q", c, got, want)
+		}
+	}
+}

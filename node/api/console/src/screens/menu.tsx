@@ -7,6 +7,7 @@ import type { Content } from "../ui/layout";
 import { accounts, carriers, customers, phones, resellers } from "./accounts";
 import { alarmRules, Alarms, channels } from "./alarms";
 import { Audit } from "./audit";
+import { certificates } from "./certificates";
 import { BatchCards, Blacklist, Calls, Help, Parameters, Profile, Reconcile, Sessions, Sounds, Tokens } from "./later";
 import { CDRs } from "./cdrs";
 import { Cluster } from "./cluster";
@@ -132,6 +133,7 @@ export function menu(): [heading: string, screens: Screen[], folded?: boolean][]
     screen("/cluster", t("Cluster"), <Cluster />, "GET /nodes"),
     screen("/params", t("Parameters"), <Parameters />),
     entity("/sinks", sinks),
+    entity("/certificates", certificates),
     screen("/sounds", t("Sounds"), <Sounds />),
     entity("/users", ownAgent() ? customerLogins() : users),
     entity("/roles", roles),

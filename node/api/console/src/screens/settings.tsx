@@ -38,6 +38,7 @@ const commands: Record<string, string> = {
   channel: "alarm channel",
   letterhead: "report letterhead",
   sink: "cdr sink",
+  certificate: "cluster certificate",
   role: "user role",
 };
 

@@ -21,6 +21,7 @@ const screensOf: Record<string, string[]> = {
   reports: ["reports", "report-schedules", "letterheads"],
   alarms: ["alarms", "alarm-rules", "channels"],
   sinks: ["sinks"],
+  certificates: ["certificates"],
   cluster: ["cluster"],
   parameters: ["params"],
   console: ["users", "sessions", "audit"],
