@@ -160,17 +160,8 @@ func New(opts Options) (*Node, error) {
 	n.replica = replica.New(fsm.Config{HashKey: datadir.HashKey(opts.Secret), Features: opts.Features}, opts.CDRs, n.log)
 	n.failover = n.newFailover()
 	n.replica.Applied, n.replica.Feed = n.noteChange, events.New(opts.Cluster.Generation)
-	opts.Cluster.Machine, opts.Cluster.MachineTime = n.replica, n.replica.Time
-	opts.Cluster.Checkpoints = n.replica.Checkpoints
-	opts.Cluster.Notify = n.notice
-	opts.Cluster.Check, opts.Cluster.Standing = replica.CheckBody, n.standing
-	opts.Cluster.Build, opts.Cluster.ChangeVoters = opts.Version, n.failover.ChangeVoters
-	opts.Cluster.Peers, opts.Cluster.Down, opts.Cluster.Witness = n.failover.Peers, n.failover.Declare, opts.Witness
-	if at, err := netip.ParseAddrPort(opts.Cluster.Advertise); err == nil && at.Addr().IsLoopback() && opts.Network != nil {
-		opts.Cluster.Probe = n.failover.Probe // on loopback, all members run on this machine
-	}
 	var err error
-	if n.cluster, err = cluster.Open(opts.Cluster); err != nil {
+	if n.cluster, err = cluster.Open(n.clusterConfig()); err != nil {
 		return nil, err
 	}
 	n.proposer = proposer{n.cluster, n.failover.AwaitAnnounced, n.level, n.opts.Features}
@@ -204,6 +195,21 @@ func New(opts Options) (*Node, error) {
 		return nil, errors.Join(err, n.abandon())
 	}
 	return n, nil
+}
+
+// clusterConfig returns the configuration of the node's cluster membership, with the callbacks into this node.
+func (n *Node) clusterConfig() cluster.Config {
+	c := n.opts.Cluster
+	c.Machine, c.MachineTime = n.replica, n.replica.Time
+	c.Checkpoints = n.replica.Checkpoints
+	c.Notify = n.notice
+	c.Check, c.Standing = replica.CheckBody, n.standing
+	c.Build, c.ChangeVoters = n.opts.Version, n.failover.ChangeVoters
+	c.Peers, c.Down, c.Witness = n.failover.Peers, n.failover.Declare, n.opts.Witness
+	if at, err := netip.ParseAddrPort(c.Advertise); err == nil && at.Addr().IsLoopback() && n.opts.Network != nil {
+		c.Probe = n.failover.Probe // on loopback, all members run on this machine
+	}
+	return c
 }
 
 // abandon shuts down this node's consensus module. New calls it to clean up when a later startup step fails.
