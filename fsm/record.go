@@ -40,6 +40,7 @@ var entities = []core.Entity{
 	directory.RoutingGatewayEntity,
 	directory.MappingGatewayEntity,
 	directory.LookupEntity,
+	directory.DomainEntity,
 	directory.PhoneEntity,
 	ledger.PackageEntity,
 	ledger.SubscriptionEntity,

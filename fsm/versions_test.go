@@ -118,6 +118,8 @@ func example(e *core.Entity, f *schema.Field) string {
 		"cutoff_warning": "60", "ringback": "2", "sink region": "", "menu steps": "hello|play|beep", "bound number card": "", "voicemail_to": "d@example.com",
 		"protocol": "", "dtmf": "inband", // H.323 excludes many of the other settings
 		"access number service": "callback", "forward_after": "20", "forward_hours": "peak",
+		"call_contact": "false", "local_port": "", "domain": "", // these need dynamic, UDP and a domain name
+		"extension": "", "internal": "false",
 		"routing gateway dynamic": "false", // a dynamic gateway can have neither addresses nor a registration with its carrier
 		"user role":               "portal", "user custom_role": "", "reset_url": "https://example.com", "user password": "", "clear_at": "19", "report schedule report": "traffic",
 	}

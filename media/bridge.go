@@ -125,7 +125,7 @@ func (s *Session) emit(b []byte, sender *origin) {
 	}
 	out, to, packet := s.pass(side, b, rtcp)
 	s.mu.Unlock()
-	if packet != nil && s.link.send(out, packet, to) != nil {
+	if packet != nil && s.send(out, packet, to) != nil {
 		s.unsent(componentOf(side, rtcp), len(packet))
 	}
 }

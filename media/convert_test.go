@@ -350,7 +350,8 @@ func (discardLink) close() error                                 { return nil }
 // manualCall returns a function that passes 20 ms of speech through a transcoded call in both directions. It runs the
 // converters itself, without their goroutines and without sockets.
 func manualCall(codecs [2]codec.ID) (step func()) {
-	s := &Session{relay: &Relay{start: time.Now()}, link: discardLink{}}
+	s := &Session{relay: &Relay{start: time.Now()}}
+	s.link.Store(new(link(discardLink{})))
 	var packets [2][][]byte
 	for side, id := range codecs {
 		l, remote := &s.legs[side], at(phone+":4000").normal()

@@ -14,9 +14,9 @@ import (
 // engine moves datagrams between sockets and sessions. The plain engine works with any net.PacketConn. The faster epoll
 // engine works only with the operating system's sockets.
 type engine interface {
-	// attach sets s.link, takes ownership of conns and starts delivering their packets. If it fails, the caller still
-	// owns conns.
-	attach(s *Session, conns [components]net.PacketConn) error
+	// attach takes ownership of conns, starts delivering their packets and passes their link to keep. If it fails, the
+	// caller still owns conns.
+	attach(s *Session, conns [components]net.PacketConn, keep func(link)) error
 	// close stops the engine. All its links must have been closed before.
 	close() error
 }
@@ -24,13 +24,13 @@ type engine interface {
 // bareEngine is a packet I/O engine that works on raw file descriptors. Its attachBare method takes ownership of the
 // descriptors, even if it returns an error.
 type bareEngine interface {
-	attachBare(s *Session, fds [components]int32) error
+	attachBare(s *Session, fds [components]int32, keep func(link)) error
 }
 
 // link represents the sockets of one session in an engine.
 type link interface {
 	// send sends a datagram from one of the session's sockets. It is used for audio that the switch plays and for
-	// packets from a bridged call, not for ordinary RTP relaying. It is safe for concurrent use.
+	// packets from a bridged call or the other IP version. It is safe for concurrent use.
 	send(from component, b []byte, to netip.AddrPort) error
 	// close closes the sockets, possibly after a short delay.
 	close() error
@@ -53,7 +53,7 @@ type addrPortConn interface {
 	Close() error
 }
 
-func (e *plainEngine) attach(s *Session, conns [components]net.PacketConn) error {
+func (e *plainEngine) attach(s *Session, conns [components]net.PacketConn, keep func(link)) error {
 	l := &plainLink{engine: e, session: s}
 	for i, c := range conns {
 		direct, ok := c.(addrPortConn)
@@ -62,7 +62,7 @@ func (e *plainEngine) attach(s *Session, conns [components]net.PacketConn) error
 		}
 		l.conns[i] = direct
 	}
-	s.link = l
+	keep(l)
 	for i := range l.conns {
 		l.readers.Go(func() { l.read(component(i)) })
 	}
@@ -118,7 +118,7 @@ func (l *plainLink) read(at component) {
 		if packet == nil {
 			continue
 		}
-		if _, err := l.conns[out].WriteToUDPAddrPort(packet, to); err != nil {
+		if err := l.session.send(out, packet, to); err != nil {
 			l.session.unsent(at, len(packet))
 		}
 	}

@@ -56,7 +56,7 @@ func newFastEngine(now func() time.Duration, log *slog.Logger) (engine, error) {
 }
 
 // attach takes the file descriptors out of the Go runtime's poller, which would otherwise also wake up for each packet.
-func (e *epollEngine) attach(s *Session, conns [components]net.PacketConn) error {
+func (e *epollEngine) attach(s *Session, conns [components]net.PacketConn, keep func(link)) error {
 	var fds [components]int32
 	for i, c := range conns {
 		fd, err := duplicate(c.(*net.UDPConn))
@@ -65,7 +65,7 @@ func (e *epollEngine) attach(s *Session, conns [components]net.PacketConn) error
 		}
 		fds[i] = fd
 	}
-	if err := e.attachBare(s, fds); err != nil {
+	if err := e.attachBare(s, fds, keep); err != nil {
 		return err
 	}
 	for i, c := range conns {
@@ -77,12 +77,12 @@ func (e *epollEngine) attach(s *Session, conns [components]net.PacketConn) error
 }
 
 // attachBare adds a session's sockets, given as raw file descriptors, to an epoll loop. It implements bareEngine.
-func (e *epollEngine) attachBare(s *Session, fds [components]int32) error {
+func (e *epollEngine) attachBare(s *Session, fds [components]int32, keep func(link)) error {
 	l := &epollLink{loop: e.loops[e.next.Add(1)%uint32(len(e.loops))], session: s, fds: fds}
-	s.link = l
 	if err := l.loop.add(l); err != nil {
 		return errors.Join(err, l.close())
 	}
+	keep(l)
 	return nil
 }
 
@@ -305,8 +305,15 @@ func (l *epollLoop) serve(link *epollLink, at component, now time.Duration) {
 		link.session.oversize(at)
 		return
 	}
-	out, to, packet := link.session.route(at, buffer[:n], l.source(), now)
+	src := l.source()
+	out, to, packet := link.session.route(at, buffer[:n], src, now)
 	if packet == nil {
+		return
+	}
+	if to.Addr().Is4() != src.Addr().Is4() { // the packet leaves through the session's other link
+		if link.session.send(out, packet, to) != nil {
+			link.session.unsent(at, len(packet))
+		}
 		return
 	}
 	l.used += copy(buffer, packet) // the packet is usually there already

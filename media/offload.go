@@ -71,7 +71,7 @@ func (o *offload) wanted() (peers [2]netip.AddrPort) {
 	s := o.session
 	a, b := &s.legs[A], &s.legs[B]
 	simple := func(l *leg) bool {
-		return l.rtp.peer.IsValid() && l.known && l.secure == nil && l.ring == nil && !l.remote.Opaque
+		return l.rtp.peer.IsValid() && l.known && l.secure == nil && l.ring == nil && !l.remote.Opaque && !s.relay.foreign(l.rtp.peer.Addr())
 	}
 	// Do not let the kernel forward the call's RTP until a packet has arrived. After a node failover, only a received
 	// packet proves that the service address has moved to this host.

@@ -123,6 +123,6 @@ func (s *Session) sendOwn(side Side, b []byte, h *rtp.Header) {
 	}
 	s.mu.Unlock()
 	if b != nil {
-		_ = s.link.send(componentOf(side, false), b, to) // an error is just packet loss
+		_ = s.send(componentOf(side, false), b, to) // an error is just packet loss
 	}
 }

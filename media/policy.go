@@ -19,6 +19,10 @@ func isPrivate(ip netip.Addr) bool {
 // checkDestination implements [Relay.Check]. It stops a hostile SDP from using the relay as an amplifier or a scanner.
 func (r *Relay) checkDestination(addr netip.AddrPort) error {
 	ip, port := addr.Addr().Unmap(), addr.Port()
+	own := r.cfg.IP
+	if r.foreign(ip) {
+		own = r.cfg.Twin.IP
+	}
 	deny := func(why string) error {
 		return fmt.Errorf("%s: %s: %w", addr, why, ErrDestination)
 	}
@@ -28,19 +32,19 @@ func (r *Relay) checkDestination(addr netip.AddrPort) error {
 	case ip.IsUnspecified():
 		return nil
 	case r.bound(ip).IsValid():
-		if port >= r.cfg.Ports.First && port <= r.cfg.Ports.Last {
+		if r.InRange(port) {
 			return nil // one of our own relay ports: the call was routed back to us (see ring.go)
 		}
 		return deny("a service address of this cluster, and no media port")
 	case port < minPort:
 		return deny(fmt.Sprintf("port below %d", minPort))
-	case ip.Is4() != r.cfg.IP.Is4():
+	case !own.IsValid():
 		return deny("other address family than the service address")
 	case ip.IsMulticast():
 		return deny("multicast")
 	case ip == netip.AddrFrom4([4]byte{255, 255, 255, 255}) || ip.Is4() && ip.As4()[0] == 0:
 		return deny("broadcast")
-	case ip.IsLoopback() && !r.cfg.IP.IsLoopback():
+	case ip.IsLoopback() && !own.IsLoopback():
 		return deny("loopback")
 	case ip.IsLinkLocalUnicast():
 		return deny("link-local")

@@ -1,13 +1,13 @@
 package media
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
 	"net"
 	"net/netip"
 	"sync"
-	"syscall"
 	"time"
 
 	"tandem/media/kernel"
@@ -22,6 +22,8 @@ type Config struct {
 	IP netip.Addr
 	// Advertise is the address written into SDP. If it is not set, the field IP is used.
 	Advertise netip.Addr
+	// Twin lets the sessions reach peers of the other IP version.
+	Twin Twin
 	// Ports is the range that port pairs come from; zero means 20000-39999.
 	Ports PortRange
 	// Listen opens a UDP socket. If it returns a *net.UDPConn and the system supports epoll, the relay takes over the
@@ -79,7 +81,9 @@ type Relay struct {
 
 	offloader *offloader // nil without Config.Kernel
 
-	mu       sync.Mutex // guards the fields below; never held during I/O
+	borrows bool // the port pool belongs to another relay, which reports its usage
+
+	mu       *sync.Mutex // guards the fields below; shared with the port pool, and never held during I/O
 	ports    *ports
 	sessions map[*Session]struct{}
 	bridges  map[string]bridgeEnd // by SessionConfig.ID
@@ -105,18 +109,20 @@ func New(cfg Config) (*Relay, error) {
 	}
 	cfg.IP = cfg.IP.Unmap()
 	cfg.Advertise = cfg.Advertise.Unmap()
-	if !cfg.Advertise.IsValid() {
-		cfg.Advertise = cfg.IP
-	}
+	cfg.Advertise, cfg.Twin.Advertise = cmp.Or(cfg.Advertise, cfg.IP), cmp.Or(cfg.Twin.Advertise, cfg.Twin.IP)
 	r := &Relay{
 		cfg:      cfg,
 		start:    time.Now(),
 		closing:  make(chan struct{}),
 		watched:  make(chan struct{}),
 		wake:     make(chan struct{}, 1),
-		ports:    newPorts(cfg.Ports, cfg.Rand),
 		sessions: make(map[*Session]struct{}),
 		bridges:  make(map[string]bridgeEnd),
+	}
+	if other := cfg.Twin.Shares; other != nil {
+		r.start, r.mu, r.ports, r.borrows, r.cfg.Twin.Shares = other.start, other.mu, other.ports, true, nil
+	} else {
+		r.mu, r.ports = new(sync.Mutex), newPorts(cfg.Ports, cfg.Rand)
 	}
 	r.plain = plainEngine{now: r.now, log: cfg.Logger}
 	if cfg.Kernel != nil {
@@ -254,8 +260,9 @@ func (r *Relay) Totals() Totals {
 	r.ports.expire(now)
 	t := r.past
 	t.Sessions = len(r.sessions)
-	t.PortsInUse = 2 * r.ports.held
-	t.PortsQuarantined = 2 * len(r.ports.resting)
+	if !r.borrows {
+		t.PortsInUse, t.PortsQuarantined = 2*r.ports.held, 2*len(r.ports.resting)
+	}
 	for s := range r.sessions {
 		s.counts(&t)
 	}
@@ -351,9 +358,10 @@ func (r *Relay) begin(cfg SessionConfig, ports [2]uint16, state State) (*Session
 	s.legs[A].port, s.legs[B].port = ports[A], ports[B]
 	err := s.restore(state)
 	if err == nil {
-		err = r.attach(s)
+		err = r.attach(s, r.cfg.IP, func(l link) { s.link.Store(&l) })
 	}
 	if err != nil {
+		err = errors.Join(err, s.closeSockets())
 		r.release(ports)
 		return nil, err
 	}
@@ -364,57 +372,6 @@ func (r *Relay) begin(cfg SessionConfig, ports [2]uint16, state State) (*Session
 	defer s.mu.Unlock()
 	s.charge() // a call that is taken over is never rejected, even if it exceeds the budget
 	return s, nil
-}
-
-// address returns the local address of one of a session's sockets.
-func (r *Relay) address(s *Session, at component) netip.AddrPort {
-	port := s.legs[at.side()].port
-	if at.rtcp() {
-		port++
-	}
-	return netip.AddrPortFrom(r.cfg.IP, port)
-}
-
-// attachBare opens the session's sockets as raw file descriptors.
-func (r *Relay) attachBare(s *Session, to bareEngine) error {
-	var fds [components]int32
-	for i := range fds {
-		fd, err := r.cfg.Open(r.address(s, component(i)))
-		if err != nil {
-			return errors.Join(err, closeDescriptors(fds[:i]))
-		}
-		fds[i] = int32(fd)
-	}
-	return to.attachBare(s, fds)
-}
-
-// attach opens the session's sockets and hands them to an engine.
-func (r *Relay) attach(s *Session) error {
-	if r.cfg.Open != nil {
-		if fast, ok := r.fastEngine().(bareEngine); ok {
-			return r.attachBare(s, fast)
-		}
-	}
-	var conns [components]net.PacketConn
-	system := true
-	for i := range conns {
-		addr := r.address(s, component(i))
-		conn, err := r.cfg.Listen(addr)
-		if err != nil {
-			return errors.Join(fmt.Errorf("listen %s: %w", addr, err), closeAll(conns))
-		}
-		conns[i] = conn
-		_, ok := conn.(*net.UDPConn)
-		system = system && ok
-	}
-	var chosen engine = &r.plain
-	if system {
-		chosen = r.fastEngine()
-	}
-	if err := chosen.attach(s, conns); err != nil {
-		return errors.Join(err, closeAll(conns))
-	}
-	return nil
 }
 
 // fastEngine returns the optimized packet forwarding engine, which works on operating system sockets. It starts the
@@ -453,28 +410,4 @@ func (r *Relay) forget(s *Session) {
 	s.counts(&r.past)
 	r.mu.Unlock()
 	r.release([2]uint16{s.legs[A].port, s.legs[B].port})
-}
-
-// closeAll closes the conns that were opened.
-func closeAll(conns [components]net.PacketConn) error {
-	var errs error
-	for _, c := range conns {
-		if c != nil {
-			errs = errors.Join(errs, c.Close())
-		}
-	}
-	return errs
-}
-
-// closeDescriptors closes the sockets that were opened.
-func closeDescriptors(fds []int32) error {
-	var errs error
-	for _, fd := range fds {
-		// Use RawSyscall, which avoids waking the Go runtime's monitor thread. This is safe because closing a UDP
-		// socket never blocks.
-		if _, _, errno := syscall.RawSyscall(syscall.SYS_CLOSE, uintptr(fd), 0, 0); errno != 0 {
-			errs = errors.Join(errs, errno)
-		}
-	}
-	return errs
 }

@@ -20,8 +20,8 @@ type Rewriting struct {
 
 // Rewrite returns the description for the other leg. It replaces o=, s=, c=, a=rtcp and the ports of relayed streams
 // with our values, and removes ICE lines and lines that identify the sender. Streams that are not relayed get port 0
-// (RFC 3264 section 6) and lose their keys. Everything else is kept byte for byte, including a c= of 0.0.0.0 (hold).
-// Errors wrap ErrSDP, ErrHostName or ErrNoAudio.
+// (RFC 3264 section 6) and lose their keys. Everything else is kept byte for byte, including a c= of 0.0.0.0 (hold),
+// which changes only to match the IP version of our address. Errors wrap ErrSDP, ErrHostName or ErrNoAudio.
 func Rewrite(body []byte, rw Rewriting) ([]byte, error) {
 	lines, err := splitSDP(body)
 	if err != nil {
@@ -63,8 +63,13 @@ func (w *rewriter) line(l sdpLine) {
 	case 'u', 'e', 'p': // the sender's URI, email and phone number (RFC 8866 sections 5.5 and 5.6)
 	case 'c':
 		if old, err := parseConnection(l); err == nil && old.IsUnspecified() {
-			w.out.Write(l.raw)
-			return
+			if old.Is4() == host.Is4() {
+				w.out.Write(l.raw)
+				return
+			}
+			if host = netip.IPv6Unspecified(); !old.Is4() {
+				host = netip.IPv4Unspecified()
+			}
 		}
 		w.replace(l, fmt.Sprintf("c=IN %s %s", family(host), host))
 	case 'm':

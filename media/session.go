@@ -134,9 +134,12 @@ type Session struct {
 	relay  *Relay
 	id     string
 	notify func(Event)
-	link   link // the sockets; set before the first packet can arrive
 	ending sync.Once
 	err    error // result of Close, written once under the field ending
+
+	link, twin atomic.Pointer[link] // the sockets on the relay's own address and, once they are needed, on its twin
+	sockets    sync.Mutex           // guards closed, and serializes the opening of twin
+	closed     bool
 
 	bridged atomic.Pointer[Session] // the session at the other end of the bridge, if any
 
@@ -176,9 +179,17 @@ type leg struct {
 	playback  *Playback  // played instead of the other side's audio; may be nil
 }
 
-// Local returns the RTP address to advertise in the SDP that is sent to a side. RTCP uses the next port.
+// Local returns the RTP address to advertise in the SDP that is sent to a side. RTCP uses the next port. The
+// address has the IP version of the side's own media address.
 func (s *Session) Local(side Side) netip.AddrPort {
-	return netip.AddrPortFrom(s.relay.cfg.Advertise, s.legs[side].port)
+	var peer netip.Addr
+	if s.relay.cfg.Twin.IP.IsValid() {
+		s.mu.Lock()
+		l := &s.legs[side]
+		peer = cmp.Or(l.rtp.dest.Addr(), l.remote.Signalling) // a side that began on hold has no destination
+		s.mu.Unlock()
+	}
+	return s.LocalFor(side, peer)
 }
 
 // SetRemote sets a side's media address. Call it for each new SDP from that side. If the address has changed, the
@@ -198,8 +209,12 @@ func (s *Session) SetRemote(side Side, remote Remote) error {
 			return fmt.Errorf("side %s: rtcp to %s: %w", side, rtcp.dest, ErrDestination)
 		}
 	}
+	source := rtp.dest.Addr()
+	if remote.held() && s.relay.Twin().IsValid() {
+		source = remote.Signalling // music on hold is accepted from there
+	}
 	secured, err := newSecure(remote.Crypto)
-	if err != nil {
+	if err = cmp.Or(err, s.openTwin(source), s.openTwin(rtcp.dest.Addr())); err != nil {
 		return fmt.Errorf("side %s: %w", side, err)
 	}
 	now := s.relay.now()
@@ -298,6 +313,7 @@ func (s *Session) restore(state State) error {
 		if err := s.SetRemote(Side(side), remote); err != nil {
 			return err
 		}
+		s.mu.Lock() // the sockets on the twin may be receiving already
 		l := &s.legs[side]
 		l.format = remote.Formats.Find(state.Codec[side])
 		l.rtp.restore(state.Learned[side].RTP, state.Learned[side].LeftRTP, now)
@@ -306,6 +322,7 @@ func (s *Session) restore(state State) error {
 			l.secure.restore(state.Heard[side], state.Said[side])
 			s.raise(EventLearned, Side(side)) // store the state, so that the next owner starts above our SRTCP index
 		}
+		s.mu.Unlock()
 	}
 	return nil
 }
@@ -321,7 +338,7 @@ func (s *Session) Close() error {
 		s.taps = nil
 		s.charge()
 		s.mu.Unlock()
-		s.err = s.link.close()
+		s.err = s.closeSockets()
 		s.relay.forget(s)
 	})
 	return s.err

@@ -58,7 +58,7 @@ func (n *Node) leased() bool    { return n.cluster.Lease() }
 
 func (n *Node) listenerConfig() listener.Config {
 	return listener.Config{
-		Network: n.opts.Network, Port: n.opts.SIP.Port, TCP: n.opts.SIP.TCP, Calls: n.calls, Movers: n.makeMovers(),
+		Network: n.opts.Network, Port: n.opts.SIP.Port, Ports: n.gateways.LocalPorts, TCP: n.opts.SIP.TCP, Calls: n.calls, Movers: n.makeMovers(),
 		Media: media.Config{
 			Ports: n.opts.Media, Budget: n.opts.Transcoding, Kernel: n.opts.Kernel, Ours: n.boundAt, Denied: n.deniesMedia, Logger: n.log,
 		},
@@ -79,7 +79,7 @@ func (n *Node) newEndpoint(l *listener.Listener, cfg sip.Config) (*sip.Endpoint,
 	if err := filter.Attach(l, &cfg); err != nil {
 		return nil, err
 	}
-	cfg.Supported = call.Extensions()
+	cfg.Supported, cfg.ReplyTo = call.Extensions(), n.gateways.ReplyTo
 	cfg.Permit = func(status int, hangup bool) bool { return l.CanSend() && n.permit(status, hangup) }
 	cfg.Relay = sip.Relay{Key: datadir.Derive(n.opts.Secret, "flows"), Ours: n.serviceAddress, Cipher: n.vault}
 	cfg.Trace, cfg.NoTrying, cfg.Logger = n.record(netip.AddrPortFrom(l.IP, n.opts.SIP.Port)), true, n.log

@@ -3,10 +3,12 @@ package node
 import (
 	"cmp"
 	"net/netip"
+	"strings"
 	"time"
 
 	"tandem/fsm"
 	"tandem/fsm/calls"
+	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/fsm/members"
 	"tandem/node/data/replica"
@@ -38,11 +40,16 @@ func (callEnvironment) Encrypted(p sip.Peer) bool {
 // Unacknowledged records that a caller on the given mapping gateway never sent an ACK for our 200 OK.
 func (n callEnvironment) Unacknowledged(ingress string) { n.unacked.Add(ingress) }
 
-// PublicHost returns the host by which peers know a service address.
-func (n callEnvironment) PublicHost(ip netip.Addr) string {
+// PublicHost returns the host by which a peer knows a service address. For a peer of the other IP version, it returns
+// the host of the address's twin.
+func (n callEnvironment) PublicHost(ip, peer netip.Addr) string {
 	var a members.Address
-	n.replica.View(func(s *fsm.State) { a, _ = s.Members.Address(ip.String()) })
-	return cmp.Or(a.Public, ip.String())
+	n.replica.View(func(s *fsm.State) {
+		if a, _ = s.Members.Address(ip.String()); ip.Is4() != peer.Is4() {
+			a, _ = s.Members.Address(a.Twin)
+		}
+	})
+	return cmp.Or(a.Public, a.IP, ip.String())
 }
 
 // Answers reports whether we may send a rejection of the given size, in bytes, for a request that matches no call on
@@ -54,9 +61,15 @@ func (n callEnvironment) Answers(req *sip.Request, size int) bool {
 	return n.phones.Answers(req, size)
 }
 
-// Bindings returns the contacts of a phone.
-func (n callEnvironment) Bindings(number string) (known []directory.Binding) {
-	n.replica.View(func(s *fsm.State) { known = s.Directory.Bindings(number) })
+// Bindings returns the contacts of a phone or gateway.
+func (n callEnvironment) Bindings(gateway string, ingress bool) (known []directory.Binding) {
+	name, isPhone := strings.CutPrefix(gateway, core.PhonePrefix)
+	if !isPhone {
+		name = n.gateways.Subscriber(gateway, ingress)
+	}
+	if name != "" {
+		n.replica.View(func(s *fsm.State) { known = s.Directory.Bindings(name) })
+	}
 	return known
 }
 

@@ -132,7 +132,7 @@ func (n *Node) refreshAdmission() {
 		return s.Directory.RoutingGateways(after, limit)
 	}, routeID)
 	for _, g := range mappings {
-		if g.Access.User != "" && !g.Dynamic() {
+		if g.RegistersBySIP() {
 			proven = true
 			continue // this gateway is identified by password, not by address
 		}
@@ -143,12 +143,13 @@ func (n *Node) refreshAdmission() {
 		view.Ingress = append(view.Ingress, in)
 	}
 	for i := range routings {
-		proven = proven || routings[i].Login.Register && routings[i].Login.Ingress != ""
+		proven = proven || routings[i].RegistersBySIP() || routings[i].Login.Register && routings[i].Login.Ingress != ""
 	}
 	if n.gateways != nil {
 		n.followCompaction(n.gateways.Params(), &params)
 		view.Peers = n.gateways.Configure(mappings, routings, params)
 		n.gatekeeper.Configure(mappings, routings)
+		n.listeners.SyncPorts()
 	}
 	view.Peers = append(view.Peers, n.serviceAddresses()...) // other nodes relay messages for phones
 	n.admission.Configure(view, time.Now())

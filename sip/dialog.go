@@ -33,6 +33,17 @@ const (
 	UAS Role = 1 // we received the INVITE
 )
 
+// Aim says how the destination of a dialog's requests is derived from its next hop.
+type Aim uint8
+
+// The values of Aim. Do not change the numeric values, because they are stored with dialogs.
+const (
+	AimAuto   Aim = iota // the next hop, unless it seems to be behind NAT
+	AimSource            // the source of the peer's last message
+	AimPort              // that source's IP address, with the port of the next hop
+	AimHop               // the next hop, even if it seems to be behind NAT
+)
+
 // Dialog is one side of a SIP dialog. It is a plain value that can be compared, copied, encoded with MarshalBinary and
 // used on any node. It holds no reference to a transaction, a connection or an endpoint.
 type Dialog struct {
@@ -41,6 +52,7 @@ type Dialog struct {
 	Secure    bool // the INVITE came over TLS to a sips URI (RFC 3261 section 12.1.1)
 	NAT       bool // the peer is behind NAT, so private addresses that it names are unreachable
 	Flow      bool // send to the peer's source address, whatever its Contact says (RFC 5626)
+	Aim       Aim
 
 	CallID    string
 	LocalTag  string
@@ -216,13 +228,18 @@ func (d *Dialog) request(method Method, seq uint32) *Request {
 	switch {
 	case d.Routes != "":
 		req.Dest = d.nextHop(d.route(req))
-	case d.Flow:
+	case d.Flow && d.Aim == AimAuto:
 		req.Dest = Peer{Transport: d.Transport, Addr: d.Peer}
 	default:
 		req.Dest = d.nextHop(d.RemoteTarget)
 	}
-	if req.Dest.Transport.Stream() {
-		req.Flow, req.FlowConn, req.FlowLast = d.Peer, d.Conn, !d.leadsTo(req.Dest)
+	if d.Transport == UDP && req.Dest.Transport == UDP {
+		req.FlowConn = d.Conn
+	} else if req.Dest.Transport.Stream() {
+		req.Flow, req.FlowLast = d.Peer, !d.leadsTo(req.Dest)
+		if d.Transport != UDP {
+			req.FlowConn = d.Conn
+		}
 	}
 	return req
 }
@@ -249,14 +266,17 @@ func (d *Dialog) route(req *Request) (hop string) {
 func (d *Dialog) nextHop(uri string) Peer {
 	dest := Peer{Transport: d.Transport, Addr: d.Peer}
 	u, err := ParseURI(uri)
-	if err != nil || d.Unreachable {
+	if err != nil || d.Aim == AimSource || d.Unreachable && d.Aim != AimPort {
 		return dest
+	}
+	if d.Aim == AimPort {
+		u.Host = d.Peer.Addr().String()
 	}
 	addr, literal := u.AddrPort()
 	if !literal {
 		addr = d.Resolved
 	}
-	if !addr.IsValid() || d.unreachable(addr.Addr()) {
+	if !addr.IsValid() || d.Aim == AimAuto && d.unreachable(addr.Addr()) {
 		return dest
 	}
 	if d.Transport == WS || d.Transport == WSS { // a browser does not accept connections

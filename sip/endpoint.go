@@ -99,6 +99,9 @@ type Config struct {
 	// INVITE is rejected in this way. Room is not called again for a retransmission.
 	Room   func(src netip.AddrPort, req *Request, queued int) bool
 	Budget Budget
+	// ReplyTo returns a function that chooses where the responses to a peer's UDP requests go, given a request's source
+	// and the address in its Via. If ReplyTo or its result is nil, RFC 3261 and RFC 3581 apply.
+	ReplyTo func(src netip.Addr) func(source, via netip.AddrPort) netip.AddrPort
 	// Relay configures the forwarding of messages for other endpoints of the cluster.
 	Relay Relay
 	// Permit is called before each message is sent. If it returns false, the message is dropped. The argument status is
@@ -159,6 +162,7 @@ type Endpoint struct {
 	stats  Stats
 
 	streams connTable
+	ports   ports
 	repeats *repeats
 	budgets *budgets
 	friends friends
@@ -213,7 +217,12 @@ func (e *Endpoint) Contact(user string, transport Transport) string {
 // ContactAs is like Contact, but uses the given host name, for a peer that knows us by that name. An empty name means
 // the endpoint's own host.
 func (e *Endpoint) ContactAs(name, user string, transport Transport) string {
-	at := e.public[transport]
+	return e.ContactAt(name, user, transport, 0)
+}
+
+// ContactAt is like ContactAs, but names an additional UDP port if conn stands for one.
+func (e *Endpoint) ContactAt(name, user string, transport Transport, conn Conn) string {
+	at := atPort(e.public[transport], conn.Port(transport))
 	if _, port, err := net.SplitHostPort(at); name != "" && err == nil {
 		at = name + ":" + port
 	}

@@ -1,6 +1,7 @@
 package sip
 
 import (
+	"cmp"
 	"net/netip"
 	"sync"
 	"time"
@@ -54,16 +55,20 @@ func (n *narrow) add(peer netip.AddrPort, now time.Time) {
 // first packet fails. There are two such cases. A request that uses TCP only because of its size falls back to UDP. A
 // request with FlowLast set falls back to the connection of the peer's last message.
 func (e *Endpoint) packet(req *Request) (out packet, fallback *packet) {
+	sentBy, port := req.sentBy, req.FlowConn.Port(req.Dest.Transport)
+	if port != 0 {
+		sentBy = atPort(cmp.Or(sentBy, e.public[UDP]), port)
+	}
 	out = packet{
 		dest: req.Dest, flow: flow{req.Flow, req.FlowConn}, method: req.Method,
-		raw: req.encode(e.via(req.Dest.Transport, req.sentBy, req.Branch)),
+		raw: req.encode(e.via(req.Dest.Transport, sentBy, req.Branch)),
 	}
 	if req.FlowLast && req.Dest.Transport.Stream() {
 		last := out
 		out.flow = flow{}
 		return out, &last
 	}
-	if req.Dest.Transport != UDP || len(out.raw) <= maxDatagram || !e.dials(TCP) || e.sibling(req.Dest) || e.narrow.has(req.Dest.Addr, time.Now()) {
+	if req.Dest.Transport != UDP || len(out.raw) <= maxDatagram || port != 0 || !e.dials(TCP) || e.sibling(req.Dest) || e.narrow.has(req.Dest.Addr, time.Now()) {
 		return out, nil
 	}
 	datagram := out

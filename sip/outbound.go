@@ -70,3 +70,19 @@ func passed(name string) bool {
 	}
 	return false
 }
+
+// AtContact returns the Request-URI for a call to a gateway that has registered a Contact URI. The result has the user
+// part and the parameters of uri, and the host, port and parameters of the contact. If keepUser is set, the result is
+// the contact itself.
+func AtContact(uri, contact string, keepUser bool) string {
+	if keepUser {
+		return contact
+	}
+	_, place, _ := strings.Cut(contact, ":")
+	place, _, _ = strings.Cut(place[strings.LastIndexByte(place, '@')+1:], "?")
+	user, rest, _ := strings.Cut(uri, "@")
+	if _, params, ok := strings.Cut(rest, ";"); ok {
+		place += ";" + params
+	}
+	return user + "@" + place
+}

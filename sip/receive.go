@@ -11,6 +11,7 @@ import (
 type arrival struct {
 	peer      Peer
 	conn      *conn // nil for a datagram
+	port      Conn  // the additional UDP port that received the datagram, or 0
 	authentic bool  // the connection's certificate was checked
 }
 
@@ -78,10 +79,10 @@ func (e *Endpoint) receive(from arrival, raw []byte) {
 	}
 }
 
-// name returns the ID of the connection, or 0 for a datagram.
+// name returns the ID of the connection or, for a datagram, of the port.
 func (a arrival) name() Conn {
 	if a.conn == nil {
-		return 0
+		return a.port
 	}
 	return a.conn.id
 }
@@ -98,8 +99,7 @@ func (e *Endpoint) request(req *Request, from arrival, known bool) {
 	if req.opens() && !e.admit(req, from, known, s.queue.len() >= newCallBound(known)) {
 		return
 	}
-	req.arrived(from.peer)
-	req.Conn = from.name()
+	e.arrived(req, from)
 	if from.authentic {
 		e.alias(req, from.conn)
 	}
@@ -190,8 +190,7 @@ func (e *Endpoint) refuse(req *Request, from arrival, status int, extra ...Heade
 	if req.Method == ACK || status == 0 {
 		return out, false
 	}
-	req.arrived(from.peer)
-	req.Conn = from.name()
+	e.arrived(req, from)
 	return e.stateless(req, status, extra...)
 }
 

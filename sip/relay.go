@@ -73,8 +73,7 @@ func (e *Endpoint) inside(p Peer) bool {
 	return e.sibling(p)
 }
 
-// way is the destination of a forwarded SIP message: a peer and, unless the transport is UDP, the connection to that
-// peer.
+// way is the destination of a forwarded SIP message: a peer and the connection to that peer or, over UDP, our port.
 type way struct {
 	peer Peer
 	conn Conn
@@ -198,17 +197,17 @@ func (e *Endpoint) relay(req *Request, from arrival) bool {
 		return true
 	}
 	out := packet{method: req.Method, dest: to.peer, flow: flowTo(to)}
-	if to.conn != 0 && e.streams.byFlow(out) == nil {
+	if to.conn != 0 && to.peer.Transport != UDP && e.streams.byFlow(out) == nil {
 		e.stats.Refused.add(430)
 		e.answer(req, from, 430) // RFC 5626 section 5.3.1: the phone's connection is gone
 		return true
 	}
-	req.arrived(from.peer)
+	e.arrived(req, from)
 	back := way{from.peer, from.name()}
 	if from.conn == nil {
 		back.peer = req.replyTo
 	}
-	out.raw = e.passRequest(req, routes, flow, to.peer.Transport, back)
+	out.raw = e.passRequest(req, routes, flow, to, back)
 	e.stats.Relayed.Add(1)
 	e.transmit(out)
 	return true
@@ -242,14 +241,15 @@ func (e *Endpoint) inwards(uri string, routes []string) (to way, ok bool) {
 
 // passRequest encodes a request that we forward as a proxy, in the form in which it is sent to the next hop (RFC 3261
 // section 16.6).
-func (e *Endpoint) passRequest(req *Request, routes []string, flow way, over Transport, back way) []byte {
+func (e *Endpoint) passRequest(req *Request, routes []string, flow, to, back way) []byte {
 	b := make([]byte, 0, 2*fixedSize+len(req.URI)+sizeOf(req.From, req.To, req.CallID, req.Headers, req.Body))
 	b = append(b, req.Method...)
 	b = append(b, ' ')
 	b = append(b, req.URI...)
 	b = append(b, " SIP/2.0\r\n"...)
 	// RFC 3261 section 16.11: retransmissions, the CANCEL and the ACK must get the same branch.
-	b = appendHeader(b, "Via", e.via(over, "", Branch(stableTag(req)))+";"+wayParam+"="+e.cfg.Relay.name(back))
+	over := to.peer.Transport
+	b = appendHeader(b, "Via", e.via(over, atPort(e.public[over], to.conn.Port(over)), Branch(stableTag(req)))+";"+wayParam+"="+e.cfg.Relay.name(back))
 	for _, via := range req.vias {
 		b = appendHeader(b, "Via", via)
 	}
@@ -283,7 +283,7 @@ func (e *Endpoint) recordRoutes(flow way) [2]string {
 	if err != nil {
 		host = e.public[UDP]
 	}
-	return [2]string{"<" + e.Contact(name, flow.peer.Transport) + ";lr>", "<sip:" + name + "@" + host + ";lr>"}
+	return [2]string{"<" + e.ContactAt("", name, flow.peer.Transport, flow.conn) + ";lr>", "<sip:" + name + "@" + host + ";lr>"}
 }
 
 // relayBack forwards the response to a request that this endpoint has relayed, which it recognises by the top Via (RFC

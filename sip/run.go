@@ -105,7 +105,7 @@ func (e *Endpoint) transmit(out packet) {
 	}
 	var err error
 	if out.dest.Transport == UDP {
-		err = writePacket(e.cfg.Packet, e.datagram(out), out.dest.Addr)
+		err = writePacket(e.socket(out.flow.conn), e.datagram(out), out.dest.Addr)
 	} else {
 		err = e.queue(out, nil)
 	}
@@ -149,6 +149,10 @@ type outgoing struct {
 // sending fails, the given callback, which may be nil, runs on the shard's goroutine. On a stream transport, the error
 // may be reported much later.
 func (s *shard) send(out packet, fail func(error)) {
+	if out.dest.Transport == UDP && out.flow.conn != 0 { // the batch is written to the endpoint's own socket
+		s.e.transmit(out)
+		return
+	}
 	if !s.e.leave(out) {
 		return // treat it as lost in the network; the transaction continues
 	}

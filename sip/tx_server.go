@@ -141,8 +141,8 @@ func (s *shard) makeServerTx(key txKey, req *Request) *ServerTx {
 	}
 	own(&tx.key.branch, &tx.key.sentBy, &tx.callID, &tx.from)
 	tx.key.callID = tx.callID
-	if req.replyTo.Transport.Stream() {
-		// RFC 3261 section 18.2.2: respond on the request's connection while it is open.
+	if req.replyTo.Transport.Stream() || req.Conn != 0 {
+		// RFC 3261 section 18.2.2: respond on the request's connection while it is open, or from the request's port.
 		tx.out.flow = flow{req.Source.Addr, req.Conn}
 	}
 	tx.timer = timer{index: -1, fire: tx.fire}

@@ -32,20 +32,26 @@ type datagramWriter interface {
 
 // readPackets reads the UDP socket. It is the only goroutine that does so.
 func (e *Endpoint) readPackets(ctx context.Context) error {
-	r := newReader(e.cfg.Packet)
+	err := e.readSocket(newReader(e.cfg.Packet), 0)
+	if ctx.Err() != nil {
+		return nil
+	}
+	return fmt.Errorf("sip: read udp %s: %w", e.cfg.Packet.LocalAddr(), err)
+}
+
+// readSocket receives datagrams until their socket is closed or broken. The port is 0 unless it is an additional port.
+func (e *Endpoint) readSocket(r datagramReader, port Conn) error {
 	for failures := 0; ; {
 		n, err := r.read()
 		switch {
-		case ctx.Err() != nil:
-			return nil
 		case err == nil:
 			failures = 0
 			for i := range n {
 				raw, src := r.datagram(i)
-				e.receive(arrival{peer: Peer{UDP, src}}, raw)
+				e.receive(arrival{peer: Peer{UDP, src}, port: port}, raw)
 			}
 		case errors.Is(err, net.ErrClosed) || failures >= maxReadErrors:
-			return fmt.Errorf("sip: read udp %s: %w", e.cfg.Packet.LocalAddr(), err)
+			return err
 		default:
 			failures++ // an ICMP error caused by some peer, or an oversized datagram
 		}

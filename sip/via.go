@@ -1,6 +1,7 @@
 package sip
 
 import (
+	"cmp"
 	"net/netip"
 	"strconv"
 	"strings"
@@ -31,6 +32,20 @@ func parseVia(value string) (v via, ok bool) {
 	_, v.rport = param(params, "rport")
 	host, port := splitHostPort(v.sentBy)
 	return v, isToken(transport) && host != "" && port >= 0
+}
+
+// arrived records the source and connection of a received request, and applies [Config.ReplyTo].
+func (e *Endpoint) arrived(req *Request, from arrival) {
+	req.arrived(from.peer)
+	req.Conn = from.name()
+	if e.cfg.ReplyTo == nil || from.peer.Transport != UDP {
+		return
+	}
+	if choose := e.cfg.ReplyTo(from.peer.Addr.Addr()); choose != nil {
+		host, port := splitHostPort(req.sentBy)
+		ip, _ := netip.ParseAddr(strings.Trim(host, "[]")) // a host name gives the zero address
+		req.replyTo.Addr = choose(from.peer.Addr, netip.AddrPortFrom(ip.Unmap(), uint16(cmp.Or(port, 5060))))
+	}
 }
 
 // arrived records the source of a received request. It adds the received and rport parameters to the top Via and

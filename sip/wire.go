@@ -26,7 +26,7 @@ const (
 // longer than the limit for a header line.
 func (d Dialog) MarshalBinary() ([]byte, error) {
 	w := &encoder{b: make([]byte, 0, 512)}
-	w.b = append(w.b, dialogVersion, byte(d.Role), byte(d.Transport), flags(d.Secure, d.NAT, d.Flow, d.Unreachable))
+	w.b = append(w.b, dialogVersion, byte(d.Role), byte(d.Transport), flags(d.Secure, d.NAT, d.Flow, d.Unreachable)|byte(d.Aim)<<4)
 	for _, s := range []string{d.CallID, d.LocalTag, d.RemoteTag, d.Local, d.Remote, d.RemoteTarget, d.Contact, d.Routes} {
 		w.text(s)
 	}
@@ -45,7 +45,8 @@ func (d *Dialog) UnmarshalBinary(b []byte) error {
 	r := &decoder{b: b}
 	r.version(dialogVersion)
 	out := Dialog{Role: Role(r.byte(uint8(UAS))), Transport: Transport(r.byte(uint8(lastTransport)))}
-	f := r.byte(15)
+	f := r.byte(63)
+	out.Aim = Aim(f >> 4)
 	out.Secure, out.NAT, out.Flow, out.Unreachable = f&1 != 0, f&2 != 0, f&4 != 0, f&8 != 0
 	for _, s := range []*string{&out.CallID, &out.LocalTag, &out.RemoteTag, &out.Local, &out.Remote, &out.RemoteTarget, &out.Contact, &out.Routes} {
 		*s = r.text()

@@ -59,7 +59,9 @@ func (r *Process) Free(addr netip.AddrPort) bool {
 	return r.host.udp[addr] == nil
 }
 
-func (n *Net) shared(addr netip.Addr) bool { return n.cfg.Shared.Contains(addr) }
+func (n *Net) shared(addr netip.Addr) bool {
+	return n.cfg.Shared.Contains(addr) || n.cfg.Shared6.Contains(addr)
+}
 
 func (h *Host) add(addr netip.Addr, lifetime time.Duration) {
 	if !h.up || addr == h.addr {

@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/netip"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -19,6 +20,7 @@ import (
 	"tandem/chaos"
 	"tandem/chaos/sim"
 	"tandem/sip"
+	"tandem/sip/auth"
 )
 
 // device is a SIP user agent that a test controls step by step. It rings for a second and then answers.
@@ -33,8 +35,13 @@ type device struct {
 	ringing atomic.Pointer[sip.Response] // the latest 180 to one of its own calls
 	lines   chan *line                   // answered calls that the test has not taken yet
 
+	login  auth.Credentials // answers challenges if it has a user name
+	domain string           // the host in From
+	mute   atomic.Bool      // ignore all requests
+
 	mu    sync.Mutex // guards the fields below, and the dialogs and media addresses of the lines
 	calls map[string]*line
+	got   []*sip.Request // all requests received
 }
 
 // line is one call of a device. It sends RTP whose payload consists of the byte voice.
@@ -68,19 +75,20 @@ func (x *exchange) device(ctx context.Context, name string, ip netip.Addr) *devi
 
 // open creates a line. The caller holds d.mu.
 func (d *device) open(callID string) *line {
-	l := &line{d: d, own: at(d.ip, uint16(4000+2*len(d.calls))), voice: int32(d.ip.As4()[3])<<5 | int32(len(d.calls)%32)}
+	l := &line{d: d, own: at(d.ip, uint16(4000+2*len(d.calls))), voice: int32(d.ip.As16()[15])<<5 | int32(len(d.calls)%32)}
 	d.calls[callID] = l
 	return l
 }
 
 func (l *line) sdp() []byte {
-	return fmt.Appendf(nil, "v=0\r\no=- 1 1 IN IP4 %s\r\ns=-\r\nc=IN IP4 %[1]s\r\nt=0 0\r\nm=audio %d RTP/AVP 8\r\n", l.own.Addr(), l.own.Port())
+	return fmt.Appendf(nil, "v=0\r\no=- 1 1 IN %s\r\ns=-\r\nc=IN %[1]s\r\nt=0 0\r\nm=audio %d RTP/AVP 8\r\n",
+		map[bool]string{true: "IP4 ", false: "IP6 "}[l.d.ip.Is4()]+l.d.ip.String(), l.own.Port())
 }
 
 // point reads the peer's media address from its SDP. The caller holds d.mu.
 func (l *line) point(sdp []byte) {
-	if m := regexp.MustCompile(`(?s)c=IN IP4 (\S+).*m=audio (\d+)|m=audio (\d+).*c=IN IP4 (\S+)`).FindSubmatch(sdp); m != nil {
-		l.peer = netip.MustParseAddrPort(fmt.Sprintf("%s%s:%s%s", m[1], m[4], m[2], m[3]))
+	if m := regexp.MustCompile(`(?s)c=IN IP[46] (\S+).*m=audio (\d+)|m=audio (\d+).*c=IN IP[46] (\S+)`).FindSubmatch(sdp); m != nil {
+		l.peer = netip.MustParseAddrPort(net.JoinHostPort(string(m[1])+string(m[4]), string(m[2])+string(m[3])))
 	}
 }
 
@@ -119,7 +127,7 @@ func (l *line) speak() {
 func (d *device) Request(req *sip.Request, tx *sip.ServerTx) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if tx == nil {
+	if d.got = append(d.got, req); tx == nil || d.mute.Load() {
 		return
 	}
 	l, res := d.calls[req.CallID], req.Response(200, "")
@@ -128,6 +136,7 @@ func (d *device) Request(req *sip.Request, tx *sip.ServerTx) {
 		d.ring(req, tx)
 		return
 	case l == nil:
+		res.Headers.Add("SIP-ETag", "first") // for PUBLISH
 	case l.ended.Load() || l.dialog.Receive(req) != nil:
 		res = req.Response(481, "")
 	case req.Method == sip.INVITE:
@@ -210,17 +219,33 @@ func (d *device) send(req *sip.Request) *sip.Response {
 	}); err != nil {
 		d.t.Fatal(err)
 	}
-	return <-final
+	res := <-final
+	asks := res.Headers.All("WWW-Authenticate")
+	refusal := auth.Refusal{Status: res.Status, Challenges: append(asks, res.Headers.All("Proxy-Authenticate")...)}
+	if proof, err := new(auth.Trunks).Answer("", d.login, refusal, string(req.Method), req.URI); err == nil && d.login.User != "" && req.CSeq == 1 {
+		again := *req
+		again.CSeq, again.Branch, again.Headers = 2, "", append(slices.Clone(req.Headers), sip.Header{Name: proof.Name, Value: proof.Value})
+		return d.send(&again)
+	}
+	return res
+}
+
+// service returns the service address of a node that has the device's IP version.
+func (d *device) service(index int) netip.AddrPort {
+	if d.ip.Is6() {
+		return at(twinOf(services[index]), 5060)
+	}
+	return at(services[index], 5060)
 }
 
 // call dials a number at the service address of a node, and returns the final status.
 func (d *device) call(index int, number string, headers ...sip.Header) (*line, int) {
 	d.mu.Lock()
-	id, to := d.NewIdentifier(), at(services[index], 5060)
+	id, to := d.NewIdentifier(), d.service(index)
 	l, uri := d.open(id), "sip:"+number+"@"+to.String()
 	d.mu.Unlock()
 	req, err := sip.NewInvite(sip.InviteSpec{
-		URI: uri, Dest: sip.Peer{Addr: to}, From: "<sip:4930123456@x>", To: "<" + uri + ">", CallID: id, FromTag: "device",
+		URI: uri, Dest: sip.Peer{Addr: to}, From: "<sip:4930123456@" + cmp.Or(d.domain, "x") + ">", To: "<" + uri + ">", CallID: id, FromTag: "device",
 		Branch: sip.Branch(id), Contact: d.Contact("device", sip.UDP), MaxForwards: 70, ContentType: "application/sdp", Body: l.sdp(),
 		Pass: headers,
 	})
@@ -234,6 +259,7 @@ func (d *device) call(index int, number string, headers ...sip.Header) (*line, i
 		seen.Answered = time.Since(d.x.start)
 		d.mu.Lock()
 		l.dialog, _ = sip.NewClientDialog(req, res)
+		l.dialog.LocalSeq = res.CSeq
 		l.point(res.Body)
 		d.mu.Unlock()
 		go l.speak()

@@ -161,7 +161,7 @@ func newExchange(t *testing.T, seed uint64, tune ...func(*node.Options)) *exchan
 // newExchangeOf starts a simulated cluster of any size. If trace is not nil, it is called for each packet.
 func newExchangeOf(t *testing.T, seed uint64, size int, trace func(sim.Event), tune ...func(*node.Options)) *exchange {
 	x := &exchange{t: t, start: time.Now(), serial: func(callee string) string { return callee }}
-	x.World = &sim.World{Net: sim.New(sim.Config{Seed: seed, Trace: trace, Tap: x.tap, Shared: loopback})}
+	x.World = &sim.World{Net: sim.New(sim.Config{Seed: seed, Trace: trace, Tap: x.tap, Shared: loopback, Shared6: netip.MustParsePrefix("2001:db8:9::/64")})}
 	var join []string
 	var hosts []netip.Addr
 	for a := addrA; len(hosts) < size; a = a.Next() {

@@ -45,6 +45,7 @@ type Config struct {
 	GiveUp  time.Duration // a stream breaks if a segment is unacknowledged for this long; zero: 15 min
 	Queue   int           // maximum datagrams queued in a socket; zero: 1,024
 	Shared  netip.Prefix  // addresses that every host may bind (see address.go); zero: none
+	Shared6 netip.Prefix  // like Shared, for IPv6
 	Window  int           // bytes in flight or unread per direction of a stream; zero: 256 KiB
 	// Tap is called for each datagram that leaves a host, with the name of the true sender, whatever the source address
 	// is. It must not call the Net or keep the payload.

@@ -2,6 +2,7 @@ package workload
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -98,13 +99,22 @@ func (g *Generator) suspendGateway(*fsm.State) []core.Body {
 	return []core.Body{&directory.GatewayHealth{Gateway: g.item(core.SubjectRouting).id, Out: pick(g, 0, g.seconds(5)), Reason: "Retry-After"}}
 }
 
-// register binds each phone to the address 10.0.2.3.
+// register binds each phone and dynamic SIP gateway to the address 10.0.2.3.
 func (g *Generator) register(s *fsm.State) (out []core.Body) {
+	names := map[string]string{} // by user part
 	for _, p := range s.Directory.Phones("", table.MaxPage) {
+		names[p.Number] = p.Number
+	}
+	for _, r := range s.Directory.RoutingGateways("", table.MaxPage) {
+		if r.RegistersBySIP() {
+			names[r.Login.User] = directory.SubscriberName(r.Login.User)
+		}
+	}
+	for _, user := range slices.Sorted(maps.Keys(names)) {
 		out = append(out, &directory.PutBinding{
-			Number: p.Number, CallID: "register", CSeq: uint32(g.unique()),
+			Number: names[user], CallID: "register", CSeq: uint32(g.unique()),
 			Flow:     directory.Flow{ServiceAddr: pick(g, s.Members.Addresses()...).IP, Via: "udp", Peer: address("10.0.2.3", 5060)},
-			Contacts: []directory.Contact{{URI: fmt.Sprintf("sip:%s@10.0.2.3;line=%d", p.Number, g.dice.IntN(2)), For: g.seconds(120)}},
+			Contacts: []directory.Contact{{URI: fmt.Sprintf("sip:%s@10.0.2.3;line=%d", user, g.dice.IntN(2)), For: g.seconds(120)}},
 		})
 	}
 	return out

@@ -23,6 +23,8 @@ func phoneColumns() []render.Column[client.Phone] {
 		cli.Col("NUMBER", func(p P) any { return p.Number }),
 		cli.Col("ACCOUNT", func(p P) any { return p.Account }),
 		cli.Col("USER", func(p P) any { return p.User }),
+		cli.Col("DOMAIN", func(p P) any { return p.Domain }),
+		cli.Col("EXTENSION", func(p P) any { return p.Extension }),
 		cli.Col("PASSWORD", func(p P) any { return p.HasPassword }),
 		cli.Col("IN", func(p P) any { return p.LiveIn }),
 		cli.Col("OUT", func(p P) any { return p.LiveOut }),

@@ -95,7 +95,7 @@ func (a *app) addCommands(root *cobra.Command) {
 	section("business", "Customers, carriers and rates:",
 		with(money.accountCommand(), money.paymentCommand(), money.packageCommand(), money.subscriptionCommand(), money.cardCommand()),
 		with(a.gatewayCommand(), a.entityCommand(core.SubjectGatewayGroup), a.entityCommand(core.SubjectTimeRule)),
-		a.phoneCommand(),
+		with(a.phoneCommand(), a.entityCommand(core.SubjectDomain)),
 		with(money.rateCommand(), money.calendarCommand(), money.currencyCommand()),
 		with(a.numberCommand(), a.numberListCommand(), a.entityCommand(core.SubjectNumberGroup), a.numberTableCommand(),
 			a.entityCommand(core.SubjectArea), a.entityCommand(core.SubjectLookup),

@@ -34,7 +34,7 @@ var agentSettings = map[core.SubjectKind][]string{
 	},
 	core.SubjectPhone: append([]string{
 		"account", "password", "rate_table", "lock_in", "lock_out", "max_in", "max_out", "max_calls", "max_contacts", "nat",
-		"monthly_fee", "monthly_min", "monthly_max", "no_transfer",
+		"monthly_fee", "monthly_min", "monthly_max", "no_transfer", "domain", "extension", "internal",
 	}, portalSettings...),
 	core.SubjectMapping:        {"account", "rate_table", "addrs", "port", "tech_prefix", "username", "password", "disabled", "max_calls", "nat"},
 	core.SubjectRateTable:      {"currency", "rounding", "split", "agent", "deck"},

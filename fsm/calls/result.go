@@ -161,6 +161,8 @@ func (d *Candidate) Fields(c *wire.Codec) {
 	wire.Add(&x, 192, &d.Greeting, core.WireName)
 	wire.Add(&x, 220, &d.Together, (*wire.Codec).Bool)
 	wire.Add(&x, 221, &d.Replaces, wireCallLeg)
+	wire.Add(&x, 250, &d.Registered, func(c *wire.Codec, v *string) { c.String(v, core.MaxContact) })
+	wire.Add(&x, 251, &d.KeepUser, (*wire.Codec).Bool)
 	x.End()
 }
 

@@ -120,7 +120,7 @@ func (w *routing) unavailable(g *directory.RoutingGateway, timed *directory.Time
 	if limit := w.s.directory.LimitReached(g, timed, nil); limit != route.Usable && w.d.flags&FlagEmergency == 0 {
 		return limit
 	}
-	if g.Unregistered() {
+	if g.Login.Dynamic && w.s.directory.Subscribers().Unregistered(g) {
 		return route.Unregistered
 	}
 	if w.s.env.Now < g.OutUntil {
@@ -220,7 +220,7 @@ func (w *routing) candidates(found []route.Candidate) []Candidate {
 	all := make([]Candidate, len(found))
 	for i := range all {
 		g, out, cost, c := w.chosen[i].gateway, w.chosen[i].outlet, &w.chosen[i].quote.price, &all[i]
-		c.Egress, c.Prefix, c.Priority, c.Pooled = out.Egress, found[i].Prefix, found[i].Priority, w.chosen[i].pooled
+		c.Egress, c.Prefix, c.Priority, c.Pooled = w.s.directory.Subscribers().AtContact(g, out.Egress), found[i].Prefix, found[i].Priority, w.chosen[i].pooled
 		c.setCost(cost)
 		c.Caller, c.Callee, c.Translated = cmp.Or(c.Pooled, w.d.caller), w.d.callee, w.chosen[i].quote.translated
 		if out.Ruled {
@@ -266,7 +266,7 @@ func (s *admission) blocked(g *directory.RoutingGateway, caller string) bool {
 func (s *admission) routeThrough(d *decision, g *directory.RoutingGateway) {
 	w := s.routingFor(d)
 	limit := s.directory.LimitReached(g, s.directory.TimeRule(g.TimeRules), nil)
-	if g.Unregistered() {
+	if s.directory.Subscribers().Unregistered(g) {
 		limit = route.Unregistered
 	}
 	if why := cmp.Or(limit, w.take(g, new(s.directory.OutletOf(g.ID)), w.quoteOne(g))); why != route.Usable {
@@ -283,6 +283,9 @@ func (s *admission) findPhone(d *decision, p *directory.Phone) {
 	caller, callee := s.directory.InboundPlans(p.Number).Apply(d.call, "inbound", d.caller, d.callee)
 	d.numbers.Caller.Show(caller)
 	switch {
+	case !s.directory.Domains().AcceptsNumber(p, d.callee, d.phone) && d.flags&FlagEmergency == 0:
+		d.refuse(core.NoRoute, "no route for %q", d.callee) // do not reveal the phones of another tenant
+		return
 	case p.LockIn && d.flags&FlagEmergency == 0:
 		d.refuse(core.CalleeForbidden, "phone %s is locked", p.Number)
 		return
@@ -296,6 +299,9 @@ func (s *admission) findPhone(d *decision, p *directory.Phone) {
 	if why := s.directory.NotRinging(p); why != "" {
 		d.forward(p, why)
 		return
+	}
+	if s.directory.Domains().ShareDomain(p, d.phone) {
+		caller, callee = s.directory.Domains().Extension(p.Domain, d.caller, caller), cmp.Or(p.Extension, callee)
 	}
 	targets, ring := p.ForwardsLater()
 	for _, b := range s.directory.Reachable(p.Number) {

@@ -124,6 +124,18 @@ func sipParameters() []Parameter {
 
 func securityParameters() []Parameter {
 	return group("security",
+		Parameter{
+			Name: "SS_SIP_AUTHENTICATION_RETRY", Kind: ParameterCount, Unit: "tries", Max: 3, Default: "3",
+			Label: "Authentication retry limit",
+			About: "How many times the switch repeats one INVITE or REGISTER with credentials after a carrier's 401 or 407",
+			field: func(p *Params) any { return &p.AuthRetries },
+		},
+		Parameter{
+			Name: "SS_SIP_AUTHENTICATION_TIMEOUT", Kind: ParameterTime, Unit: "s", Min: 1, Max: 300, Default: "10",
+			Label: "Authentication retry timeout",
+			About: "Stop repeating an INVITE or REGISTER with credentials this long after the carrier's first 401 or 407",
+			field: func(p *Params) any { return &p.AuthTimeout },
+		},
 		onOff("SS_ACCESS_IP_CHECK", "0", "0", "Check account IP addresses",
 			"Enforce the allowed IP addresses that are set on accounts. We recommend 1",
 			func(p *Params) any { return &p.CheckAccessIP }),

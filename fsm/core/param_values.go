@@ -36,6 +36,8 @@ type Params struct {
 	MaxCalls          uint32        // SS_MAXCONCURRENTCALL
 	RingTime          time.Duration
 	FirstResponse     time.Duration // SS_SIP_TIMEOUT_INVITE
+	AuthRetries       uint32        // SS_SIP_AUTHENTICATION_RETRY
+	AuthTimeout       time.Duration // SS_SIP_AUTHENTICATION_TIMEOUT
 	TimerC            time.Duration
 	SwitchLimit       uint32 // SS_GATEWAY_SWITCH_LIMIT; None is stored as math.MaxUint32
 	StopAfterRTP      bool   // SS_GATEWAY_SWITCH_STOP_AFTER_RTP_START

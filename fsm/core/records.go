@@ -79,6 +79,7 @@ const (
 	RecordCallback
 	RecordAttempts
 	RecordCertificate
+	RecordDomain
 )
 
 // VersionKey identifies a version of a rate table or number table.

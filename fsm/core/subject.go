@@ -52,6 +52,7 @@ const (
 	SubjectCardBatch
 	SubjectBoundNumber
 	SubjectCertificate
+	SubjectDomain
 	SubjectKinds // one more than the last kind
 )
 
@@ -95,6 +96,7 @@ var subjectNames = [SubjectKinds]string{
 	SubjectCardBatch:      "card batch",
 	SubjectBoundNumber:    "bound number",
 	SubjectCertificate:    "certificate",
+	SubjectDomain:         "domain",
 }
 
 // String returns the name of the kind, such as "rate table".

@@ -69,9 +69,9 @@ func wireBindingID(c *wire.Codec, v *string) { c.String(v, core.MaxContact+16) }
 
 const maxBindings = 1_000_000
 
-// Binding is a registered contact at which a phone can be reached.
+// Binding is a registered contact at which a phone or a SIP gateway can be reached.
 type Binding struct {
-	Number    string
+	Number    string // the phone's number, or the gateway's [SubscriberName]
 	ID        string // unique among the phone's bindings
 	Contact   string // URI
 	Path      []string
@@ -87,7 +87,7 @@ type Binding struct {
 
 // Fields implements [core.Encodable].
 func (b *Binding) Fields(c *wire.Codec) {
-	core.WireDigits(c, &b.Number)
+	wireSubscriber(c, &b.Number)
 	wireBindingID(c, &b.ID)
 	c.String(&b.Contact, core.MaxContact)
 	wire.Slice(c, &b.Path, core.MaxPath, core.WireRaw)
@@ -107,7 +107,7 @@ type bindingKey struct{ Number, ID string }
 
 // Fields implements [core.Encodable].
 func (k *bindingKey) Fields(c *wire.Codec) {
-	core.WireDigits(c, &k.Number)
+	wireSubscriber(c, &k.Number)
 	wireBindingID(c, &k.ID)
 }
 
@@ -133,7 +133,7 @@ func (*PutBinding) Kind() core.Kind { return core.KindPutBinding }
 
 // Fields implements [core.Encodable].
 func (b *PutBinding) Fields(c *wire.Codec) {
-	core.WireDigits(c, &b.Number)
+	wireSubscriber(c, &b.Number)
 	core.WireRaw(c, &b.CallID)
 	c.U32(&b.CSeq)
 	b.Flow.Fields(c)
@@ -147,18 +147,14 @@ func (b *PutBinding) Fields(c *wire.Codec) {
 // whether retransmitted or received by another node at the same time, changes nothing. Result.Count is the phone's
 // number of bindings.
 func (s *State) PutBinding(tx *core.Tx, cmd *core.Command, b *PutBinding) core.Outcome {
-	p := s.phones.Get(b.Number)
-	if p == nil {
-		return core.Reject(core.NotFound, fmt.Sprintf("phone %q not found", b.Number))
-	}
-	if code := s.mayRegister(p, b.Flow.Peer); code != core.OK {
-		return core.Reject(code, fmt.Sprintf("phone %s of account %q may not register", p.Number, p.Account))
+	if r := s.Subscribers().admitSubscriber(b); r.Code != core.OK {
+		return r
 	}
 	if r := s.outdated(b); r.Code != core.OK {
 		return r
 	}
 	s.unbindDead(tx, b.Number)
-	if r := s.admitContacts(tx, cmd.Origin.Node, p, b); r.Code != core.OK {
+	if r := s.admitContacts(tx, cmd.Origin.Node, b); r.Code != core.OK {
 		return r
 	}
 	at := s.env.EventTime(cmd, 0)
@@ -185,10 +181,10 @@ func (s *State) PutBinding(tx *core.Tx, cmd *core.Command, b *PutBinding) core.O
 	return core.Outcome{Count: uint64(len(s.ix.bound[b.Number]))}
 }
 
-// mayRegister checks whether a phone's account allows the phone to register from the given address. It returns OK,
+// mayRegister checks whether an account allows its phone or gateway to register from the given address. It returns OK,
 // UnknownAccount, Locked, Expired or WrongAddress.
-func (s *State) mayRegister(p *Phone, from core.Addr) core.Code {
-	a := s.ledger.FindAccount(p.Account)
+func (s *State) mayRegister(account string, from core.Addr) core.Code {
+	a := s.ledger.FindAccount(account)
 	switch {
 	case a == nil:
 		return core.UnknownAccount
@@ -220,8 +216,13 @@ func (s *State) outdated(b *PutBinding) core.Outcome {
 
 // admitContacts makes room for the contacts of a REGISTER. If the phone would exceed its limit of contacts,
 // SS_ENDPOINT_REGISTER_REPLACE selects one of two outcomes. Either the least recently renewed bindings are removed,
-// which ends the calls of their devices, or the REGISTER is rejected with Full.
-func (s *State) admitContacts(tx *core.Tx, by core.NodeID, p *Phone, b *PutBinding) core.Outcome {
+// which ends the calls of their devices, or the REGISTER is rejected with Full. For a gateway, the oldest bindings are
+// always removed, and its calls continue.
+func (s *State) admitContacts(tx *core.Tx, by core.NodeID, b *PutBinding) core.Outcome {
+	p, replace := s.phones.Get(b.Number), s.env.Params.ReplaceBindings
+	if p == nil {
+		p, replace = &Phone{Number: b.Number, MaxContacts: gatewayContacts}, core.EvictDevice
+	}
 	after := map[string]bool{}
 	for _, id := range s.ix.bound[p.Number] {
 		after[id] = true
@@ -234,7 +235,7 @@ func (s *State) admitContacts(tx *core.Tx, by core.NodeID, p *Phone, b *PutBindi
 		}
 	}
 	most := int(cmp.Or(p.MaxContacts, 1))
-	if s.env.Params.ReplaceBindings == core.SeveralDevices {
+	if replace == core.SeveralDevices {
 		most = int(cmp.Or(p.MaxContacts, defaultContacts))
 	}
 	excess := len(after) - most
@@ -243,7 +244,7 @@ func (s *State) admitContacts(tx *core.Tx, by core.NodeID, p *Phone, b *PutBindi
 		return core.Reject(core.Full, fmt.Sprintf("at most %d contacts can be registered in the cluster", maxBindings))
 	case excess <= 0:
 		return core.Outcome{}
-	case s.env.Params.ReplaceBindings != core.EvictDevice || len(b.Contacts) > most:
+	case replace != core.EvictDevice || len(b.Contacts) > most:
 		return core.Reject(core.Full, fmt.Sprintf("phone %s may register at most %d contacts", p.Number, most))
 	}
 	for i := range b.Contacts { // never evict a contact that is being renewed
@@ -280,7 +281,7 @@ func (*DropBinding) Kind() core.Kind { return core.KindDropBinding }
 
 // Fields implements [core.Encodable].
 func (b *DropBinding) Fields(c *wire.Codec) {
-	core.WireDigits(c, &b.Number)
+	wireSubscriber(c, &b.Number)
 	wireBindingID(c, &b.ID)
 	b.Flow.Fields(c)
 	core.WireRaw(c, &b.CallID)
@@ -291,7 +292,7 @@ func (b *DropBinding) Fields(c *wire.Codec) {
 
 // DropBinding removes the matching bindings of a phone. Result.Count is the number removed.
 func (s *State) DropBinding(tx *core.Tx, b *DropBinding) core.Outcome {
-	if s.phones.Get(b.Number) == nil {
+	if !s.Subscribers().subscribed(b.Number) {
 		return core.Reject(core.NotFound, fmt.Sprintf("phone %q not found", b.Number))
 	}
 	var drop []bindingKey
@@ -442,6 +443,9 @@ func (s *State) FlowOwner(f Flow) (core.NodeID, bool) {
 
 // notifyPhone emits a notice when a phone gains its first contact or loses its last contact.
 func (s *State) notifyPhone(tx *core.Tx, t core.NoticeType, number string) {
+	if strings.HasPrefix(number, gatewayPrefix) {
+		return
+	}
 	if last := len(tx.Notices) - 1; last >= 0 && tx.Notices[last].Type == core.NoticePhoneOffline && tx.Notices[last].Subject == number {
 		tx.Notices = tx.Notices[:last] // a contact was only replaced, so withdraw the "offline" notice
 		return

@@ -32,6 +32,7 @@ type State struct {
 	routings      table.Table[string, RoutingGateway]
 	gatewayGroups table.Table[string, GatewayGroup]
 	timeRules     table.Table[string, TimeRule]
+	domains       table.Table[string, Domain]
 	phones        table.Table[string, Phone]
 	bindings      table.Table[bindingKey, Binding]
 	meters        table.Table[meterKey, meter]
@@ -45,15 +46,16 @@ type State struct {
 // the records were written.
 type indexes struct {
 	sources      sourceIndex
-	routes       *RouteIndex         // nil until built on first use
-	plansIn      map[string]Plans    // dial plans by mapping gateway
-	out          map[string]Outlet   // data derived from each routing gateway's settings, by gateway ID
-	plansTimed   map[string]Plans    // dial plans by time rule
-	plansToPhone map[string]Plans    // dial plans for calls to a phone, for the phones that have any
-	logins       map[string]string   // mapping gateway IDs by authentication user name
-	users        map[string]string   // phone numbers by authentication user name
-	aliases      lists.Claims        // phones by their additional numbers
-	bound        map[string][]string // sorted binding IDs by phone number
+	routes       *RouteIndex          // nil until built on first use
+	plansIn      map[string]Plans     // dial plans by mapping gateway
+	out          map[string]Outlet    // data derived from each routing gateway's settings, by gateway ID
+	plansTimed   map[string]Plans     // dial plans by time rule
+	plansToPhone map[string]Plans     // dial plans for calls to a phone, for the phones that have any
+	logins       map[string]string    // mapping gateway IDs by authentication user name
+	users        map[string]string    // phone numbers by login name
+	extensions   map[extension]string // phone numbers by domain and extension
+	aliases      lists.Claims         // phones by their additional numbers
+	bound        map[string][]string  // sorted binding IDs by phone number
 	expiring     core.Schedule[bindingKey]
 	dynamic      map[string]string           // IDs of the routing gateways that register with us, by user name
 	lapsing      core.Schedule[core.Subject] // when the registration of each gateway expires
@@ -88,6 +90,9 @@ func New(env *core.Env, members *members.State, lists *lists.State, rates *rates
 	s.lookups = core.AddStore(env, core.RecordLookup, LookupEntity, core.StoreRules[Lookup]{
 		Limit: MaxLookups, ValidID: core.ValidName, Admit: s.admitLookup,
 	})
+	s.domains = core.AddStore(env, core.RecordDomain, DomainEntity, core.StoreRules[Domain]{
+		Limit: maxDomains, ValidID: validDomain, Admit: s.Domains().admitDomain,
+	})
 	return s
 }
 
@@ -102,7 +107,7 @@ func (s *State) Reindex(tx *core.Tx) {
 		plansIn: map[string]Plans{}, plansTimed: map[string]Plans{}, plansToPhone: map[string]Plans{},
 		logins: map[string]string{}, users: map[string]string{}, aliases: lists.Claims{}, bound: map[string][]string{},
 		expiring: core.NewSchedule(bindingKey.compare), meters: core.NewSchedule(meterKey.compare),
-		dynamic: map[string]string{}, lapsing: core.NewSchedule(compareSubjects),
+		extensions: map[extension]string{}, dynamic: map[string]string{}, lapsing: core.NewSchedule(compareSubjects),
 	}
 	s.mappings.Each(func(id string, g *MappingGateway) {
 		s.ix.known(g)
@@ -117,7 +122,7 @@ func (s *State) Reindex(tx *core.Tx) {
 	}
 	s.timeRules.Each(func(id string, t *TimeRule) { s.ix.plansTimed[id] = mustCompile(&t.Rules, false) })
 	s.phones.Each(func(n string, p *Phone) {
-		s.ix.users[p.user()] = n
+		s.ix.users[p.Login()] = n
 		s.ix.plansIn[core.PhonePrefix+n] = mustCompile(&p.Rules, false)
 		s.ix.reachPhone(p, nil)
 		s.ledger.ScheduleBooking(tx, p.MonthEnd, p.Subject())
@@ -141,10 +146,15 @@ func (s *State) Verify() error {
 		_, err := compilePlans(rules, sent)
 		note(r, err)
 	}
-	s.mappings.Each(func(_ string, g *MappingGateway) { compiles(g, &g.Rules, false) })
+	gateways := map[string]bool{} // the names under which gateways may have contacts
+	s.mappings.Each(func(_ string, g *MappingGateway) {
+		compiles(g, &g.Rules, false)
+		gateways[SubscriberName(g.sipUser())] = true
+	})
 	s.timeRules.Each(func(_ string, t *TimeRule) { compiles(t, &t.Rules, false) })
 	s.routings.Each(func(_ string, g *RoutingGateway) {
 		compiles(g, &g.Rules, true)
+		gateways[SubscriberName(g.sipUser())] = true
 		_, err := number.Prefixes(g.Prefixes)
 		note(g, err)
 	})
@@ -153,7 +163,7 @@ func (s *State) Verify() error {
 		note(p, err)
 	})
 	s.bindings.Each(func(k bindingKey, b *Binding) {
-		if b.Number != k.Number || b.ID != k.ID || s.phones.Get(k.Number) == nil {
+		if b.Number != k.Number || b.ID != k.ID || s.phones.Get(k.Number) == nil && !gateways[k.Number] {
 			errs = append(errs, fmt.Errorf("the stored registration %s of phone %s is invalid", k.ID, k.Number))
 		}
 	})

@@ -32,8 +32,12 @@ type Egress struct {
 	Contact string
 	Path    []string
 	Flow    Flow
-	Media   MediaMode
-	Profile Profile
+	// Registered is the Contact URI of a routing gateway that has registered by SIP. Path and Flow are then set as for a
+	// phone. The called number replaces the URI's user part, unless KeepUser is set.
+	Registered string
+	KeepUser   bool
+	Media      MediaMode
+	Profile    Profile
 	// Forward is the reason why the called phone forwards the call, if it does. To forward a call, the switch sends an
 	// INVITE to itself. This starts a second call, which is charged to the phone's account.
 	Forward  ForwardReason

@@ -11,8 +11,8 @@ import (
 	"tandem/fsm/core"
 )
 
-// GatewayBinding is the registration of a gateway that has a dynamic address. It does not depend on the protocol, but
-// only H.323 gateways can register so far.
+// GatewayBinding is the registration of a gateway that has a dynamic address. It is stored only for H.323 gateways.
+// For a SIP gateway, it is derived from the gateway's best [Binding].
 type GatewayBinding struct {
 	Source      core.Addr // source address of the latest registration
 	Port        uint16    // the port at that IP address on which the gateway accepts calls
@@ -73,9 +73,6 @@ func (g *RoutingGateway) Targets() []core.Addr {
 	return g.Addrs
 }
 
-// Unregistered reports whether the gateway has a dynamic address that is currently unknown.
-func (g *RoutingGateway) Unregistered() bool { return g.Login.Dynamic && !g.Binding.Active() }
-
 // DynamicGateway holds what a registrar needs to know about a mapping or routing gateway that registers with us.
 type DynamicGateway struct {
 	Subject  core.Subject
@@ -100,13 +97,13 @@ func (g *RoutingGateway) AsDynamic() DynamicGateway {
 	return DynamicGateway{g.Subject(), g.Sources, g.Login.Password != "", g.Login.Password, g.Binding}
 }
 
-// DynamicGateways returns the gateways that register under a user name. A device that sends and receives calls
+// DynamicGateways returns the H.323 gateways that register under a user name. A device that sends and receives calls
 // registers once, so the name may belong to one mapping gateway and one routing gateway.
 func (s *State) DynamicGateways(user string) (all []DynamicGateway) {
 	if g := s.mappings.Get(s.ix.logins[user]); g != nil && g.Dynamic() {
 		all = append(all, g.AsDynamic())
 	}
-	if g := s.routings.Get(s.ix.dynamic[user]); g != nil {
+	if g := s.routings.Get(s.ix.dynamic[user]); g != nil && g.Protocol == H323 {
 		all = append(all, g.AsDynamic())
 	}
 	return all
@@ -281,11 +278,11 @@ func compareSubjects(a, b core.Subject) int {
 	return cmp.Or(cmp.Compare(a.Kind, b.Kind), strings.Compare(a.ID, b.ID))
 }
 
-// checkDynamic validates the registration settings of an H.323 routing gateway, for both directions: the gateway
-// registers with us, or we register with its gatekeeper. It ends a registration that the new settings do not allow.
+// checkDynamic validates the registration settings of a routing gateway, for both directions: the gateway registers
+// with us, or we register with the gateway. It ends a registration that the new settings do not allow.
 func (s *State) checkDynamic(g, old *RoutingGateway) core.Outcome {
 	l := &g.Login
-	if view := g.AsDynamic(); !l.Dynamic || l.User != old.Login.User {
+	if view := g.AsDynamic(); !l.Dynamic || l.User != old.Login.User || g.Protocol != H323 {
 		g.Binding = GatewayBinding{}
 	} else if !view.Allows(g.Binding.Source) {
 		g.Binding.Expires = 0
@@ -293,11 +290,19 @@ func (s *State) checkDynamic(g, old *RoutingGateway) core.Outcome {
 	switch other := s.ix.dynamic[l.User]; {
 	case g.Protocol == H323 && l.User != "" && !l.Dynamic && !l.Register:
 		return core.Invalidf("username", "has no effect on an H.323 gateway unless register or dynamic is set")
+	case !l.Register && l.Publish != 0:
+		return core.Invalidf("publish", "has no effect unless register is set")
+	case !l.Dynamic && l.KeepUser:
+		return core.Invalidf("call_contact", "has no effect unless dynamic is set")
+	case g.Profile.LocalPort != 0 && g.Transport() != "udp":
+		return core.Invalidf("profile.local_port", "works only with the transport udp")
 	case !l.Dynamic:
-	case g.Protocol != H323:
-		return core.Invalidf("dynamic", "works only with H.323; clear this setting, or set the protocol to h323")
+	case g.Protocol == SIP && s.ix.users[l.User] != "":
+		return core.Reject(core.Conflict, fmt.Sprintf("phone %q already uses the username %q", s.ix.users[l.User], l.User))
+	case g.Profile.LocalPort != 0:
+		return core.Invalidf("dynamic", "cannot be combined with local_port, because gateways register at the usual SIP port")
 	case l.Register:
-		return core.Invalidf("dynamic", "cannot be combined with register, because only one side can be the gatekeeper")
+		return core.Invalidf("dynamic", "cannot be combined with register, because only one side can be the registrar")
 	case len(g.Addrs) > 0 || g.Host != "":
 		return core.Invalidf("dynamic", "replaces addrs and host; clear them, and use sources to restrict where the gateway may register from")
 	case !core.IsName(l.User) || len(l.User) > core.MaxName:

@@ -88,7 +88,7 @@ func (g *MappingGateway) Describe(d *schema.Description) {
 		"Accept calls only from this SIP port").
 		Label("Source port").Example("5060").Default("any port").NotFor(roleH323)
 	schema.Add(d, 5, "username", &g.Access.User, core.NameText,
-		"With SIP, require digest authentication with this user name. With H.323, require the gateway to register with this H.323 ID. "+
+		"With SIP, require digest authentication with this user name, and let the gateway register. With H.323, require the gateway to register with this H.323 ID. "+
 			"If empty, the IP address alone identifies the customer").
 		Label("User name").Example("trunk1").Basic().Billing()
 	schema.Add(d, 6, "password", &g.Access.Digests, sealedDigests,
@@ -170,7 +170,7 @@ func (g *MappingGateway) Fields(c *wire.Codec) {
 	x.End()
 }
 
-func (s *State) admitMappingGateway(_ *core.Tx, g, old *MappingGateway) core.Outcome {
+func (s *State) admitMappingGateway(tx *core.Tx, g, old *MappingGateway) core.Outcome {
 	if r := s.checkGatewayPayer(g, s.ledger.FindAccount(g.Account)); r.Code != core.OK {
 		return r
 	}
@@ -194,6 +194,7 @@ func (s *State) admitMappingGateway(_ *core.Tx, g, old *MappingGateway) core.Out
 		g.Live = s.calls.CountFrom(g.ID)
 	} else {
 		s.ix.unknown(old)
+		s.Subscribers().renameMapping(tx, old.sipUser(), g.sipUser())
 	}
 	s.ix.plansIn[g.ID] = plans
 	s.ix.known(g)
@@ -213,7 +214,8 @@ func (g *MappingGateway) discardStale(old *MappingGateway) {
 	}
 }
 
-func (s *State) releaseMappingGateway(_ *core.Tx, g *MappingGateway) core.Outcome {
+func (s *State) releaseMappingGateway(tx *core.Tx, g *MappingGateway) core.Outcome {
+	s.Subscribers().renameMapping(tx, g.sipUser(), "")
 	s.ix.unknown(g)
 	delete(s.ix.plansIn, g.ID)
 	return core.Outcome{}

@@ -251,51 +251,6 @@ func (g *RoutingGateway) describeSelection(d *schema.Description) {
 		Label("Calls per caller ID").Default("no limit")
 }
 
-// describeLogin describes how we authenticate and register at the carrier.
-func (g *RoutingGateway) describeLogin(d *schema.Description) {
-	d.Group("login at the carrier")
-	schema.Add(d, 100, "username", &g.Login.User, core.LongText,
-		"The user name with which we authenticate and register at the carrier, or with which a gateway with a dynamic address registers with us").
-		Label("User name").Example("trunk1")
-	schema.Add(d, 101, "password", &g.Login.Password, core.SealedText,
-		"The password that belongs to the user name. It cannot be displayed after it is saved").
-		Label("Gateway password")
-	schema.Add(d, 102, "realm", &g.Login.Realm, core.LongText,
-		"Answer authentication challenges only for this realm").
-		Label("Authentication realm").Example("sip.example.com").Default("the realm of the first challenge").NotFor(roleH323)
-	schema.Add(d, 103, "register", &g.Login.Register, schema.Bool,
-		"Register with the carrier's SIP registrar or H.323 gatekeeper, using the user name and password").
-		Label("Register at the carrier")
-	schema.Add(d, 104, "expires", &g.Login.Expires, schema.Duration,
-		"The expiry time that we request when we register").
-		Label("Registration lifetime").Default("3600 s").Within(20, 7200)
-	schema.Add(d, 105, "service_address", &g.Login.ServiceAddr, core.ShortText,
-		"The service address (one of the cluster's IP addresses) from which we register with the carrier and send"+
-			" it calls").
-		Label("Local service address").Example("192.0.2.10").Default("any service address").NotFor(roleH323)
-	schema.Add(d, 106, "ingress", &g.Login.Ingress, core.MappingRef,
-		"Handle calls that arrive through our registration with this carrier as if they came from this mapping "+
-			"gateway").
-		Label("Gateway for incoming calls").Default("chosen by source address").Billing().NotFor(roleH323)
-	schema.Add(d, 107, "accept_any_source", &g.Login.Anywhere, schema.Bool,
-		"Accept incoming calls for this registration from any IP address, not only from the carrier. Anyone who learns "+
-			"our registered SIP address can then send calls").
-		Label("Accept from any address").Billing().NotFor(roleH323)
-	schema.Add(d, 108, "transit", &g.Login.Transit, schema.Bool,
-		"Allow calls that arrive through our registration with this carrier to go out again through routing "+
-			"gateways. Otherwise, these calls can reach only phones").
-		Label("Allow transit calls").Billing().NotFor(roleH323)
-	schema.Add(d, 109, "dynamic", &g.Login.Dynamic, schema.Bool,
-		"The gateway has no fixed address, and registers with this switch under the user name. Calls go to the address from which it has registered").
-		Label("Dynamic address").For(roleH323)
-	schema.Add(d, 110, "gatekeeper_port", &g.Login.Port, portNumber,
-		"The UDP port of the carrier's gatekeeper, at the gateway's first IP address").
-		Label("Gatekeeper port").Default("1719").For(roleH323)
-	schema.Add(d, 111, "gatekeeper_id", &g.Login.Zone, core.ShortText,
-		"Register only with the gatekeeper that has this identifier (zone name)").
-		Label("Gatekeeper identifier").Example("zone1").Default("any gatekeeper").For(roleH323)
-}
-
 // Fields implements [core.Encodable].
 func (g *RoutingGateway) Fields(c *wire.Codec) {
 	core.WireName(c, &g.ID)
@@ -351,7 +306,7 @@ func (g *RoutingGateway) workable(find core.Finder) error {
 	return nil
 }
 
-func (s *State) admitRoutingGateway(_ *core.Tx, g, old *RoutingGateway) core.Outcome {
+func (s *State) admitRoutingGateway(tx *core.Tx, g, old *RoutingGateway) core.Outcome {
 	plans, err := compilePlans(&g.Rules, true)
 	switch {
 	case s.ledger.FindAccount(g.Account).Type != ledger.Vendor:
@@ -385,12 +340,14 @@ func (s *State) admitRoutingGateway(_ *core.Tx, g, old *RoutingGateway) core.Out
 	}
 	s.regroup(old, g)
 	s.ix.replaceDynamic(old, g)
+	s.Subscribers().renameRouting(tx, old.sipUser(), g.sipUser())
 	s.ix.out[g.ID] = g.outlet(plans)
 	s.ix.routes = nil
 	return core.Outcome{}
 }
 
-func (s *State) releaseRoutingGateway(_ *core.Tx, g *RoutingGateway) core.Outcome {
+func (s *State) releaseRoutingGateway(tx *core.Tx, g *RoutingGateway) core.Outcome {
+	s.Subscribers().renameRouting(tx, g.sipUser(), "")
 	s.regroup(g, &RoutingGateway{})
 	s.ix.replaceDynamic(g, &RoutingGateway{})
 	delete(s.ix.out, g.ID)

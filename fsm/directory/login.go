@@ -7,6 +7,7 @@ import (
 	"tandem/cluster/wire"
 	"tandem/fsm/core"
 	"tandem/fsm/members"
+	"tandem/fsm/schema"
 	"tandem/fsm/table"
 )
 
@@ -34,8 +35,12 @@ type Login struct {
 	Transit bool
 	// Dynamic means that the gateway registers with us as User. It must prove Password, if a password is set.
 	Dynamic bool
-	Port    uint16 // RAS port of the carrier's H.323 gatekeeper; 0 means 1719
-	Zone    string // identifier of that gatekeeper; empty means any
+	// KeepUser means that calls go to the unchanged Contact URI that the gateway has registered with us.
+	KeepUser   bool
+	Unregister UnregisterMode
+	Publish    time.Duration // expiry that we request in PUBLISH; 0 means that we send no PUBLISH
+	Port       uint16        // RAS port of the carrier's H.323 gatekeeper; 0 means 1719
+	Zone       string        // identifier of that gatekeeper; empty means any
 }
 
 // Registration is the result of the switch's latest registration with a gateway. The result of an H.323 registration
@@ -168,4 +173,72 @@ func (s *State) Registrant(g *RoutingGateway) (members.Address, bool) {
 // which the switch registers with the gateway. Every node computes the same hash.
 func weight(gateway, ip string) uint64 {
 	return table.SipHash([16]byte{}, []byte(gateway+"\x00"+ip)).Hi
+}
+
+// UnregisterMode says which contacts we remove from a carrier's registrar.
+type UnregisterMode uint8
+
+// The values of UnregisterMode.
+const (
+	UnregisterOwn   UnregisterMode = iota // our own contact, when we stop registering
+	UnregisterNever                       // none
+	UnregisterAll                         // our own contact, and all contacts of our user name before we register
+)
+
+var unregisterMode = schema.Enum[UnregisterMode]("own", "never", "all").Captioned("Our own contact", "Never unregister", "All contacts")
+
+// describeLogin describes how we authenticate and register at the carrier.
+func (g *RoutingGateway) describeLogin(d *schema.Description) {
+	d.Group("login at the carrier")
+	schema.Add(d, 100, "username", &g.Login.User, core.LongText,
+		"The user name with which we authenticate and register at the carrier, or with which a gateway with a dynamic address registers with us").
+		Label("User name").Example("trunk1")
+	schema.Add(d, 101, "password", &g.Login.Password, core.SealedText,
+		"The password that belongs to the user name. It cannot be displayed after it is saved").
+		Label("Gateway password")
+	schema.Add(d, 102, "realm", &g.Login.Realm, core.LongText,
+		"Answer authentication challenges only for this realm").
+		Label("Authentication realm").Example("sip.example.com").Default("the realm of the first challenge").NotFor(roleH323)
+	schema.Add(d, 103, "register", &g.Login.Register, schema.Bool,
+		"Register with the carrier's SIP registrar or H.323 gatekeeper, using the user name and password").
+		Label("Register at the carrier")
+	schema.Add(d, 104, "expires", &g.Login.Expires, schema.Duration,
+		"The expiry time that we request when we register").
+		Label("Registration lifetime").Default("3600 s").Within(20, 7200)
+	schema.Add(d, 105, "service_address", &g.Login.ServiceAddr, core.ShortText,
+		"The service address (one of the cluster's IP addresses) from which we register with the carrier and send"+
+			" it calls").
+		Label("Local service address").Example("192.0.2.10").Default("any service address").NotFor(roleH323)
+	schema.Add(d, 106, "ingress", &g.Login.Ingress, core.MappingRef,
+		"Handle calls that arrive through our registration with this carrier as if they came from this mapping "+
+			"gateway").
+		Label("Gateway for incoming calls").Default("chosen by source address").Billing().NotFor(roleH323)
+	schema.Add(d, 107, "accept_any_source", &g.Login.Anywhere, schema.Bool,
+		"Accept incoming calls for this registration from any IP address, not only from the carrier. Anyone who learns "+
+			"our registered SIP address can then send calls").
+		Label("Accept from any address").Billing().NotFor(roleH323)
+	schema.Add(d, 108, "transit", &g.Login.Transit, schema.Bool,
+		"Allow calls that arrive through our registration with this carrier to go out again through routing "+
+			"gateways. Otherwise, these calls can reach only phones").
+		Label("Allow transit calls").Billing().NotFor(roleH323)
+	schema.Add(d, 109, "dynamic", &g.Login.Dynamic, schema.Bool,
+		"The gateway has no fixed address, and registers with this switch under the user name. Calls go to the address from which it has registered").
+		Label("Dynamic address")
+	schema.Add(d, 110, "gatekeeper_port", &g.Login.Port, portNumber,
+		"The UDP port of the carrier's gatekeeper, at the gateway's first IP address").
+		Label("Gatekeeper port").Default("1719").For(roleH323)
+	schema.Add(d, 111, "gatekeeper_id", &g.Login.Zone, core.ShortText,
+		"Register only with the gatekeeper that has this identifier (zone name)").
+		Label("Gatekeeper identifier").Example("zone1").Default("any gatekeeper").For(roleH323)
+	schema.Add(d, 112, "call_contact", &g.Login.KeepUser, schema.Bool,
+		"Send calls to the unchanged Contact URI that the gateway has registered, with the called number only in the To header. "+
+			"Softphones need this. Otherwise the called number replaces the user part of the URI").
+		Label("Call the registered URI").NotFor(roleH323)
+	schema.Add(d, 113, "unregister", &g.Login.Unregister, unregisterMode,
+		"Which contacts we remove from the carrier's registrar. The value \"own\" removes our contact when we stop registering. "+
+			"The value \"all\" also removes all contacts of the user name before we register. With \"never\", contacts only expire").
+		Label("Unregister contacts").Default("own").NotFor(roleH323)
+	schema.Add(d, 114, "publish", &g.Login.Publish, schema.Duration,
+		"While we register with the carrier, also tell it by PUBLISH (RFC 3903) that we are available, and request this expiry time").
+		Label("PUBLISH lifetime").Default("no PUBLISH").Within(20, 7200).NotFor(roleH323)
 }

@@ -20,7 +20,10 @@ import (
 // at its registered contacts.
 type Phone struct {
 	Number      string // the phone's ID, and the user part of its address of record
-	User        string // authentication user name; empty means Number
+	User        string // authentication user name; empty means Extension, or else Number
+	Domain      string // SIP domain; empty: none
+	Extension   string // short number within Domain
+	Internal    bool   // only the phones of Domain can dial Number
 	Account     string // account that pays for its calls
 	Secrets     []Secret
 	LockIn      bool   // cannot receive calls
@@ -88,13 +91,22 @@ func (p *Phone) Describe(d *schema.Description) {
 		Label("Own rate table").Default("the account's rate table").Inherit("account").Billing().VOS("feeRateGroup")
 	schema.Add(d, 3, "user", &p.User, core.NameText,
 		"The user name with which the phone authenticates").
-		Label("SIP user name").Example("alice").Default("the phone's number").Billing()
+		Label("SIP user name").Example("alice").Default("the phone's extension, or else its number").Billing()
 	schema.Add(d, 4, "password", &p.Secrets, phoneSecrets,
 		"At least 8 characters. It must not contain the user name or phone number, and cannot be displayed after it is saved").
 		Label("SIP password").Basic().Billing()
 	schema.Add(d, 5, "aliases", &p.Aliases, aliasList,
 		"Calls to these numbers also ring this phone, and the phone may use them as its caller ID").
 		Label("Additional numbers (DIDs)").Example("442079460001,442079460002").Billing()
+	schema.Add(d, 6, "domain", &p.Domain, domainRef,
+		"The SIP domain in which the phone registers and dials extensions. After a change, set the password again").
+		Label("SIP domain").Default("no domain").Billing()
+	schema.Add(d, 7, "extension", &p.Extension, core.DigitText,
+		"The short number by which the other phones of the domain call this phone. Other domains may use the same extension").
+		Label("Extension number").Example("100").Billing()
+	schema.Add(d, 8, "internal", &p.Internal, schema.Bool,
+		"Let only the phones of the same domain call this phone's number. Anyone can still call its additional numbers (DIDs)").
+		Label("Internal number only").Billing()
 	d.Group("monthly charges")
 	schema.Add(d, 20, "monthly_fee", &p.MonthlyFee, core.MoneyAmount,
 		"A fee that is charged to the phone's account at the start of each month").
@@ -205,14 +217,6 @@ func (s *State) phoneNamed(id string) *Phone {
 	return nil
 }
 
-// user returns the phone's authentication user name.
-func (p *Phone) user() string {
-	if p.User == "" {
-		return p.Number
-	}
-	return p.User
-}
-
 // Ingress returns the phone's settings in the form of a mapping gateway, so that its calls are handled like a
 // gateway's.
 func (p *Phone) Ingress() *MappingGateway {
@@ -243,7 +247,10 @@ func (s *State) admitPhone(tx *core.Tx, p, old *Phone) core.Outcome {
 	if r := s.ledger.CheckPayer(s.ledger.FindAccount(p.Account), p.RateTable); r.Code != core.OK {
 		return r
 	}
-	if r := s.checkUsername(p.user(), p.Subject()); r.Code != core.OK {
+	if r := s.Domains().checkDomain(p); r.Code != core.OK {
+		return r
+	}
+	if r := s.checkUsername(p.Login(), p.Subject()); r.Code != core.OK {
 		return r
 	}
 	for _, k := range p.Secrets {
@@ -265,13 +272,16 @@ func (s *State) admitPhone(tx *core.Tx, p, old *Phone) core.Outcome {
 	if old == nil { // count live calls left by a deleted phone with the same number
 		p.LiveOut = s.calls.CountFrom(id)
 		p.LiveIn = s.calls.CountTo(id)
-	} else if old.user() != p.user() {
+	} else if old.Login() != p.Login() {
 		if slices.EqualFunc(p.Secrets, old.Secrets, func(a, b Secret) bool { return bytes.Equal(a.HA1, b.HA1) }) {
 			p.Secrets = nil // the secrets belong to the previous user name
 		}
-		delete(s.ix.users, old.user())
+		delete(s.ix.users, old.Login())
+		if old.Domain != p.Domain { // the devices belong to the previous tenant
+			s.Subscribers().unbindAll(tx, p.Number)
+		}
 	}
-	s.ix.users[p.user()] = p.Number
+	s.ix.users[p.Login()] = p.Number
 	s.ix.plansIn[id] = plans
 	s.ix.reachPhone(p, old)
 	s.admitMonth(tx, p, old)
@@ -280,10 +290,8 @@ func (s *State) admitPhone(tx *core.Tx, p, old *Phone) core.Outcome {
 
 func (s *State) releasePhone(tx *core.Tx, p *Phone) core.Outcome {
 	s.closeMonth(tx, p)
-	for _, id := range slices.Clone(s.ix.bound[p.Number]) {
-		s.unbind(tx, bindingKey{p.Number, id})
-	}
-	delete(s.ix.users, p.user())
+	s.Subscribers().unbindAll(tx, p.Number)
+	delete(s.ix.users, p.Login())
 	delete(s.ix.plansIn, core.PhonePrefix+p.Number)
 	s.ix.reachPhone(&Phone{Number: p.Number}, p)
 	return core.Outcome{}
@@ -292,7 +300,7 @@ func (s *State) releasePhone(tx *core.Tx, p *Phone) core.Outcome {
 // Phone returns a phone by its number.
 func (s *State) Phone(n string) (Phone, bool) { return table.Copy(s.phones, n) }
 
-// PhoneOf returns the phone that authenticates with the given username.
+// PhoneOf returns the phone that authenticates with the given [LoginName].
 func (s *State) PhoneOf(user string) (Phone, bool) { return table.Copy(s.phones, s.ix.users[user]) }
 
 // Phones returns up to limit phones whose numbers sort after the given number, in order.

@@ -44,12 +44,16 @@ func (p *Phone) compile() (Plans, error) {
 	return compilePlans(&p.Rules, false)
 }
 
-// reachPhone indexes the aliases and inbound dial plans of phone p. It first removes the index entries of old, the
+// reachPhone indexes the aliases, extension and inbound dial plans of phone p. It first removes the index entries of old, the
 // previous version of the phone, which may be nil.
 func (x *indexes) reachPhone(p, old *Phone) {
 	if old != nil {
 		x.aliases.Replace(p.Number, old.Aliases, nil)
 		delete(x.plansToPhone, p.Number)
+		delete(x.extensions, extension{old.Domain, old.Extension})
+	}
+	if p.Extension != "" {
+		x.extensions[extension{p.Domain, p.Extension}] = p.Number
 	}
 	x.aliases.Replace(p.Number, nil, p.Aliases)
 	if len(p.InboundCallerPlan)+len(p.InboundCalleePlan) > 0 {

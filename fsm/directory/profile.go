@@ -70,6 +70,8 @@ type Profile struct {
 	// determines route and price. On an outbound trunk, the routing number is sent to the gateway.
 	Porting    Switch
 	CallerName NameMode
+
+	Addressing
 }
 
 var (
@@ -81,8 +83,8 @@ var (
 			Captioned("Automatic", "Do not send", "Pass on as received", "Send the caller number")
 	privacyMode = schema.Enum[PrivacyMode]("honour", "pass", "id", "none").
 			Captioned("Hide the caller unless trusted", "Pass on request and identity", "Always request privacy", "Never request privacy")
-	nameMode = schema.Enum[NameMode]("auto", "none", "pass").
-			Captioned("Automatic", "Do not send", "Pass on as received")
+	nameMode = schema.Enum[NameMode]("auto", "none", "pass", "number").
+			Captioned("Automatic", "Do not send", "Pass on as received", "Send the caller number")
 	supportMode = schema.Enum[Support]("auto", "off", "required").
 			Captioned("Automatic", "Off", "Whenever supported")
 	redirectMode = schema.Enum[RedirectMode]("fail", "recurse", "pass").
@@ -145,6 +147,7 @@ func (p *Profile) Describe(d *schema.Description) {
 	p.Prompts.describe(d)
 	p.Recording.Describe(d, 80, "")
 	p.describeFailover(d)
+	p.Addressing.describe(d)
 }
 
 // describeIdentity describes the settings that say which header supplies the caller's identity and how that identity is
@@ -179,7 +182,7 @@ func (p *Profile) describeIdentity(d *schema.Description) {
 		Label("Anonymous caller handling").Default("honour").For("routing phone")
 	schema.Add(d, 8, "caller_name", &p.CallerName, nameMode,
 		"Whether this device receives the caller's display name. The value \"auto\" sends the name only if both the"+
-			" calling device and this device are marked as trusted").
+			" calling device and this device are marked as trusted. The value \"number\" sends the caller number as the display name").
 		Label("Send caller name").Default("auto").For("routing phone")
 	schema.Add(d, 9, "contexts", &p.Contexts, contextList,
 		"The prefix to add to local numbers that arrive with a phone-context parameter (RFC 3966), written as "+
@@ -333,7 +336,8 @@ type NameMode uint8
 const (
 	NameAuto NameMode = iota // passed only between trusted gateways
 	NameNone
-	NamePass // passed regardless of who provides it
+	NamePass   // passed regardless of who provides it
+	NameNumber // the caller number is sent as the name
 )
 
 // Support says how a SIP extension is used on a leg.

@@ -46,6 +46,9 @@ type Address struct {
 	Epoch       core.Epoch  // increases whenever Owner or Incarnation changes
 	Since       core.Time   // when the current owner took over
 	Assigned    bool        // an operator set Home to a node whose configuration does not list the address
+	// Twin is the address of the other IP version through which this address's calls reach peers of that version. It is
+	// empty if the home node has no such address. See [State.Together].
+	Twin string
 }
 
 // Fields implements [core.Encodable].
@@ -60,6 +63,7 @@ func (a *Address) Fields(c *wire.Codec) {
 	wire.Int(c, &a.Since)
 	x := c.Extra()
 	wire.Add(&x, 1, &a.Assigned, (*wire.Codec).Bool)
+	wire.Add(&x, 2, &a.Twin, core.WireName)
 	x.End()
 }
 
@@ -114,7 +118,7 @@ func (s *State) configure(tx *core.Tx, b *NodeUp) {
 			a = s.addresses.Put(own.IP, Address{IP: own.IP})
 		}
 		a.Home, a.Public, a.Move, a.Assigned = b.Node, own.Public, own.Move, false
-		if a.Move == "" {
+		if a.Twin = twinOf(own, b.Addresses); a.Move == "" {
 			a.Move = MoveBind
 		}
 		if a.Owner == "" {
@@ -133,7 +137,8 @@ func (s *State) configure(tx *core.Tx, b *NodeUp) {
 			continue
 		}
 		if a.Home == b.Node && !a.Assigned && !configured(ip) {
-			s.addresses.Edit(ip).Home = ""
+			a = s.addresses.Edit(ip)
+			a.Home, a.Twin = "", ""
 		}
 	}
 	s.sweepAddresses(tx)
@@ -158,7 +163,7 @@ func (s *State) sweepAddresses(tx *core.Tx) {
 	if len(homeless) == 0 {
 		return
 	}
-	carries := s.calls.UsedAddresses()
+	carries := s.usedAddresses()
 	slices.Sort(homeless)
 	for _, ip := range homeless {
 		if !carries[ip] {
@@ -198,8 +203,8 @@ func (b *HandOver) Fields(c *wire.Codec) {
 	c.Extra().End()
 }
 
-// HandOver moves a service address and its calls to another node at the request of the current owner. Result.Count is
-// the number of calls moved.
+// HandOver moves a service address and its calls to another node at the request of the current owner. The addresses
+// of [State.Together] move in the same step. Result.Count is the number of calls moved.
 func (s *State) HandOver(tx *core.Tx, cmd *core.Command, b *HandOver) core.Outcome {
 	a := s.addresses.Get(b.IP)
 	if a == nil {
@@ -225,10 +230,13 @@ func (s *State) HandOver(tx *core.Tx, cmd *core.Command, b *HandOver) core.Outco
 	if moves && !served {
 		return core.Reject(core.StaleEpoch, a.DescribeOwner())
 	}
-	if moves {
-		s.serve(tx, s.addresses.Edit(b.IP), to.Node, to.Incarnation)
+	n := 0
+	for _, ip := range s.Together(b.IP) {
+		if moves {
+			s.serve(tx, s.addresses.Edit(ip), to.Node, to.Incarnation)
+		}
+		n += s.calls.Move(tx, from.Node, to, ip)
 	}
-	n := s.calls.Move(tx, from.Node, to, b.IP)
 	s.sweepAddresses(tx)
 	return core.Outcome{Count: uint64(n)}
 }

@@ -54,7 +54,7 @@ func (s *State) SetHome(tx *core.Tx, b *SetHome) core.Outcome {
 	case s.claimed(a):
 		return conflict("address %s is in the configuration of node %s, which is up or was up less than %v ago: "+
 			"remove the address from that file and restart the node", a.IP, a.Home, replaceableAfter)
-	case b.Node == "" && s.calls.UsedAddresses()[a.IP]:
+	case b.Node == "" && s.usedAddresses()[a.IP]:
 		return conflict("address %s still carries calls: send customers to another address, and try again when the calls have ended", a.IP)
 	case b.Node == "":
 		s.addresses.Remove(b.IP)
@@ -65,10 +65,12 @@ func (s *State) SetHome(tx *core.Tx, b *SetHome) core.Outcome {
 	case a.Move == MoveReinvite:
 		return conflict("address %s is a host's own address and cannot move: retire it instead", a.IP)
 	}
-	a = s.addresses.Edit(b.IP)
-	a.Home, a.Assigned = b.Node, true
-	if a.Owner == "" {
-		s.serve(tx, a, to.Node, to.Incarnation)
+	for _, ip := range s.Together(b.IP) {
+		a = s.addresses.Edit(ip)
+		a.Home, a.Assigned = b.Node, true
+		if a.Owner == "" {
+			s.serve(tx, a, to.Node, to.Incarnation)
+		}
 	}
 	return core.Outcome{}
 }

@@ -23,7 +23,7 @@ func (s routingAPI) addGateways(api huma.API) {
 func (s routingAPI) mappingStatus(st *fsm.State, g *directory.MappingGateway, out *client.MappingGateway) {
 	out.Idle = g.Live == 0 && s.logTime(st).Sub(g.SecondWindow) > st.Params().IngressIdle
 	out.Live, out.CallsTotal, out.HasPassword = g.Live, g.CallsTotal, g.Access.Digests != directory.Digests{}
-	out.Binding = view.GatewayBinding(g.Dynamic(), &g.Binding)
+	out.Binding = view.GatewayBinding(g.Dynamic(), st.Directory.Subscribers().MappingBinding(g))
 }
 
 func (s routingAPI) sealMapping(g *directory.MappingGateway, given map[string]any) error {

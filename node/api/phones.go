@@ -24,13 +24,16 @@ func (s routingAPI) addPhones(api huma.API) {
 		server: s.server, tag: "phones", roles: []string{client.RoleOperator, client.RoleRouting, client.RoleBilling},
 		status: view.PhoneStatus, detail: view.PhoneDetail, prepare: s.sealPhone,
 	}.serve(api)
+	resource[*directory.Domain, client.DomainSettings, client.Domain]{
+		server: s.server, tag: "phones", roles: []string{client.RoleOperator, client.RoleBilling},
+	}.serve(api)
 	openapi.Register(api, op(http.MethodDelete, "/phones/{id}/contacts", "drop-contacts",
 		"Unregister all devices of a phone", client.RoleOperator), s.dropContacts)
 }
 
 // sealPhone stores the digests of a phone's password for both authentication algorithms, instead of the password.
 func (s routingAPI) sealPhone(p *directory.Phone, given map[string]any) error {
-	password, user, realm := passwordOf(given), cmp.Or(p.User, p.Number), s.realm()
+	password, user, realm := passwordOf(given), p.SIPUser(), cmp.Or(p.Domain, s.realm())
 	if password == "" {
 		return nil
 	}

@@ -73,7 +73,7 @@ func (s routingAPI) ping(ctx context.Context, in *Named) (*page[client.Ping], er
 	}
 	if len(pings) == 0 && g.Login.Dynamic {
 		return nil, problem.New(http.StatusConflict, client.CodeConflict, "%s has not registered, so its address is unknown", about).
-			WithHint("check the gatekeeper address, user name and password on the device")
+			WithHint("check the registrar or gatekeeper address, user name and password on the device")
 	}
 	if len(pings) == 0 {
 		return nil, problem.New(http.StatusConflict, client.CodeConflict, "host name %q of %s does not resolve", g.Host, about).WithHint("check the host name and the DNS servers of node %s", s.cfg.Node)

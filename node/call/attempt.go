@@ -5,6 +5,7 @@ import (
 
 	"tandem/fsm/calls"
 	"tandem/sip"
+	"tandem/sip/auth"
 )
 
 // maxAttempts limits the INVITEs of one call. A caller gives up long before route failover reaches this limit.
@@ -23,8 +24,8 @@ type attempt struct {
 	offerless bool          // the INVITE has no SDP
 	restored  bool          // the INVITE was sent by another node
 	started   time.Time
-	proved    bool // we have responded to a challenge with our credentials
-	rang      bool // a 18x was received
+	retries   auth.Retries // the challenges to which we have responded
+	rang      bool         // a 18x was received
 	canceled  bool
 	done      bool             // the INVITE transaction has ended
 	sdp       bool             // a 18x with SDP was received

@@ -22,8 +22,8 @@ type Host interface {
 	// StandIn is for service addresses that cannot move between nodes (RULES.md, rule 16). It returns the address of
 	// this node that takes over the calls of ip, or false if there is none.
 	StandIn(ip netip.Addr) (netip.Addr, bool)
-	// PublicHost returns the host that peers use to reach a service address, which may belong to any node.
-	PublicHost(ip netip.Addr) string
+	// PublicHost returns the host by which a peer knows a service address of any node, or that address's twin.
+	PublicHost(ip, peer netip.Addr) string
 }
 
 // Gateways provides this node's information about gateways and their addresses. Its methods must not block.
@@ -56,8 +56,8 @@ type Policy interface {
 	Answers(req *sip.Request, size int) bool
 	// Encrypted reports whether the signalling with a peer is encrypted.
 	Encrypted(peer sip.Peer) bool
-	// Bindings returns the current contacts of a phone.
-	Bindings(number string) []directory.Binding
+	// Bindings returns the current contacts of a phone ("phone:NUMBER"), mapping gateway (ingress) or routing gateway.
+	Bindings(gateway string, ingress bool) []directory.Binding
 	// Sender returns the settings of the mapping gateway or phone that a rejected call came from. See
 	// [calls.State.Sender].
 	Sender(refused *calls.StartCall) calls.Plan

@@ -66,7 +66,7 @@ func (f *fake) Confirm(done func(ok bool)) { f.confirm(done) }
 
 func (f *fake) StandIn(ip netip.Addr) (netip.Addr, bool) { return f.standIn(ip) }
 
-func (f *fake) PublicHost(ip netip.Addr) string { return ip.String() }
+func (f *fake) PublicHost(ip, _ netip.Addr) string { return ip.String() }
 
 func (f *fake) Params() *core.Params { return f.params() }
 
@@ -98,7 +98,7 @@ func (f *fake) Answers(req *sip.Request, size int) bool { return true }
 
 func (f *fake) Encrypted(peer sip.Peer) bool { return f.encrypted(peer) }
 
-func (f *fake) Bindings(number string) []directory.Binding { return nil }
+func (f *fake) Bindings(string, bool) []directory.Binding { return nil }
 
 func (f *fake) Sender(refused *calls.StartCall) calls.Plan { return f.sender(refused) }
 

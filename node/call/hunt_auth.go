@@ -23,7 +23,7 @@ const (
 // authenticate resends the INVITE with our credentials after a gateway's 401 or 407 (RFC 3261 section 22.2). The new
 // Via branch is derived from the call ID, so that a node that takes over the call can continue the transaction.
 func (h *hunt) authenticate(now time.Time, t *attempt, res *sip.Response) bool {
-	if t.turn+1 >= maxTurns || t.proved && !refusalOf(res).Stale() {
+	if t.turn+1 >= maxTurns || !t.retries.Allow(now, refusalOf(res), h.params().AuthRetries, h.params().AuthTimeout) {
 		return false
 	}
 	proof, ok := h.proof(t.cdr.Gateway, t.req, res)
@@ -31,7 +31,6 @@ func (h *hunt) authenticate(now time.Time, t *attempt, res *sip.Response) bool {
 		return false
 	}
 	t.turn++
-	t.proved = true
 	t.done, t.restored, t.cdr.Status, t.cdr.Q850 = false, false, 0, 0
 	t.req = withProof(t.req, uint32(t.turn)+1, proof)
 	t.req.Branch = h.kit.names.Branch(h.id, t.candidate, t.number, t.turn)

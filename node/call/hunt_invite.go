@@ -22,9 +22,9 @@ func (h *hunt) inviteTo(t *attempt, candidate *calls.Candidate, addr netip.AddrP
 		return nil, errInsecure
 	}
 	dest := sip.Peer{Transport: transportOf(candidate.Via), Addr: addr}
-	route := h.through(candidate, &dest)
+	route, port := h.through(candidate, &dest)
 	own := h.kit.names.LegB(h.id, t.candidate, t.number)
-	from, identity := h.present(candidate)
+	from, identity := h.present(candidate, addr)
 	callee, host, hostPort := callerid.UserPart(cmp.Or(t.cdr.Callee, candidate.Callee)), hostOf(addr.Addr()), addr.String()
 	if candidate.Host != "" && slices.Contains(h.addresses(candidate), addr) { // not for the target of a redirect
 		// A gateway that serves several domains at one address needs the host name to tell them apart.
@@ -39,11 +39,14 @@ func (h *hunt) inviteTo(t *attempt, candidate *calls.Candidate, addr netip.AddrP
 	if candidate.Contact != "" {
 		uri = candidate.Contact // the contact of a registered phone (RFC 3261 section 16.5)
 	}
+	if candidate.Registered != "" && addr == netAddr(candidate.Flow.Peer) {
+		uri = sip.AtContact(uri, candidate.Registered, candidate.KeepUser)
+	}
 	spec := sip.InviteSpec{
 		URI: uri, Dest: dest,
 		From: from, To: "<sip:" + callee + "@" + host + ">",
 		CallID: own.CallID, FromTag: own.FromTag, Branch: h.kit.names.Branch(h.id, t.candidate, t.number, t.turn), CSeq: uint32(t.turn) + 1,
-		Contact: h.setup.withScheme(h.listener.contact(candidate.Profile.OurName, own.Contact, dest.Transport)), MaxForwards: h.setup.invite.MaxForwards - 1,
+		Contact: h.setup.withScheme(h.listener.contact(candidate.Profile.OurName, own.Contact, dest, port)), MaxForwards: h.setup.invite.MaxForwards - 1,
 		Pass: append(append(callerid.PassedOn(h.setup.pass), identity...), h.extensions(t, candidate)...),
 	}
 	h.legs[media.B].tried = [2]uint8{t.candidate, t.number}
@@ -62,8 +65,10 @@ func (h *hunt) inviteTo(t *attempt, candidate *calls.Candidate, addr netip.AddrP
 		spec.Pass = append(sip.Headers{{Name: "Route", Value: route}}, spec.Pass...)
 	}
 	req, err := sip.NewInvite(spec)
-	if err == nil && candidate.Contact != "" && route == "" {
-		req.Flow = addr // reuse the phone's own connection, if it has one
+	if err == nil && route == "" {
+		if req.FlowConn = port; candidate.Contact != "" || candidate.Registered != "" {
+			req.Flow = addr // reuse the device's own connection, if it has one
+		}
 	}
 	return req, err
 }
@@ -78,14 +83,14 @@ func hostOf(ip netip.Addr) string {
 
 // domain returns the host part of the caller's URIs in an INVITE to a gateway. It is normally our own host. If we log
 // in to the gateway, it is the gateway's host, which is the domain of our SIP account (RFC 3261 section 8.1.1.3).
-func (h *hunt) domain(candidate *calls.Candidate) string {
+func (h *hunt) domain(candidate *calls.Candidate, to netip.AddrPort) string {
 	if candidate.Host != "" {
 		if _, ok := h.kit.cfg.Gateways.Login(candidate.Gateway); ok {
 			host, _, _ := strings.Cut(candidate.Host, ":")
 			return host
 		}
 	}
-	return cmp.Or(candidate.Profile.OurName, h.listener.host())
+	return cmp.Or(candidate.Profile.OurName, h.listener.facing(to).host())
 }
 
 // portedTo returns the URI parameters of a ported number, so that the gateway need not repeat the portability lookup
@@ -141,43 +146,44 @@ func (h *hunt) extensions(t *attempt, candidate *calls.Candidate) (headers sip.H
 // detour returns the service address through which a candidate must be called, if that is not the call's own address. A
 // phone's connection or NAT binding exists only at the address where the phone registered. A gateway may accept calls
 // from only one of our addresses.
-func (h *hunt) detour(candidate *calls.Candidate) (service netip.Addr, ok bool) {
+func (h *hunt) detour(candidate *calls.Candidate, to netip.AddrPort) (service netip.Addr, ok bool) {
 	if candidate.Flow.ServiceAddr != "" {
 		service, _ = netip.ParseAddr(candidate.Flow.ServiceAddr)
 	} else {
 		service = h.kit.cfg.Gateways.Leaves(candidate.Gateway)
 	}
-	return service, service.IsValid() && service != h.listener.ip
+	return service, service.IsValid() && service != h.listener.facing(to).ip
 }
 
 // through returns the Route header that sends an INVITE through another service address of the cluster, and sets dest
-// to the first hop. It returns "" if the gateway or phone is called directly.
-func (h *hunt) through(candidate *calls.Candidate, dest *sip.Peer) (route string) {
-	service, ok := h.detour(candidate)
+// to the first hop. It returns "" if the gateway or phone is called directly, and then also our port, or 0.
+func (h *hunt) through(candidate *calls.Candidate, dest *sip.Peer) (route string, port sip.Conn) {
+	port = sip.Conn(candidate.Profile.LocalPort)
+	service, ok := h.detour(candidate, dest.Addr)
 	if !ok {
-		return ""
+		return "", port
 	}
 	conn, _ := strconv.ParseUint(candidate.Flow.ID, 10, 64) // 0 for UDP
-	route, first := h.listener.endpoint.Load().Through(service, *dest, sip.Conn(conn))
+	route, first := h.listener.facing(dest.Addr).endpoint.Load().Through(service, *dest, cmp.Or(sip.Conn(conn), port))
 	if route != "" {
 		*dest = first
 	}
-	return route
+	return route, 0
 }
 
 // noteCallee records the callee's real address. The source of its messages may instead be a node that forwards them.
 func (h *hunt) noteCallee(candidate *calls.Candidate, at netip.AddrPort) {
 	b := &h.legs[media.B]
 	b.behind, b.at = netip.Addr{}, sip.Peer{Transport: transportOf(candidate.Via), Addr: at}
-	if _, ok := h.detour(candidate); ok {
+	if _, ok := h.detour(candidate, at); ok {
 		b.behind = at.Addr()
 	}
 }
 
 // present builds the caller's identity for a candidate: From and the headers that its profile asks for.
-func (h *hunt) present(candidate *calls.Candidate) (sender string, headers sip.Headers) {
+func (h *hunt) present(candidate *calls.Candidate, to netip.AddrPort) (sender string, headers sip.Headers) {
 	caller := callerid.Caller{
 		From: h.setup.invite.From, To: h.setup.invite.To, Kept: h.setup.pass, Number: h.plan.Caller, Profile: &h.plan.Profile,
 	}
-	return caller.Present(candidate, h.domain(candidate), isPhone(candidate.Gateway))
+	return caller.Present(candidate, h.domain(candidate, to), isPhone(candidate.Gateway))
 }

@@ -17,20 +17,9 @@ const phonePrefix = "phone:"
 
 func isPhone(gateway string) bool { return strings.HasPrefix(gateway, phonePrefix) }
 
-// bindings returns the registered contacts of the leg's phone, or nil if the party is a gateway.
+// bindings returns the registered contacts of the leg's phone or gateway.
 func (l *leg) bindings() []directory.Binding {
-	gateway := l.plan.Ingress
-	if l.side == media.B {
-		if len(l.hunt.attempts) == 0 {
-			return nil
-		}
-		gateway = l.hunt.attempts[len(l.hunt.attempts)-1].cdr.Gateway
-	}
-	number, ok := strings.CutPrefix(gateway, phonePrefix)
-	if !ok {
-		return nil
-	}
-	return l.kit.cfg.Policy.Bindings(number)
+	return l.kit.cfg.Policy.Bindings(l.gateway(), l.side == media.A)
 }
 
 // deviceAt returns the ID of the registration that this leg's phone made over the given connection, or "" if none.
@@ -64,15 +53,19 @@ func (l *leg) binding(now time.Time) (at directory.Binding, ok bool) {
 // routeToBinding directs an in-dialog request to the address at which the leg's phone is currently registered.
 func (l *leg) routeToBinding(now time.Time, req *sip.Request) {
 	b, ok := l.binding(now)
-	e := l.listener.endpoint.Load()
-	if !ok || len(b.Path) > 0 || !e.OnlyFlows(l.dialog.Routes) {
+	if !ok {
+		return
+	}
+	from := l.listener.facing(netAddr(b.Flow.Peer))
+	e := from.endpoint.Load()
+	if len(b.Path) > 0 || !e.OnlyFlows(l.dialog.Routes) {
 		return // the phone is behind its own proxies
 	}
 	peer := sip.Peer{Transport: transportOf(b.Flow.Via), Addr: netAddr(b.Flow.Peer)}
 	conn, _ := strconv.ParseUint(b.Flow.ID, 10, 64) // 0 for UDP
 	req.Headers = slices.DeleteFunc(req.Headers, func(h sip.Header) bool { return h.Name == "Route" })
 	req.Dest, req.Flow, req.FlowConn, req.FlowLast = peer, netip.AddrPort{}, 0, false
-	if service, err := netip.ParseAddr(b.Flow.ServiceAddr); err == nil && service != l.listener.ip {
+	if service, err := netip.ParseAddr(b.Flow.ServiceAddr); err == nil && service != from.ip {
 		if route, first := e.Through(service, peer, sip.Conn(conn)); route != "" {
 			req.Headers.Add("Route", route)
 			req.Dest = first

@@ -119,11 +119,7 @@ func (l *leg) fromPeer(d *sip.Dialog, ev request) bool {
 			return true
 		}
 	}
-	belongs := l.kit.cfg.Gateways.Belongs
-	if l.side == media.A {
-		return belongs(l.plan.Ingress, true, src)
-	}
-	return len(l.hunt.attempts) > 0 && belongs(l.hunt.egress(), false, src)
+	return l.kit.cfg.Gateways.Belongs(l.gateway(), l.side == media.A, src)
 }
 
 // isHost reports whether the host of uri is the IP literal ip.

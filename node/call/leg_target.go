@@ -24,12 +24,14 @@ func (k *kit) aim(d *sip.Dialog, gateway string, ingress bool) {
 }
 
 // aim resolves a dialog's next hop and marks it unreachable if the policy for this leg's gateway forbids the address.
-func (l *leg) aim(d *sip.Dialog) {
-	gateway := l.plan.Ingress
+func (l *leg) aim(d *sip.Dialog) { l.kit.aim(d, l.gateway(), l.side == media.A) }
+
+// gateway returns the ID of the leg's gateway or phone.
+func (l *leg) gateway() string {
 	if l.side == media.B {
-		gateway = l.hunt.egress()
+		return l.hunt.egress()
 	}
-	l.kit.aim(d, gateway, l.side == media.A)
+	return l.plan.Ingress
 }
 
 // answeredBy handles a 2xx to our in-dialog request, which may change the peer's Contact (RFC 3261 section 12.2.1.2).

@@ -1,6 +1,7 @@
 package call
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -79,9 +80,20 @@ func Extensions() []string { return []string{sip.Tag100rel, tagTimer, "replaces"
 // Serve sets the SIP endpoint that the listener uses to send messages.
 func (l *Listener) Serve(e *sip.Endpoint) { l.endpoint.Store(e) }
 
-// contact returns our Contact URI with the given user part. If name is not empty, it is used as the host.
-func (l *Listener) contact(name, user string, transport sip.Transport) string {
-	return l.endpoint.Load().ContactAs(name, user, transport)
+// facing returns the listener through which l reaches a peer: its twin if the peer has the other IP version, or else l.
+func (l *Listener) facing(peer netip.AddrPort) *Listener {
+	if peer.IsValid() && peer.Addr().Is4() != l.ip.Is4() {
+		return cmp.Or(l.control.listener(l.relay.Twin()), l)
+	}
+	return l
+}
+
+// to returns the SIP endpoint that sends a request.
+func (l *Listener) to(req *sip.Request) *sip.Endpoint { return l.facing(req.Dest.Addr).endpoint.Load() }
+
+// contact returns our Contact URI for a peer on a connection or port. If name is not empty, it is used as the host.
+func (l *Listener) contact(name, user string, peer sip.Peer, conn sip.Conn) string {
+	return l.facing(peer.Addr).endpoint.Load().ContactAt(name, user, peer.Transport, conn)
 }
 
 // host returns the host part for our From headers.
@@ -232,7 +244,7 @@ func (l *Listener) byeOnly(res *sip.Response) {
 	if err != nil {
 		return
 	}
-	c, e := l.control, l.endpoint.Load()
+	c, e := l.control, l.facing(d.Peer).endpoint.Load()
 	(&kit{cfg: &c.cfg}).aim(&d, "", false)
 	if c.unmatched.Add(1) > maxUnmatched {
 		c.unmatched.Add(-1)

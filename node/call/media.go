@@ -200,8 +200,9 @@ func (mp *mediaPath) rewrite(to media.Side, body []byte) ([]byte, error) {
 		l.sent, l.changed = body, true // forward the SDP unchanged, including its version
 		return body, nil
 	}
-	rw := media.Rewriting{
-		Local: mp.session.Local(to), SessionID: mp.kit.names.Session(mp.id, to), Version: max(l.version, 1),
+	rw := media.Rewriting{Local: mp.session.Local(to), SessionID: mp.kit.names.Session(mp.id, to), Version: max(l.version, 1)}
+	if to == media.B && !mp.remote[to].RTP.IsValid() { // the session may still know the callee of an earlier attempt
+		rw.Local = mp.session.LocalFor(to, l.at.Addr.Addr())
 	}
 	body, ports, err := mp.localize(to, body)
 	if err != nil {

@@ -18,10 +18,11 @@ func (mp *mediaPath) endsSRTP() bool {
 		!mp.legs[media.A].encrypts() || !mp.legs[media.B].encrypts() || mp.steering.vacancy != 0 || mp.plan.MayRecord)
 }
 
-// needsRelay reports whether the call must be relayed because the caller uses SRTP and the callee must not get its key,
-// or because both use H.323. An H.323 device may choose a new port whenever the other device does, which never ends.
+// needsRelay reports whether the call must be relayed: the parties have different IP versions, the callee must not get
+// the caller's SRTP key, or both use H.323. An H.323 device may choose a new port whenever the other does, without end.
 func (mp *mediaPath) needsRelay() bool {
-	return media.HasSRTP(mp.setup.offer) && mp.legs[media.A].encrypts() && !mp.legs[media.B].encrypts() ||
+	return mp.legs[media.B].at.Addr.Addr().Is4() != mp.listener.ip.Is4() ||
+		media.HasSRTP(mp.setup.offer) && mp.legs[media.A].encrypts() && !mp.legs[media.B].encrypts() ||
 		mp.setup.invite.Source.Transport == sip.H323 && mp.legs[media.B].at.Transport == sip.H323
 }
 

@@ -250,13 +250,14 @@ func (s *setup) dialogA() {
 		s.note(slog.LevelWarn, "cannot create a dialog from the INVITE", "err", err)
 		return
 	}
-	d.NAT, d.Flow, d.LocalAddr = d.NAT || s.plan.NAT, isPhone(s.plan.Ingress), netip.AddrPortFrom(s.listener.ip, 0)
+	a.device, d.Aim = a.deviceAt(s.callerFlow()), sip.Aim(s.plan.Profile.RequestTo)
+	d.NAT, d.Flow, d.LocalAddr = d.NAT || s.plan.NAT, isPhone(s.plan.Ingress) || a.device != "", netip.AddrPortFrom(s.listener.ip, 0)
 	a.aim(&d)
-	a.dialog, a.device = d, a.deviceAt(s.callerFlow())
+	a.dialog = d
 }
 
 func (s *setup) contactA() string {
-	return s.withScheme(s.listener.contact(s.plan.Profile.OurName, s.kit.names.ContactA(s.id), s.invite.Source.Transport))
+	return s.withScheme(s.listener.contact(s.plan.Profile.OurName, s.kit.names.ContactA(s.id), s.invite.Source, s.invite.Conn))
 }
 
 func (s *setup) addContact(res *sip.Response) {

@@ -307,7 +307,7 @@ func (s *shard) forget(id core.CallID, e *entry) {
 	e.call.media.free()
 	for i := range e.call.legs {
 		if d := &e.call.legs[i].dialog; d.Transport == sip.H323 {
-			e.call.listener.h323.Forget(d.CallID)
+			e.call.listener.facing(d.Peer).h323.Forget(d.CallID)
 		}
 	}
 	delete(s.calls, id)
@@ -346,7 +346,7 @@ func (s *shard) execute(call *Call, a action) {
 	case rebuff:
 		call.listener.rebuff(a.req, a.tx, a.status)
 	case send:
-		if err := call.listener.endpoint.Load().Send(a.req); err != nil {
+		if err := call.listener.to(a.req).Send(a.req); err != nil {
 			c.log.Warn("sending a request failed", "call", idText(id), "method", a.req.Method, "err", err)
 		}
 	case dial:
@@ -395,7 +395,7 @@ func (s *shard) dial(call *Call, a dial) {
 		}
 	}
 	ended := false // used only by the endpoint's goroutine; events after the final response may be dropped
-	tx, err := listener.endpoint.Load().Request(t.req, opts, func(res *sip.Response, err error) {
+	tx, err := listener.to(t.req).Request(t.req, opts, func(res *sip.Response, err error) {
 		final := err != nil || res.Status >= 200
 		s.post(item{id: id, listener: listener, ev: response{attempt: t, res: res, err: err}, sure: final && !ended})
 		ended = ended || final
@@ -415,7 +415,7 @@ func (s *shard) ask(call *Call, a ask) {
 	}
 	opts := sip.Options{FirstResponse: a.patience, Hangup: a.to == forBye && call.teardown.byeHeard}
 	ended := false // as in dial
-	tx, err := listener.endpoint.Load().Request(a.req, opts, func(res *sip.Response, err error) {
+	tx, err := listener.to(a.req).Request(a.req, opts, func(res *sip.Response, err error) {
 		it := brought(res, err)
 		it.sure = !ended && (err != nil || res.Status >= 200)
 		ended = ended || it.sure

@@ -110,14 +110,14 @@ func (s *shard) restore(call *Call, rec *calls.Call, at core.Time, ended calls.L
 	if ended&calls.LegA == 0 && call.takeover.mayWait(rec, at) {
 		var err error
 		invite = &call.setup.invite
-		if call.setup.tx, err = call.listener.endpoint.Load().Restore(*invite); err != nil {
+		if call.setup.tx, err = call.listener.facing(invite.Source.Addr).endpoint.Load().Restore(*invite); err != nil {
 			s.control.log.Warn("caller's transaction cannot be restored", "call", idText(call.id), "err", err)
 		}
 	}
 	for i := range call.legs {
 		l := &call.legs[i]
 		if ended&l.bit() == 0 && l.dialog.Transport == sip.H323 || invite != nil && invite.Source.Transport == sip.H323 {
-			call.listener.h323.Resume(h323.Leg{
+			call.listener.facing(l.dialog.Peer).h323.Resume(h323.Leg{
 				Dialog: l.dialog, Invite: invite, SDP: l.sent, Answered: rec.State == calls.CallAnswered, Displaced: call.takeover.displaced != nil,
 			})
 		}

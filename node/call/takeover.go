@@ -330,16 +330,16 @@ func (tk *takeover) adoptAttempt(now time.Time, candidate, number uint8, seq uin
 	t := &attempt{candidate: candidate, number: number, turn: uint8(seq - 1), restored: true, started: now, cdr: calls.Attempt{
 		Gateway: cand.Gateway, Address: fsmAddr(addr), Callee: cand.Callee, Caller: cand.Caller,
 	}}
+	tk.hunt.noteCallee(cand, addr)
 	req, err := tk.hunt.inviteTo(t, cand, addr)
 	if err != nil {
 		tk.note(slog.LevelWarn, "call attempt cannot be taken over", "gateway", cand.Gateway, "err", err)
 		return nil
 	}
 	if tk.displaced != nil && cand.Profile.OurName == "" {
-		tk.listener.endpoint.Load().SentBy(req, tk.formerHost())
+		tk.listener.to(req).SentBy(req, tk.kit.cfg.Host.PublicHost(tk.displaced.from, addr.Addr())) // RFC 3261 section 17.2.3
 	}
 	t.req, t.cdr.CallID = req, req.CallID
-	tk.hunt.noteCallee(cand, addr)
 	tk.hunt.attempts = append(tk.hunt.attempts, t)
 	tk.do(dial{attempt: t})
 	return t

@@ -90,11 +90,6 @@ func (tk *takeover) firstNumber() int {
 	return numbersPerOwner * (1 + int(tk.epoch%ownerRanges))
 }
 
-// formerHost returns the Via host of the call's previous node, which a CANCEL must repeat (RFC 3261 section 17.2.3).
-func (tk *takeover) formerHost() string {
-	return tk.kit.cfg.Host.PublicHost(tk.displaced.from)
-}
-
 // moveDue sends both legs a re-INVITE that moves the call to this node's address. An unanswered call is dialled again.
 func (tk *takeover) moveDue(now time.Time) {
 	switch {
@@ -143,7 +138,7 @@ func (tk *takeover) inviteHere(side media.Side) {
 		nm, _ := tk.kit.names.Parse(l.dialog.LocalTag)
 		user = tk.kit.names.LegB(tk.id, nm.Candidate, nm.Attempt).Contact
 	}
-	l.dialog.Contact = tk.listener.contact(l.profile().OurName, user, l.dialog.Transport)
+	l.dialog.Contact = tk.listener.contact(l.profile().OurName, user, sip.Peer{Transport: l.dialog.Transport, Addr: l.dialog.Peer}, l.dialog.Conn)
 	l.dialog.LocalAddr = netip.AddrPortFrom(tk.listener.ip, 0)
 	req := l.dialog.Request(sip.INVITE)
 	if l.sent != nil {

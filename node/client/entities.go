@@ -709,7 +709,7 @@ type Profile struct {
 	PPI                string  `json:"ppi,omitzero" enum:"auto,none,pass,caller" doc:"Whether calls to this device include a P-Preferred-Identity header, and which number it contains. The default, \"auto\", does not send the header; default: auto"`
 	RPID               string  `json:"rpid,omitzero" enum:"auto,none,pass,caller" doc:"Whether calls to this device include a Remote-Party-ID header, and which number it contains. The default, \"auto\", does not send the header; default: auto"`
 	Privacy            string  `json:"privacy,omitzero" enum:"honour,pass,id,none" doc:"How the caller's identity is sent to this device if the caller asks for privacy. The value \"honour\" hides the identity unless this device is marked as trusted; default: honour"`
-	CallerName         string  `json:"caller_name,omitzero" enum:"auto,none,pass" doc:"Whether this device receives the caller's display name. The value \"auto\" sends the name only if both the calling device and this device are marked as trusted; default: auto"`
+	CallerName         string  `json:"caller_name,omitzero" enum:"auto,none,pass,number" doc:"Whether this device receives the caller's display name. The value \"auto\" sends the name only if both the calling device and this device are marked as trusted. The value \"number\" sends the caller number as the display name; default: auto"`
 	Contexts           string  `json:"contexts,omitzero" maxLength:"256" doc:"The prefix to add to local numbers that arrive with a phone-context parameter (RFC 3966), written as CONTEXT=PREFIX. If a call's context is not listed here but is a number, such as +44, that number is used as the prefix. If an unlisted context is not a number, the call is rejected; example: pbx.example=4420"`
 	RoutingNumber      string  `json:"routing_number,omitzero" enum:"system,on,off" doc:"Route and price a ported number by its routing number (rn, RFC 4694). On a routing gateway, also send the routing number to the carrier; default: off (parameter CALL_ROUTING_NUMBER)"`
 	Diversion          bool    `json:"diversion,omitzero" doc:"Send this device a Diversion header with the number that forwarded the call. This applies only to forwarded calls that come from a trusted device"`
@@ -744,6 +744,9 @@ type Profile struct {
 	AfterBusy          string  `json:"after_busy,omitzero" enum:"system,on,off" doc:"Try the next route if this gateway reports that the callee is busy; default: off (parameter SS_GATEWAY_SWITCH_UNTIL_CONNECT)"`
 	AfterTimeout       string  `json:"after_timeout,omitzero" enum:"system,on,off" doc:"Try the next route if this gateway does not respond to the INVITE; default: on (parameter SS_SIP_USER_AGENT_STOP_SWITCH_AFTER_INVITE_TIMEOUT)"`
 	ErrorCodes         string  `json:"error_codes,omitzero" maxLength:"256" doc:"Additional SIP status codes after which the next route is tried. To prevent failover after a status code, write it with a minus sign, such as -503; example: 404,-503"`
+	LocalPort          uint16  `json:"local_port,omitzero" minimum:"0" maximum:"65535" doc:"An additional UDP port on which all service addresses accept SIP. Calls, registrations and health checks to a routing gateway are sent from this port. The port must be outside the range of media ports; example: 5080; default: the usual SIP port"`
+	ReplyTo            string  `json:"reply_to,omitzero" enum:"auto,source,via-port,via" doc:"Where responses go when a request arrives over UDP from one of the gateway's IP addresses. The value \"auto\" uses the source port if the Via header has the rport parameter, and otherwise the port in Via; default: auto"`
+	RequestTo          string  `json:"request_to,omitzero" enum:"auto,source,contact-port,contact" doc:"Where requests within a call, such as BYE, are sent. The value \"auto\" uses the Contact header, unless the device seems to be behind NAT; default: auto"`
 }
 
 // RoutingSettings is what operators decide about routing gateways.
@@ -796,6 +799,9 @@ type RoutingSettings struct {
 	Dynamic         bool          `json:"dynamic,omitzero" doc:"The gateway has no fixed address, and registers with this switch under the user name. Calls go to the address from which it has registered"`
 	GatekeeperPort  uint16        `json:"gatekeeper_port,omitzero" minimum:"0" maximum:"65535" doc:"The UDP port of the carrier's gatekeeper, at the gateway's first IP address; default: 1719"`
 	GatekeeperID    string        `json:"gatekeeper_id,omitzero" maxLength:"64" doc:"Register only with the gatekeeper that has this identifier (zone name); example: zone1; default: any gatekeeper"`
+	CallContact     bool          `json:"call_contact,omitzero" doc:"Send calls to the unchanged Contact URI that the gateway has registered, with the called number only in the To header. Softphones need this. Otherwise the called number replaces the user part of the URI"`
+	Unregister      string        `json:"unregister,omitzero" enum:"own,never,all" doc:"Which contacts we remove from the carrier's registrar. The value \"own\" removes our contact when we stop registering. The value \"all\" also removes all contacts of the user name before we register. With \"never\", contacts only expire; default: own"`
+	Publish         Seconds       `json:"publish,omitzero" minimum:"20" maximum:"7200" doc:"While we register with the carrier, also tell it by PUBLISH (RFC 3903) that we are available, and request this expiry time; default: no PUBLISH"`
 	NoFastConnect   bool          `json:"no_fast_connect,omitzero" doc:"Negotiate the audio by H.245 (slow start) instead of Fast Connect. Use this if calls with this gateway connect without audio"`
 	NoTunnelling    bool          `json:"no_tunnelling,omitzero" doc:"Send H.245 messages on a separate TCP connection instead of inside the call signalling messages"`
 	G729Names       string        `json:"g729_names,omitzero" enum:"both,g729,g729a" doc:"The names under which G.729 is offered to this gateway. The audio is the same, but some gateways accept only one of the names; default: both"`
@@ -843,7 +849,7 @@ type MappingSettings struct {
 	RateTable        string      `json:"rate_table,omitzero" maxLength:"64" doc:"Price these calls with this rate table instead of the account's rate table; default: the account's rate table"`
 	Addrs            []string    `json:"addrs,omitzero" nullable:"false" maxItems:"32" doc:"The addresses or networks from which the customer sends calls. Leave empty to identify the customer by user name and password only; example: 203.0.113.10,198.51.100.0/24"`
 	Port             uint16      `json:"port,omitzero" minimum:"0" maximum:"65535" doc:"Accept calls only from this SIP port; example: 5060; default: any port"`
-	Username         string      `json:"username,omitzero" maxLength:"64" doc:"With SIP, require digest authentication with this user name. With H.323, require the gateway to register with this H.323 ID. If empty, the IP address alone identifies the customer; example: trunk1"`
+	Username         string      `json:"username,omitzero" maxLength:"64" doc:"With SIP, require digest authentication with this user name, and let the gateway register. With H.323, require the gateway to register with this H.323 ID. If empty, the IP address alone identifies the customer; example: trunk1"`
 	Password         string      `json:"password,omitzero" writeOnly:"true" maxLength:"128" doc:"The password that belongs to the user name. It cannot be displayed after it is saved"`
 	TechPrefix       string      `json:"tech_prefix,omitzero" maxLength:"63" doc:"Digits that the customer dials before each number, so that several gateways can share one IP address. The switch removes these digits from the called number; example: 7001"`
 	Protocol         string      `json:"protocol,omitzero" enum:"sip,h323" doc:"The protocol in which the customer sends calls. A customer that uses both protocols needs one gateway for each; default: sip"`
@@ -946,13 +952,53 @@ func (c *Client) DeleteLookup(ctx context.Context, id string) (Done, error) {
 	return c.DeleteObject(ctx, fsm.EntityNamed("lookup"), id)
 }
 
+// DomainSettings is what operators decide about domains.
+type DomainSettings struct {
+	Account string `json:"account" maxLength:"64" doc:"Only phones of this account can be in the domain. If the account is a reseller, the phones of its customers can be in the domain too"`
+	Note    string `json:"note,omitzero" maxLength:"256" doc:"Free text for your own use. It has no effect on calls"`
+}
+
+// Entity implements [Settings].
+func (DomainSettings) Entity() *core.Entity { return fsm.EntityNamed("domain") }
+
+// Domains returns a page of domains in the order of their names.
+func (c *Client) Domains(ctx context.Context, q ObjectQuery) (List[Domain], error) {
+	return fetch[Domain](ctx, c, "/domains", q.values())
+}
+
+// Domain returns the domain with the given name.
+func (c *Client) Domain(ctx context.Context, id string) (out Domain, r Receipt, err error) {
+	r, err = c.get(ctx, "/domains"+path(id), nil, &out)
+	return out, r, err
+}
+
+// PutDomain creates the domain with the given name, or replaces all its settings.
+func (c *Client) PutDomain(ctx context.Context, id string, s DomainSettings, on ...Condition) (out Domain, r Receipt, err error) {
+	r, err = c.replace(ctx, "/domains"+path(id), s, &out, on...)
+	return out, r, err
+}
+
+// PatchDomain changes some settings of the domain with the given name.
+func (c *Client) PatchDomain(ctx context.Context, id string, p Patch, on ...Condition) (out Domain, r Receipt, err error) {
+	r, err = c.patch(ctx, "/domains"+path(id), p, &out, on...)
+	return out, r, err
+}
+
+// DeleteDomain removes the domain with the given name, unless it is in use.
+func (c *Client) DeleteDomain(ctx context.Context, id string) (Done, error) {
+	return c.DeleteObject(ctx, fsm.EntityNamed("domain"), id)
+}
+
 // PhoneSettings is what operators decide about phones.
 type PhoneSettings struct {
 	Account           string         `json:"account" maxLength:"64" doc:"The customer that pays for these calls"`
 	RateTable         string         `json:"rate_table,omitzero" maxLength:"64" doc:"Price these calls with this rate table instead of the account's rate table; default: the account's rate table"`
-	User              string         `json:"user,omitzero" maxLength:"64" doc:"The user name with which the phone authenticates; example: alice; default: the phone's number"`
+	User              string         `json:"user,omitzero" maxLength:"64" doc:"The user name with which the phone authenticates; example: alice; default: the phone's extension, or else its number"`
 	Password          string         `json:"password,omitzero" writeOnly:"true" maxLength:"128" doc:"At least 8 characters. It must not contain the user name or phone number, and cannot be displayed after it is saved"`
 	Aliases           []string       `json:"aliases,omitzero" nullable:"false" maxItems:"1000" doc:"Calls to these numbers also ring this phone, and the phone may use them as its caller ID; example: 442079460001,442079460002"`
+	Domain            string         `json:"domain,omitzero" maxLength:"64" doc:"The SIP domain in which the phone registers and dials extensions. After a change, set the password again; default: no domain"`
+	Extension         string         `json:"extension,omitzero" maxLength:"63" doc:"The short number by which the other phones of the domain call this phone. Other domains may use the same extension; example: 100"`
+	Internal          bool           `json:"internal,omitzero" doc:"Let only the phones of the same domain call this phone's number. Anyone can still call its additional numbers (DIDs)"`
 	MonthlyFee        billing.Amount `json:"monthly_fee,omitzero" doc:"A fee that is charged to the phone's account at the start of each month; example: 5.00"`
 	MonthlyMin        billing.Amount `json:"monthly_min,omitzero" doc:"If the phone's calls cost less than this in a full month, the shortfall is charged at the end of the month; example: 10.00"`
 	MonthlyMax        billing.Amount `json:"monthly_max,omitzero" doc:"Reject calls once the phone has spent this much in a month, before tax; example: 100.00; default: no limit"`

@@ -120,6 +120,8 @@ func CommandOf(e *core.Entity) (command, flags string) {
 		return "account " + e.Name(), ""
 	case core.SubjectArea, core.SubjectLookup:
 		return "number " + e.Name(), ""
+	case core.SubjectDomain:
+		return "phone domain", ""
 	case core.SubjectMenu:
 		return "number menu", ""
 	case core.SubjectAccessNumber:

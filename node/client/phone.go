@@ -38,3 +38,9 @@ func (c *Client) DropContacts(ctx context.Context, number string) (d Done, err e
 	_, err = c.remove(ctx, path("phones", number, "contacts"), nil, &d)
 	return d, err
 }
+
+// Domain is a SIP domain, which gives the phones of one tenant their own realm, user names and extensions.
+type Domain struct {
+	Name string `json:"name"`
+	DomainSettings
+}

@@ -31,12 +31,18 @@ func (f *Agent) SyncAddresses(ctx context.Context) {
 			}
 		}
 	})
+	for ip, a := range mine {
+		if twin, _ := netip.ParseAddr(a.Twin); mine[twin].IP == "" { // only a twin on this node is of use
+			a.Twin = ""
+			mine[ip] = a
+		}
+	}
 	for _, l := range f.listeners.All() {
 		a, ok := mine[l.IP]
 		switch {
 		case !ok:
 			f.listeners.Leave(l, f.movedOn(l.IP))
-		case a.Public != l.Address.Public || a.Move != l.Address.Move:
+		case a.Public != l.Address.Public || a.Move != l.Address.Move || a.Twin != l.Address.Twin:
 			f.listeners.Leave(l, false) // the node that configures the address restarted with other settings
 		case a.Epoch != l.Address.Epoch:
 			f.listeners.Leave(l, false) // the address moved away and back; this listener is stale
@@ -47,11 +53,19 @@ func (f *Agent) SyncAddresses(ctx context.Context) {
 	if !f.Serving() {
 		return
 	}
+	var twins []listener.Opening // they are opened together, because their calls need both addresses
 	for _, ip := range slices.SortedFunc(maps.Keys(mine), netip.Addr.Compare) {
-		if f.listeners.Get(ip) == nil {
-			f.takeListener(ctx, mine[ip])
+		if f.listeners.Get(ip) != nil {
+			continue
+		}
+		twin, _ := netip.ParseAddr(mine[ip].Twin)
+		if o := (listener.Opening{Address: mine[ip], Twin: mine[twin], Handed: f.handedOver(ip)}); twin.IsValid() {
+			twins = append(twins, o)
+		} else {
+			f.takeListeners(ctx, o)
 		}
 	}
+	f.takeListeners(ctx, twins...)
 }
 
 // movedOn reports whether this node has handed a service address over to another node while both were running. It
@@ -79,17 +93,21 @@ func (f *Agent) handedOver(ip netip.Addr) (handed bool) {
 	return handed
 }
 
-// takeListener opens a service address and adopts its calls.
-func (f *Agent) takeListener(ctx context.Context, a members.Address) {
-	began := time.Now()
-	calls, handed := 0, f.handedOver(netip.MustParseAddr(a.IP))
-	if err := f.listeners.Open(ctx, a, handed, func(l *listener.Listener) { calls = f.adoptListener(ctx, l) }); err != nil {
-		f.log.Error("opening a service address failed", "ip", a.IP, "err", err)
-		return // the next SyncAddresses retries
+// takeListeners opens service addresses and adopts their calls.
+func (f *Agent) takeListeners(ctx context.Context, all ...listener.Opening) {
+	began, opened := time.Now(), false
+	err := f.listeners.Open(ctx, all, func(l *listener.Listener) {
+		calls := f.adoptListener(ctx, l)
+		opened = true
+		f.counters.taken.Add(1)
+		f.log.Info("service address opened", "ip", l.IP, "epoch", l.Address.Epoch, "calls", calls, "took", time.Since(began))
+	})
+	if err != nil {
+		f.log.Error("opening a service address failed", "err", err) // the next SyncAddresses retries
 	}
-	f.cfg.Opened()
-	f.counters.taken.Add(1)
-	f.log.Info("service address opened", "ip", a.IP, "epoch", a.Epoch, "calls", calls, "took", time.Since(began))
+	if opened {
+		f.cfg.Opened()
+	}
 }
 
 // StandIn returns the address of this node that replaces ip, a failed node's address, during node failover. A

@@ -139,19 +139,25 @@ func (f *Agent) evacuate(ctx context.Context, lost address.Fault) {
 func (f *Agent) leads() bool { return f.cluster.Status().Leader == string(f.id) }
 
 // served returns the service addresses that matter when this node is drained: its movable addresses, and any fixed
-// address that still has calls on this node.
+// address that still has calls on this node. Of the addresses that move together, it returns only the first.
 func (f *Agent) served() (all []members.Address) {
 	f.cfg.State.View(func(s *fsm.State) {
-		calls := map[string]bool{}
+		calls, listed := map[string]bool{}, map[string]bool{}
 		for _, id := range s.Calls.OwnedCalls(f.id, f.cluster.Incarnation()) {
 			if c, ok := s.Calls.Call(id); ok {
 				calls[c.ServiceAddr] = true
 			}
 		}
 		for _, a := range s.Members.Addresses() {
+			if listed[a.IP] {
+				continue
+			}
 			if a.Move == members.MoveReinvite && calls[a.IP] ||
 				a.Move != members.MoveReinvite && a.Owner == f.id && a.Incarnation == f.cluster.Incarnation() {
 				all = append(all, a)
+				for _, ip := range s.Members.Together(a.IP) {
+					listed[ip] = true
+				}
 			}
 		}
 	})
@@ -221,19 +227,30 @@ func (f *Agent) handOver(ctx context.Context, a members.Address, to core.NodeID)
 	f.moving.Lock()
 	defer f.moving.Unlock()
 	began := time.Now()
-	l := f.listeners.Find(a.IP)
-	if l != nil {
-		l.SetIntake(listener.TakesCalls)
-		f.await(ctx, settleTime, func() (bool, error) { return f.calls.Settled(ctx, l.Calls) })
-		l.SetIntake(listener.TakesNothing)
-		f.calls.Flush(l.Calls)
-		f.await(ctx, flushTime, func() (bool, error) { return f.calls.Flushed(ctx, l.Calls) })
-		defer func() {
-			if err != nil {
-				l.SetIntake(listener.TakesAll)
-			}
-		}()
+	moving := f.together(a.IP)
+	setIntake := func(to listener.Intake) {
+		for _, l := range moving {
+			l.SetIntake(to)
+		}
 	}
+	setIntake(listener.TakesCalls)
+	end := time.Now().Add(settleTime)
+	for _, l := range moving {
+		f.await(ctx, time.Until(end), func() (bool, error) { return f.calls.Settled(ctx, l.Calls) })
+	}
+	setIntake(listener.TakesNothing)
+	for _, l := range moving {
+		f.calls.Flush(l.Calls)
+	}
+	end = time.Now().Add(flushTime)
+	for _, l := range moving {
+		f.await(ctx, time.Until(end), func() (bool, error) { return f.calls.Flushed(ctx, l.Calls) })
+	}
+	defer func() {
+		if err != nil {
+			setIntake(listener.TakesAll)
+		}
+	}()
 	ctx, cancel := context.WithTimeout(ctx, handOverTime)
 	defer cancel()
 	r, err := f.propose(ctx, &members.HandOver{IP: a.IP, To: to})
@@ -243,6 +260,22 @@ func (f *Agent) handOver(ctx context.Context, a members.Address, to core.NodeID)
 	f.counters.handedOver.Add(1)
 	f.log.Info("service address handed over", "ip", a.IP, "to", to, "calls", r.Count, "took", time.Since(began))
 	return int(r.Count), nil
+}
+
+// together returns this node's listeners for a service address and for the addresses that move together with it.
+func (f *Agent) together(ip string) (all []*listener.Listener) {
+	var ips []string
+	f.cfg.State.View(func(s *fsm.State) {
+		if s.Members.FindAddress(ip) != nil {
+			ips = s.Members.Together(ip)
+		}
+	})
+	for _, ip := range ips {
+		if l := f.listeners.Find(ip); l != nil {
+			all = append(all, l)
+		}
+	}
+	return all
 }
 
 // await polls ok until it returns true or an error, for at most d.

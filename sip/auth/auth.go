@@ -14,6 +14,7 @@
 package auth
 
 import (
+	"cmp"
 	"crypto/hmac"
 	"crypto/md5"
 	"crypto/rand"
@@ -137,6 +138,7 @@ type Request struct {
 	Method        string
 	URI           string   // the Request-URI
 	Authorization []string // all values of Authorization, or of Proxy-Authorization
+	Realm         string   // the realm that the credentials must name; empty means the server's realm
 	Source        netip.Addr
 	Local         netip.Addr // service address at which the request arrived
 	// Barred, if not nil, is called when a request has credentials with a nonce that we issued. If it returns true, the
@@ -205,7 +207,7 @@ func (s *Server) credentials(r *Request) (*digest.Credentials, Verdict) {
 		if err != nil {
 			return nil, Verdict{Code: Unusable}
 		}
-		if c.Realm != s.cfg.Realm {
+		if c.Realm != cmp.Or(r.Realm, s.cfg.Realm) {
 			continue
 		}
 		// RFC 7616 section 3.4.6: compare leniently, because proxies rewrite the URI and phones spell it differently.
@@ -284,13 +286,18 @@ func (s *Server) forget() {
 // Challenges returns one WWW-Authenticate value for each of the given algorithms. If no algorithm is given, it offers
 // all algorithms, strongest first.
 func (s *Server) Challenges(source, local netip.Addr, stale bool, offered ...Algorithm) []string {
+	return s.ChallengesIn("", source, local, stale, offered...)
+}
+
+// ChallengesIn is like Challenges, but names the given realm. An empty realm means the server's realm.
+func (s *Server) ChallengesIn(realm string, source, local netip.Addr, stale bool, offered ...Algorithm) []string {
 	nonce := s.nonce(s.cfg.Now(), source, local)
 	if len(offered) == 0 {
 		offered = []Algorithm{SHA256, MD5}
 	}
 	values := make([]string, 0, len(offered))
 	for _, a := range offered {
-		c := digest.Challenge{Realm: s.cfg.Realm, Nonce: nonce, Stale: stale, Algorithm: string(a), QOP: []string{"auth"}}
+		c := digest.Challenge{Realm: cmp.Or(realm, s.cfg.Realm), Nonce: nonce, Stale: stale, Algorithm: string(a), QOP: []string{"auth"}}
 		values = append(values, c.String())
 	}
 	return values

@@ -2,6 +2,7 @@ package auth
 
 import (
 	"sync"
+	"time"
 
 	"github.com/icholy/digest"
 )
@@ -93,4 +94,24 @@ func (r Refusal) Stale() bool {
 		}
 	}
 	return false
+}
+
+// Retries limits how often one request is repeated with credentials. The zero value is ready for a new request.
+type Retries struct {
+	count uint32
+	first time.Time
+}
+
+// Allow reports whether a request may be repeated after a refusal, and counts the retry if so. A request is repeated at
+// most limit times, and only until the timeout has passed since its first refusal. A request that already had our
+// response to a challenge is repeated only if the nonce was stale, because otherwise our password is wrong.
+func (r *Retries) Allow(now time.Time, refusal Refusal, limit uint32, timeout time.Duration) bool {
+	if r.count == 0 {
+		r.first = now
+	}
+	if r.count >= limit || r.count > 0 && (!refusal.Stale() || now.Sub(r.first) > timeout) {
+		return false
+	}
+	r.count++
+	return true
 }

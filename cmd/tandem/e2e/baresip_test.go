@@ -9,6 +9,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -48,10 +49,14 @@ func newBaresip(t *testing.T, p phoneSet) *baresip {
 			t.Fatal(err)
 		}
 	}
-	b.process = start(t, p.Dir, "baresip", "baresip", "-s", "-v", "-f", p.Dir)
+	command, dial := exec.Command, new(net.Dialer).DialContext
+	if p.Host != nil {
+		command, dial = p.Host.command, p.Host.dial
+	}
+	b.process = launch(t, p.Dir, "baresip", command("baresip", "-s", "-v", "-f", p.Dir))
 	within(t, 10*time.Second, "baresip takes commands", func() (ok bool, missing string) {
 		var err error
-		b.control, err = net.Dial("tcp", p.Control)
+		b.control, err = dial(t.Context(), "tcp", p.Control)
 		return err == nil, fmt.Sprint(err)
 	})
 	over := make(chan struct{})

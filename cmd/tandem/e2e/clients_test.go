@@ -26,7 +26,16 @@ type phoneSet struct {
 	Ports          string // RTP port range
 	Play           string // file that it plays
 	Dir            string
-	Opus           bool // baresip offers only Opus
+	Opus           bool  // baresip offers only Opus
+	Host           *host // the host on which baresip runs; nil: the test's own
+}
+
+// IP returns the address of the phone's network interface.
+func (p *phoneSet) IP() string {
+	if p.Host != nil {
+		return p.Host.ip.String()
+	}
+	return "127.0.0.1"
 }
 
 // write makes the configuration file of a phone.

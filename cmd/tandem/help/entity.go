@@ -29,6 +29,7 @@ var entityTexts = map[core.SubjectKind]entityText{
 	core.SubjectRouting: {"", "trunks", "telco-out --role routing --account telco --addrs 192.0.2.20:5060 --prefixes any\n" +
 		"telco-uk --role routing --account telco --host sip.telco.example --prefixes 44 --priority 1"},
 	core.SubjectPhone:          {"", "phones", "1001 --account acme --password new"},
+	core.SubjectDomain:         {"Manage the SIP domains of tenants", "domains", "pbx.example.com --account acme"},
 	core.SubjectRateTable:      {"", "rates", "sell --currency USD"},
 	core.SubjectUser:           {"", "console", "olga --role operator --password new\nacme-office --role portal --account acme --password new"},
 	core.SubjectRole:           {"Manage custom roles with rights by resource", "roles", "support --accounts view --cdrs view --calls edit"},

@@ -33,7 +33,7 @@ var collections = map[access.Resource][]string{
 	access.Payments:   {"payments", "ledger", "card-batches", "bound-numbers"},
 	access.Rates:      {"rate-tables", "calendars", "exchange-rates"},
 	access.Gateways:   {"gateways", "gateway-groups", "time-rules", "routes"},
-	access.Phones:     {"phones"},
+	access.Phones:     {"phones", "domains"},
 	access.Numbers:    {"numbers", "number-lists", "number-groups", "number-tables", "areas", "lookups", "menus", "access-numbers"},
 	access.Fraud:      {"blacklist", "fraud-rules", "fraud-incidents", "network-lists"},
 	access.Calls:      {"calls", "sounds", "prompts", "traces"},

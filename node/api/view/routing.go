@@ -49,20 +49,20 @@ func BlacklistEntry(b *fraud.BlacklistEntry) client.BlacklistEntry {
 
 // RoutingStatus adds a routing gateway's status to out: its call counts, whether it has a password, and its
 // registration with the carrier. If the gateway is out of service, it also adds the reason and the end of that period.
-func RoutingStatus(_ *fsm.State, g *directory.RoutingGateway, out *client.RoutingGateway) {
+func RoutingStatus(st *fsm.State, g *directory.RoutingGateway, out *client.RoutingGateway) {
 	out.Live, out.CallsTotal, out.HasPassword = g.Live, g.CallsTotal, g.Login.Password != ""
 	out.OutUntil, out.OutReason = Time(g.OutUntil), g.OutReason
-	out.Binding = GatewayBinding(g.Login.Dynamic, &g.Binding)
+	out.Binding = GatewayBinding(g.Login.Dynamic, st.Directory.Subscribers().RoutingBinding(g))
 	if r := g.Registration; g.Login.Register {
 		out.Registration = &client.Registration{Status: r.Status, Reason: r.Reason, ServiceAddr: r.ServiceAddr, Node: string(r.Node), Since: Time(r.Since)}
 	}
 }
 
 // GatewayBinding converts a gateway's registration with this switch to its API representation. It returns nil if the
-// gateway has no dynamic address.
-func GatewayBinding(dynamic bool, b *directory.GatewayBinding) *client.GatewayBinding {
+// gateway is not registered and does not need to be.
+func GatewayBinding(dynamic bool, b directory.GatewayBinding) *client.GatewayBinding {
 	switch {
-	case !dynamic:
+	case !dynamic && !b.Active():
 		return nil
 	case !b.Active():
 		return &client.GatewayBinding{}
@@ -76,7 +76,7 @@ func GatewayBinding(dynamic bool, b *directory.GatewayBinding) *client.GatewayBi
 // PhoneStatus adds a phone's status to out: whether it has a password for the current realm, its call counts, and its
 // spending for the month.
 func PhoneStatus(st *fsm.State, p *directory.Phone, out *client.Phone) {
-	out.HasPassword = slices.ContainsFunc(p.Secrets, func(k directory.Secret) bool { return k.Realm == st.Params().Realm })
+	out.HasPassword = slices.ContainsFunc(p.Secrets, func(k directory.Secret) bool { return k.Realm == cmp.Or(p.Domain, st.Params().Realm) })
 	out.LiveIn, out.LiveOut, out.CallsTotal = p.LiveIn, p.LiveOut, p.CallsTotal
 	out.MonthSpent = p.Month.Spent
 }
@@ -87,7 +87,7 @@ func PhoneDetail(st *fsm.State, p *directory.Phone, out *client.Phone) {
 		_, reachable := st.Directory.FlowOwner(b.Flow)
 		out.Contacts = append(out.Contacts, showContact(&b, reachable))
 	}
-	for _, b := range st.Fraud.UserBans(cmp.Or(p.User, p.Number)) {
+	for _, b := range st.Fraud.UserBans(p.Login()) {
 		out.Blocked = append(out.Blocked, BlacklistEntry(&b))
 	}
 }
@@ -109,7 +109,7 @@ func Trouble(st *fsm.State, g *directory.RoutingGateway, now core.Time) string {
 		}
 	})
 	switch slices.Sort(nodes); {
-	case g.Unregistered():
+	case st.Directory.Subscribers().Unregistered(g):
 		return route.Unregistered.String()
 	case now < g.OutUntil:
 		return fmt.Sprintf("%s, %s left", g.OutReason, g.OutUntil.Sub(now).Round(time.Second))

@@ -221,6 +221,10 @@ func (c Caller) Present(candidate *calls.Candidate, host string, phone bool) (se
 	if out.CallerName == directory.NameNone || out.CallerName == directory.NameAuto && !named {
 		id.unname()
 	}
+	if out.CallerName == directory.NameNumber {
+		id.unname()
+		id.display = candidate.Caller
+	}
 	sender = From(id.display, cmp.Or(candidate.Caller, c.namedCaller()), host)
 	if hide && out.Privacy != directory.PrivacyPass {
 		sender = From("", "", host)

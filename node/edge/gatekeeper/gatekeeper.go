@@ -149,7 +149,7 @@ func (s *Service) Configure(mappings []directory.MappingGateway, routings []dire
 		}
 	}
 	for i := range routings {
-		if g := &routings[i]; g.Login.Dynamic {
+		if g := &routings[i]; g.Login.Dynamic && g.Protocol == directory.H323 {
 			allow(g.Login.User, g.AsDynamic())
 		} else if g.Protocol == directory.H323 && g.Login.Register {
 			next.carriers = append(next.carriers, s.carrierOf(g))

@@ -74,7 +74,9 @@ type owners struct {
 	pinned  map[netip.Addr]string // by gateway address: IDs of gateways that require a fixed service address
 	h323    h323Gateways
 
-	tlsNames map[string][]string // by ID, for the mapping gateways that require a certificate with one of these names
+	tlsNames    map[string][]string // by ID, for the mapping gateways that require a certificate with one of these names
+	addressing  addressing
+	subscribers map[side]string
 }
 
 // checkWait is the timeout of a health check. It is longer than a busy gateway takes to respond and shorter than the
@@ -96,7 +98,7 @@ func New(cfg Config) (d *Directory, err error) {
 	if d.Check, err = health.New(check); err != nil {
 		return nil, err
 	}
-	d.Trunks, err = trunks.New(trunks.Config{Send: d.sendRegister, Report: d.Registered, Logger: cfg.Logger})
+	d.Trunks, err = trunks.New(trunks.Config{Send: d.sendRegister, Report: d.Registered, Retries: d.authRetries, Logger: cfg.Logger})
 	d.backoffs = d.newBackoffs()
 	return d, err
 }
@@ -195,15 +197,9 @@ func (d *Directory) Behind(cfg *tls.Config) {
 func (d *Directory) Configure(mappings []directory.MappingGateway, routings []directory.RoutingGateway, params core.Params) (peers []netip.Prefix) {
 	d.params.Store(&params)
 	own := owners{ingress: map[string][]netip.Prefix{}, egress: map[string][]netip.Prefix{}, names: map[netip.Addr]string{}, ours: map[netip.Addr]string{}, pinned: map[netip.Addr]string{}}
-	own.h323.routings, own.tlsNames = map[netip.AddrPort]h323.Options{}, map[string][]string{}
+	own.h323.routings, own.subscribers, own.tlsNames = map[netip.AddrPort]h323.Options{}, map[side]string{}, map[string][]string{}
 	for i := range mappings {
-		own.h323.addMapping(&mappings[i])
-		if names := mappings[i].TLSNames; len(names) > 0 {
-			own.tlsNames[mappings[i].ID] = names
-		}
-		for _, p := range slices.Concat(mappings[i].Addrs, mappings[i].Networks()) {
-			own.ingress[mappings[i].ID] = append(own.ingress[mappings[i].ID], replica.Prefix(p))
-		}
+		own.addMapping(&mappings[i])
 	}
 	var targets []health.Target
 	var hosts []health.Host
@@ -235,9 +231,14 @@ func (d *Directory) Configure(mappings []directory.MappingGateway, routings []di
 		for _, p := range r.Sources {
 			own.egress[r.ID] = append(own.egress[r.ID], replica.Prefix(p))
 		}
+		own.addressing.add(&r.Profile.Addressing, own.egress[r.ID], at)
+		if r.RegistersBySIP() { // the registrar checks its health, and its networks must still authenticate
+			own.subscribers[side{r.ID, false}] = directory.SubscriberName(r.Login.User)
+			continue
+		}
 		peers = append(peers, own.egress[r.ID]...)
 		// A gatekeeper might not accept TCP connections, so our registration with it replaces the health check.
-		if !r.NoCheck && !r.Disabled && !r.Unregistered() && (r.Protocol == directory.SIP || !r.Login.Register) {
+		if !r.NoCheck && !r.Disabled && (!r.Login.Dynamic || r.Binding.Active()) && (r.Protocol == directory.SIP || !r.Login.Register) {
 			targets = append(targets, t)
 		}
 	}
@@ -247,6 +248,20 @@ func (d *Directory) Configure(mappings []directory.MappingGateway, routings []di
 	}
 	d.Check.Configure(targets, params.OptionsPeriod, int(params.OptionsMisses))
 	return peers
+}
+
+func (o *owners) addMapping(g *directory.MappingGateway) {
+	o.h323.addMapping(g)
+	if len(g.TLSNames) > 0 {
+		o.tlsNames[g.ID] = g.TLSNames
+	}
+	for _, p := range slices.Concat(g.Addrs, g.Networks()) {
+		o.ingress[g.ID] = append(o.ingress[g.ID], replica.Prefix(p))
+	}
+	o.addressing.add(&g.Profile.Addressing, o.ingress[g.ID], nil)
+	if g.RegistersBySIP() {
+		o.subscribers[side{g.ID, true}] = directory.SubscriberName(g.Access.User)
+	}
 }
 
 // Unreachable returns the gateways that do not answer this node's OPTIONS requests, and reports whether that list
@@ -296,6 +311,16 @@ func (d *Directory) Login(gateway string) (auth.Credentials, bool) {
 // probeGateway sends an OPTIONS request from a service address of this node and calls done with the final status, or
 // 408 if the request fails. The status is 0, meaning no result, if this node cannot or may not send.
 func (d *Directory) probeGateway(to health.Peer, done func(status int)) {
+	known, conn := d.owners.Load(), uint16(0)
+	if to.Via == "udp" {
+		conn = known.addressing.from[to.Addr]
+	}
+	d.probe(to, d.Leaves(known.pinned[to.Addr.Addr()]), sip.Conn(conn), done)
+}
+
+// probe is like probeGateway, but sends from the given service address if that is valid, and over the given connection
+// or additional port if that is not 0.
+func (d *Directory) probe(to health.Peer, service netip.Addr, conn sip.Conn, done func(status int)) {
 	var from *listener.Listener
 	for _, l := range d.cfg.Listeners.All() {
 		if l.IP.Is4() == to.Addr.Addr().Is4() && (from == nil || l.Address.Home == d.cfg.Node) {
@@ -308,10 +333,10 @@ func (d *Directory) probeGateway(to health.Peer, done func(status int)) {
 	}
 	via, _ := sip.ParseTransport(to.Via)
 	dest, route := sip.Peer{Transport: via, Addr: to.Addr}, ""
-	if service := d.Leaves(d.owners.Load().pinned[to.Addr.Addr()]); service.IsValid() && service != from.IP {
+	if service.IsValid() && service != from.IP {
 		if l := d.cfg.Listeners.Get(service); l != nil {
 			from = l
-		} else if by, first := from.Endpoint.Through(service, dest, 0); by != "" {
+		} else if by, first := from.Endpoint.Through(service, dest, conn); by != "" {
 			dest, route = first, by
 		}
 	}
@@ -319,6 +344,8 @@ func (d *Directory) probeGateway(to health.Peer, done func(status int)) {
 	req.Dest = dest
 	if route != "" {
 		req.Headers.Add("Route", route)
+	} else if conn != 0 {
+		req.Flow, req.FlowConn = to.Addr, conn
 	}
 	_, err := from.Endpoint.Request(req, sip.Options{FirstResponse: checkWait}, func(res *sip.Response, err error) {
 		switch {

@@ -48,6 +48,9 @@ func (d *Directory) RefreshTrunks() {
 	for _, w := range wishes {
 		if t, ok := d.trunk(&w.gateway, w.service); ok {
 			wanted = append(wanted, t)
+			if t.Publish, t.Expires = true, w.gateway.Login.Publish; t.Expires > 0 {
+				wanted = append(wanted, t)
+			}
 		}
 	}
 	d.Trunks.Configure(wanted, func(service netip.Addr) bool { return mine[service] })
@@ -59,6 +62,8 @@ func (d *Directory) trunk(g *directory.RoutingGateway, at members.Address) (t tr
 	via, _ := sip.ParseTransport(g.Transport())
 	ip := netip.MustParseAddr(at.IP)
 	t = trunks.Trunk{Gateway: g.ID, ServiceAddr: ip, Via: via, Domain: g.Host, Expires: g.Login.Expires}
+	t.Port = sip.Conn(g.Profile.LocalPort)
+	t.Stay, t.Clear = g.Login.Unregister == directory.UnregisterNever, g.Login.Unregister == directory.UnregisterAll
 	if len(g.Addrs) > 0 {
 		t.To = replica.AddrPort(g.Addrs[0])
 	} else if found := d.Resolve(g.Host, g.Transport(), 0); len(found) > 0 {
@@ -84,7 +89,7 @@ func (d *Directory) trunk(g *directory.RoutingGateway, at members.Address) (t tr
 	if r.Mark == "" {
 		return t, false // retried when the new Contact token is committed
 	}
-	t.Contact = l.Endpoint.Contact(t.As.User, via) + ";" + contactMark + "=" + markOf(g.ID, r.Mark)
+	t.Contact = l.Endpoint.ContactAt("", t.As.User, via, t.Port) + ";" + contactMark + "=" + markOf(g.ID, r.Mark)
 	return t, true
 }
 
@@ -152,6 +157,12 @@ func (d *Directory) IngressOf(req *sip.Request) (ingress, over string) {
 		return "", ""
 	}
 	return g.Login.Ingress, g.ID
+}
+
+// authRetries implements trunks.Config.Retries.
+func (d *Directory) authRetries() (uint32, time.Duration) {
+	p := d.Params()
+	return p.AuthRetries, p.AuthTimeout
 }
 
 // sendRegister implements trunks.Config.Send.

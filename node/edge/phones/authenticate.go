@@ -27,18 +27,21 @@ var (
 	asProxy  = challenge{407, "Proxy-Authenticate", "Proxy-Authorization"}
 )
 
-// authenticate verifies the digest credentials of a request and returns the user name. If ok is false, it has already
+// authenticate verifies the digest credentials of a request and returns the login name. If ok is false, it has already
 // responded to the request or dropped it.
 func (l *Listener) authenticate(req *sip.Request, tx *sip.ServerTx, how challenge) (user string, ok bool) {
 	s, src := l.s, req.Source.Addr.Addr().Unmap()
-	why := notBarred
+	why, domain := notBarred, s.domainOf(req)
 	v := l.server().Check(auth.Request{
-		Method: string(req.Method), URI: req.URI, Authorization: req.Headers.All(how.answer), Source: src, Local: l.ip,
+		Method: string(req.Method), URI: req.URI, Authorization: req.Headers.All(how.answer), Realm: domain, Source: src, Local: l.ip,
 		Barred: func(user string) bool {
-			why = s.barred(req.Source.Addr, user)
+			why = s.barred(req.Source.Addr, directory.LoginName(user, domain))
 			return why != notBarred
 		},
-	}, s.secrets)
+	}, func(user string, a auth.Algorithm) ([]byte, bool) {
+		return s.secret(user, domain, a, req.Method == sip.REGISTER)
+	})
+	v.User = directory.LoginName(v.User, domain)
 	if v.Algorithm != "" {
 		s.digests.answered(req, v.Algorithm)
 	}
@@ -120,7 +123,7 @@ func (l *Listener) demand(req *sip.Request, how challenge, stale bool) *sip.Resp
 		}
 	}
 	res := req.Response(how.status, "")
-	for _, value := range l.server().Challenges(req.Source.Addr.Addr().Unmap(), l.ip, stale, offered...) {
+	for _, value := range l.server().ChallengesIn(l.s.domainOf(req), req.Source.Addr.Addr().Unmap(), l.ip, stale, offered...) {
 		res.Headers.Add(how.asks, value)
 	}
 	return res
@@ -173,8 +176,8 @@ func (s *Service) barred(from netip.AddrPort, user string) bar {
 		peer := addrOf(netip.AddrPortFrom(sip.Network(from.Addr()), from.Port()))
 		ban, ofUser = st.Fraud.AddressBan(peer, user)
 		_, all = st.Fraud.AddressBan(peer, "")
-		phone, _ := st.Directory.PhoneOf(user)
-		at = slices.ContainsFunc(st.Directory.Bindings(phone.Number), func(b directory.Binding) bool { return b.Flow.Peer == addrOf(from) })
+		subscriber, _ := st.Directory.Subscribers().SubscriberOf(user)
+		at = slices.ContainsFunc(st.Directory.Bindings(subscriber.Name), func(b directory.Binding) bool { return b.Flow.Peer == addrOf(from) })
 	})
 	switch {
 	case at || s.bans.shown(from, user):

@@ -1,5 +1,5 @@
-// Package phones serves the phones that register with the switch. It authenticates them, commits their registrations to
-// the replicated state, and identifies the phone that places a call.
+// Package phones serves the phones and SIP gateways that register with the switch. It authenticates them, commits
+// their registrations to the replicated state, and identifies the phone or gateway that places a call.
 //
 // The package makes no billing decisions. A call from an authenticated phone goes to call control with the phone's
 // number, and the state machine decides. Responses never reveal whether the user or the password was wrong. Repeated
@@ -8,7 +8,6 @@
 package phones
 
 import (
-	"cmp"
 	"errors"
 	"log/slog"
 	"net/netip"
@@ -163,14 +162,14 @@ func (l *Listener) Caller(req *sip.Request, tx *sip.ServerTx) (number, gateway s
 		g, _ := st.Directory.GatewayOf(user)
 		number, gateway = p.Number, g.ID
 	})
-	if number == "" && gateway == "" { // the phone or gateway was deleted just after it authenticated
+	if number == "" && gateway == "" { // the user is only a routing gateway, or was deleted just now
 		l.refuse(req, tx, req.Response(403, ""))
 		return "", "", false
 	}
 	return number, gateway, true
 }
 
-// Register handles a REGISTER request. It authenticates the phone, commits any change of its bindings, and responds.
+// Register handles a REGISTER request. It authenticates the sender, commits any change of its bindings, and responds.
 func (l *Listener) Register(req *sip.Request, tx *sip.ServerTx) {
 	s := l.s
 	s.stats.Registers.Add(1)
@@ -178,29 +177,30 @@ func (l *Listener) Register(req *sip.Request, tx *sip.ServerTx) {
 	if !ok {
 		return
 	}
-	var phone directory.Phone
-	if s.cfg.Directory.View(func(st *fsm.State) { phone, ok = st.Directory.PhoneOf(user) }); !ok {
-		l.refuse(req, tx, req.Response(403, "")) // the user is a gateway, and gateways cannot register
+	var who directory.Subscriber
+	s.cfg.Directory.View(func(st *fsm.State) { who, ok = st.Directory.Subscribers().SubscriberOf(user) })
+	if !ok || req.LocalPort() != 0 { // calls to a contact leave from the usual SIP port, which a NAT would not let in
+		l.refuse(req, tx, req.Response(403, ""))
 		return
 	}
 	reg, refusal := registrar.Parse(req, registrar.Limits{
-		Longest: s.params().LongestBinding, Contacts: int(phone.MaxContacts), Own: []netip.Addr{l.ip, l.public},
+		Longest: who.Longest, Contacts: who.Contacts, Own: []netip.Addr{l.ip, l.public},
 	})
 	if refusal != nil {
 		l.refuse(req, tx, refusal.Response(req, ""))
 		return
 	}
-	if reg.User != phone.Number && !strings.EqualFold(reg.User, cmp.Or(phone.User, phone.Number)) {
+	if reg.User != who.Users[0] && !strings.EqualFold(reg.User, who.Users[1]) {
 		l.refuse(req, tx, req.Response(403, "")) // registers another user (RFC 3261 section 10.3, step 3)
 		return
 	}
-	body := l.command(req, &reg, phone.Number)
+	body := l.command(req, &reg, who.Name)
 	if body == nil || s.unchanged(body) {
 		s.stats.Refreshed.Add(1)
-		l.answer(req, tx, phone.Number)
+		l.answer(req, tx, who.Name)
 		return
 	}
-	if s.cfg.Within != nil && !s.cfg.Within(phone.Number) {
+	if s.cfg.Within != nil && !s.cfg.Within(who.Name) {
 		s.stats.Limited.Add(1)
 		l.later(req, tx)
 		return
@@ -221,11 +221,11 @@ func (l *Listener) Register(req *sip.Request, tx *sip.ServerTx) {
 			l.later(req, tx)
 		case r.Code == core.OK:
 			s.stats.Bound.Add(1)
-			l.answer(req, tx, phone.Number)
+			l.answer(req, tx, who.Name)
 		case r.Code == core.Conflict: // out-of-order REGISTER (RFC 3261 section 10.3, step 7)
 			l.refuse(req, tx, req.Response(500, ""))
 		default:
-			s.log.Info("registration refused", "phone", phone.Number, "code", r.Code, "detail", r.Detail)
+			s.log.Info("registration refused", "user", user, "code", r.Code, "detail", r.Detail)
 			l.refuse(req, tx, req.Response(403, ""))
 		}
 	})

@@ -109,6 +109,11 @@ func (s *Service) FollowAll() {
 }
 
 func (s *Service) followAll() {
+	var gateways []string
+	s.cfg.Directory.View(func(st *fsm.State) { gateways = st.Directory.Subscribers().RegisteredGateways() })
+	for _, name := range gateways {
+		s.Follow(name)
+	}
 	for after := ""; ; {
 		var page []directory.Phone
 		s.cfg.Directory.View(func(st *fsm.State) { page = st.Directory.Phones(after, table.MaxPage) })
@@ -212,13 +217,18 @@ func (s *Service) probe(k *watched) {
 	w.mu.Lock()
 	to := k.binding
 	w.mu.Unlock()
+	unchecked := false // the probes only keep the NAT mapping open
+	s.cfg.Directory.View(func(st *fsm.State) {
+		g := st.Directory.Subscribers().SIPRoutingGateway(to.Number)
+		unchecked = g != nil && g.NoCheck
+	})
 	s.stats.Probes.Add(1)
 	s.cfg.Probe(to, func(status int) {
 		w.mu.Lock()
 		pause := s.every(&to)
-		switch status {
-		case 0:
-		case 408, 503:
+		switch {
+		case status == 0, status == 408 && unchecked:
+		case status == 408, status == 503:
 			k.missed++
 			pause = missedAgain
 		default:
@@ -237,7 +247,7 @@ func (s *Service) probe(k *watched) {
 // lost removes an unreachable contact. If the contact has meanwhile registered again over another flow, it is kept.
 func (s *Service) lost(b directory.Binding) {
 	s.stats.Lost.Add(1)
-	s.log.Info("phone does not answer", "phone", b.Number, "contact", b.Contact)
+	s.log.Info("registered device does not answer", "name", b.Number, "contact", b.Contact)
 	now := time.Now()
 	body := &directory.DropBinding{Number: b.Number, ID: b.ID, Flow: b.Flow, Reason: "no answer to OPTIONS"}
 	s.cfg.Proposer.Submit(call.Command{Priority: cluster.PriorityStart, Flow: "phones", Body: body, Since: now, Until: now.Add(commitWait)}, func(_ fsm.Result, err error) {

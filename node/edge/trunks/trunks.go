@@ -17,6 +17,7 @@ import (
 	"context"
 	random "crypto/rand"
 	"errors"
+	"html"
 	"log/slog"
 	"math/rand/v2"
 	"net/netip"
@@ -40,9 +41,9 @@ const (
 	shortest = 10 * time.Second
 	// answerWait is the timeout for the response to a REGISTER.
 	answerWait = 32 * time.Second
-	// maxTurns is the maximum number of REGISTERs in one registration attempt. It allows the initial request and three
-	// retries: with credentials, with a fresh nonce, and with the expiry that the gateway requires.
-	maxTurns = 4
+	// maxTurns is the maximum number of REGISTERs in one registration attempt. It allows the initial request, three
+	// retries with credentials, and one retry with the expiry that the gateway requires.
+	maxTurns = 5
 	// hereAgain is the delay before a retry when the service address is not on this host yet.
 	hereAgain = time.Second
 )
@@ -60,6 +61,20 @@ type Trunk struct {
 	Contact     string // contact URI at which we receive calls
 	As          auth.Credentials
 	Expires     time.Duration // requested expiry; 0 means one hour
+	Port        sip.Conn      // our additional UDP port from which to send, or 0
+	Stay        bool          // never unregister
+	Clear       bool          // remove all contacts of our user before the first registration
+	// Publish replaces the registration with a publication of our presence (RFC 3903), which is refreshed and removed in
+	// the same way. Its outcome is logged, but not reported.
+	Publish bool
+}
+
+// name returns the key of the trunk's current registration.
+func (t *Trunk) name() string {
+	if t.Publish {
+		return t.Gateway + "\x00publish"
+	}
+	return t.Gateway
 }
 
 // Report is the outcome of a registration attempt.
@@ -77,7 +92,9 @@ type Config struct {
 	Send func(service netip.Addr, req *sip.Request, wait time.Duration, done func(*sip.Response, error)) error
 	// Report is called with the outcome of each registration attempt. It must not block.
 	Report func(Report)
-	Logger *slog.Logger // nil disables logging
+	// Retries returns the limit and the timeout for [auth.Retries.Allow]. If it is nil, they are 3 and 32 s.
+	Retries func() (uint32, time.Duration)
+	Logger  *slog.Logger // nil disables logging
 }
 
 // Stats holds the counters of outbound registrations since the process started.
@@ -105,15 +122,17 @@ const former = "\x00former"
 // registration tracks one of our contacts at a gateway, while we refresh its registration or unregister it.
 type registration struct {
 	Trunk
-	key     string // key in Registrations.kept
-	callID  string
-	seq     uint32
-	expires time.Duration // expiry to request after a 423 response
-	proof   *auth.Proof   // digest credentials for the next REGISTER
-	turn    int           // number of REGISTERs sent in the current attempt
-	proved  bool          // the current attempt has already answered a challenge
-	next    time.Time     // when the next REGISTER is due; zero while a REGISTER is in progress
-	leaving bool
+	key      string // key in Registrations.kept
+	callID   string
+	seq      uint32
+	expires  time.Duration // expiry to request after a 423 response
+	proof    *auth.Proof   // digest credentials for the next REGISTER
+	turn     int           // number of REGISTERs sent in the current attempt
+	retries  auth.Retries  // the challenges that the current attempt has answered
+	clearing bool          // the next REGISTER removes all contacts of our user
+	etag     string        // entity tag of the current publication
+	next     time.Time     // when the next REGISTER is due; zero while a REGISTER is in progress
+	leaving  bool
 }
 
 // New returns an empty set of registrations. It returns an error if cfg.Send or cfg.Report is nil.
@@ -123,6 +142,9 @@ func New(cfg Config) (*Registrations, error) {
 	}
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
+	}
+	if cfg.Retries == nil {
+		cfg.Retries = func() (uint32, time.Duration) { return 3, answerWait }
 	}
 	return &Registrations{cfg: cfg, wake: make(chan struct{}, 1), kept: map[string]*registration{}}, nil
 }
@@ -139,29 +161,34 @@ func (r *Registrations) Configure(wanted []Trunk, mine func(service netip.Addr) 
 	now := time.Now()
 	stay := map[string]bool{}
 	for _, t := range wanted {
-		stay[t.Gateway] = true
-		if old := r.kept[t.Gateway]; old != nil && old.Trunk == t && !old.leaving {
+		name := t.name()
+		stay[name] = true
+		old := r.kept[name]
+		if old != nil && old.Trunk == t && !old.leaving {
 			continue
 		}
-		if old := r.kept[t.Gateway]; old != nil && !old.leaving && old.Contact != t.Contact && mine(old.ServiceAddr) {
+		if old != nil && !old.leaving && old.Contact != t.Contact && old.removable() && mine(old.ServiceAddr) {
 			// The contact has changed. Unregister the old contact, or each call would ring at both contacts.
-			old.key = t.Gateway + former
-			old.leaving, old.turn, old.proved, old.next = true, 0, false, now
+			old.key = name + former
+			old.leaving, old.turn, old.retries, old.next = true, 0, auth.Retries{}, now
 			r.kept[old.key] = old
 		}
-		r.kept[t.Gateway] = &registration{Trunk: t, key: t.Gateway, callID: random.Text(), next: now}
+		r.kept[name] = &registration{Trunk: t, key: name, callID: random.Text(), next: now, clearing: t.Clear && !t.Publish}
 	}
 	for id, old := range r.kept {
 		switch {
 		case stay[id] || old.leaving:
-		case mine(old.ServiceAddr):
-			old.leaving, old.turn, old.proved, old.next = true, 0, false, now
+		case old.removable() && mine(old.ServiceAddr):
+			old.leaving, old.turn, old.retries, old.next = true, 0, auth.Retries{}, now
 		default:
 			delete(r.kept, id)
 		}
 	}
 	r.poke()
 }
+
+// removable reports whether a request must remove the registration when it is no longer wanted.
+func (k *registration) removable() bool { return !k.Stay && (!k.Publish || k.etag != "") }
 
 func (r *Registrations) poke() {
 	select {
@@ -223,12 +250,19 @@ func (k *registration) request(proofs *auth.Trunks) *sip.Request {
 	tag := random.Text()
 	req := &sip.Request{
 		Method: sip.REGISTER, URI: "sip:" + k.Domain, Dest: sip.Peer{Transport: k.Via, Addr: k.To},
-		From: us + ";tag=" + tag, FromTag: tag, To: us, CallID: k.callID, CSeq: k.seq, MaxForwards: 70,
+		From: us + ";tag=" + tag, FromTag: tag, To: us, CallID: k.callID, CSeq: k.seq, MaxForwards: 70, FlowConn: k.Port,
 	}
-	req.Headers.Add("Contact", "<"+k.Contact+">")
+	switch {
+	case k.Publish:
+		k.publish(req)
+	case k.clearing && !k.leaving:
+		req.Headers.Add("Contact", "*")
+	default:
+		req.Headers.Add("Contact", "<"+k.Contact+">")
+	}
 	req.Headers.Add("Expires", strconv.Itoa(int(k.asked()/time.Second)))
 	if k.proof == nil {
-		if p, ok := proofs.Ahead(k.Gateway, k.As, string(sip.REGISTER), req.URI); ok {
+		if p, ok := proofs.Ahead(k.Gateway, k.As, string(req.Method), req.URI); ok {
 			k.proof = &p
 		}
 	}
@@ -239,10 +273,23 @@ func (k *registration) request(proofs *auth.Trunks) *sip.Request {
 	return req
 }
 
+// publish turns a REGISTER into a PUBLISH. Only the first PUBLISH has a body (RFC 3903 section 4).
+func (k *registration) publish(req *sip.Request) {
+	req.Method, req.URI = sip.PUBLISH, "sip:"+k.As.User+"@"+k.Domain
+	req.Headers.Add("Event", "presence")
+	if k.etag != "" {
+		req.Headers.Add("SIP-If-Match", k.etag)
+		return
+	}
+	req.SetBody("application/pidf+xml", []byte(`<?xml version="1.0" encoding="UTF-8"?>`+
+		`<presence xmlns="urn:ietf:params:xml:ns:pidf" entity="`+html.EscapeString(req.URI)+`">`+
+		`<tuple id="trunk"><status><basic>open</basic></status></tuple></presence>`))
+}
+
 // asked returns the Expires value to send in the next REGISTER.
 func (k *registration) asked() time.Duration {
 	switch {
-	case k.leaving:
+	case k.leaving, k.clearing:
 		return 0
 	case k.expires > 0:
 		return k.expires
@@ -265,7 +312,7 @@ func (r *Registrations) heard(k *registration, req *sip.Request, res *sip.Respon
 		k.next = now
 		return
 	}
-	k.turn, k.proved = 0, false
+	k.turn, k.retries = 0, auth.Retries{}
 	if k.leaving { // an unregistration is not retried; the contact expires anyway
 		delete(r.kept, k.key)
 		return
@@ -275,8 +322,11 @@ func (r *Registrations) heard(k *registration, req *sip.Request, res *sip.Respon
 	case errors.Is(err, ErrNotHere):
 		k.next = now.Add(hereAgain)
 		return
+	case res != nil && k.clearing: // register even if the gateway has refused to remove the contacts
+		k.clearing, k.next = false, now
+		return
 	case res != nil:
-		out.Status, out.Reason = res.Status, res.Reason
+		out.Status, out.Reason, k.etag = res.Status, res.Reason, res.Headers.Get("SIP-ETag")
 	}
 	if out.Status/100 == 2 {
 		out.Status, out.Reason = 200, ""
@@ -284,9 +334,11 @@ func (r *Registrations) heard(k *registration, req *sip.Request, res *sip.Respon
 	} else {
 		r.stats.Failed.Add(1)
 		k.next = now.Add(pause(res))
-		r.cfg.Logger.Warn("registration failed", "gateway", k.Gateway, "status", out.Status, "reason", out.Reason, "again", k.next)
+		r.cfg.Logger.Warn("registration failed", "gateway", k.Gateway, "method", req.Method, "status", out.Status, "reason", out.Reason, "again", k.next)
 	}
-	r.cfg.Report(out)
+	if !k.Publish {
+		r.cfg.Report(out)
+	}
 }
 
 // again reports whether a rejected REGISTER should be retried at once, with credentials or with a longer expiry. If so,
@@ -302,18 +354,23 @@ func (r *Registrations) again(k *registration, req *sip.Request, res *sip.Respon
 			asks = "Proxy-Authenticate"
 		}
 		refusal := auth.Refusal{Status: res.Status, Challenges: res.Headers.All(asks)}
-		if res.Source.Addr.Addr().Unmap() != k.To.Addr().Unmap() || k.proved && !refusal.Stale() {
+		limit, timeout := r.cfg.Retries()
+		if res.Source.Addr.Addr().Unmap() != k.To.Addr().Unmap() || !k.retries.Allow(time.Now(), refusal, limit, timeout) {
 			return false
 		}
-		p, err := r.proofs.Answer(k.Gateway, k.As, refusal, string(sip.REGISTER), req.URI)
+		p, err := r.proofs.Answer(k.Gateway, k.As, refusal, string(req.Method), req.URI)
 		if err != nil {
 			return false
 		}
-		k.proof, k.proved = &p, true
+		k.proof = &p
 		return true
+	case 412: // the gateway has forgotten our publication (RFC 3903 section 5)
+		known := k.etag != ""
+		k.etag, k.retries = "", auth.Retries{}
+		return known && !k.leaving
 	case 423: // RFC 3261 section 10.2.8
 		least := seconds(res.Headers.Get("Min-Expires"))
-		if least <= k.asked() || k.leaving {
+		if least <= k.asked() || k.leaving || k.clearing {
 			return false
 		}
 		k.expires = least

@@ -48,6 +48,7 @@ type Listener struct {
 	relay   *media.Relay
 	h323    *h323.Adapter
 	streams []*streams // TCP, TLS and WebSocket
+	ports   ports
 	mover   address.Mover
 	intake  atomic.Int32
 	broken  atomic.Bool   // the SIP endpoint has failed
@@ -74,12 +75,13 @@ func New(cfg *Config, a members.Address) *Listener {
 }
 
 // open opens the sockets. It runs before the address is added to this host.
-func (l *Listener) open() (err error) {
+func (l *Listener) open(twin media.Twin) (err error) {
 	if l.mover, err = l.cfg.Movers(l.Address.Move); err != nil {
 		return err
 	}
 	cfg := l.cfg.Media
 	cfg.IP, cfg.Advertise, cfg.Listen = l.IP, l.Public, l.cfg.Network.ListenPacket
+	cfg.Twin = twin
 	if system, ok := l.cfg.Network.(SystemNetwork); ok {
 		cfg.Open = system.Open
 	}
@@ -170,6 +172,7 @@ func (l *Listener) start(ctx context.Context) {
 	parts.Go(func() { l.claim(claiming) })
 	go func() {
 		parts.Wait()
+		l.closePorts()
 		if err := l.relay.Close(); err != nil {
 			l.cfg.Logger.Warn("closing the media relay failed", "ip", l.IP, "err", err)
 		}

@@ -2,6 +2,8 @@ package listener
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"log/slog"
 	"maps"
 	"net/netip"
@@ -27,9 +29,10 @@ const (
 // Config holds the settings and dependencies that all listeners of a node share.
 type Config struct {
 	Network Network
-	Port    uint16       // SIP port
-	TCP     bool         // SIP is accepted over TCP too
-	Media   media.Config // each listener fills in the addresses and sockets
+	Port    uint16          // SIP port
+	Ports   func() []uint16 // returns the additional UDP ports for SIP; may be nil
+	TCP     bool            // SIP is accepted over TCP too
+	Media   media.Config    // each listener fills in the addresses and sockets
 	H323    H323Config
 	Calls   *call.Control
 	Movers  func(kind string) (address.Mover, error)
@@ -56,25 +59,57 @@ func NewSet() *Set {
 	return &Set{open: map[netip.Addr]*Listener{}, leaving: map[*Listener]struct{}{}}
 }
 
-// Open serves SIP on a service address until Leave is called or ctx is done. It first runs the callback adopt, which
-// takes over the address's existing calls. Only then does it read the sockets, so that incoming messages can be matched
-// to those calls.
-func (s *Set) Open(ctx context.Context, a members.Address, handed bool, adopt func(*Listener)) error {
-	l := New(&s.Config, a)
-	l.Handed, l.former = handed, s.former(l.IP)
-	for _, old := range l.former {
-		old.end() // the address has come back within the grace period
+// Opening describes a service address that is to be opened.
+type Opening struct {
+	Address members.Address
+	Twin    members.Address // the record of Address.Twin, if that is set
+	Handed  bool            // see Listener.Handed
+}
+
+// Open serves SIP on service addresses until Leave is called or ctx is done. It opens all addresses, and then runs the
+// callback adopt for each, which takes over the address's existing calls. Only then does it read the sockets, so that
+// incoming messages can be matched to those calls. An address that cannot be opened does not affect the others.
+func (s *Set) Open(ctx context.Context, all []Opening, adopt func(*Listener)) (errs error) {
+	var opened []*Listener
+	for _, o := range all {
+		l := New(&s.Config, o.Address)
+		l.Handed, l.former = o.Handed, s.former(l.IP)
+		for _, old := range l.former {
+			old.end() // the address has come back within the grace period
+		}
+		if err := l.open(s.twinOf(o)); err != nil {
+			errs = errors.Join(errs, fmt.Errorf("%s: %w", l.IP, err))
+			continue
+		}
+		s.mu.Lock()
+		s.open[l.IP] = l
+		s.mu.Unlock()
+		l.start(ctx)
+		l.syncPorts()
+		opened = append(opened, l)
 	}
-	if err := l.open(); err != nil {
-		return err
+	for _, l := range opened {
+		adopt(l)
 	}
-	s.mu.Lock()
-	s.open[l.IP] = l
-	s.mu.Unlock()
-	l.start(ctx)
-	adopt(l)
-	close(l.adopted)
-	return nil
+	for _, l := range opened {
+		close(l.adopted)
+	}
+	return errs
+}
+
+// twinOf describes the twin of a service address for the address's media relay.
+func (s *Set) twinOf(o Opening) (t media.Twin) {
+	if o.Address.Twin == "" {
+		return t
+	}
+	t.IP = netip.MustParseAddr(o.Twin.IP)
+	t.Advertise, _ = netip.ParseAddr(o.Twin.Public) // it may be a host name or empty
+	for _, l := range s.All() {
+		if l.IP == t.IP || l.Address.Twin == o.Address.IP || l.Address.Twin == o.Address.Twin {
+			t.Shares = l.relay
+		}
+	}
+	return t
 }
 
 // Leave stops serving an address. If the address was handed over, the listener keeps relaying media for a grace period,

@@ -92,7 +92,9 @@ func (e *examination) routingGateway(g *directory.RoutingGateway) {
 	}
 	e.numberRules(g, &g.Rules)
 	e.protocol(g, g.Protocol)
-	if g.Login.Dynamic {
+	if g.RegistersBySIP() && g.Login.Password == "" {
+		e.report(g, "It has no password, so it cannot register.", "Set a password.")
+	} else if g.Login.Dynamic {
 		e.dynamicGateway(g, g.AsDynamic())
 	} else if g.Login.User != "" && g.Login.Password == "" && g.Protocol == directory.SIP {
 		e.report(g, "It has a username but no password, so it cannot answer the carrier's challenge.", "Set a password.")

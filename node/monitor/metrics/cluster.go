@@ -22,7 +22,7 @@ func (s *scrape) state(from interface{ View(func(*fsm.State)) }) {
 	var routings []directory.RoutingGateway
 	from.View(func(st *fsm.State) {
 		n, bounds, index, at = st.Counts(), st.Bounds(), st.Index(), st.At()
-		mappings, routings = st.Directory.MappingGateways("", maxGateways), st.Directory.RoutingGateways("", maxGateways)
+		mappings, routings = gatewaysOf(st)
 	})
 	s.bounds(bounds)
 	from.View(s.members)
@@ -42,7 +42,7 @@ func (s *scrape) state(from interface{ View(func(*fsm.State)) }) {
 	s.add(TransferSequence, float64(n.Transfers))
 	for i := range mappings {
 		s.add(GatewayChannels, float64(mappings[i].Live), mappings[i].ID, "mapping")
-		if g := &mappings[i]; g.Dynamic() {
+		if g := &mappings[i]; g.Access.User != "" {
 			s.flag(GatewayBound, g.Binding.Active(), g.ID, "mapping")
 		}
 	}
@@ -156,4 +156,16 @@ func (s *scrape) bounds(all []core.Bound) {
 	for _, b := range all {
 		s.add(StateBoundUsage, float64(b.Used)/float64(b.Most), b.Name)
 	}
+}
+
+// gatewaysOf returns copies of the gateways, in which the field Binding holds the registration in either protocol.
+func gatewaysOf(st *fsm.State) ([]directory.MappingGateway, []directory.RoutingGateway) {
+	mappings, routings := st.Directory.MappingGateways("", maxGateways), st.Directory.RoutingGateways("", maxGateways)
+	for i := range mappings {
+		mappings[i].Binding = st.Directory.Subscribers().MappingBinding(&mappings[i])
+	}
+	for i := range routings {
+		routings[i].Binding = st.Directory.Subscribers().RoutingBinding(&routings[i])
+	}
+	return mappings, routings
 }

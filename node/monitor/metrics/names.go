@@ -310,7 +310,7 @@ func all() []metric {
 		{GatewayUp, "0 while a routing gateway is disabled or has asked for a pause with Retry-After, otherwise 1.", gauge, []string{"gateway"}},
 		{GatewayAnswers, "0 while a routing gateway does not answer OPTIONS from this node, otherwise 1.", gauge, []string{"gateway"}},
 		{GatewayRegistered, "0 while a routing gateway rejects our registration, otherwise 1.", gauge, []string{"gateway"}},
-		{GatewayBound, "1 if the gateway, which has a dynamic address, is registered with the switch.", gauge, []string{"gateway", "role"}},
+		{GatewayBound, "1 if the gateway, which has a dynamic address or a user name, is registered with the switch.", gauge, []string{"gateway", "role"}},
 		{RASEventsTotal, "H.323 RAS messages, registrations and admissions.", counter, []string{"event"}},
 		{GatewayChecksTotal, "OPTIONS sent to gateways.", counter, []string{"result"}},
 		{PhoneEventsTotal, "Registrations, authentications and probes of phones.", counter, []string{"event"}},

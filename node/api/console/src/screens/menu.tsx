@@ -62,6 +62,7 @@ export function menu(): [heading: string, screens: Screen[], folded?: boolean][]
         entity("/accounts", resellers(), "/resellers"),
         entity("/gateways/mapping", mappingGateways),
         entity("/phones", phones),
+        entity("/domains"),
       ],
     ],
     [

@@ -8,6 +8,7 @@ const screensOf: Record<string, string[]> = {
   agents: ["resellers"],
   trunks: ["gateways"],
   phones: ["phones"],
+  domains: ["domains"],
   routing: ["gateway-groups", "time-rules", "simulator", "quality"],
   rates: ["rate-tables", "calendars"],
   numbers: ["numbers", "number-lists", "number-groups", "areas"],
