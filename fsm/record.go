@@ -12,6 +12,7 @@ import (
 	"tandem/fsm/directory"
 	"tandem/fsm/exports"
 	"tandem/fsm/fraud"
+	"tandem/fsm/headers"
 	"tandem/fsm/ivr"
 	"tandem/fsm/ledger"
 	"tandem/fsm/lists"
@@ -37,6 +38,7 @@ var entities = []core.Entity{
 	lists.NetworkListEntity,
 	directory.GatewayGroupEntity,
 	directory.TimeRuleEntity,
+	headers.RuleEntity,
 	directory.RoutingGatewayEntity,
 	directory.MappingGatewayEntity,
 	directory.LookupEntity,

@@ -98,6 +98,8 @@ func filledSettings(t *testing.T, s *fsm.State) []byte {
 // example returns a value that is not the default.
 func example(e *core.Entity, f *schema.Field) string {
 	special := map[string]string{
+		"pass_bodies": "text/*", "add_header": "X-Trunk: 7", "sos_numbers": "sos=112", "header rule action": "store", "header rule status": "0",
+		"header rule messages": "responses", "header rule statuses": "18x",
 		"type": "client", "currency": "USD", "zone": "UTC", "periods": "peak=mon-fri 08:00-18:00", "special": "2026-12-25=sat=Christmas",
 		"rounding": "1/4/up", "deck": `{"sheet":"Rates"}`, "access_ips": "198.51.100.0/24", "addrs": "198.51.100.7", "health_check_addr": "198.51.100.8",
 		"caller_plan": "0:44,49", "callee_plan": "00:", "lengths": "3-15", "contexts": "pbx.example=4420", "resend": "500", "causes": "503=480",

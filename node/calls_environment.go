@@ -79,6 +79,18 @@ func (n callEnvironment) Sender(refused *calls.StartCall) (sender calls.Plan) {
 	return sender
 }
 
+// Emergency reports whether a call would be an emergency call.
+func (n callEnvironment) Emergency(start *calls.StartCall) (emergency bool) {
+	n.replica.View(func(s *fsm.State) { emergency = s.Calls.Emergency(start, s.At()) })
+	return emergency
+}
+
+// AnyPassList reports whether any routing gateway or phone has a list of headers or bodies to pass.
+func (n callEnvironment) AnyPassList() (listing bool) {
+	n.replica.View(func(s *fsm.State) { listing = s.Directory.AnyPassList() })
+	return listing
+}
+
 // ReaperDryRun reports whether calls that seem dead are only counted instead of ended (REAPER_DRY_RUN).
 func (n callEnvironment) ReaperDryRun() (dry bool) {
 	n.replica.View(func(s *fsm.State) { dry = s.Params().ReaperDryRun })

@@ -31,7 +31,6 @@ func (reader) Request(req *Request, tx *ServerTx) {
 		_ = d.Request(BYE)
 	}
 	_, _ = ParseAddress(req.From)
-	_ = PassedHeaders(req.Headers)
 	_ = req.Headers.HasTag("Supported", Tag100rel)
 	_ = tx.Respond(req.Response(486, "tag"))
 }

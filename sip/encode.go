@@ -25,7 +25,7 @@ func (r *Request) check() error {
 	if r.From == "" || r.To == "" || r.CallID == "" {
 		return fmt.Errorf("%w: no from, to or call-id", ErrMessage)
 	}
-	return checkCommon(r.From, r.To, r.CallID, r.Headers, r.Body)
+	return checkCommon(r.From, r.To, r.CallID, r.Headers, r.Body, r.Parts)
 }
 
 func (r *Response) check() error {
@@ -45,10 +45,10 @@ func (r *Response) check() error {
 	if !r.partial && (r.From == "" || r.To == "" || r.CallID == "") {
 		return fmt.Errorf("%w: no from, to or call-id", ErrMessage)
 	}
-	return checkCommon(r.From, r.To, r.CallID, r.Headers, r.Body)
+	return checkCommon(r.From, r.To, r.CallID, r.Headers, r.Body, r.Parts)
 }
 
-func checkCommon(from, to, callID string, headers Headers, body []byte) error {
+func checkCommon(from, to, callID string, headers Headers, body []byte, parts []Part) error {
 	switch {
 	case !cleanQuoted(from):
 		return fmt.Errorf("%w: from %q", ErrMessage, from)
@@ -61,6 +61,15 @@ func checkCommon(from, to, callID string, headers Headers, body []byte) error {
 	case len(headers) > maxHeaders:
 		return fmt.Errorf("%w: %d headers", ErrMessage, len(headers))
 	}
+	for _, p := range parts {
+		if err := checkHeaders(p.Headers); err != nil {
+			return err
+		}
+	}
+	return checkHeaders(headers)
+}
+
+func checkHeaders(headers Headers) error {
 	for _, h := range headers {
 		if !isToken(h.Name) || !cleanQuoted(h.Value) || len(h.Value) > maxLine || isField(h.Name) {
 			return fmt.Errorf("%w: header %q: %q", ErrMessage, h.Name, h.Value)
@@ -103,7 +112,7 @@ func (r *Request) encode(via string) []byte {
 	b = append(b, "\r\n"...)
 	b = appendEnds(b, r.From, r.To, r.CallID)
 	b = appendCSeq(b, r.CSeq, r.Method)
-	return appendRest(b, r.Headers, r.Body)
+	return appendRest(b, r.Headers, r.Body, r.Parts, r.Dest)
 }
 
 // Len returns the encoded size of the response in bytes.
@@ -129,7 +138,7 @@ func (r *Response) encode() []byte {
 	} else {
 		b = appendCSeq(b, r.CSeq, r.CSeqMethod)
 	}
-	return appendRest(b, r.Headers, r.Body)
+	return appendRest(b, r.Headers, r.Body, r.Parts, r.dest)
 }
 
 func appendEnds(b []byte, from, to, callID string) []byte {
@@ -146,7 +155,10 @@ func appendCSeq(b []byte, cseq uint32, method Method) []byte {
 	return append(b, "\r\n"...)
 }
 
-func appendRest(b []byte, headers Headers, body []byte) []byte {
+func appendRest(b []byte, headers Headers, body []byte, parts []Part, to Peer) []byte {
+	if len(parts) > 0 && to.Transport != H323 {
+		headers, body = pack(headers, body, parts)
+	}
 	for _, h := range headers {
 		b = appendHeader(b, h.Name, h.Value)
 	}

@@ -76,6 +76,14 @@ func (h Headers) HasTag(name, tag string) bool {
 	return false
 }
 
+// Size returns the total length in bytes of the names and values.
+func (h Headers) Size() (n int) {
+	for i := range h {
+		n += len(h[i].Name) + len(h[i].Value)
+	}
+	return n
+}
+
 // Add appends a header field.
 func (h *Headers) Add(name, value string) { *h = append(*h, Header{name, value}) }
 
@@ -96,6 +104,7 @@ type Request struct {
 	MaxForwards int    // 70 if the received request has none
 	Headers     Headers
 	Body        []byte
+	Parts       []Part // further parts of the body; see [Part]
 
 	// User is the authenticated user that sent a received request. The layer in front of call control sets it; it is
 	// never read from the message.
@@ -146,6 +155,7 @@ type Response struct {
 	Branch     string // branch of the top Via, which in a received response is our own Via
 	Headers    Headers
 	Body       []byte
+	Parts      []Part // further parts of the body; see [Part]
 
 	// Source is the sender of a received response, and Conn is the connection on which it arrived.
 	Source Peer

@@ -2,7 +2,6 @@ package sip
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 )
 
@@ -26,7 +25,7 @@ type InviteSpec struct {
 	Contact     string // URI of our Contact
 	MaxForwards int    // the caller's Max-Forwards minus one
 
-	// Pass holds the caller's headers that are forwarded; see PassedHeaders.
+	// Pass holds the caller's headers that are forwarded, and our own further headers.
 	Pass        Headers
 	ContentType string
 	Body        []byte
@@ -54,21 +53,6 @@ func NewInvite(s InviteSpec) (*Request, error) {
 		req.SetBody(s.ContentType, s.Body)
 	}
 	return req, req.check()
-}
-
-// PassedHeaders returns the headers of a message that may be forwarded to the other leg. These are the end-to-end
-// headers that describe the call and its body.
-func PassedHeaders(in Headers) Headers {
-	return slices.DeleteFunc(slices.Clone(in), func(h Header) bool { return !passed(h.Name) })
-}
-
-func passed(name string) bool {
-	switch strings.ToLower(name) {
-	case "subject", "priority", "privacy", "accept", "accept-language", "content-disposition",
-		"content-language", "mime-version", "reason", "info-package":
-		return true
-	}
-	return false
 }
 
 // AtContact returns the Request-URI for a call to a gateway that has registered a Contact URI. The result has the user

@@ -9,7 +9,7 @@ import (
 // Limits on a message body. They can be checked without parsing the body.
 const (
 	maxMedia = 16 // maximum number of m= sections in an SDP
-	maxParts = 8  // maximum number of parts in a multipart body
+	maxParts = 16 // maximum number of parts in a multipart body
 	maxDepth = 3  // maximum nesting depth of multipart bodies
 )
 
@@ -21,11 +21,13 @@ func (e *Endpoint) refusal(req *Request) (status int, extra []Header) {
 	}
 	switch scheme, _, _ := strings.Cut(req.URI, ":"); strings.ToLower(scheme) {
 	case "sip", "sips", "tel":
+		if uri, err := ParseURI(req.URI); err != nil || uri.header {
+			return 400, nil // RFC 3261 section 19.1.1: no headers in a Request-URI
+		}
 	default:
-		return 416, nil
-	}
-	if uri, err := ParseURI(req.URI); err != nil || uri.header {
-		return 400, nil // RFC 3261 section 19.1.1: no headers in a Request-URI
+		if req.Method != INVITE || !strings.HasPrefix(strings.ToLower(req.URI)+".", "urn:service:sos.") { // RFC 5031
+			return 416, nil
+		}
 	}
 	if unsupported, ok := e.unsupported(req); !ok {
 		return 400, nil

@@ -270,7 +270,7 @@ func (e *Endpoint) passRequest(req *Request, routes []string, flow, to, back way
 			headers = append(headers, h)
 		}
 	}
-	return appendRest(b, headers, req.Body)
+	return appendRest(b, headers, req.Body, nil, Peer{})
 }
 
 // recordRoutes returns two Record-Route values that make a dialog's later requests use the phone's existing connection

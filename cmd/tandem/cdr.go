@@ -264,6 +264,7 @@ func cdrDetails() []render.Column[client.CDR] {
 		cli.Col("SENT CALLER", func(r R) any { return r.SentCaller }),
 		cli.Col("SENT CALLEE", func(r R) any { return r.SentCallee }),
 		cli.Col("CODEC", func(r R) any { return client.Codecs(r.CallerCodec, r.Codec) }),
+		cli.Col("STORED", func(r R) any { return storedText(r.Stored) }),
 		cli.Col("RECORDING", func(r R) any {
 			if !r.Recorded {
 				return nil

@@ -94,7 +94,8 @@ func (a *app) addCommands(root *cobra.Command) {
 	}
 	section("business", "Customers, carriers and rates:",
 		with(money.accountCommand(), money.paymentCommand(), money.packageCommand(), money.subscriptionCommand(), money.cardCommand()),
-		with(a.gatewayCommand(), a.entityCommand(core.SubjectGatewayGroup), a.entityCommand(core.SubjectTimeRule)),
+		with(a.gatewayCommand(), a.entityCommand(core.SubjectGatewayGroup), a.entityCommand(core.SubjectTimeRule),
+			with(a.entityCommand(core.SubjectHeaderRule), call.headerRuleTry())),
 		with(a.phoneCommand(), a.entityCommand(core.SubjectDomain)),
 		with(money.rateCommand(), money.calendarCommand(), money.currencyCommand()),
 		with(a.numberCommand(), a.numberListCommand(), a.entityCommand(core.SubjectNumberGroup), a.numberTableCommand(),

@@ -1,6 +1,7 @@
 package calls
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -9,6 +10,7 @@ import (
 	"tandem/cluster/wire"
 	"tandem/fsm/core"
 	"tandem/fsm/fraud"
+	"tandem/fsm/headers"
 	"tandem/fsm/route"
 )
 
@@ -169,6 +171,7 @@ type AnswerCall struct {
 	CallerCodec string    // set only if the call is transcoded; Codec is then the callee's codec
 	PeerMedia   core.Addr // signalled media address of the callee, for the CDR
 	Attempts    []Attempt
+	Stored      headers.Values
 }
 
 // Kind returns [core.KindAnswerCall].
@@ -187,6 +190,7 @@ func (b *AnswerCall) Fields(c *wire.Codec) {
 	wire.Slice(c, &b.Attempts, maxAttempts, core.WireEach[Attempt])
 	x := c.Extra()
 	wire.Add(&x, 1, &b.CallerCodec, core.WireName)
+	wire.Add(&x, 41, &b.Stored, core.WireEach)
 	x.End()
 }
 
@@ -221,7 +225,7 @@ func (s *State) AnswerCall(tx *core.Tx, cmd *core.Command, b *AnswerCall) Result
 	c.Answered = s.env.EventTime(cmd, max(c.Started, c.Ringing))
 	c.Alive = max(c.Alive, c.Answered)
 	c.dialogs(b.DialogA, b.DialogB, b.Media)
-	c.Codec, c.CallerCodec, c.CalleeMedia, c.Attempts = b.Codec, b.CallerCodec, b.PeerMedia, b.Attempts
+	c.Codec, c.CallerCodec, c.CalleeMedia, c.Attempts, c.Stored = b.Codec, b.CallerCodec, b.PeerMedia, b.Attempts, cmp.Or(b.Stored, c.Stored)
 	if len(c.Rate.Changes) > 0 {
 		s.cashier.answerAtHours(tx, c)
 	}

@@ -10,6 +10,7 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/fsm/fraud"
+	"tandem/fsm/headers"
 	"tandem/fsm/ledger"
 	"tandem/fsm/number"
 	"tandem/fsm/route"
@@ -19,7 +20,7 @@ import (
 // respect them, because fsm.AppendBody rejects longer values.
 const (
 	MaxSDP    = 16 << 10 // an SDP offer; browsers send up to 10 kB with all codecs and candidates
-	MaxInvite = 8 << 10  // data for responding to the caller: mostly Via and Record-Route headers
+	MaxInvite = 48 << 10 // data for responding to the caller, and the headers and body parts that are passed on
 	MaxDialog = 24 << 10 // an encoded dialog with the SDP that was last sent in it
 	MaxMedia  = 4 << 10  // a media session's state
 )
@@ -114,14 +115,15 @@ type Call struct {
 	TaxRate    billing.Percent // the account reserves this tax in addition to Reserved
 	Agents     []billing.Share
 	Recording  Recording
-	Rating     Rating      // data for pricing the call again; kept only until the answer
-	Control    *Control    // nil unless third-party call control has affected the call
-	Outages    []Outage    // periods in which no node relayed the voice, in order
-	Forwarders []string    // the phones that have forwarded the call, in order; the last one pays
-	Forwarded  core.CallID // the call that was forwarded to start this call
-	Target     uint8       // the index of this call among the candidates of Forwarded
-	Winner     core.CallID // the forwarded call that has answered first among the targets that ring together
-	Offspring  uint8       // the number of calls that were started by forwarding this call, directly or not
+	Rating     Rating         // data for pricing the call again; kept only until the answer
+	Control    *Control       // nil unless third-party call control has affected the call
+	Outages    []Outage       // periods in which no node relayed the voice, in order
+	Forwarders []string       // the phones that have forwarded the call, in order; the last one pays
+	Forwarded  core.CallID    // the call that was forwarded to start this call
+	Target     uint8          // the index of this call among the candidates of Forwarded
+	Winner     core.CallID    // the forwarded call that has answered first among the targets that ring together
+	Stored     headers.Values // what header rules have stored until the answer
+	Offspring  uint8          // the number of calls that were started by forwarding this call, directly or not
 }
 
 // Fields implements [core.Encodable].
@@ -198,6 +200,7 @@ func (l *Call) optionalFields(c *wire.Codec) {
 	wire.Add(&x, 12, &l.Rating, core.WireEach[Rating])
 	wire.Add(&x, 30, &l.Control, wireControl)
 	wire.AddSlice(&x, 40, &l.Outages, maxOutages, core.WireEach[Outage])
+	wire.Add(&x, 41, &l.Stored, core.WireEach)
 	wire.Add(&x, 50, &l.CallerCodec, core.WireName)
 	wire.Add(&x, 170, &l.Recording, core.WireEach[Recording])
 	wire.AddSlice(&x, 190, &l.Forwarders, directory.MaxForwardings, core.WireDigits)
@@ -225,13 +228,13 @@ func (c *Call) attempt(node core.NodeID) fraud.Attempt {
 	}
 }
 
-// plan returns the call's route plan, together with the call's current epoch (ownership number).
-func (c *Call) plan() *Plan {
+// Plan returns the call's route plan, together with the call's current epoch (ownership number).
+func (c *Call) Plan() *Plan {
 	return &Plan{
 		Call: c.ID, Epoch: c.Epoch, Ingress: c.Ingress, Account: c.Account, Caller: c.Caller, Callee: c.Callee,
 		Candidates: c.Candidates, Skipped: c.Skipped, MaxDuration: c.MaxLength,
 		Media: c.MediaMode, Source: c.Policy, NAT: c.NAT, Profile: c.Profile, Ported: c.Ported,
-		MayRecord: c.Recording.Possible,
+		MayRecord: c.Recording.Possible, Emergency: c.Flags&FlagEmergency != 0,
 	}
 }
 

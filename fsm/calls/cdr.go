@@ -7,6 +7,7 @@ import (
 	"tandem/cluster/wire"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
+	"tandem/fsm/headers"
 	"tandem/fsm/ledger"
 	"tandem/fsm/number"
 )
@@ -187,6 +188,7 @@ type CDR struct {
 	Unsold time.Duration
 	// ProtocolA and ProtocolB are the signalling protocols of the caller's and the callee's leg.
 	ProtocolA, ProtocolB directory.Protocol
+	Stored               headers.Values // what header rules have stored
 }
 
 // CarrierTime returns the time for which the carrier is paid.
@@ -259,6 +261,7 @@ func (r *CDR) Fields(c *wire.Codec) {
 	wire.Add(&x, 31, &r.Unsold, wire.Int)
 	wire.Add(&x, 32, &r.CostArea, core.WireName)
 	wire.AddSlice(&x, 40, &r.Outages, maxOutages, core.WireEach[Outage])
+	wire.Add(&x, 41, &r.Stored, core.WireEach)
 	wire.Add(&x, 50, &r.CallerCodec, core.WireName)
 	wire.Add(&x, 60, &r.ProtocolA, directory.WireProtocol)
 	wire.Add(&x, 61, &r.ProtocolB, directory.WireProtocol)

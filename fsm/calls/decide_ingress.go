@@ -49,7 +49,7 @@ func (s *admission) findIngress(d *decision, b *StartCall) {
 		if s.proven(d, b); d.ingress == nil {
 			return
 		}
-	} else if d.ingress = s.directory.IngressAt(directory.ProtocolOf(b.SourceVia), b.Source, callee.Digits); d.ingress == nil {
+	} else if d.ingress = s.directory.IngressAt(directory.ProtocolOf(b.SourceVia), b.Source, number.Dialled(b.Callee)); d.ingress == nil {
 		d.refuse(core.UnknownSource, "no mapping gateway matches the source IP address")
 		return
 	}
@@ -72,6 +72,10 @@ func (s *admission) findIngress(d *decision, b *StartCall) {
 		d.caller = caller.Digits
 	}
 	d.callee = strings.TrimPrefix(d.callee, d.ingress.TechPrefix)
+	if service, sos := number.Service(b.Callee); sos {
+		d.rawCallee, d.callee, err = b.Callee, s.directory.ServiceNumber(&d.ingress.Profile, service, b.Identity.To), nil
+		callee = number.Number{}
+	}
 	err = cmp.Or(err, s.complete(d, caller, callee))
 	d.numbers.Caller, d.numbers.Callee = number.Received(d.caller), number.Received(d.callee)
 	d.addShownCallers(b)

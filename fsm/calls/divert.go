@@ -74,7 +74,7 @@ func (s *State) DivertCall(tx *core.Tx, b *DivertCall) Result {
 	c.Ported = d.ported
 	s.planRecording(c)
 	s.watchDiverted(tx, c, d)
-	return Result{Plan: c.plan()}
+	return Result{Plan: c.Plan()}
 }
 
 // watchDiverted adds a redirected call to the counters of the fraud rules that apply to its new number.

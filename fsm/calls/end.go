@@ -11,6 +11,7 @@ import (
 	"tandem/cluster/wire"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
+	"tandem/fsm/headers"
 )
 
 // EndKind says whether an EndCall reports a fact, such as a BYE from a party, or a decision of the switch. A fact is
@@ -40,6 +41,8 @@ type EndCall struct {
 	Notified  Legs       // legs that are known to have learned of the end, e.g. by a 200 to our BYE
 	Dated     bool       // for an estimated end: Command.Age gives the time since the call's last sign of activity
 	Detail    string     // explanation for the customer
+	Stored    headers.Values
+	Relayed   string // opaque; what the caller receives of the callee's failure response
 }
 
 // Kind returns [core.KindEndCall].
@@ -61,6 +64,8 @@ func (b *EndCall) Fields(c *wire.Codec) {
 	x := c.Extra()
 	wire.Add(&x, 1, &b.Dated, (*wire.Codec).Bool)
 	wire.Add(&x, 2, &b.Detail, core.WireMemo)
+	wire.Add(&x, 41, &b.Stored, core.WireEach)
+	wire.Add(&x, 42, &b.Relayed, wireRelayed)
 	x.End()
 }
 
@@ -83,7 +88,7 @@ func (s *State) EndCall(tx *core.Tx, cmd *core.Command, b *EndCall) Result {
 	}
 	e := ending{
 		reason: b.Reason, by: b.By, status: b.SIPStatus, q850: b.Q850, attempts: b.Attempts,
-		mediaA: b.MediaA, mediaB: b.MediaB, node: cmd.Origin.Node, detail: b.Detail,
+		mediaA: b.MediaA, mediaB: b.MediaB, node: cmd.Origin.Node, detail: b.Detail, stored: b.Stored,
 		at: s.env.EventTime(cmd, max(c.Started, c.Ringing, c.Answered)),
 	}
 	if b.How == EndVoid {
@@ -169,6 +174,7 @@ type ending struct {
 	mediaB    MediaStats
 	node      core.NodeID
 	detail    string
+	stored    headers.Values
 	estimated bool
 	unsold    time.Duration // see CDR.Unsold
 	last      *Orphan       // data for notifying the legs, stored in the tombstone
@@ -287,7 +293,7 @@ func (c *Call) cdr(e ending) CDR {
 		RateTable: c.RateTable, RateVersion: c.RateVer, RatePrefix: c.RatePrefix, Area: c.Area, Rate: c.Rate,
 		CostPrefix: k.CostPrefix, CostArea: k.CostArea, CostVersion: k.CostVer, CostRate: k.Cost,
 		RatePeriod: c.RatePeriod, CostPeriod: k.CostPeriod, Currency: c.Currency, Reserved: c.Reserved, Estimated: e.estimated,
-		Attempts: c.Attempts, Owners: c.Owners, Node: e.node, Ported: c.Ported, Detail: e.detail,
+		Attempts: c.Attempts, Owners: c.Owners, Node: e.node, Ported: c.Ported, Detail: e.detail, Stored: cmp.Or(e.stored, c.Stored),
 		Skipped: c.Skipped[:min(len(c.Skipped), maxRecordedSkips)], Peer: cmp.Or(c.Controlled().Peer, c.Forwarded), Unsold: e.unsold,
 	}
 	if len(e.attempts) > 0 {

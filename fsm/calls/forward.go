@@ -63,7 +63,7 @@ func (s *State) forwardLater(tx *core.Tx, c *Call, b *DivertCall) Result {
 	c.Candidates = slices.Concat(c.Candidates, forwardings(p.Forwarding(c.ID, why, targets[:min(len(targets), maxCandidates-first)]), c.Caller))
 	s.tryCandidate(tx, c, uint8(first), nil)
 	c.State, c.DialogB = CallStarting, nil // a new owner resumes at the first target
-	return Result{Plan: c.plan()}
+	return Result{Plan: c.Plan()}
 }
 
 // Awaits reports whether the given forwarding target (a candidate index) may still answer the call, or has answered it.

@@ -57,7 +57,7 @@ func (c *Call) seized() Result {
 	if c.candidate().Pooled == "" {
 		return Result{}
 	}
-	return Result{Plan: c.plan()}
+	return Result{Plan: c.Plan()}
 }
 
 // hunting looks up an unanswered call for a route failover command. It rejects the command if the sender does not own

@@ -24,7 +24,8 @@ type Orphan struct {
 	Reason      core.EndReason
 	Status      uint16 // final status of an unanswered call
 	Q850        uint8
-	Notified    Legs // legs that already know that the call has ended
+	Relayed     string // see EndCall.Relayed
+	Notified    Legs   // legs that already know that the call has ended
 
 	owner  process    // the call's owner or, after a failover, the failover target
 	epochs core.Epoch // number of owner changes since the call ended
@@ -53,8 +54,12 @@ func (o *Orphan) Fields(c *wire.Codec) {
 	c.U16(&o.Status)
 	c.U8(&o.Q850)
 	wire.Enum(c, &o.Notified, bothLegs)
-	c.Extra().End()
+	x := c.Extra()
+	wire.Add(&x, 42, &o.Relayed, wireRelayed)
+	x.End()
 }
+
+func wireRelayed(c *wire.Codec, s *string) { c.String(s, MaxInvite) }
 
 // Call returns the record of the ended call, without its SDP offer, media, attempts and history. The fields Owner,
 // Incarnation and Epoch refer to the node that took over the call. Decoding the record takes a few microseconds.
@@ -67,7 +72,7 @@ func (o *Orphan) Call() *Call {
 // legacy returns the Orphan record of a call that is ending. The record holds what is needed to tell the parties that
 // the call has ended. It is nil if no party needs to be told. Orphan.keep adds the call record later.
 func (c *Call) legacy(b *EndCall, e *ending, at core.Time) *Orphan {
-	o := Orphan{Ended: at, By: e.by, Reason: e.reason, Status: e.status, Q850: e.q850, Notified: b.Notified & bothLegs}
+	o := Orphan{Ended: at, By: e.by, Reason: e.reason, Status: e.status, Q850: e.q850, Notified: b.Notified & bothLegs, Relayed: b.Relayed}
 	if b.How == EndFact && c.Answered != 0 { // the party that sent the BYE needs no notification
 		switch b.By {
 		case core.ByCaller:

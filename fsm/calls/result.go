@@ -76,6 +76,7 @@ type Plan struct {
 	NAT         bool
 	Profile     directory.Profile // SIP profile of the mapping gateway
 	Ported      Porting
+	Emergency   bool
 	MayRecord   bool // see [Recording.Possible]
 }
 
@@ -96,6 +97,7 @@ func (p *Plan) Fields(c *wire.Codec) {
 	p.Profile.Fields(c)
 	x := c.Extra()
 	wire.Add(&x, 1, &p.Ported, wirePorting)
+	wire.Add(&x, 41, &p.Emergency, (*wire.Codec).Bool)
 	wire.Add(&x, 170, &p.MayRecord, (*wire.Codec).Bool)
 	x.End()
 }

@@ -7,6 +7,7 @@ import (
 	"tandem/cluster/wire"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
+	"tandem/fsm/headers"
 	"tandem/fsm/number"
 )
 
@@ -39,6 +40,7 @@ type StartCall struct {
 	Target    uint8
 	// Replaces is set if the INVITE has a Replaces header (RFC 3891). It names the leg whose place the new call takes.
 	Replaces CallLeg
+	Stored   headers.Values // from the header rules for the INVITE
 }
 
 // Kind returns [core.KindStartCall].
@@ -62,6 +64,7 @@ func (b *StartCall) Fields(c *wire.Codec) {
 	wire.Add(&x, 1, &b.Ingress, core.WireName)
 	wire.Add(&x, 2, &b.Over, core.WireName)
 	wire.AddSlice(&x, 10, &b.Answers, directory.MaxLookups, core.WireEach[directory.LookupAnswer])
+	wire.Add(&x, 41, &b.Stored, core.WireEach)
 	wire.Add(&x, 190, &b.Forwarded, core.WireCallID)
 	wire.Add(&x, 191, &b.Target, (*wire.Codec).U8)
 	wire.Add(&x, 220, &b.Replaces, wireCallLeg)
@@ -77,7 +80,7 @@ func (b *StartCall) Fields(c *wire.Codec) {
 // rule 5).
 func (s *State) StartCall(tx *core.Tx, cmd *core.Command, b *StartCall) Result {
 	if c := s.live.Get(b.Call); c != nil {
-		return Result{Code: core.CallExists, Plan: c.plan(), Grant: c.grant(c.Granted)}
+		return Result{Code: core.CallExists, Plan: c.Plan(), Grant: c.grant(c.Granted)}
 	}
 	if t := s.ended.Get(b.Call); t != nil {
 		if t.Code != core.OK {
@@ -111,7 +114,7 @@ func (s *State) carryOut(tx *core.Tx, cmd *core.Command, b *StartCall, d *decisi
 		return s.refuseCall(tx, cmd, b, d, at)
 	}
 	c := s.open(tx, cmd, b, d, at)
-	return Result{Plan: c.plan(), Grant: c.grant(c.Granted)}
+	return Result{Plan: c.Plan(), Grant: c.grant(c.Granted)}
 }
 
 // open reserves money for the first quota of talk time and creates the call's record.
@@ -134,9 +137,9 @@ func (s *State) open(tx *core.Tx, cmd *core.Command, b *StartCall, d *decision, 
 		TaxRate: d.tax, Agents: d.agents, Rating: s.admission.ratingOf(d),
 		MaxLength: d.maxLength, MediaMode: in.Media, Policy: in.Source, NAT: in.NAT,
 		Started: at, Alive: at, Invite: b.Invite, Offer: b.Offer, CallerMedia: b.MediaAddr,
-		Owners: []Owner{{Node: cmd.Origin.Node, Epoch: 1, Since: s.env.Now}}, Flags: d.flags, Profile: in.LegProfile(),
+		Owners: []Owner{{Node: cmd.Origin.Node, Epoch: 1, Since: s.env.Now}}, Flags: d.flags, Profile: s.directory.Pinned(in.LegProfile()),
 		ServiceAddr: b.ServiceAddr, Ported: d.ported, FraudRules: d.fraud.Rules, Steering: d.numbers.Callee.Steering,
-		Forwarders: d.forwarders, Forwarded: b.Forwarded, Target: b.Target,
+		Forwarders: d.forwarders, Forwarded: b.Forwarded, Target: b.Target, Stored: b.Stored,
 	})
 	if given := d.numbers.Caller.Received; given != d.caller {
 		c.GivenCaller = given
@@ -169,7 +172,7 @@ func (s *State) refuseCall(tx *core.Tx, cmd *core.Command, b *StartCall, d *deci
 		Call: b.Call, Mode: ModeNone, Source: b.Source, CallerMedia: b.MediaAddr, SIPCallIDA: b.SIPCallID,
 		RawCaller: d.rawCaller, RawCallee: d.rawCallee, Caller: d.caller, Callee: d.callee, Started: at, Ended: at,
 		EndedBy: core.ByServer, Reason: refusal.Reason, SIPStatus: refusal.Status, Q850: refusal.Q850,
-		Node: cmd.Origin.Node, Detail: d.detail, Ported: d.ported, ProtocolA: directory.ProtocolOf(b.SourceVia),
+		Node: cmd.Origin.Node, Detail: d.detail, Ported: d.ported, Stored: b.Stored, ProtocolA: directory.ProtocolOf(b.SourceVia),
 	}
 	if d.ingress != nil {
 		r.Ingress, r.Account = d.ingress.ID, d.ingress.Account

@@ -45,7 +45,7 @@ func (s *cashier) talkTime(c *Call, longest time.Duration, at core.Time) time.Du
 	return prepaid + billing.Quota{Reserved: c.Reserved}.Afford(c.Rate.Since(prepaid), m.Money, longest-prepaid)
 }
 
-// Sender identifies the mapping gateway or phone from which a rejected call came. It returns a Plan with that sender's
+// Sender identifies the mapping gateway or phone from which a call comes. It returns a Plan with that sender's
 // settings and no routes, or an empty Plan if the sender is unknown.
 func (s *State) Sender(b *StartCall) Plan {
 	var g *directory.MappingGateway
@@ -55,11 +55,17 @@ func (s *State) Sender(b *StartCall) Plan {
 	case b.Ingress != "":
 		g = s.directory.FindMappingGateway(b.Ingress)
 	case b.Phone == "":
-		callee, _ := number.Normalise(b.Callee) // if the callee is invalid, the gateway is found by IP address alone
-		g = s.directory.IngressAt(directory.ProtocolOf(b.SourceVia), b.Source, callee.Digits)
+		g = s.directory.IngressAt(directory.ProtocolOf(b.SourceVia), b.Source, number.Dialled(b.Callee))
 	}
 	if g == nil {
 		return Plan{}
 	}
-	return Plan{Ingress: g.ID, Account: g.Account, Source: g.Source, NAT: g.NAT, Profile: g.LegProfile()}
+	return Plan{Ingress: g.ID, Account: g.Account, Source: g.Source, NAT: g.NAT, Profile: s.directory.Pinned(g.LegProfile())}
+}
+
+// Emergency reports whether a call would be an emergency call if it started at the given time.
+func (s *State) Emergency(b *StartCall, at core.Time) bool {
+	r, d := s.admission.reader(at), &decision{call: b.Call}
+	d.run(b, r.findIngress, r.applyDialPlan, r.checkEntry)
+	return d.flags&FlagEmergency != 0
 }

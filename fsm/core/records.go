@@ -80,6 +80,7 @@ const (
 	RecordAttempts
 	RecordCertificate
 	RecordDomain
+	RecordHeaderRule
 )
 
 // VersionKey identifies a version of a rate table or number table.

@@ -53,6 +53,7 @@ const (
 	SubjectBoundNumber
 	SubjectCertificate
 	SubjectDomain
+	SubjectHeaderRule
 	SubjectKinds // one more than the last kind
 )
 
@@ -97,6 +98,7 @@ var subjectNames = [SubjectKinds]string{
 	SubjectBoundNumber:    "bound number",
 	SubjectCertificate:    "certificate",
 	SubjectDomain:         "domain",
+	SubjectHeaderRule:     "header rule",
 }
 
 // String returns the name of the kind, such as "rate table".

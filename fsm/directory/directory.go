@@ -10,6 +10,7 @@ import (
 	"fmt"
 
 	"tandem/fsm/core"
+	"tandem/fsm/headers"
 	"tandem/fsm/ledger"
 	"tandem/fsm/lists"
 	"tandem/fsm/members"
@@ -33,6 +34,7 @@ type State struct {
 	gatewayGroups table.Table[string, GatewayGroup]
 	timeRules     table.Table[string, TimeRule]
 	domains       table.Table[string, Domain]
+	headerRules   table.Table[string, headers.Rule]
 	phones        table.Table[string, Phone]
 	bindings      table.Table[bindingKey, Binding]
 	meters        table.Table[meterKey, meter]
@@ -46,16 +48,17 @@ type State struct {
 // the records were written.
 type indexes struct {
 	sources      sourceIndex
-	routes       *RouteIndex          // nil until built on first use
-	plansIn      map[string]Plans     // dial plans by mapping gateway
-	out          map[string]Outlet    // data derived from each routing gateway's settings, by gateway ID
-	plansTimed   map[string]Plans     // dial plans by time rule
-	plansToPhone map[string]Plans     // dial plans for calls to a phone, for the phones that have any
-	logins       map[string]string    // mapping gateway IDs by authentication user name
-	users        map[string]string    // phone numbers by login name
-	extensions   map[extension]string // phone numbers by domain and extension
-	aliases      lists.Claims         // phones by their additional numbers
-	bound        map[string][]string  // sorted binding IDs by phone number
+	routes       *RouteIndex           // nil until built on first use
+	listing      map[core.Subject]bool // the routing gateways and phones that have a pass list
+	plansIn      map[string]Plans      // dial plans by mapping gateway
+	out          map[string]Outlet     // data derived from each routing gateway's settings, by gateway ID
+	plansTimed   map[string]Plans      // dial plans by time rule
+	plansToPhone map[string]Plans      // dial plans for calls to a phone, for the phones that have any
+	logins       map[string]string     // mapping gateway IDs by authentication user name
+	users        map[string]string     // phone numbers by login name
+	extensions   map[extension]string  // phone numbers by domain and extension
+	aliases      lists.Claims          // phones by their additional numbers
+	bound        map[string][]string   // sorted binding IDs by phone number
 	expiring     core.Schedule[bindingKey]
 	dynamic      map[string]string           // IDs of the routing gateways that register with us, by user name
 	lapsing      core.Schedule[core.Subject] // when the registration of each gateway expires
@@ -77,6 +80,9 @@ func New(env *core.Env, members *members.State, lists *lists.State, rates *rates
 	})
 	s.timeRules = core.AddStore(env, core.RecordTimeRule, TimeRuleEntity, core.StoreRules[TimeRule]{
 		Limit: maxTimeRules, ValidID: core.ValidName, Admit: s.admitTimeRule, Release: s.releaseTimeRule,
+	})
+	s.headerRules = core.AddStore(env, core.RecordHeaderRule, headers.RuleEntity, core.StoreRules[headers.Rule]{
+		Limit: maxHeaderRules, ValidID: core.ValidName, Admit: admitHeaderRule,
 	})
 	s.phones = core.AddStore(env, core.RecordPhone, PhoneEntity, core.StoreRules[Phone]{
 		Limit: maxPhones, ValidID: validPhoneNumber, Admit: s.admitPhone, Release: s.releasePhone,
@@ -103,7 +109,7 @@ func (s *State) Connect(calls Calls) { s.calls = calls }
 // reindexed first, because phones add their monthly charges to the ledger's schedule.
 func (s *State) Reindex(tx *core.Tx) {
 	s.ix = indexes{
-		sources: sourceIndex{nets: map[core.Prefix][]source{}}, out: map[string]Outlet{},
+		sources: sourceIndex{nets: map[core.Prefix][]source{}}, out: map[string]Outlet{}, listing: map[core.Subject]bool{},
 		plansIn: map[string]Plans{}, plansTimed: map[string]Plans{}, plansToPhone: map[string]Plans{},
 		logins: map[string]string{}, users: map[string]string{}, aliases: lists.Claims{}, bound: map[string][]string{},
 		expiring: core.NewSchedule(bindingKey.compare), meters: core.NewSchedule(meterKey.compare),
@@ -114,6 +120,7 @@ func (s *State) Reindex(tx *core.Tx) {
 		s.ix.plansIn[id] = mustCompile(&g.Rules, false)
 	})
 	s.routings.Each(func(id string, g *RoutingGateway) {
+		s.ix.noteListing(g.Subject(), &g.Profile)
 		s.ix.out[id] = g.outlet(mustCompile(&g.Rules, true))
 		s.ix.replaceDynamic(g, g)
 	})
@@ -125,6 +132,7 @@ func (s *State) Reindex(tx *core.Tx) {
 		s.ix.users[p.Login()] = n
 		s.ix.plansIn[core.PhonePrefix+n] = mustCompile(&p.Rules, false)
 		s.ix.reachPhone(p, nil)
+		s.ix.noteListing(p.Subject(), &p.Profile)
 		s.ledger.ScheduleBooking(tx, p.MonthEnd, p.Subject())
 	})
 	s.bindings.Each(func(k bindingKey, b *Binding) {

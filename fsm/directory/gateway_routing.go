@@ -342,6 +342,7 @@ func (s *State) admitRoutingGateway(tx *core.Tx, g, old *RoutingGateway) core.Ou
 	s.ix.replaceDynamic(old, g)
 	s.Subscribers().renameRouting(tx, old.sipUser(), g.sipUser())
 	s.ix.out[g.ID] = g.outlet(plans)
+	s.ix.noteListing(g.Subject(), &g.Profile)
 	s.ix.routes = nil
 	return core.Outcome{}
 }
@@ -351,6 +352,7 @@ func (s *State) releaseRoutingGateway(tx *core.Tx, g *RoutingGateway) core.Outco
 	s.regroup(g, &RoutingGateway{})
 	s.ix.replaceDynamic(g, &RoutingGateway{})
 	delete(s.ix.out, g.ID)
+	s.ix.noteListing(g.Subject(), nil)
 	s.ix.routes = nil
 	return core.Outcome{}
 }

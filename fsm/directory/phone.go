@@ -284,12 +284,14 @@ func (s *State) admitPhone(tx *core.Tx, p, old *Phone) core.Outcome {
 	s.ix.users[p.Login()] = p.Number
 	s.ix.plansIn[id] = plans
 	s.ix.reachPhone(p, old)
+	s.ix.noteListing(p.Subject(), &p.Profile)
 	s.admitMonth(tx, p, old)
 	return core.Outcome{}
 }
 
 func (s *State) releasePhone(tx *core.Tx, p *Phone) core.Outcome {
 	s.closeMonth(tx, p)
+	s.ix.noteListing(p.Subject(), nil)
 	s.Subscribers().unbindAll(tx, p.Number)
 	delete(s.ix.users, p.Login())
 	delete(s.ix.plansIn, core.PhonePrefix+p.Number)

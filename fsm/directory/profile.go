@@ -5,6 +5,7 @@ import (
 
 	"tandem/cluster/wire"
 	"tandem/fsm/core"
+	"tandem/fsm/headers"
 	"tandem/fsm/number"
 	"tandem/fsm/schema"
 )
@@ -59,6 +60,8 @@ type Profile struct {
 	SRTP SRTPMode
 
 	Recording core.Recording
+
+	Carry headers.Settings
 
 	// OurName is the host name by which the gateway knows this switch. If set, it replaces the service address in the
 	// Contact, From and Via headers.
@@ -147,6 +150,7 @@ func (p *Profile) Describe(d *schema.Description) {
 	p.Prompts.describe(d)
 	p.Recording.Describe(d, 80, "")
 	p.describeFailover(d)
+	p.Carry.Describe(d, roleH323)
 	p.Addressing.describe(d)
 }
 
@@ -262,7 +266,9 @@ func (p *Profile) Fields(c *wire.Codec) {
 	if d.Pending() || !c.Decoding() && *p != (Profile{}) {
 		p.Describe(&d)
 	}
-	d.End()
+	if d.End(); p.Carry.Rules != "" {
+		c.String(&p.Carry.Pinned, headers.MaxPinned)
+	}
 }
 
 // Switch is a setting with three values: on, off, or use the system default.

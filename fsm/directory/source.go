@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"tandem/fsm/core"
+	"tandem/fsm/number"
 )
 
 // sourceIndex finds the mapping gateway for a source address. The most specific network wins. Within a network, a
@@ -73,16 +74,18 @@ func (s *State) Enclosing(p core.Prefix) iter.Seq2[core.Prefix, *MappingGateway]
 }
 
 // find returns the ID of the mapping gateway for a call's protocol, source address and callee, or "" if none matches.
+// A callee such as urn:service:sos cannot have a tech prefix. It matches every gateway, and the lowest prefix wins.
 func (x *sourceIndex) find(p Protocol, from core.Addr, callee string) string {
+	_, sos := number.Service(callee)
 	for _, bits := range x.bits {
 		var best *source
 		list := x.nets[core.Prefix{IP: from.IP, Bits: bits}.Masked()]
 		for i := range list {
 			s := &list[i]
-			if s.protocol != p || s.port != 0 && s.port != from.Port || !strings.HasPrefix(callee, s.tech) {
+			if s.protocol != p || s.port != 0 && s.port != from.Port || !sos && !strings.HasPrefix(callee, s.tech) {
 				continue
 			}
-			if best == nil || s.port > best.port || s.port == best.port && len(s.tech) > len(best.tech) {
+			if best == nil || s.port > best.port || s.port == best.port && (sos && s.tech < best.tech || !sos && len(s.tech) > len(best.tech)) {
 				best = s
 			}
 		}

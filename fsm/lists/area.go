@@ -202,6 +202,27 @@ func (s *State) Emergency(n string) bool {
 	return ok && s.areas.Get(id).Type == AreaEmergency || s.Listed(EmergencyList, n)
 }
 
+// AnyEmergency returns an emergency number for a call that has dialled none. It prefers 112 and 911, and otherwise
+// takes the first number of the "emergency" list or of an emergency area. If the switch has none, it returns 112.
+func (s *State) AnyEmergency() string {
+	if s.Emergency("112") {
+		return "112"
+	}
+	if s.Emergency("911") {
+		return "911"
+	}
+	if l := s.lists.Get(EmergencyList); l != nil && len(l.Numbers) > 0 {
+		return l.Numbers[0]
+	}
+	found := ""
+	s.areas.Each(func(_ string, a *Area) {
+		if a.Type == AreaEmergency && len(a.Prefixes) > 0 {
+			found = core.MinNonEmpty(found, a.Prefixes[0])
+		}
+	})
+	return cmp.Or(found, "112")
+}
+
 // Rights say which kinds of destinations may be called.
 type Rights struct {
 	Reach     Reach

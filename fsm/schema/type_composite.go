@@ -190,3 +190,48 @@ func (o object[T]) load(v *T, given any) error {
 	_, err := o.of(v).Import(members)
 	return err
 }
+
+// Lines returns the type of a list of at most limit texts that is stored as one string, with a line break between the
+// items. Unlike a slice, such a string keeps its struct comparable.
+//
+// On the command line, the items are separated by commas. If items may contain commas, pass a function that reports
+// whether the text after a comma begins a new item. Otherwise pass nil.
+func Lines(item *Type[string], limit int, begins func(string) bool) *Type[string] {
+	l := List(item, limit)
+	split := func(s string) []string { return strings.FieldsFunc(s, func(c rune) bool { return c == '\n' }) }
+	join := func(items []string) (string, error) {
+		items, err := l.check(items)
+		return strings.Join(items, "\n"), err
+	}
+	return &Type[string]{
+		Shape: l.Shape, isSet: isSet[string],
+		wire:   func(c *wire.Codec, v *string) { c.String(v, limit*(max(int(item.Max), maxName)+1)) },
+		print:  func(v string) string { return l.print(split(v)) },
+		check:  func(v string) (string, error) { return join(split(v)) },
+		export: func(v string) any { return l.export(split(v)) },
+		parse: func(text string) (string, error) {
+			var items []string
+			for piece := range strings.SplitSeq(text, ",") {
+				if len(items) > 0 && begins != nil && !begins(strings.TrimSpace(piece)) {
+					items[len(items)-1] += "," + piece
+				} else {
+					items = append(items, strings.TrimSpace(piece))
+				}
+			}
+			return join(items)
+		},
+		load: func(v *string, given any) error {
+			var items []string
+			err := l.load(&items, given)
+			if err == nil {
+				*v, err = join(items)
+			}
+			return err
+		},
+		refs: func(v *string, f func(entity, id string)) {
+			if items := split(*v); l.refs != nil {
+				l.refs(&items, f)
+			}
+		},
+	}
+}

@@ -13,7 +13,6 @@ import (
 
 	"tandem/fsm"
 	"tandem/fsm/calls"
-	"tandem/fsm/core"
 	"tandem/node/api/openapi"
 	"tandem/node/api/problem"
 	"tandem/node/client"
@@ -63,17 +62,19 @@ type traceAnswer struct {
 
 // trace collects the SIP messages of a live or ended call.
 func (s callsAPI) trace(ctx context.Context, in *getTrace) (*traceAnswer, error) {
-	var id core.CallID
+	var r calls.CDR
 	var q trace.Query
 	var err error
 	if user, ok := strings.CutPrefix(in.ID, "register:"); ok {
 		q.Registrant = user
-	} else if id, q.CallIDs, err = s.legs(ctx, in.ID); err != nil {
+	} else if r, err = s.recordOf(ctx, "path.id", in.ID); err != nil {
 		return nil, err
+	} else {
+		q.CallIDs = []string{r.SIPCallIDA} // the Call-IDs of our own legs are derived from the call's ID
 	}
 	var messages []trace.Message
 	if s.cfg.Traces != nil {
-		if messages, err = s.cfg.Traces.Trace(ctx, id, q); err != nil {
+		if messages, err = s.cfg.Traces.Trace(ctx, r.Call, q); err != nil {
 			s.cfg.Logger.Warn("trace is incomplete", "call", in.ID, "err", err)
 		}
 	}
@@ -102,36 +103,27 @@ func (s callsAPI) trace(ctx context.Context, in *getTrace) (*traceAnswer, error)
 	return out, nil
 }
 
-// legs returns the identifiers needed to find a call's SIP messages: our call ID, from which the Call-IDs of outbound
-// legs are derived, and the caller's Call-ID from the live call or its CDR.
-func (s callsAPI) legs(ctx context.Context, text string) (id core.CallID, callIDs []string, err error) {
-	if len(text) < hex.EncodedLen(len(id)) {
-		number, err := strconv.ParseUint(text, 10, 64)
-		if err != nil {
-			return id, nil, problem.BadField("path.id", text, "is neither a call id nor a CDR number")
-		}
-		return s.legsEnded(ctx, number)
-	}
-	_, _ = hex.Decode(id[:], []byte(text)) // the schema has already validated the ID
-	var live calls.Call
-	var isLive bool
+// recordOf returns the CDR of a call that is given by its ID or its CDR number. For a live call, only the identifiers,
+// the mapping gateway and the numbers as received are set. The argument field names the input in an error.
+func (s callsAPI) recordOf(ctx context.Context, field, text string) (r calls.CDR, err error) {
 	var number uint64
-	s.cfg.State.View(func(st *fsm.State) {
-		if live, isLive = st.Calls.Call(id); !isLive {
-			seq, _ := st.Calls.Ended(id)
-			number = st.Serials().CDR(seq)
+	if len(text) < hex.EncodedLen(len(r.Call)) {
+		if number, err = strconv.ParseUint(text, 10, 64); err != nil {
+			return r, problem.BadField(field, text, "is neither a call id nor a CDR number")
 		}
-	})
-	if number != 0 {
-		return s.legsEnded(ctx, number)
+	} else {
+		_, _ = hex.Decode(r.Call[:], []byte(text)) // the schema has already validated the ID
+		s.cfg.State.View(func(st *fsm.State) {
+			live, isLive := st.Calls.Call(r.Call)
+			if r.SIPCallIDA, r.Ingress, r.RawCaller, r.RawCallee = live.SIPCallID, live.Ingress, live.RawCaller, live.RawCallee; !isLive {
+				seq, _ := st.Calls.Ended(r.Call)
+				number = st.Serials().CDR(seq)
+			}
+		})
+		if number == 0 {
+			return r, nil
+		}
 	}
-	return id, []string{live.SIPCallID}, nil
-}
-
-func (s callsAPI) legsEnded(ctx context.Context, number uint64) (id core.CallID, callIDs []string, err error) {
-	r, _, err := s.numbered(ctx, number)
-	if err != nil {
-		return id, nil, err
-	}
-	return r.Call, []string{r.SIPCallIDA}, nil
+	r, _, err = s.numbered(ctx, number)
+	return r, err
 }

@@ -23,35 +23,6 @@ const (
 	inParts  = "content-type: Application/SDP"
 )
 
-func TestUnpack(t *testing.T) {
-	offer := strings.TrimSuffix(sdp(callerAddr, 40000, 1), "\r\n")
-	for name, tc := range map[string]struct {
-		parts []string
-		found bool
-	}{
-		"behind isup":                 {[]string{isup, "\x01\x00secret", inParts, offer}, true},
-		"before where the caller is":  {[]string{inParts, offer, "Content-Type: application/pidf+xml\r\nContent-ID: <x>", "<secret/>"}, true},
-		"beside what must be read":    {[]string{inParts, offer, required, "\x01"}, false},
-		"nothing but isup":            {[]string{isup, "\x01"}, false},
-		"a boundary that never comes": {nil, false},
-	} {
-		kind, text := mixed(tc.parts...)
-		if tc.parts == nil {
-			text = "--b1\r\n" + inParts + "\r\n\r\n" + offer
-		}
-		headers, body := sip.Headers{{Name: "Subject", Value: "x"}, {Name: "MIME-Version", Value: "1.0"}, {Name: "content-type", Value: kind}}, []byte(text)
-		sipbody.Unpack(&headers, &body)
-		switch {
-		case sipbody.IsSDP(headers, body) != tc.found:
-			t.Errorf("%s: %v, %q", name, headers, body)
-		case tc.found && (string(body) != offer+"\r\n" || len(headers) != 2):
-			t.Errorf("%s: %v, %q", name, headers, body)
-		case !tc.found && string(body) != text:
-			t.Errorf("%s: the body has changed", name)
-		}
-	}
-}
-
 // TestBodiesOfCarriers: the SDP is found in a multipart body of any message, and no other part is forwarded. An
 // unreadable body is rejected with a list of the accepted types.
 func TestBodiesOfCarriers(t *testing.T) {

@@ -8,8 +8,8 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/media"
+	"tandem/node/call/carry"
 	"tandem/node/call/legid"
-	"tandem/node/call/sipbody"
 	"tandem/sip"
 	"tandem/sip/auth"
 )
@@ -55,6 +55,7 @@ type Call struct {
 	steering steering
 
 	announcer announcer
+	carry     carry.Call
 }
 
 // kit holds the read-only data that all calls of a node share.
@@ -64,6 +65,7 @@ type kit struct {
 	plain *directory.Profile // the empty profile, shared to save memory
 
 	trunks *auth.Trunks
+	rules  carry.Engine // the only part that is written; each shard has its own kit
 }
 
 // newCall returns a call in its initial state.
@@ -71,7 +73,7 @@ func newCall(id core.CallID, k *kit, l *Listener) *Call {
 	c := &Call{id: id, kit: k, listener: l}
 	c.setup.Call, c.hunt.Call, c.credit.Call, c.media.Call, c.offers.Call = c, c, c, c, c
 	c.liveness.Call, c.teardown.Call, c.journal.Call, c.takeover.Call, c.steering.Call = c, c, c, c, c
-	c.announcer.Call = c
+	c.announcer.Call, c.carry = c, carry.Call{Engine: &k.rules, Owner: c, Plan: &c.plan}
 	c.legs = [2]leg{{Call: c, side: media.A}, {Call: c, side: media.B}}
 	return c
 }
@@ -81,11 +83,12 @@ func (c *Call) step(now time.Time, ev event) []action {
 	c.actions = nil
 	switch ev := ev.(type) {
 	case invite:
-		sipbody.Unpack(&ev.req.Headers, &ev.req.Body)
 		c.setup.open(now, ev)
 	case canceled:
+		c.carry.ReceiveRequest(ev.cancel)
 		c.setup.callerCanceled(now, ev)
 	case withdrawn:
+		c.carry.ReceiveRequest(ev.cancel)
 		c.offers.withdraw(ev)
 	case request:
 		c.legs[ev.leg].request(now, ev)

@@ -7,6 +7,7 @@ import (
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
+	"tandem/node/call/carry"
 	"tandem/node/notify/alarm"
 	"tandem/sip"
 	"tandem/sip/auth"
@@ -49,6 +50,7 @@ type Gateways interface {
 
 // Policy decides how peers and calls are treated. Its methods must not block.
 type Policy interface {
+	carry.Directory
 	// Reaches reports whether we may send SIP to an address that a gateway named, for example in a Contact header.
 	Reaches(gateway string, ingress bool, to netip.Addr) bool
 	// Answers reports whether to send a rejection of size bytes or to drop the request silently. It is used for senders
@@ -58,9 +60,6 @@ type Policy interface {
 	Encrypted(peer sip.Peer) bool
 	// Bindings returns the current contacts of a phone ("phone:NUMBER"), mapping gateway (ingress) or routing gateway.
 	Bindings(gateway string, ingress bool) []directory.Binding
-	// Sender returns the settings of the mapping gateway or phone that a rejected call came from. See
-	// [calls.State.Sender].
-	Sender(refused *calls.StartCall) calls.Plan
 	// ReaperDryRun reports whether calls without a sign of life are only counted instead of ended.
 	ReaperDryRun() bool
 }

@@ -28,6 +28,8 @@ type fake struct {
 	reaches      func(gateway string, ingress bool, to netip.Addr) bool
 	encrypted    func(peer sip.Peer) bool
 	sender       func(refused *calls.StartCall) calls.Plan
+	emergency    func(start *calls.StartCall) bool
+	anyPassList  func() bool
 	reaperDryRun func() bool
 	alarm        func(kind alarm.Kind, text string)
 	refused      func(r calls.Refused)
@@ -50,6 +52,8 @@ func withFake(cfg Config) Config {
 		reaches:      func(gateway string, ingress bool, to netip.Addr) bool { return true },
 		encrypted:    func(peer sip.Peer) bool { return peer.Transport == sip.TLS || peer.Transport == sip.WSS },
 		sender:       func(refused *calls.StartCall) calls.Plan { return calls.Plan{} },
+		emergency:    func(start *calls.StartCall) bool { return false },
+		anyPassList:  func() bool { return false },
 		reaperDryRun: func() bool { return false },
 		alarm:        func(kind alarm.Kind, text string) {},
 		refused:      func(r calls.Refused) {},
@@ -101,6 +105,10 @@ func (f *fake) Encrypted(peer sip.Peer) bool { return f.encrypted(peer) }
 func (f *fake) Bindings(string, bool) []directory.Binding { return nil }
 
 func (f *fake) Sender(refused *calls.StartCall) calls.Plan { return f.sender(refused) }
+
+func (f *fake) Emergency(start *calls.StartCall) bool { return f.emergency(start) }
+
+func (f *fake) AnyPassList() bool { return f.anyPassList() }
 
 func (f *fake) ReaperDryRun() bool { return f.reaperDryRun() }
 

@@ -12,6 +12,7 @@ import (
 	"tandem/fsm/calls"
 	"tandem/fsm/directory"
 	"tandem/media"
+	"tandem/node/call/carry"
 	"tandem/node/call/verdict"
 	"tandem/sip"
 )
@@ -184,6 +185,9 @@ func (h *hunt) dial(now time.Time, d dialing) bool {
 		}
 		if t.done, t.cdr.Skipped = true, "invalid"; errors.Is(err, errNoCPU) {
 			h.withoutCPU(now, t)
+		} else if rule, ok := errors.AsType[*carry.Rejection](err); ok {
+			t.cdr.Skipped = rule.Error()
+			h.best = h.best.Or(verdict.Outcome{Status: rule.Status})
 		}
 		h.attempts = append(h.attempts, t)
 		return false
@@ -274,7 +278,7 @@ func (h *hunt) dialling() bool {
 // forget frees the data that is needed only until the call is answered.
 func (h *hunt) forget() {
 	h.plan.Candidates, h.plan.Skipped = nil, nil
-	h.redirects, h.contacts, h.dead = nil, nil, nil
+	h.redirects, h.contacts, h.dead, h.best.Response = nil, nil, nil, nil
 	for _, t := range h.attempts {
 		t.req, t.tx, t.forks = nil, nil, nil
 	}

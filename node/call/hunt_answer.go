@@ -18,9 +18,7 @@ import (
 // response handles a response or error of an attempt. Late responses can arrive in any phase.
 func (h *hunt) response(now time.Time, ev response) {
 	t := ev.attempt
-	if ev.res != nil {
-		sipbody.Unpack(&ev.res.Headers, &ev.res.Body)
-	}
+	h.carry.ReceiveResponse(ev.res)
 	switch {
 	case ev.err != nil:
 		h.unreached(now, t, ev.err)
@@ -84,6 +82,7 @@ func (h *hunt) failed(now time.Time, t *attempt, res *sip.Response) {
 	case !mine,
 		(res.Status == 401 || res.Status == 407) && h.authenticate(now, t, res),
 		res.Status == 422 && h.longerSession(now, t, res),
+		h.carry.Retry(t.req, res.Status) && h.redial(now, t, t.interval),
 		refusesMedia(res.Status) && h.offerOtherCodecs(now, t):
 		return
 	}
@@ -106,10 +105,7 @@ func (h *hunt) failed(now time.Time, t *attempt, res *sip.Response) {
 		h.teardown.failWith(now, o)
 		return
 	}
-	if o.Better(h.best) {
-		h.best = o
-	}
-	h.next = h.after(t)
+	h.best, h.next = h.best.Or(o), h.after(t)
 	h.proceed(now)
 }
 
@@ -163,7 +159,7 @@ func (h *hunt) passProgress(now time.Time, t *attempt, res *sip.Response) {
 		}
 	}
 	h.setup.dialogA()
-	h.setup.addContact(out)
+	h.setup.addContact(h.carry.Response(out, res))
 	out.Headers.Add("Allow", sip.Allow)
 	if t.rang || len(out.Body) > 0 || !h.someRing() { // otherwise the caller already hears ringing
 		h.setup.sendProgress(now, out)
@@ -200,12 +196,14 @@ func (h *hunt) ringTimeout(now time.Time) {
 // 7.3).
 func (h *hunt) longerSession(now time.Time, t *attempt, res *sip.Response) bool {
 	wanted := sip.MinSE(res.Headers)
+	return wanted > max(h.params().MinSE, t.interval) && h.redial(now, t, wanted)
+}
+
+// redial sends a new INVITE to the address of a failed attempt, with the given minimum session interval.
+func (h *hunt) redial(now time.Time, t *attempt, interval time.Duration) bool {
 	number, ok := h.number(int(t.candidate))
-	if !ok || wanted <= max(h.params().MinSE, t.interval) {
-		return false
-	}
-	return h.dial(now, dialing{
-		place: place{int(t.candidate), number}, addr: netAddr(t.cdr.Address), callee: t.cdr.Callee, interval: wanted,
+	return ok && h.dial(now, dialing{
+		place: place{int(t.candidate), number}, addr: netAddr(t.cdr.Address), callee: t.cdr.Callee, interval: interval,
 	})
 }
 

@@ -9,9 +9,9 @@ import (
 
 	"tandem/fsm/calls"
 	"tandem/fsm/directory"
-	"tandem/fsm/number"
 	"tandem/media"
 	"tandem/node/call/callerid"
+	"tandem/node/call/carry"
 	"tandem/node/call/refer"
 	"tandem/node/call/sipbody"
 	"tandem/sip"
@@ -32,7 +32,7 @@ func (h *hunt) inviteTo(t *attempt, candidate *calls.Candidate, addr netip.AddrP
 		host, _, _ = strings.Cut(hostPort, ":")
 	}
 	uri := "sip:" + callee + "@" + hostPort
-	if ported := h.portedTo(candidate); ported != "" { // RFC 3261 section 19.1.6: converted tel URI
+	if ported := carry.Ported(h.plan.Ported); ported != "" && candidate.Profile.Porting.Or(h.params().RoutePorted) { // RFC 3261 section 19.1.6: converted tel URI
 		uri = "sip:" + callee + ported + "@" + hostPort + ";user=phone"
 	}
 	uri = h.setup.withScheme(uri)
@@ -47,7 +47,7 @@ func (h *hunt) inviteTo(t *attempt, candidate *calls.Candidate, addr netip.AddrP
 		From: from, To: "<sip:" + callee + "@" + host + ">",
 		CallID: own.CallID, FromTag: own.FromTag, Branch: h.kit.names.Branch(h.id, t.candidate, t.number, t.turn), CSeq: uint32(t.turn) + 1,
 		Contact: h.setup.withScheme(h.listener.contact(candidate.Profile.OurName, own.Contact, dest, port)), MaxForwards: h.setup.invite.MaxForwards - 1,
-		Pass: append(append(callerid.PassedOn(h.setup.pass), identity...), h.extensions(t, candidate)...),
+		Pass: append(identity, h.extensions(t, candidate)...),
 	}
 	h.legs[media.B].tried = [2]uint8{t.candidate, t.number}
 	t.offerless = h.setup.late || t.restored && h.setup.settled18x
@@ -65,12 +65,15 @@ func (h *hunt) inviteTo(t *attempt, candidate *calls.Candidate, addr netip.AddrP
 		spec.Pass = append(sip.Headers{{Name: "Route", Value: route}}, spec.Pass...)
 	}
 	req, err := sip.NewInvite(spec)
-	if err == nil && route == "" {
+	if err != nil {
+		return nil, err
+	}
+	if route == "" {
 		if req.FlowConn = port; candidate.Contact != "" || candidate.Registered != "" {
 			req.Flow = addr // reuse the device's own connection, if it has one
 		}
 	}
-	return req, err
+	return req, h.carry.Invite(req, carry.Leg{Profile: &candidate.Profile, Attempt: &t.cdr}, &h.setup.invite, h.setup.pass)
 }
 
 // hostOf formats an IP address as the host part of a URI.
@@ -91,21 +94,6 @@ func (h *hunt) domain(candidate *calls.Candidate, to netip.AddrPort) string {
 		}
 	}
 	return cmp.Or(candidate.Profile.OurName, h.listener.facing(to).host())
-}
-
-// portedTo returns the URI parameters of a ported number, so that the gateway need not repeat the portability lookup
-// (RFC 4694 section 5).
-func (h *hunt) portedTo(candidate *calls.Candidate) (parameters string) {
-	if !candidate.Profile.Porting.Or(h.params().RoutePorted) {
-		return ""
-	}
-	if h.plan.Ported.Dipped {
-		parameters = ";npdi"
-	}
-	if rn := h.plan.Ported.Routing; number.Bare(rn) == rn && rn != "" {
-		parameters += ";rn=+" + rn
-	}
-	return parameters
 }
 
 func transportOf(via string) sip.Transport {
@@ -182,8 +170,9 @@ func (h *hunt) noteCallee(candidate *calls.Candidate, at netip.AddrPort) {
 
 // present builds the caller's identity for a candidate: From and the headers that its profile asks for.
 func (h *hunt) present(candidate *calls.Candidate, to netip.AddrPort) (sender string, headers sip.Headers) {
+	_, from, called := h.carry.Seen(&h.setup.invite)
 	caller := callerid.Caller{
-		From: h.setup.invite.From, To: h.setup.invite.To, Kept: h.setup.pass, Number: h.plan.Caller, Profile: &h.plan.Profile,
+		From: from, To: called, Kept: h.setup.pass, Number: h.plan.Caller, Profile: &h.plan.Profile,
 	}
 	return caller.Present(candidate, h.domain(candidate, to), isPhone(candidate.Gateway))
 }

@@ -291,3 +291,15 @@ func (l *books) sender(refused *calls.StartCall) calls.Plan {
 	defer l.mu.Unlock()
 	return l.state.Calls.Sender(refused)
 }
+
+func (l *books) emergency(start *calls.StartCall) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.state.Calls.Emergency(start, logTime())
+}
+
+func (l *books) anyPassList() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.state.Directory.AnyPassList()
+}

@@ -123,7 +123,7 @@ func (l *leg) requestTo(method sip.Method) *sip.Request {
 
 // sendBye ends a leg with a BYE, at most once. On the caller's leg the BYE waits for the ACK, because a UAS must not
 // send a BYE before the ACK arrives (RFC 3261 section 15).
-func (l *leg) sendBye(headers []sip.Header) {
+func (l *leg) sendBye(headers []sip.Header, parts ...sip.Part) {
 	if !l.open || l.closed {
 		return
 	}
@@ -142,14 +142,16 @@ func (l *leg) sendBye(headers []sip.Header) {
 	}
 	l.closed, l.hangup = true, false
 	req := l.dialog.Request(sip.BYE)
-	req.Headers = append(req.Headers, headers...)
+	req.Headers, req.Parts = append(req.Headers, headers...), parts
 	l.sendRequest(ask{leg: l.side, to: forBye, req: req})
 }
 
 func (l *leg) record() []byte {
 	l.dialog.SDPSent, l.dialog.SDPReceived = l.version, l.received
 	r := saved.Leg{Dialog: l.dialog, Listener: l.listener.ip, Acked: l.acked, Sent: l.sent, Update: l.update, Device: l.device, Mark: l.mark}
-	r.Warning = l.warning
+	if r.Warning = l.warning; l.side == media.A && !l.acked {
+		r.Carried = l.carry.Answer
+	}
 	if d := l.takeover.displaced; d != nil && d.early {
 		r.Listener = d.from // the differing address tells a new owner that it must send the re-INVITEs again
 	}

@@ -15,9 +15,6 @@ import (
 
 // request handles an in-dialog request from the party.
 func (l *leg) request(now time.Time, ev request) {
-	if ev.req.Method != sip.INFO { // INFO bodies are forwarded unchanged
-		sipbody.Unpack(&ev.req.Headers, &ev.req.Body)
-	}
 	d := l.dialogOf(ev)
 	switch {
 	case d == nil && ev.tx == nil: // an ACK in another dialog, or for a failure response
@@ -32,7 +29,8 @@ func (l *leg) request(now time.Time, ev request) {
 			l.do(rebuff{ev.req, ev.tx, 403})
 		}
 		return
-	case l.vacant():
+	}
+	if l.carry.ReceiveRequest(ev.req); l.vacant() {
 		l.requestOfReleased(ev)
 		return
 	}
@@ -198,7 +196,7 @@ func (l *leg) info(now time.Time, ev request) {
 		return
 	}
 	req := l.other().requestTo(sip.INFO)
-	req.Headers = append(req.Headers, sip.PassedHeaders(ev.req.Headers)...)
+	l.carry.Request(req, ev.req)
 	if len(ev.req.Body) > 0 {
 		req.SetBody(ev.req.Headers.Get("Content-Type"), ev.req.Body)
 	}
@@ -210,9 +208,7 @@ func (l *leg) reply(now time.Time, ev reply) {
 	if ev.res != nil && ev.res.Status < 200 {
 		return
 	}
-	if ev.res != nil {
-		sipbody.Unpack(&ev.res.Headers, &ev.res.Body)
-	}
+	l.carry.ReceiveResponse(ev.res)
 	if l.hunt.authenticateInDialog(ev) {
 		return
 	}
@@ -236,7 +232,7 @@ func (l *leg) reply(now time.Time, ev reply) {
 	case forRefresh:
 		l.refreshed(now, ev)
 	case forInfo:
-		l.do(respond{ev.peer.tx, ev.peer.req.Response(status, "")})
+		l.do(respond{ev.peer.tx, l.carry.Response(ev.peer.req.Response(status, ""), ev.res)})
 		if status == 481 || status == 408 {
 			l.teardown.gone(now, l.side)
 		}

@@ -58,7 +58,7 @@ func (l *leg) negotiateHere(now time.Time, ev request) {
 		body, err = l.ownAnswer(ev.req)
 	}
 	if err != nil {
-		l.deny(ev, sdpStatus(err))
+		l.deny(ev, sipbody.Status(err))
 		return
 	}
 	l.journal.afterCommit(now, respond{ev.tx, l.accept(now, ev.req, body)})

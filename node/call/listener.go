@@ -15,6 +15,7 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/media"
+	"tandem/node/call/callerid"
 	"tandem/node/call/sipbody"
 	"tandem/node/call/verdict"
 	"tandem/sip"
@@ -75,7 +76,9 @@ func (c *Control) Remove(l *Listener) {
 
 // Extensions returns the option tags that call control supports. The endpoint responds with 420 to requests that
 // require any other tag (RFC 3261 section 8.2.2.3).
-func Extensions() []string { return []string{sip.Tag100rel, tagTimer, "replaces"} }
+func Extensions() []string {
+	return []string{sip.Tag100rel, tagTimer, "replaces", "resource-priority", "geolocation", "geolocation-sip", "geolocation-http"}
+}
 
 // Serve sets the SIP endpoint that the listener uses to send messages.
 func (l *Listener) Serve(e *sip.Endpoint) { l.endpoint.Store(e) }
@@ -176,7 +179,7 @@ func (l *Listener) invite(req *sip.Request, tx *sip.ServerTx) {
 		l.answer(tx, verdict.Response(&invite, 503, 0, c.cfg.RetryAfter))
 		c.cfg.Observer.Refused(calls.Refused{
 			Source: fsmAddr(req.Source.Addr), Reason: core.EndOverload, Count: 1, Status: 503,
-			Caller: callerOf(req), Callee: calleeOf(req), Protocol: directory.ProtocolOf(strings.ToLower(req.Source.Transport.String())),
+			Caller: callerid.CallerOf(req), Callee: callerid.CalleeOf(req), Protocol: directory.ProtocolOf(strings.ToLower(req.Source.Transport.String())),
 		})
 	}
 	switch {

@@ -68,8 +68,8 @@ func (mp *mediaPath) pointCaller(now time.Time) bool {
 	a := &mp.legs[media.A]
 	if err := mp.pointOffer(media.A, mp.setup.offer, mp.setup.invite.Source.Addr.Addr(), a.source); err != nil {
 		mp.note(slog.LevelInfo, "the SDP offer cannot be used", "err", err)
-		mp.teardown.explain("%s", sdpDetail("caller", err))
-		mp.teardown.abandon(now, core.EndMalformed, sdpStatus(err), 0)
+		mp.teardown.explain("%s", sipbody.Detail("caller", err))
+		mp.teardown.abandon(now, core.EndMalformed, sipbody.Status(err), 0)
 		return false
 	}
 	mp.withhold()

@@ -26,6 +26,7 @@ type update struct {
 	committing bool          // the confirmations to both sides wait for the commit
 	waits      bool          // not forwarded until the caller's first ACK arrives
 	before     []byte        // previous SDP sent to the other leg, restored on rejection
+	sent       *sip.Request  // the request to the other leg
 	tx         *sip.ClientTx // transaction towards the other leg, set by the shard
 }
 
@@ -63,7 +64,7 @@ func (ex *offerExchange) receive(now time.Time, ev request) {
 		ex.earlyUpdate(now, ev)
 	case ex.phase != talking || !l.acked || other.closed && !other.vacant():
 		ex.glare(ev, 491)
-	case hasSDP && l.unchanged(ev.req.Body):
+	case hasSDP && l.unchanged(ev.req.Body) && !ex.carry.Locates(ev.req):
 		ex.legs[ev.leg].answerRefresh(now, ev, l.sent)
 	case other.vacant():
 		l.negotiateHere(now, ev)
@@ -131,7 +132,7 @@ func (ex *offerExchange) acceptHere(now time.Time, ev request) {
 		body, err = ex.media.rewrite(media.B, body)
 	}
 	if err != nil {
-		ex.deny(ev, sdpStatus(err))
+		ex.deny(ev, sipbody.Status(err))
 		return
 	}
 	ex.legs[ev.leg].answerRefresh(now, ev, body)
@@ -156,17 +157,17 @@ func (ex *offerExchange) pass(now time.Time, ev request, hasSDP bool) {
 		method = sip.INVITE
 	}
 	req := other.requestTo(method)
-	req.Headers = append(req.Headers, sip.PassedHeaders(ev.req.Headers)...)
+	ex.carry.Request(req, ev.req)
 	if hasSDP {
 		if _, err := ex.media.checkOffer(ev.leg, ev.req.Body); err != nil {
-			ex.deny(ev, sdpStatus(err))
+			ex.deny(ev, sipbody.Status(err))
 			return
 		}
 		ex.media.addSecondary(ev.leg, ev.req.Body)
 		body, err := ex.media.reoffer(side, ev.req.Body)
 		if err != nil {
 			ex.media.closeRefused()
-			ex.deny(ev, sdpStatus(err))
+			ex.deny(ev, sipbody.Status(err))
 			return
 		}
 		req.SetBody(sipbody.SDP, body)
@@ -182,7 +183,7 @@ func (ex *offerExchange) pass(now time.Time, ev request, hasSDP bool) {
 	if ev.req.Source.Transport == sip.H323 { // the device has changed its channels already, and will not repeat that
 		ex.journal.save(now)
 	}
-	ex.pending = u
+	ex.pending, u.sent = u, req
 	ex.sendRequest(ask{leg: side, to: forUpdate, req: req, update: u})
 }
 
@@ -196,7 +197,7 @@ func (ex *offerExchange) withdraw(ev withdrawn) {
 		ex.pending = nil
 		ex.do(respond{u.peer.tx, u.peer.req.Response(487, "")})
 	default:
-		ex.do(withdraw{update: u, headers: sip.PassedHeaders(ev.cancel.Headers)})
+		ex.do(withdraw{update: u, headers: ev.cancel.Headers})
 	}
 }
 
@@ -226,7 +227,7 @@ func (ex *offerExchange) reply(now time.Time, ev reply) {
 	if ex.phase == talking {
 		l.keepSession(now, ev.res)
 	}
-	res := u.peer.req.Response(ev.res.Status, "")
+	res := ex.carry.Response(u.peer.req.Response(ev.res.Status, ""), ev.res)
 	res.Headers.Add("Contact", "<"+ex.legs[u.from].dialog.Contact+">")
 	res.Headers.Add("Allow", sip.Allow)
 	ex.legs[u.from].accept2xx(now, u.peer.req, res)
@@ -287,7 +288,7 @@ func (ex *offerExchange) refuse(now time.Time, ev reply) {
 	if status == 401 || status == 407 || status < 400 {
 		status = 488 // challenges, redirects and unusable answers concern only us and the other leg
 	}
-	ex.do(respond{u.peer.tx, u.peer.req.Response(status, "")})
+	ex.do(respond{u.peer.tx, ex.carry.Response(u.peer.req.Response(status, ""), ev.res)})
 	if status == 481 || status == 408 {
 		ex.teardown.gone(now, ev.leg)
 	}

@@ -10,6 +10,7 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/media"
+	"tandem/node/call/callerid"
 	"tandem/sip"
 	"tandem/sip/auth"
 )
@@ -84,7 +85,7 @@ func TestWhoCalls(t *testing.T) {
 		if tc.pai != "" {
 			req.Headers.Add("P-Asserted-Identity", tc.pai)
 		}
-		if caller, callee := callerOf(req), calleeOf(req); caller != tc.caller || callee != tc.callee {
+		if caller, callee := callerid.CallerOf(req), callerid.CalleeOf(req); caller != tc.caller || callee != tc.callee {
 			t.Errorf("%+v: %q calls %q", tc, caller, callee)
 		}
 	}

@@ -1,6 +1,7 @@
 package call
 
 import (
+	"cmp"
 	"crypto/rand"
 	"errors"
 	"log/slog"
@@ -15,6 +16,7 @@ import (
 	"tandem/fsm/directory"
 	"tandem/media"
 	"tandem/node/call/callerid"
+	"tandem/node/call/carry"
 	"tandem/node/call/legid"
 	"tandem/node/call/saved"
 	"tandem/node/call/sipbody"
@@ -24,9 +26,8 @@ import (
 
 // Size limits that package fsm sets for the record of a call.
 const (
-	maxOffer  = calls.MaxSDP
-	maxInvite = calls.MaxInvite
-	maxRaw    = core.MaxRaw // maximum length of a Call-ID or of a number as received
+	maxOffer = calls.MaxSDP
+	maxRaw   = core.MaxRaw // maximum length of a Call-ID or of a number as received
 )
 
 // setup handles the caller's INVITE, from its arrival until the caller acknowledges the 200. It commits the commands
@@ -45,6 +46,7 @@ type setup struct {
 	arrived    time.Time
 	warning    string         // why the INVITE cannot be used (RFC 3261 section 20.43)
 	answer     *sip.Response  // our 200
+	unwanted   core.EndReason // set if a header rule rejects the INVITE
 	earlyBye   *deferredBye   // a BYE that arrived while AnswerCall was being committed
 	earlyEnd   core.EndReason // why we decided to end the call while AnswerCall was being committed
 
@@ -79,12 +81,11 @@ func (s *setup) open(now time.Time, ev invite) {
 	s.arrived = now
 	s.tx = ev.tx
 	s.invite = ev.req.Invite(s.kit.names.ToTag(s.id))
-	s.pass = callerid.KeptHeaders(ev.req.Headers)
 	s.count(Received)
 	start, status := s.read(ev.req)
 	if status != 0 {
 		s.count(RefusedMessage)
-		s.refuseHere(status, core.EndMalformed, start)
+		s.refuseHere(status, cmp.Or(s.unwanted, core.EndMalformed), start)
 		return
 	}
 	s.journal.commit(now, cluster.PriorityStart, start)
@@ -98,13 +99,18 @@ func (s *setup) open(now time.Time, ev invite) {
 func (s *setup) read(req *sip.Request) (*calls.StartCall, int) {
 	start := &calls.StartCall{
 		Call: s.id, Source: fsmAddr(req.Source.Addr), SourceVia: strings.ToLower(req.Source.Transport.String()),
-		SIPCallID: req.CallID, Caller: callerOf(req), Callee: calleeOf(req), ServiceAddr: s.listener.ip.String(),
+		SIPCallID: req.CallID, Caller: callerid.CallerOf(req), Callee: callerid.CalleeOf(req), ServiceAddr: s.listener.ip.String(),
 		Phone: req.User, Ingress: req.Gateway, Over: req.Over,
 	}
 	from, forwarded := s.listener.Forwarded(req)
 	if forwarded {
 		s.count(Forwarded)
 		start.Forwarded, start.Target, start.SIPCallID = from.Call, from.Candidate, "" // customers must not see the Call-ID
+	}
+	req, rejection := s.carry.Admit(req, start, s.kit.cfg.Policy, s.params().MinSE)
+	if s.pass = callerid.KeptHeaders(req.Headers); rejection != nil {
+		s.unwanted, s.teardown.detail = core.EndForbidden, rejection.Error()
+		return start, rejection.Status
 	}
 	if req.Headers.Get("Replaces") != "" {
 		if status := s.steering.readReplaces(req, start); status != 0 {
@@ -141,12 +147,11 @@ func (s *setup) read(req *sip.Request) (*calls.StartCall, int) {
 		}
 	}
 	who := callerid.ReadIdentity(req.From, req.To, req.Headers)
-	start.Identity = who.Choices()
+	start.Identity, s.carry.Private = who.Choices(), who.Private
 	start.Offer, s.late = s.offer, s.offer == nil
 	s.media.reserve()
 	rand.Read(s.media.salt[:]) // never fails
-	start.Invite = s.inviteRecord()
-	if len(start.Invite) > maxInvite {
+	if start.Invite = s.inviteRecord(); s.carry.TooLarge(len(start.Invite)) {
 		return start, 513
 	}
 	return start, 0
@@ -171,46 +176,13 @@ func (s *setup) readOffer(req *sip.Request, start *calls.StartCall) int {
 	}
 	audio, err := s.media.checkOffer(media.A, req.Body)
 	if err != nil {
-		s.teardown.explain("%s", sdpDetail("caller", err))
-		return sdpStatus(err)
+		s.teardown.explain("%s", sipbody.Detail("caller", err))
+		return sipbody.Status(err)
 	}
 	s.offer = req.Body
 	s.media.rtp[media.A] = audio.RTP
 	start.MediaAddr = fsmAddr(audio.RTP)
 	return 0
-}
-
-// sdpStatus returns the SIP status for an unusable SDP (RULES.md, Refusals).
-func sdpStatus(err error) int {
-	if errors.Is(err, media.ErrSDP) {
-		return 400
-	}
-	return 488
-}
-
-// callerOf returns the calling number as received. It is the user part of From or, if From identifies no caller, the
-// user part of P-Asserted-Identity.
-func callerOf(req *sip.Request) string {
-	from, err := sip.ParseAddress(req.From)
-	if err == nil && from.URI.User != "" && !strings.EqualFold(from.URI.User, "anonymous") {
-		return callerid.Subscriber(from.URI)
-	}
-	if pai := callerid.People(req.Headers, "P-Asserted-Identity"); len(pai) > 0 {
-		return pai[0].User
-	}
-	if err != nil {
-		return ""
-	}
-	return callerid.Subscriber(from.URI)
-}
-
-// calleeOf returns the called number as received.
-func calleeOf(req *sip.Request) string {
-	uri, err := sip.ParseURI(req.URI)
-	if err != nil {
-		return ""
-	}
-	return callerid.Subscriber(uri)
 }
 
 // trying sends 100 Trying. Over UDP it is called only after StartCall is committed, however long that takes. The caller
@@ -354,7 +326,9 @@ func (s *setup) refuse(status int, cause uint8, wait time.Duration) {
 		return
 	}
 	res := verdict.Response(&s.invite, status, cause, wait)
-	verdict.Repeat(res, s.hunt.best.Response)
+	if end := s.teardown.end; end != nil && int(end.SIPStatus) == status {
+		carry.Repeat(res, end.Relayed)
+	}
 	if s.warning != "" {
 		res.Headers.Add("Warning", s.warning)
 	}
@@ -373,7 +347,7 @@ func (s *setup) refuse(status int, cause uint8, wait time.Duration) {
 
 // inviteRecord encodes the INVITE for the call's record. It returns nil if the INVITE is too large.
 func (s *setup) inviteRecord() []byte {
-	r := saved.Invite{Listener: s.listener.ip, Pass: s.pass, Invite: s.invite, Ports: s.media.ports, Salt: s.media.salt}
+	r := saved.Invite{Listener: s.listener.ip, Pass: s.pass, Invite: s.invite, Ports: s.media.ports, Salt: s.media.salt, Carried: s.carry.Save()}
 	for _, st := range s.media.secondary {
 		r.Secondary = append(r.Secondary, media.StreamState{Section: st.section, State: media.State{Port: st.ports}})
 	}

@@ -9,6 +9,7 @@ import (
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
 	"tandem/media"
+	"tandem/node/call/carry"
 	"tandem/node/call/refer"
 	"tandem/node/call/sipbody"
 	"tandem/sip"
@@ -49,18 +50,19 @@ func (s *setup) win(now time.Time, t *attempt, res *sip.Response) {
 	body, err := s.answerBody(t, res)
 	if err != nil {
 		s.note(slog.LevelWarn, "the SDP in the callee's answer cannot be used", "gateway", t.cdr.Gateway, "err", err)
-		s.teardown.explain("%s", sdpDetail("callee at gateway "+t.cdr.Gateway, err))
+		s.teardown.explain("%s", sipbody.Detail("callee at gateway "+t.cdr.Gateway, err))
 		b.sendBye(nil)
 		s.teardown.abandon(now, core.EndRejected, 488, 88)
 		return
 	}
+	s.carry.Answered(res)
 	s.commitAnswer(now, t, res.Status, body)
 }
 
 // commitAnswer prepares the 2xx for the caller, with the given SDP, and proposes AnswerCall.
 func (s *setup) commitAnswer(now time.Time, t *attempt, status int, body []byte) {
 	s.dialogA()
-	s.hunt.winner, s.credit.answeredAt, s.answer = t, now, s.invite.Response(status)
+	s.hunt.winner, s.credit.answeredAt, s.answer = t, now, carry.Repeat(s.invite.Response(status), s.carry.Answer)
 	s.answer.Headers.Add("Allow", sip.Allow)
 	if isPhone(s.plan.Ingress) {
 		s.answer.Headers = append(s.answer.Headers, refer.Capabilities()...)
@@ -104,7 +106,7 @@ func (s *setup) answerBody(t *attempt, res *sip.Response) ([]byte, error) {
 func (s *setup) proposeAnswer(now time.Time, t *attempt) {
 	body := &calls.AnswerCall{
 		Call: s.id, Epoch: s.epoch, Candidate: t.candidate, Codec: s.media.codec, CallerCodec: s.media.callerCodec,
-		PeerMedia: fsmAddr(s.media.rtp[media.B]), Attempts: s.hunt.records(),
+		PeerMedia: fsmAddr(s.media.rtp[media.B]), Attempts: s.hunt.records(), Stored: s.carry.Stored,
 	}
 	body.DialogA, body.DialogB, body.Media = s.journal.record(t)
 	s.journal.dropQueued(core.KindProgress)
@@ -190,6 +192,7 @@ func (s *setup) forget() {
 	s.tx, s.answer, s.pass, s.offer = nil, nil, nil, nil
 	s.invite = sip.InviteState{}
 	s.hunt.forget()
+	s.carry.Forget()
 }
 
 // lostAnswer hangs up on a callee that answered too late: the call had ended, or another callee had answered first.
@@ -227,7 +230,7 @@ func (s *setup) callerCanceled(now time.Time, ev canceled) {
 		s.teardown.giveUp(now, core.EndCanceled, 487, sip.PeerCause(ev.cancel.Headers))
 	case hunting:
 		s.count(Canceled)
-		s.hunt.cancelPending(sip.PassedHeaders(ev.cancel.Headers)...)
+		s.hunt.cancelPending(ev.cancel.Headers...)
 		s.teardown.finish(now, &calls.EndCall{
 			How: calls.EndFact, Reason: core.EndCanceled, By: core.ByCaller,
 			SIPStatus: 487, Q850: sip.PeerCause(ev.cancel.Headers),

@@ -34,7 +34,7 @@ func (s *setup) answerEarly(now time.Time, ev request) {
 	}
 	if err != nil {
 		s.note(slog.LevelWarn, "the SDP answer in the PRACK cannot be used", "err", err)
-		s.deny(ev, sdpStatus(err))
+		s.deny(ev, sipbody.Status(err))
 		s.teardown.decide(now, core.EndMalformed)
 		return
 	}

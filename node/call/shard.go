@@ -11,6 +11,7 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
+	"tandem/node/call/carry"
 	"tandem/sip"
 )
 
@@ -61,7 +62,8 @@ type entry struct {
 
 func newShard(c *Control) *shard {
 	return &shard{
-		control: c, kit: kit{cfg: &c.cfg, names: c.names, plain: &directory.Profile{}, trunks: &c.trunks},
+		control: c, kit: kit{cfg: &c.cfg, names: c.names, plain: &directory.Profile{}, trunks: &c.trunks,
+			rules: carry.Engine{Count: func(ev carry.Event) { c.stats.add(RulesApplied + Counter(ev)) }}},
 		wake: make(chan struct{}, 1), calls: map[core.CallID]*entry{}, parked: map[core.CallID][]item{},
 	}
 }
@@ -340,20 +342,20 @@ func (s *shard) execute(call *Call, a action) {
 	c, id := s.control, call.id
 	switch a := a.(type) {
 	case respond:
-		if err := a.tx.Respond(a.res); err != nil {
+		if err := a.tx.Respond(call.carry.SendResponse(a.res)); err != nil {
 			c.log.Warn("sending a response failed", "call", idText(id), "status", a.res.Status, "err", err)
 		}
 	case rebuff:
 		call.listener.rebuff(a.req, a.tx, a.status)
 	case send:
-		if err := call.listener.to(a.req).Send(a.req); err != nil {
+		if err := call.listener.to(a.req).Send(call.carry.SendRequest(a.req)); err != nil {
 			c.log.Warn("sending a request failed", "call", idText(id), "method", a.req.Method, "err", err)
 		}
 	case dial:
 		s.dial(call, a)
 	case cancel:
 		if a.attempt.tx != nil {
-			a.attempt.tx.Cancel(a.headers...)
+			a.attempt.tx.Cancel(call.carry.Cancel(a.attempt.req, call.setup.invite.CallID, a.headers)...)
 		}
 	case acknowledge:
 		_ = a.tx.Acknowledge() // on failure, the peer retransmits its response
@@ -363,7 +365,7 @@ func (s *shard) execute(call *Call, a action) {
 		s.ask(call, a)
 	case withdraw:
 		if a.update.tx != nil {
-			a.update.tx.Cancel(a.headers...)
+			a.update.tx.Cancel(call.carry.Cancel(a.update.sent, a.update.peer.req.CallID, a.headers)...)
 		}
 	case submit:
 		c.submit(a.cmd, func(r fsm.Result, err error) {
@@ -415,7 +417,7 @@ func (s *shard) ask(call *Call, a ask) {
 	}
 	opts := sip.Options{FirstResponse: a.patience, Hangup: a.to == forBye && call.teardown.byeHeard}
 	ended := false // as in dial
-	tx, err := listener.to(a.req).Request(a.req, opts, func(res *sip.Response, err error) {
+	tx, err := listener.to(a.req).Request(call.carry.SendRequest(a.req), opts, func(res *sip.Response, err error) {
 		it := brought(res, err)
 		it.sure = !ended && (err != nil || res.Status >= 200)
 		ended = ended || it.sure

@@ -59,6 +59,11 @@ const (
 	VoicemailLost                       // parts of voice messages that could not be stored
 	MenuKeys                            // keys that callers have pressed in voice menus
 	MenuKeysDropped                     // keys that were dropped because too many were waiting for their commit
+	RulesApplied                        // header rules that acted on a message; this and the next four are in the order of carry.Event
+	RulesFailed                         // header rules whose result was invalid or too large
+	RulesRejected                       // calls and routes that a header rule rejected
+	NotCarried                          // headers and body parts that were too large or malformed to cross the switch
+	PartsRetried                        // INVITEs that were sent again without their body parts
 	Counters                            // number of counters
 )
 

@@ -12,6 +12,7 @@ import (
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
 	"tandem/media"
+	"tandem/node/call/carry"
 	"tandem/node/call/saved"
 	"tandem/node/call/sipbody"
 	"tandem/sip"
@@ -78,12 +79,10 @@ func fromRecord(rec *calls.Call, k *kit, listener func(netip.Addr) *Listener) (*
 	c := newCall(rec.ID, k, l)
 	c.setup.invite, c.setup.pass, c.setup.offer, c.setup.replied = r.Invite, r.Pass, rec.Offer, true
 	c.setup.late = len(rec.Offer) == 0
-	c.epoch, c.media.salt = rec.Epoch, r.Salt
-	c.plan = calls.Plan{
-		Call: rec.ID, Epoch: rec.Epoch, Ingress: rec.Ingress, Account: rec.Account, Caller: rec.Caller, Callee: rec.Callee,
-		Candidates: rec.Candidates, Skipped: rec.Skipped, MaxDuration: rec.MaxLength,
-		Media: rec.MediaMode, Source: rec.Policy, NAT: rec.NAT, Profile: rec.Profile, Ported: rec.Ported,
-		MayRecord: rec.Recording.Possible,
+	c.epoch, c.media.salt, c.carry.Stored = rec.Epoch, r.Salt, rec.Stored
+	c.plan = *rec.Plan()
+	if err := c.carry.Restore(r.Carried); err != nil {
+		return nil, err
 	}
 	for side, b := range [][]byte{rec.DialogA, rec.DialogB} {
 		if len(b) == 0 {
@@ -99,6 +98,7 @@ func fromRecord(rec *calls.Call, k *kit, listener func(netip.Addr) *Listener) (*
 		if r.Dialog.RemoteSeq > 0 {
 			r.Dialog.RemoteSeq-- // accept a retransmission of the peer's last request
 		}
+		c.carry.Answer += r.Carried // set only for the caller's leg
 		c.legs[side].reset(leg{
 			dialog: r.Dialog, acked: r.Acked, sent: r.Sent,
 			version: r.Dialog.SDPSent, received: r.Dialog.SDPReceived,
@@ -224,6 +224,7 @@ func (tk *takeover) repeatAnswer(now time.Time) {
 	res := tk.setup.invite.Response(200)
 	res.Headers.Add("Allow", sip.Allow)
 	tk.setup.addContact(res)
+	carry.Repeat(res, tk.carry.Answer)
 	a.grantSession(now, tk.setup.pass, res) // tells the caller if it must refresh the session
 	if a.sent != nil {
 		res.SetBody(sipbody.SDP, a.sent)

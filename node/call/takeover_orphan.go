@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"tandem/fsm/calls"
+	"tandem/node/call/carry"
 	"tandem/node/call/verdict"
 )
 
@@ -45,7 +46,7 @@ func (tk *takeover) refuseOrphan(now time.Time, o *calls.Orphan) {
 		}
 	}
 	if o.Notified&calls.LegA == 0 && tk.setup.tx != nil && o.Status >= 300 {
-		tk.do(respond{tk.setup.tx, verdict.Response(&tk.setup.invite, int(o.Status), o.Q850, 0)})
+		tk.do(respond{tk.setup.tx, carry.Repeat(verdict.Response(&tk.setup.invite, int(o.Status), o.Q850, 0), o.Relayed)})
 	}
 }
 

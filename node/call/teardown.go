@@ -75,9 +75,10 @@ func (td *teardown) failWith(now time.Time, o verdict.Outcome) {
 
 func (td *teardown) failBy(now time.Time, by core.Party, reason core.EndReason, status int, cause uint8) {
 	status, cause = verdict.Mapped(&td.plan.Profile, status, cause)
+	cause = cmp.Or(cause, sip.CauseOf(status))
 	td.finish(now, &calls.EndCall{
 		How: calls.EndDecision, Reason: reason, By: by,
-		SIPStatus: uint16(status), Q850: cmp.Or(cause, sip.CauseOf(status)), // what the caller receives
+		SIPStatus: uint16(status), Q850: cause, Relayed: td.carry.Failure(td.hunt.best.Response, status, cause), // what the caller receives
 	}, now)
 }
 
@@ -110,7 +111,7 @@ func (td *teardown) finish(now time.Time, end *calls.EndCall, since time.Time) {
 		end.MediaA, end.MediaB = flow(stats.From[media.A]), flow(stats.From[media.B])
 		td.explainSilence(&stats)
 	}
-	end.Detail = cmp.Or(end.Detail, td.detail)
+	end.Detail, end.Stored = cmp.Or(end.Detail, td.detail), td.carry.Stored
 	td.end, td.endSince = end, since
 	td.journal.dropQueued(core.KindProgress, core.KindSeizeGateway, core.KindExtendCall)
 	if end.How != calls.EndDecision || !td.legs[media.A].open {
@@ -295,7 +296,8 @@ func (td *teardown) resumeBye(now time.Time) {
 func (td *teardown) endByBye(now time.Time, ev request, since time.Time) {
 	td.byeHeard = true
 	td.offers.abort()
-	td.legs[ev.leg.Other()].sendBye(sip.PassedHeaders(ev.req.Headers))
+	cargo := td.carry.Cargo(ev.req, td.legs[ev.leg.Other()].dialog.CallID)
+	td.legs[ev.leg.Other()].sendBye(cargo.Headers, cargo.Parts...)
 	td.finish(now, byeEnd(ev), td.liveness.hungUpAt(ev.leg, since, sip.DefaultT2))
 }
 

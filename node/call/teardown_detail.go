@@ -1,7 +1,6 @@
 package call
 
 import (
-	"errors"
 	"fmt"
 
 	"tandem/fsm/calls"
@@ -11,19 +10,6 @@ import (
 
 // maxDetail is the maximum length of the explanation in a CDR, as set by package fsm.
 const maxDetail = 256
-
-// sdpDetail describes an SDP error for the CDR.
-func sdpDetail(who string, err error) string {
-	switch {
-	case errors.Is(err, media.ErrSDP):
-		return "the SDP of the " + who + " is malformed: " + err.Error()
-	case errors.Is(err, media.ErrDestination):
-		return "the SDP of the " + who + " has a media address that is not allowed: " + err.Error()
-	case errors.Is(err, media.ErrNoAudio):
-		return "the SDP of the " + who + " has no audio stream that can be relayed: " + err.Error()
-	}
-	return "the SDP of the " + who + " cannot be used: " + err.Error()
-}
 
 // explain sets the CDR's explanation of why the call ended. Only the first explanation is kept, since it is the cause.
 func (td *teardown) explain(format string, args ...any) {

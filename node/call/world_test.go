@@ -83,6 +83,7 @@ func (w *world) startAt(at string, change ...func(*Config)) {
 		Node: "n1", Key: []byte("0123456789abcdef"), Proposer: w.ledger, Outbox: w.ledger, Records: w.ledger, Shards: 2,
 	})
 	fakeOf(&cfg).params, fakeOf(&cfg).sender = w.ledger.params, w.ledger.sender
+	fakeOf(&cfg).emergency, fakeOf(&cfg).anyPassList = w.ledger.emergency, w.ledger.anyPassList
 	fakeOf(&cfg).encrypted = func(p sip.Peer) bool { return !w.public[p.Addr.String()] }
 	for _, f := range change {
 		f(&cfg)

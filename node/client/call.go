@@ -154,70 +154,71 @@ type PriceChange struct {
 
 // CDR is the call detail record of one call or rejected call attempt.
 type CDR struct {
-	Seq          uint64         `json:"seq" doc:"Sequence number. Numbers are never reused, and have no gaps except after a restore"`
-	Index        uint64         `json:"index" doc:"Log index at which the CDR was written"`
-	Call         string         `json:"call,omitempty"`
-	Amends       uint64         `json:"amends,omitempty" doc:"Number of the CDR that this CDR corrects"`
-	Peer         string         `json:"peer,omitempty" doc:"The call that a callback or transfer bridged, or tried to bridge, with this call"`
-	Mode         string         `json:"mode" enum:"none,phone,mapping,external,illegal,purged" doc:"Billing mode"`
-	Method       string         `json:"method,omitempty" enum:"caller,external" doc:"Billing method: the caller pays, or another switch carried the call. Absent if nobody pays."`
-	Account      string         `json:"account,omitempty"`
-	Vendor       string         `json:"vendor,omitempty"`
-	Ingress      string         `json:"ingress,omitempty"`
-	Egress       string         `json:"egress,omitempty"`
-	Source       string         `json:"source,omitempty" doc:"Address that the INVITE came from"`
-	EgressAddr   string         `json:"egress_addr,omitempty" doc:"Address that the INVITE was sent to"`
-	ProtocolA    string         `json:"protocol_a,omitempty" enum:"sip,h323" doc:"Signalling protocol of the caller's side"`
-	ProtocolB    string         `json:"protocol_b,omitempty" enum:"sip,h323" doc:"Signalling protocol of the callee's side"`
-	CallerMedia  string         `json:"caller_media,omitempty" doc:"Media address in the caller's SDP"`
-	CalleeMedia  string         `json:"callee_media,omitempty" doc:"Media address in the callee's SDP"`
-	SIPCallIDA   string         `json:"sip_call_id_a,omitempty"`
-	SIPCallIDB   string         `json:"sip_call_id_b,omitempty"`
-	RawCaller    string         `json:"raw_caller,omitempty" doc:"Caller number as received"`
-	RawCallee    string         `json:"raw_callee,omitempty" doc:"Callee number as received"`
-	Caller       string         `json:"caller,omitempty" doc:"Caller number after normalization"`
-	Callee       string         `json:"callee,omitempty" doc:"Callee number after normalization"`
-	Routing      string         `json:"routing_number,omitempty" doc:"Routing number of a ported callee, used for routing and pricing"`
-	AreaName     string         `json:"area_name,omitempty" doc:"Current display name of the callee's area"`
-	SentCaller   string         `json:"sent_caller,omitempty"`
-	SentCallee   string         `json:"sent_callee,omitempty"`
-	Started      Time           `json:"started"`
-	Ringing      Time           `json:"ringing,omitzero"`
-	Answered     Time           `json:"answered,omitzero"`
-	Ended        Time           `json:"ended"`
-	Booked       Time           `json:"booked,omitzero" doc:"When the CDR was written and charged. Reports count the call at this time"`
-	PDD          Seconds        `json:"pdd,omitzero"`
-	Duration     Seconds        `json:"duration" doc:"Talk time, from answer to end"`
-	Billed       Seconds        `json:"billed"`
-	EndedBy      string         `json:"ended_by,omitempty" enum:"caller,callee,server"`
-	Reason       string         `json:"reason" example:"normal"`
-	SIPStatus    uint16         `json:"sip_status,omitempty"`
-	Q850         uint8          `json:"q850,omitempty"`
-	Codec        string         `json:"codec,omitempty"`
-	CallerCodec  string         `json:"caller_codec,omitempty" doc:"Set if the call is transcoded. The field codec is then the callee's codec"`
-	Recorded     bool           `json:"recorded,omitempty" doc:"The call is selected for recording"`
-	MediaA       Media          `json:"media_a" doc:"RTP received from the caller"`
-	MediaB       Media          `json:"media_b" doc:"RTP received from the callee"`
-	Rate         *CallRate      `json:"rate,omitempty"`
-	CostRate     *CallRate      `json:"cost_rate,omitempty"`
-	Currency     string         `json:"currency,omitempty"`
-	CostCurrency string         `json:"cost_currency,omitempty"`
-	Packages     []PackageUse   `json:"packages,omitempty" nullable:"false" doc:"Talk time paid by packages. The fee covers only the remaining time"`
-	Fee          billing.Amount `json:"fee"`
-	Cost         billing.Amount `json:"cost" doc:"Amount owed to the carrier"`
-	Reserved     billing.Amount `json:"reserved" doc:"Amount that was reserved when the call ended"`
-	OverGrant    Seconds        `json:"over_grant,omitzero" doc:"Talk time beyond the reserved time, which is not charged"`
-	Unrelayed    Seconds        `json:"unrelayed,omitzero" doc:"Part of the duration in which no node relayed the audio; the customer is not charged for it"`
-	Unsold       Seconds        `json:"unsold,omitzero" doc:"Time for which the carrier is paid in addition to the duration, for example because the caller never acknowledged the answer or had disappeared"`
-	Estimated    bool           `json:"estimated,omitempty" doc:"True if the call ended without a BYE and was charged up to its last known activity"`
-	Aggregate    uint32         `json:"aggregate,omitempty" doc:"Number of rejected calls that this CDR summarizes"`
-	Attempts     []Attempt      `json:"attempts,omitempty" nullable:"false"`
-	Skipped      []Skipped      `json:"skipped,omitempty" nullable:"false" doc:"The first 8 gateways that matched the number but were skipped"`
-	Owners       []Owner        `json:"owners,omitempty" nullable:"false"`
-	Node         string         `json:"node,omitempty" doc:"Node that ended the call"`
-	Detail       string         `json:"detail,omitempty"`
-	ChargeSeq    uint64         `json:"charge_seq,omitempty" doc:"Number of the ledger transfer for the fee"`
-	CostSeq      uint64         `json:"cost_seq,omitempty" doc:"Number of the ledger transfer for the cost"`
+	Seq          uint64            `json:"seq" doc:"Sequence number. Numbers are never reused, and have no gaps except after a restore"`
+	Index        uint64            `json:"index" doc:"Log index at which the CDR was written"`
+	Call         string            `json:"call,omitempty"`
+	Amends       uint64            `json:"amends,omitempty" doc:"Number of the CDR that this CDR corrects"`
+	Peer         string            `json:"peer,omitempty" doc:"The call that a callback or transfer bridged, or tried to bridge, with this call"`
+	Mode         string            `json:"mode" enum:"none,phone,mapping,external,illegal,purged" doc:"Billing mode"`
+	Method       string            `json:"method,omitempty" enum:"caller,external" doc:"Billing method: the caller pays, or another switch carried the call. Absent if nobody pays."`
+	Account      string            `json:"account,omitempty"`
+	Vendor       string            `json:"vendor,omitempty"`
+	Ingress      string            `json:"ingress,omitempty"`
+	Egress       string            `json:"egress,omitempty"`
+	Source       string            `json:"source,omitempty" doc:"Address that the INVITE came from"`
+	EgressAddr   string            `json:"egress_addr,omitempty" doc:"Address that the INVITE was sent to"`
+	ProtocolA    string            `json:"protocol_a,omitempty" enum:"sip,h323" doc:"Signalling protocol of the caller's side"`
+	ProtocolB    string            `json:"protocol_b,omitempty" enum:"sip,h323" doc:"Signalling protocol of the callee's side"`
+	CallerMedia  string            `json:"caller_media,omitempty" doc:"Media address in the caller's SDP"`
+	CalleeMedia  string            `json:"callee_media,omitempty" doc:"Media address in the callee's SDP"`
+	SIPCallIDA   string            `json:"sip_call_id_a,omitempty"`
+	SIPCallIDB   string            `json:"sip_call_id_b,omitempty"`
+	RawCaller    string            `json:"raw_caller,omitempty" doc:"Caller number as received"`
+	RawCallee    string            `json:"raw_callee,omitempty" doc:"Callee number as received"`
+	Caller       string            `json:"caller,omitempty" doc:"Caller number after normalization"`
+	Callee       string            `json:"callee,omitempty" doc:"Callee number after normalization"`
+	Routing      string            `json:"routing_number,omitempty" doc:"Routing number of a ported callee, used for routing and pricing"`
+	AreaName     string            `json:"area_name,omitempty" doc:"Current display name of the callee's area"`
+	SentCaller   string            `json:"sent_caller,omitempty"`
+	SentCallee   string            `json:"sent_callee,omitempty"`
+	Started      Time              `json:"started"`
+	Ringing      Time              `json:"ringing,omitzero"`
+	Answered     Time              `json:"answered,omitzero"`
+	Ended        Time              `json:"ended"`
+	Booked       Time              `json:"booked,omitzero" doc:"When the CDR was written and charged. Reports count the call at this time"`
+	PDD          Seconds           `json:"pdd,omitzero"`
+	Duration     Seconds           `json:"duration" doc:"Talk time, from answer to end"`
+	Billed       Seconds           `json:"billed"`
+	EndedBy      string            `json:"ended_by,omitempty" enum:"caller,callee,server"`
+	Reason       string            `json:"reason" example:"normal"`
+	SIPStatus    uint16            `json:"sip_status,omitempty"`
+	Q850         uint8             `json:"q850,omitempty"`
+	Codec        string            `json:"codec,omitempty"`
+	CallerCodec  string            `json:"caller_codec,omitempty" doc:"Set if the call is transcoded. The field codec is then the callee's codec"`
+	Stored       map[string]string `json:"stored,omitempty" doc:"Values that header rules have stored, by name"`
+	Recorded     bool              `json:"recorded,omitempty" doc:"The call is selected for recording"`
+	MediaA       Media             `json:"media_a" doc:"RTP received from the caller"`
+	MediaB       Media             `json:"media_b" doc:"RTP received from the callee"`
+	Rate         *CallRate         `json:"rate,omitempty"`
+	CostRate     *CallRate         `json:"cost_rate,omitempty"`
+	Currency     string            `json:"currency,omitempty"`
+	CostCurrency string            `json:"cost_currency,omitempty"`
+	Packages     []PackageUse      `json:"packages,omitempty" nullable:"false" doc:"Talk time paid by packages. The fee covers only the remaining time"`
+	Fee          billing.Amount    `json:"fee"`
+	Cost         billing.Amount    `json:"cost" doc:"Amount owed to the carrier"`
+	Reserved     billing.Amount    `json:"reserved" doc:"Amount that was reserved when the call ended"`
+	OverGrant    Seconds           `json:"over_grant,omitzero" doc:"Talk time beyond the reserved time, which is not charged"`
+	Unrelayed    Seconds           `json:"unrelayed,omitzero" doc:"Part of the duration in which no node relayed the audio; the customer is not charged for it"`
+	Unsold       Seconds           `json:"unsold,omitzero" doc:"Time for which the carrier is paid in addition to the duration, for example because the caller never acknowledged the answer or had disappeared"`
+	Estimated    bool              `json:"estimated,omitempty" doc:"True if the call ended without a BYE and was charged up to its last known activity"`
+	Aggregate    uint32            `json:"aggregate,omitempty" doc:"Number of rejected calls that this CDR summarizes"`
+	Attempts     []Attempt         `json:"attempts,omitempty" nullable:"false"`
+	Skipped      []Skipped         `json:"skipped,omitempty" nullable:"false" doc:"The first 8 gateways that matched the number but were skipped"`
+	Owners       []Owner           `json:"owners,omitempty" nullable:"false"`
+	Node         string            `json:"node,omitempty" doc:"Node that ended the call"`
+	Detail       string            `json:"detail,omitempty"`
+	ChargeSeq    uint64            `json:"charge_seq,omitempty" doc:"Number of the ledger transfer for the fee"`
+	CostSeq      uint64            `json:"cost_seq,omitempty" doc:"Number of the ledger transfer for the cost"`
 
 	Tax     billing.Amount  `json:"tax,omitzero" doc:"Tax added to the fee"`
 	TaxRate billing.Percent `json:"tax_rate,omitzero"`

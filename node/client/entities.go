@@ -700,53 +700,119 @@ func (c *Client) DeleteTimeRule(ctx context.Context, id string) (Done, error) {
 	return c.DeleteObject(ctx, fsm.EntityNamed("time rule"), id)
 }
 
+// HeaderRuleSettings is what operators decide about header rules.
+type HeaderRuleSettings struct {
+	Direction   string   `json:"direction" enum:"incoming,outgoing" doc:"Incoming rules run before the switch reads a message from the gateway. Outgoing rules run last, just before a message is sent to the gateway"`
+	Action      string   `json:"action" enum:"add,set,replace,remove,store,reject" doc:"What the rule does with the header. An outgoing rule that rejects a call makes the switch try the next route"`
+	Header      string   `json:"header,omitzero" maxLength:"64" doc:"The name of the header. Use Request-URI or Reason-Phrase for the first line of a message. A rule that removes or rejects accepts a trailing asterisk, as in X-*; example: P-Charge-Info"`
+	Part        string   `json:"part,omitzero" enum:"value,display,user,host,port,user-param,uri-param,header-param" doc:"The part of the header that the rule reads or changes; default: value"`
+	Param       string   `json:"param,omitzero" maxLength:"64" doc:"The name of the parameter, if the part is a parameter; example: cpc"`
+	Match       string   `json:"match,omitzero" maxLength:"256" doc:"Act only on values that match this regular expression (RE2). The new value can use its groups as {1} to {9}; example: ^0(\\d+)$; default: any value"`
+	Value       string   `json:"value,omitzero" maxLength:"256" doc:"The new value, or the value to store. It can contain variables such as {caller}, {callee}, {account}, {header.NAME} and {stored.NAME}; example: <sip:+{caller}@example.com>"`
+	StoreAs     string   `json:"store_as,omitzero" maxLength:"64" doc:"The name under which the value appears in the CDR. Later rules can use the value as {stored.NAME}; example: ticket"`
+	Status      uint16   `json:"status,omitzero" minimum:"400" maximum:"699" doc:"The SIP status with which the rule rejects a call; default: 403"`
+	Messages    string   `json:"messages,omitzero" enum:"invite,requests,responses,all" doc:"The messages of a call to which the rule applies; default: invite"`
+	Methods     []string `json:"methods,omitzero" nullable:"false" maxItems:"10" enum:"INVITE,ACK,BYE,CANCEL,INFO,UPDATE,PRACK,OPTIONS,REFER,NOTIFY" doc:"Apply the rule only to these requests, or to the responses to them; example: INVITE,BYE; default: all methods"`
+	Statuses    []string `json:"statuses,omitzero" nullable:"false" maxItems:"16" doc:"Apply the rule only to responses with these status codes. An x matches any digit; example: 18x,603; default: all status codes"`
+	When        string   `json:"when,omitzero" maxLength:"256" doc:"Apply the rule only if this text is not empty after its variables have been replaced; example: {header.Diversion}; default: no condition"`
+	WhenMatches string   `json:"when_matches,omitzero" maxLength:"256" doc:"Apply the rule only if the condition text matches this regular expression (RE2); example: ^1800"`
+	WhenNot     bool     `json:"when_not,omitzero" doc:"Apply the rule only if the condition is not met"`
+	Note        string   `json:"note,omitzero" maxLength:"256" doc:"Free text for your own use. It has no effect on calls"`
+}
+
+// Entity implements [Settings].
+func (HeaderRuleSettings) Entity() *core.Entity { return fsm.EntityNamed("header rule") }
+
+// HeaderRules returns a page of header rules in the order of their names.
+func (c *Client) HeaderRules(ctx context.Context, q ObjectQuery) (List[HeaderRule], error) {
+	return fetch[HeaderRule](ctx, c, "/header-rules", q.values())
+}
+
+// HeaderRule returns the header rule with the given name.
+func (c *Client) HeaderRule(ctx context.Context, id string) (out HeaderRule, r Receipt, err error) {
+	r, err = c.get(ctx, "/header-rules"+path(id), nil, &out)
+	return out, r, err
+}
+
+// PutHeaderRule creates the header rule with the given name, or replaces all its settings.
+func (c *Client) PutHeaderRule(ctx context.Context, id string, s HeaderRuleSettings, on ...Condition) (out HeaderRule, r Receipt, err error) {
+	r, err = c.replace(ctx, "/header-rules"+path(id), s, &out, on...)
+	return out, r, err
+}
+
+// PatchHeaderRule changes some settings of the header rule with the given name.
+func (c *Client) PatchHeaderRule(ctx context.Context, id string, p Patch, on ...Condition) (out HeaderRule, r Receipt, err error) {
+	r, err = c.patch(ctx, "/header-rules"+path(id), p, &out, on...)
+	return out, r, err
+}
+
+// DeleteHeaderRule removes the header rule with the given name, unless it is in use.
+func (c *Client) DeleteHeaderRule(ctx context.Context, id string) (Done, error) {
+	return c.DeleteObject(ctx, fsm.EntityNamed("header rule"), id)
+}
+
 // Profile is the settings under "profile".
 type Profile struct {
-	Trusted            bool    `json:"trusted,omitzero" doc:"Trust the caller identity that this device sends in P-Asserted-Identity, and send that header to the device (RFC 3325)"`
-	CallerFrom         string  `json:"caller_from,omitzero" enum:"auto,from,display,rpid,pai,ppi" doc:"Which header of an incoming INVITE supplies the caller number. The value \"auto\" uses the From header. If that header is anonymous, \"auto\" uses P-Asserted-Identity; default: auto"`
-	CalleeFrom         string  `json:"callee_from,omitzero" enum:"uri,to,diversion" doc:"The part of an incoming INVITE that holds the called number; default: uri"`
-	PAI                string  `json:"pai,omitzero" enum:"auto,none,pass,caller" doc:"What the P-Asserted-Identity header contains in calls to this device. The value \"auto\" passes the header on only if both the calling device and this device are marked as trusted; default: auto"`
-	PPI                string  `json:"ppi,omitzero" enum:"auto,none,pass,caller" doc:"Whether calls to this device include a P-Preferred-Identity header, and which number it contains. The default, \"auto\", does not send the header; default: auto"`
-	RPID               string  `json:"rpid,omitzero" enum:"auto,none,pass,caller" doc:"Whether calls to this device include a Remote-Party-ID header, and which number it contains. The default, \"auto\", does not send the header; default: auto"`
-	Privacy            string  `json:"privacy,omitzero" enum:"honour,pass,id,none" doc:"How the caller's identity is sent to this device if the caller asks for privacy. The value \"honour\" hides the identity unless this device is marked as trusted; default: honour"`
-	CallerName         string  `json:"caller_name,omitzero" enum:"auto,none,pass,number" doc:"Whether this device receives the caller's display name. The value \"auto\" sends the name only if both the calling device and this device are marked as trusted. The value \"number\" sends the caller number as the display name; default: auto"`
-	Contexts           string  `json:"contexts,omitzero" maxLength:"256" doc:"The prefix to add to local numbers that arrive with a phone-context parameter (RFC 3966), written as CONTEXT=PREFIX. If a call's context is not listed here but is a number, such as +44, that number is used as the prefix. If an unlisted context is not a number, the call is rejected; example: pbx.example=4420"`
-	RoutingNumber      string  `json:"routing_number,omitzero" enum:"system,on,off" doc:"Route and price a ported number by its routing number (rn, RFC 4694). On a routing gateway, also send the routing number to the carrier; default: off (parameter CALL_ROUTING_NUMBER)"`
-	Diversion          bool    `json:"diversion,omitzero" doc:"Send this device a Diversion header with the number that forwarded the call. This applies only to forwarded calls that come from a trusted device"`
-	Prack              string  `json:"prack,omitzero" enum:"auto,off,required" doc:"Whether provisional responses such as 180 Ringing are acknowledged with PRACK (RFC 3262). The value \"auto\" uses PRACK if the device asks for it; default: auto"`
-	SessionTimer       string  `json:"session_timer,omitzero" enum:"auto,off,required" doc:"Whether calls are refreshed periodically to detect dead calls (RFC 4028). The value \"auto\" uses session timers if the device asks for them; default: auto"`
-	SessionExpires     Seconds `json:"session_expires,omitzero" minimum:"90" maximum:"3162240000" doc:"A call with session timers ends if it is not refreshed within this time. At least 90 seconds; default: 1800 s (parameter SS_SIP_SESSION_TTL)"`
-	Redirect           string  `json:"redirect,omitzero" enum:"fail,recurse,pass" doc:"What happens when this device answers a call with a redirect; default: fail"`
-	Progress           Seconds `json:"progress,omitzero" minimum:"0" maximum:"3162240000" doc:"Give up the call attempt if the device sends 100 Trying but then no ringing response (18x) within this time; default: the ring timeout"`
-	Resend             string  `json:"resend,omitzero" maxLength:"256" doc:"The pauses between retransmissions of a request over UDP, in milliseconds; example: 500,1000,2000; default: 500 ms, doubling each time"`
-	Causes             string  `json:"causes,omitzero" maxLength:"256" doc:"Replace the SIP status or Q.850 cause of a failed call. Write each rule as OLD=NEW. For example, 503=480 replaces status 503 with 480. A Q.850 cause follows a semicolon, with a status (486;17) or alone (;34). The first matching rule applies; example: 503=480,486=486;17,;34=503"`
-	OurName            string  `json:"our_name,omitzero" maxLength:"256" doc:"Use this name instead of our IP address in Contact, From and Via, for example to match our TLS certificate; example: sbc.example.com; default: the service address"`
-	Codecs             string  `json:"codecs,omitzero" maxLength:"256" doc:"Allow only these codecs, in this order of preference. If the other side of a call has none of them, the call is transcoded; example: PCMA,G729; default: all codecs"`
-	DTMF               string  `json:"dtmf,omitzero" enum:"auto,rtp,info,inband,h245-signal,h245-alphanumeric,q931-keypad" doc:"How key presses (DTMF) are sent to this device. The value \"auto\" keeps the format in which they arrive. The value \"inband\" sends them as audio tones, and also makes the switch detect the tones that this device sends. The H.245 and Q.931 methods are for H.323 gateways only; default: auto"`
-	SRTP               string  `json:"srtp,omitzero" enum:"pass,off,on" doc:"Whether media to and from this device is encrypted. SRTP needs TLS as the SIP transport; default: pass"`
-	NoFax              bool    `json:"no_fax,omitzero" doc:"Reject requests to switch a call to T.38"`
-	RTPTimeoutSide     string  `json:"rtp_timeout_side,omitzero" enum:"both,none,here,there,either" doc:"Which side of a call is monitored for missing RTP. The call is hung up if that side sends no RTP for the time set in the system parameter RTP_TIMEOUT. If RTP_TIMEOUT is not set, this setting has no effect; default: both"`
-	NoTranscoding      bool    `json:"no_transcoding,omitzero" doc:"Reject a call with 488 instead of transcoding it if the two sides share no codec. This also turns off the conversion of in-band DTMF"`
-	G729Annexb         string  `json:"g729_annexb,omitzero" enum:"pass,yes,no,omit" doc:"The annexb parameter in the SDP sent to this device. It controls silence suppression in G.729. The value \"no\" turns silence suppression off on both sides of the call; default: pass"`
-	G723Annexa         string  `json:"g723_annexa,omitzero" enum:"pass,yes,no,omit" doc:"The annexa parameter in the SDP sent to this device. It controls silence suppression in G.723.1. The value \"no\" turns silence suppression off on both sides of the call; default: pass"`
-	Announce           string  `json:"announce,omitzero" enum:"system,on,off" doc:"Tell callers why a call has failed, for example because of a low balance. The announcement is early media and is not charged; default: off (parameter CALL_ANNOUNCEMENTS)"`
-	Language           string  `json:"language,omitzero" maxLength:"64" doc:"The language of the announcements. Prompts that have not been uploaded in this language are played in English; example: de; default: en (parameter CALL_LANGUAGE)"`
-	AnnounceTime       bool    `json:"announce_time,omitzero" doc:"Tell callers how long they can talk, before the number is dialled. The announcement is not charged"`
-	CutoffWarning      Seconds `json:"cutoff_warning,omitzero" minimum:"5" maximum:"3600" doc:"Warn the caller this long before the call is cut off because the balance runs out or the maximum duration is reached; default: no warning"`
-	Ringback           Seconds `json:"ringback,omitzero" minimum:"1" maximum:"60" doc:"Play a ringback tone to the caller if a call to this device has been ringing for this long and the device has sent no early media; default: no local ringback"`
-	Ringing            string  `json:"ringing,omitzero" enum:"pass,183,180" doc:"Which SIP response tells the caller that the call is ringing. If you choose 183, a 180 response with SDP is sent on as 183. If you choose 180, every 183 response is sent on as 180. If both gateways of a call set this, the caller's gateway takes precedence; default: pass"`
-	HoldMusic          string  `json:"hold_music,omitzero" maxLength:"64" doc:"The sound that the other party hears while this device has put a call on hold. A sound named \"hold-music\" is built in; example: hold-music; default: none"`
-	Record             uint32  `json:"record,omitzero" minimum:"0" maximum:"100" doc:"Record this percentage of the answered calls. Enter 100 to record every call. The media of a recorded call is always relayed; example: 100; default: 0"`
-	RecordAnnouncement string  `json:"record_announcement,omitzero" enum:"nobody,caller,callee,both" doc:"Tell these parties at the start of a recorded call that the call is recorded; default: nobody"`
-	AfterRing          string  `json:"after_ring,omitzero" enum:"system,on,off" doc:"Try the next route if a call rang at this gateway and was then declined or not answered; default: off (parameter SS_GATEWAY_SWITCH_UNTIL_CONNECT)"`
-	AfterSDP           string  `json:"after_sdp,omitzero" enum:"system,on,off" doc:"Allow trying the next route after this gateway has sent SDP; default: on (parameter SS_SIP_STOP_SWITCH_AFTER_SDP)"`
-	AfterRTP           string  `json:"after_rtp,omitzero" enum:"system,on,off" doc:"Allow trying the next route after this gateway has sent early media; default: off (parameter SS_GATEWAY_SWITCH_STOP_AFTER_RTP_START)"`
-	AfterBusy          string  `json:"after_busy,omitzero" enum:"system,on,off" doc:"Try the next route if this gateway reports that the callee is busy; default: off (parameter SS_GATEWAY_SWITCH_UNTIL_CONNECT)"`
-	AfterTimeout       string  `json:"after_timeout,omitzero" enum:"system,on,off" doc:"Try the next route if this gateway does not respond to the INVITE; default: on (parameter SS_SIP_USER_AGENT_STOP_SWITCH_AFTER_INVITE_TIMEOUT)"`
-	ErrorCodes         string  `json:"error_codes,omitzero" maxLength:"256" doc:"Additional SIP status codes after which the next route is tried. To prevent failover after a status code, write it with a minus sign, such as -503; example: 404,-503"`
-	LocalPort          uint16  `json:"local_port,omitzero" minimum:"0" maximum:"65535" doc:"An additional UDP port on which all service addresses accept SIP. Calls, registrations and health checks to a routing gateway are sent from this port. The port must be outside the range of media ports; example: 5080; default: the usual SIP port"`
-	ReplyTo            string  `json:"reply_to,omitzero" enum:"auto,source,via-port,via" doc:"Where responses go when a request arrives over UDP from one of the gateway's IP addresses. The value \"auto\" uses the source port if the Via header has the rport parameter, and otherwise the port in Via; default: auto"`
-	RequestTo          string  `json:"request_to,omitzero" enum:"auto,source,contact-port,contact" doc:"Where requests within a call, such as BYE, are sent. The value \"auto\" uses the Contact header, unless the device seems to be behind NAT; default: auto"`
+	Trusted            bool     `json:"trusted,omitzero" doc:"Trust the caller identity that this device sends in P-Asserted-Identity, and send that header to the device (RFC 3325)"`
+	CallerFrom         string   `json:"caller_from,omitzero" enum:"auto,from,display,rpid,pai,ppi" doc:"Which header of an incoming INVITE supplies the caller number. The value \"auto\" uses the From header. If that header is anonymous, \"auto\" uses P-Asserted-Identity; default: auto"`
+	CalleeFrom         string   `json:"callee_from,omitzero" enum:"uri,to,diversion" doc:"The part of an incoming INVITE that holds the called number; default: uri"`
+	PAI                string   `json:"pai,omitzero" enum:"auto,none,pass,caller" doc:"What the P-Asserted-Identity header contains in calls to this device. The value \"auto\" passes the header on only if both the calling device and this device are marked as trusted; default: auto"`
+	PPI                string   `json:"ppi,omitzero" enum:"auto,none,pass,caller" doc:"Whether calls to this device include a P-Preferred-Identity header, and which number it contains. The default, \"auto\", does not send the header; default: auto"`
+	RPID               string   `json:"rpid,omitzero" enum:"auto,none,pass,caller" doc:"Whether calls to this device include a Remote-Party-ID header, and which number it contains. The default, \"auto\", does not send the header; default: auto"`
+	Privacy            string   `json:"privacy,omitzero" enum:"honour,pass,id,none" doc:"How the caller's identity is sent to this device if the caller asks for privacy. The value \"honour\" hides the identity unless this device is marked as trusted; default: honour"`
+	CallerName         string   `json:"caller_name,omitzero" enum:"auto,none,pass,number" doc:"Whether this device receives the caller's display name. The value \"auto\" sends the name only if both the calling device and this device are marked as trusted. The value \"number\" sends the caller number as the display name; default: auto"`
+	Contexts           string   `json:"contexts,omitzero" maxLength:"256" doc:"The prefix to add to local numbers that arrive with a phone-context parameter (RFC 3966), written as CONTEXT=PREFIX. If a call's context is not listed here but is a number, such as +44, that number is used as the prefix. If an unlisted context is not a number, the call is rejected; example: pbx.example=4420"`
+	RoutingNumber      string   `json:"routing_number,omitzero" enum:"system,on,off" doc:"Route and price a ported number by its routing number (rn, RFC 4694). On a routing gateway, also send the routing number to the carrier; default: off (parameter CALL_ROUTING_NUMBER)"`
+	Diversion          bool     `json:"diversion,omitzero" doc:"Send this device a Diversion header with the number that forwarded the call. This applies only to forwarded calls that come from a trusted device"`
+	Prack              string   `json:"prack,omitzero" enum:"auto,off,required" doc:"Whether provisional responses such as 180 Ringing are acknowledged with PRACK (RFC 3262). The value \"auto\" uses PRACK if the device asks for it; default: auto"`
+	SessionTimer       string   `json:"session_timer,omitzero" enum:"auto,off,required" doc:"Whether calls are refreshed periodically to detect dead calls (RFC 4028). The value \"auto\" uses session timers if the device asks for them; default: auto"`
+	SessionExpires     Seconds  `json:"session_expires,omitzero" minimum:"90" maximum:"3162240000" doc:"A call with session timers ends if it is not refreshed within this time. At least 90 seconds; default: 1800 s (parameter SS_SIP_SESSION_TTL)"`
+	Redirect           string   `json:"redirect,omitzero" enum:"fail,recurse,pass" doc:"What happens when this device answers a call with a redirect; default: fail"`
+	Progress           Seconds  `json:"progress,omitzero" minimum:"0" maximum:"3162240000" doc:"Give up the call attempt if the device sends 100 Trying but then no ringing response (18x) within this time; default: the ring timeout"`
+	Resend             string   `json:"resend,omitzero" maxLength:"256" doc:"The pauses between retransmissions of a request over UDP, in milliseconds; example: 500,1000,2000; default: 500 ms, doubling each time"`
+	Causes             string   `json:"causes,omitzero" maxLength:"256" doc:"Replace the SIP status or Q.850 cause of a failed call. Write each rule as OLD=NEW. For example, 503=480 replaces status 503 with 480. A Q.850 cause follows a semicolon, with a status (486;17) or alone (;34). The first matching rule applies; example: 503=480,486=486;17,;34=503"`
+	OurName            string   `json:"our_name,omitzero" maxLength:"256" doc:"Use this name instead of our IP address in Contact, From and Via, for example to match our TLS certificate; example: sbc.example.com; default: the service address"`
+	Codecs             string   `json:"codecs,omitzero" maxLength:"256" doc:"Allow only these codecs, in this order of preference. If the other side of a call has none of them, the call is transcoded; example: PCMA,G729; default: all codecs"`
+	DTMF               string   `json:"dtmf,omitzero" enum:"auto,rtp,info,inband,h245-signal,h245-alphanumeric,q931-keypad" doc:"How key presses (DTMF) are sent to this device. The value \"auto\" keeps the format in which they arrive. The value \"inband\" sends them as audio tones, and also makes the switch detect the tones that this device sends. The H.245 and Q.931 methods are for H.323 gateways only; default: auto"`
+	SRTP               string   `json:"srtp,omitzero" enum:"pass,off,on" doc:"Whether media to and from this device is encrypted. SRTP needs TLS as the SIP transport; default: pass"`
+	NoFax              bool     `json:"no_fax,omitzero" doc:"Reject requests to switch a call to T.38"`
+	RTPTimeoutSide     string   `json:"rtp_timeout_side,omitzero" enum:"both,none,here,there,either" doc:"Which side of a call is monitored for missing RTP. The call is hung up if that side sends no RTP for the time set in the system parameter RTP_TIMEOUT. If RTP_TIMEOUT is not set, this setting has no effect; default: both"`
+	NoTranscoding      bool     `json:"no_transcoding,omitzero" doc:"Reject a call with 488 instead of transcoding it if the two sides share no codec. This also turns off the conversion of in-band DTMF"`
+	G729Annexb         string   `json:"g729_annexb,omitzero" enum:"pass,yes,no,omit" doc:"The annexb parameter in the SDP sent to this device. It controls silence suppression in G.729. The value \"no\" turns silence suppression off on both sides of the call; default: pass"`
+	G723Annexa         string   `json:"g723_annexa,omitzero" enum:"pass,yes,no,omit" doc:"The annexa parameter in the SDP sent to this device. It controls silence suppression in G.723.1. The value \"no\" turns silence suppression off on both sides of the call; default: pass"`
+	Announce           string   `json:"announce,omitzero" enum:"system,on,off" doc:"Tell callers why a call has failed, for example because of a low balance. The announcement is early media and is not charged; default: off (parameter CALL_ANNOUNCEMENTS)"`
+	Language           string   `json:"language,omitzero" maxLength:"64" doc:"The language of the announcements. Prompts that have not been uploaded in this language are played in English; example: de; default: en (parameter CALL_LANGUAGE)"`
+	AnnounceTime       bool     `json:"announce_time,omitzero" doc:"Tell callers how long they can talk, before the number is dialled. The announcement is not charged"`
+	CutoffWarning      Seconds  `json:"cutoff_warning,omitzero" minimum:"5" maximum:"3600" doc:"Warn the caller this long before the call is cut off because the balance runs out or the maximum duration is reached; default: no warning"`
+	Ringback           Seconds  `json:"ringback,omitzero" minimum:"1" maximum:"60" doc:"Play a ringback tone to the caller if a call to this device has been ringing for this long and the device has sent no early media; default: no local ringback"`
+	Ringing            string   `json:"ringing,omitzero" enum:"pass,183,180" doc:"Which SIP response tells the caller that the call is ringing. If you choose 183, a 180 response with SDP is sent on as 183. If you choose 180, every 183 response is sent on as 180. If both gateways of a call set this, the caller's gateway takes precedence; default: pass"`
+	HoldMusic          string   `json:"hold_music,omitzero" maxLength:"64" doc:"The sound that the other party hears while this device has put a call on hold. A sound named \"hold-music\" is built in; example: hold-music; default: none"`
+	Record             uint32   `json:"record,omitzero" minimum:"0" maximum:"100" doc:"Record this percentage of the answered calls. Enter 100 to record every call. The media of a recorded call is always relayed; example: 100; default: 0"`
+	RecordAnnouncement string   `json:"record_announcement,omitzero" enum:"nobody,caller,callee,both" doc:"Tell these parties at the start of a recorded call that the call is recorded; default: nobody"`
+	AfterRing          string   `json:"after_ring,omitzero" enum:"system,on,off" doc:"Try the next route if a call rang at this gateway and was then declined or not answered; default: off (parameter SS_GATEWAY_SWITCH_UNTIL_CONNECT)"`
+	AfterSDP           string   `json:"after_sdp,omitzero" enum:"system,on,off" doc:"Allow trying the next route after this gateway has sent SDP; default: on (parameter SS_SIP_STOP_SWITCH_AFTER_SDP)"`
+	AfterRTP           string   `json:"after_rtp,omitzero" enum:"system,on,off" doc:"Allow trying the next route after this gateway has sent early media; default: off (parameter SS_GATEWAY_SWITCH_STOP_AFTER_RTP_START)"`
+	AfterBusy          string   `json:"after_busy,omitzero" enum:"system,on,off" doc:"Try the next route if this gateway reports that the callee is busy; default: off (parameter SS_GATEWAY_SWITCH_UNTIL_CONNECT)"`
+	AfterTimeout       string   `json:"after_timeout,omitzero" enum:"system,on,off" doc:"Try the next route if this gateway does not respond to the INVITE; default: on (parameter SS_SIP_USER_AGENT_STOP_SWITCH_AFTER_INVITE_TIMEOUT)"`
+	ErrorCodes         string   `json:"error_codes,omitzero" maxLength:"256" doc:"Additional SIP status codes after which the next route is tried. To prevent failover after a status code, write it with a minus sign, such as -503; example: 404,-503"`
+	PassHeaders        []string `json:"pass_headers,omitzero" nullable:"false" maxItems:"32" doc:"Headers from the other side of a call that this device receives, in requests and responses. A trailing asterisk matches any text. Headers with credentials or routing information never pass; example: User-to-User,X-*; default: only the standard set"`
+	BlockHeaders       []string `json:"block_headers,omitzero" nullable:"false" maxItems:"32" doc:"Headers that never pass to or from this device, even if a pass list matches them; example: X-Internal-*,Subject"`
+	PassBodies         []string `json:"pass_bodies,omitzero" nullable:"false" maxItems:"32" doc:"Types of body parts that this device receives from the other side of a call, and that it may send; example: application/xml,text/*"`
+	PassParams         []string `json:"pass_params,omitzero" nullable:"false" maxItems:"32" doc:"Parameters of the caller's Request-URI, From and P-Asserted-Identity that this device receives; example: isub,cic"`
+	AddHeader          []string `json:"add_header,omitzero" nullable:"false" maxItems:"8" doc:"Headers that are added to the requests and responses that this device receives in a call. They replace other headers of the same name; example: X-Trunk-Id: blue-7"`
+	HeaderRules        []string `json:"header_rules,omitzero" nullable:"false" maxItems:"32" doc:"Rules that change the SIP messages to and from this device. They run in this order"`
+	UserPhone          bool     `json:"user_phone,omitzero" doc:"Add user=phone to the Request-URI, From, To and the caller ID headers if they contain a telephone number"`
+	E164Plus           bool     `json:"e164_plus,omitzero" doc:"Write a plus before the numbers in the Request-URI, From, To and the caller ID headers. Numbers that start with 0 or have fewer than 7 digits get no plus"`
+	FromDomain         string   `json:"from_domain,omitzero" maxLength:"256" doc:"Use this domain in From and the caller ID headers. Contact and Via keep our address; example: trunk.example.com; default: our address"`
+	TrunkGroup         string   `json:"trunk_group,omitzero" maxLength:"64" doc:"Send this trunk group in the parameter tgrp (RFC 4904); example: tg-1"`
+	TrunkContext       string   `json:"trunk_context,omitzero" maxLength:"256" doc:"The domain or number prefix in which the trunk group is defined. It is sent in the parameter trunk-context; example: carrier.example.com; default: the host of the URI"`
+	TrunkGroupIn       string   `json:"trunk_group_in,omitzero" enum:"uri,contact,both" doc:"Where the trunk group is sent. The Request-URI names the destination trunk group, and Contact names the originating trunk group; default: uri"`
+	Isup               string   `json:"isup,omitzero" enum:"drop,pass,reject" doc:"What happens to the ISUP part of a SIP-I message. It passes only if both gateways of the call are set to \"pass\"; default: drop"`
+	SosNumbers         []string `json:"sos_numbers,omitzero" nullable:"false" maxItems:"32" doc:"The emergency numbers as which this device's calls to urn:service:sos are routed, written as SERVICE=NUMBER; example: sos=112,sos.police=110; default: an emergency number of the switch"`
+	SosUrn             bool     `json:"sos_urn,omitzero" doc:"Send emergency calls to this gateway with urn:service:sos in the Request-URI instead of the number (RFC 5031)"`
+	LocalPort          uint16   `json:"local_port,omitzero" minimum:"0" maximum:"65535" doc:"An additional UDP port on which all service addresses accept SIP. Calls, registrations and health checks to a routing gateway are sent from this port. The port must be outside the range of media ports; example: 5080; default: the usual SIP port"`
+	ReplyTo            string   `json:"reply_to,omitzero" enum:"auto,source,via-port,via" doc:"Where responses go when a request arrives over UDP from one of the gateway's IP addresses. The value \"auto\" uses the source port if the Via header has the rport parameter, and otherwise the port in Via; default: auto"`
+	RequestTo          string   `json:"request_to,omitzero" enum:"auto,source,contact-port,contact" doc:"Where requests within a call, such as BYE, are sent. The value \"auto\" uses the Contact header, unless the device seems to be behind NAT; default: auto"`
 }
 
 // RoutingSettings is what operators decide about routing gateways.

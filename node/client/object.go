@@ -132,6 +132,8 @@ func CommandOf(e *core.Entity) (command, flags string) {
 		return "account card batch", ""
 	case core.SubjectTimeRule:
 		return "gateway time-rule", ""
+	case core.SubjectHeaderRule:
+		return "gateway header-rule", ""
 	case core.SubjectCalendar:
 		return "rate calendar", ""
 	case core.SubjectExchangeRate:

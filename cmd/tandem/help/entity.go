@@ -39,6 +39,7 @@ var entityTexts = map[core.SubjectKind]entityText{
 	core.SubjectSubscription:   {"Manage recurring subscriptions to packages", "money", "acme-club --account acme --package club"},
 	core.SubjectGatewayGroup:   {"Manage groups of routing gateways that share limits", "routing", "telco --max-calls 300"},
 	core.SubjectTimeRule:       {"Manage gateway limits and priorities for certain hours", "routing", "evening --hours 'mon-fri 18:00-24:00' --max-calls 400"},
+	core.SubjectHeaderRule:     {"Manage and try rules that change SIP headers", "headers", "ticket --direction incoming --action store --header X-Ticket --store-as ticket"},
 	core.SubjectNumberList:     {"Manage the black and white lists of gateways", "numbers", "barred --numbers 449212345,449212346"},
 	core.SubjectNumberGroup:    {"Manage groups of prefixes and ranges for number lists", "numbers", "premium --prefixes 4490,4491"},
 	core.SubjectNumberTable:    {"Manage large tables of numbers, such as ported numbers", "porting", "ported"},

@@ -32,7 +32,7 @@ var collections = map[access.Resource][]string{
 	access.Accounts:   {"accounts", "packages", "subscriptions"},
 	access.Payments:   {"payments", "ledger", "card-batches", "bound-numbers"},
 	access.Rates:      {"rate-tables", "calendars", "exchange-rates"},
-	access.Gateways:   {"gateways", "gateway-groups", "time-rules", "routes"},
+	access.Gateways:   {"gateways", "gateway-groups", "time-rules", "header-rules", "routes"},
 	access.Phones:     {"phones", "domains"},
 	access.Numbers:    {"numbers", "number-lists", "number-groups", "number-tables", "areas", "lookups", "menus", "access-numbers"},
 	access.Fraud:      {"blacklist", "fraud-rules", "fraud-incidents", "network-lists"},
@@ -71,6 +71,7 @@ var exceptions = map[string]access.Rights{
 	"make-price-list": {access.Rates: view},
 	"test-dial-plan":  {access.Numbers: view},
 	"reconcile-calls": {access.CDRs: view, access.Accounts: view},
+	"try-message":     {access.Gateways: view, access.Accounts: view, access.Calls: view, access.CDRs: view},
 	"simulate-route":  {access.Gateways: view, access.Accounts: view, access.Rates: view},
 
 	"list-cdr-days":      {access.Cluster: view},

@@ -95,7 +95,7 @@ func CDR(r *calls.CDR, serials core.Serials) client.CDR {
 		Reason: r.Reason.String(), SIPStatus: r.SIPStatus, Q850: r.Q850, Codec: r.Codec, CallerCodec: r.CallerCodec, Recorded: r.Recorded, MediaA: Media(r.MediaA), MediaB: Media(r.MediaB),
 		Currency: r.Currency, CostCurrency: r.CostCurrency, Fee: r.Fee, Cost: r.Cost, Reserved: r.Reserved, OverGrant: client.Seconds(r.OverGrant),
 		Tax: r.Tax(), TaxRate: r.TaxRate, CostTax: r.CostTax(), Agents: showShares(r),
-		Unrelayed: client.Seconds(r.Unrelayed()), Unsold: client.Seconds(r.Unsold),
+		Unrelayed: client.Seconds(r.Unrelayed()), Unsold: client.Seconds(r.Unsold), Stored: r.Stored.Map(),
 		Estimated: r.Estimated, Aggregate: r.Aggregate, Attempts: showAttempts(r.Attempts), Skipped: showSkipped(r.Skipped), Owners: showOwners(r.Owners), Node: string(r.Node),
 		Packages: showPrepaid(r.Prepaid), Detail: r.Detail, ChargeSeq: serials.Transfer(r.ChargeSeq), CostSeq: serials.Transfer(r.CostSeq),
 	}

@@ -4,7 +4,6 @@ package callerid
 
 import (
 	"cmp"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -41,31 +40,21 @@ type Identity struct {
 type diversion struct{ user, reason, counter, privacy, screen string }
 
 // KeptHeaders returns the INVITE headers that are saved for node failover, so that another node can forward the call in
-// the same way. These are the pass-through headers, the caller identity headers and the capability headers.
+// the same way. These are the caller identity headers and the capability headers.
 func KeptHeaders(in sip.Headers) sip.Headers {
 	kept := sip.Headers{}
 	for _, h := range in {
-		if len(h.Value) <= MaxHeader && (passes(h.Name) || identifies(h.Name) || extends(h.Name)) && len(kept) < MaxHeaders {
+		if len(h.Value) <= MaxHeader && (identifies(h.Name) || extends(h.Name)) && len(kept) < MaxHeaders {
 			kept = append(kept, h)
 		}
 	}
 	return kept
 }
 
-// chargingVector correlates the charging records of trusted networks (RFC 7315 section 4.6); it is forwarded only if
-// both gateways are trusted.
-const chargingVector = "p-charging-vector"
-
-// passes reports whether a header is forwarded unchanged.
-func passes(name string) bool {
-	return !strings.EqualFold(name, "Privacy") && len(sip.PassedHeaders(sip.Headers{{Name: name}})) == 1
-}
-
 // identifies reports whether a header carries the caller's identity.
 func identifies(name string) bool {
 	switch strings.ToLower(name) {
-	case "p-asserted-identity", "p-preferred-identity", "remote-party-id", "privacy", "diversion", "history-info", "identity", "date",
-		chargingVector:
+	case "p-asserted-identity", "p-preferred-identity", "remote-party-id", "privacy", "diversion", "history-info", "identity", "date":
 		return true
 	}
 	return false
@@ -78,11 +67,6 @@ func extends(name string) bool {
 		return true
 	}
 	return false
-}
-
-// PassedOn returns the subset of the caller's saved headers that we forward unchanged.
-func PassedOn(kept sip.Headers) sip.Headers {
-	return slices.DeleteFunc(slices.Clone(kept), func(h sip.Header) bool { return !passes(h.Name) })
 }
 
 // ReadIdentity extracts the caller's identity from the headers of an INVITE.
@@ -246,9 +230,6 @@ func (c Caller) Present(candidate *calls.Candidate, host string, phone bool) (se
 		for _, d := range id.diversions {
 			headers.Add("Diversion", d.header(host, places, out.Trusted))
 		}
-	}
-	if vector := c.Kept.Get(chargingVector); vector != "" && in.Trusted && out.Trusted {
-		headers.Add("P-Charging-Vector", vector)
 	}
 	// The STIR/SHAKEN Identity header signs both numbers and the time, so it stays valid as long as the numbers are
 	// unchanged (RFC 8224 section 4.1). Forwarding it reveals nothing that From does not reveal.

@@ -38,6 +38,7 @@ type Leg struct {
 	Device   string        // ID of the phone's registration binding
 	Mark     SequenceMark
 	Warning  announce.Warning
+	Carried  string // what our 2xx carries from the callee, until the caller has acknowledged it
 }
 
 func (r *Leg) wire(c *wire.Codec) {
@@ -63,7 +64,7 @@ func (r *Leg) wire(c *wire.Codec) {
 			c.Fail("%w", err)
 		}
 	}
-	if hasExtra(c, r.Dialog.Resolved.IsValid() || r.Mark.At != 0 || r.Warning.At != 0) {
+	if hasExtra(c, r.Dialog.Resolved.IsValid() || r.Mark.At != 0 || r.Warning.At != 0 || r.Carried != "") {
 		x := c.Extra()
 		wire.Add(&x, 1, &r.Dialog.Resolved, func(c *wire.Codec, at *netip.AddrPort) {
 			ip, port := at.Addr(), at.Port()
@@ -75,6 +76,7 @@ func (r *Leg) wire(c *wire.Codec) {
 			wire.Int(c, &m.At)
 			c.U16(&m.Number)
 		})
+		wire.Add(&x, 41, &r.Carried, wireCarried)
 		wire.Add(&x, 70, &r.Warning.At, wire.Int)
 		wire.Add(&x, 71, &r.Warning.Left, wire.Int)
 		x.End()
@@ -84,6 +86,8 @@ func (r *Leg) wire(c *wire.Codec) {
 // hasExtra reports whether optional numbered fields follow in an encoded record. A record extends to the end of its
 // buffer, so a record without such fields needs no end marker.
 func hasExtra(c *wire.Codec, set bool) bool { return set || c.Decoding() && c.Len() > 0 }
+
+func wireCarried(c *wire.Codec, s *string) { c.String(s, calls.MaxInvite) }
 
 func wireAddr(c *wire.Codec, a *netip.Addr) {
 	b := a.As16()
@@ -122,6 +126,7 @@ type Invite struct {
 	Ports     [2]uint16           // our RTP port for each side; 0 if no ports were free
 	Salt      [16]byte            // random input for our SRTP keys
 	Secondary []media.StreamState // section and ports of each further stream of the offer
+	Carried   string              // the headers and body parts that outgoing INVITEs may carry
 }
 
 func (r *Invite) wire(c *wire.Codec) {
@@ -138,7 +143,7 @@ func (r *Invite) wire(c *wire.Codec) {
 	c.U16(&r.Ports[media.A])
 	c.U16(&r.Ports[media.B])
 	c.Fixed(r.Salt[:])
-	if hasExtra(c, len(r.Secondary) > 0) {
+	if hasExtra(c, len(r.Secondary) > 0 || r.Carried != "") {
 		x := c.Extra()
 		wire.AddSlice(&x, 1, &r.Secondary, MaxSecondary, func(c *wire.Codec, s *media.StreamState) {
 			section := uint8(s.Section)
@@ -147,6 +152,7 @@ func (r *Invite) wire(c *wire.Codec) {
 			c.U16(&s.Port[media.A])
 			c.U16(&s.Port[media.B])
 		})
+		wire.Add(&x, 41, &r.Carried, wireCarried)
 		x.End()
 	}
 	if c.Decoding() && c.Err() == nil {
@@ -179,11 +185,15 @@ const MaxSecondary = 3
 // usualRecord is a buffer size in bytes that fits most encoded dialogs and INVITEs.
 const usualRecord = 768
 
-// Encode returns the leg's record. An SDP that does not fit is left out.
+// Encode returns the leg's record. If it is too large, Carried is left out, and then the SDP.
 func (r Leg) Encode() []byte {
 	e := wire.Encoder(make([]byte, 0, usualRecord))
 	if r.wire(e); e.Err() == nil && e.Len() <= maxDialog {
 		return e.Buffer()
+	}
+	if r.Carried != "" {
+		r.Carried = ""
+		return r.Encode()
 	}
 	r.Sent = nil
 	e = wire.Encoder(nil)

@@ -79,6 +79,14 @@ func betweenUs(status int) bool {
 // Better reports whether o is a better failure response to give the caller than the best outcome so far.
 func (o Outcome) Better(best Outcome) bool { return rank(o.Status) < rank(best.Status) }
 
+// Or returns the other outcome if it is better than o, and otherwise o.
+func (o Outcome) Or(other Outcome) Outcome {
+	if other.Better(o) {
+		return other
+	}
+	return o
+}
+
 // ForCaller returns the status and Q.850 cause that the caller receives when route failover ends with o.
 func (o Outcome) ForCaller() (status int, cause uint8) {
 	switch {

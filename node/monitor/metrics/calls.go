@@ -110,7 +110,7 @@ func event(c call.Counter) string {
 	return serviceEvent(c)
 }
 
-// serviceEvent returns the name under which a counter for announcements, menus or phone services appears in the
+// serviceEvent returns the name under which a counter for announcements, menus, phone services or headers appears in the
 // metrics, such as "menu-key".
 func serviceEvent(c call.Counter) string {
 	switch c {
@@ -118,6 +118,16 @@ func serviceEvent(c call.Counter) string {
 		return "announced"
 	case call.AnnouncementsSkipped:
 		return "announcement-skipped"
+	case call.RulesApplied:
+		return "header-rule-applied"
+	case call.RulesFailed:
+		return "header-rule-failed"
+	case call.RulesRejected:
+		return "header-rule-rejected"
+	case call.NotCarried:
+		return "not-carried"
+	case call.PartsRetried:
+		return "retried-without-parts"
 	case call.MenuKeys:
 		return "menu-key"
 	case call.MenuKeysDropped:

@@ -2,6 +2,7 @@ package sink
 
 import (
 	"encoding/hex"
+	"encoding/json"
 	"net/netip"
 
 	"tandem/fsm/calls"
@@ -24,6 +25,10 @@ func recordOf(r *calls.CDR, serials core.Serials) target.Record {
 		SIPCallIDA: r.SIPCallIDA, SIPCallIDB: r.SIPCallIDB, Node: string(r.Node), Failed: failed(r), Detail: r.Detail,
 	}
 	out.Caller, out.Callee = r.Numbers()
+	if r.Stored != "" {
+		stored, _ := json.Marshal(r.Stored.Map()) // cannot fail for strings
+		out.Stored = string(stored)
+	}
 	out.Method, out.Unrelayed, out.Unsold = r.Mode.Method(), r.Unrelayed(), r.Unsold
 	if r.Call != (core.CallID{}) {
 		out.Call = hex.EncodeToString(r.Call[:])

@@ -35,6 +35,7 @@ type Record struct {
 	Codec, CallerCodec                string
 	PacketsA, LostA, PacketsB, LostB  uint64
 	SIPCallIDA, SIPCallIDB, Node      string
+	Stored                            string // a JSON object, or empty
 
 	// The remaining fields have no columns of their own.
 	Failed   bool
@@ -119,6 +120,7 @@ var columns = []column{
 	{"method", "billing method: caller, external, or empty if nobody pays", func(r *Record) any { return r.Method }},
 	{"unrelayed_ms", "part of the duration without voice, which the customer does not pay for", func(r *Record) any { return r.Unrelayed.Milliseconds() }},
 	{"unsold_ms", "time beyond the duration that the carrier is paid for", func(r *Record) any { return r.Unsold.Milliseconds() }},
+	{"stored", "values that header rules have stored, as a JSON object in a string, or empty", func(r *Record) any { return r.Stored }},
 }
 
 const timeLayout = "2006-01-02T15:04:05.000Z"

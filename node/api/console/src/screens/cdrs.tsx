@@ -29,6 +29,7 @@ import { Ref } from "./entities";
 import { Ladder } from "./ladder";
 import { Player } from "./later";
 import { Remedy } from "./remedy";
+import { storedText, TrialLink } from "./header-trial";
 import { SimulateLink } from "./simulator";
 
 const chosenColumns = preference("cdr-columns", [
@@ -275,7 +276,17 @@ function CallRecord({ seq }: { seq: string }) {
   const { data: r, error } = useGet<CDR>(child("/cdrs", seq), {}, pace.once);
   const tried = r?.attempts?.findLast((attempt) => !attempt.skipped);
   return (
-    <Drawer title={t("Call record {0}", seq)} actions={r && <SimulateLink call={r} />}>
+    <Drawer
+      title={t("Call record {0}", seq)}
+      actions={
+        r && (
+          <>
+            <SimulateLink call={r} />
+            <TrialLink call={r} />
+          </>
+        )
+      }
+    >
       <Failure error={error} />
       {r?.detail && <p class={`notice ${r.answered ? "warn" : "bad"}`}>{serverText(r.detail)}</p>}
       {r?.reason === "failed" && !r.detail && tried && <p class="notice bad">{failureText(tried)}</p>}
@@ -294,6 +305,7 @@ function CallRecord({ seq }: { seq: string }) {
               [t("Area"), r.area_name ?? r.rate?.area],
               ["PDD", r.pdd && delay(r.pdd)],
               [t("Codec"), codecs(r)],
+              [t("Stored values"), storedText(r.stored)],
               [t("Node"), r.owners?.map((owner) => owner.node).join(" → ") || r.node],
               [t("Corrects"), r.amends && <a href={here({ open: r.amends })}>{r.amends}</a>],
             ]}

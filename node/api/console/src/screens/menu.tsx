@@ -22,6 +22,7 @@ import { AgentOverview, NewLetterhead, NewMailing, OwnLedger, OwnPrices, OwnStat
 import { rateTables } from "./rates";
 import { letterheads, Reports, schedules } from "./reports";
 import { fraudRules, Incidents, Qualities } from "./routing";
+import { HeaderTrial } from "./header-trial";
 import { Simulator } from "./simulator";
 import { sinks } from "./sinks";
 import { roles, users } from "./users";
@@ -70,7 +71,8 @@ export function menu(): [heading: string, screens: Screen[], folded?: boolean][]
       [
         isStaff() ? entity("/accounts", carriers(), "/carriers") : [],
         entity("/gateways/routing", routingGateways),
-        plain("/gateway-groups", "/time-rules"),
+        plain("/gateway-groups", "/time-rules", "/header-rules"),
+        screen("/header-trial", t("Try header rules"), <HeaderTrial />, "POST /routes/try"),
         screen("/quality", t("Route quality"), <Qualities />, "GET /routes/quality"),
       ],
     ],

@@ -32,6 +32,7 @@ const commands: Record<string, string> = {
   area: "number area",
   lookup: "number lookup",
   "time rule": "gateway time-rule",
+  "header rule": "gateway header-rule",
   calendar: "rate calendar",
   "exchange rate": "rate currency history",
   "network list": "fraud network",

@@ -7,6 +7,7 @@ const screensOf: Record<string, string[]> = {
   money: ["accounts", "customers", "carriers", "payments", "packages", "subscriptions", "exchange-rates", "reconciliation"],
   agents: ["resellers"],
   trunks: ["gateways"],
+  headers: ["header-rules", "header-trial"],
   phones: ["phones"],
   domains: ["domains"],
   routing: ["gateway-groups", "time-rules", "simulator", "quality"],

@@ -1,0 +1,75 @@
+// Tries the header rules and pass lists on a pasted SIP message or on a past call.
+import { useState } from "preact/hooks";
+import { ask } from "../lib/api";
+import { to, useRoute } from "../lib/route";
+import { may } from "../lib/session";
+import { t } from "../lib/text";
+import type { CDR, Trial } from "../lib/types";
+import { Form, Input } from "../ui/form";
+import { Card, Page } from "../ui/layout";
+
+/** storedText formats the values that header rules have stored. */
+export const storedText = (stored?: Record<string, string>) =>
+  stored &&
+  Object.entries(stored)
+    .map(([name, value]) => `${name}=${value}`)
+    .join(", ");
+
+/** TrialLink opens the trial for the INVITE of a past call. */
+export function TrialLink({ call }: { call: CDR }) {
+  return (
+    may("POST /routes/try") &&
+    Boolean(call.ingress) && (
+      <a class="button" href={to("/header-trial", { call: String(call.seq) })}>
+        {t("Try header rules")}
+      </a>
+    )
+  );
+}
+
+export function HeaderTrial() {
+  const { call } = useRoute().query;
+  const [trial, setTrial] = useState<Trial>();
+  const outcomes: Record<string, string> = {
+    skipped: t("Skipped: the rule is for other messages, or its condition is not met"),
+    "no-match": t("No value matches"),
+    applied: t("The rule was applied"),
+    failed: t("Failed: the result would be invalid or too large"),
+    exempt: t("Not applied to an emergency call"),
+  };
+  const run = async (values: Record<string, unknown>) => {
+    setTrial(undefined);
+    const body = {
+      ...Object.fromEntries(Object.entries(values).filter(([, value]) => value)),
+      from_egress: Boolean(values.from_egress),
+    };
+    setTrial(await ask<Trial>("POST", "/routes/try", { body }));
+  };
+  return (
+    <Page title={t("Try header rules")}>
+      <Form key={call} submit={t("Try the message")} run={run}>
+        <Input name="message" type="textarea" title={t("SIP message")} />
+        <Input name="call" title={t("or CDR number of a past call")} value={call} />
+        <Input name="ingress" title={t("Mapping gateway")} suggest="/gateways/mapping" />
+        <Input name="egress" title={t("Routing gateway")} suggest="/gateways/routing" />
+        <Input name="from_egress" type="checkbox" title={t("The routing gateway sends the message")} />
+      </Form>
+      {trial && (
+        <Card title={t("What the other side receives")}>
+          {trial.notes?.map((note) => (
+            <p class="notice">{note}</p>
+          ))}
+          <ol>
+            {trial.steps.map((step) => (
+              <li>
+                <strong>{step.rule}</strong> · {outcomes[step.outcome]}
+              </li>
+            ))}
+          </ol>
+          {trial.stored && <p>{`${t("Stored values")}: ${storedText(trial.stored)}`}</p>}
+          {trial.rejected ? <p class="notice bad">{trial.rejected}</p> : <pre>{trial.message}</pre>}
+        </Card>
+      )}
+    </Page>
+  );
+}

@@ -1,0 +1,59 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/headers"
+	"tandem/node/api/openapi"
+	"tandem/node/api/problem"
+	"tandem/node/api/trial"
+	"tandem/node/client"
+	"tandem/node/data/trace"
+)
+
+func (s callsAPI) addHeaderRules(api huma.API) {
+	resource[*headers.Rule, client.HeaderRuleSettings, client.HeaderRule]{server: s.server, tag: "routes", roles: []string{client.RoleRouting}}.serve(api)
+	openapi.Register(api, openapi.Tagged("routes", openapi.Operation(api, http.MethodPost, "/routes/try", "try-message",
+		"Show how a SIP message would cross the switch with the current header rules", client.RoleOperator, client.RoleRouting)), s.try)
+}
+
+type tryMessage struct{ Body client.TrialRequest }
+
+func (s callsAPI) try(ctx context.Context, in *tryMessage) (out *object[client.Trial], err error) {
+	var notes []string
+	if (in.Body.Message == "") == (in.Body.Call == "") {
+		return nil, problem.BadField("body.message", "", "enter either a SIP message or a call")
+	}
+	if in.Body.Call != "" {
+		r, err := s.recordOf(ctx, "body.call", in.Body.Call)
+		if err != nil {
+			return nil, err
+		}
+		if r.Ingress == "" {
+			return nil, problem.NotFound("mapping gateway of call %s", in.Body.Call)
+		}
+		in.Body.Ingress = cmp.Or(in.Body.Ingress, r.Ingress)
+		in.Body.Message, notes = trial.InviteOf(&r, s.messagesOf(ctx, &r))
+	}
+	out = new(object[client.Trial])
+	s.cfg.State.View(func(st *fsm.State) {
+		out.Index = st.Index()
+		out.Body, err = trial.Run(st, in.Body, s.logTime(st))
+	})
+	out.Body.Notes = append(notes, out.Body.Notes...)
+	return out, err
+}
+
+// messagesOf returns the SIP messages of a call that the reachable nodes still have.
+func (s callsAPI) messagesOf(ctx context.Context, r *calls.CDR) (messages []trace.Message) {
+	if s.cfg.Traces != nil {
+		messages, _ = s.cfg.Traces.Trace(ctx, r.Call, trace.Query{CallIDs: []string{r.SIPCallIDA}}) // the caller notes a missing INVITE
+	}
+	return messages
+}

@@ -1,0 +1,28 @@
+package sipbody
+
+import (
+	"errors"
+
+	"tandem/media"
+)
+
+// Status returns the SIP status for an unusable SDP (RULES.md, Refusals).
+func Status(err error) int {
+	if errors.Is(err, media.ErrSDP) {
+		return 400
+	}
+	return 488
+}
+
+// Detail describes an SDP error for the CDR.
+func Detail(who string, err error) string {
+	switch {
+	case errors.Is(err, media.ErrSDP):
+		return "the SDP of the " + who + " is malformed: " + err.Error()
+	case errors.Is(err, media.ErrDestination):
+		return "the SDP of the " + who + " has a media address that is not allowed: " + err.Error()
+	case errors.Is(err, media.ErrNoAudio):
+		return "the SDP of the " + who + " has no audio stream that can be relayed: " + err.Error()
+	}
+	return "the SDP of the " + who + " cannot be used: " + err.Error()
+}
