@@ -73,7 +73,7 @@ func (s *admission) findIngress(d *decision, b *StartCall) {
 	}
 	d.callee = strings.TrimPrefix(d.callee, d.ingress.TechPrefix)
 	if service, sos := number.Service(b.Callee); sos {
-		d.rawCallee, d.callee, err = b.Callee, s.directory.ServiceNumber(&d.ingress.Profile, service, b.Identity.To), nil
+		d.rawCallee, d.callee, err = b.Callee, s.directory.Headers().ServiceNumber(&d.ingress.Profile, service, b.Identity.To), nil
 		callee = number.Number{}
 	}
 	err = cmp.Or(err, s.complete(d, caller, callee))

@@ -220,7 +220,7 @@ func (w *routing) candidates(found []route.Candidate) []Candidate {
 	all := make([]Candidate, len(found))
 	for i := range all {
 		g, out, cost, c := w.chosen[i].gateway, w.chosen[i].outlet, &w.chosen[i].quote.price, &all[i]
-		c.Egress, c.Prefix, c.Priority, c.Pooled = w.s.directory.Subscribers().AtContact(g, w.s.directory.PinnedEgress(out.Egress)), found[i].Prefix, found[i].Priority, w.chosen[i].pooled
+		c.Egress, c.Prefix, c.Priority, c.Pooled = w.s.directory.Subscribers().AtContact(g, w.s.directory.Headers().PinnedEgress(out.Egress)), found[i].Prefix, found[i].Priority, w.chosen[i].pooled
 		c.setCost(cost)
 		c.Caller, c.Callee, c.Translated = cmp.Or(c.Pooled, w.d.caller), w.d.callee, w.chosen[i].quote.translated
 		if out.Ruled {
@@ -307,7 +307,7 @@ func (s *admission) findPhone(d *decision, p *directory.Phone) {
 	for _, b := range s.directory.Reachable(p.Number) {
 		to := directory.Egress{
 			Gateway: core.PhonePrefix + p.Number, Via: b.Flow.Via, Source: p.Source, NAT: p.NAT, Media: p.Media,
-			Profile: s.directory.Pinned(p.Profile), Contact: b.Contact, Path: b.Path, Flow: b.Flow, Forwards: targets > 0, Ring: ring,
+			Profile: s.directory.Headers().Pinned(p.Profile), Contact: b.Contact, Path: b.Path, Flow: b.Flow, Forwards: targets > 0, Ring: ring,
 		}
 		if !b.Flow.Peer.IsZero() {
 			to.Addrs = []core.Addr{b.Flow.Peer}

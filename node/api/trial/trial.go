@@ -67,7 +67,7 @@ func Run(st *fsm.State, in client.TrialRequest, at core.Time) (client.Trial, err
 	case t.plan.Ingress == "":
 		return client.Trial{}, problem.NotFound("%s", in.Ingress)
 	case egress != nil:
-		t.candidate.Egress = st.Directory.PinnedEgress(egress)
+		t.candidate.Egress = st.Directory.Headers().PinnedEgress(egress)
 	case in.Egress != "":
 		return client.Trial{}, problem.Missing(core.Subject{Kind: core.SubjectRouting, ID: in.Egress})
 	case !first:
@@ -101,7 +101,7 @@ func (t *trial) Sender(start *calls.StartCall) calls.Plan { return t.st.Calls.Se
 func (t *trial) Emergency(start *calls.StartCall) bool { return t.st.Calls.Emergency(start, t.at) }
 
 // AnyPassList implements [carry.Directory].
-func (t *trial) AnyPassList() bool { return t.st.Directory.AnyPassList() }
+func (t *trial) AnyPassList() bool { return t.st.Directory.Headers().AnyPassList() }
 
 // Addresses implements [carry.Owner].
 func (t *trial) Addresses() (source, host string) {

@@ -121,11 +121,9 @@ func essential(list sip.Headers, hurried bool) sip.Headers {
 	room := maxSaved
 	return slices.DeleteFunc(slices.Clone(list), func(h sip.Header) bool {
 		size := len(h.Name) + len(h.Value)
-		if size > room && !sip.DescribesBody(h) || hurried && strings.EqualFold(h.Name, "Session-Expires") {
+		tooLong := size > min(room, maxSaved/4) // one long header must not take the room of the caller's identity
+		if tooLong && !sip.DescribesBody(h) || hurried && strings.EqualFold(h.Name, "Session-Expires") {
 			return true
-		}
-		if size > maxSaved/4 {
-			return true // one long header must not take the room of the caller's identity
 		}
 		room -= size
 		return false

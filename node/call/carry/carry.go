@@ -25,7 +25,7 @@ type Call struct {
 	Plan   *calls.Plan
 
 	Stored  headers.Values // what header rules have stored so far
-	Answer  string         // the encoded cargo of the callee's 2xx, until the caller has acknowledged it
+	Answer  string         // the encoded cargo of the callee's 2xx
 	Private bool           // the caller withholds its identity
 
 	invite    *invite // nil if the INVITE had nothing to carry, and after the answer

@@ -142,7 +142,7 @@ const maxParam, maxParams = 64, 6
 func (c *Call) passParams(req *sip.Request, to Leg, received *sip.InviteState, kept sip.Headers) {
 	p := c.path(c.caller(), to, nil)
 	pass := func(source string, target *string, parse func(string) rewrite.Address) {
-		if uri, _, _ := strings.Cut(source, ">"); !strings.Contains(uri, ";") {
+		if !mayPass(source, &p) {
 			return
 		}
 		from, out, n := parse(source), parse(*target), 0
@@ -168,6 +168,21 @@ func (c *Call) passParams(req *sip.Request, to Leg, received *sip.InviteState, k
 			pass(kept.Get(h.Name), &req.Headers[i].Value, rewrite.Parse)
 		}
 	}
+}
+
+// mayPass reports whether an address seems to have a URI parameter that crosses. It saves most calls from parsing.
+func mayPass(address string, p *headers.Path) bool {
+	uri, _, _ := strings.Cut(address[strings.LastIndexByte(address, '<')+1:], ">")
+	_, params, _ := strings.Cut(uri, ";")
+	for param := range strings.SplitSeq(params, ";") {
+		if end := strings.IndexAny(param, "=@"); end >= 0 {
+			param = param[:end]
+		}
+		if param != "" && headers.Param(param).Crosses(param, headers.Invite, p, p.To.PassParams) {
+			return true
+		}
+	}
+	return false
 }
 
 // shape writes the URIs of an INVITE in the form that a gateway's settings ask for.

@@ -152,8 +152,8 @@ func (r *run) hinders() bool {
 	return r.Action == headers.Reject || r.Writes() && redirects
 }
 
-// spares reports whether the rule must leave a header alone, although its name matches.
-func (r *run) spares(h sip.Header) bool {
+// leaves reports whether the rule must not touch a header, although its name matches.
+func (r *run) leaves(h sip.Header) bool {
 	traits := headers.Header(h.Name, h.Value).Traits
 	needed := traits&headers.Emergency != 0 || r.Action == headers.Remove && r.Part == headers.Whole && strings.EqualFold(h.Name, "P-Asserted-Identity")
 	return traits&headers.Secret != 0 || r.Writes() && (traits&headers.Protected != 0 || r.f.Emergency && needed)
@@ -256,7 +256,7 @@ func (r *run) write(m *Message) Outcome {
 	m.Headers = make(sip.Headers, 0, len(r.m.Headers)+1)
 	for _, h := range r.m.Headers {
 		matches := headers.Matches(r.Header, h.Name)
-		if found = found || matches; matches && !r.spares(h) {
+		if found = found || matches; matches && !r.leaves(h) {
 			values, effect := entries(h, r.Part), Unneeded
 			for i := range values {
 				var o Outcome

@@ -243,6 +243,9 @@ func (f *Filter) room(src netip.AddrPort, req *sip.Request, queued int) bool {
 // urgent reports whether req calls an emergency number. Such calls are exempt from all limits, here and in the state
 // machine.
 func (f *Filter) urgent(req *sip.Request) (urgent bool) {
+	if _, sos := number.Service(req.URI); sos {
+		return true
+	}
 	uri, err := sip.ParseURI(req.URI)
 	if err != nil {
 		return false
