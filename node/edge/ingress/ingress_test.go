@@ -167,6 +167,9 @@ func TestNewCallsOfANode(t *testing.T) {
 	if urgent, _ := calls(t, f, "sip:112@h", 3*most); slices.ContainsFunc(urgent, func(a string) bool { return !strings.HasPrefix(a, "SIP/2.0 200") }) {
 		t.Errorf("calls to an emergency number got %q", urgent)
 	}
+	if !f.urgent(&sip.Request{URI: "urn:service:sos.fire"}) {
+		t.Error("a call to an emergency service is subject to the limits")
+	}
 }
 
 // Calls that arrive over one of our registrations are subject to their gateway's rate limit, whatever their source.

@@ -49,6 +49,13 @@ export const delay = (seconds = 0) => (seconds < 1 ? `${Math.round(seconds * 100
 export const codecs = ({ codec, caller_codec }: { codec?: string; caller_codec?: string }) =>
   caller_codec && caller_codec !== codec ? `${caller_codec} → ${codec}` : codec;
 
+/** storedText formats the values that header rules have stored. */
+export const storedText = (stored?: Record<string, string>) =>
+  stored &&
+  Object.entries(stored)
+    .map(([name, value]) => `${name}=${value}`)
+    .join(", ");
+
 /** duration formats seconds as 3:07 or 1:03:07. */
 export function duration(seconds = 0): string {
   const minutes = Math.floor(seconds / 60);

@@ -18,6 +18,7 @@ import {
   money,
   percent,
   protocolName,
+  storedText,
   t,
 } from "../lib/text";
 import type { Attempt, CallRate, CDR, Media } from "../lib/types";
@@ -27,9 +28,8 @@ import { Badge, Card, Dialog, Drawer, Facts, Page } from "../ui/layout";
 import { type Column, Table } from "../ui/table";
 import { Ref } from "./entities";
 import { Ladder } from "./ladder";
-import { Player } from "./later";
+import { Player, TrialLink } from "./later";
 import { Remedy } from "./remedy";
-import { storedText, TrialLink } from "./header-trial";
 import { SimulateLink } from "./simulator";
 
 const chosenColumns = preference("cdr-columns", [

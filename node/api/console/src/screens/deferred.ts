@@ -4,6 +4,7 @@ export { Blacklist } from "./blacklist";
 export { Calls } from "./calls";
 export { BatchCards } from "./cards";
 export { MenuEditor } from "./menu-editor";
+export { HeaderTrial, TrialLink } from "./header-trial";
 export { Help } from "./help";
 export { Resources, StoredData } from "./hosts";
 export { Parameters } from "./parameters";

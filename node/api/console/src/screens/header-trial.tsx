@@ -3,17 +3,10 @@ import { useState } from "preact/hooks";
 import { ask } from "../lib/api";
 import { to, useRoute } from "../lib/route";
 import { may } from "../lib/session";
-import { t } from "../lib/text";
+import { storedText, t } from "../lib/text";
 import type { CDR, Trial } from "../lib/types";
 import { Form, Input } from "../ui/form";
 import { Card, Page } from "../ui/layout";
-
-/** storedText formats the values that header rules have stored. */
-export const storedText = (stored?: Record<string, string>) =>
-  stored &&
-  Object.entries(stored)
-    .map(([name, value]) => `${name}=${value}`)
-    .join(", ");
 
 /** TrialLink opens the trial for the INVITE of a past call. */
 export function TrialLink({ call }: { call: CDR }) {

@@ -8,7 +8,19 @@ import { accounts, carriers, customers, phones, resellers } from "./accounts";
 import { alarmRules, Alarms, channels } from "./alarms";
 import { Audit } from "./audit";
 import { certificates } from "./certificates";
-import { BatchCards, Blacklist, Calls, Help, Parameters, Profile, Reconcile, Sessions, Sounds, Tokens } from "./later";
+import {
+  BatchCards,
+  Blacklist,
+  Calls,
+  HeaderTrial,
+  Help,
+  Parameters,
+  Profile,
+  Reconcile,
+  Sessions,
+  Sounds,
+  Tokens,
+} from "./later";
 import { CDRs } from "./cdrs";
 import { Cluster } from "./cluster";
 import { Entities, type Extras } from "./entities";
@@ -22,7 +34,6 @@ import { AgentOverview, NewLetterhead, NewMailing, OwnLedger, OwnPrices, OwnStat
 import { rateTables } from "./rates";
 import { letterheads, Reports, schedules } from "./reports";
 import { fraudRules, Incidents, Qualities } from "./routing";
-import { HeaderTrial } from "./header-trial";
 import { Simulator } from "./simulator";
 import { sinks } from "./sinks";
 import { roles, users } from "./users";
