@@ -25,3 +25,14 @@ func TestAim(t *testing.T) {
 		}
 	}
 }
+
+// TestDialogStaysOnItsPort checks that a UDP dialog keeps an additional port, but does not mistake the connection of a
+// large message for a port.
+func TestDialogStaysOnItsPort(t *testing.T) {
+	for conn, want := range map[sip.Conn]uint16{sip.PortConn(5080): 5080, 5080: 0, 0: 0} {
+		d := sip.Dialog{RemoteTarget: "sip:a@203.0.113.7", Conn: conn}
+		if got := d.Request(sip.BYE).FlowConn.Port(sip.UDP); got != want {
+			t.Errorf("conn %d: port %d, want %d", conn, got, want)
+		}
+	}
+}

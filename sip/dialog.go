@@ -233,13 +233,11 @@ func (d *Dialog) request(method Method, seq uint32) *Request {
 	default:
 		req.Dest = d.nextHop(d.RemoteTarget)
 	}
-	if d.Transport == UDP && req.Dest.Transport == UDP {
+	switch onPort := d.Conn.Port(UDP) != 0; {
+	case onPort && req.Dest.Transport == UDP:
 		req.FlowConn = d.Conn
-	} else if req.Dest.Transport.Stream() {
-		req.Flow, req.FlowLast = d.Peer, !d.leadsTo(req.Dest)
-		if d.Transport != UDP {
-			req.FlowConn = d.Conn
-		}
+	case !onPort && req.Dest.Transport.Stream():
+		req.Flow, req.FlowConn, req.FlowLast = d.Peer, d.Conn, !d.leadsTo(req.Dest)
 	}
 	return req
 }

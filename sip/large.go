@@ -68,7 +68,8 @@ func (e *Endpoint) packet(req *Request) (out packet, fallback *packet) {
 		out.flow = flow{}
 		return out, &last
 	}
-	if req.Dest.Transport != UDP || len(out.raw) <= maxDatagram || port != 0 || !e.dials(TCP) || e.sibling(req.Dest) || e.narrow.has(req.Dest.Addr, time.Now()) {
+	bound := port != 0 || req.Flow.IsValid() // the peer expects our UDP port, or can be reached only through its NAT mapping
+	if req.Dest.Transport != UDP || len(out.raw) <= maxDatagram || bound || !e.dials(TCP) || e.sibling(req.Dest) || e.narrow.has(req.Dest.Addr, time.Now()) {
 		return out, nil
 	}
 	datagram := out

@@ -120,7 +120,7 @@ type Request struct {
 	// Dest is the destination of an outgoing request. Over TCP, TLS or WebSocket, the endpoint first looks for an open
 	// connection that matches the fields Flow (the remote address) and FlowConn (the connection ID, or 0 for any). If
 	// there is none, it reuses or opens a connection to Dest.Addr. Over UDP, FlowConn is the additional port from
-	// which to send (see [Endpoint.AddPort]), or 0.
+	// which to send (see [PortConn]), or 0.
 	Dest     Peer
 	Flow     netip.AddrPort
 	FlowConn Conn

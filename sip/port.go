@@ -1,13 +1,14 @@
 package sip
 
 import (
+	"math"
 	"net"
 	"strconv"
 	"sync"
 )
 
-// An endpoint can have additional UDP ports, for peers that expect a particular port. Over UDP, the fields of type
-// [Conn] hold the number of such a port, and 0 stands for the endpoint's own socket. Responses and dialogs therefore
+// An endpoint can have additional UDP ports, for peers that expect a particular port. A [Conn] can stand for such a port
+// (see [PortConn]), and 0 then stands for the endpoint's own socket. Responses and dialogs therefore
 // stay on the port, in the same way as they stay on a connection.
 
 // ports holds the additional UDP sockets of an endpoint.
@@ -16,12 +17,24 @@ type ports struct {
 	open map[Conn]net.PacketConn
 }
 
+// portMark distinguishes a port from the ID of a connection. A dialog over UDP can have either, because a large message
+// is sent over TCP.
+const portMark = ^Conn(math.MaxUint16)
+
+// PortConn returns the Conn that stands for an additional UDP port. It returns 0 for port 0.
+func PortConn(port uint16) Conn {
+	if port == 0 {
+		return 0
+	}
+	return portMark | Conn(port)
+}
+
 // LocalPort returns the additional UDP port on which a request was received, or 0 if it was received elsewhere.
 func (r *Request) LocalPort() uint16 { return r.Conn.Port(r.Source.Transport) }
 
-// Port returns the additional UDP port that c stands for, or 0 if the transport is not UDP.
+// Port returns the additional UDP port that c stands for, or 0 if c is a connection or the transport is not UDP.
 func (c Conn) Port(t Transport) uint16 {
-	if t != UDP {
+	if t != UDP || c&portMark != portMark {
 		return 0
 	}
 	return uint16(c)
@@ -30,7 +43,7 @@ func (c Conn) Port(t Transport) uint16 {
 // AddPort makes the endpoint send from an additional UDP socket when a message asks for the socket's port. The caller
 // must then run the returned function, which receives on the socket until the caller closes the socket.
 func (e *Endpoint) AddPort(port uint16, socket net.PacketConn) (serve func()) {
-	p, id := &e.ports, Conn(port)
+	p, id := &e.ports, PortConn(port)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.open == nil {
@@ -49,7 +62,7 @@ func (e *Endpoint) AddPort(port uint16, socket net.PacketConn) (serve func()) {
 
 // socket returns the UDP socket of an additional port. If that port is not open, it returns the endpoint's own socket.
 func (e *Endpoint) socket(port Conn) net.PacketConn {
-	if port == 0 {
+	if port.Port(UDP) == 0 {
 		return e.cfg.Packet
 	}
 	e.ports.mu.Lock()

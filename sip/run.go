@@ -149,7 +149,7 @@ type outgoing struct {
 // sending fails, the given callback, which may be nil, runs on the shard's goroutine. On a stream transport, the error
 // may be reported much later.
 func (s *shard) send(out packet, fail func(error)) {
-	if out.dest.Transport == UDP && out.flow.conn != 0 { // the batch is written to the endpoint's own socket
+	if out.flow.conn.Port(out.dest.Transport) != 0 { // the batch is written to the endpoint's own socket
 		s.e.transmit(out)
 		return
 	}

@@ -265,6 +265,16 @@ func TestDomains(t *testing.T) {
 		if _, status := o.caller.call(0, "101"); status == 200 {
 			t.Error("an extension was reached from outside its domain")
 		}
+		thief, stop := o.peer("10.0.3.9")
+		defer stop()
+		thief.login, thief.domain = auth.Credentials{User: "100", Password: "guess"}, "acme.example"
+		for range core.DefaultParams().AuthTries {
+			thief.register(1, "60")
+		}
+		thief.login.Password = phonePassword
+		o.wantStatus("the banned extension", thief.register(2, "60"), 403)
+		thief.domain = "home.example"
+		o.wantStatus("the same extension of another tenant", thief.register(2, "60"), 200)
 		outside := phones["86700100"]
 		outside.domain, outside.login.Realm = "", ""
 		o.wantStatus("REGISTER outside the domain", outside.register(0, "3600"), 401)

@@ -93,7 +93,11 @@ func (p *Phone) Login() string { return LoginName(p.SIPUser(), p.Domain) }
 // inDomain reports whether a phone, which may be nil, is in a domain of its own tenant. That is no longer the case after
 // the phone's account has moved to another reseller.
 func (s Domains) inDomain(p *Phone) bool {
-	return p != nil && p.Domain != "" && s.ledger.InBranch(s.domains.Get(p.Domain).Account, p.Account)
+	if p == nil || p.Domain == "" {
+		return false
+	}
+	m := s.domains.Get(p.Domain)
+	return m != nil && s.ledger.InBranch(m.Account, p.Account)
 }
 
 // ShareDomain reports whether two phones are in the same SIP domain. Either phone may be nil.

@@ -3,6 +3,7 @@ package fraud
 import (
 	"cmp"
 	"fmt"
+	"strings"
 
 	"tandem/fsm/core"
 	"tandem/fsm/table"
@@ -19,7 +20,7 @@ func (s *State) putAddress(put *PutBlacklistEntry) core.Outcome {
 	switch {
 	case !ok:
 		return core.Invalidf("number", "%q is not an IP address", b.Number)
-	case b.Scope != "" && !core.IsName(b.Scope):
+	case b.Scope != "" && !core.IsName(strings.Replace(b.Scope, "@", ".", 1)): // a user in a SIP domain is named USER@DOMAIN
 		return core.Invalidf("scope", "%q may contain only letters, digits and . _ -", b.Scope)
 	case b.Account != "":
 		return core.Invalidf("account", "does not apply to a blocked IP address")

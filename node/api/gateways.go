@@ -47,6 +47,9 @@ func (s routingAPI) sealMapping(g *directory.MappingGateway, given map[string]an
 
 func (s routingAPI) sealRouting(g *directory.RoutingGateway, given map[string]any) error {
 	if password := passwordOf(given); password != "" {
+		if why := client.WeakPassword(password, g.Login.User, g.Login.User); why != "" && g.RegistersBySIP() {
+			return problem.BadField("body.password", "", "%s", why)
+		}
 		g.Login.Password = s.cfg.Vault.Seal(g.ID, password)
 	}
 	return nil

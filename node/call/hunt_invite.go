@@ -146,7 +146,7 @@ func (h *hunt) detour(candidate *calls.Candidate, to netip.AddrPort) (service ne
 // through returns the Route header that sends an INVITE through another service address of the cluster, and sets dest
 // to the first hop. It returns "" if the gateway or phone is called directly, and then also our port, or 0.
 func (h *hunt) through(candidate *calls.Candidate, dest *sip.Peer) (route string, port sip.Conn) {
-	port = sip.Conn(candidate.Profile.LocalPort)
+	port = sip.PortConn(candidate.Profile.LocalPort)
 	service, ok := h.detour(candidate, dest.Addr)
 	if !ok {
 		return "", port

@@ -315,7 +315,7 @@ func (d *Directory) probeGateway(to health.Peer, done func(status int)) {
 	if to.Via == "udp" {
 		conn = known.addressing.from[to.Addr]
 	}
-	d.probe(to, d.Leaves(known.pinned[to.Addr.Addr()]), sip.Conn(conn), done)
+	d.probe(to, d.Leaves(known.pinned[to.Addr.Addr()]), sip.PortConn(conn), done)
 }
 
 // probe is like probeGateway, but sends from the given service address if that is valid, and over the given connection

@@ -62,7 +62,7 @@ func (d *Directory) trunk(g *directory.RoutingGateway, at members.Address) (t tr
 	via, _ := sip.ParseTransport(g.Transport())
 	ip := netip.MustParseAddr(at.IP)
 	t = trunks.Trunk{Gateway: g.ID, ServiceAddr: ip, Via: via, Domain: g.Host, Expires: g.Login.Expires}
-	t.Port = sip.Conn(g.Profile.LocalPort)
+	t.Port = sip.PortConn(g.Profile.LocalPort)
 	t.Stay, t.Clear = g.Login.Unregister == directory.UnregisterNever, g.Login.Unregister == directory.UnregisterAll
 	if len(g.Addrs) > 0 {
 		t.To = replica.AddrPort(g.Addrs[0])

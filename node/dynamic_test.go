@@ -1,0 +1,51 @@
+package node_test
+
+import (
+	"net"
+	"net/netip"
+	"strings"
+	"testing"
+
+	"tandem/fsm"
+	"tandem/fsm/directory"
+	"tandem/sip"
+)
+
+// TestGatewayRegistersOverTCP calls a gateway over its own connection to another node. After that node has stopped, the
+// gateway registers again and gets the next call.
+func TestGatewayRegistersOverTCP(t *testing.T) {
+	l := newLab(t)
+	l.objects(netip.MustParseAddrPort("127.0.0.52:9"))
+	l.announced()
+	l.do(0, &fsm.Put{Record: &directory.RoutingGateway{
+		ID: "gsm", Account: "telco", Prefixes: []string{"86139"}, Via: "tcp",
+		Login: directory.Login{Dynamic: true, User: "box", Password: l.nodes[0].Seal("gsm", "wonder")},
+	}})
+	caller := newUA(t, "127.0.0.51")
+	for round := range 2 {
+		box := newUA(t, "127.0.0.71")
+		box.register(l.sip(1), "box", "wonder")
+		if res := caller.invite("sip:8613900000009@"+l.sip(0).String(), l.sip(0)); res.Status != 200 {
+			t.Fatalf("call %d: %d %s", round+1, res.Status, res.Reason)
+		}
+		box.mu.Lock()
+		bye, invite := box.dialog.Request(sip.BYE), box.got[0]
+		box.mu.Unlock()
+		if invite.Source != (sip.Peer{Transport: sip.TCP, Addr: l.sip(1)}) || !strings.HasPrefix(invite.URI, "sip:8613900000009@") {
+			t.Errorf("call %d: INVITE %s from %s", round+1, invite.URI, invite.Source)
+		}
+		if res := box.ask(bye); res.Status != 200 {
+			t.Errorf("call %d: the BYE got %d", round+1, res.Status)
+		}
+		if r := l.record(uint64(round + 1)); r.Egress != "gsm" {
+			t.Errorf("call %d went to %s", round+1, r.Egress)
+		}
+		if round == 0 {
+			l.stops[1]()
+			l.eventually("another node accepts connections at the address", func() bool {
+				conn, err := net.Dial("tcp", l.sip(1).String())
+				return err == nil && conn.Close() == nil
+			})
+		}
+	}
+}
