@@ -72,7 +72,7 @@ func (b *bridge) dial(req *sip.Request, tx *sip.ServerTx) {
 		URI: "sip:" + uri.User + "@" + b.gateway.Addr.String(), Dest: b.gateway,
 		From: "<" + b.Contact(from.URI.User, sip.UDP) + ">", To: "<sip:" + uri.User + "@" + b.gateway.Addr.String() + ">",
 		CallID: b.NewIdentifier(), FromTag: b.NewIdentifier(), Contact: b.Contact("b", b.gateway.Transport),
-		MaxForwards: req.MaxForwards - 1, Pass: sip.PassedHeaders(req.Headers),
+		MaxForwards: req.MaxForwards - 1,
 		ContentType: req.Headers.Get("Content-Type"), Body: req.Body,
 	})
 	if err != nil {
@@ -152,7 +152,7 @@ func (b *bridge) Canceled(tx *sip.ServerTx, cancel *sip.Request) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if r := b.ringing[tx]; r != nil {
-		r.tx.Cancel(sip.PassedHeaders(cancel.Headers)...)
+		r.tx.Cancel(cancel.Headers...)
 		tx.Respond(r.a.Response(487))
 	}
 }

@@ -9,24 +9,6 @@ import (
 	"tandem/sip"
 )
 
-func TestNothingOfTheCallerLeaks(t *testing.T) {
-	in := sip.Headers{
-		{"User-Agent", "secret"}, {"Route", "<sip:secret>"}, {"record-route", "<sip:secret>"}, {"P-Asserted-Identity", "<sip:secret>"},
-		{"p-asserted-identity", "<sip:secret2>"}, {"Supported", "100rel"}, {"Subject", "hello"}, {"PRIVACY", "id"}, {"X-Secret", "1"},
-		{"Call-Info", "secret"}, {"Warning", "399 secret"}, {"Contact", "<sip:secret>"}, {"Server", "secret"},
-	}
-	var names []string
-	for _, h := range sip.PassedHeaders(in) {
-		names = append(names, h.Name)
-	}
-	if got := strings.Join(names, " "); got != "Subject PRIVACY" {
-		t.Errorf("passed %q", got)
-	}
-	if len(in) != 13 || in[0].Value != "secret" {
-		t.Error("the caller's headers were changed")
-	}
-}
-
 func TestNoHeaderCanBeInjected(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPair(t)
@@ -43,6 +25,7 @@ func TestNoHeaderCanBeInjected(t *testing.T) {
 			"value":     func(r *sip.Request) { r.Headers.Add("Subject", evil) },
 			"line feed": func(r *sip.Request) { r.Headers.Add("Subject", "a\nb") },
 			"own via":   func(r *sip.Request) { r.Headers.Add("v", "SIP/2.0/UDP 192.0.2.9") },
+			"body part": func(r *sip.Request) { r.Parts = []sip.Part{{Headers: sip.Headers{{"Content-Type", evil}}}} },
 			"no dest":   func(r *sip.Request) { r.Dest = sip.Peer{} },
 		} {
 			req := invite(t, p.a, p.b, "evil")

@@ -193,7 +193,7 @@ func validStatus(s string) error {
 	return nil
 }
 
-// Check reports whether the settings of a rule fit together. It assumes that each setting is valid by itself.
+// Check reports whether the settings of a rule fit together. It assumes that each single setting is valid.
 func (r *Rule) Check() core.Outcome {
 	for _, check := range []func() (string, error){r.checkTarget, r.checkStructure, r.checkAction, r.checkCondition} {
 		if setting, err := check(); err != nil {

@@ -15,8 +15,8 @@ func BenchmarkCall(b *testing.B) {
 	fresh := *bench.call
 	b.ReportAllocs()
 	for b.Loop() {
-		call := fresh
-		bench.call = &call
+		call := newCall(fresh.id, fresh.kit, fresh.listener)
+		bench.call = call
 		for _, event := range []string{"invite", "commit", "180", "commit", "200", "commit", "ack", "bye A", "commit"} {
 			bench.happen(event)
 		}
@@ -37,12 +37,12 @@ func BenchmarkIdleCall(b *testing.B) {
 		kept := make([]*Call, 0, calls)
 		before := inUse()
 		for range calls {
-			call := fresh
-			bench.call = &call
+			call := newCall(fresh.id, fresh.kit, fresh.listener)
+			bench.call = call
 			for _, event := range []string{"invite", "commit", "180", "commit", "200", "commit", "ack"} {
 				bench.happen(event)
 			}
-			kept = append(kept, &call)
+			kept = append(kept, call)
 		}
 		b.ReportMetric(float64(inUse()-before)/calls, "B/call")
 		runtime.KeepAlive(kept)
