@@ -18,11 +18,7 @@ import (
 // TestCertificatesCarryTheGatewaysName checks that a carrier's certificate is verified against its host name. Such
 // certificates seldom contain an IP address (RFC 5922).
 func TestCertificatesCarryTheGatewaysName(t *testing.T) {
-	check, err := health.New(health.Config{Probe: func(health.Peer, func(int)) {}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	n := &Node{gateways: &gateways.Directory{Check: check}, opts: Options{SIP: SIP{Secure: certs.Secure{TLSPort: 5061}}}}
+	n := nodeWith(t, certs.Secure{TLSPort: 5061})
 	named, unnamed := core.AddrFrom4([4]byte{203, 0, 113, 1}, 5061), core.AddrFrom4([4]byte{203, 0, 113, 2}, 5061)
 	n.gateways.Configure(nil, []directory.RoutingGateway{
 		{ID: "named", Host: "sip.telco.example:5061", Addrs: []core.Addr{named}, Via: "tls"},

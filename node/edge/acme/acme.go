@@ -46,8 +46,10 @@ const (
 	Every = 2 * time.Second
 	// orderTimeout limits one order, including the validation of all its names.
 	orderTimeout = 3 * time.Minute
-	maxResponse  = 1 << 20 // bytes in one response of the ACME server
-	rsaBits      = 2048
+	// responseTimeout limits one request to the ACME server.
+	responseTimeout = 15 * time.Second
+	maxResponse     = 1 << 20 // bytes in one response of the ACME server
+	rsaBits         = 2048
 )
 
 // Service orders and presents certificates on one node. Set all exported fields before the first use.
@@ -126,7 +128,7 @@ func oneLine(text string) string {
 // account returns the ACME account key and its thumbprint (RFC 7638). The key is derived from the cluster's newest key,
 // so a stolen disk can no longer be used to obtain certificates after a key rotation.
 func (s *Service) account() (key crypto.Signer, thumbprint string, err error) {
-	scalar, err := hkdf.Key(sha256.New, s.Keys()[0], nil, "tandem acme account", 32)
+	scalar, err := hkdf.Key(sha256.New, s.Keys()[0], nil, "ACME account key", 32)
 	if err != nil {
 		return nil, "", err
 	}
@@ -146,7 +148,7 @@ func (s *Service) order(ctx context.Context, c *certificates.Certificate, accoun
 	defer transport.CloseIdleConnections()
 	client := &acme.Client{
 		Key: accountKey, DirectoryURL: cmp.Or(c.Directory, certificates.LetsEncrypt), UserAgent: "tandem",
-		HTTPClient: &http.Client{Transport: limited{transport}},
+		HTTPClient: &http.Client{Transport: limited{transport}, Timeout: responseTimeout},
 	}
 	account := &acme.Account{}
 	if c.Email != "" {
