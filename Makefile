@@ -127,6 +127,7 @@ e2e: console cmd/tandem/e2e/testdata/openapi/node_modules ## test real nodes aga
 	@.ci/need chromium chromium
 	@.ci/need certutil libnss3-tools
 	@.ci/need sipp sip-tester
+	@.ci/need secsipidx secsipidx
 	@.ci/need baresip baresip-core
 	@.ci/need linphonec linphone-cli
 	@.ci/need python3 python3 tzdata

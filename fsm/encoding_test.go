@@ -176,7 +176,7 @@ func TestEveryFieldIsEncoded(t *testing.T) {
 // could not be encoded.
 func TestLastValues(t *testing.T) {
 	for _, next := range []fmt.Stringer{
-		core.LastKind + 1, core.LastCode + 1, core.SubjectKinds, core.EndTransferred + 1, core.ByServer + 1, calls.CallAnswered + 1, ledger.House + 1, ledger.TransferArrears + 1,
+		core.LastKind + 1, core.LastCode + 1, core.SubjectKinds, core.LastEndReason + 1, core.ByServer + 1, calls.CallAnswered + 1, ledger.House + 1, ledger.TransferArrears + 1,
 	} {
 		if next.String() != "unknown" {
 			t.Errorf("%T has %s behind what was the last value", next, next)
@@ -343,7 +343,7 @@ func TestBounds(t *testing.T) {
 		{&calls.StartCall{Offer: []byte(long)}, "length 100000 above 16384: too long"},
 		{&ledger.TopUp{Memo: long}, "encode TopUp"},
 		{&calls.Beat{Silent: make([]core.CallID, 16<<10+1)}, "encode Beat"},
-		{&calls.EndCall{Reason: core.EndTransferred + 1}, "encode EndCall"},
+		{&calls.EndCall{Reason: core.LastEndReason + 1}, "encode EndCall"},
 		{nil, "cannot encode a command that has no body"},
 	} {
 		out, err := AppendCommand([]byte("kept"), &core.Command{Body: tt.body})

@@ -20,6 +20,7 @@ import (
 	"tandem/fsm/rates"
 	"tandem/fsm/schema"
 	"tandem/fsm/sounds"
+	"tandem/fsm/stir"
 )
 
 // entities lists all types of configuration record. Where possible, a type comes after the types that it refers to.
@@ -28,6 +29,8 @@ var entities = []core.Entity{
 	lists.AreaEntity,
 	lists.NumberGroupEntity,
 	lists.NumberListEntity,
+	stir.SigningKeyEntity,
+	stir.TrustListEntity,
 	rates.CalendarEntity,
 	alarms.ChannelEntity,
 	alarms.AlarmRuleEntity,

@@ -21,6 +21,7 @@ import (
 	"tandem/fsm/lists"
 	"tandem/fsm/members"
 	"tandem/fsm/rates"
+	"tandem/fsm/stir"
 	"tandem/fsm/table"
 	"tandem/fsm/voicemail"
 )
@@ -33,15 +34,16 @@ import (
 //   - [State.Apply], [State.Snapshot], [State.BeginGeneration], [rates.State.InstallIndex] and
 //     [fraud.State.LimitCallerWindows] need exclusive access to the state.
 //   - The Connect methods are called only while the state is being created.
-//   - [rates.State.Price], [rates.State.PriceAt], [rates.State.PrepareSearch], [rates.State.SearchAll],
-//     [ledger.State.SellingPrice] and [directory.State.RouteIndex] fill caches. Outside Apply, they must be called on
-//     a copy that the domain's Reader method has made.
+//   - [rates.State.Price], [rates.State.PriceAt], [rates.State.PlainPrice], [rates.State.PrepareSearch],
+//     [rates.State.SearchAll], [ledger.State.SellingPrice] and [directory.State.RouteIndex] fill caches. Outside
+//     Apply, they must be called on a copy that the domain's Reader method has made.
 //
 // Any number of goroutines may run queries at once. The Find methods return pointers to stored records, and most other
 // queries return shallow copies. The caller must not modify a stored record or the slices in a copy.
 type State struct {
 	Members   *members.State
 	Lists     *lists.State
+	Stir      *stir.State
 	Rates     *rates.State
 	Ledger    *ledger.State
 	Directory *directory.State
@@ -97,10 +99,11 @@ func blank(cfg Config) *State {
 	env := core.NewEnv(cfg.HashKey)
 	s := &State{env: env, tx: core.NewTx(env), supported: cfg.Features.Newest()}
 	s.Members, s.Lists, s.Rates = members.New(env), lists.New(env), rates.New(env)
+	s.Stir = stir.New(env)
 	s.Ledger = ledger.New(env, s.Rates)
 	s.Directory = directory.New(env, s.Members, s.Lists, s.Rates, s.Ledger)
 	s.Fraud = fraud.New(env, s.Lists, s.Rates, s.Ledger, s.Directory)
-	s.Calls = calls.New(env, s.Members, s.Lists, s.Rates, s.Ledger, s.Directory, s.Fraud)
+	s.Calls = calls.New(env, s.Members, s.Lists, s.Rates, s.Ledger, s.Directory, s.Fraud, s.Stir)
 	s.Voicemail = voicemail.New(env, s.Calls, s.Ledger)
 	s.Cards = cards.New(env, s.Ledger)
 	s.IVR = ivr.New(env, s.Ledger, s.Directory, s.Cards, s.Calls)
@@ -183,6 +186,7 @@ func (s *State) expire() {
 	s.Ledger.Expire(s.tx)
 	s.Rates.Expire(s.tx)
 	s.Lists.Expire(s.tx)
+	s.Stir.Expire(s.tx)
 	s.Fraud.Expire(s.tx)
 	s.IVR.Expire(s.tx)
 }
@@ -198,6 +202,7 @@ func (s *State) WantsTick() bool {
 func (s *State) reindex() {
 	s.env.Reindex(s.tx)
 	s.Lists.Reindex(s.tx)
+	s.Stir.Reindex(s.tx)
 	s.Rates.Reindex(s.tx)
 	s.Ledger.Reindex(s.tx)
 	s.Directory.Reindex(s.tx)

@@ -18,6 +18,7 @@ import (
 	"tandem/fsm/ledger"
 	"tandem/fsm/lists"
 	"tandem/fsm/schema"
+	"tandem/fsm/stir"
 )
 
 var freeze = flag.String("freeze", "", "add this version's bytes as a new directory below testdata/versions")
@@ -100,6 +101,9 @@ func example(e *core.Entity, f *schema.Field) string {
 	special := map[string]string{
 		"pass_bodies": "text/*", "add_header": "X-Trunk: 7", "sos_numbers": "sos=112", "header rule action": "store", "header rule status": "0",
 		"header rule messages": "responses", "header rule statuses": "18x",
+		"signing key certificate": "-----BEGIN CERTIFICATE-----", "signing key url": "https://cr.example/a.pem",
+		"trust list certificates": "-----BEGIN CERTIFICATE-----", "crls": "https://cr.example/crl",
+		"signs": "false", "block_categories": "spam", "routing_from": "auto",
 		"type": "client", "currency": "USD", "zone": "UTC", "periods": "peak=mon-fri 08:00-18:00", "special": "2026-12-25=sat=Christmas",
 		"rounding": "1/4/up", "deck": `{"sheet":"Rates"}`, "access_ips": "198.51.100.0/24", "addrs": "198.51.100.7", "health_check_addr": "198.51.100.8",
 		"caller_plan": "0:44,49", "callee_plan": "00:", "lengths": "3-15", "contexts": "pbx.example=4420", "resend": "500", "causes": "503=480",
@@ -116,7 +120,7 @@ func example(e *core.Entity, f *schema.Field) string {
 		"sink node": "", "sink subject": "", "sink format": "", "sink slow": "", "sink topics": "",
 		"area type": "mobile", "ranges": "4410-4419", "deny_pairs": "44:49", "inbound_caller_plan": "44:0", "inbound_callee_plan": "44:0",
 		"codecs": "PCMA,G729", "caller_pool": filledVendor, "gateway group max_calls": "100",
-		"duration_spread": "10", "lookup url": "enum://192.0.2.53/e164.example", "lookup timeout": "1",
+		"duration_spread": "10", "lookup url": "https://lrn.example/{callee}", "lookup timeout": "1",
 		"cutoff_warning": "60", "ringback": "2", "sink region": "", "menu steps": "hello|play|beep", "bound number card": "", "voicemail_to": "d@example.com",
 		"protocol": "", "dtmf": "inband", // H.323 excludes many of the other settings
 		"access number service": "callback", "forward_after": "20", "forward_hours": "peak",
@@ -171,6 +175,9 @@ func freezeVersion(t *testing.T, dir string) {
 			if err := f.Parse(example(&e, f)); err != nil {
 				t.Errorf("%s, %s: %v: teach example what fits", e.Name(), f.Name, err)
 			}
+		}
+		if key, ok := r.(*stir.SigningKey); ok {
+			key.Key = "sealed" // a secret cannot be parsed from text
 		}
 		must(&fsm.Put{Record: r})
 	}

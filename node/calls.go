@@ -14,6 +14,7 @@ import (
 	"tandem/fsm/sounds"
 	"tandem/node/call"
 	"tandem/node/call/lookup"
+	"tandem/node/call/shaken"
 	"tandem/node/edge/admission"
 	"tandem/node/edge/gatekeeper"
 	"tandem/node/edge/gateways"
@@ -51,11 +52,12 @@ func (n *Node) openCalls() error {
 		dial = target.Dialer(nil).DialContext // keeps requests away from link-local and cloud metadata addresses
 	}
 	n.lookups = lookup.New(n.replica, n.LogTime, n.vault, dial)
+	n.identities = shaken.New(n.replica, n.vault, n.opts.Dial)
 	env := callEnvironment{n}
 	n.calls, err = call.New(call.Config{
 		Node: n.id, Key: datadir.Derive(n.opts.Secret, "identifiers"),
 		Proposer: n.proposer, Outbox: box{n.outbox.Put}, Records: n, Lookups: n.lookups, Recorder: n.recordings,
-		Host: env, Gateways: n.gateways, Policy: env, Observer: env, Vault: n.vault,
+		Host: env, Gateways: n.gateways, Policy: env, Observer: env, Vault: n.vault, Identities: n.identities,
 		CommitWait: n.opts.SIP.CommitWait, MaxCalls: n.opts.SIP.MaxCalls, Logger: n.log,
 	})
 	if err != nil {
@@ -76,6 +78,12 @@ func (n *Node) openCalls() error {
 		Serving: n.Serving, Reconciled: n.reconciled, Logger: n.log,
 	})
 	return err
+}
+
+// runInquiries starts the services that ask other servers about a call before the call is proposed.
+func (n *Node) runInquiries(edge *group) {
+	edge.run("lookups", n.lookups.Run)
+	edge.run("verification", n.identities.Run)
 }
 
 // noteUnproven counts calls as rejected (407) if their source was challenged for a password and never authenticated.

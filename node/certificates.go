@@ -32,6 +32,9 @@ func (n *Node) Certificates() (all []certs.Certificate) {
 			all = append(all, certs.Certificate{Name: "cluster ca", Ends: ca}, certs.Certificate{Name: "cluster node", Ends: own})
 		}
 	}
+	if n.identities != nil {
+		all = append(all, n.identities.Certificates()...)
+	}
 	return all
 }
 

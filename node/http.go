@@ -71,7 +71,7 @@ func (n *Node) sources() metrics.Sources {
 	}
 	s.Alarms = n.alarms.All
 	if n.gateways != nil {
-		s.Health, s.Lookups = n.gateways.Check, n.lookups.Counts
+		s.Health, s.Lookups, s.Identities = n.gateways.Check, n.lookups.Counts, n.identities.Counts
 	}
 	if n.phones != nil {
 		s.Phones, s.RAS = n.phones.Stats(), n.gatekeeper.Stats()

@@ -33,6 +33,7 @@ import (
 	"tandem/node/api/web"
 	"tandem/node/call"
 	"tandem/node/call/lookup"
+	"tandem/node/call/shaken"
 	"tandem/node/data/archive"
 	"tandem/node/data/cdr"
 	"tandem/node/data/events"
@@ -97,6 +98,7 @@ type Node struct {
 	gatekeeper *gatekeeper.Service // nil on a witness
 	lookups    *lookup.Client
 	acme       *acme.Service
+	identities *shaken.Service
 
 	ours       atomic.Pointer[map[netip.Addr]netip.Addr] // maps service and public addresses to the bound address
 	leaderless atomic.Bool                               // no leader is known, so 100 Trying is withheld
@@ -264,7 +266,7 @@ func (n *Node) Run(ctx context.Context) error {
 	if n.calls != nil {
 		edge.run("calls", n.calls.Run)
 		edge.run("gateway checks", n.gateways.Check.Run)
-		edge.run("lookups", n.lookups.Run)
+		n.runInquiries(edge)
 		if n.gateways.Names != nil {
 			edge.run("gateway names", n.gateways.Names.Run)
 		}

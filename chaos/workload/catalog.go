@@ -11,6 +11,7 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/schema"
 	"tandem/fsm/sounds"
+	"tandem/fsm/stir"
 )
 
 //go:embed catalog.txt
@@ -48,6 +49,9 @@ func (it *item) record(settings string, now core.Time) (r core.Record, named sch
 	r = it.entity.New(it.id)
 	if sound, ok := r.(*sounds.Sound); ok {
 		sound.Audio = strings.Repeat("\xd5", 4000) // audio samples cannot be written in the catalog
+	}
+	if key, ok := r.(*stir.SigningKey); ok {
+		key.Key = "sealed" // a secret cannot be parsed from text
 	}
 	fields := schema.Of(r)
 	for setting := range strings.FieldsSeq(settings) {

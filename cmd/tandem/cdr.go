@@ -18,7 +18,7 @@ import (
 )
 
 func (a callCommands) cdrCommand() *cobra.Command {
-	return cli.Group("cdr", "Search, reconcile and export call detail records (CDRs)", a.cdrSearch(), a.cdrShow(), a.cdrCharge(), a.cdrDays(), a.cdrPurge())
+	return cli.Group("cdr", "Search, reconcile and export call detail records (CDRs)", a.cdrSearch(), a.cdrShow(), a.cdrTraceback(), a.cdrCharge(), a.cdrDays(), a.cdrPurge())
 }
 
 func cdrColumns() []render.Column[client.CDR] {
@@ -263,6 +263,9 @@ func cdrDetails() []render.Column[client.CDR] {
 		cli.Col("ROUTED AS", func(r R) any { return r.Routing }),
 		cli.Col("SENT CALLER", func(r R) any { return r.SentCaller }),
 		cli.Col("SENT CALLEE", func(r R) any { return r.SentCallee }),
+		cli.Col("IDENTITY", func(r R) any { return r.Identity.String() }),
+		cli.Col("SIGNED WITH", func(r R) any { return r.Signed.String() }),
+		cli.Col("CATEGORIES", func(r R) any { return strings.Join(r.Categories, ", ") }),
 		cli.Col("CODEC", func(r R) any { return client.Codecs(r.CallerCodec, r.Codec) }),
 		cli.Col("STORED", func(r R) any { return storedText(r.Stored) }),
 		cli.Col("RECORDING", func(r R) any {

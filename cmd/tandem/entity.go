@@ -252,7 +252,7 @@ func (a *app) save(ctx context.Context, c *client.Client, t target, named schema
 		return a.Unchanged("%s", t)
 	}
 	patch := client.Patch(named.Patch())
-	fresh, err := a.addSecrets(patch, secrets)
+	fresh, err := a.addSecrets(patch, secrets, t.Fields())
 	if err != nil {
 		return err
 	}
@@ -302,15 +302,21 @@ func patchObject(ctx context.Context, c *client.Client, t target, patch client.P
 }
 
 // addSecrets adds passwords to a patch, and returns the passwords that it has generated.
-func (a *app) addSecrets(patch client.Patch, secrets map[string]string) (fresh map[string]string, err error) {
+func (a *app) addSecrets(patch client.Patch, secrets map[string]string, fields schema.Fields) (fresh map[string]string, err error) {
 	fresh = map[string]string{}
 	for name, text := range secrets {
-		switch text {
-		case "-": // read from standard input, which process listings do not show
+		switch isKey := fields.Named(name).Format == "pem"; {
+		case isKey && text == "-":
+			all, err := io.ReadAll(a.In)
+			if err != nil {
+				return nil, fmt.Errorf("read private key: %w", err)
+			}
+			text = string(all)
+		case text == "-": // read from standard input, which process listings do not show
 			if text, err = readPassword(a.In); err != nil {
 				return nil, err
 			}
-		case "new":
+		case text == "new" && !isKey:
 			text = client.NewPassword()
 			fresh[name] = text
 		}

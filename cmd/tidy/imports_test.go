@@ -43,7 +43,7 @@ var imports = map[string][]string{
 var orders = map[string][]string{
 	"fsm": {
 		"access", "certificates", "exports", "alarms", "voicemail", "ivr", "calls", "sounds", "cards", "menu", "fraud", "directory",
-		"headers", "ledger", "rates", "lists", "members", "core",
+		"headers", "ledger", "rates", "stir", "lists", "members", "core",
 		"table", "route", "number", "numtable", "schema",
 	},
 	"node": {"api", "monitor", "office", "edge", "failover", "call", "data", "notify", "host", "client"},

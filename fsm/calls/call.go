@@ -14,6 +14,7 @@ import (
 	"tandem/fsm/ledger"
 	"tandem/fsm/number"
 	"tandem/fsm/route"
+	"tandem/fsm/stir"
 )
 
 // Size limits for data that arrives from the network, in bytes unless noted otherwise. Code that builds commands must
@@ -124,6 +125,7 @@ type Call struct {
 	Winner     core.CallID    // the forwarded call that has answered first among the targets that ring together
 	Stored     headers.Values // what header rules have stored until the answer
 	Offspring  uint8          // the number of calls that were started by forwarding this call, directly or not
+	Identity   *stir.Record
 }
 
 // Fields implements [core.Encodable].
@@ -201,6 +203,7 @@ func (l *Call) optionalFields(c *wire.Codec) {
 	wire.Add(&x, 30, &l.Control, wireControl)
 	wire.AddSlice(&x, 40, &l.Outages, maxOutages, core.WireEach[Outage])
 	wire.Add(&x, 41, &l.Stored, core.WireEach)
+	wire.Add(&x, 45, &l.Identity, stir.WireRecord)
 	wire.Add(&x, 50, &l.CallerCodec, core.WireName)
 	wire.Add(&x, 170, &l.Recording, core.WireEach[Recording])
 	wire.AddSlice(&x, 190, &l.Forwarders, directory.MaxForwardings, core.WireDigits)
@@ -234,7 +237,7 @@ func (c *Call) Plan() *Plan {
 		Call: c.ID, Epoch: c.Epoch, Ingress: c.Ingress, Account: c.Account, Caller: c.Caller, Callee: c.Callee,
 		Candidates: c.Candidates, Skipped: c.Skipped, MaxDuration: c.MaxLength,
 		Media: c.MediaMode, Source: c.Policy, NAT: c.NAT, Profile: c.Profile, Ported: c.Ported,
-		MayRecord: c.Recording.Possible, Emergency: c.Flags&FlagEmergency != 0,
+		MayRecord: c.Recording.Possible, Emergency: c.Flags&FlagEmergency != 0, Identity: c.Identity,
 	}
 }
 

@@ -18,6 +18,7 @@ import (
 	"tandem/fsm/members"
 	"tandem/fsm/rates"
 	"tandem/fsm/sounds"
+	"tandem/fsm/stir"
 	"tandem/fsm/table"
 )
 
@@ -65,12 +66,13 @@ type domains struct {
 	ledger    *ledger.State
 	directory *directory.State
 	fraud     *fraud.State
+	stir      *stir.State
 }
 
 // New returns an empty state and adds its tables to env.
-func New(env *core.Env, m *members.State, l *lists.State, r *rates.State, books *ledger.State, d *directory.State, f *fraud.State) *State {
+func New(env *core.Env, m *members.State, l *lists.State, r *rates.State, books *ledger.State, d *directory.State, f *fraud.State, id *stir.State) *State {
 	s := new(State)
-	s.link(&domains{env, m, l, r, books, d, f})
+	s.link(&domains{env, m, l, r, books, d, f, id})
 	s.live = table.Add(&s.env.Tables, table.Shape[core.CallID, Call]{
 		Kind: core.RecordCall, Key: (*core.CallID).Fields, Value: (*Call).Fields, Order: core.CallID.Compare,
 	})

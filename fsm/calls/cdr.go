@@ -10,6 +10,7 @@ import (
 	"tandem/fsm/headers"
 	"tandem/fsm/ledger"
 	"tandem/fsm/number"
+	"tandem/fsm/stir"
 )
 
 // Attempt records one INVITE to one candidate. Attempts are stored in the CDR.
@@ -22,8 +23,9 @@ type Attempt struct {
 	PDD     time.Duration // post-dial delay until the first 18x; 0: none arrived
 	Status  uint16        // final SIP status; 0: none
 	Q850    uint8
-	Skipped string // why it was skipped, e.g. "down"; empty: it was tried
-	CallID  string // SIP Call-ID of the leg
+	Skipped string          // why it was skipped, e.g. "down"; empty: it was tried
+	CallID  string          // SIP Call-ID of the leg
+	Signed  *stir.Signature // the signature that we added; nil: none
 }
 
 // Fields implements [core.Encodable].
@@ -38,7 +40,9 @@ func (a *Attempt) Fields(c *wire.Codec) {
 	c.U8(&a.Q850)
 	core.WireMemo(c, &a.Skipped)
 	core.WireRaw(c, &a.CallID)
-	c.Extra().End()
+	x := c.Extra()
+	wire.Add(&x, 45, &a.Signed, stir.WireSignature)
+	x.End()
 }
 
 // MediaStats are the statistics of one direction of RTP.
@@ -189,6 +193,7 @@ type CDR struct {
 	// ProtocolA and ProtocolB are the signalling protocols of the caller's and the callee's leg.
 	ProtocolA, ProtocolB directory.Protocol
 	Stored               headers.Values // what header rules have stored
+	Identity             *stir.Record
 }
 
 // CarrierTime returns the time for which the carrier is paid.
@@ -203,6 +208,14 @@ func (r *CDR) Numbers() (caller, callee string) {
 	from, _ := number.Normalise(r.RawCaller)
 	to, _ := number.Normalise(r.RawCallee)
 	return from.Digits, to.Digits
+}
+
+// Signed returns the signature that we added to the call's last INVITE, or nil if we added none.
+func (r *CDR) Signed() *stir.Signature {
+	if t := lastAttempt(r.Attempts, r.Egress); t != nil {
+		return t.Signed
+	}
+	return nil
 }
 
 // Filed returns the timestamp under which a CDR is stored and searched, normally the end of the call. A call that
@@ -262,6 +275,7 @@ func (r *CDR) Fields(c *wire.Codec) {
 	wire.Add(&x, 32, &r.CostArea, core.WireName)
 	wire.AddSlice(&x, 40, &r.Outages, maxOutages, core.WireEach[Outage])
 	wire.Add(&x, 41, &r.Stored, core.WireEach)
+	wire.Add(&x, 45, &r.Identity, stir.WireRecord)
 	wire.Add(&x, 50, &r.CallerCodec, core.WireName)
 	wire.Add(&x, 60, &r.ProtocolA, directory.WireProtocol)
 	wire.Add(&x, 61, &r.ProtocolB, directory.WireProtocol)
@@ -301,7 +315,7 @@ func (r *CDR) times(c *wire.Codec) {
 
 func (r *CDR) outcome(c *wire.Codec) {
 	wire.Enum(c, &r.EndedBy, core.ByServer)
-	wire.Enum(c, &r.Reason, core.EndTransferred)
+	wire.Enum(c, &r.Reason, core.LastEndReason)
 	c.U16(&r.SIPStatus)
 	c.U8(&r.Q850)
 	core.WireName(c, &r.Codec)

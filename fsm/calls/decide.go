@@ -15,6 +15,7 @@ import (
 	"tandem/fsm/number"
 	"tandem/fsm/rates"
 	"tandem/fsm/route"
+	"tandem/fsm/stir"
 )
 
 const maxLiveCalls = 200_000 // about 0.5 GB with dialogs and SDP
@@ -35,7 +36,7 @@ type admission struct {
 // has its own buffers and caches, so queries can run concurrently.
 func (s *admission) reader(at core.Time) *admission {
 	env := s.env.At(at)
-	d := &domains{env: env, members: s.members, lists: s.lists.Reader(env), rates: s.rates.Reader(env)}
+	d := &domains{env: env, members: s.members, stir: s.stir, lists: s.lists.Reader(env), rates: s.rates.Reader(env)}
 	d.ledger = s.ledger.Reader(env, d.rates)
 	d.directory = s.directory.Reader(env, d.lists, d.rates, d.ledger)
 	d.fraud = s.fraud.Reader(env, d.lists, d.rates, d.ledger, d.directory)
@@ -73,6 +74,8 @@ type decision struct {
 	numbers number.Parties
 	sent    []number.Form // callee numbers as the chosen gateways would send them, for the fraud rules
 
+	identity  stir.Record
+	origin    directory.Origin
 	flags     CallFlags
 	hits      []fraud.Key // blacklist entries that rejected the call or excluded a gateway
 	fraud     fraud.Screening
@@ -110,9 +113,9 @@ func (s *admission) runDecision(b *StartCall) *decision {
 		return d
 	}
 	d.run(b,
-		s.applyDialPlan, s.checkEntry, s.checkLoop, s.checkForwarding, s.applyLookups, s.checkIngressRules, s.checkBlacklist,
-		s.checkDestination, s.checkLimits, s.checkPrice, s.checkAgents, s.checkFraud, s.findRoutes, s.checkSentFraud, s.findMoney,
-		s.checkSpending,
+		s.applyDialPlan, s.checkEntry, s.checkLoop, s.checkForwarding, s.checkIdentity, s.checkOriginator, s.applyLookups,
+		s.checkIngressRules, s.checkBlacklist, s.checkDestination, s.checkLimits, s.checkPrice, s.checkAgents, s.checkFraud,
+		s.findRoutes, s.checkSentFraud, s.findMoney, s.checkSpending,
 	)
 	s.countAttempt(d)
 	return d
@@ -205,7 +208,7 @@ func (s *admission) checkDestination(d *decision, _ *StartCall) {
 		return
 	}
 	check := func(a *ledger.Account, kind string) {
-		if !d.calleePermitted(a.AllowCallee, a.BlockCallee, false) {
+		if !d.numbers.CalleePermitted(a.AllowCallee, a.BlockCallee, false) {
 			d.refuse(core.CalleeForbidden, "callee %q%s is blocked by %s %q", d.numbers.Callee.Number, d.ported, kind, a.ID)
 		} else if why := s.beyond(&a.Rights, d); why != "" {
 			d.refuse(core.CalleeForbidden, "callee %q%s %s, so it is blocked by %s %q", d.numbers.Callee.Number, d.ported, why, kind, a.ID)
@@ -266,7 +269,7 @@ func (s *admission) checkPrice(d *decision, _ *StartCall) {
 		d.refuse(core.NoRate, "rate table %q has no rate for %q", table, dialled)
 		return
 	}
-	if !s.plainPrice(p.Table, dialled, p.Prefix) {
+	if !s.rates.PlainPrice(p.Table, dialled, p.Prefix) {
 		d.refuse(core.BadNumber, "callee %q is rejected because it contains * or #: it matches the rate for prefix %q, but "+
 			"without these characters it would have a different price", dialled, p.Prefix)
 		return

@@ -19,6 +19,7 @@ func (d *decision) attempt() fraud.Attempt {
 // callee number that are known so far.
 func (s *admission) watched(d *decision) fraud.Attempt {
 	a := d.attempt()
+	a.Identity = d.identity.Grade()
 	a.Forms = append(s.watchedForms(&d.numbers.Callee), d.sent...)
 	if d.flags&FlagWhite == 0 {
 		a.Forms = slices.AppendSeq(a.Forms, d.numbers.Routing.All())

@@ -2,13 +2,10 @@ package calls
 
 import (
 	"cmp"
-	"time"
 
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
-	"tandem/fsm/ledger"
 	"tandem/fsm/number"
-	"tandem/fsm/route"
 )
 
 // Questions returns the lookup queries needed for a call that starts at the given time. Servers charge per query, so it
@@ -18,12 +15,12 @@ func (s *State) Questions(b *StartCall, at core.Time) []directory.Question {
 }
 
 func (s *admission) questions(b *StartCall, order *Dial, at core.Time) []directory.Question {
-	if !s.directory.HasRemoteLookups() {
+	if !(directory.Lookups{State: s.directory}).HasRemote() {
 		return nil
 	}
 	s = s.reader(at)
 	d := &decision{call: b.Call, dial: order}
-	d.run(b, s.findIngress, s.applyDialPlan, s.checkEntry, s.checkBlacklist)
+	d.run(b, s.findIngress, s.applyDialPlan, s.checkEntry, s.checkIdentity, s.checkOriginator, s.checkBlacklist)
 	if d.code == core.OK && d.access.CallsBack && order == nil { // the answers are kept for the callback
 		if to := s.calls.services.CallbackTo(d.callee, d.caller); to != nil {
 			return s.dialQuestions(to, at)
@@ -39,7 +36,12 @@ func (s *admission) questionsOf(d *decision) (all []directory.Question) {
 	}
 	s.eachLookup(d, func(l *directory.Lookup) {
 		if _, found := s.lists.TableValue(l.Table, d.lookedUp()); !found && l.URL != "" {
-			all = append(all, directory.Question{Lookup: *l, Caller: number.Bare(d.caller), Callee: d.lookedUp()})
+			q := directory.Question{Lookup: *l, Caller: number.Bare(d.caller), Callee: d.lookedUp()}
+			if l.Signs && !d.identity.Signed() {
+				q.Caller = cmp.Or(d.identity.Asserted, number.International(q.Caller))
+				q.Attest = (directory.Callers{State: s.directory}).Attestation(d.origin, q.Caller)
+			}
+			all = append(all, q)
 		}
 	})
 	return all
@@ -51,7 +53,7 @@ func (s *admission) eachLookup(d *decision, f func(*directory.Lookup)) {
 	if !s.directory.HasLookups() || d.flags&FlagEmergency != 0 || s.inside(d) || d.access.CallsBack {
 		return
 	}
-	s.directory.LookupsFor(d.ingress.ID, d.lookedUp(), func(l *directory.Lookup) bool {
+	(directory.Lookups{State: s.directory}).For(d.ingress.ID, d.lookedUp(), func(l *directory.Lookup) bool {
 		f(l)
 		return d.code == core.OK
 	})
@@ -64,18 +66,23 @@ func (s *admission) applyLookups(d *decision, b *StartCall) {
 	if d.claimed = d.ported.Routing != ""; d.claimed && !s.plausibleRouting(d) {
 		d.port(Porting{})
 	}
-	routing := ""
+	var all directory.LookupAnswer
 	s.eachLookup(d, func(l *directory.Lookup) {
-		switch a := s.directory.AnswerOf(l, d.lookedUp(), b.Answers); {
+		a := (directory.Lookups{State: s.directory}).AnswerOf(l, d.lookedUp(), b.Answers)
+		switch all.Merge(&a); {
 		case a.Failure != "" && l.Required:
 			d.refuse(core.NoRoute, "lookup %q: %s", l.ID, a.Failure)
 		case a.Blocked && d.flags&FlagWhite == 0:
 			d.refuse(core.CalleeBlocked, "blocked by lookup %q", l.ID)
-		default:
-			routing = cmp.Or(routing, a.Routing)
 		}
 	})
-	if routing != "" && s.directory.CalledPhone(d.callee) == nil && !d.access.Found {
+	if d.identity.Categories = all.Categories; !d.identity.Signed() {
+		d.identity.Obtained = all.Identity
+	}
+	if all.NewCaller != "" || all.NewCallee != "" {
+		s.rewriteByLookup(d, &all)
+	}
+	if routing := all.Routing; routing != "" && s.directory.CalledPhone(d.callee) == nil && !d.access.Found {
 		d.port(Porting{Routing: routing, Dipped: true})
 		// Copy the prefix that a dial plan added for gateway selection onto the ported number's routing number, so that
 		// the same gateways are selected.
@@ -84,10 +91,21 @@ func (s *admission) applyLookups(d *decision, b *StartCall) {
 	}
 }
 
-// maxPortingDiscount limits our trust in the routing number that a customer sends for a ported number. The routing
-// number is not trusted if it makes the call cheaper by more than this factor. The limit covers the price gap between
-// mobile and fixed networks, but stops a customer from disguising a premium number as an ordinary one.
-const maxPortingDiscount = 10
+// rewriteByLookup gives a call the numbers that a lookup server has returned. The rules that follow check both the old
+// and the new numbers, and the call is priced by the new callee.
+func (s *admission) rewriteByLookup(d *decision, a *directory.LookupAnswer) {
+	if n := &d.numbers.Callee; a.NewCallee != "" && len(n.Steering+a.NewCallee) <= number.MaxDigits {
+		steering := n.Steering
+		n.Rewrite(a.NewCallee)
+		n.Current, n.Steering = steering+a.NewCallee, steering
+		d.callee, d.flags, d.origin.Diverted, a.Routing = n.Current, d.flags&^FlagWhite, true, ""
+		d.port(Porting{})
+		s.findPhones(d)
+	}
+	d.caller = cmp.Or(a.NewCaller, d.caller)
+	d.numbers.Caller.Rewrite(d.caller)
+	d.run(nil, s.checkOriginator)
+}
 
 // plausibleRouting reports whether to trust the routing number that a customer sent for a ported callee. The routing
 // number is not trusted if its country differs from the callee's, or if it would make a premium call cheap.
@@ -97,17 +115,13 @@ func (s *admission) plausibleRouting(d *decision) bool {
 		s.lists.PlaceOf(n.Callee.Number).Country != s.lists.PlaceOf(n.Routing.Number).Country {
 		return false
 	}
-	tooCheap := func(a *ledger.Account, table, techPrefix string) bool {
-		dialled, sold := s.ledger.SellingPrice(a, table, techPrefix+d.callee, s.env.Now)
-		ported, _ := s.ledger.SellingPrice(a, table, techPrefix+d.ported.Routing, s.env.Now)
-		return !sold || route.PerMinute(dialled.Rate, time.Minute)/maxPortingDiscount > route.PerMinute(ported.Rate, time.Minute)
-	}
 	for a := range s.ledger.AgentsOf(d.account) {
-		if a.Resells() && tooCheap(a, a.RateTable, "") {
+		if a.Resells() && s.ledger.TooCheapPorted(a, a.RateTable, d.callee, d.ported.Routing) {
 			return false
 		}
 	}
-	return !tooCheap(d.account, cmp.Or(s.ingressTable(d), d.account.RateTable), s.ratedTechPrefix(d))
+	tech := s.ratedTechPrefix(d)
+	return !s.ledger.TooCheapPorted(d.account, cmp.Or(s.ingressTable(d), d.account.RateTable), tech+d.callee, tech+d.ported.Routing)
 }
 
 // lookedUp returns the called number as it is sent to lookup servers. Any prefix that a dial plan has added only to

@@ -3,7 +3,6 @@ package calls
 import (
 	"cmp"
 	"slices"
-	"strings"
 
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
@@ -69,18 +68,6 @@ func (s *admission) complete(d *decision, caller, callee number.Number) error {
 	return err
 }
 
-// plainPrice reports whether a dialled number would still match the same rate prefix if any * and # characters after
-// the prefix were removed. Some carriers strip these characters, which could turn the number into a destination with a
-// different price.
-func (s *admission) plainPrice(table, dialled, prefix string) bool {
-	rest := dialled[len(prefix):]
-	if number.Bare(rest) == rest {
-		return true
-	}
-	p, ok := s.rates.Price(table, prefix+number.Bare(rest))
-	return ok && p.Prefix == prefix
-}
-
 // applyDialPlan rewrites the caller and callee. It applies the dial plans and number tables of the mapping gateway, and
 // then those of the gateway's current time rule.
 func (s *admission) applyDialPlan(d *decision, _ *StartCall) {
@@ -139,6 +126,8 @@ func (s *admission) checkIngressRules(d *decision, _ *StartCall) {
 	switch reason := s.checkGatewayNumbers(&d.ingress.Rules, d.timed, d, callee, true); {
 	case reason == route.CallerForbidden:
 		d.refuse(core.CallerForbidden, "caller %q is blocked by gateway %q", caller, d.ingress.ID)
+	case reason == route.IdentityForbidden:
+		d.refuse(core.CallerForbidden, "gateway %q does not accept this call's caller identity (see accept_identity)", d.ingress.ID)
 	case reason == route.CalleeForbidden:
 		d.refuse(core.CalleeForbidden, "callee %q%s is blocked by gateway %q", callee, d.ported, d.ingress.ID)
 	case reason == route.LengthForbidden:
@@ -166,16 +155,18 @@ func (s *admission) checkNumbers(r *directory.NumberRules, d *decision, callee s
 	switch n := &d.numbers; {
 	case !s.callerPermitted(r, d, dialled):
 		return route.CallerForbidden
-	case !d.calleePermitted(r.AllowCallee, r.DenyCallee, dialled), !s.lists.Admits(r.CalleeWhite, &n.Callee),
+	case !d.numbers.CalleePermitted(r.AllowCallee, r.DenyCallee, dialled), !s.lists.Admits(r.CalleeWhite, &n.Callee),
 		s.lists.Bars(r.CalleeBlack, &n.Callee), d.flags&FlagWhite == 0 && s.lists.Bars(r.CalleeBlack, &n.Routing):
 		return route.CalleeForbidden
 	case !number.Lengths(r.Lengths).Allow(callee):
 		return route.LengthForbidden
-	case s.beyond(&r.Rights, d) != "", r.SameArea.Refuses(func() bool { same, _ := s.sameArea(d); return same }):
+	case s.beyond(&r.Rights, d) != "", r.SameArea.Refuses(func() bool { same, _ := s.lists.SameArea(&d.numbers); return same }):
 		return route.AreaForbidden
 	case r.ToPhones.Refuses(func() bool { return s.directory.CalledPhone(d.callee) != nil }):
 		return route.CalleeForbidden
-	case slices.ContainsFunc(r.DenyPairs, d.between):
+	case !d.identity.Grade().In(r.Identities):
+		return route.IdentityForbidden
+	case slices.ContainsFunc(r.DenyPairs, func(p directory.Pair) bool { return p.Matches(n) }):
 		return route.PairForbidden
 	case d.forwarder != "":
 		// An invalid forwarding number matches no prefix, just like an anonymous caller.
@@ -193,21 +184,6 @@ func (s *admission) callerPermitted(r *directory.NumberRules, d *decision, diall
 	return f.Permitted(r.AllowCaller, r.DenyCaller, dialled) && s.lists.Admits(r.CallerWhite, f) && !s.lists.Bars(r.CallerBlack, f)
 }
 
-// calleePermitted reports whether the allowed and denied prefixes permit both the callee and its routing number.
-func (d *decision) calleePermitted(allow, deny []string, dialled bool) bool {
-	n := &d.numbers
-	return n.Callee.Permitted(allow, deny, dialled) && (n.Routing.Number == "" || n.Routing.Permitted(allow, deny, false))
-}
-
-// between reports whether the caller starts with the pair's caller prefix and the callee starts with its callee prefix.
-// Each number may match in any of its forms, such as before or after a dial plan.
-func (d *decision) between(p directory.Pair) bool {
-	begins := func(f *number.Forms, prefix string) bool {
-		return strings.HasPrefix(f.Received, prefix) || number.Any(f.All(), func(n number.Form) bool { return n.Under([]string{prefix}) })
-	}
-	return begins(&d.numbers.Caller, p.Caller) && (begins(&d.numbers.Callee, p.Callee) || begins(&d.numbers.Routing, p.Callee))
-}
-
 // beyond checks a call's callee and routing number against the calling rights r. It returns the reason why the call is
 // forbidden, or "" if the call is allowed.
 func (s *admission) beyond(r *lists.Rights, d *decision) string {
@@ -217,19 +193,12 @@ func (s *admission) beyond(r *lists.Rights, d *decision) string {
 	return s.lists.Beyond(r, &d.numbers)
 }
 
-// sameArea reports whether the caller and the callee have the same home area, and whether both areas are known.
-func (s *admission) sameArea(d *decision) (same, known bool) {
-	n := &d.numbers
-	from, to := s.lists.PlaceOf(n.Caller.Number).Area, s.lists.PlaceOf(cmp.Or(n.Routing.Number, n.Callee.Number)).Area
-	return from != "" && from == to, from != "" && to != ""
-}
-
 // ingressTable returns the rate table with which the mapping gateway prices a call, or "" if the account's table
 // applies.
 func (s *admission) ingressTable(d *decision) string {
 	g, special := d.ingress, ""
 	if g.SameAreaRates != "" || g.UnknownAreaRates != "" {
-		if same, known := s.sameArea(d); same {
+		if same, known := s.lists.SameArea(&d.numbers); same {
 			special = g.SameAreaRates
 		} else if !known {
 			special = g.UnknownAreaRates

@@ -71,7 +71,7 @@ func (s *State) DivertCall(tx *core.Tx, b *DivertCall) Result {
 	if c.Rating.Number != "" {
 		c.Rating.Diverted, c.Rating.DivertedAt = d.routed(), uint8(len(kept))
 	}
-	c.Ported = d.ported
+	c.Ported, c.Identity = d.ported, d.identity.Stored()
 	s.planRecording(c)
 	s.watchDiverted(tx, c, d)
 	return Result{Plan: c.Plan()}
@@ -103,6 +103,7 @@ func (s *admission) beginDiversion(d *decision, c *Call, b *DivertCall) {
 	*d = decision{
 		call: c.ID, node: c.Owner, account: s.ledger.FindAccount(c.Account), ingress: s.directory.FindMappingGateway(c.Ingress),
 		rawCaller: c.RawCaller, rawCallee: b.Callee, caller: c.Caller, flags: c.Flags & FlagInbound,
+		identity: c.Identity.Value(), origin: directory.Origin{Profile: &c.Profile, Account: c.Account, Diverted: true},
 	}
 	if name, ok := strings.CutPrefix(c.Ingress, core.PhonePrefix); ok {
 		d.phone = s.directory.FindPhone(name)

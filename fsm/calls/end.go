@@ -53,7 +53,7 @@ func (b *EndCall) Fields(c *wire.Codec) {
 	core.WireCallID(c, &b.Call)
 	wire.Uint(c, &b.Epoch)
 	wire.Enum(c, &b.How, EndVoid)
-	wire.Enum(c, &b.Reason, core.EndTransferred)
+	wire.Enum(c, &b.Reason, core.LastEndReason)
 	wire.Enum(c, &b.By, core.ByServer)
 	c.U16(&b.SIPStatus)
 	c.U8(&b.Q850)
@@ -294,7 +294,8 @@ func (c *Call) cdr(e ending) CDR {
 		CostPrefix: k.CostPrefix, CostArea: k.CostArea, CostVersion: k.CostVer, CostRate: k.Cost,
 		RatePeriod: c.RatePeriod, CostPeriod: k.CostPeriod, Currency: c.Currency, Reserved: c.Reserved, Estimated: e.estimated,
 		Attempts: c.Attempts, Owners: c.Owners, Node: e.node, Ported: c.Ported, Detail: e.detail, Stored: cmp.Or(e.stored, c.Stored),
-		Skipped: c.Skipped[:min(len(c.Skipped), maxRecordedSkips)], Peer: cmp.Or(c.Controlled().Peer, c.Forwarded), Unsold: e.unsold,
+		Identity: c.Identity.ForCDR(),
+		Skipped:  c.Skipped[:min(len(c.Skipped), maxRecordedSkips)], Peer: cmp.Or(c.Controlled().Peer, c.Forwarded), Unsold: e.unsold,
 	}
 	if len(e.attempts) > 0 {
 		r.Attempts = e.attempts

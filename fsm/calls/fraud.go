@@ -25,10 +25,14 @@ func (s *State) watchStart(tx *core.Tx, c *Call) {
 }
 
 // watchEnd removes an ended call from its caller's count of concurrent calls. It also tells the dynamic blacklist
-// whether the callee answered or let the call ring out.
+// whether the callee answered or let the call ring out. The signature of a call that never reached the callee may be
+// used again.
 func (s *State) watchEnd(tx *core.Tx, c *Call, e ending) {
 	if c.Flags&uncounted == 0 {
 		s.fraud.UncountLive(tx, c.Account, c.attempt("").Caller)
+	}
+	if c.Ringing == 0 && c.Answered == 0 && e.reason != core.EndBusy && e.reason != core.EndRejected {
+		s.stir.Release(tx, c.Identity)
 	}
 	overtaken := c.Flags&FlagParallel != 0 && e.reason == core.EndCanceled // another target may have answered first
 	if c.Flags&(FlagEmergency|FlagWhite) == 0 && (c.Answered != 0 || RangOut(c.Ringing, e.reason) && !overtaken) {
@@ -115,7 +119,7 @@ func (s *State) Watches(r *fraud.FraudRule, c *CDR) (accounts []string) {
 	if c.SentCallee != "" {
 		f.Send(c.SentCallee, "")
 	}
-	a := fraud.Attempt{Callee: f.Number, Forms: s.admission.watchedForms(&f)}
+	a := fraud.Attempt{Callee: f.Number, Forms: s.admission.watchedForms(&f), Identity: c.Identity.Value().Grade()}
 	if len(a.Forms) > 0 {
 		a.Forms = slices.AppendSeq(a.Forms, routing.All())
 	}

@@ -50,7 +50,7 @@ func (o *Orphan) Fields(c *wire.Codec) {
 	}
 	wire.Int(c, &o.Ended)
 	wire.Enum(c, &o.By, core.ByServer)
-	wire.Enum(c, &o.Reason, core.EndTransferred)
+	wire.Enum(c, &o.Reason, core.LastEndReason)
 	c.U16(&o.Status)
 	c.U8(&o.Q850)
 	wire.Enum(c, &o.Notified, bothLegs)

@@ -74,7 +74,7 @@ func (w *routing) translatedQuote(g *directory.RoutingGateway) *quote {
 	dialled, routed := strings.TrimPrefix(w.d.callee, steering), strings.TrimPrefix(w.d.routed(), steering)
 	if w.d.claimed {
 		q := quoteOf(dialled)
-		if !g.Profile.Porting.Or(w.s.env.Params.RoutePorted) || q.cost.Vendor/maxPortingDiscount > quoteOf(routed).cost.Vendor {
+		if !g.Profile.Porting.Or(w.s.env.Params.RoutePorted) || q.cost.Vendor/ledger.MaxPortingDiscount > quoteOf(routed).cost.Vendor {
 			return q
 		}
 	}

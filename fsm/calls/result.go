@@ -8,6 +8,7 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/fsm/rates"
+	"tandem/fsm/stir"
 )
 
 // Result is the result of one command. Fields that do not apply to the command are zero.
@@ -78,6 +79,7 @@ type Plan struct {
 	Ported      Porting
 	Emergency   bool
 	MayRecord   bool // see [Recording.Possible]
+	Identity    *stir.Record
 }
 
 // Fields implements [core.Encodable].
@@ -98,6 +100,7 @@ func (p *Plan) Fields(c *wire.Codec) {
 	x := c.Extra()
 	wire.Add(&x, 1, &p.Ported, wirePorting)
 	wire.Add(&x, 41, &p.Emergency, (*wire.Codec).Bool)
+	wire.Add(&x, 45, &p.Identity, stir.WireRecord)
 	wire.Add(&x, 170, &p.MayRecord, (*wire.Codec).Bool)
 	x.End()
 }
@@ -119,8 +122,9 @@ type Candidate struct {
 	// Service names the built-in service that answers the call, such as [ServiceMenu]. It is empty if this route leads
 	// to a gateway or phone.
 	Service  string
-	Greeting string  // the sound that [ServiceVoicemail] plays; empty: the built-in prompt
-	Replaces CallLeg // the leg whose place the caller takes through [ServiceReplace]
+	Greeting string        // the sound that [ServiceVoicemail] plays; empty: the built-in prompt
+	Replaces CallLeg       // the leg whose place the caller takes through [ServiceReplace]
+	Signing  *stir.Signing // nil: we add no signature
 }
 
 // Fields implements [core.Encodable].
@@ -157,6 +161,7 @@ func (d *Candidate) Fields(c *wire.Codec) {
 	wire.Add(&x, 4, &d.Pooled, core.WireDigits)
 	wire.Add(&x, 5, &d.Translated, core.WireRaw)
 	wire.Add(&x, 6, &d.CostArea, core.WireName)
+	wire.Add(&x, 45, &d.Signing, stir.WireSigning)
 	wire.Add(&x, 180, &d.Service, core.WireName)
 	wire.Add(&x, 190, (*string)(&d.Forward), core.WireName)
 	wire.Add(&x, 191, &d.Forwards, (*wire.Codec).Bool)

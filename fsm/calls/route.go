@@ -190,7 +190,7 @@ func (w *routing) take(g *directory.RoutingGateway, out *directory.Outlet, q *qu
 		if r := cmp.Or(barred, demand.Refuse(w.revenue, q.cost)); r != route.Usable {
 			return r
 		}
-		if q.cost.Unknown == route.Usable && !s.plainPrice(q.vendor.RateTable, cmp.Or(q.translated, w.d.routed()), q.price.Prefix) {
+		if q.cost.Unknown == route.Usable && !s.rates.PlainPrice(q.vendor.RateTable, cmp.Or(q.translated, w.d.routed()), q.price.Prefix) {
 			return route.NoClearingRate
 		}
 		if g.Pool.List != "" {
@@ -226,6 +226,7 @@ func (w *routing) candidates(found []route.Candidate) []Candidate {
 		if out.Ruled {
 			c.Caller, c.Callee = w.s.directory.SentTo(g, w.d.call, c.Caller, c.Callee)
 		}
+		c.Signing = w.s.signing(w.d, c)
 		if g.Spread > 0 {
 			c.Egress = new(*c.Egress)
 			c.Limit -= time.Duration(number.Seed(w.d.call[:], "duration spread") % uint64(g.Spread)).Truncate(time.Second)
@@ -243,22 +244,11 @@ func (s *admission) poolNumber(g *directory.RoutingGateway, call core.CallID) st
 		first = number.Seed(call[:], "caller pool") >> 16 // the low bits of FNV are weak
 	}
 	for i := range size {
-		if n := pool.At((first + i) % size); (g.Pool.MaxCalls == 0 || s.calls.ix.pooled[n] < int(g.Pool.MaxCalls)) && !s.blocked(g, n) {
+		if n := pool.At((first + i) % size); (g.Pool.MaxCalls == 0 || s.calls.ix.pooled[n] < int(g.Pool.MaxCalls)) && !s.fraud.BarsCaller(g.ID, n) {
 			return n
 		}
 	}
 	return ""
-}
-
-// blocked reports whether a caller number is on the cluster's blacklist or on the blacklist of a gateway.
-func (s *admission) blocked(g *directory.RoutingGateway, caller string) bool {
-	if !s.fraud.AnyBlocked() {
-		return false
-	}
-	f := number.Received(caller)
-	_, everywhere := s.fraud.CallerBlock("", "", &f)
-	_, here := s.fraud.CallerBlock(g.ID, "", &f)
-	return everywhere || here
 }
 
 // routeThrough plans a test call through a specific gateway. The gateway may be disabled, be considered down, or have

@@ -33,7 +33,7 @@ func (w *routing) refuseNumbers(g *directory.RoutingGateway, out *directory.Outl
 			d.callee, g.ID, sent.numbers.Callee.Current)
 	}
 	if changed {
-		sent.run(nil, s.checkIngressRules, s.checkBlacklist, s.checkDestination)
+		sent.run(nil, s.checkOriginator, s.checkIngressRules, s.checkBlacklist, s.checkDestination)
 	}
 	if sent.code == core.OK {
 		s.checkBlacklistOf(sent, g.ID)
@@ -79,7 +79,7 @@ func skipReason(c core.Code) route.Reason {
 		return route.CallerBlocked
 	case core.CalleeBlocked:
 		return route.CalleeBlocked
-	case core.CallerForbidden:
+	case core.CallerForbidden, core.DoNotOriginate:
 		return route.CallerForbidden
 	}
 	return route.CalleeForbidden

@@ -78,7 +78,7 @@ func (s *State) Simulate(b StartCall, node core.NodeID, at core.Time) Explanatio
 func (s *admission) simulate(b StartCall, node core.NodeID) Explanation {
 	d := s.decide(nil, &b, node)
 	x := Explanation{
-		Code: d.code, Refusal: d.code.Refusal(), Detail: d.detail, Caller: d.caller, Callee: d.callee,
+		Code: d.code, Refusal: s.env.Params.Refusal(d.code), Detail: d.detail, Caller: d.caller, Callee: d.callee,
 		Emergency: d.flags&FlagEmergency != 0,
 		RateTable: d.price.Table, RateVer: d.price.Version, RatePrefix: d.price.Prefix, Area: d.price.Area, RatePeriod: d.price.Period, Rate: d.price.Rate,
 		Candidates: d.routes, Skipped: d.skipped, Reserved: d.quota.Reserved, Talk: d.quota.Granted, Prepaid: d.quota.Prepaid, MaxLength: d.maxLength,

@@ -9,6 +9,7 @@ import (
 	"tandem/fsm/directory"
 	"tandem/fsm/headers"
 	"tandem/fsm/number"
+	"tandem/fsm/stir"
 )
 
 // StartCall reports an INVITE that starts a call. Apply finds the mapping gateway, checks lists, limits and money,
@@ -41,6 +42,7 @@ type StartCall struct {
 	// Replaces is set if the INVITE has a Replaces header (RFC 3891). It names the leg whose place the new call takes.
 	Replaces CallLeg
 	Stored   headers.Values // from the header rules for the INVITE
+	Signed   *stir.Evidence // nil if the INVITE has no STIR/SHAKEN signature
 }
 
 // Kind returns [core.KindStartCall].
@@ -65,6 +67,7 @@ func (b *StartCall) Fields(c *wire.Codec) {
 	wire.Add(&x, 2, &b.Over, core.WireName)
 	wire.AddSlice(&x, 10, &b.Answers, directory.MaxLookups, core.WireEach[directory.LookupAnswer])
 	wire.Add(&x, 41, &b.Stored, core.WireEach)
+	wire.Add(&x, 45, &b.Signed, stir.WireEvidence)
 	wire.Add(&x, 190, &b.Forwarded, core.WireCallID)
 	wire.Add(&x, 191, &b.Target, (*wire.Codec).U8)
 	wire.Add(&x, 220, &b.Replaces, wireCallLeg)
@@ -139,8 +142,9 @@ func (s *State) open(tx *core.Tx, cmd *core.Command, b *StartCall, d *decision, 
 		Started: at, Alive: at, Invite: b.Invite, Offer: b.Offer, CallerMedia: b.MediaAddr,
 		Owners: []Owner{{Node: cmd.Origin.Node, Epoch: 1, Since: s.env.Now}}, Flags: d.flags, Profile: s.directory.Headers().Pinned(in.LegProfile()),
 		ServiceAddr: b.ServiceAddr, Ported: d.ported, FraudRules: d.fraud.Rules, Steering: d.numbers.Callee.Steering,
-		Forwarders: d.forwarders, Forwarded: b.Forwarded, Target: b.Target, Stored: b.Stored,
+		Forwarders: d.forwarders, Forwarded: b.Forwarded, Target: b.Target, Stored: b.Stored, Identity: d.identity.Stored(),
 	})
+	s.stir.Use(tx, c.Identity)
 	if given := d.numbers.Caller.Received; given != d.caller {
 		c.GivenCaller = given
 	}
@@ -167,12 +171,13 @@ func (s *State) open(tx *core.Tx, cmd *core.Command, b *StartCall, d *decision, 
 // refuseCall writes the CDR of a rejected call if the system parameters require one. It also remembers the rejection
 // for a short time, so that retransmissions get the same result.
 func (s *State) refuseCall(tx *core.Tx, cmd *core.Command, b *StartCall, d *decision, at core.Time) Result {
-	refusal := d.code.Refusal()
+	refusal := s.env.Params.Refusal(d.code)
 	r := CDR{
 		Call: b.Call, Mode: ModeNone, Source: b.Source, CallerMedia: b.MediaAddr, SIPCallIDA: b.SIPCallID,
 		RawCaller: d.rawCaller, RawCallee: d.rawCallee, Caller: d.caller, Callee: d.callee, Started: at, Ended: at,
 		EndedBy: core.ByServer, Reason: refusal.Reason, SIPStatus: refusal.Status, Q850: refusal.Q850,
 		Node: cmd.Origin.Node, Detail: d.detail, Ported: d.ported, Stored: b.Stored, ProtocolA: directory.ProtocolOf(b.SourceVia),
+		Identity: d.identity.ForCDR(),
 	}
 	if d.ingress != nil {
 		r.Ingress, r.Account = d.ingress.ID, d.ingress.Account
@@ -231,7 +236,7 @@ func (*Refused) Kind() core.Kind { return core.KindRefused }
 // Fields implements [core.Encodable].
 func (b *Refused) Fields(c *wire.Codec) {
 	b.Source.Fields(c)
-	wire.Enum(c, &b.Reason, core.EndTransferred)
+	wire.Enum(c, &b.Reason, core.LastEndReason)
 	c.U32(&b.Count)
 	wire.Int(c, &b.First)
 	wire.Int(c, &b.Last)

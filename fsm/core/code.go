@@ -17,7 +17,9 @@ func (c Code) String() string {
 		NotFound: "not-found", Conflict: "conflict", Invalid: "invalid", Unsupported: "unsupported", Full: "full",
 		KeyReused: "key-reused", CalleeOffline: "callee-offline", CalleeBusy: "callee-busy",
 		Forbidden: "forbidden", Exists: "exists", Outdated: "outdated", FraudSuspected: "fraud-suspected",
-		Looping: "looping",
+		Looping: "looping", DoNotOriginate: "do-not-originate", InvalidCaller: "invalid-caller",
+		IdentityMissing: "identity-missing", IdentityUnreachable: "identity-unreachable",
+		IdentityUntrusted: "identity-untrusted", IdentityInvalid: "identity-invalid", IdentityStale: "identity-stale",
 	}
 	return EnumName(names[:], int(c))
 }
@@ -64,7 +66,15 @@ const (
 	FraudSuspected // a fraud rule rejects the call
 	Forbidden      // for administrative commands: the reseller may not make this change
 	Looping        // the call has come back to this switch too often
+
+	DoNotOriginate      // the caller is on the do-not-originate list
+	InvalidCaller       // the caller number cannot exist, or cannot arrive through this gateway
+	IdentityMissing     // the mapping gateway requires a STIR/SHAKEN signature
+	IdentityUnreachable // the signer's certificate could not be fetched
+	IdentityUntrusted   // the signer's certificate is not trusted, has expired or is revoked
+	IdentityInvalid     // the signature is wrong, or belongs to another call
+	IdentityStale       // the signature is too old
 )
 
 // LastCode is the most recently added result code.
-const LastCode = Looping
+const LastCode = IdentityStale

@@ -29,7 +29,8 @@ func (r EndReason) String() string {
 		EndBadNumber: "bad-number", EndNoMoney: "no-money", EndNoRate: "no-rate", EndNoRoute: "no-route",
 		EndOverLimit: "over-limit", EndCPS: "cps", EndCommitTimeout: "commit-timeout", EndVoided: "voided",
 		EndMalformed: "malformed", EndOverload: "overload", EndOffline: "offline", EndRestored: "restored",
-		EndUnacknowledged: "unacknowledged", EndTransferred: "transferred",
+		EndUnacknowledged: "unacknowledged", EndTransferred: "transferred", EndDoNotOriginate: "do-not-originate",
+		EndInvalidCaller: "invalid-caller", EndIdentity: "identity",
 	}
 	return EnumName(names[:], int(r))
 }
@@ -71,4 +72,10 @@ const (
 	// call is not charged. This exemption applies only to the first few such calls in an hour.
 	EndUnacknowledged
 	EndTransferred // the callee was released and the caller was transferred to another call
+	EndDoNotOriginate
+	EndInvalidCaller
+	EndIdentity // the call did not pass STIR/SHAKEN verification
 )
+
+// LastEndReason is the most recently added end reason.
+const LastEndReason = EndIdentity

@@ -34,7 +34,11 @@ const (
 	ParameterZone                              // a time zone, see ParseZone
 	ParameterName                              // letters, digits and . _ -
 	ParameterOrder                             // route ranking keys; see route.ParseOrder
+	ParameterText                              // one word that is safe inside a SIP header, such as a URL
 )
+
+// maxParameterText is the maximum length of a ParameterText, in bytes.
+const maxParameterText = 128
 
 // None is the value that disables an optional parameter.
 const None = "None"
@@ -56,8 +60,9 @@ type Parameter struct {
 	Example  string // a valid value, for parameters that have a syntax
 	Level    schema.Level
 
-	none  int64             // value stored in Params for None
-	field func(*Params) any // returns a pointer to the parameter's field in Params
+	none  int64              // value stored in Params for None
+	check func(string) error // validates a ParameterText
+	field func(*Params) any  // returns a pointer to the parameter's field in Params
 }
 
 // LookupParameter returns the parameter with the given name or alias, ignoring case. If there is no such parameter, the
@@ -131,6 +136,12 @@ func (p *Parameter) parse(value string) (parsed, error) {
 	case ParameterOrder:
 		o, err := route.ParseOrder(value)
 		return parsed{text: o.String(), order: o}, err
+	case ParameterText:
+		unsafe := func(r rune) bool { return r <= ' ' || r > '~' || strings.ContainsRune(`";\<>,`, r) }
+		if len(value) > maxParameterText || strings.ContainsFunc(value, unsafe) {
+			return parsed{}, errors.New("must be " + p.Range())
+		}
+		return parsed{text: value}, p.check(value)
 	case ParameterName:
 		if !IsName(value) || strings.EqualFold(value, None) {
 			return parsed{}, errors.New("must consist of " + p.Range())
@@ -162,6 +173,8 @@ func (p *Parameter) Range() string {
 		s = "a time zone with its offsets"
 	case ParameterOrder:
 		s = "a comma-separated list of: " + strings.Join(route.KeyNames(), ", ")
+	case ParameterText:
+		s = fmt.Sprintf("up to %d characters without spaces, quotes, commas or semicolons, such as %s", maxParameterText, p.Example)
 	case ParameterName:
 		s = fmt.Sprintf("up to %d letters, digits and . _ -", MaxName)
 	default:
@@ -264,7 +277,9 @@ func (p *Parameter) assign(params *Params, v parsed) {
 	case *Zone:
 		*f = v.zone
 	case *string:
-		*f = v.text
+		if *f = v.text; v.text == None {
+			*f = ""
+		}
 	default:
 		panic(fmt.Sprintf("fsm: parameter %s has a field of type %T", p.Name, f))
 	}

@@ -99,6 +99,11 @@ type Params struct {
 	LoginTries       uint32        // SS_MAX_LOGIN_FAILED
 	LoginLock        time.Duration // SS_LOGIN_LOCK_TIME
 
+	Stir           StirParams
+	Blocking       Blocking
+	CallerValidity uint32 // CallersAny, CallersValid or CallersRequired
+	HomeCountry    uint32 // CALLER_HOME_COUNTRY; 0: none
+
 	Recording     Recording // RECORDING_PERCENT and RECORDING_ANNOUNCEMENT
 	RecordingDays uint32
 	RecordingMB   uint32 // RECORDING_DISK_LIMIT

@@ -81,6 +81,9 @@ const (
 	RecordCertificate
 	RecordDomain
 	RecordHeaderRule
+	RecordSigningKey
+	RecordTrustList
+	RecordUsedSignature
 )
 
 // VersionKey identifies a version of a rate table or number table.

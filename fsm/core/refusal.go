@@ -28,6 +28,20 @@ func (c Code) Refusal() Refusal {
 		return Refusal{Status: 403, Q850: 21, Reason: EndForbidden}
 	case CallerBlocked, CalleeBlocked, FraudSuspected:
 		return Refusal{Status: 403, Q850: 21, Reason: EndBlocked}
+	case DoNotOriginate:
+		return Refusal{Status: 403, Q850: 21, Reason: EndDoNotOriginate}
+	case InvalidCaller:
+		return Refusal{Status: 403, Q850: 21, Reason: EndInvalidCaller}
+	case IdentityMissing: // RFC 8224 section 6.2.2
+		return Refusal{Status: 428, Q850: 21, Reason: EndIdentity}
+	case IdentityUnreachable:
+		return Refusal{Status: 436, Q850: 21, Reason: EndIdentity}
+	case IdentityUntrusted:
+		return Refusal{Status: 437, Q850: 21, Reason: EndIdentity}
+	case IdentityInvalid:
+		return Refusal{Status: 438, Q850: 21, Reason: EndIdentity}
+	case IdentityStale:
+		return Refusal{Status: 403, Q850: 21, Reason: EndIdentity}
 	case BadNumber:
 		return Refusal{Status: 484, Q850: 28, Reason: EndBadNumber}
 	case NoMoney, DailySpend:
@@ -52,4 +66,14 @@ func (c Code) Refusal() Refusal {
 		return Refusal{Status: 503, Q850: 42, Reason: EndOverload, RetryAfter: true}
 	}
 	return Refusal{}
+}
+
+// Refusal is like [Code.Refusal], but applies the system parameters. If the operator has given a contact for
+// complaints, a call that a blacklist blocks is rejected with 603 (ATIS-1000099).
+func (p *Params) Refusal(c Code) Refusal {
+	r := c.Refusal()
+	if (c == CallerBlocked || c == CalleeBlocked) && p.Blocking.On() {
+		r.Status = 603
+	}
+	return r
 }

@@ -54,6 +54,8 @@ const (
 	SubjectCertificate
 	SubjectDomain
 	SubjectHeaderRule
+	SubjectSigningKey
+	SubjectTrustList
 	SubjectKinds // one more than the last kind
 )
 
@@ -99,6 +101,8 @@ var subjectNames = [SubjectKinds]string{
 	SubjectCertificate:    "certificate",
 	SubjectDomain:         "domain",
 	SubjectHeaderRule:     "header rule",
+	SubjectSigningKey:     "signing key",
+	SubjectTrustList:      "trust list",
 }
 
 // String returns the name of the kind, such as "rate table".

@@ -10,6 +10,7 @@ import (
 	"tandem/fsm/number"
 	"tandem/fsm/route"
 	"tandem/fsm/schema"
+	"tandem/fsm/stir"
 )
 
 const maxRules = 1024 // rules per dial plan
@@ -59,6 +60,8 @@ type NumberRules struct {
 	// switch's internal number format, so they apply after a mapping gateway's dial plan and before a routing
 	// gateway's.
 	CallerTable, CalleeTable string
+
+	Identities []stir.Grade // accepted outcomes of STIR/SHAKEN verification; empty: all
 }
 
 // Restriction filters calls by a property, such as whether the callee is a phone of this switch. It allows all calls,
@@ -206,6 +209,10 @@ func (r *NumberRules) Describe(d *schema.Description) {
 	schema.Add(d, 21, "callee_table", &r.CalleeTable, lists.NumberTableRef,
 		"If the called number is in this number table, replace it with the value from the table").
 		Label("Callee translation table")
+	schema.Add(d, 50, "accept_identity", &r.Identities, stir.GradeList,
+		"Accept only calls whose STIR/SHAKEN verification has one of these outcomes. A, B and C stand for a valid "+
+			"signature with that attestation").
+		Label("Accepted caller identities").Example("A,B").Default("all calls")
 }
 
 // Plans are a gateway's compiled dial plans.

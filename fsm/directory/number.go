@@ -2,6 +2,7 @@ package directory
 
 import (
 	"slices"
+	"strings"
 
 	"tandem/fsm/lists"
 	"tandem/fsm/number"
@@ -49,4 +50,13 @@ func (s *State) NumberOwners(r number.Range, after string, limit int) (out []Num
 		out = append(out, s.ownerOf(n))
 	}
 	return out
+}
+
+// Matches reports whether the caller starts with the pair's caller prefix and the callee starts with its callee prefix.
+// Each number may match in any of its forms, such as before or after a dial plan.
+func (p Pair) Matches(parties *number.Parties) bool {
+	begins := func(f *number.Forms, prefix string) bool {
+		return strings.HasPrefix(f.Received, prefix) || number.Any(f.All(), func(n number.Form) bool { return n.Under([]string{prefix}) })
+	}
+	return begins(&parties.Caller, p.Caller) && (begins(&parties.Callee, p.Callee) || begins(&parties.Routing, p.Callee))
 }

@@ -75,6 +75,7 @@ type Profile struct {
 	CallerName NameMode
 
 	Addressing
+	Stir
 }
 
 var (
@@ -151,6 +152,7 @@ func (p *Profile) Describe(d *schema.Description) {
 	p.Recording.Describe(d, 80, "")
 	p.describeFailover(d)
 	p.Carry.Describe(d, roleH323)
+	p.Stir.describe(d)
 	p.Addressing.describe(d)
 }
 

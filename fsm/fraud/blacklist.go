@@ -10,6 +10,7 @@ import (
 	"tandem/cluster/wire"
 	"tandem/fsm/core"
 	"tandem/fsm/number"
+	"tandem/fsm/stir"
 	"tandem/fsm/table"
 )
 
@@ -37,8 +38,9 @@ type Attempt struct {
 	Callee  string // without steering and tech prefixes
 	// Forms holds the callee's number and its routing number, both before and after each dial plan. Numbers on the
 	// white list are left out, because fraud rules do not apply to them.
-	Forms []number.Form
-	Node  core.NodeID // the node that handles the call
+	Forms    []number.Form
+	Node     core.NodeID // the node that handles the call
+	Identity stir.Grade  // the outcome of STIR/SHAKEN verification
 }
 
 // CountConcurrent reports whether one more live call would take the caller over the limit of concurrent calls, and
@@ -300,4 +302,16 @@ func (s *State) DeleteBlacklistEntry(_ *core.Tx, b *DeleteBlacklistEntry) core.O
 		s.unlist(k)
 	}
 	return core.Outcome{Count: uint64(len(found))}
+}
+
+// BarsCaller reports whether a caller number is on the do-not-originate list, on the cluster's blacklist, or on the
+// blacklist of the given routing gateway.
+func (s *State) BarsCaller(gateway, caller string) bool {
+	f := number.Received(caller)
+	if barred := s.lists.NeverCalls(&f); barred || !s.AnyBlocked() {
+		return barred
+	}
+	_, everywhere := s.CallerBlock("", "", &f)
+	_, here := s.CallerBlock(gateway, "", &f)
+	return everywhere || here
 }

@@ -12,6 +12,7 @@ import (
 	"tandem/fsm/number"
 	"tandem/fsm/route"
 	"tandem/fsm/schema"
+	"tandem/fsm/stir"
 )
 
 // FraudRule limits the calls to a class of destinations, counting each customer and each reseller separately. A rule
@@ -31,6 +32,8 @@ type FraudRule struct {
 	Limits   Limits
 	Action   Action
 	Lasts    time.Duration
+
+	Identities []stir.Grade
 }
 
 // MaxRules limits the number of fraud rules, because every call checks all of them.
@@ -97,6 +100,11 @@ func (r *FraudRule) Describe(d *schema.Description) {
 	schema.Add(d, 81, "lasts", &r.Lasts, schema.Duration,
 		"How long a customer stays blocked after exceeding a limit. The alarm stays open for the same time").
 		Label("Block duration").Default("24h")
+	d.Group("STIR/SHAKEN")
+	schema.Add(d, 150, "identity", &r.Identities, stir.GradeList,
+		"Apply the rule only to calls whose STIR/SHAKEN verification has one of these outcomes. If you select no "+
+			"destinations, the rule then covers all destinations").
+		Label("Watched caller identities").Example("failed,C").Default("all calls")
 }
 
 // describeLimits describes the limits that the rule enforces.
@@ -202,7 +210,14 @@ func (s *State) watchesAt(r *FraudRule, at core.Time) bool {
 // watchesCallee reports whether a callee is among the destinations that a rule covers. Calls to a whitelisted callee
 // are exempt. Calls from a whitelisted caller are not exempt, because caller numbers can be spoofed.
 func (s *State) watchesCallee(r *FraudRule, a *Attempt, rate billing.Rate) bool {
-	template := r.HighRisk || len(r.Prefixes) == 0 && r.List == "" && r.MinPrice == 0 && len(r.Types) == 0
+	unspecific := len(r.Prefixes) == 0 && r.List == "" && r.MinPrice == 0 && len(r.Types) == 0
+	switch {
+	case !a.Identity.In(r.Identities):
+		return false
+	case unspecific && !r.HighRisk && len(r.Identities) > 0:
+		return len(a.Forms) > 0
+	}
+	template := r.HighRisk || unspecific
 	has := func(n number.Form) bool {
 		return n.Under(r.Prefixes) || r.List != "" && s.lists.Has(r.List, n) || template && s.HighRisk(n) ||
 			len(r.Types) > 0 && (s.lists.OfType(n, r.Types) || n.Digits == a.Callee && slices.Contains(r.Types, s.lists.PlaceOf(n.Digits).Type))

@@ -206,7 +206,8 @@ func (h *host) Dial(d *menu.Dialogue) string {
 		return "no-balance"
 	case core.BadNumber, core.NoRate:
 		return "unknown-number"
-	case core.Locked, core.Expired, core.CallerForbidden, core.CalleeForbidden, core.CallerBlocked, core.CalleeBlocked, core.FraudSuspected:
+	case core.Locked, core.Expired, core.CallerForbidden, core.CalleeForbidden, core.CallerBlocked, core.CalleeBlocked, core.FraudSuspected,
+		core.DoNotOriginate:
 		return "blocked"
 	case core.AccountLimit, core.GatewayLimit, core.CallerLimit, core.CPSLimit:
 		return "lines-busy"

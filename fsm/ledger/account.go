@@ -10,6 +10,7 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/lists"
 	"tandem/fsm/schema"
+	"tandem/fsm/stir"
 	"tandem/fsm/table"
 )
 
@@ -56,6 +57,9 @@ type Account struct {
 	Note        string
 	Recording   core.Recording
 	Taxes       []billing.Tax
+	SigningKey  string // signs the calls of the account, and of a reseller's customers
+	Attest      stir.Attestation
+	OwnNumbers  string // list of the caller numbers that earn attestation A
 	Agent       string // the reseller or agent that owns this customer; empty: a direct customer
 	IsAgent     bool
 	Commission  billing.Percent // an agent's share of its customers' fees; 0 makes the agent a reseller
@@ -174,7 +178,23 @@ func (a *Account) Describe(d *schema.Description) {
 	a.Rights.Describe(d, 82)
 	schema.Add(d, 90, "phone_book", &a.PhoneBook, phoneBook, "Short numbers that the account's phones and gateways can dial, as SHORT:NUMBER or SHORT:NUMBER:NAME").
 		Label("Phone book").Example("11:442079460000:Head office").For("customer reseller")
+	a.describeSigning(d)
 	a.Recording.Describe(d, 170, "customer")
+}
+
+// describeSigning describes how the account's calls are signed with STIR/SHAKEN.
+func (a *Account) describeSigning(d *schema.Description) {
+	d.Group("STIR/SHAKEN")
+	schema.Add(d, 150, "signing_key", &a.SigningKey, stir.KeyRef,
+		"Sign this account's unsigned calls with this key. A reseller's key also signs the calls of its customers").
+		Label("Signing key").Default("the key of the reseller, or else of the routing gateway").For("customer reseller")
+	schema.Add(d, 151, "attestation", &a.Attest, stir.AttestationSetting,
+		"The attestation with which this account's calls are signed. The value \"auto\" gives A to calls from the "+
+			"account's own numbers and phones, and B to all other calls").
+		Label("Attestation level").Default("auto").For("customer reseller")
+	schema.Add(d, 152, "own_numbers", &a.OwnNumbers, core.ListRef,
+		"The number list with the caller numbers that this account is entitled to use. Calls from them get attestation A").
+		Label("Own caller numbers").Default("the numbers of the account's phones").For("customer reseller")
 }
 
 // describeBilling describes the prices, credit and taxes of the account.

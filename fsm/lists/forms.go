@@ -79,3 +79,14 @@ func (s *State) Beyond(r *Rights, n *number.Parties) string {
 	}
 	return ""
 }
+
+// NeverCalls reports whether any form of a caller number is on the do-not-originate list.
+func (s *State) NeverCalls(caller *number.Forms) bool {
+	return s.lists.Get(DoNotOriginate) != nil && s.Bars(DoNotOriginate, caller)
+}
+
+// SameArea reports whether the caller and the callee have the same home area, and whether both areas are known.
+func (s *State) SameArea(n *number.Parties) (same, known bool) {
+	from, to := s.PlaceOf(n.Caller.Number).Area, s.PlaceOf(cmp.Or(n.Routing.Number, n.Callee.Number)).Area
+	return from != "" && from == to, from != "" && to != ""
+}

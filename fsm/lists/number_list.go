@@ -13,8 +13,9 @@ import (
 
 const maxListed = 5_000_000 // numbers in all lists
 
-// NumberList is a named list of complete numbers, as opposed to prefixes. Two names are special. The list "whitelist"
-// exempts its numbers from blacklists, and the list "emergency" holds the emergency numbers.
+// NumberList is a named list of complete numbers, as opposed to prefixes. Three names are special. The list
+// "whitelist" exempts its numbers from blacklists, the list "emergency" holds the emergency numbers, and the list
+// "do-not-originate" holds the numbers from which no call is accepted.
 type NumberList struct {
 	Name    string
 	Numbers []string // sorted
@@ -25,8 +26,8 @@ type NumberList struct {
 // NumberListEntity describes the number list as an entity.
 var NumberListEntity = core.Entity{
 	Kind: core.SubjectNumberList, Path: "/number-lists", Key: "name",
-	Help: "A number list serves as a gateway's blacklist or whitelist. Two lists are special and apply to the whole " +
-		"system: the lists with the IDs whitelist and emergency",
+	Help: "A number list serves as a gateway's blacklist or whitelist. Three lists are special and apply to the whole " +
+		"system: the lists with the IDs whitelist, emergency and do-not-originate",
 	New: func(id string) core.Record { return &NumberList{Name: id} },
 }
 
@@ -81,6 +82,8 @@ func (s *State) growListed(n int) core.Outcome {
 const (
 	EmergencyList = "emergency" // calls to these numbers skip the lock, balance, limit and list checks
 	Whitelist     = "whitelist" // overrides every blacklist
+
+	DoNotOriginate = "do-not-originate" // calls from these numbers are rejected
 )
 
 // Listed reports whether a number is on the named list or in one of its groups. An unknown list is empty.

@@ -387,3 +387,8 @@ func Identity(received, rewritten string) string {
 	}
 	return received
 }
+
+// CalleePermitted reports whether the allowed and denied prefixes permit both the callee and its routing number.
+func (p *Parties) CalleePermitted(allow, deny []string, dialled bool) bool {
+	return p.Callee.Permitted(allow, deny, dialled) && (p.Routing.Number == "" || p.Routing.Permitted(allow, deny, false))
+}

@@ -6,6 +6,7 @@ import (
 
 	"tandem/billing"
 	"tandem/fsm/core"
+	"tandem/fsm/number"
 )
 
 // MaxSearches is the maximum number of searches in one call of [State.SearchAll]. It is roughly the number of fetches
@@ -80,4 +81,16 @@ func (s *State) SearchAll(all []*Search, number string, prices []*Priced) {
 			p.Area = rows[i].area.in(q.rates.chunks[value>>chunkAt].texts)
 		}
 	}
+}
+
+// PlainPrice reports whether a dialled number would still match the same rate prefix if any * and # characters after
+// the prefix were removed. Some carriers strip these characters, which could turn the number into a destination with a
+// different price.
+func (s *State) PlainPrice(table, dialled, prefix string) bool {
+	rest := dialled[len(prefix):]
+	if number.Bare(rest) == rest {
+		return true
+	}
+	p, ok := s.Price(table, prefix+number.Bare(rest))
+	return ok && p.Prefix == prefix
 }

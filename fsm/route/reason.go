@@ -24,6 +24,7 @@ const (
 	AreaForbidden
 	PairForbidden
 	ForwarderForbidden
+	IdentityForbidden
 	CallerBlocked
 	CalleeBlocked
 	NoClearingAccount
@@ -62,6 +63,7 @@ func (r Reason) String() string {
 		AreaForbidden:      "callee area forbidden",
 		PairForbidden:      "callee forbidden for this caller",
 		ForwarderForbidden: "forwarding number forbidden",
+		IdentityForbidden:  "caller identity not accepted",
 		CallerBlocked:      "caller blacklisted",
 		CalleeBlocked:      "callee blacklisted",
 		NoClearingAccount:  "carrier account unavailable",

@@ -1,7 +1,6 @@
 package schema
 
 import (
-	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -279,15 +278,20 @@ const maxPassword = 128
 // Secret returns the setting type for a stored password. The value is never shown and never parsed from text. The node
 // that receives the password encrypts it and sets the value.
 func Secret[T any](code func(*wire.Codec, *T), set func(*T) bool) *Type[T] {
-	t := Custom(Shape{Kind: KindString, Max: maxPassword, Secret: true}, code, set,
+	t := Custom(Shape{Kind: KindString, Secret: true}, code, set,
 		func(T) string { return "" }, func(string) (zero T, _ error) { return zero, nil })
-	t.load = func(_ *T, given any) error {
-		if s, ok := given.(string); !ok || len(s) > maxPassword {
-			return errPassword
+	return t.Sized(maxPassword)
+}
+
+// Sized returns a copy of a [Secret] type that accepts a secret of up to limit bytes.
+func (t *Type[T]) Sized(limit int) *Type[T] {
+	n := *t
+	n.Max = int64(limit)
+	n.load = func(_ *T, given any) error {
+		if s, ok := given.(string); !ok || len(s) > limit {
+			return fmt.Errorf("must be a string of at most %d bytes", limit)
 		}
 		return nil
 	}
-	return t
+	return &n
 }
-
-var errPassword = errors.New("must be a string of at most " + strconv.Itoa(maxPassword) + " bytes")

@@ -64,7 +64,7 @@ func (s *server) addOperations(mux *http.ServeMux) {
 		rate.rateTables().serve, rate.addRates, rate.addCalendars,
 		nodes.addParameters, nodes.addCluster, nodes.addNodes, nodes.addBackups, nodes.addChaos, nodes.addCertificates,
 		nodes.addAlarms, nodes.addChannels, nodes.addSinks, nodes.addSchemas, nodes.addManual,
-		call.addCalls, call.addCDRs, call.addReports, call.addTraces, call.addHeaderRules, call.addRecordings,
+		call.addCalls, call.addCDRs, call.addReports, call.addTraces, call.addHeaderRules, call.addRecordings, call.addStir,
 		users.addTokens, users.addAudit, users.addUsers, users.addSession,
 	} {
 		add(api)

@@ -25,6 +25,7 @@ import (
 	"tandem/node/call/lookup"
 	"tandem/node/call/pace"
 	"tandem/node/call/saved"
+	"tandem/node/call/shaken"
 	"tandem/node/host/vault"
 	"tandem/node/notify/alarm"
 	"tandem/sip/auth"
@@ -90,8 +91,9 @@ type Config struct {
 	Observer Observer
 	Recorder Recorder
 	// Lookups queries portability and blacklist servers before a call is proposed. If it is nil, no lookups are made.
-	Lookups *lookup.Client
-	Vault   *vault.Vault // encrypts voice messages; required if a phone has voicemail
+	Lookups    *lookup.Client
+	Identities *shaken.Service // signs and verifies calls; required if a signing key or a trust list exists
+	Vault      *vault.Vault    // encrypts voice messages; required if a phone has voicemail
 
 	CommitWait time.Duration // the setting sip.commit_wait; 0 means 4 s
 	Ring       time.Duration // maximum ringing time; 0 selects the system parameter
@@ -208,7 +210,7 @@ func (c *Control) Live() int { return int(c.live.Load()) }
 
 // Pending is the number of INVITEs that wait for their first commit.
 func (c *Control) Pending() int {
-	return max(c.pending.All()-c.cfg.Lookups.Waiting(), 0) + int(c.mailed.Load())
+	return max(c.pending.All()-c.cfg.Lookups.Waiting()-c.cfg.Identities.Waiting(), 0) + int(c.mailed.Load())
 }
 
 // InDialog reports whether an unparsed message carries a tag that we generated. Only the peers of a call can know such

@@ -13,6 +13,7 @@ import (
 	"tandem/node/call/callerid"
 	"tandem/node/call/carry"
 	"tandem/node/call/refer"
+	"tandem/node/call/shaken"
 	"tandem/node/call/sipbody"
 	"tandem/sip"
 )
@@ -24,7 +25,7 @@ func (h *hunt) inviteTo(t *attempt, candidate *calls.Candidate, addr netip.AddrP
 	dest := sip.Peer{Transport: transportOf(candidate.Via), Addr: addr}
 	route, port := h.through(candidate, &dest)
 	own := h.kit.names.LegB(h.id, t.candidate, t.number)
-	from, identity := h.present(candidate, addr)
+	from, identity := h.caller().Present(candidate, h.domain(candidate, addr), isPhone(candidate.Gateway))
 	callee, host, hostPort := callerid.UserPart(cmp.Or(t.cdr.Callee, candidate.Callee)), hostOf(addr.Addr()), addr.String()
 	if candidate.Host != "" && slices.Contains(h.addresses(candidate), addr) { // not for the target of a redirect
 		// A gateway that serves several domains at one address needs the host name to tell them apart.
@@ -48,6 +49,9 @@ func (h *hunt) inviteTo(t *attempt, candidate *calls.Candidate, addr netip.AddrP
 		CallID: own.CallID, FromTag: own.FromTag, Branch: h.kit.names.Branch(h.id, t.candidate, t.number, t.turn), CSeq: uint32(t.turn) + 1,
 		Contact: h.setup.withScheme(h.listener.contact(candidate.Profile.OurName, own.Contact, dest, port)), MaxForwards: h.setup.invite.MaxForwards - 1,
 		Pass: append(identity, h.extensions(t, candidate)...),
+	}
+	if h.caller().KeepTo(&spec, candidate, h.plan.Callee); candidate.Signing != nil {
+		t.cdr.Signed = h.kit.cfg.Identities.Sign(&spec, shaken.Attempt{Route: candidate, Identity: h.plan.Identity, Arrived: h.setup.arrived, Now: t.started})
 	}
 	h.legs[media.B].tried = [2]uint8{t.candidate, t.number}
 	t.offerless = h.setup.late || t.restored && h.setup.settled18x
@@ -168,11 +172,8 @@ func (h *hunt) noteCallee(candidate *calls.Candidate, at netip.AddrPort) {
 	}
 }
 
-// present builds the caller's identity for a candidate: From and the headers that its profile asks for.
-func (h *hunt) present(candidate *calls.Candidate, to netip.AddrPort) (sender string, headers sip.Headers) {
-	_, from, called := h.carry.Seen(&h.setup.invite)
-	caller := callerid.Caller{
-		From: from, To: called, Kept: h.setup.pass, Number: h.plan.Caller, Profile: &h.plan.Profile,
-	}
-	return caller.Present(candidate, h.domain(candidate, to), isPhone(candidate.Gateway))
+// caller returns what is known about the caller's identity.
+func (h *hunt) caller() callerid.Caller {
+	_, from, to := h.carry.Seen(&h.setup.invite)
+	return callerid.Caller{From: from, To: to, Kept: h.setup.pass, Number: h.plan.Caller, Profile: &h.plan.Profile, Identity: h.plan.Identity}
 }

@@ -89,7 +89,7 @@ func (h *hunt) diverted(now time.Time, body *calls.DivertCall, ev committed) {
 	case ev.err != nil || ev.result.Code != core.OK || ev.result.Plan == nil:
 		h.note(slog.LevelInfo, "redirect not followed", "callee", body.Callee, "code", ev.result.Code, "why", ev.result.Detail, "err", ev.err)
 	default:
-		h.plan.Candidates, h.plan.Ported = ev.result.Plan.Candidates, ev.result.Plan.Ported
+		h.plan.Candidates, h.plan.Ported, h.plan.Identity = ev.result.Plan.Candidates, ev.result.Plan.Ported, ev.result.Plan.Identity
 		h.plan.Media, h.plan.MayRecord = ev.result.Plan.Media, ev.result.Plan.MayRecord
 		if body.Why != "" {
 			h.best, h.forwarded = verdict.Outcome{}, false

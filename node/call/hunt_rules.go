@@ -53,7 +53,7 @@ func (h *hunt) huntsOn(t *attempt, status int, o verdict.Outcome) bool {
 	switch {
 	case h.plan.Candidates[t.candidate].Forward != "":
 		return true
-	case slices.Contains(stop, uint16(status)):
+	case slices.Contains(stop, uint16(status)), o.NetworkBlocked():
 		return false
 	case slices.Contains(on, uint16(status)), verdict.Classify(status) == verdict.TryNext, o.Congested():
 		return h.mayGoOn(t, onFailure)

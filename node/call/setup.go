@@ -18,6 +18,7 @@ import (
 	"tandem/node/call/callerid"
 	"tandem/node/call/carry"
 	"tandem/node/call/legid"
+	"tandem/node/call/passport"
 	"tandem/node/call/saved"
 	"tandem/node/call/sipbody"
 	"tandem/node/call/verdict"
@@ -45,6 +46,7 @@ type setup struct {
 	late       bool          // late offer: the SDP offer is in the callee's 200, the answer in the caller's ACK
 	arrived    time.Time
 	warning    string         // why the INVITE cannot be used (RFC 3261 section 20.43)
+	rejection  core.EndReason // why the state machine has rejected the call
 	answer     *sip.Response  // our 200
 	unwanted   core.EndReason // set if a header rule rejects the INVITE
 	earlyBye   *deferredBye   // a BYE that arrived while AnswerCall was being committed
@@ -147,7 +149,7 @@ func (s *setup) read(req *sip.Request) (*calls.StartCall, int) {
 		}
 	}
 	who := callerid.ReadIdentity(req.From, req.To, req.Headers)
-	start.Identity, s.carry.Private = who.Choices(), who.Private
+	start.Identity, start.Signed, s.carry.Private = who.Choices(), passport.Read(s.pass, s.arrived), who.Private
 	start.Offer, s.late = s.offer, s.offer == nil
 	s.media.reserve()
 	rand.Read(s.media.salt[:]) // never fails
@@ -259,7 +261,8 @@ func (s *setup) notStarted(err error) {
 // mapping is applied to the response. The state machine has already written the CDR.
 func (s *setup) refusedByState(now time.Time, start *calls.StartCall, r fsm.Result) {
 	s.count(RefusedState)
-	answer := verdict.Refusal(r.Code)
+	answer := cmp.Or(s.params().Refusal(r.Code), verdict.Refusal(r.Code))
+	s.rejection = answer.Reason
 	wait := time.Duration(0)
 	if answer.RetryAfter {
 		wait = s.kit.cfg.RetryAfter
@@ -329,6 +332,7 @@ func (s *setup) refuse(status int, cause uint8, wait time.Duration) {
 	if end := s.teardown.end; end != nil && int(end.SIPStatus) == status {
 		carry.Repeat(res, end.Relayed)
 	}
+	verdict.MarkBlocked(res, s.params(), s.rejection, s.id)
 	if s.warning != "" {
 		res.Headers.Add("Warning", s.warning)
 	}

@@ -46,7 +46,9 @@ func (tk *takeover) refuseOrphan(now time.Time, o *calls.Orphan) {
 		}
 	}
 	if o.Notified&calls.LegA == 0 && tk.setup.tx != nil && o.Status >= 300 {
-		tk.do(respond{tk.setup.tx, carry.Repeat(verdict.Response(&tk.setup.invite, int(o.Status), o.Q850, 0), o.Relayed)})
+		res := verdict.Response(&tk.setup.invite, int(o.Status), o.Q850, 0)
+		verdict.MarkBlocked(res, tk.params(), o.Reason, tk.id)
+		tk.do(respond{tk.setup.tx, carry.Repeat(res, o.Relayed)})
 	}
 }
 

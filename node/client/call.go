@@ -54,6 +54,8 @@ type Call struct {
 	MediaA Media `json:"media_a,omitzero" doc:"RTP received from the caller since the current node took the call; omitted in lists"`
 	MediaB Media `json:"media_b,omitzero" doc:"RTP received from the callee since the current node took the call; omitted in lists"`
 
+	Identity *CallerIdentity `json:"identity,omitempty" doc:"The STIR/SHAKEN signature that the call arrived with"`
+
 	Peer      string `json:"peer,omitempty" doc:"The call that a callback or transfer has bridged with this call"`
 	Pending   string `json:"pending,omitempty" doc:"The call that is being set up to be bridged with this call"`
 	OnlyParty string `json:"only_party,omitempty" enum:"caller,callee" doc:"The only party of this call; absent if it has both a caller and a callee"`
@@ -117,6 +119,8 @@ type Attempt struct {
 	Q850    uint8   `json:"q850,omitempty" doc:"Q.850 cause"`
 	Skipped string  `json:"skipped,omitempty" doc:"Why the gateway was skipped"`
 	CallID  string  `json:"call_id,omitempty" doc:"SIP Call-ID"`
+
+	Signed *Signature `json:"signed,omitempty" doc:"The STIR/SHAKEN signature that we added"`
 }
 
 // Media holds the RTP statistics for one direction of a call.
@@ -219,6 +223,10 @@ type CDR struct {
 	Detail       string            `json:"detail,omitempty"`
 	ChargeSeq    uint64            `json:"charge_seq,omitempty" doc:"Number of the ledger transfer for the fee"`
 	CostSeq      uint64            `json:"cost_seq,omitempty" doc:"Number of the ledger transfer for the cost"`
+
+	Identity   *CallerIdentity `json:"identity,omitempty" doc:"The STIR/SHAKEN signature that the call arrived with"`
+	Signed     *Signature      `json:"signed,omitempty" doc:"The STIR/SHAKEN signature that we added in the last attempt"`
+	Categories []string        `json:"categories,omitempty" nullable:"false" doc:"The categories into which external blacklists put the call"`
 
 	Tax     billing.Amount  `json:"tax,omitzero" doc:"Tax added to the fee"`
 	TaxRate billing.Percent `json:"tax_rate,omitzero"`

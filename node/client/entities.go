@@ -165,6 +165,85 @@ func (c *Client) DeleteNumberList(ctx context.Context, id string) (Done, error) 
 	return c.DeleteObject(ctx, fsm.EntityNamed("number list"), id)
 }
 
+// SigningKeySettings is what operators decide about signing keys.
+type SigningKeySettings struct {
+	PrivateKey  string `json:"private_key,omitzero" writeOnly:"true" maxLength:"4096" doc:"The unencrypted P-256 private key, in PEM format. It cannot be displayed after it is saved"`
+	Certificate string `json:"certificate" maxLength:"16384" doc:"The STI certificate for the private key, in PEM format. An alarm is raised 30 days before it expires; example: -----BEGIN CERTIFICATE-----MIIB...-----END CERTIFICATE-----"`
+	URL         string `json:"url" maxLength:"256" doc:"The public HTTPS address from which other carriers download the certificate (x5u); example: https://cr.example.com/1234.pem"`
+	Disabled    bool   `json:"disabled,omitzero" doc:"Stop signing with this key. The calls that would use it are sent unsigned"`
+	Note        string `json:"note,omitzero" maxLength:"256" doc:"Free text for your own use. It has no effect on calls"`
+}
+
+// Entity implements [Settings].
+func (SigningKeySettings) Entity() *core.Entity { return fsm.EntityNamed("signing key") }
+
+// SigningKeys returns a page of signing keys in the order of their names.
+func (c *Client) SigningKeys(ctx context.Context, q ObjectQuery) (List[SigningKey], error) {
+	return fetch[SigningKey](ctx, c, "/signing-keys", q.values())
+}
+
+// SigningKey returns the signing key with the given name.
+func (c *Client) SigningKey(ctx context.Context, id string) (out SigningKey, r Receipt, err error) {
+	r, err = c.get(ctx, "/signing-keys"+path(id), nil, &out)
+	return out, r, err
+}
+
+// PutSigningKey creates the signing key with the given name, or replaces all its settings.
+func (c *Client) PutSigningKey(ctx context.Context, id string, s SigningKeySettings, on ...Condition) (out SigningKey, r Receipt, err error) {
+	r, err = c.replace(ctx, "/signing-keys"+path(id), s, &out, on...)
+	return out, r, err
+}
+
+// PatchSigningKey changes some settings of the signing key with the given name.
+func (c *Client) PatchSigningKey(ctx context.Context, id string, p Patch, on ...Condition) (out SigningKey, r Receipt, err error) {
+	r, err = c.patch(ctx, "/signing-keys"+path(id), p, &out, on...)
+	return out, r, err
+}
+
+// DeleteSigningKey removes the signing key with the given name, unless it is in use.
+func (c *Client) DeleteSigningKey(ctx context.Context, id string) (Done, error) {
+	return c.DeleteObject(ctx, fsm.EntityNamed("signing key"), id)
+}
+
+// TrustListSettings is what operators decide about trust lists.
+type TrustListSettings struct {
+	Certificates string   `json:"certificates" maxLength:"98304" doc:"The root certificates of the STI certificate authorities, in PEM format; example: -----BEGIN CERTIFICATE-----MIIB...-----END CERTIFICATE-----"`
+	Crls         []string `json:"crls,omitzero" nullable:"false" maxItems:"8" doc:"The HTTPS addresses of the certificate revocation lists (CRLs) for these authorities. A signature fails verification if its certificate is on one of the lists; example: https://pa.example.com/sti.crl; default: no revocation check"`
+	Disabled     bool     `json:"disabled,omitzero" doc:"Stop trusting these authorities"`
+	Note         string   `json:"note,omitzero" maxLength:"256" doc:"Free text for your own use. It has no effect on calls"`
+}
+
+// Entity implements [Settings].
+func (TrustListSettings) Entity() *core.Entity { return fsm.EntityNamed("trust list") }
+
+// TrustLists returns a page of trust lists in the order of their names.
+func (c *Client) TrustLists(ctx context.Context, q ObjectQuery) (List[TrustList], error) {
+	return fetch[TrustList](ctx, c, "/trust-lists", q.values())
+}
+
+// TrustList returns the trust list with the given name.
+func (c *Client) TrustList(ctx context.Context, id string) (out TrustList, r Receipt, err error) {
+	r, err = c.get(ctx, "/trust-lists"+path(id), nil, &out)
+	return out, r, err
+}
+
+// PutTrustList creates the trust list with the given name, or replaces all its settings.
+func (c *Client) PutTrustList(ctx context.Context, id string, s TrustListSettings, on ...Condition) (out TrustList, r Receipt, err error) {
+	r, err = c.replace(ctx, "/trust-lists"+path(id), s, &out, on...)
+	return out, r, err
+}
+
+// PatchTrustList changes some settings of the trust list with the given name.
+func (c *Client) PatchTrustList(ctx context.Context, id string, p Patch, on ...Condition) (out TrustList, r Receipt, err error) {
+	r, err = c.patch(ctx, "/trust-lists"+path(id), p, &out, on...)
+	return out, r, err
+}
+
+// DeleteTrustList removes the trust list with the given name, unless it is in use.
+func (c *Client) DeleteTrustList(ctx context.Context, id string) (Done, error) {
+	return c.DeleteObject(ctx, fsm.EntityNamed("trust list"), id)
+}
+
 // Period is a value of "periods".
 type Period struct {
 	Name  string `json:"name" maxLength:"64" doc:"The name by which rates and rules refer to the period; example: peak"`
@@ -413,6 +492,9 @@ type AccountSettings struct {
 	HomeArea           string           `json:"home_area,omitzero" maxLength:"64" doc:"The area that defines which calls are local and which are domestic"`
 	DenyTypes          []string         `json:"deny_types,omitzero" nullable:"false" maxItems:"5" enum:"fixed,mobile,toll-free,premium,satellite" doc:"Reject calls to areas of these types"`
 	PhoneBook          []PhoneBookEntry `json:"phone_book,omitzero" nullable:"false" maxItems:"200" doc:"Short numbers that the account's phones and gateways can dial, as SHORT:NUMBER or SHORT:NUMBER:NAME; example: 11:442079460000:Head office"`
+	SigningKey         string           `json:"signing_key,omitzero" maxLength:"64" doc:"Sign this account's unsigned calls with this key. A reseller's key also signs the calls of its customers; default: the key of the reseller, or else of the routing gateway"`
+	Attestation        string           `json:"attestation,omitzero" enum:"auto,A,B,C" doc:"The attestation with which this account's calls are signed. The value \"auto\" gives A to calls from the account's own numbers and phones, and B to all other calls; default: auto"`
+	OwnNumbers         string           `json:"own_numbers,omitzero" maxLength:"64" doc:"The number list with the caller numbers that this account is entitled to use. Calls from them get attestation A; default: the numbers of the account's phones"`
 	Record             uint32           `json:"record,omitzero" minimum:"0" maximum:"100" doc:"Record this percentage of the answered calls. Enter 100 to record every call. The media of a recorded call is always relayed; example: 100; default: 0"`
 	RecordAnnouncement string           `json:"record_announcement,omitzero" enum:"nobody,caller,callee,both" doc:"Tell these parties at the start of a recorded call that the call is recorded; default: nobody"`
 }
@@ -513,6 +595,7 @@ type FraudRuleSettings struct {
 	Learn         Seconds        `json:"learn,omitzero" minimum:"0" maximum:"3162240000" doc:"Learn each customer's usual destinations for this long. After that, a call to a destination that the customer has never called violates the rule"`
 	Action        string         `json:"action,omitzero" enum:"block,alarm,limit,block-account,forbid" doc:"What happens when a customer exceeds a limit. The value \"forbid\" is an exception: it rejects every call that this rule applies to, even if no limit is exceeded; default: block"`
 	Lasts         Seconds        `json:"lasts,omitzero" minimum:"0" maximum:"3162240000" doc:"How long a customer stays blocked after exceeding a limit. The alarm stays open for the same time; default: 24h"`
+	Identity      []string       `json:"identity,omitzero" nullable:"false" maxItems:"5" enum:"unverified,A,B,C,failed" doc:"Apply the rule only to calls whose STIR/SHAKEN verification has one of these outcomes. If you select no destinations, the rule then covers all destinations; example: failed,C; default: all calls"`
 }
 
 // Entity implements [Settings].
@@ -657,6 +740,7 @@ type NumberRules struct {
 	DenyForwarder   []string    `json:"deny_forwarder,omitzero" nullable:"false" maxItems:"4096" doc:"Reject a forwarded call if the number that forwarded it starts with one of these prefixes; example: 4470"`
 	CallerTable     string      `json:"caller_table,omitzero" maxLength:"64" doc:"If the caller number is in this number table, replace it with the value from the table"`
 	CalleeTable     string      `json:"callee_table,omitzero" maxLength:"64" doc:"If the called number is in this number table, replace it with the value from the table"`
+	AcceptIdentity  []string    `json:"accept_identity,omitzero" nullable:"false" maxItems:"5" enum:"unverified,A,B,C,failed" doc:"Accept only calls whose STIR/SHAKEN verification has one of these outcomes. A, B and C stand for a valid signature with that attestation; example: A,B; default: all calls"`
 }
 
 // TimeRuleSettings is what operators decide about time rules.
@@ -810,6 +894,12 @@ type Profile struct {
 	Isup               string   `json:"isup,omitzero" enum:"drop,pass,reject" doc:"What happens to the ISUP part of a SIP-I message. It passes only if both gateways of the call are set to \"pass\"; default: drop"`
 	SosNumbers         []string `json:"sos_numbers,omitzero" nullable:"false" maxItems:"32" doc:"The emergency numbers as which this device's calls to urn:service:sos are routed, written as SERVICE=NUMBER; example: sos=112,sos.police=110; default: an emergency number of the switch"`
 	SosUrn             bool     `json:"sos_urn,omitzero" doc:"Send emergency calls to this gateway with urn:service:sos in the Request-URI instead of the number (RFC 5031)"`
+	VerifyIdentity     string   `json:"verify_identity,omitzero" enum:"off,mark,reject,require" doc:"Verify the signatures of this gateway's calls. The value \"mark\" only reports the result in verstat and in the CDR. The value \"reject\" also rejects calls that fail. The value \"require\" rejects unsigned calls too; default: off"`
+	Attestation        string   `json:"attestation,omitzero" enum:"auto,A,B,C" doc:"The attestation with which we sign the unsigned calls from this device. The value \"auto\" uses the account's setting; default: auto"`
+	Foreign            bool     `json:"foreign,omitzero" doc:"This gateway brings calls from other countries. Its calls get attestation C by default, and the system parameter CALLER_HOME_COUNTRY applies to them"`
+	SigningKey         string   `json:"signing_key,omitzero" maxLength:"64" doc:"Sign the unsigned calls to this gateway with this key, unless the customer or its reseller has its own key; default: no key"`
+	SendIdentity       string   `json:"send_identity,omitzero" enum:"pass,disclosed,none" doc:"Whether this device receives Identity headers. They contain the caller's number, so choose \"disclosed\" for a gateway that must not learn withheld numbers. The value \"none\" also turns signing off; default: pass"`
+	NoVerstat          bool     `json:"no_verstat,omitzero" doc:"Do not tell this device the result of verification in the URI parameter verstat"`
 	LocalPort          uint16   `json:"local_port,omitzero" minimum:"0" maximum:"65535" doc:"An additional UDP port on which all service addresses accept SIP. Calls, registrations and health checks to a routing gateway are sent from this port. The port must be outside the range of media ports; example: 5080; default: the usual SIP port"`
 	ReplyTo            string   `json:"reply_to,omitzero" enum:"auto,source,via-port,via" doc:"Where responses go when a request arrives over UDP from one of the gateway's IP addresses. The value \"auto\" uses the source port if the Via header has the rport parameter, and otherwise the port in Via; default: auto"`
 	RequestTo          string   `json:"request_to,omitzero" enum:"auto,source,contact-port,contact" doc:"Where requests within a call, such as BYE, are sent. The value \"auto\" uses the Contact header, unless the device seems to be behind NAT; default: auto"`
@@ -976,15 +1066,19 @@ func (c *Client) DeleteMappingGateway(ctx context.Context, id string) (Done, err
 
 // LookupSettings is what operators decide about lookups.
 type LookupSettings struct {
-	Disabled  bool     `json:"disabled,omitzero" doc:"Turn this lookup off, so that calls are routed without it"`
-	Ingresses []string `json:"ingresses,omitzero" nullable:"false" maxItems:"256" doc:"Look up only the calls from these mapping gateways; default: all mapping gateways and phones"`
-	Prefixes  []string `json:"prefixes,omitzero" nullable:"false" maxItems:"4096" doc:"Look up only called numbers that start with these prefixes; example: 1,44; default: all numbers"`
-	Table     string   `json:"table,omitzero" maxLength:"64" doc:"The number table that maps ported numbers to their routing numbers"`
-	URL       string   `json:"url,omitzero" maxLength:"256" doc:"The server to query for numbers that are not in the table. Enter an HTTPS URL that contains {callee} or {caller}, or enum://HOST/SUFFIX for an ENUM server; example: https://lrn.example.com/{callee}"`
-	Password  string   `json:"password,omitzero" writeOnly:"true" maxLength:"128" doc:"The secret for the lookup server. It is sent as a bearer token, or replaces {password} in the URL. It cannot be displayed after it is saved"`
-	Timeout   Seconds  `json:"timeout,omitzero" minimum:"0" maximum:"2" doc:"How long a call waits for the server's answer; default: 500ms"`
-	Cache     Seconds  `json:"cache,omitzero" minimum:"0" maximum:"2678400" doc:"How long a node reuses an answer before it asks again; default: 3600 s"`
-	Required  bool     `json:"required,omitzero" doc:"Reject the call if the server does not answer. Otherwise the call is routed as dialled"`
+	Disabled        bool     `json:"disabled,omitzero" doc:"Turn this lookup off, so that calls are routed without it"`
+	Ingresses       []string `json:"ingresses,omitzero" nullable:"false" maxItems:"256" doc:"Look up only the calls from these mapping gateways; default: all mapping gateways and phones"`
+	Prefixes        []string `json:"prefixes,omitzero" nullable:"false" maxItems:"4096" doc:"Look up only called numbers that start with these prefixes; example: 1,44; default: all numbers"`
+	Table           string   `json:"table,omitzero" maxLength:"64" doc:"The number table that maps ported numbers to their routing numbers"`
+	URL             string   `json:"url,omitzero" maxLength:"256" doc:"The server to query for numbers that are not in the table. Enter an HTTPS URL that contains {callee} or {caller}, enum://HOST/SUFFIX for an ENUM server, or sip:HOST:PORT for a SIP redirect server; example: https://lrn.example.com/{callee}"`
+	Password        string   `json:"password,omitzero" writeOnly:"true" maxLength:"128" doc:"The secret for the lookup server. It is sent as a bearer token, or replaces {password} in the URL. A SIP server gets it by digest authentication. It cannot be displayed after it is saved"`
+	Timeout         Seconds  `json:"timeout,omitzero" minimum:"0" maximum:"2" doc:"How long a call waits for the server's answer; default: 500ms"`
+	Cache           Seconds  `json:"cache,omitzero" minimum:"0" maximum:"2678400" doc:"How long a node reuses an answer before it asks again; default: 3600 s; no caching for a SIP server"`
+	Required        bool     `json:"required,omitzero" doc:"Reject the call if the server does not answer. Otherwise the call is routed as dialled"`
+	RoutingFrom     string   `json:"routing_from,omitzero" enum:"auto,rn,user,none" doc:"Where the Contact header of a SIP server's redirect has the routing number. The value \"auto\" uses the parameter rn if there is one, and otherwise the user part; default: auto"`
+	Signs           bool     `json:"signs,omitzero" doc:"The SIP server is a STIR/SHAKEN signing service. The Identity header of its redirect is added to unsigned calls"`
+	BlockCategories []string `json:"block_categories,omitzero" nullable:"false" maxItems:"32" doc:"Reject a call if the HTTP server puts it into one of these categories. If the server returns a bit mask, enter the values of the bits; example: spam,fraud; default: none"`
+	Rewrite         string   `json:"rewrite,omitzero" enum:"none,caller,callee,both" doc:"The numbers that the HTTP server may replace, with the fields caller and callee of its answer; default: none"`
 }
 
 // Entity implements [Settings].

@@ -122,6 +122,10 @@ func CommandOf(e *core.Entity) (command, flags string) {
 		return "number " + e.Name(), ""
 	case core.SubjectDomain:
 		return "phone domain", ""
+	case core.SubjectSigningKey:
+		return "number signing-key", ""
+	case core.SubjectTrustList:
+		return "number trust-list", ""
 	case core.SubjectMenu:
 		return "number menu", ""
 	case core.SubjectAccessNumber:

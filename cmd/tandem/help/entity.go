@@ -45,6 +45,8 @@ var entityTexts = map[core.SubjectKind]entityText{
 	core.SubjectNumberTable:    {"Manage large tables of numbers, such as ported numbers", "porting", "ported"},
 	core.SubjectArea:           {"Manage destination areas for calling rights", "numbers", "uk-premium --prefixes 449 --type premium"},
 	core.SubjectLookup:         {"Manage lookups of ported numbers and external blacklists", "porting", "ported --table ported --prefixes 4915"},
+	core.SubjectSigningKey:     {"Manage the keys that sign calls (STIR/SHAKEN)", "stir", `own --url https://cr.example.com/1234.pem --certificate "$(cat sp.pem)" --private-key -`},
+	core.SubjectTrustList:      {"Manage the root certificates for verifying calls (STIR/SHAKEN)", "stir", `us --certificates "$(cat roots.pem)" --crls https://pa.example.com/sti.crl`},
 	core.SubjectMenu:           {"Manage voice menus (IVR)", "ivr", "closed --steps 'hello|play|welcome,bye|hangup|goodbye'"},
 	core.SubjectAccessNumber:   {"Manage the numbers of menus, calling cards, callbacks and the echo test", "ivr", "600 --service echo --free"},
 	core.SubjectBoundNumber:    {"Bind caller numbers to a card or an account", "cards", "447700900123 --account acme"},

@@ -50,6 +50,8 @@ func BindFields(fs *pflag.FlagSet, fields schema.Fields) {
 
 func usage(f *schema.Field) string {
 	switch {
+	case f.Secret && f.Format == "pem":
+		return f.Doc() + " (- reads it from standard input)"
 	case f.Secret:
 		return f.Doc() + " (- reads it from standard input; new generates and prints one)"
 	case f.Values != nil:

@@ -55,7 +55,7 @@ func Purge(p *client.Purge) (*calls.PurgeCDRs, error) {
 // endReason finds an end reason by its name. It returns 0, which matches every reason, for the empty name.
 func endReason(name string) (core.EndReason, error) {
 	var names []string
-	for r := core.EndNormal; r <= core.EndTransferred; r++ {
+	for r := core.EndNormal; r <= core.LastEndReason; r++ {
 		names = append(names, r.String())
 	}
 	if i := slices.Index(names, name); i >= 0 {

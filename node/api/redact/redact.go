@@ -122,7 +122,7 @@ func (p Portal) cdr(r client.CDR) client.CDR {
 		out.Caller, out.Callee, out.RawCaller, out.RawCallee = r.Caller, r.Callee, r.RawCaller, r.RawCallee
 		out.Rate, out.Billed, out.Fee, out.Currency, out.Packages = r.Rate, r.Billed, r.Fee, r.Currency, r.Packages
 		out.Tax, out.TaxRate, out.Unrelayed, out.AreaName = r.Tax, r.TaxRate, r.Unrelayed, r.AreaName
-		out.ProtocolA = r.ProtocolA
+		out.ProtocolA, out.Identity = r.ProtocolA, r.Identity
 		return out
 	}
 	// Do not show the calling number to the carrier. The CDR contains that number even if it was withheld in the call.

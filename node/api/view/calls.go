@@ -55,6 +55,7 @@ func Call(st *fsm.State, c *calls.Call) client.Call {
 		talk := max(at.Sub(c.Answered), 0)
 		out.Duration, out.Cost = client.Seconds(talk), min(c.Cover().Cost(talk-c.Unrelayed(at)), c.Reserved)
 	}
+	out.Identity = showIdentity(c.Identity)
 	showControl(c, at, &out)
 	return out
 }
@@ -101,6 +102,7 @@ func CDR(r *calls.CDR, serials core.Serials) client.CDR {
 	}
 	out.Caller, out.Callee = r.Numbers()
 	out.Method = r.Mode.Method()
+	out.Identity, out.Signed, out.Categories = showIdentity(r.Identity), showSignature(r.Signed()), r.Identity.Value().Categories
 	if !r.Source.IsZero() {
 		out.ProtocolA = r.ProtocolA.String()
 	}
@@ -164,7 +166,7 @@ func showAttempts(list []calls.Attempt) []client.Attempt {
 	for _, a := range list {
 		out = append(out, client.Attempt{
 			Gateway: a.Gateway, Address: a.Address.String(), Caller: a.Caller, Callee: a.Callee, Start: client.Seconds(a.Start),
-			PDD: client.Seconds(a.PDD), Status: a.Status, Q850: a.Q850, Skipped: a.Skipped, CallID: a.CallID,
+			PDD: client.Seconds(a.PDD), Status: a.Status, Q850: a.Q850, Skipped: a.Skipped, CallID: a.CallID, Signed: showSignature(a.Signed),
 		})
 	}
 	return out

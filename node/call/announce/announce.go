@@ -46,7 +46,7 @@ func Rejection(r core.Refusal) string {
 		return "unknown-number"
 	case core.EndOverLimit:
 		return "lines-busy"
-	case core.EndBlocked, core.EndForbidden, core.EndLocked, core.EndExpired:
+	case core.EndBlocked, core.EndForbidden, core.EndLocked, core.EndExpired, core.EndDoNotOriginate, core.EndInvalidCaller, core.EndIdentity:
 		return "blocked"
 	case core.EndOffline:
 		return "unreachable"

@@ -11,6 +11,7 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/fsm/number"
+	"tandem/fsm/stir"
 	"tandem/sip"
 )
 
@@ -30,10 +31,9 @@ type Identity struct {
 	preferred   []Person
 	remoteParty []Person
 	diversions  []diversion
-	display     string       // display name of From
-	called      string       // user part of To
-	from, to    string       // digits of From and To, which the Identity signature covers
-	signed      []sip.Header // Identity and its Date (RFC 8224)
+	display     string // display name of From
+	called      string // user part of To
+	from        Person // the number in From and its verstat
 }
 
 // diversion describes one call forwarding that happened before the call reached us (RFC 5806).
@@ -77,20 +77,13 @@ func ReadIdentity(from, to string, headers sip.Headers) Identity {
 		privacy: strings.ToLower(strings.Join(headers.All("Privacy"), ";")),
 	}
 	if a, err := sip.ParseAddress(from); err == nil {
-		id.Private, id.from, id.display = anonymous(a.URI), DigitsOf(Subscriber(a.URI)), bounded(a.Display)
+		id.Private, id.display, id.from = anonymous(a.URI), bounded(a.Display), Person{User: a.URI.User, verstat: verstatOf(&a)}
 	}
 	if a, err := sip.ParseAddress(to); err == nil {
-		id.to, id.called = DigitsOf(Subscriber(a.URI)), bounded(Subscriber(a.URI))
+		id.called = bounded(Subscriber(a.URI))
 	}
 	if asksPrivacy(id.privacy) || restricted(headers) {
 		id.Private = true
-	}
-	signatures := headers.All("Identity")
-	for _, value := range signatures[:min(len(signatures), maxIdentities)] {
-		id.signed = append(id.signed, sip.Header{Name: "Identity", Value: value})
-	}
-	if date := headers.Get("Date"); date != "" && len(signatures) > 0 {
-		id.signed = append(id.signed, sip.Header{Name: "Date", Value: date})
 	}
 	return id
 }
@@ -186,6 +179,7 @@ type Caller struct {
 	Kept     sip.Headers        // see KeptHeaders
 	Number   string             // calling number as the state machine has read it
 	Profile  *directory.Profile // profile of the gateway or phone that the call came from
+	Identity *stir.Record       // what the state machine knows about the call's signature; may be nil
 }
 
 // Present builds From and the other caller ID headers that a routing gateway's profile asks for. The URIs in these
@@ -210,11 +204,14 @@ func (c Caller) Present(candidate *calls.Candidate, host string, phone bool) (se
 		id.display = candidate.Caller
 	}
 	sender = From(id.display, cmp.Or(candidate.Caller, c.namedCaller()), host)
+	if disclose {
+		headers = c.identities(&id, candidate, host, places, hide, phone)
+	}
 	if hide && out.Privacy != directory.PrivacyPass {
 		sender = From("", "", host)
-	}
-	if disclose {
-		headers = c.identities(&id, candidate, host, places, hide)
+	} else if verstat := c.verstat(out, phone, candidate.Caller, id.from); verstat != "" && candidate.Caller != "" &&
+		(id.from.verstat != "" || headers.Get("P-Asserted-Identity") == "") {
+		sender = quoted(id.display) + "<" + withVerstat("sip:"+UserPart(candidate.Caller)+"@"+host, verstat) + ">"
 	}
 	switch {
 	case out.Privacy == directory.PrivacyPass && id.privacy != "":
@@ -231,11 +228,7 @@ func (c Caller) Present(candidate *calls.Candidate, host string, phone bool) (se
 			headers.Add("Diversion", d.header(host, places, out.Trusted))
 		}
 	}
-	// The STIR/SHAKEN Identity header signs both numbers and the time, so it stays valid as long as the numbers are
-	// unchanged (RFC 8224 section 4.1). Forwarding it reveals nothing that From does not reveal.
-	if len(id.signed) > 0 && !hide && id.from != "" && id.from == DigitsOf(candidate.Caller) && id.to == DigitsOf(candidate.Callee) {
-		headers = append(headers, id.signed...)
-	}
+	headers = append(headers, c.signatures(out, phone, disclose)...)
 	return sender, headers
 }
 
@@ -250,7 +243,7 @@ func (id *Identity) unname() {
 }
 
 // identities returns the headers that identify the caller.
-func (c Caller) identities(id *Identity, candidate *calls.Candidate, host string, places []number.Place, hide bool) (headers sip.Headers) {
+func (c Caller) identities(id *Identity, candidate *calls.Candidate, host string, places []number.Place, hide, phone bool) (headers sip.Headers) {
 	out := &candidate.Profile
 	auto := directory.IdentityNone
 	if out.Trusted && c.Profile.Trusted {
@@ -272,6 +265,9 @@ func (c Caller) identities(id *Identity, candidate *calls.Candidate, host string
 		}
 		for _, p := range came {
 			if uri := p.uri(host, places); uri != "" {
+				if name == "P-Asserted-Identity" {
+					uri = withVerstat(uri, c.verstat(out, phone, p.User, id.marked(p)))
+				}
 				headers.Add(name, quoted(p.display)+"<"+uri+">"+params)
 			}
 		}

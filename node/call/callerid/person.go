@@ -29,6 +29,7 @@ type Person struct {
 	display string
 	User    string // as received, including the number's parameters
 	tel     bool   // the value is a tel URI
+	verstat string
 }
 
 // People parses an identity header. It returns at most one SIP URI and one tel URI (RFC 3325 section 9.1).
@@ -38,7 +39,7 @@ func People(headers sip.Headers, name string) (list []Person) {
 		if err != nil {
 			continue
 		}
-		p := Person{display: a.Display, User: Subscriber(a.URI), tel: a.URI.Scheme == "tel"}
+		p := Person{display: a.Display, User: Subscriber(a.URI), tel: a.URI.Scheme == "tel", verstat: verstatOf(&a)}
 		if p.User == "" || len(p.User) > core.MaxRaw || len(list) > 0 && list[0].tel == p.tel {
 			continue
 		}

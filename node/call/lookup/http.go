@@ -10,25 +10,30 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"slices"
+	"strconv"
 	"strings"
 
+	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/fsm/number"
+	"tandem/fsm/stir"
 )
 
 // maxAnswer is the maximum size in bytes of the headers of a response, and also of its body.
 const maxAnswer = 16 << 10
 
-var errAnswer = errors.New("the response is neither a routing number nor JSON with rn, lrn or block")
+var (
+	errAnswer     = errors.New("the response is neither a routing number nor JSON with rn, lrn, block or categories")
+	errCategories = errors.New("the categories in the response are neither a bit mask nor a list of up to 32 names")
+)
 
 // askHTTP performs a lookup with an HTTP GET request. It does not follow redirects, which would send the password to
 // another server.
-func (c *Client) askHTTP(ctx context.Context, q *directory.Question) (_ answer, err error) {
-	password := ""
-	if owner, sealed := q.Sealed(); *sealed != "" {
-		if password, err = c.vault.Open(owner, *sealed); err != nil {
-			return answer{}, errors.New("the lookup password cannot be decrypted: set it again")
-		}
+func (c *Client) askHTTP(ctx context.Context, q *directory.Question) (answer, error) {
+	password, err := c.password(q)
+	if err != nil {
+		return answer{}, err
 	}
 	target := strings.NewReplacer("{callee}", q.Callee, "{caller}", q.Caller, "{password}", url.QueryEscape(password)).Replace(q.URL)
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, target, nil)
@@ -53,26 +58,64 @@ func (c *Client) askHTTP(ctx context.Context, q *directory.Question) (_ answer, 
 	case err != nil || len(body) > maxAnswer:
 		return answer{}, errAnswer
 	default:
-		return parseAnswer(strings.TrimSpace(string(body)))
+		return parseAnswer(strings.TrimSpace(string(body)), q.Rewrite)
 	}
 }
 
 // parseAnswer parses a response body, which is either a routing number (possibly empty) or a JSON object. An object
-// without rn, lrn or block is an error, because it is probably an error message.
-func parseAnswer(text string) (a answer, _ error) {
+// without any known field is an error, because it is probably an error message. The fields caller and callee are read
+// only if the lookup may rewrite these numbers.
+func parseAnswer(text string, rewrite directory.Rewriting) (a answer, _ error) {
 	if strings.HasPrefix(text, "{") {
 		var object struct {
-			RN, LRN json.RawMessage
-			Block   *bool
+			RN, LRN, Categories, Caller, Callee json.RawMessage
+			Block                               *bool
 		}
-		if json.Unmarshal([]byte(text), &object) != nil || object.RN == nil && object.LRN == nil && object.Block == nil {
+		err := json.Unmarshal([]byte(text), &object)
+		if rewrite&directory.RewriteCaller == 0 {
+			object.Caller = nil
+		}
+		if rewrite&directory.RewriteCallee == 0 {
+			object.Callee = nil
+		}
+		if err != nil || object.Block == nil && len(slices.Concat(object.RN, object.LRN, object.Categories, object.Caller, object.Callee)) == 0 {
 			return a, errAnswer
 		}
+		if a.categories, err = parseCategories(object.Categories); err != nil {
+			return answer{}, err
+		}
 		a.blocked = object.Block != nil && *object.Block
-		text = strings.Trim(strings.TrimPrefix(cmp.Or(string(object.RN), string(object.LRN)), "null"), `"`)
+		text, a.caller, a.callee = scalar(cmp.Or(string(object.RN), string(object.LRN))), scalar(string(object.Caller)), scalar(string(object.Callee))
 	}
-	if a.routing = strings.TrimPrefix(text, "+"); number.Valid(a.routing) != nil || number.Bare(a.routing) != a.routing {
-		return answer{}, errAnswer
+	a.routing = text
+	for _, n := range [...]*string{&a.routing, &a.caller, &a.callee} {
+		if *n = strings.TrimPrefix(*n, "+"); number.Valid(*n) != nil || number.Bare(*n) != *n {
+			return answer{}, errAnswer
+		}
 	}
 	return a, nil
+}
+
+// scalar returns the text of a JSON string or number, or "" for null.
+func scalar(value string) string { return strings.Trim(strings.TrimPrefix(value, "null"), `"`) }
+
+// parseCategories parses a list of category names or a bit mask. Each bit of a mask is a category whose name is the
+// bit's value, so the mask 5 has the categories 1 and 4.
+func parseCategories(value json.RawMessage) (names []string, _ error) {
+	var mask uint32
+	if value == nil || json.Unmarshal(value, &mask) == nil {
+		for ; mask != 0; mask &= mask - 1 {
+			names = append(names, strconv.FormatUint(uint64(mask&-mask), 10))
+		}
+		return names, nil
+	}
+	if json.Unmarshal(value, &names) != nil || len(names) > stir.MaxCategories {
+		return nil, errCategories
+	}
+	for i := range names {
+		if names[i] = strings.ReplaceAll(names[i], " ", "-"); !core.IsName(names[i]) {
+			return nil, errCategories
+		}
+	}
+	return names, nil
 }

@@ -1,6 +1,6 @@
-// Package lookup queries external servers about the numbers of a call, over HTTP or ENUM: whether the called number was
-// ported and to which routing number, and whether a blacklist blocks the call. It also asks the HTTP services
-// of voice menus.
+// Package lookup queries external servers about the numbers of a call, over HTTP, ENUM or SIP: whether the called number
+// was ported and to which routing number, and whether a blacklist blocks the call. It also asks STIR/SHAKEN signing
+// services and the HTTP services of voice menus.
 //
 // The package makes no decisions. The state machine says which queries are needed ([calls.State.Questions]). The answers,
 // including failures, become part of the StartCall command, so that all replicas reach the same decision.
@@ -16,6 +16,7 @@ import (
 	"net/http"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	lru "github.com/hashicorp/golang-lru"
@@ -24,6 +25,7 @@ import (
 	"tandem/fsm/directory"
 	"tandem/node/data/replica"
 	"tandem/node/host/vault"
+	"tandem/sip/redirect"
 )
 
 const (
@@ -40,13 +42,16 @@ const (
 
 // Client performs all number lookups of one node and caches the answers.
 type Client struct {
-	state   *replica.Replica
-	now     func() core.Time // returns the log time
-	vault   *vault.Vault
-	http    *http.Transport
-	cache   *lru.Cache                 // keys have type query, values have type cached
-	waiting chan struct{}              // semaphore with one slot per waiting call
-	jobs    chan func(context.Context) // never full, because each job holds a slot in waiting
+	state     *replica.Replica
+	now       func() core.Time // returns the log time
+	vault     *vault.Vault
+	http      *http.Transport
+	redirects func() (*redirect.Client, error) // creates the SIP client on first use
+	cache     *lru.Cache                       // keys have type query, values have type cached
+	waiting   chan struct{}                    // semaphore with one slot per waiting call
+	jobs      chan func(context.Context)       // never full, because each job holds a slot in waiting
+
+	askedSIP atomic.Bool
 
 	mu     sync.Mutex // guards counts
 	counts map[Outcome]uint64
@@ -66,8 +71,12 @@ type cached struct {
 
 // answer is the parsed response of a lookup server.
 type answer struct {
-	routing string
-	blocked bool
+	routing        string
+	blocked        bool
+	categories     []string
+	caller, callee string // rewritten numbers
+	identity       string
+	passing        bool // the answer must not be cached
 }
 
 // New returns a Client. It queries servers only while [Client.Run] is running. It connects to HTTP servers through
@@ -76,7 +85,8 @@ func New(state *replica.Replica, now func() core.Time, passwords *vault.Vault, d
 	cache, _ := lru.New(maxCached) // fails only for a size below one
 	return &Client{
 		state: state, now: now, vault: passwords, cache: cache, counts: map[Outcome]uint64{},
-		waiting: make(chan struct{}, maxWaiting), jobs: make(chan func(context.Context), maxWaiting),
+		redirects: sync.OnceValues(redirect.New),
+		waiting:   make(chan struct{}, maxWaiting), jobs: make(chan func(context.Context), maxWaiting),
 		http: &http.Transport{
 			Proxy: http.ProxyFromEnvironment, MaxConnsPerHost: maxWaiting, MaxIdleConnsPerHost: maxWaiting, IdleConnTimeout: time.Minute,
 			TLSHandshakeTimeout: 5 * time.Second, MaxResponseHeaderBytes: maxAnswer, DialContext: dial,
@@ -88,7 +98,13 @@ func New(state *replica.Replica, now func() core.Time, passwords *vault.Vault, d
 func (c *Client) Run(ctx context.Context) error {
 	var running sync.WaitGroup
 	defer c.http.CloseIdleConnections()
-	defer running.Wait()
+	defer func() {
+		if running.Wait(); c.askedSIP.Load() {
+			if client, err := c.redirects(); err == nil {
+				_ = client.Close() // the node is stopping
+			}
+		}
+	}()
 	for {
 		select {
 		case job := <-c.jobs:
@@ -106,7 +122,7 @@ func (c *Client) Ask(questions []directory.Question, done func([]directory.Looku
 	var open []int
 	for i := range questions {
 		q := &questions[i]
-		if kept, ok := c.cache.Get(queryOf(q)); ok && time.Since(kept.(cached).at) < cmp.Or(q.Cache, defaultCache) {
+		if kept, ok := c.cache.Get(queryOf(q)); ok && time.Since(kept.(cached).at) < lifetime(q) {
 			answers[i] = c.conclude(q, "cached", kept.(cached).answer, nil)
 		} else {
 			open = append(open, i)
@@ -163,8 +179,33 @@ func (c *Client) Counts() map[Outcome]uint64 {
 	return maps.Clone(c.counts)
 }
 
+// lifetime returns how long the answers of a lookup are cached. A SIP server is asked about every call by default,
+// because a fraud service counts the calls that it sees.
+func lifetime(q *directory.Question) time.Duration {
+	if q.BySIP() {
+		return q.Cache
+	}
+	return cmp.Or(q.Cache, defaultCache)
+}
+
+// password returns the decrypted password of a lookup, or "" if it has none.
+func (c *Client) password(q *directory.Question) (string, error) {
+	owner, sealed := q.Sealed()
+	if *sealed == "" {
+		return "", nil
+	}
+	password, err := c.vault.Open(owner, *sealed)
+	if err != nil {
+		return "", errors.New("the lookup password cannot be decrypted: set it again")
+	}
+	return password, nil
+}
+
 func queryOf(q *directory.Question) query {
 	k := query{lookup: q.ID, url: q.URL, callee: q.Callee}
+	if q.BySIP() && q.RoutingFrom == directory.RoutingNone {
+		k.caller = q.Caller // a fraud service judges both numbers
+	}
 	if strings.Contains(q.URL, "{caller}") {
 		if k.caller = q.Caller; !strings.Contains(q.URL, "{callee}") {
 			k.callee = ""
@@ -177,6 +218,9 @@ func (c *Client) ask(ctx context.Context, q *directory.Question) directory.Looku
 	timeout, ask := cmp.Or(q.Timeout, defaultTimeout), c.askHTTP
 	if strings.HasPrefix(q.URL, "enum:") {
 		ask = askENUM
+	} else if q.BySIP() {
+		ask = c.askSIP
+		c.askedSIP.Store(true)
 	}
 	deadline := time.Now().Add(timeout)
 	ctx, cancel := context.WithDeadline(ctx, deadline)
@@ -191,7 +235,9 @@ func (c *Client) ask(ctx context.Context, q *directory.Question) directory.Looku
 	if a.routing == q.Callee { // many servers echo the number if it is not ported
 		a.routing = ""
 	}
-	c.cache.Add(queryOf(q), cached{a, time.Now()})
+	if lifetime(q) > 0 && !a.passing {
+		c.cache.Add(queryOf(q), cached{a, time.Now()})
+	}
 	return c.conclude(q, "answered", a, nil)
 }
 
@@ -201,7 +247,10 @@ var errUnreachable = errors.New("the server is unreachable")
 
 func (c *Client) conclude(q *directory.Question, result string, a answer, err error) directory.LookupAnswer {
 	c.count(q.ID, result)
-	out := directory.LookupAnswer{Lookup: q.ID, Callee: q.Callee, Routing: a.routing, Blocked: a.blocked}
+	out := directory.LookupAnswer{
+		Lookup: q.ID, Callee: q.Callee, Routing: a.routing, Blocked: a.blocked,
+		Categories: a.categories, NewCaller: a.caller, NewCallee: a.callee, Identity: a.identity,
+	}
 	if err != nil {
 		out.Failure = err.Error()
 	}

@@ -2,6 +2,7 @@ package checks
 
 import (
 	"fmt"
+	"strings"
 	"time"
 
 	"tandem/node/host/certs"
@@ -41,6 +42,11 @@ func certificateAlarms(node string, certificates []certs.Certificate, now time.T
 		}
 		if c.Name == "cluster ca" || c.Name == "cluster node" {
 			a.Next = "renew the cluster's certificates: tandem cluster rotate"
+		}
+		if id, ok := strings.CutPrefix(c.Name, "signing key "); ok {
+			a.Next = "calls are sent unsigned once it has expired; store a new STI certificate: tandem number signing-key set " + id
+		} else if id, ok := strings.CutPrefix(c.Name, "trust list "); ok {
+			a.Next = "signatures fail verification once it has expired; store the current roots: tandem number trust-list set " + id
 		}
 		all = append(all, a)
 	}

@@ -24,6 +24,7 @@ import (
 	"tandem/media/kernel"
 	"tandem/node/call"
 	"tandem/node/call/lookup"
+	"tandem/node/call/shaken"
 	"tandem/node/client"
 	"tandem/node/data/cdr"
 	"tandem/node/data/recording"
@@ -49,6 +50,7 @@ type Sources struct {
 	Certificates   func() map[string]time.Time
 	Health         *health.Checker                  // nil on a witness
 	Lookups        func() map[lookup.Outcome]uint64 // nil on a witness
+	Identities     func() map[shaken.Outcome]uint64 // nil on a witness
 	RAS            *gatekeeper.Stats                // nil on a witness
 	Phones         *phones.Stats                    // nil on a witness
 	CDRs           *cdr.Store
@@ -122,6 +124,11 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 	}
 	if c.from.Health != nil {
 		s.checks(c.from.Health)
+	}
+	if c.from.Identities != nil {
+		for o, n := range c.from.Identities() {
+			s.add(StirTotal, float64(n), o.Action, o.Result)
+		}
 	}
 	if c.from.Lookups != nil {
 		s.lookups(c.from.Lookups())

@@ -25,6 +25,7 @@ import (
 	"tandem/media"
 	"tandem/node/call"
 	"tandem/node/call/lookup"
+	"tandem/node/call/shaken"
 	"tandem/node/client"
 	"tandem/node/data/cdr"
 	"tandem/node/data/recording"
@@ -87,6 +88,9 @@ func sources(t *testing.T) Sources {
 		Lookups: func() map[lookup.Outcome]uint64 {
 			return map[lookup.Outcome]uint64{{Lookup: "lrn", Result: "failed"}: 2}
 		},
+		Identities: func() map[shaken.Outcome]uint64 {
+			return map[shaken.Outcome]uint64{{Action: "verify", Result: "revoked"}: 4}
+		},
 		Unacknowledged: func() map[string]uint64 { return map[string]uint64{"in": 3} },
 		Certificates:   func() map[string]time.Time { return map[string]time.Time{"sip": time.Unix(1, 0)} },
 		Media: func() []media.Totals {
@@ -112,6 +116,7 @@ func TestScrape(t *testing.T) {
 		`tandem_alarm{kind="gateway",severity="critical",subject="out"} 1`,
 		`tandem_rtp_ports{state="used"} 2`, `tandem_gateway_up{gateway="out"} 0`, `tandem_gateway_channels{gateway="out",role="routing"} 0`,
 		`tandem_state_bound_usage_ratio{bound="fraud_rule"} 0.125`, `tandem_lookups_total{lookup="lrn",result="failed"} 2`,
+		`tandem_stir_total{action="verify",result="revoked"} 4`,
 		`tandem_state_records{kind="account"} 1`, `tandem_state_time_seconds 1`, `tandem_outbox_depth 7`,
 		`tandem_refused_early_total{reason="unknown-source"} 1`, `go_goroutines`, `process_open_fds`,
 	} {

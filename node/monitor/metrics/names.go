@@ -138,6 +138,9 @@ const (
 	// LookupsTotal counts queries for ported and blocked numbers. Its labels are the lookup and the result (answered,
 	// cached, failed or overloaded).
 	LookupsTotal = "tandem_lookups_total"
+	// StirTotal counts the STIR/SHAKEN work of this node. Its labels are the action (sign, verify or download) and the
+	// result.
+	StirTotal = "tandem_stir_total"
 	// StateIndex is the index of the last log entry applied to the state.
 	StateIndex = "tandem_state_index"
 	// StateTime is the time of the replicated state, as carried by the Raft log entries, in seconds since 1970.
@@ -319,6 +322,7 @@ func all() []metric {
 		{StateBoundUsage, "Used fraction of each capacity limit of the replicated state, from 0 to 1.", gauge, []string{"bound"}},
 		{GatewayDemoted, "1 while a routing gateway is demoted or suspended for its quality.", gauge, []string{"gateway"}},
 		{LookupsTotal, "Lookup queries for ported and blocked numbers.", counter, []string{"lookup", "result"}},
+		{StirTotal, "STIR/SHAKEN signatures made, signatures checked and certificates downloaded.", counter, []string{"action", "result"}},
 		{StateIndex, "Log index of the last entry applied to the state.", gauge, nil},
 		{StateTime, "The cluster's time, in seconds since 1970.", gauge, nil},
 		{BlacklistEntries, "Entries of the dynamic blacklist.", gauge, nil},

@@ -30,6 +30,9 @@ func recordOf(r *calls.CDR, serials core.Serials) target.Record {
 		out.Stored = string(stored)
 	}
 	out.Method, out.Unrelayed, out.Unsold = r.Mode.Method(), r.Unrelayed(), r.Unsold
+	if out.Identity = r.Identity.Value(); r.Signed() != nil {
+		out.Signed = *r.Signed()
+	}
 	if r.Call != (core.CallID{}) {
 		out.Call = hex.EncodeToString(r.Call[:])
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"tandem/billing"
+	"tandem/fsm/stir"
 	"tandem/node/office/tabular"
 )
 
@@ -36,6 +37,8 @@ type Record struct {
 	PacketsA, LostA, PacketsB, LostB  uint64
 	SIPCallIDA, SIPCallIDB, Node      string
 	Stored                            string // a JSON object, or empty
+	Identity                          stir.Record
+	Signed                            stir.Signature
 
 	// The remaining fields have no columns of their own.
 	Failed   bool
@@ -121,6 +124,14 @@ var columns = []column{
 	{"unrelayed_ms", "part of the duration without voice, which the customer does not pay for", func(r *Record) any { return r.Unrelayed.Milliseconds() }},
 	{"unsold_ms", "time beyond the duration that the carrier is paid for", func(r *Record) any { return r.Unsold.Milliseconds() }},
 	{"stored", "values that header rules have stored, as a JSON object in a string, or empty", func(r *Record) any { return r.Stored }},
+	{"identity_result", "result of STIR/SHAKEN verification, such as passed", func(r *Record) any { return r.Identity.Result.String() }},
+	{"identity_attestation", "attestation in the caller's signature: A, B or C", func(r *Record) any { return r.Identity.Attest.String() }},
+	{"identity_origid", "origid in the caller's signature", func(r *Record) any { return r.Identity.OrigID }},
+	{"identity_x5u", "URL of the signer's certificate", func(r *Record) any { return r.Identity.URL }},
+	{"identity_signer", "service provider code in the signer's certificate", func(r *Record) any { return r.Identity.Signer }},
+	{"signed_attestation", "attestation with which we signed the call", func(r *Record) any { return r.Signed.Attest.String() }},
+	{"signed_origid", "origid with which we signed the call", func(r *Record) any { return r.Signed.OrigID }},
+	{"categories", "categories from external blacklists, separated by spaces", func(r *Record) any { return strings.Join(r.Identity.Categories, " ") }},
 }
 
 const timeLayout = "2006-01-02T15:04:05.000Z"

@@ -111,6 +111,7 @@ const allFields = (): Record<string, Field | false> => ({
   mode: text(t("Billing mode"), (r) => new Map(modes()).get(r.mode)),
   method: text(t("Billing method"), (r) => r.method && label(r.method)),
   codec: text(t("Codec"), codecs),
+  identity: text(t("Caller identity"), (r) => r.identity && [r.identity.result, r.identity.attestation].join(" ").trim()),
   recorded: isStaff() && text(t("Recording"), (r) => (r.recorded ? t("Recorded") : undefined)),
   pdd: seconds("PDD", (r) => r.pdd, delay),
   duration: seconds(t("Duration"), (r) => r.duration),
@@ -266,6 +267,9 @@ export const audioText = (m: Media) =>
   t("{0} packets, {1} lost, jitter {2}", count(m.packets), percent((100 * m.lost) / (m.packets + m.lost)), delay(m.jitter)) +
     (m.round_trip ? t(", round trip {0}", delay(m.round_trip)) : "");
 
+export const identityText = ({ result, attestation, signer }: NonNullable<CDR["identity"]>) =>
+  [result, attestation && t("attestation {0}", attestation), signer && t("signer {0}", signer)].filter(Boolean).join(", ");
+
 /** failureText explains the last attempt of a call that no carrier completed. */
 const failureText = ({ gateway, status }: Attempt) =>
   !status || status === 408
@@ -336,6 +340,10 @@ function Legs({ of: r }: { of: CDR }) {
               [t("Protocol"), protocolName(r.protocol_a)],
               [t("Address"), r.source],
               ["Call-ID", r.sip_call_id_a],
+              [t("Caller identity"), r.identity && identityText(r.identity)],
+              ["origid", r.identity?.origid],
+              [t("Signer's certificate"), r.identity?.x5u],
+              [t("Blacklist categories"), r.categories?.join(", ")],
               [t("Audio"), audioText(r.media_a)],
             ]}
           />
@@ -354,6 +362,8 @@ function Legs({ of: r }: { of: CDR }) {
               [t("Protocol"), r.protocol_b && protocolName(r.protocol_b)],
               [t("Address"), r.egress_addr],
               ["Call-ID", r.sip_call_id_b],
+              [t("Signed with"), r.signed && [r.signed.key ?? t("Signing service"), r.signed.attestation ?? "div"].join(", ")],
+              ["origid", r.signed?.origid],
               [t("Audio"), audioText(r.media_b)],
             ]}
           />

@@ -15,4 +15,5 @@ export { Reconcile } from "./reconcile";
 export { Player } from "./recording";
 export { Trend } from "./reports-trend";
 export { Sounds } from "./sounds";
+export { Traceback } from "./traceback";
 export { Upgrade } from "./upgrade";

@@ -35,5 +35,6 @@ export const Sessions = later("Sessions");
 export const Sounds = later("Sounds");
 export const StoredData = later("StoredData");
 export const Tokens = later("Tokens");
+export const Traceback = later("Traceback");
 export const Trend = later("Trend");
 export const Upgrade = later("Upgrade");

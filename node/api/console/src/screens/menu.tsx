@@ -20,6 +20,7 @@ import {
   Sessions,
   Sounds,
   Tokens,
+  Traceback,
 } from "./later";
 import { CDRs } from "./cdrs";
 import { Cluster } from "./cluster";
@@ -94,7 +95,7 @@ export function menu(): [heading: string, screens: Screen[], folded?: boolean][]
         screen("/blacklist", t("Blacklist"), <Blacklist />),
         ...["/number-lists", "/number-groups"].map((path) => entity(path, numberSets(path))),
         entity("/number-tables", numberTables),
-        plain("/areas", "/lookups", "/access-numbers", "/menus", "/bound-numbers"),
+        plain("/areas", "/lookups", "/signing-keys", "/trust-lists", "/access-numbers", "/menus", "/bound-numbers"),
       ],
       true,
     ],
@@ -127,6 +128,7 @@ export function menu(): [heading: string, screens: Screen[], folded?: boolean][]
       [
         screen("/calls", t("Live calls"), <Calls />, "GET /calls/search"),
         screen("/cdrs", t("Call records"), <CDRs />),
+        isStaff() ? screen("/traceback", t("Traceback"), <Traceback />, "GET /cdrs/traceback") : [],
         screen("/reports", t("Reports"), <Reports />),
         screen("/simulator", t("Route simulator"), <Simulator />, "POST /routes/simulate"),
       ],

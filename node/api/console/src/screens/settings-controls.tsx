@@ -63,6 +63,7 @@ export function Setting(props: SettingProps) {
 }
 
 function controlOf(field: Field, value: string, standard?: string): Partial<InputProps> {
+  if (field.format === "pem") return { type: "textarea", required: field.required && !field.secret };
   if (field.secret) return { type: "password", autocomplete: "new-password", required: false };
   if (field.ref) {
     const target = entities.value.find((e) => e.name === field.ref);

@@ -14,6 +14,8 @@ const screensOf: Record<string, string[]> = {
   rates: ["rate-tables", "calendars"],
   numbers: ["numbers", "number-lists", "number-groups", "areas"],
   porting: ["number-tables", "lookups"],
+  stir: ["signing-keys", "trust-lists"],
+  robocalls: ["traceback"],
   blacklist: ["blacklist"],
   fraud: ["fraud-incidents", "fraud-rules", "network-lists"],
   calls: ["calls", "cdrs"],

@@ -1,0 +1,71 @@
+package number
+
+import "strings"
+
+// Possible reports whether n can be a caller's international number, written without a plus (ITU-T E.164). It checks
+// that the country code is assigned and that the length is possible. It does not know which numbers are in use.
+func Possible(n string) bool {
+	if len(n) < 7 || len(n) > 15 || strings.Trim(n, "0123456789") != "" || Bare(n) != n || unassigned(n) {
+		return false
+	}
+	code := countryCode(n)
+	rest := n[len(code):]
+	if code == "1" { // NXX-NXX-XXXX, where N is 2 to 9, and the area code is not a service code such as 911
+		return len(rest) == 10 && rest[0] >= '2' && rest[3] >= '2' && rest[1:3] != "11"
+	}
+	shortest, longest := nationalLengths(code)
+	trunk, _ := accessCodes(code)
+	return len(rest) >= shortest && len(rest) <= longest && (rest[0] != '0' || trunk == "")
+}
+
+// unassigned reports whether an international number begins with a spare or reserved country code.
+func unassigned(n string) bool {
+	_, found := Longest([]string{
+		"0", "210", "214", "215", "217", "219", "259", "28", "292", "293", "294", "295", "296", "384", "388", "422", "424", "425",
+		"426", "427", "428", "429", "671", "684", "693", "694", "695", "696", "697", "698", "699", "801", "802", "803", "804",
+		"805", "806", "807", "809", "83", "851", "854", "857", "858", "859", "871", "872", "873", "874", "875", "876", "877",
+		"879", "884", "885", "887", "889", "89", "969", "978", "990", "997", "999",
+	}, n)
+	return found
+}
+
+// nationalLengths returns the range of the number of digits that follow a country code. The range is narrow only for
+// countries whose numbering plans have fixed lengths.
+func nationalLengths(code string) (shortest, longest int) {
+	switch code {
+	case "45", "47", "65":
+		return 8, 11
+	case "33", "34", "351":
+		return 9, 9
+	case "7", "30", "52":
+		return 10, 11
+	case "44":
+		return 7, 10
+	case "32", "66":
+		return 8, 9
+	case "55", "91":
+		return 8, 13
+	case "86":
+		return 5, 13
+	}
+	return 4, 15
+}
+
+// Spells reports whether n is a way of writing the number e164: the same digits, with or without a plus or an
+// international prefix, or the national form of that number.
+func Spells(n, e164 string) bool {
+	n = strings.TrimPrefix(n, "+")
+	return e164 != "" && (n == e164 || International(n) == e164 || national(n, e164))
+}
+
+// Presented returns the caller's number in E.164 digits as a carrier will understand it. The arguments are the number
+// before and after the routing gateway's dial plan, which may reformat the number or replace it with another. The
+// result is "" if the number is not a possible international number.
+func Presented(before, sent string) string {
+	for _, n := range [...]string{International(before), International(strings.TrimPrefix(sent, "+"))} {
+		if Possible(n) && (Spells(sent, n) || strings.HasSuffix(sent, n)) {
+			return n
+		}
+	}
+	return ""
+}

@@ -1,0 +1,52 @@
+// Answering a traceback request: who sent us a certain call?
+import { useState } from "preact/hooks";
+import { ask } from "../lib/api";
+import { to, withQuery } from "../lib/route";
+import { dateTime, instant, t } from "../lib/text";
+import type { CDR } from "../lib/types";
+import { Form, Input, type Values } from "../ui/form";
+import { Card, Page } from "../ui/layout";
+import { Table } from "../ui/table";
+import { identityText } from "./cdrs";
+
+type Found = { items: CDR[]; partial?: boolean };
+
+export function Traceback() {
+  const [found, setFound] = useState<Found>();
+
+  async function run(values: Values) {
+    setFound(undefined);
+    setFound(await ask<Found>("GET", withQuery("/cdrs/traceback", { ...values, at: instant(values.at) })));
+  }
+
+  return (
+    <Page title={t("Traceback")}>
+      <Form inline submit={t("Search")} run={run}>
+        <Input name="callee" title={t("Callee")} required />
+        <Input name="caller" title={t("Caller")} />
+        <Input name="at" title={t("Time of the call")} type="datetime-local" required />
+        <Input name="within" title={t("Tolerance in seconds")} type="number" min={1} max={86400} placeholder="300" />
+      </Form>
+      {found?.partial && <p class="notice warn">{t("The list may be incomplete. Narrow the search, or try again later.")}</p>}
+      {found && (
+        <Card>
+          <Table
+            rows={found.items}
+            link={(r) => to("/cdrs", { open: r.seq })}
+            empty={t("No CDRs match.")}
+            columns={[
+              [t("Started"), (r) => dateTime(r.started)],
+              [t("Caller"), (r) => r.raw_caller],
+              [t("Callee"), (r) => r.raw_callee],
+              [t("Account"), (r) => r.account],
+              [t("Mapping gateway"), (r) => r.ingress],
+              [t("Source"), (r) => r.source],
+              [t("Caller identity"), (r) => r.identity && identityText(r.identity)],
+              ["origid", (r) => r.identity?.origid ?? r.signed?.origid],
+            ]}
+          />
+        </Card>
+      )}
+    </Page>
+  );
+}

@@ -1,0 +1,98 @@
+package shaken
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"net/netip"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"tandem/fsm/core"
+	"tandem/fsm/stir"
+	"tandem/node/call/passport/passporttest"
+)
+
+func TestDownloads(t *testing.T) {
+	root := passporttest.NewRoot("root")
+	var requests atomic.Int32
+	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch requests.Add(1); r.URL.Path {
+		case "/moved":
+			http.Redirect(w, r, "/good", http.StatusFound)
+		case "/large":
+			fmt.Fprint(w, root.PEM(), strings.Repeat("\n", maxCertificateSize))
+		case "/many":
+			fmt.Fprint(w, strings.Repeat(root.PEM(), maxCertificates+1))
+		default:
+			fmt.Fprint(w, root.PEM())
+		}
+	}))
+	server.TLS = root.Server().TLS()
+	server.StartTLS()
+	defer server.Close()
+	loopback, _ := core.ParsePrefix("127.0.0.0/8")
+	for _, tc := range []struct {
+		url      string
+		allowed  []core.Prefix
+		want     string
+		requests int32
+	}{
+		{server.URL + "/good", nil, "private-address", 0},
+		{strings.Replace(server.URL, "127.0.0.1", "localhost", 1), nil, "private-address", 0},
+		{server.URL + "/good", []core.Prefix{loopback}, "loaded", 1},
+		{server.URL + "/moved", []core.Prefix{loopback}, "failed", 1},
+		{server.URL + "/large", []core.Prefix{loopback}, "too-large", 1},
+		{server.URL + "/many", []core.Prefix{loopback}, "malformed", 1},
+	} {
+		s := New(nil, nil, nil)
+		v := &verification{Service: s, trust: s.newTrust([]stir.TrustList{{Certificates: root.PEM()}}, tc.allowed), fresh: time.Hour}
+		requests.Store(0)
+		for range 2 { // first many calls at once, then from the cache
+			var calls sync.WaitGroup
+			for range 20 {
+				calls.Go(func() {
+					if file := v.trust.certificates.get(t.Context(), v, tc.url); (file != nil) != (tc.want == "loaded") {
+						t.Errorf("%s: got %v", tc.url, file)
+					}
+				})
+			}
+			calls.Wait()
+		}
+		s.running.Wait()
+		if got := s.Counts(); len(got) != 1 || got[Outcome{"download", tc.want}] != 1 || requests.Load() != tc.requests {
+			t.Errorf("%s: %v after %d requests, want %s once", tc.url, got, requests.Load(), tc.want)
+		}
+	}
+}
+
+func TestDownloadLimits(t *testing.T) {
+	s, started := New(nil, nil, nil), 0
+	for host := range 2 * maxDownloads / maxDownloadsPerHost {
+		for i := range maxDownloadsPerHost + 1 {
+			if s.reserve(fmt.Sprint(host)) {
+				if started++; i == maxDownloadsPerHost {
+					t.Errorf("host %d has too many downloads", host)
+				}
+			}
+		}
+	}
+	if s.release("0", nil); started != maxDownloads || !s.reserve("other") {
+		t.Errorf("%d downloads started, or a finished download has left no room", started)
+	}
+}
+
+func TestPublic(t *testing.T) {
+	for text := range strings.FieldsSeq("127.0.0.1 10.0.0.1 172.16.0.1 192.168.0.1 169.254.169.254 100.100.100.200 0.0.0.0 224.0.0.1 " +
+		":: ::1 fd00:ec2::254 fe80::1 fe80::1%eth0 64:ff9b::a00:1 2002:a00:1::1") {
+		if public(netip.MustParseAddr(text)) {
+			t.Errorf("%s is public", text)
+		}
+	}
+	if !public(netip.MustParseAddr("198.51.100.1")) || !public(netip.MustParseAddr("2001:db8::1")) {
+		t.Error("an ordinary address is not public")
+	}
+}

@@ -1,0 +1,147 @@
+package shaken
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/asn1"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/stir"
+	"tandem/node/call/passport"
+)
+
+// Limits on the caches of downloaded files. Sizes are in bytes.
+const (
+	maxCachedCertificates = 4096
+	maxCertificateSize    = 32 << 10
+	maxCachedCRLs         = 256 // as many as the trust lists can name
+	maxCRLSize            = 8 << 20
+)
+
+// trust is one version of the settings for verification, with the files that were downloaded under these settings.
+type trust struct {
+	lists       []stir.TrustList
+	private     []core.Prefix
+	authorities []authority
+
+	transport    func() *http.Transport
+	certificates *cache[certificateFile]
+	crls         *cache[revocationList]
+}
+
+// authority is an enabled trust list in parsed form.
+type authority struct {
+	id    string
+	roots *x509.CertPool
+	ends  time.Time // when its last root expires
+	crls  []string
+}
+
+// current returns the settings for verification. A change of the trust lists or of the allowed networks empties the
+// caches, so that the change takes effect at once.
+func (s *Service) current() (t *trust, params core.StirParams) {
+	var lists []stir.TrustList
+	s.state.View(func(st *fsm.State) { lists, params = st.Stir.TrustLists(), st.Params().Stir })
+	same := func(a, b stir.TrustList) bool {
+		return a.ID == b.ID && a.Certificates == b.Certificates && a.Disabled == b.Disabled && slices.Equal(a.CRLs, b.CRLs)
+	}
+	old := s.trust.Load()
+	if old != nil && slices.EqualFunc(old.lists, lists, same) && slices.Equal(old.private, params.Private) {
+		return old, params
+	}
+	s.trust.CompareAndSwap(old, s.newTrust(lists, params.Private)) // concurrent calls must share one cache
+	return s.trust.Load(), params
+}
+
+func (s *Service) newTrust(lists []stir.TrustList, private []core.Prefix) *trust {
+	t := &trust{
+		lists: lists, private: private,
+		certificates: newCache(maxCachedCertificates, maxCertificateSize, parseCertificates),
+		crls:         newCache(maxCachedCRLs, maxCRLSize, parseRevocationList),
+	}
+	var all []*x509.Certificate
+	for _, list := range lists {
+		roots, err := passport.Certificates(list.Certificates) // the API has validated them
+		if err != nil || list.Disabled {
+			continue
+		}
+		a := authority{id: list.ID, roots: x509.NewCertPool(), crls: list.CRLs}
+		for _, root := range roots {
+			if a.roots.AddCert(root); root.NotAfter.After(a.ends) {
+				a.ends = root.NotAfter
+			}
+		}
+		t.authorities, all = append(t.authorities, a), append(all, roots...)
+	}
+	t.transport = sync.OnceValue(func() *http.Transport {
+		// The system's roots only authenticate web servers here. They never make a signer trusted.
+		servers, err := x509.SystemCertPool()
+		if err != nil {
+			servers = x509.NewCertPool()
+		}
+		for _, root := range all {
+			servers.AddCert(root)
+		}
+		dial := s.dial
+		if dial == nil {
+			dial = publicDialer(private).DialContext
+		}
+		// There is no proxy, because a proxy would connect to private addresses on our behalf.
+		return &http.Transport{
+			DialContext: dial, TLSClientConfig: &tls.Config{RootCAs: servers}, TLSHandshakeTimeout: downloadTimeout,
+			DisableKeepAlives: true, DisableCompression: true, MaxResponseHeaderBytes: maxCertificateSize,
+		}
+	})
+	return t
+}
+
+// revocationList is the set of revoked certificates in a CRL.
+type revocationList map[revoked]bool
+
+// revoked identifies a certificate by its issuer's name in DER form and its serial number.
+type revoked struct{ issuer, serial string }
+
+// certificateIssuer identifies the CRL entry extension that names the issuer of this entry and of the following entries
+// (RFC 5280 section 5.3.3). A policy administrator uses it to publish one list for all authorities.
+var certificateIssuer = asn1.ObjectIdentifier{2, 5, 29, 29}
+
+// parseRevocationList parses a CRL in PEM or DER format. It does not check the CRL's signature. The list is authentic
+// because it comes over HTTPS from the address that the operator has configured, and its signer is usually not one of
+// the STI roots.
+func parseRevocationList(body []byte) (*revocationList, error) {
+	blocks := passport.Blocks(string(body), "CRL")
+	if blocks == nil {
+		blocks = [][]byte{body}
+	}
+	list := revocationList{}
+	for _, der := range blocks {
+		crl, err := x509.ParseRevocationList(der)
+		if err != nil {
+			return nil, errFormat
+		}
+		issuer := string(crl.RawIssuer)
+		for _, entry := range crl.RevokedCertificateEntries {
+			for _, e := range entry.Extensions {
+				var names []asn1.RawValue
+				if !e.Id.Equal(certificateIssuer) {
+					continue
+				}
+				if _, err := asn1.Unmarshal(e.Value, &names); err != nil || len(names) == 0 {
+					return nil, errFormat
+				}
+				issuer = string(names[0].Bytes)
+			}
+			list[revoked{issuer, entry.SerialNumber.String()}] = true
+		}
+	}
+	return &list, nil
+}
+
+func (l *revocationList) hasAny(chain []*x509.Certificate) bool {
+	return slices.ContainsFunc(chain, func(c *x509.Certificate) bool { return (*l)[revoked{string(c.RawIssuer), c.SerialNumber.String()}] })
+}
