@@ -19,7 +19,7 @@ func (a callCommands) cdrTraceback() *cobra.Command {
 		Example: "  tandem cdr traceback 12025550199 --caller 12025550100 --at 2026-11-21T10:42:00Z",
 	}
 	var q client.TracebackQuery
-	at := cmd.Flags().String("at", "", "when the call started: RFC 3339, or an age such as 2h (required)")
+	at := cmd.Flags().String("at", "", "when the call started: RFC 3339, an age such as 2h, or a date to search that whole day (required)")
 	cmd.Flags().StringVar(&q.Caller, "caller", "", "only calls from this number, as we received it or as we sent it")
 	cmd.Flags().DurationVar(&q.Within, "within", 5*time.Minute, "how long before or after that time the call may have started")
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) (err error) {
@@ -27,6 +27,9 @@ func (a callCommands) cdrTraceback() *cobra.Command {
 			return cli.BadUsage("--at: %v", err)
 		} else if *at == "" {
 			return cli.BadUsage("--at is required: give the time of the call, such as 2026-11-21T10:42:00Z")
+		}
+		if _, err := time.Parse(time.DateOnly, *at); err == nil {
+			q.At.Time, q.Within = q.At.Add(12*time.Hour), 13*time.Hour // a day has 25 hours when summer time ends
 		}
 		q.Callee = args[0]
 		found, err := c.Traceback(ctx, q)

@@ -22,3 +22,16 @@ func (a clusterCommands) certificateCommand() *cobra.Command {
 	})
 	return n.group(n.list(), show, n.create(), n.set(), n.remove())
 }
+
+func (a *app) signingKeyCommand() *cobra.Command {
+	type K = client.SigningKey
+	n := a.noun(core.SubjectSigningKey)
+	show := n.show(func(t target) error {
+		_, err := showObject(a, t, []render.Column[K]{
+			cli.Col("SIGNER", func(k K) any { return k.Signer }),
+			cli.Col("EXPIRES", func(k K) any { return k.Expires }),
+		})
+		return err
+	})
+	return n.group(n.list(), show, n.create(), n.set(), n.remove())
+}

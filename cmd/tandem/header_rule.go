@@ -22,7 +22,8 @@ func (a callCommands) headerRuleTry() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "try [FILE]", Args: cobra.MaximumNArgs(1), Short: "Show what the header rules and pass lists do with a SIP message",
 		Long: "Show what the header rules and pass lists do with a SIP message, without sending it. The message comes from\n" +
-			"FILE, from standard input if FILE is -, or from a past call.",
+			"FILE, from standard input if FILE is -, or from a past call. The result has no STIR/SHAKEN signature of ours.\n" +
+			"To try a rule before real calls use it, give it to a gateway that is --disabled, and name that gateway.",
 		Example: "  tandem gateway header-rule try invite.txt --ingress acme-in --egress telco-out\n  tandem gateway header-rule try --call 1042",
 	}
 	f := cmd.Flags()
@@ -60,6 +61,12 @@ func (a callCommands) headerRuleTry() *cobra.Command {
 // trialText formats a trial for a terminal. The message comes from a peer, so its control characters are removed.
 func trialText(t client.Trial) string {
 	lines := slices.Clone(t.Notes)
+	if t.Egress != "" {
+		lines = append(lines, "routing gateway: "+t.Egress)
+	}
+	if len(t.Steps) == 0 {
+		lines = append(lines, "No header rule ran. A rule runs only on a gateway that lists it in --header-rules.")
+	}
 	for _, s := range t.Steps {
 		lines = append(lines, fmt.Sprintf("%s rule %s: %s", s.Direction, s.Rule, s.Outcome))
 	}

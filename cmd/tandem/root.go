@@ -100,7 +100,7 @@ func (a *app) addCommands(root *cobra.Command) {
 		with(money.rateCommand(), money.calendarCommand(), money.currencyCommand()),
 		with(a.numberCommand(), a.numberListCommand(), a.entityCommand(core.SubjectNumberGroup), a.numberTableCommand(),
 			a.entityCommand(core.SubjectArea), a.entityCommand(core.SubjectLookup),
-			a.entityCommand(core.SubjectSigningKey), a.entityCommand(core.SubjectTrustList),
+			a.signingKeyCommand(), a.entityCommand(core.SubjectTrustList),
 			a.entityCommand(core.SubjectAccessNumber), a.entityCommand(core.SubjectMenu), a.entityCommand(core.SubjectBoundNumber)),
 		a.applyCommand())
 	section("traffic", "Traffic:",

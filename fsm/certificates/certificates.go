@@ -102,7 +102,8 @@ func (c *Certificate) Subject() core.Subject {
 func (c *Certificate) Describe(d *schema.Description) {
 	d.Group("certificate order")
 	schema.Add(d, 1, "names", &c.Names, dnsNames,
-		"The certificate is valid for these names. Each name must resolve to nodes of this cluster").
+		"The certificate is valid for these names. Each name must resolve to nodes of this cluster, and those nodes "+
+			"need http.acme_listen in their configuration file").
 		Label("Host names").Example("sip.example.com,console.example.com").Required()
 	schema.Add(d, 2, "accept_terms", &c.AcceptTerms, schema.Bool,
 		"Agree to the terms of service of the certificate authority. No certificate can be ordered without this").

@@ -140,7 +140,7 @@ func (r *Rule) Describe(d *schema.Description) {
 		Label("New value").Example("<sip:+{caller}@example.com>").Basic()
 	schema.Add(d, 8, "store_as", &r.StoreAs, plainName,
 		"The name under which the value appears in the CDR. Later rules can use the value as {stored.NAME}").
-		Label("Name in the CDR").Example("ticket")
+		Label("Name in the CDR").Example("ticket").Basic()
 	schema.Add(d, 9, "status", &r.Status, rejection,
 		"The SIP status with which the rule rejects a call").
 		Label("Rejection status").Default("403").Within(400, 699)
@@ -245,8 +245,10 @@ func (r *Rule) checkStructure() (setting string, err error) {
 
 func (r *Rule) checkAction() (setting string, err error) {
 	switch {
-	case (r.Action == Store) != (r.StoreAs != ""):
-		return "store_as", errors.New("a name in the CDR goes together with the action store")
+	case r.Action == Store && r.StoreAs == "":
+		return "store_as", errors.New("enter the name under which the value is stored in the CDR")
+	case r.Action != Store && r.StoreAs != "":
+		return "store_as", errors.New("applies only to the action store")
 	case r.Action == Store && r.Header == "" && r.Value == "":
 		return "header", errors.New("enter the header or the value to store")
 	case r.Action != Reject && r.Status != 0:

@@ -1369,7 +1369,7 @@ func (c *Client) DeleteSink(ctx context.Context, id string) (Done, error) {
 
 // CertificateSettings is what operators decide about certificates.
 type CertificateSettings struct {
-	Names       []string `json:"names" nullable:"false" maxItems:"50" doc:"The certificate is valid for these names. Each name must resolve to nodes of this cluster; example: sip.example.com,console.example.com"`
+	Names       []string `json:"names" nullable:"false" maxItems:"50" doc:"The certificate is valid for these names. Each name must resolve to nodes of this cluster, and those nodes need http.acme_listen in their configuration file; example: sip.example.com,console.example.com"`
 	AcceptTerms bool     `json:"accept_terms,omitzero" doc:"Agree to the terms of service of the certificate authority. No certificate can be ordered without this"`
 	Email       string   `json:"email,omitzero" maxLength:"256" doc:"The certificate authority may send notices to this address; example: noc@example.com"`
 	Directory   string   `json:"directory,omitzero" maxLength:"256" doc:"Order the certificate from the ACME server with this directory URL; example: https://acme-staging-v02.api.letsencrypt.org/directory; default: Let's Encrypt"`

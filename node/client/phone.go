@@ -11,6 +11,8 @@ type Phone struct {
 	Number string `json:"number"`
 	PhoneSettings
 	HasPassword bool             `json:"has_password" doc:"True if the phone has a password for the current SIP realm"`
+	Registered  bool             `json:"registered" doc:"True if at least one device is registered"`
+	Device      string           `json:"device,omitempty" doc:"User-Agent of a registered device"`
 	LiveIn      uint32           `json:"live_in" doc:"Number of live calls to the phone"`
 	LiveOut     uint32           `json:"live_out" doc:"Number of live calls from the phone"`
 	CallsTotal  uint64           `json:"calls_total" doc:"Total number of calls from the phone"`

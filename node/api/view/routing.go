@@ -79,6 +79,9 @@ func PhoneStatus(st *fsm.State, p *directory.Phone, out *client.Phone) {
 	out.HasPassword = slices.ContainsFunc(p.Secrets, func(k directory.Secret) bool { return k.Realm == cmp.Or(p.Domain, st.Params().Realm) })
 	out.LiveIn, out.LiveOut, out.CallsTotal = p.LiveIn, p.LiveOut, p.CallsTotal
 	out.MonthSpent = p.Month.Spent
+	for _, b := range st.Directory.Bindings(p.Number) {
+		out.Registered, out.Device = true, cmp.Or(out.Device, b.UserAgent)
+	}
 }
 
 // PhoneDetail adds to out the details that lists of phones omit: the phone's registered contacts and its bans.

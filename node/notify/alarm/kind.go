@@ -71,7 +71,7 @@ func Kinds() []About {
 		{Registration, Critical, "the carrier sends us no calls, and may reject our calls", "check the user name, password and realm: tandem gateway show NAME"},
 		{Phone, Warning, "the phone is blocked at that IP address and cannot make or receive calls until it stops sending a " +
 			"wrong password", "check the password in the phone: tandem phone show NUMBER"},
-		{Certificate, Warning, "after it expires, peers that verify the certificate cannot connect", "renew the certificate and reload the node: systemctl reload tandem"},
+		{Certificate, Warning, "peers reject a certificate that is missing or has expired", "renew the certificate and reload the node: systemctl reload tandem"},
 		{State, Critical, "one of the nodes may make wrong decisions about calls or money", "save the logs of both nodes and send " +
 			"them to support before you restart anything: tandem cluster raft peers"},
 		{Snapshot, Critical, "the node keeps its older snapshots and can restart, but its log grows and it cannot make backups", "keep your older " +

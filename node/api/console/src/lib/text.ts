@@ -19,7 +19,9 @@ export const catalogue = () => catalogues[language.value];
 
 /** t translates an English text and fills in {0}, {1} and so on. */
 export function t(text: string, ...values: unknown[]): string {
-  return (catalogue().get(text) ?? text).replace(/\{(\d)\}/g, (_, i) => String(values[i]));
+  return (catalogue().get(text) ?? text).replace(/\{(\d)\}/g, (placeholder, i) =>
+    i < values.length ? String(values[i]) : placeholder,
+  );
 }
 
 const acronyms = /\b(cps|ip|nat|pai|ppi|rpid|s?rtp|sdp|sip|dtmf|id|asr|acd|pdd|totp|tls|udp|tcp|uri|url|csv|pdf)(?=s?\b)/g;

@@ -327,9 +327,10 @@ export const phones: Extras<Phone> = {
     [t("Account"), (p) => <Ref path="/accounts" id={p.account} />, undefined, "account"],
     [
       t("State"),
-      (p) => (p.contacts?.length ? <Badge tone="good">{t("Registered")}</Badge> : <Badge tone="plain">{t("Offline")}</Badge>),
+      (p) => (p.registered ? <Badge tone="good">{t("Registered")}</Badge> : <Badge tone="plain">{t("Offline")}</Badge>),
     ],
-    [t("Device"), (p) => p.contacts?.[0]?.user_agent],
+    [t("Extension number"), (p) => p.extension && `${p.extension}@${p.domain}`],
+    [t("Device"), (p) => p.device],
     [t("Live calls"), (p) => p.live_in + p.live_out, "number"],
   ],
   summary: (p) => (

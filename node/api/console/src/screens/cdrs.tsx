@@ -270,6 +270,10 @@ export const audioText = (m: Media) =>
 export const identityText = ({ result, attestation, signer }: NonNullable<CDR["identity"]>) =>
   [result, attestation && t("attestation {0}", attestation), signer && t("signer {0}", signer)].filter(Boolean).join(", ");
 
+/** signedText describes the signature that the switch has added to a call. */
+export const signedText = ({ key, attestation }: NonNullable<CDR["signed"]>) =>
+  [key ?? t("Signing service"), attestation ? t("attestation {0}", attestation) : "div"].join(", ");
+
 /** failureText explains the last attempt of a call that no carrier completed. */
 const failureText = ({ gateway, status }: Attempt) =>
   !status || status === 408
@@ -362,7 +366,7 @@ function Legs({ of: r }: { of: CDR }) {
               [t("Protocol"), r.protocol_b && protocolName(r.protocol_b)],
               [t("Address"), r.egress_addr],
               ["Call-ID", r.sip_call_id_b],
-              [t("Signed with"), r.signed && [r.signed.key ?? t("Signing service"), r.signed.attestation ?? "div"].join(", ")],
+              [t("Signed with"), r.signed && signedText(r.signed)],
               ["origid", r.signed?.origid],
               [t("Audio"), audioText(r.media_b)],
             ]}

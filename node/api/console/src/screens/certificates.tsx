@@ -1,6 +1,6 @@
-// TLS certificates that the cluster obtains by ACME.
+// TLS certificates that the cluster obtains by ACME, and the keys that sign calls.
 import { dateTime, t } from "../lib/text";
-import type { Certificate } from "../lib/types";
+import type { Certificate, SigningKey } from "../lib/types";
 import { Badge } from "../ui/layout";
 import type { Extras } from "./entities";
 
@@ -12,4 +12,11 @@ export const certificates: Extras<Certificate> = {
     ["", (c) => c.error && <Badge tone="bad">{t("Order failed")}</Badge>],
   ],
   summary: (c) => c.error && <p class="notice warn">{c.error}</p>,
+};
+
+export const signingKeys: Extras<SigningKey> = {
+  columns: () => [
+    [t("Service provider code"), (k) => k.signer],
+    [t("Expires"), (k) => dateTime(k.expires)],
+  ],
 };

@@ -59,7 +59,8 @@ export const PhoneConnection = ({ of: p }: { of: Phone }) => (
     lines={[
       [t("SIP server"), servers()],
       [t("Number"), p.number],
-      [t("User name"), p.user ?? p.number],
+      [t("SIP domain"), p.domain],
+      [t("User name"), p.user ?? p.extension ?? p.number],
     ]}
   />
 );

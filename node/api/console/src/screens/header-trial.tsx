@@ -40,7 +40,7 @@ export function HeaderTrial() {
   };
   return (
     <Page title={t("Try header rules")}>
-      <Form key={call} submit={t("Try the message")} run={run}>
+      <Form key={call} query submit={t("Try the message")} run={run}>
         <Input name="message" type="textarea" title={t("SIP message")} />
         <Input name="call" title={t("or CDR number of a past call")} value={call} />
         <Input name="ingress" title={t("Mapping gateway")} suggest="/gateways/mapping" />

@@ -7,7 +7,7 @@ import type { Content } from "../ui/layout";
 import { accounts, carriers, customers, phones, resellers } from "./accounts";
 import { alarmRules, Alarms, channels } from "./alarms";
 import { Audit } from "./audit";
-import { certificates } from "./certificates";
+import { certificates, signingKeys } from "./certificates";
 import {
   BatchCards,
   Blacklist,
@@ -95,7 +95,9 @@ export function menu(): [heading: string, screens: Screen[], folded?: boolean][]
         screen("/blacklist", t("Blacklist"), <Blacklist />),
         ...["/number-lists", "/number-groups"].map((path) => entity(path, numberSets(path))),
         entity("/number-tables", numberTables),
-        plain("/areas", "/lookups", "/signing-keys", "/trust-lists", "/access-numbers", "/menus", "/bound-numbers"),
+        plain("/areas", "/lookups"),
+        entity("/signing-keys", signingKeys),
+        plain("/trust-lists", "/access-numbers", "/menus", "/bound-numbers"),
       ],
       true,
     ],

@@ -125,7 +125,11 @@ function Busiest({ title, by, path }: Subject & { title: string; path: string })
         list={list}
         rows={rows}
         empty={t("No calls in this period.")}
-        link={(row) => to(path, { open: row.name, tab: "traffic" })}
+        link={(row) =>
+          row.name.startsWith("phone:")
+            ? to("/phones", { open: row.name.slice("phone:".length) })
+            : to(path, { open: row.name, tab: "traffic" })
+        }
         columns={[[t("Name"), (row) => row.name], ...qualityColumns()]}
       />
     </Card>

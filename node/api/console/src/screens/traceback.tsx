@@ -7,9 +7,12 @@ import type { CDR } from "../lib/types";
 import { Form, Input, type Values } from "../ui/form";
 import { Card, Page } from "../ui/layout";
 import { Table } from "../ui/table";
-import { identityText } from "./cdrs";
+import { identityText, signedText } from "./cdrs";
 
 type Found = { items: CDR[]; partial?: boolean };
+
+/** Traceback requests give times in UTC, so the screen names the time zone in which it reads and shows times. */
+const zone = Intl.DateTimeFormat().resolvedOptions().timeZone;
 
 export function Traceback() {
   const [found, setFound] = useState<Found>();
@@ -24,7 +27,7 @@ export function Traceback() {
       <Form inline submit={t("Search")} run={run}>
         <Input name="callee" title={t("Callee")} required />
         <Input name="caller" title={t("Caller")} />
-        <Input name="at" title={t("Time of the call")} type="datetime-local" required />
+        <Input name="at" title={`${t("Time of the call")} (${zone})`} type="datetime-local" required />
         <Input name="within" title={t("Tolerance in seconds")} type="number" min={1} max={86400} placeholder="300" />
       </Form>
       {found?.partial && <p class="notice warn">{t("The list may be incomplete. Narrow the search, or try again later.")}</p>}
@@ -35,14 +38,16 @@ export function Traceback() {
             link={(r) => to("/cdrs", { open: r.seq })}
             empty={t("No CDRs match.")}
             columns={[
-              [t("Started"), (r) => dateTime(r.started)],
+              [`${t("Started")} (${zone})`, (r) => dateTime(r.started)],
               [t("Caller"), (r) => r.raw_caller],
               [t("Callee"), (r) => r.raw_callee],
               [t("Account"), (r) => r.account],
               [t("Mapping gateway"), (r) => r.ingress],
               [t("Source"), (r) => r.source],
               [t("Caller identity"), (r) => r.identity && identityText(r.identity)],
-              ["origid", (r) => r.identity?.origid ?? r.signed?.origid],
+              [t("Signed with"), (r) => r.signed && signedText(r.signed)],
+              ["origid", (r) => r.identity?.origid ?? r.signed?.origid, "wrap"],
+              [t("Result"), (r) => `${r.sip_status} ${r.reason}`],
             ]}
           />
         </Card>

@@ -24,6 +24,8 @@ type FormProps = {
   run: (values: Values, key: string) => unknown;
   onInput?: (form: HTMLFormElement) => void;
   inline?: boolean;
+  /** query is set for a form that saves nothing, so that leaving it needs no confirmation. */
+  query?: boolean;
   danger?: boolean;
   disabled?: boolean;
   footer?: Content;
@@ -54,7 +56,7 @@ function placeErrors(form: HTMLFormElement, error: Error): { error: Error; field
   return { fields, error: new Refusal({ ...error.problem, detail: plain(error.message), errors }) };
 }
 
-export function Form({ submit, run, onInput, inline, danger, disabled, footer, children }: FormProps) {
+export function Form({ submit, run, onInput, inline, query, danger, disabled, footer, children }: FormProps) {
   const [state, setState] = useState<{ busy?: boolean; error?: Error; fields?: Values }>({});
   const key = useRef(newKey());
   const form = useRef<HTMLFormElement>(null);
@@ -70,7 +72,7 @@ export function Form({ submit, run, onInput, inline, danger, disabled, footer, c
 
   // Search forms and the sign-in form hold nothing that could be lost.
   const markUnsaved = (element: HTMLFormElement) =>
-    element.toggleAttribute("data-unsaved", !inline && !!identity.value && texts(element) !== saved.current);
+    element.toggleAttribute("data-unsaved", !inline && !query && !!identity.value && texts(element) !== saved.current);
 
   async function onSubmit(event: SubmitEvent) {
     event.preventDefault();
