@@ -149,6 +149,14 @@ func TestEveryFieldIsEncoded(t *testing.T) {
 	for _, r := range records() {
 		t.Run(reflect.TypeOf(r).Elem().Name(), func(t *testing.T) {
 			filled(t, r)
+			switch r := r.(type) { // only the profiles in calls have pinned rules
+			case *directory.MappingGateway:
+				r.Profile.Carry.Pinned = ""
+			case *directory.RoutingGateway:
+				r.Profile.Carry.Pinned = ""
+			case *directory.Phone:
+				r.Profile.Carry.Pinned = ""
+			}
 			back := reflect.New(reflect.TypeOf(r).Elem()).Interface().(core.Encodable)
 			if err := core.Decode(core.Encode(nil, r), back); err != nil {
 				t.Fatal(err)

@@ -267,11 +267,13 @@ func (p *Profile) Fields(c *wire.Codec) {
 	d := schema.Coder(c)
 	if d.Pending() || !c.Decoding() && *p != (Profile{}) {
 		p.Describe(&d)
+		schema.Add(&d, 900, "pinned", &p.Carry.Pinned, pinnedRules, "")
 	}
-	if d.End(); p.Carry.Rules != "" {
-		c.String(&p.Carry.Pinned, headers.MaxPinned)
-	}
+	d.End()
 }
+
+// pinnedRules encodes the copy of the header rules that a call keeps. The copy is not a setting.
+var pinnedRules = schema.Text(headers.MaxPinned)
 
 // Switch is a setting with three values: on, off, or use the system default.
 type Switch uint8

@@ -82,7 +82,7 @@ func TestInvalidRules(t *testing.T) {
 		"action=set header=Request-URI part=user value=1":                         "dial plan",
 		"action=set header=request-uri part=user-param param=rn value=1":          "dial plan",
 		"action=set header=From part=uri-param value=1":                           "parameter name",
-		"action=store header=X-A":                                                 "name in the CDR",
+		"action=store header=X-A":                                                 "enter the name",
 		"action=reject messages=all":                                              "first INVITE",
 		"action=reject status=200":                                                "out of range",
 		"action=reject status=407":                                                "repeat the request",

@@ -28,9 +28,8 @@ import { Badge, Card, Dialog, Drawer, Facts, Page } from "../ui/layout";
 import { type Column, Table } from "../ui/table";
 import { Ref } from "./entities";
 import { Ladder } from "./ladder";
-import { Player, TrialLink } from "./later";
+import { Player, SimulateLink, TrialLink } from "./later";
 import { Remedy } from "./remedy";
-import { SimulateLink } from "./simulator";
 
 const chosenColumns = preference("cdr-columns", [
   "ended",

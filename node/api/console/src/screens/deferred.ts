@@ -14,6 +14,7 @@ export { Offer } from "./rates-offer";
 export { Reconcile } from "./reconcile";
 export { Player } from "./recording";
 export { Trend } from "./reports-trend";
+export { SimulateLink, Simulator } from "./simulator";
 export { Sounds } from "./sounds";
 export { Traceback } from "./traceback";
 export { Upgrade } from "./upgrade";

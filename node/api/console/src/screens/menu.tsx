@@ -18,6 +18,7 @@ import {
   Profile,
   Reconcile,
   Sessions,
+  Simulator,
   Sounds,
   Tokens,
   Traceback,
@@ -35,7 +36,6 @@ import { AgentOverview, NewLetterhead, NewMailing, OwnLedger, OwnPrices, OwnStat
 import { rateTables } from "./rates";
 import { letterheads, Reports, schedules } from "./reports";
 import { fraudRules, Incidents, Qualities } from "./routing";
-import { Simulator } from "./simulator";
 import { sinks } from "./sinks";
 import { roles, users } from "./users";
 
