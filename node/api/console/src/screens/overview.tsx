@@ -126,7 +126,7 @@ function Busiest({ title, by, path }: Subject & { title: string; path: string })
         rows={rows}
         empty={t("No calls in this period.")}
         link={(row) =>
-          row.name.startsWith("phone:")
+          row.name?.startsWith("phone:")
             ? to("/phones", { open: row.name.slice("phone:".length) })
             : to(path, { open: row.name, tab: "traffic" })
         }
