@@ -113,9 +113,13 @@ func (c *Callers) change(l *leg, d dialog, done chan<- struct{}) {
 	o, err := c.send(l, d, sip.INVITE, c.describe(l, direction))
 	c.spawn(func() {
 		if err != nil || !c.completeChange(l, o) {
-			c.mu.Lock()
-			l.out.Refused++
-			c.mu.Unlock()
+			select {
+			case <-l.quit: // our own BYE may have overtaken the re-INVITE
+			default:
+				c.mu.Lock()
+				l.out.Refused++
+				c.mu.Unlock()
+			}
 		}
 		done <- struct{}{}
 	})
