@@ -7,9 +7,9 @@ import (
 	"sync"
 )
 
-// An endpoint can have additional UDP ports, for peers that expect a particular port. A [Conn] can stand for such a port
-// (see [PortConn]), and 0 then stands for the endpoint's own socket. Responses and dialogs therefore
-// stay on the port, in the same way as they stay on a connection.
+// An endpoint can have additional UDP ports, for peers that expect a particular port. A [Conn] can stand for such a
+// port (see [PortConn]), and the Conn 0 stands for the endpoint's own socket. Responses and dialogs therefore stay on
+// the port, in the same way as they stay on a connection.
 
 // ports holds the additional UDP sockets of an endpoint.
 type ports struct {

@@ -1,7 +1,7 @@
 package sip
 
-// Parse parses one message outside of an endpoint, for tools that examine messages. If there is no error, exactly one
-// of the request and the response is set.
+// Parse parses one message outside of an endpoint, for tools that examine messages. On success, exactly one of the
+// request and the response is set.
 func Parse(raw []byte) (*Request, *Response, error) {
 	m, err := parse(raw)
 	if err != nil {

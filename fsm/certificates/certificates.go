@@ -1,5 +1,5 @@
-// Package certificates owns the TLS certificates that the cluster obtains by ACME (RFC 8555): their settings, the issued
-// certificate with its encrypted key, and the time of the next order.
+// Package certificates owns the TLS certificates that the cluster obtains by ACME (RFC 8555): their settings, the
+// issued certificate with its encrypted key, and the time of the next order.
 //
 // It never talks to a certificate authority and never parses a certificate. One node places the order and reports the
 // result with [Ordered], so that every node can present the certificate.
@@ -45,7 +45,7 @@ const (
 	Console = "console"
 )
 
-// Certificate is a TLS certificate that the cluster obtains and renews by itself.
+// Certificate is a TLS certificate that the cluster obtains and renews automatically.
 type Certificate struct {
 	ID          string
 	Names       []string // DNS names, in lower case
@@ -63,7 +63,7 @@ type Certificate struct {
 	Error     string    // why the last order failed; empty if it succeeded
 }
 
-// Issued is what a certificate authority has issued.
+// Issued is a certificate that a certificate authority has issued, with its encrypted private key.
 type Issued struct {
 	Chain   string // concatenated certificates in DER, the leaf first
 	Key     string // private key in PKCS #8, encrypted for the owner that [Certificate.Sealed] returns
@@ -139,8 +139,9 @@ func (c *Certificate) Sealed() (owner string, secret *string) {
 	return "certificate " + c.ID, &c.Issued.Key
 }
 
-// Due reports whether the certificate must be ordered at the log time now. The argument account is the thumbprint of the
-// current ACME account key. That key changes with the cluster's keys, so a key rotation also replaces the certificate.
+// Due reports whether the certificate must be ordered at the given log time. The argument account is the thumbprint of
+// the current ACME account key. That key changes with the cluster's keys, so a key rotation also replaces the
+// certificate.
 func (c *Certificate) Due(now core.Time, account string) bool {
 	return now >= c.NextOrder || c.Failures == 0 && c.Issued.Account != account
 }
@@ -180,8 +181,8 @@ func New(env *core.Env) *State {
 // All returns copies of the certificates, sorted by ID.
 func (s *State) All() []Certificate { return table.Page(s.all, "", maxCertificates) }
 
-// admit schedules an order if a setting of the order has changed. Any change also retries a failed order at once. The
-// issued certificate stays in use until the new order succeeds.
+// admit schedules an order if a setting that affects the issued certificate has changed. Any change also retries a
+// failed order at once. The issued certificate stays in use until the new order succeeds.
 func (s *State) admit(_ *core.Tx, c, old *Certificate) core.Outcome {
 	if !c.AcceptTerms {
 		return core.Invalidf("accept_terms", "read and accept the terms of service of the certificate authority")

@@ -51,7 +51,7 @@ func stirParameters() []Parameter {
 		},
 		Parameter{
 			Name: "STIR_PRIVATE_NETWORKS", Kind: ParameterNetworks, Optional: true, Default: None,
-			Label: "Private certificate servers", Example: "10.1.2.0/24",
+			Label: "Allowed private download networks", Example: "10.1.2.0/24",
 			About: "Allow downloads of certificates and revocation lists from these private networks. Any caller can then make a node send HTTPS requests to them",
 			field: func(p *Params) any { return &p.Stir.Private },
 		},
@@ -87,8 +87,8 @@ func callerParameters() []Parameter {
 			"The email address at which a blocked caller can complain", validMailAddress, func(p *Params) any { return &p.Blocking.Email }),
 		Parameter{
 			Name: "BLOCKING_LOCATION", Kind: ParameterChoice, Choices: []string{"LN", "TN", "RLN", "LPN", "RPN"}, Default: "TN",
-			Label: "Blocking network's position",
-			About: "The position of this switch that 603 Network Blocked reports: LN for the caller's network, TN for a transit network, " +
+			Label: "Location of this switch",
+			About: "The network in which this switch is located, as reported in 603 Network Blocked: LN for the caller's network, TN for a transit network, " +
 				"RLN for the callee's network, and LPN or RPN for the caller's or the callee's private network",
 			field: func(p *Params) any { return &p.Blocking.Location },
 		},

@@ -90,8 +90,8 @@ func (p *Phone) SIPUser() string { return cmp.Or(p.User, p.Extension, p.Number) 
 // Login returns the phone's [LoginName].
 func (p *Phone) Login() string { return LoginName(p.SIPUser(), p.Domain) }
 
-// inDomain reports whether a phone, which may be nil, is in a domain of its own tenant. That is no longer the case after
-// the phone's account has moved to another reseller.
+// inDomain reports whether a phone, which may be nil, is in a domain of its own tenant. This becomes false when the
+// phone's account moves to another reseller.
 func (s Domains) inDomain(p *Phone) bool {
 	if p == nil || p.Domain == "" {
 		return false

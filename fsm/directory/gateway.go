@@ -212,7 +212,7 @@ func (r *NumberRules) Describe(d *schema.Description) {
 	schema.Add(d, 50, "accept_identity", &r.Identities, stir.GradeList,
 		"Accept only calls whose STIR/SHAKEN verification has one of these outcomes. A, B and C stand for a valid "+
 			"signature with that attestation").
-		Label("Accepted caller identities").Example("A,B").Default("all calls")
+		Label("Accepted STIR/SHAKEN results").Example("A,B").Default("all calls")
 }
 
 // Plans are a gateway's compiled dial plans.

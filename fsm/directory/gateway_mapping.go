@@ -178,7 +178,7 @@ func (s *State) admitMappingGateway(tx *core.Tx, g, old *MappingGateway) core.Ou
 		return r
 	}
 	if len(g.TLSNames) > 0 && len(g.Addrs) == 0 {
-		return core.Invalidf("tls_names", "the names are checked by source address, so enter the gateway's IP addresses too")
+		return core.Invalidf("tls_names", "enter the gateway's IP addresses too, because the names apply only to connections from these addresses")
 	}
 	if old != nil {
 		g.discardStale(old)

@@ -12,7 +12,7 @@ const maxHeaderRules = 10_000
 
 func admitHeaderRule(_ *core.Tx, r, _ *headers.Rule) core.Outcome { return r.Check() }
 
-// Headers answers the questions about header rules, pass lists and emergency services.
+// Headers holds the methods of the state that concern header rules, pass lists and emergency services.
 type Headers struct{ s *State }
 
 // Headers returns the part of the state that concerns the headers of SIP messages.
@@ -46,7 +46,7 @@ func (x *indexes) noteListing(about core.Subject, p *Profile) {
 // headers that only a pass list would let through.
 func (h Headers) AnyPassList() bool { return len(h.s.ix.listing) > 0 }
 
-// ServiceNumber returns the number as which a call to an emergency service such as "sos.fire" is routed. It is the
+// ServiceNumber returns the emergency number that is used to route a call to a service such as "sos.fire". It is the
 // number in the sender's profile, or else the user part of To if that is an emergency number, or else an emergency
 // number of the switch.
 func (h Headers) ServiceNumber(sender *Profile, service, to string) string {

@@ -132,7 +132,7 @@ func (l *Lookup) Describe(d *schema.Description) {
 		Label("Blocked categories").Example("spam,fraud").Default("none")
 	schema.Add(d, 153, "rewrite", &l.Rewrite, rewriting,
 		"The numbers that the HTTP server may replace, with the fields caller and callee of its answer").
-		Label("Server may rewrite").Default("none")
+		Label("Numbers the server may rewrite").Default("none")
 }
 
 // Fields implements [core.Encodable].
@@ -208,7 +208,7 @@ func (s *State) admitLookup(_ *core.Tx, l, old *Lookup) core.Outcome {
 // HasLookups reports whether any lookup is configured.
 func (s *State) HasLookups() bool { return s.lookups.Len() > 0 }
 
-// Lookups answers the questions about the lookups that apply to a call.
+// Lookups holds the methods of the state that find the lookups for a call and evaluate their answers.
 type Lookups struct{ *State }
 
 // HasRemote reports whether any lookup asks a server.

@@ -64,7 +64,8 @@ func (a *LookupAnswer) Fields(c *wire.Codec) {
 }
 
 // AnswerOf returns what a lookup says about a callee. It prefers the lookup's number table to the answers of servers.
-// It applies the lookup's settings: a blocked category blocks the call, and whatever the server may not do is dropped.
+// It applies the lookup's settings: a blocked category blocks the call, and values that the server is not allowed to
+// set are dropped.
 func (s Lookups) AnswerOf(l *Lookup, callee string, answers []LookupAnswer) LookupAnswer {
 	if routing, found := s.lists.TableValue(l.Table, callee); found || l.URL == "" {
 		return LookupAnswer{Routing: routing}
@@ -90,8 +91,8 @@ func (s Lookups) AnswerOf(l *Lookup, callee string, answers []LookupAnswer) Look
 	return LookupAnswer{Failure: "the lookup server was not queried for this number"}
 }
 
-// Merge adds the answer of another lookup to a. The categories add up. For the other values, the first lookup that
-// gives a value decides.
+// Merge adds the answer of another lookup to a. The categories are combined. Each other field keeps the first value
+// that a lookup has returned.
 func (a *LookupAnswer) Merge(next *LookupAnswer) {
 	a.Routing, a.Identity = cmp.Or(a.Routing, next.Routing), cmp.Or(a.Identity, next.Identity)
 	a.NewCaller, a.NewCallee = cmp.Or(a.NewCaller, next.NewCaller), cmp.Or(a.NewCallee, next.NewCallee)

@@ -44,8 +44,8 @@ func (p *Phone) compile() (Plans, error) {
 	return compilePlans(&p.Rules, false)
 }
 
-// reachPhone indexes the aliases, extension and inbound dial plans of phone p. It first removes the index entries of old, the
-// previous version of the phone, which may be nil.
+// reachPhone indexes the aliases, extension and inbound dial plans of phone p. It first removes the index entries of
+// old, the previous version of the phone, which may be nil.
 func (x *indexes) reachPhone(p, old *Phone) {
 	if old != nil {
 		x.aliases.Replace(p.Number, old.Aliases, nil)

@@ -62,10 +62,10 @@ func (s *Stir) describe(d *schema.Description) {
 		Label("Do not send verstat").For("routing phone").NotFor(roleH323)
 }
 
-// Callers answers the questions about who may present a caller number, and how we vouch for it.
+// Callers holds the methods of the state that validate caller numbers and decide how calls are signed.
 type Callers struct{ *State }
 
-// Origin describes who has sent a call, as far as that decides how the call is signed.
+// Origin holds the facts about a call's sender that decide how the call is signed.
 type Origin struct {
 	Profile *Profile // of the mapping gateway or phone from which the call first came
 	Account string   // the account of that gateway or phone
@@ -136,8 +136,8 @@ func (s Callers) keyOf(a *ledger.Account) string {
 }
 
 // Fault checks a caller from a mapping gateway against the parameters CALLER_VALIDITY and CALLER_HOME_COUNTRY. It
-// returns what is wrong with the caller, or "" if the call may continue. A valid asserted number, from a trusted
-// P-Asserted-Identity header, makes up for an invalid caller, which may be an extension.
+// returns what is wrong with the caller, or "" if the call may continue. An invalid caller, such as an extension, is
+// accepted if a trusted P-Asserted-Identity header has a valid number.
 func (s Callers) Fault(in *Profile, caller, asserted string) string {
 	params := s.env.Params
 	if in.Foreign && params.HomeCountry != 0 {

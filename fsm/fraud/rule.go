@@ -104,7 +104,7 @@ func (r *FraudRule) Describe(d *schema.Description) {
 	schema.Add(d, 150, "identity", &r.Identities, stir.GradeList,
 		"Apply the rule only to calls whose STIR/SHAKEN verification has one of these outcomes. If you select no "+
 			"destinations, the rule then covers all destinations").
-		Label("Watched caller identities").Example("failed,C").Default("all calls")
+		Label("Watched STIR/SHAKEN results").Example("failed,C").Default("all calls")
 }
 
 // describeLimits describes the limits that the rule enforces.

@@ -1,6 +1,6 @@
-// Package headers decides which parts of a SIP message cross the switch, and defines the gateway settings and header
-// rules that change this. It validates and stores them, but never touches a message: node/call/carry and
-// node/call/rewrite do that.
+// Package headers decides which parts of a SIP message "cross", that is, are copied to the other leg of a call, and
+// defines the gateway settings and header rules that change this. It validates and stores them, but never touches a
+// message: node/call/carry and node/call/rewrite do that.
 //
 // [Header], [Body] and [Param] look up a row of the table, and [Row.Crosses] applies it to one pair of gateways.
 package headers
@@ -44,7 +44,7 @@ const (
 	Secret                       // holds credentials, so rules cannot read it
 )
 
-// Row is the decision for a group of headers, body types or URI parameters.
+// Row says when a group of headers, body types or URI parameters is copied to the other leg.
 type Row struct {
 	Names  string      // separated by spaces; a trailing * matches any text
 	In     [3]Crossing // indexed by Message

@@ -193,7 +193,7 @@ func validStatus(s string) error {
 	return nil
 }
 
-// Check reports whether the settings of a rule fit together. It assumes that each single setting is valid.
+// Check validates the combination of a rule's settings. It assumes that each single setting is valid.
 func (r *Rule) Check() core.Outcome {
 	for _, check := range []func() (string, error){r.checkTarget, r.checkStructure, r.checkAction, r.checkCondition} {
 		if setting, err := check(); err != nil {
@@ -209,7 +209,7 @@ func (r *Rule) Writes() bool { return r.Action != Store && r.Action != Reject }
 func (r *Rule) checkTarget() (setting string, err error) {
 	switch wild := strings.HasSuffix(r.Header, "*"); {
 	case (r.Part >= UserParam) != (r.Param != ""):
-		return "param", errors.New("a parameter name goes together with the part user-param, uri-param or header-param")
+		return "param", errors.New("a parameter name is required if the part is user-param, uri-param or header-param, and is not allowed otherwise")
 	case r.Header == "" && (r.Writes() || r.Part != Whole || r.Match != ""):
 		return "header", errors.New("enter the header that the rule applies to")
 	case wild && (r.Action != Remove && r.Action != Reject || r.Part != Whole):
@@ -226,7 +226,7 @@ func (r *Rule) checkStructure() (setting string, err error) {
 	routes := r.Part == User || r.Part == Whole || r.Part >= UserParam && Matches("rn", r.Param)
 	switch {
 	case phrase && (r.Part != Whole || r.Messages != Responses):
-		return "header", errors.New("Reason-Phrase needs the part value, and messages set to responses")
+		return "header", errors.New("to use Reason-Phrase, set part to \"value\" and messages to \"responses\"")
 	case uri && (r.Part == Display || r.Part == HeaderParam):
 		return "part", errors.New("the Request-URI has no display name and no header parameters")
 	case !r.Writes() || !Structural(r.Header):
@@ -237,7 +237,7 @@ func (r *Rule) checkStructure() (setting string, err error) {
 	case r.Part == HeaderParam && Matches("tag", r.Param):
 		return "param", errors.New("the tag cannot be changed, because it identifies the dialog")
 	case uri && routes && r.Direction == Outgoing:
-		return "part", errors.New("a rule cannot change the number that a gateway is asked to call: use the gateway's dial plan, " +
+		return "part", errors.New("a rule cannot change the called number in an outgoing Request-URI: use the gateway's dial plan, " +
 			"so that blacklists and prices apply to the new number")
 	}
 	return "", nil
@@ -258,11 +258,11 @@ func (r *Rule) checkAction() (setting string, err error) {
 	case r.Action == Reject && r.Messages != FirstInvite:
 		return "messages", errors.New("only the first INVITE can be rejected")
 	case r.Action == Add && (r.Part != Whole && r.Part < UserParam || r.Match != ""):
-		return "action", errors.New("only a header or a parameter can be added, without a match: use the action set")
+		return "action", errors.New("the action add works only for a whole header or a parameter, and cannot be combined with match: use the action set")
 	case r.Action == Remove && r.Part == Host:
 		return "part", errors.New("a URI needs a host: use the action set")
 	case (r.Action == Remove || r.Action == Reject) && r.Value != "":
-		return "value", errors.New("a rule that removes or rejects has no value")
+		return "value", errors.New("leave the value empty if the action is remove or reject")
 	case r.Writes() && r.Action != Remove && r.Value == "" && r.Part < UserParam:
 		return "value", errors.New("enter the new value, or use the action remove")
 	}
@@ -276,9 +276,9 @@ func (r *Rule) checkAction() (setting string, err error) {
 func (r *Rule) checkCondition() (setting string, err error) {
 	switch {
 	case r.Statuses != "" && r.Messages != Responses:
-		return "statuses", errors.New("status codes need messages set to responses")
+		return "statuses", errors.New("to select status codes, set messages to \"responses\"")
 	case r.Methods != "" && r.Messages == FirstInvite:
-		return "methods", errors.New("methods need messages set to requests, responses or all")
+		return "methods", errors.New("to select methods, set messages to \"requests\", \"responses\" or \"all\"")
 	case r.When == "" && (r.WhenMatches != "" || r.WhenNot):
 		return "when", errors.New("enter the text to test, such as {callee}")
 	}

@@ -88,7 +88,7 @@ func (s *Settings) Describe(d *schema.Description, h323 string) {
 		"Headers that never pass to or from this device, even if a pass list matches them").
 		Label("Headers to block").Example("X-Internal-*,Subject").NotFor(h323)
 	schema.Add(d, 132, "pass_bodies", &s.PassBodies, typePatterns,
-		"Types of body parts that this device receives from the other side of a call, and that it may send").
+		"Pass body parts of these media types to this device from the other side of a call. The device may also send these types").
 		Label("Body types to pass").Example("application/xml,text/*").NotFor(h323)
 	schema.Add(d, 133, "pass_params", &s.PassParams, namePatterns,
 		"Parameters of the caller's Request-URI, From and P-Asserted-Identity that this device receives").
@@ -122,7 +122,7 @@ func (s *Settings) Describe(d *schema.Description, h323 string) {
 		"What happens to the ISUP part of a SIP-I message. It passes only if both gateways of the call are set to \"pass\"").
 		Label("ISUP handling (SIP-I)").Default("drop").For("mapping routing").NotFor(h323)
 	schema.Add(d, 143, "sos_numbers", &s.Services, services,
-		"The emergency numbers as which this device's calls to urn:service:sos are routed, written as SERVICE=NUMBER").
+		"Route this device's calls to urn:service:sos and its sub-services to these emergency numbers. Write each entry as SERVICE=NUMBER").
 		Label("Emergency service numbers").Example("sos=112,sos.police=110").Default("an emergency number of the switch").For("mapping phone").NotFor(h323)
 	schema.Add(d, 144, "sos_urn", &s.ServiceURN, schema.Bool,
 		"Send emergency calls to this gateway with urn:service:sos in the Request-URI instead of the number (RFC 5031)").
@@ -132,8 +132,8 @@ func (s *Settings) Describe(d *schema.Description, h323 string) {
 // Listing reports whether any pass list is set that can let an additional header or body part cross.
 func (s *Settings) Listing() bool { return s.PassHeaders != "" || s.PassBodies != "" }
 
-// ServiceNumber returns the number that is set for an emergency service such as "sos.fire", or for the nearest service
-// above it (RFC 5031 section 3). It returns "" if there is none.
+// ServiceNumber returns the number that is set for an emergency service such as "sos.fire", or else for its nearest
+// parent service, such as "sos" (RFC 5031 section 3). It returns "" if there is none.
 func (s *Settings) ServiceNumber(service string) (found string) {
 	longest := 0
 	for line := range strings.SplitSeq(s.Services, "\n") {

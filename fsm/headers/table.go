@@ -13,14 +13,15 @@ const (
 
 func everywhere(c Crossing) [3]Crossing { return [3]Crossing{c, c, c} }
 
-// headerRows decides for each header. The manual page "What crosses the switch" is generated from this file.
+// headerRows says when each header is copied to the other leg. The manual page "What crosses the switch" is generated
+// from this file.
 var headerRows = []Row{
 	{"Via Contact Call-ID CSeq Max-Forwards Route Record-Route", everywhere(Rebuilt), Protected,
 		"Each leg has its own dialog, so neither side learns the other side's addresses."},
 	{"From To", everywhere(Rebuilt), 0, "Written from the numbers after the dial plans. Rules can change them in the first INVITE."},
 	{"Path Service-Route P-Associated-URI P-Visited-Network-ID P-Charging-Function-Addresses P-Served-User P-Profile-Key " +
 		"P-User-Database Permission-Missing Trigger-Consent In-Reply-To X-Forwarded-For X-Real-IP", everywhere(Never), 0,
-		"They describe the topology of one network."},
+		"They reveal the internal topology of the sender's network."},
 	{"Authorization Proxy-Authorization WWW-Authenticate Proxy-Authenticate Authentication-Info Proxy-Authentication-Info " +
 		"Security-Client Security-Server Security-Verify P-Media-Authorization P-OSP-Auth-Token", everywhere(Never), Protected | Secret,
 		"Credentials belong to one leg."},
@@ -61,7 +62,7 @@ var headerRows = []Row{
 	{"*", everywhere(Listed), 0, "Any other header, such as `X-Ticket`."},
 }
 
-// bodyRows decides for each body, and for each part of a multipart body.
+// bodyRows says when a body, or a part of a multipart body, is copied to the other leg.
 var bodyRows = []Row{
 	{"application/sdp", everywhere(Rebuilt), 0, "Rewritten for the media relay."},
 	{ISUP, everywhere(Rebuilt), 0, "Crosses only if both gateways have `--isup pass`. Its numbers follow the dial plans and privacy."},
@@ -72,12 +73,11 @@ var bodyRows = []Row{
 	{"*", everywhere(Listed), Personal, "Any other type. The body of an INFO without ISUP always crosses unchanged."},
 }
 
-// paramRows decides for each parameter of the URIs in the Request-URI, From and P-Asserted-Identity of the first
-// INVITE.
+// paramRows says when a URI parameter is copied from the Request-URI, From and P-Asserted-Identity of the first INVITE.
 var paramRows = []Row{
 	{"transport maddr ttl lr method gr ob comp received alias", [3]Crossing{Never}, 0, "They describe the path to one device."},
 	{"user", [3]Crossing{Rebuilt}, 0, "Sent with `--user-phone`, and for a ported number."},
-	{"phone-context", [3]Crossing{Rebuilt}, 0, "The switch completes the local number instead."},
+	{"phone-context", [3]Crossing{Rebuilt}, 0, "The switch expands a local number to its full form instead."},
 	{"rn rn-context npdi", [3]Crossing{Rebuilt}, 0, "Number portability (RFC 4694). Sent with `--routing-number on`."},
 	{"tgrp trunk-context", [3]Crossing{Rebuilt}, 0, "Trunk groups (RFC 4904). Sent with `--trunk-group`."},
 	{"verstat", [3]Crossing{Rebuilt}, 0, "The result of STIR/SHAKEN verification."},

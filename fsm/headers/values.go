@@ -88,7 +88,7 @@ func checkTemplate(template string, groups int, matched bool) (problem error) {
 		case problem != nil, slices.Contains(strings.Fields(variables), variable), variable == "value" && matched:
 		case len(variable) == 1 && variable >= "1" && variable <= "9":
 			if int(variable[0]-'0') > groups {
-				problem = fmt.Errorf("{%s} refers to a group that the setting match does not have", variable)
+				problem = fmt.Errorf("{%s} refers to a capture group that the regular expression in match does not have", variable)
 			}
 		case kind == "stored" && ValidName(name):
 		case kind == "header", kind == "user", kind == "host", kind == "display":

@@ -46,8 +46,8 @@ type Address struct {
 	Epoch       core.Epoch  // increases whenever Owner or Incarnation changes
 	Since       core.Time   // when the current owner took over
 	Assigned    bool        // an operator set Home to a node whose configuration does not list the address
-	// Twin is the address of the other IP version through which this address's calls reach peers of that version. It is
-	// empty if the home node has no such address. See [State.Together].
+	// Twin is the service address that has the other IP version. This address's calls use it to reach peers of that
+	// version. It is empty if the home node has no such address. See [State.Together].
 	Twin string
 }
 

@@ -90,7 +90,8 @@ func admitSigningKey(_ *core.Tx, k, _ *SigningKey) core.Outcome {
 	return core.Outcome{}
 }
 
-// TrustList is a set of certificate authorities whose STI certificates we accept, such as the trust list of one country.
+// TrustList is a set of certificate authorities whose STI certificates we accept, such as the trust list of one
+// country.
 type TrustList struct {
 	ID           string
 	Certificates string // PEM without line breaks

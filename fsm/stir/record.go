@@ -14,7 +14,7 @@ const (
 	MaxHeader     = 2 << 10 // bytes of an Identity header from a signing service
 )
 
-// Evidence is what a node has found out about the Identity headers of an INVITE. Its Result is Passed if the signatures
+// Evidence is the result of a node's check of the Identity headers of an INVITE. Its Result is Passed if the signatures
 // and certificates are valid, and Unchecked if the node has only read the headers.
 type Evidence struct {
 	Verdict
@@ -95,7 +95,7 @@ type Signing struct {
 	At     core.Time   // when the call started
 }
 
-// WireSigning encodes or decodes an optional signing order.
+// WireSigning encodes or decodes an optional [Signing].
 func WireSigning(c *wire.Codec, v **Signing) {
 	wire.Optional(c, v, func(c *wire.Codec, s *Signing) {
 		core.WireName(c, &s.Key)

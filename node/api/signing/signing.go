@@ -32,7 +32,7 @@ func PrepareKey(secrets *vault.Vault, k *stir.SigningKey, stored string, given m
 	return nil
 }
 
-// KeyStatus fills in what the certificate of a signing key says.
+// KeyStatus fills in the status fields of a signing key from the key's certificate.
 func KeyStatus(_ *fsm.State, k *stir.SigningKey, out *client.SigningKey) {
 	if chain, err := passport.Certificates(k.Certificate); err == nil {
 		_, out.Signer, _ = passport.Signer(chain[0])

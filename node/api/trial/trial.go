@@ -210,8 +210,8 @@ func (t *trial) response(res *sip.Response) {
 
 var lengthHeader = regexp.MustCompile(`(?im)^(content-length|l) *:.*\n`)
 
-// complete repairs what pasting does to a message: it restores the line breaks, and ignores Content-Length. It also
-// adds the mandatory headers that do not matter in a trial.
+// complete repairs a pasted message: it restores the line breaks, and ignores Content-Length. It also adds the
+// mandatory headers that do not matter in a trial.
 func complete(text string) []byte {
 	text = strings.TrimLeft(text, " \t\r\n")
 	if !strings.Contains(text, "\r\n") {

@@ -13,7 +13,7 @@ import (
 )
 
 // signatures returns the caller's Identity headers and their Date (RFC 8224), if the gateway or phone gets them. A
-// transit switch does not judge whether a signature still matches the call, but passes it on (47 CFR 64.6302).
+// transit switch does not check whether a signature still matches the call, but passes it on (47 CFR 64.6302).
 func (c Caller) signatures(out *directory.Profile, phone, disclose bool) (headers sip.Headers) {
 	if out.Signatures == directory.SignaturesNone || !disclose && (phone || out.Signatures == directory.SignaturesDisclosed) {
 		return nil
@@ -27,9 +27,10 @@ func (c Caller) signatures(out *directory.Profile, phone, disclose bool) (header
 	return headers
 }
 
-// KeepTo gives an INVITE that passes on a signature the number that the caller had in To, because verifiers compare the
-// signature with To. Only a customer's tech prefix is removed. The argument callee is the number that the call is
-// routed by. A phone verifies nothing, and keeps the To that says which of its numbers is called.
+// KeepTo restores the caller's original To number in an outgoing INVITE that passes on a signature, because verifiers
+// compare the signature with To. Only a customer's tech prefix is removed. The argument callee is the number that the
+// call is routed by. An INVITE to a phone is not changed, because a phone does not verify signatures and needs To to
+// tell which of its numbers is called.
 func (c Caller) KeepTo(spec *sip.InviteSpec, candidate *calls.Candidate, callee string) {
 	if spec.Pass.Get("Identity") == "" || strings.HasPrefix(candidate.Gateway, core.PhonePrefix) && candidate.Forward == "" {
 		return

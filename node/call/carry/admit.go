@@ -136,7 +136,7 @@ func (c *Call) TooLarge(size int) bool {
 	return size > calls.MaxInvite || size > maxSaved && !c.emergency && size-len(c.Save()) > maxSaved
 }
 
-// Seen returns the caller's INVITE as the incoming rules have left its Request-URI, From and To.
+// Seen returns the caller's INVITE with the changes that the incoming rules have made to its Request-URI, From and To.
 func (c *Call) Seen(received *sip.InviteState) (uri, from, to string) {
 	if in := c.invite; in != nil {
 		return cmp.Or(in.uri, received.URI), cmp.Or(in.from, received.From), cmp.Or(in.to, received.To)
@@ -144,7 +144,7 @@ func (c *Call) Seen(received *sip.InviteState) (uri, from, to string) {
 	return received.URI, received.From, received.To
 }
 
-// Forget frees what is needed only until the call is answered.
+// Forget frees the data that is needed only until the call is answered.
 func (c *Call) Forget() { c.invite = nil }
 
 func (c *Call) wire(x *wire.Codec, in *invite) {

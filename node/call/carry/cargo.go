@@ -14,14 +14,14 @@ import (
 	"tandem/sip"
 )
 
-// Limits on what one message carries to the other leg.
+// Limits on the headers and body parts that are copied from one message to the other leg.
 const (
 	maxItems          = 64       // headers and body parts
 	maxCargo          = 8 << 10  // bytes
 	maxEmergencyCargo = 28 << 10 // bytes in an emergency call
 )
 
-// Cargo is what a message carries to the other leg.
+// Cargo holds the headers and body parts that are copied from a message to the other leg of its call.
 type Cargo struct {
 	Headers sip.Headers
 	Parts   []sip.Part
@@ -159,7 +159,7 @@ func (c *Call) choose(all Cargo, in headers.Message, emergency bool, wanted func
 	return k
 }
 
-// path describes the way of a message with the given headers from one party to the other.
+// path describes the sender and the receiver of a message with the given headers.
 func (c *Call) path(from, to Leg, list sip.Headers) headers.Path {
 	private := list.Get("Privacy") != "" && callerid.ReadIdentity("", "", list).Private
 	return headers.Path{

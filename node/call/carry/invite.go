@@ -127,7 +127,7 @@ func (c *Call) isupChange(req *sip.Request, to Leg, received *sip.Request) isup.
 	}
 }
 
-// shortestE164 is the length of the shortest number that is taken to have a country code.
+// shortestE164 is the length of the shortest number that is assumed to have a country code.
 const shortestE164 = 7
 
 func isE164(user string) bool {
@@ -170,7 +170,8 @@ func (c *Call) passParams(req *sip.Request, to Leg, received *sip.InviteState, k
 	}
 }
 
-// mayPass reports whether an address seems to have a URI parameter that crosses. It saves most calls from parsing.
+// mayPass reports whether an address seems to have a URI parameter that crosses. This quick test avoids parsing the
+// address in most calls.
 func mayPass(address string, p *headers.Path) bool {
 	uri, _, _ := strings.Cut(address[strings.LastIndexByte(address, '<')+1:], ">")
 	_, params, _ := strings.Cut(uri, ";")

@@ -1,6 +1,6 @@
-// Package lookup queries external servers about the numbers of a call, over HTTP, ENUM or SIP: whether the called number
-// was ported and to which routing number, and whether a blacklist blocks the call. It also asks STIR/SHAKEN signing
-// services and the HTTP services of voice menus.
+// Package lookup queries external servers about the numbers of a call, over HTTP, ENUM or SIP: whether the called
+// number was ported and to which routing number, and whether a blacklist blocks the call. It also asks STIR/SHAKEN
+// signing services and the HTTP services of voice menus.
 //
 // The package makes no decisions. The state machine says which queries are needed ([calls.State.Questions]). The answers,
 // including failures, become part of the StartCall command, so that all replicas reach the same decision.
@@ -204,7 +204,7 @@ func (c *Client) password(q *directory.Question) (string, error) {
 func queryOf(q *directory.Question) query {
 	k := query{lookup: q.ID, url: q.URL, callee: q.Callee}
 	if q.BySIP() && q.RoutingFrom == directory.RoutingNone {
-		k.caller = q.Caller // a fraud service judges both numbers
+		k.caller = q.Caller // a fraud service evaluates both numbers
 	}
 	if strings.Contains(q.URL, "{caller}") {
 		if k.caller = q.Caller; !strings.Contains(q.URL, "{callee}") {

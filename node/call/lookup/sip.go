@@ -42,7 +42,7 @@ func (c *Client) askSIP(ctx context.Context, q *directory.Question) (answer, err
 		return answer{}, errUnreachable
 	case res.Status == 603, res.Status == 607, res.Status == 608:
 		return answer{blocked: true, passing: q.RoutingFrom != directory.RoutingNone}, nil // see queryOf
-	case res.Status == 404, res.Status == 503: // these services say "no objection" with a status that makes a switch go on
+	case res.Status == 404, res.Status == 503: // these services allow a call with a status that causes route failover
 		return answer{passing: res.Status == 503}, nil
 	case res.Status/100 != 3:
 		return answer{}, fmt.Errorf("SIP status %d", res.Status)

@@ -9,7 +9,8 @@ import (
 	"tandem/sip"
 )
 
-// maxChain limits the signatures of one call that are read: the caller's, and those of up to five forwardings.
+// maxChain limits how many signatures of one call are read: the caller's signature and up to five div signatures, which
+// are added when a call is forwarded.
 const maxChain = 6
 
 // Chain returns the signatures of an INVITE in the order in which they were made: first the signature of the caller,

@@ -99,7 +99,7 @@ func (p Program) Run(direction headers.Direction, m *Message, f *Facts, report f
 	return rejecting
 }
 
-// run is one rule at work on one message.
+// run holds the state of applying one rule to one message.
 type run struct {
 	*rule
 	m *Message
@@ -146,7 +146,7 @@ func (r *run) selects() bool {
 	return (r.when.MatchString(text) && (text != "" || r.WhenMatches != "")) != r.WhenNot
 }
 
-// hinders reports whether the rule could keep an emergency call from its destination.
+// hinders reports whether the rule could prevent an emergency call from reaching its destination.
 func (r *run) hinders() bool {
 	redirects := r.Direction == headers.Incoming && (strings.EqualFold(r.Header, headers.RequestURI) || strings.EqualFold(r.Header, "To"))
 	return r.Action == headers.Reject || r.Writes() && redirects

@@ -81,7 +81,7 @@ func (c *cache[T]) get(ctx context.Context, v *verification, url string) *T {
 }
 
 // start begins to download a file, unless the file is fresh, is being downloaded, or has just failed. It returns the
-// file's entry, and a channel that is closed when the download ends. The channel is nil if there is no download.
+// file's entry, and a channel that is closed when the download ends. The channel is nil if no download is in progress.
 func (c *cache[T]) start(ctx context.Context, v *verification, url string) (*entry[T], <-chan struct{}) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	// issueEvery is the step in which the time in a signature follows the clock during route failover. A node that
-	// takes over an attempt within the same step repeats its INVITE byte for byte.
+	// issueEvery is the interval at which the time in a signature advances during route failover. A node that takes
+	// over an attempt within the same interval repeats its INVITE byte for byte.
 	issueEvery = 10 * time.Second
 	// maxClockError is how far log time may be from this host's clock and still be used in signatures.
 	maxClockError = 5 * time.Second

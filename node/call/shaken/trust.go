@@ -91,7 +91,7 @@ func (s *Service) newTrust(lists []stir.TrustList, private []core.Prefix) *trust
 		if dial == nil {
 			dial = publicDialer(private).DialContext
 		}
-		// There is no proxy, because a proxy would connect to private addresses on our behalf.
+		// No proxy is used, because a proxy would connect to private addresses on our behalf.
 		return &http.Transport{
 			DialContext: dial, TLSClientConfig: &tls.Config{RootCAs: servers}, TLSHandshakeTimeout: downloadTimeout,
 			DisableKeepAlives: true, DisableCompression: true, MaxResponseHeaderBytes: maxCertificateSize,

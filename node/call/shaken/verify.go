@@ -15,7 +15,7 @@ import (
 	"tandem/node/call/saved"
 )
 
-// longestForwarding limits the age of the caller's signature in a call whose forwarding has a fresh signature. The
+// longestForwarding limits the age of the caller's signature in a forwarded call that has a fresh div signature. The
 // call may have waited in a queue before it was forwarded (RFC 8946 section 4.2).
 const longestForwarding = time.Hour
 

@@ -9,7 +9,8 @@ import (
 	"tandem/sip"
 )
 
-// The marks of the response with which a network says that its analytics have blocked a call ("603+", ATIS-1000099).
+// These values identify the response with which a network reports that its analytics have blocked a call ("603+",
+// ATIS-1000099).
 const (
 	blockedPhrase  = "Network Blocked"
 	blockedVersion = "v=analytics1"
@@ -22,8 +23,8 @@ func (o Outcome) NetworkBlocked() bool {
 		slices.ContainsFunc(res.Headers.All("Reason"), func(reason string) bool { return strings.Contains(reason, blockedVersion) }))
 }
 
-// MarkBlocked turns our response into 603+ if the reason for it is that a blacklist has blocked the call. The call's ID
-// lets the operator find the CDR of a complaint.
+// MarkBlocked turns our response into 603+ if a blacklist has blocked the call. The call's ID lets the operator find
+// the CDR when the caller complains.
 func MarkBlocked(res *sip.Response, params *core.Params, reason core.EndReason, call core.CallID) {
 	b := &params.Blocking
 	if res.Status != 603 || reason != core.EndBlocked || !b.On() {

@@ -119,7 +119,7 @@ func (s *Service) report(ctx context.Context, result *certificates.Ordered) bool
 	return true
 }
 
-// oneLine makes the error text of a remote server fit for the replicated state.
+// oneLine turns the error text of a remote server into one line that can be stored in the replicated state.
 func oneLine(text string) string {
 	text = strings.Join(strings.FieldsFunc(text, schema.Unprintable), " ")
 	return strings.ToValidUTF8(text[:min(len(text), core.MaxMemo)], "")

@@ -18,9 +18,9 @@ type parsed struct {
 	certificate *tls.Certificate
 }
 
-// Find returns an issued certificate for a service, which is [certificates.SIP] or [certificates.Console]. If name is not
-// empty, the certificate must be valid for that host name. If several certificates fit, Find returns the one whose ID
-// sorts first. It returns nil if none fits.
+// Find returns an issued certificate for a service, which is [certificates.SIP] or [certificates.Console]. If name is
+// not empty, the certificate must be valid for that host name. If several certificates fit, Find returns the one whose
+// ID sorts first. It returns nil if none fits.
 func (s *Service) Find(service, name string) *tls.Certificate {
 	for _, c := range s.all() {
 		if c.Issued.Chain == "" || c.Only != "" && c.Only != service {
@@ -44,7 +44,7 @@ func (s *Service) Find(service, name string) *tls.Certificate {
 	return nil
 }
 
-// seal checks what a certificate authority has issued for c, and returns it with the private key encrypted.
+// seal checks the certificate that an authority has issued for c, and returns it with the private key encrypted.
 func (s *Service) seal(c *certificates.Certificate, chain [][]byte, key crypto.Signer) (none certificates.Issued, _ error) {
 	der, err := x509.MarshalPKCS8PrivateKey(key)
 	if err != nil {

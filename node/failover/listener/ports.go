@@ -66,7 +66,7 @@ func (l *Listener) syncPorts() {
 	}
 }
 
-// closePorts closes all additional ports for good, and waits for their readers.
+// closePorts closes all additional ports permanently, and waits for their readers.
 func (l *Listener) closePorts() {
 	p := &l.ports
 	p.mu.Lock()

@@ -130,8 +130,8 @@ type Peer struct {
 	Known []string
 }
 
-// Server returns the TLS configuration for an incoming connection from p, on which we present the given certificate. The
-// configuration asks for the peer's certificate but does not check it, so the caller must call [Secure.Verify].
+// Server returns the TLS configuration for an incoming connection from p, on which we present the given certificate.
+// The configuration asks for the peer's certificate but does not check it, so the caller must call [Secure.Verify].
 func (s *Secure) Server(ours *tls.Certificate, p Peer) *tls.Config {
 	cfg := &tls.Config{Certificates: []tls.Certificate{*ours}, MinVersion: tls.VersionTLS12}
 	if roots := cmp.Or(p.Authorities, s.clients); roots != nil || len(p.Names) > 0 {
@@ -144,8 +144,8 @@ func (s *Secure) Server(ours *tls.Certificate, p Peer) *tls.Config {
 // identified by its address or its password.
 //
 // Public certificate authorities no longer issue certificates with the usage clientAuth, so carriers connect with their
-// server certificates. Anyone can obtain such a certificate for their own domain, so its name must be right as well
-// (RFC 5922 section 7.4).
+// server certificates. Anyone can obtain such a certificate for their own domain, so the certificate's name is checked
+// as well (RFC 5922 section 7.4).
 func (s *Secure) Verify(p Peer, chain []*x509.Certificate) error {
 	if len(chain) == 0 {
 		if p.Authorities != nil || len(p.Names) > 0 {
@@ -194,7 +194,8 @@ func (s *Secure) Client(name string, t Trunk) *tls.Config {
 type Certificate struct {
 	Name string    // its purpose: "sip", "trunk telco", "acme main", "cluster ca" or "cluster node"
 	Ends time.Time // zero if the certificate has not been issued yet
-	// Renews is true if the cluster renews the certificate by ACME. Error then says why the last order failed, if it did.
+	// Renews is true if the cluster renews the certificate by ACME. Error then says why the last order failed, if it
+	// did.
 	Renews bool
 	Error  string
 }

@@ -110,8 +110,8 @@ func event(c call.Counter) string {
 	return serviceEvent(c)
 }
 
-// serviceEvent returns the name under which a counter for announcements, menus, phone services or headers appears in the
-// metrics, such as "menu-key".
+// serviceEvent returns the name under which a counter for announcements, menus, phone services or headers appears in
+// the metrics, such as "menu-key".
 func serviceEvent(c call.Counter) string {
 	switch c {
 	case call.Announced:
