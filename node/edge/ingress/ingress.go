@@ -244,7 +244,8 @@ func (f *Filter) room(src netip.AddrPort, req *sip.Request, queued int) bool {
 // machine.
 func (f *Filter) urgent(req *sip.Request) (urgent bool) {
 	if _, sos := number.Service(req.URI); sos {
-		return true
+		f.State.View(func(s *fsm.State) { urgent = s.Lists.Emergency(s.Lists.AnyEmergency()) })
+		return urgent
 	}
 	uri, err := sip.ParseURI(req.URI)
 	if err != nil {

@@ -157,6 +157,9 @@ func TestNewCallsOfANode(t *testing.T) {
 	state, _ := replicatest.New(t, nil)
 	f := &Filter{Admission: admission.New(nil), State: state, Open: new(atomic.Bool), MaxCPS: most}
 	replicatest.Apply(t, f.State, 1, &members.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level})
+	if f.urgent(&sip.Request{URI: "urn:service:sos"}) {
+		t.Error("a service URN avoids the limits, although the switch has no emergency number")
+	}
 	replicatest.Apply(t, f.State, 2, &fsm.Put{Record: &lists.NumberList{Name: "emergency", Numbers: []string{"112"}}})
 	f.Admission.Configure(admission.View{Ingress: []admission.Ingress{{ID: "in", From: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}}}}, time.Now())
 	answers, took := calls(t, f, "sip:1@h", 3*most)
