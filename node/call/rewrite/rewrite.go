@@ -90,7 +90,7 @@ func (p Program) Run(direction headers.Direction, m *Message, f *Facts, report f
 		if r.Direction != direction {
 			continue
 		}
-		outcome := (&run{r, m, f}).apply()
+		outcome := (&run{rule: r, m: m, f: f}).apply()
 		if outcome == Applied && r.Action == headers.Reject && rejecting == nil {
 			rejecting = &r.Rule
 		}
@@ -102,8 +102,9 @@ func (p Program) Run(direction headers.Direction, m *Message, f *Facts, report f
 // run holds the state of applying one rule to one message.
 type run struct {
 	*rule
-	m *Message
-	f *Facts
+	m     *Message
+	f     *Facts
+	known map[string]string // the variables that were looked up; a peer can send thousands of values to edit
 }
 
 func (r *run) apply() Outcome {
@@ -320,9 +321,12 @@ func (r *run) writeStructural(field *string) Outcome {
 func (r *run) edit(value string) (string, Outcome) {
 	text, present := get(r.Header, value, r.Part, r.Param)
 	groups := r.groups(text)
+	if groups == nil || r.Action == headers.Add && present || r.Action >= headers.Replace && !present {
+		return value, Unneeded
+	}
 	next, complete := r.expand(r.Value, groups)
 	switch {
-	case groups == nil, !complete, r.Action == headers.Add && present, r.Action >= headers.Replace && !present:
+	case !complete:
 		return value, Unneeded
 	case r.Part == headers.Whole:
 		return next, Applied
@@ -344,7 +348,13 @@ func (r *run) expand(template string, groups []string) (text string, complete bo
 		if n, err := strconv.Atoi(strings.Replace(variable, "value", "0", 1)); err == nil && n < len(groups) {
 			return groups[n]
 		}
-		value := r.variable(variable)
+		value, known := r.known[variable]
+		if !known {
+			if value = r.variable(variable); r.known == nil {
+				r.known = map[string]string{}
+			}
+			r.known[variable] = value
+		}
 		complete = complete && value != ""
 		return value
 	})

@@ -1,6 +1,7 @@
 package rewrite
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -84,6 +85,24 @@ func TestLongResults(t *testing.T) {
 		if _, outcome := apply(t, settings+" & value={account}", strings.Repeat("x", size+1)); outcome != Failed {
 			t.Errorf("%s: outcome %d", settings, outcome)
 		}
+	}
+}
+
+// A peer chooses how many values a header has, so the work must not grow with the square of that number.
+func TestManyValues(t *testing.T) {
+	r := &headers.Rule{ID: "r", Direction: headers.Incoming, Action: headers.Replace, Header: "Diversion", Part: headers.User, Value: "{user.Diversion}"}
+	program, err := Compile(headers.Pin("r", func(string) *headers.Rule { return r }))
+	if err != nil {
+		t.Fatal(err)
+	}
+	work := func(lines int) float64 {
+		list := slices.Repeat(sip.Headers{{Name: "Diversion", Value: "<tel:1>,<tel:2>"}}, lines)
+		return testing.AllocsPerRun(1, func() {
+			program.Run(r.Direction, &Message{First: true, Headers: list}, &Facts{}, func(*headers.Rule, Outcome) {})
+		})
+	}
+	if few, many := work(20), work(200); many > 15*few {
+		t.Errorf("%v allocations for 20 headers, and %v for 200", few, many)
 	}
 }
 
