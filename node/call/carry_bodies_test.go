@@ -41,7 +41,7 @@ func TestSIPI(t *testing.T) {
 		"malformed":                 {nil, nil, iam[:10], []string{"m=audio", "!ISUP"}},
 	} {
 		bubble(t, name, "10", func(t *testing.T, w *world) {
-			w.configure("in", "isup=pass")
+			w.configure("in", "isup=pass", "trusted=true")
 			w.configure("gw1", append([]string{"isup=pass"}, tc.out...)...)
 			w.caller.call("4420", sending(tc.headers...), withParts(w, required, tc.iam))
 			settle()
@@ -62,6 +62,38 @@ func TestSIPI(t *testing.T) {
 		w.caller.requestWith(sip.BYE, isupPart(rel), "")
 		expect(t, w.one.text(sip.BYE), rel)
 		w.over()
+	})
+	for name, message := range map[string]string{"IAM": iam, "encoded IAM": "AQAgAQoDAgUDAxAC"} {
+		bubble(t, "an untrusted customer cannot choose the numbers in an "+name, "10", func(t *testing.T, w *world) {
+			w.configure("in", "isup=pass")
+			w.configure("gw1", "isup=pass")
+			w.caller.call("4477", withParts(w, required, strings.Replace(message, "\x94\x03\x21", "\x99\x99\x99", 1)))
+			settle()
+			if got := w.one.text(sip.INVITE); message == iam {
+				expect(t, got, "\x10\x44\x77", "\x94\x03\x21", "!\x99\x99")
+			} else {
+				expect(t, got, "!ISUP")
+			}
+		})
+	}
+	bubble(t, "no withheld number in a later message", "10", func(t *testing.T, w *world) {
+		w.configure("in", "isup=pass")
+		w.configure("gw1", "isup=pass")
+		w.caller.call("4420", sending("Privacy: id"))
+		settle()
+		w.one.says(200, true)
+		settle()
+		w.caller.requestWith(sip.INFO, isupPart("\x04\x03\x00\x01\x0a\x06\x84\x13\x94\x03\x21\x03\x00"), "")
+		expect(t, w.one.text(sip.INFO), "ISUP", "!\x94\x03\x21")
+	})
+	bubble(t, "rejected ISUP in an INFO", "10", func(t *testing.T, w *world) {
+		w.configure("in", "isup=reject")
+		w.connect()
+		parts := isupPart(iam)
+		parts[0].Headers.Add("Content-Disposition", "signal;handling=required")
+		if w.caller.requestWith(sip.INFO, parts, ""); w.one.count(sip.INFO) != 0 {
+			t.Error("the INFO was forwarded")
+		}
 	})
 	bubble(t, "no ISUP in an INFO to plain SIP", "10", func(t *testing.T, w *world) {
 		w.connect()
@@ -118,6 +150,33 @@ func TestEmergencyCalls(t *testing.T) {
 		expect(t, w.one.text(sip.INVITE), "INVITE sip:112@", "Geolocation: <cid:desk@a.example>", "Resource-Priority: esnet.1", place,
 			"Content-ID: <desk@a.example>", "handling=optional", "P-Asserted-Identity: <sip:4930123@", "Anonymous")
 	})
+	emergency("fixed headers do not replace the location", func(t *testing.T, w *world) {
+		w.configure("gw1", "add_header=Geolocation: <https://office.example>,Priority: emergency")
+		w.caller.call("112", sending("Geolocation: <https://lis.example/here>"))
+		settle()
+		expect(t, w.one.text(sip.INVITE), "lis.example/here", "Priority: emergency", "!office")
+		w.one.says(200, true)
+		settle()
+		w.caller.requestWith(sip.INVITE, nil, w.caller.sdp, "Geolocation: <https://lis.example/moved>")
+		expect(t, w.one.text(sip.INVITE), "lis.example/moved", "!office")
+	})
+	emergency("a rule finds the number", func(t *testing.T, w *world) {
+		w.configure("dialled", "direction=incoming", "action=set", "header=Request-URI", "part=user", "value={header.X-Dialled}")
+		w.configure("strip", "direction=incoming", "action=remove", "header=Geo*")
+		w.configure("in", "header_rules=strip,dialled")
+		w.caller.call("pilot", sending("X-Dialled: 112", "Geolocation: <https://lis.example/here>"))
+		settle()
+		expect(t, w.one.text(sip.INVITE), "INVITE sip:112@", "lis.example/here")
+	})
+	for fixed, want := range map[string]string{"X-A: 1": "<sip:4930123@", "P-Asserted-Identity: <sip:pilot@x>": "<tel:+4930123>"} {
+		emergency("the caller's number is replaced, with "+fixed, func(t *testing.T, w *world) {
+			w.configure("login", "direction=outgoing", "action=set", "header=From", "part=user", "value=login")
+			w.configure("gw1", "header_rules=login", "add_header="+fixed)
+			w.caller.call("112")
+			settle()
+			expect(t, w.one.text(sip.INVITE), "From: <sip:login@", fixed, "P-Asserted-Identity: "+want)
+		})
+	}
 	emergency("a gateway that cannot read the location", func(t *testing.T, w *world) {
 		w.caller.call("112", located, withParts(w, pidf, "<room/>"))
 		settle()

@@ -273,6 +273,18 @@ func TestHeaderRules(t *testing.T) {
 			t.Errorf("CDR: %+v", cdr)
 		}
 	})
+	bubble(t, "a rule cannot move the call to another mapping gateway", "10", func(t *testing.T, w *world) {
+		other, _ := w.ledger.state.Directory.MappingGateway("in")
+		other.ID, other.TechPrefix = "other", "7001"
+		w.ledger.must(t, &fsm.Put{Record: &other})
+		w.configure("callee", "direction=incoming", "action=set", "header=Request-URI", "part=user", "value={header.X-Dialled}")
+		w.configure("needs", "direction=incoming", "action=reject", "when={header.X-Account}", "when_not=true")
+		w.configure("in", "header_rules=callee")
+		w.configure("other", "header_rules=needs")
+		w.caller.call("pilot", sending("X-Dialled: 70014420"))
+		settle()
+		w.caller.want(403)
+	})
 	bubble(t, "no withheld number for an untrusted gateway", "10", func(t *testing.T, w *world) {
 		w.configure("who", "direction=outgoing", "action=set", "header=X-Who", "value={caller}", "messages=all")
 		w.configure("gw1", "header_rules=who")

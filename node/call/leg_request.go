@@ -9,6 +9,7 @@ import (
 
 	"tandem/fsm/core"
 	"tandem/media"
+	"tandem/node/call/carry"
 	"tandem/node/call/sipbody"
 	"tandem/sip"
 )
@@ -190,6 +191,10 @@ func (l *leg) info(now time.Time, ev request) {
 	early := l.phase == hunting && l.hunt.earlyFork(l.legs[media.B].dialog.RemoteTag) != nil && other.dialog.CallID != ""
 	if l.phase != talking && !early || other.closed {
 		l.deny(ev, 491)
+		return
+	}
+	if carry.HasISUP(ev.req) { // an acceptable ISUP part has already been taken out of the body
+		l.deny(ev, 415, sipbody.Readable()...)
 		return
 	}
 	if l.media.pressInfo(ev) {

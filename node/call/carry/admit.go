@@ -56,21 +56,27 @@ func (c *Call) Admit(req *sip.Request, start *calls.StartCall, dir Directory, mi
 	hurried := interval > 0 && interval < minSE
 	c.emergency = (hurried || sender.Profile.Carry.Pinned != "" || unusual(req)) && isEmergency(req, start, dir)
 	var in invite
-	var rejecting *headers.Rule
 	if pinned := sender.Profile.Carry.Pinned; pinned != "" {
 		sender.Call, sender.Caller, sender.Callee = start.Call, callerid.DigitsOf(start.Caller), callerid.DigitsOf(start.Callee)
 		sender.Emergency = c.emergency
+		received, dialled := req.Headers, start.Callee
 		m, f := ofRequest(req), c.facts(&sender, Leg{Profile: &sender.Profile})
 		m.First = true
-		rejecting = c.Engine.run(pinned, headers.Incoming, &m, &f)
+		rejecting := c.Engine.run(pinned, headers.Incoming, &m, &f)
 		req = new(*req)
 		req.URI, req.From, req.To, req.Headers, c.Stored = m.Line, m.From, m.To, m.Headers, f.Stored
 		in = invite{uri: m.Line, from: m.From, to: m.To, stored: f.Stored}
 		start.Caller, start.Callee, start.Stored = callerid.CallerOf(req), callerid.CalleeOf(req), f.Stored
-		c.emergency = c.emergency || isEmergency(req, start, dir)
-	}
-	if rejecting != nil && !c.emergency {
-		return req, c.reject(rejecting)
+		switch {
+		case c.emergency:
+		case isEmergency(req, start, dir): // the rules have treated the call as an ordinary call
+			c.emergency, req.Headers = true, restoreNeeded(req.Headers, received)
+		case rejecting != nil:
+			return req, c.reject(rejecting)
+		case start.Callee != dialled && dir.Sender(start).Ingress != sender.Ingress: // the other gateway's rules have not run
+			c.Engine.count(RuleRejected)
+			return req, &Rejection{403, "the header rules of gateway " + sender.Ingress + " have changed the tech prefix"}
+		}
 	}
 	req.Parts = unpack(&req.Headers, &req.Body, &sender.Profile.Carry, c.emergency)
 	in.Cargo = c.keep(req, sender.Profile.Trusted, sender.Profile.Carry.ISUP, dir)
@@ -90,7 +96,7 @@ func (c *Call) Admit(req *sip.Request, start *calls.StartCall, dir Directory, mi
 // unusual reports whether an INVITE would be treated differently if it were an emergency call.
 func unusual(req *sip.Request) bool {
 	return req.Size > smallInvite || len(req.Body) > 0 && !sipbody.IsSDP(req.Headers, req.Body) ||
-		slices.ContainsFunc(req.Headers, func(h sip.Header) bool { return headers.Header(h.Name, h.Value).Traits&headers.Emergency != 0 })
+		slices.ContainsFunc(req.Headers, needed)
 }
 
 func isEmergency(req *sip.Request, start *calls.StartCall, dir Directory) bool {

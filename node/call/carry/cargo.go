@@ -101,7 +101,8 @@ func unpack(list *sip.Headers, body *[]byte, sender *headers.Settings, lenient b
 
 func isISUP(p sip.Part) bool { return sipbody.TypeOf(p) == headers.ISUP }
 
-func hasISUP(req *sip.Request) bool {
+// HasISUP reports whether the body of a request has an ISUP part.
+func HasISUP(req *sip.Request) bool {
 	_, parts, _ := sipbody.Split(req.Headers, req.Body)
 	return slices.ContainsFunc(parts, isISUP)
 }
@@ -181,7 +182,8 @@ func (c *Call) cross(all Cargo, in headers.Message, from, to Leg) Cargo {
 		return r.Crosses(name, in, &p, p.To.PassBodies)
 	})
 	if in != headers.Invite {
-		c.adapt(&k, isup.Change{Untrusted: !p.ToTrusted})
+		rescuer := p.Emergency && to.Attempt != nil // an emergency service may ask for the caller's number later
+		c.adapt(&k, isup.Change{Hide: p.Withheld, Untrusted: !p.ToTrusted && !rescuer})
 	}
 	return k
 }

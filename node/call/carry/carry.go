@@ -104,18 +104,18 @@ func (e *Engine) run(pinned string, direction headers.Direction, m *rewrite.Mess
 	})
 }
 
-// Rejection is the error for a call that a header rule rejects.
+// Rejection is the error for a call that is rejected because of header rules.
 type Rejection struct {
-	Rule   string
 	Status int
+	detail string
 }
 
 // Error returns the explanation for the CDR.
-func (r *Rejection) Error() string { return "rejected by header rule " + r.Rule }
+func (r *Rejection) Error() string { return r.detail }
 
 func (c *Call) reject(r *headers.Rule) *Rejection {
 	c.Engine.count(RuleRejected)
-	return &Rejection{r.ID, r.Rejection()}
+	return &Rejection{r.Rejection(), "rejected by header rule " + r.ID}
 }
 
 // withholds reports whether the caller's identity must be hidden from a party.
@@ -145,7 +145,7 @@ func (c *Call) facts(plan *calls.Plan, leg Leg) rewrite.Facts {
 func (c *Call) rewrite(leg Leg, direction headers.Direction, m rewrite.Message) (line string, _ sip.Headers) {
 	s := &leg.Profile.Carry
 	if direction == headers.Outgoing {
-		m.Headers = withFixed(m.Headers, s)
+		m.Headers = c.withFixed(m.Headers, s)
 	}
 	if s.Pinned != "" {
 		f := c.facts(c.Plan, leg)
@@ -156,7 +156,7 @@ func (c *Call) rewrite(leg Leg, direction headers.Direction, m rewrite.Message) 
 }
 
 // withFixed returns a list of headers in which a gateway's fixed headers replace the headers of the same names.
-func withFixed(list sip.Headers, s *headers.Settings) sip.Headers {
+func (c *Call) withFixed(list sip.Headers, s *headers.Settings) sip.Headers {
 	if s.AddHeaders == "" {
 		return list
 	}
@@ -165,7 +165,21 @@ func withFixed(list sip.Headers, s *headers.Settings) sip.Headers {
 		name, value, _ := strings.Cut(line, ": ")
 		fixed.Add(name, value)
 	}
-	return append(slices.DeleteFunc(slices.Clone(list), func(h sip.Header) bool { return fixed.Get(h.Name) != "" }), fixed...)
+	changed := append(slices.DeleteFunc(slices.Clone(list), func(h sip.Header) bool { return fixed.Get(h.Name) != "" }), fixed...)
+	if c.Plan.Emergency {
+		return restoreNeeded(changed, list)
+	}
+	return changed
+}
+
+// needed reports whether an emergency service needs a header.
+func needed(h sip.Header) bool { return headers.Header(h.Name, h.Value).Traits&headers.Emergency != 0 }
+
+// restoreNeeded returns the changed headers of a message, in which the headers that an emergency service needs have
+// their original values again.
+func restoreNeeded(changed, original sip.Headers) sip.Headers {
+	kept := slices.DeleteFunc(slices.Clone(original), func(h sip.Header) bool { return !needed(h) })
+	return append(slices.DeleteFunc(slices.Clone(changed), func(h sip.Header) bool { return needed(h) && len(kept.All(h.Name)) > 0 }), kept...)
 }
 
 func ofRequest(req *sip.Request) rewrite.Message {
@@ -182,7 +196,7 @@ func ofResponse(res *sip.Response) rewrite.Message {
 // the request in place.
 func (c *Call) ReceiveRequest(req *sip.Request) {
 	leg := c.Owner.Leg(req.CallID)
-	if req.Method != sip.INFO || hasISUP(req) { // any other body of an INFO is forwarded unchanged
+	if req.Method != sip.INFO || HasISUP(req) { // any other body of an INFO is forwarded unchanged
 		req.Parts = unpack(&req.Headers, &req.Body, &leg.Profile.Carry, c.Plan.Emergency)
 	}
 	if leg.Profile.Carry.Pinned != "" {

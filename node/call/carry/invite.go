@@ -58,7 +58,19 @@ func (c *Call) Invite(req *sip.Request, to Leg, received *sip.InviteState, kept 
 	if s.ServiceURN && c.Plan.Emergency {
 		toService(req, received.URI)
 	}
-	if req.Headers = withFixed(req.Headers, s); s.Pinned == "" {
+	shown := c.Plan.Emergency && showsCaller(req, to)
+	req.Headers = c.withFixed(req.Headers, s)
+	err := c.runOutgoing(req, to)
+	if shown && !showsCaller(req, to) {
+		assertCaller(req, to)
+	}
+	return err
+}
+
+// runOutgoing applies a gateway's outgoing rules to the first INVITE.
+func (c *Call) runOutgoing(req *sip.Request, to Leg) error {
+	s := &to.Profile.Carry
+	if s.Pinned == "" {
 		return nil
 	}
 	m, f := ofRequest(req), c.facts(c.Plan, to)
@@ -80,11 +92,32 @@ func (c *Call) Invite(req *sip.Request, to Leg, received *sip.InviteState, kept 
 // disclose makes sure that an emergency service gets the caller's number, even if the caller withholds it.
 func disclose(req *sip.Request, to Leg) {
 	from := rewrite.Parse(req.From)
-	if caller := to.Attempt.Caller; caller != "" && anonymous(&from) && req.Headers.Get("P-Asserted-Identity") == "" {
-		contact := rewrite.Parse(req.Headers.Get("Contact"))
-		host, _ := contact.Get(headers.Host, "")
-		req.Headers.Add("P-Asserted-Identity", callerid.From("", caller, host))
+	if to.Attempt.Caller != "" && anonymous(&from) && req.Headers.Get("P-Asserted-Identity") == "" {
+		assertCaller(req, to)
 	}
+}
+
+// showsCaller reports whether From or P-Asserted-Identity has the caller's number. It compares only the last digits,
+// because a rule may have written the number in a national format.
+func showsCaller(req *sip.Request, to Leg) bool {
+	digits := callerid.DigitsOf(to.Attempt.Caller)
+	return digits != "" && slices.ContainsFunc(append(req.Headers.List("P-Asserted-Identity"), req.From), func(value string) bool {
+		a := rewrite.Parse(value)
+		user, _ := a.Get(headers.User, "")
+		return strings.HasSuffix(user, digits[max(len(digits)-shortestE164, 0):])
+	})
+}
+
+// assertCaller adds the caller's number as P-Asserted-Identity. A second identity is written as a tel URI if the number
+// has a country code (RFC 3325 section 9.1).
+func assertCaller(req *sip.Request, to Leg) {
+	contact := rewrite.Parse(req.Headers.Get("Contact"))
+	host, _ := contact.Get(headers.Host, "")
+	value := callerid.From("", to.Attempt.Caller, host)
+	if digits := callerid.DigitsOf(to.Attempt.Caller); isE164(digits) && strings.Contains(req.Headers.Get("P-Asserted-Identity"), "sip:") {
+		value = "<tel:+" + digits + ">"
+	}
+	req.Headers.Add("P-Asserted-Identity", value)
 }
 
 func anonymous(a *rewrite.Address) bool {
@@ -107,12 +140,13 @@ func toService(req *sip.Request, dialled string) {
 	req.URI = number.ServicePrefix + service
 }
 
-// isupChange says how an IAM must change so that it agrees with the outgoing INVITE. A number is replaced only if the
-// switch has changed it, because the IAM may have the same number in a national format.
+// isupChange says how an IAM must change so that it agrees with the outgoing INVITE. A trusted sender's number is
+// replaced only if the switch has changed it, because the IAM may have the same number in a national format. Any other
+// sender could name a number in the IAM that was not checked and priced, so its numbers are always replaced.
 func (c *Call) isupChange(req *sip.Request, to Leg, received *sip.Request) isup.Change {
 	changed := func(came, internal, sent string) *isup.Number {
 		digits := callerid.DigitsOf(sent)
-		if digits == callerid.DigitsOf(came) {
+		if digits == callerid.DigitsOf(came) && (c.Plan.Profile.Trusted || digits == "") {
 			return nil
 		}
 		global := strings.HasPrefix(sent, "+") || isE164(digits) && (digits == internal || to.Profile.Carry.Plus)

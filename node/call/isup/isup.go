@@ -11,10 +11,13 @@ import (
 // Message types (Q.763 table 4).
 const (
 	iam = 0x01 // initial address
+	inf = 0x04 // information, which can answer a request for the calling number
 	acm = 0x06 // address complete
 	con = 0x07 // connect
 	anm = 0x09 // answer
 	cpg = 0x2c // call progress
+	irs = 0x37 // identification response
+	sgm = 0x38 // segmentation: the rest of a long message
 )
 
 // Codes of optional parameters (Q.763 table 5, and ANSI T1.113 for the generic name and the charge number).
@@ -66,11 +69,11 @@ func layout(raw []byte, contentType string) (fixed, variable int) {
 		return 5, 2
 	case raw[0] == iam:
 		return 6, 1
-	case raw[0] == acm, raw[0] == con:
+	case raw[0] == acm, raw[0] == con, raw[0] == inf:
 		return 3, 0
 	case raw[0] == cpg:
 		return 2, 0
-	case raw[0] == anm:
+	case raw[0] == anm, raw[0] == irs, raw[0] == sgm:
 		return 1, 0
 	}
 	return 0, 0
@@ -159,14 +162,17 @@ type Number struct {
 // Change says how a message is adapted for the gateway that receives it.
 type Change struct {
 	Callee, Caller *Number // nil: unchanged; a caller without digits is removed
-	Hide           bool    // mark the caller's numbers as restricted
-	Show           bool    // mark the caller's numbers as allowed
+	Hide           bool    // mark the sender's numbers as restricted
+	Show           bool    // mark the sender's numbers as allowed
 	Untrusted      bool    // remove every restricted number, because the gateway might show it
 }
 
 // Apply returns the changed message, or raw itself if nothing changes. It returns nil if a message with numbers is
-// malformed or a number cannot be encoded. Such a message must not be sent.
+// malformed, or if a number cannot be written into the message. Such a message must not be sent.
 func (c Change) Apply(raw []byte, contentType string) []byte {
+	if c.Callee != nil && (len(raw) == 0 || raw[0] != iam) {
+		return nil
+	}
 	if fixed, _ := layout(raw, contentType); fixed == 0 {
 		return raw
 	}
@@ -178,7 +184,7 @@ func (c Change) Apply(raw []byte, contentType string) []byte {
 	if raw[0] == iam && !c.address(&m) {
 		return nil
 	}
-	if c.Untrusted {
+	if c.conceal(&m); c.Untrusted {
 		m.optional = slices.DeleteFunc(m.optional, parameter.withheld)
 	}
 	if after := m.encode(); !bytes.Equal(before, after) {
@@ -210,6 +216,11 @@ func (c Change) address(m *message) (ok bool) {
 			m.optional = slices.Insert(m.optional, 0, parameter{callingNumber, value})
 		}
 	}
+	return true
+}
+
+// conceal applies Hide and Show to the numbers and names of the party that sent a message.
+func (c Change) conceal(m *message) {
 	if c.Hide {
 		m.optional = slices.DeleteFunc(m.optional, func(p parameter) bool {
 			return p.code == genericName || c.Untrusted && (p.code == chargeNumber || p.code == locationNumber)
@@ -218,11 +229,10 @@ func (c Change) address(m *message) (ok bool) {
 	for _, p := range m.optional {
 		if p.additionalCaller() {
 			c.present(&p.value[2])
-		} else if p.code == callingNumber && len(p.value) > 1 {
+		} else if (p.code == callingNumber || p.code == connectedNumber) && len(p.value) > 1 {
 			c.present(&p.value[1])
 		}
 	}
-	return true
 }
 
 // present sets the presentation indicator in the given octet of a calling number.
