@@ -3,7 +3,9 @@ package node
 import (
 	"cmp"
 	"context"
+	"net"
 	"net/netip"
+	"strconv"
 	"time"
 
 	"tandem/cluster"
@@ -20,6 +22,7 @@ import (
 	"tandem/node/host/datadir"
 	"tandem/node/notify/alarm"
 	"tandem/sip"
+	"tandem/sip/h323/ras"
 )
 
 // newFailover creates the failover.Agent, which tracks which node owns each service address and call.
@@ -58,13 +61,20 @@ func (n *Node) leased() bool    { return n.cluster.Lease() }
 
 func (n *Node) listenerConfig() listener.Config {
 	return listener.Config{
-		Network: n.opts.Network, Port: n.opts.SIP.Port, Ports: n.gateways.LocalPorts, TCP: n.opts.SIP.TCP, Calls: n.calls, Movers: n.makeMovers(),
+		Network: n.opts.Network, Port: n.opts.SIP.Port, Ports: n.gateways.LocalPorts, Reserved: n.reservedPorts(), TCP: n.opts.SIP.TCP, Calls: n.calls, Movers: n.makeMovers(),
 		Media: media.Config{
 			Ports: n.opts.Media, Budget: n.opts.Transcoding, Kernel: n.opts.Kernel, Ours: n.boundAt, Denied: n.deniesMedia, Logger: n.log,
 		},
 		H323:     listener.H323Config{Port: n.h323Port(), Enabled: n.gateways.HasH323, Options: n.gateways.H323Options, Admit: n.gatekeeper.Admit, Trace: n.recordH323},
 		Endpoint: n.newEndpoint, Leased: n.leased, ResetTCP: n.resetsTCP, Logger: n.log,
 	}
+}
+
+// reservedPorts returns the UDP ports that the gatekeeper and the cluster need, and that no local_port may take.
+func (n *Node) reservedPorts() []uint16 {
+	_, port, _ := net.SplitHostPort(n.opts.Cluster.Advertise)
+	cluster, _ := strconv.ParseUint(port, 10, 16) // 0 reserves nothing
+	return []uint16{ras.Port, uint16(cluster)}
 }
 
 // h323Port returns the TCP port for H.323 calls.

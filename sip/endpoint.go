@@ -220,9 +220,9 @@ func (e *Endpoint) ContactAs(name, user string, transport Transport) string {
 	return e.ContactAt(name, user, transport, 0)
 }
 
-// ContactAt is like ContactAs, but names an additional UDP port if conn stands for one.
+// ContactAt is like ContactAs, but names an additional UDP port if conn stands for one that is open.
 func (e *Endpoint) ContactAt(name, user string, transport Transport, conn Conn) string {
-	at := atPort(e.public[transport], conn.Port(transport))
+	at := atPort(e.public[transport], e.openPort(conn, transport))
 	if _, port, err := net.SplitHostPort(at); name != "" && err == nil {
 		at = name + ":" + port
 	}

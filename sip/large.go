@@ -55,7 +55,7 @@ func (n *narrow) add(peer netip.AddrPort, now time.Time) {
 // first packet fails. There are two such cases. A request that uses TCP only because of its size falls back to UDP. A
 // request with FlowLast set falls back to the connection of the peer's last message.
 func (e *Endpoint) packet(req *Request) (out packet, fallback *packet) {
-	sentBy, port := req.sentBy, req.FlowConn.Port(req.Dest.Transport)
+	sentBy, port := req.sentBy, e.openPort(req.FlowConn, req.Dest.Transport)
 	if port != 0 {
 		sentBy = atPort(cmp.Or(sentBy, e.public[UDP]), port)
 	}

@@ -73,6 +73,15 @@ func (e *Endpoint) socket(port Conn) net.PacketConn {
 	return e.cfg.Packet
 }
 
+// openPort is like [Conn.Port], but also returns 0 if the port is not open. Via and Contact must not name such a port,
+// because the peer's responses and requests would be lost.
+func (e *Endpoint) openPort(c Conn, t Transport) uint16 {
+	if port := c.Port(t); port != 0 && e.socket(c) != e.cfg.Packet {
+		return port
+	}
+	return 0
+}
+
 // atPort replaces the port in a host:port, unless the given port is 0.
 func atPort(hostPort string, port uint16) string {
 	if port == 0 {

@@ -249,7 +249,7 @@ func (e *Endpoint) passRequest(req *Request, routes []string, flow, to, back way
 	b = append(b, " SIP/2.0\r\n"...)
 	// RFC 3261 section 16.11: retransmissions, the CANCEL and the ACK must get the same branch.
 	over := to.peer.Transport
-	b = appendHeader(b, "Via", e.via(over, atPort(e.public[over], to.conn.Port(over)), Branch(stableTag(req)))+";"+wayParam+"="+e.cfg.Relay.name(back))
+	b = appendHeader(b, "Via", e.via(over, atPort(e.public[over], e.openPort(to.conn, over)), Branch(stableTag(req)))+";"+wayParam+"="+e.cfg.Relay.name(back))
 	for _, via := range req.vias {
 		b = appendHeader(b, "Via", via)
 	}

@@ -332,6 +332,22 @@ func TestLocalPort(t *testing.T) {
 	})
 }
 
+// TestLocalPortNotOpened checks that a gateway is called from the usual port, and is told that port, if the node needs the
+// gateway's local port for the gatekeeper.
+func TestLocalPortNotOpened(t *testing.T) {
+	inOffice(t, new(workload.Coverage), func(o *office) {
+		g := directory.RoutingGateway{ID: "out", Account: "telco", Prefixes: []string{"86"}, Addrs: []core.Addr{{IP: carrier.As16(), Port: 5060}}}
+		g.Profile.LocalPort = 1719
+		o.do(&fsm.Put{Record: &g})
+		time.Sleep(time.Second)
+		a, b := o.connect(o.caller, 0, outsideNumber, o.trunk)
+		if b.invite.Source.Addr.Port() != 5060 || !strings.Contains(b.dialog.NextHop(), ":5060") {
+			t.Errorf("the INVITE came from %s, and the next hop is %s", b.invite.Source, b.dialog.NextHop())
+		}
+		o.bridged("usual port", a, b)
+	})
+}
+
 // TestReplyAddress sends OPTIONS from port 6000, with another port in Via, and looks where the response arrives.
 func TestReplyAddress(t *testing.T) {
 	inOffice(t, new(workload.Coverage), func(o *office) {

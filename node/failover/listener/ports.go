@@ -45,8 +45,8 @@ func (l *Listener) syncPorts() {
 			continue
 		}
 		at := netip.AddrPortFrom(l.IP, port)
-		if len(p.open) >= maxPorts || l.relay.InRange(port) {
-			l.cfg.Logger.Error("a gateway's local_port is not opened, because it is a media port or too many are open", "addr", at, "limit", maxPorts)
+		if len(p.open) >= maxPorts || l.relay.InRange(port) || slices.Contains(l.cfg.Reserved, port) {
+			l.cfg.Logger.Error("a gateway's local_port is not opened, because it is a media, gatekeeper or cluster port, or too many are open", "addr", at, "limit", maxPorts)
 			continue
 		}
 		socket, err := l.cfg.Network.ListenPacket(at)

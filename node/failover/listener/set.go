@@ -28,14 +28,15 @@ const (
 
 // Config holds the settings and dependencies that all listeners of a node share.
 type Config struct {
-	Network Network
-	Port    uint16          // SIP port
-	Ports   func() []uint16 // returns the additional UDP ports for SIP; may be nil
-	TCP     bool            // SIP is accepted over TCP too
-	Media   media.Config    // each listener fills in the addresses and sockets
-	H323    H323Config
-	Calls   *call.Control
-	Movers  func(kind string) (address.Mover, error)
+	Network  Network
+	Port     uint16          // SIP port
+	Ports    func() []uint16 // returns the additional UDP ports for SIP; may be nil
+	Reserved []uint16        // UDP ports that the node needs for other purposes, and that are never opened for SIP
+	TCP      bool            // SIP is accepted over TCP too
+	Media    media.Config    // each listener fills in the addresses and sockets
+	H323     H323Config
+	Calls    *call.Control
+	Movers   func(kind string) (address.Mover, error)
 	// Endpoint creates the SIP endpoint of a listener. The configuration passed to it already contains the listener's
 	// sockets.
 	Endpoint func(*Listener, sip.Config) (*sip.Endpoint, error)
