@@ -290,6 +290,9 @@ func (s *admission) findPhone(d *decision, p *directory.Phone) {
 		d.forward(p, why)
 		return
 	}
+	if s.directory.Domains().ForgesExtension(p, caller, d.ingress.Account, d.forwarders != nil) {
+		caller = ""
+	}
 	if s.directory.Domains().ShareDomain(p, d.phone) {
 		caller, callee = s.directory.Domains().Extension(p.Domain, d.caller, caller), cmp.Or(p.Extension, callee)
 	}

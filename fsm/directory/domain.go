@@ -135,6 +135,14 @@ func (s Domains) Extension(domain, n, otherwise string) string {
 	return otherwise
 }
 
+// ForgesExtension reports whether a caller number would make a call from outside look like a call from an extension in
+// the domain of phone p. The account pays for the call. The payer of a forwarded call is not its caller, so such a call
+// counts as coming from outside.
+func (s Domains) ForgesExtension(p *Phone, caller, account string, forwarded bool) bool {
+	return p.Domain != "" && s.ix.extensions[extension{p.Domain, caller}] != "" &&
+		(forwarded || !s.ledger.InBranch(s.domains.Get(p.Domain).Account, account))
+}
+
 // checkDomain validates the settings of a phone that concern its domain.
 func (s Domains) checkDomain(p *Phone) core.Outcome {
 	switch other := s.ix.extensions[extension{p.Domain, p.Extension}]; {
