@@ -53,8 +53,8 @@ func (s *admission) findIngress(d *decision, b *StartCall) {
 		d.refuse(core.UnknownSource, "no mapping gateway matches the source IP address")
 		return
 	}
-	if p := directory.ProtocolOf(b.SourceVia); d.dial == nil && p != d.ingress.Protocol {
-		d.refuse(core.UnknownSource, "%q does not accept calls with the protocol %s", d.ingress.ID, p)
+	if why := d.ingress.Rejects(b.SourceVia); d.dial == nil && why != "" {
+		d.refuse(core.UnknownSource, "%q %s", d.ingress.ID, why)
 		return
 	}
 	d.account = s.ledger.FindAccount(d.ingress.Account)

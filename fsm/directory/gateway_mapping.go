@@ -201,6 +201,25 @@ func (s *State) admitMappingGateway(tx *core.Tx, g, old *MappingGateway) core.Ou
 	return core.Outcome{}
 }
 
+// Rejects returns the reason why the gateway may not send calls over a transport, or "" if it may.
+func (g *MappingGateway) Rejects(via string) string {
+	switch p := ProtocolOf(via); {
+	case p != g.Protocol:
+		return "does not accept calls with the protocol " + p.String()
+	case len(g.TLSNames) > 0 && via != "tls": // no other transport checks the certificate
+		return "has tls_names, so it accepts calls only over TLS"
+	}
+	return ""
+}
+
+// Via returns a transport over which the gateway may send calls.
+func (g *MappingGateway) Via() string {
+	if len(g.TLSNames) > 0 {
+		return "tls"
+	}
+	return g.Protocol.Via()
+}
+
 // discardStale discards the password of a previous user name, and a registration that the new settings do not allow.
 func (g *MappingGateway) discardStale(old *MappingGateway) {
 	renamed := g.Access.User != old.Access.User

@@ -2,6 +2,7 @@ package directory
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"tandem/cluster/wire"
@@ -88,6 +89,9 @@ func (s *State) admitLogin(g *RoutingGateway, old *Login) core.Outcome {
 		return core.Invalidf("username", "is required for registration and authentication")
 	case l.ServiceAddr != "" && l.ServiceAddr != old.ServiceAddr && s.members.FindAddress(l.ServiceAddr) == nil:
 		return core.Invalidf("service_address", "%q is not a service address of this cluster", l.ServiceAddr)
+	}
+	if ip, ok := core.ParseIP(l.ServiceAddr); ok && slices.ContainsFunc(g.Addrs, func(a core.Addr) bool { return a.Is4() != core.Is4(ip) }) {
+		return core.Invalidf("service_address", "%s cannot reach an address of the other IP version: choose a service address of the same version as addrs", l.ServiceAddr)
 	}
 	return core.Outcome{}
 }

@@ -33,7 +33,8 @@ func SimulatedSource(st *fsm.State, in *client.SimulateRequest, start *calls.Sta
 	}
 	if in.Ingress == "" && in.Source != "" {
 		callee, _ := number.Normalise(start.Callee) // the simulation reports an invalid number
-		_, bySIP := st.Directory.Ingress(directory.SIP, start.Source, callee.Digits)
+		g, bySIP := st.Directory.Ingress(directory.SIP, start.Source, callee.Digits)
+		start.SourceVia = g.Via()
 		if _, byH323 := st.Directory.Ingress(directory.H323, start.Source, callee.Digits); byH323 && !bySIP {
 			start.SourceVia = directory.ViaH323
 		}
@@ -43,7 +44,7 @@ func SimulatedSource(st *fsm.State, in *client.SimulateRequest, start *calls.Sta
 	if err != nil {
 		return err
 	}
-	start.Ingress, start.SourceVia = g.ID, g.Protocol.Via()
+	start.Ingress, start.SourceVia = g.ID, g.Via()
 	if in.Source == "" && len(g.Addrs) > 0 {
 		start.Source = core.AddrFrom16(g.Addrs[0].IP, cmp.Or(g.Port, g.Protocol.Port()))
 	}
