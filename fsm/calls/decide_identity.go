@@ -25,10 +25,10 @@ func (b *StartCall) Verifies(s *State, at core.Time) bool {
 func (s *admission) checkIdentity(d *decision, b *StartCall) {
 	in, n, asserted := &d.ingress.Profile, &d.numbers, ""
 	if d.origin = (directory.Origin{Profile: in, Account: d.account.ID}); in.Trusted && b.Identity.Asserted != "" {
-		sent, _ := number.Normalise(b.Identity.Asserted)
-		pai := number.Parties{Caller: number.Received(sent.Digits)}
+		sent := b.Identity.AssertedNumber(in)
+		pai := number.Parties{Caller: number.Received(sent)}
 		s.rewrite(d, &pai)
-		asserted = number.Presented(pai.Caller.Current, sent.Digits)
+		asserted = number.Presented(pai.Caller.Current, sent)
 	}
 	if s.stir.HasKeys() || s.directory.HasLookups() {
 		d.identity.Asserted = asserted
@@ -37,18 +37,16 @@ func (s *admission) checkIdentity(d *decision, b *StartCall) {
 	case d.forwarders != nil:
 		first := s.calls.original(s.calls.live.Get(b.Forwarded))
 		d.identity.Verdict, d.origin = first.Identity.Value().Verdict, directory.Origin{Profile: &first.Profile, Account: first.Account, Diverted: true}
+		d.identity.Forwardable = first.Identity.Value().Forwardable
 	case in.Verify != stir.PolicyOff && d.dial == nil:
 		to, _ := number.Normalise(b.Identity.To)
 		p := stir.Parties{Caller: []string{n.Caller.Received, d.caller}, Callee: []string{n.Callee.Received, n.Callee.Number}, To: to.Digits}
 		if asserted != "" {
 			p.Caller = []string{asserted}
 		}
-		if d.identity.Verdict = s.stir.Judge(b.Signed, p); d.identity.Result == stir.Passed {
-			d.identity.Token = b.Signed.Token
-		}
+		s.stir.Note(&d.identity, b.Signed, s.stir.Judge(b.Signed, p).Result, p.Callee...)
 	case b.Signed != nil:
-		d.identity.Verdict = b.Signed.Verdict
-		d.identity.Result = stir.Unchecked
+		s.stir.Note(&d.identity, b.Signed, stir.Unchecked, n.Callee.Received, n.Callee.Number)
 	}
 	if d.flags&FlagEmergency != 0 || d.dial != nil || d.phone != nil {
 		return

@@ -5,6 +5,7 @@ import (
 
 	"tandem/cluster/wire"
 	"tandem/fsm/core"
+	"tandem/fsm/number"
 )
 
 // Identity holds the caller and callee numbers from INVITE headers such as P-Asserted-Identity, To and Diversion. Each
@@ -35,6 +36,15 @@ func (i *Identity) Fields(c *wire.Codec) {
 	x := c.Extra()
 	wire.AddSlice(&x, 1, &i.Others, 3, core.WireRaw)
 	x.End()
+}
+
+// AssertedNumber returns the digits of P-Asserted-Identity as we pass the header on, with its phone-context applied. It
+// returns "" if the header has no valid number.
+func (i *Identity) AssertedNumber(p *Profile) string {
+	n, _ := number.Normalise(i.Asserted)
+	places, _ := number.ParsePlaces(p.Contexts) // validated when the setting was stored
+	whole, _ := n.Whole(places)
+	return whole
 }
 
 // Numbers returns the caller and callee from the headers that profile p selects. If a selected header is missing, it

@@ -108,14 +108,12 @@ func (s Callers) Signing(from Origin, r *stir.Record, out Outgoing) *stir.Signin
 	if mode := out.Profile.Asserted; r.Asserted != "" && (mode == IdentityPass || mode == IdentityAuto && out.Profile.Trusted) {
 		order.Orig = r.Asserted // a verifier prefers P-Asserted-Identity to From (ATIS-1000074)
 	}
-	if r.Obtained == "" {
-		order.Key = cmp.Or(s.keyOf(out.Payer), out.Profile.SigningKey)
-	}
+	order.Key = cmp.Or(s.keyOf(out.Payer), out.Profile.SigningKey)
 	switch {
 	case order.Key == "" && r.Obtained == "", order.Dest == "", number.Valid(order.Dest) != nil:
 		return nil
 	case r.Signed():
-		if !from.Diverted && !out.Translated {
+		if !r.Forwardable || !from.Diverted && !out.Translated {
 			return nil
 		}
 	case order.Orig == "":

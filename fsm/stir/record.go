@@ -44,6 +44,8 @@ type Record struct {
 	Token    Token  // set if the signature has passed verification
 	Asserted string // the number in a trusted P-Asserted-Identity header, if the call may have to be signed
 	Obtained string // the Identity header that a signing service has returned
+	// Forwardable is set if we may sign a change of the call's destination. See [State.Note].
+	Forwardable bool
 }
 
 // WireRecord encodes or decodes an optional record.
@@ -55,6 +57,7 @@ func WireRecord(c *wire.Codec, v **Record) {
 		wire.Add(&x, 2, &r.Token, wireToken)
 		wire.Add(&x, 3, &r.Asserted, core.WireDigits)
 		wire.Add(&x, 4, &r.Obtained, WireHeader)
+		wire.Add(&x, 5, &r.Forwardable, (*wire.Codec).Bool)
 		x.End()
 	})
 }
@@ -88,7 +91,7 @@ func (r *Record) ForCDR() *Record {
 
 // Signing tells a node how to sign the INVITEs to one gateway.
 type Signing struct {
-	Key    string      // the signing key; empty: send the header that a signing service has returned
+	Key    string      // the signing key, used unless a signing service has signed these numbers; may be empty
 	Attest Attestation // 0: the call is already signed, so only sign its new destination (RFC 8946)
 	Orig   string      // caller in E.164 digits
 	Dest   string      // callee in E.164 digits

@@ -85,17 +85,13 @@ func (s *State) Judge(e *Evidence, p Parties) Verdict {
 	if e == nil {
 		return Verdict{Result: Unsigned}
 	}
-	among := func(signed []string, forms ...string) bool {
-		return slices.ContainsFunc(forms, func(n string) bool {
-			return slices.ContainsFunc(signed, func(tn string) bool { return number.Spells(n, tn) })
-		})
-	}
-	v, longest := e.Verdict, s.env.Params.Stir.MaxAge
+	v := e.Verdict
 	switch until := s.tokens.Get(e.Token); {
 	case v.Result != Passed:
-	case e.Age > longest || e.Age < -longest:
+	case !s.fresh(e):
 		v.Result = Stale
-	case !among([]string{v.Orig}, p.Caller...), !among(e.Dest, p.Callee...) && !among(e.Dest, p.To):
+	case !slices.ContainsFunc(p.Caller, func(n string) bool { return signsCaller(v.Orig, n) }),
+		!among(e.Dest, p.Callee...) && !among(e.Dest, p.To):
 		v.Result = Mismatched
 	case !among(e.Dest, p.Callee...):
 		v.Result = Retargeted
@@ -103,6 +99,40 @@ func (s *State) Judge(e *Evidence, p Parties) Verdict {
 		v.Result = Replayed
 	}
 	return v
+}
+
+// Note stores the signature of a call and its result in the call's record. The evidence is nil for an unsigned call.
+//
+// It also decides whether we may add a div signature. Such a signature says that the signed callee has just forwarded
+// the call, and it makes the caller's signature fresh again (RFC 8946 section 4.2). Without this check, anybody could
+// have a copied signature made valid for any callee.
+func (s *State) Note(r *Record, e *Evidence, result Result, callee ...string) {
+	if r.Result = result; e == nil {
+		return
+	}
+	r.Verdict = e.Verdict
+	if r.Result = result; result == Passed {
+		r.Token = e.Token
+	}
+	r.Forwardable = r.Grade() != GradeFailed && s.fresh(e) && among(e.Dest, callee...)
+}
+
+func (s *State) fresh(e *Evidence) bool {
+	return e.Age <= s.env.Params.Stir.MaxAge && e.Age >= -s.env.Params.Stir.MaxAge
+}
+
+// among reports whether one of the forms of a number spells one of the signed numbers.
+func among(signed []string, forms ...string) bool {
+	return slices.ContainsFunc(forms, func(n string) bool {
+		return slices.ContainsFunc(signed, func(tn string) bool { return number.Spells(n, tn) })
+	})
+}
+
+// signsCaller reports whether the signed number orig is the caller n. A national form does not count if it can be read
+// as another international number. Otherwise the holder of +86 131 2555 0100 could call as +1 312 555 0100. The ten
+// digits of a North American number always count, because many trunks there send no country code.
+func signsCaller(orig, n string) bool {
+	return number.Spells(n, orig) && (n == orig || !number.Possible(n) || orig[0] == '1')
 }
 
 // Use remembers the signature of a call that has started, so that another call with the same signature counts as a

@@ -64,6 +64,11 @@ func TestSigning(t *testing.T) {
 			s.change(core.SubjectMapping, "in", "trusted=true")
 			s.change(core.SubjectRouting, "gw1", "trusted=true")
 		}, "P-Asserted-Identity: <tel:+12025550177>", "own B 12025550177 to [" + signedCallee + "]", ""},
+		"asserted number with a context": {func(s *stirWorld) {
+			s.change(core.SubjectAccount, "c1", "own_numbers=own")
+			s.change(core.SubjectMapping, "in", "trusted=true")
+			s.change(core.SubjectRouting, "gw1", "trusted=true")
+		}, "P-Asserted-Identity: <tel:" + signedCaller + ";phone-context=+49>", "own B 49" + usual[1:], "<tel:+49" + signedCaller + ">"},
 		"reseller's key": {func(s *stirWorld) {
 			s.addKey("reseller", s.signer)
 			s.ledger.must(s.t, &fsm.Put{Record: &ledger.Account{ID: "r", Type: ledger.Client, Currency: "EUR", IsAgent: true, Commission: 1, SigningKey: "reseller"}})
@@ -192,6 +197,30 @@ func TestSignedCallsKeepTheirSignatures(t *testing.T) {
 	})
 }
 
+func TestCopiedSignatureGetsNoDivSignature(t *testing.T) {
+	for name, tc := range map[string]struct {
+		policy stir.Policy
+		change func(*passport.Passport)
+	}{
+		"for another callee": {stir.PolicyOff, func(p *passport.Passport) { p.Dest = []string{"14155550000"} }},
+		"old":                {stir.PolicyOff, func(p *passport.Passport) { p.Issued = p.Issued.Add(-10 * time.Minute) }},
+		"failed":             {stir.PolicyMark, func(p *passport.Passport) { p.Orig = "18005550199" }},
+	} {
+		stirBubble(t, name, func(t *testing.T, s *stirWorld) {
+			s.signsTo("gw1")
+			s.verifies(tc.policy)
+			s.ledger.must(t, &fsm.Put{Record: &directory.Phone{Number: signedCallee, Account: "c1"}})
+			s.change(core.SubjectPhone, signedCallee, "forward_always=442079462222")
+			s.dial(signedCallee, "Identity: "+s.identity(s.signer, tc.change))
+			settle()
+			if chain := s.signatures(s.one); len(chain) != 1 {
+				t.Errorf("the signatures are %+v", chain)
+			}
+			s.busy()
+		})
+	}
+}
+
 // lookupServer passes the answer of the lookup "service" to the state machine with each new call.
 type lookupServer struct {
 	Proposer
@@ -230,8 +259,9 @@ func TestSigningService(t *testing.T) {
 			t.Errorf("the CDR has %+v", r.Signed())
 		}
 		answer.Identity = s.identity(s.root, func(p *passport.Passport) { p.Orig = "12025550101" })
-		if s.dial(signedCallee); len(s.signatures(s.one)) != 0 {
-			t.Error("a signature for another caller was sent")
+		s.dial(signedCallee)
+		if chain := s.signatures(s.one); len(chain) != 1 || !chain[0].SignedBy(&s.signer.Key.PublicKey) {
+			t.Errorf("our own key has not replaced a signature for another caller: %+v", chain)
 		}
 		s.busy()
 		*answer = directory.LookupAnswer{Failure: "no answer"}

@@ -53,6 +53,7 @@ func verificationCases() map[string]verificationCase {
 		"old":              {changed(func(p *passport.Passport) { p.Issued = p.Issued.Add(-62 * time.Second) }), stir.Stale, 403},
 		"from the future":  {changed(func(p *passport.Passport) { p.Issued = p.Issued.Add(62 * time.Second) }), stir.Stale, 403},
 		"other caller":     {changed(func(p *passport.Passport) { p.Orig = "12025550101" }), stir.Mismatched, 438},
+		"other country":    {changed(func(p *passport.Passport) { p.Orig = "86" + signedCaller }), stir.Mismatched, 438},
 		"other callee":     {changed(toFirst), stir.Mismatched, 438},
 		"untrusted PAI":    {changed(func(p *passport.Passport) { p.Orig = first }, "P-Asserted-Identity: <tel:+"+first+">"), stir.Mismatched, 438},
 		"expired":          {signedBy(func(s *stirWorld) *passporttest.Holder { return s.root.Signer(-time.Hour) }), stir.Expired, 437},

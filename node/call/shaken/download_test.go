@@ -96,3 +96,19 @@ func TestPublic(t *testing.T) {
 		t.Error("an ordinary address is not public")
 	}
 }
+
+func TestRevocationListOfVersion1(t *testing.T) {
+	const byOpenSSL = `-----BEGIN X509 CRL-----
+MIGpMFEwCgYIKoZIzj0EAwIwDzENMAsGA1UEAwwEcm9vdBcNMjYxMjI3MTAwNzI0
+WhcNMjcwMTAzMTAwNzI0WjAUMBICAQcXDTI2MTIyNzEwMDcyM1owCgYIKoZIzj0E
+AwIDSAAwRQIgBo7gbRuDtEJzMj6TqPiVCPb+IRXroer2VLlRDQjjcUUCIQD6uATm
+E9V9CADWyZMKGPa/RR9mMRwSUCxuuT/4Pdu8cA==
+-----END X509 CRL-----`
+	const root = "0\x0f1\r0\v\x06\x03U\x04\x03\f\x04root" // CN=root
+	if list, err := parseRevocationList([]byte(byOpenSSL)); err != nil || len(*list) != 1 || !(*list)[revoked{root, "7"}] {
+		t.Errorf("got %v, %v", list, err)
+	}
+	if _, err := parseRevocationList(passporttest.NewRoot("root").Certificate.Raw); err == nil {
+		t.Error("a certificate was read as an empty revocation list")
+	}
+}

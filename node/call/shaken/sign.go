@@ -65,24 +65,28 @@ func (s *Service) Sign(spec *sip.InviteSpec, a Attempt) *stir.Signature {
 	if spec.Pass.Get("Date") == "" { // RFC 8224 section 4.1
 		spec.Pass.Add("Date", p.Issued.UTC().Format(http.TimeFormat))
 	}
+	if result == "service" {
+		return &stir.Signature{Attest: p.Attest, OrigID: p.OrigID}
+	}
 	return &stir.Signature{Key: order.Key, Attest: p.Attest, OrigID: p.OrigID}
 }
 
 // header returns the Identity header for p, or "" if there is none, and the result for the statistics. If a signing
 // service has made the header, p gets the header's values.
 func (s *Service) header(p *passport.Passport, a Attempt) (value, result string) {
-	if a.Route.Signing.Key == "" {
-		value = a.Identity.Value().Obtained
+	if value = a.Identity.Value().Obtained; value != "" {
 		theirs, err := passport.Parse(value)
 		if err != nil { // the format is the signing service's responsibility
 			p.Attest, p.OrigID = 0, ""
 			return value, "service"
 		}
-		if !number.Spells(p.Orig, theirs.Orig) || !slices.ContainsFunc(theirs.Dest, func(tn string) bool { return number.Spells(p.Dest[0], tn) }) {
-			return "", "other-numbers"
+		if number.Spells(p.Orig, theirs.Orig) && slices.ContainsFunc(theirs.Dest, func(tn string) bool { return number.Spells(p.Dest[0], tn) }) {
+			p.Attest, p.OrigID, p.Issued = theirs.Attest, theirs.OrigID, theirs.Issued
+			return value, "service"
 		}
-		p.Attest, p.OrigID, p.Issued = theirs.Attest, theirs.OrigID, theirs.Issued
-		return value, "service"
+	}
+	if a.Route.Signing.Key == "" {
+		return "", "other-numbers"
 	}
 	key := s.signingKey(a.Route.Signing.Key)
 	switch {

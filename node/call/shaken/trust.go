@@ -3,6 +3,7 @@ package shaken
 import (
 	"crypto/tls"
 	"crypto/x509"
+	"crypto/x509/pkix"
 	"encoding/asn1"
 	"net/http"
 	"slices"
@@ -110,6 +111,17 @@ type revoked struct{ issuer, serial string }
 // (RFC 5280 section 5.3.3). A policy administrator uses it to publish one list for all authorities.
 var certificateIssuer = asn1.ObjectIdentifier{2, 5, 29, 29}
 
+// crlContent is the signed part of a CRL (RFC 5280 section 5.1). The parser in crypto/x509 rejects version 1, which
+// OpenSSL writes unless its configuration has a CRL number.
+type crlContent struct {
+	Version    int `asn1:"optional"`
+	Algorithm  pkix.AlgorithmIdentifier
+	Issuer     asn1.RawValue
+	ThisUpdate time.Time
+	NextUpdate time.Time                 `asn1:"optional"`
+	Revoked    []pkix.RevokedCertificate `asn1:"optional"`
+}
+
 // parseRevocationList parses a CRL in PEM or DER format. It does not check the CRL's signature. The list is authentic
 // because it comes over HTTPS from the address that the operator has configured, and its signer is usually not one of
 // the STI roots.
@@ -120,12 +132,12 @@ func parseRevocationList(body []byte) (*revocationList, error) {
 	}
 	list := revocationList{}
 	for _, der := range blocks {
-		crl, err := x509.ParseRevocationList(der)
-		if err != nil {
+		var crl struct{ Content crlContent }
+		if _, err := asn1.Unmarshal(der, &crl); err != nil {
 			return nil, errFormat
 		}
-		issuer := string(crl.RawIssuer)
-		for _, entry := range crl.RevokedCertificateEntries {
+		issuer := string(crl.Content.Issuer.FullBytes)
+		for _, entry := range crl.Content.Revoked {
 			for _, e := range entry.Extensions {
 				var names []asn1.RawValue
 				if !e.Id.Equal(certificateIssuer) {
