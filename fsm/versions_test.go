@@ -107,7 +107,7 @@ func example(e *core.Entity, f *schema.Field) string {
 		"type": "client", "currency": "USD", "zone": "UTC", "periods": "peak=mon-fri 08:00-18:00", "special": "2026-12-25=sat=Christmas",
 		"rounding": "1/4/up", "deck": `{"sheet":"Rates"}`, "access_ips": "198.51.100.0/24", "addrs": "198.51.100.7", "health_check_addr": "198.51.100.8",
 		"caller_plan": "0:44,49", "callee_plan": "00:", "lengths": "3-15", "contexts": "pbx.example=4420", "resend": "500", "causes": "503=480",
-		"tls_names": "sbc.example.com", "names": "sip.example.com", "directory": "https://ca.example.com",
+		"tls_names": "sbc.example.com", "names": "sip.example.com", "directory": "https://127.0.0.1:1/directory",
 		"our_name": "sbc.example.com", "host": "sip.example.com", "error_codes": "404", "user": "u",
 		"time_zone": "UTC", "email": "a@example.com", "logo": "", "report schedule to": "b@example.com", "report schedule at": "06:30",
 		"networks": "203.0.113.0/24", "hours": "peak", "increment": "60s", "phone_book": "11:4420123:Office", "route_order": "cost,asr",

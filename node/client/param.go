@@ -10,7 +10,7 @@ type Parameter struct {
 	Changed bool     `json:"changed" doc:"True if the value differs from the default"`
 	Vendor  string   `json:"vendor,omitempty" doc:"Default value in VOS3000"`
 	Group   string   `json:"group"`
-	Kind    string   `json:"kind" enum:"flag,count,time,money,choice,lengths,networks,zone,name,order"`
+	Kind    string   `json:"kind" enum:"flag,count,time,money,choice,lengths,networks,zone,name,order,text"`
 	Unit    string   `json:"unit,omitempty"`
 	Range   string   `json:"range" doc:"Allowed values"`
 	Label   string   `json:"label" doc:"Caption in forms"`

@@ -20,6 +20,7 @@ import (
 	"tandem/cmd/tandem/upgrade"
 	"tandem/fsm"
 	"tandem/fsm/schema"
+	"tandem/node/call/passport/passporttest"
 	"tandem/node/client"
 )
 
@@ -124,6 +125,11 @@ func (s *held) roll(exe, version string) error {
 func (s *held) fill() (intact func()) {
 	text, err := os.ReadFile("../../../fsm/testdata/versions/level-1/settings.json")
 	all, bad := schema.Decode(text)
+	// The frozen version has placeholders for certificates, which the API rejects.
+	root := passporttest.NewRoot("root")
+	signer, key := root.Signer(365*24*time.Hour), all["signing key/7700"].(map[string]any)
+	key["certificate"], key["private_key"] = signer.PEM(), signer.KeyPEM()
+	all["trust list/7700"].(map[string]any)["certificates"] = root.PEM()
 	var doc objects.Document
 	for name, settings := range all {
 		doc.Objects = append(doc.Objects, objects.Object{Entity: fsm.EntityNamed(filepath.Dir(name)), ID: filepath.Base(name), Settings: settings.(map[string]any)})
@@ -131,6 +137,7 @@ func (s *held) fill() (intact func()) {
 	if err := errors.Join(err, bad, doc.Apply(s.t.Context(), s.api, objects.Options{})); err != nil {
 		s.t.Fatal(err)
 	}
+	delete(key, "private_key") // it cannot be read back
 	return func() {
 		for i := range s.c.Nodes() {
 			err := doc.Apply(s.t.Context(), s.c.Replica(i), objects.Options{DryRun: true, Report: func(step objects.Step) {

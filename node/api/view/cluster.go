@@ -72,7 +72,7 @@ func Address(a *members.Address) client.ServiceAddress {
 
 // parameterKinds returns the names of the kinds of system parameters, indexed by the value of the kind's constant.
 func parameterKinds() []string {
-	return []string{"", "flag", "count", "time", "money", "choice", "lengths", "networks", "zone", "name", "order"}
+	return []string{"", "flag", "count", "time", "money", "choice", "lengths", "networks", "zone", "name", "order", "text"}
 }
 
 // Parameter converts a system parameter to its API representation, including its current value.
