@@ -54,7 +54,8 @@ func productDay(t *testing.T, seed uint64, covered *workload.Coverage) {
 	d := newDay(t, seed, wires[seed%uint64(len(wires))].link)
 	d.covered, d.serial = covered, workload.Serial
 	// A caller gets 502 if the workload has set the redirecting gateway to redirect=fail.
-	d.limits = chaos.Limits{Refusals: []int{402, 403, 404, 480, 484, 486, 487, 502, 503}, Cuts: true, Emergency: workload.Emergency}
+	// A blacklisted caller gets 603 instead of 403 if the workload has set BLOCKING_URL.
+	d.limits = chaos.Limits{Refusals: []int{402, 403, 404, 480, 484, 486, 487, 502, 503, 603}, Cuts: true, Emergency: workload.Emergency}
 	d.vendor = load.CarrierConfig{Refuse: refuseSome, Talk: endOrdered}
 	generator := workload.New(seed)
 	for _, body := range generator.Setup() {
