@@ -9,6 +9,7 @@ import (
 
 	"tandem/billing"
 	"tandem/fsm/calls"
+	"tandem/fsm/cdrs"
 	"tandem/fsm/core"
 	"tandem/fsm/ledger"
 )
@@ -171,7 +172,7 @@ func checkSequence(h *History, bad report) {
 func (f *Final) originals() map[string][]calls.CDR {
 	byCall := map[string][]calls.CDR{}
 	for _, c := range f.CDRs {
-		if c.Amends == 0 && c.SIPCallIDA != "" && c.Mode != calls.ModeExternal {
+		if c.Amends == 0 && c.SIPCallIDA != "" && c.Mode != cdrs.ModeExternal {
 			byCall[c.SIPCallIDA] = append(byCall[c.SIPCallIDA], c)
 		}
 	}

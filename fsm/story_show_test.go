@@ -10,6 +10,7 @@ import (
 	"tandem/billing"
 	"tandem/fsm"
 	"tandem/fsm/calls"
+	"tandem/fsm/cdrs"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/fsm/rates"
@@ -345,7 +346,7 @@ func (p *story) cdr(r *calls.CDR) string {
 		fmt.Fprintf(&b, " amends %d", r.Amends)
 	}
 	fmt.Fprintf(&b, " %s: %s -> %s by %s %d", callName(r.Call), r.Caller, r.Callee, r.Reason, r.SIPStatus)
-	if r.Mode == calls.ModeIllegal {
+	if r.Mode == cdrs.ModeIllegal {
 		b.WriteString(" illegal")
 	}
 	if r.ProtocolA != directory.SIP || r.ProtocolB != directory.SIP {

@@ -11,36 +11,6 @@ import (
 	"tandem/fsm/route"
 )
 
-// Involves reports whether an account is a call's customer or carrier, or one of its resellers or commission agents.
-func (r *CDR) Involves(account string) bool {
-	_, _, agent := r.Margin(account)
-	return agent || r.Account == account || r.Vendor == account
-}
-
-// Margin returns the revenue and cost of a call for a reseller or commission agent; see [billing.Margin].
-func (r *CDR) Margin(agent string) (revenue, cost billing.Amount, involved bool) {
-	return billing.Margin(r.Fee, r.Agents, agent)
-}
-
-// Revenue returns the revenue of the switch's operator for a call, before tax. This is the fee of the topmost reseller,
-// or of the customer if there is no reseller, minus the commissions paid on that fee.
-func (r *CDR) Revenue() billing.Amount {
-	revenue, _, _ := r.Margin("")
-	return revenue
-}
-
-// Buyer returns the account that bought the call from the given reseller. If the argument is "", it returns the account
-// that bought the call directly from the switch's operator.
-func (r *CDR) Buyer(agent string) string {
-	buyer := r.Account
-	for i := 0; i < len(r.Agents) && r.Agents[i].Account != agent; i++ {
-		if r.Agents[i].Pays() {
-			buyer = r.Agents[i].Account
-		}
-	}
-	return buyer
-}
-
 // checkAgents prices a call for each reseller and commission agent above the customer's account. It rejects the call if
 // a reseller is locked, has expired, or has reached its limit on concurrent calls or calls per second.
 func (s *admission) checkAgents(d *decision, _ *StartCall) {

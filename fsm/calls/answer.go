@@ -8,6 +8,7 @@ import (
 	"tandem/billing"
 	"tandem/chaos/plant"
 	"tandem/cluster/wire"
+	"tandem/fsm/cdrs"
 	"tandem/fsm/core"
 	"tandem/fsm/fraud"
 	"tandem/fsm/headers"
@@ -61,7 +62,7 @@ func (b *Progress) Fields(c *wire.Codec) {
 	c.Bytes(&b.DialogA, MaxDialog)
 	c.Bytes(&b.DialogB, MaxDialog)
 	c.Bytes(&b.Media, MaxMedia)
-	wire.Slice(c, &b.Attempts, maxAttempts, core.WireEach[Attempt])
+	wire.Slice(c, &b.Attempts, cdrs.MaxAttempts, core.WireEach[Attempt])
 	c.Extra().End()
 }
 
@@ -187,7 +188,7 @@ func (b *AnswerCall) Fields(c *wire.Codec) {
 	c.Bytes(&b.Media, MaxMedia)
 	core.WireName(c, &b.Codec)
 	b.PeerMedia.Fields(c)
-	wire.Slice(c, &b.Attempts, maxAttempts, core.WireEach[Attempt])
+	wire.Slice(c, &b.Attempts, cdrs.MaxAttempts, core.WireEach[Attempt])
 	x := c.Extra()
 	wire.Add(&x, 1, &b.CallerCodec, core.WireName)
 	wire.Add(&x, 41, &b.Stored, core.WireEach)
@@ -217,7 +218,7 @@ func (s *State) AnswerCall(tx *core.Tx, cmd *core.Command, b *AnswerCall) Result
 	}
 	c = s.live.Edit(b.Call)
 	s.tryCandidate(tx, c, b.Candidate, b.Attempts)
-	s.measureAttempt(tx, c, c.candidate(), route.Answered, lastAttempt(b.Attempts, c.gateway()))
+	s.measureAttempt(tx, c, c.candidate(), route.Answered, cdrs.LastAttempt(b.Attempts, c.gateway()))
 	c.State = CallAnswered
 	s.startRecording(c)
 	s.ix.waiting.Remove(loopKey(c.Callee), c.ID)

@@ -7,6 +7,7 @@ import (
 
 	"tandem/billing"
 	"tandem/cluster/wire"
+	"tandem/fsm/cdrs"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/fsm/fraud"
@@ -29,8 +30,6 @@ const (
 // Limits on the lists in a call's record and CDR.
 const (
 	maxCandidates = route.MaxCandidates
-	maxAttempts   = maxCandidates * core.MaxAddrs          // one for each address of each candidate
-	maxOwners     = 256                                    // entries in the owner history
 	maxSkipped    = route.MaxSkipped + route.MaxCandidates // candidates may be moved to the skipped list later
 )
 
@@ -136,7 +135,7 @@ func (l *Call) Fields(c *wire.Codec) {
 	wire.Uint(c, &l.Epoch)
 	wire.Enum(c, &l.State, CallAnswered)
 	core.WireName(c, &l.Account)
-	wireSide(c, &l.Ingress)
+	cdrs.WireSide(c, &l.Ingress)
 	l.Source.Fields(c)
 	core.WireName(c, &l.SourceVia)
 	core.WireDigits(c, &l.Caller)
@@ -173,8 +172,8 @@ func (l *Call) Fields(c *wire.Codec) {
 	core.WireName(c, &l.Codec)
 	l.CallerMedia.Fields(c)
 	l.CalleeMedia.Fields(c)
-	wire.Slice(c, &l.Attempts, maxAttempts, core.WireEach[Attempt])
-	wire.Slice(c, &l.Owners, maxOwners, core.WireEach[Owner])
+	wire.Slice(c, &l.Attempts, cdrs.MaxAttempts, core.WireEach[Attempt])
+	wire.Slice(c, &l.Owners, cdrs.MaxOwners, core.WireEach[Owner])
 	flags := uint8(l.Flags)
 	c.U8(&flags)
 	if c.Decoding() {
@@ -191,7 +190,7 @@ func (l *Call) optionalFields(c *wire.Codec) {
 	x := c.Extra()
 	wire.Add(&x, 1, &l.RatePeriod, core.WireName)
 	wire.AddSlice(&x, 2, &l.Rate.Changes, billing.MaxChanges, core.WirePriceChange)
-	wire.Add(&x, 3, &l.Ported, wirePorting)
+	wire.Add(&x, 3, &l.Ported, cdrs.WirePorting)
 	wire.Add(&x, 4, &l.GivenCaller, core.WireDigits)
 	wire.AddSlice(&x, 5, &l.FraudRules, fraud.MaxRules, core.WireName)
 	wire.Add(&x, 6, &l.Screened, wire.Int)
@@ -201,7 +200,7 @@ func (l *Call) optionalFields(c *wire.Codec) {
 	wire.AddSlice(&x, 11, &l.Agents, ledger.MaxAgents, core.WireShare)
 	wire.Add(&x, 12, &l.Rating, core.WireEach[Rating])
 	wire.Add(&x, 30, &l.Control, wireControl)
-	wire.AddSlice(&x, 40, &l.Outages, maxOutages, core.WireEach[Outage])
+	wire.AddSlice(&x, 40, &l.Outages, cdrs.MaxOutages, core.WireEach[Outage])
 	wire.Add(&x, 41, &l.Stored, core.WireEach)
 	wire.Add(&x, 45, &l.Identity, stir.WireRecord)
 	wire.Add(&x, 50, &l.CallerCodec, core.WireName)
@@ -265,18 +264,3 @@ const (
 )
 
 const bothLegs = LegA | LegB
-
-// Owner records that a node became the owner of a call, and when.
-type Owner struct {
-	Node  core.NodeID
-	Epoch core.Epoch
-	Since core.Time
-}
-
-// Fields implements [core.Encodable].
-func (o *Owner) Fields(c *wire.Codec) {
-	core.WireNode(c, &o.Node)
-	wire.Uint(c, &o.Epoch)
-	wire.Int(c, &o.Since)
-	c.Extra().End()
-}

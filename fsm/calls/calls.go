@@ -10,6 +10,7 @@ package calls
 import (
 	"slices"
 
+	"tandem/fsm/cdrs"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/fsm/fraud"
@@ -20,6 +21,17 @@ import (
 	"tandem/fsm/sounds"
 	"tandem/fsm/stir"
 	"tandem/fsm/table"
+)
+
+// These types of package cdrs also appear in the commands and in the record of a live call.
+type (
+	CDR        = cdrs.CDR
+	Attempt    = cdrs.Attempt
+	MediaStats = cdrs.MediaStats
+	Outage     = cdrs.Outage
+	Owner      = cdrs.Owner
+	Porting    = cdrs.Porting
+	Skip       = cdrs.Skip
 )
 
 // State holds the live calls, the calls that ended recently, and the sounds that can be played into calls.
@@ -52,8 +64,8 @@ type indexes struct {
 	lastGrants map[string]int                // number of live calls that cannot be extended, by account
 	pooled     map[string]int                // live call count by caller pool number
 	watched    map[fraud.WatchKey]fraud.Load // live calls by fraud rule and account
-	ended      tombstoneQueue
-	orphans    tombstoneQueue // ended calls whose legs may still need to be notified
+	ended      core.CallQueue
+	orphans    core.CallQueue // ended calls whose legs may still need to be notified
 	externals  core.Schedule[core.CallID]
 }
 
@@ -108,11 +120,11 @@ func (s *State) Reindex(tx *core.Tx) {
 		s.ix.enter(c)
 		s.watchStart(tx, c)
 	})
-	s.ended.Each(func(id core.CallID, t *tombstone) { s.ix.ended.push(t.queued(), id) })
-	slices.SortFunc(s.ix.ended.due, core.ByDue(core.CallID.Compare))
-	for _, due := range s.ix.ended.due {
+	s.ended.Each(func(id core.CallID, t *tombstone) { s.ix.ended.Push(t.queued(), id) })
+	slices.SortFunc(s.ix.ended.Waiting(), core.ByDue(core.CallID.Compare))
+	for _, due := range s.ix.ended.Waiting() {
 		if s.ended.Get(due.Key).Last != nil {
-			s.ix.orphans.push(due.At, due.Key)
+			s.ix.orphans.Push(due.At, due.Key)
 		}
 	}
 	s.externals.Each(s.ix.addExternal)

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"tandem/cluster/wire"
+	"tandem/fsm/cdrs"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/fsm/menu"
@@ -63,7 +64,7 @@ type Dial struct {
 // Fields implements [core.Encodable].
 func (d *Dial) Fields(c *wire.Codec) {
 	core.WireName(c, &d.Account)
-	wireSide(c, &d.Ingress)
+	cdrs.WireSide(c, &d.Ingress)
 	core.WireName(c, &d.Caller)
 	core.WireName(c, &d.Callee)
 	core.WireName(c, &d.Gateway)

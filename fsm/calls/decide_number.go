@@ -11,25 +11,7 @@ import (
 	"tandem/fsm/route"
 )
 
-// Porting holds the number portability parameters of an INVITE (RFC 4694).
-type Porting struct {
-	Routing string // routing number, used for routing and rating; empty: use the callee
-	Dipped  bool   // the number portability database has been queried
-}
-
-// String returns " (routed as NUMBER)" for appending to the callee in a message, or "" if there is no routing number.
-func (p Porting) String() string {
-	if p.Routing == "" {
-		return ""
-	}
-	return " (routed as " + p.Routing + ")"
-}
-
-// routed returns the number used to route and rate a call: the routing number if there is one, and otherwise the
-// callee.
-func (p Porting) routed(callee string) string { return cmp.Or(p.Routing, callee) }
-
-func (d *decision) routed() string { return d.ported.routed(d.callee) }
+func (d *decision) routed() string { return d.ported.Routed(d.callee) }
 
 // port stores the callee's number portability data, including the routing number. A zero Porting clears the data.
 func (d *decision) port(p Porting) {

@@ -9,6 +9,7 @@ import (
 	"tandem/billing"
 	"tandem/chaos/plant"
 	"tandem/cluster/wire"
+	"tandem/fsm/cdrs"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/fsm/headers"
@@ -57,7 +58,7 @@ func (b *EndCall) Fields(c *wire.Codec) {
 	wire.Enum(c, &b.By, core.ByServer)
 	c.U16(&b.SIPStatus)
 	c.U8(&b.Q850)
-	wire.Slice(c, &b.Attempts, maxAttempts, core.WireEach[Attempt])
+	wire.Slice(c, &b.Attempts, cdrs.MaxAttempts, core.WireEach[Attempt])
 	b.MediaA.Fields(c)
 	b.MediaB.Fields(c)
 	wire.Enum(c, &b.Notified, bothLegs)
@@ -123,7 +124,7 @@ const shortestConnection = time.Second
 func (s *State) noteUnsold(tx *core.Tx, c *Call, b *EndCall, e *ending) *Call {
 	if c.Answered == 0 { // the answer was unusable or was never committed
 		for i := len(c.Candidates) - 1; i >= int(c.Candidate); i-- {
-			if a := lastAttempt(b.Attempts, c.Candidates[i].Gateway); a != nil && a.Status/100 == 2 && c.Candidates[i].Vendor != "" {
+			if a := cdrs.LastAttempt(b.Attempts, c.Candidates[i].Gateway); a != nil && a.Status/100 == 2 && c.Candidates[i].Vendor != "" {
 				c, e.unsold = s.live.Edit(c.ID), shortestConnection
 				s.tryCandidate(tx, c, uint8(i), b.Attempts)
 				break
@@ -225,7 +226,7 @@ func (s *State) closeBooks(tx *core.Tx, c *Call, e ending) CDR {
 		}
 	}
 	covered, _ := c.Cover().Split(r.Relayed()) // zero for an unanswered call
-	r.Prepaid = s.ledger.UseSeconds(tx, r.ref(), c.Prepaid, covered)
+	r.Prepaid = s.ledger.UseSeconds(tx, r.Ref(), c.Prepaid, covered)
 	s.cashier.roundPackageTime(tx, &r)
 	if c.Answered != 0 {
 		s.cashier.settle(tx, c, &r)
@@ -268,22 +269,11 @@ func (s *State) offerUnspent(tx *core.Tx, c *Call, r *CDR) {
 	}
 }
 
-// note appends text to the CDR's Detail, to record something that could not be done.
-func (r *CDR) note(text string) {
-	if r.Detail != "" {
-		text = r.Detail + "; " + text
-	}
-	r.Detail = core.ClipDetail(text)
-}
-
-// maxRecordedSkips limits the skipped gateways listed in a CDR, because CDRs are kept for a year.
-const maxRecordedSkips = 8
-
 // cdr returns the CDR of a call that is ending, without the fee and cost.
 func (c *Call) cdr(e ending) CDR {
 	k := c.candidate()
 	r := CDR{
-		Call: c.ID, Mode: ModeNone, Account: c.Account, Vendor: k.Vendor, Ingress: c.Ingress, Egress: k.Gateway,
+		Call: c.ID, Mode: cdrs.ModeNone, Account: c.Account, Vendor: k.Vendor, Ingress: c.Ingress, Egress: k.Gateway,
 		Source: c.Source, CallerMedia: c.CallerMedia, CalleeMedia: c.CalleeMedia, SIPCallIDA: c.SIPCallID,
 		RawCaller: c.RawCaller, RawCallee: c.RawCallee, Caller: c.Caller, Callee: c.Callee,
 		SentCaller: k.Caller, SentCallee: k.Callee, ProtocolA: directory.ProtocolOf(c.SourceVia), ProtocolB: directory.ProtocolOf(k.Via),
@@ -295,33 +285,21 @@ func (c *Call) cdr(e ending) CDR {
 		RatePeriod: c.RatePeriod, CostPeriod: k.CostPeriod, Currency: c.Currency, Reserved: c.Reserved, Estimated: e.estimated,
 		Attempts: c.Attempts, Owners: c.Owners, Node: e.node, Ported: c.Ported, Detail: e.detail, Stored: cmp.Or(e.stored, c.Stored),
 		Identity: c.Identity.ForCDR(),
-		Skipped:  c.Skipped[:min(len(c.Skipped), maxRecordedSkips)], Peer: cmp.Or(c.Controlled().Peer, c.Forwarded), Unsold: e.unsold,
+		Skipped:  c.Skipped[:min(len(c.Skipped), cdrs.MaxSkips)], Peer: cmp.Or(c.Controlled().Peer, c.Forwarded), Unsold: e.unsold,
 	}
 	if len(e.attempts) > 0 {
 		r.Attempts = e.attempts
 	}
-	r.tried(k.Gateway)
+	r.Tried(k.Gateway)
 	if c.Answered != 0 {
-		r.Mode, r.SIPStatus, r.Recorded = ModeMapping, 200, c.Recording.On
+		r.Mode, r.SIPStatus, r.Recorded = cdrs.ModeMapping, 200, c.Recording.On
 		if strings.HasPrefix(c.Ingress, core.PhonePrefix) {
-			r.Mode = ModePhone
+			r.Mode = cdrs.ModePhone
 		}
 		r.Duration, r.Outages = max(r.Ended.Sub(r.Answered), 0), c.Outages
 		r.CostRate = k.Cost.Since(c.Answered.Sub(c.Started))
 	}
 	return r
-}
-
-// tried fills in the CDR's outbound address, outbound Call-ID and post-dial delay. It takes them from the last INVITE
-// that was sent to the given gateway.
-func (r *CDR) tried(gateway string) {
-	if t := lastAttempt(r.Attempts, gateway); t != nil {
-		r.EgressAddr, r.SIPCallIDB, r.PDD = t.Address, t.CallID, t.PDD
-		return
-	}
-	if r.Ringing != 0 {
-		r.PDD = r.Ringing.Sub(r.Started)
-	}
 }
 
 // endedAlready handles an EndCall for a call that has already ended. It corrects the charge if the command shows that
@@ -339,7 +317,7 @@ func (s *State) endedAlready(tx *core.Tx, cmd *core.Command, b *EndCall) Result 
 }
 
 func (s *State) notifyEnd(tx *core.Tx, r *CDR) {
-	if r.Amends != 0 || r.Mode == ModeExternal || r.Aggregate != 0 {
+	if r.Amends != 0 || r.Mode == cdrs.ModeExternal || r.Aggregate != 0 {
 		return
 	}
 	tx.Notify(core.Notice{

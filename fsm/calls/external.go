@@ -7,6 +7,7 @@ import (
 
 	"tandem/billing"
 	"tandem/cluster/wire"
+	"tandem/fsm/cdrs"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/fsm/ledger"
@@ -98,9 +99,9 @@ func (s *State) ChargeExternal(tx *core.Tx, cmd *core.Command, b *ChargeExternal
 		}
 	}
 	r := c.cdr(ending{at: c.Answered.Add(b.Duration), reason: core.EndNormal, node: cmd.Origin.Node})
-	r.Seq, r.Index, r.At, r.Mode = s.env.Head.CDRs+1, s.env.Index, s.env.Now, ModeExternal
+	r.Seq, r.Index, r.At, r.Mode = s.env.Head.CDRs+1, s.env.Index, s.env.Now, cdrs.ModeExternal
 	s.cashier.reservePrepaid(tx, c, prepaid, c.Answered)
-	r.Prepaid = s.ledger.UseSeconds(tx, r.ref(), c.Prepaid, prepaid)
+	r.Prepaid = s.ledger.UseSeconds(tx, r.Ref(), c.Prepaid, prepaid)
 	s.cashier.roundPackageTime(tx, &r)
 	s.cashier.settle(tx, c, &r)
 	s.write(tx, &r)

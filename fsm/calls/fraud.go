@@ -2,7 +2,6 @@ package calls
 
 import (
 	"slices"
-	"strings"
 
 	"tandem/fsm/core"
 	"tandem/fsm/fraud"
@@ -102,11 +101,6 @@ func (s *State) screenTalk(tx *core.Tx, c *Call) bool {
 		s.enforce(tx, b, c.attempt(c.Owner))
 	})
 	return s.live.Get(c.ID) != nil
-}
-
-// StoppedAsFraud reports whether a fraud rule rejected or ended the call.
-func (r *CDR) StoppedAsFraud() bool {
-	return r.Reason == core.EndBlocked && strings.HasPrefix(r.Detail, fraud.DetailPrefix)
 }
 
 // Watches replays a CDR against a fraud rule. It returns the accounts (customer and resellers) whose counters the call

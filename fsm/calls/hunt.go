@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"tandem/cluster/wire"
+	"tandem/fsm/cdrs"
 	"tandem/fsm/core"
 	"tandem/fsm/route"
 )
@@ -27,7 +28,7 @@ func (b *SeizeGateway) Fields(c *wire.Codec) {
 	core.WireCallID(c, &b.Call)
 	wire.Uint(c, &b.Epoch)
 	c.U8(&b.Candidate)
-	wire.Slice(c, &b.Attempts, maxAttempts, core.WireEach[Attempt])
+	wire.Slice(c, &b.Attempts, cdrs.MaxAttempts, core.WireEach[Attempt])
 	c.Extra().End()
 }
 

@@ -5,6 +5,7 @@ import (
 
 	"tandem/billing"
 	"tandem/cluster/wire"
+	"tandem/fsm/cdrs"
 	"tandem/fsm/core"
 )
 
@@ -65,8 +66,8 @@ func (s *cashier) prolong(tx *core.Tx, r *CDR, e estimate) (granted time.Duratio
 			ok = ok && s.affords(r, h.Account, h.TaxRate.Gross(fee)-h.TaxRate.Gross(h.Fee))
 		}
 	}
-	if covered, _ := cover.Split(talk); ok && covered > total(r.Prepaid) {
-		r.Prepaid, ok = s.ledger.UseMoreSeconds(tx, r.ref(), r.Ported.routed(r.Callee), r.Prepaid, covered-total(r.Prepaid))
+	if covered, _ := cover.Split(talk); ok && covered > cdrs.Total(r.Prepaid) {
+		r.Prepaid, ok = s.ledger.UseMoreSeconds(tx, r.Ref(), r.Ported.Routed(r.Callee), r.Prepaid, covered-cdrs.Total(r.Prepaid))
 	}
 	return e.Granted, ok
 }

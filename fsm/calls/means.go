@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"tandem/billing"
+	"tandem/fsm/cdrs"
 	"tandem/fsm/core"
 	"tandem/fsm/ledger"
 	"tandem/fsm/number"
@@ -52,44 +53,24 @@ func (s *cashier) means(a *ledger.Account, c *Call, at core.Time) billing.Means 
 	if left, limited := s.leftOfMonth(c); limited && (!m.Limited || left < m.Money) {
 		m.Money, m.Limited = left, true
 	}
-	m.Seconds = s.ledger.AvailableSeconds(a.ID, c.Ported.routed(c.Callee), at)
+	m.Seconds = s.ledger.AvailableSeconds(a.ID, c.Ported.Routed(c.Callee), at)
 	return m
 }
 
 // prepaid returns the total time that the call has reserved from packages.
-func (c *Call) prepaid() time.Duration { return total(c.Prepaid) }
-
-func total(parts []ledger.Prepaid) (sum time.Duration) {
-	for _, p := range parts {
-		sum += p.Time
-	}
-	return sum
-}
+func (c *Call) prepaid() time.Duration { return cdrs.Total(c.Prepaid) }
 
 // Cover returns how the call is paid for: the talk time that packages cover, and the rate for the remaining time.
 func (c *Call) Cover() billing.Cover { return billing.Cover{Prepaid: c.prepaid(), Rate: c.Rate} }
 
-// Cover returns the package seconds and the rate that paid for the call. Do not use it beyond the call's duration.
-func (r *CDR) Cover() billing.Cover { return billing.Cover{Prepaid: total(r.Prepaid), Rate: r.Rate} }
-
 // reservePrepaid tops up the time that a call has reserved from the account's prepaid packages to the given total.
 func (s *cashier) reservePrepaid(tx *core.Tx, c *Call, quota time.Duration, at core.Time) {
 	if wanted := quota - c.prepaid(); wanted > 0 {
-		c.Prepaid = s.ledger.ReserveSeconds(tx, c.Account, c.Ported.routed(c.Callee), at, c.Prepaid, wanted)
+		c.Prepaid = s.ledger.ReserveSeconds(tx, c.Account, c.Ported.Routed(c.Callee), at, c.Prepaid, wanted)
 	}
-}
-
-func (r *CDR) ref() ledger.CallRef {
-	return ledger.CallRef{Account: r.Account, Call: r.Call, CDR: r.Seq}
 }
 
 // taxRate returns the tax that an account pays on a call to a number.
 func (s *cashier) taxRate(a *ledger.Account, callee string) billing.Percent {
 	return billing.TaxRate(a.Taxes, number.Bare(callee), len(a.Taxes) > 0 && s.directory.FindPhone(callee) != nil)
 }
-
-// Tax returns the tax that the customer paid in addition to Fee.
-func (r *CDR) Tax() billing.Amount { return r.TaxRate.Of(r.Fee) }
-
-// CostTax returns the tax on the call's cost. We owe this tax to the carrier in addition to the cost.
-func (r *CDR) CostTax() billing.Amount { return r.CostTaxRate.Of(r.Cost) }

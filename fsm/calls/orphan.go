@@ -120,8 +120,8 @@ func (s *State) forgetOrphan(due core.Due[core.CallID]) {
 // been told that the call ended, or have timed out.
 func (s *State) expireOrphans() {
 	upTo := s.env.Now.Add(-orphanLifetime)
-	for n := 0; n < core.ExpiriesPerEntry && s.ix.orphans.len() > 0 && s.ix.orphans.top().At <= upTo; n++ {
-		s.forgetOrphan(s.ix.orphans.pop())
+	for n := 0; n < core.ExpiriesPerEntry && s.ix.orphans.Len() > 0 && s.ix.orphans.Top().At <= upTo; n++ {
+		s.forgetOrphan(s.ix.orphans.Pop())
 	}
 }
 
@@ -146,7 +146,7 @@ func (s *State) inheritOrphans(from core.NodeID, to *members.Member, service str
 func (s *State) endedLately() iter.Seq2[core.CallID, *tombstone] {
 	since := s.env.Head.At.Add(-orphanLifetime)
 	return func(yield func(core.CallID, *tombstone) bool) {
-		for _, due := range slices.Backward(s.ix.orphans.waiting()) {
+		for _, due := range slices.Backward(s.ix.orphans.Waiting()) {
 			if due.At <= since || !yield(due.Key, s.ended.Get(due.Key)) {
 				return
 			}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"tandem/cluster/wire"
+	"tandem/fsm/cdrs"
 	"tandem/fsm/core"
 	"tandem/fsm/members"
 )
@@ -45,7 +46,7 @@ func (s *State) handTo(tx *core.Tx, from core.NodeID, to process, moving ...*Cal
 		c.Owner, c.Incarnation = to.node, to.incarnation
 		c.Epoch++
 		// If the owner history is full, keep the earliest owners and the newest owner.
-		keep := c.Owners[:min(len(c.Owners), maxOwners-1)]
+		keep := c.Owners[:min(len(c.Owners), cdrs.MaxOwners-1)]
 		c.Owners = append(slices.Clip(keep), Owner{Node: to.node, Epoch: c.Epoch, Since: s.env.Now})
 		tx.Emit(core.Event{Kind: core.EventCallMoved, Call: c.ID, Node: to.node})
 	}
@@ -67,7 +68,7 @@ func (s *State) UsedAddresses() map[string]bool {
 
 // alive returns when a call was last known to be alive (RULES.md, rule 12). The evidence is either a committed command
 // about the call, or a heartbeat ([Beat]) from its owner node that did not list the call as silent.
-func (s *State) alive(c *Call) core.Time {
+func (s *domains) alive(c *Call) core.Time {
 	m := s.members.FindMember(c.Owner)
 	if c.Flags&FlagSilent != 0 || m == nil || m.Incarnation != c.Incarnation {
 		return c.Alive

@@ -59,12 +59,3 @@ func (s *State) PurgeCDRs(_ *core.Tx, b *PurgeCDRs) core.Outcome {
 
 // Purges returns the recorded purges, oldest first. The caller must not change the slice.
 func (s *State) Purges() []core.Purge { return s.env.Head.Purges }
-
-// SelectedBy reports whether the purge erases the CDR r. A purge never erases the CDR of a call that was answered or
-// that changed a balance.
-func (r *CDR) SelectedBy(p *core.Purge) bool {
-	money := r.Answered != 0 || r.Unsold != 0 || r.Fee != 0 || r.Cost != 0 || r.ChargeSeq != 0 || r.CostSeq != 0 || r.Amends != 0
-	return !money && (r.Mode == ModeIllegal || r.Mode == ModeNone && p.Unanswered) &&
-		r.Seq <= p.Last && r.Ended >= p.From && r.Ended < p.To &&
-		(p.Source == core.Prefix{} || p.Source.Contains(r.Source))
-}

@@ -1,6 +1,7 @@
 package calls
 
 import (
+	"tandem/fsm/cdrs"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/fsm/route"
@@ -9,10 +10,10 @@ import (
 // measureFailures adds a call's failed attempts to the quality statistics of their gateways. It covers the candidates
 // with the indexes c.Candidate to next-1. A gateway counts once, with its last response, even if several of its
 // addresses were tried.
-func (s *State) measureFailures(tx *core.Tx, c *Call, next int, attempts []Attempt) {
+func (s *domains) measureFailures(tx *core.Tx, c *Call, next int, attempts []Attempt) {
 	for i := int(c.Candidate); i < next; i++ {
 		k := &c.Candidates[i]
-		a := lastAttempt(attempts, k.Gateway)
+		a := cdrs.LastAttempt(attempts, k.Gateway)
 		if a == nil {
 			continue
 		}
@@ -29,7 +30,7 @@ func (s *State) measureFailures(tx *core.Tx, c *Call, next int, attempts []Attem
 
 // measureAttempt adds the outcome of one attempt to its gateway's quality statistics. The argument a is nil if the
 // call's owner node has not reported the attempt's details.
-func (s *State) measureAttempt(tx *core.Tx, c *Call, k *Candidate, outcome route.Outcome, a *Attempt) {
+func (s *domains) measureAttempt(tx *core.Tx, c *Call, k *Candidate, outcome route.Outcome, a *Attempt) {
 	var counts route.Counts
 	counts.Outcomes[outcome] = 1
 	if a != nil && a.PDD > 0 {
@@ -39,7 +40,7 @@ func (s *State) measureAttempt(tx *core.Tx, c *Call, k *Candidate, outcome route
 }
 
 // measureEnd updates the quality statistics of a call's gateways when the call ends.
-func (s *State) measureEnd(tx *core.Tx, c *Call, r *CDR) {
+func (s *domains) measureEnd(tx *core.Tx, c *Call, r *CDR) {
 	switch {
 	case c.State != CallAnswered:
 		s.measureFailures(tx, c, len(c.Candidates), r.Attempts)
@@ -48,19 +49,9 @@ func (s *State) measureEnd(tx *core.Tx, c *Call, r *CDR) {
 	}
 }
 
-// lastAttempt returns the last INVITE that was sent to a gateway, or nil.
-func lastAttempt(attempts []Attempt, gateway string) *Attempt {
-	for i := len(attempts) - 1; i >= 0; i-- {
-		if a := &attempts[i]; a.Gateway == gateway && a.Skipped == "" {
-			return a
-		}
-	}
-	return nil
-}
-
 // measure adds a route attempt to its gateway's quality statistics. It ignores attempts to registered phones.
-func (s *State) measure(tx *core.Tx, c *Call, k *Candidate, counts *route.Counts) {
+func (s *domains) measure(tx *core.Tx, c *Call, k *Candidate, counts *route.Counts) {
 	if k.Contact == "" {
-		s.directory.MeasureGateway(tx, k.Gateway, c.Ported.routed(c.Callee), c.Started, counts)
+		s.directory.MeasureGateway(tx, k.Gateway, c.Ported.Routed(c.Callee), c.Started, counts)
 	}
 }

@@ -5,6 +5,7 @@ import (
 
 	"tandem/billing"
 	"tandem/cluster/wire"
+	"tandem/fsm/cdrs"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/fsm/rates"
@@ -86,7 +87,7 @@ type Plan struct {
 func (p *Plan) Fields(c *wire.Codec) {
 	core.WireCallID(c, &p.Call)
 	wire.Uint(c, &p.Epoch)
-	wireSide(c, &p.Ingress)
+	cdrs.WireSide(c, &p.Ingress)
 	core.WireName(c, &p.Account)
 	core.WireDigits(c, &p.Caller)
 	core.WireDigits(c, &p.Callee)
@@ -98,7 +99,7 @@ func (p *Plan) Fields(c *wire.Codec) {
 	c.Bool(&p.NAT)
 	p.Profile.Fields(c)
 	x := c.Extra()
-	wire.Add(&x, 1, &p.Ported, wirePorting)
+	wire.Add(&x, 1, &p.Ported, cdrs.WirePorting)
 	wire.Add(&x, 41, &p.Emergency, (*wire.Codec).Bool)
 	wire.Add(&x, 45, &p.Identity, stir.WireRecord)
 	wire.Add(&x, 170, &p.MayRecord, (*wire.Codec).Bool)
@@ -132,7 +133,7 @@ func (d *Candidate) Fields(c *wire.Codec) {
 	if c.Decoding() {
 		d.Egress = new(directory.Egress)
 	}
-	wireSide(c, &d.Gateway)
+	cdrs.WireSide(c, &d.Gateway)
 	core.WireName(c, &d.Vendor)
 	wire.Slice(c, &d.Addrs, core.MaxAddrs, core.WireEach[core.Addr])
 	core.WireRaw(c, &d.Host)
@@ -175,19 +176,6 @@ func (d *Candidate) Fields(c *wire.Codec) {
 
 func (d *Candidate) setCost(p *rates.Priced) {
 	d.Cost, d.CostVer, d.CostPrefix, d.CostArea, d.CostPeriod = p.Rate, p.Version, p.Prefix, p.Area, p.Period
-}
-
-// Skip records a gateway that was not chosen for a call, and the reason.
-type Skip struct {
-	Gateway string
-	Reason  string
-}
-
-// Fields implements [core.Encodable].
-func (s *Skip) Fields(c *wire.Codec) {
-	core.WireName(c, &s.Gateway)
-	core.WireMemo(c, &s.Reason)
-	c.Extra().End()
 }
 
 // ResultOf converts the outcome of a command that does not concern a call to a Result.

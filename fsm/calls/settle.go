@@ -22,11 +22,6 @@ func (s *cashier) saleTo(tx *core.Tx, r *CDR, account string, tax billing.Percen
 	return sale{a, billing.SellerAmong(above), tax}
 }
 
-// transfer returns a Transfer for the call, with the debit and credit accounts still unset.
-func (r *CDR) transfer(kind ledger.TransferKind, amount billing.Amount, currency string) ledger.Transfer {
-	return ledger.Transfer{Kind: kind, Amount: amount, Currency: currency, Call: r.Call, CDR: r.Seq}
-}
-
 // settle charges an answered call at each step of the resale chain. No account pays more than it reserved; the seller
 // bears the cost of any extra time as a loss.
 func (s *cashier) settle(tx *core.Tx, c *Call, r *CDR) {
@@ -69,9 +64,9 @@ func (s *cashier) settleCarrier(tx *core.Tx, r *CDR) {
 func (s *cashier) charge(tx *core.Tx, r *CDR, to sale, cost, reserved billing.Amount) (billing.Amount, uint64) {
 	fee := min(cost, reserved)
 	revenue := s.ledger.HouseBook(tx, to.seller, ledger.HouseRevenue, r.Currency)
-	seq, err := s.ledger.Post(tx, r.transfer(ledger.TransferCharge, fee, r.Currency), to.buyer.Book(), revenue)
+	seq, err := s.ledger.Post(tx, r.Transfer(ledger.TransferCharge, fee, r.Currency), to.buyer.Book(), revenue)
 	if err != nil {
-		r.note("charge: " + err.Error())
+		r.Note("charge: " + err.Error())
 		fee = 0
 	}
 	s.bookTax(tx, r, to, to.tax.Of(fee))
@@ -88,8 +83,8 @@ func (s *cashier) bookTax(tx *core.Tx, r *CDR, to sale, amount billing.Amount) {
 	}
 	currency := to.buyer.Currency
 	taxes := s.ledger.HouseBook(tx, to.seller, ledger.HouseTax, currency)
-	if _, err := s.ledger.Post(tx, r.transfer(ledger.TransferTax, amount, currency), to.buyer.Book(), taxes); err != nil {
-		r.note("tax: " + err.Error())
+	if _, err := s.ledger.Post(tx, r.Transfer(ledger.TransferTax, amount, currency), to.buyer.Book(), taxes); err != nil {
+		r.Note("tax: " + err.Error())
 	}
 }
 
@@ -100,15 +95,15 @@ func (s *cashier) bookLoss(tx *core.Tx, r *CDR, kind ledger.TransferKind, seller
 	}
 	loss := s.ledger.HouseBook(tx, seller, ledger.HouseLoss, r.Currency)
 	revenue := s.ledger.HouseBook(tx, seller, ledger.HouseRevenue, r.Currency)
-	if _, err := s.ledger.Post(tx, r.transfer(kind, amount, r.Currency), loss, revenue); err != nil {
-		r.note("loss: " + err.Error())
+	if _, err := s.ledger.Post(tx, r.Transfer(kind, amount, r.Currency), loss, revenue); err != nil {
+		r.Note("loss: " + err.Error())
 	}
 }
 
 // payCommission pays the given amount to a commission agent, and reports whether the payment could be booked. If the
 // amount is negative and the agent has already spent the money, the shortfall is recorded as arrears (a debt).
 func (s *cashier) payCommission(tx *core.Tx, r *CDR, to sale, amount billing.Amount) bool {
-	return to.buyer != nil && s.ledger.Collect(tx, to.buyer, r.transfer(ledger.TransferCommission, -amount, r.Currency),
+	return to.buyer != nil && s.ledger.Collect(tx, to.buyer, r.Transfer(ledger.TransferCommission, -amount, r.Currency),
 		s.ledger.HouseBook(tx, to.seller, ledger.HouseRevenue, r.Currency))
 }
 
@@ -122,10 +117,10 @@ func (s *cashier) oweVendor(tx *core.Tx, r *CDR, v *ledger.Account, kind ledger.
 	}
 	if err == nil {
 		costs := s.ledger.HouseBook(tx, "", ledger.HouseCost, v.Currency)
-		r.CostSeq, err = s.ledger.Post(tx, r.transfer(kind, cost-r.Cost, v.Currency), costs, v.Book())
+		r.CostSeq, err = s.ledger.Post(tx, r.Transfer(kind, cost-r.Cost, v.Currency), costs, v.Book())
 	}
 	if err != nil {
-		r.note("cost: " + err.Error()) // e.g. the carrier's balance was paid out before the CDR was amended
+		r.Note("cost: " + err.Error()) // e.g. the carrier's balance was paid out before the CDR was amended
 		return
 	}
 	r.Cost = cost
@@ -162,8 +157,8 @@ func (s *cashier) amend(tx *core.Tx, b *EndCall, was *CDR, at core.Time) {
 	r.CostSeq = 0
 	covered, _ := cover.Split(r.Relayed())
 	var err error
-	if r.Prepaid, err = s.ledger.RefundSeconds(tx, r.ref(), r.Prepaid, covered); err != nil {
-		r.note("packages: " + err.Error())
+	if r.Prepaid, err = s.ledger.RefundSeconds(tx, r.Ref(), r.Prepaid, covered); err != nil {
+		r.Note("packages: " + err.Error())
 	}
 	s.roundPackageTime(tx, &r)
 	before := charged{was.Fee, was.Cover().Cost(was.Relayed()), limit(was.Fee, was.Reserved), t.At}
@@ -185,7 +180,7 @@ func (s *cashier) amend(tx *core.Tx, b *EndCall, was *CDR, at core.Time) {
 // call. If part of the call is paid with money, the rate's increments apply instead.
 func (s *cashier) roundPackageTime(tx *core.Tx, r *CDR) {
 	if _, rest := r.Cover().Split(r.Relayed()); rest == 0 {
-		r.Prepaid = s.ledger.RoundUpSeconds(tx, r.ref(), r.Prepaid)
+		r.Prepaid = s.ledger.RoundUpSeconds(tx, r.Ref(), r.Prepaid)
 	}
 }
 
@@ -202,10 +197,10 @@ type charged struct {
 func (s *cashier) adjust(tx *core.Tx, r *CDR, to sale, was charged, cost billing.Amount) (fee billing.Amount, seq uint64) {
 	fee = was.fee
 	if a := to.buyer; a != nil {
-		back := r.transfer(ledger.TransferAmendment, was.fee-min(cost, was.most), r.Currency)
+		back := r.Transfer(ledger.TransferAmendment, was.fee-min(cost, was.most), r.Currency)
 		var err error
 		if seq, err = s.ledger.Post(tx, back, s.ledger.HouseBook(tx, to.seller, ledger.HouseRevenue, r.Currency), a.Book()); err != nil {
-			r.note("amendment: " + err.Error())
+			r.Note("amendment: " + err.Error())
 		} else {
 			fee -= back.Amount
 		}

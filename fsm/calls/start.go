@@ -5,6 +5,7 @@ import (
 
 	"tandem/billing"
 	"tandem/cluster/wire"
+	"tandem/fsm/cdrs"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/fsm/headers"
@@ -173,7 +174,7 @@ func (s *State) open(tx *core.Tx, cmd *core.Command, b *StartCall, d *decision, 
 func (s *State) refuseCall(tx *core.Tx, cmd *core.Command, b *StartCall, d *decision, at core.Time) Result {
 	refusal := s.env.Params.Refusal(d.code)
 	r := CDR{
-		Call: b.Call, Mode: ModeNone, Source: b.Source, CallerMedia: b.MediaAddr, SIPCallIDA: b.SIPCallID,
+		Call: b.Call, Mode: cdrs.ModeNone, Source: b.Source, CallerMedia: b.MediaAddr, SIPCallIDA: b.SIPCallID,
 		RawCaller: d.rawCaller, RawCallee: d.rawCallee, Caller: d.caller, Callee: d.callee, Started: at, Ended: at,
 		EndedBy: core.ByServer, Reason: refusal.Reason, SIPStatus: refusal.Status, Q850: refusal.Q850,
 		Node: cmd.Origin.Node, Detail: d.detail, Ported: d.ported, Stored: b.Stored, ProtocolA: directory.ProtocolOf(b.SourceVia),
@@ -187,7 +188,7 @@ func (s *State) refuseCall(tx *core.Tx, cmd *core.Command, b *StartCall, d *deci
 	}
 	wanted := s.env.Params.RecordZero
 	if d.code == core.UnknownSource || d.code == core.CallerBlocked || d.code == core.CalleeBlocked {
-		r.Mode, wanted = ModeIllegal, s.env.Params.RecordIllegal
+		r.Mode, wanted = cdrs.ModeIllegal, s.env.Params.RecordIllegal
 	}
 	res := Result{Code: d.code, Detail: d.detail}
 	if wanted {
@@ -260,12 +261,12 @@ func (s *State) RefusedCalls(tx *core.Tx, cmd *core.Command, b *Refused) Result 
 	}
 	first, last := max(b.First, b.Last, 0), max(min(b.First, b.Last), 0)
 	r := CDR{
-		Mode: ModeNone, Source: b.Source, ProtocolA: b.Protocol, RawCaller: b.Caller, RawCallee: b.Callee,
+		Mode: cdrs.ModeNone, Source: b.Source, ProtocolA: b.Protocol, RawCaller: b.Caller, RawCallee: b.Callee,
 		Started: s.env.Now.Add(-min(first, core.LongestAge)), Ended: s.env.Now.Add(-min(last, core.LongestAge)),
 		EndedBy: core.ByServer, Reason: b.Reason, SIPStatus: b.Status, Aggregate: b.Count, Node: cmd.Origin.Node, Detail: b.Detail,
 	}
 	if illegal {
-		r.Mode = ModeIllegal
+		r.Mode = cdrs.ModeIllegal
 	} else { // normalise the numbers so that the CDR is searchable; invalid ones stay empty
 		caller, _ := number.Normalise(b.Caller)
 		callee, _ := number.Normalise(b.Callee)

@@ -1,8 +1,6 @@
 package calls
 
 import (
-	"slices"
-
 	"tandem/billing"
 	"tandem/cluster/wire"
 	"tandem/fsm/core"
@@ -47,15 +45,15 @@ const (
 // addTombstone stores a tombstone. If there are more than maxEnded, the oldest are dropped early.
 func (s *State) addTombstone(id core.CallID, t tombstone) {
 	s.ended.Put(id, t)
-	s.ix.ended.push(t.queued(), id)
+	s.ix.ended.Push(t.queued(), id)
 	for s.ended.Len() > maxEnded {
-		s.dropTombstone(s.ix.ended.pop())
+		s.dropTombstone(s.ix.ended.Pop())
 	}
 	if t.Last != nil {
-		s.ix.orphans.push(t.At, id)
+		s.ix.orphans.Push(t.At, id)
 	}
-	for s.ix.orphans.len() > maxOrphans {
-		s.forgetOrphan(s.ix.orphans.pop())
+	for s.ix.orphans.Len() > maxOrphans {
+		s.forgetOrphan(s.ix.orphans.Pop())
 	}
 }
 
@@ -63,8 +61,8 @@ func (s *State) addTombstone(id core.CallID, t tombstone) {
 // have been notified), it is removed there too. It is always at the front of that queue, because tombstones and orphans
 // are queued in the same order.
 func (s *State) dropTombstone(due core.Due[core.CallID]) {
-	if s.ix.orphans.len() > 0 && s.ix.orphans.top() == due {
-		s.ix.orphans.pop()
+	if s.ix.orphans.Len() > 0 && s.ix.orphans.Top() == due {
+		s.ix.orphans.Pop()
 	}
 	s.ended.Remove(due.Key)
 }
@@ -72,8 +70,8 @@ func (s *State) dropTombstone(due core.Due[core.CallID]) {
 // expireEnded deletes old records of ended calls. A record with an estimated end time is kept for estimateLifetime.
 func (s *State) expireEnded() {
 	upTo := s.env.Now.Add(-core.TombstoneLifetime)
-	for n := 0; n < core.ExpiriesPerEntry && s.ix.ended.len() > 0 && s.ix.ended.top().At <= upTo; n++ {
-		due := s.ix.ended.pop()
+	for n := 0; n < core.ExpiriesPerEntry && s.ix.ended.Len() > 0 && s.ix.ended.Top().At <= upTo; n++ {
+		due := s.ix.ended.Pop()
 		t := *s.ended.Get(due.Key)
 		s.dropTombstone(due)
 		if t.estimated() != nil && s.env.Now.Sub(t.At) < estimateLifetime {
@@ -81,49 +79,4 @@ func (s *State) expireEnded() {
 			s.addTombstone(due.Key, t)
 		}
 	}
-}
-
-// tombstoneQueue orders tombstones for expiry, by time and then by call ID. Log time never goes backwards, so
-// tombstones arrive in time order and a queue is sufficient. Tombstones with the same time are sorted when they reach
-// the front. The zero value is an empty queue that is ready to use.
-type tombstoneQueue struct {
-	due     []core.Due[core.CallID] // entries before the index next have already been removed
-	next    int
-	ordered int // due[next:ordered] share one time and are sorted by call ID
-}
-
-func (b *tombstoneQueue) len() int { return len(b.due) - b.next }
-
-// waiting returns the queued tombstones in time order.
-func (b *tombstoneQueue) waiting() []core.Due[core.CallID] { return b.due[b.next:] }
-
-// push adds a tombstone. Its time must not be earlier than the time of any queued tombstone.
-func (b *tombstoneQueue) push(at core.Time, id core.CallID) {
-	b.due = append(b.due, core.Due[core.CallID]{At: at, Key: id})
-	if b.ordered == len(b.due)-1 {
-		b.ordered = b.next // sort again: the new entry may belong among the sorted entries
-	}
-}
-
-// top returns the ID and time of the ended call that is first in the queue. The queue must not be empty.
-func (b *tombstoneQueue) top() core.Due[core.CallID] {
-	if b.ordered <= b.next {
-		first := b.due[b.next].At
-		for b.ordered = b.next + 1; b.ordered < len(b.due) && b.due[b.ordered].At == first; {
-			b.ordered++
-		}
-		slices.SortFunc(b.due[b.next:b.ordered], func(x, y core.Due[core.CallID]) int { return x.Key.Compare(y.Key) })
-	}
-	return b.due[b.next]
-}
-
-// pop removes and returns the next tombstone. The queue must not be empty.
-func (b *tombstoneQueue) pop() core.Due[core.CallID] {
-	first := b.top()
-	if b.next++; b.next > len(b.due)/2 { // compact the slice, at amortised constant cost per pop
-		b.due = slices.Delete(b.due, 0, b.next)
-		b.ordered -= b.next
-		b.next = 0
-	}
-	return first
 }

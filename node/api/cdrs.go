@@ -11,6 +11,7 @@ import (
 
 	"tandem/fsm"
 	"tandem/fsm/calls"
+	"tandem/fsm/cdrs"
 	"tandem/fsm/core"
 	"tandem/node/api/callsearch"
 	"tandem/node/api/openapi"
@@ -135,7 +136,7 @@ func (s *server) numbered(ctx context.Context, number uint64) (r calls.CDR, seri
 	case !ok && seq < s.cfg.CDRs.Horizon().CDR:
 		return r, serials, problem.New(http.StatusGone, client.CodeExpired, "CDR %d has expired and was deleted", number).
 			WithHint("the parameter CDR_DAYS_KEPT sets how long CDRs are kept: tandem param get CDR_DAYS_KEPT")
-	case r.Mode == calls.ModePurged:
+	case r.Mode == cdrs.ModePurged:
 		return r, serials, problem.New(http.StatusGone, client.CodeExpired, "CDR %d has been purged", number).WithHint("search the audit trail to see who purged the CDR")
 	case !ok:
 		return r, serials, problem.NotFound("CDR %d", number).WithHint("tandem cdr search")

@@ -8,6 +8,7 @@ import (
 	"tandem/billing"
 	"tandem/fsm"
 	"tandem/fsm/calls"
+	"tandem/fsm/cdrs"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/fsm/sounds"
@@ -109,7 +110,7 @@ func CDR(r *calls.CDR, serials core.Serials) client.CDR {
 	if !r.EgressAddr.IsZero() {
 		out.ProtocolB = r.ProtocolB.String()
 	}
-	if r.Mode == calls.ModePurged {
+	if r.Mode == cdrs.ModePurged {
 		out.Call = "" // in this case the field holds a checksum, not a call ID
 	}
 	if r.EndedBy != 0 {

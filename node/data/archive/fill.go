@@ -11,6 +11,7 @@ import (
 	"tandem/cluster/wire"
 	"tandem/fsm"
 	"tandem/fsm/calls"
+	"tandem/fsm/cdrs"
 	"tandem/fsm/core"
 	"tandem/fsm/ledger"
 	"tandem/node/data/cdr"
@@ -268,7 +269,7 @@ func (k *Keeper) verified(ctx context.Context, before core.Hash, gap cdr.Span, r
 			check = append(slices.Clip(rows), next)
 		}
 	}
-	var chain calls.Chain
+	var chain cdrs.Chain
 	k.State.View(func(s *fsm.State) { chain = s.Calls.Chain() })
 	if err := chain.Verify(before, check); err != nil {
 		k.Logger.Error("alarm", "kind", "cdr", "text", err)

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"tandem/fsm"
-	"tandem/fsm/calls"
+	"tandem/fsm/cdrs"
 	"tandem/fsm/core"
 )
 
@@ -19,7 +19,7 @@ const purgeRetry = time.Minute
 // later.
 func (k *Keeper) Purge(ctx context.Context) {
 	var purges []core.Purge
-	var chain calls.Chain
+	var chain cdrs.Chain
 	k.State.View(func(s *fsm.State) { purges, chain = s.Calls.Purges(), s.Calls.Chain() })
 	if len(purges) == 0 || time.Since(k.purgeFailed) < purgeRetry {
 		return

@@ -15,6 +15,7 @@ import (
 
 	"tandem/fsm"
 	"tandem/fsm/calls"
+	"tandem/fsm/cdrs"
 	"tandem/fsm/core"
 	"tandem/fsm/ledger"
 )
@@ -447,7 +448,7 @@ func TestSearchByModeSourceAndDuration(t *testing.T) {
 	a := applied(1, 1, 2, 3)
 	a.CDRs[0].Duration, a.CDRs[1].Duration = 5*time.Second, time.Minute
 	a.CDRs[2] = calls.CDR{
-		Seq: 3, Ended: midnight, Mode: calls.ModeIllegal, RawCaller: "scanner", RawCallee: "+972-595551234",
+		Seq: 3, Ended: midnight, Mode: cdrs.ModeIllegal, RawCaller: "scanner", RawCallee: "+972-595551234",
 		Source: core.AddrFrom4([4]byte{203, 0, 113, 9}, 5071),
 	}
 	if err := s.Append(a); err != nil {

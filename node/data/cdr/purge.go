@@ -14,6 +14,7 @@ import (
 
 	"tandem/fsm"
 	"tandem/fsm/calls"
+	"tandem/fsm/cdrs"
 	"tandem/fsm/core"
 )
 
@@ -44,7 +45,7 @@ func (s *Store) Purgeable(ctx context.Context, p *core.Purge) (n uint64, err err
 
 // Purge replaces the CDRs that p selects with placeholders, and returns how many it replaced. It may be interrupted and
 // repeated. The files of past days shrink. The file of the newest day keeps its size and reuses the freed space.
-func (s *Store) Purge(ctx context.Context, p *core.Purge, chain calls.Chain) (n uint64, err error) {
+func (s *Store) Purge(ctx context.Context, p *core.Purge, chain cdrs.Chain) (n uint64, err error) {
 	if err := s.SyncAll(ctx); err != nil {
 		return 0, err
 	}
@@ -109,7 +110,7 @@ func (d *days) eachSelected(ctx context.Context, day string, p *core.Purge, visi
 }
 
 // erase replaces CDRs of a day with placeholders and removes them from the indexes.
-func (d *days) erase(day string, rows []calls.CDR, chain calls.Chain) error {
+func (d *days) erase(day string, rows []calls.CDR, chain cdrs.Chain) error {
 	d.writing.Lock()
 	defer d.writing.Unlock()
 	db, err := d.listed(day)

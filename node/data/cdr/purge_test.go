@@ -7,21 +7,22 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"tandem/fsm/calls"
+	"tandem/fsm/cdrs"
 	"tandem/fsm/core"
 )
 
 func TestPurge(t *testing.T) {
 	const flood = purgeRows + 1000
-	var chain calls.Chain
+	var chain cdrs.Chain
 	scanner := core.AddrFrom4([4]byte{203, 0, 113, 9}, 5060)
 	rows := []calls.CDR{
-		{Mode: calls.ModeMapping, Answered: midnight, Fee: 1, Source: scanner},
-		{Mode: calls.ModeNone, Unsold: time.Second, Source: scanner},
-		{Mode: calls.ModeIllegal, Source: core.AddrFrom4([4]byte{192, 0, 2, 1}, 5060)},
-		{Mode: calls.ModeNone, Source: scanner},
+		{Mode: cdrs.ModeMapping, Answered: midnight, Fee: 1, Source: scanner},
+		{Mode: cdrs.ModeNone, Unsold: time.Second, Source: scanner},
+		{Mode: cdrs.ModeIllegal, Source: core.AddrFrom4([4]byte{192, 0, 2, 1}, 5060)},
+		{Mode: cdrs.ModeNone, Source: scanner},
 	}
 	for range flood + 1 {
-		rows = append(rows, calls.CDR{Mode: calls.ModeIllegal, Source: scanner, RawCaller: "100", RawCallee: "972595551234"})
+		rows = append(rows, calls.CDR{Mode: cdrs.ModeIllegal, Source: scanner, RawCaller: "100", RawCallee: "972595551234"})
 	}
 	var link core.Hash
 	for i := range rows {
@@ -62,7 +63,7 @@ func TestPurge(t *testing.T) {
 	if err != nil || len(left) != len(rows) || chain.Verify(core.Hash{}, left) != nil {
 		t.Fatalf("another node cannot verify the %d rows; %v", len(left), err)
 	}
-	left[0] = calls.CDR{Seq: 1, Mode: calls.ModePurged, Ended: midnight, Link: left[0].Link}
+	left[0] = calls.CDR{Seq: 1, Mode: cdrs.ModePurged, Ended: midnight, Link: left[0].Link}
 	if chain.Verify(core.Hash{}, left) == nil {
 		t.Error("a forged placeholder is accepted")
 	}

@@ -15,6 +15,7 @@ import (
 
 	"tandem/fsm"
 	"tandem/fsm/calls"
+	"tandem/fsm/cdrs"
 	"tandem/fsm/core"
 	"tandem/fsm/ledger"
 )
@@ -44,7 +45,7 @@ type Query struct {
 	Day       string // cursor: the day that Before applies to; empty: all days
 	Limit     int    // rows per page; 0 means DefaultLimit
 
-	Mode                     string        // billing mode, as [calls.BillingMode.String] names it
+	Mode                     string        // billing mode, as [cdrs.BillingMode.String] names it
 	Source                   core.Prefix   // network that the INVITE came from
 	MinDuration, MaxDuration time.Duration // inclusive bounds of the talk time; 0 means no bound
 
@@ -176,7 +177,7 @@ func indexWalk(b *bolt.Bucket, text string, before uint64) func() (uint64, bool)
 
 func (q *Query) match(r *calls.CDR) bool {
 	caller, callee := r.Numbers()
-	return r.Mode != calls.ModePurged &&
+	return r.Mode != cdrs.ModePurged &&
 		(q.From == 0 || r.Filed() >= q.From) &&
 		(q.To == 0 || r.Filed() < q.To) &&
 		(q.Account == "" || r.Involves(q.Account)) &&

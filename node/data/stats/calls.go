@@ -10,6 +10,7 @@ import (
 	"tandem/billing"
 	"tandem/fsm/calls"
 	"tandem/fsm/cards"
+	"tandem/fsm/cdrs"
 	"tandem/fsm/core"
 	"tandem/node/data/cdr"
 )
@@ -25,7 +26,7 @@ func (s callSource) stored() ([]cdr.Span, uint64) {
 func (s callSource) read(span cdr.Span, account string, b *batch) error {
 	var amendments []calls.CDR
 	err := s.rows.EachCDR(span, account, func(r *calls.CDR) {
-		if r.Mode == calls.ModePurged {
+		if r.Mode == cdrs.ModePurged {
 			b.add(r.Seq, r.At, b.facts)
 			return
 		}

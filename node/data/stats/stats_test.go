@@ -17,6 +17,7 @@ import (
 
 	"tandem/billing"
 	"tandem/fsm/calls"
+	"tandem/fsm/cdrs"
 	"tandem/fsm/core"
 	"tandem/node/data/cdr"
 )
@@ -255,12 +256,12 @@ func TestCallingCode(t *testing.T) {
 func TestRecountAfterPurge(t *testing.T) {
 	rows := drawCalls(40, every(2*hour))
 	for i := 15; i < 30; i++ {
-		rows[i].Mode, rows[i].Answered, rows[i].Fee = calls.ModeIllegal, 0, 0
+		rows[i].Mode, rows[i].Answered, rows[i].Fee = cdrs.ModeIllegal, 0, 0
 	}
 	s := newStore(t, rows...)
 	sum(t, s, Query{})
 	p := core.Purge{From: rows[20].At, To: rows[39].At, Last: 40}
-	_, err := s.rows.Purge(t.Context(), &p, calls.Chain{})
+	_, err := s.rows.Purge(t.Context(), &p, cdrs.Chain{})
 	must(t, err)
 	must(t, s.Recount(t.Context(), p.From))
 	if got := sum(t, s, Query{})[""]; got[Attempts] != 30 || got[Answered] != 25 {

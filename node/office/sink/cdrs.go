@@ -9,6 +9,7 @@ import (
 
 	"tandem/fsm"
 	"tandem/fsm/calls"
+	"tandem/fsm/cdrs"
 	"tandem/fsm/core"
 	"tandem/fsm/exports"
 	"tandem/node/data/cdr"
@@ -99,12 +100,12 @@ func (s *cdrStream) close() {
 // selects reports whether a CDR passes a sink's filters.
 func selects(k *exports.Sink, r *calls.CDR) bool {
 	switch {
-	case r.Mode == calls.ModePurged:
+	case r.Mode == cdrs.ModePurged:
 		return false
 	case len(k.Accounts) > 0 && !slices.ContainsFunc(k.Accounts, r.Involves):
 		return false
 	case k.Type == exports.SinkOTLP:
-		return r.Amends == 0 && r.Mode != calls.ModeExternal && (failed(r) || silence(r) >= cmp.Or(k.Slow, defaultSlow))
+		return r.Amends == 0 && r.Mode != cdrs.ModeExternal && (failed(r) || silence(r) >= cmp.Or(k.Slow, defaultSlow))
 	}
 	return !k.Answered || r.Answered != 0 || r.Unsold > 0
 }

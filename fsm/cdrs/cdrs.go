@@ -1,4 +1,6 @@
-package calls
+// Package cdrs defines the call detail record (CDR): its fields and encoding, the amounts and times that are derived
+// from it, and the hash chain that links all CDRs of a cluster. It keeps no state. Package calls writes the CDRs.
+package cdrs
 
 import (
 	"time"
@@ -30,7 +32,7 @@ type Attempt struct {
 
 // Fields implements [core.Encodable].
 func (a *Attempt) Fields(c *wire.Codec) {
-	wireSide(c, &a.Gateway)
+	WireSide(c, &a.Gateway)
 	a.Address.Fields(c)
 	core.WireRaw(c, &a.Callee)
 	core.WireRaw(c, &a.Caller)
@@ -212,7 +214,7 @@ func (r *CDR) Numbers() (caller, callee string) {
 
 // Signed returns the signature that we added to the call's last INVITE, or nil if we added none.
 func (r *CDR) Signed() *stir.Signature {
-	if t := lastAttempt(r.Attempts, r.Egress); t != nil {
+	if t := LastAttempt(r.Attempts, r.Egress); t != nil {
 		return t.Signed
 	}
 	return nil
@@ -251,8 +253,8 @@ func (r *CDR) Fields(c *wire.Codec) {
 	r.times(c)
 	r.outcome(c)
 	r.money(c)
-	wire.Slice(c, &r.Attempts, maxAttempts, core.WireEach[Attempt])
-	wire.Slice(c, &r.Owners, maxOwners, core.WireEach[Owner])
+	wire.Slice(c, &r.Attempts, MaxAttempts, core.WireEach[Attempt])
+	wire.Slice(c, &r.Owners, MaxOwners, core.WireEach[Owner])
 	core.WireNode(c, &r.Node)
 	core.WireDetail(c, &r.Detail)
 	c.Uint(&r.ChargeSeq)
@@ -265,15 +267,15 @@ func (r *CDR) Fields(c *wire.Codec) {
 	wire.AddSlice(&x, 2, &r.Rate.Changes, billing.MaxChanges, core.WirePriceChange)
 	wire.Add(&x, 3, &r.CostPeriod, core.WireName)
 	wire.AddSlice(&x, 4, &r.CostRate.Changes, billing.MaxChanges, core.WirePriceChange)
-	wire.Add(&x, 5, &r.Ported, wirePorting)
-	wire.AddSlice(&x, 6, &r.Skipped, maxRecordedSkips, core.WireEach[Skip])
+	wire.Add(&x, 5, &r.Ported, WirePorting)
+	wire.AddSlice(&x, 6, &r.Skipped, MaxSkips, core.WireEach[Skip])
 	wire.Add(&x, 10, &r.TaxRate, core.WirePercent)
 	wire.AddSlice(&x, 11, &r.Agents, ledger.MaxAgents, core.WireShare)
 	wire.Add(&x, 12, &r.CostTaxRate, core.WirePercent)
 	wire.Add(&x, 30, &r.Peer, core.WireCallID)
 	wire.Add(&x, 31, &r.Unsold, wire.Int)
 	wire.Add(&x, 32, &r.CostArea, core.WireName)
-	wire.AddSlice(&x, 40, &r.Outages, maxOutages, core.WireEach[Outage])
+	wire.AddSlice(&x, 40, &r.Outages, MaxOutages, core.WireEach[Outage])
 	wire.Add(&x, 41, &r.Stored, core.WireEach)
 	wire.Add(&x, 45, &r.Identity, stir.WireRecord)
 	wire.Add(&x, 50, &r.CallerCodec, core.WireName)
@@ -287,8 +289,8 @@ func (r *CDR) Fields(c *wire.Codec) {
 func (r *CDR) parties(c *wire.Codec) {
 	core.WireName(c, &r.Account)
 	core.WireName(c, &r.Vendor)
-	wireSide(c, &r.Ingress)
-	wireSide(c, &r.Egress)
+	WireSide(c, &r.Ingress)
+	WireSide(c, &r.Egress)
 	r.Source.Fields(c)
 	r.EgressAddr.Fields(c)
 	r.CallerMedia.Fields(c)
