@@ -42,12 +42,12 @@ func (n *Node) handleKeys() {
 	})
 }
 
-// Keys implements api.Keyring.
+// Keys implements nodes.Keyring.
 func (n *Node) Keys(ctx context.Context, node string) (client.NodeKeys, error) {
 	return n.SetKeys(ctx, node, client.KeyFiles{})
 }
 
-// SetKeys implements api.Keyring.
+// SetKeys implements nodes.Keyring.
 func (n *Node) SetKeys(ctx context.Context, node string, files client.KeyFiles) (k client.NodeKeys, err error) {
 	if node == string(n.id) {
 		return n.useKeys(files)

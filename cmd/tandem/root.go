@@ -10,6 +10,7 @@ import (
 
 	"tandem/cmd/tandem/help"
 	"tandem/cmd/tandem/lab"
+	"tandem/cmd/tandem/nodes"
 	"tandem/cmd/tandem/prices"
 	"tandem/fsm/core"
 )
@@ -112,8 +113,8 @@ func (a *app) addCommands(root *cobra.Command) {
 		with(call.fraudCommand(), call.fraudRuleCommand(), a.entityCommand(core.SubjectNetworkList, a.networkImport())))
 	section("cluster", "Cluster:",
 		cluster.initCommand(), cluster.serveCommand(), cluster.statusCommand(),
-		with(cluster.nodeCommand(), cluster.removeCommand(), cluster.admitCommand()),
-		with(cluster.clusterCommand(), cluster.membersCommand(), cluster.raftCommand(), cluster.upgradeCommand(),
+		nodes.Command(a.Session),
+		with(nodes.Cluster(a.Session), cluster.membersCommand(), cluster.raftCommand(),
 			cluster.backupCommand(), cluster.recoverCommand(), cluster.certificateCommand()),
 		with(cluster.alarmCommand(), a.entityCommand(core.SubjectAlarmRule), cluster.channelCommand()),
 		with(cluster.configCommand(), a.doctorCommand(), a.contextCommand()),

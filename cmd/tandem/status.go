@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"tandem/cmd/tandem/cli"
+	"tandem/cmd/tandem/nodes"
 	"tandem/cmd/tandem/render"
 	"tandem/node/client"
 )
@@ -140,7 +141,7 @@ func alarmLines(p render.Printer, all []client.Alarm) string {
 func outOfPlace(s client.Status) []string {
 	var out []string
 	for _, n := range s.Draining {
-		text := fmt.Sprintf("%s is %s, %s left, requested by %s", n.Node, nodeState(n), cli.Count(n.Calls, "call"), cmp.Or(n.DrainBy, "itself"))
+		text := fmt.Sprintf("%s is %s, %s left, requested by %s", n.Node, nodes.State(n), cli.Count(n.Calls, "call"), cmp.Or(n.DrainBy, "itself"))
 		if n.DrainReason != "" {
 			text += ": " + n.DrainReason
 		}
@@ -205,7 +206,7 @@ func (a clusterCommands) raftCommand() *cobra.Command {
 			cli.Col("DISK HANGS", func(p P) any { return cli.OrNothing(p.DiskStalled) }),
 		})
 	})
-	return cli.Group("raft", "Inspect the Raft consensus and transfer the leadership", peers, a.raftElections(), a.transferCommand())
+	return cli.Group("raft", "Inspect the Raft consensus and transfer the leadership", peers, a.raftElections(), nodes.Transfer(a.Session))
 }
 
 func (a clusterCommands) raftElections() *cobra.Command {

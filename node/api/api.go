@@ -16,6 +16,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net/http"
 	"slices"
@@ -36,11 +37,13 @@ import (
 	"tandem/node/api/console"
 	"tandem/node/api/intake"
 	"tandem/node/api/limit"
+	"tandem/node/api/nodes"
 	"tandem/node/api/problem"
 	"tandem/node/api/reset"
 	"tandem/node/api/rights"
 	"tandem/node/api/view"
 	"tandem/node/client"
+	"tandem/node/data/backup"
 	"tandem/node/data/cdr"
 	"tandem/node/data/events"
 	"tandem/node/data/recording"
@@ -73,6 +76,16 @@ type Cluster interface {
 	HostsTime() (median time.Time, agreed bool)
 }
 
+// Operator performs the administrative operations on a cluster, such as taking a backup or removing a node. Its methods
+// can be called on any node.
+type Operator interface {
+	// Backup writes a backup from which the cluster can be restored.
+	Backup(ctx context.Context, w io.Writer) (backup.Manifest, error)
+	nodes.Consensus
+	// Spread waits, up to a timeout, until the changes that this node has applied are in effect on all serving nodes.
+	Spread(ctx context.Context)
+}
+
 // Traces searches all nodes for the SIP messages of a call. A message matches if its Call-ID is listed in the query. If
 // an internal call ID is given, the messages on our legs of that call also match. If some nodes do not respond, Trace
 // returns the other nodes' messages and an error that names the missing nodes.
@@ -89,15 +102,15 @@ type Config struct {
 	State      State
 	Cluster    Cluster
 	Operator   Operator
-	Keyring    Keyring // if nil, the nodes' keys cannot be changed
-	Manual     Manual  // if nil, the manual is empty
+	Keyring    nodes.Keyring // if nil, the nodes' keys cannot be changed
+	Manual     Manual        // if nil, the manual is empty
 	Resets     *reset.Mailer
 	CDRs       *cdr.Store
 	Stats      *stats.Store
 	Recordings *recording.Store
-	Traces     Traces       // if nil, SIP traces are not available
-	Chaos      Breaker      // if nil, fault injection is disabled on this node
-	Vault      *vault.Vault // encrypts the passwords that we use to authenticate to gateways
+	Traces     Traces        // if nil, SIP traces are not available
+	Chaos      nodes.Breaker // if nil, fault injection is disabled on this node
+	Vault      *vault.Vault  // encrypts the passwords that we use to authenticate to gateways
 	// Lookups queries external number lookup servers. If it is nil, no server is queried.
 	Lookups func(context.Context, []directory.Question) []directory.LookupAnswer
 	// Ping sends OPTIONS to a gateway. It is nil if this node sends no SIP.

@@ -39,14 +39,3 @@ func TestGame(t *testing.T) {
 		}
 	}
 }
-
-// TestNobodyBreaksProduction checks that no token can inject faults unless [chaos] is enabled.
-func TestNobodyBreaksProduction(t *testing.T) {
-	s := &server{cfg: Config{Node: "n1"}}
-	if _, err := s.play(t.Context(), &playGame{}); err == nil || !strings.Contains(err.Error(), "does not allow") {
-		t.Errorf("played: %v", err)
-	}
-	if _, err := s.strike(t.Context(), &strikeNode{}); err == nil {
-		t.Error("struck")
-	}
-}

@@ -11,6 +11,7 @@ import (
 
 	"tandem/fsm"
 	"tandem/fsm/access"
+	"tandem/node/api/nodes"
 	"tandem/node/api/openapi"
 	"tandem/node/api/quorum"
 	"tandem/node/api/view"
@@ -18,6 +19,13 @@ import (
 	"tandem/node/monitor"
 	"tandem/node/notify/alarm"
 )
+
+func (s *server) nodeOperations() nodes.API {
+	return nodes.API{
+		Server: s.rest(), Consensus: s.cfg.Operator, Keyring: s.cfg.Keyring, Chaos: s.cfg.Chaos,
+		HostsTime: s.cfg.Cluster.HostsTime, Now: s.cfg.Now, Status: clusterAPI{s}.status, Log: s.log,
+	}
+}
 
 func (s clusterAPI) addCluster(api huma.API) {
 	op := func(path, id, summary string) huma.Operation {
@@ -78,7 +86,7 @@ func (s clusterAPI) status(ctx context.Context, _ *Reading) (*object[client.Stat
 	if err := s.ready(); err != nil {
 		out.Ready, out.NotReady = false, err.Error()
 	}
-	if g := s.showGame(); len(g.Faults) > 0 {
+	if g := s.nodeOperations().Game(); len(g.Faults) > 0 {
 		out.Game = &g
 	}
 	answer := &object[client.Status]{}

@@ -21,6 +21,7 @@ import (
 	"tandem/fsm/lists"
 	"tandem/node/api/openapi"
 	"tandem/node/api/problem"
+	"tandem/node/api/rest"
 	"tandem/node/api/view"
 	"tandem/node/client"
 )
@@ -62,7 +63,7 @@ func (s *server) addOperations(mux *http.ServeMux) {
 		routing.addGateways, routing.addPhones, routing.addBlacklist, routing.addNumberLists, routing.addRoutes,
 		routing.addFraud,
 		rate.rateTables().serve, rate.addRates, rate.addCalendars,
-		nodes.addParameters, nodes.addCluster, nodes.addNodes, nodes.addBackups, nodes.addChaos, nodes.addCertificates,
+		nodes.addParameters, nodes.addCluster, s.nodeOperations().Register, nodes.addBackups, nodes.addCertificates,
 		nodes.addAlarms, nodes.addChannels, nodes.addSinks, nodes.addSchemas, nodes.addManual,
 		call.addCalls, call.addCDRs, call.addReports, call.addTraces, call.addHeaderRules, call.addRecordings, call.addStir,
 		users.addTokens, users.addAudit, users.addUsers, users.addSession,
@@ -72,9 +73,21 @@ func (s *server) addOperations(mux *http.ServeMux) {
 	mux.Handle("GET /api/v1/openapi.json", openapi.Document(api.OpenAPI()))
 }
 
-// Reading holds the parameters that all read operations accept.
-type Reading struct {
-	Consistency string `query:"consistency" enum:"leader,stale" default:"leader" doc:"leader includes every change that was confirmed before the request. stale reads this node's copy, which may be out of date, and works without a leader"`
+// Short names for the parameters and responses that almost every operation uses. Package rest describes them.
+type (
+	Reading       = rest.Reading
+	Keyed         = rest.Keyed
+	Named         = rest.Named
+	object[T any] = rest.Object[T]
+	page[T any]   = rest.Page[T]
+)
+
+// rest returns the helpers for the operations that live in other packages.
+func (s *server) rest() rest.Server {
+	return rest.Server{
+		Node: s.cfg.Node, View: s.cfg.State.View, Commit: s.commit, Unavailable: s.unavailable,
+		User: func(ctx context.Context) string { return asking(ctx).token.Name },
+	}
 }
 
 // Paging holds the parameters that all list operations accept.
@@ -106,32 +119,10 @@ func (p *Paging) number() (uint64, error) {
 	return n, nil
 }
 
-// Keyed holds the idempotency key of a write request, which makes retries safe.
-type Keyed struct {
-	Key string `header:"Idempotency-Key" maxLength:"100" doc:"Unique key of this request. For 24 hours, a retry with the same key changes nothing and returns the first response"`
-}
-
-// object is a response that contains one object.
-type object[T any] struct {
-	Index uint64 `header:"X-Tandem-Index" doc:"Log index at which the data was read"`
-	ETag  string `header:"ETag" doc:"Revision of the object's settings, for use in If-Match"`
-	Body  T
-}
-
-// page is a response that contains one page of a list.
-type page[T any] struct {
-	Index uint64 `header:"X-Tandem-Index" doc:"Log index at which the data was read"`
-	Link  string `header:"Link" doc:"The next page (RFC 8288)"`
-	Body  client.List[T]
-}
-
 // listed builds one page of a list. The argument next is the key of the page's last object, or "" if no more objects
 // follow.
 func listed[T any](ctx context.Context, items []T, next string, index uint64) *page[T] {
-	if items == nil {
-		items = []T{}
-	}
-	p := &page[T]{Index: index, Body: client.List[T]{Items: items, Index: index}}
+	p := rest.Whole(items, index)
 	if next != "" {
 		p.Body.Next = base64.RawURLEncoding.EncodeToString([]byte(next))
 		u := *asking(ctx).request.URL
@@ -173,14 +164,7 @@ func pageOf[E, T any](
 
 // remove commits a deletion or a similar change. The API response confirms the commit and contains no object.
 func (s *server) remove(ctx context.Context, key string, body core.Body) (*object[client.Done], error) {
-	return doneBy(s.commit(ctx, key, body))
-}
-
-func doneBy(r fsm.Result, err error) (*object[client.Done], error) {
-	if err != nil {
-		return nil, err
-	}
-	return &object[client.Done]{Index: r.Index, Body: client.Done{Index: r.Index, At: view.Time(r.At), Count: r.Count}}, nil
+	return rest.Done(s.commit(ctx, key, body))
 }
 
 // authorOf returns the sender of the request in the form that the audit trail records.

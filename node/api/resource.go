@@ -17,6 +17,7 @@ import (
 	"tandem/node/api/openapi"
 	"tandem/node/api/problem"
 	"tandem/node/api/redact"
+	"tandem/node/api/rest"
 	"tandem/node/client"
 )
 
@@ -41,11 +42,6 @@ type resource[R core.Record, S client.Settings, T any] struct {
 func (resource[R, S, T]) entity() *core.Entity {
 	var settings S
 	return settings.Entity()
-}
-
-// Named holds the object name from a URL path.
-type Named struct {
-	ID string `path:"id" minLength:"1" maxLength:"64"`
 }
 
 type getNamed struct {
@@ -166,5 +162,5 @@ func (x resource[R, S, T]) delete(ctx context.Context, in *deleteSeen) (*object[
 			return nil, err
 		}
 	}
-	return doneBy(x.server.commitAs(ctx, in.Key, change, &fsm.Delete{Entity: x.entity().Kind, ID: in.ID}))
+	return rest.Done(x.server.commitAs(ctx, in.Key, change, &fsm.Delete{Entity: x.entity().Kind, ID: in.ID}))
 }

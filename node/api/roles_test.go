@@ -36,7 +36,7 @@ func TestCustomRoleMatrix(t *testing.T) {
 	sam, _ := w.state.Access.User("sam")
 	sam.MayListen = true // no role includes this permission
 	w.must(&fsm.Put{Record: &sam})
-	s := &server{editors: map[core.SubjectKind]editor{}}
+	s := &server{cfg: Config{State: w, Cluster: w}, editors: map[core.SubjectKind]editor{}}
 	s.addOperations(http.NewServeMux())
 	var all access.Rights
 	for i := range all {

@@ -12,6 +12,7 @@ import (
 	"tandem/node/api/callsearch"
 	"tandem/node/api/openapi"
 	"tandem/node/api/problem"
+	"tandem/node/api/rest"
 	"tandem/node/api/view"
 	"tandem/node/client"
 )
@@ -59,5 +60,5 @@ func (s callsAPI) purge(ctx context.Context, in *purgeCDRs) (*object[client.Done
 	if r.Count, err = s.cfg.CDRs.Purgeable(ctx, &p); err != nil {
 		return nil, s.unavailable(err)
 	}
-	return doneBy(r, nil)
+	return rest.Done(r, nil)
 }

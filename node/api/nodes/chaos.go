@@ -1,4 +1,4 @@
-package api
+package nodes
 
 import (
 	"context"
@@ -11,6 +11,7 @@ import (
 	"tandem/chaos"
 	"tandem/node/api/openapi"
 	"tandem/node/api/problem"
+	"tandem/node/api/rest"
 	"tandem/node/client"
 	"tandem/node/host/faults"
 )
@@ -24,7 +25,7 @@ type Breaker interface {
 
 // addChaos registers the operations for fault injection. Each operation affects only the node that receives it. The
 // operations work without a leader, so that faults can also be removed from an isolated node.
-func (s clusterAPI) addChaos(api huma.API) {
+func (s API) addChaos(api huma.API) {
 	op := func(method, path, id, summary string, roles ...string) huma.Operation {
 		o := openapi.Tagged("chaos", openapi.Operation(api, method, path, id, summary, roles...))
 		o.Metadata[openapi.MetaLocal] = true
@@ -37,17 +38,17 @@ func (s clusterAPI) addChaos(api huma.API) {
 		"Kill, restart or freeze this node's process; requires [chaos] enabled", client.RoleChaos), s.strike)
 }
 
-func (s *server) game(context.Context, *Reading) (*object[client.Game], error) {
-	return &object[client.Game]{Body: s.showGame()}, nil
+func (s API) game(context.Context, *rest.Reading) (*rest.Object[client.Game], error) {
+	return &rest.Object[client.Game]{Body: s.Game()}, nil
 }
 
-// showGame returns the injected faults that this node has received, if any.
-func (s *server) showGame() client.Game {
+// Game returns the injected faults that this node has received, if any.
+func (s API) Game() client.Game {
 	out := client.Game{Faults: []string{}}
-	if s.cfg.Chaos == nil {
+	if s.Chaos == nil {
 		return out
 	}
-	if g := s.cfg.Chaos.Playing(); len(g.Faults) > 0 {
+	if g := s.Chaos.Playing(); len(g.Faults) > 0 {
 		out.By, out.Reason, out.Until.Time = g.By, g.Reason, g.Until.UTC()
 		for _, f := range g.Faults {
 			out.Faults = append(out.Faults, f.String())
@@ -58,7 +59,7 @@ func (s *server) showGame() client.Game {
 
 type playGame struct{ Body client.GameRequest }
 
-func (s *server) play(ctx context.Context, in *playGame) (*object[client.Game], error) {
+func (s API) play(ctx context.Context, in *playGame) (*rest.Object[client.Game], error) {
 	if err := s.breakable(); err != nil {
 		return nil, err
 	}
@@ -67,9 +68,9 @@ func (s *server) play(ctx context.Context, in *playGame) (*object[client.Game], 
 		return nil, problem.BadField("body.faults", strings.Join(in.Body.Faults, "; "), "%v", err)
 	}
 	g := faults.Game{
-		By: asking(ctx).token.Name, Reason: in.Body.Reason, Until: time.Now().Add(time.Duration(in.Body.For)), Faults: plan,
+		By: s.User(ctx), Reason: in.Body.Reason, Until: time.Now().Add(time.Duration(in.Body.For)), Faults: plan,
 	}
-	if err := s.cfg.Chaos.Play(g); err != nil {
+	if err := s.Chaos.Play(g); err != nil {
 		return nil, problem.New(http.StatusUnprocessableEntity, client.CodeInvalid, "%v", err)
 	}
 	return s.game(ctx, nil)
@@ -77,11 +78,11 @@ func (s *server) play(ctx context.Context, in *playGame) (*object[client.Game], 
 
 type strikeNode struct{ Body client.StrikeRequest }
 
-func (s *server) strike(ctx context.Context, in *strikeNode) (*object[client.Game], error) {
+func (s API) strike(ctx context.Context, in *strikeNode) (*rest.Object[client.Game], error) {
 	if err := s.breakable(); err != nil {
 		return nil, err
 	}
-	err := s.cfg.Chaos.Strike(asking(ctx).token.Name, in.Body.Reason, chaos.Kind(in.Body.Fault), time.Duration(in.Body.For))
+	err := s.Chaos.Strike(s.User(ctx), in.Body.Reason, chaos.Kind(in.Body.Fault), time.Duration(in.Body.For))
 	if err != nil {
 		return nil, problem.New(http.StatusUnprocessableEntity, client.CodeInvalid, "%v", err)
 	}
@@ -89,10 +90,10 @@ func (s *server) strike(ctx context.Context, in *strikeNode) (*object[client.Gam
 }
 
 // breakable returns an error unless this node allows fault injection.
-func (s *server) breakable() error {
-	if s.cfg.Chaos != nil {
+func (s API) breakable() error {
+	if s.Chaos != nil {
 		return nil
 	}
-	return problem.New(http.StatusForbidden, client.CodeForbidden, "node %s does not allow injected faults", s.cfg.Node).
+	return problem.New(http.StatusForbidden, client.CodeForbidden, "node %s does not allow injected faults", s.Node).
 		WithHint("on a staging cluster only, set enabled = true in the [chaos] section of the node's configuration and restart the node")
 }

@@ -1,4 +1,4 @@
-package main
+package nodes
 
 import (
 	"context"
@@ -17,11 +17,11 @@ import (
 	"tandem/node/host/setup"
 )
 
-func (a clusterCommands) clusterCommand() *cobra.Command {
+func (a commands) clusterCommand() *cobra.Command {
 	return cli.Group("cluster", "Back up, upgrade, inspect and recover the cluster", a.clockCommand(), a.rotateCommand())
 }
 
-func (a clusterCommands) rotateCommand() *cobra.Command {
+func (a commands) rotateCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "rotate", Short: "Replace the CA, keys and node certificates while the cluster runs", Args: cobra.NoArgs,
 		Long: "Creates a new CA, new keys and new node certificates, and installs them without dropping calls. The nodes first\n" +
@@ -42,7 +42,7 @@ func (a clusterCommands) rotateCommand() *cobra.Command {
 }
 
 // rotate replaces the cluster's keys in stages. All nodes complete each stage before any node starts the next.
-func (a clusterCommands) rotate(ctx context.Context, dir string) error {
+func (a commands) rotate(ctx context.Context, dir string) error {
 	ca := filepath.Join(dir, "cluster", datadir.FileCA)
 	if _, err := os.Stat(ca); err == nil && a.Flags.CA != "" {
 		a.Flags.CA = ca // this file holds both CAs during a rotation, even a resumed rotation
@@ -83,7 +83,7 @@ func (a clusterCommands) rotate(ctx context.Context, dir string) error {
 }
 
 // allUp returns the names of all nodes, or an error if any node is unavailable.
-func (a clusterCommands) allUp(ctx context.Context) (names []string, err error) {
+func (a commands) allUp(ctx context.Context) (names []string, err error) {
 	c, err := a.Client()
 	if err != nil {
 		return nil, err
@@ -111,7 +111,7 @@ func (a clusterCommands) allUp(ctx context.Context) (names []string, err error) 
 
 // rotateNode advances a node to the given stage of a rotation of the cluster's keys. It does nothing if the node has
 // already reached that stage.
-func (a clusterCommands) rotateNode(ctx context.Context, r *setup.Rotation, name string, to setup.Stage) (moved bool, err error) {
+func (a commands) rotateNode(ctx context.Context, r *setup.Rotation, name string, to setup.Stage) (moved bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, a.Flags.Timeout)
 	defer cancel()
 	c, err := a.Client()
@@ -141,7 +141,7 @@ func (a clusterCommands) rotateNode(ctx context.Context, r *setup.Rotation, name
 const resealWithin = 10 * time.Minute
 
 // resealed waits until no secret is encrypted with the old key any more.
-func (a clusterCommands) resealed(ctx context.Context, nodes []string) error {
+func (a commands) resealed(ctx context.Context, nodes []string) error {
 	ctx, cancel := context.WithTimeout(ctx, resealWithin)
 	defer cancel()
 	for {

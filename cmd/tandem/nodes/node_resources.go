@@ -1,4 +1,4 @@
-package main
+package nodes
 
 import (
 	"context"
@@ -12,7 +12,7 @@ import (
 	"tandem/node/client"
 )
 
-func (a clusterCommands) resourcesCommand() *cobra.Command {
+func (a commands) resourcesCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "resources", Args: cobra.NoArgs, Short: "Show the CPU, memory, disk and commit latency of each host",
 		Example: "  tandem node resources\n  tandem node resources --last 24h --step 1h",
@@ -56,7 +56,7 @@ func (a clusterCommands) resourcesCommand() *cobra.Command {
 	return cmd
 }
 
-func (a clusterCommands) storageCommand() *cobra.Command {
+func (a commands) storageCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "storage", Args: cobra.NoArgs, Short: "Show the sizes of the data that each node stores"}
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, _ []string) error {
 		hosts, err := a.hosts(ctx, c, client.HostQuery{})
@@ -78,7 +78,7 @@ func (a clusterCommands) storageCommand() *cobra.Command {
 }
 
 // hosts returns the host information of the nodes that answer, and prints a warning for each node that does not.
-func (a clusterCommands) hosts(ctx context.Context, c *client.Client, q client.HostQuery) (answered []client.Host, _ error) {
+func (a commands) hosts(ctx context.Context, c *client.Client, q client.HostQuery) (answered []client.Host, _ error) {
 	all, err := c.Cluster().Hosts(ctx, q)
 	for _, h := range all.Items {
 		if h.Error != "" {

@@ -1,4 +1,4 @@
-package main
+package nodes
 
 import (
 	"context"
@@ -14,7 +14,7 @@ import (
 	"tandem/node/client"
 )
 
-func (a clusterCommands) upgradeCommand() *cobra.Command {
+func (a commands) upgradeCommand() *cobra.Command {
 	var file string
 	c := cli.Group("upgrade", "Upgrade the nodes one at a time without dropping calls",
 		a.upgradePlan(&file), a.upgradeRun(&file), a.upgradeStatus(&file), a.upgradePause(&file))
@@ -23,7 +23,7 @@ func (a clusterCommands) upgradeCommand() *cobra.Command {
 }
 
 // fleet opens a separate connection to each node. Every node must be listed in --addr.
-func (a clusterCommands) fleet(ctx context.Context) (*upgrade.Fleet, error) {
+func (a commands) fleet(ctx context.Context) (*upgrade.Fleet, error) {
 	any, err := a.Client()
 	if err != nil {
 		return nil, err
@@ -41,7 +41,7 @@ func (a clusterCommands) fleet(ctx context.Context) (*upgrade.Fleet, error) {
 	return upgrade.NewFleet(ctx, any, each)
 }
 
-func (a clusterCommands) upgradePlan(file *string) *cobra.Command {
+func (a commands) upgradePlan(file *string) *cobra.Command {
 	return &cobra.Command{Use: "plan", Short: "Show the steps of an upgrade without running them", Args: cobra.NoArgs, RunE: func(cmd *cobra.Command, _ []string) error {
 		f, err := a.fleet(cmd.Context())
 		if err != nil {
@@ -69,7 +69,7 @@ type upgradeOptions struct {
 	keepLevel                                       bool
 }
 
-func (a clusterCommands) upgradeRun(file *string) *cobra.Command {
+func (a commands) upgradeRun(file *string) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "run", Short: "Upgrade all nodes, or continue an upgrade that has stopped", Args: cobra.NoArgs,
 		Long: "Upgrades one node at a time, the leader last. It drains the node, installs the new binary and restarts the node. Then\n" +
@@ -94,7 +94,7 @@ func (a clusterCommands) upgradeRun(file *string) *cobra.Command {
 	return cmd
 }
 
-func (a clusterCommands) runUpgrade(ctx context.Context, file string, o upgradeOptions) error {
+func (a commands) runUpgrade(ctx context.Context, file string, o upgradeOptions) error {
 	cfg := upgrade.Config{
 		Store: upgrade.NewStore(file), Want: o.want, Reason: o.reason, Restart: upgrade.Command(o.restart), KeepLevel: o.keepLevel,
 		Report: func(node, text string) { fmt.Fprintf(a.ErrOut, "%s  %s\n", node, text) },
@@ -127,7 +127,7 @@ func (a clusterCommands) runUpgrade(ctx context.Context, file string, o upgradeO
 	return a.Say("all nodes are upgraded\n  undo: tandem cluster upgrade run with the old binary, if it supports the active feature level\n")
 }
 
-func (a clusterCommands) upgradeStatus(file *string) *cobra.Command {
+func (a commands) upgradeStatus(file *string) *cobra.Command {
 	return &cobra.Command{Use: "status", Short: "Show the progress of the upgrade", Args: cobra.NoArgs, RunE: func(*cobra.Command, []string) error {
 		st, ok, err := upgrade.NewStore(*file).Read()
 		if err != nil {
@@ -164,7 +164,7 @@ func upgradeState(s upgrade.State) string {
 	return "running" + at
 }
 
-func (a clusterCommands) upgradePause(file *string) *cobra.Command {
+func (a commands) upgradePause(file *string) *cobra.Command {
 	return &cobra.Command{Use: "pause", Short: "Pause the upgrade before its next step", Args: cobra.NoArgs, RunE: func(*cobra.Command, []string) error {
 		switch err := upgrade.NewStore(*file).Pause(); {
 		case errors.Is(err, upgrade.ErrNone):

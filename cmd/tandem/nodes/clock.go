@@ -1,4 +1,4 @@
-package main
+package nodes
 
 import (
 	"context"
@@ -15,7 +15,7 @@ import (
 // notableOffset is the largest difference between the cluster's clock and the hosts' clocks that needs no action.
 const notableOffset = 4 * time.Second
 
-func (a clusterCommands) clockCommand() *cobra.Command {
+func (a commands) clockCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "clock", Short: "Compare the cluster's time with the hosts' clocks, and correct it", Args: cobra.NoArgs,
 		Long: "Shows the hosts' clocks and the cluster's time. CDRs, prices and expiry dates use the cluster's time.\n" +

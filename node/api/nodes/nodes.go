@@ -1,11 +1,15 @@
-package api
+// Package nodes holds the API operations that act on nodes: draining and removing them, their service addresses, keys
+// and clocks, and injected faults. It decides nothing that the state machine decides. Fill in an [API] and call its
+// Register method.
+package nodes
 
 import (
 	"context"
 	"errors"
-	"io"
+	"log/slog"
 	"net/http"
 	"strings"
+	"time"
 
 	"github.com/danielgtaylor/huma/v2"
 
@@ -15,25 +19,37 @@ import (
 	"tandem/fsm/members"
 	"tandem/node/api/openapi"
 	"tandem/node/api/problem"
+	"tandem/node/api/rest"
 	"tandem/node/api/view"
 	"tandem/node/client"
-	"tandem/node/data/backup"
 )
 
-// Operator performs the administrative operations on a cluster, such as taking a backup or removing a node. Its methods
-// can be called on any node.
-type Operator interface {
-	// Backup writes a backup from which the cluster can be restored.
-	Backup(ctx context.Context, w io.Writer) (backup.Manifest, error)
+// API serves the operations on nodes.
+type API struct {
+	rest.Server
+	Consensus Consensus
+	Keyring   Keyring // if nil, the nodes' keys cannot be changed
+	Chaos     Breaker // if nil, fault injection is disabled on this node
+	// HostsTime returns the median of the hosts' clocks, and whether most of the clocks agree with it.
+	HostsTime func() (median time.Time, agreed bool)
+	// Now returns the time on the cluster's clock. If Now is nil, the time of the last log entry is used.
+	Now func() core.Time
+	// Status returns the summary of the cluster.
+	Status func(context.Context, *rest.Reading) (*rest.Object[client.Status], error)
+	Log    *slog.Logger
+}
+
+// Consensus changes the leader and the members of the Raft group. Its methods can be called on any node.
+type Consensus interface {
 	// Transfer transfers Raft leadership to another voter.
 	Transfer(ctx context.Context) error
 	// Remove removes a node from consensus. With force, fewer than three voters may remain.
 	Remove(ctx context.Context, node string, force bool) error
-	// Spread waits, up to a timeout, until the changes that this node has applied are in effect on all serving nodes.
-	Spread(ctx context.Context)
 }
 
-func (s clusterAPI) addNodes(api huma.API) {
+// Register adds the operations to api.
+func (s API) Register(api huma.API) {
+	s.addChaos(api)
 	s.addKeys(api)
 	s.addClock(api)
 	op := func(method, path, id, summary string, roles ...string) huma.Operation {
@@ -58,16 +74,16 @@ func (s clusterAPI) addNodes(api huma.API) {
 	openapi.Register(api, op(http.MethodPut, "/level", "raise-level", "Raise the cluster's feature level", client.RoleAdmin), s.raiseLevel)
 }
 
-func (s clusterAPI) nodes(ctx context.Context, _ *Reading) (*page[client.Node], error) {
+func (s API) nodes(ctx context.Context, _ *rest.Reading) (*rest.Page[client.Node], error) {
 	var items []client.Node
 	var index uint64
-	s.cfg.State.View(func(st *fsm.State) {
+	s.View(func(st *fsm.State) {
 		index = st.Index()
 		for _, m := range st.Members.List() {
 			items = append(items, view.Node(st, &m))
 		}
 	})
-	return listed(ctx, items, "", index), nil
+	return rest.Whole(items, index), nil
 }
 
 // OneNode holds the node name from a URL path.
@@ -77,19 +93,19 @@ type OneNode struct {
 
 type getNode struct {
 	OneNode
-	Reading
+	rest.Reading
 }
 
-func (s clusterAPI) node(_ context.Context, in *getNode) (*object[client.Node], error) {
+func (s API) node(_ context.Context, in *getNode) (*rest.Object[client.Node], error) {
 	return s.findNode(in.ID)
 }
 
 // findNode returns a response that describes one node.
-func (s clusterAPI) findNode(id string) (*object[client.Node], error) {
-	var out *object[client.Node]
-	s.cfg.State.View(func(st *fsm.State) {
+func (s API) findNode(id string) (*rest.Object[client.Node], error) {
+	var out *rest.Object[client.Node]
+	s.View(func(st *fsm.State) {
 		if m, ok := st.Members.Member(core.NodeID(id)); ok {
-			out = &object[client.Node]{Index: st.Index(), Body: view.Node(st, &m)}
+			out = &rest.Object[client.Node]{Index: st.Index(), Body: view.Node(st, &m)}
 		}
 	})
 	if out == nil {
@@ -98,16 +114,16 @@ func (s clusterAPI) findNode(id string) (*object[client.Node], error) {
 	return out, nil
 }
 
-func (s clusterAPI) addresses(ctx context.Context, _ *Reading) (*page[client.ServiceAddress], error) {
+func (s API) addresses(ctx context.Context, _ *rest.Reading) (*rest.Page[client.ServiceAddress], error) {
 	var items []client.ServiceAddress
 	var index uint64
-	s.cfg.State.View(func(st *fsm.State) {
+	s.View(func(st *fsm.State) {
 		index = st.Index()
 		for _, a := range st.Members.Addresses() {
 			items = append(items, view.Address(&a))
 		}
 	})
-	return listed(ctx, items, "", index), nil
+	return rest.Whole(items, index), nil
 }
 
 // OneAddress holds the service address from a URL path.
@@ -117,48 +133,48 @@ type OneAddress struct {
 
 type deleteAddress struct {
 	OneAddress
-	Keyed
+	rest.Keyed
 }
 
-func (s clusterAPI) retireAddress(ctx context.Context, in *deleteAddress) (*object[client.Done], error) {
-	return s.remove(ctx, in.Key, &members.SetHome{IP: in.IP})
+func (s API) retireAddress(ctx context.Context, in *deleteAddress) (*rest.Object[client.Done], error) {
+	return s.Do(ctx, in.Key, &members.SetHome{IP: in.IP})
 }
 
 type putHome struct {
 	OneAddress
-	Keyed
+	rest.Keyed
 	Body client.HomeSetting
 }
 
-func (s clusterAPI) rehomeAddress(ctx context.Context, in *putHome) (*object[client.Done], error) {
-	return s.remove(ctx, in.Key, &members.SetHome{IP: in.IP, Node: core.NodeID(in.Body.Node)})
+func (s API) rehomeAddress(ctx context.Context, in *putHome) (*rest.Object[client.Done], error) {
+	return s.Do(ctx, in.Key, &members.SetHome{IP: in.IP, Node: core.NodeID(in.Body.Node)})
 }
 
 type drainNode struct {
 	OneNode
-	Keyed
+	rest.Keyed
 	Body client.DrainRequest
 }
 
 // drain commits the request to drain a node. That node starts draining when it applies the request.
-func (s clusterAPI) drain(ctx context.Context, in *drainNode) (*object[client.Node], error) {
+func (s API) drain(ctx context.Context, in *drainNode) (*rest.Object[client.Node], error) {
 	if err := s.drainable(in.ID); err != nil {
 		return nil, err
 	}
-	return s.setDrain(ctx, in.Key, &members.SetDrain{Node: core.NodeID(in.ID), On: true, By: asking(ctx).token.Name, Reason: in.Body.Reason})
+	return s.setDrain(ctx, in.Key, &members.SetDrain{Node: core.NodeID(in.ID), On: true, By: s.User(ctx), Reason: in.Body.Reason})
 }
 
 type undrainNode struct {
 	OneNode
-	Keyed
+	rest.Keyed
 }
 
-func (s clusterAPI) undrain(ctx context.Context, in *undrainNode) (*object[client.Node], error) {
-	return s.setDrain(ctx, in.Key, &members.SetDrain{Node: core.NodeID(in.ID), By: asking(ctx).token.Name})
+func (s API) undrain(ctx context.Context, in *undrainNode) (*rest.Object[client.Node], error) {
+	return s.setDrain(ctx, in.Key, &members.SetDrain{Node: core.NodeID(in.ID), By: s.User(ctx)})
 }
 
-func (s clusterAPI) setDrain(ctx context.Context, key string, body *members.SetDrain) (*object[client.Node], error) {
-	r, err := s.commit(ctx, key, body)
+func (s API) setDrain(ctx context.Context, key string, body *members.SetDrain) (*rest.Object[client.Node], error) {
+	r, err := s.Commit(ctx, key, body)
 	if err != nil {
 		return nil, err
 	}
@@ -170,11 +186,11 @@ func (s clusterAPI) setDrain(ctx context.Context, key string, body *members.SetD
 }
 
 // drainable returns an error if no other node could take over the calls of the given node.
-func (s clusterAPI) drainable(id string) error {
+func (s API) drainable(id string) error {
 	var found, up, witness bool
 	var others []string
 	target := false
-	s.cfg.State.View(func(st *fsm.State) {
+	s.View(func(st *fsm.State) {
 		for _, m := range st.Members.List() {
 			switch {
 			case string(m.Node) == id:
@@ -210,12 +226,12 @@ func (s clusterAPI) drainable(id string) error {
 
 type deleteNode struct {
 	OneNode
-	Keyed
+	rest.Keyed
 	Force bool `query:"force" doc:"Remove the node even if fewer than three voters remain"`
 }
 
 // removeNode removes a node from the Raft configuration, and then from the member list in the replicated state.
-func (s clusterAPI) removeNode(ctx context.Context, in *deleteNode) (*object[client.Done], error) {
+func (s API) removeNode(ctx context.Context, in *deleteNode) (*rest.Object[client.Done], error) {
 	found, err := s.findNode(in.ID)
 	if err != nil {
 		return nil, err
@@ -228,43 +244,43 @@ func (s clusterAPI) removeNode(ctx context.Context, in *deleteNode) (*object[cli
 		return nil, problem.New(http.StatusConflict, client.CodeConflict, "node %s still owns %d calls that no other node could take over", in.ID, n.Calls).
 			WithHint("start a regular node (not a witness) to take over the calls")
 	}
-	if err := s.cfg.Operator.Remove(ctx, in.ID, in.Force); err != nil && !strings.Contains(err.Error(), "not a member") {
+	if err := s.Consensus.Remove(ctx, in.ID, in.Force); err != nil && !strings.Contains(err.Error(), "not a member") {
 		return nil, s.operated(err)
 	}
-	return s.remove(ctx, in.Key, &members.RemoveMember{Node: core.NodeID(in.ID)})
+	return s.Do(ctx, in.Key, &members.RemoveMember{Node: core.NodeID(in.ID)})
 }
 
-func (s clusterAPI) admitNode(ctx context.Context, in *undrainNode) (*object[client.Done], error) {
-	return s.remove(ctx, in.Key, &members.AdmitMember{Node: core.NodeID(in.ID)})
+func (s API) admitNode(ctx context.Context, in *undrainNode) (*rest.Object[client.Done], error) {
+	return s.Do(ctx, in.Key, &members.AdmitMember{Node: core.NodeID(in.ID)})
 }
 
 // operated converts the error of a cluster operation, such as removing a node, to an API error response.
-func (s clusterAPI) operated(err error) error {
+func (s API) operated(err error) error {
 	if !errors.Is(err, cluster.ErrQuorum) && !strings.Contains(err.Error(), cluster.ErrQuorum.Error()) {
-		return s.unavailable(err)
+		return s.Unavailable(err)
 	}
 	return problem.New(http.StatusConflict, client.CodeConflict, "%v", err).
 		WithHint("first add a new node and wait about 15 s until it has joined as a voting node; or force the removal, " +
 			"which leaves fewer than three voting nodes (--yes)")
 }
 
-func (s clusterAPI) transfer(ctx context.Context, _ *struct{}) (*object[client.Status], error) {
-	if err := s.cfg.Operator.Transfer(ctx); err != nil {
+func (s API) transfer(ctx context.Context, _ *struct{}) (*rest.Object[client.Status], error) {
+	if err := s.Consensus.Transfer(ctx); err != nil {
 		return nil, s.operated(err)
 	}
-	return s.status(ctx, &Reading{})
+	return s.Status(ctx, &rest.Reading{})
 }
 
 type putLevel struct {
-	Keyed
+	rest.Keyed
 	Body client.LevelSetting
 }
 
-func (s clusterAPI) raiseLevel(ctx context.Context, in *putLevel) (*object[client.Done], error) {
-	return s.remove(ctx, in.Key, &fsm.RaiseFeatureLevel{Level: in.Body.Level})
+func (s API) raiseLevel(ctx context.Context, in *putLevel) (*rest.Object[client.Done], error) {
+	return s.Do(ctx, in.Key, &fsm.RaiseFeatureLevel{Level: in.Body.Level})
 }
 
 // compareStates makes all nodes hash their state, and returns the log index at which the hashes can be compared.
-func (s clusterAPI) compareStates(ctx context.Context, in *Keyed) (*object[client.Done], error) {
-	return s.remove(ctx, in.Key, &fsm.Compare{})
+func (s API) compareStates(ctx context.Context, in *rest.Keyed) (*rest.Object[client.Done], error) {
+	return s.Do(ctx, in.Key, &fsm.Compare{})
 }

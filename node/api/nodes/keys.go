@@ -1,4 +1,4 @@
-package api
+package nodes
 
 import (
 	"context"
@@ -8,6 +8,7 @@ import (
 
 	"tandem/node/api/openapi"
 	"tandem/node/api/problem"
+	"tandem/node/api/rest"
 	"tandem/node/client"
 )
 
@@ -17,7 +18,7 @@ type Keyring interface {
 	SetKeys(ctx context.Context, node string, files client.KeyFiles) (client.NodeKeys, error)
 }
 
-func (s clusterAPI) addKeys(api huma.API) {
+func (s API) addKeys(api huma.API) {
 	op := func(method, id, summary string) huma.Operation {
 		return openapi.Tagged("nodes", openapi.Operation(api, method, "/nodes/{id}/keys", id, summary, client.RoleAdmin))
 	}
@@ -27,14 +28,14 @@ func (s clusterAPI) addKeys(api huma.API) {
 
 type getKeys struct {
 	OneNode
-	Reading
+	rest.Reading
 }
 
-func (s clusterAPI) keys(ctx context.Context, in *getKeys) (*object[client.NodeKeys], error) {
+func (s API) keys(ctx context.Context, in *getKeys) (*rest.Object[client.NodeKeys], error) {
 	if err := s.changeable(in.ID); err != nil {
 		return nil, err
 	}
-	return s.keysOf(s.cfg.Keyring.Keys(ctx, in.ID))
+	return s.keysOf(s.Keyring.Keys(ctx, in.ID))
 }
 
 type putKeys struct {
@@ -42,29 +43,28 @@ type putKeys struct {
 	Body client.KeyFiles
 }
 
-func (s clusterAPI) putKeys(ctx context.Context, in *putKeys) (*object[client.NodeKeys], error) {
+func (s API) putKeys(ctx context.Context, in *putKeys) (*rest.Object[client.NodeKeys], error) {
 	if err := s.changeable(in.ID); err != nil {
 		return nil, err
 	}
-	who := asking(ctx)
-	s.log.Info("change requested", "command", "keys", "path", who.request.URL.Path, "token", who.token.ID, "name", who.token.Name)
-	return s.keysOf(s.cfg.Keyring.SetKeys(ctx, in.ID, in.Body))
+	s.Log.Info("change requested", "command", "keys", "node", in.ID, "name", s.User(ctx))
+	return s.keysOf(s.Keyring.SetKeys(ctx, in.ID, in.Body))
 }
 
-func (s clusterAPI) keysOf(k client.NodeKeys, err error) (*object[client.NodeKeys], error) {
+func (s API) keysOf(k client.NodeKeys, err error) (*rest.Object[client.NodeKeys], error) {
 	if err != nil {
 		return nil, problem.New(http.StatusConflict, client.CodeConflict, "%v", err).WithHint("tandem node list")
 	}
-	return &object[client.NodeKeys]{Body: k}, nil
+	return &rest.Object[client.NodeKeys]{Body: k}, nil
 }
 
 // changeable checks whether a request to replace a node's keys can be served. It returns an error if the named node
 // does not exist, or if the node that serves the request has no key files.
-func (s clusterAPI) changeable(id string) error {
+func (s API) changeable(id string) error {
 	if _, err := s.findNode(id); err != nil {
 		return err
 	}
-	if s.cfg.Keyring == nil {
+	if s.Keyring == nil {
 		return problem.New(http.StatusNotImplemented, client.CodeUnsupported, "this node cannot show or replace keys, "+
 			"because it has no key files").WithHint("send the request to a regular node, which was started with tandem serve " +
 			"and keeps its keys in a data directory")

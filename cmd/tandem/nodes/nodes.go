@@ -1,4 +1,7 @@
-package main
+// Package nodes holds the commands that list, drain, upgrade and remove nodes, and that rotate the cluster's keys. They
+// never change a node directly: each one sends requests to the API. Add the results of [Command], [Cluster] and
+// [Transfer] to the command tree.
+package nodes
 
 import (
 	"context"
@@ -15,7 +18,27 @@ import (
 	"tandem/node/client"
 )
 
-func (a clusterCommands) nodeCommand() *cobra.Command {
+type commands struct{ *cli.Session }
+
+// Command returns the command "tandem node".
+func Command(s *cli.Session) *cobra.Command {
+	a := commands{s}
+	cmd := a.nodeCommand()
+	cmd.AddCommand(a.removeCommand(), a.admitCommand())
+	return cmd
+}
+
+// Cluster returns the command "tandem cluster" with its subcommands for keys, the clock and upgrades.
+func Cluster(s *cli.Session) *cobra.Command {
+	cmd := commands{s}.clusterCommand()
+	cmd.AddCommand(commands{s}.upgradeCommand())
+	return cmd
+}
+
+// Transfer returns the command that transfers Raft leadership to another voter.
+func Transfer(s *cli.Session) *cobra.Command { return commands{s}.transferCommand() }
+
+func (a commands) nodeCommand() *cobra.Command {
 	list := &cobra.Command{Use: "list", Short: "List nodes with their state, calls and addresses", Args: cobra.NoArgs}
 	list.RunE = a.API(func(ctx context.Context, c *client.Client, _ []string) error {
 		nodes, err := c.Cluster().Nodes(ctx)
@@ -32,7 +55,7 @@ func nodeColumns() []render.Column[client.Node] {
 	type N = client.Node
 	return []render.Column[N]{
 		cli.Col("NODE", func(n N) any { return n.Node }),
-		cli.Col("STATE", func(n N) any { return nodeState(n) }),
+		cli.Col("STATE", func(n N) any { return State(n) }),
 		cli.Col("VOTER", func(n N) any { return n.Voter }),
 		cli.Col("ZONE", func(n N) any { return n.Zone }),
 		cli.Col("CALLS", func(n N) any { return n.Calls }),
@@ -45,8 +68,8 @@ func nodeColumns() []render.Column[client.Node] {
 	}
 }
 
-// nodeState returns a node's state as one word.
-func nodeState(n client.Node) string {
+// State returns a node's state as one word.
+func State(n client.Node) string {
 	switch {
 	case !n.Up:
 		return "down"
@@ -68,7 +91,7 @@ func ipsOf(addresses []client.ServiceAddress) []string {
 	return out
 }
 
-func (a clusterCommands) drainCommand() *cobra.Command {
+func (a commands) drainCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "drain NODE", Short: "Move a node's calls and addresses to other nodes", Args: cobra.ExactArgs(1),
 		Long: "Moves a node's calls and addresses to other nodes without dropping a call. The node rejects new calls with 503 and\n" +
@@ -86,7 +109,7 @@ func (a clusterCommands) drainCommand() *cobra.Command {
 	return cmd
 }
 
-func (a clusterCommands) undrainCommand() *cobra.Command {
+func (a commands) undrainCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "undrain NODE", Short: "Let a node take calls again", Args: cobra.ExactArgs(1)}
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		n, r, err := c.Cluster().Undrain(ctx, args[0])
@@ -101,7 +124,7 @@ func (a clusterCommands) undrainCommand() *cobra.Command {
 }
 
 // drain starts to drain a node, unless a drain is already in progress, and shows the progress.
-func (a clusterCommands) drain(ctx context.Context, c *client.Client, name string, why client.DrainRequest, detach bool) error {
+func (a commands) drain(ctx context.Context, c *client.Client, name string, why client.DrainRequest, detach bool) error {
 	asking, cancel := context.WithTimeout(ctx, a.Flags.Timeout)
 	defer cancel()
 	n, _, err := c.Cluster().Node(asking, name)
@@ -132,7 +155,7 @@ func (a clusterCommands) drain(ctx context.Context, c *client.Client, name strin
 const watchEvery = 200 * time.Millisecond
 
 // watchDrain prints a line whenever the node has handed over more calls or addresses, until it has none left.
-func (a clusterCommands) watchDrain(ctx context.Context, c *client.Client, n client.Node, calls int) error {
+func (a commands) watchDrain(ctx context.Context, c *client.Client, n client.Node, calls int) error {
 	begun := time.Now()
 	var shown string
 	tick := time.NewTicker(watchEvery)
@@ -195,7 +218,7 @@ func drainLine(n client.Node) string {
 const moveReinvite = "reinvite"
 
 // removeCommand takes a dead node out of the cluster.
-func (a clusterCommands) removeCommand() *cobra.Command {
+func (a commands) removeCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "remove NODE", Short: "Remove a stopped node from the cluster permanently", Args: cobra.ExactArgs(1),
 		Long: "Removes a node that is down, after other nodes have taken over its calls and addresses. The cluster then rejects\n" +
@@ -216,7 +239,7 @@ func (a clusterCommands) removeCommand() *cobra.Command {
 }
 
 // admitCommand returns the command that allows a removed node to join again.
-func (a clusterCommands) admitCommand() *cobra.Command {
+func (a commands) admitCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "admit NODE", Short: "Allow a removed node to join again", Args: cobra.ExactArgs(1),
 		Long: "Allows a removed node to join again under its old name. Its old certificate becomes valid again. If someone else\n" +
@@ -232,7 +255,7 @@ func (a clusterCommands) admitCommand() *cobra.Command {
 	return cmd
 }
 
-func (a clusterCommands) rehomeCommand() *cobra.Command {
+func (a commands) rehomeCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "rehome-address IP NODE", Short: "Give the service address of a dead or removed node to another node", Args: cobra.ExactArgs(2),
 		Long: "Assigns a service address permanently to NODE. The address moves to NODE with its calls. After a failover, it returns\n" +
@@ -249,7 +272,7 @@ func (a clusterCommands) rehomeCommand() *cobra.Command {
 	return cmd
 }
 
-func (a clusterCommands) retireCommand() *cobra.Command {
+func (a commands) retireCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "retire-address IP", Short: "Remove the service address of a dead or removed node from the cluster", Args: cobra.ExactArgs(1),
 		Long:    "Removes a service address from the cluster. The address must have no live calls. Afterwards, calls to it get no response.",
@@ -265,7 +288,7 @@ func (a clusterCommands) retireCommand() *cobra.Command {
 	return cmd
 }
 
-func (a clusterCommands) transferCommand() *cobra.Command {
+func (a commands) transferCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "transfer", Short: "Make another voting node the leader of the cluster", Args: cobra.NoArgs}
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, _ []string) error {
 		before, _, err := c.Status(ctx)

@@ -1,4 +1,4 @@
-package api
+package nodes
 
 import (
 	"context"
@@ -11,11 +11,12 @@ import (
 	"tandem/fsm/core"
 	"tandem/node/api/openapi"
 	"tandem/node/api/problem"
+	"tandem/node/api/rest"
 	"tandem/node/api/view"
 	"tandem/node/client"
 )
 
-func (s clusterAPI) addClock(api huma.API) {
+func (s API) addClock(api huma.API) {
 	op := func(method, id, summary string, roles ...string) huma.Operation {
 		return openapi.Tagged("nodes", openapi.Operation(api, method, "/clock", id, summary, roles...))
 	}
@@ -23,18 +24,18 @@ func (s clusterAPI) addClock(api huma.API) {
 	openapi.Register(api, op(http.MethodPut, "advance-clock", "Advance the cluster's time to the hosts' clocks", client.RoleAdmin), s.advanceClock)
 }
 
-func (s clusterAPI) clock(context.Context, *Reading) (*object[client.Clock], error) {
-	hosts, agreed := s.cfg.Cluster.HostsTime()
-	out := &object[client.Clock]{Body: client.Clock{Hosts: view.Time(core.Time(hosts.UnixMicro())), Agreed: agreed}}
-	s.cfg.State.View(func(st *fsm.State) { out.Index, out.Body.Cluster = st.Index(), view.Time(st.At()) })
-	if s.cfg.Now != nil {
-		out.Body.Cluster = view.Time(s.cfg.Now())
+func (s API) clock(context.Context, *rest.Reading) (*rest.Object[client.Clock], error) {
+	hosts, agreed := s.HostsTime()
+	out := &rest.Object[client.Clock]{Body: client.Clock{Hosts: view.Time(core.Time(hosts.UnixMicro())), Agreed: agreed}}
+	s.View(func(st *fsm.State) { out.Index, out.Body.Cluster = st.Index(), view.Time(st.At()) })
+	if s.Now != nil {
+		out.Body.Cluster = view.Time(s.Now())
 	}
 	return out, nil
 }
 
 type putClock struct {
-	Keyed
+	rest.Keyed
 	Body client.ClockSetting
 }
 
@@ -48,7 +49,7 @@ const (
 
 // advanceClock moves the cluster's clock forward to the time of the hosts' clocks. Those clocks must agree with each
 // other and with the time in the operator's request.
-func (s clusterAPI) advanceClock(ctx context.Context, in *putClock) (*object[client.Done], error) {
+func (s API) advanceClock(ctx context.Context, in *putClock) (*rest.Object[client.Done], error) {
 	found, err := s.clock(ctx, nil)
 	if err != nil {
 		return nil, err
@@ -65,5 +66,5 @@ func (s clusterAPI) advanceClock(ctx context.Context, in *putClock) (*object[cli
 		return nil, problem.New(http.StatusConflict, client.CodeConflict, "the cluster's time is %v ahead of the hosts' clocks and cannot be set back",
 			ahead.Round(time.Second)).WithHint("read the manual page on clocks: tandem help clock")
 	}
-	return s.remove(ctx, in.Key, &fsm.AdvanceTime{To: core.Time(hosts.UnixMicro())})
+	return s.Do(ctx, in.Key, &fsm.AdvanceTime{To: core.Time(hosts.UnixMicro())})
 }
