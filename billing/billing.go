@@ -7,8 +7,8 @@
 // machine stores them and uses this package for its calculations.
 //
 // A call is priced in this order: round the talk time to whole seconds, subtract the free seconds, apply the minimum
-// duration, round up to billing increments, multiply by the price, add the connect fee, and round the fee once at the
-// end.
+// duration, round up to sections and billing increments, add the fees of the sections and the price of the remaining
+// time, add the connect fee, and round the fee once at the end.
 //
 //	rate := billing.Rate{Price: price, First: 30, Next: 6}
 //	d, ok := rate.Affords(balance.Available())

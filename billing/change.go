@@ -67,13 +67,13 @@ func (r Rate) Ceiling(within time.Duration) Rate {
 }
 
 // second returns how many seconds of a call are billed before the price change c takes effect.
-func (r Rate) second(c Change) uint64 {
+func (r *Rate) second(c Change) uint64 {
 	after := (c.After + time.Second - 1) / time.Second
 	return uint64(max(int64(after)-int64(r.Free), 0))
 }
 
 // talk returns the cost of the given number of billed seconds, in 60ths of a billionth of a currency unit.
-func (r Rate) talk(seconds uint64) (sum wide) {
+func (r *Rate) talk(seconds uint64) (sum wide) {
 	price, from := r.Price, uint64(0)
 	for _, c := range r.Changes {
 		at := r.second(c)
@@ -92,7 +92,7 @@ const enough = 2 * int64(Unlimited/time.Second)
 
 // paid returns how many billed seconds the given sum of money pays for. The unit of the sum is 1e-9/60 of a currency
 // unit. The result is capped at a value longer than any real call.
-func (r Rate) paid(sum wide) int64 {
+func (r *Rate) paid(sum wide) int64 {
 	price, from := r.Price, uint64(0)
 	for _, c := range r.Changes {
 		at := r.second(c)

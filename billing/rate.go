@@ -1,6 +1,7 @@
 package billing
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"math/bits"
@@ -32,12 +33,15 @@ type Rate struct {
 	Free       Seconds // time at the start of each call that is not billed
 	Rounding   Rounding
 	Changes    []Change // price changes during the call, in time order; shared, read-only
+	Sections   Sections // time spans with their own fees, which come before the first billing increment
+	Class      string   // the origin group or jurisdiction that selected these terms; empty: the base price
 }
 
 // Equal reports whether two rates have the same terms.
 func (r Rate) Equal(o Rate) bool {
 	return r.Price == o.Price && r.ConnectFee == o.ConnectFee && r.First == o.First && r.Next == o.Next &&
-		r.Minimum == o.Minimum && r.Free == o.Free && r.Rounding == o.Rounding && slices.Equal(r.Changes, o.Changes)
+		r.Minimum == o.Minimum && r.Free == o.Free && r.Rounding == o.Rounding && r.Sections == o.Sections &&
+		r.Class == o.Class && slices.Equal(r.Changes, o.Changes)
 }
 
 // Validate returns an error that describes the first invalid field, or nil if the rate is valid.
@@ -56,15 +60,12 @@ func (r Rate) Validate() error {
 			return fmt.Errorf("%s of %d s exceeds the limit of %d s", t.name, t.value, maxSeconds)
 		}
 	}
-	if err := r.validateChanges(); err != nil {
-		return err
-	}
-	return r.Rounding.validate()
+	return cmp.Or(r.validateChanges(), r.Sections.validate(), r.Rounding.validate())
 }
 
 // Billed returns the billed duration of a call of duration d. It rounds the talk time to whole seconds, subtracts the
-// free seconds, applies the minimum, and rounds up to whole billing increments. It returns 0 for a call that lasts zero
-// seconds or ends within its free seconds.
+// free seconds, applies the minimum, and rounds up to whole sections and billing increments. It returns 0 for a call that
+// lasts zero seconds or ends within its free seconds.
 func (r Rate) Billed(d time.Duration) time.Duration {
 	talk := r.Rounding.seconds(d) - int64(r.Free)
 	if talk <= 0 {
@@ -130,38 +131,59 @@ func (r Rate) Affords(a Amount) (time.Duration, bool) {
 		return 0, false
 	}
 	most = most.sub(fee)
-	talk := r.paid(most)
+	start, fees := r.Sections.through(enough)
+	var talk int64
+	if most.less(wide{lo: fees}) {
+		talk = r.Sections.paid(most)
+	} else { // paid counts from the start of the call, so add the price of the seconds that the sections cover
+		talk = r.paid(most.sub(wide{lo: fees}).add(r.talk(uint64(start))))
+	}
 	if talk == enough {
 		return Unlimited, true
 	}
 	if talk < r.round(1) {
 		return 0, false
 	}
-	first, next := r.increments()
-	talk -= (talk - first) % next
+	if first, next := r.increments(); talk >= start+first {
+		talk -= (talk - start - first) % next
+	} else {
+		talk = min(talk, start)
+	}
 	return min(r.Free.Duration()+time.Duration(talk)*time.Second, Unlimited), true
 }
 
-// round applies the minimum duration to talk and rounds it up to whole billing increments. The argument is in seconds
-// and must be positive.
-func (r Rate) round(talk int64) int64 {
+// round applies the minimum duration to talk and rounds it up to whole sections and billing increments. The argument
+// is in seconds and must be positive.
+func (r *Rate) round(talk int64) int64 {
 	first, next := r.increments()
 	talk = max(talk, int64(r.Minimum))
+	if r.Sections != "" {
+		end, _ := r.Sections.through(talk)
+		if talk <= end {
+			return end
+		}
+		first += end
+	}
 	if talk <= first {
 		return first
 	}
 	return first + (talk-first+next-1)/next*next
 }
 
-func (r Rate) increments() (first, next int64) {
+func (r *Rate) increments() (first, next int64) {
 	return int64(max(r.First, 1)), int64(max(r.Next, 1))
 }
 
 // exact returns the unrounded fee for the given number of billed seconds: price × seconds + connect fee. The result is
 // in 60ths of a billionth of a currency unit, so that no precision is lost.
-func (r Rate) exact(seconds uint64) wide {
+func (r *Rate) exact(seconds uint64) wide {
 	const perAmount = 60 * 1000
-	return r.talk(seconds).add(mul(uint64(max(r.ConnectFee, 0)), perAmount))
+	sum := r.talk(seconds).add(mul(uint64(max(r.ConnectFee, 0)), perAmount))
+	if r.Sections != "" { // the fees of the sections replace the price of their seconds
+		end, fees := r.Sections.through(int64(seconds))
+		sum = sum.sub(r.talk(min(uint64(end), seconds))).add(wide{lo: fees})
+	}
+	return sum
 }
 
 // wide is a 128-bit unsigned integer. The product of a price and a number of seconds needs up to 98 bits.

@@ -18,7 +18,13 @@ type Rounding struct {
 	Drop uint8
 	// Mode selects the direction in which fees are rounded.
 	Mode RoundingMode
+	// Unit makes every fee a multiple of this amount, such as 0.05. It is at most MaxFeeUnit. If it is not 0, it is used
+	// instead of Drop.
+	Unit Amount
 }
+
+// MaxFeeUnit is the largest amount to whose multiples fees can be rounded.
+const MaxFeeUnit = 1000 * Unit
 
 // RoundingMode is a method of rounding a fee. Fees are never negative.
 type RoundingMode uint8
@@ -82,6 +88,8 @@ func (r Rounding) validate() error {
 		return fmt.Errorf("talk time precision %d ms must be between 0 and 999", r.ThresholdMillis)
 	case r.Drop > amountDecimals:
 		return fmt.Errorf("invalid fee precision: cannot drop %d of %d decimals", r.Drop, amountDecimals)
+	case r.Unit < 0 || r.Unit > MaxFeeUnit:
+		return fmt.Errorf("fee unit %s must be between 0 and %s", r.Unit, MaxFeeUnit)
 	case r.Mode > HalfEven:
 		return fmt.Errorf("unknown rounding mode %s", r.Mode)
 	}
@@ -109,6 +117,9 @@ func (r Rounding) kept(n uint64) uint64 {
 
 // step returns the step to which fees are rounded, in millionths of a currency unit.
 func (r Rounding) step() uint64 {
+	if r.Unit > 0 {
+		return uint64(min(r.Unit, MaxFeeUnit))
+	}
 	step := uint64(1)
 	for range r.drop() {
 		step *= 10

@@ -59,7 +59,7 @@ func TestPricesWithAndWithoutIndex(t *testing.T) {
 			for want != "" && prices[want] == 0 {
 				want = want[:len(want)-1]
 			}
-			if got, _, _ := s.Rates.LookupRate("std", number, e.At); got.Prefix != want || got.Price != prices[want] || s.Rates.IndexBuilt("std", 2) != built {
+			if got, _, _ := s.Rates.LookupRate("std", rates.Query{Number: number}, e.At); got.Prefix != want || got.Price != prices[want] || s.Rates.IndexBuilt("std", 2) != built {
 				t.Fatalf("index built %t: %s costs %+v, want the price of %q", built, number, got, want)
 			}
 		}
@@ -116,7 +116,7 @@ func TestQuotesAgainstLookup(t *testing.T) {
 		}
 		var want []billing.Price
 		for _, table := range tables {
-			row, _, _ := s.Rates.LookupRate(table, "4000000", e.At)
+			row, _, _ := s.Rates.LookupRate(table, rates.Query{Number: "4000000"}, e.At)
 			want = append(want, row.Price)
 		}
 		slices.Sort(want)
@@ -124,7 +124,7 @@ func TestQuotesAgainstLookup(t *testing.T) {
 		call, _ := s.Calls.Call(callID(i))
 		for j := range route.MaxCandidates {
 			c := call.Candidates[j]
-			if row, _, _ := s.Rates.LookupRate(tables[c.Gateway], "4000000", e.At); c.Cost.Price != want[j] || c.CostPrefix != row.Prefix {
+			if row, _, _ := s.Rates.LookupRate(tables[c.Gateway], rates.Query{Number: "4000000"}, e.At); c.Cost.Price != want[j] || c.CostPrefix != row.Prefix {
 				t.Fatalf("call %d, candidate %d: %s by %q, want %s by %q", i, j, c.Cost.Price, c.CostPrefix, want[j], row.Prefix)
 			}
 		}

@@ -98,7 +98,8 @@ func New(cfg Config) *State {
 func blank(cfg Config) *State {
 	env := core.NewEnv(cfg.HashKey)
 	s := &State{env: env, tx: core.NewTx(env), supported: cfg.Features.Newest()}
-	s.Members, s.Lists, s.Rates = members.New(env), lists.New(env), rates.New(env)
+	s.Members, s.Lists = members.New(env), lists.New(env)
+	s.Rates = rates.New(env, s.Lists)
 	s.Stir = stir.New(env)
 	s.Ledger = ledger.New(env, s.Rates)
 	s.Directory = directory.New(env, s.Members, s.Lists, s.Rates, s.Ledger)

@@ -10,6 +10,7 @@ import (
 	"tandem/fsm/calls"
 	"tandem/fsm/ledger"
 	"tandem/fsm/number"
+	"tandem/fsm/rates"
 	"tandem/fsm/schema"
 	"tandem/fsm/table"
 )
@@ -29,7 +30,7 @@ func Describe(s *fsm.State) string {
 	}
 	for _, t := range s.Rates.RateTables("", table.MaxPage) {
 		say(t.ID, s.Rates.RateVersions(t.ID))
-		say(s.Rates.LookupRate(t.ID, "4420", now))
+		say(s.Rates.LookupRate(t.ID, rates.Query{Number: "4420"}, now))
 	}
 	for _, p := range s.Directory.Phones("", table.MaxPage) {
 		say(p.Number, s.Directory.Bindings(p.Number))

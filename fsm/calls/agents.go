@@ -65,8 +65,8 @@ func (s *admission) priceAgents(d *decision, at core.Time) {
 	for a := range s.ledger.AgentsOf(d.account) {
 		h := billing.Share{Account: a.ID, Commission: a.Commission}
 		if h.Pays() {
-			p, ok := s.ledger.SellingPrice(a, a.RateTable, d.routed(), at)
-			if (!ok || !s.rates.PlainPrice(p.Table, d.routed(), p.Prefix)) && d.flags&FlagEmergency == 0 {
+			p, ok := s.ledger.SellingPrice(a, a.RateTable, d.query(""), at)
+			if (!ok || !s.rates.PlainPrice(p.Table, d.query(""), &p)) && d.flags&FlagEmergency == 0 {
 				d.refuse(core.NoRate, "rate table %q of reseller %q has no rate for %q", a.RateTable, a.ID, d.routed())
 			}
 			h.Rate, h.Prefix, h.Area, h.TaxRate = p.Rate, p.Prefix, p.Area, s.cashier.taxRate(a, d.numbers.Callee.Number)

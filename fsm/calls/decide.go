@@ -76,6 +76,7 @@ type decision struct {
 
 	identity  stir.Record
 	origin    directory.Origin
+	shown     directory.Presentation
 	flags     CallFlags
 	hits      []fraud.Key // blacklist entries that rejected the call or excluded a gateway
 	fraud     fraud.Screening
@@ -258,20 +259,24 @@ func (s *admission) checkPrice(d *decision, _ *StartCall) {
 	if d.free = s.inside(d) || d.access.Free; d.free {
 		return
 	}
-	table, dialled := cmp.Or(s.ingressTable(d), d.account.RateTable), s.ratedTechPrefix(d)+d.routed()
-	p, ok := s.ledger.SellingPrice(d.account, table, dialled, s.env.Now)
+	table, q := cmp.Or(s.ingressTable(d), d.account.RateTable), d.query(s.ratedTechPrefix(d))
+	p, ok := s.ledger.SellingPrice(d.account, table, q, s.env.Now)
 	d.price, d.tax = p, s.cashier.taxRate(d.account, d.numbers.Callee.Number)
 	if d.flags&FlagEmergency != 0 || d.access.Found && !ok {
 		d.free = !ok
 		return
 	}
-	if !ok {
-		d.refuse(core.NoRate, "rate table %q has no rate for %q", table, dialled)
+	if p.Locked {
+		d.refuse(core.NoRate, "the rate for %q is locked", q.Number)
 		return
 	}
-	if !s.rates.PlainPrice(p.Table, dialled, p.Prefix) {
+	if !ok {
+		d.refuse(core.NoRate, "rate table %q has no rate for %q", table, q.Number)
+		return
+	}
+	if !s.rates.PlainPrice(p.Table, q, &p) {
 		d.refuse(core.BadNumber, "callee %q is rejected because it contains * or #: it matches the rate for prefix %q, but "+
-			"without these characters it would have a different price", dialled, p.Prefix)
+			"without these characters it would have a different price", q.Number, p.Prefix)
 		return
 	}
 	if a := d.account; a.MaxSpend > 0 && s.ledger.SpentToday(a) >= a.MaxSpend {

@@ -26,11 +26,12 @@ func (s *admission) checkIdentity(d *decision, b *StartCall) {
 	in, n, asserted := &d.ingress.Profile, &d.numbers, ""
 	if d.origin = (directory.Origin{Profile: in, Account: d.account.ID}); in.Trusted && b.Identity.Asserted != "" {
 		sent := b.Identity.AssertedNumber(in)
+		d.shown.Asserted = sent
 		pai := number.Parties{Caller: number.Received(sent)}
 		s.rewrite(d, &pai)
 		asserted = number.Presented(pai.Caller.Current, sent)
 	}
-	if s.stir.HasKeys() || s.directory.HasLookups() {
+	if d.shown.Private = b.Identity.Private; s.stir.HasKeys() || s.directory.HasLookups() {
 		d.identity.Asserted = asserted
 	}
 	switch {

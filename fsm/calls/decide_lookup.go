@@ -116,12 +116,11 @@ func (s *admission) plausibleRouting(d *decision) bool {
 		return false
 	}
 	for a := range s.ledger.AgentsOf(d.account) {
-		if a.Resells() && s.ledger.TooCheapPorted(a, a.RateTable, d.callee, d.ported.Routing) {
+		if a.Resells() && s.ledger.TooCheapPorted(a, a.RateTable, d.query("")) {
 			return false
 		}
 	}
-	tech := s.ratedTechPrefix(d)
-	return !s.ledger.TooCheapPorted(d.account, cmp.Or(s.ingressTable(d), d.account.RateTable), tech+d.callee, tech+d.ported.Routing)
+	return !s.ledger.TooCheapPorted(d.account, cmp.Or(s.ingressTable(d), d.account.RateTable), d.query(s.ratedTechPrefix(d)))
 }
 
 // lookedUp returns the called number as it is sent to lookup servers. Any prefix that a dial plan has added only to

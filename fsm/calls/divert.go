@@ -69,7 +69,7 @@ func (s *State) DivertCall(tx *core.Tx, b *DivertCall) Result {
 	c = s.live.Edit(b.Call)
 	c.Candidates = append(slices.Clone(kept), d.routes[:room]...)
 	if c.Rating.Number != "" {
-		c.Rating.Diverted, c.Rating.DivertedAt = d.routed(), uint8(len(kept))
+		c.Rating.Diverted, c.Rating.DivertedDialled, c.Rating.DivertedAt = d.routed(), d.callee, uint8(len(kept))
 	}
 	c.Ported, c.Identity = d.ported, d.identity.Stored()
 	s.planRecording(c)
@@ -104,6 +104,7 @@ func (s *admission) beginDiversion(d *decision, c *Call, b *DivertCall) {
 		call: c.ID, node: c.Owner, account: s.ledger.FindAccount(c.Account), ingress: s.directory.FindMappingGateway(c.Ingress),
 		rawCaller: c.RawCaller, rawCallee: b.Callee, caller: c.Caller, flags: c.Flags & FlagInbound,
 		identity: c.Identity.Value(), origin: directory.Origin{Profile: &c.Profile, Account: c.Account, Diverted: true},
+		shown: c.Rating.Shown,
 	}
 	if name, ok := strings.CutPrefix(c.Ingress, core.PhonePrefix); ok {
 		d.phone = s.directory.FindPhone(name)

@@ -121,15 +121,15 @@ func (s *State) priceExternal(b *ChargeExternal) (*Call, Result) {
 		return nil, invalid("callee", "%v", err)
 	}
 	caller, _ := number.Normalise(b.Caller) // a caller that is not a valid number is anonymous
-	d := decision{account: a, callee: callee.Digits}
-	p, ok := s.ledger.SellingPrice(a, a.RateTable, d.callee, b.Answered)
+	d := decision{account: a, caller: caller.Digits, callee: callee.Digits}
+	p, ok := s.ledger.SellingPrice(a, a.RateTable, d.query(""), b.Answered)
 	if s.admission.priceAgents(&d, b.Answered); !ok || d.code != core.OK {
 		return nil, invalid("callee", "%s", cmp.Or(d.detail, fmt.Sprintf("rate table %q has no rate for %q", a.RateTable, d.callee)))
 	}
 	way := Candidate{Egress: &directory.Egress{Vendor: b.Vendor}, Caller: caller.Digits, Callee: d.callee}
 	if b.Vendor != "" {
 		v, _ := s.ledger.Account(b.Vendor)
-		cost, ok := s.rates.PriceAt(v.RateTable, d.callee, b.Answered)
+		cost, ok := s.rates.PriceAt(v.RateTable, d.query(""), b.Answered)
 		if !ok || v.Type != ledger.Vendor {
 			return nil, invalid("vendor", "%q is not a carrier, or has no rate for %q", b.Vendor, d.callee)
 		}

@@ -45,18 +45,19 @@ func (w *routing) quoteOne(g *directory.RoutingGateway) *quote {
 		return q
 	}
 	q := &quote{vendor: w.s.ledger.FindAccount(g.Account)}
-	w.lookUp(q, w.d.routed())
+	w.lookUp(q, w.d.query(""))
 	return q
 }
 
-// translatedQuote returns the carrier's price if the carrier charges for a different number than the one that we use
+// translatedQuote returns the carrier's price if the carrier charges for different numbers than those that we use
 // for routing, and nil otherwise. The numbers differ if the gateway's number tables or dial plans replace the callee or
 // remove a prefix that selects gateways. They also differ if the customer sent a routing number (number portability)
-// that the carrier is unlikely to accept.
+// that the carrier is unlikely to accept, or if the carrier charges by caller and receives another caller.
 func (w *routing) translatedQuote(g *directory.RoutingGateway) *quote {
+	call := w.callerQuery(g)
 	quoteOf := func(callee string) *quote {
 		q := &quote{vendor: w.s.ledger.FindAccount(g.Account), translated: callee}
-		w.lookUp(q, callee)
+		w.lookUp(q, call.To(callee))
 		return q
 	}
 	var sent number.Parties
@@ -83,6 +84,11 @@ func (w *routing) translatedQuote(g *directory.RoutingGateway) *quote {
 			return q
 		}
 	}
+	if call.Caller != w.d.caller || call.Asserted != "" && call.Asserted != call.Caller {
+		if v := w.s.ledger.FindAccount(g.Account); v != nil && w.s.rates.ByCaller(v.RateTable) {
+			return quoteOf("")
+		}
+	}
 	return nil
 }
 
@@ -96,7 +102,7 @@ func (w *routing) lookUpQuotes(gateways []route.Ref) {
 			continue
 		}
 		if q.serial = serial; !w.locate(q, g) {
-			w.lookUp(q, w.d.routed())
+			w.lookUp(q, w.d.query(""))
 		} else if batch = append(batch, q); len(batch) == rates.MaxSearches {
 			w.lookUpAll(batch)
 			batch = batch[:0]
@@ -120,14 +126,14 @@ func (w *routing) locateVendor(q *quote, g route.Ref) {
 	}
 }
 
-// lookUp fills in a quote's price and cost for a call to callee.
-func (w *routing) lookUp(q *quote, callee string) {
+// lookUp fills in a quote's price and cost for a call.
+func (w *routing) lookUp(q *quote, call rates.Query) {
 	q.cost, q.search.Until = route.Cost{Unknown: route.NoClearingRate}, 0
 	if q.vendor == nil {
 		return
 	}
 	var known bool
-	if q.price, known = w.s.rates.Price(q.vendor.RateTable, callee); known {
+	if q.price, known = w.s.rates.Price(q.vendor.RateTable, call); known {
 		w.appraise(q)
 	}
 }
@@ -139,12 +145,12 @@ func (w *routing) lookUpAll(quotes []*quote) {
 	for i, q := range quotes {
 		searches[i], prices[i] = &q.search, &q.price
 	}
-	w.s.rates.SearchAll(searches[:len(quotes)], w.d.routed(), prices[:len(quotes)])
+	w.s.rates.SearchAll(searches[:len(quotes)], new(w.d.query("")), prices[:len(quotes)])
 	for _, q := range quotes {
 		if q.search.Found {
 			w.appraise(q)
 		} else {
-			q.offer = offer{cost: route.Cost{Unknown: route.NoClearingRate}}
+			q.cost = route.Cost{Unknown: route.NoClearingRate}
 		}
 	}
 }

@@ -11,7 +11,7 @@ import (
 // 200 possible carriers would need 200 slow rate table searches. The cache keeps all data for one destination together.
 //
 // Each replica caches different entries, so the cache may hold only results that a fresh lookup would also return. It
-// is cleared on every settings or rates event, including a rate version taking effect, and as soon as any cached price
+// never holds a price that depends on the caller. It is cleared on every settings or rates event, including a rate version taking effect, and as soon as any cached price
 // or any exchange rate expires. The zero quoteMemo is empty.
 type quoteMemo struct {
 	roots         map[string]*destination // keyed by the customer's currency
@@ -41,7 +41,7 @@ const (
 	MaxMemoSize   = 48 << 20
 	maxMemoOffers = 2 * route.MaxCandidates
 
-	destinationSize, scoreSize, offerSize = 128, 8, 176
+	destinationSize, scoreSize, offerSize = 128, 8, 224
 )
 
 // scoreCosts scores gateways by the cost of the call, using cached scores where possible.

@@ -6,7 +6,9 @@ import (
 
 	"tandem/cluster/wire"
 	"tandem/fsm/core"
+	"tandem/fsm/directory"
 	"tandem/fsm/ledger"
+	"tandem/fsm/rates"
 )
 
 // A call is admitted and routed using the prices at its start, but charged using the prices at its answer. If a rate
@@ -19,8 +21,10 @@ type Rating struct {
 	Table      string // the mapping gateway's rate table; empty: the account's table
 	TechPrefix string // prepended to Number for the lookup in the customer's rate table
 	// Diverted is the number that the call was redirected to. DivertedAt is the index of that number's first route.
-	Diverted   string
-	DivertedAt uint8
+	Diverted        string
+	DivertedAt      uint8
+	DivertedDialled string // Diverted before the number portability lookup
+	Shown           directory.Presentation
 }
 
 // Fields implements [core.Encodable].
@@ -30,14 +34,17 @@ func (r *Rating) Fields(c *wire.Codec) {
 	core.WireDigits(c, &r.TechPrefix)
 	core.WireRaw(c, &r.Diverted)
 	c.U8(&r.DivertedAt)
-	c.Extra().End()
+	x := c.Extra()
+	wire.Add(&x, 55, &r.DivertedDialled, core.WireRaw)
+	wire.Add(&x, 56, &r.Shown, core.WireEach)
+	x.End()
 }
 
 func (s *admission) ratingOf(d *decision) Rating {
 	if d.free || d.flags&FlagEmergency != 0 {
 		return Rating{}
 	}
-	return Rating{Number: d.routed(), Table: s.ingressTable(d), TechPrefix: s.ratedTechPrefix(d)}
+	return Rating{Number: d.routed(), Table: s.ingressTable(d), TechPrefix: s.ratedTechPrefix(d), Shown: d.shown}
 }
 
 // ratedTechPrefix returns the mapping gateway's tech prefix if the customer's rates include it, and otherwise "".
@@ -73,9 +80,14 @@ func (s *cashier) reprice(tx *core.Tx, c *Call) {
 	}
 }
 
+// query returns the numbers by which a call is sold, given the number that is matched against the prefixes.
+func (c *Call) query(number string) rates.Query {
+	return rates.Query{Number: number, Dialled: c.Callee, Caller: c.Caller}
+}
+
 func (s *cashier) repriceClient(c *Call, by *Rating) (changed bool) {
 	a := s.ledger.FindAccount(c.Account)
-	p, ok := s.ledger.SellingPrice(a, cmp.Or(by.Table, a.RateTable), by.TechPrefix+by.Number, c.Answered)
+	p, ok := s.ledger.SellingPrice(a, cmp.Or(by.Table, a.RateTable), c.query(by.TechPrefix+by.Number), c.Answered)
 	if !ok || s.rates.FindRateTable(p.Table).Currency != c.Currency {
 		return false
 	}
@@ -90,7 +102,7 @@ func (s *cashier) repriceAgents(c *Call, number string) (changed bool) {
 			continue
 		}
 		a := s.ledger.FindAccount(h.Account)
-		if p, ok := s.ledger.SellingPrice(a, a.RateTable, number, c.Answered); ok && !p.Rate.Equal(h.Rate) {
+		if p, ok := s.ledger.SellingPrice(a, a.RateTable, c.query(number), c.Answered); ok && !p.Rate.Equal(h.Rate) {
 			c.Agents, changed = slices.Clone(c.Agents), true
 			c.Agents[i].Rate, c.Agents[i].Prefix, c.Agents[i].Area = p.Rate, p.Prefix, p.Area
 		}
@@ -104,7 +116,8 @@ func (s *cashier) repriceVendor(c *Call, by *Rating) {
 	if v == nil || c.Candidate < by.DivertedAt {
 		return
 	}
-	p, ok := s.rates.PriceAt(v.RateTable, cmp.Or(k.Translated, by.Diverted, by.Number), c.Answered)
+	routed := rates.Query{Number: cmp.Or(by.Diverted, by.Number), Dialled: cmp.Or(by.DivertedDialled, c.Callee), Caller: c.Caller}
+	p, ok := s.rates.PriceAt(v.RateTable, s.carrierQuery(k, routed, by.Shown), c.Answered)
 	p.Rate = p.Rate.Since(c.Started.Sub(c.Answered)) // a candidate's price changes count from the start of the call
 	if !ok || p.Rate.Equal(k.Cost) && p.Version == k.CostVer && p.Prefix == k.CostPrefix && p.Period == k.CostPeriod {
 		return

@@ -148,10 +148,10 @@ func (w *routing) Score(tied []route.Rival, key route.Key) {
 	}
 }
 
-// ownQuote returns a separate price for one gateway if that gateway rewrites the callee and its carrier would charge
-// for the rewritten number. It returns nil if the gateway has the same price as the carrier's other gateways.
+// ownQuote returns a separate price for one gateway if that gateway rewrites the callee or the caller, and its carrier
+// would charge for the rewritten number. It returns nil if the gateway has the same price as the carrier's other gateways.
 func (w *routing) ownQuote(g route.Ref) *quote {
-	if !w.index.Outlets[g].Ruled && !w.d.claimed {
+	if !w.index.Outlets[g].Ruled && !w.d.claimed && !w.changesCaller(g) {
 		return nil
 	}
 	return w.translatedQuote(w.gateway(g))
@@ -190,7 +190,7 @@ func (w *routing) take(g *directory.RoutingGateway, out *directory.Outlet, q *qu
 		if r := cmp.Or(barred, demand.Refuse(w.revenue, q.cost)); r != route.Usable {
 			return r
 		}
-		if q.cost.Unknown == route.Usable && !s.rates.PlainPrice(q.vendor.RateTable, cmp.Or(q.translated, w.d.routed()), q.price.Prefix) {
+		if q.price.Locked || q.cost.Unknown == route.Usable && !w.plainPrice(g, q) {
 			return route.NoClearingRate
 		}
 		if g.Pool.List != "" {

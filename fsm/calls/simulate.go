@@ -7,6 +7,7 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/fsm/ledger"
+	"tandem/fsm/rates"
 	"tandem/fsm/route"
 )
 
@@ -40,14 +41,14 @@ type Explanation struct {
 	Merits     []Merit             // one for each candidate that is a gateway
 }
 
-// CarrierTime returns a carrier's rate for a callee at the given time, and the talk time that the operator can still
+// CarrierTime returns a carrier's rate for a call at the given time, and the talk time that the operator can still
 // buy from the carrier. The result code is [core.NoRate] if there is no rate, and [core.NoMoney] if the prepaid money
 // or the debt limit is used up. Live calls are not deducted, because they reserve no money in a carrier's account.
-func (s *State) CarrierTime(carrier *ledger.Account, callee string, at core.Time) Explanation {
-	r := s.admission.reader(at)
-	p, priced := r.rates.Price(carrier.RateTable, callee)
+func (s *State) CarrierTime(carrier *ledger.Account, q rates.Query, at core.Time) Explanation {
+	r, callee := s.admission.reader(at), q.Number
+	p, priced := r.rates.Price(carrier.RateTable, q)
 	x := Explanation{
-		Account: carrier.ID, Callee: callee, Affords: r.env.Params.MaxCallTime,
+		Account: carrier.ID, Caller: q.Caller, Callee: callee, Affords: r.env.Params.MaxCallTime,
 		RateTable: p.Table, RateVer: p.Version, RatePrefix: p.Prefix, Area: p.Area, RatePeriod: p.Period, Rate: p.Rate,
 	}
 	switch left, capped := carrier.Headroom(); {

@@ -117,6 +117,9 @@ func (p *Parameter) parse(value string) (parsed, error) {
 		return parseFlag(value)
 	case ParameterMoney:
 		a, err := billing.ParseAmount(value)
+		if p.Max > 0 && (a < 0 || a > billing.Amount(p.Max)*billing.Unit) {
+			err = fmt.Errorf("must be an amount from 0 to %d", p.Max)
+		}
 		return parsed{text: a.String(), n: int64(a)}, err
 	case ParameterChoice:
 		for i, choice := range p.Choices {

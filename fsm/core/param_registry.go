@@ -53,6 +53,12 @@ func billingParameters() []Parameter {
 			field: func(p *Params) any { return &p.FeePrecision },
 		},
 		Parameter{
+			Name: "SERVER_BILLING_FEE_UNIT", Kind: ParameterMoney, Optional: true, Default: None, Max: 1000,
+			Label: "Fee unit", Example: "0.05",
+			About: "Round the fee of each call to a multiple of this amount, instead of to a number of decimal places",
+			field: func(p *Params) any { return &p.FeeUnit },
+		},
+		Parameter{
 			Name: "BILLING_FEE_ROUNDING", Kind: ParameterChoice, Default: "half-up",
 			Choices: []string{"half-up", "up", "down", "half-even"}, // in the order of billing.RoundingMode
 			Label:   "Fee rounding mode", Level: schema.Basic,

@@ -19,6 +19,7 @@ type Params struct {
 	Voters            uint32 // CLUSTER_VOTERS
 	VoterTimeout      time.Duration
 	FeePrecision      uint32
+	FeeUnit           billing.Amount // SERVER_BILLING_FEE_UNIT
 	FeeRounding       billing.RoundingMode
 	DurationThreshold time.Duration // SERVER_BILLING_HOLD_TIME_PRECISION
 	FreeTime          time.Duration // SERVER_BILLING_FREE_TIME
@@ -118,6 +119,7 @@ func (p *Params) Rounding() billing.Rounding {
 	if err != nil {
 		panic("fsm: parameters: " + err.Error()) // Parse rejects any value that NewRounding would reject
 	}
+	r.Unit = p.FeeUnit
 	return r
 }
 

@@ -116,6 +116,16 @@ func WireRate(c *wire.Codec, r *billing.Rate) {
 	c.U16(&r.Rounding.ThresholdMillis)
 	c.U8(&r.Rounding.Drop)
 	wire.Enum(c, &r.Rounding.Mode, billing.HalfEven)
+	x := c.Extra()
+	wire.Add(&x, 1, &r.Class, WireName)
+	wire.Add(&x, 2, &r.Sections, WireSections)
+	wire.Add(&x, 3, &r.Rounding.Unit, wire.Int)
+	x.End()
+}
+
+// WireSections encodes or decodes the sections of a rate.
+func WireSections(c *wire.Codec, s *billing.Sections) {
+	c.String((*string)(s), billing.MaxSectionBytes)
 }
 
 // WireShare encodes or decodes a reseller's share in a call.

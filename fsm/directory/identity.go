@@ -19,11 +19,12 @@ type Identity struct {
 	To          string
 	Diversion   string
 	Others      []string // the second value of each of the three identity headers, if it has one
+	Private     bool     // the caller asks to withhold its identity
 }
 
 // Fields implements [core.Encodable].
 func (i *Identity) Fields(c *wire.Codec) {
-	set := cmp.Or(i.Display, i.RemoteParty, i.Asserted, i.Preferred, i.To, i.Diversion) != "" || len(i.Others) > 0
+	set := cmp.Or(i.Display, i.RemoteParty, i.Asserted, i.Preferred, i.To, i.Diversion) != "" || len(i.Others) > 0 || i.Private
 	if c.Bool(&set); !set {
 		return
 	}
@@ -35,6 +36,7 @@ func (i *Identity) Fields(c *wire.Codec) {
 	core.WireRaw(c, &i.Diversion)
 	x := c.Extra()
 	wire.AddSlice(&x, 1, &i.Others, 3, core.WireRaw)
+	wire.Add(&x, 55, &i.Private, (*wire.Codec).Bool)
 	x.End()
 }
 

@@ -3,6 +3,7 @@ package ledger
 import (
 	"time"
 
+	"tandem/fsm/rates"
 	"tandem/fsm/route"
 )
 
@@ -13,8 +14,8 @@ const MaxPortingDiscount = 10
 
 // TooCheapPorted reports whether the routing number of a ported callee would lower an account's price by more than is
 // plausible, or whether the callee has no price. Like [State.SellingPrice], it fills caches.
-func (s *State) TooCheapPorted(a *Account, table, callee, routing string) bool {
-	dialled, sold := s.SellingPrice(a, table, callee, s.env.Now)
-	ported, _ := s.SellingPrice(a, table, routing, s.env.Now)
+func (s *State) TooCheapPorted(a *Account, table string, q rates.Query) bool {
+	dialled, sold := s.SellingPrice(a, table, q.To(q.Dialled), s.env.Now)
+	ported, _ := s.SellingPrice(a, table, q, s.env.Now)
 	return !sold || route.PerMinute(dialled.Rate, time.Minute)/MaxPortingDiscount > route.PerMinute(ported.Rate, time.Minute)
 }

@@ -196,14 +196,14 @@ func (s *State) indexSubscription(u *Subscription) {
 // SellingPrice returns the customer's rate for a call at the given time. It uses the first active subscription whose
 // package has a rate for the number, and otherwise the given rate table. It may fill a cache, so outside Apply it must
 // be called on a copy from [State.Reader].
-func (s *State) SellingPrice(a *Account, table, dialled string, at core.Time) (p rates.Priced, ok bool) {
+func (s *State) SellingPrice(a *Account, table string, q rates.Query, at core.Time) (p rates.Priced, ok bool) {
 	for _, id := range s.ix.subscriptions[a.ID] {
-		if u := s.subscriptions.Get(id); !ok && u.Status == SubscriptionActive {
-			p, ok = s.rates.PriceAt(s.packages.Get(u.Package).RateTable, dialled, at)
+		if u := s.subscriptions.Get(id); !ok && !p.Locked && u.Status == SubscriptionActive {
+			p, ok = s.rates.PriceAt(s.packages.Get(u.Package).RateTable, q, at)
 		}
 	}
-	if !ok {
-		p, ok = s.rates.PriceAt(table, dialled, at)
+	if !ok && !p.Locked {
+		p, ok = s.rates.PriceAt(table, q, at)
 	}
 	if p.Rate.Free == 0 { // system free time applies to customers only, not to carriers
 		p.Rate.Free = billing.Seconds(s.env.Params.FreeTime / time.Second)

@@ -19,6 +19,7 @@ type Area struct {
 	Type      AreaType
 	Country   string
 	Locations string // number table that maps a number to a prefix of the area where it is located
+	State     string // the US state, for the jurisdiction of calls; empty: the area is a state of its own
 	Note      string
 }
 
@@ -104,6 +105,9 @@ func (a *Area) Describe(d *schema.Description) {
 	schema.Add(d, 19, "note", &a.Note, core.LongText,
 		"Free text for your own use. It has no effect on calls").
 		Label("Internal note").Basic()
+	schema.Add(d, 200, "state", &a.State, core.NameText,
+		"The US state that the area lies in. A call between two areas with the same state is priced as intrastate").
+		Label("US state").Example("NJ").Default("the ID of the area")
 }
 
 // Fields implements [core.Encodable].
@@ -126,12 +130,12 @@ func (s *State) admitArea(_ *core.Tx, a, old *Area) core.Outcome {
 	if len(s.ix.areas)+len(a.Prefixes)-len(old.Prefixes) > maxAreaPrefixes {
 		return core.Reject(core.Full, fmt.Sprintf("all areas together can have at most %d prefixes", maxAreaPrefixes))
 	}
-	s.ix.areas.Replace(a.ID, old.Prefixes, a.Prefixes)
+	s.ix.replaceArea(a.ID, old.Prefixes, a.Prefixes)
 	return core.Outcome{}
 }
 
 func (s *State) releaseArea(_ *core.Tx, a *Area) core.Outcome {
-	s.ix.areas.Replace(a.ID, a.Prefixes, nil)
+	s.ix.replaceArea(a.ID, a.Prefixes, nil)
 	return core.Outcome{}
 }
 

@@ -18,15 +18,34 @@ func Possible(n string) bool {
 	return len(rest) >= shortest && len(rest) <= longest && (rest[0] != '0' || trunk == "")
 }
 
-// unassigned reports whether an international number begins with a spare or reserved country code.
+// Origin returns the international number by which a carrier decides where a call comes from. It removes the
+// international prefix 00 or 011. It returns "" unless 5 to 15 digits remain that start with an assigned country code.
+func Origin(caller string) string {
+	if strings.HasPrefix(caller, "0") {
+		caller = International(caller)
+	}
+	for i := range len(caller) {
+		if caller[i]-'0' > 9 {
+			return ""
+		}
+	}
+	if len(caller) < 5 || len(caller) > 15 || unassigned(caller) {
+		return ""
+	}
+	return caller
+}
+
+// unassigned reports whether an international number of at least three digits begins with a spare or reserved country
+// code.
 func unassigned(n string) bool {
-	_, found := Longest([]string{
-		"0", "210", "214", "215", "217", "219", "259", "28", "292", "293", "294", "295", "296", "384", "388", "422", "424", "425",
+	switch n[:3] {
+	case "210", "214", "215", "217", "219", "259", "292", "293", "294", "295", "296", "384", "388", "422", "424", "425",
 		"426", "427", "428", "429", "671", "684", "693", "694", "695", "696", "697", "698", "699", "801", "802", "803", "804",
-		"805", "806", "807", "809", "83", "851", "854", "857", "858", "859", "871", "872", "873", "874", "875", "876", "877",
-		"879", "884", "885", "887", "889", "89", "969", "978", "990", "997", "999",
-	}, n)
-	return found
+		"805", "806", "807", "809", "851", "854", "857", "858", "859", "871", "872", "873", "874", "875", "876", "877",
+		"879", "884", "885", "887", "889", "969", "978", "990", "997", "999":
+		return true
+	}
+	return n[0] == '0' || n[:2] == "28" || n[:2] == "83" || n[:2] == "89"
 }
 
 // nationalLengths returns the range of the number of digits that follow a country code. The range is narrow only for

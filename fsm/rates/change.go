@@ -32,11 +32,11 @@ func (k *changeKey) Fields(c *wire.Codec) {
 
 // rateChange holds the new rate rows for one prefix. They replace all rows for that prefix in a rate table version. If
 // Rows is empty, the prefix has no rate of its own.
-type rateChange struct{ Rows []RateRow }
+type rateChange struct{ Rows PackedRates }
 
 // Fields implements [core.Encodable].
 func (k *rateChange) Fields(c *wire.Codec) {
-	wire.Slice(c, &k.Rows, maxTimes, core.WireEach)
+	k.Rows.Fields(c)
 	c.Extra().End()
 }
 
@@ -73,11 +73,13 @@ func (s *State) dropChanges(k core.VersionKey) {
 // SetRate changes the price of one prefix without creating a new version of the rate table. Fields that are not listed
 // in Given keep their current values. For a new prefix, those fields are copied from the next shorter prefix. The
 // change is stored in the table version that is in force at the change's effective time.
+//
+// If Row.Origins is set, the command also creates or replaces the origin group Row.Class in that version.
 type SetRate struct {
 	Table string
 	Row   RateRow // Row.From is when the change takes effect; 0 or a past time: now
 	Given RateFields
-	Close bool // remove the prefix's price for that period, so a shorter prefix applies
+	Close bool // remove the prefix's price for that class and period, so a shorter prefix applies
 }
 
 // Kind returns [core.KindSetRate].
@@ -87,9 +89,11 @@ func (*SetRate) Kind() core.Kind { return core.KindSetRate }
 func (b *SetRate) Fields(c *wire.Codec) {
 	core.WireName(c, &b.Table)
 	b.Row.Fields(c)
-	wire.Enum(c, &b.Given, GivenArea|GivenConnectFee|GivenIncrements|GivenMinimum|GivenFree)
+	wire.Enum(c, &b.Given, GivenArea|GivenConnectFee|GivenIncrements|GivenMinimum|GivenFree|GivenSections)
 	c.Bool(&b.Close)
-	c.Extra().End()
+	x := c.Extra()
+	wire.Add(&x, 55, &b.Row.Origins, wireOrigins)
+	x.End()
 }
 
 // RateFields is a bit set that says which optional fields of a rate, such as the connect fee, a [SetRate] command
@@ -103,6 +107,7 @@ const (
 	GivenIncrements
 	GivenMinimum
 	GivenFree
+	GivenSections
 )
 
 // SetRate changes or ends the rate of one prefix, either now or at a future time.
@@ -118,6 +123,10 @@ func (s *State) SetRate(tx *core.Tx, b *SetRate) core.Outcome {
 		return core.Invalidf("rate", "%v", err)
 	}
 	k := core.VersionKey{Table: t.ID, Version: t.InForce(row.From.Time())}
+	groups, refusal := s.groupsAfter(k, &row, b.Close)
+	if refusal.Code != core.OK {
+		return refusal
+	}
 	if k.Version == 0 {
 		if b.Close {
 			return core.Reject(core.NotFound, fmt.Sprintf("rate table %q has no rates", t.ID))
@@ -132,51 +141,94 @@ func (s *State) SetRate(tx *core.Tx, b *SetRate) core.Outcome {
 	}
 	old := s.rowsFor(k, row.Prefix)
 	if !b.Close {
-		s.inherit(&row, b.Given, old, k, c)
+		s.inherit(&row, b.Given, old, t, k)
 	}
 	rows, cut := replaceRow(old, row, b.Close, core.InstantOf(s.env.Now))
 	switch {
 	case b.Close && !cut:
 		return core.Reject(core.NotFound, fmt.Sprintf("rate table %q has no rate for exactly the prefix %s at that time", t.ID, row.Prefix))
-	case len(rows) > maxTimes:
-		return core.Reject(core.Full, fmt.Sprintf("prefix %s can have at most %d scheduled prices", row.Prefix, maxTimes))
+	case rowsOfClass(rows, row.Class) > maxTimes || len(rows) > MaxPrefixRows:
+		return core.Reject(core.Full, fmt.Sprintf("prefix %s can have at most %d scheduled prices in one class, and %d in all classes",
+			row.Prefix, maxTimes, MaxPrefixRows))
 	}
-	var periods periodCount
-	for _, r := range rows {
-		if err := periods.add(t, r); err != nil && !b.Close {
+	var count rowCount
+	for i := range rows {
+		if err := count.add(t, &rows[i]); err != nil && !b.Close {
 			return core.Reject(core.Full, err.Error())
 		}
 	}
 	s.change(k, row.Prefix, s.withPast(rows, old, row))
+	s.noteClass(k, &row, groups)
 	s.tables.Edit(t.ID).Changed = s.env.Index
 	tx.Emit(core.Event{Kind: core.EventConfig, ID: t.ID})
 	return core.Outcome{Count: uint64(len(rows))}
+}
+
+func rowsOfClass(rows []RateRow, class string) (n int) {
+	for i := range rows {
+		if rows[i].Class == class {
+			n++
+		}
+	}
+	return n
+}
+
+// groupsAfter returns the origin groups that a version has after a change of one row, or rejects the change. The
+// version need not exist.
+func (s *State) groupsAfter(k core.VersionKey, row *RateRow, closing bool) (groups Groups, _ core.Outcome) {
+	if v := s.versions.Get(k); v != nil {
+		groups = v.Groups
+	}
+	switch old := groups.Origins(row.Class); {
+	case row.Origins == "" || row.Origins == old || closing:
+	case old != "" && row.From > core.InstantOf(s.env.Now):
+		return nil, core.Invalidf("origins", "the prefixes of origin group %q cannot be changed from a future date: import a full rate deck with that date", row.Class)
+	default:
+		groups = groups.With(Group{row.Class, row.Origins})
+		if err := groups.Check(); err != nil {
+			return nil, core.Invalidf("origins", "%v", err)
+		}
+	}
+	if err := groups.checkClass(row.Class); err != nil {
+		return nil, core.Invalidf("class", "%v", err)
+	}
+	return groups, core.Outcome{}
+}
+
+// noteClass updates a version and its index after a row has been set.
+func (s *State) noteClass(k core.VersionKey, row *RateRow, groups Groups) {
+	old := s.versions.Get(k)
+	v := *old
+	v.note(row)
+	if v.Groups = groups; v.Classes == old.Classes && v.Surcharges == old.Surcharges && slices.Equal(groups, old.Groups) {
+		return
+	}
+	s.putVersion(k, v)
+	s.ratesOf(k).classes = v.classes()
 }
 
 // ExternalWindow is the time limit for charging a call that another switch has handled. It is measured from the call's
 // answer time. Expired rates are kept for the same length of time.
 const ExternalWindow = 7 * 24 * time.Hour
 
-// withPast returns a prefix's new rates together with its most recently expired rates, at most maxTimes in total. The
-// expired rates are needed to price calls that were answered before a rate change but are reported after it.
+// withPast returns a prefix's new rates together with its most recently expired rates, within the limits on rows.
+// The expired rates are needed to price calls that were answered before a rate change but are reported after it.
 func (s *State) withPast(rows, old []RateRow, change RateRow) []RateRow {
 	now, forgotten := core.InstantOf(s.env.Now), core.InstantOf(s.env.Now.Add(-ExternalWindow))
 	all := slices.Clone(rows)
 	for _, r := range slices.Backward(old) {
-		if change.From == now && r.Period == change.Period && r.From < now && !r.ended(now) {
+		if change.From == now && r.Alike(&change) && r.From < now && !r.ended(now) {
 			r.Until = now
 		}
-		if r.ended(now) && !r.ended(forgotten) && len(all) < maxTimes {
+		if r.ended(now) && !r.ended(forgotten) && len(all) < MaxPrefixRows && rowsOfClass(all, r.Class) < maxTimes {
 			all = append(all, r)
 		}
 	}
-	slices.SortFunc(all, byPeriodAndDate)
+	slices.SortFunc(all, inOrder)
 	return all
 }
 
-func byPeriodAndDate(a, b RateRow) int {
-	return cmp.Or(strings.Compare(a.Period, b.Period), cmp.Compare(a.From, b.From))
-}
+func inOrder(a, b RateRow) int { return a.Compare(&b) }
 
 // change replaces all rate rows of a prefix with the given rows.
 func (s *State) change(k core.VersionKey, prefix string, rows []RateRow) {
@@ -184,7 +236,7 @@ func (s *State) change(k core.VersionKey, prefix string, rows []RateRow) {
 	if s.changes.Get(key) == nil {
 		s.ix.noteChange(key)
 	}
-	s.changes.Put(key, rateChange{rows})
+	s.changes.Put(key, rateChange{PackRates(rows)})
 }
 
 // emptyVersion creates and activates an empty version for a table that has no rates, so that individual rates can be
@@ -200,19 +252,26 @@ func (s *State) emptyVersion(table string) uint64 {
 }
 
 // inherit fills in the fields of row that the change did not specify. It copies them from the prefix's existing row for
-// the same period. If there is no such row, it uses the row that currently prices calls to the prefix.
-func (s *State) inherit(row *RateRow, given RateFields, old []RateRow, k core.VersionKey, c clock) {
+// the same class and period. If there is no such row, a price uses the row that prices anonymous calls to the prefix,
+// and a surcharge copies only the name of that row.
+func (s *State) inherit(row *RateRow, given RateFields, old []RateRow, t *RateTable, k core.VersionKey) {
 	var was *RateRow
+	adds := row.Kind == KindSurcharge
 	for i := range old {
-		if r := &old[i]; r.Period == row.Period && r.From <= row.From && (r.Until == 0 || r.Until > row.From) {
+		if r := &old[i]; r.Alike(row) && (r.Kind == KindSurcharge) == adds && r.From <= row.From && (r.Until == 0 || r.Until > row.From) {
 			was = r
 		}
 	}
 	if was == nil {
-		was, _ = s.find(nil, k, row.Prefix, moment{clock: c, dates: row.From, hours: row.From.Time()})
-	}
-	if was == nil {
 		was = &RateRow{First: 1, Next: 1}
+		l := lookup{index: s.ratesOf(k), edits: s.ix.changed[k]}
+		s.prepare(&l, t, &Query{Number: row.Prefix}, row.From.Time())
+		if price, _ := l.find(); price.row != nil {
+			price.row.unpack(was, price.rows.texts)
+		}
+		if adds {
+			was = &RateRow{Area: was.Area}
+		}
 	}
 	if given&GivenArea == 0 {
 		row.Area = was.Area
@@ -229,13 +288,16 @@ func (s *State) inherit(row *RateRow, given RateFields, old []RateRow, k core.Ve
 	if given&GivenFree == 0 {
 		row.Free = was.Free
 	}
+	if given&GivenSections == 0 {
+		row.Sections = was.Sections
+	}
 }
 
 // replaceRow adds a rate to the rate rows of one prefix and returns the new rows, without any that have expired. The
 // new rate is valid until the next scheduled rate begins.
 //
-// If the argument "end" is true, replaceRow ends a rate instead of adding one. The rate for the time-of-day period
-// row.Period then stops at row.From, and later rates for that period are removed.
+// If the argument "end" is true, replaceRow ends a rate instead of adding one. The rate for row.Class in the
+// time-of-day period row.Period then stops at row.From, and later rates for that class and period are removed.
 //
 // The result "cut" reports whether that period had a rate at or after row.From.
 func replaceRow(old []RateRow, row RateRow, end bool, now core.Instant) (rows []RateRow, cut bool) {
@@ -243,7 +305,7 @@ func replaceRow(old []RateRow, row RateRow, end bool, now core.Instant) (rows []
 		if r.ended(now) {
 			continue
 		}
-		if r.Period == row.Period && (r.Until == 0 || r.Until > row.From) {
+		if r.Alike(&row) && (r.Until == 0 || r.Until > row.From) {
 			cut = true
 			switch {
 			case r.From > row.From && !end:
@@ -261,6 +323,6 @@ func replaceRow(old []RateRow, row RateRow, end bool, now core.Instant) (rows []
 	if !end {
 		rows = append(rows, row)
 	}
-	slices.SortFunc(rows, byPeriodAndDate)
+	slices.SortFunc(rows, inOrder)
 	return rows, cut
 }

@@ -2,8 +2,10 @@ package rates
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"tandem/billing"
 	"tandem/cluster/wire"
@@ -25,8 +27,8 @@ const (
 	maxConnectFee = 1_000_000 * billing.Unit
 )
 
-// RateRow is one row of a rate table. Several rows may have the same prefix if they apply at different times. A row for
-// a period takes precedence over a row for all hours.
+// RateRow is one row of a rate table. Several rows may have the same prefix if they apply at different times or to
+// different classes of calls. Within a class, a row for a period takes precedence over a row for all hours.
 type RateRow struct {
 	Prefix     string
 	Area       string
@@ -39,7 +41,38 @@ type RateRow struct {
 	From       core.Instant // when the row takes effect; 0: no start
 	Until      core.Instant // when the row expires; 0: never
 	Period     string       // a calendar period or hours such as "mon-fri 08:00-18:00"; empty: always
+	Class      string       // an origin group or a built-in class such as [Interstate]; empty: the base price
+	// Origins holds the caller prefixes of the origin group that Class names, as in [Group]. It is stored with the group
+	// and not with the row. [RateChunks.From] fills it in, so that a change of the group shows as a change of its rows.
+	Origins  string
+	Sections billing.Sections
+	Kind     Kind
 }
+
+// Kind says how a row of a rate table affects a call.
+type Kind uint8
+
+// The kinds of rows.
+const (
+	KindPrice     Kind = iota // the row holds the complete terms of a call
+	KindSurcharge             // the row's price and connect fee are added to the terms of another row
+	KindLocked                // the row bars calls, even if a shorter prefix has a price
+)
+
+// KindNames lists the names of the kinds of rows, indexed by Kind.
+func KindNames() []string { return []string{"price", "surcharge", "locked"} }
+
+// String returns the name of the kind.
+func (k Kind) String() string { return core.EnumName(KindNames(), int(k)) }
+
+// Compare orders rows as a version stores them: by prefix, class, period and effective date.
+func (r *RateRow) Compare(o *RateRow) int {
+	return cmp.Or(strings.Compare(r.Prefix, o.Prefix), strings.Compare(r.Class, o.Class), strings.Compare(r.Period, o.Period),
+		cmp.Compare(r.From, o.From))
+}
+
+// Alike reports whether two rows of one prefix apply to the same class of calls in the same hours.
+func (r *RateRow) Alike(o *RateRow) bool { return r.Class == o.Class && r.Period == o.Period }
 
 // Fields implements [core.Encodable].
 func (r *RateRow) Fields(c *wire.Codec) {
@@ -55,6 +88,9 @@ func (r *RateRow) Fields(c *wire.Codec) {
 	wire.Add(&x, 1, &r.From, wire.U32)
 	wire.Add(&x, 2, &r.Until, wire.U32)
 	wire.Add(&x, 3, &r.Period, core.WireName)
+	wire.Add(&x, 55, &r.Class, core.WireName)
+	wire.Add(&x, 56, &r.Kind, func(c *wire.Codec, k *Kind) { wire.Enum(c, k, KindLocked) })
+	wire.Add(&x, 57, &r.Sections, core.WireSections)
 	x.End()
 }
 
@@ -66,6 +102,9 @@ type rateVersion struct {
 	Last   string    // prefix of the last row
 	At     core.Time // time of the first chunk
 	Memo   string    // note on the source of the rows
+	Groups Groups
+	// Classes and Surcharges say whether the version has ever had a row with a class, or of KindSurcharge.
+	Classes, Surcharges bool
 }
 
 // Fields implements [core.Encodable].
@@ -77,6 +116,9 @@ func (v *rateVersion) Fields(c *wire.Codec) {
 	x := c.Extra()
 	wire.Add(&x, 1, &v.At, wire.Int)
 	wire.Add(&x, 2, &v.Memo, core.WireMemo)
+	wire.AddSlice(&x, 55, (*[]Group)(&v.Groups), MaxGroups, core.WireEach)
+	wire.Add(&x, 56, &v.Classes, (*wire.Codec).Bool)
+	wire.Add(&x, 57, &v.Surcharges, (*wire.Codec).Bool)
 	x.End()
 }
 
@@ -106,7 +148,9 @@ func (s *State) dropVersion(k core.VersionKey) {
 	}
 	s.versions.Remove(k)
 	s.dropChanges(k)
-	s.ix.rateRows -= int(v.Rows)
+	if s.ix.rateRows -= int(v.Rows); v.Classes {
+		s.ix.classed--
+	}
 	delete(s.ix.rates, k)
 }
 
@@ -117,6 +161,7 @@ type ImportRates struct {
 	Version uint64
 	Chunk   uint32 // chunks are numbered consecutively from 0
 	Rows    PackedRates
+	Groups  Groups // the origin groups of the version; only in chunk 0
 }
 
 // Kind returns [core.KindImportRates].
@@ -128,7 +173,9 @@ func (b *ImportRates) Fields(c *wire.Codec) {
 	c.Uint(&b.Version)
 	c.U32(&b.Chunk)
 	b.Rows.Fields(c)
-	c.Extra().End()
+	x := c.Extra()
+	wire.AddSlice(&x, 55, (*[]Group)(&b.Groups), MaxGroups, core.WireEach)
+	x.End()
 }
 
 // ImportRates stores the next chunk of a version.
@@ -164,12 +211,9 @@ func (s *State) ImportRates(tx *core.Tx, b *ImportRates) core.Outcome {
 		s.discardImport(k)
 		return core.Invalidf("rows", "chunk %d has no rows", b.Chunk)
 	}
-	c, periods := s.clock(t.Calendar), periodCount{}
-	for i := range b.Rows.Len() {
-		if err := cmp.Or(checkRow(c.checkPeriod, &b.Rows, i, &v), periods.add(t, b.Rows.Row(i))); err != nil {
-			s.discardImport(k)
-			return core.Invalidf("rows", "row %d of chunk %d: %v", i, b.Chunk, err)
-		}
+	if err := s.checkChunk(t, b, &v); err != nil {
+		s.discardImport(k)
+		return core.Invalidf("rows", "%v", err)
 	}
 	v.Last = b.Rows.Prefix(b.Rows.Len() - 1)
 	if b.Chunk == 0 {
@@ -180,7 +224,7 @@ func (s *State) ImportRates(tx *core.Tx, b *ImportRates) core.Outcome {
 	v.Chunks++
 	v.Rows += uint32(b.Rows.Len())
 	s.ix.rateRows += b.Rows.Len()
-	s.versions.Put(k, v)
+	s.putVersion(k, v)
 	s.chunks.Put(core.ChunkKey{VersionKey: k, Chunk: b.Chunk}, rateChunk{b.Rows})
 	s.chunks.Rehash(&s.env.Hasher, 1) // hash now: the chunk is large and never changes
 	delete(s.ix.rates, k)             // the cached index lacks the new rows
@@ -188,40 +232,70 @@ func (s *State) ImportRates(tx *core.Tx, b *ImportRates) core.Outcome {
 	return core.Outcome{Count: uint64(v.Rows)}
 }
 
-// maxTimes limits the number of rows for one prefix, across time periods and future prices.
-const maxTimes = 64
+// checkChunk validates the next chunk of a version, and records the chunk's origin groups and classes in v.
+func (s *State) checkChunk(t *RateTable, b *ImportRates, v *rateVersion) error {
+	if b.Chunk == 0 {
+		v.Groups = b.Groups
+	} else if len(b.Groups) > 0 {
+		return errors.New("only the first chunk can have origin groups")
+	}
+	if err := b.Groups.Check(); err != nil {
+		return err
+	}
+	c, count := s.clock(t.Calendar), rowCount{}
+	var r RateRow
+	for i := range b.Rows.Len() {
+		b.Rows.rows[i].unpack(&r, b.Rows.texts)
+		if err := cmp.Or(checkRow(c.checkPeriod, &b.Rows, i, &r, v), count.add(t, &r)); err != nil {
+			return fmt.Errorf("row %d of chunk %d: %w", i, b.Chunk, err)
+		}
+		v.note(&r)
+	}
+	return nil
+}
+
+// Limits on the number of rows for one prefix.
+const (
+	maxTimes      = 64  // in one class, across time periods and future prices; in a reseller's table, in all classes
+	MaxPrefixRows = 512 // in all classes
+)
 
 // MaxResellerPeriods limits how many time-of-day prices one prefix can have in a reseller's rate table. Apply evaluates
 // their periods for every call, so a reseller with many periods could slow down the calls of all customers.
 const MaxResellerPeriods = 4
 
-// periodCount counts the periods of each prefix in rows that are sorted by prefix and period.
-type periodCount struct {
-	prefix, period string
-	periods        int
+// rowCount counts the rows and the periods of each prefix in sorted rows.
+type rowCount struct {
+	prefix, class, period string
+	rows, periods         int
 }
 
-// add counts the time periods in which the row's prefix has a price. It returns an error if t is a reseller's rate
-// table and the prefix has more than MaxResellerPeriods periods.
-func (n *periodCount) add(t *RateTable, r RateRow) error {
+// add counts a row. It returns an error if t is a reseller's rate table, and the row's prefix has more than
+// MaxResellerPeriods periods or more than maxTimes rows.
+func (n *rowCount) add(t *RateTable, r *RateRow) error {
+	if t.Agent == "" {
+		return nil
+	}
 	if r.Prefix != n.prefix {
-		*n = periodCount{prefix: r.Prefix}
+		*n = rowCount{prefix: r.Prefix}
 	}
-	if r.Period != n.period {
-		n.period, n.periods = r.Period, n.periods+1
+	if r.Period != "" && (r.Period != n.period || r.Class != n.class) {
+		n.periods++
 	}
-	if t.Agent != "" && n.periods > MaxResellerPeriods {
+	switch n.class, n.period, n.rows = r.Class, r.Period, n.rows+1; {
+	case n.periods > MaxResellerPeriods:
 		return fmt.Errorf("prefix %q has prices for more than %d time periods, which is the limit in a reseller's rate table",
 			r.Prefix, MaxResellerPeriods)
+	case n.rows > maxTimes:
+		return fmt.Errorf("prefix %q has more than %d rows, which is the limit in a reseller's rate table", r.Prefix, maxTimes)
 	}
 	return nil
 }
 
-// checkRow validates row i of a chunk. Prefixes must ascend across all chunks of a version. The rows of one prefix must
-// be in the same chunk, ordered by period and then by start time.
-func checkRow(checkPeriod func(string) error, rows *PackedRates, i int, v *rateVersion) error {
-	r := rows.Row(i)
-	if err := r.check(checkPeriod); err != nil {
+// checkRow validates r, which is row i of a chunk. Prefixes must ascend across all chunks of a version. The rows of one
+// prefix must be in the same chunk, ordered by class, period and start time.
+func checkRow(checkPeriod func(string) error, rows *PackedRates, i int, r *RateRow, v *rateVersion) error {
+	if err := cmp.Or(r.check(checkPeriod), v.Groups.checkClass(r.Class)); err != nil {
 		return err
 	}
 	last, first := v.Last, v.Rows == 0
@@ -233,16 +307,14 @@ func checkRow(checkPeriod func(string) error, rows *PackedRates, i int, v *rateV
 		return nil
 	case r.Prefix < last || i == 0:
 		return fmt.Errorf("rows are not sorted: prefix %q comes after %q", r.Prefix, last)
-	case i >= maxTimes && rows.Prefix(i-maxTimes) == r.Prefix:
+	case i >= maxTimes && rows.Prefix(i-maxTimes) == r.Prefix && rows.class(i-maxTimes) == r.Class:
 		return fmt.Errorf("prefix %q has more than %d rows", r.Prefix, maxTimes)
+	case i >= MaxPrefixRows && rows.Prefix(i-MaxPrefixRows) == r.Prefix:
+		return fmt.Errorf("prefix %q has more than %d rows in all of its classes", r.Prefix, MaxPrefixRows)
 	}
-	return r.follows(new(rows.Row(i - 1)))
-}
-
-// follows validates two consecutive rate rows of the same prefix. It returns an error if they are out of order, or if
-// they have the same time-of-day period and their effective dates overlap.
-func (r *RateRow) follows(before *RateRow) error {
-	if r.Period > before.Period || r.Period == before.Period && before.Until != 0 && before.Until <= r.From {
+	before := &rows.rows[i-1]
+	order := cmp.Or(strings.Compare(r.Class, rows.class(i-1)), strings.Compare(r.Period, before.period.in(rows.texts)))
+	if order > 0 || order == 0 && before.until != 0 && before.until <= r.From {
 		return nil
 	}
 	return fmt.Errorf("prefix %q has two rates for the same time", r.Prefix)
@@ -264,17 +336,19 @@ func (r *RateRow) check(checkPeriod func(string) error) error {
 		return fmt.Errorf("connect fee %s exceeds the limit of %s", r.ConnectFee, maxConnectFee)
 	case r.Until != 0 && r.Until <= r.From:
 		return fmt.Errorf("the end date of prefix %q is before its effective date", r.Prefix)
+	case r.Kind == KindSurcharge && (r.Class == "" || r.Period != "" || r.Sections != "" || r.Minimum != 0 || r.Free != 0):
+		return fmt.Errorf("the surcharge of prefix %q needs a class, and cannot have hours, sections, a minimum or free seconds", r.Prefix)
 	}
 	if err := cmp.Or(schema.CheckText(r.Area), checkPeriod(r.Period)); err != nil {
 		return err
 	}
-	return r.rate(billing.Rounding{}).Validate()
+	return r.Rate().Validate()
 }
 
-// rate returns the row as a billing rate with the given rounding.
-func (r *RateRow) rate(rounding billing.Rounding) billing.Rate {
+// Rate returns the row's terms with the default rounding.
+func (r *RateRow) Rate() billing.Rate {
 	return billing.Rate{
-		Price: r.Price, ConnectFee: r.ConnectFee, Rounding: rounding,
+		Price: r.Price, ConnectFee: r.ConnectFee, Sections: r.Sections, Class: r.Class,
 		First: billing.Seconds(r.First), Next: billing.Seconds(r.Next),
 		Minimum: billing.Seconds(r.Minimum), Free: billing.Seconds(r.Free),
 	}

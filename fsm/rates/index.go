@@ -17,6 +17,7 @@ import (
 type RateChunks struct {
 	Table   string
 	Version uint64
+	Groups  Groups
 	began   uint64
 	chunks  []PackedRates
 	changes []codeChange // sorted by prefix; not included in the index
@@ -26,16 +27,17 @@ type RateChunks struct {
 // codeChange holds the rates of a prefix that was edited after the import. They replace the prefix's imported rates.
 type codeChange struct {
 	prefix string
-	rows   []RateRow
+	rows   PackedRates
 }
 
-// Index is the lookup index of one version of a rate table. It is immutable and derived entirely from the rows, so
-// replicas get the same results whether or not they have built it.
+// Index is the lookup index of one version of a rate table. It is derived entirely from the rows and the origin
+// groups, so replicas get the same results whether or not they have built it.
 type Index struct {
-	key    core.VersionKey
-	began  uint64
-	chunks []PackedRates
-	tariff *billing.Tariff // prefix index; while it is nil, lookups search the chunks directly
+	key     core.VersionKey
+	began   uint64
+	chunks  []PackedRates
+	tariff  *billing.Tariff // prefix index; while it is nil, lookups search the chunks directly
+	classes classes         // set when the index is installed, and replaced by SetRate
 }
 
 // RateChunks returns the rows of a rate table version. It returns false if the version does not exist.
@@ -45,7 +47,7 @@ func (s *State) RateChunks(table string, version uint64) (RateChunks, bool) {
 	if v == nil {
 		return RateChunks{}, false
 	}
-	c := RateChunks{Table: table, Version: version, began: v.Began, now: core.InstantOf(s.env.Head.At), chunks: make([]PackedRates, v.Chunks)}
+	c := RateChunks{Table: table, Version: version, Groups: v.Groups, began: v.Began, now: core.InstantOf(s.env.Head.At), chunks: make([]PackedRates, v.Chunks)}
 	for i := range c.chunks {
 		c.chunks[i] = s.chunks.Get(core.ChunkKey{VersionKey: k, Chunk: uint32(i)}).Rows
 	}
@@ -69,7 +71,13 @@ func (c RateChunks) Changed() bool { return len(c.changes) > 0 }
 // expired rows. Each yielded row is valid only until the next row is yielded.
 func (c RateChunks) From(prefix string) iter.Seq[*RateRow] {
 	return func(visit func(*RateRow) bool) {
-		yield := func(r *RateRow) bool { return r.ended(c.now) || visit(r) }
+		var r RateRow
+		yield := func(rows *PackedRates, i int) bool {
+			if rows.rows[i].unpack(&r, rows.texts); r.Class != "" {
+				r.Origins = c.Groups.Origins(r.Class)
+			}
+			return r.ended(c.now) || visit(&r)
+		}
 		changes := c.changes
 		for len(changes) > 0 && changes[0].prefix < prefix {
 			changes = changes[1:]
@@ -78,8 +86,8 @@ func (c RateChunks) From(prefix string) iter.Seq[*RateRow] {
 		// first argument. If the second argument is true, it yields all remaining edited rows.
 		changed := func(before string, last bool) bool {
 			for len(changes) > 0 && (last || changes[0].prefix < before) {
-				for i := range changes[0].rows {
-					if !yield(&changes[0].rows[i]) {
+				for i := range changes[0].rows.Len() {
+					if !yield(&changes[0].rows, i) {
 						return false
 					}
 				}
@@ -87,13 +95,13 @@ func (c RateChunks) From(prefix string) iter.Seq[*RateRow] {
 			}
 			return true
 		}
-		var r RateRow
 		for chunk, i := seek(c.chunks, prefix); chunk < len(c.chunks); chunk, i = chunk+1, 0 {
 			for ; i < c.chunks[chunk].Len(); i++ {
-				if r = c.chunks[chunk].Row(i); !changed(r.Prefix, false) {
+				code := c.chunks[chunk].Prefix(i)
+				if !changed(code, false) {
 					return
 				}
-				if replaced := len(changes) > 0 && changes[0].prefix == r.Prefix; !replaced && !yield(&r) {
+				if replaced := len(changes) > 0 && changes[0].prefix == code; !replaced && !yield(&c.chunks[chunk], i) {
 					return
 				}
 			}
@@ -144,6 +152,7 @@ const (
 // ignored if its version no longer exists or has received more chunks. The caller needs exclusive access to the state.
 func (s *State) InstallIndex(r *Index) {
 	if v := s.versions.Get(r.key); v != nil && v.Began == r.began && int(v.Chunks) == len(r.chunks) {
+		r.classes = v.classes()
 		s.ix.rates[r.key] = r
 	}
 }
@@ -154,67 +163,60 @@ func (s *State) IndexBuilt(table string, version uint64) bool {
 	return r != nil && r.tariff != nil
 }
 
-// appendCode appends the imported rows that have exactly the given prefix.
-func (r *Index) appendCode(to []RateRow, prefix string) []RateRow {
-	if chunk, at := seek(r.chunks, prefix); chunk < len(r.chunks) {
-		return r.chunks[chunk].appendCode(to, at, prefix)
+// code returns the imported rows that have exactly the given prefix.
+func (r *Index) code(prefix string) PackedRates {
+	if chunk, at := seek(r.chunks, prefix); chunk < len(r.chunks) && r.chunks[chunk].Prefix(at) == prefix {
+		return r.chunks[chunk].code(at)
 	}
-	return to
+	return PackedRates{}
 }
 
-// longest finds the longest prefix in an imported rate deck that matches a phone number. It appends that prefix's rates
-// to the given slice, and returns the slice and the length of the prefix. It returns nil and -1 if no prefix matches.
-func (r *Index) longest(to []RateRow, number string) ([]RateRow, int) {
+// longest finds the longest prefix in an imported rate deck that matches a phone number. It returns the rows and the
+// length of that prefix. The length is -1 if no prefix matches.
+func (r *Index) longest(number string) (PackedRates, int) {
 	if r.tariff != nil {
-		if value, n, ok := r.tariff.Lookup(number); ok {
-			chunk, at := &r.chunks[value>>chunkAt], int(value&rowMask)
-			if value&severalRows == 0 { // a single row needs no prefix comparison
-				return append(to, chunk.Row(at)), n
-			}
-			return chunk.appendCode(to, at, number[:n]), n
+		value, n, ok := r.tariff.Lookup(number)
+		if !ok {
+			return PackedRates{}, -1
 		}
-		return nil, -1
+		chunk, at := &r.chunks[value>>chunkAt], int(value&rowMask)
+		if value&severalRows == 0 { // a single row needs no prefix comparison
+			return PackedRates{chunk.texts, chunk.rows[at : at+1]}, n
+		}
+		return chunk.code(at), n
 	}
 	for n := len(number); n >= 0; n-- {
-		if rows := r.appendCode(to, number[:n]); len(rows) > len(to) {
+		if rows := r.code(number[:n]); rows.Len() > 0 {
 			return rows, n
 		}
 	}
-	return nil, -1
+	return PackedRates{}, -1
+}
+
+// longest is like [Index.longest], but includes the prefixes that were edited after the import.
+func (s *State) longest(r *Index, edits *changed, number string) (PackedRates, int) {
+	rows, length := r.longest(number)
+	for n := len(number); edits != nil && n >= max(length, 0); n-- {
+		if edits.lengths[n] == 0 {
+			continue
+		}
+		if change := s.changes.Get(changeKey{r.key, number[:n]}); change != nil {
+			return change.Rows, n
+		}
+	}
+	return rows, length
 }
 
 // rowsFor returns the rows that have exactly the given prefix, including individual changes.
 func (s *State) rowsFor(k core.VersionKey, prefix string) []RateRow {
 	if c := s.changes.Get(changeKey{k, prefix}); c != nil {
-		return c.Rows
+		return c.Rows.all()
 	}
-	return s.ratesOf(k).appendCode(nil, prefix)
+	return new(s.ratesOf(k).code(prefix)).all()
 }
 
-// find looks for the longest prefix of a number that has a rate in effect at the given time. It returns the row that
-// applies and all rows of that prefix, or nil if no prefix has a rate. The rows are unpacked into the given buffer if
-// they fit.
-func (s *State) find(room []RateRow, k core.VersionKey, number string, m moment) (row *RateRow, rows []RateRow) {
-	r, c := s.ratesOf(k), s.ix.changed[k]
-	for n := min(len(number), billing.MaxPrefix); n >= 0; n-- {
-		var length int
-		rows, length = r.longest(room[:0], number[:n])
-		for ; c != nil && n >= max(length, 0); n-- {
-			if c.lengths[n] == 0 {
-				continue
-			}
-			if change := s.changes.Get(changeKey{k, number[:n]}); change != nil {
-				rows, length = change.Rows, n
-			}
-		}
-		if n, row = length, m.pick(rows); row != nil {
-			return row, rows
-		}
-	}
-	return nil, nil
-}
-
-// Priced is the rate for a call, together with the table, version and row that it came from.
+// Priced is the rate for a call, together with the table, version and row that it came from. Rate.Class names the class
+// that applied.
 type Priced struct {
 	Rate    billing.Rate
 	Table   string
@@ -222,47 +224,73 @@ type Priced struct {
 	Prefix  string
 	Area    string
 	Period  string
+	Locked  bool // there is no rate, because a row of KindLocked bars the call
 }
 
-// Price returns the rate for number from the table's current version, and reports whether there is a rate. If the price
+// Price returns the rate for a call from the table's current version, and reports whether there is a rate. If the price
 // changes during the call, the times of the changes are calculated for a call that begins now. Price may fill a cache,
 // so outside Apply it must be called on a copy from [State.Reader].
-func (s *State) Price(table, number string) (Priced, bool) {
-	return s.PriceAt(table, number, s.env.Now)
-}
+func (s *State) Price(table string, q Query) (Priced, bool) { return s.PriceAt(table, q, s.env.Now) }
 
 // PriceAt is like [State.Price], for a call that began at the given time. It may fill a cache, so outside Apply it must
 // be called on a copy from [State.Reader].
-func (s *State) PriceAt(table, number string, at core.Time) (Priced, bool) {
+func (s *State) PriceAt(table string, q Query, at core.Time) (p Priced, ok bool) {
+	var l lookup
+	if s.begin(&l, table, &q, at) {
+		ok = l.price(&p)
+	}
+	return p, ok
+}
+
+// begin prepares a lookup in the version that is in force at the given time. It returns false if there is none.
+func (s *State) begin(l *lookup, table string, q *Query, at core.Time) bool {
 	t := s.tables.Get(table)
 	if t == nil {
-		return Priced{}, false
+		return false
 	}
-	var room [4]RateRow
-	row, rows, version := s.rowAt(room[:], t, number, at)
-	if row == nil {
-		return Priced{}, false
+	version := t.versionAt(at)
+	if version == 0 {
+		return false
 	}
-	p := Priced{Rate: row.rate(cmp.Or(t.Rounding, s.env.Rounding)), Table: table, Version: version, Prefix: row.Prefix, Area: row.Area, Period: row.Period}
-	if t.Split && (row.Period != "" || len(rows) > 1) {
-		p.Rate.Changes = s.moment(t, at).changesOf(rows, row.Price, core.Time(s.env.Params.MaxCallTime/time.Microsecond))
-	}
-	return p, true
+	l.index = s.ratesOf(core.VersionKey{Table: table, Version: version})
+	l.edits = s.ix.changed[l.index.key]
+	s.prepare(l, t, q, at)
+	return true
 }
 
-// moment combines a time with the rate table's calendar, for finding the rates that apply at that time.
-func (s *State) moment(t *RateTable, at core.Time) moment {
-	return moment{clock: s.clock(t.Calendar), dates: core.InstantOf(at), hours: at}
+// prepare sets all fields of a lookup except the index and the edits of the version.
+func (s *State) prepare(l *lookup, t *RateTable, q *Query, at core.Time) {
+	l.s, l.table, l.query = s, t, *q
+	l.clock, l.dates, l.hours = s.clock(t.Calendar), core.InstantOf(at), at
 }
 
-// rowAt looks up a phone number in a rate table. It returns the rate that applies at the given time, all rates with the
-// same prefix, and the version of the table that holds them.
-func (s *State) rowAt(room []RateRow, t *RateTable, number string, at core.Time) (row *RateRow, rows []RateRow, version uint64) {
-	if version = t.versionAt(at); version == 0 {
-		return nil, nil, 0
+// price stores the call's rate in p, which must be zero, and reports whether there is a rate.
+func (l *lookup) price(p *Priced) bool {
+	price, surcharge := l.find()
+	if price.row == nil {
+		return false
 	}
-	row, rows = s.find(room, core.VersionKey{Table: t.ID, Version: version}, number, s.moment(t, at))
-	return row, rows, version
+	row, texts := price.row, price.rows.texts
+	if p.Locked = row.kind(texts) == KindLocked; p.Locked {
+		return false
+	}
+	p.Table, p.Version, p.Prefix, p.Area, p.Period = l.table.ID, l.index.key.Version, row.prefix.in(texts), row.area.in(texts), row.period.in(texts)
+	if l.terms(&p.Rate, &price, &surcharge); l.table.Split {
+		p.Rate.Changes = l.changes(&price, &surcharge, p.Rate.Price, core.Time(l.s.env.Params.MaxCallTime/time.Microsecond))
+	}
+	return true
+}
+
+// terms combines a price and a surcharge into a rate.
+func (l *lookup) terms(to *billing.Rate, price, surcharge *match) {
+	price.row.terms(to, cmp.Or(l.table.Rounding, l.s.env.Rounding))
+	to.Class, to.Sections = price.row.class(price.rows.texts), price.row.sections(price.rows.texts)
+	if price.rank == rankEither {
+		to.Class = Indeterminate
+	}
+	if surcharge.over(price) {
+		surcharge.addTo(to)
+	}
 }
 
 // fewRates is the number of rows that can be indexed in about a millisecond.
@@ -279,14 +307,16 @@ func (s *State) ratesOf(k core.VersionKey) *Index {
 		s.ix.rates, s.sharedIndexes = maps.Clone(s.ix.rates), false
 	}
 	c, _ := s.RateChunks(k.Table, k.Version)
-	if s.versions.Get(k).Rows > fewRates {
-		s.ix.rates[k] = &Index{key: k, began: c.began, chunks: c.chunks}
+	v := s.versions.Get(k)
+	if v.Rows > fewRates {
+		s.ix.rates[k] = &Index{key: k, began: c.began, chunks: c.chunks, classes: v.classes()}
 		return s.ix.rates[k]
 	}
 	r, err := BuildIndex(c, nil)
 	if err != nil {
 		panic("fsm: rows of an active version are checked when they come: " + err.Error())
 	}
+	r.classes = v.classes()
 	s.ix.rates[k] = r
 	return r
 }

@@ -25,6 +25,9 @@ type packedRate struct {
 	first, next, minimum, free uint16
 	from, until                core.Instant
 	prefix, area, period       textRef
+	// rare holds the terms that most rows lack: one byte each for the Kind and the length of the class, then the class,
+	// and then the sections. It is empty if the row has none of these terms.
+	rare textRef
 }
 
 // textRef locates a string in PackedRates.texts. Its value is the offset times 256, plus the length.
@@ -36,7 +39,8 @@ func (t textRef) in(texts string) string { return texts[t>>8:][:uint8(t)] }
 // row.
 const usualTexts, usualRow = 10, 36
 
-// PackRates packs up to a few thousand rows. Each string in a row must be at most 255 bytes long.
+// PackRates packs up to a few thousand rows. Each string in a row must be at most 255 bytes long, and its
+// class at most 64 bytes. The rows' Origins are not packed.
 func PackRates(rows []RateRow) PackedRates {
 	var k ratePacker
 	k.texts.Grow(len(rows) * usualTexts)
@@ -51,15 +55,57 @@ func PackRates(rows []RateRow) PackedRates {
 type ratePacker struct {
 	texts strings.Builder
 	last  packedRate
+	rare  []textRef // the most recently stored rare terms, which later rows usually repeat
 }
 
 func (k *ratePacker) pack(r *RateRow) packedRate {
 	k.last = packedRate{
 		r.Price, r.ConnectFee, r.First, r.Next, r.Minimum, r.Free, r.From, r.Until,
-		k.add(r.Prefix, k.last.prefix), k.add(r.Area, k.last.area), k.add(r.Period, k.last.period),
+		k.add(r.Prefix, k.last.prefix), k.add(r.Area, k.last.area), k.add(r.Period, k.last.period), k.addRare(r),
 	}
 	return k.last
 }
+
+func (k *ratePacker) addRare(r *RateRow) textRef {
+	const remembered = 16
+	if r.Class == "" && r.Kind == KindPrice && r.Sections == "" {
+		return 0
+	}
+	texts := k.texts.String()
+	for _, ref := range k.rare {
+		if p := (packedRate{rare: ref}); p.class(texts) == r.Class && p.kind(texts) == r.Kind && p.sections(texts) == r.Sections {
+			return ref
+		}
+	}
+	ref := k.add(string([]byte{byte(r.Kind), byte(len(r.Class))})+r.Class+string(r.Sections), 0)
+	k.rare = append(k.rare[max(len(k.rare)+1-remembered, 0):], ref)
+	return ref
+}
+
+func (r *packedRate) kind(texts string) Kind {
+	if r.rare == 0 {
+		return KindPrice
+	}
+	return Kind(texts[r.rare>>8])
+}
+
+func (r *packedRate) class(texts string) string {
+	if r.rare == 0 {
+		return ""
+	}
+	rare := texts[r.rare>>8:]
+	return rare[2:][:rare[1]]
+}
+
+func (r *packedRate) sections(texts string) billing.Sections {
+	if r.rare == 0 {
+		return ""
+	}
+	rare := r.rare.in(texts)
+	return billing.Sections(rare[2+rare[1]:])
+}
+
+func (p *PackedRates) class(i int) string { return p.rows[i].class(p.texts) }
 
 func (k *ratePacker) add(text string, before textRef) textRef {
 	if before.in(k.texts.String()) == text { // adjacent rows usually have the same area
@@ -77,39 +123,58 @@ func (p *PackedRates) Len() int { return len(p.rows) }
 func (p *PackedRates) Prefix(i int) string { return p.rows[i].prefix.in(p.texts) }
 
 // Row unpacks and returns row i.
-func (p *PackedRates) Row(i int) RateRow { return p.rows[i].unpack(p.texts) }
+func (p *PackedRates) Row(i int) (r RateRow) {
+	p.rows[i].unpack(&r, p.texts)
+	return r
+}
 
 // Equal reports whether p and o have the same rows.
 func (p PackedRates) Equal(o PackedRates) bool {
 	return p.texts == o.texts && slices.Equal(p.rows, o.rows)
 }
 
-func (r *packedRate) unpack(texts string) RateRow {
-	return RateRow{
-		r.prefix.in(texts), r.area.in(texts), r.price, r.connectFee,
-		r.first, r.next, r.minimum, r.free, r.from, r.until, r.period.in(texts),
-	}
+func (r *packedRate) unpack(to *RateRow, texts string) {
+	to.Prefix, to.Area, to.Period, to.Origins = r.prefix.in(texts), r.area.in(texts), r.period.in(texts), ""
+	to.Price, to.ConnectFee, to.From, to.Until = r.price, r.connectFee, r.from, r.until
+	to.First, to.Next, to.Minimum, to.Free = r.first, r.next, r.minimum, r.free
+	to.Class, to.Kind, to.Sections = r.class(texts), r.kind(texts), r.sections(texts)
 }
 
-// holds reports whether the rate row is in effect at the given time and applies at all hours of the week.
+// validAt reports whether an instant lies within the row's effective dates.
+func (r *packedRate) validAt(at core.Instant) bool {
+	return r.from <= at && (r.until == 0 || at < r.until)
+}
+
+// holds reports whether the rate row is in effect at the given time, applies to all callers at all hours of the week,
+// and has no sections.
 func (r *packedRate) holds(at core.Instant) bool {
-	return r.from <= at && (r.until == 0 || at < r.until) && uint8(r.period) == 0
+	return r.validAt(at) && uint8(r.period) == 0 && r.rare == 0
 }
 
 // terms copies the row's price, connection fee and billing increments into the given rate, and sets its rounding. It is
 // faster than unpacking the whole row, because it skips the row's strings.
 func (r *packedRate) terms(to *billing.Rate, rounding billing.Rounding) {
-	to.Price, to.ConnectFee, to.Rounding, to.Changes = r.price, r.connectFee, rounding, nil
+	to.Price, to.ConnectFee, to.Rounding, to.Changes, to.Sections, to.Class = r.price, r.connectFee, rounding, nil, "", ""
 	to.First, to.Next = billing.Seconds(r.first), billing.Seconds(r.next)
 	to.Minimum, to.Free = billing.Seconds(r.minimum), billing.Seconds(r.free)
 }
 
-// appendCode appends the consecutive rows that have the given prefix, starting at index at.
-func (p *PackedRates) appendCode(to []RateRow, at int, prefix string) []RateRow {
-	for ; at < p.Len() && p.Prefix(at) == prefix; at++ {
-		to = append(to, p.Row(at))
+// code returns the consecutive rows that have the same prefix as the row at the given index, starting with that row.
+func (p *PackedRates) code(at int) PackedRates {
+	end := at + 1
+	for end < len(p.rows) && p.rows[end].prefix == p.rows[at].prefix {
+		end++
 	}
-	return to
+	return PackedRates{p.texts, p.rows[at:end]}
+}
+
+// all unpacks all rows.
+func (p *PackedRates) all() []RateRow {
+	rows := make([]RateRow, p.Len())
+	for i := range rows {
+		p.rows[i].unpack(&rows[i], p.texts)
+	}
+	return rows
 }
 
 // seek returns the position of the first row whose prefix is not less than the given prefix. The chunks must be sorted.
@@ -139,7 +204,7 @@ func (p *PackedRates) Fields(c *wire.Codec) {
 	}
 	c.Grow(p.Len() * usualRow)
 	wire.Slice(c, &p.rows, maxRows, func(c *wire.Codec, r *packedRate) {
-		row = r.unpack(p.texts)
+		r.unpack(&row, p.texts)
 		row.Fields(c)
 	})
 }

@@ -1,6 +1,7 @@
 // Package rates owns rate tables with their versions, the calendars that name their periods, and exchange rates.
 //
-// It finds the price of a number at a given time with [State.PriceAt], and never charges anybody. A version is imported
+// It finds the price of a call at a given time with [State.PriceAt], and never charges anybody. The price may depend on
+// the call's class, which is an origin group of the caller or a US jurisdiction. A version is imported
 // in chunks with [ImportRates] and takes effect with [ActivateRates].
 package rates
 
@@ -10,6 +11,7 @@ import (
 
 	"tandem/billing"
 	"tandem/fsm/core"
+	"tandem/fsm/lists"
 	"tandem/fsm/table"
 )
 
@@ -21,7 +23,8 @@ const (
 
 // State holds the rate tables, calendars and exchange rates.
 type State struct {
-	env *core.Env
+	env   *core.Env
+	lists *lists.State
 
 	tables        table.Table[string, RateTable]
 	versions      table.Table[core.VersionKey, rateVersion]
@@ -43,6 +46,7 @@ type indexes struct {
 	activation  core.Schedule[string]          // pending rate versions, keyed by rate table
 	rateImports core.Schedule[core.VersionKey] // timeouts of rate imports
 	rateRows    int
+	classed     int // number of versions that have rows with a class
 }
 
 // Resellers is the interface through which this package gets information about resellers. It is needed because this
@@ -56,8 +60,8 @@ type Resellers interface {
 }
 
 // New returns an empty state and adds its tables to env.
-func New(env *core.Env) *State {
-	s := &State{env: env}
+func New(env *core.Env, lists *lists.State) *State {
+	s := &State{env: env, lists: lists}
 	s.tables = core.AddStore(env, core.RecordRateTable, RateTableEntity, core.StoreRules[RateTable]{
 		Limit: maxRateTables, ValidID: core.ValidName, Admit: s.admitRateTable, Release: s.releaseRateTable,
 	})
@@ -89,7 +93,9 @@ func (s *State) Reindex(_ *core.Tx) {
 		activation: core.NewSchedule(strings.Compare), rateImports: core.NewSchedule(core.VersionKey.Compare),
 	}
 	s.versions.Each(func(k core.VersionKey, v *rateVersion) {
-		s.ix.rateRows += int(v.Rows)
+		if s.ix.rateRows += int(v.Rows); v.Classes {
+			s.ix.classed++
+		}
 		s.ix.rateImports.Add(v.At.Add(core.ImportTimeout), k)
 	})
 	s.changes.Each(func(k changeKey, _ *rateChange) { s.ix.noteChange(k) })
@@ -118,7 +124,12 @@ func (s *State) Verify() error {
 		}
 	}
 	for _, k := range s.changes.Keys() {
-		if s.versions.Get(k.VersionKey) == nil || len(k.Prefix) > billing.MaxPrefix {
+		v, rows := s.versions.Get(k.VersionKey), &s.changes.Get(k).Rows
+		valid := v != nil && len(k.Prefix) <= billing.MaxPrefix
+		for i := 0; valid && i < rows.Len(); i++ {
+			valid = v.Groups.checkClass(rows.class(i)) == nil
+		}
+		if !valid {
 			return fmt.Errorf("rate table %s: a stored price change in version %d is invalid", k.Table, k.Version)
 		}
 	}
@@ -131,7 +142,10 @@ func (s *State) verifyVersion(k core.VersionKey, checkPeriod func(string) error)
 	if t == nil {
 		return fmt.Errorf("rate table %s not found, although its version %d is still stored", k.Table, k.Version)
 	}
-	var seen rateVersion
+	if err := v.Groups.Check(); err != nil {
+		return fmt.Errorf("rate table %s, version %d: %w", k.Table, k.Version, err)
+	}
+	seen := rateVersion{Groups: v.Groups}
 	for i := range min(v.Chunks, maxChunks) {
 		chunk := s.chunks.Get(core.ChunkKey{VersionKey: k, Chunk: i})
 		if chunk == nil || chunk.Rows.Len() == 0 {
@@ -139,7 +153,7 @@ func (s *State) verifyVersion(k core.VersionKey, checkPeriod func(string) error)
 		}
 		stored := &chunk.Rows
 		for j := range stored.Len() {
-			if err := checkRow(checkPeriod, stored, j, &seen); err != nil {
+			if err := checkRow(checkPeriod, stored, j, new(stored.Row(j)), &seen); err != nil {
 				return fmt.Errorf("rate table %s, version %d: %w", k.Table, k.Version, err)
 			}
 		}

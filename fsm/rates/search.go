@@ -21,7 +21,8 @@ type Search struct {
 
 	Found bool // the last search found a price
 	// Depth and Until say when the result of the last lookup may be reused. The result is valid for every number with
-	// the same first Depth digits. Until is the time at which the result expires, or 0 if that time is unknown.
+	// the same first Depth digits, whoever calls it. Until is the time at which the result expires, or 0 if the result
+	// must not be reused.
 	Depth int
 	Until core.Time
 }
@@ -51,11 +52,12 @@ func (s *State) PrepareSearch(q *Search, id string) bool {
 	return q.rates.tariff != nil
 }
 
-// SearchAll looks up the current price of a number in the rate table of each search, and stores the price of all[i] in
+// SearchAll looks up the current price of a call in the rate table of each search, and stores the price of all[i] in
 // prices[i], without the table name. It runs the searches together so that their memory accesses overlap,
 // because the tables of many carriers do not fit into the CPU cache. It may fill a cache, so outside Apply it must be
 // called on a copy from [State.Reader].
-func (s *State) SearchAll(all []*Search, number string, prices []*Priced) {
+func (s *State) SearchAll(all []*Search, call *Query, prices []*Priced) {
+	number := call.Number
 	var searches [MaxSearches]billing.Search
 	var rows [MaxSearches]packedRate
 	for i, q := range all {
@@ -71,26 +73,32 @@ func (s *State) SearchAll(all []*Search, number string, prices []*Priced) {
 	for i, q := range all {
 		value, length, ok := searches[i].Result()
 		q.Found, q.Depth, q.Until = ok, searches[i].Depth(), cmp.Or(rows[i].until, math.MaxUint32).Time()
-		switch p := prices[i]; {
-		case ok && (value&severalRows != 0 || !rows[i].holds(now)), s.ix.changed[q.rates.key].reaches(length):
-			*p, q.Found = s.Price(q.table.ID, number) // the price depends on the time or was changed after the import
-			q.Until = 0
+		switch p, edits := prices[i], s.ix.changed[q.rates.key]; {
+		case ok && (value&severalRows != 0 || !rows[i].holds(now)), q.rates.classes.surcharges, edits.reaches(length):
+			// The price depends on the time or on the caller, or was changed after the import.
+			l := lookup{index: q.rates, edits: edits}
+			s.prepare(&l, q.table, call, s.env.Now)
+			*p = Priced{}
+			q.Found, q.Until = l.price(p), 0
 		case ok:
 			rows[i].terms(&p.Rate, cmp.Or(q.table.Rounding, s.env.Rounding))
-			p.Version, p.Prefix, p.Period = q.rates.key.Version, number[:length], ""
+			p.Version, p.Prefix, p.Period, p.Locked = q.rates.key.Version, number[:length], "", false
 			p.Area = rows[i].area.in(q.rates.chunks[value>>chunkAt].texts)
+		default:
+			*p = Priced{}
 		}
 	}
 }
 
-// PlainPrice reports whether a dialled number would still match the same rate prefix if any * and # characters after
-// the prefix were removed. Some carriers strip these characters, which could turn the number into a destination with a
+// PlainPrice reports whether a dialled number would still get the price p if any * and # characters after the price's
+// prefix were removed. Some carriers strip these characters, which could turn the number into a destination with a
 // different price.
-func (s *State) PlainPrice(table, dialled, prefix string) bool {
-	rest := dialled[len(prefix):]
+func (s *State) PlainPrice(table string, q Query, p *Priced) bool {
+	rest := q.Number[len(p.Prefix):]
 	if number.Bare(rest) == rest {
 		return true
 	}
-	p, ok := s.Price(table, prefix+number.Bare(rest))
-	return ok && p.Prefix == prefix
+	q.Number = p.Prefix + number.Bare(rest)
+	plain, ok := s.Price(table, q)
+	return ok && plain.Prefix == p.Prefix && (plain.Rate.Class == "" && p.Rate.Class == "" || plain.Rate.Price <= p.Rate.Price)
 }

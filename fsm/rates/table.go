@@ -24,6 +24,9 @@ type RateTable struct {
 	Agent    string // reseller that may change the rates
 	Layout   string // import profile for the rate decks of this table; opaque to Apply
 
+	PricedCaller PricedCaller
+	Jurisdiction JurisdictionBasis
+
 	// The state machine maintains the following fields. An fsm.Put does not change them.
 	Active   uint64    // active version; 0 if there is none yet
 	Rows     uint32    // row count of the active version
@@ -32,6 +35,24 @@ type RateTable struct {
 	Pending  []PendingRates
 	Changed  uint64 // log index of the last change to its rates
 }
+
+// PricedCaller says which header a carrier takes the caller from when it charges by origin.
+type PricedCaller uint8
+
+// The values of PricedCaller.
+const (
+	AssertedCaller PricedCaller = iota // P-Asserted-Identity if the carrier receives it, and otherwise From
+	FromCaller
+)
+
+// JurisdictionBasis says which number determines the state of a ported callee.
+type JurisdictionBasis uint8
+
+// The values of JurisdictionBasis.
+const (
+	ByRoutingNumber JurisdictionBasis = iota
+	ByDialledNumber
+)
 
 // PendingRates is a rate table version that is scheduled to take effect automatically at From.
 type PendingRates struct {
@@ -82,6 +103,14 @@ func (t *RateTable) Describe(d *schema.Description) {
 	schema.Add(d, 20, "deck", &t.Layout, deckLayout,
 		"The import profile, in JSON. It stores how to read the columns and notes of this table's rate decks, and each import updates it").
 		Label("Import profile").Example(`{"increments":"60/60"}`)
+	d.Group("prices by caller")
+	schema.Add(d, 200, "priced_caller", &t.PricedCaller, pricedCaller,
+		"In a carrier's rate table: the header from which the carrier reads the caller when it charges by origin or "+
+			"jurisdiction. The value \"pai\" uses P-Asserted-Identity if we send that header, and otherwise From").
+		Label("Carrier reads caller from").Default("pai")
+	schema.Add(d, 201, "jurisdiction", &t.Jurisdiction, jurisdictionBasis,
+		"Which number decides the US state of a ported callee: its routing number (LRN) or the dialled number").
+		Label("Jurisdiction follows").Default("lrn")
 }
 
 // Fields implements [core.Encodable].
@@ -101,6 +130,8 @@ func (t *RateTable) Fields(c *wire.Codec) {
 var (
 	deckLayout        = schema.Opaque("DeckLayout", core.MaxDetail)
 	feeRounding       = schema.Object("Rounding", "/", 3, describeRounding).Checked(validRounding)
+	pricedCaller      = schema.Enum[PricedCaller]("pai", "from").Captioned("P-Asserted-Identity, or else From", "From")
+	jurisdictionBasis = schema.Enum[JurisdictionBasis]("lrn", "dialled").Captioned("The routing number (LRN)", "The dialled number")
 	roundingThreshold = schema.Integer[uint16]("ms", 0, 999)
 	roundingMode      = schema.Enum[billing.RoundingMode]("half-up", "up", "down", "half-even")
 	// billing.Rounding stores the number of decimals to drop, but users specify the number of decimals to keep.
@@ -129,6 +160,9 @@ func describeRounding(r *billing.Rounding, d *schema.Description) {
 	schema.Add(d, 3, "mode", &r.Mode, roundingMode,
 		"The direction in which fees are rounded").
 		Label("Rounding mode").Required()
+	schema.Add(d, 4, "unit", &r.Unit, core.MoneyAmount,
+		"Round fees to a multiple of this amount, instead of to a number of decimal places").
+		Label("Fee unit").Example("0.05")
 }
 
 func (s *State) admitRateTable(_ *core.Tx, t, old *RateTable) core.Outcome {
@@ -183,18 +217,24 @@ func (s *State) RateTables(after string, limit int) []RateTable {
 	return table.Page(s.tables, after, limit)
 }
 
-// LookupRate returns the row of a rate table that applies to number at the given time, and the version that contains
-// the row. ok is false if there is no such table or row. Unlike [State.PriceAt], it is safe for concurrent readers.
-func (s *State) LookupRate(table, number string, at core.Time) (row RateRow, version uint64, ok bool) {
-	t := s.tables.Get(table)
-	if t == nil {
+// LookupRate returns the row of a rate table that applies to a call at the given time, and the version that contains
+// the row. If a surcharge applies, the row includes it. ok is false if there is no such table or row. Unlike
+// [State.PriceAt], it also returns a locked row, and it is safe for concurrent readers.
+func (s *State) LookupRate(table string, q Query, at core.Time) (row RateRow, version uint64, ok bool) {
+	var l lookup
+	if !s.Reader(s.env).begin(&l, table, &q, at) {
 		return RateRow{}, 0, false
 	}
-	found, _, version := s.Reader(s.env).rowAt(nil, t, number, at)
-	if found == nil {
-		return RateRow{}, version, false
+	price, surcharge := l.find()
+	if price.row == nil {
+		return RateRow{}, l.index.key.Version, false
 	}
-	return *found, version, true
+	var r billing.Rate
+	l.terms(&r, &price, &surcharge)
+	price.row.unpack(&row, price.rows.texts)
+	row.Class, row.Price, row.ConnectFee, row.Sections = r.Class, r.Price, r.ConnectFee, r.Sections
+	row.First, row.Next = uint16(r.First), uint16(r.Next)
+	return row, l.index.key.Version, true
 }
 
 // FindRateTable returns the stored rate table, or nil. The caller must not change the table or keep the pointer after

@@ -234,60 +234,58 @@ type moment struct {
 	hours core.Time
 }
 
-// pick returns the row that is in effect among the rows of one prefix, or nil. A row whose period matches takes
-// precedence over a row without a period.
-func (m moment) pick(rows []RateRow) *RateRow {
-	return m.pickBy(rows, func(row int) core.Hours { return m.clock.hours(rows[row].Period) })
-}
-
-// pickBy returns the row that is in effect among the rows of one prefix, or nil. It calls hoursOf to get the hours of
-// the week in which a row applies.
-func (m moment) pickBy(rows []RateRow, hoursOf func(row int) core.Hours) (found *RateRow) {
+// pick returns the row that is in effect among the given range of rows, which have the same prefix and class, or nil. A
+// row whose period matches takes precedence over a row without a period. The argument hours may hold the parsed period
+// of each row.
+func (m *moment) pick(rows *PackedRates, from, to int, hours []core.Hours) (found *packedRate) {
 	var local core.LocalTime
 	known := false
-	for i := range rows {
-		r := &rows[i]
+	for i := from; i < to; i++ {
+		r := &rows.rows[i]
 		if !r.validAt(m.dates) {
 			continue
 		}
-		if r.Period == "" {
+		if uint8(r.period) == 0 {
 			found = r
 			continue
 		}
 		if !known {
 			local, known = m.at(m.hours), true
 		}
-		if hoursOf(i).Has(local) {
+		if hours != nil && hours[i].Has(local) || hours == nil && m.clock.hours(r.period.in(rows.texts)).Has(local) {
 			return r
 		}
 	}
 	return found
 }
 
-// validAt reports whether an instant lies within the row's effective dates.
-func (r *RateRow) validAt(at core.Instant) bool {
-	return r.From <= at && (r.Until == 0 || at < r.Until)
-}
-
-// changesOf returns the list of price changes for a call, given the call's start time, initial price and maximum
-// duration. A change occurs when the call enters the time-of-day period of a different rate row. During hours that have
-// no price, the previous price continues to apply.
-func (m moment) changesOf(rows []RateRow, price billing.Price, longest core.Time) (changes []billing.Change) {
+// changes returns the list of price changes for a call, given the rows that apply at its start, its initial price and
+// its maximum duration. A change occurs when the call enters the time-of-day period of a different rate row. During
+// hours that have no price, the previous price continues to apply.
+func (l *lookup) changes(first, surcharge *match, price billing.Price, longest core.Time) (changes []billing.Change) {
 	// Parse the hours once, because the loop below visits every start and end of every period.
-	all := make([]core.Hours, len(rows))
-	for i := range rows {
-		if rows[i].Period != "" && rows[i].validAt(m.dates) {
-			all[i] = m.clock.hours(rows[i].Period)
+	rows := first.rows
+	var all []core.Hours
+	for i := range rows.rows {
+		if r := &rows.rows[i]; uint8(r.period) != 0 && r.validAt(l.dates) {
+			if all == nil {
+				all = make([]core.Hours, rows.Len())
+			}
+			all[i] = l.clock.hours(r.period.in(rows.texts))
 		}
 	}
-	start := m.hours
-	for len(changes) < billing.MaxChanges {
-		if m.hours = m.edge(m.hours, all); m.hours >= start+longest {
+	for start := l.hours; all != nil && len(changes) < billing.MaxChanges; {
+		if l.hours = l.edge(l.hours, all); l.hours >= start+longest {
 			break
 		}
-		if r := m.pickBy(rows, func(row int) core.Hours { return all[row] }); r != nil && r.Price != price {
+		next := l.choose(rows, false, all)
+		if next.row == nil || next.row.kind(rows.texts) == KindLocked {
+			continue
+		}
+		var r billing.Rate
+		if l.terms(&r, &next, surcharge); r.Price != price {
 			price = r.Price
-			changes = append(changes, billing.Change{After: m.hours.Sub(start), Price: price})
+			changes = append(changes, billing.Change{After: l.hours.Sub(start), Price: price})
 		}
 	}
 	return changes

@@ -25,13 +25,17 @@ type Cost struct {
 }
 
 // PerMinute returns the effective price per minute of a call of the expected length, including the connect fee, the
-// minimum duration and the increments. Routing compares prices by this value. It ignores free seconds and the rounding
-// of fees, which would hide small differences.
+// minimum duration, the sections and the increments. Routing compares prices by this value. It ignores free seconds and
+// the rounding of fees, which would hide small differences.
 func PerMinute(r billing.Rate, expected time.Duration) billing.Price {
 	const perAmount = 1000 // prices are billionths, amounts millionths
 	r.Free = 0
 	seconds := int64(expected / time.Second)
-	return Scale(r.Price, int64(r.Billed(expected)/time.Second), seconds) + Scale(billing.Price(r.ConnectFee), 60*perAmount, seconds)
+	fees, billed := billing.Price(0), int64(r.Billed(expected)/time.Second)
+	if r.Sections != "" {
+		fees, billed = r.Sections.Fees(billed)
+	}
+	return Scale(fees, 60, seconds) + Scale(r.Price, billed, seconds) + Scale(billing.Price(r.ConnectFee), 60*perAmount, seconds)
 }
 
 // Scale returns p * by / over. The arguments must not be negative. The result is capped at math.MaxInt64 / 4, so that

@@ -12,7 +12,6 @@ import (
 var counterparts = []struct{ names, advice string }{
 	{"EXTERNAL_SEND_CDR", "Create a sink of type webhook, postgres, clickhouse, nats or radius. See `tandem help sinks`."},
 	{"SS_CDR_RECORD_TO_FILE", "Create a sink with `--type file --format pipe`. See `tandem help sinks`."},
-	{"SERVER_BILLING_FEE_UNIT", "Fees are rounded to a number of decimals. Set SERVER_BILLING_FEE_PRECISION and BILLING_FEE_ROUNDING, or `--decimals` of a rate table."},
 	{"SS_GATEWAY_ASR_CALCULATE", "ASR is always measured. To route by it, add `asr` to the parameter ROUTE_ORDER."},
 	{"SS_GATEWAY_ASR_ROUTE_SORT_CONFIG", "Put `asr` at the position that you want in the parameter ROUTE_ORDER. See `tandem help routing`."},
 	{

@@ -15,6 +15,7 @@ import (
 	"tandem/fsm/ledger"
 	"tandem/fsm/members"
 	"tandem/fsm/number"
+	"tandem/fsm/rates"
 	"tandem/fsm/route"
 	"tandem/node/call/codecs"
 	"tandem/node/client"
@@ -173,7 +174,8 @@ func Simulation(st *fsm.State, x *calls.Explanation, offered string) client.Simu
 			shown.Profit, shown.Trouble = m.Profit, m.Trouble
 		}
 		if carrier, _ := st.Ledger.Account(c.Vendor); carrier.Prepaid || carrier.MaxOwed > 0 {
-			shown.Affords = new(client.Seconds(st.Calls.CarrierTime(&carrier, cmp.Or(x.Ported.Routing, x.Callee), st.At()).Affords))
+			q := rates.Query{Number: cmp.Or(x.Ported.Routing, x.Callee), Dialled: x.Callee, Caller: c.Caller}
+			shown.Affords = new(client.Seconds(st.Calls.CarrierTime(&carrier, q, st.At()).Affords))
 		}
 		out.Candidates = append(out.Candidates, shown)
 	}
@@ -188,7 +190,8 @@ func CarrierSimulation(st *fsm.State, in *client.SimulateRequest, now core.Time)
 	if carrier.Type != ledger.Vendor || in.Ingress != "" || in.Source != "" || err != nil {
 		return client.Simulation{}, false
 	}
-	return Simulation(st, new(st.Calls.CarrierTime(&carrier, callee.Digits, now)), ""), true
+	caller, _ := number.Normalise(in.Caller) // an invalid caller is anonymous
+	return Simulation(st, new(st.Calls.CarrierTime(&carrier, rates.Query{Number: callee.Digits, Caller: caller.Digits}, now)), ""), true
 }
 
 func showSkipped(list []calls.Skip) []client.Skipped {

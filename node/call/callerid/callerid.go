@@ -92,7 +92,7 @@ func ReadIdentity(from, to string, headers sip.Headers) Identity {
 // determines which of these values become the calling and the called number.
 func (id *Identity) Choices() directory.Identity {
 	choice := directory.Identity{
-		Display: id.display, To: id.called,
+		Display: id.display, To: id.called, Private: id.Private,
 		RemoteParty: userOf(id.remoteParty), Asserted: userOf(id.asserted), Preferred: userOf(id.preferred),
 	}
 	for _, list := range [...][]Person{id.asserted, id.preferred, id.remoteParty} {
@@ -186,13 +186,7 @@ type Caller struct {
 // headers use the given host. Pass true as the last argument if the call goes to a phone instead of a gateway.
 func (c Caller) Present(candidate *calls.Candidate, host string, phone bool) (sender string, headers sip.Headers) {
 	id, in, out := ReadIdentity(c.From, c.To, c.Kept), c.Profile, &candidate.Profile
-	hide := id.Private
-	switch out.Privacy {
-	case directory.PrivacyID:
-		hide = true
-	case directory.PrivacyNone:
-		hide = false
-	}
+	hide := out.Hides(id.Private)
 	disclose := out.Trusted || !hide || out.Privacy == directory.PrivacyPass // may the identity be sent?
 	places, _ := number.ParsePlaces(in.Contexts)                             // validated when the profile was saved
 	named := in.Trusted && out.Trusted || phone
