@@ -15,6 +15,7 @@ import (
 	"tandem/fsm/directory"
 	"tandem/fsm/exports"
 	"tandem/fsm/fraud"
+	"tandem/fsm/invoices"
 	"tandem/fsm/ledger"
 	"tandem/fsm/lists"
 	"tandem/fsm/members"
@@ -185,6 +186,8 @@ func subjectOf(b core.Body) core.Subject {
 	case calls.Order:
 		return b.Subject()
 	case cards.Command:
+		return b.Subject()
+	case invoices.Command:
 		return b.Subject()
 	case *ledger.TopUp:
 		return core.Subject{Kind: core.SubjectAccount, ID: b.Account}

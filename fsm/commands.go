@@ -13,6 +13,7 @@ import (
 	"tandem/fsm/directory"
 	"tandem/fsm/exports"
 	"tandem/fsm/fraud"
+	"tandem/fsm/invoices"
 	"tandem/fsm/ivr"
 	"tandem/fsm/ledger"
 	"tandem/fsm/lists"
@@ -148,6 +149,10 @@ var bodies = [core.LastKind + 1]func() core.Body{
 	core.KindRedeliver:            empty[alarms.Redeliver],
 	core.KindBackupTaken:          empty[alarms.BackupTaken],
 	core.KindAdvanceMailing:       empty[exports.AdvanceMailing],
+	core.KindIssueInvoice:         empty[invoices.Issue],
+	core.KindCreditInvoice:        empty[invoices.Credit],
+	core.KindSendInvoice:          empty[invoices.Send],
+	core.KindAdvanceInvoiceMail:   empty[invoices.AdvanceMail],
 }
 
 func empty[T any, P interface {

@@ -16,6 +16,7 @@ import (
 	"tandem/fsm/directory"
 	"tandem/fsm/exports"
 	"tandem/fsm/fraud"
+	"tandem/fsm/invoices"
 	"tandem/fsm/ivr"
 	"tandem/fsm/ledger"
 	"tandem/fsm/lists"
@@ -226,6 +227,8 @@ func (s *State) body(cmd *core.Command) Result {
 		return calls.ResultOf(s.Certificates.Ordered(s.tx, b))
 	case *exports.AdvanceMailing:
 		return calls.ResultOf(s.Exports.AdvanceMailing(s.tx, b))
+	case *invoices.AdvanceMail:
+		return calls.ResultOf(s.Invoices.AdvanceMail(s.tx, b))
 	case *exports.AdvanceSink:
 		return calls.ResultOf(s.Exports.AdvanceSink(s.tx, cmd.Origin.Node, b))
 	case *ledger.ForgetDays:
@@ -270,6 +273,8 @@ func (s *State) administer(cmd *core.Command) Result {
 		return s.Calls.ApplyOrder(s.tx, b, cmd.Origin.Node)
 	case cards.Command:
 		return calls.ResultOf(s.Cards.Apply(s.tx, b))
+	case invoices.Command:
+		return calls.ResultOf(s.Invoices.Apply(s.tx, b))
 	case *calls.ChargeExternal:
 		return s.Calls.ChargeExternal(s.tx, cmd, b)
 	case *calls.EndCall:

@@ -16,6 +16,7 @@ import (
 	"tandem/fsm/directory"
 	"tandem/fsm/exports"
 	"tandem/fsm/fraud"
+	"tandem/fsm/invoices"
 	"tandem/fsm/ivr"
 	"tandem/fsm/ledger"
 	"tandem/fsm/lists"
@@ -56,6 +57,7 @@ type State struct {
 	IVR          *ivr.State
 	Alarms       *alarms.State
 	Exports      *exports.State
+	Invoices     *invoices.State
 	Access       *access.State
 
 	env *core.Env
@@ -110,6 +112,7 @@ func blank(cfg Config) *State {
 	s.IVR = ivr.New(env, s.Ledger, s.Directory, s.Cards, s.Calls)
 	s.Alarms = alarms.New(env, s.Rates)
 	s.Exports = exports.New(env, s.Members, s.Ledger, s.Alarms)
+	s.Invoices = invoices.New(env, s.Rates, s.Ledger, s.Exports)
 	s.Certificates = certificates.New(env)
 	s.Access = access.New(env, s.Rates, s.Ledger, s.Directory, s.Fraud)
 
@@ -117,7 +120,7 @@ func blank(cfg Config) *State {
 	// interfaces here.
 	s.Members.Connect(s.Calls)
 	s.Rates.Connect(s.Access)
-	s.Ledger.Connect(s.Calls, s.Directory, s.Fraud)
+	s.Ledger.Connect(s.Calls, s.Directory, s.Fraud, s.Invoices)
 	s.Directory.Connect(s.Calls)
 	calls.Attendant{State: s.Calls}.Connect(s.IVR)
 
@@ -185,6 +188,7 @@ func (s *State) expire() {
 		return s.keys.Len() < n
 	})
 	s.Ledger.Expire(s.tx)
+	s.Invoices.Expire(s.tx)
 	s.Rates.Expire(s.tx)
 	s.Lists.Expire(s.tx)
 	s.Stir.Expire(s.tx)
@@ -196,7 +200,7 @@ func (s *State) expire() {
 // the leader proposes a [Tick] when no other command arrives (RULES.md, rule 2).
 func (s *State) WantsTick() bool {
 	return s.Calls.WantsTick() || s.Fraud.WantsTick() || s.Directory.WantsTick() || s.Ledger.WantsTick() || s.Rates.WantsTick() ||
-		s.IVR.WantsTick()
+		s.IVR.WantsTick() || s.Invoices.WantsTick()
 }
 
 // reindex builds the indexes of every part of the state (lists, rates, ledger and so on), the most basic parts first.
@@ -211,6 +215,7 @@ func (s *State) reindex() {
 	s.Cards.Reindex(s.tx)
 	s.Calls.Reindex(s.tx)
 	s.IVR.Reindex(s.tx)
+	s.Invoices.Reindex(s.tx)
 	s.Access.Reindex(s.tx)
 	s.ix = indexes{keys: core.NewSchedule(strings.Compare), keysOf: map[string]*core.Schedule[string]{}}
 	s.keys.Each(func(k string, r *adminResult) { s.ix.addKey(k, r.At) })
@@ -221,7 +226,7 @@ func (s *State) reindex() {
 func (s *State) verify() error {
 	return errors.Join(
 		s.env.Verify(), s.Members.Verify(), s.Lists.Verify(), s.Rates.Verify(), s.Ledger.Verify(), s.Directory.Verify(),
-		s.Cards.Verify(), s.Calls.Verify(), s.Alarms.Verify(),
+		s.Cards.Verify(), s.Calls.Verify(), s.Alarms.Verify(), s.Invoices.Verify(),
 	)
 }
 
@@ -234,7 +239,7 @@ func (s *State) Check() error {
 	if err := s.verify(); err != nil {
 		return fmt.Errorf("%w: %w", err, core.ErrInvariant)
 	}
-	return errors.Join(s.Members.Check(), s.Rates.Check(), s.Ledger.Check(), s.Calls.Check())
+	return errors.Join(s.Members.Check(), s.Rates.Check(), s.Ledger.Check(), s.Calls.Check(), s.Invoices.Check())
 }
 
 // endings counts the EndCall commands. Each of them may write a CDR, so Apply uses the count to preallocate the slice

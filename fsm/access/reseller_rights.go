@@ -31,6 +31,7 @@ var agentSettings = map[core.SubjectKind][]string{
 		"name", "type", "currency", "agent", "rate_table", "credit", "allow_debt", "advance", "max_spend", "low_balance", "taxes",
 		"locked", "expiry", "access_ips", "max_calls", "max_cps", "max_duration", "allow_callee", "block_callee",
 		"is_agent", "commission", "phone_book",
+		"invoice_period", "payment_days", "lock_overdue", "itemised", "tax_id", "reverse_charge", "tax_note",
 	},
 	core.SubjectPhone: append([]string{
 		"account", "password", "rate_table", "lock_in", "lock_out", "max_in", "max_out", "max_calls", "max_contacts", "nat",
@@ -40,7 +41,10 @@ var agentSettings = map[core.SubjectKind][]string{
 	core.SubjectRateTable:      {"currency", "rounding", "split", "agent", "deck"},
 	core.SubjectReportSchedule: {"report", "format", "channel", "agent", "every", "at", "paused"},
 	core.SubjectUser:           {"name", "email", "account", "password", "disabled"},
-	core.SubjectLetterhead:     {"name", "address", "footer", "logo"},
+	core.SubjectLetterhead: {
+		"name", "address", "footer", "logo",
+		"tax_id", "payment_details", "invoice_prefix", "credit_prefix", "channel", "reminder_days", "tax_currency",
+	},
 }
 
 // portalSettings lists the settings that a customer may change in its own phones.
@@ -148,6 +152,9 @@ func (s *State) beyondAgent(agent string, do core.Kind, about core.Subject, b *c
 		if about.ID != agent || about.ID == exports.DefaultLetterhead {
 			return fmt.Sprintf("a reseller can change only its own letterhead, whose ID is %q", agent)
 		}
+		if do == core.KindPut {
+			return s.settingBeyondAgent(a, b, s.env.Record(about))
+		}
 		return ""
 	}
 	old := s.env.Record(about)
@@ -161,7 +168,8 @@ func (s *State) beyondAgent(agent string, do core.Kind, about core.Subject, b *c
 	}
 	if managed {
 		switch do {
-		case core.KindTopUp, core.KindSetRate, core.KindRollbackRates, core.KindActivateRates:
+		case core.KindTopUp, core.KindSetRate, core.KindRollbackRates, core.KindActivateRates,
+			core.KindIssueInvoice, core.KindCreditInvoice, core.KindSendInvoice:
 			return ""
 		case core.KindDelete:
 			return cmp.Or(notAllotted(a, old), s.restrictionsEvaded(old, nil))
@@ -248,13 +256,13 @@ func (s *State) settingBeyondAgent(a *ledger.Account, b *core.Update, old core.R
 		case f.Name == "role" && value == RolePortal:
 		case !slices.Contains(agentSettings[about.Kind], f.Name):
 			return fmt.Sprintf("only the provider can change %s", f.Name)
-		case len(f.Bytes()) > maxSettingBytes:
+		case len(f.Bytes()) > maxSettingBytes && f.Name != "logo":
 			return fmt.Sprintf("%s is longer than %d bytes, which is the limit for a reseller; shorten the list", f.Name, maxSettingBytes)
 		case f.Name == "agent" && !s.ledger.InBranch(a.ID, value):
 			return "the reseller (setting agent) must be this reseller or one of its sub-resellers"
 		case f.Name == "agent" && len(s.env.ReferrersOf(core.Subject{Kind: core.SubjectAccount, ID: value})) >= maxCustomers:
 			return fmt.Sprintf("%q has reached the limit of %d customers", value, maxCustomers)
-		case f.Name == "channel" && value != a.ID:
+		case f.Name == "channel" && value != a.ID && value != "":
 			return fmt.Sprintf("a reseller can send mail only through the channel %q, which the provider creates", a.ID)
 		case f.Name == "account" && !s.manages(a, about.Kind, value):
 			return fmt.Sprintf("customer %q not found", value)

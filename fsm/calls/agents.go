@@ -24,7 +24,7 @@ func (s *admission) checkAgents(d *decision, _ *StartCall) {
 		_, counted := s.calls.ix.paidBy[a.ID][d.call]
 		switch live := len(s.calls.ix.paidBy[a.ID]); {
 		case !a.Resells():
-		case a.Locked:
+		case a.Locked, a.Overdue:
 			d.refuse(core.Locked, "reseller %q is locked", a.ID)
 		case a.Expired(s.env.Now):
 			d.refuse(core.Expired, "reseller %q has expired", a.ID)

@@ -148,6 +148,8 @@ func (s *admission) checkEntry(d *decision, b *StartCall) {
 		d.refuse(core.Locked, "gateway %q is closed by time rule %q", d.ingress.ID, d.timed.ID)
 	case a.Locked:
 		d.refuse(core.Locked, "account %q is locked", a.ID)
+	case a.Overdue:
+		d.refuse(core.Locked, "account %q is locked because an invoice is overdue", a.ID)
 	case a.Expired(s.env.Now):
 		d.refuse(core.Expired, "account %q has expired", a.ID)
 	case d.dial != nil: // an originated call has no source address to check

@@ -1,6 +1,8 @@
 package calls
 
 import (
+	"time"
+
 	"tandem/billing"
 	"tandem/fsm/core"
 	"tandem/fsm/ledger"
@@ -12,6 +14,17 @@ type sale struct {
 	buyer  *ledger.Account // nil: the account has since been deleted or changed its currency
 	seller string
 	tax    billing.Percent
+	area   string // the destination and the billed time, for the buyer's invoice
+	billed time.Duration
+}
+
+func (to sale) of(area string, billed time.Duration) sale {
+	to.area, to.billed = area, billed
+	return to
+}
+
+func (to sale) book() ledger.Book {
+	return to.buyer.Book().ForCall(ledger.CallSale{Tax: to.tax, Destination: to.area, Billed: to.billed})
 }
 
 func (s *cashier) saleTo(tx *core.Tx, r *CDR, account string, tax billing.Percent, above []billing.Share) sale {
@@ -19,7 +32,7 @@ func (s *cashier) saleTo(tx *core.Tx, r *CDR, account string, tax billing.Percen
 	if a != nil && a.Currency != r.Currency {
 		a = nil
 	}
-	return sale{a, billing.SellerAmong(above), tax}
+	return sale{buyer: a, seller: billing.SellerAmong(above), tax: tax}
 }
 
 // settle charges an answered call at each step of the resale chain. No account pays more than it reserved; the seller
@@ -28,10 +41,10 @@ func (s *cashier) settle(tx *core.Tx, c *Call, r *CDR) {
 	cover := c.Cover()
 	r.OverGrant = max(r.Relayed()-c.Granted, 0)
 	r.Billed = cover.Billed(r.Charged())
-	r.Fee, r.ChargeSeq = s.charge(tx, r, s.saleTo(tx, r, r.Account, r.TaxRate, r.Agents), cover.Cost(r.Relayed()), c.Reserved)
+	r.Fee, r.ChargeSeq = s.charge(tx, r, s.saleTo(tx, r, r.Account, r.TaxRate, r.Agents).of(r.Area, r.Billed), cover.Cost(r.Relayed()), c.Reserved)
 	s.directory.CountForPhone(tx, r.Ingress, r.Account, r.Fee, s.env.Now)
 	s.settleAgents(tx, r, func(h *billing.Share, to sale) billing.Amount {
-		fee, _ := s.charge(tx, r, to, h.Rate.Cost(r.Relayed()), h.Reserved)
+		fee, _ := s.charge(tx, r, to.of(h.Area, h.Rate.Billed(r.Charged())), h.Rate.Cost(r.Relayed()), h.Reserved)
 		return fee
 	})
 	s.settleCarrier(tx, r)
@@ -64,7 +77,7 @@ func (s *cashier) settleCarrier(tx *core.Tx, r *CDR) {
 func (s *cashier) charge(tx *core.Tx, r *CDR, to sale, cost, reserved billing.Amount) (billing.Amount, uint64) {
 	fee := min(cost, reserved)
 	revenue := s.ledger.HouseBook(tx, to.seller, ledger.HouseRevenue, r.Currency)
-	seq, err := s.ledger.Post(tx, r.Transfer(ledger.TransferCharge, fee, r.Currency), to.buyer.Book(), revenue)
+	seq, err := s.ledger.Post(tx, r.Transfer(ledger.TransferCharge, fee, r.Currency), to.book(), revenue)
 	if err != nil {
 		r.Note("charge: " + err.Error())
 		fee = 0
@@ -196,10 +209,10 @@ type charged struct {
 // fee and the sequence number of the transfer.
 func (s *cashier) adjust(tx *core.Tx, r *CDR, to sale, was charged, cost billing.Amount) (fee billing.Amount, seq uint64) {
 	fee = was.fee
-	if a := to.buyer; a != nil {
+	if to.buyer != nil {
 		back := r.Transfer(ledger.TransferAmendment, was.fee-min(cost, was.most), r.Currency)
 		var err error
-		if seq, err = s.ledger.Post(tx, back, s.ledger.HouseBook(tx, to.seller, ledger.HouseRevenue, r.Currency), a.Book()); err != nil {
+		if seq, err = s.ledger.Post(tx, back, s.ledger.HouseBook(tx, to.seller, ledger.HouseRevenue, r.Currency), to.book()); err != nil {
 			r.Note("amendment: " + err.Error())
 		} else {
 			fee -= back.Amount

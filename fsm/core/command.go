@@ -103,6 +103,10 @@ const (
 	KindChangeVoters
 	KindBindGateway
 	KindOrdered
+	KindIssueInvoice
+	KindCreditInvoice
+	KindSendInvoice
+	KindAdvanceInvoiceMail
 )
 
 // commands holds the name of each kind of command, and whether operators send it.
@@ -186,6 +190,10 @@ var commands = [...]struct {
 	KindSetHome:              {"SetHome", true, 1},
 	KindPurgeCDRs:            {"PurgeCDRs", true, 1},
 	KindAdvanceMailing:       {"AdvanceMailing", false, 1},
+	KindIssueInvoice:         {"IssueInvoice", true, 1},
+	KindCreditInvoice:        {"CreditInvoice", true, 1},
+	KindSendInvoice:          {"SendInvoice", true, 1},
+	KindAdvanceInvoiceMail:   {"AdvanceInvoiceMail", false, 1},
 }
 
 // LastKind is the newest kind of command that this binary knows.

@@ -120,6 +120,12 @@ func billingParameters() []Parameter {
 			About: "Delete CDRs after this many days",
 			field: func(p *Params) any { return &p.CDRDays },
 		},
+		Parameter{
+			Name: "INVOICE_DAYS_KEPT", Kind: ParameterCount, Unit: "days", Min: 90, Max: 36_500, Default: "4020",
+			Label: "Invoice retention",
+			About: "Delete paid invoices and credit notes this many days after they were issued. Open invoices are never deleted",
+			field: func(p *Params) any { return &p.InvoiceDays },
+		},
 	)
 }
 

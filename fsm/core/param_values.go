@@ -31,6 +31,7 @@ type Params struct {
 	LowBalances       uint32 // SERVER_ALARM_CUSTOMER_BALANCE_MAX_SIZE
 	Zone              Zone
 	CDRDays           uint32
+	InvoiceDays       uint32
 
 	MaxCallTime       time.Duration // CALL_MAX_DURATION
 	LimitAccounts     bool          // SS_ENABLE_CALL_LIMIT

@@ -84,6 +84,12 @@ const (
 	RecordSigningKey
 	RecordTrustList
 	RecordUsedSignature
+	RecordInvoiceCustomer
+	RecordInvoiceCharge
+	RecordInvoice
+	RecordInvoiceSeries
+	RecordInvoiceMail
+	RecordInvoiceZone
 )
 
 // VersionKey identifies a version of a rate table or number table.

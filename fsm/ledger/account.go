@@ -72,6 +72,7 @@ type Account struct {
 	// Settings for the account's statements.
 	Language, TimeZone, Address string
 	Email                       []string
+	Invoicing                   Invoicing
 
 	// The state machine maintains the following fields. An fsm.Put does not change them.
 	Created      core.Time
@@ -96,12 +97,14 @@ type Account struct {
 	ProviderLock   bool
 	ProviderBlocks []string
 	Spilled        core.Time // when the dynamic blacklist last had to count the account's calls approximately
+	Overdue        bool      // calls are rejected because an invoice is overdue; see Invoicing.LockDays
 }
 
 var (
 	accountType = schema.Enum[AccountType]("", "client", "vendor").
 			Captioned("Customer", "Carrier")
-	zoneName    = core.ShortText.Formatted("time-zone")
+	// A change carries the zone's name and its UTC offsets (see [core.ParseZone]), but the account keeps only the name.
+	zoneName    = schema.Text(2000).Formatted("time-zone")
 	changeCount = schema.Count("changes")
 )
 
@@ -180,6 +183,7 @@ func (a *Account) Describe(d *schema.Description) {
 		Label("Phone book").Example("11:442079460000:Head office").For("customer reseller")
 	a.describeSigning(d)
 	a.Recording.Describe(d, 170, "customer")
+	a.Invoicing.describe(d)
 }
 
 // describeSigning describes how the account's calls are signed with STIR/SHAKEN.
@@ -282,6 +286,7 @@ func (a *Account) Fields(c *wire.Codec) {
 	wire.Add(&x, 13, &a.Changes, (*wire.Codec).U32)
 	wire.Add(&x, 14, &a.ProviderLock, (*wire.Codec).Bool)
 	wire.AddSlice(&x, 15, &a.ProviderBlocks, core.MaxPrefixes, core.WireDigits)
+	wire.Add(&x, 65, &a.Overdue, (*wire.Codec).Bool)
 	x.End()
 }
 
@@ -307,7 +312,7 @@ func (s *State) admitAccount(tx *core.Tx, a, old *Account) core.Outcome {
 			return core.Reject(core.Conflict, fmt.Sprintf("cannot change the type or currency of account %q while it is used by %s", a.ID, user))
 		}
 	}
-	if r := s.admitBranch(a, old); r.Code != core.OK {
+	if r := cmp.Or(s.admitBranch(a, old), s.admitInvoicing(a)); r.Code != core.OK {
 		return r
 	}
 	if a.Agent != old.Agent {
@@ -317,6 +322,9 @@ func (s *State) admitAccount(tx *core.Tx, a, old *Account) core.Outcome {
 	// A carrier's balance is what we owe the carrier. It may be negative, because we can pay in advance.
 	if a.Balance, err = old.Balance.Terms(a.Balance.Credit, a.AllowDebt || a.Type == Vendor); err != nil {
 		return core.Invalidf("credit", "%v", err)
+	}
+	if r := s.invoices.AdmitAccount(tx, a, old); r.Code != core.OK {
+		return r
 	}
 	if a.Balance.Available() > old.Balance.Available() || a.Balance.Overdraft || a.MaxSpend != old.MaxSpend {
 		s.calls.Funded(tx, a.ID)
@@ -340,6 +348,9 @@ func (s *State) incompatibleReferrer(a *Account) string {
 	return s.env.FirstReferrer(a.Subject(), func(by core.Subject) bool {
 		if by.Kind == core.SubjectSubscription {
 			return a.Type != Client || a.Currency != s.packages.Get(s.subscriptions.Get(by.ID).Package).Currency
+		}
+		if by.Kind == core.SubjectAccount && s.accounts.Get(by.ID).Invoicing.NetWith == a.ID {
+			return !s.accounts.Get(by.ID).netsWith(a)
 		}
 		return s.directory.Incompatible(a, by)
 	})
@@ -367,6 +378,9 @@ func (s *State) releaseAccount(tx *core.Tx, a *Account) core.Outcome {
 	}
 	if a.Live > 0 || a.Type == Vendor && s.calls.UsesCarrier(a.ID) {
 		return core.Reject(core.Conflict, fmt.Sprintf("account %q is used by a live call", a.ID))
+	}
+	if r := s.invoices.ReleaseAccount(tx, a); r.Code != core.OK {
+		return r
 	}
 	s.dropPurchases(a.ID)
 	s.fraud.ForgetAccount(tx, a.ID)

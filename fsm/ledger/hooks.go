@@ -28,3 +28,18 @@ type Fraud interface {
 	// ForgetAccount is called when an account is deleted.
 	ForgetAccount(tx *core.Tx, id string)
 }
+
+// Invoices is the interface through which the ledger reaches the invoices. They belong to package invoices, which this
+// package may not import. Each account is passed for modification.
+type Invoices interface {
+	// Booked is called for each transfer of money from or to a customer.
+	Booked(tx *core.Tx, a *Account, b Booking)
+	// Paid is called for each payment, refund, adjustment and reversal of a customer. The last argument is
+	// [TopUp.Invoice].
+	Paid(tx *core.Tx, a *Account, p Payment, invoice string)
+	// AdmitAccount is the last check before an account is created or changed. It changes nothing if it rejects the
+	// account.
+	AdmitAccount(tx *core.Tx, a, old *Account) core.Outcome
+	// ReleaseAccount is the last check before an account is deleted.
+	ReleaseAccount(tx *core.Tx, a *Account) core.Outcome
+}

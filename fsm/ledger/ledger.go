@@ -35,6 +35,7 @@ type State struct {
 	calls         Calls
 	directory     Directory
 	fraud         Fraud
+	invoices      Invoices
 
 	ix indexes
 }
@@ -84,10 +85,10 @@ func New(env *core.Env, rates *rates.State) *State {
 	return s
 }
 
-// Connect gives the ledger access to the live calls, the directory and the fraud rules. They are passed as interfaces
-// because the ledger must not import their packages. Connect must be called before any other method.
-func (s *State) Connect(calls Calls, directory Directory, fraud Fraud) {
-	s.calls, s.directory, s.fraud = calls, directory, fraud
+// Connect gives the ledger access to the live calls, the directory, the fraud rules and the invoices. They are passed
+// as interfaces because the ledger must not import their packages. Connect must be called before any other method.
+func (s *State) Connect(calls Calls, directory Directory, fraud Fraud, invoices Invoices) {
+	s.calls, s.directory, s.fraud, s.invoices = calls, directory, fraud, invoices
 }
 
 // Reindex builds the indexes from the tables. It must be called after the tables have been loaded.

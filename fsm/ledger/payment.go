@@ -116,6 +116,9 @@ type TopUp struct {
 	Method    string
 	Reference string // a second payment with the same reference is rejected
 	Undoes    uint64 // for a reversal: the payment to reverse
+	// Invoice is the number of the invoice that a payment settles first, or that a refund reopens. It is ignored if the
+	// account has no such invoice.
+	Invoice string
 }
 
 // Kind returns [core.KindTopUp].
@@ -133,6 +136,7 @@ func (b *TopUp) Fields(c *wire.Codec) {
 	wire.Add(&x, 2, &b.Method, core.WireName)
 	wire.Add(&x, 3, &b.Reference, core.WireName)
 	wire.Add(&x, 4, &b.Undoes, (*wire.Codec).Uint)
+	wire.Add(&x, 65, &b.Invoice, core.WireRaw)
 	x.End()
 }
 
@@ -156,6 +160,9 @@ func (s *State) TopUp(tx *core.Tx, b *TopUp) core.Outcome {
 	t.Amount = p.Amount
 	if _, err := s.Post(tx, t, s.HouseBook(tx, s.SellerOf(a), houseCash, a.Currency), a.Book()); err != nil {
 		return core.Reject(core.Invalid, err.Error())
+	}
+	if a.Type == Client {
+		s.invoices.Paid(tx, a, p, b.Invoice)
 	}
 	if p.Amount > 0 {
 		s.DistributeFunds(tx, b.Account)

@@ -37,7 +37,7 @@ func (t *Transfer) Fields(c *wire.Codec) {
 	core.WireRaw(c, &t.Credit)
 	wire.Int(c, &t.Amount)
 	core.WireName(c, &t.Currency)
-	wire.Enum(c, &t.Kind, TransferArrears)
+	wire.Enum(c, &t.Kind, LastTransferKind)
 	core.WireCallID(c, &t.Call)
 	c.Uint(&t.CDR)
 	core.WireMemo(c, &t.Memo)
@@ -64,7 +64,13 @@ const (
 	TransferRent    // recurring fee for a package or a phone
 	TransferMinimum // the difference between the minimum spend and the actual spend
 	TransferGift
-	TransferArrears // a loan that covers a charge the account could not pay, or its repayment
+	TransferArrears  // a loan that covers a charge the account could not pay, or its repayment
+	TransferRounding // the difference between an invoice and its exact charges
+	TransferCreditNote
+	TransferNetting // an invoice that is set off against what we owe the same partner as a carrier
+
+	// LastTransferKind is the newest kind of transfer.
+	LastTransferKind TransferKind = iota
 )
 
 // String returns the name of the transfer kind, such as "payment".
@@ -74,6 +80,7 @@ func (k TransferKind) String() string {
 		TransferCost: "cost", TransferLoss: "loss", TransferAmendment: "amendment",
 		TransferUse: "use", TransferPackage: "package", TransferLapse: "lapse", TransferTax: "tax",
 		TransferCommission: "commission", TransferRent: "rent", TransferMinimum: "minimum", TransferGift: "gift", TransferArrears: "arrears",
+		TransferRounding: "rounding", TransferCreditNote: "credit-note", TransferNetting: "netting",
 	}
 	return core.EnumName(names[:], int(k))
 }
@@ -84,11 +91,12 @@ type Book struct {
 	name    string
 	balance *billing.Balance
 	account *Account // nil unless the ledger account belongs to a customer or carrier
+	sale    CallSale
 }
 
 // Book returns a handle through which a transfer can debit or credit the account. The account must come from
 // [State.EditAccount].
-func (a *Account) Book() Book { return Book{a.ledger(), &a.Balance, a} }
+func (a *Account) Book() Book { return Book{name: a.ledger(), balance: &a.Balance, account: a} }
 
 // HouseBook returns one of the operator's own ledger accounts, such as house:revenue. If seller is not empty, it
 // returns that reseller's equivalent account instead. It creates the account on first use.
@@ -119,6 +127,8 @@ func (s *State) Post(tx *core.Tx, t Transfer, debit, credit Book) (uint64, error
 		s.countFunds(s.ix.operator, t.Currency, credit, t.Amount)
 		s.notifyBalance(tx, &t, debit, -t.Amount)
 		s.notifyBalance(tx, &t, credit, t.Amount)
+		s.reportBooking(tx, &t, &debit, t.Amount)
+		s.reportBooking(tx, &t, &credit, -t.Amount)
 	}
 	return seq, err
 }

@@ -16,6 +16,7 @@ import (
 	"tandem/node/api/openapi"
 	"tandem/node/api/problem"
 	"tandem/node/api/view"
+	"tandem/node/api/zones"
 	"tandem/node/client"
 )
 
@@ -39,7 +40,7 @@ type accountResource = resource[*ledger.Account, client.AccountSettings, client.
 
 func (s moneyAPI) accounts() accountResource {
 	return accountResource{
-		server: s.server, tag: "accounts", roles: []string{client.RoleBilling}, prepare: checkTimeZone,
+		server: s.server, tag: "accounts", roles: []string{client.RoleBilling}, prepare: zones.ResolveAccount,
 		status: view.AccountStatus,
 		forList: func(ctx context.Context) func(*fsm.State, *ledger.Account, *client.Account) {
 			var now core.Time

@@ -7,7 +7,6 @@ import (
 
 	"tandem/fsm"
 	"tandem/fsm/exports"
-	"tandem/fsm/ledger"
 	"tandem/node/api/problem"
 	"tandem/node/api/view"
 	"tandem/node/client"
@@ -41,13 +40,6 @@ func (s callsAPI) checkSchedule(r *exports.ReportSchedule, _ map[string]any) err
 	_, err := s.reportMaker().Check(r.Report, client.ReportQuery{By: r.By, Account: r.Account, Period: "1m"})
 	if wrong, ok := errors.AsType[*report.QueryError](err); ok && wrong.Value != "" && r.Report != exports.LowBalance {
 		return problem.BadField("body."+wrong.Field, wrong.Value, "%s", wrong.Problem)
-	}
-	return nil
-}
-
-func checkTimeZone(a *ledger.Account, _ map[string]any) error {
-	if _, err := report.LoadZone(a.TimeZone); err != nil {
-		return problem.BadField("body.time_zone", problem.Shown(a.TimeZone), "%v", err)
 	}
 	return nil
 }

@@ -7,8 +7,10 @@ import (
 	_ "time/tzdata"
 
 	"tandem/fsm/core"
+	"tandem/fsm/ledger"
 	"tandem/fsm/rates"
 	"tandem/node/api/problem"
+	"tandem/node/office/report"
 )
 
 // Resolve replaces a time zone's name with its UTC offsets. The state machine must not use the time zone database,
@@ -17,6 +19,20 @@ func Resolve(k *rates.Calendar, given map[string]any) (err error) {
 	if name, _ := given["zone"].(string); name != "" {
 		if k.Zone, err = Named(name, time.Now()); err != nil {
 			return problem.BadField("body.zone", problem.Shown(name), "%v", err)
+		}
+	}
+	return nil
+}
+
+// ResolveAccount validates the time zone of an account. If the request sets a zone by name, ResolveAccount appends the
+// zone's UTC offsets, from which the state machine computes the billing periods.
+func ResolveAccount(a *ledger.Account, given map[string]any) error {
+	if _, err := report.LoadZone(a.TimeZone); err != nil {
+		return problem.BadField("body.time_zone", problem.Shown(a.TimeZone), "%v", err)
+	}
+	if name, _ := given["time_zone"].(string); name != "" {
+		if zone, err := Named(a.TimeZone, time.Now()); err == nil {
+			a.TimeZone = zone.String()
 		}
 	}
 	return nil

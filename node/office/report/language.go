@@ -97,6 +97,9 @@ var phrases = map[string][5]string{
 	"Bonus credit":         {"Bonusguthaben", "Saldo promocional", "Crédit offert", "Бонус", "赠送金额"},
 	"Expired bonus credit": {"Verfallenes Bonusguthaben", "Saldo promocional caducado", "Crédit offert expiré", "Истёкший бонус", "过期赠送金额"},
 	"Commission":           {"Provision", "Comisión", "Commission", "Комиссия", "佣金"},
+	"Credit notes":         {"Rechnungskorrekturen", "Facturas rectificativas", "Avoirs", "Кредит-ноты", "贷项通知单"},
+	"Netting":              {"Verrechnung", "Compensación", "Compensation", "Взаимозачёт", "轧差"},
+	"Rounding of invoices": {"Rundung von Rechnungen", "Redondeo de facturas", "Arrondi des factures", "Округление счетов", "发票舍入"},
 	"Arrears deferred or repaid": {
 		"Gestundete oder getilgte Rückstände", "Atrasos aplazados o pagados",
 		"Arriérés reportés ou réglés", "Отсрочка или погашение долга", "欠费挂账或补缴",

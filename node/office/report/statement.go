@@ -17,6 +17,7 @@ var movements = [...]struct{ name, title string }{
 	{"payment", "Payments"}, {"adjustment", "Adjustments"}, {stats.CallCharges, "Calls"}, {stats.CallTaxes, "Tax on calls"},
 	{"rent", "Rents"}, {"package", "Packages"}, {"minimum", "Minimum spend"}, {"tax", "Tax on other charges"},
 	{"gift", "Bonus credit"}, {"lapse", "Expired bonus credit"}, {"commission", "Commission"}, {"arrears", "Arrears deferred or repaid"},
+	{"credit-note", "Credit notes"}, {"netting", "Netting"}, {"rounding", "Rounding of invoices"},
 }
 
 // statement builds an account statement: the opening and closing balances and all movements between them. The summary

@@ -1,0 +1,77 @@
+package invoices
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"tandem/fsm/core"
+	"tandem/fsm/exports"
+	"tandem/fsm/ledger"
+)
+
+// seriesKey identifies a sequence of document numbers. A number consists of the reseller's ID and a dot (unless the
+// operator is the seller), the prefix, and a counter. A prefix has no dot and does not end in a digit, so two series
+// can never produce the same number.
+type seriesKey struct{ Reseller, Prefix string }
+
+func (k seriesKey) compare(o seriesKey) int {
+	return cmp.Or(strings.Compare(k.Reseller, o.Reseller), strings.Compare(k.Prefix, o.Prefix))
+}
+
+func (k seriesKey) number(n uint64) string {
+	if k.Reseller == "" {
+		return fmt.Sprintf("%s%06d", k.Prefix, n)
+	}
+	return fmt.Sprintf("%s.%s%06d", k.Reseller, k.Prefix, n)
+}
+
+func seriesOf(d *Document) seriesKey {
+	return seriesKey{d.Reseller, strings.TrimRight(d.Number[strings.LastIndexByte(d.Number, '.')+1:], "0123456789")}
+}
+
+// series counts the documents that were issued under one prefix, and those of them that retention has deleted.
+type series struct{ Last, Deleted uint64 }
+
+// seriesFor returns the series of a new document. It rejects the document if there is no room for it.
+func (s *State) seriesFor(a *ledger.Account, d *Document) (seriesKey, core.Outcome) {
+	from := s.exports.LetterheadFor(a)
+	prefix := cmp.Or(from.InvoicePrefix, exports.DefaultInvoicePrefix)
+	if d.IsCreditNote() {
+		prefix = cmp.Or(from.CreditPrefix, exports.DefaultCreditPrefix)
+	}
+	k, others := seriesKey{d.Reseller, strings.ReplaceAll(prefix, exports.YearMark, core.DateOf(d.Date).Format("2006"))}, 0
+	if s.series.Get(k) == nil {
+		s.series.Ranked().Above(&seriesKey{Reseller: k.Reseller}, func(other seriesKey) bool {
+			if other.Reseller == k.Reseller {
+				others++
+			}
+			return other.Reseller == k.Reseller
+		})
+	}
+	const shorten = "export old invoices, and then lower the parameter INVOICE_DAYS_KEPT"
+	switch {
+	case others >= maxSeriesEach:
+		return k, core.Reject(core.Full, fmt.Sprintf("the seller has used %d number prefixes, which is the limit: go back to an earlier prefix", others))
+	case s.documents.Len() >= maxDocuments:
+		return k, core.Reject(core.Full, fmt.Sprintf("the cluster holds %d invoices and credit notes, which is the limit: %s", maxDocuments, shorten))
+	case len(s.ix.byAccount[a.ID]) >= maxDocumentsEach:
+		return k, core.Reject(core.Full, fmt.Sprintf("account %q has %d invoices and credit notes, which is the limit: %s", a.ID, maxDocumentsEach, shorten))
+	}
+	return k, core.Outcome{}
+}
+
+// store gives a document the next number of a series, stores it, and queues its mail.
+func (s *State) store(a *ledger.Account, k seriesKey, d Document) *Document {
+	n := s.series.Edit(k)
+	if n == nil {
+		n = s.series.Put(k, series{})
+	}
+	n.Last++
+	s.ix.newest++
+	d.ID, d.Number = s.ix.newest, k.number(n.Last)
+	stored := s.documents.Put(d.ID, d)
+	s.ix.add(stored)
+	s.queueMail(a, stored, 0)
+	return stored
+}
