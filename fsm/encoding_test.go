@@ -184,7 +184,7 @@ func TestEveryFieldIsEncoded(t *testing.T) {
 // could not be encoded.
 func TestLastValues(t *testing.T) {
 	for _, next := range []fmt.Stringer{
-		core.LastKind + 1, core.LastCode + 1, core.SubjectKinds, core.LastEndReason + 1, core.ByServer + 1, calls.CallAnswered + 1, ledger.House + 1, ledger.TransferArrears + 1,
+		core.LastKind + 1, core.LastCode + 1, core.SubjectKinds, core.LastEndReason + 1, core.ByServer + 1, calls.CallAnswered + 1, ledger.House + 1, ledger.LastTransferKind + 1,
 	} {
 		if next.String() != "unknown" {
 			t.Errorf("%T has %s behind what was the last value", next, next)

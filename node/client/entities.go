@@ -460,7 +460,7 @@ type AccountSettings struct {
 	Type               string           `json:"type" enum:"client,vendor" doc:"A customer pays us for calls. A carrier delivers calls through its routing gateways, and we pay it"`
 	Currency           string           `json:"currency" maxLength:"64" doc:"The ISO 4217 currency of the balance. The account's rate table must use the same currency; example: USD"`
 	Language           string           `json:"language,omitzero" enum:"en,de,es,fr,ru,zh" doc:"The language in which statements are written; default: en"`
-	TimeZone           string           `json:"time_zone,omitzero" maxLength:"64" doc:"The time zone for the dates and periods on statements; example: Europe/Berlin; default: UTC (parameter TIME_ZONE)"`
+	TimeZone           string           `json:"time_zone,omitzero" maxLength:"2000" doc:"The time zone for the dates and periods on statements; example: Europe/Berlin; default: UTC (parameter TIME_ZONE)"`
 	Address            string           `json:"address,omitzero" maxLength:"256" doc:"Printed on statements. Separate the lines with semicolons; example: 1 High Street; London"`
 	Email              []string         `json:"email,omitzero" nullable:"false" maxItems:"32" doc:"Scheduled statements are sent to these addresses; example: billing@example.com"`
 	Note               string           `json:"note,omitzero" maxLength:"256" doc:"Free text for your own use. It has no effect on calls"`
@@ -497,6 +497,14 @@ type AccountSettings struct {
 	OwnNumbers         string           `json:"own_numbers,omitzero" maxLength:"64" doc:"The number list with the caller numbers that this account is entitled to use. Calls from them get attestation A; default: the numbers of the account's phones"`
 	Record             uint32           `json:"record,omitzero" minimum:"0" maximum:"100" doc:"Record this percentage of the answered calls. Enter 100 to record every call. The media of a recorded call is always relayed; example: 100; default: 0"`
 	RecordAnnouncement string           `json:"record_announcement,omitzero" enum:"nobody,caller,callee,both" doc:"Tell these parties at the start of a recorded call that the call is recorded; default: nobody"`
+	InvoicePeriod      string           `json:"invoice_period,omitzero" enum:"manual,week,half-month,month" doc:"Issue an invoice at the end of each period, at midnight in the account's time zone. Weeks end on Sunday, and the first half of a month ends on the 15th"`
+	PaymentDays        uint16           `json:"payment_days,omitzero" minimum:"0" maximum:"365" doc:"An invoice is due this many days after its date; default: 14"`
+	LockOverdue        uint16           `json:"lock_overdue,omitzero" minimum:"0" maximum:"365" doc:"Reject the account's calls while an invoice is overdue by this many days or more. Emergency calls and the portal still work; default: never"`
+	Itemised           bool             `json:"itemised,omitzero" doc:"Give each destination and each recurring fee its own line on invoices. This applies to charges that are booked from now on"`
+	TaxID              string           `json:"tax_id,omitzero" maxLength:"64" doc:"The VAT identification number or other tax number, as printed on invoices; example: DE123456789"`
+	ReverseCharge      bool             `json:"reverse_charge,omitzero" doc:"Print \"Reverse charge\" on invoices, because the customer accounts for the VAT. The account needs a tax number and must have no tax rates"`
+	TaxNote            string           `json:"tax_note,omitzero" maxLength:"256" doc:"Printed on invoices, for example to name the law that exempts the customer from tax"`
+	NetWith            string           `json:"net_with,omitzero" maxLength:"64" doc:"The carrier account of the same partner. What we owe that carrier is deducted from each invoice"`
 }
 
 // Entity implements [Settings].
@@ -1683,10 +1691,17 @@ func (c *Client) DeleteUser(ctx context.Context, id string) (Done, error) {
 
 // LetterheadSettings is what operators decide about letterheads.
 type LetterheadSettings struct {
-	Name    string `json:"name" maxLength:"64" doc:"Printed as the sender of statements"`
-	Address string `json:"address,omitzero" maxLength:"256" doc:"Printed on statements. Separate the lines with semicolons; example: 1 High Street; London"`
-	Footer  string `json:"footer,omitzero" maxLength:"256" doc:"Printed at the bottom of each page, for example your tax number and bank account"`
-	Logo    string `json:"logo,omitzero" maxLength:"131072" doc:"A PNG or JPEG image that is printed on statements. The API takes it in base64"`
+	Name           string   `json:"name" maxLength:"64" doc:"Printed as the sender of statements"`
+	Address        string   `json:"address,omitzero" maxLength:"256" doc:"Printed on statements. Separate the lines with semicolons; example: 1 High Street; London"`
+	Footer         string   `json:"footer,omitzero" maxLength:"256" doc:"Printed at the bottom of each page, for example your tax number and bank account"`
+	Logo           string   `json:"logo,omitzero" maxLength:"131072" doc:"A PNG or JPEG image that is printed on statements. The API takes it in base64"`
+	TaxID          string   `json:"tax_id,omitzero" maxLength:"64" doc:"The VAT identification number or other tax number, as printed on invoices; example: DE123456789"`
+	PaymentDetails string   `json:"payment_details,omitzero" maxLength:"256" doc:"Printed on invoices that have an amount to pay. Separate the lines with semicolons; example: IBAN DE02 1203 0000 0000 2020 51"`
+	InvoicePrefix  string   `json:"invoice_prefix,omitzero" maxLength:"24" doc:"Invoice numbers consist of this prefix and a counter. Each prefix has its own counter, and {year} stands for the year of issue; example: RE-{year}-; default: INV-{year}-"`
+	CreditPrefix   string   `json:"credit_prefix,omitzero" maxLength:"24" doc:"The prefix of the numbers of credit notes. If it equals the prefix of invoice numbers, both share one counter; example: GS-{year}-; default: CN-{year}-"`
+	Channel        string   `json:"channel,omitzero" maxLength:"64" doc:"Mail invoices, credit notes and reminders through this channel, to the email addresses of each account; default: send no mail"`
+	ReminderDays   []uint16 `json:"reminder_days,omitzero" nullable:"false" maxItems:"8" doc:"Mail a reminder when an invoice has been overdue for each of these numbers of days; example: 3,10,20; default: no reminders"`
+	TaxCurrency    string   `json:"tax_currency,omitzero" maxLength:"64" doc:"The currency in which you account for tax. An invoice in another currency also shows its tax in this currency, at the exchange rate of its date; example: EUR; default: the currency of each invoice"`
 }
 
 // Entity implements [Settings].
