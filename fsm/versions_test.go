@@ -104,6 +104,7 @@ func example(e *core.Entity, f *schema.Field) string {
 		"signing key certificate": "-----BEGIN CERTIFICATE-----", "signing key url": "https://cr.example/a.pem",
 		"trust list certificates": "-----BEGIN CERTIFICATE-----", "crls": "https://cr.example/crl",
 		"signs": "false", "block_categories": "spam", "routing_from": "auto",
+		"net_with": "", "reverse_charge": "false", "invoice_prefix": "R-{year}-", "credit_prefix": "C-", "tax_currency": "EUR",
 		"type": "client", "currency": "USD", "zone": "UTC", "periods": "peak=mon-fri 08:00-18:00", "special": "2026-12-25=sat=Christmas",
 		"rounding": "1/4/up", "deck": `{"sheet":"Rates"}`, "access_ips": "198.51.100.0/24", "addrs": "198.51.100.7", "health_check_addr": "198.51.100.8",
 		"caller_plan": "0:44,49", "callee_plan": "00:", "lengths": "3-15", "contexts": "pbx.example=4420", "resend": "500", "causes": "503=480",

@@ -54,6 +54,7 @@ type AreaSettings struct {
 	Locations string   `json:"locations,omitzero" maxLength:"64" doc:"For mobile numbers: a number table that gives the home location of each number in this area. For example, the row 861380010*,8610 places numbers that start with 861380010 in the geographic area with the prefix 8610"`
 	Name      string   `json:"name,omitzero" maxLength:"64" doc:"Name that CDRs and reports show for calls to this area; example: New York, USA"`
 	Note      string   `json:"note,omitzero" maxLength:"256" doc:"Free text for your own use. It has no effect on calls"`
+	State     string   `json:"state,omitzero" maxLength:"64" doc:"The US state that the area lies in. A call between two areas with the same state is priced as intrastate; example: NJ; default: the ID of the area"`
 }
 
 // Entity implements [Settings].
@@ -395,19 +396,22 @@ func (c *Client) DeleteAlarmRule(ctx context.Context, id string) (Done, error) {
 
 // Rounding is a value of "rounding".
 type Rounding struct {
-	ThresholdMs uint16 `json:"threshold_ms,omitzero" minimum:"0" maximum:"999" doc:"Round a partial second up to a full second if it has at least this many milliseconds. Enter 1 to bill every started second; default: 50"`
-	Decimals    uint8  `json:"decimals" minimum:"0" maximum:"6" doc:"Fees are rounded to this many decimal places"`
-	Mode        string `json:"mode" enum:"half-up,up,down,half-even" doc:"The direction in which fees are rounded"`
+	ThresholdMs uint16         `json:"threshold_ms,omitzero" minimum:"0" maximum:"999" doc:"Round a partial second up to a full second if it has at least this many milliseconds. Enter 1 to bill every started second; default: 50"`
+	Decimals    uint8          `json:"decimals" minimum:"0" maximum:"6" doc:"Fees are rounded to this many decimal places"`
+	Mode        string         `json:"mode" enum:"half-up,up,down,half-even" doc:"The direction in which fees are rounded"`
+	Unit        billing.Amount `json:"unit,omitzero" doc:"Round fees to a multiple of this amount, instead of to a number of decimal places; example: 0.05"`
 }
 
 // RateTableSettings is what operators decide about rate tables.
 type RateTableSettings struct {
-	Currency string      `json:"currency" maxLength:"64" doc:"The ISO 4217 currency of all rates in the table; example: USD"`
-	Rounding *Rounding   `json:"rounding,omitzero" doc:"How this table rounds talk time and fees. For example, 50/4/up means that a partial second of at least 50 ms is billed as a full second, that fees have 4 decimals, and that fees are rounded up; example: 50/4/up; default: the system's billing parameters"`
-	Calendar string      `json:"calendar,omitzero" maxLength:"64" doc:"The calendar that supplies the time zone and named periods, such as peak and off-peak; default: the system time zone, no named periods"`
-	Split    bool        `json:"split,omitzero" doc:"If a call spans several periods, such as peak and off-peak, charge each part at the rate of its period. Otherwise, the rate at the start applies to the whole call"`
-	Agent    string      `json:"agent,omitzero" maxLength:"64" doc:"The reseller that may edit this table and assign it to its customers"`
-	Deck     *DeckLayout `json:"deck,omitzero" doc:"The import profile, in JSON. It stores how to read the columns and notes of this table's rate decks, and each import updates it; example: {\"increments\":\"60/60\"}"`
+	Currency     string      `json:"currency" maxLength:"64" doc:"The ISO 4217 currency of all rates in the table; example: USD"`
+	Rounding     *Rounding   `json:"rounding,omitzero" doc:"How this table rounds talk time and fees. For example, 50/4/up means that a partial second of at least 50 ms is billed as a full second, that fees have 4 decimals, and that fees are rounded up; example: 50/4/up; default: the system's billing parameters"`
+	Calendar     string      `json:"calendar,omitzero" maxLength:"64" doc:"The calendar that supplies the time zone and named periods, such as peak and off-peak; default: the system time zone, no named periods"`
+	Split        bool        `json:"split,omitzero" doc:"If a call spans several periods, such as peak and off-peak, charge each part at the rate of its period. Otherwise, the rate at the start applies to the whole call"`
+	Agent        string      `json:"agent,omitzero" maxLength:"64" doc:"The reseller that may edit this table and assign it to its customers"`
+	Deck         *DeckLayout `json:"deck,omitzero" doc:"The import profile, in JSON. It stores how to read the columns and notes of this table's rate decks, and each import updates it; example: {\"increments\":\"60/60\"}"`
+	PricedCaller string      `json:"priced_caller,omitzero" enum:"pai,from" doc:"In a carrier's rate table: the header from which the carrier reads the caller when it charges by origin or jurisdiction. The value \"pai\" uses P-Asserted-Identity if we send that header, and otherwise From; default: pai"`
+	Jurisdiction string      `json:"jurisdiction,omitzero" enum:"lrn,dialled" doc:"Which number decides the US state of a ported callee: its routing number (LRN) or the dialled number; default: lrn"`
 }
 
 // Entity implements [Settings].
