@@ -52,19 +52,33 @@ func (s Sections) String() string {
 	return strings.Join(items, ",")
 }
 
-// Raised returns the sections with higher fees. It first adds the given percentage to each fee, rounded up to nine
-// decimals, and then adds the given price per minute. Neither argument may be negative. A fee that would exceed one
-// million currency units is capped at that amount.
-func (s Sections) Raised(percent, perMinute Price) (out Sections) {
+// Plus returns the sections with a price per minute added to the fee of each. The price must not be negative.
+func (s Sections) Plus(perMinute Price) (out Sections) {
 	for seconds, fee := range s.all() {
-		more, ok := Scale(Price(fee), percent, 100*Par)
-		sum := mul(uint64(perMinute), uint64(seconds)).add(wide{lo: fee}).add(wide{lo: (uint64(more) + 59) / 60 * 60})
-		if most := (wide{lo: maxSectionFee}); !ok || most.less(sum) {
-			sum = most
-		}
-		out = out.with(uint32(seconds), sum.lo)
+		out = out.with(uint32(seconds), capped(mul(uint64(perMinute), uint64(seconds)).add(wide{lo: fee})))
 	}
 	return out
+}
+
+// Marked returns the sections with a markup: a percentage plus a fixed price per minute, or the given margin per minute
+// if that is more. The arguments must not be negative. The fees are rounded up to nine decimals.
+func (s Sections) Marked(percent, fixed, margin Price) (out Sections) {
+	for seconds, fee := range s.all() {
+		share, ok := Scale(Price(fee), percent, 100*Par)
+		more := max(capped(mul(uint64(fixed), uint64(seconds)).add(wide{lo: uint64(share)})), capped(mul(uint64(margin), uint64(seconds))))
+		if !ok {
+			more = maxSectionFee
+		}
+		out = out.with(uint32(seconds), min((fee+more+59)/60*60, maxSectionFee))
+	}
+	return out
+}
+
+func capped(fee wide) uint64 {
+	if fee.hi > 0 {
+		return maxSectionFee
+	}
+	return min(fee.lo, maxSectionFee)
 }
 
 // Fees returns the fees of the sections that begin within the given number of billed seconds, in billionths of a
@@ -72,6 +86,22 @@ func (s Sections) Raised(percent, perMinute Price) (out Sections) {
 func (s Sections) Fees(billed int64) (fees Price, rest int64) {
 	end, sum := s.through(billed)
 	return Price(sum / 60), max(billed-end, 0)
+}
+
+// Exceeds reports whether a call costs more at rate r than at rate o, if it ends within the sections of either rate or
+// just after them.
+func (r Rate) Exceeds(o Rate) bool {
+	dearer := func(talk int64) bool { return o.exact(uint64(o.round(talk))).less(r.exact(uint64(r.round(talk)))) }
+	for _, s := range [...]Sections{r.Sections, o.Sections} {
+		end := int64(0)
+		for seconds := range s.all() {
+			if dearer(end+1) || dearer(end+seconds) || dearer(end+seconds+1) {
+				return true
+			}
+			end += seconds
+		}
+	}
+	return false
 }
 
 // through adds up the sections that begin within the given number of seconds. It returns the second at which the last

@@ -82,7 +82,7 @@ func (g *Generator) rate(table, prefix string) rates.RateRow {
 // table includes night rates. If the argument "named" is true, these rates use a named period of the calendar "work".
 // Otherwise they list their hours directly.
 func (g *Generator) chunks(table string, named bool) (first, second *rates.ImportRates, rows uint32) {
-	version := g.unique()
+	version, byCaller := g.unique(), g.oneIn(2)
 	chunk := func(number uint32, prefixes ...string) *rates.ImportRates {
 		var all []rates.RateRow
 		for _, prefix := range prefixes {
@@ -94,12 +94,31 @@ func (g *Generator) chunks(table string, named bool) (first, second *rates.Impor
 			if row.Price, row.Period = row.Price/2, night(named); prefix == "44" || prefix == "49" {
 				all = append(all, row)
 			}
+			if classes := map[string][]string{"1": {rates.Interstate, rates.Intrastate}, "44": {rates.InvalidCaller, "near"}}; byCaller {
+				for _, class := range classes[prefix] {
+					all = append(all, g.classRate(table, prefix, class))
+				}
+			}
 		}
 		rows += uint32(len(all))
 		return &rates.ImportRates{Table: table, Version: version, Chunk: number, Rows: rates.PackRates(all)}
 	}
 	first, second = chunk(0, "1", "33", "44", "4477"), chunk(1, "4490", "49", "881")
+	if byCaller {
+		first.Groups = rates.Groups{{Name: "near", Origins: pick(g, "44", "33 4420", "not 44")}}
+	}
 	return first, second, rows
+}
+
+// classRate returns a random price with sections, or a random surcharge, for one class of calls.
+func (g *Generator) classRate(table, prefix, class string) rates.RateRow {
+	row := g.rate(table, prefix)
+	if row.Class = class; g.oneIn(2) {
+		row.Kind, row.Price, row.Minimum, row.Free = rates.KindSurcharge, row.Price/10, 0, 0
+	} else {
+		row.Sections, _ = billing.ParseSections(pick(g, "", "5=0.02", "2=0,7=0.03")) // these texts are valid
+	}
+	return row
 }
 
 func night(named bool) string {
@@ -153,8 +172,15 @@ func (g *Generator) failImport(s *fsm.State) []core.Body {
 
 func (g *Generator) setRate(s *fsm.State) []core.Body {
 	table := g.item(core.SubjectRateTable).id
-	b := &rates.SetRate{Table: table, Row: g.rate(table, pick(g, "44", "4420", "4477", "4930")), Given: rates.RateFields(g.dice.IntN(32))}
-	b.Row.From, b.Row.Period = core.InstantOf(g.when(s)), pick(g, "", "", night(usesWorkCalendar(s, table)))
+	b := &rates.SetRate{Table: table, Row: g.rate(table, pick(g, "44", "4420", "4477", "4930")), Given: rates.RateFields(g.dice.IntN(64))}
+	b.Row.Period = pick(g, "", "", night(usesWorkCalendar(s, table)))
+	if g.oneIn(3) {
+		b.Row = g.classRate(table, b.Row.Prefix, "near")
+		b.Row.Origins = pick(g, "44", "4420 49")
+	} else if b.Row.Prefix == "4930" && g.oneIn(3) {
+		b.Row.Kind = rates.KindLocked
+	}
+	b.Row.From = core.InstantOf(g.when(s))
 	b.Close = b.Row.Prefix == "4477" && g.oneIn(2)
 	return g.authored(s, table, b)
 }

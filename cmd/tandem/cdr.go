@@ -108,6 +108,8 @@ func cdrBilling(account string) []render.Column[client.CDR] {
 		cli.Col("PACKAGES", func(r R) any { return packagesText(r.Packages) }),
 		cli.Col("RESELLER", share(func(h *client.Share) any { return h.Account })),
 		cli.Col("RESELLER PAID", share(func(h *client.Share) any { return h.Fee })),
+		cli.Col("RATE CLASS", price(sell, func(c *client.CallRate) any { return c.Class })),
+		cli.Col("COST CLASS", price(buy, func(c *client.CallRate) any { return c.Class })),
 		cli.Col("RESELLER TAX", share(func(h *client.Share) any { return h.Tax })),
 		cli.Col("RESELLER PROFIT", share(func(h *client.Share) any { return h.Profit })),
 		cli.Col("RESELLER PREFIX", share(func(h *client.Share) any { return cmp.Or(h.Rate, &client.CallRate{}).Prefix })),
@@ -308,6 +310,12 @@ func rateText(r *client.CallRate) any {
 	text := fmt.Sprintf("%s/min for %s", r.Price, cmp.Or(r.Prefix, "all"))
 	if r.Area != "" {
 		text += fmt.Sprintf(" %q", r.Area)
+	}
+	if r.Class != "" {
+		text += ", class " + r.Class
+	}
+	if r.Sections != "" {
+		text += ", sections " + r.Sections
 	}
 	text += fmt.Sprintf(", %d/%d", int(r.First.Duration().Seconds()), int(r.Next.Duration().Seconds()))
 	if r.ConnectFee != 0 {

@@ -68,6 +68,7 @@ func (a callCommands) simulate(ctx context.Context, c *client.Client, s client.S
 		cli.Col("PREFIX", func(c candidate) any { return c.Prefix }),
 		cli.Col("PRI", func(c candidate) any { return c.unless(c.Priority) }),
 		cli.Col("BUY", func(c candidate) any { return c.unless(c.Cost) }),
+		cli.Col("CLASS", func(c candidate) any { return c.CostClass }),
 		cli.Col("PROFIT", func(c candidate) any { return knownPrice(c.Profit) }),
 		cli.Col("ASR", func(c candidate) any { return answerRatio(c.Quality) }),
 		cli.Col("CH", func(c candidate) any { return channels(c) }),
@@ -153,6 +154,9 @@ func simulated(p render.Printer, s client.Simulation) string {
 	if r := s.Rate; r != nil {
 		line("sell", "%s %q  table %s version %d  %s %s/min  %d/%d  -> funds for %s, first quota %s", r.Prefix, r.Area, r.Table, r.Version,
 			r.Price, s.Currency, int(r.First.Duration().Seconds()), int(r.Next.Duration().Seconds()), p.Text(s.Affords), p.Text(s.Quota))
+		if r.Class != "" {
+			line("class", "%s", r.Class)
+		}
 		if s.Prepaid != 0 {
 			line("packages", "%s of the first quota", p.Text(s.Prepaid))
 		}

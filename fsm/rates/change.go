@@ -91,9 +91,7 @@ func (b *SetRate) Fields(c *wire.Codec) {
 	b.Row.Fields(c)
 	wire.Enum(c, &b.Given, GivenArea|GivenConnectFee|GivenIncrements|GivenMinimum|GivenFree|GivenSections)
 	c.Bool(&b.Close)
-	x := c.Extra()
-	wire.Add(&x, 55, &b.Row.Origins, wireOrigins)
-	x.End()
+	c.Extra().End()
 }
 
 // RateFields is a bit set that says which optional fields of a rate, such as the connect fee, a [SetRate] command
@@ -147,7 +145,7 @@ func (s *State) SetRate(tx *core.Tx, b *SetRate) core.Outcome {
 	switch {
 	case b.Close && !cut:
 		return core.Reject(core.NotFound, fmt.Sprintf("rate table %q has no rate for exactly the prefix %s at that time", t.ID, row.Prefix))
-	case rowsOfClass(rows, row.Class) > maxTimes || len(rows) > MaxPrefixRows:
+	case len(OfClass(rows, row.Class)) > maxTimes || len(rows) > MaxPrefixRows:
 		return core.Reject(core.Full, fmt.Sprintf("prefix %s can have at most %d scheduled prices in one class, and %d in all classes",
 			row.Prefix, maxTimes, MaxPrefixRows))
 	}
@@ -162,15 +160,6 @@ func (s *State) SetRate(tx *core.Tx, b *SetRate) core.Outcome {
 	s.tables.Edit(t.ID).Changed = s.env.Index
 	tx.Emit(core.Event{Kind: core.EventConfig, ID: t.ID})
 	return core.Outcome{Count: uint64(len(rows))}
-}
-
-func rowsOfClass(rows []RateRow, class string) (n int) {
-	for i := range rows {
-		if rows[i].Class == class {
-			n++
-		}
-	}
-	return n
 }
 
 // groupsAfter returns the origin groups that a version has after a change of one row, or rejects the change. The
@@ -220,11 +209,11 @@ func (s *State) withPast(rows, old []RateRow, change RateRow) []RateRow {
 		if change.From == now && r.Alike(&change) && r.From < now && !r.ended(now) {
 			r.Until = now
 		}
-		if r.ended(now) && !r.ended(forgotten) && len(all) < MaxPrefixRows && rowsOfClass(all, r.Class) < maxTimes {
-			all = append(all, r)
+		if r.ended(now) && !r.ended(forgotten) && len(all) < MaxPrefixRows && len(OfClass(all, r.Class)) < maxTimes {
+			at, _ := slices.BinarySearchFunc(all, r, inOrder)
+			all = slices.Insert(all, at, r)
 		}
 	}
-	slices.SortFunc(all, inOrder)
 	return all
 }
 

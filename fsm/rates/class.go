@@ -113,8 +113,8 @@ func (l *lookup) find() (price, surcharge match) {
 // have the highest rank, the dearest applies. The argument hours may hold the parsed period of each row.
 func (l *lookup) choose(rows PackedRates, surcharge bool, hours []core.Hours) (best match) {
 	for from, to := 0, 0; from < len(rows.rows); from = to {
-		class := rows.class(from)
-		for to = from + 1; to < len(rows.rows) && rows.class(to) == class; {
+		class := rows.Class(from)
+		for to = from + 1; to < len(rows.rows) && rows.Class(to) == class; {
 			to++
 		}
 		row := l.pick(&rows, from, to, hours)
@@ -193,7 +193,7 @@ func (surcharge *match) over(price *match) bool { return surcharge.rank > max(pr
 // addTo adds a surcharge to a rate. If the surcharge has its own billing increments, they replace those of the rate.
 func (surcharge *match) addTo(r *billing.Rate) {
 	row := surcharge.row
-	r.Price, r.ConnectFee, r.Sections = r.Price+row.price, r.ConnectFee+row.connectFee, r.Sections.Raised(0, row.price)
+	r.Price, r.ConnectFee, r.Sections = r.Price+row.price, r.ConnectFee+row.connectFee, r.Sections.Plus(row.price)
 	if r.Class = row.class(surcharge.rows.texts); row.first != 0 || row.next != 0 {
 		r.First, r.Next = billing.Seconds(row.first), billing.Seconds(row.next)
 	}

@@ -67,17 +67,28 @@ func (gs Groups) With(g Group) Groups {
 
 // Check returns an error if a group is invalid, or if the groups exceed a limit.
 func (gs Groups) Check() error {
-	size := 0
+	if err := gs.CheckSize(); err != nil {
+		return err
+	}
 	for i, g := range gs {
-		if size += len(g.Name) + len(g.Origins); size > maxAllOrigins || i == MaxGroups {
-			return fmt.Errorf("a rate table can have at most %d origin groups, with %d digits in total", MaxGroups, maxAllOrigins)
-		}
 		if err := g.check(); err != nil {
 			return fmt.Errorf("origin group %.*q: %w", core.MaxName, g.Name, err)
 		}
 		if i > 0 && gs[i-1].Name >= g.Name {
 			return errors.New("the origin groups are not sorted by name")
 		}
+	}
+	return nil
+}
+
+// CheckSize returns an error if the groups together exceed a limit.
+func (gs Groups) CheckSize() error {
+	size := 0
+	for _, g := range gs {
+		size += len(g.Name) + len(g.Origins)
+	}
+	if size > maxAllOrigins || len(gs) > MaxGroups {
+		return fmt.Errorf("a rate table can have at most %d origin groups, with %d digits in total", MaxGroups, maxAllOrigins)
 	}
 	return nil
 }
@@ -163,11 +174,17 @@ func (s *State) putVersion(k core.VersionKey, v rateVersion) {
 func (s *State) HasClasses() bool { return s.ix.classed > 0 }
 
 // ByCaller reports whether the prices of a rate table's current version depend on the caller.
-func (s *State) ByCaller(table string) bool {
-	t := s.tables.Get(table)
-	if t == nil {
-		return false
+func (s *State) ByCaller(table string) bool { return s.current(table).Classes }
+
+// Groups returns the origin groups of a rate table's current version.
+func (s *State) Groups(table string) Groups { return s.current(table).Groups }
+
+// current returns a rate table's current version, or the zero version if there is none.
+func (s *State) current(table string) (v rateVersion) {
+	if t := s.tables.Get(table); t != nil {
+		if found := s.versions.Get(core.VersionKey{Table: table, Version: t.versionAt(s.env.Now)}); found != nil {
+			v = *found
+		}
 	}
-	v := s.versions.Get(core.VersionKey{Table: table, Version: t.versionAt(s.env.Now)})
-	return v != nil && v.Classes
+	return v
 }

@@ -91,6 +91,7 @@ func (r *RateRow) Fields(c *wire.Codec) {
 	wire.Add(&x, 55, &r.Class, core.WireName)
 	wire.Add(&x, 56, &r.Kind, func(c *wire.Codec, k *Kind) { wire.Enum(c, k, KindLocked) })
 	wire.Add(&x, 57, &r.Sections, core.WireSections)
+	wire.Add(&x, 58, &r.Origins, wireOrigins)
 	x.End()
 }
 
@@ -307,13 +308,13 @@ func checkRow(checkPeriod func(string) error, rows *PackedRates, i int, r *RateR
 		return nil
 	case r.Prefix < last || i == 0:
 		return fmt.Errorf("rows are not sorted: prefix %q comes after %q", r.Prefix, last)
-	case i >= maxTimes && rows.Prefix(i-maxTimes) == r.Prefix && rows.class(i-maxTimes) == r.Class:
+	case i >= maxTimes && rows.Prefix(i-maxTimes) == r.Prefix && rows.Class(i-maxTimes) == r.Class:
 		return fmt.Errorf("prefix %q has more than %d rows", r.Prefix, maxTimes)
 	case i >= MaxPrefixRows && rows.Prefix(i-MaxPrefixRows) == r.Prefix:
 		return fmt.Errorf("prefix %q has more than %d rows in all of its classes", r.Prefix, MaxPrefixRows)
 	}
 	before := &rows.rows[i-1]
-	order := cmp.Or(strings.Compare(r.Class, rows.class(i-1)), strings.Compare(r.Period, before.period.in(rows.texts)))
+	order := cmp.Or(strings.Compare(r.Class, rows.Class(i-1)), strings.Compare(r.Period, before.period.in(rows.texts)))
 	if order > 0 || order == 0 && before.until != 0 && before.until <= r.From {
 		return nil
 	}
@@ -336,13 +337,19 @@ func (r *RateRow) check(checkPeriod func(string) error) error {
 		return fmt.Errorf("connect fee %s exceeds the limit of %s", r.ConnectFee, maxConnectFee)
 	case r.Until != 0 && r.Until <= r.From:
 		return fmt.Errorf("the end date of prefix %q is before its effective date", r.Prefix)
-	case r.Kind == KindSurcharge && (r.Class == "" || r.Period != "" || r.Sections != "" || r.Minimum != 0 || r.Free != 0):
-		return fmt.Errorf("the surcharge of prefix %q needs a class, and cannot have hours, sections, a minimum or free seconds", r.Prefix)
 	}
-	if err := cmp.Or(schema.CheckText(r.Area), checkPeriod(r.Period)); err != nil {
+	if err := cmp.Or(schema.CheckText(r.Area), checkPeriod(r.Period), r.CheckSurcharge()); err != nil {
 		return err
 	}
 	return r.Rate().Validate()
+}
+
+// CheckSurcharge returns an error if the row is a surcharge and has terms that a surcharge cannot have.
+func (r *RateRow) CheckSurcharge() error {
+	if r.Kind == KindSurcharge && (r.Class == "" || r.Period != "" || r.Sections != "" || r.Minimum != 0 || r.Free != 0) {
+		return errors.New("a surcharge needs a class, and cannot have hours, sections, a minimum duration or free seconds")
+	}
+	return nil
 }
 
 // Rate returns the row's terms with the default rounding.

@@ -105,7 +105,8 @@ func (r *packedRate) sections(texts string) billing.Sections {
 	return billing.Sections(rare[2+rare[1]:])
 }
 
-func (p *PackedRates) class(i int) string { return p.rows[i].class(p.texts) }
+// Class returns the class of row i.
+func (p *PackedRates) Class(i int) string { return p.rows[i].class(p.texts) }
 
 func (k *ratePacker) add(text string, before textRef) textRef {
 	if before.in(k.texts.String()) == text { // adjacent rows usually have the same area
@@ -196,7 +197,9 @@ func (p *PackedRates) Fields(c *wire.Codec) {
 				k.texts.Grow(room - k.texts.Len())
 			}
 			row = RateRow{Area: row.Area}
-			row.Fields(c)
+			if row.Fields(c); row.Origins != "" {
+				c.Fail("a stored rate has its own origins: %w", wire.ErrMalformed)
+			}
 			*r = k.pack(&row)
 		})
 		p.texts = k.texts.String()

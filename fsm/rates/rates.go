@@ -127,7 +127,7 @@ func (s *State) Verify() error {
 		v, rows := s.versions.Get(k.VersionKey), &s.changes.Get(k).Rows
 		valid := v != nil && len(k.Prefix) <= billing.MaxPrefix
 		for i := 0; valid && i < rows.Len(); i++ {
-			valid = v.Groups.checkClass(rows.class(i)) == nil
+			valid = v.Groups.checkClass(rows.Class(i)) == nil
 		}
 		if !valid {
 			return fmt.Errorf("rate table %s: a stored price change in version %d is invalid", k.Table, k.Version)

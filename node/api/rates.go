@@ -25,8 +25,9 @@ type rateTableResource = resource[*rates.RateTable, client.RateTableSettings, cl
 func (s ratesAPI) rateTables() rateTableResource {
 	return rateTableResource{
 		server: s.server, tag: "rates", roles: []string{client.RoleBilling, client.RoleRouting}, prepare: checkDeck,
-		status: func(_ *fsm.State, t *rates.RateTable, out *client.RateTable) {
+		status: func(st *fsm.State, t *rates.RateTable, out *client.RateTable) {
 			out.Version, out.Rows, out.Previous, out.Pending = t.Active, t.Rows, t.Previous, len(t.Pending)
+			out.Groups = deck.GroupsOf(st.Rates.Groups(t.ID))
 		},
 	}
 }
@@ -111,6 +112,7 @@ type getRate struct {
 	Named
 	Reading
 	Number string `path:"number" minLength:"1" maxLength:"63"`
+	Caller string `query:"caller" maxLength:"63" doc:"The caller's number, for prices by origin or jurisdiction; default: an anonymous caller"`
 	At     string `query:"at" maxLength:"40" doc:"Time at which the rate applies. A date, or a date and time, in the time zone of the table's calendar, or an RFC 3339 time; default: now"`
 }
 
@@ -123,12 +125,13 @@ func (s ratesAPI) rateOf(_ context.Context, in *getRate) (*object[client.Rate], 
 	if err != nil {
 		return nil, err
 	}
+	caller, _ := number.Normalise(in.Caller) // an invalid caller is anonymous, as in a call
 	var row rates.RateRow
 	var table, found, assumed bool
 	var index, version uint64
 	s.cfg.State.View(func(st *fsm.State) {
 		_, table = st.Rates.RateTable(in.ID)
-		row, version, found = st.Rates.LookupRate(in.ID, rates.Query{Number: n.Digits}, cmp.Or(at, max(now(), st.At())))
+		row, version, found = st.Rates.LookupRate(in.ID, rates.Query{Number: n.Digits, Caller: caller.Digits}, cmp.Or(at, max(now(), st.At())))
 		assumed = at != 0 && slices.ContainsFunc(st.Rates.RateVersions(in.ID), func(v rates.RateVersion) bool { return v.Version == version && at < v.At })
 		index = st.Index()
 	})

@@ -45,12 +45,15 @@ func (s ratesAPI) setRate(ctx context.Context, in *setRate) (*object[client.Rate
 	if err != nil {
 		return nil, err
 	}
-	change := ratebook.Command(in.ID, in.Number, from, b)
+	change, err := ratebook.Command(in.ID, in.Number, from, b)
+	if err != nil {
+		return nil, err
+	}
 	r, err := s.commit(ctx, in.Key, change)
 	if err != nil {
 		return nil, err
 	}
-	rate := s.book().RateAt(in.ID, in.Number, change.Row.Period, max(now(), r.At, from))
+	rate := s.book().RateAt(in.ID, &change.Row, max(now(), r.At, from))
 	return &object[client.Rate]{Index: r.Index, Body: rate}, nil
 }
 
@@ -60,6 +63,7 @@ type closeRate struct {
 	Number string `path:"number" minLength:"1" maxLength:"32" doc:"Prefix"`
 	From   string `query:"from" maxLength:"40" doc:"When the removal takes effect, in the same formats as for a price change; default: now"`
 	Period string `query:"period" maxLength:"64" doc:"Only the price for these hours"`
+	Class  string `query:"class" maxLength:"64" doc:"Remove the price for this origin group or jurisdiction; default: the base price"`
 }
 
 func (s ratesAPI) closeRate(ctx context.Context, in *closeRate) (*object[client.Done], error) {
@@ -68,7 +72,7 @@ func (s ratesAPI) closeRate(ctx context.Context, in *closeRate) (*object[client.
 		return nil, err
 	}
 	return s.remove(ctx, in.Key, &rates.SetRate{
-		Table: in.ID, Close: true, Row: rates.RateRow{Prefix: in.Number, From: core.InstantOf(from), Period: ratebook.PeriodOf(in.Period)},
+		Table: in.ID, Close: true, Row: rates.RateRow{Prefix: in.Number, From: core.InstantOf(from), Period: ratebook.PeriodOf(in.Period), Class: in.Class},
 	})
 }
 

@@ -63,7 +63,7 @@ func (s ratesAPI) priceList(ctx context.Context, in *makePriceList) (*csvAnswer,
 		return nil, problem.BadField("query", "", "%v", err)
 	}
 	out := &csvAnswer{Index: l.Index, Disposition: "attachment; filename=" + strconv.Quote(in.ID+"."+in.Format)}
-	out.Body, out.Type, err = sheet.Write(in.Format, deck.Offer(rows, before, l.Table.Currency, core.InstantOf(from)))
+	out.Body, out.Type, err = sheet.WriteDeck(in.Format, deck.Offer(rows, before, l.Table.Currency, core.InstantOf(from)))
 	return out, err
 }
 

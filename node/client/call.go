@@ -148,6 +148,8 @@ type CallRate struct {
 	Unrounded  string         `json:"unrounded,omitempty" doc:"The fee before rounding"`
 	Period     string         `json:"period,omitempty" doc:"Hours in which the rate applies; absent if it always applies"`
 	Changes    []PriceChange  `json:"changes,omitempty" doc:"Price changes during the call, if the rate table splits calls at period boundaries"`
+	Class      string         `json:"class,omitempty" doc:"The origin group or jurisdiction that applied; absent for the base price"`
+	Sections   string         `json:"sections,omitempty" doc:"Time spans at the start of the call that have their own fees, as SECONDS=FEE"`
 }
 
 // PriceChange is a price that took effect during a call.

@@ -29,6 +29,13 @@ type DeckLayout struct {
 	IgnoreColumns []string          `json:"ignore_columns,omitempty" nullable:"false" doc:"Titles or numbers of the columns to ignore"`
 	IgnoreRows    []int             `json:"ignore_rows,omitempty" nullable:"false" doc:"Numbers of the rows to ignore; an import saves their text in ignore_notes"`
 	IgnoreNotes   []string          `json:"ignore_notes,omitempty" nullable:"false" doc:"Texts of the notes to ignore, in which * stands for any text"`
+
+	Groups        map[string]string `json:"groups,omitempty" doc:"For each origin group that the file names but does not define, its caller prefixes, such as 33,43,49"`
+	OriginPrices  string            `json:"origin_prices,omitempty" enum:"replace,add" doc:"Whether the price in a row with an origin replaces the base price or is added to it; default: replace"`
+	OriginSheet   string            `json:"origin_sheet,omitempty" maxLength:"64" doc:"The sheet with prices by origin; default: each sheet that has such columns"`
+	GroupSheet    string            `json:"group_sheet,omitempty" maxLength:"64" doc:"The sheet with origin groups; default: each sheet that has such columns"`
+	OriginColumns map[string]string `json:"origin_columns,omitempty" doc:"Like columns, for the sheet with prices by origin"`
+	GroupColumns  map[string]string `json:"group_columns,omitempty" doc:"Like columns, for the sheet with origin groups"`
 }
 
 // With merges two rate deck layouts and returns the result. Values that are set in the newer layout override those in
@@ -46,7 +53,19 @@ func (l DeckLayout) With(newer DeckLayout) DeckLayout {
 		CountryCode: cmp.Or(newer.CountryCode, l.CountryCode), Increments: cmp.Or(newer.Increments, l.Increments),
 		Columns: columns, IgnoreColumns: union(l.IgnoreColumns, newer.IgnoreColumns),
 		IgnoreRows: union(l.IgnoreRows, newer.IgnoreRows), IgnoreNotes: union(l.IgnoreNotes, newer.IgnoreNotes),
+		OriginPrices: cmp.Or(newer.OriginPrices, l.OriginPrices), OriginSheet: cmp.Or(newer.OriginSheet, l.OriginSheet),
+		GroupSheet: cmp.Or(newer.GroupSheet, l.GroupSheet), Groups: overlay(l.Groups, newer.Groups),
+		OriginColumns: overlay(l.OriginColumns, newer.OriginColumns), GroupColumns: overlay(l.GroupColumns, newer.GroupColumns),
 	}
+}
+
+func overlay(old, newer map[string]string) map[string]string {
+	if len(old) == 0 {
+		return newer
+	}
+	all := maps.Clone(old)
+	maps.Copy(all, newer)
+	return all
 }
 
 func union[T cmp.Ordered](a, b []T) []T {
@@ -55,17 +74,18 @@ func union[T cmp.Ordered](a, b []T) []T {
 
 // DeckReading describes how a carrier's file was interpreted.
 type DeckReading struct {
-	Encoding  string       `json:"encoding,omitempty"`
-	Separator string       `json:"separator,omitempty"`
-	Sheet     string       `json:"sheet,omitempty"`
-	Heading   int          `json:"heading" doc:"Number of the header row; 0 if the file has none"`
-	Columns   []DeckColumn `json:"columns" nullable:"false" doc:"All columns of the file"`
-	Rows      [][]string   `json:"rows,omitempty" nullable:"false" doc:"The cells of the first rows below the header row"`
-	Fields    []string     `json:"fields" nullable:"false" doc:"The fields that a column can be read as"`
-	Currency  string       `json:"currency,omitempty" doc:"The currency that the file names"`
-	Notes     []DeckNote   `json:"notes,omitempty" nullable:"false" doc:"The first rows that hold neither column titles nor data"`
-	Rates     []DeckRate   `json:"rates,omitempty" nullable:"false" doc:"The first rates as they would be imported"`
-	Profile   *DeckLayout  `json:"from_profile,omitempty" doc:"Answers taken from the import profile of the rate table"`
+	Encoding    string       `json:"encoding,omitempty"`
+	Separator   string       `json:"separator,omitempty"`
+	Sheet       string       `json:"sheet,omitempty"`
+	OtherSheets []string     `json:"other_sheets,omitempty" nullable:"false" doc:"The sheets that were read as origin groups or as prices by origin"`
+	Heading     int          `json:"heading" doc:"Number of the header row; 0 if the file has none"`
+	Columns     []DeckColumn `json:"columns" nullable:"false" doc:"All columns of the file"`
+	Rows        [][]string   `json:"rows,omitempty" nullable:"false" doc:"The cells of the first rows below the header row"`
+	Fields      []string     `json:"fields" nullable:"false" doc:"The fields that a column can be read as"`
+	Currency    string       `json:"currency,omitempty" doc:"The currency that the file names"`
+	Notes       []DeckNote   `json:"notes,omitempty" nullable:"false" doc:"The first rows that hold neither column titles nor data"`
+	Rates       []DeckRate   `json:"rates,omitempty" nullable:"false" doc:"The first rates as they would be imported"`
+	Profile     *DeckLayout  `json:"from_profile,omitempty" doc:"Answers taken from the import profile of the rate table"`
 }
 
 // Values of DeckColumn.Field and DeckNote.Meaning for the parts of a file that are not imported.
@@ -104,6 +124,7 @@ type DeckRate struct {
 	Period     string         `json:"period,omitempty"`
 	From       Time           `json:"from,omitzero"`
 	Until      Time           `json:"until,omitzero"`
+	RateTerms
 }
 
 // ImportQuery holds the options for importing a rate deck into a rate table.
@@ -122,12 +143,19 @@ type ImportQuery struct {
 // PriceMove is a price change caused by an import.
 type PriceMove struct {
 	Prefix string        `json:"prefix"`
+	Class  string        `json:"class,omitempty" doc:"The origin group or jurisdiction whose price changes"`
 	Area   string        `json:"area,omitempty"`
 	Old    billing.Price `json:"old"`
 	New    billing.Price `json:"new"`
 	From   Time          `json:"from,omitzero"`
 	Row    int           `json:"row" doc:"Row number in the file"`
 	Column string        `json:"column" doc:"Title of the column"`
+}
+
+// OriginGroup is a named set of callers that a rate table has prices for.
+type OriginGroup struct {
+	Name    string `json:"name"`
+	Origins string `json:"origins" doc:"The caller prefixes, separated by spaces. If the list starts with not, the group holds all other callers"`
 }
 
 // CodeCalls gives the number of calls made to a prefix.
@@ -138,31 +166,33 @@ type CodeCalls struct {
 
 // Import summarizes the changes that a rate deck import made or, in a dry run, would make.
 type Import struct {
-	Table      string      `json:"table"`
-	Version    uint64      `json:"version,omitempty" doc:"The new version; absent in a dry run or if nothing changes"`
-	Rows       int         `json:"rows" doc:"Number of rates in the table after the import"`
-	Codes      int         `json:"codes" doc:"Number of prefixes in the file"`
-	Added      int         `json:"added" doc:"Number of new prefixes"`
-	Removed    int         `json:"removed" doc:"Number of prefixes that are removed"`
-	Raised     int         `json:"raised" doc:"Number of price increases"`
-	Lowered    int         `json:"lowered" doc:"Number of price decreases"`
-	Altered    int         `json:"altered" doc:"Number of rates that keep their price but change other terms, such as increments"`
-	Unchanged  int         `json:"unchanged" doc:"Number of unchanged prefixes"`
-	Later      int         `json:"later" doc:"Number of prefixes whose price changes at a future time"`
-	Moves      []PriceMove `json:"moves" nullable:"false" doc:"The ten largest price changes"`
-	Tenfold    []PriceMove `json:"tenfold" nullable:"false" doc:"Prices that change by a factor of ten or more, which often indicates a missing decimal separator"`
-	New        []PriceMove `json:"new,omitempty" doc:"Examples of added prefixes, whose old price is 0"`
-	Lost       []string    `json:"lost" nullable:"false" doc:"Examples of removed prefixes"`
-	Superseded []string    `json:"superseded,omitzero" nullable:"false" doc:"Examples of prefixes whose scheduled price the file cancels"`
-	Called     []CodeCalls `json:"called" nullable:"false" doc:"Removed prefixes that were called in the last 7 days"`
-	Reading    DeckReading `json:"reading"`
-	Saved      bool        `json:"profile_saved,omitempty" doc:"The answers were saved in the import profile of the rate table"`
-	DryRun     bool        `json:"dry_run,omitempty"`
-	Index      uint64      `json:"index,omitempty" doc:"Log index at which the import was complete"`
-	Previous   uint64      `json:"previous,omitempty" doc:"Version that was in force before"`
-	From       Time        `json:"from,omitzero" doc:"When the whole import takes effect; absent if it takes effect immediately or at the dates in its rows"`
-	Pending    bool        `json:"pending,omitempty" doc:"True if the version is scheduled for later. The version created by an amendment replaces the previous version"`
-	Until      Time        `json:"until,omitzero" doc:"When a previously imported rate deck is scheduled to replace this import"`
+	Table      string        `json:"table"`
+	Version    uint64        `json:"version,omitempty" doc:"The new version; absent in a dry run or if nothing changes"`
+	Rows       int           `json:"rows" doc:"Number of rates in the table after the import"`
+	Codes      int           `json:"codes" doc:"Number of prefixes in the file"`
+	Added      int           `json:"added" doc:"Number of new prefixes"`
+	Removed    int           `json:"removed" doc:"Number of prefixes that are removed"`
+	Raised     int           `json:"raised" doc:"Number of price increases"`
+	Lowered    int           `json:"lowered" doc:"Number of price decreases"`
+	Altered    int           `json:"altered" doc:"Number of rates that keep their price but change other terms, such as increments"`
+	Unchanged  int           `json:"unchanged" doc:"Number of unchanged prefixes"`
+	Later      int           `json:"later" doc:"Number of prefixes whose price changes at a future time"`
+	Moves      []PriceMove   `json:"moves" nullable:"false" doc:"The ten largest price changes"`
+	Tenfold    []PriceMove   `json:"tenfold" nullable:"false" doc:"Prices that change by a factor of ten or more, which often indicates a missing decimal separator"`
+	New        []PriceMove   `json:"new,omitempty" doc:"Examples of added prefixes, whose old price is 0"`
+	Lost       []string      `json:"lost" nullable:"false" doc:"Examples of removed prefixes"`
+	Superseded []string      `json:"superseded,omitzero" nullable:"false" doc:"Examples of prefixes whose scheduled price the file cancels"`
+	Called     []CodeCalls   `json:"called" nullable:"false" doc:"Removed prefixes that were called in the last 7 days"`
+	Groups     []OriginGroup `json:"groups,omitempty" nullable:"false" doc:"The origin groups of the table after the import"`
+	Regrouped  []string      `json:"regrouped,omitempty" nullable:"false" doc:"The origin groups whose caller prefixes change"`
+	Reading    DeckReading   `json:"reading"`
+	Saved      bool          `json:"profile_saved,omitempty" doc:"The answers were saved in the import profile of the rate table"`
+	DryRun     bool          `json:"dry_run,omitempty"`
+	Index      uint64        `json:"index,omitempty" doc:"Log index at which the import was complete"`
+	Previous   uint64        `json:"previous,omitempty" doc:"Version that was in force before"`
+	From       Time          `json:"from,omitzero" doc:"When the whole import takes effect; absent if it takes effect immediately or at the dates in its rows"`
+	Pending    bool          `json:"pending,omitempty" doc:"True if the version is scheduled for later. The version created by an amendment replaces the previous version"`
+	Until      Time          `json:"until,omitzero" doc:"When a previously imported rate deck is scheduled to replace this import"`
 }
 
 // ImportRates imports a rate deck in any supported format into a rate table. The import changes nothing if a row is

@@ -7,17 +7,22 @@ import (
 	"tandem/billing"
 )
 
-// RateColumns lists the columns of an exported rate table, in order.
-var RateColumns = [...]string{"prefix", "area", "price", "connect_fee", "first", "next", "minimum", "free", "from", "until", "period"}
+// RateColumns lists the columns of an exported rate table, in order. The last four columns are left out if no row
+// uses them.
+var RateColumns = [...]string{
+	"prefix", "area", "price", "connect_fee", "first", "next", "minimum", "free", "from", "until", "period",
+	"sections", "rate_kind", "rate_class", "origin_prefixes",
+}
 
 // RateTable is a named, versioned table of rates by prefix.
 type RateTable struct {
 	ID string `json:"id"`
 	RateTableSettings
-	Version  uint64 `json:"version,omitempty" doc:"Version that prices new calls; absent if no rates have been imported"`
-	Rows     uint32 `json:"rows" doc:"Number of rates in that version"`
-	Previous uint64 `json:"previous,omitempty" doc:"The previous version"`
-	Pending  int    `json:"pending,omitempty" doc:"Versions that are scheduled for later"`
+	Version  uint64        `json:"version,omitempty" doc:"Version that prices new calls; absent if no rates have been imported"`
+	Rows     uint32        `json:"rows" doc:"Number of rates in that version"`
+	Previous uint64        `json:"previous,omitempty" doc:"The previous version"`
+	Pending  int           `json:"pending,omitempty" doc:"Versions that are scheduled for later"`
+	Groups   []OriginGroup `json:"groups,omitempty" nullable:"false" doc:"The origin groups of the version that prices new calls"`
 }
 
 // Rate is one row of a rate table.
@@ -35,6 +40,15 @@ type Rate struct {
 	Period     string         `json:"period,omitempty" doc:"Hours in which the rate applies; absent for all hours that no other rate of the prefix covers"`
 	Version    uint64         `json:"version,omitempty" doc:"Version that contains the rate; present only when you look up the rate of a number"`
 	Assumed    bool           `json:"assumed,omitempty" doc:"True if the requested time is before the oldest stored version, so that version was used instead"`
+	RateTerms
+}
+
+// RateTerms holds the terms that most rates do not have.
+type RateTerms struct {
+	Class    string `json:"class,omitempty" maxLength:"64" doc:"The calls that the rate applies to: an origin group, interstate, intrastate, indeterminate, invalid or other; absent for the base price"`
+	Origins  string `json:"origins,omitempty" maxLength:"32768" doc:"The caller prefixes of the origin group, such as 33, 43, 49. If the list starts with not, the group holds all other callers"`
+	Kind     string `json:"kind,omitempty" enum:"price,surcharge,locked" doc:"A surcharge is added to the base price, and a locked rate bars calls; default: price"`
+	Sections string `json:"sections,omitempty" maxLength:"400" doc:"Time spans at the start of a call that have their own fees, as SECONDS=FEE, such as 60=0.05,30=0.02"`
 }
 
 // RateQuery selects the rates of a table's active version, by prefix.
@@ -60,8 +74,14 @@ func (c *Client) Rates(ctx context.Context, q RateQuery) (List[Rate], error) {
 // RateOf returns the rate that applies to a number at the given time, or now if at is empty. See [RateChange] for the
 // time formats.
 func (c *Client) RateOf(ctx context.Context, table, number, at string) (rate Rate, r Receipt, err error) {
+	return c.RateFor(ctx, table, number, "", at)
+}
+
+// RateFor is like [Client.RateOf], for a call from the given caller. The rate includes any surcharge.
+func (c *Client) RateFor(ctx context.Context, table, number, caller, at string) (rate Rate, r Receipt, err error) {
 	v := Page{}.values()
 	v.set("at", at)
+	v.set("caller", caller)
 	r, err = c.get(ctx, path("rate-tables", table, "rates", number), v.Values, &rate)
 	return rate, r, err
 }

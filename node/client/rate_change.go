@@ -18,6 +18,10 @@ type RateChange struct {
 	Free       *uint16         `json:"free,omitempty"`
 	From       string          `json:"from,omitempty" maxLength:"40" doc:"When the change takes effect. A date, or a date and time such as 2027-01-04 06:00, in the time zone of the table's calendar, or an RFC 3339 time; default: now"`
 	Period     string          `json:"period,omitempty" maxLength:"64" doc:"Hours such as mon-fri 08:00-18:00, or a period of the table's calendar; absent for all remaining hours"`
+	Class      string          `json:"class,omitempty" maxLength:"64" doc:"The calls that the rate applies to: an origin group, interstate, intrastate, indeterminate, invalid or other; absent for the base price"`
+	Origins    string          `json:"origins,omitempty" maxLength:"32768" doc:"Create or replace the origin group that class names, with these caller prefixes, such as 33,43,49"`
+	Kind       string          `json:"kind,omitempty" enum:"price,surcharge,locked" doc:"A surcharge is added to the base price, and a locked rate bars calls; default: price"`
+	Sections   *string         `json:"sections,omitempty" maxLength:"400" doc:"Time spans at the start of a call that have their own fees, as SECONDS=FEE, such as 60=0.05,30=0.02; empty for none"`
 }
 
 // RateVersion is a version of a rate table.
@@ -63,11 +67,12 @@ func (c *Client) SetRate(ctx context.Context, table, code string, s RateChange) 
 }
 
 // CloseRate removes the rate of one prefix, immediately or from a future time (see [RateChange]). If period is not
-// empty, it selects the rate that applies during those hours.
-func (c *Client) CloseRate(ctx context.Context, table, code, from, period string) (d Done, err error) {
+// empty, it selects the rate that applies during those hours. The class selects an origin group or jurisdiction.
+func (c *Client) CloseRate(ctx context.Context, table, code, from, period, class string) (d Done, err error) {
 	v := Page{}.values()
 	v.set("from", from)
 	v.set("period", period)
+	v.set("class", class)
 	_, err = c.remove(ctx, path("rate-tables", table, "rates", code), v.Values, &d)
 	return d, err
 }

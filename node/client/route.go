@@ -54,6 +54,7 @@ type Candidate struct {
 	CallerCodec string         `json:"caller_codec,omitempty" doc:"Codec that the caller would use; absent if that is unknown"`
 	Codec       string         `json:"codec,omitempty" doc:"Codec that the gateway would use. If it differs from caller_codec, the call is transcoded. If only caller_codec is set, the gateway cannot take the call"`
 	Cost        billing.Price  `json:"cost" doc:"Carrier's price per minute"`
+	CostClass   string         `json:"cost_class,omitempty" doc:"The origin group or jurisdiction that the carrier would charge for; absent for the base price"`
 	Affords     *Seconds       `json:"affords,omitempty" doc:"Talk time that the money left with the carrier pays for; absent: the carrier has no limit"`
 	Live        uint32         `json:"live"`
 	MaxCalls    uint32         `json:"max_calls,omitempty"`

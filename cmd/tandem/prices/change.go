@@ -19,8 +19,9 @@ func (a commands) rateAt() *cobra.Command {
 		Use: "at TABLE NUMBER DATE", Short: "Show the rate that applies to a number at a given time",
 		Example: "  tandem rate at std 442071234567 2027-01-04\n  tandem rate at std 442071234567 \"2027-01-04 06:00\"",
 	}
+	caller := cmd.Flags().String("caller", "", callerHelp)
 	a.inTable(cmd, 2, func(ctx context.Context, c *client.Client, table string, args []string) error {
-		rate, _, err := c.RateOf(ctx, table, args[0], args[1])
+		rate, _, err := c.RateFor(ctx, table, args[0], *caller, args[1])
 		if err != nil {
 			return err
 		}
@@ -39,37 +40,17 @@ func (a commands) rateSet() *cobra.Command {
 		Use: "set TABLE PREFIX PRICE", Short: "Set the price per minute of one prefix",
 		Long: "Sets the price per minute of one prefix, now or from a given date. Increments and other terms that you leave out keep\n" +
 			"their values. A new prefix inherits these terms from the longest existing prefix that matches it.",
-		Example: "  tandem rate set std 4420 0.0105\n  tandem rate set std 4420 0.012 --from 2027-01-04 --increments 60/1",
+		Example: "  tandem rate set std 4420 0.0105\n  tandem rate set std 4420 0.012 --from 2027-01-04 --increments 60/1\n" +
+			"  tandem rate set std 4420 0.25 --class Non-EEA --origins \"not 33,43,49\" --kind surcharge",
 	}
-	f := cmd.Flags()
-	from := f.String("from", "", fromHelp)
-	hours := f.String("hours", "", "apply the price only in these hours, such as \"mon-fri 08:00-18:00\", or in a period of the table's calendar")
-	increments := f.String("increments", "", "first and subsequent billing increments in seconds, such as 60/1; a single number sets both")
-	fee := f.String("connect-fee", "", "fee for each answered call")
-	name := f.String("area", "", "destination name, such as \"Germany Mobile\"")
+	read := changeFlags(cmd)
 	a.inTable(cmd, 2, func(ctx context.Context, c *client.Client, table string, args []string) error {
 		code := args[0]
-		s := client.RateChange{From: *from, Period: *hours}
-		var err error
-		if s.Price, err = billing.ParsePrice(args[1]); err != nil {
-			return cli.BadUsage("%v", err)
+		s, err := read(args[1])
+		if err != nil {
+			return err
 		}
-		if *increments != "" {
-			if n, _ := fmt.Sscanf(strings.ReplaceAll(*increments, "/", " "), "%d %d", &s.First, &s.Next); n == 0 {
-				return cli.BadUsage("invalid --increments %s: use seconds, such as 60/1", *increments)
-			}
-		}
-		if *fee != "" {
-			amount, err := billing.ParseAmount(*fee)
-			if err != nil {
-				return cli.BadUsage("--connect-fee: %v", err)
-			}
-			s.ConnectFee = &amount
-		}
-		if f.Changed("area") {
-			s.Area = name
-		}
-		old, _, before := c.RateOf(ctx, table, code, *from)
+		old, _, before := c.RateOf(ctx, table, code, s.From)
 		rate, r, err := c.SetRate(ctx, table, code, s)
 		if err != nil {
 			return fmt.Errorf("price of %s not changed: %w", code, err)
@@ -78,18 +59,64 @@ func (a commands) rateSet() *cobra.Command {
 		if before == nil && old.Prefix == rate.Prefix && old.Period == rate.Period {
 			undo = fmt.Sprintf("tandem rate set %s %s %s", settings.Quote(table), settings.Quote(code), old.Price)
 		}
-		if *hours != "" {
-			undo += " --hours " + settings.Quote(*hours)
+		if s.Period != "" {
+			undo += " --hours " + settings.Quote(s.Period)
 		}
-		if *from != "" {
-			undo += " --from " + settings.Quote(*from)
+		if s.From != "" {
+			undo += " --from " + settings.Quote(s.From)
 		}
-		return a.Changed(cli.Change{
-			What:  fmt.Sprintf("rate table %q: %s costs %s per minute%s, billed in increments of %d/%d s%s", table, code, rate.Price, plusFee(rate), rate.First, rate.Next, terms(rate)),
-			Index: r.Index, Undo: undo, Object: rate,
-		})
+		if rate.Class != "" || old.Class != "" || old.Kind != "" || old.Sections != rate.Sections { // the lookup does not show what to restore
+			undo = ""
+		}
+		what := fmt.Sprintf("costs %s per minute%s, billed in increments of %d/%d s", rate.Price, plusFee(rate), rate.First, rate.Next)
+		switch rate.Kind {
+		case "surcharge":
+			what = fmt.Sprintf("has a surcharge of %s per minute%s", rate.Price, plusFee(rate))
+		case "locked":
+			what = "is locked"
+		}
+		return a.Changed(cli.Change{What: fmt.Sprintf("rate table %q: %s %s%s", table, code, what, terms(rate)), Index: r.Index, Undo: undo, Object: rate})
 	})
 	return cmd
+}
+
+// changeFlags adds the flags of "tandem rate set". It returns a function that combines their values with a price.
+func changeFlags(cmd *cobra.Command) func(price string) (client.RateChange, error) {
+	var s client.RateChange
+	f := cmd.Flags()
+	f.StringVar(&s.From, "from", "", fromHelp)
+	f.StringVar(&s.Period, "hours", "", "apply the price only in these hours, such as \"mon-fri 08:00-18:00\", or in a period of the table's calendar")
+	f.StringVar(&s.Class, "class", "", classHelp)
+	f.StringVar(&s.Origins, "origins", "", "create or replace the origin group of --class with these caller `prefixes`, such as 33,43,49")
+	f.StringVar(&s.Kind, "kind", "", "price, surcharge (added to the base price) or locked (bars calls) (default: price)")
+	sections := f.String("sections", "", "time spans at the start of a call with their own fees, as SECONDS=FEE, such as 60=0.05,30=0.02")
+	increments := f.String("increments", "", "first and subsequent billing increments in seconds, such as 60/1; a single number sets both")
+	fee := f.String("connect-fee", "", "fee for each answered call")
+	name := f.String("area", "", "destination name, such as \"Germany Mobile\"")
+	return func(price string) (_ client.RateChange, err error) {
+		if s.Price, err = billing.ParsePrice(price); err != nil {
+			return s, cli.BadUsage("%v", err)
+		}
+		if *increments != "" {
+			if n, _ := fmt.Sscanf(strings.ReplaceAll(*increments, "/", " "), "%d %d", &s.First, &s.Next); n == 0 {
+				return s, cli.BadUsage("invalid --increments %s: use seconds, such as 60/1", *increments)
+			}
+		}
+		if *fee != "" {
+			amount, err := billing.ParseAmount(*fee)
+			if err != nil {
+				return s, cli.BadUsage("--connect-fee: %v", err)
+			}
+			s.ConnectFee = &amount
+		}
+		if f.Changed("area") {
+			s.Area = name
+		}
+		if f.Changed("sections") {
+			s.Sections = sections
+		}
+		return s, nil
+	}
 }
 
 func plusFee(r client.Rate) string {
@@ -99,9 +126,15 @@ func plusFee(r client.Rate) string {
 	return " and " + r.ConnectFee.String() + " a call"
 }
 
-// terms describes the period and dates in which a rate applies. It returns "" if the rate always applies.
+// terms describes the sections of a rate, and the class, period and dates that it applies to.
 func terms(r client.Rate) string {
 	text := ""
+	if r.Sections != "" {
+		text += ", after the sections " + r.Sections
+	}
+	if r.Class != "" {
+		text += ", for the class " + r.Class
+	}
 	if r.Period != "" {
 		text += ", " + r.Period
 	}
@@ -118,14 +151,15 @@ func (a commands) rateClose() *cobra.Command {
 	cmd := &cobra.Command{Use: "close TABLE PREFIX", Short: "Remove the rate of one prefix, so that a shorter prefix applies"}
 	from := cmd.Flags().String("from", "", fromHelp)
 	hours := cmd.Flags().String("hours", "", "remove only the rate for these hours")
+	class := cmd.Flags().String("class", "", classHelp)
 	a.inTable(cmd, 1, func(ctx context.Context, c *client.Client, table string, args []string) error {
 		old, _, before := c.RateOf(ctx, table, args[0], *from)
-		done, err := c.CloseRate(ctx, table, args[0], *from, *hours)
+		done, err := c.CloseRate(ctx, table, args[0], *from, *hours, *class)
 		if err != nil {
 			return fmt.Errorf("price of %s not removed: %w", args[0], err)
 		}
 		undo := ""
-		if before == nil && old.Prefix == args[0] && *hours == "" && *from == "" {
+		if before == nil && old.Prefix == args[0] && *hours+*from+*class == "" && old.RateTerms == (client.RateTerms{}) {
 			undo = fmt.Sprintf("tandem rate set %s %s %s --increments %d/%d", settings.Quote(table), settings.Quote(args[0]), old.Price, old.First, old.Next)
 		}
 		return a.Changed(cli.Change{

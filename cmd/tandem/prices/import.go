@@ -42,7 +42,7 @@ func (a commands) rateImport() *cobra.Command {
 	f.StringVar(&q.Key, "key", "", "idempotency key: repeating the command with the same key imports the deck only once")
 	f.BoolVar(&q.Once, "once", false, "neither use nor change the table's import profile")
 	rows := f.IntSlice("ignore-row", nil, "`numbers` of the rows with notes to ignore, such as 1,2,950")
-	answers := LayoutFlags(cmd)
+	answers, addOrigins := LayoutFlags(cmd), originFlags(cmd)
 	cmd.PreRun = a.AllowTimeForFiles
 	a.inTable(cmd, 1, func(ctx context.Context, c *client.Client, table string, args []string) error {
 		file := args[0]
@@ -51,7 +51,7 @@ func (a commands) rateImport() *cobra.Command {
 			return err
 		}
 		layout, err := answers()
-		if err != nil {
+		if err = cmp.Or(err, addOrigins(&layout)); err != nil {
 			return err
 		}
 		if layout.IgnoreRows = *rows; !reflect.ValueOf(layout).IsZero() {
@@ -148,6 +148,12 @@ func preview(done client.Import) string {
 		fmt.Fprintf(&b, "from the table's import profile, not from this file: %s\n", flags)
 		b.WriteString("  to change an answer, give its flag; to read the file without the profile, add --once\n")
 	}
+	if len(done.Reading.OtherSheets) > 0 {
+		fmt.Fprintf(&b, "sheets read as origin groups or as prices by origin: %s\n", strings.Join(done.Reading.OtherSheets, ", "))
+	}
+	if len(done.Regrouped) > 0 {
+		fmt.Fprintf(&b, "origin groups whose caller prefixes change: %s\n", strings.Join(done.Regrouped, ", "))
+	}
 	if done.Saved {
 		b.WriteString("your answers are saved in the table's import profile\n")
 	}
@@ -156,7 +162,7 @@ func preview(done client.Import) string {
 			if i == 0 {
 				b.WriteString(title + "\n")
 			}
-			fmt.Fprintf(&b, "  %-12s %s -> %s  %s (row %d, column %q)\n", m.Prefix, m.Old, m.New, m.Area, m.Row, m.Column)
+			fmt.Fprintf(&b, "  %-12s %s -> %s  %s (row %d, column %q)\n", m.Prefix, m.Old, m.New, strings.TrimSpace(m.Area+" "+m.Class), m.Row, m.Column)
 		}
 	}
 	moves("largest changes:", done.Moves)
@@ -199,6 +205,9 @@ func notImported(file string, err error) error {
 		rows[e.Row] = true
 		// For an ambiguous value, the API's error says, for example, "set dates to ...". Translate this advice into the
 		// matching command-line flag.
+		if strings.HasPrefix(e.Message, "origin group not found") {
+			f.Next = "repeat the command with --group NAME=PREFIXES, such as --group EEA=33,43,49"
+		}
 		for _, answer := range []string{"dates", "codes", "decimal"} {
 			if _, values, ok := strings.Cut(e.Message, "set "+answer+" to "); ok {
 				f.Next = "repeat the command with --" + answer + " " + values

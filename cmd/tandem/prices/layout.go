@@ -54,6 +54,36 @@ func LayoutFlags(cmd *cobra.Command) func() (client.DeckLayout, error) {
 	}
 }
 
+// originFlags adds the flags that describe the origins in a rate deck. It returns a function that adds their values to a
+// layout.
+func originFlags(cmd *cobra.Command) func(*client.DeckLayout) error {
+	f := cmd.Flags()
+	prices := f.String("origin-prices", "", "whether the price in a row with an origin replaces the base price or is added to it: replace or add")
+	originSheet := f.String("origin-sheet", "", "the sheet with prices by origin, if it is not recognised")
+	groupSheet := f.String("group-sheet", "", "the sheet with origin groups, if it is not recognised")
+	groups := f.StringArray("group", nil, "`NAME=PREFIXES` defines an origin group that the file only names, such as EEA=33,43,49; repeat for more")
+	originColumns := f.StringArray("origin-column", nil, "`FIELD=COLUMN` is like --column, for the sheet with prices by origin")
+	groupColumns := f.StringArray("group-column", nil, "`FIELD=COLUMN` is like --column, for the sheet with origin groups")
+	return func(l *client.DeckLayout) (err error) {
+		pairs := func(flag string, given []string) map[string]string {
+			if len(given) == 0 {
+				return nil
+			}
+			all := map[string]string{}
+			for _, pair := range given {
+				key, value, _ := strings.Cut(pair, "=")
+				if all[key] = value; value == "" {
+					err = cli.BadUsage("invalid --%s %s: give a name, an equals sign and a value", flag, pair)
+				}
+			}
+			return all
+		}
+		l.OriginPrices, l.OriginSheet, l.GroupSheet = *prices, *originSheet, *groupSheet
+		l.Groups, l.OriginColumns, l.GroupColumns = pairs("group", *groups), pairs("origin-column", *originColumns), pairs("group-column", *groupColumns)
+		return err
+	}
+}
+
 // ProfileFlags returns the command-line flags that are equivalent to an import profile. It returns "" if l is nil.
 func ProfileFlags(l *client.DeckLayout) string {
 	if l == nil {
@@ -69,7 +99,10 @@ func ProfileFlags(l *client.DeckLayout) string {
 	}
 	add("increments", l.Increments)
 	add("country-code", l.CountryCode)
+	add("origin-prices", l.OriginPrices)
 	add("sheet", l.Sheet)
+	add("origin-sheet", l.OriginSheet)
+	add("group-sheet", l.GroupSheet)
 	if l.Heading != 0 {
 		add("heading", strconv.Itoa(l.Heading))
 	}
@@ -120,6 +153,9 @@ func sampleRates(rates []client.DeckRate) string {
 		cli.Col("PERIOD", func(r R) any { return r.Period }),
 		cli.Col("FROM", func(r R) any { return r.From }),
 		cli.Col("UNTIL", func(r R) any { return r.Until }),
+		cli.Col("CLASS", func(r R) any { return r.Class }),
+		cli.Col("KIND", func(r R) any { return r.Kind }),
+		cli.Col("SECTIONS", func(r R) any { return r.Sections }),
 		cli.Col("REMOVED", func(r R) any { return r.Closed }),
 	})
 }
@@ -151,7 +187,7 @@ func openQuestions(file string, p *client.Problem) error {
 	if missing {
 		why += "if the file has no header row, the titles above are its first rate: give all columns by number, " +
 			"such as --column prefix=1 --column price=3\n" +
-			"if the file has several price columns, such as interstate and intrastate, choose one and ignore the others\n"
+			"if the file has several price columns, give each its class, such as --column price:other=4 (see tandem help origins)\n"
 	}
 	if columns {
 		why += "fields: " + strings.Join(p.Reading.Fields, ", ") + "\n"

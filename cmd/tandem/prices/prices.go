@@ -19,7 +19,7 @@ type commands struct{ *cli.Session }
 func Commands(s *cli.Session) []*cobra.Command {
 	a := commands{s}
 	return []*cobra.Command{
-		a.rateList(), a.rateGet(), a.rateAt(), a.rateSet(), a.rateClose(),
+		a.rateList(), a.rateGroups(), a.rateGet(), a.rateAt(), a.rateSet(), a.rateClose(),
 		a.rateImport(), a.rateExport(), a.rateVersions(), a.rateDiff(), a.rateRollback(),
 	}
 }
@@ -41,6 +41,9 @@ func rateColumns() []render.Column[client.Rate] {
 		cli.Col("HOURS", func(r R) any { return r.Period }),
 		cli.Col("FROM", func(r R) any { return r.From }),
 		cli.Col("UNTIL", func(r R) any { return r.Until }),
+		cli.Col("CLASS", func(r R) any { return r.Class }),
+		cli.Col("KIND", func(r R) any { return r.Kind }),
+		cli.Col("SECTIONS", func(r R) any { return r.Sections }),
 	}
 }
 
@@ -80,10 +83,32 @@ func (a commands) rateList() *cobra.Command {
 	return cmd
 }
 
+func (a commands) rateGroups() *cobra.Command {
+	type G = client.OriginGroup
+	cmd := &cobra.Command{Use: "groups TABLE", Short: "List the origin groups of a rate table"}
+	a.inTable(cmd, 0, func(ctx context.Context, c *client.Client, table string, _ []string) error {
+		t, _, err := c.RateTable(ctx, table)
+		if err != nil {
+			return err
+		}
+		return cli.Listing(a.Session, t.Groups, 0, []render.Column[G]{
+			cli.Col("GROUP", func(g G) any { return g.Name }),
+			cli.Col("CALLER PREFIXES", func(g G) any { return g.Origins }),
+		})
+	})
+	return cmd
+}
+
+const (
+	callerHelp = "the caller's number, for prices by origin or jurisdiction (default: an anonymous caller)"
+	classHelp  = "origin group, or interstate, intrastate, indeterminate, invalid or other (default: the base price)"
+)
+
 func (a commands) rateGet() *cobra.Command {
 	cmd := &cobra.Command{Use: "get TABLE NUMBER", Short: "Show the rate that applies to a number"}
+	caller := cmd.Flags().String("caller", "", callerHelp)
 	a.inTable(cmd, 1, func(ctx context.Context, c *client.Client, table string, args []string) error {
-		rate, _, err := c.RateOf(ctx, table, args[0], "")
+		rate, _, err := c.RateFor(ctx, table, args[0], *caller, "")
 		if err != nil {
 			return err
 		}

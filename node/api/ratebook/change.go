@@ -1,9 +1,14 @@
 package ratebook
 
 import (
+	"cmp"
+	"slices"
+
+	"tandem/billing"
 	"tandem/fsm"
 	"tandem/fsm/core"
 	"tandem/fsm/rates"
+	"tandem/node/api/problem"
 	"tandem/node/api/view"
 	"tandem/node/client"
 	"tandem/node/office/deck"
@@ -19,7 +24,7 @@ func PeriodOf(text string) string {
 }
 
 // Command returns the command that changes the price of a prefix from the given time on.
-func Command(table, prefix string, from core.Time, b *client.RateChange) *rates.SetRate {
+func Command(table, prefix string, from core.Time, b *client.RateChange) (_ *rates.SetRate, err error) {
 	change := &rates.SetRate{Table: table, Row: rates.RateRow{Prefix: prefix, Price: b.Price, From: core.InstantOf(from), Period: PeriodOf(b.Period)}}
 	given := func(field rates.RateFields, is bool) bool {
 		if is {
@@ -48,20 +53,35 @@ func Command(table, prefix string, from core.Time, b *client.RateChange) *rates.
 	if given(rates.GivenFree, b.Free != nil) {
 		change.Row.Free = *b.Free
 	}
-	return change
+	if given(rates.GivenSections, b.Sections != nil) {
+		if change.Row.Sections, err = billing.ParseSections(*b.Sections); err != nil {
+			return nil, problem.BadField("body.sections", *b.Sections, "%v", err)
+		}
+	}
+	change.Row.Class, change.Row.Kind = b.Class, rates.Kind(max(slices.Index(rates.KindNames(), b.Kind), 0))
+	if b.Origins != "" {
+		if change.Row.Origins, err = deck.ParseOrigins(b.Origins); err == nil {
+			change.Row.Class = cmp.Or(b.Class, change.Row.Origins)
+			err = rates.Groups{{Name: change.Row.Class, Origins: change.Row.Origins}}.Check()
+		}
+		if err != nil {
+			return nil, problem.BadField("body.origins", "", "%v", err)
+		}
+	}
+	return change, nil
 }
 
-// RateAt returns the rate in force at the given time for a prefix and a time-of-day period. The prefix must match
-// exactly; shorter prefixes are not searched.
-func (s Book) RateAt(table, prefix, period string, at core.Time) (out client.Rate) {
+// RateAt returns the rate in force at the given time for the prefix, class and period of a row. The prefix must
+// match exactly; shorter prefixes are not searched.
+func (s Book) RateAt(table string, like *rates.RateRow, at core.Time) (out client.Rate) {
 	s.State.View(func(st *fsm.State) {
 		t, _ := st.Rates.RateTable(table)
 		rows, _ := st.Rates.RateChunks(table, t.InForce(at))
-		for row := range rows.From(prefix) {
-			if row.Prefix != prefix {
+		for row := range rows.From(like.Prefix) {
+			if row.Prefix != like.Prefix {
 				break
 			}
-			if row.Period == period && row.From.Time() <= at {
+			if row.Alike(like) && row.From.Time() <= at {
 				shown := *row
 				if end := core.InstantOf(replacedAt(&t, at)); end != 0 && (row.Until == 0 || row.Until > end) {
 					shown.Until = end

@@ -69,6 +69,9 @@ func (s Book) Import(ctx context.Context, in *Import) (none client.Import, _ uin
 	if err != nil {
 		return none, 0, err
 	}
+	if d.Amends && in.Mode == string(deck.Replace) {
+		in.Mode = string(deck.Update)
+	}
 	version := uint64(0)
 	if !in.DryRun {
 		begun, err := s.Propose(ctx, in.Key, &fsm.Tick{})
@@ -88,6 +91,10 @@ func (s Book) Import(ctx context.Context, in *Import) (none client.Import, _ uin
 			"rate table %q, which is more than a fifth of its prefixes (nothing was changed)", out.Removed, in.ID).
 			WithHint("preview the import (--dry-run) and then confirm it (--yes), or keep the prefixes that are not in the file (--mode update)")
 	}
+	groups, err := groupsOf(&out, max(start, d.Begins.Time()) > max(now(), old.begins))
+	if err != nil {
+		return none, 0, err
+	}
 	out.Called = s.called(ctx, in.ID, lost)
 	out.Table, out.DryRun, out.Previous = in.ID, in.DryRun, old.Rows.Version
 	out.Pending, out.Until = old.begins != 0, view.Time(replacedAt(&old.Table, old.begins))
@@ -97,7 +104,7 @@ func (s Book) Import(ctx context.Context, in *Import) (none client.Import, _ uin
 	if !in.DryRun && old.needsVersion(in, &out) {
 		r, err := s.importVersion(ctx, in, &rates.ActivateRates{
 			Table: in.ID, Version: version, Rows: uint32(out.Rows), From: old.begins, Since: version, Memo: in.Memo,
-		}, rows, old.done)
+		}, rows, groups, old.done)
 		if err != nil {
 			return none, 0, err
 		}
@@ -111,6 +118,23 @@ func (s Book) Import(ctx context.Context, in *Import) (none client.Import, _ uin
 		old.Index = r.Index
 	}
 	return out, max(out.Index, old.Index), nil
+}
+
+// groupsOf returns the origin groups of an import's new version. The argument later is true if all of the deck's rows take
+// effect after the version does. A group cannot change in that case, because groups have no dates of their own.
+func groupsOf(out *client.Import, later bool) (groups rates.Groups, _ error) {
+	if later && len(out.Regrouped) > 0 {
+		return nil, problem.New(http.StatusConflict, client.CodeConflict, "the file changes the caller prefixes of origin group %q, "+
+			"but its prices take effect later (nothing was changed)", out.Regrouped[0]).
+			WithHint("import a full rate deck and give its effective date (--from), so that the groups and the prices change together")
+	}
+	for _, g := range out.Groups {
+		groups = append(groups, rates.Group(g))
+	}
+	if err := groups.CheckSize(); err != nil {
+		return nil, problem.New(http.StatusRequestEntityTooLarge, client.CodeTooLarge, "%v (nothing was changed)", err)
+	}
+	return groups, nil
 }
 
 // importBase is the rate table version that an import starts from.
@@ -212,7 +236,7 @@ func (s Book) readDeck(in *Import) (*deck.Deck, *fsm.Put, error) {
 	var found bool
 	s.State.View(func(st *fsm.State) {
 		if t, found = st.Rates.RateTable(in.ID); found {
-			o.Zone = st.Rates.ZoneOf(t.Calendar)
+			o.Zone, o.Groups = st.Rates.ZoneOf(t.Calendar), st.Rates.Groups(in.ID)
 		}
 	})
 	if !found {
@@ -270,7 +294,7 @@ func profileChange(t rates.RateTable, old, next client.DeckLayout) (*fsm.Put, er
 
 // importVersion uploads a new version of a rate table in chunks, and activates it. If the request is a retry and the
 // upload is already complete, importVersion repeats only the activation. The result is then the same as the first time.
-func (s Book) importVersion(ctx context.Context, in *Import, last *rates.ActivateRates, rows []rates.PackedRates, done bool) (fsm.Result, error) {
+func (s Book) importVersion(ctx context.Context, in *Import, last *rates.ActivateRates, rows []rates.PackedRates, groups rates.Groups, done bool) (fsm.Result, error) {
 	if done && !s.same(last, rows) {
 		return fsm.Result{}, problem.FromResult(fsm.Result{Code: core.KeyReused, Detail: "this idempotency key was already used for a different rate deck"})
 	}
@@ -280,7 +304,7 @@ func (s Book) importVersion(ctx context.Context, in *Import, last *rates.Activat
 		chunk := &rates.ImportRates{Table: in.ID, Version: last.Version, Chunk: uint32(i), Rows: rows[i]}
 		key := "" // one idempotency key per chunk would evict the keys of the token's payments
 		if i == 0 {
-			key = in.Key + "/0"
+			key, chunk.Groups = in.Key+"/0", groups
 		}
 		err := s.Insist(ctx, key, chunk)
 		if err == nil && i == 0 && !s.hasVersion(in.ID, last.Version) {

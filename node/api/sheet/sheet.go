@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"iter"
 	"net/http"
 	"reflect"
@@ -80,12 +81,21 @@ const WorkbookType = "application/vnd.openxmlformats-officedocument.spreadsheetm
 
 // Write writes rows as csv or xlsx.
 func Write(format string, rows iter.Seq[[]any]) (file []byte, contentType string, err error) {
-	write, contentType := tabular.WriteCSV, CSVType
+	return written(format, rows, func(b io.Writer) error { return tabular.WriteXLSX(b, rows) })
+}
+
+// WriteDeck is like [Write] for the result of [deck.Offer]. A workbook gets separate sheets for origins and groups.
+func WriteDeck(format string, offer iter.Seq[[]any]) (file []byte, contentType string, err error) {
+	return written(format, offer, func(b io.Writer) error { return tabular.WriteSheets(b, deck.Workbook(offer)...) })
+}
+
+func written(format string, rows iter.Seq[[]any], workbook func(io.Writer) error) (file []byte, contentType string, err error) {
+	write, contentType := func(b io.Writer) error { return tabular.WriteCSV(b, rows) }, CSVType
 	if format == "xlsx" {
-		write, contentType = tabular.WriteXLSX, WorkbookType
+		write, contentType = workbook, WorkbookType
 	}
 	var b bytes.Buffer
-	if err = write(&b, rows); errors.Is(err, tabular.ErrTooManyRows) {
+	if err = write(&b); errors.Is(err, tabular.ErrTooManyRows) {
 		err = problem.New(http.StatusRequestEntityTooLarge, client.CodeTooLarge, "%v", err).WithHint("export it as CSV instead")
 	}
 	return b.Bytes(), contentType, err

@@ -150,6 +150,7 @@ func showCallRate(table string, version uint64, prefix, area, period string, r b
 		Table: table, Version: version, Prefix: prefix, Area: area, Price: r.Price, ConnectFee: r.ConnectFee,
 		First: client.Seconds(r.First.Duration()), Next: client.Seconds(r.Next.Duration()),
 		Minimum: client.Seconds(r.Minimum.Duration()), Free: client.Seconds(r.Free.Duration()), Period: period,
+		Class: r.Class, Sections: r.Sections.String(),
 	}
 	for _, c := range r.Changes {
 		out.Changes = append(out.Changes, client.PriceChange{After: client.Seconds(c.After), Price: c.Price})

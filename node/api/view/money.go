@@ -10,6 +10,7 @@ import (
 	"tandem/fsm/ledger"
 	"tandem/fsm/rates"
 	"tandem/node/client"
+	"tandem/node/office/deck"
 	"tandem/node/office/tabular"
 )
 
@@ -51,18 +52,24 @@ func Rate(r *rates.RateRow) client.Rate {
 	return client.Rate{
 		Prefix: r.Prefix, Area: r.Area, Price: r.Price, ConnectFee: r.ConnectFee,
 		First: r.First, Next: r.Next, Minimum: r.Minimum, Free: r.Free,
-		From: Time(r.From.Time()), Until: Time(r.Until.Time()), Period: r.Period,
+		From: Time(r.From.Time()), Until: Time(r.Until.Time()), Period: r.Period, RateTerms: deck.Terms(r),
 	}
 }
 
 // RatesCSV formats rate rows as CSV, in the format that a rate import accepts.
 func RatesCSV(rows iter.Seq[*rates.RateRow]) []byte {
-	b := tabular.AppendCSV(nil, client.RateColumns[:])
+	const termColumns = 4
+	columns, defined := len(client.RateColumns), deck.Defined{}
+	if !deck.HasTerms(rows) {
+		columns -= termColumns
+	}
+	b := tabular.AppendCSV(nil, client.RateColumns[:columns])
 	for r := range rows {
+		t := defined.Terms(r)
 		b = tabular.AppendCSV(b, []string{
 			r.Prefix, r.Area, r.Price.String(), r.ConnectFee.String(), seconds(r.First), seconds(r.Next), seconds(r.Minimum), seconds(r.Free),
-			instant(r.From), instant(r.Until), r.Period,
-		})
+			instant(r.From), instant(r.Until), r.Period, t.Sections, t.Kind, t.Class, t.Origins,
+		}[:columns])
 	}
 	return b
 }

@@ -50,7 +50,8 @@ type Options struct {
 	Dated bool
 	// CodesOnly means that the file lists prefixes to take out of service and needs no prices.
 	CodesOnly bool
-	MaxRows   int // 0 means the constant [MaxRows]
+	Groups    rates.Groups // the origin groups of the rate table, which the file may refer to
+	MaxRows   int          // 0 means the constant [MaxRows]
 }
 
 // Row is a rate for a prefix, or the removal of that rate.
@@ -59,6 +60,7 @@ type Row struct {
 	Line  int32 // line number in the file, starting at 1
 	Close bool  // the carrier stops serving the prefix at RateRow.From
 	end   ending
+	usual bool // the row states no billing increments, and has the default increments
 }
 
 // ending says whether a row of a rate deck deletes or blocks its prefix.
@@ -85,7 +87,9 @@ type Deck struct {
 	Wrong    int
 	Problems []Problem    // up to 1,000 invalid rows, in row order
 	Begins   core.Instant // earliest effective date of any row; 0 if a row has no date
+	Amends   bool         // the file says that it lists only changes
 
+	groups      rates.Groups        // the origin groups that the file defines or uses
 	priceColumn string              // title of the price column, shown in Merge's list of price changes
 	blocks      []rates.PackedRates // the rows in the order of the file
 	order       []entry
@@ -103,13 +107,17 @@ type entry struct {
 // Len returns the number of rows.
 func (d *Deck) Len() int { return len(d.order) }
 
-// Row returns the row at index i. Rows are sorted by prefix, period and effective date.
+// Row returns the row at index i. Rows are sorted by prefix, class, period and effective date.
 func (d *Deck) Row(i int) Row { return d.unpack(d.order[i]) }
 
 func (d *Deck) unpack(e entry) Row {
-	r := Row{d.blocks[e.place/blockRows].Row(int(e.place % blockRows)), e.line, e.close, e.end}
-	r.Until = e.until
+	r := Row{RateRow: d.blocks[e.place/blockRows].Row(int(e.place % blockRows)), Line: e.line, Close: e.close, end: e.end}
+	r.Until, r.Origins = e.until, d.groups.Origins(r.Class)
 	return r
+}
+
+func (d *Deck) class(e entry) string {
+	return d.blocks[e.place/blockRows].Class(int(e.place % blockRows))
 }
 
 func (d *Deck) code(e entry) string {
@@ -139,13 +147,12 @@ type table func(yield func(line int, cells []string) bool) error
 // Read parses a rate deck. An error concerns the file as a whole; it is a [*QuestionError] if the user can resolve it
 // by answering questions. Errors in individual rows are reported in Deck.Problems.
 func Read(file []byte, o Options) (*Deck, error) {
-	l := &finder{saved: o.Profile, answers: o.Answers, terms: deckTerms}
+	l := &finder{saved: o.Profile, answers: o.Answers, withParts: true}
 	if line, _, _ := bytes.Cut(file[:min(len(file), maxTitleBytes)], []byte("\n")); ownHeader(strings.Split(string(line), ",")) {
 		l.saved = client.DeckLayout{} // the profile describes the carrier's files, not our own export
 	}
-	l.complete = func(h *heading) bool {
-		return h.hasPrefixes(&l.DeckLayout) && (h.has(price) || h.has(peak) || o.CodesOnly)
-	}
+	l.terms = termsOf(l.saved.With(l.answers))
+	l.complete = func(h *heading) bool { return h.hasPrefixes(&l.DeckLayout) && (h.hasPrices() || o.CodesOnly) }
 	source, head, err := open(file, l)
 	if err != nil {
 		return nil, err
@@ -154,13 +161,13 @@ func Read(file []byte, o Options) (*Deck, error) {
 		return nil, err
 	}
 	o.MaxRows = cmp.Or(o.MaxRows, MaxRows)
-	d := &Deck{priceColumn: cmp.Or(head.name(price), head.name(offPeak), head.name(peak))}
-	r := &reader{o: o, find: l, head: head, deck: d}
-	if err := r.read(source); err != nil {
-		return nil, err
+	d := &Deck{Amends: plain(head.name(change)) == "modeoftimingreplace"}
+	if len(head.prices) > 0 {
+		d.priceColumn = head.name(head.prices[0])
 	}
-	if questions := r.questions(); len(questions) > 0 {
-		return nil, &QuestionError{r.head.reading, questions}
+	r := &reader{o: o, find: l, head: head, deck: d, classes: map[origin]string{}}
+	if err := r.readAll(source); err != nil {
+		return nil, err
 	}
 	r.finish()
 	r.head.reading.Profile = r.inherited()
@@ -168,6 +175,23 @@ func Read(file []byte, o Options) (*Deck, error) {
 		d.Profile = o.Profile
 	}
 	return d, nil
+}
+
+// readAll reads the origin groups, the prices and the prices by origin, in this order.
+func (r *reader) readAll(source table) error {
+	if err := r.readParts(true); err != nil {
+		return err
+	}
+	if err := r.resolveClasses(); err != nil {
+		return err
+	}
+	if err := r.read(source); err != nil {
+		return err
+	}
+	if questions := r.questions(); len(questions) > 0 {
+		return &QuestionError{r.head.reading, questions}
+	}
+	return cmp.Or(r.head.ignoredOrigins(), r.readParts(false))
 }
 
 // reader converts the cells below the header row to Rows.
@@ -184,7 +208,7 @@ type reader struct {
 	block   []rates.RateRow // rows that have not been packed yet
 	entries [][]entry       // one slice per block, as copying one large slice would stall goroutines
 	rows    int
-	priced  [4]priced // scratch space for the current row
+	priced  []priced // scratch space for the current row
 	current Row
 	// expanded counts the prefixes produced by expanding lists and ranges. It includes the prefixes of invalid rows,
 	// because expanding them takes just as much work.
@@ -192,6 +216,11 @@ type reader struct {
 	// Values parsed for the previous row, cached because most rows repeat them.
 	counted counted
 	dated   [2]dated
+
+	classes map[origin]string // the classes that earlier rows named
+	bases   *bases            // set while a sheet of prices by origin is read
+	sheet   string            // name of that sheet
+	general calendar          // the dates of the main sheet, which also apply to the other sheets
 
 	calendar     calendar
 	ignoredNotes []string // the import profile's entries that match the file's ignored notes
@@ -242,9 +271,10 @@ func (r *reader) read(source table) error {
 
 func (r *reader) full() bool { return max(r.rows, r.expanded) > r.o.MaxRows }
 
-// blockRows is the number of rows in one packed block, both in a Deck and in a command for the Raft log. It is small so
-// that an import does not hold up the commands that start and end calls.
-const blockRows = 1024
+// blockRows is the number of rows in one packed block of a Deck, and the number of prefixes in one command for the Raft
+// log. A command ends earlier if it has chunkRows rows. The commands are small so that an import does not hold up the
+// commands that start and end calls.
+const blockRows, chunkRows = 1024, 3 * 1024
 
 func (r *reader) add(row *Row) {
 	d := r.deck
@@ -252,7 +282,7 @@ func (r *reader) add(row *Row) {
 		r.entries = append(r.entries, make([]entry, 0, blockRows))
 	}
 	last := &r.entries[len(r.entries)-1]
-	*last = append(*last, entry{int32(r.rows), row.Line, row.Until, row.Close, row.end})
+	*last = append(*last, entry{int32(len(d.blocks)*blockRows + len(r.block)), row.Line, row.Until, row.Close, row.end})
 	begins := row.From
 	if row.end == atEndDate { // a deletion takes effect at the row's end date
 		begins = max(row.From, row.Until)
@@ -261,7 +291,14 @@ func (r *reader) add(row *Row) {
 		d.Begins = begins
 	}
 	if r.block = append(r.block, row.RateRow); len(r.block) == blockRows {
-		d.blocks, r.block = append(d.blocks, rates.PackRates(r.block)), r.block[:0]
+		r.flush()
+	}
+}
+
+// flush packs the rows that have been added since the last block.
+func (r *reader) flush() {
+	if len(r.block) > 0 {
+		r.deck.blocks, r.block = append(r.deck.blocks, rates.PackRates(r.block)), r.block[:0]
 	}
 }
 
@@ -293,7 +330,9 @@ func blank(cells []string) bool {
 
 // problem records an error in a row and counts the row as invalid. It should be called once per row.
 func (r *reader) problem(line int, f field, value, format string, args ...any) {
-	r.deck.Wrong++
+	if r.deck.Wrong++; r.sheet != "" {
+		format, args = format+" (sheet %q)", append(args, clip(r.sheet))
+	}
 	if len(r.deck.Problems) < maxProblems {
 		r.deck.Problems = append(r.deck.Problems, Problem{
 			Row: line, Column: r.head.name(f), Value: clip(value), Message: fmt.Sprintf(format, args...),
@@ -311,7 +350,7 @@ func clip(s string) string {
 // finish sorts the rows and resolves duplicate or overlapping rows for the same prefix.
 func (r *reader) finish() {
 	d := r.deck
-	d.blocks = append(d.blocks, rates.PackRates(r.block))
+	r.flush()
 	d.order, r.entries = slices.Concat(r.entries...), nil
 	if d.Total == 0 && d.Wrong == 0 {
 		r.problem(r.head.line+1, none, "", "the file contains no rates")
@@ -320,13 +359,16 @@ func (r *reader) finish() {
 		if order := strings.Compare(d.code(x), d.code(y)); order != 0 {
 			return order
 		}
+		if order := strings.Compare(d.class(x), d.class(y)); order != 0 {
+			return order
+		}
 		a, b := d.unpack(x), d.unpack(y)
-		return cmp.Or(strings.Compare(a.Period, b.Period), cmp.Compare(a.From, b.From), cmp.Compare(a.Line, b.Line))
+		return cmp.Or(a.Compare(&b.RateRow), cmp.Compare(x.place, y.place))
 	})
 	kept, before := d.order[:0], Row{}
 	for _, e := range d.order {
 		row := d.unpack(e)
-		if n := len(kept); n > 0 && before.Prefix == row.Prefix && before.Period == row.Period {
+		if n := len(kept); n > 0 && before.Prefix == row.Prefix && before.Alike(&row.RateRow) {
 			switch {
 			case moves(&before, &row):
 				kept = kept[:n-1]
@@ -336,8 +378,12 @@ func (r *reader) finish() {
 				kept[n-1].until = before.Until
 			}
 		}
-		if n := len(kept); n >= maxTimes && d.code(kept[n-maxTimes]) == row.Prefix {
+		if n := len(kept); n >= maxTimes && d.code(kept[n-maxTimes]) == row.Prefix && d.class(kept[n-maxTimes]) == row.Class {
 			r.problem(int(row.Line), code, row.Prefix, "has more than %d prices", maxTimes)
+			continue
+		}
+		if n := len(kept); n >= rates.MaxPrefixRows && d.code(kept[n-rates.MaxPrefixRows]) == row.Prefix {
+			r.problem(int(row.Line), code, row.Prefix, "has more than %d prices in all of its classes", rates.MaxPrefixRows)
 			continue
 		}
 		kept, before = append(kept, e), row

@@ -22,6 +22,9 @@ type finder struct {
 	// bestMatch applies when several column titles match one field. If it is true, the best title is selected. If it is
 	// false, the user must choose.
 	bestMatch bool
+	// withParts is true if a workbook may have further sheets with origins. Opening the file lists these sheets in parts.
+	withParts bool
+	parts     []part
 }
 
 // CheckProfile returns an error that wraps [ErrDeck] if the import profile of a rate table has an invalid value.
@@ -29,7 +32,7 @@ func CheckProfile(l client.DeckLayout) error {
 	if len(l.IgnoreRows) > 0 {
 		return unclear("an import profile cannot ignore rows by number, because row numbers differ from file to file: list the text of the notes in ignore_notes")
 	}
-	return checkLayout(l, deckTerms)
+	return checkLayout(l, termsOf(l))
 }
 
 func checkLayout(l client.DeckLayout, terms []term) error {
@@ -37,7 +40,7 @@ func checkLayout(l client.DeckLayout, terms []term) error {
 	for _, t := range terms {
 		names = append(names, t.name)
 	}
-	for _, name := range slices.Sorted(maps.Keys(l.Columns)) {
+	for _, name := range slices.Concat(slices.Sorted(maps.Keys(l.Columns)), slices.Sorted(maps.Keys(l.OriginColumns)), slices.Sorted(maps.Keys(l.GroupColumns))) {
 		if !slices.Contains(names, name) {
 			return unclear("a column cannot be read as %q: use one of %s", clip(name), strings.Join(names, ", "))
 		}
@@ -73,6 +76,8 @@ type heading struct {
 	complete bool // all required columns are there
 	own      bool // the file is our own export, so values are taken literally
 	cents    [fields]bool
+	prices   []field       // all columns with prices, except connect fees
+	classes  []priceColumn // the columns that hold the price or the surcharge of one class
 	reading  client.DeckReading
 }
 
@@ -159,6 +164,7 @@ func readHeading(line int, cells []string, l *finder) heading {
 	for _, column := range h.columns {
 		h.score += min(column, 1)
 	}
+	h.findPrices(l.terms)
 	h.complete = l.complete(&h)
 	return h
 }
@@ -267,7 +273,8 @@ func (h *heading) describe(l *finder) error {
 		h.reading.Columns = append(h.reading.Columns, c)
 	}
 	for _, column := range slices.Concat(slices.Sorted(maps.Values(l.answers.Columns)), l.answers.IgnoreColumns) {
-		if h.index(column) < 0 {
+		onOtherSheet := len(l.parts) > 0 && slices.Contains(l.answers.IgnoreColumns, column)
+		if h.index(column) < 0 && !onOtherSheet {
 			return unclear("column %q not found; the file has %s", clip(column), clip(strings.Join(h.titles, ", ")))
 		}
 	}
@@ -277,7 +284,7 @@ func (h *heading) describe(l *finder) error {
 // units determines from the titles of the money columns which currency is used and whether the amounts are in cents. It
 // returns an error if prices are per second or if the titles name different currencies.
 func (h *heading) units() error {
-	for _, f := range [...]field{price, peak, offPeak, weekend, connectFee} {
+	for _, f := range append(slices.Clip(h.prices), connectFee) {
 		for _, w := range wordsOf(h.name(f)) {
 			switch w {
 			case "cent", "cents", "ct", "cts", "pence", "¢":

@@ -38,13 +38,14 @@ const (
 // deck's rates. The rows are returned in chunks that fit in one command each. The rows of a prefix are never split
 // across chunks.
 func Merge(old iter.Seq[*rates.RateRow], d *Deck, mode Mode, now, from core.Instant) (chunks []rates.PackedRates, out client.Import, lost []string) {
-	m := merger{column: d.priceColumn, mode: mode, now: now, from: max(now, from), begins: max(now, from, d.Begins), weeks: weeks{}}
+	m := merger{column: d.priceColumn, mode: mode, closing: mode == Close, now: now, from: max(now, from), begins: max(now, from, d.Begins), weeks: weeks{}, defined: d.groups}
 	m.out.Moves, m.out.Tenfold, m.out.Lost = []client.PriceMove{}, []client.PriceMove{}, []string{}
 	m.out.Reading = d.Reading
 	file, says := d.order, []Row(nil)
 	next, stop := iter.Pull(groups(old))
 	defer stop()
 	have, more := next()
+	m.filled = more
 	for more || len(file) > 0 {
 		order := 1
 		switch {
@@ -65,7 +66,7 @@ func Merge(old iter.Seq[*rates.RateRow], d *Deck, mode Mode, now, from core.Inst
 			}
 			m.out.Codes++
 		}
-		if m.code(was, says); len(m.rows) >= blockRows {
+		if m.code(was, says); len(m.rows) >= chunkRows || m.prefixes >= blockRows {
 			m.pack()
 		}
 		if order <= 0 {
@@ -73,12 +74,13 @@ func Merge(old iter.Seq[*rates.RateRow], d *Deck, mode Mode, now, from core.Inst
 		}
 	}
 	m.pack()
+	m.out.Groups = GroupsOf(m.groups)
 	return m.chunks, m.out, m.lost
 }
 
 func (m *merger) pack() {
 	if len(m.rows) > 0 {
-		m.out.Rows += len(m.rows)
+		m.out.Rows, m.prefixes = m.out.Rows+len(m.rows), 0
 		m.chunks, m.rows = append(m.chunks, rates.PackRates(m.rows)), m.rows[:0]
 	}
 }
@@ -105,11 +107,16 @@ func groups(rows iter.Seq[*rates.RateRow]) iter.Seq[[]rates.RateRow] {
 type merger struct {
 	column    string
 	mode      Mode
+	closing   bool // the deck lists the prefixes to remove
 	now, from core.Instant
 	begins    core.Instant // when the earliest row of the deck takes effect
 	weeks     weeks
 	chunks    []rates.PackedRates
 	rows      []rates.RateRow // merged rows that have not been packed into a chunk yet
+	prefixes  int             // number of prefixes in rows
+	filled    bool            // the rate table has rows
+	defined   rates.Groups    // the origin groups of the deck
+	groups    rates.Groups    // the origin groups that the merged rows use
 	out       client.Import
 	lost      []string
 }
@@ -118,6 +125,21 @@ type merger struct {
 func (m *merger) code(was []rates.RateRow, says []Row) {
 	was = m.shortest(was, math.MaxUint32)
 	start := len(m.rows)
+	if len(was) > 0 && was[len(was)-1].Class != "" || len(says) > 0 && says[len(says)-1].Class != "" {
+		m.classes(was, says)
+	} else {
+		m.series(was, says)
+	}
+	if len(m.rows) > start {
+		m.prefixes++
+	}
+	if now := m.rows[start:]; len(was) > 0 || len(now) > 0 {
+		m.count(was, now, says)
+	}
+}
+
+// series merges the existing rows and the rate deck's rows for one prefix and class.
+func (m *merger) series(was []rates.RateRow, says []Row) {
 	switch {
 	case len(says) > 0:
 		m.named(was, says)
@@ -129,9 +151,6 @@ func (m *merger) code(was []rates.RateRow, says []Row) {
 				m.rows = append(m.rows, r)
 			}
 		}
-	}
-	if now := m.rows[start:]; len(was) > 0 || len(now) > 0 {
-		m.count(was, now, says)
 	}
 }
 
@@ -148,7 +167,7 @@ func (m *merger) shortest(rows []rates.RateRow, since core.Instant) []rates.Rate
 		if r.From <= m.now {
 			r.From = 0
 		}
-		if n := len(out); n > 0 && out[n-1].Until == r.From && r.From >= since {
+		if n := len(out); n > 0 && out[n-1].Until == r.From && r.From >= since && out[n-1].Class == r.Class {
 			longer := r
 			if longer.From, longer.Until = out[n-1].From, out[n-1].Until; longer == out[n-1] {
 				out[n-1].Until = r.Until
@@ -166,7 +185,7 @@ func (m *merger) named(was []rates.RateRow, says []Row) {
 	start, first := len(m.rows), says[0].From
 	for i := range says {
 		first = min(first, says[i].From)
-		if m.mode != Close && !says[i].Close {
+		if !m.closing && !says[i].Close {
 			r := says[i].RateRow
 			r.From = max(r.From, m.from)
 			if r.Area == "" && len(was) > 0 { // the file has no destination names
@@ -232,7 +251,6 @@ func (m *merger) supersedes(was, now []rates.RateRow) bool {
 
 // count adds the outcome for one prefix to the import summary.
 func (m *merger) count(was, now []rates.RateRow, says []Row) {
-	before, after := present(was, m.now), last(now)
 	line := 0
 	if len(says) > 0 {
 		line = int(says[0].Line)
@@ -241,26 +259,39 @@ func (m *merger) count(was, now []rates.RateRow, says []Row) {
 	case slices.Equal(was, now):
 		m.out.Unchanged++
 		return
-	case len(was) == 0:
-		m.out.Added++
-		if after != nil && len(m.out.New) < maxNamed {
-			m.out.New = append(m.out.New, client.PriceMove{Prefix: after.Prefix, Area: after.Area, New: after.Price, Row: line, Column: m.column})
+	case len(was) == 0 && (now[0].Kind != rates.KindSurcharge || !m.filled):
+		if m.out.Added++; len(m.out.New) < maxNamed {
+			after := last(rates.OfClass(now, now[0].Class))
+			m.out.New = append(m.out.New, client.PriceMove{Prefix: after.Prefix, Class: after.Class, Area: after.Area, New: after.Price, Row: line, Column: m.column})
 		}
-	case after == nil || after.Until != 0, m.losesHours(was, now):
+	case m.loses(was, now):
 		m.out.Removed++
 		m.lost = append(m.lost, was[0].Prefix)
 		m.out.Lost = m.lost[:min(len(m.lost), maxNamed)]
-	case after.Price > before.Price:
+	default:
+		m.countMove(was, now, line)
+	}
+	for rest := now; len(rest) > 0; {
+		rows := rates.OfClass(rest, rest[0].Class)
+		if after := last(rows); after.From > m.now || after.Until > m.now {
+			m.out.Later++
+			break
+		}
+		rest = rest[len(rows):]
+	}
+}
+
+// countMove counts a prefix that keeps a price as raised, lowered or altered.
+func (m *merger) countMove(was, now []rates.RateRow, line int) {
+	switch before, after := m.largestMove(was, now); {
+	case after.Dearer(&before):
 		m.out.Raised++
-		m.move(before, after, line)
-	case after.Price < before.Price:
+		m.move(&before, &after, line)
+	case before.Dearer(&after):
 		m.out.Lowered++
-		m.move(before, after, line)
+		m.move(&before, &after, line)
 	default:
 		m.out.Altered++
-	}
-	if after != nil && (after.From > m.now || after.Until > m.now) {
-		m.out.Later++
 	}
 }
 
@@ -292,11 +323,11 @@ func last(rows []rates.RateRow) (found *rates.RateRow) {
 // move reports a price change in the import summary if it is one of the largest changes. A change by a factor of ten or
 // more is also listed separately, in Tenfold.
 func (m *merger) move(before, after *rates.RateRow, line int) {
-	p := client.PriceMove{Prefix: after.Prefix, Area: after.Area, Old: before.Price, New: after.Price, Row: line, Column: m.column}
+	p := client.PriceMove{Prefix: after.Prefix, Class: after.Class, Area: after.Area, Old: before.Price, New: after.Price, Row: line, Column: m.column}
 	if after.From > m.now {
 		p.From = client.Time{Time: time.Unix(int64(after.From), 0).UTC()}
 	}
-	if factor(p) >= 10 && len(m.out.Tenfold) < maxNamed {
+	if factor(p) >= 10 && before.Class == after.Class && len(m.out.Tenfold) < maxNamed {
 		m.out.Tenfold = append(m.out.Tenfold, p)
 	}
 	if len(m.out.Moves) == maxMoves && factor(p) < factor(m.out.Moves[maxMoves-1]) {

@@ -65,12 +65,12 @@ func matches(pattern, text string) bool {
 
 // isNote reports whether a row below the header row is a note: it has no number in a prefix or price column.
 func (h *heading) isNote(cells []string) bool {
-	for _, f := range [...]field{code, price, country, areaCode, npaNxx, npa, peak, offPeak, weekend} {
+	for _, f := range [...]field{code, country, areaCode, npaNxx, npa, ratePrefix} {
 		if numeric(h.at(cells, f)) {
 			return false
 		}
 	}
-	return true
+	return !slices.ContainsFunc(h.prices, func(f field) bool { return numeric(h.at(cells, f)) })
 }
 
 // note records a free-text remark found in a rate deck. If the importer does not understand the remark, it asks the
@@ -110,6 +110,7 @@ func (r *reader) readNotesAbove() {
 		zone, _ := zoneIn(h.name(f))
 		return zone
 	}
+	c.announced, c.noted = cmp.Or(c.announced, r.general.announced), cmp.Or(c.noted, r.general.noted)
 	c.zones[0] = cmp.Or(inTitle(from), inTitle(clock), c.noted)
 	c.zones[1] = cmp.Or(inTitle(until), c.zones[0])
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"iter"
+	"sort"
 	"strconv"
 	"time"
 
@@ -49,7 +50,11 @@ func (m Markup) raise(r rates.RateRow) (rates.RateRow, bool) {
 	}
 	more, ok := billing.Scale(r.Price, m.Percent, 100*billing.Par)
 	fee, feeOK := billing.Scale(r.ConnectFee, m.Percent, 100*billing.Par)
+	if r.Kind == rates.KindSurcharge { // the price that it is added to already has the fixed markup and the margin
+		m.Fixed, m.Margin = 0, 0
+	}
 	r.Price = (r.Price + max(more+m.Fixed, m.Margin) + step - 1) / step * step
+	r.Sections = r.Sections.Marked(m.Percent, m.Fixed, m.Margin)
 	r.ConnectFee += fee
 	return r, ok && feeOK && more <= maxPrice && fee <= maxConnectFee
 }
@@ -58,10 +63,20 @@ func (m Markup) raise(r rates.RateRow) (rates.RateRow, bool) {
 // row with the given previous deck. Changes take effect at the given time, unless a row has a later effective date.
 func Offer(rows iter.Seq[*rates.RateRow], before *Deck, currency string, since core.Instant) iter.Seq[[]any] {
 	return func(yield func([]any) bool) {
-		if !yield([]any{
+		header := []any{
 			"Destination", "Code", "Rate (" + currency + ")", "Connect Fee", "Increment", "Minimum", "Free Seconds", "Period", "Effective Date", "End Date", "Change",
-		}) {
+			"Sections", "Rate Kind", classTitle, "Origin Prefixes",
+		}
+		if !HasTerms(rows) && !HasTerms(before.rows) {
+			header = header[:plainOfferColumns]
+		}
+		if !yield(header) {
 			return
+		}
+		defined := Defined{}
+		offerCells := func(r *rates.RateRow, from core.Instant, change string) []any {
+			t := defined.Terms(r)
+			return append(offerCells(r, from, change), t.Sections, t.Kind, t.Class, t.Origins)[:len(header)]
 		}
 		old := previousList{deck: before, since: since}
 		var known *rates.RateRow
@@ -73,6 +88,9 @@ func Offer(rows iter.Seq[*rates.RateRow], before *Deck, currency string, since c
 				known = old.advance(r)
 			}
 			change, from := changeOf(known, r), max(r.From, since)
+			if known == nil && r.Class != "" && before.Len() > 0 {
+				change = before.changeOfNewClass(r)
+			}
 			if change == unchanged && r.From <= since {
 				from = known.From
 			}
@@ -83,7 +101,7 @@ func Offer(rows iter.Seq[*rates.RateRow], before *Deck, currency string, since c
 		old.advance(nil)
 		for _, i := range old.deleted {
 			r := before.Row(i).RateRow
-			if r.Until = 0; !yield(offerCells(&r, since, "Deleted")) {
+			if r.Until, r.Origins = 0, ""; !yield(offerCells(&r, since, "Deleted")) {
 				return
 			}
 		}
@@ -91,7 +109,7 @@ func Offer(rows iter.Seq[*rates.RateRow], before *Deck, currency string, since c
 }
 
 func byCodeAndPeriod(a, b *rates.RateRow) int {
-	return cmp.Or(cmp.Compare(a.Prefix, b.Prefix), cmp.Compare(a.Period, b.Period))
+	return cmp.Or(cmp.Compare(a.Prefix, b.Prefix), cmp.Compare(a.Class, b.Class), cmp.Compare(a.Period, b.Period))
 }
 
 // previousList is a cursor in the customer's previous rate deck, which is read in step with the new deck.
@@ -125,17 +143,33 @@ func (l *previousList) advance(to *rates.RateRow) (known *rates.RateRow) {
 	return known
 }
 
+// changeOfNewClass describes a row whose class is new for its prefix, by comparing it with what its callers paid under
+// the deck d.
+func (d *Deck) changeOfNewClass(r *rates.RateRow) string {
+	var was []rates.RateRow
+	for i := sort.Search(d.Len(), func(i int) bool { return d.code(d.order[i]) >= r.Prefix }); i < d.Len() && d.code(d.order[i]) == r.Prefix; i++ {
+		if row := d.Row(i); !row.Close {
+			was = append(was, row.RateRow)
+		}
+	}
+	if old, priced := rates.Payable(was, r.Class, last); r.Kind == rates.KindSurcharge && r.Price > 0 || priced && r.Dearer(&old) {
+		return "Increase"
+	}
+	return "New"
+}
+
 const unchanged = "Unchanged"
 
 func changeOf(old, r *rates.RateRow) string {
 	switch {
 	case old == nil:
 		return "New"
-	case r.Price > old.Price:
+	case r.Dearer(old), r.Kind == rates.KindSurcharge && old.Kind == rates.KindPrice:
 		return "Increase"
-	case r.Price < old.Price:
+	case old.Dearer(r):
 		return "Decrease"
-	case r.ConnectFee != old.ConnectFee || r.First != old.First || r.Next != old.Next || r.Minimum != old.Minimum || r.Free != old.Free:
+	case r.ConnectFee != old.ConnectFee || r.First != old.First || r.Next != old.Next || r.Minimum != old.Minimum || r.Free != old.Free,
+		r.Sections != old.Sections, r.Kind != old.Kind:
 		return "Changed"
 	}
 	return unchanged
@@ -148,8 +182,12 @@ func offerCells(r *rates.RateRow, from core.Instant, change string) []any {
 		}
 		return time.Unix(int64(i), 0).UTC().Format(time.RFC3339)
 	}
+	increments := fmt.Sprintf("%d/%d", max(r.First, 1), max(r.Next, 1))
+	if r.Kind == rates.KindSurcharge && r.First == 0 {
+		increments = ""
+	}
 	return []any{
-		r.Area, r.Prefix, tabular.Number(r.Price.String()), tabular.Number(r.ConnectFee.String()), fmt.Sprintf("%d/%d", max(r.First, 1), max(r.Next, 1)),
+		r.Area, r.Prefix, tabular.Number(r.Price.String()), tabular.Number(r.ConnectFee.String()), increments,
 		tabular.Number(strconv.Itoa(int(r.Minimum))), tabular.Number(strconv.Itoa(int(r.Free))), r.Period, date(from), date(r.Until), change,
 	}
 }

@@ -28,7 +28,7 @@ func (e *QuestionError) Unwrap() error { return ErrDeck }
 // hasPrefixes reports whether the columns of a deck give complete prefixes. An area code alone does not: 201 is New
 // Jersey in one deck and Egypt in another.
 func (h *heading) hasPrefixes(l *client.DeckLayout) bool {
-	return h.has(code) || h.has(country) || h.has(npaNxx) || h.has(npa) || h.has(areaCode) && l.CountryCode != ""
+	return h.has(code) || h.has(country) || h.has(npaNxx) || h.has(npa) || h.has(areaCode) && l.CountryCode != "" || h.vos()
 }
 
 // withdrawDoubts finds the columns that were recognised by their titles but are inconsistent with the rest of the file.
@@ -45,7 +45,14 @@ func (r *reader) withdrawDoubts() {
 	withdraw(nxx, !h.has(npa))
 	withdraw(clock, !h.has(from) && r.calendar.announced == "")
 	withdraw(oldPrice, !h.has(price))
-	withdraw(areaCode, !h.has(country) && r.find.CountryCode == "")
+	withdraw(areaCode, !h.has(country) && r.find.CountryCode == "" && !h.vos())
+	withdraw(ratePrefix, h.has(code) || h.has(country))
+	withdraw(cycleRate, !h.has(cycle))
+	withdraw(cycle, h.has(increments) || h.has(first) || h.has(next))
+	withdraw(rateType, !h.has(cycle))
+	withdraw(interstate, !h.has(intrastate))
+	// A column that is titled just "Surcharge" next to the price may also be a fee per call.
+	withdraw(surcharge, !h.hasOrigins() || len(h.prices) > 1 && plain(h.name(surcharge)) == "surcharge")
 	// Some decks repeat the country code in the column of area codes.
 	repeats, differs := false, false
 	for _, s := range r.sample {
@@ -69,9 +76,15 @@ func (r *reader) questions() (out []client.FieldError) {
 	if !h.hasPrefixes(&r.find.DeckLayout) {
 		missing("complete prefixes", "code")
 	}
-	if !h.has(price) && !h.has(peak) && !r.o.CodesOnly {
+	if !h.hasPrices() && !r.o.CodesOnly {
 		missing("prices per minute", "price")
 	}
+	return append(out, r.unexplained()...)
+}
+
+// unexplained returns a question for each column and note that is not understood.
+func (r *reader) unexplained() (out []client.FieldError) {
+	h := &r.head
 	for i := range h.reading.Columns {
 		switch c := &h.reading.Columns[i]; {
 		case c.Field != "":
@@ -124,7 +137,7 @@ func (r *reader) profile() client.DeckLayout {
 			notes = appendNew(notes, pattern)
 		}
 	}
-	p.IgnoreRows, p.IgnoreNotes = nil, notes
+	p.IgnoreRows, p.IgnoreNotes, p.Groups = nil, notes, nil // the rate table itself keeps the groups
 	return p
 }
 
@@ -137,6 +150,8 @@ func (r *reader) inherited() *client.DeckLayout {
 		Separator: unless(newer.Separator, saved.Separator), Decimal: unless(newer.Decimal, saved.Decimal),
 		Dates: unless(newer.Dates, saved.Dates), Zone: unless(newer.Zone, saved.Zone), Codes: unless(newer.Codes, saved.Codes),
 		CountryCode: unless(newer.CountryCode, saved.CountryCode), Increments: unless(newer.Increments, saved.Increments),
+		OriginPrices: unless(newer.OriginPrices, saved.OriginPrices), OriginSheet: unless(newer.OriginSheet, saved.OriginSheet),
+		GroupSheet: unless(newer.GroupSheet, saved.GroupSheet),
 	}
 	for i, c := range h.reading.Columns {
 		isThis := func(column string) bool { return h.index(column) == i }

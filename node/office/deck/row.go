@@ -11,6 +11,7 @@ import (
 
 	"tandem/billing"
 	"tandem/fsm/core"
+	"tandem/fsm/rates"
 	"tandem/fsm/schema"
 	"tandem/node/client"
 )
@@ -43,20 +44,26 @@ func (r *reader) row(line int, cells []string) {
 	*row = Row{Line: int32(line)}
 	prices, f := r.terms(row, cells)
 	if f == nil {
-		f = r.expand(cells)
+		f = cmp.Or(r.expand(cells), r.northAmerican(prices, cells))
 	}
 	if f != nil {
 		r.problem(line, f.field, f.value, "%v", f.err)
 		return
 	}
-	for _, p := range prices {
-		row.Price, row.Period = p.price, p.period
+	for i := range prices {
+		var rate Row
 		for _, prefix := range r.codes {
-			row.Prefix = prefix
-			r.add(row)
+			if rate = prices[i].apply(*row); !rate.Close && rate.CheckSurcharge() != nil {
+				r.problem(line, none, "", "%v", rate.CheckSurcharge())
+				return
+			}
+			if rate.Prefix = prefix; r.bases != nil {
+				r.complete(&rate)
+			}
+			r.add(&rate)
 		}
 		if len(h.reading.Rates) < shownRows {
-			h.reading.Rates = append(h.reading.Rates, sampleOf(row, r.codes))
+			h.reading.Rates = append(h.reading.Rates, sampleOf(&rate, r.codes))
 		}
 	}
 }
@@ -73,8 +80,17 @@ func sampleOf(row *Row, prefixes []string) client.DeckRate {
 		Row: int(row.Line), Prefixes: strings.Clone(clip(strings.Join(prefixes[:min(len(prefixes), maxShown)], " "))),
 		Area: row.Area, Closed: row.Close, Price: row.Price, ConnectFee: row.ConnectFee, First: int(row.First),
 		Next: int(row.Next), Minimum: int(row.Minimum), Free: int(row.Free), Period: row.Period,
-		From: at(row.From), Until: at(row.Until),
+		From: at(row.From), Until: at(row.Until), RateTerms: Terms(&row.RateRow),
 	}
+}
+
+// Terms returns the class, the kind and the sections of a row in their API representation.
+func Terms(r *rates.RateRow) client.RateTerms {
+	t := client.RateTerms{Class: r.Class, Origins: FormatOrigins(r.Origins), Sections: r.Sections.String()}
+	if r.Kind != rates.KindPrice {
+		t.Kind = r.Kind.String()
+	}
+	return t
 }
 
 // expand sets r.codes to the individual prefixes of a row, expanding lists and ranges.
@@ -86,6 +102,20 @@ func (r *reader) expand(cells []string) *failure {
 			return &failure{code, at, errDigits}
 		}
 		r.codes = append(r.codes, at)
+		return nil
+	}
+	if h.vos() && !h.has(code) {
+		prefix, f := h.vosPrefix(cells)
+		if f == nil {
+			r.codes = append(r.codes, prefix)
+		}
+		return f
+	}
+	if r.bases != nil && !h.hasPrefixes(&r.find.DeckLayout) { // a sheet of origins may name its destinations instead
+		if r.codes = append(r.codes, r.bases.byName[plain(r.area)]...); len(r.codes) == 0 || r.area == "" {
+			return &failure{name, r.area, errors.New("no destination on the sheet of prices has this name")}
+		}
+		r.expanded += len(r.codes)
 		return nil
 	}
 	// A file can have several columns that give the prefix. The first is used, and the others must agree with it.
@@ -126,7 +156,7 @@ func (r *reader) appendPrefixes(f field, cells []string) (err error) {
 	case npa, npaNxx:
 		// No area code of the North American Numbering Plan begins with 1, so a leading 1 is the country code.
 		at, cc = strings.TrimPrefix(plain(at+h.at(cells, nxx)), "1"), "1"
-		if !plainDigits(at) || len(at) != 3 && len(at) != 6 {
+		if !plainDigits(at) || len(at) != 3 && len(at) != 6 && len(at) != 7 {
 			return errors.New("must have three digits for the NPA and three for the NXX")
 		}
 	}
@@ -134,10 +164,13 @@ func (r *reader) appendPrefixes(f field, cells []string) (err error) {
 	return err
 }
 
-// priced is a price and the period in which it applies.
+// priced is a price, and the period and the class of calls to which it applies.
 type priced struct {
 	price  billing.Price
 	period string
+	class  string
+	kind   rates.Kind
+	bare   bool // a surcharge in a row whose other terms belong to the row's price
 }
 
 // terms parses every field of a row except the prefixes and returns the row's prices.
@@ -150,7 +183,7 @@ func (r *reader) terms(row *Row, cells []string) ([]priced, *failure) {
 		return nil, &failure{name, r.area, err}
 	}
 	row.Area, row.Close = r.area, r.o.CodesOnly
-	for _, read := range [...]func(*Row, []string) *failure{r.closing, r.increments, r.fees, r.dates, r.hours} {
+	for _, read := range [...]func(*Row, []string) *failure{r.closing, r.increments, r.fees, r.dates, r.hours, r.classify, r.vosTerms} {
 		if f := read(row, cells); f != nil {
 			return nil, f
 		}
@@ -162,9 +195,9 @@ func (r *reader) terms(row *Row, cells []string) ([]priced, *failure) {
 		r.endsLater(row, cells)
 	}
 	if row.Close {
-		return []priced{{period: row.Period}}, nil
+		return []priced{{period: row.Period, class: row.Class}}, nil
 	}
-	return r.prices(row.Period, cells)
+	return r.prices(row, cells)
 }
 
 func shorten(text string) string {
@@ -177,7 +210,7 @@ func shorten(text string) string {
 // closing sets row.Close if the row's status column (the field "change") or price column says that the prefix is
 // removed or blocked. An unknown word in the status column is an error, because it could also mean removed or blocked.
 func (r *reader) closing(row *Row, cells []string) *failure {
-	for _, f := range [...]field{change, price} {
+	for _, f := range [...]field{change, price, interstate} {
 		value := r.head.at(cells, f)
 		if value == "" || plainNumber(value) {
 			continue
@@ -191,7 +224,7 @@ func (r *reader) closing(row *Row, cells []string) *failure {
 		case "na":
 			row.Close = row.Close || f == price
 		case "", "new", "newcode", "added", "increase", "increased", "up", "decrease", "decreased", "down", "change",
-			"changed", "unchanged", "nochange", "same", "current", "active", "open", "none":
+			"changed", "unchanged", "nochange", "same", "current", "active", "open", "none", "appendreplace":
 		default:
 			if f == change && !numeric(value) {
 				return &failure{f, value, errors.New("unknown status: use New, Increase, Decrease, Unchanged, Deleted or Blocked")}
@@ -211,7 +244,7 @@ func (r *reader) endsLater(row *Row, cells []string) {
 	}
 	row.end = atEndDate
 	if !r.o.CodesOnly {
-		if prices, f := r.prices(row.Period, cells); f == nil && prices[0].price > 0 {
+		if prices, f := r.prices(row, cells); f == nil && prices[0].price > 0 {
 			row.Close = false
 			return
 		}
@@ -232,11 +265,15 @@ func (r *reader) increments(row *Row, cells []string) (f *failure) {
 		}
 		return uint16(n), nil
 	}
-	if value := h.at(cells, increments); value != "" {
+	from := increments
+	if !h.has(increments) {
+		from = cycle
+	}
+	if value := h.at(cells, from); value != "" {
 		if r.counted.value != value { // cached: adjacent rows usually have the same value
 			c, err := counted{value: strings.Clone(value)}, error(nil)
 			if c.minimum, c.first, c.next, err = incrementsOf(value); err != nil {
-				return &failure{increments, value, err}
+				return &failure{from, value, err}
 			}
 			r.counted = c
 		}
@@ -255,12 +292,12 @@ func (r *reader) increments(row *Row, cells []string) (f *failure) {
 		}
 	}
 	// If only one increment is given, it is used as both the first and the next increment.
-	switch {
-	case row.First == 0 && row.Next == 0 && r.find.Increments != "":
+	switch row.usual = row.First == 0 && row.Next == 0; {
+	case row.usual && r.find.Increments != "":
 		var least uint16
 		least, row.First, row.Next, _ = incrementsOf(r.find.Increments) // checkLayout has validated the text
 		row.Minimum = cmp.Or(row.Minimum, least)
-	case row.First == 0 && row.Next == 0:
+	case row.usual:
 		row.First, row.Next = 1, 1
 	case row.First == 0:
 		row.First = row.Next
@@ -320,10 +357,31 @@ func (r *reader) hours(row *Row, cells []string) *failure {
 	return nil
 }
 
-// prices parses the price of a row, or its peak, off-peak and weekend prices. If all are equal, it returns a single
+// prices parses all prices of a row.
+func (r *reader) prices(row *Row, cells []string) (out []priced, f *failure) {
+	if out, f = r.mainPrices(row, cells); f != nil {
+		return nil, f
+	}
+	for i := range out {
+		if !r.head.has(surcharge) { // otherwise the row's origins belong to its surcharge
+			out[i].class, out[i].kind = row.Class, row.Kind
+		}
+	}
+	if out, f = r.classPrices(out, row, cells); f == nil && len(out) == 0 {
+		return nil, &failure{r.head.prices[0], "", errors.New("is empty")}
+	}
+	r.priced = out
+	return out, f
+}
+
+// mainPrices parses the price of a row, or its peak, off-peak and weekend prices. If all are equal, it returns a single
 // price.
-func (r *reader) prices(hours string, cells []string) (out []priced, f *failure) {
-	out = r.priced[:0]
+func (r *reader) mainPrices(row *Row, cells []string) (out []priced, f *failure) {
+	out, hours := r.priced[:0], row.Period
+	if r.head.has(cycleRate) {
+		p, f := r.cyclePrice(row, cells)
+		return append(out, priced{price: p, period: hours}), f
+	}
 	for _, x := range [...]struct {
 		field  field
 		period string
@@ -338,16 +396,23 @@ func (r *reader) prices(hours string, cells []string) (out []priced, f *failure)
 		if x.field != price && hours != "" {
 			return nil, &failure{x.field, value, errors.New("the row also names a time period in another column: ignore one of the two columns")}
 		}
-		p, currency, err := r.style.priceOf(value, r.head.cents[x.field])
-		if err = cmp.Or(err, r.head.priceIn(currency)); err != nil {
-			return nil, &failure{x.field, value, err}
+		p, f := r.priceAt(x.field, value)
+		if f != nil {
+			return nil, f
 		}
-		out = append(out, priced{p, x.period})
+		out = append(out, priced{price: p, period: x.period})
 	}
-	for _, p := range out {
-		if p.price != out[0].price {
-			return out, nil
-		}
+	if len(out) == 0 || slices.ContainsFunc(out, func(p priced) bool { return p.price != out[0].price }) {
+		return out, nil
 	}
-	return append(out[:0], priced{out[0].price, hours}), nil
+	return append(out[:0], priced{price: out[0].price, period: hours}), nil
+}
+
+// priceAt parses the value in a column of prices per minute.
+func (r *reader) priceAt(f field, value string) (billing.Price, *failure) {
+	p, currency, err := r.style.priceOf(value, r.head.cents[f])
+	if err = cmp.Or(err, r.head.priceIn(currency)); err != nil {
+		return 0, &failure{f, value, err}
+	}
+	return p, nil
 }

@@ -2,6 +2,7 @@ package deck
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"tandem/node/office/deck/xlsx"
@@ -15,36 +16,59 @@ const (
 	anyUnpacked  = 16 << 20 // allowed for any file, however small
 )
 
-// openSheet returns the sheet of a workbook that the user has chosen, or else the only sheet that is not empty. It
-// never skips other sheets silently, because they could hold terms that apply to the rates.
+// openSheet returns the sheet of a workbook that the user has chosen, or else the only sheet of prices that is not empty.
+// It never skips other sheets silently, because they could hold terms that apply to the rates. Sheets with prices by
+// origin or with origin groups are added to l.parts, even if the user has chosen a sheet.
 func openSheet(file []byte, l *finder) (table, heading, error) {
 	book, err := xlsx.Open(file, min(anyUnpacked+maxExpansion*int64(len(file)), maxUnpacked))
 	if err != nil {
 		return nil, heading{}, unreadable("the workbook cannot be opened", err)
 	}
-	var from table
-	var names, candidates []string
-	for _, s := range book.Sheets {
+	var names []string
+	var candidates []part
+	for i, s := range book.Sheets {
 		names = append(names, s.Name)
-		if l.Sheet != "" && !strings.EqualFold(l.Sheet, s.Name) {
+		p, chosen := part{rows: sheet(book, s)}, strings.EqualFold(l.Sheet, s.Name)
+		if l.withParts && !chosen && len(book.Sheets) > 1 && i < maxSheets {
+			if other, ok := l.partOf(s.Name, p.rows); ok {
+				l.parts = append(l.parts, other)
+				continue
+			}
+		}
+		if l.Sheet != "" && !chosen {
 			continue
 		}
-		t, empty := sheet(book, s), true
-		if err := t(func(_ int, cells []string) bool { empty = blank(cells); return empty }); err != nil {
+		empty := true
+		if err := p.rows(func(_ int, cells []string) bool { empty = blank(cells); return empty }); err != nil {
 			return nil, heading{}, err
 		}
-		if !empty {
-			from, candidates = t, append(candidates, s.Name)
+		if p.head.reading.Sheet = s.Name; !empty {
+			candidates = append(candidates, p)
 		}
+	}
+	withPrices := func(p part) bool { return !p.groups }
+	if i := slices.IndexFunc(l.parts, withPrices); len(candidates) == 0 && l.Sheet == "" && i >= 0 && !slices.ContainsFunc(l.parts[i+1:], withPrices) {
+		candidates, l.parts = []part{l.parts[i]}, slices.Delete(l.parts, i, i+1) // one sheet has all the prices
 	}
 	if len(candidates) != 1 {
 		return nil, heading{}, unclear("say which sheet to read; the others are then ignored. The workbook has %s",
 			clip(strings.Join(names, ", ")))
 	}
-	h, err := findHeading(from, l)
-	h.reading.Sheet = candidates[0]
-	return from, h, err
+	for _, name := range [...]string{l.answers.OriginSheet, l.answers.GroupSheet} {
+		if name != "" && !slices.ContainsFunc(names, func(n string) bool { return strings.EqualFold(n, name) }) {
+			return nil, heading{}, unclear("sheet %q not found; the workbook has %s", clip(name), clip(strings.Join(names, ", ")))
+		}
+	}
+	h, err := findHeading(candidates[0].rows, l)
+	h.reading.Sheet = candidates[0].head.reading.Sheet
+	if h.hasOrigins() && l.Sheet != "" && l.OriginSheet == "" { // other sheets with origins are other products
+		l.parts = slices.DeleteFunc(l.parts, withPrices)
+	}
+	return candidates[0].rows, h, err
 }
+
+// maxSheets is the number of sheets at the start of a workbook that are searched for origins.
+const maxSheets = 32
 
 // sheet returns a table that reads the rows of a worksheet.
 func sheet(book *xlsx.Book, s xlsx.Sheet) table {

@@ -34,13 +34,29 @@ const (
 	peak // this and the next two fields are prices for time periods
 	offPeak
 	weekend
-	clock  // time of day of the effective date (from)
-	zone   // time zone of from and until
+	clock   // time of day of the effective date (from)
+	zone    // time zone of from and until
+	class   // the origin group or built-in class that the row applies to
+	origins // the caller prefixes that the row applies to
+	kind
+	surcharge
+	interstate
+	intrastate
+	indeterminate
+	sections
+	ratePrefix // this and the next six fields occur in the rate sheets of VOS3000
+	cycleRate
+	cycle
+	rateType
+	lock
+	promptRate
+	promptCycle
 	caller // this and the next three fields occur in CDR files
 	callee
 	duration
 	callID
-	fields // number of fields
+	classColumn                                 // the first of the fields that hold the price or the surcharge of one class
+	fields      = classColumn + maxClassColumns // number of fields
 )
 
 // term lists the column titles by which one field, such as the price, is recognised in a rate deck.
@@ -56,24 +72,30 @@ const (
 	priceUnits  = moneyUnits + "per min mins minute"
 	secondUnits = "in s sec secs seconds"
 	dateUnits   = "gmt dd mm yy yyyy hh ss"
+
+	classTitles = "rateclass origin origins origination origingroup originationgroup originname originzone originregion " +
+		"originset callergroup anumbergroup jurisdiction"
+	originTitles = "originprefix originprefixes originationprefix originationprefixes origincode origincodes originationcode " +
+		"originationcodes origindialcode origindialcodes callerprefix callerprefixes anumberprefix anumberprefixes cliprefix cliprefixes"
 )
 
 // deckTerms lists the column titles that are understood without asking the user. A title belongs here only if it has
-// the same meaning in every carrier's deck. For example, "Surcharge" and "Date" are ambiguous and are left out.
+// the same meaning in every carrier's deck. For example, "Date" is ambiguous and is left out.
 var deckTerms = []term{
 	{code, "code", "", "code codes prefix prefixes dialcode dialcodes dialingcode dialingcodes diallingcode " +
-		"dialledcode dialprefix destinationcode numberprefix numberrange phonecode telephonecode e164 e164code " +
+		"dialledcode dialprefix destinationcode destinationcodes destinationprefix destinationprefixes " +
+		"numberprefix numberrange phonecode telephonecode e164 e164code " +
 		"codelist dialedprefix callprefix completecode fullcode vorwahl indicatif prefijo prefisso"},
 	{country, "country_code", "", "countrycode countrycodes cc countryprefix ctrycode countrydialcode isdcode"},
 	{areaCode, "area_code", "", "areacode areacodes citycode citycodes citiescode localcode ndc areaprefix"},
-	{npaNxx, "npa_nxx", "", "npanxx"},
+	{npaNxx, "npa_nxx", "", "npanxx npanxxx"},
 	{npa, "npa", "", "npa"},
 	{nxx, "nxx", "", "nxx"},
 	{name, "name", "", "area destination destinations destinationname areaname name description location zielname " +
 		"destino ziel"},
 	{countryName, "country", "", "country countryname"},
 	{price, "price", priceUnits, "price rate rates newrate newprice cost tariff buyrate sellrate voicerate callrate " +
-		"preis tarif prix precio tarifa perminute termrate terminationrate"},
+		"preis tarif prix precio tarifa perminute termrate terminationrate minutecost"},
 	{oldPrice, "old_price", priceUnits, "oldrate oldprice currentrate currentprice previousrate previousprice " +
 		"existingrate lastrate"},
 	{connectFee, "connect_fee", moneyUnits + "per call", "connectfee connectionfee setupfee setupcharge " +
@@ -88,7 +110,7 @@ var deckTerms = []term{
 	{free, "free", secondUnits, "free freeseconds freetime"},
 	{from, "from", dateUnits, "from effectivedate effective effectivefrom effectiveon validfrom startdate datefrom " +
 		"fromdate activationdate startingdate dateeffective effectivestartdate effdate gueltigab gültigab " +
-		"effectivedatetime"},
+		"effectivedatetime timeoftimingreplace"},
 	{until, "until", dateUnits, "until to enddate validto validuntil expirydate expires expirationdate dateto todate " +
 		"effectiveto effectiveenddate expiry"},
 	{clock, "time", dateUnits, "effectivetime activationtime"},
@@ -96,10 +118,26 @@ var deckTerms = []term{
 	{days, "days", "", "days weekdays dayofweek daysofweek"},
 	{period, "period", "", "period timeperiod timeclass timeband hours"},
 	{change, "change", "", "change changes status changetype ratechange action changestatus ratestatus pricechange " +
-		"codestatus changeinrate"},
+		"codestatus changeinrate modeoftimingreplace"},
 	{peak, "peak", priceUnits, "peakrate peakprice peak peakcost"},
 	{offPeak, "off_peak", priceUnits, "offpeakrate offpeakprice offpeak offpeakcost"},
 	{weekend, "weekend", priceUnits, "weekendrate weekendprice weekend weekendcost"},
+	{class, "class", "", classTitles},
+	{origins, "origins", "", originTitles},
+	{kind, "kind", "", "ratekind"},
+	{surcharge, "surcharge", priceUnits, "surcharge originsurcharge surchargerate"},
+	{interstate, "interstate", priceUnits, "interstate interstaterate interstateprice interstatecost inter interrate"},
+	{intrastate, "intrastate", priceUnits, "intrastate intrastaterate intrastateprice intrastatecost intra intrarate"},
+	{indeterminate, "indeterminate", priceUnits, "indeterminate indeterminaterate indeterminateprice indeterminatecost indet " +
+		"indetrate ij ijrate"},
+	{sections, "sections", "", "sections sectionrate"},
+	{ratePrefix, "rate_prefix", "", "rateprefix"},
+	{cycleRate, "cycle_price", "", "billingrate"},
+	{cycle, "cycle", secondUnits, "billingcycle"},
+	{rateType, "rate_type", "", "ratetype"},
+	{lock, "lock", "", "locktype"},
+	{promptRate, "prompt_price", "", "billingrateforcallingcardprompt"},
+	{promptCycle, "prompt_cycle", "", "billingcycleforcallingcardprompt"},
 }
 
 // maxTitleWords limits the work done for one column title. No known title has more words than this.

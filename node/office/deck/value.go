@@ -35,7 +35,7 @@ func styleOf(l client.DeckLayout, h heading, sample []sampled) style {
 	var seen [dashJoined + 1]bool
 	for i := range sample {
 		cells := sample[i].cells
-		for _, f := range [...]field{price, connectFee, peak, offPeak, weekend} {
+		for _, f := range append(slices.Clip(h.prices), connectFee) {
 			if s.decimal == 0 {
 				s.decimal = decimalOf(h.at(cells, f))
 			}
@@ -218,7 +218,7 @@ func plainNumber(text string) bool {
 const (
 	maxPrice      = billing.Price(1_000_000_000_000_000)
 	maxConnectFee = 1_000_000 * billing.Unit
-	maxTimes      = 64 // rows per prefix
+	maxTimes      = 64 // rows per prefix and class
 	maxName       = 64
 )
 

@@ -234,8 +234,9 @@ func rateOf(r *client.CallRate) billing.Rate {
 	for _, c := range r.Changes {
 		changes = append(changes, billing.Change{After: c.After.Duration(), Price: c.Price})
 	}
+	sections, _ := billing.ParseSections(r.Sections) // the API has formatted them
 	return billing.Rate{
-		Changes: changes, Price: r.Price, ConnectFee: r.ConnectFee,
+		Sections: sections, Changes: changes, Price: r.Price, ConnectFee: r.ConnectFee,
 		First: seconds(r.First), Next: seconds(r.Next), Minimum: seconds(r.Minimum), Free: seconds(r.Free),
 	}
 }

@@ -11,6 +11,7 @@ export { Parameters } from "./parameters";
 export { ForgotPassword, ResetPassword } from "./password-reset";
 export { ImportWizard } from "./rates-import";
 export { Offer } from "./rates-offer";
+export { OriginGroups, SetPrice } from "./rates-price";
 export { Reconcile } from "./reconcile";
 export { Player } from "./recording";
 export { Trend } from "./reports-trend";

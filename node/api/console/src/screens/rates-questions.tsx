@@ -27,10 +27,28 @@ export function Questions({ reading, answers, onChange }: Props) {
     npa_nxx: t("NPA-NXX (North America)"),
     npa: t("NPA (North American area code)"),
     nxx: t("NXX (North American exchange)"),
+    class: t("Rate class"),
+    origins: t("Caller prefixes"),
+    kind: t("Kind of rate"),
+    sections: t("Sections"),
+    surcharge: t("Surcharge per minute"),
+    interstate: t("Interstate price"),
+    intrastate: t("Intrastate price"),
+    indeterminate: t("Indeterminate price"),
+    rate_prefix: t("Rate prefix (VOS3000)"),
+    cycle_price: t("Price per billing cycle"),
+    cycle: t("Billing cycle in seconds"),
+    rate_type: t("Rate type (VOS3000)"),
+    lock: t("Lock type"),
+    prompt_price: t("Announced price (VOS3000)"),
+    prompt_cycle: t("Announced cycle (VOS3000)"),
   };
+  const forClasses = Object.keys(answers.groups ?? {}).flatMap((g) => [g, `Non-${g}`]).flatMap((g) => [`price:${g}`, `surcharge:${g}`]);
+  const titleOf = (field: string, [kind, group] = field.split(":")) =>
+    titles[field] ?? (!group ? label(field) : kind === "price" ? t("Price for {0}", group) : t("Surcharge for {0}", group));
   const meanings: [string, string][] = [
     ["ignored", t("Ignore this column")],
-    ...(reading?.fields ?? []).map((field): [string, string] => [field, titles[field] ?? label(field)]),
+    ...[...new Set([...(reading?.fields ?? []), ...forClasses])].map((field): [string, string] => [field, titleOf(field)]),
   ];
   const [assigned, setAssigned] = useState<Values>({});
   const fieldOf = (column: DeckColumn) => assigned[column.number] ?? column.field;
@@ -38,6 +56,8 @@ export function Questions({ reading, answers, onChange }: Props) {
 
   function run(values: Values) {
     const { sheet, separator, dates, decimal, codes, increments, country_code, zone, heading } = values;
+    const { origin_prices, origin_sheet, group_sheet } = values;
+    const groups = values.groups ? Object.fromEntries(values.groups.split(";").filter((g) => g.trim()).map((g) => `${g}=`.split("=", 2).map((part) => part.trim()))) : undefined;
     const mapped: Values = {};
     const ignored: string[] = [];
     for (const column of columns) {
@@ -48,7 +68,7 @@ export function Questions({ reading, answers, onChange }: Props) {
       else mapped[field] = number;
     }
     const rows = notes.filter((note) => values[`row-${note.row}`]).map((note) => note.row);
-    const notation = { sheet, separator, dates, decimal, codes, increments, country_code, zone } as DeckLayout;
+    const notation = { sheet, separator, dates, decimal, codes, increments, country_code, zone, origin_prices, origin_sheet, group_sheet, groups } as DeckLayout;
     onChange({ ...notation, heading: Number(heading) || undefined, columns: mapped, ignore_columns: ignored, ignore_rows: rows });
   }
 
@@ -119,6 +139,21 @@ export function Questions({ reading, answers, onChange }: Props) {
             options={choices("range", "joined")}
           />
           <Notation of={answers} />
+          <Input
+            name="groups"
+            title={t("Origin groups")}
+            value={Object.entries(answers.groups ?? {}).map((g) => g.join("=")).join("; ")}
+            placeholder="EEA=33,43,49; UK=44"
+            help={t("The caller prefixes of the groups that the file names but does not define.")}
+          />
+          <Input
+            name="origin_prices"
+            title={t("Prices by origin")}
+            value={answers.origin_prices}
+            options={[["", t("Replace the base price")], ["add", t("Add to the base price")]]}
+          />
+          <Input name="origin_sheet" title={t("Sheet with prices by origin")} value={answers.origin_sheet} />
+          <Input name="group_sheet" title={t("Sheet with origin groups")} value={answers.group_sheet} />
         </div>
       </details>
     </Form>
@@ -133,9 +168,10 @@ export function SampleRates({ rates }: { rates: DeckRate[] }) {
       columns={[
         [t("Prefix"), (r) => r.prefixes],
         [t("Area"), (r) => r.area],
+        [t("Rate class"), (r) => [r.class, r.kind && `(${label(r.kind)})`].join(" ").trim()],
         [t("Price"), (r) => (r.closed ? label("removed") : money(r.price)), "number"],
         [t("Connect fee"), (r) => money(r.connect_fee), "number"],
-        [t("Increments"), (r) => `${r.first}/${r.next}`],
+        [t("Increments"), (r) => [r.sections, r.first ? `${r.first}/${r.next}` : ""].join(" ").trim()],
         [t("Minimum"), (r) => r.minimum, "number"],
         [t("Period"), (r) => r.period],
         [t("From"), (r) => dateTime(r.from)],

@@ -3,14 +3,14 @@ import { change, download } from "../lib/api";
 import { useGet, useList, usePages } from "../lib/data";
 import { child, useRoute, withQuery } from "../lib/route";
 import { may, ownAgent } from "../lib/session";
-import { aligned, clock, count, dateTime, instant, label, t } from "../lib/text";
+import { aligned, clock, count, dateTime, label, t } from "../lib/text";
 import type { Rate, RateTable, RateVersion } from "../lib/types";
 import { Task } from "../ui/feedback";
-import { Action, Input, type Values } from "../ui/form";
+import { Action } from "../ui/form";
 import { Badge, Card, Filter } from "../ui/layout";
 import { Table } from "../ui/table";
 import type { Extras } from "./entities";
-import { ImportWizard, Offer } from "./later";
+import { ImportWizard, Offer, OriginGroups, SetPrice } from "./later";
 
 const pathOf = (table: RateTable) => child("/rate-tables", table.id);
 
@@ -29,6 +29,7 @@ export const rateTables: Extras<RateTable> = {
   actions: (table) => <Task title={t("Export CSV")} run={() => download(`${pathOf(table)}/export`, `${table.id}.csv`)} />,
   tabs: (table) => [
     { name: "prices", title: t("Prices"), content: <Prices of={table} /> },
+    !!table.groups && { name: "groups", title: t("Origin groups"), content: <OriginGroups groups={table.groups} /> },
     mayImport(table) && {
       name: "import",
       title: t("Import"),
@@ -64,6 +65,7 @@ export function Prices({ of: table }: { of: RateTable }) {
           columns={[
             [t("Prefix"), (r) => r.prefix],
             [t("Area"), (r) => r.area],
+            [t("Rate class"), (r) => [r.class, r.kind && `(${label(r.kind)})`].join(" ").trim()],
             [
               t("When"),
               (r) =>
@@ -71,7 +73,7 @@ export function Prices({ of: table }: { of: RateTable }) {
                   .join(" ")
                   .trim(),
             ],
-            [t("Increments"), (r) => `${r.first}/${r.next}`, "number"],
+            [t("Increments"), (r) => [r.sections, r.first ? `${r.first}/${r.next}` : ""].join(" ").trim(), "number"],
             [t("Connect fee"), (r) => r.connect_fee && aligned(r.connect_fee), "number"],
             [t("Price per minute"), (r) => <b>{aligned(r.price, table.currency)}</b>, "number"],
             !isBought(table) && ["", (r) => <SetPrice path={path} title={t("Edit")} rate={r} />, "number"],
@@ -79,26 +81,6 @@ export function Prices({ of: table }: { of: RateTable }) {
         />
       </Card>
     </>
-  );
-}
-
-function SetPrice({ path, title, rate }: { path: string; title: string; rate?: Rate }) {
-  const run = ({ prefix, from, ...rest }: Values, key: string) =>
-    change("PUT", child(path, prefix), { key, body: { ...rest, from: instant(from), period: rate?.period } });
-  const scheduled = rate?.from && Date.parse(rate.from) > Date.now() ? dateTime(rate.from) : "";
-  return (
-    <Action title={title} needs="PUT /rate-tables/{id}/rates/{number}" run={run}>
-      <Input name="prefix" title={t("Prefix")} value={rate?.prefix} required />
-      <Input name="area" title={t("Area")} value={rate?.area} />
-      <Input name="price" title={t("Price per minute")} value={rate?.price} required />
-      <Input
-        name="from"
-        title={t("In force from")}
-        type="datetime-local"
-        value={scheduled}
-        help={t("Your local time. Leave empty to apply the prices immediately.")}
-      />
-    </Action>
   );
 }
 
