@@ -1,6 +1,8 @@
 package billing_test
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -244,6 +246,15 @@ func drawRate(t *rapid.T) billing.Rate {
 		after += time.Duration(rapid.Int64Range(1, 2*3600*1000).Draw(t, "ms to the change")) * time.Millisecond
 		rate.Changes = append(rate.Changes, billing.Change{After: after, Price: billing.Price(money("price then"))})
 	}
+	if rapid.Bool().Draw(t, "with sections") {
+		for range rapid.IntRange(1, billing.MaxSections).Draw(t, "sections") {
+			one, err := billing.ParseSections(fmt.Sprintf("%d=%s", max(seconds("section"), 1), billing.Price(money("section fee")%1e15)))
+			if rate.Sections += one; err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	rate.Rounding.Unit = rapid.SampledFrom([]billing.Amount{0, 0, 0, 3, 50_000, billing.MaxFeeUnit}).Draw(t, "fee unit")
 	if err := rate.Validate(); err != nil {
 		t.Fatal(err)
 	}
@@ -283,18 +294,29 @@ func exactCost(r billing.Rate, talk time.Duration) decimal.Decimal {
 	if seconds == 0 {
 		return decimal.Zero
 	}
-	billed := int64(0)
+	billed, inSections, fees := int64(0), int64(0), decimal.Zero
 	if rest := seconds - int64(r.Free); rest > 0 {
 		rest = max(rest, int64(r.Minimum))
+		for item := range strings.SplitSeq(r.Sections.String(), ",") {
+			if length, fee, ok := strings.Cut(item, "="); ok && billed < rest {
+				billed, fees = billed+decimal.RequireFromString(length).IntPart(), fees.Add(decimal.RequireFromString(fee))
+			}
+		}
 		first, next := max(int64(r.First), 1), max(int64(r.Next), 1)
-		for billed = first; billed < rest; billed += next * max((rest-billed)/next, 1) {
+		if inSections = billed; billed < rest {
+			billed += first
+		}
+		for ; billed < rest; billed += next * max((rest-billed)/next, 1) {
 		}
 	}
 	// Sixty times the fee has a finite number of decimals.
 	sixty := decimal.NewFromInt(60)
-	fee := exactTalk(r, billed).Add(decimal.New(int64(r.ConnectFee), -6).Mul(sixty))
+	fee := exactTalk(r, billed).Sub(exactTalk(r, inSections)).Add(decimal.New(int64(r.ConnectFee), -6).Add(fees).Mul(sixty))
 	places := int32(6 - r.Rounding.Drop)
 	step := decimal.New(1, -places)
+	if r.Rounding.Unit != 0 {
+		step = decimal.New(int64(r.Rounding.Unit), -6)
+	}
 	n, rest := fee.QuoRem(step.Mul(sixty), 0)
 	half := rest.Add(rest).Cmp(step.Mul(sixty))
 	up := false
@@ -325,7 +347,7 @@ func TestCostIsExact(t *testing.T) {
 	})
 }
 
-// TestAffordsIsExact checks that Cost(Affords(a)) <= a < Cost(Affords(a) + 1 increment).
+// TestAffordsIsExact checks that Cost(Affords(a)) <= a < Cost(Affords(a) + 1 s).
 func TestAffordsIsExact(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		rate := drawRate(t)
@@ -345,7 +367,7 @@ func TestAffordsIsExact(t *testing.T) {
 }
 
 func checkAffords(t *rapid.T, rate billing.Rate, a billing.Amount) {
-	next := max(rate.Next, 1).Duration()
+	const next = time.Second
 	d, ok := rate.Affords(a)
 	switch {
 	case !ok:
@@ -362,6 +384,39 @@ func checkAffords(t *rapid.T, rate billing.Rate, a billing.Amount) {
 		t.Fatalf("%+v: Affords(%d) = %s, but %s costs %d", rate, a, d, d+next, rate.Cost(d+next))
 	case rate.Through(d) != d:
 		t.Fatalf("%+v: Affords(%d) = %s is within an increment that ends at %s", rate, a, d, rate.Through(d))
+	}
+}
+
+// Quotas never reserve more than the account has, and each reservation is exactly the cost of the granted time.
+func TestQuotasCoverSections(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		rate := drawRate(t)
+		money := min(rate.Cost(time.Duration(rapid.IntRange(0, 1000).Draw(t, "talk"))*time.Second), billing.MaxAmount-1)
+		var q billing.Quota
+		for !q.Last {
+			next, ok := q.Next(rate, money-q.Reserved, true, 0, time.Hour)
+			if !ok {
+				break
+			}
+			if q = next; q.Reserved > money || q.Reserved != rate.Cost(q.Granted) {
+				t.Fatalf("%+v with %s: quota %+v", rate, money, q)
+			}
+		}
+		if q.Granted < time.Hour && rate.Cost(max(q.Granted, rate.Free.Duration())+time.Second) <= money {
+			t.Fatalf("%+v with %s: the call ends after %s although it could go on", rate, money, q.Granted)
+		}
+	})
+}
+
+func TestParseSections(t *testing.T) {
+	for _, text := range []string{"60", "0=1", "86401=1", "60=-1", "60=1000000.1", "60=9000000000", "x=1", strings.Repeat("1=1,", billing.MaxSections+1)} {
+		if s, err := billing.ParseSections(text); err == nil {
+			t.Errorf("%q is read as %s", text, s)
+		}
+	}
+	s, err := billing.ParseSections("60=0.05, 7=0")
+	if got := s.Plus(price(t, "0.6")).String(); err != nil || got != "60=0.65,7=0.07" {
+		t.Errorf("with a surcharge: %s, %v", got, err)
 	}
 }
 

@@ -94,7 +94,7 @@ var commands = map[string]func(*story, words) core.Body{
 	},
 	"external": func(p *story, w words) core.Body {
 		return &calls.ChargeExternal{
-			Account: w.at(1), Reference: w.at(2), Callee: w.text("callee", "4915112345"), Vendor: w.text("vendor", ""),
+			Account: w.at(1), Reference: w.at(2), Caller: w.text("caller", ""), Callee: w.text("callee", "4915112345"), Vendor: w.text("vendor", ""),
 			Answered: p.start.Add(-time.Hour), Duration: w.duration("talk"),
 		}
 	},
@@ -107,7 +107,7 @@ var commands = map[string]func(*story, words) core.Body{
 		}}
 	},
 	"import": func(p *story, w words) core.Body {
-		return &rates.ImportRates{Table: w.at(1), Version: w.number("version", 1), Chunk: uint32(w.number("chunk", 0)), Rows: rates.PackRates(p.rows(w))}
+		return &rates.ImportRates{Table: w.at(1), Version: w.number("version", 1), Chunk: uint32(w.number("chunk", 0)), Rows: rates.PackRates(p.rows(w)), Groups: w.groups()}
 	},
 	"activate": func(p *story, w words) core.Body {
 		return &rates.ActivateRates{
@@ -177,12 +177,15 @@ var commands = map[string]func(*story, words) core.Body{
 		if b.Row.First != 0 {
 			b.Given |= rates.GivenIncrements
 		}
-		b.Row.Area = ""
+		if strings.Contains(w.line, "|") {
+			b.Given |= rates.GivenSections
+		}
+		b.Row.Area, b.Row.Origins = "", w.origins()
 		return b
 	},
 	"close": func(p *story, w words) core.Body {
 		return &rates.SetRate{Table: w.at(1), Close: true, Row: rates.RateRow{
-			Prefix: w.at(2), From: core.InstantOf(p.later(w, "from")), Period: w.text("period", ""),
+			Prefix: w.at(2), From: core.InstantOf(p.later(w, "from")), Period: w.text("period", ""), Class: w.text("class", ""),
 		}}
 	},
 	"rollback": func(_ *story, w words) core.Body {
@@ -234,6 +237,7 @@ var commands = map[string]func(*story, words) core.Body{
 			Call: call(w.at(1)), Source: w.addr("from", "192.0.2.10:5060"), SourceVia: w.text("via", "udp"),
 			Caller: w.text("caller", "442079460001"), Callee: w.text("callee", "4915112345"), SIPCallID: w.at(1) + "@caller",
 			ServiceAddr: w.text("service", ""), Phone: w.text("phone", ""), Ingress: w.text("ingress", ""), Answers: w.answers(),
+			Identity: directory.Identity{Asserted: w.text("pai", ""), Private: w.has("private")},
 		}
 	},
 	"ring": func(p *story, w words) core.Body {

@@ -15,6 +15,7 @@ import (
 	"tandem/fsm/fraud"
 	"tandem/fsm/lists"
 	"tandem/fsm/numtable"
+	"tandem/fsm/rates"
 )
 
 // importNumbers reads "numbers TABLE ROW...".
@@ -130,4 +131,13 @@ func TestLookupPasswordStaysWithItsServer(t *testing.T) {
 	p := funded(t)
 	p.order("ok", &fsm.Put{Record: &directory.Lookup{ID: "lrn", URL: "https://lrn.example/{callee}", Password: "sealed"}})
 	p.order("invalid", &fsm.Put{Record: &directory.Lookup{ID: "lrn", URL: "https://other.example/{callee}", Password: "sealed"}})
+}
+
+func (w words) origins() string { return strings.ReplaceAll(w.text("origins", ""), ",", " ") }
+
+func (w words) groups() rates.Groups {
+	if w.origins() == "" {
+		return nil
+	}
+	return rates.Groups{{Name: w.text("group", ""), Origins: w.origins()}}
 }

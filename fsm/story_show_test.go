@@ -266,7 +266,7 @@ var shows = map[string]func(*story, words) string{
 		fmt.Fprintf(&b, "%s %s\n  by %s for %s: %s -> %s, rate %s of %s v%d, reserved %s for %s\n", x.Code, x.Detail,
 			x.Ingress, x.Account, x.Caller, x.Callee, x.Rate.Price, x.RateTable, x.RateVer, x.Reserved, x.Talk)
 		for _, c := range x.Candidates {
-			fmt.Fprintf(&b, "  %s: %s -> %s at %s\n", c.Gateway, c.Caller, c.Callee, c.Cost.Price)
+			fmt.Fprintf(&b, "  %s: %s -> %s at %s\n", c.Gateway, c.Caller, c.Callee, strings.TrimSpace(c.Cost.Price.String()+" "+c.Cost.Class))
 		}
 		for _, k := range x.Skipped {
 			fmt.Fprintf(&b, "  skipped %s: %s\n", k.Gateway, k.Reason)
@@ -327,6 +327,9 @@ func copyOf(t fataler, s *fsm.State) *fsm.State {
 // terms describes when a rate row is in effect, unless it always is.
 func (p *story) terms(r *rates.RateRow) string {
 	var b strings.Builder
+	if r.Class != "" {
+		b.WriteString(", " + r.Class)
+	}
 	if r.Period != "" {
 		b.WriteString(", " + r.Period)
 	}
@@ -357,6 +360,9 @@ func (p *story) cdr(r *calls.CDR) string {
 	}
 	if r.Answered != 0 {
 		fmt.Fprintf(&b, ", %s %s (billed %s, rate %s) fee %s cost %s", r.EndedBy, r.Duration, r.Billed, r.Rate.Price, r.Fee, r.Cost)
+	}
+	if r.Rate.Class+r.CostRate.Class != "" {
+		fmt.Fprintf(&b, ", sold as %q, bought as %q", r.Rate.Class, r.CostRate.Class)
 	}
 	for _, p := range r.Prepaid {
 		fmt.Fprintf(&b, ", %s by package %s", p.Time, p.Package)

@@ -25,8 +25,14 @@ func (p *story) rows(w words) (rows []rates.RateRow) {
 		if rest == "" {
 			continue
 		}
-		r := rates.RateRow{Prefix: prefix, Area: "area-" + prefix}
+		// "49~EEA" has a class, "49~EEA^" is a surcharge, "49!" is locked, and "49:0.1|60s0.05" has a section.
+		r := rates.RateRow{Kind: map[byte]rates.Kind{'^': rates.KindSurcharge, '!': rates.KindLocked}[f[max(len(prefix)-1, 0)]]}
+		r.Prefix, r.Class, _ = strings.Cut(strings.TrimRight(prefix, "^!"), "~")
+		r.Area = "area-" + r.Prefix
+		rest, sections, _ := strings.Cut(rest, "|")
 		var err error
+		r.Sections, err = billing.ParseSections(strings.ReplaceAll(sections, "s", "="))
+		w.check(err)
 		instant := func(sign string) (at core.Instant) {
 			before, text, ok := strings.Cut(rest, sign)
 			if ok {

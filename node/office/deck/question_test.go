@@ -72,7 +72,7 @@ func TestQuestions(t *testing.T) {
 		{"NPA-NXX,Rate\n1-201-555,0.004\n", ``, "1201555 0.004/1/1"},
 		{"Area Code,Rate\n201,0.004\n", ``, "asks about columns, column 1"},
 		{"Area Code,Rate\n201,0.004\n", `"country_code":"1"`, "1201 0.004/1/1"},
-		{"Prefix,Interstate,Intrastate\n1201555,0.004,0.03\n", `"columns":{"price":"Interstate"}`, "asks about column 3"},
+		{"Prefix,Interstate,Local\n1201555,0.004,0.03\n", `"columns":{"price":"Interstate"}`, "asks about column 3"},
 		{"93,0.18,1\n685,1.20,60\n", `"columns":{"code":"1","price":"2"}`, "asks about column 3"},
 		{"93,0.18,1\n685,1.20,60\n", `"columns":{"code":"1","price":"2","increments":"3"}`, "685 1.20/60/60; 93 0.18/1/1"},
 		{"Offer\n1907,200,1\n", `"columns":{"country_code":"1","area_code":"2","price":"3"},"ignore_rows":[1]`, "1907200 1.00/1/1"},
