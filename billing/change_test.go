@@ -14,9 +14,8 @@ import (
 func TestSince(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		r := drawRate(t)
-		r.Sections, r.Rounding.Unit = "", 0 // sections count from the start of each part
 		r.ConnectFee, r.Free, r.Minimum, r.First, r.Next, r.Rounding = 0, 0, 0, 0, 0, billing.Rounding{}
-		r.Price %= 1_000_000_000_000
+		r.Price, r.Sections = r.Price%1_000_000_000_000, ""
 		for i := range r.Changes {
 			r.Changes[i].Price %= 1_000_000_000_000
 		}

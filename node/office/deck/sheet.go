@@ -48,7 +48,8 @@ func openSheet(file []byte, l *finder) (table, heading, error) {
 	}
 	withPrices := func(p part) bool { return !p.groups }
 	if i := slices.IndexFunc(l.parts, withPrices); len(candidates) == 0 && l.Sheet == "" && i >= 0 && !slices.ContainsFunc(l.parts[i+1:], withPrices) {
-		candidates, l.parts = []part{l.parts[i]}, slices.Delete(l.parts, i, i+1) // one sheet has all the prices
+		candidates = append(candidates, l.parts[i]) // one sheet has all the prices
+		l.parts = slices.Delete(l.parts, i, i+1)
 	}
 	if len(candidates) != 1 {
 		return nil, heading{}, unclear("say which sheet to read; the others are then ignored. The workbook has %s",

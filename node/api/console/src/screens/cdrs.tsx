@@ -263,7 +263,9 @@ export const rateText = (rate: CallRate, currency?: string) =>
     t("{0} per minute, increments {1}/{2}, prefix {3}", money(rate.price, currency), rate.first, rate.next, rate.prefix),
     rate.class && `${t("Rate class")} ${rate.class}`,
     rate.sections && `${t("Sections")} ${rate.sections}`,
-  ].filter(Boolean).join(" · ");
+  ]
+    .filter(Boolean)
+    .join(" · ");
 
 export const audioText = (m: Media) =>
   m.packets > 0 &&

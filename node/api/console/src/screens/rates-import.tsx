@@ -144,7 +144,9 @@ function Changes({ of }: { of: Import }) {
   return (
     <>
       {of.reading.other_sheets && <p>{t("Sheets read as origins: {0}", of.reading.other_sheets.join(", "))}</p>}
-      {of.regrouped && <p class="notice warn">{t("The caller prefixes of these origin groups change: {0}", of.regrouped.join(", "))}</p>}
+      {of.regrouped && (
+        <p class="notice warn">{t("The caller prefixes of these origin groups change: {0}", of.regrouped.join(", "))}</p>
+      )}
       <div class="tiles">
         {(["added", "raised", "lowered", "removed", "unchanged"] as const).map((kind) => (
           <Tile title={label(kind)} value={count(of[kind])} />

@@ -38,7 +38,9 @@ export function SetPrice({ path, title, rate }: { path: string; title: string; r
           name="class"
           title={t("Rate class")}
           value={rate?.class}
-          help={t("The name of an origin group, or interstate, intrastate, indeterminate, invalid or other. Leave empty for the base price.")}
+          help={t(
+            "The name of an origin group, or interstate, intrastate, indeterminate, invalid or other. Leave empty for the base price.",
+          )}
         />
         <Input
           name="origins"

@@ -43,7 +43,9 @@ export function Questions({ reading, answers, onChange }: Props) {
     prompt_price: t("Announced price (VOS3000)"),
     prompt_cycle: t("Announced cycle (VOS3000)"),
   };
-  const forClasses = Object.keys(answers.groups ?? {}).flatMap((g) => [g, `Non-${g}`]).flatMap((g) => [`price:${g}`, `surcharge:${g}`]);
+  const forClasses = Object.keys(answers.groups ?? {})
+    .flatMap((g) => [g, `Non-${g}`])
+    .flatMap((g) => [`price:${g}`, `surcharge:${g}`]);
   const titleOf = (field: string, [kind, group] = field.split(":")) =>
     titles[field] ?? (!group ? label(field) : kind === "price" ? t("Price for {0}", group) : t("Surcharge for {0}", group));
   const meanings: [string, string][] = [
@@ -57,7 +59,14 @@ export function Questions({ reading, answers, onChange }: Props) {
   function run(values: Values) {
     const { sheet, separator, dates, decimal, codes, increments, country_code, zone, heading } = values;
     const { origin_prices, origin_sheet, group_sheet } = values;
-    const groups = values.groups ? Object.fromEntries(values.groups.split(";").filter((g) => g.trim()).map((g) => `${g}=`.split("=", 2).map((part) => part.trim()))) : undefined;
+    const groups = values.groups
+      ? Object.fromEntries(
+          values.groups
+            .split(";")
+            .filter((g) => g.trim())
+            .map((g) => `${g}=`.split("=", 2).map((part) => part.trim())),
+        )
+      : undefined;
     const mapped: Values = {};
     const ignored: string[] = [];
     for (const column of columns) {
@@ -68,7 +77,20 @@ export function Questions({ reading, answers, onChange }: Props) {
       else mapped[field] = number;
     }
     const rows = notes.filter((note) => values[`row-${note.row}`]).map((note) => note.row);
-    const notation = { sheet, separator, dates, decimal, codes, increments, country_code, zone, origin_prices, origin_sheet, group_sheet, groups } as DeckLayout;
+    const notation = {
+      sheet,
+      separator,
+      dates,
+      decimal,
+      codes,
+      increments,
+      country_code,
+      zone,
+      origin_prices,
+      origin_sheet,
+      group_sheet,
+      groups,
+    } as DeckLayout;
     onChange({ ...notation, heading: Number(heading) || undefined, columns: mapped, ignore_columns: ignored, ignore_rows: rows });
   }
 
@@ -142,7 +164,9 @@ export function Questions({ reading, answers, onChange }: Props) {
           <Input
             name="groups"
             title={t("Origin groups")}
-            value={Object.entries(answers.groups ?? {}).map((g) => g.join("=")).join("; ")}
+            value={Object.entries(answers.groups ?? {})
+              .map((g) => g.join("="))
+              .join("; ")}
             placeholder="EEA=33,43,49; UK=44"
             help={t("The caller prefixes of the groups that the file names but does not define.")}
           />
@@ -150,7 +174,10 @@ export function Questions({ reading, answers, onChange }: Props) {
             name="origin_prices"
             title={t("Prices by origin")}
             value={answers.origin_prices}
-            options={[["", t("Replace the base price")], ["add", t("Add to the base price")]]}
+            options={[
+              ["", t("Replace the base price")],
+              ["add", t("Add to the base price")],
+            ]}
           />
           <Input name="origin_sheet" title={t("Sheet with prices by origin")} value={answers.origin_sheet} />
           <Input name="group_sheet" title={t("Sheet with origin groups")} value={answers.group_sheet} />
