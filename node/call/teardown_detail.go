@@ -25,8 +25,8 @@ func (td *teardown) explainSilence(stats *media.Stats) {
 	for i := range stats.From {
 		side, flow := media.Side(i), &stats.From[i]
 		if n := flow.Dropped[media.DropSource]; n > 0 && n > flow.Packets && !td.legs[side].vacant() {
-			td.explain("%d RTP packets from the %s's side were dropped because they did not come from %s, the address in the %s's SDP",
-				n, partyName(side), td.media.rtp[side].Addr(), partyName(side))
+			td.explain("%d RTP packets from the %s's side were dropped because they came from a source that the setting rtp_source does not "+
+				"accept; the %s's SDP names %s", n, partyName(side), partyName(side), td.media.rtp[side].Addr())
 		}
 	}
 }
