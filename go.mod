@@ -36,6 +36,7 @@ require (
 	github.com/shopspring/decimal v1.6.0 // tests: oracle of money
 	github.com/spf13/cobra v1.10.2 // command line
 	github.com/spf13/pflag v1.0.10 // command line: flag values
+	github.com/stripe/stripe-go/v82 v82.5.1 // tests: an independent check of Stripe's signatures, events and requests
 	github.com/thesyncim/gopus v0.1.2 // Opus
 	github.com/vishvananda/netlink v1.3.1 // service addresses on interfaces; routes of the RTP relay in the kernel
 	github.com/wneessen/go-mail v0.8.1 // sends mail

@@ -11,6 +11,7 @@ import (
 	"tandem/fsm/alarms"
 	"tandem/fsm/calls"
 	"tandem/fsm/cards"
+	"tandem/fsm/checkout"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/fsm/exports"
@@ -184,6 +185,8 @@ func subjectOf(b core.Body) core.Subject {
 	case *Delete:
 		return core.Subject{Kind: b.Entity, ID: b.ID}
 	case calls.Order:
+		return b.Subject()
+	case *checkout.Assign:
 		return b.Subject()
 	case cards.Command:
 		return b.Subject()

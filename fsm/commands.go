@@ -9,6 +9,7 @@ import (
 	"tandem/fsm/calls"
 	"tandem/fsm/cards"
 	"tandem/fsm/certificates"
+	"tandem/fsm/checkout"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/fsm/exports"
@@ -109,6 +110,10 @@ var bodies = [core.LastKind + 1]func() core.Body{
 	core.KindPutBinding:           empty[directory.PutBinding],
 	core.KindDropBinding:          empty[directory.DropBinding],
 	core.KindBindGateway:          empty[directory.BindGateway],
+	core.KindStartPayment:         empty[checkout.Start],
+	core.KindPaymentNotice:        empty[checkout.Notice],
+	core.KindAssignPayment:        empty[checkout.Assign],
+	core.KindReviewRates:          empty[rates.ReviewRates],
 	core.KindOrdered:              empty[certificates.Ordered],
 	core.KindRegistered:           empty[directory.Registered],
 	core.KindAdvanceTime:          empty[AdvanceTime],

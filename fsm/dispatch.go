@@ -12,6 +12,7 @@ import (
 	"tandem/fsm/calls"
 	"tandem/fsm/cards"
 	"tandem/fsm/certificates"
+	"tandem/fsm/checkout"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/fsm/exports"
@@ -223,6 +224,12 @@ func (s *State) body(cmd *core.Command) Result {
 		return calls.ResultOf(s.Voicemail.Record(s.tx, b))
 	case *voicemail.Mail:
 		return calls.ResultOf(s.Voicemail.Mail(s.tx, b))
+	case *checkout.Start:
+		return calls.ResultOf(s.Checkout.Start(s.tx, b))
+	case *checkout.Notice:
+		return calls.ResultOf(s.Checkout.Notice(s.tx, b))
+	case *rates.ReviewRates:
+		return calls.ResultOf(s.Rates.ReviewRates(s.tx, b))
 	case *certificates.Ordered:
 		return calls.ResultOf(s.Certificates.Ordered(s.tx, b))
 	case *exports.AdvanceMailing:
@@ -275,6 +282,8 @@ func (s *State) administer(cmd *core.Command) Result {
 		return calls.ResultOf(s.Cards.Apply(s.tx, b))
 	case invoices.Command:
 		return calls.ResultOf(s.Invoices.Apply(s.tx, b))
+	case *checkout.Assign:
+		return calls.ResultOf(s.Checkout.Assign(s.tx, b))
 	case *calls.ChargeExternal:
 		return s.Calls.ChargeExternal(s.tx, cmd, b)
 	case *calls.EndCall:

@@ -44,6 +44,7 @@ func (s *State) Counts() Counts {
 func (s *State) Bounds() []core.Bound {
 	all := slices.Concat(s.Lists.Bounds(), s.Rates.Bounds(), s.Directory.Bounds(), s.Fraud.Bounds(), s.Calls.Bounds(),
 		s.Voicemail.Bounds(), s.Cards.Bounds(), s.IVR.Bounds(), s.Stir.Bounds(), s.Invoices.Bounds())
+	all = append(all, s.Checkout.Bounds()...)
 	for _, e := range entities {
 		used, most := s.env.Store(e.Kind).Usage()
 		all = append(all, core.Bound{Name: strings.ReplaceAll(e.Name(), " ", "_"), Used: used, Most: most})

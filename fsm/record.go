@@ -8,6 +8,7 @@ import (
 	"tandem/fsm/alarms"
 	"tandem/fsm/cards"
 	"tandem/fsm/certificates"
+	"tandem/fsm/checkout"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/fsm/exports"
@@ -51,6 +52,7 @@ var entities = []core.Entity{
 	ledger.SubscriptionEntity,
 	exports.SinkEntity,
 	certificates.Entity,
+	checkout.ProviderEntity,
 	access.TokenEntity,
 	sounds.Entity,
 	menu.Entity,
@@ -117,6 +119,22 @@ func (s *State) RecordsOf(account string, e *core.Entity, after string, limit in
 		out = append(out, s.env.Store(e.Kind).Get(id))
 	}
 	return out
+}
+
+// RateTablesOf returns the IDs of the rate tables that an account or any of its gateways, phones and other records uses,
+// sorted.
+func (s *State) RateTablesOf(a *ledger.Account) []string {
+	ids := []string{a.RateTable}
+	for by := range s.env.ReferrersOf(a.Subject()) {
+		if by.Kind == core.SubjectAccount {
+			continue // a reseller's customer
+		}
+		if f := schema.Of(s.Record(by)).Named("rate_table"); f != nil {
+			ids = append(ids, f.String())
+		}
+	}
+	slices.Sort(ids)
+	return slices.DeleteFunc(slices.Compact(ids), func(id string) bool { return id == "" })
 }
 
 // Put creates a record or changes its settings. It preserves the fields that the state machine maintains, and any

@@ -106,8 +106,10 @@ func (s *State) resealOne(r *Resealed) (done bool) {
 	case KeeperRecord:
 		if records := s.env.Store(r.Entity); records != nil {
 			if record, ok := records.Edit(s.tx, r.ID).(core.SecretRecord); ok {
-				_, secret := record.Sealed()
-				swap(secret)
+				_, secrets := core.SecretsOf(record)
+				for _, secret := range secrets {
+					swap(secret)
+				}
 			}
 		}
 	case KeeperVoicemail:

@@ -12,6 +12,7 @@ import (
 	"tandem/fsm/calls"
 	"tandem/fsm/cards"
 	"tandem/fsm/certificates"
+	"tandem/fsm/checkout"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/fsm/exports"
@@ -54,6 +55,7 @@ type State struct {
 	Voicemail *voicemail.State
 
 	Certificates *certificates.State
+	Checkout     *checkout.State
 	IVR          *ivr.State
 	Alarms       *alarms.State
 	Exports      *exports.State
@@ -113,6 +115,7 @@ func blank(cfg Config) *State {
 	s.Alarms = alarms.New(env, s.Rates)
 	s.Exports = exports.New(env, s.Members, s.Ledger, s.Alarms)
 	s.Invoices = invoices.New(env, s.Rates, s.Ledger, s.Exports)
+	s.Checkout = checkout.New(env, s.Ledger, s.Invoices)
 	s.Certificates = certificates.New(env)
 	s.Access = access.New(env, s.Rates, s.Ledger, s.Directory, s.Fraud)
 
@@ -192,6 +195,7 @@ func (s *State) expire() {
 	s.Rates.Expire(s.tx)
 	s.Lists.Expire(s.tx)
 	s.Stir.Expire(s.tx)
+	s.Checkout.Expire(s.tx)
 	s.Fraud.Expire(s.tx)
 	s.IVR.Expire(s.tx)
 }
@@ -208,6 +212,7 @@ func (s *State) reindex() {
 	s.env.Reindex(s.tx)
 	s.Lists.Reindex(s.tx)
 	s.Stir.Reindex(s.tx)
+	s.Checkout.Reindex(s.tx)
 	s.Rates.Reindex(s.tx)
 	s.Ledger.Reindex(s.tx)
 	s.Directory.Reindex(s.tx)

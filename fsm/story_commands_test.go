@@ -24,9 +24,10 @@ import (
 
 // commands maps the first word of a transcript line to the function that builds the command from the line.
 var commands = map[string]func(*story, words) core.Body{
-	"node":   nodeUpCommand,
-	"down":   nodeDownCommand,
-	"voters": changeVotersCommand,
+	"node":     nodeUpCommand,
+	"down":     nodeDownCommand,
+	"voters":   changeVotersCommand,
+	"provider": providerCommand, "checkout": checkoutCommand, "report": noticeCommand, "assign-payment": assignCommand,
 	"handover": func(_ *story, w words) core.Body {
 		return &members.HandOver{IP: w.at(1), To: core.NodeID(w.text("to", ""))}
 	},
@@ -80,7 +81,7 @@ var commands = map[string]func(*story, words) core.Body{
 	"account": func(p *story, w words) core.Body { return &fsm.Put{Record: new(p.account(w, ledger.Client))} },
 	"vendor":  func(p *story, w words) core.Body { return &fsm.Put{Record: new(p.account(w, ledger.Vendor))} },
 	"topup": func(_ *story, w words) core.Body {
-		return &ledger.TopUp{Account: w.at(1), Amount: w.amount(w.at(2)), Memo: w.text("memo", ""), Actor: "ann", Adjust: w.has("adjust")}
+		return &ledger.TopUp{Reference: w.text("reference", ""), Account: w.at(1), Amount: w.amount(w.at(2)), Memo: w.text("memo", ""), Actor: "ann", Adjust: w.has("adjust")}
 	},
 	"zero": func(_ *story, w words) core.Body {
 		return &ledger.TopUp{Account: w.at(1), Type: ledger.PaymentZeroing, Actor: "ann"}
@@ -187,6 +188,9 @@ var commands = map[string]func(*story, words) core.Body{
 		return &rates.SetRate{Table: w.at(1), Close: true, Row: rates.RateRow{
 			Prefix: w.at(2), From: core.InstantOf(p.later(w, "from")), Period: w.text("period", ""), Class: w.text("class", ""),
 		}}
+	},
+	"review": func(_ *story, w words) core.Body {
+		return &rates.ReviewRates{Table: w.at(1), Version: w.number("version", 1)}
 	},
 	"rollback": func(_ *story, w words) core.Body {
 		return &rates.RollbackRates{Table: w.at(1), Version: w.number("version", 0)}

@@ -18,10 +18,11 @@ import (
 
 // shows holds the transcript commands that print parts of the state.
 var shows = map[string]func(*story, words) string{
-	"try":           tryCallees,
-	"questions":     showQuestions,
-	"alarms":        showAlarms,
-	"alarm-history": showAlarmHistory,
+	"try":             tryCallees,
+	"online-payments": showOnlinePayments,
+	"questions":       showQuestions,
+	"alarms":          showAlarms,
+	"alarm-history":   showAlarmHistory,
 	"cdr": func(p *story, _ words) string {
 		var b strings.Builder
 		for _, r := range p.cdrs {

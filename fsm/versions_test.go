@@ -14,6 +14,7 @@ import (
 
 	"tandem/cluster/wire"
 	"tandem/fsm"
+	"tandem/fsm/checkout"
 	"tandem/fsm/core"
 	"tandem/fsm/ledger"
 	"tandem/fsm/lists"
@@ -103,6 +104,8 @@ func example(e *core.Entity, f *schema.Field) string {
 		"header rule messages": "responses", "header rule statuses": "18x",
 		"signing key certificate": "-----BEGIN CERTIFICATE-----", "signing key url": "https://cr.example/a.pem",
 		"trust list certificates": "-----BEGIN CERTIFICATE-----", "crls": "https://cr.example/crl",
+		"rate_email": "r@example.com", "report schedule every": "month", "notice_days": "0", "payment provider type": "webhook", "currencies": "USD",
+		"payment provider url": "https://pay.example/{checkout}", "return_url": "https://portal.example",
 		"signs": "false", "block_categories": "spam", "routing_from": "auto",
 		"net_with": "", "reverse_charge": "false", "invoice_prefix": "R-{year}-", "credit_prefix": "C-", "tax_currency": "EUR",
 		"type": "client", "currency": "USD", "zone": "UTC", "periods": "peak=mon-fri 08:00-18:00", "special": "2026-12-25=sat=Christmas",
@@ -179,6 +182,9 @@ func freezeVersion(t *testing.T, dir string) {
 		}
 		if key, ok := r.(*stir.SigningKey); ok {
 			key.Key = "sealed" // a secret cannot be parsed from text
+		}
+		if provider, ok := r.(*checkout.Provider); ok {
+			provider.Secret = "sealed"
 		}
 		must(&fsm.Put{Record: r})
 	}

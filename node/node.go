@@ -118,9 +118,9 @@ type Node struct {
 	web       web.Server     // serves the API's port
 	opened    []func() error // close the resources that Open opened, when Run ends
 
-	limited        limit.Limited
-	refusedSignIns atomic.Uint64
-	badBackups     atomic.Uint64 // backups that failed verification
+	limited                         limit.Limited
+	refusedSignIns, rejectedNotices atomic.Uint64
+	badBackups                      atomic.Uint64 // backups that failed verification
 
 	awake        awake              // detects stale socket data after a suspension
 	resting      chan chan struct{} // asks the reconciliation loop to release all addresses
@@ -299,7 +299,7 @@ func (n *Node) Run(ctx context.Context) error {
 
 func (n *Node) mailer() *mailing.Sender {
 	return &mailing.Sender{
-		Reports: report.Maker{State: n, Stats: n.stats}, Proposer: n.proposer, Channels: n.channels, Alarms: n.alarms, Log: n.log,
+		Reports: report.Maker{State: n, Stats: n.stats, CDRs: n.opts.CDRs}, Proposer: n.proposer, Channels: n.channels, Alarms: n.alarms, Log: n.log,
 		InCharge: func() bool { return n.replica.InCharge(n.cluster.Status()) },
 	}
 }

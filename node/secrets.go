@@ -109,9 +109,11 @@ func (n *Node) staleSecrets(most int) (stale []fsm.Resealed) {
 	var records []core.SecretRecord
 	n.View(func(s *fsm.State) { records = s.SecretRecords() })
 	for _, r := range records {
-		owner, sealed := r.Sealed()
-		if again, old := n.vault.Reseal(owner, *sealed); old && len(stale) < most {
-			stale = append(stale, fsm.Resealed{Keeper: fsm.KeeperRecord, Entity: r.Subject().Kind, ID: r.Subject().ID, Old: *sealed, New: again})
+		owner, secrets := core.SecretsOf(r)
+		for _, sealed := range secrets {
+			if again, old := n.vault.Reseal(owner, *sealed); old && len(stale) < most {
+				stale = append(stale, fsm.Resealed{Keeper: fsm.KeeperRecord, Entity: r.Subject().Kind, ID: r.Subject().ID, Old: *sealed, New: again})
+			}
 		}
 	}
 	return stale

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"tandem/fsm"
+	"tandem/fsm/checkout"
 	"tandem/fsm/core"
 	"tandem/fsm/schema"
 	"tandem/fsm/sounds"
@@ -52,6 +53,9 @@ func (it *item) record(settings string, now core.Time) (r core.Record, named sch
 	}
 	if key, ok := r.(*stir.SigningKey); ok {
 		key.Key = "sealed" // a secret cannot be parsed from text
+	}
+	if provider, ok := r.(*checkout.Provider); ok {
+		provider.Secret, provider.APIKey = "sealed", "sealed"
 	}
 	fields := schema.Of(r)
 	for setting := range strings.FieldsSeq(settings) {

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -301,19 +302,22 @@ func patchObject(ctx context.Context, c *client.Client, t target, patch client.P
 	return made, cli.Change{What: t.String() + " changed", Changes: settings.Diff(t.old.Settings, made.Settings)}, err
 }
 
-// addSecrets adds passwords to a patch, and returns the passwords that it has generated.
+// addSecrets adds passwords to a patch, and returns the passwords that it has generated. If several passwords come
+// from standard input, it reads one line for each, in the alphabetical order of their names.
 func (a *app) addSecrets(patch client.Patch, secrets map[string]string, fields schema.Fields) (fresh map[string]string, err error) {
 	fresh = map[string]string{}
-	for name, text := range secrets {
+	in := bufio.NewReader(a.In)
+	for _, name := range slices.Sorted(maps.Keys(secrets)) {
+		text := secrets[name]
 		switch isKey := fields.Named(name).Format == "pem"; {
 		case isKey && text == "-":
-			all, err := io.ReadAll(a.In)
+			all, err := io.ReadAll(in)
 			if err != nil {
 				return nil, fmt.Errorf("read private key: %w", err)
 			}
 			text = string(all)
 		case text == "-": // read from standard input, which process listings do not show
-			if text, err = readPassword(a.In); err != nil {
+			if text, err = readPassword(in); err != nil {
 				return nil, err
 			}
 		case text == "new" && !isKey:
@@ -332,7 +336,7 @@ func readPassword(in io.Reader) (string, error) {
 		return "", fmt.Errorf("read password: %w", err)
 	}
 	if line = strings.TrimRight(line, "\r\n"); line == "" {
-		return "", cli.BadUsage("--password -: standard input is empty")
+		return "", cli.BadUsage("standard input has no line for the password or secret")
 	}
 	return line, nil
 }

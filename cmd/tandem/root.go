@@ -11,6 +11,7 @@ import (
 	"tandem/cmd/tandem/help"
 	"tandem/cmd/tandem/lab"
 	"tandem/cmd/tandem/nodes"
+	"tandem/cmd/tandem/online"
 	"tandem/cmd/tandem/prices"
 	"tandem/fsm/core"
 )
@@ -94,7 +95,8 @@ func (a *app) addCommands(root *cobra.Command) {
 		return parent
 	}
 	section("business", "Customers, carriers and rates:",
-		with(money.accountCommand(), money.paymentCommand(), money.packageCommand(), money.subscriptionCommand(), money.cardCommand()),
+		with(money.accountCommand(), money.paymentCommand(), money.packageCommand(), money.subscriptionCommand(), money.cardCommand(),
+			online.Command(a.Session), a.entityCommand(core.SubjectPaymentProvider)),
 		with(a.gatewayCommand(), a.entityCommand(core.SubjectGatewayGroup), a.entityCommand(core.SubjectTimeRule),
 			with(a.entityCommand(core.SubjectHeaderRule), call.headerRuleTry())),
 		with(a.phoneCommand(), a.entityCommand(core.SubjectDomain)),

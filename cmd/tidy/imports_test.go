@@ -42,7 +42,7 @@ var imports = map[string][]string{
 // folder and in the folders after it. The parent package may import all of them, and none of them may import it.
 var orders = map[string][]string{
 	"fsm": {
-		"access", "certificates", "invoices", "exports", "alarms", "voicemail", "ivr", "calls", "cdrs", "sounds", "cards", "menu", "fraud", "directory",
+		"access", "checkout", "certificates", "invoices", "exports", "alarms", "voicemail", "ivr", "calls", "cdrs", "sounds", "cards", "menu", "fraud", "directory",
 		"headers", "ledger", "rates", "stir", "lists", "members", "core",
 		"table", "route", "number", "numtable", "schema",
 	},
@@ -70,7 +70,7 @@ var homes = map[string][]string{
 // testLibraries lists the libraries that only tests may import.
 var testLibraries = []string{
 	"github.com/google/go-cmp", "pgregory.net/rapid", "go.uber.org/goleak",
-	"github.com/shopspring/decimal", "github.com/anishathalye/porcupine", "github.com/chromedp",
+	"github.com/shopspring/decimal", "github.com/anishathalye/porcupine", "github.com/chromedp", "github.com/stripe/stripe-go",
 }
 
 // impure lists the imports, including their sub-packages, that rule 8 forbids in the pure packages.

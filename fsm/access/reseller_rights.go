@@ -27,7 +27,7 @@ const maxCustomers = 10_000
 // change routing.
 var agentSettings = map[core.SubjectKind][]string{
 	core.SubjectAccount: {
-		"language", "time_zone", "address", "email",
+		"language", "time_zone", "address", "email", "rate_email",
 		"name", "type", "currency", "agent", "rate_table", "credit", "allow_debt", "advance", "max_spend", "low_balance", "taxes",
 		"locked", "expiry", "access_ips", "max_calls", "max_cps", "max_duration", "allow_callee", "block_callee",
 		"is_agent", "commission", "phone_book",
@@ -38,7 +38,7 @@ var agentSettings = map[core.SubjectKind][]string{
 		"monthly_fee", "monthly_min", "monthly_max", "no_transfer", "domain", "extension", "internal",
 	}, portalSettings...),
 	core.SubjectMapping:        {"account", "rate_table", "addrs", "port", "tech_prefix", "username", "password", "disabled", "max_calls", "nat"},
-	core.SubjectRateTable:      {"currency", "rounding", "split", "agent", "deck"},
+	core.SubjectRateTable:      {"currency", "rounding", "split", "agent", "deck", "notice_days"},
 	core.SubjectReportSchedule: {"report", "format", "channel", "agent", "every", "at", "paused"},
 	core.SubjectUser:           {"name", "email", "account", "password", "disabled"},
 	core.SubjectLetterhead: {

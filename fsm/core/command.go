@@ -107,6 +107,10 @@ const (
 	KindCreditInvoice
 	KindSendInvoice
 	KindAdvanceInvoiceMail
+	KindStartPayment
+	KindPaymentNotice
+	KindAssignPayment
+	KindReviewRates
 )
 
 // commands holds the name of each kind of command, and whether operators send it.
@@ -148,6 +152,10 @@ var commands = [...]struct {
 	KindPutBinding:           {"PutBinding", false, 1},
 	KindDropBinding:          {"DropBinding", false, 1},
 	KindBindGateway:          {"BindGateway", false, 1},
+	KindStartPayment:         {"StartPayment", false, 1},
+	KindPaymentNotice:        {"PaymentNotice", false, 1},
+	KindAssignPayment:        {"AssignPayment", true, 1},
+	KindReviewRates:          {"ReviewRates", false, 1},
 	KindOrdered:              {"Ordered", false, 1},
 	KindRegistered:           {"Registered", false, 1},
 	KindAdmitMember:          {"AdmitMember", true, 1},

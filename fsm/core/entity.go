@@ -42,13 +42,23 @@ func (e *Entity) Fields() schema.Fields { return schema.Of(e.New("")) }
 // MaxSettings is the maximum number of settings in one record.
 const MaxSettings = 1024
 
-// SecretRecord is a record that holds one encrypted secret. The number of records of such a type must be limited to at
+// SecretRecord is a record that holds an encrypted secret. The number of records of such a type must be limited to at
 // most [table.MaxPage].
 type SecretRecord interface {
 	Record
 	// Sealed returns a name that identifies the record, and a pointer to the field that holds the encrypted secret. The
 	// name is an input to the encryption, so the secret can be decrypted only under the same name.
 	Sealed() (owner string, secret *string)
+}
+
+// SecretsOf returns the name under which a record's secrets are encrypted, and pointers to all of them. A record with
+// two secrets has the additional method SecondSecret.
+func SecretsOf(r SecretRecord) (owner string, secrets []*string) {
+	owner, first := r.Sealed()
+	if two, ok := r.(interface{ SecondSecret() *string }); ok {
+		return owner, []*string{first, two.SecondSecret()}
+	}
+	return owner, []*string{first}
 }
 
 // Plural returns the plural of an entity's name, such as "rate tables" or "card batches".

@@ -90,6 +90,8 @@ const (
 	RecordInvoiceSeries
 	RecordInvoiceMail
 	RecordInvoiceZone
+	RecordPaymentProvider
+	RecordOnlinePayment
 )
 
 // VersionKey identifies a version of a rate table or number table.

@@ -31,6 +31,7 @@ type ReportSchedule struct {
 	// The state machine maintains the following fields. Editing the report schedule (fsm.Put) does not change them.
 	Since       core.Time // mail that was due before this time is not sent
 	Done        Mailing   // latest finished mailing; all earlier ones are finished too
+	DayBefore   int32     // the Day of the mailings before those of Done.Day
 	Wait        core.Time // no node may claim the next mailing before this time
 	Claims      uint32    // how many times nodes have claimed the next mailing in order to send it
 	Error       string    // why the next mailing could not be sent
@@ -41,7 +42,7 @@ type ReportSchedule struct {
 
 // Mailing identifies one email of a report schedule.
 type Mailing struct {
-	Day     int32  // first day after the reported period, in days since 1970
+	Day     int32  // first day after the reported period, in days since 1970; for rate notices, their due time in minutes
 	Account string // the customer; empty if the period has only one mail, or all its mails are done
 }
 
@@ -61,6 +62,9 @@ func (m *Mailing) Fields(c *wire.Codec) {
 const (
 	// LowBalance is the report that reminds each customer whose balance is below its threshold.
 	LowBalance = "low-balance"
+	// RateNotice is the report that tells each customer about changes to its rates. It is sent after every change.
+	RateNotice  = "rate-notice"
+	everyChange = "change"
 
 	maxReportSchedules = table.MaxPage
 	maxUndelivered     = 50 // per schedule; the oldest entries are dropped
@@ -73,14 +77,15 @@ const (
 // ReportScheduleEntity describes the report schedule as an entity.
 var ReportScheduleEntity = core.Entity{
 	Kind: core.SubjectReportSchedule, Path: "/report-schedules", Key: "id",
-	Help: "A report schedule mails a report or statements every day, week or month",
+	Help: "A report schedule mails a report or statements every day, week or month, or rate notices after every change",
 	New:  func(id string) core.Record { return &ReportSchedule{ID: id} },
 }
 
 var (
-	reportName     = schema.OneOf("morning", "statement", "bill", "settlement", "balance", "profit", "traffic", "causes", "distribution", "fraud", "top", "worst", LowBalance)
+	reportName = schema.OneOf("morning", "statement", "bill", "settlement", "balance", "profit", "traffic", "causes", "distribution", "fraud", "top", "worst",
+		"carrier-prices", LowBalance, RateNotice)
 	reportGrouping = schema.OneOf("customer", "carrier", "ingress", "gateway", "destination", "caller-country", "callee-country", "phone", "batch", "card", "day", "hour")
-	reportInterval = schema.OneOf("day", "week", "month")
+	reportInterval = schema.OneOf("day", "week", "month", everyChange)
 	reportFormat   = schema.OneOf("pdf", "xlsx", "csv")
 	timeOfDay      = core.ShortText.Checked(core.ParsedBy(ParseTimeOfDay))
 )
@@ -113,7 +118,7 @@ func (r *ReportSchedule) Describe(d *schema.Description) {
 		Label("Only this account").Default("all accounts").Basic()
 	schema.Add(d, 4, "format", &r.Format, reportFormat,
 		"The format of the attached file").
-		Label("File format").Default("pdf")
+		Label("File format").Default("pdf, or xlsx for rate notices")
 	schema.Add(d, 5, "to", &r.To, core.MailRecipients,
 		"The addresses that receive the report. If empty, a statement goes to the email address of its account").
 		Label("Mail recipients").Example("billing@example.com").Basic()
@@ -121,11 +126,11 @@ func (r *ReportSchedule) Describe(d *schema.Description) {
 		"The channel whose mail server sends the report").
 		Label("Mail channel").Naming("mail").Required()
 	schema.Add(d, 7, "agent", &r.Agent, core.AccountRef,
-		"Statements or low-balance reminders go to the customers of this reseller instead of your own customers").
+		"Statements, rate notices or low-balance reminders go to the customers of this reseller instead of your own customers").
 		Label("Customers of reseller").Naming("reseller").Default("your own customers")
 	d.Group("sending schedule")
 	schema.Add(d, 10, "every", &r.Every, reportInterval,
-		"Send the report after the end of each day, week or month. Weeks start on Monday").
+		"Send the report after the end of each day, week or month. Weeks start on Monday. For rate notices, choose \"change\"").
 		Label("Reporting period").Required()
 	schema.Add(d, 11, "at", &r.At, timeOfDay,
 		"The report is sent at this time, in the calendar's time zone").
@@ -153,26 +158,36 @@ func (r *ReportSchedule) Fields(c *wire.Codec) {
 	c.Uint(&r.Sent)
 	wire.Int(c, &r.LastSent)
 	wire.Slice(c, &r.Undelivered, maxUndelivered, core.WireMemo)
-	c.Extra().End()
+	x := c.Extra()
+	wire.Add(&x, 70, &r.DayBefore, core.WireInt32)
+	x.End()
 }
 
 func (s *State) admitReportSchedule(_ *core.Tx, r, old *ReportSchedule) core.Outcome {
 	if c, _ := s.alarms.Channel(r.Channel); !c.IsMail() {
 		return core.Invalidf("channel", "%q is not a mail channel", r.Channel)
 	}
-	if r.Report == LowBalance && (r.Account != "" || len(r.To) > 0) {
-		return core.Invalidf("report", "low-balance reminders go to each customer's own email address, so the settings account and to must be empty")
+	switch notices := r.Report == RateNotice; {
+	case (notices || r.Report == LowBalance) && (r.Account != "" || len(r.To) > 0):
+		return core.Invalidf("report", "%s goes to each customer's own email address, so the settings account and to must be empty", r.Report)
+	case notices != (r.Every == everyChange):
+		return core.Invalidf("every", "must be %q for rate notices, and day, week or month for all other reports", everyChange)
+	case notices && (r.Format == "pdf" || r.At != "" || r.Workdays):
+		return core.Invalidf("report", "rate notices are sent at once, as xlsx or csv, so the settings at and workdays must be empty")
 	}
 	if a := s.ledger.FindAccount(r.Agent); a != nil && !a.Resells() {
 		return core.Invalidf("agent", "account %q is not a reseller", r.Agent)
 	} else if a != nil && (!r.ForEachCustomer() || len(r.To) > 0) {
-		return core.Invalidf("agent", "a reseller's schedule can only send statements or low-balance reminders to the email of each customer")
+		return core.Invalidf("agent", "a reseller's schedule can only send statements, rate notices or low-balance reminders to the email of each customer")
 	}
-	if len(r.To) == 0 && r.Report != "statement" && r.Report != LowBalance {
+	if len(r.To) == 0 && r.Report != "statement" && !r.ForEachCustomer() {
 		return core.Invalidf("to", "is required, because only statements can be sent to the account's own email address")
 	}
 	if old == nil || old.Paused || old.Every != r.Every {
 		r.Since = s.env.Now
+	}
+	if old != nil && (old.Report == RateNotice) != (r.Report == RateNotice) { // Mailing.Day changes its unit
+		r.Done, r.DayBefore = Mailing{}, 0
 	}
 	if r.Error != "" {
 		r.Wait = 0 // retry at once: the change may have fixed the error
@@ -183,7 +198,7 @@ func (s *State) admitReportSchedule(_ *core.Tx, r, old *ReportSchedule) core.Out
 
 // ForEachCustomer reports whether the schedule sends a separate mail to each customer.
 func (r *ReportSchedule) ForEachCustomer() bool {
-	return r.Report == LowBalance || r.Report == "statement" && r.Account == ""
+	return r.Report == LowBalance || r.Report == RateNotice || r.Report == "statement" && r.Account == ""
 }
 
 // ReportSchedules returns all report schedules, sorted by ID.
@@ -248,7 +263,7 @@ func (s *State) AdvanceMailing(_ *core.Tx, b *AdvanceMailing) core.Outcome {
 		r.Sent, r.LastSent = r.Sent+1, s.env.Now
 	}
 	if b.Mailing.Day != r.Done.Day {
-		r.Undelivered = nil
+		r.Undelivered, r.DayBefore = nil, r.Done.Day
 	}
 	if b.Error != "" {
 		r.Undelivered = append(slices.Clip(r.Undelivered[max(len(r.Undelivered)+1-maxUndelivered, 0):]), b.Error)

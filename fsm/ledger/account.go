@@ -71,7 +71,7 @@ type Account struct {
 
 	// Settings for the account's statements.
 	Language, TimeZone, Address string
-	Email                       []string
+	Email, RateEmail            []string
 	Invoicing                   Invoicing
 
 	// The state machine maintains the following fields. An fsm.Put does not change them.
@@ -147,6 +147,9 @@ func (a *Account) Describe(d *schema.Description) {
 	schema.Add(d, 13, "email", &a.Email, core.MailRecipients,
 		"Scheduled statements are sent to these addresses").
 		Label("Email addresses").Example("billing@example.com")
+	schema.Add(d, 18, "rate_email", &a.RateEmail, core.MailRecipients,
+		"Notices of changed rates are sent to these addresses").
+		Label("Email for rate notices").Example("rates@example.com").Default("the account's email addresses").For("customer")
 	schema.Add(d, 19, "note", &a.Note, core.LongText,
 		"Free text for your own use. It has no effect on calls").
 		Label("Internal note")

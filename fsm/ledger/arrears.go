@@ -31,17 +31,39 @@ func (s *State) Collect(tx *core.Tx, a *Account, t Transfer, to Book) bool {
 	if _, err := to.balance.Post(t.Amount); err != nil {
 		return false
 	}
-	if unpaid := t.Amount - a.payable(t.Amount); unpaid > 0 {
-		// The account cannot pay in full. Credit it with the shortfall as a debt (arrears) and then charge the whole
-		// amount, so that its statement shows the full charge.
-		advance := Transfer{Kind: TransferArrears, Amount: unpaid, Currency: a.Currency, Memo: t.Memo}
+	if !s.advanceShortfall(tx, a, t.Amount, t.Memo) {
+		return false
+	}
+	_, err := s.Post(tx, t, a.Book(), to)
+	return err == nil
+}
+
+// advanceShortfall credits an account with the part of an amount that it cannot pay, and records that part as arrears.
+// The whole amount can then be charged, so that the account's statement shows the full charge. It returns false if a
+// balance would be out of range.
+func (s *State) advanceShortfall(tx *core.Tx, a *Account, amount billing.Amount, memo string) bool {
+	if unpaid := amount - a.payable(amount); unpaid > 0 {
+		advance := Transfer{Kind: TransferArrears, Amount: unpaid, Currency: a.Currency, Memo: memo}
 		if _, err := s.Post(tx, advance, s.HouseBook(tx, s.SellerOf(a), houseArrears, a.Currency), a.Book()); err != nil {
 			return false
 		}
 		a.Arrears += unpaid
 	}
-	_, err := s.Post(tx, t, a.Book(), to)
-	return err == nil
+	return true
+}
+
+// TakeBack books a refund or a chargeback that a payment provider has already made. b.Amount must be negative, and the
+// account must exist. Unlike [State.TopUp], it succeeds even if the customer has spent the money: the shortfall becomes
+// arrears.
+func (s *State) TakeBack(tx *core.Tx, b *TopUp) core.Outcome {
+	a := s.accounts.Edit(b.Account)
+	if !s.advanceShortfall(tx, a, -b.Amount, b.Memo) {
+		return core.Reject(core.Invalid, "the arrears would be out of range")
+	}
+	return s.pay(tx, a, b.Invoice, Payment{
+		Number: s.NewestPayment() + 1, At: s.env.Now, Account: a.ID, Type: PaymentDebit, Amount: b.Amount, Currency: a.Currency,
+		Method: b.Method, Memo: b.Memo,
+	})
 }
 
 // ChargeFee charges an account an amount that is not for a call, plus tax. Any shortfall becomes arrears.

@@ -150,10 +150,15 @@ func (s *State) TopUp(tx *core.Tx, b *TopUp) core.Outcome {
 	if r.Code != core.OK {
 		return r
 	}
+	return s.pay(tx, a, b.Invoice, p)
+}
+
+// pay books a payment and stores it.
+func (s *State) pay(tx *core.Tx, a *Account, invoice string, p Payment) core.Outcome {
 	if _, err := a.Balance.Post(p.Amount); err != nil { // checked first, because HouseBook may create a ledger account
 		return core.Reject(core.Invalid, a.ledger()+": "+err.Error())
 	}
-	t := Transfer{Kind: TransferPayment, Currency: a.Currency, Memo: b.Memo, Actor: b.Actor}
+	t := Transfer{Kind: TransferPayment, Currency: a.Currency, Memo: p.Memo, Actor: p.Actor}
 	if p.Type >= PaymentAdjustment {
 		t.Kind = TransferAdjustment
 	}
@@ -162,10 +167,10 @@ func (s *State) TopUp(tx *core.Tx, b *TopUp) core.Outcome {
 		return core.Reject(core.Invalid, err.Error())
 	}
 	if a.Type == Client {
-		s.invoices.Paid(tx, a, p, b.Invoice)
+		s.invoices.Paid(tx, a, p, invoice)
 	}
 	if p.Amount > 0 {
-		s.DistributeFunds(tx, b.Account)
+		s.DistributeFunds(tx, a.ID)
 	}
 	s.keepPayment(&p)
 	return core.Outcome{Count: p.Number}

@@ -155,6 +155,10 @@ func (s *State) SetRate(tx *core.Tx, b *SetRate) core.Outcome {
 			return core.Reject(core.Full, err.Error())
 		}
 	}
+	if r := s.checkChange(t, k.Version, row.Prefix, rows, groups); r.Code != core.OK {
+		return r
+	}
+	s.announce(t.ID)
 	s.change(k, row.Prefix, s.withPast(rows, old, row))
 	s.noteClass(k, &row, groups)
 	s.tables.Edit(t.ID).Changed = s.env.Index

@@ -64,6 +64,12 @@ func (c RateChunks) Has(chunks []PackedRates) bool {
 	return slices.EqualFunc(c.chunks, chunks, PackedRates.Equal)
 }
 
+// AsOf returns the same rates, but without skipping the rows that have expired since the given time.
+func (c RateChunks) AsOf(at core.Time) RateChunks {
+	c.now = core.InstantOf(at)
+	return c
+}
+
 // Changed reports whether any rate of the version has been edited with [SetRate] since the import.
 func (c RateChunks) Changed() bool { return len(c.changes) > 0 }
 

@@ -103,6 +103,9 @@ func (s *State) Reindex(_ *core.Tx) {
 		for _, p := range t.Pending {
 			s.ix.activation.Add(p.From, id)
 		}
+		if t.Notice.Due > s.env.Head.At {
+			s.ix.activation.Add(t.Notice.Due, id)
+		}
 	})
 }
 
@@ -184,8 +187,8 @@ func (s *State) Expire(tx *core.Tx) {
 	s.ix.rateImports.Expire(s.env.Now, s.expireRateImport)
 }
 
-// WantsTick reports whether a version of a rate table is scheduled to take effect, in which case log time must keep
-// advancing.
+// WantsTick reports whether a version of a rate table is scheduled to take effect or a rate notice is waiting, in which
+// case log time must keep advancing.
 func (s *State) WantsTick() bool { return s.ix.activation.Len() > 0 }
 
 // Bounds returns the current usage of the capacity limits in this package, other than the limits on the number of

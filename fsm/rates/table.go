@@ -26,6 +26,7 @@ type RateTable struct {
 
 	PricedCaller PricedCaller
 	Jurisdiction JurisdictionBasis
+	NoticeDays   uint16 // days of notice that a price increase needs
 
 	// The state machine maintains the following fields. An fsm.Put does not change them.
 	Active   uint64    // active version; 0 if there is none yet
@@ -34,6 +35,8 @@ type RateTable struct {
 	Since    core.Time // when Active replaced Previous; 0 after a rollback, which applies retroactively
 	Pending  []PendingRates
 	Changed  uint64 // log index of the last change to its rates
+	Notice   Notice
+	Review   Review
 }
 
 // PricedCaller says which header a carrier takes the caller from when it charges by origin.
@@ -111,6 +114,10 @@ func (t *RateTable) Describe(d *schema.Description) {
 	schema.Add(d, 201, "jurisdiction", &t.Jurisdiction, jurisdictionBasis,
 		"Which number decides the US state of a ported callee: its routing number (LRN) or the dialled number").
 		Label("Jurisdiction follows").Default("lrn")
+	d.Group("rate notices")
+	schema.Add(d, 270, "notice_days", &t.NoticeDays, noticeDays,
+		"Reject any change of rates that would make a call more expensive within this many days. Decreases can still take effect at once").
+		Label("Notice period for increases").Example("7").Default("no notice period").Basic()
 }
 
 // Fields implements [core.Encodable].
@@ -124,10 +131,13 @@ func (t *RateTable) Fields(c *wire.Codec) {
 	c.Uint(&t.Changed)
 	x := c.Extra()
 	wire.Add(&x, 1, &t.Since, wire.Int)
+	wire.Add(&x, 70, &t.Notice, core.WireEach)
+	wire.Add(&x, 71, &t.Review, core.WireEach)
 	x.End()
 }
 
 var (
+	noticeDays        = schema.Integer[uint16]("days", 0, 365)
 	deckLayout        = schema.Opaque("DeckLayout", core.MaxDetail)
 	feeRounding       = schema.Object("Rounding", "/", 3, describeRounding).Checked(validRounding)
 	pricedCaller      = schema.Enum[PricedCaller]("pai", "from").Captioned("P-Asserted-Identity, or else From", "From")

@@ -117,6 +117,11 @@ func (s *State) ActivateRates(tx *core.Tx, b *ActivateRates) core.Outcome {
 	case b.From > s.env.Now && b.Version == t.Active:
 		return core.Reject(core.Conflict, fmt.Sprintf("version %d is already in force", b.Version))
 	}
+	if r := s.checkNotice(t, &ReviewRates{Table: b.Table, Version: b.Version, From: b.From}); r.Code != core.OK {
+		s.discardImport(k)
+		return r
+	}
+	s.announce(b.Table)
 	if b.Memo != "" {
 		s.versions.Edit(k).Memo = b.Memo
 	}
@@ -202,11 +207,15 @@ func (s *State) RollbackRates(tx *core.Tx, b *RollbackRates) core.Outcome {
 		return core.Reject(core.NotFound, fmt.Sprintf("rate table %q not found", b.Table))
 	}
 	i := t.pending(b.Version)
+	if r := s.checkNotice(t, &ReviewRates{Table: b.Table, Version: b.Version, Rollback: true}); r.Code != core.OK {
+		return r
+	}
 	if b.Version == 0 || b.Version == t.Previous && i < 0 {
 		v := s.versions.Get(core.VersionKey{Table: t.ID, Version: t.Previous})
 		if v == nil {
 			return core.Reject(core.Conflict, fmt.Sprintf("rate table %q has no earlier version to roll back to", t.ID))
 		}
+		s.announce(t.ID)
 		s.promote(t.ID, t.Previous, 0)
 		tx.Emit(core.Event{Kind: core.EventRates, ID: t.ID, Version: s.tables.Get(t.ID).Active})
 		return core.Outcome{Count: uint64(v.Rows)}
@@ -214,6 +223,7 @@ func (s *State) RollbackRates(tx *core.Tx, b *RollbackRates) core.Outcome {
 	if i < 0 {
 		return core.Reject(core.NotFound, fmt.Sprintf("rate table %q has no scheduled version %d", t.ID, b.Version))
 	}
+	s.announce(b.Table)
 	t = s.tables.Edit(b.Table)
 	t.Pending, t.Changed = slices.Delete(slices.Clone(t.Pending), i, i+1), s.env.Index
 	k := core.VersionKey{Table: b.Table, Version: b.Version}

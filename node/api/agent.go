@@ -29,6 +29,8 @@ var agentOperations = map[string]core.SubjectKind{
 
 	"list-reports": 0, "get-report": 0, "export-report": 0, // restricted by reports.narrow
 
+	"list-payment-options": core.SubjectAccount, "start-checkout": core.SubjectAccount, "list-online-payments": 0,
+
 	"search-calls": 0, "get-call": 0,
 
 	"get-phone": core.SubjectPhone, "patch-phone": core.SubjectPhone, "get-subscription": core.SubjectSubscription,

@@ -139,6 +139,8 @@ type Config struct {
 	Authenticated func(request context.Context, tenant string)
 	// RefusedSignIns counts sign-ins rejected for a wrong password, a lockout or a rate limit. It may be nil.
 	RefusedSignIns *atomic.Uint64
+	// RejectedNotices counts the notices of payment providers that were rejected. It may be nil.
+	RejectedNotices *atomic.Uint64
 	// Limited counts the requests that were rejected by a rate or size limit. It may be nil.
 	Limited *limit.Limited
 	// SIPPort is the port for SIP over UDP and TCP, which is the same on all nodes.
@@ -212,9 +214,8 @@ func New(cfg Config) (http.Handler, error) {
 	if cfg.Authenticated == nil {
 		cfg.Authenticated = func(context.Context, string) {}
 	}
-	if cfg.RefusedSignIns == nil {
-		cfg.RefusedSignIns = new(atomic.Uint64)
-	}
+	cfg.RefusedSignIns = cmp.Or(cfg.RefusedSignIns, new(atomic.Uint64))
+	cfg.RejectedNotices = cmp.Or(cfg.RejectedNotices, new(atomic.Uint64))
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}

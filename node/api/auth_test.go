@@ -40,8 +40,8 @@ func TestRoleMatrix(t *testing.T) {
 	asked := 0
 	for path, operations := range doc.Paths {
 		for method, op := range operations {
-			if method == "post" && path == "/session" || path == "/password-reset" {
-				continue // only these operations are open to everybody
+			if method == "post" && path == "/session" || path == "/password-reset" || path == "/payment-providers/{id}/notices" {
+				continue // only these operations need no token
 			}
 			allowed := op.Security[0]["token"]
 			method, path := strings.ToUpper(method), "/api/v1"+fill.Replace(path)

@@ -46,7 +46,7 @@ func TestPortalSeesOnlyItsOwn(t *testing.T) {
 			requests[strings.NewReplacer("{id}", id, "{seq}", "1", "{number}", "44").Replace(op)] = true
 		}
 	}
-	own := regexp.MustCompile(`^\w+ /(session\b|schemas|password-reset)`)
+	own := regexp.MustCompile(`^\w+ /(session\b|schemas|password-reset|payment-providers/.*/notices)`)
 
 	for account, c := range map[string]struct{ shown, hidden string }{
 		"acme":  {`"fee":"0.01 "revenue":{ 8613800138001 "number":"1001" London`, `telco|wholesale|rival|203\.0\.113|cost_rate|vendor_price|"cost":\{`},
@@ -58,7 +58,8 @@ func TestPortalSeesOnlyItsOwn(t *testing.T) {
 		v.signIn(200, "of-"+account, userPassword, "")
 		seen := ""
 		for request := range requests {
-			if own.MatchString(request) || account == "acme" && request == "PATCH /phones/1001" { // see TestPortalForwarding
+			if own.MatchString(request) || account == "acme" && request == "PATCH /phones/1001" || request == "POST /accounts/"+account+"/checkouts" {
+				// TestPortalForwarding and TestOnlinePayment cover the changes that a portal user may make.
 				continue
 			}
 			switch answer := v.send(request, ""); {

@@ -49,7 +49,7 @@ func (s callsAPI) addReports(api huma.API) {
 }
 
 func (s *server) reportMaker() report.Maker {
-	return report.Maker{State: s.cfg.State, Stats: s.cfg.Stats}
+	return report.Maker{State: s.cfg.State, Stats: s.cfg.Stats, CDRs: s.cfg.CDRs}
 }
 
 // reportsFor returns the reports that the API user may request, and the account to which the user is restricted.

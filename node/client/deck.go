@@ -185,6 +185,7 @@ type Import struct {
 	Called     []CodeCalls   `json:"called" nullable:"false" doc:"Removed prefixes that were called in the last 7 days"`
 	Groups     []OriginGroup `json:"groups,omitempty" nullable:"false" doc:"The origin groups of the table after the import"`
 	Regrouped  []string      `json:"regrouped,omitempty" nullable:"false" doc:"The origin groups whose caller prefixes change"`
+	Impact     *Impact       `json:"impact,omitempty" doc:"Only in a dry run: what the deck would have done to the calls of the last 7 days. Absent if there were none"`
 	Reading    DeckReading   `json:"reading"`
 	Saved      bool          `json:"profile_saved,omitempty" doc:"The answers were saved in the import profile of the rate table"`
 	DryRun     bool          `json:"dry_run,omitempty"`
@@ -193,6 +194,26 @@ type Import struct {
 	From       Time          `json:"from,omitzero" doc:"When the whole import takes effect; absent if it takes effect immediately or at the dates in its rows"`
 	Pending    bool          `json:"pending,omitempty" doc:"True if the version is scheduled for later. The version created by an amendment replaces the previous version"`
 	Until      Time          `json:"until,omitzero" doc:"When a previously imported rate deck is scheduled to replace this import"`
+}
+
+// Impact compares what past calls earned with what they would have earned under a new rate deck, on the same routes. For
+// a reseller's rate table, the amounts are those of that reseller.
+type Impact struct {
+	Calls    int        `json:"calls" doc:"Number of calls that were priced again"`
+	Unpriced int        `json:"unpriced" doc:"Number of further calls for which the deck has no rate. They are not included in the amounts"`
+	Since    Time       `json:"since,omitzero" doc:"Present if there were too many calls, so that only the calls since this time were used"`
+	Totals   []Earnings `json:"totals" nullable:"false" doc:"One item per currency. Amounts are converted to the base currency where possible"`
+}
+
+// Earnings holds the revenue, cost and margin of past calls, before tax: as charged, and under a new rate deck.
+type Earnings struct {
+	Currency   string         `json:"currency"`
+	Revenue    billing.Amount `json:"revenue"`
+	Cost       billing.Amount `json:"cost"`
+	Margin     billing.Amount `json:"margin"`
+	NewRevenue billing.Amount `json:"new_revenue"`
+	NewCost    billing.Amount `json:"new_cost"`
+	NewMargin  billing.Amount `json:"new_margin"`
 }
 
 // ImportRates imports a rate deck in any supported format into a rate table. The import changes nothing if a row is

@@ -412,6 +412,7 @@ type RateTableSettings struct {
 	Deck         *DeckLayout `json:"deck,omitzero" doc:"The import profile, in JSON. It stores how to read the columns and notes of this table's rate decks, and each import updates it; example: {\"increments\":\"60/60\"}"`
 	PricedCaller string      `json:"priced_caller,omitzero" enum:"pai,from" doc:"In a carrier's rate table: the header from which the carrier reads the caller when it charges by origin or jurisdiction. The value \"pai\" uses P-Asserted-Identity if we send that header, and otherwise From; default: pai"`
 	Jurisdiction string      `json:"jurisdiction,omitzero" enum:"lrn,dialled" doc:"Which number decides the US state of a ported callee: its routing number (LRN) or the dialled number; default: lrn"`
+	NoticeDays   uint16      `json:"notice_days,omitzero" minimum:"0" maximum:"365" doc:"Reject any change of rates that would make a call more expensive within this many days. Decreases can still take effect at once; example: 7; default: no notice period"`
 }
 
 // Entity implements [Settings].
@@ -467,6 +468,7 @@ type AccountSettings struct {
 	TimeZone           string           `json:"time_zone,omitzero" maxLength:"2000" doc:"The time zone for the dates and periods on statements; example: Europe/Berlin; default: UTC (parameter TIME_ZONE)"`
 	Address            string           `json:"address,omitzero" maxLength:"256" doc:"Printed on statements. Separate the lines with semicolons; example: 1 High Street; London"`
 	Email              []string         `json:"email,omitzero" nullable:"false" maxItems:"32" doc:"Scheduled statements are sent to these addresses; example: billing@example.com"`
+	RateEmail          []string         `json:"rate_email,omitzero" nullable:"false" maxItems:"32" doc:"Notices of changed rates are sent to these addresses; example: rates@example.com; default: the account's email addresses"`
 	Note               string           `json:"note,omitzero" maxLength:"256" doc:"Free text for your own use. It has no effect on calls"`
 	Credit             billing.Amount   `json:"credit,omitzero" doc:"How far the balance may fall below zero. Leave empty for a prepaid customer; example: 500.00; default: 0"`
 	AllowDebt          bool             `json:"allow_debt,omitzero" doc:"Allow calls even after the balance and the credit are used up. The debt can then grow without limit. In VOS3000, this corresponds to disabling anti-overdraft"`
@@ -1420,6 +1422,52 @@ func (c *Client) DeleteCertificate(ctx context.Context, id string) (Done, error)
 	return c.DeleteObject(ctx, fsm.EntityNamed("certificate"), id)
 }
 
+// PaymentProviderSettings is what operators decide about payment providers.
+type PaymentProviderSettings struct {
+	Type          string         `json:"type" enum:"stripe,webhook" doc:"Stripe Checkout, or any other provider that reports payments through a signed webhook"`
+	Name          string         `json:"name,omitzero" maxLength:"64" doc:"Customers see this name when they choose how to pay; example: Credit card; default: the provider's ID"`
+	Agent         string         `json:"agent,omitzero" maxLength:"64" doc:"This reseller receives the money, and only its customers can pay through the provider; default: your own customers pay you"`
+	Currencies    []string       `json:"currencies,omitzero" nullable:"false" maxItems:"32" doc:"Offer the provider only to accounts in these currencies; example: EUR,USD; default: all currencies"`
+	Minimum       billing.Amount `json:"minimum,omitzero" doc:"Reject top-ups below this amount, in the account's currency. Invoice payments have no minimum; example: 10.00; default: no limit"`
+	Maximum       billing.Amount `json:"maximum,omitzero" doc:"Reject top-ups above this amount, in the account's currency. This limits the loss from one payment with a stolen card; example: 500.00; default: no limit"`
+	Disabled      bool           `json:"disabled,omitzero" doc:"Stop offering the provider to customers. Payments and refunds that it reports are still booked"`
+	WebhookSecret string         `json:"webhook_secret,omitzero" writeOnly:"true" maxLength:"128" doc:"The secret with which the provider signs its notices, at least 16 characters long. It cannot be displayed after it is saved"`
+	ApiKey        string         `json:"api_key,omitzero" writeOnly:"true" maxLength:"128" doc:"A secret or restricted Stripe key that may create Checkout Sessions. It cannot be displayed after it is saved"`
+	ReturnURL     string         `json:"return_url,omitzero" maxLength:"256" doc:"The public address of the portal. Customers are sent back to it after they have paid; example: https://portal.example.com/"`
+	URL           string         `json:"url,omitzero" maxLength:"256" doc:"For a webhook provider, its payment page. Tandem fills in {checkout}, {account}, {amount}, {currency} and {return_url}. For Stripe, leave this empty unless you use a proxy or a test server; example: https://pay.example.com/?order={checkout}&amount={amount}&currency={currency}"`
+}
+
+// Entity implements [Settings].
+func (PaymentProviderSettings) Entity() *core.Entity { return fsm.EntityNamed("payment provider") }
+
+// PaymentProviders returns a page of payment providers in the order of their names.
+func (c *Client) PaymentProviders(ctx context.Context, q ObjectQuery) (List[PaymentProvider], error) {
+	return fetch[PaymentProvider](ctx, c, "/payment-providers", q.values())
+}
+
+// PaymentProvider returns the payment provider with the given name.
+func (c *Client) PaymentProvider(ctx context.Context, id string) (out PaymentProvider, r Receipt, err error) {
+	r, err = c.get(ctx, "/payment-providers"+path(id), nil, &out)
+	return out, r, err
+}
+
+// PutPaymentProvider creates the payment provider with the given name, or replaces all its settings.
+func (c *Client) PutPaymentProvider(ctx context.Context, id string, s PaymentProviderSettings, on ...Condition) (out PaymentProvider, r Receipt, err error) {
+	r, err = c.replace(ctx, "/payment-providers"+path(id), s, &out, on...)
+	return out, r, err
+}
+
+// PatchPaymentProvider changes some settings of the payment provider with the given name.
+func (c *Client) PatchPaymentProvider(ctx context.Context, id string, p Patch, on ...Condition) (out PaymentProvider, r Receipt, err error) {
+	r, err = c.patch(ctx, "/payment-providers"+path(id), p, &out, on...)
+	return out, r, err
+}
+
+// DeletePaymentProvider removes the payment provider with the given name, unless it is in use.
+func (c *Client) DeletePaymentProvider(ctx context.Context, id string) (Done, error) {
+	return c.DeleteObject(ctx, fsm.EntityNamed("payment provider"), id)
+}
+
 // MenuStep is a value of "steps".
 type MenuStep struct {
 	Name    string  `json:"name" maxLength:"64" doc:"The name by which other steps refer to this step. If this step is named choice, later steps can use {choice} to insert the digits or the HTTP response that it received; example: choice"`
@@ -1741,14 +1789,14 @@ func (c *Client) DeleteLetterhead(ctx context.Context, id string) (Done, error) 
 
 // ReportScheduleSettings is what operators decide about report schedules.
 type ReportScheduleSettings struct {
-	Report   string   `json:"report" enum:"morning,statement,bill,settlement,balance,profit,traffic,causes,distribution,fraud,top,worst,low-balance" doc:"The report that is attached to the mail"`
+	Report   string   `json:"report" enum:"morning,statement,bill,settlement,balance,profit,traffic,causes,distribution,fraud,top,worst,carrier-prices,low-balance,rate-notice" doc:"The report that is attached to the mail"`
 	By       string   `json:"by,omitzero" enum:"customer,carrier,ingress,gateway,destination,caller-country,callee-country,phone,batch,card,day,hour" doc:"What each row of the report stands for, such as a customer, a carrier or a day; default: the report's usual grouping"`
 	Account  string   `json:"account,omitzero" maxLength:"64" doc:"Limit the report to this customer or carrier. If empty, statements go to every customer that has an email address; default: all accounts"`
-	Format   string   `json:"format,omitzero" enum:"pdf,xlsx,csv" doc:"The format of the attached file; default: pdf"`
+	Format   string   `json:"format,omitzero" enum:"pdf,xlsx,csv" doc:"The format of the attached file; default: pdf, or xlsx for rate notices"`
 	To       []string `json:"to,omitzero" nullable:"false" maxItems:"32" doc:"The addresses that receive the report. If empty, a statement goes to the email address of its account; example: billing@example.com"`
 	Channel  string   `json:"channel" maxLength:"64" doc:"The channel whose mail server sends the report"`
-	Agent    string   `json:"agent,omitzero" maxLength:"64" doc:"Statements or low-balance reminders go to the customers of this reseller instead of your own customers; default: your own customers"`
-	Every    string   `json:"every" enum:"day,week,month" doc:"Send the report after the end of each day, week or month. Weeks start on Monday"`
+	Agent    string   `json:"agent,omitzero" maxLength:"64" doc:"Statements, rate notices or low-balance reminders go to the customers of this reseller instead of your own customers; default: your own customers"`
+	Every    string   `json:"every" enum:"day,week,month,change" doc:"Send the report after the end of each day, week or month. Weeks start on Monday. For rate notices, choose \"change\""`
 	At       string   `json:"at,omitzero" maxLength:"64" doc:"The report is sent at this time, in the calendar's time zone; example: 07:30; default: 07:00"`
 	Calendar string   `json:"calendar,omitzero" maxLength:"64" doc:"The calendar that supplies the time zone and holidays; default: the system time zone, no holidays"`
 	Workdays bool     `json:"workdays,omitzero" doc:"Delay a report that is due on a weekend or holiday until the next workday"`

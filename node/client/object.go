@@ -148,6 +148,8 @@ func CommandOf(e *core.Entity) (command, flags string) {
 		return "alarm channel", ""
 	case core.SubjectLetterhead:
 		return "report letterhead", ""
+	case core.SubjectPaymentProvider:
+		return "account payment-provider", ""
 	case core.SubjectCertificate:
 		return "cluster certificate", ""
 	case core.SubjectSink:

@@ -130,6 +130,8 @@ func (s *held) fill() (intact func()) {
 	signer, key := root.Signer(365*24*time.Hour), all["signing key/7700"].(map[string]any)
 	key["certificate"], key["private_key"] = signer.PEM(), signer.KeyPEM()
 	all["trust list/7700"].(map[string]any)["certificates"] = root.PEM()
+	provider := all["payment provider/7700"].(map[string]any)
+	provider["webhook_secret"] = "a-secret-of-the-provider"
 	var doc objects.Document
 	for name, settings := range all {
 		doc.Objects = append(doc.Objects, objects.Object{Entity: fsm.EntityNamed(filepath.Dir(name)), ID: filepath.Base(name), Settings: settings.(map[string]any)})
@@ -137,7 +139,8 @@ func (s *held) fill() (intact func()) {
 	if err := errors.Join(err, bad, doc.Apply(s.t.Context(), s.api, objects.Options{})); err != nil {
 		s.t.Fatal(err)
 	}
-	delete(key, "private_key") // it cannot be read back
+	delete(key, "private_key") // secrets cannot be read back
+	delete(provider, "webhook_secret")
 	return func() {
 		for i := range s.c.Nodes() {
 			err := doc.Apply(s.t.Context(), s.c.Replica(i), objects.Options{DryRun: true, Report: func(step objects.Step) {

@@ -167,6 +167,7 @@ func preview(done client.Import) string {
 	}
 	moves("largest changes:", done.Moves)
 	moves("these prices changed by a factor of ten or more; check for a missing decimal point:", done.Tenfold)
+	b.WriteString(impactText(done.Impact))
 	for i, code := range done.Called {
 		if i == 0 {
 			b.WriteString("these prefixes lose their rate, although they were called in the last 7 days:\n")

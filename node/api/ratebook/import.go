@@ -96,6 +96,9 @@ func (s Book) Import(ctx context.Context, in *Import) (none client.Import, _ uin
 		return none, 0, err
 	}
 	out.Called = s.called(ctx, in.ID, lost)
+	if in.DryRun {
+		out.Impact = s.impact(ctx, in.ID, rows, groups, max(start, d.Begins.Time()))
+	}
 	out.Table, out.DryRun, out.Previous = in.ID, in.DryRun, old.Rows.Version
 	out.Pending, out.Until = old.begins != 0, view.Time(replacedAt(&old.Table, old.begins))
 	if start == from {
@@ -320,6 +323,9 @@ func (s Book) importVersion(ctx context.Context, in *Import, last *rates.Activat
 	if len(rows) == 0 {
 		return fsm.Result{}, problem.New(http.StatusConflict, client.CodeConflict, "rate table %q would have no rates (nothing was changed)", in.ID).
 			WithHint("tandem rate table rm %s", in.ID)
+	}
+	if err := s.Review(ctx, &rates.ReviewRates{Table: in.ID, Version: last.Version, From: last.From}); err != nil && !done {
+		return fsm.Result{}, err
 	}
 	return s.Commit(ctx, in.Key+"/activate", last)
 }

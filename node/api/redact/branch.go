@@ -22,6 +22,7 @@ func (agent Branch) Redact(body any) (any, error) {
 		return agent.Portal().call(b), nil
 	case client.CallWindow:
 		replaceEach(b.Items, agent.Portal().call)
+	case client.OnlinePayment, client.List[client.OnlinePayment], client.List[client.PaymentOption]:
 	case client.Identity, client.Authenticator:
 	case client.Phone:
 		return agent.phone(b), nil

@@ -34,6 +34,7 @@ func (p Portal) Redact(body any) (any, error) {
 		return p.call(b), nil
 	case client.CDR:
 		return p.cdr(b), nil
+	case client.OnlinePayment, client.List[client.OnlinePayment], client.List[client.PaymentOption]:
 	case client.CallWindow:
 		replaceEach(b.Items, p.call)
 	case client.List[client.Phone]:

@@ -30,7 +30,7 @@ const (
 // [exceptions] or [reserved] have their own rules.
 var collections = map[access.Resource][]string{
 	access.Accounts:   {"accounts", "packages", "subscriptions"},
-	access.Payments:   {"payments", "ledger", "card-batches", "bound-numbers"},
+	access.Payments:   {"payments", "ledger", "card-batches", "online-payments", "payment-providers", "bound-numbers"},
 	access.Rates:      {"rate-tables", "calendars", "exchange-rates"},
 	access.Gateways:   {"gateways", "gateway-groups", "time-rules", "header-rules", "routes"},
 	access.Phones:     {"phones", "domains"},
@@ -55,6 +55,7 @@ var exceptions = map[string]access.Rights{
 	"top-up":          {access.Payments: edit},
 	"adjust":          {access.Payments: edit},
 	"zero-account":    {access.Payments: edit},
+	"start-checkout":  {access.Payments: edit},
 	"redeem-card":     {access.Payments: edit},
 	"buy-package":     {access.Payments: edit},
 	"charge-external": {access.Payments: edit},
@@ -83,8 +84,8 @@ var exceptions = map[string]access.Rights{
 	"follow-events":      {access.Accounts: view, access.Payments: view, access.Phones: view, access.Calls: view, access.CDRs: view, access.Alarms: view},
 
 	// A schedule can mail any report, so editing one needs the right to see every report; see [SeesReport].
-	"put-report-schedule":   {access.Reports: edit, access.Payments: view, access.Alarms: view},
-	"patch-report-schedule": {access.Reports: edit, access.Payments: view, access.Alarms: view},
+	"put-report-schedule":   {access.Reports: edit, access.Payments: view, access.Alarms: view, access.Rates: view},
+	"patch-report-schedule": {access.Reports: edit, access.Payments: view, access.Alarms: view, access.Rates: view},
 }
 
 // reserved lists the API collections and operations that a custom role can never be allowed to use. Each of them can
@@ -94,6 +95,7 @@ var reserved = []string{
 	"put-role", "patch-role", "delete-role",
 	"put-channel", "patch-channel", "delete-channel",
 	"put-certificate", "patch-certificate", "delete-certificate",
+	"put-payment-provider", "patch-payment-provider", "delete-payment-provider", "receive-payment-notice",
 	"put-menu", "patch-menu", "delete-menu",
 	"put-signing-key", "patch-signing-key", "delete-signing-key",
 	"put-trust-list", "patch-trust-list", "delete-trust-list",
@@ -164,6 +166,8 @@ func SeesReport(have access.Rights, name string) bool {
 	switch name {
 	case "statement", "balance":
 		return have[access.Payments] >= view
+	case "carrier-prices":
+		return have[access.Rates] >= view
 	case "morning":
 		return have[access.Alarms] >= view
 	}

@@ -17,13 +17,13 @@ type balanceScan struct {
 	found []alarm.Alarm
 }
 
-// lookAtBusiness reports alarms for fraud, for gateways with poor quality and for accounts that are running out of
-// money.
+// lookAtBusiness reports alarms for fraud, for gateways with poor quality, for unmatched online payments and for
+// accounts that are running out of money.
 func (c *Checker) lookAtBusiness(scan *balanceScan) {
-	var incidents, poor []alarm.Alarm
+	var incidents, poor, unmatched []alarm.Alarm
 	now := c.Node.LogTime()
 	c.Node.View(func(s *fsm.State) {
-		incidents, poor = fraudAlarms(s.Fraud.Incidents(now)), qualityAlarms(s)
+		incidents, poor, unmatched = fraudAlarms(s.Fraud.Incidents(now)), qualityAlarms(s), paymentAlarms(s)
 		most := int(s.Params().LowBalances)
 		scan.after = s.Ledger.LowBalances(scan.after, func(a *ledger.Account) {
 			if len(scan.found) < most {
@@ -33,6 +33,7 @@ func (c *Checker) lookAtBusiness(scan *balanceScan) {
 	})
 	c.Alarms.Report(alarm.Fraud, incidents...)
 	c.Alarms.Report(alarm.Quality, poor...)
+	c.Alarms.Report(alarm.Payment, unmatched...)
 	if scan.after == "" {
 		c.Alarms.Report(alarm.Balance, scan.found...)
 		scan.found = nil
@@ -48,6 +49,15 @@ func balanceAlarm(a *ledger.Account) alarm.Alarm {
 	}
 	return alarm.Alarm{Subject: a.ID, Text: fmt.Sprintf("has %s %s left", a.Balance.Funds, a.Currency), Next: "ask the customer to " +
 		"pay, and book the payment: tandem account topup " + a.ID + " AMOUNT"}
+}
+
+func paymentAlarms(s *fsm.State) (out []alarm.Alarm) {
+	for _, v := range s.Checkout.Providers() {
+		if n := s.Checkout.Unmatched(v.ID); n > 0 {
+			out = append(out, alarm.Alarm{Subject: v.ID, Text: fmt.Sprintf("has unmatched payments (%d)", n)})
+		}
+	}
+	return out
 }
 
 func fraudAlarms(incidents []fraud.Incident) (out []alarm.Alarm) {

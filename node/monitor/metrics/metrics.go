@@ -67,11 +67,13 @@ type Sources struct {
 	Alarms         func() []alarm.Alarm
 	APILimited     func() map[[2]string]uint64
 	RefusedSignIns func() uint64
-	Visitors       func() uint64            // number of rejected HTTP connections
-	Unacknowledged func() map[string]uint64 // answered calls without an ACK, by mapping gateway
-	Broken         func() uint64            // snapshots whose records do not match the stored hash
-	BadBackups     func() uint64            // backups that failed verification
-	Inconsistent   func() uint64            // snapshots that break an invariant
+	// RejectedNotices returns the number of payment providers' notices that this node has rejected.
+	RejectedNotices func() uint64
+	Visitors        func() uint64            // number of rejected HTTP connections
+	Unacknowledged  func() map[string]uint64 // answered calls without an ACK, by mapping gateway
+	Broken          func() uint64            // snapshots whose records do not match the stored hash
+	BadBackups      func() uint64            // backups that failed verification
+	Inconsistent    func() uint64            // snapshots that break an invariant
 }
 
 // Handler returns the HTTP handler for /metrics. It serves the metrics of the node, the Go runtime and the process.
@@ -303,6 +305,9 @@ func (s *scrape) transcoding(b *media.Budget) {
 func (s *scrape) api(from *Sources) {
 	if from.RefusedSignIns != nil {
 		s.add(SignInsRefusedTotal, float64(from.RefusedSignIns()))
+	}
+	if from.RejectedNotices != nil {
+		s.add(PaymentNoticesRejectedTotal, float64(from.RejectedNotices()))
 	}
 	if from.Visitors != nil {
 		s.add(HTTPRefusedTotal, float64(from.Visitors()))

@@ -42,6 +42,8 @@ const (
 	APILimitedTotal = "tandem_api_limited_total"
 	// SignInsRefusedTotal counts rejected sign-in attempts of console users.
 	SignInsRefusedTotal = "tandem_sign_ins_refused_total"
+	// PaymentNoticesRejectedTotal counts the notices of payment providers that were rejected.
+	PaymentNoticesRejectedTotal = "tandem_payment_notices_rejected_total"
 
 	// H323Legs is the number of H.323 call legs on this node, including connections that have sent no Setup yet.
 	H323Legs = "tandem_h323_legs"
@@ -276,6 +278,7 @@ func all() []metric {
 		{CallsUnacknowledgedTotal, "Calls whose caller never acknowledged the answer.", counter, []string{"gateway"}},
 		{HTTPRefusedTotal, "API connections rejected by the per-source or total connection limit.", counter, nil},
 		{APILimitedTotal, "API requests rejected by a size, rate or capacity limit.", counter, []string{"operation", "code"}},
+		{PaymentNoticesRejectedTotal, "Notices of payment providers that had a wrong signature or could not be booked.", counter, nil},
 		{SignInsRefusedTotal, "Console sign-ins rejected for wrong credentials, a lockout or the rate limit.", counter, nil},
 
 		{H323Legs, "H.323 call legs on this node, including connections that have sent no Setup yet.", gauge, nil},

@@ -23,6 +23,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -101,9 +102,11 @@ func (e Endpoint) Post(ctx context.Context, m Message) error {
 	return nil
 }
 
-// Verify checks the signature and timestamp of a message, as a receiver should.
+// Verify checks the signature and timestamp of a message, as a receiver should. A sender that is replacing its secret
+// sends several signatures, separated by spaces.
 func Verify(secret string, h http.Header, body []byte, now time.Time) error {
-	if !hmac.Equal([]byte(h.Get(HeaderSignature)), []byte(signature(secret, h, body))) {
+	want := []byte(signature(secret, h, body))
+	if !slices.ContainsFunc(strings.Fields(h.Get(HeaderSignature)), func(given string) bool { return hmac.Equal([]byte(given), want) }) {
 		return errors.New("wrong signature")
 	}
 	sent, err := strconv.ParseInt(h.Get(HeaderTimestamp), 10, 64)

@@ -1,7 +1,8 @@
-// Package replay shows what the dynamic blacklist would have done to past calls under other settings. It only reads the
-// state and the CDRs, and never blocks a number.
+// Package replay shows what other blacklist settings or other rates would have done to past calls. It only reads the
+// state and the CDRs, and never blocks a number or charges a call.
 //
-// Set the parameters of a [Blacklist], pass each CDR to [Blacklist.Add], and then call [Blacklist.Listings].
+// Set the parameters of a [Blacklist], pass each CDR to [Blacklist.Add], and then call [Blacklist.Listings]. To price
+// calls again, select them with a [Traffic].
 package replay
 
 import (

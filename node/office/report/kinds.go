@@ -62,6 +62,7 @@ func kinds() []kind {
 		of("causes", "Causes", "24h", "", calls, causes().add, "Why calls ended or failed"),
 		of("distribution", "Distribution", "24h", "", calls, (*job).distribution, "How long calls took to ring, and how long they lasted"),
 		of("fraud", "Fraud", "24h", "customer", calls, fraud().add, "Blocked call attempts, short calls and sudden increases in traffic"),
+		of("carrier-prices", "Carrier prices", "168h", "", []string{"account", "destination"}, (*job).carrierPrices, "What each carrier would charge for your real traffic, by destination"),
 		of("top", "Top", "24h", "destination", calls, top().add, "The ten entries with the most minutes"),
 		of("worst", "Worst", "24h", "destination", calls, worst().add, "The ten entries with the lowest NER, among entries with at least 20 attempts"),
 	}

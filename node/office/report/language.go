@@ -60,6 +60,35 @@ func Reminder(a *ledger.Account, seller string) (subject, text string) {
 	return l.say("Low balance") + ": " + a.ID, text
 }
 
+// RateFile describes a rate deck that is attached to a rate notice.
+type RateFile struct {
+	Name     string
+	Prefixes int
+	Complete bool // the deck lists all rates, and not only the changes
+}
+
+// RateNotice returns the subject and the text of the mail that tells a customer about changed rates, in its language.
+func RateNotice(a *ledger.Account, seller string, files []RateFile) (subject, text string) {
+	l := languageOf(a.Language)
+	text = l.say(ratesChange) + "\n\n"
+	if len(files) == 0 {
+		text = l.say(ratesStay) + "\n"
+	}
+	for _, f := range files {
+		contents := "Changed prefixes"
+		if f.Complete {
+			contents = "All prefixes"
+		}
+		text += fmt.Sprintf("%s (%s: %d)\n", f.Name, l.say(contents), f.Prefixes)
+	}
+	return l.say("Rate notice") + ": " + a.ID, text + "\n" + seller + "\n"
+}
+
+const (
+	ratesChange = "Your rates change as the attached files show. They replace all changes that we have announced for the future. All times are in UTC."
+	ratesStay   = "Your current rates stay in force. Any changes that we have announced for the future are withdrawn."
+)
+
 const pleasePay = "Your balance is low. Please make a payment so that your calls are not interrupted."
 
 var phrases = map[string][5]string{
@@ -70,26 +99,43 @@ var phrases = map[string][5]string{
 		"На вашем счёте мало средств. Пополните его, чтобы звонки не прерывались.",
 		"您的余额不足。请及时缴费，以免影响通话。",
 	},
-	"Low balance":     {"Niedriges Guthaben", "Saldo bajo", "Solde faible", "Низкий баланс", "余额不足"},
-	"Balance":         {"Saldo", "Saldo", "Solde", "Баланс", "余额"},
-	"Statement":       {"Kontoauszug", "Extracto de cuenta", "Relevé de compte", "Выписка по счёту", "对账单"},
-	"Period":          {"Zeitraum", "Periodo", "Période", "Период", "账期"},
-	"Time zone":       {"Zeitzone", "Zona horaria", "Fuseau horaire", "Часовой пояс", "时区"},
-	"Account":         {"Konto", "Cuenta", "Compte", "Лицевой счёт", "账户"},
-	"Currency":        {"Währung", "Moneda", "Devise", "Валюта", "币种"},
-	"Number":          {"Nummer", "Número", "Numéro", "Номер", "编号"},
-	"Summary":         {"Übersicht", "Resumen", "Récapitulatif", "Сводка", "汇总"},
-	"Item":            {"Posten", "Concepto", "Poste", "Статья", "项目"},
-	"Amount":          {"Betrag", "Importe", "Montant", "Сумма", "金额"},
-	"Opening balance": {"Anfangssaldo", "Saldo inicial", "Solde initial", "Входящий остаток", "期初余额"},
-	"Closing balance": {"Endsaldo", "Saldo final", "Solde final", "Исходящий остаток", "期末余额"},
-	"Payments":        {"Zahlungen", "Pagos", "Paiements", "Платежи", "付款"},
-	"Adjustments":     {"Korrekturen", "Ajustes", "Ajustements", "Корректировки", "调整"},
-	"Calls":           {"Gespräche", "Llamadas", "Appels", "Вызовы", "通话"},
-	"Tax on calls":    {"Steuer auf Gespräche", "Impuestos sobre llamadas", "Taxes sur les appels", "Налог на вызовы", "通话税额"},
-	"Rents":           {"Grundgebühren", "Cuotas", "Abonnements", "Абонентская плата", "租金"},
-	"Packages":        {"Pakete", "Bonos", "Forfaits", "Пакеты", "套餐"},
-	"Minimum spend":   {"Mindestumsatz", "Consumo mínimo", "Minimum de consommation", "Минимальный платёж", "最低消费"},
+	ratesChange: {
+		"Ihre Tarife ändern sich gemäß den beigefügten Dateien. Diese ersetzen alle für die Zukunft angekündigten Änderungen. Alle Zeiten sind in UTC angegeben.",
+		"Sus tarifas cambian según los archivos adjuntos. Estos sustituyen todos los cambios anunciados para el futuro. Todas las horas están en UTC.",
+		"Vos tarifs changent comme indiqué dans les fichiers joints. Ceux-ci remplacent toutes les modifications annoncées pour l'avenir. Toutes les heures sont en UTC.",
+		"Ваши тарифы меняются согласно приложенным файлам. Они заменяют все ранее объявленные будущие изменения. Время указано в UTC.",
+		"您的费率将按附件调整。附件取代此前通知的所有尚未生效的调整。所有时间均为 UTC。",
+	},
+	ratesStay: {
+		"Ihre aktuellen Tarife bleiben gültig. Für die Zukunft angekündigte Änderungen entfallen.",
+		"Sus tarifas actuales siguen vigentes. Se retiran los cambios anunciados para el futuro.",
+		"Vos tarifs actuels restent en vigueur. Les modifications annoncées pour l'avenir sont retirées.",
+		"Ваши текущие тарифы остаются в силе. Ранее объявленные будущие изменения отменены.",
+		"您的现行费率保持不变。此前通知的尚未生效的调整已撤销。",
+	},
+	"Rate notice":      {"Tarifmitteilung", "Aviso de tarifas", "Avis de tarifs", "Уведомление о тарифах", "费率通知"},
+	"Changed prefixes": {"Geänderte Vorwahlen", "Prefijos modificados", "Préfixes modifiés", "Изменённые коды", "有变动的号段"},
+	"All prefixes":     {"Alle Vorwahlen", "Todos los prefijos", "Tous les préfixes", "Все коды", "全部号段"},
+	"Low balance":      {"Niedriges Guthaben", "Saldo bajo", "Solde faible", "Низкий баланс", "余额不足"},
+	"Balance":          {"Saldo", "Saldo", "Solde", "Баланс", "余额"},
+	"Statement":        {"Kontoauszug", "Extracto de cuenta", "Relevé de compte", "Выписка по счёту", "对账单"},
+	"Period":           {"Zeitraum", "Periodo", "Période", "Период", "账期"},
+	"Time zone":        {"Zeitzone", "Zona horaria", "Fuseau horaire", "Часовой пояс", "时区"},
+	"Account":          {"Konto", "Cuenta", "Compte", "Лицевой счёт", "账户"},
+	"Currency":         {"Währung", "Moneda", "Devise", "Валюта", "币种"},
+	"Number":           {"Nummer", "Número", "Numéro", "Номер", "编号"},
+	"Summary":          {"Übersicht", "Resumen", "Récapitulatif", "Сводка", "汇总"},
+	"Item":             {"Posten", "Concepto", "Poste", "Статья", "项目"},
+	"Amount":           {"Betrag", "Importe", "Montant", "Сумма", "金额"},
+	"Opening balance":  {"Anfangssaldo", "Saldo inicial", "Solde initial", "Входящий остаток", "期初余额"},
+	"Closing balance":  {"Endsaldo", "Saldo final", "Solde final", "Исходящий остаток", "期末余额"},
+	"Payments":         {"Zahlungen", "Pagos", "Paiements", "Платежи", "付款"},
+	"Adjustments":      {"Korrekturen", "Ajustes", "Ajustements", "Корректировки", "调整"},
+	"Calls":            {"Gespräche", "Llamadas", "Appels", "Вызовы", "通话"},
+	"Tax on calls":     {"Steuer auf Gespräche", "Impuestos sobre llamadas", "Taxes sur les appels", "Налог на вызовы", "通话税额"},
+	"Rents":            {"Grundgebühren", "Cuotas", "Abonnements", "Абонентская плата", "租金"},
+	"Packages":         {"Pakete", "Bonos", "Forfaits", "Пакеты", "套餐"},
+	"Minimum spend":    {"Mindestumsatz", "Consumo mínimo", "Minimum de consommation", "Минимальный платёж", "最低消费"},
 	"Tax on other charges": {
 		"Steuer auf sonstige Entgelte", "Impuestos sobre otros cargos",
 		"Taxes sur les autres frais", "Налог на прочие услуги", "其他费用税额",

@@ -20,6 +20,7 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/ledger"
 	"tandem/node/client"
+	"tandem/node/data/cdr"
 	"tandem/node/data/stats"
 )
 
@@ -54,6 +55,7 @@ type State interface{ View(func(*fsm.State)) }
 type Maker struct {
 	State State
 	Stats *stats.Store
+	CDRs  *cdr.Store
 	// ForAgent is true if a reseller requests the report about one of its customers. The report then excludes the time
 	// before the selected account became a customer of its current reseller.
 	ForAgent bool

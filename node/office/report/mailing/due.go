@@ -16,12 +16,15 @@ const day = 24 * time.Hour
 // run is one scheduled report email: the period that the report covers and the time at which it must be sent.
 type run struct {
 	exports.ReportSchedule
-	zone *time.Location
-	end  time.Time // the first date after the period
-	due  time.Time
+	zone    *time.Location
+	end     time.Time // the first date after the period
+	due     time.Time // zero if nothing is to be sent
+	day     int32     // see [exports.Mailing]
+	covered core.Time // the rate notices that were due up to this time have been sent
 }
 
-// Due returns the time at which the next mail of a schedule is due, or the zero time if the schedule is paused.
+// Due returns the time at which the next mail of a schedule is due, or the zero time if the schedule is paused
+// or has nothing to send.
 func Due(s *fsm.State, schedule *exports.ReportSchedule) time.Time {
 	if schedule.Paused {
 		return time.Time{}
@@ -32,6 +35,9 @@ func Due(s *fsm.State, schedule *exports.ReportSchedule) time.Time {
 // nextRun returns the oldest reporting period that still has unsent mail. Reports that became due while no node could
 // send mail are therefore sent late rather than skipped.
 func nextRun(s *fsm.State, schedule *exports.ReportSchedule) run {
+	if schedule.Report == exports.RateNotice {
+		return nextNotices(s, schedule)
+	}
 	r := run{ReportSchedule: *schedule, zone: report.Location(s.Rates.ZoneOf(schedule.Calendar), s.At())}
 	done := time.Unix(0, 0).UTC().AddDate(0, 0, int(r.Done.Day))
 	if r.end = report.Date(r.Since.Std().In(r.zone)); done.After(r.end) {
@@ -43,6 +49,7 @@ func nextRun(s *fsm.State, schedule *exports.ReportSchedule) run {
 			date = date.Add(day)
 		}
 		if r.due = r.clock(date); !r.due.Before(r.Since.Std()) && (r.end.After(done) || r.end.Equal(done) && r.Done.Account != "") {
+			r.day = dayNumber(r.end)
 			return r
 		}
 	}

@@ -32,6 +32,7 @@ import (
 	"tandem/node/notify/mail"
 	"tandem/node/office/report"
 	"tandem/node/office/report/export"
+	"tandem/node/office/tabular"
 )
 
 const (
@@ -98,10 +99,10 @@ func (s *Sender) advance(ctx context.Context, schedule *exports.ReportSchedule) 
 		r, now = nextRun(st, schedule), st.At()
 		account, _ = st.Ledger.Account(r.Account)
 	})
-	if r.Paused || now < r.Wait || now.Std().Before(r.due) {
+	if r.Paused || r.due.IsZero() || now < r.Wait || now.Std().Before(r.due) {
 		return false
 	}
-	step := exports.AdvanceMailing{Schedule: r.ID, Mailing: exports.Mailing{Day: dayNumber(r.end)}}
+	step := exports.AdvanceMailing{Schedule: r.ID, Mailing: exports.Mailing{Day: r.day}}
 	if r.ForEachCustomer() {
 		if account = s.nextCustomer(&r); account.ID == "" {
 			step.Step = exports.MailingSkipped
@@ -149,8 +150,11 @@ func withGrace(parent context.Context) (context.Context, context.CancelFunc) {
 // covers only the direct customers of the operator or of one reseller. Mail from the operator to a reseller's customers
 // would reveal who runs the switch.
 func (s *Sender) nextCustomer(r *run) (next ledger.Account) {
-	after, end := "", report.Midnight(r.end, r.zone)
-	if r.Done.Day == dayNumber(r.end) {
+	after, end := "", r.end
+	if r.Report != exports.RateNotice {
+		end = report.Midnight(r.end, r.zone)
+	}
+	if r.Done.Day == r.day {
 		after = r.Done.Account
 	}
 	for more := true; more && next.ID == ""; {
@@ -159,8 +163,7 @@ func (s *Sender) nextCustomer(r *run) (next ledger.Account) {
 			more = len(page) > 0
 			for i := 0; i < len(page) && next.ID == ""; i++ {
 				a := &page[i]
-				if after = a.ID; a.Type == ledger.Client && len(a.Email) > 0 && a.Created.Std().Before(end) && st.Ledger.SellerOf(a) == r.Agent &&
-					(r.Report != exports.LowBalance || st.Ledger.LowOnMoney(a)) {
+				if after = a.ID; a.Type == ledger.Client && a.Created.Std().Before(end) && st.Ledger.SellerOf(a) == r.Agent && r.concerns(st, a) {
 					next = *a
 				}
 			}
@@ -169,9 +172,28 @@ func (s *Sender) nextCustomer(r *run) (next ledger.Account) {
 	return next
 }
 
+// concerns reports whether a customer gets a mail in this run. A customer without an email address counts for rate
+// notices, so that the operator learns that it was not told.
+func (r *run) concerns(st *fsm.State, a *ledger.Account) bool {
+	if r.Report == exports.RateNotice {
+		return len(r.changedTables(st, a)) > 0
+	}
+	return len(a.Email) > 0 && (r.Report != exports.LowBalance || st.Ledger.LowOnMoney(a))
+}
+
 var errNoRecipient = errors.New("the account has no email address")
 
 func (s *Sender) compose(ctx context.Context, r *run, account *ledger.Account) (mail.Message, error) {
+	if r.Report == exports.RateNotice {
+		m, err := s.rateNotice(r, account)
+		if m.To = account.RateEmail; len(m.To) == 0 {
+			m.To = account.Email
+		}
+		if len(m.To) == 0 {
+			err = errNoRecipient
+		}
+		return m, err
+	}
 	m := mail.Message{To: r.To}
 	if len(m.To) == 0 {
 		if m.To = account.Email; len(m.To) == 0 {
@@ -181,7 +203,7 @@ func (s *Sender) compose(ctx context.Context, r *run, account *ledger.Account) (
 	if r.Report == exports.LowBalance {
 		var seller exports.Letterhead
 		s.Reports.State.View(func(st *fsm.State) { seller = st.Exports.LetterheadFor(account) })
-		m.ID = fmt.Sprintf("%s.%d.%s.%d", r.ID, r.Since, account.ID, dayNumber(r.end))
+		m.ID = fmt.Sprintf("%s.%d.%s.%d", r.ID, r.Since, account.ID, r.day)
 		m.Subject, m.Text = report.Reminder(account, seller.Name)
 		return m, nil
 	}
@@ -224,7 +246,8 @@ func (s *Sender) send(ctx context.Context, deadline time.Time, through string, m
 // hopeless reports whether an error is permanent, so that retrying will not help.
 func hopeless(err error) bool {
 	_, wrong := errors.AsType[*report.QueryError](err)
-	return wrong || mail.Permanent(err) || errors.Is(err, errNoRecipient) || report.TooLarge(err) || errors.Is(err, export.ErrTooLong)
+	return wrong || mail.Permanent(err) || errors.Is(err, errNoRecipient) || report.TooLarge(err) || errors.Is(err, export.ErrTooLong) ||
+		errors.Is(err, tabular.ErrTooManyRows)
 }
 
 // conclude commits the outcome of sending a mail and reports whether the command was accepted. It retries until ctx

@@ -7,6 +7,7 @@ export { MenuEditor } from "./menu-editor";
 export { HeaderTrial, TrialLink } from "./header-trial";
 export { Help } from "./help";
 export { Resources, StoredData } from "./hosts";
+export { OnlinePaymentList, OnlinePayments, PayOnline } from "./online-payments";
 export { Parameters } from "./parameters";
 export { ForgotPassword, ResetPassword } from "./password-reset";
 export { ImportWizard } from "./rates-import";

@@ -9,6 +9,7 @@ import { Form, Input, type Values } from "../ui/form";
 import { Page } from "../ui/layout";
 import { Loading } from "../ui/table";
 import { Balance, CustomersOf, Ledger, Purchases } from "./accounts";
+import { OnlinePaymentList, PayOnline } from "./later";
 import { Prices, rateTables } from "./rates";
 import { Statements } from "./reports";
 
@@ -32,8 +33,12 @@ export function AgentOverview() {
 export function OwnLedger() {
   const account = useOwnAccount();
   return (
-    <Page title={account?.name ?? t("Account")}>
+    <Page
+      title={account?.name ?? t("Account")}
+      actions={account && <PayOnline account={account.id} currency={account.currency} />}
+    >
       {account && <Balance of={account} />}
+      {account && <OnlinePaymentList search={{ account: account.id }} />}
       {account && <Ledger of={account} />}
       {account?.type === "client" && <Purchases of={account} />}
     </Page>

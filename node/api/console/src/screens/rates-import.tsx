@@ -9,6 +9,7 @@ import { Failure, toast } from "../ui/feedback";
 import { Form, Input, type Values } from "../ui/form";
 import { Card, Tile } from "../ui/layout";
 import { Table } from "../ui/table";
+import { DeckImpact } from "./rates-impact";
 import { FileDrop } from "./files";
 import { Questions, SampleRates } from "./rates-questions";
 
@@ -168,6 +169,7 @@ function Changes({ of }: { of: Import }) {
           )}
         </p>
       )}
+      {of.impact && <DeckImpact of={of.impact} />}
       {of.called.length > 0 && (
         <p class="notice warn">
           {t("This file removes the rates of prefixes that were called in the last seven days: {0}", prefixes(of.called))}

@@ -27,7 +27,8 @@ const collections: Values = {
 /** term translates a text of a report, where "Card" is a calling card and not a payment method. */
 const term = (text: string) => (text === "Card" ? t("Calling card") : t(text));
 
-const caption = (name: string) => (name === "card" ? term("Card") : name === "agent" ? t("Reseller") : label(name));
+const caption = (name: string) =>
+  name === "168h" ? t("Last seven days") : name === "card" ? term("Card") : name === "agent" ? t("Reseller") : label(name);
 
 const choices = (names: string[]) => [...new Set(names)].map((name): [string, string] => [name, caption(name)]);
 
@@ -145,7 +146,11 @@ function Numbers({ of, kind, query }: Props & { of: ReportTable }) {
   const rows = of.rows as string[][];
   const totals = (of.totals ?? []) as string[][];
   if (!rows.length && !totals.length) return <p class="empty">{t("Nothing in this period.")}</p>;
-  const detail = isStaff() && kind.by && !kind.selections?.some((name) => query[name]) && details[of.columns[0].key];
+  const detail =
+    isStaff() &&
+    (kind.by || of.key === "destinations") &&
+    !kind.selections?.some((name) => query[name]) &&
+    details[of.columns[0].key];
   const style = (i: number) => (of.columns[i].numeric ? "number" : of.key === "alarms" && !i ? "wrap" : "");
   const grouped = (text: string, i: number) => (of.columns[i].numeric ? text.replace(/(?<!\.\d*)\B(?=(\d{3})+\b)/g, ",") : text);
   const most = of.columns.map(
@@ -154,7 +159,7 @@ function Numbers({ of, kind, query }: Props & { of: ReportTable }) {
 
   function cell(text: string, i: number) {
     if (detail && text && !i)
-      return <a href={here({ [detail]: text, by: detail === "destination" && "carrier", sort: "" })}>{text}</a>;
+      return <a href={here({ [detail]: text, by: kind.by && detail === "destination" && "carrier", sort: "" })}>{text}</a>;
     const loss = of.columns[i].key === "profit" && Number(text) < 0;
     return (
       <>

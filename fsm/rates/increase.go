@@ -1,0 +1,201 @@
+package rates
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"tandem/billing"
+	"tandem/fsm/core"
+)
+
+// comparison searches for a call that costs more under planned rates than under the old rates. It prices sample calls
+// with the same lookup as real calls: one call for each prefix, class, effective date and time-of-day period.
+type comparison struct {
+	s        *State
+	table    *RateTable
+	sides    [2]RateChunks // the old and the planned rates
+	from, to core.Time     // only calls in this time range count
+
+	classes [2]classes
+	work    int // see reviewStep
+}
+
+func (k codeChange) compare(prefix string) int { return strings.Compare(k.prefix, prefix) }
+
+// code returns the rows that have exactly the given prefix.
+func (c *RateChunks) code(prefix string) PackedRates {
+	if i, edited := slices.BinarySearchFunc(c.changes, prefix, codeChange.compare); edited {
+		return c.changes[i].rows
+	}
+	return (&Index{chunks: c.chunks}).code(prefix)
+}
+
+// step checks the prefixes from the given prefix on. If it stops at the limit of work, it returns the prefix at which to
+// continue, and an outcome with a Count of 1.
+func (c *comparison) step(from string) (next string, _ core.Outcome) {
+	if o := c.checkGroups(); o.Code != core.OK {
+		return from, o
+	}
+	for {
+		var found []string
+		for i := range c.sides {
+			for r := range c.sides[i].From(from) {
+				found = append(found, r.Prefix)
+				break
+			}
+		}
+		if len(found) == 0 {
+			return "", core.Outcome{}
+		}
+		if next = slices.Min(found); c.work >= reviewStep {
+			return next, core.Outcome{Count: 1}
+		}
+		if o := c.check(next); o.Code != core.OK {
+			return next, o
+		}
+		from = next + "!" // sorts after next, and before all longer prefixes
+	}
+}
+
+// checkGroups rejects a change to the members of an origin group, because it can move a caller to a higher price at any
+// prefix. It also prepares the groups for lookups.
+func (c *comparison) checkGroups() core.Outcome {
+	for _, g := range c.sides[0].Groups {
+		if planned := c.sides[1].Groups.Origins(g.Name); planned != "" && planned != g.Origins {
+			return c.reject(fmt.Sprintf("the callers in origin group %q would change", g.Name))
+		}
+	}
+	for i := range c.sides {
+		c.classes[i] = (&rateVersion{Groups: c.sides[i].Groups, Surcharges: true}).classes()
+	}
+	return core.Outcome{}
+}
+
+func (c *comparison) reject(why string) core.Outcome {
+	return core.Reject(core.Conflict, fmt.Sprintf("%s within the notice period of rate table %q: make the change effective after %s, or shorten notice_days",
+		why, c.table.ID, c.table.noticeEnds(c.s.env.Now).Std().UTC().Format("2006-01-02 15:04 UTC")))
+}
+
+// within returns the rows that apply at some time in the comparison's time range, with their dates limited to that range.
+func (c *comparison) within(rows PackedRates) []RateRow {
+	from, to := core.InstantOf(c.from), core.InstantOf(c.to)
+	all := slices.DeleteFunc(rows.all(), func(r RateRow) bool { return r.ended(from) || r.From >= to })
+	for i := range all {
+		all[i].From, all[i].Until = max(all[i].From, from), min(cmp.Or(all[i].Until, to), to)
+	}
+	c.work += rows.Len()
+	return all
+}
+
+// check compares the calls to a prefix.
+func (c *comparison) check(prefix string) core.Outcome {
+	if slices.Equal(c.within(c.sides[0].code(prefix)), c.within(c.sides[1].code(prefix))) {
+		return core.Outcome{}
+	}
+	// A call can fall back to a shorter prefix, so the rows of all shorter prefixes take part.
+	var lookups [2]lookup
+	var rows []RateRow
+	for i := range lookups {
+		index := &Index{classes: c.classes[i]}
+		for n := range len(prefix) + 1 {
+			if code := c.sides[i].code(prefix[:n]); code.Len() > 0 {
+				index.chunks, rows = append(index.chunks, code), append(rows, c.within(code)...)
+			}
+		}
+		c.s.prepare(&lookups[i], c.table, &Query{Number: prefix}, c.from)
+		lookups[i].index, lookups[i].parsed = index, true
+	}
+	callers, jurisdictions, moments := c.samples(rows, lookups[0].clock)
+	work := len(callers) * len(jurisdictions) * len(moments) * (1 + len(rows)/16)
+	if c.work += work; work > 4*reviewStep {
+		return c.reject(fmt.Sprintf("prefix %s has too many classes, dates and periods to rule out an increase", prefix))
+	}
+	for _, m := range moments {
+		for _, caller := range callers {
+			for _, jurisdiction := range jurisdictions {
+				for i := range lookups {
+					lookups[i].moment, lookups[i].caller, lookups[i].jurisdiction = m, caller, jurisdiction
+				}
+				if c.rises(&lookups[0], &lookups[1]) {
+					return c.reject(fmt.Sprintf("calls to prefix %s would cost more", prefix))
+				}
+			}
+		}
+	}
+	return core.Outcome{}
+}
+
+// samples returns the callers, jurisdictions and times of the sample calls that reach the given rows.
+func (c *comparison) samples(rows []RateRow, k clock) (callers, jurisdictions []string, moments []moment) {
+	const outsider = "0" // a valid caller that is in no origin group, because no country code starts with 0
+	callers, jurisdictions = []string{outsider}, []string{Indeterminate}
+	dates, periods := map[core.Instant]bool{}, map[string]core.Hours{}
+	for _, r := range rows {
+		switch r.Class {
+		case "", OtherCallers:
+		case InvalidCaller:
+			callers = append(callers, "")
+		case Interstate, Intrastate, Indeterminate:
+			jurisdictions = []string{Interstate, Intrastate, Indeterminate}
+		default:
+			origins := cmp.Or(c.sides[0].Groups.Origins(r.Class), c.sides[1].Groups.Origins(r.Class))
+			member, _, _ := strings.Cut(strings.TrimPrefix(origins, Except), " ")
+			callers = append(callers, member)
+		}
+		if dates[r.From], dates[r.Until] = true, true; r.Period != "" {
+			periods[r.Period] = k.hours(r.Period)
+		}
+	}
+	delete(dates, core.InstantOf(c.to))
+	hours := slices.Collect(maps.Values(periods)) // edge does not depend on their order
+	for date := range dates {                     // nor does the result of the comparison
+		for at := date.Time(); at < date.Time().Add(7*24*time.Hour) && len(moments) <= 4*reviewStep; at = k.edge(at, hours) {
+			if moments = append(moments, moment{k, date, at}); len(hours) == 0 {
+				break
+			}
+		}
+	}
+	slices.Sort(callers)
+	return slices.Compact(callers), jurisdictions, moments
+}
+
+// rises reports whether a call costs more under the planned rates. A call that gains or loses its rate does not count.
+// A surcharge that rises or applies to more specific classes always counts, because longer prefixes get it too. So does
+// the loss of a price for a specific class in a table with surcharges, because such a price shields calls from them.
+func (c *comparison) rises(old, planned *lookup) bool {
+	var rate, surcharge [2]billing.Rate
+	var ranks, shields [2]rank
+	priced := true
+	for i, l := range [...]*lookup{old, planned} {
+		price, extra := l.find()
+		if ranks[i], shields[i] = extra.rank, max(price.rank, rankBase); extra.row != nil {
+			extra.addTo(&surcharge[i])
+		}
+		if priced = priced && price.row != nil && price.row.kind(price.rows.texts) != KindLocked; priced {
+			l.terms(&rate[i], &price, &extra)
+		}
+	}
+	exposed := shields[1] < shields[0] && c.s.versions.Get(core.VersionKey{Table: c.table.ID, Version: c.sides[1].Version}).Surcharges
+	return priced && (dearer(rate[1], rate[0]) || exposed) || dearer(surcharge[1], surcharge[0]) || ranks[1] > ranks[0] && surcharge[1].Price > 0
+}
+
+// dearer reports whether some call costs more at rate a than at rate b. If their increments or sections differ, it
+// compares calls of up to two minutes second by second, and a few longer calls.
+func dearer(a, b billing.Rate) bool {
+	if a.Price > b.Price || a.ConnectFee > b.ConnectFee {
+		return true
+	}
+	if a.First == b.First && a.Next == b.Next && a.Minimum == b.Minimum && a.Free == b.Free && a.Sections == b.Sections {
+		return false
+	}
+	for d := time.Second; d < 2*time.Hour; d += time.Second + d/(2*time.Minute)*time.Minute {
+		if a.Cost(d) > b.Cost(d) {
+			return true
+		}
+	}
+	return false
+}

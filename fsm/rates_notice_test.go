@@ -1,0 +1,82 @@
+package fsm_test
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"tandem/billing"
+	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/rates"
+)
+
+// Whatever commands a table with a notice period accepts, no call within that period becomes more expensive.
+func TestNoticePeriodHolds(t *testing.T) {
+	const day = 24 * time.Hour
+	dice, s, now := rand.New(rand.NewPCG(1, 2)), fsm.New(fsm.Config{}), core.Time(time.Date(2027, 1, 4, 0, 0, 0, 0, time.UTC).UnixMicro())
+	apply := func(b core.Body) bool {
+		return s.Apply(s.Index()+1, fsm.Entry{At: now, Commands: []core.Command{{Body: b}}}).Results[0].Code == core.OK
+	}
+	one := func(of ...string) string { return of[dice.IntN(len(of))] }
+	later := func() core.Time { return now.Add(time.Duration(dice.IntN(5)) * day) }
+	groups := rates.Groups{{Name: "eea", Origins: "33 49"}}
+	row := func(prefix string) rates.RateRow {
+		r := rates.RateRow{
+			Prefix: prefix, Price: billing.Price(1+dice.IntN(9)) * billing.Par, First: uint16(1 + 59*(dice.IntN(8)/7)), Next: 1,
+			Class: one("", "", "", "eea", rates.InvalidCaller), Period: one("", "", "", "mon-sun 08:00-18:00"),
+		}
+		if r.Class != "" && dice.IntN(2) == 0 {
+			r.Kind, r.Period, r.First, r.Next = rates.KindSurcharge, "", 0, 0
+		}
+		return r
+	}
+	costs := func() map[string]billing.Amount {
+		all := map[string]billing.Amount{}
+		for hour := 0; hour < 72; hour += 12 {
+			for _, callee := range []string{"40", "440", "4470"} {
+				for _, caller := range []string{"", "4930123456", "12125550111"} {
+					if p, ok := s.Rates.PriceAt("sell", rates.Query{Number: callee, Caller: caller}, now.Add(time.Duration(hour)*time.Hour)); ok {
+						all[fmt.Sprint(hour, callee, caller)] = p.Rate.Cost(10 * time.Second)
+					}
+				}
+			}
+		}
+		return all
+	}
+	apply(&fsm.Put{Record: &rates.RateTable{ID: "sell", Currency: "USD", NoticeDays: 3}})
+	accepted := map[core.Kind]int{}
+	for range 4000 {
+		now = now.Add(time.Duration(dice.IntN(2)) * 12 * time.Hour)
+		apply(&fsm.Tick{})
+		table, _ := s.Rates.RateTable("sell")
+		var b core.Body
+		switch dice.IntN(6) {
+		case 0:
+			rows := []rates.RateRow{row("4"), row("44"), row("447")}
+			rows = slices.Delete(rows, dice.IntN(3), 3-dice.IntN(2))
+			apply(&rates.ImportRates{Table: "sell", Version: s.Index(), Rows: rates.PackRates(rows), Groups: groups})
+			b = &rates.ActivateRates{Table: "sell", Version: s.Index() - 1, Rows: uint32(len(rows)), From: later()}
+		case 1:
+			b = &rates.RollbackRates{Table: "sell", Version: append(slices.Clone(table.Pending), rates.PendingRates{})[0].Version}
+		default:
+			r := row(one("4", "44", "447"))
+			r.From = core.InstantOf(later())
+			b = &rates.SetRate{Table: "sell", Row: r, Given: rates.GivenIncrements, Close: dice.IntN(4) == 0}
+		}
+		before := costs()
+		if apply(b) {
+			accepted[b.Kind()]++
+		}
+		for call, cost := range costs() {
+			if was, priced := before[call]; priced && cost > was {
+				t.Fatalf("%s %+v raises the cost of call %s from %s to %s", b.Kind(), b, call, was, cost)
+			}
+		}
+	}
+	if min(accepted[core.KindSetRate], accepted[core.KindActivateRates], accepted[core.KindRollbackRates]) < 50 {
+		t.Errorf("too few commands were accepted: %v", accepted)
+	}
+}

@@ -1,0 +1,75 @@
+package api
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strings"
+	"testing"
+
+	"tandem/billing"
+	"tandem/cluster"
+	"tandem/fsm"
+	"tandem/fsm/access"
+	"tandem/fsm/core"
+	"tandem/fsm/ledger"
+	"tandem/node/client"
+	"tandem/node/notify/webhook"
+)
+
+// A customer starts a top-up in the portal. Only a notice with the provider's signature credits the account, and only once.
+func TestOnlinePayment(t *testing.T) {
+	const secret = "a-secret-of-the-provider"
+	w := newWorld(t)
+	w.must(&fsm.Put{Record: &ledger.Account{ID: "acme", Type: ledger.Client, Currency: "USD", Locked: true}})
+	w.must(&fsm.Put{Record: &ledger.Account{ID: "rival", Type: ledger.Client, Currency: "USD"}})
+	providers, settings := fsm.EntityOf(core.SubjectPaymentProvider), client.Patch{"type": "webhook", "url": "https://pay.example.com/?c={checkout}&a={amount}", "webhook_secret": "short"}
+	_, err := w.admin.CreateObject(t.Context(), providers, "coins", settings)
+	wants(t, err, http.StatusUnprocessableEntity, client.CodeInvalid)
+	settings["webhook_secret"] = secret
+	_, err = w.as(client.RoleBilling).CreateObject(t.Context(), providers, "coins", settings)
+	wants(t, err, http.StatusForbidden, client.CodeForbidden)
+	if made, err := w.admin.CreateObject(t.Context(), providers, "coins", settings); err != nil || strings.Contains(string(made.JSON), "secret") {
+		t.Fatalf("%s, %v", made.JSON, err)
+	}
+	if _, _, err := w.admin.Online().Start(t.Context(), "rival", client.Checkout{Amount: billing.Unit}); err != nil {
+		t.Fatal(err)
+	}
+
+	v := w.user("ann", client.Patch{"role": access.RolePortal, "account": "acme"})
+	v.signIn(200, "ann", userPassword, "")
+	v.gets(404, "POST /accounts/rival/checkouts", `{"amount":"25"}`)
+	var started client.OnlinePayment
+	if err := json.Unmarshal(v.gets(200, "POST /accounts/acme/checkouts", `{"amount":"25"}`).Body.Bytes(), &started); err != nil {
+		t.Fatal(err)
+	}
+	page, _ := url.Parse(started.URL)
+	paid := fmt.Sprintf(`{"type":"paid","id":"tx1","checkout":%q,"amount":%q,"currency":"USD"}`, page.Query().Get("c"), page.Query().Get("a"))
+	for _, c := range []struct {
+		secret, body, status string
+		broken               error
+		balance              billing.Amount
+	}{
+		{"", paid, "401", nil, 0},
+		{"the-wrong-secret-of-others", paid, "401", nil, 0},
+		{secret, strings.Replace(paid, "{", `{"fee":"1",`, 1), "422", nil, 0},
+		{secret, paid + paid, "422", nil, 0},
+		{secret, strings.Repeat(" ", 300<<10) + paid, "413", nil, 0},
+		{secret, paid, "503", cluster.ErrNoLeader, 0},
+		{secret, paid, "<nil>", nil, 25},
+		{secret, paid, "<nil>", nil, 25},
+		{secret, `{"type":"refunded","id":"tx1","amount":"5","currency":"USD"}`, "<nil>", nil, 20},
+	} {
+		w.breakWith(c.broken)
+		err := webhook.Endpoint{URL: w.url + "/api/v1/payment-providers/coins/notices", Secret: c.secret}.Post(t.Context(), webhook.Message{ID: "m", Body: []byte(c.body)})
+		var a ledger.Account
+		w.View(func(st *fsm.State) { a, _ = st.Ledger.Account("acme") })
+		if !strings.Contains(" "+fmt.Sprint(err), " "+c.status) || a.Balance.Funds != c.balance*billing.Unit {
+			t.Errorf("%.80s: %v and a balance of %s, want %s and %d", c.body, err, a.Balance.Funds, c.status, c.balance)
+		}
+	}
+	if list := v.gets(200, "GET /online-payments?account=rival", "").Body.String(); !strings.Contains(list, `"credited"`) || strings.Contains(list, "rival") {
+		t.Errorf("the customer sees %s", list)
+	}
+}

@@ -1,0 +1,253 @@
+package replay
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"tandem/billing"
+	"tandem/fsm"
+	"tandem/fsm/cdrs"
+	"tandem/fsm/core"
+	"tandem/fsm/ledger"
+	"tandem/fsm/number"
+	"tandem/fsm/rates"
+	"tandem/fsm/table"
+	"tandem/node/client"
+	"tandem/node/data/cdr"
+)
+
+const (
+	// MaxCalls is the number of answered calls that are read, newest first.
+	MaxCalls = 200_000
+	// batch is the number of calls that are priced at a time, because Apply is blocked meanwhile.
+	batch = 50
+)
+
+// Traffic selects the answered calls of a period.
+type Traffic struct {
+	View     func(func(*fsm.State))
+	CDRs     *cdr.Store
+	From, To core.Time // 0 means no bound
+	Account  string    // only the calls of this customer, reseller or carrier
+}
+
+// each calls visit for each call. If there are more than MaxCalls calls, it returns the time of the oldest call that it
+// has visited.
+func (t Traffic) each(ctx context.Context, visit func(*fsm.State, rates.Replay, *cdrs.CDR)) (since core.Time, _ error) {
+	q := cdr.Query{From: t.From, To: t.To, Account: t.Account, Answered: true, Limit: cdr.MaxLimit}
+	corrected := map[core.CallID]bool{} // calls whose newest CDR replaces older ones
+	for read := 0; ; {
+		page, err := t.CDRs.Search(ctx, q)
+		if err != nil {
+			return 0, err
+		}
+		for calls := range slices.Chunk(page.CDRs, batch) {
+			t.View(func(st *fsm.State) {
+				prices := st.Rates.Replay()
+				for i := range calls {
+					if r := &calls[i]; !corrected[r.Call] {
+						if visit(st, prices, r); r.Amends != 0 {
+							corrected[r.Call] = true
+						}
+					}
+				}
+			})
+		}
+		if q.Before, q.Day = page.Next, page.Day; page.Next == 0 {
+			return 0, nil
+		}
+		if read += len(page.CDRs); read >= MaxCalls {
+			return page.CDRs[len(page.CDRs)-1].Ended, nil
+		}
+	}
+}
+
+// queryOf returns the numbers by which a call was priced. A CDR does not record which form of the callee was looked up,
+// so it takes the first form that starts with the prefix of the call's rate.
+func queryOf(r *cdrs.CDR, prefix, caller string) rates.Query {
+	q := rates.Query{Number: r.Ported.Routed(r.Callee), Dialled: r.Callee, Caller: caller}
+	for _, n := range []string{q.Number, r.Callee, number.International(r.SentCallee), r.RawCallee} {
+		if strings.HasPrefix(n, prefix) {
+			return q.To(n)
+		}
+	}
+	return q
+}
+
+// carrierQuery returns the numbers by which the call's own carrier priced the call.
+func carrierQuery(r *cdrs.CDR) rates.Query {
+	if r.CostRate.Class == rates.InvalidCaller {
+		return queryOf(r, r.CostPrefix, "")
+	}
+	return queryOf(r, r.CostPrefix, cmp.Or(number.Origin(r.SentCaller), r.Caller))
+}
+
+// Impact prices the calls that use a rate table again with a draft of that table. It returns nil if no call uses it.
+func (t Traffic) Impact(ctx context.Context, id string, draft *rates.Draft) (*client.Impact, error) {
+	out, owner := &client.Impact{Totals: []client.Earnings{}}, ""
+	t.View(func(st *fsm.State) {
+		table, _ := st.Rates.RateTable(id)
+		owner = table.Agent
+	})
+	t.Account = owner
+	since, err := t.each(ctx, func(st *fsm.State, prices rates.Replay, r *cdrs.CDR) {
+		again, used, priced := reprice(st, r, id, func(q rates.Query) (rates.Priced, bool) { return prices.Price(id, draft, q, r.Answered) })
+		if _, _, involved := r.Margin(owner); !used || owner != "" && !involved {
+			return
+		}
+		if !priced {
+			out.Unpriced++
+			return
+		}
+		out.Calls++
+		add := func(amount billing.Amount, currency string, to func(*client.Earnings) *billing.Amount) {
+			amount, currency = st.Rates.InBase(amount, cmp.Or(currency, r.Currency), r.Answered)
+			i := slices.IndexFunc(out.Totals, func(e client.Earnings) bool { return e.Currency == currency })
+			if i < 0 {
+				i, out.Totals = len(out.Totals), append(out.Totals, client.Earnings{Currency: currency})
+			}
+			*to(&out.Totals[i]) = to(&out.Totals[i]).Plus(amount)
+		}
+		revenue, cost, _ := r.Margin(owner)
+		newRevenue, newCost, _ := again.Margin(owner)
+		costCurrency := r.Currency
+		if owner == "" {
+			cost, newCost, costCurrency = r.Cost, again.Cost, r.CostCurrency
+		}
+		add(revenue, r.Currency, func(e *client.Earnings) *billing.Amount { return &e.Revenue })
+		add(newRevenue, r.Currency, func(e *client.Earnings) *billing.Amount { return &e.NewRevenue })
+		add(cost, costCurrency, func(e *client.Earnings) *billing.Amount { return &e.Cost })
+		add(newCost, costCurrency, func(e *client.Earnings) *billing.Amount { return &e.NewCost })
+	})
+	if err != nil || out.Calls+out.Unpriced == 0 {
+		return nil, err
+	}
+	for i := range out.Totals {
+		e := &out.Totals[i]
+		e.Margin, e.NewMargin = e.Revenue-e.Cost, e.NewRevenue-e.NewCost
+	}
+	if since != 0 {
+		out.Since = client.Time{Time: since.Std().UTC()}
+	}
+	return out, nil
+}
+
+// reprice returns a call with the fees and the cost that it has if the given function replaces a rate table. It also
+// reports whether the call uses that table, and whether the function has a rate for each use.
+func reprice(st *fsm.State, r *cdrs.CDR, table string, price func(rates.Query) (rates.Priced, bool)) (again cdrs.CDR, used, priced bool) {
+	again, priced = *r, true
+	rate := func(q rates.Query) billing.Rate {
+		p, ok := price(q)
+		used, priced = true, priced && ok
+		return p.Rate
+	}
+	uses := func(account string) bool {
+		a := st.Ledger.FindAccount(account)
+		return a != nil && a.RateTable == table
+	}
+	paid := r.Relayed()
+	if r.RateTable == table {
+		again.Rate = rate(queryOf(r, r.RatePrefix, r.Caller))
+		again.Fee = again.Cover().Cost(paid)
+	}
+	again.Agents = billing.Resell(again.Fee, r.Agents, func(i int) billing.Amount {
+		if h := &r.Agents[i]; uses(h.Account) {
+			return rate(queryOf(r, h.Prefix, r.Caller)).Cost(paid)
+		}
+		return r.Agents[i].Fee
+	})
+	if r.CostVersion != 0 && uses(r.Vendor) {
+		again.Cost = rate(carrierQuery(r)).Cost(r.CarrierTime())
+	}
+	return again, used, priced
+}
+
+// Volume is an amount of traffic with its cost, in the currency of a [Comparison].
+type Volume struct {
+	Calls int
+	Talk  time.Duration
+	Paid  billing.Amount // what the calls have cost
+	Cost  billing.Amount // in an offer: what the calls would cost at the carrier's current rates
+}
+
+func (v *Volume) add(r *cdrs.CDR, paid, cost billing.Amount) {
+	v.Calls, v.Talk, v.Paid, v.Cost = v.Calls+1, v.Talk+r.Duration, v.Paid.Plus(paid), v.Cost.Plus(cost)
+}
+
+// Market holds the calls to one destination, and each carrier's offer for the calls for which it has a rate.
+type Market struct {
+	Volume
+	Offers map[string]*Volume // by carrier
+}
+
+// Comparison holds what each carrier would charge for past calls.
+type Comparison struct {
+	Currency     string
+	Destinations map[string]*Market
+	Since        core.Time // not 0 if only the calls since this time were read
+	Unconverted  []string  // the currencies of carriers that were left out, because they have no exchange rate
+}
+
+// Compare prices each call that a carrier has completed at the current rates of all carriers. If destination is not
+// empty, it uses only the calls to that destination. The amounts are in the carriers' currency if they all have the same,
+// and otherwise in the base currency.
+func (t Traffic) Compare(ctx context.Context, destination string) (c Comparison, err error) {
+	c.Destinations = map[string]*Market{}
+	carriers := t.carriers()
+	t.View(func(st *fsm.State) { c.Currency = st.Params().BaseCurrency })
+	if len(carriers) > 0 && !slices.ContainsFunc(carriers, func(a ledger.Account) bool { return a.Currency != carriers[0].Currency }) {
+		c.Currency = carriers[0].Currency
+	}
+	c.Since, err = t.each(ctx, func(st *fsm.State, prices rates.Replay, r *cdrs.CDR) {
+		convert := func(amount billing.Amount, currency string) (billing.Amount, bool) {
+			if currency != c.Currency {
+				amount, currency = st.Rates.InBase(amount, currency, st.At())
+			}
+			if currency != c.Currency && !slices.Contains(c.Unconverted, currency) {
+				c.Unconverted = append(c.Unconverted, currency)
+			}
+			return amount, currency == c.Currency
+		}
+		name := cmp.Or(r.Area, r.AreaName, r.RatePrefix) // the name that the other reports use
+		if r.CostVersion == 0 || destination != "" && name != destination {
+			return
+		}
+		paid, ok := convert(r.Cost, r.CostCurrency)
+		if !ok {
+			return
+		}
+		m := cmp.Or(c.Destinations[name], &Market{Offers: map[string]*Volume{}})
+		c.Destinations[name] = m
+		m.add(r, paid, 0)
+		q := carrierQuery(r)
+		for i := range carriers {
+			a := &carriers[i]
+			if p, priced := prices.Price(a.RateTable, nil, q, r.Answered); priced {
+				if cost, ok := convert(p.Rate.Cost(r.Duration+r.Unsold), a.Currency); ok {
+					m.Offers[a.ID] = cmp.Or(m.Offers[a.ID], new(Volume))
+					m.Offers[a.ID].add(r, paid, cost)
+				}
+			}
+		}
+	})
+	return c, err
+}
+
+// carriers returns the carriers that have a rate table.
+func (t Traffic) carriers() (all []ledger.Account) {
+	for after, more := "", true; more; {
+		t.View(func(st *fsm.State) {
+			page := st.Ledger.Accounts(after, table.MaxPage)
+			for _, a := range page {
+				if after = a.ID; a.Type == ledger.Vendor && a.RateTable != "" {
+					all = append(all, a)
+				}
+			}
+			more = len(page) > 0
+		})
+	}
+	return all
+}
