@@ -28,6 +28,9 @@ var commands = map[string]func(*story, words) core.Body{
 	"down":     nodeDownCommand,
 	"voters":   changeVotersCommand,
 	"provider": providerCommand, "checkout": checkoutCommand, "report": noticeCommand, "assign-payment": assignCommand,
+
+	"invoice": issueCommand, "credit": creditCommand, "talked": talkedCommand, "reverse": reverseCommand, "invoice-mail": invoiceMailCommand,
+
 	"handover": func(_ *story, w words) core.Body {
 		return &members.HandOver{IP: w.at(1), To: core.NodeID(w.text("to", ""))}
 	},
@@ -81,7 +84,10 @@ var commands = map[string]func(*story, words) core.Body{
 	"account": func(p *story, w words) core.Body { return &fsm.Put{Record: new(p.account(w, ledger.Client))} },
 	"vendor":  func(p *story, w words) core.Body { return &fsm.Put{Record: new(p.account(w, ledger.Vendor))} },
 	"topup": func(_ *story, w words) core.Body {
-		return &ledger.TopUp{Reference: w.text("reference", ""), Account: w.at(1), Amount: w.amount(w.at(2)), Memo: w.text("memo", ""), Actor: "ann", Adjust: w.has("adjust")}
+		return &ledger.TopUp{
+			Account: w.at(1), Amount: w.amount(w.at(2)), Memo: w.text("memo", ""), Actor: "ann", Adjust: w.has("adjust"),
+			Reference: w.text("reference", ""), Invoice: w.text("invoice", ""),
+		}
 	},
 	"zero": func(_ *story, w words) core.Body {
 		return &ledger.TopUp{Account: w.at(1), Type: ledger.PaymentZeroing, Actor: "ann"}

@@ -21,6 +21,7 @@ var shows = map[string]func(*story, words) string{
 	"try":             tryCallees,
 	"online-payments": showOnlinePayments,
 	"questions":       showQuestions,
+	"invoices":        showInvoices,
 	"alarms":          showAlarms,
 	"alarm-history":   showAlarmHistory,
 	"cdr": func(p *story, _ words) string {

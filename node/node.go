@@ -278,6 +278,7 @@ func (n *Node) Run(ctx context.Context) error {
 		edge.run("comparison", n.failover.RunAdoption)
 		edge.run("logins", n.broadcastLogins)
 		edge.every(mailing.Every, n.mailer().SendDue)
+		edge.every(mailing.Every, n.mailer().SendInvoices)
 		edge.every(voicemail.Every, n.voicemailer().SendDue)
 		edge.run("outbox", n.outbox.Run)
 		edge.run("sinks", n.sinks.Run)

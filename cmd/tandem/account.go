@@ -125,6 +125,7 @@ func (a moneyCommands) accountPay(use, short string) *cobra.Command {
 	cmd.Flags().StringVar(&p.Memo, "memo", "", "note to store in the ledger")
 	cmd.Flags().StringVar(&p.Method, "method", "", "payment method, such as bank, card or cash")
 	cmd.Flags().StringVar(&p.Reference, "reference", "", "bank reference or invoice number; it must be unique within the account")
+	cmd.Flags().StringVar(&p.Invoice, "invoice", "", "number of the invoice that the payment settles first, or that a refund opens again")
 	if use != "adjust" {
 		cmd.Flags().BoolVar(&p.Opening, "opening", false, "book the amount as the account's opening balance")
 	}
@@ -178,6 +179,9 @@ func paymentFlags(p client.Payment) (flags string) {
 	}
 	if p.Reference != "" {
 		flags += " --reference " + settings.Quote(p.Reference)
+	}
+	if p.Invoice != "" {
+		flags += " --invoice " + settings.Quote(p.Invoice)
 	}
 	if p.Opening {
 		flags += " --opening"

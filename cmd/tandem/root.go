@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"tandem/cmd/tandem/help"
+	"tandem/cmd/tandem/invoicing"
 	"tandem/cmd/tandem/lab"
 	"tandem/cmd/tandem/nodes"
 	"tandem/cmd/tandem/online"
@@ -97,6 +98,7 @@ func (a *app) addCommands(root *cobra.Command) {
 	section("business", "Customers, carriers and rates:",
 		with(money.accountCommand(), money.paymentCommand(), money.packageCommand(), money.subscriptionCommand(), money.cardCommand(),
 			online.Command(a.Session), a.entityCommand(core.SubjectPaymentProvider)),
+		invoicing.Command(a.Session),
 		with(a.gatewayCommand(), a.entityCommand(core.SubjectGatewayGroup), a.entityCommand(core.SubjectTimeRule),
 			with(a.entityCommand(core.SubjectHeaderRule), call.headerRuleTry())),
 		with(a.phoneCommand(), a.entityCommand(core.SubjectDomain)),

@@ -165,6 +165,22 @@ func (s *State) Each(account string, before uint64, f func(*Document) bool) {
 	}
 }
 
+// OpenAmount returns the sum of the open amounts of an account's invoices.
+func (s *State) OpenAmount(account string) (sum billing.Amount) {
+	if c := s.customers.Get(account); c != nil {
+		for _, id := range c.Open {
+			sum = sum.Plus(s.documents.Get(id).Open())
+		}
+	}
+	return sum
+}
+
+// Counts returns the number of documents that were ever issued, of mails that wait, and of customers whose scheduled
+// invoice could not be issued.
+func (s *State) Counts() (issued uint64, mails, failing int) {
+	return s.ix.newest, s.mails.Len(), len(s.ix.failing)
+}
+
 // Current reports whether a document belongs to the account as it is now. This is false if the account has since been
 // deleted, or has changed its seller, type or currency. Such a document can only be read.
 func (s *State) Current(d *Document) bool {

@@ -78,7 +78,7 @@ func (s moneyAPI) pay(adjust bool) func(context.Context, *payment) (*object[clie
 			return nil, err
 		}
 		currency, err := s.currencyOf(in.ID, in.Body.Currency)
-		if err != nil {
+		if err := cmp.Or(err, s.checkInvoice(in.ID, in.Body.Invoice)); err != nil {
 			return nil, err
 		}
 		for _, text := range [...][2]string{{"memo", in.Body.Memo}, {"reference", in.Body.Reference}, {"method", in.Body.Method}} {
@@ -91,7 +91,7 @@ func (s moneyAPI) pay(adjust bool) func(context.Context, *payment) (*object[clie
 			typ = ledger.PaymentOpening
 		}
 		r, err := s.commit(ctx, in.Key, &ledger.TopUp{
-			Type: typ, Method: in.Body.Method, Reference: in.Body.Reference,
+			Type: typ, Method: in.Body.Method, Reference: in.Body.Reference, Invoice: in.Body.Invoice,
 			Account: in.ID, Amount: in.Body.Amount, Adjust: adjust, Memo: in.Body.Memo, Actor: actorOf(asking(ctx).token),
 		})
 		if err != nil {

@@ -29,6 +29,8 @@ var agentOperations = map[string]core.SubjectKind{
 
 	"list-reports": 0, "get-report": 0, "export-report": 0, // restricted by reports.narrow
 
+	"list-invoices": 0, "get-invoice": 0, "get-invoice-pdf": 0, "export-invoices": 0, // restricted by invoicing.Viewer
+	"credit-invoice": 0, "send-invoice": 0, "issue-invoice": core.SubjectAccount, "preview-invoice": core.SubjectAccount,
 	"list-payment-options": core.SubjectAccount, "start-checkout": core.SubjectAccount, "list-online-payments": 0,
 
 	"search-calls": 0, "get-call": 0,

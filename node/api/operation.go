@@ -62,6 +62,7 @@ func (s *server) addOperations(mux *http.ServeMux) {
 		money.addAccounts, money.addPackages, money.addLedger, money.addCards, money.addOnlinePayments, call.addMenus,
 		routing.addGateways, routing.addPhones, routing.addBlacklist, routing.addNumberLists, routing.addRoutes,
 		routing.addFraud,
+		s.invoiceOperations().Register,
 		rate.rateTables().serve, rate.addRates, rate.addCalendars,
 		nodes.addParameters, nodes.addCluster, s.nodeOperations().Register, nodes.addBackups, nodes.addCertificates,
 		nodes.addAlarms, nodes.addChannels, nodes.addSinks, nodes.addSchemas, nodes.addManual,
@@ -125,13 +126,18 @@ func listed[T any](ctx context.Context, items []T, next string, index uint64) *p
 	p := rest.Whole(items, index)
 	if next != "" {
 		p.Body.Next = base64.RawURLEncoding.EncodeToString([]byte(next))
-		u := *asking(ctx).request.URL
-		q := u.Query()
-		q.Set("cursor", p.Body.Next)
-		u.RawQuery = q.Encode()
-		p.Link = fmt.Sprintf("<%s>; rel=\"next\"", u.RequestURI())
+		p.Link = nextLink(ctx, p.Body.Next)
 	}
 	return p
+}
+
+// nextLink returns the Link header that repeats the request with another cursor.
+func nextLink(ctx context.Context, cursor string) string {
+	u := *asking(ctx).request.URL
+	q := u.Query()
+	q.Set("cursor", cursor)
+	u.RawQuery = q.Encode()
+	return fmt.Sprintf("<%s>; rel=\"next\"", u.RequestURI())
 }
 
 // pageOf returns one page of objects from the state, ordered by name. The optional filter keep is applied after paging,

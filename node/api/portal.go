@@ -56,6 +56,7 @@ var portalOperations = map[string]scope{
 	"get-account": scopeAccount, "account-ledger": scopeAccount, "list-purchases": scopeAccount,
 	"get-rate-table": scopeRateTable, "list-rates": scopeRateTable, "get-rate": scopeRateTable, "export-rates": scopeRateTable,
 	"list-reports": scopeNone, "get-report": scopeNone, "export-report": scopeNone, // restricted by reports.narrow
+	"list-invoices": scopeNone, "get-invoice": scopeNone, "get-invoice-pdf": scopeNone, "export-invoices": scopeNone, // restricted by invoicing.Viewer
 	"list-payment-options": scopeAccount, "start-checkout": scopeAccount, "list-online-payments": scopeList,
 	"get-phone": scopePhone, "patch-phone": scopePhone, "get-call": scopeCall, "get-cdr": scopeCDR,
 }

@@ -22,6 +22,8 @@ type Account struct {
 	Reserved   billing.Amount `json:"reserved" doc:"Amount reserved for live calls"`
 	Available  billing.Amount `json:"available" doc:"Balance plus credit limit, minus the reserved amount. For a carrier that is prepaid or has max_owed, the amount that further calls may cost"`
 	Arrears    billing.Amount `json:"arrears,omitzero" doc:"Charges that were due and could not be paid. The next payment settles them first"`
+	Invoiced   billing.Amount `json:"invoices_open,omitzero" doc:"Sum of the open amounts of the customer's invoices"`
+	Overdue    bool           `json:"overdue_lock,omitempty" doc:"True while calls are rejected because an invoice is overdue; the state is then locked"`
 	Spent      billing.Amount `json:"spent" doc:"Amount spent today"`
 	Live       uint32         `json:"live" doc:"Number of live calls"`
 	CallsTotal uint64         `json:"calls_total"`
@@ -35,6 +37,7 @@ type Payment struct {
 	Memo      string         `json:"memo,omitempty" maxLength:"256" doc:"Description stored with the ledger entry"`
 	Method    string         `json:"method,omitempty" maxLength:"64" example:"bank"`
 	Reference string         `json:"reference,omitempty" maxLength:"64" doc:"Bank or invoice reference. Each reference can be used only once per account"`
+	Invoice   string         `json:"invoice,omitempty" maxLength:"128" doc:"Number of the invoice that the payment settles first, or that a refund opens again. Default: a payment settles the oldest open invoices"`
 	Opening   bool           `json:"opening,omitempty" doc:"Marks the amount as the account's opening balance"`
 }
 

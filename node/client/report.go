@@ -21,6 +21,8 @@ type Report struct {
 	Facts     []ReportFact  `json:"facts" doc:"Labels and values shown above the tables, starting with the period"`
 	Tables    []ReportTable `json:"tables"`
 	Notes     []string      `json:"notes,omitempty"`
+	Remarks   []string      `json:"-"` // paragraphs that follow the tables
+	Created   Time          `json:"-"` // the date of a PDF file; zero: the time at which the file is written
 }
 
 // Party is the sender or the recipient of a statement.

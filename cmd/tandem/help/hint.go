@@ -24,7 +24,7 @@ var hints = []hint{
 	{"customer client", "A customer is an account with --type customer.", "tandem account --help"},
 	{"carrier vendor supplier provider", "A carrier is an account with --type carrier.", "tandem account --help"},
 	{"reseller agent", "A reseller is an account with --type reseller.", "tandem help agents"},
-	{"invoice billing", "A statement lists an account's calls, payments and taxes for a period.", "tandem report statement --help"},
+	{"billing bill credit-note dunning", "Invoices and credit notes have their own command.", "tandem invoice --help"},
 	{"lcr least-cost", "Least-cost routing sorts the routing gateways by cost.", "tandem help lcr"},
 	{"deck price pricelist price-list tariff prefix code", "Prices are stored in rate tables, and imported from rate decks.", "tandem rate --help"},
 	{"pay recharge credit", "A payment adds money to an account.", "tandem account topup --help"},

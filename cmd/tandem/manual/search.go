@@ -19,7 +19,7 @@ var synonyms = [][]string{
 	{"failover", "hunting"},
 	{"least-cost", "least cost", "lcr"},
 	{"majority", "quorum"},
-	{"statement", "invoice"},
+	{"reminder", "dunning"},
 	{"payment", "top-up", "topup", "recharge"},
 	{"capacity", "scale", "scaling"},
 	{"cps", "calls per second"},

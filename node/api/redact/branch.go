@@ -23,7 +23,7 @@ func (agent Branch) Redact(body any) (any, error) {
 	case client.CallWindow:
 		replaceEach(b.Items, agent.Portal().call)
 	case client.OnlinePayment, client.List[client.OnlinePayment], client.List[client.PaymentOption]:
-	case client.Identity, client.Authenticator:
+	case client.Identity, client.Authenticator, client.Invoice, client.List[client.Invoice]:
 	case client.Phone:
 		return agent.phone(b), nil
 	case client.MappingGateway:

@@ -45,6 +45,7 @@ func (p Portal) Redact(body any) (any, error) {
 		replaceEach(b.Items, p.traffic)
 	case client.List[client.Transfer]:
 		replaceEach(b.Items, p.transfer)
+	case client.Invoice, client.List[client.Invoice]:
 	case *client.Problem, client.Done, client.Identity, client.Authenticator, client.Rate,
 		client.List[client.Rate], client.List[client.Purchase], client.Report, client.List[client.ReportKind], client.List[view.EntitySchema]:
 	default:
@@ -77,6 +78,7 @@ func replaceEach[T any](items []T, by func(T) T) {
 func (Portal) account(a client.Account) client.Account {
 	return client.Account{
 		ID: a.ID, State: a.State, Created: a.Created, Balance: a.Balance, Reserved: a.Reserved, Available: a.Available, Spent: a.Spent, Live: a.Live, Arrears: a.Arrears,
+		Invoiced: a.Invoiced, Overdue: a.Overdue,
 		AccountSettings: client.AccountSettings{
 			Name: a.Name, Type: a.Type, Currency: a.Currency, Credit: a.Credit, RateTable: a.RateTable,
 			Locked: a.Locked, Expiry: a.Expiry, LowBalance: a.LowBalance, MaxCalls: a.MaxCalls,

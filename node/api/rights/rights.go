@@ -30,7 +30,7 @@ const (
 // [exceptions] or [reserved] have their own rules.
 var collections = map[access.Resource][]string{
 	access.Accounts:   {"accounts", "packages", "subscriptions"},
-	access.Payments:   {"payments", "ledger", "card-batches", "online-payments", "payment-providers", "bound-numbers"},
+	access.Payments:   {"payments", "invoices", "ledger", "card-batches", "online-payments", "payment-providers", "bound-numbers"},
 	access.Rates:      {"rate-tables", "calendars", "exchange-rates"},
 	access.Gateways:   {"gateways", "gateway-groups", "time-rules", "header-rules", "routes"},
 	access.Phones:     {"phones", "domains"},
@@ -52,6 +52,8 @@ var open = []string{"session", "schemas", "manual", "status"}
 // exceptions lists the required rights of the operations to which the general rule in [collections] does not apply.
 var exceptions = map[string]access.Rights{
 	"account-ledger":  {access.Payments: view},
+	"preview-invoice": {access.Payments: view},
+	"issue-invoice":   {access.Payments: edit},
 	"top-up":          {access.Payments: edit},
 	"adjust":          {access.Payments: edit},
 	"zero-account":    {access.Payments: edit},
@@ -184,7 +186,8 @@ var subjectPaths = map[core.SubjectKind]string{
 func SeesChange(have access.Rights, a *access.Audited) bool {
 	read := huma.Operation{Method: http.MethodGet, Path: subjectPaths[a.About.Kind]}
 	switch {
-	case a.Action == core.KindTopUp, a.Action == core.KindBuyPackage, a.Action == core.KindChargeExternal:
+	case a.Action == core.KindTopUp, a.Action == core.KindBuyPackage, a.Action == core.KindChargeExternal,
+		a.Action == core.KindIssueInvoice, a.Action == core.KindCreditInvoice, a.Action == core.KindSendInvoice:
 		read.Path = "/payments"
 	case a.Action == core.KindOriginate:
 		read.Path = "/calls"

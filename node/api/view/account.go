@@ -22,8 +22,9 @@ func AccountStatus(st *fsm.State, a *ledger.Account, out *client.Account) {
 		out.Available = left
 	}
 	out.Arrears, out.Live, out.CallsTotal, out.Created = a.Arrears, a.Live, a.CallsTotal, Time(a.Created)
+	out.Invoiced, out.Overdue = st.Invoices.OpenAmount(a.ID), a.Overdue
 	switch {
-	case a.Locked:
+	case a.Locked, a.Overdue:
 		out.State = "locked"
 	case a.Expired(st.At()):
 		out.State = "expired"

@@ -14,6 +14,7 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
+	"tandem/fsm/exports"
 	"tandem/fsm/ledger"
 	"tandem/fsm/lists"
 	"tandem/fsm/members"
@@ -225,6 +226,23 @@ func (e *examination) account(a *ledger.Account) {
 	}
 	if carrier && !e.used[a.ID] {
 		e.report(a, "This carrier has no routing gateway, so it gets no calls.", "Add a routing gateway.")
+	}
+	if a.Invoicing.Period != ledger.InvoiceManually {
+		e.invoices(a)
+	}
+}
+
+// invoices reports what the scheduled invoices of a customer would lack.
+func (e *examination) invoices(a *ledger.Account) {
+	var from exports.Letterhead
+	e.view(func(s *fsm.State) { from = s.Exports.LetterheadFor(a) })
+	switch {
+	case from.Name == "" || from.Address == "" || from.TaxID == "":
+		e.report(a, "Its invoices lack the seller's name, address or tax number.", "Complete the seller's letterhead.")
+	case a.Name == "" || a.Address == "":
+		e.report(a, "Its invoices lack the customer's name or address.", "Set the display name and the postal address.")
+	case from.Channel != "" && len(a.Email) == 0:
+		e.report(a, "It has no email address, so its invoices are not mailed.", "Set an email address.")
 	}
 }
 

@@ -26,6 +26,7 @@ func (s *scrape) state(from interface{ View(func(*fsm.State)) }) {
 	})
 	s.bounds(bounds)
 	from.View(s.members)
+	from.View(s.invoices)
 	s.add(StateIndex, float64(index))
 	s.add(StateTime, float64(at)/1e6)
 	for kind, count := range map[string]int{
@@ -168,4 +169,11 @@ func gatewaysOf(st *fsm.State) ([]directory.MappingGateway, []directory.RoutingG
 		routings[i].Binding = st.Directory.Subscribers().RoutingBinding(&routings[i])
 	}
 	return mappings, routings
+}
+
+func (s *scrape) invoices(st *fsm.State) {
+	issued, mails, failing := st.Invoices.Counts()
+	s.add(InvoicesTotal, float64(issued))
+	s.add(InvoicesWaiting, float64(mails), "mail")
+	s.add(InvoicesWaiting, float64(failing), "issue")
 }

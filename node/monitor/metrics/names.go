@@ -228,6 +228,10 @@ const (
 	// StatsRefusedTotal counts report requests that were rejected because they required scanning too many individual
 	// records.
 	StatsRefusedTotal = "tandem_stats_refused_total"
+	// InvoicesTotal is the number of invoices and credit notes that the cluster has issued.
+	InvoicesTotal = "tandem_invoices_issued_total"
+	// InvoicesWaiting is the number of invoices that wait for a step: "mail", or "issue" after a failed attempt.
+	InvoicesWaiting = "tandem_invoices_waiting"
 	// TransferSequence is the sequence number of the ledger's latest transfer.
 	TransferSequence = "tandem_ledger_transfer_sequence"
 	// TransferMissing is the number of transfers up to TransferSequence that are still missing on this node.
@@ -366,6 +370,8 @@ func all() []metric {
 		{CDRMissing, "CDRs that this node still has to fetch from other nodes.", gauge, nil},
 		{StatsBacklog, "CDRs and transfers that this node's reports do not include yet.", gauge, nil},
 		{StatsRefusedTotal, "Reports rejected because they would have had to read too many CDRs.", counter, nil},
+		{InvoicesTotal, "Invoices and credit notes that the cluster has issued.", counter, nil},
+		{InvoicesWaiting, "Invoices that wait to be mailed, or to be issued after a failed attempt.", gauge, []string{"step"}},
 		{TransferSequence, "Number of the ledger's last transfer.", gauge, nil},
 		{TransferMissing, "Transfers that this node still has to fetch from other nodes.", gauge, nil},
 		{SinkBacklog, "CDRs waiting for delivery to a sink.", gauge, []string{"sink"}},

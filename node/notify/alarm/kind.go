@@ -34,6 +34,7 @@ const (
 	Quality      Kind = "quality"      // a routing gateway is below its minimum ASR or ACD; subject: its name
 	Balance      Kind = "balance"      // a customer or carrier account has a low balance; subject: the account
 	Mailing      Kind = "mailing"      // a scheduled report was not delivered; subject: the schedule
+	Invoice      Kind = "invoice"      // an invoice cannot be issued or mailed; subject: the account
 	Voicemail    Kind = "voicemail"    // a voice message cannot be mailed; subject: the phone
 	Payment      Kind = "payment"      // an online payment could not be credited; subject: the payment provider
 	Loss         Kind = "loss"         // calls cost more than they earn; subject: the customer or the carrier
@@ -102,6 +103,7 @@ func Kinds() []About {
 		{Balance, Minor, "calls are rejected when the balance and the credit are used up", "ask the customer to pay, " +
 			"and book the payment: tandem account topup ACCOUNT AMOUNT"},
 		{Mailing, Minor, "a recipient has not received a report or statement", "check the schedule's recipients and mail channel: tandem report schedule show NAME"},
+		{Invoice, Minor, "a customer has not received an invoice or a reminder", "correct the cause that the alarm names; Tandem retries by itself"},
 		{Voicemail, Minor, "a voice message has not been mailed, and is retried for three days", "check the mail channel \"default\" and the phone's voicemail addresses"},
 		{Payment, Major, "a customer has paid, but no account has been credited", "assign or dismiss the payments: tandem account online-payment list --status unmatched"},
 		{Loss, Minor, "each further call may lose money", "compare prices, increments and exchange rates: tandem report profit --by destination"},

@@ -29,7 +29,7 @@ func (l language) say(english string) string {
 	if l.column < 0 {
 		return english
 	}
-	return cmp.Or(phrases[english][l.column], english)
+	return cmp.Or(phrases[english][l.column], invoicePhrases[english][l.column], english)
 }
 
 // translate translates the fixed texts of a statement. Destination names and memos are left unchanged.

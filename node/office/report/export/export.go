@@ -90,6 +90,12 @@ func Text(r *client.Report) string {
 		}
 		fmt.Fprintln(&b, strings.Join(tabular.Lines(display(&t, r.Language), right), "\n"))
 	}
+	for i, remark := range r.Remarks {
+		if i == 0 {
+			fmt.Fprintln(&b)
+		}
+		fmt.Fprintln(&b, tabular.Clean(remark))
+	}
 	if len(r.Notes) > 0 {
 		fmt.Fprintf(&b, "\n%s\n", strings.Join(r.Notes, "\n"))
 	}
@@ -106,7 +112,7 @@ func display(t *client.ReportTable, language string) [][]string {
 		shown := make([]string, len(row))
 		for i, cell := range row {
 			if shown[i] = tabular.Clean(cell); t.Columns[i].Numeric {
-				shown[i] = localNumber(cell, language)
+				shown[i] = LocalNumber(cell, language)
 			}
 			if n < len(t.Rows) {
 				shown[i] = cmp.Or(shown[i], "-")
@@ -117,8 +123,8 @@ func display(t *client.ReportTable, language string) [][]string {
 	return rows
 }
 
-// localNumber formats a decimal number with the thousands and decimal separators of a language.
-func localNumber(number, language string) string {
+// LocalNumber formats a decimal number with the thousands and decimal separators of a language.
+func LocalNumber(number, language string) string {
 	thousands, point := ",", "."
 	switch language {
 	case "de", "es":

@@ -60,12 +60,18 @@ func writePDF(out io.Writer, r *client.Report) error {
 	d.width, d.bottom = width-2*margin, height-footHeight
 	d.SetTitle(r.Title+" "+cmp.Or(r.Number, r.Facts[0].Value), true)
 	d.SetLang(r.Language)
+	if !r.Created.IsZero() { // the same report then always gives the same bytes
+		d.SetCreationDate(r.Created.UTC())
+		d.SetModificationDate(r.Created.UTC())
+		d.SetCatalogSort(true)
+	}
 	d.newPage()
 	d.letterhead()
 	d.heading()
 	for i := range r.Tables {
 		d.table(&r.Tables[i])
 	}
+	d.remarks()
 	d.feet()
 	return d.Output(out)
 }
@@ -101,7 +107,7 @@ func (d *document) party(p *client.Party, x float64, s style) float64 {
 // heading draws the report's title, its facts (labelled values such as the period) and its notes. They appear next to
 // the recipient's address if the report has a recipient.
 func (d *document) heading() {
-	const labelWidth = 27
+	const labelWidth = 31
 	r, x, end := d.report, margin, d.y
 	if r.Recipient.Name != "" {
 		x, end = margin+d.width/2+8, d.party(&r.Recipient, margin, style{size: 10})
@@ -176,6 +182,21 @@ func (d *document) table(t *client.ReportTable) {
 			d.rule(d.y, 225)
 		}
 		d.row(g, row, n >= len(t.Rows))
+	}
+}
+
+// remarks draws the paragraphs that follow the tables, and keeps them on one page.
+func (d *document) remarks() {
+	const gap = 1
+	s, width, height := style{size: 9}, d.width-2*padding, 0.0
+	for _, text := range d.report.Remarks {
+		height += float64(len(d.wrap(text, width, s)))*s.leading() + gap
+	}
+	if d.y += 6; height > 0 && d.y+height > d.bottom {
+		d.newPage()
+	}
+	for _, text := range d.report.Remarks {
+		d.y = d.paragraph(text, margin+padding, d.y, width, s) + gap
 	}
 }
 

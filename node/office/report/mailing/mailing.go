@@ -1,4 +1,4 @@
-// Package mailing sends scheduled reports by email.
+// Package mailing sends scheduled reports, invoices and payment reminders by email.
 //
 // It stores nothing: the next mail to send is derived from the replicated state. The leader first commits a claim on
 // the mail, which keeps other nodes from sending it. It then sends the mail and commits that it was sent, even if the
@@ -52,7 +52,7 @@ type Proposer interface {
 	Propose(ctx context.Context, class cluster.Priority, key string, body core.Body) (fsm.Result, error)
 }
 
-// Sender sends scheduled reports.
+// Sender sends scheduled reports and invoices.
 type Sender struct {
 	Reports  report.Maker
 	Proposer Proposer
@@ -106,7 +106,7 @@ func (s *Sender) advance(ctx context.Context, schedule *exports.ReportSchedule) 
 	if r.ForEachCustomer() {
 		if account = s.nextCustomer(&r); account.ID == "" {
 			step.Step = exports.MailingSkipped
-			return s.conclude(ctx, step)
+			return s.conclude(ctx, &step)
 		}
 		step.Mailing.Account = account.ID
 	}
@@ -133,7 +133,7 @@ func (s *Sender) advance(ctx context.Context, schedule *exports.ReportSchedule) 
 			step.Step = exports.MailingSkipped
 		}
 	}
-	return s.conclude(ctx, step)
+	return s.conclude(ctx, &step)
 }
 
 // withGrace returns a context that ends stopGrace after its parent.
@@ -252,9 +252,9 @@ func hopeless(err error) bool {
 
 // conclude commits the outcome of sending a mail and reports whether the command was accepted. It retries until ctx
 // ends, so that the outcome is not lost during a leader election.
-func (s *Sender) conclude(ctx context.Context, step exports.AdvanceMailing) bool {
+func (s *Sender) conclude(ctx context.Context, step core.Body) bool {
 	for {
-		if r, err := s.Proposer.Propose(ctx, cluster.PriorityExtend, "", &step); err == nil && r.Code != core.StaleCommand {
+		if r, err := s.Proposer.Propose(ctx, cluster.PriorityExtend, "", step); err == nil && r.Code != core.StaleCommand {
 			return r.Code == core.OK
 		}
 		select {

@@ -17,6 +17,7 @@ import { type Extras, Ref } from "./entities";
 import { Ladder } from "./ladder";
 import { GatewaysOf, Load } from "./gateways";
 import { LoginsOf } from "./logins";
+import { InvoicesOf } from "./later";
 import { mayOnboard, NewCarrier, NewCustomer, NewReseller } from "./onboarding";
 import { Payment, PaymentList, standing } from "./payments";
 import { mayImport, Prices } from "./rates";
@@ -147,6 +148,7 @@ function tabsOf(a: Account): (Tab | false)[] {
       title: t("Payments"),
       content: <PaymentList search={{ account: a.id }} empty={t("No payments yet.")} />,
     },
+    !carrier && may("GET /invoices") && { name: "invoices", title: t("Invoices"), content: <InvoicesOf account={a} /> },
     !!a.is_agent && { name: "customers", title: t("Customers"), content: <CustomersOf reseller={a.id} /> },
     may("GET /gateways/mapping") &&
       a.id !== ownAgent() && { name: "gateways", title: t("Gateways"), content: <GatewaysOf account={a} /> },
@@ -176,7 +178,7 @@ function State({ of: a }: { of: Account }) {
     low: ["warn", t("Low balance")],
     empty: ["bad", t("No money")],
     expired: ["bad", t("Expired")],
-    locked: ["bad", t("Locked")],
+    locked: ["bad", a.overdue_lock ? t("Locked: invoice overdue") : t("Locked")],
   };
   return <Badge tone={states[a.state][0]}>{states[a.state][1]}</Badge>;
 }

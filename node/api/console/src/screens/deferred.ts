@@ -8,6 +8,7 @@ export { HeaderTrial, TrialLink } from "./header-trial";
 export { Help } from "./help";
 export { Resources, StoredData } from "./hosts";
 export { OnlinePaymentList, OnlinePayments, PayOnline } from "./online-payments";
+export { Invoices, InvoicesOf } from "./invoices";
 export { Parameters } from "./parameters";
 export { ForgotPassword, ResetPassword } from "./password-reset";
 export { ImportWizard } from "./rates-import";

@@ -14,6 +14,7 @@ import {
   Calls,
   HeaderTrial,
   Help,
+  Invoices,
   OnlinePayments,
   Parameters,
   Profile,
@@ -114,6 +115,7 @@ export function menu(): [heading: string, screens: Screen[], folded?: boolean][]
     [
       t("Billing"),
       [
+        screen("/invoices", t("Invoices"), <Invoices />),
         screen("/payments", t("Payments"), <Payments />),
         screen("/online-payments", t("Online payments"), <OnlinePayments />),
         entity("/accounts", accounts()),

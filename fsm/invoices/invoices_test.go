@@ -1,0 +1,35 @@
+package invoices
+
+import (
+	"testing"
+
+	"tandem/fsm/core"
+	"tandem/fsm/ledger"
+)
+
+func TestEveryTransferIsClassified(t *testing.T) {
+	for kind := ledger.TransferKind(1); kind <= ledger.LastTransferKind; kind++ {
+		if itemOf(kind) == ItemOther {
+			t.Errorf("itemOf does not say how a transfer of the kind %q appears on an invoice", kind)
+		}
+	}
+}
+
+func TestPeriods(t *testing.T) {
+	for _, c := range []struct {
+		period          ledger.InvoicePeriod
+		day, start, end string
+	}{
+		{ledger.InvoiceWeekly, "2027-01-03", "2026-12-28", "2027-01-04"},
+		{ledger.InvoiceWeekly, "2027-01-04", "2027-01-04", "2027-01-11"},
+		{ledger.InvoiceHalfMonthly, "2028-02-15", "2028-02-01", "2028-02-16"},
+		{ledger.InvoiceHalfMonthly, "2028-02-16", "2028-02-16", "2028-03-01"},
+		{ledger.InvoiceMonthly, "2026-12-31", "2026-12-01", "2027-01-01"},
+		{ledger.InvoiceManually, "2027-01-01", "2027-01-01", "2027-02-01"},
+	} {
+		day, _ := core.ParseDate(c.day)
+		if start, end := periodAround(c.period, day); core.FormatDate(start) != c.start || core.FormatDate(end) != c.end {
+			t.Errorf("%+v: got %s to %s", c, core.FormatDate(start), core.FormatDate(end))
+		}
+	}
+}

@@ -1,0 +1,146 @@
+package invoicing
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/invoices"
+	"tandem/fsm/table"
+	"tandem/node/api/problem"
+	"tandem/node/api/rest"
+	"tandem/node/client"
+	"tandem/node/office/report"
+	"tandem/node/office/report/export"
+	"tandem/node/office/tabular"
+)
+
+// maxScanned is the maximum number of documents that one read of the state examines, because commits wait meanwhile.
+const maxScanned = 5000
+
+// search finds the documents that match a filter, newest first.
+type search struct {
+	client.InvoiceFilter
+	viewer   Viewer
+	from, to int32
+	before   uint64 // the ID of the last document that was examined; 0: none yet
+	done     bool
+	index    uint64
+}
+
+func (s API) search(ctx context.Context, f client.InvoiceFilter) (*search, error) {
+	var wrong problem.Fields
+	q := &search{InvoiceFilter: f, viewer: s.Viewer(ctx)}
+	q.from, q.to = problem.ParsedQuery(&wrong, "from", f.From, core.ParseDate), problem.ParsedQuery(&wrong, "to", f.To, core.ParseDate)
+	if q.Search = strings.ToLower(f.Search); q.viewer.Account != "" && !q.viewer.Reseller {
+		q.Account = q.viewer.Account
+	}
+	if q.Account == "" {
+		q.Reseller = cmp.Or(q.Reseller, q.viewer.Account)
+	}
+	return q, wrong.Err()
+}
+
+// next returns up to limit further matches.
+func (s API) next(ctx context.Context, q *search, limit int) (found []client.Invoice) {
+	for !q.done && len(found) < limit && ctx.Err() == nil {
+		s.View(func(st *fsm.State) {
+			scanned := 0
+			q.index, q.done = cmp.Or(q.index, st.Index()), true
+			st.Invoices.Each(q.Account, q.before, func(d *invoices.Document) bool {
+				if q.done = scanned < maxScanned && len(found) < limit; !q.done {
+					return false
+				}
+				if scanned, q.before = scanned+1, d.ID; q.matches(st, d) {
+					found = append(found, q.viewer.redact(report.InvoiceOf(st, d)))
+				}
+				return true
+			})
+		})
+	}
+	return found
+}
+
+func (q *search) matches(st *fsm.State, d *invoices.Document) bool {
+	has := func(text string) bool { return strings.Contains(strings.ToLower(text), q.Search) }
+	switch {
+	case d.Reseller != q.Reseller && (q.Account == "" || q.Reseller != ""),
+		d.Date < q.from || q.To != "" && d.Date > q.to,
+		!q.viewer.sees(st, d),
+		q.Search != "" && !has(d.Number) && !has(d.Account) && !has(d.Buyer.Name):
+		return false
+	}
+	switch q.State {
+	case "":
+		return true
+	case "open":
+		return d.Open() > 0
+	case "credit-note":
+		return d.IsCreditNote()
+	case "undelivered":
+		mail, _ := st.Invoices.Mail(d.ID)
+		return mail.Error != "" || d.MailError != ""
+	}
+	return report.InvoiceState(st, d) == q.State
+}
+
+type listInvoices struct {
+	rest.Reading
+	client.InvoiceFilter
+	Cursor string `query:"cursor" maxLength:"512" doc:"The value of next from the previous page"`
+	Limit  int    `query:"limit" minimum:"1" maximum:"1000" default:"100"`
+}
+
+func (s API) list(ctx context.Context, in *listInvoices) (*rest.Page[client.Invoice], error) {
+	q, err := s.search(ctx, in.InvoiceFilter)
+	if err != nil {
+		return nil, err
+	}
+	if in.Cursor != "" {
+		// The cursor is the number of the last document of the previous page. Its ID would tell a tenant how many documents
+		// other sellers have issued.
+		s.View(func(st *fsm.State) {
+			if d, found := st.Invoices.Numbered(in.Cursor); found && q.viewer.sees(st, &d) {
+				q.before = d.ID
+			}
+		})
+		if q.before == 0 {
+			return nil, problem.BadField("query.cursor", in.Cursor, "is invalid: use the cursor from the previous page of this list")
+		}
+	}
+	found := s.next(ctx, q, in.Limit+1)
+	page := rest.Whole(found[:min(len(found), in.Limit)], q.index)
+	if len(found) > in.Limit {
+		page.Body.Next = found[in.Limit-1].Number
+		page.Link = s.NextLink(ctx, page.Body.Next)
+	}
+	return page, ctx.Err()
+}
+
+type exportInvoices struct {
+	rest.Reading
+	client.InvoiceFilter
+}
+
+func (s API) export(ctx context.Context, in *exportInvoices) (*huma.StreamResponse, error) {
+	q, err := s.search(ctx, in.InvoiceFilter)
+	return &huma.StreamResponse{Body: func(out huma.Context) {
+		attach(out, export.Types["csv"], "invoices.csv")
+		_ = tabular.WriteCSV(out.BodyWriter(), func(yield func([]any) bool) { // fails only if the client has disconnected
+			for more := yield(report.AccountingColumns()); more && !q.done && ctx.Err() == nil; {
+				for _, d := range s.next(ctx, q, table.MaxPage) {
+					for _, row := range report.AccountingRows(&d) {
+						more = more && yield(row)
+					}
+				}
+			}
+		})
+	}}, err
+}

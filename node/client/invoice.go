@@ -1,0 +1,198 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+
+	"tandem/billing"
+)
+
+// Invoice is an invoice or a credit note. The amounts of a credit note are negative.
+type Invoice struct {
+	Number   string `json:"number" doc:"Empty in a preview"`
+	Kind     string `json:"kind" enum:"invoice,credit-note"`
+	State    string `json:"state" enum:"draft,open,part-paid,overdue,paid,cancelled,issued" doc:"A credit note is always issued. An invoice is cancelled if credit notes have taken back all of it"`
+	Account  string `json:"account"`
+	Reseller string `json:"reseller,omitempty" doc:"The reseller that issued the document; absent for the provider's own documents"`
+	Issued   Time   `json:"issued"`
+	Date     string `json:"date" format:"date" doc:"Date of issue, in the system time zone"`
+	Due      string `json:"due,omitempty" format:"date"`
+	FirstDay string `json:"first_day" format:"date" doc:"First day of the billed period, in the customer's time zone"`
+	LastDay  string `json:"last_day" format:"date"`
+	Language string `json:"language,omitempty"`
+	Currency string `json:"currency"`
+
+	Net         billing.Amount `json:"net"`
+	Tax         billing.Amount `json:"tax"`
+	Total       billing.Amount `json:"total"`
+	Open        billing.Amount `json:"open" doc:"The amount that the customer still has to pay"`
+	DaysOverdue int32          `json:"days_overdue,omitempty"`
+	Rounding    billing.Amount `json:"rounding,omitzero" doc:"The total minus the exact charges. This difference was booked with the invoice"`
+
+	Seller         InvoiceParty   `json:"seller"`
+	Buyer          InvoiceParty   `json:"buyer"`
+	Lines          []InvoiceLine  `json:"lines,omitempty" doc:"Absent in lists"`
+	Taxes          []InvoiceTax   `json:"taxes" doc:"The net amount and the tax for each tax rate"`
+	ReverseCharge  bool           `json:"reverse_charge,omitempty"`
+	TaxNote        string         `json:"tax_note,omitempty"`
+	TaxCurrency    string         `json:"tax_currency,omitempty" doc:"The currency in which the seller accounts for tax, if it differs"`
+	ExchangeRate   billing.Price  `json:"exchange_rate,omitzero" doc:"The value of one unit of currency in tax_currency"`
+	ConvertedTax   billing.Amount `json:"converted_tax,omitzero" doc:"The tax in tax_currency"`
+	Footer         string         `json:"footer,omitempty"`
+	PaymentDetails string         `json:"payment_details,omitempty"`
+	Corrects       string         `json:"corrects,omitempty" doc:"For a credit note, the number of its invoice"`
+	Reason         string         `json:"reason,omitempty"`
+	Prepaid        billing.Amount `json:"prepaid,omitzero" doc:"The part of the total that earlier payments settled when the invoice was issued"`
+	Netted         billing.Amount `json:"netted,omitzero" doc:"The part of the total that was set off against what we owed the partner as a carrier"`
+	CarrierBalance billing.Amount `json:"carrier_balance,omitzero" doc:"What we still owed the partner after netting"`
+
+	Settlements []InvoiceSettlement `json:"settlements,omitempty"`
+	Reminders   uint16              `json:"reminders,omitempty" doc:"Number of reminders that have fallen due"`
+	MailWaits   bool                `json:"mail_waits,omitempty" doc:"True while the document or a reminder waits to be mailed"`
+	Mailed      Time                `json:"mailed,omitzero" doc:"When a mail server last accepted the document or a reminder"`
+	MailError   string              `json:"mail_error,omitempty" doc:"Why the latest attempt to mail the document failed"`
+}
+
+// The kinds of an [Invoice].
+const (
+	KindInvoice    = "invoice"
+	KindCreditNote = "credit-note"
+)
+
+// InvoiceParty is the seller or the buyer, as named on the day of issue.
+type InvoiceParty struct {
+	Name    string `json:"name,omitempty"`
+	Address string `json:"address,omitempty" doc:"The lines are separated by semicolons"`
+	TaxID   string `json:"tax_id,omitempty"`
+}
+
+// InvoiceLine is one line of an invoice or a credit note.
+type InvoiceLine struct {
+	Item    string          `json:"item" enum:"calls,corrections,rent,number-setup,number-rent,package,minimum,bonus,expiry,commission,credit,other"`
+	Label   string          `json:"label,omitempty" doc:"The destination or the fee, on an itemised invoice"`
+	Count   uint64          `json:"count" doc:"Number of charged calls or of fees"`
+	Billed  Seconds         `json:"billed,omitzero" doc:"Billed talk time"`
+	Price   billing.Price   `json:"price" doc:"Average price of a minute if the line has billed time, and otherwise of one fee"`
+	Untaxed bool            `json:"untaxed,omitempty" doc:"True if the line is outside the scope of tax"`
+	Rate    billing.Percent `json:"tax_rate"`
+	Net     billing.Amount  `json:"net"`
+}
+
+// InvoiceTax is the sum of the lines that have the same tax rate.
+type InvoiceTax struct {
+	Untaxed bool            `json:"untaxed,omitempty" doc:"True if the lines are outside the scope of tax"`
+	Rate    billing.Percent `json:"tax_rate"`
+	Net     billing.Amount  `json:"net"`
+	Tax     billing.Amount  `json:"tax"`
+}
+
+// InvoiceSettlement is an amount that has reduced the open amount of an invoice.
+type InvoiceSettlement struct {
+	By         string         `json:"by" enum:"payment,balance,credit-note,netting" doc:"balance is money that the customer had paid or been credited earlier"`
+	At         Time           `json:"at"`
+	Amount     billing.Amount `json:"amount"`
+	Payment    uint64         `json:"payment,omitempty" doc:"Number of the payment"`
+	CreditNote string         `json:"credit_note,omitempty" doc:"Number of the credit note"`
+}
+
+// InvoiceRequest selects the charges for a new invoice.
+type InvoiceRequest struct {
+	Period string `json:"period,omitempty" query:"period" maxLength:"40" doc:"Invoice the charges up to the end of this period, such as today, last-week, last-month or 2026-11. It must include today, or end where the account's current billing period begins. Default: all charges up to now"`
+}
+
+// CreditRequest describes a new credit note.
+type CreditRequest struct {
+	Reason string           `json:"reason" minLength:"1" maxLength:"256" doc:"Printed on the credit note"`
+	Amount *billing.Amount  `json:"amount,omitempty" doc:"The amount to credit, before tax. Default: all that has not been credited yet"`
+	Rate   *billing.Percent `json:"tax_rate,omitempty" doc:"The tax rate of the amount. It is required if the invoice has several tax rates"`
+	Rebill bool             `json:"rebill,omitempty" doc:"Cancel the invoice without giving money back, and put its charges on the next invoice"`
+}
+
+// InvoiceFilter selects invoices and credit notes. An empty field matches every document.
+type InvoiceFilter struct {
+	Account  string `query:"account" maxLength:"64" doc:"Only the documents that this customer has received"`
+	Reseller string `query:"reseller" maxLength:"64" doc:"The documents that this reseller has issued. Default without account: the documents that you have issued"`
+	State    string `query:"state" enum:"open,overdue,paid,cancelled,credit-note,undelivered" doc:"open includes invoices that are partly paid or overdue. undelivered selects documents whose latest mail has failed"`
+	From     string `query:"from" format:"date" doc:"Only documents dated on or after this day"`
+	To       string `query:"to" format:"date" doc:"Only documents dated on or before this day"`
+	Search   string `query:"q" maxLength:"128" doc:"Only documents with this text in the number, the account or the customer's name"`
+}
+
+func (f *InvoiceFilter) add(v query) query {
+	v.set("account", f.Account)
+	v.set("reseller", f.Reseller)
+	v.set("state", f.State)
+	v.set("from", f.From)
+	v.set("to", f.To)
+	v.set("q", f.Search)
+	return v
+}
+
+// InvoiceQuery selects a page of invoices and credit notes.
+type InvoiceQuery struct {
+	Page
+	InvoiceFilter
+}
+
+// At returns a copy of the query that requests the page at the given cursor.
+func (q InvoiceQuery) At(cursor string) InvoiceQuery {
+	q.Cursor = cursor
+	return q
+}
+
+// Invoices holds the operations on invoices and credit notes. The key of a change is an idempotency key, as in
+// [Client.TopUp].
+type Invoices struct{ *conn }
+
+// Invoices returns the operations on invoices and credit notes.
+func (c *Client) Invoices() Invoices { return Invoices{&c.conn} }
+
+// List returns a page of invoices and credit notes, newest first.
+func (c Invoices) List(ctx context.Context, q InvoiceQuery) (List[Invoice], error) {
+	return fetch[Invoice](ctx, c, "/invoices", q.add(q.values()))
+}
+
+// Get returns an invoice or a credit note.
+func (c Invoices) Get(ctx context.Context, number string) (out Invoice, err error) {
+	_, err = c.get(ctx, path("invoices", number), nil, &out)
+	return out, err
+}
+
+// PDF returns an invoice or a credit note as a PDF file.
+func (c Invoices) PDF(ctx context.Context, number string) ([]byte, error) {
+	file, _, err := c.send(ctx, request{method: http.MethodGet, path: path("invoices", number, "pdf")})
+	return file, err
+}
+
+// Export returns the selected documents as a CSV file for accounting.
+func (c Invoices) Export(ctx context.Context, f InvoiceFilter) ([]byte, error) {
+	file, _, err := c.send(ctx, request{method: http.MethodGet, path: "/invoices/export", query: f.add(Page{}.values()).Values})
+	return file, err
+}
+
+// Preview returns the invoice that [Invoices.Issue] would issue now.
+func (c Invoices) Preview(ctx context.Context, account string, r InvoiceRequest) (out Invoice, err error) {
+	v := Page{}.values()
+	v.set("period", r.Period)
+	_, err = c.get(ctx, path("accounts", account, "next-invoice"), v.Values, &out)
+	return out, err
+}
+
+// Issue issues an invoice for the charges of an account that are on no invoice yet.
+func (c Invoices) Issue(ctx context.Context, account string, in InvoiceRequest, key string) (out Invoice, r Receipt, err error) {
+	r, err = c.post(ctx, path("accounts", account, "invoices"), cmp.Or(key, NewKey()), in, &out)
+	return out, r, err
+}
+
+// Credit issues a credit note for an invoice.
+func (c Invoices) Credit(ctx context.Context, number string, in CreditRequest, key string) (out Invoice, r Receipt, err error) {
+	r, err = c.post(ctx, path("invoices", number, "credit-notes"), cmp.Or(key, NewKey()), in, &out)
+	return out, r, err
+}
+
+// Send queues an invoice or a credit note for mailing to its account.
+func (c Invoices) Send(ctx context.Context, number string) (out Invoice, r Receipt, err error) {
+	r, err = c.post(ctx, path("invoices", number, "mails"), NewKey(), nil, &out)
+	return out, r, err
+}
