@@ -7,69 +7,80 @@ import (
 
 	"tandem/fsm"
 	"tandem/fsm/core"
-	"tandem/fsm/invoices"
 )
 
-// invoicing returns a story in which acme may owe any amount, and a function that runs a line and expects a result.
-func invoicing(t *testing.T) (*story, func(want, line string)) {
-	p := newStory(t)
-	p.setUp()
-	p.run("set account acme allow_debt=true")
-	run := func(want, line string) {
-		t.Helper()
-		if got := p.run(line); !strings.Contains(got, want) {
-			t.Fatalf("%s: got %q, want %q", line, got, want)
+// applyAll applies the commands of some transcript lines in one log entry, and returns the detail of the last result.
+// The line for each number from 0 to n-1 is formed from the templates, in which # stands for the number.
+func (p *story) applyAll(n int, templates ...string) string {
+	p.t.Helper()
+	entry := fsm.Entry{At: p.now}
+	for i := range n {
+		for _, line := range templates {
+			w := p.parse(strings.ReplaceAll(line, "#", fmt.Sprint(i)))
+			p.index++ // each call gets its own reference
+			entry.Commands = append(entry.Commands, core.Command{Body: commands[w.at(0)](p, w)})
 		}
 	}
-	return p, run
+	results := p.state.Apply(p.index, entry).Results
+	for _, r := range results[:len(results)-1] {
+		if r.Code != core.OK {
+			p.t.Fatal(r.Detail)
+		}
+	}
+	if err := p.state.Check(); err != nil {
+		p.t.Error(err)
+	}
+	return results[len(results)-1].Detail
 }
 
 func TestInvoiceLimits(t *testing.T) {
-	t.Run("prefixes", func(t *testing.T) {
-		p, run := invoicing(t)
-		for i := range 201 {
-			p.run(fmt.Sprintf("set letterhead default name=We invoice_prefix=%d-", i))
-			run("ok", "talked acme for=6s")
-			if i < 200 {
-				run("ok", "invoice acme")
-			}
+	run := func(name string, test func(*testing.T, *story)) {
+		t.Run(name, func(t *testing.T) {
+			p := newStory(t)
+			p.setUp()
+			p.run("set account acme allow_debt=true itemised=true")
+			test(t, p)
+		})
+	}
+	run("prefixes", func(t *testing.T, p *story) {
+		got := p.applyAll(201, "set letterhead default name=We invoice_prefix=#-", "talked acme for=6s", "invoice acme")
+		if !strings.Contains(got, "200 number prefixes") {
+			t.Error(got)
 		}
-		run("200 number prefixes", "invoice acme")
 	})
-	t.Run("settlements", func(t *testing.T) {
-		p, run := invoicing(t)
-		run("ok", "talked acme for=600s")
-		run("ok", "invoice acme")
-		for range 100 {
-			run("ok", "topup acme 0.01")
+	run("documents of an account", func(t *testing.T, p *story) {
+		if got := p.applyAll(2001, "talked acme for=6s", "invoice acme"); !strings.Contains(got, "2000 invoices and credit notes") {
+			t.Error(got)
 		}
-		run("ok", "reverse acme payment=90")
-		if d, _ := p.state.Invoices.Document(1); d.Open().String() != "5.01" || len(d.Settlements) > 33 {
+	})
+	run("settlements", func(t *testing.T, p *story) {
+		p.applyAll(1, "talked acme for=600s", "invoice acme")
+		p.applyAll(100, "topup acme 0.01")
+		p.applyAll(1, "reverse acme payment=90")
+		if d, _ := p.state.Invoices.Document(1); d.Open().String() != "5.01" || len(d.Settlements) != 33 {
 			t.Errorf("%s is open after %d settlements", d.Open(), len(d.Settlements))
 		}
 	})
-	t.Run("itemised lines", func(t *testing.T) {
-		p, run := invoicing(t)
-		p.run("set account acme itemised=true")
-		for i := range 502 {
-			p.run(fmt.Sprintf("set phone %d account=acme monthly_fee=0.001", 7000+i))
+	run("itemised lines", func(t *testing.T, p *story) {
+		p.run("set package flat currency=USD price=0.001 period=month")
+		for range 502 {
+			p.applyAll(1, fmt.Sprintf("set subscription s%d account=acme package=flat", p.index), "tick")
+			p.applyAll(1, fmt.Sprintf("delete subscription s%d", p.index-2))
 		}
-		run("ok", "invoice acme")
+		p.applyAll(1, "invoice acme")
 		if d, _ := p.state.Invoices.Document(1); len(d.Lines) != 501 || d.Lines[0].Count != 2 || d.Total().String() != "0.50" {
-			t.Errorf("%d lines, the first is %+v, and the total is %s", len(d.Lines), d.Lines[0], d.Total())
+			t.Errorf("%d lines with the total %s", len(d.Lines), d.Total())
 		}
 	})
-	t.Run("documents of an account", func(t *testing.T) {
-		p, run := invoicing(t)
-		run("ok", "talked acme for=3h")
-		run("ok", "invoice acme")
-		credit := &invoices.Credit{Account: "acme", Invoice: "INV-2026-000001", Reason: "outage", Net: 10_000}
-		entry := fsm.Entry{At: p.now}
-		for range 1999 {
-			entry.Commands = append(entry.Commands, core.Command{Body: credit})
+	run("work in one entry", func(t *testing.T, p *story) {
+		p.applyAll(600, "set account c# type=client currency=USD rate_table=std allow_debt=true invoice_period=week", "talked c# for=6s")
+		p.run("+12h")
+		for _, want := range []uint64{228, 456, 600} {
+			p.run("restore")
+			p.run("tick")
+			if issued, _, _ := p.state.Invoices.Counts(); issued != want {
+				t.Errorf("%d invoices, want %d", issued, want)
+			}
 		}
-		p.index++
-		p.state.Apply(p.index, entry)
-		run("2000 invoices and credit notes", "credit acme INV-2026-000001")
 	})
 }

@@ -120,9 +120,12 @@ func gross(totals []Total) billing.Amount {
 // Total returns the total of the document, including tax.
 func (d *Document) Total() billing.Amount { return gross(d.Totals) }
 
-// Open returns the amount that the customer still has to pay. It is never negative, because a document with a negative
-// total is added to the customer's unallocated money.
+// Open returns the amount that the customer still has to pay. It is never negative. The total of a credit note, and a
+// negative total of an invoice, go to the customer's unallocated money instead.
 func (d *Document) Open() billing.Amount {
+	if d.IsCreditNote() {
+		return 0
+	}
 	open := max(d.Total(), 0)
 	for _, by := range d.Settlements {
 		open -= by.Amount

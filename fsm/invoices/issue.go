@@ -48,10 +48,16 @@ func (b *Issue) apply(tx *core.Tx, s *State) core.Outcome {
 	return o
 }
 
-// Preview returns the invoice that a command would issue now, without a number and without settlements. It changes
-// nothing.
+// Preview returns the invoice that a command would issue now, without a number. It changes nothing.
 func (s *State) Preview(b *Issue) (Document, core.Outcome) {
 	d, o := s.draftFor(b)
+	if o.Code == core.OK {
+		a, total := s.ledger.FindAccount(b.Account), max(d.Total(), 0)
+		d.Prepaid = min(total, payable(s.Customer(a).Unallocated, a.Currency))
+		if carrier := s.ledger.FindAccount(a.Invoicing.NetWith); carrier != nil {
+			d.Netted = min(total-d.Prepaid, payable(carrier.Balance.Funds, a.Currency))
+		}
+	}
 	return d.Document, o
 }
 

@@ -54,7 +54,8 @@ func (s *State) withdraw(c *Customer, p *ledger.Payment, named *Document) {
 	}
 	// The rest of the payment was unallocated at first, and may have settled later invoices.
 	for _, id := range slices.Backward(ids[first:]) {
-		left -= s.reopen(c, id, min(left, -c.Unallocated), func(by Settlement) bool { return paid(by) && by.Reference == 0 })
+		missing := min(left, -c.Unallocated).Plus(billing.MinorUnit(p.Currency) - 1) // reopen rounds down
+		left -= s.reopen(c, id, missing, func(by Settlement) bool { return paid(by) && by.Reference == 0 })
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -98,9 +99,9 @@ func (a commands) print(d *client.Invoice) error {
 		text += fmt.Sprintf("\nState: %s\nOpen: %s %s\n", d.State, d.Open.Format(d.Currency), d.Currency)
 	}
 	for _, s := range d.Settlements {
-		by := s.By + " " + s.CreditNote
+		by := strings.TrimSpace(s.By + " " + s.CreditNote)
 		if s.Payment != 0 {
-			by += fmt.Sprint(s.Payment)
+			by += fmt.Sprint(" ", s.Payment)
 		}
 		text += fmt.Sprintf("Settled: %s at %s by %s\n", s.Amount.Format(d.Currency), s.At, by)
 	}

@@ -3,9 +3,6 @@ package invoicing
 import (
 	"cmp"
 	"context"
-	"fmt"
-	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -38,7 +35,8 @@ type search struct {
 func (s API) search(ctx context.Context, f client.InvoiceFilter) (*search, error) {
 	var wrong problem.Fields
 	q := &search{InvoiceFilter: f, viewer: s.Viewer(ctx)}
-	q.from, q.to = problem.ParsedQuery(&wrong, "from", f.From, core.ParseDate), problem.ParsedQuery(&wrong, "to", f.To, core.ParseDate)
+	q.from = problem.ParsedQuery(&wrong, "from", cmp.Or(f.From, "1970-01-01"), core.ParseDate)
+	q.to = problem.ParsedQuery(&wrong, "to", cmp.Or(f.To, "9999-12-31"), core.ParseDate)
 	if q.Search = strings.ToLower(f.Search); q.viewer.Account != "" && !q.viewer.Reseller {
 		q.Account = q.viewer.Account
 	}
@@ -72,7 +70,7 @@ func (q *search) matches(st *fsm.State, d *invoices.Document) bool {
 	has := func(text string) bool { return strings.Contains(strings.ToLower(text), q.Search) }
 	switch {
 	case d.Reseller != q.Reseller && (q.Account == "" || q.Reseller != ""),
-		d.Date < q.from || q.To != "" && d.Date > q.to,
+		d.Date < q.from || d.Date > q.to,
 		!q.viewer.sees(st, d),
 		q.Search != "" && !has(d.Number) && !has(d.Account) && !has(d.Buyer.Name):
 		return false

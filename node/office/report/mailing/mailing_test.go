@@ -14,6 +14,7 @@ import (
 	"tandem/fsm/alarms"
 	"tandem/fsm/core"
 	"tandem/fsm/exports"
+	"tandem/fsm/invoices"
 	"tandem/fsm/ledger"
 	"tandem/fsm/members"
 	"tandem/fsm/rates"
@@ -32,6 +33,7 @@ type world struct {
 	now    core.Time
 	server *mailtest.Server
 	before func(*exports.AdvanceMailing) (commit bool) // if nil, all steps are committed
+	lose   func(*invoices.AdvanceMail) bool            // if set, selects the steps of invoice mails that are not committed
 	ids    []string                                    // IDs of the mail received so far
 }
 
@@ -56,7 +58,7 @@ func newWorld(t *testing.T) *world {
 func (w *world) View(fn func(*fsm.State)) { fn(w.state) }
 
 func (w *world) Propose(_ context.Context, _ cluster.Priority, _ string, body core.Body) (fsm.Result, error) {
-	if w.before != nil && !w.before(body.(*exports.AdvanceMailing)) {
+	if b, ok := body.(*invoices.AdvanceMail); ok && w.lose != nil && w.lose(b) || w.before != nil && !w.before(body.(*exports.AdvanceMailing)) {
 		return fsm.Result{Code: core.Conflict}, nil
 	}
 	return w.apply(body), nil
@@ -88,6 +90,7 @@ func (w *world) at(when string, want ...string) {
 	w.now = core.Time(t.UnixMicro())
 	w.apply(&fsm.Tick{})
 	w.SendDue(w.Context())
+	w.SendInvoices(w.Context())
 	var got []string
 	for len(w.server.Inbox) > 0 {
 		m := <-w.server.Inbox
