@@ -137,8 +137,10 @@ func (d *document) measure(t *client.ReportTable, rows [][]string) grid {
 	const leastText, air = 40, 6
 	g, widest, sum := grid{t.Columns, make([]float64, len(t.Columns)), 9}, 0, 0.0
 	for i, c := range t.Columns {
-		for _, row := range rows {
-			g.widths[i] = max(g.widths[i], d.widthOf(row[i], style{size: g.size, bold: true})+0.1)
+		for _, bold := range [...]bool{true, false} { // some numbers are wider in the regular font
+			for _, row := range rows {
+				g.widths[i] = max(g.widths[i], d.widthOf(row[i], style{size: g.size, bold: bold})+0.1)
+			}
 		}
 		if sum += g.widths[i]; !c.Numeric && g.widths[i] > g.widths[widest] {
 			widest = i

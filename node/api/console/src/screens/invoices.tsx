@@ -29,12 +29,15 @@ function State({ of: d }: { of: Invoice }) {
   };
   return (
     <>
-      <Badge tone={states[d.state][0]}>{states[d.state][1]}</Badge> {d.mail_error && <Badge tone="bad">{t("Not delivered")}</Badge>}
+      <Badge tone={states[d.state][0]}>{states[d.state][1]}</Badge>{" "}
+      {d.mail_error && <Badge tone="bad">{t("Not delivered")}</Badge>}
     </>
   );
 }
 
-const PDF = ({ of: d }: { of: Invoice }) => <Task title="PDF" run={() => download(`${pathOf(d.number)}/pdf`, `${d.number}.pdf`)} />;
+const PDF = ({ of: d }: { of: Invoice }) => (
+  <Task title="PDF" run={() => download(`${pathOf(d.number)}/pdf`, `${d.number}.pdf`)} />
+);
 
 function InvoiceList({ search, actions, empty }: { search: Query; actions?: Content; empty: Content }) {
   const save = () => download(withQuery("/invoices/export", search), "invoices.csv");
@@ -101,7 +104,10 @@ function Lines({ of: d }: { of: Invoice }) {
 
 function BookPayment({ of: d }: { of: Invoice }) {
   const pay = (values: Values, key: string) =>
-    change("POST", `${child("/accounts", d.account)}/topups`, { key, body: { ...values, currency: d.currency, invoice: d.number } });
+    change("POST", `${child("/accounts", d.account)}/topups`, {
+      key,
+      body: { ...values, currency: d.currency, invoice: d.number },
+    });
   return (
     <Action title={t("Book a payment")} subject={d.number} needs="POST /accounts/{id}/topups" primary run={pay}>
       <Amount name="amount" title={`${t("Amount")} (${d.currency})`} value={d.open} required />
@@ -126,7 +132,9 @@ function Credit({ of: d }: { of: Invoice }) {
         name="rebill"
         type="checkbox"
         title={t("Bill the charges again")}
-        help={t("Cancel the invoice without giving money back, for example to correct the address. Its charges go on the next invoice.")}
+        help={t(
+          "Cancel the invoice without giving money back, for example to correct the address. Its charges go on the next invoice.",
+        )}
       />
     </Action>
   );
@@ -213,7 +221,13 @@ export function Invoices() {
   const { q, state = "", account, from, to: until, open } = useRoute().query;
   const states = { "": t("All"), open: t("Not paid"), overdue: t("Overdue"), paid: t("Paid"), "credit-note": t("Credit notes") };
   const day = (name: string, title: string, value = "") => (
-    <input type="date" aria-label={title} title={title} value={value} onChange={(e) => refine({ [name]: e.currentTarget.value })} />
+    <input
+      type="date"
+      aria-label={title}
+      title={title}
+      value={value}
+      onChange={(e) => refine({ [name]: e.currentTarget.value })}
+    />
   );
   const own = ownAgent();
   const start = may("GET /accounts") && (
