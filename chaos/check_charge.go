@@ -8,6 +8,7 @@ import (
 
 	"tandem/billing"
 	"tandem/fsm/calls"
+	"tandem/fsm/dids"
 	"tandem/fsm/ledger"
 )
 
@@ -115,6 +116,11 @@ func checkBookings(h *History, bad report) {
 				continue
 			}
 			what := ledger.Transfer{Kind: t.Kind, Memo: t.Memo}
+			if strings.HasSuffix(t.Memo, dids.MemoSetup) || strings.Contains(t.Memo, dids.MemoFirstMonth) {
+				continue // a DID can be assigned again on the same day
+			} else if strings.HasPrefix(t.Memo, "DID ") { // the customer, each reseller and the supplier have their own fee
+				what.Debit = t.Debit
+			}
 			if seen[what] {
 				bad("%s: transfer %d books the %v of %s again", f.Node, t.Seq, t.Kind, t.Memo)
 			}

@@ -13,6 +13,7 @@ import (
 	"tandem/fsm/cards"
 	"tandem/fsm/checkout"
 	"tandem/fsm/core"
+	"tandem/fsm/dids"
 	"tandem/fsm/directory"
 	"tandem/fsm/exports"
 	"tandem/fsm/fraud"
@@ -187,6 +188,8 @@ func subjectOf(b core.Body) core.Subject {
 	case calls.Order:
 		return b.Subject()
 	case *checkout.Assign:
+		return b.Subject()
+	case dids.Command:
 		return b.Subject()
 	case cards.Command:
 		return b.Subject()

@@ -11,6 +11,7 @@ import (
 	"tandem/fsm/certificates"
 	"tandem/fsm/checkout"
 	"tandem/fsm/core"
+	"tandem/fsm/dids"
 	"tandem/fsm/directory"
 	"tandem/fsm/exports"
 	"tandem/fsm/fraud"
@@ -131,6 +132,8 @@ var bodies = [core.LastKind + 1]func() core.Body{
 	core.KindGenerateCards:        empty[cards.Generate],
 	core.KindSetCardStatus:        empty[cards.SetStatus],
 	core.KindRedeemCard:           empty[cards.Redeem],
+	core.KindOrderDID:             empty[dids.Order],
+	core.KindImportDIDs:           empty[dids.Import],
 	core.KindPlay:                 empty[calls.Play],
 	core.KindReseal:               empty[Reseal],
 	core.KindChange:               empty[Change],

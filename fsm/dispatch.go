@@ -14,6 +14,7 @@ import (
 	"tandem/fsm/certificates"
 	"tandem/fsm/checkout"
 	"tandem/fsm/core"
+	"tandem/fsm/dids"
 	"tandem/fsm/directory"
 	"tandem/fsm/exports"
 	"tandem/fsm/fraud"
@@ -278,6 +279,8 @@ func (s *State) administer(cmd *core.Command) Result {
 	switch b := cmd.Body.(type) {
 	case calls.Order:
 		return s.Calls.ApplyOrder(s.tx, b, cmd.Origin.Node)
+	case dids.Command:
+		return calls.ResultOf(s.DIDs.Apply(s.tx, b))
 	case cards.Command:
 		return calls.ResultOf(s.Cards.Apply(s.tx, b))
 	case invoices.Command:

@@ -47,7 +47,7 @@ func (s *State) Bounds() []core.Bound {
 	all = append(all, s.Checkout.Bounds()...)
 	for _, e := range entities {
 		used, most := s.env.Store(e.Kind).Usage()
-		all = append(all, core.Bound{Name: strings.ReplaceAll(e.Name(), " ", "_"), Used: used, Most: most})
+		all = append(all, core.Bound{Name: strings.ToLower(strings.ReplaceAll(e.Name(), " ", "_")), Used: used, Most: most})
 	}
 	return all
 }

@@ -10,6 +10,7 @@ import (
 	"tandem/fsm/certificates"
 	"tandem/fsm/checkout"
 	"tandem/fsm/core"
+	"tandem/fsm/dids"
 	"tandem/fsm/directory"
 	"tandem/fsm/exports"
 	"tandem/fsm/fraud"
@@ -57,6 +58,7 @@ var entities = []core.Entity{
 	sounds.Entity,
 	menu.Entity,
 	ivr.AccessNumberEntity,
+	dids.Entity,
 	cards.BatchEntity,
 	cards.BoundNumberEntity,
 	access.RoleEntity,
@@ -103,8 +105,14 @@ func (s *State) Records(e *core.Entity, after string, limit int) []core.Record {
 }
 
 // RecordsOf returns one page of the records of entity e that belong to an account. A record belongs to the account if
-// it refers to the account or is the account itself.
+// it refers to the account or is the account itself. A DID belongs only to its customer.
 func (s *State) RecordsOf(account string, e *core.Entity, after string, limit int) (out []core.Record) {
+	if e.Kind == core.SubjectDID {
+		return s.DIDs.Held(account, after, limit)
+	}
+	if a := s.Ledger.FindAccount(account); a != nil && a.Type == ledger.Vendor && e.Kind == core.SubjectPhone {
+		return nil // do not search the million DIDs that may refer to a carrier
+	}
 	var ids []string
 	if e.Kind == core.SubjectAccount && account > after && s.Ledger.FindAccount(account) != nil {
 		ids = append(ids, account)

@@ -14,6 +14,7 @@ import (
 	"tandem/fsm/certificates"
 	"tandem/fsm/checkout"
 	"tandem/fsm/core"
+	"tandem/fsm/dids"
 	"tandem/fsm/directory"
 	"tandem/fsm/exports"
 	"tandem/fsm/fraud"
@@ -49,6 +50,7 @@ type State struct {
 	Rates     *rates.State
 	Ledger    *ledger.State
 	Directory *directory.State
+	DIDs      *dids.State
 	Fraud     *fraud.State
 	Cards     *cards.State
 	Calls     *calls.State
@@ -107,8 +109,9 @@ func blank(cfg Config) *State {
 	s.Stir = stir.New(env)
 	s.Ledger = ledger.New(env, s.Rates)
 	s.Directory = directory.New(env, s.Members, s.Lists, s.Rates, s.Ledger)
+	s.DIDs = dids.New(env, s.Rates, s.Ledger, s.Directory)
 	s.Fraud = fraud.New(env, s.Lists, s.Rates, s.Ledger, s.Directory)
-	s.Calls = calls.New(env, s.Members, s.Lists, s.Rates, s.Ledger, s.Directory, s.Fraud, s.Stir)
+	s.Calls = calls.New(env, s.Members, s.Lists, s.Rates, s.Ledger, s.Directory, s.Fraud, s.Stir, s.DIDs)
 	s.Voicemail = voicemail.New(env, s.Calls, s.Ledger)
 	s.Cards = cards.New(env, s.Ledger)
 	s.IVR = ivr.New(env, s.Ledger, s.Directory, s.Cards, s.Calls)
@@ -123,8 +126,9 @@ func blank(cfg Config) *State {
 	// interfaces here.
 	s.Members.Connect(s.Calls)
 	s.Rates.Connect(s.Access)
-	s.Ledger.Connect(s.Calls, s.Directory, s.Fraud, s.Invoices)
-	s.Directory.Connect(s.Calls)
+	s.Ledger.Connect(s.Calls, s.Directory, s.DIDs, s.Fraud, s.Invoices)
+	s.Directory.Connect(s.Calls, s.DIDs)
+	s.DIDs.Connect(s.IVR)
 	calls.Attendant{State: s.Calls}.Connect(s.IVR)
 
 	s.results = table.Add(&s.env.Tables, table.Shape[resultKey, Result]{
@@ -192,6 +196,7 @@ func (s *State) expire() {
 	})
 	s.Ledger.Expire(s.tx)
 	s.Invoices.Expire(s.tx)
+	s.DIDs.Expire(s.tx)
 	s.Rates.Expire(s.tx)
 	s.Lists.Expire(s.tx)
 	s.Stir.Expire(s.tx)
@@ -204,7 +209,7 @@ func (s *State) expire() {
 // the leader proposes a [Tick] when no other command arrives (RULES.md, rule 2).
 func (s *State) WantsTick() bool {
 	return s.Calls.WantsTick() || s.Fraud.WantsTick() || s.Directory.WantsTick() || s.Ledger.WantsTick() || s.Rates.WantsTick() ||
-		s.IVR.WantsTick() || s.Invoices.WantsTick()
+		s.IVR.WantsTick() || s.DIDs.WantsTick() || s.Invoices.WantsTick()
 }
 
 // reindex builds the indexes of every part of the state (lists, rates, ledger and so on), the most basic parts first.
@@ -216,6 +221,7 @@ func (s *State) reindex() {
 	s.Rates.Reindex(s.tx)
 	s.Ledger.Reindex(s.tx)
 	s.Directory.Reindex(s.tx)
+	s.DIDs.Reindex(s.tx)
 	s.Fraud.Reindex(s.tx)
 	s.Cards.Reindex(s.tx)
 	s.Calls.Reindex(s.tx)
@@ -231,7 +237,7 @@ func (s *State) reindex() {
 func (s *State) verify() error {
 	return errors.Join(
 		s.env.Verify(), s.Members.Verify(), s.Lists.Verify(), s.Rates.Verify(), s.Ledger.Verify(), s.Directory.Verify(),
-		s.Cards.Verify(), s.Calls.Verify(), s.Alarms.Verify(), s.Invoices.Verify(),
+		s.DIDs.Verify(), s.Cards.Verify(), s.Calls.Verify(), s.Alarms.Verify(), s.Invoices.Verify(),
 	)
 }
 

@@ -248,6 +248,7 @@ var commands = map[string]func(*story, words) core.Body{
 			Caller: w.text("caller", "442079460001"), Callee: w.text("callee", "4915112345"), SIPCallID: w.at(1) + "@caller",
 			ServiceAddr: w.text("service", ""), Phone: w.text("phone", ""), Ingress: w.text("ingress", ""), Answers: w.answers(),
 			Identity: directory.Identity{Asserted: w.text("pai", ""), Private: w.has("private")},
+			Forwarded: call(w.text("after", "")), Target: uint8(w.number("target", 0)),
 		}
 	},
 	"ring": func(p *story, w words) core.Body {
@@ -282,8 +283,10 @@ var commands = map[string]func(*story, words) core.Body{
 			Sink: w.at(1), Epoch: k.Progress.Epoch - core.Time(w.number("stale", 0)), From: w.number("from", 0), To: w.number("to", 0), Error: w.text("error", ""),
 		}
 	},
-	"seek":     func(_ *story, w words) core.Body { return &exports.SeekSink{Sink: w.at(1), Next: w.number("next", 0)} },
-	"symptoms": reportSymptoms,
+	"seek":        func(_ *story, w words) core.Body { return &exports.SeekSink{Sink: w.at(1), Next: w.number("next", 0)} },
+	"order":       orderDID,
+	"import-dids": importDIDs,
+	"symptoms":    reportSymptoms,
 	"alarm": func(_ *story, w words) core.Body {
 		return &alarms.SetAlarm{ID: w.number("id", 0), State: alarms.AlarmStateNamed(w.at(1)), For: w.duration("for")}
 	},
@@ -319,7 +322,7 @@ var commands = map[string]func(*story, words) core.Body{
 		return &calls.UpdateLegs{Call: call(w.at(1)), Epoch: p.epoch(w), ServiceAddr: w.text("service", "")}
 	},
 	"divert": func(p *story, w words) core.Body {
-		return &calls.DivertCall{Call: call(w.at(1)), Epoch: p.epoch(w), Candidate: uint8(w.number("candidate", 0)), Callee: w.text("to", ""), Answers: w.answers()}
+		return &calls.DivertCall{Call: call(w.at(1)), Epoch: p.epoch(w), Candidate: uint8(w.number("candidate", 0)), Callee: w.text("to", ""), Answers: w.answers(), Why: directory.ForwardReason(w.text("why", ""))}
 	},
 	"beat": func(_ *story, w words) core.Body {
 		b := &calls.Beat{Unreachable: w.many("unreachable"), CutOff: w.duration("cut-off")}

@@ -130,6 +130,8 @@ func example(e *core.Entity, f *schema.Field) string {
 		"access number service": "callback", "forward_after": "20", "forward_hours": "peak",
 		"call_contact": "false", "local_port": "", "domain": "", // these need dynamic, UDP and a domain name
 		"extension": "", "internal": "false",
+		"DID last": "7709", "DID supplier": filledVendor, "DID reserved_for": "", "DID gone": "false", "DID fallback_after": "20",
+		"DID gateway": "", "DID access_number": "", "DID forward": "", "fallback_gateway": "", "fallback_phone": "", "fallback_access_number": "",
 		"routing gateway dynamic": "false", // a dynamic gateway can have neither addresses nor a registration with its carrier
 		"user role":               "portal", "user custom_role": "", "reset_url": "https://example.com", "user password": "", "clear_at": "19", "report schedule report": "traffic",
 	}

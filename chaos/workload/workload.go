@@ -140,7 +140,7 @@ func (g *Generator) shuffle() {
 	add(1, g.play, g.hangUp, g.manageUser, g.reseal, g.handleAlarm, g.advanceSink, g.advanceMailing, g.maintain)
 	add(2, g.startPayment, g.reportPayment, g.reportPayment, g.assignPayment)
 	add(1, g.drain, g.reportRefusals)
-	add(2, g.sellCards, g.requestCallback)
+	add(2, g.sellCards, g.requestCallback, g.rentDIDs)
 	g.dice.Shuffle(len(g.deck), func(i, j int) { g.deck[i], g.deck[j] = g.deck[j], g.deck[i] })
 }
 

@@ -107,6 +107,7 @@ func (a *app) addCommands(root *cobra.Command) {
 			a.entityCommand(core.SubjectArea), a.entityCommand(core.SubjectLookup),
 			a.signingKeyCommand(), a.entityCommand(core.SubjectTrustList),
 			a.entityCommand(core.SubjectAccessNumber), a.entityCommand(core.SubjectMenu), a.entityCommand(core.SubjectBoundNumber)),
+		a.didCommand(),
 		a.applyCommand())
 	section("traffic", "Traffic:",
 		with(call.callsCommand(), call.trafficCommand(), call.eventsCommand(), call.soundCommand(), call.promptCommand(), call.listenCommand()),

@@ -147,6 +147,9 @@ func simulated(p render.Printer, s client.Simulation) string {
 		for _, l := range s.Lookups {
 			line("lookup", "%s", l)
 		}
+		if s.DID != "" {
+			line("did", "%s; the called customer %s pays", s.DID, s.Account)
+		}
 		if s.Routing != "" {
 			line("ported", "route and price follow %s", s.Routing)
 		}

@@ -140,7 +140,7 @@ func (s *State) audit(a Audited) {
 	switch {
 	case a.Action == core.KindDelete:
 		s.revisions.Remove(a.About)
-	case a.Action.ChangesSettings():
+	case a.Action.ChangesSettings(), a.Action == core.KindOrderDID:
 		s.revisions.Put(a.About, revision{a.Seq})
 	}
 	for s.trail.Len() > maxTrail || s.ix.trail > maxTrailBytes {

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"tandem/fsm/core"
+	"tandem/fsm/dids"
 	"tandem/fsm/directory"
 	"tandem/fsm/exports"
 	"tandem/fsm/ledger"
@@ -70,6 +71,8 @@ func accountOf(record core.Record) string {
 		return r.Account
 	case *directory.MappingGateway:
 		return r.Account
+	case *dids.DID:
+		return r.Account
 	case *rates.RateTable:
 		return r.Agent
 	case *ledger.Subscription:
@@ -106,7 +109,7 @@ func (s *State) branch(agent string) iter.Seq[core.Subject] {
 func (s *State) BranchRecords(agent string, e *core.Entity, after string, limit int) (out []core.Record) {
 	var found []core.Subject
 	for at := range s.branch(agent) {
-		if at.Kind == e.Kind && at.ID > after && (at.Kind != core.SubjectUser || s.AccountOf(at) != "") {
+		if at.Kind == e.Kind && at.ID > after && (at.Kind != core.SubjectUser && at.Kind != core.SubjectDID || s.ledger.InBranch(agent, s.AccountOf(at))) {
 			found = append(found, at)
 		}
 	}
@@ -128,6 +131,9 @@ func (s *State) BranchRecords(agent string, e *core.Entity, after string, limit 
 func (s *State) CheckAgent(agent string, do core.Body, about core.Subject, update *core.Update) core.Outcome {
 	if agent == "" {
 		return core.Outcome{}
+	}
+	if order, ok := do.(*dids.Order); ok { // a reseller may place the orders that its customers may place
+		about = core.Subject{Kind: core.SubjectAccount, ID: order.Account}
 	}
 	if why := s.beyondAgent(agent, do.Kind(), about, update); why != "" {
 		return core.Reject(core.Forbidden, fmt.Sprintf("reseller %q: %s", agent, why))
@@ -169,7 +175,7 @@ func (s *State) beyondAgent(agent string, do core.Kind, about core.Subject, b *c
 	if managed {
 		switch do {
 		case core.KindTopUp, core.KindSetRate, core.KindRollbackRates, core.KindActivateRates,
-			core.KindIssueInvoice, core.KindCreditInvoice, core.KindSendInvoice:
+			core.KindIssueInvoice, core.KindCreditInvoice, core.KindSendInvoice, core.KindOrderDID:
 			return ""
 		case core.KindDelete:
 			return cmp.Or(notAllotted(a, old), s.restrictionsEvaded(old, nil))

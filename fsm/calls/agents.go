@@ -65,9 +65,13 @@ func (s *admission) priceAgents(d *decision, at core.Time) {
 	for a := range s.ledger.AgentsOf(d.account) {
 		h := billing.Share{Account: a.ID, Commission: a.Commission}
 		if h.Pays() {
-			p, ok := s.ledger.SellingPrice(a, a.RateTable, d.query(""), at)
+			table := a.RateTable
+			if d.did != nil {
+				table = d.did.ResellerPrices().RateTable
+			}
+			p, ok := s.sellingPrice(d.did != nil, a, table, d.query(""), at)
 			if (!ok || !s.rates.PlainPrice(p.Table, d.query(""), &p)) && d.flags&FlagEmergency == 0 {
-				d.refuse(core.NoRate, "rate table %q of reseller %q has no rate for %q", a.RateTable, a.ID, d.routed())
+				d.refuse(core.NoRate, "rate table %q of reseller %q has no rate for %q", table, a.ID, d.routed())
 			}
 			h.Rate, h.Prefix, h.Area, h.TaxRate = p.Rate, p.Prefix, p.Area, s.cashier.taxRate(a, d.numbers.Callee.Number)
 		}

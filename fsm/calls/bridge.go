@@ -45,9 +45,9 @@ func (b *TransferCall) apply(tx *core.Tx, s *State, _ core.NodeID) Result {
 // omits are taken from the existing call.
 func (b *TransferCall) complete(c *Call) (core.Party, *Dial) {
 	if b.Keep == core.ByCallee || b.Keep == 0 && c.Controlled().Vacant == LegA {
-		return core.ByCallee, b.To.following(c.Account, c.Ingress, strings.TrimPrefix(c.Callee, c.Steering))
+		return core.ByCallee, b.To.following(c.Account, c.ownIngress(), strings.TrimPrefix(c.Callee, c.Steering))
 	}
-	return cmp.Or(b.Keep, core.ByCaller), b.To.following(c.Account, c.Ingress, c.givenCaller())
+	return cmp.Or(b.Keep, core.ByCaller), b.To.following(c.Account, c.ownIngress(), c.givenCaller())
 }
 
 // Questions returns the queries that must be sent to lookup servers for the new call.
@@ -96,9 +96,10 @@ func (s *State) bridge(tx *core.Tx, id core.CallID, at core.Time) {
 	s.desert(tx, k.Peer, id, at)
 	s.control(tx, id, func(k *Control) { k.Peer, k.Vacant, k.Dialogue = k.Pending, bothLegs&^legOf(k.Keep), nil })
 	// Bill the original call now, unless its caller goes on paying for it after the transfer. That is the case if the
-	// caller dialled a service such as a voice menu, or if the callee made the transfer.
+	// caller dialled a service such as a voice menu, or if the callee made the transfer. An incoming call to a DID also
+	// goes on, because its supplier is paid until the caller hangs up.
 	next := s.live.Get(k.Pending)
-	if k.Keep == core.ByCaller && k.Settled == 0 && k.Service == "" && (next == nil || next.Controlled().Referrer == core.CallID{}) {
+	if k.Keep == core.ByCaller && k.Settled == 0 && k.Service == "" && c.DID == "" && (next == nil || next.Controlled().Referrer == core.CallID{}) {
 		r := s.releaseCallee(tx, c, at)
 		c.Control.Settled, c.Control.Final = r.Seq, r
 	}

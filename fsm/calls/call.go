@@ -125,6 +125,8 @@ type Call struct {
 	Stored     headers.Values // what header rules have stored until the answer
 	Offspring  uint8          // the number of calls that were started by forwarding this call, directly or not
 	Identity   *stir.Record
+	DID        string // see CDR.DID
+	Withheld   bool   // see CDR.Withheld
 }
 
 // Fields implements [core.Encodable].
@@ -204,6 +206,8 @@ func (l *Call) optionalFields(c *wire.Codec) {
 	wire.Add(&x, 41, &l.Stored, core.WireEach)
 	wire.Add(&x, 45, &l.Identity, stir.WireRecord)
 	wire.Add(&x, 50, &l.CallerCodec, core.WireName)
+	wire.Add(&x, 60, &l.DID, core.WireDigits)
+	wire.Add(&x, 61, &l.Withheld, (*wire.Codec).Bool)
 	wire.Add(&x, 170, &l.Recording, core.WireEach[Recording])
 	wire.AddSlice(&x, 190, &l.Forwarders, directory.MaxForwardings, core.WireDigits)
 	wire.Add(&x, 191, &l.Forwarded, core.WireCallID)

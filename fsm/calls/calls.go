@@ -12,6 +12,7 @@ import (
 
 	"tandem/fsm/cdrs"
 	"tandem/fsm/core"
+	"tandem/fsm/dids"
 	"tandem/fsm/directory"
 	"tandem/fsm/fraud"
 	"tandem/fsm/ledger"
@@ -63,6 +64,7 @@ type indexes struct {
 	waiting    core.CallSets[string]         // unanswered calls by the last digits of their callee
 	lastGrants map[string]int                // number of live calls that cannot be extended, by account
 	pooled     map[string]int                // live call count by caller pool number
+	dids       map[string]int                // number of incoming calls by DID
 	watched    map[fraud.WatchKey]fraud.Load // live calls by fraud rule and account
 	ended      core.CallQueue
 	orphans    core.CallQueue // ended calls whose legs may still need to be notified
@@ -79,12 +81,13 @@ type domains struct {
 	directory *directory.State
 	fraud     *fraud.State
 	stir      *stir.State
+	dids      *dids.State
 }
 
 // New returns an empty state and adds its tables to env.
-func New(env *core.Env, m *members.State, l *lists.State, r *rates.State, books *ledger.State, d *directory.State, f *fraud.State, id *stir.State) *State {
+func New(env *core.Env, m *members.State, l *lists.State, r *rates.State, books *ledger.State, d *directory.State, f *fraud.State, id *stir.State, n *dids.State) *State {
 	s := new(State)
-	s.link(&domains{env, m, l, r, books, d, f, id})
+	s.link(&domains{env, m, l, r, books, d, f, id, n})
 	s.live = table.Add(&s.env.Tables, table.Shape[core.CallID, Call]{
 		Kind: core.RecordCall, Key: (*core.CallID).Fields, Value: (*Call).Fields, Order: core.CallID.Compare,
 	})
@@ -112,7 +115,7 @@ func (s *State) Reindex(tx *core.Tx) {
 		owned: core.CallSets[core.NodeID]{}, silent: core.CallSets[core.NodeID]{}, served: map[process]int{},
 		paidBy: core.CallSets[string]{}, surplus: map[string]*surplusIndex{}, starved: map[string]core.CallSets[string]{},
 		lastGrants: map[string]int{}, pooled: map[string]int{}, watched: map[fraud.WatchKey]fraud.Load{},
-		from: map[string]int{}, to: map[string]int{},
+		from: map[string]int{}, to: map[string]int{}, dids: map[string]int{},
 		waiting: core.CallSets[string]{}, externals: core.NewSchedule(core.CallID.Compare),
 	}
 	s.live.Each(func(_ core.CallID, c *Call) {

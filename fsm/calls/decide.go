@@ -9,6 +9,7 @@ import (
 
 	"tandem/billing"
 	"tandem/fsm/core"
+	"tandem/fsm/dids"
 	"tandem/fsm/directory"
 	"tandem/fsm/fraud"
 	"tandem/fsm/ledger"
@@ -36,7 +37,7 @@ type admission struct {
 // has its own buffers and caches, so queries can run concurrently.
 func (s *admission) reader(at core.Time) *admission {
 	env := s.env.At(at)
-	d := &domains{env: env, members: s.members, stir: s.stir, lists: s.lists.Reader(env), rates: s.rates.Reader(env)}
+	d := &domains{env: env, members: s.members, stir: s.stir, dids: s.dids, lists: s.lists.Reader(env), rates: s.rates.Reader(env)}
 	d.ledger = s.ledger.Reader(env, d.rates)
 	d.directory = s.directory.Reader(env, d.lists, d.rates, d.ledger)
 	d.fraud = s.fraud.Reader(env, d.lists, d.rates, d.ledger, d.directory)
@@ -64,11 +65,16 @@ type decision struct {
 	callee     string
 	access     Access // says whether the callee is an access number
 	ported     Porting
-	claimed    bool     // the routing number comes from the customer, and not from a lookup
-	forwarder  string   // forwarding number as received; empty: the call was not forwarded
-	forwarders []string // see Call.Forwarders
-	voicemail  bool     // the call has been forwarded to voicemail
-	attended   bool     // the call has been forwarded, and the switch has not dialled the original call itself
+	claimed    bool      // the routing number comes from the customer, and not from a lookup
+	forwarder  string    // forwarding number as received; empty: the call was not forwarded
+	forwarders []string  // see Call.Forwarders
+	voicemail  bool      // the call has been forwarded to voicemail
+	did        *dids.DID // the called DID, if its customer pays for the call
+	toDID      bool      // a customer has dialled a DID, and pays for this call
+	dialledDID bool      // this is the second call that such a call starts
+	delivered  bool      // this is a free second call that takes a DID's call to a phone or menu
+	redirected bool      // a gateway has sent the call to another number with a 302
+	attended   bool      // the call has been forwarded, and the switch has not dialled the original call itself
 	// numbers holds every form of the caller and callee numbers before route selection, such as before and after a dial
 	// plan. Number rules check all these forms. Routing and rating use only the separate fields caller and callee.
 	numbers number.Parties
@@ -106,7 +112,7 @@ func (s *admission) decide(tx *core.Tx, b *StartCall, node core.NodeID) *decisio
 
 func (s *admission) runDecision(b *StartCall) *decision {
 	d := &s.decision
-	if s.findIngress(d, b); d.voicemail {
+	if s.findIngress(d, b); d.voicemail || d.delivered {
 		return d
 	}
 	if b.Replaces != (CallLeg{}) {
@@ -115,10 +121,11 @@ func (s *admission) runDecision(b *StartCall) *decision {
 	}
 	d.run(b,
 		s.applyDialPlan, s.checkEntry, s.checkLoop, s.checkForwarding, s.checkIdentity, s.checkOriginator, s.applyLookups,
-		s.checkIngressRules, s.checkBlacklist, s.checkDestination, s.checkLimits, s.checkPrice, s.checkAgents, s.checkFraud,
+		s.checkIngressRules, s.findDID, s.checkBlacklist, s.checkDestination, s.checkLimits, s.checkPrice, s.checkAgents, s.checkFraud,
 		s.findRoutes, s.checkSentFraud, s.findMoney, s.checkSpending,
 	)
 	s.countAttempt(d)
+	d.hideAccount()
 	return d
 }
 
@@ -146,6 +153,7 @@ func (s *admission) checkEntry(d *decision, b *StartCall) {
 		d.refuse(core.Locked, "gateway %q is disabled", d.ingress.ID)
 	case d.timed != nil && d.timed.Closed:
 		d.refuse(core.Locked, "gateway %q is closed by time rule %q", d.ingress.ID, d.timed.ID)
+	case d.dialledDID: // findDID checks the account
 	case a.Locked:
 		d.refuse(core.Locked, "account %q is locked", a.ID)
 	case a.Overdue:
@@ -207,7 +215,7 @@ func listName(k fraud.Key) string {
 // checkDestination rejects a call if the customer's account or one of its resellers forbids the callee, either through
 // a prefix list or through its calling rights.
 func (s *admission) checkDestination(d *decision, _ *StartCall) {
-	if d.flags&FlagEmergency != 0 {
+	if d.flags&FlagEmergency != 0 || d.did != nil {
 		return
 	}
 	check := func(a *ledger.Account, kind string) {
@@ -262,7 +270,10 @@ func (s *admission) checkPrice(d *decision, _ *StartCall) {
 		return
 	}
 	table, q := cmp.Or(s.ingressTable(d), d.account.RateTable), d.query(s.ratedTechPrefix(d))
-	p, ok := s.ledger.SellingPrice(d.account, table, q, s.env.Now)
+	if d.did != nil {
+		table, q = d.did.RateTable, d.query("")
+	}
+	p, ok := s.sellingPrice(d.did != nil, d.account, table, q, s.env.Now)
 	d.price, d.tax = p, s.cashier.taxRate(d.account, d.numbers.Callee.Number)
 	if d.flags&FlagEmergency != 0 || d.access.Found && !ok {
 		d.free = !ok
@@ -291,6 +302,14 @@ func (s *admission) findRoutes(d *decision, _ *StartCall) {
 	d.maxLength = s.longestCall(d.account)
 	if d.throughGateway() {
 		s.routeThrough(d, s.directory.FindRoutingGateway(d.dial.Gateway))
+		return
+	}
+	if d.did != nil {
+		s.routeDID(d)
+		return
+	}
+	if d.toDID {
+		d.routes = []Candidate{d.hop(d.numbers.Callee.Number, true)}
 		return
 	}
 	if d.access.Found && d.flags&FlagEmergency == 0 {
@@ -383,7 +402,7 @@ func (d *decision) prospect() Call {
 	return Call{
 		ID: d.call, Account: d.account.ID, Ingress: d.ingress.ID, Callee: d.callee, Ported: d.ported,
 		Rate: d.price.Rate, TaxRate: d.tax, Agents: d.agents, MaxLength: d.maxLength,
-		Currency: d.account.Currency, Candidates: d.routes, FraudRules: d.fraud.Rules,
+		Currency: d.account.Currency, Candidates: d.routes, FraudRules: d.fraud.Rules, DID: d.didID(),
 	}
 }
 

@@ -38,6 +38,9 @@ func (s *admission) checkIdentity(d *decision, b *StartCall) {
 	case d.forwarders != nil:
 		first := s.calls.original(s.calls.live.Get(b.Forwarded))
 		d.identity.Verdict, d.origin = first.Identity.Value().Verdict, directory.Origin{Profile: &first.Profile, Account: first.Account, Diverted: true}
+		if first.DID != "" { // the caller is not the DID's customer, so we cannot vouch for its number
+			d.origin.Account = ""
+		}
 		d.identity.Forwardable = first.Identity.Value().Forwardable
 	case in.Verify != stir.PolicyOff && d.dial == nil:
 		to, _ := number.Normalise(b.Identity.To)
@@ -52,8 +55,11 @@ func (s *admission) checkIdentity(d *decision, b *StartCall) {
 	if d.flags&FlagEmergency != 0 || d.dial != nil || d.phone != nil {
 		return
 	}
-	if fault := (directory.Callers{State: s.directory}).Fault(in, d.caller, asserted); fault != "" {
+	callers := directory.Callers{State: s.directory}
+	if fault := callers.Fault(in, d.caller, asserted); fault != "" {
 		d.refuse(core.InvalidCaller, "%s", fault)
+	} else if d.ingress.OwnCallers && (!callers.Owns(d.account, d.caller) || asserted != "" && !callers.Owns(d.account, asserted)) {
+		d.refuse(core.CallerForbidden, "gateway %q accepts only the caller numbers of account %q", d.ingress.ID, d.account.ID)
 	} else if code := in.Verify.Code(d.identity.Result); code != core.OK {
 		d.refuse(code, "gateway %q does not accept the result of STIR/SHAKEN verification: %s", d.ingress.ID, d.identity.Verdict)
 	}

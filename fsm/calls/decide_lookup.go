@@ -50,7 +50,7 @@ func (s *admission) questionsOf(d *decision) (all []directory.Question) {
 // eachLookup calls f for each number lookup (such as a portability query) that applies to the call, sorted by ID. It
 // stops early if f rejects the call.
 func (s *admission) eachLookup(d *decision, f func(*directory.Lookup)) {
-	if !s.directory.HasLookups() || d.flags&FlagEmergency != 0 || s.inside(d) || d.access.CallsBack {
+	if !s.directory.HasLookups() || d.flags&FlagEmergency != 0 || s.inside(d) || d.access.CallsBack || d.dialledDID {
 		return
 	}
 	(directory.Lookups{State: s.directory}).For(d.ingress.ID, d.lookedUp(), func(l *directory.Lookup) bool {

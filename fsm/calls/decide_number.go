@@ -28,8 +28,8 @@ func (s *admission) complete(d *decision, caller, callee number.Number) error {
 		places, _ = number.ParsePlaces(in.Contexts) // validated when the setting was stored
 	}
 	d.caller, _ = caller.Whole(places)
-	if d.phone != nil && !number.Listed(d.phone.Aliases, d.caller) { // a phone may present only its own number or an alias
-		d.caller = d.phone.Number
+	if d.phone != nil && !number.Listed(d.phone.Aliases, d.caller) && s.dids.Holder(d.caller) != d.phone.Account {
+		d.caller = d.phone.Number // a phone may present only its own number, an alias or a DID of its account
 	}
 	if in.Porting.Or(s.env.Params.RoutePorted) {
 		d.port(Porting{Routing: callee.Routing, Dipped: callee.Dipped})

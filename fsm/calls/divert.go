@@ -102,7 +102,7 @@ func (b *DivertCall) Questions(s *State) []directory.Question {
 func (s *admission) beginDiversion(d *decision, c *Call, b *DivertCall) {
 	*d = decision{
 		call: c.ID, node: c.Owner, account: s.ledger.FindAccount(c.Account), ingress: s.directory.FindMappingGateway(c.Ingress),
-		rawCaller: c.RawCaller, rawCallee: b.Callee, caller: c.Caller, flags: c.Flags & FlagInbound,
+		rawCaller: c.RawCaller, rawCallee: b.Callee, caller: c.Caller, flags: c.Flags & FlagInbound, redirected: true,
 		identity: c.Identity.Value(), origin: directory.Origin{Profile: &c.Profile, Account: c.Account, Diverted: true},
 		shown: c.Rating.Shown,
 	}
@@ -111,7 +111,7 @@ func (s *admission) beginDiversion(d *decision, c *Call, b *DivertCall) {
 	}
 	if d.phone != nil {
 		d.ingress = d.phone.Ingress()
-	} else if c.Ingress == "" { // an originated call without a mapping gateway
+	} else if c.ownIngress() == "" { // an originated call without a mapping gateway, or a call that a DID forwards
 		d.ingress = &directory.MappingGateway{Account: c.Account}
 	}
 	callee, err := number.Normalise(b.Callee)
@@ -121,6 +121,8 @@ func (s *admission) beginDiversion(d *decision, c *Call, b *DivertCall) {
 	switch {
 	case d.account == nil || d.ingress == nil:
 		d.refuse(core.UnknownSource, "mapping gateway %q or its account has been deleted", c.Ingress)
+	case c.DID != "": // nobody would pay for the outgoing call
+		d.refuse(core.CalleeForbidden, "a call to a DID cannot be redirected to another number: forward the DID instead")
 	case err != nil || d.callee == "":
 		d.refuse(core.BadNumber, "callee %q is not a valid number", b.Callee)
 	default:
@@ -139,7 +141,8 @@ func (s *admission) beginDiversion(d *decision, c *Call, b *DivertCall) {
 func (s *admission) diversion(c *Call, b *DivertCall) *decision {
 	d := &s.decision
 	s.beginDiversion(d, c, b)
-	d.run(&StartCall{Answers: b.Answers}, s.applyLookups, s.checkIngressRules, s.checkBlacklist, s.checkDestination, s.checkPrice, s.checkAgents, s.checkFraud)
+	d.run(&StartCall{Answers: b.Answers}, s.applyLookups, s.checkIngressRules, s.findDID, s.checkBlacklist, s.checkDestination,
+		s.checkPrice, s.checkAgents, s.checkFraud)
 	if d.code == core.OK && d.access.Found { // the call may have no caller, and the caller has not chosen the service
 		d.refuse(core.NoRoute, "the call cannot be redirected to the access number %q", d.callee)
 	}

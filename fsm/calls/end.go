@@ -123,7 +123,7 @@ const shortestConnection = time.Second
 // charged to the customer, the call counts as unanswered. It returns the call, possibly modified.
 func (s *State) noteUnsold(tx *core.Tx, c *Call, b *EndCall, e *ending) *Call {
 	if c.Answered == 0 { // the answer was unusable or was never committed
-		for i := len(c.Candidates) - 1; i >= int(c.Candidate); i-- {
+		for i := len(c.Candidates) - 1; i >= int(c.Candidate) && c.DID == ""; i-- { // a DID's supplier has seen no answer
 			if a := cdrs.LastAttempt(b.Attempts, c.Candidates[i].Gateway); a != nil && a.Status/100 == 2 && c.Candidates[i].Vendor != "" {
 				c, e.unsold = s.live.Edit(c.ID), shortestConnection
 				s.tryCandidate(tx, c, uint8(i), b.Attempts)
@@ -284,8 +284,8 @@ func (c *Call) cdr(e ending) CDR {
 		CostPrefix: k.CostPrefix, CostArea: k.CostArea, CostVersion: k.CostVer, CostRate: k.Cost,
 		RatePeriod: c.RatePeriod, CostPeriod: k.CostPeriod, Currency: c.Currency, Reserved: c.Reserved, Estimated: e.estimated,
 		Attempts: c.Attempts, Owners: c.Owners, Node: e.node, Ported: c.Ported, Detail: e.detail, Stored: cmp.Or(e.stored, c.Stored),
-		Identity: c.Identity.ForCDR(),
-		Skipped:  c.Skipped[:min(len(c.Skipped), cdrs.MaxSkips)], Peer: cmp.Or(c.Controlled().Peer, c.Forwarded), Unsold: e.unsold,
+		Identity: c.Identity.ForCDR(), DID: c.DID, Withheld: c.Withheld,
+		Skipped: c.Skipped[:min(len(c.Skipped), cdrs.MaxSkips)], Peer: cmp.Or(c.Controlled().Peer, c.Forwarded), Unsold: e.unsold,
 	}
 	if len(e.attempts) > 0 {
 		r.Attempts = e.attempts

@@ -21,6 +21,10 @@ import (
 // from the same caller, and maxRingingForwards is the limit for all callers together.
 const maxSameForwards, maxRingingForwards = 3, 50
 
+// maxChain is the highest number of calls that can follow the original call in one chain. Each forwarding starts one
+// call, and reaching a DID and its phone can start two more.
+const maxChain = 3 * (directory.MaxForwardings + 1)
+
 // forward handles a call that is forwarded without ringing the phone. It routes the call to the phone's forwarding
 // targets, or rejects the call.
 func (d *decision) forward(p *directory.Phone, why directory.ForwardReason) {
@@ -61,6 +65,12 @@ func (s *State) forwardLater(tx *core.Tx, c *Call, b *DivertCall) Result {
 	}
 	c = s.live.Edit(c.ID)
 	c.Candidates = slices.Concat(c.Candidates, forwardings(p.Forwarding(c.ID, why, targets[:min(len(targets), maxCandidates-first)]), c.Caller))
+	for i := first; i < len(c.Candidates) && c.DID != ""; i++ { // the DID's supplier earns whichever route answers
+		k := &c.Candidates[i]
+		k.Vendor = last.Vendor
+		last.Egress, last.Caller, last.Callee = k.Egress, k.Caller, k.Callee
+		*k = last
+	}
 	s.tryCandidate(tx, c, uint8(first), nil)
 	c.State, c.DialogB = CallStarting, nil // a new owner resumes at the first target
 	return Result{Plan: c.Plan()}
@@ -76,7 +86,7 @@ func (c *Call) Awaits(target uint8) bool {
 
 // original returns the first call in the forwarding chain of c, or nil if any call in that chain has ended.
 func (s *State) original(c *Call) *Call {
-	for i := 0; c != nil && c.Forwarded != (core.CallID{}) && i <= directory.MaxForwardings; i++ {
+	for i := 0; c != nil && c.Forwarded != (core.CallID{}) && i <= maxChain; i++ {
 		c = s.live.Get(c.Forwarded)
 	}
 	return c
@@ -89,7 +99,7 @@ func (s *State) original(c *Call) *Call {
 func (s *State) claimCaller(c *Call) bool {
 	answered := c.ID
 	var won []core.CallID
-	for i := 0; c.Forwarded != (core.CallID{}) && i <= directory.MaxForwardings; i++ {
+	for i := 0; c.Forwarded != (core.CallID{}) && i <= maxChain; i++ {
 		from := s.live.Get(c.Forwarded)
 		if from == nil || !from.Awaits(c.Target) {
 			return false
@@ -114,6 +124,10 @@ func (s *admission) findForwarder(d *decision, b *StartCall) {
 	c := s.calls.live.Get(b.Forwarded)
 	first := s.calls.original(c)
 	if first != nil && c.State != CallAnswered && int(b.Target) < len(c.Candidates) && c.Candidates[b.Target].Forward != "" {
+		if k := &c.Candidates[b.Target]; strings.HasPrefix(k.Gateway, core.DIDPrefix) {
+			s.findHop(d, b, c, k)
+			return
+		}
 		d.phone = s.directory.FindPhone(strings.TrimPrefix(c.Candidates[b.Target].Gateway, core.PhonePrefix))
 	}
 	if d.phone == nil {
@@ -121,11 +135,8 @@ func (s *admission) findForwarder(d *decision, b *StartCall) {
 		return
 	}
 	p, target := d.phone, c.Candidates[b.Target].Callee
-	d.dial, d.account, d.ingress = &Dial{}, s.ledger.FindAccount(p.Account), p.Ingress()
-	d.ingress.Profile, d.ingress.Media = directory.ForwardingProfile(c.Profile.NoTranscoding), directory.MediaMustOn
-	d.ingress.Source, d.ingress.NAT = 0, false
-	d.rawCaller, d.rawCallee, d.forwarder = c.RawCaller, target, p.Number
-	d.attended = first.Controlled().Vacant == 0
+	d.account, d.ingress, d.rawCallee, d.forwarder = s.ledger.FindAccount(p.Account), p.Ingress(), target, p.Number
+	s.follow(d, c)
 	callee, err := number.Normalise(target)
 	if d.voicemail = target == directory.Voicemail && len(p.VoicemailTo) > 0; d.voicemail {
 		d.caller, d.callee, d.free, d.flags = c.Caller, p.Number, true, FlagUncounted
@@ -134,9 +145,9 @@ func (s *admission) findForwarder(d *decision, b *StartCall) {
 		s.findMoney(d, b)
 		return
 	}
-	if together := c.Candidates[b.Target].Together; together || c.Flags&FlagParallel != 0 {
+	if together := c.Candidates[b.Target].Together; together {
 		d.flags |= FlagParallel | c.Flags&FlagUncounted
-		if together && b.Target > 0 && c.Candidates[b.Target-1].Together { // the blacklist counts only one attempt
+		if b.Target > 0 && c.Candidates[b.Target-1].Together { // the blacklist counts only one attempt
 			d.flags |= FlagUncounted
 		}
 	}
@@ -146,11 +157,28 @@ func (s *admission) findForwarder(d *decision, b *StartCall) {
 	d.numbers.Caller, d.numbers.Callee = number.Received(d.caller), number.Received(d.callee)
 	d.numbers.Caller.Show(c.givenCaller())
 	d.addShownCallers(b)
-	switch {
-	case err != nil || d.callee == "":
+	if err != nil || d.callee == "" {
 		d.refuse(core.BadNumber, "forwarding target %q is not a valid number", target)
-	case slices.Contains(c.Forwarders, p.Number) || len(d.forwarders) > directory.MaxForwardings:
-		d.refuse(core.Looping, "forwarding loop: the call has been forwarded by the phones %s", strings.Join(d.forwarders, ", "))
+		return
+	}
+	s.checkChain(d, c)
+}
+
+// follow prepares the decision about a call that the switch has sent to itself on behalf of the call c.
+func (s *admission) follow(d *decision, c *Call) {
+	d.ingress.Profile, d.ingress.Media = directory.ForwardingProfile(c.Profile.NoTranscoding), directory.MediaMustOn
+	d.ingress.Source, d.ingress.NAT = 0, false
+	d.dial, d.rawCaller, d.attended = &Dial{}, c.RawCaller, s.calls.original(c).Controlled().Vacant == 0
+	if c.Flags&FlagParallel != 0 {
+		d.flags |= FlagParallel | c.Flags&FlagUncounted
+	}
+}
+
+// checkChain rejects a call that follows the call c if the chain of forwardings has a loop or is too long.
+func (s *admission) checkChain(d *decision, c *Call) {
+	switch first := s.calls.original(c); {
+	case slices.Contains(c.Forwarders, d.forwarder) || len(d.forwarders) > directory.MaxForwardings:
+		d.refuse(core.Looping, "forwarding loop: the call has been forwarded by %s", strings.Join(d.forwarders, ", "))
 	case first.Offspring >= directory.MaxForwardedCalls:
 		d.refuse(core.Looping, "the call has already been forwarded to %d numbers", first.Offspring)
 	}
@@ -159,7 +187,7 @@ func (s *admission) findForwarder(d *decision, b *StartCall) {
 // checkForwarding rejects a forwarded call that loops back to us through a carrier repeatedly. It also rejects
 // forwarding to an emergency number, because emergency calls bypass all checks.
 func (s *admission) checkForwarding(d *decision, _ *StartCall) {
-	if d.forwarders == nil {
+	if len(d.forwarders) == 0 || d.dialledDID {
 		return
 	}
 	same, all := 0, 0
@@ -173,7 +201,7 @@ func (s *admission) checkForwarding(d *decision, _ *StartCall) {
 	if d.flags&FlagEmergency != 0 {
 		d.refuse(core.CalleeForbidden, "calls cannot be forwarded to the emergency number %q", d.callee)
 	} else if same >= maxSameForwards || all >= maxRingingForwards {
-		d.refuse(core.Looping, "forwarding loop: phone %s is already forwarding %d unanswered calls to %q", d.phone.Number, all, d.callee)
+		d.refuse(core.Looping, "forwarding loop: %s is already forwarding %d unanswered calls to %q", d.forwarder, all, d.callee)
 	}
 }
 

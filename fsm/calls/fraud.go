@@ -61,7 +61,9 @@ func (s *State) recordScreening(tx *core.Tx, d *decision) {
 	case core.FraudSuspected:
 		s.fraud.CountRejected(tx, d.fraud.Account, d.fraud.RefusedBy)
 	case core.BadNumber, core.CallerForbidden, core.CalleeForbidden, core.NoRate:
-		s.fraud.CountInvalid(tx, d.attempt())
+		if d.did == nil { // callers must not be able to lock the account of the callee
+			s.fraud.CountInvalid(tx, d.attempt())
+		}
 	}
 }
 

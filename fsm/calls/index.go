@@ -21,6 +21,9 @@ func (x *indexes) add(c *Call) {
 	x.putSurplus(c)
 	x.served[process{c.Owner, c.Incarnation}]++
 	x.from[c.Ingress]++
+	if c.DID != "" {
+		x.dids[c.DID]++
+	}
 	for payer := range c.payers {
 		x.paidBy.Add(payer, c.ID)
 		if payer != c.Account && c.LastGrant && c.Granted < c.MaxLength {
@@ -44,6 +47,9 @@ func (x *indexes) remove(c *Call) {
 	x.waiting.Remove(loopKey(c.Callee), c.ID)
 	decrement(x.served, process{c.Owner, c.Incarnation})
 	decrement(x.from, c.Ingress)
+	if c.DID != "" {
+		decrement(x.dids, c.DID)
+	}
 	for payer := range c.payers {
 		x.paidBy.Remove(payer, c.ID)
 		x.removeSurplus(payer, c.ID)

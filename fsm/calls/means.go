@@ -53,7 +53,9 @@ func (s *cashier) means(a *ledger.Account, c *Call, at core.Time) billing.Means 
 	if left, limited := s.leftOfMonth(c); limited && (!m.Limited || left < m.Money) {
 		m.Money, m.Limited = left, true
 	}
-	m.Seconds = s.ledger.AvailableSeconds(a.ID, c.Ported.Routed(c.Callee), at)
+	if c.DID == "" { // packages pay only for outgoing calls
+		m.Seconds = s.ledger.AvailableSeconds(a.ID, c.Ported.Routed(c.Callee), at)
+	}
 	return m
 }
 

@@ -26,6 +26,9 @@ func (s *State) CountFrom(ingress string) uint32 { return uint32(s.ix.from[ingre
 // CountTo implements [directory.Calls].
 func (s *State) CountTo(egress string) uint32 { return uint32(s.ix.to[egress]) }
 
+// CountIncoming returns the number of live calls to a DID. A range is named by its first number.
+func (s *State) CountIncoming(did string) int { return s.ix.dids[did] }
+
 // Count returns the number of live calls, and of ended calls that are still remembered.
 func (s *State) Count() (live, ended int) { return s.live.Len(), s.ended.Len() }
 

@@ -65,8 +65,14 @@ func (s *cashier) reprice(tx *core.Tx, c *Call) {
 		return
 	}
 	c.Rating = Rating{}
-	s.repriceVendor(c, &rating)
-	if client, agents := s.repriceClient(c, &rating), s.repriceAgents(c, rating.Number); !client && !agents && len(c.FraudRules) == 0 {
+	var client, agents bool
+	if c.DID != "" {
+		client = s.repriceDID(c)
+	} else {
+		s.repriceVendor(c, &rating)
+		client, agents = s.repriceClient(c, &rating), s.repriceAgents(c, rating.Number)
+	}
+	if !client && !agents && len(c.FraudRules) == 0 {
 		return
 	}
 	s.ledger.UseSeconds(tx, ledger.CallRef{Account: c.Account}, c.Prepaid, 0)

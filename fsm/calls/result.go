@@ -126,6 +126,7 @@ type Candidate struct {
 	Greeting string        // the sound that [ServiceVoicemail] plays; empty: the built-in prompt
 	Replaces CallLeg       // the leg whose place the caller takes through [ServiceReplace]
 	Signing  *stir.Signing // nil: we add no signature
+	Local    bool          // the route leads to or from a DID inside the switch, and does not forward the call to another number
 }
 
 // Fields implements [core.Encodable].
@@ -163,6 +164,7 @@ func (d *Candidate) Fields(c *wire.Codec) {
 	wire.Add(&x, 5, &d.Translated, core.WireRaw)
 	wire.Add(&x, 6, &d.CostArea, core.WireName)
 	wire.Add(&x, 45, &d.Signing, stir.WireSigning)
+	wire.Add(&x, 60, &d.Local, (*wire.Codec).Bool)
 	wire.Add(&x, 180, &d.Service, core.WireName)
 	wire.Add(&x, 190, (*string)(&d.Forward), core.WireName)
 	wire.Add(&x, 191, &d.Forwards, (*wire.Codec).Bool)

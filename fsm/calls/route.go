@@ -8,6 +8,7 @@ import (
 	"tandem/billing"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
+	"tandem/fsm/ledger"
 	"tandem/fsm/lists"
 	"tandem/fsm/number"
 	"tandem/fsm/route"
@@ -114,7 +115,7 @@ func (w *routing) unavailable(g *directory.RoutingGateway, timed *directory.Time
 	switch {
 	case g.Disabled:
 		return route.Disabled
-	case !w.d.ingress.MayUse(g):
+	case !w.d.ingress.MayUse(g) && w.d.did == nil:
 		return route.NotAllowed
 	}
 	if limit := w.s.directory.LimitReached(g, timed, nil); limit != route.Usable && w.d.flags&FlagEmergency == 0 {
@@ -177,7 +178,7 @@ func (w *routing) Refuse(g route.Ref) route.Reason {
 func (w *routing) take(g *directory.RoutingGateway, out *directory.Outlet, q *quote) route.Reason {
 	s, pooled := w.s, ""
 	var sent []number.Form
-	if q.vendor == nil || s.env.Params.VerifyClearing && !s.ledger.Creditworthy(q.vendor) {
+	if q.vendor == nil || q.vendor.Type != ledger.Vendor || s.env.Params.VerifyClearing && !s.ledger.Creditworthy(q.vendor) {
 		return route.NoClearingAccount
 	}
 	if w.d.flags&FlagEmergency == 0 { // an emergency call also keeps its caller ID, so it can be called back

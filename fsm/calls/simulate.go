@@ -21,6 +21,7 @@ type Explanation struct {
 	Caller     string // normalised and rewritten by the mapping gateway
 	Callee     string
 	Emergency  bool
+	DID        string // see CDR.DID
 	RateTable  string
 	RateVer    uint64
 	RatePrefix string
@@ -96,6 +97,9 @@ func (s *admission) simulate(b StartCall, node core.NodeID) Explanation {
 	}
 	if d.ingress != nil {
 		x.Ingress, x.Account, x.Profile, x.Media = d.ingress.ID, d.ingress.Account, d.ingress.Profile, d.ingress.Media
+	}
+	if x.DID = d.didID(); d.did != nil {
+		x.Account = d.account.ID
 	}
 	return x
 }

@@ -144,6 +144,7 @@ func (s *State) open(tx *core.Tx, cmd *core.Command, b *StartCall, d *decision, 
 		Owners: []Owner{{Node: cmd.Origin.Node, Epoch: 1, Since: s.env.Now}}, Flags: d.flags, Profile: s.directory.Headers().Pinned(in.LegProfile()),
 		ServiceAddr: b.ServiceAddr, Ported: d.ported, FraudRules: d.fraud.Rules, Steering: d.numbers.Callee.Steering,
 		Forwarders: d.forwarders, Forwarded: b.Forwarded, Target: b.Target, Stored: b.Stored, Identity: d.identity.Stored(),
+		DID: d.didID(), Withheld: d.withheld(b),
 	})
 	s.stir.Use(tx, c.Identity)
 	if given := d.numbers.Caller.Received; given != d.caller {
@@ -181,10 +182,10 @@ func (s *State) refuseCall(tx *core.Tx, cmd *core.Command, b *StartCall, d *deci
 		Identity: d.identity.ForCDR(),
 	}
 	if d.ingress != nil {
-		r.Ingress, r.Account = d.ingress.ID, d.ingress.Account
+		r.Ingress, r.Account, r.DID, r.Withheld = d.ingress.ID, d.ingress.Account, d.didID(), d.withheld(b)
 	}
 	if d.account != nil {
-		r.Currency = d.account.Currency
+		r.Account, r.Currency = d.account.ID, d.account.Currency
 	}
 	wanted := s.env.Params.RecordZero
 	if d.code == core.UnknownSource || d.code == core.CallerBlocked || d.code == core.CalleeBlocked {

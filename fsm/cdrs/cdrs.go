@@ -100,18 +100,6 @@ const (
 	ModePurged   BillingMode = -2 // the placeholder of an erased CDR; see [Chain.Placeholder]
 )
 
-// Method returns who pays for a call in this billing mode: "caller", or "external" for a call that another switch
-// carried. It returns "" if nobody pays.
-func (m BillingMode) Method() string {
-	switch m {
-	case ModePhone, ModeMapping:
-		return "caller"
-	case ModeExternal:
-		return "external"
-	}
-	return ""
-}
-
 // CDR is the call detail record of one call or rejected attempt. It is never changed, but a purge may erase it. Times
 // are in log time. Fee is in Currency, and Cost is in CostCurrency.
 type CDR struct {
@@ -196,6 +184,24 @@ type CDR struct {
 	ProtocolA, ProtocolB directory.Protocol
 	Stored               headers.Values // what header rules have stored
 	Identity             *stir.Record
+	// DID is set for an incoming call that the called customer pays for. It names the record in the inventory, which is
+	// the first number of a range. Vendor is then the DID's supplier, and is on the caller's side of the call.
+	DID      string
+	Withheld bool // the paying customer is the callee, and must not see the caller's number
+}
+
+// Method returns who pays for the call: "caller", "callee" for a call to a DID, or "external" for a call that another
+// switch carried. It returns "" if nobody pays.
+func (r *CDR) Method() string {
+	switch {
+	case r.Mode == ModeExternal:
+		return "external"
+	case r.Mode != ModePhone && r.Mode != ModeMapping:
+		return ""
+	case r.DID != "":
+		return "callee"
+	}
+	return "caller"
 }
 
 // CarrierTime returns the time for which the carrier is paid.
@@ -281,6 +287,8 @@ func (r *CDR) Fields(c *wire.Codec) {
 	wire.Add(&x, 50, &r.CallerCodec, core.WireName)
 	wire.Add(&x, 60, &r.ProtocolA, directory.WireProtocol)
 	wire.Add(&x, 61, &r.ProtocolB, directory.WireProtocol)
+	wire.Add(&x, 62, &r.DID, core.WireDigits)
+	wire.Add(&x, 63, &r.Withheld, (*wire.Codec).Bool)
 	wire.Add(&x, 170, &r.Recorded, (*wire.Codec).Bool)
 	wire.Add(&x, 171, &r.AreaName, core.WireName)
 	x.End()

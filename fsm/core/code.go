@@ -20,6 +20,7 @@ func (c Code) String() string {
 		Looping: "looping", DoNotOriginate: "do-not-originate", InvalidCaller: "invalid-caller",
 		IdentityMissing: "identity-missing", IdentityUnreachable: "identity-unreachable",
 		IdentityUntrusted: "identity-untrusted", IdentityInvalid: "identity-invalid", IdentityStale: "identity-stale",
+		Unallocated: "unallocated",
 	}
 	return EnumName(names[:], int(c))
 }
@@ -74,7 +75,9 @@ const (
 	IdentityUntrusted   // the signer's certificate is not trusted, has expired or is revoked
 	IdentityInvalid     // the signature is wrong, or belongs to another call
 	IdentityStale       // the signature is too old
+
+	Unallocated // the callee is a DID that no customer rents
 )
 
 // LastCode is the most recently added result code.
-const LastCode = IdentityStale
+const LastCode = Unallocated

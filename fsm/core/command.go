@@ -111,6 +111,8 @@ const (
 	KindPaymentNotice
 	KindAssignPayment
 	KindReviewRates
+	KindOrderDID
+	KindImportDIDs
 )
 
 // commands holds the name of each kind of command, and whether operators send it.
@@ -202,6 +204,8 @@ var commands = [...]struct {
 	KindCreditInvoice:        {"CreditInvoice", true, 1},
 	KindSendInvoice:          {"SendInvoice", true, 1},
 	KindAdvanceInvoiceMail:   {"AdvanceInvoiceMail", false, 1},
+	KindOrderDID:             {"OrderDID", true, 1},
+	KindImportDIDs:           {"ImportDIDs", true, 1},
 }
 
 // LastKind is the newest kind of command that this binary knows.

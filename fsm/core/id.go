@@ -39,3 +39,6 @@ type Epoch uint64
 // PhonePrefix is prepended to a phone's number to form its ID as the source or destination of a call. Such an ID cannot
 // collide with a gateway ID, because a gateway ID never contains a colon.
 const PhonePrefix = "phone:"
+
+// DIDPrefix is prepended to a DID to form its ID as the source or destination of a call.
+const DIDPrefix = "did:"

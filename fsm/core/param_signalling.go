@@ -112,6 +112,12 @@ func sipParameters() []Parameter {
 			"Charge calls between the phones of one account like other calls. With 0, these calls are free",
 			func(p *Params) any { return &p.PriceInside }),
 		Parameter{
+			Name: "DID_REST_DAYS", Kind: ParameterCount, Unit: "days", Max: 3650, Default: "90",
+			Label: "Rest of released DIDs",
+			About: "A released DID cannot go to another customer for this many days, so that the new customer does not get the old customer's calls",
+			field: func(p *Params) any { return &p.DIDRestDays },
+		},
+		Parameter{
 			Name: "SS_ENDPOINT_REGISTER_REPLACE", Kind: ParameterFlag, Optional: true, Default: None, none: SeveralDevices,
 			Label: "One device per phone",
 			About: "Allow only one registered device per phone, unless the phone has its own limit. With 0, a second " +

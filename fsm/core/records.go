@@ -92,6 +92,7 @@ const (
 	RecordInvoiceZone
 	RecordPaymentProvider
 	RecordOnlinePayment
+	RecordDID
 )
 
 // VersionKey identifies a version of a rate table or number table.

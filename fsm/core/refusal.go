@@ -50,6 +50,8 @@ func (c Code) Refusal() Refusal {
 		return Refusal{Status: 503, Q850: 3, Reason: EndNoRate}
 	case NoRoute:
 		return Refusal{Status: 503, Q850: 3, Reason: EndNoRoute}
+	case Unallocated:
+		return Refusal{Status: 404, Q850: 1, Reason: EndNoRoute}
 	case Looping: // Q.850: exchange routing error
 		return Refusal{Status: 482, Q850: 25, Reason: EndNoRoute}
 	case AccountLimit, GatewayLimit, CallerLimit:

@@ -32,6 +32,9 @@ type Store interface {
 	catalogue
 	// Put creates or changes a record.
 	Put(*Tx, *Update) Outcome
+	// Try returns the record that Put would store, or the reason why Put would reject it. It changes nothing, so it
+	// does not run [StoreRules.Admit].
+	Try(*Update) (Record, Outcome)
 	// Edit returns a record that may be changed in place, or nil.
 	Edit(tx *Tx, id string) Record
 	// Remove deletes a record, unless another record refers to it.
@@ -135,23 +138,23 @@ func (t *tableStore[V, P]) Page(after string, limit int) (out []Record) {
 // Usage implements [Store].
 func (t *tableStore[V, P]) Usage() (used, most int) { return t.records.Len(), t.rules.Limit }
 
-// Put implements [Store].
-func (t *tableStore[V, P]) Put(tx *Tx, u *Update) Outcome {
+// Try implements [Store].
+func (t *tableStore[V, P]) Try(u *Update) (Record, Outcome) {
 	about := u.Record.Subject()
 	if err := t.rules.ValidID(about.ID); err != nil {
-		return Invalidf(t.entity.Key, "%v", err)
+		return nil, Invalidf(t.entity.Key, "%v", err)
 	}
 	old, next := t.records.Get(about.ID), t.blank(about.ID).(P)
 	switch {
 	case old != nil:
 		*next = *old
 	case len(u.Only) > 0:
-		return Missing(about)
+		return nil, Missing(about)
 	case t.records.Len() >= t.rules.Limit:
-		return Reject(Full, fmt.Sprintf("%d %s", t.rules.Limit, Plural(about.Kind.String())))
+		return nil, Reject(Full, fmt.Sprintf("%d %s", t.rules.Limit, Plural(about.Kind.String())))
 	}
 	if err := t.env.takeSettings(next, u); err != nil {
-		return Reject(Invalid, err.Error())
+		return nil, Reject(Invalid, err.Error())
 	}
 	find := func(other Subject) Record {
 		if other == about {
@@ -160,13 +163,24 @@ func (t *tableStore[V, P]) Put(tx *Tx, u *Update) Outcome {
 		return t.env.Record(other)
 	}
 	if err := t.workable(next, find); err != nil {
-		return Reject(Invalid, err.Error())
+		return nil, Reject(Invalid, err.Error())
 	}
 	if t.rules.Shared {
 		if err := t.env.referrersWork(about, find); err != nil {
-			return Reject(Conflict, err.Error())
+			return nil, Reject(Conflict, err.Error())
 		}
 	}
+	return next, Outcome{}
+}
+
+// Put implements [Store].
+func (t *tableStore[V, P]) Put(tx *Tx, u *Update) Outcome {
+	r, o := t.Try(u)
+	if o.Code != OK {
+		return o
+	}
+	about, next := r.Subject(), r.(P)
+	old := t.records.Get(about.ID)
 	if t.rules.Admit != nil {
 		if o := t.rules.Admit(tx, next, old); o.Code != OK {
 			return o

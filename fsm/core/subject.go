@@ -57,6 +57,7 @@ const (
 	SubjectSigningKey
 	SubjectTrustList
 	SubjectPaymentProvider
+	SubjectDID
 	SubjectKinds // one more than the last kind
 )
 
@@ -105,6 +106,7 @@ var subjectNames = [SubjectKinds]string{
 	SubjectHeaderRule:      "header rule",
 	SubjectSigningKey:      "signing key",
 	SubjectTrustList:       "trust list",
+	SubjectDID:             "DID",
 }
 
 // String returns the name of the kind, such as "rate table".

@@ -40,6 +40,7 @@ type State struct {
 	meters        table.Table[meterKey, meter]
 	lookups       table.Table[string, Lookup]
 	calls         Calls
+	dids          DIDs
 
 	ix indexes
 }
@@ -103,7 +104,7 @@ func New(env *core.Env, members *members.State, lists *lists.State, rates *rates
 }
 
 // Connect gives the state access to the live calls. It must be called before any other method.
-func (s *State) Connect(calls Calls) { s.calls = calls }
+func (s *State) Connect(calls Calls, dids DIDs) { s.calls, s.dids = calls, dids }
 
 // Reindex builds the indexes from the tables. It must be called after the tables have been loaded. The ledger must be
 // reindexed first, because phones add their monthly charges to the ledger's schedule.

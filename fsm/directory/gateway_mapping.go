@@ -44,6 +44,8 @@ type MappingGateway struct {
 	UnknownAreaRates string
 	AllowTransfer    bool
 	TLSNames         []string
+	DeliversDIDs     bool
+	OwnCallers       bool
 
 	// The state machine maintains the following fields. An fsm.Put does not change them.
 	Live          uint32
@@ -76,7 +78,7 @@ func (g *MappingGateway) Subject() core.Subject {
 func (g *MappingGateway) Describe(d *schema.Description) {
 	d.Group("connection and billing")
 	schema.Add(d, 1, "account", &g.Account, core.AccountRef,
-		"The customer that pays for these calls").
+		"The customer that pays for these calls. A gateway that only delivers calls to DIDs may belong to a carrier").
 		Label("Customer account").Naming("customer").Required().Billing()
 	schema.Add(d, 2, "rate_table", &g.RateTable, core.RateTableRef,
 		"Price these calls with this rate table instead of the account's rate table").
@@ -154,6 +156,7 @@ func (g *MappingGateway) describeRoutes(d *schema.Description) {
 	schema.Add(d, 100, "allow_transfer", &g.AllowTransfer, schema.Bool,
 		"Accept this gateway's requests to transfer a call (SIP REFER). The gateway's account pays for the new call").
 		Label("Allow call transfers").NotFor(roleH323)
+	g.describeDIDs(d)
 }
 
 // Fields implements [core.Encodable].
@@ -241,6 +244,9 @@ func (s *State) releaseMappingGateway(tx *core.Tx, g *MappingGateway) core.Outco
 }
 
 func (s *State) checkGatewayPayer(g *MappingGateway, a *ledger.Account) (r core.Outcome) {
+	if g.DeliversDIDs && a.Type == ledger.Vendor && g.RateTable+g.SameAreaRates+g.UnknownAreaRates == "" {
+		return r // the gateway reaches only DIDs, so its account never pays
+	}
 	for _, table := range [...]string{g.RateTable, g.SameAreaRates, g.UnknownAreaRates} {
 		if r = s.ledger.CheckPayer(a, table); r.Code != core.OK {
 			break

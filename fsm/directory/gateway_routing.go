@@ -121,7 +121,8 @@ func (g *RoutingGateway) Subject() core.Subject {
 func (g *RoutingGateway) Describe(d *schema.Description) {
 	d.Group("connection and health check")
 	schema.Add(d, 1, "account", &g.Account, core.AccountRef,
-		"The carrier that we pay for these calls. Its rate table gives our cost").
+		"The carrier that we pay for these calls. Its rate table gives our cost. A gateway without prefixes may belong to a "+
+			"customer, and then receives the calls to that customer's DIDs").
 		Label("Carrier account").Naming("carrier").Required().VOS("clearingAccount")
 	schema.Add(d, 2, "addrs", &g.Addrs, sipAddresses,
 		"The carrier's signalling addresses, tried in this order. The default port is 5060 for SIP and 1720 for H.323").
@@ -285,9 +286,10 @@ func validHostAndPort(text string) error {
 }
 
 // workable returns an error if the gateway could never carry a call. A gateway that registers needs no prefixes,
-// because the registration may serve only to receive calls.
+// because the registration may serve only to receive calls. Nor does a customer's gateway, which receives calls to DIDs.
 func (g *RoutingGateway) workable(find core.Finder) error {
-	if len(g.Prefixes) == 0 && !g.Login.Register {
+	a, _ := find(core.Subject{Kind: core.SubjectAccount, ID: g.Account}).(*ledger.Account)
+	if len(g.Prefixes) == 0 && !g.Login.Register && (a == nil || a.Type != ledger.Client) {
 		return errors.New(`prefixes: list the destination prefixes that the gateway carries, or write "any" for all destinations`)
 	}
 	if g.Pool.List != "" {
@@ -309,7 +311,7 @@ func (g *RoutingGateway) workable(find core.Finder) error {
 func (s *State) admitRoutingGateway(tx *core.Tx, g, old *RoutingGateway) core.Outcome {
 	plans, err := compilePlans(&g.Rules, true)
 	switch {
-	case s.ledger.FindAccount(g.Account).Type != ledger.Vendor:
+	case s.ledger.FindAccount(g.Account).Type != ledger.Vendor && len(g.Prefixes) > 0:
 		return core.Invalidf("account", "%q is not a carrier account", g.Account)
 	case len(g.Addrs) == 0 && g.Host == "" && !g.Login.Dynamic:
 		return core.Invalidf("addrs", "enter at least one IP address, or a host name")

@@ -76,14 +76,14 @@ type Origin struct {
 // Attestation returns the level at which we vouch for a caller number, given in E.164 digits.
 func (s Callers) Attestation(from Origin, caller string) stir.Attestation {
 	a := s.ledger.FindAccount(from.Account)
-	switch p := s.CalledPhone(caller); {
+	switch {
 	case from.Profile.Attest != 0:
 		return from.Profile.Attest
 	case from.Profile.Foreign || a == nil:
 		return stir.Gateway
 	case a.Attest != 0:
 		return a.Attest
-	case p != nil && p.Account == a.ID, s.lists.Listed(a.OwnNumbers, caller):
+	case s.Owns(a, caller):
 		return stir.Full
 	}
 	return stir.Partial

@@ -86,5 +86,5 @@ func (s *State) Incompatible(a *ledger.Account, by core.Subject) bool {
 	case core.SubjectPhone:
 		return s.ledger.CheckPayer(a, s.phones.Get(by.ID).RateTable).Code != core.OK
 	}
-	return by.Kind == core.SubjectRouting && a.Type != ledger.Vendor
+	return by.Kind == core.SubjectRouting && a.Type != ledger.Vendor && len(s.routings.Get(by.ID).Prefixes) > 0
 }

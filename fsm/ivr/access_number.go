@@ -2,6 +2,7 @@ package ivr
 
 import (
 	"cmp"
+	"slices"
 
 	"tandem/cluster/wire"
 	"tandem/fsm/calls"
@@ -140,4 +141,24 @@ func (s *State) menuOf(a *AccessNumber) *menu.Menu {
 		return new(echoMenu)
 	}
 	return new(cardMenu)
+}
+
+// MenuOwner implements [dids.Menus].
+func (s *State) MenuOwner(access string) (account string, answers bool) {
+	a := s.numbers.Get(access)
+	if a == nil || a.Service == ServiceCallback {
+		return "", false
+	}
+	return s.menuOf(a).Account, true
+}
+
+// MenusOf returns the access numbers whose menus belong to an account, in order.
+func (s *State) MenusOf(account string) (numbers []string) {
+	s.numbers.Each(func(number string, _ *AccessNumber) {
+		if owner, _ := s.MenuOwner(number); owner == account {
+			numbers = append(numbers, number)
+		}
+	})
+	slices.Sort(numbers)
+	return numbers
 }

@@ -69,6 +69,9 @@ type Account struct {
 	AgentNetworks []core.Prefix
 	AgentChanges  uint32
 
+	MaxDIDs   uint32 // the customer may pick DIDs in the portal until it has this many
+	RouteDIDs bool
+
 	// Settings for the account's statements.
 	Language, TimeZone, Address string
 	Email, RateEmail            []string
@@ -186,6 +189,7 @@ func (a *Account) Describe(d *schema.Description) {
 		Label("Phone book").Example("11:442079460000:Head office").For("customer reseller")
 	a.describeSigning(d)
 	a.Recording.Describe(d, 170, "customer")
+	a.describeDIDs(d)
 	a.Invoicing.describe(d)
 }
 
@@ -354,6 +358,9 @@ func (s *State) incompatibleReferrer(a *Account) string {
 		}
 		if by.Kind == core.SubjectAccount && s.accounts.Get(by.ID).Invoicing.NetWith == a.ID {
 			return !s.accounts.Get(by.ID).netsWith(a)
+		}
+		if by.Kind == core.SubjectDID {
+			return s.dids.Incompatible(a, by.ID)
 		}
 		return s.directory.Incompatible(a, by)
 	})

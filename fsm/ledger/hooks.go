@@ -22,6 +22,13 @@ type Directory interface {
 	TurnMonth(tx *core.Tx, number string, at core.Time) bool
 }
 
+// DIDs is the interface through which the ledger reaches the inventory of DIDs. It belongs to package dids, which this
+// package may not import.
+type DIDs interface {
+	// Incompatible reports whether the new settings of account a conflict with a DID that refers to the account.
+	Incompatible(a *Account, number string) bool
+}
+
 // Fraud is the interface through which the ledger reaches the fraud rules. They belong to package fraud, which this
 // package may not import.
 type Fraud interface {

@@ -34,6 +34,7 @@ type State struct {
 	transfers     []Transfer // transfers posted by the log entry that is being applied
 	calls         Calls
 	directory     Directory
+	dids          DIDs
 	fraud         Fraud
 	invoices      Invoices
 
@@ -85,10 +86,11 @@ func New(env *core.Env, rates *rates.State) *State {
 	return s
 }
 
-// Connect gives the ledger access to the live calls, the directory, the fraud rules and the invoices. They are passed
-// as interfaces because the ledger must not import their packages. Connect must be called before any other method.
-func (s *State) Connect(calls Calls, directory Directory, fraud Fraud, invoices Invoices) {
-	s.calls, s.directory, s.fraud, s.invoices = calls, directory, fraud, invoices
+// Connect gives the ledger access to the live calls, the directory, the DIDs, the fraud rules and the invoices. They
+// are passed as interfaces because the ledger must not import their packages. Connect must be called before any other
+// method.
+func (s *State) Connect(calls Calls, directory Directory, dids DIDs, fraud Fraud, invoices Invoices) {
+	s.calls, s.directory, s.dids, s.fraud, s.invoices = calls, directory, dids, fraud, invoices
 }
 
 // Reindex builds the indexes from the tables. It must be called after the tables have been loaded.

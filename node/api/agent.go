@@ -32,6 +32,7 @@ var agentOperations = map[string]core.SubjectKind{
 	"list-invoices": 0, "get-invoice": 0, "get-invoice-pdf": 0, "export-invoices": 0, // restricted by invoicing.Viewer
 	"credit-invoice": 0, "send-invoice": 0, "issue-invoice": core.SubjectAccount, "preview-invoice": core.SubjectAccount,
 	"list-payment-options": core.SubjectAccount, "start-checkout": core.SubjectAccount, "list-online-payments": 0,
+	"list-dids": 0, "list-did-offers": core.SubjectAccount, "list-did-targets": core.SubjectAccount, "order-did": core.SubjectAccount,
 
 	"search-calls": 0, "get-call": 0,
 

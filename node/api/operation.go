@@ -59,7 +59,7 @@ func (s *server) addOperations(mux *http.ServeMux) {
 	money, rate, routing := moneyAPI{s}, ratesAPI{s}, routingAPI{s}
 	call, nodes, users := callsAPI{s}, clusterAPI{s}, accessAPI{s}
 	for _, add := range []func(huma.API){
-		money.addAccounts, money.addPackages, money.addLedger, money.addCards, money.addOnlinePayments, call.addMenus,
+		money.addAccounts, money.addPackages, money.addLedger, money.addCards, money.addDIDs, money.addOnlinePayments, call.addMenus,
 		routing.addGateways, routing.addPhones, routing.addBlacklist, routing.addNumberLists, routing.addRoutes,
 		routing.addFraud,
 		s.invoiceOperations().Register,

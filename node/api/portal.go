@@ -58,6 +58,7 @@ var portalOperations = map[string]scope{
 	"list-reports": scopeNone, "get-report": scopeNone, "export-report": scopeNone, // restricted by reports.narrow
 	"list-invoices": scopeNone, "get-invoice": scopeNone, "get-invoice-pdf": scopeNone, "export-invoices": scopeNone, // restricted by invoicing.Viewer
 	"list-payment-options": scopeAccount, "start-checkout": scopeAccount, "list-online-payments": scopeList,
+	"list-dids": scopeList, "list-did-offers": scopeAccount, "list-did-targets": scopeAccount, "order-did": scopeAccount,
 	"get-phone": scopePhone, "patch-phone": scopePhone, "get-call": scopeCall, "get-cdr": scopeCDR,
 }
 

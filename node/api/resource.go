@@ -69,7 +69,7 @@ type listObjects struct {
 // serve registers the five operations of the resource.
 func (x resource[R, S, T]) serve(api huma.API) {
 	e := x.entity()
-	one, name := e.Path+"/{id}", strings.ReplaceAll(e.Name(), " ", "-")
+	one, name := e.Path+"/{id}", strings.ToLower(strings.ReplaceAll(e.Name(), " ", "-"))
 	op := func(method, path, id, summary string, roles ...string) huma.Operation {
 		o := openapi.Tagged(x.tag, openapi.Operation(api, method, path, fmt.Sprintf(id, name), fmt.Sprintf(summary, e.Name()), roles...))
 		o.Description = e.Help + ". "

@@ -19,6 +19,8 @@ type Call struct {
 	Egress      string         `json:"egress,omitempty" doc:"Routing gateway that is ringing or has answered"`
 	Caller      string         `json:"caller" doc:"Caller number after normalization"`
 	Callee      string         `json:"callee" doc:"Callee number after normalization"`
+	DID         string         `json:"did,omitempty" doc:"The DID whose customer pays for this incoming call. For a range, its first number"`
+	Withheld    bool           `json:"withheld,omitempty" doc:"The caller has withheld its number from the customer who pays for the call"`
 	RawCaller   string         `json:"raw_caller,omitempty" doc:"Caller number as received"`
 	RawCallee   string         `json:"raw_callee,omitempty" doc:"Callee number as received"`
 	Source      string         `json:"source" doc:"Address that the INVITE came from"`
@@ -166,7 +168,7 @@ type CDR struct {
 	Amends       uint64            `json:"amends,omitempty" doc:"Number of the CDR that this CDR corrects"`
 	Peer         string            `json:"peer,omitempty" doc:"The call that a callback or transfer bridged, or tried to bridge, with this call"`
 	Mode         string            `json:"mode" enum:"none,phone,mapping,external,illegal,purged" doc:"Billing mode"`
-	Method       string            `json:"method,omitempty" enum:"caller,external" doc:"Billing method: the caller pays, or another switch carried the call. Absent if nobody pays."`
+	Method       string            `json:"method,omitempty" enum:"caller,callee,external" doc:"Billing method: the caller pays, the customer of a DID pays, or another switch carried the call. Absent if nobody pays."`
 	Account      string            `json:"account,omitempty"`
 	Vendor       string            `json:"vendor,omitempty"`
 	Ingress      string            `json:"ingress,omitempty"`
@@ -183,6 +185,8 @@ type CDR struct {
 	RawCallee    string            `json:"raw_callee,omitempty" doc:"Callee number as received"`
 	Caller       string            `json:"caller,omitempty" doc:"Caller number after normalization"`
 	Callee       string            `json:"callee,omitempty" doc:"Callee number after normalization"`
+	DID          string            `json:"did,omitempty" doc:"The DID whose customer pays for this incoming call. For a range, its first number"`
+	Withheld     bool              `json:"withheld,omitempty" doc:"The caller has withheld its number from the customer who pays for the call"`
 	Routing      string            `json:"routing_number,omitempty" doc:"Routing number of a ported callee, used for routing and pricing"`
 	AreaName     string            `json:"area_name,omitempty" doc:"Current display name of the callee's area"`
 	SentCaller   string            `json:"sent_caller,omitempty"`

@@ -503,6 +503,8 @@ type AccountSettings struct {
 	OwnNumbers         string           `json:"own_numbers,omitzero" maxLength:"64" doc:"The number list with the caller numbers that this account is entitled to use. Calls from them get attestation A; default: the numbers of the account's phones"`
 	Record             uint32           `json:"record,omitzero" minimum:"0" maximum:"100" doc:"Record this percentage of the answered calls. Enter 100 to record every call. The media of a recorded call is always relayed; example: 100; default: 0"`
 	RecordAnnouncement string           `json:"record_announcement,omitzero" enum:"nobody,caller,callee,both" doc:"Tell these parties at the start of a recorded call that the call is recorded; default: nobody"`
+	MaxDIDs            uint32           `json:"max_dids,omitzero" minimum:"0" maximum:"4294967295" doc:"The customer may pick offered DIDs in the portal until it has this many, and may release its DIDs. A range counts as one; default: the customer cannot pick or release DIDs"`
+	RouteDIDs          bool             `json:"route_dids,omitzero" doc:"In the portal, the customer may send its DIDs to its own gateways, phones and voice menus"`
 	InvoicePeriod      string           `json:"invoice_period,omitzero" enum:"manual,week,half-month,month" doc:"Issue an invoice at the end of each period, at midnight in the account's time zone. Weeks end on Sunday, and the first half of a month ends on the 15th"`
 	PaymentDays        uint16           `json:"payment_days,omitzero" minimum:"0" maximum:"365" doc:"An invoice is due this many days after its date; default: 14"`
 	LockOverdue        uint16           `json:"lock_overdue,omitzero" minimum:"0" maximum:"365" doc:"Reject the account's calls while an invoice is overdue by this many days or more. Emergency calls and the portal still work; default: never"`
@@ -921,7 +923,7 @@ type Profile struct {
 
 // RoutingSettings is what operators decide about routing gateways.
 type RoutingSettings struct {
-	Account         string        `json:"account" maxLength:"64" doc:"The carrier that we pay for these calls. Its rate table gives our cost"`
+	Account         string        `json:"account" maxLength:"64" doc:"The carrier that we pay for these calls. Its rate table gives our cost. A gateway without prefixes may belong to a customer, and then receives the calls to that customer's DIDs"`
 	Addrs           []string      `json:"addrs,omitzero" nullable:"false" maxItems:"32" doc:"The carrier's signalling addresses, tried in this order. The default port is 5060 for SIP and 1720 for H.323; example: 203.0.113.20,203.0.113.21:5080"`
 	Host            string        `json:"host,omitzero" maxLength:"256" doc:"The carrier's host name or SIP domain. It is resolved by DNS if no IP addresses are set; example: sip.example.com"`
 	Transport       string        `json:"transport,omitzero" enum:"udp,tcp,tls" doc:"The protocol over which SIP messages are sent to the carrier; default: udp"`
@@ -1015,7 +1017,7 @@ func (c *Client) DeleteRoutingGateway(ctx context.Context, id string) (Done, err
 
 // MappingSettings is what operators decide about mapping gateways.
 type MappingSettings struct {
-	Account          string      `json:"account" maxLength:"64" doc:"The customer that pays for these calls"`
+	Account          string      `json:"account" maxLength:"64" doc:"The customer that pays for these calls. A gateway that only delivers calls to DIDs may belong to a carrier"`
 	RateTable        string      `json:"rate_table,omitzero" maxLength:"64" doc:"Price these calls with this rate table instead of the account's rate table; default: the account's rate table"`
 	Addrs            []string    `json:"addrs,omitzero" nullable:"false" maxItems:"32" doc:"The addresses or networks from which the customer sends calls. Leave empty to identify the customer by user name and password only; example: 203.0.113.10,198.51.100.0/24"`
 	Port             uint16      `json:"port,omitzero" minimum:"0" maximum:"65535" doc:"Accept calls only from this SIP port; example: 5060; default: any port"`
@@ -1037,6 +1039,8 @@ type MappingSettings struct {
 	SameAreaRates    string      `json:"same_area_rates,omitzero" maxLength:"64" doc:"Price calls within one area, such as intrastate calls, with this rate table"`
 	UnknownAreaRates string      `json:"unknown_area_rates,omitzero" maxLength:"64" doc:"Price a call with this rate table if its caller or callee belongs to no area"`
 	AllowTransfer    bool        `json:"allow_transfer,omitzero" doc:"Accept this gateway's requests to transfer a call (SIP REFER). The gateway's account pays for the new call"`
+	DeliversDIDs     bool        `json:"delivers_dids,omitzero" doc:"A carrier sends the calls to our DIDs through this gateway. The DID's customer pays for such a call, and the gateway's account does not. If the account is a carrier, the gateway can call only DIDs"`
+	OwnCallers       bool        `json:"own_callers,omitzero" doc:"Reject a call unless its caller number is a DID or phone of the gateway's account, or is on the account's list of own numbers"`
 	NoFastConnect    bool        `json:"no_fast_connect,omitzero" doc:"Negotiate the audio by H.245 (slow start) instead of Fast Connect. Use this if calls with this gateway connect without audio"`
 	NoTunnelling     bool        `json:"no_tunnelling,omitzero" doc:"Send H.245 messages on a separate TCP connection instead of inside the call signalling messages"`
 	G729Names        string      `json:"g729_names,omitzero" enum:"both,g729,g729a" doc:"The names under which G.729 is offered to this gateway. The audio is the same, but some gateways accept only one of the names; default: both"`
@@ -1561,6 +1565,72 @@ func (c *Client) PatchAccessNumber(ctx context.Context, id string, p Patch, on .
 // DeleteAccessNumber removes the access number with the given name, unless it is in use.
 func (c *Client) DeleteAccessNumber(ctx context.Context, id string) (Done, error) {
 	return c.DeleteObject(ctx, fsm.EntityNamed("access number"), id)
+}
+
+// DIDSettings is what operators decide about DIDs.
+type DIDSettings struct {
+	Last                 string         `json:"last,omitzero" maxLength:"63" doc:"Makes this DID a range that ends at this number. A range is rented and routed as a whole, and its fees are for the whole range; example: 442079460099; default: a single number"`
+	Account              string         `json:"account,omitzero" maxLength:"64" doc:"The customer that rents the DID and pays for its incoming calls. Clear this setting to release the DID"`
+	ReservedFor          string         `json:"reserved_for,omitzero" maxLength:"64" doc:"Keep the DID for this customer. No other customer can get it"`
+	Offered              bool           `json:"offered,omitzero" doc:"Customers may pick the DID in the portal while it is free. This needs a currency"`
+	NoRest               bool           `json:"no_rest,omitzero" doc:"Another customer may get the DID as soon as it is released. Otherwise the DID first rests for DID_REST_DAYS"`
+	Gone                 bool           `json:"gone,omitzero" doc:"The DID was returned to its supplier or ported away. Its fees stop, and calls to it are routed like calls to any other number"`
+	Note                 string         `json:"note,omitzero" maxLength:"256" doc:"Free text for your own use. It has no effect on calls"`
+	Gateway              string         `json:"gateway,omitzero" maxLength:"64" doc:"Send calls to this routing gateway, such as the customer's PBX. The gateway's account is not paid for these calls"`
+	Phone                string         `json:"phone,omitzero" maxLength:"64" doc:"Send calls to this phone of the customer"`
+	AccessNumber         string         `json:"access_number,omitzero" maxLength:"64" doc:"Answer calls with the voice menu or service of this access number"`
+	Forward              string         `json:"forward,omitzero" maxLength:"63" doc:"Forward calls to this number. The customer also pays for the outgoing call, at its usual rates; example: 447700900123"`
+	MaxCalls             uint32         `json:"max_calls,omitzero" minimum:"0" maximum:"4294967295" doc:"The highest number of concurrent calls to the DID. Further callers get a busy signal; default: no limit"`
+	FallbackGateway      string         `json:"fallback_gateway,omitzero" maxLength:"64" doc:"If the target is unreachable, is busy or does not answer, send the call to this routing gateway"`
+	FallbackPhone        string         `json:"fallback_phone,omitzero" maxLength:"64" doc:"If the target is unreachable, is busy or does not answer, send the call to this phone of the customer"`
+	FallbackAccessNumber string         `json:"fallback_access_number,omitzero" maxLength:"64" doc:"If the target is unreachable, is busy or does not answer, send the call to this access number"`
+	FallbackForward      string         `json:"fallback_forward,omitzero" maxLength:"63" doc:"If the target is unreachable, is busy or does not answer, forward the call to this number at the customer's expense; example: 447700900123"`
+	FallbackAfter        Seconds        `json:"fallback_after,omitzero" minimum:"0" maximum:"3162240000" doc:"How long the target rings before the call goes to the fallback; default: 20s"`
+	RateTable            string         `json:"rate_table,omitzero" maxLength:"64" doc:"The customer pays for incoming calls at the rate that this table has for the DID; default: incoming calls are free"`
+	SetupFee             billing.Amount `json:"setup_fee,omitzero" doc:"The customer pays this fee when it gets the DID; example: 5.00"`
+	MonthlyFee           billing.Amount `json:"monthly_fee,omitzero" doc:"The customer pays this fee in advance, on the first day of each month; example: 2.50"`
+	WholeMonth           bool           `json:"whole_month,omitzero" doc:"Charge the full monthly fee for the first month. Otherwise only the remaining days are charged"`
+	Currency             string         `json:"currency,omitzero" maxLength:"64" doc:"The currency of the customer's and the resellers' prices. Only a customer with this currency can get the DID; example: USD; default: the customer's currency"`
+	FeesFrom             Time           `json:"fees_from,omitzero" doc:"Book no set-up fees or monthly fees before this time. Use it for DIDs that another system has already billed; example: 2030-01-01; default: immediately"`
+	ResellerRateTable    string         `json:"reseller_rate_table,omitzero" maxLength:"64" doc:"If the customer belongs to a reseller, the reseller pays for incoming calls at the rates of this table; default: the customer's rates"`
+	ResellerSetupFee     billing.Amount `json:"reseller_setup_fee,omitzero" doc:"If the customer belongs to a reseller, the reseller pays this set-up fee; example: 4.00; default: the customer's fee"`
+	ResellerMonthlyFee   billing.Amount `json:"reseller_monthly_fee,omitzero" doc:"If the customer belongs to a reseller, the reseller pays this monthly fee; example: 2.00; default: the customer's fee"`
+	Supplier             string         `json:"supplier,omitzero" maxLength:"64" doc:"The carrier from which we rent the DID. The costs below are in its currency"`
+	CostRateTable        string         `json:"cost_rate_table,omitzero" maxLength:"64" doc:"We pay the supplier for incoming calls at the rate that this table has for the DID; default: incoming calls cost nothing"`
+	SetupCost            billing.Amount `json:"setup_cost,omitzero" doc:"We pay the supplier this fee when the DID is added with that supplier; example: 1.00"`
+	MonthlyCost          billing.Amount `json:"monthly_cost,omitzero" doc:"We pay the supplier this fee on the first day of each month, even while no customer rents the DID; example: 0.80"`
+	CostWholeMonth       bool           `json:"cost_whole_month,omitzero" doc:"The supplier charges the full monthly fee for the first month. Otherwise it charges only the remaining days"`
+}
+
+// Entity implements [Settings].
+func (DIDSettings) Entity() *core.Entity { return fsm.EntityNamed("DID") }
+
+// DIDs returns a page of DIDs in the order of their names.
+func (c *Client) DIDs(ctx context.Context, q ObjectQuery) (List[DID], error) {
+	return fetch[DID](ctx, c, "/dids", q.values())
+}
+
+// DID returns the DID with the given name.
+func (c *Client) DID(ctx context.Context, id string) (out DID, r Receipt, err error) {
+	r, err = c.get(ctx, "/dids"+path(id), nil, &out)
+	return out, r, err
+}
+
+// PutDID creates the DID with the given name, or replaces all its settings.
+func (c *Client) PutDID(ctx context.Context, id string, s DIDSettings, on ...Condition) (out DID, r Receipt, err error) {
+	r, err = c.replace(ctx, "/dids"+path(id), s, &out, on...)
+	return out, r, err
+}
+
+// PatchDID changes some settings of the DID with the given name.
+func (c *Client) PatchDID(ctx context.Context, id string, p Patch, on ...Condition) (out DID, r Receipt, err error) {
+	r, err = c.patch(ctx, "/dids"+path(id), p, &out, on...)
+	return out, r, err
+}
+
+// DeleteDID removes the DID with the given name, unless it is in use.
+func (c *Client) DeleteDID(ctx context.Context, id string) (Done, error) {
+	return c.DeleteObject(ctx, fsm.EntityNamed("DID"), id)
 }
 
 // CardBatchSettings is what operators decide about card batches.

@@ -120,6 +120,8 @@ func CommandOf(e *core.Entity) (command, flags string) {
 		return "account " + e.Name(), ""
 	case core.SubjectArea, core.SubjectLookup:
 		return "number " + e.Name(), ""
+	case core.SubjectDID:
+		return "did", ""
 	case core.SubjectDomain:
 		return "phone domain", ""
 	case core.SubjectSigningKey:

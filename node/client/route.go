@@ -28,6 +28,7 @@ type Simulation struct {
 	Caller     string         `json:"caller,omitempty" doc:"Caller number after normalization"`
 	Callee     string         `json:"callee,omitempty" doc:"Callee number after normalization"`
 	Routing    string         `json:"routing_number,omitempty" doc:"Routing number of a ported callee, used for routing and pricing"`
+	DID        string         `json:"did,omitempty" doc:"The DID whose customer pays for this incoming call"`
 	Lookups    []string       `json:"lookups,omitempty" nullable:"false" doc:"Results of the number lookups"`
 	Currency   string         `json:"currency,omitempty"`
 	Rate       *CallRate      `json:"rate,omitempty" doc:"Rate that the customer would pay"`

@@ -49,6 +49,7 @@ var entityTexts = map[core.SubjectKind]entityText{
 	core.SubjectTrustList:       {"Manage the root certificates for verifying calls (STIR/SHAKEN)", "stir", `us --certificates "$(cat roots.pem)" --crls https://pa.example.com/sti.crl`},
 	core.SubjectMenu:            {"Manage voice menus (IVR)", "ivr", "closed --steps 'hello|play|welcome,bye|hangup|goodbye'"},
 	core.SubjectAccessNumber:    {"Manage the numbers of menus, calling cards, callbacks and the echo test", "ivr", "600 --service echo --free"},
+	core.SubjectDID:             {"Rent out numbers and route their incoming calls", "dids", "18005550100 --account acme --phone 1001 --rate-table toll-free --monthly-fee 2.50"},
 	core.SubjectBoundNumber:     {"Bind caller numbers to a card or an account", "cards", "447700900123 --account acme"},
 	core.SubjectCardBatch:       {"Manage batches of calling cards", "cards", "spring --value 10 --currency USD --rate-table sell"},
 	core.SubjectFraudRule:       {"Manage limits on calls to risky destinations", "fraud", "barred --prefixes 979 --action forbid"},

@@ -39,6 +39,9 @@ func (agent Branch) Redact(body any) (any, error) {
 		return agent.cdr(b), nil
 	case client.List[client.Account]:
 		replaceEach(b.Items, agent.account)
+	case client.List[client.DID]:
+		replaceEach(b.Items, Portal{}.did)
+	case client.List[client.DIDTarget]:
 	case client.List[client.Phone]:
 		replaceEach(b.Items, agent.phone)
 	case client.List[client.Transfer]:

@@ -37,6 +37,9 @@ func (p Portal) Redact(body any) (any, error) {
 	case client.OnlinePayment, client.List[client.OnlinePayment], client.List[client.PaymentOption]:
 	case client.CallWindow:
 		replaceEach(b.Items, p.call)
+	case client.List[client.DID]:
+		replaceEach(b.Items, p.did)
+	case client.List[client.DIDTarget]:
 	case client.List[client.Phone]:
 		replaceEach(b.Items, p.phone)
 	case client.List[client.CDR]:
@@ -81,7 +84,7 @@ func (Portal) account(a client.Account) client.Account {
 		Invoiced: a.Invoiced, Overdue: a.Overdue,
 		AccountSettings: client.AccountSettings{
 			Name: a.Name, Type: a.Type, Currency: a.Currency, Credit: a.Credit, RateTable: a.RateTable,
-			Locked: a.Locked, Expiry: a.Expiry, LowBalance: a.LowBalance, MaxCalls: a.MaxCalls,
+			MaxDIDs: a.MaxDIDs, RouteDIDs: a.RouteDIDs, Locked: a.Locked, Expiry: a.Expiry, LowBalance: a.LowBalance, MaxCalls: a.MaxCalls,
 		},
 	}
 }
@@ -100,16 +103,16 @@ func (p Portal) call(c client.Call) client.Call {
 		if c.Vendor != p.ID { // the call has just failed over to another carrier
 			return client.Call{ID: c.ID, State: c.State}
 		}
-		return client.Call{
+		return p.incomingCall(c, client.Call{
 			ID: c.ID, State: c.State, Account: c.Vendor, Egress: c.Egress, Callee: c.SentCallee, Started: c.Started, Answered: c.Answered,
 			Duration: c.Duration, Currency: c.VendorCurrency, Price: c.VendorPrice, Cost: c.VendorCost, MediaB: c.MediaB,
-		}
+		})
 	}
-	return client.Call{
+	return p.incomingCall(c, client.Call{
 		ID: c.ID, State: c.State, Account: c.Account, Ingress: c.Ingress, Caller: c.Caller, Callee: c.Callee, Source: c.Source,
 		SIPCallID: c.SIPCallID, Started: c.Started, Answered: c.Answered, Duration: c.Duration,
 		Currency: c.Currency, Price: c.Price, Prefix: c.Prefix, Area: c.Area, Cost: c.Cost, Reserved: c.Reserved, MediaA: c.MediaA,
-	}
+	})
 }
 
 func (p Portal) cdr(r client.CDR) client.CDR {
@@ -126,14 +129,14 @@ func (p Portal) cdr(r client.CDR) client.CDR {
 		out.Rate, out.Billed, out.Fee, out.Currency, out.Packages = r.Rate, r.Billed, r.Fee, r.Currency, r.Packages
 		out.Tax, out.TaxRate, out.Unrelayed, out.AreaName = r.Tax, r.TaxRate, r.Unrelayed, r.AreaName
 		out.ProtocolA, out.Identity = r.ProtocolA, r.Identity
-		return out
+		return p.incomingCDR(r, out)
 	}
 	// Do not show the calling number to the carrier. The CDR contains that number even if it was withheld in the call.
 	out.Vendor, out.Egress, out.EgressAddr, out.SIPCallIDB, out.MediaB = r.Vendor, r.Egress, r.EgressAddr, r.SIPCallIDB, r.MediaB
 	out.Callee, out.SentCallee = r.SentCallee, r.SentCallee
 	out.CostRate, out.Cost, out.CostCurrency = r.CostRate, r.Cost, r.CostCurrency
 	out.CostTax, out.Unsold, out.ProtocolB = r.CostTax, r.Unsold, r.ProtocolB
-	return out
+	return p.incomingCDR(r, out)
 }
 
 func (p Portal) traffic(t client.Traffic) client.Traffic {

@@ -34,7 +34,7 @@ var collections = map[access.Resource][]string{
 	access.Rates:      {"rate-tables", "calendars", "exchange-rates"},
 	access.Gateways:   {"gateways", "gateway-groups", "time-rules", "header-rules", "routes"},
 	access.Phones:     {"phones", "domains"},
-	access.Numbers:    {"numbers", "number-lists", "number-groups", "number-tables", "areas", "lookups", "menus", "access-numbers", "signing-keys", "trust-lists"},
+	access.Numbers:    {"numbers", "number-lists", "number-groups", "number-tables", "areas", "lookups", "menus", "access-numbers", "dids", "signing-keys", "trust-lists"},
 	access.Fraud:      {"blacklist", "fraud-rules", "fraud-incidents", "network-lists"},
 	access.Calls:      {"calls", "sounds", "prompts", "traces"},
 	access.CDRs:       {"cdrs"},
@@ -69,6 +69,15 @@ var exceptions = map[string]access.Rights{
 	"put-access-number":    {access.Numbers: edit, access.Payments: edit},
 	"patch-access-number":  {access.Numbers: edit, access.Payments: edit},
 	"delete-access-number": {access.Numbers: edit, access.Payments: edit},
+
+	// A DID sets prices and books fees.
+	"put-did":          {access.Numbers: edit, access.Payments: edit},
+	"patch-did":        {access.Numbers: edit, access.Payments: edit},
+	"delete-did":       {access.Numbers: edit, access.Payments: edit},
+	"import-dids":      {access.Numbers: edit, access.Payments: edit},
+	"order-did":        {access.Numbers: edit, access.Payments: edit},
+	"list-did-offers":  {access.Numbers: view},
+	"list-did-targets": {access.Numbers: view},
 
 	// These operations use POST, but change nothing.
 	"make-price-list": {access.Rates: view},

@@ -1,6 +1,7 @@
 package view
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"reflect"
@@ -13,6 +14,7 @@ import (
 	"tandem/fsm/access"
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
+	"tandem/fsm/dids"
 	"tandem/fsm/schema"
 	"tandem/node/client"
 )
@@ -72,7 +74,12 @@ func CommandFields(out map[string]string, command reflect.Value) {
 				out[name] = x.String()
 			}
 			continue
-		case calls.Dial: // a callback has two Dial fields, so their keys need a prefix
+		case []dids.DID:
+			for i := range x {
+				out[x[i].Number] = cmp.Or(settingsText(&x[i]), "no settings")
+			}
+			continue
+		case calls.Dial, dids.Target: // a command can have two such fields, so their keys need a prefix
 			dial := map[string]string{}
 			CommandFields(dial, v)
 			for field, value := range dial {
@@ -96,6 +103,15 @@ func CommandFields(out map[string]string, command reflect.Value) {
 			out[name] = fmt.Sprint(v.Interface())
 		}
 	}
+}
+
+// settingsText returns the settings of a record that are set, in the form name=value.
+func settingsText(r core.Record) string {
+	var words []string
+	for _, f := range schema.Of(r).Where((*schema.Field).IsSet) {
+		words = append(words, f.Name+"="+f.String())
+	}
+	return strings.Join(words, " ")
 }
 
 // AuditHash returns the hash of an audit entry in hexadecimal.

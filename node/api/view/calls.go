@@ -56,7 +56,7 @@ func Call(st *fsm.State, c *calls.Call) client.Call {
 		talk := max(at.Sub(c.Answered), 0)
 		out.Duration, out.Cost = client.Seconds(talk), min(c.Cover().Cost(talk-c.Unrelayed(at)), c.Reserved)
 	}
-	out.Identity = showIdentity(c.Identity)
+	out.Identity, out.DID, out.Withheld = showIdentity(c.Identity), c.DID, c.Withheld
 	showControl(c, at, &out)
 	return out
 }
@@ -102,7 +102,7 @@ func CDR(r *calls.CDR, serials core.Serials) client.CDR {
 		Packages: showPrepaid(r.Prepaid), Detail: r.Detail, ChargeSeq: serials.Transfer(r.ChargeSeq), CostSeq: serials.Transfer(r.CostSeq),
 	}
 	out.Caller, out.Callee = r.Numbers()
-	out.Method = r.Mode.Method()
+	out.Method, out.DID, out.Withheld = r.Method(), r.DID, r.Withheld
 	out.Identity, out.Signed, out.Categories = showIdentity(r.Identity), showSignature(r.Signed()), r.Identity.Value().Categories
 	if !r.Source.IsZero() {
 		out.ProtocolA = r.ProtocolA.String()

@@ -138,7 +138,7 @@ func Measured(q *directory.Quality) client.Measured {
 // The argument offered is the codec that the caller offers, or empty.
 func Simulation(st *fsm.State, x *calls.Explanation, offered string) client.Simulation {
 	out := client.Simulation{
-		Code: x.Code.String(), Detail: x.Detail, SIPStatus: x.Refusal.Status, Ingress: x.Ingress, Account: x.Account,
+		Code: x.Code.String(), Detail: x.Detail, SIPStatus: x.Refusal.Status, Ingress: x.Ingress, Account: x.Account, DID: x.DID,
 		Caller: x.Caller, Callee: x.Callee, Routing: x.Ported.Routing, Quota: client.Seconds(x.Talk), Prepaid: client.Seconds(x.Prepaid),
 		Candidates: []client.Candidate{}, Skipped: showSkipped(x.Skipped), Order: x.Order.String(),
 	}

@@ -213,8 +213,9 @@ func (c Caller) Present(candidate *calls.Candidate, host string, phone bool) (se
 	case hide:
 		headers.Add("Privacy", "id")
 	}
-	if candidate.Forward != "" {
-		by := diversion{user: strings.TrimPrefix(candidate.Gateway, core.PhonePrefix), reason: string(candidate.Forward), counter: "1"}
+	if candidate.Forward != "" && !candidate.Local {
+		_, forwarder, _ := strings.Cut(candidate.Gateway, ":") // a phone or a DID
+		by := diversion{user: forwarder, reason: string(candidate.Forward), counter: "1"}
 		headers.Add("Diversion", by.header(host, nil, true))
 	}
 	if out.Diversion && in.Trusted {

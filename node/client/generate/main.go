@@ -151,7 +151,7 @@ func tags(f *schema.Field) string {
 	return strings.Join(out, " ")
 }
 
-var initialisms = strings.Fields("ACD ASR CPS DTMF ID IPs NAT PAI PDD PPI RPID RTP SDP SRTP TOTP URL")
+var initialisms = strings.Fields("ACD ASR CPS DIDs DTMF ID IPs NAT PAI PDD PPI RPID RTP SDP SRTP TOTP URL")
 
 // identifier converts a name such as "max_cps" or "rate table" to an exported Go name (MaxCPS, RateTable).
 func identifier(name string) string {

@@ -29,7 +29,7 @@ func recordOf(r *calls.CDR, serials core.Serials) target.Record {
 		stored, _ := json.Marshal(r.Stored.Map()) // cannot fail for strings
 		out.Stored = string(stored)
 	}
-	out.Method, out.Unrelayed, out.Unsold = r.Mode.Method(), r.Unrelayed(), r.Unsold
+	out.Method, out.Unrelayed, out.Unsold = r.Method(), r.Unrelayed(), r.Unsold
 	if out.Identity = r.Identity.Value(); r.Signed() != nil {
 		out.Signed = *r.Signed()
 	}

@@ -120,7 +120,7 @@ var columns = []column{
 	{"sip_call_id_a", "Call-ID of the caller's leg", func(r *Record) any { return r.SIPCallIDA }},
 	{"sip_call_id_b", "Call-ID of the callee's leg", func(r *Record) any { return r.SIPCallIDB }},
 	{"node", "node that ended the call", func(r *Record) any { return r.Node }},
-	{"method", "billing method: caller, external, or empty if nobody pays", func(r *Record) any { return r.Method }},
+	{"method", "billing method: caller, callee (a call to a DID), external, or empty if nobody pays", func(r *Record) any { return r.Method }},
 	{"unrelayed_ms", "part of the duration without voice, which the customer does not pay for", func(r *Record) any { return r.Unrelayed.Milliseconds() }},
 	{"unsold_ms", "time beyond the duration that the carrier is paid for", func(r *Record) any { return r.Unsold.Milliseconds() }},
 	{"stored", "values that header rules have stored, as a JSON object in a string, or empty", func(r *Record) any { return r.Stored }},

@@ -364,6 +364,7 @@ function Legs({ of: r }: { of: CDR }) {
             of={[
               [t("Caller"), r.sent_caller],
               [t("Callee"), r.sent_callee],
+              [t("DID"), r.did && <Ref path="/dids" id={r.did} />],
               [t("Account"), r.vendor && <Ref path="/accounts" id={r.vendor} />],
               [t("Routing gateway"), <Ref path="/gateways/routing" id={r.egress} />],
               [t("Cost"), money(r.cost, r.cost_currency)],

@@ -3,6 +3,7 @@ export { Profile, Sessions, Tokens } from "./access";
 export { Blacklist } from "./blacklist";
 export { Calls } from "./calls";
 export { BatchCards } from "./cards";
+export { Inventory, InventoryFiles, OwnDIDs } from "./dids";
 export { MenuEditor } from "./menu-editor";
 export { HeaderTrial, TrialLink } from "./header-trial";
 export { Help } from "./help";

@@ -37,6 +37,7 @@ type Props<T> = { entity: Entity; extras: Extras<T> };
 /** Ref names an object, with a link for users who may follow it. */
 export function Ref({ path, id }: { path: string; id?: string }) {
   if (id?.startsWith("phone:")) return <Ref path="/phones" id={id.slice("phone:".length)} />;
+  if (id?.startsWith("did:")) return <>DID {id.slice("did:".length)}</>;
   return id && may(`GET ${path}`) ? <a href={to(path, { open: id })}>{id}</a> : <>{id}</>;
 }
 

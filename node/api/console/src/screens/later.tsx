@@ -47,3 +47,6 @@ export const Tokens = later("Tokens");
 export const Traceback = later("Traceback");
 export const Trend = later("Trend");
 export const Upgrade = later("Upgrade");
+export const Inventory = later("Inventory");
+export const InventoryFiles = later("InventoryFiles");
+export const OwnDIDs = later("OwnDIDs");

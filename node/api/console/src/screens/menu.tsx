@@ -16,6 +16,9 @@ import {
   Help,
   Invoices,
   OnlinePayments,
+  Inventory,
+  InventoryFiles,
+  OwnDIDs,
   Parameters,
   Profile,
   Reconcile,
@@ -65,6 +68,11 @@ const customerLogins = (): typeof users => ({
   readOnly: (user) => user.account === ownAgent(),
 });
 
+function dids() {
+  const described = entities.value.find((e) => e.path === "/dids");
+  return screen("/dids", t("DIDs"), isStaff() ? described && <Inventory entity={described} /> : <OwnDIDs />);
+}
+
 const home = (): Screen => ({ path: "/", title: t("Overview"), content: ownAgent() ? <AgentOverview /> : <Overview /> });
 
 /** menu returns the screens that the user may see, in at most eight groups. Rarely used groups start folded. */
@@ -78,6 +86,7 @@ export function menu(): [heading: string, screens: Screen[], folded?: boolean][]
         entity("/gateways/mapping", mappingGateways),
         entity("/phones", phones),
         entity("/domains"),
+        dids(),
       ],
     ],
     [
@@ -94,6 +103,7 @@ export function menu(): [heading: string, screens: Screen[], folded?: boolean][]
       t("Numbers"),
       [
         screen("/numbers", t("Find a number"), <NumberSearch />),
+        screen("/did-files", t("Import or export DIDs"), <InventoryFiles />, "GET /dids/export"),
         screen("/blacklist", t("Blacklist"), <Blacklist />),
         ...["/number-lists", "/number-groups"].map((path) => entity(path, numberSets(path))),
         entity("/number-tables", numberTables),

@@ -41,6 +41,7 @@ const commands: Record<string, string> = {
   sink: "cdr sink",
   certificate: "cluster certificate",
   role: "user role",
+  DID: "did",
 };
 
 /** commandOf says how the command line calls an entity. */

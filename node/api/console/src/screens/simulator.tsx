@@ -68,13 +68,14 @@ function stepsOf(s: Simulation, dialled: string): { title: string; refusals: str
       facts: s.ingress && (
         <>
           {t("Mapping gateway")} <Ref path="/gateways/mapping" id={s.ingress} /> · {t("Account")} {account}
+          {s.did && ` · ${t("The customer of DID {0} pays.", s.did)}`}
           {s.protocol && ` · ${protocolName(s.protocol)}`}
         </>
       ),
     },
     {
       title: t("Numbers"),
-      refusals: ["bad-number", "caller-forbidden", "callee-forbidden"],
+      refusals: ["bad-number", "unallocated", "caller-forbidden", "callee-forbidden"],
       passed: `${dialled} → ${s.routing_number ?? s.callee}`,
       facts: s.lookups?.join(" · "),
     },

@@ -1,0 +1,222 @@
+// The inventory of DIDs for the staff, and the screen on which customers and resellers pick and route numbers.
+import { useState } from "preact/hooks";
+import { change, download, identity } from "../lib/api";
+import { useGet, useList, usePages } from "../lib/data";
+import { command } from "../lib/export";
+import { child, go, here, useRoute, withQuery } from "../lib/route";
+import type { Entity } from "../lib/schema";
+import { may, ownAgent } from "../lib/session";
+import { clock, count, label, money, t } from "../lib/text";
+import type { Account, DID, DIDImport, DIDTarget } from "../lib/types";
+import { Task, toast } from "../ui/feedback";
+import { Action, Form, Input, type Values } from "../ui/form";
+import { Badge, Card, Facts, Filter, Page } from "../ui/layout";
+import { type Column, Table } from "../ui/table";
+import { Entities, type Extras, Ref } from "./entities";
+import { useSettled } from "./entity-list";
+
+const numbers = (n: DID) => (n.last ? `${n.number} – ${n.last}` : n.number);
+
+const targetOf = (n: DID): DIDTarget => ({
+  gateway: n.gateway,
+  phone: n.phone,
+  access_number: n.access_number,
+  forward: n.forward,
+});
+
+const fallbackOf = (n: DID): DIDTarget => ({
+  gateway: n.fallback_gateway,
+  phone: n.fallback_phone,
+  access_number: n.fallback_access_number,
+  forward: n.fallback_forward,
+});
+
+function describe({ gateway, phone, access_number, forward }: DIDTarget) {
+  if (gateway) return t("Gateway {0}", gateway);
+  if (phone) return t("Phone {0}", phone);
+  if (access_number) return t("Voice menu {0}", access_number);
+  return forward ? t("Forwarded to {0}", forward) : "";
+}
+
+function State({ of }: { of: DID }) {
+  if (of.suspended) return <Badge tone="bad">{t("Suspended for arrears")}</Badge>;
+  return <Badge tone={of.state === "assigned" ? "good" : "plain"}>{states()[of.state]}</Badge>;
+}
+
+const states = () => ({
+  free: t("Unassigned"),
+  reserved: t("Kept for a customer"),
+  assigned: t("Assigned"),
+  resting: t("Resting"),
+  gone: t("No longer ours"),
+});
+
+const inventory = (): Extras<DID> => ({
+  views: Object.entries(states()).map(([name, title]) => ({ name, title, where: `state=${name}` })),
+  bulk: [
+    { title: t("Offer in the portal"), patch: () => ({ offered: true }) },
+    { title: t("Release"), patch: () => ({ account: null }) },
+  ],
+  columns: () => [
+    [t("Last number of range"), (n) => n.last, undefined, "last"],
+    [label("state"), (n) => <State of={n} />, undefined, "state"],
+    [t("Customer account"), (n) => <Ref path="/accounts" id={n.account} />, undefined, "account"],
+    [t("Calls go to"), (n) => describe(targetOf(n))],
+    [t("Monthly fee"), (n) => n.monthly_fee && money(n.monthly_fee, n.currency), "number", "monthly_fee"],
+    [t("Supplier account"), (n) => <Ref path="/accounts" id={n.supplier} />, undefined, "supplier"],
+    [t("Live calls"), (n) => count(n.live), "number", "live"],
+  ],
+  summary: (n) => (
+    <Card>
+      <Facts
+        of={[
+          [label("state"), <State of={n} />],
+          [t("Assigned or released"), n.since && clock(n.since)],
+          [t("Rests until"), n.rests_until && clock(n.rests_until)],
+          [t("Price per minute"), n.price && money(n.price, n.currency)],
+        ]}
+      />
+    </Card>
+  ),
+});
+
+export const Inventory = ({ entity }: { entity: Entity }) => <Entities entity={entity} extras={inventory()} />;
+
+export function InventoryFiles() {
+  const [file, setFile] = useState<File>();
+
+  async function run({ dry_run }: Values, key: string) {
+    const done = await change<DIDImport>("POST", withQuery("/dids/import", { dry_run: !!dry_run }), { body: file, key });
+    const rows = [count(done.rows), count(done.new)];
+    toast(
+      done.dry_run
+        ? t("The file is valid. It has {0} DIDs, {1} of them new.", ...rows)
+        : t("Imported {0} DIDs, {1} of them new.", ...rows),
+    );
+  }
+
+  const save = <Task title={t("Export CSV")} run={() => download("/dids/export", "dids.csv")} />;
+  return (
+    <Page title={t("Import or export DIDs")} actions={save} command={command("did export")}>
+      {may("POST /dids/import") && (
+        <Card>
+          <Form submit={t("Import the file")} run={run} disabled={!file}>
+            <label class="drop">
+              {file?.name ??
+                t("Drop a CSV file here. Its first line names the columns, as in an export. Only the column number is required.")}
+              <input type="file" onChange={(e) => setFile(e.currentTarget.files?.[0])} />
+            </label>
+            <Input name="dry_run" type="checkbox" title={t("Only check the file")} />
+          </Form>
+        </Card>
+      )}
+    </Page>
+  );
+}
+
+/** OwnDIDs shows a customer's DIDs and the DIDs that it can pick. A reseller chooses the customer first. */
+export function OwnDIDs() {
+  const { customer } = useRoute().query;
+  const id = ownAgent() ? customer : identity.value?.account;
+  const account = useGet<Account>(!!id && child("/accounts", id)).data;
+  return (
+    <Page title={t("DIDs")}>
+      {ownAgent() && (
+        <Card>
+          <Form inline query submit={t("Show")} run={(values) => go(here({ customer: values.customer }))}>
+            <Input name="customer" title={t("Customer account")} value={customer} suggest="/accounts" />
+          </Form>
+        </Card>
+      )}
+      {(account || !id) && <Rented account={account} />}
+      {!!account?.max_dids && <Offers account={account} />}
+    </Page>
+  );
+}
+
+const ordering = "POST /accounts/{id}/did-orders";
+
+const order = (account: Account, body: object, key: string) =>
+  change("POST", `${child("/accounts", account.id)}/did-orders`, { body, key });
+
+const prices = (currency?: string): Column<DID>[] => [
+  [t("Monthly fee"), (n) => money(n.monthly_fee, currency), "number"],
+  [t("Price per minute"), (n) => n.price && money(n.price, currency), "number"],
+];
+
+function Rented({ account }: { account?: Account }) {
+  const targets = useList<DIDTarget>(!!account?.route_dids && `${child("/accounts", account.id)}/did-targets`).data?.items ?? [];
+
+  function actions(n: DID) {
+    if (!account) return <Ref path="/accounts" id={n.account} />;
+    const valueOf = (target: DIDTarget) => JSON.stringify(target);
+    const all = [{}, targetOf(n), fallbackOf(n), ...targets];
+    const options = [...new Map(all.map((target) => [valueOf(target), describe(target) || t("Nowhere")]))];
+    const route = ({ target, fallback }: Values, key: string) =>
+      order(account, { number: n.number, action: "route", target: JSON.parse(target), fallback: JSON.parse(fallback) }, key);
+    return (
+      <div class="row">
+        {account.route_dids && (
+          <Action title={t("Change the target")} subject={numbers(n)} needs={ordering} run={route}>
+            <Input name="target" title={t("Calls go to")} value={valueOf(targetOf(n))} options={options} />
+            <Input name="fallback" title={t("If nobody answers there")} value={valueOf(fallbackOf(n))} options={options} />
+          </Action>
+        )}
+        {!!account.max_dids && (
+          <Action
+            title={t("Release")}
+            subject={numbers(n)}
+            needs={ordering}
+            danger
+            run={(_, key) => order(account, { number: n.number, action: "release" }, key)}
+          >
+            <p>{t("Calls to this number stop at once. The fee for the current month is not refunded.")}</p>
+          </Action>
+        )}
+      </div>
+    );
+  }
+
+  return (
+    <Card title={t("Rented numbers")}>
+      <Table
+        list={usePages<DID>("/dids", { account: account?.id })}
+        columns={[
+          [t("Number"), numbers],
+          [label("state"), (n) => <State of={n} />],
+          [t("Calls go to"), (n) => describe(targetOf(n))],
+          [t("If nobody answers there"), (n) => describe(fallbackOf(n))],
+          ...prices(account?.currency),
+          [t("Actions"), actions],
+        ]}
+      />
+    </Card>
+  );
+}
+
+function Offers({ account }: { account: Account }) {
+  const prefix = useSettled(useRoute().query.prefix).replace(/\D/g, "");
+  const pick = (n: DID) => (
+    <Action
+      title={t("Rent")}
+      subject={numbers(n)}
+      needs={ordering}
+      run={(_, key) => order(account, { number: n.number, action: "pick" }, key)}
+    >
+      <p>{t("The set-up fee and the first month are charged now. You may rent up to {0} numbers.", account.max_dids)}</p>
+    </Action>
+  );
+  return (
+    <Card title={t("Available numbers")} actions={<Filter name="prefix" hint={t("Number starts with")} />}>
+      <Table
+        list={usePages<DID>(`${child("/accounts", account.id)}/did-offers`, { prefix })}
+        columns={[
+          [t("Number"), numbers],
+          [t("Set-up fee"), (n) => money(n.setup_fee, account.currency), "number"],
+          ...prices(account.currency),
+          [t("Actions"), pick],
+        ]}
+      />
+    </Card>
+  );
+}

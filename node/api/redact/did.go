@@ -1,0 +1,44 @@
+package redact
+
+import "tandem/node/client"
+
+// did hides the supplier, the costs, the resellers' prices and the provider's notes.
+func (Portal) did(n client.DID) client.DID {
+	n.DIDSettings = client.DIDSettings{
+		Last: n.Last, Account: n.Account, MaxCalls: n.MaxCalls,
+		Gateway: n.Gateway, Phone: n.Phone, AccessNumber: n.AccessNumber, Forward: n.Forward, FallbackAfter: n.FallbackAfter,
+		FallbackGateway: n.FallbackGateway, FallbackPhone: n.FallbackPhone, FallbackAccessNumber: n.FallbackAccessNumber, FallbackForward: n.FallbackForward,
+		SetupFee: n.SetupFee, MonthlyFee: n.MonthlyFee, WholeMonth: n.WholeMonth, Currency: n.Currency,
+	}
+	if n.Account == "" {
+		n.Since = client.Time{}
+	}
+	return n
+}
+
+// anonymous replaces a caller number that the callee must not see.
+const anonymous = "anonymous"
+
+// incomingCall adjusts the redacted form of a live call that concerns a DID. In a call to a DID, the carrier is on the
+// caller's side and the customer is on the callee's side, so each must not see the leg that it sees in other calls.
+func (Portal) incomingCall(c, out client.Call) client.Call {
+	if out.DID = c.DID; c.Withheld && out.Caller != "" {
+		out.Caller = anonymous
+	}
+	if c.DID != "" {
+		out.Ingress, out.Egress, out.Source, out.SIPCallID, out.Callee = "", "", "", "", c.Callee
+	}
+	return out
+}
+
+// incomingCDR is like incomingCall, for a CDR.
+func (Portal) incomingCDR(r, out client.CDR) client.CDR {
+	if out.DID = r.DID; r.Withheld && out.Account != "" {
+		out.Caller, out.RawCaller, out.Identity = anonymous, anonymous, nil
+	}
+	if r.DID != "" {
+		out.Ingress, out.Source, out.SIPCallIDA, out.RawCallee = "", "", "", ""
+		out.Egress, out.EgressAddr, out.SIPCallIDB, out.SentCallee, out.Callee = "", "", "", "", r.Callee
+	}
+	return out
+}
