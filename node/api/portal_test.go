@@ -62,6 +62,9 @@ func TestPortalSeesOnlyItsOwn(t *testing.T) {
 				// TestPortalForwarding and TestOnlinePayment cover the changes that a portal user may make.
 				continue
 			}
+			if request == "POST /accounts/"+account+"/did-orders" { // see TestDIDsInThePortal
+				continue
+			}
 			switch answer := v.send(request, ""); {
 			case answer.Code == http.StatusOK && strings.HasPrefix(request, "GET"):
 				seen += answer.Body.String()
