@@ -259,7 +259,8 @@ func (s *State) inherit(row *RateRow, given RateFields, old []RateRow, t *RateTa
 		was = &RateRow{First: 1, Next: 1}
 		l := lookup{index: s.ratesOf(k), edits: s.ix.changed[k]}
 		s.prepare(&l, t, &Query{Number: row.Prefix}, row.From.Time())
-		if price, _ := l.find(); price.row != nil {
+		var price, surcharge match
+		if l.find(&price, &surcharge); price.row != nil {
 			price.row.unpack(was, price.rows.texts)
 		}
 		if adds {

@@ -89,43 +89,43 @@ type match struct {
 	rank rank
 }
 
-// find returns the row that prices the call, and the surcharge that is added to it. It searches for each separately,
+// find stores the row that prices the call, and the surcharge that is added to it. It searches for each separately,
 // from the longest prefix to the shortest.
-func (l *lookup) find() (price, surcharge match) {
+func (l *lookup) find(price, surcharge *match) {
 	n := l.query.Number
 	for length := min(len(n), billing.MaxPrefix); length >= 0; length-- {
 		var rows PackedRates
 		rows, length = l.s.longest(l.index, l.edits, n[:length])
-		if price.row == nil {
-			price = l.choose(rows, false, nil)
+		if price.row == nil && len(rows.rows) == 1 && rows.rows[0].holds(l.dates) { // most prefixes have a single plain row
+			price.rows, price.row, price.rank = rows, &rows.rows[0], rankBase
+		} else if price.row == nil {
+			l.choose(price, &rows, false, nil)
 		}
 		if surcharge.row == nil && l.index.classes.surcharges {
-			surcharge = l.choose(rows, true, nil)
+			l.choose(surcharge, &rows, true, nil)
 		}
 		if price.row != nil && (surcharge.row != nil || !l.index.classes.surcharges) {
 			break
 		}
 	}
-	return price, surcharge
 }
 
-// choose returns the price or the surcharge that applies to the call, among the rows of one prefix. If several classes
-// have the highest rank, the dearest applies. The argument hours may hold the parsed period of each row.
-func (l *lookup) choose(rows PackedRates, surcharge bool, hours []core.Hours) (best match) {
+// choose stores in best the price or the surcharge that applies to the call, among the rows of one prefix. If several
+// classes have the highest rank, the dearest applies. The argument hours may hold the parsed period of each row.
+func (l *lookup) choose(best *match, rows *PackedRates, surcharge bool, hours []core.Hours) {
 	for from, to := 0, 0; from < len(rows.rows); from = to {
 		class := rows.Class(from)
 		for to = from + 1; to < len(rows.rows) && rows.Class(to) == class; {
 			to++
 		}
-		row := l.pick(&rows, from, to, hours)
+		row := l.pick(rows, from, to, hours)
 		if row == nil || (row.kind(rows.texts) == KindSurcharge) != surcharge {
 			continue
 		}
 		if r := l.rank(class); r > best.rank || r == best.rank && r != rankNone && row.price > best.row.price {
-			best = match{rows, row, r}
+			best.rows, best.row, best.rank = *rows, row, r
 		}
 	}
-	return best
 }
 
 // rank returns how specifically a class describes the call, or rankNone if the call is not in that class.

@@ -131,7 +131,9 @@ func BuildIndex(c RateChunks, pause func()) (*Index, error) {
 		chunk := &c.chunks[i]
 		for j, r := range chunk.rows {
 			if j > 0 && r.prefix == chunk.rows[j-1].prefix {
-				codes[len(codes)-1] |= severalRows
+				if last := &codes[len(codes)-1]; *last&moreRows != moreRows {
+					*last += 1 << moreAt
+				}
 				continue
 			}
 			codes = append(codes, uint32(i)<<chunkAt|uint32(j))
@@ -146,12 +148,14 @@ func BuildIndex(c RateChunks, pause func()) (*Index, error) {
 	return &Index{key: core.VersionKey{Table: c.Table, Version: c.Version}, began: c.began, chunks: c.chunks, tariff: tariff}, nil
 }
 
-// The prefix index (Index.tariff) stores one 32-bit value per prefix. The upper 16 bits hold the chunk number. Bit 15
-// is set if the prefix has several rows. The lower 15 bits hold the position of the prefix's first row in the chunk.
+// The prefix index (Index.tariff) stores one 32-bit value per prefix. The upper 16 bits hold the chunk number. The
+// next 4 bits count the prefix's rows after the first, up to 15. The lower 12 bits hold the position of the prefix's
+// first row in the chunk.
 const (
-	chunkAt     = 16
-	severalRows = 1 << 15
-	rowMask     = severalRows - 1
+	chunkAt  = 16
+	moreAt   = 12
+	moreRows = 15 << moreAt
+	rowMask  = maxRows - 1
 )
 
 // InstallIndex adds an index to the state. This speeds up rate lookups without changing their results. The index is
@@ -186,8 +190,8 @@ func (r *Index) longest(number string) (PackedRates, int) {
 			return PackedRates{}, -1
 		}
 		chunk, at := &r.chunks[value>>chunkAt], int(value&rowMask)
-		if value&severalRows == 0 { // a single row needs no prefix comparison
-			return PackedRates{chunk.texts, chunk.rows[at : at+1]}, n
+		if more := int(value & moreRows); more != moreRows {
+			return PackedRates{chunk.texts, chunk.rows[at : at+1+more>>moreAt]}, n
 		}
 		return chunk.code(at), n
 	}
@@ -236,16 +240,21 @@ type Priced struct {
 // Price returns the rate for a call from the table's current version, and reports whether there is a rate. If the price
 // changes during the call, the times of the changes are calculated for a call that begins now. Price may fill a cache,
 // so outside Apply it must be called on a copy from [State.Reader].
-func (s *State) Price(table string, q Query) (Priced, bool) { return s.PriceAt(table, q, s.env.Now) }
+func (s *State) Price(table string, q Query) (p Priced, ok bool) {
+	ok = s.price(&p, table, &q, s.env.Now)
+	return p, ok
+}
 
 // PriceAt is like [State.Price], for a call that began at the given time. It may fill a cache, so outside Apply it must
 // be called on a copy from [State.Reader].
 func (s *State) PriceAt(table string, q Query, at core.Time) (p Priced, ok bool) {
-	var l lookup
-	if s.begin(&l, table, &q, at) {
-		ok = l.price(&p)
-	}
+	ok = s.price(&p, table, &q, at)
 	return p, ok
+}
+
+func (s *State) price(p *Priced, table string, q *Query, at core.Time) bool {
+	var l lookup
+	return s.begin(&l, table, q, at) && l.price(p)
 }
 
 // begin prepares a lookup in the version that is in force at the given time. It returns false if there is none.
@@ -272,8 +281,8 @@ func (s *State) prepare(l *lookup, t *RateTable, q *Query, at core.Time) {
 
 // price stores the call's rate in p, which must be zero, and reports whether there is a rate.
 func (l *lookup) price(p *Priced) bool {
-	price, surcharge := l.find()
-	if price.row == nil {
+	var price, surcharge match
+	if l.find(&price, &surcharge); price.row == nil {
 		return false
 	}
 	row, texts := price.row, price.rows.texts
@@ -289,7 +298,9 @@ func (l *lookup) price(p *Priced) bool {
 
 // terms combines a price and a surcharge into a rate.
 func (l *lookup) terms(to *billing.Rate, price, surcharge *match) {
-	price.row.terms(to, cmp.Or(l.table.Rounding, l.s.env.Rounding))
+	if price.row.terms(to, cmp.Or(l.table.Rounding, l.s.env.Rounding)); price.row.rare == 0 && surcharge.row == nil {
+		return
+	}
 	to.Class, to.Sections = price.row.class(price.rows.texts), price.row.sections(price.rows.texts)
 	if price.rank == rankEither {
 		to.Class = Indeterminate

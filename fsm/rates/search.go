@@ -74,7 +74,7 @@ func (s *State) SearchAll(all []*Search, call *Query, prices []*Priced) {
 		value, length, ok := searches[i].Result()
 		q.Found, q.Depth, q.Until = ok, searches[i].Depth(), cmp.Or(rows[i].until, math.MaxUint32).Time()
 		switch p, edits := prices[i], s.ix.changed[q.rates.key]; {
-		case ok && (value&severalRows != 0 || !rows[i].holds(now)), q.rates.classes.surcharges, edits.reaches(length):
+		case ok && (value&moreRows != 0 || !rows[i].holds(now)), q.rates.classes.surcharges, edits.reaches(length):
 			// The price depends on the time or on the caller, or was changed after the import.
 			l := lookup{index: q.rates, edits: edits}
 			s.prepare(&l, q.table, call, s.env.Now)

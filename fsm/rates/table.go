@@ -235,8 +235,8 @@ func (s *State) LookupRate(table string, q Query, at core.Time) (row RateRow, ve
 	if !s.Reader(s.env).begin(&l, table, &q, at) {
 		return RateRow{}, 0, false
 	}
-	price, surcharge := l.find()
-	if price.row == nil {
+	var price, surcharge match
+	if l.find(&price, &surcharge); price.row == nil {
 		return RateRow{}, l.index.key.Version, false
 	}
 	var r billing.Rate

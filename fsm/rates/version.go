@@ -288,8 +288,8 @@ func (l *lookup) changes(first, surcharge *match, price billing.Price, longest c
 		if l.hours = l.edge(l.hours, all); l.hours >= start+longest {
 			break
 		}
-		next := l.choose(rows, false, all)
-		if next.row == nil || next.row.kind(rows.texts) == KindLocked {
+		var next match
+		if l.choose(&next, &rows, false, all); next.row == nil || next.row.kind(rows.texts) == KindLocked {
 			continue
 		}
 		var r billing.Rate
