@@ -403,7 +403,7 @@ func TestQuotasCoverSections(t *testing.T) {
 			}
 		}
 		if q.Granted < time.Hour && rate.Cost(max(q.Granted, rate.Free.Duration())+time.Second) <= money {
-			t.Fatalf("%+v with %s: the call ends after %s although it could go on", rate, money, q.Granted)
+			t.Fatalf("%+v with %s: the call ends after %s although it could continue", rate, money, q.Granted)
 		}
 	})
 }

@@ -86,6 +86,7 @@ func tableShorthands(cmd *cobra.Command) func(*target) error {
 	rounding.Usage = "rounding `mode` for fees: half-up, up, down or half-even; or all three rounding settings as " +
 		"THRESHOLD/DECIMALS/MODE; '' uses the system parameters"
 	decimals := f.String("decimals", "", "`number` of decimals in fees, 0 to 6")
+	unit := f.String("fee-unit", "", "round fees to a multiple of this `amount`, such as 0.05; 0 rounds to decimals")
 	threshold := f.String("threshold", "", "round a partial second up if it has at least this many `ms`; 1 bills every partial second")
 	cli.AliasFlags(cmd, map[string]string{"hold-threshold": "threshold"}) // VOS3000 calls the talk time "hold time"
 	layout := prices.LayoutFlags(cmd)
@@ -94,9 +95,10 @@ func tableShorthands(cmd *cobra.Command) func(*target) error {
 			t.on = []client.Condition{client.IfMatch(t.old.ETag)}
 			return f.Set(flag, whole)
 		}
-		if mode := rounding.Value.String(); *threshold+*decimals != "" || mode != "" && !strings.Contains(mode, "/") {
-			old := strings.Split(cmp.Or(t.old.Settings.Named("rounding").String(), "50/6/half-up"), "/")
-			if err := expand("rounding", cmp.Or(*threshold, old[0])+"/"+cmp.Or(*decimals, old[1])+"/"+cmp.Or(mode, old[2])); err != nil {
+		if mode := rounding.Value.String(); *threshold+*decimals+*unit != "" || mode != "" && !strings.Contains(mode, "/") {
+			old := strings.Split(cmp.Or(t.old.Settings.Named("rounding").String(), "50/6/half-up")+"/0", "/")
+			parts := []string{cmp.Or(*threshold, old[0]), cmp.Or(*decimals, old[1]), cmp.Or(mode, old[2]), cmp.Or(*unit, old[3])}
+			if err := expand("rounding", strings.Join(parts, "/")); err != nil {
 				return err
 			}
 		}

@@ -111,7 +111,7 @@ func (l *lookup) find(price, surcharge *match) {
 }
 
 // choose stores in best the price or the surcharge that applies to the call, among the rows of one prefix. If several
-// classes have the highest rank, the dearest applies. The argument hours may hold the parsed period of each row.
+// classes have the highest rank, the highest price applies. The argument hours may hold the parsed period of each row.
 func (l *lookup) choose(best *match, rows *PackedRates, surcharge bool, hours []core.Hours) {
 	for from, to := 0, 0; from < len(rows.rows); from = to {
 		class := rows.Class(from)
@@ -190,7 +190,7 @@ func (l *lookup) jurisdictionOfCall() string {
 // specifically as the surcharge's class is already complete.
 func (surcharge *match) over(price *match) bool { return surcharge.rank > max(price.rank, rankBase) }
 
-// addTo adds a surcharge to a rate. If the surcharge has its own billing increments, they replace those of the rate.
+// addTo adds a surcharge to a rate. If the surcharge has its own billing increments, they replace the rate's.
 func (surcharge *match) addTo(r *billing.Rate) {
 	row := surcharge.row
 	r.Price, r.ConnectFee, r.Sections = r.Price+row.price, r.ConnectFee+row.connectFee, r.Sections.Plus(row.price)
