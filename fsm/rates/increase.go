@@ -171,7 +171,8 @@ func (c *comparison) rises(old, planned *lookup) bool {
 	var ranks, shields [2]rank
 	priced := true
 	for i, l := range [...]*lookup{old, planned} {
-		price, extra := l.find()
+		var price, extra match
+		l.find(&price, &extra)
 		if ranks[i], shields[i] = extra.rank, max(price.rank, rankBase); extra.row != nil {
 			extra.addTo(&surcharge[i])
 		}
