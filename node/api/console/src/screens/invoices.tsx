@@ -12,6 +12,7 @@ import { Badge, Card, type Content, Drawer, Facts, Filter, Page, type Tone } fro
 import { Loading, Table } from "../ui/table";
 import { Ref } from "./entities";
 import { useSettled } from "./entity-list";
+import { PayOnline } from "./online-payments";
 import { Amount, Method } from "./payments";
 
 const pathOf = (number: string) => child("/invoices", number);
@@ -171,6 +172,7 @@ function Details({ number }: { number: string }) {
     <Drawer title={number}>
       <div class="row">
         <PDF of={d} />
+        {received(d) && +d.open > 0 && <PayOnline account={d.account} currency={d.currency} invoice={d.number} />}
         {!received(d) && +d.open > 0 && <BookPayment of={d} />}
         {!received(d) && d.kind === "invoice" && d.state !== "cancelled" && <Credit of={d} />}
         {!received(d) && <Action title={t("Send by mail")} subject={number} needs="POST /invoices/{number}/mails" run={mail} />}
