@@ -116,7 +116,7 @@ func (s Sections) through(talk int64) (end int64, fees uint64) {
 	return end, fees
 }
 
-// paid returns the second at which the last section ends that the given sum of money pays for.
+// paid returns the end, in seconds, of the last section that the given sum of money pays for.
 func (s Sections) paid(sum wide) (end int64) {
 	for seconds, fee := range s.all() {
 		if sum.less(wide{lo: fee}) {

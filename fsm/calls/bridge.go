@@ -97,7 +97,7 @@ func (s *State) bridge(tx *core.Tx, id core.CallID, at core.Time) {
 	s.control(tx, id, func(k *Control) { k.Peer, k.Vacant, k.Dialogue = k.Pending, bothLegs&^legOf(k.Keep), nil })
 	// Bill the original call now, unless its caller goes on paying for it after the transfer. That is the case if the
 	// caller dialled a service such as a voice menu, or if the callee made the transfer. An incoming call to a DID also
-	// goes on, because its supplier is paid until the caller hangs up.
+	// continues, because its supplier is paid until the caller hangs up.
 	next := s.live.Get(k.Pending)
 	if k.Keep == core.ByCaller && k.Settled == 0 && k.Service == "" && c.DID == "" && (next == nil || next.Controlled().Referrer == core.CallID{}) {
 		r := s.releaseCallee(tx, c, at)

@@ -161,7 +161,7 @@ func (s *admission) routeLocally(d *decision, t dids.Target) {
 	}
 }
 
-// findHop starts the decision about the second call of a hop. The call c has taken the hop k.
+// findHop starts the decision about the second call of a hop. c is the first call, and k is its hop.
 func (s *admission) findHop(d *decision, b *StartCall, c *Call, k *Candidate) {
 	dialled := strings.TrimPrefix(k.Gateway, core.DIDPrefix)
 	n := s.dids.Find(dialled)

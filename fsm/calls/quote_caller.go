@@ -34,7 +34,7 @@ func (w *routing) callerQuery(g *directory.RoutingGateway) rates.Query {
 	return q
 }
 
-// changesCaller reports whether a gateway may receive another caller than the customer has sent.
+// changesCaller reports whether a gateway may receive a different caller number from the one that the customer sent.
 func (w *routing) changesCaller(g route.Ref) bool {
 	return w.s.rates.HasClasses() && (w.d.shown != directory.Presentation{} || w.gateway(g).Pool.List != "" || w.gateway(g).Profile.Hides(false))
 }

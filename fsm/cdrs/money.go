@@ -18,7 +18,7 @@ func (r *CDR) Margin(agent string) (revenue, cost billing.Amount, involved bool)
 }
 
 // Revenue returns the revenue of the switch's operator for a call, before tax. This is the fee of the topmost reseller,
-// or of the customer if there is no reseller, minus the commissions paid on that fee.
+// or of the customer if it has no reseller, minus the commissions paid on that fee.
 func (r *CDR) Revenue() billing.Amount {
 	revenue, _, _ := r.Margin("")
 	return revenue

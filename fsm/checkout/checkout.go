@@ -25,8 +25,8 @@ const (
 	maxPending          = 100     // per account
 )
 
-// How long a payment is remembered. A direct debit can take weeks to be confirmed, and a card payment can be disputed for
-// months. A provider repeats a notice for only a few days.
+// How long the record of a payment is kept. A direct debit can take weeks to be confirmed, and a card payment can be
+// disputed for months. A provider repeats a notice for only a few days.
 const (
 	keepUnpaid = 35 * 24 * time.Hour
 	keepPaid   = 400 * 24 * time.Hour
@@ -96,13 +96,13 @@ func (p *Payment) Returned() billing.Amount {
 	return min(p.Refunded.Plus(max(p.Disputed-p.Reinstated, 0)), p.Amount)
 }
 
-// BelongsTo reports whether the payment was made for account a, and not for a deleted account with the same ID or while
-// the account had another seller.
+// BelongsTo reports whether the payment was made for account a. It returns false if the payment was made for a deleted
+// account with the same ID, or while the account had another seller.
 func (p *Payment) BelongsTo(a *ledger.Account) bool {
 	return a != nil && a.ID == p.Account && a.CustomerSince() == p.Since
 }
 
-// expires returns when the payment is forgotten. An unmatched payment is kept until an operator has dealt with it.
+// expires returns when the payment's record is deleted. An unmatched payment is kept until an operator resolves it.
 func (p *Payment) expires() core.Time {
 	switch p.Status {
 	case Pending, Failed:
@@ -194,7 +194,7 @@ func (s *State) store(p *Payment) {
 	s.payments.Put(p.Number, *p)
 	s.ix.add(p)
 	if before := s.payments.Get(p.Number - 1); before != nil && before.expires() <= s.env.Now {
-		s.ix.expiry.Add(before.expires(), before.Number) // Expire has kept it while it was the newest payment
+		s.ix.expiry.Add(before.expires(), before.Number) // Expire skipped this payment while it was the newest
 	}
 }
 
@@ -205,7 +205,7 @@ func (s *State) forget(p *Payment) {
 	s.payments.Remove(p.Number)
 }
 
-// Expire forgets a bounded number of old payments. It keeps the newest payment, so that numbers are never used twice.
+// Expire deletes a bounded number of old payments. It keeps the newest payment, so that numbers are never used twice.
 func (s *State) Expire(*core.Tx) {
 	s.ix.expiry.Expire(s.env.Now, func(due core.Due[uint64]) bool {
 		p := s.payments.Get(due.Key)

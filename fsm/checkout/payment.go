@@ -63,8 +63,8 @@ func (s *State) Start(_ *core.Tx, b *Start) core.Outcome {
 		Number: s.ix.newest + 1, At: s.env.Now, Provider: v.ID, Account: a.ID, Since: a.CustomerSince(), Invoice: b.Invoice,
 		Amount: amount, Currency: a.Currency,
 	}
-	// The number alone could also belong to another cluster that uses the same provider, or to a payment that was lost
-	// when a backup was restored.
+	// The payment's number is not unique enough for the provider. The same number could belong to another cluster that
+	// uses the same provider, or to a payment that was lost when a backup was restored.
 	p.Fields(s.env.Hasher.Begin(byte(core.RecordOnlinePayment)))
 	hash := s.env.Hasher.Sum().Hash()
 	p.Checkout = fmt.Sprint(p.Number, "-", hex.EncodeToString(hash[:]))
@@ -85,7 +85,7 @@ func (s *State) amountOf(b *Start, a *ledger.Account, v *Provider) (billing.Amou
 		case d.Open() <= 0:
 			return 0, core.Reject(core.Conflict, fmt.Sprintf("invoice %q has already been paid", b.Invoice))
 		}
-		// A payment by hand may have left a fraction of the minor unit open.
+		// A payment that was booked by hand may have left a fraction of the minor unit open.
 		return (d.Open() + unit - 1) / unit * unit, core.Outcome{}
 	}
 	switch most := min(cmp.Or(v.Maximum, maxAmount), maxAmount); {
@@ -161,8 +161,8 @@ func (b *Notice) check() core.Outcome {
 	return core.Outcome{}
 }
 
-// Notice records a provider's notice, and books whatever it changes. Money that the provider has received but that
-// cannot be credited safely becomes an [Unmatched] payment. Result.Count is the number of the payment, or 0 if a
+// Notice records a provider's notice, and books the resulting credit or refund. If the provider has received money that
+// cannot be credited safely, the payment becomes [Unmatched]. Result.Count is the number of the payment, or 0 if a
 // declined payment is unknown.
 func (s *State) Notice(tx *core.Tx, b *Notice) core.Outcome {
 	v := s.providers.Get(b.Provider)
@@ -255,7 +255,8 @@ func (s *State) book(tx *core.Tx, p *Payment, v *Provider) {
 		b.Memo = "refund or chargeback of " + b.Memo
 		r = s.ledger.TakeBack(tx, &b)
 	default:
-		// The reference keeps an operator from booking the same payment by hand. A won dispute is a second credit.
+		// The reference keeps an operator from booking the same payment by hand. The credit after a won dispute has no
+		// reference, because an account accepts each reference only once.
 		if p.Reinstated == 0 && len(p.ID) <= core.MaxName {
 			b.Reference = p.ID
 		}

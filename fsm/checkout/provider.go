@@ -170,8 +170,8 @@ func (s *State) Offers(a *ledger.Account) []Provider {
 	})
 }
 
-// collects reports whether the money that a provider collects belongs to the account's seller. Otherwise a reseller
-// could top up its own balance, or another seller's customer, by signing a notice.
+// collects reports whether the money that a provider collects belongs to the account's seller. Without this check, a
+// reseller could top up its own balance, or the balance of another seller's customer, by signing a notice.
 func (s *State) collects(v *Provider, a *ledger.Account) bool {
 	return a != nil && a.Type == ledger.Client && s.ledger.SellerOf(a) == v.Agent
 }

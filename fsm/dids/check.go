@@ -135,7 +135,7 @@ func (s *State) checkTarget(prefix string, n *DID, t Target) error {
 }
 
 // Usable reports whether the DIDs of a customer may send calls to a target. They may not use the gateways and phones of
-// other customers, which would be a way to call those customers without paying.
+// other customers, because the customer could then call these other customers without paying.
 func (s *State) Usable(account string, t Target) bool {
 	owner, exists := s.ownerOf(t)
 	return t.Forward != "" || exists && (owner == account || t.Menu != "" || t.Gateway != "" && s.ledger.FindAccount(owner).Type == ledger.Vendor)

@@ -97,7 +97,7 @@ func (s *State) StatusOf(d *DID) Status {
 	return Free
 }
 
-// RestsUntil returns when the rest of a released DID ends, or 0 if the DID needs no rest.
+// RestsUntil returns when a released DID becomes available to other customers, or 0 if it needs no rest period.
 func (s *State) RestsUntil(d *DID) core.Time {
 	if d.Previous == "" || d.NoRest {
 		return 0

@@ -1,5 +1,5 @@
-// Package dids owns the inventory of DIDs, which are the numbers that we rent from carriers and to customers. It knows
-// who holds each number and where its calls go, and it books the set-up fees and monthly fees.
+// Package dids owns the inventory of DIDs, which are the numbers that we rent from carriers and rent out to customers.
+// It knows who rents each number and where its calls go, and it books the set-up fees and monthly fees.
 //
 // It does not handle calls. Package calls looks up a dialled number with [State.Find], and then prices and routes the
 // call. Operators change the inventory like any other entity or with [Import], and customers change it with [Order].
@@ -24,7 +24,7 @@ const MaxDIDs = 1_000_000
 // Menus is the interface through which the inventory reaches the access numbers. They belong to package ivr, which
 // this package may not import.
 type Menus interface {
-	// MenuOwner returns the account that pays for the calls which the menu of an access number dials, or "" if there
+	// MenuOwner returns the account that pays for the outgoing calls of an access number's menu, or "" if there
 	// is no such account. It reports false if the access number does not exist or does not answer calls.
 	MenuOwner(access string) (account string, answers bool)
 }
@@ -112,8 +112,8 @@ func (s *State) unindex(d *DID) {
 	}
 }
 
-// span is a range of numbers. Each end is the value of a number with a 1 written before it, so that numbers of
-// different lengths never compare as equal.
+// span is a range of numbers. Each end is stored as an integer with an extra leading 1 (0049 becomes 10049), so that
+// numbers of different lengths never compare as equal.
 type span struct{ first, last uint64 }
 
 func (a span) compare(b span) int { return cmp.Compare(a.last, b.last) }
@@ -195,9 +195,9 @@ func (s *State) Held(account, after string, limit int) (out []core.Record) {
 	return out
 }
 
-// Available returns copies of up to limit records that a customer can pick, and whose numbers start with a prefix and
-// sort after the given number. It examines at most [table.MaxPage] records. The result next is the number after which
-// the search continues, or "" if there are no more records.
+// Available returns copies of up to limit records that a customer can pick. Their numbers start with the given prefix
+// and sort after the given number. It examines at most [table.MaxPage] records. The result next is the number after
+// which the search continues, or "" if there are no more records.
 func (s *State) Available(a *ledger.Account, prefix, after string, limit int) (out []DID, next string) {
 	from, seen := after, 0
 	if after < prefix { // start just before the prefix, which may itself be a number

@@ -55,8 +55,8 @@ func (s *State) admit(tx *core.Tx, n, old *DID) core.Outcome {
 	return core.Outcome{}
 }
 
-// release removes a record from the indexes before it is changed or deleted. It first books the months that have begun
-// but that Expire has not reached yet, so that they are booked on the old terms.
+// release removes a record from the indexes before it is changed or deleted. It first books the monthly fees that are
+// due but that Expire has not booked yet, so that the old prices and payers apply to them.
 func (s *State) release(tx *core.Tx, n *DID) core.Outcome {
 	for due := n.Due; due != 0 && due <= s.env.Now; {
 		due = s.bookMonth(tx, n, due)
@@ -128,7 +128,7 @@ func (s *State) eachPayer(n *DID, f func(*ledger.Account, Prices)) {
 	}
 }
 
-// charge books a fee for the customer and its resellers. An account that cannot pay gets arrears.
+// charge books a fee for the customer and its resellers. An amount that an account cannot pay becomes arrears.
 func (s *State) charge(tx *core.Tx, n *DID, memo string, fee func(Prices) billing.Amount) {
 	s.eachPayer(n, func(a *ledger.Account, p Prices) {
 		if amount := fee(p); amount > 0 && !a.Expired(s.env.Now) {

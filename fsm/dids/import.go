@@ -9,7 +9,7 @@ import (
 	"tandem/fsm/core"
 )
 
-// MaxImportRows is the highest number of rows in one [Import]. It keeps the command from delaying calls.
+// MaxImportRows is the highest number of rows in one [Import]. The limit keeps the command from delaying calls.
 const MaxImportRows = 100
 
 // Import adds DIDs to the inventory, and changes those that already exist. Either all rows take effect or none does.

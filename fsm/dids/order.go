@@ -36,7 +36,7 @@ func (a Action) String() string {
 }
 
 // shortestRental is how long a customer must keep a DID before it may release it. Without this limit, a customer could
-// send the whole inventory to rest by picking and releasing one number after the other.
+// put the whole inventory into the state Resting by picking and releasing one number after the other.
 const shortestRental = 24 * time.Hour
 
 // Order is a request that a customer makes in the portal. It is limited by the settings of the customer's account.
@@ -97,7 +97,7 @@ func (b *Order) apply(tx *core.Tx, s *State) core.Outcome {
 	return s.env.Store(core.SubjectDID).Put(tx, &core.Update{Record: &n})
 }
 
-// offeredTo reports whether a DID is one of those that a customer can choose from.
+// offeredTo reports whether a DID is offered to the given customer.
 func (s *State) offeredTo(n *DID, a *ledger.Account) bool {
 	status := s.StatusOf(n)
 	return n.Offered && (status == Free || status == Reserved || status == Resting && n.Previous == a.ID) &&
@@ -121,8 +121,8 @@ func (s *State) mayPick(n *DID, customer *ledger.Account) (o core.Outcome) {
 	return o
 }
 
-// mayRoute checks that a customer sends calls only to its own gateways, phones and menus. It may also keep a target
-// that the provider has set.
+// mayRoute checks that a customer sends calls only to its own gateways, phones and menus. The customer may also keep a
+// target that the switch's operator has set.
 func (s *State) mayRoute(old *DID, field string, t Target) core.Outcome {
 	if t == (Target{}) || t == old.Target || t == old.Fallback {
 		return core.Outcome{}

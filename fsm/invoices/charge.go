@@ -101,14 +101,14 @@ func (t *tally) add(o tally) {
 	t.Count, t.Billed, t.Amount = t.Count+o.Count, t.Billed+o.Billed, t.Amount+o.Amount
 }
 
-// accrual holds charges that are on no invoice yet. It keeps the charges of the latest period apart from earlier ones.
-// A period therefore ends exactly at midnight, even if its invoice is issued some log entries later.
+// accrual holds charges that have not been invoiced yet. It keeps the charges of the latest period apart from earlier
+// ones. A period therefore ends exactly at midnight, even if its invoice is issued some log entries later.
 type accrual struct {
 	Period          uint32 // the value of Customer.Period when Latest was booked
 	Earlier, Latest tally
 }
 
-// in returns the accrual as seen in the given period.
+// in returns the accrual for the given period. If Latest belongs to another period, it is added to Earlier.
 func (a accrual) in(period uint32) accrual {
 	if a.Period != period {
 		a.Earlier.add(a.Latest)
@@ -117,8 +117,8 @@ func (a accrual) in(period uint32) accrual {
 	return a
 }
 
-// take divides the accrual into the charges for an invoice and the rest. The charges of the current period go on the
-// invoice only if all is true.
+// take divides the accrual into the charges for an invoice and the rest. The invoice includes the charges of the
+// current period only if all is true.
 func (a accrual) take(period uint32, all bool) (taken tally, rest accrual) {
 	rest = a.in(period)
 	if taken, rest.Earlier = rest.Earlier, (tally{}); all {

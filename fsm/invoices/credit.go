@@ -15,7 +15,7 @@ type Credit struct {
 	Account string
 	Invoice string
 	Reason  string
-	// Net is the amount to credit, before tax. Zero credits everything that earlier credit notes have left.
+	// Net is the amount to credit, before tax. Zero credits the whole amount that has not been credited yet.
 	Net billing.Amount
 	// Rate selects the tax rate of Net, if HasRate is set. It is required only if the invoice has several tax rates.
 	Rate    billing.Percent
@@ -136,7 +136,7 @@ func (b *Credit) fill(note, invoice *Document) (credited []Total, o core.Outcome
 	return credited, core.Outcome{}
 }
 
-// part returns what a partial credit note takes from each of the totals that earlier credit notes have left.
+// part returns the amounts that a partial credit note takes from each total that has not been credited yet.
 func (b *Credit) part(invoice *Document, left []Total) ([]Total, core.Outcome) {
 	matches := func(t Total) bool { return !t.Untaxed && (!b.HasRate || t.Rate == b.Rate) }
 	i := slices.IndexFunc(left, matches)
@@ -148,8 +148,8 @@ func (b *Credit) part(invoice *Document, left []Total) ([]Total, core.Outcome) {
 	case b.Net > left[i].Net:
 		return nil, core.Invalidf("amount", "at most %s before tax can still be credited at this tax rate", max(left[i].Net, 0).Format(invoice.Currency))
 	}
-	// The tax is the difference between the taxes on what is left before and after. Several credit notes for the whole
-	// amount therefore give back exactly the tax of the invoice.
+	// The credited tax is the tax on the remaining amount before this credit note, minus the tax on the remaining
+	// amount after it. Credit notes that add up to the whole amount therefore give back exactly the tax of the invoice.
 	taken := make([]Total, len(left))
 	taken[i] = Total{Rate: left[i].Rate, Net: b.Net, Tax: left[i].Tax - taxOn(left[i].Net-b.Net, left[i].Rate, billing.MinorUnit(invoice.Currency))}
 	if most := gross(left); gross(taken) > most {

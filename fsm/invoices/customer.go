@@ -12,14 +12,14 @@ import (
 // Customer is the invoicing state of one customer account. It is created with the account's first charge or payment.
 type Customer struct {
 	Since uint64 // documents with a lower ID are not [State.Current]
-	// Unallocated is money that has settled no invoice yet, such as a prepayment. It is negative if the customer owes
-	// money outside of invoices, for example after a negative opening balance.
+	// Unallocated is money that has not settled an invoice yet, such as a prepayment. It is negative if the customer
+	// owes money outside of invoices, for example after a negative opening balance.
 	Unallocated billing.Amount
 	Open        []uint64 // IDs of the invoices that have an open amount, oldest first
 
 	// Period counts the billing periods. The current period lasts from StartDay until End, which is the beginning of
-	// EndDay. An account without scheduled invoices has periods of a calendar month. FirstDay is the day from which
-	// the period's charges are on no invoice.
+	// EndDay. An account without scheduled invoices has periods of a calendar month. The current period's charges from
+	// FirstDay on have not been invoiced yet.
 	Period                     uint32
 	StartDay, EndDay, FirstDay int32
 	End                        core.Time

@@ -53,7 +53,7 @@ type Document struct {
 	Reminders   uint16  // number of reminders that have fallen due
 	Mails       uint32  // number of mails that have been queued
 	Mailed      core.Time
-	MailError   string // why the latest mail was given up
+	MailError   string // why sending the latest mail was abandoned
 }
 
 // Party is the seller or the buyer, as named on a document.
@@ -178,8 +178,8 @@ func (s *State) OpenAmount(account string) (sum billing.Amount) {
 	return sum
 }
 
-// Counts returns the number of documents that were ever issued, of mails that wait, and of customers whose scheduled
-// invoice could not be issued.
+// Counts returns three counts: the documents that were ever issued, the mails that wait to be sent, and the customers
+// whose scheduled invoice could not be issued.
 func (s *State) Counts() (issued uint64, mails, failing int) {
 	return s.ix.newest, s.mails.Len(), len(s.ix.failing)
 }

@@ -1,5 +1,5 @@
 // Package invoices owns invoices and credit notes: the charges that wait for an invoice, the number series, the
-// allocation of payments, reminders, and the lock of accounts that are overdue.
+// allocation of payments, reminders, and the locking of overdue accounts.
 //
 // The ledger reports every transfer and payment of a customer through [ledger.Invoices]. For each customer, this
 // equation therefore holds after every command (RULES.md, rule 3):
@@ -31,8 +31,8 @@ const (
 	// charges wait for a later invoice.
 	maxDocuments     = 500_000
 	maxDocumentsEach = 2000
-	// At maxItemised waiting and invoiced lines in the cluster, or at maxItemisedEach waiting lines for one account, new
-	// destinations and fees share the general line of their kind.
+	// maxItemised limits the waiting and invoiced lines in the cluster, and maxItemisedEach limits the waiting lines of
+	// one account. At either limit, new destinations and fees share the general line of their kind.
 	maxItemised     = 3_000_000
 	maxItemisedEach = 500
 	// maxSeriesEach is the number of prefixes under which one seller can issue documents.

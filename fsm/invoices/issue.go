@@ -12,7 +12,7 @@ import (
 	"tandem/fsm/ledger"
 )
 
-// Issue issues an invoice for the charges of an account that are on no invoice yet.
+// Issue issues an invoice for the charges of an account that have not been invoiced yet.
 type Issue struct {
 	Account string
 	// Until is the day after the last day whose charges are invoiced, in days since 1970. It must be the first day of the
@@ -226,7 +226,7 @@ func (s *State) book(tx *core.Tx, a *ledger.Account, c *Customer, kind ledger.Tr
 	for _, p := range parts {
 		t := ledger.Transfer{Kind: kind, Amount: p.amount, Currency: a.Currency, Memo: memo}
 		if p.amount != 0 && !s.ledger.Collect(tx, a, t, s.ledger.HouseBook(tx, s.ledger.SellerOf(a), p.house, a.Currency)) {
-			c.Unallocated += p.amount // a balance is at the end of its range, so the amount could not be booked
+			c.Unallocated += p.amount // a balance would overflow, so the amount could not be booked
 		}
 	}
 }

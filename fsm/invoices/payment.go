@@ -8,15 +8,15 @@ import (
 	"tandem/fsm/ledger"
 )
 
-// maxSettlements is the number of settlements that an invoice lists singly. Further settlements are summed by their
-// means.
+// maxSettlements is the number of settlements that an invoice lists separately. Further settlements are summed by
+// [Means].
 const maxSettlements = 32
 
 // Paid implements [ledger.Invoices].
 //
 // Money that comes in settles the named invoice, then the oldest open invoices. The rest is kept for later invoices.
 // Money that goes out is taken from the unallocated money. It reopens an invoice only if it names that invoice, or if
-// it reverses a payment that is no longer unallocated.
+// it reverses a payment that has already settled an invoice.
 func (s *State) Paid(_ *core.Tx, a *ledger.Account, p ledger.Payment, invoice string) {
 	c := s.customer(a)
 	c.Unallocated += p.Amount

@@ -30,7 +30,7 @@ func seriesOf(d *Document) seriesKey {
 	return seriesKey{d.Reseller, strings.TrimRight(d.Number[strings.LastIndexByte(d.Number, '.')+1:], "0123456789")}
 }
 
-// series counts the documents that were issued under one prefix, and those of them that retention has deleted.
+// series counts the documents that were issued under one prefix, and how many of them have expired and been deleted.
 type series struct{ Last, Deleted uint64 }
 
 // seriesFor returns the series of a new document. It rejects the document if there is no room for it.

@@ -186,8 +186,8 @@ func (l *lookup) jurisdictionOfCall() string {
 	return l.jurisdiction
 }
 
-// over reports whether a surcharge is added to a price. A price for a class that describes the call at least as
-// specifically as the surcharge's class is already complete.
+// over reports whether a surcharge is added to a price. The surcharge is added only if its class is more specific than
+// the class of the price.
 func (surcharge *match) over(price *match) bool { return surcharge.rank > max(price.rank, rankBase) }
 
 // addTo adds a surcharge to a rate. If the surcharge has its own billing increments, they replace the rate's.

@@ -164,8 +164,9 @@ func (c *comparison) samples(rows []RateRow, k clock) (callers, jurisdictions []
 }
 
 // rises reports whether a call costs more under the planned rates. A call that gains or loses its rate does not count.
-// A surcharge that rises or applies to more specific classes always counts, because longer prefixes get it too. So does
-// the loss of a price for a specific class in a table with surcharges, because such a price shields calls from them.
+// Two changes always count. The first is a surcharge that rises or applies to more specific classes, because it also
+// applies to longer prefixes. The second is the removal of a price for a specific class in a table with surcharges,
+// because such a price exempts calls from the surcharges.
 func (c *comparison) rises(old, planned *lookup) bool {
 	var rate, surcharge [2]billing.Rate
 	var ranks, shields [2]rank

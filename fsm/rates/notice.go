@@ -20,7 +20,7 @@ const (
 	reviewLifetime = 10 * time.Minute
 )
 
-// noticeEnds returns the earliest time at which a price may rise that is announced at the given time.
+// noticeEnds returns the earliest time at which a price may rise, if the increase is announced at the given time.
 func (t *RateTable) noticeEnds(at core.Time) core.Time {
 	return at.Add(time.Duration(t.NoticeDays) * 24 * time.Hour)
 }
@@ -169,7 +169,7 @@ func (s *State) checkChange(t *RateTable, version uint64, prefix string, rows []
 	return c.check(prefix)
 }
 
-// noticeDelay is the least time between a change of rates and its rate notice. Changes within that time share a notice.
+// noticeDelay is the minimum time between a change of rates and its rate notice. Changes in that time share a notice.
 const noticeDelay = time.Minute
 
 // Notice describes the latest series of changes to a rate table, for the mail that tells customers about them.

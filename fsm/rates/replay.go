@@ -2,7 +2,7 @@ package rates
 
 import "tandem/fsm/core"
 
-// Replay prices past calls with other rates than those that they were charged at. It must not be kept after the query in
+// Replay calculates what past calls would cost at different rates. It must not be kept after the query in
 // which it was created.
 type Replay struct{ s *State }
 

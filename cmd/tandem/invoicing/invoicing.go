@@ -158,7 +158,7 @@ func (a commands) create() *cobra.Command {
 	return cmd
 }
 
-// repeated returns the idempotency key and those of the named flags that were given, for repeating a command.
+// repeated returns the idempotency key and each named flag that the user has given, for repeating a command.
 func repeated(cmd *cobra.Command, key string, names ...string) (flags string) {
 	for _, name := range names {
 		if f := cmd.Flag(name); f.Changed {

@@ -39,8 +39,8 @@ type Viewer struct {
 	Reseller bool // the user also sees the documents that the account and its sub-resellers have issued
 }
 
-// sees reports whether the viewer may read a document. The times exclude the documents of a deleted account that had
-// the same ID, and those that a sub-reseller issued while it belonged to another reseller.
+// sees reports whether the viewer may read a document. It compares times to exclude the documents of a deleted account
+// that had the same ID, and the documents that a sub-reseller issued while it belonged to another reseller.
 func (v Viewer) sees(st *fsm.State, d *invoices.Document) bool {
 	own := st.Ledger.FindAccount(v.Account)
 	switch {

@@ -102,8 +102,8 @@ func (s API) list(ctx context.Context, in *listInvoices) (*rest.Page[client.Invo
 		return nil, err
 	}
 	if in.Cursor != "" {
-		// The cursor is the number of the last document of the previous page. Its ID would tell a tenant how many documents
-		// other sellers have issued.
+		// The cursor is the number of the last document of the previous page. A document ID would tell a tenant how
+		// many documents other sellers have issued.
 		s.View(func(st *fsm.State) {
 			if d, found := st.Invoices.Numbered(in.Cursor); found && q.viewer.sees(st, &d) {
 				q.before = d.ID

@@ -36,7 +36,7 @@ const (
 // API serves the operations on online payments. All fields are required.
 type API struct {
 	rest.Server
-	// Propose commits a command that is not an operator's change, and that the audit trail therefore leaves out.
+	// Propose commits a command without an entry in the audit trail. Use it for changes that no operator has made.
 	Propose func(ctx context.Context, key string, body core.Body) (fsm.Result, error)
 	// Header returns the headers of the request.
 	Header   func(context.Context) http.Header

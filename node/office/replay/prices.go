@@ -85,7 +85,8 @@ func carrierQuery(r *cdrs.CDR) rates.Query {
 	return queryOf(r, r.CostPrefix, cmp.Or(number.Origin(r.SentCaller), r.Caller))
 }
 
-// Impact prices the calls that use a rate table again with a draft of that table. It returns nil if no call uses it.
+// Impact calculates what the calls that used a rate table would cost with a draft of that table. It returns nil if no
+// call used the table.
 func (t Traffic) Impact(ctx context.Context, id string, draft *rates.Draft) (*client.Impact, error) {
 	out, owner := &client.Impact{Totals: []client.Earnings{}}, ""
 	t.View(func(st *fsm.State) {
@@ -135,8 +136,8 @@ func (t Traffic) Impact(ctx context.Context, id string, draft *rates.Draft) (*cl
 	return out, nil
 }
 
-// reprice returns a call with the fees and the cost that it has if the given function replaces a rate table. It also
-// reports whether the call uses that table, and whether the function has a rate for each use.
+// reprice returns a call with its fees and cost recalculated, taking the rates of one table from the given function. It
+// also reports whether the call uses that table, and whether the function has a rate for each use.
 func reprice(st *fsm.State, r *cdrs.CDR, table string, price func(rates.Query) (rates.Priced, bool)) (again cdrs.CDR, used, priced bool) {
 	again, priced = *r, true
 	rate := func(q rates.Query) billing.Rate {
@@ -192,8 +193,8 @@ type Comparison struct {
 }
 
 // Compare prices each call that a carrier has completed at the current rates of all carriers. If destination is not
-// empty, it uses only the calls to that destination. The amounts are in the carriers' currency if they all have the same,
-// and otherwise in the base currency.
+// empty, it uses only the calls to that destination. The amounts are in the carriers' currency if all carriers use the
+// same currency, and otherwise in the base currency.
 func (t Traffic) Compare(ctx context.Context, destination string) (c Comparison, err error) {
 	c.Destinations = map[string]*Market{}
 	carriers := t.carriers()

@@ -57,7 +57,7 @@ type change struct {
 func (r *run) changesOf(s *fsm.State, t *rates.RateTable) []change {
 	first := change{at: t.Notice.Since}
 	first.rows, _ = s.Rates.RateChunks(t.ID, t.InForce(s.At()))
-	if t.Notice.Earlier <= r.covered { // otherwise there are older changes that the customer has not heard of
+	if t.Notice.Earlier <= r.covered { // otherwise the customer was not notified of some older changes
 		first.old, _ = s.Rates.RateChunks(t.ID, t.Notice.Base)
 	}
 	all := []change{first}
