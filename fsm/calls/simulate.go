@@ -92,6 +92,13 @@ func (s *admission) simulate(b StartCall, node core.NodeID) Explanation {
 			x.Merits = append(x.Merits, s.routing.merit(c))
 		}
 	}
+	for i, k := range x.Skipped { // a price that depends on the caller is hard to find by hand
+		if k.Reason == route.Loss.String() {
+			if r := s.routing.quoteOne(s.directory.FindRoutingGateway(k.Gateway)).price.Rate; r.Class != "" {
+				x.Skipped[i].Reason += ": buys at " + r.Price.String() + " in class " + r.Class
+			}
+		}
+	}
 	if d.code == core.OK || d.code == core.NoRoute && d.maxLength > 0 {
 		x.Affords = s.talkTime(d)
 	}

@@ -250,7 +250,7 @@ func (s *State) book(tx *core.Tx, p *Payment, v *Provider) {
 	case !p.BelongsTo(a) || !s.collects(v, a):
 		r = core.Reject(core.Conflict, fmt.Sprintf("account %q has been deleted or has moved to another seller", p.Account))
 	case a.Currency != p.Currency:
-		r = core.Reject(core.Conflict, fmt.Sprintf("account %q is in %s, but the payment is in %s", a.ID, a.Currency, p.Currency))
+		r = core.Reject(core.Conflict, fmt.Sprintf("account %q is in %s, but the payment is in %s: book the converted amount by hand, and dismiss the payment", a.ID, a.Currency, p.Currency))
 	case due < 0:
 		b.Memo = "refund or chargeback of " + b.Memo
 		r = s.ledger.TakeBack(tx, &b)

@@ -137,6 +137,8 @@ func (s *State) admitProvider(_ *core.Tx, v, old *Provider) core.Outcome {
 		return core.Invalidf("return_url", "enter the address to which Stripe sends customers back")
 	case v.Type == Webhook && v.URL != "" && !strings.Contains(v.URL, "{checkout}"):
 		return core.Invalidf("url", "must contain {checkout}, which the provider repeats in its notice")
+	case strings.Contains(v.URL, "{return_url}") && v.ReturnURL == "":
+		return core.Invalidf("return_url", "is required, because the provider's address contains {return_url}")
 	case strings.ContainsAny(placeholders.Replace(v.URL), "{}"):
 		return core.Invalidf("url", "may contain only the placeholders {checkout}, {account}, {amount}, {currency} and {return_url}")
 	}

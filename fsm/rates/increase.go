@@ -76,8 +76,8 @@ func (c *comparison) checkGroups() core.Outcome {
 }
 
 func (c *comparison) reject(why string) core.Outcome {
-	return core.Reject(core.Conflict, fmt.Sprintf("%s within the notice period of rate table %q: make the change effective after %s, or shorten notice_days",
-		why, c.table.ID, c.table.noticeEnds(c.s.env.Now).Std().UTC().Format("2006-01-02 15:04 UTC")))
+	return core.Reject(core.Conflict, fmt.Sprintf("%s within the notice period of rate table %q: make the change effective after %s, or shorten the notice period (notice_days)",
+		why, c.table.ID, c.table.NoticeEnds(c.s.env.Now).Std().UTC().Format("2006-01-02 15:04 UTC")))
 }
 
 // within returns the rows that apply at some time in the comparison's time range, with their dates limited to that range.

@@ -20,8 +20,8 @@ const (
 	reviewLifetime = 10 * time.Minute
 )
 
-// noticeEnds returns the earliest time at which a price may rise, if the increase is announced at the given time.
-func (t *RateTable) noticeEnds(at core.Time) core.Time {
+// NoticeEnds returns the earliest time at which a price may rise, if the increase is announced at the given time.
+func (t *RateTable) NoticeEnds(at core.Time) core.Time {
 	return at.Add(time.Duration(t.NoticeDays) * 24 * time.Hour)
 }
 
@@ -113,7 +113,7 @@ func (s *State) review(t *RateTable, b *ReviewRates) (Review, core.Outcome) {
 	if r.Of != *b || r.Changed != t.Changed || r.Days != t.NoticeDays || s.env.Now > r.Began.Add(reviewLifetime) {
 		r = Review{Of: *b, Changed: t.Changed, Days: t.NoticeDays, Began: s.env.Now, At: s.env.Now}
 	}
-	next, end := b.applied(*t, s.env.Now), t.noticeEnds(r.Began)
+	next, end := b.applied(*t, s.env.Now), t.NoticeEnds(r.Began)
 	if !b.Rollback && s.versions.Get(core.VersionKey{Table: t.ID, Version: b.Version}) == nil {
 		return r, core.Reject(core.NotFound, fmt.Sprintf("rate table %q has no version %d", t.ID, b.Version))
 	}
@@ -143,7 +143,7 @@ func (s *State) checkChange(t *RateTable, version uint64, prefix string, rows []
 	if t.NoticeDays == 0 {
 		return core.Outcome{}
 	}
-	c := comparison{s: s, table: t, from: s.env.Now, to: t.noticeEnds(s.env.Now)}
+	c := comparison{s: s, table: t, from: s.env.Now, to: t.NoticeEnds(s.env.Now)}
 	if i := t.pending(version); i >= 0 {
 		c.from = max(c.from, t.Pending[i].From)
 	}

@@ -167,6 +167,9 @@ func preview(done client.Import) string {
 	}
 	moves("largest changes:", done.Moves)
 	moves("these prices changed by a factor of ten or more; check for a missing decimal point:", done.Tenfold)
+	if !done.NoticeEnds.IsZero() && done.Raised+done.Altered > 0 {
+		fmt.Fprintf(&b, "this table has a notice period: the import is rejected if it makes a call more expensive before %s\n", done.NoticeEnds.Format(time.RFC3339))
+	}
 	b.WriteString(impactText(done.Impact))
 	for i, code := range done.Called {
 		if i == 0 {

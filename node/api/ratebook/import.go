@@ -96,6 +96,9 @@ func (s Book) Import(ctx context.Context, in *Import) (none client.Import, _ uin
 		return none, 0, err
 	}
 	out.Called = s.called(ctx, in.ID, lost)
+	if ends := old.Table.NoticeEnds(now()); in.DryRun && ends > start {
+		out.NoticeEnds = view.Time(ends)
+	}
 	if in.DryRun {
 		out.Impact = s.impact(ctx, in.ID, rows, groups, max(start, d.Begins.Time()))
 	}

@@ -101,7 +101,10 @@ func (e *examination) routingGateway(g *directory.RoutingGateway) {
 		e.report(g, "It has a username but no password, so it cannot answer the carrier's challenge.", "Set a password.")
 	}
 	if len(g.Prefixes) == 0 {
-		e.report(g, "It has no prefixes, so it registers but carries no outbound calls.", "Add prefixes if it should carry outbound calls.")
+		var a ledger.Account
+		if e.view(func(s *fsm.State) { a, _ = s.Ledger.Account(g.Account) }); a.Type != ledger.Client { // a customer's gateway is a target for DIDs
+			e.report(g, "It has no prefixes, so it registers but carries no outbound calls.", "Add prefixes if it should carry outbound calls.")
+		}
 		return
 	}
 	e.routes = append(e.routes, route{g, codecsOf(&g.Profile)})

@@ -8,7 +8,7 @@ export { MenuEditor } from "./menu-editor";
 export { HeaderTrial, TrialLink } from "./header-trial";
 export { Help } from "./help";
 export { Resources, StoredData } from "./hosts";
-export { OnlinePaymentList, OnlinePayments, PayOnline } from "./online-payments";
+export { OnlinePaymentList, OnlinePayments, PayOnline, WebhookAddress } from "./online-payments";
 export { Invoices, InvoicesOf } from "./invoices";
 export { Parameters } from "./parameters";
 export { ForgotPassword, ResetPassword } from "./password-reset";

@@ -50,3 +50,4 @@ export const Upgrade = later("Upgrade");
 export const Inventory = later("Inventory");
 export const InventoryFiles = later("InventoryFiles");
 export const OwnDIDs = later("OwnDIDs");
+export const WebhookAddress = later("WebhookAddress");

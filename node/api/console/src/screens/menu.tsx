@@ -2,7 +2,7 @@
 import { entities, titleOf } from "../lib/schema";
 import { hasCustomers, isStaff, may, ownAgent } from "../lib/session";
 import { t } from "../lib/text";
-import type { CardBatch } from "../lib/types";
+import type { CardBatch, PaymentProvider } from "../lib/types";
 import type { Content } from "../ui/layout";
 import { accounts, carriers, customers, phones, resellers } from "./accounts";
 import { alarmRules, Alarms, channels } from "./alarms";
@@ -27,6 +27,7 @@ import {
   Sounds,
   Tokens,
   Traceback,
+  WebhookAddress,
 } from "./later";
 import { CDRs } from "./cdrs";
 import { Cluster } from "./cluster";
@@ -131,7 +132,8 @@ export function menu(): [heading: string, screens: Screen[], folded?: boolean][]
         entity("/accounts", accounts()),
         own("/ledger", t("Ledger"), <OwnLedger />),
         own("/statements", t("Statements"), <OwnStatements />),
-        plain("/subscriptions", "/payment-providers"),
+        entity<PaymentProvider>("/payment-providers", { summary: (provider) => <WebhookAddress of={provider} /> }),
+        plain("/subscriptions"),
         entity<CardBatch>("/card-batches", { summary: (batch) => <BatchCards batch={batch} /> }),
         screen("/reconciliation", t("Reconciliation"), <Reconcile />, "POST /accounts/{id}/reconciliations"),
         entity("/report-schedules", { ...schedules, create: ownAgent() ? { title: t("New"), form: <NewMailing /> } : undefined }),

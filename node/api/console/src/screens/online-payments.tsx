@@ -5,7 +5,7 @@ import { command, curl } from "../lib/export";
 import { child, here, type Query, useRoute } from "../lib/route";
 import { isStaff } from "../lib/session";
 import { cents, clock, t } from "../lib/text";
-import type { OnlinePayment, PaymentOption } from "../lib/types";
+import type { OnlinePayment, PaymentOption, PaymentProvider } from "../lib/types";
 import { Action, Input, type Values } from "../ui/form";
 import { Badge, Card, Page } from "../ui/layout";
 import { type Column, Table } from "../ui/table";
@@ -50,10 +50,10 @@ export function PayOnline({ account, currency, invoice }: PayProps) {
 }
 
 const statuses = (): Record<OnlinePayment["status"], string> => ({
-  pending: t("Not confirmed yet"),
+  pending: t("Pending"),
   failed: t("Not paid"),
   credited: t("Credited"),
-  unmatched: t("Needs review"),
+  unmatched: t("Unmatched"),
   dismissed: t("Dismissed"),
 });
 
@@ -86,11 +86,8 @@ export function OnlinePaymentList({ search }: { search: Query }) {
     [t("Number"), (p) => p.number],
     [t("Time"), (p) => clock(p.at)],
     !search.account && [t("Account"), (p) => p.account],
-    [t("Payment method"), (p) => p.provider],
-    [t("Invoice"), (p) => p.invoice],
-    [t("Reference"), (p) => p.reference],
-    [t("Amount"), (p) => cents(p.amount, p.currency), "number"],
-    [t("Refunded"), (p) => p.returned && cents(p.returned, p.currency), "number"],
+    [t("Reference"), (p) => [p.provider, p.invoice, p.reference].filter(Boolean).join(", "), "wrap"],
+    [t("Amount"), (p) => [cents(p.amount, p.currency), p.returned && <p>{t("Refunded")} {cents(p.returned, p.currency)}</p>], "number"],
     [t("Status"), (p) => <Badge tone={tones[p.status]}>{statuses()[p.status]}</Badge>],
     ["", (p) => p.status === "unmatched" && [<p>{p.problem}</p>, <Decide key={p.number} of={p} />], "wrap"],
   ];
@@ -100,6 +97,11 @@ export function OnlinePaymentList({ search }: { search: Query }) {
       <Table list={list} columns={offered.filter((column) => column !== false)} empty={t("Nothing matches these filters.")} />
     </Card>
   );
+}
+
+/** WebhookAddress tells the operator where a provider must send its notices. */
+export function WebhookAddress({ of }: { of: PaymentProvider }) {
+  return <p class="notice plain">{t("The provider must send its notices to {0}", location.origin + of.webhook_path)}</p>;
 }
 
 export function OnlinePayments() {

@@ -1,6 +1,7 @@
 // What a rate deck would have done to the revenue, cost and margin of past calls.
 import { dateTime, money, t } from "../lib/text";
 import type { Impact } from "../lib/types";
+import { Card } from "../ui/layout";
 import { Table } from "../ui/table";
 
 export function DeckImpact({ of }: { of: Impact }) {
@@ -9,7 +10,7 @@ export function DeckImpact({ of }: { of: Impact }) {
     [t("With this deck"), ...[e.new_revenue, e.new_cost, e.new_margin].map((amount) => money(amount, e.currency))],
   ]);
   return (
-    <>
+    <Card>
       <Table
         rows={rows}
         columns={[
@@ -25,6 +26,6 @@ export function DeckImpact({ of }: { of: Impact }) {
       {of.unpriced > 0 && (
         <p class="notice warn">{t("Calls that are left out because this deck has no rate for them: {0}", of.unpriced)}</p>
       )}
-    </>
+    </Card>
   );
 }

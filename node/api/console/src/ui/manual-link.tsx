@@ -5,6 +5,9 @@ import { t } from "../lib/text";
 /** The screens that each page of the manual explains, by the first part of their path. */
 const screensOf: Record<string, string[]> = {
   money: ["accounts", "customers", "carriers", "payments", "packages", "subscriptions", "exchange-rates", "reconciliation"],
+  "online-payments": ["online-payments", "payment-providers"],
+  invoices: ["invoices"],
+  dids: ["dids", "did-files"],
   agents: ["resellers"],
   trunks: ["gateways"],
   headers: ["header-rules", "header-trial"],
