@@ -114,7 +114,11 @@ func (t *Twin) compare() error {
 
 // Books returns all balances of a state: accounts, their packages, and the operator's own accounts.
 func Books(s *fsm.State) (all []Account) {
-	for _, a := range s.Ledger.Accounts("", table.MaxPage) {
+	var accounts []ledger.Account
+	for page := s.Ledger.Accounts("", table.MaxPage); len(page) > 0; page = s.Ledger.Accounts(page[len(page)-1].ID, table.MaxPage) {
+		accounts = append(accounts, page...)
+	}
+	for _, a := range accounts {
 		name := "client:" + a.ID
 		if a.Type == ledger.Vendor {
 			name = "vendor:" + a.ID

@@ -277,9 +277,7 @@ func (n *Node) Run(ctx context.Context) error {
 		edge.every(resealEvery, n.reseal)
 		edge.run("comparison", n.failover.RunAdoption)
 		edge.run("logins", n.broadcastLogins)
-		edge.every(mailing.Every, n.mailer().SendDue)
-		edge.every(mailing.Every, n.mailer().SendInvoices)
-		edge.every(voicemail.Every, n.voicemailer().SendDue)
+		n.startMail(edge)
 		edge.run("outbox", n.outbox.Run)
 		edge.run("sinks", n.sinks.Run)
 		edge.every(recording.MaintainEvery, n.maintainRecordings)
@@ -296,6 +294,13 @@ func (n *Node) Run(ctx context.Context) error {
 	}
 	n.replica.Feed.Close()
 	return errors.Join(edge.stop(), core.stop(), store.stop(), closeAll(n.opened))
+}
+
+// startMail starts one task for each kind of mail, so that a long run of invoices delays no other mail.
+func (n *Node) startMail(tasks *group) {
+	tasks.every(mailing.Every, n.mailer().SendDue)
+	tasks.every(mailing.Every, n.mailer().SendInvoices)
+	tasks.every(voicemail.Every, n.voicemailer().SendDue)
 }
 
 func (n *Node) mailer() *mailing.Sender {

@@ -86,15 +86,15 @@ func (k chargeKey) compare(o chargeKey) int {
 	return cmp.Or(strings.Compare(k.Account, o.Account), cmp.Compare(k.Item, o.Item), strings.Compare(k.Label, o.Label), cmp.Compare(k.Rate, o.Rate))
 }
 
-// tally is the exact sum of some charges. Its sums wrap around on overflow, so that the ledger's equation still holds.
-type tally struct {
+// subtotal is the exact sum of some charges. Its sums wrap around on overflow, so that the ledger's equation still holds.
+type subtotal struct {
 	First  int32 // the first day of the period in which they were booked; 0: no charges
 	Count  uint64
 	Billed time.Duration
 	Amount billing.Amount
 }
 
-func (t *tally) add(o tally) {
+func (t *subtotal) add(o subtotal) {
 	if t.First == 0 || o.First != 0 && o.First < t.First {
 		t.First = o.First
 	}
@@ -105,25 +105,25 @@ func (t *tally) add(o tally) {
 // ones. A period therefore ends exactly at midnight, even if its invoice is issued some log entries later.
 type accrual struct {
 	Period          uint32 // the value of Customer.Period when Latest was booked
-	Earlier, Latest tally
+	Earlier, Latest subtotal
 }
 
 // in returns the accrual for the given period. If Latest belongs to another period, it is added to Earlier.
 func (a accrual) in(period uint32) accrual {
 	if a.Period != period {
 		a.Earlier.add(a.Latest)
-		a.Period, a.Latest = period, tally{}
+		a.Period, a.Latest = period, subtotal{}
 	}
 	return a
 }
 
-// take divides the accrual into the charges for an invoice and the rest. The invoice includes the charges of the
-// current period only if all is true.
-func (a accrual) take(period uint32, all bool) (taken tally, rest accrual) {
+// take divides the accrual into the charges for an invoice and the rest. The charges of the current period are put on the
+// invoice only if all is true.
+func (a accrual) take(period uint32, all bool) (taken subtotal, rest accrual) {
 	rest = a.in(period)
-	if taken, rest.Earlier = rest.Earlier, (tally{}); all {
+	if taken, rest.Earlier = rest.Earlier, (subtotal{}); all {
 		taken.add(rest.Latest)
-		rest.Latest = tally{}
+		rest.Latest = subtotal{}
 	}
 	return taken, rest
 }
@@ -151,7 +151,7 @@ func (s *State) Booked(_ *core.Tx, a *ledger.Account, b ledger.Booking) {
 		to = s.accrual(c, k)
 	}
 	*to = to.in(c.Period)
-	to.Latest.add(tally{First: c.FirstDay, Count: 1, Billed: b.Call.Billed, Amount: b.Charge})
+	to.Latest.add(subtotal{First: c.FirstDay, Count: 1, Billed: b.Call.Billed, Amount: b.Charge})
 }
 
 // accrual returns the waiting charges with the given key for modification, and creates the record on first use.

@@ -121,7 +121,7 @@ func (b *Credit) fill(note, invoice *Document) (credited []Total, o core.Outcome
 			continue
 		}
 		note.Totals = append(note.Totals, Total{t.Untaxed, t.Rate, -t.Net, -t.Tax})
-		line := Line{Item: ItemCredit, Rate: t.Rate, Count: 1, Price: tally{Count: 1, Amount: -t.Net}.price(), Net: -t.Net}
+		line := Row{Item: ItemCredit, Rate: t.Rate, Count: 1, Price: subtotal{Count: 1, Amount: -t.Net}.price(), Net: -t.Net}
 		if t.Untaxed {
 			line.Item = ItemBonus
 		}
@@ -161,7 +161,7 @@ func (b *Credit) part(invoice *Document, left []Total) ([]Total, core.Outcome) {
 // rebill puts the lines of a cancelled invoice back among the waiting charges.
 func (s *State) rebill(c *Customer, invoice *Document) {
 	for _, l := range invoice.Lines {
-		s.accrual(c, chargeKey{invoice.Account, l.Item, l.Label, l.Rate}).Earlier.add(tally{invoice.First, l.Count, l.Billed, l.Net})
+		s.accrual(c, chargeKey{invoice.Account, l.Item, l.Label, l.Rate}).Earlier.add(subtotal{invoice.First, l.Count, l.Billed, l.Net})
 	}
 	_, tax := Sum(invoice.Totals)
 	c.Tax.Earlier.Amount += tax

@@ -34,7 +34,7 @@ type Document struct {
 	PaymentDetails         string
 	TaxNote                string
 	ReverseCharge          bool
-	Lines                  []Line
+	Lines                  []Row
 	Totals                 []Total // one for each tax rate
 	// TaxCurrency is set if the seller accounts for tax in another currency. ExchangeRate is the value of one unit of
 	// Currency in TaxCurrency.
@@ -59,8 +59,8 @@ type Document struct {
 // Party is the seller or the buyer, as named on a document.
 type Party struct{ Name, Address, TaxID string }
 
-// Line is one line of a document.
-type Line struct {
+// Row is one line of a document.
+type Row struct {
 	Item   Item
 	Label  string // a destination or a fee; empty: all other charges of this kind
 	Rate   billing.Percent

@@ -49,7 +49,7 @@ func (p *Party) Fields(c *wire.Codec) {
 }
 
 // Fields implements [core.Encodable].
-func (l *Line) Fields(c *wire.Codec) {
+func (l *Row) Fields(c *wire.Codec) {
 	wire.Enum(c, &l.Item, ItemOther)
 	core.WireMemo(c, &l.Label)
 	core.WirePercent(c, &l.Rate)
@@ -113,7 +113,7 @@ func (a *accrual) Fields(c *wire.Codec) {
 }
 
 // Fields implements [core.Encodable].
-func (t *tally) Fields(c *wire.Codec) {
+func (t *subtotal) Fields(c *wire.Codec) {
 	core.WireInt32(c, &t.First)
 	c.Uint(&t.Count)
 	wire.Int(c, &t.Billed)

@@ -126,7 +126,7 @@ func (s *State) draft(a *ledger.Account, c *Customer, all bool) (draft, core.Out
 		exact[i] += t.Amount
 		net := exact[i].Round(unit) - d.Totals[i].Net
 		d.Totals[i].Net += net
-		d.Lines = append(d.Lines, Line{Item: k.Item, Label: k.Label, Rate: k.Rate, Count: t.Count, Billed: t.Billed, Price: t.price(), Net: net})
+		d.Lines = append(d.Lines, Row{Item: k.Item, Label: k.Label, Rate: k.Rate, Count: t.Count, Billed: t.Billed, Price: t.price(), Net: net})
 		d.keys, d.First, d.exactNet = append(d.keys, k), min(d.First, t.First), d.exactNet+t.Amount
 	}
 	for i := range d.Totals {
@@ -146,7 +146,7 @@ func taxOn(net billing.Amount, rate billing.Percent, unit billing.Amount) billin
 
 // price returns the average price of a minute, or of one charge if no time was billed. It returns 0 if the price is out
 // of range.
-func (t tally) price() billing.Price {
+func (t subtotal) price() billing.Price {
 	const pricePerAmount = billing.Par / billing.Price(billing.Unit)
 	by, per := pricePerAmount, billing.Price(t.Count)
 	if t.Billed > 0 {

@@ -56,7 +56,7 @@ func (s *State) visit(tx *core.Tx, a *ledger.Account) (lines int) {
 	if c.IssueAt != 0 && c.IssueAt <= s.env.Now {
 		d, o := s.draft(a, c, false)
 		// Charges that round to nothing wait for the next period.
-		if lines = d.read; o.Code == core.OK && slices.ContainsFunc(d.Lines, func(l Line) bool { return l.Net != 0 }) {
+		if lines = d.read; o.Code == core.OK && slices.ContainsFunc(d.Lines, func(l Row) bool { return l.Net != 0 }) {
 			o = s.issue(tx, a, c, &d)
 		}
 		if c.IssueAt = c.End; o.Code != core.OK {

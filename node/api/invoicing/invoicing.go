@@ -1,5 +1,6 @@
 // Package invoicing holds the API operations on invoices and credit notes. It decides which documents a customer or a
-// reseller may see. The state machine decides everything else. Fill in an [API] and call its Register method.
+// reseller may see. It never computes an amount, because the state machine does that. Fill in an [API] and call its
+// Register method.
 package invoicing
 
 import (
