@@ -44,7 +44,7 @@ func TestHints(t *testing.T) {
 	for args, want := range map[string]string{
 		"trunk create x --port 5060": "next: tandem gateway --help",
 		"customers --help":           "--type customer",
-		"invoice":                    "next: tandem report statement",
+		"billing":                    "next: tandem invoice",
 		"LCR":                        "Least-cost routing",
 		"alarm-rule list":            "next: tandem alarm rule",
 		"token":                      "next: tandem user token",

@@ -71,9 +71,10 @@ func (a *app) root() *cobra.Command {
 	})
 	a.Flags.Bind(root.PersistentFlags())
 	a.addCommands(root)
-	doctor := a.doctorCommand() // "tandem doctor" is short for "tandem config doctor"
-	doctor.Hidden = true
-	root.AddCommand(doctor, cluster.watchdogCommand(), help.ManCommand())
+	doctor := a.doctorCommand()             // "tandem doctor" is short for "tandem config doctor"
+	invoice := invoicing.Command(a.Session) // and "tandem invoice" for "tandem account invoice"
+	doctor.Hidden, invoice.Hidden = true, true
+	root.AddCommand(doctor, invoice, cluster.watchdogCommand(), help.ManCommand())
 	root.SetHelpCommand(help.Command())
 	root.SetHelpCommandGroupID("tools")
 	a.completeNames(root)
@@ -97,8 +98,7 @@ func (a *app) addCommands(root *cobra.Command) {
 	}
 	section("business", "Customers, carriers and rates:",
 		with(money.accountCommand(), money.paymentCommand(), money.packageCommand(), money.subscriptionCommand(), money.cardCommand(),
-			online.Command(a.Session), a.entityCommand(core.SubjectPaymentProvider)),
-		invoicing.Command(a.Session),
+			invoicing.Command(a.Session), online.Command(a.Session), a.entityCommand(core.SubjectPaymentProvider)),
 		with(a.gatewayCommand(), a.entityCommand(core.SubjectGatewayGroup), a.entityCommand(core.SubjectTimeRule),
 			with(a.entityCommand(core.SubjectHeaderRule), call.headerRuleTry())),
 		with(a.phoneCommand(), a.entityCommand(core.SubjectDomain)),
