@@ -114,6 +114,7 @@ func TestAgentChangesOnlyItsCustomers(t *testing.T) {
 		{north, `PUT /letterheads/default {"name":"North"}`, 403},
 		{north, `PUT /letterheads/broker {"name":"North"}`, 403},
 		{north, `PUT /report-schedules/north.low {"report":"low-balance","every":"day","channel":"north","agent":"north"}`, 200},
+		{north, `PUT /report-schedules/north.rates {"report":"rate-notice","every":"change","channel":"north","agent":"north"}`, 200},
 		{north, `PATCH /report-schedules/north.low {"channel":"post"}`, 403},
 		{north, `PATCH /report-schedules/north.low {"agent":null}`, 403},
 		{north, `PATCH /report-schedules/north.low {"to":["me@example.com"]}`, 403},

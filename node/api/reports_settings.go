@@ -38,7 +38,7 @@ func checkLogo(l *exports.Letterhead, _ map[string]any) error {
 // checkSchedule validates a report schedule when it is saved, so that errors do not wait until the first email is due.
 func (s callsAPI) checkSchedule(r *exports.ReportSchedule, _ map[string]any) error {
 	_, err := s.reportMaker().Check(r.Report, client.ReportQuery{By: r.By, Account: r.Account, Period: "1m"})
-	if wrong, ok := errors.AsType[*report.QueryError](err); ok && wrong.Value != "" && r.Report != exports.LowBalance {
+	if wrong, ok := errors.AsType[*report.QueryError](err); ok && wrong.Value != "" && r.Report != exports.LowBalance && r.Report != exports.RateNotice {
 		return problem.BadField("body."+wrong.Field, wrong.Value, "%s", wrong.Problem)
 	}
 	return nil
