@@ -123,9 +123,12 @@ func WireRate(c *wire.Codec, r *billing.Rate) {
 	x.End()
 }
 
-// WireSections encodes or decodes the sections of a rate.
+// WireSections encodes or decodes the sections of a rate. They are binary, and must not be checked as a text.
 func WireSections(c *wire.Codec, s *billing.Sections) {
-	c.String((*string)(s), billing.MaxSectionBytes)
+	packed := []byte(*s)
+	if c.Borrow(&packed, billing.MaxSectionBytes); c.Decoding() {
+		*s = billing.Sections(packed)
+	}
 }
 
 // WireShare encodes or decodes a reseller's share in a call.

@@ -241,3 +241,12 @@ func TestImportProfile(t *testing.T) {
 		t.Errorf("%+v, %v", done, err)
 	}
 }
+
+func TestSetSections(t *testing.T) {
+	w := newWorld(t)
+	w.business()
+	const sections = "60=0.05,30=0.02"
+	if rate, _, err := w.admin.SetRate(t.Context(), "retail", "44", client.RateChange{Sections: new(sections)}); err != nil || rate.Sections != sections {
+		t.Errorf("%+v, %v", rate, err)
+	}
+}
