@@ -22,11 +22,11 @@ func TestNoticePeriodHolds(t *testing.T) {
 	}
 	one := func(of ...string) string { return of[dice.IntN(len(of))] }
 	later := func() core.Time { return now.Add(time.Duration(dice.IntN(5)) * day) }
-	groups := rates.Groups{{Name: "eea", Origins: "33 49"}}
+	groups := rates.Groups{{Name: "eea", Origins: "33 49"}, {Name: "france", Origins: "33"}}
 	row := func(prefix string) rates.RateRow {
 		r := rates.RateRow{
 			Prefix: prefix, Price: billing.Price(1+dice.IntN(9)) * billing.Par, First: uint16(1 + 59*(dice.IntN(8)/7)), Next: 1,
-			Class: one("", "", "", "eea", rates.InvalidCaller), Period: one("", "", "", "mon-sun 08:00-18:00"),
+			Class: one("", "", "", "eea", "eea", "france", rates.InvalidCaller), Period: one("", "", "", "mon-sun 08:00-18:00"),
 		}
 		if r.Class != "" && dice.IntN(2) == 0 {
 			r.Kind, r.Period, r.First, r.Next = rates.KindSurcharge, "", 0, 0
@@ -37,7 +37,7 @@ func TestNoticePeriodHolds(t *testing.T) {
 		all := map[string]billing.Amount{}
 		for hour := 0; hour < 72; hour += 12 {
 			for _, callee := range []string{"40", "440", "4470"} {
-				for _, caller := range []string{"", "4930123456", "12125550111"} {
+				for _, caller := range []string{"", "3312345678", "4930123456", "12125550111"} {
 					if p, ok := s.Rates.PriceAt("sell", rates.Query{Number: callee, Caller: caller}, now.Add(time.Duration(hour)*time.Hour)); ok {
 						all[fmt.Sprint(hour, callee, caller)] = p.Rate.Cost(10 * time.Second)
 					}
@@ -78,5 +78,21 @@ func TestNoticePeriodHolds(t *testing.T) {
 	}
 	if min(accepted[core.KindSetRate], accepted[core.KindActivateRates], accepted[core.KindRollbackRates]) < 50 {
 		t.Errorf("too few commands were accepted: %v", accepted)
+	}
+}
+
+// A dearer group that overlaps another group must not hide an increase for the other group's remaining callers.
+func TestNoticePeriodWithOverlappingGroups(t *testing.T) {
+	s := fsm.New(fsm.Config{})
+	apply := func(b core.Body) core.Code {
+		return s.Apply(s.Index()+1, fsm.Entry{At: core.Time(1.8e15), Commands: []core.Command{{Body: b}}}).Results[0].Code
+	}
+	set := func(class, origins string, price billing.Price) core.Code {
+		return apply(&rates.SetRate{Table: "sell", Row: rates.RateRow{Prefix: "44", Class: class, Origins: origins, Price: price * billing.Par}})
+	}
+	apply(&fsm.Put{Record: &rates.RateTable{ID: "sell", Currency: "USD", NoticeDays: 3}})
+	got := []core.Code{set("france", "33", 9), set("eea", "33 49", 2), set("eea", "", 5), set("eea", "", 1)}
+	if want := []core.Code{core.OK, core.OK, core.Conflict, core.OK}; !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
 	}
 }

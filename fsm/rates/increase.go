@@ -21,7 +21,8 @@ type comparison struct {
 	from, to core.Time     // only calls in this time range count
 
 	classes [2]classes
-	work    int // see reviewStep
+	callers map[string][]string // the results of members, by the names of the groups
+	work    int                 // see reviewStep
 }
 
 func (k codeChange) compare(prefix string) int { return strings.Compare(k.prefix, prefix) }
@@ -69,6 +70,7 @@ func (c *comparison) checkGroups() core.Outcome {
 			return c.reject(fmt.Sprintf("the callers in origin group %q would change", g.Name))
 		}
 	}
+	c.callers = map[string][]string{}
 	for i := range c.sides {
 		c.classes[i] = (&rateVersion{Groups: c.sides[i].Groups, Surcharges: true}).classes()
 	}
@@ -110,8 +112,10 @@ func (c *comparison) check(prefix string) core.Outcome {
 		lookups[i].index, lookups[i].parsed = index, true
 	}
 	callers, jurisdictions, moments := c.samples(rows, lookups[0].clock)
+	members, known := c.members(rows)
+	callers = append(callers, members...)
 	work := len(callers) * len(jurisdictions) * len(moments) * (1 + len(rows)/16)
-	if c.work += work; work > 4*reviewStep {
+	if c.work += work; work > 4*reviewStep || !known {
 		return c.reject(fmt.Sprintf("prefix %s has too many classes, dates and periods to rule out an increase", prefix))
 	}
 	for _, m := range moments {
@@ -129,22 +133,56 @@ func (c *comparison) check(prefix string) core.Outcome {
 	return core.Outcome{}
 }
 
-// samples returns the callers, jurisdictions and times of the sample calls that reach the given rows.
+// members returns sample callers from the origin groups of the given rows. Groups can overlap, so it returns one caller for
+// each combination of groups that a caller can be in. It reports false if the groups are too large for one log entry.
+func (c *comparison) members(rows []RateRow) (callers []string, ok bool) {
+	const lookupsPerWork = 16
+	sides := map[string]int{} // a side that defines the group; checkGroups has ensured that both sides agree
+	for _, r := range rows {
+		if _, old := c.classes[0].groups[r.Class]; old {
+			sides[r.Class] = 0
+		} else if !BuiltIn(r.Class) {
+			sides[r.Class] = 1
+		}
+	}
+	names := slices.Sorted(maps.Keys(sides))
+	key := strings.Join(names, "\n")
+	if callers, ok = c.callers[key]; ok {
+		return callers, true
+	}
+	var all []string
+	for _, name := range names {
+		all = append(all, strings.Fields(strings.TrimPrefix(c.sides[sides[name]].Groups.Origins(name), Except))...)
+	}
+	work := len(all) * len(names) / lookupsPerWork
+	if c.work += work; work > 4*reviewStep {
+		return nil, false
+	}
+	seen, ranks := map[string]bool{}, make([]byte, len(names))
+	for _, member := range all {
+		for i, name := range names {
+			ranks[i] = byte(c.classes[sides[name]].rank(name, member))
+		}
+		if !seen[string(ranks)] {
+			seen[string(ranks)], callers = true, append(callers, member)
+		}
+	}
+	c.callers[key] = callers
+	return callers, true
+}
+
+// samples returns the jurisdictions and times of the sample calls that reach the given rows, and the sample callers that are
+// in no origin group.
 func (c *comparison) samples(rows []RateRow, k clock) (callers, jurisdictions []string, moments []moment) {
 	const outsider = "0" // a valid caller that is in no origin group, because no country code starts with 0
 	callers, jurisdictions = []string{outsider}, []string{Indeterminate}
 	dates, periods := map[core.Instant]bool{}, map[string]core.Hours{}
 	for _, r := range rows {
 		switch r.Class {
-		case "", OtherCallers:
 		case InvalidCaller:
 			callers = append(callers, "")
 		case Interstate, Intrastate, Indeterminate:
 			jurisdictions = []string{Interstate, Intrastate, Indeterminate}
-		default:
-			origins := cmp.Or(c.sides[0].Groups.Origins(r.Class), c.sides[1].Groups.Origins(r.Class))
-			member, _, _ := strings.Cut(strings.TrimPrefix(origins, Except), " ")
-			callers = append(callers, member)
 		}
 		if dates[r.From], dates[r.Until] = true, true; r.Period != "" {
 			periods[r.Period] = k.hours(r.Period)
