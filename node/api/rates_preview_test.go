@@ -79,3 +79,26 @@ func TestPreviewAndComparison(t *testing.T) {
 		}
 	}
 }
+
+// The preview of an unchanged deck shows an unchanged cost, even if the carrier did not receive the caller.
+func TestPreviewOfAnonymousCall(t *testing.T) {
+	w := newWorld(t)
+	w.business()
+	deck := []byte("Code,Rate,Origin Prefixes\n44,0.24,\n44,0.02,44\n")
+	if _, err := w.admin.ImportRates(t.Context(), "wholesale", deck, client.ImportQuery{Accept: true}); err != nil {
+		t.Fatal(err)
+	}
+	for i, privacy := range []string{"id", "none"} {
+		res, text := w.request(http.MethodPatch, "/api/v1/gateways/routing/telco-out", w.token(client.RoleAdmin), `{"profile":{"privacy":"`+privacy+`"}}`)
+		if res.StatusCode != http.StatusOK {
+			t.Fatal(text)
+		}
+		id := w.place(byte(i+1), "442071234000")
+		w.wait(30 * time.Second)
+		w.owned(&calls.EndCall{Call: id, Epoch: 1, How: calls.EndFact, Reason: core.EndNormal, By: core.ByCaller})
+		done, err := w.admin.ImportRates(t.Context(), "wholesale", deck, client.ImportQuery{DryRun: true})
+		if x := done.Impact; err != nil || x == nil || x.Totals[0].Cost < 120_000 || x.Totals[0].NewCost != x.Totals[0].Cost {
+			t.Errorf("privacy %s: %+v, %v", privacy, x, err)
+		}
+	}
+}

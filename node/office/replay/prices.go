@@ -11,6 +11,7 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/cdrs"
 	"tandem/fsm/core"
+	"tandem/fsm/directory"
 	"tandem/fsm/ledger"
 	"tandem/fsm/number"
 	"tandem/fsm/rates"
@@ -77,12 +78,26 @@ func queryOf(r *cdrs.CDR, prefix, caller string) rates.Query {
 	return q
 }
 
-// carrierQuery returns the numbers by which the call's own carrier priced the call.
-func carrierQuery(r *cdrs.CDR) rates.Query {
+// carrierQuery returns the numbers by which the call's own carrier priced the call. A CDR does not record whether the
+// caller asked for privacy, so the call counts as anonymous if only that explains the class that was charged.
+func carrierQuery(st *fsm.State, prices rates.Replay, r *cdrs.CDR) rates.Query {
+	anonymous, profile := queryOf(r, r.CostPrefix, ""), new(directory.Profile)
 	if r.CostRate.Class == rates.InvalidCaller {
-		return queryOf(r, r.CostPrefix, "")
+		return anonymous
 	}
-	return queryOf(r, r.CostPrefix, cmp.Or(number.Origin(r.SentCaller), r.Caller))
+	if g := st.Directory.FindRoutingGateway(r.Egress); g != nil {
+		profile = &g.Profile
+	}
+	q := anonymous
+	q.Caller, q.Asserted = directory.Presentation{}.Received(profile, r.Caller, cmp.Or(r.SentCaller, r.Caller))
+	explains := func(q rates.Query) bool {
+		p, ok := prices.Price(st.Ledger.FindAccount(r.Vendor).RateTable, nil, q, r.Answered)
+		return ok && p.Version == r.CostVersion && p.Rate.Class == r.CostRate.Class
+	}
+	if st.Rates.HasClasses() && st.Ledger.FindAccount(r.Vendor) != nil && !explains(q) && explains(anonymous) {
+		return anonymous
+	}
+	return q
 }
 
 // Impact calculates what the calls that used a rate table would cost with a draft of that table. It returns nil if no
@@ -95,7 +110,7 @@ func (t Traffic) Impact(ctx context.Context, id string, draft *rates.Draft) (*cl
 	})
 	t.Account = owner
 	since, err := t.each(ctx, func(st *fsm.State, prices rates.Replay, r *cdrs.CDR) {
-		again, used, priced := reprice(st, r, id, func(q rates.Query) (rates.Priced, bool) { return prices.Price(id, draft, q, r.Answered) })
+		again, used, priced := reprice(st, prices, r, id, func(q rates.Query) (rates.Priced, bool) { return prices.Price(id, draft, q, r.Answered) })
 		if _, _, involved := r.Margin(owner); !used || owner != "" && !involved {
 			return
 		}
@@ -138,7 +153,7 @@ func (t Traffic) Impact(ctx context.Context, id string, draft *rates.Draft) (*cl
 
 // reprice returns a call with its fees and cost recalculated, taking the rates of one table from the given function. It
 // also reports whether the call uses that table, and whether the function has a rate for each use.
-func reprice(st *fsm.State, r *cdrs.CDR, table string, price func(rates.Query) (rates.Priced, bool)) (again cdrs.CDR, used, priced bool) {
+func reprice(st *fsm.State, prices rates.Replay, r *cdrs.CDR, table string, price func(rates.Query) (rates.Priced, bool)) (again cdrs.CDR, used, priced bool) {
 	again, priced = *r, true
 	rate := func(q rates.Query) billing.Rate {
 		p, ok := price(q)
@@ -161,7 +176,7 @@ func reprice(st *fsm.State, r *cdrs.CDR, table string, price func(rates.Query) (
 		return r.Agents[i].Fee
 	})
 	if r.CostVersion != 0 && uses(r.Vendor) {
-		again.Cost = rate(carrierQuery(r)).Cost(r.CarrierTime())
+		again.Cost = rate(carrierQuery(st, prices, r)).Cost(r.CarrierTime())
 	}
 	return again, used, priced
 }
@@ -223,7 +238,7 @@ func (t Traffic) Compare(ctx context.Context, destination string) (c Comparison,
 		m := cmp.Or(c.Destinations[name], &Market{Offers: map[string]*Volume{}})
 		c.Destinations[name] = m
 		m.add(r, paid, 0)
-		q := carrierQuery(r)
+		q := carrierQuery(st, prices, r)
 		for i := range carriers {
 			a := &carriers[i]
 			if p, priced := prices.Price(a.RateTable, nil, q, r.Answered); priced {
