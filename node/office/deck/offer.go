@@ -80,7 +80,7 @@ func Offer(rows iter.Seq[*rates.RateRow], before *Deck, currency string, since c
 		}
 		old := previousList{deck: before, since: since}
 		var known *rates.RateRow
-		for r := range rows {
+		for r, final := range finals(rows) {
 			if r.Until != 0 && r.Until <= since {
 				continue
 			}
@@ -94,6 +94,9 @@ func Offer(rows iter.Seq[*rates.RateRow], before *Deck, currency string, since c
 			if change == unchanged && r.From <= since {
 				from = known.From
 			}
+			if change == unchanged && final && r.Until != 0 && known.Until != r.Until {
+				change = "Deleted" // on its end date
+			}
 			if known = new(*r); !yield(offerCells(r, from, change)) {
 				return
 			}
@@ -104,6 +107,23 @@ func Offer(rows iter.Seq[*rates.RateRow], before *Deck, currency string, since c
 			if r.Until, r.Origins = 0, ""; !yield(offerCells(&r, since, "Deleted")) {
 				return
 			}
+		}
+	}
+}
+
+// finals yields each row, and whether it is the last row of its prefix, class and period.
+func finals(rows iter.Seq[*rates.RateRow]) iter.Seq2[*rates.RateRow, bool] {
+	return func(yield func(*rates.RateRow, bool) bool) {
+		var held rates.RateRow
+		holds := false
+		for r := range rows {
+			if holds && !yield(&held, byCodeAndPeriod(&held, r) != 0) {
+				return
+			}
+			held, holds = *r, true
+		}
+		if holds {
+			yield(&held, true)
 		}
 	}
 }
@@ -164,9 +184,11 @@ func changeOf(old, r *rates.RateRow) string {
 	switch {
 	case old == nil:
 		return "New"
-	case r.Dearer(old), r.Kind == rates.KindSurcharge && old.Kind == rates.KindPrice:
+	case (r.Kind == rates.KindLocked) != (old.Kind == rates.KindLocked): // the price of a locked row means nothing
+		return "Changed"
+	case r.Dearer(old), r.ConnectFee > old.ConnectFee, r.Kind == rates.KindSurcharge && old.Kind == rates.KindPrice:
 		return "Increase"
-	case old.Dearer(r):
+	case old.Dearer(r) && r.First <= old.First && r.Next <= old.Next && r.Minimum <= old.Minimum && r.Free >= old.Free:
 		return "Decrease"
 	case r.ConnectFee != old.ConnectFee || r.First != old.First || r.Next != old.Next || r.Minimum != old.Minimum || r.Free != old.Free,
 		r.Sections != old.Sections, r.Kind != old.Kind:

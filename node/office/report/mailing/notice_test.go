@@ -73,6 +73,15 @@ func TestRateNotices(t *testing.T) {
 	must(&rates.RollbackRates{Table: "premium", Version: 2})
 	receives("b@b.example")
 
+	// The mark must not hide that a prefix ends, is locked or gets a connect fee.
+	w.put(&rates.RateTable{ID: "retail", Currency: "USD"})
+	ended, locked, withFee := row("33", 0), row("44", 0), row("49", 1)
+	ended.From, locked.Kind, withFee.ConnectFee = raised.From, rates.KindLocked, 500_000
+	must(&rates.SetRate{Table: "retail", Row: ended, Close: true})
+	must(&rates.SetRate{Table: "retail", Row: locked})
+	must(&rates.SetRate{Table: "retail", Row: withFee, Given: rates.GivenConnectFee})
+	receives("rates@a.example", "33 0.03 Deleted", "44 0.00 Changed 2026-12-22", "49 0.01 Increase 2026-12-22", "49 0.05 Increase 2026-12-30")
+
 	// If a notice could not be sent before the next change, the customer gets all rates.
 	w.before = func(*exports.AdvanceMailing) bool { return false }
 	must(&rates.SetRate{Table: "premium", Row: row("33", 2)})
