@@ -95,13 +95,24 @@ func (r *reader) classOf(o origin, closing bool) (string, error) {
 		return found, nil
 	}
 	name, list := o.name, o.prefixes
-	switch {
-	case list == "" && listsPrefixes(name):
-		name, list = "", name
-	case list != "" && !listsPrefixes(list): // such as "all others"
-		name, list = list, ""
+	if list != "" && !listsPrefixes(list) {
+		if _, builtIn := builtInClass(list); name == "" || builtIn && !notGiven(list) { // such as "all others"
+			name = list
+		}
+		list = ""
 	}
 	found, builtIn := builtInClass(name)
+	switch title := plain(r.head.name(class)); {
+	case list != "":
+	case r.defines(name): // a group may have a name such as ROW or 1
+		builtIn = false
+	case title == "jurisdiction" && shortJurisdictions[plain(name)] != "":
+		found, builtIn = shortJurisdictions[plain(name)], true
+	case plainDigits(name) && title != "" && indexOfWord("origin origins origination", title) < 0:
+		// In a column such as Origin Zone, a single number is the name of a group and not a country code.
+	case listsPrefixes(name):
+		name, list = "", name
+	}
 	var err error
 	switch {
 	case list != "":
@@ -117,11 +128,25 @@ func (r *reader) classOf(o origin, closing bool) (string, error) {
 	return found, err
 }
 
+// shortJurisdictions holds the abbreviations that are understood in a column with the title Jurisdiction.
+var shortJurisdictions = map[string]string{"inter": rates.Interstate, "intra": rates.Intrastate, "ij": rates.Indeterminate, "indet": rates.Indeterminate}
+
+// notGiven reports whether a cell says that it has no value.
+func notGiven(cell string) bool { return cell == "" || cell == "-" || strings.EqualFold(cell, "n/a") }
+
+// defines reports whether the deck or the rate table has an origin group with the given name.
+func (r *reader) defines(name string) bool {
+	named := func(g rates.Group) bool { return strings.EqualFold(g.Name, name) }
+	return !rates.BuiltIn(name) && (slices.ContainsFunc(r.deck.groups, named) || slices.ContainsFunc(r.o.Groups, named))
+}
+
 // builtInClass returns the built-in class that a cell names, and reports whether it names one.
 func builtInClass(text string) (string, bool) {
 	switch name := plain(text); name {
-	case "", "all", "any", "na", "default":
+	case "", "all", "any", "default":
 		return "", true
+	case "na": // NA may also mean North America
+		return "", notGiven(text)
 	case rates.Interstate, rates.Intrastate, rates.Indeterminate:
 		return name, true
 	case "other", "others", "allother", "allothers", "allotherorigins", "restofworld", "restoftheworld", "row":
@@ -261,7 +286,7 @@ func (r *reader) classPrices(out []priced, row *Row, cells []string) ([]priced, 
 	h := &r.head
 	read := func(c priceColumn, class string) *failure {
 		value := h.at(cells, c.field)
-		if value == "" || value == "-" || strings.EqualFold(value, "n/a") {
+		if notGiven(value) {
 			return nil
 		}
 		p, f := r.priceAt(c.field, value)
@@ -328,21 +353,31 @@ func (p *priced) apply(row Row) Row {
 }
 
 // northAmerican puts the country code 1 before the prefixes of a row with prices by jurisdiction, unless they have it.
+// It rejects a deck that needs this addition but also has other prefixes without a leading 1, because 212555 could then be
+// in New York or in Morocco.
 func (r *reader) northAmerican(prices []priced, cells []string) *failure {
 	byJurisdiction := func(p priced) bool {
 		return p.class == rates.Interstate || p.class == rates.Intrastate || p.class == rates.Indeterminate
 	}
 	closing := r.current.Close && r.head.has(intrastate)
-	if r.head.literal() || r.head.vos() || !closing && !slices.ContainsFunc(prices, byJurisdiction) {
+	american := closing || slices.ContainsFunc(prices, byJurisdiction)
+	if american && (r.head.literal() || r.head.vos()) {
 		return nil
 	}
 	for i, prefix := range r.codes {
 		switch n := len(prefix); {
 		case prefix[0] == '1':
+		case !american:
+			r.foreign = true
 		case prefix[0] > '1' && (n == 3 || n == 6 || n == 7):
-			r.codes[i] = "1" + prefix
+			r.codes[i], r.national = "1"+prefix, true
 		default:
 			return &failure{code, r.head.at(cells, code), errors.New("has prices by US jurisdiction, so it must be an NPA or an NPA-NXX")}
+		}
+		if r.foreign && r.national {
+			r.foreign = false
+			return &failure{code, r.head.at(cells, code), errors.New("the file mixes US prefixes without a country code and prefixes " +
+				"that have no prices by jurisdiction: if all are US prefixes, give the country code 1 in the import's answers")}
 		}
 	}
 	return nil

@@ -63,6 +63,19 @@ func TestClasses(t *testing.T) {
 		{"Prefix,Inter,Intra,IJ\n201555,0.004,0.03,\n", "{}", "1201555 interstate 0.004 1/1; 1201555 intrastate 0.03 1/1"},
 		{"NPANXX,Jurisdiction,Rate\n2015551,Intrastate,0.03\n", "{}", "12015551 intrastate 0.03 1/1"},
 		{"Prefix,Interstate,Intrastate\n44,0.004,0.03\n", "{}", "must be an NPA"},
+		{"Prefix,Rate,Inter,Intra\n212555,0.02,,\n201555,0.02,0.004,0.03\n", "{}", "mixes US prefixes"},
+		{"Prefix,Jurisdiction,Rate\n201555,INTER,0.004\n201555,,0.02\n", "{}", "mixes US prefixes"},
+		{"Prefix,Jurisdiction,Rate\n201555,INTER,0.004\n201555,,0.02\n", `{"country_code":"1"}`, "1201555 0.02 1/1; 1201555 interstate 0.004 1/1"},
+		{"Prefix,Rate,Intrastate\n1201,0.02,0.03\n447,0.1,\n", "{}", "1201 0.02 1/1; 1201 intrastate 0.03 1/1; 447 0.10 1/1"},
+		{"Code,Rate,Intra Rate\n447,0.2,0.02\n", "{}", `"Intra Rate" is not understood`},
+		{"LRN,Undetermined Rate\n1201555,0.02\n", "{}", "1201555 indeterminate 0.02 1/1"},
+		{"Code,Origin Zone,Rate\n44,1,0.1\n", "{}", "origin group not found"},
+		{"Code,Origin,Rate\n44,1,0.1\n", "{}", "44 1 0.10 1/1 (1)"},
+		{"Code,Origin,Rate\n44,NA,0.1\n", "{}", "origin group not found"},
+		{"Code,Origin,Rate\n44,NA,0.1\n44,1,0.2\n44,N/A,0.3\n", `{"groups":{"NA":"1","1":"33"}}`, "44 0.30 1/1; 44 1 0.20 1/1 (33); 44 NA 0.10 1/1 (1)"},
+		{"Code,Origin,Origin Prefixes,Rate\n44,EEA,-,0.02\n", eea + "}", "44 EEA 0.02 1/1 (33 49)"},
+		{classHeader + "44,0.5,ROW,7,,,\n49,0.5,ROW,,,,\n", "{}", "44 ROW 0.50 1/1 (7); 49 ROW 0.50 1/1 (7)"},
+		{classHeader + "44,0.5,33 49,\"33,49\",,,\n49,0.5,33 49,,,,\n", "{}", "44 33 49 0.50 1/1 (33 49); 49 33 49 0.50 1/1 (33 49)"},
 
 		{vosHeader + "0001,91,International,India,3.9166666666666665E-5,1,0.00235,No Lock,,0,0\n,91,International,India,0.001,6,,Locked,,0,0\n", "{}",
 			"000191 0.00235 1/1; 91 0.01 6/6 locked"},
@@ -134,11 +147,24 @@ func TestOriginSheets(t *testing.T) {
 		{[]string{prices, "OBR\nCode|Origin|Rate|Extra\n90530|Maghreb|0.45|1", groups}, "{}", `sheet "OBR": column 4: "Extra" is not understood`},
 		{[]string{prices, "OBR\nCode|Origin|Rate\n90530|Maghreb|0.45"}, "{}", `(sheet "OBR")`},
 		{[]string{prices, "OBR\nDestination|Origin|Rate\nPeru|Maghreb|0.45", groups}, "{}", "no destination on the sheet of prices"},
+		{[]string{prices, "Surcharges\nCode|Origin|Rate\n90530|Maghreb|0.45", groups}, "{}", "its name suggests surcharges"},
+		{[]string{prices, "Surcharges\nCode|Origin|Rate\n90530|Maghreb|0.45", groups}, `{"origin_prices":"replace"}`, base},
+		{[]string{prices, "OBR\nCode|Origin|Rate\n90530|Maghreb|0.45", groups + "\nEurope||\n|France|33"}, `{"ignore_notes":["Europe"]}`, base},
 	} {
 		got := readBrief(workbook(t, tt.sheets...), Options{Answers: layout(t, tt.answers[1:len(tt.answers)-1])})
 		if isRows := numeric(tt.want[:1]); isRows && got != tt.want || !strings.Contains(got, tt.want) {
 			t.Errorf("%q\ngot  %s\nwant %s", tt.sheets, got, tt.want)
 		}
+	}
+}
+
+func TestOriginSheetWithoutDates(t *testing.T) {
+	d, err := Read(workbook(t, "Rates\nCode|Rate|Effective Date\n90|0.15|2027-02-01", "OBR\nCode|Origin|Surcharge\n90|No CLI|0.45"), Options{})
+	if err != nil || d.Len() != 2 {
+		t.Fatal(err, d)
+	}
+	if base, surcharge := d.Row(0).From, d.Row(1).From; surcharge != base {
+		t.Errorf("the surcharge starts at %d, but the base price at %d", surcharge, base)
 	}
 }
 

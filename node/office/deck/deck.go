@@ -222,6 +222,9 @@ type reader struct {
 	sheet   string            // name of that sheet
 	general calendar          // the dates of the main sheet, which also apply to the other sheets
 
+	national bool // a row with prices by US jurisdiction lacked the country code 1
+	foreign  bool // a row without such prices had a prefix that does not start with 1
+
 	calendar     calendar
 	ignoredNotes []string // the import profile's entries that match the file's ignored notes
 	openNotes    int

@@ -51,6 +51,7 @@ func (r *reader) withdrawDoubts() {
 	withdraw(cycle, h.has(increments) || h.has(first) || h.has(next))
 	withdraw(rateType, !h.has(cycle))
 	withdraw(interstate, !h.has(intrastate))
+	withdraw(intrastate, !h.has(interstate) && !strings.Contains(plain(h.name(intrastate)), "state")) // "Intra" may mean within the EU
 	// A column that is titled just "Surcharge" next to the price may also be a fee per call.
 	withdraw(surcharge, !h.hasOrigins() || len(h.prices) > 1 && plain(h.name(surcharge)) == "surcharge")
 	// Some decks repeat the country code in the column of area codes.

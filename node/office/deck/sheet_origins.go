@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"tandem/fsm/core"
 	"tandem/fsm/rates"
 	"tandem/node/client"
 )
@@ -86,6 +87,9 @@ func (r *reader) readPart(p part) error {
 	}
 	read := r.readGroups
 	if !p.groups {
+		if strings.Contains(plain(r.sheet), "surcharge") && !h.has(surcharge) && !h.has(kind) && r.find.OriginPrices == "" {
+			return errors.New("its name suggests surcharges: set origin_prices to add if its prices are added to the base prices, or else to replace")
+		}
 		r.indexBases()
 		read = r.read
 	}
@@ -107,12 +111,12 @@ func (r *reader) readGroups(source table) (problem error) {
 		if line <= h.line || blank(cells) {
 			return true
 		}
+		name = strings.Clone(cmp.Or(h.at(cells, class), name)) // the name may have a row of its own
 		if !listsPrefixes(h.at(cells, origins)) {
 			r.note(noteOf(line, cells))
 			return true
 		}
 		h.sample(cells)
-		name = strings.Clone(cmp.Or(h.at(cells, class), name))
 		list, count, err := parseOrigins(h.at(cells, origins), dashUnknown)
 		if r.expanded += count; err == nil && len(lists[name]) > 0 && strings.HasPrefix(list, rates.Except) {
 			err = errors.New("a list that starts with \"not\" must be the first row of its group")
@@ -141,6 +145,7 @@ func (r *reader) readGroups(source table) (problem error) {
 type bases struct {
 	byPrefix map[string]entry
 	byName   map[string][]string // prefixes by the plain name of their destination
+	begins   core.Instant        // the earliest effective date of the base prices
 }
 
 func (r *reader) indexBases() {
@@ -148,7 +153,7 @@ func (r *reader) indexBases() {
 		return
 	}
 	d := r.deck
-	r.bases = &bases{map[string]entry{}, map[string][]string{}}
+	r.bases = &bases{map[string]entry{}, map[string][]string{}, d.Begins}
 	r.flush()
 	for _, block := range r.entries {
 		for _, e := range block {
@@ -163,6 +168,9 @@ func (r *reader) indexBases() {
 
 // complete gives a price by origin the terms of its base price that its own sheet does not state.
 func (r *reader) complete(row *Row) {
+	if row.From == 0 && !r.head.has(from) && !r.head.has(until) {
+		row.From = r.bases.begins
+	}
 	for n := len(row.Prefix); n > 0; n-- {
 		e, found := r.bases.byPrefix[row.Prefix[:n]]
 		if !found {

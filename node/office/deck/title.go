@@ -88,7 +88,7 @@ var deckTerms = []term{
 		"codelist dialedprefix callprefix completecode fullcode vorwahl indicatif prefijo prefisso"},
 	{country, "country_code", "", "countrycode countrycodes cc countryprefix ctrycode countrydialcode isdcode"},
 	{areaCode, "area_code", "", "areacode areacodes citycode citycodes citiescode localcode ndc areaprefix"},
-	{npaNxx, "npa_nxx", "", "npanxx npanxxx"},
+	{npaNxx, "npa_nxx", "", "npanxx npanxxx lrn"},
 	{npa, "npa", "", "npa"},
 	{nxx, "nxx", "", "nxx"},
 	{name, "name", "", "area destination destinations destinationname areaname name description location zielname " +
@@ -129,7 +129,7 @@ var deckTerms = []term{
 	{interstate, "interstate", priceUnits, "interstate interstaterate interstateprice interstatecost inter interrate"},
 	{intrastate, "intrastate", priceUnits, "intrastate intrastaterate intrastateprice intrastatecost intra intrarate"},
 	{indeterminate, "indeterminate", priceUnits, "indeterminate indeterminaterate indeterminateprice indeterminatecost indet " +
-		"indetrate ij ijrate"},
+		"indetrate ij ijrate nonjurisdictional nonjurisdictionalrate undetermined undeterminedrate"},
 	{sections, "sections", "", "sections sectionrate"},
 	{ratePrefix, "rate_prefix", "", "rateprefix"},
 	{cycleRate, "cycle_price", "", "billingrate"},
