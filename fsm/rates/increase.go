@@ -202,11 +202,12 @@ func (c *comparison) samples(rows []RateRow, k clock) (callers, jurisdictions []
 }
 
 // rises reports whether a call costs more under the planned rates. A call that gains or loses its rate does not count.
-// Two changes always count. The first is a surcharge that rises or applies to more specific classes, because it also
+// Three changes always count. The first is a surcharge that rises or applies to more specific classes, because it also
 // applies to longer prefixes. The second is the removal of a price for a specific class in a table with surcharges,
-// because such a price exempts calls from the surcharges.
+// because such a price exempts calls from the surcharges. The third is a higher price that a lower surcharge makes up
+// for, because a longer prefix may keep its own surcharge.
 func (c *comparison) rises(old, planned *lookup) bool {
-	var rate, surcharge [2]billing.Rate
+	var rate, bare, surcharge [2]billing.Rate
 	var ranks, shields [2]rank
 	priced := true
 	for i, l := range [...]*lookup{old, planned} {
@@ -217,10 +218,12 @@ func (c *comparison) rises(old, planned *lookup) bool {
 		}
 		if priced = priced && price.row != nil && price.row.kind(price.rows.texts) != KindLocked; priced {
 			l.terms(&rate[i], &price, &extra)
+			l.terms(&bare[i], &price, &match{})
 		}
 	}
 	exposed := shields[1] < shields[0] && c.s.versions.Get(core.VersionKey{Table: c.table.ID, Version: c.sides[1].Version}).Surcharges
-	return priced && (dearer(rate[1], rate[0]) || exposed) || dearer(surcharge[1], surcharge[0]) || ranks[1] > ranks[0] && surcharge[1].Price > 0
+	return priced && (dearer(rate[1], rate[0]) || exposed || ranks[0] != rankNone && dearer(bare[1], bare[0])) ||
+		dearer(surcharge[1], surcharge[0]) || ranks[1] > ranks[0] && surcharge[1].Price > 0
 }
 
 // dearer reports whether some call costs more at rate a than at rate b. If their increments or sections differ, it
