@@ -98,7 +98,8 @@ type host struct {
 	account string // the account that pays for the call itself
 	source  string // its mapping gateway or phone
 	vouched bool   // the caller number cannot have been forged by a customer
-	relayed bool   // a phone has forwarded the call, so the paying account does not identify the caller
+	relayed bool   // a phone or a DID has passed the call on, so its gateway and account do not identify the caller
+	inbound bool   // the call is to a DID, so the paying account is the callee's
 	number  *AccessNumber
 	menu    *menu.Menu
 	answers []directory.LookupAnswer
@@ -111,8 +112,8 @@ func (s *State) hostOf(tx *core.Tx, c *calls.Call, answers []directory.LookupAns
 	vouched := c.Profile.Trusted && s.ledger.FindAccount(c.Account).Agent == "" ||
 		c.Ingress == core.PhonePrefix+c.Control.Dialogue.Caller || c.Control.Vacant == calls.LegA // we have dialled the number
 	return &host{
-		State: s, tx: tx, call: c.ID, account: c.Account, source: c.Ingress, vouched: vouched, relayed: len(c.Forwarders) > 0,
-		number: a, menu: s.menuOf(a), answers: answers,
+		State: s, tx: tx, call: c.ID, account: c.Account, source: c.Ingress, vouched: vouched,
+		relayed: c.Forwarded != core.CallID{}, inbound: c.DID != "", number: a, menu: s.menuOf(a), answers: answers,
 	}
 }
 
@@ -121,7 +122,7 @@ func (s *State) hostOf(tx *core.Tx, c *calls.Call, answers []directory.LookupAns
 // from the account that would pay.
 func (h *host) Recognise(d *menu.Dialogue) bool {
 	payer, card := h.cards.PayerOf(d.Caller)
-	if payer == "" || h.relayed || !h.vouched && payer != h.account {
+	if payer == "" || h.relayed || !h.vouched && (h.inbound || payer != h.account) {
 		return false
 	}
 	d.Payer, d.Card = payer, card

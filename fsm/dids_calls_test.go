@@ -1,0 +1,33 @@
+package fsm_test
+
+import (
+	"testing"
+
+	"tandem/fsm"
+	"tandem/fsm/cards"
+)
+
+// deliverDIDs creates a carrier's gateway for calls to DIDs, and the customer owner with a PBX.
+const deliverDIDs = `set account telco type=vendor currency=USD
+set account owner type=client currency=USD rate_table=std credit=100
+set mapping-gateway telco-in account=telco addrs=192.0.2.50 delivers_dids=true
+set routing-gateway pbx account=owner addrs=192.0.2.60:5060
+`
+
+// A caller who forges a bound number must not skip the PIN by reaching the calling card service through a DID.
+func TestDIDDoesNotVouchForCallers(t *testing.T) {
+	p := withCards(t)
+	p.must(deliverDIDs + "set DID 4930800 account=owner access_number=800")
+	p.order("ok", &fsm.Put{Record: &cards.BoundNumber{Number: "4411", Card: "b-00001"}})
+	p.order("ok", &fsm.Put{Record: &cards.BoundNumber{Number: "4412", Account: "owner"}})
+	p.must("start dialled caller=4411 callee=4930800\nstart hop after=dialled\nanswer hop")
+	p.hears(p.press(call("hop"), "."), "enter-pin")
+	p.must("start untrusted from=192.0.2.50:5060 caller=4412 callee=4930800\nanswer untrusted")
+	p.hears(p.press(call("untrusted"), "."), "enter-pin")
+
+	carrier, _ := p.state.Directory.MappingGateway("telco-in")
+	carrier.Profile.Trusted = true
+	p.order("ok", &fsm.Put{Record: &carrier})
+	p.must("start trusted from=192.0.2.50:5060 caller=4411 callee=4930800\nanswer trusted")
+	p.hears(p.press(call("trusted"), "."), "balance")
+}
