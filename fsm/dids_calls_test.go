@@ -31,3 +31,16 @@ func TestDIDDoesNotVouchForCallers(t *testing.T) {
 	p.must("start trusted from=192.0.2.50:5060 caller=4411 callee=4930800\nanswer trusted")
 	p.hears(p.press(call("trusted"), "."), "balance")
 }
+
+func TestOverdueLockStopsDIDs(t *testing.T) {
+	p := funded(t)
+	p.must(deliverDIDs + `set account owner payment_days=1 lock_overdue=1 max_dids=5
+set DID 4930800 account=owner gateway=pbx setup_fee=5
+set DID 4930801 offered=true currency=USD
+invoice owner
++120h
+tick`)
+	p.hears(p.run("start c1 from=192.0.2.50:5060 callee=4930800"), "callee-offline")
+	p.hears(p.run("order pick 4930801 owner"), "locked")
+	p.must("topup owner 5\nstart c2 from=192.0.2.50:5060 callee=4930800\norder pick 4930801 owner")
+}

@@ -49,8 +49,8 @@ func (s *admission) findDID(d *decision, b *StartCall) {
 // checkDID rejects an incoming call that the DID or its customer cannot take.
 func (s *admission) checkDID(d *decision) {
 	switch n, debtor := d.did, s.dids.Debtor(d.did); {
-	case d.account.Locked || d.account.Expired(s.env.Now):
-		d.refuse(core.Locked, "account %q is locked or has expired", n.Account)
+	case d.account.Locked || d.account.Overdue || d.account.Expired(s.env.Now):
+		d.refuse(core.Locked, "account %q is locked, has an overdue invoice or has expired", n.Account)
 	case debtor != "":
 		d.refuse(core.NoMoney, "DID %s is suspended until account %q has paid its arrears", d.callee, debtor)
 	case n.MaxCalls > 0 && s.calls.ix.dids[n.Number] >= int(n.MaxCalls):
