@@ -1,10 +1,13 @@
 package fsm_test
 
 import (
+	"slices"
 	"testing"
 
 	"tandem/fsm"
+	"tandem/fsm/calls"
 	"tandem/fsm/cards"
+	"tandem/fsm/core"
 )
 
 // deliverDIDs creates a carrier's gateway for calls to DIDs, and the customer owner with a PBX.
@@ -43,4 +46,22 @@ tick`)
 	p.hears(p.run("start c1 from=192.0.2.50:5060 callee=4930800"), "callee-offline")
 	p.hears(p.run("order pick 4930801 owner"), "locked")
 	p.must("topup owner 5\nstart c2 from=192.0.2.50:5060 callee=4930800\norder pick 4930801 owner")
+}
+
+// The customer pays for the calls that forward or transfer an incoming call, but must not see a withheld caller in them.
+func TestCallerStaysWithheld(t *testing.T) {
+	p := funded(t)
+	p.must(deliverDIDs + `node n1 at=203.0.113.1
+set phone 1001 account=owner forward_always=4915112345
+set DID 4930800 account=owner phone=1001
+set DID 4930801 account=owner gateway=pbx
+start c1 from=192.0.2.50:5060 callee=4930800 private
+start forwarded after=c1 private
+start c2 from=192.0.2.50:5060 callee=4930801 service=203.0.113.1 private
+answer c2`)
+	p.order("ok", &calls.TransferCall{Call: call("c2"), To: calls.Dial{Callee: "4915112345"}})
+	live := p.state.Calls.List(calls.CallFilter{Account: "owner"}, core.CallID{}, 0)
+	if shown := slices.IndexFunc(live, func(c calls.Call) bool { return !c.Withheld }); len(live) != 4 || shown >= 0 {
+		t.Errorf("there are %d calls, and call %d shows its caller", len(live), shown)
+	}
 }

@@ -80,6 +80,8 @@ type decision struct {
 	numbers number.Parties
 	sent    []number.Form // callee numbers as the chosen gateways would send them, for the fraud rules
 
+	transfersWithheld bool // the call is dialled to transfer a call that has Call.Withheld set
+
 	identity  stir.Record
 	origin    directory.Origin
 	shown     directory.Presentation

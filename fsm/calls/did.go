@@ -74,7 +74,7 @@ func (d *decision) didID() string {
 
 // withheld reports whether the customer who pays for the call must not see the caller's number.
 func (d *decision) withheld(b *StartCall) bool {
-	return b.Identity.Private && (d.did != nil || strings.HasPrefix(d.ingress.ID, core.DIDPrefix))
+	return d.transfersWithheld || b.Identity.Private && (d.did != nil || b.Forwarded != core.CallID{})
 }
 
 // incomingPrice returns the price of a call to a DID in one of the DID's rate tables. Without a table, the call is free.

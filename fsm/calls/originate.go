@@ -76,6 +76,8 @@ func (s *State) dial(tx *core.Tx, to *Dial, from *members.Address, control Contr
 	if d.code == core.NotFound { // an invalid API request, so it is not recorded as a call attempt
 		return refuse(d.code, d.detail)
 	}
+	peer := s.live.Get(control.Peer)
+	d.transfersWithheld = peer != nil && peer.Withheld
 	r := s.carryOut(tx, &core.Command{Origin: core.Origin{Node: from.Owner, Incarnation: from.Incarnation}}, start, d)
 	if r.Code != core.OK {
 		return r

@@ -68,11 +68,14 @@ func matcherFor(who asker) func(c *calls.Call, word string) bool {
 	switch p, confined := portalOf(who); {
 	case confined && p.Type == ledger.Vendor:
 		return func(c *calls.Call, word string) bool {
+			if c.DID != "" { // the routing gateway belongs to the DID's customer
+				return strings.Contains(c.Callee, word)
+			}
 			k := view.Dialled(c)
 			return k != nil && strings.Contains(k.Callee, word) || callsearch.CarrierSideHas(c, word)
 		}
 	case confined || who.token.Agent != "":
-		return callsearch.CustomerSideHas
+		return callsearch.CustomerSees
 	}
 	return func(c *calls.Call, word string) bool {
 		return callsearch.CustomerSideHas(c, word) || callsearch.CarrierSideHas(c, word)

@@ -108,6 +108,10 @@ func TestDIDsInThePortal(t *testing.T) {
 	for _, get := range portal {
 		get(200, http.MethodGet, "/calls/search", "", `"did":"18005550100"`)
 	}
+	shop(200, http.MethodGet, "/calls/search?q=5550100", "", `"total":1`)
+	shop(200, http.MethodGet, "/calls/search?q=4420712", "", `"total":0`)
+	shop(200, http.MethodGet, "/calls/search?q=telco", "", `"total":0`)
+	portal["telco"](200, http.MethodGet, "/calls/search?q=shop", "", `"total":0`)
 	w.wait(time.Minute)
 	w.owned(&calls.EndCall{Call: id, Epoch: 1, How: calls.EndFact, Reason: core.EndNormal, By: core.ByCaller})
 	if err := w.cdrs.SyncAll(t.Context()); err != nil {
@@ -116,4 +120,7 @@ func TestDIDsInThePortal(t *testing.T) {
 	for _, get := range portal {
 		get(200, http.MethodGet, "/cdrs/1", "", `"method":"callee"`)
 	}
+	shop(200, http.MethodGet, "/cdrs?part=5550100", "", `"method":"callee"`)
+	shop(200, http.MethodGet, "/cdrs?part=4420712", "", `"items":[]`)
+	shop(200, http.MethodGet, "/cdrs?number=442071234567", "", `"items":[]`)
 }

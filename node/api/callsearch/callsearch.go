@@ -66,6 +66,20 @@ func CarrierSideHas(c *calls.Call, word string) bool {
 	return k != nil && (strings.Contains(k.Gateway, word) || word == k.Vendor)
 }
 
+// CustomerSees is like [CustomerSideHas], but ignores a withheld caller and the gateway that has delivered a call to a
+// DID. The customer who pays for such a call must not discover them by trying search words.
+func CustomerSees(c *calls.Call, word string) bool {
+	if c.Withheld || c.DID != "" {
+		if c = new(*c); c.Withheld {
+			c.Caller = ""
+		}
+		if c.DID != "" {
+			c.Ingress = ""
+		}
+	}
+	return CustomerSideHas(c, word)
+}
+
 // CustomerSideHas reports whether a search word matches one of the customer-side fields of a call, such as the caller,
 // the callee or the account.
 func CustomerSideHas(c *calls.Call, word string) bool {

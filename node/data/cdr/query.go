@@ -49,7 +49,9 @@ type Query struct {
 	Source                   core.Prefix   // network that the INVITE came from
 	MinDuration, MaxDuration time.Duration // inclusive bounds of the talk time; 0 means no bound
 
-	CallerSide bool // do not match Part against the numbers sent to a carrier
+	// CallerSide restricts the search to what a customer may see. The search ignores the numbers sent to a carrier,
+	// withheld callers, and the source of a call to a DID.
+	CallerSide bool
 }
 
 // Page is one page of a query's results.
@@ -176,6 +178,14 @@ func indexWalk(b *bolt.Bucket, text string, before uint64) func() (uint64, bool)
 }
 
 func (q *Query) match(r *calls.CDR) bool {
+	if q.CallerSide && (r.Withheld || r.DID != "") {
+		if r = new(*r); r.Withheld {
+			r.Caller, r.RawCaller = "", ""
+		}
+		if r.DID != "" {
+			r.Source, r.RawCallee = core.Addr{}, ""
+		}
+	}
 	caller, callee := r.Numbers()
 	return r.Mode != cdrs.ModePurged &&
 		(q.From == 0 || r.Filed() >= q.From) &&
