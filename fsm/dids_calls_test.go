@@ -65,3 +65,11 @@ answer c2`)
 		t.Errorf("there are %d calls, and call %d shows its caller", len(live), shown)
 	}
 }
+
+func TestDIDFeesOnInvoices(t *testing.T) {
+	p := funded(t)
+	p.must(deliverDIDs + "set DID 4930800 account=owner setup_fee=5 monthly_fee=3\n+744h\ntick\ninvoice owner")
+	lines := p.run("invoices owner lines=1")
+	p.hears(lines, `number-setup "": 1,`)
+	p.hears(lines, `number-rent "": 2,`)
+}

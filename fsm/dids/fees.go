@@ -13,7 +13,7 @@ import (
 
 // The texts that follow "DID NUMBER" in the ledger memos of the fees that are booked when a contract starts.
 const (
-	MemoSetup      = " set-up"
+	MemoSetup      = ledger.DIDSetup
 	MemoFirstMonth = " first month from "
 )
 
@@ -40,7 +40,7 @@ func (s *State) admit(tx *core.Tx, n, old *DID) core.Outcome {
 	if n.Due != old.Due {
 		s.due.Add(n.Due, n.Number)
 	}
-	if about := "DID " + n.Number; s.env.Now >= n.FeesFrom {
+	if about := ledger.DIDMemo + n.Number; s.env.Now >= n.FeesFrom {
 		first := about + MemoFirstMonth + core.FormatDate(today)
 		if n.Account != old.Account {
 			s.charge(tx, n, about+MemoSetup, func(p Prices) billing.Amount { return p.Setup })

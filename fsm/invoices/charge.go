@@ -134,6 +134,11 @@ func (s *State) Booked(_ *core.Tx, a *ledger.Account, b ledger.Booking) {
 	if k.Item == itemNone {
 		return
 	}
+	if k.Item == ItemRent && strings.HasPrefix(b.Memo, ledger.DIDMemo) {
+		if k.Item = ItemNumberRent; strings.HasSuffix(b.Memo, ledger.DIDSetup) {
+			k.Item = ItemNumberSetup
+		}
+	}
 	c := s.customer(a)
 	to := &c.Tax
 	if k.Item != itemTax {

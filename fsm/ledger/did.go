@@ -6,6 +6,10 @@ import (
 	"tandem/fsm/schema"
 )
 
+// The memo of each fee for a DID starts with DIDMemo, and the memo of a set-up fee ends with DIDSetup. Invoices show
+// these fees in lines of their own.
+const DIDMemo, DIDSetup = "DID ", " set-up"
+
 var didCount = schema.Count("DIDs")
 
 // describeDIDs describes what a customer may do with DIDs in the portal.
