@@ -73,3 +73,10 @@ func TestDIDFeesOnInvoices(t *testing.T) {
 	p.hears(lines, `number-setup "": 1,`)
 	p.hears(lines, `number-rent "": 2,`)
 }
+
+func TestMovedDIDDoesNotKeepItsTarget(t *testing.T) {
+	p := funded(t)
+	p.must(deliverDIDs + "set DID 4930800 account=acme forward=4915112345 no_rest=true")
+	p.hears(p.run("set DID 4930800 account=owner"), "calls would still go to 4915112345")
+	p.must("set DID 4930800 account=owner forward= gateway=pbx")
+}

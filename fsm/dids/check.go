@@ -113,6 +113,13 @@ func (s *State) checkTargets(n, old *DID) error {
 	case n.Account == old.Account && n.Target == old.Target && n.Fallback == old.Fallback:
 		return nil // a phone that has moved to another customer must not block other changes
 	}
+	for _, t := range [...]Target{n.Target, n.Fallback} {
+		// The previous customer would still get the calls, and the new customer would pay for them.
+		if owner, _ := s.ownerOf(t); n.Account != old.Account && t != (Target{}) && (t == old.Target || t == old.Fallback) && owner != n.Account {
+			return fmt.Errorf("account: calls would still go to %s, as they did for %q: change or clear that target, or release the DID first",
+				cmp.Or(t.Gateway, t.Phone, t.Menu, t.Forward), old.Account)
+		}
+	}
 	return cmp.Or(s.checkTarget("", n, n.Target), s.checkTarget("fallback_", n, n.Fallback))
 }
 
