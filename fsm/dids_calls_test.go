@@ -80,3 +80,14 @@ func TestMovedDIDDoesNotKeepItsTarget(t *testing.T) {
 	p.hears(p.run("set DID 4930800 account=owner"), "calls would still go to 4915112345")
 	p.must("set DID 4930800 account=owner forward= gateway=pbx")
 }
+
+func TestDIDWithoutTargetRingsItsPhone(t *testing.T) {
+	p := funded(t)
+	p.must(deliverDIDs + `set DID 4930800 last=4930809 account=owner
+set phone 4930801 account=owner
+set phone 4930802 account=acme
+register 4930801 sip:desk@192.0.2.77
+register 4930802 sip:desk@192.0.2.78`)
+	p.hears(p.run("start c1 from=192.0.2.50:5060 callee=4930801"), "phone:4930801")
+	p.hears(p.run("start c2 from=192.0.2.50:5060 callee=4930802"), "callee-offline")
+}

@@ -98,6 +98,9 @@ func (s *admission) routeDID(d *decision) {
 	n, alone := d.did, d.did.Fallback == dids.Target{}
 	for i, t := range [...]dids.Target{n.Target, n.Fallback} {
 		first := len(d.routes)
+		if i == 0 && t == (dids.Target{}) {
+			t.Phone = d.callee
+		}
 		switch {
 		case !s.dids.Usable(n.Account, t):
 		case t.Gateway != "":
