@@ -22,7 +22,7 @@ const (
 	maxProviders        = 256
 	maxPayments         = 200_000 // per provider of the switch's operator
 	maxResellerPayments = 20_000  // per provider of a reseller, who can sign any number of notices
-	maxPending          = 100     // per account
+	maxUnpaid           = 100     // pending and failed payments per account, so that one customer cannot use up its provider's limit
 )
 
 // How long the record of a payment is kept. A direct debit can take weeks to be confirmed, and a card payment can be
@@ -131,7 +131,7 @@ type indexes struct {
 	byID       map[[2]string]uint64 // by provider and Payment.ID
 	byCheckout map[string]uint64
 	ofProvider map[string]int // number of payments
-	pending    map[string]int // number of pending payments, by account
+	unpaid     map[string]int // number of pending and failed payments, by account
 	unmatched  map[string]int // number of unmatched payments, by provider
 	expiry     core.Schedule[uint64]
 }
@@ -152,7 +152,7 @@ func New(env *core.Env, books *ledger.State, invoices *invoices.State) *State {
 func (s *State) Reindex(*core.Tx) {
 	s.ix = indexes{
 		byID: map[[2]string]uint64{}, byCheckout: map[string]uint64{}, expiry: core.NewSchedule(cmp.Compare[uint64]),
-		ofProvider: map[string]int{}, pending: map[string]int{}, unmatched: map[string]int{},
+		ofProvider: map[string]int{}, unpaid: map[string]int{}, unmatched: map[string]int{},
 	}
 	s.payments.Each(func(_ uint64, p *Payment) { s.ix.add(p) })
 }
@@ -179,8 +179,8 @@ func (x *indexes) count(p *Payment, by int) {
 	}
 	add(x.ofProvider, p.Provider)
 	switch p.Status {
-	case Pending:
-		add(x.pending, p.Account)
+	case Pending, Failed:
+		add(x.unpaid, p.Account)
 	case Unmatched:
 		add(x.unmatched, p.Provider)
 	}

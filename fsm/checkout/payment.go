@@ -51,8 +51,8 @@ func (s *State) Start(_ *core.Tx, b *Start) core.Outcome {
 		return core.Invalidf("provider", "%q is not offered to account %q", b.Provider, a.ID)
 	case len(offers) > 1:
 		return core.Invalidf("provider", "choose one of several providers, such as %q or %q", offers[0].ID, offers[1].ID)
-	case s.ix.pending[a.ID] >= maxPending:
-		return core.Reject(core.Full, fmt.Sprintf("account %q has started %d payments without finishing them: try again later, or pay in another way", a.ID, maxPending))
+	case s.ix.unpaid[a.ID] >= maxUnpaid:
+		return core.Reject(core.Full, fmt.Sprintf("account %q has started %d payments without finishing them: try again later, or pay in another way", a.ID, maxUnpaid))
 	}
 	v := &offers[0]
 	amount, r := s.amountOf(b, a, v)
