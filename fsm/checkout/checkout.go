@@ -68,6 +68,7 @@ type Payment struct {
 	Refunded, Disputed, Reinstated billing.Amount
 
 	Booked billing.Amount // credited to the account so far, less refunds and chargebacks
+	Credit uint64         // the number of the ledger's payment that last credited the account
 }
 
 // Fields implements [core.Encodable].
@@ -88,7 +89,9 @@ func (p *Payment) Fields(c *wire.Codec) {
 	wire.Int(c, &p.Disputed)
 	wire.Int(c, &p.Reinstated)
 	wire.Int(c, &p.Booked)
-	c.Extra().End()
+	x := c.Extra()
+	wire.Add(&x, 1, &p.Credit, (*wire.Codec).Uint)
+	x.End()
 }
 
 // Returned returns the part of the payment that has gone back to the payer, by refunds and by disputes.

@@ -252,7 +252,7 @@ func (s *State) book(tx *core.Tx, p *Payment, v *Provider) {
 	case a.Currency != p.Currency:
 		r = core.Reject(core.Conflict, fmt.Sprintf("account %q is in %s, but the payment is in %s: book the converted amount by hand, and dismiss the payment", a.ID, a.Currency, p.Currency))
 	case due < 0:
-		b.Memo = "refund or chargeback of " + b.Memo
+		b.Memo, b.Undoes = "refund or chargeback of "+b.Memo, p.Credit
 		r = s.ledger.TakeBack(tx, &b)
 	default:
 		// The reference keeps an operator from booking the same payment by hand. The credit after a won dispute has no
@@ -266,7 +266,9 @@ func (s *State) book(tx *core.Tx, p *Payment, v *Provider) {
 		p.Status, p.Problem = Unmatched, r.Detail
 		return
 	}
-	p.Booked += due
+	if p.Booked += due; due > 0 {
+		p.Credit = r.Count
+	}
 }
 
 // Assign is an operator's decision about an unmatched payment.

@@ -16,8 +16,8 @@ const maxSettlements = 32
 //
 // Money that comes in settles the named invoice, then the oldest open invoices. The rest is kept for later invoices.
 // Money that goes out is taken from the unallocated money. It reopens an invoice only if it names that invoice, or if
-// it reverses a payment that has already settled an invoice.
-func (s *State) Paid(_ *core.Tx, a *ledger.Account, p ledger.Payment, invoice string) {
+// it returns a payment that has already settled an invoice.
+func (s *State) Paid(_ *core.Tx, a *ledger.Account, p ledger.Payment, invoice string, returns uint64) {
 	c := s.customer(a)
 	c.Unallocated += p.Amount
 	named, _ := s.find(a.ID, invoice)
@@ -31,17 +31,17 @@ func (s *State) Paid(_ *core.Tx, a *ledger.Account, p ledger.Payment, invoice st
 			left -= s.pay(c, id, left, ByPayment, p.Number)
 		}
 	} else {
-		s.withdraw(c, &p, named)
+		s.withdraw(c, &p, named, returns)
 	}
 	s.allocate(c)
 	s.review(a, c, c.nextVisit())
 }
 
 // withdraw reopens the invoices that lose their payment when money goes back to the customer.
-func (s *State) withdraw(c *Customer, p *ledger.Payment, named *Document) {
+func (s *State) withdraw(c *Customer, p *ledger.Payment, named *Document, returns uint64) {
 	paid := func(by Settlement) bool { return by.By == ByPayment || by.By == ByBalance }
 	left := -p.Amount
-	if p.Type != ledger.PaymentReversal {
+	if returns == 0 {
 		if named != nil {
 			s.reopen(c, named.ID, left, paid)
 		}
@@ -50,7 +50,7 @@ func (s *State) withdraw(c *Customer, p *ledger.Payment, named *Document) {
 	ids := s.ix.byAccount[p.Account]
 	first, _ := slices.BinarySearch(ids, c.Since)
 	for _, id := range ids[first:] {
-		left -= s.reopen(c, id, left, func(by Settlement) bool { return by.By == ByPayment && by.Reference == p.Undoes })
+		left -= s.reopen(c, id, left, func(by Settlement) bool { return by.By == ByPayment && by.Reference == returns })
 	}
 	// The rest of the payment was unallocated at first, and may have settled later invoices.
 	for _, id := range slices.Backward(ids[first:]) {
@@ -105,10 +105,10 @@ func (s *State) settle(c *Customer, id uint64, by Settlement) {
 }
 
 // reopen moves up to the given amount from the matching settlements of an invoice back to the unallocated money, newest
-// first. It returns the amount that it has moved.
+// first. It returns the amount that it has moved. The part of an invoice that has been credited is never reopened.
 func (s *State) reopen(c *Customer, id uint64, most billing.Amount, match func(Settlement) bool) (moved billing.Amount) {
 	d := s.documents.Get(id)
-	if most = payable(most, d.Currency); most == 0 || !slices.ContainsFunc(d.Settlements, match) {
+	if most = payable(min(most, d.Total()-gross(d.Credited)-d.Open()), d.Currency); most == 0 || !slices.ContainsFunc(d.Settlements, match) {
 		return 0
 	}
 	d = s.documents.Edit(id)

@@ -54,13 +54,13 @@ func (s *State) advanceShortfall(tx *core.Tx, a *Account, amount billing.Amount,
 
 // TakeBack books a refund or a chargeback that a payment provider has already made. b.Amount must be negative, and the
 // account must exist. Unlike [State.TopUp], it succeeds even if the customer has spent the money: the shortfall becomes
-// arrears.
+// arrears. b.Undoes is the payment that is returned in whole or in part. The invoices that it has settled are reopened.
 func (s *State) TakeBack(tx *core.Tx, b *TopUp) core.Outcome {
 	a := s.accounts.Edit(b.Account)
 	if !s.advanceShortfall(tx, a, -b.Amount, b.Memo) {
 		return core.Reject(core.Invalid, "the arrears would be out of range")
 	}
-	return s.pay(tx, a, b.Invoice, Payment{
+	return s.pay(tx, a, b, Payment{
 		Number: s.NewestPayment() + 1, At: s.env.Now, Account: a.ID, Type: PaymentDebit, Amount: b.Amount, Currency: a.Currency,
 		Method: b.Method, Memo: b.Memo,
 	})

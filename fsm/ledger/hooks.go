@@ -41,9 +41,9 @@ type Fraud interface {
 type Invoices interface {
 	// Booked is called for each transfer of money from or to a customer.
 	Booked(tx *core.Tx, a *Account, b Booking)
-	// Paid is called for each payment, refund, adjustment and reversal of a customer. The last argument is
-	// [TopUp.Invoice].
-	Paid(tx *core.Tx, a *Account, p Payment, invoice string)
+	// Paid is called for each payment, refund, adjustment and reversal of a customer. The last two arguments are
+	// [TopUp.Invoice] and [TopUp.Undoes].
+	Paid(tx *core.Tx, a *Account, p Payment, invoice string, returns uint64)
 	// AdmitAccount is the last check before an account is created or changed. It changes nothing if it rejects the
 	// account.
 	AdmitAccount(tx *core.Tx, a, old *Account) core.Outcome

@@ -115,7 +115,7 @@ type TopUp struct {
 	Type      PaymentType // 0: derived from Adjust and the sign of Amount; zeroing and reversal ignore Amount
 	Method    string
 	Reference string // a second payment with the same reference is rejected
-	Undoes    uint64 // for a reversal: the payment to reverse
+	Undoes    uint64 // for a reversal or [State.TakeBack]: the payment to reverse
 	// Invoice is the number of the invoice that a payment settles first, or that a refund reopens. It is ignored if the
 	// account has no such invoice.
 	Invoice string
@@ -150,11 +150,11 @@ func (s *State) TopUp(tx *core.Tx, b *TopUp) core.Outcome {
 	if r.Code != core.OK {
 		return r
 	}
-	return s.pay(tx, a, b.Invoice, p)
+	return s.pay(tx, a, b, p)
 }
 
 // pay books a payment and stores it.
-func (s *State) pay(tx *core.Tx, a *Account, invoice string, p Payment) core.Outcome {
+func (s *State) pay(tx *core.Tx, a *Account, b *TopUp, p Payment) core.Outcome {
 	if _, err := a.Balance.Post(p.Amount); err != nil { // checked first, because HouseBook may create a ledger account
 		return core.Reject(core.Invalid, a.ledger()+": "+err.Error())
 	}
@@ -167,7 +167,7 @@ func (s *State) pay(tx *core.Tx, a *Account, invoice string, p Payment) core.Out
 		return core.Reject(core.Invalid, err.Error())
 	}
 	if a.Type == Client {
-		s.invoices.Paid(tx, a, p, invoice)
+		s.invoices.Paid(tx, a, p, b.Invoice, b.Undoes)
 	}
 	if p.Amount > 0 {
 		s.DistributeFunds(tx, a.ID)
