@@ -185,7 +185,7 @@ type Import struct {
 	Called     []CodeCalls   `json:"called" nullable:"false" doc:"Removed prefixes that were called in the last 7 days"`
 	Groups     []OriginGroup `json:"groups,omitempty" nullable:"false" doc:"The origin groups of the table after the import"`
 	Regrouped  []string      `json:"regrouped,omitempty" nullable:"false" doc:"The origin groups whose caller prefixes change"`
-	NoticeEnds Time `json:"notice_ends,omitzero" doc:"Present if the table has a notice period. The import is rejected if it makes a call more expensive before this time"`
+	NoticeEnds Time          `json:"notice_ends,omitzero" doc:"Present if the table has a notice period. The import is rejected if it makes a call more expensive before this time"`
 	Impact     *Impact       `json:"impact,omitempty" doc:"Only in a dry run: what the deck would have done to the calls of the last 7 days. Absent if there were none"`
 	Reading    DeckReading   `json:"reading"`
 	Saved      bool          `json:"profile_saved,omitempty" doc:"The answers were saved in the import profile of the rate table"`

@@ -87,7 +87,18 @@ export function OnlinePaymentList({ search }: { search: Query }) {
     [t("Time"), (p) => clock(p.at)],
     !search.account && [t("Account"), (p) => p.account],
     [t("Reference"), (p) => [p.provider, p.invoice, p.reference].filter(Boolean).join(", "), "wrap"],
-    [t("Amount"), (p) => [cents(p.amount, p.currency), p.returned && <p>{t("Refunded")} {cents(p.returned, p.currency)}</p>], "number"],
+    [
+      t("Amount"),
+      (p) => [
+        cents(p.amount, p.currency),
+        p.returned && (
+          <p>
+            {t("Refunded")} {cents(p.returned, p.currency)}
+          </p>
+        ),
+      ],
+      "number",
+    ],
     [t("Status"), (p) => <Badge tone={tones[p.status]}>{statuses()[p.status]}</Badge>],
     ["", (p) => p.status === "unmatched" && [<p>{p.problem}</p>, <Decide key={p.number} of={p} />], "wrap"],
   ];

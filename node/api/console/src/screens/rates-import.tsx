@@ -171,7 +171,10 @@ function Changes({ of }: { of: Import }) {
       )}
       {of.notice_ends && of.raised + of.altered > 0 && (
         <p class="notice warn">
-          {t("This table has a notice period. The import is rejected if it makes a call more expensive before {0}.", dateTime(of.notice_ends))}
+          {t(
+            "This table has a notice period. The import is rejected if it makes a call more expensive before {0}.",
+            dateTime(of.notice_ends),
+          )}
         </p>
       )}
       {of.impact && <DeckImpact of={of.impact} />}
