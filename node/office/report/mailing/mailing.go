@@ -129,7 +129,8 @@ func (s *Sender) advance(ctx context.Context, schedule *exports.ReportSchedule) 
 	if step.Step, step.Claim = exports.MailingSent, uint32(claim.Count); err != nil {
 		s.Log.Warn("sending a report failed", "schedule", r.ID, "account", account.ID, "err", err)
 		step.Step, step.Error = exports.MailingFailed, channel.Reason(fmt.Errorf("%s: %w", cmp.Or(account.ID, r.Report), err))
-		if hopeless(err) && step.Claim >= maxRefusals {
+		// Retries for a customer without an address would shorten the notice that all later customers get.
+		if hopeless(err) && step.Claim >= maxRefusals || r.Report == exports.RateNotice && errors.Is(err, errNoRecipient) {
 			step.Step = exports.MailingSkipped
 		}
 	}
