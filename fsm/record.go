@@ -108,7 +108,7 @@ func (s *State) Records(e *core.Entity, after string, limit int) []core.Record {
 // it refers to the account or is the account itself. A DID belongs only to its customer.
 func (s *State) RecordsOf(account string, e *core.Entity, after string, limit int) (out []core.Record) {
 	if e.Kind == core.SubjectDID {
-		return s.DIDs.Held(account, after, limit)
+		return s.DIDs.Rented(account, after, limit)
 	}
 	if a := s.Ledger.FindAccount(account); a != nil && a.Type == ledger.Vendor && e.Kind == core.SubjectPhone {
 		return nil // do not search the million DIDs that may refer to a carrier

@@ -71,10 +71,12 @@ func (a *app) root() *cobra.Command {
 	})
 	a.Flags.Bind(root.PersistentFlags())
 	a.addCommands(root)
-	doctor := a.doctorCommand()             // "tandem doctor" is short for "tandem config doctor"
-	invoice := invoicing.Command(a.Session) // and "tandem invoice" for "tandem account invoice"
-	doctor.Hidden, invoice.Hidden = true, true
-	root.AddCommand(doctor, invoice, cluster.watchdogCommand(), help.ManCommand())
+	// These commands also exist below others: "tandem invoice" is short for "tandem account invoice", for example.
+	for _, short := range []*cobra.Command{a.doctorCommand(), invoicing.Command(a.Session), a.didCommand()} {
+		short.Hidden = true
+		root.AddCommand(short)
+	}
+	root.AddCommand(cluster.watchdogCommand(), help.ManCommand())
 	root.SetHelpCommand(help.Command())
 	root.SetHelpCommandGroupID("tools")
 	a.completeNames(root)
@@ -103,11 +105,10 @@ func (a *app) addCommands(root *cobra.Command) {
 			with(a.entityCommand(core.SubjectHeaderRule), call.headerRuleTry())),
 		with(a.phoneCommand(), a.entityCommand(core.SubjectDomain)),
 		with(money.rateCommand(), money.calendarCommand(), money.currencyCommand()),
-		with(a.numberCommand(), a.numberListCommand(), a.entityCommand(core.SubjectNumberGroup), a.numberTableCommand(),
+		with(a.numberCommand(), a.didCommand(), a.numberListCommand(), a.entityCommand(core.SubjectNumberGroup), a.numberTableCommand(),
 			a.entityCommand(core.SubjectArea), a.entityCommand(core.SubjectLookup),
 			a.signingKeyCommand(), a.entityCommand(core.SubjectTrustList),
 			a.entityCommand(core.SubjectAccessNumber), a.entityCommand(core.SubjectMenu), a.entityCommand(core.SubjectBoundNumber)),
-		a.didCommand(),
 		a.applyCommand())
 	section("traffic", "Traffic:",
 		with(call.callsCommand(), call.trafficCommand(), call.eventsCommand(), call.soundCommand(), call.promptCommand(), call.listenCommand()),

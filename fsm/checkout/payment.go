@@ -246,11 +246,13 @@ func (s *State) book(tx *core.Tx, p *Payment, v *Provider) {
 	}
 	b := ledger.TopUp{Account: p.Account, Amount: due, Method: v.ID, Invoice: p.Invoice, Memo: fmt.Sprint("online payment ", p.Number)}
 	var r core.Outcome
+	credit, _ := s.ledger.Payment(p.Credit)
 	switch a := s.ledger.FindAccount(p.Account); {
 	case !p.BelongsTo(a) || !s.collects(v, a):
 		r = core.Reject(core.Conflict, fmt.Sprintf("account %q has been deleted or has moved to another seller", p.Account))
 	case a.Currency != p.Currency:
 		r = core.Reject(core.Conflict, fmt.Sprintf("account %q is in %s, but the payment is in %s: book the converted amount by hand, and dismiss the payment", a.ID, a.Currency, p.Currency))
+	case due < 0 && credit.UndoneBy != 0: // an operator has already taken the money back
 	case due < 0:
 		b.Memo, b.Undoes = "refund or chargeback of "+b.Memo, p.Credit
 		r = s.ledger.TakeBack(tx, &b)

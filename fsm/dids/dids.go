@@ -41,8 +41,8 @@ type State struct {
 
 	// The following indexes are derived from the table.
 	spans   table.Ranks[span]               // all records, by their last number
-	held    map[string]*table.Ranks[string] // the assigned records, by customer
-	counts  map[string]int                  // the number of records in held, by customer
+	rented  map[string]*table.Ranks[string] // the assigned records, by customer
+	counts  map[string]int                  // the number of records in rented, by customer
 	offered table.Ranks[string]             // the unassigned records that are offered in the portal
 	due     core.Schedule[string]           // when the next monthly fees of each record are due
 }
@@ -76,7 +76,7 @@ func (s *State) Verify() error {
 // Reindex builds the indexes from the table. It must be called after the table has been loaded.
 func (s *State) Reindex(_ *core.Tx) {
 	s.spans, s.offered = table.Ranks[span]{Order: span.compare}, table.Ranks[string]{Order: strings.Compare}
-	s.held, s.counts, s.due = map[string]*table.Ranks[string]{}, map[string]int{}, core.NewSchedule(strings.Compare)
+	s.rented, s.counts, s.due = map[string]*table.Ranks[string]{}, map[string]int{}, core.NewSchedule(strings.Compare)
 	s.dids.Ranked().Above(nil, func(id string) bool { // in order, because sorted keys are the cheapest to insert
 		d := s.dids.Get(id)
 		if s.index(d); d.Due != 0 {
@@ -90,10 +90,10 @@ func (s *State) index(d *DID) {
 	s.spans.Add(d.span())
 	switch {
 	case d.Account != "":
-		if s.counts[d.Account]++; s.held[d.Account] == nil {
-			s.held[d.Account] = &table.Ranks[string]{Order: strings.Compare}
+		if s.counts[d.Account]++; s.rented[d.Account] == nil {
+			s.rented[d.Account] = &table.Ranks[string]{Order: strings.Compare}
 		}
-		s.held[d.Account].Add(d.Number)
+		s.rented[d.Account].Add(d.Number)
 	case d.Offered:
 		s.offered.Add(d.Number)
 	}
@@ -105,10 +105,10 @@ func (s *State) unindex(d *DID) {
 		s.offered.Remove(d.Number)
 		return
 	}
-	s.held[d.Account].Remove(d.Number)
+	s.rented[d.Account].Remove(d.Number)
 	if s.counts[d.Account]--; s.counts[d.Account] == 0 {
 		delete(s.counts, d.Account)
-		delete(s.held, d.Account)
+		delete(s.rented, d.Account)
 	}
 }
 
@@ -183,10 +183,10 @@ func (s *State) Holder(number string) string {
 	return ""
 }
 
-// Held returns copies of up to limit records that are assigned to a customer and whose numbers sort after the given
+// Rented returns copies of up to limit records that are assigned to a customer and whose numbers sort after the given
 // number.
-func (s *State) Held(account, after string, limit int) (out []core.Record) {
-	if own := s.held[account]; own != nil {
+func (s *State) Rented(account, after string, limit int) (out []core.Record) {
+	if own := s.rented[account]; own != nil {
 		own.Above(&after, func(id string) bool {
 			out = append(out, new(*s.dids.Get(id)))
 			return len(out) < limit

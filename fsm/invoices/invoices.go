@@ -31,6 +31,7 @@ const (
 	// charges wait for a later invoice.
 	maxDocuments     = 500_000
 	maxDocumentsEach = 2000
+	maxResold        = maxDocuments / 2 // of all resellers together, so that they cannot stop the operator's invoices
 	// maxItemised limits the waiting and invoiced lines in the cluster, and maxItemisedEach limits the waiting lines of
 	// one account. At either limit, new destinations and fees share the general line of their kind.
 	maxItemised     = 3_000_000
@@ -65,6 +66,7 @@ type indexes struct {
 	numbers   map[string]uint64   // document IDs by number
 	byAccount map[string][]uint64 // document IDs by account, in ascending order
 	itemised  int                 // waiting and invoiced lines that have a label
+	resold    int                 // documents that resellers have issued
 	failing   map[string]struct{} // customers whose scheduled invoice could not be issued
 	visits    core.Schedule[string]
 	settled   core.Schedule[uint64] // documents with no open amount, by their time of issue
@@ -120,6 +122,9 @@ func (x *indexes) add(d *Document) {
 	x.numbers[d.Number] = d.ID
 	x.byAccount[d.Account] = append(x.byAccount[d.Account], d.ID)
 	x.itemised += d.itemised()
+	if d.Reseller != "" {
+		x.resold++
+	}
 	if d.Open() == 0 {
 		x.settled.Add(d.At, d.ID)
 	}

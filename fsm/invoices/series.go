@@ -55,6 +55,8 @@ func (s *State) seriesFor(a *ledger.Account, d *Document) (seriesKey, core.Outco
 		return k, core.Reject(core.Full, fmt.Sprintf("the seller has used %d number prefixes, which is the limit: go back to an earlier prefix", others))
 	case s.documents.Len() >= maxDocuments:
 		return k, core.Reject(core.Full, fmt.Sprintf("the cluster holds %d invoices and credit notes, which is the limit: %s", maxDocuments, shorten))
+	case d.Reseller != "" && s.ix.resold >= maxResold:
+		return k, core.Reject(core.Full, fmt.Sprintf("resellers have issued %d invoices and credit notes, which is the limit: %s", maxResold, shorten))
 	case len(s.ix.byAccount[a.ID]) >= maxDocumentsEach:
 		return k, core.Reject(core.Full, fmt.Sprintf("account %q has %d invoices and credit notes, which is the limit: %s", a.ID, maxDocumentsEach, shorten))
 	}

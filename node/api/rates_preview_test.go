@@ -66,7 +66,7 @@ func TestPreviewAndComparison(t *testing.T) {
 
 	// The rival is dearer per minute to London, but cheaper for this call because it bills by the second.
 	w.admin.PutRateTable(t.Context(), "rival", client.RateTableSettings{Currency: "USD"})
-	w.admin.ImportRates(t.Context(), "rival", []byte("prefix,price,first,next\n44,0.012,1,1\n"), client.ImportQuery{})
+	w.admin.ImportRates(t.Context(), "rival", []byte("prefix,price,first,next\n44,0.006,1,1\n"), client.ImportQuery{})
 	w.admin.PutAccount(t.Context(), "rival", client.AccountSettings{Type: client.AccountVendor, Currency: "USD", RateTable: "rival"})
 	w.apply("", &fsm.Tick{})
 	_, text := w.request(http.MethodGet, "/api/v1/reports/carrier-prices/file?format=csv", w.token(client.RoleAdmin), "")
@@ -84,7 +84,7 @@ func TestPreviewAndComparison(t *testing.T) {
 func TestPreviewOfAnonymousCall(t *testing.T) {
 	w := newWorld(t)
 	w.business()
-	deck := []byte("Code,Rate,Origin Prefixes\n44,0.24,\n44,0.02,44\n")
+	deck := []byte("Code,Rate,Origin Prefixes\n44,0.006,\n44,0.002,44\n")
 	if _, err := w.admin.ImportRates(t.Context(), "wholesale", deck, client.ImportQuery{Accept: true}); err != nil {
 		t.Fatal(err)
 	}
@@ -97,7 +97,7 @@ func TestPreviewOfAnonymousCall(t *testing.T) {
 		w.wait(30 * time.Second)
 		w.owned(&calls.EndCall{Call: id, Epoch: 1, How: calls.EndFact, Reason: core.EndNormal, By: core.ByCaller})
 		done, err := w.admin.ImportRates(t.Context(), "wholesale", deck, client.ImportQuery{DryRun: true})
-		if x := done.Impact; err != nil || x == nil || x.Totals[0].Cost < 120_000 || x.Totals[0].NewCost != x.Totals[0].Cost {
+		if x := done.Impact; err != nil || x == nil || x.Totals[0].Cost < 3_000 || x.Totals[0].NewCost != x.Totals[0].Cost {
 			t.Errorf("privacy %s: %+v, %v", privacy, x, err)
 		}
 	}

@@ -1,5 +1,6 @@
-// Package inventory holds the commands that list, import and export DIDs. They only call the API and print its
-// responses. The commands that edit one DID are in package main. Add the result of [Commands] to the command tree.
+// Package inventory holds the commands that list, import and export DIDs. They never decide anything: each one sends
+// requests to the API and prints the responses. The commands that create, change and delete one DID are in package
+// main. Add the result of [Commands] to the command tree.
 package inventory
 
 import (
