@@ -82,7 +82,7 @@ func TestHelpTopics(t *testing.T) {
 
 func TestHelpSearch(t *testing.T) {
 	for query, topic := range map[string]string{
-		"quorum": "majority", "least cost": "lcr", "price list": "rates", "Witness": "two-sites", "invoices": "reports", "agent": "agents",
+		"quorum": "majority", "least cost": "lcr", "price list": "rates", "Witness": "two-sites", "statements": "reports", "agent": "agents",
 	} {
 		if out, _ := run("127.0.0.1:1", "help", query); !strings.HasPrefix(out, "tandem help "+topic+" ") {
 			t.Errorf("%s: want %s first:\n%s", query, topic, out)

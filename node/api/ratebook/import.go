@@ -96,7 +96,7 @@ func (s Book) Import(ctx context.Context, in *Import) (none client.Import, _ uin
 		return none, 0, err
 	}
 	out.Called = s.called(ctx, in.ID, lost)
-	if ends := old.Table.NoticeEnds(now()); in.DryRun && ends > start {
+	if ends := old.Table.NoticeEnds(now()); in.DryRun && old.Table.NoticeDays > 0 && ends > start {
 		out.NoticeEnds = view.Time(ends)
 	}
 	if in.DryRun {

@@ -74,12 +74,13 @@ func sources(t *testing.T) Sources {
 		t.Fatal(err)
 	}
 	return Sources{
-		APILimited:     func() map[[2]string]uint64 { return map[[2]string]uint64{{"import-rates", "too-large"}: 1} },
-		RefusedSignIns: func() uint64 { return 1 },
-		Recordings:     func() recording.Stats { return recording.Stats{} },
-		Sinks:          func() map[string]client.SinkStatus { return map[string]client.SinkStatus{"db": {}} },
-		Visitors:       func() uint64 { return 1 },
-		Version:        "1.2.3", State: state{st}, Admission: g, Health: checks, Phones: &phones.Stats{}, RAS: &gatekeeper.Stats{}, CDRs: store, Stats: stats.New(store, nil), Outbox: box(7),
+		APILimited:      func() map[[2]string]uint64 { return map[[2]string]uint64{{"import-rates", "too-large"}: 1} },
+		RefusedSignIns:  func() uint64 { return 1 },
+		Recordings:      func() recording.Stats { return recording.Stats{} },
+		Sinks:           func() map[string]client.SinkStatus { return map[string]client.SinkStatus{"db": {}} },
+		RejectedNotices: func() uint64 { return 1 },
+		Visitors:        func() uint64 { return 1 },
+		Version:         "1.2.3", State: state{st}, Admission: g, Health: checks, Phones: &phones.Stats{}, RAS: &gatekeeper.Stats{}, CDRs: store, Stats: stats.New(store, nil), Outbox: box(7),
 		H323: func() []*h323.Stats { return []*h323.Stats{{}, {}} },
 		SIP:  func() []*sip.Stats { return []*sip.Stats{endpoint, endpoint} },
 		Alarms: func() []alarm.Alarm {
