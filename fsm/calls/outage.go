@@ -23,7 +23,7 @@ func (c *Call) addOutage(from, to core.Time) {
 	for n := len(earlier); n > 0 && (n == cdrs.MaxOutages || from <= earlier[n-1].To); n-- {
 		from, to, earlier = min(from, earlier[n-1].From), max(to, earlier[n-1].To), earlier[:n-1]
 	}
-	c.Outages = append(slices.Clip(earlier), Outage{from, to})
+	c.Outages = append(slices.Clip(earlier), Outage{From: from, To: to})
 }
 
 // relayedUntil estimates when a failed node stopped relaying the call's audio. The node died between its last heartbeat

@@ -121,7 +121,7 @@ func (s accessAPI) undoSettings(ctx context.Context, u *undoing) error {
 	if err != nil {
 		return err
 	}
-	return s.editors[u.About.Kind].patch(ctx, &changing{Named: Named{u.About.ID}, Keyed: u.Keyed, Seen: Seen{etag(u.revision)}, Body: body})
+	return s.editors[u.About.Kind].patch(ctx, &changing{Named: Named{ID: u.About.ID}, Keyed: u.Keyed, Seen: Seen{etag(u.revision)}, Body: body})
 }
 
 // undoCreation undoes the creation of an object by deleting it. It fails if the object has changed since, so that later
@@ -149,7 +149,7 @@ func (s accessAPI) undoRemoval(ctx context.Context, u *undoing) error {
 	if err != nil {
 		return err
 	}
-	return s.editors[u.About.Kind].put(ctx, &replacing{Named: Named{u.About.ID}, Keyed: u.Keyed, Expecting: Expecting{NoneMatch: "*"}, Body: body})
+	return s.editors[u.About.Kind].put(ctx, &replacing{Named: Named{ID: u.About.ID}, Keyed: u.Keyed, Expecting: Expecting{NoneMatch: "*"}, Body: body})
 }
 
 func (s accessAPI) undoParameter(ctx context.Context, u *undoing) error {

@@ -282,8 +282,8 @@ func all() []metric {
 		{CallsUnacknowledgedTotal, "Calls whose caller never acknowledged the answer.", counter, []string{"gateway"}},
 		{HTTPRefusedTotal, "API connections rejected by the per-source or total connection limit.", counter, nil},
 		{APILimitedTotal, "API requests rejected by a size, rate or capacity limit.", counter, []string{"operation", "code"}},
-		{PaymentNoticesRejectedTotal, "Notices of payment providers that had a wrong signature or could not be booked.", counter, nil},
 		{SignInsRefusedTotal, "Console sign-ins rejected for wrong credentials, a lockout or the rate limit.", counter, nil},
+		{PaymentNoticesRejectedTotal, "Notices of payment providers that had a wrong signature or could not be booked.", counter, nil},
 
 		{H323Legs, "H.323 call legs on this node, including connections that have sent no Setup yet.", gauge, nil},
 		{H323MessagesTotal, "H.323 messages on call signalling and H.245 connections.", counter, []string{"direction"}},
