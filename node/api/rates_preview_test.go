@@ -64,7 +64,7 @@ func TestPreviewAndComparison(t *testing.T) {
 		}
 	}
 
-	// The rival is dearer per minute to London, but cheaper for this call because it bills by the second.
+	// The rival is more expensive per minute to London, but cheaper for this call because it bills by the second.
 	w.admin.PutRateTable(t.Context(), "rival", client.RateTableSettings{Currency: "USD"})
 	w.admin.ImportRates(t.Context(), "rival", []byte("prefix,price,first,next\n44,0.012,1,1\n"), client.ImportQuery{})
 	w.admin.PutAccount(t.Context(), "rival", client.AccountSettings{Type: client.AccountVendor, Currency: "USD", RateTable: "rival"})

@@ -192,6 +192,8 @@ func InvoiceMail(d *client.Invoice, reminder bool) (subject, text string) {
 		body = append(body, lines(d.PaymentDetails)...)
 	case d.Open > 0:
 		body = append(body, p.request(d.Open)...)
+	case d.Corrects != "":
+		body = append(body, p.say("For invoice")+": "+d.Corrects)
 	default:
 		body = append(body, p.say("There is nothing to pay."))
 	}
