@@ -46,7 +46,9 @@ func (s Operations) Register(api huma.API) {
 	openapi.Register(api, s.TakingFile(op(http.MethodPost, "/dids/import", "import-dids", "Add or change DIDs from a CSV file", client.RoleBilling),
 		"The first line names the columns: number, and any settings of a DID. Existing DIDs keep the settings that have no column. "+
 			"The whole file is checked before anything is changed. Importing a file again books no fee twice. "), s.importFile)
-	huma.Register(api, op(http.MethodGet, "/dids/export", "export-dids", "Export all DIDs as CSV"), s.exportFile)
+	export := op(http.MethodGet, "/dids/export", "export-dids", "Export all DIDs as CSV")
+	export.Responses["200"] = &huma.Response{Description: "The file", Content: map[string]*huma.MediaType{"text/csv": {}}}
+	huma.Register(api, export, s.exportFile)
 	openapi.Register(api, op(http.MethodGet, "/accounts/{id}/did-offers", "list-did-offers", "List the DIDs that a customer can pick"), s.offers)
 	openapi.Register(api, op(http.MethodGet, "/accounts/{id}/did-targets", "list-did-targets",
 		"List the gateways, phones and access numbers to which a customer can route its DIDs"), s.targets)
