@@ -46,8 +46,8 @@ type Outcome struct {
 // 486 and other statuses, but they describe the carrier's network and not the callee.
 func (o Outcome) Congested() bool { return o.Cause >= 34 && o.Cause <= 47 }
 
-// rank orders the outcomes of failed candidates. The lowest rank is the most informative and goes to the caller; 503
-// and no response come last.
+// rank orders the outcomes of failed candidates. The lowest rank is the most informative and goes to the caller. A
+// response about the callee comes before a response about one gateway, and 503 and no response come last.
 func rank(status int) int {
 	switch {
 	case status == 0:
@@ -60,7 +60,9 @@ func rank(status int) int {
 		return 6
 	case status >= 500 && status < 600:
 		return 5
-	case status < 600:
+	case status < 500 && Classify(status) == TryNext:
+		return 2
+	case status < 500:
 		return 1
 	}
 	return 0 // RFC 3261 section 16.7, step 6: a 6xx is the callee's global answer

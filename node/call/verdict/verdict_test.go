@@ -47,6 +47,19 @@ func TestOutcome(t *testing.T) {
 	}
 }
 
+// Route failover can continue after a response about the callee. That response must reach the caller, whether another
+// gateway failed before it or after it.
+func TestCalleeOutranksGateway(t *testing.T) {
+	for _, aboutCallee := range []int{404, 480, 484, 486, 603} {
+		for _, aboutGateway := range []int{403, 408, 415, 430, 488, 500, 503} {
+			callee, gateway := Outcome{Status: aboutCallee}, Outcome{Status: aboutGateway}
+			if callee.Or(gateway) != callee || gateway.Or(callee) != callee {
+				t.Errorf("%d hides %d", aboutGateway, aboutCallee)
+			}
+		}
+	}
+}
+
 func TestPeerHeaders(t *testing.T) {
 	for value, want := range map[string]uint8{
 		"Q.850;cause=17": 17,
