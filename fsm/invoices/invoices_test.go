@@ -1,9 +1,11 @@
 package invoices
 
 import (
+	"strings"
 	"testing"
 
 	"tandem/fsm/core"
+	"tandem/fsm/exports"
 	"tandem/fsm/ledger"
 )
 
@@ -32,4 +34,28 @@ func TestPeriods(t *testing.T) {
 			t.Errorf("%+v: got %s to %s", c, core.FormatDate(start), core.FormatDate(end))
 		}
 	}
+}
+
+// Resellers reach their limit while the operator can still issue invoices.
+func TestClusterLimits(t *testing.T) {
+	env := new(core.Env)
+	accounts := ledger.New(env, nil)
+	s := New(env, nil, accounts, exports.New(env, nil, accounts, nil))
+	want := func(reseller, detail string) {
+		t.Helper()
+		_, o := s.seriesFor(&ledger.Account{ID: "acme"}, &Document{Reseller: reseller})
+		if (o.Code == core.OK) != (detail == "") || !strings.Contains(o.Detail, detail) {
+			t.Errorf("seller %q: got %q, want %q", reseller, o.Detail, detail)
+		}
+	}
+	s.ix.resold = maxResold - 1
+	want("north", "")
+	s.ix.resold++
+	want("north", "resellers have issued 250000")
+	for id := range uint64(maxDocuments - 1) {
+		s.documents.Put(id, Document{})
+	}
+	want("", "")
+	s.documents.Put(maxDocuments, Document{})
+	want("", "the cluster holds 500000")
 }
