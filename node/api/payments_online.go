@@ -19,6 +19,10 @@ func (s moneyAPI) addOnlinePayments(api huma.API) {
 	x := online.API{
 		Server: s.rest(), Propose: s.propose, Vault: s.cfg.Vault, Rejected: s.cfg.RejectedNotices, Log: s.log,
 		Header: func(ctx context.Context) http.Header { return asking(ctx).request.Header },
+		Confined: func(ctx context.Context) bool {
+			_, portal := portalOf(asking(ctx))
+			return portal || confinedTo(ctx) != ""
+		},
 	}
 	resource[*checkout.Provider, client.PaymentProviderSettings, client.PaymentProvider]{
 		server: s.server, tag: "payments", roles: []string{client.RoleAdmin}, status: online.Status, prepare: x.Prepare,

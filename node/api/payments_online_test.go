@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"net/http/httptest"
 	"net/url"
 	"strings"
 	"testing"
@@ -71,5 +72,29 @@ func TestOnlinePayment(t *testing.T) {
 	}
 	if list := v.gets(200, "GET /online-payments?account=rival", "").Body.String(); !strings.Contains(list, `"credited"`) || strings.Contains(list, "rival") {
 		t.Errorf("the customer sees %s", list)
+	}
+}
+
+// Stripe's errors can quote parts of the API key, so only the operator may read them.
+func TestProviderErrorIsHiddenFromCustomers(t *testing.T) {
+	stripe := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		http.Error(w, `{"error":{"message":"Invalid API Key"}}`, http.StatusUnauthorized)
+	}))
+	defer stripe.Close()
+	w := newWorld(t)
+	w.must(&fsm.Put{Record: &ledger.Account{ID: "acme", Type: ledger.Client, Currency: "USD"}})
+	if _, err := w.admin.CreateObject(t.Context(), fsm.EntityOf(core.SubjectPaymentProvider), "card", client.Patch{
+		"type": "stripe", "url": stripe.URL, "return_url": "https://portal.example.com/",
+		"api_key": "sk_test_0123456789abcdef", "webhook_secret": "whsec_0123456789abcdef",
+	}); err != nil {
+		t.Fatal(err)
+	}
+	if _, _, err := w.admin.Online().Start(t.Context(), "acme", client.Checkout{Amount: billing.Unit}); !strings.Contains(fmt.Sprint(err), "Invalid API Key") {
+		t.Errorf("the operator sees %v", err)
+	}
+	v := w.user("ann", client.Patch{"role": access.RolePortal, "account": "acme"})
+	v.signIn(200, "ann", userPassword, "")
+	if got := v.gets(502, "POST /accounts/acme/checkouts", `{"amount":"25"}`).Body.String(); strings.Contains(got, "API Key") {
+		t.Errorf("the customer sees %s", got)
 	}
 }

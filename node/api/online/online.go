@@ -39,7 +39,9 @@ type API struct {
 	// Propose commits a command without an entry in the audit trail. Use it for changes that no operator has made.
 	Propose func(ctx context.Context, key string, body core.Body) (fsm.Result, error)
 	// Header returns the headers of the request.
-	Header   func(context.Context) http.Header
+	Header func(context.Context) http.Header
+	// Confined reports whether the request comes from a customer or a reseller.
+	Confined func(context.Context) bool
 	Vault    *vault.Vault
 	Rejected *atomic.Uint64 // counts the notices that were rejected
 	Log      *slog.Logger
@@ -169,8 +171,11 @@ func (s API) start(ctx context.Context, in *startRequest) (*rest.Object[client.O
 		s.Log.Warn("creating a payment page failed", "provider", v.ID, "account", p.Account, "err", err)
 		// If this commit fails too, the payment stays pending until it expires.
 		_, _ = s.Propose(ctx, "", &checkout.Notice{Provider: v.ID, Event: checkout.Declined, Checkout: p.Checkout})
-		return nil, problem.New(http.StatusBadGateway, client.CodeInternal, "the payment page could not be opened, and nothing was charged: %v", err).
-			WithHint("try again later, or pay in another way")
+		what := "the payment page could not be opened, and nothing was charged"
+		if !s.Confined(ctx) { // the provider's error can describe the operator's API key or proxy
+			what += ": " + err.Error()
+		}
+		return nil, problem.New(http.StatusBadGateway, client.CodeInternal, "%s", what).WithHint("try again later, or pay in another way")
 	}
 	return out, nil
 }
