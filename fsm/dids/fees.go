@@ -146,7 +146,7 @@ func (s *State) owe(tx *core.Tx, n *DID, memo string, cost billing.Amount) {
 // Debtor returns the customer or reseller whose arrears suspend an assigned DID, or "" if there is none.
 func (s *State) Debtor(n *DID) (account string) {
 	s.eachPayer(n, func(a *ledger.Account, _ Prices) {
-		if a.Arrears > 0 {
+		if a.CannotPayArrears() {
 			account = cmp.Or(account, a.ID)
 		}
 	})

@@ -17,6 +17,12 @@ func (a *Account) payable(amount billing.Amount) billing.Amount {
 	return min(amount, max(a.Balance.Available(), 0))
 }
 
+// CannotPayArrears reports whether the account has arrears that its balance and credit limit do not cover. It ignores a
+// shortfall below the currency's minor unit, such as the rounding difference of an invoice.
+func (a *Account) CannotPayArrears() bool {
+	return a.Arrears > 0 && a.Arrears-a.payable(a.Arrears) >= billing.MinorUnit(a.Currency)
+}
+
 // Covers reports whether the account can pay an amount in addition to its arrears.
 func (a *Account) Covers(amount billing.Amount) bool {
 	_, err := a.Balance.Post(-amount.Plus(a.Arrears))
