@@ -166,6 +166,8 @@ var commands = map[string]func(*story, words) core.Body{
 			return &fsm.Delete{Entity: core.SubjectNumberList, ID: w.at(2)}
 		case "group":
 			return &fsm.Delete{Entity: core.SubjectNumberGroup, ID: w.at(2)}
+		case "area":
+			return &fsm.Delete{Entity: core.SubjectArea, ID: w.at(2)}
 		case "package":
 			return &fsm.Delete{Entity: core.SubjectPackage, ID: w.at(2)}
 		case "subscription":

@@ -130,12 +130,12 @@ func (s *State) admitArea(_ *core.Tx, a, old *Area) core.Outcome {
 	if len(s.ix.areas)+len(a.Prefixes)-len(old.Prefixes) > maxAreaPrefixes {
 		return core.Reject(core.Full, fmt.Sprintf("all areas together can have at most %d prefixes", maxAreaPrefixes))
 	}
-	s.ix.replaceArea(a.ID, old.Prefixes, a.Prefixes)
+	s.ix.replaceArea(old.Prefixes, a)
 	return core.Outcome{}
 }
 
 func (s *State) releaseArea(_ *core.Tx, a *Area) core.Outcome {
-	s.ix.replaceArea(a.ID, a.Prefixes, nil)
+	s.ix.replaceArea(a.Prefixes, &Area{})
 	return core.Outcome{}
 }
 

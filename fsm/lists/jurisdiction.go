@@ -19,40 +19,57 @@ func (s *State) StateOf(n string) string {
 	if len(n) != nanpDigits || n[0] != '1' {
 		return ""
 	}
-	a := s.nanpArea(n)
-	if a != nil && a.Locations != "" {
-		location, _ := s.TableValue(a.Locations, n)
-		a = cmp.Or(s.nanpArea(location), a)
+	r, _ := s.regionOf(n)
+	if r.locations != "" {
+		location, _ := s.TableValue(r.locations, n)
+		if at, found := s.regionOf(location); found {
+			return at.state
+		}
 	}
-	if a == nil || a.Type > AreaMobile || a.Country != "" && !strings.EqualFold(a.Country, "US") && !strings.EqualFold(a.Country, "USA") {
-		return ""
-	}
-	return cmp.Or(a.State, a.ID)
+	return r.state
 }
 
-// nanpArea is like [State.AreaOf], but it tries only the lengths that North American prefixes have.
-func (s *State) nanpArea(n string) *Area {
+// region holds the facts about a North American area that [State.StateOf] needs. Indexing them by prefix saves a
+// second lookup for each number.
+type region struct {
+	state     string // empty if the area's numbers have no US state
+	locations string // as in Area
+}
+
+func (a *Area) region() region {
+	if a.Type > AreaMobile || a.Country != "" && !strings.EqualFold(a.Country, "US") && !strings.EqualFold(a.Country, "USA") {
+		return region{locations: a.Locations}
+	}
+	return region{state: cmp.Or(a.State, a.ID), locations: a.Locations}
+}
+
+// regionOf is like [State.AreaOf], but it tries only the lengths that North American prefixes have.
+func (s *State) regionOf(n string) (region, bool) {
 	for length := min(len(n), nanpDigits); length >= areaCodeDigits; length-- {
 		if s.ix.nanpLengths[length] == 0 {
 			continue
 		}
-		if id, ok := s.ix.areas[n[:length]]; ok {
-			return s.areas.Get(id)
+		if r, found := s.ix.regions[n[:length]]; found {
+			return r, true
 		}
 	}
-	return nil
+	return region{}, false
 }
 
-// replaceArea updates the indexes when the prefixes of an area change.
-func (x *indexes) replaceArea(id string, old, next []string) {
-	x.areas.Replace(id, old, next)
-	count := func(prefixes []string, change int) {
-		for _, p := range prefixes {
-			if len(p) <= nanpDigits && strings.HasPrefix(p, "1") {
-				x.nanpLengths[len(p)] += change
-			}
+// replaceArea updates the indexes when an area changes. The argument old lists the area's previous prefixes. An area
+// without prefixes stands for a deleted area.
+func (x *indexes) replaceArea(old []string, next *Area) {
+	x.areas.Replace(next.ID, old, next.Prefixes)
+	for _, p := range old {
+		if _, found := x.regions[p]; found {
+			delete(x.regions, p)
+			x.nanpLengths[len(p)]--
 		}
 	}
-	count(old, -1)
-	count(next, 1)
+	for _, p := range next.Prefixes {
+		if _, found := x.regions[p]; !found && len(p) <= nanpDigits && strings.HasPrefix(p, "1") {
+			x.regions[p] = next.region()
+			x.nanpLengths[len(p)]++
+		}
+	}
 }

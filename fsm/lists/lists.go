@@ -36,6 +36,7 @@ type indexes struct {
 	listed        int                   // total entries in all number lists and groups
 	numberBytes   int                   // total size of all number tables
 	areas         Claims                // areas by prefix
+	regions       map[string]region     // North American areas by prefix
 	nanpLengths   [nanpDigits + 1]int   // number of area prefixes that start with 1, by length
 	numberImports core.Schedule[string] // timeouts of number imports, by table
 }
@@ -66,10 +67,10 @@ func New(env *core.Env) *State {
 
 // Reindex builds the indexes from the tables. It must be called after the tables have been loaded.
 func (s *State) Reindex(_ *core.Tx) {
-	s.ix = indexes{areas: Claims{}, numberImports: core.NewSchedule(strings.Compare)}
+	s.ix = indexes{areas: Claims{}, regions: map[string]region{}, numberImports: core.NewSchedule(strings.Compare)}
 	s.groups.Each(func(_ string, g *NumberGroup) { s.ix.listed += g.size() })
 	s.lists.Each(func(_ string, l *NumberList) { s.ix.listed += len(l.Numbers) })
-	s.areas.Each(func(id string, a *Area) { s.ix.replaceArea(id, nil, a.Prefixes) })
+	s.areas.Each(func(_ string, a *Area) { s.ix.replaceArea(nil, a) })
 	s.numberTables.Each(func(_ string, t *NumberTable) { s.scheduleNumberImport(t) })
 	s.numberChunks.Each(func(_ core.ChunkKey, c *numtable.Chunk) { s.ix.numberBytes += len(*c) })
 }

@@ -95,7 +95,7 @@ func (l *lookup) find(price, surcharge *match) {
 	n := l.query.Number
 	for length := min(len(n), billing.MaxPrefix); length >= 0; length-- {
 		var rows PackedRates
-		rows, length = l.s.longest(l.index, l.edits, n[:length])
+		length = l.s.longest(&rows, l.index, l.edits, n[:length])
 		if price.row == nil && len(rows.rows) == 1 && rows.rows[0].holds(l.dates) { // most prefixes have a single plain row
 			price.rows, price.row, price.rank = rows, &rows.rows[0], rankBase
 		} else if price.row == nil {

@@ -181,40 +181,44 @@ func (r *Index) code(prefix string) PackedRates {
 	return PackedRates{}
 }
 
-// longest finds the longest prefix in an imported rate deck that matches a phone number. It returns the rows and the
-// length of that prefix. The length is -1 if no prefix matches.
-func (r *Index) longest(number string) (PackedRates, int) {
+// longest finds the longest prefix in an imported rate deck that matches a phone number. It stores the rows of that
+// prefix in rows, which must be empty, and returns its length. The length is -1 if no prefix matches. Returning the rows
+// instead would make a price lookup measurably slower.
+func (r *Index) longest(rows *PackedRates, number string) int {
 	if r.tariff != nil {
 		value, n, ok := r.tariff.Lookup(number)
 		if !ok {
-			return PackedRates{}, -1
+			return -1
 		}
 		chunk, at := &r.chunks[value>>chunkAt], int(value&rowMask)
 		if more := int(value & moreRows); more != moreRows {
-			return PackedRates{chunk.texts, chunk.rows[at : at+1+more>>moreAt]}, n
+			rows.texts, rows.rows = chunk.texts, chunk.rows[at:at+1+more>>moreAt]
+		} else {
+			*rows = chunk.code(at)
 		}
-		return chunk.code(at), n
+		return n
 	}
 	for n := len(number); n >= 0; n-- {
-		if rows := r.code(number[:n]); rows.Len() > 0 {
-			return rows, n
+		if *rows = r.code(number[:n]); rows.Len() > 0 {
+			return n
 		}
 	}
-	return PackedRates{}, -1
+	return -1
 }
 
 // longest is like [Index.longest], but includes the prefixes that were edited after the import.
-func (s *State) longest(r *Index, edits *changed, number string) (PackedRates, int) {
-	rows, length := r.longest(number)
+func (s *State) longest(rows *PackedRates, r *Index, edits *changed, number string) int {
+	length := r.longest(rows, number)
 	for n := len(number); edits != nil && n >= max(length, 0); n-- {
 		if edits.lengths[n] == 0 {
 			continue
 		}
 		if change := s.changes.Get(changeKey{r.key, number[:n]}); change != nil {
-			return change.Rows, n
+			*rows = change.Rows
+			return n
 		}
 	}
-	return rows, length
+	return length
 }
 
 // rowsFor returns the rows that have exactly the given prefix, including individual changes.
