@@ -20,7 +20,7 @@ const (
 	TryNext                    // this gateway cannot complete the call, but another gateway may
 )
 
-// Classify evaluates a final response of 300 or above. It returns tryNext if the problem is the gateway and not
+// Classify evaluates a final response of 300 or above. It returns TryNext if the problem is the gateway and not
 // the callee: the gateway rejects us (401, 403, 407), lacks a feature that another may have (415, 420, 488, 606), or is
 // broken (408, 5xx). A 3xx without a usable Contact is a gateway failure too.
 func Classify(status int) Verdict {
@@ -47,9 +47,10 @@ type Outcome struct {
 func (o Outcome) Congested() bool { return o.Cause >= 34 && o.Cause <= 47 }
 
 // rank orders the outcomes of failed candidates. The lowest rank is the most informative and goes to the caller. A
-// response about the callee comes before a response about one gateway, and 503 and no response come last.
-func rank(status int) int {
-	switch {
+// response about the callee, such as 404, ranks before a response about one gateway, such as 403. A 503 and a missing
+// response rank last.
+func (o Outcome) rank() int {
+	switch status := o.Status; {
 	case status == 0:
 		return 9
 	case status == 503:
@@ -60,12 +61,22 @@ func rank(status int) int {
 		return 6
 	case status >= 500 && status < 600:
 		return 5
-	case status < 500 && Classify(status) == TryNext:
+	case o.Congested(), !aboutCallee(status):
 		return 2
 	case status < 500:
 		return 1
 	}
 	return 0 // RFC 3261 section 16.7, step 6: a 6xx is the callee's global answer
+}
+
+// aboutCallee reports whether a 4xx or 6xx status describes the called number or its user. Other statuses describe
+// one gateway. For example, a 402 means that our account with that carrier is empty.
+func aboutCallee(status int) bool {
+	switch status {
+	case 404, 410, 433, 480, 484, 485, 486, 487:
+		return true
+	}
+	return status >= 600 && status != 606
 }
 
 // betweenUs reports whether a gateway's SIP status is meant for this switch and would mean nothing to the caller. This
@@ -79,7 +90,7 @@ func betweenUs(status int) bool {
 }
 
 // Better reports whether o is a better failure response to give the caller than the best outcome so far.
-func (o Outcome) Better(best Outcome) bool { return rank(o.Status) < rank(best.Status) }
+func (o Outcome) Better(best Outcome) bool { return o.rank() < best.rank() }
 
 // Or returns the other outcome if it is better than o, and otherwise o.
 func (o Outcome) Or(other Outcome) Outcome {

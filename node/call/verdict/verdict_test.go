@@ -50,11 +50,15 @@ func TestOutcome(t *testing.T) {
 // Route failover can continue after a response about the callee. That response must reach the caller, whether another
 // gateway failed before it or after it.
 func TestCalleeOutranksGateway(t *testing.T) {
-	for _, aboutCallee := range []int{404, 480, 484, 486, 603} {
-		for _, aboutGateway := range []int{403, 408, 415, 430, 488, 500, 503} {
-			callee, gateway := Outcome{Status: aboutCallee}, Outcome{Status: aboutGateway}
+	gateways := []Outcome{{Status: 480, Cause: 34}, {Status: 486, Cause: 34}, {Status: 603, Cause: 41}}
+	for _, status := range []int{400, 402, 403, 408, 415, 430, 488, 500, 503, 606} {
+		gateways = append(gateways, Outcome{Status: status})
+	}
+	for _, status := range []int{404, 410, 480, 484, 486, 603} {
+		callee := Outcome{Status: status, Cause: sip.CauseOf(status)}
+		for _, gateway := range gateways {
 			if callee.Or(gateway) != callee || gateway.Or(callee) != callee {
-				t.Errorf("%d hides %d", aboutGateway, aboutCallee)
+				t.Errorf("%d with cause %d hides %d", gateway.Status, gateway.Cause, status)
 			}
 		}
 	}
