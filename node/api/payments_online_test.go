@@ -75,14 +75,15 @@ func TestOnlinePayment(t *testing.T) {
 	}
 }
 
-// Stripe's errors can quote parts of the API key, so only the operator may read them.
+// Stripe's errors can quote parts of the API key, so only the operator may read them. A customer still learns that an
+// amount cannot be paid.
 func TestProviderErrorIsHiddenFromCustomers(t *testing.T) {
 	stripe := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		http.Error(w, `{"error":{"message":"Invalid API Key"}}`, http.StatusUnauthorized)
 	}))
 	defer stripe.Close()
 	w := newWorld(t)
-	w.must(&fsm.Put{Record: &ledger.Account{ID: "acme", Type: ledger.Client, Currency: "USD"}})
+	w.must(&fsm.Put{Record: &ledger.Account{ID: "acme", Type: ledger.Client, Currency: "MGA"}})
 	if _, err := w.admin.CreateObject(t.Context(), fsm.EntityOf(core.SubjectPaymentProvider), "card", client.Patch{
 		"type": "stripe", "url": stripe.URL, "return_url": "https://portal.example.com/",
 		"api_key": "sk_test_0123456789abcdef", "webhook_secret": "whsec_0123456789abcdef",
@@ -96,5 +97,8 @@ func TestProviderErrorIsHiddenFromCustomers(t *testing.T) {
 	v.signIn(200, "ann", userPassword, "")
 	if got := v.gets(502, "POST /accounts/acme/checkouts", `{"amount":"25"}`).Body.String(); strings.Contains(got, "API Key") {
 		t.Errorf("the customer sees %s", got)
+	}
+	if got := v.gets(422, "POST /accounts/acme/checkouts", `{"amount":"25.50"}`).Body.String(); !strings.Contains(got, "pay a multiple of 1") {
+		t.Errorf("for a fraction of an ariary, the customer sees %s", got)
 	}
 }

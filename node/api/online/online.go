@@ -93,8 +93,10 @@ func (s API) provider(id string) (pay.Provider, error) {
 		return pay.Provider{}, problem.NotFound("payment provider %q", id)
 	}
 	opened, err := pay.Open(s.Vault, &v)
-	if err != nil {
-		return opened, s.Unavailable(err)
+	if err != nil { // the details are only logged, because anyone can send a notice
+		s.Log.Error("opening a payment provider failed", "err", err)
+		return opened, problem.New(http.StatusInternalServerError, client.CodeInternal, "the payment provider is not available").
+			WithHint("see the node's log for details")
 	}
 	return opened, nil
 }
@@ -162,22 +164,25 @@ func (s API) start(ctx context.Context, in *startRequest) (*rest.Object[client.O
 		return nil, err
 	}
 	p := s.payment(r.Count)
-	v, err := s.provider(p.Provider)
-	if err != nil {
-		return nil, err
-	}
 	out := &rest.Object[client.OnlinePayment]{Index: r.Index, Body: Show(&p)}
-	if out.Body.URL, err = v.Page(ctx, &p); err != nil {
-		s.Log.Warn("creating a payment page failed", "provider", v.ID, "account", p.Account, "err", err)
-		// If this commit fails too, the payment stays pending until it expires.
-		_, _ = s.Propose(ctx, "", &checkout.Notice{Provider: v.ID, Event: checkout.Declined, Checkout: p.Checkout})
-		what := "the payment page could not be opened, and nothing was charged"
-		if !s.Confined(ctx) { // the provider's error can describe the operator's API key or proxy
-			what += ": " + err.Error()
-		}
-		return nil, problem.New(http.StatusBadGateway, client.CodeInternal, "%s", what).WithHint("try again later, or pay in another way")
+	v, err := s.provider(p.Provider)
+	if err == nil {
+		out.Body.URL, err = v.Page(ctx, &p)
 	}
-	return out, nil
+	if err == nil {
+		return out, nil
+	}
+	s.Log.Warn("creating a payment page failed", "provider", p.Provider, "account", p.Account, "err", err)
+	// If this commit fails too, the payment stays pending until it expires.
+	_, _ = s.Propose(ctx, "", &checkout.Notice{Provider: p.Provider, Event: checkout.Declined, Checkout: p.Checkout})
+	if errors.Is(err, pay.ErrAmount) {
+		return nil, problem.BadField("body.amount", p.Amount.String(), "%v", err)
+	}
+	what := "the payment page could not be opened, and nothing was charged"
+	if !s.Confined(ctx) { // the provider's error can reveal part of the operator's API key, or the address of a proxy
+		what += ": " + err.Error()
+	}
+	return nil, problem.New(http.StatusBadGateway, client.CodeInternal, "%s", what).WithHint("try again later, or pay in another way")
 }
 
 func (s API) payment(number uint64) (p checkout.Payment) {

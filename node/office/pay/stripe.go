@@ -48,7 +48,7 @@ func stripeUnit(currency string) billing.Amount {
 func (v *Provider) stripeSession(ctx context.Context, p *checkout.Payment) (string, error) {
 	unit, title := stripeUnit(p.Currency), "Top-up of account "+p.Account
 	if p.Amount%unit != 0 {
-		return "", fmt.Errorf("only multiples of %s %s can be paid through Stripe", unit, p.Currency)
+		return "", fmt.Errorf("%w: pay a multiple of %s %s", ErrAmount, unit, p.Currency)
 	}
 	if p.Invoice != "" {
 		title = "Invoice " + p.Invoice
