@@ -195,7 +195,7 @@ func (t *Tariff) Len() int { return t.rows }
 // Lookup returns the value and length of the longest prefix that matches number. Matching stops at the first character
 // other than 0-9, * and #.
 func (t *Tariff) Lookup(number string) (value uint32, prefixLen int, ok bool) {
-	s := Search{tariff: t} // copying the result of t.Search would stall the processor's first reads of it
+	s := Search{tariff: t} // This repeats t.Search, because copying its result makes the lookup measurably slower.
 	if len(t.nodes) > 0 {
 		s.next = &t.nodes[0]
 	}

@@ -36,7 +36,7 @@ func TestPeriods(t *testing.T) {
 	}
 }
 
-// Resellers reach their limit while the operator can still issue invoices.
+// Resellers have a lower document limit than the cluster, so the operator can still issue invoices after they reach it.
 func TestClusterLimits(t *testing.T) {
 	env := new(core.Env)
 	accounts := ledger.New(env, nil)

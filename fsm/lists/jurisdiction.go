@@ -33,7 +33,7 @@ func (s *State) StateOf(n string) string {
 // second lookup for each number.
 type region struct {
 	state     string // empty if the area's numbers have no US state
-	locations string // as in Area
+	locations string // ID of the home location table; see Area.Locations
 }
 
 func (a *Area) region() region {
@@ -43,7 +43,8 @@ func (a *Area) region() region {
 	return region{state: cmp.Or(a.State, a.ID), locations: a.Locations}
 }
 
-// regionOf is like [State.AreaOf], but it tries only the lengths that North American prefixes have.
+// regionOf returns the region with the longest prefix that matches n, and reports whether there is one. It ignores
+// prefixes that are shorter than an area code.
 func (s *State) regionOf(n string) (region, bool) {
 	for length := min(len(n), nanpDigits); length >= areaCodeDigits; length-- {
 		if s.ix.nanpLengths[length] == 0 {
@@ -56,8 +57,8 @@ func (s *State) regionOf(n string) (region, bool) {
 	return region{}, false
 }
 
-// replaceArea updates the indexes when an area changes. The argument old lists the area's previous prefixes. An area
-// without prefixes stands for a deleted area.
+// replaceArea updates the indexes when an area changes. The argument old lists the area's previous prefixes. To delete
+// an area, pass an empty Area as next.
 func (x *indexes) replaceArea(old []string, next *Area) {
 	x.areas.Replace(next.ID, old, next.Prefixes)
 	for _, p := range old {

@@ -182,8 +182,8 @@ func (r *Index) code(prefix string) PackedRates {
 }
 
 // longest finds the longest prefix in an imported rate deck that matches a phone number. It stores the rows of that
-// prefix in rows, which must be empty, and returns its length. The length is -1 if no prefix matches. Returning the rows
-// instead would make a price lookup measurably slower.
+// prefix in *rows, which must be empty. It returns the length of the prefix, or -1 if no prefix matches. Returning the
+// rows as a second result would make a price lookup measurably slower.
 func (r *Index) longest(rows *PackedRates, number string) int {
 	if r.tariff != nil {
 		value, n, ok := r.tariff.Lookup(number)

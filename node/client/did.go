@@ -19,7 +19,7 @@ type DID struct {
 	Live       int    `json:"live" doc:"Number of incoming calls in progress"`
 	Since      Time   `json:"since,omitzero" doc:"When the DID was last assigned or released"`
 	RestsUntil Time   `json:"rests_until,omitzero" doc:"When a resting DID becomes available to other customers"`
-	Suspended  bool   `json:"suspended,omitempty" doc:"Calls are rejected, because the customer or its reseller has arrears"`
+	Suspended  bool   `json:"suspended,omitempty" doc:"Calls are rejected, because the customer or its reseller cannot pay its arrears"`
 	// Price is a pointer, because a price of zero differs from a missing price.
 	Price *billing.Price `json:"price,omitempty" doc:"What the customer pays now for a minute of an incoming call. The price may depend on the caller"`
 }
