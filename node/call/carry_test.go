@@ -2,6 +2,7 @@ package call
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -51,9 +52,14 @@ func saying(lines ...string) func(*sip.Response) {
 	return func(res *sip.Response) { res.Headers = append(res.Headers, headersOf(lines...)...) }
 }
 
-// expect fails the test unless text contains each part. A part that starts with "!" must be missing instead.
+// randomID matches the tags, Call-IDs and Contact users that the switch generates. They can contain any short word.
+var randomID = regexp.MustCompile(`\b[a-z2-7]{40}\b`)
+
+// expect fails the test unless text contains each part. A part that starts with "!" must be missing instead. Random
+// identifiers in text are ignored.
 func expect(t *testing.T, text string, parts ...string) {
 	t.Helper()
+	text = randomID.ReplaceAllString(text, "ID")
 	for _, part := range parts {
 		if part, missing := strings.CutPrefix(part, "!"); strings.Contains(text, part) == missing {
 			t.Errorf("%q: present is %v in:\n%s", part, missing, text)
