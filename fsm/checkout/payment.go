@@ -75,6 +75,9 @@ func (s *State) Start(_ *core.Tx, b *Start) core.Outcome {
 // amountOf returns the amount that the customer is asked to pay.
 func (s *State) amountOf(b *Start, a *ledger.Account, v *Provider) (billing.Amount, core.Outcome) {
 	unit := billing.MinorUnit(a.Currency)
+	if v.Type == Stripe {
+		unit = max(unit, StripeUnit(a.Currency))
+	}
 	if b.Invoice != "" {
 		d, found := s.invoices.Numbered(b.Invoice)
 		switch {
@@ -85,7 +88,7 @@ func (s *State) amountOf(b *Start, a *ledger.Account, v *Provider) (billing.Amou
 		case d.Open() <= 0:
 			return 0, core.Reject(core.Conflict, fmt.Sprintf("invoice %q has already been paid", b.Invoice))
 		}
-		// A payment that was booked by hand may have left a fraction of the minor unit open.
+		// The provider cannot collect a fraction of the unit, so round up. The excess stays in the account's balance.
 		return (d.Open() + unit - 1) / unit * unit, core.Outcome{}
 	}
 	switch most := min(cmp.Or(v.Maximum, maxAmount), maxAmount); {

@@ -19,6 +19,18 @@ const (
 	Webhook = "webhook"
 )
 
+// StripeUnit returns the amount that Stripe counts as 1 in a currency. It differs from the minor unit of ISO 4217 for
+// three currencies (docs.stripe.com/currencies).
+func StripeUnit(currency string) billing.Amount {
+	switch currency {
+	case "ISK", "UGX":
+		return billing.Unit / 100
+	case "MGA":
+		return billing.Unit
+	}
+	return billing.MinorUnit(currency)
+}
+
 // Provider is a service that collects money from customers for the switch's operator or for a reseller.
 type Provider struct {
 	ID               string

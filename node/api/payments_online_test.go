@@ -13,6 +13,7 @@ import (
 	"tandem/cluster"
 	"tandem/fsm"
 	"tandem/fsm/access"
+	"tandem/fsm/checkout"
 	"tandem/fsm/core"
 	"tandem/fsm/ledger"
 	"tandem/node/client"
@@ -98,7 +99,24 @@ func TestProviderErrorIsHiddenFromCustomers(t *testing.T) {
 	if got := v.gets(502, "POST /accounts/acme/checkouts", `{"amount":"25"}`).Body.String(); strings.Contains(got, "API Key") {
 		t.Errorf("the customer sees %s", got)
 	}
-	if got := v.gets(422, "POST /accounts/acme/checkouts", `{"amount":"25.50"}`).Body.String(); !strings.Contains(got, "pay a multiple of 1") {
+	if got := v.gets(422, "POST /accounts/acme/checkouts", `{"amount":"25.50"}`).Body.String(); !strings.Contains(got, "must be a multiple of 1") {
 		t.Errorf("for a fraction of an ariary, the customer sees %s", got)
+	}
+}
+
+// Anyone can send a notice, so the response must not say why the provider's secrets cannot be decrypted.
+func TestDecryptionErrorIsHidden(t *testing.T) {
+	w := newWorld(t)
+	w.must(&fsm.Put{Record: &ledger.Account{ID: "acme", Type: ledger.Client, Currency: "USD"}})
+	w.must(&fsm.Put{Record: &checkout.Provider{ID: "coins", Type: checkout.Webhook, URL: "https://pay.example.com/{checkout}", Secret: "damaged"}})
+	v := w.user("ann", client.Patch{"role": access.RolePortal, "account": "acme"})
+	v.signIn(200, "ann", userPassword, "")
+	for request, status := range map[string]int{"POST /payment-providers/coins/notices": 500, "POST /accounts/acme/checkouts": 502} {
+		if got := v.gets(status, request, `{"amount":"25"}`).Body.String(); strings.Contains(got, "decrypt") {
+			t.Errorf("%s: the response is %s", request, got)
+		}
+	}
+	if list := v.gets(200, "GET /online-payments", "").Body.String(); !strings.Contains(list, `"failed"`) {
+		t.Errorf("the payment was not closed: %s", list)
 	}
 }

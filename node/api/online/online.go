@@ -175,9 +175,6 @@ func (s API) start(ctx context.Context, in *startRequest) (*rest.Object[client.O
 	s.Log.Warn("creating a payment page failed", "provider", p.Provider, "account", p.Account, "err", err)
 	// If this commit fails too, the payment stays pending until it expires.
 	_, _ = s.Propose(ctx, "", &checkout.Notice{Provider: p.Provider, Event: checkout.Declined, Checkout: p.Checkout})
-	if errors.Is(err, pay.ErrAmount) {
-		return nil, problem.BadField("body.amount", p.Amount.String(), "%v", err)
-	}
 	what := "the payment page could not be opened, and nothing was charged"
 	if !s.Confined(ctx) { // the provider's error can reveal part of the operator's API key, or the address of a proxy
 		what += ": " + err.Error()

@@ -25,9 +25,6 @@ import (
 // ErrSignature means that a notice was not signed with the provider's secret, or was not signed recently.
 var ErrSignature = errors.New("the notice has no valid signature")
 
-// ErrAmount means that the provider cannot collect the amount of a payment. Errors that wrap it are meant for the payer.
-var ErrAmount = errors.New("the provider does not accept this amount")
-
 // Provider is a payment provider whose secrets have been decrypted.
 type Provider struct {
 	checkout.Provider
@@ -46,8 +43,7 @@ func Open(secrets *vault.Vault, v *checkout.Provider) (p Provider, err error) {
 	return p, nil
 }
 
-// Page returns the URL at which the customer pays. Asking again for the same payment returns the same page. The
-// error wraps [ErrAmount] if the customer must choose another amount.
+// Page returns the URL at which the customer pays. Asking again for the same payment returns the same page.
 func (v *Provider) Page(ctx context.Context, p *checkout.Payment) (string, error) {
 	if v.Type == checkout.Stripe {
 		return v.stripeSession(ctx, p)

@@ -32,24 +32,9 @@ const (
 	checkoutKey = "tandem_checkout"
 )
 
-// stripeUnit returns the amount that Stripe counts as 1 in a currency. It differs from the minor unit of ISO 4217 for
-// three currencies (docs.stripe.com/currencies).
-func stripeUnit(currency string) billing.Amount {
-	switch currency {
-	case "ISK", "UGX":
-		return billing.Unit / 100
-	case "MGA":
-		return billing.Unit
-	}
-	return billing.MinorUnit(currency)
-}
-
 // stripeSession creates a Checkout Session and returns its URL.
 func (v *Provider) stripeSession(ctx context.Context, p *checkout.Payment) (string, error) {
-	unit, title := stripeUnit(p.Currency), "Top-up of account "+p.Account
-	if p.Amount%unit != 0 {
-		return "", fmt.Errorf("%w: pay a multiple of %s %s", ErrAmount, unit, p.Currency)
-	}
+	unit, title := checkout.StripeUnit(p.Currency), "Top-up of account "+p.Account
 	if p.Invoice != "" {
 		title = "Invoice " + p.Invoice
 	}
@@ -168,7 +153,7 @@ func (v *Provider) readStripe(h http.Header, body []byte, now time.Time) (*check
 	if !ours {
 		return nil, nil
 	}
-	unit := stripeUnit(n.Currency)
+	unit := checkout.StripeUnit(n.Currency)
 	if n.Amount = billing.Amount(units) * unit; int64(n.Amount/unit) != units {
 		return nil, fmt.Errorf("the amount %d is out of range", units)
 	}
