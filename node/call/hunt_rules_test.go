@@ -1,6 +1,7 @@
 package call
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -284,6 +285,23 @@ func TestAddressDown(t *testing.T) {
 			w.over()
 		}, func(c *Config) {
 			fakeOf(c).peerDown = func(addr netAddrPort, _ string) bool { return addr.String() == down || down == "both" }
+		})
+	}
+}
+
+// The caller gets the most informative failure even if the last gateway's response stops route failover.
+func TestBestFailureWhenFailoverStops(t *testing.T) {
+	for last, want := range map[int]int{402: 404, 486: 486} {
+		bubble(t, fmt.Sprint(last), "10", func(t *testing.T, w *world) {
+			w.caller.call("4420")
+			settle()
+			w.one.says(404, false)
+			settle()
+			w.two.says(180, false)
+			settle()
+			w.two.says(last, false)
+			settle()
+			w.caller.want(100, 180, want)
 		})
 	}
 }

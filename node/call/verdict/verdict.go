@@ -47,10 +47,14 @@ type Outcome struct {
 func (o Outcome) Congested() bool { return o.Cause >= 34 && o.Cause <= 47 }
 
 // rank orders the outcomes of failed candidates. The lowest rank is the most informative and goes to the caller. A
-// response about the callee, such as 404, ranks before a response about one gateway, such as 403. A 503 and a missing
-// response rank last.
+// response about the callee, such as 404, ranks first. Congestion ranks before the other responses about one gateway,
+// such as 403, because it tells the caller that a later attempt can succeed. A 503 and a missing response rank last.
 func (o Outcome) rank() int {
 	switch status := o.Status; {
+	case o.aboutCallee() && status >= 600:
+		return 0 // RFC 3261 section 16.7, step 6: a 6xx is the callee's global answer
+	case o.aboutCallee():
+		return 1
 	case status == 0:
 		return 9
 	case status == 503:
@@ -61,22 +65,25 @@ func (o Outcome) rank() int {
 		return 6
 	case status >= 500 && status < 600:
 		return 5
-	case o.Congested(), !aboutCallee(status):
+	case o.Congested():
 		return 2
-	case status < 500:
-		return 1
 	}
-	return 0 // RFC 3261 section 16.7, step 6: a 6xx is the callee's global answer
+	return 3
 }
 
-// aboutCallee reports whether a 4xx or 6xx status describes the called number or its user. Other statuses describe
-// one gateway. For example, a 402 means that our account with that carrier is empty.
-func aboutCallee(status int) bool {
-	switch status {
-	case 404, 410, 433, 480, 484, 485, 486, 487:
-		return true
+// aboutCallee reports whether the outcome describes the called number or its user, rather than the gateway that sent it.
+// For example, 404 describes the number, but 402 means that our account with that carrier is empty.
+func (o Outcome) aboutCallee() bool {
+	if o.Congested() || o.Cause == 2 || o.Cause == 3 { // Q.850 causes 2 and 3: this carrier has no route
+		return false
 	}
-	return status >= 600 && status != 606
+	switch o.Status {
+	case 404, 410, 433, 480, 484, 485, 486:
+		return true
+	case 408:
+		return o.Cause == 18 // no user responding
+	}
+	return o.Status >= 600 && o.Status != 606
 }
 
 // betweenUs reports whether a gateway's SIP status is meant for this switch and would mean nothing to the caller. This

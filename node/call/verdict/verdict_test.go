@@ -50,17 +50,28 @@ func TestOutcome(t *testing.T) {
 // Route failover can continue after a response about the callee. That response must reach the caller, whether another
 // gateway failed before it or after it.
 func TestCalleeOutranksGateway(t *testing.T) {
-	gateways := []Outcome{{Status: 480, Cause: 34}, {Status: 486, Cause: 34}, {Status: 603, Cause: 41}}
-	for _, status := range []int{400, 402, 403, 408, 415, 430, 488, 500, 503, 606} {
+	gateways := []Outcome{{Status: 480, Cause: 34}, {Status: 486, Cause: 34}, {Status: 603, Cause: 41}, {Status: 404, Cause: 3}}
+	for _, status := range []int{400, 402, 403, 408, 415, 430, 487, 488, 500, 503, 606} {
 		gateways = append(gateways, Outcome{Status: status})
 	}
+	callees := []Outcome{{Status: 408, Cause: 18}}
 	for _, status := range []int{404, 410, 480, 484, 486, 603} {
-		callee := Outcome{Status: status, Cause: sip.CauseOf(status)}
+		callees = append(callees, Outcome{Status: status, Cause: sip.CauseOf(status)})
+	}
+	for _, callee := range callees {
 		for _, gateway := range gateways {
 			if callee.Or(gateway) != callee || gateway.Or(callee) != callee {
-				t.Errorf("%d with cause %d hides %d", gateway.Status, gateway.Cause, status)
+				t.Errorf("%d with cause %d hides %d", gateway.Status, gateway.Cause, callee.Status)
 			}
 		}
+	}
+}
+
+// Congestion is temporary, so another gateway's permanent rejection must not hide it.
+func TestCongestionOutranksRejection(t *testing.T) {
+	congestion, rejection := Outcome{Status: 480, Cause: 34}, Outcome{Status: 403, Cause: 21}
+	if rejection.Or(congestion) != congestion || congestion.Or(rejection) != congestion {
+		t.Error("403 hides 480 with cause 34")
 	}
 }
 
