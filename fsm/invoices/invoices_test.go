@@ -36,7 +36,8 @@ func TestPeriods(t *testing.T) {
 	}
 }
 
-// Resellers have a lower document limit than the cluster, so the operator can still issue invoices after they reach it.
+// Resellers have a lower document limit than the cluster, so the operator can still issue invoices after the resellers
+// have reached their limit.
 func TestClusterLimits(t *testing.T) {
 	env := new(core.Env)
 	accounts := ledger.New(env, nil)

@@ -42,6 +42,7 @@ func TestOnlinePayment(t *testing.T) {
 	v := w.user("ann", client.Patch{"role": access.RolePortal, "account": "acme"})
 	v.signIn(200, "ann", userPassword, "")
 	v.gets(404, "POST /accounts/rival/checkouts", `{"amount":"25"}`)
+	v.key = "top-up"
 	var started client.OnlinePayment
 	if err := json.Unmarshal(v.gets(200, "POST /accounts/acme/checkouts", `{"amount":"25"}`).Body.Bytes(), &started); err != nil {
 		t.Fatal(err)
@@ -71,13 +72,14 @@ func TestOnlinePayment(t *testing.T) {
 			t.Errorf("%.80s: %v and a balance of %s, want %s and %d", c.body, err, a.Balance.Funds, c.status, c.balance)
 		}
 	}
+	v.gets(409, "POST /accounts/acme/checkouts", `{"amount":"25"}`) // a repeated request must not invite the customer to pay again
 	if list := v.gets(200, "GET /online-payments?account=rival", "").Body.String(); !strings.Contains(list, `"credited"`) || strings.Contains(list, "rival") {
 		t.Errorf("the customer sees %s", list)
 	}
 }
 
-// Stripe's errors can quote parts of the API key, so only the operator may read them. A customer still learns that an
-// amount cannot be paid.
+// Stripe's errors can quote parts of the API key, so only the operator may read them. A customer still sees why an
+// amount is invalid, for example that it must be a whole number.
 func TestProviderErrorIsHiddenFromCustomers(t *testing.T) {
 	stripe := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		http.Error(w, `{"error":{"message":"Invalid API Key"}}`, http.StatusUnauthorized)

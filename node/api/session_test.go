@@ -27,6 +27,7 @@ type visitor struct {
 	*world
 	ip, ticket string
 	cookie     *http.Cookie
+	key        string // the Idempotency-Key of each request, or empty
 }
 
 // user creates a user, and returns a browser that has not signed in yet.
@@ -45,6 +46,9 @@ func (v *visitor) send(request, body string) *httptest.ResponseRecorder {
 	r.RemoteAddr = v.ip + ":40000"
 	if v.ticket != "" {
 		r.Header.Set("Authorization", "Bearer "+v.ticket)
+	}
+	if v.key != "" {
+		r.Header.Set(client.HeaderKey, v.key)
 	}
 	if v.cookie != nil {
 		r.AddCookie(v.cookie)

@@ -163,7 +163,13 @@ func (s API) start(ctx context.Context, in *startRequest) (*rest.Object[client.O
 	if err != nil {
 		return nil, err
 	}
+	// If the request repeats an idempotency key, the customer may have paid in the meantime. The payment then has another
+	// status, or it has been merged with the record of an earlier notice.
 	p := s.payment(r.Count)
+	if p.Number == 0 || p.Status > checkout.Failed {
+		return nil, problem.New(http.StatusConflict, client.CodeConflict, "this payment has already been made").
+			WithHint("check the list of online payments before you pay again")
+	}
 	out := &rest.Object[client.OnlinePayment]{Index: r.Index, Body: Show(&p)}
 	v, err := s.provider(p.Provider)
 	if err == nil {
