@@ -102,7 +102,7 @@ func (h *hunt) failed(now time.Time, t *attempt, res *sip.Response) {
 		o = h.best // the best response of the phone's other contacts
 	}
 	if !h.huntsOn(t, res.Status, o) {
-		h.teardown.failWith(now, o.Or(h.best))
+		h.teardown.failWith(now, o)
 		return
 	}
 	h.best, h.next = h.best.Or(o), h.after(t)

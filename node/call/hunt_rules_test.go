@@ -289,13 +289,14 @@ func TestAddressDown(t *testing.T) {
 	}
 }
 
-// The caller gets the most informative failure even if the last gateway's response stops route failover.
-func TestBestFailureWhenFailoverStops(t *testing.T) {
-	for last, want := range map[int]int{402: 404, 486: 486} {
+// A response that stops route failover reaches the caller, whatever earlier gateways have sent. Otherwise the caller would
+// not learn of a routing loop, or would be told that a number does not exist although it has rung.
+func TestResponseThatStopsFailover(t *testing.T) {
+	for last, want := range map[int]int{402: 402, 482: 482, 486: 486, 487: 480} {
 		bubble(t, fmt.Sprint(last), "10", func(t *testing.T, w *world) {
 			w.caller.call("4420")
 			settle()
-			w.one.says(404, false)
+			w.one.says(604, false)
 			settle()
 			w.two.says(180, false)
 			settle()

@@ -71,14 +71,14 @@ func (o Outcome) rank() int {
 	return 3
 }
 
-// aboutCallee reports whether the outcome describes the called number or its user, rather than the gateway that sent it.
+// aboutCallee reports whether the outcome describes the called number or its user, and not the gateway that sent it.
 // For example, 404 describes the number, but 402 means that our account with that carrier is empty.
 func (o Outcome) aboutCallee() bool {
 	if o.Congested() || o.Cause == 2 || o.Cause == 3 { // Q.850 causes 2 and 3: this carrier has no route
 		return false
 	}
 	switch o.Status {
-	case 404, 410, 433, 480, 484, 485, 486:
+	case 404, 410, 433, 480, 484, 485, 486, 487:
 		return true
 	case 408:
 		return o.Cause == 18 // no user responding

@@ -51,7 +51,7 @@ func TestOutcome(t *testing.T) {
 // gateway failed before it or after it.
 func TestCalleeOutranksGateway(t *testing.T) {
 	gateways := []Outcome{{Status: 480, Cause: 34}, {Status: 486, Cause: 34}, {Status: 603, Cause: 41}, {Status: 404, Cause: 3}}
-	for _, status := range []int{400, 402, 403, 408, 415, 430, 487, 488, 500, 503, 606} {
+	for _, status := range []int{400, 402, 403, 408, 415, 430, 488, 500, 503, 606} {
 		gateways = append(gateways, Outcome{Status: status})
 	}
 	callees := []Outcome{{Status: 408, Cause: 18}}
