@@ -76,7 +76,7 @@ func (s *State) Start(_ *core.Tx, b *Start) core.Outcome {
 func (s *State) amountOf(b *Start, a *ledger.Account, v *Provider) (billing.Amount, core.Outcome) {
 	unit := billing.MinorUnit(a.Currency)
 	if v.Type == Stripe {
-		unit = max(unit, StripeUnit(a.Currency), billing.Unit/100) // in currencies with three decimals, the last must be 0
+		unit = max(unit, StripeUnit(a.Currency), billing.Unit/100) // Stripe accepts at most two decimals
 	}
 	if b.Invoice != "" {
 		d, found := s.invoices.Numbered(b.Invoice)
