@@ -20,6 +20,7 @@ Content-Length: 0
     ]]>
   </send>
   <pause milliseconds="20"/>
+  <label id="answer"/>
   <send retrans="500">
     <![CDATA[
 
@@ -45,6 +46,12 @@ a=rtpmap:8 PCMA/8000
 a=sendrecv
     ]]>
   </send>
+  <!-- A node that takes over a call retransmits the INVITE, and SIPp would abort the call instead of absorbing the
+       retransmission (RFC 6026 section 7.1). A re-INVITE, which has a To tag, is still an error here. -->
+  <recv request="INVITE" optional="true" next="answer">
+    <action><ereg regexp="tag=" search_in="hdr" header="To:" check_it_inverse="true" assign_to="tag"/></action>
+  </recv>
+  <Reference variables="tag"/>
   <recv request="ACK">
     <action><log message="answer [clock_tick] [call_id]"/></action>
   </recv>
