@@ -12,6 +12,7 @@ import (
 	"crypto/x509"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"os"
 	"strings"
@@ -144,10 +145,15 @@ func (a *Session) ClientOf(addrs []string, token string) (*client.Client, error)
 	return c, nil
 }
 
+// dialTimeout limits the time to connect to one node. A host that has lost power does not refuse connections, so without
+// this limit it would use up the timeout of the command before the next address is tried.
+const dialTimeout = 3 * time.Second
+
 // Transport returns an HTTP client that trusts the CA certificate in the --ca file. Without --ca, the client trusts the
 // system's CAs.
 func (a *Session) Transport() (*http.Client, error) {
 	transport := http.DefaultTransport.(*http.Transport).Clone()
+	transport.DialContext = (&net.Dialer{Timeout: dialTimeout}).DialContext
 	if a.Flags.CA != "" {
 		pem, err := os.ReadFile(a.Flags.CA)
 		if err != nil {
