@@ -78,6 +78,28 @@ func TestOnlinePayment(t *testing.T) {
 	}
 }
 
+// If a refund is reported before its payment, the checkout is merged into the refund's record and its own number
+// disappears. A repeated request for that checkout must still not invite the customer to pay again.
+func TestRepeatedCheckoutAfterMerge(t *testing.T) {
+	w := newWorld(t)
+	w.must(&fsm.Put{Record: &ledger.Account{ID: "acme", Type: ledger.Client, Currency: "USD"}})
+	if _, err := w.admin.CreateObject(t.Context(), fsm.EntityOf(core.SubjectPaymentProvider), "coins", client.Patch{
+		"type": "webhook", "url": "https://pay.example.com/{checkout}", "webhook_secret": "a-secret-of-the-provider",
+	}); err != nil {
+		t.Fatal(err)
+	}
+	v := w.user("ann", client.Patch{"role": access.RolePortal, "account": "acme"})
+	v.signIn(200, "ann", userPassword, "")
+	v.key = "top-up"
+	v.gets(200, "POST /accounts/acme/checkouts", `{"amount":"25"}`)
+	var started checkout.Payment
+	w.View(func(st *fsm.State) { started, _ = st.Checkout.Payment(1) })
+
+	w.must(&checkout.Notice{Provider: "coins", Event: checkout.Refunded, ID: "tx1", Amount: 5 * billing.Unit, Currency: "USD"})
+	w.must(&checkout.Notice{Provider: "coins", Event: checkout.Paid, ID: "tx1", Checkout: started.Checkout, Amount: 25 * billing.Unit, Currency: "USD"})
+	v.gets(409, "POST /accounts/acme/checkouts", `{"amount":"25"}`)
+}
+
 // Stripe's errors can quote parts of the API key, so only the operator may read them. A customer still sees why an
 // amount is invalid, for example that it must be a whole number.
 func TestProviderErrorIsHiddenFromCustomers(t *testing.T) {
