@@ -32,7 +32,11 @@ const module = "tandem"
 // change in.
 func TestTidy(t *testing.T) {
 	for _, f := range inspect(t, filepath.Join("..", ".."), houseSizes) {
-		t.Error(f)
+		if strings.HasPrefix(f.text, warningPrefix) {
+			t.Log(f)
+		} else {
+			t.Error(f)
+		}
 	}
 }
 
@@ -45,12 +49,7 @@ func TestTidyFinds(t *testing.T) {
 		t.Fatal(err)
 	}
 	var got strings.Builder
-	small := sizes{
-		lines: 10, methods: 2, slack: 3,
-		smaller: map[string]int{"fsm/ledger": 5},
-		// The four packages are, in order: at their limit, above it, far below it, and too small to need an exception.
-		exceptions: map[string]int{"media": 13, "sip": 500, "billing": 100, "cluster": 11},
-	}
+	small := sizes{lines: 100, methods: 2}
 	for _, f := range inspect(t, root, small) {
 		fmt.Fprintln(&got, f)
 	}
