@@ -216,5 +216,5 @@ func (c *Cluster) campaign(s summons) error {
 		return errNoCampaign
 	}
 	fd.campaigns.Add(1)
-	return c.link.campaign()
+	return c.link.campaign(c.link.self)
 }

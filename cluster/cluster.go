@@ -40,27 +40,28 @@ type Cluster struct {
 	log         *slog.Logger
 	incarnation atomic.Uint64
 
-	clock     *logClock
-	disk      *diskMonitor
-	replica   *replica
-	snapshots *verifier
-	raft      *raft.Raft
-	raftEnd   raftEnd
-	link      *raftLink
-	gossip    *gossip
-	rpc       *rpc
-	rpcListen net.Listener
-	door      *door
-	leader    *leaderWatch
-	proposer  *proposer
-	sequencer *sequencer
-	reader    *reader
-	pilot     *pilot
-	reports   *reports
-	lease     *lease
-	detector  *detector
+	clock      *logClock
+	disk       *diskMonitor
+	replica    *replica
+	snapshots  *verifier
+	raft       *raft.Raft
+	raftEnd    raftEnd
+	link       *raftLink
+	gossip     *gossip
+	rpc        *rpc
+	rpcListen  net.Listener
+	door       *door
+	leader     *leaderWatch
+	proposer   *proposer
+	sequencer  *sequencer
+	reader     *reader
+	pilot      *pilot
+	leadership *leadership
+	reports    *reports
+	lease      *lease
+	detector   *detector
 
-	joined                atomic.Bool
+	joined, stopping      atomic.Bool
 	clockWrong, diskHangs atomic.Bool
 	// "diverged" is set when other nodes have found that the state of this node differs from theirs. "theirs" is set if
 	// the next snapshot received from another node must be saved to a file, so that the two states can be compared.
@@ -148,6 +149,7 @@ func (c *Cluster) assemble() {
 	}
 	c.reader = &reader{ask: c.readIndex}
 	c.pilot = &pilot{c: c}
+	c.leadership = &leadership{c: c, requests: make(chan chan error)}
 	// A node that has not joined yet needs these RPCs to join and to announce itself.
 	c.rpc.handle(pingName, NotJoined, c.servePing)
 	c.rpc.handle(whoisName, NotJoined, c.serveWhois)
@@ -162,13 +164,31 @@ func (c *Cluster) assemble() {
 	close(c.ready)
 }
 
+// assembled reports whether Open has created all parts. Raft's goroutines start earlier.
+func (c *Cluster) assembled() bool {
+	select {
+	case <-c.ready:
+		return true
+	default:
+		return false
+	}
+}
+
+// term returns Raft's current term, or 0 while Open runs.
+func (c *Cluster) term() uint64 {
+	if !c.assembled() {
+		return 0
+	}
+	return c.raft.CurrentTerm()
+}
+
 // openRaft starts raft over the network and the stores.
 func (c *Cluster) openRaft(empty bool) error {
 	cached, err := raft.NewLogCache(logCache, c.disk)
 	if err != nil {
 		return err
 	}
-	held := gate.New(cached, c.cfg.Timing.Heartbeat/5) // Raft's longest interval between heartbeats
+	held := gate.New(c.cfg.Timing.Heartbeat / 5) // Raft's longest interval between heartbeats
 	l, err := c.cfg.Network.Listen(ProtoRaft)
 	if err != nil {
 		return fmt.Errorf("listen for raft: %w", err)
@@ -177,13 +197,10 @@ func (c *Cluster) openRaft(empty bool) error {
 	c.link = &raftLink{
 		NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 			Stream:  raftStream{&raftListener{Listener: l, addr: advertised(c.cfg.Advertise), conns: map[*raftConn]bool{}}, c.cfg.Network},
-			MaxPool: connPool, MaxRPCsInFlight: 1, Timeout: 2 * time.Second, Logger: logger,
+			MaxPool: connPool, MaxRPCsInFlight: 1, Timeout: raftTimeout, Logger: logger, ServerAddressProvider: peerAddresses{c},
 		}),
 		disk: c.disk, gate: held, self: raft.ServerID(c.cfg.ID), addr: raft.ServerAddress(c.cfg.Advertise),
-		peer: c.addrOf, voters: c.servers, term: func() uint64 { return c.raft.CurrentTerm() }, hinted: map[string]*commitHint{},
-	}
-	if empty {
-		c.link.elects = c.elects
+		voters: c.servers, term: c.term, hinted: map[string]*commitHint{}, requests: make(chan raft.RPC, 1),
 	}
 	rc := raft.DefaultConfig()
 	rc.LocalID = raft.ServerID(c.cfg.ID)
@@ -196,12 +213,13 @@ func (c *Cluster) openRaft(empty bool) error {
 	rc.SnapshotThreshold, rc.TrailingLogs = c.cfg.Timing.SnapshotEntries, c.cfg.Timing.TrailingLogs
 	rc.SnapshotInterval = snapshotCheck
 	rc.Logger = logger
-	c.snapshots = &verifier{SnapshotStore: c.cfg.Snapshots, machine: c.cfg.Machine}
-	c.raft, err = raft.NewRaft(rc, c.replica, gatedLog{cached, held}, stableMonitor{c.cfg.Stable, c.disk, c.cutOff}, c.snapshots, c.link)
+	c.snapshots = &verifier{SnapshotStore: c.cfg.Snapshots, machine: c.cfg.Machine, wanted: make(chan struct{}, 1)}
+	c.raft, err = raft.NewRaft(rc, c.replica, cached, stableMonitor{c.cfg.Stable, c.disk, c.cutOff}, c.snapshots, c.link)
 	if err != nil {
 		c.link.gate.Close()
 		return errors.Join(fmt.Errorf("start raft: %w", err), c.link.Close())
 	}
+	c.link.tasks.Go(func() { c.link.receive(func(rpc raft.RPC) bool { return c.screen(rpc, empty) }) })
 	if err := c.raftEnd.attach(c.raft.GetConfiguration()); err != nil { // this future has no side effects
 		return errors.Join(err, c.closeRaft())
 	}
@@ -209,6 +227,8 @@ func (c *Cluster) openRaft(empty bool) error {
 }
 
 const (
+	// raftTimeout is the timeout of a Raft RPC.
+	raftTimeout = 2 * time.Second
 	// commitTimeout is Raft's CommitTimeout. After a wait of between one and two such intervals, Raft retries a failed
 	// replication and sends its commit index to the followers. Followers depend on this only for Raft's internal
 	// entries. For entries with commands, the leader notifies them sooner (see commitHint).
@@ -224,9 +244,13 @@ func (c *Cluster) Run(ctx context.Context) error {
 	defer stop()
 	c.rpc.start(c.rpcListen)
 	var all sync.WaitGroup
-	for _, loop := range []func(context.Context){c.proposer.run, c.sequencer.run, c.watchLeader, c.runPings, c.runMembership, c.lease.run} {
+	for _, loop := range []func(context.Context){
+		c.proposer.run, c.sequencer.run, c.watchLeader, c.runPings, c.runMembership, c.lease.run, c.renewSnapshots,
+	} {
 		all.Go(func() { loop(work) })
 	}
+	var transfers sync.WaitGroup
+	transfers.Go(func() { c.leadership.run(work) })
 	all.Go(func() { c.gossip.run(work, c.cfg.Join, c.peerAddrs) })
 
 	polite := true
@@ -242,6 +266,7 @@ func (c *Cluster) Run(ctx context.Context) error {
 	}
 	c.gossip.stop(polite)
 	stop()
+	transfers.Wait() // a transfer uses the link
 	err := c.closeRaft()
 	c.detector.close()
 	c.lease.rpc.close(nil)
@@ -255,14 +280,10 @@ func (c *Cluster) Run(ctx context.Context) error {
 
 // handOver transfers the leadership to another node before a planned stop.
 func (c *Cluster) handOver() {
-	if c.raft.State() != raft.Leader || len(c.Voters()) < 2 {
-		return
-	}
+	c.stopping.Store(true)
 	ctx, cancel := context.WithTimeout(context.Background(), transferTimeout)
 	defer cancel()
-	if err := c.Transfer(ctx); err != nil {
-		c.log.Warn("leadership transfer failed", "err", err)
-	}
+	_ = c.Transfer(ctx) // after a failure, the other nodes elect a leader
 }
 
 // closeRaft stops raft and its transport.
@@ -312,9 +333,6 @@ func (c *Cluster) watchLeader(ctx context.Context) {
 		if c.leader.set(info) {
 			c.electing.Add(1)
 			c.leader.record(info.id, c.raft.CurrentTerm(), time.Now())
-			if info.id != c.cfg.ID {
-				c.link.gate.Release()
-			}
 			c.log.Debug("leader changed", "node", info.id)
 			c.cfg.Notify(Event{Kind: EventLeader, Node: info.id, Text: info.addr})
 		}

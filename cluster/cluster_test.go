@@ -137,7 +137,7 @@ func TestTransferAsTheTermBegins(t *testing.T) {
 			time.Sleep(10 * time.Microsecond)
 		}
 		next := l.live()[slices.IndexFunc(l.live(), elected)]
-		if err := next.c.TransferTo(dead.id, dead.cfg.Advertise); err == nil {
+		if err := next.c.TransferTo(dead.id); err == nil {
 			t.Error("a dead node leads")
 		}
 		l.propose(next, "last")

@@ -15,7 +15,7 @@ func TestTwoHangingDisks(t *testing.T) {
 		lead := func(n *labNode) {
 			t.Helper()
 			if old := l.leader(); old != n {
-				if err := old.c.TransferTo(n.id, n.cfg.Advertise); err != nil {
+				if err := old.c.TransferTo(n.id); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -33,7 +33,7 @@ func TestTwoHangingDisks(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		for _, n := range []*labNode{l.nodes[1], l.nodes[3]} { // the old leader would not even report that it leads
 			if n.c.Leads() {
-				if err := n.c.TransferTo(l.nodes[0].id, l.nodes[0].cfg.Advertise); err != nil {
+				if err := n.c.TransferTo(l.nodes[0].id); err != nil {
 					t.Fatal(err)
 				}
 			}

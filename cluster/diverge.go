@@ -73,13 +73,6 @@ func (c *Cluster) checkDivergence(ctx context.Context) {
 	}
 	c.diverged.Store(true)
 	c.log.Error("this node's state differs from the state that the other nodes agree on", "index", at.Index, "others", against)
-	if _, leads := c.sequencer.leads(); leads {
-		brief, cancel := context.WithTimeout(ctx, transferTimeout)
-		defer cancel()
-		if err := c.Transfer(brief); err != nil {
-			c.log.Warn("leadership transfer failed", "err", err)
-		}
-	}
 	if c.cfg.Keep != nil {
 		if err := c.keep(ctx, fmt.Sprintf("state-%d-%s", at.Index, c.cfg.ID)); err != nil {
 			c.log.Error("saving a copy of the state failed", "err", err)

@@ -191,7 +191,7 @@ func TestWitnessHandsOver(t *testing.T) {
 					t.Error("leadership was handed to the witness")
 				}
 			case 1: // the witness leads only briefly
-				if err := lead.c.TransferTo(l.nodes[0].id, l.nodes[0].cfg.Advertise); err != nil {
+				if err := lead.c.TransferTo(l.nodes[0].id); err != nil {
 					t.Fatal(err)
 				}
 			case 2:

@@ -28,9 +28,31 @@ func (c *Cluster) VerifyLeader() error {
 	return c.raft.VerifyLeader().Error()
 }
 
-// TransferTo hands leadership to one node.
-func (c *Cluster) TransferTo(id, addr string) error {
-	return c.raft.LeadershipTransferToServer(raft.ServerID(id), raft.ServerAddress(addr)).Error()
+// TransferTo hands leadership to one node, however fit it is.
+func (c *Cluster) TransferTo(id string) error {
+	return c.transferTo(context.Background(), raft.ServerID(id))
+}
+
+// SendHint sends a node a commit hint for the leader's newest entry.
+func (c *Cluster) SendHint(id string) {
+	c.link.sendHint(id, committed{c.raft.CurrentTerm(), c.raft.CommitIndex()})
+}
+
+// SendSnapshot sends a node the leader's newest snapshot.
+func (c *Cluster) SendSnapshot(id string) error {
+	list, err := c.snapshots.List()
+	if err != nil {
+		return err
+	}
+	m, in, err := c.snapshots.Open(list[0].ID)
+	if err != nil {
+		return err
+	}
+	defer in.Close()
+	return c.link.InstallSnapshot(raft.ServerID(id), "", &raft.InstallSnapshotRequest{
+		RPCHeader: c.link.header(), SnapshotVersion: m.Version, Term: c.raft.CurrentTerm(), LastLogIndex: m.Index, LastLogTerm: m.Term,
+		Size: m.Size, Configuration: raft.EncodeConfiguration(m.Configuration), ConfigurationIndex: m.ConfigurationIndex,
+	}, &raft.InstallSnapshotResponse{}, in)
 }
 
 // RPC is an RPC endpoint without a cluster.

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"time"
 
+	"tandem/chaos/plant"
+
 	"github.com/hashicorp/raft"
 )
 
@@ -17,7 +19,7 @@ func (l *raftLink) pairs(follower raft.ServerID) bool {
 			}
 		}
 	}
-	return ours == 2 && voters <= 3
+	return ours == 2 && (voters <= 3 || plant.On(plant.EarlyCommit))
 }
 
 // promise advances the commit index in an AppendEntries request to include the request's own commands. The follower can
@@ -134,7 +136,7 @@ func (l *raftLink) tell(node string, entry committed) {
 	}
 	if h.newest = entry; !h.busy {
 		h.busy = true
-		l.hints.Add(1)
+		l.tasks.Add(1)
 		go l.sendHints(node, h)
 	}
 }
@@ -142,7 +144,7 @@ func (l *raftLink) tell(node string, entry committed) {
 // sendHints tells a follower the leader's newest commit index, and repeats this until there is no newer index to
 // report.
 func (l *raftLink) sendHints(node string, h *commitHint) {
-	defer l.hints.Done()
+	defer l.tasks.Done()
 	var reported uint64
 	for pause := hintPause; ; {
 		l.mu.Lock()
@@ -167,17 +169,19 @@ func (l *raftLink) sendHints(node string, h *commitHint) {
 // sendHint tells another node that a log entry is committed, by sending it an empty AppendEntries request. It reports
 // whether the node has accepted the request or does not need it.
 func (l *raftLink) sendHint(node string, entry committed) bool {
-	addr, ok := l.peer(node)
-	if !ok {
-		return true
-	}
 	req := raft.AppendEntriesRequest{
-		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(l.self), Addr: l.EncodePeer(l.self, l.addr)},
+		RPCHeader: l.header(),
 		Term:      entry.term, PrevLogEntry: entry.index, PrevLogTerm: entry.term, LeaderCommitIndex: entry.index,
 	}
 	var resp raft.AppendEntriesResponse
-	l.gate.AwaitReturn(raft.ServerID(node))
-	err := l.send(raft.ServerID(node), raft.ServerAddress(addr), &req, &resp)
+	if plant.On(plant.BlindHint) {
+		req.PrevLogEntry, req.PrevLogTerm = 0, 0
+		return l.replicate(raft.ServerID(node), "", &req, &resp) == nil
+	}
+	if !l.gate.Hold(raft.ServerID(node), &req) {
+		return true // the node gets the commit index with its entries when it returns
+	}
+	err := l.send(raft.ServerID(node), "", &req, &resp)
 	return err == nil && (resp.Success || resp.Term > entry.term)
 }
 
@@ -189,5 +193,5 @@ func (l *raftLink) stopHints() {
 		l.quiet.Stop()
 	}
 	l.mu.Unlock()
-	l.hints.Wait()
+	l.tasks.Wait()
 }

@@ -154,10 +154,12 @@ func (*ledgerView) Release()         {}
 
 // lab is a cluster under test that runs in the simulator (package sim).
 type lab struct {
-	t     testing.TB
-	net   *sim.Net
-	nodes []*labNode
-	wg    sync.WaitGroup
+	t       testing.TB
+	net     *sim.Net
+	nodes   []*labNode
+	wg      sync.WaitGroup
+	names   sync.Map // node IDs by advertised address
+	overlap atomic.Pointer[overlap]
 }
 
 // labNode is a node of the test cluster. It holds the data that survives restarts, and the newest incarnation.
@@ -177,6 +179,7 @@ type labNode struct {
 	fatal         error
 	stable        *brittle // wraps the stable store, to inject failures
 	spoiled       []string // snapshots that cannot be read
+	snapshots     *damaged
 	refusals      int
 	lease         *leaseLab              // set if the cluster uses leases
 	probe         func(node string) bool // Config.Probe for later incarnations
@@ -235,9 +238,11 @@ func (l *lab) start(n *labNode) {
 	defer n.mu.Unlock()
 	n.m, n.incarnationID, n.volume = &ledger{}, n.host.Start(), n.disk.Open()
 	cfg := n.cfg
-	cfg.Network, cfg.Machine, cfg.Checkpoints, cfg.Wall = network(n.incarnationID), n.m, n.m.checkpoints, n.host.Wall
+	cfg.Network, cfg.Machine, cfg.Checkpoints, cfg.Wall = labNetwork{network(n.incarnationID), l, n}, n.m, n.m.checkpoints, n.host.Wall
 	use(n.volume, &cfg)
-	cfg.Snapshots = &damaged{n.volume.Snapshots(), n.spoiled}
+	l.names.Store(cfg.Advertise, cfg.ID)
+	n.snapshots = &damaged{n.volume.Snapshots(), n.spoiled}
+	cfg.Snapshots = n.snapshots
 	cfg.Boot = n.incarnationID.SinceBoot
 	if n.stable != nil {
 		n.stable.StableStore = cfg.Stable
@@ -293,6 +298,11 @@ func (l *lab) isolate(n *labNode) {
 		}
 	}
 	l.net.Partition([]*sim.Host{n.host}, rest)
+}
+
+// except returns all nodes but one.
+func (l *lab) except(n *labNode) []*labNode {
+	return slices.DeleteFunc(slices.Clone(l.nodes), func(other *labNode) bool { return other == n })
 }
 
 // hang makes the writes to a node's disk hang or, if on is false, resume.

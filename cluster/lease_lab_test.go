@@ -19,6 +19,7 @@ import (
 type notice struct {
 	Up     *voting.Member       `json:",omitempty"`
 	Voters []string             `json:",omitempty"` // the first voters, sent with Up
+	Drain  *voting.Member       `json:",omitempty"`
 	Change *cluster.VoterChange `json:",omitempty"`
 	Down   *cluster.Death       `json:",omitempty"`
 }
@@ -36,6 +37,8 @@ func (r *roster) apply(body []byte) (dead *cluster.Death) {
 		return nil
 	}
 	switch {
+	case n.Drain != nil:
+		r.put(*n.Drain)
 	case n.Up != nil:
 		if old, _ := r.Find(n.Up.ID); old.Incarnation < n.Up.Incarnation {
 			r.put(*n.Up)

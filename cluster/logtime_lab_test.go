@@ -117,7 +117,7 @@ func TestRestartOfOneNodeKeepsLogTime(t *testing.T) {
 			time.Sleep(5 * time.Second)
 			l.restart(n)
 			time.Sleep(time.Second)
-			if err := l.leader().c.TransferTo(n.id, n.cfg.Advertise); err != nil {
+			if err := l.leader().c.TransferTo(n.id); err != nil {
 				t.Fatal(err)
 			}
 			if l.leader() != n {

@@ -30,8 +30,6 @@ type pilot struct {
 	c        *Cluster
 	streaks  map[string]streak // the health of each node since this node became the leader
 	eligible atomic.Int32      // number of non-voters that could become voters now
-	led      time.Time         // when this node became the leader
-	yielded  time.Time         // when this node last tried to transfer the leadership
 	spread   struct {          // when the leader saw that a majority of the voters has this version of the voter list
 		version uint64
 		at      time.Time
@@ -67,19 +65,14 @@ func (p *pilot) step() {
 	if _, leads := c.sequencer.leads(); !leads {
 		clear(p.streaks)
 		p.eligible.Store(0)
-		p.led = time.Time{}
 		return
 	}
-	if p.led.IsZero() {
-		p.led = time.Now()
-	}
 	for _, m := range c.gossip.all() {
-		if m.alive && m.id != c.cfg.ID {
-			p.admit(m, servers)
+		if m.alive {
+			p.admit(m, c.servers())
 		}
 	}
 	p.adjustVoters()
-	p.yield()
 }
 
 // checkRumors verifies the address changes that gossip reports. It accepts a member's new address only if the node at
@@ -140,6 +133,7 @@ func (p *pilot) admit(m member, servers []raft.Server) {
 	c := p.c
 	i := slices.IndexFunc(servers, func(s raft.Server) bool { return string(s.ID) == m.id })
 	id, addr := raft.ServerID(m.id), raft.ServerAddress(m.addr)
+	old := slices.IndexFunc(servers, func(s raft.Server) bool { return s.Address == addr })
 	switch {
 	case i >= 0 && servers[i].Address == addr:
 		return
@@ -147,12 +141,16 @@ func (p *pilot) admit(m member, servers []raft.Server) {
 		return // the member was removed
 	case !c.door.finds(m.id, m.addr):
 		return // gossip alone, without a certificate, must not change the voters
-	case i >= 0 && servers[i].Suffrage == raft.Voter:
-		p.changed(m.id, "moved to "+m.addr, c.raft.AddVoter(id, addr, 0, changeTimeout))
 	case i >= 0:
+		// AddNonvoter changes only the address of a known node. Raft allows no two nodes at one address, so the
+		// former holder is listed under its name until it is found again.
+		if old >= 0 {
+			holder := servers[old].ID
+			p.changed(string(holder), "left "+m.addr, c.raft.AddNonvoter(holder, raft.ServerAddress(holder), 0, changeTimeout))
+		}
 		p.changed(m.id, "moved to "+m.addr, c.raft.AddNonvoter(id, addr, 0, changeTimeout))
 	default:
-		if old := slices.IndexFunc(servers, func(s raft.Server) bool { return s.Address == addr }); old >= 0 {
+		if old >= 0 {
 			// A new node has taken over the address of a dead node.
 			if err := p.c.removable(string(servers[old].ID), true); err != nil {
 				c.log.Warn("address belongs to another Raft node", "node", m.id, "addr", m.addr, "owner", string(servers[old].ID))
@@ -261,17 +259,4 @@ func (c *Cluster) Remove(ctx context.Context, id string, force bool) error {
 	}
 	c.log.Info("membership changed", "node", id, "change", "removed")
 	return c.wait(ctx, c.raft.RemoveServer(raft.ServerID(id), 0, changeTimeout))
-}
-
-// Transfer hands the leadership to another up-to-date voter, preferably not a witness. It does nothing if this node is
-// not the leader.
-func (c *Cluster) Transfer(ctx context.Context) error {
-	if c.raft.State() != raft.Leader {
-		return nil
-	}
-	if to, found := c.successor(); found {
-		return c.transferTo(ctx, to)
-	}
-	defer c.link.gate.Hurry()()
-	return c.wait(ctx, c.raft.LeadershipTransfer())
 }

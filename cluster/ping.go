@@ -38,9 +38,10 @@ type pong struct {
 	Witness  bool
 	Build    string
 	Checks   []Checkpoint
-	Reach    uint64 // number of members that the node reaches, including itself; 0 from older versions
+	Reach    uint64 // number of members that the node reaches, including itself
 	Leads    bool
 	Voters   uint64 // version of the list of voters that the node enforces
+	Handicap handicap
 }
 
 func (p *pong) code(c *wire.Codec) {
@@ -60,15 +61,10 @@ func (p *pong) code(c *wire.Codec) {
 		c.Uint(&k.Index)
 		c.Fixed(k.Hash[:])
 	})
-	if !c.Decoding() || c.Len() > 0 {
-		c.Uint(&p.Reach)
-	}
-	if !c.Decoding() || c.Len() > 0 {
-		c.Bool(&p.Leads)
-	}
-	if !c.Decoding() || c.Len() > 0 {
-		c.Uint(&p.Voters)
-	}
+	c.Uint(&p.Reach)
+	c.Bool(&p.Leads)
+	c.Uint(&p.Voters)
+	wire.Enum(c, &p.Handicap, stopping)
 }
 
 // report is a node's latest response to a ping.
@@ -127,7 +123,7 @@ func (c *Cluster) pong() pong {
 		ID: c.cfg.ID, Wall: c.cfg.Wall().UnixMicro(), LogTime: at, Live: live,
 		Term: c.raft.CurrentTerm(), Commit: c.raft.CommitIndex(), Applied: c.replica.index(),
 		Last: c.raft.LastIndex(), Stalled: c.disk.stalled(), Snapshot: c.snapshots.index(),
-		Witness: c.cfg.Witness, Build: c.cfg.Build, Voters: c.lease.version(),
+		Witness: c.cfg.Witness, Build: c.cfg.Build, Voters: c.lease.version(), Handicap: c.handicap(),
 	}
 	heard, _, _ := c.lease.reach()
 	p.Reach = uint64(heard)
@@ -148,7 +144,6 @@ func (c *Cluster) servePing(context.Context, string, []byte) ([]byte, error) {
 // runPings pings all live members until ctx ends. A node that has just started pings more often until it has learned
 // the log time, because it cannot propose commands before then.
 func (c *Cluster) runPings(ctx context.Context) {
-	r := reacher{c: c}
 	for {
 		c.pingAll(ctx)
 		c.track()
@@ -157,7 +152,7 @@ func (c *Cluster) runPings(ctx context.Context) {
 		hangs := c.watchDisk()
 		c.leader.ask()
 		pause := pingEvery
-		if r.look() || hangs {
+		if heard, up, _ := c.lease.reach(); heard < up || hangs {
 			pause = shortPings
 		}
 		if _, live := c.clock.now(); !live {
@@ -173,8 +168,6 @@ func (c *Cluster) runPings(ctx context.Context) {
 
 // pingAll pings every live member once and waits for the answers. A non-voter skips the other non-voters.
 func (c *Cluster) pingAll(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, pingTimeout)
-	defer cancel()
 	var all sync.WaitGroup
 	skip := c.unwatched()
 	for _, m := range c.gossip.all() {
@@ -185,17 +178,19 @@ func (c *Cluster) pingAll(ctx context.Context) {
 	all.Wait()
 }
 
-// ping pings one member and stores its response.
-func (c *Cluster) ping(ctx context.Context, m member) {
+// ping pings one member and stores its response. It reports whether the member has responded.
+func (c *Cluster) ping(ctx context.Context, m member) bool {
+	ctx, cancel := context.WithTimeout(ctx, pingTimeout)
+	defer cancel()
 	sent, wall := time.Now(), c.cfg.Wall()
 	b, err := c.rpc.call(ctx, m.addr, pingName, nil)
 	if err != nil {
 		c.log.Debug("ping failed", "node", m.id, "err", err)
-		return
+		return false
 	}
 	var p pong
 	if decoded(b, p.code) != nil || p.ID != m.id {
-		return
+		return false
 	}
 	half := time.Since(sent) / 2 // the response is assumed to be half a round trip old
 	c.reports.put(m.id, report{pong: p, at: time.Now(), offset: time.UnixMicro(p.Wall).Sub(wall.Add(half))})
@@ -203,6 +198,7 @@ func (c *Cluster) ping(ctx context.Context, m member) {
 		c.clock.adopt(p.LogTime + half.Microseconds())
 	}
 	c.compare(p)
+	return true
 }
 
 // Differing returns the nodes whose state hash differs from this node's. Each node is compared at the newest log index

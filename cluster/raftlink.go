@@ -3,14 +3,17 @@ package cluster
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
 
+	"tandem/chaos/plant"
 	"tandem/cluster/gate"
 	"tandem/cluster/voting"
 )
@@ -21,11 +24,34 @@ type raftStream struct {
 	network Network
 }
 
-// Dial implements raft.StreamLayer.
-func (s raftStream) Dial(addr raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
+// Dial implements raft.StreamLayer. The target has the form that [peerAddresses] returns. Raft does not check who
+// responds, so after two nodes have exchanged addresses it could otherwise count one node's vote twice.
+func (s raftStream) Dial(target raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	return s.network.Dial(ctx, string(addr), ProtoRaft)
+	addr, id, _ := strings.Cut(string(target), " ")
+	conn, err := s.network.Dial(ctx, addr, ProtoRaft)
+	if err != nil {
+		return nil, err
+	}
+	if peer, certified := peerOf(conn); certified && peer != id {
+		conn.Close()
+		return nil, fmt.Errorf("expected %s at %s, but found %s", id, addr, peer)
+	}
+	return conn, nil
+}
+
+// peerAddresses implements raft.ServerAddressProvider. The addresses in Raft's configuration can change only by a
+// commit, which is impossible after most nodes have moved.
+type peerAddresses struct{ c *Cluster }
+
+// ServerAddr returns a node's current address and its name, separated by a space.
+func (p peerAddresses) ServerAddr(id raft.ServerID) (raft.ServerAddress, error) {
+	var addr string // without an address, the request fails and Raft retries it
+	if p.c.assembled() {
+		addr, _ = p.c.addrOf(string(id))
+	}
+	return raft.ServerAddress(addr + " " + string(id)), nil
 }
 
 // raftListener reports the advertised address, because the listening address may be a wildcard. Closing it also closes
@@ -87,18 +113,8 @@ func (c *raftConn) Close() error {
 	return c.Conn.Close()
 }
 
-// gatedLog wraps Raft's log store. After storing new entries, it wakes the [gate.Gate], which holds back empty
-// replication requests until there is an entry to send.
-type gatedLog struct {
-	*raft.LogCache
-	gate *gate.Gate
-}
-
-// StoreLogs implements raft.LogStore.
-func (g gatedLog) StoreLogs(logs []*raft.Log) error {
-	defer g.gate.Stored()
-	return g.LogCache.StoreLogs(logs)
-}
+// errResigned is returned to Raft for the requests of a leader that steps down.
+var errResigned = errors.New("stepping down")
 
 // errMuted is returned to Raft while a write to its stores hangs, or after such a write has failed.
 var errMuted = errors.New("not responding, because a disk write hangs or has failed")
@@ -112,15 +128,14 @@ type raftLink struct {
 	disk  *diskMonitor
 	gate  *gate.Gate
 	beats voting.Heartbeats
-	// elects reports whether this node may vote for a candidate. If it is nil, Raft decides alone.
-	elects func(candidate string) bool
+	// requests has capacity 1, so that a heartbeat can wait there while Raft's main loop is busy.
+	requests chan raft.RPC
 
 	self   raft.ServerID
 	addr   raft.ServerAddress
-	peer   func(id string) (addr string, ok bool)
 	voters func() []raft.Server
 	term   func() uint64
-	hints  sync.WaitGroup // this link's own goroutines
+	tasks  sync.WaitGroup // this link's own goroutines
 	mu     sync.Mutex     // guards the fields below
 	hinted map[string]*commitHint
 	newest committed
@@ -130,6 +145,9 @@ type raftLink struct {
 
 	silent atomic.Bool // the link has been muted permanently
 	mutes  atomic.Uint64
+	// resigned is a term in which this node no longer wants to lead. Raft has no method for stepping down, but does so
+	// when its requests fail.
+	resigned atomic.Uint64
 }
 
 // muted reports whether this node must send no Raft traffic now.
@@ -147,51 +165,18 @@ func (l *raftLink) silence() {
 	_ = l.Close() // the sockets are no longer needed, so errors do not matter
 }
 
-// Consumer implements raft.Transport. It rejects vote requests from candidates for which this node may not vote.
-func (l *raftLink) Consumer() <-chan raft.RPC {
-	in := l.NetworkTransport.Consumer()
-	if l.elects == nil {
-		return in
-	}
-	out := make(chan raft.RPC)
-	l.hints.Go(func() {
-		for {
-			select {
-			case rpc := <-in:
-				if candidate, asks := candidateOf(rpc.Command); asks && !l.elects(candidate) {
-					rpc.Respond(nil, errNoVote)
-					continue
-				}
-				select {
-				case out <- rpc:
-				case <-l.gate.Closed():
-					rpc.Respond(nil, raft.ErrRaftShutdown)
-				}
-			case <-l.gate.Closed():
-				return
-			}
-		}
-	})
-	return out
-}
-
-var errNoVote = errors.New("this node has no state to compare with the candidate's")
-
-// candidateOf returns the candidate's ID if command is a request for a vote or a pre-vote.
-func candidateOf(command any) (id string, asks bool) {
-	switch req := command.(type) {
-	case *raft.RequestVoteRequest:
-		return string(req.ID), true
-	case *raft.RequestPreVoteRequest:
-		return string(req.ID), true
-	}
-	return "", false
-}
-
 // AppendEntries implements raft.Transport, as do the exported methods that follow.
 func (l *raftLink) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
-	l.gate.Hold(id, args)
-	return l.send(id, target, args, resp)
+	if l.gate.Hold(id, args) {
+		return l.send(id, target, args, resp)
+	}
+	// An error would make Raft back off. The success of a request without entries makes it build a new request, and
+	// counts toward no commit. Reads do not rely on it either, because they count only real heartbeats.
+	if !plant.On(plant.UnsentEntries) {
+		args.Entries = nil
+	}
+	*resp = raft.AppendEntriesResponse{Term: args.Term, Success: true}
+	return nil
 }
 
 // send sends an AppendEntries request at once.
@@ -199,8 +184,13 @@ func (l *raftLink) send(id raft.ServerID, target raft.ServerAddress, args *raft.
 	if l.muted() {
 		return errMuted
 	}
+	if args.Term == l.resigned.Load() {
+		return errResigned
+	}
 	defer func() { l.gate.Sent(id, args, resp, err) }()
 	if !gate.IsHeartbeat(args) {
+		// A follower would also commit its entries beyond this request, which may stem from a former leader.
+		args.LeaderCommitIndex = min(args.LeaderCommitIndex, args.PrevLogEntry+uint64(len(args.Entries)))
 		l.promise(id, args)
 		return l.replicate(id, target, args, resp)
 	}
@@ -249,10 +239,15 @@ func (l *raftLink) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, 
 	return l.NetworkTransport.InstallSnapshot(id, target, args, resp, data)
 }
 
-// campaign starts an election by sending TimeoutNow to this node's own Raft. A resigning leader normally sends that
-// message to its successor.
-func (l *raftLink) campaign() error {
-	req := raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{
-		ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(l.self), Addr: l.EncodePeer(l.self, l.addr)}}
-	return l.NetworkTransport.TimeoutNow(l.self, l.addr, &req, &raft.TimeoutNowResponse{})
+// campaign tells a voter, which may be this node, to start an election at once.
+func (l *raftLink) campaign(id raft.ServerID) error {
+	return l.TimeoutNow(id, "", &raft.TimeoutNowRequest{RPCHeader: l.header()}, &raft.TimeoutNowResponse{})
 }
+
+// header returns the header of the Raft messages that the link creates.
+func (l *raftLink) header() raft.RPCHeader {
+	return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(l.self), Addr: []byte(l.addr)}
+}
+
+// EncodePeer implements raft.Transport. It returns the plain address, not the form of [peerAddresses].
+func (l *raftLink) EncodePeer(_ raft.ServerID, addr raft.ServerAddress) []byte { return []byte(addr) }

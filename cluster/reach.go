@@ -1,10 +1,7 @@
 package cluster
 
 import (
-	"context"
 	"time"
-
-	"github.com/hashicorp/raft"
 )
 
 // This file handles a broken link between two members that all other members can still reach. No node is dead in that
@@ -50,44 +47,4 @@ func (l *lease) reach() (heard, up int, silent time.Duration) {
 		}
 	}
 	return heard, up, silent
-}
-
-// reacher transfers the Raft leadership to the node that can communicate with the most cluster members.
-type reacher struct {
-	c    *Cluster
-	gave time.Time // when this node last tried to transfer the leadership
-}
-
-// look transfers the Raft leadership to another voter if that voter can reach more members than this node can. It
-// returns true if at least one running member is unreachable from this node.
-func (r *reacher) look() (short bool) {
-	heard, up, silent := r.c.lease.reach()
-	now := time.Now()
-	if _, leads := r.c.sequencer.leads(); !leads || silent < shortFor || now.Sub(r.gave) < yieldEvery {
-		return heard < up
-	}
-	if to, found := r.c.farther(heard, now.Add(shortFor-silent)); found {
-		r.gave = now
-		ctx, cancel := context.WithTimeout(context.Background(), transferTimeout) // Raft may be stuck in a write
-		err := r.c.transferTo(ctx, to)
-		cancel()
-		r.c.log.Warn("transferring leadership to a node that can reach more members", "node", string(to.ID), "heard", heard, "up", up, "err", err)
-	}
-	return true
-}
-
-// farther returns the voter that can reach the most cluster members, if that count exceeds the given number. Only ping
-// responses received after the given time are considered. In a tie, a full node is preferred to a witness.
-func (c *Cluster) farther(than int, after time.Time) (best raft.Server, found bool) {
-	var most report
-	for _, s := range c.servers() {
-		rep, fresh := c.reports.fresh(string(s.ID))
-		if s.Suffrage != raft.Voter || !fresh || rep.at.Before(after) || int(rep.Reach) <= than || !c.isHealthy(string(s.ID)) {
-			continue
-		}
-		if !found || rep.Reach > most.Reach || rep.Reach == most.Reach && most.Witness && !rep.Witness {
-			best, most, found = s, rep, true
-		}
-	}
-	return best, found
 }

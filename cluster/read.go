@@ -130,10 +130,10 @@ func (c *Cluster) leaderIndex() (uint64, error) {
 	if err := c.raftEnd.await(c.raft.VerifyLeader()); err != nil {
 		return 0, fmt.Errorf("verify leader: %w", err)
 	}
-	// Raft's VerifyLeader also counts responses from non-voters. It can therefore succeed on a leader that reaches only
-	// non-voters and has lost its majority. Count the responses again, this time from voters only.
-	for voters := c.Voters(); len(voters) < len(c.servers()); voters = c.Voters() {
-		confirmed, again := c.link.beats.Confirmed(c.cfg.ID, voters, term, begun)
+	// VerifyLeader triggers a round of heartbeats, but its result is not enough. It also counts non-voters, and
+	// responses to requests that were sent before this read began. Count the responses again without those two.
+	for !plant.On(plant.OldHeartbeats) {
+		confirmed, again := c.link.beats.Confirmed(c.cfg.ID, c.Voters(), term, begun)
 		if confirmed {
 			break
 		}

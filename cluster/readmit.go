@@ -76,9 +76,7 @@ func (c *Cluster) elects(candidate string) bool {
 	if empty, err := neverStored(c.cfg); err != nil || !empty {
 		return err == nil
 	}
-	select {
-	case <-c.ready:
-	default:
+	if !c.assembled() {
 		return false // the candidate will ask again
 	}
 	m, known := c.gossip.find(candidate)

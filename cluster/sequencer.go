@@ -44,11 +44,12 @@ type sequencer struct {
 	hint       func(origins []string, entry committed, next time.Duration)
 	wake       chan struct{}
 
-	mu      sync.Mutex // guards the fields below; never held during a call to Raft
+	mu      sync.Mutex // guards the fields below; never held while waiting for Raft
 	queue   queue.Queue[pending]
 	leading bool
 	ready   bool   // the first entry of the term has been applied
 	term    uint64 // the term in which this node leads
+	held    bool   // no entries are proposed, because the leadership is being transferred
 	flying  int
 	pace    pace.Meter
 	last    time.Time // when the newest entry was proposed
@@ -130,7 +131,7 @@ func (s *sequencer) run(ctx context.Context) {
 		case lead := <-s.raft.LeaderCh():
 			s.resign()
 			if lead {
-				flights.Go(func() { s.open(ctx) })
+				flights.Go(func() { s.begin(ctx) })
 			}
 		case <-s.wake:
 		case <-timer.C:
@@ -151,46 +152,48 @@ func (s *sequencer) resign() {
 	}
 }
 
-// open prepares the sequencer for a new Raft term. Raft accepts no entries during a leadership transfer, and gives no
-// signal if the transfer fails, so open retries.
-func (s *sequencer) open(ctx context.Context) {
-	term := s.raft.CurrentTerm()
-	for errors.Is(s.begin(ctx, term), raft.ErrLeadershipTransferInProgress) && ctx.Err() == nil {
-		select {
-		case <-ctx.Done():
-		case <-time.After(retryPause):
-		}
+// hold keeps new commands in the queue until the returned function is called.
+func (s *sequencer) hold() (release func()) {
+	set := func(held bool) {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.held = held
+		s.poke()
 	}
+	set(true)
+	return func() { set(false) }
 }
 
 // begin first waits until all entries of earlier terms are applied, so that log time continues from the newest entry.
 // It then commits an empty entry, which gives the term its first log time and enables reads and proposals.
-func (s *sequencer) begin(ctx context.Context, term uint64) error {
+func (s *sequencer) begin(ctx context.Context) {
+	term := s.raft.CurrentTerm()
 	if err := s.raftEnd.await(s.raft.Barrier(0)); err != nil || ctx.Err() != nil {
-		return err // no longer the leader; Raft signals when this node leads again
+		return // no longer the leader; Raft signals when this node leads again
 	}
 	if _, live := s.clock.now(); !live {
 		s.survey(ctx)
 	}
 	s.startClock()
 	at := s.clock.stamp(s.median())
-	if s.raft.CurrentTerm() != term {
-		return nil // another call of begin handles the newer term
-	}
 	s.mu.Lock()
+	if s.raft.State() != raft.Leader || s.raft.CurrentTerm() != term { // checked under mu, so that resign comes later
+		s.mu.Unlock()
+		return
+	}
 	s.leading, s.term, s.last = true, term, time.Now()
 	s.mu.Unlock()
 	f := s.raft.Apply(wire.AppendEntry(nil, at, nil), 0)
 	if err := s.raftEnd.await(f); err != nil || s.raft.CurrentTerm() != term {
-		s.resign()
-		return err
+		return // run resigns when Raft signals the loss of the leadership
 	}
 	s.mu.Lock()
-	s.ready = s.leading && s.term == term
+	if s.term == term {
+		s.ready = s.leading
+	}
 	s.mu.Unlock()
 	s.hint(nil, committed{term, f.Index()}, 0)
 	s.poke()
-	return nil
 }
 
 // leads returns the Raft term in which this node is the leader. The boolean is true once a log entry of that term has
@@ -207,7 +210,7 @@ func (s *sequencer) leads() (term uint64, ok bool) {
 func (s *sequencer) nextEntry(now time.Time) (entry []queue.Item[pending], wait time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.ready || s.flying >= maxEntries {
+	if !s.ready || s.held || s.flying >= maxEntries {
 		return nil, time.Hour
 	}
 	n := s.queue.Len()

@@ -10,22 +10,23 @@ import (
 
 // Status is one node's view of the cluster.
 type Status struct {
-	ID          string
-	ClusterID   string
-	Generation  uint32
-	Incarnation uint64
-	State       string // "Follower", "Candidate", "Leader", "Shutdown"
-	Leader      string // node id, empty when unknown
-	Term        uint64
-	Commit      uint64
-	Applied     uint64
-	LastLog     uint64
-	Snapshot    uint64
-	Members     []Member
-	Peers       []Peer
-	DiskStalled time.Duration
-	DiskFull    bool       // a write is waiting for disk space
-	Elections   []Election // since this process started, newest first; must not be changed
+	ID            string
+	ClusterID     string
+	Generation    uint32
+	Incarnation   uint64
+	State         string // "Follower", "Candidate", "Leader", "Shutdown"
+	Leader        string // node id, empty when unknown
+	Term          uint64
+	Commit        uint64
+	Applied       uint64
+	LastLog       uint64
+	Snapshot      uint64
+	Members       []Member
+	Peers         []Peer
+	DiskStalled   time.Duration
+	CommitStalled time.Duration // see [Cluster.CommitStalled]
+	DiskFull      bool          // a write is waiting for disk space
+	Elections     []Election    // since this process started, newest first; must not be changed
 	// BadSnapshot wraps [ErrBadSnapshot] if the latest snapshot was discarded. It is nil after a good snapshot.
 	BadSnapshot error
 }
@@ -70,7 +71,7 @@ func (c *Cluster) Status() Status {
 		State: c.raft.State().String(), Leader: info.id, Term: c.raft.CurrentTerm(),
 		Commit: c.raft.CommitIndex(), Applied: c.replica.index(), LastLog: c.raft.LastIndex(),
 		Snapshot: c.snapshots.index(), DiskStalled: c.disk.stalled(), DiskFull: c.disk.full.Load(), Elections: c.leader.elections(),
-		BadSnapshot: c.snapshots.err(),
+		BadSnapshot: c.snapshots.err(), CommitStalled: c.CommitStalled(),
 	}
 	for _, m := range c.gossip.all() {
 		s.Members = append(s.Members, Member{ID: m.id, Addr: m.addr, Alive: m.alive, Since: m.since})

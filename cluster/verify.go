@@ -1,10 +1,14 @@
 package cluster
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"sync/atomic"
+	"syscall"
+	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -14,6 +18,12 @@ var ErrBadSnapshot = errors.New("the new snapshot cannot be restored")
 
 // ErrCorrupt is the error that a store wraps when its data on the disk is damaged.
 var ErrCorrupt = errors.New("checksum mismatch")
+
+// Damaged reports whether err is a defect of stored data, rather than a problem of the process such as a lack of file
+// descriptors.
+func Damaged(err error) bool {
+	return errors.Is(err, ErrCorrupt) || errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.EIO)
+}
 
 // draft is a snapshot that is still being written, and whose content can be read back before Close completes it. Every
 // sink that [Config.Snapshots] creates must implement this interface.
@@ -29,6 +39,7 @@ type draft interface {
 type verifier struct {
 	raft.SnapshotStore
 	machine  Machine
+	wanted   chan struct{} // capacity 1; signals that a new snapshot is needed
 	failures atomic.Uint64
 	last     atomic.Pointer[error] // the result of the latest verification
 	changes  atomic.Uint64         // counts the events that may have changed the list of snapshots
@@ -74,12 +85,40 @@ func (v *verifier) Create(version raft.SnapshotVersion, index, term uint64,
 // error as a failed verification. The error is reported until the next good snapshot is written.
 func (v *verifier) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	meta, in, err := v.SnapshotStore.Open(id)
-	if errors.Is(err, ErrCorrupt) {
+	if Damaged(err) {
 		v.changes.Add(1)
 		v.failures.Add(1)
 		v.last.Store(new(fmt.Errorf("%w: %w", ErrBadSnapshot, err)))
+		v.want()
 	}
 	return meta, in, err
+}
+
+// want asks for a new snapshot as soon as possible.
+func (v *verifier) want() {
+	select {
+	case v.wanted <- struct{}{}:
+	default:
+	}
+}
+
+// renewSnapshots takes the snapshots that cannot wait for Raft's schedule, until ctx ends. Without a readable snapshot,
+// a leader cannot bring a new follower up to date, and no node can restart by itself.
+func (c *Cluster) renewSnapshots(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-c.snapshots.wanted:
+		}
+		for pause := time.Second; c.wait(ctx, c.raft.Snapshot()) != nil; pause = min(2*pause, snapshotCheck) {
+			select {
+			case <-ctx.Done():
+				return
+			case <-time.After(pause):
+			}
+		}
+	}
 }
 
 // err returns why the latest snapshot is unusable, or nil if it is good.

@@ -1,23 +1,17 @@
 package cluster
 
 import (
-	"context"
 	"fmt"
 	"time"
 
 	"github.com/hashicorp/raft"
 )
 
-const (
-	// maxClockOffset is how far this node's wall clock may differ from the members' median. Beyond this limit, the node
-	// raises an alarm and transfers the leadership.
-	maxClockOffset = 2 * time.Second
-	// transferTimeout is the timeout for a transfer of the leadership.
-	transferTimeout = 2 * time.Second
-)
+// maxClockOffset is how far this node's wall clock may differ from the members' median. Beyond this limit, the node
+// raises an alarm and transfers the leadership.
+const maxClockOffset = 2 * time.Second
 
-// watchClock raises an alarm each time that the wall clock moves too far from the members' median. If this node is the
-// leader, it also transfers the leadership.
+// watchClock raises an alarm each time that the wall clock moves too far from the members' median.
 func (c *Cluster) watchClock() {
 	off := c.cfg.Wall().Sub(c.median())
 	wrong := off.Abs() > maxClockOffset
@@ -27,13 +21,6 @@ func (c *Cluster) watchClock() {
 	c.clockAlarms.Add(1)
 	c.log.Error("system clock differs from the median of the members' clocks", "offset", off)
 	c.cfg.Notify(Event{Kind: EventClock, Node: c.cfg.ID, Text: fmt.Sprintf("system clock differs by %v from the median of the members' clocks", off)})
-	if _, leads := c.sequencer.leads(); leads {
-		ctx, cancel := context.WithTimeout(context.Background(), transferTimeout)
-		defer cancel()
-		if err := c.Transfer(ctx); err != nil {
-			c.log.Warn("leadership transfer failed", "err", err)
-		}
-	}
 }
 
 // ClockOff returns the offset of this node's wall clock from the members' median, or 0 if the offset is tolerable.

@@ -22,9 +22,18 @@ const (
 	WallClock       Bug = "wall-clock"       // log time follows the wall clock at once
 	NoFencingVote   Bug = "no-fencing-vote"  // a node is declared dead without a majority's fencing votes
 	StaleImport     Bug = "stale-import"     // a failed rate import stays, even after its table gets another calendar
+
+	StuckTransfer Bug = "stuck-transfer" // leadership transfers to a dead node leave Raft rejecting all entries
+	HeartbeatRace Bug = "heartbeat-race" // a heartbeat changes the term while the leader appends entries
+	OldHeartbeats Bug = "old-heartbeats" // a read is confirmed by heartbeats that were sent before it
+	UnsentEntries Bug = "unsent-entries" // entries that were held back for a dead follower count as stored
+	LateHeartbeat Bug = "late-heartbeat" // heartbeats are delayed beyond the leader's lease
+	EarlyCommit   Bug = "early-commit"   // two of five voters count as a majority for the early commit index
+	BlindHint     Bug = "blind-hint"     // a commit hint does not name the entry that the follower must have
 )
 
 // Bugs lists all planted bugs.
 func Bugs() []Bug {
-	return []Bug{EarlyAck, MissingFsync, DoubleApply, NoFencing, StaleRead, LostReservation, TwiceCDR, NoEpoch, WallClock, NoFencingVote, StaleImport}
+	return []Bug{EarlyAck, MissingFsync, DoubleApply, NoFencing, StaleRead, LostReservation, TwiceCDR, NoEpoch, WallClock, NoFencingVote, StaleImport,
+		StuckTransfer, HeartbeatRace, OldHeartbeats, UnsentEntries, LateHeartbeat, EarlyCommit, BlindHint}
 }

@@ -13,21 +13,6 @@ import (
 
 const beatEvery = 100 * time.Millisecond
 
-// level returns a gate whose follower "f" has committed the whole log, which ends with entry 1 of term 1.
-func level(t *testing.T) (*gate.Gate, raft.LogStore) {
-	log := raft.NewInmemStore()
-	store(t, log, 1, 1)
-	g := gate.New(log, beatEvery)
-	g.Sent("f", empty(), &raft.AppendEntriesResponse{Success: true}, nil)
-	return g, log
-}
-
-func store(t *testing.T, log raft.LogStore, term, index uint64) {
-	if err := log.StoreLog(&raft.Log{Term: term, Index: index}); err != nil {
-		t.Error(err)
-	}
-}
-
 func empty() *raft.AppendEntriesRequest {
 	return &raft.AppendEntriesRequest{Term: 1, PrevLogEntry: 1, PrevLogTerm: 1, LeaderCommitIndex: 1}
 }
@@ -41,26 +26,21 @@ func held(g *gate.Gate, req *raft.AppendEntriesRequest) time.Duration {
 	return time.Since(began)
 }
 
-func TestEmptyRequestCarriesTheNextEntryOfItsTerm(t *testing.T) {
-	for term, want := range map[uint64]int{1: 1, 2: 0} {
-		synctest.Test(t, func(t *testing.T) {
-			g, log := level(t)
-			time.AfterFunc(time.Second, func() {
-				store(t, log, term, 2)
-				g.Stored()
-			})
-			req := empty()
-			if d := held(g, req); d != time.Second || len(req.Entries) != want {
-				t.Errorf("entry of term %d: held for %v, carries %d entries", term, d, len(req.Entries))
-			}
-		})
-	}
+func TestHoldIsBounded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := gate.New(beatEvery)
+		g.Sent("f", heartbeat(), nil, io.EOF)
+		began := time.Now()
+		if g.Hold("f", empty()) || time.Since(began) != gate.MaxHold {
+			t.Errorf("a request to a dead follower was released after %v", time.Since(began))
+		}
+	})
 }
 
 func TestRestartedFollowerGetsTheCommitIndexWhenItReturns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g, _ := level(t)
-		time.AfterFunc(100*time.Millisecond, func() { g.Sent("f", heartbeat(), nil, io.EOF) })
+		g := gate.New(beatEvery)
+		g.Sent("f", heartbeat(), nil, io.EOF)
 		time.AfterFunc(300*time.Millisecond, func() { g.Sent("f", heartbeat(), &raft.AppendEntriesResponse{Success: true}, nil) })
 		if d := held(g, empty()); d != 300*time.Millisecond {
 			t.Errorf("held for %v", d)
@@ -70,7 +50,7 @@ func TestRestartedFollowerGetsTheCommitIndexWhenItReturns(t *testing.T) {
 
 func TestHeartbeatWaitsUnlessAReadNeedsIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g, _ := level(t)
+		g := gate.New(beatEvery)
 		if d := held(g, heartbeat()); d != 0 {
 			t.Errorf("first heartbeat held for %v", d)
 		}

@@ -8,12 +8,12 @@ import (
 	"fmt"
 	"hash/crc64"
 	"io"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
 	"sync"
-	"syscall"
+
+	"tandem/cluster"
 
 	"github.com/hashicorp/raft"
 )
@@ -100,7 +100,7 @@ func (s *snapshots) found() ([]*raft.SnapshotMeta, error) {
 		m, err := s.meta(e.Name())
 		if err == nil {
 			named = &m.SnapshotMeta
-		} else if !isDamage(err) {
+		} else if !cluster.Damaged(err) {
 			return nil, fmt.Errorf("list snapshots: %w", err)
 		}
 		found = append(found, named)
@@ -178,18 +178,12 @@ func (s *snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 
 // failed records that a snapshot cannot be read.
 func (s *snapshots) failed(id string, err error) error {
-	if isDamage(err) {
+	if cluster.Damaged(err) {
 		s.mu.Lock()
 		s.damaged[id] = true
 		s.mu.Unlock()
 	}
 	return fmt.Errorf("snapshot %s: %w", id, err)
-}
-
-// isDamage reports whether err is a defect of the snapshot, rather than a problem of the process such as a lack of file
-// descriptors.
-func isDamage(err error) bool {
-	return errors.Is(err, ErrCorrupt) || errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.EIO)
 }
 
 // reap keeps the newest snapshotsKept readable snapshots, and deletes all older and all damaged snapshots. It is called

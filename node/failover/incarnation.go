@@ -186,6 +186,7 @@ func (f *Agent) CheckIncarnation() {
 var (
 	errStarting = errors.New("the node is starting and has not joined the cluster yet")
 	errNoLease  = errors.New("the node has no lease: it cannot reach a majority of the voters")
+	errStalled  = errors.New("the cluster commits nothing: a majority of the voters cannot store new entries")
 	errDraining = errors.New("the node is draining")
 )
 
@@ -198,6 +199,8 @@ func (f *Agent) Ready() error {
 		return errStarting
 	case !f.cluster.Lease():
 		return errNoLease
+	case f.cluster.CommitStalled() > 0:
+		return errStalled
 	case f.draining():
 		return errDraining
 	}

@@ -100,14 +100,9 @@ func (f *Agent) draining() (on bool) {
 	return on
 }
 
-// empty hands this node's Raft leadership and all its service addresses over to other nodes. If no other node can take
+// empty hands all service addresses of this node over to other nodes. If no other node can take
 // the addresses, this node keeps its existing calls until they end and rejects new calls.
 func (f *Agent) empty(ctx context.Context) {
-	if f.leads() {
-		if err := f.cluster.Transfer(ctx); err != nil {
-			f.log.Warn("leadership transfer failed", "err", err)
-		}
-	}
 	for _, a := range f.served() {
 		to, ok := f.target(ctx, f.cfg.Link().Doubt)
 		f.calls.Drain(!ok)

@@ -256,6 +256,10 @@ func (s API) admitNode(ctx context.Context, in *undrainNode) (*rest.Object[clien
 
 // operated converts the error of a cluster operation, such as removing a node, to an API error response.
 func (s API) operated(err error) error {
+	if strings.Contains(err.Error(), cluster.ErrNoSuccessor.Error()) { // only the text survives an RPC to the leader
+		return problem.New(http.StatusConflict, client.CodeConflict, "the leadership was not transferred: %v", err).
+			WithHint("the new leader must be up, have the whole log, and be neither a witness nor draining; check the other nodes")
+	}
 	if !errors.Is(err, cluster.ErrQuorum) && !strings.Contains(err.Error(), cluster.ErrQuorum.Error()) {
 		return s.Unavailable(err)
 	}

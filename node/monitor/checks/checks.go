@@ -203,9 +203,10 @@ func stateAlarms(st *cluster.Status, differing []string) (out []alarm.Alarm) {
 	return out
 }
 
-// quorumAlarm returns an alarm if the cluster has lost its majority or would lose it with one more failure. A cluster
-// of one or two voters cannot tolerate a failure by design, so it gets no alarm.
+// quorumAlarm returns an alarm if the cluster cannot commit, or would lose its majority with one more failure. A cluster
+// of one or two voters cannot tolerate a failure by design, so it gets no alarm for the second reason.
 func quorumAlarm(st *cluster.Status) []alarm.Alarm {
+	const noCommits = "new calls and changes are rejected, and live calls end when their reserved money runs out"
 	voters, up := 0, 0
 	for i := range st.Peers {
 		if p := &st.Peers[i]; p.Voter {
@@ -217,10 +218,13 @@ func quorumAlarm(st *cluster.Status) []alarm.Alarm {
 	}
 	a := alarm.Alarm{Subject: "cluster", Text: fmt.Sprintf("has %d of %d voters up", up, voters), After: hashPatience}
 	switch majority := voters/2 + 1; {
+	case st.CommitStalled > 0 && (up >= majority || voters < 3):
+		a.Text = fmt.Sprintf("has committed nothing for %s, as seen from %s", st.CommitStalled.Round(time.Second), st.ID)
+		a.Meaning, a.Next = noCommits, "check the voters' disks and the network between them: tandem cluster raft peers"
 	case voters < 3 || up > majority:
 		return nil
 	case up < majority:
-		a.Meaning = "new calls and changes are rejected, and live calls end when their reserved money runs out"
+		a.Meaning = noCommits
 	}
 	return []alarm.Alarm{a}
 }
