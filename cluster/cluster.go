@@ -195,6 +195,7 @@ func (c *Cluster) openRaft(empty bool) error {
 	}
 	logger := newRaftLogger(c.log)
 	c.link = &raftLink{
+		lease: c.cfg.Timing.Lease,
 		NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 			Stream:  raftStream{&raftListener{Listener: l, addr: advertised(c.cfg.Advertise), conns: map[*raftConn]bool{}}, c.cfg.Network},
 			MaxPool: connPool, MaxRPCsInFlight: 1, Timeout: raftTimeout, Logger: logger, ServerAddressProvider: peerAddresses{c},

@@ -25,6 +25,10 @@ const (
 	transferTimeout = 2 * time.Second
 	// maxStall is how long an entry may wait for its commit before the cluster counts as stalled.
 	maxStall = 2 * time.Second
+	// A node that loses Raft's leader lease twice within unstableFor has poor links. It starts no election for
+	// abstainFor, which is longer than the other voters' election timeouts, and has a handicap for unstableFor.
+	unstableFor = 10 * time.Second
+	abstainFor  = 2 * time.Second
 )
 
 // ErrNoSuccessor means that the leadership was not transferred, because no other voter is as fit to lead.
@@ -37,6 +41,7 @@ const (
 	noHandicap handicap = iota
 	wrongClock          // its wall clock differs from the members' median
 	standby             // it is a witness, is draining, or is configured as a non-voter
+	unstable            // it has repeatedly lost contact with the majority while it was the leader
 	wrongState          // its state cannot be trusted
 	stopping
 )
@@ -49,6 +54,8 @@ func (c *Cluster) handicap() handicap {
 		return stopping
 	case c.diverged.Load():
 		return wrongState
+	case c.leadership.unstable.Load():
+		return unstable
 	case c.cfg.Witness || c.cfg.Nonvoter || self.Draining:
 		return standby
 	case c.clockWrong.Load():
@@ -78,12 +85,15 @@ type leadership struct {
 	c        *Cluster
 	requests chan chan error
 	stalled  atomic.Int64 // see [Cluster.CommitStalled]
+	unstable atomic.Bool
 
 	// Only the loop uses the fields below.
-	failed    time.Time // when a transfer last failed
-	commit    uint64    // Raft's commit index at the last check
-	committed time.Time // when the commit index last advanced, or no entry was waiting
-	followed  time.Time // when this node was last seen not to be the leader
+	failed    time.Time    // when a transfer last failed
+	commit    uint64       // Raft's commit index at the last check
+	committed time.Time    // when the commit index last advanced, or no entry was waiting
+	followed  time.Time    // when this node was last seen not to be the leader
+	led       uint64       // the term in which this node led at the last check; 0 if it did not lead
+	deposed   [2]time.Time // the last two times at which it lost the leader lease, the newer first
 }
 
 // Transfer hands the leadership to the fittest other voter. It returns [ErrNoSuccessor] if all other voters are down,
@@ -118,6 +128,7 @@ func (l *leadership) run(ctx context.Context) {
 			result <- l.transfer(ctx, true)
 		case <-check:
 			l.checkCommits()
+			l.checkStability()
 			if time.Since(l.failed) >= transferPause || plant.On(plant.StuckTransfer) {
 				_ = l.transfer(ctx, false) // it logs a failed attempt
 			}
@@ -146,6 +157,20 @@ func (l *leadership) checkCommits() {
 	if min(now.Sub(l.followed), now.Sub(c.link.gate.LastProgress())) >= maxStall && c.link.resigned.Swap(term) != term {
 		c.log.Error("stepping down, because this leader cannot commit", "term", term, "for", stalled)
 	}
+}
+
+// checkStability notices that this node keeps losing the leader lease. Raft then steps down without a new term.
+func (l *leadership) checkStability() {
+	term, leads := l.c.raft.CurrentTerm(), l.c.raft.State() == raft.Leader
+	if !leads && l.led != 0 && l.led == term {
+		l.deposed = [2]time.Time{time.Now(), l.deposed[0]}
+	}
+	if l.led = 0; leads {
+		l.led = term
+	}
+	repeated, since := l.deposed[0].Sub(l.deposed[1]) < unstableFor, time.Since(l.deposed[0])
+	l.unstable.Store(repeated && since < unstableFor)
+	l.c.link.abstains.Store(repeated && since < abstainFor)
 }
 
 // transfer hands the leadership to a fitter voter. If the transfer was requested, an equally fit voter also qualifies.

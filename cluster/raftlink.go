@@ -148,6 +148,8 @@ type raftLink struct {
 	// resigned is a term in which this node no longer wants to lead. Raft has no method for stepping down, but does so
 	// when its requests fail.
 	resigned atomic.Uint64
+	lease    time.Duration // Raft's leader lease
+	abstains atomic.Bool   // this node leaves the next election to the other voters
 }
 
 // muted reports whether this node must send no Raft traffic now.
@@ -229,8 +231,20 @@ func (l *raftLink) RequestPreVote(id raft.ServerID, target raft.ServerAddress, a
 	if l.muted() {
 		return errMuted
 	}
-	return l.NetworkTransport.RequestPreVote(id, target, args, resp)
+	if l.abstains.Load() {
+		return errPoorLinks
+	}
+	sent := time.Now()
+	err := l.NetworkTransport.RequestPreVote(id, target, args, resp)
+	if err == nil && time.Since(sent) > l.lease {
+		return errPoorLinks
+	}
+	return err
 }
+
+// errPoorLinks keeps a node from starting an election that it could win, but after which it would lose Raft's leader
+// lease at once. Each such election restarts the election timers of the nodes that could lead.
+var errPoorLinks = errors.New("the links of this node are too slow for a leader")
 
 func (l *raftLink) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
 	if l.muted() {
