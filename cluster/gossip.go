@@ -9,6 +9,7 @@ import (
 	"io"
 	"log"
 	"log/slog"
+	"maps"
 	"net"
 	"net/netip"
 	"slices"
@@ -318,6 +319,9 @@ type gossipLink struct {
 	dialing sync.RWMutex // held for reading by each dial, so that Shutdown can wait for them
 	once    sync.Once
 	readers sync.WaitGroup
+
+	mu    sync.Mutex // guards conns
+	conns map[net.Conn]bool
 }
 
 // errGossipClosed is deliberately not a net.OpError, which memberlist would treat as a failure of the peer.
@@ -337,7 +341,7 @@ func newGossipLink(n Network, advertise string) (*gossipLink, error) {
 		l.Close()
 		return nil, fmt.Errorf("open gossip socket: %w", err)
 	}
-	g := &gossipLink{network: n, addr: addr, pc: pc, l: l,
+	g := &gossipLink{network: n, addr: addr, pc: pc, l: l, conns: map[net.Conn]bool{},
 		packets: make(chan *memberlist.Packet, maxPackets), streams: make(chan net.Conn)}
 	g.open, g.shut = context.WithCancel(context.Background())
 	g.readers.Go(g.read)
@@ -374,6 +378,7 @@ func (g *gossipLink) accept() {
 		if err != nil {
 			return
 		}
+		c = g.track(c)
 		select {
 		case g.streams <- c:
 		case <-g.open.Done():
@@ -381,6 +386,26 @@ func (g *gossipLink) accept() {
 			return
 		}
 	}
+}
+
+// gossipConn is a stream that Shutdown closes. memberlist would leave it open until its exchange ends or times out.
+type gossipConn struct {
+	net.Conn
+	of *gossipLink
+}
+
+func (g *gossipLink) track(c net.Conn) net.Conn {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.conns[c] = true
+	return gossipConn{c, g}
+}
+
+func (c gossipConn) Close() error {
+	c.of.mu.Lock()
+	delete(c.of.conns, c.Conn)
+	c.of.mu.Unlock()
+	return c.Conn.Close()
 }
 
 // FinalAdvertiseAddr implements memberlist.Transport, as do the methods below.
@@ -404,7 +429,11 @@ func (g *gossipLink) DialTimeout(addr string, d time.Duration) (net.Conn, error)
 	defer g.dialing.RUnlock()
 	ctx, cancel := context.WithTimeout(g.open, d)
 	defer cancel()
-	return g.network.Dial(ctx, addr, ProtoGossip)
+	c, err := g.network.Dial(ctx, addr, ProtoGossip)
+	if err != nil {
+		return nil, err
+	}
+	return g.track(c), nil
 }
 
 func (g *gossipLink) PacketCh() <-chan *memberlist.Packet { return g.packets }
@@ -418,6 +447,12 @@ func (g *gossipLink) Shutdown() error {
 		g.readers.Wait()
 		g.dialing.Lock()
 		defer g.dialing.Unlock()
+		g.mu.Lock()
+		open := slices.Collect(maps.Keys(g.conns))
+		g.mu.Unlock()
+		for _, c := range open {
+			c.Close()
+		}
 	})
 	return nil
 }
