@@ -59,8 +59,8 @@ type Options struct {
 	// Addresses are the service addresses that this node normally serves. It also serves the addresses of other nodes
 	// when those nodes cannot.
 	Addresses []Address
-	// Dial connects to mail servers, webhooks, ACME servers and HTTP lookup servers. If it is nil, the host's network
-	// is used.
+	// Dial connects to mail servers, webhooks, ACME servers, and the sinks and lookup servers that use HTTP. If it is
+	// nil, the host's network is used.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 	// Names resolves the host names of gateways. If it is nil, host names are not resolved.
 	Names health.Lookup

@@ -4,15 +4,16 @@
 // It writes patched copies of some files of the local Go runtime, and an overlay.json with which "go test -overlay"
 // uses them. `make swarm` runs it. The patches make select, map iteration and ties between timers draw from one random
 // stream that a test can reset. They also disable time-based preemption, and give timers in a bubble the race context
-// of the thread that runs them (go.dev/issue/76691). Anything that depends on real time, such as contended locks, keeps
-// using the runtime's own random stream.
+// of the thread that runs them (go.dev/issue/76691). Anything that depends on real time, such as starting a thread,
+// keeps using the runtime's own random stream. Neither the fairness of a mutex nor the order of a map depends on the real
+// clock or on memory addresses. TestSeedRepeats checks the result.
 //
-// Each patch must match its file exactly once, so after an upgrade of Go the command fails rather than produce a
+// Each patch must match its file, so after an upgrade of Go the command fails rather than produce a
 // half-working build. It never modifies GOROOT. The output directory's name begins with a dot, which hides it from the
 // pattern "./...".
 //
 //	go run ./chaos/sim/exact -out bin/.exact
-//	go test -c -tags simexact -overlay bin/.exact/overlay.json -o bin/.exact/sim.test ./chaos/sim
+//	go test -c -tags simexact -ldflags -checklinkname=0 -overlay bin/.exact/overlay.json -o bin/.exact/sim.test ./chaos/sim
 //	GOMAXPROCS=1 GOGC=off bin/.exact/sim.test -test.run Swarm -seeds 1 -from 7
 package main
 
@@ -28,8 +29,8 @@ import (
 	"strings"
 )
 
-// patch replaces a text that occurs once in a file of package runtime. If the field old is empty, the new text is
-// appended to the file.
+// patch replaces a text that occurs once in a file of the runtime. The file's path is relative to package runtime. If
+// the field old is empty, the new text is appended to the file.
 type patch struct{ file, old, new string }
 
 var patches = []patch{
@@ -41,10 +42,26 @@ var patches = []patch{
 	{"rand.go", "func rand() uint64 {\n",
 		"func rand() uint64 {\n\tif simState != 0 {\n\t\treturn uint64(simRand())<<32 | uint64(simRand())\n\t}\n"},
 	{"rand.go", "", stream},
+	{"rand.go", "import (\n", "import (\n\t\"internal/runtime/maps\"\n"},
+	// The moment at which the runtime starts a thread depends on real time.
+	{"rand.go", "mp.cheaprand = rand()", "mp.cheaprand = seed[0]"},
+	// A mutex changes the order of its waiters when one of them has waited for a millisecond of real time.
+	{"sema.go", "func internal_sync_nanotime() int64 {\n\treturn nanotime()", "func internal_sync_nanotime() int64 {\n\treturn 1"},
+	// A netip.Addr contains a pointer to its IP version. Move the two versions from the heap to fixed addresses, so that
+	// the hash of an IP address does not depend on the size of the environment.
+	{netipFile, "import (\n", "import (\n\t\"unsafe\"\n"},
+	{netipFile, "unique.Make(addrDetail{})", "simHandle(&simVersions[0])"},
+	{netipFile, "unique.Make(addrDetail{isV6: true})", "simHandle(&simVersions[1])"},
+	{netipFile, "", "\nvar simVersions = [2]addrDetail{{}, {isV6: true}}\n\n" +
+		"func simHandle(d *addrDetail) unique.Handle[addrDetail] { return *(*unique.Handle[addrDetail])(unsafe.Pointer(&d)) }\n"},
+	{mapsDir + "map.go", "", pointerHash},
 	{"proc.go", "const forcePreemptNS = 10 * 1000 * 1000", "const forcePreemptNS = 3600 * 1000 * 1000 * 1000"},
 	// This patch keeps the Go scheduler from running another goroutine during a slow system call, such as a file write.
 	{"proc.go", "!sysretake && int64(pd.syscalltick) != syst {", "simFixed || !sysretake && int64(pd.syscalltick) != syst {"},
 	{"select.go", "cheaprandn(uint32(norder + 1))", "simRandN(uint32(norder + 1))"},
+	// A select starts its timers in the order of their addresses, and each timer draws a random number when it starts.
+	{"select.go", "if c.timer != nil {\n\t\t\tblockTimerChan(c)",
+		"for _, i := range pollorder {\n\t\t\tif casei == lockorder[0] && scases[i].c.timer != nil { blockTimerChan(scases[i].c) }"},
 	{"sema.go", "s.ticket = cheaprand() | 1", "s.ticket = simRand() | 1"},
 	{"time.go", "t.rand = cheaprand()", "t.rand = simRand()"},
 	{"time.go", "\t\tvar tsLocal *timers\n\t\tif bubble == nil {\n\t\t\ttsLocal = &gp.m.p.ptr().timers\n\t\t} else {\n\t\t\ttsLocal = &bubble.timers\n\t\t}\n",
@@ -64,7 +81,11 @@ const simFixed = true
 var simState uint64
 
 //go:linkname simReseed
-func simReseed(seed uint64) { simState = seed | 1<<63 }
+func simReseed(seed uint64) {
+	simState = seed | 1<<63
+	getg().m.p.ptr().schedtick = 0 // decides when the global run queue gets its turn
+	maps.SimPointers = 0
+}
 
 //go:nosplit
 func simRand() uint32 {
@@ -78,6 +99,55 @@ func simRand() uint32 {
 
 //go:nosplit
 func simRandN(n uint32) uint32 { return uint32((uint64(simRand()) * uint64(n)) >> 32) }
+`
+
+const (
+	mapsDir   = "../internal/runtime/maps/"
+	netipFile = "../net/netip/netip.go"
+)
+
+// hashingFiles lists the files in mapsDir that hash keys which may be pointers.
+var hashingFiles = []string{"map.go", "runtime.go", "runtime_fast64.go", "table.go"}
+
+// pointerHash is the Go source code that hashes map keys. It numbers pointers in the order of their first use as a key,
+// and hashes that number. An address would depend on the command line and on the runtime's own allocations.
+const pointerHash = `
+
+var SimPointers uintptr
+
+var simNumbers [1 << 20]struct{ address, number uintptr }
+
+func simHash(typ *abi.MapType, key unsafe.Pointer, seed uintptr) uintptr {
+	var address uintptr
+	switch typ.Key.Kind() {
+	case abi.Pointer, abi.Chan:
+		address = *(*uintptr)(key)
+	case abi.Interface:
+		value := (*abi.EmptyInterface)(key)
+		dynamic := value.Type
+		if dynamic != nil && typ.Key.NumMethod() > 0 {
+			dynamic = (*abi.NonEmptyInterface)(key).ITab.Type
+		}
+		if dynamic != nil && dynamic.Kind() == abi.Pointer {
+			address = uintptr(value.Data)
+		}
+	}
+	if address == 0 {
+		return (typ.Hasher)(key, seed)
+	}
+	for i := range uintptr(len(simNumbers)) {
+		slot := &simNumbers[(address*0x9e3779b97f4a7c15>>44+i)%uintptr(len(simNumbers))]
+		if slot.address == 0 {
+			SimPointers++
+			slot.address, slot.number = address, SimPointers
+		}
+		if slot.address == address {
+			hash := (slot.number ^ seed) * 0x9e3779b97f4a7c15
+			return hash ^ hash>>32
+		}
+	}
+	panic("too many pointers were used as map keys: run one seed in each process")
+}
 `
 
 func main() {
@@ -127,6 +197,16 @@ func run(out string) error {
 // name.
 func apply(dir string) (map[string]string, error) {
 	texts := map[string]string{}
+	for _, file := range hashingFiles {
+		name := filepath.Join(dir, mapsDir, file)
+		b, err := os.ReadFile(name)
+		if err != nil {
+			return nil, err
+		}
+		if texts[name] = strings.ReplaceAll(string(b), "typ.Hasher(", "simHash(typ, "); texts[name] == string(b) {
+			return nil, fmt.Errorf("%s of %s does not call typ.Hasher", file, runtime.Version())
+		}
+	}
 	for _, p := range patches {
 		name := filepath.Join(dir, p.file)
 		text, ok := texts[name]

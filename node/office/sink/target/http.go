@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 
 	"tandem/node/notify/webhook"
@@ -24,7 +25,7 @@ type poster struct {
 }
 
 func newPoster(c Config) poster {
-	t := &http.Transport{DialContext: c.Dialer.DialContext, TLSHandshakeTimeout: dialTimeout, MaxResponseHeaderBytes: maxAnswerHeader}
+	t := &http.Transport{DialContext: c.dialHTTP, TLSHandshakeTimeout: dialTimeout, MaxResponseHeaderBytes: maxAnswerHeader}
 	return poster{t, c.Username, c.Password}
 }
 
@@ -61,7 +62,7 @@ func (p poster) Close() error {
 
 // Endpoint returns the target as a webhook endpoint, with the password as the signing secret.
 func (c Config) Endpoint() webhook.Endpoint {
-	return webhook.Endpoint{URL: c.URL.String(), Secret: c.Password, Dial: c.Dialer.DialContext}
+	return webhook.Endpoint{URL: c.URL.String(), Secret: c.Password, Dial: c.dialHTTP}
 }
 
 // hook is a Target that posts records to a webhook as {"cdrs": [...]}.
@@ -80,3 +81,10 @@ func (h hook) Write(ctx context.Context, b Batch) error {
 }
 
 func (hook) Close() error { return nil }
+
+func (c Config) dialHTTP(ctx context.Context, network, address string) (net.Conn, error) {
+	if c.Dial != nil {
+		return c.Dial(ctx, network, address)
+	}
+	return c.Dialer.DialContext(ctx, network, address)
+}

@@ -42,6 +42,8 @@ type Config struct {
 	URL                *url.URL
 	Username, Password string
 	Dialer             *net.Dialer
+	// Dial replaces Dialer for the targets that use HTTP. It may be nil.
+	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 
 	Table   string // an SQL identifier that needs no quoting; defaults to DefaultTable
 	Subject string // NATS subject; defaults to "tandem.cdr"
