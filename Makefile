@@ -24,6 +24,7 @@ ROLL_FROM   ?=
 # debug information and cgo, which only the race detector needs. They also turn off vet, which `make check` runs.
 export GOFLAGS     := -trimpath -vet=off -gcflags=tandem/...=-dwarf=false
 export CGO_ENABLED := 0
+export E2E
 
 .PHONY: help
 help: ## list the targets
@@ -44,22 +45,17 @@ deb: build ## build the Debian package bin/tandem.deb
 	@deploy/debian/build bin/tandem $(VERSION) bin/tandem.deb
 
 .PHONY: demo
-demo: build ## run three local nodes with calls, kill the leader and check the result; KEEP=1 keeps a cluster running for the console
-	bin/tandem demo $(if $(KEEP),--keep)
+demo: $(if $(PLANT),planted,build) ## run three local nodes with calls, kill the leader and check the result; KEEP=1 keeps a cluster running for the console
+	$(if $(PLANT),TANDEM_PLANT=$(PLANT) bin/planted/tandem,bin/tandem) demo $(if $(KEEP),--keep,--assert)
+
+# This build contains the bugs of chaos/plant. `make demo PLANT=lost-voice` shows that the demo finds one.
+.PHONY: planted
+planted:
+	@go build -tags plants -ldflags '-s -w' -o bin/planted/tandem ./cmd/tandem
 
 %/node_modules: %/package.json
 	@.ci/need npm npm
 	@cd $* && npm install --silent --no-package-lock --ignore-scripts && touch node_modules
-
-.PHONY: money
-money: ## test the import of a million prefixes during calls, and a price change during 5,000 calls
-	@TANDEM_E2E_FULL=1 $(MAKE) --no-print-directory e2e E2E=LargeDecks
-	@TANDEM_E2E_FULL=1 $(MAKE) --no-print-directory e2e E2E=PricesChange
-
-.PHONY: console-full
-console-full: ## test the console at all screen widths, and its speed with 20,000 live calls
-	@TANDEM_E2E_FULL=1 $(MAKE) --no-print-directory e2e E2E=ConsoleScreens
-	@TANDEM_E2E_FULL=1 $(MAKE) --no-print-directory e2e E2E=ConsoleBudgets
 
 .PHONY: console
 console: node/api/console/node_modules ## check the types and the formatting of the console's sources
@@ -80,21 +76,15 @@ test: ## run the tests of all packages, with long tests shortened; needs only Go
 	@.ci/timed test .ci/alone go test -short -timeout 20m ./...
 
 # The CPU-bound targets run first, two at a time because several use only one thread. The longest start first.
-# The targets race-node and e2e depend on real time, so they run afterwards on an idle machine.
+# The targets race-node, demo-plants and e2e depend on real time, so they run afterwards on an idle machine.
 .PHONY: acceptance
 acceptance: ## run the race detector, simulations, fuzzing and end-to-end tests; as root, it installs missing programs
-	@$(MAKE) --no-print-directory -j 2 -O race swarm alone plants fuzz oracles SEEDS=50 LONG=5 RUNS=120 FUZZTIME=2000x FUZZ='./sip ./sip/h323/per ./sip/h323/pdu ./media ./media/codec ./media/codec/g729'
-	@$(MAKE) --no-print-directory race-node e2e
-
-# These tests do not fit into the 45 minutes of .ci/run. Run them before a release, and after a change to call control,
-# the cluster or the state machine.
-.PHONY: thorough
-thorough: ## run the long tests, and the simulator under the race detector
-	@$(MAKE) --no-print-directory -j 2 -O long race-sim
+	@$(MAKE) --no-print-directory -j 2 -O long race swarm repeat alone plants planted fuzz oracles SEEDS=24 RUNS=120 FUZZTIME=2000x FUZZ='./sip ./sip/h323/per ./sip/h323/pdu ./media ./media/codec ./media/codec/g729'
+	@$(MAKE) --no-print-directory race-node demo-plants e2e
 
 .PHONY: long
-long: ## run the tests that `make test` shortens at full length, except those of the targets swarm and alone
-	@.ci/timed long .ci/alone go test -timeout 20m -skip 'Swarm$$' $$(grep -rlF --include='*_test.go' 'testing.Short()' . | xargs dirname | sort -u)
+long: ## run all failure scenarios and the other tests that `make test` shortens, except the swarms
+	@.ci/timed long .ci/alone go test -p 1 -timeout 30m -skip 'Swarm$$' $$(grep -rlF --include='*_test.go' 'testing.Short()' . | xargs dirname | sort -u)
 
 .PHONY: gcc
 gcc:
@@ -169,66 +159,25 @@ matrix: ## test SIP signalling over UDP and TCP (part of e2e); ROW=hold selects 
 	@.ci/need sipp sip-tester
 	go test -tags e2e -count=1 -run 'TestMatrix/row/^$(ROW)' ./cmd/tandem/e2e
 
-# These targets take the full-length measurements, which is slow. CI runs the same tests for half a minute each.
-.PHONY: survive
-survive: build ## kill nodes 20 times during 1,000 calls, with and without the watchdog
-	@.ci/timed survive env TANDEM_E2E_FULL=1 go test -tags e2e -count=1 -v -timeout 40m -run 'TestSurvive' ./cmd/tandem/e2e
+# CI runs the same tests shortened, and asserts only their outcomes. At full length they also assert elapsed times, so
+# they need an idle machine. TestSoak runs for SOAK, and TestRoll upgrades from the tag ROLL_FROM.
+.PHONY: full
+full: export TANDEM_E2E_FULL := 1
+full: ## run the end-to-end tests and the large simulations at full length, which takes hours; E2E=regexp selects tests
+	@if [[ TestSinks =~ $$E2E || $$E2E == *Sink* ]]; then for p in clickhouse-server nats-server freeradius; do .ci/need $$p $$p; done; fi
+	@.ci/timed simulated go test -count=1 -v -timeout 2h -run "$$E2E" -skip 'Swarm$$' ./chaos/sim
+	@TANDEM_E2E_FROM=$(ROLL_FROM) SOAK=$(SOAK) $(MAKE) --no-print-directory e2e
 
 LARGE ?= 1000
 .PHONY: large
 large: ## measure pauses, memory and snapshots with LARGE=1000 thousand accounts and ten times as many rates
 	@.ci/timed large go test -count=1 -v -timeout 40m -run TestLarge ./chaos/workload -size $(LARGE)
 
-.PHONY: routing
-routing: ## test least-cost routing, a failing carrier, toll fraud and ten million ported numbers
-	@.ci/timed routing env TANDEM_E2E_FULL=1 go test -count=1 -v -timeout 20m -run 'TestLeastCost|TestPoorCarrier|TestTollFraud' ./chaos/sim
-	@.ci/timed porting env TANDEM_E2E_FULL=1 .ci/alone go test -tags e2e -count=1 -v -run TestRouting ./cmd/tandem/e2e
-
-.PHONY: reports
-reports: ## compare the reports of 200,000 calls with an independent count, and benchmark 10 million calls a day
-	@TANDEM_E2E_FULL=1 $(MAKE) --no-print-directory e2e E2E=TestReports
-	go test -run '^$$' -bench . -benchtime 1x -timeout 30m ./node/data/stats
-
-.PHONY: roll
-roll: build ## test a rolling upgrade from ROLL_FROM=TAG (default: this build), the downgrade, and a restart of all nodes
-	@.ci/timed roll env TANDEM_E2E_FROM=$(ROLL_FROM) TANDEM_E2E_FULL=1 go test -tags e2e -count=1 -v -timeout 20m -run 'TestRoll' ./cmd/tandem/e2e
-
-.PHONY: wiped
-wiped: build ## test that a node that lost its disk fetches 100,000 accounts and 1,000,000 CDRs within a minute
-	@.ci/timed wiped env TANDEM_E2E_FULL=1 go test -tags e2e -count=1 -v -timeout 20m -run 'TestWipedNode' ./cmd/tandem/e2e
-
-.PHONY: network
-network: build ## kill and restart hosts on one Ethernet, with and without floating addresses
-	@.ci/timed network env TANDEM_E2E_FULL=1 .ci/alone go test -tags e2e -count=1 -v -timeout 20m -run "TestAddressesMove|TestAddressesStay" ./cmd/tandem/e2e
-
-.PHONY: nodes
-nodes: build ## test 25 simulated and 9 real nodes with non-voters, and measure what grows with the number of nodes; needs root
-	@.ci/timed simulated env TANDEM_E2E_FULL=1 go test -count=1 -v -timeout 20m -run 'TestZoneIsLost|TestTrafficGrowsLinearly' ./chaos/sim
-	@.ci/timed nodes env TANDEM_E2E_FULL=1 .ci/alone go test -tags e2e -count=1 -v -timeout 20m -run TestMoreNodes ./cmd/tandem/e2e
-
-.PHONY: siege
-siege: ## test attacks, floods during a leader failure, and key rotation at full length; needs root
-	@.ci/timed siege env TANDEM_E2E_FULL=1 .ci/alone go test -tags e2e -count=1 -v -run 'TestIntrusions|TestFloods|TestRotation' ./cmd/tandem/e2e
-
-.PHONY: sinks
-sinks: ## send CDRs to PostgreSQL, ClickHouse, NATS and FreeRADIUS while servers and nodes are killed
-	@.ci/need sipp sip-tester
-	@.ci/need sngrep sngrep
-	@.ci/need pg_ctlcluster postgresql
-	@.ci/need clickhouse-server clickhouse-server
-	@.ci/need nats-server nats-server
-	@.ci/need freeradius freeradius
-	@.ci/timed sinks env TANDEM_E2E_FULL=1 .ci/alone go test -tags e2e -count=1 -v -run TestSink ./cmd/tandem/e2e
-
 WEED ?= weed
 .PHONY: s3
 s3: ## store recordings in SeaweedFS; WEED=PATH names its program
 	@command -v $(WEED) >/dev/null || { echo "SeaweedFS is not installed: run 'micromamba create -y -p /tmp/seaweedfs -c conda-forge seaweedfs', then 'make s3 WEED=/tmp/seaweedfs/bin/weed'" >&2; exit 1; }
 	@.ci/timed s3 env TANDEM_WEED=$(WEED) .ci/alone go test -count=1 -v -run TestStorage ./node/data/recording
-
-.PHONY: office
-office: build ## run five phones behind one NAT for ten minutes, two of them without a valid password
-	@.ci/timed office env TANDEM_E2E_FULL=1 .ci/alone go test -tags e2e -count=1 -v -timeout 20m -run TestOffice ./cmd/tandem/e2e
 
 .PHONY: overload
 overload: build ## benchmark a dialler at 0.5, 1, 2 and 4 times CAPACITY=600 calls per second
@@ -254,10 +203,6 @@ compare: build ## compare CPU time and latency with Kamailio and rtpengine on an
 dialler: build ## kill a node during 1,200 dialler attempts per second and 5,000 calls, 500 with voice; prints PASS or FAIL
 	@.ci/alone bin/tandem lab bench --kill --cps 1200 --each 30s --held 5000 --voices 500 && echo PASS || { echo FAIL; exit 1; }
 
-.PHONY: soak
-soak: build ## place calls for SOAK=2h with a fault every 20 s, and check for lost calls and resource leaks
-	@.ci/timed soak env TANDEM_E2E_FULL=1 SOAK=$(SOAK) go test -tags e2e -count=1 -v -timeout 4h -run 'TestSoak' ./cmd/tandem/e2e
-
 .PHONY: bench
 bench: ## run the Go benchmarks; BENCH=regexp BENCHTIME=1s
 	go test -run '^$$' -bench '$(BENCH)' -benchtime $(BENCHTIME) -benchmem ./...
@@ -271,11 +216,15 @@ fuzz: ## run each fuzz target in the packages FUZZ=./... for FUZZTIME=10s
 .PHONY: exact
 exact:
 	@go run ./chaos/sim/exact -out bin/.exact
-	@.ci/timed build bash -c 'for p in chaos chaos/sim; do go test -c -tags "simexact plants" -overlay bin/.exact/overlay.json -o bin/.exact/$$(basename $$p).plants ./$$p; done'
+	@.ci/timed build bash -c 'for p in chaos chaos/sim cluster; do go test -c -tags "simexact plants" -ldflags "-s -w -checklinkname=0" -overlay bin/.exact/overlay.json -o bin/.exact/$$(basename $$p).plants ./$$p; done'
 
 .PHONY: swarm
 swarm: exact ## simulate SEEDS=300 clusters with random faults, starting at seed FROM=1; each seed is exactly repeatable
 	@.ci/timed swarm .ci/swarm bin/.exact/sim.plants $(FROM) $(SEEDS)
+
+.PHONY: repeat
+repeat: exact ## check that the seed FROM=1 gives the same run on an idle and on a busy machine
+	@GOMAXPROCS=1 .ci/timed repeat bin/.exact/sim.plants -test.run TestSeedRepeats -from $(FROM)
 
 .PHONY: alone
 alone: ## test the state machine alone with RUNS=1000 sequences of random commands
@@ -285,6 +234,10 @@ alone: ## test the state machine alone with RUNS=1000 sequences of random comman
 .PHONY: plants
 plants: exact ## check that the simulator finds each planted bug within HUNT=200 seeds
 	@.ci/timed plants .ci/plants bin/.exact $(HUNT)
+
+.PHONY: demo-plants
+demo-plants: planted ## check that each check of the demo's verdict finds its planted bug
+	@.ci/timed demo-plants .ci/demo-plants bin/planted/tandem
 
 # The linters are built once per version and stay out of go.mod.
 $(STATICCHECK):

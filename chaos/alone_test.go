@@ -50,7 +50,7 @@ type alone struct {
 }
 
 func (a *alone) bad(format string, args ...any) {
-	a.found = append(a.found, fmt.Sprintf("index %d: ", a.index)+fmt.Sprintf(format, args...))
+	a.found = append(a.found, fmt.Sprintf("invariants: index %d: ", a.index)+fmt.Sprintf(format, args...))
 }
 
 // totals accumulates statistics over all seeds of a random test.
@@ -296,9 +296,10 @@ func (a *alone) finish() []string {
 	a.inspect()
 	a.restore()
 	a.final.Reading = chaos.Reading{Node: "alone", Index: a.index, Accounts: chaos.Books(a.state)}
-	for _, v := range chaos.Check(chaos.History{Finals: []chaos.Final{a.final}, Limits: chaos.Limits{Emergency: workload.Emergency}}) {
+	h := chaos.History{Finals: []chaos.Final{a.final}, Limits: chaos.Limits{Emergency: workload.Emergency}}
+	for _, v := range slices.Backward(chaos.Check(h)) {
 		if v.Check != "one CDR per call" { // the history has no callers for these CDRs
-			a.found = append(a.found, v.String())
+			a.found = slices.Insert(a.found, 0, v.String())
 		}
 	}
 	return a.found

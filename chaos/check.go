@@ -47,6 +47,8 @@ var checkers = []struct {
 	{"bookings", checkBookings},
 	{"top-ups", checkTopUps},
 	{"agreement", checkAgreement},
+	{"equal logs", checkLogs},
+	{"commits resume", checkCommits},
 	{"one owner", checkOwners},
 	{"survival", checkSurvival},
 	{"media gap", checkGaps},
@@ -75,6 +77,25 @@ func Check(h History) []Violation {
 		}
 	}
 	return found
+}
+
+// Checkers returns the names of all checkers.
+func Checkers() (names []string) {
+	for _, c := range checkers {
+		names = append(names, c.name)
+	}
+	return names
+}
+
+// Run runs one checker and calls report for each violation. It panics if no checker has the given name.
+func (h *History) Run(checker string, report func(format string, args ...any)) {
+	for _, c := range checkers {
+		if c.name == checker {
+			c.run(h, report)
+			return
+		}
+	}
+	panic("chaos: unknown checker " + checker)
 }
 
 // readings yields all ledger readings of the run, including the final readings.

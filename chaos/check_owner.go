@@ -2,6 +2,7 @@ package chaos
 
 import (
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -20,6 +21,14 @@ func checkOwners(h *History, bad report) {
 			}
 		}
 		grants[g.Subject] = append(grants[g.Subject], g)
+	}
+	speaker := map[string]string{} // the only node that has sent messages in a call, or "" if several have
+	for _, s := range h.Speeches {
+		if node, seen := speaker[s.Call]; !seen {
+			speaker[s.Call] = s.Node
+		} else if node != s.Node {
+			speaker[s.Call] = ""
+		}
 	}
 	for _, s := range h.Speeches {
 		list, ok := grants[s.Addr]
@@ -41,6 +50,9 @@ func checkOwners(h *History, bad report) {
 			// A node that no longer owns a call may still forward and answer a BYE that it has received (RULES.md, rule
 			// 1). This check therefore ignores BYEs. If a node sends a BYE of its own, checkSurvival reports a dropped
 			// call.
+		case strings.HasPrefix(s.What, "SIP/2.0 503 ") && speaker[s.Call] == s.Node:
+			// A node without a lease rejects the new calls that still reach it, and cannot know whether it has lost the
+			// address. That is harmless unless another node handles the same call.
 		case list[i-1].Node != s.Node:
 			g := list[i-1]
 			bad("%v: %s says %q in call %s from %s, which is %s's since %v (epoch %d)", s.At, s.Node, s.What, s.Call, s.Addr, g.Node, g.At, g.Epoch)
@@ -74,19 +86,6 @@ const (
 	byeRepeated     = 32 * time.Second // RFC 3261 section 17.1.2.2: Timer F
 	legLinger       = 32 * time.Second // how long the callee's leg may outlast the caller's
 )
-
-// checkGaps verifies that no call is silent for longer than the scenario allows.
-func checkGaps(h *History, bad report) {
-	if h.Limits.Gap == 0 {
-		return
-	}
-	for _, c := range h.Calls {
-		_, excused := h.within(c.Answered, max(c.Heard, c.Ended), func(w Window) bool { return w.Lost })
-		if c.Gap > h.Limits.Gap && !excused {
-			bad("call %s at %s, %v to %v: silent for %v, want at most %v", c.ID, c.Node, c.Answered, c.Ended, c.Gap, h.Limits.Gap)
-		}
-	}
-}
 
 // checkLegs verifies that no carrier leg rings or stays up long after its caller has gone, and that no call is
 // connected to two callees.
@@ -128,18 +127,14 @@ func checkLegs(h *History, bad report) {
 
 // checkLiveness verifies that every call is answered, except during faults and the recovery from them.
 func checkLiveness(h *History, bad report) {
-	if h.Windows == nil {
-		return
-	}
 	for _, c := range h.Calls {
 		if c.Answered != 0 || h.Limits.refusedInPeace(c.Status) {
 			continue
 		}
 		if _, lost := h.within(c.Began, c.Heard, func(w Window) bool { return w.Lost }); c.Status == 0 && c.Heard > c.Began+silentAtMost && !lost {
 			bad("call %s at %s, from %v on: nobody told the caller by %v what became of it", c.ID, c.Node, c.Began, c.Heard)
-		}
-		if _, excused := h.within(c.Began, max(c.Heard, c.Began), anyWindow); !excused {
-			bad("call %s at %s failed in peace with %d, from %v to %v", c.ID, c.Node, c.Status, c.Began, c.Heard)
+		} else if _, excused := h.within(c.Began, max(c.Heard, c.Began), anyWindow); !excused {
+			bad("call %s at %s failed with status %d, from %v to %v", c.ID, c.Node, c.Status, c.Began, c.Heard)
 		}
 	}
 }

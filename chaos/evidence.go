@@ -12,6 +12,7 @@ type Leg struct {
 	Began    time.Duration
 	Answered time.Duration // when the 200 was sent; 0: never
 	Ended    time.Duration // time of the BYE, CANCEL or ACK timeout; 0: still up when the run ended
+	Silences []Period      // see Call.Silences
 }
 
 // Speech is one SIP message that a node sent, as captured on the network. The field At is measured by the test, so a
@@ -45,9 +46,9 @@ type Window struct {
 	Alive bool
 }
 
-// Limits are the goals that a scenario sets. A zero field is not checked.
+// Limits are the goals that a scenario sets. The zero value is valid.
 type Limits struct {
-	Gap      time.Duration // longest allowed silence in a call with voice
+	Gap      time.Duration // longest allowed silence, even during a fault; 0: until the cluster must have recovered
 	Refusals []int         // statuses that callers may get even without a fault
 	Cuts     bool          // the switch may end calls, because their money runs out
 	// Emergency is a number that can be called even without money. The charge for such a call is capped at the amount

@@ -35,6 +35,10 @@ const (
 	Corrupt   Kind = "corrupt"   // killed, and restarted with a damaged byte in its log
 	Transfer  Kind = "transfer"  // leadership is handed over
 	Remove    Kind = "remove"    // taken out of the cluster; comes back as a new member after For
+	Drain     Kind = "drain"     // drained by an operator, and undrained after For
+	Upgrade   Kind = "upgrade"   // drained and stopped; after For, started with a newer program and undrained
+	Add       Kind = "add"       // a new node starts and joins the cluster
+	Stall     Kind = "stall"     // single connections from and to the nodes stall, for up to Size each time
 	Clock     Kind = "clock"     // the wall clock is off by Size
 	Drift     Kind = "drift"     // the boot clock gains Size per second
 )
@@ -58,12 +62,12 @@ type shape struct {
 // shapes lists every kind of fault and the parameters that it takes.
 var shapes = map[Kind]shape{
 	Kill: {}, Restart: {}, Power: {}, Vanish: {}, Pause: {}, Suspend: {}, HangDisk: {},
-	FullDisk: {}, LieDisk: {}, Corrupt: {}, Remove: {},
+	FullDisk: {}, LieDisk: {}, Corrupt: {}, Remove: {}, Drain: {}, Upgrade: {},
 	Partition: {groups: true},
 	Cut:       {way: true},
 	Loss:      {chance: true}, Dup: {chance: true}, Reorder: {chance: true},
-	Delay: {size: true}, SlowDisk: {size: true}, Clock: {size: true}, Drift: {size: true},
-	FailDisk: {sudden: true}, Transfer: {sudden: true},
+	Delay: {size: true}, SlowDisk: {size: true}, Clock: {size: true}, Drift: {size: true}, Stall: {size: true},
+	FailDisk: {sudden: true}, Transfer: {sudden: true}, Add: {sudden: true},
 }
 
 // Fault is one failure to inject.
@@ -72,7 +76,7 @@ type Fault struct {
 	Kind   Kind
 	Groups [][]string    // targets: one group; two or more for Partition; source and destination for Cut
 	Chance float64       // used by Loss, Dup and Reorder
-	Size   time.Duration // used by Delay, SlowDisk and Clock
+	Size   time.Duration // used by Delay, Stall, SlowDisk, Clock and Drift
 	For    time.Duration // 0: to the end of the run
 }
 
@@ -86,7 +90,7 @@ func (f Fault) Between(from, to string) bool {
 		return slices.Contains(group, node) || slices.Contains(group, All)
 	}
 	switch f.Kind {
-	case Loss, Dup, Reorder, Delay:
+	case Loss, Dup, Reorder, Delay, Stall:
 		return in(f.Groups[0], from) || in(f.Groups[0], to)
 	case Cut:
 		return in(f.Groups[0], from) && in(f.Groups[1], to)
@@ -101,6 +105,32 @@ func (f Fault) Between(from, to string) bool {
 		return apart && slices.ContainsFunc(f.Groups, func(g []string) bool { return in(g, to) })
 	}
 	return false
+}
+
+// Resolve returns the fault with its roles replaced by the names of nodes. The function find returns the nodes that a
+// name or a role refers to. In a partition, the leader or follower leaves the other groups, so that leader|n1,n2,n3
+// isolates the leader.
+func (f Fault) Resolve(find func(name string) ([]string, error)) (Fault, error) {
+	groups, only := make([][]string, len(f.Groups)), map[string]int{}
+	for i, group := range f.Groups {
+		for _, name := range group {
+			found, err := find(name)
+			if err != nil {
+				return f, err
+			}
+			if groups[i] = append(groups[i], found...); f.Kind == Partition && (name == Leader || name == Follower) {
+				only[found[0]] = i
+			}
+		}
+	}
+	for i := range groups {
+		groups[i] = slices.DeleteFunc(groups[i], func(node string) bool {
+			group, placed := only[node]
+			return placed && group != i
+		})
+	}
+	f.Groups = groups
+	return f, nil
 }
 
 // ErrFault is wrapped by every error from parsing a fault.

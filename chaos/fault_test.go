@@ -64,7 +64,7 @@ func TestBadFaults(t *testing.T) {
 }
 
 func TestPlan(t *testing.T) {
-	cfg := chaos.PlanConfig{Nodes: []string{"n1", "n2", "n3"}}
+	cfg := chaos.PlanConfig{Nodes: []string{"n1", "n2", "n3"}, Added: "n4", Overlap: 4}
 	kinds := map[chaos.Kind]bool{}
 	for seed := range uint64(200) {
 		plan := chaos.Plan(seed, cfg)
@@ -75,19 +75,16 @@ func TestPlan(t *testing.T) {
 		if err != nil || !reflect.DeepEqual(read, plan) {
 			t.Fatalf("seed %d: wrote\n%vread\n%v%v", seed, plan, read, err)
 		}
-		end := time.Duration(0)
+		end, overlaps := time.Duration(0), false
 		for _, f := range plan {
 			kinds[f.Kind] = true
-			if f.At < end+10*time.Second {
-				t.Errorf("seed %d: %v begins before the last fault is %v over", seed, f, 10*time.Second)
-			}
-			end = f.At + f.For
+			overlaps, end = overlaps || f.At < end, max(end, f.At+f.For)
 		}
-		if len(plan) < 5 || end > 110*time.Second {
-			t.Errorf("seed %d: %d faults until %v", seed, len(plan), end)
+		if len(plan) < 5 || !overlaps || end > 110*time.Second {
+			t.Errorf("seed %d: %d faults until %v; some overlap: %v", seed, len(plan), end, overlaps)
 		}
 	}
-	if len(kinds) != 17 || kinds[chaos.FailDisk] {
+	if len(kinds) != 23 || kinds[chaos.FailDisk] {
 		t.Errorf("200 plans have %d kinds: %v", len(kinds), kinds)
 	}
 }

@@ -33,7 +33,10 @@ type History struct {
 	Answers  []Answer
 	Readings []Reading
 	Finals   []Final
+	Entries  []Entry
+	Commits  []Commit
 
+	Quorums []Quorum // periods in which commands must be committed
 	Windows []Window // periods of relaxed guarantees, in order of time
 	Limits  Limits
 }
@@ -52,7 +55,9 @@ type Call struct {
 	Callee   string        // called number; if it is unique, it links the call to its legs
 	Cut      bool          // the switch ended the call
 	ByeLost  bool          // the customer's BYE was not answered with 200
-	Gap      time.Duration // longest time between two RTP packets; 0: no RTP
+	Talked   time.Duration // time from the answer until the customer hung up or received a BYE
+	// Silences lists the longest periods in which the customer received no RTP. It is nil for a call without RTP.
+	Silences []Period
 }
 
 // TopUp is a payment that a test client requested.

@@ -45,36 +45,59 @@ func ParseSchedule(text string) (Schedule, error) {
 // PlanConfig limits the schedules that Plan generates. All fields except Nodes have defaults.
 type PlanConfig struct {
 	Nodes   []string      // names of the cluster's nodes; at least two
-	Kinds   []Kind        // empty: all but FailDisk, FullDisk, LieDisk, Corrupt and Remove
+	Added   string        // name of a node that is added during the run; empty: none
+	Kinds   []Kind        // empty: the seed selects some kinds from each family of faults
 	Length  time.Duration // duration of the run; zero: 2 min
-	Quiet   time.Duration // recovery time after each fault; zero: 10 s
+	Quiet   time.Duration // recovery time after each burst of faults; zero: 10 s
 	Longest time.Duration // maximum duration of a fault; zero: 10 s
+	Overlap int           // maximum number of faults in a burst; zero: 1
 }
 
-// Plan generates a schedule from a seed. Faults do not overlap, so that a cluster of three regains its majority between
-// them. The last fault ends at least cfg.Quiet before the end of the run.
+// families groups the kinds of fault that Plan uses by default. The kinds that destroy stored data are left out,
+// because a cluster is not expected to survive them together with other faults.
+var families = [][]Kind{
+	{Kill, Restart, Power, Vanish, Pause, Suspend},
+	{Drain, Drain, Transfer, Upgrade, Remove},
+	{Partition, Cut, Stall, Stall, Loss, Delay},
+	{SlowDisk, HangDisk, FullDisk, Dup, Reorder, Clock, Drift},
+}
+
+// Plan generates a schedule from a seed. The faults come in bursts. Each fault of a burst begins while the previous
+// fault lasts, or just after it. Every burst is followed by cfg.Quiet without faults, also at the end of the run.
+//
+// A seed uses only a few kinds of fault, so that the same kinds meet often (Groce et al., "Swarm Testing", 2012).
 func Plan(seed uint64, cfg PlanConfig) Schedule {
 	cfg.Length = cmp.Or(cfg.Length, 2*time.Minute)
 	cfg.Quiet = cmp.Or(cfg.Quiet, 10*time.Second)
 	cfg.Longest = cmp.Or(cfg.Longest, 10*time.Second)
+	dice := rand.New(rand.NewPCG(seed, 0))
 	if len(cfg.Kinds) == 0 {
-		for k := range shapes {
-			if !slices.Contains([]Kind{FailDisk, FullDisk, LieDisk, Corrupt, Remove}, k) {
-				cfg.Kinds = append(cfg.Kinds, k)
+		for _, family := range families {
+			for range 1 + dice.IntN(2) {
+				cfg.Kinds = append(cfg.Kinds, family[dice.IntN(len(family))])
 			}
 		}
-		slices.Sort(cfg.Kinds)
 	}
 	var s Schedule
-	dice := rand.New(rand.NewPCG(seed, 0))
-	for at := cfg.Quiet; ; {
-		f := invent(dice, cfg)
-		f.At = at
-		if at += f.For + cfg.Quiet; at > cfg.Length {
-			return s
+	last := cfg.Length - cfg.Quiet
+	for at, end := cfg.Quiet, cfg.Quiet; at < last; at = end + cfg.Quiet {
+		for left := max(1, cfg.Overlap-dice.IntN(3)); left > 0 && at < last; left-- {
+			f := invent(dice, cfg)
+			f.At, f.For = at, min(f.For, last-at)
+			s, end = append(s, f), max(end, at+f.For)
+			at += upTo(dice, upTo(dice, f.For+time.Second))
 		}
-		s = append(s, f)
 	}
+	if cfg.Added != "" && len(s) > 0 {
+		i := dice.IntN(len(s))
+		s = slices.Insert(s, i, Fault{At: s[i].At, Kind: Add, Groups: [][]string{{cfg.Added}}})
+	}
+	return s
+}
+
+// upTo returns a random whole number of milliseconds from 0 to most.
+func upTo(dice *rand.Rand, most time.Duration) time.Duration {
+	return time.Duration(dice.Int64N(int64(most) + 1)).Truncate(time.Millisecond)
 }
 
 // maxDrift is the most that a boot clock gains or loses per second, in nanoseconds. This is far worse than any real
@@ -107,13 +130,15 @@ func invent(dice *rand.Rand, cfg PlanConfig) Fault {
 		f.Size = time.Duration(1+dice.IntN(30)) * 10 * time.Millisecond
 	}
 	switch f.Kind {
+	case Stall:
+		f.Size *= 5 // up to three election timeouts
 	case Clock:
 		f.Size = time.Duration(dice.IntN(7201)-3600) * time.Second
 	case Drift:
 		f.Size = time.Duration(dice.IntN(2*maxDrift+1) - maxDrift)
 	}
 	if !s.sudden {
-		f.For = 100*time.Millisecond + time.Duration(dice.Int64N(int64(cfg.Longest)))/time.Millisecond*time.Millisecond
+		f.For = 100*time.Millisecond + upTo(dice, cfg.Longest)
 	}
 	return f
 }

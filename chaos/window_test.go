@@ -50,3 +50,35 @@ func TestWindows(t *testing.T) {
 		}
 	}
 }
+
+// TestCommitsResume stops all commits from 10 s to 20 s, and checks which faults explain that.
+func TestCommitsResume(t *testing.T) {
+	for faults, explained := range map[string]bool{
+		"":                    false,
+		"10s kill n1 for 10s": false,
+		"10s hangdisk n1 for 10s\n12s drain n2 for 8s\n15s transfer n3": false,
+		"10s partition n1|n2,n3 for 10s\n14s stall n1 1s for 2s":        false,
+		"10s power all for 4s":                        false,
+		"10s power all for 6s":                        true,
+		"10s kill n1 for 10s\n14s fulldisk n2 for 2s": true,
+		"10s kill n1 for 10s\n10s cut n2>n3 for 10s":  true,
+	} {
+		plan, err := chaos.ParseSchedule(faults)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var struck []chaos.Struck
+		for _, f := range plan {
+			struck = append(struck, chaos.Struck{Fault: f, From: f.At, To: f.At + f.For})
+		}
+		var r chaos.Recorder
+		for _, at := range []time.Duration{10 * time.Second, 20 * time.Second} {
+			r.Commit(chaos.Commit{At: at, Node: "n2"})
+			r.Commit(chaos.Commit{At: at, Node: "n3"})
+		}
+		r.ExpectCommits(struck, []string{"n1", "n2", "n3"}, 8*time.Second, 22*time.Second)
+		if found := chaos.Check(r.History()); (found == nil) != explained {
+			t.Errorf("%q: %v", faults, found)
+		}
+	}
+}

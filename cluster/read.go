@@ -77,7 +77,7 @@ func (r *reader) rounds(ctx context.Context) {
 // ReadIndex waits until this replica has applied everything that any node acknowledged before the call, and returns
 // that index. It retries across elections until ctx ends.
 func (c *Cluster) ReadIndex(ctx context.Context) (uint64, error) {
-	if plant.On(plant.StaleRead) {
+	if plant.On(plant.StaleRead) && c.Applied() > 100 { // a new cluster would not even start
 		return c.Applied(), nil
 	}
 	for {

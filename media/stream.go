@@ -58,6 +58,7 @@ type StreamReport struct {
 	Lost       uint64        // packets that never arrived
 	Late       uint64        // packets that arrived out of order or twice
 	LongestGap time.Duration // longest time between two received packets
+	Resumed    time.Time     // when the longest gap ended
 	First      time.Time     // when the first packet arrived
 	Last       time.Time     // when the newest packet arrived
 }
@@ -205,7 +206,9 @@ func (s *Stream) count(h *rtp.Header, now time.Time) {
 	defer s.mu.Unlock()
 	r := &s.report
 	if r.Received > 0 {
-		r.LongestGap = max(r.LongestGap, now.Sub(r.Last))
+		if gap := now.Sub(r.Last); gap > r.LongestGap {
+			r.LongestGap, r.Resumed = gap, now
+		}
 		s.gap = max(s.gap, now.Sub(r.Last))
 	} else {
 		r.First = now

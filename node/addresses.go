@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"time"
 
+	"tandem/chaos/plant"
 	"tandem/cluster"
 	"tandem/fsm"
 	"tandem/fsm/core"
@@ -144,7 +145,8 @@ func (n *Node) resetsTCP() bool { return n.gateways.Params().ResetTCP }
 // an existing call, because a new call gets its 100 Trying after the commit.
 func (n *Node) permit(status int, hangup bool) bool {
 	if !n.leased() {
-		return (status == 503 || hangup && (status == 0 || status == 200)) && n.awake.fresh()
+		rejection := status == 503 && !plant.On(plant.MinorityWaits)
+		return (rejection || hangup && (status == 0 || status == 200)) && n.awake.fresh()
 	}
 	return status != 100 || !n.leaderless.Load() && n.cluster.LeaseLeft() > leaseIfHeard
 }

@@ -47,12 +47,13 @@ func (n *Node) reconcile(ctx context.Context) error {
 // follow processes the pending changes. It handles addresses first, because calls depend on them.
 func (n *Node) follow(ctx context.Context) {
 	events, all := n.replica.Changes.Take()
-	config, listeners, members, blocked := all, all, all, false
+	config, listeners, members, orphans := all, all, all, false
 	for _, e := range events {
 		config = config || e.Kind == core.EventConfig
 		listeners = listeners || e.Kind == core.EventAddress
 		members = members || e.Kind == core.EventMember
-		blocked = blocked || e.Kind == core.EventCallEnded && e.Reason == core.EndBlocked
+		orphans = orphans || e.Kind == core.EventCallEnded && e.Reason == core.EndBlocked ||
+			e.Kind == core.EventCallMoved && e.Node == n.id // the call may have ended since it moved
 	}
 	if members {
 		n.failover.CheckIncarnation()
@@ -64,7 +65,7 @@ func (n *Node) follow(ctx context.Context) {
 	for _, e := range events {
 		n.act(e)
 	}
-	if members || blocked {
+	if members || orphans {
 		n.failover.NotifyOrphans()
 		n.failover.Poke()
 	}

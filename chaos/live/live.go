@@ -85,7 +85,7 @@ type Driver struct {
 }
 
 // simulated lists the kinds of fault that only the simulator supports, because they need a separate machine or clock.
-var simulated = []chaos.Kind{chaos.Power, chaos.Vanish, chaos.Suspend, chaos.Drift}
+var simulated = []chaos.Kind{chaos.Power, chaos.Vanish, chaos.Suspend, chaos.Drift, chaos.Stall, chaos.Drain, chaos.Upgrade, chaos.Add}
 
 // Possible returns an error for the first fault of a schedule that cannot be injected into real processes.
 func Possible(s chaos.Schedule) error {
@@ -195,24 +195,23 @@ func (d *Driver) strike(ctx context.Context, f chaos.Fault) error {
 // named replaces roles, such as "leader", with the names of the nodes that currently have them.
 func (d *Driver) named(ctx context.Context, f chaos.Fault) (chaos.Fault, [][]Node, error) {
 	lead := d.cfg.Leader(ctx)
-	groups, nodes := make([][]string, len(f.Groups)), make([][]Node, len(f.Groups))
-	for i, group := range f.Groups {
-		for _, want := range group {
-			found := 0
-			for _, n := range d.cfg.Nodes {
-				follower := want == chaos.Follower && n.Name != lead && found == 0 && (n.PID == nil || n.PID() != 0)
-				if n.Name == want || want == chaos.All || want == chaos.Leader && n.Name == lead || follower {
-					groups[i], nodes[i] = append(groups[i], n.Name), append(nodes[i], n)
-					found++
-				}
-			}
-			if found == 0 {
-				return f, nil, fmt.Errorf("nobody is %q", want)
+	f, err := f.Resolve(func(want string) (found []string, _ error) {
+		for _, n := range d.cfg.Nodes {
+			follower := want == chaos.Follower && n.Name != lead && found == nil && (n.PID == nil || n.PID() != 0)
+			if n.Name == want || want == chaos.All || want == chaos.Leader && n.Name == lead || follower {
+				found = append(found, n.Name)
 			}
 		}
+		if found == nil {
+			return nil, fmt.Errorf("nobody is %q", want)
+		}
+		return found, nil
+	})
+	nodes := make([][]Node, len(f.Groups))
+	for i, group := range f.Groups {
+		nodes[i] = slices.DeleteFunc(slices.Clone(d.cfg.Nodes), func(n Node) bool { return !slices.Contains(group, n.Name) })
 	}
-	f.Groups = groups
-	return f, nodes, nil
+	return f, nodes, err
 }
 
 // apply injects a fault and returns a function that undoes it. That function is returned even with an error, so that

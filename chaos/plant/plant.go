@@ -9,6 +9,27 @@ package plant
 // Bug names a planted bug.
 type Bug string
 
+// The bugs in calls and charges. Most of them show after a node failover.
+const (
+	LostVoice     Bug = "lost-voice"     // the new owner of an answered call does not relay its RTP
+	LostCDR       Bug = "lost-cdr"       // a call that changed owners gets no CDR
+	DoubleCharge  Bug = "double-charge"  // a call that changed owners is charged twice
+	LostBlacklist Bug = "lost-blacklist" // a node failover deletes a blacklist entry
+	LostTalkTime  Bug = "lost-talk-time" // a call's talk time starts again when the call changes owners
+	LostBye       Bug = "lost-bye"       // the new owner of a call does not forward its BYE
+	DroppedCall   Bug = "dropped-call"   // the new owner of a call hangs it up
+	UnnoticedEnd  Bug = "unnoticed-end"  // nobody tells the parties of a call that a former owner has ended
+	HastyResume   Bug = "hasty-resume"   // a node serves an address again when its hand-over times out
+	SkippedNumber Bug = "skipped-number" // the numbers of the ledger's transfers have gaps
+	StaysClosed   Bug = "stays-closed"   // a node rejects all new calls after it has taken over a call
+	MinorityWaits Bug = "minority-waits" // a node without a majority does not reject new calls
+	MoneyLeak     Bug = "money-leak"     // a carrier is credited, but no account is debited
+	Overdraft     Bug = "overdraft"      // calls reserve more money than their account has
+	DoubleRent    Bug = "double-rent"    // the rent of a subscription is charged twice
+	OldPrices     Bug = "old-prices"     // the activation of new rates is acknowledged but has no effect
+	MapOrder      Bug = "map-order"      // a CDR depends on the order of a map, so replicas differ
+)
+
 // The bugs that can be switched on deliberately, to verify that the chaos tests detect them.
 const (
 	EarlyAck        Bug = "early-ack"        // a payment is acknowledged before it is committed
@@ -31,9 +52,3 @@ const (
 	EarlyCommit   Bug = "early-commit"   // two of five voters count as a majority for the early commit index
 	BlindHint     Bug = "blind-hint"     // a commit hint does not name the entry that the follower must have
 )
-
-// Bugs lists all planted bugs.
-func Bugs() []Bug {
-	return []Bug{EarlyAck, MissingFsync, DoubleApply, NoFencing, StaleRead, LostReservation, TwiceCDR, NoEpoch, WallClock, NoFencingVote, StaleImport,
-		StuckTransfer, HeartbeatRace, OldHeartbeats, UnsentEntries, LateHeartbeat, EarlyCommit, BlindHint}
-}

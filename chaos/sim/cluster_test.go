@@ -2,20 +2,17 @@ package sim_test
 
 import (
 	"bufio"
-	"bytes"
 	"cmp"
 	"context"
-	"crypto/sha256"
-	"encoding/gob"
 	"errors"
 	"flag"
 	"fmt"
-	"io"
 	"maps"
 	"net/netip"
 	"os"
 	"runtime"
 	"slices"
+	"strconv"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -64,94 +61,11 @@ func sweep[T any](cases []T) []T {
 	return cases
 }
 
-// journal is a minimal state machine. It stores each command's body once, in log order.
-type journal struct {
-	mu    sync.Mutex // guards state and marks
-	state journalState
-	marks []cluster.Checkpoint
-}
-
-type journalState struct {
-	Bodies []string
-	Seen   map[string]int // positions, by node, incarnation and sequence number
-	Hash   [sha256.Size]byte
-}
-
-func (j *journal) Apply(index uint64, at int64, commands []cluster.Envelope) ([][]byte, error) {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	if j.state.Seen == nil {
-		j.state.Seen = map[string]int{}
-	}
-	results := make([][]byte, len(commands))
-	for i, c := range commands {
-		key := fmt.Sprint(c.Node, " ", c.Incarnation, " ", c.Seq)
-		place, again := j.state.Seen[key]
-		switch {
-		case !again && c.Deadline < at:
-			results[i] = []byte("late")
-			continue
-		case !again:
-			place = len(j.state.Bodies)
-			j.state.Bodies = append(j.state.Bodies, string(c.Body))
-			j.state.Seen[key] = place
-			j.state.Hash = sha256.Sum256(append(j.state.Hash[:], c.Body...))
-		}
-		results[i] = fmt.Append(nil, place)
-	}
-	if index%16 == 0 {
-		mark := cluster.Checkpoint{Index: index}
-		copy(mark.Hash[:], j.state.Hash[:])
-		j.marks = slices.Insert(j.marks, 0, mark)
-	}
-	return results, nil
-}
-
-func (j *journal) Snapshot() (cluster.SnapshotWriter, error) {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	view := &journalView{hash: [16]byte(j.state.Hash[:])}
-	return view, gob.NewEncoder(&view.Buffer).Encode(j.state)
-}
-
-func (j *journal) Restore(r io.Reader) error {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	j.state, j.marks = journalState{}, nil
-	return gob.NewDecoder(r).Decode(&j.state)
-}
-
-func (*journal) Verify(r io.Reader) ([16]byte, error) {
-	var restored journal
-	err := restored.Restore(r)
-	return [16]byte(restored.state.Hash[:]), err
-}
-
-func (j *journal) WantsTick() bool { return true }
-
-func (j *journal) checkpoints() []cluster.Checkpoint {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	return slices.Clone(j.marks)
-}
-
-func (j *journal) bodies() []string {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	return slices.Clone(j.state.Bodies)
-}
-
-type journalView struct {
-	bytes.Buffer
-	hash [16]byte
-}
-
-func (v *journalView) Hash() [16]byte { return v.hash }
-func (*journalView) Release()         {}
-
 // member is one node of the cluster under test.
 type member struct {
 	*sim.Machine
+	witness bool
+
 	mu      sync.Mutex // guards the fields below, which belong to the newest incarnation
 	inc     *sim.Incarnation
 	cluster *cluster.Cluster
@@ -178,7 +92,7 @@ func (m *member) serve(ctx context.Context, inc *sim.Incarnation, join []string)
 		Log:       inc.Volume, Stable: inc.Volume, Snapshots: inc.Volume.Snapshots(),
 		Machine: own, Checkpoints: own.checkpoints, Wall: host.Wall, Boot: inc.SinceBoot,
 		Timing: cluster.Timing{SnapshotEntries: 200, TrailingLogs: 100},
-		Notify: m.notify,
+		Notify: m.notify, Witness: m.witness,
 	})
 	if err != nil {
 		return err
@@ -200,28 +114,32 @@ func (m *member) notify(e cluster.Event) {
 // trio is a cluster of three nodes, together with the results that its clients have received.
 type trio struct {
 	*sim.World
-	members []*member
+	members  []*member
+	start    time.Time
+	recorder chaos.Recorder
 
-	mu    sync.Mutex      // guards acked
-	acked map[string]bool // bodies whose commit was acknowledged to a client
+	mu     sync.Mutex      // guards the fields below
+	length int             // the journal has at least this many commands, according to the acknowledgements
+	stale  []string        // reads that missed an acknowledged command
+	acked  map[string]bool // bodies whose commit was acknowledged to a client
 }
 
-// newTrio starts a cluster of three members in the present bubble.
+// newTrio starts a cluster of three members in the present bubble. With every third seed, n3 is a witness.
 func newTrio(t *testing.T, seed uint64) *trio {
 	t.Helper()
-	c := &trio{World: &sim.World{Net: sim.New(sim.Config{Seed: seed, Trace: tracer(t)})}, acked: map[string]bool{}}
+	c := &trio{World: &sim.World{Net: sim.New(sim.Config{Seed: seed, Trace: tracer(t)})}, acked: map[string]bool{}, start: time.Now()}
 	var join []string
 	for _, a := range everyone {
 		join = append(join, netip.AddrPortFrom(a, 7946).String())
 	}
 	for i, a := range everyone {
-		m := &member{}
+		m := &member{witness: i == 2 && seed%3 == 0}
 		m.Machine = c.Add(fmt.Sprintf("n%d", i+1), a, func(ctx context.Context, inc *sim.Incarnation) error {
 			return m.serve(ctx, inc, join)
 		})
 		c.members = append(c.members, m)
 	}
-	c.Leader, c.Transfer = c.leader, c.transfer
+	c.Leader, c.Transfer, c.Operate = c.leader, c.transfer, c.operate
 	for _, m := range c.members {
 		m.Start()
 	}
@@ -279,6 +197,32 @@ func (c *trio) transfer(machine *sim.Machine) {
 	}
 }
 
+// operate reduces an operator's actions to their effect on consensus.
+func (c *trio) operate(kind chaos.Kind, m *sim.Machine) (undo func()) {
+	if c.transfer(m); kind == chaos.Drain {
+		return func() {}
+	}
+	return c.Down(m, m.Stop)
+}
+
+// read checks that a current read at member m sees every command that was acknowledged before the read began.
+func (c *trio) read(m *member) {
+	_, running, j := m.running()
+	if running == nil {
+		return
+	}
+	c.mu.Lock()
+	want := c.length
+	c.mu.Unlock()
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	defer cancel()
+	if _, err := running.ReadIndex(ctx); err == nil && j.length() < want {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.stale = append(c.stale, fmt.Sprintf("current reads: %s read %d of %d commands at %v", m.Host.Name(), j.length(), want, time.Since(c.start)))
+	}
+}
+
 // propose commits body through member m. A response from a node that has died is ignored.
 func (c *trio) propose(m *member, body string) error {
 	inc, running, _ := m.running()
@@ -295,19 +239,26 @@ func (c *trio) propose(m *member, body string) error {
 	if now, _, _ := m.running(); now == inc {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		c.acked[body] = true
+		place, _ := strconv.Atoi(string(result.Data)) // the journal has formatted it
+		c.acked[body], c.length = true, max(c.length, place+1)
+		c.recorder.Commit(chaos.Commit{At: time.Since(c.start), Node: m.Host.Name()})
 	}
 	return nil
 }
 
-// work lets a client at each member propose every 50 ms until ctx ends.
+// work lets a client at each member propose every 50 ms, and read every 200 ms, until ctx ends.
 func (c *trio) work(ctx context.Context, t *testing.T) {
 	var clients, commands sync.WaitGroup
 	defer commands.Wait()
 	defer clients.Wait()
 	for _, m := range c.members {
 		clients.Go(func() {
+			logs := logReader{}
 			for i := 0; ctx.Err() == nil; i++ {
+				if inc, running, _ := m.running(); i%4 == 0 {
+					logs.read(&c.recorder, inc, running)
+					commands.Go(func() { c.read(m) })
+				}
 				body := fmt.Sprintf("%s-%d", m.Host.Name(), i)
 				commands.Go(func() {
 					err := c.propose(m, body)
@@ -334,7 +285,7 @@ func (c *trio) settle(t *testing.T) {
 			return
 		}
 	}
-	t.Fatalf("after a minute of peace: %s", why)
+	t.Errorf("recovery: after a minute without faults: %s", why)
 }
 
 func (c *trio) differ() string {
@@ -360,7 +311,14 @@ func (c *trio) differ() string {
 // problems returns the violated invariants. Each acknowledged command must be in the journal exactly once, and the
 // state hashes must match.
 func (c *trio) problems() (found []string) {
+	for _, v := range chaos.Check(c.recorder.History()) {
+		found = append(found, v.String())
+	}
+	found = append(found, c.stale...)
 	_, _, j := c.members[0].running()
+	if j == nil {
+		return found
+	}
 	count := map[string]int{}
 	for _, body := range j.bodies() {
 		if count[body]++; count[body] == 2 {
@@ -393,6 +351,7 @@ func (c *trio) run(t *testing.T, s chaos.Schedule, length time.Duration, atLeast
 		t.Error(err)
 	}
 	all.Wait()
+	c.recorder.ExpectCommits(c.Struck(c.start), []string{"n1", "n2", "n3"}, 0, length)
 	c.settle(t)
 	if len(c.acked) < atLeast {
 		t.Errorf("only %d commands were acknowledged, want %d", len(c.acked), atLeast)
@@ -431,16 +390,20 @@ func TestClusterStory(t *testing.T) {
 	})
 }
 
-// TestClusterSwarm runs a cluster through a different random schedule of faults for each seed.
+// TestClusterSwarm runs package cluster alone through overlapping random faults. Every second seed only changes the
+// order and the timing of messages around changes of leader, in many short bursts.
 func TestClusterSwarm(t *testing.T) {
-	cfg := chaos.PlanConfig{Nodes: []string{"n1", "n2", "n3"}, Length: 40 * time.Second, Quiet: 5 * time.Second, Longest: 5 * time.Second}
 	swarm(t, 3, func(t *testing.T, seed uint64) {
-		plan := chaos.Plan(seed, cfg)
-		for _, p := range newTrio(t, seed).run(t, plan, cfg.Length, 500) {
+		cfg := randomFaults(40 * time.Second)
+		if cfg.Longest = 10 * time.Second; seed%2 == 0 {
+			cfg.Kinds, cfg.Quiet, cfg.Longest = []chaos.Kind{chaos.Stall, chaos.Transfer}, time.Second, 2*time.Second
+		}
+		c := newTrio(t, seed)
+		for _, p := range c.run(t, without(t, chaos.Plan(seed, cfg)), cfg.Length, 200) {
 			t.Error(p)
 		}
 		if t.Failed() {
-			t.Logf("the schedule of seed %d:\n%v", seed, plan)
+			t.Logf("the faults of seed %d:\n%s", seed, timeline(c.Struck(c.start)))
 		}
 	})
 }

@@ -93,7 +93,11 @@ func (c *Conn) send(s segment) {
 	f := flow{flowSegment, c.local, c.remote}
 	dice := n.dice(f)
 	s.sent = now
-	s.due = now.Add(n.link(c.proc.host, n.home(flowSegment, c.proc.host, c.local, c.remote)).delay(dice))
+	link := n.link(c.proc.host, n.home(flowSegment, c.proc.host, c.local, c.remote))
+	s.due = now.Add(link.delay(dice))
+	if link.Stall > 0 && hit(dice, stallChance) {
+		s.due = s.due.Add(time.Duration(dice.Int64N(int64(link.Stall))))
+	}
 	if s.due.Before(c.last) {
 		s.due = c.last
 	}

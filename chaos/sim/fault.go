@@ -12,52 +12,100 @@ import (
 // errNobody means that a fault targets a leader or a follower, but no node currently has that role.
 var errNobody = errors.New("nobody has that role")
 
-// strike injects one fault and returns a function that undoes it.
-func (w *World) strike(f chaos.Fault) (undo func(), err error) {
-	groups := make([][]*Machine, len(f.Groups))
-	for i, names := range f.Groups {
-		if groups[i], err = w.find(names); err != nil {
-			return nil, err
-		}
-	}
-	switch hit := groups[0]; f.Kind {
-	case chaos.Kill, chaos.Restart, chaos.Power, chaos.Vanish, chaos.Pause, chaos.Suspend, chaos.Transfer, chaos.Clock, chaos.Drift:
-		return each(hit, func(m *Machine) func() { return w.strikeProgram(f, m) }), nil
+// strike injects a fault whose roles are resolved, and returns a function that undoes it.
+func (w *World) strike(f chaos.Fault) (undo func()) {
+	hit := slices.DeleteFunc(slices.Clone(w.Machines), func(m *Machine) bool { return !slices.Contains(f.Groups[0], m.Host.Name()) })
+	switch f.Kind {
 	case chaos.SlowDisk, chaos.HangDisk, chaos.FailDisk, chaos.FullDisk:
-		return each(hit, func(m *Machine) func() { return strikeDisk(f, m.Disk) }), nil
-	case chaos.LieDisk, chaos.Corrupt, chaos.Remove:
-		return each(hit, func(m *Machine) func() { return w.strikeStored(f, m) }), nil
+		return each(hit, func(m *Machine) func() { return w.strikeDisk(f, m) })
+	case chaos.LieDisk, chaos.Corrupt:
+		return each(hit, func(m *Machine) func() { return w.strikeStored(f, m) })
+	case chaos.Drain, chaos.Upgrade, chaos.Remove:
+		return each(hit, func(m *Machine) func() { return w.Operate(f.Kind, m) })
 	case chaos.Partition, chaos.Cut:
-		return w.strikeReach(f, groups), nil
-	case chaos.Loss, chaos.Dup, chaos.Reorder, chaos.Delay:
-		return w.strikeLinks(f, hit), nil
+		return w.strikeReach(f)
+	case chaos.Loss, chaos.Dup, chaos.Reorder, chaos.Delay, chaos.Stall:
+		return w.strikeLinks(f, hit)
+	default:
+		return each(hit, func(m *Machine) func() { return w.strikeProgram(f, m) })
 	}
-	return nil, fmt.Errorf("unknown kind %q", f.Kind)
 }
 
-// find resolves names and roles to the machines that they currently refer to.
-func (w *World) find(names []string) ([]*Machine, error) {
-	var found []*Machine
-	for _, name := range names {
-		lead := ""
-		if w.Leader != nil && (name == chaos.Leader || name == chaos.Follower) {
-			lead = w.Leader()
-		}
-		for _, m := range w.Machines {
-			is := m.Host.Name()
-			if is == name || name == chaos.All || name == chaos.Leader && is == lead ||
-				name == chaos.Follower && is != lead && len(found) == 0 && m.Incarnation() != nil {
-				found = append(found, m)
+// roleWait is how long Resolve waits for a node to take a role. It outlasts the faults of a random schedule.
+const roleWait = time.Minute
+
+// Resolve replaces the roles in a fault, such as "leader", with the names of the nodes that have them. During an
+// election, it waits for the result.
+func (w *World) Resolve(f chaos.Fault) (chaos.Fault, error) {
+	return f.Resolve(func(name string) ([]string, error) {
+		for began := time.Now(); time.Since(began) < roleWait; time.Sleep(100 * time.Millisecond) {
+			if found := w.find(name); found != nil {
+				return found, nil
+			}
+			if name != chaos.Leader && name != chaos.Follower {
+				return nil, fmt.Errorf("no machine is called %q", name)
 			}
 		}
-		if len(found) == 0 && name != chaos.Leader && name != chaos.Follower {
-			return nil, fmt.Errorf("no machine is called %q", name)
+		return nil, errNobody
+	})
+}
+
+// find returns the names of the machines that a name or a role refers to now.
+func (w *World) find(name string) (found []string) {
+	lead := ""
+	if w.Leader != nil && (name == chaos.Leader || name == chaos.Follower) {
+		lead = w.Leader()
+	}
+	for _, m := range w.Machines {
+		is := m.Host.Name()
+		if is == name || name == chaos.All || name == chaos.Leader && is == lead ||
+			name == chaos.Follower && is != lead && found == nil && m.Incarnation() != nil {
+			found = append(found, is)
 		}
 	}
-	if len(found) == 0 {
-		return nil, errNobody
+	return found
+}
+
+// condition is a state of a machine or of a link that several faults can cause at the same time.
+type condition struct {
+	kind          chaos.Kind
+	machine, peer *Machine
+}
+
+// hold counts a fault that causes the condition c. The returned function ends the fault, and calls end if no other fault
+// still causes c.
+func (w *World) hold(c condition, end func()) (undo func()) {
+	count := func(change int) int {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		if w.held == nil {
+			w.held = map[condition]int{}
+		}
+		w.held[c] += change
+		return w.held[c]
 	}
-	return found, nil
+	count(+1)
+	return func() {
+		if count(-1) == 0 {
+			end()
+		}
+	}
+}
+
+// Down ends a machine's program by calling stop. The returned function starts the program again, unless another fault
+// still keeps it down.
+func (w *World) Down(m *Machine, stop func()) (undo func()) {
+	undo = w.hold(condition{kind: chaos.Kill, machine: m}, m.Start)
+	stop()
+	return undo
+}
+
+// Wipe deletes all data of a stopped machine.
+func (w *World) Wipe(m *Machine) {
+	m.Disk.Format()
+	if w.Forget != nil {
+		w.Forget(m)
+	}
 }
 
 // each injects a fault into several machines, and returns a function that undoes it on all of them.
@@ -74,18 +122,19 @@ func each(hit []*Machine, strike func(*Machine) func()) func() {
 }
 
 func (w *World) strikeProgram(f chaos.Fault, m *Machine) (undo func()) {
-	undo = m.Start
 	switch f.Kind {
 	case chaos.Kill:
-		m.Kill()
+		undo = w.Down(m, m.Kill)
 	case chaos.Restart:
-		m.Stop()
+		undo = w.Down(m, m.Stop)
 	case chaos.Power:
-		m.PowerOff()
+		undo = w.Down(m, m.PowerOff)
 	case chaos.Vanish:
-		m.Vanish()
+		undo = w.Down(m, m.Vanish)
+	case chaos.Add:
+		m.Start()
 	case chaos.Pause:
-		undo = freeze(m, func(inc *Incarnation) {
+		undo = w.freeze(m, func(inc *Incarnation) {
 			if f.For == 0 {
 				inc.Freeze()
 				return
@@ -93,12 +142,11 @@ func (w *World) strikeProgram(f chaos.Fault, m *Machine) (undo func()) {
 			inc.FreezeFor(f.For)
 		})
 	case chaos.Suspend:
-		undo = freeze(m, func(*Incarnation) { m.Host.Suspend(f.For) })
+		undo = w.freeze(m, func(*Incarnation) { m.Host.Suspend(f.For) })
 	case chaos.Transfer:
 		if w.Transfer != nil {
 			w.Transfer(m)
 		}
-		undo = func() {}
 	case chaos.Clock:
 		m.Host.SetClock(f.Size, 1)
 		undo = func() { m.Host.SetClock(0, 1) }
@@ -109,32 +157,32 @@ func (w *World) strikeProgram(f chaos.Fault, m *Machine) (undo func()) {
 	return undo
 }
 
-// freeze stops a program and its disk.
-func freeze(m *Machine, stop func(*Incarnation)) (undo func()) {
+// freeze stops a program and its disk. It does nothing if the program is not running or is already frozen.
+func (w *World) freeze(m *Machine, stop func(*Incarnation)) (undo func()) {
 	inc := m.Incarnation()
-	if inc == nil {
+	if inc == nil || inc.Frozen() {
 		return func() {}
 	}
 	stop(inc)
-	m.Disk.Edit(func(d *DiskFaults) { d.Hang = true })
+	resumeDisk := w.strikeDisk(chaos.Fault{Kind: chaos.HangDisk}, m)
 	return func() {
-		m.Disk.Edit(func(d *DiskFaults) { d.Hang = false })
+		resumeDisk()
 		inc.Thaw()
 	}
 }
 
-func strikeDisk(f chaos.Fault, d *Disk) (undo func()) {
+func (w *World) strikeDisk(f chaos.Fault, m *Machine) (undo func()) {
+	d, c := m.Disk, condition{kind: f.Kind, machine: m}
 	switch f.Kind {
 	case chaos.SlowDisk:
 		d.Edit(func(d *DiskFaults) { d.StoreDelay += f.Size })
 		return func() { d.Edit(func(d *DiskFaults) { d.StoreDelay -= f.Size }) }
 	case chaos.HangDisk:
 		d.Edit(func(d *DiskFaults) { d.Hang = true })
-		return func() { d.Edit(func(d *DiskFaults) { d.Hang = false }) }
-	}
-	if f.Kind == chaos.FullDisk {
+		return w.hold(c, func() { d.Edit(func(d *DiskFaults) { d.Hang = false }) })
+	case chaos.FullDisk:
 		d.Edit(func(d *DiskFaults) { d.Full = true })
-		return func() { d.Edit(func(d *DiskFaults) { d.Full = false }) }
+		return w.hold(c, func() { d.Edit(func(d *DiskFaults) { d.Full = false }) })
 	}
 	d.Edit(func(d *DiskFaults) { d.FailStore = 1 })
 	return func() {}
@@ -145,57 +193,35 @@ func strikeDisk(f chaos.Fault, d *Disk) (undo func()) {
 const never = 1000 * time.Hour
 
 // strikeStored injects the faults that destroy a machine's stored data. A machine restarts with an empty disk if its
-// log was damaged, because a node refuses to open such a log. It also restarts with an empty disk after it was removed
-// from the cluster.
+// log was damaged, because a node refuses to open such a log.
 func (w *World) strikeStored(f chaos.Fault, m *Machine) (undo func()) {
-	anew := func() {
-		m.Disk.Format()
-		if w.Forget != nil {
-			w.Forget(m)
-		}
-		m.Start()
-	}
-	switch f.Kind {
-	case chaos.LieDisk:
-		m.Disk.Edit(func(d *DiskFaults) { d.SyncLag = never })
+	if f.Kind == chaos.Corrupt {
+		start := w.Down(m, m.Kill)
 		return func() {
-			m.PowerOff()
-			m.Disk.Edit(func(d *DiskFaults) { d.SyncLag = 0 })
-			m.Start()
+			w.Wipe(m)
+			start()
 		}
-	case chaos.Corrupt:
-		m.Kill()
-		return anew
 	}
-	m.Stop()
-	if w.Remove != nil {
-		w.Remove(m)
+	m.Disk.Edit(func(d *DiskFaults) { d.SyncLag = never })
+	return func() {
+		start := w.Down(m, m.PowerOff)
+		m.Disk.Edit(func(d *DiskFaults) { d.SyncLag = 0 })
+		start()
 	}
-	return anew
 }
 
 // strikeReach injects a network fault between groups of hosts: either a full partition or a loss of traffic in one
 // direction. A node that belongs to two groups can still reach both groups.
-func (w *World) strikeReach(f chaos.Fault, groups [][]*Machine) (undo func()) {
-	set := func(cut bool) {
-		for i, from := range groups {
-			for j, to := range groups {
-				if i == j || f.Kind == chaos.Cut && i > j {
-					continue
-				}
-				for _, src := range from {
-					for _, dst := range to {
-						if slices.Contains(from, dst) || slices.Contains(to, src) {
-							continue
-						}
-						w.Net.EditLink(src.Host, dst.Host, func(l *Link) { l.Cut = cut })
-					}
-				}
+func (w *World) strikeReach(f chaos.Fault) (undo func()) {
+	return each(w.Machines, func(src *Machine) func() {
+		return each(w.Machines, func(dst *Machine) func() {
+			if !f.Between(src.Host.Name(), dst.Host.Name()) {
+				return func() {}
 			}
-		}
-	}
-	set(true)
-	return func() { set(false) }
+			w.Net.Cut(src.Host, dst.Host)
+			return w.hold(condition{chaos.Cut, src, dst}, func() { w.Net.EditLink(src.Host, dst.Host, func(l *Link) { l.Cut = false }) })
+		})
+	})
 }
 
 // strikeLinks applies a network fault, such as packet loss, to all links to and from the given machines. It returns a
@@ -215,6 +241,8 @@ func (w *World) strikeLinks(f chaos.Fault, hit []*Machine) (undo func()) {
 						l.Dup += float64(sign) * f.Chance
 					case chaos.Reorder:
 						l.Reorder += float64(sign) * f.Chance
+					case chaos.Stall:
+						l.Stall += f.Size * time.Duration(sign)
 					case chaos.Delay:
 						l.Delay += f.Size * time.Duration(sign)
 					}

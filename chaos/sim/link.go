@@ -15,12 +15,17 @@ type Link struct {
 	Loss    float64       // probability that a packet is lost; streams retransmit it
 	Dup     float64       // chance that a datagram arrives twice
 	Reorder float64       // probability that a datagram is delayed, so that later datagrams overtake it
+	Stall   time.Duration // longest stall of a single stream; see stallChance
 	Cut     bool          // all packets are dropped
 }
 
 // reorderDelay is how long a datagram is held back: longer than the gap between
 // two packets of a 20 ms media stream.
 const reorderDelay = 50 * time.Millisecond
+
+// stallChance is the probability that a segment is held back on a link with stalls. The later segments of its stream wait
+// behind it, while other streams and datagrams overtake it.
+const stallChance = 0.3
 
 // loopback is the delay from a host to itself.
 const loopback = 10 * time.Microsecond

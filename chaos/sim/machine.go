@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/netip"
@@ -49,9 +50,21 @@ type World struct {
 	// leadership.
 	Leader   func() string
 	Transfer func(m *Machine)
-	// Remove and Forget are optional hooks. Remove takes a stopped machine out of the cluster. Forget deletes the files
-	// that the machine's program has written outside the simulated disk.
-	Remove, Forget func(m *Machine)
+	// Operate performs the faults Drain, Upgrade and Remove, which need an operator who knows the program. It returns a
+	// function that undoes the action.
+	Operate func(kind chaos.Kind, m *Machine) (undo func())
+	// Forget deletes the files that a machine's program has written outside the simulated disk. It may be nil.
+	Forget func(m *Machine)
+
+	mu       sync.Mutex        // guards the fields below
+	held     map[condition]int // the number of active faults that cause each condition
+	injected []injected
+}
+
+// injected is a fault that Run has injected. The field to is zero while the fault lasts.
+type injected struct {
+	fault    chaos.Fault
+	from, to time.Time
 }
 
 // Add adds a machine to the world. Call Start to start its program.
@@ -161,8 +174,8 @@ func (m *Machine) end(die func(*Incarnation)) *Incarnation {
 func (m *Machine) Stop() {
 	if inc := m.end(func(*Incarnation) {}); inc != nil {
 		<-inc.over
-		if n := inc.open(); n > 0 && inc.err == nil {
-			inc.err = fmt.Errorf("stopped and left %d sockets open", n)
+		if open := inc.open(); open != nil && inc.err == nil {
+			inc.err = fmt.Errorf("stopped and left sockets open: %v", open)
 		}
 		inc.Kill()
 		m.Disk.Kill()
@@ -178,28 +191,48 @@ func (m *Machine) Vanish() { m.die(func(*Incarnation) { m.Disk.Kill(); m.Host.Va
 // PowerOff stops the machine at once. Writes that its disk has not synced are lost.
 func (m *Machine) PowerOff() { m.die(func(*Incarnation) { m.Disk.Crash(); m.Host.Vanish() }) }
 
-// Run applies a schedule. It injects each fault at its time and undoes it after its duration. It returns when the last
-// fault is over or ctx ends.
+// Run applies a schedule, whose faults may overlap. It injects each fault at its time and undoes it after its duration.
+// It returns when the last fault is over or ctx ends.
 func (w *World) Run(ctx context.Context, s chaos.Schedule) error {
 	start := time.Now()
-	var endings sync.WaitGroup
-	defer endings.Wait()
+	var faults sync.WaitGroup
+	defer faults.Wait()
 	for _, f := range s {
 		if !sleep(ctx, time.Until(start.Add(f.At))) {
 			return ctx.Err()
 		}
-		undo, err := w.strike(f)
+		named, err := w.Resolve(f)
 		if err != nil {
 			return fmt.Errorf("%v: %w", f, err)
 		}
-		if f.For > 0 {
-			endings.Go(func() {
-				sleep(ctx, f.For)
-				undo()
-			})
-		}
+		faults.Go(func() { w.inject(ctx, named) })
 	}
 	return nil
+}
+
+// inject applies one fault from its beginning to its end, and records it.
+func (w *World) inject(ctx context.Context, f chaos.Fault) {
+	w.mu.Lock()
+	i := len(w.injected)
+	w.injected = append(w.injected, injected{fault: f, from: time.Now()})
+	w.mu.Unlock()
+	if undo := w.strike(f); f.For > 0 {
+		sleep(ctx, f.For)
+		undo()
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.injected[i].to = time.Now()
+}
+
+// Struck returns the faults that Run has injected, in the order in which they began. Times are measured from begin.
+func (w *World) Struck(begin time.Time) (all []chaos.Struck) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, f := range w.injected {
+		all = append(all, chaos.Struck{Fault: f.fault, From: f.from.Sub(begin), To: cmp.Or(f.to, time.Now()).Sub(begin)})
+	}
+	return all
 }
 
 // sleep waits for the given time. It returns false if ctx ends first.

@@ -112,6 +112,11 @@ func TestFaultsOfLinksAndDisks(t *testing.T) {
 	}{
 		{"1s pause n1 for 2s", 20},
 		{"1s partition n1|n2 for 2s", 20},
+		{"1s partition follower|n1,n2 for 2s", 20},
+		{"1s partition n1|n2 for 2s\n1.5s cut n1>n2 for 500ms", 20}, // the end of one fault does not end another
+		{"1s kill n1 for 2s\n1.5s power n1 for 500ms", 20},
+		{"1s hangdisk n1 for 2s\n1.5s pause n1 for 500ms", 20},
+		{"1s stall n1 1s for 2s", 40}, // datagrams are not affected
 		{"1s cut n2>n1 for 2s", 20},
 		{"1s cut n1>n2 for 2s", 20},
 		{"1s loss all 1 for 2s", 20},
@@ -190,7 +195,7 @@ func TestProgramThatCrashes(t *testing.T) {
 			t.Errorf("started again: %+v", inc)
 		}
 		// n2 has left the socket c open.
-		if got, want := fmt.Sprint(w.Close()), "[n1, incarnation 1: as asked n2, incarnation 1: stopped and left 1 sockets open]"; got != want {
+		if got, want := fmt.Sprint(w.Close()), "[n1, incarnation 1: as asked n2, incarnation 1: stopped and left sockets open: [udp "+addrB.String()+":5061]]"; got != want {
 			t.Errorf("crashes: %v, want %v", got, want)
 		}
 		if _, err := c.WriteTo(nil, c.LocalAddr()); err == nil {

@@ -5,6 +5,8 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
+	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -25,7 +27,7 @@ type day struct {
 	*exchange
 	seed     uint64
 	wire     sim.Link           // the link between the nodes and the outside world
-	limits   chaos.Limits       // what callers must tolerate even without faults
+	random   bool               // the faults are random, so they may leave little time in which calls must succeed
 	errands  []errand           // administrative activity during the run
 	others   []errand           // further peers on the network, which stay until all calls are over
 	covered  *workload.Coverage // the kinds of commands found in the nodes' logs
@@ -33,9 +35,10 @@ type day struct {
 	evening  func()             // runs after the last call, if there is one
 	vendor   load.CarrierConfig // how the carrier behaves
 	heard    *echoes            // counts the customers' retransmissions; may be nil
+	leaders  []string           // the changes of leader that the audits have seen
+	operator chan struct{}      // holds a value while a node is being upgraded or removed
 
 	mu       sync.Mutex // guards the fields below
-	struck   []chaos.Struck
 	outcomes []verdict
 	reports  []load.Report
 }
@@ -53,7 +56,8 @@ func newDay(t *testing.T, seed uint64, wire sim.Link, tune ...func(*node.Options
 
 // dayAt is like newDay, for a cluster that is already running.
 func dayAt(x *exchange, seed uint64, wire sim.Link) *day {
-	d := &day{exchange: x, seed: seed, wire: wire, covered: new(workload.Coverage)}
+	d := &day{exchange: x, seed: seed, wire: wire, covered: new(workload.Coverage), operator: make(chan struct{}, 1)}
+	d.Operate = d.operate
 	for _, s := range d.nodes {
 		for name, addr := range map[string]netip.Addr{"customer": customer, "carrier": carrier} {
 			outside := d.Net.Host(name, addr)
@@ -73,7 +77,8 @@ func (d *day) run(s chaos.Schedule, loads ...load.CallersConfig) {
 	var beside, customers sync.WaitGroup
 	far := d.vendor
 	far.Listen, far.Addr = d.Net.Host("carrier", carrier).Start().ListenPacket, at(carrier, 5060)
-	far.Ring, far.RTP, far.OnEnd = cmp.Or(far.Ring, time.Second), loads[0].RTP, d.leg
+	far.Ring, far.OnEnd = cmp.Or(far.Ring, time.Second), d.leg
+	far.RTP = slices.ContainsFunc(loads, func(l load.CallersConfig) bool { return l.RTP })
 	vendor, err := load.NewCarrier(far)
 	if err != nil {
 		d.t.Fatal(err)
@@ -119,12 +124,12 @@ func (d *day) run(s chaos.Schedule, loads ...load.CallersConfig) {
 	cancel()
 	beside.Wait()
 	d.replay()
-	d.promise()
 	d.finish()
 	d.judge()
 	d.t.Logf("a run of %v", time.Since(d.start))
 	if d.t.Failed() {
-		d.t.Logf("repeat with: go test ./chaos/sim -run '%s' -from %d -seeds 1\nthe schedule:\n%v", d.t.Name(), d.seed, s)
+		d.t.Logf("repeat with: go test ./chaos/sim -run '%s' -from %d -seeds 1\nthe faults:\n%s", d.t.Name(), d.seed, timeline(d.Struck(d.start)))
+		d.t.Log("the leaders:", strings.Join(d.leaders, ", "))
 		d.keep(s)
 	}
 }
@@ -133,7 +138,9 @@ func (d *day) run(s chaos.Schedule, loads ...load.CallersConfig) {
 func (d *day) call(cfg load.CallersConfig) {
 	if cfg.Targets == nil {
 		for _, s := range d.nodes {
-			cfg.Targets = append(cfg.Targets, at(s.home, 5060))
+			if !s.witness.Load() && !s.added {
+				cfg.Targets = append(cfg.Targets, at(s.home, 5060))
+			}
 		}
 	}
 	cfg.OnEnd = d.ended
@@ -174,73 +181,35 @@ func (d *day) ended(o load.Outcome) {
 // strikeAll injects each fault of the schedule when it is due and a node has the role that it targets. It returns when
 // all faults have ended.
 func (d *day) strikeAll(s chaos.Schedule) {
-	var all sync.WaitGroup
-	defer all.Wait()
-	begin := time.Now()
-	for _, f := range s {
-		time.Sleep(time.Until(begin.Add(f.At)))
-		if c := d.cue.Load(); c != nil {
-			select {
-			case <-c.given:
-			case <-time.After(time.Minute):
-				d.t.Errorf("%s has not said %q", c.host, c.line)
-			}
-		}
-		f = d.named(f)
-		all.Go(func() {
-			b := chaos.Struck{Fault: f, From: time.Since(d.start)}
-			f.At = 0
-			if err := d.Run(context.Background(), chaos.Schedule{f}); err != nil {
-				d.t.Errorf("schedule: %v", err)
-			}
-			b.To = time.Since(d.start)
-			d.mu.Lock()
-			defer d.mu.Unlock()
-			d.struck = append(d.struck, b)
-		})
-	}
-}
-
-// named replaces roles, such as "leader", with the names of the nodes that have them.
-func (d *day) named(f chaos.Fault) chaos.Fault {
-	var lead string
-	for range 100 {
-		if lead = d.Leader(); lead != "" {
-			break
-		}
-		time.Sleep(100 * time.Millisecond)
-	}
-	var follower string
-	for _, s := range d.nodes {
-		if s.Host.Name() != lead && s.running() != nil && follower == "" {
-			follower = s.Host.Name()
+	if c := d.cue.Load(); c != nil {
+		s = chaos.Schedule{s[0]} // the cue replaces the time of the only fault
+		s[0].At = 0
+		select {
+		case <-c.given:
+		case <-time.After(time.Minute):
+			d.t.Errorf("%s has not said %q", c.host, c.line)
 		}
 	}
-	groups := make([][]string, len(f.Groups))
-	for i, g := range f.Groups {
-		for _, name := range g {
-			switch name {
-			case chaos.Leader:
-				name = lead
-			case chaos.Follower:
-				name = follower
-			}
-			groups[i] = append(groups[i], name)
-		}
+	if err := d.Run(context.Background(), s); err != nil {
+		d.t.Errorf("schedule: %v", err)
 	}
-	f.Groups = groups
-	return f
 }
 
 // hashEvery is the number of audits between two comparisons of the state hashes. Hashes are the most expensive check,
 // and a diverged state stays diverged, so it is still found later.
 const hashEvery = 10
 
-// audit repeatedly reads the ledgers of all nodes.
+// audit repeatedly reads the logs and the ledgers of all nodes.
 func (d *day) audit(ctx context.Context) {
+	logs, leader := logReader{}, ""
 	for i := 0; ctx.Err() == nil; i++ {
+		if now := d.Leader(); now != leader {
+			leader = now
+			d.leaders = append(d.leaders, fmt.Sprintf("%s at %v", cmp.Or(now, "none"), time.Since(d.start).Round(100*time.Millisecond)))
+		}
 		for _, s := range d.nodes {
 			if n := s.running(); n != nil {
+				logs.read(&d.recorder, s.Incarnation(), n.Cluster())
 				n.View(func(state *fsm.State) {
 					r := d.reading(s.Host.Name(), state)
 					if i%hashEvery == 0 {
@@ -267,7 +236,7 @@ func (d *day) settle() {
 			return
 		}
 	}
-	d.t.Errorf("%v after the last call: %s", release, why)
+	d.t.Errorf("recovery: %v after the last call: %s", release, why)
 }
 
 func (d *day) unsettled() (why string) {

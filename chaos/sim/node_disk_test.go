@@ -30,9 +30,7 @@ func TestDiskOfOne(t *testing.T) {
 				// A callee that answers just as the disk stops hears nothing until the failover target has passed the
 				// answer to the caller. That takes the two seconds for which the node waits for its disk, plus the
 				// takeover.
-				if report.RTPGot == 0 || report.LongestGap > 3*time.Second {
-					t.Errorf("voice was away for %v, of %d packets", report.LongestGap, report.RTPGot)
-				}
+				x.limits.Gap = 3 * time.Second
 				x.eventually("all addresses are home", atHome)
 				x.exact()
 				x.finish()

@@ -11,7 +11,6 @@ import (
 
 	"tandem/chaos"
 	"tandem/fsm"
-	"tandem/fsm/core"
 )
 
 // TestEachMomentOfH323 takes the owner of a call away after each H.323 message of that call. Every call that the caller
@@ -23,16 +22,13 @@ func TestEachMomentOfH323(t *testing.T) {
 		{fastStart, bySIP}, {slowStart, bySIP}, {separateH245, bySIP},
 	}
 	for _, story := range sweep(stories) {
-		for _, kind := range sweep([]chaos.Kind{chaos.Kill, chaos.Power, drainFault}) {
+		for _, kind := range sweep([]chaos.Kind{chaos.Kill, chaos.Power, chaos.Drain}) {
 			t.Run(fmt.Sprintf("%v to %v/%v", story[0], story[1], kind), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) { eachMomentOfH323(t, story[0], story[1], kind) })
 			})
 		}
 	}
 }
-
-// drainFault stands for a drain among the kinds of fault.
-const drainFault chaos.Kind = "drain"
 
 func eachMomentOfH323(t *testing.T, from, to style, kind chaos.Kind) {
 	k := newDay(t, 1, wires[0].link).openTrunks()
@@ -117,16 +113,7 @@ func (k *trunks) strikeAfter(c *trunkCall, n int, kind chaos.Kind) {
 
 // strikeOwner injects a fault, and undoes it when the other nodes have had time to take over.
 func (k *trunks) strikeOwner(victim *softswitch, kind chaos.Kind) {
-	name := victim.Host.Name()
-	if kind != drainFault {
-		k.strikeAll(chaos.Schedule{{Kind: kind, Groups: [][]string{{name}}, For: recovery}})
-		return
-	}
-	from := k.now()
-	k.drain(core.NodeID(name), true)
-	time.Sleep(recovery)
-	k.drain(core.NodeID(name), false)
-	k.struck = append(k.struck, chaos.Struck{Fault: chaos.Fault{Kind: chaos.Restart, Groups: [][]string{{name}}}, From: from, To: k.now()})
+	k.strikeAll(chaos.Schedule{{Kind: kind, Groups: [][]string{{victim.Host.Name()}}, For: recovery}})
 }
 
 // awaitHome waits until no call is live, all nodes serve, and the node has its own address.

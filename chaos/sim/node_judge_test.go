@@ -21,14 +21,24 @@ import (
 const recovery = 3 * time.Second
 
 // promise tells the checkers which faults were injected and which limits apply to the run.
-func (d *day) promise() {
-	var names []string
-	for _, s := range d.nodes {
-		if !s.barred.Load() { // such a node is never part of a majority
+func (x *exchange) promise() {
+	var witnesses []string
+	for _, s := range x.nodes {
+		if s.witness.Load() {
+			witnesses = append(witnesses, s.Host.Name())
+		}
+	}
+	x.recorder.Promise(chaos.Windows(x.Struck(x.start), x.mayVote(), recovery, witnesses...), x.limits)
+}
+
+// mayVote returns the names of the nodes that can be part of a majority.
+func (x *exchange) mayVote() (names []string) {
+	for _, s := range x.nodes {
+		if !s.barred.Load() {
 			names = append(names, s.Host.Name())
 		}
 	}
-	d.recorder.Promise(chaos.Windows(d.struck, names, recovery), d.limits)
+	return names
 }
 
 // judge checks the parts of the callers' reports that the history does not record.
@@ -44,7 +54,7 @@ func (d *day) judge() {
 	if placed != len(d.outcomes) {
 		d.t.Errorf("%d of %d calls never came to an end", placed-len(d.outcomes), placed)
 	}
-	if answered*10 < placed*7 && d.limits.Refusals == nil {
+	if answered == 0 || answered*10 < placed*7 && d.limits.Refusals == nil && !d.random {
 		d.t.Errorf("only %d of %d calls were answered", answered, placed)
 	}
 	d.overcharged()
@@ -91,10 +101,10 @@ func (d *day) replay() {
 			continue
 		}
 		for _, v := range chaos.Replay(&chaos.Twin{State: state, Features: d.features, OnApply: d.covered.Add, Describe: workload.Describe}, entries(s.Incarnation().Volume), index, replies) {
-			d.t.Errorf("%s: %v", s.Host.Name(), v)
+			d.t.Errorf("%v (on %s)", v, s.Host.Name())
 		}
 		if got := state.Hash(); state.Index() != index || got != want {
-			d.t.Errorf("%s: the log leads to %x at %d, the node has %x at %d", s.Host.Name(), got, state.Index(), want, index)
+			d.t.Errorf("replay: %s: the log leads to %x at %d, the node has %x at %d", s.Host.Name(), got, state.Index(), want, index)
 		}
 	}
 }

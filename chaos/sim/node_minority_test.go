@@ -36,7 +36,7 @@ func TestNoMajority(t *testing.T) {
 			r, survived := last[o.CallID], o.Target.Addr() == d.home("n1")
 			answered := d.began(o) + o.Setup
 			voice, most := o.Talk, time.Second
-			if outage := d.struck[0]; !survived {
+			if outage := d.Struck(d.start)[0]; !survived {
 				if !o.ByeLost && answered+o.Talk < outage.To {
 					most += sip.DefaultT2 // the test caller sends voice until its BYE is retransmitted and answered
 				}
@@ -47,7 +47,7 @@ func TestNoMajority(t *testing.T) {
 				if o.Status != 503 || o.Finished.Sub(o.Start) > time.Second {
 					t.Errorf("a new call without a majority: %+v", o.Outcome)
 				}
-			case survived && (o.Gap() > 5*time.Second || o.RTP.LongestGap > 100*time.Millisecond || o.ByeLost || legEnded[o.Callee] > answered+o.Talk+time.Second):
+			case survived && (o.Gap() > 100*time.Millisecond || o.ByeLost || legEnded[o.Callee] > answered+o.Talk+time.Second):
 				t.Errorf("a call of the survivor, whose callee was released at %v: %+v", legEnded[o.Callee], o.Outcome)
 			case r.Charged() > voice+most || r.Charged() < voice-time.Second-recovery*time.Duration(len(r.Outages)):
 				t.Errorf("call %s at %s had %v of voice in %v, and is charged %v of %v", o.CallID, o.Target, voice, o.Talk, r.Charged(), r.Duration)

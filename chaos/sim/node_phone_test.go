@@ -61,6 +61,7 @@ func TestEachMomentOfRegistration(t *testing.T) {
 		d := newDay(t, 1, wires[0].link)
 		d.provision(100 * billing.Unit)
 		d.subscribe()
+		d.limits.Refusals = []int{480}
 		d.withPhone(t.Context(), func(phone *load.Carrier) {
 			time.Sleep(time.Second)
 			d.register(phone, 0, time.Hour) // an unknown source has to ask twice, which would distort the timing

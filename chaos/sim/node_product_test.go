@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -20,8 +21,8 @@ import (
 	"tandem/fsm/ledger"
 )
 
-// TestProductSwarm runs a cluster for half a minute across midnight, with the records of package workload and one
-// to three faults. Four customers call while an administrator changes everything that can be changed.
+// TestProductSwarm runs a cluster for half a minute across midnight, with the records of package workload and
+// overlapping faults. Four customers call while an administrator changes everything that can be changed.
 func TestProductSwarm(t *testing.T) {
 	swarm(t, 1, func(t *testing.T, seed uint64) { productDay(t, seed, new(workload.Coverage)) })
 }
@@ -53,9 +54,8 @@ func productDay(t *testing.T, seed uint64, covered *workload.Coverage) {
 	time.Sleep(time.Until(workload.Start()))
 	d := newDay(t, seed, wires[seed%uint64(len(wires))].link)
 	d.covered, d.serial = covered, workload.Serial
-	// A caller gets 502 if the workload has set the redirecting gateway to redirect=fail.
-	// A blacklisted caller gets 603 instead of 403 if the workload has set BLOCKING_URL.
-	d.limits = chaos.Limits{Refusals: []int{402, 403, 404, 480, 484, 486, 487, 502, 503, 603}, Cuts: true, Emergency: workload.Emergency}
+	d.limits = chaos.Limits{Cuts: true, Emergency: workload.Emergency}
+	d.limits.Refusals = slices.Concat(slices.Collect(maps.Values(rejections))...) // checkReasons examines each of them
 	d.vendor = load.CarrierConfig{Refuse: refuseSome, Talk: endOrdered}
 	generator := workload.New(seed)
 	for _, body := range generator.Setup() {
@@ -70,12 +70,8 @@ func productDay(t *testing.T, seed uint64, covered *workload.Coverage) {
 			Callee: func(n int) string { return workload.Callee(i, n+int(seed%23)) },
 		})
 	}
-	plan := chaos.PlanConfig{Nodes: []string{"n1", "n2", "n3"}, Length: 25 * time.Second, Quiet: 5 * time.Second, Longest: 4 * time.Second}
-	if seed%8 == 2 {
-		plan.Kinds, plan.Length = []chaos.Kind{chaos.Remove}, 15*time.Second
-	}
-	d.run(chaos.Plan(seed, plan), loads...)
-	d.checkCuts()
+	d.runRandom(randomFaults(25*time.Second), loads...)
+	d.checkReasons()
 }
 
 // refuseSome makes the carrier reject the unassigned number, and report some callees as busy.
@@ -170,27 +166,53 @@ func (d *day) faultyCarrier(ctx context.Context) {
 	}
 }
 
-// checkCuts verifies that the switch ended no call without a reason, and that enough calls were answered for the
-// run to test anything.
-func (d *day) checkCuts() {
+// rejections lists the reasons for which the workload's settings and carriers can make a call fail, with the statuses that
+// the caller may get. Timeouts, overload and internal errors are not among them.
+var rejections = map[core.EndReason][]int{
+	core.EndNoMoney:        {402},
+	core.EndBlocked:        {403, 487, 603}, // 487 if the call was ringing, and 603 if BLOCKING_URL is set
+	core.EndForbidden:      {403, 603},
+	core.EndWrongAddress:   {403},
+	core.EndLocked:         {403},
+	core.EndExpired:        {403},
+	core.EndInvalidCaller:  {403, 603},
+	core.EndDoNotOriginate: {403, 603},
+	core.EndBadNumber:      {404, 484},
+	core.EndRejected:       {404, 480},
+	core.EndNoAnswer:       {480},
+	core.EndOffline:        {480},
+	core.EndBusy:           {486},
+	core.EndFailed:         {502, 503}, // 502 if the redirecting gateway has redirect=fail
+	core.EndNoRate:         {503},
+	core.EndNoRoute:        {503},
+	core.EndOverLimit:      {503},
+	core.EndCPS:            {503},
+}
+
+// checkReasons verifies that a CDR gives a valid reason for each call that the switch has ended, and for each call that
+// has failed without a fault. There may be at most three such failures for each answered call.
+func (d *day) checkReasons() {
 	d.t.Helper()
-	records := map[string]calls.CDR{}
-	for _, c := range d.recorder.History().Finals[0].CDRs {
+	h, records := d.recorder.History(), map[string]calls.CDR{}
+	for _, c := range h.Finals[0].CDRs {
 		records[c.SIPCallIDA] = c
 	}
-	answered := 0
+	answered, rejected := 0, 0
 	for _, o := range d.outcomes {
-		if o.Answered() {
-			answered++
-		}
 		c := records[o.CallID]
 		ordered := []core.EndReason{core.EndCredit, core.EndLimit, core.EndOperator, core.EndBlocked, core.EndTransferred}
 		if o.Cut && c.EndedBy != core.ByCallee && !slices.Contains(ordered, c.Reason) && c.Peer == (core.CallID{}) {
-			d.t.Errorf("call %s was cut; CDR %d says that %v ended it: %v", o.CallID, c.Seq, c.EndedBy, c.Reason)
+			d.t.Errorf("reasons: call %s was cut; CDR %d says that %v ended it: %v", o.CallID, c.Seq, c.EndedBy, c.Reason)
+		}
+		if o.Answered() {
+			answered++
+		} else if !slices.ContainsFunc(h.Windows, func(w chaos.Window) bool { return w.From <= o.heard && d.began(o) <= w.To }) {
+			if rejected++; !slices.Contains(rejections[c.Reason], o.Status) {
+				d.t.Errorf("reasons: call %s got %d (%s) at %v without a fault; CDR %d says: %v %s", o.CallID, o.Status, o.Reason, o.heard, c.Seq, c.Reason, c.Detail)
+			}
 		}
 	}
-	d.t.Logf("%d of %d calls were answered", answered, len(d.outcomes))
-	if answered < len(d.outcomes)/10 {
-		d.t.Error("too few calls were answered")
+	if 3*answered < rejected {
+		d.t.Errorf("reasons: %d calls were rejected without a fault, and only %d were answered", rejected, answered)
 	}
 }

@@ -149,11 +149,6 @@ func TestVoice(t *testing.T) {
 				d.provision(100 * billing.Unit)
 				d.limits.Gap = gap
 				d.run(faults, load.CallersConfig{CPS: 2, Calls: 24, Talk: 20 * time.Second, RTP: true})
-				for _, o := range d.outcomes {
-					if o.Answered() && o.RTP.Received == 0 {
-						t.Errorf("call at %v at %s heard nothing", d.began(o), o.Target)
-					}
-				}
 			})
 		})
 	}

@@ -166,7 +166,7 @@ func TestTollFraud(t *testing.T) {
 	swarm(t, 1, func(t *testing.T, seed uint64) {
 		m := newMarket(t, seed)
 		defer m.finish()
-		m.recorder.Promise(nil, chaos.Limits{Refusals: []int{403}, Cuts: true})
+		m.limits = chaos.Limits{Refusals: []int{403}, Cuts: true}
 		m.carrier(directory.RoutingGateway{ID: "out"}, cent, nil)
 		m.customer("honest", sellPrice, load.CallersConfig{CPS: 3, Calls: 200, Talk: talkTime, Callee: func(n int) string {
 			return map[bool]string{true: "88160000001", false: "8613800138000"}[n%10 == 0]

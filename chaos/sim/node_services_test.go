@@ -45,6 +45,7 @@ func inOffice(t *testing.T, covered *workload.Coverage, test func(*office), tune
 	synctest.Test(t, func(t *testing.T) {
 		o := &office{day: newDay(t, 1, wires[0].link, tune...)}
 		o.covered = covered
+		o.limits.Refusals = []int{403, 404, 407, 480, 482, 486, 487, 503} // each test checks the statuses of its calls
 		o.provision(100 * billing.Unit)
 		o.subscribe()
 		ctx, stop := context.WithCancel(t.Context())

@@ -5,15 +5,13 @@ import (
 	"time"
 
 	"tandem/billing"
-	"tandem/chaos"
 	"tandem/cmd/tandem/lab/load"
 )
 
-// TestShortSwarm runs a cluster for half a minute with one to three faults. That is enough to find most bugs, and is
+// TestShortSwarm runs a cluster for half a minute with overlapping faults. That is enough to find most bugs, and is
 // cheap enough to run hundreds of seeds. During the calls, prices change, payments arrive, a caller is blocked and
 // unblocked, and a phone registers and unregisters. In one seed out of four, the customer has hardly any money.
 func TestShortSwarm(t *testing.T) {
-	cfg := chaos.PlanConfig{Nodes: []string{"n1", "n2", "n3"}, Length: 25 * time.Second, Quiet: 5 * time.Second, Longest: 4 * time.Second}
 	swarm(t, 2, func(t *testing.T, seed uint64) {
 		d := newDay(t, seed, wires[seed%uint64(len(wires))].link)
 		d.limits.Refusals = []int{403, 480}
@@ -25,7 +23,7 @@ func TestShortSwarm(t *testing.T) {
 		d.provision(funds)
 		d.subscribe()
 		d.errands = []errand{d.cashier(0), d.merchant, d.clerk, d.owner}
-		d.run(chaos.Plan(seed, cfg),
+		d.runRandom(randomFaults(25*time.Second),
 			load.CallersConfig{CPS: 1.5, Calls: 35, Talk: 2 * time.Second},
 			load.CallersConfig{CPS: 0.5, Calls: 8, Talk: 12 * time.Second},
 			load.CallersConfig{CPS: 1.5, Calls: 35, Talk: 500 * time.Millisecond, Caller: func(int) string { return nuisance }},

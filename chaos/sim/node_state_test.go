@@ -54,10 +54,10 @@ func TestKillInEachState(t *testing.T) {
 				d.run(chaos.Schedule{{At: tc.kill, Kind: chaos.Kill, Groups: [][]string{{"n1"}}, For: 10 * time.Second}}, load.CallersConfig{
 					Targets: []netip.AddrPort{at(services[0], 5060)}, CPS: 1, Calls: 1, Talk: talk, Change: tc.change,
 				})
-				if len(d.struck) != 1 || d.struck[0].To-d.struck[0].From < 10*time.Second {
-					t.Errorf("n1 was not killed: %+v", d.struck)
+				if len(d.Struck(d.start)) != 1 || d.Struck(d.start)[0].To-d.Struck(d.start)[0].From < 10*time.Second {
+					t.Errorf("n1 was not killed: %+v", d.Struck(d.start))
 				}
-				if got := d.lastWords("n1", d.struck[0].From); got != tc.last {
+				if got := d.lastWords("n1", d.Struck(d.start)[0].From); got != tc.last {
 					t.Errorf("when it was killed n1 had just said %q, want %q", got, tc.last)
 				}
 				for _, o := range d.outcomes {
@@ -111,7 +111,11 @@ func TestRingingStories(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				d := newDay(t, 1, wires[0].link)
 				d.provision(100 * billing.Unit)
-				victim := d.named(chaos.Fault{Groups: [][]string{{role}}}).Groups[0][0]
+				named, err := d.Resolve(chaos.Fault{Groups: [][]string{{role}}})
+				if err != nil {
+					t.Fatal(err)
+				}
+				victim := named.Groups[0][0]
 				d.vendor = load.CarrierConfig{Ring: 6 * time.Second}
 				const calls = 100
 				d.run(chaos.Schedule{{At: 4 * time.Second, Kind: chaos.Kill, Groups: [][]string{{victim}}, For: 10 * time.Second}}, load.CallersConfig{

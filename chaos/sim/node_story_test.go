@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"tandem/billing"
-	"tandem/chaos"
 )
 
 // TestNodeStories runs the whole product through fixed schedules of faults under ordinary traffic. Answered calls must
@@ -91,22 +90,9 @@ func TestNodeStories(t *testing.T) {
 			swarm(t, 1, func(t *testing.T, seed uint64) {
 				d := newDay(t, seed, wires[0].link)
 				d.provision(100 * billing.Unit)
+				d.errands = []errand{d.probe}
 				d.run(plan, usual(last.At+last.For+15*time.Second)...)
 			})
 		})
 	}
-}
-
-// TestNodeSwarm uses a different schedule of faults and a different link quality for each seed. Every third seed has a
-// non-voter as a fourth node, and is shorter so that it costs no more.
-func TestNodeSwarm(t *testing.T) {
-	swarm(t, 1, func(t *testing.T, seed uint64) {
-		cfg := chaos.PlanConfig{Nodes: []string{"n1", "n2", "n3"}, Length: 90 * time.Second, Longest: 6 * time.Second}
-		if seed%3 == 0 {
-			cfg.Nodes, cfg.Length = append(cfg.Nodes, "n4"), 65*time.Second
-		}
-		d := dayAt(newExchangeOf(t, seed, len(cfg.Nodes), tracer(t), threeVote), seed, wires[seed%uint64(len(wires))].link)
-		d.provision(100 * billing.Unit)
-		d.run(chaos.Plan(seed, cfg), usual(cfg.Length)...)
-	})
 }

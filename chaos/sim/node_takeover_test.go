@@ -32,9 +32,7 @@ func TestTakeover(t *testing.T) {
 					t.Errorf("of 150 calls %d were answered, %d cut, %d had no answer to their BYE: %+v",
 						report.Answered, report.Cut, report.ByesLost, report)
 				}
-				if report.RTPGot == 0 || report.LongestGap > 2500*time.Millisecond { // time for fencing votes and an election
-					t.Errorf("voice was away for %v, of %d packets", report.LongestGap, report.RTPGot)
-				}
+				x.limits.Gap = 2500 * time.Millisecond // time for fencing votes and an election
 				x.eventually("all addresses are home", atHome)
 				x.exact()
 				x.finish()
@@ -60,9 +58,7 @@ func TestTranscodedTakeover(t *testing.T) {
 		if report.Answered != 9 || report.Cut > 0 || report.ByesLost > 0 || transcoded.Load() < 9 {
 			t.Errorf("%d of 9 calls were transcoded after the takeover: %+v", transcoded.Load(), report)
 		}
-		if report.RTPGot < 9*350 || report.LongestGap > 2600*time.Millisecond {
-			t.Errorf("voice was away for %v, of %d packets", report.LongestGap, report.RTPGot)
-		}
+		x.limits.Gap = 2600 * time.Millisecond
 		x.eventually("all addresses are home", atHome)
 		x.exact()
 		x.finish()
@@ -96,9 +92,7 @@ func TestDrain(t *testing.T) {
 		})
 		report := x.traffic(load.CallersConfig{CPS: 5, Calls: 150, Talk: 10 * time.Second, RTP: true}, nil)
 		planned.Wait()
-		if report.RTPGot == 0 || report.LongestGap > 40*time.Millisecond {
-			t.Errorf("voice was away for %v, of %d packets", report.LongestGap, report.RTPGot)
-		}
+		x.limits.Gap = 40 * time.Millisecond
 		if report.Answered != 150 || report.Cut > 0 || report.ByesLost > 0 {
 			t.Errorf("of 150 calls %d were answered, %d cut, %d had no answer to their BYE: %+v",
 				report.Answered, report.Cut, report.ByesLost, report)

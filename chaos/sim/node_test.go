@@ -29,7 +29,6 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/fsm/ledger"
-	"tandem/fsm/members"
 	"tandem/fsm/rates"
 	"tandem/media"
 	"tandem/node"
@@ -69,8 +68,12 @@ type softswitch struct {
 	dir  string     // directory for CDRs and the outbox; copied for the next incarnation after a crash
 	tune func(*node.Options)
 
-	removed atomic.Bool // the node has been removed from the cluster at least once
-	barred  atomic.Bool // the node's configuration says that it never votes
+	added bool // the node is added during the run, so customers do not know its address
+
+	upgraded atomic.Bool // the node runs a newer program
+	witness  atomic.Bool
+	removed  atomic.Bool // the node has been removed from the cluster at least once
+	barred   atomic.Bool // the node's configuration says that it never votes
 
 	mu   sync.Mutex // guards the fields below, which belong to the newest incarnation
 	inc  *sim.Incarnation
@@ -128,7 +131,11 @@ func (s *softswitch) serve(ctx context.Context, inc *sim.Incarnation, join []str
 	opts.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
 		return edge{inc.Process}.Dial(ctx, host.Addr(), network, addr)
 	}
+	if s.upgraded.Load() {
+		opts.Features.Level = fsm.Level + 1
+	}
 	s.tune(&opts)
+	s.witness.Store(opts.Witness)
 	s.barred.Store(opts.Cluster.Nonvoter)
 	n, err := node.New(opts)
 	if err != nil {
@@ -147,6 +154,8 @@ type exchange struct {
 	start    time.Time
 	nodes    []*softswitch
 	recorder chaos.Recorder
+	limits   chaos.Limits               // what callers must tolerate
+	join     []string                   // the cluster addresses of the first nodes
 	crash    string                     // part of the error with which one node must exit; if empty, no node may exit
 	serial   func(callee string) string // returns the part of a number by which a call is matched with its legs
 	cue      atomic.Pointer[cue]        // the SIP message that triggers the first fault
@@ -162,20 +171,10 @@ func newExchange(t *testing.T, seed uint64, tune ...func(*node.Options)) *exchan
 func newExchangeOf(t *testing.T, seed uint64, size int, trace func(sim.Event), tune ...func(*node.Options)) *exchange {
 	x := &exchange{t: t, start: time.Now(), serial: func(callee string) string { return callee }}
 	x.World = &sim.World{Net: sim.New(sim.Config{Seed: seed, Trace: trace, Tap: x.tap, Shared: loopback, Shared6: netip.MustParsePrefix("2001:db8:9::/64")})}
-	var join []string
-	var hosts []netip.Addr
-	for a := addrA; len(hosts) < size; a = a.Next() {
-		hosts, join = append(hosts, a), append(join, netip.AddrPortFrom(a, 7946).String())
+	for range size {
+		x.join = append(x.join, netip.AddrPortFrom(x.addNode(tune...).Host.Addr(), 7946).String())
 	}
-	for i, a := range hosts {
-		s := &softswitch{home: netip.AddrFrom4([4]byte{10, 0, 9, byte(i + 1)}), dir: t.TempDir(), tune: func(o *node.Options) {
-			for _, f := range tune {
-				f(o)
-			}
-		}}
-		s.Machine = x.Add(fmt.Sprintf("n%d", i+1), a, func(ctx context.Context, inc *sim.Incarnation) error { return s.serve(ctx, inc, join) })
-		s.Died = func() { s.inherit(t) }
-		x.nodes = append(x.nodes, s)
+	for _, s := range x.nodes {
 		s.Start()
 	}
 	x.Leader = func() string {
@@ -196,41 +195,29 @@ func newExchangeOf(t *testing.T, seed uint64, size int, trace func(sim.Event), t
 			t.Error(err)
 		}
 	}
-	x.Remove = x.remove
 	x.eventually("all nodes serve", func(n *node.Node) bool { return n.Serving() })
 	return x
 }
 
-func (x *exchange) of(m *sim.Machine) *softswitch {
-	return x.nodes[slices.IndexFunc(x.nodes, func(s *softswitch) bool { return s.Machine == m })]
+// addNode adds a machine for one more node, without starting it.
+func (x *exchange) addNode(tune ...func(*node.Options)) *softswitch {
+	number, addr := len(x.nodes)+1, addrA
+	for range x.nodes {
+		addr = addr.Next()
+	}
+	s := &softswitch{home: netip.AddrFrom4([4]byte{10, 0, 9, byte(number)}), dir: x.t.TempDir(), tune: func(o *node.Options) {
+		for _, f := range tune {
+			f(o)
+		}
+	}}
+	s.Machine = x.Add(fmt.Sprint("n", number), addr, func(ctx context.Context, inc *sim.Incarnation) error { return s.serve(ctx, inc, x.join) })
+	s.Died = func() { s.inherit(x.t) }
+	x.nodes = append(x.nodes, s)
+	return s
 }
 
-// remove removes a stopped node from the cluster, as an operator would, and allows it to rejoin.
-func (x *exchange) remove(m *sim.Machine) {
-	name, ctx := m.Host.Name(), context.Background()
-	x.of(m).removed.Store(true)
-	var err error
-	for range 100 {
-		for _, s := range x.nodes {
-			n := s.running()
-			if n == nil || s.Machine == m {
-				continue
-			}
-			if err = n.Remove(ctx, name, true); err != nil && !strings.Contains(err.Error(), "not a member") {
-				continue
-			}
-			var r fsm.Result
-			if r, err = n.Propose(ctx, cluster.PriorityStart, "", &members.RemoveMember{Node: core.NodeID(name)}); err == nil && r.Code == core.OK {
-				r, err = n.Propose(ctx, cluster.PriorityStart, "", &members.AdmitMember{Node: core.NodeID(name)})
-			}
-			if err == nil && r.Code == core.OK {
-				return
-			}
-			err = errors.Join(err, errors.New(r.Detail))
-		}
-		time.Sleep(200 * time.Millisecond)
-	}
-	x.t.Errorf("%s was not removed: %v", name, err)
+func (x *exchange) of(m *sim.Machine) *softswitch {
+	return x.nodes[slices.IndexFunc(x.nodes, func(s *softswitch) bool { return s.Machine == m })]
 }
 
 // eventually waits until ok holds on all nodes.
@@ -335,9 +322,14 @@ func (x *exchange) reading(name string, s *fsm.State) chaos.Reading {
 // finish reads the final data from every node, stops the nodes and checks the history.
 func (x *exchange) finish() {
 	x.t.Helper()
+	x.promise()
 	ctx := context.Background()
 	for _, s := range x.nodes {
 		n := s.running()
+		if n == nil {
+			x.t.Errorf("recovery: %s does not run", s.Host.Name())
+			continue
+		}
 		var f chaos.Final
 		var counts fsm.Counts
 		n.View(func(state *fsm.State) {

@@ -372,6 +372,5 @@ func (k *trunks) close() {
 			k.recorder.Leg(chaos.Leg{ID: c.name, Callee: c.number, Began: p.began, Answered: p.answered, Ended: p.ended})
 		}
 	}
-	k.promise()
 	k.finish()
 }

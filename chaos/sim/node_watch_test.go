@@ -99,27 +99,16 @@ func (x *exchange) ended(o load.Outcome) { x.record(o, false) }
 // record is like ended, for networks that may lose messages. On such a network the customer cannot know the call's
 // exact duration, because it may have received only a retransmission of the 200.
 func (x *exchange) record(o load.Outcome, lossy bool) {
-	c := chaos.Call{
-		ID: o.CallID, Node: o.Target.String(), Began: o.Start.Sub(x.start), Heard: time.Since(x.start),
-		Status: o.Status, Caller: o.Caller, Callee: x.serial(o.Callee), Cut: o.Cut, ByeLost: o.ByeLost, Gap: o.Gap(),
-	}
-	if o.Answered() {
-		c.Answered = c.Began + o.Setup
-	}
-	if o.Answered() && !o.ByeLost && !lossy {
-		c.Ended, c.Released = c.Answered+o.Talk, time.Since(x.start)
+	c := o.Call(x.start)
+	if c.Callee = x.serial(o.Callee); lossy {
+		c.Ended, c.Released = 0, 0
 	}
 	x.recorder.Call(c)
 }
 
 // leg records a call as the carrier saw it.
 func (x *exchange) leg(o load.LegOutcome) {
-	l := chaos.Leg{ID: o.CallID, Callee: x.serial(o.Callee), Began: o.Start.Sub(x.start)}
-	if !o.Answered.IsZero() {
-		l.Answered = o.Answered.Sub(x.start)
-	}
-	if !o.Finished.IsZero() {
-		l.Ended = o.Finished.Sub(x.start)
-	}
+	l := o.Leg(x.start)
+	l.Callee = x.serial(o.Callee)
 	x.recorder.Leg(l)
 }

@@ -1,7 +1,6 @@
 package sim_test
 
 import (
-	"net/netip"
 	"testing"
 	"time"
 
@@ -9,13 +8,15 @@ import (
 	"tandem/node"
 )
 
+// thirdIsWitness makes n3 a witness.
+func thirdIsWitness(o *node.Options) {
+	if o.Cluster.ID == "n3" {
+		o.Witness, o.Addresses = true, nil
+	}
+}
+
 // TestWitnessStories checks that two full nodes and a witness give the same guarantees as three full nodes.
 func TestWitnessStories(t *testing.T) {
-	witness := func(o *node.Options) {
-		if o.Cluster.ID == "n3" {
-			o.Witness, o.Addresses = true, nil
-		}
-	}
 	for _, story := range sweep([]struct{ name, schedule string }{
 		{"kills", `
 			10s  kill leader for 5s
@@ -23,6 +24,11 @@ func TestWitnessStories(t *testing.T) {
 			40s  kill n3 for 5s
 			55s  kill n1 for 5s
 			70s  kill n2 for 5s`},
+		// Regression: a node with poor links won one election after another, but committed nothing.
+		{"poor links", `
+			10s  delay leader 150ms for 15s
+			35s  drain n1 for 40s
+			36s  stall n2 850ms for 39s`},
 		{"silence", `
 			10s  partition n1|n2,n3 for 10s
 			28s  partition n1,n3|n2,n3 for 10s
@@ -32,13 +38,10 @@ func TestWitnessStories(t *testing.T) {
 		t.Run(story.name, func(t *testing.T) {
 			plan := schedule(t, story.schedule)
 			swarm(t, 1, func(t *testing.T, seed uint64) {
-				d := newDay(t, seed, wires[0].link, witness)
+				d := newDay(t, seed, wires[0].link, thirdIsWitness)
 				d.provision(100 * billing.Unit)
-				loads := usual(90 * time.Second)
-				for i := range loads {
-					loads[i].Targets = []netip.AddrPort{at(services[0], 5060), at(services[1], 5060)}
-				}
-				d.run(plan, loads...)
+				d.errands = []errand{d.probe}
+				d.run(plan, usual(90*time.Second)...)
 			})
 		})
 	}

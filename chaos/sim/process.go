@@ -65,27 +65,27 @@ func (r *Process) Kill() {
 	}
 }
 
-// open returns the number of the process's open sockets.
-func (r *Process) open() (count int) {
+// open returns the addresses of the process's open sockets.
+func (r *Process) open() (sockets []string) {
 	h := r.host
 	h.net.mu.Lock()
 	defer h.net.mu.Unlock()
 	for _, p := range h.sockets() {
 		if p.proc == r && !p.closed {
-			count++
+			sockets = append(sockets, "udp "+p.local.String())
 		}
 	}
 	for _, l := range h.tcp {
 		if l.proc == r && !l.closed {
-			count++
+			sockets = append(sockets, "listener "+l.local.String())
 		}
 	}
 	for _, c := range h.conns {
 		if c.proc == r && !c.closed {
-			count++
+			sockets = append(sockets, "tcp "+c.local.String()+" to "+c.remote.String())
 		}
 	}
-	return count
+	return sockets
 }
 
 // die ends the process. The caller must close its sockets.
@@ -114,6 +114,13 @@ func (r *Process) FreezeFor(d time.Duration) {
 }
 
 func (r *Process) freeze(wakes time.Time) { r.frozen, r.wakes = !r.dead, wakes }
+
+// Frozen reports whether the process is stopped.
+func (r *Process) Frozen() bool {
+	r.host.net.mu.Lock()
+	defer r.host.net.mu.Unlock()
+	return r.frozen
+}
 
 // Thaw simulates SIGCONT.
 func (r *Process) Thaw() {

@@ -13,10 +13,10 @@ import (
 	"testing"
 	"time"
 
-	"tandem/cmd/tandem/cli"
 	"tandem/cmd/tandem/lab/bench"
 	"tandem/cmd/tandem/lab/demo"
 	"tandem/cmd/tandem/lab/local"
+	"tandem/cmd/tandem/lab/verdict"
 )
 
 // asProgram is the environment variable that makes the test binary act as the tandem program. The demo and the
@@ -42,8 +42,9 @@ func loopback(from, to byte) []netip.Addr {
 
 func demoConfig(out io.Writer) demo.Config {
 	return demo.Config{
-		Exe: os.Args[0], Env: []string{asProgram + "=1"}, Duration: 24 * time.Second, CPS: 10, Talk: 2 * time.Second, Rates: 500, Out: out,
-		Nodes: loopback(34, 36), Customers: loopback(37, 38), Vendor: loopback(39, 40),
+		Exe: os.Args[0], Env: []string{asProgram + "=1"}, Duration: 24 * time.Second, CPS: 10, Talk: 5 * time.Second, Rates: 500, Out: out,
+		Silence: 3 * time.Second, // the voice must return, but other tests share the CPU
+		Nodes:   loopback(34, 36), Customers: loopback(37, 38), Vendor: loopback(39, 40),
 	}
 }
 
@@ -60,12 +61,12 @@ func empty(t *testing.T) {
 func TestDemo(t *testing.T) {
 	t.Setenv("TMPDIR", t.TempDir())
 	var out strings.Builder
-	verdict, err := demo.Run(t.Context(), demoConfig(&out))
+	v, err := demo.Run(t.Context(), demoConfig(&out))
 	if err != nil {
 		t.Fatalf("%v\n%s", err, out.String())
 	}
-	if !verdict.Kept() {
-		t.Errorf("%s%s", out.String(), verdict.Text(new(cli.Session).Printer(), true))
+	if !v.Kept() || v.Has(verdict.NotChecked) {
+		t.Errorf("%s%s", out.String(), v)
 	}
 	empty(t)
 }

@@ -34,7 +34,7 @@ var imports = map[string][]string{
 	"deploy/chaos":   {},
 	"cmd":            {"node", "chaos", "chaos/live", "deploy/chaos", "fsm", "billing", "cmd/tandem/lab/load", "cmd/tandem/lab/dialler"},
 
-	"cmd/tandem/lab/load":    {"media"},
+	"cmd/tandem/lab/load":    {"media", "chaos"},
 	"cmd/tandem/lab/dialler": {"sip"},
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"tandem/billing"
+	"tandem/chaos/plant"
 	"tandem/fsm/core"
 	"tandem/fsm/dids"
 	"tandem/fsm/directory"
@@ -389,7 +390,7 @@ func (s *admission) findMoney(d *decision, _ *StartCall) {
 		d.refuse(core.NoMoney, "account %q has only %s available", a.ID, free)
 		return
 	}
-	if _, err := a.Balance.Reserve(d.tax.Gross(next.Reserved)); err != nil {
+	if _, err := a.Balance.Reserve(d.tax.Gross(next.Reserved)); err != nil && !plant.On(plant.Overdraft) {
 		d.refuse(core.NoMoney, "account %q: %v", a.ID, err)
 		return
 	}

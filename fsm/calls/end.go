@@ -106,12 +106,13 @@ func (s *State) EndCall(tx *core.Tx, cmd *core.Command, b *EndCall) Result {
 	s.blameFraud(c, &e)
 	e.last = c.legacy(b, &e, s.env.Now)
 	settled := c.Controlled().Final
+	unnoticed := c.mayEndUnnoticed(b)
 	cdr, fee := s.finish(tx, c, e)
 	if settled != nil && b.How == EndFact && e.at < settled.Ended { // the BYE arrived before the transfer
 		s.cashier.amend(tx, b, settled, e.at)
 	}
-	if e.reason == core.EndOperator {
-		s.orphanIfMoved(b.Call)
+	if unnoticed && e.last != nil {
+		s.ended.Edit(b.Call).Left = true
 	}
 	return Result{CDR: cdr, Fee: fee}
 }
@@ -199,8 +200,9 @@ func (s *State) finish(tx *core.Tx, c *Call, e ending) (cdr uint64, fee billing.
 	t := tombstone{Fee: r.Fee}
 	// A call that involved third-party call control always gets a CDR, because the API client learns the outcome from
 	// the CDR.
-	if c.Answered != 0 || c.Control != nil || e.unsold > 0 ||
-		s.env.Params.RecordZero && (e.by != core.ByServer || s.env.Params.RecordHangUp) {
+	required := c.Answered != 0 || c.Control != nil || e.unsold > 0 ||
+		s.env.Params.RecordZero && (e.by != core.ByServer || s.env.Params.RecordHangUp)
+	if required && !(plant.On(plant.LostCDR) && c.Epoch > 1) {
 		s.write(tx, &r)
 		t.CDR = r.Seq
 	}
@@ -232,6 +234,11 @@ func (s *State) closeBooks(tx *core.Tx, c *Call, e ending) CDR {
 		s.cashier.settle(tx, c, &r)
 	} else if r.Unsold > 0 {
 		s.cashier.settleCarrier(tx, &r)
+	}
+	if plant.On(plant.MapOrder) {
+		for r.Detail = range map[string]bool{"a": true, "b": true, "c": true, "d": true} {
+			break
+		}
 	}
 	s.measureEnd(tx, c, &r)
 	if len(c.FraudRules) > 0 {

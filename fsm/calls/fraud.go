@@ -87,7 +87,6 @@ func (s *State) enforce(tx *core.Tx, b fraud.Breach, by fraud.Attempt) {
 			Call: id, Epoch: s.live.Get(id).Epoch, How: EndDecision, By: core.ByServer,
 			Reason: refusal.Reason, SIPStatus: refusal.Status, Q850: refusal.Q850, Detail: fraud.Detail(b.Rule.ID, b.Evidence),
 		})
-		s.orphanIfMoved(id)
 	}
 }
 

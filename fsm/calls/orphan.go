@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"tandem/chaos/plant"
 	"tandem/cluster/wire"
 	"tandem/fsm/core"
 	"tandem/fsm/members"
@@ -101,13 +102,12 @@ func (o *Orphan) label(c *Call) {
 	o.ID, o.ServiceAddr, o.owner = c.ID, c.ServiceAddr, process{c.Owner, c.Incarnation}
 }
 
-// orphanIfMoved ensures that BYEs are sent when a call is ended by someone other than its owner node. If the call has
-// ever changed owners, its new owner may not have resumed it yet, and will not resume it now that it has ended. Such a
-// call is marked as an [Orphan], so that its parties are still told.
-func (s *State) orphanIfMoved(id core.CallID) {
-	if t := s.ended.Edit(id); t != nil && t.Last != nil {
-		t.Left = t.Last.Call().Epoch > 1
-	}
+// mayEndUnnoticed reports whether the call's owner may know nothing of a call that b ends. That can happen if the call
+// has changed owners, and a former owner, an operator or a fraud rule ends it. The new owner may not have resumed the
+// call yet, and will not resume it now. Such a call becomes an [Orphan], so that its parties are still told.
+func (c *Call) mayEndUnnoticed(b *EndCall) bool {
+	byFormerOwner := b.Epoch != c.Epoch && !plant.On(plant.UnnoticedEnd)
+	return c.Epoch > 1 && (byFormerOwner || b.Reason == core.EndOperator || b.Reason == core.EndBlocked)
 }
 
 // forgetOrphan deletes the data that was kept for telling a call's parties that the call has ended.

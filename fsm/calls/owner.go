@@ -6,9 +6,11 @@ import (
 	"slices"
 	"time"
 
+	"tandem/chaos/plant"
 	"tandem/cluster/wire"
 	"tandem/fsm/cdrs"
 	"tandem/fsm/core"
+	"tandem/fsm/fraud"
 	"tandem/fsm/members"
 )
 
@@ -29,6 +31,11 @@ func (s *State) Move(tx *core.Tx, from core.NodeID, to *members.Member, address 
 	}
 	s.handTo(tx, from, process{to.Node, to.Incarnation}, moving...)
 	s.inheritOrphans(from, to, address)
+	if plant.On(plant.LostBlacklist) {
+		for _, e := range s.fraud.BlacklistEntries(fraud.Malicious, nil, 1) {
+			s.fraud.DeleteBlacklistEntry(tx, &fraud.DeleteBlacklistEntry{Number: e.Number, List: e.List})
+		}
+	}
 	return len(moving)
 }
 
@@ -45,6 +52,9 @@ func (s *State) handTo(tx *core.Tx, from core.NodeID, to process, moving ...*Cal
 		c.Flags |= FlagSilent // until the new owner confirms that the call is alive
 		c.Owner, c.Incarnation = to.node, to.incarnation
 		c.Epoch++
+		if plant.On(plant.LostTalkTime) && c.Answered != 0 {
+			c.Answered = s.env.Now
+		}
 		// If the owner history is full, keep the earliest owners and the newest owner.
 		keep := c.Owners[:min(len(c.Owners), cdrs.MaxOwners-1)]
 		c.Owners = append(slices.Clip(keep), Owner{Node: to.node, Epoch: c.Epoch, Since: s.env.Now})

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"tandem/billing"
+	"tandem/chaos/plant"
 	"tandem/fsm/core"
 	"tandem/fsm/ledger"
 )
@@ -42,6 +43,9 @@ func (s *cashier) settle(tx *core.Tx, c *Call, r *CDR) {
 	r.OverGrant = max(r.Relayed()-c.Granted, 0)
 	r.Billed = cover.Billed(r.Charged())
 	r.Fee, r.ChargeSeq = s.charge(tx, r, s.saleTo(tx, r, r.Account, r.TaxRate, r.Agents).of(r.Area, r.Billed), cover.Cost(r.Relayed()), c.Reserved)
+	if plant.On(plant.DoubleCharge) && c.Epoch > 1 {
+		s.charge(tx, r, s.saleTo(tx, r, r.Account, r.TaxRate, r.Agents), r.Fee, c.Reserved)
+	}
 	s.directory.CountForPhone(tx, r.Ingress, r.Account, r.Fee, s.env.Now)
 	s.settleAgents(tx, r, func(h *billing.Share, to sale) billing.Amount {
 		fee, _ := s.charge(tx, r, to.of(h.Area, h.Rate.Billed(r.Charged())), h.Rate.Cost(r.Relayed()), h.Reserved)

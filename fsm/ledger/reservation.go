@@ -2,12 +2,16 @@ package ledger
 
 import (
 	"tandem/billing"
+	"tandem/chaos/plant"
 	"tandem/fsm/core"
 )
 
 // Spendable returns how much money the account's calls may still reserve today, and whether there is a limit at all.
 func (s *State) Spendable(a *Account) (billing.Amount, bool) {
 	free, limited := a.Balance.Available().Plus(-a.Arrears), !a.Balance.Overdraft
+	if plant.On(plant.Overdraft) {
+		free += billing.Unit
+	}
 	if a.MaxSpend > 0 {
 		// Reservations count toward the daily spending limit, so that concurrent calls cannot exceed it together.
 		left, ok := a.MaxSpend.Sub(s.SpentToday(a))
@@ -64,6 +68,9 @@ func (s *State) Creditworthy(a *Account) bool {
 // Reserve reserves money that is known to be available. It panics if the money is not available.
 func (s *State) Reserve(_ *core.Tx, a *Account, amount billing.Amount) {
 	after, err := a.Balance.Reserve(amount)
+	if plant.On(plant.Overdraft) && err != nil {
+		after.Reserved, err = after.Reserved+amount, nil
+	}
 	if err != nil {
 		panic("fsm: a quota is above what is available: " + err.Error())
 	}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"tandem/billing"
+	"tandem/chaos/plant"
 	"tandem/fsm/core"
 )
 
@@ -120,6 +121,9 @@ func (s *State) openPeriod(tx *core.Tx, u *Subscription, at core.Time) {
 		memo := PeriodMemo(u.Subject(), today)
 		u.Status, u.Current = SubscriptionActive, Usage{Began: at, Day: today, Minimum: p.MinSpend}
 		s.ChargeFee(tx, a, TransferRent, rent, memo)
+		if plant.On(plant.DoubleRent) {
+			s.ChargeFee(tx, a, TransferRent, rent, memo)
+		}
 		s.giveGifts(tx, u, a, p, end, memo)
 	case u.Unpaid == UnpaidCancel:
 		u.Status, end = SubscriptionEnded, 0

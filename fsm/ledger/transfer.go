@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"tandem/billing"
+	"tandem/chaos/plant"
 	"tandem/cluster/wire"
 	"tandem/fsm/core"
 	"tandem/fsm/table"
@@ -155,10 +156,17 @@ func (s *State) transfer(t Transfer, debit, credit *billing.Balance) (uint64, er
 	if err != nil {
 		return 0, fmt.Errorf("%s: %w", t.Credit, err)
 	}
+	if plant.On(plant.MoneyLeak) && t.Kind == TransferCost {
+		from = *debit
+		s.ix.sums.move(t.Currency, t.Debit, t.Amount)
+	}
 	*debit, *credit = from, to
 	s.ix.sums.move(t.Currency, t.Debit, -t.Amount)
 	s.ix.sums.move(t.Currency, t.Credit, t.Amount)
 	s.env.Head.Transfers++
+	if plant.On(plant.SkippedNumber) {
+		s.env.Head.Transfers++
+	}
 	t.Seq, t.At, t.Index = s.env.Head.Transfers, s.env.Now, s.env.Index
 	d := s.today()
 	d.FirstTransfer, d.LastTransfer = cmp.Or(d.FirstTransfer, t.Seq), t.Seq

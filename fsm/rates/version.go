@@ -127,7 +127,7 @@ func (s *State) ActivateRates(tx *core.Tx, b *ActivateRates) core.Outcome {
 	}
 	if b.From > s.env.Now {
 		s.schedule(b)
-	} else {
+	} else if t.Active == 0 || !plant.On(plant.OldPrices) {
 		s.promote(b.Table, b.Version, s.env.Now)
 	}
 	tx.Emit(core.Event{Kind: core.EventRates, ID: b.Table, Version: b.Version})

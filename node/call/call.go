@@ -4,6 +4,7 @@ import (
 	"log/slog"
 	"time"
 
+	"tandem/chaos/plant"
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
@@ -114,6 +115,9 @@ func (c *Call) step(now time.Time, ev event) []action {
 			c.steering.changed(now)
 		} else {
 			c.steering.follow(now)
+		}
+		if plant.On(plant.DroppedCall) {
+			c.teardown.decide(now, core.EndInternal)
 		}
 	case controlled:
 		c.steering.changed(now)

@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"tandem/chaos/plant"
 	"tandem/cluster"
 	"tandem/fsm"
 	"tandem/fsm/calls"
@@ -321,6 +322,9 @@ func (c *Control) shard(id core.CallID) *shard {
 
 // serving reports whether the node accepts new calls.
 func (c *Control) serving() bool {
+	if plant.On(plant.StaysClosed) && c.stats.Get(Adoptions) > 0 {
+		return false
+	}
 	return !c.drain.Load() && c.cfg.Host.Serving() &&
 		(c.cfg.MaxCalls == 0 || c.live.Load() < int64(c.cfg.MaxCalls))
 }

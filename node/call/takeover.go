@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"time"
 
+	"tandem/chaos/plant"
 	"tandem/cluster"
 	"tandem/fsm"
 	"tandem/fsm/calls"
@@ -180,6 +181,9 @@ const maxJumps = 1 << 20
 // reopenMedia reopens the RTP ports that the call's previous node sent, or may have sent, in SDP to the two parties.
 func (tk *takeover) reopenMedia(rec *calls.Call) {
 	states, err := announcedStreams(rec)
+	if plant.On(plant.LostVoice) && rec.State == calls.CallAnswered {
+		states = nil
+	}
 	if err == nil && len(states) > 0 {
 		err = tk.media.restoreStreams(states, tk.listener.relay.Reopen)
 	}

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"time"
 
+	"tandem/chaos/plant"
 	"tandem/cluster"
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
@@ -297,7 +298,9 @@ func (td *teardown) endByBye(now time.Time, ev request, since time.Time) {
 	td.byeHeard = true
 	td.offers.abort()
 	cargo := td.carry.Cargo(ev.req, td.legs[ev.leg.Other()].dialog.CallID)
-	td.legs[ev.leg.Other()].sendBye(cargo.Headers, cargo.Parts...)
+	if !plant.On(plant.LostBye) || td.epoch == 1 {
+		td.legs[ev.leg.Other()].sendBye(cargo.Headers, cargo.Parts...)
+	}
 	td.finish(now, byeEnd(ev), td.liveness.hungUpAt(ev.leg, since, sip.DefaultT2))
 }
 

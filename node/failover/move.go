@@ -2,9 +2,12 @@ package failover
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
+	"tandem/chaos/plant"
+	"tandem/cluster"
 	"tandem/cluster/pace"
 	"tandem/fsm"
 	"tandem/fsm/core"
@@ -241,20 +244,39 @@ func (f *Agent) handOver(ctx context.Context, a members.Address, to core.NodeID)
 	for _, l := range moving {
 		f.await(ctx, time.Until(end), func() (bool, error) { return f.calls.Flushed(ctx, l.Calls) })
 	}
-	defer func() {
-		if err != nil {
+	proposing, cancel := context.WithTimeout(ctx, handOverTime)
+	defer cancel()
+	r, err := f.propose(proposing, &members.HandOver{IP: a.IP, To: to})
+	if err != nil {
+		if setIntake(listener.InDoubt); errors.Is(err, cluster.ErrUnsent) || plant.On(plant.HastyResume) || f.stayed(ctx, a) {
 			setIntake(listener.TakesAll)
 		}
-	}()
-	ctx, cancel := context.WithTimeout(ctx, handOverTime)
-	defer cancel()
-	r, err := f.propose(ctx, &members.HandOver{IP: a.IP, To: to})
-	if err != nil {
 		return 0, err
 	}
 	f.counters.handedOver.Add(1)
 	f.log.Info("service address handed over", "ip", a.IP, "to", to, "calls", r.Count, "took", time.Since(began))
 	return int(r.Count), nil
+}
+
+// stayed reports whether an address is still this node's after a failed hand-over. A HandOver that has timed out may have
+// been committed all the same. That is known once a later command has been applied here, so stayed commits one. It
+// returns false if ctx ends first.
+func (f *Agent) stayed(ctx context.Context, a members.Address) (same bool) {
+	for {
+		if _, err := f.propose(ctx, &fsm.Tick{}); err == nil {
+			break
+		}
+		select {
+		case <-ctx.Done():
+			return false
+		case <-pace.After(moveEvery):
+		}
+	}
+	f.cfg.State.View(func(s *fsm.State) {
+		now, _ := s.Members.Address(a.IP)
+		same = now.Owner == a.Owner && now.Epoch == a.Epoch
+	})
+	return same
 }
 
 // together returns this node's listeners for a service address and for the addresses that move together with it.

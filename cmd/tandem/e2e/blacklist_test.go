@@ -51,9 +51,7 @@ func TestCallerBlacklisted(t *testing.T) {
 		t.Errorf("%d attempts passed and %d were refused, want %d and %d",
 			passed, refused, attackLimit-1, attackAttempts-attackLimit+1)
 	}
-	if slowest := flagged(); slowest > knownAfter() {
-		t.Errorf("the block was known on all nodes after %v", slowest)
-	}
+	measured(t, "the time until all nodes list the block", flagged(), knownAfter)
 	block := l.block(caller)
 	if d := block.Until.Sub(block.Since.Time); d != attackExpiry || block.Count != attackLimit {
 		t.Errorf("blocked for %v after %d attempts: %+v", d, block.Count, block)
@@ -73,9 +71,9 @@ func TestCallerBlacklisted(t *testing.T) {
 	l.balanced(l.settled(20 * time.Second))
 }
 
-// knownAfter is the time within which all nodes must list a block. The short run allows more, because it shares the CPU
-// with other tests. Calls are rejected without this delay, because Apply makes the decision.
-func knownAfter() time.Duration { return length(2*time.Second, 250*time.Millisecond) }
+// knownAfter is the time within which all nodes should list a block. Calls are rejected without this delay, because Apply
+// makes the decision.
+const knownAfter = 250 * time.Millisecond
 
 // attack makes short calls of one caller through all nodes at once.
 func (l *lab) attack(caller string, attempts int) (passed, refused int) {

@@ -10,9 +10,9 @@ import (
 	"time"
 )
 
-// longestSilence is the time within which a node must respond, even after a malformed message. The short run allows
-// more, because it shares the CPU with other tests.
-func longestSilence() time.Duration { return length(1500*time.Millisecond, 500*time.Millisecond) }
+// longestSilence is the time within which a node must respond, even after a malformed message. The short run only
+// requires a response, because it shares the CPU with other tests.
+func longestSilence() time.Duration { return length(10*time.Second, 500*time.Millisecond) }
 
 // damages lists ways to corrupt a line of a message. L stands for the whole line, N for the name before its first
 // separator, and V for the value after the separator.

@@ -11,5 +11,5 @@
 //	make e2e
 //	make matrix ROW=hold
 //	go test -tags e2e -run TestLeaderKilled -v ./cmd/tandem/e2e
-//	TANDEM_E2E_FULL=1 go test -tags e2e -timeout 30m ./cmd/tandem/e2e
+//	make full E2E=TestSurvive
 package e2e

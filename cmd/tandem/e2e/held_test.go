@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"tandem/billing"
+	"tandem/chaos"
 	"tandem/cmd/tandem/lab/load"
 	"tandem/cmd/tandem/lab/local"
 	"tandem/cmd/tandem/objects"
@@ -282,29 +283,28 @@ func (s *held) finish(others ...load.Outcome) {
 			time.Sleep(100 * time.Millisecond)
 		}
 	}
-	ended := map[string]load.Outcome{}
+	h := chaos.History{Limits: chaos.Limits{Cuts: true, Gap: 2 * time.Second}}
 	cut := 0
 	for _, p := range s.parts {
 		if err := <-p.done; err != nil {
 			s.t.Error(err)
 		}
 		for _, o := range p.outcomes {
-			ended[o.CallID] = o
-			if o.Cut {
+			// Each test has judged the gaps around its faults. The voice must have returned by the end of the call.
+			c := o.Call(o.Start)
+			c.Silences = c.Silences[max(len(c.Silences)-1, 0):]
+			if h.Calls = append(h.Calls, c); o.Cut {
 				cut++
-			}
-			if !o.Answered() || o.ByeLost {
-				s.t.Errorf("%s call failed: %+v", p.name, o)
 			}
 		}
 	}
-	if len(ended) != s.calls() || cut != s.calls()/2 {
-		s.t.Errorf("%d of %d calls have ended, %d by the carrier", len(ended), s.calls(), cut)
+	if len(h.Calls) != s.calls() || cut != s.calls()/2 {
+		s.t.Errorf("%d of %d calls have ended, %d by the carrier", len(h.Calls), s.calls(), cut)
 	}
 	for _, o := range others {
-		ended[o.CallID] = o
+		h.Calls = append(h.Calls, o.Call(o.Start))
 	}
-	checkBilling(s.t, s.c, ended)
+	judgeRun(s.t, s.c, h)
 }
 
 // percentiles are the percentiles of gaps.

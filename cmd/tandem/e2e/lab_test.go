@@ -66,6 +66,15 @@ func length[T any](short, long T) T {
 	return short
 }
 
+// measured logs an elapsed time. Only the full-length run compares it with its goal, because that run has the machine to
+// itself. The short run shares the CPU with other tests, and asserts only outcomes.
+func measured(t *testing.T, what string, took, goal time.Duration) {
+	t.Helper()
+	if t.Logf("%s: %v (goal: %v)", what, took, goal); full() && took > goal {
+		t.Errorf("%s has missed its goal", what)
+	}
+}
+
 // newLab starts a cluster with a funded customer, a carrier, and any further objects, which are given in the format of
 // "tandem apply". The lines in sip are added to the [sip] section of each node's configuration.
 func newLab(t *testing.T, funds, more string, sip ...string) *lab {

@@ -143,23 +143,19 @@ func TestLastNodeKeepsItsAddress(t *testing.T) {
 	succeeds(t, <-f.done)
 	s.serving()
 	f.over()
-	answered, rejected := map[string]load.Outcome{}, 0
+	answered, rejected := []load.Outcome{}, 0
 	for _, o := range f.outcomes {
 		if o.Status == 503 && o.Finished.Sub(o.Start) < time.Second {
 			rejected++
 		}
-		if !o.Answered() || o.Target != s.sip[0] {
-			continue
-		}
-		answered[o.CallID] = o
-		if leg := f.legs[o.Callee]; o.Cut || o.ByeLost || o.RTP.LongestGap > time.Second || leg.Gap > time.Second {
-			t.Errorf("caller: %+v\ncallee: %+v", o, leg)
+		if o.Answered() && o.Target == s.sip[0] {
+			answered = append(answered, o)
 		}
 	}
 	if rejected == 0 {
 		t.Error("no new call got 503")
 	}
-	checkBilling(t, s.Cluster, answered)
+	judgeRun(t, s.Cluster, f.history(answered, time.Second))
 	f.checkTalkTimes()
 }
 
@@ -182,8 +178,7 @@ func (f *voices) checkTalkTimes() {
 		}
 		r, talk := final[o.CallID], o.Talk
 		if r.Unrelayed > 0 || o.Gap() >= 3*time.Second { // shorter pauses are charged (RULES.md, rule 3)
-			// The caller listens until its BYE is answered, so the pause can extend beyond the end of the talk time.
-			talk = min(talk, max(talk, o.RTP.Last.Sub(o.RTP.First))-o.Gap())
+			talk -= o.Gap()
 		}
 		off := ((r.Duration - r.Unrelayed).Duration() - talk).Abs()
 		if worst = max(worst, off); off > tolerance {

@@ -216,16 +216,14 @@ func TestQuorumLost(t *testing.T) {
 	time.Sleep(length(3*time.Second, 10*time.Second))
 	outcomes := end()
 	for _, o := range outcomes {
-		if o.Status != 503 || o.Later == "" || o.Finished.Sub(o.Start) > time.Second {
+		if o.Status != 503 || o.Later == "" || full() && o.Finished.Sub(o.Start) > time.Second {
 			t.Errorf("without a majority, %v after its loss, answered after %v: %+v", round(o.Start.Sub(lost)), round(o.Finished.Sub(o.Start)), o)
 		}
 	}
 	gaps := s.gaps()
 	for _, i := range left {
 		_, _, longest := percentiles(gaps[s.c.IP(i)])
-		if longest > 500*time.Millisecond {
-			t.Errorf("%s: a call was silent for %v", s.c.Name(i), longest)
-		}
+		measured(t, "the longest silence at "+s.c.Name(i), longest, 500*time.Millisecond)
 	}
 	if now := s.held(left[0]); now != held {
 		t.Errorf("granted without a majority: %s, before %s", now, held)

@@ -138,9 +138,7 @@ func TestLargeDecks(t *testing.T) {
 			t.Error(out)
 		}
 		took := time.Since(begun)
-		if t.Logf("%s in %v", filepath.Base(file), took); full() && took > 20*time.Second {
-			t.Fail()
-		}
+		measured(t, "the import of "+filepath.Base(file), took, 20*time.Second)
 		time.Sleep(length(0, 6*time.Second)) // the nodes build their indexes
 		quiet, importing[file] = append(quiet, timeSpan{rested, begun}), append(importing[file], timeSpan{begun, time.Now()})
 	}

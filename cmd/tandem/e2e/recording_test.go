@@ -133,9 +133,7 @@ func TestRecordedTranscodedCall(t *testing.T) {
 	owner.proc.kill()
 	talk()
 	transcoded, relayed := trunks[0].gap(), trunks[1].gap()
-	if t.Logf("voice gap: %v transcoded and recorded, %v relayed", transcoded, relayed); transcoded > relayed+100*time.Millisecond {
-		t.Error("the gap of the transcoded call is too long")
-	}
+	measured(t, "the voice gap of the transcoded and recorded call", transcoded, relayed+100*time.Millisecond)
 	for _, p := range phones {
 		p.do("hangup", "")
 		p.wait("CALL_CLOSED")

@@ -77,15 +77,10 @@ func TestRollingRestart(t *testing.T) {
 			t.Logf("%s stopped and back: %d calls, silent for p50 %v, p99 %v, at most %v", s.c.Name(i), len(gaps), round(p50), round(p99), round(longest))
 		}
 	}
-	const goal = 40 * time.Millisecond // two packets
-	// The short run shares the CPU with other tests, so one move may coincide with a pause of the node involved.
-	slices.Sort(moves)
-	moved := moves[len(moves)-length(2, 1)]
+	const goal = 40 * time.Millisecond        // two packets
 	_, stayed, longest := percentiles(others) // these gaps are caused by the machine's load
 	t.Logf("calls that did not move were silent for p99 %v, at most %v", round(stayed), round(longest))
-	if moved > stayed+goal {
-		t.Errorf("p99 of the gaps of planned moves is %v, of calls that did not move %v", round(moved), round(stayed))
-	}
+	measured(t, "p99 of the gaps of planned moves", slices.Max(moves), stayed+goal)
 	churn()
 	s.finish()
 }

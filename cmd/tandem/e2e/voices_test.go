@@ -7,15 +7,16 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"tandem/billing"
+	"tandem/chaos"
 	"tandem/cmd/tandem/lab/load"
 	"tandem/cmd/tandem/lab/local"
+	"tandem/cmd/tandem/lab/verdict"
 	"tandem/cmd/tandem/objects"
 	"tandem/node/client"
 )
@@ -158,79 +159,41 @@ func (f *voices) finish(gap time.Duration) {
 		f.t.Fatal(err)
 	}
 	f.over()
-	answered, failed, unheard := map[string]load.Outcome{}, map[string]int{}, 0
-	var here, there []time.Duration
+	var judged []load.Outcome
 	for _, o := range f.outcomes {
-		leg := f.legs[o.Callee]
-		here, there = append(here, o.Gap()), append(there, leg.Gap)
-		switch {
-		case (o.Status == 0 || o.Later != "") && f.unheard(o.Target, o.Start): // a trunk then tries the next node
-			unheard++
-			continue
-		case !o.Answered():
-			failed[fmt.Sprintf("%d %s from %s", o.Status, o.Reason, o.Target.Addr())]++
-			continue
-		case o.Cut || o.ByeLost && !f.unheard(o.Target, o.Finished):
-			f.t.Errorf("call lost: %+v", o)
-		case o.RTP.Received == 0 || o.Gap() > gap:
-			f.t.Errorf("the caller heard nothing for %v, %d packets in all: %+v", o.Gap(), o.RTP.Received, o)
-		case leg.Received == 0 || leg.Gap > gap:
-			f.t.Errorf("the callee heard nothing for %v, %d packets in all: %+v", leg.Gap, leg.Received, leg)
+		if (o.Status == 0 || o.Later != "") && f.unheard(o.Target, o.Start) {
+			continue // a trunk then tries the next node
 		}
-		answered[o.CallID] = o
+		o.ByeLost = o.ByeLost && !f.unheard(o.Target, o.Finished)
+		judged = append(judged, o)
 	}
-	_, _, longestHere := percentiles(here)
-	_, _, longestThere := percentiles(there)
-	f.t.Logf("%d calls, %d of them to a node that was just ending; longest silence %v at the caller, %v at the callee",
-		len(f.outcomes), unheard, round(longestHere), round(longestThere))
+	f.t.Logf("%d calls, %d of them to a node that was just ending", len(f.outcomes), len(f.outcomes)-len(judged))
 	if f.t.Logf("%d callees were called again", f.redialled); f.redialled > 0 && len(f.ends) == 0 {
 		f.t.Error("nobody may be called twice where addresses move")
 	}
-	if len(failed) > 0 {
-		f.t.Errorf("calls that were not answered, by status (0: silence): %v", failed)
-	}
-	checkBilling(f.t, f.s.Cluster, answered)
+	judgeRun(f.t, f.s.Cluster, f.history(judged, gap))
 }
 
-// checkBilling compares the CDRs of answered calls with what the callers saw, each charge with its rate, and the states
-// of all nodes with each other.
-func checkBilling(t *testing.T, c *local.Cluster, ended map[string]load.Outcome) {
+// history returns the given calls together with the silences at their callees.
+func (f *voices) history(outcomes []load.Outcome, gap time.Duration) chaos.History {
+	h := chaos.History{Limits: chaos.Limits{Gap: gap}}
+	for _, o := range outcomes {
+		c := o.Call(o.Start)
+		c.Silences = append(c.Silences, f.legs[o.Callee].Leg(o.Start).Silences...)
+		h.Calls = append(h.Calls, c)
+	}
+	return h
+}
+
+// judgeRun fails the test unless the calls and the cluster pass all checks of package verdict.
+func judgeRun(t *testing.T, c *local.Cluster, h chaos.History) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 	defer cancel()
-	if err := c.Idle(ctx, 0); err != nil {
-		t.Error(err)
+	var v verdict.Verdict
+	v.Calls(verdict.Count(h), verdict.Allowed{})
+	v.Cluster(ctx, c, h.Calls, verdict.Scope{})
+	if t.Log(v); !v.Kept() || v.Has(verdict.NotChecked) {
+		t.Error("a check of the verdict has failed or has examined nothing")
 	}
-	cdrs, err := c.CDRs(ctx, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	seen := map[string]int{}
-	for _, r := range cdrs {
-		if err := local.Charged(r); err != nil {
-			t.Error(err)
-		}
-		o, ok := ended[r.SIPCallIDA]
-		if !ok || r.Amends != 0 {
-			continue
-		}
-		seen[r.SIPCallIDA]++
-		// The duration starts at the callee's 200, which a failover target may forward later. It ends at the first BYE
-		// that a node reads, which is a retransmission if the dying node did not read the original.
-		if off := r.Duration.Duration() - o.Talk; off < -time.Second || off > o.Setup+o.ByeTook+time.Second {
-			t.Errorf("call %s talked %v after %v, its BYE was answered after %v, its record says %v", o.CallID, o.Talk, o.Setup, o.ByeTook, r.Duration)
-		}
-	}
-	for id := range ended {
-		if seen[id] != 1 {
-			t.Errorf("call %s has %s records", id, strconv.Itoa(seen[id]))
-		}
-	}
-	if _, err := c.Balanced(ctx); err != nil {
-		t.Error(err)
-	}
-	if _, err := c.SameState(ctx); err != nil {
-		t.Error(err)
-	}
-	t.Logf("%d calls, %d records, all charged exactly", len(ended), len(cdrs))
 }

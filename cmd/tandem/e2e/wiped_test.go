@@ -48,9 +48,7 @@ func TestWipedNode(t *testing.T) {
 	l.sameHashes()
 	took := time.Since(begun)
 	t.Logf("%s had %d accounts and %d records again after %v", victim.name, accounts, records, took.Round(100*time.Millisecond))
-	if took > goal {
-		t.Errorf("it took longer than %v", goal)
-	}
+	measured(t, "the recovery", took, goal)
 
 	for _, c := range customers {
 		c.signal(syscall.SIGUSR1, 20*time.Second) // SIPp places no new calls, and exits after the last call

@@ -85,7 +85,7 @@ func (a commands) benchCalls(ctx context.Context, cfg bench.Config) error {
 func (a commands) benchFailover(ctx context.Context, cfg bench.Config) error {
 	v, err := bench.Failover(ctx, cfg)
 	if err == nil {
-		err = a.verdict(v, false)
+		err = a.printVerdict(v)
 	}
 	switch {
 	case err != nil:

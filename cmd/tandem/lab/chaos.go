@@ -154,30 +154,16 @@ func (a commands) chaosVerdict(r game.Result, o chaosOptions) error {
 			return err
 		}
 	}
-	p := a.Printer()
-	if p.Format == render.Table {
-		fmt.Fprint(a.Out, r.Text(a.marks(p)))
-		fmt.Fprintf(a.Out, "  report: %s\n", o.html)
-	} else if err := render.List(p, r.Thresholds, []render.Column[game.Threshold]{
-		cli.Col("THRESHOLD", func(t game.Threshold) any { return t.Name }),
-		cli.Col("VALUE", func(t game.Threshold) any { return t.Value }),
-		cli.Col("LIMIT", func(t game.Threshold) any { return t.Limit }),
-		cli.Col("OK", func(t game.Threshold) any { return t.OK }),
-	}); err != nil {
+	if err := a.printVerdict(r.Verdict); err != nil {
 		return err
+	}
+	if a.Printer().Format == render.Table {
+		fmt.Fprintf(a.Out, "report: %s\n", o.html)
 	}
 	if !r.Kept() {
 		return &cli.Failure{Code: cli.ExitBreached, What: "a threshold was exceeded", Next: "open " + o.html + " to see what happened and when"}
 	}
 	return nil
-}
-
-// marks returns the symbols that are printed before a threshold that was met (good) or breached (bad).
-func (a commands) marks(p render.Printer) (good, bad string) {
-	if a.Unicode {
-		return p.Good("✓"), p.Bad("✗")
-	}
-	return p.Good("ok    "), p.Bad("FAILED")
 }
 
 func writeFile(name string, write func(io.Writer) error) error {

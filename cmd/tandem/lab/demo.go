@@ -9,6 +9,7 @@ import (
 
 	"tandem/cmd/tandem/cli"
 	"tandem/cmd/tandem/lab/demo"
+	"tandem/cmd/tandem/lab/verdict"
 	"tandem/cmd/tandem/render"
 )
 
@@ -28,7 +29,7 @@ func (a commands) demoCommand() *cobra.Command {
 	keep := f.Bool("keep", false, "kill no node; instead, add a simulated day of history and keep running until "+
 		"Ctrl-C, so that you can explore the console")
 	dir := f.String("dir", "", "keep the nodes' files in this directory")
-	assert := f.Bool("assert", false, "exit with code 5 if a check fails")
+	assert := f.Bool("assert", false, "exit with code 5 if a check fails or has no calls to examine")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if *duration < minDemo {
 			return cli.BadUsage("--duration %v is too short: the minimum is %v", *duration, minDemo)
@@ -48,11 +49,17 @@ func (a commands) demoCommand() *cobra.Command {
 		if *keep {
 			return demo.Showcase(cmd.Context(), cfg)
 		}
-		verdict, err := demo.Run(cmd.Context(), cfg)
+		v, err := demo.Run(cmd.Context(), cfg)
 		if err != nil {
 			return fmt.Errorf("demo: %w", err)
 		}
-		return a.verdict(verdict, *assert)
+		if err := a.printVerdict(v); err != nil || !*assert || v.Kept() && !v.Has(verdict.NotChecked) {
+			return err
+		}
+		return &cli.Failure{
+			Code: cli.ExitBreached, What: "the demo's checks failed", Why: "see the lines above that failed or were not checked",
+			Next: "repeat with --dir DIR and look at the nodes' logs",
+		}
 	}
 	return cmd
 }
@@ -60,20 +67,16 @@ func (a commands) demoCommand() *cobra.Command {
 // minDemo is the minimum duration of the demo. It allows enough time for a leader election and a node restart.
 const minDemo = 20 * time.Second
 
-func (a commands) verdict(v demo.Verdict, assert bool) error {
+// printVerdict prints a verdict in the selected output format.
+func (a commands) printVerdict(v verdict.Verdict) error {
 	p := a.Printer()
-	var err error
 	if p.Format == render.Table {
-		_, err = fmt.Fprint(a.Out, v.Text(p, a.Unicode))
-	} else {
-		err = render.List(p, v.Checks, []render.Column[demo.Check]{
-			cli.Col("CHECK", func(c demo.Check) any { return c.Name }),
-			cli.Col("OK", func(c demo.Check) any { return c.OK }),
-			cli.Col("TEXT", func(c demo.Check) any { return c.Text }),
-		})
+		_, err := fmt.Fprint(a.Out, v.Text(p, a.Unicode))
+		return err
 	}
-	if err == nil && assert && !v.Kept() {
-		return &cli.Failure{Code: cli.ExitBreached, What: "the demo's checks failed", Why: "see the failed lines above", Next: "repeat with --dir DIR and look at the nodes' logs"}
-	}
-	return err
+	return render.List(p, v.Checks, []render.Column[verdict.Check]{
+		cli.Col("CHECK", func(c verdict.Check) any { return c.Name }),
+		cli.Col("RESULT", func(c verdict.Check) any { return string(c.Result) }),
+		cli.Col("TEXT", func(c verdict.Check) any { return c.Text }),
+	})
 }

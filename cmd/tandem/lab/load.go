@@ -14,9 +14,10 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"tandem/chaos"
 	"tandem/cmd/tandem/cli"
-	"tandem/cmd/tandem/lab/game"
 	"tandem/cmd/tandem/lab/load"
+	"tandem/cmd/tandem/lab/verdict"
 	"tandem/cmd/tandem/render"
 )
 
@@ -48,7 +49,7 @@ func (a commands) loadRunCommand() *cobra.Command {
 	f.IntVar(&o.limits.failed, "max-failed", 0, "threshold for the number of failed calls: unanswered, cut off by the switch, or with a lost BYE")
 	f.DurationVar(&o.limits.setup, "max-setup", 0, "threshold for the 99th percentile of the set-up time; 0 means no check")
 	f.Float64Var(&o.limits.loss, "max-loss", 0, "threshold for lost RTP packets in percent; 0 means no check")
-	f.DurationVar(&o.limits.gap, "max-gap", 0, "threshold for the longest audio gap; 0 means no check")
+	f.DurationVar(&o.limits.gap, "max-gap", time.Second, "threshold for the longest silence between the answer and the end of a call")
 	o.bind(f)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error { return a.loadRun(cmd.Context(), o) }
 	return cmd
@@ -101,8 +102,16 @@ func (a commands) loadRun(ctx context.Context, o loadOptions) error {
 	if err != nil {
 		return err
 	}
+	var calls verdict.Counts
+	begin, limits := time.Now(), chaos.Limits{Gap: o.limits.gap}
+	cfg.OnEnd = func(o load.Outcome) { calls.Add(chaos.History{Calls: []chaos.Call{o.Call(begin)}, Limits: limits}) }
 	if o.carrier != "" {
-		_, stop, err := startCarrier(ctx, o)
+		// The switch may rewrite the numbers, so a leg cannot be matched with its call. Its voice is judged separately.
+		_, stop, err := startCarrier(ctx, o, func(o load.LegOutcome) {
+			l := o.Leg(begin)
+			heard := chaos.Call{ID: l.ID, Node: "the carrier", Answered: l.Answered, Talked: l.Ended - l.Answered, Silences: l.Silences}
+			calls.AddVoice(chaos.History{Calls: []chaos.Call{heard}, Limits: limits})
+		})
 		if err != nil {
 			return err
 		}
@@ -116,21 +125,20 @@ func (a commands) loadRun(ctx context.Context, o loadOptions) error {
 	if err != nil {
 		return err
 	}
-	thresholds := o.limits.evaluate(report)
+	v := o.limits.evaluate(&calls, report)
 	p := a.Printer()
 	if p.Format == render.JSON {
 		err = render.Object(p, struct {
 			load.Report
-			Thresholds []game.Threshold `json:"thresholds"`
-		}{report, thresholds}, nil)
+			Checks []verdict.Check `json:"checks"`
+		}{report, v.Checks}, nil)
 	} else if err = render.Object(p, report, reportColumns()); err == nil && p.Format == render.Table {
-		good, bad := a.marks(p)
-		_, err = fmt.Fprint(a.Out, game.Text(thresholds, good, bad))
+		err = a.printVerdict(v)
 	}
 	if err != nil {
 		return err
 	}
-	if slices.ContainsFunc(thresholds, func(t game.Threshold) bool { return !t.OK }) {
+	if !v.Kept() {
 		return &cli.Failure{
 			Code: cli.ExitBreached, What: "a threshold was exceeded",
 			Next: "tandem cdr search --limit 10 shows why calls failed; if the calls got no response, the node is down " +
@@ -140,23 +148,16 @@ func (a commands) loadRun(ctx context.Context, o loadOptions) error {
 	return nil
 }
 
-// evaluate compares the report with the limits and returns one result per limit. The number of failed calls is always
-// checked; the other limits are checked only if they are set.
-func (l *loadLimits) evaluate(r load.Report) []game.Threshold {
-	failed := r.Failed() + r.Cut + r.ByesLost
-	out := []game.Threshold{{Name: "failed calls", Value: fmt.Sprint(failed), Limit: fmt.Sprintf("≤ %d", l.failed), OK: failed <= l.failed}}
-	span := func(name string, value, limit time.Duration) {
-		if limit > 0 {
-			out = append(out, game.Threshold{Name: name, Value: value.Round(time.Millisecond).String(), Limit: "≤ " + limit.String(), OK: value <= limit})
-		}
+// evaluate judges the calls. The set-up time and the packet loss are checked only if they have a limit.
+func (l *loadLimits) evaluate(calls *verdict.Counts, r load.Report) (v verdict.Verdict) {
+	v.Calls(calls, verdict.Allowed{Failed: l.failed, Dropped: max(l.failed-r.Failed(), 0)})
+	if l.setup > 0 {
+		v.AtMost("set-up p99", r.Answered, r.SetupP99, &l.setup)
 	}
-	span("set-up p99", r.SetupP99, l.setup)
-	span("longest audio gap", r.LongestGap, l.gap)
-	if l.loss > 0 {
-		lost := 100 * r.Loss()
-		out = append(out, game.Threshold{Name: "voice packets lost", Value: fmt.Sprintf("%.2f %%", lost), Limit: fmt.Sprintf("≤ %g %%", l.loss), OK: lost <= l.loss})
+	if lost := 100 * r.Loss(); l.loss > 0 {
+		v.Add("voice packets lost", int(r.RTPGot), lost <= l.loss, "%.2f %% (at most %g %%)", lost, l.loss)
 	}
-	return out
+	return v
 }
 
 func (o loadOptions) callers() (load.CallersConfig, error) {
@@ -208,12 +209,12 @@ func ownNetwork() bool {
 }
 
 // startCarrier starts a test carrier, which answers calls until stop is called.
-func startCarrier(ctx context.Context, o loadOptions) (carrier *load.Carrier, stop func() error, err error) {
+func startCarrier(ctx context.Context, o loadOptions, onEnd func(load.LegOutcome)) (carrier *load.Carrier, stop func() error, err error) {
 	addr, err := o.address("carrier", o.carrier)
 	if err != nil {
 		return nil, nil, err
 	}
-	carrier, err = load.NewCarrier(load.CarrierConfig{Listen: listenUDP, Addr: addr, Ring: o.ring, RTP: o.rtp})
+	carrier, err = load.NewCarrier(load.CarrierConfig{Listen: listenUDP, Addr: addr, Ring: o.ring, RTP: o.rtp, OnEnd: onEnd})
 	if err != nil {
 		return nil, nil, err
 	}
@@ -229,7 +230,7 @@ func startCarrier(ctx context.Context, o loadOptions) (carrier *load.Carrier, st
 
 // loadAnswer runs a test carrier without callers until ctx is done, and then prints the carrier's call counts.
 func (a commands) loadAnswer(ctx context.Context, o loadOptions) error {
-	carrier, stop, err := startCarrier(ctx, o)
+	carrier, stop, err := startCarrier(ctx, o, nil)
 	if err != nil {
 		return err
 	}

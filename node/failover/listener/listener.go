@@ -33,6 +33,9 @@ const (
 	TakesAll     Intake = iota
 	TakesCalls          // accepts messages of existing calls, but no INVITE
 	TakesNothing        // accepts nothing and sends nothing
+	// InDoubt means that the address may have been handed over. The listener then takes nothing while the node has its
+	// lease. Without the lease it takes everything, because the node sends only messages that are safe for any owner.
+	InDoubt
 )
 
 // Listener serves one service address on this node.
@@ -120,7 +123,15 @@ func (l *Listener) connect(packet net.PacketConn) (err error) {
 }
 
 // Intake returns which messages the listener currently accepts.
-func (l *Listener) Intake() Intake { return Intake(l.intake.Load()) }
+func (l *Listener) Intake() Intake {
+	switch intake := Intake(l.intake.Load()); {
+	case intake != InDoubt:
+		return intake
+	case l.cfg.Leased():
+		return TakesNothing
+	}
+	return TakesAll
+}
 
 // SetIntake sets which messages the listener accepts.
 func (l *Listener) SetIntake(to Intake) { l.intake.Store(int32(to)) }
@@ -153,10 +164,10 @@ func (l *Listener) start(ctx context.Context) {
 	ctx, l.cancel = context.WithCancel(ctx)
 	claiming, unclaim := context.WithCancel(ctx)
 	l.unclaim = unclaim
-	l.end = sync.OnceFunc(func() {
+	l.end = func() {
 		l.cancel()
 		<-l.done
-	})
+	}
 	var parts sync.WaitGroup
 	parts.Go(func() {
 		// Do not read SIP messages until this node has taken over the address's calls. A response or CANCEL that is

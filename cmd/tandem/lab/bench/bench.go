@@ -17,13 +17,14 @@ import (
 	"net"
 	"net/netip"
 	"os"
-	"slices"
 	"sync"
 	"time"
 
 	"tandem/billing"
+	"tandem/chaos"
 	"tandem/cmd/tandem/lab/load"
 	"tandem/cmd/tandem/lab/local"
+	"tandem/cmd/tandem/lab/verdict"
 	"tandem/cmd/tandem/objects"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
@@ -332,13 +333,14 @@ type step struct {
 	offered, took, cpu              time.Duration
 	events, entries                 uint64
 
-	mu     sync.Mutex // guards setups while calls are being placed
+	mu     sync.Mutex // guards failed and setups while calls are being placed
 	setups []time.Duration
 }
 
 func (s *step) ended(o load.Outcome) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.failed += verdict.Count(chaos.History{Calls: []chaos.Call{o.Call(o.Start)}}).Failures()
 	if o.Setup > 0 {
 		s.setups = append(s.setups, o.Setup)
 	}
@@ -352,7 +354,6 @@ func (s *step) call(ctx context.Context, cfg Config, c *local.Cluster, cps float
 	}
 	report, err := callers.Run(ctx)
 	s.placed += report.Placed
-	s.failed += report.Failed() + report.Cut + report.ByesLost
 	s.shed += report.Refused[503]
 	s.completed += report.Completed
 	s.events += eventsPerCall * uint64(report.Completed)
@@ -387,20 +388,12 @@ func (s *step) turn(ctx context.Context, cfg Config, c *local.Cluster, place pla
 }
 
 func (s *step) result(cps float64) Result {
-	slices.Sort(s.setups)
 	return Result{
 		CPS: cps, Calls: s.placed, Failed: s.failed, Shed: s.shed, Served: float64(len(s.setups)) / s.offered.Seconds(),
-		SetupP50: percentile(s.setups, 50), SetupP99: percentile(s.setups, 99), SetupMax: percentile(s.setups, 100),
+		SetupP50: verdict.Percentile(s.setups, 50), SetupP99: verdict.Percentile(s.setups, 99), SetupMax: verdict.Percentile(s.setups, 100),
 		CPU: s.cpu.Seconds() / s.took.Seconds(), CPUPer: s.cpu / time.Duration(max(1, s.completed)),
 		Events: float64(s.events) / s.took.Seconds(), Entries: float64(s.entries) / s.took.Seconds(),
 	}
-}
-
-func percentile(sorted []time.Duration, p int) time.Duration {
-	if len(sorted) == 0 {
-		return 0
-	}
-	return sorted[min(len(sorted)*p/100, len(sorted)-1)]
 }
 
 func commits(ctx context.Context, c *local.Cluster) (uint64, error) {
@@ -414,7 +407,8 @@ func held(ctx context.Context, cfg Config, c *local.Cluster) (Result, error) {
 	before := memory(c)
 	rate := max(holdRate, float64(cfg.Held)/holdTime)
 	building := time.Duration(float64(cfg.Held) / rate * float64(time.Second))
-	callers, err := cfg.callers(c, rate, cfg.Held, building+2*settle+cfg.Each, nil)
+	var s step
+	callers, err := cfg.callers(c, rate, cfg.Held, building+2*settle+cfg.Each, s.ended)
 	if err != nil {
 		return Result{}, err
 	}
@@ -435,7 +429,7 @@ func held(ctx context.Context, cfg Config, c *local.Cluster) (Result, error) {
 	}
 	report := <-done
 	return Result{
-		CPS: rate, Calls: live, CPU: cores, Failed: report.Failed() + report.Cut + report.ByesLost,
+		CPS: rate, Calls: live, CPU: cores, Failed: s.failed,
 		SetupP50: report.SetupP50, SetupP99: report.SetupP99, SetupMax: report.SetupMax,
 		MemoryPer: grown / int64(max(1, live)),
 	}, ctx.Err()

@@ -1,16 +1,16 @@
 package bench
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"sync"
 	"time"
 
-	"tandem/cmd/tandem/lab/demo"
+	"tandem/chaos"
 	"tandem/cmd/tandem/lab/dialler"
 	"tandem/cmd/tandem/lab/local"
-	"tandem/node/client"
+	"tandem/cmd/tandem/lab/verdict"
 )
 
 const (
@@ -21,8 +21,8 @@ const (
 	// expected: calls that the killed node was setting up may be lost, and calls that queue up during the leader
 	// election may be rejected.
 	maxUnserved = 0.01
-	// clockSlack is the tolerance for comparing the duration in a CDR with the duration that the caller observed.
-	clockSlack = time.Second
+	// maxSilence is the longest silence that the death of a node may cause on a fully loaded machine.
+	maxSilence = 3 * time.Second
 )
 
 // Dial starts a dialler that calls the given cluster. The cluster must have been created by [Start] with Config.Dialler
@@ -76,7 +76,7 @@ func Hold(ctx context.Context, d *dialler.Dialler, calls int) (batch dialler.Bat
 // Failover tests the loss of the leader under load. First it sets up long-running calls (cfg.Held), some of them with
 // RTP (cfg.Voices). Then it places new calls at a steady rate (cfg.Steps[0]), and kills the leader after a third of the
 // test. The verdict says whether all attempts were served, all answered calls survived and all charges are exact.
-func Failover(ctx context.Context, cfg Config) (v demo.Verdict, err error) {
+func Failover(ctx context.Context, cfg Config) (v verdict.Verdict, err error) {
 	cfg.Dialler = true
 	c, stop, err := Start(ctx, cfg)
 	if err != nil {
@@ -95,7 +95,7 @@ func Failover(ctx context.Context, cfg Config) (v demo.Verdict, err error) {
 	defer func() { err = errors.Join(err, voice.Close()) }()
 
 	batch, paths := Hold(ctx, d, cfg.Held)
-	v.Add("established", len(paths) == cfg.Held, "%d of %d long calls", len(paths), cfg.Held)
+	v.Add("established", cfg.Held, len(paths) == cfg.Held, "%d of %d long calls", len(paths), cfg.Held)
 	leader, err := c.AwaitLeader(ctx)
 	if err != nil {
 		return v, err
@@ -118,101 +118,44 @@ func Failover(ctx context.Context, cfg Config) (v demo.Verdict, err error) {
 		return v, err
 	}
 	judgeAttempts(&v, cfg, calls, cores)
-	v.Add("voice", heard.Silent == 0, "%d calls: %d streams stayed silent, the longest gap was %v, %d of %d packets arrived",
-		len(paths), heard.Silent, heard.LongestGap.Round(time.Millisecond), heard.Received, heard.Sent)
+	v.Note("voice packets", "%d of %d arrived", heard.Received, heard.Sent)
 
 	d.HangUp(ctx, batch, 2*rampRate)
 	ending, cancel := context.WithTimeout(ctx, callWait)
 	defer cancel()
-	calls = append(calls, d.Wait(ending, batch)...)
-	judgeDrops(&v, calls, c.Name(leader))
-	if err := c.Idle(ending, 0); err != nil {
-		v.Add("settled", false, "%v", err)
-	}
-	return v, judgeMoney(ctx, &v, c, (leader+1)%c.Nodes(), calls)
+	h := history(append(d.Wait(ending, batch), calls...), heard.Silences)
+	v.Calls(verdict.Count(h), verdict.Allowed{Failed: int(maxUnserved * float64(len(calls)))})
+	v.Cluster(ctx, c, h.Calls, verdict.Scope{})
+	return v, nil
 }
 
-func judgeAttempts(v *demo.Verdict, cfg Config, calls []dialler.Call, cores float64) {
+func judgeAttempts(v *verdict.Verdict, cfg Config, calls []dialler.Call, cores float64) {
 	s := step{offered: cfg.Each, took: cfg.Each}
 	if len(calls) > 0 { // a dialler that is short of CPU time falls behind its rate
 		s.offered = max(cfg.Each, calls[len(calls)-1].Start.Sub(calls[0].Start))
 	}
 	s.dialled(calls)
 	r := s.result(cfg.Steps[0])
-	v.Add("attempts", r.Served >= (1-maxUnserved)*r.CPS, "%.0f of %g per second were served; %d of %d failed, %d of them with 503",
+	v.Add("attempts", r.Calls, r.Served >= (1-maxUnserved)*r.CPS, "%.0f of %g per second were served; %d of %d failed, %d of them with 503",
 		r.Served, r.CPS, r.Failed, r.Calls, r.Shed)
 	v.Note("set-up", "median %v, p99 %v, slowest %v; the nodes used %.2f cores",
 		r.SetupP50.Round(time.Millisecond), r.SetupP99.Round(time.Millisecond), r.SetupMax.Round(time.Millisecond), cores)
 }
 
-func judgeDrops(v *demo.Verdict, calls []dialler.Call, killed string) {
-	answered, dropped := 0, 0
-	for i := range calls {
-		if c := &calls[i]; c.Status == 200 {
-			if answered++; c.Dropped || c.Finished.IsZero() {
-				dropped++
+// history converts a dialler's calls for the checkers. The silences belong to the first answered calls, two to each.
+func history(calls []dialler.Call, silences []dialler.Silence) chaos.History {
+	h := chaos.History{Limits: chaos.Limits{Gap: maxSilence, Refusals: []int{dialler.NoAnswer}}}
+	at := func(t time.Time) time.Duration { return cmp.Or(t, time.Now()).Sub(calls[0].Start) }
+	for _, c := range calls {
+		call := chaos.Call{ID: c.ID, Node: c.Target.String(), Began: at(c.Start), Heard: at(c.Finished), Status: c.Status}
+		if c.Status == 200 {
+			call.Answered, call.Ended, call.Released = call.Began+c.Setup, at(cmp.Or(c.HungUp, c.Finished)), call.Heard
+			call.Talked, call.Cut, call.ByeLost = call.Ended-call.Answered, c.Dropped, c.Finished.IsZero()
+			for ; len(silences) > 0 && len(call.Silences) < 2; silences = silences[1:] {
+				call.Silences = append(call.Silences, chaos.Period{From: at(silences[0].From), To: at(silences[0].To)})
 			}
 		}
+		h.Calls = append(h.Calls, call)
 	}
-	v.Add("answered calls", dropped == 0, "%d of %d dropped; the leader %s was killed", dropped, answered, killed)
-}
-
-// judgeMoney checks the CDRs of a surviving node against the placed calls and the customer's balance. It also checks
-// that the ledger sums to zero and that the surviving nodes have the same state.
-func judgeMoney(ctx context.Context, v *demo.Verdict, c *local.Cluster, survivor int, calls []dialler.Call) error {
-	cdrs, err := c.CDRs(ctx, survivor)
-	if err != nil {
-		return err
-	}
-	of, balance, rerouted := map[string][]*client.CDR{}, funds, 0
-	for i := range cdrs {
-		r := &cdrs[i]
-		if balance -= r.Fee; r.Amends == 0 {
-			of[r.SIPCallIDA] = append(of[r.SIPCallIDA], r)
-		}
-		if len(r.Attempts) >= 2 {
-			rerouted++
-		}
-	}
-	v.Note("routes", "%d of %d CDRs list two routes", rerouted, len(cdrs))
-	wrong, first := 0, ""
-	for i := range calls {
-		if err := charged(&calls[i], of[calls[i].ID]); err != nil {
-			if wrong++; wrong == 1 {
-				first = ", the first: " + err.Error()
-			}
-		}
-	}
-	v.Add("charges", wrong == 0, "%d of %d calls have a wrong charge%s", wrong, len(calls), first)
-	account, _, err := c.Client(survivor).Account(ctx, "customer")
-	if err != nil {
-		return err
-	}
-	v.Add("balance", account.Balance == balance, "the customer has %s, and the CDRs leave %s", account.Balance, balance)
-	v.Ledger(ctx, c)
-	v.SameState(ctx, c)
-	return nil
-}
-
-// charged returns an error unless the call was charged exactly once for the time that it lasted, or was not answered
-// and not charged.
-func charged(c *dialler.Call, cdrs []*client.CDR) error {
-	switch {
-	case len(cdrs) > 1, len(cdrs) == 0 && c.Served():
-		return fmt.Errorf("call %s has %d CDRs", c.ID, len(cdrs))
-	case len(cdrs) == 0:
-		return nil
-	}
-	r := cdrs[0]
-	if c.Status != 200 {
-		if r.Fee != 0 || r.Cost != 0 {
-			return fmt.Errorf("CDR %d charges for a call that ended with status %d", r.Seq, c.Status)
-		}
-		return nil
-	}
-	least, most := c.HungUp.Sub(c.Start)-c.Setup, c.Finished.Sub(c.Start)
-	if talk := r.Duration.Duration(); r.Rate == nil || talk < least-clockSlack || talk > most+clockSlack {
-		return fmt.Errorf("CDR %d has a duration of %v, but the caller saw %v to %v", r.Seq, talk, least, most)
-	}
-	return local.Charged(*r)
+	return h
 }

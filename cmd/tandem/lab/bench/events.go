@@ -5,12 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"tandem/cmd/tandem/lab/local"
+	"tandem/cmd/tandem/lab/verdict"
 	"tandem/node/client"
 )
 
@@ -100,10 +100,9 @@ func events(ctx context.Context, c *local.Cluster, tokens []string, rate float64
 	if err != nil {
 		return EventResult{}, err
 	}
-	slices.Sort(with.latencies)
 	return EventResult{
 		Rate: rate, Events: with.sent, Failed: with.failed, PerSec: float64(with.sent) / with.took.Seconds(),
-		Entries: float64(after-before) / with.took.Seconds(), P50: percentile(with.latencies, 50), P99: percentile(with.latencies, 99),
+		Entries: float64(after-before) / with.took.Seconds(), P50: verdict.Percentile(with.latencies, 50), P99: verdict.Percentile(with.latencies, 99),
 		CPU: with.cpuEach() - without.cpuEach(), API: without.cpuEach(),
 	}, nil
 }

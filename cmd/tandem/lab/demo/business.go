@@ -79,3 +79,14 @@ func callee(n, rates int) string {
 	const stride = 7919 // prime, so that every prefix is called
 	return fmt.Sprintf("%s%06d", area(n*stride%rates), n%1_000_000)
 }
+
+// blockedCaller is on the blacklist during the whole demo.
+const blockedCaller = "442079460666"
+
+// caller returns the caller number of the nth call. Every tenth call comes from blockedCaller.
+func caller(n int) string {
+	if n%10 == 9 {
+		return blockedCaller
+	}
+	return fmt.Sprintf("4420%07d", n)
+}

@@ -20,8 +20,10 @@ import (
 	"time"
 
 	"tandem/cmd/tandem/lab/local"
+	"tandem/cmd/tandem/lab/verdict"
 	"tandem/cmd/tandem/objects"
 	"tandem/cmd/tandem/render"
+	"tandem/node/client"
 	"tandem/node/host/config"
 )
 
@@ -32,6 +34,7 @@ type Config struct {
 	Duration time.Duration // approximate duration of the whole demo
 	CPS      float64       // new calls per second
 	Talk     time.Duration // talk time of each call
+	Silence  time.Duration // longest silence that the death of a node may cause; 0: one second
 	Rates    int           // rows in each rate table
 	Dir      string        // keep the nodes' files in this directory; empty: remove them
 	Live     bool          // Out is a terminal: redraw the last line
@@ -50,7 +53,7 @@ const (
 	killShare    = 0.30 // fraction of the time with traffic
 	restartShare = 0.60
 	sipPort      = 5060
-	verdictTime  = 45 * time.Second // timeout for the final queries to the nodes
+	verdictTime  = 90 * time.Second // timeout for the final queries to the nodes
 )
 
 func (c *Config) complete() {
@@ -67,42 +70,46 @@ func (c *Config) complete() {
 
 // Run runs the demo. An error means that the demo could not be run. The verdict says whether the cluster kept its
 // guarantees.
-func Run(ctx context.Context, cfg Config) (verdict Verdict, err error) {
+func Run(ctx context.Context, cfg Config) (v verdict.Verdict, err error) {
 	cfg.complete()
 	show := newShow(cfg)
 	defer show.end()
 	cluster, stop, err := start(ctx, cfg, show, nil)
 	if err != nil {
-		return Verdict{}, err
+		return v, err
 	}
 	defer func() { err = errors.Join(err, stop()) }()
 
 	doc := business(cfg)
 	count := 0
 	if err := doc.Apply(ctx, cluster.Client(), objects.Options{Report: func(objects.Step) { count++ }}); err != nil {
-		return Verdict{}, err
+		return v, err
 	}
 	show.event("loaded %d objects and %d rates", count, 2*cfg.Rates) // one table for customers and one for carriers
+	if _, _, err := cluster.Client().PutBlacklistEntry(ctx, blockedCaller, client.BlacklistEntrySettings{Forever: true}); err != nil {
+		return v, err
+	}
+	show.event("put the caller %s on the blacklist; it keeps calling", blockedCaller)
 
 	traffic, err := startTraffic(ctx, cfg, cluster)
 	if err != nil {
-		return Verdict{}, err
+		return v, err
 	}
 	defer traffic.stop()
 	show.follow(ctx, cluster, traffic)
 	fault, err := killLeader(ctx, cfg, cluster, traffic, show)
 	if err != nil {
-		return Verdict{}, err
+		return v, err
 	}
 	show.event("customers keep calling for %v and then hang up", traffic.left().Round(time.Second))
 	if err := traffic.wait(ctx); err != nil {
-		return Verdict{}, err
+		return v, err
 	}
 	show.event("comparing the CDRs, balances and state of all nodes")
 	show.quiet()
 	last, cancel := context.WithTimeout(ctx, verdictTime)
 	defer cancel()
-	return evaluate(last, cluster, traffic, fault)
+	return evaluate(last, cfg, cluster, traffic, fault), nil
 }
 
 // start starts the nodes and prints how to reach them. The returned stop function also removes their files, unless

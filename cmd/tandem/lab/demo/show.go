@@ -94,9 +94,9 @@ func (s *show) line(ctx context.Context, c *local.Cluster, t *traffic) string {
 	for i := range nodes {
 		nodes[i] = c.Name(i) + s.mark(c.Running(i))
 	}
-	placed, answered, failed := t.totals()
-	return fmt.Sprintf("%s  leader %s  %d calls up  %d placed  %d answered  %d not answered",
-		strings.Join(nodes, " "), leader, t.live(), placed, answered, failed)
+	placed, answered, blocked, failed := t.totals()
+	return fmt.Sprintf("%s  leader %s  %d calls up  %d placed  %d answered  %d blocked  %d failed",
+		strings.Join(nodes, " "), leader, t.live(), placed, answered, blocked, failed)
 }
 
 func (s *show) mark(good bool) string {

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"tandem/chaos"
 	"tandem/cmd/tandem/lab/load"
 	"tandem/cmd/tandem/lab/local"
 )
@@ -22,34 +23,37 @@ type traffic struct {
 	serving  sync.WaitGroup // goroutines of the carriers
 	errs     chan error     // buffered for one error from each caller and carrier
 	hangup   context.CancelFunc
-
-	mu       sync.Mutex // guards the fields below
-	outcomes []load.Outcome
+	begin    time.Time
+	recorder chaos.Recorder
 }
 
-const ring = 150 * time.Millisecond
+const (
+	ring    = 150 * time.Millisecond
+	byeWait = 5 * time.Second // how long the carriers wait for the last BYEs
+)
 
 // startTraffic starts the simulated carriers and customers. The customers place calls during the first part of the
 // demo.
 func startTraffic(ctx context.Context, cfg Config, c *local.Cluster) (*traffic, error) {
 	t := &traffic{
+		begin:    time.Now(),
 		duration: time.Duration(trafficShare * float64(cfg.Duration)),
 		errs:     make(chan error, len(cfg.Customers)+len(cfg.Vendor)),
 	}
 	for _, ip := range cfg.Vendor {
-		carrier, err := load.NewCarrier(load.CarrierConfig{Listen: listen, Addr: netip.AddrPortFrom(ip, sipPort), Ring: ring, RTP: true})
+		carrier, err := load.NewCarrier(load.CarrierConfig{Listen: listen, Addr: netip.AddrPortFrom(ip, sipPort), Ring: ring, RTP: true, OnEnd: t.legEnded})
 		if err != nil {
 			return nil, err
 		}
 		t.carriers = append(t.carriers, carrier)
 	}
 	for i, ip := range cfg.Customers {
-		offset := i * 1_000_000 // each customer calls different numbers
+		offset := i * 1_000_000 / len(cfg.Customers) // each customer calls different numbers
 		callers, err := load.NewCallers(load.CallersConfig{
 			Listen: listen, Addr: netip.AddrPortFrom(ip, sipPort), Targets: targets(c),
 			CPS: cfg.CPS / float64(len(cfg.Customers)), Talk: cfg.Talk, RTP: true,
 			Callee: func(n int) string { return callee(n+offset, cfg.Rates) },
-			OnEnd:  t.ended,
+			Caller: caller, OnEnd: t.ended,
 		})
 		if err != nil {
 			return nil, err
@@ -100,6 +104,11 @@ func (t *traffic) wait(ctx context.Context) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
+	ctx, cancel := context.WithTimeout(ctx, byeWait)
+	defer cancel()
+	for _, carrier := range t.carriers {
+		carrier.AwaitIdle(ctx)
+	}
 	return t.stop()
 }
 
@@ -120,27 +129,20 @@ func (t *traffic) stop() error {
 	}
 }
 
-func (t *traffic) ended(o load.Outcome) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.outcomes = append(t.outcomes, o)
-}
+func (t *traffic) ended(o load.Outcome) { t.recorder.Call(o.Call(t.begin)) }
 
-func (t *traffic) all() []load.Outcome {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return append([]load.Outcome(nil), t.outcomes...)
-}
+func (t *traffic) legEnded(o load.LegOutcome) { t.recorder.Leg(o.Leg(t.begin)) }
 
 // totals returns the call statistics summed over all customers.
-func (t *traffic) totals() (placed, answered, failed int) {
+func (t *traffic) totals() (placed, answered, blocked, failed int) {
 	for _, c := range t.callers {
 		r := c.Report()
 		placed += r.Placed
 		answered += r.Answered
-		failed += r.Failed()
+		failed += r.Failed() - r.Refused[403]
+		blocked += r.Refused[403]
 	}
-	return placed, answered, failed
+	return placed, answered, blocked, failed
 }
 
 func (t *traffic) live() int {

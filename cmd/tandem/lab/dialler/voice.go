@@ -43,8 +43,16 @@ type message struct {
 // VoiceReport holds the statistics of all streams. A call has two streams.
 type VoiceReport struct {
 	Sent, Received int
-	LongestGap     time.Duration // longest time in which a stream received no packet
-	Silent         int           // streams that received no packet in the last second
+	Silences       []Silence // the longest silence of each stream; streams 2n and 2n+1 belong to path n
+}
+
+// Silence is a period in which a stream received no packet.
+type Silence struct{ From, To time.Time }
+
+func (s *Silence) keepLonger(from, to time.Time) {
+	if to.Sub(from) > s.To.Sub(s.From) {
+		*s = Silence{from, to}
+	}
 }
 
 const (
@@ -94,6 +102,7 @@ func (v *Voice) Close() (err error) {
 // streams then count as silent.
 func (v *Voice) Play(ctx context.Context, paths []Path) (r VoiceReport) {
 	heard := slices.Repeat([]time.Time{time.Now()}, 2*len(paths))
+	r.Silences = make([]Silence, len(heard))
 	pace(ctx, slots/frameTime.Seconds(), math.MaxInt, func(tick int) {
 		if tick%slots == 0 {
 			v.frame++
@@ -105,10 +114,8 @@ func (v *Voice) Play(ctx context.Context, paths []Path) (r VoiceReport) {
 			r.Sent += v.send(side, paths, tick%slots)
 		}
 	})
-	for _, last := range heard {
-		if r.LongestGap = max(r.LongestGap, time.Since(last)); time.Since(last) > time.Second {
-			r.Silent++
-		}
+	for stream, last := range heard {
+		r.Silences[stream].keepLonger(last, time.Now())
 	}
 	return r
 }
@@ -147,7 +154,8 @@ func (v *Voice) receive(side int, heard []time.Time, r *VoiceReport) {
 			stream := int(binary.BigEndian.Uint32(v.packets[i][rtpHeader:]))
 			if v.headers[i].length == packetSize && stream >= 0 && stream < len(heard) {
 				r.Received++
-				r.LongestGap, heard[stream] = max(r.LongestGap, now.Sub(heard[stream])), now
+				r.Silences[stream].keepLonger(heard[stream], now)
+				heard[stream] = now
 			}
 		}
 	}

@@ -13,6 +13,7 @@ import (
 
 	"tandem/chaos"
 	"tandem/cmd/tandem/lab/game"
+	"tandem/cmd/tandem/lab/verdict"
 )
 
 // TestScenarios checks that every built-in scenario can be loaded, and has a description and limits.
@@ -71,10 +72,11 @@ func result(t *testing.T) game.Result {
 	r := game.Result{
 		Nodes:    []string{"n1", "n2", "n3"},
 		Scenario: s, Began: time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC),
-		Thresholds: []game.Threshold{{Name: "lost <calls>", Value: "1", Limit: "≤ 0"}, {Name: "ledger", Value: "yes", Limit: "yes", OK: true}},
-		Struck:     []chaos.Struck{{Fault: fault, From: 10 * time.Second, To: 15 * time.Second}},
+		Verdict: verdict.Verdict{Checks: []verdict.Check{{Name: "lost <calls>", Result: verdict.Failed, Text: "1 dropped"}, {Name: "ledger", Result: verdict.OK}}},
+		Gaps:    map[string]time.Duration{"a": 300 * time.Millisecond},
+		Struck:  []chaos.Struck{{Fault: fault, From: 10 * time.Second, To: 15 * time.Second}},
 		Calls: []chaos.Call{
-			{ID: "a", Node: "n1", Began: time.Second, Answered: 2 * time.Second, Ended: 20 * time.Second, Heard: 20 * time.Second, Status: 200, Gap: 300 * time.Millisecond},
+			{ID: "a", Node: "n1", Began: time.Second, Answered: 2 * time.Second, Ended: 20 * time.Second, Heard: 20 * time.Second, Status: 200},
 			{ID: "b", Node: "n2", Began: 11 * time.Second, Heard: 12 * time.Second, Status: 503},
 		},
 		Violations: []string{"survival: call a was cut"},
@@ -136,15 +138,7 @@ func TestJUnit(t *testing.T) {
 			} `xml:"failure"`
 		} `xml:"testcase"`
 	}
-	if err := xml.Unmarshal(b.Bytes(), &suite); err != nil || suite.Tests != 2 || suite.Failures != 1 || suite.Cases[0].Failure.Message != "1, want ≤ 0" {
+	if err := xml.Unmarshal(b.Bytes(), &suite); err != nil || suite.Tests != 2 || suite.Failures != 1 || suite.Cases[0].Failure.Message != "1 dropped" {
 		t.Errorf("%v: %+v\n%s", err, suite, b.String())
-	}
-}
-
-func TestText(t *testing.T) {
-	r := result(t)
-	text := r.Text("ok", "NO")
-	if !strings.Contains(text, "NO lost <calls>") || !strings.Contains(text, "(≤ 0)") || !strings.Contains(text, "FAILED 1 of 2") {
-		t.Error(text)
 	}
 }

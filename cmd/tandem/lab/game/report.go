@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"tandem/chaos"
+	"tandem/cmd/tandem/lab/verdict"
 )
 
 // page is the report's template. The report is a single file without scripts or external resources.
@@ -118,7 +119,7 @@ func draw(r Result) chart {
 	c.leaders()
 	c.calls()
 	c.latency("set-up", r.Scenario.Limits.Setup, func(call chaos.Call) (time.Duration, bool) { return call.Answered - call.Began, call.Answered != 0 })
-	c.latency("silence", r.Scenario.Limits.GapMax, func(call chaos.Call) (time.Duration, bool) { return call.Gap, call.Gap > 0 })
+	c.latency("silence", r.Scenario.Limits.GapMax, func(call chaos.Call) (time.Duration, bool) { return r.Gaps[call.ID], r.Gaps[call.ID] > 0 })
 	c.Full = c.Height + axisHeight
 	return c
 }
@@ -278,19 +279,23 @@ type test struct {
 	Name    string   `xml:"name,attr"`
 	Class   string   `xml:"classname,attr"`
 	Failure *failure `xml:"failure,omitempty"`
+	Skipped *failure `xml:"skipped,omitempty"`
 }
 
 type failure struct {
 	Message string `xml:"message,attr"`
 }
 
-// WriteJUnit writes the result as JUnit XML, with one test case for each threshold.
+// WriteJUnit writes the result as JUnit XML, with one test case for each check.
 func WriteJUnit(w io.Writer, r Result) error {
 	s := suite{Name: "tandem lab chaos " + r.Scenario.Name, Time: time.Duration(r.Scenario.Duration).Seconds()}
-	for _, t := range r.Thresholds {
+	for _, t := range r.Checks {
 		c := test{Name: t.Name, Class: r.Scenario.Name}
-		if !t.OK {
-			c.Failure = &failure{fmt.Sprintf("%s, want %s", t.Value, t.Limit)}
+		switch t.Result {
+		case verdict.NotChecked:
+			c.Skipped = &failure{t.Text}
+		case verdict.Failed:
+			c.Failure = &failure{t.Text}
 			s.Failures++
 		}
 		s.Cases = append(s.Cases, c)

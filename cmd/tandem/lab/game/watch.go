@@ -4,7 +4,6 @@ import (
 	"context"
 	"time"
 
-	"tandem/chaos"
 	"tandem/cmd/tandem/lab/load"
 )
 
@@ -54,16 +53,8 @@ func (m *match) watch(ctx context.Context) {
 
 // ended records a call as the customer saw it.
 func (m *match) ended(o load.Outcome) {
-	c := chaos.Call{
-		ID: o.CallID, Node: m.nodeAt(o), Began: o.Start.Sub(m.begin), Heard: time.Since(m.begin),
-		Status: o.Status, Callee: o.Callee, Cut: o.Cut, ByeLost: o.ByeLost, Gap: o.Gap(),
-	}
-	if o.Answered() {
-		c.Answered = c.Began + o.Setup
-	}
-	if o.Answered() && !o.ByeLost {
-		c.Ended, c.Released = c.Answered+o.Talk, time.Since(m.begin)
-	}
+	c := o.Call(m.begin)
+	c.Node = m.nodeAt(o)
 	m.recorder.Call(c)
 }
 
@@ -78,13 +69,4 @@ func (m *match) nodeAt(o load.Outcome) string {
 }
 
 // leg records a call as the carrier saw it.
-func (m *match) leg(o load.LegOutcome) {
-	l := chaos.Leg{ID: o.CallID, Callee: o.Callee, Began: o.Start.Sub(m.begin)}
-	if !o.Answered.IsZero() {
-		l.Answered = o.Answered.Sub(m.begin)
-	}
-	if !o.Finished.IsZero() {
-		l.Ended = o.Finished.Sub(m.begin)
-	}
-	m.recorder.Leg(l)
-}
+func (m *match) leg(o load.LegOutcome) { m.recorder.Leg(o.Leg(m.begin)) }

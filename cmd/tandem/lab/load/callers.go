@@ -50,16 +50,9 @@ type Outcome struct {
 	ByeTook  time.Duration // time until our BYE was answered
 	Changes  int           // re-INVITEs sent
 	Refused  int           // re-INVITEs that were rejected
+	Voice    bool          // the caller expected RTP
 	RTP      media.StreamReport
 	Finished time.Time
-}
-
-// Gap is the longest time without received RTP, including the time since the last packet.
-func (o Outcome) Gap() time.Duration {
-	if o.RTP.Received == 0 {
-		return 0
-	}
-	return max(o.RTP.LongestGap, o.Finished.Sub(o.RTP.Last))
 }
 
 // Answered reports whether the call was answered.
@@ -158,15 +151,9 @@ func (c *Callers) place(ctx context.Context) error {
 
 // drain waits until all calls have ended or the drain timeout expires.
 func (c *Callers) drain() {
-	t := time.NewTicker(20 * time.Millisecond)
-	defer t.Stop()
-	for end := time.Now().Add(c.cfg.Talk + cmp.Or(c.cfg.Drain, drainTime)); c.Live() > 0 && time.Now().Before(end); {
-		select {
-		case <-t.C:
-		case <-c.closed:
-			return
-		}
-	}
+	ctx, cancel := context.WithTimeout(context.Background(), c.cfg.Talk+cmp.Or(c.cfg.Drain, drainTime))
+	defer cancel()
+	c.AwaitIdle(ctx)
 }
 
 // target returns the address of the node to which the nth call is sent. It skips the nodes for which CallersConfig.Skip

@@ -13,7 +13,7 @@ import (
 // call starts the nth call on a goroutine of its own.
 func (c *Callers) call(n int) error {
 	target, l := c.target(n), newLeg(rand.Text())
-	l.out = Outcome{CallID: l.id, Target: target, Caller: c.cfg.Caller(n), Callee: c.cfg.Callee(n), Start: time.Now()}
+	l.out = Outcome{CallID: l.id, Target: target, Caller: c.cfg.Caller(n), Callee: c.cfg.Callee(n), Start: time.Now(), Voice: c.cfg.RTP}
 	l.target = uri(l.out.Callee, target)
 	if c.cfg.RTP {
 		var err error

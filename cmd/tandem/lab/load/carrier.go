@@ -7,6 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"tandem/media"
+
 	"github.com/emiago/sipgo"
 	"github.com/emiago/sipgo/sip"
 )
@@ -19,6 +21,8 @@ type CarrierConfig struct {
 	Ring   time.Duration // delay between the 18x and the 200; 0: none
 	Early  bool          // send a 183 with SDP and start early media
 	RTP    bool          // send and receive voice
+	// Silent reports whether a call has no voice although RTP is set. It may be nil.
+	Silent func(callee string) bool
 	// Refuse returns the status with which to reject a call, or 0 to answer it. The status 180 lets the call ring
 	// forever. If Refuse is nil, all calls are answered.
 	Refuse func(callee string) int
@@ -36,8 +40,8 @@ type LegOutcome struct {
 	Start    time.Time
 	Answered time.Time // when the 200 was sent; zero: never
 	Finished time.Time // zero if the leg was still up
-	Received uint64    // RTP packets received
-	Gap      time.Duration
+	Voice    bool      // the carrier expected RTP
+	RTP      media.StreamReport
 	HungUp   bool // the carrier sent the BYE
 	ByeLost  bool // the carrier's BYE was not answered with 200
 }
@@ -112,7 +116,7 @@ func (c *Carrier) invited(req *sip.Request, tx sip.ServerTransaction) {
 		respond(req, tx, sip.StatusBadRequest)
 		return
 	}
-	if c.cfg.RTP {
+	if c.cfg.RTP && (c.cfg.Silent == nil || !c.cfg.Silent(l.far.Callee)) {
 		if l.voice, err = openStream(c.listen, c.addr.Addr(), 0x0b000000+c.ssrc.Add(1)); err != nil {
 			respond(req, tx, sip.StatusInternalServerError)
 			return
@@ -227,7 +231,7 @@ func (c *Carrier) finish(l *leg, at time.Time, note func(*LegOutcome)) {
 	c.mu.Lock()
 	out := l.far
 	c.mu.Unlock()
-	out.Finished, out.Received, out.Gap = at, voice.Received, voice.LongestGap
+	out.Finished, out.Voice, out.RTP = at, l.voice != nil, voice
 	note(&out)
 	if c.cfg.OnEnd != nil {
 		c.cfg.OnEnd(out)

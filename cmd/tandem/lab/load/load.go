@@ -14,6 +14,7 @@
 package load
 
 import (
+	"context"
 	"net"
 	"net/netip"
 	"sync"
@@ -73,6 +74,19 @@ func (p *phone) Live() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return len(p.calls)
+}
+
+// AwaitIdle waits until no call is in progress, ctx ends, or the phone shuts down.
+func (p *phone) AwaitIdle(ctx context.Context) {
+	for poll := time.Tick(20 * time.Millisecond); p.Live() > 0; {
+		select {
+		case <-poll:
+		case <-ctx.Done():
+			return
+		case <-p.closed:
+			return
+		}
+	}
 }
 
 // add registers a call. It replaces an earlier call with the same Call-ID.

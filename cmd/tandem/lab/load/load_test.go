@@ -100,7 +100,7 @@ func TestCallsThatChange(t *testing.T) {
 			func(o load.Outcome) bool {
 				return o.Answered() && o.Changes > 1 && o.Refused == 0 && !o.Cut && o.Gap() > 0
 			},
-			func(o load.LegOutcome) bool { return !o.Answered.IsZero() && !o.HungUp && o.Received > 0 },
+			func(o load.LegOutcome) bool { return !o.Answered.IsZero() && !o.HungUp && o.RTP.Received > 0 },
 		},
 		{
 			"hung up", load.CarrierConfig{Talk: func(string) time.Duration { return 50 * time.Millisecond }},

@@ -110,9 +110,9 @@ func (r *report) ended(o Outcome) {
 	r.sum.RTPSent += o.RTP.Sent
 	r.sum.RTPGot += o.RTP.Received
 	r.sum.RTPLost += o.RTP.Lost
-	if o.RTP.Received > 0 {
-		r.sum.LongestGap = max(r.sum.LongestGap, o.RTP.LongestGap)
-		r.gaps.add(o.RTP.LongestGap)
+	if o.Voice && o.Answered() {
+		r.sum.LongestGap = max(r.sum.LongestGap, o.Gap())
+		r.gaps.add(o.Gap())
 	}
 	if !o.Answered() {
 		r.sum.Refused[o.Status]++

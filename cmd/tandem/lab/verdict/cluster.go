@@ -1,0 +1,188 @@
+package verdict
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+	"time"
+
+	"tandem/billing"
+	"tandem/chaos"
+	"tandem/cmd/tandem/lab/local"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
+	"tandem/node/client"
+)
+
+// Scope says how much of a cluster belongs to a run. The zero value means that the cluster was started for the run.
+type Scope struct {
+	// Since is the start of a run on a cluster that has other calls too. Older CDRs are then ignored, other calls may go
+	// on, and the checks write nothing to the cluster.
+	Since time.Time
+}
+
+func (s Scope) shared() bool { return !s.Since.IsZero() }
+
+// settleTime is how long the checks wait for the last calls to end.
+const settleTime = 45 * time.Second
+
+// Cluster appends the checks of the CDRs, the ledger and the state of all running nodes. It compares the CDRs with the
+// given calls. A node that does not respond fails a check, but the other nodes are still examined.
+func (v *Verdict) Cluster(ctx context.Context, c *local.Cluster, placed []chaos.Call, scope Scope) {
+	sameState := c.Agree
+	if !scope.shared() {
+		settling, cancel := context.WithTimeout(ctx, settleTime)
+		defer cancel()
+		v.Fact("released", released(settling, c), "no call is live and no money is reserved")
+		sameState = c.SameState
+	}
+	checkpoint, stateErr := sameState(ctx)
+	cdrs, node, cdrErr := readCDRs(ctx, c, scope)
+	v.records(placed, cdrs)
+	v.charges(ctx, c.Client(node), cdrs, scope)
+	sums, err := c.Balanced(ctx)
+	var parts []string
+	for _, s := range sums {
+		parts = append(parts, fmt.Sprintf("%s: customers %s + carriers %s + house %s = %s", s.Currency, s.Clients, s.Vendors, s.House, s.Sum))
+	}
+	v.Fact("ledger", err, strings.Join(parts, ", "))
+	if cdrErr != nil {
+		v.Fact("same CDRs", cdrErr, "")
+	} else {
+		v.Add("same CDRs", len(cdrs), true, "%d CDRs on each running node", len(cdrs))
+	}
+	if stateErr == nil && checkpoint.Hash == "" {
+		v.Checks = append(v.Checks, Check{"same state", NotChecked, "not checked: the nodes have not computed a common hash yet"})
+	} else {
+		v.Fact("same state", stateErr, fmt.Sprintf("all nodes have the hash %.12s… at log entry %d", checkpoint.Hash, checkpoint.Index))
+	}
+}
+
+// released waits until no call is live, and then checks that no money is reserved.
+func released(ctx context.Context, c *local.Cluster) error {
+	if err := c.Idle(ctx, 0); err != nil {
+		return err
+	}
+	sums, err := c.Client().Cluster().LedgerSums(ctx)
+	for _, s := range sums.Items {
+		if s.Reserved != 0 {
+			return fmt.Errorf("%s %s are still reserved", s.Reserved, s.Currency)
+		}
+	}
+	return err
+}
+
+// readCDRs returns the CDRs of the first node that responds, in order, and that node. The error says which nodes do not
+// respond or have different CDRs.
+func readCDRs(ctx context.Context, c *local.Cluster, scope Scope) (first []client.CDR, node int, failure error) {
+	found := false
+	for i := range c.Nodes() {
+		if !c.Running(i) {
+			continue
+		}
+		_, lagging := c.Client(i).Cluster().LedgerSums(ctx) // this read makes the node catch up with the leader
+		cdrs, err := c.CDRsFrom(ctx, i, scope.Since)
+		slices.SortFunc(cdrs, func(a, b client.CDR) int { return cmp.Compare(a.Seq, b.Seq) })
+		if found && scope.shared() {
+			cdrs = cdrs[:min(len(cdrs), len(first))] // other calls have ended since the first node was read
+		}
+		switch err = cmp.Or(err, lagging); {
+		case err != nil:
+			failure = errors.Join(failure, err)
+		case !found:
+			first, node, found = cdrs, i, true
+		case !slices.EqualFunc(first, cdrs, func(a, b client.CDR) bool { return reflect.DeepEqual(a, b) }):
+			failure = errors.Join(failure, fmt.Errorf("the %d CDRs of %s differ from the %d CDRs of %s", len(cdrs), c.Name(i), len(first), c.Name(node)))
+		}
+	}
+	return first, node, failure
+}
+
+// records checks that each answered call has exactly one CDR, with the talk time that the caller measured.
+func (v *Verdict) records(placed []chaos.Call, cdrs []client.CDR) {
+	byCall := map[string][]*client.CDR{}
+	for i, r := range cdrs {
+		byCall[r.SIPCallIDA] = append(byCall[r.SIPCallIDA], &cdrs[i])
+	}
+	var count, duration findings
+	for _, call := range placed {
+		var final chaos.Final
+		for _, r := range byCall[call.ID] {
+			c := calls.CDR{Seq: r.Seq, Amends: r.Amends, SIPCallIDA: r.SIPCallIDA, Duration: r.Duration.Duration(), Fee: r.Fee, Estimated: r.Estimated}
+			if !r.Answered.IsZero() {
+				c.Answered = core.Time(r.Answered.UnixMicro())
+			}
+			final.CDRs = append(final.CDRs, c)
+		}
+		// The callee has answered at some time after the call began.
+		final.Node, call.Callee = "the cluster", call.ID
+		h := chaos.History{Calls: []chaos.Call{call}, Legs: []chaos.Leg{{Callee: call.Callee, Answered: call.Began}}, Finals: []chaos.Final{final}}
+		if count.examined++; call.Ended != 0 {
+			duration.examined++
+		}
+		h.Run("one CDR per call", count.report)
+		h.Run("duration", duration.report)
+	}
+	v.add("CDRs", count, 0, "%d calls, %d with a missing, duplicated or false CDR")
+	v.add("talk time", duration, 0, "%d CDRs compared with the caller's clock, %d differ")
+}
+
+// booking identifies the money that one CDR has moved for one account.
+type booking struct {
+	account string
+	cdr     uint64
+}
+
+// charges checks that each fee and cost follows from its rate, and that the ledger has booked it exactly once.
+func (v *Verdict) charges(ctx context.Context, api *client.Client, cdrs []client.CDR, scope Scope) {
+	f := findings{examined: len(cdrs)}
+	booked, read := map[booking]billing.Amount{}, map[string]bool{"": true}
+	for _, r := range cdrs {
+		for _, account := range []string{r.Account, r.Vendor} {
+			if read[account] {
+				continue
+			}
+			read[account] = true
+			if err := readLedger(ctx, api, account, scope, booked); err != nil {
+				f.report("account %s: %v", account, err)
+			}
+		}
+		fee, cost := booked[booking{r.Account, r.Seq}], booked[booking{r.Vendor, r.Seq}]
+		if err := local.Charged(r); err != nil && r.OverGrant == 0 {
+			f.report("%v", err)
+		} else if r.Amends == 0 && (fee != r.Fee || cost != r.Cost) {
+			f.report("CDR %d has the fee %s and the cost %s, but the ledger has booked %s and %s", r.Seq, r.Fee, r.Cost, fee, cost)
+		}
+	}
+	v.add("charges", f, 0, "%d CDRs, %d not booked exactly once at rate x duration")
+}
+
+// readLedger adds the fees and costs of an account's calls to booked. It also compares the account's balance with the
+// sum of its transfers, unless the cluster is shared.
+func readLedger(ctx context.Context, api *client.Client, id string, scope Scope, booked map[booking]billing.Amount) error {
+	sums := map[string]billing.Amount{}
+	for t, err := range client.Each(ctx, client.LedgerQuery{Page: client.Page{Limit: 1000}, Account: id}, api.Ledger) {
+		if err != nil || t.At.Before(scope.Since) {
+			return err
+		}
+		if t.Kind == "charge" || t.Kind == "cost" {
+			booked[booking{id, t.CDR}] += t.Amount
+		}
+		if t.Debit == "client:"+id || t.Debit == "vendor:"+id {
+			t.Amount = -t.Amount
+		}
+		sums[t.Currency] += t.Amount
+	}
+	if scope.shared() {
+		return nil
+	}
+	account, _, err := api.Account(ctx, id)
+	if err == nil && account.Balance != sums[account.Currency] {
+		return fmt.Errorf("the balance is %s, but the transfers sum to %s", account.Balance, sums[account.Currency])
+	}
+	return err
+}

@@ -1,0 +1,103 @@
+package verdict
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"tandem/chaos"
+	"tandem/cmd/tandem/lab/load"
+	"tandem/node/client"
+)
+
+func TestRunWithoutCallsIsNotChecked(t *testing.T) {
+	var v Verdict
+	v.Calls(new(Counts), Allowed{})
+	v.records(nil, nil)
+	v.charges(t.Context(), nil, nil, Scope{})
+	v.AtMost("set-up", 0, 0, new(time.Second))
+	if v.Kept() || strings.Count(v.String(), "not checked") != len(v.Checks) {
+		t.Error(v)
+	}
+}
+
+// Silence counts from the answer to the end of a call, at both parties.
+func TestSilence(t *testing.T) {
+	at := func(second int64) time.Time { return time.Unix(second, 0) }
+	heard := func(first, last int64, gap time.Duration) (o load.Outcome) {
+		o.RTP.First, o.RTP.Last, o.RTP.LongestGap, o.RTP.Resumed = at(first), at(last), gap, at(5)
+		return o
+	}
+	const frame = 20 * time.Millisecond
+	good := heard(1, 11, frame)
+	for name, tc := range map[string]struct {
+		rtp   load.Outcome
+		limit time.Duration
+		kept  bool
+	}{
+		"continuous":             {good, 0, true},
+		"a gap":                  {heard(1, 11, 2*time.Second), 0, false},
+		"a gap within the limit": {heard(1, 11, 2*time.Second), 2 * time.Second, true},
+		"never returns":          {heard(1, 6, frame), 2 * time.Second, false},
+		"begins late":            {heard(4, 11, frame), 0, false},
+		"never begins":           {load.Outcome{}, time.Minute, false},
+	} {
+		for side, rtp := range [][2]load.Outcome{{tc.rtp, good}, {good, tc.rtp}} {
+			call := load.Outcome{Callee: "1", Status: 200, Start: at(0), Setup: time.Second, Talk: 10 * time.Second, Finished: at(11), Voice: true, RTP: rtp[0].RTP}
+			leg := load.LegOutcome{Callee: "1", Start: at(0), Answered: at(1), Finished: at(11), Voice: true, RTP: rtp[1].RTP}
+			var v Verdict
+			v.Calls(Count(chaos.History{Calls: []chaos.Call{call.Call(at(0))}, Legs: []chaos.Leg{leg.Leg(at(0))}, Limits: chaos.Limits{Gap: tc.limit}}), Allowed{})
+			if v.Kept() != tc.kept {
+				t.Errorf("%s at side %d: %v", name, side, v)
+			}
+		}
+	}
+}
+
+// Failed calls are counted in a run without faults, and beyond the number of violations that chaos.Check lists.
+func TestFailedCalls(t *testing.T) {
+	h := chaos.History{Calls: append(slices.Repeat([]chaos.Call{{Status: 503}}, 50), chaos.Call{Status: 200, Answered: 1})}
+	for allowed, kept := range map[int]bool{0: false, 49: false, 50: true} {
+		var v Verdict
+		if v.Calls(Count(h), Allowed{Failed: allowed}); v.Kept() != kept {
+			t.Errorf("%d allowed: %v", allowed, v)
+		}
+	}
+}
+
+func TestRecords(t *testing.T) {
+	placed := []chaos.Call{{ID: "a", Answered: time.Second, Ended: 6 * time.Second}, {ID: "refused", Status: 402}}
+	cdr := func(talk time.Duration, amends uint64) client.CDR {
+		return client.CDR{Seq: 1 + amends, SIPCallIDA: "a", Answered: client.Time{Time: time.Unix(1, 0)}, Duration: client.Seconds(talk), Amends: amends}
+	}
+	good := cdr(5*time.Second, 0)
+	for name, tc := range map[string]struct {
+		cdrs []client.CDR
+		kept bool
+	}{
+		"one":                        {[]client.CDR{good}, true},
+		"amended":                    {[]client.CDR{cdr(9*time.Second, 0), cdr(5*time.Second, 1)}, true},
+		"missing":                    {nil, false},
+		"twice":                      {[]client.CDR{good, good}, false},
+		"too short":                  {[]client.CDR{cdr(3*time.Second, 0)}, false},
+		"too long":                   {[]client.CDR{cdr(8*time.Second, 0)}, false},
+		"a charge without an answer": {[]client.CDR{good, {SIPCallIDA: "refused", Fee: 1}}, false},
+	} {
+		var v Verdict
+		if v.records(placed, tc.cdrs); v.Kept() != tc.kept {
+			t.Errorf("%s: %v", name, v)
+		}
+	}
+}
+
+func TestText(t *testing.T) {
+	var v Verdict
+	v.Fact("ledger", nil, "zero")
+	v.AtMost("p50", 1, time.Second, nil)
+	v.AtMost("p99", 1, 2*time.Second, new(time.Second))
+	want := "VERDICT\n ok     ledger  zero\n -      p50     1s\n FAILED p99     2s (at most 1s)\n"
+	if v.String() != want || v.Kept() {
+		t.Error(v)
+	}
+}
