@@ -102,11 +102,7 @@ func (s *State) authored(cmd *core.Command, c *Change) Result {
 	}
 	inner := *cmd
 	inner.Body = do
-	r := s.recording(&inner, c.By, about)
-	if r.Code == core.OK && c.By.Agent != "" {
-		s.Access.CountChange(s.tx, c.By.Agent)
-	}
-	return r
+	return s.recording(&inner, c.By, about)
 }
 
 // checkTexts applies [schema.CheckText] to every string in an operator's command, so that new commands and fields are
@@ -168,7 +164,8 @@ func (s *State) Permits(by access.Author, do core.Body) Result {
 
 func (s *State) permit(by access.Author, do core.Body, about core.Subject) core.Outcome {
 	put := updateOf(do)
-	return cmp.Or(s.Access.CheckAgent(by.Agent, do, about, put), s.Access.CheckSpending(by, do, about, put), s.Access.CheckGrant(by, do, about, put))
+	return cmp.Or(s.Access.CheckAgent(by.Agent, do, about, put), s.Access.CheckSpending(by, do, about, put), s.Access.CheckGrant(by, do, about, put),
+		s.Access.CheckBudget(by.Tenant()))
 }
 
 // updateOf returns the settings that a [Put] changes, or nil for any other command.

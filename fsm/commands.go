@@ -114,7 +114,6 @@ var bodies = [core.LastKind + 1]func() core.Body{
 	core.KindStartPayment:         empty[checkout.Start],
 	core.KindPaymentNotice:        empty[checkout.Notice],
 	core.KindAssignPayment:        empty[checkout.Assign],
-	core.KindReviewRates:          empty[rates.ReviewRates],
 	core.KindOrdered:              empty[certificates.Ordered],
 	core.KindRegistered:           empty[directory.Registered],
 	core.KindAdvanceTime:          empty[AdvanceTime],

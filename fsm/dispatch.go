@@ -144,7 +144,9 @@ func (s *State) keyed(cmd *core.Command) Result {
 		return k.Result
 	}
 	r := s.stamp(s.body(cmd))
-	s.remember(cmd.Key, adminResult{At: s.env.Now, Body: hash, Result: r})
+	if r.Code != core.StaleCommand { // the node prepares a stale command again, and sends it with the same key
+		s.remember(cmd.Key, adminResult{At: s.env.Now, Body: hash, Result: r})
+	}
 	return r
 }
 
@@ -228,9 +230,7 @@ func (s *State) body(cmd *core.Command) Result {
 	case *checkout.Start:
 		return calls.ResultOf(s.Checkout.Start(s.tx, b))
 	case *checkout.Notice:
-		return calls.ResultOf(s.Checkout.Notice(s.tx, b))
-	case *rates.ReviewRates:
-		return calls.ResultOf(s.Rates.ReviewRates(s.tx, b))
+		return s.paymentNotice(b)
 	case *certificates.Ordered:
 		return calls.ResultOf(s.Certificates.Ordered(s.tx, b))
 	case *exports.AdvanceMailing:

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -18,7 +19,7 @@ func TestNoticePeriodHolds(t *testing.T) {
 	const day = 24 * time.Hour
 	dice, s, now := rand.New(rand.NewPCG(1, 2)), fsm.New(fsm.Config{}), core.Time(time.Date(2027, 1, 4, 0, 0, 0, 0, time.UTC).UnixMicro())
 	apply := func(b core.Body) bool {
-		return s.Apply(s.Index()+1, fsm.Entry{At: now, Commands: []core.Command{{Body: b}}}).Results[0].Code == core.OK
+		return s.Apply(s.Index()+1, fsm.Entry{At: now, Commands: []core.Command{{Body: reviewed(s, b, now)}}}).Results[0].Code == core.OK
 	}
 	one := func(of ...string) string { return of[dice.IntN(len(of))] }
 	later := func() core.Time { return now.Add(time.Duration(dice.IntN(5)) * day) }
@@ -85,7 +86,7 @@ func TestNoticePeriodHolds(t *testing.T) {
 func TestNoticePeriodWithOverlappingGroups(t *testing.T) {
 	s := fsm.New(fsm.Config{})
 	apply := func(b core.Body) core.Code {
-		return s.Apply(s.Index()+1, fsm.Entry{At: core.Time(1.8e15), Commands: []core.Command{{Body: b}}}).Results[0].Code
+		return s.Apply(s.Index()+1, fsm.Entry{At: core.Time(1.8e15), Commands: []core.Command{{Body: reviewed(s, b, 1.8e15)}}}).Results[0].Code
 	}
 	set := func(class, origins string, price billing.Price) core.Code {
 		return apply(&rates.SetRate{Table: "sell", Row: rates.RateRow{Prefix: "44", Class: class, Origins: origins, Price: price * billing.Par}})
@@ -94,5 +95,40 @@ func TestNoticePeriodWithOverlappingGroups(t *testing.T) {
 	got := []core.Code{set("france", "33", 9), set("eea", "33 49", 2), set("eea", "", 5), set("eea", "", 1)}
 	if want := []core.Code{core.OK, core.OK, core.Conflict, core.OK}; !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
+// reviewed adds a review to a command that needs one, as the API does.
+func reviewed(s *fsm.State, body core.Body, now core.Time) core.Body {
+	if b, ok := body.(rates.Reviewed); ok {
+		s.Rates.Reviewer(b, now).Run(nil)
+	}
+	return body
+}
+
+// Apply accepts a review only if everything that it compared is unchanged.
+func TestOutdatedReviewIsRejected(t *testing.T) {
+	for _, between := range []string{"+1s", "+11m", "+2m", "price sell 44:0.10/1/1", "set rate-table sell notice_days=9"} {
+		for _, line := range []string{"price sell 44:0.20/1/1", "activate sell version=900 rows=1", "rollback sell"} {
+			p := newStory(t)
+			p.must(`setup
+				table sell
+				price sell 44:0.01/1/1
+				import sell 44:0.50/1/1 version=800
+				activate sell version=800 rows=1
+				price sell 44:0.05/1/1>1m
+				import sell 44:0.02/1/1 version=900
+				set rate-table sell notice_days=7`)
+			w := p.parse(line)
+			b := reviewed(p.state, commands[w.at(0)](p, w), p.now)
+			p.must(between)
+			want := "stale-command"
+			if between == "+1s" || between == "+2m" && w.at(0) != "price" { // the price would now replace the scheduled decrease
+				want = "ok"
+			}
+			if got := p.apply(core.Command{Body: b}); !strings.HasPrefix(got, want) {
+				t.Errorf("%q after %q: got %s, want %s", line, between, got, want)
+			}
+		}
 	}
 }

@@ -197,9 +197,6 @@ var commands = map[string]func(*story, words) core.Body{
 			Prefix: w.at(2), From: core.InstantOf(p.later(w, "from")), Period: w.text("period", ""), Class: w.text("class", ""),
 		}}
 	},
-	"review": func(_ *story, w words) core.Body {
-		return &rates.ReviewRates{Table: w.at(1), Version: w.number("version", 1)}
-	},
 	"rollback": func(_ *story, w words) core.Body {
 		return &rates.RollbackRates{Table: w.at(1), Version: w.number("version", 0)}
 	},

@@ -83,7 +83,7 @@ func firstDifference(want, got string) string {
 // differ from the first.
 type story struct {
 	damaged   bool // the state came from a snapshot that already broke an invariant
-	t         *testing.T
+	t         testing.TB
 	state     *fsm.State
 	now       core.Time
 	start     core.Time
@@ -97,7 +97,7 @@ type story struct {
 	tap       func(entry []byte) // sees every entry; may be nil
 }
 
-func newStory(t *testing.T) *story {
+func newStory(t testing.TB) *story {
 	start := core.Time(time.Date(2026, 11, 1, 12, 0, 0, 0, time.UTC).UnixMicro())
 	return &story{
 		t: t, state: fsm.New(fsm.Config{HashKey: [16]byte{1}}), now: start, start: start,
@@ -107,7 +107,7 @@ func newStory(t *testing.T) *story {
 
 // words holds the positional and the named arguments of a transcript line.
 type words struct {
-	t     *testing.T
+	t     testing.TB
 	line  string
 	list  []string
 	named map[string]string
@@ -214,7 +214,7 @@ func (p *story) run(line string) string {
 	if make == nil {
 		p.t.Fatalf("%q: unknown command", line)
 	}
-	body := make(p, w)
+	body := reviewed(p.state, make(p, w), p.now)
 	node := core.NodeID(w.text("node", "n1"))
 	cmd := core.Command{Body: body, Age: w.duration("age"), Key: w.text("key", "")}
 	if up, ok := body.(*members.NodeUp); ok {

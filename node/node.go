@@ -49,6 +49,7 @@ import (
 	"tandem/node/failover"
 	"tandem/node/failover/address"
 	"tandem/node/failover/listener"
+	"tandem/node/host/budget"
 	"tandem/node/host/certs"
 	"tandem/node/host/datadir"
 	"tandem/node/host/vault"
@@ -119,6 +120,7 @@ type Node struct {
 	opened    []func() error // close the resources that Open opened, when Run ends
 
 	limited                         limit.Limited
+	budgets                         budget.Meter
 	refusedSignIns, rejectedNotices atomic.Uint64
 	badBackups                      atomic.Uint64 // backups that failed verification
 
@@ -166,7 +168,7 @@ func New(opts Options) (*Node, error) {
 	if n.cluster, err = cluster.Open(n.clusterConfig()); err != nil {
 		return nil, err
 	}
-	n.proposer = proposer{n.cluster, n.failover.AwaitAnnounced, n.level, n.opts.Features}
+	n.proposer = proposer{n.cluster, n.failover.AwaitAnnounced, n.level, n.opts.Features, commandMeter{n.View, n.LogTime, &n.budgets}}
 	if n.vault, err = vault.New(datadir.DeriveAll(n.keys(), vaultPurpose)...); err != nil {
 		return nil, errors.Join(err, n.abandon())
 	}

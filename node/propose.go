@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/ledger"
 	"tandem/node/call"
+	"tandem/node/host/budget"
 )
 
 // proposer encodes state machine commands as cluster proposals and decodes their results. Call control, the API and the
@@ -24,6 +26,7 @@ type proposer struct {
 	// level returns the cluster's active feature level.
 	level    func() uint16
 	features fsm.Features
+	meter    commandMeter
 }
 
 // tooNew rejects a command that needs a higher feature level than the cluster has activated. Nodes that run an older
@@ -47,6 +50,9 @@ func (p proposer) Submit(cmd call.Command, done func(fsm.Result, error)) {
 		return
 	}
 	body, err := fsm.AppendBody(nil, "", cmd.Body)
+	if err == nil {
+		err = p.meter.admit(&cmd, len(body))
+	}
 	if err != nil {
 		done(fsm.Result{}, err)
 		return
@@ -90,7 +96,8 @@ func (p proposer) commit(ctx context.Context, class cluster.Priority, key string
 		p.cluster.Submit(cluster.Command{Priority: class, Flow: call.AdminFlow, Body: b}, func(cluster.Result, error) {})
 		return fsm.Result{}, nil
 	}
-	r, err := p.cluster.Propose(ctx, cluster.Command{Priority: class, Flow: call.AdminFlow, Body: b})
+	flow := cmp.Or(budget.From(ctx).Tenant().Branch, call.AdminFlow)
+	r, err := p.cluster.Propose(ctx, cluster.Command{Priority: class, Flow: flow, Body: b})
 	if err != nil {
 		return fsm.Result{}, fmt.Errorf("commit %s: %w", body.Kind(), err)
 	}

@@ -143,11 +143,7 @@ func (g *Generator) when(s *fsm.State) core.Time { return pick(g, 0, 0, s.At().A
 
 func (g *Generator) importRates(s *fsm.State) []core.Body {
 	table := g.item(core.SubjectRateTable).id
-	all := g.completeImport(table, usesWorkCalendar(s, table), g.when(s))
-	if last, ok := all[len(all)-1].(*rates.ActivateRates); ok && g.oneIn(2) {
-		return slices.Insert(all, len(all)-1, core.Body(&rates.ReviewRates{Table: table, Version: last.Version, From: last.From}))
-	}
-	return all
+	return g.completeImport(table, usesWorkCalendar(s, table), g.when(s))
 }
 
 // failImport generates the commands of a rate import that fails. The import is either abandoned, given an invalid

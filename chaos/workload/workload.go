@@ -21,6 +21,7 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/access"
 	"tandem/fsm/core"
+	"tandem/fsm/rates"
 )
 
 // Start returns the time at which a run should begin. It is 20 seconds before a midnight at which a month ends and the
@@ -163,6 +164,9 @@ func (g *Generator) unique() uint64 {
 // precondition. It takes the ID of the record that the command changes. The author is sometimes the test reseller
 // "north", mostly when the record belongs to that reseller.
 func (g *Generator) authored(s *fsm.State, id string, body core.Body) []core.Body {
+	if b, ok := body.(rates.Reviewed); ok {
+		s.Rates.Reviewer(b, s.At()).Run(nil)
+	}
 	if g.oneIn(3) {
 		return []core.Body{body}
 	}

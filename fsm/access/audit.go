@@ -71,7 +71,11 @@ type Author struct {
 	// [State.CheckSpending].
 	NoSpending bool
 	Role       string // the author's custom role, if any; see [State.CheckGrant]
+	Account    string // the account of a tenant's user or token; empty for the staff
 }
+
+// Tenant returns the account whose budget the change counts against, or "" for the operator.
+func (a *Author) Tenant() string { return cmp.Or(a.Account, a.Agent) }
 
 // Fields implements [core.Encodable].
 func (a *Author) Fields(c *wire.Codec) {
@@ -83,6 +87,7 @@ func (a *Author) Fields(c *wire.Codec) {
 	wire.Add(&x, 1, &a.Agent, core.WireName)
 	wire.Add(&x, 2, &a.NoSpending, (*wire.Codec).Bool)
 	wire.Add(&x, 3, &a.Role, core.WireName)
+	wire.Add(&x, 4, &a.Account, core.WireName)
 	x.End()
 }
 
@@ -91,7 +96,7 @@ func (a *Audited) Size() int { return len(a.Before) + len(a.After) }
 
 // AuditCommand adds a command that has just been applied to the audit trail. The argument before is a copy of the
 // affected record as it was before the command, or nil. A command that left all settings as they were is not recorded.
-func (s *State) AuditCommand(_ *core.Tx, by Author, about core.Subject, do core.Body, before core.Record) {
+func (s *State) AuditCommand(tx *core.Tx, by Author, about core.Subject, do core.Body, before core.Record) {
 	a := Audited{At: s.env.Now, Index: s.env.Index, By: by, About: about, Action: do.Kind()}
 	if !a.Action.ChangesSettings() {
 		a.After = core.Encode(nil, do)
@@ -99,6 +104,7 @@ func (s *State) AuditCommand(_ *core.Tx, by Author, about core.Subject, do core.
 		return
 	}
 	s.audit(a)
+	s.CountChange(tx, by.Tenant(), a.Size())
 }
 
 // compare finds the settings that differ between two copies of a record, stores them in the audit entry, and reports

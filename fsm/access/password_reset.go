@@ -123,6 +123,9 @@ func (b *ResetPassword) apply(s *State, u *User) core.Outcome {
 	if !s.ValidReset(u, b.Hash, b.From) {
 		return core.Reject(core.Forbidden, "the password reset link is not valid")
 	}
+	if o := s.CheckBudget(u.Account); o.Code != core.OK {
+		return o
+	}
 	before := *u
 	u.Password, u.Sessions = b.Password, nil
 	if u.TOTP == "" { // otherwise, access to the mailbox would allow more guesses of the one-time code

@@ -12,8 +12,6 @@ import (
 	"tandem/fsm/schema"
 )
 
-const defaultAgentChanges = 1000 // changes per day
-
 // maxSettingBytes is the maximum encoded size of a setting that a reseller changes. It is enough for about 250
 // prefixes. This limit and the limit on the number of records (maxBranchRecords) keep a reseller from using too much
 // memory on the nodes.
@@ -26,18 +24,15 @@ var maxBranchRecords = map[core.SubjectKind]int{
 	core.SubjectUser: 2000, core.SubjectReportSchedule: 4,
 }
 
-// agentLimit checks whether a reseller has reached a limit on changing or creating records. It returns an error message
+// agentLimit checks whether a reseller has reached a limit on creating records. It returns an error message
 // that names the limit, or "" if no limit has been reached.
 func (s *State) agentLimit(agent string, about core.Subject) string {
-	if a := s.ledger.FindAccount(agent); a.ChangesDay == s.env.Today() && a.Changes >= cmp.Or(a.AgentChanges, defaultAgentChanges) {
-		return fmt.Sprintf("the daily limit of %d changes has been reached; ask the provider to raise agent_changes", a.Changes)
-	}
 	most, bounded := maxBranchRecords[about.Kind]
 	if !bounded || s.env.Record(about) != nil {
 		return ""
 	}
 	n := 0
-	for at := range s.branch(agent) {
+	for at := range s.branch(s.ledger.TenantOf(agent).Branch) {
 		if at.Kind == about.Kind {
 			n++
 		}
@@ -48,24 +43,11 @@ func (s *State) agentLimit(agent string, about core.Subject) string {
 	return ""
 }
 
-// CountChange counts a change that a reseller has made toward its daily limit of changes.
-func (s *State) CountChange(tx *core.Tx, agent string) {
-	a := s.ledger.EditAccount(tx, agent)
-	if a.ChangesDay != s.env.Today() {
-		a.ChangesDay, a.Changes = s.env.Today(), 0
-	}
-	a.Changes++
-}
-
 // BranchRateRows implements [rates.Resellers]. It counts the rate rows of the whole reseller hierarchy that contains
 // the given account. The hierarchy consists of the topmost reseller and all accounts below it. All versions of their
 // rate tables count.
 func (s *State) BranchRateRows(agent string) int {
-	for above := range s.ledger.AgentsOf(s.ledger.FindAccount(agent)) {
-		if above.Resells() {
-			agent = above.ID
-		}
-	}
+	agent = s.ledger.TenantOf(agent).Branch
 	return s.rates.RowsOwnedBy(func(owner string) bool { return s.ledger.InBranch(agent, owner) })
 }
 

@@ -94,15 +94,18 @@ func accountOf(record core.Record) string {
 // branch yields a reseller's account, the accounts below it, and every record that refers to any of these accounts. The
 // order is unspecified.
 func (s *State) branch(agent string) iter.Seq[core.Subject] {
-	return func(yield func(core.Subject) bool) {
-		for todo := []core.Subject{{Kind: core.SubjectAccount, ID: agent}}; len(todo) > 0 && yield(todo[0]); todo = todo[1:] {
-			if at := todo[0]; at.Kind == core.SubjectAccount {
-				for by := range s.env.ReferrersOf(at) {
-					todo = append(todo, by)
-				}
+	return func(yield func(core.Subject) bool) { s.walk(core.Subject{Kind: core.SubjectAccount, ID: agent}, yield) }
+}
+
+func (s *State) walk(at core.Subject, yield func(core.Subject) bool) bool {
+	if at.Kind == core.SubjectAccount {
+		for by := range s.env.ReferrersOf(at) {
+			if !s.walk(by, yield) {
+				return false
 			}
 		}
 	}
+	return yield(at)
 }
 
 // BranchRecords returns one page of the records of entity e that belong to a reseller or to the accounts below it.
@@ -151,8 +154,8 @@ func (s *State) beyondAgent(agent string, do core.Kind, about core.Subject, b *c
 	if a == nil || !a.Resells() {
 		return "only the provider can change the customers of a reseller that earns commission"
 	}
-	if a.Locked || a.Expired(s.env.Now) {
-		return "the reseller's account is locked or has expired"
+	if o := s.CheckActive(agent); o.Code != core.OK {
+		return o.Detail
 	}
 	if about.Kind == core.SubjectLetterhead {
 		if about.ID != agent || about.ID == exports.DefaultLetterhead {
@@ -294,9 +297,19 @@ func (s *State) OutsideReferrer(t *rates.RateTable) string {
 	if t.Agent == "" {
 		return ""
 	}
+	inside := map[string]bool{} // by reseller, because thousands of customers can have the same reseller
 	return s.env.FirstReferrer(t.Subject(), func(by core.Subject) bool {
-		account := s.AccountOf(by)
-		return account == t.Agent || !s.ledger.InBranch(t.Agent, account)
+		account := by.ID
+		if by.Kind == core.SubjectPhone { // AccountOf would copy each record
+			account = s.directory.FindPhone(by.ID).Account
+		} else if by.Kind != core.SubjectAccount {
+			account = s.AccountOf(by)
+		}
+		a := s.ledger.FindAccount(account)
+		if a != nil && !inside[a.Agent] {
+			inside[a.Agent] = s.ledger.InBranch(t.Agent, a.Agent)
+		}
+		return a == nil || !inside[a.Agent]
 	})
 }
 

@@ -191,12 +191,16 @@ type UserCommand interface {
 }
 
 // ApplyUserCommand applies a command to the user that it names. It returns [core.NotFound] for an unknown user.
-func (s *State) ApplyUserCommand(_ *core.Tx, b UserCommand) core.Outcome {
+func (s *State) ApplyUserCommand(tx *core.Tx, b UserCommand) core.Outcome {
 	u := s.users.Edit(b.About().ID)
 	if u == nil {
 		return core.Missing(b.About())
 	}
-	return b.apply(s, u)
+	o := b.apply(s, u)
+	if _, reset := b.(*ResetPassword); reset && o.Code == core.OK { // audited, although it has no author
+		s.CountChange(tx, u.Account, 0)
+	}
+	return o
 }
 
 // EnrolTOTP sets up a TOTP second factor for a user. It is rejected with [core.Conflict] if the user already has one.

@@ -250,6 +250,8 @@ func (s *admission) checkLimits(d *decision, b *StartCall) {
 	lines := d.timed.Lines(g.MaxCalls)
 	second := a.NextCall(s.env.Now)
 	switch {
+	case s.holdsItsShare(a):
+		d.refuse(core.AccountLimit, "account %q is at its limit of %d concurrent calls", a.ID, a.Live)
 	case a.MaxCPS > 0 && second.Calls > a.MaxCPS:
 		d.refuse(core.CPSLimit, "account %q is at its limit of %d calls per second", a.ID, a.MaxCPS)
 	case a.MaxCalls > 0 && a.Live >= a.MaxCalls:

@@ -48,15 +48,7 @@ func (s *cashier) talkTime(c *Call, longest time.Duration, at core.Time) time.Du
 // Sender identifies the mapping gateway or phone from which a call comes. It returns a Plan with that sender's
 // settings and no routes, or an empty Plan if the sender is unknown.
 func (s *State) Sender(b *StartCall) Plan {
-	var g *directory.MappingGateway
-	switch phone := s.directory.FindPhone(b.Phone); {
-	case phone != nil:
-		g = phone.Ingress()
-	case b.Ingress != "":
-		g = s.directory.FindMappingGateway(b.Ingress)
-	case b.Phone == "":
-		g = s.directory.IngressAt(directory.ProtocolOf(b.SourceVia), b.Source, number.Dialled(b.Callee))
-	}
+	g := s.senderOf(b)
 	if g == nil {
 		return Plan{}
 	}
@@ -68,4 +60,17 @@ func (s *State) Emergency(b *StartCall, at core.Time) bool {
 	r, d := s.admission.reader(at), &decision{call: b.Call}
 	d.run(b, r.findIngress, r.applyDialPlan, r.checkEntry)
 	return d.flags&FlagEmergency != 0
+}
+
+func (s *State) senderOf(b *StartCall) *directory.MappingGateway {
+	var g *directory.MappingGateway
+	switch phone := s.directory.FindPhone(b.Phone); {
+	case phone != nil:
+		g = phone.Ingress()
+	case b.Ingress != "":
+		g = s.directory.FindMappingGateway(b.Ingress)
+	case b.Phone == "":
+		g = s.directory.IngressAt(directory.ProtocolOf(b.SourceVia), b.Source, number.Dialled(b.Callee))
+	}
+	return g
 }

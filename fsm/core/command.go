@@ -110,7 +110,6 @@ const (
 	KindStartPayment
 	KindPaymentNotice
 	KindAssignPayment
-	KindReviewRates
 	KindOrderDID
 	KindImportDIDs
 )
@@ -157,7 +156,6 @@ var commands = [...]struct {
 	KindStartPayment:         {"StartPayment", false, 1},
 	KindPaymentNotice:        {"PaymentNotice", false, 1},
 	KindAssignPayment:        {"AssignPayment", true, 1},
-	KindReviewRates:          {"ReviewRates", false, 1},
 	KindOrdered:              {"Ordered", false, 1},
 	KindRegistered:           {"Registered", false, 1},
 	KindAdmitMember:          {"AdmitMember", true, 1},

@@ -9,7 +9,21 @@ import (
 
 // Hours is a weekly schedule, such as "mon-fri 08:00-18:00; sat 08:00-13:00". A time range whose end is before its
 // start continues into the next day and belongs to the day on which it starts.
-type Hours []span
+//
+// The string holds the parsed ranges in binary form, so that rate tables can store them without pointers.
+type Hours string
+
+// spanSize is the number of bytes for each span in Hours.
+const spanSize = 5
+
+// spans yields the time ranges with their positions.
+func (h Hours) spans(yield func(int, span) bool) {
+	for i := 0; len(h) >= spanSize; i, h = i+1, h[spanSize:] {
+		if !yield(i, span{h[0], int16(h[1])<<8 | int16(h[2]), int16(h[3])<<8 | int16(h[4])}) {
+			return
+		}
+	}
+}
 
 // span is a time range on a set of weekdays.
 type span struct {
@@ -30,31 +44,31 @@ func weekdays() [7]string { return [...]string{"mon", "tue", "wed", "thu", "fri"
 // ParseHours parses a weekly schedule of up to 14 parts separated by semicolons. Each part has days, a time range, or
 // both, as in "mon-fri 08:00-18:00". Days may also be given as numbers, starting with 1 for Monday.
 func ParseHours(text string) (Hours, error) {
-	h := make(Hours, 0, min(strings.Count(text, ";")+1, maxSpans))
+	h := make([]byte, 0, maxSpans*spanSize)
 	for part := range strings.SplitSeq(text, ";") {
 		s := span{days: everyDay}
 		words := strings.Fields(part)
-		if len(words) == 0 || len(words) > 2 || len(h) == maxSpans {
-			return nil, fmt.Errorf("invalid hours %.*q: write them like mon-fri 08:00-18:00, with at most %d ranges separated by semicolons", MaxName, text, maxSpans)
+		if len(words) == 0 || len(words) > 2 || len(h) == maxSpans*spanSize {
+			return "", fmt.Errorf("invalid hours %.*q: write them like mon-fri 08:00-18:00, with at most %d ranges separated by semicolons", MaxName, text, maxSpans)
 		}
 		var err error
 		last := words[len(words)-1]
 		if strings.Contains(last, ":") {
 			if s.from, s.to, err = parseSpan(last); err != nil {
-				return nil, err
+				return "", err
 			}
 			words = words[:len(words)-1]
 		} else if len(words) == 2 {
-			return nil, fmt.Errorf("invalid hours %.*q: %.*q is not a time range such as 08:00-18:00", MaxName, text, MaxName, last)
+			return "", fmt.Errorf("invalid hours %.*q: %.*q is not a time range such as 08:00-18:00", MaxName, text, MaxName, last)
 		}
 		if len(words) == 1 {
 			if s.days, err = parseDays(words[0]); err != nil {
-				return nil, err
+				return "", err
 			}
 		}
-		h = append(h, s)
+		h = append(h, s.days, byte(s.from>>8), byte(s.from), byte(s.to>>8), byte(s.to))
 	}
-	return h, nil
+	return Hours(h), nil
 }
 
 func parseSpan(text string) (from, to int16, err error) {
@@ -117,7 +131,7 @@ func weekday(text string) int {
 // String formats the hours in a canonical form that [ParseHours] accepts.
 func (h Hours) String() string {
 	var b strings.Builder
-	for i, s := range h {
+	for i, s := range h.spans {
 		if i > 0 {
 			b.WriteString("; ")
 		}
@@ -178,7 +192,7 @@ type Week [(7*MinutesPerDay + 63) / 64]uint64
 
 // Week returns the set of all minutes of the week that the schedule covers.
 func (h Hours) Week() (w Week) {
-	for _, s := range h {
+	for _, s := range h.spans {
 		from, length := int(s.from), int(s.to-s.from+MinutesPerDay)%MinutesPerDay
 		if length == 0 {
 			from, length = 0, MinutesPerDay
@@ -195,7 +209,7 @@ func (h Hours) Week() (w Week) {
 
 // Has reports whether a local time is within the hours.
 func (h Hours) Has(l LocalTime) bool {
-	for _, s := range h {
+	for _, s := range h.spans {
 		today, yesterday := s.days&(1<<l.Today) != 0, s.days&(1<<l.Yesterday) != 0
 		switch {
 		case s.from == s.to && today,
@@ -211,7 +225,7 @@ func (h Hours) Has(l LocalTime) bool {
 // is no such minute, it returns midnight (MinutesPerDay).
 func (h Hours) Edge(minute int16) int16 {
 	next := int16(MinutesPerDay)
-	for _, s := range h {
+	for _, s := range h.spans {
 		for _, m := range [...]int16{s.from, s.to} {
 			if m > minute {
 				next = min(next, m)

@@ -237,3 +237,17 @@ func (s Subscribers) unbindAll(tx *core.Tx, name string) {
 		tx.Emit(core.Event{Kind: core.EventBinding, ID: name})
 	}
 }
+
+// AccountOf returns the account of the phone or gateway that registers under a name, or "" if there is none.
+func (s Subscribers) AccountOf(name string) string {
+	user, gateway := strings.CutPrefix(name, gatewayPrefix)
+	switch p, m, r := s.phones.Get(name), s.mappings.Get(s.ix.logins[user]), s.routings.Get(s.ix.dynamic[user]); {
+	case p != nil:
+		return p.Account
+	case gateway && m != nil:
+		return m.Account
+	case gateway && r != nil:
+		return r.Account
+	}
+	return ""
+}

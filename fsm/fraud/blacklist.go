@@ -49,7 +49,7 @@ func (s *State) CountConcurrent(tx *core.Tx, a Attempt) (Evidence, bool) {
 	k := s.counter(Concurrent, "", a.Account, a.Caller)
 	e, tripped := s.ix.watch.live.Check(k, Rule{Limit: s.env.Params.ConcurrentLimit}, int64(s.env.Now))
 	if tripped && tx != nil {
-		s.blockNumber(k, e, s.env.Params.ConcurrentExpire, a.Node, a.Callee)
+		s.blockNumber(k, e, s.env.Params.ConcurrentExpire, a, a.Callee)
 	}
 	return e, tripped
 }
@@ -83,7 +83,7 @@ func (s *State) CountAnswer(tx *core.Tx, a Attempt, gateway string, answered boo
 	if answered {
 		s.ix.watch.noAnswer.Reset(windowStore{s, tx}, k)
 	} else if e, tripped := s.ix.watch.noAnswer.Count(windowStore{s, tx}, k, rule, int64(s.env.Now)); tripped {
-		s.blockNumber(k, e, s.env.Params.NoAnswerExpire, a.Node, a.Caller)
+		s.blockNumber(k, e, s.env.Params.NoAnswerExpire, a, a.Caller)
 	}
 }
 
@@ -159,7 +159,7 @@ func (s *State) CountMalicious(tx *core.Tx, a Attempt, scope string) (k Key, e E
 		return k, e, tripped
 	}
 	if e, tripped = s.ix.watch.malicious.Count(windowStore{s, tx}, k, rule, int64(s.env.Now)); tripped {
-		s.blockNumber(k, e, s.env.Params.MaliciousExpire, a.Node, a.Callee)
+		s.blockNumber(k, e, s.env.Params.MaliciousExpire, a, a.Callee)
 		if s.blacklist.Get(k) == nil { // the blacklist is full, so keep the count to reject further attempts
 			s.spill(tx, k, int(e.Count-rule.Spilled))
 		}
@@ -168,17 +168,18 @@ func (s *State) CountMalicious(tx *core.Tx, a Attempt, scope string) (k Key, e E
 }
 
 // blockNumber adds a number to the dynamic blacklist for the given lifetime, together with the evidence.
-func (s *State) blockNumber(k Key, e Evidence, lifetime time.Duration, by core.NodeID, sample string) {
+func (s *State) blockNumber(k Key, e Evidence, lifetime time.Duration, by Attempt, sample string) {
 	old, until := s.blacklist.Get(k), s.env.Now.Add(lifetime)
+	branch := s.ledger.TenantOf(by.Account).Branch
 	switch {
-	case old == nil && s.blacklist.Len() >= maxBlacklistEntries:
-		return // a full blacklist takes no new entries until old entries expire
+	case old == nil && s.ix.shares.UsedUp(branch, maxBlacklistEntries-s.blacklist.Len()):
+		return // the tenant causes no new entries until old entries expire
 	case old != nil && (old.Until == 0 || old.Until > until):
 		return // never shorten an existing entry, which is usually a manual entry
 	}
 	b := BlacklistEntry{
 		Number: k.Number, List: BlacklistKind(k.List), Scope: k.Scope, Account: k.Account,
-		Since: s.env.Now, Until: until, LastCall: s.env.Now, Node: by,
+		Since: s.env.Now, Until: until, LastCall: s.env.Now, Node: by.Node, Branch: branch,
 		Limit: e.Limit, Count: e.Count, Window: e.Within, First: core.Time(e.First), Sample: sample,
 	}
 	s.enlist(k, b)
@@ -189,6 +190,10 @@ func (s *State) enlist(k Key, b BlacklistEntry) {
 	if b.List == Addresses && s.blacklist.Get(k) == nil {
 		s.ix.addresses++
 	}
+	if old := s.blacklist.Get(k); old != nil {
+		s.ix.shares.Add(old.Branch, -1)
+	}
+	s.ix.shares.Add(b.Branch, 1)
 	s.blacklist.Put(k, b)
 	if b.Until != 0 {
 		s.ix.blacklist.Add(b.Until, k)
@@ -197,6 +202,9 @@ func (s *State) enlist(k Key, b BlacklistEntry) {
 
 // unlist removes a blacklist entry, if it exists.
 func (s *State) unlist(k Key) {
+	if old := s.blacklist.Get(k); old != nil {
+		s.ix.shares.Add(old.Branch, -1)
+	}
 	if s.blacklist.Remove(k) && BlacklistKind(k.List) == Addresses {
 		s.ix.addresses--
 	}

@@ -56,6 +56,7 @@ type BlacklistEntry struct {
 	Sample   string        // the other party's number in a sample call
 	Hits     uint64        // number of calls that this entry rejected
 	Memo     string
+	Branch   string // the tenant whose calls caused the entry; see [core.Shares]
 }
 
 // Fields implements [core.Encodable].
@@ -78,6 +79,7 @@ func (b *BlacklistEntry) Fields(c *wire.Codec) {
 	core.WireMemo(c, &b.Memo)
 	x := c.Extra()
 	wire.Add(&x, 1, &b.Both, (*wire.Codec).Bool)
+	wire.Add(&x, 2, &b.Branch, core.WireName)
 	x.End()
 }
 

@@ -34,7 +34,8 @@ type State struct {
 // so their content must not depend on the order in which the records were written.
 type indexes struct {
 	blacklist core.Schedule[Key]
-	addresses int // blacklist entries that block an address rather than a number
+	addresses int         // blacklist entries that block an address rather than a number
+	shares    core.Shares // of the blacklist
 	watch     watch
 	sketch    core.Schedule[uint32]
 }
@@ -68,6 +69,7 @@ func New(env *core.Env, lists *lists.State, rates *rates.State, ledger *ledger.S
 func (s *State) Reindex(_ *core.Tx) {
 	s.ix = indexes{blacklist: core.NewSchedule(Key.Compare), sketch: core.NewSchedule(cmp.Compare[uint32])}
 	s.blacklist.Each(func(k Key, b *BlacklistEntry) {
+		s.ix.shares.Add(b.Branch, 1)
 		if b.List == Addresses {
 			s.ix.addresses++
 		}

@@ -165,12 +165,12 @@ func (s *State) accrual(c *Customer, k chargeKey) *accrual {
 		return found
 	}
 	if k.Label != "" {
-		if c.Itemised >= maxItemisedEach || s.ix.itemised >= maxItemised {
+		if c.Itemised >= maxItemisedEach || s.ix.lineShares.UsedUp(c.Branch, maxItemised-s.ix.itemised) {
 			k.Label = ""
 			return s.accrual(c, k)
 		}
 		c.Itemised++
-		s.ix.itemised++
+		s.ix.countLines(c.Branch, 1)
 	}
 	return s.charges.Put(k, accrual{Period: c.Period})
 }
@@ -179,7 +179,7 @@ func (s *State) accrual(c *Customer, k chargeKey) *accrual {
 func (s *State) dropCharge(c *Customer, k chargeKey) {
 	if s.charges.Remove(k); k.Label != "" {
 		c.Itemised--
-		s.ix.itemised--
+		s.ix.countLines(c.Branch, -1)
 	}
 }
 

@@ -29,11 +29,13 @@ type Customer struct {
 	IssueAt  core.Time // when the next scheduled invoice is issued; 0: none is scheduled
 	ReviewAt core.Time // when reminders and the lock are checked next; 0: no invoice is open
 	Error    string    // why the scheduled invoice could not be issued
+
+	Branch string // the tenant when the record was created; see [core.Shares]
 }
 
 // Customer returns the invoicing state of an account at the current log time.
 func (s *State) Customer(a *ledger.Account) Customer {
-	c := Customer{Since: s.ix.newest + 1}
+	c := Customer{Since: s.ix.newest + 1, Branch: s.ledger.TenantOf(a.ID).Branch}
 	if stored := s.customers.Get(a.ID); stored != nil {
 		c = *stored
 	}

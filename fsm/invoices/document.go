@@ -54,6 +54,8 @@ type Document struct {
 	Mails       uint32  // number of mails that have been queued
 	Mailed      core.Time
 	MailError   string // why sending the latest mail was abandoned
+
+	Branch string // the tenant when the record was created; see [core.Shares]
 }
 
 // Party is the seller or the buyer, as named on a document.

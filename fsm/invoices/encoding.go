@@ -37,6 +37,7 @@ func (d *Document) Fields(c *wire.Codec) {
 	c.U16(&d.Reminders)
 	c.U32(&d.Mails)
 	wire.Int(c, &d.Mailed)
+	core.WireName(c, &d.Branch)
 	c.Extra().End()
 }
 
@@ -93,6 +94,7 @@ func (u *Customer) Fields(c *wire.Codec) {
 	wire.Int(c, &u.IssueAt)
 	wire.Int(c, &u.ReviewAt)
 	core.WireMemo(c, &u.Error)
+	core.WireName(c, &u.Branch)
 	c.Extra().End()
 }
 

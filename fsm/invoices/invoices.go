@@ -62,14 +62,16 @@ type State struct {
 // indexes are derived from the tables. They are not part of a snapshot, so they must not depend on the order in which
 // the records were written.
 type indexes struct {
-	newest    uint64              // ID of the document that was issued last
-	numbers   map[string]uint64   // document IDs by number
-	byAccount map[string][]uint64 // document IDs by account, in ascending order
-	itemised  int                 // waiting and invoiced lines that have a label
-	resold    int                 // documents that resellers have issued
-	failing   map[string]struct{} // customers whose scheduled invoice could not be issued
-	visits    core.Schedule[string]
-	settled   core.Schedule[uint64] // documents with no open amount, by their time of issue
+	newest       uint64              // ID of the document that was issued last
+	numbers      map[string]uint64   // document IDs by number
+	byAccount    map[string][]uint64 // document IDs by account, in ascending order
+	itemised     int                 // waiting and invoiced lines that have a label
+	resold       int                 // documents that resellers have issued
+	lineShares   core.Shares         // of itemised
+	resoldShares core.Shares         // of resold
+	failing      map[string]struct{} // customers whose scheduled invoice could not be issued
+	visits       core.Schedule[string]
+	settled      core.Schedule[uint64] // documents with no open amount, by their time of issue
 }
 
 // New returns an empty state and adds its tables to env.
@@ -108,7 +110,7 @@ func (s *State) Reindex(_ *core.Tx) {
 		s.ix.add(s.documents.Get(ids[len(ids)-1-i]))
 	}
 	s.customers.Each(func(id string, c *Customer) {
-		s.ix.itemised += int(c.Itemised)
+		s.ix.countLines(c.Branch, int(c.Itemised))
 		if at := c.nextVisit(); at != 0 {
 			s.ix.visits.Add(at, id)
 		}
@@ -118,13 +120,23 @@ func (s *State) Reindex(_ *core.Tx) {
 	})
 }
 
+// count adds a document to the counters (n = 1) or subtracts it (n = -1).
+func (x *indexes) count(d *Document, n int) {
+	if x.countLines(d.Branch, n*d.itemised()); d.Reseller != "" {
+		x.resold += n
+		x.resoldShares.Add(d.Branch, n)
+	}
+}
+
+func (x *indexes) countLines(branch string, n int) {
+	x.itemised += n
+	x.lineShares.Add(branch, n)
+}
+
 func (x *indexes) add(d *Document) {
 	x.numbers[d.Number] = d.ID
 	x.byAccount[d.Account] = append(x.byAccount[d.Account], d.ID)
-	x.itemised += d.itemised()
-	if d.Reseller != "" {
-		x.resold++
-	}
+	x.count(d, 1)
 	if d.Open() == 0 {
 		x.settled.Add(d.At, d.ID)
 	}

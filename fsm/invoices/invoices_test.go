@@ -44,11 +44,13 @@ func TestClusterLimits(t *testing.T) {
 	s := New(env, nil, accounts, exports.New(env, nil, accounts, nil))
 	want := func(reseller, detail string) {
 		t.Helper()
-		_, o := s.seriesFor(&ledger.Account{ID: "acme"}, &Document{Reseller: reseller})
+		_, o := s.seriesFor(&ledger.Account{ID: "acme"}, &Document{Reseller: reseller, Branch: reseller})
 		if (o.Code == core.OK) != (detail == "") || !strings.Contains(o.Detail, detail) {
 			t.Errorf("seller %q: got %q, want %q", reseller, o.Detail, detail)
 		}
 	}
+	s.ix.count(&Document{Reseller: "south", Branch: "south"}, maxResold/2)
+	want("south", "used up its share")
 	s.ix.resold = maxResold - 1
 	want("north", "")
 	s.ix.resold++

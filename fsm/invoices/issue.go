@@ -161,6 +161,7 @@ func (s *State) heading(a *ledger.Account) Document {
 	from := s.exports.LetterheadFor(a)
 	return Document{
 		At: s.env.Now, Date: s.env.Today(), Account: a.ID, Reseller: s.ledger.SellerOf(a), Currency: a.Currency, Language: a.Language,
+		Branch: s.ledger.TenantOf(a.ID).Branch,
 		Seller: Party{from.Name, from.Address, from.TaxID}, Buyer: Party{cmp.Or(a.Name, a.ID), a.Address, a.Invoicing.TaxID},
 		Footer: from.Footer, PaymentDetails: from.PaymentDetails, TaxNote: a.Invoicing.TaxNote,
 	}

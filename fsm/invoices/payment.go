@@ -41,6 +41,7 @@ func (s *State) Paid(_ *core.Tx, a *ledger.Account, p ledger.Payment, invoice st
 func (s *State) withdraw(c *Customer, p *ledger.Payment, named *Document, returns uint64) {
 	paid := func(by Settlement) bool { return by.By == ByPayment || by.By == ByBalance }
 	left := -p.Amount
+	c.Open = slices.Clone(c.Open) // reopen changes the list in place, and snapshots share the old list
 	if returns == 0 {
 		if named != nil {
 			s.reopen(c, named.ID, left, paid)
@@ -96,7 +97,11 @@ func (s *State) settle(c *Customer, id uint64, by Settlement) {
 		}
 	}
 	if d.Settlements = append(d.Settlements, by); d.Open() == 0 {
-		c.Open = slices.DeleteFunc(slices.Clone(c.Open), func(open uint64) bool { return open == id })
+		if len(c.Open) > 0 && c.Open[0] == id { // needs no copy; one payment can close thousands of invoices, oldest first
+			c.Open = c.Open[1:]
+		} else {
+			c.Open = slices.DeleteFunc(slices.Clone(c.Open), func(open uint64) bool { return open == id })
+		}
 		s.ix.settled.Add(d.At, id)
 		if m := s.mails.Get(id); m != nil && m.Reminder > 0 {
 			s.mails.Remove(id)
@@ -123,7 +128,7 @@ func (s *State) reopen(c *Customer, id uint64, most billing.Amount, match func(S
 	d.Settlements = slices.DeleteFunc(kept, func(by Settlement) bool { return by.Amount == 0 })
 	c.Unallocated += moved
 	if i, open := slices.BinarySearch(c.Open, id); !open {
-		c.Open = slices.Insert(slices.Clone(c.Open), i, id)
+		c.Open = slices.Insert(c.Open, i, id)
 	}
 	return moved
 }

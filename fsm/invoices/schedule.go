@@ -130,9 +130,7 @@ func (s *State) forget(due core.Due[uint64]) bool {
 		return false
 	}
 	s.series.Edit(seriesOf(d)).Deleted++
-	if s.ix.itemised -= d.itemised(); d.Reseller != "" {
-		s.ix.resold--
-	}
+	s.ix.count(d, -1)
 	delete(s.ix.numbers, d.Number)
 	left := slices.DeleteFunc(s.ix.byAccount[d.Account], func(id uint64) bool { return id == d.ID })
 	if s.ix.byAccount[d.Account] = left; len(left) == 0 {

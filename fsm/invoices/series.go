@@ -57,6 +57,8 @@ func (s *State) seriesFor(a *ledger.Account, d *Document) (seriesKey, core.Outco
 		return k, core.Reject(core.Full, fmt.Sprintf("the cluster holds %d invoices and credit notes, which is the limit: %s", maxDocuments, shorten))
 	case d.Reseller != "" && s.ix.resold >= maxResold:
 		return k, core.Reject(core.Full, fmt.Sprintf("resellers have issued %d invoices and credit notes, which is the limit: %s", maxResold, shorten))
+	case d.Reseller != "" && s.ix.resoldShares.UsedUp(d.Branch, maxResold-s.ix.resold):
+		return k, core.Reject(core.Full, fmt.Sprintf("reseller %q has used up its share of the stored invoices and credit notes: %s", d.Reseller, shorten))
 	case len(s.ix.byAccount[a.ID]) >= maxDocumentsEach:
 		return k, core.Reject(core.Full, fmt.Sprintf("account %q has %d invoices and credit notes, which is the limit: %s", a.ID, maxDocumentsEach, shorten))
 	}

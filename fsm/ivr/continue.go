@@ -134,7 +134,7 @@ func (h *host) Hash(pin core.Hash, digit byte) core.Hash { return h.cards.HashDi
 
 // SignIn implements [menu.Host].
 func (h *host) SignIn(d *menu.Dialogue) string {
-	c, failure := h.findCard(d, h.source)
+	c, failure := h.findCard(d, h.source, h.ledger.TenantOf(h.account).Branch)
 	if c == nil {
 		return failure
 	}
@@ -157,7 +157,7 @@ func (h *host) use(card, caller string) (failure string) {
 
 // TopUp implements [menu.Host].
 func (h *host) TopUp(d *menu.Dialogue) string {
-	c, failure := h.findCard(d, h.source)
+	c, failure := h.findCard(d, h.source, h.ledger.TenantOf(h.account).Branch)
 	if c != nil && h.cards.Apply(h.tx, &cards.Redeem{PIN: d.PIN, Account: d.Payer}).Code != core.OK {
 		return "invalid-pin"
 	}

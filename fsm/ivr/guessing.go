@@ -12,7 +12,8 @@ import (
 // gateway or forges their numbers.
 const (
 	maxWrongByCaller = 5
-	maxWrongBySource = 100 // for one mapping gateway or phone
+	maxWrongBySource = 100              // for one mapping gateway or phone
+	maxWrongByTenant = maxCounters / 10 // for all sources of a customer or reseller, so that it cannot fill the counters
 	// After maxWrongAnywhere wrong PINs from all sources together, each source is allowed only fewWrongBySource wrong
 	// PINs.
 	maxWrongAnywhere = 500
@@ -24,9 +25,10 @@ const wrongAnywhere = "pin"
 
 // findCard returns the card whose PIN a caller has entered. If there is no such card, it counts a wrong PIN, and
 // returns nil and the name of the error prompt to play.
-func (s *State) findCard(d *menu.Dialogue, source string) (_ *cards.Card, failure string) {
+func (s *State) findCard(d *menu.Dialogue, source, branch string) (_ *cards.Card, failure string) {
 	bySource, byCaller := "pin/source/"+source, "pin/caller/"+d.Caller
-	restricted := s.counted(byCaller) >= maxWrongByCaller || s.counted(bySource) >= maxWrongBySource ||
+	byTenant := "pin/tenant/" + branch
+	restricted := s.counted(byTenant) >= maxWrongByTenant || s.counted(byCaller) >= maxWrongByCaller || s.counted(bySource) >= maxWrongBySource ||
 		s.counted(bySource) >= fewWrongBySource && s.counted(wrongAnywhere) >= maxWrongAnywhere || s.counters.Len() >= maxCounters
 	switch c := s.cards.WithPIN(d.PIN); {
 	case c != nil && (!restricted || d.Caller != "" && c.Caller == d.Caller):
@@ -35,6 +37,7 @@ func (s *State) findCard(d *menu.Dialogue, source string) (_ *cards.Card, failur
 		return nil, "too-many-attempts"
 	}
 	s.count(wrongAnywhere)
+	s.count(byTenant)
 	if s.count(bySource); d.Caller != "" { // anonymous callers are counted only by their source
 		s.count(byCaller)
 	}

@@ -89,12 +89,13 @@ type Account struct {
 	InvalidCalls uint32 // number of consecutive invalid calls
 	// ExpiredGift is promotional credit (gift money) that has expired but is still reserved by live calls. It is taken
 	// back when the calls release it.
-	ExpiredGift billing.Amount
-	WaivedSince core.Time // start of the hour in which calls without an ACK are counted
-	Waived      uint32    // number of calls without an ACK in the hour that began at WaivedSince
-	Moved       core.Time // when the account last moved to another reseller or agent
-	ChangesDay  int32
-	Changes     uint32 // changes that this agent made on the day ChangesDay
+	ExpiredGift   billing.Amount
+	WaivedSince   core.Time // start of the hour in which calls without an ACK are counted
+	Waived        uint32    // number of calls without an ACK in the hour that began at WaivedSince
+	Moved         core.Time // when the account last moved to another reseller or agent
+	ChangesDay    int32
+	Changes       uint32 // changes that this account made on the day ChangesDay
+	BranchChanges uint32 // changes that the branch of this account made on that day; see [Tenant]
 	// ProviderLock and ProviderBlocks are the lock and the blocked prefixes (sorted) that the switch's operator has set
 	// on a reseller's customer. The reseller cannot lift them.
 	ProviderLock   bool
@@ -263,8 +264,8 @@ func (a *Account) describeReseller(d *schema.Description) {
 		"The reseller may create mapping gateways only with addresses in these networks").
 		Label("Assignable IP networks").Example("203.0.113.0/24").Default("none").For("reseller")
 	schema.Add(d, 45, "agent_changes", &a.AgentChanges, changeCount,
-		"The highest number of changes and payments that the reseller may make in one day").
-		Label("Daily change limit").Default("1000").For("reseller")
+		"The highest number of changes and payments that the reseller or the portal users of this account may make in one day").
+		Label("Daily change limit").Default("1000")
 }
 
 // Fields implements [core.Encodable].
@@ -293,6 +294,7 @@ func (a *Account) Fields(c *wire.Codec) {
 	wire.Add(&x, 13, &a.Changes, (*wire.Codec).U32)
 	wire.Add(&x, 14, &a.ProviderLock, (*wire.Codec).Bool)
 	wire.AddSlice(&x, 15, &a.ProviderBlocks, core.MaxPrefixes, core.WireDigits)
+	wire.Add(&x, 16, &a.BranchChanges, (*wire.Codec).U32)
 	wire.Add(&x, 65, &a.Overdue, (*wire.Codec).Bool)
 	x.End()
 }

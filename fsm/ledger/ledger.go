@@ -8,6 +8,7 @@ package ledger
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"tandem/billing"
@@ -97,11 +98,13 @@ func (s *State) Connect(calls Calls, directory Directory, dids DIDs, fraud Fraud
 func (s *State) Reindex(tx *core.Tx) {
 	s.ix = indexes{
 		purchases: map[string][]uint64{}, lapses: core.NewSchedule(PurchaseKey.compare),
-		payments: paymentIndex{references: map[paymentReference]uint64{}}, sums: s.sumUp(), operator: s.operatorSumUp(),
+		payments: paymentIndex{references: map[paymentReference]uint64{}, ofBranch: map[string][]uint64{}}, sums: s.sumUp(), operator: s.operatorSumUp(),
 		subscriptions: map[string][]string{}, bookings: core.NewSchedule(core.Subject.Compare),
 	}
 	s.purchases.Each(func(_ PurchaseKey, p *Purchase) { s.ix.addPurchase(p, s.purchases) })
-	s.payments.Each(s.ix.payments.add)
+	for _, number := range slices.Sorted(slices.Values(s.payments.Keys())) {
+		s.ix.payments.add(number, s.payments.Get(number))
+	}
 	s.subscriptions.Each(func(_ string, u *Subscription) {
 		s.indexSubscription(u)
 		s.ScheduleBooking(tx, u.Due, u.Subject())

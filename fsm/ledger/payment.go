@@ -3,6 +3,7 @@ package ledger
 import (
 	"cmp"
 	"fmt"
+	"slices"
 
 	"tandem/billing"
 	"tandem/cluster/wire"
@@ -46,6 +47,7 @@ type Payment struct {
 	Actor     string
 	Undoes    uint64
 	UndoneBy  uint64
+	Branch    string // the highest reseller above the account; empty for a customer of the operator
 }
 
 // Fields implements [core.Encodable].
@@ -62,6 +64,7 @@ func (p *Payment) Fields(c *wire.Codec) {
 	core.WireName(c, &p.Actor)
 	c.Uint(&p.Undoes)
 	c.Uint(&p.UndoneBy)
+	core.WireName(c, &p.Branch)
 	c.Extra().End()
 }
 
@@ -69,12 +72,15 @@ func (p *Payment) Fields(c *wire.Codec) {
 type paymentIndex struct {
 	newest     uint64
 	references map[paymentReference]uint64
+	numbers    []uint64            // of all stored payments, in ascending order
+	ofBranch   map[string][]uint64 // the same, by Payment.Branch
 }
 
 type paymentReference struct{ account, reference string }
 
 func (x *paymentIndex) add(number uint64, p *Payment) {
 	x.newest = max(x.newest, number)
+	x.numbers, x.ofBranch[p.Branch] = append(x.numbers, number), append(x.ofBranch[p.Branch], number)
 	if k := (paymentReference{p.Account, p.Reference}); p.Reference != "" {
 		x.references[k] = max(x.references[k], number)
 	}
@@ -85,6 +91,14 @@ func (s *State) Payment(number uint64) (Payment, bool) { return table.Copy(s.pay
 
 // NewestPayment returns the number of the most recent payment.
 func (s *State) NewestPayment() uint64 { return s.ix.payments.newest }
+
+// PaymentUpTo returns the stored payment with the highest number that is at most the given number, if there is one.
+func (s *State) PaymentUpTo(number uint64) (Payment, bool) {
+	if at, found := slices.BinarySearch(s.ix.payments.numbers, number); !found && at > 0 {
+		number = s.ix.payments.numbers[at-1]
+	}
+	return s.Payment(number)
+}
 
 // PaymentWith finds an account's payment by its reference. It returns the payment's ID (Payment.Number), or 0 if there
 // is no such payment.
@@ -172,6 +186,9 @@ func (s *State) pay(tx *core.Tx, a *Account, b *TopUp, p Payment) core.Outcome {
 	if p.Amount > 0 {
 		s.DistributeFunds(tx, a.ID)
 	}
+	if t := s.TenantOf(a.ID); t.Branch != a.ID {
+		p.Branch = t.Branch
+	}
 	s.keepPayment(&p)
 	return core.Outcome{Count: p.Number}
 }
@@ -221,17 +238,27 @@ func (s *State) paymentOf(b *TopUp, a *Account) (Payment, core.Outcome) {
 	return p, core.Outcome{}
 }
 
-// keepPayment stores a payment and deletes the oldest payment if there are more than MaxPayments.
+// keepPayment stores a payment and deletes the oldest payment if there are more than MaxPayments. A reseller whose
+// customers have more than a quarter of the payments loses its own oldest payment instead.
 func (s *State) keepPayment(p *Payment) {
 	s.payments.Put(p.Number, *p)
 	s.ix.payments.add(p.Number, p)
 	if p.Undoes != 0 {
 		s.payments.Edit(p.Undoes).UndoneBy = p.Number
 	}
-	if p.Number <= MaxPayments {
+	x := &s.ix.payments
+	if len(x.numbers) <= MaxPayments {
 		return
 	}
-	old := s.payments.Get(p.Number - MaxPayments)
+	old := s.payments.Get(x.numbers[0])
+	if own := x.ofBranch[p.Branch]; p.Branch != "" && len(own) > MaxPayments/4 {
+		old = s.payments.Get(own[0])
+	}
+	at, _ := slices.BinarySearch(x.numbers, old.Number)
+	copy(x.numbers[1:], x.numbers[:at])
+	if x.numbers, x.ofBranch[old.Branch] = x.numbers[1:], x.ofBranch[old.Branch][1:]; len(x.ofBranch[old.Branch]) == 0 {
+		delete(x.ofBranch, old.Branch)
+	}
 	if k := (paymentReference{old.Account, old.Reference}); s.ix.payments.references[k] == old.Number {
 		delete(s.ix.payments.references, k)
 	}

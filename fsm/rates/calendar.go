@@ -194,17 +194,14 @@ func (c clock) weekday(n int32) uint8 {
 }
 
 // hours returns the weekly schedule of a rate's period. The period is either the name of a calendar period or a
-// schedule such as "mon-fri 08:00-18:00". It returns nil for an unknown period.
+// schedule such as "mon-fri 08:00-18:00". It returns "" for an unknown period.
 func (c clock) hours(period string) core.Hours {
 	if c.calendar != nil {
 		if text := c.calendar.hours(period); text != "" {
 			period = text
 		}
 	}
-	h, err := core.ParseHours(period)
-	if err != nil {
-		return nil
-	}
+	h, _ := core.ParseHours(period)
 	return h
 }
 
@@ -253,7 +250,7 @@ func (s *State) Workday(calendar string, day int32) bool {
 
 // CheckHours returns [core.Invalid] unless hours is empty, a weekly schedule or the name of a period in the calendar.
 func (s *State) CheckHours(calendar, hours string) core.Outcome {
-	if hours != "" && s.clock(calendar).hours(hours) == nil {
+	if hours != "" && s.clock(calendar).hours(hours) == "" {
 		return core.Invalidf("hours", "unknown period %q: enter the name of a period in the calendar, or hours such as mon-fri 08:00-18:00", hours)
 	}
 	return core.Outcome{}

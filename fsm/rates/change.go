@@ -45,7 +45,7 @@ func (k *rateChange) Fields(c *wire.Codec) {
 // most calls never search the edits.
 type changed struct {
 	lengths  [billing.MaxPrefix + 1]uint16
-	prefixes []string
+	prefixes []string // sorted
 }
 
 // reaches reports whether any edited prefix is at least as long as the given length. It returns false if c is nil.
@@ -58,7 +58,8 @@ func (x *indexes) noteChange(k changeKey) {
 		x.changed[k.VersionKey] = c
 	}
 	c.lengths[len(k.Prefix)]++
-	c.prefixes = append(c.prefixes, k.Prefix)
+	at, _ := slices.BinarySearch(c.prefixes, k.Prefix)
+	c.prefixes = slices.Insert(c.prefixes, at, k.Prefix)
 }
 
 func (s *State) dropChanges(k core.VersionKey) {
@@ -76,10 +77,11 @@ func (s *State) dropChanges(k core.VersionKey) {
 //
 // If Row.Origins is set, the command also creates or replaces the origin group Row.Class in that version.
 type SetRate struct {
-	Table string
-	Row   RateRow // Row.From is when the change takes effect; 0 or a past time: now
-	Given RateFields
-	Close bool // remove the prefix's price for that class and period, so a shorter prefix applies
+	Table  string
+	Row    RateRow // Row.From is when the change takes effect; 0 or a past time: now
+	Given  RateFields
+	Close  bool // remove the prefix's price for that class and period, so a shorter prefix applies
+	Review Review
 }
 
 // Kind returns [core.KindSetRate].
@@ -91,7 +93,9 @@ func (b *SetRate) Fields(c *wire.Codec) {
 	b.Row.Fields(c)
 	wire.Enum(c, &b.Given, GivenArea|GivenConnectFee|GivenIncrements|GivenMinimum|GivenFree|GivenSections)
 	c.Bool(&b.Close)
-	c.Extra().End()
+	x := c.Extra()
+	wire.Add(&x, 1, &b.Review, core.WireEach)
+	x.End()
 }
 
 // RateFields is a bit set that says which optional fields of a rate, such as the connect fee, a [SetRate] command
@@ -114,56 +118,73 @@ func (s *State) SetRate(tx *core.Tx, b *SetRate) core.Outcome {
 	if t == nil {
 		return core.Reject(core.NotFound, fmt.Sprintf("rate table %q not found", b.Table))
 	}
+	e, o := s.planEdit(t, b)
+	if o = cmp.Or(o, s.checkNotice(t, b)); o.Code != core.OK {
+		return o
+	}
+	if e.version.Version == 0 {
+		e.version.Version = s.emptyVersion(t.ID)
+	}
+	s.announce(t.ID)
+	s.change(e.version, e.row.Prefix, s.withPast(e.rows, e.old, e.row))
+	s.noteClass(e.version, &e.row, e.groups)
+	s.tables.Edit(t.ID).Changed = s.env.Index
+	tx.Emit(core.Event{Kind: core.EventConfig, ID: t.ID})
+	return core.Outcome{Count: uint64(len(e.rows))}
+}
+
+// edit is the effect of a [SetRate].
+type edit struct {
+	version   core.VersionKey // the number is 0 if the table has no rates yet
+	row       RateRow         // the new row, with its inherited terms
+	old, rows []RateRow       // the rows of the prefix before and after the change
+	groups    Groups
+}
+
+// planEdit validates a SetRate and returns its effect. It changes no records.
+func (s *State) planEdit(t *RateTable, b *SetRate) (edit, core.Outcome) {
 	row := b.Row
 	row.Until, row.From = 0, max(row.From, core.InstantOf(s.env.Now))
 	c := s.clock(t.Calendar)
 	if err := row.check(c.checkPeriod); err != nil {
-		return core.Invalidf("rate", "%v", err)
+		return edit{}, core.Invalidf("rate", "%v", err)
 	}
 	k := core.VersionKey{Table: t.ID, Version: t.InForce(row.From.Time())}
 	groups, refusal := s.groupsAfter(k, &row, b.Close)
 	if refusal.Code != core.OK {
-		return refusal
+		return edit{}, refusal
 	}
-	if k.Version == 0 {
-		if b.Close {
-			return core.Reject(core.NotFound, fmt.Sprintf("rate table %q has no rates", t.ID))
-		}
-		k.Version = s.emptyVersion(t.ID)
+	if k.Version == 0 && b.Close {
+		return edit{}, core.Reject(core.NotFound, fmt.Sprintf("rate table %q has no rates", t.ID))
 	}
 	x := s.ix.changed[k]
 	if x != nil && len(x.prefixes) >= maxRateChanges && s.changes.Get(changeKey{k, row.Prefix}) == nil {
-		return core.Reject(core.Full, fmt.Sprintf("the limit of %d manual price changes in rate table %q has been "+
+		return edit{}, core.Reject(core.Full, fmt.Sprintf("the limit of %d manual price changes in rate table %q has been "+
 			"reached: export the table and import the file to reset the count",
 			maxRateChanges, t.ID))
 	}
-	old := s.rowsFor(k, row.Prefix)
+	var old []RateRow
+	if k.Version != 0 {
+		old = s.rowsFor(k, row.Prefix)
+	}
 	if !b.Close {
 		s.inherit(&row, b.Given, old, t, k)
 	}
 	rows, cut := replaceRow(old, row, b.Close, core.InstantOf(s.env.Now))
 	switch {
 	case b.Close && !cut:
-		return core.Reject(core.NotFound, fmt.Sprintf("rate table %q has no rate for exactly the prefix %s at that time", t.ID, row.Prefix))
+		return edit{}, core.Reject(core.NotFound, fmt.Sprintf("rate table %q has no rate for exactly the prefix %s at that time", t.ID, row.Prefix))
 	case len(OfClass(rows, row.Class)) > maxTimes || len(rows) > MaxPrefixRows:
-		return core.Reject(core.Full, fmt.Sprintf("prefix %s can have at most %d scheduled prices in one class, and %d in all classes",
+		return edit{}, core.Reject(core.Full, fmt.Sprintf("prefix %s can have at most %d scheduled prices in one class, and %d in all classes",
 			row.Prefix, maxTimes, MaxPrefixRows))
 	}
 	var count rowCount
 	for i := range rows {
 		if err := count.add(t, &rows[i]); err != nil && !b.Close {
-			return core.Reject(core.Full, err.Error())
+			return edit{}, core.Reject(core.Full, err.Error())
 		}
 	}
-	if r := s.checkChange(t, k.Version, row.Prefix, rows, groups); r.Code != core.OK {
-		return r
-	}
-	s.announce(t.ID)
-	s.change(k, row.Prefix, s.withPast(rows, old, row))
-	s.noteClass(k, &row, groups)
-	s.tables.Edit(t.ID).Changed = s.env.Index
-	tx.Emit(core.Event{Kind: core.EventConfig, ID: t.ID})
-	return core.Outcome{Count: uint64(len(rows))}
+	return edit{k, row, old, rows, groups}, core.Outcome{}
 }
 
 // groupsAfter returns the origin groups that a version has after a change of one row, or rejects the change. The
@@ -257,7 +278,10 @@ func (s *State) inherit(row *RateRow, given RateFields, old []RateRow, t *RateTa
 	}
 	if was == nil {
 		was = &RateRow{First: 1, Next: 1}
-		l := lookup{index: s.ratesOf(k), edits: s.ix.changed[k]}
+		l := lookup{index: &Index{}, edits: s.ix.changed[k]}
+		if k.Version != 0 {
+			l.index = s.ratesOf(k)
+		}
 		s.prepare(&l, t, &Query{Number: row.Prefix}, row.From.Time())
 		var price, surcharge match
 		if l.find(&price, &surcharge); price.row != nil {

@@ -12,17 +12,22 @@ import (
 	"tandem/fsm/core"
 )
 
+// maxSamples limits the sample calls for one prefix, weighted by the number of rows that each of them reads.
+const maxSamples = 20_000
+
 // comparison searches for a call that costs more under planned rates than under the old rates. It prices sample calls
 // with the same lookup as real calls: one call for each prefix, class, effective date and time-of-day period.
 type comparison struct {
-	s        *State
-	table    *RateTable
-	sides    [2]RateChunks // the old and the planned rates
-	from, to core.Time     // only calls in this time range count
+	s          *State // has no records, only the time and the system parameters
+	clock      clock
+	table      *RateTable
+	sides      [2]RateChunks // the old and the planned rates
+	from, to   core.Time     // only calls in this time range count
+	only       *string       // the only prefix that changes; nil: any prefix may change
+	surcharges bool          // the planned version has surcharges
 
 	classes [2]classes
 	callers map[string][]string // the results of members, by the names of the groups
-	work    int                 // see reviewStep
 }
 
 func (k codeChange) compare(prefix string) int { return strings.Compare(k.prefix, prefix) }
@@ -35,13 +40,24 @@ func (c *RateChunks) code(prefix string) PackedRates {
 	return (&Index{chunks: c.chunks}).code(prefix)
 }
 
-// step checks the prefixes from the given prefix on. If it stops at the limit of work, it returns the prefix at which to
-// continue, and an outcome with a Count of 1.
-func (c *comparison) step(from string) (next string, _ core.Outcome) {
-	if o := c.checkGroups(); o.Code != core.OK {
-		return from, o
+// endBefore ends the comparison's time range when the next of the given versions takes effect.
+func (c *comparison) endBefore(pending []PendingRates) {
+	for _, p := range pending {
+		if p.From > c.from {
+			c.to = min(c.to, p.From)
+		}
 	}
-	for {
+}
+
+// run checks the prefixes of both sides, and rejects the first increase. See [Reviewer.Run] for stop.
+func (c *comparison) run(stop func() bool) core.Outcome {
+	if o := c.checkGroups(); o.Code != core.OK {
+		return o
+	}
+	if c.only != nil {
+		return c.check(*c.only)
+	}
+	for from := ""; stop == nil || !stop(); {
 		var found []string
 		for i := range c.sides {
 			for r := range c.sides[i].From(from) {
@@ -50,16 +66,15 @@ func (c *comparison) step(from string) (next string, _ core.Outcome) {
 			}
 		}
 		if len(found) == 0 {
-			return "", core.Outcome{}
+			return core.Outcome{}
 		}
-		if next = slices.Min(found); c.work >= reviewStep {
-			return next, core.Outcome{Count: 1}
-		}
+		next := slices.Min(found)
 		if o := c.check(next); o.Code != core.OK {
-			return next, o
+			return o
 		}
 		from = next + "!" // sorts after next, and before all longer prefixes
 	}
+	return c.reject("the rates have too many classes, dates and periods to rule out an increase")
 }
 
 // checkGroups rejects a change to the members of an origin group, because it can move a caller to a higher price at any
@@ -89,7 +104,6 @@ func (c *comparison) within(rows PackedRates) []RateRow {
 	for i := range all {
 		all[i].From, all[i].Until = max(all[i].From, from), min(cmp.Or(all[i].Until, to), to)
 	}
-	c.work += rows.Len()
 	return all
 }
 
@@ -108,14 +122,13 @@ func (c *comparison) check(prefix string) core.Outcome {
 				index.chunks, rows = append(index.chunks, code), append(rows, c.within(code)...)
 			}
 		}
-		c.s.prepare(&lookups[i], c.table, &Query{Number: prefix}, c.from)
-		lookups[i].index, lookups[i].parsed = index, true
+		lookups[i] = lookup{s: c.s, table: c.table, index: index, query: Query{Number: prefix}, parsed: true}
 	}
-	callers, jurisdictions, moments := c.samples(rows, lookups[0].clock)
+	callers, jurisdictions, moments := c.samples(rows, c.clock)
 	members, known := c.members(rows)
 	callers = append(callers, members...)
 	work := len(callers) * len(jurisdictions) * len(moments) * (1 + len(rows)/16)
-	if c.work += work; work > 4*reviewStep || !known {
+	if work > maxSamples || !known {
 		return c.reject(fmt.Sprintf("prefix %s has too many classes, dates and periods to rule out an increase", prefix))
 	}
 	for _, m := range moments {
@@ -134,7 +147,7 @@ func (c *comparison) check(prefix string) core.Outcome {
 }
 
 // members returns sample callers from the origin groups of the given rows. Groups can overlap, so it returns one caller for
-// each combination of groups that a caller can be in. It reports false if the groups are too large for one log entry.
+// each combination of groups that a caller can be in. It reports false if the groups are too large.
 func (c *comparison) members(rows []RateRow) (callers []string, ok bool) {
 	const lookupsPerWork = 16
 	sides := map[string]int{} // a side that defines the group; checkGroups has ensured that both sides agree
@@ -155,7 +168,7 @@ func (c *comparison) members(rows []RateRow) (callers []string, ok bool) {
 		all = append(all, strings.Fields(strings.TrimPrefix(c.sides[sides[name]].Groups.Origins(name), Except))...)
 	}
 	work := len(all) * len(names) / lookupsPerWork
-	if c.work += work; work > 4*reviewStep {
+	if work > maxSamples {
 		return nil, false
 	}
 	seen, ranks := map[string]bool{}, make([]byte, len(names))
@@ -191,7 +204,7 @@ func (c *comparison) samples(rows []RateRow, k clock) (callers, jurisdictions []
 	delete(dates, core.InstantOf(c.to))
 	hours := slices.Collect(maps.Values(periods)) // edge does not depend on their order
 	for date := range dates {                     // nor does the result of the comparison
-		for at := date.Time(); at < date.Time().Add(7*24*time.Hour) && len(moments) <= 4*reviewStep; at = k.edge(at, hours) {
+		for at := date.Time(); at < date.Time().Add(7*24*time.Hour) && len(moments) <= maxSamples; at = k.edge(at, hours) {
 			if moments = append(moments, moment{k, date, at}); len(hours) == 0 {
 				break
 			}
@@ -221,7 +234,7 @@ func (c *comparison) rises(old, planned *lookup) bool {
 			l.terms(&bare[i], &price, &match{})
 		}
 	}
-	exposed := shields[1] < shields[0] && c.s.versions.Get(core.VersionKey{Table: c.table.ID, Version: c.sides[1].Version}).Surcharges
+	exposed := shields[1] < shields[0] && c.surcharges
 	return priced && (dearer(rate[1], rate[0]) || exposed || ranks[0] != rankNone && dearer(bare[1], bare[0])) ||
 		dearer(surcharge[1], surcharge[0]) || ranks[1] > ranks[0] && surcharge[1].Price > 0
 }

@@ -52,7 +52,8 @@ func (s *State) RateChunks(table string, version uint64) (RateChunks, bool) {
 		c.chunks[i] = s.chunks.Get(core.ChunkKey{VersionKey: k, Chunk: uint32(i)}).Rows
 	}
 	if x := s.ix.changed[k]; x != nil {
-		for _, prefix := range slices.Sorted(slices.Values(x.prefixes)) {
+		c.changes = make([]codeChange, 0, len(x.prefixes))
+		for _, prefix := range x.prefixes {
 			c.changes = append(c.changes, codeChange{prefix, s.changes.Get(changeKey{k, prefix}).Rows})
 		}
 	}
@@ -84,10 +85,8 @@ func (c RateChunks) From(prefix string) iter.Seq[*RateRow] {
 			}
 			return r.ended(c.now) || visit(&r)
 		}
-		changes := c.changes
-		for len(changes) > 0 && changes[0].prefix < prefix {
-			changes = changes[1:]
-		}
+		first, _ := slices.BinarySearchFunc(c.changes, prefix, codeChange.compare)
+		changes := c.changes[first:]
 		// changed yields the rate rows that were edited after the import, up to but excluding the prefix passed as the
 		// first argument. If the second argument is true, it yields all remaining edited rows.
 		changed := func(before string, last bool) bool {

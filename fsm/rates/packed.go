@@ -53,17 +53,44 @@ func PackRates(rows []RateRow) PackedRates {
 
 // ratePacker collects the strings of rows while they are packed.
 type ratePacker struct {
-	texts strings.Builder
-	last  packedRate
-	rare  []textRef // the most recently stored rare terms, which later rows usually repeat
+	texts   strings.Builder
+	last    packedRate
+	periods map[string]textRef
+	rare    []textRef // the most recently stored rare terms, which later rows usually repeat
 }
 
 func (k *ratePacker) pack(r *RateRow) packedRate {
 	k.last = packedRate{
 		r.Price, r.ConnectFee, r.First, r.Next, r.Minimum, r.Free, r.From, r.Until,
-		k.add(r.Prefix, k.last.prefix), k.add(r.Area, k.last.area), k.add(r.Period, k.last.period), k.addRare(r),
+		k.add(r.Prefix, k.last.prefix), k.add(r.Area, k.last.area), k.addPeriod(r.Period), k.addRare(r),
 	}
 	return k.last
+}
+
+// addPeriod stores the text of a period, followed by the length of its parsed hours and by those hours.
+func (k *ratePacker) addPeriod(period string) textRef {
+	ref, known := k.periods[period]
+	if known || period == "" {
+		return ref
+	}
+	if k.periods == nil {
+		k.periods = map[string]textRef{}
+	}
+	hours, _ := core.ParseHours(period) // empty for the name of a calendar period
+	k.periods[period] = k.add(period, 0)
+	k.texts.WriteByte(byte(len(hours)))
+	k.texts.WriteString(string(hours))
+	return k.periods[period]
+}
+
+// hoursOf returns the weekly schedule of a row that has a period.
+func (c clock) hoursOf(r *packedRate, texts string) core.Hours {
+	period := r.period.in(texts)
+	if c.calendar != nil && c.calendar.hours(period) != "" {
+		return c.hours(period)
+	}
+	parsed := texts[int(r.period>>8)+len(period):]
+	return core.Hours(parsed[1:][:parsed[0]])
 }
 
 func (k *ratePacker) addRare(r *RateRow) textRef {

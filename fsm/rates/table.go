@@ -36,7 +36,6 @@ type RateTable struct {
 	Pending  []PendingRates
 	Changed  uint64 // log index of the last change to its rates
 	Notice   Notice
-	Review   Review
 }
 
 // PricedCaller says which header a carrier takes the caller from when it charges by origin.
@@ -132,7 +131,6 @@ func (t *RateTable) Fields(c *wire.Codec) {
 	x := c.Extra()
 	wire.Add(&x, 1, &t.Since, wire.Int)
 	wire.Add(&x, 70, &t.Notice, core.WireEach)
-	wire.Add(&x, 71, &t.Review, core.WireEach)
 	x.End()
 }
 
@@ -184,8 +182,10 @@ func (s *State) admitRateTable(_ *core.Tx, t, old *RateTable) core.Outcome {
 			return core.Reject(core.Conflict, fmt.Sprintf("rate table %q is used by %s, so its currency cannot be changed", t.ID, user))
 		}
 	}
-	if user := s.resellers.OutsideReferrer(t); user != "" {
-		return core.Reject(core.Conflict, fmt.Sprintf("rate table %q is used by %s, which does not belong to reseller %q", t.ID, user, t.Agent))
+	if old.Agent != t.Agent {
+		if user := s.resellers.OutsideReferrer(t); user != "" {
+			return core.Reject(core.Conflict, fmt.Sprintf("rate table %q is used by %s, which does not belong to reseller %q", t.ID, user, t.Agent))
+		}
 	}
 	priced := old.Active != 0 || len(old.Pending) > 0
 	if k := s.calendars.Get(old.Calendar); priced && old.Calendar != t.Calendar && k != nil && len(k.Periods) > 0 {

@@ -75,8 +75,9 @@ type ActivateRates struct {
 	// Since guards against concurrent price changes. If the new rates were computed from the table's existing prices,
 	// Since is the log index at which those prices were read, and the activation is rejected if a price has changed
 	// since then. Otherwise Since is 0.
-	Since uint64
-	Memo  string // note on the source of the rows
+	Since  uint64
+	Memo   string // note on the source of the rows
+	Review Review
 }
 
 // Kind returns [core.KindActivateRates].
@@ -91,6 +92,7 @@ func (b *ActivateRates) Fields(c *wire.Codec) {
 	wire.Add(&x, 1, &b.From, wire.Int)
 	wire.Add(&x, 2, &b.Since, (*wire.Codec).Uint)
 	wire.Add(&x, 3, &b.Memo, core.WireMemo)
+	wire.Add(&x, 4, &b.Review, core.WireEach)
 	x.End()
 }
 
@@ -117,8 +119,10 @@ func (s *State) ActivateRates(tx *core.Tx, b *ActivateRates) core.Outcome {
 	case b.From > s.env.Now && b.Version == t.Active:
 		return core.Reject(core.Conflict, fmt.Sprintf("version %d is already in force", b.Version))
 	}
-	if r := s.checkNotice(t, &ReviewRates{Table: b.Table, Version: b.Version, From: b.From}); r.Code != core.OK {
-		s.discardImport(k)
+	if r := s.checkNotice(t, b); r.Code != core.OK {
+		if r.Code == core.Conflict {
+			s.discardImport(k)
+		}
 		return r
 	}
 	s.announce(b.Table)
@@ -188,6 +192,7 @@ func (s *State) activatePending(tx *core.Tx, due core.Due[string]) bool {
 type RollbackRates struct {
 	Table   string
 	Version uint64 // the pending version to cancel; 0: return to the previous version
+	Review  Review
 }
 
 // Kind returns [core.KindRollbackRates].
@@ -197,7 +202,9 @@ func (*RollbackRates) Kind() core.Kind { return core.KindRollbackRates }
 func (b *RollbackRates) Fields(c *wire.Codec) {
 	core.WireName(c, &b.Table)
 	c.Uint(&b.Version)
-	c.Extra().End()
+	x := c.Extra()
+	wire.Add(&x, 1, &b.Review, core.WireEach)
+	x.End()
 }
 
 // RollbackRates reactivates the previous version of a rate table, or cancels a pending version.
@@ -207,7 +214,7 @@ func (s *State) RollbackRates(tx *core.Tx, b *RollbackRates) core.Outcome {
 		return core.Reject(core.NotFound, fmt.Sprintf("rate table %q not found", b.Table))
 	}
 	i := t.pending(b.Version)
-	if r := s.checkNotice(t, &ReviewRates{Table: b.Table, Version: b.Version, Rollback: true}); r.Code != core.OK {
+	if r := s.checkNotice(t, b); r.Code != core.OK {
 		return r
 	}
 	if b.Version == 0 || b.Version == t.Previous && i < 0 {
@@ -262,7 +269,7 @@ func (m *moment) pick(rows *PackedRates, from, to int, hours []core.Hours) (foun
 		if !known {
 			local, known = m.at(m.hours), true
 		}
-		if hours != nil && hours[i].Has(local) || hours == nil && m.clock.hours(r.period.in(rows.texts)).Has(local) {
+		if hours != nil && hours[i].Has(local) || hours == nil && m.hoursOf(r, rows.texts).Has(local) {
 			return r
 		}
 	}
@@ -281,7 +288,7 @@ func (l *lookup) changes(first, surcharge *match, price billing.Price, longest c
 			if all == nil {
 				all = make([]core.Hours, rows.Len())
 			}
-			all[i] = l.clock.hours(r.period.in(rows.texts))
+			all[i] = l.hoursOf(r, rows.texts)
 		}
 	}
 	for start := l.hours; all != nil && len(changes) < billing.MaxChanges; {

@@ -3,18 +3,17 @@ package api
 import (
 	"cmp"
 	"context"
-	"net/http"
+	"errors"
 	"strconv"
-	"time"
 
 	"github.com/danielgtaylor/huma/v2"
 
 	"tandem/fsm"
 	"tandem/fsm/access"
 	"tandem/fsm/core"
+	"tandem/fsm/rates"
 	"tandem/node/api/problem"
 	"tandem/node/api/redact"
-	"tandem/node/client"
 )
 
 // agentOperations lists the operations that a reseller may use. Each value is the kind of object in the operation's URL
@@ -62,15 +61,6 @@ func confinedTo(ctx context.Context) string { return asking(ctx).token.Agent }
 // response as an object that does not exist.
 func (s *server) confineAgent(ctx huma.Context, who asker) *problem.Error {
 	agent, op, query := who.token.Agent, ctx.Operation().OperationID, who.request.URL.Query()
-	cost := 1
-	if op == "put-user" || op == "patch-user" { // hashing a password is expensive
-		cost = portalRate
-	}
-	if !s.portalLimits.AllowN(agent, time.Now(), cost) {
-		p := problem.New(http.StatusTooManyRequests, client.CodeRateLimited, "reseller %q is sending more than %d requests per second", agent, portalRate).WithHint("send fewer requests, and retry after a second")
-		p.RetryAfter = time.Second
-		return p
-	}
 	about := core.Subject{Kind: agentOperations[op], ID: ctx.Param("id")}
 	own, written := true, core.Time(0)
 	switch op {
@@ -104,6 +94,11 @@ func (s *server) confineAgent(ctx huma.Context, who asker) *problem.Error {
 	if !own {
 		return problem.NotFound("%s", who.request.URL.Path).WithHint("you can see only reseller %q and its customers", agent)
 	}
+	if op == "import-rates" { // reject the request before its file is received
+		if p, ok := errors.AsType[*problem.Error](s.checkRights(access.Author{Agent: agent}, &rates.ActivateRates{Table: about.ID})); ok {
+			return p
+		}
+	}
 	who.request.URL.RawQuery = query.Encode()
 	return nil
 }
@@ -121,50 +116,4 @@ func (s *server) visibleSince(ctx context.Context, account string) (since core.T
 		}
 	})
 	return since
-}
-
-// These constants limit how many bytes one reseller may add to the Raft log through one node. The limit must be
-// enforced in the API, because the state machine sees a command only after it is in the log.
-const (
-	resellerBytesPerHour = 32 << 20
-	resellerBurstBytes   = 4 * maxAgentUpload
-)
-
-// admitChange rejects a reseller's command before it reaches the Raft log, if the state machine would forbid it or if
-// the reseller has used up its quota of command bytes. It takes the reseller's ID ("" for the staff), the command, and
-// the command's length in bytes.
-func (s *server) admitChange(agent string, body core.Body, size int) error {
-	if agent == "" {
-		return nil
-	}
-	if err := s.checkReseller(agent, body); err != nil {
-		return err
-	}
-	if p := s.spendBytes(agent, size); p != nil {
-		return p
-	}
-	return nil
-}
-
-// checkReseller returns an error if the state machine would forbid a reseller's command. The argument agent is the
-// reseller's ID, or "" for the staff.
-func (s *server) checkReseller(agent string, body core.Body) error {
-	var r fsm.Result
-	s.cfg.State.View(func(st *fsm.State) { r = st.Permits(access.Author{Agent: agent}, body) })
-	if r.Code == core.Forbidden { // daily limits are left to Apply: this may be a retry of a successful command
-		return problem.FromResult(r)
-	}
-	return nil
-}
-
-// spendBytes counts the size of a command or file against a reseller's hourly upload limit. It returns a 429 error if
-// the limit is exceeded.
-func (s *server) spendBytes(agent string, size int) *problem.Error {
-	if s.resellerBytes.AllowN(agent, time.Now(), size) {
-		return nil
-	}
-	p := problem.New(http.StatusTooManyRequests, client.CodeRateLimited, "reseller %q has sent more than %d MB of changes within an hour",
-		agent, resellerBytesPerHour>>20).WithHint("try again in 15 minutes")
-	p.RetryAfter = 15 * time.Minute
-	return p
 }

@@ -11,6 +11,7 @@ import (
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
 	"tandem/node/client"
+	"tandem/node/host/budget"
 )
 
 // script sends one request per line, in the form STATUS METHOD PATH BODY. It returns all responses.
@@ -144,7 +145,8 @@ func TestResellerCannotFillTheLog(t *testing.T) {
 		t.Errorf("%d rejected commands went through the log", index()-before)
 	}
 	junk := " POST /rate-tables/bakery/imports " + strings.Repeat("x", maxAgentUpload-1000)
-	for range resellerBurstBytes / maxAgentUpload {
+	_, burst := budget.Bytes.Limit()
+	for range int(burst) / maxAgentUpload {
 		w.script(north, "413"+junk)
 	}
 	w.script(north, "429"+junk)

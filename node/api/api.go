@@ -50,6 +50,7 @@ import (
 	"tandem/node/data/stats"
 	"tandem/node/data/trace"
 	"tandem/node/edge/health"
+	"tandem/node/host/budget"
 	"tandem/node/host/vault"
 	"tandem/node/notify/alarm"
 )
@@ -143,6 +144,8 @@ type Config struct {
 	RejectedNotices *atomic.Uint64
 	// Limited counts the requests that were rejected by a rate or size limit. It may be nil.
 	Limited *limit.Limited
+	// Budgets limits what each tenant uses of this node. If it is nil, the API has a meter of its own.
+	Budgets *budget.Meter
 	// SIPPort is the port for SIP over UDP and TCP, which is the same on all nodes.
 	SIPPort uint16
 	// H323Port is the port for H.323 calls, which is the same on all nodes.
@@ -185,16 +188,14 @@ func (c *Config) Validate() error {
 
 // server is the API of one node. Apart from tracking request rates, it is stateless.
 type server struct {
-	cfg           Config
-	log           *slog.Logger
-	limits        *limit.Rates // rate limits per token and user
-	portalLimits  *limit.Rates // rate limits per account
-	resellerBytes *limit.Rates
-	numberImport  chan struct{} // capacity 1, so that only one number file is in memory at a time
-	turns         intake.Turns
-	forecast      view.Forecast
-	replaying     sync.Mutex   // allows only one blacklist dry run at a time
-	streams       atomic.Int32 // number of open event streams
+	cfg          Config
+	log          *slog.Logger
+	limits       *limit.Rates  // rate limits per token and user
+	numberImport chan struct{} // capacity 1, so that only one number file is in memory at a time
+	turns        intake.Turns
+	forecast     view.Forecast
+	replaying    sync.Mutex   // allows only one blacklist dry run at a time
+	streams      atomic.Int32 // number of open event streams
 
 	signIns       *rate.Limiter
 	sourceSignIns *limit.Rates
@@ -214,6 +215,7 @@ func New(cfg Config) (http.Handler, error) {
 	if cfg.Authenticated == nil {
 		cfg.Authenticated = func(context.Context, string) {}
 	}
+	cfg.Budgets = cmp.Or(cfg.Budgets, new(budget.Meter))
 	cfg.RefusedSignIns = cmp.Or(cfg.RefusedSignIns, new(atomic.Uint64))
 	cfg.RejectedNotices = cmp.Or(cfg.RejectedNotices, new(atomic.Uint64))
 	if cfg.Logger == nil {
@@ -222,8 +224,6 @@ func New(cfg Config) (http.Handler, error) {
 	s := &server{
 		cfg: cfg, log: cfg.Logger, turns: intake.NewTurns(), editors: map[core.SubjectKind]editor{},
 		limits:        limit.NewRates(maxRate, maxBurst),
-		portalLimits:  limit.NewRates(portalRate, portalBurst),
-		resellerBytes: limit.NewRates(resellerBytesPerHour/3600, resellerBurstBytes),
 		numberImport:  make(chan struct{}, 1),
 		signIns:       rate.NewLimiter(rate.Every(signInEvery), 2*signInBurst),
 		sourceSignIns: limit.NewRates(rate.Every(sourceSignInEvery), signInBurst),

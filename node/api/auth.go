@@ -21,6 +21,7 @@ import (
 	"tandem/node/api/rights"
 	"tandem/node/api/view"
 	"tandem/node/client"
+	"tandem/node/host/budget"
 )
 
 // asker identifies the API token or user that makes a request.
@@ -80,6 +81,9 @@ const maxReason = 256
 func (s *server) admit(ctx huma.Context, next func(huma.Context)) {
 	request, response := humago.Unwrap(ctx)
 	who := askerOf(request)
+	tracked, metered := s.cfg.Budgets.Track(ctx.Context())
+	defer metered.End()
+	ctx = huma.WithContext(ctx, tracked)
 	if ctx.Operation().Security != nil {
 		if p := s.check(ctx, &who); p != nil {
 			s.refuse(ctx, p)
@@ -109,6 +113,9 @@ func (s *server) check(ctx huma.Context, who *asker) *problem.Error {
 		p.RetryAfter = time.Second
 		return p
 	}
+	if p := s.meter(ctx.Context(), who.tenant()); p != nil {
+		return p
+	}
 	if !isStale(ctx) {
 		if p := s.catchUp(ctx.Context(), ctx.Method()); p != nil {
 			return p
@@ -127,6 +134,7 @@ func (s *server) catchUp(ctx context.Context, method string) *problem.Error {
 		return problem.New(http.StatusMisdirectedRequest, client.CodeElsewhere, "%s is a witness and cannot make changes", s.cfg.Node).
 			WithHint("send the request to a node that is not a witness (--addr HOST:PORT)")
 	}
+	defer budget.From(ctx).Waited(time.Now())
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
 	if _, err := s.cfg.Cluster.ReadIndex(ctx); err != nil {

@@ -62,7 +62,7 @@ type edit struct {
 func (x resource[R, S, T]) put(ctx context.Context, in *replacing) (*object[T], error) {
 	e := x.begin(ctx, in.ID)
 	e.next = x.entity().New(in.ID)
-	if err := cmp.Or(in.expect(&e.change), x.read(e, in.Body), problem.WrongSettings(schema.Of(e.next).Check())); err != nil {
+	if err := cmp.Or(in.expect(&e.change), x.read(ctx, e, in.Body), problem.WrongSettings(schema.Of(e.next).Check())); err != nil {
 		return nil, err
 	}
 	if billed := schema.Of(e.next).Where(isBilling); len(billed) > 0 && !isAccountant(ctx) {
@@ -89,7 +89,7 @@ func (x resource[R, S, T]) patch(ctx context.Context, in *changing) (*object[T],
 	if e.old == nil {
 		return nil, problem.Missing(e.about)
 	}
-	if err := cmp.Or(matching(cmp.Or(in.Match, "*"), &e.change), x.read(e, in.Body), confineEdit(ctx, e)); err != nil {
+	if err := cmp.Or(matching(cmp.Or(in.Match, "*"), &e.change), x.read(ctx, e, in.Body)); err != nil {
 		return nil, err
 	}
 	if !isAccountant(ctx) {
@@ -116,7 +116,7 @@ func (x resource[R, S, T]) begin(ctx context.Context, id string) *edit {
 }
 
 // read decodes the JSON body of a request and copies its settings into the record that is being edited (e.next).
-func (x resource[R, S, T]) read(e *edit, body []byte) error {
+func (x resource[R, S, T]) read(ctx context.Context, e *edit, body []byte) error {
 	given, err := schema.Decode(body)
 	if err != nil {
 		return problem.BadField("body", "", "%v", err)
@@ -124,11 +124,16 @@ func (x resource[R, S, T]) read(e *edit, body []byte) error {
 	if e.named, err = schema.Of(e.next).Import(given); err != nil {
 		return problem.WrongSettings(err)
 	}
+	if err := confineEdit(ctx, e); err != nil {
+		return err
+	}
 	if x.prepare != nil {
+		// Check the rights first, because prepare can be expensive, and its error could reveal another tenant's objects.
+		if err := x.server.checkRights(e.change.By, &fsm.Put{Record: e.next, Only: fsm.Patch(e.about, e.named).Only}); err != nil {
+			return err
+		}
 		if err := x.prepare(e.next.(R), given); err != nil {
-			// If a reseller is not allowed to make this change, return the permission error instead of the original
-			// error. The original error could reveal whether another reseller's object exists.
-			return cmp.Or(x.server.checkReseller(e.change.By.Agent, fsm.Patch(e.about, e.named)), err)
+			return err
 		}
 	}
 	for _, f := range e.named {

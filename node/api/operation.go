@@ -24,6 +24,7 @@ import (
 	"tandem/node/api/rest"
 	"tandem/node/api/view"
 	"tandem/node/client"
+	"tandem/node/host/budget"
 )
 
 // The handlers are grouped into types by subject. A group can use the helpers of server, but not the handlers of
@@ -178,7 +179,7 @@ func authorOf(ctx context.Context) access.Author {
 	who := asking(ctx)
 	by := access.Author{
 		Token: who.token.ID, Name: who.token.Name, From: who.from, Reason: who.reason, Agent: who.token.Agent,
-		NoSpending: !isAccountant(ctx),
+		NoSpending: !isAccountant(ctx), Account: who.tenant(),
 	}
 	if who.signedIn != nil {
 		by.Role = who.signedIn.user.CustomRole
@@ -206,16 +207,12 @@ func (s *server) commitAt(ctx context.Context, key string, by access.Author, rev
 
 // change wraps the command in an fsm.Change, commits it, and returns when it has taken effect.
 func (s *server) change(ctx context.Context, key string, change fsm.Change, body core.Body) (r fsm.Result, err error) {
-	if change.Do, err = fsm.AppendBody(nil, "", body); err != nil {
-		return fsm.Result{}, s.unavailable(err)
+	if err = s.checkRights(change.By, body); err == nil {
+		r, err = s.proposeChange(ctx, key, change, body)
 	}
-	if err := s.admitChange(change.By.Agent, body, len(change.Do)); err != nil {
-		s.note(ctx, body, r, err)
-		return r, err
-	}
-	r, err = s.propose(ctx, key, &change)
 	s.note(ctx, body, r, err)
 	if err == nil && setsUp(body) && asking(ctx).batch != client.BatchGoesOn {
+		defer budget.From(ctx).Waited(time.Now())
 		s.cfg.Operator.Spread(ctx)
 	}
 	return r, err
@@ -249,6 +246,13 @@ func (s *server) propose(ctx context.Context, key string, body core.Body) (fsm.R
 	if key != "" {
 		key = asking(ctx).token.ID + "/" + key
 	}
+	if budget.From(ctx).Tenant().Account != "" && body.Kind() != core.KindEndSession { // a user can always sign out
+		encoded, _ := fsm.AppendBody(nil, key, body) // Propose reports the error
+		if p := s.spendBytes(ctx, max(len(encoded), minCommandBytes)); p != nil {
+			return fsm.Result{}, p
+		}
+	}
+	defer budget.From(ctx).Waited(time.Now())
 	r, err := s.cfg.Proposer.Propose(ctx, cluster.PriorityStart, key, body)
 	switch {
 	case errors.Is(err, cluster.ErrTimeout) && !errors.Is(err, cluster.ErrUnsent):

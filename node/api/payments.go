@@ -51,7 +51,8 @@ func (s moneyAPI) payments(ctx context.Context, in *searchPayments) (*page[clien
 		}
 		next = cmp.Or(next, st.Ledger.NewestPayment())
 		for scanned := 0; scanned < maxScannedPayments && len(items) < in.Limit; scanned++ {
-			p, ok := st.Ledger.Payment(next)
+			p, ok := st.Ledger.PaymentUpTo(next)
+			next = p.Number
 			if !ok {
 				next = 0
 				return

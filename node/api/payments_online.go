@@ -17,7 +17,7 @@ import (
 // knows its secret can credit accounts, and the nodes connect to its URL.
 func (s moneyAPI) addOnlinePayments(api huma.API) {
 	x := online.API{
-		Server: s.rest(), Propose: s.propose, Vault: s.cfg.Vault, Rejected: s.cfg.RejectedNotices, Log: s.log,
+		Server: s.rest(), Propose: s.propose, Meter: s.meter, Vault: s.cfg.Vault, Rejected: s.cfg.RejectedNotices, Log: s.log,
 		Header: func(ctx context.Context) http.Header { return asking(ctx).request.Header },
 		Confined: func(ctx context.Context) bool {
 			_, portal := portalOf(asking(ctx))

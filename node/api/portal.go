@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
-	"time"
 
 	"github.com/danielgtaylor/huma/v2"
 
@@ -27,13 +26,6 @@ func portalOf(who asker) (_ redact.Portal, confined bool) {
 	}
 	return redact.Portal{Account: &who.signedIn.account}, true
 }
-
-// These constants limit the API request rate of customer portal users, who are trusted less than the staff. All users
-// of one account share the limit.
-const (
-	portalRate  = 20
-	portalBurst = 200
-)
 
 // scope specifies how an operation is restricted to a portal user's account.
 type scope uint8
@@ -71,9 +63,6 @@ func (s *server) confine(ctx huma.Context, who asker) *problem.Error {
 	p, confined := portalOf(who)
 	if !confined {
 		return nil
-	}
-	if !s.portalLimits.Allow(p.ID, time.Now()) {
-		return problem.New(http.StatusTooManyRequests, client.CodeRateLimited, "account %q is sending more than %d requests per second", p.ID, portalRate).WithHint("send fewer requests, and retry after a second")
 	}
 	scope := portalOperations[ctx.Operation().OperationID]
 	if !s.owns(ctx.Context(), p, scope, ctx.Param("id")+ctx.Param("seq")) {

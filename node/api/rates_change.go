@@ -1,7 +1,6 @@
 package api
 
 import (
-	"cmp"
 	"context"
 	"net/http"
 
@@ -125,11 +124,9 @@ func (s ratesAPI) rollbackRates(ctx context.Context, in *rollbackRates) (*object
 	if err := s.mayImport(ctx, in.ID); err != nil {
 		return nil, err
 	}
-	// The commit repeats the verdict of the review, unless the request is a retry that has already succeeded.
-	verdict := s.book().Review(ctx, &rates.ReviewRates{Table: in.ID, Version: in.Body.Version, Rollback: true})
 	r, err := s.commit(ctx, in.Key, &rates.RollbackRates{Table: in.ID, Version: in.Body.Version})
 	if err != nil {
-		return nil, cmp.Or(verdict, err)
+		return nil, err
 	}
 	return s.rateTables().find(in.ID, r.Index)
 }

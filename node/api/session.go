@@ -21,6 +21,7 @@ import (
 	"tandem/node/api/rights"
 	"tandem/node/api/view"
 	"tandem/node/client"
+	"tandem/node/host/budget"
 	"tandem/node/host/login"
 	"tandem/sip"
 )
@@ -122,7 +123,11 @@ func (s accessAPI) signIn(ctx context.Context, in *struct{ Body client.SignIn })
 func (s accessAPI) mayTry(attempt *access.SignIn) bool {
 	var user access.User
 	s.cfg.State.View(func(st *fsm.State) { user, _ = st.Access.User(attempt.User) })
-	return s.sourceSignIns.Allow(attempt.Source, time.Now()) && (user.LastSource == attempt.Source || s.signIns.Allow())
+	if !s.sourceSignIns.Allow(attempt.Source, time.Now()) {
+		return false
+	}
+	// A reseller can create many users, so the exemption is paid from the budget of the user's tenant.
+	return user.LastSource == attempt.Source && s.cfg.Budgets.Take(s.tenantOf(user.Account), budget.Work, int64(signInEvery)) == nil || s.signIns.Allow()
 }
 
 // agentOf returns the request's User-Agent, reduced to the part that is safe to store and print.

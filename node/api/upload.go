@@ -15,6 +15,7 @@ import (
 	"tandem/node/api/intake"
 	"tandem/node/api/problem"
 	"tandem/node/client"
+	"tandem/node/host/budget"
 	"tandem/node/office/deck"
 )
 
@@ -47,7 +48,7 @@ func (s *server) inTurn(ctx huma.Context, next func(huma.Context)) {
 	defer s.turns.Leave(owner)
 	r, w := humago.Unwrap(ctx)
 	control := http.NewResponseController(w) // setting a deadline fails only for a test's recorder
-	isTenant := turn == s.turns.Customers
+	isTenant, arrived := turn == s.turns.Customers, time.Now()
 	if isTenant {
 		_ = control.SetReadDeadline(time.Now().Add(uploadTime))
 		file, err := io.ReadAll(io.LimitReader(r.Body, maxAgentUpload+1))
@@ -55,7 +56,7 @@ func (s *server) inTurn(ctx huma.Context, next func(huma.Context)) {
 			s.refuse(ctx, problem.BadField("body", "", "the upload failed: %v", err))
 			return
 		}
-		if p := s.spendBytes(owner.ID, len(file)); p != nil {
+		if p := s.spendBytes(ctx.Context(), len(file)); p != nil {
 			s.refuse(ctx, p)
 			return
 		}
@@ -68,6 +69,7 @@ func (s *server) inTurn(ctx huma.Context, next func(huma.Context)) {
 		s.refuse(ctx, s.unavailable(ctx.Context().Err()))
 		return
 	}
+	budget.From(ctx.Context()).Waited(arrived)
 	release := sync.OnceFunc(func() { <-turn })
 	defer release()
 	_ = control.SetWriteDeadline(time.Now().Add(longestTurn))

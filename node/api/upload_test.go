@@ -13,12 +13,11 @@ import (
 
 	"tandem/fsm/access"
 	"tandem/node/api/intake"
-	"tandem/node/api/limit"
 )
 
 func TestQueuedFilesAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, arrived := &server{turns: intake.NewTurns(), resellerBytes: limit.NewRates(1, 1)}, make(chan struct{})
+		s, arrived := &server{turns: intake.NewTurns()}, make(chan struct{})
 		upload := func(token, agent string, want int) {
 			ctx := context.WithValue(t.Context(), askerKey{}, asker{token: access.Token{ID: token, Role: access.RoleAgent, Agent: agent}})
 			r, w := httptest.NewRequestWithContext(ctx, http.MethodPost, "/", nil), httptest.NewRecorder()
@@ -44,7 +43,7 @@ func TestQueuedFilesAreBounded(t *testing.T) {
 // A customer or reseller that stalls during an upload or a response does not keep others waiting.
 func TestStalledTenantHoldsNoTurn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, served := &server{turns: intake.NewTurns(), resellerBytes: limit.NewRates(1, 1)}, make(chan string, 3)
+		s, served := &server{turns: intake.NewTurns()}, make(chan string, 3)
 		neverSent, sender := io.Pipe()
 		defer sender.Close()
 		upload := func(agent string, body io.Reader) {

@@ -39,7 +39,7 @@ func (s accessAPI) addUsers(api huma.API) {
 	openapi.Register(api, op(http.MethodGet, "/sessions", "list-sessions", "List the sessions of signed-in users", client.RoleAuditor), s.sessions)
 	openapi.Register(api, op(http.MethodDelete, "/sessions/{id}", "end-session", "Sign a user out", client.RoleAdmin), s.endSession)
 	reset.API{
-		Mailer: s.cfg.Resets, CatchUp: s.catchUp, SetPassword: s.setPassword,
+		Mailer: s.cfg.Resets, CatchUp: s.catchUp, Meter: s.meter, SetPassword: s.setPassword,
 		From: func(ctx context.Context) string { return asking(ctx).from },
 		Commit: func(ctx context.Context, body core.Body) (fsm.Result, error) {
 			defer s.cfg.Operator.Spread(ctx)

@@ -31,6 +31,7 @@ import (
 	"tandem/node/data/recording"
 	"tandem/node/data/stats"
 	"tandem/node/data/trace"
+	"tandem/node/host/budget"
 	"tandem/node/host/faults"
 	"tandem/node/host/vault"
 	"tandem/node/notify/channel"
@@ -53,6 +54,7 @@ type world struct {
 	kept       ring      // SIP messages
 	overtaking core.Body // a competing command that is applied just before each proposal
 	feed       *events.Feed
+	budgets    budget.Meter
 	recordings *recording.Store
 	resets     *reset.Mailer // a test that needs mail must run it
 
@@ -109,6 +111,7 @@ func newWorld(t *testing.T) *world {
 		Chaos:   faults.New("n1", slog.New(slog.DiscardHandler)),
 		Metrics: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "tandem_calls_active 7") }),
 		Events:  w.feed,
+		Budgets: &w.budgets,
 		Vault:   v,
 		DataDir: w.dataDir,
 		Logger:  slog.New(logs),

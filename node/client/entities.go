@@ -485,7 +485,7 @@ type AccountSettings struct {
 	Commission         billing.Percent  `json:"commission,omitzero" doc:"Pay the reseller this percentage of its customers' call fees. If a commission is set, the reseller is not charged for its customers' calls; example: 12.5"`
 	AgentNumbers       []string         `json:"agent_numbers,omitzero" nullable:"false" maxItems:"4096" doc:"The reseller may create phones only with numbers that start with these prefixes; example: 4420794; default: none"`
 	AgentNetworks      []string         `json:"agent_networks,omitzero" nullable:"false" maxItems:"32" doc:"The reseller may create mapping gateways only with addresses in these networks; example: 203.0.113.0/24; default: none"`
-	AgentChanges       uint32           `json:"agent_changes,omitzero" minimum:"0" maximum:"4294967295" doc:"The highest number of changes and payments that the reseller may make in one day; default: 1000"`
+	AgentChanges       uint32           `json:"agent_changes,omitzero" minimum:"0" maximum:"4294967295" doc:"The highest number of changes and payments that the reseller or the portal users of this account may make in one day; default: 1000"`
 	Locked             bool             `json:"locked,omitzero" doc:"Reject all new calls from this account. A locked carrier still receives calls unless the parameter SERVER_VERIFY_CLEARING_CUSTOMER is 1"`
 	Expiry             Time             `json:"expiry,omitzero" doc:"Treat the account as locked after this time; example: 2030-01-01; default: never"`
 	AccessIPs          []string         `json:"access_ips,omitzero" nullable:"false" maxItems:"32" doc:"Accept calls only from these addresses or networks. This applies only if SS_ACCESS_IP_CHECK is 1; example: 203.0.113.0/24; default: any address"`

@@ -38,6 +38,8 @@ type API struct {
 	rest.Server
 	// Propose commits a command without an entry in the audit trail. Use it for changes that no operator has made.
 	Propose func(ctx context.Context, key string, body core.Body) (fsm.Result, error)
+	// Meter counts the rest of the request against the budget of an account, or rejects the request.
+	Meter func(ctx context.Context, account string) *problem.Error
 	// Header returns the headers of the request.
 	Header func(context.Context) http.Header
 	// Confined reports whether the request comes from a customer or a reseller.
@@ -113,22 +115,42 @@ func (s API) receive(ctx context.Context, in *noticeRequest) (*rest.Object[clien
 	if err != nil {
 		return nil, err
 	}
-	var r fsm.Result
-	switch n, unreadable := v.Read(s.Header(ctx), in.RawBody, time.Now()); {
-	case errors.Is(unreadable, pay.ErrSignature): // not logged, because anyone can send such a request
+	n, unreadable := v.Read(s.Header(ctx), in.RawBody, time.Now())
+	if errors.Is(unreadable, pay.ErrSignature) { // not logged, because anyone can send such a request
 		s.Rejected.Add(1)
 		return nil, problem.New(http.StatusUnauthorized, client.CodeUnauthorized, "%v", unreadable).
 			WithHint("check the provider's webhook secret, and the clocks of both sides")
-	case unreadable != nil:
+	}
+	// A provider of the operator belongs to no account, so it has a budget of its own.
+	if p := s.Meter(ctx, cmp.Or(v.Agent, "provider "+v.ID)); p != nil {
+		s.Rejected.Add(1)
+		return nil, p
+	}
+	var r fsm.Result
+	if unreadable != nil {
 		err = problem.BadField("body", "", "%v", unreadable)
-	case n != nil:
-		r, err = s.Propose(ctx, "", n)
+	} else if n != nil {
+		r, err = s.book(ctx, n)
 	}
 	if err != nil {
 		s.Rejected.Add(1)
 		s.Log.Warn("payment notice rejected", "provider", v.ID, "err", err)
 	}
 	return rest.Done(r, err)
+}
+
+// book commits a notice. If the reseller is locked or a limit is reached, the response asks the provider to retry,
+// because the customer has paid and the notice must not be lost.
+func (s API) book(ctx context.Context, n *checkout.Notice) (r fsm.Result, err error) {
+	if s.View(func(st *fsm.State) { r = st.PermitsNotice(n) }); r.Code == core.OK {
+		r, err = s.Propose(ctx, "", n)
+	}
+	if r.Code == core.Forbidden || r.Code == core.Full {
+		p := problem.New(http.StatusTooManyRequests, client.CodeRateLimited, "%s", r.Detail).WithHint("try again in %v", time.Hour)
+		p.RetryAfter = time.Hour
+		return r, p
+	}
+	return r, err
 }
 
 type optionsRequest struct {

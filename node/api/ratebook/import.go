@@ -327,9 +327,6 @@ func (s Book) importVersion(ctx context.Context, in *Import, last *rates.Activat
 		return fsm.Result{}, problem.New(http.StatusConflict, client.CodeConflict, "rate table %q would have no rates (nothing was changed)", in.ID).
 			WithHint("tandem rate table rm %s", in.ID)
 	}
-	if err := s.Review(ctx, &rates.ReviewRates{Table: in.ID, Version: last.Version, From: last.From}); err != nil && !done {
-		return fsm.Result{}, err
-	}
 	return s.Commit(ctx, in.Key+"/activate", last)
 }
 

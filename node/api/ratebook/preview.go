@@ -2,7 +2,6 @@ package ratebook
 
 import (
 	"context"
-	"time"
 
 	"tandem/fsm"
 	"tandem/fsm/core"
@@ -10,21 +9,6 @@ import (
 	"tandem/node/client"
 	"tandem/node/office/replay"
 )
-
-// Review checks a planned activation or rollback against the notice period of its rate table, if the table has one. It
-// commits as many steps as the table needs. The error says which price would rise too early.
-func (s Book) Review(ctx context.Context, b *rates.ReviewRates) error {
-	var t rates.RateTable
-	if s.State.View(func(st *fsm.State) { t, _ = st.Rates.RateTable(b.Table) }); t.NoticeDays == 0 {
-		return nil
-	}
-	for {
-		if r, err := s.Propose(ctx, "", b); err != nil || r.Count == 0 {
-			return err
-		}
-		time.Sleep(chunkEvery)
-	}
-}
 
 // impact returns what a table's new rows would have done to the calls of the last week. It uses the prices that apply
 // when the last of the dated changes has taken effect. The result is only advisory, so it is nil after an error.

@@ -43,6 +43,8 @@ type API struct {
 	// CatchUp waits until this node has applied all committed changes. The second argument is the HTTP method of the
 	// request that is waiting.
 	CatchUp func(ctx context.Context, method string) *problem.Error
+	// Meter counts the rest of the request against the budget of an account, or rejects the request.
+	Meter func(ctx context.Context, account string) *problem.Error
 	// SetPassword checks that a password is strong enough, and stores its hash in the user.
 	SetPassword func(*access.User, string) error
 	// Commit commits a command and waits until it is in force on all nodes. It returns an error if the commit fails or
@@ -99,6 +101,9 @@ func (x API) reset(ctx context.Context, in *struct{ Body client.PasswordReset })
 	if !valid {
 		return nil, problem.New(http.StatusForbidden, client.CodeForbidden, "this link has expired, has been used, or was replaced by a newer link").
 			WithHint("request a new link on the sign-in screen")
+	}
+	if p := x.Meter(ctx, user.Account); p != nil {
+		return nil, p
 	}
 	if err := x.SetPassword(&user, in.Body.Password); err != nil {
 		return nil, err

@@ -3,6 +3,7 @@
 package zones
 
 import (
+	"regexp"
 	"time"
 	_ "time/tzdata"
 
@@ -24,6 +25,10 @@ func Resolve(k *rates.Calendar, given map[string]any) (err error) {
 	return nil
 }
 
+// usualName matches the usual spelling of a time zone. The cluster stores each name once, so a reseller could fill that table
+// with other spellings such as Europe//Berlin, or with offsets that no country uses.
+var usualName = regexp.MustCompile(`^([A-Z][\w+-]*(/[A-Z][\w+-]*)*|[+-]\d\d:(00|15|30|45))$`)
+
 // ResolveAccount validates the time zone of an account. If the request sets a zone by name, ResolveAccount appends the
 // zone's UTC offsets, from which the state machine computes the billing periods.
 func ResolveAccount(a *ledger.Account, given map[string]any) error {
@@ -31,6 +36,9 @@ func ResolveAccount(a *ledger.Account, given map[string]any) error {
 		return problem.BadField("body.time_zone", problem.Shown(a.TimeZone), "%v", err)
 	}
 	if name, _ := given["time_zone"].(string); name != "" {
+		if !usualName.MatchString(name) {
+			return problem.BadField("body.time_zone", problem.Shown(name), "is not a time zone such as Europe/Berlin or +05:30")
+		}
 		if zone, err := Named(a.TimeZone, time.Now()); err == nil {
 			a.TimeZone = zone.String()
 		}

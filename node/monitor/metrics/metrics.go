@@ -65,6 +65,7 @@ type Sources struct {
 	Sinks          func() map[string]client.SinkStatus
 	Takeover       func() failover.Takeover
 	Alarms         func() []alarm.Alarm
+	Throttled      func() map[string]uint64
 	APILimited     func() map[[2]string]uint64
 	RefusedSignIns func() uint64
 	// RejectedNotices returns the number of payment providers' notices that this node has rejected.
@@ -311,6 +312,11 @@ func (s *scrape) api(from *Sources) {
 	}
 	if from.Visitors != nil {
 		s.add(HTTPRefusedTotal, float64(from.Visitors()))
+	}
+	if from.Throttled != nil {
+		for resource, n := range from.Throttled() {
+			s.add(TenantThrottledTotal, float64(n), resource)
+		}
 	}
 	if from.APILimited != nil {
 		for labels, n := range from.APILimited() {

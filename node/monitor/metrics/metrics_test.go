@@ -35,6 +35,7 @@ import (
 	"tandem/node/edge/health"
 	"tandem/node/edge/phones"
 	"tandem/node/failover"
+	"tandem/node/host/budget"
 	"tandem/node/notify/alarm"
 	"tandem/sip"
 	"tandem/sip/h323"
@@ -74,6 +75,7 @@ func sources(t *testing.T) Sources {
 		t.Fatal(err)
 	}
 	return Sources{
+		Throttled:       new(budget.Meter).Rejected,
 		APILimited:      func() map[[2]string]uint64 { return map[[2]string]uint64{{"import-rates", "too-large"}: 1} },
 		RefusedSignIns:  func() uint64 { return 1 },
 		Recordings:      func() recording.Stats { return recording.Stats{} },

@@ -38,6 +38,8 @@ const (
 	CallsUnacknowledgedTotal = "tandem_calls_unacknowledged_total"
 	// HTTPRefusedTotal counts API connections that were rejected for exceeding a connection limit.
 	HTTPRefusedTotal = "tandem_http_refused_total"
+	// TenantThrottledTotal counts the requests and commands that exceeded the budget of a tenant, by resource.
+	TenantThrottledTotal = "tandem_tenant_throttled_total"
 	// APILimitedTotal counts API requests that were rejected for exceeding a limit, by operation and error code.
 	APILimitedTotal = "tandem_api_limited_total"
 	// SignInsRefusedTotal counts rejected sign-in attempts of console users.
@@ -281,6 +283,7 @@ func all() []metric {
 
 		{CallsUnacknowledgedTotal, "Calls whose caller never acknowledged the answer.", counter, []string{"gateway"}},
 		{HTTPRefusedTotal, "API connections rejected by the per-source or total connection limit.", counter, nil},
+		{TenantThrottledTotal, "Requests and commands that exceeded the budget of their tenant.", counter, []string{"resource"}},
 		{APILimitedTotal, "API requests rejected by a size, rate or capacity limit.", counter, []string{"operation", "code"}},
 		{SignInsRefusedTotal, "Console sign-ins rejected for wrong credentials, a lockout or the rate limit.", counter, nil},
 		{PaymentNoticesRejectedTotal, "Notices of payment providers that had a wrong signature or could not be booked.", counter, nil},

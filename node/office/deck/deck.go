@@ -275,9 +275,9 @@ func (r *reader) read(source table) error {
 func (r *reader) full() bool { return max(r.rows, r.expanded) > r.o.MaxRows }
 
 // blockRows is the number of rows in one packed block of a Deck, and the number of prefixes in one command for the Raft
-// log. A command ends earlier if it has chunkRows rows. The commands are small so that an import does not hold up the
+// log. A command ends earlier at rates.ChunkWeight. The commands are small so that an import does not hold up the
 // commands that start and end calls.
-const blockRows, chunkRows = 1024, 3 * 1024
+const blockRows = 1024
 
 func (r *reader) add(row *Row) {
 	d := r.deck

@@ -66,7 +66,12 @@ func Merge(old iter.Seq[*rates.RateRow], d *Deck, mode Mode, now, from core.Inst
 			}
 			m.out.Codes++
 		}
-		if m.code(was, says); len(m.rows) >= chunkRows || m.prefixes >= blockRows {
+		added := len(m.rows)
+		m.code(was, says)
+		for i := added; i < len(m.rows); i++ {
+			m.weight += m.rows[i].Weight()
+		}
+		if m.weight >= rates.ChunkWeight || m.prefixes >= blockRows {
 			m.pack()
 		}
 		if order <= 0 {
@@ -80,7 +85,7 @@ func Merge(old iter.Seq[*rates.RateRow], d *Deck, mode Mode, now, from core.Inst
 
 func (m *merger) pack() {
 	if len(m.rows) > 0 {
-		m.out.Rows, m.prefixes = m.out.Rows+len(m.rows), 0
+		m.out.Rows, m.prefixes, m.weight = m.out.Rows+len(m.rows), 0, 0
 		m.chunks, m.rows = append(m.chunks, rates.PackRates(m.rows)), m.rows[:0]
 	}
 }
@@ -105,6 +110,7 @@ func groups(rows iter.Seq[*rates.RateRow]) iter.Seq[[]rates.RateRow] {
 }
 
 type merger struct {
+	weight    int // of the rows that are not packed yet
 	column    string
 	mode      Mode
 	closing   bool // the deck lists the prefixes to remove

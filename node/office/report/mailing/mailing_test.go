@@ -65,6 +65,9 @@ func (w *world) Propose(_ context.Context, _ cluster.Priority, _ string, body co
 }
 
 func (w *world) apply(body core.Body) fsm.Result {
+	if b, ok := body.(rates.Reviewed); ok {
+		w.state.Rates.Reviewer(b, w.now).Run(nil)
+	}
 	return w.state.Apply(w.state.Index()+1, fsm.Entry{At: w.now, Commands: []core.Command{{Body: body}}}).Results[0]
 }
 

@@ -1,0 +1,71 @@
+package fsm_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"tandem/fsm"
+	"tandem/fsm/access"
+	"tandem/fsm/checkout"
+	"tandem/fsm/core"
+	"tandem/fsm/ledger"
+)
+
+func withReseller(t *testing.T) *story {
+	p := funded(t)
+	p.must("set account north type=client currency=USD is_agent=true rate_table=std allow_debt=true agent_changes=3")
+	p.applyAll(9, "set account n# type=client currency=USD agent=north rate_table=std allow_debt=true agent_changes=3", "phone 100# account=n#")
+	return p
+}
+
+func TestDailyBudgetCoversEveryPath(t *testing.T) {
+	change := func(p *story, by access.Author, line string) string {
+		w := p.parse(line)
+		do, _ := fsm.AppendBody(nil, "", commands[w.at(0)](p, w))
+		return p.apply(core.Command{Body: &fsm.Change{By: by, Do: do}})
+	}
+	for name, c := range map[string]struct {
+		want int
+		do   func(p *story, n int) string
+	}{
+		"reseller": {3, func(p *story, _ int) string { return change(p, access.Author{Agent: "north"}, "topup n0 1") }},
+		"portal": {3, func(p *story, n int) string {
+			return change(p, access.Author{Account: "n0"}, fmt.Sprint("set phone 1000 forward_busy=49", n))
+		}},
+		"large changes": {2, func(p *story, n int) string {
+			return change(p, access.Author{Account: "n0"}, "set phone 1000 voicemail_to="+listOf(32, fmt.Sprintf("%%060d@%060d.example.com", n)))
+		}},
+		"many accounts": {3 * ledger.BranchFactor, func(p *story, n int) string {
+			return change(p, access.Author{Account: fmt.Sprint("n", n%9)}, fmt.Sprintf("set phone 100%d forward_busy=49%d", n%9, n))
+		}},
+		"password reset": {3, func(p *story, _ int) string {
+			p.must("+1h\nset user ann role=portal account=n0 email=ann@example.com\npassword ann old\nforgot ann link=1")
+			return p.run("reset ann link=1")
+		}},
+		"payment notices, each sent twice": {5, func(p *story, n int) string {
+			p.order("ok", &fsm.Put{Record: &checkout.Provider{ID: "pay", Type: checkout.Webhook, Agent: "north", Secret: "sealed"}})
+			return p.apply(core.Command{Body: &checkout.Notice{Provider: "pay", Event: checkout.Paid, ID: fmt.Sprint(n / 2), Account: "n0", Amount: 1, Currency: "USD"}})
+		}},
+	} {
+		p := withReseller(t)
+		for n := range c.want + 1 {
+			if out := c.do(p, n); strings.Contains(out, "daily limit") != (n == c.want) {
+				t.Errorf("%s, change %d: %s", name, n+1, out)
+			}
+		}
+		if p.run("+24h"); !strings.HasPrefix(c.do(p, 99), "ok") {
+			t.Errorf("%s: the next day has no new budget", name)
+		}
+	}
+}
+
+func TestResellerEvictsOnlyItsOwnPayments(t *testing.T) {
+	p := withReseller(t)
+	p.applyAll(ledger.MaxPayments+1, "topup n0 1")
+	p.state = copyOf(t, p.state)
+	p.must("topup n1 1")
+	if first, _ := p.state.Ledger.PaymentUpTo(4); first.Account != "acme" {
+		t.Errorf("the oldest payment is %+v", first)
+	}
+}
