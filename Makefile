@@ -36,8 +36,8 @@ build: ## build the static binary bin/tandem and its bill of materials
 	@bin/tandem version --sbom >bin/tandem.cdx.json
 
 .PHONY: generate
-generate: ## regenerate the API client's types, openapi.json and the console's bundle
-	go generate ./node/client ./node/api/console
+generate: ## regenerate the format fingerprint, the API client's types, openapi.json and the console's bundle
+	go generate ./cluster/format ./node/client ./node/api/console
 	go test ./node/api -run TestDocument -update
 
 .PHONY: deb

@@ -82,6 +82,8 @@ type Config struct {
 	// Wall is this node's wall clock; nil means time.Now. It is used to keep log time close to the real time. All other
 	// timing uses the monotonic clock.
 	Wall func() time.Time
+	// Synchronised reports whether Wall is known to be right, for example through NTP. If it is nil, Wall is never trusted.
+	Synchronised func() bool
 	// MachineTime returns the state machine's current log time, in microseconds since 1970. A command can make the
 	// state machine's time jump forward, and later log entries then continue from the new time. The second result is
 	// true while the state has no members, as in a new or restored cluster. MachineTime may be nil.

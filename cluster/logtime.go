@@ -4,6 +4,7 @@ import (
 	"math"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"tandem/chaos/plant"
@@ -20,7 +21,10 @@ type logClock struct {
 	seen   time.Time  // monotonic time at which the clock was last set
 	live   bool       // the clock is running, so at and seen are valid; false during replay
 
-	stamped int64 // newest time that this node assigned to an entry as the leader
+	stamped int64     // newest time that this node assigned to an entry as the leader
+	began   time.Time // when the clock started to run
+
+	settled atomic.Bool // see Cluster.AwaitsClock
 }
 
 const (
@@ -86,6 +90,7 @@ func (c *logClock) adopt(at int64) {
 		return
 	}
 	c.at, c.seen, c.live = max(c.newest, at*micro), time.Now(), true
+	c.began = c.seen
 }
 
 // start starts the log clock, which timestamps log entries, on a new leader. It does nothing if the clock is already

@@ -25,6 +25,9 @@ const (
 
 // pong is a node's report on itself, sent in response to a ping.
 type pong struct {
+	Synchronised bool // see Config.Synchronised
+	Waited       bool // log time has been running for at least clockWait
+
 	ID       string
 	Wall     int64  // the node's wall clock, in µs
 	LogTime  int64  // the node's estimate of log time, in µs
@@ -47,6 +50,8 @@ type pong struct {
 func (p *pong) code(c *wire.Codec) {
 	c.String(&p.ID, maxName)
 	c.Int(&p.Wall)
+	c.Bool(&p.Synchronised)
+	c.Bool(&p.Waited)
 	c.Int(&p.LogTime)
 	c.Bool(&p.Live)
 	c.Uint(&p.Term)
@@ -119,8 +124,10 @@ func (c *Cluster) median() time.Time { return medianWall(c.cfg.Wall(), c.reports
 // pong returns this node's response to a ping.
 func (c *Cluster) pong() pong {
 	at, live := c.clock.now()
+	wall, synchronised := c.cfg.readWall()
 	p := pong{
-		ID: c.cfg.ID, Wall: c.cfg.Wall().UnixMicro(), LogTime: at, Live: live,
+		Synchronised: synchronised, Waited: c.clock.age() >= clockWait,
+		ID: c.cfg.ID, Wall: wall.UnixMicro(), LogTime: at, Live: live,
 		Term: c.raft.CurrentTerm(), Commit: c.raft.CommitIndex(), Applied: c.replica.index(),
 		Last: c.raft.LastIndex(), Stalled: c.disk.stalled(), Snapshot: c.snapshots.index(),
 		Witness: c.cfg.Witness, Build: c.cfg.Build, Voters: c.lease.version(), Handicap: c.handicap(),
@@ -149,6 +156,7 @@ func (c *Cluster) runPings(ctx context.Context) {
 		c.track()
 		c.checkDivergence(ctx)
 		c.watchClock()
+		c.AwaitsClock() // notices that the time is right even if no call arrives
 		hangs := c.watchDisk()
 		c.leader.ask()
 		pause := pingEvery
@@ -194,6 +202,9 @@ func (c *Cluster) ping(ctx context.Context, m member) bool {
 	}
 	half := time.Since(sent) / 2 // the response is assumed to be half a round trip old
 	c.reports.put(m.id, report{pong: p, at: time.Now(), offset: time.UnixMicro(p.Wall).Sub(wall.Add(half))})
+	if p.Waited {
+		c.clock.settled.Store(true)
+	}
 	if p.Live {
 		c.clock.adopt(p.LogTime + half.Microseconds())
 	}

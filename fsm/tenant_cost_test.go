@@ -90,7 +90,7 @@ func newHostile(t testing.TB, scale int) *hostile {
 		set account top agent_numbers=7 agent_networks=10.0.0.0/8
 		set channel top url=smtp://mail.example.com from=a@example.com to=a@example.com
 		set letterhead top name=Top channel=top
-		set DID 442079460000`)
+		set DID 442079460000 offered=true currency=USD`)
 	h.do("", &fsm.Put{Record: &ivr.AccessNumber{Number: "800", Service: ivr.ServiceCards}})
 	seller := "top"
 	for level := range ledger.MaxAgents {
@@ -176,9 +176,8 @@ func (h *hostile) changeRecords() {
 		h.do("reseller, "+kind.String(), &fsm.Delete{Entity: kind, ID: "top.new"})
 	}
 	h.do("reseller, rejected", &fsm.Delete{Entity: core.SubjectAccount, ID: "top.2"})
-	h.line("", "delete DID 442079460000")
-	h.line("", "set DID 442079460000")
 	h.line("reseller", "order pick 442079460000 top.3")
+	h.now = h.now.Add(25 * time.Hour)
 	h.line("reseller", "order release 442079460000 top.3")
 }
 

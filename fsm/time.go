@@ -7,11 +7,21 @@ import (
 	"tandem/fsm/core"
 )
 
-// AdvanceTime moves log time forward to match the nodes' clocks, after an operator has confirmed that those clocks are
+// AdvanceTime moves log time forward to match the nodes' clocks, after an operator or NTP has confirmed that they are
 // correct (RULES.md, rule 2). Live calls keep their durations, and registrations keep their remaining lifetimes. All
 // other deadlines up to the new time take effect, as if the time had passed normally. If log time has already reached
 // To, nothing changes.
-type AdvanceTime struct{ To core.Time }
+type AdvanceTime struct {
+	To        core.Time
+	Automatic bool // no operator has confirmed the time
+}
+
+// Limits on a leap that no operator has confirmed. A shorter leap is ignored, because several nodes may propose the same
+// leap at slightly different times. A longer leap is rejected.
+const (
+	ShortestAutomaticLeap = 3 * time.Second
+	LongestAutomaticLeap  = 7 * 24 * time.Hour
+)
 
 // Kind returns [core.KindAdvanceTime].
 func (*AdvanceTime) Kind() core.Kind { return core.KindAdvanceTime }
@@ -19,6 +29,7 @@ func (*AdvanceTime) Kind() core.Kind { return core.KindAdvanceTime }
 // Fields implements [core.Encodable].
 func (b *AdvanceTime) Fields(c *wire.Codec) {
 	wire.Int(c, &b.To)
+	c.Bool(&b.Automatic)
 	c.Extra().End()
 }
 
@@ -30,7 +41,10 @@ func (s *State) advanceTime(b *AdvanceTime) core.Outcome {
 	if b.To > min(s.env.Now.Add(longestLeap), core.LatestTime) {
 		return core.Invalidf("to", "is more than 50 years in the future")
 	}
-	if b.To <= s.env.Now {
+	if b.Automatic && b.To > s.env.Now.Add(LongestAutomaticLeap) {
+		return core.Invalidf("to", "is more than seven days in the future, so an operator must confirm it")
+	}
+	if b.To <= s.env.Now || b.Automatic && b.To < s.env.Now.Add(ShortestAutomaticLeap) {
 		return core.Outcome{}
 	}
 	leap := b.To.Sub(s.env.Now)

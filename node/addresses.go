@@ -52,7 +52,12 @@ func (n *Node) newFailover() *failover.Agent {
 func (n *Node) Failover() *failover.Agent { return n.failover }
 
 // Ready returns nil if the node accepts calls, or else the reason why it does not.
-func (n *Node) Ready() error { return n.failover.Ready() }
+func (n *Node) Ready() error {
+	if err := n.failover.Ready(); err != nil || !n.cluster.AwaitsClock() {
+		return err
+	}
+	return errClock
+}
 
 // Serving reports whether the node may serve calls: it has announced itself to the cluster and its lease is valid.
 func (n *Node) Serving() bool { return n.failover.Serving() }
@@ -85,7 +90,7 @@ func (n *Node) h323Port() uint16 { return cmp.Or(n.opts.H323Port, directory.H323
 func (n *Node) newEndpoint(l *listener.Listener, cfg sip.Config) (*sip.Endpoint, error) {
 	filter := &ingress.Filter{
 		State: n.replica, Admission: n.admission, Throttle: &n.throttle, Calls: n.calls, Phones: n.phones, Gateways: n.gateways,
-		Open: &n.phoned, MaxCPS: n.opts.SIP.MaxCPS, Serving: n.Serving, CommitDelay: n.cluster.CommitDelay, Logger: n.log,
+		Paused: n.pausesCalls, Open: &n.phoned, MaxCPS: n.opts.SIP.MaxCPS, Serving: n.Serving, CommitDelay: n.cluster.CommitDelay, Logger: n.log,
 	}
 	if err := filter.Attach(l, &cfg); err != nil {
 		return nil, err

@@ -283,6 +283,7 @@ func (n *Node) Run(ctx context.Context) error {
 		edge.run("outbox", n.outbox.Run)
 		edge.run("sinks", n.sinks.Run)
 		edge.every(recording.MaintainEvery, n.maintainRecordings)
+		edge.every(leapEvery, n.leap)
 		edge.every(calls.BeatEvery, n.beat)
 		edge.run("moves", n.failover.RunMoves)
 		edge.run("links", n.watchLinks)

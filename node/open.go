@@ -118,6 +118,9 @@ func (o *opening) options(version string, fatal func(error)) (Options, error) {
 		return Options{}, err
 	}
 	o.creds = creds
+	if err := o.dir.ClaimFormat(); err != nil {
+		return Options{}, err
+	}
 	if err := o.followGeneration(&id, creds); err != nil {
 		return Options{}, err
 	}
@@ -259,8 +262,9 @@ func (o *opening) cluster(id datadir.Identity, creds pki.Credentials, gossip [][
 		Network: network, Advertise: o.file.Advertise(), Join: o.file.Cluster.Join, Expect: o.file.Cluster.Expect,
 		Nonvoter: o.file.Node.Role == config.NonVoter,
 		Log:      log, Stable: log, Snapshots: snapshots, Boot: sinceBoot,
-		Keep:    keepIn(o.dir.Path("diverged")),
-		Keyring: gossip, Refusals: refusals, Logger: o.log, Fatal: fatal,
+		Synchronised: func() bool { return o.file.Node.TrustClock || kernelSynchronised() },
+		Keep:         keepIn(o.dir.Path("diverged")),
+		Keyring:      gossip, Refusals: refusals, Logger: o.log, Fatal: fatal,
 	}, nil
 }
 

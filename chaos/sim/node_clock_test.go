@@ -9,8 +9,6 @@ import (
 
 	"tandem/billing"
 	"tandem/cmd/tandem/lab/load"
-	"tandem/fsm"
-	"tandem/fsm/core"
 	"tandem/node"
 	"tandem/node/notify/alarm"
 )
@@ -65,9 +63,12 @@ func TestLogTimeIsAdvancedDuringCalls(t *testing.T) {
 		d.restartAll(time.Hour, 0, 0, 0)
 		d.wantBehind(time.Hour, time.Hour+2*time.Minute)
 		d.eventually("the alarm is raised", hasTimeAlarm)
+		d.eventually("the nodes stop waiting", isReady)
 		d.errands = []errand{func(context.Context) {
 			time.Sleep(5 * time.Second)
-			d.do(&fsm.AdvanceTime{To: core.Time(time.Now().UnixMicro())})
+			for _, s := range d.nodes {
+				s.synchronised.Store(true)
+			}
 		}}
 		d.evening = func() {
 			d.wantBehind(-time.Second, time.Second)
@@ -75,4 +76,39 @@ func TestLogTimeIsAdvancedDuringCalls(t *testing.T) {
 		}
 		d.run(schedule(t, "8s kill leader for 3s"), load.CallersConfig{CPS: 10, Calls: 70, Talk: 6 * time.Second})
 	})
+}
+
+func isReady(n *node.Node) bool { return n.Ready() == nil }
+
+// After a power cut, the nodes take calls either with the right time, or after 30 s with an alarm.
+func TestTimeAfterPowerCut(t *testing.T) {
+	const night, fortnight = 8 * time.Hour, 14 * 24 * time.Hour
+	for name, c := range map[string]struct {
+		synchronised int
+		ahead        []time.Duration // how far the clocks have advanced during the power cut
+		leap         time.Duration
+	}{
+		"a majority is synchronised":   {2, []time.Duration{night, night, fortnight}, night},
+		"a minority is synchronised":   {1, []time.Duration{night, night, night}, 0},
+		"synchronised clocks disagree": {2, []time.Duration{2 * night, night, night}, 0},
+		"more than seven days":         {3, []time.Duration{fortnight, fortnight, fortnight}, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				x := newExchange(t, 1)
+				for _, s := range x.nodes[:c.synchronised] {
+					s.synchronised.Store(true)
+				}
+				x.restartAll(time.Second, c.ahead...)
+				began := time.Now()
+				x.eventually("the nodes take calls", isReady)
+				x.wantBehind(-c.leap-time.Second, -c.leap+time.Minute)
+				waited, alarmed := time.Since(began), hasTimeAlarm(x.nodes[1].running())
+				if waited > 30*time.Second || (waited > 15*time.Second) != (c.leap == 0) || alarmed != (c.leap == 0) {
+					t.Errorf("waited %v; alarm: %t", waited, alarmed)
+				}
+				x.finish()
+			})
+		})
+	}
 }

@@ -63,6 +63,8 @@ func (e edge) Dial(ctx context.Context, from netip.Addr, _, addr string) (net.Co
 
 // softswitch is a machine that runs a whole node.
 type softswitch struct {
+	synchronised atomic.Bool // what the kernel says about the wall clock
+
 	*sim.Machine
 	home netip.Addr // the node's own service address
 	dir  string     // directory for CDRs and the outbox; copied for the next incarnation after a crash
@@ -120,7 +122,7 @@ func (s *softswitch) serve(ctx context.Context, inc *sim.Incarnation, join []str
 			Network:   sim.NewMember(inc.Process, 7946, cluster.ProtoRaft, cluster.ProtoRPC, cluster.ProtoGossip),
 			Advertise: netip.AddrPortFrom(host.Addr(), 7946).String(),
 			Log:       inc.Volume, Stable: inc.Volume, Snapshots: inc.Volume.Snapshots(),
-			Wall: host.Wall, Boot: inc.SinceBoot,
+			Synchronised: s.synchronised.Load, Wall: host.Wall, Boot: inc.SinceBoot,
 		},
 		Secret: []byte(clusterSecret), Version: "sim",
 		Recordings: filepath.Join(s.dir, "recordings"),

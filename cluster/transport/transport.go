@@ -23,6 +23,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"tandem/cluster"
+	"tandem/cluster/format"
 	"tandem/cluster/pki"
 )
 
@@ -142,7 +143,7 @@ func NewDialer(cfg Config) (*Network, error) {
 func (n *Network) alpn(p cluster.Proto) string { return n.alpnOf(p, n.cfg.Generation) }
 
 func (n *Network) alpnOf(p cluster.Proto, generation uint32) string {
-	return fmt.Sprintf("tandem-%s/1/%s/%d", p, n.cfg.Credentials.ClusterID, generation)
+	return fmt.Sprintf("tandem-%s/2/%s/%d", p, n.cfg.Credentials.ClusterID, generation)
 }
 
 // Dial implements cluster.Network.
@@ -180,7 +181,7 @@ func (n *Network) dial(ctx context.Context, addr string, protos ...string) (*Con
 		return nil, err
 	}
 	cfg := n.tls.Load().Clone()
-	cfg.NextProtos = protos
+	cfg.NextProtos = append(protos, formatPrefix+format.Fingerprint)
 	conn := tls.Client(newSocket(raw), cfg)
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
@@ -188,7 +189,11 @@ func (n *Network) dial(ctx context.Context, addr string, protos ...string) (*Con
 		raw.Close()
 		return nil, fmt.Errorf("handshake with %s: %w", addr, err)
 	}
-	return n.identified(conn)
+	c, err := n.identified(conn)
+	if err == nil && strings.HasPrefix(conn.ConnectionState().NegotiatedProtocol, formatPrefix) {
+		return nil, c.formatRejected()
+	}
+	return c, err
 }
 
 // Listen implements cluster.Network.
@@ -324,7 +329,11 @@ func (n *Network) handshake(raw net.Conn) (*Conn, error) {
 		return nil, err
 	}
 	cfg := n.tls.Load().Clone()
-	cfg.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) {
+	var theirs string
+	cfg.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+		if theirs = offeredFormat(hello.SupportedProtos); !format.Compatible(theirs, format.Fingerprint) {
+			cfg.NextProtos = append([]string{formatPrefix + theirs}, hello.SupportedProtos...) // lets the handshake identify the peer
+		}
 		return nil, raw.SetReadDeadline(time.Now().Add(handshakeTimeout))
 	}
 	conn := tls.Server(newSocket(raw), cfg)
@@ -334,7 +343,11 @@ func (n *Network) handshake(raw net.Conn) (*Conn, error) {
 	if err := raw.SetReadDeadline(time.Time{}); err != nil {
 		return nil, err
 	}
-	return n.identified(conn)
+	c, err := n.identified(conn)
+	if err == nil && !format.Compatible(theirs, format.Fingerprint) {
+		return nil, c.rejectFormat(theirs)
+	}
+	return c, err
 }
 
 // protocol returns the protocol that an ALPN name stands for.

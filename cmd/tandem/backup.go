@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"tandem/cluster/format"
 	"tandem/cmd/tandem/cli"
 	"tandem/cmd/tandem/render"
 	"tandem/node"
@@ -72,7 +73,7 @@ func (a clusterCommands) backupVerify() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "verify FILE", Short: "Check a backup file without a cluster", Args: cobra.ExactArgs(1),
 		Long: "Reads the whole file and verifies its checksums. With --key, it also decrypts the file, rebuilds the state and\n" +
-			"checks that the ledger balances.",
+			"checks that the ledger balances. Before an upgrade, run this command with the new binary.",
 	}
 	key := cmd.Flags().String("key", "", "the cluster's key: the file pki/cluster.key of any node")
 	cmd.RunE = func(_ *cobra.Command, args []string) error {
@@ -89,6 +90,9 @@ func (a clusterCommands) backupVerify() *cobra.Command {
 		}
 		defer f.Close()
 		m, _, err := recovery.Inspect(f, keys)
+		if errors.Is(err, format.ErrMismatch) {
+			return err
+		}
 		if err != nil {
 			return &cli.Failure{Code: cli.ExitFailed, What: args[0] + " cannot be restored", Why: err.Error(), Next: "create a new backup with tandem cluster backup create, or use an older file"}
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"tandem/cluster/format"
 	"tandem/cmd/tandem/cli"
 	"tandem/cmd/tandem/render"
 )
@@ -37,8 +38,9 @@ func (a *app) versionCommand() *cobra.Command {
 		case p.Format != render.Table:
 			type V struct {
 				Version string `json:"version"`
+				Format  string `json:"format"`
 			}
-			return render.Object(p, V{buildVersion()}, []render.Column[V]{cli.Col("VERSION", func(v V) any { return v.Version })})
+			return render.Object(p, V{buildVersion(), format.Fingerprint}, []render.Column[V]{cli.Col("VERSION", func(v V) any { return v.Version })})
 		}
 		_, err := fmt.Fprintf(a.Out, "tandem %s\n", buildVersion())
 		return err

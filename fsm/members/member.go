@@ -8,22 +8,24 @@ import (
 
 // Member is the state machine's record of a node.
 type Member struct {
-	Node        core.NodeID
-	Incarnation uint64
-	Up          bool
-	Witness     bool
-	Level       uint16
-	Version     string
-	Addresses   []ServiceAddress // service addresses in the node's configuration
-	Since       core.Time        // when Up last changed
-	LastBeat    core.Time
-	Low         uint64    // lowest command sequence number whose result is kept for retries
-	Joined      core.Time // time of the first NodeUp
-	Draining    bool      // the node gets no new work; see SetDrain
-	DrainBy     string    // who requested the drain
-	DrainReason string
-	Unreachable []string // routing gateways that do not answer the node's OPTIONS requests, sorted
-	Zone        string   // the room, rack or zone in the node's configuration
+	Node          core.NodeID
+	Incarnation   uint64
+	Up            bool
+	Witness       bool
+	Level         uint16
+	Version       string
+	Addresses     []ServiceAddress // service addresses in the node's configuration
+	Since         core.Time        // when Up last changed
+	LastBeat      core.Time
+	Low           uint64    // lowest command sequence number whose result is kept for retries
+	Joined        core.Time // time of the first NodeUp
+	Draining      bool      // the node gets no new work; see SetDrain
+	DrainBy       string    // who requested the drain
+	DrainReason   string
+	Unreachable   []string // routing gateways that do not answer the node's OPTIONS requests, sorted
+	Zone          string   // the room, rack or zone in the node's configuration
+	DrainPersists bool     // the drain continues after a restart
+	Unverified    bool     // the node has restarted during a persistent drain, and rejects new calls
 }
 
 // Fields implements [core.Encodable].
@@ -45,6 +47,8 @@ func (m *Member) Fields(c *wire.Codec) {
 	x := c.Extra()
 	wire.AddSlice(&x, 1, &m.Unreachable, MaxUnreachable, core.WireName)
 	wire.Add(&x, 230, &m.Zone, core.WireName)
+	wire.Add(&x, 231, &m.DrainPersists, (*wire.Codec).Bool)
+	wire.Add(&x, 232, &m.Unverified, (*wire.Codec).Bool)
 	x.End()
 }
 

@@ -11,7 +11,7 @@ import (
 
 // NodeUp announces that a node has started a new incarnation (a new run of its process). Further commands from the
 // previous incarnation are rejected. The node's calls and addresses get new epochs (ownership numbers), and the node
-// stops draining.
+// stops draining, unless the drain is persistent.
 type NodeUp struct {
 	Node        core.NodeID
 	Incarnation uint64
@@ -70,6 +70,9 @@ func (s *State) NodeUp(tx *core.Tx, b *NodeUp) core.Outcome {
 	}
 	if m != nil {
 		n.Joined = m.Joined
+		if m.DrainPersists {
+			n.Draining, n.DrainPersists, n.Unverified, n.DrainBy, n.DrainReason = true, true, true, m.DrainBy, m.DrainReason
+		}
 	}
 	s.calls.Move(tx, b.Node, &n, "")
 	s.members.Put(b.Node, n)
@@ -203,10 +206,11 @@ func (s *State) Targets(from core.NodeID) []core.NodeID {
 // SetDrain starts or stops draining a node. A draining node is not chosen as a failover target while another node is
 // available, and it accepts no hand-overs.
 type SetDrain struct {
-	Node   core.NodeID
-	On     bool
-	By     string // who requested the change
-	Reason string
+	Node       core.NodeID
+	On         bool
+	By         string // who requested the change
+	Reason     string
+	Persistent bool // a restart of the node does not end the drain
 }
 
 // Kind returns [core.KindSetDrain].
@@ -218,6 +222,7 @@ func (b *SetDrain) Fields(c *wire.Codec) {
 	c.Bool(&b.On)
 	core.WireName(c, &b.By)
 	core.WireMemo(c, &b.Reason)
+	c.Bool(&b.Persistent)
 	c.Extra().End()
 }
 
@@ -227,6 +232,10 @@ func (s *State) SetDrain(tx *core.Tx, b *SetDrain) core.Outcome {
 	if m == nil {
 		return core.Reject(core.NotFound, fmt.Sprintf("node %q is not a member", b.Node))
 	}
+	if m.DrainPersists && b.On && !b.Persistent { // every node drains itself when it stops
+		return core.Outcome{}
+	}
+	m.DrainPersists, m.Unverified = b.On && b.Persistent, b.On && m.Unverified
 	m.Draining, m.DrainBy, m.DrainReason = b.On, "", ""
 	if b.On {
 		m.DrainBy, m.DrainReason = b.By, b.Reason

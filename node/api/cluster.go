@@ -9,6 +9,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"tandem/cluster/format"
 	"tandem/fsm"
 	"tandem/fsm/access"
 	"tandem/node/api/nodes"
@@ -44,7 +45,7 @@ func (s clusterAPI) addCluster(api huma.API) {
 func (s clusterAPI) status(ctx context.Context, _ *Reading) (*object[client.Status], error) {
 	st := s.cfg.Cluster.Status()
 	out := client.Status{
-		Cluster: st.ClusterID, Node: s.cfg.Node, Version: s.cfg.Version, Leader: st.Leader,
+		Cluster: st.ClusterID, Node: s.cfg.Node, Version: s.cfg.Version, Format: format.Fingerprint, Leader: st.Leader,
 		Term: st.Term, Commit: st.Commit, Applied: st.Applied, Ready: true,
 	}
 	stalled := 0

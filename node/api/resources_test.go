@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"tandem/cluster/format"
 	"tandem/fsm"
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
@@ -329,7 +330,7 @@ func TestClusterViews(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := client.Status{
-		Cluster: "c1", Node: "n1", Version: "1.2.3", Health: client.Degraded, Survives: 0, Leader: "n1", Term: 3, Commit: w.index,
+		Cluster: "c1", Node: "n1", Version: "1.2.3", Format: format.Fingerprint, Health: client.Degraded, Survives: 0, Leader: "n1", Term: 3, Commit: w.index,
 		Applied: w.index, Level: 1, Voters: 3, VotersUp: 2, InStep: 2, Calls: 1, Alarms: []client.Alarm{}, Accounts: 2, Gateways: 2, Tables: 2, Transfers: 1, Ready: true, At: s.At,
 	}
 	if diff := cmp.Diff(want, s); diff != "" {

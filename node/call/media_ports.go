@@ -87,11 +87,9 @@ func (mp *mediaPath) withoutMedia(now time.Time, err error) {
 	mp.count(NoPorts)
 	mp.listener.control.noPorts.raise(now, mp.listener.control, alarm.Ports, "is rejecting calls because no media port is available: "+err.Error())
 	mp.count(Failed)
-	wait := mp.kit.cfg.RetryAfter
-	if errors.Is(err, errShare) {
-		wait = 0 // no Retry-After, so that the customer keeps using its trunk
+	if !errors.Is(err, errShare) { // otherwise no Retry-After, so that the customer keeps using its trunk
+		mp.setup.retryAfter = mp.kit.cfg.RetryAfter
 	}
-	mp.setup.refuse(503, 34, wait)
 	mp.teardown.fail(now, core.EndOverload, 503, 34)
 }
 

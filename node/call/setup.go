@@ -49,6 +49,7 @@ type setup struct {
 	rejection  core.EndReason // why the state machine has rejected the call
 	answer     *sip.Response  // our 200
 	unwanted   core.EndReason // set if a header rule rejects the INVITE
+	retryAfter time.Duration  // for a rejection that waits for the commit of EndCall
 	earlyBye   *deferredBye   // a BYE that arrived while AnswerCall was being committed
 	earlyEnd   core.EndReason // why we decided to end the call while AnswerCall was being committed
 
@@ -206,7 +207,7 @@ func (s *setup) started(now time.Time, start *calls.StartCall, ev committed) {
 			s.notStarted(ev.err)
 		}
 		s.phase = over
-		if errors.Is(ev.err, cluster.ErrTimeout) && !errors.Is(ev.err, cluster.ErrUnsent) {
+		if !errors.Is(ev.err, cluster.ErrBusy) && !errors.Is(ev.err, cluster.ErrUnsent) { // the command may have committed
 			s.unheard(now)
 		}
 	case ev.result.Code == core.CallExists && !s.ours():
@@ -215,7 +216,7 @@ func (s *setup) started(now time.Time, start *calls.StartCall, ev committed) {
 		if ev.result.Plan == nil {
 			s.note(slog.LevelError, "the call was admitted without a list of routes", "code", ev.result.Code)
 			s.refuse(500, 41, 0)
-			s.phase = over
+			s.unheard(now)
 			return
 		}
 		s.plan = *ev.result.Plan
@@ -286,7 +287,7 @@ func (s *setup) commitTimedOut(now time.Time) {
 // firstEpoch is the epoch of a call that has never changed its owner.
 const firstEpoch core.Epoch = 1
 
-// unheard ends a call whose StartCall command timed out. That command may still commit and reserve money, so an EndCall
+// unheard ends a call whose StartCall gave no usable result. That command may still commit and reserve money, so an EndCall
 // is submitted. If the EndCall commits first, the state machine ignores the StartCall (RULES.md, rule 4).
 func (s *setup) unheard(now time.Time) {
 	if s.teardown.end == nil {

@@ -158,14 +158,21 @@ func (tk *takeover) adopt(now time.Time, ev adopted) {
 		// Raise our CSeq above any request that a former owner has sent (RFC 3261 section 12.2.2).
 		tk.legs[i].dialog.Jump(uint32(min(rec.Epoch-1, maxJumps)))
 	}
-	b := &tk.legs[media.B]
+	b, doubtful := &tk.legs[media.B], tk.mayBeRejected(rec)
 	switch {
 	case rec.State == calls.CallAnswered && (b.dialog.CallID != "" || b.vacant()):
 		tk.adoptAnswered(now, ev)
+	case doubtful && (rec.State == calls.CallStarting || tk.displaced != nil):
+		tk.phase = hunting
+		tk.cancelPlan(now)
+		tk.hunt.attempts = nil // keep these attempts out of the CDR, since most were never dialled
+		tk.teardown.abandon(now, core.EndCommitTimeout, 504, 102)
 	case tk.displaced != nil:
 		tk.restartSetup(now)
 	case rec.State == calls.CallRinging && b.dialog.CallID != "":
-		tk.adoptRinging(now, ev)
+		if tk.adoptRinging(now, ev); doubtful { // the callee may go on ringing, but no further route is tried
+			tk.hunt.next = place{candidate: len(tk.plan.Candidates)}
+		}
 	default:
 		tk.adoptStarting(now, rec)
 	}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"tandem/fsm/calls"
+	"tandem/media"
 	"tandem/node/call/carry"
 	"tandem/node/call/verdict"
 )
@@ -68,4 +69,14 @@ func (tk *takeover) cancelAll(now time.Time, candidate, number uint8, addr netip
 		turns = maxTurns
 	}
 	tk.hunt.cancelTurns(now, candidate, number, addr, turns)
+}
+
+// mayBeRejected reports whether the caller of an unanswered call may have received a rejection that was never committed.
+// Such a call must not be dialled. A node rejects a call without a commit after it has waited for CommitWait. A call that
+// has never moved was given up by this very node.
+func (tk *takeover) mayBeRejected(rec *calls.Call) bool {
+	if tk.legs[media.A].vacant() { // the switch has originated the call
+		return false
+	}
+	return rec.Epoch == firstEpoch || rec.Owners[len(rec.Owners)-1].Since.Sub(max(rec.Started, rec.Alive)) >= tk.kit.cfg.CommitWait
 }

@@ -213,7 +213,7 @@ func (td *teardown) sendWaiting() {
 	}
 	td.waiting = nil
 	if !td.setup.final && !td.legs[media.A].open && td.end != nil && td.end.SIPStatus >= 300 {
-		td.setup.refuse(int(td.end.SIPStatus), td.end.Q850, 0)
+		td.setup.refuse(int(td.end.SIPStatus), td.end.Q850, td.setup.retryAfter)
 	}
 }
 

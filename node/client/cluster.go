@@ -25,6 +25,7 @@ type Status struct {
 	Cluster     string `json:"cluster" doc:"Identifier of the cluster"`
 	Node        string `json:"node" doc:"Node that sent this response"`
 	Version     string `json:"version" doc:"Software version of the responding node"`
+	Format      string `json:"format,omitempty" doc:"Fingerprint of the data formats of the responding node"`
 	Health      string `json:"health" enum:"healthy,degraded,no-quorum"`
 	Survives    int    `json:"survives" doc:"How many more voters may fail"`
 	Leader      string `json:"leader,omitempty"`

@@ -35,7 +35,8 @@ type ServiceAddress struct {
 
 // DrainRequest gives the reason for draining a node.
 type DrainRequest struct {
-	Reason string `json:"reason,omitempty" maxLength:"200" doc:"Reason for the drain, shown to other operators"`
+	Reason     string `json:"reason,omitempty" maxLength:"200" doc:"Reason for the drain, shown to other operators"`
+	Persistent bool   `json:"persistent,omitempty" doc:"Keep the node drained after it restarts, until it is undrained. Upgrades use this to verify the node first"`
 }
 
 // Nodes returns all members in order of their names.

@@ -22,7 +22,7 @@ const (
 
 // RunAdoption periodically looks for calls that belong to this node according to the replicated state, but that the
 // node is not handling, and takes them over. This happens when a StartCall commits after its INVITE was rejected.
-// Without the takeover, the money reserved for the call would never be released. RunAdoption runs until ctx is done.
+// Call control then ends the call without dialling it, which releases its money. RunAdoption runs until ctx is done.
 func (f *Agent) RunAdoption(ctx context.Context) error {
 	t := time.NewTicker(compareEvery)
 	defer t.Stop()

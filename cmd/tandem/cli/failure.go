@@ -10,6 +10,7 @@ import (
 	"os"
 	"strings"
 
+	"tandem/cluster/format"
 	"tandem/cmd/tandem/render"
 	"tandem/cmd/tandem/settings"
 	"tandem/node"
@@ -107,6 +108,8 @@ func Explain(err error) *Failure {
 			next = "name the file with --config or TANDEM_CONFIG; tandem init creates it"
 		}
 		return &Failure{Code: ExitFailed, What: err.Error(), Next: next}
+	case errors.Is(err, format.ErrMismatch):
+		return &Failure{Code: ExitFailed, What: err.Error(), Next: "keep using the binary that wrote the data; tandem version -o json shows the format of a binary"}
 	case errors.Is(err, node.ErrInUse):
 		return &Failure{Code: ExitFailed, What: err.Error(), Next: "only one process can use a data directory; find the other process with fuser FILE"}
 	case errors.Is(err, node.ErrCorrupt):

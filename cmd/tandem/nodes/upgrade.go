@@ -1,6 +1,7 @@
 package nodes
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -73,7 +74,7 @@ func (a commands) upgradeRun(file *string) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "run", Short: "Upgrade all nodes, or continue an upgrade that has stopped", Args: cobra.NoArgs,
 		Long: "Upgrades one node at a time, the leader last. It drains the node, installs the new binary and restarts the node. Then\n" +
-			"it waits until the node has caught up, has the same state as the others and serves its addresses again. If a check\n" +
+			"the node stays drained until it has caught up and has the same state as the others. If a check\n" +
 			"fails, the upgrade stops and says why. At the end it activates the newest feature level that all nodes support.\n\n" +
 			"--replace-cmd and --restart-cmd run in a shell with TANDEM_NODE and TANDEM_IP (a service address of the node).\n" +
 			"For nodes on this machine, leave out --replace-cmd: the --binary file is then copied to the --install path.",
@@ -106,10 +107,11 @@ func (a commands) runUpgrade(ctx context.Context, file string, o upgradeOptions)
 		cfg.Replace = func(context.Context, client.Node) error { return upgrade.Install(o.binary, o.install) }
 	}
 	var err error
-	if cfg.Want == "" && o.binary != "" {
-		if cfg.Want, err = upgrade.VersionOf(ctx, o.binary); err != nil {
+	if o.binary != "" {
+		if cfg.Want, cfg.Format, err = upgrade.VersionOf(ctx, o.binary); err != nil {
 			return err
 		}
+		cfg.Want = cmp.Or(o.want, cfg.Want)
 	}
 	if cfg.Fleet, err = a.fleet(ctx); err != nil {
 		return fmt.Errorf("upgrade not started: %w", err)

@@ -2,14 +2,15 @@ package upgrade
 
 import (
 	"bytes"
+	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 
 	"tandem/node/client"
 )
@@ -37,17 +38,17 @@ func Install(program, path string) error {
 	return nil
 }
 
-// VersionOf asks a program for its version.
-func VersionOf(ctx context.Context, program string) (string, error) {
-	out, err := exec.CommandContext(ctx, program, "version").Output()
-	version, ok := strings.CutPrefix(strings.TrimSpace(string(out)), "tandem ")
-	if err == nil && !ok {
+// VersionOf asks a program for its version and its format fingerprint.
+func VersionOf(ctx context.Context, program string) (version, fingerprint string, err error) {
+	var v struct{ Version, Format string }
+	out, err := exec.CommandContext(ctx, program, "version", "--output", "json").Output()
+	if err == nil && (json.Unmarshal(out, &v) != nil || v.Version == "") {
 		err = fmt.Errorf("its version output is %q", out)
 	}
 	if err != nil {
-		return "", fmt.Errorf("%s is not a tandem binary: %w", program, err)
+		return "", "", fmt.Errorf("%s is not a tandem binary: %w", program, err)
 	}
-	return version, nil
+	return v.Version, cmp.Or(v.Format, "unknown"), nil
 }
 
 // maxOutput is how many bytes from the end of a command's output an error includes.

@@ -45,6 +45,7 @@ func NewFleet(ctx context.Context, any *client.Client, each []*client.Client) (*
 // Plan describes the cluster, and the order in which a run would upgrade its nodes.
 type Plan struct {
 	Cluster  string        `json:"cluster"`
+	Format   string        `json:"format"`
 	Leader   string        `json:"leader"`
 	Health   string        `json:"health"`
 	Behind   int           `json:"behind"`   // voters that are down or have not caught up
@@ -63,7 +64,7 @@ func Look(ctx context.Context, f *Fleet) (Plan, error) {
 	if err != nil {
 		return Plan{}, err
 	}
-	p := Plan{Cluster: s.Cluster, Leader: s.Leader, Health: s.Health, Behind: s.Voters - s.InStep, Level: s.Level, Nodes: nodes.Items}
+	p := Plan{Cluster: s.Cluster, Format: s.Format, Leader: s.Leader, Health: s.Health, Behind: s.Voters - s.InStep, Level: s.Level, Nodes: nodes.Items}
 	for i, n := range p.Nodes {
 		if i == 0 || n.Level < p.Possible {
 			p.Possible = n.Level

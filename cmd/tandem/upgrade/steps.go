@@ -74,18 +74,9 @@ func (r *run) check(ctx context.Context, n client.Node) error {
 
 // drain drains the node, and waits until it has no calls or addresses and is not the leader.
 func (r *run) drain(ctx context.Context, n client.Node) error {
-	if n.Witness || !n.Up {
-		return nil // the node has no calls or addresses
-	}
 	begun := time.Now()
-	if !n.Draining {
-		err := retry(ctx, func(ctx context.Context) error {
-			_, _, err := r.Fleet.any.Cluster().Drain(ctx, n.Node, client.DrainRequest{Reason: r.Reason})
-			return err
-		})
-		if err != nil {
-			return err
-		}
+	if err := r.keepDrained(ctx, n); err != nil || n.Witness || !n.Up {
+		return err
 	}
 	err := wait(ctx, r.Waits.Drain, func(ctx context.Context) error {
 		now, _, err := r.Fleet.any.Cluster().Node(ctx, n.Node)
@@ -107,6 +98,17 @@ func (r *run) drain(ctx context.Context, n client.Node) error {
 	return err
 }
 
+// keepDrained starts a drain that a restart of the node does not end. A witness needs none, because it takes no calls.
+func (r *run) keepDrained(ctx context.Context, n client.Node) error {
+	if n.Witness {
+		return nil
+	}
+	return retry(ctx, func(ctx context.Context) error {
+		_, _, err := r.Fleet.any.Cluster().Drain(ctx, n.Node, client.DrainRequest{Reason: r.Reason, Persistent: true})
+		return err
+	})
+}
+
 func (r *run) replace(ctx context.Context, n client.Node) error {
 	if r.Replace == nil {
 		return nil
@@ -118,7 +120,7 @@ func (r *run) replace(ctx context.Context, n client.Node) error {
 	return nil
 }
 
-// await waits until the restarted node is serving and has caught up with the cluster.
+// await waits until the restarted node has joined the cluster and has caught up.
 func (r *run) await(ctx context.Context, n client.Node) error {
 	begun := time.Now()
 	var version string
@@ -133,9 +135,9 @@ func (r *run) await(ctx context.Context, n client.Node) error {
 			return fmt.Errorf("it runs version %s, not %s", now.Version, r.Want)
 		}
 		version = now.Version
-		s, _, err := r.Fleet.of[n.Node].Status(ctx)
-		if err == nil && !s.Ready {
-			err = errors.New(s.NotReady)
+		own, _, err := r.Fleet.of[n.Node].Cluster().Node(ctx, n.Node)
+		if err == nil && own.Incarnation != now.Incarnation {
+			err = errors.New("it is still catching up")
 		}
 		return err
 	})
@@ -216,13 +218,31 @@ func (r *run) compare(ctx context.Context, node string, from uint64) error {
 	return fmt.Errorf("the nodes have no common state hash after log entry %d", from)
 }
 
-// home waits until an upgraded node has taken its service addresses back from the other nodes.
+// home ends the drain of a verified node. If the node does not return to service, home drains it again.
 func (r *run) home(ctx context.Context, n client.Node) error {
+	err := retry(ctx, func(ctx context.Context) error {
+		_, _, err := r.Fleet.any.Cluster().Undrain(ctx, n.Node)
+		return err
+	})
+	if err == nil {
+		err = r.serving(ctx, n)
+	}
+	if err != nil {
+		return errors.Join(err, r.keepDrained(context.WithoutCancel(ctx), n))
+	}
+	return nil
+}
+
+// serving waits until an upgraded node has taken its service addresses back from the other nodes.
+func (r *run) serving(ctx context.Context, n client.Node) error {
 	var calls int
 	err := wait(ctx, r.Waits.Home, func(ctx context.Context) error {
-		s, _, err := r.Fleet.any.Status(ctx)
+		s, _, err := r.Fleet.of[n.Node].Status(ctx)
 		if err != nil {
 			return err
+		}
+		if !s.Ready {
+			return errors.New(s.NotReady)
 		}
 		for _, a := range s.Away {
 			if a.Home == n.Node {

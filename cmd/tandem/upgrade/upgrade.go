@@ -11,11 +11,13 @@
 package upgrade
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
 	"time"
 
+	"tandem/cluster/format"
 	"tandem/node/client"
 )
 
@@ -25,6 +27,8 @@ type Config struct {
 	Store *Store // where the state of the run is kept
 	// Want is the version that each node must report after its upgrade. If it is empty, any version is accepted.
 	Want string
+	// Format is the format fingerprint of the new program. If it is set, it is checked before any node stops.
+	Format string
 	// Replace installs the new program on a node's machine. It is nil if the program is already installed.
 	Replace func(ctx context.Context, node client.Node) error
 	// Restart restarts a node's process.
@@ -93,6 +97,10 @@ func Run(ctx context.Context, cfg Config) error {
 		if err != nil {
 			return r.stop("", "the first step", err, "tandem status")
 		}
+		if cfg.Format != "" && !format.Compatible(cfg.Format, plan.Format) {
+			return fmt.Errorf("upgrade not started: the cluster uses data format %q, but the new binary uses format %q: %w",
+				cmp.Or(plan.Format, "unknown"), cfg.Format, format.ErrMismatch)
+		}
 		state, err := cfg.Store.Begin(plan.Cluster, cfg.Want)
 		if err != nil {
 			return err
@@ -131,8 +139,8 @@ func (r *run) roll(ctx context.Context, node client.Node, restarted bool) error 
 		{"drain", r.drain, "tandem node drain NODE"},
 		{"replace", r.replace, "tandem node undrain NODE, then correct the command"},
 		{"restart", r.Restart, "read the node's log; if the node does not start, reinstall the old binary"},
-		{stepReturn, r.await, "read the log of NODE; if the node does not take calls, reinstall the old binary"},
-		{stepHash, r.same, "tandem node drain NODE; keep the data directories of both nodes for a bug report"},
+		{stepReturn, r.await, "read the log of NODE, which stays drained; if the node does not join, reinstall the old binary"},
+		{stepHash, r.same, "NODE stays drained; keep the data directories of both nodes for a bug report"},
 		{stepHome, r.home, "tandem node list"},
 	}
 	if restarted {

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"tandem/cluster/format"
 	"tandem/node/client"
 )
 
@@ -25,15 +26,17 @@ type world struct {
 	nodes     map[string]*client.Node
 	leader    string
 	level     uint16
-	installed string   // the installed version
-	log       []string // the actions performed so far
-	wrongHash string   // node whose state differs
-	dead      string   // node that does not come back
+	installed string          // the installed version
+	log       []string        // the actions performed so far
+	wrongHash string          // node whose state differs
+	held      map[string]bool // nodes whose drain survives a restart
+	unready   string          // node that does not take calls
+	dead      string          // node that does not come back
 }
 
 func newWorld(t *testing.T) (*world, *Fleet) {
 	t.Helper()
-	w := &world{t: t, nodes: map[string]*client.Node{}, leader: "n1", level: 1, installed: "v2"}
+	w := &world{t: t, held: map[string]bool{}, nodes: map[string]*client.Node{}, leader: "n1", level: 1, installed: "v2"}
 	var all *client.Client
 	var each []*client.Client
 	for _, name := range []string{"n1", "n2", "n3"} {
@@ -66,7 +69,8 @@ func (w *world) handler(name string) http.Handler {
 		})
 	}
 	answer("GET /status", func(*http.Request) any {
-		s := client.Status{Cluster: "c1", Node: name, Leader: w.leader, Health: client.Healthy, Voters: 3, InStep: 3, Level: w.level, Ready: w.nodes[name].Up, Applied: 1000}
+		s := client.Status{Cluster: "c1", Node: name, Leader: w.leader, Health: client.Healthy, Voters: 3, InStep: 3, Level: w.level, Format: "aa", Applied: 1000}
+		s.Ready, s.NotReady = w.nodes[name].Up && !w.nodes[name].Draining && name != w.unready, "not ready"
 		for _, n := range w.nodes {
 			if !n.Up {
 				s.Health, s.InStep = client.Degraded, s.InStep-1
@@ -84,11 +88,18 @@ func (w *world) handler(name string) http.Handler {
 	answer("GET /nodes/{id}", func(r *http.Request) any { return w.nodes[r.PathValue("id")] })
 	answer("POST /nodes/{id}/drain", func(r *http.Request) any {
 		n := w.nodes[r.PathValue("id")]
+		var d client.DrainRequest
+		w.held[n.Node] = json.NewDecoder(r.Body).Decode(&d) == nil && d.Persistent
 		w.log = append(w.log, "drain "+n.Node)
 		n.Draining, n.Drained, n.Calls, n.Addresses = true, true, 0, []client.ServiceAddress{}
 		if w.leader == n.Node {
 			w.leader = map[string]string{"n1": "n2", "n2": "n3", "n3": "n1"}[n.Node]
 		}
+		return n
+	})
+	answer("POST /nodes/{id}/undrain", func(r *http.Request) any {
+		n := w.nodes[r.PathValue("id")]
+		n.Draining, w.held[n.Node] = false, false
 		return n
 	})
 	answer("GET /raft/hashes", func(*http.Request) any {
@@ -123,7 +134,7 @@ func (w *world) config(f *Fleet, path string) Config {
 				w.nodes[n.Node].Up = false
 				return nil
 			}
-			*w.nodes[n.Node] = client.Node{Node: n.Node, Up: true, Incarnation: n.Incarnation + 1, Version: w.installed, Level: 2}
+			*w.nodes[n.Node] = client.Node{Node: n.Node, Up: true, Incarnation: n.Incarnation + 1, Version: w.installed, Level: 2, Draining: w.held[n.Node]}
 			return nil
 		},
 	}
@@ -167,6 +178,8 @@ func TestDoubt(t *testing.T) {
 			func(w *world) { w.installed = "v1" }, func(w *world) { w.installed = "v2" }},
 		{"its state differs", "hash", "its state differs",
 			func(w *world) { w.wrongHash = "n2" }, func(w *world) { w.wrongHash = "" }},
+		{"it takes no calls", "home", "not ready",
+			func(w *world) { w.unready = "n2" }, func(w *world) { w.unready = "" }},
 		{"another node is down", "check", "node n3 is down",
 			func(w *world) { w.nodes["n3"].Up = false }, func(w *world) { w.nodes["n3"].Up = true }},
 	} {
@@ -186,6 +199,9 @@ func TestDoubt(t *testing.T) {
 				t.Errorf("%+v, %v", st, err)
 			}
 			w.mu.Lock()
+			if w.nodes["n2"].Draining != (c.step != "check") {
+				t.Errorf("after the failed step: %+v", w.nodes["n2"])
+			}
 			c.heals(w)
 			w.mu.Unlock()
 			if err := Run(t.Context(), cfg); err != nil {
@@ -218,7 +234,7 @@ func TestPause(t *testing.T) {
 	if err := Run(t.Context(), cfg); err != nil {
 		t.Fatal(err)
 	}
-	if did := w.did(); did != "restart n3, drain n1, restart n1, level 2" {
+	if did := w.did(); did != "drain n3, restart n3, drain n1, restart n1, level 2" { // an existing drain may not be persistent
 		t.Error(did)
 	}
 	if err := cfg.Store.Pause(); !errors.Is(err, ErrNone) {
@@ -250,5 +266,14 @@ func TestPauseAfterRestart(t *testing.T) {
 	}
 	if did := w.did(); did != "drain n2, restart n2, drain n3, restart n3, drain n1, restart n1, level 2" {
 		t.Error(did)
+	}
+}
+
+func TestOtherFormatStopsNoNode(t *testing.T) {
+	w, f := newWorld(t)
+	cfg := w.config(f, filepath.Join(t.TempDir(), "upgrade.json"))
+	cfg.Format = "bb"
+	if err := Run(t.Context(), cfg); !errors.Is(err, format.ErrMismatch) || w.did() != "" {
+		t.Error(err)
 	}
 }

@@ -158,10 +158,10 @@ type drainNode struct {
 
 // drain commits the request to drain a node. That node starts draining when it applies the request.
 func (s API) drain(ctx context.Context, in *drainNode) (*rest.Object[client.Node], error) {
-	if err := s.drainable(in.ID); err != nil {
+	if err := s.drainable(in.ID, in.Body.Persistent); err != nil {
 		return nil, err
 	}
-	return s.setDrain(ctx, in.Key, &members.SetDrain{Node: core.NodeID(in.ID), On: true, By: s.User(ctx), Reason: in.Body.Reason})
+	return s.setDrain(ctx, in.Key, &members.SetDrain{Node: core.NodeID(in.ID), On: true, Persistent: in.Body.Persistent, By: s.User(ctx), Reason: in.Body.Reason})
 }
 
 type undrainNode struct {
@@ -186,7 +186,7 @@ func (s API) setDrain(ctx context.Context, key string, body *members.SetDrain) (
 }
 
 // drainable returns an error if no other node could take over the calls of the given node.
-func (s API) drainable(id string) error {
+func (s API) drainable(id string, persistent bool) error {
 	var found, up, witness bool
 	var others []string
 	target := false
@@ -211,7 +211,7 @@ func (s API) drainable(id string) error {
 	case witness:
 		return problem.New(http.StatusConflict, client.CodeConflict, "node %s is a witness and has no calls to drain", id).
 			WithHint("stop the witness without draining it, but first check that the cluster can survive one more node failure: tandem status")
-	case !up:
+	case !up && !persistent:
 		return problem.New(http.StatusConflict, client.CodeConflict, "node %s is down, and other nodes have already taken over its calls", id).WithHint("tandem node list")
 	case !target:
 		why := "it is the only full node"

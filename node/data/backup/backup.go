@@ -25,6 +25,7 @@ import (
 	"io"
 	"time"
 
+	"tandem/cluster/format"
 	"tandem/cluster/wire"
 	"tandem/fsm"
 	"tandem/fsm/calls"
@@ -60,6 +61,7 @@ type Head struct {
 	Generation uint32    `json:"generation"`
 	Node       string    `json:"node"` // the node that wrote the backup
 	Version    string    `json:"version"`
+	Format     string    `json:"format"` // format fingerprint of the build
 	Taken      time.Time `json:"taken"`
 	Key        string    `json:"key"` // identifier of the encryption key
 	Salt       string    `json:"salt"`
@@ -105,7 +107,7 @@ func (s sums) add(kind uint8, payload []byte) {
 // NewWriter starts a backup that is encrypted with key, and writes its head to w. Any error is returned by later writes
 // and by Close.
 func NewWriter(w io.Writer, key []byte, head Head) *Writer {
-	head.Key, head.Salt = nameOf(key), newSalt()
+	head.Key, head.Salt, head.Format = nameOf(key), newSalt(), format.Fingerprint
 	b := &Writer{frames: wire.NewWriter(w), sums: newSums(key), m: Manifest{Head: head}}
 	payload, err := json.Marshal(head)
 	if err == nil {

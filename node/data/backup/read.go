@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 
+	"tandem/cluster/format"
 	"tandem/cluster/wire"
 	"tandem/fsm"
 	"tandem/fsm/calls"
@@ -73,6 +74,9 @@ func (r *reader) begin(head []byte) error {
 	var h Head
 	if err := json.Unmarshal(head, &h); err != nil {
 		return fmt.Errorf("%w: head: %w", ErrDamaged, err)
+	}
+	if !format.Compatible(h.Format, format.Fingerprint) {
+		return format.Mismatch("the backup of version "+h.Version, h.Format)
 	}
 	if len(r.keys) == 0 {
 		return nil

@@ -145,6 +145,9 @@ func openRecovery(file config.Config, log *slog.Logger) (*recovery, error) {
 	if r.id, _, err = r.dir.Identity(); err != nil {
 		return nil, err
 	}
+	if err := r.dir.ClaimFormat(); err != nil {
+		return nil, err
+	}
 	r.secret, r.keys, err = r.dir.Secrets()
 	return r, err
 }

@@ -45,7 +45,7 @@ func From(ctx context.Context) *Request {
 func (r *Request) Tenant() ledger.Tenant { return r.tenant }
 
 // Begin assigns the request to a tenant, and waits until the tenant may run another request. It returns an [*Exceeded]
-// or the error of ctx. Call it at most once, and only after the sender has proved who it is. Otherwise a stranger could
+// or the error of ctx. Call it at most once, and only after the sender has proved who it is. Otherwise anyone could
 // use up the tenant's budget.
 func (r *Request) Begin(ctx context.Context, t ledger.Tenant) error {
 	if r.tenant = t; t.Account == "" {

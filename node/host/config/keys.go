@@ -24,6 +24,8 @@ type Node struct {
 	DataDir string    `toml:"data_dir" default:"/var/lib/tandem" doc:"The directory that \"tandem init\" created for this node, with its keys, Raft log and CDRs"`
 	Role    string    `toml:"role" default:"full" doc:"\"full\" for a node that carries calls and votes if needed, \"non-voter\" for a node that carries calls and does not vote if three other nodes can, or \"witness\" for a node that only votes and stores data, without calls or a service address"`
 	Drain   *Duration `toml:"drain" default:"30s" doc:"How long the node may take to hand over its calls and addresses after SIGTERM; \"0s\" stops it immediately"`
+
+	TrustClock bool `toml:"trust_clock" doc:"Treat the host's clock as synchronised even if the kernel does not say so. The cluster's time then follows this clock after a power cut"`
 }
 
 // NonVoter is the value of Node.Role for a node that is never promoted to a voter.

@@ -69,6 +69,9 @@ func (f *Faults) Wrap(c *cluster.Config) {
 		wall = time.Now
 	}
 	c.Wall = func() time.Time { return wall().Add(f.clock()) }
+	if synchronised := c.Synchronised; synchronised != nil {
+		c.Synchronised = func() bool { return f.clock() == 0 && synchronised() }
+	}
 }
 
 // Play replaces the currently injected faults with the faults in g, which may be empty. Play returns an error that

@@ -36,6 +36,9 @@ func (cfg *Config) text(n Node, dir string, old []string) []byte {
 	if n.Zone != "" {
 		role += fmt.Sprintf("zone     = %q\n", n.Zone)
 	}
+	if n.IP.IsLoopback() {
+		role += "trust_clock = true            # all nodes run on this machine\n"
+	}
 	quoted := make([]string, len(join))
 	for i, j := range join {
 		quoted[i] = strconv.Quote(j)

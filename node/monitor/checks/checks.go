@@ -138,16 +138,12 @@ func (c *Checker) Check(context.Context) {
 	c.Alarms.Report(alarm.Gateway, silent...)
 }
 
-// maxTimeOffset is the largest difference between the cluster's clock and the hosts' clocks that raises no alarm. The
-// cluster's clock provides the timestamps of Raft log entries.
-const maxTimeOffset = 4 * time.Second
-
 // timeAlarm returns an alarm if the hosts' clocks agree with each other but differ from the cluster's clock, which
 // provides the timestamps of Raft log entries.
 func (c *Checker) timeAlarm() []alarm.Alarm {
 	hosts, agreed := c.Cluster.HostsTime()
 	ahead := c.Node.LogTime().Std().Sub(hosts)
-	if !agreed || ahead.Abs() <= maxTimeOffset || !c.Failover.Serving() {
+	if !agreed || ahead.Abs() <= cluster.MaxTimeOffset || !c.Failover.Serving() {
 		return nil
 	}
 	text := "is %v behind the hosts' clocks"
