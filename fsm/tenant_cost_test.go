@@ -103,9 +103,13 @@ func newHostile(t testing.TB, scale int) *hostile {
 	}
 	h.do("", &fsm.Put{Record: &checkout.Provider{ID: "pay", Type: checkout.Webhook, Agent: "top.2", URL: "https://pay.example/{checkout}", Secret: "sealed"}})
 	h.line("", "set rate-table top.edited currency=USD agent=top")
+	h.line("", "set account top.movable type=client currency=USD agent=top.2")
 	for i := range 9990 / scale {
 		h.line("", "set account top.c%d type=client currency=USD agent=top.2 rate_table=top.3", i)
 		h.line("", "set phone 7%04d account=top.3 rate_table=top.3 max_contacts=32", i)
+		if i%10 == 9 {
+			h.line("", "set phone 7%04d account=top.movable rate_table=top.edited", i)
+		}
 		h.line("", "price top.edited 5%d:0.01/1/1", i)
 		if i%5 == 0 {
 			h.line("", "set user top.u%d role=portal account=top.3 email=a@example.com", i)
@@ -158,15 +162,21 @@ func (h *hostile) changeRates() {
 	h.do("reseller, rate table", &fsm.Delete{Entity: core.SubjectRateTable, ID: "top.new"})
 	h.line("reseller, many edits", "price top.edited 50:0.01/1/1")
 	h.importRates("reseller, classes", "top.3", nestedRates())
-	h.line("reseller, rate table in use", "set rate-table top.3 notice_days=365 agent=top.0")
+	h.line("reseller, rate table in use", "set rate-table top.3 notice_days=365")
 	h.line("reseller, notice period, rejected", "price top.3 %s:9/1/1", longCallee)
-	h.line("", "set rate-table top.3 notice_days=0 agent=top")
+	h.line("", "set rate-table top.3 notice_days=0")
 	h.do("reseller, origin group", &rates.SetRate{Table: "top.3", Row: rates.RateRow{Prefix: longCallee, Class: "g001", Origins: "33"}})
 }
 
 func (h *hostile) changeRecords() {
 	h.line("reseller, new account", "set account top.new type=client currency=USD agent=top.2 block_callee=%s allow_callee=%[1]s", listOf(250, "491%04d"))
-	h.line("reseller, move an account, rejected", "set account top.2 agent=top")
+	h.line("reseller, many customers, rejected", "set account top.2 is_agent=false")
+	for _, agent := range []string{"top.1", "top.2"} {
+		h.line("reseller, move an account", "set account top.movable agent=%s", agent)
+	}
+	for _, agent := range []string{"top.0", "top"} {
+		h.line("reseller, move a rate table", "set rate-table top.edited agent=%s", agent)
+	}
 	h.line("reseller, new phone", "set phone 799999 account=top.new voicemail_to=%s", listOf(32, "%040d@example.com"))
 	h.line("reseller, new gateway", "set mapping-gateway top.new account=top.new tech_prefix=2 addrs=%s", listOf(core.MaxAddrs, "10.0.0.%d"))
 	h.line("reseller, new user", "set user top.new role=portal account=top.new")

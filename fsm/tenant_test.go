@@ -69,3 +69,14 @@ func TestResellerEvictsOnlyItsOwnPayments(t *testing.T) {
 		t.Errorf("the oldest payment is %+v", first)
 	}
 }
+
+func TestResellerCannotMoveHeavilyUsedRecords(t *testing.T) {
+	p := withReseller(t)
+	p.applyAll(1000, "phone 2000# account=n0")
+	for account, want := range map[string]core.Code{"n0": core.Forbidden, "n1": core.OK} {
+		change := commands["set"](p, p.parse("set account "+account+" currency=EUR"))
+		if r := p.state.Permits(access.Author{Agent: "north"}, change); r.Code != want {
+			t.Errorf("%s: %s %s", account, r.Code, r.Detail)
+		}
+	}
+}

@@ -45,9 +45,9 @@ func TestCheck(t *testing.T) {
 		{"no data directory", dir + "/n1", dir + "/none", ":6: node.data_dir: " + dir + "/none does not exist"},
 		{"data directory of another node", dir + "/n1", other, `node.name: "n1", but the certificate`},
 		{"a file as data directory", dir + "/n1", hook, "is not a directory"},
-		{"address of another host", service, `ip = "192.0.2.254"`, ":15: address.ip: 192.0.2.254 is not an address of this host"},
-		{"hook that is not executable", service, "ip = \"192.0.2.254\"\nmove = \"hook\"\nhook = \"" + hook + `"`, ":17: address.hook: " + hook + " cannot be run: permission denied"},
-		{"interface that is not there", service, "ip = \"192.0.2.254\"\nmove = \"netlink\"\ninterface = \"eth77\"", ":17: address.interface: interface eth77 not found"},
+		{"address of another host", service, `ip = "192.0.2.254"`, ":16: address.ip: 192.0.2.254 is not an address of this host"},
+		{"hook that is not executable", service, "ip = \"192.0.2.254\"\nmove = \"hook\"\nhook = \"" + hook + `"`, ":18: address.hook: " + hook + " cannot be run: permission denied"},
+		{"interface that is not there", service, "ip = \"192.0.2.254\"\nmove = \"netlink\"\ninterface = \"eth77\"", ":18: address.interface: interface eth77 not found"},
 		{"api elsewhere", `listen = "127.0.0.44:`, `listen = "192.0.2.254:`, "http.listen: 192.0.2.254 is not an address of this host"},
 		{"certificate of sip", "[sip]", "[sip]\ncertificate = \"none.pem\"\nkey = \"none.key\"", "sip.certificate: open none.pem"},
 	} {

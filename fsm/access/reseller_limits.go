@@ -17,6 +17,10 @@ import (
 // memory on the nodes.
 const maxSettingBytes = 2048
 
+// maxRechecked limits how many records may use an account or rate table whose owner, currency or type a reseller changes.
+// Apply must check each of those records again.
+const maxRechecked = 1000
+
 // maxBranchRecords limits, for each kind of record, how many records a reseller and the accounts below it may have. At
 // the limit, the reseller cannot create more.
 var maxBranchRecords = map[core.SubjectKind]int{

@@ -271,6 +271,8 @@ func (s *State) settingBeyondAgent(a *ledger.Account, b *core.Update, old core.R
 			return "the reseller (setting agent) must be this reseller or one of its sub-resellers"
 		case f.Name == "agent" && len(s.env.ReferrersOf(core.Subject{Kind: core.SubjectAccount, ID: value})) >= maxCustomers:
 			return fmt.Sprintf("%q has reached the limit of %d customers", value, maxCustomers)
+		case (f.Name == "agent" || f.Name == "currency" || f.Name == "type") && len(s.env.ReferrersOf(about)) > maxRechecked:
+			return fmt.Sprintf("%s is used by more than %d records, so only the provider can change %s", about, maxRechecked, f.Name)
 		case f.Name == "channel" && value != a.ID && value != "":
 			return fmt.Sprintf("a reseller can send mail only through the channel %q, which the provider creates", a.ID)
 		case f.Name == "account" && !s.manages(a, about.Kind, value):
@@ -297,19 +299,9 @@ func (s *State) OutsideReferrer(t *rates.RateTable) string {
 	if t.Agent == "" {
 		return ""
 	}
-	inside := map[string]bool{} // by reseller, because thousands of customers can have the same reseller
 	return s.env.FirstReferrer(t.Subject(), func(by core.Subject) bool {
-		account := by.ID
-		if by.Kind == core.SubjectPhone { // AccountOf would copy each record
-			account = s.directory.FindPhone(by.ID).Account
-		} else if by.Kind != core.SubjectAccount {
-			account = s.AccountOf(by)
-		}
-		a := s.ledger.FindAccount(account)
-		if a != nil && !inside[a.Agent] {
-			inside[a.Agent] = s.ledger.InBranch(t.Agent, a.Agent)
-		}
-		return a == nil || !inside[a.Agent]
+		account := s.AccountOf(by)
+		return account == t.Agent || !s.ledger.InBranch(t.Agent, account)
 	})
 }
 
