@@ -1,6 +1,8 @@
 package chaos_test
 
 import (
+	"cmp"
+
 	"tandem/chaos/workload"
 	"tandem/fsm"
 	"tandem/fsm/calls"
@@ -13,7 +15,7 @@ import (
 
 // ring starts a call from the first customer at a node that is up.
 func (a *alone) ring(node core.NodeID, b *calls.StartCall) core.CallID {
-	b.Source, b.SourceVia, b.Caller, b.ServiceAddr = workload.Source(0), "udp", workload.Caller(0), "10.0.9."+string(node[1:])
+	b.Source, b.SourceVia, b.Caller, b.ServiceAddr = cmp.Or(b.Source, workload.Source(0)), "udp", workload.Caller(0), "10.0.9."+string(node[1:])
 	for i := range b.Call {
 		b.Call[i] = byte(a.dice.Uint32())
 	}
@@ -27,7 +29,8 @@ func (a *alone) referStep() {
 	c, epoch := a.someCall()
 	if a.dice.IntN(2) == 0 || c.Owner == "" {
 		c.Owner, epoch = a.serving(), 1
-		c.ID = a.ring(c.Owner, &calls.StartCall{Phone: "4410001", Callee: workload.Callee(0, a.dice.IntN(100))})
+		callee, pbx := workload.Callee(0, a.dice.IntN(100)), core.Addr{IP: workload.Source(0).IP, Port: 5080}
+		c.ID = a.ring(c.Owner, oneOf(a, &calls.StartCall{Phone: "4410001", Callee: callee}, &calls.StartCall{Source: pbx, Callee: "77" + callee}))
 		a.from(c.Owner, &calls.AnswerCall{Call: c.ID, Epoch: epoch})
 	}
 	b := &calls.ReferCall{Call: c.ID, Epoch: epoch, By: oneOf(a, calls.LegA, calls.LegA, calls.LegB), CSeq: a.dice.Uint32N(3)}

@@ -14,6 +14,7 @@ import (
 	"tandem/billing"
 	"tandem/chaos"
 	"tandem/chaos/workload"
+	"tandem/cluster/wire"
 	"tandem/fsm"
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
@@ -37,6 +38,7 @@ type alone struct {
 	index  uint64
 	at     core.Time
 	found  []string
+	log    [][]byte // the encoded entries
 
 	incarnations map[core.NodeID]uint64
 	seqs         map[core.NodeID]uint64
@@ -149,6 +151,7 @@ func (a *alone) apply(cmd core.Command) fsm.Result {
 		return fsm.Result{Code: core.Invalid}
 	}
 	a.index++
+	a.log = append(a.log, wire.AppendEntry(nil, int64(a.at), [][]byte{encoded}))
 	entry := fsm.Entry{At: a.at, Commands: []core.Command{cmd}}
 	applied, err := a.twin.Apply(a.index, entry)
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"tandem/billing"
+	"tandem/cluster/wire"
 	"tandem/fsm"
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
@@ -38,10 +39,10 @@ func (t *Twin) Apply(index uint64, e fsm.Entry) (fsm.Applied, error) {
 	if t.OnApply != nil {
 		t.OnApply(e, applied.Results)
 	}
-	if t.restored == nil {
-		return applied, nil
+	if err := errors.Join(encodable(applied.Results), encodable(applied.CDRs), encodable(applied.Transfers), encodable(applied.Changes)); err != nil || t.restored == nil {
+		return applied, err
 	}
-	if len(e.Commands) == 1 && leavesNothing(&e.Commands[0], &applied.Results[0]) {
+	if len(e.Commands) == 1 && e.Skip == nil && leavesNothing(&e.Commands[0], &applied.Results[0]) {
 		// Check that a rejected command changes nothing: the second state machine skips the command, so the two state
 		// hashes will differ if the command changed the first.
 		t.restored.Apply(index, fsm.Entry{At: e.At})
@@ -58,6 +59,20 @@ func (t *Twin) Apply(index uint64, e fsm.Entry) (fsm.Applied, error) {
 		return applied, fmt.Errorf("the transfers are %+v, but %+v after a restore", applied.Transfers, again.Transfers)
 	}
 	return applied, nil
+}
+
+// encodable returns an error if a field of a record exceeds its limit.
+func encodable[T any, P interface {
+	*T
+	core.Encodable
+}](records []T) error {
+	c := wire.Encoder(nil)
+	for i := range records {
+		if P(&records[i]).Fields(c); c.Err() != nil {
+			return fmt.Errorf("encode %T: %w", records[i], c.Err())
+		}
+	}
+	return nil
 }
 
 // leavesNothing reports whether a command was rejected and must have left the state unchanged. It returns false in the
@@ -79,7 +94,7 @@ func leavesNothing(cmd *core.Command, r *fsm.Result) bool {
 // returns an error if the restore fails. It also returns an error if the old or the new copy differs from the original
 // or breaks an invariant.
 func (t *Twin) Restore() error {
-	if err := t.compare(); err != nil {
+	if err := errors.Join(t.State.Overlong(), t.compare()); err != nil {
 		return err
 	}
 	view := t.State.Snapshot()

@@ -2,8 +2,10 @@ package cluster_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"iter"
 	"net"
 	"path/filepath"
 	"slices"
@@ -28,7 +30,8 @@ type counter struct {
 	seen map[string]map[uint64]bool // by node; assumes one incarnation per node
 }
 
-func (c *counter) Apply(_ uint64, _ int64, commands []cluster.Envelope) ([][]byte, error) {
+func (c *counter) Apply(entry cluster.Entry) ([][]byte, error) {
+	commands := entry.Commands
 	if c.seen == nil {
 		c.seen = map[string]map[uint64]bool{}
 	}
@@ -50,6 +53,10 @@ func (c *counter) Snapshot() (cluster.SnapshotWriter, error) { return nothing{},
 func (c *counter) Restore(io.Reader) error                   { return nil }
 func (c *counter) Verify(io.Reader) ([16]byte, error)        { return [16]byte{}, nil }
 func (c *counter) WantsTick() bool                           { return false }
+
+func (c *counter) Rebuild(io.Reader, iter.Seq2[cluster.Entry, error]) error {
+	return errors.ErrUnsupported
+}
 
 type nothing struct{}
 

@@ -57,6 +57,7 @@ type Cluster struct {
 	reader     *reader
 	pilot      *pilot
 	leadership *leadership
+	failures   *failures
 	reports    *reports
 	lease      *lease
 	detector   *detector
@@ -107,8 +108,6 @@ func Open(cfg Config) (*Cluster, error) {
 	c.lease = newLease(c)
 	c.detector = newDetector(c, c.lease)
 	c.disk = newDiskMonitor(cfg.Log, cfg.Disk, c.fatal)
-	c.replica = &replica{machine: cfg.Machine, clock: c.clock, machineTime: cfg.machineTime, fatal: c.fatal,
-		self: raft.ServerID(cfg.ID), member: c.becameMember, absent: c.lease.suspend, receive: c.receiving}
 	if err := c.inquire(empty); err != nil {
 		c.rpc.close(nil)
 		return nil, err
@@ -140,7 +139,7 @@ func (c *Cluster) assemble() {
 	c.sequencer = &sequencer{
 		raft: c.raft, raftEnd: c.raftEnd, clock: c.clock, median: c.median, startClock: c.startClock,
 		survey: c.pingAll, wantsTick: c.cfg.Machine.WantsTick,
-		hint: c.link.hint, wake: make(chan struct{}, 1),
+		paused: c.replica.paused, hint: c.link.hint, wake: make(chan struct{}, 1),
 	}
 	c.proposer = &proposer{
 		node: c.cfg.ID, incarnationID: c.Incarnation(), clock: c.clock, replica: c.replica, leader: c.leader,
@@ -150,7 +149,9 @@ func (c *Cluster) assemble() {
 	c.reader = &reader{ask: c.readIndex}
 	c.pilot = &pilot{c: c}
 	c.leadership = &leadership{c: c, requests: make(chan chan error)}
+	c.failures = &failures{c: c, exports: map[string]export{}}
 	// A node that has not joined yet needs these RPCs to join and to announce itself.
+	c.rpc.handle(stateName, NotJoined, c.failures.serve)
 	c.rpc.handle(pingName, NotJoined, c.servePing)
 	c.rpc.handle(whoisName, NotJoined, c.serveWhois)
 	c.rpc.handle(readmitName, NotJoined, c.serveReadmit)
@@ -182,8 +183,24 @@ func (c *Cluster) term() uint64 {
 	return c.raft.CurrentTerm()
 }
 
+// openReplica connects the state machine to this node.
+func (c *Cluster) openReplica(stable raft.StableStore) error {
+	r, err := newReplica(c.cfg.Machine, c.cfg.Log, stable, c.cfg.Snapshots)
+	if err != nil {
+		return err
+	}
+	r.self, r.clock, r.machineTime = raft.ServerID(c.cfg.ID), c.clock, c.cfg.machineTime
+	r.fatal, r.member, r.absent, r.receive = c.fatal, c.becameMember, c.lease.suspend, c.receiving
+	c.replica, c.snapshots = r, r.snapshots
+	return nil
+}
+
 // openRaft starts raft over the network and the stores.
 func (c *Cluster) openRaft(empty bool) error {
+	stable := stableMonitor{c.cfg.Stable, c.disk, c.cutOff}
+	if err := c.openReplica(stable); err != nil {
+		return err
+	}
 	cached, err := raft.NewLogCache(logCache, c.disk)
 	if err != nil {
 		return err
@@ -200,7 +217,7 @@ func (c *Cluster) openRaft(empty bool) error {
 			Stream:  raftStream{&raftListener{Listener: l, addr: advertised(c.cfg.Advertise), conns: map[*raftConn]bool{}}, c.cfg.Network},
 			MaxPool: connPool, MaxRPCsInFlight: 1, Timeout: raftTimeout, Logger: logger, ServerAddressProvider: peerAddresses{c},
 		}),
-		disk: c.disk, gate: held, self: raft.ServerID(c.cfg.ID), addr: raft.ServerAddress(c.cfg.Advertise),
+		disk: c.disk, gate: held, skips: c.replica.skips, self: raft.ServerID(c.cfg.ID), addr: raft.ServerAddress(c.cfg.Advertise),
 		voters: c.servers, term: c.term, hinted: map[string]*commitHint{}, requests: make(chan raft.RPC, 1),
 	}
 	rc := raft.DefaultConfig()
@@ -214,8 +231,7 @@ func (c *Cluster) openRaft(empty bool) error {
 	rc.SnapshotThreshold, rc.TrailingLogs = c.cfg.Timing.SnapshotEntries, c.cfg.Timing.TrailingLogs
 	rc.SnapshotInterval = snapshotCheck
 	rc.Logger = logger
-	c.snapshots = &verifier{SnapshotStore: c.cfg.Snapshots, machine: c.cfg.Machine, wanted: make(chan struct{}, 1)}
-	c.raft, err = raft.NewRaft(rc, c.replica, cached, stableMonitor{c.cfg.Stable, c.disk, c.cutOff}, c.snapshots, c.link)
+	c.raft, err = raft.NewRaft(rc, c.replica, cached, stable, c.snapshots, c.link)
 	if err != nil {
 		c.link.gate.Close()
 		return errors.Join(fmt.Errorf("start raft: %w", err), c.link.Close())
@@ -246,7 +262,7 @@ func (c *Cluster) Run(ctx context.Context) error {
 	c.rpc.start(c.rpcListen)
 	var all sync.WaitGroup
 	for _, loop := range []func(context.Context){
-		c.proposer.run, c.sequencer.run, c.watchLeader, c.runPings, c.runMembership, c.lease.run, c.renewSnapshots,
+		c.proposer.run, c.sequencer.run, c.watchLeader, c.runPings, c.runMembership, c.lease.run, c.renewSnapshots, c.failures.run,
 	} {
 		all.Go(func() { loop(work) })
 	}

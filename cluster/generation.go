@@ -119,6 +119,8 @@ type Recovery struct {
 	// from the stores: the newest snapshot and all log entries after it. Some of those entries may never have been
 	// acknowledged.
 	Backup io.Reader
+	// Skip lists steps of log entries that an operator wants to leave out.
+	Skip []Skip
 	// Again allows Recover to run on stores that already belong to the new generation. Set it to retry a recovery that
 	// may have been interrupted after it changed the stores, but before the caller recorded the new generation.
 	Again  bool
@@ -146,9 +148,15 @@ func Recover(r Recovery) (index uint64, err error) {
 	if r.Logger == nil {
 		r.Logger = slog.New(slog.DiscardHandler)
 	}
+	fsm, err := newReplica(r.Machine, r.Log, r.Stable, r.Snapshots)
+	if err != nil {
+		return 0, err
+	}
+	fsm.skips.promised = Failure{} // the promise was made to the old generation
 	if err := r.begin(); err != nil {
 		return 0, err
 	}
+	fsm.skips.override(r.Skip)
 	_, trans := raft.NewInmemTransport(raft.ServerAddress(r.Advertise)) // used only to encode addresses
 	self := raft.Configuration{Servers: []raft.Server{
 		{Suffrage: raft.Voter, ID: raft.ServerID(r.ID), Address: raft.ServerAddress(r.Advertise)}}}
@@ -159,17 +167,17 @@ func Recover(r Recovery) (index uint64, err error) {
 	}
 	rc := raft.DefaultConfig()
 	rc.LocalID, rc.Logger = raft.ServerID(r.ID), newRaftLogger(r.Logger)
-	fsm := &replica{machine: r.Machine, clock: &logClock{}, fatal: func(error) {}, member: func() {}, absent: func(bool) {},
-		receive: func(in io.Reader) (io.Reader, func()) { return in, func() {} }}
-	snapshots := &verifier{SnapshotStore: r.Snapshots, machine: r.Machine}
-	if err := raft.RecoverCluster(rc, fsm, r.Log, r.Stable, snapshots, trans, self); err != nil {
+	if err := raft.RecoverCluster(rc, fsm, r.Log, r.Stable, fsm.snapshots, trans, self); err != nil {
+		if f := fsm.paused(); f != nil {
+			return 0, f // Raft does not wrap it
+		}
 		return 0, fmt.Errorf("recover: %w", err)
 	}
 	list, err := r.Snapshots.List()
 	if err != nil || len(list) == 0 {
 		return 0, errors.Join(errors.New("recovered state not found"), err)
 	}
-	return list[0].Index, r.Stable.Set([]byte(keyRecovery), nil)
+	return list[0].Index, errors.Join(r.Stable.Set([]byte(keySkips), nil), r.Stable.Set([]byte(keyRecovery), nil))
 }
 
 // begin checks the Raft stores and marks them as belonging to the new cluster generation. From then on, no node can

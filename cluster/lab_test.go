@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"iter"
 	"log/slog"
 	"net/netip"
 	"os"
@@ -29,6 +30,7 @@ type ledger struct {
 	state  ledgerState
 	checks []cluster.Checkpoint
 	broken []byte // a body that cannot be decoded
+	buggy  bool   // the command poison fails after it has changed the state
 	tick   bool
 	sizes  []int                      // commands in each entry
 	verify func(hash *[16]byte) error // interferes with Verify; may be nil
@@ -45,7 +47,8 @@ type ledgerState struct {
 	Hash   [32]byte
 }
 
-func (l *ledger) Apply(index uint64, at int64, commands []cluster.Envelope) ([][]byte, error) {
+func (l *ledger) Apply(entry cluster.Entry) ([][]byte, error) {
+	index, at, commands := entry.Index, entry.At, entry.Commands
 	if slow := l.slow.Load(); slow > 0 {
 		time.Sleep(time.Duration(slow))
 	}
@@ -54,18 +57,25 @@ func (l *ledger) Apply(index uint64, at int64, commands []cluster.Envelope) ([][
 	l.state.At = append(l.state.At, at)
 	l.sizes = append(l.sizes, len(commands))
 	var out [][]byte
-	for _, c := range commands {
+	for i, c := range commands {
 		if l.broken != nil && bytes.Equal(l.broken, c.Body) {
 			return nil, errors.New("cannot decode this")
 		}
 		key := fmt.Sprintf("%s/%d/%d", c.Node, c.Incarnation, c.Seq)
 		place, seen := l.state.Seen[key]
+		if slices.Contains(entry.Skip, fmt.Sprint(i)) {
+			out = append(out, make([]byte, 8)) // position 0
+			continue
+		}
 		if at > c.Deadline && !seen {
 			out = append(out, nil) // rejected, as in package fsm
 			continue
 		}
 		if !seen {
 			l.state.Bodies = append(l.state.Bodies, c.Body)
+			if l.buggy && string(c.Body) == poison {
+				return nil, &cluster.Failure{Step: fmt.Sprint(i), Text: poison}
+			}
 			place = uint64(len(l.state.Bodies))
 			if l.state.Seen == nil {
 				l.state.Seen = map[string]uint64{}
@@ -88,6 +98,27 @@ func (l *ledger) Apply(index uint64, at int64, commands []cluster.Envelope) ([][
 		l.checks = append([]cluster.Checkpoint{k}, l.checks...)
 	}
 	return out, nil
+}
+
+func (l *ledger) Rebuild(snapshot io.Reader, entries iter.Seq2[cluster.Entry, error]) error {
+	var fresh ledger
+	if snapshot != nil {
+		if err := fresh.Restore(snapshot); err != nil {
+			return err
+		}
+	}
+	for e, err := range entries {
+		if err == nil {
+			_, err = fresh.Apply(e)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.state = fresh.state
+	return nil
 }
 
 func (l *ledger) Snapshot() (cluster.SnapshotWriter, error) {
@@ -180,6 +211,7 @@ type labNode struct {
 	stable        *brittle // wraps the stable store, to inject failures
 	spoiled       []string // snapshots that cannot be read
 	snapshots     *damaged
+	buggy         bool // see ledger.buggy
 	refusals      int
 	lease         *leaseLab              // set if the cluster uses leases
 	probe         func(node string) bool // Config.Probe for later incarnations
@@ -236,7 +268,7 @@ func (l *lab) start(n *labNode) {
 	l.t.Helper()
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.m, n.incarnationID, n.volume = &ledger{}, n.host.Start(), n.disk.Open()
+	n.m, n.incarnationID, n.volume = &ledger{buggy: n.buggy}, n.host.Start(), n.disk.Open()
 	cfg := n.cfg
 	cfg.Network, cfg.Machine, cfg.Checkpoints, cfg.Wall = labNetwork{network(n.incarnationID), l, n}, n.m, n.m.checkpoints, n.host.Wall
 	use(n.volume, &cfg)

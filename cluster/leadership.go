@@ -52,7 +52,7 @@ func (c *Cluster) handicap() handicap {
 	switch {
 	case c.stopping.Load():
 		return stopping
-	case c.diverged.Load():
+	case c.diverged.Load() || c.failures.alone.Load():
 		return wrongState
 	case c.leadership.unstable.Load():
 		return unstable

@@ -2,16 +2,19 @@ package cluster
 
 import (
 	"io"
+	"iter"
 	"time"
 )
 
 // Machine is the replicated state machine. Its methods are called from one goroutine at a time, with two exceptions: a
 // SnapshotWriter runs concurrently with Apply, and Verify and WantsTick may be called from any goroutine.
 type Machine interface {
-	// Apply executes the commands of one entry and returns one result per command. The second argument is the entry's
-	// log time, in microseconds since 1970. An entry without commands is a tick, which only advances log time. An error
-	// means that the entry cannot be decoded, and stops the replica.
-	Apply(index uint64, at int64, commands []Envelope) ([][]byte, error)
+	// Apply executes the commands of one entry and returns one result per command. A [*Failure] pauses the replica, and
+	// is followed by a call of Rebuild. Any other error means that the entry cannot be decoded, and stops the node.
+	Apply(e Entry) ([][]byte, error)
+	// Rebuild replaces the state with the result of a snapshot and the entries after it. A nil snapshot stands for the
+	// empty state. The entries have been applied before, so their outputs must not be repeated.
+	Rebuild(snapshot io.Reader, entries iter.Seq2[Entry, error]) error
 	// Snapshot returns a consistent view of the state. It must return within microseconds, because it blocks Apply.
 	Snapshot() (SnapshotWriter, error)
 	// Restore replaces the whole state.
@@ -21,6 +24,14 @@ type Machine interface {
 	Verify(r io.Reader) (hash [16]byte, err error)
 	// WantsTick reports whether the state has any pending deadline.
 	WantsTick() bool
+}
+
+// Entry is a committed log entry. An entry without commands is a tick, which only advances log time.
+type Entry struct {
+	Index    uint64
+	At       int64 // log time, in microseconds since 1970
+	Commands []Envelope
+	Skip     []string // the steps that must be left out; see [Failure.Step]
 }
 
 // Envelope is a command as it is stored in the log. This package fills in the sender and the timing, and never reads

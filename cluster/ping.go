@@ -45,6 +45,7 @@ type pong struct {
 	Leads    bool
 	Voters   uint64 // version of the list of voters that the node enforces
 	Handicap handicap
+	Failure  Failure // why the node has paused; zero if it has not
 }
 
 func (p *pong) code(c *wire.Codec) {
@@ -70,6 +71,7 @@ func (p *pong) code(c *wire.Codec) {
 	c.Bool(&p.Leads)
 	c.Uint(&p.Voters)
 	wire.Enum(c, &p.Handicap, stopping)
+	p.Failure.code(c)
 }
 
 // report is a node's latest response to a ping.
@@ -128,9 +130,12 @@ func (c *Cluster) pong() pong {
 	p := pong{
 		Synchronised: synchronised, Waited: c.clock.age() >= clockWait,
 		ID: c.cfg.ID, Wall: wall.UnixMicro(), LogTime: at, Live: live,
-		Term: c.raft.CurrentTerm(), Commit: c.raft.CommitIndex(), Applied: c.replica.index(),
+		Term: c.raft.CurrentTerm(), Applied: c.replica.index(), Commit: c.raft.CommitIndex(),
 		Last: c.raft.LastIndex(), Stalled: c.disk.stalled(), Snapshot: c.snapshots.index(),
 		Witness: c.cfg.Witness, Build: c.cfg.Build, Voters: c.lease.version(), Handicap: c.handicap(),
+	}
+	if f := c.replica.paused(); f != nil {
+		p.Failure = *f
 	}
 	heard, _, _ := c.lease.reach()
 	p.Reach = uint64(heard)
@@ -160,7 +165,7 @@ func (c *Cluster) runPings(ctx context.Context) {
 		hangs := c.watchDisk()
 		c.leader.ask()
 		pause := pingEvery
-		if heard, up, _ := c.lease.reach(); heard < up || hangs {
+		if heard, up, _ := c.lease.reach(); heard < up || hangs || c.replica.paused() != nil {
 			pause = shortPings
 		}
 		if _, live := c.clock.now(); !live {

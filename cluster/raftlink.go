@@ -127,6 +127,7 @@ type raftLink struct {
 	*raft.NetworkTransport
 	disk  *diskMonitor
 	gate  *gate.Gate
+	skips *skipList
 	beats voting.Heartbeats
 	// requests has capacity 1, so that a heartbeat can wait there while Raft's main loop is busy.
 	requests chan raft.RPC
@@ -194,6 +195,7 @@ func (l *raftLink) send(id raft.ServerID, target raft.ServerAddress, args *raft.
 		// A follower would also commit its entries beyond this request, which may stem from a former leader.
 		args.LeaderCommitIndex = min(args.LeaderCommitIndex, args.PrevLogEntry+uint64(len(args.Entries)))
 		l.promise(id, args)
+		l.skips.attach(args.Entries)
 		return l.replicate(id, target, args, resp)
 	}
 	number := l.beats.Number()

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"iter"
 	"strings"
 
 	"github.com/hashicorp/raft"
@@ -15,6 +16,7 @@ type Remains struct {
 	Log       raft.LogStore
 	Stable    raft.StableStore
 	Snapshots raft.SnapshotStore
+	Skip      []Skip // see [Recovery.Skip]
 }
 
 // Replay restores a node's newest snapshot into the state machine m, and applies the log entries that follow it. The
@@ -42,23 +44,30 @@ func Replay(r Remains, m Machine) error {
 	if last > index && first > index+1 {
 		return fmt.Errorf("entries %d to %d are missing", index+1, first-1)
 	}
-	for i := index + 1; i <= last; i++ {
-		var l raft.Log
-		if err := r.Log.GetLog(i, &l); err != nil {
-			return fmt.Errorf("entry %d: %w", i, err)
+	for e, err := range r.Entries(index+1, last) {
+		if err != nil {
+			return err
 		}
-		if l.Type != raft.LogCommand {
-			continue
-		}
-		at, commands, err := decodeEntry(l.Data)
-		if err == nil {
-			_, err = m.Apply(i, at, commands)
+		_, err := m.Apply(e)
+		if f, ok := errors.AsType[*Failure](err); ok {
+			f.Index = e.Index
+			return f
 		}
 		if err != nil {
-			return fmt.Errorf("entry %d: %w", i, err)
+			return fmt.Errorf("entry %d: %w", e.Index, err)
 		}
 	}
 	return nil
+}
+
+// Entries returns the state machine's entries in a range of the log. An error ends the sequence.
+func (r Remains) Entries(first, last uint64) iter.Seq2[Entry, error] {
+	skips, err := loadSkips(r.Stable, r.Log)
+	if err != nil {
+		return func(yield func(Entry, error) bool) { yield(Entry{}, err) }
+	}
+	skips.override(r.Skip)
+	return skips.entries(first, last)
 }
 
 // replaySnapshot restores the newest snapshot into the state machine and returns its index, or 0 if there is no

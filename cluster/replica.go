@@ -3,9 +3,12 @@ package cluster
 import (
 	"container/heap"
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 )
@@ -21,6 +24,17 @@ type replica struct {
 	member      func()                                      // called when a committed configuration names this node
 	absent      func(bool)                                  // called before and after the whole state is replaced
 	receive     func(io.Reader) (in io.Reader, done func()) // wraps a snapshot that is being restored
+	snapshots   *verifier
+	skips       *skipList
+	inherited   raft.Log // the last log entry when the process started
+
+	failure  atomic.Pointer[Failure] // see paused
+	received atomic.Uint64           // index of the newest entry that Raft has delivered
+
+	// turn has capacity 1, and is filled by the goroutine that uses the state machine. It guards the two fields below.
+	turn     chan struct{}
+	deferred map[uint64]chan applied // see applied.later
+	restored uint64                  // index of the state that was last loaded
 
 	mu      sync.Mutex // guards the fields below; never held while the state machine runs
 	applied uint64     // index of the newest applied command or configuration
@@ -32,77 +46,103 @@ type replica struct {
 type applied struct {
 	results [][]byte
 	err     error
+	later   <-chan applied // if the replica is paused, it delivers the result when it resumes
 }
 
-var (
-	_ raft.BatchingFSM        = (*replica)(nil)
-	_ raft.ConfigurationStore = (*replica)(nil)
-)
+// newReplica returns a replica whose callbacks do nothing.
+func newReplica(m Machine, log raft.LogStore, stable raft.StableStore, snapshots raft.SnapshotStore) (*replica, error) {
+	skips, err := loadSkips(stable, log)
+	if err != nil {
+		return nil, err
+	}
+	r := &replica{
+		machine: m, clock: &logClock{}, skips: skips, turn: make(chan struct{}, 1), deferred: map[uint64]chan applied{},
+		snapshots: &verifier{SnapshotStore: snapshots, machine: m, wanted: make(chan struct{}, 1)},
+		fatal:     func(error) {}, member: func() {}, absent: func(bool) {},
+		receive: func(in io.Reader) (io.Reader, func()) { return in, func() {} },
+	}
+	last, err := log.LastIndex()
+	if err == nil && last > 0 {
+		err = log.GetLog(last, &r.inherited)
+	}
+	return r, err
+}
+
+// take waits for the turn to use the state machine.
+func (r *replica) take() (release func()) {
+	r.turn <- struct{}{}
+	return func() { <-r.turn }
+}
+
+var _ raft.BatchingFSM = (*replica)(nil)
 
 // Apply implements raft.FSM; raft calls ApplyBatch instead.
 func (r *replica) Apply(l *raft.Log) any { return r.ApplyBatch([]*raft.Log{l})[0] }
 
 // ApplyBatch implements raft.BatchingFSM.
 func (r *replica) ApplyBatch(logs []*raft.Log) []any {
+	defer r.take()()
 	out := make([]any, len(logs))
 	for i, l := range logs {
-		switch l.Type {
-		case raft.LogCommand:
-			out[i] = r.applyOne(l)
-		case raft.LogConfiguration:
-			r.StoreConfiguration(l.Index, raft.DecodeConfiguration(l.Data))
-		}
+		out[i] = r.receiveEntry(l)
 	}
 	return out
 }
 
-// applyOne applies one entry of commands. After a failure it applies no further entries, because a replica that skips
-// an entry would diverge.
-func (r *replica) applyOne(l *raft.Log) applied {
+// applyEntry applies one entry. The result's error is errPaused if the replica has paused at this entry.
+func (r *replica) applyEntry(l *raft.Log) applied {
 	r.mu.Lock()
-	failed := r.failed
+	failed, index := r.failed, r.applied
 	r.mu.Unlock()
-	if failed != nil {
+	if l.Type == raft.LogConfiguration &&
+		slices.ContainsFunc(raft.DecodeConfiguration(l.Data).Servers, func(s raft.Server) bool { return s.ID == r.self }) {
+		r.member()
+	}
+	e, ok, err := r.skips.entry(l)
+	switch {
+	case failed != nil:
 		return applied{err: failed}
+	case err != nil:
+		return r.stop(l.Index, err)
+	case l.Index <= index:
+		return applied{err: errors.New("the entry is part of a state that another node has sent")}
+	case !ok:
+		r.advance(l.Index)
+		return applied{}
 	}
-	at, commands, err := decodeEntry(l.Data)
-	var results [][]byte
-	if err == nil {
-		results, err = r.machine.Apply(l.Index, at, commands)
+	if f, promised := r.skips.pending(e.Index, len(e.Skip)); promised {
+		r.failure.Store(new(f))
+		return applied{err: errPaused}
 	}
-	if err == nil && len(results) != len(commands) {
-		err = fmt.Errorf("%d results for %d commands", len(results), len(commands))
+	results, err := r.machine.Apply(e)
+	if f, ok := errors.AsType[*Failure](err); ok {
+		if err = r.pause(l, *f, len(e.Skip)); err == nil {
+			return applied{err: errPaused}
+		}
+	}
+	if err == nil && len(results) != len(e.Commands) {
+		err = fmt.Errorf("%d results for %d commands", len(results), len(e.Commands))
 	}
 	if err != nil {
-		err = fmt.Errorf("entry %d cannot be applied, replica stops: %w", l.Index, err)
-		r.mu.Lock()
-		r.failed = err
-		r.mu.Unlock()
-		r.fatal(err)
-		return applied{err: err}
+		return r.stop(l.Index, err)
 	}
 	if r.machineTime != nil {
 		reached, _ := r.machineTime()
-		at = max(at, reached)
+		e.At = max(e.At, reached)
 	}
-	r.clock.applied(at)
+	r.clock.applied(e.At)
 	r.advance(l.Index)
 	return applied{results: results}
 }
 
-// StoreConfiguration implements raft.ConfigurationStore.
-func (r *replica) StoreConfiguration(index uint64, cfg raft.Configuration) {
-	for _, s := range cfg.Servers {
-		if s.ID == r.self {
-			r.member()
-		}
-	}
+// stop ends the node at an entry that it can neither apply nor undo.
+func (r *replica) stop(index uint64, err error) applied {
+	err = fmt.Errorf("entry %d cannot be applied, replica stops: %w", index, err)
 	r.mu.Lock()
-	failed := r.failed
+	r.failed = err
 	r.mu.Unlock()
-	if failed == nil {
-		r.advance(index)
-	}
+	r.fatal(err)
+	return applied{err: err}
 }
 
 // advance publishes a new applied index and wakes its waiters.
@@ -160,6 +200,15 @@ const (
 
 // Snapshot implements raft.FSM. It is called on the goroutine that applies entries.
 func (r *replica) Snapshot() (raft.FSMSnapshot, error) {
+	defer r.take()()
+	if f := r.paused(); f != nil { // Raft would take the snapshot to include all entries that it has delivered
+		return nil, f
+	}
+	return r.view()
+}
+
+// view returns a consistent view of the state. The caller must hold the turn.
+func (r *replica) view() (*snapshot, error) {
 	r.mu.Lock()
 	failed, index := r.failed, r.applied
 	r.mu.Unlock()
@@ -175,6 +224,7 @@ func (r *replica) Snapshot() (raft.FSMSnapshot, error) {
 
 // Restore implements raft.FSM.
 func (r *replica) Restore(rc io.ReadCloser) error {
+	defer r.take()()
 	r.absent(true)
 	defer r.absent(false)
 	in, done := r.receive(rc)
@@ -183,9 +233,21 @@ func (r *replica) Restore(rc io.ReadCloser) error {
 	if err != nil {
 		return err
 	}
+	if head.Index >= r.index() { // a state that another node has sent may be newer
+		if err := r.load(head, in); err != nil {
+			return err
+		}
+	}
+	r.unpause()
+	return nil
+}
+
+// load replaces the state. The caller must hold the turn.
+func (r *replica) load(head BackupHead, in io.Reader) error {
 	if err := r.machine.Restore(in); err != nil {
 		return fmt.Errorf("restore snapshot: %w", err)
 	}
+	r.restored = head.Index
 	r.clock.applied(head.At)
 	r.advance(head.Index)
 	return nil
@@ -200,15 +262,19 @@ type snapshot struct {
 // Persist implements raft.FSMSnapshot. Raft closes the sink afterwards, which verifies the snapshot.
 func (s *snapshot) Persist(sink raft.SnapshotSink) error {
 	sink.(*verifiedSink).source = s // Raft's snapshot store is always a verifier
-	_, err := sink.Write(s.head.Bytes())
-	if err == nil {
-		_, err = s.view.WriteTo(sink)
-	}
-	if err != nil {
+	if err := s.write(sink); err != nil {
 		_ = sink.Cancel() // the first error is more informative
 		return fmt.Errorf("write snapshot: %w", err)
 	}
 	return nil
+}
+
+func (s *snapshot) write(w io.Writer) error {
+	_, err := w.Write(s.head.Bytes())
+	if err == nil {
+		_, err = s.view.WriteTo(w)
+	}
+	return err
 }
 
 // Release implements raft.FSMSnapshot.

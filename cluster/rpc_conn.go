@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"tandem/chaos/contain"
 	"tandem/cluster/wire"
 )
 
@@ -328,7 +329,10 @@ func (r *rpc) answer(ctx context.Context, from string, m message) *message {
 		r.served.Add(1)
 		ctx, cancel := context.WithTimeout(ctx, min(max(m.timeout, 0), callTimeout))
 		defer cancel()
-		body, err = h.do(ctx, from, m.body)
+		err = contain.Try(r.log, m.name, func() (err error) {
+			body, err = h.do(ctx, from, m.body)
+			return err
+		})
 	}
 	if err == nil && len(body) > MaxMessage {
 		err = fmt.Errorf("answer of %d bytes, at most %d", len(body), MaxMessage)

@@ -41,6 +41,7 @@ type sequencer struct {
 	startClock func()                // starts log time when this node becomes the leader
 	survey     func(context.Context) // asks the members for their clocks
 	wantsTick  func() bool
+	paused     func() *Failure
 	hint       func(origins []string, entry committed, next time.Duration)
 	wake       chan struct{}
 
@@ -90,7 +91,7 @@ func (s *sequencer) add(reqs []request, done func([]outcome)) error {
 	now := time.Now()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.leading {
+	if !s.leading || s.paused() != nil {
 		return ErrNoLeader
 	}
 	if s.queue.Len()+len(reqs) > maxQueued {
@@ -213,6 +214,9 @@ func (s *sequencer) nextEntry(now time.Time) (entry []queue.Item[pending], wait 
 	if !s.ready || s.held || s.flying >= maxEntries {
 		return nil, time.Hour
 	}
+	if s.paused() != nil {
+		return nil, retryPause
+	}
 	n := s.queue.Len()
 	if n == 0 {
 		idle := tickEvery - now.Sub(s.last)
@@ -272,6 +276,13 @@ func (s *sequencer) answerOf(f raft.ApplyFuture, n int) ([]outcome, error) {
 	err := s.raftEnd.await(f)
 	if err == nil {
 		a, ok := f.Response().(applied)
+		if a.later != nil {
+			select {
+			case a = <-a.later:
+			case <-s.raftEnd:
+				a.err = ErrClosed
+			}
+		}
 		switch {
 		case !ok:
 			err = errors.New("entry without a response")

@@ -29,6 +29,7 @@ type Status struct {
 	Elections     []Election    // since this process started, newest first; must not be changed
 	// BadSnapshot wraps [ErrBadSnapshot] if the latest snapshot was discarded. It is nil after a good snapshot.
 	BadSnapshot error
+	Paused      error // see [Cluster.Paused]
 }
 
 // Member is the status of a node as reported by the gossip protocol.
@@ -71,7 +72,7 @@ func (c *Cluster) Status() Status {
 		State: c.raft.State().String(), Leader: info.id, Term: c.raft.CurrentTerm(),
 		Commit: c.raft.CommitIndex(), Applied: c.replica.index(), LastLog: c.raft.LastIndex(),
 		Snapshot: c.snapshots.index(), DiskStalled: c.disk.stalled(), DiskFull: c.disk.full.Load(), Elections: c.leader.elections(),
-		BadSnapshot: c.snapshots.err(), CommitStalled: c.CommitStalled(),
+		BadSnapshot: c.snapshots.err(), CommitStalled: c.CommitStalled(), Paused: c.Paused(),
 	}
 	for _, m := range c.gossip.all() {
 		s.Members = append(s.Members, Member{ID: m.id, Addr: m.addr, Alive: m.alive, Since: m.since})

@@ -38,13 +38,10 @@ const (
 // keyLifetime is how long the idempotency key of an administrative command is remembered (RULES.md, rule 4).
 const keyLifetime = 24 * time.Hour
 
-// command applies one command. If the command was already applied, it returns the original result.
-func (s *State) command(cmd *core.Command) Result {
+// command passes a new command to apply. If the command was already applied, it returns the original result.
+func (s *State) command(cmd *core.Command, apply func(*core.Command) Result) Result {
 	if why := s.forbidden(cmd); why != "" {
 		return s.stamp(calls.ResultOf(core.Reject(core.Conflict, why)))
-	}
-	if up, ok := cmd.Body.(*members.NodeUp); ok {
-		return s.stamp(calls.ResultOf(s.fencing(up.Node, func() core.Outcome { return s.Members.NodeUp(s.tx, up) })))
 	}
 	first, verdict := s.admit(cmd)
 	switch verdict {
@@ -53,9 +50,9 @@ func (s *State) command(cmd *core.Command) Result {
 	case refused:
 		return s.stamp(first)
 	case unnumbered:
-		return s.stamp(s.keyed(cmd))
+		return s.stamp(apply(cmd))
 	}
-	r := s.stamp(s.keyed(cmd))
+	r := s.stamp(apply(cmd))
 	s.results.Put(resultKey{cmd.Origin.Node, cmd.Origin.Seq}, r)
 	return r
 }
@@ -87,7 +84,7 @@ const (
 // and a call can end only once (RULES.md, rules 1 and 4).
 func (s *State) admit(cmd *core.Command) (Result, verdict) {
 	o := &cmd.Origin
-	if o.Node == "" || o.Seq == 0 {
+	if _, up := cmd.Body.(*members.NodeUp); up || o.Node == "" || o.Seq == 0 {
 		return Result{}, unnumbered
 	}
 	end, ok := cmd.Body.(*calls.EndCall)
@@ -215,6 +212,8 @@ func (s *State) body(cmd *core.Command) Result {
 		return calls.ResultOf(s.Directory.BindGateway(s.tx, cmd, b))
 	case *directory.Registered:
 		return calls.ResultOf(s.Directory.Registered(s.tx, cmd, b))
+	case *members.NodeUp:
+		return calls.ResultOf(s.fencing(b.Node, func() core.Outcome { return s.Members.NodeUp(s.tx, b) }))
 	case *members.NodeDown:
 		return calls.ResultOf(s.fencing(b.Node, func() core.Outcome { return s.Members.NodeDown(s.tx, b) }))
 	case *members.ChangeVoters:

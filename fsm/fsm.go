@@ -37,6 +37,9 @@ type Features struct {
 	Level uint16
 	// Since overrides [core.Kind.Level]. It holds the feature level that each kind of command requires.
 	Since map[core.Kind]uint16
+	// Bug, if not nil, is called at the start of each command and before each change of a record, and may panic. The
+	// command is nil unless one is being carried out.
+	Bug func(index uint64, step core.Step, cmd *core.Command)
 }
 
 // Newest returns the newest supported feature level.
@@ -49,6 +52,7 @@ func (f Features) Requires(k core.Kind) uint16 { return cmp.Or(f.Since[k], k.Lev
 type Entry struct {
 	At       core.Time
 	Commands []core.Command
+	Skip     []string // the steps that have panicked on all replicas and are left out; see [core.Step]
 }
 
 // Applied holds the output of applying one log entry.

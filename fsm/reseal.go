@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"bytes"
 	"slices"
 
 	"tandem/cluster/wire"
@@ -82,9 +81,19 @@ func (s *State) reseal(b *Reseal) Result {
 }
 
 func (s *State) resealOne(r *Resealed) (done bool) {
-	swap := func(v *string) {
-		if r.Old != "" && *v == r.Old {
-			*v, done = r.New, true
+	fits := func(record core.Encodable) bool { // the limit of a secret depends on its record
+		c := wire.Encoder(nil)
+		record.Fields(c)
+		return c.Err() == nil
+	}
+	swap := func(record core.Encodable, v *string) {
+		if r.Old == "" || *v != r.Old {
+			return
+		}
+		if *v = r.New; fits(record) {
+			done = true
+		} else {
+			*v = r.Old
 		}
 	}
 	switch r.Keeper {
@@ -92,23 +101,26 @@ func (s *State) resealOne(r *Resealed) (done bool) {
 		if p := s.Directory.EditPhone(s.tx, r.ID); p != nil {
 			p.Secrets = slices.Clone(p.Secrets) // copy first, because snapshots share the slice
 			for i := range p.Secrets {
-				if k := &p.Secrets[i]; bytes.Equal(k.HA1, []byte(r.Old)) {
-					k.HA1, done = []byte(r.New), true
+				if k := &p.Secrets[i]; string(k.HA1) == r.Old {
+					k.HA1 = []byte(r.New)
+					if done = fits(p); !done {
+						k.HA1 = []byte(r.Old)
+					}
 				}
 			}
 		}
 	case KeeperMapping:
 		if g := s.Directory.EditMappingGateway(s.tx, r.ID); g != nil {
-			swap(&g.Access.SHA256)
-			swap(&g.Access.MD5)
-			swap(&g.Access.Password)
+			swap(g, &g.Access.SHA256)
+			swap(g, &g.Access.MD5)
+			swap(g, &g.Access.Password)
 		}
 	case KeeperRecord:
 		if records := s.env.Store(r.Entity); records != nil {
 			if record, ok := records.Edit(s.tx, r.ID).(core.SecretRecord); ok {
 				_, secrets := core.SecretsOf(record)
 				for _, secret := range secrets {
-					swap(secret)
+					swap(record.(core.Encodable), secret)
 				}
 			}
 		}
@@ -116,11 +128,11 @@ func (s *State) resealOne(r *Resealed) (done bool) {
 		done = s.Voicemail.Reseal(s.tx, r.ID, r.Old, r.New)
 	case KeeperUser:
 		if u := s.Access.EditUser(s.tx, r.ID); u != nil {
-			swap(&u.TOTP)
+			swap(u, &u.TOTP)
 		}
 	case KeeperRouting:
 		if g := s.Directory.EditRoutingGateway(s.tx, r.ID); g != nil {
-			swap(&g.Login.Password)
+			swap(g, &g.Login.Password)
 		}
 	}
 	return done

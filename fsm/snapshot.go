@@ -39,7 +39,7 @@ func (v *View) Release() { v.tables.Release() }
 func (v *View) WriteTo(w io.Writer) (int64, error) {
 	counted := &countingWriter{w: w}
 	frames := wire.NewWriter(counted)
-	c := wire.Encoder(nil)
+	c := wire.ClippingEncoder(nil)
 	c.Uint(&v.index)
 	head := v.head
 	head.Fields(c)

@@ -73,6 +73,9 @@ type State struct {
 	comparing   bool   // a checkpoint was requested for this entry
 	supported   uint16 // newest feature level of this program; not replicated
 
+	jobs    []job
+	current *core.Command // the command that is being carried out, for Features.Bug
+
 	ix indexes
 }
 
@@ -139,6 +142,10 @@ func blank(cfg Config) *State {
 		Kind: core.RecordAdminKey, Value: (*adminResult).Fields, Order: strings.Compare,
 		Key: func(k *string, c *wire.Codec) { c.String(k, maxKey) },
 	})
+	s.jobs = s.scheduledJobs()
+	if bug := cfg.Features.Bug; bug != nil {
+		env.Tables.OnWrite = func() { bug(env.Index, env.Step, s.current) }
+	}
 	return s
 }
 
@@ -162,17 +169,24 @@ func (s *State) Apply(index uint64, e Entry) Applied {
 		s.Calls.ExpectCDRs(s.tx, n)
 		s.tx.Events = make([]core.Event, 0, n)
 	}
-	s.expire()
+	s.suspendJobs(e.Skip)
+	for _, j := range s.jobs {
+		if s.startJob(j.name) {
+			j.run(s.tx)
+		}
+	}
 	results := make([]Result, len(e.Commands))
 	for i := range e.Commands {
-		results[i] = s.command(&e.Commands[i])
+		results[i] = s.step(&e, i+1)
 	}
-	if index%checkpointEvery == 0 || s.comparing {
-		s.comparing = false
+	switch left := int(checkpointEvery - index%checkpointEvery); {
+	case !s.startJob(hashJob):
+	case left == checkpointEvery || s.comparing:
 		s.checkpoint()
-	} else if left := int(checkpointEvery - index%checkpointEvery); left < hashAhead {
+	case left < hashAhead:
 		s.env.Tables.Rehash(&s.env.Hasher, left+1)
 	}
+	s.comparing, s.env.Step = false, core.Step{}
 	return Applied{
 		Index: index, At: s.env.Now, Results: results,
 		CDRs: s.Calls.TakeCDRs(s.tx), Transfers: s.Ledger.TakeTransfers(s.tx), Changes: s.Access.TakeChanges(s.tx),
@@ -184,25 +198,42 @@ func (s *State) Apply(index uint64, e Entry) Applied {
 // next call of Apply.
 func (s *State) Notices() []core.Notice { return s.tx.Notices }
 
-// expire removes expired records and posts recurring charges, doing a limited amount of work per log entry. Code that
-// reads a record checks the expiry time itself, so it does not matter which log entry removes an expired record.
-func (s *State) expire() {
-	s.Calls.Expire(s.tx)
-	s.Directory.Expire(s.tx)
-	s.ix.keys.Expire(s.env.Now.Add(-keyLifetime), func(due core.Due[string]) bool {
+// job is work that Apply does before the commands of each entry.
+type job struct {
+	name string
+	run  func(*core.Tx)
+}
+
+// hashJob names the step that hashes the state after the commands of an entry.
+const hashJob = "hash"
+
+// scheduledJobs returns the jobs that remove expired records and post recurring charges. Each does a limited amount of
+// work per log entry. Code that reads a record checks the expiry time itself, so it does not matter which log entry
+// removes an expired record.
+func (s *State) scheduledJobs() []job {
+	return []job{
+		{"calls", s.Calls.Expire},
+		{"settlement", s.Calls.SettleDeferred},
+		{"directory", s.Directory.Expire},
+		{"keys", s.expireKeys},
+		{"ledger", s.Ledger.Expire},
+		{"invoices", s.Invoices.Expire},
+		{"dids", s.DIDs.Expire},
+		{"rates", s.Rates.Expire},
+		{"lists", s.Lists.Expire},
+		{"stir", s.Stir.Expire},
+		{"checkout", s.Checkout.Expire},
+		{"fraud", s.Fraud.Expire},
+		{"ivr", s.IVR.Expire},
+	}
+}
+
+func (s *State) expireKeys(*core.Tx) {
+	s.ix.keys.Expire(s.env, s.env.Now.Add(-keyLifetime), func(due core.Due[string]) bool {
 		n := s.keys.Len()
 		s.forgetKey(due)
 		return s.keys.Len() < n
 	})
-	s.Ledger.Expire(s.tx)
-	s.Invoices.Expire(s.tx)
-	s.DIDs.Expire(s.tx)
-	s.Rates.Expire(s.tx)
-	s.Lists.Expire(s.tx)
-	s.Stir.Expire(s.tx)
-	s.Checkout.Expire(s.tx)
-	s.Fraud.Expire(s.tx)
-	s.IVR.Expire(s.tx)
 }
 
 // WantsTick reports whether the state contains anything that expires or becomes due as log time passes. In that case,

@@ -1,6 +1,9 @@
 package media
 
-import "cmp"
+import (
+	"cmp"
+	"net/netip"
+)
 
 // This file bridges sessions. One side of a session can be vacant, which means that it has no party. Two such sessions
 // on the same relay can be bridged: packets from the party of one session are sent out with the ports and keys of the
@@ -94,7 +97,15 @@ type origin struct {
 // emit sends a packet from a bridged session to this session's only party. The packet is treated as if it had arrived
 // on this session's unused side. The audio is transcoded if the two parties use different codecs.
 func (s *Session) emit(b []byte, sender *origin) {
+	if out, to, packet := s.admitBridged(b, sender); packet != nil && s.send(out, packet, to) != nil {
+		s.unsent(componentOf(out.side().Other(), isRTCP(packet)), len(packet))
+	}
+}
+
+// admitBridged processes a packet for emit, and returns what to send. The packet is nil if there is nothing to send.
+func (s *Session) admitBridged(b []byte, sender *origin) (out component, to netip.AddrPort, packet []byte) {
 	s.mu.Lock()
+	defer s.mu.Unlock()
 	side, rtcp := s.vacancy(), isRTCP(b)
 	from, party := &s.legs[side], &s.legs[side.Other()]
 	from.tones.Payload, from.remote.Mux = sender.tones.Payload, party.remote.Mux
@@ -120,14 +131,9 @@ func (s *Session) emit(b []byte, sender *origin) {
 		b = nil
 	}
 	if b == nil || s.ended {
-		s.mu.Unlock()
-		return
+		return out, to, nil
 	}
-	out, to, packet := s.pass(side, b, rtcp)
-	s.mu.Unlock()
-	if packet != nil && s.send(out, packet, to) != nil {
-		s.unsent(componentOf(side, rtcp), len(packet))
-	}
+	return s.pass(side, b, rtcp)
 }
 
 // SendDigitAcross sends a digit to the party at the other end of the bridge, using that party's DTMF method. It returns

@@ -135,7 +135,7 @@ func (s *Session) convert(side Side, p *rtp.Packet, now time.Duration) {
 		first := rtp.Header{Marker: true, SSRC: p.SSRC, SequenceNumber: p.SequenceNumber}
 		first.Timestamp = uint32(uint64(p.Timestamp) * uint64(c.to.Codec.Clock()) / uint64(c.buffer.clock))
 		peer.splice.mapped = false
-		s.relay.players.Go(func() { c.run(s, side, first) })
+		s.relay.players.Go(func() { s.contained(func() { c.run(s, side, first) }) })
 	}
 }
 
@@ -172,27 +172,30 @@ func (c *converter) step(s *Session, side Side) bool {
 	pcm := c.pcm[:c.out.samples]
 	found := c.detector.Detect(pcm)
 
-	s.mu.Lock()
-	now := s.relay.now()
-	if s.ended || from.converter != c || !s.converts() || c.idle(now, &peer.tones) {
-		c.running, c.buffer.started, c.pcm = false, false, c.pcm[:0]
-		s.mu.Unlock()
+	var over, inband bool
+	s.locked(func() {
+		now := s.relay.now()
+		if over = s.ended || from.converter != c || !s.converts() || c.idle(now, &peer.tones); over {
+			c.running, c.buffer.started, c.pcm = false, false, c.pcm[:0]
+			return
+		}
+		inband = from.tones.Payload == 0 || from.tones.Inband
+		if inband {
+			from.tones.heard(found.Key, found.Length)
+		}
+		s.reportDigits(side, now)
+		if found.Fax && !c.fax && c.faxes < maxFaxEvents {
+			c.faxes++
+			s.raise(EventFax, side)
+		}
+		c.fax = found.Fax
+		if t := &peer.tones; t.Payload == 0 && len(t.queue) > 0 && !c.key.Playing() {
+			c.key, t.queue = dtmf.NewGenerator(t.queue[0].Key, t.queue[0].Duration, c.rate), t.queue[1:]
+		}
+	})
+	if over {
 		return false
 	}
-	inband := from.tones.Payload == 0 || from.tones.Inband
-	if inband {
-		from.tones.heard(found.Key, found.Length)
-	}
-	s.reportDigits(side, now)
-	if found.Fax && !c.fax && c.faxes < maxFaxEvents {
-		c.faxes++
-		s.raise(EventFax, side)
-	}
-	c.fax = found.Fax
-	if t := &peer.tones; t.Payload == 0 && len(t.queue) > 0 && !c.key.Playing() {
-		c.key, t.queue = dtmf.NewGenerator(t.queue[0].Key, t.queue[0].Duration, c.rate), t.queue[1:]
-	}
-	s.mu.Unlock()
 
 	if inband && found.Tone { // the digit is sent when it is complete, so the receiver must not hear it now
 		clear(pcm)
@@ -201,15 +204,16 @@ func (c *converter) step(s *Session, side Side) bool {
 	b := c.out.packet(pcm)
 	c.pcm = c.pcm[:copy(c.pcm, c.pcm[len(pcm):])]
 
-	s.mu.Lock()
-	if b = peer.tones.replace(b, &c.out.header, c.to.Codec.Clock()); peer.playback != nil || s.ended || from.converter != c {
-		b = nil
-	}
-	if b != nil {
-		from.flow.counts.Relayed++
-		from.flow.counts.RelayedBytes += uint64(len(b))
-	}
-	s.sendOwn(side.Other(), b, &c.out.header)
+	s.sendOwn(side.Other(), &c.out.header, func() []byte {
+		if b = peer.tones.replace(b, &c.out.header, c.to.Codec.Clock()); peer.playback != nil || s.ended || from.converter != c {
+			b = nil
+		}
+		if b != nil {
+			from.flow.counts.Relayed++
+			from.flow.counts.RelayedBytes += uint64(len(b))
+		}
+		return b
+	})
 	return true
 }
 
@@ -224,10 +228,12 @@ func (c *converter) idle(now time.Duration, to *tones) bool {
 
 // decodeNext appends the next packet's audio to c.pcm, or a substitute if the packet is missing or malformed.
 func (c *converter) decodeNext(s *Session, from *leg) {
-	s.mu.Lock()
-	due := c.buffer.pop(&c.packet)
-	id := from.remote.Formats.byPayload(c.packet.kind).Codec
-	s.mu.Unlock()
+	var due bool
+	var id codec.ID
+	s.locked(func() {
+		due = c.buffer.pop(&c.packet)
+		id = from.remote.Formats.byPayload(c.packet.kind).Codec
+	})
 
 	before, payload := len(c.pcm), c.packet.payload
 	var err error

@@ -2,6 +2,7 @@ package media
 
 import (
 	"math/rand/v2"
+	"net/netip"
 	"time"
 
 	"tandem/media/codec"
@@ -30,7 +31,7 @@ func (s *Session) Play(to Side, p Playback) {
 	defer s.mu.Unlock()
 	if s.legs[to].playback = next; next != nil {
 		s.legs[to].splice.on = true
-		s.relay.players.Go(func() { s.play(to, next) })
+		s.relay.players.Go(func() { s.contained(func() { s.play(to, next) }) })
 	}
 	s.charge()
 }
@@ -65,13 +66,17 @@ func (s *Session) playIn(format Format, to Side, p *Playback, ssrc uint32) bool 
 			}
 			out.header.SSRC, out.header.SequenceNumber, out.header.Timestamp = ssrc, uint16(frame), uint32(frame)*out.ticks
 			b := out.packet(p.Sound.appendSamples(pcm, frame*out.samples, out.samples))
-			s.mu.Lock()
-			l := &s.legs[to]
-			if over := l.playback != p || s.ended; over || l.format != format {
-				s.mu.Unlock()
+			var over, changed bool
+			s.sendOwn(to, &out.header, func() []byte {
+				l := &s.legs[to]
+				if over, changed = l.playback != p || s.ended, l.format != format; over || changed {
+					return nil
+				}
+				return b
+			})
+			if over || changed {
 				return !over
 			}
-			s.sendOwn(to, b, &out.header)
 		}
 		select {
 		case <-s.relay.closing:
@@ -107,21 +112,24 @@ func (p *packetizer) packet(pcm []int16) []byte {
 	return p.encoder.Encode(p.buffer, pcm)
 }
 
-// sendOwn sends a packet that the relay has encoded, unless the side does not want audio. The caller holds s.mu, and
-// sendOwn releases it before the packet is sent.
-func (s *Session) sendOwn(side Side, b []byte, h *rtp.Header) {
-	l := &s.legs[side]
-	to := l.rtp.target()
-	switch direction := l.remote.Direction; {
-	case b == nil:
-	case !l.reachable() || !to.IsValid() || direction == SendOnly || direction == Inactive:
-		b = nil
-	default:
-		if l.splice.number(b, h); l.secure != nil {
-			b = l.secure.sealOwn(b, h)
+// sendOwn sends a packet that the relay has encoded, unless the side does not want audio. The function packet runs
+// while s.mu is held, and returns the packet or nil.
+func (s *Session) sendOwn(side Side, h *rtp.Header, packet func() []byte) {
+	var b []byte
+	var to netip.AddrPort
+	s.locked(func() {
+		l := &s.legs[side]
+		b, to = packet(), l.rtp.target()
+		switch direction := l.remote.Direction; {
+		case b == nil:
+		case !l.reachable() || !to.IsValid() || direction == SendOnly || direction == Inactive:
+			b = nil
+		default:
+			if l.splice.number(b, h); l.secure != nil {
+				b = l.secure.sealOwn(b, h)
+			}
 		}
-	}
-	s.mu.Unlock()
+	})
 	if b != nil {
 		_ = s.send(componentOf(side, false), b, to) // an error is just packet loss
 	}

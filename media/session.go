@@ -51,6 +51,7 @@ const (
 	EventTimeout                    // no RTP from Side for Timeout.End
 	EventDigit                      // Side has pressed a key, see Tones.Take
 	EventFax                        // Side sends a fax tone in a transcoded call
+	EventFailed                     // processing the media has panicked, so the call must end
 	eventKinds                      // number of kinds
 )
 
@@ -131,6 +132,7 @@ func (l component) rtcp() bool { return l&1 == 1 }
 
 // Session relays one stream of a call. Its methods may be called from any goroutine.
 type Session struct {
+	failed atomic.Bool // see contained
 	relay  *Relay
 	id     string
 	notify func(Event)

@@ -11,10 +11,12 @@ import (
 // nil if the datagram was dropped or sent over a bridge. This is the hot path and does not allocate, except for SRTP.
 // With SRTP, b is changed in place and needs srtpOverhead bytes of extra capacity.
 func (s *Session) route(at component, b []byte, src netip.AddrPort, now time.Duration) (out component, to netip.AddrPort, packet []byte) {
-	if out, to, packet = s.admit(at, b, src, now); packet != nil && !to.IsValid() {
-		s.cross(at.side(), packet)
-		return 0, to, nil
-	}
+	s.contained(func() {
+		if out, to, packet = s.admit(at, b, src, now); packet != nil && !to.IsValid() {
+			b, packet = packet, nil
+			s.cross(at.side(), b)
+		}
+	})
 	return out, to, packet
 }
 

@@ -1,6 +1,10 @@
 package media
 
-import "time"
+import (
+	"time"
+
+	"tandem/chaos/contain"
+)
 
 // watchEvery is how often sessions are checked for silence. The timeouts are whole seconds.
 const watchEvery = time.Second
@@ -128,4 +132,20 @@ func (r *Relay) watch() {
 			s.tell()
 		}
 	}
+}
+
+// contained processes a session's media. A panic ends only this session's call (RULES.md, rule 25), so work must release
+// s.mu even if it panics.
+func (s *Session) contained(work func()) {
+	if !s.failed.Load() && contain.Do(s.relay.cfg.Logger, "media", work) != nil {
+		s.failed.Store(true)
+		s.locked(func() { s.raise(EventFailed, A) })
+	}
+}
+
+// locked calls f while holding s.mu.
+func (s *Session) locked(f func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	f()
 }

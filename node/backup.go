@@ -6,6 +6,7 @@ import (
 	"io"
 	"time"
 
+	"tandem/chaos/contain"
 	"tandem/fsm"
 	"tandem/node/data/backup"
 	"tandem/node/data/cdr"
@@ -27,7 +28,10 @@ func (n *Node) Backup(ctx context.Context, w io.Writer) (backup.Manifest, error)
 	written, copied := io.Pipe()
 	verdict := make(chan error, 1)
 	go func() {
-		_, _, err := recovery.Inspect(written, keys)
+		err := contain.Try(n.log, "backup", func() error {
+			_, _, err := recovery.Inspect(written, keys)
+			return err
+		})
 		_, _ = io.Copy(io.Discard, written) // the writer must not block after an early failure
 		verdict <- err
 	}()

@@ -51,8 +51,8 @@ func (n *Node) openCalls() error {
 	if dial == nil {
 		dial = target.Dialer(nil).DialContext // keeps requests away from link-local and cloud metadata addresses
 	}
-	n.lookups = lookup.New(n.replica, n.LogTime, n.vault, dial)
-	n.identities = shaken.New(n.replica, n.vault, n.opts.Dial)
+	n.lookups = lookup.New(n.replica, n.LogTime, n.vault, dial, n.log)
+	n.identities = shaken.New(n.replica, n.vault, n.opts.Dial, n.log)
 	env := callEnvironment{n}
 	n.calls, err = call.New(call.Config{
 		Node: n.id, Key: datadir.Derive(n.opts.Secret, "identifiers"),

@@ -43,3 +43,6 @@ func FreePort(t *testing.T, ip string) uint16 {
 
 // Update calls fn with the node's state, which fn may damage.
 func (n *Node) Update(fn func(*fsm.State)) { n.replica.Update(fn) }
+
+// Panics returns the number of panics that the node has contained.
+func (n *Node) Panics() uint64 { return n.panics.total.Load() }

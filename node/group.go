@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"sync"
 	"time"
 
+	"tandem/chaos/contain"
 	"tandem/cluster/pace"
 )
 
@@ -14,20 +16,30 @@ import (
 type group struct {
 	ctx    context.Context
 	cancel context.CancelFunc
+	log    *slog.Logger
 	wg     sync.WaitGroup
 
 	mu  sync.Mutex // guards err
 	err error
 }
 
-func newGroup(ctx context.Context) *group {
-	g := &group{}
+func newGroup(ctx context.Context, log *slog.Logger) *group {
+	g := &group{log: log}
 	g.ctx, g.cancel = context.WithCancel(ctx)
 	return g
 }
 
-// run calls the function part in a new goroutine. If the function fails, name is added to the error.
-func (g *group) run(name string, part func(context.Context) error) {
+// run is like vital, but starts the function again after a panic.
+func (g *group) run(name string, job func(context.Context) error) {
+	g.vital(name, func(ctx context.Context) (err error) {
+		contain.Restart(ctx, g.log, name, func() { err = job(ctx) })
+		return err
+	})
+}
+
+// vital calls the function part in a new goroutine. If the function fails, name is added to the error. If it panics, the
+// process ends and another node takes over, so a vital part must contain the panics of single requests itself.
+func (g *group) vital(name string, part func(context.Context) error) {
 	g.wg.Go(func() {
 		defer g.cancel()
 		if err := part(g.ctx); err != nil && !errors.Is(err, context.Canceled) {
@@ -46,7 +58,7 @@ func (g *group) every(period time.Duration, work func(context.Context)) {
 			case <-g.ctx.Done():
 				return
 			case <-pace.After(period):
-				work(g.ctx)
+				_ = contain.Do(g.log, "periodic job", func() { work(g.ctx) })
 			}
 		}
 	})

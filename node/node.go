@@ -12,6 +12,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -22,9 +23,11 @@ import (
 	"sync/atomic"
 	"time"
 
+	"tandem/chaos/contain"
 	"tandem/cluster"
 	"tandem/cluster/outbox"
 	"tandem/cluster/pki"
+	"tandem/cluster/voting"
 	"tandem/fsm"
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
@@ -109,6 +112,7 @@ type Node struct {
 	spreader  *confirmer    // confirms that all nodes have caught up with this node
 	conflicts atomic.Uint64 // number of claims by other hosts to our addresses
 	alarms    *alarm.List   // problems found on this node
+	panics    *panics
 	channels  channel.Opener
 	findings  *monitor.Peers
 	monitor   *monitor.Monitor
@@ -154,8 +158,7 @@ func New(opts Options) (*Node, error) {
 	if n.awake.boot = opts.Cluster.Boot; n.awake.boot == nil {
 		n.awake.boot = sinceBoot
 	}
-	n.alarms = alarm.New(string(n.id), n.log)
-	n.unacked = checks.NewUnacknowledged(n.alarms)
+	n.openAlarms()
 	n.web = web.New()
 	if len(opts.Keys) == 0 {
 		opts.Keys = [][]byte{opts.Secret}
@@ -201,6 +204,14 @@ func New(opts Options) (*Node, error) {
 	return n, nil
 }
 
+// openAlarms creates the list of local alarms, and gives the node a logger whose users contain their panics.
+func (n *Node) openAlarms() {
+	n.alarms = alarm.New(string(n.id), n.log)
+	n.unacked = checks.NewUnacknowledged(n.alarms)
+	n.panics = &panics{log: n.log, alarms: n.alarms, contain: n.opts.ContainPanics}
+	n.log = contain.Logger(n.log, n.panics.report)
+}
+
 // clusterConfig returns the configuration of the node's cluster membership, with the callbacks into this node.
 func (n *Node) clusterConfig() cluster.Config {
 	c := n.opts.Cluster
@@ -209,7 +220,9 @@ func (n *Node) clusterConfig() cluster.Config {
 	c.Notify = n.notice
 	c.Check, c.Standing = replica.CheckBody, n.standing
 	c.Build, c.ChangeVoters = n.opts.Version, n.failover.ChangeVoters
-	c.Peers, c.Down, c.Witness = n.failover.Peers, n.failover.Declare, n.opts.Witness
+	c.Peers = func() voting.Roster { return failover.Peers(n.replica) }
+	c.Logger = contain.Logger(cmp.Or(c.Logger, slog.New(slog.DiscardHandler)), n.panics.report)
+	c.Down, c.Witness = n.failover.Declare, n.opts.Witness
 	if at, err := netip.ParseAddrPort(c.Advertise); err == nil && at.Addr().IsLoopback() && n.opts.Network != nil {
 		c.Probe = n.failover.Probe // on loopback, all members run on this machine
 	}
@@ -230,17 +243,17 @@ func (n *Node) ID() core.NodeID { return n.id }
 // communicate with the outside world stop first, then consensus. The CDR store stops last, because it must receive the
 // final log entries.
 func (n *Node) Run(ctx context.Context) error {
-	edge := newGroup(ctx)
-	core := newGroup(context.WithoutCancel(ctx))
-	store := newGroup(context.WithoutCancel(ctx))
+	edge := newGroup(ctx, n.log)
+	core := newGroup(context.WithoutCancel(ctx), n.log)
+	store := newGroup(context.WithoutCancel(ctx), n.log)
 
-	store.run("cdr store", n.opts.CDRs.Run)
+	store.vital("cdr store", n.opts.CDRs.Run)
 	store.run("recordings", n.recordings.Run)
-	core.run("cluster", n.cluster.Run)
+	core.vital("cluster", n.cluster.Run)
 	edge.run("awake", n.awake.run)
-	edge.run("incarnation", n.failover.Run)
+	edge.vital("incarnation", n.failover.Run)
 	edge.run("wrong state", n.replaceState)
-	edge.run("reconciliation", n.reconcile)
+	edge.vital("reconciliation", n.reconcile)
 	edge.run("admission control", n.admission.Run)
 	edge.run("rate indexes", n.replica.RunIndexes)
 	edge.every(archive.FillEvery, func(ctx context.Context) {
@@ -253,7 +266,7 @@ func (n *Node) Run(ctx context.Context) error {
 		edge.run("statistics", n.stats.Run)
 		edge.run("password resets", n.resets.Run)
 		edge.run("spreading", n.spreader.run)
-		edge.run("api", func(ctx context.Context) error { return n.web.Serve(ctx, n.opts.HTTP, n.handler, n.log) })
+		edge.vital("api", func(ctx context.Context) error { return n.web.Serve(ctx, n.opts.HTTP, n.handler, n.log) })
 	}
 	if n.files != nil {
 		edge.every(filesEvery, func(context.Context) { n.lookAtFiles(time.Now()) })
@@ -266,7 +279,7 @@ func (n *Node) Run(ctx context.Context) error {
 	}
 	edge.run("confirmation", n.confirmer.run)
 	if n.calls != nil {
-		edge.run("calls", n.calls.Run)
+		edge.vital("calls", n.calls.Run)
 		edge.run("gateway checks", n.gateways.Check.Run)
 		n.runInquiries(edge)
 		if n.gateways.Names != nil {

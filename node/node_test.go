@@ -73,6 +73,11 @@ func (l *lab) start(i int) {
 	if err != nil {
 		l.t.Fatal(err)
 	}
+	l.t.Cleanup(func() {
+		if n.Panics() > 0 {
+			l.t.Errorf("%s has panicked: %v", n.ID(), n.Panics())
+		}
+	})
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
 	go func() { done <- n.Run(ctx) }()

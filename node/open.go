@@ -54,7 +54,7 @@ func Open(file config.Config, version string, manual api.Manual, log *slog.Logge
 	o := &opening{dir: datadir.Of(&file), file: file, log: log}
 	opts, err := o.options(version, fatal)
 	if err == nil {
-		opts.Manual = manual
+		opts.Manual, opts.ContainPanics = manual, true
 		var n *Node
 		if n, err = New(opts); err == nil {
 			n.opened = o.opened

@@ -31,6 +31,9 @@ import (
 
 // Options holds the settings and resources of a node. The caller opens the resources.
 type Options struct {
+	// ContainPanics limits a panic to the work in which it happens, and raises an alarm. [Open] sets it. Without it, a
+	// panic crashes the process and so fails a test.
+	ContainPanics bool
 	// Cluster configures this node's cluster membership. Leave its fields Machine, Checkpoints and Notify unset,
 	// because the node sets them.
 	Cluster cluster.Config

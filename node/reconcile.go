@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"tandem/chaos/contain"
 	"tandem/cluster/pace"
 	"tandem/fsm"
 	"tandem/fsm/core"
@@ -22,7 +23,8 @@ const lookEvery = time.Second
 // restore, and when the node regains its lease.
 func (n *Node) reconcile(ctx context.Context) error {
 	defer n.listeners.LeaveAll()
-	n.refreshAdmission()
+	contained := func(work func()) { _ = contain.Do(n.log, "reconciliation", work) }
+	contained(n.refreshAdmission)
 	look := pace.After(lookEvery)
 	for {
 		select {
@@ -32,14 +34,14 @@ func (n *Node) reconcile(ctx context.Context) error {
 			n.listeners.LeaveAll()
 			close(left)
 		case taken := <-n.turns:
-			n.follow(ctx)
+			contained(func() { n.follow(ctx) })
 			close(taken)
 		case <-look:
 			look = pace.After(lookEvery)
-			n.failover.SyncAddresses(ctx)
+			contained(func() { n.failover.SyncAddresses(ctx) })
 			n.failover.CheckIncarnation()
 		case <-n.replica.Changes.Wake():
-			n.follow(ctx)
+			contained(func() { n.follow(ctx) })
 		}
 	}
 }
@@ -63,7 +65,7 @@ func (n *Node) follow(ctx context.Context) {
 		n.failover.SyncAddresses(ctx)
 	}
 	for _, e := range events {
-		n.act(e)
+		_ = contain.Do(n.log, "reconciliation", func() { n.act(e) })
 	}
 	if members || orphans {
 		n.failover.NotifyOrphans()

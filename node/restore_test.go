@@ -14,7 +14,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"tandem/billing"
+	"tandem/cluster/store"
+	encoding "tandem/cluster/wire"
 	"tandem/fsm"
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
@@ -54,25 +58,72 @@ func TestRecoverAgain(t *testing.T) {
 	l, dir := alone(t)
 	l.stops[0]()
 	log := slog.New(slog.DiscardHandler)
-	if _, err := recovery.Recover(l.files[0], []string{t.TempDir()}, log); !errors.Is(err, recovery.ErrNoSurvivor) {
+	if _, err := recovery.Recover(l.files[0], []string{t.TempDir()}, nil, log); !errors.Is(err, recovery.ErrNoSurvivor) {
 		t.Fatalf("recovered with the data of nobody: %v", err)
 	}
 	inTheWay := filepath.Join(dir, datadir.FileCluster+".new")
 	if err := os.Mkdir(inTheWay, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := recovery.Recover(l.files[0], nil, log); err == nil {
+	if _, err := recovery.Recover(l.files[0], nil, nil, log); err == nil {
 		t.Fatal("recovered although the generation could not be written down")
 	}
 	if err := os.Remove(inTheWay); err != nil {
 		t.Fatal(err)
 	}
-	r, err := recovery.Recover(l.files[0], nil, log)
+	r, err := recovery.Recover(l.files[0], nil, nil, log)
 	if err != nil || r.Generation != 2 {
 		t.Fatalf("generation %d, %v", r.Generation, err)
 	}
 	l.start(0)
 	l.announced()
+}
+
+// An operator can find a command in the log and start the cluster without it, but not without a command that was applied.
+func TestRecoverWithoutACommand(t *testing.T) {
+	l, dir := alone(t)
+	l.do(0, &fsm.Put{Record: &ledger.Account{ID: "other", Type: ledger.Client, Currency: "USD"}})
+	applied := l.do(0, &fsm.Put{Record: &ledger.Account{ID: "acme", Type: ledger.Client, Currency: "USD"}})
+	l.stops[0]()
+	appendToLog(t, dir, &ledger.TopUp{Account: "acme", Amount: 1}, &ledger.TopUp{Account: "other", Amount: 2})
+	commands, err := recovery.ReadLog(dir, 0, 1)
+	if err != nil || len(commands) != 2 || commands[0].Command != "TopUp account acme" {
+		t.Fatalf("the log ends with %+v: %v", commands, err)
+	}
+	log := slog.New(slog.DiscardHandler)
+	for _, position := range []string{"", "7", "99999:1", commands[0].Position + "0", fmt.Sprint(applied.Index, ":1")} {
+		if _, err := recovery.Recover(l.files[0], nil, []string{position}, log); !errors.Is(err, recovery.ErrSkip) {
+			t.Fatalf("position %q: %v", position, err)
+		}
+	}
+	if _, err := recovery.Recover(l.files[0], nil, []string{commands[0].Position}, log); err != nil {
+		t.Fatal(err)
+	}
+	l.start(0)
+	l.announced()
+	l.nodes[0].View(func(s *fsm.State) {
+		if skipped, kept := s.Ledger.FindAccount("acme").Balance, s.Ledger.FindAccount("other").Balance; skipped.Funds != 0 || kept.Funds != 2 {
+			t.Errorf("the balances are %v and %v", skipped.Funds, kept.Funds)
+		}
+	})
+}
+
+// appendToLog adds an entry to the log of a stopped node, as if the node had crashed while applying it.
+func appendToLog(t *testing.T, dir string, bodies ...core.Body) {
+	log, _, err := store.Open(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var commands [][]byte
+	for _, body := range bodies {
+		encoded, _ := fsm.AppendCommand(nil, &core.Command{Body: body})
+		commands = append(commands, encoded)
+	}
+	last, _ := log.LastIndex()
+	entry := &raft.Log{Index: last + 1, Term: 100, Data: encoding.AppendEntry(nil, 0, commands)}
+	if err := errors.Join(log.StoreLog(entry), log.SetUint64([]byte("CurrentTerm"), entry.Term), log.Close()); err != nil {
+		t.Fatal(err)
+	}
 }
 
 // A backup made by a node that lacks CDRs reports that they are missing.

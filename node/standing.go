@@ -9,7 +9,7 @@ import (
 
 // standing returns a node's role in the cluster according to the state. A valid certificate alone grants no role.
 func (n *Node) standing(node string) (is cluster.Standing) {
-	n.replica.View(func(s *fsm.State) {
+	n.replica.ViewMembers(func(s *fsm.State) {
 		m, known := s.Members.Member(core.NodeID(node))
 		switch {
 		case s.Members.Removed(core.NodeID(node)):

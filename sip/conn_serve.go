@@ -10,6 +10,8 @@ import (
 	"os"
 	"sync"
 	"time"
+
+	"tandem/chaos/contain"
 )
 
 // Connection timeouts.
@@ -39,7 +41,13 @@ type messages interface {
 
 // serve sets the connection up, then reads and writes until it or ctx ends.
 func (t *connTable) serve(ctx context.Context, c *conn) {
-	nc, cut, err := t.open(ctx, c)
+	contained := func(work func() error) error { return contain.Try(t.e.log, "SIP connection", work) }
+	var cut messages
+	nc := c.accepted
+	err := contained(func() (err error) {
+		nc, cut, err = t.open(ctx, c)
+		return err
+	})
 	if err != nil {
 		if nc != nil {
 			nc.Close()
@@ -54,8 +62,8 @@ func (t *connTable) serve(ctx context.Context, c *conn) {
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	var wg sync.WaitGroup
-	wg.Go(func() { stop(t.read(nc, c, cut)) })
-	wg.Go(func() { stop(t.write(ctx, nc, c)) })
+	wg.Go(func() { stop(contained(func() error { return t.read(nc, c, cut) })) })
+	wg.Go(func() { stop(contained(func() error { return t.write(ctx, nc, c) })) })
 	<-ctx.Done()
 	nc.Close()
 	wg.Wait()

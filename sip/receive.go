@@ -5,6 +5,8 @@ import (
 	"encoding/hex"
 	"hash/fnv"
 	"strconv"
+
+	"tandem/chaos/contain"
 )
 
 // arrival describes the source of a received message.
@@ -19,6 +21,10 @@ type arrival struct {
 // parses the message. It then rejects the message or queues it for its shard. The slice raw remains owned by the
 // caller. Nothing is allocated before parsing, so dropping a message is cheap.
 func (e *Endpoint) receive(from arrival, raw []byte) {
+	_ = contain.Do(e.log, "SIP message", func() { e.dispatch(from, raw) })
+}
+
+func (e *Endpoint) dispatch(from arrival, raw []byte) {
 	if e.sibling(from.peer) {
 		var genuine bool
 		if raw, genuine = e.unseal(raw); !genuine {

@@ -8,6 +8,8 @@ import (
 	"net/netip"
 	"sync"
 	"time"
+
+	"tandem/chaos/contain"
 )
 
 // packet is an encoded outgoing message.
@@ -212,7 +214,7 @@ func (s *shard) tell() {
 	for len(s.failed) > 0 {
 		f := s.failed[0]
 		s.failed = s.failed[1:]
-		f.fail(f.err)
+		_ = contain.Do(s.e.log, "SIP transaction", func() { f.fail(f.err) })
 		s.flush()
 	}
 	s.failed = nil

@@ -5,6 +5,8 @@ import (
 	"context"
 	"net/netip"
 	"time"
+
+	"tandem/chaos/contain"
 )
 
 // Limits on the length of a shard's event queue. Above packetBound, which is more than 100 ms of work, received packets
@@ -110,7 +112,7 @@ func (s *shard) run(ctx context.Context) {
 		events = s.queue.take(events)
 		now := time.Now()
 		for i := range events {
-			s.handle(events[i], now)
+			_ = contain.Do(s.e.log, "SIP transaction", func() { s.handle(events[i], now) })
 			s.tell()
 		}
 		s.fire(now)
@@ -338,6 +340,6 @@ func (s *shard) set(t *timer, a, b time.Time) {
 func (s *shard) fire(now time.Time) {
 	for len(s.timers) > 0 && !s.timers[0].at.After(now) {
 		t := heap.Pop(&s.timers).(*timer)
-		t.fire(now)
+		_ = contain.Do(s.e.log, "SIP transaction", func() { t.fire(now) })
 	}
 }

@@ -4,8 +4,10 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"encoding/gob"
+	"errors"
 	"fmt"
 	"io"
+	"iter"
 	"slices"
 	"sync"
 
@@ -25,7 +27,8 @@ type journalState struct {
 	Hash   [sha256.Size]byte
 }
 
-func (j *journal) Apply(index uint64, at int64, commands []cluster.Envelope) ([][]byte, error) {
+func (j *journal) Apply(entry cluster.Entry) ([][]byte, error) {
+	index, at, commands := entry.Index, entry.At, entry.Commands
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if j.state.Seen == nil {
@@ -53,6 +56,10 @@ func (j *journal) Apply(index uint64, at int64, commands []cluster.Envelope) ([]
 		j.marks = slices.Insert(j.marks, 0, mark)
 	}
 	return results, nil
+}
+
+func (j *journal) Rebuild(io.Reader, iter.Seq2[cluster.Entry, error]) error {
+	return errors.ErrUnsupported
 }
 
 func (j *journal) Snapshot() (cluster.SnapshotWriter, error) {

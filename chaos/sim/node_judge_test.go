@@ -138,7 +138,7 @@ func begin(v *sim.Volume, features fsm.Features) (*fsm.State, error) {
 func entries(v *sim.Volume) func(uint64) (fsm.Entry, bool, error) {
 	return func(index uint64) (fsm.Entry, bool, error) {
 		var l raft.Log
-		if err := v.GetLog(index, &l); err != nil || l.Type != raft.LogCommand {
+		if err := v.GetLog(index, &l); err != nil || l.Type != raft.LogCommand || len(l.Data) == 0 {
 			return fsm.Entry{}, false, err
 		}
 		e, err := fsm.DecodeEntry(l.Data)

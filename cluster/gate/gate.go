@@ -36,11 +36,12 @@ type Gate struct {
 
 // follower is what the leader knows about one follower in one term.
 type follower struct {
-	term   uint64
-	away   bool      // the last heartbeat failed
-	back   signal    // wakes the entries that wait for the follower to return
-	beat   time.Time // when the next heartbeat is due
-	stored uint64    // the follower's log equals the leader's up to this index
+	term    uint64
+	away    bool      // the last heartbeat failed
+	back    signal    // wakes the entries that wait for the follower to return
+	beat    time.Time // when the next heartbeat is due
+	stored  uint64    // the follower's log equals the leader's up to this index
+	offered uint64    // the newest entry that may have been sent to the follower
 }
 
 // signal wakes all goroutines that wait for it. It costs nothing while no goroutine waits. The caller must hold Gate.mu.
@@ -79,14 +80,30 @@ func (g *Gate) Hold(id raft.ServerID, req *raft.AppendEntriesRequest) bool {
 	}
 	var back <-chan struct{}
 	g.mu.Lock()
-	if f := g.follower(id, req.Term); f.away {
+	f := g.follower(id, req.Term)
+	if f.away {
 		back = f.back.next()
 	}
 	g.mu.Unlock()
+	limit := MaxHold
 	if plant.On(plant.StuckTransfer) {
-		return g.wait(back, time.Hour)
+		limit = time.Hour
 	}
-	return g.wait(back, MaxHold)
+	if !g.wait(back, limit) {
+		return false
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	f.offered = max(f.offered, req.PrevLogEntry+uint64(len(req.Entries)))
+	return true
+}
+
+// Withheld reports whether a follower does not answer heartbeats, and was not sent the entry at index in the given term.
+func (g *Gate) Withheld(id raft.ServerID, term, index uint64) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	f := g.follower(id, term)
+	return f.away && f.offered < index
 }
 
 func (g *Gate) holdHeartbeat(id raft.ServerID, term uint64) {

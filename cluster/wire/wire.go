@@ -29,6 +29,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"unicode/utf8"
 )
 
 // Decoding errors. Each error of this package wraps one of these, and adds the position at which it was found.
@@ -57,18 +58,51 @@ type Codec struct {
 	pos      int    // decoding: bytes consumed
 	decoding bool
 	err      error
-	onText   func(string) // see EachText
+	onText   func(text string, limit int) string // see ReplaceTexts
+	clips    bool                                // see ClippingEncoder
+	clipped  error
 }
 
 // Encoder returns a Codec that appends to buf, which may be nil.
 func Encoder(buf []byte) *Codec { return &Codec{buf: buf} }
+
+// ClippingEncoder is like [Encoder], but it cuts a text to the limit of its field instead of failing. It encodes the
+// results of a committed command, which can no longer be rejected.
+func ClippingEncoder(buf []byte) *Codec { return &Codec{buf: buf, clips: true} }
+
+// Clipped returns an error that describes the last text that c has cut, or nil. Reset does not clear it.
+func (c *Codec) Clipped() error { return c.clipped }
+
+// Clip cuts a text to at most limit bytes, without splitting a UTF-8 character.
+func Clip(text string, limit int) string {
+	if len(text) <= limit {
+		return text
+	}
+	end := limit
+	for end > max(0, limit-utf8.UTFMax+1) && !utf8.RuneStart(text[end]) {
+		end--
+	}
+	return text[:end]
+}
 
 // Decoder returns a Codec that decodes b. It never writes to b. Decoded values share no memory with b, except those
 // from [Codec.Borrow].
 func Decoder(b []byte) *Codec { return &Codec{buf: b, decoding: true} }
 
 // EachText calls visit for every string in a record. The argument "fields" is the record's encoding function.
-func EachText(fields func(*Codec), visit func(string)) { fields(&Codec{onText: visit}) }
+func EachText(fields func(*Codec), visit func(string)) {
+	ReplaceTexts(fields, func(text string, _ int) string {
+		visit(text)
+		return text
+	})
+}
+
+// ReplaceTexts encodes a record with each string replaced by the result of replace, which also gets the string's limit.
+func ReplaceTexts(fields func(*Codec), replace func(text string, limit int) string) []byte {
+	c := &Codec{onText: replace}
+	fields(c)
+	return c.buf
+}
 
 // Grow makes room in an encoder for n more bytes.
 func (c *Codec) Grow(n int) { c.buf = slices.Grow(c.buf, n) }
@@ -239,23 +273,33 @@ func (c *Codec) ranged(u *uint64, limit uint64) {
 
 // String encodes a string of at most limit bytes, preceded by its length.
 func (c *Codec) String(v *string, limit int) {
-	if c.onText != nil {
-		c.onText(*v)
-	}
-	if n := len(*v); !c.decoding && c.err == nil && n < oneByte && n <= limit { // fast path for encoding short strings
-		c.buf = append(append(c.buf, byte(n)), *v...)
-		return
-	}
-	n := c.length(len(*v), limit)
-	if c.err != nil {
-		return
-	}
 	if !c.decoding {
-		c.buf = append(c.buf, *v...)
+		c.appendString(*v, limit)
+		return
+	}
+	n := c.length(0, limit)
+	if c.err != nil {
 		return
 	}
 	if text := c.take(n); *v != string(text) { // do not allocate if *v already holds this string
 		*v = string(text)
+	}
+}
+
+func (c *Codec) appendString(text string, limit int) {
+	if c.onText != nil {
+		text = c.onText(text, limit)
+	}
+	if n := len(text); c.err == nil && n < oneByte && n <= limit { // the common case
+		c.buf = append(append(c.buf, byte(n)), text...)
+		return
+	}
+	if c.clips && len(text) > limit {
+		c.clipped = fmt.Errorf("text %.60q has %d bytes, above %d: %w", text, len(text), limit, ErrTooLong)
+		text = Clip(text, limit)
+	}
+	if c.length(len(text), limit); c.err == nil {
+		c.buf = append(c.buf, text...)
 	}
 }
 

@@ -173,6 +173,7 @@ func (a clusterCommands) recoverCommand() *cobra.Command {
 			"have the data directory of a lost node, pass it as --survivor to list the lost payments, so that you can book them again.",
 	}
 	survivors := survivorFlag(cmd)
+	skip := cmd.Flags().StringArray("skip", nil, "leave out the command at this `position` of the log, such as 5120:2; see tandem help internal-errors")
 	file := cmd.Flags().String("config", "/etc/tandem/tandem.toml", "the node's configuration file")
 	cmd.RunE = func(*cobra.Command, []string) error {
 		c, err := config.Load(*file)
@@ -183,7 +184,7 @@ func (a clusterCommands) recoverCommand() *cobra.Command {
 			return cli.Refused("recover from "+c.Node.Name, "recovery loses every change that this node has not stored.\n"+
 				"If you can start a majority of the voters again, do that instead and nothing is lost.")
 		}
-		r, err := recovery.Recover(c, *survivors, a.logger(c.Log))
+		r, err := recovery.Recover(c, *survivors, *skip, a.logger(c.Log))
 		if err != nil {
 			return unrecovered("nothing recovered", c, err)
 		}
@@ -202,6 +203,8 @@ func unrecovered(what string, c config.Config, err error) error {
 	switch {
 	case errors.Is(err, node.ErrInUse):
 		f.Next = "stop the node first"
+	case errors.Is(err, recovery.ErrSkip), recovery.Panicked(err):
+		f.Next = "find the command with tandem cluster log, and pass its position as --skip: tandem help internal-errors"
 	case errors.Is(err, recovery.ErrDataThere):
 		f.Next = "move everything except pki/ and cluster.json out of the data directory; existing data is never overwritten"
 	case errors.Is(err, recovery.ErrNoSurvivor):
@@ -254,4 +257,33 @@ func spans(r recovery.Recovered) any {
 		parts = append(parts, fmt.Sprintf("%d-%d", s.First, s.Last))
 	}
 	return strings.Join(parts, ", ")
+}
+
+func (a clusterCommands) logCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "log", Short: "List the commands in the log of a stopped node", Args: cobra.NoArgs,
+		Example: "  tandem cluster log --from 5120 --entries 1",
+	}
+	file := cmd.Flags().String("config", "/etc/tandem/tandem.toml", "the node's configuration file")
+	from := cmd.Flags().Uint64("from", 0, "`index` of the first log entry to list (default: list the newest entries)")
+	count := cmd.Flags().Uint64("entries", 100, "`number` of log entries to list")
+	cmd.RunE = func(*cobra.Command, []string) error {
+		c, err := config.Load(*file)
+		if err != nil {
+			return err
+		}
+		commands, err := recovery.ReadLog(c.Node.DataDir, *from, *count)
+		if err != nil {
+			return &cli.Failure{Code: cli.ExitFailed, What: "cannot read the log in " + c.Node.DataDir, Why: err.Error(), Next: "stop the node first, and check data_dir in " + *file}
+		}
+		type C = recovery.LoggedCommand
+		return render.List(a.Printer(), commands, []render.Column[C]{
+			cli.Col("POSITION", func(c C) any { return c.Position }),
+			cli.Col("LOG TIME", func(c C) any { return c.At.Format(time.RFC3339) }),
+			cli.Col("NODE", func(c C) any { return c.Node }),
+			cli.Col("COMMAND", func(c C) any { return c.Command }),
+			cli.Col("SKIPPED", func(c C) any { return c.Skipped }),
+		})
+	}
+	return cmd
 }

@@ -121,7 +121,7 @@ func (a *app) addCommands(root *cobra.Command) {
 		cluster.initCommand(), cluster.serveCommand(), cluster.statusCommand(),
 		nodes.Command(a.Session),
 		with(nodes.Cluster(a.Session), cluster.membersCommand(), cluster.raftCommand(),
-			cluster.backupCommand(), cluster.recoverCommand(), cluster.certificateCommand()),
+			cluster.backupCommand(), cluster.recoverCommand(), cluster.logCommand(), cluster.certificateCommand()),
 		with(cluster.alarmCommand(), a.entityCommand(core.SubjectAlarmRule), cluster.channelCommand()),
 		with(cluster.configCommand(), a.doctorCommand(), a.contextCommand()),
 		a.paramCommand(),

@@ -43,6 +43,12 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} failed a verification of kind {{ $labels.kind }}"
           next: "tandem help backup"
+      - alert: TandemInternalError
+        expr: increase(tandem_panics_total[1h]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "a bug has ended a command, call or job on {{ $labels.instance }}"
+          next: "tandem help internal-errors"
       - alert: TandemDiskHangs
         expr: tandem_disk_stalled_seconds > 2
         for: 1m

@@ -10,6 +10,7 @@ tests:
       - {series: 'tandem_raft_leader_changes_total{job="tandem", instance="n1"}', values: 1x10 3x9 3+2x20}
       - {series: 'tandem_fsm_state_hash_mismatch_total{job="tandem", instance="n1"}', values: 0x20 1x20}
       - {series: 'tandem_verification_failures_total{job="tandem", instance="n1", kind="snapshot"}', values: 0x20 1x20}
+      - {series: 'tandem_panics_total{job="tandem", instance="n1"}', values: 0x20 1x20}
       - {series: 'tandem_disk_stalled_seconds{job="tandem", instance="n1"}', values: 0x20 60+60x20}
       - {series: 'tandem_commands_total{job="tandem", instance="n1", result="timeout"}', values: 0x20 60+60x20}
       - {series: 'process_open_fds{job="tandem", instance="n1"}', values: 100x20 900x20}
@@ -29,6 +30,7 @@ tests:
           - {labels: '{alertname="TandemLeaderFlaps"}', value: 1}
           - {labels: '{alertname="TandemStatesDiffer"}', value: 1}
           - {labels: '{alertname="TandemVerificationFailed"}', value: 1}
+          - {labels: '{alertname="TandemInternalError"}', value: 1}
           - {labels: '{alertname="TandemDiskHangs"}', value: 1}
           - {labels: '{alertname="TandemCommitsTimeOut"}', value: 1}
           - {labels: '{alertname="TandemOutOfFiles"}', value: 1}

@@ -31,6 +31,9 @@ func (s *State) present(id core.CallID, epoch core.Epoch) (*Call, Result) {
 	if c == nil {
 		return nil, s.gone(id)
 	}
+	if c.Unsettled != nil {
+		return nil, Result{Code: core.CallEnded}
+	}
 	if c.Epoch != epoch && !plant.On(plant.NoEpoch) {
 		return nil, refuse(core.StaleEpoch, fmt.Sprintf("this node no longer handles the call: it sent the outdated "+
 			"ownership epoch %d, but node %s took the call over in epoch %d", epoch, c.Owner, c.Epoch))

@@ -125,8 +125,9 @@ type Call struct {
 	Stored     headers.Values // what header rules have stored until the answer
 	Offspring  uint8          // the number of calls that were started by forwarding this call, directly or not
 	Identity   *stir.Record
-	DID        string // see CDR.DID
-	Withheld   bool   // see CDR.Withheld
+	DID        string     // see CDR.DID
+	Withheld   bool       // see CDR.Withheld
+	Unsettled  *Unsettled // nil unless the call has ended but could not be settled
 }
 
 // Fields implements [core.Encodable].
@@ -214,6 +215,7 @@ func (l *Call) optionalFields(c *wire.Codec) {
 	wire.Add(&x, 220, &l.Target, (*wire.Codec).U8)
 	wire.Add(&x, 221, &l.Winner, core.WireCallID)
 	wire.Add(&x, 222, &l.Offspring, (*wire.Codec).U8)
+	wire.Add(&x, 230, &l.Unsettled, wireUnsettled)
 	x.End()
 }
 

@@ -138,7 +138,7 @@ func (s *State) Reindex(tx *core.Tx) {
 func (s *State) Expire(_ *core.Tx) {
 	s.expireOrphans()
 	s.expireEnded()
-	s.ix.externals.Expire(s.env.Now, func(due core.Due[core.CallID]) bool { return s.externals.Remove(due.Key) })
+	s.ix.externals.Expire(s.env, s.env.Now, func(due core.Due[core.CallID]) bool { return s.externals.Remove(due.Key) })
 }
 
 // WantsTick reports whether the leader must keep writing log entries to advance the cluster clock, even without

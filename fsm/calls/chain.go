@@ -18,6 +18,9 @@ func (s *State) write(tx *core.Tx, r *CDR) {
 	}
 	s.env.Head.CDRs = r.Seq
 	s.env.Head.Link = cdrs.Link(&s.env.Hasher, s.env.Head.Link, r)
+	if err := s.env.Hasher.Codec.Err(); err != nil {
+		panic("fsm: encode CDR: " + err.Error()) // here the panic fails only this command, and not the CDR store
+	}
 	s.ledger.CountCDR(tx, r.Seq, r.Link)
 	s.cdrs = append(s.cdrs, *r)
 	s.notifyEnd(tx, r)

@@ -78,6 +78,17 @@ func (s *State) EndCall(tx *core.Tx, cmd *core.Command, b *EndCall) Result {
 	if c == nil {
 		return s.endedAlready(tx, cmd, b)
 	}
+	if u := c.Unsettled; u != nil {
+		return s.end(tx, c, &u.End, u.Node, u.At)
+	}
+	if r := b.check(c); r.Code != core.OK {
+		return r
+	}
+	return s.end(tx, c, b, cmd.Origin.Node, s.endTime(cmd, c))
+}
+
+// check rejects a command that may not end the call.
+func (b *EndCall) check(c *Call) Result {
 	switch {
 	case b.How < EndFact || b.How > EndVoid:
 		return invalid("how", "%d", b.How)
@@ -87,10 +98,19 @@ func (s *State) EndCall(tx *core.Tx, cmd *core.Command, b *EndCall) Result {
 	case b.How == EndVoid && c.Answered != 0:
 		return Result{Code: core.LostRace}
 	}
+	return Result{}
+}
+
+// endTime returns when the call ended according to a command.
+func (s *State) endTime(cmd *core.Command, c *Call) core.Time {
+	return s.env.EventTime(cmd, max(c.Started, c.Ringing, c.Answered))
+}
+
+// end ends a call as of the given time, at the request of a node.
+func (s *State) end(tx *core.Tx, c *Call, b *EndCall, node core.NodeID, at core.Time) Result {
 	e := ending{
 		reason: b.Reason, by: b.By, status: b.SIPStatus, q850: b.Q850, attempts: b.Attempts,
-		mediaA: b.MediaA, mediaB: b.MediaB, node: cmd.Origin.Node, detail: b.Detail, stored: b.Stored,
-		at: s.env.EventTime(cmd, max(c.Started, c.Ringing, c.Answered)),
+		mediaA: b.MediaA, mediaB: b.MediaB, node: node, detail: b.Detail, stored: b.Stored, at: at,
 	}
 	if b.How == EndVoid {
 		e.reason, e.by = core.EndVoided, core.ByServer

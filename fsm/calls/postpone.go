@@ -33,6 +33,10 @@ func (s *State) Postpone(_ *core.Tx, d time.Duration) {
 			c.Control = new(*c.Control)
 			move(&c.Control.Deserted, &c.Control.Playback.Since)
 		}
+		if c.Unsettled != nil {
+			c.Unsettled = new(*c.Unsettled)
+			move(&c.Unsettled.At)
+		}
 		s.ix.add(c)
 	}
 }

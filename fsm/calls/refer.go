@@ -6,6 +6,7 @@ import (
 	"tandem/cluster/wire"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
+	"tandem/fsm/number"
 )
 
 // ReferCall reports a party's request to transfer an answered call (RFC 3515, RFC 5589). In a blind transfer, the
@@ -106,7 +107,8 @@ func (s *State) ReferCall(tx *core.Tx, b *ReferCall) Result {
 func (b *ReferCall) dial(s *State, c *Call) (Dial, bool) {
 	side, callee := c.side(b.By), b.Callee
 	if ringing := b.consultation(s, c); ringing != nil {
-		callee = ringing.RawCallee
+		dialled, _ := number.Normalise(ringing.RawCallee) // separators would hide the tech prefix
+		callee = dialled.Digits
 	}
 	account, ok := s.directory.MayTransfer(side)
 	if g := s.directory.FindMappingGateway(side); g != nil { // the gateway dials with its tech prefix, which startOf adds

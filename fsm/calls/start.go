@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"tandem/billing"
+	"tandem/chaos/plant"
 	"tandem/cluster/wire"
 	"tandem/fsm/cdrs"
 	"tandem/fsm/core"
@@ -133,7 +134,7 @@ func (s *State) open(tx *core.Tx, cmd *core.Command, b *StartCall, d *decision, 
 	c := s.live.Put(b.Call, Call{
 		ID: b.Call, Owner: cmd.Origin.Node, Incarnation: cmd.Origin.Incarnation, Epoch: 1, State: CallStarting,
 		Account: a.ID, Ingress: in.ID, Source: b.Source, SourceVia: b.SourceVia,
-		Caller: d.caller, Callee: d.callee, RawCaller: d.rawCaller, RawCallee: d.rawCallee, SIPCallID: b.SIPCallID,
+		Caller: d.caller, Callee: d.callee, RawCaller: d.rawCaller, RawCallee: d.recordedCallee(), SIPCallID: b.SIPCallID,
 		Candidates: d.routes, Skipped: d.skipped,
 		Rate: d.price.Rate.Since(at.Sub(s.env.Now)), RatePeriod: d.price.Period,
 		RateTable: d.price.Table, RateVer: d.price.Version, RatePrefix: d.price.Prefix, Area: d.price.Area,
@@ -176,7 +177,7 @@ func (s *State) refuseCall(tx *core.Tx, cmd *core.Command, b *StartCall, d *deci
 	refusal := s.env.Params.Refusal(d.code)
 	r := CDR{
 		Call: b.Call, Mode: cdrs.ModeNone, Source: b.Source, CallerMedia: b.MediaAddr, SIPCallIDA: b.SIPCallID,
-		RawCaller: d.rawCaller, RawCallee: d.rawCallee, Caller: d.caller, Callee: d.callee, Started: at, Ended: at,
+		RawCaller: d.rawCaller, RawCallee: d.recordedCallee(), Caller: d.caller, Callee: d.callee, Started: at, Ended: at,
 		EndedBy: core.ByServer, Reason: refusal.Reason, SIPStatus: refusal.Status, Q850: refusal.Q850,
 		Node: cmd.Origin.Node, Detail: d.detail, Ported: d.ported, Stored: b.Stored, ProtocolA: directory.ProtocolOf(b.SourceVia),
 		Identity: d.identity.ForCDR(),
@@ -297,4 +298,13 @@ func (s *State) leave(tx *core.Tx, c *Call) {
 
 func (s *State) notifyCall(tx *core.Tx, t core.NoticeType, c *Call) {
 	tx.Notify(core.Notice{Type: t, Account: c.Account, Call: c.ID, Caller: c.Caller, Callee: c.Callee, Ingress: c.Ingress, Egress: c.gateway()})
+}
+
+// recordedCallee returns the called number as it was received, for the CDR. A tech prefix that the switch has added can
+// make the number too long.
+func (d *decision) recordedCallee() string {
+	if plant.On(plant.LongNumber) {
+		return d.rawCallee
+	}
+	return wire.Clip(d.rawCallee, core.MaxRaw)
 }

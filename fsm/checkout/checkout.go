@@ -210,7 +210,7 @@ func (s *State) forget(p *Payment) {
 
 // Expire deletes a bounded number of old payments. It keeps the newest payment, so that numbers are never used twice.
 func (s *State) Expire(*core.Tx) {
-	s.ix.expiry.Expire(s.env.Now, func(due core.Due[uint64]) bool {
+	s.ix.expiry.Expire(s.env, s.env.Now, func(due core.Due[uint64]) bool {
 		p := s.payments.Get(due.Key)
 		if p == nil || p.expires() != due.At || p.Number == s.ix.newest {
 			return false

@@ -20,7 +20,7 @@ func (c Code) String() string {
 		Looping: "looping", DoNotOriginate: "do-not-originate", InvalidCaller: "invalid-caller",
 		IdentityMissing: "identity-missing", IdentityUnreachable: "identity-unreachable",
 		IdentityUntrusted: "identity-untrusted", IdentityInvalid: "identity-invalid", IdentityStale: "identity-stale",
-		Unallocated: "unallocated",
+		Unallocated: "unallocated", Internal: "internal",
 	}
 	return EnumName(names[:], int(c))
 }
@@ -77,7 +77,8 @@ const (
 	IdentityStale       // the signature is too old
 
 	Unallocated // the callee is a DID that no customer rents
+	Internal    // the command has panicked, or is suspended after a panic (RULES.md, rule 25)
 )
 
 // LastCode is the most recently added result code.
-const LastCode = Unallocated
+const LastCode = Internal

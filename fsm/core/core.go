@@ -25,16 +25,20 @@ type Env struct {
 	Hasher        table.Hasher     // scratch space that only Apply may use
 	Tables        table.Set        // the tables of all domains
 	ConfigChanges uint64           // counts changes of settings and rates on this replica, for invalidating caches
+	Step          Step
 
-	params    table.Table[string, parameter]
-	stores    [SubjectKinds]Store
-	referrers referrers
+	failures       table.Table[string, Failure]
+	suspendedUntil Time // no suspension lasts longer
+	params         table.Table[string, parameter]
+	stores         [SubjectKinds]Store
+	referrers      referrers
 }
 
 // NewEnv returns the environment of an empty state. The key is used for all hashes of the state.
 func NewEnv(hashKey [16]byte) *Env {
 	s := &Env{Head: Header{HashKey: hashKey, Level: 1}, Hasher: table.NewHasher(hashKey)}
 	s.params = table.Add(&s.Tables, ByName(recordParameter, (*parameter).Fields))
+	s.failures = addFailures(&s.Tables)
 	return s
 }
 
@@ -51,6 +55,7 @@ func (s *Env) At(t Time) *Env {
 func (s *Env) Reindex(_ *Tx) {
 	s.referrers = referrers{}
 	s.eachRecord(func(_ string, r Record) { s.referrers.add(r) })
+	s.failures.Each(func(_ string, f *Failure) { s.suspendedUntil = max(s.suspendedUntil, f.Until) })
 	s.resolve()
 }
 

@@ -93,6 +93,7 @@ const (
 	RecordPaymentProvider
 	RecordOnlinePayment
 	RecordDID
+	RecordFailure
 )
 
 // VersionKey identifies a version of a rate table or number table.

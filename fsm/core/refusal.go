@@ -64,6 +64,8 @@ func (c Code) Refusal() Refusal {
 		return Refusal{Status: 486, Q850: 17, Reason: EndBusy}
 	case StaleCommand:
 		return Refusal{Status: 504, Q850: 102, Reason: EndCommitTimeout}
+	case Internal:
+		return Refusal{Status: 500, Q850: 41, Reason: EndInternal}
 	case Full:
 		return Refusal{Status: 503, Q850: 42, Reason: EndOverload, RetryAfter: true}
 	}

@@ -2,6 +2,7 @@ package core
 
 import (
 	"cmp"
+	"fmt"
 	"time"
 
 	"tandem/fsm/table"
@@ -13,6 +14,9 @@ type Due[K any] struct {
 	Key K
 }
 
+// String returns the key as a text.
+func (d *Due[K]) String() string { return fmt.Sprint(d.Key) }
+
 // ByDue returns a function that orders entries by time and then by key.
 func ByDue[K any](compare func(a, b K) int) func(a, b Due[K]) int {
 	return func(a, b Due[K]) int { return cmp.Or(cmp.Compare(a.At, b.At), compare(a.Key, b.Key)) }
@@ -20,11 +24,14 @@ func ByDue[K any](compare func(a, b K) int) func(a, b Due[K]) int {
 
 // Schedule holds the times at which records expire or become due. An entry is not removed when its record changes, so
 // the entry may be stale when its time comes.
-type Schedule[K any] struct{ heap table.Heap[Due[K], struct{}] }
+type Schedule[K any] struct {
+	heap    table.Heap[Due[K], struct{}]
+	current Due[K] // the entry that is being handled; a local variable would be allocated
+}
 
 // NewSchedule returns an empty schedule. Keys that are due at the same time are ordered by compare.
 func NewSchedule[K any](compare func(a, b K) int) Schedule[K] {
-	return Schedule[K]{table.Heap[Due[K], struct{}]{Order: ByDue(compare)}}
+	return Schedule[K]{heap: table.Heap[Due[K], struct{}]{Order: ByDue(compare)}}
 }
 
 // Add schedules a key for a log time.
@@ -55,11 +62,26 @@ const ExpiriesPerEntry = 256
 // Expire stops after [ExpiriesPerEntry] entries that are not stale. Stale entries are not counted because their number
 // differs between replicas: a replica restored from a snapshot has none. Counting them would make the replicas expire
 // different records.
-func (q *Schedule[K]) Expire(upTo Time, handle func(Due[K]) bool) {
-	for n := 0; n < ExpiriesPerEntry && q.Len() > 0 && q.Top().At <= upTo; {
-		if handle(q.Pop()) {
-			n++
+func (q *Schedule[K]) Expire(env *Env, upTo Time, handle func(Due[K]) bool) {
+	q.Work(env, upTo, ExpiriesPerEntry, func(due Due[K]) int {
+		if handle(due) {
+			return 1
 		}
+		return 0
+	})
+}
+
+// Work is like [Schedule.Expire], but handle returns the cost of an entry, or 0 for a stale entry. Work stops when the
+// costs have reached the budget. An entry that is suspended after a panic stays in the schedule.
+func (q *Schedule[K]) Work(env *Env, upTo Time, budget int, handle func(Due[K]) int) {
+	var suspended []Due[K]
+	for budget > 0 && q.Len() > 0 && q.Top().At <= upTo {
+		if q.current = q.Pop(); !env.Attempt(&q.current, func() { budget -= handle(q.current) }) {
+			suspended = append(suspended, q.current)
+		}
+	}
+	for _, due := range suspended {
+		q.Add(due.At, due.Key)
 	}
 }
 

@@ -1,6 +1,10 @@
 package core
 
-import "fmt"
+import (
+	"fmt"
+
+	"tandem/cluster/wire"
+)
 
 // Tx collects the events and notices of the log entry that is being applied. Every exported method that changes
 // replicated records requires a Tx, and only package fsm has a Tx. Other packages therefore cannot change the records.
@@ -44,9 +48,4 @@ func Invalidf(field, format string, args ...any) Outcome {
 func Missing(about Subject) Outcome { return Reject(NotFound, fmt.Sprintf("%s not found", about)) }
 
 // ClipDetail truncates a message to [MaxDetail] bytes, so that it fits in results and records.
-func ClipDetail(s string) string {
-	if len(s) > MaxDetail {
-		return s[:MaxDetail]
-	}
-	return s
-}
+func ClipDetail(s string) string { return wire.Clip(s, MaxDetail) }

@@ -34,10 +34,10 @@ const (
 // method omits would be lost, so a test checks that every exported field survives encoding and decoding.
 type Encodable interface{ Fields(c *wire.Codec) }
 
-// Encode appends a record's fields to dst, without a frame. It panics if a field exceeds its size limit. Sizes are
-// checked when data enters the state machine in a command, so an oversized record is a bug.
+// Encode appends a record's fields to dst, without a frame. It cuts a text that exceeds its limit, and panics if any
+// other field is out of range, which is a bug.
 func Encode(dst []byte, r Encodable) []byte {
-	c := wire.Encoder(dst)
+	c := wire.ClippingEncoder(dst)
 	r.Fields(c)
 	if err := c.Err(); err != nil {
 		panic(fmt.Sprintf("fsm: encode %T: %v", r, err))

@@ -67,7 +67,7 @@ func (s *State) release(tx *core.Tx, n *DID) core.Outcome {
 
 // Expire books the monthly fees that are due. Each invocation does a bounded amount of work.
 func (s *State) Expire(tx *core.Tx) {
-	s.due.Expire(s.env.Now, func(due core.Due[string]) bool {
+	s.due.Expire(s.env, s.env.Now, func(due core.Due[string]) bool {
 		if n := s.dids.Get(due.Key); n == nil || n.Due != due.At {
 			return false
 		}

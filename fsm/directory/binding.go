@@ -365,7 +365,7 @@ func (s *State) PostponeBindings(tx *core.Tx, d time.Duration) {
 
 // expireBindings removes bindings that were not renewed.
 func (s *State) expireBindings(tx *core.Tx) {
-	s.ix.expiring.Expire(s.env.Now, func(due core.Due[bindingKey]) bool {
+	s.ix.expiring.Expire(s.env, s.env.Now, func(due core.Due[bindingKey]) bool {
 		b := s.bindings.Get(due.Key)
 		if b == nil || b.Expires != due.At {
 			return false

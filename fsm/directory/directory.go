@@ -213,7 +213,7 @@ func (s *State) CheckCounters(ingresses, egresses map[string]uint32) error {
 func (s *State) Expire(tx *core.Tx) {
 	s.expireBindings(tx)
 	s.expireGateways(tx)
-	s.ix.meters.Expire(s.env.Now, s.reviewMeter)
+	s.ix.meters.Expire(s.env, s.env.Now, s.reviewMeter)
 }
 
 // WantsTick reports whether any registration is active. If so, the replicated clock (log time) must keep advancing, so

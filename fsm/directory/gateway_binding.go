@@ -247,7 +247,7 @@ func (s *State) bindingOf(of core.Subject) GatewayBinding {
 
 // expireGateways removes the gateway registrations that were not renewed in time.
 func (s *State) expireGateways(tx *core.Tx) {
-	s.ix.lapsing.Expire(s.env.Now, func(due core.Due[core.Subject]) bool {
+	s.ix.lapsing.Expire(s.env, s.env.Now, func(due core.Due[core.Subject]) bool {
 		b := s.bindingOf(due.Key)
 		if b.Expires != due.At {
 			return false

@@ -84,8 +84,8 @@ func (s *State) Reindex(_ *core.Tx) {
 // Expire processes the records that have expired or become due at the current log time. Each invocation does a bounded
 // amount of work.
 func (s *State) Expire(_ *core.Tx) {
-	s.ix.sketch.Expire(s.env.Now, s.expireSketch)
-	s.ix.blacklist.Expire(s.env.Now, func(due core.Due[Key]) bool {
+	s.ix.sketch.Expire(s.env, s.env.Now, s.expireSketch)
+	s.ix.blacklist.Expire(s.env, s.env.Now, func(due core.Due[Key]) bool {
 		if b := s.blacklist.Get(due.Key); b == nil || b.Until != due.At {
 			return false
 		}

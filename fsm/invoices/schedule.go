@@ -25,15 +25,15 @@ const (
 // Expire issues the invoices and reminders that are due at the current log time, and deletes the documents whose
 // retention has ended. Each invocation does a bounded amount of work.
 func (s *State) Expire(tx *core.Tx) {
-	for work := 0; work < workPerEntry && s.ix.visits.Len() > 0 && s.ix.visits.Top().At <= s.env.Now; {
-		// Stale entries must not count as work, because a replica that was restored from a snapshot has none.
-		due := s.ix.visits.Pop()
-		if c := s.customers.Get(due.Key); c != nil && c.nextVisit() == due.At {
-			work += customerWork + len(c.Open) + s.visit(tx, s.ledger.EditAccount(tx, due.Key))
+	s.ix.visits.Work(s.env, s.env.Now, workPerEntry, func(due core.Due[string]) int {
+		c := s.customers.Get(due.Key)
+		if c == nil || c.nextVisit() != due.At {
+			return 0
 		}
-	}
+		return customerWork + len(c.Open) + s.visit(tx, s.ledger.EditAccount(tx, due.Key))
+	})
 	if s.ix.settled.Len() > 0 {
-		s.ix.settled.Expire(s.env.Now.Add(-time.Duration(s.env.Params.InvoiceDays)*24*time.Hour), s.forget)
+		s.ix.settled.Expire(s.env, s.env.Now.Add(-time.Duration(s.env.Params.InvoiceDays)*24*time.Hour), s.forget)
 	}
 }
 

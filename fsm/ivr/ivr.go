@@ -91,11 +91,11 @@ func (s *State) Reindex(_ *core.Tx) {
 
 // Expire dials the callbacks that are due and removes old counters. Each invocation does a bounded amount of work.
 func (s *State) Expire(tx *core.Tx) {
-	s.dueCallbacks.Expire(s.env.Now, func(due core.Due[string]) bool {
+	s.dueCallbacks.Expire(s.env, s.env.Now, func(due core.Due[string]) bool {
 		s.callBack(tx, due.Key)
 		return true
 	})
-	s.dueCounters.Expire(s.env.Now.Add(-countPeriod), func(due core.Due[string]) bool {
+	s.dueCounters.Expire(s.env, s.env.Now.Add(-countPeriod), func(due core.Due[string]) bool {
 		w := s.counters.Get(due.Key)
 		return w != nil && w.Start == due.At && s.counters.Remove(due.Key)
 	})

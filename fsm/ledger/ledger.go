@@ -124,8 +124,8 @@ func (s *State) Verify() error {
 // Expire processes the records that have expired or become due at the current log time. Each invocation does a bounded
 // amount of work.
 func (s *State) Expire(tx *core.Tx) {
-	s.ix.lapses.Expire(s.env.Now, s.lapsePurchase)
-	s.ix.bookings.Expire(s.env.Now, func(due core.Due[core.Subject]) bool { return s.bookDue(tx, due) })
+	s.ix.lapses.Expire(s.env, s.env.Now, s.lapsePurchase)
+	s.ix.bookings.Expire(s.env, s.env.Now, func(due core.Due[core.Subject]) bool { return s.bookDue(tx, due) })
 }
 
 // WantsTick reports whether a recurring charge is scheduled. If so, the cluster must keep adding log entries even when

@@ -87,7 +87,7 @@ func (s *State) Verify() error {
 
 // Expire processes the records that have expired or become due at the current log time. Each invocation does a bounded
 // amount of work.
-func (s *State) Expire(_ *core.Tx) { s.ix.numberImports.Expire(s.env.Now, s.expireNumberImport) }
+func (s *State) Expire(_ *core.Tx) { s.ix.numberImports.Expire(s.env, s.env.Now, s.expireNumberImport) }
 
 // Bounds reports how much of each capacity limit is in use, such as the limit on listed numbers. It omits the limits on
 // the number of configuration records.

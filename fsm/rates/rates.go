@@ -183,8 +183,8 @@ func (s *State) Check() error {
 // Expire processes the records that have expired or become due at the current log time. Each invocation does a bounded
 // amount of work.
 func (s *State) Expire(tx *core.Tx) {
-	s.ix.activation.Expire(s.env.Now, func(due core.Due[string]) bool { return s.activatePending(tx, due) })
-	s.ix.rateImports.Expire(s.env.Now, s.expireRateImport)
+	s.ix.activation.Expire(s.env, s.env.Now, func(due core.Due[string]) bool { return s.activatePending(tx, due) })
+	s.ix.rateImports.Expire(s.env, s.env.Now, s.expireRateImport)
 }
 
 // WantsTick reports whether a version of a rate table is scheduled to take effect or a rate notice is waiting, in which

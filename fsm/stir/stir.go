@@ -61,7 +61,7 @@ func (s *State) Reindex(_ *core.Tx) {
 
 // Expire forgets the signatures that are too old to be replayed. Each invocation does a bounded amount of work.
 func (s *State) Expire(_ *core.Tx) {
-	s.expiring.Expire(s.env.Now, func(due core.Due[Token]) bool {
+	s.expiring.Expire(s.env, s.env.Now, func(due core.Due[Token]) bool {
 		until := s.tokens.Get(due.Key)
 		return until != nil && *until == due.At && s.tokens.Remove(due.Key)
 	})

@@ -13,7 +13,7 @@ type Hasher struct {
 }
 
 // NewHasher returns a Hasher that uses the given SipHash key.
-func NewHasher(key [16]byte) Hasher { return Hasher{key: key, Codec: wire.Encoder(nil)} }
+func NewHasher(key [16]byte) Hasher { return Hasher{key: key, Codec: wire.ClippingEncoder(nil)} }
 
 // Begin resets and returns the encoder. Its first byte is kind, which identifies the type of the hashed value.
 func (h *Hasher) Begin(kind byte) *wire.Codec {

@@ -12,6 +12,15 @@ import (
 type Set struct {
 	tables []shelf // ordered by kind
 	views  []*View // views that have not been released yet
+	// OnWrite, if not nil, is called before each change of a record. Tests use it to interrupt a command.
+	OnWrite func()
+}
+
+// Trap calls OnWrite, if s and that function are not nil.
+func (s *Set) Trap() {
+	if s != nil && s.OnWrite != nil {
+		s.OnWrite()
+	}
 }
 
 // shelf is the non-generic interface of a table. It lets a [Set] hold tables with different key and value types.
@@ -39,6 +48,7 @@ const mergesPerEntry = 512
 // Add adds an empty table to the set, which makes it part of the state's hash and snapshots.
 func Add[K comparable, V any](s *Set, of Shape[K, V]) Table[K, V] {
 	t := newTable(of)
+	t.set = s
 	at, taken := s.position(of.Kind)
 	if taken {
 		panic(fmt.Sprintf("table: two tables of kind %d", of.Kind))

@@ -31,11 +31,13 @@ type tableView[K comparable, V any] struct {
 }
 
 func (t *tableView[K, V]) write(w *wire.Writer) error {
-	c := wire.Encoder(nil)
+	c := wire.ClippingEncoder(nil)
 	view := layered[K, V]{seed: t.seed, layers: t.layers}
 	for _, k := range keysOf(t.layers, t.count, t.Order) {
 		c.Reset(c.Buffer()[:0])
-		t.encode(c, k, view.Get(k))
+		if t.encode(c, k, view.Get(k)); c.Err() != nil {
+			return fmt.Errorf("encode record %v of kind %d: %w", k, t.Kind, c.Err())
+		}
 		if err := w.WriteFrame(FrameVersion, uint8(t.Kind), c.Buffer()); err != nil {
 			return err
 		}
@@ -43,14 +45,11 @@ func (t *tableView[K, V]) write(w *wire.Writer) error {
 	return nil
 }
 
-// encode appends the canonical encoding of a record. Record sizes are checked when records enter the state, so an
-// oversized record is a bug and encode panics.
+// encode appends the canonical encoding of a record. Replicas hash a record at different times, so an invalid record
+// must not panic here. Its hash covers the fields before the error, and writing a snapshot reports the error.
 func (s *Shape[K, V]) encode(c *wire.Codec, k K, v *V) {
 	s.Key(&k, c)
 	s.Value(v, c)
-	if err := c.Err(); err != nil {
-		panic(fmt.Sprintf("fsm: encode record %v of kind %d: %v", k, s.Kind, err))
-	}
 }
 
 // load adds a record from a snapshot. Keys must be strictly ascending, which rules out duplicates.

@@ -58,6 +58,7 @@ type Table[K comparable, V any] interface {
 // released, the layers are merged again in steps of limited size.
 type layered[K comparable, V any] struct {
 	Shape[K, V]
+	set     *Set
 	seed    maphash.Seed
 	layers  []layer[K, V] // never empty; the highest layer that has a key wins
 	frozen  int           // layers[:frozen] belong to views; less than len(layers)
@@ -134,6 +135,7 @@ func (t *layered[K, V]) Get(k K) *V {
 
 // Edit implements [Table].
 func (t *layered[K, V]) Edit(k K) *V {
+	t.set.Trap()
 	hash := hashKey(t.seed, k)
 	r, i := t.find(hash, k)
 	if r == nil || r.gone {
@@ -168,6 +170,7 @@ func (t *layered[K, V]) insert(hash uint64, r *record[K, V], i int) {
 
 // Put implements [Table].
 func (t *layered[K, V]) Put(k K, v V) *V {
+	t.set.Trap()
 	hash := hashKey(t.seed, k)
 	r, i := t.find(hash, k)
 	if r != nil && !r.gone {
@@ -199,6 +202,7 @@ func (t *layered[K, V]) blank() *record[K, V] {
 
 // Remove implements [Table].
 func (t *layered[K, V]) Remove(k K) bool {
+	t.set.Trap()
 	hash := hashKey(t.seed, k)
 	r, _ := t.find(hash, k)
 	if r == nil || r.gone {

@@ -210,12 +210,13 @@ func (s *State) Reseal(_ *core.Tx, call, old, resealed string) bool {
 	copy(id[:], raw)
 	m, _ := table.Copy(s.messages, id)
 	i := slices.Index(m.Keys, old)
-	if i >= 0 {
-		m.Keys = slices.Clone(m.Keys)
-		m.Keys[i] = resealed
-		s.messages.Put(id, m)
+	if i < 0 || len(resealed) > core.MaxSealed {
+		return false
 	}
-	return i >= 0
+	m.Keys = slices.Clone(m.Keys)
+	m.Keys[i] = resealed
+	s.messages.Put(id, m)
+	return true
 }
 
 // Mail is the command that a node commits before each attempt to email a voice message. If Done is set, the command

@@ -76,7 +76,7 @@ func later(a, b time.Time) time.Time {
 func (j *journal) updated(now time.Time, ev committed) {
 	switch {
 	case j.phase >= ending: // ending the call has already released the messages
-	case ev.err != nil:
+	case ev.err != nil || ev.result.Code == core.Internal:
 		j.legs[0].changed = true // retry with the next save
 		j.release()
 		j.save(now)

@@ -282,6 +282,8 @@ func (mp *mediaPath) event(now time.Time, ev media.Event) {
 		if !mp.steering.pressed(now, ev.Side, ev.Digit, nil) {
 			mp.pressed(ev.Side, ev.Digit)
 		}
+	case media.EventFailed:
+		mp.teardown.decide(now, core.EndInternal)
 	case media.EventFax:
 		mp.switchToFax()
 	case media.EventTimeout:

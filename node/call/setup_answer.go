@@ -119,7 +119,7 @@ func (s *setup) answered(now time.Time, ev committed) {
 		return // we have already stopped waiting for this result
 	}
 	switch {
-	case ev.err != nil:
+	case ev.err != nil || ev.result.Code == core.Internal:
 		s.answerTimedOut(now)
 		return
 	case ev.result.Code == core.StaleEpoch:

@@ -45,7 +45,8 @@ type shard struct {
 
 	// Only the shard's goroutine uses the fields below.
 	calls   map[core.CallID]*entry
-	parked  map[core.CallID][]item // messages that wait for a host name, see resolve.go
+	parked  map[core.CallID][]item    // messages that wait for a host name, see resolve.go
+	failed  map[core.CallID]time.Time // calls that have panicked
 	alarms  alarms
 	local   []item // events caused by executing an action
 	retired retirees
@@ -65,6 +66,7 @@ func newShard(c *Control) *shard {
 		control: c, kit: kit{cfg: &c.cfg, names: c.names, plain: &directory.Profile{}, trunks: &c.trunks,
 			rules: carry.Engine{Count: func(ev carry.Event) { c.stats.add(RulesApplied + Counter(ev)) }}},
 		wake: make(chan struct{}, 1), calls: map[core.CallID]*entry{}, parked: map[core.CallID][]item{},
+		failed: map[core.CallID]time.Time{},
 	}
 }
 
@@ -133,7 +135,7 @@ func (s *shard) handle(it item) {
 	if it.fresh {
 		defer s.control.mailed.Add(-1)
 	}
-	s.deliver(it)
+	s.contained(it.id, func() { s.deliver(it) })
 	s.settle()
 }
 
@@ -142,7 +144,7 @@ func (s *shard) settle() {
 	for len(s.local) > 0 {
 		next := s.local[0]
 		s.local = s.local[1:]
-		s.deliver(next)
+		s.contained(next.id, func() { s.deliver(next) })
 	}
 }
 
@@ -261,6 +263,10 @@ func (s *shard) unknown(it item, ev request) *entry {
 
 // addAdopted rebuilds a call from its record and adds it to the shard.
 func (s *shard) addAdopted(ev adopted) *entry {
+	if _, failed := s.failed[ev.record.ID]; failed {
+		s.endFailed(&ev.record)
+		return nil
+	}
 	s.retired.close(ev.record.ID) // the ports are needed again
 	call, err := fromRecord(&ev.record, &s.kit, s.control.listenerFor)
 	switch {
@@ -269,7 +275,7 @@ func (s *shard) addAdopted(ev adopted) *entry {
 		return nil
 	case err != nil:
 		s.control.log.Error("call cannot be taken over", "call", idText(ev.record.ID), "err", err)
-		s.control.reap(&ev.record)
+		s.control.reap(&ev.record, func() {})
 		return nil
 	}
 	s.restore(call, &ev.record, ev.at, ev.record.Controlled().Vacant)
@@ -290,6 +296,14 @@ func (s *shard) add(call *Call) *entry {
 
 // step applies an event to a call, executes the resulting actions, and updates the shard's timers, counts and table.
 func (s *shard) step(id core.CallID, e *entry, ev event) {
+	if !s.contained(id, func() { s.apply(id, e, ev) }) {
+		if ev, ok := ev.(invite); ok && e.call.setup.tx == nil {
+			e.call.listener.rebuff(ev.req, ev.tx, 500)
+		}
+	}
+}
+
+func (s *shard) apply(id core.CallID, e *entry, ev event) {
 	now := time.Now()
 	for _, a := range e.call.step(now, ev) {
 		s.execute(e.call, a)
@@ -306,14 +320,14 @@ func (s *shard) step(id core.CallID, e *entry, ev event) {
 func (s *shard) forget(id core.CallID, e *entry) {
 	s.alarms.update(e, time.Time{})
 	s.countPending(e, false)
+	delete(s.calls, id)
+	s.control.live.Add(-1)
 	e.call.media.free()
 	for i := range e.call.legs {
 		if d := &e.call.legs[i].dialog; d.Transport == sip.H323 {
 			e.call.listener.facing(d.Peer).h323.Forget(d.CallID)
 		}
 	}
-	delete(s.calls, id)
-	s.control.live.Add(-1)
 }
 
 // countPending adds a call to, or removes it from, the count of new calls that still await their first Raft commit.

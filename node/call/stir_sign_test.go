@@ -136,7 +136,7 @@ func TestNewOwnerRepeatsTheSignature(t *testing.T) {
 		s.dial(signedCallee)
 		s.node.stop()
 		pause(2 * time.Second)
-		s.service = shaken.New(s, s.secrets, nil)
+		s.service = shaken.New(s, s.secrets, nil, nil)
 		s.start(s.configure)
 		s.adoptAll()
 		settle()

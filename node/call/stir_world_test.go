@@ -54,7 +54,7 @@ func stirBubble(t *testing.T, name string, body func(t *testing.T, s *stirWorld)
 				ours, theirs := net.Pipe()
 				running.Go(func() { s.serve(tls.Server(theirs, web)) })
 				return ours, nil
-			})
+			}, nil)
 			s.configure = func(c *Config) { c.Identities = s.service }
 			s.world = newWorld(t, "10", s.configure)
 			running.Go(func() { s.noError(s.service.Run(t.Context())) })

@@ -125,16 +125,20 @@ func fromRecord(rec *calls.Call, k *kit, listener func(netip.Addr) *Listener) (*
 }
 
 // reap ends a call that this node owns but whose record cannot be read. The call is charged up to its last proof of
-// life (RULES.md, rule 12), and its reserved money is released.
-func (c *Control) reap(rec *calls.Call) {
+// life (RULES.md, rule 12), and its reserved money is released. The function ended runs if this command has ended the
+// call, and must not block.
+func (c *Control) reap(rec *calls.Call, ended func()) {
 	now := time.Now()
 	end := &calls.EndCall{
 		Call: rec.ID, Epoch: rec.Epoch, How: calls.EndDecision, Reason: core.EndReaped, By: core.ByServer, SIPStatus: 503, Q850: 41,
+		Detail: "the call was ended by an internal error",
 	}
 	c.stats.add(Reaped)
-	c.cfg.Proposer.Submit(Command{Priority: cluster.PriorityUrgent, Body: end, Since: now, Until: now.Add(c.cfg.CommitWait)}, func(_ fsm.Result, err error) {
+	c.cfg.Proposer.Submit(Command{Priority: cluster.PriorityUrgent, Body: end, Since: now, Until: now.Add(c.cfg.CommitWait)}, func(r fsm.Result, err error) {
 		if err != nil { // the next comparison with the replicated state finds the call again
 			c.log.Warn("ending a lost call failed", "call", idText(end.Call), "err", err)
+		} else if r.Code == core.OK {
+			ended()
 		}
 	})
 }

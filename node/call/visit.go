@@ -18,11 +18,11 @@ type visit struct {
 
 func (s *shard) visit(v visit) {
 	if v.only == (core.CallID{}) {
-		for _, e := range s.calls {
-			v.each(e.call)
+		for id, e := range s.calls {
+			s.contained(id, func() { v.each(e.call) })
 		}
 	} else if e, ok := s.calls[v.only]; ok {
-		v.each(e.call)
+		s.contained(v.only, func() { v.each(e.call) })
 	}
 	v.done <- len(s.retired)
 }

@@ -204,7 +204,7 @@ func (f *Agent) Ready() error {
 	case f.draining():
 		return errDraining
 	}
-	return nil
+	return f.cluster.Paused()
 }
 
 // clearAddresses removes the service addresses that an earlier process left configured on this host.

@@ -12,6 +12,7 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/core"
 	"tandem/fsm/members"
+	"tandem/node/data/replica"
 )
 
 // declareWait is the timeout for committing a NodeDown command. If the commit fails, the cluster asks this node or
@@ -38,8 +39,8 @@ func (f *Agent) Declare(d cluster.Death) {
 }
 
 // Peers returns the cluster's current members and voters. The lease protocol uses this list.
-func (f *Agent) Peers() (r voting.Roster) {
-	f.cfg.State.View(func(s *fsm.State) {
+func Peers(state *replica.Replica) (r voting.Roster) {
+	state.ViewMembers(func(s *fsm.State) {
 		r.Members = make([]voting.Member, 0, s.Members.Count())
 		s.Members.EachMember(func(m *members.Member) {
 			r.Members = append(r.Members, voting.Member{

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"tandem/chaos/contain"
 	"tandem/cluster"
 	"tandem/fsm"
 	"tandem/fsm/alarms"
@@ -35,7 +36,7 @@ func (m *Monitor) occupy(senders *sync.WaitGroup, name string, send func()) {
 	if _, busy := m.sending.LoadOrStore(name, true); !busy {
 		senders.Go(func() {
 			defer m.sending.Delete(name)
-			send()
+			_ = contain.Do(m.cfg.Logger, "alarm delivery", send)
 		})
 	}
 }
@@ -104,6 +105,10 @@ func (m *Monitor) reportIsolation(ctx context.Context, senders *sync.WaitGroup, 
 	found := alarm.Alarm{
 		Kind: alarm.Lease, Subject: st.ID, Severity: alarm.Critical, Text: "has no quorum", Since: lost.since, Nodes: []string{st.ID},
 		Meaning: "this node takes no new calls; the other nodes take new calls only if a majority of them can still reach each other", Next: "check each node, and restart the nodes that are down: tandem status",
+	}
+	if st.Paused != nil {
+		found.Kind, found.Text = alarm.Command, "has paused: "+st.Paused.Error()
+		found.Meaning, found.Next = "this node takes no new calls", "read what to do: tandem help internal-errors"
 	}
 	var symptoms []alarms.Symptom
 	var channels []alarms.Channel

@@ -93,7 +93,7 @@ func (m *Monitor) Run(ctx context.Context) error {
 		case <-tick:
 		}
 		st := m.cfg.Status()
-		if st.Leader == "" {
+		if st.Leader == "" || st.Paused != nil || st.CommitStalled > 0 { // no alarm can be committed
 			lost = cmp.Or(lost, &isolation{since: time.Now()})
 			m.reportIsolation(ctx, &senders, &st, lost)
 			continue

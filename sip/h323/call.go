@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"tandem/chaos/contain"
 	"tandem/sip"
 	"tandem/sip/h323/pdu"
 )
@@ -86,6 +87,19 @@ func (a *Adapter) newCall(id string, peer netip.AddrPort, incoming bool) *call {
 
 // run handles the events of the call until it ends.
 func (c *call) run(first func()) {
+	contained := func(work func()) error { return contain.Do(c.a.cfg.Logger, "H.323 call", work) }
+	if contained(func() { c.serve(first) }) != nil {
+		_ = contained(func() { c.end(causeTemporary) })
+	}
+	c.a.remove(c)
+	for len(c.mail) > 0 { // requests that arrived while the call was ending still need a response
+		_ = contained(func() { (<-c.mail)(c) })
+	}
+	c.stop()
+	c.tasks.Wait()
+}
+
+func (c *call) serve(first func()) {
 	if c.a.cfg.Options != nil {
 		c.options = c.a.cfg.Options(c.peer, c.Incoming)
 	}
@@ -106,12 +120,6 @@ func (c *call) run(first func()) {
 			c.release(causeCongestion)
 		}
 	}
-	c.a.remove(c)
-	for len(c.mail) > 0 { // requests that arrived while the call was ending still need a response
-		(<-c.mail)(c)
-	}
-	c.stop()
-	c.tasks.Wait()
 }
 
 // advance sends the H.323 and SIP messages that are due in the current state of the call.

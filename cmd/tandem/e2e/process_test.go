@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"syscall"
 	"testing"
@@ -53,6 +54,10 @@ func launch(t *testing.T, dir, name string, cmd *exec.Cmd) *process {
 	}()
 	t.Cleanup(func() {
 		p.kill()
+		log, _ := os.ReadFile(p.log) // a test may have removed the directory
+		if line := regexp.MustCompile(`(?m)^(panic: |.*msg"?[=:]"?panic\b).*`).Find(log); line != nil {
+			t.Errorf("%s has panicked: %s", name, line)
+		}
 		if t.Failed() {
 			t.Logf("--- the end of %s\n%s", p.log, tail(p.log))
 		}

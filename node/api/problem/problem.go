@@ -114,6 +114,8 @@ func FromResult(r fsm.Result) *Error {
 		status = http.StatusInsufficientStorage
 	case core.Exists, core.Outdated:
 		status = http.StatusPreconditionFailed
+	case core.Internal:
+		status = http.StatusInternalServerError
 	case core.CallEnded:
 		status = http.StatusGone
 	}
@@ -128,6 +130,8 @@ func FromResult(r fsm.Result) *Error {
 		p.WithHint("reload the object to see its current settings, and repeat your change if it is still needed")
 	case core.KeyReused:
 		p.WithHint("use a new %s for each new request", client.HeaderKey)
+	case core.Internal:
+		p.WithHint("an alarm tells the operator about this error; repeating the request will probably fail again")
 	case core.Unsupported:
 		p.WithHint("upgrade all nodes first; the upgrade also activates the new features: tandem cluster upgrade run")
 	case core.Full:

@@ -11,7 +11,10 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"sync"
 	"time"
+
+	"tandem/chaos/contain"
 )
 
 // Limits that protect the HTTP server against slow or idle clients.
@@ -32,7 +35,7 @@ func New() Server { return Server{newVisitors(visitorRoom(), maxSourceVisitors)}
 // Serve serves HTTP on l until ctx ends.
 func (s Server) Serve(ctx context.Context, l net.Listener, h http.Handler, log *slog.Logger) error {
 	srv := &http.Server{
-		Handler:           h,
+		Handler:           contained(h, log),
 		ConnContext:       s.enter,
 		MaxHeaderBytes:    maxHeaderBytes,
 		ConnState:         s.turned,
@@ -58,4 +61,21 @@ func (s Server) Serve(ctx context.Context, l net.Listener, h http.Handler, log *
 		err = errors.Join(err, served)
 	}
 	return err
+}
+
+// contained reports the panics of a handler, which net/http would only write to its error log. The connection is then
+// aborted, because a part of the response may have been sent.
+func contained(h http.Handler, log *slog.Logger) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		p := contain.Catch(func() { h.ServeHTTP(w, r) })
+		if p == nil {
+			return
+		}
+		if p.Value != http.ErrAbortHandler {
+			var reporting sync.WaitGroup // on this goroutine, net/http would hide the crash that must fail a test
+			reporting.Go(func() { p.Report(log, "API request") })
+			reporting.Wait()
+		}
+		panic(http.ErrAbortHandler)
+	})
 }

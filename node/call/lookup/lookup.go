@@ -11,6 +11,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"maps"
 	"net"
 	"net/http"
@@ -21,6 +22,7 @@ import (
 
 	lru "github.com/hashicorp/golang-lru"
 
+	"tandem/chaos/contain"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/node/data/replica"
@@ -42,6 +44,7 @@ const (
 
 // Client performs all number lookups of one node and caches the answers.
 type Client struct {
+	log       *slog.Logger
 	state     *replica.Replica
 	now       func() core.Time // returns the log time
 	vault     *vault.Vault
@@ -81,10 +84,11 @@ type answer struct {
 
 // New returns a Client. It queries servers only while [Client.Run] is running. It connects to HTTP servers through
 // dial, or through the kernel's network if dial is nil.
-func New(state *replica.Replica, now func() core.Time, passwords *vault.Vault, dial func(ctx context.Context, network, address string) (net.Conn, error)) *Client {
+func New(state *replica.Replica, now func() core.Time, passwords *vault.Vault,
+	dial func(ctx context.Context, network, address string) (net.Conn, error), log *slog.Logger) *Client {
 	cache, _ := lru.New(maxCached) // fails only for a size below one
 	return &Client{
-		state: state, now: now, vault: passwords, cache: cache, counts: map[Outcome]uint64{},
+		log: log, state: state, now: now, vault: passwords, cache: cache, counts: map[Outcome]uint64{},
 		redirects: sync.OnceValues(redirect.New),
 		waiting:   make(chan struct{}, maxWaiting), jobs: make(chan func(context.Context), maxWaiting),
 		http: &http.Transport{
@@ -108,7 +112,7 @@ func (c *Client) Run(ctx context.Context) error {
 	for {
 		select {
 		case job := <-c.jobs:
-			running.Go(func() { job(ctx) })
+			running.Go(contain.Func(c.log, "number lookup", func() { job(ctx) }))
 		case <-ctx.Done():
 			return nil
 		}
@@ -225,7 +229,11 @@ func (c *Client) ask(ctx context.Context, q *directory.Question) directory.Looku
 	deadline := time.Now().Add(timeout)
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
-	a, err := ask(ctx, q)
+	var a answer
+	err := contain.Try(c.log, "number lookup", func() (err error) {
+		a, err = ask(ctx, q)
+		return err
+	})
 	if err != nil {
 		if !time.Now().Before(deadline) {
 			err = fmt.Errorf("no answer within %s", timeout)

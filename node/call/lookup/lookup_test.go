@@ -22,7 +22,7 @@ func running(t *testing.T) *Client {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := New(nil, nil, passwords, nil)
+	c := New(nil, nil, passwords, nil, nil)
 	var run sync.WaitGroup
 	run.Go(func() { _ = c.Run(t.Context()) })
 	t.Cleanup(run.Wait)
@@ -100,7 +100,7 @@ func TestSlowServer(t *testing.T) {
 	if got := running(t).says(l, "", "44"); got != "no answer within 20ms" {
 		t.Error(got)
 	}
-	c := New(nil, nil, nil, nil) // it does not run, so all calls wait
+	c := New(nil, nil, nil, nil, nil) // it does not run, so all calls wait
 	for range maxWaiting {
 		c.Ask([]directory.Question{{Lookup: l}}, func([]directory.LookupAnswer) { t.Error("refused below the bound") })
 	}

@@ -25,7 +25,7 @@ func TestAskService(t *testing.T) {
 		}
 	}))
 	defer server.Close()
-	c := New(nil, nil, nil, nil)
+	c := New(nil, nil, nil, nil, nil)
 	defer c.http.CloseIdleConnections()
 	for path, want := range map[string]string{"/sales": "sales", "/a,b": "", "/redirect": "", "/long": "", "/slow": ""} {
 		e := &ivr.Errand{URL: server.URL + path, Timeout: time.Minute}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/hashicorp/golang-lru/simplelru"
 
+	"tandem/chaos/contain"
 	"tandem/fsm/core"
 )
 
@@ -96,7 +97,9 @@ func (c *cache[T]) start(ctx context.Context, v *verification, url string) (*ent
 	e.pending = make(chan struct{})
 	c.files.Add(url, e)
 	v.running.Go(func() {
-		file, err := c.download(ctx, v.trust.transport(), url)
+		var file *T
+		err := errFormat
+		_ = contain.Do(v.log, "STIR download", func() { file, err = c.download(ctx, v.trust.transport(), url) })
 		v.release(host, err)
 		c.mu.Lock()
 		defer c.mu.Unlock()

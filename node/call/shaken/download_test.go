@@ -48,7 +48,7 @@ func TestDownloads(t *testing.T) {
 		{server.URL + "/large", []core.Prefix{loopback}, "too-large", 1},
 		{server.URL + "/many", []core.Prefix{loopback}, "malformed", 1},
 	} {
-		s := New(nil, nil, nil)
+		s := New(nil, nil, nil, nil)
 		v := &verification{Service: s, trust: s.newTrust([]stir.TrustList{{Certificates: root.PEM()}}, tc.allowed), fresh: time.Hour}
 		requests.Store(0)
 		for range 2 { // first many calls at once, then from the cache
@@ -70,7 +70,7 @@ func TestDownloads(t *testing.T) {
 }
 
 func TestDownloadLimits(t *testing.T) {
-	s, started := New(nil, nil, nil), 0
+	s, started := New(nil, nil, nil, nil), 0
 	for host := range 2 * maxDownloads / maxDownloadsPerHost {
 		for i := range maxDownloadsPerHost + 1 {
 			if s.reserve(fmt.Sprint(host)) {

@@ -7,11 +7,13 @@ package shaken
 
 import (
 	"context"
+	"log/slog"
 	"maps"
 	"net"
 	"sync"
 	"sync/atomic"
 
+	"tandem/chaos/contain"
 	"tandem/fsm"
 	"tandem/node/host/vault"
 )
@@ -34,6 +36,7 @@ type Service struct {
 	state State
 	vault *vault.Vault
 	dial  Dial
+	log   *slog.Logger
 
 	verifying chan struct{}              // semaphore with one slot per call that is being verified
 	jobs      chan func(context.Context) // never full, because each job holds a slot in verifying
@@ -53,9 +56,9 @@ type Outcome struct{ Action, Result string }
 
 // New returns a Service, which verifies calls only while [Service.Run] is running. The argument dial replaces the
 // kernel's network in simulations, and is otherwise nil.
-func New(state State, secrets *vault.Vault, dial Dial) *Service {
+func New(state State, secrets *vault.Vault, dial Dial, log *slog.Logger) *Service {
 	return &Service{
-		state: state, vault: secrets, dial: dial,
+		state: state, vault: secrets, dial: dial, log: log,
 		verifying: make(chan struct{}, maxVerifying), jobs: make(chan func(context.Context), maxVerifying),
 		keys: map[string]*signingKey{}, downloads: map[string]int{}, counts: map[Outcome]uint64{},
 	}
@@ -67,7 +70,7 @@ func (s *Service) Run(ctx context.Context) error {
 	for {
 		select {
 		case job := <-s.jobs:
-			s.running.Go(func() { job(ctx) })
+			s.running.Go(contain.Func(s.log, "STIR verification", func() { job(ctx) }))
 		case <-ctx.Done():
 			return nil
 		}

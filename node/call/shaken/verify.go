@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"tandem/chaos/contain"
 	"tandem/fsm"
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
@@ -33,7 +34,8 @@ func (s *Service) InquiryFor(body core.Body) func(done func(core.Body)) {
 		select {
 		case s.verifying <- struct{}{}:
 			s.jobs <- func(ctx context.Context) {
-				evidence.Result, evidence.Signer = s.verify(ctx, informed.Invite)
+				evidence.Result = stir.Unreachable
+				_ = contain.Do(s.log, "STIR verification", func() { evidence.Result, evidence.Signer = s.verify(ctx, informed.Invite) })
 				s.count("verify", evidence.Result.String())
 				<-s.verifying
 				done(&informed)

@@ -95,7 +95,7 @@ func noticeFields(c *wire.Codec, n *core.Notice) {
 
 // New returns an empty feed for the given cluster generation.
 func New(generation uint32) *Feed {
-	f := &Feed{end: Position{Generation: generation}, topics: map[string]*ring{}, coder: wire.Encoder(nil)}
+	f := &Feed{end: Position{Generation: generation}, topics: map[string]*ring{}, coder: wire.ClippingEncoder(nil)}
 	f.Reset(0)
 	return f
 }

@@ -15,6 +15,7 @@ import (
 	"os"
 	"time"
 
+	"tandem/chaos/contain"
 	"tandem/cluster"
 	"tandem/cluster/store"
 	"tandem/fsm"
@@ -105,14 +106,19 @@ func Restore(file config.Config, from io.ReadSeeker, survivors []string, log *sl
 
 // Recover starts a new generation of a cluster that has permanently lost its majority. It uses the data directory of a
 // surviving node. The argument survivors lists the data directories of other nodes. Recover searches them for payments
-// that this node had not received.
-func Recover(file config.Config, survivors []string, log *slog.Logger) (Recovered, error) {
+// that this node had not received. The argument skip lists the positions of commands to leave out; see [ReadLog].
+func Recover(file config.Config, survivors, skip []string, log *slog.Logger) (Recovered, error) {
 	r, err := openRecovery(file, log)
 	if err != nil {
 		return Recovered{}, err
 	}
 	r.out.Generation = r.id.Generation + 1
 	r.keep = true
+	for _, position := range skip {
+		if err := r.addSkip(position); err != nil {
+			return Recovered{}, fmt.Errorf("%w %s: %w", ErrSkip, position, err)
+		}
+	}
 	if len(survivors) > 0 { // read the directories before any change, as one may be unusable
 		last, _, err := r.transfersOf(file.Node.DataDir, math.MaxUint64)
 		if err == nil {
@@ -134,13 +140,15 @@ type recovery struct {
 	secret  []byte
 	keys    [][]byte
 	keep    bool // keep the existing data instead of requiring an empty directory
+	skip    []cluster.Skip
 	cdrs    *cdr.Store
 	machine *successor
 	out     Recovered
 }
 
 func openRecovery(file config.Config, log *slog.Logger) (*recovery, error) {
-	r := &recovery{dir: datadir.Of(&file), file: file, log: log}
+	r := &recovery{dir: datadir.Of(&file), file: file}
+	r.log = contain.Logger(log, func(p *contain.Panic) { log.Error("panic", "err", p, "stack", p.Stack) }) // the recovery then fails
 	var err error
 	if r.id, _, err = r.dir.Identity(); err != nil {
 		return nil, err
@@ -209,7 +217,7 @@ func (r *recovery) recover(state io.Reader) (err error) {
 	defer func() { err = errors.Join(err, log.Close()) }()
 	r.out.Index, err = cluster.Recover(cluster.Recovery{
 		ID: r.file.Node.Name, ClusterID: r.id.ClusterID, Advertise: r.file.Advertise(), Generation: r.out.Generation,
-		Log: log, Stable: log, Snapshots: snapshots, Machine: r.machine, Backup: state, Again: again, Logger: r.log,
+		Log: log, Stable: log, Snapshots: snapshots, Machine: r.machine, Backup: state, Again: again, Skip: r.skip, Logger: r.log,
 	})
 	return err
 }

@@ -50,10 +50,12 @@ func (s *successor) begin(st *fsm.State) error {
 	for after := (core.CallID{}); ; {
 		page := st.Calls.List(calls.CallFilter{}, after, table.MaxPage)
 		for _, c := range page {
+			if after = c.ID; c.Unsettled != nil {
+				continue // it has ended, and its settlement may still panic
+			}
 			entry.Commands = append(entry.Commands, core.Command{Body: &calls.EndCall{
 				Call: c.ID, Epoch: c.Epoch, How: calls.EndDecision, Reason: core.EndRestored, By: core.ByServer,
 			}})
-			after = c.ID
 		}
 		if len(page) < table.MaxPage {
 			break

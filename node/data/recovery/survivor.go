@@ -11,7 +11,6 @@ import (
 
 	"tandem/billing"
 	"tandem/cluster"
-	"tandem/cluster/store"
 	"tandem/fsm"
 	"tandem/fsm/ledger"
 	"tandem/node/data/cdr"
@@ -70,33 +69,32 @@ func (r *recovery) lost(survivors []string, last uint64) error {
 // sequence number, and the transfers after the given sequence number. Records that exist only in the Raft log are first
 // written to the CDR store, as the node would do at its next start. Nothing else in the directory changes.
 func (r *recovery) transfersOf(dir string, behind uint64) (last uint64, moved []ledger.Transfer, err error) {
-	if used, err := store.Used(dir); err != nil || used == "" {
-		return 0, nil, errors.Join(ErrNoSurvivor, err)
-	}
-	log, snapshots, err := store.Open(dir)
-	if err != nil {
-		return 0, nil, err
-	}
-	defer func() { err = errors.Join(err, log.Close()) }()
+	err = withLog(dir, func(remains cluster.Remains, _, _ uint64) error {
+		return r.withRows(dir, func(ctx context.Context, rows *cdr.Store) (err error) {
+			old := replica.New(fsm.Config{HashKey: datadir.HashKey(r.secret)}, rows, r.log)
+			remains.ClusterID, remains.Skip = r.id.ClusterID, r.skip
+			if err := cluster.Replay(remains, old); err != nil {
+				return err
+			}
+			if old.View(func(s *fsm.State) { last = s.Counts().Transfers }); last > behind {
+				_, moved, err = rows.Range(ctx, cdr.Span{}, cdr.Span{First: behind + 1, Last: last}, maxLost)
+			}
+			return err
+		})
+	})
+	return last, moved, err
+}
+
+// withRows opens the CDR store in the data directory of a stopped node.
+func (r *recovery) withRows(dir string, use func(context.Context, *cdr.Store) error) error {
 	rows, err := cdr.Open(filepath.Join(dir, datadir.DirCDRs), r.log)
 	if err != nil {
-		return 0, nil, err
+		return err
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	written := make(chan error, 1)
 	go func() { written <- rows.Run(ctx) }()
-	defer func() {
-		stop()
-		err = errors.Join(err, <-written)
-	}()
-	old := replica.New(fsm.Config{HashKey: datadir.HashKey(r.secret)}, rows, r.log)
-	if err := cluster.Replay(cluster.Remains{ClusterID: r.id.ClusterID, Log: log, Stable: log, Snapshots: snapshots}, old); err != nil {
-		return 0, nil, err
-	}
-	old.View(func(s *fsm.State) { last = s.Counts().Transfers })
-	if last <= behind {
-		return last, nil, nil
-	}
-	_, moved, err = rows.Range(ctx, cdr.Span{}, cdr.Span{First: behind + 1, Last: last}, maxLost)
-	return last, moved, err
+	err = use(ctx, rows)
+	stop()
+	return errors.Join(err, <-written)
 }

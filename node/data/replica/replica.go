@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"tandem/chaos/contain"
 	"tandem/cluster"
 	"tandem/fsm"
 	"tandem/fsm/core"
@@ -31,13 +32,14 @@ type Replica struct {
 	// Inconsistent counts the snapshots that could be restored but break an invariant.
 	Inconsistent atomic.Uint64
 
-	flaw     atomic.Pointer[error] // invariants broken by the latest verified snapshot
-	log      *slog.Logger
-	cdrs     *cdr.Store
-	indexes  *indexes
-	features fsm.Features
+	flaw    atomic.Pointer[error] // invariants broken by the latest verified snapshot
+	log     *slog.Logger
+	cdrs    *cdr.Store
+	indexes *indexes
+	cfg     fsm.Config
 
-	mu    sync.RWMutex // guards state
+	mu    sync.RWMutex // guards the fields below
+	undo  *undo        // nil unless the state must not be read
 	state *fsm.State
 }
 
@@ -45,7 +47,7 @@ type Replica struct {
 func New(cfg fsm.Config, cdrs *cdr.Store, log *slog.Logger) *Replica {
 	return &Replica{
 		log: log, cdrs: cdrs, Changes: newChanges(), indexes: newIndexes(),
-		state: fsm.New(cfg), features: cfg.Features,
+		state: fsm.New(cfg), cfg: cfg,
 	}
 }
 
@@ -58,11 +60,7 @@ func CheckBody(body []byte) error {
 
 // View calls fn with the state, which fn must not modify or retain. Apply is blocked during the call, so fn must return
 // quickly.
-func (r *Replica) View(fn func(*fsm.State)) {
-	r.mu.RLock()
-	defer r.mu.RUnlock()
-	fn(r.state)
-}
+func (r *Replica) View(fn func(*fsm.State)) { r.view(false, fn) }
 
 // Update calls fn with the state, which fn may modify. It is used to install the lookup index of a rate table, and to
 // start a new generation while the cluster is not running.
@@ -72,39 +70,41 @@ func (r *Replica) Update(fn func(*fsm.State)) {
 	fn(r.state)
 }
 
-// Apply implements cluster.Machine.
-func (r *Replica) Apply(index uint64, at int64, envelopes []cluster.Envelope) ([][]byte, error) {
-	entry := fsm.Entry{At: core.Time(at), Commands: make([]core.Command, len(envelopes))}
-	for i, e := range envelopes {
+// Decode decodes the commands of a log entry.
+func Decode(from cluster.Entry) (fsm.Entry, error) {
+	entry := fsm.Entry{At: core.Time(from.At), Commands: make([]core.Command, len(from.Commands)), Skip: from.Skip}
+	for i, e := range from.Commands {
 		key, body, err := fsm.DecodeBody(e.Body)
 		if err != nil {
-			return nil, fmt.Errorf("entry %d, command %d from %s: %w", index, i, e.Node, err)
+			return entry, fmt.Errorf("entry %d, command %d from %s: %w", from.Index, i, e.Node, err)
 		}
 		entry.Commands[i] = core.Command{
 			Origin: core.Origin{Node: core.NodeID(e.Node), Incarnation: e.Incarnation, Seq: e.Seq, Low: e.Low},
 			Age:    e.Age, Deadline: core.Time(e.Deadline), Key: key, Body: body,
 		}
 	}
-	r.mu.Lock()
-	applied := r.state.Apply(index, entry)
-	if r.Feed != nil {
-		r.Feed.Publish(index, applied.At, r.state.Notices())
-	}
-	r.mu.Unlock()
+	return entry, nil
+}
 
+// Apply implements cluster.Machine.
+func (r *Replica) Apply(e cluster.Entry) ([][]byte, error) {
+	entry, err := Decode(e)
+	if err != nil {
+		return nil, err
+	}
+	applied, results, err := r.apply(e.Index, entry)
+	if err != nil {
+		return nil, err
+	}
 	if err := leftBehind(entry.Commands, applied.Results); err != nil {
-		return nil, fmt.Errorf("entry %d: %w", index, err)
+		return nil, fmt.Errorf("entry %d: %w", e.Index, err)
 	}
 	if err := r.cdrs.Append(&applied); err != nil {
-		return nil, fmt.Errorf("entry %d: %w", index, err)
+		return nil, fmt.Errorf("entry %d: %w", e.Index, err)
 	}
 	r.Changes.add(applied.Events)
-	results := make([][]byte, len(applied.Results))
-	for i := range applied.Results {
-		results[i] = fsm.AppendResult(nil, &applied.Results[i])
-		if r.Applied != nil {
-			r.Applied(index, &entry.Commands[i], &applied.Results[i])
-		}
+	for i := 0; i < len(results) && r.Applied != nil; i++ {
+		_ = contain.Do(r.log, "change log", func() { r.Applied(e.Index, &entry.Commands[i], &applied.Results[i]) })
 	}
 	return results, nil
 }
@@ -118,7 +118,7 @@ func (r *Replica) Snapshot() (cluster.SnapshotWriter, error) {
 
 // Restore implements cluster.Machine.
 func (r *Replica) Restore(from io.Reader) error {
-	state, err := r.features.Restore(from)
+	state, err := r.cfg.Features.Restore(from)
 	if err != nil {
 		return err
 	}
@@ -137,8 +137,16 @@ func (r *Replica) Restore(from io.Reader) error {
 //
 // A state that can be restored but breaks an invariant is not an error, because a node can restart from it.
 // [Replica.Inconsistency] reports the broken invariants.
-func (r *Replica) Verify(from io.Reader) ([16]byte, error) {
-	state, err := r.features.Restore(from)
+func (r *Replica) Verify(from io.Reader) (hash [16]byte, err error) {
+	err = contain.Try(r.log, "snapshot", func() (err error) {
+		hash, err = r.verify(from)
+		return err
+	})
+	return hash, err
+}
+
+func (r *Replica) verify(from io.Reader) ([16]byte, error) {
+	state, err := r.cfg.Features.Restore(from)
 	if err != nil {
 		return [16]byte{}, err
 	}
@@ -163,7 +171,7 @@ func (r *Replica) Inconsistency() error {
 func (r *Replica) WantsTick() bool {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	return r.state.WantsTick()
+	return r.undo == nil && r.state.WantsTick()
 }
 
 // Time returns the log time of the replicated state. The second result is true if the cluster has no members yet, as in
@@ -197,14 +205,18 @@ type snapshot struct {
 	hash core.Hash // hash of the snapshot's records; set by WriteTo
 }
 
-func (s *snapshot) WriteTo(w io.Writer) (int64, error) {
+func (s *snapshot) WriteTo(w io.Writer) (n int64, err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), snapshotSync)
 	defer cancel()
 	if err := s.of.cdrs.Sync(ctx, s.view.Index()); err != nil {
 		return 0, fmt.Errorf("snapshot %d waits for its cdrs: %w", s.view.Index(), err)
 	}
-	s.verify()
-	return s.view.WriteTo(w)
+	err = contain.Try(s.of.log, "snapshot", func() (err error) {
+		s.verify()
+		n, err = s.view.WriteTo(w)
+		return err
+	})
+	return n, err
 }
 
 // verify recomputes the hash of all records and raises an alarm if it differs from the hash that Apply maintains

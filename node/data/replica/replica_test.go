@@ -54,7 +54,7 @@ func TestSnapshotIsVerified(t *testing.T) {
 // An entry that cannot be decoded stops the replica with an error that names the log index and the sender.
 func TestUndecodableEntry(t *testing.T) {
 	r, _ := replicatest.New(t, nil)
-	_, err := r.Apply(7, 1, []cluster.Envelope{{Node: "n2", Body: []byte{1, 250, 0}}})
+	_, err := r.Apply(cluster.Entry{Index: 7, At: 1, Commands: []cluster.Envelope{{Node: "n2", Body: []byte{1, 250, 0}}}})
 	if err == nil || !bytes.Contains([]byte(err.Error()), []byte("entry 7, command 0 from n2")) {
 		t.Errorf("err = %v", err)
 	}

@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"tandem/chaos/contain"
 	"tandem/fsm"
 	"tandem/fsm/directory"
 	"tandem/fsm/members"
@@ -126,7 +127,9 @@ func (s *Service) startLogin(ctx context.Context, gateway string, k *socket, set
 		for !s.serves(k.at) && wanted.Err() == nil {
 			time.Sleep(arrivalPoll)
 		}
-		l.endpoint.Run(wanted, func(err error) { s.report(gateway, k, err) })
+		contain.Restart(wanted, s.cfg.Logger, "gatekeeper", func() {
+			l.endpoint.Run(wanted, func(err error) { s.report(gateway, k, err) })
+		})
 		if context.Cause(wanted) == errUnwanted {
 			_ = l.endpoint.Unregister(ctx) // the registration expires anyway
 		}

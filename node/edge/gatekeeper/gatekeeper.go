@@ -22,6 +22,7 @@ import (
 
 	"github.com/gaissmai/bart"
 
+	"tandem/chaos/contain"
 	"tandem/cluster"
 	"tandem/cluster/pace"
 	"tandem/fsm"
@@ -180,7 +181,7 @@ func (s *Service) Run(ctx context.Context) error {
 		case task := <-s.tasks:
 			running.Go(func() {
 				defer s.busy.Add(-1)
-				task(ctx)
+				_ = contain.Do(s.cfg.Logger, "gatekeeper", func() { task(ctx) })
 			})
 			continue
 		case <-s.wake:
@@ -192,8 +193,10 @@ func (s *Service) Run(ctx context.Context) error {
 		if again = nil; settings.dynamic || settings.carriers != nil || len(*s.logins.Load()) > 0 {
 			wanted, again = s.cfg.Listeners.All(), pace.After(syncEvery)
 		}
-		s.syncSockets(wanted, &running)
-		s.syncLogins(ctx, settings.carriers, &running)
+		_ = contain.Do(s.cfg.Logger, "gatekeeper", func() {
+			s.syncSockets(wanted, &running)
+			s.syncLogins(ctx, settings.carriers, &running)
+		})
 	}
 }
 
@@ -241,7 +244,7 @@ func (s *Service) syncSockets(wanted []*listener.Listener, running *sync.WaitGro
 			Handle: func(m ras.Message) { s.handle(k, m) },
 		})
 		running.Go(func() {
-			_ = k.Serve() // the next syncSockets reopens the port if it is still needed
+			_ = contain.Try(s.cfg.Logger, "gatekeeper", k.Serve) // the next syncSockets reopens the port if it is still needed
 			k.broken.Store(true)
 		})
 	}

@@ -14,6 +14,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"tandem/chaos/contain"
 )
 
 const (
@@ -148,7 +150,7 @@ func (r *Resolver) Run(ctx context.Context) error {
 	var workers sync.WaitGroup
 	defer workers.Wait()
 	for range maxLookups {
-		workers.Go(func() { r.serveQueries(ctx) })
+		workers.Go(func() { contain.Restart(ctx, r.cfg.Logger, "DNS lookup", func() { r.serveQueries(ctx) }) })
 	}
 	clock := time.NewTimer(0)
 	defer clock.Stop()
@@ -181,7 +183,7 @@ func (r *Resolver) refresh(ctx context.Context) {
 		slots <- struct{}{}
 		wg.Go(func() {
 			defer func() { <-slots }()
-			r.look(ctx, h)
+			_ = contain.Do(r.cfg.Logger, "DNS lookup", func() { r.look(ctx, h) })
 		})
 	}
 	wg.Wait()

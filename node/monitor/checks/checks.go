@@ -6,6 +6,7 @@
 package checks
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -98,6 +99,7 @@ func (c *Checker) Check(context.Context) {
 	c.Alarms.Report(alarm.State, stateAlarms(&st, c.Cluster.Differing())...)
 	c.Alarms.Report(alarm.Snapshot, errorAlarm(self, st.BadSnapshot)...)
 	c.Alarms.Report(alarm.Invariant, errorAlarm(self, c.Node.Inconsistency())...)
+	c.Alarms.Report(alarm.Command, c.commandAlarms(&st)...)
 	c.Alarms.Report(alarm.Quorum, quorumAlarm(&st)...)
 	var lease, link, clock, records []alarm.Alarm
 	if reason := c.Links.State().Reason; reason != "" {
@@ -136,6 +138,31 @@ func (c *Checker) Check(context.Context) {
 	c.Alarms.Report(alarm.Registration, logins...)
 	c.Alarms.Report(alarm.Phone, unheard...)
 	c.Alarms.Report(alarm.Gateway, silent...)
+}
+
+// commandAlarms returns an alarm if this node's replica has paused, and one for each piece of work that was skipped.
+func (c *Checker) commandAlarms(st *cluster.Status) (out []alarm.Alarm) {
+	if st.Paused != nil {
+		out = append(out, alarm.Alarm{Subject: st.ID, Text: "has paused: " + st.Paused.Error(), Meaning: "the node takes no new calls and makes no changes"})
+	}
+	c.Node.View(func(s *fsm.State) {
+		for _, f := range s.Failures() {
+			text := fmt.Sprintf("was skipped in log entry %d (failures: %d)", f.Index, f.Count)
+			if s.At() < f.Until {
+				text += ", and is suspended until " + f.Until.Std().UTC().Format(time.DateTime) + " UTC"
+			} else if f.Source {
+				continue
+			}
+			out = append(out, alarm.Alarm{Subject: f.Work, Text: text})
+		}
+		for _, id := range s.Calls.UnsettledCalls() {
+			call := s.Calls.Find(id)
+			talked := call.Unsettled.At.Sub(cmp.Or(call.Answered, call.Unsettled.At)).Round(time.Millisecond)
+			out = append(out, alarm.Alarm{Subject: id.Subject().ID, Text: fmt.Sprintf("is a call of %s from %s to %s that has ended after %s, but cannot be charged",
+				call.Account, call.Caller, call.Callee, talked), Meaning: "the call keeps its line and its reserved money"})
+		}
+	})
+	return out
 }
 
 // timeAlarm returns an alarm if the hosts' clocks agree with each other but differ from the cluster's clock, which

@@ -139,6 +139,9 @@ func (s *scrape) cluster(st cluster.Status, n cluster.Counters) {
 	if s.from.Inconsistent != nil {
 		s.add(VerificationFailuresTotal, float64(s.from.Inconsistent()), "invariant")
 	}
+	if s.from.Panics != nil {
+		s.add(PanicsTotal, float64(s.from.Panics()))
+	}
 	mismatches := n.HashAlarms
 	if s.from.Broken != nil {
 		mismatches += s.from.Broken()

@@ -74,6 +74,7 @@ type Sources struct {
 	Unacknowledged  func() map[string]uint64 // answered calls without an ACK, by mapping gateway
 	Broken          func() uint64            // snapshots whose records do not match the stored hash
 	BadBackups      func() uint64            // backups that failed verification
+	Panics          func() uint64            // panics that were contained
 	Inconsistent    func() uint64            // snapshots that break an invariant
 }
 

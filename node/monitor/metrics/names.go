@@ -162,6 +162,8 @@ const (
 	// VerificationFailuresTotal counts new snapshots and backups that could not be restored, and snapshots that break
 	// an invariant, by kind.
 	VerificationFailuresTotal = "tandem_verification_failures_total"
+	// PanicsTotal counts the panics that this node has contained. Each is a bug in Tandem.
+	PanicsTotal = "tandem_panics_total"
 
 	// Serving is 1 while this node accepts calls. To accept calls, the node must have announced itself to the cluster
 	// and must hold a lease.
@@ -340,6 +342,7 @@ func all() []metric {
 		{ClusterCallsActive, "Live calls of the whole cluster.", gauge, nil},
 		{HashMismatchTotal, "State hash comparisons in which this node differed from another node or from its own records.", counter, nil},
 		{VerificationFailuresTotal, "New snapshots and backups that could not be restored, and snapshots that failed a consistency check.", counter, []string{"kind"}},
+		{PanicsTotal, "Internal errors that ended one command, call, connection or background job.", counter, nil},
 
 		{Serving, "1 while this node takes calls: it has joined the cluster and holds its lease.", gauge, nil},
 		{Draining, "1 while this node is draining.", gauge, nil},

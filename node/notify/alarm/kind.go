@@ -22,6 +22,8 @@ const (
 	Snapshot     Kind = "snapshot"     // a new snapshot could not be restored and was discarded; subject: the node
 	Backup       Kind = "backup"       // a new backup could not be restored; subject: the node that wrote it
 	Invariant    Kind = "invariant"    // the latest snapshot breaks an invariant but can be restored; subject: the node
+	Panic        Kind = "panic"        // a bug has ended a piece of work on a node; subject: the kind of work
+	Command      Kind = "command"      // a part of the log cannot be applied; subject: the command, job, call or paused node
 	Records      Kind = "records"      // a node is missing CDRs; subject: its name
 	Sink         Kind = "sink"         // a sink fails, lags or has missed CDRs; subject: its name
 	Recording    Kind = "recording"    // recordings cannot be written or deleted; subject: the node
@@ -82,6 +84,9 @@ func Kinds() []About {
 			"backups, and read the manual page on backups: tandem help backup"},
 		{Invariant, Critical, "balances or settings may be wrong; the node can still restart and make backups", "keep your older " +
 			"backups, and read the manual page on backups: tandem help backup"},
+		{Panic, Critical, "a bug in Tandem has ended one command, call, connection or background job", "report the stack " +
+			"trace in the node's log: tandem help internal-errors"},
+		{Command, Critical, "a bug in Tandem keeps this work from being carried out", "read what to do: tandem help internal-errors"},
 		{Records, Warning, "CDR searches on this node are incomplete; nothing is lost as long as another node has the CDRs", "wait while the node " +
 			"fetches the CDRs; if the alarm persists, read the node's log"},
 		{Sink, Minor, "calls continue and CDRs are queued, but events and SIP messages are kept only briefly", "check the sink's last error: tandem cdr sink list"},

@@ -23,6 +23,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"tandem/chaos/contain"
 	"tandem/cluster"
 	"tandem/cluster/pace"
 	"tandem/fsm"
@@ -177,7 +178,7 @@ func (s *Service) start(ctx context.Context, k exports.Sink, v version) *worker 
 	go func() {
 		defer close(w.done)
 		defer w.cancel()
-		run(ctx)
+		contain.Restart(ctx, s.cfg.Logger, "sink", func() { run(ctx) })
 	}()
 	return w
 }

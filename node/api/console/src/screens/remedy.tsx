@@ -86,7 +86,7 @@ export function AlarmRemedy({ of: { kind, subject } }: { of: Symptom }) {
     [/^reaper$/, [t("Show these calls"), "/cdrs", { reason: "reaped" }]],
     [/^external$/],
     [
-      /^(node|quorum|lease|disk|clock|time|address|link|certificate|state|snapshot|backup|invariant|records|overload|ports)$/,
+      /^(node|quorum|lease|disk|clock|time|address|link|certificate|state|snapshot|backup|invariant|panic|command|records|overload|ports)$/,
       [t("Show the cluster"), "/cluster"],
     ],
   ];

@@ -1,0 +1,33 @@
+package media
+
+import (
+	"log/slog"
+	"testing"
+	"time"
+
+	"tandem/chaos/contain"
+	"tandem/media/codec"
+	"tandem/media/record"
+)
+
+func TestPanicEndsOnlyItsSession(t *testing.T) {
+	inBubble(t, func(w *world) {
+		failed := make(chan Event, 1)
+		w.relay.cfg.Logger = contain.Logger(slog.New(slog.DiscardHandler), func(*contain.Panic) {})
+		s, a, _ := w.call()
+		w.agree(s, codec.PCMA, codec.PCMA)
+		s.locked(func() {
+			s.taps = []*record.Tap{nil}
+			s.notify = func(e Event) {
+				if e.Kind == EventFailed {
+					failed <- e
+				}
+			}
+		})
+		a.speak(s.Local(A).Port(), s.Format(A), sine(450, time.Second), network{})
+		if len(failed) == 0 {
+			w.Error("call control was not told")
+		}
+		s.locked(func() { s.taps = nil })
+	})
+}

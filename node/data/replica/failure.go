@@ -1,0 +1,109 @@
+package replica
+
+import (
+	"fmt"
+	"io"
+	"iter"
+	"slices"
+
+	"tandem/chaos/contain"
+	"tandem/cluster"
+	"tandem/fsm"
+	"tandem/fsm/core"
+)
+
+// undo describes a state that holds the partial effects of a failed entry, until [Replica.Rebuild] has replaced it.
+type undo struct {
+	done    chan struct{}
+	members bool // the entry may have changed the members or voters
+}
+
+// apply applies an entry and encodes its results. A panic makes readers wait for [Replica.Rebuild].
+func (r *Replica) apply(index uint64, entry fsm.Entry) (applied fsm.Applied, results [][]byte, err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	p := contain.Catch(func() {
+		applied = r.state.Apply(index, entry)
+		results = make([][]byte, 0, len(applied.Results))
+		for i := range applied.Results {
+			results = append(results, fsm.AppendResult(nil, &applied.Results[i]))
+		}
+	})
+	if p == nil {
+		if r.Feed != nil {
+			_ = contain.Do(r.log, "event feed", func() { r.Feed.Publish(index, applied.At, r.state.Notices()) })
+		}
+		return applied, results, nil
+	}
+	step := r.state.Step()
+	if results != nil {
+		step = core.Step{Command: len(results) + 1}
+	}
+	work := "scheduled job " + step.Job
+	if n := max(step.Command, -step.Command); n > 0 {
+		work = "command " + entry.Commands[n-1].Body.Kind().String()
+	}
+	p.Report(r.log, work)
+	r.undo = &undo{done: make(chan struct{}), members: slices.ContainsFunc(entry.Commands, changesMembers)}
+	return applied, nil, &cluster.Failure{Step: step.String(), Text: p.Error()}
+}
+
+func changesMembers(cmd core.Command) bool {
+	body := cmd.Body
+	if c, ok := body.(*fsm.Change); ok {
+		_, body, _ = fsm.DecodeBody(c.Do)
+	}
+	return body != nil && slices.Contains([]core.Kind{
+		core.KindNodeUp, core.KindNodeDown, core.KindChangeVoters, core.KindRemoveMember, core.KindAdmitMember,
+	}, body.Kind())
+}
+
+// Rebuild implements cluster.Machine. It needs as much memory as a second copy of the state.
+func (r *Replica) Rebuild(snapshot io.Reader, entries iter.Seq2[cluster.Entry, error]) error {
+	state := fsm.New(r.cfg)
+	err := contain.Try(r.log, "rollback", func() (err error) {
+		if snapshot != nil {
+			if state, err = r.cfg.Features.Restore(snapshot); err != nil {
+				return err
+			}
+		}
+		for e, err := range entries {
+			if err != nil {
+				return err
+			}
+			entry, err := Decode(e)
+			if err != nil {
+				return err
+			}
+			state.Apply(e.Index, entry)
+		}
+		return nil
+	})
+	r.mu.Lock()
+	if err == nil {
+		r.state = state
+	}
+	close(r.undo.done) // also after an error, because the node's goroutines must be able to stop
+	r.undo = nil
+	r.mu.Unlock()
+	if err != nil {
+		return fmt.Errorf("undo the entry: %w", err)
+	}
+	r.WantActiveRates()
+	return nil
+}
+
+// ViewMembers is like [Replica.View], but fn may read only the members, the voters and the parameters. It does not
+// wait while an entry about something else is undone, so the node keeps its lease and its vote meanwhile.
+func (r *Replica) ViewMembers(fn func(*fsm.State)) { r.view(true, fn) }
+
+func (r *Replica) view(onlyMembers bool, fn func(*fsm.State)) {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	for u := r.undo; u != nil && (u.members || !onlyMembers); u = r.undo {
+		r.mu.RUnlock()
+		<-u.done
+		r.mu.RLock()
+	}
+	fn(r.state)
+}
