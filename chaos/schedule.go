@@ -44,7 +44,7 @@ func ParseSchedule(text string) (Schedule, error) {
 
 // PlanConfig limits the schedules that Plan generates. All fields except Nodes have defaults.
 type PlanConfig struct {
-	Nodes   []string      // names of the cluster's nodes; at least two
+	Nodes   []string      // names of the cluster's nodes, or roles; a partition needs at least two
 	Added   string        // name of a node that is added during the run; empty: none
 	Kinds   []Kind        // empty: the seed selects some kinds from each family of faults
 	Length  time.Duration // duration of the run; zero: 2 min

@@ -391,12 +391,16 @@ func TestClusterStory(t *testing.T) {
 }
 
 // TestClusterSwarm runs package cluster alone through overlapping random faults. Every second seed only changes the
-// order and the timing of messages around changes of leader, in many short bursts.
+// order and the timing of messages around changes of leader, in many short bursts. Every fourth seed kills nodes while
+// an operator moves the leadership.
 func TestClusterSwarm(t *testing.T) {
 	swarm(t, 3, func(t *testing.T, seed uint64) {
 		cfg := randomFaults(40 * time.Second)
 		if cfg.Longest = 10 * time.Second; seed%2 == 0 {
 			cfg.Kinds, cfg.Quiet, cfg.Longest = []chaos.Kind{chaos.Stall, chaos.Transfer}, time.Second, 2*time.Second
+		} else if seed%4 == 3 {
+			cfg.Kinds, cfg.Overlap = []chaos.Kind{chaos.Kill, chaos.Transfer, chaos.Transfer, chaos.Transfer, chaos.Transfer}, 10
+			cfg.Nodes, cfg.Quiet, cfg.Longest = []string{chaos.Follower}, 2*time.Second, 15*time.Second
 		}
 		c := newTrio(t, seed)
 		for _, p := range c.run(t, without(t, chaos.Plan(seed, cfg)), cfg.Length, 200) {

@@ -173,6 +173,8 @@ var rejections = map[core.EndReason][]int{
 	core.EndBlocked:        {403, 487, 603}, // 487 if the call was ringing, and 603 if BLOCKING_URL is set
 	core.EndForbidden:      {403, 603},
 	core.EndWrongAddress:   {403},
+	core.EndUnknownSource:  {403},
+	0:                      {403}, // a call from an unknown source may get no CDR of its own
 	core.EndLocked:         {403},
 	core.EndExpired:        {403},
 	core.EndInvalidCaller:  {403, 603},

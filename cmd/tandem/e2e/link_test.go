@@ -177,8 +177,9 @@ func (f *voices) checkTalkTimes() {
 			continue
 		}
 		r, talk := final[o.CallID], o.Talk
-		if r.Unrelayed > 0 || o.Gap() >= 3*time.Second { // shorter pauses are charged (RULES.md, rule 3)
-			talk -= o.Gap()
+		// The caller sends and listens until its BYE is answered, so the pause can extend beyond the end of the talk time.
+		if pause := max(o.RTP.LongestGap, o.Gap()); r.Unrelayed > 0 || pause >= 3*time.Second { // shorter pauses are charged (RULES.md, rule 3)
+			talk = min(talk, max(talk, o.RTP.Last.Sub(o.RTP.First))-pause)
 		}
 		off := ((r.Duration - r.Unrelayed).Duration() - talk).Abs()
 		if worst = max(worst, off); off > tolerance {
