@@ -170,8 +170,12 @@ func (m *Machine) end(die func(*Incarnation)) *Incarnation {
 	return inc
 }
 
-// Stop gracefully shuts down the program that runs on the simulated machine, and waits for the program to exit.
+// Stop gracefully shuts down the program that runs on the simulated machine, and waits for the program to exit. A
+// frozen program begins to shut down only when it resumes, as it would after SIGTERM.
 func (m *Machine) Stop() {
+	if inc := m.Incarnation(); inc != nil {
+		inc.awaitThaw()
+	}
 	if inc := m.end(func(*Incarnation) {}); inc != nil {
 		<-inc.over
 		if open := inc.open(); open != nil && inc.err == nil {

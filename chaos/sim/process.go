@@ -122,6 +122,14 @@ func (r *Process) Frozen() bool {
 	return r.frozen
 }
 
+func (r *Process) awaitThaw() {
+	r.host.net.mu.Lock()
+	defer r.host.net.mu.Unlock()
+	for r.frozen {
+		r.thawed.Wait()
+	}
+}
+
 // Thaw simulates SIGCONT.
 func (r *Process) Thaw() {
 	r.host.net.mu.Lock()
