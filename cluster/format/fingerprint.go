@@ -3,4 +3,4 @@
 package format
 
 // Fingerprint identifies the formats of this build. See [Compatible].
-const Fingerprint = "636f2c81072d"
+const Fingerprint = "722394d569be"
