@@ -231,7 +231,7 @@ func (c *Cluster) openRaft(empty bool) error {
 	rc.SnapshotThreshold, rc.TrailingLogs = c.cfg.Timing.SnapshotEntries, c.cfg.Timing.TrailingLogs
 	rc.SnapshotInterval = snapshotCheck
 	rc.Logger = logger
-	c.raft, err = raft.NewRaft(rc, c.replica, cached, stable, c.snapshots, c.link)
+	c.raft, err = raft.NewRaft(rc, c.replica, cached, stable, gatedSnapshots{c.snapshots, c.link}, c.link)
 	if err != nil {
 		c.link.gate.Close()
 		return errors.Join(fmt.Errorf("start raft: %w", err), c.link.Close())

@@ -236,12 +236,13 @@ func (l *raftLink) RequestPreVote(id raft.ServerID, target raft.ServerAddress, a
 	if l.abstains.Load() {
 		return errPoorLinks
 	}
-	sent := time.Now()
-	err := l.NetworkTransport.RequestPreVote(id, target, args, resp)
-	if err == nil && time.Since(sent) > l.lease {
-		return errPoorLinks
+	for range 2 { // the first attempt may include the TCP and TLS handshakes
+		sent := time.Now()
+		if err := l.NetworkTransport.RequestPreVote(id, target, args, resp); err != nil || time.Since(sent) <= l.lease {
+			return err
+		}
 	}
-	return err
+	return errPoorLinks
 }
 
 // errPoorLinks keeps a node from starting an election that it could win, but after which it would lose Raft's leader
@@ -253,6 +254,24 @@ func (l *raftLink) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, 
 		return errMuted
 	}
 	return l.NetworkTransport.InstallSnapshot(id, target, args, resp, data)
+}
+
+// errAway is returned to Raft instead of a snapshot that it could not send.
+var errAway = errors.New("the follower does not answer heartbeats")
+
+// gatedSnapshots is the snapshot store as Raft sees it. Snapshots wait here and not in InstallSnapshot, because Raft
+// backs off after an error of the transport, but not after an error of the store.
+type gatedSnapshots struct {
+	raft.SnapshotStore
+	link *raftLink
+}
+
+// List implements raft.SnapshotStore. After its start, Raft calls it only to send a snapshot.
+func (s gatedSnapshots) List() ([]*raft.SnapshotMeta, error) {
+	if !s.link.gate.HoldSnapshot(s.link.term()) {
+		return nil, errAway
+	}
+	return s.SnapshotStore.List()
 }
 
 // campaign tells a voter, which may be this node, to start an election at once.

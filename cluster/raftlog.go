@@ -34,8 +34,8 @@ func (r raftLog) Accept(_ string, level hclog.Level, msg string, args ...any) {
 		to = slog.LevelWarn
 	}
 	for i := 1; i < len(args); i += 2 {
-		if err, ok := args[i].(error); ok && errors.Is(err, net.ErrClosed) {
-			to = slog.LevelDebug // this node is stopping
+		if err, ok := args[i].(error); ok && (errors.Is(err, net.ErrClosed) || errors.Is(err, errAway)) {
+			to = slog.LevelDebug // this node is stopping, or the peer is known to be down
 		}
 		if args[i-1] == slog.TimeKey {
 			args[i-1] = "took" // avoid a duplicate of slog's own "time" key

@@ -1,8 +1,9 @@
 // Package gate tracks how a Raft leader's followers respond, and delays two kinds of requests to them. The transport
 // calls a [Gate] before and after each AppendEntries request. No request is delayed for longer than [MaxHold].
 //
-//   - Entries wait while the follower does not answer heartbeats, which Raft retries at least every 250 ms. Otherwise
-//     Raft would back off for up to 10 s after repeated failures, and a returning node would catch up that much later.
+//   - Entries and snapshots wait while the follower does not answer heartbeats, which Raft retries at least every 250 ms.
+//     Otherwise Raft would back off for up to 10 s after repeated failures, and a returning node would catch up that
+//     much later.
 //   - A heartbeat waits for the instant at which the node does its other periodic work (see package pace).
 package gate
 
@@ -29,6 +30,7 @@ type Gate struct {
 	followers map[raft.ServerID]*follower
 	stored    signal    // a follower has stored more entries
 	storedAt  time.Time // when stored last fired
+	returned  signal    // a follower answers heartbeats again
 	hurry     signal    // wakes the heartbeats
 	hurried   int       // number of calls of Hurry that are not done
 	over      bool
@@ -40,6 +42,7 @@ type follower struct {
 	away    bool      // the last heartbeat failed
 	back    signal    // wakes the entries that wait for the follower to return
 	beat    time.Time // when the next heartbeat is due
+	fed     time.Time // when Raft last made a request other than a heartbeat
 	stored  uint64    // the follower's log equals the leader's up to this index
 	offered uint64    // the newest entry that may have been sent to the follower
 }
@@ -81,7 +84,7 @@ func (g *Gate) Hold(id raft.ServerID, req *raft.AppendEntriesRequest) bool {
 	var back <-chan struct{}
 	g.mu.Lock()
 	f := g.follower(id, req.Term)
-	if f.away {
+	if f.fed = time.Now(); f.away {
 		back = f.back.next()
 	}
 	g.mu.Unlock()
@@ -96,6 +99,34 @@ func (g *Gate) Hold(id raft.ServerID, req *raft.AppendEntriesRequest) bool {
 	defer g.mu.Unlock()
 	f.offered = max(f.offered, req.PrevLogEntry+uint64(len(req.Entries)))
 	return true
+}
+
+// HoldSnapshot delays the leader of a term before it reads a snapshot for a follower. It returns false if the snapshot
+// must be for a follower that still does not answer heartbeats after [MaxHold].
+//
+// Raft does not say which follower the snapshot is for. But it makes no other request to that follower meanwhile,
+// except for heartbeats, whereas the other followers get several requests per second.
+func (g *Gate) HoldSnapshot(term uint64) bool {
+	var returned <-chan struct{}
+	began := time.Now()
+	g.mu.Lock()
+	for _, f := range g.followers {
+		if f.term == term && f.away {
+			returned = g.returned.next()
+		}
+	}
+	g.mu.Unlock()
+	if g.wait(returned, MaxHold) {
+		return true
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for _, f := range g.followers {
+		if f.term == term && !f.away && !f.fed.After(began) {
+			return true
+		}
+	}
+	return false
 }
 
 // Withheld reports whether a follower does not answer heartbeats, and was not sent the entry at index in the given term.
@@ -148,9 +179,11 @@ func (g *Gate) Sent(id raft.ServerID, req *raft.AppendEntriesRequest, resp *raft
 	f := g.follower(id, req.Term)
 	switch last := req.PrevLogEntry + uint64(len(req.Entries)); {
 	case IsHeartbeat(req):
-		if f.away = err != nil; !f.away {
+		if f.away && err == nil {
 			f.back.fire()
+			g.returned.fire()
 		}
+		f.away = err != nil
 	case err == nil && resp.Success && last > f.stored:
 		f.stored, g.storedAt = last, time.Now()
 		g.stored.fire()
