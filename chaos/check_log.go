@@ -93,39 +93,23 @@ func checkLogs(h *History, bad report) {
 	}
 }
 
-const (
-	// commitsResume is the longest time for which a cluster with a [Quorum] may commit nothing.
-	commitsResume = 5 * time.Second
-	// quorumServed is the longest time for which the nodes of a [Quorum] may get none of their own commands committed. It
-	// is longer, because a leader with poor links is replaced only after it has lost its lease twice (RULES.md, rule 18).
-	quorumServed = 2 * commitsResume
-)
+// commitsResume is the longest time for which a [Quorum] may commit nothing.
+const commitsResume = 5 * time.Second
 
-// checkCommits verifies that a cluster with a working majority commits commands, whatever happens to the other nodes.
+// checkCommits verifies that a working majority commits commands, whatever happens to the other nodes.
 func checkCommits(h *History, bad report) {
 	for _, q := range h.Quorums {
-		if p := h.longestPause(q, func(string) bool { return true }); p.Length() > commitsResume {
-			bad("nothing was committed from %v to %v, although %v were a working majority from %v on", p.From, p.To, q.Nodes, q.From)
-		} else if p := h.longestPause(q, func(node string) bool { return slices.Contains(q.Nodes, node) }); p.Length() > quorumServed {
-			bad("no command of %v was committed from %v to %v, although they were a working majority", q.Nodes, p.From, p.To)
+		times := []time.Duration{q.From}
+		for _, c := range h.Commits {
+			if q.From < c.At && c.At < q.To && slices.Contains(q.Nodes, c.Node) {
+				times = append(times, c.At)
+			}
+		}
+		times = append(times, q.To)
+		for i, next := range times[1:] {
+			if next-times[i] > commitsResume {
+				bad("%v committed nothing from %v to %v, although they were a working majority from %v on", q.Nodes, times[i], next, q.From)
+			}
 		}
 	}
-}
-
-// longestPause returns the longest period within q in which none of the selected nodes acknowledged a command.
-func (h *History) longestPause(q Quorum, selected func(node string) bool) (longest Period) {
-	last := q.From
-	until := func(at time.Duration) {
-		if at-last > longest.Length() {
-			longest = Period{last, at}
-		}
-		last = at
-	}
-	for _, c := range h.Commits {
-		if q.From < c.At && c.At < q.To && selected(c.Node) {
-			until(c.At)
-		}
-	}
-	until(q.To)
-	return longest
 }

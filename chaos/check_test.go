@@ -158,10 +158,6 @@ func TestCheckersFind(t *testing.T) {
 		{func(h *chaos.History) {
 			h.Limits.Gap, h.Legs[0].Silences = 0, []chaos.Period{{From: 10 * time.Second, To: time.Hour}}
 		}, "media gap", "from 10s to 1m2s: silent for 49s"},
-		{func(h *chaos.History) {
-			h.Quorums = []chaos.Quorum{{To: 12 * time.Second, Nodes: []string{"n1", "n2"}}}
-			h.Commits = []chaos.Commit{{At: 4 * time.Second, Node: "n3"}, {At: 8 * time.Second, Node: "n3"}}
-		}, "commits resume", "no command of [n1 n2]"},
 		{func(h *chaos.History) { h.Entries = []chaos.Entry{{Index: 4, Sum: 1}, {Index: 4, Sum: 2}} }, "equal logs", "index 4"},
 		{func(h *chaos.History) { h.Entries = []chaos.Entry{{Index: 4, Term: 1}, {Index: 4, Term: 2}} }, "equal logs", "index 4"},
 		{func(h *chaos.History) { h.Legs[0].Callee = "99" }, "orphan legs", "nobody called that"},
