@@ -9,6 +9,7 @@ import (
 	"tandem/chaos"
 	"tandem/cluster/wire"
 	"tandem/fsm"
+	"tandem/fsm/calls"
 	"tandem/fsm/core"
 )
 
@@ -30,7 +31,7 @@ func replayChanged(t *testing.T, change func(a *alone, seed uint64, e *fsm.Entry
 				err = twin.Restore()
 			}
 			if err != nil {
-				t.Errorf("seed %d, index %d: %s: %v", seed, i+1, fsm.Describe(&e.Commands[0]), err)
+				t.Errorf("invariants: seed %d, index %d: %s: %v", seed, i+1, fsm.Describe(&e.Commands[0]), err)
 				break
 			}
 		}
@@ -41,6 +42,10 @@ func replayChanged(t *testing.T, change func(a *alone, seed uint64, e *fsm.Entry
 // from them must fit into its field.
 func TestExtremeTextsSwarm(t *testing.T) {
 	replayChanged(t, func(a *alone, seed uint64, e *fsm.Entry) {
+		// A changed configuration rejects most calls, so every second seed changes only the calls.
+		if _, call := e.Commands[0].Body.(*calls.StartCall); seed%2 == 0 && !call {
+			return
+		}
 		odd := a.dice.IntN(8) == 0 && e.Commands[0].Origin.Seq > 1
 		e.Commands[0].Body = withTexts(e.Commands[0].Body, func(text string, limit int) string {
 			// A name gets the same value wherever it appears, so that most commands are still accepted.
@@ -50,8 +55,9 @@ func TestExtremeTextsSwarm(t *testing.T) {
 			case odd && a.dice.IntN(4) == 0:
 				return ""
 			case number && limit >= core.MaxRaw && choice < 9:
-				return text + strings.Repeat("-", limit-len(text)) // separators leave the number as it is
-			case odd && a.dice.IntN(4) == 0, text != "" && choice == 0, text != "" && limit >= core.MaxMemo && choice < 4:
+				at := oneOf(a, 1, len(text))
+				return text[:at] + strings.Repeat("-", limit-len(text)) + text[at:] // separators leave the number as it is
+			case odd && a.dice.IntN(4) == 0, text != "" && choice == 0 && seed%2 == 1, text != "" && limit >= core.MaxMemo && choice < 4:
 				return text + strings.Repeat("1", limit-len(text))
 			}
 			return text

@@ -24,18 +24,22 @@ func (a *alone) ring(node core.NodeID, b *calls.StartCall) core.CallID {
 	return b.Call
 }
 
-// referStep lets a party transfer a random call, to a number or to the party of another call.
+// referStep lets a party transfer a random call, to a number, to the party of another call, or to a party that is
+// still ringing.
 func (a *alone) referStep() {
+	callee, pbx := workload.Callee(0, a.dice.IntN(100)), core.Addr{IP: workload.Source(0).IP, Port: 5080}
+	start := oneOf(a, calls.StartCall{Phone: "4410001", Callee: callee}, calls.StartCall{Source: pbx, Callee: "77" + callee})
 	c, epoch := a.someCall()
 	if a.dice.IntN(2) == 0 || c.Owner == "" {
 		c.Owner, epoch = a.serving(), 1
-		callee, pbx := workload.Callee(0, a.dice.IntN(100)), core.Addr{IP: workload.Source(0).IP, Port: 5080}
-		c.ID = a.ring(c.Owner, oneOf(a, &calls.StartCall{Phone: "4410001", Callee: callee}, &calls.StartCall{Source: pbx, Callee: "77" + callee}))
+		c.ID = a.ring(c.Owner, new(start))
 		a.from(c.Owner, &calls.AnswerCall{Call: c.ID, Epoch: epoch})
 	}
 	b := &calls.ReferCall{Call: c.ID, Epoch: epoch, By: oneOf(a, calls.LegA, calls.LegA, calls.LegB), CSeq: a.dice.Uint32N(3)}
 	if other, _ := a.someCall(); a.dice.IntN(3) == 0 {
 		b.Replaces, b.Replaced = other.ID, calls.LegA
+	} else if a.dice.IntN(3) == 0 {
+		b.Replaces, b.Replaced = a.ring(c.Owner, new(start)), calls.LegA
 	} else if a.dice.IntN(6) == 0 {
 		id := a.ring(c.Owner, &calls.StartCall{Phone: "4410001", Callee: "4410001", Replaces: calls.CallLeg{Call: c.ID, Leg: b.By}})
 		a.from(c.Owner, &calls.AnswerCall{Call: id, Epoch: 1})

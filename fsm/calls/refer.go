@@ -3,6 +3,7 @@ package calls
 import (
 	"strings"
 
+	"tandem/chaos/plant"
 	"tandem/cluster/wire"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
@@ -108,7 +109,9 @@ func (b *ReferCall) dial(s *State, c *Call) (Dial, bool) {
 	side, callee := c.side(b.By), b.Callee
 	if ringing := b.consultation(s, c); ringing != nil {
 		dialled, _ := number.Normalise(ringing.RawCallee) // separators would hide the tech prefix
-		callee = dialled.Digits
+		if callee = dialled.Digits; plant.On(plant.LongNumber) {
+			callee = ringing.RawCallee
+		}
 	}
 	account, ok := s.directory.MayTransfer(side)
 	if g := s.directory.FindMappingGateway(side); g != nil { // the gateway dials with its tech prefix, which startOf adds
