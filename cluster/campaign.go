@@ -21,6 +21,7 @@ import (
 const (
 	rankName     = "cluster.rank"
 	campaignName = "cluster.campaign"
+	replaceName  = "cluster.replace"
 	// When the leader dies, the surviving nodes compare their Raft logs to choose a candidate. rankTimeout is the
 	// timeout of the first try. A busy node may answer too late, so there are up to rankTries tries, and the timeout
 	// doubles each time.
@@ -120,11 +121,11 @@ func (fd *detector) succeed(dead string) {
 	}()
 }
 
-// leaderless reports whether a dead leader has not been replaced yet. That is the case if Raft is still in the dead
+// leaderless reports whether a dead leader has not been replaced yet. That is the case if Raft has not passed the dead
 // leader's term and knows no other leader.
 func (c *Cluster) leaderless(dead string, term uint64) bool {
 	_, id := c.raft.LeaderWithID()
-	return c.raft.CurrentTerm() == term && (id == "" || string(id) == dead)
+	return c.raft.CurrentTerm() <= term && (id == "" || string(id) == dead)
 }
 
 // elect compares the Raft logs of the surviving nodes and lets the most up-to-date node start a leader election. It
@@ -169,7 +170,7 @@ func (fd *detector) elect(dead string, term uint64, timeout time.Duration) bool 
 	case known:
 		_, err = fd.lease.rpc.call(ctx, addr, campaignName, encoded(call.code))
 	}
-	fd.c.log.Info("leader is dead", "node", dead, "term", term, "campaigns", best, "err", err)
+	fd.c.log.Info("leader is gone", "node", dead, "term", term, "campaigns", best, "err", err)
 	return best != "" && err == nil
 }
 
@@ -189,7 +190,39 @@ func (c *Cluster) serveCampaign(_ context.Context, _ string, b []byte) ([]byte, 
 	return nil, c.campaign(s)
 }
 
-// summons asks a node to start an election, in order to replace the leader that died in the given term.
+// askForSuccessor tells the other voters that this node has lost the leadership of a term, so that they elect one of
+// themselves at once. Otherwise this node's delayed messages would keep restarting their election timers, and it would
+// often be elected again despite its poor links. This node starts no election until a voter has tried.
+func (c *Cluster) askForSuccessor(ctx context.Context, term uint64) {
+	c.link.abstains.Store(true)
+	defer c.link.abstains.Store(false)
+	ctx, cancel := context.WithTimeout(ctx, abstainFor)
+	defer cancel()
+	request := encoded((&summons{Dead: c.cfg.ID, Term: term}).code)
+	var all sync.WaitGroup
+	for _, id := range c.Voters() {
+		if addr, known := c.addrOf(id); known && id != c.cfg.ID {
+			all.Go(func() {
+				if _, err := c.rpc.call(ctx, addr, replaceName, request); err == nil {
+					cancel()
+				}
+			})
+		}
+	}
+	all.Wait()
+}
+
+// serveReplace arranges the election of a new leader at the request of the former leader.
+func (c *Cluster) serveReplace(_ context.Context, _ string, b []byte) ([]byte, error) {
+	var s summons
+	err := decoded(b, s.code)
+	if err == nil && c.leaderless(s.Dead, s.Term) {
+		c.detector.elect(s.Dead, s.Term, c.cfg.Timing.Lease)
+	}
+	return nil, err
+}
+
+// summons asks a node to start an election, in order to replace the leader that died or stepped down in the given term.
 type summons struct {
 	Dead string
 	Term uint64
@@ -205,7 +238,7 @@ var errNoCampaign = errors.New("the term or leader has changed, or this node has
 // campaign makes this node start an election at once, skipping PreVote. It does so at most once per term.
 func (c *Cluster) campaign(s summons) error {
 	fd := c.detector
-	fit := c.raft.State() == raft.Follower && c.leaderless(s.Dead, s.Term)
+	fit := c.leaderless(s.Dead, s.Term)
 	fd.lease.mu.Lock()
 	fit = fit && !fd.lease.over && fd.campaigned < s.Term
 	if fit {
@@ -216,5 +249,10 @@ func (c *Cluster) campaign(s summons) error {
 		return errNoCampaign
 	}
 	fd.campaigns.Add(1)
+	if c.raft.State() != raft.Follower || c.raft.CurrentTerm() < s.Term {
+		// Only a follower obeys at once. A heartbeat that names no leader makes this node a follower in the given term.
+		heartbeat := &raft.AppendEntriesRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}, Term: s.Term}
+		c.link.deliver(raft.RPC{Command: heartbeat, RespChan: make(chan raft.RPCResponse, 1)})
+	}
 	return c.link.campaign(c.link.self)
 }

@@ -162,6 +162,7 @@ func (c *Cluster) assemble() {
 	c.rpc.handle(exitedName, Witness, c.detector.serveExited)
 	c.rpc.handle(rankName, Witness, c.serveRank)
 	c.rpc.handle(campaignName, Witness, c.serveCampaign)
+	c.rpc.handle(replaceName, Witness, c.serveReplace)
 	close(c.ready)
 }
 
@@ -263,6 +264,7 @@ func (c *Cluster) Run(ctx context.Context) error {
 	var all sync.WaitGroup
 	for _, loop := range []func(context.Context){
 		c.proposer.run, c.sequencer.run, c.watchLeader, c.runPings, c.runMembership, c.lease.run, c.renewSnapshots, c.failures.run,
+		c.leadership.watchLease,
 	} {
 		all.Go(func() { loop(work) })
 	}

@@ -25,10 +25,10 @@ const (
 	transferTimeout = 2 * time.Second
 	// maxStall is how long an entry may wait for its commit before the cluster counts as stalled.
 	maxStall = 2 * time.Second
-	// A node that loses Raft's leader lease twice within unstableFor has poor links. It starts no election for
-	// abstainFor, which is longer than the other voters' election timeouts, and has a handicap for unstableFor.
+	// A node that loses Raft's leader lease twice within unstableFor has poor links, and has a handicap for that long.
 	unstableFor = 10 * time.Second
-	abstainFor  = 2 * time.Second
+	// abstainFor is the longest time for which a node that has lost the lease leaves the election to the other voters.
+	abstainFor = 3 * time.Second
 )
 
 // ErrNoSuccessor means that the leadership was not transferred, because no other voter is as fit to lead.
@@ -88,12 +88,10 @@ type leadership struct {
 	unstable atomic.Bool
 
 	// Only the loop uses the fields below.
-	failed    time.Time    // when a transfer last failed
-	commit    uint64       // Raft's commit index at the last check
-	committed time.Time    // when the commit index last advanced, or no entry was waiting
-	followed  time.Time    // when this node was last seen not to be the leader
-	led       uint64       // the term in which this node led at the last check; 0 if it did not lead
-	deposed   [2]time.Time // the last two times at which it lost the leader lease, the newer first
+	failed    time.Time // when a transfer last failed
+	commit    uint64    // Raft's commit index at the last check
+	committed time.Time // when the commit index last advanced, or no entry was waiting
+	followed  time.Time // when this node was last seen not to be the leader
 }
 
 // Transfer hands the leadership to the fittest other voter. It returns [ErrNoSuccessor] if all other voters are down,
@@ -128,7 +126,6 @@ func (l *leadership) run(ctx context.Context) {
 			result <- l.transfer(ctx, true)
 		case <-check:
 			l.checkCommits()
-			l.checkStability()
 			if time.Since(l.failed) >= transferPause || plant.On(plant.StuckTransfer) {
 				_ = l.transfer(ctx, false) // it logs a failed attempt
 			}
@@ -159,18 +156,29 @@ func (l *leadership) checkCommits() {
 	}
 }
 
-// checkStability notices that this node keeps losing the leader lease. Raft then steps down without a new term.
-func (l *leadership) checkStability() {
-	term, leads := l.c.raft.CurrentTerm(), l.c.raft.State() == raft.Leader
-	if !leads && l.led != 0 && l.led == term {
-		l.deposed = [2]time.Time{time.Now(), l.deposed[0]}
+// watchLease notices that this node has lost the leader lease, after which Raft steps down without a new term. It runs
+// beside the transfers, because they take longest when the links are poor.
+func (l *leadership) watchLease(ctx context.Context) {
+	var led uint64           // the term in which this node led at the last check; 0 if it did not lead
+	var deposed [2]time.Time // the last two times at which it lost the lease, the newer first
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-pace.After(leadershipEvery):
+		}
+		term, leads := l.c.raft.CurrentTerm(), l.c.raft.State() == raft.Leader
+		lost := !leads && led != 0 && led == term
+		if led = 0; leads {
+			led = term
+		} else if lost {
+			deposed = [2]time.Time{time.Now(), deposed[0]}
+		}
+		l.unstable.Store(deposed[0].Sub(deposed[1]) < unstableFor && time.Since(deposed[0]) < unstableFor)
+		if lost {
+			l.c.askForSuccessor(ctx, term)
+		}
 	}
-	if l.led = 0; leads {
-		l.led = term
-	}
-	repeated, since := l.deposed[0].Sub(l.deposed[1]) < unstableFor, time.Since(l.deposed[0])
-	l.unstable.Store(repeated && since < unstableFor)
-	l.c.link.abstains.Store(repeated && since < abstainFor)
 }
 
 // transfer hands the leadership to a fitter voter. If the transfer was requested, an equally fit voter also qualifies.

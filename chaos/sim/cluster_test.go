@@ -390,6 +390,16 @@ func TestClusterStory(t *testing.T) {
 	})
 }
 
+// TestLeaderWithPoorLinksIsReplaced checks that the other two nodes soon commit again when the leader's connections stall.
+func TestLeaderWithPoorLinksIsReplaced(t *testing.T) {
+	stall := schedule(t, "3s stall leader 1.45s for 8s")
+	swarm(t, 30, func(t *testing.T, seed uint64) {
+		for _, p := range newTrio(t, seed).run(t, stall, 11*time.Second, 200) {
+			t.Error(p)
+		}
+	})
+}
+
 // TestClusterSwarm runs package cluster alone through overlapping random faults. Every second seed only changes the
 // order and the timing of messages around changes of leader, in many short bursts. Every fourth seed kills nodes while
 // an operator moves the leadership.
