@@ -186,7 +186,7 @@ func (l *lab) unknownKey(t *testing.T) {
 	file := l.file("wrong.toml", "%s", strings.Replace(string(text), "[cluster]", "voice = \"yes\"\n\n[cluster]", 1))
 	for _, args := range [][]string{{"config", "check", file}, {"serve", "--config", file}} {
 		out, errs, code := l.command(args...)
-		for _, want := range []string{"wrong.toml:", ":8: node.voice: unknown key", "8| voice = ", "| ~~~~~"} {
+		for _, want := range []string{"wrong.toml:", ":9: node.voice: unknown key", "9| voice = ", "| ~~~~~"} {
 			if !strings.Contains(errs, want) {
 				t.Errorf("the error does not say %q", want)
 			}
