@@ -30,6 +30,7 @@ type hunt struct {
 	dead      []sip.DialogKey // early dialogs that were ended before the call was answered
 	winner    *attempt        // the attempt whose 200 answered the call
 	forwarded bool            // the state machine has been asked to forward the call
+	barred    bool            // the caller may have been rejected: ringing callees may answer, but nobody else is dialled
 	inherited bool            // a former owner began the setup and may have sent INVITEs
 
 	ringBy deadline // ringing timeout of the current attempt
@@ -57,6 +58,9 @@ func (h *hunt) proceed(now time.Time) {
 
 // dialNext dials the plan's next address, reserving a gateway line first if needed. It returns false if none is left.
 func (h *hunt) dialNext(now time.Time) bool {
+	if h.barred {
+		return false
+	}
 	for ; h.next.candidate < len(h.plan.Candidates) && len(h.attempts) < maxAttempts; h.next = (place{candidate: h.next.candidate + 1}) {
 		candidate := &h.plan.Candidates[h.next.candidate]
 		if candidate.Service != "" {
@@ -158,6 +162,9 @@ func (h *hunt) ringTime(candidate *calls.Candidate) time.Duration {
 
 // dial sends the INVITE of a new attempt. It returns false if the attempt cannot be made.
 func (h *hunt) dial(now time.Time, d dialing) bool {
+	if h.barred { // redirects and retries do not pass through dialNext
+		return false
+	}
 	candidate := &h.plan.Candidates[d.candidate]
 	// Each attempt calls a different peer. Clear the previous peer's media state, so the new peer gets fresh SRTP keys.
 	h.legs[media.B].sent = nil

@@ -31,7 +31,7 @@ func (l *Listener) self() sip.Peer { return l.endpoint.Load().Self(l.ip) }
 // not apply. The argument callee is the number in the phone's 302, if there was one.
 func (h *hunt) forward(now time.Time, why directory.ForwardReason, callee string) bool {
 	last := len(h.plan.Candidates) - 1
-	if h.phase != hunting || h.forwarded || !h.forks() || callee == "" && !h.plan.Candidates[last].Forwards {
+	if h.phase != hunting || h.forwarded || h.barred || !h.forks() || callee == "" && !h.plan.Candidates[last].Forwards {
 		return false
 	}
 	h.forwarded = true

@@ -202,21 +202,26 @@ func (s *setup) started(now time.Time, start *calls.StartCall, ev committed) {
 	s.startBy.stop()
 	late := s.phase != starting // the call was cancelled or timed out, so it is not dialled
 	switch {
-	case ev.err != nil:
+	case errors.Is(ev.err, cluster.ErrBusy), errors.Is(ev.err, cluster.ErrTimeout):
 		if !late {
 			s.notStarted(ev.err)
 		}
 		s.phase = over
 		if !errors.Is(ev.err, cluster.ErrBusy) && !errors.Is(ev.err, cluster.ErrUnsent) { // the command may have committed
-			s.unheard(now)
+			s.unheard(now, core.EndCommitTimeout, 504)
 		}
+	case ev.err != nil:
+		if !late {
+			s.count(RefusedBusy)
+			s.retryAfter = s.kit.cfg.RetryAfter
+		}
+		s.unheard(now, core.EndOverload, 503)
 	case ev.result.Code == core.CallExists && !s.ours():
 		s.phase = over // the INVITE was a retransmission; the call's owner responds to it
 	case ev.result.Code == core.OK || ev.result.Code == core.CallExists:
 		if ev.result.Plan == nil {
 			s.note(slog.LevelError, "the call was admitted without a list of routes", "code", ev.result.Code)
-			s.refuse(500, 41, 0)
-			s.unheard(now)
+			s.unheard(now, core.EndInternal, 500)
 			return
 		}
 		s.plan = *ev.result.Plan
@@ -238,6 +243,9 @@ func (s *setup) started(now time.Time, start *calls.StartCall, ev committed) {
 			s.refusedByState(now, start, ev.result)
 		}
 		s.phase = over
+	}
+	if s.phase == over || errors.Is(ev.err, cluster.ErrTimeout) {
+		s.teardown.sendWaiting() // the 487 of a cancelled call
 	}
 }
 
@@ -277,6 +285,7 @@ func (s *setup) refusedByState(now time.Time, start *calls.StartCall, r fsm.Resu
 // commitTimedOut rejects a call with 504 because StartCall was not committed in time. The call is never dialled.
 func (s *setup) commitTimedOut(now time.Time) {
 	if s.phase != starting {
+		s.teardown.sendWaiting() // the 487 of a cancelled call
 		return
 	}
 	s.count(RefusedLate)
@@ -289,9 +298,10 @@ const firstEpoch core.Epoch = 1
 
 // unheard ends a call whose StartCall gave no usable result. That command may still commit and reserve money, so an EndCall
 // is submitted. If the EndCall commits first, the state machine ignores the StartCall (RULES.md, rule 4).
-func (s *setup) unheard(now time.Time) {
+// A caller that is still waiting gets the given status after that commit, because a new owner could dial the call until then.
+func (s *setup) unheard(now time.Time, reason core.EndReason, status int) {
 	if s.teardown.end == nil {
-		s.teardown.giveUp(now, core.EndCommitTimeout, 504, 102)
+		s.teardown.giveUp(now, reason, uint16(status), sip.CauseOf(status))
 	}
 	s.epoch = firstEpoch
 	s.void(now)

@@ -226,7 +226,6 @@ func (s *setup) callerCanceled(now time.Time, ev canceled) {
 	switch s.phase {
 	case starting:
 		s.count(Canceled)
-		s.refuse(487, 0, 0)
 		s.teardown.giveUp(now, core.EndCanceled, 487, sip.PeerCause(ev.cancel.Headers))
 	case hunting:
 		s.count(Canceled)

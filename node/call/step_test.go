@@ -70,15 +70,15 @@ func TestStep(t *testing.T) {
 		},
 		"plan after the CANCEL": {
 			"invite: submit StartCall",
-			"cancel: A 487",
+			"cancel:",
 			"commit: submit EndCall void canceled",
 			"fail: store",
-			"stored:",
+			"stored: A 487",
 		},
 		"no plan after the CANCEL": {
 			"invite: submit StartCall",
-			"cancel: A 487",
-			"commit NoMoney:",
+			"cancel:",
+			"commit NoMoney: A 487",
 		},
 		"CANCEL crosses the 200": {
 			"invite: submit StartCall",

@@ -162,11 +162,12 @@ func (tk *takeover) adopt(now time.Time, ev adopted) {
 		// Raise our CSeq above any request that a former owner has sent (RFC 3261 section 12.2.2).
 		tk.legs[i].dialog.Jump(uint32(min(rec.Epoch-1, maxJumps)))
 	}
-	b, doubtful := &tk.legs[media.B], tk.mayBeRejected(rec)
+	b := &tk.legs[media.B]
+	tk.hunt.barred = rec.State != calls.CallAnswered && tk.mayBeRejected(rec)
 	switch {
 	case rec.State == calls.CallAnswered && (b.dialog.CallID != "" || b.vacant()):
 		tk.adoptAnswered(now, ev)
-	case doubtful && (rec.State == calls.CallStarting || tk.displaced != nil):
+	case tk.hunt.barred && (rec.State == calls.CallStarting || tk.displaced != nil):
 		tk.phase = hunting
 		tk.cancelPlan(now)
 		tk.hunt.attempts = nil // keep these attempts out of the CDR, since most were never dialled
@@ -174,9 +175,7 @@ func (tk *takeover) adopt(now time.Time, ev adopted) {
 	case tk.displaced != nil:
 		tk.restartSetup(now)
 	case rec.State == calls.CallRinging && b.dialog.CallID != "":
-		if tk.adoptRinging(now, ev); doubtful { // the callee may go on ringing, but no further route is tried
-			tk.hunt.next = place{candidate: len(tk.plan.Candidates)}
-		}
+		tk.adoptRinging(now, ev)
 	default:
 		tk.adoptStarting(now, rec)
 	}

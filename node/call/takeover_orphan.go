@@ -78,5 +78,9 @@ func (tk *takeover) mayBeRejected(rec *calls.Call) bool {
 	if tk.legs[media.A].vacant() { // the switch has originated the call
 		return false
 	}
+	// Heartbeats have priority over StartCall, so they do not prove that the result of a slow StartCall arrived in time.
+	if rec.State == calls.CallStarting && rec.Owners[0].Since.Sub(rec.Started) >= tk.kit.cfg.CommitWait*3/4 {
+		return true
+	}
 	return rec.Epoch == firstEpoch || rec.Owners[len(rec.Owners)-1].Since.Sub(max(rec.Started, rec.Alive)) >= tk.kit.cfg.CommitWait
 }

@@ -6,7 +6,10 @@ import (
 
 	"tandem/cluster/wire"
 	"tandem/fsm"
+	"tandem/fsm/calls"
 	"tandem/fsm/core"
+	"tandem/fsm/directory"
+	"tandem/fsm/schema"
 	"tandem/sip"
 )
 
@@ -51,4 +54,89 @@ func TestRejectedCallIsNeverDialled(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A node commits StartCall, gives up the call, and dies before it can commit EndCall.
+func TestCallIsEitherRejectedOrDialled(t *testing.T) {
+	for name, err := range map[string]error{"cancelled": nil, "unreadable result": wire.ErrMalformed} {
+		for _, lives := range []time.Duration{time.Second, 5 * time.Second} {
+			bubble(t, name, "10", func(t *testing.T, w *world) {
+				w.node.stop()
+				w.start(func(cfg *Config) { cfg.Proposer = garbled{w.ledger, err, true} })
+				w.caller.call("4420")
+				settle()
+				if id := w.ledger.live()[0].ID; err == nil { // over TCP, a caller can cancel before the commit
+					w.node.control.shard(id).post(item{id: id, ev: canceled{cancel: new(sip.Request)}})
+				}
+				pause(lives)
+				if lives == time.Second {
+					w.caller.want()
+				} else if err == nil {
+					w.caller.want(487)
+				} else {
+					w.caller.want(503)
+				}
+				if w.restart(0); lives == time.Second {
+					w.one.says(486, false)
+				} else if w.one.count(sip.INVITE) != 0 {
+					t.Error("the callee was dialled")
+				}
+				w.over()
+			})
+		}
+	}
+}
+
+// overloaded commits a node's heartbeats, but commits StartCall only after the caller has received 504.
+type overloaded struct{ *books }
+
+func (o overloaded) Submit(cmd Command, _ func(fsm.Result, error)) {
+	if cmd.Body.Kind() == core.KindStartCall {
+		time.AfterFunc(4100*time.Millisecond, func() { o.applyOf(o.incarnation(), cmd.Body, cmd.Since) })
+		time.AfterFunc(4200*time.Millisecond, func() { o.applyOf(o.incarnation(), &calls.Beat{}, time.Now()) })
+	}
+}
+
+func TestHeartbeatDoesNotReviveRejectedCall(t *testing.T) {
+	bubble(t, "overload", "10", func(t *testing.T, w *world) {
+		w.node.stop()
+		w.start(func(cfg *Config) { cfg.Proposer = overloaded{w.ledger} })
+		w.caller.call("4420")
+		pause(4300 * time.Millisecond)
+		w.caller.want(504)
+		if w.restart(0); w.one.count(sip.INVITE) != 0 {
+			t.Error("the callee was dialled")
+		}
+		w.over()
+	})
+}
+
+func TestRejectedCallIsNotForwarded(t *testing.T) {
+	bubble(t, "no answer", "10", func(t *testing.T, w *world) {
+		all := w.registers()
+		phone := &directory.Phone{Number: "4420", Account: "c1"}
+		if _, err := schema.Of(phone).Import(map[string]any{"forward_no_answer": []any{"4421"}}); err != nil {
+			t.Fatal(err)
+		}
+		w.ledger.must(t, &fsm.Put{Record: phone})
+		w.caller.call("4420")
+		settle()
+		for _, p := range all {
+			p.says(180, false)
+		}
+		settle()
+		w.ledger.setDeaf(true)
+		w.caller.tx.Cancel()
+		pause(5 * time.Second)
+		w.caller.want(100, 180, 487)
+		w.ledger.forget()
+		w.ledger.watch(nil, func(kind core.Kind) {
+			if kind == core.KindDivertCall {
+				t.Error("the call was forwarded")
+			}
+		})
+		w.restart(0)
+		pause(2 * time.Minute)
+		w.over()
+	})
 }
