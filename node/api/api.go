@@ -75,6 +75,8 @@ type Cluster interface {
 	Status() cluster.Status
 	// HostsTime returns the median of the hosts' clocks, and whether most of the clocks agree with it.
 	HostsTime() (median time.Time, agreed bool)
+	// AwaitsClock reports whether the cluster is waiting for the right time after a restart of all nodes.
+	AwaitsClock() bool
 }
 
 // Operator performs the administrative operations on a cluster, such as taking a backup or removing a node. Its methods

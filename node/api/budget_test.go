@@ -57,6 +57,9 @@ func TestThrottledPaymentNoticeIsRetried(t *testing.T) {
 		}
 	}
 	notify(`{"locked":true}`, "a", "429")
+	w.awaitsClock.Store(true)
+	notify(`{"locked":false}`, "a", "503")
+	w.awaitsClock.Store(false)
 	notify(`{"locked":false}`, "a", "")
 	notify(`{"agent_changes":1}`, "b", "429")
 	notify(`{"agent_changes":9}`, "b", "")

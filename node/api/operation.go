@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"errors"
@@ -207,7 +208,7 @@ func (s *server) commitAt(ctx context.Context, key string, by access.Author, rev
 
 // change wraps the command in an fsm.Change, commits it, and returns when it has taken effect.
 func (s *server) change(ctx context.Context, key string, change fsm.Change, body core.Body) (r fsm.Result, err error) {
-	if err = s.checkRights(change.By, body); err == nil {
+	if err = cmp.Or(s.checkRights(change.By, body), s.checkClock(body)); err == nil {
 		r, err = s.proposeChange(ctx, key, change, body)
 	}
 	s.note(ctx, body, r, err)
@@ -243,6 +244,9 @@ func (s *server) note(ctx context.Context, body core.Body, r fsm.Result, err err
 // propose commits a command and returns the state machine's result, or a problem if the command failed. The idempotency
 // key is scoped to the token that makes the request.
 func (s *server) propose(ctx context.Context, key string, body core.Body) (fsm.Result, error) {
+	if err := s.checkClock(body); err != nil {
+		return fsm.Result{}, err
+	}
 	if key != "" {
 		key = asking(ctx).token.ID + "/" + key
 	}

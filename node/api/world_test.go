@@ -12,6 +12,7 @@ import (
 	"net/http/httptest"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -44,19 +45,20 @@ var epoch = core.Time(time.Date(2026, 11, 21, 10, 0, 0, 0, time.UTC).UnixMicro()
 // world is the API over a real state machine, behind a cluster of one node that
 // applies commands directly.
 type world struct {
-	t          *testing.T
-	url        string
-	handler    http.Handler
-	dataDir    string
-	cdrs       *cdr.Store
-	admin      *client.Client
-	logs       *bytes.Buffer
-	kept       ring      // SIP messages
-	overtaking core.Body // a competing command that is applied just before each proposal
-	feed       *events.Feed
-	budgets    budget.Meter
-	recordings *recording.Store
-	resets     *reset.Mailer // a test that needs mail must run it
+	t           *testing.T
+	url         string
+	handler     http.Handler
+	dataDir     string
+	cdrs        *cdr.Store
+	admin       *client.Client
+	logs        *bytes.Buffer
+	kept        ring      // SIP messages
+	overtaking  core.Body // a competing command that is applied just before each proposal
+	feed        *events.Feed
+	budgets     budget.Meter
+	awaitsClock atomic.Bool
+	recordings  *recording.Store
+	resets      *reset.Mailer // a test that needs mail must run it
 
 	mu     sync.Mutex // guards the fields below
 	state  *fsm.State
@@ -280,6 +282,9 @@ func (w *world) Remove(_ context.Context, node string, force bool) error {
 
 // HostsTime implements Cluster.
 func (*world) HostsTime() (time.Time, bool) { return time.Now(), true }
+
+// AwaitsClock implements Cluster.
+func (w *world) AwaitsClock() bool { return w.awaitsClock.Load() }
 
 // Spread implements Operator: there is no other replica to wait for.
 func (*world) Spread(context.Context) {}
