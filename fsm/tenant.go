@@ -40,7 +40,8 @@ func (s *State) MeteredTenant(body core.Body) ledger.Tenant {
 func (s *State) MayThrottle(body core.Body, at core.Time) bool {
 	switch b := body.(type) {
 	case *calls.StartCall:
-		return !s.Calls.Emergency(b, at)
+		_, admitted := s.Calls.Call(b.Call) // a retransmitted INVITE, whose call will be dialled
+		return !admitted && !s.Calls.Emergency(b, at)
 	case *calls.ReferCall:
 		return !b.Leave && !s.Calls.EmergencyTransfer(b, at)
 	case *directory.PutBinding, *directory.BindGateway:

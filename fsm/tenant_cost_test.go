@@ -270,6 +270,57 @@ func (h *hostile) pay(round, scale int) {
 	h.do("many invoices", &checkout.Notice{Provider: "pay", Event: checkout.Paid, ID: account, Account: account, Amount: 1000 * billing.Unit, Currency: "USD"})
 }
 
+// itemise issues and credits an invoice with the highest number of lines.
+func (h *hostile) itemise(round, scale int) {
+	account := fmt.Sprint("top.c", 9+round)
+	var rows []rates.RateRow
+	for i := range 500 / scale {
+		rows = append(rows, rates.RateRow{Prefix: fmt.Sprintf("49%03d", i), Area: fmt.Sprintf("%064d", i), Price: 1e9, First: 1, Next: 1})
+	}
+	h.line("", "set rate-table top.areas currency=USD agent=top")
+	h.importRates("", "top.areas", rows)
+	h.line("", "set account %s allow_debt=true itemised=true rate_table=top.areas", account)
+	for _, row := range rows {
+		h.line("", "talked %s for=60s callee=%s12345", account, row.Prefix)
+	}
+	d, _ := h.state.Invoices.Document(h.do("reseller, many lines", &invoices.Issue{Account: account}).Count)
+	if len(d.Lines) < len(rows) {
+		h.t.Fatalf("the invoice has only %d lines", len(d.Lines))
+	}
+	h.do("reseller, many lines", &invoices.Credit{Account: account, Invoice: d.Number, Reason: "error"})
+}
+
+// crowd registers, calls and pays while one phone with a monthly maximum has 5,000 live calls.
+func (h *hostile) crowd(scale int) {
+	register := func(step string, port uint16) {
+		h.do(step, &directory.PutBinding{
+			Number: "70005", CallID: fmt.Sprint(h.index), Contacts: []directory.Contact{{URI: fmt.Sprint("sip:h:", port), For: time.Hour}},
+			Flow: directory.Flow{ServiceAddr: "203.0.113.1", Via: "udp", Peer: core.Addr{Port: port}},
+		})
+	}
+	talk := func(step string) core.CallID {
+		id := callID(int(h.index))
+		h.do(step, &calls.StartCall{Call: id, Phone: "70005", Callee: "4915112345", ServiceAddr: "203.0.113.1"})
+		h.do(step, &calls.AnswerCall{Call: id, Epoch: 1})
+		return id
+	}
+	h.line("", "param SS_ENDPOINT_REGISTER_REPLACE 1")
+	h.line("", "set phone 70005 max_contacts=1 monthly_max=0")
+	register("", 1)
+	for range 5000 / scale {
+		talk("")
+	}
+	register("many calls", 2)
+	h.line("reseller, many calls", "set phone 70005 monthly_max=1000000")
+	id := talk("many calls")
+	h.line("reseller, many calls", "topup top.3 0.01")
+	h.now = h.now.Add(h.liveCall(id).Granted - time.Second)
+	h.do("many calls", &calls.ExtendCall{Call: id, Epoch: 1, QuotaSeq: h.liveCall(id).QuotaSeq + 1})
+	for _, id := range h.state.Calls.OwnedCalls("n1", h.incs["n1"]) {
+		h.do("many calls", &calls.EndCall{Call: id, Epoch: 1, How: calls.EndFact, Reason: core.EndNormal})
+	}
+}
+
 func (h *hostile) round(n, scale int) {
 	h.now = h.now.Add(2 * time.Hour)
 	h.do("import", &fsm.Tick{})
@@ -278,6 +329,8 @@ func (h *hostile) round(n, scale int) {
 	h.signIn()
 	h.signal()
 	h.pay(n, scale)
+	h.itemise(n, scale)
+	h.crowd(scale)
 }
 
 // BenchmarkTenantCommands fails if the median time of any step exceeds maxApplyTime. Run it with -v to see all steps.

@@ -7,6 +7,7 @@ import (
 
 	"tandem/fsm"
 	"tandem/fsm/access"
+	"tandem/fsm/calls"
 	"tandem/fsm/checkout"
 	"tandem/fsm/core"
 	"tandem/fsm/ledger"
@@ -65,6 +66,7 @@ func TestResellerEvictsOnlyItsOwnPayments(t *testing.T) {
 	p.applyAll(ledger.MaxPayments+1, "topup n0 1")
 	p.state = copyOf(t, p.state)
 	p.must("topup n1 1")
+	p.applyAll(9, "topup acme 1")
 	if first, _ := p.state.Ledger.PaymentUpTo(4); first.Account != "acme" {
 		t.Errorf("the oldest payment is %+v", first)
 	}
@@ -78,5 +80,30 @@ func TestResellerCannotMoveHeavilyUsedRecords(t *testing.T) {
 		if r := p.state.Permits(access.Author{Agent: "north"}, change); r.Code != want {
 			t.Errorf("%s: %s %s", account, r.Code, r.Detail)
 		}
+	}
+}
+
+// A tombstone keeps a repeated INVITE from starting its call again, and lets a late BYE correct the charge.
+func TestTenantEvictsOnlyItsOwnTombstones(t *testing.T) {
+	p := withReseller(t)
+	p.must("start c1\nanswer c1\nend c1\n+1s")
+	flood := func(from, to int) {
+		for n := from; n < to; n++ {
+			id := core.CallID{0xff, byte(n >> 16), byte(n >> 8), byte(n)}
+			cmd := core.Command{Origin: core.Origin{Node: "n1", Incarnation: p.incs["n1"]}, Body: &calls.StartCall{Call: id, Phone: fmt.Sprint("100", n%9), Callee: "999"}}
+			p.index++
+			p.now += core.Time(n % 2)
+			p.state.Apply(p.index, fsm.Entry{At: p.now, Commands: []core.Command{cmd}})
+		}
+	}
+	flood(0, 100_010)
+	p.state = copyOf(t, p.state)
+	flood(100_010, 100_020)
+	p.must("start c2\nend c2")
+	if _, ended := p.state.Calls.Count(); ended != 100_000 {
+		t.Errorf("%d tombstones", ended)
+	}
+	if out := p.run("start c1"); strings.HasPrefix(out, "ok") {
+		t.Error("another tenant's ended call has started again")
 	}
 }

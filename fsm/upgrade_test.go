@@ -35,3 +35,12 @@ func TestAutomaticLeap(t *testing.T) {
 		}
 	}
 }
+
+func TestUnverifiedNodeIsTheLastFailoverTarget(t *testing.T) {
+	p := funded(t)
+	p.order("ok", &members.SetDrain{Node: "n2", On: true, Persistent: true})
+	p.must("node n2 inc=2\nnode n3 inc=2\ndrain n3")
+	if targets := p.state.Members.Targets("n1"); len(targets) != 2 || targets[1] != "n2" {
+		t.Error(targets)
+	}
+}

@@ -32,6 +32,7 @@ func TestCommandsOfThrottledTenant(t *testing.T) {
 		&fsm.Put{Record: &directory.Phone{Number: "1002", Account: "north"}},
 		&fsm.Put{Record: &directory.MappingGateway{ID: "pbx", Account: "shop", Access: directory.Access{User: "pbx"}}},
 		&fsm.Put{Record: &directory.MappingGateway{ID: "granted", Account: "shop", Access: directory.Access{User: "granted"}, MaxCPS: 900}},
+		&fsm.Put{Record: &directory.MappingGateway{ID: "direct", Account: "north", Access: directory.Access{User: "direct"}}},
 		&fsm.Put{Record: &lists.NumberList{Name: lists.EmergencyList, Numbers: []string{"112"}}},
 		&fsm.Put{Record: &ivr.AccessNumber{Number: "800", Service: ivr.ServiceCards}},
 		&calls.StartCall{Call: id, Phone: "1001", Callee: "800"},
@@ -66,10 +67,15 @@ func TestCommandsOfThrottledTenant(t *testing.T) {
 			&calls.AnswerCall{Call: id}, &calls.ExtendCall{Call: id}, &calls.EndCall{Call: id}, &calls.UpdateLegs{Call: id},
 			&calls.ReferCall{Call: id, By: calls.LegA, Leave: true}, &ivr.Continue{Call: id}, &directory.DropBinding{Number: "1001"},
 			&calls.StartCall{Phone: "1002", Callee: "4930"}, &calls.StartCall{Ingress: "granted", Callee: "4930"},
+			&calls.StartCall{Call: id, Phone: "1001", Callee: "800"}, // a retransmitted INVITE after a node failover
 		} {
 			if err := admit(b, 0); err != nil {
 				t.Errorf("%T %+[1]v: %v", b, err)
 			}
+		}
+		m.budgets.Charge(s.Ledger.TenantOf("north"), budget.Commands, 1e6)
+		if err := admit(&calls.StartCall{Ingress: "direct", Callee: "4930"}, 0); !errors.Is(err, cluster.ErrBusy) {
+			t.Errorf("gateway of a direct customer: %v, want a rejection", err)
 		}
 	})
 }

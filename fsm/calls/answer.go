@@ -344,7 +344,7 @@ func (s *cashier) reserveQuota(tx *core.Tx, c *Call) bool {
 		s.markLast(tx, c, true)
 		return false
 	}
-	c.Granted, c.Reserved = next.Granted, next.Reserved
+	s.setGrant(c, next.Granted, next.Reserved)
 	s.reservePrepaid(tx, c, next.Prepaid, s.env.Now)
 	s.reserveAgents(tx, c)
 	s.markLast(tx, c, next.Last && !s.canReclaim(c))

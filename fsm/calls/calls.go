@@ -58,6 +58,7 @@ type indexes struct {
 	served     map[process]int       // live call count by process
 	from, to   map[string]int        // live call count by source and by current destination, which may have been deleted
 	paidBy     core.CallSets[string] // live calls by paying customer or reseller
+	reserved   phoneReservations
 	surplus    map[string]*surplusIndex
 	starved    map[string]core.CallSets[string] // calls that lack the money for another quota, by reseller and customer
 	silent     core.CallSets[core.NodeID]
@@ -67,7 +68,9 @@ type indexes struct {
 	dids       map[string]int                // number of incoming calls by DID
 	watched    map[fraud.WatchKey]fraud.Load // live calls by fraud rule and account
 	ended      core.CallQueue
-	orphans    core.CallQueue // ended calls whose legs may still need to be notified
+	endedOf    map[string]*core.CallQueue // the entries of ended, by tenant
+	mostEnded  string                     // the only tenant that may have more than half of maxEnded
+	orphans    core.CallQueue             // ended calls whose legs may still need to be notified
 	externals  core.Schedule[core.CallID]
 }
 
@@ -115,8 +118,8 @@ func (s *State) Reindex(tx *core.Tx) {
 		owned: core.CallSets[core.NodeID]{}, silent: core.CallSets[core.NodeID]{}, served: map[process]int{},
 		paidBy: core.CallSets[string]{}, surplus: map[string]*surplusIndex{}, starved: map[string]core.CallSets[string]{},
 		lastGrants: map[string]int{}, pooled: map[string]int{}, watched: map[fraud.WatchKey]fraud.Load{},
-		from: map[string]int{}, to: map[string]int{}, dids: map[string]int{},
-		waiting: core.CallSets[string]{}, externals: core.NewSchedule(core.CallID.Compare),
+		from: map[string]int{}, to: map[string]int{}, dids: map[string]int{}, endedOf: map[string]*core.CallQueue{},
+		waiting: core.CallSets[string]{}, reserved: phoneReservations{}, externals: core.NewSchedule(core.CallID.Compare),
 	}
 	s.live.Each(func(_ core.CallID, c *Call) {
 		s.ix.add(c)
@@ -126,7 +129,8 @@ func (s *State) Reindex(tx *core.Tx) {
 	s.ended.Each(func(id core.CallID, t *tombstone) { s.ix.ended.Push(t.queued(), id) })
 	slices.SortFunc(s.ix.ended.Waiting(), core.ByDue(core.CallID.Compare))
 	for _, due := range s.ix.ended.Waiting() {
-		if s.ended.Get(due.Key).Last != nil {
+		t := s.ended.Get(due.Key)
+		if s.ix.addEndedOf(t.Branch, due.At, due.Key); t.Last != nil {
 			s.ix.orphans.Push(due.At, due.Key)
 		}
 	}

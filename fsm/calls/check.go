@@ -39,10 +39,15 @@ func (s *State) Verify() error {
 // the talk time granted to its customers. The error wraps [core.ErrInvariant].
 func (s *State) Check() error {
 	ingresses, egresses := map[string]uint32{}, map[string]uint32{}
+	reserved := phoneReservations{}
 	s.live.Each(func(_ core.CallID, c *Call) {
 		ingresses[c.Ingress]++
 		egresses[c.gateway()]++
+		reserved.add(c, c.Reserved)
 	})
+	if !maps.Equal(reserved, s.ix.reserved) {
+		return core.InvariantError("the index of reserved money by phone does not match the live calls")
+	}
 	delete(egresses, "") // calls without a destination are not counted
 	same := func(counted uint32, indexed int) bool { return int(counted) == indexed }
 	if !maps.EqualFunc(ingresses, s.ix.from, same) || !maps.EqualFunc(egresses, s.ix.to, same) {

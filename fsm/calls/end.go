@@ -275,6 +275,7 @@ func (s *State) closeBooks(tx *core.Tx, c *Call, e ending) CDR {
 func (s *State) removeCall(tx *core.Tx, c *Call, e ending, t tombstone) {
 	s.ledger.EditAccount(tx, c.Account).Live--
 	s.directory.LeaveIngress(tx, c.Ingress)
+	t.Branch = s.ledger.TenantOf(c.Account).Branch
 	if e.last != nil {
 		e.last.keep(s.env.Hasher.Codec, s.live.Edit(c.ID))
 	}

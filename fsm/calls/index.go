@@ -21,6 +21,7 @@ func (x *indexes) add(c *Call) {
 	x.putSurplus(c)
 	x.served[process{c.Owner, c.Incarnation}]++
 	x.from[c.Ingress]++
+	x.reserved.add(c, c.Reserved)
 	if c.DID != "" {
 		x.dids[c.DID]++
 	}
@@ -47,6 +48,7 @@ func (x *indexes) remove(c *Call) {
 	x.waiting.Remove(loopKey(c.Callee), c.ID)
 	decrement(x.served, process{c.Owner, c.Incarnation})
 	decrement(x.from, c.Ingress)
+	x.reserved.add(c, -c.Reserved)
 	if c.DID != "" {
 		decrement(x.dids, c.DID)
 	}

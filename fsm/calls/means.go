@@ -33,12 +33,25 @@ func (s *cashier) leftOfMonth(c *Call) (left billing.Amount, limited bool) {
 	if alone := p.LiveOut == 0 || p.LiveOut == 1 && c.State != 0; alone {
 		return max(left.Plus(-c.Reserved), 0), true
 	}
-	for id := range s.calls.ix.paidBy[c.Account] {
-		if other := s.calls.live.Get(id); other.Ingress == c.Ingress {
-			left = left.Plus(-other.Reserved)
+	return max(left.Plus(-s.calls.ix.reserved[[2]string{c.Account, c.Ingress}]), 0), true
+}
+
+// phoneReservations holds the money that the live calls of each phone have reserved, by account and phone.
+type phoneReservations map[[2]string]billing.Amount
+
+// add adds an amount, which may be negative, if the call comes from a phone.
+func (r phoneReservations) add(c *Call, amount billing.Amount) {
+	if k := [2]string{c.Account, c.Ingress}; strings.HasPrefix(c.Ingress, core.PhonePrefix) {
+		if r[k] += amount; r[k] == 0 {
+			delete(r, k)
 		}
 	}
-	return max(left, 0), true
+}
+
+// setGrant changes the granted talk time and the reserved money of a call that is in the indexes.
+func (s *cashier) setGrant(c *Call, granted time.Duration, reserved billing.Amount) {
+	s.calls.ix.reserved.add(c, reserved-c.Reserved)
+	c.Granted, c.Reserved = granted, reserved
 }
 
 // means returns the money and the package seconds that the given account has available for a call at the given time.

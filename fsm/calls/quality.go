@@ -52,6 +52,6 @@ func (s *domains) measureEnd(tx *core.Tx, c *Call, r *CDR) {
 // measure adds a route attempt to its gateway's quality statistics. It ignores attempts to registered phones.
 func (s *domains) measure(tx *core.Tx, c *Call, k *Candidate, counts *route.Counts) {
 	if k.Contact == "" {
-		s.directory.MeasureGateway(tx, k.Gateway, c.Ported.Routed(c.Callee), c.Started, counts)
+		s.directory.MeasureGateway(tx, k.Gateway, c.Account, c.Ported.Routed(c.Callee), c.Started, counts)
 	}
 }

@@ -122,7 +122,7 @@ func (s *cashier) reclaimFrom(tx *core.Tx, all []surplus, payer string, lacks bi
 func (s *cashier) shorten(tx *core.Tx, c *Call, granted time.Duration) {
 	reserved := min(billing.Cover{Prepaid: c.prepaid(), Rate: c.reservingRate(c.Rate)}.Cost(granted), c.Reserved)
 	s.ledger.Release(tx, s.ledger.EditAccount(tx, c.Account), c.TaxRate.Gross(c.Reserved)-c.TaxRate.Gross(reserved))
-	c.Granted, c.Reserved = granted, reserved
+	s.setGrant(c, granted, reserved)
 	s.reserveAgents(tx, c)
 	s.markLast(tx, c, false)
 	tx.Emit(core.Event{Kind: core.EventGrantShortened, Call: c.ID, Node: c.Owner})

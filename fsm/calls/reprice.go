@@ -77,7 +77,8 @@ func (s *cashier) reprice(tx *core.Tx, c *Call) {
 	}
 	s.ledger.UseSeconds(tx, ledger.CallRef{Account: c.Account}, c.Prepaid, 0)
 	s.ledger.Release(tx, s.ledger.EditAccount(tx, c.Account), c.TaxRate.Gross(c.Reserved))
-	c.Granted, c.Reserved, c.Prepaid = 0, 0, nil
+	s.setGrant(c, 0, 0)
+	c.Prepaid = nil
 	s.reserveAgents(tx, c)
 	s.markLast(tx, c, false)
 	s.reserveQuota(tx, c)

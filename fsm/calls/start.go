@@ -147,7 +147,7 @@ func (s *State) open(tx *core.Tx, cmd *core.Command, b *StartCall, d *decision, 
 		Forwarders: d.forwarders, Forwarded: b.Forwarded, Target: b.Target, Stored: b.Stored, Identity: d.identity.Stored(),
 		DID: d.didID(), Withheld: d.withheld(b),
 	})
-	s.stir.Use(tx, c.Identity)
+	s.stir.Use(tx, c.Identity, s.ledger.TenantOf(c.Account).Branch)
 	if given := d.numbers.Caller.Received; given != d.caller {
 		c.GivenCaller = given
 	}
@@ -196,7 +196,7 @@ func (s *State) refuseCall(tx *core.Tx, cmd *core.Command, b *StartCall, d *deci
 	if wanted {
 		res.CDR = s.record(tx, r)
 	}
-	t := tombstone{At: s.env.Now, Code: d.code, CDR: res.CDR}
+	t := tombstone{At: s.env.Now, Code: d.code, CDR: res.CDR, Branch: s.ledger.TenantOf(r.Account).Branch}
 	if d.ingress != nil && len(b.Invite) > 0 && d.ingress.Profile.Announce.Or(s.env.Params.Announce) {
 		// A caller that hears an announcement stops retransmitting its INVITE. If the node dies during the
 		// announcement, the caller would wait forever, so the node that takes over must send the final response.

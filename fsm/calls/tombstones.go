@@ -17,6 +17,7 @@ type tombstone struct {
 	Left  bool                   // the owner node has since died, and Last names the failover target
 
 	Estimate estimate
+	Branch   string // the tenant of the call
 }
 
 // queued returns the start of the retention period of a tombstone, which is the record of a recently ended call.
@@ -33,6 +34,7 @@ func (t *tombstone) Fields(c *wire.Codec) {
 	c.Bool(&t.Left)
 	x := c.Extra()
 	wire.Add(&x, 1, &t.Estimate, core.WireEach[estimate])
+	wire.Add(&x, 2, &t.Branch, core.WireName)
 	x.End()
 }
 
@@ -42,12 +44,18 @@ const (
 	maxOrphans = 16_384  // maximum number of ended calls whose legs still have to be notified
 )
 
-// addTombstone stores a tombstone. If there are more than maxEnded, the oldest are dropped early.
+// addTombstone stores a tombstone. If there are more than maxEnded, the oldest are dropped early. A tenant that has more
+// than half of the tombstones loses its own oldest tombstone instead.
 func (s *State) addTombstone(id core.CallID, t tombstone) {
 	s.ended.Put(id, t)
 	s.ix.ended.Push(t.queued(), id)
+	s.ix.addEndedOf(t.Branch, t.queued(), id)
 	for s.ended.Len() > maxEnded {
-		s.dropTombstone(s.ix.ended.Pop())
+		from := &s.ix.ended
+		if own := s.ix.endedOf[s.ix.mostEnded]; own != nil && own.Len() > maxEnded/2 {
+			from = own
+		}
+		s.dropTombstone(from.Top())
 	}
 	if t.Last != nil {
 		s.ix.orphans.Push(t.At, id)
@@ -57,12 +65,25 @@ func (s *State) addTombstone(id core.CallID, t tombstone) {
 	}
 }
 
+func (x *indexes) addEndedOf(branch string, at core.Time, id core.CallID) {
+	own := x.endedOf[branch]
+	if own == nil {
+		own = new(core.CallQueue)
+		x.endedOf[branch] = own
+	}
+	if own.Push(at, id); own.Len() > maxEnded/2 {
+		x.mostEnded = branch
+	}
+}
+
 // dropTombstone removes a tombstone. If the call is also in the queue of orphans (ended calls whose parties may not
-// have been notified), it is removed there too. It is always at the front of that queue, because tombstones and orphans
-// are queued in the same order.
+// have been notified), it is removed there too.
 func (s *State) dropTombstone(due core.Due[core.CallID]) {
-	if s.ix.orphans.Len() > 0 && s.ix.orphans.Top() == due {
-		s.ix.orphans.Pop()
+	s.ix.ended.Remove(due)
+	s.ix.orphans.Remove(due)
+	branch := s.ended.Get(due.Key).Branch
+	if s.ix.endedOf[branch].Remove(due); s.ix.endedOf[branch].Len() == 0 {
+		delete(s.ix.endedOf, branch)
 	}
 	s.ended.Remove(due.Key)
 }
@@ -71,7 +92,7 @@ func (s *State) dropTombstone(due core.Due[core.CallID]) {
 func (s *State) expireEnded() {
 	upTo := s.env.Now.Add(-core.TombstoneLifetime)
 	for n := 0; n < core.ExpiriesPerEntry && s.ix.ended.Len() > 0 && s.ix.ended.Top().At <= upTo; n++ {
-		due := s.ix.ended.Pop()
+		due := s.ix.ended.Top()
 		t := *s.ended.Get(due.Key)
 		s.dropTombstone(due)
 		if t.estimated() != nil && s.env.Now.Sub(t.At) < estimateLifetime {

@@ -1,6 +1,9 @@
 package core
 
-import "slices"
+import (
+	"slices"
+	"sort"
+)
 
 // CallQueue orders ended calls for expiry, by time and then by call ID. Log time never goes backwards, so
 // calls arrive in time order and a queue is sufficient. Calls with the same time are sorted when they reach
@@ -35,6 +38,26 @@ func (b *CallQueue) Top() Due[CallID] {
 		slices.SortFunc(b.due[b.next:b.ordered], func(x, y Due[CallID]) int { return x.Key.Compare(y.Key) })
 	}
 	return b.due[b.next]
+}
+
+// Remove removes an entry if it is queued. The cost grows with the number of entries before it.
+func (b *CallQueue) Remove(due Due[CallID]) {
+	if b.Len() == 0 || due.At < b.Top().At {
+		return
+	}
+	if b.Top() != due {
+		all := b.Waiting()
+		i := sort.Search(len(all), func(i int) bool { return all[i].At >= due.At })
+		for i < len(all) && all[i].At == due.At && all[i] != due {
+			i++
+		}
+		if i == len(all) || all[i] != due {
+			return
+		}
+		copy(all[1:], all[:i])
+		b.ordered = b.next + 1 // Pop discards the vacated first entry, and the remaining entries are sorted again
+	}
+	b.Pop()
 }
 
 // Pop removes and returns the next call. The queue must not be empty.

@@ -48,6 +48,7 @@ type State struct {
 // indexes are derived from the tables. They are not part of a snapshot, so they must not depend on the order in which
 // the records were written.
 type indexes struct {
+	meterShares  core.Shares
 	sources      sourceIndex
 	routes       *RouteIndex           // nil until built on first use
 	listing      map[core.Subject]bool // the routing gateways and phones that have a pass list
@@ -140,7 +141,10 @@ func (s *State) Reindex(tx *core.Tx) {
 		s.ix.bind(k)
 		s.ix.expiring.Add(b.Expires, k)
 	})
-	s.meters.Each(func(k meterKey, m *meter) { s.ix.meters.Add(m.Review, k) })
+	s.meters.Each(func(k meterKey, m *meter) {
+		s.ix.meters.Add(m.Review, k)
+		s.ix.meterShares.Add(m.Branch, 1)
+	})
 }
 
 // Verify checks the loaded records for faults that would make Reindex or a command panic.

@@ -24,6 +24,7 @@ type meterKey struct {
 // meter measures the recent call quality of a gateway.
 type meter struct {
 	Review core.Time // when the meter is next checked, and deleted if it is empty
+	Branch string    // the tenant whose call created the meter; see [core.Shares]
 	route.Meter
 }
 
@@ -40,6 +41,7 @@ func (k *meterKey) Fields(c *wire.Codec) {
 // Fields implements [core.Encodable].
 func (m *meter) Fields(c *wire.Codec) {
 	wire.Int(c, &m.Review)
+	core.WireName(c, &m.Branch)
 	m.Meter.Fields(c)
 }
 
@@ -110,6 +112,7 @@ func (s *State) scheduleReview(k meterKey, m *meter) {
 // the meter.
 func (s *State) reviewMeter(due core.Due[meterKey]) bool {
 	if s.measured(due.Key) == (route.Counts{}) {
+		s.ix.meterShares.Add(s.meters.Get(due.Key).Branch, -1)
 		s.meters.Remove(due.Key)
 	} else {
 		s.scheduleReview(due.Key, s.meters.Edit(due.Key))
@@ -160,17 +163,19 @@ func (s *State) Qualities(gateway string, at core.Time) (all []Quality) {
 }
 
 // MeasureGateway adds the statistics of one call to the quality meters and circuit breakers of a routing gateway. The
-// argument started is the time at which the call began.
-func (s *State) MeasureGateway(_ *core.Tx, id, callee string, started core.Time, counts *route.Counts) {
+// argument started is the time at which the call began, and account is its customer.
+func (s *State) MeasureGateway(_ *core.Tx, id, account, callee string, started core.Time, counts *route.Counts) {
 	s.evaluateGateway(id, started, counts)
 	for _, destination := range [...]string{"", s.destination(callee)} {
 		key := meterKey{id, destination}
 		m := s.meters.Edit(key)
 		if m == nil {
-			if destination != "" && s.meters.Len() >= maxMeters {
+			branch := s.ledger.TenantOf(account).Branch
+			if destination != "" && s.ix.meterShares.UsedUp(branch, maxMeters-s.meters.Len()) {
 				return
 			}
-			m = s.meters.Put(key, meter{})
+			m = s.meters.Put(key, meter{Branch: branch})
+			s.ix.meterShares.Add(branch, 1)
 			s.scheduleReview(key, m)
 		}
 		m.Add(s.env.Params.Quality, int64(s.env.Now), counts)

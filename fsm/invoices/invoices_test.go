@@ -62,3 +62,17 @@ func TestClusterLimits(t *testing.T) {
 	s.documents.Put(maxDocuments, Document{})
 	want("", "the cluster holds 500000")
 }
+
+func TestTenantCannotFillTheItemisedLines(t *testing.T) {
+	s := New(new(core.Env), nil, nil, nil)
+	s.ix.countLines("north", maxItemised/2-1)
+	for branch, want := range []uint32{1, 2} {
+		c := &Customer{Branch: []string{"north", "south"}[branch]}
+		for _, label := range []string{"France", "Spain"} {
+			s.accrual(c, chargeKey{Account: c.Branch, Label: label})
+		}
+		if c.Itemised != want {
+			t.Errorf("%s has %d itemised lines, want %d", c.Branch, c.Itemised, want)
+		}
+	}
+}

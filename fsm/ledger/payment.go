@@ -239,7 +239,7 @@ func (s *State) paymentOf(b *TopUp, a *Account) (Payment, core.Outcome) {
 }
 
 // keepPayment stores a payment and deletes the oldest payment if there are more than MaxPayments. A reseller whose
-// customers have more than a quarter of the payments loses its own oldest payment instead.
+// customers have more than a quarter of the payments loses its own oldest payment instead, whoever has paid.
 func (s *State) keepPayment(p *Payment) {
 	s.payments.Put(p.Number, *p)
 	s.ix.payments.add(p.Number, p)
@@ -251,8 +251,14 @@ func (s *State) keepPayment(p *Payment) {
 		return
 	}
 	old := s.payments.Get(x.numbers[0])
-	if own := x.ofBranch[p.Branch]; p.Branch != "" && len(own) > MaxPayments/4 {
-		old = s.payments.Get(own[0])
+	var excess []uint64
+	for branch, own := range x.ofBranch {
+		if branch != "" && len(own) > MaxPayments/4 {
+			excess = append(excess, own[0])
+		}
+	}
+	if len(excess) > 0 {
+		old = s.payments.Get(slices.Min(excess))
 	}
 	at, _ := slices.BinarySearch(x.numbers, old.Number)
 	copy(x.numbers[1:], x.numbers[:at])

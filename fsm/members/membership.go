@@ -196,7 +196,7 @@ func (s *State) Targets(from core.NodeID) []core.NodeID {
 	s.members.Each(func(id core.NodeID, m *Member) {
 		if m.Up && !m.Witness && id != from {
 			targets = append(targets, id)
-			rank[id] = []int{count(m.Draining), count(m.Zone == zone || burdened[id]), s.calls.CountOwned(id)}
+			rank[id] = []int{count(m.Unverified), count(m.Draining), count(m.Zone == zone || burdened[id]), s.calls.CountOwned(id)}
 		}
 	})
 	slices.SortFunc(targets, func(a, b core.NodeID) int { return cmp.Or(slices.Compare(rank[a], rank[b]), cmp.Compare(a, b)) })

@@ -18,7 +18,7 @@ import (
 )
 
 // maxTokens limits the signatures that are remembered to detect replays. It is enough for 4,000 verified calls per
-// second with the default STIR_MAX_AGE. While the table is full, further signatures are not remembered.
+// second with the default STIR_MAX_AGE. While a tenant has used up its share, its further signatures are not remembered.
 const maxTokens = 500_000
 
 // State holds the signing keys, the trust lists and the recently used signatures.
@@ -26,9 +26,23 @@ type State struct {
 	env     *core.Env
 	keys    table.Table[string, SigningKey]
 	trusted table.Table[string, TrustList]
-	tokens  table.Table[Token, core.Time] // the time until which each signature counts as used
+	tokens  table.Table[Token, use]
 
 	expiring core.Schedule[Token]
+	shares   core.Shares // of tokens
+}
+
+// use records that a call has used a signature.
+type use struct {
+	Until  core.Time // the signature counts as used until this time
+	Branch string    // the tenant of the call; see [core.Shares]
+}
+
+// Fields implements [core.Encodable].
+func (u *use) Fields(c *wire.Codec) {
+	wire.Int(c, &u.Until)
+	core.WireName(c, &u.Branch)
+	c.Extra().End()
 }
 
 // Token is a digest that identifies one signature.
@@ -45,26 +59,37 @@ func New(env *core.Env) *State {
 		Limit: maxKeys, ValidID: core.ValidName, Admit: admitSigningKey,
 	})
 	s.trusted = core.AddStore(env, core.RecordTrustList, TrustListEntity, core.StoreRules[TrustList]{Limit: maxTrustLists, ValidID: core.ValidName})
-	s.tokens = table.Add(&env.Tables, table.Shape[Token, core.Time]{
+	s.tokens = table.Add(&env.Tables, table.Shape[Token, use]{
 		Kind: core.RecordUsedSignature, Order: Token.compare,
 		Key:   func(t *Token, c *wire.Codec) { wireToken(c, t) },
-		Value: func(until *core.Time, c *wire.Codec) { wire.Int(c, until) },
+		Value: (*use).Fields,
 	})
 	return s
 }
 
 // Reindex builds the indexes from the tables. It must be called after the tables have been loaded.
 func (s *State) Reindex(_ *core.Tx) {
-	s.expiring = core.NewSchedule(Token.compare)
-	s.tokens.Each(func(t Token, until *core.Time) { s.expiring.Add(*until, t) })
+	s.expiring, s.shares = core.NewSchedule(Token.compare), core.Shares{}
+	s.tokens.Each(func(t Token, u *use) {
+		s.expiring.Add(u.Until, t)
+		s.shares.Add(u.Branch, 1)
+	})
 }
 
 // Expire forgets the signatures that are too old to be replayed. Each invocation does a bounded amount of work.
 func (s *State) Expire(_ *core.Tx) {
 	s.expiring.Expire(s.env, s.env.Now, func(due core.Due[Token]) bool {
-		until := s.tokens.Get(due.Key)
-		return until != nil && *until == due.At && s.tokens.Remove(due.Key)
+		u := s.tokens.Get(due.Key)
+		return u != nil && u.Until == due.At && s.forget(due.Key)
 	})
+}
+
+// forget removes a signature, and reports whether it was stored.
+func (s *State) forget(t Token) bool {
+	if u := s.tokens.Get(t); u != nil {
+		s.shares.Add(u.Branch, -1)
+	}
+	return s.tokens.Remove(t)
 }
 
 // Bounds returns each capacity limit of this package with its current usage.
@@ -86,7 +111,7 @@ func (s *State) Judge(e *Evidence, p Parties) Verdict {
 		return Verdict{Result: Unsigned}
 	}
 	v := e.Verdict
-	switch until := s.tokens.Get(e.Token); {
+	switch used := s.tokens.Get(e.Token); {
 	case v.Result != Passed:
 	case !s.fresh(e):
 		v.Result = Stale
@@ -95,7 +120,7 @@ func (s *State) Judge(e *Evidence, p Parties) Verdict {
 		v.Result = Mismatched
 	case !among(e.Dest, p.Callee...):
 		v.Result = Retargeted
-	case until != nil && *until > s.env.Now:
+	case used != nil && used.Until > s.env.Now:
 		v.Result = Replayed
 	}
 	return v
@@ -137,13 +162,16 @@ func signsCaller(orig, n string) bool {
 
 // Use remembers the signature of a call that has started, so that another call with the same signature counts as a
 // replay. It does nothing unless the signature has passed verification. The record may be nil.
-func (s *State) Use(_ *core.Tx, r *Record) {
-	if r == nil || r.Token == (Token{}) || s.tokens.Len() >= maxTokens {
+// The signature counts towards the share of the given branch.
+func (s *State) Use(_ *core.Tx, r *Record, branch string) {
+	if r == nil || r.Token == (Token{}) || s.shares.UsedUp(branch, maxTokens-s.tokens.Len()) {
 		return
 	}
 	// A signature that is dated in the future stays fresh for twice the maximum age.
 	until := s.env.Now.Add(2*s.env.Params.Stir.MaxAge + time.Second)
-	s.tokens.Put(r.Token, until)
+	s.forget(r.Token)
+	s.tokens.Put(r.Token, use{until, branch})
+	s.shares.Add(branch, 1)
 	s.expiring.Add(until, r.Token)
 }
 
@@ -151,7 +179,7 @@ func (s *State) Use(_ *core.Tx, r *Record) {
 // sender's route failover may bring such a call back through another trunk. The record may be nil.
 func (s *State) Release(_ *core.Tx, r *Record) {
 	if r != nil && r.Token != (Token{}) {
-		s.tokens.Remove(r.Token)
+		s.forget(r.Token)
 	}
 }
 
