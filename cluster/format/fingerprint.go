@@ -3,4 +3,4 @@
 package format
 
 // Fingerprint identifies the formats of this build. See [Compatible].
-const Fingerprint = "722394d569be"
+const Fingerprint = "27cbcfe24eaf"
