@@ -26,6 +26,7 @@ import (
 	"tandem/fsm/rates"
 	"tandem/node/data/backup"
 	"tandem/node/data/cdr"
+	"tandem/node/host/datadir"
 )
 
 // archive is the data of a cluster after long use: funded accounts, and the calls of the last ten days, each with its
@@ -86,7 +87,7 @@ func (l *lab) aged(accounts, calls int) {
 			l.t.Fatal(err)
 		}
 		home := filepath.Join(l.dir, "cluster", m.name, "cdr")
-		if err := os.RemoveAll(home); err != nil {
+		if err := errors.Join(os.RemoveAll(home), datadir.Dir{Root: filepath.Dir(home)}.ClaimFormat()); err != nil {
 			l.t.Fatal(err)
 		}
 		if err := os.CopyFS(home, os.DirFS(dir)); err != nil {

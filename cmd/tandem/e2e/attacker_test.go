@@ -23,6 +23,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"tandem/cluster/format"
 	"tandem/node/host/datadir"
 )
 
@@ -134,7 +135,7 @@ func (a *attacker) pose(t *testing.T, as stolen, at *host) impostor {
 	t.Cleanup(func() { conn.Close() })
 	c := impostor{tls.Client(conn, &tls.Config{
 		Certificates: []tls.Certificate{as.cert}, InsecureSkipVerify: true,
-		NextProtos: []string{fmt.Sprintf("tandem-rpc/1/%s/%d", as.ClusterID, as.Generation)},
+		NextProtos: []string{fmt.Sprintf("tandem-rpc/2/%s/%d", as.ClusterID, as.Generation), "tandem-format/" + format.Fingerprint},
 	})}
 	_ = c.frame(counted(as.name), counted(as.ClusterID), []byte{byte(as.Generation)}) // a later call reports any rejection
 	return c
