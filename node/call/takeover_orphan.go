@@ -82,5 +82,9 @@ func (tk *takeover) mayBeRejected(rec *calls.Call) bool {
 	if rec.State == calls.CallStarting && rec.Owners[0].Since.Sub(rec.Started) >= tk.kit.cfg.CommitWait*3/4 {
 		return true
 	}
+	// Only the silence of the last owner is known. An earlier owner had time to reject the call if it kept it long enough.
+	if n := len(rec.Owners); n > 2 && rec.Owners[n-2].Since.Sub(rec.Started) >= tk.kit.cfg.CommitWait {
+		return true
+	}
 	return rec.Epoch == firstEpoch || rec.Owners[len(rec.Owners)-1].Since.Sub(max(rec.Started, rec.Alive)) >= tk.kit.cfg.CommitWait
 }

@@ -112,31 +112,37 @@ func TestHeartbeatDoesNotReviveRejectedCall(t *testing.T) {
 }
 
 func TestRejectedCallIsNotForwarded(t *testing.T) {
-	bubble(t, "no answer", "10", func(t *testing.T, w *world) {
-		all := w.registers()
-		phone := &directory.Phone{Number: "4420", Account: "c1"}
-		if _, err := schema.Of(phone).Import(map[string]any{"forward_no_answer": []any{"4421"}}); err != nil {
-			t.Fatal(err)
-		}
-		w.ledger.must(t, &fsm.Put{Record: phone})
-		w.caller.call("4420")
-		settle()
-		for _, p := range all {
-			p.says(180, false)
-		}
-		settle()
-		w.ledger.setDeaf(true)
-		w.caller.tx.Cancel()
-		pause(5 * time.Second)
-		w.caller.want(100, 180, 487)
-		w.ledger.forget()
-		w.ledger.watch(nil, func(kind core.Kind) {
-			if kind == core.KindDivertCall {
-				t.Error("the call was forwarded")
+	for takeovers := range 2 {
+		bubble(t, "no answer", "10", func(t *testing.T, w *world) {
+			all := w.registers()
+			phone := &directory.Phone{Number: "4420", Account: "c1"}
+			if _, err := schema.Of(phone).Import(map[string]any{"forward_no_answer": []any{"4421"}}); err != nil {
+				t.Fatal(err)
 			}
+			w.ledger.must(t, &fsm.Put{Record: phone})
+			w.caller.call("4420")
+			settle()
+			for _, p := range all {
+				p.says(180, false)
+			}
+			settle()
+			w.ledger.setDeaf(true)
+			w.caller.tx.Cancel()
+			pause(5 * time.Second)
+			w.caller.want(100, 180, 487)
+			w.ledger.forget()
+			w.ledger.watch(nil, func(kind core.Kind) {
+				if kind == core.KindDivertCall {
+					t.Error("the call was forwarded")
+				}
+			})
+			for range takeovers + 1 {
+				w.restart(0)
+				pause(time.Second)
+				w.ledger.applyOf(w.ledger.incarnation(), &calls.Beat{Revived: []core.CallID{w.ledger.live()[0].ID}}, time.Now())
+			}
+			pause(2 * time.Minute)
+			w.over()
 		})
-		w.restart(0)
-		pause(2 * time.Minute)
-		w.over()
-	})
+	}
 }
