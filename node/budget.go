@@ -19,6 +19,7 @@ type commandMeter struct {
 	view    func(func(*fsm.State))
 	now     func() core.Time
 	budgets *budget.Meter
+	paused  func() bool // reports whether the node rejects all new calls except emergency calls
 }
 
 // admit counts a command of the given size in bytes. It also puts the command into the queue of its tenant, so that a
@@ -27,8 +28,11 @@ func (m commandMeter) admit(cmd *call.Command, size int) error {
 	if cmd.Priority == cluster.PriorityUrgent { // answers and ends do not even wait for the state's lock
 		return nil
 	}
-	var tenant ledger.Tenant
 	body := cmd.Body
+	if body.Kind() == core.KindStartCall && m.paused() && m.mayReject(body) {
+		return cluster.ErrBusy
+	}
+	var tenant ledger.Tenant
 	if m.view(func(s *fsm.State) { tenant = s.MeteredTenant(body) }); tenant.Account == "" {
 		return nil
 	}
@@ -38,10 +42,15 @@ func (m commandMeter) admit(cmd *call.Command, size int) error {
 	if err == nil {
 		return nil
 	}
-	throttle, now := false, m.now()
-	if m.view(func(s *fsm.State) { throttle = s.MayThrottle(body, now) }); throttle {
+	if m.mayReject(body) {
 		return fmt.Errorf("%w: %w", cluster.ErrBusy, err)
 	}
 	m.budgets.Charge(tenant, budget.Commands, cost)
 	return nil
+}
+
+func (m commandMeter) mayReject(body core.Body) (ok bool) {
+	now := m.now()
+	m.view(func(s *fsm.State) { ok = s.MayThrottle(body, now) })
+	return ok
 }

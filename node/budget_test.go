@@ -32,7 +32,7 @@ func TestCommandsOfThrottledTenant(t *testing.T) {
 		&fsm.Put{Record: &directory.Phone{Number: "1002", Account: "north"}},
 		&fsm.Put{Record: &directory.MappingGateway{ID: "pbx", Account: "shop", Access: directory.Access{User: "pbx"}}},
 		&fsm.Put{Record: &directory.MappingGateway{ID: "granted", Account: "shop", Access: directory.Access{User: "granted"}, MaxCPS: 900}},
-		&fsm.Put{Record: &directory.MappingGateway{ID: "direct", Account: "north", Access: directory.Access{User: "direct"}}},
+		&fsm.Put{Record: &directory.MappingGateway{ID: "direct", Account: "north", Access: directory.Access{User: "direct"}, TechPrefix: "77"}},
 		&fsm.Put{Record: &lists.NumberList{Name: lists.EmergencyList, Numbers: []string{"112"}}},
 		&fsm.Put{Record: &ivr.AccessNumber{Number: "800", Service: ivr.ServiceCards}},
 		&calls.StartCall{Call: id, Phone: "1001", Callee: "800"},
@@ -43,7 +43,7 @@ func TestCommandsOfThrottledTenant(t *testing.T) {
 		}
 	}
 	synctest.Test(t, func(t *testing.T) {
-		m := commandMeter{func(f func(*fsm.State)) { f(s) }, s.At, new(budget.Meter)}
+		m := commandMeter{func(f func(*fsm.State)) { f(s) }, s.At, new(budget.Meter), func() bool { return false }}
 		admit := func(b core.Body, size int) error {
 			return m.admit(&call.Command{Priority: cluster.PriorityStart, Body: b}, size)
 		}
@@ -73,9 +73,11 @@ func TestCommandsOfThrottledTenant(t *testing.T) {
 				t.Errorf("%T %+[1]v: %v", b, err)
 			}
 		}
-		m.budgets.Charge(s.Ledger.TenantOf("north"), budget.Commands, 1e6)
-		if err := admit(&calls.StartCall{Ingress: "direct", Callee: "4930"}, 0); !errors.Is(err, cluster.ErrBusy) {
-			t.Errorf("gateway of a direct customer: %v, want a rejection", err)
+		m.paused = func() bool { return true }
+		for callee, want := range map[string]error{"774930": cluster.ErrBusy, "77112": nil} {
+			if err := admit(&calls.StartCall{Ingress: "direct", Callee: callee}, 0); !errors.Is(err, want) {
+				t.Errorf("call to %s at a paused node: %v, want %v", callee, err, want)
+			}
 		}
 	})
 }

@@ -171,7 +171,7 @@ func New(opts Options) (*Node, error) {
 	if n.cluster, err = cluster.Open(n.clusterConfig()); err != nil {
 		return nil, err
 	}
-	n.proposer = proposer{n.cluster, n.failover.AwaitAnnounced, n.level, n.opts.Features, commandMeter{n.View, n.LogTime, &n.budgets}}
+	n.proposer = proposer{n.cluster, n.failover.AwaitAnnounced, n.level, n.opts.Features, commandMeter{n.View, n.LogTime, &n.budgets, n.pausesCalls}}
 	if n.vault, err = vault.New(datadir.DeriveAll(n.keys(), vaultPurpose)...); err != nil {
 		return nil, errors.Join(err, n.abandon())
 	}

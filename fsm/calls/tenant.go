@@ -6,10 +6,10 @@ import (
 )
 
 // MeteredCaller returns the account whose budget limits the rate of a new call. It returns "" if the operator decides the
-// rate by setting max_cps on the mapping gateway.
+// rate, by creating a mapping gateway for its own customer or carrier, or by setting max_cps on any mapping gateway.
 func (s *State) MeteredCaller(b *StartCall) string {
 	g := s.senderOf(b)
-	if g == nil || b.Phone == "" && g.MaxCPS > 0 {
+	if g == nil || b.Phone == "" && (g.MaxCPS > 0 || s.ledger.TenantOf(g.Account).Branch == g.Account) {
 		return ""
 	}
 	return g.Account

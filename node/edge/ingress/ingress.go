@@ -62,9 +62,7 @@ type Filter struct {
 	MaxCPS      int          // new calls per second; 0 means no limit
 	Serving     func() bool
 	CommitDelay func() (time.Duration, bool)
-	// Paused reports whether the node rejects all new calls except emergency calls. It may be nil.
-	Paused func() bool
-	Logger *slog.Logger
+	Logger      *slog.Logger
 }
 
 // Attach adds the filter to cfg, the configuration of the SIP endpoint of listener l. Incoming messages then pass
@@ -235,7 +233,7 @@ func (f *Filter) hasRoom(now time.Time) bool {
 // are always admitted.
 func (f *Filter) room(src netip.AddrPort, req *sip.Request, queued int) bool {
 	now := time.Now()
-	if (f.Paused == nil || !f.Paused()) && f.Throttle.Admit(now, queued+f.Calls.Pending(), f.CommitDelay) || f.urgent(req) {
+	if f.Throttle.Admit(now, queued+f.Calls.Pending(), f.CommitDelay) || f.urgent(req) {
 		return true
 	}
 	f.Admission.Refused(now, admission.Refusal{Source: src, Protocol: protocolOf(req), Reason: core.EndOverload, Status: 503})

@@ -205,15 +205,3 @@ func (answering) Request(req *sip.Request, tx *sip.ServerTx) {
 func (answering) Canceled(*sip.ServerTx, *sip.Request) {}
 func (answering) AckTimeout(*sip.ServerTx)             {}
 func (answering) UnmatchedResponse(*sip.Response)      {}
-
-func TestPausedNodeTakesOnlyEmergencyCalls(t *testing.T) {
-	state, _ := replicatest.New(t, nil)
-	f := &Filter{Admission: admission.New(nil), State: state, Paused: func() bool { return true }}
-	replicatest.Apply(t, f.State, 1, &members.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level})
-	replicatest.Apply(t, f.State, 2, &fsm.Put{Record: &lists.NumberList{Name: "emergency", Numbers: []string{"112"}}})
-	for uri, want := range map[string]bool{"sip:112@h": true, "sip:4420@h": false} {
-		if f.room(netip.MustParseAddrPort("192.0.2.1:5060"), &sip.Request{URI: uri}, 0) != want {
-			t.Errorf("%s: want %t", uri, want)
-		}
-	}
-}
