@@ -50,9 +50,9 @@ func (s *State) command(cmd *core.Command, apply func(*core.Command) Result) Res
 	case refused:
 		return s.stamp(first)
 	case unnumbered:
-		return s.stamp(apply(cmd))
+		return s.stamp(s.keyed(cmd, apply))
 	}
-	r := s.stamp(apply(cmd))
+	r := s.stamp(s.keyed(cmd, apply))
 	s.results.Put(resultKey{cmd.Origin.Node, cmd.Origin.Seq}, r)
 	return r
 }
@@ -129,9 +129,9 @@ func (s *State) forget(m *members.Member, low uint64) {
 
 // keyed applies a command, using its idempotency key if it has one. A repeated key returns the original result, or
 // KeyReused if the body differs.
-func (s *State) keyed(cmd *core.Command) Result {
+func (s *State) keyed(cmd *core.Command, apply func(*core.Command) Result) Result {
 	if cmd.Key == "" || plant.On(plant.DoubleApply) {
-		return s.body(cmd)
+		return apply(cmd)
 	}
 	hash := s.env.HashBody(request(cmd.Body))
 	if k := s.keys.Get(cmd.Key); k != nil && s.env.Now < k.At.Add(keyLifetime) {
@@ -140,8 +140,9 @@ func (s *State) keyed(cmd *core.Command) Result {
 		}
 		return k.Result
 	}
-	r := s.stamp(s.body(cmd))
-	if r.Code != core.StaleCommand { // the node prepares a stale command again, and sends it with the same key
+	r := s.stamp(apply(cmd))
+	// The node prepares a stale command again, and sends it with the same key. A skipped command may be repeated too.
+	if r.Code != core.StaleCommand && r.Code != core.Internal {
 		s.remember(cmd.Key, adminResult{At: s.env.Now, Body: hash, Result: r})
 	}
 	return r

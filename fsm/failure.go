@@ -8,8 +8,15 @@ import (
 	"strconv"
 	"strings"
 
+	"tandem/fsm/access"
+	"tandem/fsm/alarms"
 	"tandem/fsm/calls"
+	"tandem/fsm/certificates"
+	"tandem/fsm/checkout"
 	"tandem/fsm/core"
+	"tandem/fsm/directory"
+	"tandem/fsm/exports"
+	"tandem/fsm/invoices"
 	"tandem/fsm/ivr"
 	"tandem/fsm/number"
 	"tandem/fsm/table"
@@ -66,7 +73,7 @@ func (s *State) step(e *Entry, n int) Result {
 	if s.env.Step = (core.Step{Command: -n}); !skipped && !s.suspended(cmd) {
 		s.env.Step.Command, s.current = n, cmd
 		s.env.Tables.Trap()
-		r := s.command(cmd, s.keyed)
+		r := s.command(cmd, s.body)
 		s.current = nil
 		return r
 	}
@@ -82,7 +89,7 @@ func (s *State) suspended(cmd *core.Command) bool {
 	if !s.env.Suspending() {
 		return false
 	}
-	optional := false
+	optional := partyOf(cmd.Body) != ""
 	switch b := cmd.Body.(type) {
 	case *calls.StartCall:
 		optional = !s.mayBeEmergency(b.Callee)
@@ -113,15 +120,22 @@ func (s *State) reject(cmd *core.Command) Result {
 		return internalError()
 	}
 	change, ordered := cmd.Body.(*Change)
-	if ordered {
-		if o := s.permit(change.By, end, end.Call.Subject()); o.Code != core.OK {
-			return calls.ResultOf(o)
-		}
+	if !ordered {
+		return s.Calls.DeferSettlement(s.tx, cmd, end)
 	}
-	if c := s.Calls.Find(end.Call); c != nil && c.Unsettled != nil && ordered && change.By.Agent == "" {
-		return s.Calls.WriteOff(s.tx, end.Call)
+	if o := s.permit(change.By, end, end.Call.Subject()); o.Code != core.OK {
+		return calls.ResultOf(o)
 	}
-	return s.Calls.DeferSettlement(s.tx, cmd, end)
+	var r Result
+	if c := s.Calls.Find(end.Call); c != nil && c.Unsettled != nil && change.By.Tenant() == "" {
+		r = s.Calls.WriteOff(s.tx, end.Call)
+	} else {
+		r = s.Calls.DeferSettlement(s.tx, cmd, end)
+	}
+	if r.Code == core.OK {
+		s.Access.AuditCommand(s.tx, change.By, end.Call.Subject(), end, nil)
+	}
+	return r
 }
 
 func internalError() Result {
@@ -134,13 +148,49 @@ func Describe(cmd *core.Command) string {
 	if id := callOf(body); id != (core.CallID{}) {
 		object = id.Subject().ID
 	} else if object == "" {
-		object = "from " + string(cmd.Origin.Node)
+		object = cmp.Or(partyOf(body), "from "+string(cmd.Origin.Node))
 	}
 	return body.Kind().String() + " " + object
 }
 
-// sourceOf names the outside party that has caused a command, or returns "" if there is none.
+// partyOf names the device, user or delivery for which a node sends a command, or returns "" if there is none.
+func partyOf(body core.Body) string {
+	switch b := body.(type) {
+	case access.UserCommand:
+		return b.About().ID
+	case *directory.PutBinding:
+		return b.Number
+	case *directory.DropBinding:
+		return b.Number
+	case *directory.BindGateway:
+		return b.User
+	case *directory.Registered:
+		return b.Gateway
+	case *checkout.Start:
+		return b.Account
+	case *checkout.Notice:
+		return b.Provider + " " + b.ID
+	case *certificates.Ordered:
+		return b.ID
+	case *exports.AdvanceSink:
+		return b.Sink
+	case *exports.AdvanceMailing:
+		return b.Schedule
+	case *invoices.AdvanceMail:
+		return strconv.FormatUint(b.Document, 10)
+	case *alarms.Deliver:
+		return strconv.FormatUint(b.ID, 10)
+	case *voicemail.Mail:
+		return b.Call.Subject().ID
+	}
+	return ""
+}
+
+// sourceOf names the group of commands that is suspended if several of them fail, or returns "" if there is none.
 func (s *State) sourceOf(cmd *core.Command) string {
+	if partyOf(cmd.Body) != "" {
+		return "every " + cmd.Body.Kind().String()
+	}
 	var from core.Addr
 	switch b := cmd.Body.(type) {
 	case *Change:

@@ -301,7 +301,7 @@ func (s *State) offerUnspent(tx *core.Tx, c *Call, r *CDR) {
 func (c *Call) cdr(e ending) CDR {
 	k := c.candidate()
 	r := CDR{
-		Call: c.ID, Mode: cdrs.ModeNone, Account: c.Account, Vendor: k.Vendor, Ingress: c.Ingress, Egress: k.Gateway,
+		Call: c.ID, Mode: c.billingMode(), Account: c.Account, Vendor: k.Vendor, Ingress: c.Ingress, Egress: k.Gateway,
 		Source: c.Source, CallerMedia: c.CallerMedia, CalleeMedia: c.CalleeMedia, SIPCallIDA: c.SIPCallID,
 		RawCaller: c.RawCaller, RawCallee: c.RawCallee, Caller: c.Caller, Callee: c.Callee,
 		SentCaller: k.Caller, SentCallee: k.Callee, ProtocolA: directory.ProtocolOf(c.SourceVia), ProtocolB: directory.ProtocolOf(k.Via),
@@ -320,14 +320,22 @@ func (c *Call) cdr(e ending) CDR {
 	}
 	r.Tried(k.Gateway)
 	if c.Answered != 0 {
-		r.Mode, r.SIPStatus, r.Recorded = cdrs.ModeMapping, 200, c.Recording.On
-		if strings.HasPrefix(c.Ingress, core.PhonePrefix) {
-			r.Mode = cdrs.ModePhone
-		}
+		r.SIPStatus, r.Recorded = 200, c.Recording.On
 		r.Duration, r.Outages = max(r.Ended.Sub(r.Answered), 0), c.Outages
 		r.CostRate = k.Cost.Since(c.Answered.Sub(c.Started))
 	}
 	return r
+}
+
+// billingMode returns the mode of the call's CDR.
+func (c *Call) billingMode() cdrs.BillingMode {
+	switch {
+	case c.Answered == 0:
+		return cdrs.ModeNone
+	case strings.HasPrefix(c.Ingress, core.PhonePrefix):
+		return cdrs.ModePhone
+	}
+	return cdrs.ModeMapping
 }
 
 // endedAlready handles an EndCall for a call that has already ended. It corrects the charge if the command shows that

@@ -1,6 +1,8 @@
 package calls
 
 import (
+	"cmp"
+
 	"tandem/cluster/wire"
 	"tandem/fsm/core"
 )
@@ -62,19 +64,30 @@ func (s *State) SettleDeferred(tx *core.Tx) {
 	}
 }
 
-// WriteOff removes an unsettled call without a charge or a CDR, and releases its reservations and its lines.
+// WriteOff removes an unsettled call without a charge, and releases its reservations and its lines. The CDR has only the
+// parties and the times, because any other field may be the cause of the panic.
 func (s *State) WriteOff(tx *core.Tx, id core.CallID) Result {
 	c := s.live.Get(id)
 	e := ending{reason: core.EndInternal, by: core.ByServer}
-	if c.Controlled().Settled == 0 {
+	t := tombstone{CDR: c.Controlled().Settled}
+	if t.CDR == 0 {
+		k, u := c.candidate(), c.Unsettled
+		r := CDR{
+			Seq: s.env.Head.CDRs + 1, Index: s.env.Index, At: s.env.Now, Call: id, Mode: c.billingMode(), Node: u.Node,
+			Account: c.Account, Vendor: k.Vendor, Ingress: c.Ingress, Egress: k.Gateway, Caller: c.Caller, Callee: c.Callee, Withheld: c.Withheld,
+			Started: c.Started, Answered: c.Answered, Ended: u.At, Duration: u.At.Sub(cmp.Or(c.Answered, u.At)),
+			Currency: c.Currency, EndedBy: e.by, Reason: e.reason, Detail: "the call was written off after an internal error",
+		}
 		for payer, reserved := range c.payers {
 			s.ledger.Release(tx, s.ledger.EditAccount(tx, payer), reserved)
 		}
-		s.ledger.UseSeconds(tx, (&CDR{Call: id, Account: c.Account}).Ref(), c.Prepaid, 0)
+		s.ledger.UseSeconds(tx, r.Ref(), c.Prepaid, 0)
 		s.leave(tx, c)
 		s.watchEnd(tx, c, e)
+		s.write(tx, &r)
+		t.CDR = r.Seq
 	}
 	s.ix.remove(c)
-	s.removeCall(tx, c, e, tombstone{})
-	return Result{}
+	s.removeCall(tx, c, e, t)
+	return Result{CDR: t.CDR}
 }

@@ -18,7 +18,7 @@ const (
 	maxSuspension   = time.Hour
 	// failureLifetime is how long a failure is remembered after its suspension has ended.
 	failureLifetime = time.Hour
-	// toleratedFailures is how often the work of one source may fail before the source itself is suspended.
+	// toleratedFailures is how many pieces of work of one source may fail before the source itself is suspended.
 	toleratedFailures = 2
 	// maxFailures limits the records of failures. The record whose suspension ends first makes room for a new record.
 	maxFailures = 1000
@@ -55,14 +55,15 @@ func (s *Env) Failures() []Failure {
 	return s.failures.Page(nil, maxFailures, func(f *Failure) bool { return s.Now < f.Until.Add(failureLifetime) })
 }
 
-// Fail suspends a piece of work, and counts the failure against the work's source unless source is empty.
+// Fail suspends a piece of work, and counts its first failure against the work's source unless source is empty. If
+// retries counted too, one bad record would soon suspend its whole job for good.
 func (s *Env) Fail(_ *Tx, work, source string) {
-	if s.fail(work, 0); source != "" {
+	if first := s.fail(work, 0); first && source != "" {
 		s.fail(source, toleratedFailures)
 	}
 }
 
-func (s *Env) fail(work string, tolerated uint32) {
+func (s *Env) fail(work string, tolerated uint32) (first bool) {
 	f := Failure{Work: wire.Clip(work, MaxMemo), Source: tolerated > 0, Count: 1, Index: s.Index, Until: s.Now}
 	if old := s.failures.Get(f.Work); old != nil && s.Now < old.Until.Add(failureLifetime) {
 		f.Count += old.Count
@@ -74,6 +75,7 @@ func (s *Env) fail(work string, tolerated uint32) {
 	}
 	s.failures.Put(f.Work, f)
 	s.suspendedUntil = max(s.suspendedUntil, f.Until)
+	return f.Count == 1
 }
 
 // Suspending reports whether any work may be suspended. It is much cheaper than naming a piece of work.

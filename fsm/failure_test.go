@@ -1,0 +1,111 @@
+package fsm_test
+
+import (
+	"testing"
+	"time"
+
+	"tandem/billing"
+	"tandem/fsm"
+	"tandem/fsm/access"
+	"tandem/fsm/alarms"
+	"tandem/fsm/calls"
+	"tandem/fsm/certificates"
+	"tandem/fsm/checkout"
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
+	"tandem/fsm/exports"
+	"tandem/fsm/invoices"
+	"tandem/fsm/ledger"
+	"tandem/fsm/voicemail"
+)
+
+// skipping applies an entry with one command, without the given steps.
+func (p *story) skipping(key string, body core.Body, steps ...string) fsm.Applied {
+	p.index++
+	out := p.state.Apply(p.index, fsm.Entry{At: p.now, Commands: []core.Command{{Key: key, Body: body}}, Skip: steps})
+	if err := p.state.Check(); err != nil {
+		p.t.Error(err)
+	}
+	return out
+}
+
+func TestOneFailingRecordDoesNotSuspendItsJob(t *testing.T) {
+	p := newStory(t)
+	suspended := func(step string) (is bool) {
+		p.skipping("", &fsm.Tick{}, step)
+		for _, f := range p.state.Failures() {
+			is = is || f.Work == "ledger" && p.now < f.Until
+		}
+		return is
+	}
+	for n := range 12 {
+		if p.run("+59m"); suspended("ledger/acme") {
+			t.Fatalf("the whole job is suspended after %d failures of one record", n+1)
+		}
+	}
+	if suspended("ledger/a") || suspended("ledger/b") || !suspended("ledger/c") {
+		t.Error("the job is not suspended with its third failing record")
+	}
+}
+
+func TestFailureSuspendsNoOtherParty(t *testing.T) {
+	of := func(name string) []core.Body {
+		n := uint64(name[0])
+		return []core.Body{
+			&directory.PutBinding{Number: name}, &directory.DropBinding{Number: name}, &directory.BindGateway{User: name},
+			&directory.Registered{Gateway: name}, &access.SignIn{User: name}, &checkout.Start{Account: name}, &checkout.Notice{ID: name},
+			&certificates.Ordered{ID: name}, &exports.AdvanceSink{Sink: name}, &exports.AdvanceMailing{Schedule: name},
+			&invoices.AdvanceMail{Document: n}, &alarms.Deliver{ID: n}, &voicemail.Mail{Call: call(name)},
+		}
+	}
+	p := newStory(t)
+	for i, body := range of("a") {
+		p.skipping("", body, "1")
+		if same, other := p.skipping("", body).Results[0], p.skipping("", of("b")[i]).Results[0]; same.Code != core.Internal || other.Code == core.Internal {
+			t.Errorf("%s: the same party gets %q, and another party gets %q", body.Kind(), same.Code, other.Code)
+		}
+	}
+}
+
+// A client that is told that its booked payment has failed would book the payment again.
+func TestRetryGetsItsResultDuringASuspension(t *testing.T) {
+	p := newStory(t)
+	p.setUp()
+	pay := &ledger.TopUp{Account: "acme", Amount: billing.Unit}
+	first := p.skipping("t/1", pay).Results[0]
+	p.skipping("t/2", pay, "1")
+	if again := p.skipping("t/1", pay).Results[0]; again.Code != core.OK || again.Index != first.Index {
+		t.Errorf("the retry of a booked payment gets %q", again.Code)
+	}
+	if p.run("+2s"); len(p.skipping("t/2", pay).Transfers) != 1 {
+		t.Error("the retry of a skipped payment is not booked")
+	}
+}
+
+func TestWriteOffIsDeliberateAndRecorded(t *testing.T) {
+	p := newStory(t)
+	for _, line := range []string{"setup", "topup acme 5", "start c1", "answer c1", "+5s"} {
+		p.run(line)
+	}
+	end, _ := fsm.AppendBody(nil, "", &calls.EndCall{Call: call("c1"), Epoch: 1, How: calls.EndDecision, Reason: core.EndOperator})
+	hangUp := func(key, tenant string) fsm.Applied {
+		return p.skipping(key, &fsm.Change{By: access.Author{Name: "ann", Account: tenant}, Do: end}, "1", "settlement")
+	}
+	if out := hangUp("t/1", ""); len(out.Changes) != 1 {
+		t.Error("the hang-up is not in the audit trail")
+	}
+	if hangUp("t/1", ""); len(p.state.Calls.UnsettledCalls()) != 1 {
+		t.Error("a retry of the hang-up has written the call off")
+	}
+	if hangUp("t/2", "acme"); len(p.state.Calls.UnsettledCalls()) != 1 {
+		t.Error("the customer has written its own call off")
+	}
+	p.run("+1m")
+	out := hangUp("t/3", "")
+	if len(out.Changes) != 1 || len(out.CDRs) != 1 {
+		t.Fatalf("the write-off has %d audit records and %d CDRs", len(out.Changes), len(out.CDRs))
+	}
+	if r := out.CDRs[0]; r.Account != "acme" || r.Duration != 5*time.Second || r.Fee != 0 || r.Reason != core.EndInternal {
+		t.Errorf("the CDR is %+v", r)
+	}
+}
