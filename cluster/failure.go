@@ -109,6 +109,7 @@ func (fs *failures) run(ctx context.Context) {
 		case <-pace.After(failureEvery):
 		}
 		fs.expireExports()
+		fs.c.replica.recentAdoption() // frees its memory
 		if f := fs.c.replica.paused(); f == nil {
 			fs.alone.Store(false)
 		} else if err := fs.resolve(ctx, f); err != nil && ctx.Err() == nil {

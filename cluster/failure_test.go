@@ -1,12 +1,17 @@
 package cluster_test
 
 import (
+	"errors"
+	"io"
+	"iter"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"tandem/chaos/sim"
+	"tandem/cluster"
+	"tandem/cluster/wire"
 )
 
 // poison is the command that fails on a buggy node.
@@ -27,6 +32,29 @@ func buggyCluster(t *testing.T, size int, script func(*testing.T, *lab)) {
 		time.Sleep(2 * time.Second)
 		script(t, l)
 	})
+}
+
+func (l *ledger) Rebuild(snapshot io.Reader, entries iter.Seq2[cluster.Entry, error]) error {
+	l.mu.Lock()
+	fresh := ledger{buggy: l.buggy}
+	l.mu.Unlock()
+	if snapshot != nil {
+		if err := fresh.Restore(snapshot); err != nil {
+			return err
+		}
+	}
+	for e, err := range entries {
+		if err == nil {
+			_, err = fresh.Apply(e)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.state = fresh.state
+	return nil
 }
 
 // repair removes the bug from a node.
@@ -163,5 +191,44 @@ func TestAcknowledgedCommandIsNeverSkipped(t *testing.T) {
 			}
 		}
 		l.equal(1)
+	})
+}
+
+// TestFailureRightAfterTakingAState lets a node fail again before it has a snapshot of the state that it has taken. It
+// cannot undo that failure by replaying its log, which contains the first failing entry.
+func TestFailureRightAfterTakingAState(t *testing.T) {
+	buggyCluster(t, 3, func(t *testing.T, l *lab) {
+		leader := l.leader()
+		leader.repair()
+		for _, n := range l.except(leader) {
+			n.m.mu.Lock()
+			n.m.verify = func(*[16]byte) error { return errors.New("no snapshot yet") }
+			n.m.mu.Unlock()
+		}
+		for i := range 3 {
+			l.propose(leader, poison)
+			time.Sleep(10 * time.Second)
+			l.equal(2 + i)
+		}
+	})
+}
+
+type unwritableView struct {
+	*ledgerView
+	err error
+}
+
+func (v unwritableView) WriteTo(io.Writer) (int64, error) { return 0, v.err }
+
+// A record that exceeds a limit prevents all snapshots, so the log grows until the operator acts.
+func TestUnencodableStateIsReported(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, l *lab) {
+		n := l.leader()
+		n.m.mu.Lock()
+		n.m.unwritable = wire.ErrTooLong
+		n.m.mu.Unlock()
+		if l.snapshotAfter(n) == nil || !errors.Is(n.c.Status().BadSnapshot, cluster.ErrBadSnapshot) {
+			t.Error("the failed snapshot is not reported")
+		}
 	})
 }

@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"iter"
 	"log/slog"
 	"net/netip"
 	"os"
@@ -26,16 +25,17 @@ import (
 // ledger is a state machine that stores each command's body once per (node, incarnation, seq). The result of a command
 // is the position of its body, or empty if the command came after its deadline.
 type ledger struct {
-	mu     sync.Mutex // guards the fields below
-	state  ledgerState
-	checks []cluster.Checkpoint
-	broken []byte // a body that cannot be decoded
-	buggy  bool   // the command poison fails after it has changed the state
-	tick   bool
-	sizes  []int                      // commands in each entry
-	verify func(hash *[16]byte) error // interferes with Verify; may be nil
-	roster roster
-	died   func(*cluster.Death)
+	mu         sync.Mutex // guards the fields below
+	state      ledgerState
+	checks     []cluster.Checkpoint
+	broken     []byte // a body that cannot be decoded
+	buggy      bool   // the command poison fails after it has changed the state
+	tick       bool
+	unwritable error                      // the error of writing a snapshot
+	sizes      []int                      // commands in each entry
+	verify     func(hash *[16]byte) error // interferes with Verify; may be nil
+	roster     roster
+	died       func(*cluster.Death)
 
 	slow atomic.Int64 // nanoseconds that it takes to apply an entry
 }
@@ -100,33 +100,15 @@ func (l *ledger) Apply(entry cluster.Entry) ([][]byte, error) {
 	return out, nil
 }
 
-func (l *ledger) Rebuild(snapshot io.Reader, entries iter.Seq2[cluster.Entry, error]) error {
-	var fresh ledger
-	if snapshot != nil {
-		if err := fresh.Restore(snapshot); err != nil {
-			return err
-		}
-	}
-	for e, err := range entries {
-		if err == nil {
-			_, err = fresh.Apply(e)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.state = fresh.state
-	return nil
-}
-
 func (l *ledger) Snapshot() (cluster.SnapshotWriter, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	var b bytes.Buffer
 	if err := gob.NewEncoder(&b).Encode(l.state); err != nil {
 		return nil, err
+	}
+	if l.unwritable != nil {
+		return unwritableView{&ledgerView{}, l.unwritable}, nil
 	}
 	return &ledgerView{b, [16]byte(l.state.Hash[:])}, nil
 }

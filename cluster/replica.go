@@ -11,6 +11,8 @@ import (
 	"sync/atomic"
 
 	"github.com/hashicorp/raft"
+
+	"tandem/cluster/wire"
 )
 
 // replica connects Raft to the state machine. It decodes entries, feeds their log time to the clock, tracks the applied
@@ -28,8 +30,9 @@ type replica struct {
 	skips       *skipList
 	inherited   raft.Log // the last log entry when the process started
 
-	failure  atomic.Pointer[Failure] // see paused
-	received atomic.Uint64           // index of the newest entry that Raft has delivered
+	failure  atomic.Pointer[Failure]  // see paused
+	adopted  atomic.Pointer[adoption] // nil unless a state from another node is newer than all snapshots
+	received atomic.Uint64            // index of the newest entry that Raft has delivered
 
 	// turn has capacity 1, and is filled by the goroutine that uses the state machine. It guards the two fields below.
 	turn     chan struct{}
@@ -263,6 +266,9 @@ type snapshot struct {
 func (s *snapshot) Persist(sink raft.SnapshotSink) error {
 	sink.(*verifiedSink).source = s // Raft's snapshot store is always a verifier
 	if err := s.write(sink); err != nil {
+		if errors.Is(err, wire.ErrTooLong) || errors.Is(err, wire.ErrMalformed) { // no later attempt will succeed either
+			sink.(*verifiedSink).store.fail(err)
+		}
 		_ = sink.Cancel() // the first error is more informative
 		return fmt.Errorf("write snapshot: %w", err)
 	}

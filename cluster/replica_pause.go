@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -75,6 +76,9 @@ func (r *replica) pause(l *raft.Log, f Failure, skipped int) error {
 
 // rollBack rebuilds the state as it was before the given entry, from a snapshot and the log.
 func (r *replica) rollBack(before uint64) error {
+	if a := r.recentAdoption(); a != nil {
+		return r.machine.Rebuild(bytes.NewReader(a.state), r.skips.entries(a.index+1, before-1))
+	}
 	list, err := r.snapshots.List()
 	if err != nil {
 		return err
@@ -141,16 +145,32 @@ func (r *replica) export(w io.Writer) error {
 	return s.write(w)
 }
 
+// adoption is a state that another node has sent. Until a snapshot replaces it, a rollback must start from this state,
+// because this node cannot replay the entry at which it had paused.
+type adoption struct {
+	index uint64
+	state []byte
+}
+
+// recentAdoption returns the adopted state. It frees that state and returns nil once a snapshot is as new.
+func (r *replica) recentAdoption() *adoption {
+	if a := r.adopted.Load(); a != nil && r.snapshots.index() >= a.index {
+		r.adopted.CompareAndSwap(a, nil)
+	}
+	return r.adopted.Load()
+}
+
 // adopt ends a pause by replacing the state with the output of another replica's export.
-func (r *replica) adopt(in io.Reader) error {
+func (r *replica) adopt(in *bytes.Buffer) error {
 	defer r.take()()
 	head, err := ReadBackup(in)
 	if f := r.paused(); err != nil || f == nil || head.Index < f.Index {
 		return err
 	}
-	if err := r.load(head, in); err != nil {
+	if err := r.load(head, bytes.NewReader(in.Bytes())); err != nil {
 		return err
 	}
+	r.adopted.Store(&adoption{head.Index, in.Bytes()})
 	r.resume()
 	return nil
 }

@@ -87,11 +87,16 @@ func (v *verifier) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	meta, in, err := v.SnapshotStore.Open(id)
 	if Damaged(err) {
 		v.changes.Add(1)
-		v.failures.Add(1)
-		v.last.Store(new(fmt.Errorf("%w: %w", ErrBadSnapshot, err)))
+		v.fail(err)
 		v.want()
 	}
 	return meta, in, err
+}
+
+// fail records why the latest snapshot is unusable.
+func (v *verifier) fail(err error) {
+	v.failures.Add(1)
+	v.last.Store(new(fmt.Errorf("%w: %w", ErrBadSnapshot, err)))
 }
 
 // want asks for a new snapshot as soon as possible.
