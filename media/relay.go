@@ -401,13 +401,13 @@ func (r *Relay) release(ports [2]uint16) {
 
 // forget removes a closed session and adds its counters to the relay's totals.
 func (r *Relay) forget(s *Session) {
+	defer r.release([2]uint16{s.legs[A].port, s.legs[B].port})
 	r.mu.Lock()
+	defer r.mu.Unlock()
 	delete(r.sessions, s)
 	if r.bridges[s.id].session == s {
 		delete(r.bridges, s.id)
 		s.bridged.Store(nil)
 	}
 	s.counts(&r.past)
-	r.mu.Unlock()
-	r.release([2]uint16{s.legs[A].port, s.legs[B].port})
 }

@@ -315,16 +315,16 @@ func (s *Session) restore(state State) error {
 		if err := s.SetRemote(Side(side), remote); err != nil {
 			return err
 		}
-		s.mu.Lock() // the sockets on the twin may be receiving already
-		l := &s.legs[side]
-		l.format = remote.Formats.Find(state.Codec[side])
-		l.rtp.restore(state.Learned[side].RTP, state.Learned[side].LeftRTP, now)
-		l.rtcp.restore(state.Learned[side].RTCP, state.Learned[side].LeftRTCP, now)
-		if l.secure != nil {
-			l.secure.restore(state.Heard[side], state.Said[side])
-			s.raise(EventLearned, Side(side)) // store the state, so that the next owner starts above our SRTCP index
-		}
-		s.mu.Unlock()
+		s.locked(func() { // the sockets on the twin may be receiving already
+			l := &s.legs[side]
+			l.format = remote.Formats.Find(state.Codec[side])
+			l.rtp.restore(state.Learned[side].RTP, state.Learned[side].LeftRTP, now)
+			l.rtcp.restore(state.Learned[side].RTCP, state.Learned[side].LeftRTCP, now)
+			if l.secure != nil {
+				l.secure.restore(state.Heard[side], state.Said[side])
+				s.raise(EventLearned, Side(side)) // store the state, so that the next owner starts above our SRTCP index
+			}
+		})
 	}
 	return nil
 }
@@ -332,16 +332,18 @@ func (s *Session) restore(state State) error {
 // Close stops relaying and frees the ports. Stats stay readable.
 func (s *Session) Close() error {
 	s.ending.Do(func() {
+		defer func() { // also after a panic, which would otherwise leave the parties connected
+			s.err = s.closeSockets()
+			s.relay.forget(s)
+		}()
 		s.mu.Lock()
+		defer s.mu.Unlock()
 		s.ended = true
 		for _, t := range s.taps {
 			t.Close()
 		}
 		s.taps = nil
 		s.charge()
-		s.mu.Unlock()
-		s.err = s.closeSockets()
-		s.relay.forget(s)
 	})
 	return s.err
 }

@@ -25,8 +25,17 @@ func (s *Session) raise(kind EventKind, side Side) {
 
 // tell calls Notify for each queued event.
 func (s *Session) tell() {
+	for _, e := range s.takeEvents() {
+		if contain.Do(s.relay.cfg.Logger, "media", func() { s.notify(e) }) != nil {
+			s.fail()
+		}
+	}
+}
+
+// takeEvents removes and returns the queued events.
+func (s *Session) takeEvents() (events []Event) {
 	s.mu.Lock()
-	var events []Event
+	defer s.mu.Unlock()
 	for side, bits := range s.raised {
 		for kind := EventLearned; kind < eventKinds; kind++ {
 			if bits&(1<<kind) == 0 {
@@ -48,10 +57,7 @@ func (s *Session) tell() {
 		}
 	}
 	s.raised, s.queued = [2]uint8{}, false
-	s.mu.Unlock()
-	for _, e := range events {
-		s.notify(e)
-	}
+	return events
 }
 
 // checkSilence raises an event for each side that has been silent for longer than a time limit. It also reports a DTMF
@@ -120,7 +126,7 @@ func (r *Relay) watch() {
 		case <-ticker.C:
 			now := r.now()
 			for _, s := range r.open() {
-				s.checkSilence(now)
+				s.contained(func() { s.checkSilence(now) })
 			}
 		case <-r.wake:
 		}
@@ -138,7 +144,13 @@ func (r *Relay) watch() {
 // s.mu even if it panics.
 func (s *Session) contained(work func()) {
 	if !s.failed.Load() && contain.Do(s.relay.cfg.Logger, "media", work) != nil {
-		s.failed.Store(true)
+		s.fail()
+	}
+}
+
+// fail stops processing the session's media, and tells call control once.
+func (s *Session) fail() {
+	if !s.failed.Swap(true) {
 		s.locked(func() { s.raise(EventFailed, A) })
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"tandem/chaos/contain"
 	"tandem/cluster/wire"
 	"tandem/fsm/core"
 	"tandem/node/api/view"
@@ -129,7 +130,7 @@ func (n *Node) Trace(ctx context.Context, id core.CallID, query trace.Query) ([]
 	found := n.ring.Find(query)
 	var mu sync.Mutex // guards found and failed
 	var failed error
-	var all sync.WaitGroup
+	var all contain.Group
 	for _, m := range n.cluster.Status().Members {
 		if m.ID == string(n.id) || !m.Alive {
 			continue

@@ -15,6 +15,8 @@ import (
 	"fmt"
 	"log/slog"
 	"runtime/debug"
+	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -62,11 +64,31 @@ func Restart(ctx context.Context, log *slog.Logger, work string, f func()) {
 	}
 }
 
+// Group is like [sync.WaitGroup], for goroutines that are part of one piece of work. A panic in one of them continues in
+// Wait, so it is contained together with that work. The zero value is ready for use.
+type Group struct {
+	running sync.WaitGroup
+	first   atomic.Pointer[Panic]
+}
+
+// Go calls f in a new goroutine.
+func (g *Group) Go(f func()) { g.running.Go(func() { g.first.CompareAndSwap(nil, Catch(f)) }) }
+
+// Wait waits for all goroutines of the group, and then panics if one of them has panicked.
+func (g *Group) Wait() {
+	g.running.Wait()
+	if p := g.first.Load(); p != nil {
+		panic(p)
+	}
+}
+
 // Catch calls f and returns its panic, or nil. The caller must call [Panic.Report].
 func Catch(f func()) (p *Panic) {
 	defer func() {
 		if v := recover(); v != nil {
-			p = &Panic{Value: v, Stack: string(debug.Stack())}
+			if p, _ = v.(*Panic); p == nil { // the panic of a Group keeps its original stack trace
+				p = &Panic{Value: v, Stack: string(debug.Stack())}
+			}
 		}
 	}()
 	f()

@@ -33,3 +33,14 @@ func TestJobIsRestarted(t *testing.T) {
 		}
 	})
 }
+
+func buggyPart() { panic("bug") }
+
+func TestGroupPassesAPanicToItsOwner(t *testing.T) {
+	var g contain.Group
+	g.Go(buggyPart)
+	g.Go(func() {})
+	if p := contain.Catch(g.Wait); p == nil || p.Value != "bug" || !strings.Contains(p.Stack, "buggyPart") {
+		t.Errorf("Wait has panicked with %v", p)
+	}
+}

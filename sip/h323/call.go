@@ -172,7 +172,11 @@ func (c *call) attach(nc net.Conn, control bool) *link {
 	c.tasks.Go(func() {
 		r := bufio.NewReaderSize(nc, readBuffer)
 		for {
-			payload, err := pdu.ReadPacket(r)
+			var payload []byte
+			err := contain.Try(c.a.cfg.Logger, "H.323 call", func() (err error) {
+				payload, err = pdu.ReadPacket(r)
+				return err
+			})
 			if !c.deliver(func() { c.read(l, payload, err) }) || err != nil {
 				return
 			}

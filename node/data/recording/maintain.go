@@ -8,9 +8,9 @@ import (
 	"maps"
 	"os"
 	"slices"
-	"sync"
 	"time"
 
+	"tandem/chaos/contain"
 	"tandem/fsm/core"
 	"tandem/node/notify/alarm"
 )
@@ -178,7 +178,7 @@ func (s *Store) move(ctx context.Context, a Archive, name string) error {
 func forEach(names []string, do func(name string) error) (done int, first error) {
 	for group := range slices.Chunk(names, parallel) {
 		errs, before := make([]error, len(group)), done
-		var running sync.WaitGroup
+		var running contain.Group
 		for i, name := range group {
 			running.Go(func() { errs[i] = do(name) })
 		}

@@ -17,6 +17,7 @@ import (
 	"sync"
 	"time"
 
+	"tandem/chaos/contain"
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
 	"tandem/media/record"
@@ -136,7 +137,7 @@ func (s *Store) Find(ctx context.Context, r *calls.CDR) *Found {
 	f := &Found{Length: r.Duration, store: s, archives: s.cfg.Archives(), parts: map[string]core.NodeID{}}
 	prefix := prefixOf(r.Call, r.Answered)
 	var mu sync.Mutex // guards f
-	var searches sync.WaitGroup
+	var searches contain.Group
 	search := func(place string, node core.NodeID, list func(context.Context) ([]string, error)) {
 		ctx, cancel := context.WithTimeout(ctx, findWait)
 		defer cancel()

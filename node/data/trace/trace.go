@@ -124,10 +124,7 @@ func (q *Query) match(raw []byte) bool {
 func (r *Ring) Find(q Query) []Message {
 	var found []Message
 	for i := range r.stripes {
-		s := &r.stripes[i]
-		s.mu.Lock()
-		found = s.find(found, &q)
-		s.mu.Unlock()
+		found = r.stripes[i].find(found, &q)
 	}
 	return Newest(found)
 }
@@ -210,6 +207,8 @@ func (s *stripe) sizeAt(at int) int {
 
 // find appends copies of the records that a query selects.
 func (s *stripe) find(found []Message, q *Query) []Message {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	for at, left := s.tail, s.filled; left > 0; {
 		size := s.sizeAt(at)
 		if size >= header && binary.BigEndian.Uint32(s.slab[at:]) != 0 {

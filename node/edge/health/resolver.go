@@ -149,6 +149,8 @@ func (r *Resolver) Resolve(host, via string, seed uint64) []netip.AddrPort {
 func (r *Resolver) Run(ctx context.Context) error {
 	var workers sync.WaitGroup
 	defer workers.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel() // a panic would otherwise wait for the workers forever, and would never be reported
 	for range maxLookups {
 		workers.Go(func() { contain.Restart(ctx, r.cfg.Logger, "DNS lookup", func() { r.serveQueries(ctx) }) })
 	}

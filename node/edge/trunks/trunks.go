@@ -214,9 +214,22 @@ func (r *Registrations) Run(ctx context.Context) error {
 
 // sendDue sends the REGISTERs that are due and returns the time until the next REGISTER is due.
 func (r *Registrations) sendDue(now time.Time) time.Duration {
+	due, requests, wait := r.takeDue(now)
+	for i, k := range due {
+		r.stats.Sent.Add(1)
+		heard := func(res *sip.Response, err error) { r.heard(k, requests[i], res, err) }
+		if err := r.cfg.Send(k.ServiceAddr, requests[i], answerWait, heard); err != nil {
+			heard(nil, err)
+		}
+	}
+	return wait
+}
+
+// takeDue returns the registrations that are due, their REGISTERs, and the time until the next REGISTER is due.
+func (r *Registrations) takeDue(now time.Time) (due []*registration, requests []*sip.Request, wait time.Duration) {
 	r.mu.Lock()
-	var due []*registration
-	wait := time.Hour
+	defer r.mu.Unlock()
+	wait = time.Hour
 	for _, k := range r.kept {
 		switch {
 		case k.next.IsZero():
@@ -227,19 +240,11 @@ func (r *Registrations) sendDue(now time.Time) time.Duration {
 			due = append(due, k)
 		}
 	}
-	requests := make([]*sip.Request, len(due))
+	requests = make([]*sip.Request, len(due))
 	for i, k := range due {
 		requests[i] = k.request(&r.proofs)
 	}
-	r.mu.Unlock()
-	for i, k := range due {
-		r.stats.Sent.Add(1)
-		heard := func(res *sip.Response, err error) { r.heard(k, requests[i], res, err) }
-		if err := r.cfg.Send(k.ServiceAddr, requests[i], answerWait, heard); err != nil {
-			heard(nil, err)
-		}
-	}
-	return wait
+	return due, requests, wait
 }
 
 // request builds the next REGISTER (RFC 3261 section 10.2).

@@ -14,12 +14,12 @@ import (
 	"runtime"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/procfs"
 
+	"tandem/chaos/contain"
 	"tandem/cluster"
 	"tandem/node/client"
 )
@@ -127,7 +127,7 @@ func (m *Meter) Hosts(ctx context.Context, q client.HostQuery) []client.Host {
 	request, _ := json.Marshal(q) // marshalling numbers and a string cannot fail
 	st := m.cfg.Cluster.Status()
 	hosts := make([]client.Host, len(st.Peers))
-	var calls sync.WaitGroup
+	var calls contain.Group
 	for i, peer := range st.Peers {
 		calls.Go(func() {
 			if peer.ID == st.ID {

@@ -8,7 +8,6 @@ import (
 	"net"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"layeh.com/radius"
@@ -16,6 +15,7 @@ import (
 	"layeh.com/radius/rfc2866"
 	"layeh.com/radius/rfc2869"
 
+	"tandem/chaos/contain"
 	"tandem/node/office/tabular"
 )
 
@@ -51,7 +51,7 @@ func (a accounting) Write(ctx context.Context, b Batch) error {
 		*q = append(*q, &b.Records[i])
 	}
 	var errs [radiusParallel]error
-	var all sync.WaitGroup
+	var all contain.Group
 	for i, queue := range queues {
 		all.Go(func() {
 			for k := 0; k < len(queue) && errs[i] == nil; k++ {
