@@ -96,6 +96,18 @@ func TestRecoverWithoutACommand(t *testing.T) {
 			t.Fatalf("position %q: %v", position, err)
 		}
 	}
+	inTheWay := filepath.Join(dir, datadir.FileCluster+".new")
+	if err := os.Mkdir(inTheWay, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := recovery.Recover(l.files[0], nil, []string{commands[0].Position}, log); err == nil || os.Remove(inTheWay) != nil {
+		t.Fatal("the recovery was not interrupted")
+	}
+	for _, positions := range [][]string{nil, {commands[0].Position, fmt.Sprint(applied.Index, ":1")}} {
+		if _, err := recovery.Recover(l.files[0], nil, positions, log); !errors.Is(err, recovery.ErrSkip) {
+			t.Fatalf("positions %q in a second attempt: %v", positions, err)
+		}
+	}
 	if _, err := recovery.Recover(l.files[0], nil, []string{commands[0].Position}, log); err != nil {
 		t.Fatal(err)
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -80,14 +81,37 @@ func withLog(dir string, read func(r cluster.Remains, first, last uint64) error)
 	return read(cluster.Remains{Log: log, Stable: log, Snapshots: snapshots}, first, last)
 }
 
+// addSkips sets the steps to leave out. An unfinished attempt may have stored CDRs that depend on the positions that it
+// has skipped, so those positions must be given again.
+func (r *recovery) addSkips(positions []string) error {
+	marker, err := os.ReadFile(r.dir.Path(fileBegun))
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		return err
+	}
+	earlier := strings.Split(string(marker), "\n")
+	earlier = earlier[:len(earlier)-1] // each position ends with a newline
+	for _, position := range earlier {
+		if !slices.Contains(positions, position) {
+			return fmt.Errorf("%w fewer commands than the unfinished attempt, which has left out %s", ErrSkip, position)
+		}
+	}
+	for _, position := range positions {
+		if err := r.addSkip(position, slices.Contains(earlier, position)); err != nil {
+			return fmt.Errorf("%w %s: %w", ErrSkip, position, err)
+		}
+		r.marker += position + "\n"
+	}
+	return nil
+}
+
 // addSkip checks a position such as "5120:2" against this node's data, and adds it to the steps to leave out.
-func (r *recovery) addSkip(position string) error {
+func (r *recovery) addSkip(position string, checked bool) error {
 	text, step, _ := strings.Cut(position, ":")
 	index, err := strconv.ParseUint(text, 10, 64)
 	if err != nil || step == "" {
 		return errors.New("expected a position such as 5120:2")
 	}
-	if r.skip = append(r.skip, cluster.Skip{Index: index, Steps: []string{step}}); r.begun() {
+	if r.skip = append(r.skip, cluster.Skip{Index: index, Steps: []string{step}}); checked {
 		return nil // the interrupted attempt has checked the position, and has changed the data since
 	}
 	return withLog(r.file.Node.DataDir, func(remains cluster.Remains, _, _ uint64) error {

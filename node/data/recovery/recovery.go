@@ -96,7 +96,7 @@ func Restore(file config.Config, from io.ReadSeeker, survivors []string, log *sl
 	if err := r.lost(survivors, counts.Transfers); err != nil {
 		return Recovered{}, err
 	}
-	r.out.Manifest = m
+	r.out.Manifest, r.marker = m, m.SHA256
 	r.out.Generation = max(r.id.Generation, m.Generation) + 1
 	return r.run(func() error {
 		_, err := backup.Read(from, datadir.BackupKeys(r.keys), backup.Sink{State: r.recover, Rows: r.rows})
@@ -114,10 +114,8 @@ func Recover(file config.Config, survivors, skip []string, log *slog.Logger) (Re
 	}
 	r.out.Generation = r.id.Generation + 1
 	r.keep = true
-	for _, position := range skip {
-		if err := r.addSkip(position); err != nil {
-			return Recovered{}, fmt.Errorf("%w %s: %w", ErrSkip, position, err)
-		}
+	if err := r.addSkips(skip); err != nil {
+		return Recovered{}, err
 	}
 	if len(survivors) > 0 { // read the directories before any change, as one may be unusable
 		last, _, err := r.transfersOf(file.Node.DataDir, math.MaxUint64)
@@ -139,7 +137,8 @@ type recovery struct {
 	id      datadir.Identity
 	secret  []byte
 	keys    [][]byte
-	keep    bool // keep the existing data instead of requiring an empty directory
+	keep    bool   // keep the existing data instead of requiring an empty directory
+	marker  string // the content of fileBegun
 	skip    []cluster.Skip
 	cdrs    *cdr.Store
 	machine *successor
@@ -148,7 +147,7 @@ type recovery struct {
 
 func openRecovery(file config.Config, log *slog.Logger) (*recovery, error) {
 	r := &recovery{dir: datadir.Of(&file), file: file}
-	r.log = contain.Logger(log, func(p *contain.Panic) { log.Error("panic", "err", p, "stack", p.Stack) }) // the recovery then fails
+	r.log = contain.Logger(log, func(p *contain.Panic) { log.Error("panic", "err", p, "stack", p.Stack) })
 	var err error
 	if r.id, _, err = r.dir.Identity(); err != nil {
 		return nil, err
@@ -172,7 +171,7 @@ func (r *recovery) run(work func() error) (Recovered, error) {
 	if r.cdrs, err = cdr.Open(r.dir.Path(datadir.DirCDRs), r.log); err != nil {
 		return Recovered{}, err
 	}
-	r.machine = &successor{cdrs: r.cdrs, Replica: replica.New(fsm.Config{HashKey: datadir.HashKey(r.secret)}, r.cdrs, r.log), out: &r.out}
+	r.machine = &successor{cdrs: r.cdrs, log: r.log, Replica: replica.New(fsm.Config{HashKey: datadir.HashKey(r.secret)}, r.cdrs, r.log), out: &r.out}
 	ctx, stop := context.WithCancel(context.Background())
 	written := make(chan error, 1)
 	go func() { written <- r.cdrs.Run(ctx) }()
@@ -197,17 +196,18 @@ func (r *recovery) run(work func() error) (Recovered, error) {
 // false for files from a restore of a different backup, because those must not be overwritten.
 func (r *recovery) begun() bool {
 	b, err := os.ReadFile(r.dir.Path(fileBegun))
-	return err == nil && (r.keep || string(b) == r.out.Manifest.SHA256)
+	return err == nil && (r.keep || string(b) == r.marker)
 }
 
-// fileBegun is a marker file that exists while a restore is in progress. It contains the SHA-256 hash of the backup.
+// fileBegun is a marker file that exists while a restore is in progress. It contains the SHA-256 hash of the backup,
+// or a line for each position that a recovery skips.
 const fileBegun = "restore.begun"
 
 // recover initializes Raft with the given state, which was read from a backup. If state is nil, it uses the log and
 // snapshots on the node's own disk instead.
 func (r *recovery) recover(state io.Reader) (err error) {
 	again := r.begun()
-	if err := os.WriteFile(r.dir.Path(fileBegun), []byte(r.out.Manifest.SHA256), 0o600); err != nil {
+	if err := os.WriteFile(r.dir.Path(fileBegun), []byte(r.marker), 0o600); err != nil {
 		return err
 	}
 	log, snapshots, err := store.Open(r.file.Node.DataDir)

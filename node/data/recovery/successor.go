@@ -1,8 +1,13 @@
 package recovery
 
 import (
+	"bytes"
+	"cmp"
 	"fmt"
+	"log/slog"
+	"slices"
 
+	"tandem/chaos/contain"
 	"tandem/cluster"
 	"tandem/fsm"
 	"tandem/fsm/calls"
@@ -20,6 +25,7 @@ import (
 type successor struct {
 	*replica.Replica
 	cdrs   *cdr.Store
+	log    *slog.Logger
 	begun  bool
 	before fsm.Counts // counts at the end of the old generation
 	out    *Recovered
@@ -29,24 +35,49 @@ type successor struct {
 func (s *successor) Snapshot() (cluster.SnapshotWriter, error) {
 	if !s.begun {
 		s.begun = true
-		var err error
-		s.Update(func(st *fsm.State) { err = s.begin(st) })
-		if err != nil {
+		if err := s.beginDespitePanics(); err != nil {
 			return nil, err
 		}
 	}
 	return s.Replica.Snapshot()
 }
 
+// beginDespitePanics calls begin. It undoes and skips each step that panics, as a running cluster would (RULES.md, rule
+// 25). A call whose end is skipped stays unsettled in the new generation.
+func (s *successor) beginDespitePanics() (err error) {
+	var old *fsm.View
+	s.Update(func(st *fsm.State) { old = st.Snapshot() })
+	defer old.Release()
+	var saved bytes.Buffer
+	for skip := []string(nil); ; {
+		var step string
+		var panicked error
+		s.Update(func(st *fsm.State) {
+			panicked = contain.Do(s.log, "recovery", func() { err = s.begin(st, skip) })
+			step = st.Step().String()
+		})
+		if panicked == nil || slices.Contains(skip, step) {
+			return cmp.Or(panicked, err)
+		}
+		if skip = append(skip, step); saved.Len() == 0 {
+			if _, err := old.WriteTo(&saved); err != nil {
+				return err
+			}
+		}
+		if err := s.Restore(bytes.NewReader(saved.Bytes())); err != nil {
+			return err
+		}
+	}
+}
+
 // begin ends all calls and node memberships from before the recovery, and starts the cluster's new generation. If an
 // interrupted recovery has already done this, there is nothing left to end.
-func (s *successor) begin(st *fsm.State) error {
+func (s *successor) begin(st *fsm.State, skip []string) error {
 	s.before = st.Counts()
-	s.out.Ended = s.before.Calls
 	if err := st.BeginGeneration(s.out.Generation); err != nil {
 		return err
 	}
-	entry := fsm.Entry{At: st.At()}
+	entry := fsm.Entry{At: st.At(), Skip: skip}
 	for after := (core.CallID{}); ; {
 		page := st.Calls.List(calls.CallFilter{}, after, table.MaxPage)
 		for _, c := range page {
@@ -75,6 +106,6 @@ func (s *successor) begin(st *fsm.State) error {
 			return fmt.Errorf("begin the new generation: %s: %s: %s", entry.Commands[i].Body.Kind(), r.Code, r.Detail)
 		}
 	}
-	s.out.Charged = applied.CDRs
+	s.out.Ended, s.out.Charged = s.before.Calls-st.Counts().Calls, applied.CDRs
 	return s.cdrs.Append(&applied)
 }
