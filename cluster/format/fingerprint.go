@@ -3,4 +3,4 @@
 package format
 
 // Fingerprint identifies the formats of this build. See [Compatible].
-const Fingerprint = "27cbcfe24eaf"
+const Fingerprint = "00c12f74d228"
