@@ -110,7 +110,8 @@ const (
 var hashingFiles = []string{"map.go", "runtime.go", "runtime_fast64.go", "table.go"}
 
 // pointerHash is the Go source code that hashes map keys. It numbers pointers in the order of their first use as a key,
-// and hashes that number. An address would depend on the command line and on the runtime's own allocations.
+// and hashes that number. An address would depend on the command line and on the runtime's own allocations. Pointers to
+// bytes get no number: they identify memory-mapped files, whose addresses the kernel reuses at random.
 const pointerHash = `
 
 var SimPointers uintptr
@@ -121,7 +122,9 @@ func simHash(typ *abi.MapType, key unsafe.Pointer, seed uintptr) uintptr {
 	var address uintptr
 	switch typ.Key.Kind() {
 	case abi.Pointer, abi.Chan:
-		address = *(*uintptr)(key)
+		if typ.Key.Elem().Kind() != abi.Uint8 {
+			address = *(*uintptr)(key)
+		}
 	case abi.Interface:
 		value := (*abi.EmptyInterface)(key)
 		dynamic := value.Type
