@@ -95,9 +95,12 @@ gcc:
 # The race detector slows some tests down too much. The first two run on a single goroutine. The third fills the audit
 # trail of three nodes, which then miss their heartbeats.
 SLOW_IN_RACE := ManualCommands|NoLeaseAfterDeath|AuditTrailCannotBePushedOut
+# When a follower's address changes, hashicorp/raft 1.8.0 overwrites the follower's name with the same name, while its
+# function updateLastAppended reads the name without the lock.
+RACE_IN_RAFT := AllNodesMove
 .PHONY: race
 race: gcc ## run `make test` under the race detector, except for the simulator, the package node, billing, the codecs and most of fsm
-	@CGO_ENABLED=1 GOMAXPROCS=1 .ci/timed race .ci/alone go test -race -short -p 2 -timeout 10m -skip '$(SLOW_IN_RACE)' $$(go list ./... | grep -vE '/(chaos/sim|node|cmd/tidy|billing|media/codec.*|fsm.*)$$')
+	@CGO_ENABLED=1 GOMAXPROCS=1 .ci/timed race .ci/alone go test -race -short -p 2 -timeout 20m -skip '$(SLOW_IN_RACE)|$(RACE_IN_RAFT)' $$(go list ./... | grep -vE '/(chaos/sim|node|cmd/tidy|billing|media/codec.*|fsm.*)$$')
 	@CGO_ENABLED=1 .ci/timed race-fsm go test -race -run BesideApply ./fsm
 
 # The tests of the package node run three nodes in real time. Under the race detector they need both cores, or the nodes
