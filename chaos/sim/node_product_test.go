@@ -209,7 +209,9 @@ func (d *day) checkReasons() {
 		if o.Answered() {
 			answered++
 		} else if !slices.ContainsFunc(h.Windows, func(w chaos.Window) bool { return w.From <= o.heard && d.began(o) <= w.To }) {
-			if rejected++; !slices.Contains(rejections[c.Reason], o.Status) {
+			// A fraud rule can end a dialled call while the callee's rejection is on its way.
+			crossed := c.StoppedAsFraud() && c.Egress != "" && o.Status != 0 && o.Status == refuseSome(c.Callee)
+			if rejected++; !crossed && !slices.Contains(rejections[c.Reason], o.Status) {
 				d.t.Errorf("reasons: call %s got %d (%s) at %v without a fault; CDR %d says: %v %s", o.CallID, o.Status, o.Reason, o.heard, c.Seq, c.Reason, c.Detail)
 			}
 		}
