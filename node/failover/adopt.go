@@ -175,10 +175,16 @@ func (f *Agent) NotifyOrphans() {
 			continue
 		}
 		f.notified[o.ID] = struct{}{}
-		if l := f.listeners.Find(o.ServiceAddr); l == nil || !l.Handed || at.Sub(o.Ended) < tellsWithin || mayBeAnnounced(&o, at, announces) {
+		if l := f.listeners.Find(o.ServiceAddr); l == nil || !l.Handed || at.Sub(o.Ended) < tellsWithin || awaitedCommit(&o) || mayBeAnnounced(&o, at, announces) {
 			f.calls.Orphan(o, at)
 		}
 	}
+}
+
+// awaitedCommit reports whether the BYEs of a call had to wait for the commit of its end, because the switch has ended an
+// answered call. A frozen or slow node may have learned of that commit much later, or never.
+func awaitedCommit(o *calls.Orphan) bool {
+	return o.Notified == 0 && o.Call().State == calls.CallAnswered
 }
 
 // mayBeAnnounced reports whether the node that owned a failed call may have been playing a failure announcement. If so,
