@@ -1,6 +1,7 @@
 package h323
 
 import (
+	"context"
 	"encoding/base64"
 	"encoding/binary"
 	"errors"
@@ -148,6 +149,7 @@ func (a *Adapter) Resume(leg Leg) {
 	if a.post(d.CallID, func(c *call) { c.forgotten = false }) {
 		return // the call has not left this adapter
 	}
+	id := d.CallID
 	if d.Role != sip.UAS && !leg.Answered { // the switch redials with this Call-ID while the old call is released
 		d.CallID = a.agent.NewIdentifier()
 	}
@@ -161,7 +163,33 @@ func (a *Adapter) Resume(leg Leg) {
 		for _, nc := range conns {
 			_ = abandon(nc) // leave the connection for the next owner of the address
 		}
+	} else if id != d.CallID {
+		a.releasing.Store(id, c)
+		context.AfterFunc(c.ctx, func() { a.releasing.CompareAndDelete(id, c) })
 	}
+}
+
+// maxReleaseWait limits how long a leg waits before it is dialled again. It is half of the switch's default timeout for a
+// gateway's first response.
+const maxReleaseWait = 2 * time.Second
+
+// awaitRelease waits until the leg that a former owner has dialled is released, so that the callee does not have two
+// calls at once. It returns false if this call has ended meanwhile.
+func (c *call) awaitRelease() bool {
+	old, found := c.a.releasing.Load(c.id)
+	if !found {
+		return true
+	}
+	ctx, cancel := context.WithTimeout(old.(*call).ctx, maxReleaseWait)
+	defer cancel()
+	for !c.ended && ctx.Err() == nil {
+		select {
+		case event := <-c.mail: // such as a CANCEL
+			event(c)
+		case <-ctx.Done():
+		}
+	}
+	return !c.ended
 }
 
 // restore reads the call's state from a Contact URI. It returns the signalling connection and, if there is one, the

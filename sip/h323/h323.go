@@ -148,9 +148,10 @@ type Adapter struct {
 	agent *sip.Endpoint // the SIP user agent that represents all H.323 devices
 	node  *sip.Endpoint // the endpoint of the switch's SIP call logic; set by Run
 
-	unknown atomic.Int32 // connections from unknown sources
-	running chan struct{}
-	tasks   sync.WaitGroup
+	unknown   atomic.Int32 // connections from unknown sources
+	running   chan struct{}
+	tasks     sync.WaitGroup
+	releasing sync.Map // the *call that releases an unanswered leg of a former owner, by the leg's Call-ID
 
 	mu    sync.Mutex       // guards the fields below
 	calls map[string]*call // by Call-ID

@@ -246,6 +246,9 @@ func (c *call) dial(req *sip.Request, tx *sip.ServerTx) {
 	c.CallID, c.ConferenceID = pdu.GUID(random[:16]), pdu.GUID(random[16:])
 	c.Reference, c.Tunnelled = binary.BigEndian.Uint16(random[:])%0x7fff+1, !c.options.NoTunnelling
 	setup.Reference, setup.CallID, setup.ConferenceID, setup.Source = c.Reference, c.CallID, c.ConferenceID, c.a.cfg.Local
+	if !c.awaitRelease() {
+		return
+	}
 	if setup.Destination, ok = c.admit(setup); !ok {
 		return
 	}
