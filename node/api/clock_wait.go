@@ -16,7 +16,8 @@ func (s *server) checkClock(body core.Body) error {
 		core.KindRedeemCard, core.KindBuyPackage, core.KindOrderDID, core.KindIssueInvoice, core.KindCreditInvoice:
 		if s.cfg.Cluster.AwaitsClock() {
 			p := problem.New(http.StatusServiceUnavailable, client.CodeBusy,
-				"the cluster has just started, and waits up to 30 s for synchronised clocks (nothing was changed)").WithHint("try again in a moment")
+				"the cluster has just started, and waits up to 30 s for synchronised clocks").
+				WithHint("repeat the request with the same idempotency key, because an earlier attempt may have succeeded")
 			p.RetryAfter = retryAfter
 			return p
 		}
