@@ -189,7 +189,7 @@ func partyOf(body core.Body) string {
 // sourceOf names the group of commands that is suspended if several of them fail, or returns "" if there is none.
 func (s *State) sourceOf(cmd *core.Command) string {
 	if partyOf(cmd.Body) != "" {
-		return "every " + cmd.Body.Kind().String()
+		return "every " + cmd.Body.Kind().String() + " of " + cmp.Or(s.branchOf(cmd.Body), "the operator")
 	}
 	var from core.Addr
 	switch b := cmd.Body.(type) {
@@ -206,6 +206,22 @@ func (s *State) sourceOf(cmd *core.Command) string {
 		return ""
 	}
 	return "calls from " + strings.TrimSuffix(fmt.Sprint(from), ":0")
+}
+
+// branchOf returns the top-level account to which the party of a command belongs (see partyOf), or "" for the operator.
+func (s *State) branchOf(body core.Body) string {
+	account := s.MeteredTenant(body).Account
+	switch b := body.(type) {
+	case access.UserCommand:
+		u, _ := s.Access.User(b.About().ID)
+		account = u.Account
+	case *checkout.Start:
+		account = b.Account
+	case *checkout.Notice:
+		v, _ := s.Checkout.Provider(b.Provider)
+		account = v.Agent
+	}
+	return s.Ledger.TenantOf(account).Branch
 }
 
 // callOf returns the call that a node's command concerns, or zero.

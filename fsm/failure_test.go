@@ -67,6 +67,22 @@ func TestFailureSuspendsNoOtherParty(t *testing.T) {
 	}
 }
 
+func TestFailuresSuspendNoOtherTenant(t *testing.T) {
+	p := newStory(t)
+	p.setUp()
+	for _, number := range []string{"7001", "7002", "7003", "7004"} {
+		p.skipping("", &fsm.Put{Record: &directory.Phone{Number: number, Account: "acme"}})
+	}
+	for _, number := range []string{"7001", "7002", "7003"} {
+		p.skipping("", &directory.PutBinding{Number: number}, "1")
+	}
+	for number, want := range map[string]bool{"7004": true, "8001": false} {
+		if r := p.skipping("", &directory.PutBinding{Number: number}).Results[0]; (r.Code == core.Internal) != want {
+			t.Errorf("the registration of %s gets %q", number, r.Code)
+		}
+	}
+}
+
 // A client that is told that its booked payment has failed would book the payment again.
 func TestRetryGetsItsResultDuringASuspension(t *testing.T) {
 	p := newStory(t)
