@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -192,7 +193,8 @@ func (c *Cluster) serveCampaign(_ context.Context, _ string, b []byte) ([]byte, 
 
 // askForSuccessor tells the other voters that this node has lost the leadership of a term, so that they elect one of
 // themselves at once. Otherwise this node's delayed messages would keep restarting their election timers, and it would
-// often be elected again despite its poor links. This node starts no election until a voter has tried.
+// often be elected again despite its poor links. This node starts no election until a voter has tried, or until
+// the others cannot be a majority.
 func (c *Cluster) askForSuccessor(ctx context.Context, term uint64) {
 	c.link.abstains.Store(true)
 	defer c.link.abstains.Store(false)
@@ -200,10 +202,13 @@ func (c *Cluster) askForSuccessor(ctx context.Context, term uint64) {
 	defer cancel()
 	request := encoded((&summons{Dead: c.cfg.ID, Term: term}).code)
 	var all sync.WaitGroup
-	for _, id := range c.Voters() {
+	var failed atomic.Int32
+	voters := c.Voters()
+	for _, id := range voters {
 		if addr, known := c.addrOf(id); known && id != c.cfg.ID {
 			all.Go(func() {
-				if _, err := c.rpc.call(ctx, addr, replaceName, request); err == nil {
+				_, err := c.rpc.call(ctx, addr, replaceName, request)
+				if err == nil || len(voters)-1-int(failed.Add(1)) <= len(voters)/2 {
 					cancel()
 				}
 			})

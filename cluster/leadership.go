@@ -28,7 +28,7 @@ const (
 	// A node that loses Raft's leader lease twice within unstableFor has poor links, and has a handicap for that long.
 	unstableFor = 10 * time.Second
 	// abstainFor is the longest time for which a node that has lost the lease leaves the election to the other voters.
-	abstainFor = 3 * time.Second
+	abstainFor = 2 * time.Second
 )
 
 // ErrNoSuccessor means that the leadership was not transferred, because no other voter is as fit to lead.
