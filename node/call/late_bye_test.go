@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"tandem/fsm/calls"
 	"tandem/fsm/core"
 	"tandem/sip"
 )
@@ -42,6 +43,24 @@ func TestByeDuringTakeover(t *testing.T) {
 		if !estimate.Estimated || cdr.Estimated || cdr.Amends != estimate.Seq || cdr.Reason != core.EndNormal ||
 			cdr.Duration < 21*time.Second || cdr.Fee <= estimate.Fee || w.caller.byeStatus() != 200 {
 			t.Errorf("BYE answered %d\nestimate: %+v\nlast CDR: %+v", w.caller.byeStatus(), estimate, cdr)
+		}
+		w.over()
+	})
+	bubble(t, "a BYE that is too late for a retransmission keeps its time", "10", func(t *testing.T, w *world) {
+		w.connect()
+		w.lose(func(from, _ netAddrPort, raw []byte) bool {
+			return isRTP(raw) && bytes.HasPrefix([]byte(callerAddr), []byte(from.Addr().String()+":"))
+		})
+		stop := w.talk()
+		pause(10 * time.Second)
+		w.ledger.must(t, &calls.Beat{})
+		w.restart(10 * time.Millisecond)
+		pause(2 * time.Second)
+		w.caller.sendBye()
+		stop()
+		settle()
+		if cdr := w.ledger.lastCDR(t); cdr.Duration.Round(time.Second) != 12*time.Second {
+			t.Errorf("the call lasted %v, want 12s", cdr.Duration)
 		}
 		w.over()
 	})

@@ -126,6 +126,16 @@ func (lv *liveness) hungUpAt(side media.Side, at time.Time, within time.Duration
 	return at
 }
 
+// retransmitInterval returns the interval between the retransmissions of a BYE that has had no response for the given
+// time (Timer E, RFC 3261 section 17.1.2.2).
+func retransmitInterval(unanswered time.Duration) time.Duration {
+	interval := sip.DefaultT1
+	for ; unanswered >= interval && interval < sip.DefaultT2; interval *= 2 {
+		unanswered -= interval
+	}
+	return interval
+}
+
 // reportLateBye records a BYE for an ended call whose end time was only estimated, to correct it (RULES.md, rule 1).
 func (c *Control) reportLateBye(id core.CallID, ev request) {
 	if ev.req.Method != sip.BYE || !c.cfg.Records.AwaitsBye(id, core.ByCaller+core.Party(ev.leg)) {

@@ -56,6 +56,7 @@ type probe struct {
 	since time.Time // time of the adoption
 	sent  [2]int    // unanswered probes, by side
 	alive [2]bool
+	gap   time.Duration // from the call's last proof of life to the adoption
 }
 
 // errNotHere means that this node is not listening on a call's service address, because the address is moving between
@@ -283,7 +284,7 @@ func (tk *takeover) adoptAnswered(now time.Time, ev adopted) {
 	}
 	tk.rearm(now)
 	tk.media.retune()
-	tk.liveness.probe.since = now
+	tk.liveness.probe.since, tk.liveness.probe.gap = now, ev.at.Sub(rec.Alive)
 	tk.liveness.start(now)
 	tk.liveness.probeAt.set(now.Add(probeDelay + spread(tk.id)/2))
 	tk.setup.forget()

@@ -301,7 +301,7 @@ func (td *teardown) endByBye(now time.Time, ev request, since time.Time) {
 	if !plant.On(plant.LostBye) || td.epoch == 1 {
 		td.legs[ev.leg.Other()].sendBye(cargo.Headers, cargo.Parts...)
 	}
-	td.finish(now, byeEnd(ev), td.liveness.hungUpAt(ev.leg, since, sip.DefaultT2))
+	td.finish(now, byeEnd(ev), td.liveness.hungUpAt(ev.leg, since, retransmitInterval(td.liveness.probe.gap)))
 }
 
 func byeEnd(ev request) *calls.EndCall {
