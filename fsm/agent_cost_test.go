@@ -13,6 +13,7 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/fsm/ledger"
+	"tandem/fsm/lists"
 	"tandem/fsm/rates"
 )
 
@@ -62,7 +63,7 @@ func costliestCall(t testing.TB) (ordinary, costliest func()) {
 		do("top", &rates.ActivateRates{Table: id, Version: 1, Rows: uint32(len(rows))})
 		do("top", &fsm.Put{Record: &ledger.Account{
 			ID: id, Type: ledger.Client, Currency: "USD", Agent: seller, IsAgent: level < ledger.MaxAgents-1, RateTable: id,
-			AllowDebt: true, BlockCallee: blocked, AllowCallee: slices.Concat([]string{"4"}, blocked),
+			AllowDebt: true, Policy: lists.Policy{BlockCallee: blocked, AllowCallee: slices.Concat([]string{"4"}, blocked)},
 		}})
 		seller = id
 	}

@@ -245,8 +245,8 @@ func (s *State) recording(cmd *core.Command, by access.Author, about core.Subjec
 	if r.Code != core.OK {
 		return r
 	}
-	if by.Agent == "" && cmd.Body.Kind() == core.KindPut && about.Kind == core.SubjectAccount {
-		s.Access.NoteRestrictions(s.tx, about.ID, before)
+	if put, ok := cmd.Body.(*Put); ok && by.Tenant() == by.Agent { // a portal user sets no restrictions
+		s.Access.NoteRestrictions(s.tx, by.Agent, (*core.Update)(put), before)
 	}
 	s.Access.AuditCommand(s.tx, by, about, cmd.Body, before)
 	return r

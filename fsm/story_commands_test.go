@@ -258,7 +258,11 @@ var commands = map[string]func(*story, words) core.Body{
 		e := fsm.EntityNamed(strings.ReplaceAll(w.at(1), "-", " "))
 		r := cmp.Or(p.state.Record(core.Subject{Kind: e.Kind, ID: w.at(2)}), e.New(w.at(2)))
 		for name := range w.named {
-			w.check(schema.Of(r).Named(name).Parse(w.text(name, "")))
+			f := schema.Of(r).Named(name)
+			if f == nil {
+				p.t.Fatalf("%q: unknown setting %s", w.line, name)
+			}
+			w.check(f.Parse(w.text(name, "")))
 		}
 		return &fsm.Put{Record: r}
 	},
@@ -376,7 +380,7 @@ func (p *story) account(w words, t ledger.AccountType) ledger.Account {
 		ID: w.at(1), Type: t, Currency: w.text("currency", "USD"), RateTable: w.text("table", ""),
 		Locked: w.has("locked"), AllowDebt: w.has("debt"), Advance: w.duration("advance"),
 		MaxCalls: uint32(w.number("calls", 0)), MaxCPS: uint32(w.number("cps", 0)), MaxDuration: w.duration("longest"),
-		AllowCallee: w.many("allow"), BlockCallee: w.many("deny"), MaxSpend: w.amount(w.text("spend", "0")),
+		Policy: lists.Policy{AllowCallee: w.many("allow"), BlockCallee: w.many("deny")}, MaxSpend: w.amount(w.text("spend", "0")),
 	}
 	a.Balance.Credit = w.amount(w.text("credit", "0"))
 	for _, ip := range w.many("ip") {
@@ -391,8 +395,9 @@ func (p *story) account(w words, t ledger.AccountType) ledger.Account {
 func (w words) ingress() directory.MappingGateway {
 	g := directory.MappingGateway{
 		ID: w.at(1), Account: w.text("account", ""), Port: uint16(w.number("port", 0)), TechPrefix: w.text("tech", ""),
-		Disabled: w.has("disabled"), MaxCalls: uint32(w.number("calls", 0)), Routes: w.many("routes"), DenyRoutes: w.has("deny-routes"),
-		RateTable: w.text("table", ""), Rules: w.rules(), Profile: directory.Profile{Contexts: w.text("contexts", "")},
+		Disabled: w.has("disabled"), MaxCalls: uint32(w.number("calls", 0)),
+		RouteFilter: lists.RouteFilter{Routes: w.many("routes"), DenyRoutes: w.has("deny-routes")},
+		RateTable:   w.text("table", ""), Rules: w.rules(), Profile: directory.Profile{Contexts: w.text("contexts", "")},
 	}
 	if w.has("ported") {
 		g.Profile.Porting = directory.SwitchOn
@@ -436,7 +441,7 @@ func (w words) rules() directory.NumberRules {
 	r := directory.NumberRules{
 		AllowCaller: w.many("allow-caller"), DenyCaller: w.many("deny-caller"),
 		AllowCallee: w.many("allow-callee"), DenyCallee: w.many("deny-callee"),
-		CallerBlack: w.text("caller-black", ""), CalleeBlack: w.text("callee-black", ""), CalleeWhite: w.text("callee-white", ""),
+		NumberLists: lists.NumberLists{CallerBlack: w.text("caller-black", ""), CalleeBlack: w.text("callee-black", ""), CalleeWhite: w.text("callee-white", "")},
 	}
 	for _, rule := range w.many("rewrite") {
 		from, to, _ := strings.Cut(rule, ">")

@@ -83,6 +83,7 @@ func firstDifference(want, got string) string {
 // differ from the first.
 type story struct {
 	damaged   bool // the state came from a snapshot that already broke an invariant
+	unchecked bool // the invariants are not checked, to save time
 	t         testing.TB
 	state     *fsm.State
 	now       core.Time
@@ -261,8 +262,10 @@ func (p *story) apply(cmd core.Command) string {
 	verify := p.predict(&cmd)
 	out := p.state.Apply(p.index, e)
 	verify(&out.Results[0])
-	if err := p.state.Check(); err != nil && !p.damaged {
-		p.t.Errorf("after %+v: %v", cmd.Body, err)
+	if !p.unchecked {
+		if err := p.state.Check(); err != nil && !p.damaged {
+			p.t.Errorf("after %+v: %v", cmd.Body, err)
+		}
 	}
 	p.cdrs = append(p.cdrs, out.CDRs...)
 	p.transfers = append(p.transfers, out.Transfers...)

@@ -98,7 +98,8 @@ func newHostile(t testing.TB, scale int) *hostile {
 		h.line("", "set rate-table %s currency=USD agent=top split=true", id)
 		h.importRates("", id, nestedRates())
 		h.line("", "set account %s type=client currency=USD agent=%s is_agent=%t rate_table=%[1]s allow_debt=true", id, seller, level < ledger.MaxAgents-1)
-		h.line("", "set account %s block_callee=%s itemised=true email=a@example.com max_dids=9 agent_changes=99999999", id, listOf(250, "491%04d"))
+		h.line("", "set account %s itemised=true email=a@example.com max_dids=9 agent_changes=99999999", id)
+		h.line("reseller, block prefixes", "set account %s block_callee=%s", id, listOf(250, "491%04d"))
 		seller = id
 	}
 	h.do("", &fsm.Put{Record: &checkout.Provider{ID: "pay", Type: checkout.Webhook, Agent: "top.2", URL: "https://pay.example/{checkout}", Secret: "sealed"}})

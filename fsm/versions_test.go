@@ -115,7 +115,7 @@ func example(e *core.Entity, f *schema.Field) string {
 		"our_name": "sbc.example.com", "host": "sip.example.com", "error_codes": "404", "user": "u",
 		"time_zone": "UTC", "email": "a@example.com", "logo": "", "report schedule to": "b@example.com", "report schedule at": "06:30",
 		"networks": "203.0.113.0/24", "hours": "peak", "increment": "60s", "phone_book": "11:4420123:Office", "route_order": "cost,asr",
-		"service_address": "", "ingress": "", "agent": "", // would refer to records that do not exist yet
+		"service_address": "", "ingress": "", "agent": "", "account routes": "", "account route_groups": "", // would refer to records that do not exist yet
 		"agent_networks": "198.51.100.128/25", "quiet_hours": "sat,sun", "channel from": "b@example.com", "channel to": "c@example.com",
 		"channel url": "smtps://mail.example.com", "channel delay": "9", "channel format": "", "channel template": "",
 		"taxes": "19", "commission": "5", "discount": "10", "prepaid": "false", "max_owed": "0", "until": "2099-06-01",

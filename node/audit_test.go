@@ -15,6 +15,7 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/exports"
 	"tandem/fsm/ledger"
+	"tandem/fsm/lists"
 	"tandem/node/client"
 	"tandem/node/host/datadir"
 )
@@ -45,7 +46,7 @@ func TestAuditTrailCannotBePushedOut(t *testing.T) {
 		for n := range 250 {
 			prefixes = append(prefixes, fmt.Sprintf("%d%03d%s", i%2, n, strings.Repeat("7", 58)))
 		}
-		l.do(0, &fsm.Put{Record: &ledger.Account{ID: "noise", Type: ledger.Client, Currency: "USD", AllowCallee: prefixes, BlockCallee: prefixes}})
+		l.do(0, &fsm.Put{Record: &ledger.Account{ID: "noise", Type: ledger.Client, Currency: "USD", Policy: lists.Policy{AllowCallee: prefixes, BlockCallee: prefixes}}})
 		l.nodes[0].View(func(s *fsm.State) { oldest, last = s.Access.OldestChange(), s.Counts().Changes })
 	}
 	l.eventually("the sink has all changes", func() bool { return delivered.Load() >= last })

@@ -3,7 +3,6 @@ package node
 import (
 	"cmp"
 	"net/netip"
-	"strings"
 	"time"
 
 	"tandem/fsm"
@@ -63,8 +62,8 @@ func (n callEnvironment) Answers(req *sip.Request, size int) bool {
 
 // Bindings returns the contacts of a phone or gateway.
 func (n callEnvironment) Bindings(gateway string, ingress bool) (known []directory.Binding) {
-	name, isPhone := strings.CutPrefix(gateway, core.PhonePrefix)
-	if !isPhone {
+	name := core.PhoneOf(gateway)
+	if name == "" {
 		name = n.gateways.Subscriber(gateway, ingress)
 	}
 	if name != "" {

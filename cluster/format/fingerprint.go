@@ -3,4 +3,4 @@
 package format
 
 // Fingerprint identifies the formats of this build. See [Compatible].
-const Fingerprint = "00c12f74d228"
+const Fingerprint = "38d609e0e4a4"

@@ -149,7 +149,7 @@ func (a callCommands) cdrSearch() *cobra.Command {
 	f.StringVar(&q.Gateway, "gateway", "", "only calls through this mapping or routing gateway")
 	f.StringVar(&q.Reason, "reason", "", "only calls with this end reason, such as normal or no-money")
 	f.BoolVar(&q.Answered, "answered", false, "only answered calls")
-	f.StringVar(&q.Mode, "mode", "", "billing mode: mapping, phone, external, illegal or none")
+	f.StringVar(&q.Mode, "mode", "", "billing mode: mapping, phone, bound, card, external, illegal or none")
 	f.StringVar(&q.Source, "source", "", "IP address or network that the call came from, such as 203.0.113.0/24")
 	f.Uint32Var(&q.MinDuration, "min-duration", 0, "only calls that lasted at least this many seconds")
 	f.Uint32Var(&q.MaxDuration, "max-duration", 0, "only calls that lasted at most this many seconds")

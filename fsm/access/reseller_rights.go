@@ -181,7 +181,7 @@ func (s *State) beyondAgent(agent string, do core.Kind, about core.Subject, b *c
 			core.KindIssueInvoice, core.KindCreditInvoice, core.KindSendInvoice, core.KindOrderDID:
 			return ""
 		case core.KindDelete:
-			return cmp.Or(notAllotted(a, old), s.restrictionsEvaded(old, nil))
+			return cmp.Or(notAllotted(a, old), s.restrictionsEvaded(a.ID, old, nil))
 		case core.KindPut:
 			return s.settingBeyondAgent(a, b, old)
 		}
@@ -237,7 +237,7 @@ func notAllotted(a *ledger.Account, record core.Record) string {
 
 // allotted reports whether a network lies within the networks that the operator has allotted to a reseller.
 func allotted(a *ledger.Account, p core.Prefix) bool {
-	return slices.ContainsFunc(a.AgentNetworks, func(n core.Prefix) bool { return n.Bits <= p.Bits && n.Contains(core.Addr{IP: p.IP}) })
+	return within(a.AgentNetworks, p)
 }
 
 // addressTaken reports whether a reseller's mapping gateway claims source addresses that already belong to a gateway of
@@ -290,7 +290,7 @@ func (s *State) settingBeyondAgent(a *ledger.Account, b *core.Update, old core.R
 			return fmt.Sprintf("rate table %q not found", value)
 		}
 	}
-	return s.restrictionsEvaded(old, b)
+	return s.restrictionsEvaded(a.ID, old, b)
 }
 
 // OutsideReferrer implements [rates.Resellers]. It checks that a reseller's rate table is used only by that reseller's

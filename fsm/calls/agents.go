@@ -11,40 +11,6 @@ import (
 	"tandem/fsm/route"
 )
 
-// checkAgents prices a call for each reseller and commission agent above the customer's account. It rejects the call if
-// a reseller is locked, has expired, or has reached its limit on concurrent calls or calls per second.
-func (s *admission) checkAgents(d *decision, _ *StartCall) {
-	if d.account.Agent == "" || d.free {
-		return
-	}
-	if s.priceAgents(d, s.env.Now); d.flags&FlagEmergency != 0 {
-		return
-	}
-	for a := range s.ledger.AgentsOf(d.account) {
-		_, counted := s.calls.ix.paidBy[a.ID][d.call]
-		switch live := len(s.calls.ix.paidBy[a.ID]); {
-		case !a.Resells():
-		case a.Locked, a.Overdue:
-			d.refuse(core.Locked, "reseller %q is locked", a.ID)
-		case a.Expired(s.env.Now):
-			d.refuse(core.Expired, "reseller %q has expired", a.ID)
-		case a.MaxCalls > 0 && live >= int(a.MaxCalls) && !counted:
-			d.refuse(core.AccountLimit, "reseller %q is at its limit of %d concurrent calls", a.ID, live)
-		case a.MaxCPS > 0 && !counted && a.NextCall(s.env.Now).Calls > a.MaxCPS:
-			d.refuse(core.CPSLimit, "reseller %q is at its limit of %d calls per second", a.ID, a.MaxCPS)
-		}
-	}
-}
-
-// countStart counts a new call toward the calls-per-second limits of its customer and resellers.
-func (s *cashier) countStart(tx *core.Tx, c *Call) {
-	for payer := range c.payers {
-		a := s.ledger.EditAccount(tx, payer)
-		w := a.NextCall(s.env.Now)
-		a.SecondWindow, a.SecondCalls = w.Start, w.Calls
-	}
-}
-
 // longestCall returns the maximum call duration that the system, the account and its resellers allow.
 func (s *admission) longestCall(a *ledger.Account) time.Duration {
 	longest := s.env.Params.MaxCallTime
@@ -59,21 +25,24 @@ func (s *admission) longestCall(a *ledger.Account) time.Duration {
 	return min(longest, cmp.Or(a.MaxDuration, longest))
 }
 
-// priceAgents determines the rate of each reseller and the commission of each commission agent, for a call at the given
-// time. If a reseller has no rate, the call is rejected with NoRate, unless it is an emergency call.
-func (s *admission) priceAgents(d *decision, at core.Time) {
+// priceAgents determines the rate of each reseller and the commission of each commission agent. A free call gets its
+// resellers too, at no price, so that it counts towards their limits.
+func (s *admission) priceAgents(d *decision) {
+	if d.free && !d.applies(RuleLimits) && !d.is(KindEmergency) {
+		return
+	}
 	for a := range s.ledger.AgentsOf(d.account) {
 		h := billing.Share{Account: a.ID, Commission: a.Commission}
-		if h.Pays() {
+		if h.Pays() && !d.free {
 			table := a.RateTable
-			if d.did != nil {
+			if d.is(incoming) {
 				table = d.did.ResellerPrices().RateTable
 			}
-			p, ok := s.sellingPrice(d.did != nil, a, table, d.query(""), at)
-			if (!ok || !s.rates.PlainPrice(p.Table, d.query(""), &p)) && d.flags&FlagEmergency == 0 {
-				d.refuse(core.NoRate, "rate table %q of reseller %q has no rate for %q", table, a.ID, d.routed())
+			p, ok := s.sellingPrice(d.is(incoming), a, table, d.resale(), d.at)
+			if (!ok || p.Ambiguous) && d.applies(RuleFunds) {
+				d.refuse(core.NoRate, "rate table %q of reseller %q has no rate for %q", table, a.ID, d.destination().Routed())
 			}
-			h.Rate, h.Prefix, h.Area, h.TaxRate = p.Rate, p.Prefix, p.Area, s.cashier.taxRate(a, d.numbers.Callee.Number)
+			h.Rate, h.Prefix, h.Area = p.Rate, p.Prefix, p.Area
 		}
 		d.agents = append(d.agents, h)
 	}
@@ -130,7 +99,7 @@ func (s *cashier) limitByAgents(c *Call, next billing.Quota) (_ billing.Quota, s
 // of money only for an emergency call. In that case its whole available balance is reserved.
 func (s *cashier) reserveAgents(tx *core.Tx, c *Call) {
 	talk := c.Granted
-	if c.Flags&FlagEmergency != 0 {
+	if c.Emergency() {
 		talk = min(talk, billing.LongestQuota)
 	}
 	c.Agents = slices.Clone(c.Agents)

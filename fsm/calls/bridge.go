@@ -3,7 +3,6 @@ package calls
 import (
 	"cmp"
 	"fmt"
-	"strings"
 
 	"tandem/billing"
 	"tandem/fsm/core"
@@ -12,11 +11,16 @@ import (
 )
 
 func (b *TransferCall) apply(tx *core.Tx, s *State, _ core.NodeID) Result {
+	return s.transfer(tx, b, KindTransfer)
+}
+
+// transfer dials a call of the given kind, and connects it to one party of an answered call.
+func (s *State) transfer(tx *core.Tx, b *TransferCall, kind Kinds) Result {
 	c, r := s.answeredCall(b.Call)
 	if c == nil {
 		return r
 	}
-	keep, to := b.complete(c)
+	keep, order := b.order(s, c, kind)
 	switch k := c.Controlled(); {
 	case keep == core.ByServer || legOf(keep) == k.Vacant:
 		return invalid("keep", "this party has left the call: transfer the call that the party is now connected to")
@@ -24,9 +28,7 @@ func (b *TransferCall) apply(tx *core.Tx, s *State, _ core.NodeID) Result {
 		return refuse(core.Conflict, fmt.Sprintf("this call is already being transferred to the new call %x: wait for the "+
 			"transfer to finish, or hang up the new call", k.Pending))
 	}
-	// Use the same service address for the new call. All calls on an address fail over to the same node, so the two
-	// bridged calls always share one media relay.
-	r = s.dial(tx, to, &members.Address{IP: c.ServiceAddr, Owner: c.Owner, Incarnation: c.Incarnation}, Control{Peer: b.Call})
+	r = s.dial(tx, order, Control{Peer: b.Call})
 	if r.Code != core.OK {
 		return r
 	}
@@ -41,23 +43,41 @@ func (b *TransferCall) apply(tx *core.Tx, s *State, _ core.NodeID) Result {
 	return r
 }
 
-// complete returns the party that stays in the transferred call, and the destination to dial. Values that the command
-// omits are taken from the existing call.
-func (b *TransferCall) complete(c *Call) (core.Party, *Dial) {
+// order returns the party that stays in the transferred call c, and the order for the new call. Values that the command
+// omits are taken from c.
+func (b *TransferCall) order(s *State, c *Call, kind Kinds) (core.Party, *dialOrder) {
+	keep, caller := cmp.Or(b.Keep, core.ByCaller), c.givenCaller()
 	if b.Keep == core.ByCallee || b.Keep == 0 && c.Controlled().Vacant == LegA {
-		return core.ByCallee, b.To.following(c.Account, c.ownIngress(), strings.TrimPrefix(c.Callee, c.Steering))
+		keep, caller = core.ByCallee, c.Destination().Callee()
 	}
-	return cmp.Or(b.Keep, core.ByCaller), b.To.following(c.Account, c.ownIngress(), c.givenCaller())
+	// Use the same service address for the new call. All calls on an address fail over to the same node, so the two
+	// bridged calls always share one media relay.
+	o := &dialOrder{
+		Dial: b.To.following(c.Account, c.ownIngress(), caller), kind: kind, entry: c.Entry, peer: c,
+		at: members.Address{IP: c.ServiceAddr, Owner: c.Owner, Incarnation: c.Incarnation},
+	}
+	if kind&fromMenu != 0 { // the caller dials, so the rules of the device from which it has come apply
+		first := cmp.Or(s.original(c), c)
+		o.entry = cmp.Or(first.ownIngress(), first.Entry)
+		if g, _ := s.directory.Device(o.entry); g != nil && g.Account == o.Account && first.Kinds&incoming == 0 {
+			o.Ingress = g.ID
+		}
+	}
+	return keep, o
 }
 
 // Questions returns the queries that must be sent to lookup servers for the new call.
 func (b *TransferCall) Questions(s *State, at core.Time) []directory.Question {
+	return b.questions(s, KindTransfer, at)
+}
+
+func (b *TransferCall) questions(s *State, kind Kinds, at core.Time) []directory.Question {
 	c := s.live.Get(b.Call)
 	if c == nil {
 		return nil
 	}
-	_, to := b.complete(c)
-	return s.admission.dialQuestions(to, at)
+	_, order := b.order(s, c, kind)
+	return s.dialQuestions(order, at)
 }
 
 func legOf(p core.Party) Legs {

@@ -2,7 +2,6 @@ package calls
 
 import (
 	"cmp"
-	"strings"
 	"time"
 
 	"tandem/billing"
@@ -56,8 +55,14 @@ type Call struct {
 	Incarnation uint64 // identifies the run of the owner node that serves the call
 	Epoch       core.Epoch
 	State       CallState
+	Kinds       Kinds
 	Account     string
 	Ingress     string
+	Phone       string // the number of the phone that Ingress names, if any
+	// Entry is the mapping gateway or phone through which the caller has entered the switch, if no device of the payer
+	// dials. Its deny rules apply to the numbers that the call goes on to dial.
+	Entry       string
+	Origin      directory.Origin // who has supplied the caller number
 	Source      core.Addr
 	SourceVia   string
 	Caller      string // normalised caller number
@@ -137,6 +142,8 @@ func (l *Call) Fields(c *wire.Codec) {
 	c.Uint(&l.Incarnation)
 	wire.Uint(c, &l.Epoch)
 	wire.Enum(c, &l.State, CallAnswered)
+	wire.U32(c, &l.Kinds)
+	l.Origin.Fields(c)
 	core.WireName(c, &l.Account)
 	cdrs.WireSide(c, &l.Ingress)
 	l.Source.Fields(c)
@@ -202,6 +209,8 @@ func (l *Call) optionalFields(c *wire.Codec) {
 	wire.Add(&x, 10, &l.TaxRate, core.WirePercent)
 	wire.AddSlice(&x, 11, &l.Agents, ledger.MaxAgents, core.WireShare)
 	wire.Add(&x, 12, &l.Rating, core.WireEach[Rating])
+	wire.Add(&x, 13, &l.Phone, core.WireDigits)
+	wire.Add(&x, 14, &l.Entry, cdrs.WireSide)
 	wire.Add(&x, 30, &l.Control, wireControl)
 	wire.AddSlice(&x, 40, &l.Outages, cdrs.MaxOutages, core.WireEach[Outage])
 	wire.Add(&x, 41, &l.Stored, core.WireEach)
@@ -225,6 +234,14 @@ func (c *Call) gateway() string { return c.candidate().Gateway }
 
 func (c *Call) candidate() *Candidate { return &c.Candidates[c.Candidate] }
 
+// Destination returns the number by which the call is priced and reported.
+func (c *Call) Destination() number.Destination {
+	return number.Resolve(c.Callee, c.Ported.Routing, c.Steering)
+}
+
+// Emergency reports whether the call is an emergency call.
+func (c *Call) Emergency() bool { return c.Kinds&KindEmergency != 0 }
+
 // givenCaller returns the caller number as the customer sent it, before any rewriting.
 func (c *Call) givenCaller() string { return cmp.Or(c.GivenCaller, c.Caller) }
 
@@ -232,7 +249,7 @@ func (c *Call) givenCaller() string { return cmp.Or(c.GivenCaller, c.Caller) }
 // saw the call.
 func (c *Call) attempt(node core.NodeID) fraud.Attempt {
 	return fraud.Attempt{
-		Account: c.Account, Caller: number.Identity(c.givenCaller(), c.Caller), Callee: strings.TrimPrefix(c.Callee, c.Steering), Node: node,
+		Account: c.Account, Caller: number.Identity(c.givenCaller(), c.Caller), Callee: c.Destination().Callee(), Node: node,
 	}
 }
 
@@ -242,7 +259,7 @@ func (c *Call) Plan() *Plan {
 		Call: c.ID, Epoch: c.Epoch, Ingress: c.Ingress, Account: c.Account, Caller: c.Caller, Callee: c.Callee,
 		Candidates: c.Candidates, Skipped: c.Skipped, MaxDuration: c.MaxLength,
 		Media: c.MediaMode, Source: c.Policy, NAT: c.NAT, Profile: c.Profile, Ported: c.Ported,
-		MayRecord: c.Recording.Possible, Emergency: c.Flags&FlagEmergency != 0, Identity: c.Identity,
+		MayRecord: c.Recording.Possible, Emergency: c.Emergency(), Identity: c.Identity,
 	}
 }
 
@@ -251,8 +268,7 @@ type CallFlags uint8
 
 // The flags of a call.
 const (
-	FlagEmergency CallFlags = 1 << iota // emergency call; exempt from account locks, funds, limits and lists
-	FlagWhite                           // the callee is white-listed, so the blacklist does not count it
+	FlagWhite     CallFlags = 1 << iota // the callee is white-listed, so the blacklist does not count it
 	FlagSilent                          // the owner's last heartbeat reported that no RTP is arriving
 	FlagUncounted                       // the blacklist ignores the caller (anonymous, short or white-listed)
 	FlagInbound                         // arrived over a registration with a carrier; may reach only phones

@@ -72,6 +72,9 @@ type indexes struct {
 	mostEnded  string                     // the only tenant that may have more than half of maxEnded
 	orphans    core.CallQueue             // ended calls whose legs may still need to be notified
 	externals  core.Schedule[core.CallID]
+
+	emergencyFrom map[EmergencySource]int // number of live emergency calls
+	emergencyOf   map[string]int          // the same, by paying customer or reseller
 }
 
 // domains holds the other parts of the state machine that this package depends on.
@@ -120,6 +123,7 @@ func (s *State) Reindex(tx *core.Tx) {
 		lastGrants: map[string]int{}, pooled: map[string]int{}, watched: map[fraud.WatchKey]fraud.Load{},
 		from: map[string]int{}, to: map[string]int{}, dids: map[string]int{}, endedOf: map[string]*core.CallQueue{},
 		waiting: core.CallSets[string]{}, reserved: phoneReservations{}, externals: core.NewSchedule(core.CallID.Compare),
+		emergencyFrom: map[EmergencySource]int{}, emergencyOf: map[string]int{},
 	}
 	s.live.Each(func(_ core.CallID, c *Call) {
 		s.ix.add(c)
@@ -152,5 +156,5 @@ func (s *State) WantsTick() bool { return s.live.Len() > 0 || s.ended.Len() > 0 
 // Bounds returns each capacity limit of this package with its current usage. Limits on the number of configuration
 // records are not included.
 func (s *State) Bounds() []core.Bound {
-	return []core.Bound{{Name: "external_call", Used: s.externals.Len(), Most: maxExternals}}
+	return []core.Bound{{Name: "external_call", Used: s.externals.Len(), Most: maxExternals}, s.emergencyBound()}
 }

@@ -14,7 +14,7 @@ func (s *State) Chain() cdrs.Chain { return cdrs.Chain{Key: s.env.Head.HashKey} 
 // number.
 func (s *State) write(tx *core.Tx, r *CDR) {
 	if r.Amends == 0 { // a correction keeps the name of the original CDR
-		r.AreaName = s.lists.AreaName(r.Callee)
+		r.AreaName = s.lists.AreaName(r.Destination())
 	}
 	s.env.Head.CDRs = r.Seq
 	s.env.Head.Link = cdrs.Link(&s.env.Hasher, s.env.Head.Link, r)

@@ -81,7 +81,7 @@ func (s *State) checkPayers() error {
 			// Check the exact reserved amount only if the price is constant. Otherwise the price may have risen while
 			// the call was ringing.
 			steady := len(h.Rate.Changes) == 0 && c.Answered.Sub(c.Started) < longestSetUp/2
-			if steady && c.Flags&FlagEmergency == 0 && h.Reserved != h.Rate.Cost(c.Granted) {
+			if steady && !c.Emergency() && h.Reserved != h.Rate.Cost(c.Granted) {
 				bad("call %x is allowed %s of talk time, but reseller %s has reserved %s", id, c.Granted, h.Account, h.Reserved)
 			}
 		}

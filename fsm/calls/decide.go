@@ -13,14 +13,10 @@ import (
 	"tandem/fsm/dids"
 	"tandem/fsm/directory"
 	"tandem/fsm/fraud"
-	"tandem/fsm/ledger"
 	"tandem/fsm/number"
 	"tandem/fsm/rates"
 	"tandem/fsm/route"
-	"tandem/fsm/stir"
 )
-
-const maxLiveCalls = 200_000 // about 0.5 GB with dialogs and SDP
 
 // admission decides whether a new call is accepted, what it costs and where it is sent. It reuses its scratch space for
 // every call.
@@ -47,46 +43,25 @@ func (s *admission) reader(at core.Time) *admission {
 	return &r.admission
 }
 
-// decision is the outcome of evaluating a StartCall, before the call is created. Apply acts on the decision, whereas
-// Simulate only reports it.
+// decision is a request with the outcome of evaluating it, before the call is created. Apply acts on the decision,
+// whereas Simulate only reports it.
 type decision struct {
-	code       core.Code
-	detail     string
-	call       core.CallID
-	node       core.NodeID               // the node that will send the outgoing INVITE
-	tx         *core.Tx                  // nil in a simulation, which changes no counters
-	dial       *Dial                     // the request to originate the call; nil for an incoming INVITE
-	ingress    *directory.MappingGateway // nil: unknown source
-	phone      *directory.Phone          // the calling phone, if any; ingress is then derived from it
-	timed      *directory.TimeRule       // the mapping gateway's time rule in effect; nil: none
-	account    *ledger.Account
-	rawCaller  string // as received in the header that the mapping gateway selects
-	rawCallee  string
-	caller     string
-	callee     string
-	access     Access // says whether the callee is an access number
-	ported     Porting
-	claimed    bool      // the routing number comes from the customer, and not from a lookup
-	forwarder  string    // forwarding number as received; empty: the call was not forwarded
-	forwarders []string  // see Call.Forwarders
-	voicemail  bool      // the call has been forwarded to voicemail
-	did        *dids.DID // the called DID, if its customer pays for the call
-	toDID      bool      // a customer has dialled a DID, and pays for this call
-	dialledDID bool      // this is the second call that such a call starts
-	delivered  bool      // this is a free second call that takes a DID's call to a phone or menu
-	redirected bool      // a gateway has sent the call to another number with a 302
-	attended   bool      // the call has been forwarded, and the switch has not dialled the original call itself
-	// numbers holds every form of the caller and callee numbers before route selection, such as before and after a dial
-	// plan. Number rules check all these forms. Routing and rating use only the separate fields caller and callee.
-	numbers number.Parties
-	sent    []number.Form // callee numbers as the chosen gateways would send them, for the fraud rules
+	request
+	code   core.Code
+	detail string
+	tx     *core.Tx // nil in a simulation, which changes no counters
 
-	transfersWithheld bool // the call is dialled to transfer a call that has Call.Withheld set
+	// These fields say what the callee is, if it is one of our own numbers.
+	calledPhone *directory.Phone // for a DID: the phone that is its target
+	access      Access
+	did         *dids.DID
+	dialsDID    bool // the payer is the caller, so a second call is needed for the DID's customer
 
-	identity  stir.Record
-	origin    directory.Origin
+	claimed   bool          // the routing number comes from the customer, and not from a lookup
+	diverted  bool          // a lookup has replaced the callee
+	steering  string        // a steering prefix that the customer has dialled; see findSteering
+	sent      []number.Form // callee numbers as the chosen gateways would send them, for the fraud rules
 	shown     directory.Presentation
-	flags     CallFlags
 	hits      []fraud.Key // blacklist entries that rejected the call or excluded a gateway
 	fraud     fraud.Screening
 	price     rates.Priced
@@ -105,71 +80,93 @@ func (d *decision) refuse(c core.Code, format string, args ...any) {
 	d.code, d.detail = c, core.ClipDetail(fmt.Sprintf(format, args...))
 }
 
-// decide evaluates a new call and, unless tx is nil, counts the attempt. It stops at the first reason to reject the
-// call. The order of the checks depends on how expensive they are and on how much a rejection would reveal to the
-// caller. The result is valid only until the next decision.
-func (s *admission) decide(tx *core.Tx, b *StartCall, node core.NodeID) *decision {
-	s.decision = decision{call: b.Call, node: node, tx: tx}
-	return s.runDecision(b)
+// step is one step of the pipeline. A call skips the step if [Differences] exempts it from the step's rule.
+type step struct {
+	rule Rules // 0: every call takes the step
+	run  func(*admission, *decision)
 }
 
-func (s *admission) runDecision(b *StartCall) *decision {
-	d := &s.decision
-	if s.findIngress(d, b); d.voicemail || d.delivered {
-		return d
+// The stages of the pipeline. Their order depends on how expensive the checks are, and on how much a rejection would
+// reveal to the caller.
+var (
+	// callerSteps resolve the numbers and check the caller. They need no answers from lookup servers.
+	callerSteps = []step{
+		{RuleDialPlan, (*admission).applyDialPlan},
+		{RuleEmergency, (*admission).findEmergency},
+		{0, (*admission).findOnNet},
+		{RuleBlacklist, (*admission).checkWhite},
+		{RuleLocks, (*admission).checkLocks},
+		{RuleSource, (*admission).checkSource},
 	}
-	if b.Replaces != (CallLeg{}) {
-		d.run(b, s.checkEntry, s.findReplaced, s.findMoney)
-		return d
+	identitySteps = []step{
+		{0, (*admission).checkLoop},
+		{0, (*admission).checkForwarding},
+		{0, (*admission).readIdentity},
+		{RuleIdentity, (*admission).checkIdentity},
 	}
-	d.run(b,
-		s.applyDialPlan, s.checkEntry, s.checkLoop, s.checkForwarding, s.checkIdentity, s.checkOriginator, s.applyLookups,
-		s.checkIngressRules, s.findDID, s.checkBlacklist, s.checkDestination, s.checkLimits, s.checkPrice, s.checkAgents, s.checkFraud,
-		s.findRoutes, s.checkSentFraud, s.findMoney, s.checkSpending,
-	)
+	destinationSteps = []step{
+		{RuleLookups, (*admission).applyLookups},
+		{0, (*admission).findPayerOfDID},
+	}
+	// numberSteps also run for every other number that an outgoing INVITE would carry.
+	numberSteps = []step{
+		{RuleBlacklist, (*admission).checkOriginator},
+		{RuleDevicePolicy, (*admission).checkDeviceRules},
+		{RuleDevicePolicy, (*admission).checkEntry},
+		{RuleBlacklist, (*admission).checkBlacklist},
+		{0, (*admission).checkPolicies},
+		{RuleLockedRates, (*admission).checkLockedRates},
+	}
+	saleSteps = []step{
+		{0, (*admission).checkCapacity},
+		{RuleLimits, (*admission).checkLimits},
+		{0, (*admission).checkEmergencyLimit},
+		{0, (*admission).findPrice},
+		{0, (*admission).priceAgents},
+		{RuleFraud, (*admission).checkFraud},
+		{0, (*admission).keepDialledPrice},
+		{RuleCalleePolicy, (*admission).checkCalledPhone},
+		{0, (*admission).findRoutes},
+		{RuleFraud, (*admission).checkSentFraud},
+		{0, (*admission).checkSignedTo},
+		{0, (*admission).findSteering},
+		{RulePrice, (*admission).findTaxes},
+	}
+	// reserveSteps find the first quota of a call that is about to be created.
+	reserveSteps = []step{
+		{0, (*admission).findMoney},
+		{RuleFraud, (*admission).checkSpending},
+	}
+)
+
+// decide runs a request through the pipeline, and counts the attempt. It stops at the first reason to reject the call.
+func (s *admission) decide(d *decision) *decision {
+	s.run(d, callerSteps, identitySteps, destinationSteps, numberSteps, saleSteps)
+	if !d.is(KindRedirect | KindExternal) {
+		s.run(d, reserveSteps)
+	}
 	s.countAttempt(d)
 	d.hideAccount()
 	return d
 }
 
 // run executes the steps in order until one of them rejects the call.
-func (d *decision) run(b *StartCall, steps ...func(*decision, *StartCall)) {
-	for _, step := range steps {
-		if d.code == core.OK {
-			step(d, b)
+func (s *admission) run(d *decision, stages ...[]step) *decision {
+	for _, stage := range stages {
+		for _, step := range stage {
+			if d.code == core.OK && d.applies(step.rule) {
+				step.run(s, d)
+			}
 		}
 	}
+	return d
 }
 
-// checkEntry applies the checks that do not depend on the number: disabled gateway, locked or expired account, and
-// source address. Emergency calls are recognized first and skip these checks.
-func (s *admission) checkEntry(d *decision, b *StartCall) {
+// findEmergency recognises an emergency number, before or after the dial plan.
+func (s *admission) findEmergency(d *decision) {
 	if f := &d.numbers.Callee; slices.ContainsFunc([]string{f.Received, f.Number, f.Current}, s.lists.Emergency) {
-		d.flags |= FlagEmergency
+		d.setKinds(d.kinds | KindEmergency)
 		d.port(Porting{}) // ignore any routing number, which could send an unchecked emergency call anywhere
-		return
-	}
-	s.checkWhite(d)
-	a := d.account
-	switch fence := s.lists.BlockingNetworkList(a.ID, b.Source); {
-	case d.ingress.Disabled:
-		d.refuse(core.Locked, "gateway %q is disabled", d.ingress.ID)
-	case d.timed != nil && d.timed.Closed:
-		d.refuse(core.Locked, "gateway %q is closed by time rule %q", d.ingress.ID, d.timed.ID)
-	case d.dialledDID: // findDID checks the account
-	case a.Locked:
-		d.refuse(core.Locked, "account %q is locked", a.ID)
-	case a.Overdue:
-		d.refuse(core.Locked, "account %q is locked because an invoice is overdue", a.ID)
-	case a.Expired(s.env.Now):
-		d.refuse(core.Expired, "account %q has expired", a.ID)
-	case d.dial != nil: // an originated call has no source address to check
-	case d.phone != nil && s.directory.RegisteredElsewhere(d.phone.Number, b.Source):
-		d.refuse(core.WrongAddress, "phone %s is registered from another address", d.phone.Number)
-	case fence != "":
-		d.refuse(core.WrongAddress, "account %q may not call from this IP address (network list %q)", a.ID, fence)
-	case s.env.Params.CheckAccessIP && len(a.AccessIPs) > 0 && !core.AnyContains(a.AccessIPs, b.Source):
-		d.refuse(core.WrongAddress, "account %q may not call from this IP address", a.ID)
 	}
 }
 
@@ -187,11 +184,7 @@ func (s *admission) checkWhite(d *decision) {
 }
 
 // checkBlacklist rejects a call whose caller or callee has a cluster-wide entry in the dynamic blacklist.
-func (s *admission) checkBlacklist(d *decision, _ *StartCall) {
-	if d.flags&FlagEmergency == 0 {
-		s.checkBlacklistOf(d, "")
-	}
-}
+func (s *admission) checkBlacklist(d *decision) { s.checkBlacklistOf(d, "") }
 
 // checkBlacklistOf rejects a call whose caller or callee has an entry in the blacklist of a routing gateway, or in the
 // cluster-wide blacklist if gateway is empty.
@@ -215,122 +208,88 @@ func listName(k fraud.Key) string {
 	return fmt.Sprintf("%s list of gateway %q", fraud.BlacklistKind(k.List), k.Scope)
 }
 
-// checkDestination rejects a call if the customer's account or one of its resellers forbids the callee, either through
-// a prefix list or through its calling rights.
-func (s *admission) checkDestination(d *decision, _ *StartCall) {
-	if d.flags&FlagEmergency != 0 || d.did != nil {
+// findPrice looks up the call's selling price.
+func (s *admission) findPrice(d *decision) {
+	if d.free = !d.applies(RulePrice); d.free {
 		return
 	}
-	check := func(a *ledger.Account, kind string) {
-		if !d.numbers.CalleePermitted(a.AllowCallee, a.BlockCallee, false) {
-			d.refuse(core.CalleeForbidden, "callee %q%s is blocked by %s %q", d.numbers.Callee.Number, d.ported, kind, a.ID)
-		} else if why := s.beyond(&a.Rights, d); why != "" {
-			d.refuse(core.CalleeForbidden, "callee %q%s %s, so it is blocked by %s %q", d.numbers.Callee.Number, d.ported, why, kind, a.ID)
-		}
+	table, sale := cmp.Or(s.ingressTable(d), d.account.RateTable), s.saleOf(d)
+	if d.is(incoming) {
+		table = d.did.RateTable
 	}
-	check(d.account, "account")
-	for a := range s.ledger.AgentsOf(d.account) {
-		if d.code == core.OK && a.Resells() && !s.inside(d) {
-			check(a, "reseller")
-		}
+	var ok bool
+	if d.price, ok = s.sellingPrice(d.is(incoming), d.account, table, sale, d.at); d.price.Surcharged {
+		d.setKinds(d.kinds | KindSurcharged)
 	}
-}
-
-// checkLimits applies the limits on calls per second and on concurrent calls. The limits are exact across the cluster,
-// because the state machine counts the calls of all nodes.
-func (s *admission) checkLimits(d *decision, b *StartCall) {
-	a, g := d.account, d.ingress
-	if s.calls.live.Len() >= maxLiveCalls {
-		d.refuse(core.Full, "the cluster is at its maximum of %d live calls", s.calls.live.Len())
-		return
-	}
-	if d.flags&FlagEmergency != 0 {
-		return
-	}
-	lines := d.timed.Lines(g.MaxCalls)
-	second := a.NextCall(s.env.Now)
 	switch {
-	case s.holdsItsShare(a):
-		d.refuse(core.AccountLimit, "account %q is at its limit of %d concurrent calls", a.ID, a.Live)
-	case a.MaxCPS > 0 && second.Calls > a.MaxCPS:
-		d.refuse(core.CPSLimit, "account %q is at its limit of %d calls per second", a.ID, a.MaxCPS)
-	case a.MaxCalls > 0 && a.Live >= a.MaxCalls:
-		d.refuse(core.AccountLimit, "account %q is at its limit of %d concurrent calls", a.ID, a.Live)
-	case d.phone != nil && d.phone.Full() && (d.forwarders == nil || d.phone.LiveOut >= d.phone.MaxCalls): // a busy phone may forward
-		d.refuse(core.GatewayLimit, "phone %s has reached its call limit (%d concurrent calls)", d.phone.Number, d.phone.LiveIn+d.phone.LiveOut)
-	case g.MaxCPS > 0 && core.RateWindow{Start: g.SecondWindow, Calls: g.SecondCalls}.After(s.env.Now, time.Second).Calls > g.MaxCPS:
-		d.refuse(core.CPSLimit, "gateway %q is at its limit of %d calls per second", g.ID, g.MaxCPS)
-	case g.SourceFull(s.env.Now, b.Source):
-		d.refuse(core.CPSLimit, "gateway %q is at its limit of %d calls per second from one IP address", g.ID, g.MaxCPSByIP)
-	case lines > 0 && g.Live >= lines:
-		d.refuse(core.GatewayLimit, "gateway %q is at its limit of %d concurrent calls", g.ID, g.Live)
-	case s.env.Params.MaxCalls > 0 && s.calls.live.Len() >= int(s.env.Params.MaxCalls):
-		d.refuse(core.AccountLimit, "the system is at its limit of %d concurrent calls", s.calls.live.Len())
+	case !d.applies(RuleFunds) || d.access.Found && !ok:
+		d.free = !ok
+	case !ok:
+		d.refuse(core.NoRate, "rate table %q has no rate for %q", table, sale.TechPrefix+sale.To.Routed())
+	case d.price.Ambiguous:
+		d.refuse(core.BadNumber, "callee %q is rejected because it contains * or #: it matches the rate for prefix %q, but "+
+			"without these characters it would have a different price", sale.To.Routed(), d.price.Prefix)
 	}
 }
 
-// checkPrice looks up the call's selling price and checks the account's daily spending limit.
-func (s *admission) checkPrice(d *decision, _ *StartCall) {
-	if d.free = s.inside(d) || d.access.Free; d.free {
+// findSteering recognises a steering prefix that the customer has dialled itself. Such a prefix shows only when all
+// routes remove it.
+func (s *admission) findSteering(d *decision) {
+	n := d.routes[0].Translated
+	if n == "" || slices.ContainsFunc(d.routes, func(k Candidate) bool { return k.Translated != n }) {
 		return
 	}
-	table, q := cmp.Or(s.ingressTable(d), d.account.RateTable), d.query(s.ratedTechPrefix(d))
-	if d.did != nil {
-		table, q = d.did.RateTable, d.query("")
+	if prefix, removed := strings.CutSuffix(d.routed(), n); removed && strings.HasPrefix(d.callee, prefix) {
+		d.steering = prefix
 	}
-	p, ok := s.sellingPrice(d.did != nil, d.account, table, q, s.env.Now)
-	d.price, d.tax = p, s.cashier.taxRate(d.account, d.numbers.Callee.Number)
-	if d.flags&FlagEmergency != 0 || d.access.Found && !ok {
-		d.free = !ok
-		return
-	}
-	if p.Locked {
-		d.refuse(core.NoRate, "the rate for %q is locked", q.Number)
-		return
-	}
-	if !ok {
-		d.refuse(core.NoRate, "rate table %q has no rate for %q", table, q.Number)
-		return
-	}
-	if !s.rates.PlainPrice(p.Table, q, &p) {
-		d.refuse(core.BadNumber, "callee %q is rejected because it contains * or #: it matches the rate for prefix %q, but "+
-			"without these characters it would have a different price", q.Number, p.Prefix)
-		return
-	}
-	if a := d.account; a.MaxSpend > 0 && s.ledger.SpentToday(a) >= a.MaxSpend {
-		d.refuse(core.DailySpend, "account %q has reached its daily limit: %s spent today", a.ID, s.ledger.SpentToday(a))
+}
+
+// findTaxes determines the tax rates of the payer and its resellers.
+func (s *admission) findTaxes(d *decision) {
+	d.tax = s.cashier.taxRate(d.account, d.destination())
+	for i := range d.agents {
+		if h := &d.agents[i]; h.Pays() {
+			h.TaxRate = s.cashier.taxRate(s.ledger.FindAccount(h.Account), d.destination())
+		}
 	}
 }
 
 // findRoutes selects and orders the call's candidates, or rejects the call if there are none.
-func (s *admission) findRoutes(d *decision, _ *StartCall) {
+func (s *admission) findRoutes(d *decision) {
 	d.maxLength = s.longestCall(d.account)
-	if d.throughGateway() {
-		s.routeThrough(d, s.directory.FindRoutingGateway(d.dial.Gateway))
-		return
-	}
-	if d.did != nil {
+	switch {
+	case d.is(KindExternal): // the request names the carrier
+	case d.is(KindTest):
+		s.routeThrough(d, d.gateway)
+	case d.is(KindReplace):
+		s.findReplaced(d)
+	case d.is(KindVoicemail):
+		d.maxLength = longestVoicemailCall
+		d.routes = []Candidate{{Egress: &directory.Egress{Media: directory.MediaMustOn}, Service: ServiceVoicemail, Greeting: d.phone.Greeting}}
+	case d.is(KindDelivery):
+		d.maxLength = d.waiting.MaxLength
+		s.routeLocally(d)
+	case d.is(incoming):
 		s.routeDID(d)
-		return
-	}
-	if d.toDID {
-		d.routes = []Candidate{d.hop(d.numbers.Callee.Number, true)}
-		return
-	}
-	if d.access.Found && d.flags&FlagEmergency == 0 {
-		s.findService(d)
-		return
-	}
-	if p := s.directory.CalledPhone(d.callee); p != nil {
-		s.findPhone(d, p)
-		return
-	}
-	if d.flags&FlagInbound != 0 {
+	case d.dialsDID:
+		d.routes = []Candidate{d.hop(KindOnNetDID, d.numbers.Callee.Number)}
+	case d.access.Found:
+		s.findService(d, d.numbers.Callee.Number)
+	case d.calledPhone != nil:
+		s.findPhone(d, d.calledPhone)
+	case d.flags&FlagInbound != 0:
 		d.refuse(core.NoRoute, "%q is not a phone, and calls that arrive through our registration with a carrier can only reach phones", d.callee)
-		return
+	default:
+		s.findCarriers(d)
 	}
+}
+
+// findCarriers selects and orders the routing gateways for a call that leaves the switch.
+func (s *admission) findCarriers(d *decision) {
 	w := s.routingFor(d)
-	d.order = cmp.Or(d.ingress.Order, s.env.Params.RouteOrder)
+	if d.order = s.env.Params.RouteOrder; d.device != nil {
+		d.order = cmp.Or(d.device.Order, d.order)
+	}
 	w.index.Select(&s.selection, route.Query{
 		Callee: d.routed(), Order: d.order, Serial: s.env.Head.Calls, Explain: d.tx == nil,
 	}, w)
@@ -361,14 +320,14 @@ const longestSetUp = time.Hour
 
 // findMoney computes the call's first quota of talk time, or rejects the call if the customer or a reseller cannot pay
 // for it.
-func (s *admission) findMoney(d *decision, _ *StartCall) {
+func (s *admission) findMoney(d *decision) {
 	a := d.account
-	if d.flags&FlagEmergency != 0 {
-		d.quota = s.emergencyQuota(d)
+	if d.free || !d.applies(RuleFunds) {
+		d.quota = s.wholeQuota(d)
 		return
 	}
-	if d.free {
-		d.quota = billing.Quota{Granted: d.maxLength, Last: true}
+	if a.MaxSpend > 0 && s.ledger.SpentToday(a) >= a.MaxSpend {
+		d.refuse(core.DailySpend, "account %q has reached its daily limit: %s spent today", a.ID, s.ledger.SpentToday(a))
 		return
 	}
 	c := d.prospect()
@@ -405,15 +364,16 @@ func (s *admission) findMoney(d *decision, _ *StartCall) {
 // prospect returns a partial Call with the fields that are needed to compute its reservation.
 func (d *decision) prospect() Call {
 	return Call{
-		ID: d.call, Account: d.account.ID, Ingress: d.ingress.ID, Callee: d.callee, Ported: d.ported,
+		ID: d.call, Kinds: d.kinds, Account: d.account.ID, Ingress: d.ingress, Phone: d.numbers.Caller.Phone,
+		Caller: d.caller, Callee: d.callee, Ported: d.ported, Steering: d.steeringPrefix(),
 		Rate: d.price.Rate, TaxRate: d.tax, Agents: d.agents, MaxLength: d.maxLength,
 		Currency: d.account.Currency, Candidates: d.routes, FraudRules: d.fraud.Rules, DID: d.didID(),
 	}
 }
 
-// emergencyQuota grants an emergency call its full maximum duration, even if the account cannot pay for it. It reserves
+// wholeQuota grants a free or emergency call its maximum duration, even if the account cannot pay for it. It reserves
 // only as much money as the account has available.
-func (s *admission) emergencyQuota(d *decision) billing.Quota {
+func (s *admission) wholeQuota(d *decision) billing.Quota {
 	q := billing.Quota{Granted: d.maxLength, Last: true}
 	if d.free {
 		return q

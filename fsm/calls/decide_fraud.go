@@ -19,7 +19,7 @@ func (d *decision) attempt() fraud.Attempt {
 // callee number that are known so far.
 func (s *admission) watched(d *decision) fraud.Attempt {
 	a := d.attempt()
-	a.Identity = d.identity.Grade()
+	a.Identity, a.OnNet = d.grade, !d.applies(RuleDestinationFraud)
 	a.Forms = append(s.watchedForms(&d.numbers.Callee), d.sent...)
 	if d.flags&FlagWhite == 0 {
 		a.Forms = slices.AppendSeq(a.Forms, d.numbers.Routing.All())
@@ -35,7 +35,10 @@ func (s *admission) watchedForms(f *number.Forms) []number.Form {
 // countAttempt counts an INVITE against its caller's limits. If the INVITE triggers a blacklist rule, the call is
 // rejected, even if it has passed the earlier checks.
 func (s *admission) countAttempt(d *decision) {
-	if d.account == nil || d.flags&uncounted != 0 || d.code == core.CallerBlocked || d.code == core.CalleeBlocked {
+	if !d.applies(RuleCountCaller) {
+		d.flags |= FlagUncounted
+	}
+	if d.account == nil || d.flags&FlagUncounted != 0 || d.code == core.CallerBlocked || d.code == core.CalleeBlocked {
 		return
 	}
 	if d.code == core.OK {
@@ -87,11 +90,8 @@ func (s *admission) tripsMalicious(d *decision, scope string) (fraud.Evidence, b
 	return e, tripped
 }
 
-// checkFraud applies the fraud rules to a call that is not an emergency call.
-func (s *admission) checkFraud(d *decision, _ *StartCall) {
-	if d.flags&FlagEmergency != 0 {
-		return
-	}
+// checkFraud applies the fraud rules.
+func (s *admission) checkFraud(d *decision) {
 	var resellers []string
 	if len(d.agents) > 0 {
 		resellers = payersOf("", d.agents)[1:]
@@ -104,16 +104,16 @@ func (s *admission) checkFraud(d *decision, _ *StartCall) {
 
 // checkSentFraud applies the fraud rules again if a chosen gateway rewrites the callee number to a form that the rules
 // have not checked yet.
-func (s *admission) checkSentFraud(d *decision, b *StartCall) {
+func (s *admission) checkSentFraud(d *decision) {
 	if len(d.sent) > 0 {
-		s.checkFraud(d, b)
+		s.checkFraud(d)
 	}
 }
 
 // checkSpending limits the initial talk time of a call to what the spending limits of the fraud rules allow, or rejects
 // the call. A rejection does not count as a fraud rule violation if other live calls have reserved part of the limit,
 // because those calls may end without spending that money.
-func (s *admission) checkSpending(d *decision, _ *StartCall) {
+func (s *admission) checkSpending(d *decision) {
 	if len(d.fraud.Rules) == 0 {
 		return
 	}

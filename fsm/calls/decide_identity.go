@@ -2,6 +2,7 @@ package calls
 
 import (
 	"cmp"
+	"strings"
 
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
@@ -15,34 +16,35 @@ func (b *StartCall) Verifies(s *State, at core.Time) bool {
 	if s.Sender(b).Profile.Verify == stir.PolicyOff {
 		return false
 	}
-	r, d := s.admission.reader(at), &decision{call: b.Call}
-	d.run(b, r.findIngress, r.applyDialPlan, r.checkEntry)
-	return d.code == core.OK && d.flags&FlagEmergency == 0 && d.dial == nil
+	r := s.admission.reader(at)
+	d := r.run(r.requestInvite(nil, b, ""), callerSteps)
+	return d.code == core.OK && d.applies(RuleIdentity)
 }
 
-// checkIdentity decides the result of STIR/SHAKEN verification, and rejects the call if its caller is invalid or if the
-// mapping gateway does not accept the result. A call that a phone has forwarded inherits the original call's result.
-func (s *admission) checkIdentity(d *decision, b *StartCall) {
-	in, n, asserted := &d.ingress.Profile, &d.numbers, ""
-	if d.origin = (directory.Origin{Profile: in, Account: d.account.ID}); in.Trusted && b.Identity.Asserted != "" {
-		sent := b.Identity.AssertedNumber(in)
-		d.shown.Asserted = sent
-		pai := number.Parties{Caller: number.Received(sent)}
-		s.rewrite(d, &pai)
-		asserted = number.Presented(pai.Caller.Current, sent)
+// assertedCaller returns the number in a trusted P-Asserted-Identity header after the device's dial plan, or "".
+func (s *admission) assertedCaller(d *decision) string {
+	if !d.profile.Trusted || d.start.Identity.Asserted == "" {
+		return ""
 	}
+	d.shown.Asserted = d.start.Identity.AssertedNumber(d.profile)
+	pai := number.Parties{Caller: number.Received(d.shown.Asserted)}
+	s.rewrite(d, &pai)
+	return number.Presented(pai.Caller.Current, d.shown.Asserted)
+}
+
+// readIdentity records what an INVITE says about its caller, and decides the result of STIR/SHAKEN verification.
+func (s *admission) readIdentity(d *decision) {
+	if !d.is(fromDevice | hops) {
+		return
+	}
+	b, n, asserted := d.start, &d.numbers, s.assertedCaller(d)
 	if d.shown.Private = b.Identity.Private; s.stir.HasKeys() || s.directory.HasLookups() {
 		d.identity.Asserted = asserted
 	}
 	switch {
-	case d.forwarders != nil:
-		first := s.calls.original(s.calls.live.Get(b.Forwarded))
-		d.identity.Verdict, d.origin = first.Identity.Value().Verdict, directory.Origin{Profile: &first.Profile, Account: first.Account, Diverted: true}
-		if first.DID != "" { // the caller is not the DID's customer, so we cannot vouch for its number
-			d.origin.Account = ""
-		}
-		d.identity.Forwardable = first.Identity.Value().Forwardable
-	case in.Verify != stir.PolicyOff && d.dial == nil:
+	case d.is(hops | KindReplace): // a hop inherits the result of the original call
+		return
+	case d.profile.Verify != stir.PolicyOff:
 		to, _ := number.Normalise(b.Identity.To)
 		p := stir.Parties{Caller: []string{n.Caller.Received, d.caller}, Callee: []string{n.Callee.Received, n.Callee.Number}, To: to.Digits}
 		if asserted != "" {
@@ -52,22 +54,80 @@ func (s *admission) checkIdentity(d *decision, b *StartCall) {
 	case b.Signed != nil:
 		s.stir.Note(&d.identity, b.Signed, stir.Unchecked, n.Callee.Received, n.Callee.Number)
 	}
-	if d.flags&FlagEmergency != 0 || d.dial != nil || d.phone != nil {
-		return
-	}
-	callers := directory.Callers{State: s.directory}
-	if fault := callers.Fault(in, d.caller, asserted); fault != "" {
+	d.grade = d.identity.Grade()
+}
+
+// checkIdentity rejects a call if its caller is invalid, or if the mapping gateway does not accept the result of
+// STIR/SHAKEN verification.
+func (s *admission) checkIdentity(d *decision) {
+	callers, asserted := directory.Callers{State: s.directory}, s.assertedCaller(d)
+	if fault := callers.Fault(d.profile, d.caller, asserted); fault != "" {
 		d.refuse(core.InvalidCaller, "%s", fault)
-	} else if d.ingress.OwnCallers && (!callers.Owns(d.account, d.caller) || asserted != "" && !callers.Owns(d.account, asserted)) {
-		d.refuse(core.CallerForbidden, "gateway %q accepts only the caller numbers of account %q", d.ingress.ID, d.account.ID)
-	} else if code := in.Verify.Code(d.identity.Result); code != core.OK {
-		d.refuse(code, "gateway %q does not accept the result of STIR/SHAKEN verification: %s", d.ingress.ID, d.identity.Verdict)
+	} else if d.device.OwnCallers && (!callers.Owns(d.account, d.caller) || asserted != "" && !callers.Owns(d.account, asserted)) {
+		d.refuse(core.CallerForbidden, "gateway %q accepts only the caller numbers of account %q", d.ingress, d.account.ID)
+	} else if code := d.profile.Verify.Code(d.identity.Result); code != core.OK {
+		d.refuse(code, "gateway %q does not accept the result of STIR/SHAKEN verification: %s", d.ingress, d.identity.Verdict)
 	}
 }
 
+// checkSignedTo decides whether outgoing INVITEs keep the To number of a signed call, which differs from the callee if
+// the call has been forwarded. A carrier may route by To, so the number is kept only if the payer could call it.
+func (s *admission) checkSignedTo(d *decision) {
+	b, callee := d.start, &d.numbers.Callee
+	if b.Signed == nil {
+		return
+	}
+	parsed, _ := number.Normalise(b.Identity.To)
+	to, plus := parsed.Digits, strings.HasPrefix(b.Identity.To, "+")
+	if d.device != nil && !plus && to != callee.Received && to != callee.Number {
+		to = strings.TrimPrefix(to, d.device.TechPrefix)
+	}
+	for _, n := range append([]string{callee.Number}, b.Signed.Dest...) { // remove any other prefix that the customer dials
+		if n != "" && n != to && strings.HasSuffix(to, n) {
+			to, plus = n, false
+		}
+	}
+	if to == "" || to != callee.Number && to != callee.Received && !s.mayCall(d, to) {
+		return
+	}
+	if d.identity.To = to; plus {
+		d.identity.To = "+" + to
+	}
+}
+
+// mayCall reports whether a second number in the INVITE passes the number rules of the call and of all its routes. Unless
+// a verified signature proves that the call was forwarded, the number must not cost more than the callee.
+func (s *admission) mayCall(d *decision, n string) bool {
+	if d.is(hops) && n == s.calls.original(d.waiting).Destination().Callee() {
+		return true // the original call has passed the rules with this number
+	}
+	if d.is(KindOnNet) { // no carrier gets this call, and a call that forwards it is checked again
+		return true
+	}
+	other := *d
+	other.setKinds(d.kinds &^ KindEmergency)
+	other.setCallee(n)
+	other.port(Porting{})
+	other.flags, other.sent, other.hits = d.flags&^FlagWhite, nil, nil
+	s.run(&other, numberSteps, []step{{RuleFraud, (*admission).checkFraud}})
+	for i := range d.routes {
+		if g := s.directory.FindRoutingGateway(d.routes[i].Gateway); g != nil {
+			if s.checkBlacklistOf(&other, g.ID); s.barsCallee(g.Rules.CalleeBlack, &other) {
+				return false
+			}
+		}
+	}
+	if other.code == core.OK && d.identity.Result != stir.Passed {
+		other.agents = nil
+		s.run(&other, []step{{0, (*admission).findPrice}, {0, (*admission).priceAgents}})
+		return other.code == core.OK && !other.costsMore(d.price.Rate, d.agents)
+	}
+	return other.code == core.OK
+}
+
 // checkOriginator rejects a call whose caller is on the do-not-originate list.
-func (s *admission) checkOriginator(d *decision, _ *StartCall) {
-	if d.flags&FlagEmergency == 0 && s.lists.NeverCalls(&d.numbers.Caller) {
+func (s *admission) checkOriginator(d *decision) {
+	if s.lists.NeverCalls(&d.numbers.Caller) {
 		d.refuse(core.DoNotOriginate, "caller %q is on the do-not-originate list", d.numbers.Caller.Received)
 	}
 }
@@ -80,6 +140,6 @@ func (s *admission) signing(d *decision, c *Candidate) *stir.Signing {
 	callee := cmp.Or(c.Translated, d.numbers.Callee.Number)
 	return (directory.Callers{State: s.directory}).Signing(d.origin, &d.identity, directory.Outgoing{
 		Egress: c.Egress, Payer: d.account, Caller: number.Presented(cmp.Or(c.Pooled, d.caller), c.Caller),
-		Callee: callee, Translated: callee != d.numbers.Callee.Number,
+		Callee: callee, Diverted: d.diverted || d.is(hops|KindRedirect) || callee != d.numbers.Callee.Number,
 	})
 }

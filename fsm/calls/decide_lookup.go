@@ -11,27 +11,26 @@ import (
 // Questions returns the lookup queries needed for a call that starts at the given time. Servers charge per query, so it
 // returns no queries for a call that would be rejected because of its source or its numbers.
 func (s *State) Questions(b *StartCall, at core.Time) []directory.Question {
-	return s.admission.questions(b, nil, at)
+	return s.questions(at, func(r *admission) *decision { return r.requestInvite(nil, b, "") })
 }
 
-func (s *admission) questions(b *StartCall, order *Dial, at core.Time) []directory.Question {
+// questions returns the lookup queries for the request that the given function builds.
+func (s *State) questions(at core.Time, build func(*admission) *decision) []directory.Question {
 	if !(directory.Lookups{State: s.directory}).HasRemote() {
 		return nil
 	}
-	s = s.reader(at)
-	d := &decision{call: b.Call, dial: order}
-	d.run(b, s.findIngress, s.applyDialPlan, s.checkEntry, s.checkIdentity, s.checkOriginator, s.checkBlacklist)
-	if d.code == core.OK && d.access.CallsBack && order == nil { // the answers are kept for the callback
-		if to := s.calls.services.CallbackTo(d.callee, d.caller); to != nil {
-			return s.dialQuestions(to, at)
-		}
-	}
-	return s.questionsOf(d)
+	r := s.admission.reader(at)
+	return r.questionsOf(build(r))
 }
 
-// questionsOf returns the external number lookups that a call needs, or nil if the call has already been rejected.
 func (s *admission) questionsOf(d *decision) (all []directory.Question) {
-	if d.code != core.OK {
+	s.run(d, callerSteps, identitySteps, []step{{RuleBlacklist, (*admission).checkOriginator}, {RuleBlacklist, (*admission).checkBlacklist}})
+	if d.code == core.OK && d.access.CallsBack && d.is(fromDevice) { // the answers are kept for the callback
+		if to := s.calls.services.CallbackTo(d.numbers.Callee.Number, d.caller); to != nil {
+			return s.questionsOf(s.requestDial(nil, &dialOrder{Dial: *to, kind: KindCallback, entry: d.ingress}))
+		}
+	}
+	if d.code != core.OK || !d.applies(RuleLookups) {
 		return nil
 	}
 	s.eachLookup(d, func(l *directory.Lookup) {
@@ -50,10 +49,10 @@ func (s *admission) questionsOf(d *decision) (all []directory.Question) {
 // eachLookup calls f for each number lookup (such as a portability query) that applies to the call, sorted by ID. It
 // stops early if f rejects the call.
 func (s *admission) eachLookup(d *decision, f func(*directory.Lookup)) {
-	if !s.directory.HasLookups() || d.flags&FlagEmergency != 0 || s.inside(d) || d.access.CallsBack || d.dialledDID {
+	if !s.directory.HasLookups() || d.access.CallsBack {
 		return
 	}
-	(directory.Lookups{State: s.directory}).For(d.ingress.ID, d.lookedUp(), func(l *directory.Lookup) bool {
+	(directory.Lookups{State: s.directory}).For(cmp.Or(d.ingress, d.entry), d.lookedUp(), func(l *directory.Lookup) bool {
 		f(l)
 		return d.code == core.OK
 	})
@@ -62,13 +61,13 @@ func (s *admission) eachLookup(d *decision, f func(*directory.Lookup)) {
 // applyLookups applies the first routing number that a lookup provides. This number replaces any routing number sent by
 // the customer, so that the customer cannot choose the price. The call is rejected with NoRoute if a required lookup
 // failed. It is rejected with CalleeBlocked if a lookup blocks the call and the callee is not white-listed.
-func (s *admission) applyLookups(d *decision, b *StartCall) {
+func (s *admission) applyLookups(d *decision) {
 	if d.claimed = d.ported.Routing != ""; d.claimed && !s.plausibleRouting(d) {
 		d.port(Porting{})
 	}
 	var all directory.LookupAnswer
 	s.eachLookup(d, func(l *directory.Lookup) {
-		a := (directory.Lookups{State: s.directory}).AnswerOf(l, d.lookedUp(), b.Answers)
+		a := (directory.Lookups{State: s.directory}).AnswerOf(l, d.lookedUp(), d.start.Answers)
 		switch all.Merge(&a); {
 		case a.Failure != "" && l.Required:
 			d.refuse(core.NoRoute, "lookup %q: %s", l.ID, a.Failure)
@@ -82,7 +81,7 @@ func (s *admission) applyLookups(d *decision, b *StartCall) {
 	if all.NewCaller != "" || all.NewCallee != "" {
 		s.rewriteByLookup(d, &all)
 	}
-	if routing := all.Routing; routing != "" && s.directory.CalledPhone(d.callee) == nil && !d.access.Found {
+	if routing := all.Routing; routing != "" && !d.is(KindOnNet) {
 		d.port(Porting{Routing: routing, Dipped: true})
 		// Copy the prefix that a dial plan added for gateway selection onto the ported number's routing number, so that
 		// the same gateways are selected.
@@ -98,13 +97,12 @@ func (s *admission) rewriteByLookup(d *decision, a *directory.LookupAnswer) {
 		steering := n.Steering
 		n.Rewrite(a.NewCallee)
 		n.Current, n.Steering = steering+a.NewCallee, steering
-		d.callee, d.flags, d.origin.Diverted, a.Routing = n.Current, d.flags&^FlagWhite, true, ""
+		d.callee, d.flags, d.diverted, a.Routing = n.Current, d.flags&^FlagWhite, true, ""
 		d.port(Porting{})
-		s.findPhones(d)
+		s.findOnNet(d)
 	}
 	d.caller = cmp.Or(a.NewCaller, d.caller)
 	d.numbers.Caller.Rewrite(d.caller)
-	d.run(nil, s.checkOriginator)
 }
 
 // plausibleRouting reports whether to trust the routing number that a customer sent for a ported callee. The routing
@@ -116,11 +114,11 @@ func (s *admission) plausibleRouting(d *decision) bool {
 		return false
 	}
 	for a := range s.ledger.AgentsOf(d.account) {
-		if a.Resells() && s.ledger.TooCheapPorted(a, a.RateTable, d.query("")) {
+		if a.Resells() && s.ledger.TooCheapPorted(a, a.RateTable, d.resale()) {
 			return false
 		}
 	}
-	return !s.ledger.TooCheapPorted(d.account, cmp.Or(s.ingressTable(d), d.account.RateTable), d.query(s.ratedTechPrefix(d)))
+	return !s.ledger.TooCheapPorted(d.account, cmp.Or(s.ingressTable(d), d.account.RateTable), s.saleOf(d))
 }
 
 // lookedUp returns the called number as it is sent to lookup servers. Any prefix that a dial plan has added only to

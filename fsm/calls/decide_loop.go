@@ -32,9 +32,9 @@ func loopKey(n string) string {
 }
 
 // checkLoop rejects a call that has passed through this switch several times already.
-func (s *admission) checkLoop(d *decision, b *StartCall) {
+func (s *admission) checkLoop(d *decision) {
 	waiting := s.calls.ix.waiting[loopKey(d.callee)]
-	if d.dial != nil || len(waiting) < maxReturns || len(waiting) > maxWaiting {
+	if !d.is(KindTrunk|KindPhone) || len(waiting) < maxReturns || len(waiting) > maxWaiting {
 		return
 	}
 	caller, returns, rounds := loopKey(d.numbers.Caller.Received), 0, 1
@@ -43,7 +43,7 @@ func (s *admission) checkLoop(d *decision, b *StartCall) {
 	for id := range waiting {
 		c := s.calls.live.Get(id)
 		same := caller != "" && (caller == loopKey(c.givenCaller()) || caller == loopKey(c.candidate().Caller))
-		if c.Ingress != d.ingress.ID {
+		if c.Ingress != d.ingress {
 			if same && (original == 0 || c.Started < original) {
 				original = c.Started
 			}
@@ -51,18 +51,18 @@ func (s *admission) checkLoop(d *decision, b *StartCall) {
 		}
 		// An earlier call that is already ringing has probably reached a real subscriber, such as a busy hotline. Count
 		// it as evidence of a routing loop only if its caller is the same as the new call's.
-		if (same || c.State == CallStarting) && s.sentTo(c, b) {
+		if (same || c.State == CallStarting) && s.sentTo(c, d.start) {
 			returns++
 		}
 		if same && c.State == CallStarting {
 			echoes = append(echoes, c.Started)
 		}
 	}
-	if d.flags&FlagEmergency != 0 {
+	if d.is(KindEmergency) {
 		rounds = emergencyRounds
 	}
 	if returns >= maxReturns*rounds || len(echoes) >= maxEchoes*rounds && original != 0 && original <= slices.Min(echoes) {
-		d.refuse(core.Looping, "routing loop: the call to %q keeps coming back through gateway %q", d.callee, d.ingress.ID)
+		d.refuse(core.Looping, "routing loop: the call to %q keeps coming back through gateway %q", d.callee, d.ingress)
 	}
 }
 

@@ -13,6 +13,12 @@ import (
 
 func (d *decision) routed() string { return d.ported.Routed(d.callee) }
 
+func (d *decision) steeringPrefix() string { return cmp.Or(d.numbers.Callee.Steering, d.steering) }
+
+func (d *decision) destination() number.Destination {
+	return number.Resolve(d.callee, d.ported.Routing, d.steeringPrefix())
+}
+
 // port stores the callee's number portability data, including the routing number. A zero Porting clears the data.
 func (d *decision) port(p Porting) {
 	d.ported, d.numbers.Routing, d.claimed = p, number.Received(p.Routing), false
@@ -22,7 +28,7 @@ func (d *decision) port(p Porting) {
 // ported callee. A caller with an unknown context becomes anonymous. A callee with an unknown context is an error,
 // because the same digits may belong to another subscriber.
 func (s *admission) complete(d *decision, caller, callee number.Number) error {
-	in := &d.ingress.Profile
+	in := d.profile
 	var places []number.Place
 	if in.Contexts != "" && caller.Context+callee.Context != "" {
 		places, _ = number.ParsePlaces(in.Contexts) // validated when the setting was stored
@@ -52,7 +58,10 @@ func (s *admission) complete(d *decision, caller, callee number.Number) error {
 
 // applyDialPlan rewrites the caller and callee. It applies the dial plans and number tables of the mapping gateway, and
 // then those of the gateway's current time rule.
-func (s *admission) applyDialPlan(d *decision, _ *StartCall) {
+func (s *admission) applyDialPlan(d *decision) {
+	if d.device == nil {
+		return
+	}
 	n := &d.numbers
 	s.rewrite(d, n)
 	for _, shown := range n.Caller.Shown { // the other caller identities may also be in the customer's national format
@@ -67,55 +76,83 @@ func (s *admission) applyDialPlan(d *decision, _ *StartCall) {
 		}
 	}
 	d.caller, d.callee, d.ported.Routing = n.Caller.Current, n.Callee.Current, n.Routing.Current
-	if s.findPhones(d); d.callee == "" {
-		d.refuse(core.BadNumber, "the dial plan of gateway %q removes all digits of the callee", d.ingress.ID)
+	if d.callee == "" {
+		d.refuse(core.BadNumber, "the dial plan of gateway %q removes all digits of the callee", d.ingress)
 	}
 }
 
 // rewrite rewrites the caller and callee numbers with the dial plans and number tables of the call's mapping gateway.
 // If one of the gateway's time-of-day rules is active, that rule's dial plans and number tables are applied next.
 func (s *admission) rewrite(d *decision, n *number.Parties) {
-	if r := &d.ingress.Rules; len(r.CallerPlan)+len(r.CalleePlan) > 0 {
-		s.directory.Receive(s.directory.IngressPlans(d.ingress.ID), d.call, "ingress", n)
+	if d.device == nil {
+		return
 	}
-	s.directory.Translate(&d.ingress.Rules, n)
-	if d.timed = s.directory.TimeRule(d.ingress.TimeRules); d.timed != nil {
+	if r := &d.device.Rules; len(r.CallerPlan)+len(r.CalleePlan) > 0 {
+		s.directory.Receive(s.directory.IngressPlans(d.ingress), d.call, "ingress", n)
+	}
+	s.directory.Translate(&d.device.Rules, n)
+	if d.timed != nil {
 		s.directory.Receive(s.directory.TimedPlans(d.timed.ID), d.call, d.timed.ID, n)
 		s.directory.Translate(&d.timed.Rules, n)
 	}
 }
 
-// findPhones looks up the main numbers of the calling and called phones, so that a blocked phone cannot evade the
-// number rules by using an alias. It also records whether the called number is the access number of a service.
-func (s *admission) findPhones(d *decision) {
+// findOnNet finds out whether the callee is a DID, an access number or a phone. It adds the main numbers of the calling
+// and the called phone to the forms that the rules check, so that neither an alias nor a DID hides a blocked phone.
+func (s *admission) findOnNet(d *decision) {
 	if d.phone != nil {
 		d.numbers.Caller.Phone = d.phone.Number
 	}
-	if p := s.directory.CalledPhone(d.callee); p != nil {
-		d.numbers.Callee.Phone = p.Number
+	if d.is(KindDelivery | KindVoicemail | KindReplace | KindExternal) { // the request has named the target
+		return
 	}
-	if !d.throughGateway() {
-		d.access = s.calls.services.AccessOf(d.callee)
+	callee, kinds := &d.numbers.Callee, d.kinds&^(KindOnNet|KindFree)
+	d.calledPhone, d.access, d.did, callee.Phone = s.directory.CalledPhone(callee.Number), Access{}, nil, ""
+	if d.calledPhone != nil {
+		callee.Phone = d.calledPhone.Number
 	}
+	if d.is(KindTest) { // the call leaves through its gateway, whatever the number is
+		d.calledPhone = nil
+		return
+	}
+	if !d.is(KindEmergency) {
+		d.access, d.did = s.calls.services.AccessOf(callee.Number), s.dids.Find(callee.Number)
+	}
+	if d.access.Found {
+		d.calledPhone = nil
+	}
+	switch {
+	case d.phone != nil && d.calledPhone != nil && d.calledPhone.Account == d.phone.Account && !s.env.Params.PriceInside:
+		d.did, kinds = nil, kinds|KindFree
+	case d.did != nil && d.did.Account != "":
+		d.access = Access{}
+		s.setTarget(d, firstTarget(d.did, callee.Number))
+	case d.access.Free:
+		kinds |= KindFree
+	}
+	if d.did != nil || d.calledPhone != nil || d.access.Found {
+		kinds |= KindOnNet
+	}
+	d.setKinds(kinds)
 }
 
-// checkIngressRules applies the number rules of the mapping gateway.
-func (s *admission) checkIngressRules(d *decision, _ *StartCall) {
-	if d.flags&FlagEmergency != 0 {
+// checkDeviceRules applies the number rules of the mapping gateway or phone that dials.
+func (s *admission) checkDeviceRules(d *decision) {
+	if d.device == nil {
 		return
 	}
 	caller, callee := d.numbers.Caller.Received, d.numbers.Callee.Received
-	switch reason := s.checkGatewayNumbers(&d.ingress.Rules, d.timed, d, callee, true); {
+	switch reason := s.checkGatewayNumbers(&d.device.Rules, d.timed, d, callee, true); {
 	case reason == route.CallerForbidden:
-		d.refuse(core.CallerForbidden, "caller %q is blocked by gateway %q", caller, d.ingress.ID)
+		d.refuse(core.CallerForbidden, "caller %q is blocked by gateway %q", caller, d.ingress)
 	case reason == route.IdentityForbidden:
-		d.refuse(core.CallerForbidden, "gateway %q does not accept this call's caller identity (see accept_identity)", d.ingress.ID)
+		d.refuse(core.CallerForbidden, "gateway %q does not accept this call's caller identity (see accept_identity)", d.ingress)
 	case reason == route.CalleeForbidden:
-		d.refuse(core.CalleeForbidden, "callee %q%s is blocked by gateway %q", callee, d.ported, d.ingress.ID)
+		d.refuse(core.CalleeForbidden, "callee %q%s is blocked by gateway %q", callee, d.ported, d.ingress)
 	case reason == route.LengthForbidden:
 		d.refuse(core.BadNumber, "callee %q has %d digits, which is not an allowed length", callee, len(callee))
 	case reason != route.Usable:
-		d.refuse(core.CalleeForbidden, "callee %q%s is blocked by gateway %q: %s", callee, d.ported, d.ingress.ID, reason)
+		d.refuse(core.CalleeForbidden, "callee %q%s is blocked by gateway %q: %s", callee, d.ported, d.ingress, reason)
 	case caller != "" && !s.env.Params.CallerLengths.Allow(caller):
 		d.refuse(core.CallerForbidden, "caller %q has %d digits, which is not an allowed length", caller, len(caller))
 	}
@@ -137,16 +174,15 @@ func (s *admission) checkNumbers(r *directory.NumberRules, d *decision, callee s
 	switch n := &d.numbers; {
 	case !s.callerPermitted(r, d, dialled):
 		return route.CallerForbidden
-	case !d.numbers.CalleePermitted(r.AllowCallee, r.DenyCallee, dialled), !s.lists.Admits(r.CalleeWhite, &n.Callee),
-		s.lists.Bars(r.CalleeBlack, &n.Callee), d.flags&FlagWhite == 0 && s.lists.Bars(r.CalleeBlack, &n.Routing):
+	case !d.numbers.CalleePermitted(r.AllowCallee, r.DenyCallee, dialled), !s.lists.Admits(r.CalleeWhite, &n.Callee), s.barsCallee(r.CalleeBlack, d):
 		return route.CalleeForbidden
 	case !number.Lengths(r.Lengths).Allow(callee):
 		return route.LengthForbidden
 	case s.beyond(&r.Rights, d) != "", r.SameArea.Refuses(func() bool { same, _ := s.lists.SameArea(&d.numbers); return same }):
 		return route.AreaForbidden
-	case r.ToPhones.Refuses(func() bool { return s.directory.CalledPhone(d.callee) != nil }):
+	case r.ToPhones.Refuses(func() bool { return d.calledPhone != nil }):
 		return route.CalleeForbidden
-	case !d.identity.Grade().In(r.Identities):
+	case !d.grade.In(r.Identities):
 		return route.IdentityForbidden
 	case slices.ContainsFunc(r.DenyPairs, func(p directory.Pair) bool { return p.Matches(n) }):
 		return route.PairForbidden
@@ -169,7 +205,7 @@ func (s *admission) callerPermitted(r *directory.NumberRules, d *decision, diall
 // beyond checks a call's callee and routing number against the calling rights r. It returns the reason why the call is
 // forbidden, or "" if the call is allowed.
 func (s *admission) beyond(r *lists.Rights, d *decision) string {
-	if r.Reach == lists.ReachInternational && len(r.DenyTypes) == 0 || s.directory.CalledPhone(d.callee) != nil && !d.throughGateway() {
+	if !r.Restricts() || d.calledPhone != nil && d.did == nil {
 		return ""
 	}
 	return s.lists.Beyond(r, &d.numbers)
@@ -178,7 +214,10 @@ func (s *admission) beyond(r *lists.Rights, d *decision) string {
 // ingressTable returns the rate table with which the mapping gateway prices a call, or "" if the account's table
 // applies.
 func (s *admission) ingressTable(d *decision) string {
-	g, special := d.ingress, ""
+	g, special := d.device, ""
+	if g == nil {
+		return ""
+	}
 	if g.SameAreaRates != "" || g.UnknownAreaRates != "" {
 		if same, known := s.lists.SameArea(&d.numbers); same {
 			special = g.SameAreaRates
@@ -187,14 +226,4 @@ func (s *admission) ingressTable(d *decision) string {
 		}
 	}
 	return cmp.Or(special, g.RateTable)
-}
-
-// inside reports whether the call is a free call between two phones of the same account. Such calls are free unless
-// PHONE_CALLS_PRICED is set.
-func (s *admission) inside(d *decision) bool {
-	if d.phone == nil || s.env.Params.PriceInside || d.throughGateway() || d.access.Found {
-		return false
-	}
-	callee := s.directory.CalledPhone(d.callee)
-	return callee != nil && callee.Account == d.phone.Account
 }

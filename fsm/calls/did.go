@@ -2,14 +2,13 @@ package calls
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
-	"strings"
 
 	"tandem/fsm/core"
 	"tandem/fsm/dids"
 	"tandem/fsm/directory"
 	"tandem/fsm/ledger"
-	"tandem/fsm/number"
 	"tandem/fsm/rates"
 	"tandem/fsm/route"
 )
@@ -22,35 +21,48 @@ import (
 //   - A DID is forwarded to another number. The second call is an outgoing call of the DID's customer.
 //   - A DID with a fallback sends its call to a phone or menu. The second call is free.
 
-// findDID decides whether the callee is a DID. If a carrier has delivered the call, the DID's customer becomes the payer.
-func (s *admission) findDID(d *decision, b *StartCall) {
-	callee := d.numbers.Callee.Number
-	n := s.dids.Find(callee)
+// firstTarget returns the target of a DID. A DID without a target rings the phone that has the called number.
+func firstTarget(n *dids.DID, callee string) dids.Target {
+	return cmp.Or(n.Target, dids.Target{Phone: callee})
+}
+
+// setTarget records the phone or access number that the called DID leads to, if any.
+func (s *admission) setTarget(d *decision, t dids.Target) {
+	if !s.dids.Usable(d.did.Account, t) {
+		t = dids.Target{}
+	}
+	d.calledPhone, d.numbers.Callee.Phone = s.directory.FindPhone(t.Phone), cmp.Or(t.Phone, t.Menu)
+}
+
+// findPayerOfDID makes the DID's customer the payer if a carrier has delivered the call. It rejects a call that the DID
+// or its customer cannot take.
+func (s *admission) findPayerOfDID(d *decision) {
+	n, callee, customer := d.did, d.numbers.Callee.Number, d.account.Type == ledger.Client
 	switch {
-	case n == nil && d.account.Type == ledger.Client:
-	case d.account.Type == ledger.Client && (d.flags&FlagEmergency != 0 || d.throughGateway() || s.inside(d)):
-	case n == nil || d.flags&FlagEmergency != 0:
-		d.refuse(core.Unallocated, "%q is not a DID, and the carrier's gateway %q can call only DIDs", callee, d.ingress.ID)
+	case n == nil && customer, d.is(KindDelivery | KindReplace):
+	case n == nil:
+		d.refuse(core.Unallocated, "%q is not a DID, and the carrier's gateway %q can call only DIDs", callee, d.ingress)
 	case n.Account == "":
-		if d.account.Type != ledger.Client || d.dialledDID || d.numbers.Callee.Phone == "" && !d.access.Found {
+		if d.did = nil; !customer || d.calledPhone == nil && !d.access.Found {
 			d.refuse(core.Unallocated, "DID %s is not assigned to a customer", callee)
 		}
-	case d.dialledDID || d.dial == nil && !d.redirected && (d.ingress.DeliversDIDs || b.Over != ""):
-		d.did, d.callee, d.account, d.access = n, callee, s.ledger.FindAccount(n.Account), Access{}
-		d.numbers.Callee.Steering = ""
+	case d.is(KindTrunk) && (d.device.DeliversDIDs || d.start.Over != ""):
+		d.setKinds(d.kinds&^KindTrunk | KindDID)
+		d.callee, d.numbers.Callee.Steering, d.account, d.entry = callee, "", s.ledger.FindAccount(n.Account), d.ingress
+		d.origin.Account, d.withheld = "", d.start.Identity.Private // we cannot vouch for an outside caller's number
 		d.port(Porting{})
+		s.run(d, []step{{RuleLocks, (*admission).checkLocks}, {0, (*admission).checkDID}})
+	case d.is(KindOnNetDID):
 		s.checkDID(d)
 	default:
-		d.toDID, d.access = true, Access{}
+		d.dialsDID = true
 		d.port(Porting{}) // a routing number must not change the price
 	}
 }
 
-// checkDID rejects an incoming call that the DID or its customer cannot take.
+// checkDID rejects an incoming call while the DID is suspended or busy.
 func (s *admission) checkDID(d *decision) {
 	switch n, debtor := d.did, s.dids.Debtor(d.did); {
-	case d.account.Locked || d.account.Overdue || d.account.Expired(s.env.Now):
-		d.refuse(core.Locked, "account %q is locked, has an overdue invoice or has expired", n.Account)
 	case debtor != "":
 		d.refuse(core.NoMoney, "DID %s is suspended until account %q has paid its arrears", d.callee, debtor)
 	case n.MaxCalls > 0 && s.calls.ix.dids[n.Number] >= int(n.MaxCalls):
@@ -60,33 +72,28 @@ func (s *admission) checkDID(d *decision) {
 
 // hideAccount changes the rejection of an incoming call, so that the caller learns nothing about the callee's account.
 func (d *decision) hideAccount() {
-	if d.did != nil && slices.Contains([]core.Code{core.NoMoney, core.DailySpend, core.Locked, core.Expired, core.NoRate}, d.code) {
+	if d.is(incoming) && slices.Contains([]core.Code{core.NoMoney, core.DailySpend, core.Locked, core.Expired, core.NoRate}, d.code) {
 		d.code = core.CalleeOffline
 	}
 }
 
 func (d *decision) didID() string {
-	if d.did == nil {
+	if !d.is(incoming) || d.did == nil {
 		return ""
 	}
 	return d.did.Number
 }
 
-// withheld reports whether the customer who pays for the call must not see the caller's number.
-func (d *decision) withheld(b *StartCall) bool {
-	return d.transfersWithheld || b.Identity.Private && (d.did != nil || b.Forwarded != core.CallID{})
-}
-
 // incomingPrice returns the price of a call to a DID in one of the DID's rate tables. Without a table, the call is free.
-func (s *domains) incomingPrice(table string, q rates.Query, at core.Time) (rates.Priced, bool) {
+func (s *domains) incomingPrice(table string, q rates.Sale, at core.Time) (rates.Priced, bool) {
 	if table == "" {
 		return rates.Priced{}, true
 	}
-	return s.rates.PriceAt(table, q, at)
+	return s.rates.Sell(table, q, at)
 }
 
 // sellingPrice returns what an account pays for a call. Subscriptions and free time apply only to outgoing calls.
-func (s *domains) sellingPrice(incoming bool, a *ledger.Account, table string, q rates.Query, at core.Time) (rates.Priced, bool) {
+func (s *domains) sellingPrice(incoming bool, a *ledger.Account, table string, q rates.Sale, at core.Time) (rates.Priced, bool) {
 	if incoming {
 		return s.incomingPrice(table, q, at)
 	}
@@ -96,19 +103,18 @@ func (s *domains) sellingPrice(incoming bool, a *ledger.Account, table string, q
 // routeDID makes the DID's target and its fallback the routes of an incoming call.
 func (s *admission) routeDID(d *decision) {
 	n, alone := d.did, d.did.Fallback == dids.Target{}
-	for i, t := range [...]dids.Target{n.Target, n.Fallback} {
+	for i, t := range [...]dids.Target{firstTarget(n, d.callee), n.Fallback} {
 		first := len(d.routes)
-		if i == 0 && t == (dids.Target{}) {
-			t.Phone = d.callee
-		}
 		switch {
-		case !s.dids.Usable(n.Account, t):
+		case d.code != core.OK || !s.dids.Usable(n.Account, t):
 		case t.Gateway != "":
 			s.routeToTrunk(d, s.directory.FindRoutingGateway(t.Gateway))
-		case alone && t.Forward == "":
-			s.routeLocally(d, t)
+		case t.Forward != "":
+			d.routes = append(d.routes, d.hop(KindForward, t.Forward))
+		case alone:
+			s.routeLocally(d)
 		default: // a phone rings all its contacts at once, so it cannot share a route plan with another target
-			d.routes = append(d.routes, d.hop(cmp.Or(t.Forward, t.Phone, t.Menu), t.Forward == ""))
+			d.routes = append(d.routes, d.hop(KindDelivery, cmp.Or(t.Phone, t.Menu)))
 		}
 		if i == 0 && !alone && len(d.routes) > first {
 			d.routes[0].Egress = d.routes[0].WithFallback(n.FallbackAfter)
@@ -117,34 +123,36 @@ func (s *admission) routeDID(d *decision) {
 	if len(d.routes) == 0 && d.code == core.OK {
 		d.refuse(core.CalleeOffline, "DID %s has no target that can take the call%s", d.callee, reasons(d.skipped))
 	}
-	if d.dialledDID || n.Supplier == "" { // the supplier earns only for the calls that arrive from outside
+	if d.is(KindOnNetDID) || n.Supplier == "" { // the supplier earns only for the calls that arrive from outside
 		return
 	}
-	cost, priced := s.incomingPrice(n.Cost.RateTable, d.query(""), s.env.Now)
+	cost, priced := s.incomingPrice(n.Cost.RateTable, d.resale(), s.env.Now)
 	for i := range d.routes {
 		if d.routes[i].Vendor = n.Supplier; priced {
 			d.routes[i].setCost(&cost)
+			d.routes[i].CostTax = s.cashier.taxRate(s.ledger.FindAccount(n.Supplier), d.destination())
 		}
 	}
 }
 
 // hop returns a route on which the switch calls itself on behalf of the dialled DID.
-func (d *decision) hop(callee string, local bool) Candidate {
-	return Candidate{Egress: directory.Hop(core.DIDPrefix + d.numbers.Callee.Number), Caller: d.caller, Callee: callee, Local: local}
+func (d *decision) hop(kind Kinds, callee string) Candidate {
+	n := d.numbers.Callee.Number
+	return Candidate{Egress: directory.Hop(core.DIDLabel(n)), Caller: d.caller, Callee: callee, Hop: kind, DID: n}
 }
 
 // routeToTrunk adds a routing gateway to the routes of an incoming call, unless its limits or number rules forbid the
 // call. The gateway's own account is not paid.
 func (s *admission) routeToTrunk(d *decision, g *directory.RoutingGateway) {
 	w, out := s.routingFor(d), s.directory.OutletOf(g.ID)
-	why := w.unavailable(g, w.timeRule(g))
-	if why == route.Usable {
-		_, why = w.refuseNumbers(g, &out)
+	_, why := w.refuseNumbers(g, &out)
+	if why == route.CallerForbidden || why == route.IdentityForbidden || why == route.PairForbidden {
+		w.barred = cmp.Or(w.barred, core.Reject(core.CallerForbidden, fmt.Sprintf("caller %q is blocked by gateway %q", d.caller, g.ID)))
 	}
-	if w.barred.Code != core.OK { // a blocked caller must not reach the fallback either
+	if w.barred.Code != core.OK && len(d.routes) == 0 { // a blocked caller must not reach the fallback either
 		d.code, d.detail = w.barred.Code, w.barred.Detail
 	}
-	if why != route.Usable {
+	if why = cmp.Or(w.unavailable(g, w.timeRule(g)), why); why != route.Usable {
 		d.skipped = append(d.skipped, Skip{Gateway: g.ID, Reason: why.String()})
 		return
 	}
@@ -155,67 +163,58 @@ func (s *admission) routeToTrunk(d *decision, g *directory.RoutingGateway) {
 	d.routes = append(d.routes, k)
 }
 
-// routeLocally sends a call to a phone or an access number.
-func (s *admission) routeLocally(d *decision, t dids.Target) {
-	if t.Phone != "" {
-		s.findPhone(d, s.directory.FindPhone(t.Phone))
-	} else if s.findService(d); d.code == core.OK {
-		d.routes[0].Callee = t.Menu
+// routeLocally sends a call to the phone or access number that [admission.setTarget] has recorded.
+func (s *admission) routeLocally(d *decision) {
+	if d.calledPhone != nil {
+		s.findPhone(d, d.calledPhone)
+	} else {
+		s.findService(d, d.numbers.Callee.Phone)
 	}
 }
 
-// findHop starts the decision about the second call of a hop. c is the first call, and k is its hop.
-func (s *admission) findHop(d *decision, b *StartCall, c *Call, k *Candidate) {
-	dialled := strings.TrimPrefix(k.Gateway, core.DIDPrefix)
-	n := s.dids.Find(dialled)
+// requestDIDHop completes the request for the second call of a hop. c is the first call, and k is its hop.
+func (s *admission) requestDIDHop(d *decision, c *Call, k *Candidate) {
+	n := s.dids.Find(k.DID)
 	if n == nil || n.Account == "" || c.DID != "" && n.Account != c.Account {
-		d.refuse(core.Unallocated, "DID %s has been released", dialled)
+		d.refuse(core.Unallocated, "DID %s has been released", k.DID)
 		return
 	}
-	d.account, d.ingress = s.ledger.FindAccount(n.Account), &directory.MappingGateway{ID: k.Gateway, Account: n.Account}
-	s.follow(d, c)
-	d.caller, d.callee, d.rawCallee, d.forwarders = c.Caller, dialled, dialled, append([]string{}, c.Forwarders...)
-	if k.Local {
-		d.flags |= FlagUncounted // the first call has been counted
-		d.dialledDID = c.DID == ""
-	} else {
-		d.callee, d.rawCallee, d.forwarder, d.forwarders = k.Callee, k.Callee, dialled, append(d.forwarders, dialled)
+	d.setKinds(k.Hop)
+	d.account, d.ingress, d.rawCallee = s.ledger.FindAccount(n.Account), k.Gateway, k.DID
+	if k.Hop == KindForward {
+		d.rawCallee, d.forwarder, d.entry = k.Callee, k.DID, c.Entry
 	}
-	d.numbers.Caller, d.numbers.Callee = number.Received(d.caller), number.Received(d.callee)
-	d.numbers.Caller.Show(c.givenCaller())
-	d.addShownCallers(b)
-	if s.checkChain(d, c); !k.Local || d.dialledDID {
+	if d.setCallee(d.rawCallee); k.Hop != KindDelivery {
 		return
 	}
-	d.delivered, d.free, d.maxLength = true, true, c.MaxLength
-	for _, t := range [...]dids.Target{n.Target, n.Fallback} {
-		if d.code == core.OK && d.routes == nil && cmp.Or(t.Phone, t.Menu) == k.Callee && s.dids.Usable(n.Account, t) {
-			s.routeLocally(d, t)
+	for _, t := range [...]dids.Target{firstTarget(n, k.DID), n.Fallback} {
+		if cmp.Or(t.Phone, t.Menu) == k.Callee && s.dids.Usable(n.Account, t) {
+			d.did = n
+			d.setKinds(KindDelivery | KindOnNet)
+			s.setTarget(d, t)
+			return
 		}
 	}
-	if d.code == core.OK && d.routes == nil {
-		d.refuse(core.NoRoute, "the target of DID %s has been changed", dialled)
-	}
-	d.run(b, s.checkIdentity, s.findMoney)
+	d.refuse(core.NoRoute, "the target of DID %s has been changed", k.DID)
 }
 
 // repriceDID applies the current prices to an incoming call that has just been answered. It reports whether the price
 // of the customer or of a reseller has changed. If the DID has a new customer or supplier, the old prices stay.
-func (s *cashier) repriceDID(c *Call) (changed bool) {
+func (s *cashier) repriceDID(c *Call, sale rates.Sale) (changed bool) {
 	n := s.dids.Find(c.Callee)
 	if n == nil || n.Account != c.Account {
 		return false
 	}
-	if p, ok := s.incomingPrice(n.Cost.RateTable, c.query(c.Callee), c.Answered); ok && c.candidate().Vendor == n.Supplier {
+	if p, ok := s.incomingPrice(n.Cost.RateTable, sale, c.Answered); ok && c.candidate().Vendor == n.Supplier {
 		c.Candidates = slices.Clone(c.Candidates)
 		p.Rate = p.Rate.Since(c.Started.Sub(c.Answered))
 		c.candidate().setCost(&p)
 	}
-	if p, ok := s.incomingPrice(n.RateTable, c.query(c.Callee), c.Answered); ok {
+	if p, ok := s.incomingPrice(n.RateTable, sale, c.Answered); ok {
 		changed = !p.Rate.Equal(c.Rate)
-		c.Rate, c.RateTable, c.RateVer, c.RatePrefix, c.RatePeriod, c.Area = p.Rate, p.Table, p.Version, p.Prefix, p.Period, p.Area
+		c.setPrice(&p)
 	}
-	p, ok := s.incomingPrice(n.ResellerPrices().RateTable, c.query(c.Callee), c.Answered)
+	p, ok := s.incomingPrice(n.ResellerPrices().RateTable, sale, c.Answered)
 	for i, h := range c.Agents {
 		if ok && h.Pays() && !p.Rate.Equal(h.Rate) {
 			c.Agents, changed = slices.Clone(c.Agents), true
@@ -227,7 +226,7 @@ func (s *cashier) repriceDID(c *Call) (changed bool) {
 
 // ownIngress returns the call's mapping gateway or phone if it belongs to the paying customer, and otherwise "".
 func (c *Call) ownIngress() string {
-	if c.DID != "" || strings.HasPrefix(c.Ingress, core.DIDPrefix) {
+	if c.Kinds&(incoming|hops) != 0 && c.Phone == "" {
 		return ""
 	}
 	return c.Ingress

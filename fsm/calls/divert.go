@@ -2,7 +2,6 @@ package calls
 
 import (
 	"slices"
-	"strings"
 	"time"
 
 	"tandem/billing"
@@ -56,7 +55,7 @@ func (s *State) DivertCall(tx *core.Tx, b *DivertCall) Result {
 	if b.Why != "" {
 		return s.forwardLater(tx, c, b)
 	}
-	d := s.admission.diversion(c, b)
+	d := s.admission.decide(s.admission.requestRedirect(c, b))
 	if d.code != core.OK {
 		return refuse(d.code, d.detail)
 	}
@@ -92,71 +91,48 @@ func (b *DivertCall) Questions(s *State) []directory.Question {
 	if c == nil || b.Why != "" {
 		return nil
 	}
-	var d decision
-	r := s.admission.reader(s.env.Now)
-	r.beginDiversion(&d, c, b)
-	return r.questionsOf(&d)
+	return s.questions(s.env.Now, func(r *admission) *decision { return r.requestRedirect(c, b) })
 }
 
-// beginDiversion prepares to route a live call to a new number, charged to the same account. It changes no state.
-func (s *admission) beginDiversion(d *decision, c *Call, b *DivertCall) {
-	*d = decision{
-		call: c.ID, node: c.Owner, account: s.ledger.FindAccount(c.Account), ingress: s.directory.FindMappingGateway(c.Ingress),
-		rawCaller: c.RawCaller, rawCallee: b.Callee, caller: c.Caller, flags: c.Flags & FlagInbound, redirected: true,
-		identity: c.Identity.Value(), origin: directory.Origin{Profile: &c.Profile, Account: c.Account, Diverted: true},
-		shown: c.Rating.Shown,
+// requestRedirect builds the request to route a live call to a new number, charged to the same account.
+func (s *admission) requestRedirect(c *Call, b *DivertCall) *decision {
+	d := s.begin(nil, KindRedirect, &StartCall{Call: c.ID, Caller: c.RawCaller, Callee: b.Callee, Answers: b.Answers}, c.Owner)
+	if g, p := s.directory.Device(c.ownIngress()); g != nil {
+		s.setDevice(d, g, p)
 	}
-	if name, ok := strings.CutPrefix(c.Ingress, core.PhonePrefix); ok {
-		d.phone = s.directory.FindPhone(name)
-	}
-	if d.phone != nil {
-		d.ingress = d.phone.Ingress()
-	} else if c.ownIngress() == "" { // an originated call without a mapping gateway, or a call that a DID forwards
-		d.ingress = &directory.MappingGateway{Account: c.Account}
-	}
+	d.before, d.account, d.entry, d.flags = c, s.ledger.FindAccount(c.Account), c.Entry, c.Flags&FlagInbound
+	d.identity, d.shown = c.Identity.Value(), c.Rating.Shown
+	d.inheritCaller(c)
 	callee, err := number.Normalise(b.Callee)
 	if err == nil {
 		d.callee, err = callee.Whole(nil) // reject a local number, whose digits could be misread as a global number
 	}
-	switch {
-	case d.account == nil || d.ingress == nil:
+	switch d.setCallee(d.callee); {
+	case d.account == nil || d.device == nil && c.ownIngress() != "":
 		d.refuse(core.UnknownSource, "mapping gateway %q or its account has been deleted", c.Ingress)
-	case c.DID != "": // nobody would pay for the outgoing call
+	case c.Kinds&incoming != 0: // nobody would pay for the outgoing call
 		d.refuse(core.CalleeForbidden, "a call to a DID cannot be redirected to another number: forward the DID instead")
 	case err != nil || d.callee == "":
 		d.refuse(core.BadNumber, "callee %q is not a valid number", b.Callee)
-	default:
-		// The carrier that redirects the call supplies the new callee number. That number must not be rewritten by the
-		// mapping gateway's dial plans, so apply them only to the caller number.
-		d.numbers.Caller = number.Received(c.givenCaller())
-		s.rewrite(d, &d.numbers)
-		d.numbers.Caller.Rewrite(c.Caller)
-		d.numbers.Callee = number.Received(d.callee)
-		s.findPhones(d)
-		s.checkWhite(d)
+	}
+	return d
+}
+
+// keepDialledPrice gives a redirected call the prices of the number that the caller has dialled, because they limit what
+// a carrier may cost. It rejects the redirect if the new number costs more.
+func (s *admission) keepDialledPrice(d *decision) {
+	if c := d.before; c != nil {
+		if d.costsMore(c.Rate, c.Agents) {
+			d.refuse(core.CalleeForbidden, "the call cannot be forwarded to %q, because that number costs more than the dialled number %q", d.callee, c.Callee)
+		}
+		d.price.Rate, d.agents = c.Rate, slices.Clone(c.Agents)
 	}
 }
 
-// diversion decides whether a call may be redirected to another number, and over which gateways.
-func (s *admission) diversion(c *Call, b *DivertCall) *decision {
-	d := &s.decision
-	s.beginDiversion(d, c, b)
-	d.run(&StartCall{Answers: b.Answers}, s.applyLookups, s.checkIngressRules, s.findDID, s.checkBlacklist, s.checkDestination,
-		s.checkPrice, s.checkAgents, s.checkFraud)
-	if d.code == core.OK && d.access.Found { // the call may have no caller, and the caller has not chosen the service
-		d.refuse(core.NoRoute, "the call cannot be redirected to the access number %q", d.callee)
-	}
-	if d.code != core.OK {
-		return d
-	}
-	for _, length := range [...]time.Duration{time.Second, time.Minute, time.Hour} {
+// costsMore reports whether the payer or a reseller would pay more for the call than at the given rates.
+func (d *decision) costsMore(rate billing.Rate, agents []billing.Share) bool {
+	return slices.ContainsFunc([]time.Duration{time.Second, time.Minute, time.Hour}, func(length time.Duration) bool {
 		cheaper := func(next, now billing.Share) bool { return next.Rate.Cost(length) <= now.Rate.Cost(length) }
-		if d.price.Rate.Cost(length) > c.Rate.Cost(length) || !d.free && !slices.EqualFunc(d.agents, c.Agents, cheaper) {
-			d.refuse(core.CalleeForbidden, "the call cannot be forwarded to %q, because that number costs more than the dialled number %q", d.callee, c.Callee)
-			return d
-		}
-	}
-	d.price.Rate, d.agents = c.Rate, c.Agents // a gateway's allowed cost depends on what the caller actually pays
-	d.run(nil, s.findRoutes, s.checkSentFraud)
-	return d
+		return d.price.Rate.Cost(length) > rate.Cost(length) || !d.free && !slices.EqualFunc(d.agents, agents, cheaper)
+	})
 }

@@ -3,7 +3,6 @@ package calls
 import (
 	"cmp"
 	"fmt"
-	"strings"
 	"time"
 
 	"tandem/billing"
@@ -303,13 +302,13 @@ func (c *Call) cdr(e ending) CDR {
 	r := CDR{
 		Call: c.ID, Mode: c.billingMode(), Account: c.Account, Vendor: k.Vendor, Ingress: c.Ingress, Egress: k.Gateway,
 		Source: c.Source, CallerMedia: c.CallerMedia, CalleeMedia: c.CalleeMedia, SIPCallIDA: c.SIPCallID,
-		RawCaller: c.RawCaller, RawCallee: c.RawCallee, Caller: c.Caller, Callee: c.Callee,
+		RawCaller: c.RawCaller, RawCallee: c.RawCallee, Caller: c.Caller, Callee: c.Callee, Steering: c.Steering,
 		SentCaller: k.Caller, SentCallee: k.Callee, ProtocolA: directory.ProtocolOf(c.SourceVia), ProtocolB: directory.ProtocolOf(k.Via),
 		Started: c.Started, Ringing: c.Ringing, Answered: c.Answered, Ended: e.at,
 		EndedBy: e.by, Reason: e.reason, SIPStatus: e.status, Q850: e.q850, Codec: c.Codec, CallerCodec: c.CallerCodec,
 		MediaA: e.mediaA, MediaB: e.mediaB, TaxRate: c.TaxRate, Agents: c.Agents,
 		RateTable: c.RateTable, RateVersion: c.RateVer, RatePrefix: c.RatePrefix, Area: c.Area, Rate: c.Rate,
-		CostPrefix: k.CostPrefix, CostArea: k.CostArea, CostVersion: k.CostVer, CostRate: k.Cost,
+		CostPrefix: k.CostPrefix, CostArea: k.CostArea, CostVersion: k.CostVer, CostRate: k.Cost, CostTaxRate: k.CostTax,
 		RatePeriod: c.RatePeriod, CostPeriod: k.CostPeriod, Currency: c.Currency, Reserved: c.Reserved, Estimated: e.estimated,
 		Attempts: c.Attempts, Owners: c.Owners, Node: e.node, Ported: c.Ported, Detail: e.detail, Stored: cmp.Or(e.stored, c.Stored),
 		Identity: c.Identity.ForCDR(), DID: c.DID, Withheld: c.Withheld,
@@ -332,7 +331,13 @@ func (c *Call) billingMode() cdrs.BillingMode {
 	switch {
 	case c.Answered == 0:
 		return cdrs.ModeNone
-	case strings.HasPrefix(c.Ingress, core.PhonePrefix):
+	case c.Kinds&KindExternal != 0:
+		return cdrs.ModeExternal
+	case c.Kinds&KindCard != 0:
+		return cdrs.ModeCard
+	case c.Kinds&(KindBoundNumber|KindCallback) != 0:
+		return cdrs.ModeBound
+	case c.Phone != "":
 		return cdrs.ModePhone
 	}
 	return cdrs.ModeMapping

@@ -12,7 +12,7 @@ func (s *State) EndDeviceCalls(tx *core.Tx, phone string, device core.Addr, by c
 	s.live.Each(func(id core.CallID, c *Call) {
 		from := c.Ingress == phone && c.Source == device
 		to := c.State == CallAnswered && c.gateway() == phone && c.candidate().Flow.Peer == device
-		if (from || to) && c.Flags&FlagEmergency == 0 {
+		if (from || to) && !c.Emergency() {
 			ids = append(ids, id)
 		}
 	})

@@ -1,13 +1,11 @@
 package calls
 
 import (
-	"cmp"
 	"fmt"
 	"time"
 
 	"tandem/billing"
 	"tandem/cluster/wire"
-	"tandem/fsm/cdrs"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/fsm/ledger"
@@ -99,7 +97,7 @@ func (s *State) ChargeExternal(tx *core.Tx, cmd *core.Command, b *ChargeExternal
 		}
 	}
 	r := c.cdr(ending{at: c.Answered.Add(b.Duration), reason: core.EndNormal, node: cmd.Origin.Node})
-	r.Seq, r.Index, r.At, r.Mode = s.env.Head.CDRs+1, s.env.Index, s.env.Now, cdrs.ModeExternal
+	r.Seq, r.Index, r.At = s.env.Head.CDRs+1, s.env.Index, s.env.Now
 	s.cashier.reservePrepaid(tx, c, prepaid, c.Answered)
 	r.Prepaid = s.ledger.UseSeconds(tx, r.Ref(), c.Prepaid, prepaid)
 	s.cashier.roundPackageTime(tx, &r)
@@ -121,26 +119,27 @@ func (s *State) priceExternal(b *ChargeExternal) (*Call, Result) {
 		return nil, invalid("callee", "%v", err)
 	}
 	caller, _ := number.Normalise(b.Caller) // a caller that is not a valid number is anonymous
-	d := decision{account: a, caller: caller.Digits, callee: callee.Digits}
-	p, ok := s.ledger.SellingPrice(a, a.RateTable, d.query(""), b.Answered)
-	if s.admission.priceAgents(&d, b.Answered); !ok || d.code != core.OK {
-		return nil, invalid("callee", "%s", cmp.Or(d.detail, fmt.Sprintf("rate table %q has no rate for %q", a.RateTable, d.callee)))
+	d := s.admission.begin(nil, KindExternal, &StartCall{Caller: b.Caller, Callee: b.Callee}, "")
+	d.account, d.at, d.caller = a, b.Answered, caller.Digits
+	d.setCallee(callee.Digits)
+	d.routes = []Candidate{{Egress: &directory.Egress{Vendor: b.Vendor}, Caller: d.caller, Callee: d.callee}}
+	if s.admission.decide(d); d.code != core.OK {
+		return nil, invalid("callee", "%s", d.detail)
 	}
-	way := Candidate{Egress: &directory.Egress{Vendor: b.Vendor}, Caller: caller.Digits, Callee: d.callee}
 	if b.Vendor != "" {
 		v, _ := s.ledger.Account(b.Vendor)
-		cost, ok := s.rates.PriceAt(v.RateTable, d.query(""), b.Answered)
+		cost, ok := s.rates.PriceAt(v.RateTable, d.query(), b.Answered)
 		if !ok || v.Type != ledger.Vendor {
 			return nil, invalid("vendor", "%q is not a carrier, or has no rate for %q", b.Vendor, d.callee)
 		}
-		way.setCost(&cost)
+		d.routes[0].setCost(&cost)
+		d.routes[0].CostTax = s.cashier.taxRate(&v, d.destination())
 	}
-	return &Call{
-		Account: a.ID, Currency: a.Currency, SIPCallID: b.Reference, Candidates: []Candidate{way},
-		Caller: caller.Digits, Callee: d.callee, RawCaller: b.Caller, RawCallee: b.Callee,
-		Rate: p.Rate, RateTable: p.Table, RateVer: p.Version, RatePrefix: p.Prefix, RatePeriod: p.Period, Area: p.Area,
-		Started: b.Answered, Answered: b.Answered, Granted: b.Duration, TaxRate: s.cashier.taxRate(a, d.callee), Agents: d.agents,
-	}, Result{}
+	c := d.prospect()
+	c.setPrice(&d.price)
+	c.SIPCallID, c.RawCaller, c.RawCallee = b.Reference, b.Caller, b.Callee
+	c.Started, c.Answered, c.Granted = b.Answered, b.Answered, b.Duration
+	return &c, Result{}
 }
 
 // coverExternal prices a call made on another switch. It sets the amounts that the customer and each reseller must pay,

@@ -1,7 +1,6 @@
 package calls
 
 import (
-	"cmp"
 	"iter"
 	"slices"
 	"strings"
@@ -9,7 +8,6 @@ import (
 
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
-	"tandem/fsm/number"
 )
 
 // A forwarded call consists of two calls (RULES.md, Phone services). For each forwarding target, the original call
@@ -50,7 +48,7 @@ func forwardings(targets iter.Seq2[string, *directory.Egress], caller string) (a
 // targets have already been rung in parallel and none answered, it adds voicemail instead.
 func (s *State) forwardLater(tx *core.Tx, c *Call, b *DivertCall) Result {
 	first, last := len(c.Candidates), c.Candidates[len(c.Candidates)-1]
-	p := s.directory.FindPhone(strings.TrimPrefix(last.Gateway, core.PhonePrefix))
+	p := s.directory.FindPhone(core.PhoneOf(last.Gateway))
 	if p == nil || last.Contact == "" && !last.Forwards {
 		return refuse(core.Conflict, "the call cannot be forwarded, because it is not ringing at a registered phone")
 	}
@@ -118,60 +116,56 @@ func (s *State) claimCaller(c *Call) bool {
 	return true
 }
 
-// findForwarder finds the phone that forwarded a call. Forwarding starts a second call, whose payer and numbers are
-// taken from the record of the original call, not from the INVITE.
-func (s *admission) findForwarder(d *decision, b *StartCall) {
-	c := s.calls.live.Get(b.Forwarded)
-	first := s.calls.original(c)
-	if first != nil && c.State != CallAnswered && int(b.Target) < len(c.Candidates) && c.Candidates[b.Target].Forward != "" {
-		if k := &c.Candidates[b.Target]; strings.HasPrefix(k.Gateway, core.DIDPrefix) {
-			s.findHop(d, b, c, k)
-			return
-		}
-		d.phone = s.directory.FindPhone(strings.TrimPrefix(c.Candidates[b.Target].Gateway, core.PhonePrefix))
+// requestHop builds the request for an INVITE that the switch has sent to itself. The payer and the numbers come from the
+// record of the waiting call, and not from the INVITE.
+func (s *admission) requestHop(tx *core.Tx, b *StartCall, node core.NodeID) *decision {
+	d, c := s.begin(tx, KindForward, b, node), s.calls.live.Get(b.Forwarded)
+	if s.calls.original(c) == nil || c.State == CallAnswered || int(b.Target) >= len(c.Candidates) || c.Candidates[b.Target].Forward == "" {
+		d.refuse(core.NoRoute, "the forwarded call has ended")
+		return d
 	}
-	if d.phone == nil {
-		d.refuse(core.NoRoute, "the forwarded call has ended, or its phone has been deleted")
-		return
+	k := &c.Candidates[b.Target]
+	d.waiting, d.rawCaller, d.withheld, d.forwarders = c, c.RawCaller, b.Identity.Private || c.Withheld, c.Forwarders
+	if k.Hop != 0 {
+		s.requestDIDHop(d, c, k)
+	} else {
+		s.requestForwarding(d, k)
 	}
-	p, target := d.phone, c.Candidates[b.Target].Callee
-	d.account, d.ingress, d.rawCallee, d.forwarder = s.ledger.FindAccount(p.Account), p.Ingress(), target, p.Number
-	s.follow(d, c)
-	callee, err := number.Normalise(target)
-	if d.voicemail = target == directory.Voicemail && len(p.VoicemailTo) > 0; d.voicemail {
-		d.caller, d.callee, d.free, d.flags = c.Caller, p.Number, true, FlagUncounted
-		d.forwarders, d.maxLength = []string{p.Number}, longestVoicemailCall
-		d.routes = []Candidate{{Egress: &directory.Egress{Media: directory.MediaMustOn}, Service: ServiceVoicemail, Greeting: p.Greeting}}
-		s.findMoney(d, b)
-		return
+	if d.forwarder != "" {
+		d.forwarders = append(slices.Clip(c.Forwarders), d.forwarder)
 	}
-	if together := c.Candidates[b.Target].Together; together {
+	d.profile = new(directory.ForwardingProfile(c.Profile.NoTranscoding))
+	d.identity.Verdict, d.identity.Forwardable = c.Identity.Value().Verdict, c.Identity.Value().Forwardable
+	d.inheritCaller(c)
+	d.addShownCallers()
+	if k.Together || c.Flags&FlagParallel != 0 {
 		d.flags |= FlagParallel | c.Flags&FlagUncounted
-		if b.Target > 0 && c.Candidates[b.Target-1].Together { // the blacklist counts only one attempt
-			d.flags |= FlagUncounted
-		}
 	}
-	d.callee, d.forwarders = callee.Digits, append(slices.Clip(c.Forwarders), p.Number)
-	err = cmp.Or(err, s.complete(d, number.Number{}, callee))
-	d.caller = c.Caller
-	d.numbers.Caller, d.numbers.Callee = number.Received(d.caller), number.Received(d.callee)
-	d.numbers.Caller.Show(c.givenCaller())
-	d.addShownCallers(b)
-	if err != nil || d.callee == "" {
-		d.refuse(core.BadNumber, "forwarding target %q is not a valid number", target)
-		return
+	if k.Together && b.Target > 0 && c.Candidates[b.Target-1].Together { // the blacklist counts only one attempt
+		d.flags |= FlagUncounted
 	}
-	s.checkChain(d, c)
+	if d.code == core.OK && !d.is(KindVoicemail) {
+		s.checkChain(d, c)
+	}
+	return d
 }
 
-// follow prepares the decision about a call that the switch has sent to itself on behalf of the call c.
-func (s *admission) follow(d *decision, c *Call) {
-	d.ingress.Profile, d.ingress.Media = directory.ForwardingProfile(c.Profile.NoTranscoding), directory.MediaMustOn
-	d.ingress.Source, d.ingress.NAT = 0, false
-	d.dial, d.rawCaller, d.attended = &Dial{}, c.RawCaller, s.calls.original(c).Controlled().Vacant == 0
-	if c.Flags&FlagParallel != 0 {
-		d.flags |= FlagParallel | c.Flags&FlagUncounted
+// requestForwarding completes the request for a call that a phone forwards to the target k.
+func (s *admission) requestForwarding(d *decision, k *Candidate) {
+	g, p := s.directory.Device(k.Gateway)
+	if p == nil {
+		d.refuse(core.NoRoute, "the forwarding phone has been deleted")
+		return
 	}
+	s.setDevice(d, g, p)
+	if d.rawCallee, d.profile = k.Callee, noProfile; k.Callee == directory.Voicemail && len(p.VoicemailTo) > 0 {
+		d.setKinds(KindVoicemail | KindOnNet)
+		d.setCallee(p.Number)
+		d.forwarders = []string{p.Number}
+		return
+	}
+	d.forwarder = p.Number
+	s.readNumbers(d)
 }
 
 // checkChain rejects a call that follows the call c if the chain of forwardings has a loop or is too long.
@@ -186,19 +180,19 @@ func (s *admission) checkChain(d *decision, c *Call) {
 
 // checkForwarding rejects a forwarded call that loops back to us through a carrier repeatedly. It also rejects
 // forwarding to an emergency number, because emergency calls bypass all checks.
-func (s *admission) checkForwarding(d *decision, _ *StartCall) {
-	if len(d.forwarders) == 0 || d.dialledDID {
+func (s *admission) checkForwarding(d *decision) {
+	if !d.is(KindForward) {
 		return
 	}
 	same, all := 0, 0
 	for id := range s.calls.ix.waiting[loopKey(d.callee)] {
-		if c := s.calls.live.Get(id); len(c.Forwarders) > 0 && c.Ingress == d.ingress.ID {
+		if c := s.calls.live.Get(id); len(c.Forwarders) > 0 && c.Ingress == d.ingress {
 			if all++; loopKey(c.Caller) == loopKey(d.caller) {
 				same++
 			}
 		}
 	}
-	if d.flags&FlagEmergency != 0 {
+	if d.is(KindEmergency) {
 		d.refuse(core.CalleeForbidden, "calls cannot be forwarded to the emergency number %q", d.callee)
 	} else if same >= maxSameForwards || all >= maxRingingForwards {
 		d.refuse(core.Looping, "forwarding loop: %s is already forwarding %d unanswered calls to %q", d.forwarder, all, d.callee)

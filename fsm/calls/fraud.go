@@ -13,12 +13,9 @@ func (s *State) RecountCallers(tx *core.Tx) {
 	s.live.Each(func(_ core.CallID, c *Call) { s.watchStart(tx, c) })
 }
 
-// uncounted holds the call flags that exempt a call from the dynamic blacklist's per-caller counters.
-const uncounted = FlagEmergency | FlagUncounted
-
 // watchStart counts a live call towards its caller's limit of concurrent calls.
 func (s *State) watchStart(tx *core.Tx, c *Call) {
-	if c.Flags&uncounted == 0 {
+	if c.Flags&FlagUncounted == 0 {
 		s.fraud.CountLive(tx, c.Account, c.attempt("").Caller)
 	}
 }
@@ -27,14 +24,13 @@ func (s *State) watchStart(tx *core.Tx, c *Call) {
 // whether the callee answered or let the call ring out. The signature of a call that never reached the callee may be
 // used again.
 func (s *State) watchEnd(tx *core.Tx, c *Call, e ending) {
-	if c.Flags&uncounted == 0 {
+	if c.Flags&FlagUncounted == 0 {
 		s.fraud.UncountLive(tx, c.Account, c.attempt("").Caller)
 	}
 	if c.Ringing == 0 && c.Answered == 0 && e.reason != core.EndBusy && e.reason != core.EndRejected {
 		s.stir.Release(tx, c.Identity)
 	}
-	overtaken := c.Flags&FlagParallel != 0 && e.reason == core.EndCanceled // another target may have answered first
-	if c.Flags&(FlagEmergency|FlagWhite) == 0 && (c.Answered != 0 || RangOut(c.Ringing, e.reason) && !overtaken) {
+	if c.Flags&FlagWhite == 0 && c.Kinds.Applies(RuleCountNoAnswer) && (c.Answered != 0 || RangOut(c.Ringing, e.reason)) {
 		s.fraud.CountAnswer(tx, c.attempt(e.node), c.gateway(), c.Answered != 0)
 	}
 }
@@ -61,7 +57,7 @@ func (s *State) recordScreening(tx *core.Tx, d *decision) {
 	case core.FraudSuspected:
 		s.fraud.CountRejected(tx, d.fraud.Account, d.fraud.RefusedBy)
 	case core.BadNumber, core.CallerForbidden, core.CalleeForbidden, core.NoRate:
-		if d.did == nil { // callers must not be able to lock the account of the callee
+		if d.applies(RuleCountInvalid) {
 			s.fraud.CountInvalid(tx, d.attempt())
 		}
 	}
@@ -75,7 +71,7 @@ func (s *State) enforce(tx *core.Tx, b fraud.Breach, by fraud.Attempt) {
 		covered = slices.DeleteFunc(s.ix.paidBy.Sorted(b.Account), func(id core.CallID) bool {
 			c := s.live.Get(id)
 			counted := slices.Contains(c.FraudRules, r.ID)
-			return c.Flags&FlagEmergency != 0 || counted && b.Capped || !counted && r.Action == fraud.Block
+			return c.Emergency() || counted && b.Capped || !counted && r.Action == fraud.Block
 		})
 	}
 	if !s.fraud.OpenIncident(tx, b, by, len(covered)) {
@@ -110,12 +106,13 @@ func (s *State) Watches(r *fraud.FraudRule, c *CDR) (accounts []string) {
 	if c.Egress == "" && !c.StoppedAsFraud() || c.Amends != 0 {
 		return nil
 	}
-	f, routing := number.Received(c.Callee), number.Received(c.Ported.Routing)
+	f, routing := number.Received(c.Destination().Callee()), number.Received(c.Destination().Routed())
 	if c.SentCallee != "" {
 		f.Send(c.SentCallee, "")
 	}
 	a := fraud.Attempt{Callee: f.Number, Forms: s.admission.watchedForms(&f), Identity: c.Identity.Value().Grade()}
-	if len(a.Forms) > 0 {
+	a.OnNet = s.dids.Find(f.Received) != nil || s.directory.CalledPhone(f.Received) != nil
+	if len(a.Forms) > 0 && c.Ported.Routing != "" {
 		a.Forms = slices.AppendSeq(a.Forms, routing.All())
 	}
 	return slices.DeleteFunc(payersOf(c.Account, c.Agents), func(payer string) bool {

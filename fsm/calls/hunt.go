@@ -80,7 +80,7 @@ func (s *State) hunting(id core.CallID, epoch core.Epoch, candidate uint8) (*Cal
 // because another call may have taken the number that was picked during routing.
 func (s *State) roomAt(c *Call, next uint8) ([]Candidate, route.Reason) {
 	g := s.directory.FindRoutingGateway(c.Candidates[next].Gateway)
-	if g == nil || c.Flags&FlagEmergency != 0 {
+	if g == nil || !c.Kinds.Applies(RuleCarrierPolicy) {
 		return c.Candidates, route.Usable
 	}
 	limit := s.directory.LimitReached(g, s.directory.TimeRule(g.TimeRules), s.directory.FindRoutingGateway(c.gateway()))

@@ -35,6 +35,12 @@ func (x *indexes) add(c *Call) {
 		}
 	}
 	x.watch(c, +1)
+	if c.Emergency() {
+		x.emergencyFrom[EmergencySource{c.Account, c.Ingress}]++
+		for payer := range c.payers {
+			x.emergencyOf[payer]++
+		}
+	}
 	if c.LastGrant {
 		x.lastGrants[c.Account]++
 	}
@@ -60,6 +66,12 @@ func (x *indexes) remove(c *Call) {
 		}
 	}
 	x.watch(c, -1)
+	if c.Emergency() {
+		decrement(x.emergencyFrom, EmergencySource{c.Account, c.Ingress})
+		for payer := range c.payers {
+			decrement(x.emergencyOf, payer)
+		}
+	}
 	if c.LastGrant {
 		decrement(x.lastGrants, c.Account)
 	}

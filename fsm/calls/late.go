@@ -67,7 +67,7 @@ func (s *cashier) prolong(tx *core.Tx, r *CDR, e estimate) (granted time.Duratio
 		}
 	}
 	if covered, _ := cover.Split(talk); ok && covered > cdrs.Total(r.Prepaid) {
-		r.Prepaid, ok = s.ledger.UseMoreSeconds(tx, r.Ref(), r.Ported.Routed(r.Callee), r.Prepaid, covered-cdrs.Total(r.Prepaid))
+		r.Prepaid, ok = s.ledger.UseMoreSeconds(tx, r.Ref(), r.Destination(), r.Prepaid, covered-cdrs.Total(r.Prepaid))
 	}
 	return e.Granted, ok
 }

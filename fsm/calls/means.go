@@ -1,7 +1,6 @@
 package calls
 
 import (
-	"strings"
 	"time"
 
 	"tandem/billing"
@@ -21,11 +20,10 @@ type cashier struct {
 // the call comes from a phone with a monthly maximum. Existing reservations are deducted, so that concurrent calls
 // cannot exceed the maximum together.
 func (s *cashier) leftOfMonth(c *Call) (left billing.Amount, limited bool) {
-	number, isPhone := strings.CutPrefix(c.Ingress, core.PhonePrefix)
-	if !isPhone {
+	if c.Phone == "" {
 		return 0, false
 	}
-	p := s.directory.FindPhone(number)
+	p := s.directory.FindPhone(c.Phone)
 	if p == nil || p.MonthlyMax == 0 {
 		return 0, false
 	}
@@ -41,7 +39,7 @@ type phoneReservations map[[2]string]billing.Amount
 
 // add adds an amount, which may be negative, if the call comes from a phone.
 func (r phoneReservations) add(c *Call, amount billing.Amount) {
-	if k := [2]string{c.Account, c.Ingress}; strings.HasPrefix(c.Ingress, core.PhonePrefix) {
+	if k := [2]string{c.Account, c.Ingress}; c.Phone != "" {
 		if r[k] += amount; r[k] == 0 {
 			delete(r, k)
 		}
@@ -66,8 +64,8 @@ func (s *cashier) means(a *ledger.Account, c *Call, at core.Time) billing.Means 
 	if left, limited := s.leftOfMonth(c); limited && (!m.Limited || left < m.Money) {
 		m.Money, m.Limited = left, true
 	}
-	if c.DID == "" { // packages pay only for outgoing calls
-		m.Seconds = s.ledger.AvailableSeconds(a.ID, c.Ported.Routed(c.Callee), at)
+	if c.Kinds.Applies(RulePackages) {
+		m.Seconds = s.ledger.AvailableSeconds(a.ID, c.Destination(), at)
 	}
 	return m
 }
@@ -81,11 +79,14 @@ func (c *Call) Cover() billing.Cover { return billing.Cover{Prepaid: c.prepaid()
 // reservePrepaid tops up the time that a call has reserved from the account's prepaid packages to the given total.
 func (s *cashier) reservePrepaid(tx *core.Tx, c *Call, quota time.Duration, at core.Time) {
 	if wanted := quota - c.prepaid(); wanted > 0 {
-		c.Prepaid = s.ledger.ReserveSeconds(tx, c.Account, c.Ported.Routed(c.Callee), at, c.Prepaid, wanted)
+		c.Prepaid = s.ledger.ReserveSeconds(tx, c.Account, c.Destination(), at, c.Prepaid, wanted)
 	}
 }
 
-// taxRate returns the tax that an account pays on a call to a number.
-func (s *cashier) taxRate(a *ledger.Account, callee string) billing.Percent {
-	return billing.TaxRate(a.Taxes, number.Bare(callee), len(a.Taxes) > 0 && s.directory.FindPhone(callee) != nil)
+// taxRate returns the tax that an account pays on a call to a destination.
+func (s *cashier) taxRate(a *ledger.Account, to number.Destination) billing.Percent {
+	if a == nil || len(a.Taxes) == 0 {
+		return 0
+	}
+	return billing.TaxRate(a.Taxes, to.International(), s.directory.CalledPhone(to.Callee()) != nil)
 }

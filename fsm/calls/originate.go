@@ -7,6 +7,7 @@ import (
 
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
+	"tandem/fsm/ledger"
 	"tandem/fsm/members"
 	"tandem/fsm/sounds"
 )
@@ -29,82 +30,109 @@ func (b *Originate) apply(tx *core.Tx, s *State, by core.NodeID) Result {
 		return refuse(core.Conflict, "no node can place the call: all nodes with a service address are down or draining")
 	}
 	first, second := b.dials()
+	first.at, second.at = *a, *a
 	control := Control{Playback: playback}
 	if second.Callee != "" {
-		control.Next = *second
+		control.Next = second.Dial
 		if playback.HangUp {
 			return invalid("play", "hang_up cannot be used in a callback, because the call must continue after the sound")
 		}
 		// A callback consists of two calls. Check the second call before dialling the first, so that the first party is
 		// not called and charged for a callback that cannot succeed.
-		if d, _ := s.admission.decideDial(nil, second, a); d.code != core.OK {
+		if d := s.admission.decide(s.admission.requestDial(nil, second)); d.code != core.OK {
 			return refuse(d.code, core.ClipDetail("second call: "+d.detail))
 		}
 	}
-	return s.dial(tx, first, a, control)
+	return s.dial(tx, first, control)
 }
 
 // dials returns the two calls of a callback. Each call takes its missing fields, such as the caller, from the other.
-func (b *Originate) dials() (first, second *Dial) {
-	return b.First.following("", "", b.Second.Callee), b.Second.following(b.First.Account, b.First.Ingress, b.First.Callee)
+func (b *Originate) dials() (first, second *dialOrder) {
+	return &dialOrder{Dial: b.First.following("", "", b.Second.Callee), kind: KindOriginate},
+		&dialOrder{Dial: b.Second.following(b.First.Account, b.First.Ingress, b.First.Callee), kind: KindOriginate}
 }
 
 // Questions returns the lookup server queries, one list for each of the two calls that Originate places.
 func (b *Originate) Questions(s *State, at core.Time) (first, second []directory.Question) {
 	one, two := b.dials()
-	return s.admission.dialQuestions(one, at), s.admission.dialQuestions(two, at)
+	return s.dialQuestions(one, at), s.dialQuestions(two, at)
 }
 
-func (s *admission) dialQuestions(to *Dial, at core.Time) []directory.Question {
-	return s.questions(s.startOf(to), to, at)
+func (s *State) dialQuestions(o *dialOrder, at core.Time) []directory.Question {
+	return s.questions(at, func(r *admission) *decision { return r.requestDial(nil, o) })
 }
 
 // following returns a copy of d with defaults filled in. If d names no account, the given account and mapping gateway
 // (ingress) are the defaults. If d has no caller number, the given number is used.
-func (d Dial) following(account, ingress, number string) *Dial {
+func (d Dial) following(account, ingress, number string) Dial {
 	if d.Account == "" {
 		d.Account, d.Ingress = account, cmp.Or(d.Ingress, ingress)
 	}
 	d.Caller = cmp.Or(d.Caller, number)
-	return &d
+	return d
 }
 
-// dial starts a call that has no caller's leg. The node that owns the given service address serves the call. The call
-// passes the same checks as an incoming INVITE.
-func (s *State) dial(tx *core.Tx, to *Dial, from *members.Address, control Control) Result {
-	d, start := s.admission.decideDial(tx, to, from)
+// dialOrder asks for a call that has no caller's leg.
+type dialOrder struct {
+	Dial
+	kind  Kinds
+	call  core.CallID     // zero if the call is only quoted
+	at    members.Address // the service address whose owner serves the call
+	entry string          // see Call.Entry
+	peer  *Call           // the call whose party is connected to the new call; nil: none
+}
+
+// dial starts the call of an order.
+func (s *State) dial(tx *core.Tx, o *dialOrder, control Control) Result {
+	o.call = s.newCallID()
+	d := s.admission.decide(s.admission.requestDial(tx, o))
 	if d.code == core.NotFound { // an invalid API request, so it is not recorded as a call attempt
 		return refuse(d.code, d.detail)
 	}
-	peer := s.live.Get(control.Peer)
-	d.transfersWithheld = peer != nil && peer.Withheld
-	r := s.carryOut(tx, &core.Command{Origin: core.Origin{Node: from.Owner, Incarnation: from.Incarnation}}, start, d)
-	if r.Code != core.OK {
+	if r := s.carryOut(tx, &core.Command{Origin: core.Origin{Node: o.at.Owner, Incarnation: o.at.Incarnation}}, d); r.Code != core.OK {
 		return r
 	}
-	c := s.live.Edit(start.Call)
-	// The switch places this call itself, so the media relay must send and receive RTP in place of a caller.
-	c.MediaMode, c.Profile = directory.MediaMustOn, directory.Profile{}
 	control.Vacant = LegA
-	s.control(tx, c.ID, func(k *Control) { *k = control })
-	return Result{Call: start.Call}
+	s.control(tx, o.call, func(k *Control) { *k = control })
+	return Result{Call: o.call}
 }
 
-// startOf converts a request to originate a call (Dial) into a StartCall command. If the request names a mapping
-// gateway with a tech prefix, the prefix is added to the callee's number, as in an INVITE from that gateway.
-func (s *admission) startOf(to *Dial) *StartCall {
-	start := &StartCall{Caller: to.Caller, Callee: to.Callee, Answers: to.Answers}
-	if g := s.directory.FindMappingGateway(to.Ingress); g != nil && g.TechPrefix != "" {
-		start.Callee = g.TechPrefix + strings.TrimPrefix(to.Callee, "+")
+// requestDial builds the request for an order. It rejects the call with NotFound if the account, the device or the
+// routing gateway does not exist.
+func (s *admission) requestDial(tx *core.Tx, o *dialOrder) *decision {
+	start := &StartCall{Call: o.call, ServiceAddr: o.at.IP, Caller: o.Caller, Callee: o.Callee, Answers: o.Answers}
+	g, phone := s.directory.Device(o.Ingress)
+	if g != nil && g.TechPrefix != "" { // as in an INVITE from that gateway
+		start.Callee = g.TechPrefix + strings.TrimPrefix(o.Callee, "+")
 	}
-	return start
-}
-
-func (s *admission) decideDial(tx *core.Tx, to *Dial, from *members.Address) (*decision, *StartCall) {
-	start := s.startOf(to)
-	start.Call, start.ServiceAddr = s.calls.newCallID(), from.IP
-	s.decision = decision{call: start.Call, node: from.Owner, tx: tx, dial: to}
-	return s.runDecision(start), start
+	d, a := s.begin(tx, o.kind, start, o.at.Owner), s.ledger.FindAccount(o.Account)
+	if d.gateway = s.directory.FindRoutingGateway(o.Gateway); d.gateway != nil {
+		d.setKinds(KindTest)
+	}
+	switch {
+	case a == nil || a.Type == ledger.Vendor:
+		d.refuse(core.NotFound, "customer account %q not found", o.Account)
+	case o.Ingress != "" && (g == nil || g.Account != o.Account):
+		d.refuse(core.NotFound, "account %q has no mapping gateway %q", o.Account, o.Ingress)
+	case o.Gateway != "" && d.gateway == nil:
+		d.refuse(core.NotFound, "routing gateway %q not found", o.Gateway)
+	case g != nil:
+		s.setDevice(d, g, phone)
+	default:
+		d.account, d.entry, d.origin = a, o.entry, directory.Origin{Account: a.ID}
+	}
+	s.readNumbers(d)
+	switch c := o.peer; {
+	case c == nil:
+		return d
+	case d.is(fromMenu) && c.Controlled().Vacant == LegB:
+		d.inheritCaller(c)
+		d.waiting = c
+	case d.caller == c.givenCaller() || d.caller == c.Caller:
+		d.origin, d.grade = c.Origin, c.Identity.Value().Grade()
+	}
+	d.withheld = o.peer.Withheld
+	return d
 }
 
 // newCallID returns an unused call ID that is derived deterministically from the position in the log.
@@ -119,10 +147,6 @@ func (s *State) newCallID() core.CallID {
 		}
 	}
 }
-
-// throughGateway reports whether the call was originated with a specific routing gateway. Such a call leaves through
-// that gateway even if the callee is a phone of this switch.
-func (d *decision) throughGateway() bool { return d.dial != nil && d.dial.Gateway != "" }
 
 func (b *Play) apply(tx *core.Tx, s *State, _ core.NodeID) Result {
 	c, r := s.answeredCall(b.Call)

@@ -45,7 +45,7 @@ func (w *routing) quoteOne(g *directory.RoutingGateway) *quote {
 		return q
 	}
 	q := &quote{vendor: w.s.ledger.FindAccount(g.Account)}
-	w.lookUp(q, w.d.query(""))
+	w.lookUp(q, w.d.query())
 	return q
 }
 
@@ -80,7 +80,7 @@ func (w *routing) translatedQuote(g *directory.RoutingGateway) *quote {
 		}
 	}
 	if steering != "" { // the rate table may list the number only with its steering prefix
-		if q := quoteOf(routed); q.cost.Unknown != route.NoClearingRate {
+		if q := quoteOf(routed); q.cost.Unknown != route.NoClearingRate || q.price.Locked {
 			return q
 		}
 	}
@@ -102,7 +102,7 @@ func (w *routing) lookUpQuotes(gateways []route.Ref) {
 			continue
 		}
 		if q.serial = serial; !w.locate(q, g) {
-			w.lookUp(q, w.d.query(""))
+			w.lookUp(q, w.d.query())
 		} else if batch = append(batch, q); len(batch) == rates.MaxSearches {
 			w.lookUpAll(batch)
 			batch = batch[:0]
@@ -145,7 +145,7 @@ func (w *routing) lookUpAll(quotes []*quote) {
 	for i, q := range quotes {
 		searches[i], prices[i] = &q.search, &q.price
 	}
-	w.s.rates.SearchAll(searches[:len(quotes)], new(w.d.query("")), prices[:len(quotes)])
+	w.s.rates.SearchAll(searches[:len(quotes)], new(w.d.query()), prices[:len(quotes)])
 	for _, q := range quotes {
 		if q.search.Found {
 			w.appraise(q)

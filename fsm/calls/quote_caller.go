@@ -9,21 +9,50 @@ import (
 	"tandem/fsm/route"
 )
 
-// query returns the numbers by which a call is sold. The argument is the tech prefix that the rate table includes.
-func (d *decision) query(techPrefix string) rates.Query {
-	return rates.Query{Number: techPrefix + d.routed(), Dialled: techPrefix + d.callee, Caller: d.caller}
+// query returns the numbers by which a carrier prices the call if it receives them unchanged.
+func (d *decision) query() rates.Query {
+	return rates.Query{Number: d.routed(), Dialled: d.callee, Caller: d.caller}
+}
+
+// resale returns the numbers by which the call is sold to a reseller.
+func (d *decision) resale() rates.Sale { return rates.Sale{To: d.destination(), Caller: d.caller} }
+
+// saleOf returns the numbers by which the call is sold to its payer.
+func (s *admission) saleOf(d *decision) rates.Sale {
+	sale := d.resale()
+	if !s.env.Params.StripTechPrefix && d.device != nil && !d.is(incoming) {
+		sale.TechPrefix = d.device.TechPrefix
+	}
+	return sale
+}
+
+// bought returns the destination for which a carrier charges.
+func (d *decision) bought(q *quote) number.Destination {
+	if q.translated == "" || q.translated == d.destination().Routed() {
+		return d.destination()
+	}
+	return number.Resolve(q.translated, "", "")
+}
+
+// locked reports whether the rate table of a gateway's carrier locks the destination.
+func (w *routing) locked(g *directory.RoutingGateway, q *quote) bool {
+	if q.price.Locked || !w.s.rates.HasLocks() {
+		return q.price.Locked
+	}
+	sent := w.callerQuery(g)
+	return w.s.rates.Locks(q.vendor.RateTable, rates.Sale{To: w.d.bought(q), Caller: sent.Caller, Asserted: sent.Asserted})
 }
 
 // callerQuery returns the numbers by which the carrier of a gateway prices the call, with the caller as the gateway
 // receives it: after its caller pool, its dial plan and its privacy settings.
 func (w *routing) callerQuery(g *directory.RoutingGateway) rates.Query {
 	s, d := w.s, w.d
-	q := d.query("")
+	q := d.query()
 	if !s.rates.HasClasses() {
 		return q
 	}
 	out, before := s.directory.OutletOf(g.ID), d.caller
-	if g.Pool.List != "" && d.flags&FlagEmergency == 0 {
+	if g.Pool.List != "" && d.applies(RuleCarrierPolicy) {
 		before = cmp.Or(s.poolNumber(g, d.call), before)
 	}
 	sent := before

@@ -1,8 +1,6 @@
 package calls
 
 import (
-	"strings"
-
 	"tandem/cluster/wire"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
@@ -55,7 +53,7 @@ func (s *domains) startRecording(c *Call) {
 		return
 	}
 	callee := s.recordingOf(c.candidate())
-	if c.Recording.add(c.selected(callee), callee); !c.Recording.On || c.Flags&FlagEmergency != 0 {
+	if c.Recording.add(c.selected(callee), callee); !c.Recording.On || c.Emergency() {
 		c.Recording.Announce = 0 // an announcement must not delay an emergency call
 	}
 }
@@ -67,7 +65,7 @@ func (r *Recording) add(on bool, settings core.Recording) {
 // recordingOf returns the recording settings of a candidate. For a phone, they are combined with the recording settings
 // of the phone's account.
 func (s *domains) recordingOf(to *Candidate) core.Recording {
-	if name, isPhone := strings.CutPrefix(to.Gateway, core.PhonePrefix); isPhone {
+	if name := core.PhoneOf(to.Gateway); name != "" {
 		if p := s.directory.FindPhone(name); p != nil {
 			if a := s.ledger.FindAccount(p.Account); a != nil {
 				return to.Profile.Recording.Or(a.Recording)

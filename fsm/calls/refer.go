@@ -114,7 +114,7 @@ func (b *ReferCall) dial(s *State, c *Call) (Dial, bool) {
 		}
 	}
 	account, ok := s.directory.MayTransfer(side)
-	if g := s.directory.FindMappingGateway(side); g != nil { // the gateway dials with its tech prefix, which startOf adds
+	if g := s.directory.FindMappingGateway(side); g != nil { // the gateway dials with its tech prefix, which requestDial adds
 		return Dial{Account: account, Ingress: side, Caller: c.givenCaller(), Callee: strings.TrimPrefix(callee, g.TechPrefix), Answers: b.Answers}, ok
 	}
 	return Dial{Account: account, Ingress: side, Callee: callee, Answers: b.Answers}, ok
@@ -135,7 +135,7 @@ func (b *ReferCall) consultation(s *State, c *Call) *Call {
 func (b *ReferCall) Questions(s *State, at core.Time) []directory.Question {
 	if c := s.live.Get(b.Call); c != nil {
 		if to, ok := b.dial(s, c); ok && to.Callee != "" {
-			return s.admission.dialQuestions(&to, at)
+			return s.dialQuestions(&dialOrder{Dial: to, kind: KindTransfer, peer: c}, at)
 		}
 	}
 	return nil
@@ -222,12 +222,12 @@ type CallLeg struct {
 
 // findReplaced admits an INVITE with a Replaces header. The sender must be the phone or mapping gateway whose leg is
 // replaced (RFC 3891 section 8). The new call is not routed or charged, because the existing call is still billed.
-func (s *admission) findReplaced(d *decision, b *StartCall) {
+func (s *admission) findReplaced(d *decision) {
+	b := d.start
 	stays, _ := s.calls.OtherParty(b.Replaces.Call, b.Replaces.Leg)
-	if _, allowed := s.directory.MayTransfer(d.ingress.ID); !allowed || stays == nil || s.calls.live.Get(b.Replaces.Call).side(b.Replaces.Leg) != d.ingress.ID {
-		d.refuse(core.CalleeForbidden, "the INVITE with Replaces is rejected: %q may not transfer calls, or is not a party of the call that it wants to replace", d.ingress.ID)
+	if _, allowed := s.directory.MayTransfer(d.ingress); !allowed || stays == nil || s.calls.live.Get(b.Replaces.Call).side(b.Replaces.Leg) != d.ingress {
+		d.refuse(core.CalleeForbidden, "the INVITE with Replaces is rejected: %q may not transfer calls, or is not a party of the call that it wants to replace", d.ingress)
 		return
 	}
-	d.free, d.flags, d.maxLength = true, FlagUncounted, s.longestCall(d.account)
 	d.routes = []Candidate{{Egress: &directory.Egress{Media: directory.MediaMustOn}, Service: ServiceReplace, Replaces: b.Replaces}}
 }

@@ -8,6 +8,7 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/fsm/ledger"
+	"tandem/fsm/number"
 	"tandem/fsm/rates"
 )
 
@@ -17,7 +18,8 @@ import (
 // Rating holds the data needed to look up a call's prices again when the call is answered. It is zero for a free call
 // or an emergency call, because such calls are not priced again.
 type Rating struct {
-	Number     string
+	Number     string // the routed number
+	Steering   string // the steering prefix that was known when the call was priced
 	Table      string // the mapping gateway's rate table; empty: the account's table
 	TechPrefix string // prepended to Number for the lookup in the customer's rate table
 	// Diverted is the number that the call was redirected to. DivertedAt is the index of that number's first route.
@@ -37,22 +39,17 @@ func (r *Rating) Fields(c *wire.Codec) {
 	x := c.Extra()
 	wire.Add(&x, 55, &r.DivertedDialled, core.WireRaw)
 	wire.Add(&x, 56, &r.Shown, core.WireEach)
+	wire.Add(&x, 57, &r.Steering, core.WireDigits)
 	x.End()
 }
 
 func (s *admission) ratingOf(d *decision) Rating {
-	if d.free || d.flags&FlagEmergency != 0 {
+	if d.free || d.is(KindEmergency) {
 		return Rating{}
 	}
-	return Rating{Number: d.routed(), Table: s.ingressTable(d), TechPrefix: s.ratedTechPrefix(d), Shown: d.shown}
-}
-
-// ratedTechPrefix returns the mapping gateway's tech prefix if the customer's rates include it, and otherwise "".
-func (s *admission) ratedTechPrefix(d *decision) string {
-	if s.env.Params.StripTechPrefix {
-		return ""
+	return Rating{
+		Number: d.routed(), Steering: d.numbers.Callee.Steering, Table: s.ingressTable(d), TechPrefix: s.saleOf(d).TechPrefix, Shown: d.shown,
 	}
-	return d.ingress.TechPrefix
 }
 
 // reprice applies the current prices to a call that has just been answered. The money reserved for the call is
@@ -65,12 +62,13 @@ func (s *cashier) reprice(tx *core.Tx, c *Call) {
 		return
 	}
 	c.Rating = Rating{}
+	sale := rates.Sale{To: number.Resolve(c.Callee, rating.Number, rating.Steering), Caller: c.Caller}
 	var client, agents bool
 	if c.DID != "" {
-		client = s.repriceDID(c)
+		client = s.repriceDID(c, sale)
 	} else {
 		s.repriceVendor(c, &rating)
-		client, agents = s.repriceClient(c, &rating), s.repriceAgents(c, rating.Number)
+		client, agents = s.repriceClient(c, &rating, sale), s.repriceAgents(c, sale)
 	}
 	if !client && !agents && len(c.FraudRules) == 0 {
 		return
@@ -87,29 +85,33 @@ func (s *cashier) reprice(tx *core.Tx, c *Call) {
 	}
 }
 
-// query returns the numbers by which a call is sold, given the number that is matched against the prefixes.
-func (c *Call) query(number string) rates.Query {
-	return rates.Query{Number: number, Dialled: c.Callee, Caller: c.Caller}
+// setPrice records the rate at which the customer pays for the call.
+func (c *Call) setPrice(p *rates.Priced) {
+	c.Rate, c.RateTable, c.RateVer, c.RatePrefix, c.RatePeriod, c.Area = p.Rate, p.Table, p.Version, p.Prefix, p.Period, p.Area
+	if c.Kinds &^= KindSurcharged; p.Surcharged {
+		c.Kinds |= KindSurcharged
+	}
 }
 
-func (s *cashier) repriceClient(c *Call, by *Rating) (changed bool) {
+func (s *cashier) repriceClient(c *Call, by *Rating, sale rates.Sale) (changed bool) {
+	sale.TechPrefix = by.TechPrefix
 	a := s.ledger.FindAccount(c.Account)
-	p, ok := s.ledger.SellingPrice(a, cmp.Or(by.Table, a.RateTable), c.query(by.TechPrefix+by.Number), c.Answered)
+	p, ok := s.ledger.SellingPrice(a, cmp.Or(by.Table, a.RateTable), sale, c.Answered)
 	if !ok || s.rates.FindRateTable(p.Table).Currency != c.Currency {
 		return false
 	}
 	changed = !p.Rate.Equal(c.Rate)
-	c.Rate, c.RateTable, c.RateVer, c.RatePrefix, c.RatePeriod, c.Area = p.Rate, p.Table, p.Version, p.Prefix, p.Period, p.Area
+	c.setPrice(&p)
 	return changed
 }
 
-func (s *cashier) repriceAgents(c *Call, number string) (changed bool) {
+func (s *cashier) repriceAgents(c *Call, sale rates.Sale) (changed bool) {
 	for i, h := range c.Agents {
 		if !h.Pays() {
 			continue
 		}
 		a := s.ledger.FindAccount(h.Account)
-		if p, ok := s.ledger.SellingPrice(a, a.RateTable, c.query(number), c.Answered); ok && !p.Rate.Equal(h.Rate) {
+		if p, ok := s.ledger.SellingPrice(a, a.RateTable, sale, c.Answered); ok && !p.Rate.Equal(h.Rate) {
 			c.Agents, changed = slices.Clone(c.Agents), true
 			c.Agents[i].Rate, c.Agents[i].Prefix, c.Agents[i].Area = p.Rate, p.Prefix, p.Area
 		}

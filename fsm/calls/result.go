@@ -113,6 +113,7 @@ type Candidate struct {
 	Caller     string
 	Prefix     string // gateway prefix that matched
 	Cost       billing.Rate
+	CostTax    billing.Percent
 	CostVer    uint64
 	CostPrefix string // rate table prefix that determined Cost
 	CostArea   string // name of that prefix in the carrier's rate table
@@ -126,7 +127,9 @@ type Candidate struct {
 	Greeting string        // the sound that [ServiceVoicemail] plays; empty: the built-in prompt
 	Replaces CallLeg       // the leg whose place the caller takes through [ServiceReplace]
 	Signing  *stir.Signing // nil: we add no signature
-	Local    bool          // the route leads to or from a DID inside the switch, and does not forward the call to another number
+	// Hop is the kind of the second call that this route starts on behalf of the number DID. It is 0 for other routes.
+	Hop Kinds
+	DID string
 }
 
 // Fields implements [core.Encodable].
@@ -163,8 +166,10 @@ func (d *Candidate) Fields(c *wire.Codec) {
 	wire.Add(&x, 4, &d.Pooled, core.WireDigits)
 	wire.Add(&x, 5, &d.Translated, core.WireRaw)
 	wire.Add(&x, 6, &d.CostArea, core.WireName)
+	wire.Add(&x, 7, &d.CostTax, core.WirePercent)
 	wire.Add(&x, 45, &d.Signing, stir.WireSigning)
-	wire.Add(&x, 60, &d.Local, (*wire.Codec).Bool)
+	wire.Add(&x, 60, &d.Hop, wire.U32)
+	wire.Add(&x, 61, &d.DID, core.WireDigits)
 	wire.Add(&x, 180, &d.Service, core.WireName)
 	wire.Add(&x, 190, (*string)(&d.Forward), core.WireName)
 	wire.Add(&x, 191, &d.Forwards, (*wire.Codec).Bool)

@@ -21,8 +21,9 @@ type routing struct {
 	d           *decision
 	chosen      []choice
 	standing    [route.MaxCandidates]bool
-	unreachable []string      // gateways that the dialling node cannot reach, sorted
-	revenue     billing.Price // see decision.revenue
+	unreachable []string             // gateways that the dialling node cannot reach, sorted
+	filters     []*lists.RouteFilter // the route filters of the device and of the call policies
+	revenue     billing.Price        // see decision.revenue
 
 	// barred is the result with which the call is rejected if no gateway is chosen. It is set only when a gateway
 	// blocks the caller or callee, and not when a gateway simply has no route for the number.
@@ -66,7 +67,7 @@ func (s *admission) routingFor(d *decision) *routing {
 	w.s, w.d, w.serial, w.revenue = s, d, w.serial+1, d.revenue(s.env.Params.ExpectedDuration)
 	w.chosen, w.standing = w.chosen[:0], [route.MaxCandidates]bool{}
 	w.unreachable, w.recalled, w.timeRules, w.timed = nil, nil, nil, nil
-	w.barred = core.Outcome{}
+	w.barred, w.filters = core.Outcome{}, s.routeFilters(w.filters[:0], d)
 	w.moves = 1 + s.directory.Moves() + s.ledger.Moves() + s.rates.Moves()
 	if m := s.members.FindMember(d.node); m != nil {
 		w.unreachable = m.Unreachable
@@ -112,13 +113,15 @@ func (w *routing) Facts(found route.Ref, f *route.Facts) {
 // unavailable returns the reason why a routing gateway cannot take calls from this call's mapping gateway right now, or
 // Usable if it can. It does not check the caller and callee numbers.
 func (w *routing) unavailable(g *directory.RoutingGateway, timed *directory.TimeRule) route.Reason {
-	switch {
-	case g.Disabled:
+	if g.Disabled {
 		return route.Disabled
-	case !w.d.ingress.MayUse(g) && w.d.did == nil:
-		return route.NotAllowed
 	}
-	if limit := w.s.directory.LimitReached(g, timed, nil); limit != route.Usable && w.d.flags&FlagEmergency == 0 {
+	for _, f := range w.filters {
+		if !f.MayUse(g.ID, g.Group) {
+			return route.NotAllowed
+		}
+	}
+	if limit := w.s.directory.LimitReached(g, timed, nil); limit != route.Usable && w.d.applies(RuleCarrierPolicy) {
 		return limit
 	}
 	if g.Login.Dynamic && w.s.directory.Subscribers().Unregistered(g) {
@@ -181,7 +184,7 @@ func (w *routing) take(g *directory.RoutingGateway, out *directory.Outlet, q *qu
 	if q.vendor == nil || q.vendor.Type != ledger.Vendor || s.env.Params.VerifyClearing && !s.ledger.Creditworthy(q.vendor) {
 		return route.NoClearingAccount
 	}
-	if w.d.flags&FlagEmergency == 0 { // an emergency call also keeps its caller ID, so it can be called back
+	if w.d.applies(RuleCarrierPolicy) { // an emergency call also keeps its caller ID, so it can be called back
 		if left, capped := q.vendor.Headroom(); capped && left <= 0 {
 			return route.VendorExhausted
 		}
@@ -191,7 +194,7 @@ func (w *routing) take(g *directory.RoutingGateway, out *directory.Outlet, q *qu
 		if r := cmp.Or(barred, demand.Refuse(w.revenue, q.cost)); r != route.Usable {
 			return r
 		}
-		if q.price.Locked || q.cost.Unknown == route.Usable && !w.plainPrice(g, q) {
+		if w.locked(g, q) || q.cost.Unknown == route.Usable && !w.plainPrice(g, q) {
 			return route.NoClearingRate
 		}
 		if g.Pool.List != "" {
@@ -223,6 +226,9 @@ func (w *routing) candidates(found []route.Candidate) []Candidate {
 		g, out, cost, c := w.chosen[i].gateway, w.chosen[i].outlet, &w.chosen[i].quote.price, &all[i]
 		c.Egress, c.Prefix, c.Priority, c.Pooled = w.s.directory.Subscribers().AtContact(g, w.s.directory.Headers().PinnedEgress(out.Egress)), found[i].Prefix, found[i].Priority, w.chosen[i].pooled
 		c.setCost(cost)
+		if q := w.chosen[i].quote; q.vendor != nil && len(q.vendor.Taxes) > 0 {
+			c.CostTax = w.s.cashier.taxRate(q.vendor, w.d.bought(q))
+		}
 		c.Caller, c.Callee, c.Translated = cmp.Or(c.Pooled, w.d.caller), w.d.callee, w.chosen[i].quote.translated
 		if out.Ruled {
 			c.Caller, c.Callee = w.s.directory.SentTo(g, w.d.call, c.Caller, c.Callee)
@@ -271,19 +277,8 @@ func (s *admission) routeThrough(d *decision, g *directory.RoutingGateway) {
 // newest first. It rejects the call if the phone cannot receive it.
 func (s *admission) findPhone(d *decision, p *directory.Phone) {
 	payer := s.ledger.FindAccount(p.Account)
-	caller, callee := s.directory.InboundPlans(p.Number).Apply(d.call, "inbound", d.caller, d.callee)
-	d.numbers.Caller.Show(caller)
-	switch {
-	case !s.directory.Domains().AcceptsNumber(p, d.callee, d.phone) && d.flags&FlagEmergency == 0:
-		d.refuse(core.NoRoute, "no route for %q", d.callee) // do not reveal the phones of another tenant
-		return
-	case p.LockIn && d.flags&FlagEmergency == 0:
-		d.refuse(core.CalleeForbidden, "phone %s is locked", p.Number)
-		return
-	case d.flags&FlagEmergency == 0 && !s.callerPermitted(&p.Rules, d, false):
-		d.refuse(core.CallerForbidden, "caller %q is blocked by phone %s", d.caller, p.Number)
-		return
-	case s.env.Params.VerifyCallee && !d.free && (payer == nil || payer.Locked || !payer.Balance.Overdraft && payer.Balance.Available() <= 0):
+	caller, callee := s.directory.InboundPlans(p.Number).Apply(d.call, "inbound", d.caller, d.numbers.Callee.Number)
+	if s.env.Params.VerifyCallee && !d.free && (payer == nil || payer.Locked || !payer.Balance.Overdraft && payer.Balance.Available() <= 0) {
 		d.refuse(core.CalleeOffline, "phone %s cannot be called: its account %q is locked or has no funds", p.Number, p.Account)
 		return
 	}
@@ -291,7 +286,7 @@ func (s *admission) findPhone(d *decision, p *directory.Phone) {
 		d.forward(p, why)
 		return
 	}
-	if s.directory.Domains().ForgesExtension(p, caller, d.ingress.Account, d.forwarders != nil) {
+	if s.directory.Domains().ForgesExtension(p, caller, d.origin.Account, d.is(hops)) {
 		caller = ""
 	}
 	if s.directory.Domains().ShareDomain(p, d.phone) {
@@ -300,7 +295,7 @@ func (s *admission) findPhone(d *decision, p *directory.Phone) {
 	targets, ring := p.ForwardsLater()
 	for _, b := range s.directory.Reachable(p.Number) {
 		to := directory.Egress{
-			Gateway: core.PhonePrefix + p.Number, Via: b.Flow.Via, Source: p.Source, NAT: p.NAT, Media: p.Media,
+			Gateway: core.PhoneID(p.Number), Via: b.Flow.Via, Source: p.Source, NAT: p.NAT, Media: p.Media,
 			Profile: s.directory.Headers().Pinned(p.Profile), Contact: b.Contact, Path: b.Path, Flow: b.Flow, Forwards: targets > 0, Ring: ring,
 		}
 		if !b.Flow.Peer.IsZero() {

@@ -33,7 +33,7 @@ func (w *routing) refuseNumbers(g *directory.RoutingGateway, out *directory.Outl
 			d.callee, g.ID, sent.numbers.Callee.Current)
 	}
 	if changed {
-		sent.run(nil, s.checkOriginator, s.checkIngressRules, s.checkBlacklist, s.checkDestination)
+		s.run(sent, numberSteps)
 	}
 	if sent.code == core.OK {
 		s.checkBlacklistOf(sent, g.ID)

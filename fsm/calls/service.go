@@ -3,9 +3,9 @@ package calls
 import (
 	"time"
 
+	"tandem/fsm/cards"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
-	"tandem/fsm/members"
 	"tandem/fsm/menu"
 )
 
@@ -21,7 +21,9 @@ type Services interface {
 	CallbackTo(access, caller string) *Dial
 	// RequestCallback schedules a callback to a caller who has dialled a callback access number. It returns a text that
 	// describes the outcome. The text is stored in the CDR of the call to the access number.
-	RequestCallback(tx *core.Tx, access, caller string, answers []directory.LookupAnswer) string
+	RequestCallback(tx *core.Tx, access, caller, entry string, answers []directory.LookupAnswer) string
+	// BatchOf returns the batch of the calling card that an account belongs to, or nil.
+	BatchOf(account string) *cards.Batch
 }
 
 // Access describes an access number, which callers dial to reach a service such as calling cards or callback.
@@ -35,14 +37,17 @@ type Access struct {
 func (s Attendant) Connect(services Services) { s.services = services }
 
 // findService handles a call whose callee is an access number. It connects the call to a voice menu or rejects it.
-func (s *admission) findService(d *decision) {
+func (s *admission) findService(d *decision, access string) {
+	attended := d.is(hops) && s.calls.original(d.waiting).Controlled().Vacant == 0
 	switch {
-	case d.dial != nil && (!d.attended || d.access.CallsBack): // there is no caller to use the menu or to call back
+	case d.is(KindRedirect): // the caller has not chosen the service
+		d.refuse(core.NoRoute, "the call cannot be redirected to the access number %q", d.callee)
+	case !d.is(fromDevice) && (!attended || d.access.CallsBack): // there is no caller to use the menu or to call back
 		d.refuse(core.NoRoute, "%q is an access number: calls that the switch originates cannot reach it", d.callee)
 	case d.access.CallsBack: // every caller gets the same response, which does not reveal whether its number is bound
 		d.refuse(core.CalleeBusy, "%q is a callback number: the switch rejects calls to it and treats them as callback requests", d.callee)
 	default:
-		d.routes = []Candidate{{Egress: &directory.Egress{Media: directory.MediaMustOn}, Caller: d.caller, Callee: d.callee, Service: ServiceMenu}}
+		d.routes = []Candidate{{Egress: &directory.Egress{Media: directory.MediaMustOn}, Caller: d.caller, Callee: access, Service: ServiceMenu}}
 	}
 }
 
@@ -80,19 +85,41 @@ func (s Attendant) SetDialogue(tx *core.Tx, id core.CallID, d *menu.Dialogue) {
 	s.control(tx, id, func(k *Control) { k.Dialogue = d })
 }
 
-// DialInto places an outgoing call, and connects the callee to a voice menu when the call is answered.
-func (s Attendant) DialInto(tx *core.Tx, to *Dial, d *menu.Dialogue) {
+// CallBack places a callback, and connects the callee to a voice menu when the call is answered. The argument entry is
+// the mapping gateway or phone through which the callback was requested.
+func (s Attendant) CallBack(tx *core.Tx, to *Dial, entry string, d *menu.Dialogue) {
 	if a := s.members.AddressToCallFrom(""); a != nil {
-		s.dial(tx, to, a, Control{Dialogue: d})
+		s.dial(tx, &dialOrder{Dial: *to, kind: KindCallback, at: *a, entry: entry}, Control{Dialogue: d})
 	}
 }
 
-// QuoteTransfer returns how long the new call of a transfer could last, or 0 if it would be rejected. The transferred
-// call must be live.
-func (s Attendant) QuoteTransfer(b *TransferCall) time.Duration {
-	c := s.live.Get(b.Call)
-	_, to := b.complete(c)
-	d, _ := s.admission.decideDial(nil, to, &members.Address{IP: c.ServiceAddr, Owner: c.Owner})
+// MenuCall is a call that a voice menu dials for the party of a live call.
+type MenuCall struct {
+	Call    core.CallID // the call that is in the menu
+	Kind    Kinds       // KindMenu, KindCard or KindBoundNumber
+	Account string      // the payer
+	Callee  string
+	Answers []directory.LookupAnswer // as in [StartCall]
+}
+
+func (m *MenuCall) transfer() *TransferCall {
+	return &TransferCall{Call: m.Call, Blind: true, To: Dial{Account: m.Account, Callee: m.Callee, Answers: m.Answers}}
+}
+
+// Questions returns the queries that must be sent to lookup servers for the call.
+func (m *MenuCall) Questions(s *State, at core.Time) []directory.Question {
+	return m.transfer().questions(s, m.Kind, at)
+}
+
+// DialFromMenu places a menu's call, and connects it to the party that is in the menu.
+func (s Attendant) DialFromMenu(tx *core.Tx, m *MenuCall) Result {
+	return s.transfer(tx, m.transfer(), m.Kind)
+}
+
+// QuoteFromMenu returns how long a menu's call could last, or 0 if it would be rejected.
+func (s Attendant) QuoteFromMenu(m *MenuCall) time.Duration {
+	_, order := m.transfer().order(s.State, s.live.Get(m.Call), m.Kind)
+	d := s.admission.decide(s.admission.requestDial(nil, order))
 	if d.code != core.OK {
 		return 0
 	}

@@ -71,7 +71,7 @@ func (s *cashier) settleAgents(tx *core.Tx, r *CDR, charge func(*billing.Share, 
 // for that time.
 func (s *cashier) settleCarrier(tx *core.Tx, r *CDR) {
 	if v := s.ledger.EditAccount(tx, r.Vendor); v != nil {
-		r.CostCurrency, r.CostTaxRate = v.Currency, s.taxRate(v, r.Callee)
+		r.CostCurrency = v.Currency
 		s.oweVendor(tx, r, v, ledger.TransferCost, r.CostRate.Cost(r.CarrierTime()))
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/fsm/ledger"
+	"tandem/fsm/number"
 	"tandem/fsm/rates"
 	"tandem/fsm/route"
 )
@@ -58,7 +59,7 @@ func (s *State) CarrierTime(carrier *ledger.Account, q rates.Query, at core.Time
 	case capped && !priced:
 		x.Code, x.Affords, x.Detail = core.NoRate, 0, "the carrier has no rate for this number"
 	case capped:
-		x.Affords = billing.Quota{}.Afford(p.Rate, r.cashier.taxRate(carrier, callee).Net(left), x.Affords)
+		x.Affords = billing.Quota{}.Afford(p.Rate, r.cashier.taxRate(carrier, number.Resolve(callee, "", "")).Net(left), x.Affords)
 	}
 	x.Refusal = x.Code.Refusal()
 	return x
@@ -78,10 +79,10 @@ func (s *State) Simulate(b StartCall, node core.NodeID, at core.Time) Explanatio
 }
 
 func (s *admission) simulate(b StartCall, node core.NodeID) Explanation {
-	d := s.decide(nil, &b, node)
+	d := s.decide(s.requestInvite(nil, &b, node))
 	x := Explanation{
 		Code: d.code, Refusal: s.env.Params.Refusal(d.code), Detail: d.detail, Caller: d.caller, Callee: d.callee,
-		Emergency: d.flags&FlagEmergency != 0,
+		Emergency: d.is(KindEmergency),
 		RateTable: d.price.Table, RateVer: d.price.Version, RatePrefix: d.price.Prefix, Area: d.price.Area, RatePeriod: d.price.Period, Rate: d.price.Rate,
 		Candidates: d.routes, Skipped: d.skipped, Reserved: d.quota.Reserved, Talk: d.quota.Granted, Prepaid: d.quota.Prepaid, MaxLength: d.maxLength,
 		Ported: d.ported, Order: d.order,
@@ -102,12 +103,10 @@ func (s *admission) simulate(b StartCall, node core.NodeID) Explanation {
 	if d.code == core.OK || d.code == core.NoRoute && d.maxLength > 0 {
 		x.Affords = s.talkTime(d)
 	}
-	if d.ingress != nil {
-		x.Ingress, x.Account, x.Profile, x.Media = d.ingress.ID, d.ingress.Account, d.ingress.Profile, d.ingress.Media
+	if d.device != nil {
+		x.Profile, x.Media = *d.profile, d.device.Media
 	}
-	if x.DID = d.didID(); d.did != nil {
-		x.Account = d.account.ID
-	}
+	x.Ingress, x.Account, x.DID = d.ingress, d.accountID(), d.didID()
 	return x
 }
 
@@ -129,7 +128,7 @@ func (s *admission) talkTime(d *decision) time.Duration {
 	if len(d.routes) > 0 && d.routes[0].Limit > 0 {
 		longest = min(longest, d.routes[0].Limit)
 	}
-	if d.free || d.flags&FlagEmergency != 0 {
+	if d.free || d.is(KindEmergency) {
 		return longest
 	}
 	return s.cashier.talkTime(new(d.prospect()), longest, s.env.Now)

@@ -98,19 +98,19 @@ func (s *State) StartCall(tx *core.Tx, cmd *core.Command, b *StartCall) Result {
 		// the new owner can start it when the caller retransmits the INVITE.
 		return refuse(core.StaleCommand, a.DescribeOwner())
 	}
-	return s.carryOut(tx, cmd, b, s.admission.decide(tx, b, cmd.Origin.Node))
+	return s.carryOut(tx, cmd, s.admission.decide(s.admission.requestInvite(tx, b, cmd.Origin.Node)))
 }
 
 // carryOut starts or rejects a call according to the decision, and updates the blacklist hit counts and fraud counters.
-func (s *State) carryOut(tx *core.Tx, cmd *core.Command, b *StartCall, d *decision) Result {
-	at := s.env.EventTime(cmd, 0)
+func (s *State) carryOut(tx *core.Tx, cmd *core.Command, d *decision) Result {
+	b, at := d.start, s.env.EventTime(cmd, 0)
 	for _, k := range d.hits {
 		s.fraud.CountHit(tx, k, at, cmd.Origin.Node)
 	}
 	s.recordScreening(tx, d)
 	if d.code == core.CalleeBusy && d.access.CallsBack {
 		decided := d.detail // the result stays as a simulation predicts it, and the CDR gets the outcome of the request
-		d.detail = s.services.RequestCallback(tx, d.callee, d.caller, b.Answers)
+		d.detail = s.services.RequestCallback(tx, d.numbers.Callee.Number, d.caller, d.ingress, b.Answers)
 		r := s.refuseCall(tx, cmd, b, d, at)
 		r.Detail = decided
 		return r
@@ -128,35 +128,42 @@ func (s *State) open(tx *core.Tx, cmd *core.Command, b *StartCall, d *decision, 
 	s.ledger.Reserve(tx, a, d.tax.Gross(d.quota.Reserved))
 	a.Live++
 	a.CallsTotal++
-	a.InvalidCalls = 0
-	in := d.ingress
-	s.directory.EnterIngress(tx, in.ID, b.Source)
+	if d.applies(RuleCountInvalid) {
+		a.InvalidCalls = 0
+	}
+	s.directory.EnterIngress(tx, d.ingress, b.Source)
 	c := s.live.Put(b.Call, Call{
 		ID: b.Call, Owner: cmd.Origin.Node, Incarnation: cmd.Origin.Incarnation, Epoch: 1, State: CallStarting,
-		Account: a.ID, Ingress: in.ID, Source: b.Source, SourceVia: b.SourceVia,
+		Kinds: d.kinds, Account: a.ID, Ingress: d.ingress, Phone: d.numbers.Caller.Phone, Entry: d.entry, Origin: d.origin,
+		Source: b.Source, SourceVia: b.SourceVia,
 		Caller: d.caller, Callee: d.callee, RawCaller: d.rawCaller, RawCallee: d.recordedCallee(), SIPCallID: b.SIPCallID,
 		Candidates: d.routes, Skipped: d.skipped,
 		Rate: d.price.Rate.Since(at.Sub(s.env.Now)), RatePeriod: d.price.Period,
 		RateTable: d.price.Table, RateVer: d.price.Version, RatePrefix: d.price.Prefix, Area: d.price.Area,
 		Currency: a.Currency, Reserved: d.quota.Reserved, QuotaSeq: 1, Granted: d.quota.Granted, LastGrant: d.quota.Last,
 		TaxRate: d.tax, Agents: d.agents, Rating: s.admission.ratingOf(d),
-		MaxLength: d.maxLength, MediaMode: in.Media, Policy: in.Source, NAT: in.NAT,
+		MaxLength: d.maxLength, MediaMode: directory.MediaMustOn,
 		Started: at, Alive: at, Invite: b.Invite, Offer: b.Offer, CallerMedia: b.MediaAddr,
-		Owners: []Owner{{Node: cmd.Origin.Node, Epoch: 1, Since: s.env.Now}}, Flags: d.flags, Profile: s.directory.Headers().Pinned(in.LegProfile()),
-		ServiceAddr: b.ServiceAddr, Ported: d.ported, FraudRules: d.fraud.Rules, Steering: d.numbers.Callee.Steering,
+		Owners: []Owner{{Node: cmd.Origin.Node, Epoch: 1, Since: s.env.Now}}, Flags: d.flags,
+		ServiceAddr: b.ServiceAddr, Ported: d.ported, FraudRules: d.fraud.Rules, Steering: d.steeringPrefix(),
 		Forwarders: d.forwarders, Forwarded: b.Forwarded, Target: b.Target, Stored: b.Stored, Identity: d.identity.Stored(),
-		DID: d.didID(), Withheld: d.withheld(b),
+		DID: d.didID(), Withheld: d.withheld,
 	})
+	if in := d.device; d.is(fromDevice) {
+		c.MediaMode, c.Policy, c.NAT, c.Profile = in.Media, in.Source, in.NAT, s.directory.Headers().Pinned(in.LegProfile())
+	} else if d.is(hops) {
+		c.Profile = *d.profile
+	}
 	s.stir.Use(tx, c.Identity, s.ledger.TenantOf(c.Account).Branch)
 	if given := d.numbers.Caller.Received; given != d.caller {
 		c.GivenCaller = given
 	}
-	if b.SourceVia != "udp" || b.Phone != "" || b.Ingress != "" || d.forwarders != nil {
+	if b.SourceVia != "udp" || b.Phone != "" || b.Ingress != "" || d.is(hops) {
 		c.Flags |= FlagProven
 	}
 	s.planRecording(c)
 	s.env.Head.Calls++
-	s.cashier.countStart(tx, c)
+	s.countStart(tx, c)
 	s.cashier.reservePrepaid(tx, c, d.quota.Prepaid, s.env.Now)
 	s.cashier.reserveAgents(tx, c)
 	c.Agents = billing.SharesSince(c.Agents, at.Sub(s.env.Now))
@@ -165,7 +172,7 @@ func (s *State) open(tx *core.Tx, cmd *core.Command, b *StartCall, d *decision, 
 	s.cashier.expose(c, 0)
 	s.watchStart(tx, c)
 	s.notifyCall(tx, core.NoticeCallStarted, c)
-	if d.forwarders != nil && !d.voicemail {
+	if d.is(hops &^ KindVoicemail) {
 		s.live.Edit(s.original(c).ID).Offspring++
 	}
 	return c
@@ -180,13 +187,10 @@ func (s *State) refuseCall(tx *core.Tx, cmd *core.Command, b *StartCall, d *deci
 		RawCaller: d.rawCaller, RawCallee: d.recordedCallee(), Caller: d.caller, Callee: d.callee, Started: at, Ended: at,
 		EndedBy: core.ByServer, Reason: refusal.Reason, SIPStatus: refusal.Status, Q850: refusal.Q850,
 		Node: cmd.Origin.Node, Detail: d.detail, Ported: d.ported, Stored: b.Stored, ProtocolA: directory.ProtocolOf(b.SourceVia),
-		Identity: d.identity.ForCDR(),
-	}
-	if d.ingress != nil {
-		r.Ingress, r.Account, r.DID, r.Withheld = d.ingress.ID, d.ingress.Account, d.didID(), d.withheld(b)
+		Identity: d.identity.ForCDR(), Steering: d.steeringPrefix(), Ingress: d.ingress, Account: d.accountID(), DID: d.didID(), Withheld: d.withheld,
 	}
 	if d.account != nil {
-		r.Account, r.Currency = d.account.ID, d.account.Currency
+		r.Currency = d.account.Currency
 	}
 	wanted := s.env.Params.RecordZero
 	if d.code == core.UnknownSource || d.code == core.CallerBlocked || d.code == core.CalleeBlocked {
@@ -197,7 +201,7 @@ func (s *State) refuseCall(tx *core.Tx, cmd *core.Command, b *StartCall, d *deci
 		res.CDR = s.record(tx, r)
 	}
 	t := tombstone{At: s.env.Now, Code: d.code, CDR: res.CDR, Branch: s.ledger.TenantOf(r.Account).Branch}
-	if d.ingress != nil && len(b.Invite) > 0 && d.ingress.Profile.Announce.Or(s.env.Params.Announce) {
+	if d.ingress != "" && len(b.Invite) > 0 && d.profile.Announce.Or(s.env.Params.Announce) {
 		// A caller that hears an announcement stops retransmitting its INVITE. If the node dies during the
 		// announcement, the caller would wait forever, so the node that takes over must send the final response.
 		t.Last = &Orphan{Ended: t.At, By: r.EndedBy, Reason: r.Reason, Status: r.SIPStatus, Q850: r.Q850, Notified: LegB}

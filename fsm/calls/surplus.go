@@ -31,7 +31,7 @@ func latestFirst(a, b surplusKey) int {
 
 func (c *Call) surplusKey(payer string) surplusKey {
 	k := surplusKey{call: c.ID, answered: c.Answered != 0}
-	if c.Flags&FlagEmergency == 0 {
+	if !c.Emergency() {
 		// Find the shortest talk time whose cost uses up the call's whole reservation, to the millisecond.
 		needed := sort.Search(int(c.Granted.Milliseconds()), func(ms int) bool {
 			_, freed := c.resized(payer, time.Duration(ms)*time.Millisecond)

@@ -6,15 +6,13 @@ import (
 
 	"tandem/billing"
 	"tandem/fsm/core"
-	"tandem/fsm/directory"
-	"tandem/fsm/number"
 )
 
 // TalkTime returns how long a live call can last, counted from its answer, if no other call reserves more money. It
 // returns 0 for an unknown call, for an emergency call, and for a call whose CDR has already been written.
 func (s *State) TalkTime(id core.CallID) time.Duration {
 	c := s.live.Get(id)
-	if c == nil || c.Flags&FlagEmergency != 0 || c.Controlled().Settled != 0 {
+	if c == nil || c.Emergency() || c.Controlled().Settled != 0 {
 		return 0
 	}
 	longest := min(c.MaxLength, cmp.Or(c.candidate().Limit, c.MaxLength))
@@ -48,7 +46,7 @@ func (s *cashier) talkTime(c *Call, longest time.Duration, at core.Time) time.Du
 // Sender identifies the mapping gateway or phone from which a call comes. It returns a Plan with that sender's
 // settings and no routes, or an empty Plan if the sender is unknown.
 func (s *State) Sender(b *StartCall) Plan {
-	g := s.senderOf(b)
+	g, _ := s.senderOf(b)
 	if g == nil {
 		return Plan{}
 	}
@@ -57,20 +55,6 @@ func (s *State) Sender(b *StartCall) Plan {
 
 // Emergency reports whether a call would be an emergency call if it started at the given time.
 func (s *State) Emergency(b *StartCall, at core.Time) bool {
-	r, d := s.admission.reader(at), &decision{call: b.Call}
-	d.run(b, r.findIngress, r.applyDialPlan, r.checkEntry)
-	return d.flags&FlagEmergency != 0
-}
-
-func (s *State) senderOf(b *StartCall) *directory.MappingGateway {
-	var g *directory.MappingGateway
-	switch phone := s.directory.FindPhone(b.Phone); {
-	case phone != nil:
-		g = phone.Ingress()
-	case b.Ingress != "":
-		g = s.directory.FindMappingGateway(b.Ingress)
-	case b.Phone == "":
-		g = s.directory.IngressAt(directory.ProtocolOf(b.SourceVia), b.Source, number.Dialled(b.Callee))
-	}
-	return g
+	r := s.admission.reader(at)
+	return r.run(r.requestInvite(nil, b, ""), callerSteps).is(KindEmergency)
 }

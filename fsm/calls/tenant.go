@@ -8,7 +8,7 @@ import (
 // MeteredCaller returns the account whose budget limits the rate of a new call. It returns "" if the operator decides the
 // rate, by creating a mapping gateway for its own customer or carrier, or by setting max_cps on any mapping gateway.
 func (s *State) MeteredCaller(b *StartCall) string {
-	g := s.senderOf(b)
+	g, _ := s.senderOf(b)
 	if g == nil || b.Phone == "" && (g.MaxCPS > 0 || s.ledger.TenantOf(g.Account).Branch == g.Account) {
 		return ""
 	}
@@ -34,12 +34,12 @@ func (s *State) EmergencyTransfer(b *ReferCall, at core.Time) bool {
 		return false
 	}
 	to, _ := b.dial(s, c)
-	r, d := s.admission.reader(at), &decision{dial: &to}
-	d.run(r.startOf(&to), r.findIngress, r.applyDialPlan, r.checkEntry)
+	r := s.admission.reader(at)
+	kinds := c.Kinds | r.run(r.requestDial(nil, &dialOrder{Dial: to, kind: KindTransfer}), callerSteps).kinds
 	if other := s.live.Get(b.Replaces); other != nil {
-		d.flags |= other.Flags
+		kinds |= other.Kinds
 	}
-	return (c.Flags|d.flags)&FlagEmergency != 0
+	return kinds&KindEmergency != 0
 }
 
 // holdsItsShare reports whether the tenant of an account has as many live calls as the cluster has room left. This is the

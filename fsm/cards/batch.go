@@ -8,6 +8,7 @@ import (
 	"tandem/cluster/wire"
 	"tandem/fsm/core"
 	"tandem/fsm/ledger"
+	"tandem/fsm/lists"
 	"tandem/fsm/schema"
 )
 
@@ -17,16 +18,15 @@ const maxBatchID = 40
 
 // Batch is a batch of calling cards. It holds the settings that all its cards share.
 type Batch struct {
-	ID          string
-	Value       billing.Amount
-	Currency    string
-	RateTable   string
-	Expiry      core.Time     // 0: never
-	Validity    time.Duration // counted from the first use; 0: unlimited
-	MaxCalls    uint32
-	AllowCallee []string
-	BlockCallee []string
-	Memo        string
+	ID        string
+	Value     billing.Amount
+	Currency  string
+	RateTable string
+	Expiry    core.Time     // 0: never
+	Validity  time.Duration // counted from the first use; 0: unlimited
+	MaxCalls  uint32
+	Policy    lists.Policy
+	Memo      string
 
 	Cards uint32 // number of cards that were generated; maintained by the state machine
 }
@@ -34,8 +34,9 @@ type Batch struct {
 // BatchEntity describes the card batch as an entity.
 var BatchEntity = core.Entity{
 	Kind: core.SubjectCardBatch, Path: "/card-batches", Key: "id",
-	Help: "A card batch is a set of prepaid calling cards with the same value, prices and expiry",
-	New:  func(id string) core.Record { return &Batch{ID: id} },
+	Help:  "A card batch is a set of prepaid calling cards with the same value, prices and expiry",
+	New:   func(id string) core.Record { return &Batch{ID: id} },
+	Roles: []schema.Role{{Name: "card-batch"}},
 }
 
 // Subject implements [core.Record].
@@ -63,15 +64,10 @@ func (b *Batch) Describe(d *schema.Description) {
 	schema.Add(d, 20, "max_calls", &b.MaxCalls, core.CallCount,
 		"The highest number of calls that one card may have at the same time").
 		Label("Concurrent call limit").Default("no limit")
-	schema.Add(d, 21, "allow_callee", &b.AllowCallee, core.PrefixList,
-		"Accept only calls to numbers that start with one of these prefixes").
-		Label("Allowed callee prefixes").Example("44,49").Default("all numbers")
-	schema.Add(d, 22, "block_callee", &b.BlockCallee, core.PrefixList,
-		"Reject calls to numbers that start with one of these prefixes").
-		Label("Blocked callee prefixes").Example("4470,449")
 	schema.Add(d, 30, "memo", &b.Memo, core.LongText,
 		"Free text for your own use. It has no effect on calls").
 		Label("Internal note")
+	b.Policy.Describe(d, 40)
 }
 
 // Fields implements [core.Encodable].
@@ -82,6 +78,14 @@ func (b *Batch) Fields(c *wire.Codec) {
 	c.Extra().End()
 }
 
+// BatchOf returns the batch of the card that an account belongs to, or nil. The batch must not be modified.
+func (s *State) BatchOf(account string) *Batch {
+	if batch, card := OfAccount(account); card != "" && s.cards.Get(card) != nil {
+		return s.batches.Get(batch)
+	}
+	return nil
+}
+
 func validBatchID(id string) error {
 	if len(id) > maxBatchID {
 		return fmt.Errorf("%q is too long: the limit is %d characters", id, maxBatchID)
@@ -90,7 +94,9 @@ func validBatchID(id string) error {
 }
 
 func (s *State) admitBatch(_ *core.Tx, b, old *Batch) core.Outcome {
-	switch {
+	switch err := b.Policy.Rights.Check(); {
+	case err != nil:
+		return core.Reject(core.Invalid, err.Error())
 	case b.Value <= 0:
 		return core.Invalidf("value", "must be more than 0")
 	case b.Cards > 0 && (b.Value != old.Value || b.Currency != old.Currency):

@@ -80,6 +80,10 @@ func (m BillingMode) String() string {
 		return "phone"
 	case ModeMapping:
 		return "mapping"
+	case ModeBound:
+		return "bound"
+	case ModeCard:
+		return "card"
 	case ModeExternal:
 		return "external"
 	case ModeIllegal:
@@ -95,6 +99,8 @@ const (
 	ModeNone     BillingMode = -1
 	ModePhone    BillingMode = 0
 	ModeMapping  BillingMode = 1
+	ModeBound    BillingMode = 2  // the caller was recognised by a bound number
+	ModeCard     BillingMode = 3  // the caller has entered the PIN of a calling card
 	ModeExternal BillingMode = 8  // carried by another switch
 	ModeIllegal  BillingMode = 9  // an illegal call; this value is specific to Tandem
 	ModePurged   BillingMode = -2 // the placeholder of an erased CDR; see [Chain.Placeholder]
@@ -122,6 +128,7 @@ type CDR struct {
 	RawCallee    string
 	Caller       string
 	Callee       string
+	Steering     string // the steering prefix at the start of Callee, if any
 	SentCaller   string
 	SentCallee   string
 	Started      core.Time
@@ -190,13 +197,19 @@ type CDR struct {
 	Withheld bool // the paying customer is the callee, and must not see the caller's number
 }
 
+// Destination returns the number by which the call is priced and reported.
+func (r *CDR) Destination() number.Destination {
+	_, callee := r.Numbers()
+	return number.Resolve(callee, r.Ported.Routing, r.Steering)
+}
+
 // Method returns who pays for the call: "caller", "callee" for a call to a DID, or "external" for a call that another
 // switch carried. It returns "" if nobody pays.
 func (r *CDR) Method() string {
 	switch {
 	case r.Mode == ModeExternal:
 		return "external"
-	case r.Mode != ModePhone && r.Mode != ModeMapping:
+	case r.Mode < ModePhone || r.Mode > ModeCard:
 		return ""
 	case r.DID != "":
 		return "callee"
@@ -275,6 +288,7 @@ func (r *CDR) Fields(c *wire.Codec) {
 	wire.AddSlice(&x, 4, &r.CostRate.Changes, billing.MaxChanges, core.WirePriceChange)
 	wire.Add(&x, 5, &r.Ported, WirePorting)
 	wire.AddSlice(&x, 6, &r.Skipped, MaxSkips, core.WireEach[Skip])
+	wire.Add(&x, 9, &r.Steering, core.WireDigits)
 	wire.Add(&x, 10, &r.TaxRate, core.WirePercent)
 	wire.AddSlice(&x, 11, &r.Agents, ledger.MaxAgents, core.WireShare)
 	wire.Add(&x, 12, &r.CostTaxRate, core.WirePercent)

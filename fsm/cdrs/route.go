@@ -3,6 +3,7 @@ package cdrs
 import (
 	"cmp"
 	"strings"
+
 	"tandem/cluster/wire"
 	"tandem/fsm/core"
 	"tandem/fsm/fraud"
@@ -46,7 +47,7 @@ func WirePorting(c *wire.Codec, p *Porting) {
 
 // WireSide encodes or decodes the name of a call's source or destination, which is a gateway ID or "phone:NUMBER". It
 // has its own length limit, because the phone number alone can be nearly as long as the limit for names.
-func WireSide(c *wire.Codec, v *string) { c.String(v, len(core.PhonePrefix)+core.MaxNumber) }
+func WireSide(c *wire.Codec, v *string) { c.String(v, core.MaxSide) }
 
 // Skip records a gateway that was not chosen for a call, and the reason.
 type Skip struct {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/binary"
 	"encoding/hex"
+	"strings"
 
 	"tandem/cluster/wire"
 )
@@ -36,9 +37,21 @@ type Hash [16]byte
 // A decision that carries an older epoch is rejected.
 type Epoch uint64
 
-// PhonePrefix is prepended to a phone's number to form its ID as the source or destination of a call. Such an ID cannot
-// collide with a gateway ID, because a gateway ID never contains a colon.
-const PhonePrefix = "phone:"
+const phonePrefix = "phone:"
 
-// DIDPrefix is prepended to a DID to form its ID as the source or destination of a call.
-const DIDPrefix = "did:"
+// MaxSide is the length in bytes of the longest ID that [PhoneID] or [DIDLabel] returns.
+const MaxSide = len(phonePrefix) + MaxNumber
+
+// PhoneID returns the ID of a phone as the source or destination of a call. No gateway can have such an ID.
+func PhoneID(number string) string { return phonePrefix + number }
+
+// PhoneOf is the inverse of [PhoneID]. It returns "" for any other ID.
+func PhoneOf(id string) string {
+	if number, ok := strings.CutPrefix(id, phonePrefix); ok {
+		return number
+	}
+	return ""
+}
+
+// DIDLabel returns the name under which CDRs show a DID as the source or destination of a call.
+func DIDLabel(number string) string { return "did:" + number }

@@ -112,6 +112,13 @@ func sipParameters() []Parameter {
 			"Charge calls between the phones of one account like other calls. With 0, these calls are free",
 			func(p *Params) any { return &p.PriceInside }),
 		Parameter{
+			Name: "EMERGENCY_CALL_ALLOWANCE", Kind: ParameterCount, Unit: "calls", Min: 1, Max: 100_000, Default: "20",
+			Label: "Emergency calls per source",
+			About: "A gateway or phone may have this many emergency calls at once, whatever its locks, limits and balance. " +
+				"Further emergency calls need an account that is not locked, has money and is within its limits",
+			field: func(p *Params) any { return &p.EmergencyCalls },
+		},
+		Parameter{
 			Name: "DID_REST_DAYS", Kind: ParameterCount, Unit: "days", Max: 3650, Default: "90",
 			Label: "Rest of released DIDs",
 			About: "A released DID cannot go to another customer for this many days, so that the new customer does not get the old customer's calls",

@@ -79,6 +79,7 @@ type Params struct {
 	Realm           string        // SIP_REALM
 	LongestBinding  time.Duration // SS_ENDPOINT_EXPIRE
 	PriceInside     bool          // PHONE_CALLS_PRICED
+	EmergencyCalls  uint32        // EMERGENCY_CALL_ALLOWANCE
 	DIDRestDays     uint32        // DID_REST_DAYS
 	ProbePhones     time.Duration // SS_ENDPOINTTIMETOLIVE
 	ReplaceBindings uint32        // SS_ENDPOINT_REGISTER_REPLACE: 0, EvictDevice or SeveralDevices

@@ -259,7 +259,7 @@ func (s *State) admitContacts(tx *core.Tx, by core.NodeID, b *PutBinding) core.O
 	for _, old := range oldest[:min(excess, len(oldest))] {
 		s.unbind(tx, bindingKey{b.Number, old.ID})
 		if busy && old.Flow.Peer != b.Flow.Peer {
-			s.calls.EndDeviceCalls(tx, core.PhonePrefix+b.Number, old.Flow.Peer, by)
+			s.calls.EndDeviceCalls(tx, core.PhoneID(b.Number), old.Flow.Peer, by)
 		}
 	}
 	return core.Outcome{}

@@ -48,6 +48,8 @@ type State struct {
 // indexes are derived from the tables. They are not part of a snapshot, so they must not depend on the order in which
 // the records were written.
 type indexes struct {
+	calleeLists map[string]map[string]int // number of mapping gateways, by account and callee black list
+
 	meterShares  core.Shares
 	sources      sourceIndex
 	routes       *RouteIndex           // nil until built on first use
@@ -114,7 +116,7 @@ func (s *State) Reindex(tx *core.Tx) {
 		sources: sourceIndex{nets: map[core.Prefix][]source{}}, out: map[string]Outlet{}, listing: map[core.Subject]bool{},
 		plansIn: map[string]Plans{}, plansTimed: map[string]Plans{}, plansToPhone: map[string]Plans{},
 		logins: map[string]string{}, users: map[string]string{}, aliases: lists.Claims{}, bound: map[string][]string{},
-		expiring: core.NewSchedule(bindingKey.compare), meters: core.NewSchedule(meterKey.compare),
+		expiring: core.NewSchedule(bindingKey.compare), meters: core.NewSchedule(meterKey.compare), calleeLists: map[string]map[string]int{},
 		extensions: map[extension]string{}, dynamic: map[string]string{}, lapsing: core.NewSchedule(compareSubjects),
 	}
 	s.mappings.Each(func(id string, g *MappingGateway) {
@@ -132,7 +134,7 @@ func (s *State) Reindex(tx *core.Tx) {
 	s.timeRules.Each(func(id string, t *TimeRule) { s.ix.plansTimed[id] = mustCompile(&t.Rules, false) })
 	s.phones.Each(func(n string, p *Phone) {
 		s.ix.users[p.Login()] = n
-		s.ix.plansIn[core.PhonePrefix+n] = mustCompile(&p.Rules, false)
+		s.ix.plansIn[core.PhoneID(n)] = mustCompile(&p.Rules, false)
 		s.ix.reachPhone(p, nil)
 		s.ix.noteListing(p.Subject(), &p.Profile)
 		s.ledger.ScheduleBooking(tx, p.MonthEnd, p.Subject())
@@ -205,7 +207,7 @@ func (s *State) CheckCounters(ingresses, egresses map[string]uint32) error {
 		}
 	})
 	s.phones.Each(func(n string, p *Phone) {
-		if in, out := egresses[core.PhonePrefix+n], ingresses[core.PhonePrefix+n]; p.LiveIn != in || p.LiveOut != out {
+		if in, out := egresses[core.PhoneID(n)], ingresses[core.PhoneID(n)]; p.LiveIn != in || p.LiveOut != out {
 			first = core.MinNonEmpty(first, fmt.Sprintf("phone %s counts %d incoming and %d outgoing calls, but has %d and %d", n, p.LiveIn, p.LiveOut, in, out))
 		}
 	})

@@ -45,15 +45,12 @@ type NumberRules struct {
 	DenyCallee  []string
 	CallerPlan  []Transform // the longest match takes precedence
 	CalleePlan  []Transform
-	CallerWhite string // IDs of number lists; with a white list, only its numbers pass
-	CallerBlack string
-	CalleeWhite string
-	CalleeBlack string
-	Lengths     uint64 // bit mask of allowed callee lengths; 0: all
-	Rights      lists.Rights
-	SameArea    Restriction
-	ToPhones    Restriction
-	DenyPairs   []Pair
+	lists.NumberLists
+	Lengths   uint64 // bit mask of allowed callee lengths; 0: all
+	Rights    lists.Rights
+	SameArea  Restriction
+	ToPhones  Restriction
+	DenyPairs []Pair
 	// Prefix filters for the number that forwarded the call, as given by Diversion or History-Info.
 	AllowForwarder, DenyForwarder []string
 	// CallerTable and CalleeTable name the number tables that translate the caller and callee. The tables work on the
@@ -62,6 +59,13 @@ type NumberRules struct {
 	CallerTable, CalleeTable string
 
 	Identities []stir.Grade // accepted outcomes of STIR/SHAKEN verification; empty: all
+}
+
+// Restricts reports whether the rules can reject a call.
+func (r *NumberRules) Restricts() bool {
+	prefixes := len(r.AllowCaller) + len(r.DenyCaller) + len(r.AllowCallee) + len(r.DenyCallee) + len(r.AllowForwarder) + len(r.DenyForwarder)
+	return prefixes+len(r.DenyPairs)+len(r.Identities) > 0 || r.FiltersNumbers() || r.Lengths != 0 || r.Rights.Restricts() ||
+		r.SameArea != Unrestricted || r.ToPhones != Unrestricted
 }
 
 // Restriction filters calls by a property, such as whether the callee is a phone of this switch. It allows all calls,
@@ -171,18 +175,7 @@ func (r *NumberRules) Describe(d *schema.Description) {
 	schema.Add(d, 6, "callee_plan", &r.CalleePlan, dialPlan,
 		"Rules that rewrite the called number. Each rule replaces a prefix, and the longest match applies").
 		Label("Callee dial plan").Example("00:,0:44")
-	schema.Add(d, 7, "caller_whitelist", &r.CallerWhite, core.ListRef,
-		"Accept only callers that are on this number list").
-		Label("Caller whitelist")
-	schema.Add(d, 8, "caller_blacklist", &r.CallerBlack, core.ListRef,
-		"Reject callers that are on this number list").
-		Label("Caller blacklist")
-	schema.Add(d, 9, "callee_whitelist", &r.CalleeWhite, core.ListRef,
-		"Accept only calls to numbers on this number list").
-		Label("Callee whitelist")
-	schema.Add(d, 10, "callee_blacklist", &r.CalleeBlack, core.ListRef,
-		"Reject calls to numbers on this number list").
-		Label("Callee blacklist")
+	r.NumberLists.Describe(d, 7)
 	schema.Add(d, 11, "lengths", (*number.Lengths)(&r.Lengths), numberLengths,
 		"Accept only called numbers of these lengths").
 		Label("Allowed callee lengths").Example("3-15,17").Default("any length")

@@ -23,8 +23,7 @@ type GatewayGroup struct {
 }
 
 var (
-	gatewayGroupRef  = schema.Ref("gateway group")
-	gatewayGroupRefs = schema.List(gatewayGroupRef, core.MaxRoutes)
+	gatewayGroupRef = schema.Ref("gateway group")
 )
 
 // GatewayGroupEntity describes the gateway group as an entity.

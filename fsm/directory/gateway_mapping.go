@@ -1,13 +1,15 @@
 package directory
 
 import (
+	"iter"
+	"maps"
 	"math"
-	"slices"
 	"time"
 
 	"tandem/cluster/wire"
 	"tandem/fsm/core"
 	"tandem/fsm/ledger"
+	"tandem/fsm/lists"
 	"tandem/fsm/route"
 	"tandem/fsm/schema"
 	"tandem/fsm/table"
@@ -15,29 +17,27 @@ import (
 
 // MappingGateway is an inbound trunk: a gateway from which a customer sends calls.
 type MappingGateway struct {
-	ID          string
-	Account     string
-	Protocol    Protocol
-	H323        H323Options
-	Addrs       []core.Prefix // networks that its signalling may come from
-	Port        uint16        // source port; 0 means any
-	TechPrefix  string        // stripped from the callee; distinguishes gateways on one address
-	Disabled    bool
-	MaxCalls    uint32 // concurrent calls; 0 means no limit
-	MaxCPS      uint32 // calls per second; 0 means 200 on each node
-	Routes      []string
-	DenyRoutes  bool // treat Routes as a deny list instead of an allow list
-	Rules       NumberRules
-	Media       MediaMode
-	Source      SourcePolicy
-	NAT         bool
-	RateTable   string // if set, overrides the account's rate table
-	Profile     Profile
-	Access      Access
-	Note        string
-	RouteGroups []string    // like Routes, but names gateway groups
-	Order       route.Order // zero means the ROUTE_ORDER parameter
-	TimeRules   []string
+	ID         string
+	Account    string
+	Protocol   Protocol
+	H323       H323Options
+	Addrs      []core.Prefix // networks that its signalling may come from
+	Port       uint16        // source port; 0 means any
+	TechPrefix string        // stripped from the callee; distinguishes gateways on one address
+	Disabled   bool
+	MaxCalls   uint32 // concurrent calls; 0 means no limit
+	MaxCPS     uint32 // calls per second; 0 means 200 on each node
+	lists.RouteFilter
+	Rules     NumberRules
+	Media     MediaMode
+	Source    SourcePolicy
+	NAT       bool
+	RateTable string // if set, overrides the account's rate table
+	Profile   Profile
+	Access    Access
+	Note      string
+	Order     route.Order // zero means the ROUTE_ORDER parameter
+	TimeRules []string
 
 	MaxCPSByIP       uint32
 	SameAreaRates    string // rate table for calls within one area, such as intrastate calls
@@ -54,6 +54,7 @@ type MappingGateway struct {
 	SecondCalls   uint32
 	SecondSources []core.Addr // source addresses of the calls in the current second, if MaxCPSByIP is set
 	Binding       GatewayBinding
+	Layers        ledger.Layers
 }
 
 var (
@@ -133,16 +134,7 @@ func (g *MappingGateway) Describe(d *schema.Description) {
 // describeRoutes describes the settings that decide where the gateway's calls may go, and at which prices.
 func (g *MappingGateway) describeRoutes(d *schema.Description) {
 	d.Group("route selection")
-	schema.Add(d, 60, "routes", &g.Routes, core.RoutingRefs,
-		"Send calls only to these routing gateways").
-		Label("Allowed routing gateways").Default("all gateways")
-	schema.Add(d, 61, "deny_routes", &g.DenyRoutes, schema.Bool,
-		"Turn the list of routing gateways and gateway groups into a deny list. Calls may then use every routing "+
-			"gateway except the listed ones").
-		Label("Use as deny list")
-	schema.Add(d, 62, "route_groups", &g.RouteGroups, gatewayGroupRefs,
-		"Treat all gateways in these groups as if they were in the list of allowed routing gateways").
-		Label("Allowed gateway groups")
+	g.RouteFilter.Describe(d, 60)
 	schema.Add(d, 63, "route_order", &g.Order, routeOrder,
 		"The criteria by which routing gateways are sorted, most important first. Choose from \"cost\", \"asr\", "+
 			"\"acd\", \"pdd\", \"load\", \"prefix\", \"priority\" and \"share\". Put \"cost\" first for least-cost routing").
@@ -170,6 +162,7 @@ func (g *MappingGateway) Fields(c *wire.Codec) {
 	wire.Add(&x, 2, &g.SecondCalls, (*wire.Codec).U32)
 	wire.AddSlice(&x, 3, &g.SecondSources, maxSecondSources, core.WireEach[core.Addr])
 	wire.Add(&x, 4, &g.Binding, core.WireEach)
+	g.Layers.AddTo(&x, 14)
 	x.End()
 }
 
@@ -294,13 +287,27 @@ func (s *State) IngressAt(p Protocol, from core.Addr, callee string) *MappingGat
 	return s.mappings.Get(s.ix.sources.find(p, from, callee))
 }
 
-// MayUse reports whether the mapping gateway's calls may go to a routing gateway.
-func (g *MappingGateway) MayUse(to *RoutingGateway) bool {
-	if len(g.Routes)+len(g.RouteGroups) == 0 {
-		return true
+// CalleeBlacklists yields the names of the callee black lists of an account's mapping gateways, in no particular order.
+func (s *State) CalleeBlacklists(account string) iter.Seq[string] {
+	return maps.Keys(s.ix.calleeLists[account])
+}
+
+// countCalleeList adds a gateway's callee black list to the index, or removes it if sign is -1.
+func (x *indexes) countCalleeList(g *MappingGateway, sign int) {
+	list, counts := g.Rules.CalleeBlack, x.calleeLists[g.Account]
+	if list == "" {
+		return
 	}
-	named := slices.Contains(g.Routes, to.ID) || slices.Contains(g.RouteGroups, to.Group)
-	return named != g.DenyRoutes
+	if counts == nil {
+		counts = map[string]int{}
+		x.calleeLists[g.Account] = counts
+	}
+	if counts[list] += sign; counts[list] == 0 {
+		delete(counts, list)
+	}
+	if len(counts) == 0 {
+		delete(x.calleeLists, g.Account)
+	}
 }
 
 // MappingGateway returns the mapping gateway with the given ID and reports whether it exists.

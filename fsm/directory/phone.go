@@ -4,12 +4,12 @@ import (
 	"bytes"
 	"fmt"
 	"slices"
-	"strings"
 
 	"tandem/billing"
 	"tandem/cluster/wire"
 	"tandem/fsm/core"
 	"tandem/fsm/ledger"
+	"tandem/fsm/lists"
 	"tandem/fsm/number"
 	"tandem/fsm/route"
 	"tandem/fsm/schema"
@@ -33,22 +33,20 @@ type Phone struct {
 	MaxCalls    uint32
 	MaxContacts uint8  // limit on registered contacts; 0: see SS_ENDPOINT_REGISTER_REPLACE
 	RateTable   string // if set, overrides the account's rate table
-	Routes      []string
-	DenyRoutes  bool // treat Routes as a deny list instead of an allow list
+	lists.RouteFilter
 	// Rules holds the phone's number rules. The caller lists and caller prefixes apply to calls to the phone. All other
 	// rules apply to calls from the phone.
-	Rules       NumberRules
-	Media       MediaMode
-	Source      SourcePolicy
-	NAT         bool
-	Profile     Profile
-	RouteGroups []string    // like Routes, but names gateway groups
-	Order       route.Order // zero means the ROUTE_ORDER parameter
-	TimeRules   []string
-	MonthlyFee  billing.Amount
-	MonthlyMin  billing.Amount
-	MonthlyMax  billing.Amount
-	Aliases     []string // additional numbers (DIDs), sorted
+	Rules      NumberRules
+	Media      MediaMode
+	Source     SourcePolicy
+	NAT        bool
+	Profile    Profile
+	Order      route.Order // zero means the ROUTE_ORDER parameter
+	TimeRules  []string
+	MonthlyFee billing.Amount
+	MonthlyMin billing.Amount
+	MonthlyMax billing.Amount
+	Aliases    []string // additional numbers (DIDs), sorted
 	// InboundCallerPlan and InboundCalleePlan are the dial plans for calls to the phone.
 	InboundCallerPlan, InboundCalleePlan []Transform
 	PhoneServices
@@ -59,6 +57,7 @@ type Phone struct {
 	CallsTotal uint64 // number of calls from the phone
 	Month      ledger.Usage
 	MonthEnd   core.Time // 0 if monthly usage is not tracked
+	Layers     ledger.Layers
 }
 
 var (
@@ -147,16 +146,7 @@ func (p *Phone) Describe(d *schema.Description) {
 // describeRouting describes where calls from the phone may go and how calls to it are rewritten.
 func (p *Phone) describeRouting(d *schema.Description) {
 	d.Group("route selection")
-	schema.Add(d, 60, "routes", &p.Routes, core.RoutingRefs,
-		"Send calls only to these routing gateways").
-		Label("Allowed routing gateways").Default("all gateways")
-	schema.Add(d, 61, "deny_routes", &p.DenyRoutes, schema.Bool,
-		"Turn the list of routing gateways and gateway groups into a deny list. Calls may then use every routing "+
-			"gateway except the listed ones").
-		Label("Use as deny list")
-	schema.Add(d, 62, "route_groups", &p.RouteGroups, gatewayGroupRefs,
-		"Treat all gateways in these groups as if they were in the list of allowed routing gateways").
-		Label("Allowed gateway groups")
+	p.RouteFilter.Describe(d, 60)
 	schema.Add(d, 63, "route_order", &p.Order, routeOrder,
 		"The criteria by which routing gateways are sorted, most important first. Choose from \"cost\", \"asr\", "+
 			"\"acd\", \"pdd\", \"load\", \"prefix\", \"priority\" and \"share\". Put \"cost\" first for least-cost routing").
@@ -179,6 +169,7 @@ func (p *Phone) Fields(c *wire.Codec) {
 	x := c.Extra()
 	wire.Add(&x, 10, &p.Month, core.WireEach[ledger.Usage])
 	wire.Add(&x, 11, &p.MonthEnd, wire.Int)
+	p.Layers.AddTo(&x, 14)
 	x.End()
 }
 
@@ -208,10 +199,9 @@ const (
 	maxContacts     = 32 // per phone
 )
 
-// phoneNamed returns the phone with the given gateway ID, for modification. A phone's gateway ID is [core.PhonePrefix]
-// followed by its number. For any other ID, phoneNamed returns nil.
+// phoneNamed returns the phone with the given ID (see [core.PhoneID]) for modification, or nil.
 func (s *State) phoneNamed(id string) *Phone {
-	if n, ok := strings.CutPrefix(id, core.PhonePrefix); ok {
+	if n := core.PhoneOf(id); n != "" {
 		return s.phones.Edit(n)
 	}
 	return nil
@@ -223,11 +213,19 @@ func (p *Phone) Ingress() *MappingGateway {
 	rules := p.Rules
 	rules.AllowCaller, rules.CallerWhite = nil, "" // on a phone, these rules filter incoming calls instead
 	return &MappingGateway{
-		ID: core.PhonePrefix + p.Number, Account: p.Account, Disabled: p.LockOut, MaxCalls: p.MaxOut, Live: p.LiveOut,
-		Routes: p.Routes, DenyRoutes: p.DenyRoutes,
-		RouteGroups: p.RouteGroups, Order: p.Order, TimeRules: p.TimeRules, Rules: rules, RateTable: p.RateTable,
+		ID: core.PhoneID(p.Number), Account: p.Account, Disabled: p.LockOut, MaxCalls: p.MaxOut, Live: p.LiveOut,
+		RouteFilter: p.RouteFilter, Order: p.Order, TimeRules: p.TimeRules, Rules: rules, RateTable: p.RateTable,
 		Media: p.Media, Source: p.Source, NAT: p.NAT, Profile: p.Profile,
 	}
+}
+
+// Device returns the mapping gateway or phone with the given ID (see [core.PhoneID]), or nil. For a phone, the first
+// result holds the settings that a phone shares with a mapping gateway. The results must not be modified.
+func (s *State) Device(id string) (*MappingGateway, *Phone) {
+	if p := s.phones.Get(core.PhoneOf(id)); p != nil {
+		return p.Ingress(), p
+	}
+	return s.mappings.Get(id), nil
 }
 
 // Full reports whether the phone has reached MaxCalls.
@@ -268,7 +266,7 @@ func (s *State) admitPhone(tx *core.Tx, p, old *Phone) core.Outcome {
 	if err != nil {
 		return core.Reject(core.Invalid, err.Error())
 	}
-	id := core.PhonePrefix + p.Number
+	id := core.PhoneID(p.Number)
 	if old == nil { // count live calls left by a deleted phone with the same number
 		p.LiveOut = s.calls.CountFrom(id)
 		p.LiveIn = s.calls.CountTo(id)
@@ -294,7 +292,7 @@ func (s *State) releasePhone(tx *core.Tx, p *Phone) core.Outcome {
 	s.ix.noteListing(p.Subject(), nil)
 	s.Subscribers().unbindAll(tx, p.Number)
 	delete(s.ix.users, p.Login())
-	delete(s.ix.plansIn, core.PhonePrefix+p.Number)
+	delete(s.ix.plansIn, core.PhoneID(p.Number))
 	s.ix.reachPhone(&Phone{Number: p.Number}, p)
 	return core.Outcome{}
 }

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"tandem/cluster/wire"
 	"tandem/fsm/core"
 	"tandem/fsm/ledger"
 	"tandem/fsm/lists"
@@ -29,13 +30,13 @@ type SignatureMode uint8
 
 // The values of SignatureMode.
 const (
-	SignaturesPass      SignatureMode = iota // always, except to a phone from which the caller is withheld
-	SignaturesDisclosed                      // only if the gateway may see the caller's number
+	SignaturesDisclosed SignatureMode = iota // only if the gateway may see the caller's number
+	SignaturesPass                           // always, except to a phone from which the caller is withheld
 	SignaturesNone
 )
 
-var signatureMode = schema.Enum[SignatureMode]("pass", "disclosed", "none").
-	Captioned("Pass on as received", "Unless the caller is withheld", "Do not send")
+var signatureMode = schema.Enum[SignatureMode]("disclosed", "pass", "none").
+	Captioned("Unless the caller is withheld", "Pass on as received", "Do not send")
 
 func (s *Stir) describe(d *schema.Description) {
 	d.Group("STIR/SHAKEN")
@@ -56,7 +57,7 @@ func (s *Stir) describe(d *schema.Description) {
 	schema.Add(d, 154, "send_identity", &s.Signatures, signatureMode,
 		"Whether this device receives Identity headers. They contain the caller's number, so choose \"disclosed\" for a "+
 			"gateway that must not learn withheld numbers. The value \"none\" also turns signing off").
-		Label("Send Identity header").Default("pass").For("routing phone").NotFor(roleH323)
+		Label("Send Identity header").Default("disclosed").For("routing phone").NotFor(roleH323)
 	schema.Add(d, 155, "no_verstat", &s.NoVerstat, schema.Bool,
 		"Do not tell this device the result of verification in the URI parameter verstat").
 		Label("Do not send verstat").For("routing phone").NotFor(roleH323)
@@ -65,21 +66,33 @@ func (s *Stir) describe(d *schema.Description) {
 // Callers holds the methods of the state that validate caller numbers and decide how calls are signed.
 type Callers struct{ *State }
 
-// Origin holds the facts about a call's sender that decide how the call is signed.
+// Origin says who has supplied a caller number. It decides how the call is signed, no matter who pays.
 type Origin struct {
-	Profile *Profile // of the mapping gateway or phone from which the call first came
-	Account string   // the account of that gateway or phone
-	// Diverted is set if the switch has forwarded or redirected the call.
-	Diverted bool
+	Account string           // the customer that has supplied the number; empty: a carrier has
+	Attest  stir.Attestation // the level that is set for the customer's mapping gateway or phone; 0: none
+}
+
+// Fields implements [core.Encodable].
+func (o *Origin) Fields(c *wire.Codec) {
+	core.WireName(c, &o.Account)
+	wire.Enum(c, &o.Attest, stir.Gateway)
+}
+
+// Origin returns the origin of the caller numbers that the gateway sends.
+func (g *MappingGateway) Origin() Origin {
+	if g.Profile.Foreign {
+		return Origin{Attest: g.Profile.Attest}
+	}
+	return Origin{Account: g.Account, Attest: g.Profile.Attest}
 }
 
 // Attestation returns the level at which we vouch for a caller number, given in E.164 digits.
 func (s Callers) Attestation(from Origin, caller string) stir.Attestation {
 	a := s.ledger.FindAccount(from.Account)
 	switch {
-	case from.Profile.Attest != 0:
-		return from.Profile.Attest
-	case from.Profile.Foreign || a == nil:
+	case from.Attest != 0:
+		return from.Attest
+	case a == nil:
 		return stir.Gateway
 	case a.Attest != 0:
 		return a.Attest
@@ -92,10 +105,10 @@ func (s Callers) Attestation(from Origin, caller string) stir.Attestation {
 // Outgoing describes a call as it is sent to one routing gateway.
 type Outgoing struct {
 	*Egress
-	Payer      *ledger.Account
-	Caller     string // see [number.Presented]
-	Callee     string // without tech prefixes
-	Translated bool   // the gateway's dial plan or number table has changed the destination
+	Payer    *ledger.Account
+	Caller   string // see [number.Presented]
+	Callee   string // without tech prefixes
+	Diverted bool   // the switch has changed the destination, for example by forwarding or with a dial plan
 }
 
 // Signing returns how a call is signed for a routing gateway, or nil if it is not signed. A call that has a signature
@@ -113,7 +126,7 @@ func (s Callers) Signing(from Origin, r *stir.Record, out Outgoing) *stir.Signin
 	case order.Key == "" && r.Obtained == "", order.Dest == "", number.Valid(order.Dest) != nil:
 		return nil
 	case r.Signed():
-		if !r.Forwardable || !from.Diverted && !out.Translated {
+		if !r.Forwardable || !out.Diverted {
 			return nil
 		}
 	case order.Orig == "":

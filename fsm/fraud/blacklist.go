@@ -41,6 +41,7 @@ type Attempt struct {
 	Forms    []number.Form
 	Node     core.NodeID // the node that handles the call
 	Identity stir.Grade  // the outcome of STIR/SHAKEN verification
+	OnNet    bool        // the callee is one of our own numbers, so rules about destinations do not apply
 }
 
 // CountConcurrent reports whether one more live call would take the caller over the limit of concurrent calls, and

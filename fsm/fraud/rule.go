@@ -223,7 +223,7 @@ func (s *State) watchesCallee(r *FraudRule, a *Attempt, rate billing.Rate) bool 
 			len(r.Types) > 0 && (s.lists.OfType(n, r.Types) || n.Digits == a.Callee && slices.Contains(r.Types, s.lists.PlaceOf(n.Digits).Type))
 	}
 	dear := r.MinPrice > 0 && route.PerMinute(rate, time.Minute) >= r.MinPrice
-	return dear && len(a.Forms) > 0 || slices.ContainsFunc(a.Forms, has)
+	return dear && len(a.Forms) > 0 || !a.OnNet && slices.ContainsFunc(a.Forms, has)
 }
 
 // HighRisk reports whether an international number has a prefix that is known for revenue-share fraud. These are North

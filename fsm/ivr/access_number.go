@@ -6,6 +6,7 @@ import (
 
 	"tandem/cluster/wire"
 	"tandem/fsm/calls"
+	"tandem/fsm/cards"
 	"tandem/fsm/core"
 	"tandem/fsm/menu"
 	"tandem/fsm/schema"
@@ -112,6 +113,9 @@ func (s *State) AccessOf(callee string) calls.Access {
 	}
 	return calls.Access{Found: true, Free: a.Free || a.Service == ServiceCallback, CallsBack: a.Service == ServiceCallback}
 }
+
+// BatchOf implements [calls.Services].
+func (s *State) BatchOf(account string) *cards.Batch { return s.cards.BatchOf(account) }
 
 // The built-in menus.
 var (

@@ -7,6 +7,7 @@ import (
 
 	"tandem/cluster/wire"
 	"tandem/fsm/calls"
+	"tandem/fsm/cdrs"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/fsm/menu"
@@ -26,6 +27,7 @@ const (
 // callback is a pending request to call back a caller whose number is bound to a card or an account.
 type callback struct {
 	Access  string
+	Entry   string // the mapping gateway or phone through which the request has come
 	Due     core.Time
 	Answers []directory.LookupAnswer // about the caller's number
 }
@@ -33,6 +35,7 @@ type callback struct {
 // Fields implements [core.Encodable].
 func (b *callback) Fields(c *wire.Codec) {
 	core.WireDigits(c, &b.Access)
+	cdrs.WireSide(c, &b.Entry)
 	wire.Int(c, &b.Due)
 	wire.Slice(c, &b.Answers, directory.MaxLookups, core.WireEach[directory.LookupAnswer])
 	c.Extra().End()
@@ -49,7 +52,7 @@ func (s *State) CallbackTo(access, caller string) *calls.Dial {
 }
 
 // RequestCallback implements [calls.Services].
-func (s *State) RequestCallback(_ *core.Tx, access, caller string, answers []directory.LookupAnswer) string {
+func (s *State) RequestCallback(_ *core.Tx, access, caller, entry string, answers []directory.LookupAnswer) string {
 	key := "callback/" + caller
 	switch {
 	case s.CallbackTo(access, caller) == nil:
@@ -63,7 +66,7 @@ func (s *State) RequestCallback(_ *core.Tx, access, caller string, answers []dir
 	}
 	s.count(key)
 	due := s.env.Now.Add(callbackDelay)
-	s.callbacks.Put(caller, callback{Access: access, Due: due, Answers: answers})
+	s.callbacks.Put(caller, callback{Access: access, Entry: entry, Due: due, Answers: answers})
 	s.dueCallbacks.Add(due, caller)
 	return "callback requested"
 }
@@ -76,9 +79,9 @@ func (s *State) callBack(tx *core.Tx, caller string) {
 	if to == nil {
 		return
 	}
-	d := &menu.Dialogue{Access: b.Access, Caller: caller}
+	d := &menu.Dialogue{Access: b.Access, Caller: caller, Bound: true}
 	if to.Answers = b.Answers; s.numbers.Get(b.Access).SecondPayer == "" {
 		d.Payer, d.Card = s.cards.PayerOf(caller)
 	}
-	s.calls.DialInto(tx, to, d)
+	s.calls.CallBack(tx, to, b.Entry, d)
 }

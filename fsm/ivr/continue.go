@@ -85,7 +85,7 @@ func (s *State) ErrandFor(b *Continue, at core.Time) Errand {
 	case d.Wait == menu.Asking:
 		return Errand{Menu: h.menu.ID, URL: d.Target, Timeout: h.menu.AskTimeout(d)}
 	case d.Wait == menu.Quoting || d.Wait == menu.Dialling:
-		return Errand{Questions: h.transfer(d).Questions(s.calls.State, at)}
+		return Errand{Questions: h.outgoing(d).Questions(s.calls.State, at)}
 	}
 	return Errand{}
 }
@@ -110,7 +110,7 @@ func (s *State) hostOf(tx *core.Tx, c *calls.Call, answers []directory.LookupAns
 	// Trust the caller number if the mapping gateway is marked as trusted and belongs to a direct customer. Ignore the
 	// mark on the gateway of a reseller's customer, because the reseller can set the mark itself.
 	vouched := c.Profile.Trusted && s.ledger.FindAccount(c.Account).Agent == "" ||
-		c.Ingress == core.PhonePrefix+c.Control.Dialogue.Caller || c.Control.Vacant == calls.LegA // we have dialled the number
+		c.Kinds&calls.KindPhone != 0 && c.Phone == c.Control.Dialogue.Caller || c.Control.Vacant == calls.LegA // we have dialled the number
 	return &host{
 		State: s, tx: tx, call: c.ID, account: c.Account, source: c.Ingress, vouched: vouched,
 		relayed: c.Forwarded != core.CallID{}, inbound: c.DID != "", number: a, menu: s.menuOf(a), answers: answers,
@@ -125,7 +125,7 @@ func (h *host) Recognise(d *menu.Dialogue) bool {
 	if payer == "" || h.relayed || !h.vouched && (h.inbound || payer != h.account) {
 		return false
 	}
-	d.Payer, d.Card = payer, card
+	d.Payer, d.Card, d.Bound = payer, card, true
 	return true
 }
 
@@ -139,7 +139,7 @@ func (h *host) SignIn(d *menu.Dialogue) string {
 		return failure
 	}
 	if failure = h.use(c.ID(), d.Caller); failure == "" {
-		d.Payer, d.Card = c.Account(), c.ID()
+		d.Payer, d.Card, d.Bound = c.Account(), c.ID(), false
 	}
 	return failure
 }
@@ -173,12 +173,18 @@ func (h *host) Balance(d *menu.Dialogue) string {
 	return fmt.Sprintf("amount:%s:%s", a.Balance.Funds, a.Currency)
 }
 
-// transfer returns the command that connects the caller to the number that the menu is dialling.
-func (h *host) transfer(d *menu.Dialogue) *calls.TransferCall {
-	return &calls.TransferCall{Call: h.call, Blind: true, To: calls.Dial{
-		Account: cmp.Or(d.Payer, h.number.SecondPayer, h.menu.Account), Caller: d.Caller,
+// outgoing returns the call to the number that the menu is dialling.
+func (h *host) outgoing(d *menu.Dialogue) *calls.MenuCall {
+	kind := calls.KindMenu
+	if d.Bound {
+		kind = calls.KindBoundNumber
+	} else if d.Card != "" {
+		kind = calls.KindCard
+	}
+	return &calls.MenuCall{
+		Call: h.call, Kind: kind, Account: cmp.Or(d.Payer, h.number.SecondPayer, h.menu.Account),
 		Callee: strings.TrimPrefix(d.Target, h.number.ExitPrefix), Answers: h.answers,
-	}}
+	}
 }
 
 // Quote implements [menu.Host].
@@ -186,13 +192,13 @@ func (h *host) Quote(d *menu.Dialogue) time.Duration {
 	if d.Card != "" && h.use(d.Card, "") != "" {
 		return 0
 	}
-	return h.calls.QuoteTransfer(h.transfer(d))
+	return h.calls.QuoteFromMenu(h.outgoing(d))
 }
 
 // Dial implements [menu.Host].
 func (h *host) Dial(d *menu.Dialogue) string {
-	order := h.transfer(d)
-	if order.To.Account == "" { // the menu was edited during the call; the caller's own account must not pay instead
+	order := h.outgoing(d)
+	if order.Account == "" { // the menu was edited during the call; the caller's own account must not pay instead
 		return "not-connected"
 	}
 	if d.Card != "" {
@@ -200,7 +206,7 @@ func (h *host) Dial(d *menu.Dialogue) string {
 			return failure
 		}
 	}
-	switch h.calls.ApplyOrder(h.tx, order, "").Code {
+	switch h.calls.DialFromMenu(h.tx, order).Code {
 	case core.OK:
 		return ""
 	case core.NoMoney, core.DailySpend:

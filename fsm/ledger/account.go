@@ -45,9 +45,7 @@ type Account struct {
 	MaxSpend    billing.Amount // daily spending limit; 0: no limit
 	MaxCalls    uint32         // limit on concurrent calls; 0: no limit
 	MaxCPS      uint32         // limit on new calls per second, cluster-wide; 0: no limit
-	AllowCallee []string       // prefixes that may be called; empty: all
-	BlockCallee []string       // prefixes that may not be called
-	Rights      lists.Rights
+	Policy      lists.Policy
 	PhoneBook   []PhoneBookEntry
 	TestCalls   bool // the account may pay for test calls by staff who have no right to spend money
 	LowBalance  billing.Amount
@@ -96,12 +94,9 @@ type Account struct {
 	ChangesDay    int32
 	Changes       uint32 // changes that this account made on the day ChangesDay
 	BranchChanges uint32 // changes that the branch of this account made on that day; see [Tenant]
-	// ProviderLock and ProviderBlocks are the lock and the blocked prefixes (sorted) that the switch's operator has set
-	// on a reseller's customer. The reseller cannot lift them.
-	ProviderLock   bool
-	ProviderBlocks []string
-	Spilled        core.Time // when the dynamic blacklist last had to count the account's calls approximately
-	Overdue        bool      // calls are rejected because an invoice is overdue; see Invoicing.LockDays
+	Layers        Layers
+	Spilled       core.Time // when the dynamic blacklist last had to count the account's calls approximately
+	Overdue       bool      // calls are rejected because an invoice is overdue; see Invoicing.LockDays
 }
 
 var (
@@ -178,14 +173,7 @@ func (a *Account) Describe(d *schema.Description) {
 	schema.Add(d, 55, "max_duration", &a.MaxDuration, schema.Duration,
 		"Hang up calls that last longer than this").
 		Label("Maximum call duration").Default("14400 s").For("customer").Inherit("CALL_MAX_DURATION")
-	d.Group("allowed destinations")
-	schema.Add(d, 80, "allow_callee", &a.AllowCallee, core.PrefixList,
-		"Accept only calls to numbers that start with one of these prefixes").
-		Label("Allowed callee prefixes").Example("44,49").Default("all numbers").For("customer")
-	schema.Add(d, 81, "block_callee", &a.BlockCallee, core.PrefixList,
-		"Reject calls to numbers that start with one of these prefixes").
-		Label("Blocked callee prefixes").Example("4470,449").For("customer")
-	a.Rights.Describe(d, 82)
+	a.Policy.Describe(d, 78)
 	schema.Add(d, 90, "phone_book", &a.PhoneBook, phoneBook, "Short numbers that the account's phones and gateways can dial, as SHORT:NUMBER or SHORT:NUMBER:NAME").
 		Label("Phone book").Example("11:442079460000:Head office").For("customer reseller")
 	a.describeSigning(d)
@@ -292,15 +280,14 @@ func (a *Account) Fields(c *wire.Codec) {
 	wire.Add(&x, 11, &a.Moved, wire.Int)
 	wire.Add(&x, 12, &a.ChangesDay, core.WireInt32)
 	wire.Add(&x, 13, &a.Changes, (*wire.Codec).U32)
-	wire.Add(&x, 14, &a.ProviderLock, (*wire.Codec).Bool)
-	wire.AddSlice(&x, 15, &a.ProviderBlocks, core.MaxPrefixes, core.WireDigits)
+	a.Layers.AddTo(&x, 14)
 	wire.Add(&x, 16, &a.BranchChanges, (*wire.Codec).U32)
 	wire.Add(&x, 65, &a.Overdue, (*wire.Codec).Bool)
 	x.End()
 }
 
 func (s *State) admitAccount(tx *core.Tx, a, old *Account) core.Outcome {
-	if err := a.Rights.Check(); err != nil {
+	if err := a.Policy.Rights.Check(); err != nil {
 		return core.Reject(core.Invalid, err.Error())
 	}
 	if t := s.rates.FindRateTable(a.RateTable); t != nil && t.Currency != a.Currency {

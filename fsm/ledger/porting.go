@@ -14,8 +14,9 @@ const MaxPortingDiscount = 10
 
 // TooCheapPorted reports whether the routing number of a ported callee would lower an account's price by more than is
 // plausible, or whether the callee has no price. Like [State.SellingPrice], it fills caches.
-func (s *State) TooCheapPorted(a *Account, table string, q rates.Query) bool {
-	dialled, sold := s.SellingPrice(a, table, q.To(q.Dialled), s.env.Now)
+func (s *State) TooCheapPorted(a *Account, table string, q rates.Sale) bool {
 	ported, _ := s.SellingPrice(a, table, q, s.env.Now)
+	q.To = q.To.Unported()
+	dialled, sold := s.SellingPrice(a, table, q, s.env.Now)
 	return !sold || route.PerMinute(dialled.Rate, time.Minute)/MaxPortingDiscount > route.PerMinute(ported.Rate, time.Minute)
 }

@@ -20,11 +20,11 @@ type CallRef struct {
 }
 
 // usable yields the account's purchases that can pay for a call to callee at the given time, in order of use.
-func (s *State) usable(account, callee string, at core.Time) iter.Seq[*Purchase] {
+func (s *State) usable(account string, callee number.Destination, at core.Time) iter.Seq[*Purchase] {
 	return func(yield func(*Purchase) bool) {
 		for _, id := range s.ix.purchases[account] {
 			p := s.purchases.Get(PurchaseKey{account, id})
-			if p.over(s.env.Now) || !number.Permitted(p.Prefixes, nil, callee) || p.Hours != "" && !s.rates.InHours("", p.Hours, at) {
+			if p.over(s.env.Now) || len(p.Prefixes) > 0 && !callee.Under(p.Prefixes) || p.Hours != "" && !s.rates.InHours("", p.Hours, at) {
 				continue
 			}
 			if !yield(p) {
@@ -82,7 +82,7 @@ func (s *State) giveBack(tx *core.Tx, by CallRef, part Prepaid, d time.Duration)
 }
 
 // AvailableSeconds returns the package time that an account can still reserve for a call to a number.
-func (s *State) AvailableSeconds(account, callee string, at core.Time) (seconds billing.Amount) {
+func (s *State) AvailableSeconds(account string, callee number.Destination, at core.Time) (seconds billing.Amount) {
 	for p := range s.usable(account, callee, at) {
 		seconds += p.Balance.Available()
 	}
@@ -91,7 +91,7 @@ func (s *State) AvailableSeconds(account, callee string, at core.Time) (seconds 
 
 // ReserveSeconds reserves more talk time for a call from the account's packages, and returns the call's updated list of
 // reservations. The caller must have checked with [State.AvailableSeconds] that the time is available.
-func (s *State) ReserveSeconds(_ *core.Tx, account, callee string, at core.Time, reserved []Prepaid, wanted time.Duration) []Prepaid {
+func (s *State) ReserveSeconds(_ *core.Tx, account string, callee number.Destination, at core.Time, reserved []Prepaid, wanted time.Duration) []Prepaid {
 	reserved = slices.Clone(reserved)
 	for p := range s.usable(account, callee, at) {
 		part := min(wanted, billing.SecondsOf(p.Balance.Available()))
@@ -155,7 +155,7 @@ func (s *State) RoundUpSeconds(tx *core.Tx, by CallRef, charged []Prepaid) []Pre
 // UseMoreSeconds charges additional seconds of an already settled call to the account's prepaid minute packages. It
 // returns the call's total time on each package. If the packages have too little time left, it returns false and
 // changes nothing.
-func (s *State) UseMoreSeconds(tx *core.Tx, by CallRef, callee string, charged []Prepaid, more time.Duration) ([]Prepaid, bool) {
+func (s *State) UseMoreSeconds(tx *core.Tx, by CallRef, callee number.Destination, charged []Prepaid, more time.Duration) ([]Prepaid, bool) {
 	purchases := slices.Clone(charged)
 	for p := range s.usable(by.Account, callee, s.env.Now) {
 		purchases = addPrepaid(purchases, Prepaid{Purchase: p.ID})

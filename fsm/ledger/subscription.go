@@ -193,17 +193,26 @@ func (s *State) indexSubscription(u *Subscription) {
 	s.ix.subscriptions[u.Account] = slices.Insert(ids, i, u.ID)
 }
 
+// RateLocked reports whether the rate table of an account, or of one of its active subscriptions, locks a destination.
+// Like [State.SellingPrice], it fills caches.
+func (s *State) RateLocked(a *Account, q rates.Sale) bool {
+	return s.rates.Locks(a.RateTable, q) || slices.ContainsFunc(s.ix.subscriptions[a.ID], func(id string) bool {
+		u := s.subscriptions.Get(id)
+		return u.Status == SubscriptionActive && s.rates.Locks(s.packages.Get(u.Package).RateTable, q)
+	})
+}
+
 // SellingPrice returns the customer's rate for a call at the given time. It uses the first active subscription whose
 // package has a rate for the number, and otherwise the given rate table. It may fill a cache, so outside Apply it must
 // be called on a copy from [State.Reader].
-func (s *State) SellingPrice(a *Account, table string, q rates.Query, at core.Time) (p rates.Priced, ok bool) {
+func (s *State) SellingPrice(a *Account, table string, q rates.Sale, at core.Time) (p rates.Priced, ok bool) {
 	for _, id := range s.ix.subscriptions[a.ID] {
 		if u := s.subscriptions.Get(id); !ok && !p.Locked && u.Status == SubscriptionActive {
-			p, ok = s.rates.PriceAt(s.packages.Get(u.Package).RateTable, q, at)
+			p, ok = s.rates.Sell(s.packages.Get(u.Package).RateTable, q, at)
 		}
 	}
 	if !ok && !p.Locked {
-		p, ok = s.rates.PriceAt(table, q, at)
+		p, ok = s.rates.Sell(table, q, at)
 	}
 	if p.Rate.Free == 0 { // system free time applies to customers only, not to carriers
 		p.Rate.Free = billing.Seconds(s.env.Params.FreeTime / time.Second)

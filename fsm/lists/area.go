@@ -61,7 +61,7 @@ var (
 )
 
 // restrictedRoles lists the kinds of record to which the settings in [Rights] apply.
-const restrictedRoles = "customer mapping routing phone time-rule"
+const restrictedRoles = "customer mapping routing phone time-rule card-batch"
 
 // AreaTypes is the schema type for settings that hold a list of area types. The list cannot contain [AreaEmergency].
 var AreaTypes = schema.List(schema.Enum[AreaType](areaType.Values[:AreaEmergency]...), int(AreaEmergency))
@@ -174,8 +174,8 @@ func (s *State) AreaOf(n string) (*Area, int) {
 }
 
 // AreaName finds the area for a number by longest prefix match and returns its display name, or "" if none matches.
-func (s *State) AreaName(n string) string {
-	if a, _ := s.AreaOf(number.International(n)); a != nil {
+func (s *State) AreaName(to number.Destination) string {
+	if a, _ := s.AreaOf(to.International()); a != nil {
 		return a.Name
 	}
 	return ""
@@ -248,6 +248,9 @@ func (r *Rights) Describe(d *schema.Description, first uint16) {
 		"Reject calls to areas of these types").
 		Label("Blocked number types").For(restrictedRoles)
 }
+
+// Restricts reports whether the rights exclude any destination.
+func (r *Rights) Restricts() bool { return r.Reach != ReachInternational || len(r.DenyTypes) > 0 }
 
 // Check returns an error if Reach is ReachLocal or ReachDomestic and HomeArea is empty. The home area cannot be derived
 // from the caller's number, because an intruder can send any number.

@@ -37,6 +37,7 @@ type Dialogue struct {
 	Caller string
 	Payer  string // the account of the caller's card or bound number; empty until the caller has signed in
 	Card   string // the card that Payer belongs to, if any
+	Bound  bool   // the caller was recognised by its number, and has entered no PIN
 
 	Seq      uint32 // number of changes so far; an input is applied only if it names the current number
 	Info     uint32 // identifies the SIP INFO that carried the latest key, to recognise its retransmission
@@ -76,6 +77,7 @@ func (d *Dialogue) Fields(c *wire.Codec) {
 	core.WireDigits(c, &d.Caller)
 	core.WireName(c, &d.Payer)
 	core.WireName(c, &d.Card)
+	c.Bool(&d.Bound)
 	c.U32(&d.Seq)
 	c.U32(&d.Info)
 	core.WireName(c, &d.Step)

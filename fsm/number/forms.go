@@ -91,7 +91,7 @@ type Forms struct {
 	Current  string // the result of the latest step; used for routing or sent to the carrier
 	Number   string // the number itself: the latest form without steering and tech prefixes
 	Steering string // the prefix that a mapping gateway added for a routing gateway to remove; see [Forms.Steer]
-	Phone    string // the main number of the phone that has this number as an alias, if any
+	Phone    string // the phone or access number that this number leads to as an alias or DID, if any
 	// Shown holds other numbers that may be displayed to the callee as the caller ID, such as the number in
 	// P-Asserted-Identity. Only deny rules apply to these numbers.
 	Shown []string
@@ -343,16 +343,22 @@ func (f *Forms) Permitted(allow, deny []string, dialled bool) bool {
 	if len(allow)+len(deny) == 0 {
 		return true
 	}
-	denied := func(n Form) bool {
-		n.Least = max(n.Least, 1) // an empty deny prefix applies only if no allow prefix matches
-		return n.Under(deny) && !permitted(allow, deny, n.Digits)
-	}
-	if dialled && denied(Form{Digits: f.Received}) || Any(f.All(), denied) {
+	if dialled && (Form{Digits: f.Received}).denied(allow, deny) || f.Denied(allow, deny) {
 		return false
 	}
 	return Any(f.Admitting(dialled), func(n Form) bool {
 		return permitted(allow, deny, n.Digits) && (len(allow) == 0 || n.Under(allow))
 	})
+}
+
+// Denied reports whether any form of the number has a denied prefix, and no longer allowed prefix.
+func (f *Forms) Denied(allow, deny []string) bool {
+	return Any(f.All(), func(n Form) bool { return n.denied(allow, deny) })
+}
+
+func (f Form) denied(allow, deny []string) bool {
+	f.Least = max(f.Least, 1) // an empty deny prefix applies only if no allow prefix matches
+	return f.Under(deny) && !permitted(allow, deny, f.Digits)
 }
 
 // Any reports whether match is true for one of the forms.

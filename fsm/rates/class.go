@@ -74,6 +74,8 @@ type lookup struct {
 	index *Index
 	edits *changed // the prefixes that were edited after the import; nil: none
 	query Query
+	// baseOnly makes the search ignore all rows that have a class.
+	baseOnly bool
 	moment
 
 	// These fields are computed when a row first needs them.
@@ -119,7 +121,7 @@ func (l *lookup) choose(best *match, rows *PackedRates, surcharge bool, hours []
 			to++
 		}
 		row := l.pick(rows, from, to, hours)
-		if row == nil || (row.kind(rows.texts) == KindSurcharge) != surcharge {
+		if row == nil || (row.kind(rows.texts) == KindSurcharge) != surcharge || l.baseOnly && class != "" {
 			continue
 		}
 		if r := l.rank(class); r > best.rank || r == best.rank && r != rankNone && row.price > best.row.price {

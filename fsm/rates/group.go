@@ -160,14 +160,26 @@ func (c *classes) rank(group, caller string) rank {
 // note records in a version that it has the given row.
 func (v *rateVersion) note(r *RateRow) {
 	v.Classes, v.Surcharges = v.Classes || r.Class != "", v.Surcharges || r.Kind == KindSurcharge
+	v.Locks = v.Locks || r.Kind == KindLocked
 }
 
 // putVersion stores a version, and keeps count of the versions that have classes.
 func (s *State) putVersion(k core.VersionKey, v rateVersion) {
-	if old := s.versions.Get(k); v.Classes && (old == nil || !old.Classes) {
-		s.ix.classed++
+	s.ix.countFeatures(&v, +1)
+	if old := s.versions.Get(k); old != nil {
+		s.ix.countFeatures(old, -1)
 	}
 	s.versions.Put(k, v)
+}
+
+// countFeatures adds a version to the counts of versions with classes and with locks, or removes it if sign is -1.
+func (x *indexes) countFeatures(v *rateVersion, sign int) {
+	if v.Classes {
+		x.classed += sign
+	}
+	if v.Locks {
+		x.locking += sign
+	}
 }
 
 // HasClasses reports whether any price in any rate table depends on the caller. If none does, a [Query] needs no caller.

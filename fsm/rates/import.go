@@ -110,8 +110,8 @@ type rateVersion struct {
 	At     core.Time // time of the first chunk
 	Memo   string    // note on the source of the rows
 	Groups Groups
-	// Classes and Surcharges say whether the version has ever had a row with a class, or of KindSurcharge.
-	Classes, Surcharges bool
+	// These fields say whether the version has ever had a row with a class, of KindSurcharge or of KindLocked.
+	Classes, Surcharges, Locks bool
 }
 
 // Fields implements [core.Encodable].
@@ -126,6 +126,7 @@ func (v *rateVersion) Fields(c *wire.Codec) {
 	wire.AddSlice(&x, 55, (*[]Group)(&v.Groups), MaxGroups, core.WireEach)
 	wire.Add(&x, 56, &v.Classes, (*wire.Codec).Bool)
 	wire.Add(&x, 57, &v.Surcharges, (*wire.Codec).Bool)
+	wire.Add(&x, 58, &v.Locks, (*wire.Codec).Bool)
 	x.End()
 }
 
@@ -155,9 +156,8 @@ func (s *State) dropVersion(k core.VersionKey) {
 	}
 	s.versions.Remove(k)
 	s.dropChanges(k)
-	if s.ix.rateRows -= int(v.Rows); v.Classes {
-		s.ix.classed--
-	}
+	s.ix.rateRows -= int(v.Rows)
+	s.ix.countFeatures(&v, -1)
 	delete(s.ix.rates, k)
 }
 

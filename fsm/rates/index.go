@@ -238,6 +238,10 @@ type Priced struct {
 	Area    string
 	Period  string
 	Locked  bool // there is no rate, because a row of KindLocked bars the call
+
+	// [State.Sell] sets the following fields.
+	Ambiguous  bool // the number would have another price without its * and #; see [State.PlainPrice]
+	Surcharged bool // the caller's number has raised the price
 }
 
 // Price returns the rate for a call from the table's current version, and reports whether there is a rate. If the price
@@ -290,6 +294,7 @@ func (l *lookup) price(p *Priced) bool {
 	}
 	row, texts := price.row, price.rows.texts
 	if p.Locked = row.kind(texts) == KindLocked; p.Locked {
+		p.Prefix = row.prefix.in(texts)
 		return false
 	}
 	p.Table, p.Version, p.Prefix, p.Area, p.Period = l.table.ID, l.index.key.Version, row.prefix.in(texts), row.area.in(texts), row.period.in(texts)

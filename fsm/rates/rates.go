@@ -47,6 +47,7 @@ type indexes struct {
 	rateImports core.Schedule[core.VersionKey] // timeouts of rate imports
 	rateRows    int
 	classed     int // number of versions that have rows with a class
+	locking     int // number of versions that have rows of KindLocked
 }
 
 // Resellers is the interface through which this package gets information about resellers. It is needed because this
@@ -93,9 +94,8 @@ func (s *State) Reindex(_ *core.Tx) {
 		activation: core.NewSchedule(strings.Compare), rateImports: core.NewSchedule(core.VersionKey.Compare),
 	}
 	s.versions.Each(func(k core.VersionKey, v *rateVersion) {
-		if s.ix.rateRows += int(v.Rows); v.Classes {
-			s.ix.classed++
-		}
+		s.ix.rateRows += int(v.Rows)
+		s.ix.countFeatures(v, +1)
 		s.ix.rateImports.Add(v.At.Add(core.ImportTimeout), k)
 	})
 	s.changes.Each(func(k changeKey, _ *rateChange) { s.ix.noteChange(k) })

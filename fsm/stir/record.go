@@ -46,6 +46,9 @@ type Record struct {
 	Obtained string // the Identity header that a signing service has returned
 	// Forwardable is set if we may sign a change of the call's destination. See [State.Note].
 	Forwardable bool
+	// To is the number in the To header of a signed call, if it has passed the rules. Verifiers compare the signature with
+	// To, so outgoing INVITEs keep this number.
+	To string
 }
 
 // WireRecord encodes or decodes an optional record.
@@ -58,6 +61,7 @@ func WireRecord(c *wire.Codec, v **Record) {
 		wire.Add(&x, 3, &r.Asserted, core.WireDigits)
 		wire.Add(&x, 4, &r.Obtained, WireHeader)
 		wire.Add(&x, 5, &r.Forwardable, (*wire.Codec).Bool)
+		wire.Add(&x, 6, &r.To, core.WireRaw)
 		x.End()
 	})
 }
@@ -75,7 +79,7 @@ func (r *Record) Value() Record {
 
 // Stored returns a copy of the record for a call, or nil if the record is empty.
 func (r *Record) Stored() *Record {
-	if r.Result == 0 && len(r.Categories) == 0 && r.Asserted == "" && r.Obtained == "" {
+	if r.Result == 0 && len(r.Categories) == 0 && r.Asserted == "" && r.Obtained == "" && r.To == "" {
 		return nil
 	}
 	return new(*r)

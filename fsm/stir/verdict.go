@@ -137,6 +137,8 @@ type Verdict struct {
 	OrigID string // the signer's reference for tracebacks
 	URL    string // the address of the signer's certificate (x5u)
 	Signer string // the service provider code in the certificate (RFC 8226 section 9)
+	// Malformed is set if the Identity header is not a PASSporT of the caller. Such a header does not keep us from signing.
+	Malformed bool
 }
 
 // Fields implements [core.Encodable].
@@ -147,7 +149,9 @@ func (v *Verdict) Fields(c *wire.Codec) {
 	core.WireName(c, &v.OrigID)
 	core.WireRaw(c, &v.URL)
 	core.WireName(c, &v.Signer)
-	c.Extra().End()
+	x := c.Extra()
+	wire.Add(&x, 1, &v.Malformed, (*wire.Codec).Bool)
+	x.End()
 }
 
 // Grade returns the class of the verdict for routing rules and fraud rules.
@@ -162,7 +166,7 @@ func (v Verdict) Grade() Grade {
 }
 
 // Signed reports whether the call arrived with a signature, valid or not.
-func (v Verdict) Signed() bool { return v.Result > Unsigned }
+func (v Verdict) Signed() bool { return v.Result > Unsigned && !v.Malformed }
 
 // String describes the verdict for people, as in "passed, attestation A, signer 1234".
 func (v Verdict) String() string {

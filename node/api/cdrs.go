@@ -148,7 +148,7 @@ func (s *server) numbered(ctx context.Context, number uint64) (r calls.CDR, seri
 func (s callsAPI) cdrWithProfit(r *calls.CDR, serials core.Serials) client.CDR {
 	out := view.CDR(r, serials)
 	s.cfg.State.View(func(st *fsm.State) {
-		if out.AreaName = st.Lists.AreaName(out.Callee); r.Answered != 0 || r.Unsold > 0 {
+		if out.AreaName = st.Lists.AreaName(r.Destination()); r.Answered != 0 || r.Unsold > 0 {
 			out.Profit, out.ProfitCurrency = view.Profit(st, r)
 		}
 	})

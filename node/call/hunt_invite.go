@@ -50,7 +50,7 @@ func (h *hunt) inviteTo(t *attempt, candidate *calls.Candidate, addr netip.AddrP
 		Contact: h.setup.withScheme(h.listener.contact(candidate.Profile.OurName, own.Contact, dest, port)), MaxForwards: h.setup.invite.MaxForwards - 1,
 		Pass: append(identity, h.extensions(t, candidate)...),
 	}
-	if h.caller().KeepTo(&spec, candidate, h.plan.Callee); candidate.Signing != nil {
+	if h.caller().KeepTo(&spec, candidate); candidate.Signing != nil {
 		t.cdr.Signed = h.kit.cfg.Identities.Sign(&spec, shaken.Attempt{Route: candidate, Identity: h.plan.Identity, Arrived: h.setup.arrived, Now: t.started})
 	}
 	h.legs[media.B].tried = [2]uint8{t.candidate, t.number}

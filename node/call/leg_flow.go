@@ -7,15 +7,13 @@ import (
 	"strings"
 	"time"
 
+	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/media"
 	"tandem/sip"
 )
 
-// phonePrefix marks a gateway name that stands for a registered phone rather than a real gateway.
-const phonePrefix = "phone:"
-
-func isPhone(gateway string) bool { return strings.HasPrefix(gateway, phonePrefix) }
+func isPhone(gateway string) bool { return core.PhoneOf(gateway) != "" }
 
 // bindings returns the registered contacts of the leg's phone or gateway.
 func (l *leg) bindings() []directory.Binding {

@@ -167,7 +167,7 @@ type CDR struct {
 	Call         string            `json:"call,omitempty"`
 	Amends       uint64            `json:"amends,omitempty" doc:"Number of the CDR that this CDR corrects"`
 	Peer         string            `json:"peer,omitempty" doc:"The call that a callback or transfer bridged, or tried to bridge, with this call"`
-	Mode         string            `json:"mode" enum:"none,phone,mapping,external,illegal,purged" doc:"Billing mode"`
+	Mode         string            `json:"mode" enum:"none,phone,mapping,bound,card,external,illegal,purged" doc:"Billing mode"`
 	Method       string            `json:"method,omitempty" enum:"caller,callee,external" doc:"Billing method: the caller pays, the customer of a DID pays, or another switch carried the call. Absent if nobody pays."`
 	Account      string            `json:"account,omitempty"`
 	Vendor       string            `json:"vendor,omitempty"`

@@ -497,6 +497,13 @@ type AccountSettings struct {
 	Reach              string           `json:"reach,omitzero" enum:"international,domestic,local,internal" doc:"The farthest destinations that may be called: \"local\", \"domestic\" or \"international\", relative to the home area. The value \"internal\" allows only calls to phones on this switch; default: international"`
 	HomeArea           string           `json:"home_area,omitzero" maxLength:"64" doc:"The area that defines which calls are local and which are domestic"`
 	DenyTypes          []string         `json:"deny_types,omitzero" nullable:"false" maxItems:"5" enum:"fixed,mobile,toll-free,premium,satellite" doc:"Reject calls to areas of these types"`
+	CallerWhitelist    string           `json:"caller_whitelist,omitzero" maxLength:"64" doc:"Accept only callers that are on this number list"`
+	CallerBlacklist    string           `json:"caller_blacklist,omitzero" maxLength:"64" doc:"Reject callers that are on this number list"`
+	CalleeWhitelist    string           `json:"callee_whitelist,omitzero" maxLength:"64" doc:"Accept only calls to numbers on this number list"`
+	CalleeBlacklist    string           `json:"callee_blacklist,omitzero" maxLength:"64" doc:"Reject calls to numbers on this number list"`
+	Routes             []string         `json:"routes,omitzero" nullable:"false" maxItems:"4096" doc:"Send calls only to these routing gateways; default: all gateways"`
+	DenyRoutes         bool             `json:"deny_routes,omitzero" doc:"Turn the list of routing gateways and gateway groups into a deny list. Calls may then use every routing gateway except the listed ones"`
+	RouteGroups        []string         `json:"route_groups,omitzero" nullable:"false" maxItems:"4096" doc:"Treat all gateways in these groups as if they were in the list of allowed routing gateways"`
 	PhoneBook          []PhoneBookEntry `json:"phone_book,omitzero" nullable:"false" maxItems:"200" doc:"Short numbers that the account's phones and gateways can dial, as SHORT:NUMBER or SHORT:NUMBER:NAME; example: 11:442079460000:Head office"`
 	SigningKey         string           `json:"signing_key,omitzero" maxLength:"64" doc:"Sign this account's unsigned calls with this key. A reseller's key also signs the calls of its customers; default: the key of the reseller, or else of the routing gateway"`
 	Attestation        string           `json:"attestation,omitzero" enum:"auto,A,B,C" doc:"The attestation with which this account's calls are signed. The value \"auto\" gives A to calls from the account's own numbers and phones, and B to all other calls; default: auto"`
@@ -914,7 +921,7 @@ type Profile struct {
 	Attestation        string   `json:"attestation,omitzero" enum:"auto,A,B,C" doc:"The attestation with which we sign the unsigned calls from this device. The value \"auto\" uses the account's setting; default: auto"`
 	Foreign            bool     `json:"foreign,omitzero" doc:"This gateway brings calls from other countries. Its calls get attestation C by default, and the system parameter CALLER_HOME_COUNTRY applies to them"`
 	SigningKey         string   `json:"signing_key,omitzero" maxLength:"64" doc:"Sign the unsigned calls to this gateway with this key, unless the customer or its reseller has its own key; default: no key"`
-	SendIdentity       string   `json:"send_identity,omitzero" enum:"pass,disclosed,none" doc:"Whether this device receives Identity headers. They contain the caller's number, so choose \"disclosed\" for a gateway that must not learn withheld numbers. The value \"none\" also turns signing off; default: pass"`
+	SendIdentity       string   `json:"send_identity,omitzero" enum:"disclosed,pass,none" doc:"Whether this device receives Identity headers. They contain the caller's number, so choose \"disclosed\" for a gateway that must not learn withheld numbers. The value \"none\" also turns signing off; default: disclosed"`
 	NoVerstat          bool     `json:"no_verstat,omitzero" doc:"Do not tell this device the result of verification in the URI parameter verstat"`
 	LocalPort          uint16   `json:"local_port,omitzero" minimum:"0" maximum:"65535" doc:"An additional UDP port on which all service addresses accept SIP. Calls, registrations and health checks to a routing gateway are sent from this port. The port must be outside the range of media ports; example: 5080; default: the usual SIP port"`
 	ReplyTo            string   `json:"reply_to,omitzero" enum:"auto,source,via-port,via" doc:"Where responses go when a request arrives over UDP from one of the gateway's IP addresses. The value \"auto\" uses the source port if the Via header has the rport parameter, and otherwise the port in Via; default: auto"`
@@ -1635,15 +1642,25 @@ func (c *Client) DeleteDID(ctx context.Context, id string) (Done, error) {
 
 // CardBatchSettings is what operators decide about card batches.
 type CardBatchSettings struct {
-	Value       billing.Amount `json:"value" doc:"The money on each new card. It cannot be changed after cards have been generated; example: 10.00"`
-	Currency    string         `json:"currency" maxLength:"64" doc:"The ISO 4217 currency of the cards. The rate table must use the same currency; example: USD"`
-	RateTable   string         `json:"rate_table" maxLength:"64" doc:"The rate table that prices calls made with these cards. A change applies only to cards that have not been used yet"`
-	Expiry      Time           `json:"expiry,omitzero" doc:"No card of the batch can be used after this time; example: 2030-01-01; default: never"`
-	Validity    Seconds        `json:"validity,omitzero" minimum:"0" maximum:"3162240000" doc:"A card expires this long after its first use; default: no limit"`
-	MaxCalls    uint32         `json:"max_calls,omitzero" minimum:"0" maximum:"4294967295" doc:"The highest number of calls that one card may have at the same time; default: no limit"`
-	AllowCallee []string       `json:"allow_callee,omitzero" nullable:"false" maxItems:"4096" doc:"Accept only calls to numbers that start with one of these prefixes; example: 44,49; default: all numbers"`
-	BlockCallee []string       `json:"block_callee,omitzero" nullable:"false" maxItems:"4096" doc:"Reject calls to numbers that start with one of these prefixes; example: 4470,449"`
-	Memo        string         `json:"memo,omitzero" maxLength:"256" doc:"Free text for your own use. It has no effect on calls"`
+	Value           billing.Amount `json:"value" doc:"The money on each new card. It cannot be changed after cards have been generated; example: 10.00"`
+	Currency        string         `json:"currency" maxLength:"64" doc:"The ISO 4217 currency of the cards. The rate table must use the same currency; example: USD"`
+	RateTable       string         `json:"rate_table" maxLength:"64" doc:"The rate table that prices calls made with these cards. A change applies only to cards that have not been used yet"`
+	Expiry          Time           `json:"expiry,omitzero" doc:"No card of the batch can be used after this time; example: 2030-01-01; default: never"`
+	Validity        Seconds        `json:"validity,omitzero" minimum:"0" maximum:"3162240000" doc:"A card expires this long after its first use; default: no limit"`
+	MaxCalls        uint32         `json:"max_calls,omitzero" minimum:"0" maximum:"4294967295" doc:"The highest number of calls that one card may have at the same time; default: no limit"`
+	Memo            string         `json:"memo,omitzero" maxLength:"256" doc:"Free text for your own use. It has no effect on calls"`
+	AllowCallee     []string       `json:"allow_callee,omitzero" nullable:"false" maxItems:"4096" doc:"Accept only calls to numbers that start with one of these prefixes; example: 44,49; default: all numbers"`
+	BlockCallee     []string       `json:"block_callee,omitzero" nullable:"false" maxItems:"4096" doc:"Reject calls to numbers that start with one of these prefixes; example: 4470,449"`
+	Reach           string         `json:"reach,omitzero" enum:"international,domestic,local,internal" doc:"The farthest destinations that may be called: \"local\", \"domestic\" or \"international\", relative to the home area. The value \"internal\" allows only calls to phones on this switch; default: international"`
+	HomeArea        string         `json:"home_area,omitzero" maxLength:"64" doc:"The area that defines which calls are local and which are domestic"`
+	DenyTypes       []string       `json:"deny_types,omitzero" nullable:"false" maxItems:"5" enum:"fixed,mobile,toll-free,premium,satellite" doc:"Reject calls to areas of these types"`
+	CallerWhitelist string         `json:"caller_whitelist,omitzero" maxLength:"64" doc:"Accept only callers that are on this number list"`
+	CallerBlacklist string         `json:"caller_blacklist,omitzero" maxLength:"64" doc:"Reject callers that are on this number list"`
+	CalleeWhitelist string         `json:"callee_whitelist,omitzero" maxLength:"64" doc:"Accept only calls to numbers on this number list"`
+	CalleeBlacklist string         `json:"callee_blacklist,omitzero" maxLength:"64" doc:"Reject calls to numbers on this number list"`
+	Routes          []string       `json:"routes,omitzero" nullable:"false" maxItems:"4096" doc:"Send calls only to these routing gateways; default: all gateways"`
+	DenyRoutes      bool           `json:"deny_routes,omitzero" doc:"Turn the list of routing gateways and gateway groups into a deny list. Calls may then use every routing gateway except the listed ones"`
+	RouteGroups     []string       `json:"route_groups,omitzero" nullable:"false" maxItems:"4096" doc:"Treat all gateways in these groups as if they were in the list of allowed routing gateways"`
 }
 
 // Entity implements [Settings].

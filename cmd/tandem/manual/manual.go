@@ -58,6 +58,9 @@ func read(topic string) string {
 	if err != nil {
 		panic("manual: embedded pages: " + err.Error())
 	}
+	if topic == "call-rules" {
+		return callRuleTables(string(text))
+	}
 	if topic == "crossing" {
 		return crossingTables(string(text))
 	}

@@ -23,7 +23,7 @@ type CDRFilter struct {
 	Gateway     string    `query:"gateway" maxLength:"64" doc:"Mapping gateway or routing gateway"`
 	Reason      string    `query:"reason" maxLength:"32" doc:"End reason" example:"no-answer"`
 	Answered    bool      `query:"answered" doc:"Answered calls only"`
-	Mode        string    `query:"mode" enum:"none,phone,mapping,external,illegal" doc:"Billing mode"`
+	Mode        string    `query:"mode" enum:"none,phone,mapping,bound,card,external,illegal" doc:"Billing mode"`
 	Source      string    `query:"source" maxLength:"64" doc:"IP address or network that the INVITE came from" example:"203.0.113.0/24"`
 	MinDuration int       `query:"min_duration" minimum:"0" maximum:"10000000" doc:"Only calls that lasted at least this many seconds"`
 	MaxDuration int       `query:"max_duration" minimum:"0" maximum:"10000000" doc:"Only calls that lasted at most this many seconds; 0 means no limit"`

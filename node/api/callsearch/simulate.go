@@ -27,7 +27,7 @@ func SimulatedSource(st *fsm.State, in *client.SimulateRequest, start *calls.Sta
 	if in.Ingress == "" && in.Source == "" {
 		in.Ingress = firstIngress(st, in.Account)
 	}
-	if phone, ok := strings.CutPrefix(in.Ingress, "phone:"); ok {
+	if phone := core.PhoneOf(in.Ingress); phone != "" {
 		start.Phone = phone
 		return nil
 	}
@@ -60,7 +60,7 @@ func firstIngress(st *fsm.State, account string) string {
 		return gateways[0].Subject().ID
 	}
 	if phones := st.RecordsOf(account, fsm.EntityOf(core.SubjectPhone), "", 1); len(phones) > 0 {
-		return "phone:" + phones[0].Subject().ID
+		return core.PhoneID(phones[0].Subject().ID)
 	}
 	return ""
 }

@@ -213,7 +213,7 @@ func (c Caller) Present(candidate *calls.Candidate, host string, phone bool) (se
 	case hide:
 		headers.Add("Privacy", "id")
 	}
-	if candidate.Forward != "" && !candidate.Local {
+	if candidate.Forward != "" && candidate.Hop&^calls.KindForward == 0 {
 		_, forwarder, _ := strings.Cut(candidate.Gateway, ":") // a phone or a DID
 		by := diversion{user: forwarder, reason: string(candidate.Forward), counter: "1"}
 		headers.Add("Diversion", by.header(host, nil, true))

@@ -4,7 +4,6 @@ import (
 	"strings"
 
 	"tandem/fsm/calls"
-	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/fsm/number"
 	"tandem/fsm/stir"
@@ -19,7 +18,9 @@ func (c Caller) signatures(out *directory.Profile, phone, disclose bool) (header
 		return nil
 	}
 	for _, value := range c.Kept.All("Identity") {
-		headers.Add("Identity", value)
+		if passport.IsToken(value) {
+			headers.Add("Identity", value)
+		}
 	}
 	if date := c.Kept.Get("Date"); date != "" && headers != nil {
 		headers.Add("Date", date)
@@ -27,31 +28,13 @@ func (c Caller) signatures(out *directory.Profile, phone, disclose bool) (header
 	return headers
 }
 
-// KeepTo restores the caller's original To number in an outgoing INVITE that passes on a signature, because verifiers
-// compare the signature with To. Only a customer's tech prefix is removed. The argument callee is the number that the
-// call is routed by. An INVITE to a phone is not changed, because a phone does not verify signatures and needs To to
-// tell which of its numbers is called.
-func (c Caller) KeepTo(spec *sip.InviteSpec, candidate *calls.Candidate, callee string) {
-	if spec.Pass.Get("Identity") == "" || strings.HasPrefix(candidate.Gateway, core.PhonePrefix) && candidate.Forward == "" {
-		return
+// KeepTo restores the caller's original To number in an outgoing INVITE that passes on a signature, if that number has
+// passed the rules (see [stir.Record]). An INVITE to a phone is not changed, because a phone does not verify signatures
+// and needs To to tell which of its numbers is called.
+func (c Caller) KeepTo(spec *sip.InviteSpec, candidate *calls.Candidate) {
+	if to := c.Identity.Value().To; to != "" && spec.Pass.Get("Identity") != "" && candidate.Contact == "" {
+		spec.To = WithUser(spec.To, to)
 	}
-	a, err := sip.ParseAddress(c.To)
-	user := Subscriber(a.URI)
-	digits := DigitsOf(user)
-	if err != nil || digits == "" {
-		return
-	}
-	if chain, _ := passport.Chain(spec.Pass); chain == nil {
-		return
-	} else if len(chain[0].Dest) > 0 {
-		callee = chain[0].Dest[0]
-	}
-	if callee != "" && digits != callee && strings.HasSuffix(digits, callee) {
-		digits = callee
-	} else if strings.HasPrefix(user, "+") {
-		digits = "+" + digits
-	}
-	spec.To = WithUser(spec.To, digits)
 }
 
 // WithUser returns a To header that we have built, with another number as its user part. It changes nothing if the

@@ -140,21 +140,22 @@ func toService(req *sip.Request, dialled string) {
 	req.URI = number.ServicePrefix + service
 }
 
-// isupChange says how an IAM must change so that it agrees with the outgoing INVITE. A trusted sender's number is
-// replaced only if the switch has changed it, because the IAM may have the same number in a national format. Any other
-// sender could name a number in the IAM that was not checked and priced, so its numbers are always replaced.
+// isupChange says how an IAM must change so that it agrees with the outgoing INVITE. The called number is always
+// replaced, because no rule has checked it. A trusted sender's calling number is replaced only
+// if the switch has changed it, because the IAM may have the same number in a national format.
 func (c *Call) isupChange(req *sip.Request, to Leg, received *sip.Request) isup.Change {
-	changed := func(came, internal, sent string) *isup.Number {
+	encode := func(internal, sent string) *isup.Number {
 		digits := callerid.DigitsOf(sent)
-		if digits == callerid.DigitsOf(came) && (c.Plan.Profile.Trusted || digits == "") {
-			return nil
-		}
 		global := strings.HasPrefix(sent, "+") || isE164(digits) && (digits == internal || to.Profile.Carry.Plus)
 		return &isup.Number{Digits: digits, International: global}
 	}
+	caller := encode(c.Plan.Caller, to.Attempt.Caller)
+	if caller.Digits == callerid.DigitsOf(callerid.CallerOf(received)) && (c.Plan.Profile.Trusted || caller.Digits == "") {
+		caller = nil
+	}
 	return isup.Change{
-		Callee:    changed(callerid.CalleeOf(received), c.Plan.Callee, to.Attempt.Callee),
-		Caller:    changed(callerid.CallerOf(received), c.Plan.Caller, to.Attempt.Caller),
+		Callee:    encode(c.Plan.Callee, to.Attempt.Callee),
+		Caller:    caller,
 		Hide:      callerid.ReadIdentity("", "", req.Headers).Private,
 		Show:      to.Profile.Privacy == directory.PrivacyNone,
 		Untrusted: !to.Profile.Trusted && to.Profile.Privacy != directory.PrivacyPass && !c.Plan.Emergency,

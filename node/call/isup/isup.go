@@ -11,6 +11,7 @@ import (
 // Message types (Q.763 table 4).
 const (
 	iam = 0x01 // initial address
+	sam = 0x02 // subsequent address: more digits of the called number
 	inf = 0x04 // information, which can answer a request for the calling number
 	acm = 0x06 // address complete
 	con = 0x07 // connect
@@ -27,6 +28,8 @@ const (
 	connectedNumber   = 0x21
 	originalCalled    = 0x28
 	locationNumber    = 0x3f
+	calledDirectory   = 0x7d
+	networkRouting    = 0x84
 	genericNumber     = 0xc0
 	genericName       = 0xc7
 	chargeNumber      = 0xeb
@@ -43,9 +46,14 @@ const (
 	isdnPlan      = 0x10
 	byNetwork     = 0x03 // the screening indicator "network provided"
 
-	additionalCalling = 6                  // the qualifier of a generic number
-	signals           = "0123456789A*#DEF" // the address signals; F ends the number
-	maxDigits         = 32
+	// The qualifiers of a generic number.
+	dialledDigits     = 0
+	additionalCalled  = 1
+	additionalCalling = 6
+	portedNumber      = 0xc0 // ANSI T1.113
+
+	signals   = "0123456789A*#DEF" // the address signals; F ends the number
+	maxDigits = 32
 )
 
 // message is a parsed ISUP message. It has no circuit identification code (RFC 3204 section 3).
@@ -147,6 +155,12 @@ func (p parameter) additionalCaller() bool {
 	return p.code == genericNumber && len(p.value) > 2 && p.value[0] == additionalCalling
 }
 
+// destination reports whether p is a number to which the receiver may route the call instead of the called number.
+func (p parameter) destination() bool {
+	return p.code == calledDirectory || p.code == networkRouting ||
+		p.code == genericNumber && len(p.value) > 0 && slices.Contains([]byte{dialledDigits, additionalCalled, portedNumber}, p.value[0])
+}
+
 // Withheld reports whether a message is an IAM whose calling number must not be shown to the callee.
 func Withheld(raw []byte, contentType string) bool {
 	m, _ := parse(raw, contentType)
@@ -168,9 +182,10 @@ type Change struct {
 }
 
 // Apply returns the changed message, or raw itself if nothing changes. It returns nil if a message with numbers is
-// malformed, or if a number cannot be written into the message. Such a message must not be sent.
+// malformed, if a number cannot be written into the message, or if the message adds digits to the called number. Such a
+// message must not be sent.
 func (c Change) Apply(raw []byte, contentType string) []byte {
-	if c.Callee != nil && (len(raw) == 0 || raw[0] != iam) {
+	if c.Callee != nil && (len(raw) == 0 || raw[0] != iam) || len(raw) > 0 && raw[0] == sam {
 		return nil
 	}
 	if fixed, _ := layout(raw, contentType); fixed == 0 {
@@ -183,6 +198,9 @@ func (c Change) Apply(raw []byte, contentType string) []byte {
 	before := m.encode()
 	if raw[0] == iam && !c.address(&m) {
 		return nil
+	}
+	if c.Callee != nil || raw[0] == sgm {
+		m.optional = slices.DeleteFunc(m.optional, parameter.destination)
 	}
 	if c.conceal(&m); c.Untrusted {
 		m.optional = slices.DeleteFunc(m.optional, parameter.withheld)

@@ -3,6 +3,7 @@ package passport
 import (
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"tandem/fsm/stir"
@@ -19,8 +20,7 @@ const maxChain = 6
 func Chain(headers sip.Headers) (chain []Passport, err error) {
 	var forwardings []Passport
 	for _, value := range headers.All("Identity") {
-		switch _, parameters := split(value); parameters["ppt"] {
-		case "rph", "rcd": // these sign the priority and the caller's name, and say nothing about the number
+		if !AboutNumber(value) {
 			continue
 		}
 		p, failure := Parse(value)
@@ -43,6 +43,20 @@ func Chain(headers sip.Headers) (chain []Passport, err error) {
 	return chain, err
 }
 
+// AboutNumber reports whether an Identity header is meant to sign the caller's number or a forwarding. The other headers
+// sign the call's priority (RFC 8443) or the caller's name (RFC 9795).
+func AboutNumber(value string) bool {
+	_, parameters := split(value)
+	return parameters["ppt"] != "rph" && parameters["ppt"] != "rcd"
+}
+
+// IsToken reports whether an Identity header has the three parts of a PASSporT, in full or compact form (RFC 8225
+// section 7).
+func IsToken(value string) bool {
+	token, _ := split(value)
+	return strings.Count(token, ".") == 2
+}
+
 // Read describes the signatures of an INVITE that arrived at the given time, without checking them. It returns nil if
 // the call is unsigned. The result is [stir.Unchecked], unless the headers cannot pass verification.
 func Read(headers sip.Headers, arrived time.Time) *stir.Evidence {
@@ -52,7 +66,7 @@ func Read(headers sip.Headers, arrived time.Time) *stir.Evidence {
 	}
 	first, last := &chain[0], &chain[len(chain)-1]
 	e := &stir.Evidence{Verdict: stir.Verdict{Attest: first.Attest, Orig: first.Orig, OrigID: first.OrigID, URL: first.URL}}
-	switch {
+	switch e.Malformed = err != nil; {
 	case errors.Is(err, errInfo):
 		e.Result = stir.Unreachable
 	case err != nil:

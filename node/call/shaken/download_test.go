@@ -1,6 +1,7 @@
 package shaken
 
 import (
+	"crypto/x509"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -105,10 +106,20 @@ AwIDSAAwRQIgBo7gbRuDtEJzMj6TqPiVCPb+IRXroer2VLlRDQjjcUUCIQD6uATm
 E9V9CADWyZMKGPa/RR9mMRwSUCxuuT/4Pdu8cA==
 -----END X509 CRL-----`
 	const root = "0\x0f1\r0\v\x06\x03U\x04\x03\f\x04root" // CN=root
-	if list, err := parseRevocationList([]byte(byOpenSSL)); err != nil || len(*list) != 1 || !(*list)[revoked{root, "7"}] {
+	if list, err := parseRevocationList([]byte(byOpenSSL)); err != nil || len(list.revoked) != 1 || !list.revoked[revoked{root, "7"}] {
 		t.Errorf("got %v, %v", list, err)
 	}
 	if _, err := parseRevocationList(passporttest.NewRoot("root").Certificate.Raw); err == nil {
 		t.Error("a certificate was read as an empty revocation list")
+	}
+}
+
+func TestForgedRevocationList(t *testing.T) {
+	root := passporttest.NewRoot("root")
+	for signer, want := range map[*passporttest.Holder]bool{root: true, passporttest.NewRoot("root"): false} {
+		list, err := parseRevocationList(signer.Revoke())
+		if err != nil || list.signedBy([]*x509.Certificate{root.Certificate}, nil) != want {
+			t.Errorf("the list is authentic: %v, want %v (%v)", !want, want, err)
+		}
 	}
 }

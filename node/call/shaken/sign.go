@@ -55,6 +55,9 @@ func (s *Service) Sign(spec *sip.InviteSpec, a Attempt) *stir.Signature {
 	if s.count("sign", result); value == "" {
 		return nil
 	}
+	if p.Type == passport.Shaken { // any signature that the call has is malformed, and would make verification fail
+		spec.Pass = slices.DeleteFunc(spec.Pass, func(h sip.Header) bool { return h.Name == "Identity" && passport.AboutNumber(h.Value) })
+	}
 	spec.Pass.Add("Identity", value)
 	if p.Type == passport.Shaken {
 		spec.To = callerid.WithUser(spec.To, order.Dest)

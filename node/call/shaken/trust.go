@@ -1,6 +1,7 @@
 package shaken
 
 import (
+	"bytes"
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
@@ -8,6 +9,7 @@ import (
 	"net/http"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"tandem/fsm"
@@ -29,6 +31,7 @@ type trust struct {
 	lists       []stir.TrustList
 	private     []core.Prefix
 	authorities []authority
+	roots       []*x509.Certificate // of all authorities
 
 	transport    func() *http.Transport
 	certificates *cache[certificateFile]
@@ -65,7 +68,6 @@ func (s *Service) newTrust(lists []stir.TrustList, private []core.Prefix) *trust
 		certificates: newCache(maxCachedCertificates, maxCertificateSize, parseCertificates),
 		crls:         newCache(maxCachedCRLs, maxCRLSize, parseRevocationList),
 	}
-	var all []*x509.Certificate
 	for _, list := range lists {
 		roots, err := passport.Certificates(list.Certificates) // the API has validated them
 		if err != nil || list.Disabled {
@@ -77,7 +79,7 @@ func (s *Service) newTrust(lists []stir.TrustList, private []core.Prefix) *trust
 				a.ends = root.NotAfter
 			}
 		}
-		t.authorities, all = append(t.authorities, a), append(all, roots...)
+		t.authorities, t.roots = append(t.authorities, a), append(t.roots, roots...)
 	}
 	t.transport = sync.OnceValue(func() *http.Transport {
 		// The system's roots only authenticate web servers here. They never make a signer trusted.
@@ -85,7 +87,7 @@ func (s *Service) newTrust(lists []stir.TrustList, private []core.Prefix) *trust
 		if err != nil {
 			servers = x509.NewCertPool()
 		}
-		for _, root := range all {
+		for _, root := range t.roots {
 			servers.AddCert(root)
 		}
 		dial := s.dial
@@ -101,8 +103,25 @@ func (s *Service) newTrust(lists []stir.TrustList, private []core.Prefix) *trust
 	return t
 }
 
-// revocationList is the set of revoked certificates in a CRL.
-type revocationList map[revoked]bool
+// revocationList holds the CRLs of one file.
+type revocationList struct {
+	revoked   map[revoked]bool
+	signed    []signedCRL
+	authentic atomic.Bool // all signatures have been verified
+}
+
+// signedCRL is a CRL with its signature (RFC 5280 section 5.1).
+type signedCRL struct {
+	Content   crlContent
+	Algorithm pkix.AlgorithmIdentifier
+	Signature asn1.BitString
+}
+
+// crlAlgorithms holds the signature algorithms by their object identifiers (RFC 4055, RFC 5758).
+var crlAlgorithms = map[string]x509.SignatureAlgorithm{
+	"1.2.840.10045.4.3.2": x509.ECDSAWithSHA256, "1.2.840.10045.4.3.3": x509.ECDSAWithSHA384, "1.2.840.10045.4.3.4": x509.ECDSAWithSHA512,
+	"1.2.840.113549.1.1.11": x509.SHA256WithRSA, "1.2.840.113549.1.1.12": x509.SHA384WithRSA, "1.2.840.113549.1.1.13": x509.SHA512WithRSA,
+}
 
 // revoked identifies a certificate by its issuer's name in DER form and its serial number.
 type revoked struct{ issuer, serial string }
@@ -114,6 +133,7 @@ var certificateIssuer = asn1.ObjectIdentifier{2, 5, 29, 29}
 // crlContent is the signed part of a CRL (RFC 5280 section 5.1). The parser in crypto/x509 rejects version 1, which
 // OpenSSL writes unless its configuration has a CRL number.
 type crlContent struct {
+	Raw        asn1.RawContent
 	Version    int `asn1:"optional"`
 	Algorithm  pkix.AlgorithmIdentifier
 	Issuer     asn1.RawValue
@@ -122,17 +142,15 @@ type crlContent struct {
 	Revoked    []pkix.RevokedCertificate `asn1:"optional"`
 }
 
-// parseRevocationList parses a CRL in PEM or DER format. It does not check the CRL's signature. The list is authentic
-// because it comes over HTTPS from the address that the operator has configured, and its signer is usually not one of
-// the STI roots.
+// parseRevocationList parses a CRL in PEM or DER format. See also [revocationList.signedBy].
 func parseRevocationList(body []byte) (*revocationList, error) {
 	blocks := passport.Blocks(string(body), "CRL")
 	if blocks == nil {
 		blocks = [][]byte{body}
 	}
-	list := revocationList{}
+	list := revocationList{revoked: map[revoked]bool{}}
 	for _, der := range blocks {
-		var crl struct{ Content crlContent }
+		var crl signedCRL
 		if _, err := asn1.Unmarshal(der, &crl); err != nil {
 			return nil, errFormat
 		}
@@ -148,12 +166,34 @@ func parseRevocationList(body []byte) (*revocationList, error) {
 				}
 				issuer = string(names[0].Bytes)
 			}
-			list[revoked{issuer, entry.SerialNumber.String()}] = true
+			list.revoked[revoked{issuer, entry.SerialNumber.String()}] = true
 		}
+		crl.Content.Revoked = nil
+		list.signed = append(list.signed, crl)
 	}
 	return &list, nil
 }
 
+// signedBy reports whether each CRL is signed by a certificate of a trust list, or by an authority in a validated chain.
+func (l *revocationList) signedBy(trusted, chain []*x509.Certificate) bool {
+	if l.authentic.Load() {
+		return true
+	}
+	for _, crl := range l.signed {
+		signs := func(c *x509.Certificate) bool {
+			return bytes.Equal(c.RawSubject, crl.Content.Issuer.FullBytes) &&
+				c.CheckSignature(crlAlgorithms[crl.Algorithm.Algorithm.String()], crl.Content.Raw, crl.Signature.RightAlign()) == nil
+		}
+		if !slices.ContainsFunc(trusted, signs) && !slices.ContainsFunc(chain, func(c *x509.Certificate) bool { return c.IsCA && signs(c) }) {
+			return false
+		}
+	}
+	l.authentic.Store(true)
+	return true
+}
+
 func (l *revocationList) hasAny(chain []*x509.Certificate) bool {
-	return slices.ContainsFunc(chain, func(c *x509.Certificate) bool { return (*l)[revoked{string(c.RawIssuer), c.SerialNumber.String()}] })
+	return slices.ContainsFunc(chain, func(c *x509.Certificate) bool {
+		return l.revoked[revoked{string(c.RawIssuer), c.SerialNumber.String()}]
+	})
 }

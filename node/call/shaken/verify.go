@@ -118,7 +118,7 @@ func (v *verification) check(ctx context.Context, p *passport.Passport) (stir.Re
 	}
 	for _, url := range path.crls {
 		switch list := v.trust.crls.get(ctx, v, url); {
-		case list == nil:
+		case list == nil || !list.signedBy(v.trust.roots, path.chain):
 			result = stir.Unreachable
 		case list.hasAny(path.chain):
 			return stir.Revoked, code

@@ -71,7 +71,7 @@ func appendCall(facts []fact, r *calls.CDR) []fact {
 		Customer: r.Account, Ingress: r.Ingress, Carrier: r.Vendor, Gateway: r.Egress, Buyer: r.Buyer(""),
 		PayerDestination: cmp.Or(r.Area, r.AreaName, r.RatePrefix), CarrierDestination: cmp.Or(r.CostArea, r.CostPrefix),
 		Cause:         strconv.Itoa(int(r.SIPStatus)) + " " + r.Reason.String(),
-		CallerCountry: callingCode(r.Caller), CalleeCountry: callingCode(r.Callee),
+		CallerCountry: callingCode(r.Caller), CalleeCountry: callingCode(r.Destination().International()),
 	}}
 	if len(r.Agents) == 0 { // a reseller's customer is never a card, whatever its ID is
 		call.names[CardBatch], call.names[Card] = cards.OfAccount(r.Account)

@@ -2,6 +2,9 @@ package checks
 
 import (
 	"fmt"
+	"path"
+	"slices"
+	"strings"
 
 	"tandem/fsm"
 	"tandem/fsm/fraud"
@@ -20,10 +23,11 @@ type balanceScan struct {
 // lookAtBusiness reports alarms for fraud, for gateways with poor quality, for unmatched online payments and for
 // accounts that are running out of money.
 func (c *Checker) lookAtBusiness(scan *balanceScan) {
-	var incidents, poor, unmatched []alarm.Alarm
+	var incidents, poor, unmatched, emergencies []alarm.Alarm
 	now := c.Node.LogTime()
 	c.Node.View(func(s *fsm.State) {
 		incidents, poor, unmatched = fraudAlarms(s.Fraud.Incidents(now)), qualityAlarms(s), paymentAlarms(s)
+		emergencies = emergencyAlarms(s)
 		most := int(s.Params().LowBalances)
 		scan.after = s.Ledger.LowBalances(scan.after, func(a *ledger.Account) {
 			if len(scan.found) < most {
@@ -32,6 +36,7 @@ func (c *Checker) lookAtBusiness(scan *balanceScan) {
 		})
 	})
 	c.Alarms.Report(alarm.Fraud, incidents...)
+	c.Alarms.Report(alarm.Emergency, emergencies...)
 	c.Alarms.Report(alarm.Quality, poor...)
 	c.Alarms.Report(alarm.Payment, unmatched...)
 	if scan.after == "" {
@@ -57,6 +62,17 @@ func paymentAlarms(s *fsm.State) (out []alarm.Alarm) {
 			out = append(out, alarm.Alarm{Subject: v.ID, Text: fmt.Sprintf("has unmatched payments (%d)", n)})
 		}
 	}
+	return out
+}
+
+// emergencyAlarms reports each source that uses more than half of its allowance of emergency calls.
+func emergencyAlarms(s *fsm.State) (out []alarm.Alarm) {
+	for from, n := range s.Calls.EmergencyCalls() {
+		if 2*n > int(s.Params().EmergencyCalls) {
+			out = append(out, alarm.Alarm{Subject: path.Join(from.Account, from.Ingress), Text: fmt.Sprintf("has %d emergency calls at once", n)})
+		}
+	}
+	slices.SortFunc(out, func(a, b alarm.Alarm) int { return strings.Compare(a.Subject, b.Subject) })
 	return out
 }
 

@@ -166,7 +166,7 @@ func (e *examination) mappingGateway(g *directory.MappingGateway) {
 		e.report(g, "It accepts calls from every address without a password.", "List the customer's addresses.")
 	}
 	own := codecsOf(&g.Profile)
-	allowed := func(r route) bool { return g.MayUse(r.RoutingGateway) }
+	allowed := func(r route) bool { return g.MayUse(r.ID, r.Group) }
 	usable := func(r route) bool {
 		shared := func(codec string) bool { return slices.Contains(own, codec) }
 		return allowed(r) && (len(own) == 0 || len(r.codecs) == 0 || slices.ContainsFunc(r.codecs, shared))

@@ -39,6 +39,7 @@ const (
 	Invoice      Kind = "invoice"      // an invoice cannot be issued or mailed; subject: the account
 	Voicemail    Kind = "voicemail"    // a voice message cannot be mailed; subject: the phone
 	Payment      Kind = "payment"      // an online payment could not be credited; subject: the payment provider
+	Emergency    Kind = "emergency"    // one source has unusually many emergency calls; subject: the account and the source
 	Loss         Kind = "loss"         // calls cost more than they earn; subject: the customer or the carrier
 )
 
@@ -111,6 +112,7 @@ func Kinds() []About {
 		{Invoice, Minor, "a customer has not received an invoice or a reminder", "correct the cause that the alarm names; Tandem retries by itself"},
 		{Voicemail, Minor, "a voice message has not been mailed, and is retried for three days", "check the mail channel \"default\" and the phone's voicemail addresses"},
 		{Payment, Major, "a customer has paid, but no account has been credited", "assign or dismiss the payments: tandem account online-payment list --status unmatched"},
+		{Emergency, Major, "a major incident is under way, or a customer is abusing emergency calls", "ask the customer, and raise EMERGENCY_CALL_ALLOWANCE if the calls are genuine"},
 		{Loss, Minor, "each further call may lose money", "compare prices, increments and exchange rates: tandem report profit --by destination"},
 	}
 }

@@ -70,7 +70,7 @@ func (t Traffic) each(ctx context.Context, visit func(*fsm.State, rates.Replay, 
 // so it takes the first form that starts with the prefix of the call's rate.
 func queryOf(r *cdrs.CDR, prefix, caller string) rates.Query {
 	q := rates.Query{Number: r.Ported.Routed(r.Callee), Dialled: r.Callee, Caller: caller}
-	for _, n := range []string{q.Number, r.Callee, number.International(r.SentCallee), r.RawCallee} {
+	for _, n := range []string{q.Number, r.Destination().Routed(), r.Callee, number.International(r.SentCallee), r.RawCallee} {
 		if strings.HasPrefix(n, prefix) {
 			return q.To(n)
 		}

@@ -26,7 +26,8 @@ type Blacklist struct {
 // Add feeds a past call into the blacklist simulation, unless the call is exempt, such as an emergency call.
 func (b *Blacklist) Add(s *fsm.State, r *calls.CDR) {
 	given, _ := number.Normalise(r.RawCaller) // an invalid number is not counted
-	if s.Lists.Emergency(r.Callee) || r.Ingress == "" || r.Amends != 0 {
+	callee := r.Destination().Callee()
+	if s.Lists.Emergency(callee) || r.Ingress == "" || r.Amends != 0 {
 		return
 	}
 	a := fraud.PastAttempt{
@@ -36,8 +37,8 @@ func (b *Blacklist) Add(s *fsm.State, r *calls.CDR) {
 	if caller.Rewrite(r.Caller); !s.Lists.Lifted(&caller, given.Digits) {
 		a.Caller = number.Identity(given.Digits, r.Caller)
 	}
-	if !s.Lists.Listed(lists.Whitelist, r.Callee) {
-		a.Callee = r.Callee
+	if !s.Lists.Listed(lists.Whitelist, callee) && s.DIDs.Find(callee) == nil && s.Directory.CalledPhone(callee) == nil {
+		a.Callee = callee
 	}
 	if !b.Params.CrossAccount {
 		a.Account = r.Account

@@ -86,7 +86,7 @@ func (j *job) addAreaNames(t *client.ReportTable) {
 			if a := s.Lists.FindArea(row[0]); a != nil {
 				names[i] = a.Name
 			} else if number.Valid(row[0]) == nil {
-				names[i] = s.Lists.AreaName(row[0])
+				names[i] = s.Lists.AreaName(number.Resolve(row[0], "", ""))
 			}
 		}
 	})

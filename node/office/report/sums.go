@@ -5,7 +5,6 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"tandem/billing"
@@ -158,8 +157,7 @@ func (j *job) sum(ctx context.Context, by stats.Dimension, m money, times []time
 	full := func() bool { return len(rows) > maxRows || size > maxForeignSums }
 	visit := func(k stats.Key, t *stats.Totals) {
 		if by == stats.Ingress && j.By == "phone" {
-			var isPhone bool
-			if k.Name, isPhone = strings.CutPrefix(k.Name, core.PhonePrefix); !isPhone {
+			if k.Name = core.PhoneOf(k.Name); k.Name == "" {
 				return
 			}
 		}

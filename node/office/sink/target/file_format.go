@@ -36,7 +36,7 @@ func appendCSV(b []byte, r *Record) ([]byte, error) {
 // The numeric codes that VOS3000 uses for the side that ended a call and for the billing mode.
 var (
 	pipeDirections = map[string]string{"caller": "0", "callee": "1"}
-	pipeModes      = map[string]string{"phone": "0", "mapping": "1"}
+	pipeModes      = map[string]string{"phone": "0", "mapping": "1", "bound": "2", "card": "3"}
 )
 
 // appendPipe appends a line of 18 fields separated by "|". Fields 1 to 9, 16 and 17 are in the same positions as in

@@ -74,7 +74,7 @@ var columns = []column{
 	{"id", "CDR number; never reused", func(r *Record) any { return r.ID }},
 	{"amends", "id of the CDR that this CDR replaces, or 0", func(r *Record) any { return r.Amends }},
 	{"call_id", "the call's id in the cluster", func(r *Record) any { return r.Call }},
-	{"mode", "billing mode: mapping, phone, external, illegal or none", func(r *Record) any { return r.Mode }},
+	{"mode", "billing mode: mapping, phone, bound, card, external, illegal or none", func(r *Record) any { return r.Mode }},
 	{"account", "the customer", func(r *Record) any { return r.Account }},
 	{"vendor", "the carrier", func(r *Record) any { return r.Vendor }},
 	{"ingress", "mapping gateway or phone that placed the call", func(r *Record) any { return r.Ingress }},

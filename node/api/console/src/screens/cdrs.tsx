@@ -56,6 +56,8 @@ function Result({ of }: { of: CDR }) {
 const modes = (): [string, string][] => [
   ["mapping", t("Mapping gateway")],
   ["phone", t("Phone")],
+  ["bound", t("Bound number")],
+  ["card", t("Calling card")],
   ["external", t("Another switch")],
   ["illegal", t("Illegal call")],
   ["none", t("Not billed")],

@@ -1,0 +1,93 @@
+package fsm_test
+
+import (
+	"fmt"
+	"testing"
+
+	"tandem/fsm/calls"
+	"tandem/fsm/directory"
+	"tandem/fsm/stir"
+)
+
+// A caller who waits in the switch for a second call is one conversation, and needs only one line.
+func TestOneConversationNeedsOneLine(t *testing.T) {
+	for _, path := range callPaths() {
+		if path.kinds&(calls.KindForward|calls.KindBoundNumber|calls.KindDelivery) == 0 {
+			continue
+		}
+		t.Run(path.name, func(t *testing.T) {
+			x := newCell(t, &path, "plain", directory.LookupAnswer{})
+			x.do("set account acme max_calls=1 max_cps=1\nset account north max_calls=1 max_cps=1\nset {device} max_calls=1")
+			if !x.call(false).admitted {
+				t.Error(x.result)
+			}
+		})
+	}
+}
+
+func TestEmergencyAllowance(t *testing.T) {
+	for setting, want := range map[string]string{
+		"set account n.s.shop locked=true": "allowance", "set account n locked=true": "allowance", "set account n max_calls=2": "allowance",
+		"set phone 7001 max_out=1": "allowance", "set account n.s.shop credit=0": "allowance", "set phone 7001 max_out=3": "ok",
+	} {
+		t.Run(setting, func(t *testing.T) {
+			p := funded(t)
+			p.must(resold + "\nparam EMERGENCY_CALL_ALLOWANCE 2\nlist emergency 112\nset routing-gateway carrier-out prefixes=112\n" + setting)
+			p.must("start c1 phone=7001 callee=112\nstart c2 phone=7001 callee=112")
+			p.state = copyOf(t, p.state)
+			p.hears(p.run("start c3 phone=7001 callee=112"), want)
+			p.must("start c4 ingress=n.s.gw callee=7112\nend c1\nstart c5 phone=7001 callee=112")
+		})
+	}
+	t.Run("many sources", func(t *testing.T) {
+		p := funded(t)
+		p.must(resold + "\nparam EMERGENCY_CALL_ALLOWANCE 2\nlist emergency 112\nset routing-gateway carrier-out prefixes=112\nset account n locked=true")
+		for n := 7100; n < 7112; n++ {
+			p.must(fmt.Sprintf("set phone %d account=n.s.shop\nstart c%[1]d phone=%[1]d callee=112", n))
+		}
+		p.hears(p.run("start second phone=7100 callee=112"), "allowance")
+	})
+}
+
+// A carrier may route by the To header, which a signed call keeps.
+func TestSignedToPassesTheRules(t *testing.T) {
+	const other = "494011111111"
+	for _, c := range []struct{ setUp, to, want string }{
+		{"", "+" + matrixCallee, "+" + matrixCallee},
+		{"", "77" + matrixCallee, matrixCallee},
+		{"", other, other},
+		{"block " + other + " both", other, ""},
+		{"block " + other + " both", "4930" + other, ""}, // the signature names only the end of the number
+		{"block " + other + " both\nlist emergency {callee}", other, ""},
+		{"block " + other + " list=no-answer scope=second-out", other, ""},
+		{"list l " + other + "\nset routing-gateway carrier-out callee_blacklist=l", other, ""},
+		{"set {device} deny_callee=4940", other, ""},
+		{"set account north block_callee=4940", other, ""},
+		{"set fraud-rule f action=forbid prefixes=4940", other, ""},
+		{"price std 4940!:0", other, ""},
+		{"price std 4940:5/1/1", other, ""},
+		{"price wholesale 4940:5/1/1", other, ""},
+	} {
+		x := newCell(t, &callPath{setUp: c.setUp}, "tech", directory.LookupAnswer{})
+		x.invite(calls.StartCall{
+			Ingress: "acme-in", Identity: directory.Identity{To: c.to}, Signed: &stir.Evidence{Verdict: stir.Verdict{Result: stir.Unchecked}, Dest: []string{other}},
+		})
+		if got, admitted := x.state.Calls.Call(call("new")); !admitted || got.Identity.Value().To != c.want {
+			t.Errorf("%s: %s To %s became %q, want %q", c.setUp, x.result, c.to, got.Identity.Value().To, c.want)
+		}
+	}
+}
+
+// A steering prefix that the customer dials is known only from the routes that remove it.
+func TestDialledSteeringPrefix(t *testing.T) {
+	path := &callPath{kinds: calls.KindTrunk, has: outgoing, setUp: "price std 9949:0.60/1/1\nprice wholesale 9949:0.30/1/1", place: func(x *cell) {
+		x.tech = "99"
+		x.invite(calls.StartCall{Ingress: "acme-in"})
+	}}
+	for _, r := range matrixRules() {
+		switch r.name {
+		case "tax", "carrier's tax", "package", "package for another country", "locked rate", "reseller's locked rate", "blacklisted callee":
+			t.Run(r.name, func(t *testing.T) { newCell(t, path, "plain", r.answer).check(&r) })
+		}
+	}
+}

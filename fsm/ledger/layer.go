@@ -1,0 +1,41 @@
+package ledger
+
+import (
+	"tandem/cluster/wire"
+	"tandem/fsm/core"
+)
+
+// Layer holds the restrictions that the operator or one reseller has set on an account, a mapping gateway or a phone
+// below a reseller. All layers apply, and a reseller cannot loosen the layers of those above it.
+type Layer struct {
+	By                       string   // the reseller; empty: the operator
+	AllowCallee, BlockCallee []string // as in [lists.Policy]
+	AccessIPs                []core.Prefix
+	Limits                   []Limit
+}
+
+// Limit is the value of a setting for which 0 means no limit, and a lower value is stricter. A lock has the value 1.
+type Limit struct {
+	Setting string
+	Value   int64
+}
+
+// Layers holds the layers of one record. The slices are shared with snapshots, and must not be modified in place.
+type Layers []Layer
+
+const maxLimits = 16
+
+// AddTo adds the layers to the optional fields of a record.
+func (all *Layers) AddTo(x *wire.Extra, number uint16) {
+	wire.AddSlice(x, number, (*[]Layer)(all), MaxAgents+2, func(c *wire.Codec, l *Layer) {
+		core.WireName(c, &l.By)
+		wire.Slice(c, &l.AllowCallee, core.MaxPrefixes, core.WireDigits)
+		wire.Slice(c, &l.BlockCallee, core.MaxPrefixes, core.WireDigits)
+		wire.Slice(c, &l.AccessIPs, core.MaxAddrs, core.WireEach[core.Prefix])
+		wire.Slice(c, &l.Limits, maxLimits, func(c *wire.Codec, m *Limit) {
+			core.WireName(c, &m.Setting)
+			c.Int(&m.Value)
+		})
+		c.Extra().End()
+	})
+}
