@@ -26,12 +26,13 @@ var (
 type Balance struct {
 	Funds     Amount // money in the account; negative if the account is in debt
 	Credit    Amount // how far Funds may go below zero, never negative
+	Gift      Amount // call credit, which can be reserved but must be moved to Funds before it is debited; never negative
 	Reserved  Amount // the sum of all reservations, never negative
 	Overdraft bool   // if true, no operation is rejected for lack of funds
 }
 
-// Available returns the amount that can still be reserved: funds plus credit minus reservations. On overflow it returns
-// MaxAmount or -MaxAmount.
+// Available returns the amount that can still be reserved: funds, call credit and the credit limit, minus
+// reservations. On overflow it returns MaxAmount or -MaxAmount.
 func (b Balance) Available() Amount {
 	free, ok := b.Funds.Sub(b.Reserved) // Reserved is never negative, so only a negative overflow is possible
 	if !ok {
@@ -40,8 +41,11 @@ func (b Balance) Available() Amount {
 	if free, ok = free.Add(b.Credit); !ok {
 		return MaxAmount
 	}
-	return free
+	return free.Plus(b.Gift)
 }
+
+// Payable returns the amount that can be debited. It is the available amount, but never includes call credit.
+func (b Balance) Payable() Amount { return min(b.Available(), b.Funds.Plus(b.Credit)) }
 
 // Reserve reserves the given amount. The error wraps ErrFunds, ErrNegative or ErrOverflow.
 func (b Balance) Reserve(a Amount) (Balance, error) {
@@ -79,10 +83,10 @@ func (b Balance) Release(reserved Amount) (Balance, error) {
 }
 
 // Post books one side of a transfer by adding the given amount, which may be negative, to the funds. It returns
-// ErrFunds if a debit exceeds the available amount, and ErrOverflow if the result is out of range.
+// ErrFunds if a debit exceeds the payable amount, and ErrOverflow if the result is out of range.
 func (b Balance) Post(a Amount) (Balance, error) {
-	if a < 0 && !b.Overdraft && -a > b.Available() {
-		return b, fmt.Errorf("cannot debit %s with %s available: %w", -a, b.Available(), ErrFunds)
+	if a < 0 && !b.Overdraft && -a > b.Payable() {
+		return b, fmt.Errorf("cannot debit %s with %s available: %w", -a, b.Payable(), ErrFunds)
 	}
 	funds, ok := b.Funds.Add(a)
 	if !ok {
@@ -100,8 +104,8 @@ func (b Balance) Terms(credit Amount, overdraft bool) (Balance, error) {
 	if credit < 0 {
 		return b, fmt.Errorf("credit %s: %w", credit, ErrNegative)
 	}
-	if !overdraft && after.Available() < 0 {
-		return b, fmt.Errorf("a credit limit of %s would leave %s available: %w", credit, after.Available(), ErrFunds)
+	if !overdraft && after.Payable() < 0 {
+		return b, fmt.Errorf("a credit limit of %s would leave %s available: %w", credit, after.Payable(), ErrFunds)
 	}
 	return after, nil
 }

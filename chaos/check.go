@@ -153,9 +153,9 @@ func checkConservation(h *History, bad report) {
 func checkLimits(h *History, bad report) {
 	for r := range h.readings {
 		for _, a := range r.Accounts {
-			if b := a.Balance; !b.Overdraft && b.Available() < 0 {
+			if b := a.Balance; !b.Overdraft && b.Payable() < 0 {
 				bad("%s: %s has %v available (funds %v, credit %v, reserved %v)",
-					r.where(), a.Name, b.Available(), b.Funds, b.Credit, b.Reserved)
+					r.where(), a.Name, b.Payable(), b.Funds, b.Credit, b.Reserved)
 			}
 		}
 	}

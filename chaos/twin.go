@@ -139,6 +139,10 @@ func Books(s *fsm.State) (all []Account) {
 			name = "vendor:" + a.ID
 		}
 		all = append(all, Account{Name: name, Currency: a.Currency, Balance: a.Balance})
+		if a.Type == ledger.Client {
+			all = append(all, Account{Name: ledger.GiftPrefix + a.ID, Currency: a.Currency, Balance: billing.Balance{Funds: a.Balance.Gift}},
+				Account{Name: ledger.ArrearsPrefix + a.ID, Currency: a.Currency, Balance: billing.Balance{Funds: -a.Arrears, Overdraft: true}})
+		}
 		for _, p := range s.Ledger.Purchases(a.ID) {
 			unit := ledger.PackageUnit(p.Package)
 			i := slices.IndexFunc(all, func(b Account) bool { return b.Name == name && b.Currency == unit })

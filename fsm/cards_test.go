@@ -98,6 +98,9 @@ func TestCardFromTwoPhonesNeverOverdraws(t *testing.T) {
 	if u := p.state.Cards.Usage("b", p.now)[0]; u.Spent != billing.Unit*9/10 || u.Lapsed != billing.Unit/10 || u.Balance != 0 {
 		t.Errorf("usage: %+v", u)
 	}
+	if unused := p.state.Cards.Usage("b", p.now)[1]; unused.Lapsed != billing.Unit || unused.Balance != 0 {
+		t.Errorf("usage of the unused card: %+v", unused)
+	}
 	p.hears(p.press(out[0].Control.Peer, "4930123#."), "card-expired")
 	p.order("ok", &fsm.Delete{Entity: core.SubjectCardBatch, ID: "b"})
 	p.hears(p.press(out[1].Control.Peer, "4930123#."), "invalid-pin")

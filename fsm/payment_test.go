@@ -6,6 +6,7 @@ import (
 
 	"tandem/fsm"
 	"tandem/fsm/calls"
+	"tandem/fsm/checkout"
 	"tandem/fsm/core"
 	"tandem/fsm/ledger"
 )
@@ -18,6 +19,10 @@ func TestOldestPaymentIsForgotten(t *testing.T) {
 	apply(&fsm.Put{Record: &ledger.Account{ID: "a", Type: ledger.Client, Currency: "USD"}}, 1)
 	first := &ledger.TopUp{Account: "a", Amount: 1, Reference: "first"}
 	apply(first, 1)
+	apply(&fsm.Put{Record: &checkout.Provider{ID: "bank", Type: checkout.Webhook, Secret: "sealed", URL: "https://pay.example.com/{checkout}"}}, 1)
+	online := checkout.Notice{Provider: "bank", Event: checkout.Paid, ID: "p", Account: "a", Amount: 50, Currency: "USD"}
+	apply(&online, 1)
+	apply(&ledger.TopUp{Account: "a", Type: ledger.PaymentReversal, Undoes: 2}, 1)
 	for range ledger.MaxPayments / 100 {
 		if code := apply(first, 1); code != core.Conflict {
 			t.Fatalf("the reference again, after %d payments: %v", s.Ledger.NewestPayment(), code)
@@ -26,6 +31,12 @@ func TestOldestPaymentIsForgotten(t *testing.T) {
 	}
 	if _, kept := s.Ledger.Payment(1); kept || apply(first, 1) != core.OK {
 		t.Errorf("kept: %t, or its reference is", kept)
+	}
+	// An online payment remembers its undo for as long as a chargeback can arrive.
+	online.Event = checkout.Disputed
+	apply(&online, 1)
+	if p, _ := s.Ledger.Payment(2); p.Returned != 50 || s.Ledger.FindAccount("a").Balance.Funds != ledger.MaxPayments+2 {
+		t.Errorf("the balance is %s after the chargeback of %+v", s.Ledger.FindAccount("a").Balance.Funds, p)
 	}
 }
 

@@ -281,7 +281,7 @@ func (s *State) Check() error {
 	if err := s.verify(); err != nil {
 		return fmt.Errorf("%w: %w", err, core.ErrInvariant)
 	}
-	return errors.Join(s.Members.Check(), s.Rates.Check(), s.Ledger.Check(), s.Calls.Check(), s.Invoices.Check())
+	return errors.Join(s.Members.Check(), s.Rates.Check(), s.Ledger.Check(), s.Calls.Check(), s.Invoices.Check(), s.Cards.Check())
 }
 
 // endings counts the EndCall commands. Each of them may write a CDR, so Apply uses the count to preallocate the slice

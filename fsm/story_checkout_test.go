@@ -45,7 +45,8 @@ func showOnlinePayments(p *story, w words) string {
 	var b strings.Builder
 	for n := w.number("from", 1); n <= p.state.Checkout.Newest(); n++ {
 		if x, found := p.state.Checkout.Payment(n); found {
-			line := fmt.Sprintf("%d %s %q for %q: %s %s, booked %s %s", n, x.Status, x.ID, x.Account, x.Amount, x.Currency, x.Booked, x.Problem)
+			credit, _ := p.state.Ledger.Payment(x.Credit)
+			line := fmt.Sprintf("%d %s %q for %q: %s %s, booked %s %s", n, x.Status, x.ID, x.Account, x.Amount, x.Currency, credit.Amount-credit.Reversed(), x.Problem)
 			b.WriteString(strings.TrimSpace(line) + "\n")
 		}
 	}

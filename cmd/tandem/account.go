@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -106,6 +107,7 @@ func accountStatus() []render.Column[client.Account] {
 		only("vendor", "PREPAID LEFT", func(a A) any { return unlessZero(max(-a.Balance, 0)) }),
 		cli.Col("RESERVED", func(a A) any { return a.Reserved }),
 		only("client", "AVAILABLE", func(a A) any { return a.Available }),
+		cli.Col("GIFT", func(a A) any { return unlessZero(a.Gift) }),
 		cli.Col("ARREARS", func(a A) any { return unlessZero(a.Arrears) }),
 		only("client", "SPENT TODAY", func(a A) any { return a.Spent }),
 		only("client", "CALLS", func(a A) any { return a.Live }),
@@ -255,6 +257,9 @@ func (a moneyCommands) accountLedger() *cobra.Command {
 			cli.Col("INDEX", func(t T) any { return t.Index }),
 			cli.Col("BY", func(t T) any { return t.Actor }),
 			cli.Col("MEMO", func(t T) any { return t.Memo }),
+			cli.Col("REVERSES", func(t T) any {
+				return strings.ReplaceAll(strings.Trim(fmt.Sprint(slices.Compact(t.Reverses)), "[]"), " ", "-")
+			}),
 		})
 	})
 	return cmd

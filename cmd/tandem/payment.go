@@ -54,6 +54,7 @@ func (a moneyCommands) paymentList() *cobra.Command {
 			cli.Col("METHOD", func(p P) any { return p.Method }),
 			cli.Col("REFERENCE", func(p P) any { return p.Reference }),
 			cli.Col("BY", func(p P) any { return p.Actor }),
+			cli.Col("REVERSED", func(p P) any { return unlessZero(p.Reversed) }),
 			cli.Col("UNDONE BY", func(p P) any { return id(p.UndoneBy) }),
 			cli.Col("MEMO", func(p P) any { return p.Memo }),
 		})

@@ -39,7 +39,7 @@ var reportSummaries = map[string]string{
 	"morning":      "Summarise the last day's problems, profit and amounts to bill",
 	"profit":       "Show revenue, cost and profit, the lowest profit first",
 	"statement":    "Create an account's statement in its language and time zone",
-	"bill":         "Show what customers were charged for calls",
+	"bill":         "Show what customers were charged for calls and fees",
 	"settlement":   "Show what you owe carriers for calls",
 	"balance":      "Show each account's opening balance, payments, charges and closing balance",
 	"traffic":      "Compare ASR, NER, ACD, PDD and MOS with the previous week",

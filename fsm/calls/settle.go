@@ -60,8 +60,11 @@ func (s *cashier) settleAgents(tx *core.Tx, r *CDR, charge func(*billing.Share, 
 	was := r.Agents
 	to := func(i int) sale { return s.saleTo(tx, r, was[i].Account, was[i].TaxRate, was[i+1:]) }
 	r.Agents = billing.Resell(r.Fee, was, func(i int) billing.Amount { return charge(&was[i], to(i)) })
+	payer, tax := r.Account, r.TaxRate
 	for i := range r.Agents {
-		if h := &r.Agents[i]; !h.Pays() && !s.payCommission(tx, r, to(i), h.Earned-was[i].Earned) {
+		if h := &r.Agents[i]; h.Pays() {
+			payer, tax = h.Account, h.TaxRate
+		} else if !s.payCommission(tx, r, to(i), h.Earned-was[i].Earned, payer, tax) {
 			h.Earned = was[i].Earned
 		}
 	}
@@ -119,9 +122,8 @@ func (s *cashier) bookLoss(tx *core.Tx, r *CDR, kind ledger.TransferKind, seller
 
 // payCommission pays the given amount to a commission agent, and reports whether the payment could be booked. If the
 // amount is negative and the agent has already spent the money, the shortfall is recorded as arrears (a debt).
-func (s *cashier) payCommission(tx *core.Tx, r *CDR, to sale, amount billing.Amount) bool {
-	return to.buyer != nil && s.ledger.Collect(tx, to.buyer, r.Transfer(ledger.TransferCommission, -amount, r.Currency),
-		s.ledger.HouseBook(tx, to.seller, ledger.HouseRevenue, r.Currency))
+func (s *cashier) payCommission(tx *core.Tx, r *CDR, to sale, amount billing.Amount, payer string, tax billing.Percent) bool {
+	return to.buyer != nil && s.ledger.PayCommission(tx, to.buyer, r.Transfer(ledger.TransferCommission, amount, r.Currency), to.seller, payer, tax)
 }
 
 // oweVendor updates what we owe the carrier for a call. The new amount is the given cost plus tax. Only the difference

@@ -108,7 +108,7 @@ func (s *State) admitBatch(_ *core.Tx, b, old *Batch) core.Outcome {
 func (s *State) releaseBatch(_ *core.Tx, b *Batch) core.Outcome {
 	all := s.Usage(b.ID, s.env.Now)
 	for _, u := range all {
-		if u.Status == Active || u.Opened != 0 && u.Balance != 0 {
+		if u.Status == Active || u.Sold && u.Balance != 0 {
 			return core.Reject(core.Conflict, fmt.Sprintf("card %s is active or has money left: expire the cards first", u.ID()))
 		}
 	}

@@ -1,8 +1,8 @@
 // Package cards owns calling cards, their batches, and the caller numbers that are bound to a card or an account.
 //
-// A card holds no money itself. At its first use it gets a prepaid customer account, which the ledger credits with the
-// card's value. Calls with the card are then reserved, charged and screened like the calls of any other customer. The
-// package never sees a stored PIN in clear: it knows only keyed hashes.
+// A card counts as sold when it is first activated, and its value is then held in the ledger account house:cards. At its
+// first use, the value moves to a new prepaid customer account. Calls with the card are then reserved, charged and
+// screened like the calls of any other customer. The package never sees a stored PIN in clear: it knows only keyed hashes.
 package cards
 
 import (
@@ -82,6 +82,28 @@ func (s *State) Verify() error {
 	return nil
 }
 
+// Check verifies that the ledger holds the value of the cards that are sold but unused. The error wraps
+// [core.ErrInvariant].
+func (s *State) Check() error {
+	missing, first := map[string]billing.Amount{}, ""
+	s.cards.Each(func(_ string, c *Card) {
+		if b := s.batches.Get(c.Batch); c.unused() {
+			missing[b.Currency] += b.Value
+		}
+	})
+	for _, h := range s.ledger.Houses() {
+		if h.Name == ledger.HouseCards {
+			missing[h.Currency] -= h.Amount
+		}
+	}
+	for currency, amount := range missing {
+		if amount != 0 {
+			first = core.MinNonEmpty(first, fmt.Sprintf("%s differs by %s %s from the value of the unused cards", ledger.HouseCards, amount, currency))
+		}
+	}
+	return core.InvariantError(first)
+}
+
 // Bounds returns the current number of calling cards and the maximum number allowed.
 func (s *State) Bounds() []core.Bound {
 	return []core.Bound{{Name: "card", Used: s.cards.Len(), Most: maxCards}}
@@ -109,6 +131,7 @@ type Card struct {
 	Serial   uint32 // position in the batch, from 1
 	PIN      core.Hash
 	Status   Status
+	Sold     bool           // the card has been activated, even if it was locked later
 	Opened   core.Time      // time of the first use, when the card got its account; 0: unused
 	Caller   string         // the number that last signed in with the card
 	Added    billing.Amount // money that other cards have added
@@ -122,6 +145,7 @@ func (k *Card) Fields(c *wire.Codec) {
 	c.U32(&k.Serial)
 	c.Fixed(k.PIN[:])
 	wire.Enum(c, &k.Status, Redeemed)
+	c.Bool(&k.Sold)
 	wire.Int(c, &k.Opened)
 	core.WireDigits(c, &k.Caller)
 	wire.Int(c, &k.Added)
@@ -129,6 +153,9 @@ func (k *Card) Fields(c *wire.Codec) {
 	wire.Int(c, &k.Lapsed)
 	c.Extra().End()
 }
+
+// unused reports whether the card's value is in [ledger.HouseCards].
+func (k *Card) unused() bool { return k.Sold && k.Opened == 0 && k.Status < Expired }
 
 // ID returns the ID of a card, such as "spring-00017".
 func ID(batch string, serial uint32) string { return fmt.Sprintf("%s-%05d", batch, serial) }
@@ -241,7 +268,7 @@ func (s *State) open(tx *core.Tx, c *Card) core.Outcome {
 	if o := accounts.Put(tx, &core.Update{Record: a}); o.Code != core.OK {
 		return o
 	}
-	o := s.ledger.TopUp(tx, &ledger.TopUp{Account: a.ID, Amount: b.Value, Type: ledger.PaymentOpening, Method: method, Reference: c.ID()})
+	o := s.ledger.TopUpFromCard(tx, &ledger.TopUp{Account: a.ID, Amount: b.Value, Type: ledger.PaymentOpening, Method: method, Reference: c.ID()})
 	if o.Code != core.OK {
 		accounts.Remove(tx, a.ID)
 	}
@@ -268,7 +295,7 @@ func (s *State) Usage(batch string, at core.Time) (all []Usage) {
 		u := Usage{Card: *c, Status: s.StatusAt(c, at)}
 		if a := s.accountOf(c); a != nil {
 			u.Balance = a.Balance.Funds
-		} else if c.Opened == 0 && u.Status < Expired {
+		} else if c.unused() || !c.Sold && u.Status < Expired {
 			u.Balance = b.Value
 		}
 		if c.Opened != 0 {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"tandem/billing"
 	"tandem/cluster/wire"
 	"tandem/fsm/core"
 	"tandem/fsm/ledger"
@@ -102,10 +103,16 @@ func (b *SetStatus) apply(tx *core.Tx, s *State) (o core.Outcome) {
 	if first > last || last > batch.Cards {
 		return core.Invalidf("last", "batch %q has only %d cards: the range %d to %d is invalid", b.Batch, batch.Cards, first, last)
 	}
+	if err := b.book(tx, s, first, last); err != nil {
+		return core.Reject(core.Invalid, fmt.Sprintf("the value of the cards cannot be booked: %v", err))
+	}
 	for serial := first; serial <= last; serial++ {
 		c := s.cards.Edit(ID(b.Batch, serial))
 		if c.Status < Expired && c.Status != b.Status {
-			c.Status = b.Status
+			if b.Status == Expired && c.unused() {
+				c.Lapsed = batch.Value
+			}
+			c.Status, c.Sold = b.Status, c.Sold || b.Status == Active
 			o.Count++
 		}
 		if b.Status == Expired {
@@ -113,6 +120,27 @@ func (b *SetStatus) apply(tx *core.Tx, s *State) (o core.Outcome) {
 		}
 	}
 	return o
+}
+
+// book posts one transfer for all cards that the command sells, or that it expires before their first use.
+func (b *SetStatus) book(tx *core.Tx, s *State, first, last uint32) error {
+	batch, value := s.batches.Get(b.Batch), billing.Amount(0)
+	for serial := first; serial <= last; serial++ {
+		if c := s.cards.Get(ID(b.Batch, serial)); b.Status == Active && c.Status == Inactive && !c.Sold || b.Status == Expired && c.unused() {
+			var fits bool
+			if value, fits = value.Add(batch.Value); !fits {
+				return billing.ErrOverflow
+			}
+		}
+	}
+	switch memo := fmt.Sprintf("cards %s to %s", ID(b.Batch, first), ID(b.Batch, last)); {
+	case value == 0:
+		return nil
+	case b.Status == Active:
+		return s.ledger.SellCards(tx, value, batch.Currency, memo)
+	default:
+		return s.ledger.ExpireCards(tx, value, batch.Currency, memo)
+	}
 }
 
 // lapse books the money that is left on a card as revenue. Money that a live call has reserved stays on the card.
@@ -177,13 +205,15 @@ func (b *Redeem) apply(tx *core.Tx, s *State) core.Outcome {
 		return core.Invalidf("account", "%v", err)
 	}
 	pay := ledger.TopUp{Method: method, Memo: "card " + c.ID() + " to account " + to.ID, Actor: b.Actor}
+	topUp := s.ledger.TopUpFromCard
 	if from != nil {
+		topUp = s.ledger.TopUp
 		if pay.Account, pay.Amount = from.ID, -amount; s.ledger.TopUp(tx, &pay).Code != core.OK {
 			return core.Reject(core.Conflict, fmt.Sprintf("the money on card %s cannot be paid out", c.ID()))
 		}
 	}
 	pay.Account, pay.Amount = b.Account, amount
-	o := s.ledger.TopUp(tx, &pay)
+	o := topUp(tx, &pay)
 	if o.Code != core.OK {
 		return o
 	}

@@ -67,8 +67,7 @@ type Payment struct {
 	// Notices can only increase the following three totals, so their order and their repetition do not matter.
 	Refunded, Disputed, Reinstated billing.Amount
 
-	Booked billing.Amount // credited to the account so far, less refunds and chargebacks
-	Credit uint64         // the number of the ledger's payment that last credited the account
+	Credit uint64 // the number of the ledger's payment that credited the account
 }
 
 // Fields implements [core.Encodable].
@@ -88,7 +87,6 @@ func (p *Payment) Fields(c *wire.Codec) {
 	wire.Int(c, &p.Refunded)
 	wire.Int(c, &p.Disputed)
 	wire.Int(c, &p.Reinstated)
-	wire.Int(c, &p.Booked)
 	x := c.Extra()
 	wire.Add(&x, 1, &p.Credit, (*wire.Codec).Uint)
 	x.End()
@@ -209,12 +207,13 @@ func (s *State) forget(p *Payment) {
 }
 
 // Expire deletes a bounded number of old payments. It keeps the newest payment, so that numbers are never used twice.
-func (s *State) Expire(*core.Tx) {
+func (s *State) Expire(tx *core.Tx) {
 	s.ix.expiry.Expire(s.env, s.env.Now, func(due core.Due[uint64]) bool {
 		p := s.payments.Get(due.Key)
 		if p == nil || p.expires() != due.At || p.Number == s.ix.newest {
 			return false
 		}
+		s.ledger.PinPayment(tx, p.Credit, false)
 		s.forget(p)
 		return true
 	})

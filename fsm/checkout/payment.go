@@ -243,36 +243,31 @@ func (s *State) match(p, started *Payment, b *Notice, v *Provider) {
 
 // book brings the ledger up to date with a credited payment, or makes the payment unmatched if that is impossible.
 func (s *State) book(tx *core.Tx, p *Payment, v *Provider) {
-	due := p.Amount - p.Returned() - p.Booked
-	if p.Status != Credited || due == 0 {
+	credit, _ := s.ledger.Payment(p.Credit)
+	if p.Status != Credited || p.Amount-p.Returned() == credit.Amount-credit.Returned {
 		return
 	}
-	b := ledger.TopUp{Account: p.Account, Amount: due, Method: v.ID, Invoice: p.Invoice, Memo: fmt.Sprint("online payment ", p.Number)}
+	b := ledger.TopUp{Account: p.Account, Amount: p.Amount, Method: v.ID, Invoice: p.Invoice, Memo: fmt.Sprint("online payment ", p.Number)}
 	var r core.Outcome
-	credit, _ := s.ledger.Payment(p.Credit)
 	switch a := s.ledger.FindAccount(p.Account); {
 	case !p.BelongsTo(a) || !s.collects(v, a):
 		r = core.Reject(core.Conflict, fmt.Sprintf("account %q has been deleted or has moved to another seller", p.Account))
 	case a.Currency != p.Currency:
 		r = core.Reject(core.Conflict, fmt.Sprintf("account %q is in %s, but the payment is in %s: book the converted amount by hand, and dismiss the payment", a.ID, a.Currency, p.Currency))
-	case due < 0 && credit.UndoneBy != 0: // an operator has already taken the money back
-	case due < 0:
-		b.Memo, b.Undoes = "refund or chargeback of "+b.Memo, p.Credit
-		r = s.ledger.TakeBack(tx, &b)
-	default:
-		// The reference keeps an operator from booking the same payment by hand. The credit after a won dispute has no
-		// reference, because an account accepts each reference only once.
-		if p.Reinstated == 0 && len(p.ID) <= core.MaxName {
+	case p.Credit == 0:
+		if len(p.ID) <= core.MaxName { // the reference keeps an operator from booking the same payment by hand
 			b.Reference = p.ID
 		}
 		r = s.ledger.TopUp(tx, &b)
+		p.Credit = r.Count
+		s.ledger.PinPayment(tx, p.Credit, true)
+	}
+	if r.Code == core.OK {
+		b.Amount, b.Undoes = p.Returned(), p.Credit
+		r = s.ledger.Return(tx, &b)
 	}
 	if r.Code != core.OK {
 		p.Status, p.Problem = Unmatched, r.Detail
-		return
-	}
-	if p.Booked += due; due > 0 {
-		p.Credit = r.Count
 	}
 }
 

@@ -57,7 +57,7 @@ func itemOf(kind ledger.TransferKind) Item {
 		return ItemPackage
 	case ledger.TransferMinimum:
 		return ItemMinimum
-	case ledger.TransferGift:
+	case ledger.TransferGiftUse:
 		return ItemBonus
 	case ledger.TransferLapse:
 		return ItemExpiry
@@ -68,7 +68,7 @@ func itemOf(kind ledger.TransferKind) Item {
 	case ledger.TransferPayment, ledger.TransferAdjustment, // reported through State.Paid
 		ledger.TransferArrears,                                                     // changes the balance and the arrears by the same amount
 		ledger.TransferRounding, ledger.TransferCreditNote, ledger.TransferNetting, // booked by this package
-		ledger.TransferCost, ledger.TransferLoss, ledger.TransferUse: // never touch a customer's money
+		ledger.TransferCost, ledger.TransferLoss, ledger.TransferUse, ledger.TransferGift, ledger.TransferCards: // never touch a customer's balance
 		return itemNone
 	}
 	return ItemOther
@@ -80,18 +80,25 @@ type chargeKey struct {
 	Item    Item
 	Label   string
 	Rate    billing.Percent
+	Agent   string // if set, the record holds this reseller's [Commission] on the account's calls instead of charges
+}
+
+func commissionKey(account, agent string, rate billing.Percent) chargeKey {
+	return chargeKey{Account: account, Item: ItemCommission, Rate: rate, Agent: agent}
 }
 
 func (k chargeKey) compare(o chargeKey) int {
-	return cmp.Or(strings.Compare(k.Account, o.Account), cmp.Compare(k.Item, o.Item), strings.Compare(k.Label, o.Label), cmp.Compare(k.Rate, o.Rate))
+	return cmp.Or(strings.Compare(k.Account, o.Account), cmp.Compare(k.Item, o.Item), strings.Compare(k.Label, o.Label), cmp.Compare(k.Rate, o.Rate),
+		strings.Compare(k.Agent, o.Agent))
 }
 
 // subtotal is the exact sum of some charges. Its sums wrap around on overflow, so that the ledger's equation still holds.
 type subtotal struct {
-	First  int32 // the first day of the period in which they were booked; 0: no charges
-	Count  uint64
-	Billed time.Duration
-	Amount billing.Amount
+	First     int32 // the first day of the period in which they were booked; 0: no charges
+	Count     uint64
+	Billed    time.Duration
+	Amount    billing.Amount
+	Transfers ledger.Span
 }
 
 func (t *subtotal) add(o subtotal) {
@@ -99,6 +106,7 @@ func (t *subtotal) add(o subtotal) {
 		t.First = o.First
 	}
 	t.Count, t.Billed, t.Amount = t.Count+o.Count, t.Billed+o.Billed, t.Amount+o.Amount
+	t.Transfers = t.Transfers.With(o.Transfers)
 }
 
 // accrual holds charges that have not been invoiced yet. It keeps the charges of the latest period apart from earlier
@@ -155,8 +163,19 @@ func (s *State) Booked(_ *core.Tx, a *ledger.Account, b ledger.Booking) {
 		}
 		to = s.accrual(c, k)
 	}
-	*to = to.in(c.Period)
-	to.Latest.add(subtotal{First: c.FirstDay, Count: 1, Billed: b.Call.Billed, Amount: b.Charge})
+	to.book(c, &b)
+}
+
+// Earned implements [ledger.Invoices].
+func (s *State) Earned(_ *core.Tx, a *ledger.Account, agent string, b ledger.Booking) {
+	c := s.customer(a)
+	s.accrual(c, commissionKey(a.ID, agent, b.Call.Tax)).book(c, &b)
+}
+
+// book adds a transfer to the customer's current period.
+func (a *accrual) book(c *Customer, b *ledger.Booking) {
+	*a = a.in(c.Period)
+	a.Latest.add(subtotal{c.FirstDay, 1, b.Call.Billed, b.Charge, ledger.Span{First: b.Transfer, Last: b.Transfer}})
 }
 
 // accrual returns the waiting charges with the given key for modification, and creates the record on first use.

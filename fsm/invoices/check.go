@@ -19,7 +19,11 @@ func (s *State) Check() error {
 	first := ""
 	bad := func(format string, args ...any) { first = core.MinNonEmpty(first, fmt.Sprintf(format, args...)) }
 	owed, open, kept := map[string]billing.Amount{}, map[string]int{}, map[seriesKey]uint64{}
-	s.charges.Each(func(k chargeKey, a *accrual) { owed[k.Account] += a.Earlier.Amount + a.Latest.Amount })
+	s.charges.Each(func(k chargeKey, a *accrual) {
+		if k.Agent == "" {
+			owed[k.Account] += a.Earlier.Amount + a.Latest.Amount
+		}
+	})
 	s.documents.Each(func(_ uint64, d *Document) {
 		if why := s.checkDocument(d); why != "" {
 			bad("document %s: %s", d.Number, why)

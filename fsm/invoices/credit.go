@@ -7,7 +7,6 @@ import (
 	"tandem/billing"
 	"tandem/cluster/wire"
 	"tandem/fsm/core"
-	"tandem/fsm/ledger"
 )
 
 // Credit issues a credit note for an invoice.
@@ -64,12 +63,15 @@ func (b *Credit) apply(tx *core.Tx, s *State) core.Outcome {
 	}
 	a, invoice = s.ledger.EditAccount(tx, a.ID), s.documents.Edit(invoice.ID)
 	c, d := s.customer(a), s.store(a, k, note)
+	before := make([]Total, len(credited))
+	copy(before, invoice.Credited)
 	invoice.Credited = credited
 	net, tax := Sum(d.Totals)
 	if b.Rebill {
 		s.rebill(c, invoice)
 	} else {
-		s.book(tx, a, c, ledger.TransferCreditNote, d.Number, net, tax)
+		s.reverse(tx, a, c, invoice, before, d.Number)
+		s.reverseCommissions(tx, invoice, before, d.Number)
 	}
 	c.Unallocated -= net + tax
 	s.pay(c, invoice.ID, -net-tax, ByCreditNote, d.ID)
@@ -156,13 +158,4 @@ func (b *Credit) part(invoice *Document, left []Total) ([]Total, core.Outcome) {
 		return nil, core.Invalidf("amount", "at most %s including tax can still be credited", most.Format(invoice.Currency))
 	}
 	return taken, core.Outcome{}
-}
-
-// rebill puts the lines of a cancelled invoice back among the waiting charges.
-func (s *State) rebill(c *Customer, invoice *Document) {
-	for _, l := range invoice.Lines {
-		s.accrual(c, chargeKey{invoice.Account, l.Item, l.Label, l.Rate}).Earlier.add(subtotal{invoice.First, l.Count, l.Billed, l.Net})
-	}
-	_, tax := Sum(invoice.Totals)
-	c.Tax.Earlier.Amount += tax
 }

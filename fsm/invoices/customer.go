@@ -11,7 +11,8 @@ import (
 
 // Customer is the invoicing state of one customer account. It is created with the account's first charge or payment.
 type Customer struct {
-	Since uint64 // documents with a lower ID are not [State.Current]
+	Since         uint64 // documents with a lower ID are not [State.Current]
+	FirstTransfer uint64 // earlier transfers were booked for another seller, currency or account with this ID
 	// Unallocated is money that has not settled an invoice yet, such as a prepayment. It is negative if the customer
 	// owes money outside of invoices, for example after a negative opening balance.
 	Unallocated billing.Amount
@@ -35,7 +36,7 @@ type Customer struct {
 
 // Customer returns the invoicing state of an account at the current log time.
 func (s *State) Customer(a *ledger.Account) Customer {
-	c := Customer{Since: s.ix.newest + 1, Branch: s.ledger.TenantOf(a.ID).Branch}
+	c := Customer{Since: s.ix.newest + 1, FirstTransfer: s.env.Head.Transfers, Branch: s.ledger.TenantOf(a.ID).Branch}
 	if stored := s.customers.Get(a.ID); stored != nil {
 		c = *stored
 	}

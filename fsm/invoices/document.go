@@ -6,6 +6,7 @@ import (
 
 	"tandem/billing"
 	"tandem/fsm/core"
+	"tandem/fsm/ledger"
 	"tandem/fsm/table"
 )
 
@@ -46,6 +47,8 @@ type Document struct {
 	// Prepaid and Netted are the parts of the total that earlier payments and the partner's carrier balance settled when
 	// the invoice was issued. CarrierBalance is what we still owed the partner after that.
 	Prepaid, Netted, CarrierBalance billing.Amount
+	Transfers                       ledger.Span // the range that contains the transfers behind an invoice
+	Commissions                     []Commission
 
 	// The following fields record what has happened since the document was issued.
 	Settlements []Settlement

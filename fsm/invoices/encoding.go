@@ -38,6 +38,17 @@ func (d *Document) Fields(c *wire.Codec) {
 	c.U32(&d.Mails)
 	wire.Int(c, &d.Mailed)
 	core.WireName(c, &d.Branch)
+	d.Transfers.Fields(c)
+	wire.Slice(c, &d.Commissions, maxLines, core.WireEach)
+	c.Extra().End()
+}
+
+// Fields implements [core.Encodable].
+func (m *Commission) Fields(c *wire.Codec) {
+	core.WireName(c, &m.Agent)
+	core.WirePercent(c, &m.Rate)
+	wire.Int(c, &m.Amount)
+	m.Transfers.Fields(c)
 	c.Extra().End()
 }
 
@@ -82,6 +93,7 @@ func (t *Settlement) Fields(c *wire.Codec) {
 // Fields implements [core.Encodable].
 func (u *Customer) Fields(c *wire.Codec) {
 	c.Uint(&u.Since)
+	c.Uint(&u.FirstTransfer)
 	wire.Int(c, &u.Unallocated)
 	wire.Slice(c, &u.Open, maxDocumentsEach, (*wire.Codec).Uint)
 	c.U32(&u.Period)
@@ -104,6 +116,7 @@ func (k *chargeKey) Fields(c *wire.Codec) {
 	wire.Enum(c, &k.Item, ItemOther)
 	core.WireMemo(c, &k.Label)
 	core.WirePercent(c, &k.Rate)
+	core.WireName(c, &k.Agent)
 }
 
 // Fields implements [core.Encodable].
@@ -120,6 +133,7 @@ func (t *subtotal) Fields(c *wire.Codec) {
 	c.Uint(&t.Count)
 	wire.Int(c, &t.Billed)
 	wire.Int(c, &t.Amount)
+	t.Transfers.Fields(c)
 	c.Extra().End()
 }
 

@@ -87,7 +87,7 @@ func (s *State) draftFor(b *Issue) (draft, core.Outcome) {
 type draft struct {
 	Document
 	all  bool        // the invoice includes the charges of the current period
-	keys []chargeKey // the waiting charges behind each line
+	keys []chargeKey // the waiting charges behind each line and commission
 	read int         // number of records of waiting charges that were read
 	// exactTax is the tax that the ledger has booked for the lines, and exactNet is their sum before rounding.
 	exactNet, exactTax billing.Amount
@@ -115,9 +115,13 @@ func (s *State) draft(a *ledger.Account, c *Customer, all bool) (draft, core.Out
 		if t.Count == 0 {
 			continue
 		}
-		if size = size.Plus(max(t.Amount, -t.Amount)); size > maxInvoiced || len(d.Lines) == maxLines {
+		if size = size.Plus(max(t.Amount, -t.Amount)); size > maxInvoiced || len(d.keys) == maxLines {
 			return d, core.Reject(core.Conflict, fmt.Sprintf("the charges of account %q exceed the limits of an invoice, which are %d lines and a sum of %s",
 				a.ID, maxLines, maxInvoiced.Format("")))
+		}
+		if d.keys = append(d.keys, k); k.Agent != "" {
+			d.Commissions = append(d.Commissions, Commission{k.Agent, k.Rate, t.Amount, t.Transfers})
+			continue
 		}
 		i := slices.IndexFunc(d.Totals, func(t Total) bool { return t.Untaxed == k.Item.Untaxed() && t.Rate == k.Rate })
 		if i < 0 {
@@ -127,12 +131,13 @@ func (s *State) draft(a *ledger.Account, c *Customer, all bool) (draft, core.Out
 		net := exact[i].Round(unit) - d.Totals[i].Net
 		d.Totals[i].Net += net
 		d.Lines = append(d.Lines, Row{Item: k.Item, Label: k.Label, Rate: k.Rate, Count: t.Count, Billed: t.Billed, Price: t.price(), Net: net})
-		d.keys, d.First, d.exactNet = append(d.keys, k), min(d.First, t.First), d.exactNet+t.Amount
+		d.Transfers, d.First, d.exactNet = d.Transfers.With(t.Transfers), min(d.First, t.First), d.exactNet+t.Amount
 	}
 	for i := range d.Totals {
 		d.Totals[i].Tax = taxOn(d.Totals[i].Net, d.Totals[i].Rate, unit)
 	}
 	booked, _ := c.Tax.take(c.Period, all)
+	d.Transfers = d.Transfers.With(booked.Transfers)
 	d.exactTax, d.Rounding = booked.Amount, d.Total()-d.exactNet-booked.Amount
 	d.ReverseCharge = a.Invoicing.ReverseCharge && slices.ContainsFunc(d.Totals, func(t Total) bool { return !t.Untaxed && t.Rate == 0 })
 	return d, s.convertTax(a, &d.Document)
@@ -201,7 +206,7 @@ func (s *State) issue(tx *core.Tx, a *ledger.Account, c *Customer, draft *draft)
 	}
 	d := s.store(a, k, draft.Document)
 	net, tax := Sum(d.Totals)
-	s.book(tx, a, c, ledger.TransferRounding, d.Number, net-draft.exactNet, tax-draft.exactTax)
+	s.bookRounding(tx, a, c, d, net-draft.exactNet, tax-draft.exactTax)
 	if total := d.Total(); total > 0 {
 		c.Open = append(slices.Clip(c.Open), d.ID)
 	} else {
@@ -214,9 +219,9 @@ func (s *State) issue(tx *core.Tx, a *ledger.Account, c *Customer, draft *draft)
 	return core.Outcome{Count: d.ID}
 }
 
-// book charges a net amount and a tax to a customer, or credits them if they are negative. An amount that the customer
-// cannot pay becomes arrears, so the balance never falls below its limit or its reservations.
-func (s *State) book(tx *core.Tx, a *ledger.Account, c *Customer, kind ledger.TransferKind, memo string, net, tax billing.Amount) {
+// bookRounding books the rounding differences of an invoice's net amount and tax. An amount that the customer cannot pay
+// becomes arrears, so the balance never falls below its limit or its reservations.
+func (s *State) bookRounding(tx *core.Tx, a *ledger.Account, c *Customer, d *Document, net, tax billing.Amount) {
 	parts := [...]struct {
 		house  string
 		amount billing.Amount
@@ -225,9 +230,11 @@ func (s *State) book(tx *core.Tx, a *ledger.Account, c *Customer, kind ledger.Tr
 		parts[0], parts[1] = parts[1], parts[0]
 	}
 	for _, p := range parts {
-		t := ledger.Transfer{Kind: kind, Amount: p.amount, Currency: a.Currency, Memo: memo}
+		t := ledger.Transfer{Kind: ledger.TransferRounding, Amount: p.amount, Currency: a.Currency, Memo: d.Number}
 		if p.amount != 0 && !s.ledger.Collect(tx, a, t, s.ledger.HouseBook(tx, s.ledger.SellerOf(a), p.house, a.Currency)) {
 			c.Unallocated += p.amount // a balance would overflow, so the amount could not be booked
+		} else if p.amount != 0 {
+			d.Transfers.Last = s.env.Head.Transfers
 		}
 	}
 }

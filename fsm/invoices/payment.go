@@ -1,6 +1,7 @@
 package invoices
 
 import (
+	"cmp"
 	"slices"
 
 	"tandem/billing"
@@ -17,21 +18,21 @@ const maxSettlements = 32
 // Money that comes in settles the named invoice, then the oldest open invoices. The rest is kept for later invoices.
 // Money that goes out is taken from the unallocated money. It reopens an invoice only if it names that invoice, or if
 // it returns a payment that has already settled an invoice.
-func (s *State) Paid(_ *core.Tx, a *ledger.Account, p ledger.Payment, invoice string, returns uint64) {
+func (s *State) Paid(_ *core.Tx, a *ledger.Account, p ledger.Payment, invoice string) {
 	c := s.customer(a)
 	c.Unallocated += p.Amount
 	named, _ := s.find(a.ID, invoice)
 	if p.Amount > 0 {
 		// The payment settles invoices even if the customer also owes money outside of invoices.
-		left := p.Amount
+		left, original := p.Amount, cmp.Or(p.Undoes, p.Number)
 		if named != nil {
-			left -= s.pay(c, named.ID, left, ByPayment, p.Number)
+			left -= s.pay(c, named.ID, left, ByPayment, original)
 		}
 		for _, id := range c.Open {
-			left -= s.pay(c, id, left, ByPayment, p.Number)
+			left -= s.pay(c, id, left, ByPayment, original)
 		}
 	} else {
-		s.withdraw(c, &p, named, returns)
+		s.withdraw(c, &p, named, p.Undoes)
 	}
 	s.allocate(c)
 	s.review(a, c, c.nextVisit())

@@ -170,7 +170,7 @@ func (h *host) Balance(d *menu.Dialogue) string {
 	if a == nil {
 		return "number:0"
 	}
-	return fmt.Sprintf("amount:%s:%s", a.Balance.Funds, a.Currency)
+	return fmt.Sprintf("amount:%s:%s", a.Balance.Funds.Plus(a.Balance.Gift), a.Currency)
 }
 
 // outgoing returns the call to the number that the menu is dialling.

@@ -282,6 +282,7 @@ func (a *Account) Fields(c *wire.Codec) {
 	wire.Add(&x, 13, &a.Changes, (*wire.Codec).U32)
 	a.Layers.AddTo(&x, 14)
 	wire.Add(&x, 16, &a.BranchChanges, (*wire.Codec).U32)
+	wire.Add(&x, 30, &a.Balance.Gift, wire.Int)
 	wire.Add(&x, 65, &a.Overdue, (*wire.Codec).Bool)
 	x.End()
 }
@@ -300,7 +301,7 @@ func (s *State) admitAccount(tx *core.Tx, a, old *Account) core.Outcome {
 		a.Created, old = s.env.Now, &Account{Type: a.Type, Currency: a.Currency}
 	}
 	if old.Type != a.Type || old.Currency != a.Currency {
-		if old.Balance.Funds != 0 || old.Balance.Reserved != 0 || old.Live > 0 || old.Arrears != 0 ||
+		if old.holdsMoney() || old.Balance.Reserved != 0 || old.Live > 0 ||
 			old.Type == Vendor && a.Type != Vendor && s.calls.UsesCarrier(a.ID) {
 			return core.Reject(core.Conflict, fmt.Sprintf("cannot change the type or currency of account %q while it has a balance, arrears or live calls", a.ID))
 		}
@@ -326,6 +327,11 @@ func (s *State) admitAccount(tx *core.Tx, a, old *Account) core.Outcome {
 		s.calls.Funded(tx, a.ID)
 	}
 	return core.Outcome{}
+}
+
+// holdsMoney reports whether any of the account's ledger accounts is not zero.
+func (a *Account) holdsMoney() bool {
+	return a.Balance.Funds != 0 || a.Balance.Gift != 0 || a.Arrears != 0
 }
 
 // capped reports whether a carrier's account has a spending limit, because it is prepaid or has a maximum debt.
@@ -381,6 +387,9 @@ func (s *State) releaseAccount(tx *core.Tx, a *Account) core.Outcome {
 	if r := s.invoices.ReleaseAccount(tx, a); r.Code != core.OK {
 		return r
 	}
+	if a.ExpiredGift > 0 {
+		s.expireGift(tx, s.accounts.Edit(a.ID), a.ExpiredGift, "")
+	}
 	s.dropPurchases(a.ID)
 	s.fraud.ForgetAccount(tx, a.ID)
 	return core.Outcome{}
@@ -398,7 +407,7 @@ func (a *Account) NextCall(now core.Time) core.RateWindow {
 // low-balance threshold if that is set, and otherwise the system's threshold.
 func (s *State) LowOnMoney(a *Account) bool {
 	least := cmp.Or(a.LowBalance, s.env.Params.LowBalance)
-	return least != 0 && a.Type == Client && !a.Locked && a.Balance.Funds < least
+	return least != 0 && a.Type == Client && !a.Locked && a.Balance.Funds.Plus(a.Balance.Gift) < least
 }
 
 // LowBalances scans up to [table.MaxPage] accounts whose IDs sort after the given ID. It calls f for each customer with

@@ -6,15 +6,15 @@ import (
 )
 
 // Some charges, such as a minimum spend, fall due whether or not the account can pay them. They never take a balance
-// below its credit limit. The shortfall is recorded as arrears and collected from the next money that becomes
-// available.
+// below its credit limit. The shortfall is lent from the ledger account "arrears:ID", and is collected from the next
+// money that becomes available.
 
 // payable returns how much of an amount the account can pay now.
 func (a *Account) payable(amount billing.Amount) billing.Amount {
 	if a.Balance.Overdraft {
 		return amount
 	}
-	return min(amount, max(a.Balance.Available(), 0))
+	return min(amount, max(a.Balance.Payable(), 0))
 }
 
 // CannotPayArrears reports whether the account has arrears that its balance and credit limit do not cover. It ignores a
@@ -23,8 +23,16 @@ func (a *Account) CannotPayArrears() bool {
 	return a.Arrears > 0 && a.Arrears-a.payable(a.Arrears) >= billing.MinorUnit(a.Currency)
 }
 
-// Covers reports whether the account can pay an amount in addition to its arrears.
+// Covers reports whether the account can pay for a call in addition to its arrears. Call credit counts.
 func (a *Account) Covers(amount billing.Amount) bool {
+	b := a.Balance
+	b.Funds, b.Gift = b.Funds.Plus(b.Gift), 0
+	_, err := b.Post(-amount.Plus(a.Arrears))
+	return amount == 0 || err == nil
+}
+
+// coversFee reports whether the account can pay an amount that is not for a call, in addition to its arrears.
+func (a *Account) coversFee(amount billing.Amount) bool {
 	_, err := a.Balance.Post(-amount.Plus(a.Arrears))
 	return amount == 0 || err == nil
 }
@@ -37,39 +45,26 @@ func (s *State) Collect(tx *core.Tx, a *Account, t Transfer, to Book) bool {
 	if _, err := to.balance.Post(t.Amount); err != nil {
 		return false
 	}
-	if !s.advanceShortfall(tx, a, t.Amount, t.Memo) {
+	// The shortfall is lent first, so that the account's statement shows the full charge.
+	if unpaid := t.Amount - a.payable(t.Amount); unpaid > 0 && !s.postArrears(tx, a, unpaid, t.Memo) {
 		return false
 	}
 	_, err := s.Post(tx, t, a.Book(), to)
 	return err == nil
 }
 
-// advanceShortfall credits an account with the part of an amount that it cannot pay, and records that part as arrears.
-// The whole amount can then be charged, so that the account's statement shows the full charge. It returns false if a
-// balance would be out of range.
-func (s *State) advanceShortfall(tx *core.Tx, a *Account, amount billing.Amount, memo string) bool {
-	if unpaid := amount - a.payable(amount); unpaid > 0 {
-		advance := Transfer{Kind: TransferArrears, Amount: unpaid, Currency: a.Currency, Memo: memo}
-		if _, err := s.Post(tx, advance, s.HouseBook(tx, s.SellerOf(a), houseArrears, a.Currency), a.Book()); err != nil {
-			return false
-		}
-		a.Arrears += unpaid
-	}
-	return true
+// postArrears lends an amount to an account, or repays arrears if the amount is negative. It returns false if a balance
+// would be out of range.
+func (s *State) postArrears(tx *core.Tx, a *Account, amount billing.Amount, memo string) bool {
+	from := a.arrearsBook()
+	_, err := s.Post(tx, Transfer{Kind: TransferArrears, Amount: amount, Currency: a.Currency, Memo: memo}, from, a.Book())
+	a.Arrears = -from.balance.Funds
+	return err == nil
 }
 
-// TakeBack books a refund or a chargeback that a payment provider has already made. b.Amount must be negative, and the
-// account must exist. Unlike [State.TopUp], it succeeds even if the customer has spent the money: the shortfall becomes
-// arrears. b.Undoes is the payment that is returned in whole or in part. The invoices that it has settled are reopened.
-func (s *State) TakeBack(tx *core.Tx, b *TopUp) core.Outcome {
-	a := s.accounts.Edit(b.Account)
-	if !s.advanceShortfall(tx, a, -b.Amount, b.Memo) {
-		return core.Reject(core.Invalid, "the arrears would be out of range")
-	}
-	return s.pay(tx, a, b, Payment{
-		Number: s.NewestPayment() + 1, At: s.env.Now, Account: a.ID, Type: PaymentDebit, Amount: b.Amount, Currency: a.Currency,
-		Method: b.Method, Memo: b.Memo,
-	})
+// arrearsBook returns a copy of the ledger account that holds an account's arrears as a negative balance.
+func (a *Account) arrearsBook() Book {
+	return Book{name: ArrearsPrefix + a.ID, balance: &billing.Balance{Funds: -a.Arrears, Overdraft: true}, owner: a}
 }
 
 // ChargeFee charges an account an amount that is not for a call, plus tax. Any shortfall becomes arrears.
@@ -92,14 +87,10 @@ func (s *State) billTax(tx *core.Tx, a *Account, t Transfer) {
 // may reserve any money that is left.
 func (s *State) DistributeFunds(tx *core.Tx, account string) {
 	if a := s.accounts.Get(account); a.ExpiredGift > a.Balance.Reserved {
-		s.takeBackGift(tx, s.accounts.Edit(account), a.payable(a.ExpiredGift-a.Balance.Reserved), "")
+		s.expireGift(tx, s.accounts.Edit(account), a.ExpiredGift-a.Balance.Reserved, "")
 	}
 	if a := s.accounts.Get(account); a.Arrears > 0 {
-		a = s.accounts.Edit(account)
-		t := Transfer{Kind: TransferArrears, Amount: a.payable(a.Arrears), Currency: a.Currency}
-		if _, err := s.Post(tx, t, a.Book(), s.HouseBook(tx, s.SellerOf(a), houseArrears, a.Currency)); err == nil {
-			a.Arrears -= t.Amount
-		}
+		s.postArrears(tx, s.accounts.Edit(account), -a.payable(a.Arrears), "")
 	}
 	for _, id := range s.ix.subscriptions[account] {
 		if s.subscriptions.Get(id).Status == SubscriptionWaiting {

@@ -3,14 +3,13 @@ package ledger
 import (
 	"errors"
 	"fmt"
-	"strings"
 
 	"tandem/billing"
 	"tandem/fsm/core"
 )
 
 // Check verifies that the balances of each currency sum to zero, that no balance is below its limit, and that
-// reseller hierarchies and arrears are consistent. The error wraps [core.ErrInvariant].
+// reseller hierarchies and call credit are consistent. The error wraps [core.ErrInvariant].
 func (s *State) Check() error {
 	return errors.Join(s.checkSums(), s.checkLimitsKept(), s.checkSellers())
 }
@@ -19,37 +18,30 @@ func (s *State) Check() error {
 func (s *State) checkLimitsKept() error {
 	first := ""
 	s.accounts.Each(func(id string, a *Account) {
-		if b := a.Balance; !b.Overdraft && b.Available() < 0 {
-			first = core.MinNonEmpty(first, fmt.Sprintf("account %s has %s available", id, b.Available()))
+		if b := a.Balance; !b.Overdraft && b.Payable() < 0 {
+			first = core.MinNonEmpty(first, fmt.Sprintf("account %s has %s available", id, b.Payable()))
 		}
 	})
 	return core.InvariantError(first)
 }
 
-// checkSellers verifies that the reseller hierarchies are valid. It also verifies that the arrears recorded on the
-// accounts add up to the arrears in the ledger of their seller, which is a reseller or the operator.
+// checkSellers verifies that the reseller hierarchies are valid. It also verifies that the call credit of each
+// account equals the unused credit of its subscriptions.
 func (s *State) checkSellers() error {
 	first := ""
 	bad := func(format string, args ...any) { first = core.MinNonEmpty(first, fmt.Sprintf(format, args...)) }
-	owed := map[houseKey]billing.Amount{}
 	s.accounts.Each(func(id string, a *Account) {
 		if r := s.admitBranch(a, a); r.Code != core.OK {
 			bad("account %s: %s", id, r.Detail)
 		}
-		if a.Arrears != 0 {
-			owed[houseKey{bookName(s.SellerOf(a), houseArrears), a.Currency}] += a.Arrears
+		left := a.ExpiredGift
+		for _, u := range s.ix.subscriptions[id] {
+			left += s.subscriptions.Get(u).Current.GiftLeft()
+		}
+		if left != a.Balance.Gift {
+			bad("account %s has %s of call credit, but its subscriptions have %s left", id, a.Balance.Gift, left)
 		}
 	})
-	s.houses.Each(func(k houseKey, b *billing.Balance) {
-		if strings.HasSuffix(k.Name, ":arrears") {
-			owed[k] += b.Funds
-		}
-	})
-	for k, difference := range owed {
-		if difference != 0 {
-			bad("%s differs by %s %s from the arrears of its accounts", k.Name, difference, k.Currency)
-		}
-	}
 	return core.InvariantError(first)
 }
 

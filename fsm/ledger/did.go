@@ -29,7 +29,7 @@ func (s *State) CoversFees(a *Account, fees ...billing.Amount) bool {
 	for _, fee := range fees {
 		sum = sum.Plus(a.chargeTax().Gross(fee))
 	}
-	return s.coversWithoutGifts(a, sum)
+	return a.coversFee(sum)
 }
 
 // OweFee credits a carrier with a fee that is not for a call, plus tax. It books nothing if a balance would be out of

@@ -41,9 +41,11 @@ type Fraud interface {
 type Invoices interface {
 	// Booked is called for each transfer of money from or to a customer.
 	Booked(tx *core.Tx, a *Account, b Booking)
-	// Paid is called for each payment, refund, adjustment and reversal of a customer. The last two arguments are
-	// [TopUp.Invoice] and [TopUp.Undoes].
-	Paid(tx *core.Tx, a *Account, p Payment, invoice string, returns uint64)
+	// Paid is called for each payment, refund, adjustment and reversal of a customer. The last argument is
+	// [TopUp.Invoice].
+	Paid(tx *core.Tx, a *Account, p Payment, invoice string)
+	// Earned is called when a reseller has earned the commission b.Charge on a call of account a. It must not change a.
+	Earned(tx *core.Tx, a *Account, agent string, b Booking)
 	// AdmitAccount is the last check before an account is created or changed. It changes nothing if it rejects the
 	// account.
 	AdmitAccount(tx *core.Tx, a, old *Account) core.Outcome

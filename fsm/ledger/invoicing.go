@@ -108,15 +108,30 @@ func (b Book) ForCall(sale CallSale) Book {
 
 // Booking is one side of a transfer, as the customer's invoice sees it.
 type Booking struct {
-	Kind   TransferKind
-	Charge billing.Amount // taken from the customer's balance; negative for a credit
-	Memo   string
-	Call   CallSale // zero unless the transfer is for a call
+	Transfer uint64 // the sequence number
+	Kind     TransferKind
+	Charge   billing.Amount // taken from the customer's balance; negative for a credit
+	Memo     string
+	Call     CallSale // zero unless the transfer is for a call
 }
 
 // reportBooking passes one side of a transfer to the invoices if that side is a customer.
 func (s *State) reportBooking(tx *core.Tx, t *Transfer, side *Book, charge billing.Amount) {
 	if a := side.account; a != nil && a.Type == Client {
-		s.invoices.Booked(tx, a, Booking{t.Kind, charge, t.Memo, side.sale})
+		s.invoices.Booked(tx, a, Booking{t.Seq, t.Kind, charge, t.Memo, side.sale})
 	}
+}
+
+// PayCommission pays t.Amount to a reseller on commission, from the revenue of the given seller. The commission is a
+// share of a call's fee, which the account payer was charged at the given tax rate. A credit note for that fee reverses
+// the commission. A negative amount is collected as in [State.Collect], which also describes the result.
+func (s *State) PayCommission(tx *core.Tx, agent *Account, t Transfer, seller, payer string, tax billing.Percent) bool {
+	t.Amount = -t.Amount
+	if !s.Collect(tx, agent, t, s.HouseBook(tx, seller, HouseRevenue, t.Currency)) {
+		return false
+	}
+	if a := s.accounts.Get(payer); t.Amount != 0 && a != nil && a.Type == Client && a.Currency == t.Currency {
+		s.invoices.Earned(tx, a, agent.ID, Booking{Transfer: s.env.Head.Transfers, Charge: -t.Amount, Call: CallSale{Tax: tax}})
+	}
+	return true
 }

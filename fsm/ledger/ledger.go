@@ -103,7 +103,9 @@ func (s *State) Reindex(tx *core.Tx) {
 	}
 	s.purchases.Each(func(_ PurchaseKey, p *Purchase) { s.ix.addPurchase(p, s.purchases) })
 	for _, number := range slices.Sorted(slices.Values(s.payments.Keys())) {
-		s.ix.payments.add(number, s.payments.Get(number))
+		if p := s.payments.Get(number); !p.Unlisted {
+			s.ix.payments.add(number, p)
+		}
 	}
 	s.subscriptions.Each(func(_ string, u *Subscription) {
 		s.indexSubscription(u)

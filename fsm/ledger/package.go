@@ -279,7 +279,7 @@ func (s *State) BuyPackage(tx *core.Tx, b *BuyPackage) core.Outcome {
 			"period, call credit, a minimum spend or its own rates", p.ID))
 	}
 	gross := a.chargeTax().Gross(p.Price)
-	if a.Covers(gross) && !s.coversWithoutGifts(a, gross) {
+	if a.Covers(gross) && !a.coversFee(gross) {
 		return core.Reject(core.Conflict, fmt.Sprintf("account %q cannot pay %s, because its included call credit can pay only for calls", a.ID, gross))
 	}
 	if gross > p.Price && !a.Covers(gross) {

@@ -45,9 +45,13 @@ type Payment struct {
 	Reference string // optional; unique among the account's payments
 	Memo      string
 	Actor     string
-	Undoes    uint64
-	UndoneBy  uint64
-	Branch    string // the highest reseller above the account; empty for a customer of the operator
+	Transfer  uint64         // the sequence number of the payment's transfer
+	Undoes    uint64         // the original payment that this payment reverses or restores
+	UndoneBy  uint64         // the operator's reversal that is in force
+	Returned  billing.Amount // the total of the provider's refunds and chargebacks
+	Pinned    bool           // see [State.PinPayment]
+	Unlisted  bool           // the payment is no longer among the newest MaxPayments, and is kept only because it is pinned
+	Branch    string         // the highest reseller above the account; empty for a customer of the operator
 }
 
 // Fields implements [core.Encodable].
@@ -65,6 +69,10 @@ func (p *Payment) Fields(c *wire.Codec) {
 	c.Uint(&p.Undoes)
 	c.Uint(&p.UndoneBy)
 	core.WireName(c, &p.Branch)
+	c.Uint(&p.Transfer)
+	wire.Int(c, &p.Returned)
+	c.Bool(&p.Pinned)
+	c.Bool(&p.Unlisted)
 	c.Extra().End()
 }
 
@@ -129,7 +137,7 @@ type TopUp struct {
 	Type      PaymentType // 0: derived from Adjust and the sign of Amount; zeroing and reversal ignore Amount
 	Method    string
 	Reference string // a second payment with the same reference is rejected
-	Undoes    uint64 // for a reversal or [State.TakeBack]: the payment to reverse
+	Undoes    uint64 // for a reversal or [State.Return]: the payment to reverse
 	// Invoice is the number of the invoice that a payment settles first, or that a refund reopens. It is ignored if the
 	// account has no such invoice.
 	Invoice string
@@ -155,33 +163,43 @@ func (b *TopUp) Fields(c *wire.Codec) {
 }
 
 // TopUp moves money between the operator's cash account and an account. Result.Count is the number of the payment.
-func (s *State) TopUp(tx *core.Tx, b *TopUp) core.Outcome {
+func (s *State) TopUp(tx *core.Tx, b *TopUp) core.Outcome { return s.topUp(tx, b, houseCash) }
+
+func (s *State) topUp(tx *core.Tx, b *TopUp, house string) core.Outcome {
 	a := s.accounts.Edit(b.Account)
 	if a == nil {
 		return core.Reject(core.NotFound, fmt.Sprintf("account %q not found", b.Account))
+	}
+	if b.Type == PaymentReversal {
+		return s.undo(tx, a, b)
 	}
 	p, r := s.paymentOf(b, a)
 	if r.Code != core.OK {
 		return r
 	}
-	return s.pay(tx, a, b, p)
-}
-
-// pay books a payment and stores it.
-func (s *State) pay(tx *core.Tx, a *Account, b *TopUp, p Payment) core.Outcome {
 	if _, err := a.Balance.Post(p.Amount); err != nil { // checked first, because HouseBook may create a ledger account
 		return core.Reject(core.Invalid, a.ledger()+": "+err.Error())
 	}
-	t := Transfer{Kind: TransferPayment, Currency: a.Currency, Memo: p.Memo, Actor: p.Actor}
+	if _, err := s.Post(tx, p.transfer(), s.HouseBook(tx, s.SellerOf(a), house, a.Currency), a.Book()); err != nil {
+		return core.Reject(core.Invalid, err.Error())
+	}
+	return s.recordPayment(tx, a, p, b.Invoice)
+}
+
+// transfer returns the transfer that books a payment.
+func (p *Payment) transfer() Transfer {
+	t := Transfer{Kind: TransferPayment, Amount: p.Amount, Currency: p.Currency, Memo: p.Memo, Actor: p.Actor}
 	if p.Type >= PaymentAdjustment {
 		t.Kind = TransferAdjustment
 	}
-	t.Amount = p.Amount
-	if _, err := s.Post(tx, t, s.HouseBook(tx, s.SellerOf(a), houseCash, a.Currency), a.Book()); err != nil {
-		return core.Reject(core.Invalid, err.Error())
-	}
+	return t
+}
+
+// recordPayment numbers and stores the payment whose transfer was posted last, and allocates its money.
+func (s *State) recordPayment(tx *core.Tx, a *Account, p Payment, invoice string) core.Outcome {
+	p.Number, p.At, p.Account, p.Currency, p.Transfer = s.NewestPayment()+1, s.env.Now, a.ID, a.Currency, s.env.Head.Transfers
 	if a.Type == Client {
-		s.invoices.Paid(tx, a, p, b.Invoice, b.Undoes)
+		s.invoices.Paid(tx, a, p, invoice)
 	}
 	if p.Amount > 0 {
 		s.DistributeFunds(tx, a.ID)
@@ -189,29 +207,16 @@ func (s *State) pay(tx *core.Tx, a *Account, b *TopUp, p Payment) core.Outcome {
 	if t := s.TenantOf(a.ID); t.Branch != a.ID {
 		p.Branch = t.Branch
 	}
-	s.keepPayment(&p)
+	s.keepPayment(tx, &p)
 	return core.Outcome{Count: p.Number}
 }
 
 // paymentOf validates a TopUp command and returns the payment that it would make.
 func (s *State) paymentOf(b *TopUp, a *Account) (Payment, core.Outcome) {
-	p := Payment{
-		Number: s.NewestPayment() + 1, At: s.env.Now, Account: a.ID, Type: b.Type, Amount: b.Amount, Currency: a.Currency,
-		Method: b.Method, Reference: b.Reference, Memo: b.Memo, Actor: b.Actor,
-	}
+	p := Payment{Type: b.Type, Amount: b.Amount, Currency: a.Currency, Method: b.Method, Reference: b.Reference, Memo: b.Memo, Actor: b.Actor}
 	switch {
-	case b.Type == PaymentReversal:
-		was := s.payments.Get(b.Undoes)
-		switch {
-		case was == nil || !was.belongsTo(a):
-			return p, core.Reject(core.NotFound, fmt.Sprintf("account %q has no payment %d", a.ID, b.Undoes))
-		case was.UndoneBy != 0:
-			return p, core.Reject(core.Conflict, fmt.Sprintf("payment %d was already undone by payment %d", was.Number, was.UndoneBy))
-		}
-		p.Amount, p.Undoes, p.Method = -was.Amount, was.Number, was.Method
 	case b.Type == PaymentZeroing:
-		// Zeroing the balance does not remove promotional credit (gift money), which stays until it expires.
-		p.Amount = -a.Balance.Funds + min(s.giftsLeft(a.ID), max(a.Balance.Funds, 0))
+		p.Amount = -a.Balance.Funds
 	case b.Adjust:
 		p.Type = PaymentAdjustment
 	case a.Type == Vendor && b.Type == 0:
@@ -224,14 +229,6 @@ func (s *State) paymentOf(b *TopUp, a *Account) (Payment, core.Outcome) {
 	if n := s.PaymentWith(a.ID, b.Reference); n != 0 {
 		return p, core.Reject(core.Conflict, fmt.Sprintf("account %q already has payment %d with the reference %q", a.ID, n, b.Reference))
 	}
-	if gift := s.giftsLeft(a.ID); p.Type == PaymentDebit && gift > 0 && p.Amount.Plus(a.Balance.Funds) < gift {
-		return p, core.Reject(core.Invalid, fmt.Sprintf("%s of the balance is included call credit, so at most %s can be paid out",
-			gift, max(a.Balance.Funds-gift, 0)))
-	}
-	if p.Amount == 0 && p.Type == PaymentZeroing && a.Balance.Funds > 0 {
-		return p, core.Reject(core.Invalid, fmt.Sprintf("the whole balance of %s is included call credit, which cannot be removed before it expires",
-			a.Balance.Funds))
-	}
 	if p.Amount == 0 {
 		return p, core.Reject(core.Invalid, "the amount is zero, so there is nothing to book")
 	}
@@ -240,12 +237,9 @@ func (s *State) paymentOf(b *TopUp, a *Account) (Payment, core.Outcome) {
 
 // keepPayment stores a payment and deletes the oldest payment if there are more than MaxPayments. A reseller whose
 // customers have more than a quarter of the payments loses its own oldest payment instead, whoever has paid.
-func (s *State) keepPayment(p *Payment) {
+func (s *State) keepPayment(tx *core.Tx, p *Payment) {
 	s.payments.Put(p.Number, *p)
 	s.ix.payments.add(p.Number, p)
-	if p.Undoes != 0 {
-		s.payments.Edit(p.Undoes).UndoneBy = p.Number
-	}
 	x := &s.ix.payments
 	if len(x.numbers) <= MaxPayments {
 		return
@@ -268,7 +262,18 @@ func (s *State) keepPayment(p *Payment) {
 	if k := (paymentReference{old.Account, old.Reference}); s.ix.payments.references[k] == old.Number {
 		delete(s.ix.payments.references, k)
 	}
-	s.payments.Remove(old.Number)
+	s.payments.Edit(old.Number).Unlisted = true
+	s.PinPayment(tx, old.Number, old.Pinned)
+}
+
+// PinPayment keeps a payment beyond [MaxPayments], or releases it. An online payment is pinned while its provider can
+// still report a refund, because the payment's record says how much of it has been reversed.
+func (s *State) PinPayment(_ *core.Tx, number uint64, pinned bool) {
+	if p := s.payments.Edit(number); p != nil {
+		if p.Pinned = pinned; p.Unlisted && !pinned {
+			s.payments.Remove(number)
+		}
+	}
 }
 
 func wirePaymentType(c *wire.Codec, t *PaymentType) { wire.Enum(c, t, PaymentReversal) }

@@ -220,40 +220,21 @@ func (s *State) SellingPrice(a *Account, table string, q rates.Sale, at core.Tim
 	return p, ok
 }
 
-// giftsLeft returns the part of an account's balance that is unused gift money.
-func (s *State) giftsLeft(account string) billing.Amount {
-	left := s.accounts.Get(account).ExpiredGift
-	for _, id := range s.ix.subscriptions[account] {
-		if u := s.subscriptions.Get(id); u != nil && u.Status == SubscriptionActive { // nil while it is being created
-			left = left.Plus(u.Current.GiftLeft())
-		}
-	}
-	return left
-}
-
-// coversWithoutGifts reports whether an account can pay an amount without its gift money, which is only for calls.
-func (s *State) coversWithoutGifts(a *Account, amount billing.Amount) bool {
-	return amount == 0 || a.Covers(amount.Plus(s.giftsLeft(a.ID)))
-}
-
-// CountForSubscriptions counts a call's charge towards the account's subscriptions. The fee without tax counts towards
-// minimum spends. The amount with tax is deducted from promotional credit (gift money).
+// CountForSubscriptions counts a call's fee, which has been posted, towards the minimum spends of the account's
+// subscriptions. The argument gross is the fee with tax.
 //
 // For a refund, both amounts are negative and the argument "charged" is the time of the original charge. The refund
-// counts only if that time lies in the subscription's current period.
-func (s *State) CountForSubscriptions(_ *core.Tx, account string, fee, gross billing.Amount, charged core.Time) {
-	if a := s.accounts.Get(account); a != nil && a.ExpiredGift > 0 && gross > 0 {
-		old := min(a.ExpiredGift, gross)
-		s.accounts.Edit(account).ExpiredGift -= old
-		gross -= old
-	}
+// counts only if that time lies in the subscription's current period. The part that call credit had paid becomes call
+// credit again.
+func (s *State) CountForSubscriptions(tx *core.Tx, account string, fee, gross billing.Amount, charged core.Time) {
 	for _, id := range s.ix.subscriptions[account] {
-		if u := s.subscriptions.Get(id); u.Status != SubscriptionActive || charged < u.Current.Began {
-			continue
+		if u := s.subscriptions.Get(id); u.Status == SubscriptionActive && charged >= u.Current.Began {
+			s.subscriptions.Edit(id).Current.Spent = max(u.Current.Spent.Plus(fee), 0)
 		}
-		u := &s.subscriptions.Edit(id).Current
-		left := u.GiftLeft()
-		u.Spent, u.Drawn = max(u.Spent.Plus(fee), 0), max(u.Drawn.Plus(gross), 0)
-		gross -= left - u.GiftLeft()
+	}
+	if gross < 0 {
+		a := s.accounts.Edit(account)
+		refund := min(a.payable(-gross), billing.MaxAmount-a.Balance.Gift)
+		s.postGift(tx, a, Transfer{Kind: TransferGiftUse, Amount: s.drawGifts(account, -refund, charged)}, a.Book())
 	}
 }

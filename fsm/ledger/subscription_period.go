@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"time"
 
-	"tandem/billing"
 	"tandem/chaos/plant"
 	"tandem/fsm/core"
 )
@@ -85,18 +84,9 @@ func (s *State) closePeriod(tx *core.Tx, u *Subscription) {
 		s.endPurchase(p)
 	}
 	a.ExpiredGift = a.ExpiredGift.Plus(u.Current.GiftLeft())
-	s.takeBackGift(tx, a, a.payable(u.Current.GiftLeft()), memo)
+	s.expireGift(tx, a, u.Current.GiftLeft(), memo)
 	s.ChargeFee(tx, a, TransferMinimum, u.Current.Minimum-u.Current.Spent, memo)
 	u.Current = Usage{}
-}
-
-// takeBackGift transfers expired promotional credit from an account back to its provider or reseller.
-func (s *State) takeBackGift(tx *core.Tx, a *Account, amount billing.Amount, memo string) {
-	if amount > 0 {
-		a.ExpiredGift -= amount
-		unused := Transfer{Kind: TransferLapse, Amount: amount, Currency: a.Currency, Memo: memo}
-		s.Collect(tx, a, unused, s.HouseBook(tx, s.SellerOf(a), houseGifts, a.Currency))
-	}
 }
 
 // openPeriod starts a period at the given time if the account can pay the rent. Otherwise it applies the subscription's
@@ -114,7 +104,7 @@ func (s *State) openPeriod(tx *core.Tx, u *Subscription, at core.Time) {
 	switch {
 	case u.Until != 0 && at >= u.Until, p.Period == RentOnce && u.Status == SubscriptionActive:
 		u.Status, end = SubscriptionEnded, 0
-	case !a.Expired(at) && s.coversWithoutGifts(a, a.chargeTax().Gross(rent)) && s.roomFor(a, p).Code == core.OK:
+	case !a.Expired(at) && a.coversFee(a.chargeTax().Gross(rent)) && s.roomFor(a, p).Code == core.OK:
 		if p.Period == RentOnce {
 			end = p.validUntil(at)
 		}
@@ -139,8 +129,7 @@ func (s *State) openPeriod(tx *core.Tx, u *Subscription, at core.Time) {
 
 // giveGifts gives an account the promotional credit (gift money) and talk time that one period includes.
 func (s *State) giveGifts(tx *core.Tx, u *Subscription, a *Account, p *Package, end core.Time, memo string) {
-	gift := Transfer{Kind: TransferGift, Amount: -p.Gift, Currency: a.Currency, Memo: memo}
-	if p.Gift > 0 && s.Collect(tx, a, gift, s.HouseBook(tx, s.SellerOf(a), houseGifts, a.Currency)) {
+	if p.Gift > 0 && s.giveGift(tx, a, p.Gift, memo) {
 		u.Current.Gift = p.Gift
 	}
 	if p.Time > 0 {

@@ -17,7 +17,7 @@ import (
 // overflows and wraps around.
 type Sum struct {
 	Currency string
-	Clients  billing.Amount
+	Clients  billing.Amount // balances and call credit, less arrears
 	Vendors  billing.Amount
 	House    billing.Amount
 	Total    billing.Amount // Clients + Vendors + House
@@ -43,7 +43,7 @@ func (x sums) of(currency string) *Sum {
 func (x sums) move(currency, ledger string, a billing.Amount) {
 	sum := x.of(currency)
 	switch {
-	case strings.HasPrefix(ledger, "client:"):
+	case strings.HasPrefix(ledger, "client:"), strings.HasPrefix(ledger, GiftPrefix), strings.HasPrefix(ledger, ArrearsPrefix):
 		sum.Clients += a
 	case strings.HasPrefix(ledger, "vendor:"):
 		sum.Vendors += a
@@ -69,7 +69,7 @@ func (s *State) sumUp() sums {
 	all := sums{}
 	s.houses.Each(func(k houseKey, b *billing.Balance) { all.move(k.Currency, k.Name, b.Funds) })
 	s.accounts.Each(func(_ string, a *Account) {
-		all.move(a.Currency, a.ledger(), a.Balance.Funds)
+		all.move(a.Currency, a.ledger(), a.Balance.Funds+a.Balance.Gift-a.Arrears)
 		all.of(a.Currency).Reserved += a.Balance.Reserved
 	})
 	s.purchases.Each(func(_ PurchaseKey, p *Purchase) {

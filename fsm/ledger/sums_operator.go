@@ -1,6 +1,7 @@
 package ledger
 
 import (
+	"cmp"
 	"errors"
 	"math/bits"
 	"strings"
@@ -77,7 +78,7 @@ func (x operatorSums) change(k columnKey, before, after billing.Amount) {
 // countFunds updates the operator's totals after the funds of a ledger account have changed by the given amount.
 func (s *State) countFunds(x operatorSums, currency string, b Book, change billing.Amount) {
 	k := columnKey{currency, columnHouse}
-	switch a := b.account; {
+	switch a := cmp.Or(b.account, b.owner); {
 	case a == nil && strings.HasPrefix(b.name, "house:"):
 	case a != nil && a.Type == Vendor:
 		k.column = columnVendors
@@ -109,6 +110,10 @@ func (s *State) operatorSumUp() operatorSums {
 		}
 	})
 	s.accounts.Each(func(_ string, a *Account) {
+		if a.Balance.Gift != 0 || a.Arrears != 0 {
+			s.countFunds(x, a.Currency, a.giftBook(), a.Balance.Gift)
+			s.countFunds(x, a.Currency, a.arrearsBook(), -a.Arrears)
+		}
 		if a.Balance.Funds != 0 || a.Balance.Reserved != 0 {
 			s.countFunds(x, a.Currency, Book{balance: &a.Balance, account: a}, a.Balance.Funds)
 			s.countReserved(x, a, a.Balance.Reserved)

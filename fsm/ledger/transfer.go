@@ -27,6 +27,9 @@ type Transfer struct {
 	CDR      uint64
 	Memo     string
 	Actor    string
+	// Reverses names the transfers that this transfer reverses in whole or in part; see [State.Reverse]. For a credit
+	// note, these are the invoiced transfers within the range.
+	Reverses Span
 }
 
 // Fields implements [core.Encodable].
@@ -43,7 +46,10 @@ func (t *Transfer) Fields(c *wire.Codec) {
 	c.Uint(&t.CDR)
 	core.WireMemo(c, &t.Memo)
 	core.WireName(c, &t.Actor)
-	c.Extra().End()
+	x := c.Extra()
+	wire.Add(&x, 1, &t.Reverses.First, (*wire.Codec).Uint)
+	wire.Add(&x, 2, &t.Reverses.Last, (*wire.Codec).Uint)
+	x.End()
 }
 
 // TransferKind says why money moved.
@@ -59,7 +65,7 @@ const (
 	TransferAmendment // correction when a settled call turns out to have ended earlier
 	TransferUse       // package seconds used by a call
 	TransferPackage   // a package's price, or the crediting of its seconds
-	TransferLapse     // package seconds or gift money that expired unused
+	TransferLapse     // package seconds, gift money or calling cards that expired unused
 	TransferTax
 	TransferCommission
 	TransferRent    // recurring fee for a package or a phone
@@ -69,6 +75,8 @@ const (
 	TransferRounding // the difference between an invoice and its exact charges
 	TransferCreditNote
 	TransferNetting // an invoice that is set off against what we owe the same partner as a carrier
+	TransferGiftUse // call credit that pays for a call
+	TransferCards   // the value of calling cards that were activated
 
 	// LastTransferKind is the newest kind of transfer.
 	LastTransferKind TransferKind = iota
@@ -81,7 +89,7 @@ func (k TransferKind) String() string {
 		TransferCost: "cost", TransferLoss: "loss", TransferAmendment: "amendment",
 		TransferUse: "use", TransferPackage: "package", TransferLapse: "lapse", TransferTax: "tax",
 		TransferCommission: "commission", TransferRent: "rent", TransferMinimum: "minimum", TransferGift: "gift", TransferArrears: "arrears",
-		TransferRounding: "rounding", TransferCreditNote: "credit-note", TransferNetting: "netting",
+		TransferRounding: "rounding", TransferCreditNote: "credit-note", TransferNetting: "netting", TransferGiftUse: "gift-use", TransferCards: "cards",
 	}
 	return core.EnumName(names[:], int(k))
 }
@@ -92,6 +100,7 @@ type Book struct {
 	name    string
 	balance *billing.Balance
 	account *Account // nil unless the ledger account belongs to a customer or carrier
+	owner   *Account // set instead of account for call credit and arrears
 	sale    CallSale
 }
 
@@ -102,13 +111,13 @@ func (a *Account) Book() Book { return Book{name: a.ledger(), balance: &a.Balanc
 // HouseBook returns one of the operator's own ledger accounts, such as house:revenue. If seller is not empty, it
 // returns that reseller's equivalent account instead. It creates the account on first use.
 func (s *State) HouseBook(_ *core.Tx, seller, house, currency string) Book {
-	name := bookName(seller, house)
+	name := BookName(seller, house)
 	return Book{name: name, balance: s.house(name, currency)}
 }
 
-// bookName returns the name of a reseller's equivalent of one of the operator's ledger accounts. For example,
+// BookName returns the name of a reseller's equivalent of one of the operator's ledger accounts. For example,
 // "house:revenue" becomes "agent:north:revenue" for the reseller "north". If seller is empty, the name is unchanged.
-func bookName(seller, house string) string {
+func BookName(seller, house string) string {
 	if seller == "" {
 		return house
 	}
@@ -116,14 +125,19 @@ func bookName(seller, house string) string {
 }
 
 // Post records a transfer between two ledger accounts and returns its sequence number. A negative amount reverses the
-// direction. On error, neither balance changes.
+// direction. The charge for a call uses the customer's call credit first. On error, neither balance changes.
 func (s *State) Post(tx *core.Tx, t Transfer, debit, credit Book) (uint64, error) {
 	if t.Amount < 0 {
 		t.Amount, debit, credit = -t.Amount, credit, debit
 	}
 	t.Debit, t.Credit = debit.name, credit.name
+	if a := debit.account; a != nil && t.chargesCall() && (a.Balance.Overdraft || t.Amount <= a.Balance.Available()) {
+		if _, fits := credit.balance.Funds.Add(t.Amount); fits {
+			s.useGift(tx, a, &t)
+		}
+	}
 	seq, err := s.transfer(t, debit.balance, credit.balance)
-	if seq != 0 {
+	if t.Seq = seq; seq != 0 {
 		s.countFunds(s.ix.operator, t.Currency, debit, -t.Amount)
 		s.countFunds(s.ix.operator, t.Currency, credit, t.Amount)
 		s.notifyBalance(tx, &t, debit, -t.Amount)
@@ -202,11 +216,17 @@ const (
 	HouseRevenue = "house:revenue"
 	HouseCost    = "house:cost"
 	HouseLoss    = "house:loss"
-	HouseTax     = "house:tax" // tax collected from customers, less tax owed to carriers
-	houseGifts   = "house:gifts"
-	houseArrears = "house:arrears" // loans that cover charges which customers could not pay
-	houseIssued  = "house:issued"  // source of the package seconds that are credited to accounts
-	houseUsed    = "house:used"    // receives the package seconds that calls have used
+	HouseTax     = "house:tax"    // tax collected from customers, less tax owed to carriers
+	HouseGifts   = "house:gifts"  // the source of call credit
+	HouseCards   = "house:cards"  // the value of calling cards that are sold but unused
+	houseIssued  = "house:issued" // source of the package seconds that are credited to accounts
+	houseUsed    = "house:used"   // receives the package seconds that calls have used
+)
+
+// Beside its balance, each customer has two more ledger accounts. Their names are a prefix and the account's ID.
+const (
+	GiftPrefix    = "gift:"    // unused call credit
+	ArrearsPrefix = "arrears:" // charges that the customer could not pay; never positive
 )
 
 // houseKey identifies a house account, such as "house:cash", in one currency.

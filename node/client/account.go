@@ -19,8 +19,9 @@ type Account struct {
 	State      string         `json:"state" enum:"active,low,empty,expired,locked" doc:"low: the balance is below its alarm threshold; empty: no money is left for calls"`
 	DaysLeft   *int64         `json:"days_left,omitempty" doc:"Whole days until the money runs out, at the average daily cost of the last 7 days or at today's cost if that is higher. Only lists have this field, and only for accounts that had calls and can run out"`
 	Balance    billing.Amount `json:"balance" doc:"Funds of a customer, or the amount that we owe a carrier. Negative if the customer owes us, or if we have prepaid the carrier"`
+	Gift       billing.Amount `json:"gift,omitzero" doc:"Unused call credit from subscriptions. It is not part of the balance, and can pay only for calls"`
 	Reserved   billing.Amount `json:"reserved" doc:"Amount reserved for live calls"`
-	Available  billing.Amount `json:"available" doc:"Balance plus credit limit, minus the reserved amount. For a carrier that is prepaid or has max_owed, the amount that further calls may cost"`
+	Available  billing.Amount `json:"available" doc:"Balance plus call credit and credit limit, minus the reserved amount. For a carrier that is prepaid or has max_owed, the amount that further calls may cost"`
 	Arrears    billing.Amount `json:"arrears,omitzero" doc:"Charges that were due and could not be paid. The next payment settles them first"`
 	Invoiced   billing.Amount `json:"invoices_open,omitzero" doc:"Sum of the open amounts of the customer's invoices"`
 	Overdue    bool           `json:"overdue_lock,omitempty" doc:"True while calls are rejected because an invoice is overdue; the state is then locked"`
@@ -65,7 +66,7 @@ type Transfer struct {
 	Seq      uint64         `json:"seq" doc:"Sequence number. Numbers are never reused, and have no gaps except after a restore"`
 	At       Time           `json:"at"`
 	Index    uint64         `json:"index"`
-	Kind     string         `json:"kind" enum:"payment,adjustment,charge,cost,loss,amendment,use,package,lapse,tax,commission,rent,minimum,gift,arrears"`
+	Kind     string         `json:"kind" enum:"payment,adjustment,charge,cost,loss,amendment,use,package,lapse,tax,commission,rent,minimum,gift,arrears,rounding,credit-note,netting,gift-use,cards"`
 	Debit    string         `json:"debit" doc:"Ledger account that pays" example:"client:acme"`
 	Credit   string         `json:"credit" doc:"Ledger account that receives" example:"house:revenue"`
 	Amount   billing.Amount `json:"amount"`
@@ -74,6 +75,7 @@ type Transfer struct {
 	CDR      uint64         `json:"cdr,omitempty"`
 	Memo     string         `json:"memo,omitempty"`
 	Actor    string         `json:"actor,omitempty" doc:"Token or user that requested the transfer"`
+	Reverses []uint64       `json:"reverses,omitempty" doc:"Sequence numbers of the first and the last transfer that this transfer reverses. A credit note reverses the invoiced transfers in this range"`
 }
 
 // LedgerQuery selects the transfers of an account, newest first.

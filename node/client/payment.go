@@ -20,7 +20,8 @@ type PaymentRecord struct {
 	Reference string         `json:"reference,omitempty"`
 	Memo      string         `json:"memo,omitempty"`
 	Actor     string         `json:"actor,omitempty" doc:"Token or user that booked the payment"`
-	Undoes    uint64         `json:"undoes,omitempty" doc:"Number of the payment that this payment reverses"`
+	Undoes    uint64         `json:"undoes,omitempty" doc:"Number of the original payment that this payment reverses or restores"`
+	Reversed  billing.Amount `json:"reversed,omitzero" doc:"Part of the amount that has been undone, refunded or charged back"`
 	UndoneBy  uint64         `json:"undone_by,omitempty"`
 }
 

@@ -80,7 +80,7 @@ func replaceEach[T any](items []T, by func(T) T) {
 
 func (Portal) account(a client.Account) client.Account {
 	return client.Account{
-		ID: a.ID, State: a.State, Created: a.Created, Balance: a.Balance, Reserved: a.Reserved, Available: a.Available, Spent: a.Spent, Live: a.Live, Arrears: a.Arrears,
+		ID: a.ID, State: a.State, Created: a.Created, Balance: a.Balance, Gift: a.Gift, Reserved: a.Reserved, Available: a.Available, Spent: a.Spent, Live: a.Live, Arrears: a.Arrears,
 		Invoiced: a.Invoiced, Overdue: a.Overdue,
 		AccountSettings: client.AccountSettings{
 			Name: a.Name, Type: a.Type, Currency: a.Currency, Credit: a.Credit, RateTable: a.RateTable,

@@ -22,7 +22,7 @@ func AccountStatus(st *fsm.State, a *ledger.Account, out *client.Account) {
 		out.Available = left
 	}
 	out.Arrears, out.Live, out.CallsTotal, out.Created = a.Arrears, a.Live, a.CallsTotal, Time(a.Created)
-	out.Invoiced, out.Overdue = st.Invoices.OpenAmount(a.ID), a.Overdue
+	out.Gift, out.Invoiced, out.Overdue = a.Balance.Gift, st.Invoices.OpenAmount(a.ID), a.Overdue
 	switch {
 	case a.Locked, a.Overdue:
 		out.State = "locked"

@@ -16,10 +16,14 @@ import (
 
 // Transfer converts a ledger transfer to its API representation.
 func Transfer(t *ledger.Transfer, serials core.Serials) client.Transfer {
-	return client.Transfer{
+	out := client.Transfer{
 		Seq: serials.Transfer(t.Seq), At: Time(t.At), Index: t.Index, Kind: t.Kind.String(), Debit: t.Debit, Credit: t.Credit,
 		Amount: t.Amount, Currency: t.Currency, Call: CallID(t.Call), CDR: serials.CDR(t.CDR), Memo: t.Memo, Actor: t.Actor,
 	}
+	if r := t.Reverses; r.First != 0 {
+		out.Reverses = []uint64{serials.Transfer(r.First), serials.Transfer(r.Last)}
+	}
+	return out
 }
 
 // Purchase converts a purchased package to its API representation.
@@ -43,7 +47,7 @@ func showPrepaid(list []ledger.Prepaid) []client.PackageUse {
 func Payment(p *ledger.Payment) client.PaymentRecord {
 	return client.PaymentRecord{
 		Number: p.Number, At: Time(p.At), Account: p.Account, Type: p.Type.String(), Amount: p.Amount, Currency: p.Currency,
-		Method: p.Method, Reference: p.Reference, Memo: p.Memo, Actor: p.Actor, Undoes: p.Undoes, UndoneBy: p.UndoneBy,
+		Method: p.Method, Reference: p.Reference, Memo: p.Memo, Actor: p.Actor, Undoes: p.Undoes, UndoneBy: p.UndoneBy, Reversed: p.Reversed(),
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -315,6 +316,11 @@ func (d *days) writeDay(day string, p *part) error {
 			}
 			keys.add(bucketLedger, r.Debit, r.Seq)
 			keys.add(bucketLedger, r.Credit, r.Seq)
+			for _, side := range [...]string{r.Debit, r.Credit} { // a customer's transfers include the grant and expiry of its call credit
+				if id, gift := strings.CutPrefix(side, ledger.GiftPrefix); gift && r.Kind != ledger.TransferGiftUse {
+					keys.add(bucketLedger, "client:"+id, r.Seq)
+				}
+			}
 		}
 		return keys.put(tx)
 	})

@@ -16,6 +16,9 @@ const (
 	CallTaxes   = "call tax"
 )
 
+// ReversedCommissions is the value of the [Movement] dimension for commissions that a credit note has taken back.
+const ReversedCommissions = "reversed commission"
+
 // ledgerSource supplies the stored ledger transfers to the statistics.
 type ledgerSource struct{ rows *cdr.Store }
 
@@ -29,17 +32,20 @@ func (s ledgerSource) read(span cdr.Span, book string, b *batch) error {
 }
 
 func appendTransfer(facts []fact, t *ledger.Transfer) []fact {
-	return appendSide(appendSide(facts, t, t.Debit, -int64(t.Amount)), t, t.Credit, int64(t.Amount))
+	return appendSide(appendSide(facts, t, t.Debit, t.Credit, -int64(t.Amount)), t, t.Credit, t.Debit, int64(t.Amount))
 }
 
-// appendSide appends the statistics entries (facts) for one side of a ledger transfer, if that side is a customer or a
-// carrier.
-func appendSide(facts []fact, t *ledger.Transfer, book string, gain int64) []fact {
-	if !strings.HasPrefix(book, "client:") && !strings.HasPrefix(book, "vendor:") {
+// appendSide appends the statistics entries (facts) for one side of a ledger transfer. It leaves out the seller's side
+// of a call, because the statistics of CDRs have those amounts.
+func appendSide(facts []fact, t *ledger.Transfer, book, other string, gain int64) []fact {
+	if t.CDR != 0 && sellerBook(book) != "" {
 		return facts
 	}
-	f := fact{names: [dimensions]string{Book: book, Movement: movementOf(t)}, currency: t.Currency, Totals: Totals{Charge: gain}}
-	if facts = append(facts, f); t.Kind == ledger.TransferPayment || t.Kind == ledger.TransferAdjustment {
+	f := fact{names: [dimensions]string{Book: book, Movement: movementOf(t, other)}, currency: t.Currency, Totals: Totals{Charge: gain}}
+	if t.CDR == 0 && strings.HasPrefix(other, "agent:") {
+		f.Totals[ResoldCharge] = gain
+	}
+	if facts = append(facts, f); (t.Kind == ledger.TransferPayment || t.Kind == ledger.TransferAdjustment) && sellerBook(book) == "" {
 		f.unit, f.names[Payment] = Payment, fmt.Sprintf("%016x%016x%s", t.Seq, uint64(t.At), t.Memo)
 		facts = append(facts, f)
 	}
@@ -54,12 +60,28 @@ func PaymentOf(name string) (at core.Time, memo string) {
 	return core.Time(micros), name[32:]
 }
 
-func movementOf(t *ledger.Transfer) string {
+// sellerBook returns the last part of the name of an operator's or reseller's own ledger account, such as "revenue". It
+// returns "" for the ledger accounts of customers and carriers.
+func sellerBook(name string) string {
+	if !strings.HasPrefix(name, "house:") && !strings.HasPrefix(name, "agent:") {
+		return ""
+	}
+	return name[strings.LastIndexByte(name, ':')+1:]
+}
+
+// movementOf classifies one side of a transfer. The argument other is the ledger account on the opposite side.
+func movementOf(t *ledger.Transfer, other string) string {
 	switch {
 	case t.Kind == ledger.TransferCharge, t.Kind == ledger.TransferCost, t.Kind == ledger.TransferAmendment:
 		return CallCharges
 	case t.Kind == ledger.TransferTax && t.CDR != 0:
 		return CallTaxes
+	case t.Kind == ledger.TransferCommission && t.CDR == 0:
+		return ReversedCommissions
+	case sellerBook(other) == "tax": // includes the tax in credit notes and in rounding differences
+		return ledger.TransferTax.String()
+	case t.Kind == ledger.TransferCreditNote && sellerBook(other) == "gifts":
+		return ledger.TransferGiftUse.String()
 	}
 	return t.Kind.String()
 }

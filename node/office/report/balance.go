@@ -24,8 +24,9 @@ func bookOf(a *ledger.Account) book { return book{a.Type.String() + ":" + a.ID, 
 // turnover holds an account's figures for a balance report, in one currency: the closing balance, and the net change
 // from each kind of transaction during the report's period.
 type turnover struct {
-	closing billing.Amount
-	gained  map[string]billing.Amount // net change in the period, keyed by stats.Movement name
+	closing       billing.Amount
+	gift, arrears billing.Amount            // at the end of the period
+	gained        map[string]billing.Amount // net change in the period, keyed by stats.Movement name
 }
 
 func (t *turnover) opening() billing.Amount {
@@ -46,6 +47,30 @@ func (l turnovers) at(b book) *turnover {
 	return l[b]
 }
 
+// open starts an account's turnover with its current balances.
+func (l turnovers) open(a *ledger.Account) {
+	t := l.at(bookOf(a))
+	t.closing, t.gift, t.arrears = a.Balance.Funds, a.Balance.Gift, a.Arrears
+}
+
+// count adds a movement within the period (step 0), or removes a later movement from the closing balances.
+func (l turnovers) count(k stats.Key, t *stats.Totals) {
+	side, account, _ := strings.Cut(k.Selected, ":")
+	customer, amount := book{ledger.Client.String() + ":" + account, k.Currency}, t.Amount(stats.Charge)
+	switch {
+	case !isMoney(k.Currency) || len(l) > maxRows:
+	case k.Step > 0 && strings.HasPrefix(k.Selected, ledger.GiftPrefix):
+		l.at(customer).gift -= amount
+	case k.Step > 0 && strings.HasPrefix(k.Selected, ledger.ArrearsPrefix):
+		l.at(customer).arrears += amount
+	case side != ledger.Client.String() && side != ledger.Vendor.String() && k.Selected != ledger.HouseCards:
+	case k.Step == 0:
+		l.at(book{k.Selected, k.Currency}).gained[k.Name] += amount
+	default:
+		l.at(book{k.Selected, k.Currency}).closing -= amount
+	}
+}
+
 // readLedger returns the balances and movements of the selected account, or of all accounts if none is selected.
 // Balances cannot be summed from the beginning, because old transfers expire. They are computed backwards from the
 // current balances, which are all read at the same log index.
@@ -57,7 +82,13 @@ func (j *job) readLedger(ctx context.Context) (turnovers, error) {
 	j.State.View(func(s *fsm.State) {
 		q.To, q.Last = s.At()+1, s.Counts().Transfers
 		if a, ok := s.Ledger.Account(j.Account); ok {
-			l.at(bookOf(&a)).closing = a.Balance.Funds
+			l.open(&a)
+		} else if q.EveryName {
+			for _, h := range s.Ledger.Houses() {
+				if h.Name == ledger.HouseCards {
+					l.at(book{h.Name, h.Currency}).closing = h.Amount
+				}
+			}
 		}
 		for after := ""; q.EveryName && len(l) <= maxRows; {
 			page := s.Ledger.Accounts(after, table.MaxPage)
@@ -65,7 +96,8 @@ func (j *job) readLedger(ctx context.Context) (turnovers, error) {
 				break
 			}
 			for i := range page {
-				l.at(bookOf(&page[i])).closing, after = page[i].Balance.Funds, page[i].ID
+				l.open(&page[i])
+				after = page[i].ID
 			}
 		}
 	})
@@ -76,17 +108,12 @@ func (j *job) readLedger(ctx context.Context) (turnovers, error) {
 		return nil, ErrIncomplete
 	}
 	q.Cuts = []core.Time{j.end()}
-	err := j.Stats.Each(ctx, q, func(k stats.Key, t *stats.Totals) {
-		const isoCode = 3 // length of a currency code; used to skip balances that are in package seconds
-		if len(k.Currency) != isoCode || len(l) > maxRows {
-			return
+	err := j.Stats.Each(ctx, q, l.count)
+	if !q.EveryName {
+		for _, q.Name = range []string{ledger.GiftPrefix + j.Account, ledger.ArrearsPrefix + j.Account} {
+			err = cmp.Or(err, j.Stats.Each(ctx, q, l.count))
 		}
-		if b := l.at(book{k.Selected, k.Currency}); k.Step == 0 {
-			b.gained[k.Name] += t.Amount(stats.Charge)
-		} else {
-			b.closing -= t.Amount(stats.Charge)
-		}
-	})
+	}
 	if len(l) > maxRows {
 		return nil, errTooLarge
 	}
@@ -105,13 +132,19 @@ func (j *job) balance(ctx context.Context) error {
 		return err
 	}
 	table := func(key, title string) client.ReportTable {
-		return newTable(key, title, 2, "Account", "Currency", "Opening", "Payments", "Calls", "Other", "Tax", "Closing")
+		return newTable(key, title, 2, "Account", "Currency", "Opening", "Payments", "Calls", "Other", "Tax", "Closing", "Call credit", "Arrears")
 	}
 	const customers, carriers, resold = 0, 1, 2
 	tables := []client.ReportTable{table("customers", "Customers"), table("carriers", "Carriers"), table("resold", "Customers of resellers")}
+	cards := newTable("cards", "Unused calling cards", 1, "Currency", "Opening", "Activated", "Used", "Expired", "Closing")
 	totals := [...]turnovers{customers: {}, carriers: {}}
 	for _, b := range slices.SortedFunc(maps.Keys(l), func(a, b book) int { return cmp.Or(cmp.Compare(a.name, b.name), cmp.Compare(a.currency, b.currency)) }) {
-		if l[b].closing == 0 && len(l[b].gained) == 0 {
+		if t := l[b]; t.closing == 0 && t.gift == 0 && t.arrears == 0 && len(t.gained) == 0 {
+			continue
+		} else if b.name == ledger.HouseCards {
+			cards.Rows = append(cards.Rows, []string{
+				b.currency, t.opening().String(), t.gained["cards"].String(), t.gained["payment"].String(), t.gained["lapse"].String(), t.closing.String(),
+			})
 			continue
 		}
 		side := carriers
@@ -134,6 +167,9 @@ func (j *job) balance(ctx context.Context) error {
 	}
 	if len(tables[resold].Rows) == 0 {
 		tables = tables[:resold]
+	}
+	if len(cards.Rows) > 0 {
+		tables = append(tables, cards)
 	}
 	j.out.Tables = append(j.out.Tables, tables...)
 	return nil
@@ -159,6 +195,8 @@ func (j *job) resold(account string) (resold bool) {
 // add adds the amounts of o to t. It reports false if a sum overflows.
 func (t *turnover) add(o *turnover) (ok bool) {
 	t.closing, ok = t.closing.Add(o.closing)
+	t.gift, t.arrears = t.gift.Plus(o.gift), t.arrears.Plus(o.arrears)
+	ok = ok && max(t.gift, t.arrears) < billing.MaxAmount
 	for movement, amount := range o.gained {
 		sum, fits := t.gained[movement].Add(amount)
 		t.gained[movement], ok = sum, ok && fits
@@ -170,5 +208,8 @@ func (t *turnover) cells(account, currency string) []string {
 	opening, calls := t.opening(), t.gained[stats.CallCharges]
 	payments, tax := t.gained["payment"]+t.gained["adjustment"], t.gained[stats.CallTaxes]+t.gained["tax"]
 	other := t.closing - opening - payments - calls - tax
-	return []string{account, currency, opening.String(), payments.String(), calls.String(), other.String(), tax.String(), t.closing.String()}
+	return []string{
+		account, currency, opening.String(), payments.String(), calls.String(), other.String(), tax.String(), t.closing.String(),
+		t.gift.String(), t.arrears.String(),
+	}
 }

@@ -53,10 +53,10 @@ func kinds() []kind {
 	}
 	return []kind{
 		of("morning", "Morning report", "24h", "", nil, (*job).morning, "A daily summary of alarms, quality, profit and charges"),
-		of("profit", "Profit", "24h", "customer", append(calls, "agent"), profit().add, "Revenue, cost and profit of calls, the worst first"),
+		of("profit", "Profit", "24h", "customer", append(calls, "agent"), profit().addWithFees, "Revenue, cost and profit of calls, the worst first"),
 		of("statement", "Statement", "last-month", "", account, (*job).statement, "The statement of one account, in its language and time zone"),
-		of("bill", "Bill", "this-month", "customer", calls, bill().add, "What customers were charged for calls"),
-		of("settlement", "Settlement", "this-month", "carrier", calls, settlement().add, "What carriers are owed for calls"),
+		of("bill", "Bill", "this-month", "customer", calls, bill().addWithFees, "What customers were charged for calls and fees"),
+		of("settlement", "Settlement", "this-month", "carrier", calls, settlement().addWithFees, "What carriers are owed for calls and fees"),
 		of("balance", "Balances", "this-month", "", account, (*job).balance, "Opening balance, movements and closing balance of each account"),
 		of("traffic", "Traffic", "24h", "gateway", calls, traffic().add, "ASR, NER, ACD, PDD and MOS, compared with the previous week"),
 		of("causes", "Causes", "24h", "", calls, causes().add, "Why calls ended or failed"),

@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math"
@@ -33,6 +34,9 @@ func (j *job) morning(ctx context.Context) error {
 		if err := b.add(j, ctx); err != nil {
 			return err
 		}
+	}
+	if err := cmp.Or(j.fees(ctx, margins, false), j.fees(ctx, charges, false), j.fees(ctx, costs, false)); err != nil {
+		return err
 	}
 	j.out.Notes = slices.Compact(j.out.Notes)
 	return nil

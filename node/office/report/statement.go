@@ -16,7 +16,8 @@ import (
 var movements = [...]struct{ name, title string }{
 	{"payment", "Payments"}, {"adjustment", "Adjustments"}, {stats.CallCharges, "Calls"}, {stats.CallTaxes, "Tax on calls"},
 	{"rent", "Rents"}, {"package", "Packages"}, {"minimum", "Minimum spend"}, {"tax", "Tax on other charges"},
-	{"gift", "Bonus credit"}, {"lapse", "Expired bonus credit"}, {"commission", "Commission"}, {"arrears", "Arrears deferred or repaid"},
+	{"gift", "Bonus credit"}, {"gift-use", "Bonus credit used"}, {"lapse", "Expired credit"}, {"commission", "Commission"},
+	{stats.ReversedCommissions, "Commission reversed"}, {"arrears", "Arrears deferred or repaid"},
 	{"credit-note", "Credit notes"}, {"netting", "Netting"}, {"rounding", "Rounding of invoices"},
 }
 
@@ -37,6 +38,12 @@ func (j *job) statement(ctx context.Context) error {
 	j.out.Recipient = client.Party{Name: cmp.Or(a.Name, a.ID), Address: lines(a.Address)}
 	j.out.Facts[0].Value = j.period.text(words.date)
 	j.fact("Currency", a.Currency)
+	if turnover.gift != 0 {
+		j.fact("Unused bonus credit", turnover.gift.String())
+	}
+	if turnover.arrears != 0 {
+		j.fact("Arrears", turnover.arrears.String())
+	}
 	// A statement number must always identify the same content. A statement therefore gets a number only if its period
 	// has ended and consists of whole days in the account's own time zone.
 	if _, _, whole := j.days(); logTime(j.to) > j.now {

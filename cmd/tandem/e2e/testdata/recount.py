@@ -241,10 +241,11 @@ def report(kind, q):
 def turnover(name, start, end):
     s = Counter()
     for t in ledgers[name]:
-        amount = Fraction(t["amount"]) * (1 if t["credit"].endswith(":" + name) else -1)
+        gain = lambda side: Fraction(t["amount"]) * ((t["credit"] == f"{side}:{name}") - (t["debit"] == f"{side}:{name}"))
+        amount = gain(accounts[name]["type"])
         kind = {"payment": "payments", "adjustment": "payments", "charge": "calls", "cost": "calls", "amendment": "calls", "tax": "tax"}.get(t["kind"], "other")
         if t["at"] < end:
-            s.update({"closing": amount, "opening" if t["at"] < start else kind: amount})
+            s.update({"closing": amount, "gift": gain("gift"), "arrears": -gain("arrears"), "opening" if t["at"] < start else kind: amount})
             s["call tax"] += amount * (t["at"] >= start and kind == "tax" and "cdr" in t)
     return s
 
@@ -288,7 +289,11 @@ for start, end in (last_week("UTC"), (last - timedelta(hours=31, seconds=437), l
     cases += [("traffic", {"gateway": "atlas1", "by": "destination"}), ("bill", {"ingress": "acme-sbc", "by": "day"}), ("causes", {}), ("causes", {"account": "acme"})]
     for kind, more in cases:
         compare(report(kind, q | more)["tables"][0], kind, q | more, start, end)
-    for table in report("morning", q)["tables"][1:]:
+    *tables, other_profit, other_charges = report("morning", q)["tables"][1:]
+    for table, books in ((other_profit, ("house:revenue", "house:gifts")), (other_charges, ("house:revenue", "house:tax"))):
+        fees = [t for ledger in ledgers.values() for t in ledger if "cdr" not in t and start <= t["at"] < end]
+        expect(table["key"], Fraction(table["totals"][0][-1]), sum(Fraction(t["amount"]) * ((t["credit"] in books) - (t["debit"] in books)) for t in fees))
+    for table in tables:
         compare(table, {"gateways": "traffic", "losses": "profit"}.get(table["key"], table["key"]), q, start, end, only_ten=True)
     everything = summed("distribution", q, None, start, end)["Total", None]
     for table in report("distribution", q)["tables"]:
@@ -296,6 +301,6 @@ for start, end in (last_week("UTC"), (last - timedelta(hours=31, seconds=437), l
     balances = {row[0]: [Fraction(n) for n in row[2:]] for table in report("balance", q)["tables"] for row in table["rows"]}
     for name in accounts:
         s = turnover(name, start, end)
-        expect(("balance", name), balances.get(name), [s[key] for key in ("opening", "payments", "calls", "other", "tax", "closing")])
+        expect(("balance", name), balances.get(name), [s[key] for key in ("opening", "payments", "calls", "other", "tax", "closing", "gift", "arrears")])
 print(", ".join(f"{seen[what]} {what}" for what in ("CDRs", "amendments", "reports", "values", "differences")))
 sys.exit(seen["differences"] > 0 or not seen["amendments"])

@@ -173,9 +173,10 @@ func readLedger(ctx context.Context, api *client.Client, id string, scope Scope,
 			booked[booking{id, t.CDR}] += t.Amount
 		}
 		if t.Debit == "client:"+id || t.Debit == "vendor:"+id {
-			t.Amount = -t.Amount
+			sums[t.Currency] -= t.Amount
+		} else if t.Credit == "client:"+id || t.Credit == "vendor:"+id {
+			sums[t.Currency] += t.Amount
 		}
-		sums[t.Currency] += t.Amount
 	}
 	if scope.shared() {
 		return nil

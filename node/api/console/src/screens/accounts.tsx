@@ -207,6 +207,7 @@ export function Balance({ of: a }: { of: Account }) {
       ) : (
         <>
           <Tile title={t("Available")} value={rounded(a.available)} note={`${t("Reserved")} ${cents(a.reserved)}`} />
+          {!!Number(a.gift) && <Tile title={t("Call credit")} value={rounded(a.gift!)} />}
           {!!Number(a.arrears) && <Tile title={t("Arrears")} value={rounded(a.arrears!)} />}
           <Tile title={t("Spent today")} value={rounded(a.spent)} />
           <Tile

@@ -109,7 +109,7 @@ const kinds = (): Record<PaymentRecord["type"], string> => ({
 const signed = (p: PaymentRecord) => (p.amount.startsWith("-") ? "−" : "+") + cents(p.amount.replace("-", ""), p.currency);
 
 function Undo({ of: p }: { of: PaymentRecord }) {
-  if (p.undone_by) return <Badge tone="plain">{t("Undone")}</Badge>;
+  if (p.reversed === p.amount) return <Badge tone="plain">{t("Undone")}</Badge>;
   if (p.undoes || p.account === ownAgent()) return null;
   return (
     <Action
