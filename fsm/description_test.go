@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"tandem/fsm/access"
 	"tandem/fsm/core"
 	"tandem/fsm/schema"
 )
@@ -104,6 +105,16 @@ func TestParametersAreExplained(t *testing.T) {
 		// The API expands the name of a time zone before the state machine parses it.
 		if _, err := p.Parse(p.Example); err != nil && p.Example != "" && p.Kind != core.ParameterZone {
 			t.Error(err)
+		}
+	}
+}
+
+func TestSettingsDeclareWhetherTheyCharge(t *testing.T) {
+	for _, e := range entities {
+		for _, f := range e.Fields() {
+			if access.EffectOf(e.Kind, f) == access.Undeclared {
+				t.Errorf("%s: declare in fsm/access/charging.go whether the setting %s can cause a charge", e.Name(), f.Name)
+			}
 		}
 	}
 }

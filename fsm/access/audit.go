@@ -72,6 +72,7 @@ type Author struct {
 	NoSpending bool
 	Role       string // the author's custom role, if any; see [State.CheckGrant]
 	Account    string // the account of a tenant's user or token; empty for the staff
+	Portal     Rights // set with Role: the rights that the operations of the portal need
 }
 
 // Tenant returns the account whose budget the change counts against, or "" for the operator.
@@ -88,6 +89,7 @@ func (a *Author) Fields(c *wire.Codec) {
 	wire.Add(&x, 2, &a.NoSpending, (*wire.Codec).Bool)
 	wire.Add(&x, 3, &a.Role, core.WireName)
 	wire.Add(&x, 4, &a.Account, core.WireName)
+	wire.Add(&x, 5, &a.Portal, core.WireEach)
 	x.End()
 }
 

@@ -68,8 +68,12 @@ func (r Rights) Include(needed Rights) bool {
 	return true
 }
 
-// portalRights are the rights that a portal user has within the user's own account.
-var portalRights = Rights{Accounts: View, Payments: View, Rates: View, Phones: View, Calls: View, CDRs: View, Reports: View}
+// Fields implements [core.Encodable].
+func (r *Rights) Fields(c *wire.Codec) {
+	for i := range r {
+		wire.Enum(c, &r[i], Edit)
+	}
+}
 
 // RoleEntity describes the custom role as an entity.
 var RoleEntity = core.Entity{
@@ -128,17 +132,16 @@ func (s *State) Rights(role string) Rights {
 	return r.Rights
 }
 
-// Assignable returns the roles that a user may grant to other users. The argument is the user's own custom role. The
-// result lists every custom role whose rights the user already has. It also lists [RolePortal] if the user can view
-// everything that a portal user can.
-func (s *State) Assignable(role string) (names []string) {
-	own := s.Rights(role)
+// Assignable returns the roles that a user with a custom role may grant to other users. The result lists every custom
+// role whose rights the user already has. It also lists [RolePortal] if the user can do everything that a portal user can.
+func (s *State) Assignable(by Author) (names []string) {
+	own := s.Rights(by.Role)
 	for _, r := range table.Page(s.roles, "", maxRoles) {
 		if own.Include(r.Rights) {
 			names = append(names, r.ID)
 		}
 	}
-	if own.Include(portalRights) {
+	if own.Include(by.Portal) {
 		names = append(names, RolePortal)
 	}
 	return names
@@ -153,7 +156,7 @@ func (s *State) CheckGrant(by Author, do core.Body, about core.Subject, put *cor
 		return core.Outcome{}
 	}
 	old, _ := s.User(about.ID)
-	next, assignable := old, s.Assignable(by.Role)
+	next, assignable := old, s.Assignable(by)
 	if put != nil {
 		for _, f := range schema.Of(put.Record).Where(put.Changes) {
 			schema.Of(&next).Numbered(f.Number).Take(f)

@@ -35,10 +35,10 @@ func (b *BoundNumber) Describe(d *schema.Description) {
 	d.Group("calling cards")
 	schema.Add(d, 1, "account", &b.Account, core.AccountRef,
 		"The customer account that pays for this caller's calls. Leave empty if a card pays").
-		Label("Paying account").Naming("customer").Basic().Billing()
+		Label("Paying account").Naming("customer").Basic()
 	schema.Add(d, 2, "card", &b.Card, core.NameText,
 		"The ID of the active calling card that pays for this caller's calls. Entering a card here counts as its first use, which starts its validity period").
-		Label("Paying card").Example("spring-00017").Basic().Billing()
+		Label("Paying card").Example("spring-00017").Basic()
 	schema.Add(d, 10, "memo", &b.Memo, core.LongText,
 		"Free text for your own use. It has no effect on calls").
 		Label("Internal note").Basic()

@@ -2,9 +2,10 @@ package directory
 
 import (
 	"cmp"
+	"time"
+
 	"tandem/fsm/ledger"
 	"tandem/fsm/schema"
-	"time"
 )
 
 // DIDs is the interface through which the directory reaches the inventory of DIDs. It belongs to package dids, which
@@ -47,7 +48,7 @@ func (g *MappingGateway) describeDIDs(d *schema.Description) {
 	schema.Add(d, 101, "delivers_dids", &g.DeliversDIDs, schema.Bool,
 		"A carrier sends the calls to our DIDs through this gateway. The DID's customer pays for such a call, and the "+
 			"gateway's account does not. If the account is a carrier, the gateway can call only DIDs").
-		Label("Delivers calls to DIDs").Billing()
+		Label("Delivers calls to DIDs")
 	schema.Add(d, 102, "own_callers", &g.OwnCallers, schema.Bool,
 		"Reject a call unless its caller number is a DID or phone of the gateway's account, or is on the account's list of own numbers").
 		Label("Only own caller numbers")

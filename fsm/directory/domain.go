@@ -37,7 +37,7 @@ func (m *Domain) Describe(d *schema.Description) {
 	d.Group("tenant")
 	schema.Add(d, 1, "account", &m.Account, core.AccountRef,
 		"Only phones of this account can be in the domain. If the account is a reseller, the phones of its customers can be in the domain too").
-		Label("Tenant account").Required().Billing()
+		Label("Tenant account").Required()
 	schema.Add(d, 19, "note", &m.Note, core.LongText,
 		"Free text for your own use. It has no effect on calls").
 		Label("Internal note").Basic()

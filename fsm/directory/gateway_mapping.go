@@ -80,23 +80,23 @@ func (g *MappingGateway) Describe(d *schema.Description) {
 	d.Group("connection and billing")
 	schema.Add(d, 1, "account", &g.Account, core.AccountRef,
 		"The customer that pays for these calls. A gateway that only delivers calls to DIDs may belong to a carrier").
-		Label("Customer account").Naming("customer").Required().Billing()
+		Label("Customer account").Naming("customer").Required()
 	schema.Add(d, 2, "rate_table", &g.RateTable, core.RateTableRef,
 		"Price these calls with this rate table instead of the account's rate table").
-		Label("Own rate table").Default("the account's rate table").Inherit("account").Billing()
+		Label("Own rate table").Default("the account's rate table").Inherit("account")
 	schema.Add(d, 3, "addrs", &g.Addrs, core.NetworkList,
 		"The addresses or networks from which the customer sends calls. Leave empty to identify the customer by user name and password only").
-		Label("IP addresses").Example("203.0.113.10,198.51.100.0/24").Basic().VOS("remoteIps").Billing()
+		Label("IP addresses").Example("203.0.113.10,198.51.100.0/24").Basic().VOS("remoteIps")
 	schema.Add(d, 4, "port", &g.Port, portNumber,
 		"Accept calls only from this SIP port").
 		Label("Source port").Example("5060").Default("any port").NotFor(roleH323)
 	schema.Add(d, 5, "username", &g.Access.User, core.NameText,
 		"With SIP, require digest authentication with this user name, and let the gateway register. With H.323, require the gateway to register with this H.323 ID. "+
 			"If empty, the IP address alone identifies the customer").
-		Label("User name").Example("trunk1").Basic().Billing()
+		Label("User name").Example("trunk1").Basic()
 	schema.Add(d, 6, "password", &g.Access.Digests, sealedDigests,
 		"The password that belongs to the user name. It cannot be displayed after it is saved").
-		Label("Gateway password").Basic().Billing()
+		Label("Gateway password").Basic()
 	schema.Add(d, 7, "tech_prefix", &g.TechPrefix, core.DigitText,
 		"Digits that the customer dials before each number, so that several gateways can share one IP address. The "+
 			"switch removes these digits from the called number").
@@ -141,10 +141,10 @@ func (g *MappingGateway) describeRoutes(d *schema.Description) {
 		Label("Route order").Example("cost,asr").Default("prefix,priority,share").Inherit("ROUTE_ORDER")
 	schema.Add(d, 64, "same_area_rates", &g.SameAreaRates, core.RateTableRef,
 		"Price calls within one area, such as intrastate calls, with this rate table").
-		Label("Same-area rate table").Billing()
+		Label("Same-area rate table")
 	schema.Add(d, 65, "unknown_area_rates", &g.UnknownAreaRates, core.RateTableRef,
 		"Price a call with this rate table if its caller or callee belongs to no area").
-		Label("Unknown-area rate table").Billing()
+		Label("Unknown-area rate table")
 	schema.Add(d, 100, "allow_transfer", &g.AllowTransfer, schema.Bool,
 		"Accept this gateway's requests to transfer a call (SIP REFER). The gateway's account pays for the new call").
 		Label("Allow call transfers").NotFor(roleH323)

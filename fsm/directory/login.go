@@ -216,15 +216,15 @@ func (g *RoutingGateway) describeLogin(d *schema.Description) {
 	schema.Add(d, 106, "ingress", &g.Login.Ingress, core.MappingRef,
 		"Handle calls that arrive through our registration with this carrier as if they came from this mapping "+
 			"gateway").
-		Label("Gateway for incoming calls").Default("chosen by source address").Billing().NotFor(roleH323)
+		Label("Gateway for incoming calls").Default("chosen by source address").NotFor(roleH323)
 	schema.Add(d, 107, "accept_any_source", &g.Login.Anywhere, schema.Bool,
 		"Accept incoming calls for this registration from any IP address, not only from the carrier. Anyone who learns "+
 			"our registered SIP address can then send calls").
-		Label("Accept from any address").Billing().NotFor(roleH323)
+		Label("Accept from any address").NotFor(roleH323)
 	schema.Add(d, 108, "transit", &g.Login.Transit, schema.Bool,
 		"Allow calls that arrive through our registration with this carrier to go out again through routing "+
 			"gateways. Otherwise, these calls can reach only phones").
-		Label("Allow transit calls").Billing().NotFor(roleH323)
+		Label("Allow transit calls").NotFor(roleH323)
 	schema.Add(d, 109, "dynamic", &g.Login.Dynamic, schema.Bool,
 		"The gateway has no fixed address, and registers with this switch under the user name. Calls go to the address from which it has registered").
 		Label("Dynamic address")

@@ -84,38 +84,38 @@ func (p *Phone) Describe(d *schema.Description) {
 	d.Group("login and numbers")
 	schema.Add(d, 1, "account", &p.Account, core.AccountRef,
 		"The customer that pays for these calls").
-		Label("Customer account").Naming("customer").Required().Billing()
+		Label("Customer account").Naming("customer").Required()
 	schema.Add(d, 2, "rate_table", &p.RateTable, core.RateTableRef,
 		"Price these calls with this rate table instead of the account's rate table").
-		Label("Own rate table").Default("the account's rate table").Inherit("account").Billing().VOS("feeRateGroup")
+		Label("Own rate table").Default("the account's rate table").Inherit("account").VOS("feeRateGroup")
 	schema.Add(d, 3, "user", &p.User, core.NameText,
 		"The user name with which the phone authenticates").
-		Label("SIP user name").Example("alice").Default("the phone's extension, or else its number").Billing()
+		Label("SIP user name").Example("alice").Default("the phone's extension, or else its number")
 	schema.Add(d, 4, "password", &p.Secrets, phoneSecrets,
 		"At least 8 characters. It must not contain the user name or phone number, and cannot be displayed after it is saved").
-		Label("SIP password").Basic().Billing()
+		Label("SIP password").Basic()
 	schema.Add(d, 5, "aliases", &p.Aliases, aliasList,
 		"Calls to these numbers also ring this phone, and the phone may use them as its caller ID").
-		Label("Additional numbers (DIDs)").Example("442079460001,442079460002").Billing()
+		Label("Additional numbers (DIDs)").Example("442079460001,442079460002")
 	schema.Add(d, 6, "domain", &p.Domain, domainRef,
 		"The SIP domain in which the phone registers and dials extensions. After a change, set the password again").
-		Label("SIP domain").Default("no domain").Billing()
+		Label("SIP domain").Default("no domain")
 	schema.Add(d, 7, "extension", &p.Extension, core.DigitText,
 		"The short number by which the other phones of the domain call this phone. Other domains may use the same extension").
-		Label("Extension number").Example("100").Billing()
+		Label("Extension number").Example("100")
 	schema.Add(d, 8, "internal", &p.Internal, schema.Bool,
 		"Let only the phones of the same domain call this phone's number. Anyone can still call its additional numbers (DIDs)").
-		Label("Internal number only").Billing()
+		Label("Internal number only")
 	d.Group("monthly charges")
 	schema.Add(d, 20, "monthly_fee", &p.MonthlyFee, core.MoneyAmount,
 		"A fee that is charged to the phone's account at the start of each month").
-		Label("Monthly fee").Example("5.00").Billing().VOS("monthlyRentFee")
+		Label("Monthly fee").Example("5.00").VOS("monthlyRentFee")
 	schema.Add(d, 21, "monthly_min", &p.MonthlyMin, core.MoneyAmount,
 		"If the phone's calls cost less than this in a full month, the shortfall is charged at the end of the month").
-		Label("Minimum monthly spend").Example("10.00").Billing()
+		Label("Minimum monthly spend").Example("10.00")
 	schema.Add(d, 22, "monthly_max", &p.MonthlyMax, core.MoneyAmount,
 		"Reject calls once the phone has spent this much in a month, before tax").
-		Label("Monthly spending limit").Example("100.00").Default("no limit").Billing()
+		Label("Monthly spending limit").Example("100.00").Default("no limit")
 	d.Group("call limits")
 	schema.Add(d, 30, "lock_in", &p.LockIn, schema.Bool,
 		"Reject all calls to this phone").

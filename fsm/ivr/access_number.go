@@ -69,18 +69,18 @@ func (a *AccessNumber) Describe(d *schema.Description) {
 		Label("Prompt language").Example("de").Default("en").Basic()
 	schema.Add(d, 4, "free", &a.Free, schema.Bool,
 		"Never charge calls to this number. Otherwise a call is charged if the caller's rate table has a rate for the number").
-		Label("Free of charge").Basic().Billing()
+		Label("Free of charge").Basic()
 	schema.Add(d, 5, "exit_prefix", &a.ExitPrefix, core.DigitText,
 		"Remove this international prefix from the start of the numbers that the menu dials").
 		Label("International prefix").Example("00").Basic()
 	d.Group("callback payers")
 	schema.Add(d, 20, "first_payer", &a.FirstPayer, core.AccountRef,
 		"In a callback, the customer account that pays for the first call, from the switch to the caller").
-		Label("Payer of first leg").Default("the caller's card or account").Naming("customer").Billing()
+		Label("Payer of first leg").Default("the caller's card or account").Naming("customer")
 	schema.Add(d, 21, "second_payer", &a.SecondPayer, core.AccountRef,
 		"In a callback, the switch calls the caller back, and the caller then dials a destination. This customer "+
 			"account pays for the call to that destination").
-		Label("Payer of second leg").Default("the caller's card or account").Naming("customer").Billing()
+		Label("Payer of second leg").Default("the caller's card or account").Naming("customer")
 	schema.Add(d, 30, "memo", &a.Memo, core.LongText,
 		"Free text for your own use. It has no effect on calls").
 		Label("Internal note")

@@ -96,7 +96,7 @@ func (m *Menu) Describe(d *schema.Description) {
 	schema.Add(d, 2, "account", &m.Account, core.AccountRef,
 		"The customer account that pays for calls that the menu places. If the caller has signed in with a "+
 			"calling card, the card pays instead").
-		Label("Paying account").Naming("customer").Basic().Billing()
+		Label("Paying account").Naming("customer").Basic()
 	schema.Add(d, 10, "memo", &m.Memo, core.LongText,
 		"Free text for your own use. It has no effect on calls").
 		Label("Internal note").Basic()

@@ -27,7 +27,6 @@ type Field struct {
 	RefRole string   // the role that a referenced record must have; empty: any role
 
 	Required bool
-	Billing  bool   // changing the setting requires the right to spend money
 	Bulky    bool   // the setting is omitted from lists of records
 	Default  string // what the zero value means, if that is not obvious
 	Inherit  string // the parameter or reference that supplies the default; empty: a built-in default

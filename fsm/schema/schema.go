@@ -146,9 +146,6 @@ func (s Setting) Basic() Setting { return s.with(func(f *Field) { f.Level = Basi
 // [Setting.Default] to document the parameter's default value.
 func (s Setting) Inherit(source string) Setting { return s.with(func(f *Field) { f.Inherit = source }) }
 
-// Billing marks a setting that decides which account pays, who may spend its money, or which prices apply.
-func (s Setting) Billing() Setting { return s.with(func(f *Field) { f.Billing = true }) }
-
 // Bulky marks a setting that is too long to include in lists of records.
 func (s Setting) Bulky() Setting { return s.with(func(f *Field) { f.Bulky = true }) }
 

@@ -34,6 +34,7 @@ type asker struct {
 	batch    string // as in [client.HeaderBatch]
 
 	rights access.Rights // the rights of the user's custom role, if any
+	portal access.Rights // with a custom role: the result of [server.portalRights]
 }
 
 // lacks reports whether the API user has a custom role and that role has no access to the resource r.
@@ -88,6 +89,9 @@ func (s *server) admit(ctx huma.Context, next func(huma.Context)) {
 		if p := s.check(ctx, &who); p != nil {
 			s.refuse(ctx, p)
 			return
+		}
+		if who.token.Role == access.RoleCustom {
+			who.portal = s.portalRights()
 		}
 		s.cfg.Authenticated(ctx.Context(), who.tenant())
 		if who.tenant() != "" { // an unread response would stay in memory; setting the deadline fails only in tests

@@ -65,15 +65,6 @@ func (x resource[R, S, T]) put(ctx context.Context, in *replacing) (*object[T], 
 	if err := cmp.Or(in.expect(&e.change), x.read(ctx, e, in.Body), problem.WrongSettings(schema.Of(e.next).Check())); err != nil {
 		return nil, err
 	}
-	if billed := schema.Of(e.next).Where(isBilling); len(billed) > 0 && !isAccountant(ctx) {
-		billed = billed.Where(func(f *schema.Field) bool { return !f.Secret || f.IsSet() }) // an omitted secret keeps its value
-		if billed = unlike(billed, cmp.Or(e.old, x.entity().New(in.ID))); len(billed) > 0 {
-			return nil, spending(e.about, billed)
-		}
-		if e.pinned = true; e.old == nil && in.Match == "" {
-			e.change.If = fsm.IfNew
-		}
-	}
 	out, err := x.submit(ctx, in.Key, e, &fsm.Put{Record: e.next})
 	if p, ok := errors.AsType[*problem.Error](err); ok && p.Code == client.CodeExists && in.NoneMatch == "" {
 		return nil, problem.New(http.StatusPreconditionRequired, client.CodeUnconditional, "%s already exists, and a PUT would replace all its settings", e.about).
@@ -91,12 +82,6 @@ func (x resource[R, S, T]) patch(ctx context.Context, in *changing) (*object[T],
 	}
 	if err := cmp.Or(matching(cmp.Or(in.Match, "*"), &e.change), x.read(ctx, e, in.Body)); err != nil {
 		return nil, err
-	}
-	if !isAccountant(ctx) {
-		if billed := unlike(e.named.Where(isBilling), e.old); len(billed) > 0 {
-			return nil, spending(e.about, billed)
-		}
-		e.named = slices.DeleteFunc(e.named, isBilling)
 	}
 	if len(e.named) == 0 {
 		return x.find(in.ID, 0)
@@ -199,21 +184,6 @@ func etag(revision uint64) string { return `"` + strconv.FormatUint(revision, 10
 func isAccountant(ctx context.Context) bool {
 	role := asking(ctx).token.Role
 	return role == client.RoleAdmin || role == client.RoleBilling || role == access.RoleAgent || role == access.RoleCustom
-}
-
-func isBilling(f *schema.Field) bool { return f.Billing }
-
-// unlike returns the settings whose values differ from the old object. Secrets are always included, because otherwise
-// the response would tell the sender whether it has guessed a secret correctly.
-func unlike(settings schema.Fields, old core.Record) schema.Fields {
-	return slices.Concat(settings.Unlike(schema.Of(old)), settings.Where(func(f *schema.Field) bool { return f.Secret }))
-}
-
-// spending returns the 403 error for a user who tries to change a billing setting without permission. Billing settings
-// decide which account pays for calls and which prices apply.
-func spending(about core.Subject, billed schema.Fields) error {
-	return problem.New(http.StatusForbidden, client.CodeForbidden, "%s: only the roles billing and admin can change who pays for calls and at which prices", about).
-		WithHint("leave %s unchanged, or ask a user with the billing or admin role to change it", billed[0].Name)
 }
 
 // passwordOf returns the password that a request gives, or "".

@@ -18,7 +18,7 @@ import (
 )
 
 func (s callsAPI) addHeaderRules(api huma.API) {
-	resource[*headers.Rule, client.HeaderRuleSettings, client.HeaderRule]{server: s.server, tag: "routes", roles: []string{client.RoleRouting}}.serve(api)
+	resource[*headers.Rule, client.HeaderRuleSettings, client.HeaderRule]{server: s.server, tag: "routes", roles: []string{client.RoleRouting, client.RoleBilling}}.serve(api)
 	openapi.Register(api, openapi.Tagged("routes", openapi.Operation(api, http.MethodPost, "/routes/try", "try-message",
 		"Show how a SIP message would cross the switch with the current header rules", client.RoleOperator, client.RoleRouting)), s.try)
 }

@@ -22,7 +22,7 @@ func (s routingAPI) numberTables() resource[*lists.NumberTable, client.NumberTab
 		return client.NumberVersion{Version: v.Version, At: view.Time(v.At), Rows: v.Rows, Bytes: v.Bytes}
 	}
 	return resource[*lists.NumberTable, client.NumberTableSettings, client.NumberTable]{
-		server: s.server, tag: "numbers", roles: []string{client.RoleRouting},
+		server: s.server, tag: "numbers", roles: []string{client.RoleRouting, client.RoleBilling},
 		status: func(_ *fsm.State, t *lists.NumberTable, out *client.NumberTable) {
 			out.Active, out.Previous, out.Staged = show(t.Active), show(t.Previous), show(t.Staged)
 		},
@@ -32,7 +32,7 @@ func (s routingAPI) numberTables() resource[*lists.NumberTable, client.NumberTab
 func (s routingAPI) addNumberTables(api huma.API) {
 	s.numberTables().serve(api)
 	op := func(method, path, id, summary string) huma.Operation {
-		return openapi.Tagged("numbers", openapi.Operation(api, method, path, id, summary, client.RoleRouting))
+		return openapi.Tagged("numbers", openapi.Operation(api, method, path, id, summary, client.RoleRouting, client.RoleBilling))
 	}
 	imports := op(http.MethodPost, "/number-tables/{id}/imports", "import-numbers", "Import a file as the new version of a number table")
 	imports.Description = "Each line is NUMBER, FIRST-LAST or PREFIX*, optionally followed by a comma and a value. " +

@@ -183,7 +183,7 @@ func authorOf(ctx context.Context) access.Author {
 		NoSpending: !isAccountant(ctx), Account: who.tenant(),
 	}
 	if who.signedIn != nil {
-		by.Role = who.signedIn.user.CustomRole
+		by.Role, by.Portal = who.signedIn.user.CustomRole, who.portal
 	}
 	return by
 }

@@ -16,6 +16,7 @@ import (
 	"tandem/fsm/ledger"
 	"tandem/node/api/problem"
 	"tandem/node/api/redact"
+	"tandem/node/api/rights"
 	"tandem/node/client"
 )
 
@@ -52,6 +53,19 @@ var portalOperations = map[string]scope{
 	"list-payment-options": scopeAccount, "start-checkout": scopeAccount, "list-online-payments": scopeList,
 	"list-dids": scopeList, "list-did-offers": scopeAccount, "list-did-targets": scopeAccount, "order-did": scopeAccount,
 	"get-phone": scopePhone, "patch-phone": scopePhone, "get-call": scopeCall, "get-cdr": scopeCDR,
+}
+
+// portalRights returns the rights that a custom role needs to use all operations of the portal.
+func (s *server) portalRights() (all access.Rights) {
+	for _, op := range s.operations {
+		if portalOperations[op.OperationID] != 0 {
+			needed, _ := rights.Needed(op)
+			for resource, right := range needed {
+				all[resource] = max(all[resource], right)
+			}
+		}
+	}
+	return all
 }
 
 // confine restricts a portal user's request to the user's account. An object of another account gets the same response

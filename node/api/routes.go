@@ -38,7 +38,7 @@ func (s routingAPI) addRoutes(api huma.API) {
 		server: s.server, tag: "routes", roles: routing,
 		status: func(_ *fsm.State, g *directory.GatewayGroup, out *client.GatewayGroup) { out.Live = g.Live },
 	}.serve(api)
-	resource[*directory.TimeRule, client.TimeRuleSettings, client.TimeRule]{server: s.server, tag: "routes", roles: routing}.serve(api)
+	resource[*directory.TimeRule, client.TimeRuleSettings, client.TimeRule]{server: s.server, tag: "routes", roles: append(routing, client.RoleBilling)}.serve(api)
 	resource[*rates.ExchangeRate, client.ExchangeRateSettings, client.ExchangeRate]{
 		server: s.server, tag: "routes", roles: []string{client.RoleBilling},
 		status: func(_ *fsm.State, x *rates.ExchangeRate, out *client.ExchangeRate) { out.Current = x.At(now()) },

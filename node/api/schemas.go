@@ -29,7 +29,7 @@ func (s clusterAPI) addSchemas(api huma.API) {
 				fields = fields.Where(func(f *schema.Field) bool { return access.PortalMaySet(e.Kind, f.Name) })
 			}
 			if e.Kind == core.SubjectUser && asking(ctx).token.Role == access.RoleCustom {
-				s.cfg.State.View(func(st *fsm.State) { offerRoles(fields, st.Access.Assignable(authorOf(ctx).Role)) })
+				s.cfg.State.View(func(st *fsm.State) { offerRoles(fields, st.Access.Assignable(authorOf(ctx))) })
 			}
 			items = append(items, view.Entity(&e, fields))
 		}

@@ -158,7 +158,7 @@ func (s accessAPI) identity(who asker) client.Identity {
 		readOnly = a != nil && !a.Resells()
 		if who.token.Role == access.RoleCustom {
 			out.CustomRole = who.signedIn.user.CustomRole
-			out.Assignable = st.Access.Assignable(out.CustomRole)
+			out.Assignable = st.Access.Assignable(access.Author{Role: out.CustomRole, Portal: s.portalRights()})
 		}
 	})
 	for _, op := range s.operations {
