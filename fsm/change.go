@@ -249,6 +249,9 @@ func (s *State) recording(cmd *core.Command, by access.Author, about core.Subjec
 		s.Access.NoteRestrictions(s.tx, by.Agent, (*core.Update)(put), before)
 	}
 	s.Access.AuditCommand(s.tx, by, about, cmd.Body, before)
+	if a, account := before.(*ledger.Account); account {
+		s.Access.DisableLoginsAfterMove(s.tx, a)
+	}
 	return r
 }
 

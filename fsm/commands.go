@@ -155,6 +155,7 @@ var bodies = [core.LastKind + 1]func() core.Body{
 	core.KindDeliver:              empty[alarms.Deliver],
 	core.KindRedeliver:            empty[alarms.Redeliver],
 	core.KindBackupTaken:          empty[alarms.BackupTaken],
+	core.KindMailBalance:          empty[ledger.MailBalance],
 	core.KindAdvanceMailing:       empty[exports.AdvanceMailing],
 	core.KindIssueInvoice:         empty[invoices.Issue],
 	core.KindCreditInvoice:        empty[invoices.Credit],

@@ -235,6 +235,8 @@ func (s *State) body(cmd *core.Command) Result {
 		return calls.ResultOf(s.Certificates.Ordered(s.tx, b))
 	case *exports.AdvanceMailing:
 		return calls.ResultOf(s.Exports.AdvanceMailing(s.tx, b))
+	case *ledger.MailBalance:
+		return calls.ResultOf(s.Ledger.MailBalance(s.tx, b))
 	case *invoices.AdvanceMail:
 		return calls.ResultOf(s.Invoices.AdvanceMail(s.tx, b))
 	case *exports.AdvanceSink:

@@ -18,6 +18,7 @@ import (
 	"tandem/fsm/exports"
 	"tandem/fsm/invoices"
 	"tandem/fsm/ivr"
+	"tandem/fsm/ledger"
 	"tandem/fsm/number"
 	"tandem/fsm/table"
 	"tandem/fsm/voicemail"
@@ -176,6 +177,8 @@ func partyOf(body core.Body) string {
 		return b.Sink
 	case *exports.AdvanceMailing:
 		return b.Schedule
+	case *ledger.MailBalance:
+		return b.Account
 	case *invoices.AdvanceMail:
 		return strconv.FormatUint(b.Document, 10)
 	case *alarms.Deliver:

@@ -55,7 +55,7 @@ func TestFailureSuspendsNoOtherParty(t *testing.T) {
 			&directory.PutBinding{Number: name}, &directory.DropBinding{Number: name}, &directory.BindGateway{User: name},
 			&directory.Registered{Gateway: name}, &access.SignIn{User: name}, &checkout.Start{Account: name}, &checkout.Notice{ID: name},
 			&certificates.Ordered{ID: name}, &exports.AdvanceSink{Sink: name}, &exports.AdvanceMailing{Schedule: name},
-			&invoices.AdvanceMail{Document: n}, &alarms.Deliver{ID: n}, &voicemail.Mail{Call: call(name)},
+			&invoices.AdvanceMail{Document: n}, &ledger.MailBalance{Account: name}, &alarms.Deliver{ID: n}, &voicemail.Mail{Call: call(name)},
 		}
 	}
 	p := newStory(t)

@@ -14,7 +14,7 @@ func TestPaymentIsReversedOnceInAnyOrder(t *testing.T) {
 	steps := []string{"undo", "redo", "refunded p 20", "disputed p 30", "reinstated p 30"}
 	for sequence := range 5 * 5 * 5 * 5 {
 		p := newStory(t)
-		p.must("account acme\ntopup acme 100\nprovider card type=stripe\nreport card paid p 50 account=acme")
+		p.must("node n1\naccount acme\ntopup acme 100\nprovider card type=stripe\nreport card paid p 50 account=acme")
 		var undo uint64
 		var reported [5]billing.Amount
 		var done []string

@@ -359,7 +359,8 @@ func TestTenantBenchmarkCoversAllCommands(t *testing.T) {
 		RaiseFeatureLevel HandOver SetDrain RemoveMember ForgetDays BuyPackage Registered AdmitMember Reseal Compare ClearIncidents
 		UnlockUser ChargeExternal Originate TransferCall Play InstallAlarmRules ReportSymptoms SetAlarm RaiseAlarm Deliver Redeliver
 		BackupTaken ImportNumbers ActivateNumbers AdvanceMailing AdvanceSink SeekSink AdvanceTime SetHome PurgeCDRs Listen
-		MailVoicemail GenerateCards SetCardStatus RedeemCard ChangeVoters Ordered AdvanceInvoiceMail AssignPayment ImportDIDs`)
+		MailVoicemail GenerateCards SetCardStatus RedeemCard ChangeVoters Ordered AdvanceInvoiceMail AssignPayment ImportDIDs
+		MailBalance`)
 	h := newHostile(t, 500)
 	h.round(0, 500)
 	for kind := core.Kind(1); kind <= core.LastKind; kind++ {

@@ -316,6 +316,7 @@ func (n *Node) Run(ctx context.Context) error {
 func (n *Node) startMail(tasks *group) {
 	tasks.every(mailing.Every, n.mailer().SendDue)
 	tasks.every(mailing.Every, n.mailer().SendInvoices)
+	tasks.every(mailing.Every, n.mailer().SendBalanceAlarms)
 	tasks.every(voicemail.Every, n.voicemailer().SendDue)
 }
 

@@ -16,7 +16,6 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"tandem/billing"
 	"tandem/cluster/store"
 	encoding "tandem/cluster/wire"
 	"tandem/fsm"
@@ -164,7 +163,7 @@ type damageable struct {
 
 func newDamageable(t *testing.T) damageable {
 	l, _ := alone(t)
-	l.do(0, &fsm.Put{Record: &ledger.Account{ID: "acme", Type: ledger.Client, Currency: "USD", LowBalance: billing.Unit}})
+	l.do(0, &fsm.Put{Record: &ledger.Account{ID: "acme", Type: ledger.Client, Currency: "USD"}})
 	api, err := client.New(client.Config{Addrs: []string{l.files[0].HTTP.Listen}, Token: l.token})
 	if err != nil {
 		t.Fatal(err)
@@ -176,7 +175,7 @@ func newDamageable(t *testing.T) damageable {
 
 // damage changes the account without a command.
 func (d damageable) damage(change func(*ledger.Account)) {
-	d.nodes[0].Update(func(s *fsm.State) { s.Ledger.LowBalances("", change) })
+	d.nodes[0].Update(func(s *fsm.State) { change(s.Ledger.FindAccount("acme")) })
 }
 
 // shows waits until the cluster has the given health and the given kind of alarm is its only critical alarm. If kind is

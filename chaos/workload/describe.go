@@ -24,7 +24,7 @@ func Describe(s *fsm.State) string {
 	describeCalls(s, say)
 	now := s.At()
 	say(s.Bounds(), s.Ledger.Sums(), s.Ledger.Days(), s.Exports.OldestUndeliveredDay())
-	s.Ledger.LowBalances("", func(a *ledger.Account) { say("low balance", a.ID) })
+	s.Ledger.BalanceLevels("", func(a *ledger.Account, level ledger.BalanceLevel) { say("balance level", a.ID, level) })
 	for _, g := range s.Directory.RoutingGateways("", table.MaxPage) {
 		say(g.ID, s.Directory.Qualities(g.ID, now))
 	}
@@ -35,7 +35,7 @@ func Describe(s *fsm.State) string {
 	for _, p := range s.Directory.Phones("", table.MaxPage) {
 		say(p.Number, s.Directory.Bindings(p.Number))
 	}
-	say(s.Directory.NumberOwners(number.Range{First: "4410000", Last: "4410009"}, "", table.MaxPage))
+	say(s.Directory.PhoneNumbers(number.Range{First: "4410000", Last: "4410009"}, "", table.MaxPage))
 	say(s.Fraud.Incidents(now), s.Fraud.BlacklistEntriesOf(Caller(1)), s.Alarms.AlarmsDue(now), s.Alarms.FailedDeliveries())
 	trail := s.Access.Trail(0, 10, func(*access.Audited) bool { return true })
 	say(access.VerifyTrail(trail))
@@ -61,7 +61,7 @@ func describeCalls(s *fsm.State, say func(...any)) {
 			x := s.Calls.Simulate(calls.StartCall{Source: Source(customer), Caller: Caller(n), Callee: callee}, "n1", s.At())
 			explanation, err := json.Marshal(x)
 			say(callee, string(explanation), err)
-			facts, err := json.Marshal(s.Directory.NumberFacts(callee))
+			facts, err := json.Marshal(s.Lists.Listings(callee))
 			say(callee, string(facts), err)
 		}
 	}

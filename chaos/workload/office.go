@@ -8,6 +8,7 @@ import (
 	"tandem/fsm/alarms"
 	"tandem/fsm/core"
 	"tandem/fsm/exports"
+	"tandem/fsm/ledger"
 	"tandem/fsm/schema"
 	"tandem/fsm/table"
 )
@@ -112,7 +113,7 @@ func (g *Generator) advanceSink(s *fsm.State) []core.Body {
 }
 
 // advanceMailing returns two commands for each report schedule. The first claims the next mail, and the second records
-// a random outcome: sent, failed or skipped.
+// a random outcome: sent, failed or skipped. It also returns a step in mailing the first account's balance alarm.
 func (g *Generator) advanceMailing(s *fsm.State) (out []core.Body) {
 	for _, r := range s.Exports.ReportSchedules() {
 		claim := exports.AdvanceMailing{Schedule: r.ID, Mailing: exports.Mailing{Day: r.Done.Day + 1}}
@@ -122,6 +123,9 @@ func (g *Generator) advanceMailing(s *fsm.State) (out []core.Body) {
 			end.Error = "timeout"
 		}
 		out = append(out, &claim, &end)
+	}
+	for _, a := range s.Ledger.Accounts("", 1) {
+		out = append(out, &ledger.MailBalance{Account: a.ID, Serial: a.Mailed.Serial, Level: s.Ledger.LevelOf(&a), Done: a.Mailed.Wait > s.At()})
 	}
 	return out
 }

@@ -3,4 +3,4 @@
 package format
 
 // Fingerprint identifies the formats of this build. See [Compatible].
-const Fingerprint = "38d609e0e4a4"
+const Fingerprint = "8a7abb273ce9"

@@ -119,6 +119,7 @@ func (n noun) find(ctx context.Context, c *client.Client, role, id string) (t ta
 		}
 		old, missing := c.Object(ctx, e, id)
 		switch _, err := cli.NotFound(missing, true); {
+		case t.Entity != nil && forbidden(err): // a reseller may read mapping gateways, but not routing gateways
 		case err != nil:
 			return t, err
 		case t.Entity == nil || t.missing != nil:
@@ -131,6 +132,12 @@ func (n noun) find(ctx context.Context, c *client.Client, role, id string) (t ta
 		t.missing = &cli.Failure{Code: cli.ExitFailed, What: fmt.Sprintf("%s %q not found", n.name(), id), Next: "tandem " + n.name() + " list"}
 	}
 	return t, nil
+}
+
+// forbidden reports whether the API has rejected a request because of the user's role.
+func forbidden(err error) bool {
+	p, ok := errors.AsType[*client.Problem](err)
+	return ok && p.Code == client.CodeForbidden
 }
 
 // objectColumn is a table column for an object of any entity.

@@ -79,7 +79,7 @@ func (a *app) gatewayList() *cobra.Command {
 		}
 		if *role != roleMapping {
 			list, err := cli.Collect(0, client.Each(ctx, q, c.RoutingGateways))
-			if err != nil {
+			if err != nil && (*role != "" || !forbidden(err)) { // a reseller sees only mapping gateways
 				return err
 			}
 			for i := range list {

@@ -264,3 +264,21 @@ func TestExample(t *testing.T) {
 		t.Errorf("objects %+v", doc)
 	}
 }
+
+func TestResellerNeedsNoRoutingGateways(t *testing.T) {
+	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if strings.Contains(r.URL.Path, "/gateways/routing") {
+			w.Header().Set("Content-Type", "application/problem+json")
+			w.WriteHeader(http.StatusForbidden)
+			fmt.Fprintf(w, `{"code": %q, "detail": "only for staff"}`, client.CodeForbidden)
+			return
+		}
+		fmt.Fprint(w, `{"id": "north.gw", "account": "north.shop"}`)
+	}))
+	defer srv.Close()
+	for _, command := range []string{"gateway set north.gw --max-calls 5", "gateway list"} {
+		if out, code := run(srv.URL, words(command)...); code != 0 {
+			t.Errorf("%s: exit %d:\n%s", command, code, out)
+		}
+	}
+}

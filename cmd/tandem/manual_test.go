@@ -14,6 +14,7 @@ import (
 	"tandem/cmd/tandem/cli"
 	"tandem/cmd/tandem/help"
 	"tandem/cmd/tandem/manual"
+	"tandem/fsm/core"
 )
 
 // Every command in the manual must exist, and must accept the flags and the number of arguments that are shown.
@@ -160,6 +161,16 @@ func TestManualRequests(t *testing.T) {
 		for _, m := range found {
 			if api.Paths[m[2]][strings.ToLower(m[1])] == nil {
 				t.Errorf("%s: %s %s is not there", topic, m[1], m[2])
+			}
+		}
+	}
+}
+
+func TestExistingParametersHaveNoCounterpart(t *testing.T) {
+	for _, p := range core.Registry() {
+		for _, name := range append([]string{p.Name}, p.Aliases...) {
+			if manual.Counterpart(name) != "" {
+				t.Errorf("the manual says that Tandem has no parameter %s", name)
 			}
 		}
 	}

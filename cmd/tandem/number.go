@@ -37,6 +37,7 @@ func (a *app) numberShow() *cobra.Command {
 			cli.Col("AREA", func(f F) any { return f.Area }),
 			cli.Col("TYPE", func(f F) any { return f.Type }),
 			cli.Col("PHONE", func(f F) any { return f.Phone }),
+			cli.Col("DID", func(f F) any { return f.DID }),
 			cli.Col("ACCOUNT", func(f F) any { return f.Account }),
 			cli.Col("LISTS", func(f F) any { return strings.Join(f.Lists, ", ") }),
 			cli.Col("TABLES", func(F) any { return strings.Join(tables, ", ") }),
@@ -46,7 +47,7 @@ func (a *app) numberShow() *cobra.Command {
 }
 
 func (a *app) numberOwners() *cobra.Command {
-	cmd := &cobra.Command{Use: "owners FIRST-LAST", Short: "List the numbers in a range that are assigned to phones", Args: cobra.ExactArgs(1)}
+	cmd := &cobra.Command{Use: "owners FIRST-LAST", Short: "List the phones and DIDs in a range of numbers", Args: cobra.ExactArgs(1)}
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		owners, err := cli.Collect(0, client.Each(ctx, cli.Page(0), c.NumberOwners(args[0])))
 		if err != nil {
@@ -56,6 +57,7 @@ func (a *app) numberOwners() *cobra.Command {
 		return render.List(a.Printer(), owners, []render.Column[O]{
 			cli.Col("NUMBER", func(o O) any { return o.Number }),
 			cli.Col("PHONE", func(o O) any { return o.Phone }),
+			cli.Col("DID", func(o O) any { return o.DID }),
 			cli.Col("ACCOUNT", func(o O) any { return o.Account }),
 		})
 	})

@@ -31,6 +31,7 @@ var agentSettings = map[core.SubjectKind][]string{
 		"language", "time_zone", "address", "email", "rate_email",
 		"name", "type", "currency", "agent", "rate_table", "credit", "allow_debt", "advance", "max_spend", "low_balance", "taxes",
 		"locked", "expiry", "access_ips", "max_calls", "max_cps", "max_duration", "allow_callee", "block_callee",
+		"advance_time", "critical_balance", "high_balance", "alarm_email",
 		"is_agent", "commission", "phone_book",
 		"invoice_period", "payment_days", "lock_overdue", "itemised", "tax_id", "reverse_charge", "tax_note",
 	},
@@ -198,9 +199,10 @@ func (s *State) manages(a *ledger.Account, kind core.SubjectKind, account string
 
 func (s *State) creationBeyond(a *ledger.Account, r core.Record) string {
 	about := r.Subject()
-	mailName := about.Kind == core.SubjectUser && isAddress(about.ID) // an address cannot have the reseller's prefix
 	switch {
-	case about.Kind != core.SubjectPhone && !mailName && !inNamespace(a, about.ID):
+	case about.Kind == core.SubjectUser && isAddress(about.ID): // the address may belong to somebody else
+		return fmt.Sprintf("only the provider can use an email address as a login name: choose a name that begins with %q, and set email", a.ID+".")
+	case about.Kind != core.SubjectPhone && !inNamespace(a, about.ID):
 		return fmt.Sprintf("the name must begin with %q", a.ID+".")
 	case about.Kind == core.SubjectUser && !s.manages(a, about.Kind, accountOf(r)):
 		return "a new user must have the role portal and belong to one of the reseller's customers"
@@ -277,6 +279,8 @@ func (s *State) settingBeyondAgent(a *ledger.Account, b *core.Update, old core.R
 			return fmt.Sprintf("a reseller can send mail only through the channel %q, which the provider creates", a.ID)
 		case f.Name == "account" && !s.manages(a, about.Kind, value):
 			return fmt.Sprintf("customer %q not found", value)
+		case f.Name == "domain" && value != "" && !s.seesDomain(a, value):
+			return fmt.Sprintf("domain %q not found", value)
 		case f.Name == "username" && value != "" && !inNamespace(a, value):
 			return fmt.Sprintf("the username must begin with %q", a.ID+".")
 		case f.Name == "addrs" && notAllotted(a, b.Record) != "":
@@ -291,6 +295,12 @@ func (s *State) settingBeyondAgent(a *ledger.Account, b *core.Update, old core.R
 		}
 	}
 	return s.restrictionsEvaded(a.ID, old, b)
+}
+
+// seesDomain reports whether a SIP domain exists and belongs to a reseller's branch or to a reseller above it.
+func (s *State) seesDomain(a *ledger.Account, name string) bool {
+	d, found := s.env.Record(core.Subject{Kind: core.SubjectDomain, ID: name}).(*directory.Domain)
+	return found && (s.ledger.InBranch(a.ID, d.Account) || s.ledger.InBranch(d.Account, a.ID))
 }
 
 // OutsideReferrer implements [rates.Resellers]. It checks that a reseller's rate table is used only by that reseller's

@@ -33,6 +33,7 @@ func (s *State) CheckSpending(by Author, do core.Body, about core.Subject, put *
 	case about == core.Subject{Kind: core.SubjectNumberList, ID: lists.EmergencyList},
 		emergencyArea(s.env.Record(about)), put != nil && emergencyArea(put.Record):
 		why = "names emergency numbers, which can be called without a balance"
+	case about.Kind == core.SubjectUser && by.Token == (&User{ID: about.ID}).TokenID(): // all users may change their own passwords
 	case put != nil:
 		if changed := s.chargingChanges(about, put); len(changed) > 0 {
 			why = fmt.Sprintf("can cause charges through its setting %s", changed[0].Name)

@@ -8,6 +8,7 @@ import (
 
 	"tandem/cluster/wire"
 	"tandem/fsm/core"
+	"tandem/fsm/ledger"
 	"tandem/fsm/schema"
 	"tandem/fsm/table"
 )
@@ -164,6 +165,20 @@ func (s *State) admitUser(_ *core.Tx, u, old *User) core.Outcome {
 		u.Sessions, u.Failures = nil, nil
 	}
 	return core.Outcome{}
+}
+
+// DisableLoginsAfterMove disables the portal users of an account that has just left a reseller, because that reseller
+// could set their passwords and email addresses. The argument is the account before the change.
+func (s *State) DisableLoginsAfterMove(_ *core.Tx, before *ledger.Account) {
+	if seller := s.ledger.SellerOf(before); seller == "" || s.ledger.InBranch(seller, before.ID) {
+		return
+	}
+	for by := range s.env.ReferrersOf(before.Subject()) {
+		if by.Kind == core.SubjectUser && s.users.Get(by.ID).Role == RolePortal {
+			u := s.users.Edit(by.ID)
+			u.Disabled, u.Sessions, u.Reset = true, nil, ResetLink{}
+		}
+	}
 }
 
 // MayComeFrom reports whether the user may sign in from an IP address. A user without networks may sign in from

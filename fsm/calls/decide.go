@@ -333,6 +333,10 @@ func (s *admission) findMoney(d *decision) {
 	c := d.prospect()
 	m := s.cashier.means(a, &c, s.env.Now)
 	free, rate := m.Money, d.price.Rate.Ceiling(longestSetUp)
+	if !a.Covers(a.AdvanceAmount) {
+		d.refuse(core.NoMoney, "account %q has less than its advance amount of %s available", a.ID, a.AdvanceAmount)
+		return
+	}
 	advance := max(a.Advance, s.env.Params.Advance)
 	if paid := max(advance-billing.SecondsOf(m.Seconds), 0); m.Limited && rate.Cost(paid) > free {
 		d.refuse(core.NoMoney, "account %q has only %s available, but the minimum talk time of %s costs %s", a.ID, free, paid, rate.Cost(paid))

@@ -112,6 +112,7 @@ const (
 	KindAssignPayment
 	KindOrderDID
 	KindImportDIDs
+	KindMailBalance
 )
 
 // commands holds the name of each kind of command, and whether operators send it.
@@ -204,6 +205,7 @@ var commands = [...]struct {
 	KindAdvanceInvoiceMail:   {"AdvanceInvoiceMail", false, 1},
 	KindOrderDID:             {"OrderDID", true, 1},
 	KindImportDIDs:           {"ImportDIDs", true, 1},
+	KindMailBalance:          {"MailBalance", false, 1},
 }
 
 // LastKind is the newest kind of command that this binary knows.

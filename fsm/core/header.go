@@ -29,6 +29,8 @@ type Header struct {
 	// passed the retention period. The slice is never modified in place.
 	Purges []Purge
 	Voters Voters
+
+	ReplacedBindings uint64 // number of SIP registrations that were replaced
 }
 
 // Voters lists the nodes that grant leases and cast fencing votes (RULES.md, rule 23).
@@ -56,6 +58,7 @@ func (h *Header) Fields(c *wire.Codec) {
 	wire.Add(&x, 10, &h.Leap, wire.Int)
 	wire.Add(&x, 11, &h.LeapTo, wire.Int)
 	wire.AddSlice(&x, 12, &h.Purges, MaxPurges, WireEach[Purge])
+	wire.Add(&x, 30, &h.ReplacedBindings, (*wire.Codec).Uint)
 	wire.AddSlice(&x, 230, &h.Voters.Names, MaxMembers, WireNode)
 	wire.Add(&x, 231, &h.Voters.Version, (*wire.Codec).Uint)
 	wire.Add(&x, 232, &h.Voters.Changing, (*wire.Codec).Bool)

@@ -166,6 +166,12 @@ func securityParameters() []Parameter {
 			field: func(p *Params) any { return &p.LoginLock },
 		},
 		Parameter{
+			Name: "API_RATE_LIMIT", Kind: ParameterCount, Unit: "requests", Min: 1, Max: 100_000, Default: "500",
+			Label: "API requests per second",
+			About: "Each token or user may send this many requests per second to each node, and twice as many in a burst",
+			field: func(p *Params) any { return &p.APIRate },
+		},
+		Parameter{
 			Name: "SS_AUTHENTICATION_MAX_RETRY", Kind: ParameterCount, Unit: "tries", Min: 1, Max: 100, Default: "6", Vendor: "6",
 			Label: "Failed SIP authentication limit",
 			About: "Suspend a phone after this many failed SIP authentications",

@@ -102,6 +102,7 @@ type Params struct {
 	CrossAccount     bool          // CENTRAL_CROSS_ACCOUNT
 	LoginTries       uint32        // SS_MAX_LOGIN_FAILED
 	LoginLock        time.Duration // SS_LOGIN_LOCK_TIME
+	APIRate          uint32        // API_RATE_LIMIT
 
 	Stir           StirParams
 	Blocking       Blocking

@@ -175,6 +175,21 @@ func (s *State) Find(number string) *DID {
 	return d
 }
 
+// Within returns up to limit records that have a number from first to last and whose first numbers sort after the given
+// number. It skips DIDs that are gone. The caller must not change the records.
+func (s *State) Within(first, last, after string, limit int) (out []*DID) {
+	s.spans.Above(&span{last: max(valueOf(first), valueOf(after), 1) - 1}, func(next span) bool {
+		if next.first > valueOf(last) {
+			return false
+		}
+		if d := s.dids.Get(next.id()); !d.Gone && d.Number > after {
+			out = append(out, d)
+		}
+		return len(out) < limit
+	})
+	return out
+}
+
 // Holder implements [directory.DIDs].
 func (s *State) Holder(number string) string {
 	if d := s.Find(number); d != nil {

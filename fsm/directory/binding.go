@@ -173,7 +173,9 @@ func (s *State) PutBinding(tx *core.Tx, cmd *core.Command, b *PutBinding) core.O
 			if old.CallID == b.CallID && old.CSeq == b.CSeq {
 				continue // duplicate REGISTER
 			}
-			n.Since = old.Since
+			if n.Since = old.Since; old.Flow.Peer.IP != b.Flow.Peer.IP {
+				s.env.Head.ReplacedBindings++
+			}
 		}
 		s.bind(tx, k, n)
 	}
@@ -258,6 +260,7 @@ func (s *State) admitContacts(tx *core.Tx, by core.NodeID, b *PutBinding) core.O
 	slices.SortFunc(oldest, func(x, y Binding) int { return cmp.Or(cmp.Compare(x.Renewed, y.Renewed), cmp.Compare(x.ID, y.ID)) })
 	for _, old := range oldest[:min(excess, len(oldest))] {
 		s.unbind(tx, bindingKey{b.Number, old.ID})
+		s.env.Head.ReplacedBindings++
 		if busy && old.Flow.Peer != b.Flow.Peer {
 			s.calls.EndDeviceCalls(tx, core.PhoneID(b.Number), old.Flow.Peer, by)
 		}
@@ -433,6 +436,9 @@ func (s *State) Bindings(n string) []Binding {
 
 // CountBindings returns the number of registered contacts.
 func (s *State) CountBindings() int { return s.bindings.Len() }
+
+// ReplacedBindings returns how many SIP registrations a REGISTER has evicted, or has moved to another IP address.
+func (s *State) ReplacedBindings() uint64 { return s.env.Head.ReplacedBindings }
 
 // FlowOwner returns the node that can currently send over a phone's connection or NAT mapping. It reports false if no
 // node can.

@@ -164,12 +164,12 @@ func (s *State) Verify() error {
 	gateways := map[string]bool{} // the names under which gateways may have contacts
 	s.mappings.Each(func(_ string, g *MappingGateway) {
 		compiles(g, &g.Rules, false)
-		gateways[SubscriberName(g.sipUser())] = true
+		gateways[SubscriberName(g.credentials().user)] = true
 	})
 	s.timeRules.Each(func(_ string, t *TimeRule) { compiles(t, &t.Rules, false) })
 	s.routings.Each(func(_ string, g *RoutingGateway) {
 		compiles(g, &g.Rules, true)
-		gateways[SubscriberName(g.sipUser())] = true
+		gateways[SubscriberName(g.credentials().user)] = true
 		_, err := number.Prefixes(g.Prefixes)
 		note(g, err)
 	})

@@ -284,7 +284,7 @@ func (s *State) checkDynamic(g, old *RoutingGateway) core.Outcome {
 	l := &g.Login
 	if view := g.AsDynamic(); !l.Dynamic || l.User != old.Login.User || g.Protocol != H323 {
 		g.Binding = GatewayBinding{}
-	} else if !view.Allows(g.Binding.Source) {
+	} else if !view.Allows(g.Binding.Source) || l.Password != old.Login.Password {
 		g.Binding.Expires = 0
 	}
 	switch other := s.ix.dynamic[l.User]; {

@@ -190,7 +190,7 @@ func (s *State) admitMappingGateway(tx *core.Tx, g, old *MappingGateway) core.Ou
 		g.Live = s.calls.CountFrom(g.ID)
 	} else {
 		s.ix.unknown(old)
-		s.Subscribers().renameMapping(tx, old.sipUser(), g.sipUser())
+		s.Subscribers().revokeMapping(tx, old.credentials(), g.credentials())
 	}
 	s.ix.plansIn[g.ID] = plans
 	s.ix.known(g)
@@ -224,13 +224,13 @@ func (g *MappingGateway) discardStale(old *MappingGateway) {
 	}
 	if view := g.AsDynamic(); renamed || !g.Dynamic() {
 		g.Binding = GatewayBinding{}
-	} else if !view.Allows(g.Binding.Source) {
+	} else if !view.Allows(g.Binding.Source) || g.Access.Digests != old.Access.Digests {
 		g.Binding.Expires = 0
 	}
 }
 
 func (s *State) releaseMappingGateway(tx *core.Tx, g *MappingGateway) core.Outcome {
-	s.Subscribers().renameMapping(tx, g.sipUser(), "")
+	s.Subscribers().revokeMapping(tx, g.credentials(), credentials{})
 	s.ix.unknown(g)
 	delete(s.ix.plansIn, g.ID)
 	return core.Outcome{}

@@ -342,7 +342,7 @@ func (s *State) admitRoutingGateway(tx *core.Tx, g, old *RoutingGateway) core.Ou
 	}
 	s.regroup(old, g)
 	s.ix.replaceDynamic(old, g)
-	s.Subscribers().renameRouting(tx, old.sipUser(), g.sipUser())
+	s.Subscribers().revokeRouting(tx, old.credentials(), g.credentials())
 	s.ix.out[g.ID] = g.outlet(plans)
 	s.ix.noteListing(g.Subject(), &g.Profile)
 	s.ix.routes = nil
@@ -350,7 +350,7 @@ func (s *State) admitRoutingGateway(tx *core.Tx, g, old *RoutingGateway) core.Ou
 }
 
 func (s *State) releaseRoutingGateway(tx *core.Tx, g *RoutingGateway) core.Outcome {
-	s.Subscribers().renameRouting(tx, g.sipUser(), "")
+	s.Subscribers().revokeRouting(tx, g.credentials(), credentials{})
 	s.regroup(g, &RoutingGateway{})
 	s.ix.replaceDynamic(g, &RoutingGateway{})
 	delete(s.ix.out, g.ID)

@@ -4,34 +4,12 @@ import (
 	"slices"
 	"strings"
 
-	"tandem/fsm/lists"
 	"tandem/fsm/number"
 )
 
-// NumberFacts holds everything that the state knows about a number.
-type NumberFacts struct {
-	lists.NumberListings
-	Owner NumberOwner // Phone is empty if the number does not belong to this switch
-}
-
-// NumberOwner identifies the phone and account that a number belongs to.
-type NumberOwner struct{ Number, Phone, Account string }
-
-// NumberFacts looks a number up in all areas, lists and tables.
-func (s *State) NumberFacts(n string) NumberFacts {
-	return NumberFacts{s.lists.Listings(n), s.ownerOf(n)}
-}
-
-func (s *State) ownerOf(n string) NumberOwner {
-	if p := s.CalledPhone(n); p != nil {
-		return NumberOwner{n, p.Number, p.Account}
-	}
-	return NumberOwner{Number: n}
-}
-
-// NumberOwners returns, in order, up to limit phone numbers and aliases that are in range r and sort after the given
+// PhoneNumbers returns, in order, up to limit phone numbers and aliases that are in range r and sort after the given
 // number.
-func (s *State) NumberOwners(r number.Range, after string, limit int) (out []NumberOwner) {
+func (s *State) PhoneNumbers(r number.Range, after string, limit int) []string {
 	var found []string
 	take := func(n string) {
 		if n > after && r.Has(n) {
@@ -46,10 +24,7 @@ func (s *State) NumberOwners(r number.Range, after string, limit int) (out []Num
 		take(n)
 	}
 	slices.Sort(found)
-	for _, n := range found[:min(len(found), limit)] {
-		out = append(out, s.ownerOf(n))
-	}
-	return out
+	return found[:min(len(found), limit)]
 }
 
 // Matches reports whether the caller starts with the pair's caller prefix and the callee starts with its callee prefix.

@@ -267,17 +267,18 @@ func (s *State) admitPhone(tx *core.Tx, p, old *Phone) core.Outcome {
 		return core.Reject(core.Invalid, err.Error())
 	}
 	id := core.PhoneID(p.Number)
+	samePassword := old == nil || slices.EqualFunc(p.Secrets, old.Secrets, func(a, b Secret) bool { return bytes.Equal(a.HA1, b.HA1) })
 	if old == nil { // count live calls left by a deleted phone with the same number
 		p.LiveOut = s.calls.CountFrom(id)
 		p.LiveIn = s.calls.CountTo(id)
 	} else if old.Login() != p.Login() {
-		if slices.EqualFunc(p.Secrets, old.Secrets, func(a, b Secret) bool { return bytes.Equal(a.HA1, b.HA1) }) {
+		if samePassword {
 			p.Secrets = nil // the secrets belong to the previous user name
 		}
 		delete(s.ix.users, old.Login())
-		if old.Domain != p.Domain { // the devices belong to the previous tenant
-			s.Subscribers().unbindAll(tx, p.Number)
-		}
+	}
+	if old != nil && (!samePassword || old.Login() != p.Login()) {
+		s.Subscribers().unbindAll(tx, p.Number)
 	}
 	s.ix.users[p.Login()] = p.Number
 	s.ix.plansIn[id] = plans

@@ -194,36 +194,41 @@ func (b *Binding) ofGateway() GatewayBinding {
 	}
 }
 
-// sipUser returns the user name with which the gateway registers by SIP, or "".
-func (g *MappingGateway) sipUser() string {
+// credentials hold the user name and the encrypted password with which a gateway registers by SIP. They are zero for a
+// gateway that does not register.
+type credentials struct {
+	user   string
+	secret Digests
+}
+
+func (g *MappingGateway) credentials() credentials {
 	if g.RegistersBySIP() {
-		return g.Access.User
+		return credentials{g.Access.User, g.Access.Digests}
 	}
-	return ""
+	return credentials{}
 }
 
-// sipUser returns the user name with which the gateway registers by SIP, or "".
-func (g *RoutingGateway) sipUser() string {
+func (g *RoutingGateway) credentials() credentials {
 	if g.RegistersBySIP() {
-		return g.Login.User
+		return credentials{g.Login.User, Digests{Password: g.Login.Password}}
 	}
-	return ""
+	return credentials{}
 }
 
-// renameMapping is called when a mapping gateway's SIP user name changes. It removes the contacts of the old name,
-// unless they belong to a routing gateway.
-func (s Subscribers) renameMapping(tx *core.Tx, old, user string) {
-	if old != user && s.SIPRoutingGateway(SubscriberName(old)) == nil {
-		s.unbindAll(tx, SubscriberName(old))
+// revokeMapping removes the contacts of a mapping gateway whose credentials change, unless they belong to a routing
+// gateway.
+func (s Subscribers) revokeMapping(tx *core.Tx, old, next credentials) {
+	if old != next && s.SIPRoutingGateway(SubscriberName(old.user)) == nil {
+		s.unbindAll(tx, SubscriberName(old.user))
 	}
 }
 
-// renameRouting is called when a routing gateway's SIP user name changes. It also removes the contacts of the new name,
-// because they were registered without the routing gateway's password.
-func (s Subscribers) renameRouting(tx *core.Tx, old, user string) {
-	if old != user {
-		s.unbindAll(tx, SubscriberName(old))
-		s.unbindAll(tx, SubscriberName(user))
+// revokeRouting removes the contacts of a routing gateway whose credentials change. It also removes the contacts of a new
+// user name, because they were registered without the routing gateway's password.
+func (s Subscribers) revokeRouting(tx *core.Tx, old, next credentials) {
+	if old != next {
+		s.unbindAll(tx, SubscriberName(old.user))
+		s.unbindAll(tx, SubscriberName(next.user))
 	}
 }
 

@@ -47,8 +47,7 @@ type Account struct {
 	MaxCPS      uint32         // limit on new calls per second, cluster-wide; 0: no limit
 	Policy      lists.Policy
 	PhoneBook   []PhoneBookEntry
-	TestCalls   bool // the account may pay for test calls by staff who have no right to spend money
-	LowBalance  billing.Amount
+	TestCalls   bool           // the account may pay for test calls by staff who have no right to spend money
 	Prepaid     bool           // carriers only: we pay in advance and may owe nothing
 	MaxOwed     billing.Amount // carriers only: the most we may owe; 0: no limit, unless Prepaid
 	MaxDuration time.Duration  // maximum call duration; 0: the system default
@@ -67,6 +66,12 @@ type Account struct {
 	AgentNetworks []core.Prefix
 	AgentChanges  uint32
 
+	AdvanceAmount billing.Amount // money that must be available to start a call
+
+	// Thresholds and recipients of the balance alarm. A threshold of 0 is not set.
+	LowBalance, CriticalBalance, HighBalance billing.Amount
+	AlarmEmail                               []string
+
 	MaxDIDs   uint32 // the customer may pick DIDs in the portal until it has this many
 	RouteDIDs bool
 
@@ -77,6 +82,7 @@ type Account struct {
 
 	// The state machine maintains the following fields. An fsm.Put does not change them.
 	Created      core.Time
+	Mailed       BalanceMail
 	Arrears      billing.Amount // charges that are due but could not be paid yet
 	Spent        billing.Amount // amount charged on the day SpentDay
 	SpentDay     int32
@@ -209,7 +215,7 @@ func (a *Account) describeBilling(d *schema.Description) {
 	schema.Add(d, 22, "rate_table", &a.RateTable, core.RateTableRef,
 		"The rate table with the prices that a customer pays us, or that we pay a carrier").
 		Label("Rate table").Basic().VOS("feeRateGroup")
-	schema.Add(d, 23, "advance", &a.Advance, schema.Duration,
+	schema.Add(d, 23, "advance_time", &a.Advance, schema.Duration,
 		"Reject a call unless the account can pay for at least this much talk time").
 		Label("Minimum affordable talk time").For("customer")
 	schema.Add(d, 24, "max_spend", &a.MaxSpend, core.MoneyAmount,
@@ -219,6 +225,15 @@ func (a *Account) describeBilling(d *schema.Description) {
 		"Raise an alarm when a customer's balance falls below this amount. For a carrier, the amount is compared "+
 			"with the prepayment or credit that we have left").
 		Label("Low balance alarm").Example("50.00")
+	schema.Add(d, 26, "critical_balance", &a.CriticalBalance, core.SignedAmount,
+		"The low balance alarm becomes critical below this amount").
+		Label("Critical balance alarm").Example("10.00")
+	schema.Add(d, 27, "high_balance", &a.HighBalance, core.SignedAmount,
+		"Raise an alarm when the balance rises above this amount, for example after a mistyped payment").
+		Label("High balance alarm").Example("5000.00")
+	schema.Add(d, 28, "alarm_email", &a.AlarmEmail, core.MailRecipients,
+		"Mail these addresses when the balance crosses an alarm threshold. The seller's letterhead must have a mail channel").
+		Label("Email for balance alarms").Example("billing@example.com")
 	schema.Add(d, 29, "test_calls", &a.TestCalls, schema.Bool,
 		"Allow users with the \"operator\" or \"routing\" role to place test calls that this account pays for").
 		Label("Pay for test calls").For("customer")
@@ -228,6 +243,9 @@ func (a *Account) describeBilling(d *schema.Description) {
 	schema.Add(d, 31, "max_owed", &a.MaxOwed, core.MoneyAmount,
 		"Skip this carrier's gateways when we owe it this much").
 		Label("Our credit limit").Example("5000.00").Default("no limit").For("carrier")
+	schema.Add(d, 32, "advance", &a.AdvanceAmount, core.MoneyAmount,
+		"Reject a call unless at least this much money is available, after deducting the reservations of live calls").
+		Label("Advance amount").Example("5.00").For("customer")
 	schema.Add(d, 35, "taxes", &a.Taxes, taxList,
 		"Taxes that are added to the prices. Write PERCENT for a general tax, or PERCENT:PREFIX for a tax on calls to that prefix").
 		Label("Tax rates").Example("19,7:49").For("customer")
@@ -283,6 +301,7 @@ func (a *Account) Fields(c *wire.Codec) {
 	a.Layers.AddTo(&x, 14)
 	wire.Add(&x, 16, &a.BranchChanges, (*wire.Codec).U32)
 	wire.Add(&x, 30, &a.Balance.Gift, wire.Int)
+	wire.Add(&x, 31, &a.Mailed, core.WireEach)
 	wire.Add(&x, 65, &a.Overdue, (*wire.Codec).Bool)
 	x.End()
 }
@@ -309,7 +328,7 @@ func (s *State) admitAccount(tx *core.Tx, a, old *Account) core.Outcome {
 			return core.Reject(core.Conflict, fmt.Sprintf("cannot change the type or currency of account %q while it is used by %s", a.ID, user))
 		}
 	}
-	if r := cmp.Or(s.admitBranch(a, old), s.admitInvoicing(a)); r.Code != core.OK {
+	if r := cmp.Or(s.admitBranch(a, old), s.admitInvoicing(a), a.checkThresholds()); r.Code != core.OK {
 		return r
 	}
 	if a.Agent != old.Agent {
@@ -401,35 +420,6 @@ func (a *Account) Expired(at core.Time) bool { return a.Expiry != 0 && at >= a.E
 // NextCall returns the account's calls-per-second counter as it would be after one more call.
 func (a *Account) NextCall(now core.Time) core.RateWindow {
 	return core.RateWindow{Start: a.SecondWindow, Calls: a.SecondCalls}.After(now, time.Second)
-}
-
-// LowOnMoney reports whether an account is an unlocked customer account with a low balance. It uses the account's
-// low-balance threshold if that is set, and otherwise the system's threshold.
-func (s *State) LowOnMoney(a *Account) bool {
-	least := cmp.Or(a.LowBalance, s.env.Params.LowBalance)
-	return least != 0 && a.Type == Client && !a.Locked && a.Balance.Funds.Plus(a.Balance.Gift) < least
-}
-
-// LowBalances scans up to [table.MaxPage] accounts whose IDs sort after the given ID. It calls f for each customer with
-// a low balance (see [State.LowOnMoney]). It also calls f for each carrier whose [Account.Headroom] is used up or below
-// the carrier's low-balance threshold. Locked accounts are skipped. It returns the ID to continue after, or "" at the
-// end.
-func (s *State) LowBalances(after string, f func(*Account)) (next string) {
-	seen := 0
-	s.accounts.Ranked().Above(&after, func(id string) bool {
-		a := s.accounts.Get(id)
-		if s.LowOnMoney(a) {
-			f(a)
-		}
-		if left, capped := a.Headroom(); capped && !a.Locked && (left <= 0 || left < a.LowBalance) {
-			f(a)
-		}
-		if seen++; seen == table.MaxPage {
-			next = id
-		}
-		return next == ""
-	})
-	return next
 }
 
 // Account returns the account with the given ID and reports whether it exists.

@@ -241,6 +241,7 @@ func (k *houseKey) Fields(c *wire.Codec) {
 func wireBalance(c *wire.Codec, b *billing.Balance) {
 	wire.Int(c, &b.Funds)
 	wire.Int(c, &b.Credit)
+	wire.Int(c, &b.Gift)
 	wire.Int(c, &b.Reserved)
 	c.Bool(&b.Overdraft)
 }

@@ -225,7 +225,7 @@ func New(cfg Config) (http.Handler, error) {
 	}
 	s := &server{
 		cfg: cfg, log: cfg.Logger, turns: intake.NewTurns(), editors: map[core.SubjectKind]editor{},
-		limits:        limit.NewRates(maxRate, maxBurst),
+		limits:        limit.NewRates(0, 0), // set from API_RATE_LIMIT
 		numberImport:  make(chan struct{}, 1),
 		signIns:       rate.NewLimiter(rate.Every(signInEvery), 2*signInBurst),
 		sourceSignIns: limit.NewRates(rate.Every(sourceSignInEvery), signInBurst),

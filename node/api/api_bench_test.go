@@ -5,8 +5,6 @@ import (
 	"net/http/httptest"
 	"testing"
 
-	"golang.org/x/time/rate"
-
 	"tandem/fsm"
 	"tandem/fsm/access"
 	"tandem/fsm/core"
@@ -27,8 +25,9 @@ func BenchmarkGet(b *testing.B) {
 	p.state.Apply(1, fsm.Entry{At: 1, Commands: []core.Command{
 		{Body: &fsm.Put{Record: &access.Token{ID: made.ID, Role: client.RoleViewer, Hash: made.Hash()}}},
 		{Body: &fsm.Put{Record: &ledger.Account{ID: "acme", Type: ledger.Client, Currency: "USD"}}},
+		{Body: &core.SetParameter{Name: "API_RATE_LIMIT", Value: "100000"}},
 	}})
-	s := &server{cfg: Config{Node: "n1", State: p}, limits: limit.NewRates(rate.Inf, 0)}
+	s := &server{cfg: Config{Node: "n1", State: p}, limits: limit.NewRates(0, 0)}
 	mux := http.NewServeMux()
 	s.addOperations(mux)
 	r := httptest.NewRequest(http.MethodGet, "/api/v1/accounts/acme?consistency=stale", nil)

@@ -111,8 +111,10 @@ func (s *server) check(ctx huma.Context, who *asker) *problem.Error {
 	if p := s.identify(who, ctx.Operation()); p != nil {
 		return p
 	}
-	if !s.limits.Allow(who.token.ID, time.Now()) {
-		p := problem.New(http.StatusTooManyRequests, client.CodeRateLimited, "token %q is sending more than %d requests per second", who.token.ID, maxRate).
+	var perSecond int
+	s.cfg.State.View(func(st *fsm.State) { perSecond = int(st.Params().APIRate) })
+	if s.limits.Set(perSecond, 2*perSecond); !s.limits.Allow(who.token.ID, time.Now()) {
+		p := problem.New(http.StatusTooManyRequests, client.CodeRateLimited, "token %q is sending more than %d requests per second", who.token.ID, perSecond).
 			WithHint("send fewer requests, and retry after a second")
 		p.RetryAfter = time.Second
 		return p
@@ -263,10 +265,3 @@ func (a asker) authorize(op *huma.Operation) *problem.Error {
 		t.ID, t.Role, op.Method, client.Prefix+op.Path, strings.Join(roles, " or ")).
 		WithHint("ask an administrator for the required role: tandem user token create NAME --role %s", roles[0])
 }
-
-// The request rate limit for one token. It is high enough for a script that applies thousands of objects, and low
-// enough that a script in an endless loop does not affect calls.
-const (
-	maxRate  = 500
-	maxBurst = 1000
-)

@@ -11,6 +11,7 @@ import (
 	"tandem/cluster"
 	"tandem/fsm"
 	"tandem/fsm/access"
+	"tandem/fsm/core"
 	"tandem/node/api/limit"
 	"tandem/node/api/problem"
 	"tandem/node/client"
@@ -225,9 +226,9 @@ func TestPaymentOnItsWay(t *testing.T) {
 }
 
 func TestRateLimit(t *testing.T) {
-	l := limit.NewRates(maxRate, maxBurst)
+	l := limit.NewRates(500, 1000)
 	now := time.Now()
-	for range maxBurst {
+	for range 1000 {
 		if !l.Allow("a", now) {
 			t.Fatal("refused below the limit")
 		}
@@ -238,6 +239,18 @@ func TestRateLimit(t *testing.T) {
 	if !l.Allow("b", now) || !l.Allow("a", now.Add(time.Second)) {
 		t.Error("another token, or a second later, has its own share")
 	}
+}
+
+func TestRateLimitFollowsItsParameter(t *testing.T) {
+	w := newWorld(t)
+	token := w.token(client.RoleViewer)
+	w.must(&core.SetParameter{Name: "API_RATE_LIMIT", Value: "1"})
+	for range 500 { // within the default burst
+		if res, _ := w.request(http.MethodGet, client.Prefix+"/accounts", token, ""); res.StatusCode == http.StatusTooManyRequests {
+			return
+		}
+	}
+	t.Error("no request was rejected")
 }
 
 func TestPathsAndMethods(t *testing.T) {

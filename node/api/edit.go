@@ -180,10 +180,10 @@ func matching(tag string, c *fsm.Change) error {
 // etag formats an object's revision as an HTTP ETag.
 func etag(revision uint64) string { return `"` + strconv.FormatUint(revision, 10) + `"` }
 
-// isAccountant reports whether the API user may change the settings that determine which account pays.
+// isAccountant reports whether the API user may change settings that can cause a charge. Resellers, portal users and
+// custom roles are limited by their own rules instead.
 func isAccountant(ctx context.Context) bool {
-	role := asking(ctx).token.Role
-	return role == client.RoleAdmin || role == client.RoleBilling || role == access.RoleAgent || role == access.RoleCustom
+	return slices.Contains([]string{client.RoleAdmin, client.RoleBilling, access.RoleAgent, access.RolePortal, access.RoleCustom}, asking(ctx).token.Role)
 }
 
 // passwordOf returns the password that a request gives, or "".

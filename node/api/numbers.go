@@ -1,8 +1,11 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"net/http"
+	"slices"
+	"strings"
 
 	"github.com/danielgtaylor/huma/v2"
 
@@ -35,7 +38,7 @@ func (s routingAPI) addNumbers(api huma.API) {
 	op := func(path, id, summary string) huma.Operation {
 		return openapi.Tagged("numbers", openapi.Operation(api, http.MethodGet, path, id, summary))
 	}
-	openapi.Register(api, op("/numbers", "list-numbers", "List the phone numbers in use within a range"), s.numberOwners)
+	openapi.Register(api, op("/numbers", "list-numbers", "List the phone numbers and DIDs within a range"), s.numberOwners)
 	openapi.Register(api, op("/numbers/{id}", "get-number", "Show which areas, number lists, number tables and phones match a number"), s.numberFacts)
 }
 
@@ -45,9 +48,9 @@ func (s routingAPI) numberFacts(_ context.Context, in *getNamed) (out *object[cl
 		return nil, problem.BadField("path.id", in.ID, "%v", err)
 	}
 	s.cfg.State.View(func(st *fsm.State) {
-		f := st.Directory.NumberFacts(n.Digits)
+		f := st.Lists.Listings(n.Digits)
 		out = &object[client.NumberFacts]{Index: st.Index(), Body: client.NumberFacts{
-			NumberOwner: client.NumberOwner(f.Owner), Area: f.Area, Type: f.Type.String(), Country: f.Country, Lists: f.Lists, Tables: f.Tables,
+			NumberOwner: ownerOf(st, n.Digits), Area: f.Area, Type: f.Type.String(), Country: f.Country, Lists: f.Lists, Tables: f.Tables,
 		}}
 	})
 	return out, nil
@@ -64,9 +67,31 @@ func (s routingAPI) numberOwners(ctx context.Context, in *listNumbers) (*page[cl
 		return nil, problem.BadField("query.range", in.Range, "%v", err)
 	}
 	return pageOf(ctx, s.server, &in.Paging,
-		func(st *fsm.State, after string, limit int) []directory.NumberOwner {
-			return st.Directory.NumberOwners(r, after, limit)
+		func(st *fsm.State, after string, limit int) []client.NumberOwner {
+			numbers := st.Directory.PhoneNumbers(r, after, limit)
+			for _, d := range st.DIDs.Within(r.First, r.Last, after, limit) {
+				numbers = append(numbers, d.Number)
+			}
+			slices.Sort(numbers)
+			numbers = slices.Compact(numbers)
+			var owners []client.NumberOwner
+			for _, n := range numbers[:min(len(numbers), limit)] {
+				owners = append(owners, ownerOf(st, n))
+			}
+			return owners
 		},
-		func(o *directory.NumberOwner) string { return o.Number }, nil,
-		func(o *directory.NumberOwner) client.NumberOwner { return client.NumberOwner(*o) })
+		func(o *client.NumberOwner) string { return o.Number }, nil,
+		func(o *client.NumberOwner) client.NumberOwner { return *o })
+}
+
+// ownerOf returns the phone and the DID that have a number.
+func ownerOf(st *fsm.State, n string) client.NumberOwner {
+	o := client.NumberOwner{Number: n}
+	if p := st.Directory.CalledPhone(n); p != nil {
+		o.Phone, o.Account = p.Number, p.Account
+	}
+	if d := st.DIDs.Find(n); d != nil {
+		o.DID, o.Account = strings.TrimSuffix(d.Number+"-"+d.Last, "-"), cmp.Or(d.Account, o.Account)
+	}
+	return o
 }

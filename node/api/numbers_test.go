@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"tandem/fsm"
+	"tandem/fsm/dids"
 	"tandem/fsm/directory"
 	"tandem/fsm/lists"
 	"tandem/node/client"
@@ -71,6 +72,9 @@ func TestNumberOwners(t *testing.T) {
 	for n, aliases := range map[string][]string{"100": {"4415", "4430"}, "4410": nil, "44100": nil, "4420": nil, "4421": nil} {
 		w.must(&fsm.Put{Record: &directory.Phone{Number: n, Account: "acme", Aliases: aliases}})
 	}
+	for first, last := range map[string]string{"4411": "4414", "4417": "", "4425": ""} {
+		w.must(&fsm.Put{Record: &dids.DID{Number: first, Last: last, Account: "acme"}})
+	}
 	got := ""
 	for o, err := range client.Each(t.Context(), client.Page{Limit: 2}, w.as(client.RoleViewer).NumberOwners("4410-4420")) {
 		if err != nil {
@@ -78,7 +82,7 @@ func TestNumberOwners(t *testing.T) {
 		}
 		got += fmt.Sprint(o)
 	}
-	if want := "{4410 4410 acme}{4415 100 acme}{4420 4420 acme}"; got != want {
+	if want := "{4410 4410  acme}{4411  4411-4414 acme}{4415 100  acme}{4417  4417 acme}{4420 4420  acme}"; got != want {
 		t.Errorf("%s, want %s", got, want)
 	}
 }

@@ -175,7 +175,7 @@ func TestResetChannels(t *testing.T) {
 	}
 }
 
-// A reseller can name a customer's login after an email address, but cannot take over a user who has that name.
+// Only the operator can name a login after an email address. The reseller can then manage its customer's login.
 func TestAddressAsUserName(t *testing.T) {
 	p := newPostbox(t)
 	p.must(&fsm.Put{Record: &ledger.Account{ID: "east", Type: ledger.Client, Currency: "USD", IsAgent: true}})
@@ -186,7 +186,10 @@ func TestAddressAsUserName(t *testing.T) {
 
 	name := "shop+" + strings.Repeat("x", 42) + "@example.com" // as long as a name can be
 	login := fmt.Sprintf(`{"role": "portal", "account": "east.shop", "password": %q}`, userPassword)
-	reseller.gets(200, "PUT /users/"+name, login)
+	reseller.gets(403, "PUT /users/"+name, login)
+	reseller.gets(403, "PUT /users/east.coast@example.com", login)
+	p.user(name, client.Patch{"role": "portal", "account": "east.shop"})
+	reseller.gets(200, "PUT /users/"+name+"?replace=true", login)
 	reseller.gets(403, "PUT /users/boss@example.com?replace=true", login)
 	reseller.gets(403, "PUT /users/shop", login)
 	reseller.gets(403, "PUT /users/eve@example.com", `{"role": "admin"}`)

@@ -93,7 +93,9 @@ func TestPrepaidVendor(t *testing.T) {
 		s, _, err := w.admin.Simulate(t.Context(), client.SimulateRequest{Account: "acme", Callee: "442079460000"})
 		skipped := len(s.Skipped) > 0 && s.Skipped[0].Reason == "carrier balance used up"
 		low := false
-		w.View(func(st *fsm.State) { st.Ledger.LowBalances("", func(*ledger.Account) { low = true }) })
+		w.View(func(st *fsm.State) {
+			st.Ledger.BalanceLevels("", func(_ *ledger.Account, level ledger.BalanceLevel) { low = low || level == ledger.BalanceLow })
+		})
 		if err != nil || low != skipped || skipped != step.skipped || (len(s.Candidates) == 0) != skipped {
 			t.Errorf("%+v: %+v, %v", step, s, err)
 		}

@@ -473,12 +473,16 @@ type AccountSettings struct {
 	Credit             billing.Amount   `json:"credit,omitzero" doc:"How far the balance may fall below zero. Leave empty for a prepaid customer; example: 500.00; default: 0"`
 	AllowDebt          bool             `json:"allow_debt,omitzero" doc:"Allow calls even after the balance and the credit are used up. The debt can then grow without limit. In VOS3000, this corresponds to disabling anti-overdraft"`
 	RateTable          string           `json:"rate_table,omitzero" maxLength:"64" doc:"The rate table with the prices that a customer pays us, or that we pay a carrier"`
-	Advance            Seconds          `json:"advance,omitzero" minimum:"0" maximum:"3162240000" doc:"Reject a call unless the account can pay for at least this much talk time"`
+	AdvanceTime        Seconds          `json:"advance_time,omitzero" minimum:"0" maximum:"3162240000" doc:"Reject a call unless the account can pay for at least this much talk time"`
 	MaxSpend           billing.Amount   `json:"max_spend,omitzero" doc:"Reject calls once the account has spent this much in one day; example: 200.00; default: no limit"`
 	LowBalance         billing.Amount   `json:"low_balance,omitzero" doc:"Raise an alarm when a customer's balance falls below this amount. For a carrier, the amount is compared with the prepayment or credit that we have left; example: 50.00"`
+	CriticalBalance    billing.Amount   `json:"critical_balance,omitzero" doc:"The low balance alarm becomes critical below this amount; example: 10.00"`
+	HighBalance        billing.Amount   `json:"high_balance,omitzero" doc:"Raise an alarm when the balance rises above this amount, for example after a mistyped payment; example: 5000.00"`
+	AlarmEmail         []string         `json:"alarm_email,omitzero" nullable:"false" maxItems:"32" doc:"Mail these addresses when the balance crosses an alarm threshold. The seller's letterhead must have a mail channel; example: billing@example.com"`
 	TestCalls          bool             `json:"test_calls,omitzero" doc:"Allow users with the \"operator\" or \"routing\" role to place test calls that this account pays for"`
 	Prepaid            bool             `json:"prepaid,omitzero" doc:"Skip this carrier's gateways when our prepayment is used up"`
 	MaxOwed            billing.Amount   `json:"max_owed,omitzero" doc:"Skip this carrier's gateways when we owe it this much; example: 5000.00; default: no limit"`
+	Advance            billing.Amount   `json:"advance,omitzero" doc:"Reject a call unless at least this much money is available, after deducting the reservations of live calls; example: 5.00"`
 	Taxes              []Tax            `json:"taxes,omitzero" nullable:"false" maxItems:"64" doc:"Taxes that are added to the prices. Write PERCENT for a general tax, or PERCENT:PREFIX for a tax on calls to that prefix; example: 19,7:49"`
 	Agent              string           `json:"agent,omitzero" maxLength:"64" doc:"The reseller that this customer buys from. Leave empty for a direct customer"`
 	IsAgent            bool             `json:"is_agent,omitzero" doc:"Allow this account to have its own customers. The reseller pays us for their calls at the prices in its own rate table"`

@@ -47,10 +47,11 @@ type NumberFacts struct {
 	Tables  map[string]string `json:"tables" doc:"Number tables that contain the number, with its value in each"`
 }
 
-// NumberOwner is a number together with the phone that it is assigned to.
+// NumberOwner is a number together with the phone or DID that it belongs to.
 type NumberOwner struct {
 	Number  string `json:"number"`
 	Phone   string `json:"phone,omitempty"`
+	DID     string `json:"did,omitempty" doc:"The DID, or the range of DIDs as FIRST-LAST, that contains the number"`
 	Account string `json:"account,omitempty"`
 }
 
@@ -85,7 +86,7 @@ func (c *Client) NumberFacts(ctx context.Context, number string) (out NumberFact
 	return out, err
 }
 
-// NumberOwners returns a function that lists the numbers in a range that are assigned to phones. The range has the form
+// NumberOwners returns a function that lists the numbers in a range that belong to phones or DIDs. The range has the form
 // FIRST-LAST.
 func (c *Client) NumberOwners(numbers string) func(context.Context, Page) (List[NumberOwner], error) {
 	return func(ctx context.Context, p Page) (List[NumberOwner], error) {

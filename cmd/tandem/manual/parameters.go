@@ -24,10 +24,6 @@ var counterparts = []struct{ names, advice string }{
 	},
 	{"SS_QOS_SIGNAL", "Set `qos` in the `[sip]` section of each node's configuration file. The default is 160 (0xa0)."},
 	{"SS_QOS_RTP", "Set `qos` in the `[media]` section of each node's configuration file. The default is 160 (0xa0)."},
-	{
-		"SS_SIP_AUTHENTICATION_RETRY SS_SIP_AUTHENTICATION_TIMEOUT",
-		"These limits are fixed: Tandem answers a carrier's challenge once, and again only if the nonce was stale. To limit wrong passwords of phones, set SS_AUTHENTICATION_MAX_RETRY.",
-	},
 	{"SS_SIP_RESEND_INTERVAL", "Retransmissions follow RFC 3261, starting at 500 ms. SS_SIP_TIMEOUT_INVITE sets how long to wait for a response to an INVITE."},
 	{"SS_SIP_USER_AGENT_EXPIRE", "Set `--expires` on the routing gateway that registers."},
 	{"SS_SIP_USER_AGENT_RETRY_DELAY", "This delay is fixed: a failed registration is retried after 60 s, or after the carrier's Retry-After."},

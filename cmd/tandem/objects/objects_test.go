@@ -31,7 +31,7 @@ type = "client"
 currency = "USD"
 credit = 500            # a number or a text, exact either way
 max_spend = "0.000001"
-advance = "1m"
+advance_time = "1m"
 max_duration = 7200
 rate_table = "std"
 
@@ -76,7 +76,7 @@ func TestParse(t *testing.T) {
 	}
 	want := []string{
 		`[{SS_RING_TIMEOUT 40}] [{acme 0.10 first   }]`,
-		`account acme {"advance":60,"credit":"500.00","currency":"USD","max_duration":7200,"max_spend":"0.000001","rate_table":"std","type":"client"}`,
+		`account acme {"advance_time":60,"credit":"500.00","currency":"USD","max_duration":7200,"max_spend":"0.000001","rate_table":"std","type":"client"}`,
 		`mapping gateway in {"account":"acme","addrs":["127.0.0.51"],"rules":{"callee_plan":[{"from":"00"}]}}`,
 		`number list whitelist {"numbers":["13800138000"]}`,
 		`package p100 {"currency":"USD","price":"9.90","time":6000}`,

@@ -17,16 +17,25 @@ import (
 
 // Rates limits the request rate of each token, user or source address on this node.
 type Rates struct {
+	mu    sync.Mutex // guards the fields below
 	rate  rate.Limit
 	burst int
-
-	mu sync.Mutex // guards the map below
-	of map[string]*rate.Limiter
+	of    map[string]*rate.Limiter
 }
 
 // NewRates returns a limiter that allows each API client r requests per second, with the given burst size.
 func NewRates(r rate.Limit, burst int) *Rates {
 	return &Rates{rate: r, burst: burst, of: map[string]*rate.Limiter{}}
+}
+
+// Set changes the limit. If it differs from the current limit, every API client starts with a full burst.
+func (l *Rates) Set(perSecond, burst int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.rate != rate.Limit(perSecond) || l.burst != burst {
+		l.rate, l.burst = rate.Limit(perSecond), burst
+		clear(l.of)
+	}
 }
 
 // Allow reports whether a request by the given token is within its rate limit, and if so counts the request.

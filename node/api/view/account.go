@@ -30,7 +30,7 @@ func AccountStatus(st *fsm.State, a *ledger.Account, out *client.Account) {
 		out.State = "expired"
 	case canRunOut(a) && out.Available.Plus(out.Reserved) <= 0:
 		out.State = "empty"
-	case capped && left < a.LowBalance, st.Ledger.LowOnMoney(a):
+	case st.Ledger.LevelOf(a) >= ledger.BalanceLow:
 		out.State = "low"
 	default:
 		out.State = "active"

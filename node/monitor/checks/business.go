@@ -29,9 +29,9 @@ func (c *Checker) lookAtBusiness(scan *balanceScan) {
 		incidents, poor, unmatched = fraudAlarms(s.Fraud.Incidents(now)), qualityAlarms(s), paymentAlarms(s)
 		emergencies = emergencyAlarms(s)
 		most := int(s.Params().LowBalances)
-		scan.after = s.Ledger.LowBalances(scan.after, func(a *ledger.Account) {
-			if len(scan.found) < most {
-				scan.found = append(scan.found, balanceAlarm(a))
+		scan.after = s.Ledger.BalanceLevels(scan.after, func(a *ledger.Account, level ledger.BalanceLevel) {
+			if level != ledger.BalanceNormal && len(scan.found) < most {
+				scan.found = append(scan.found, balanceAlarm(s, a, level))
 			}
 		})
 	})
@@ -45,14 +45,36 @@ func (c *Checker) lookAtBusiness(scan *balanceScan) {
 	}
 }
 
-func balanceAlarm(a *ledger.Account) alarm.Alarm {
+// balanceAlarm returns the alarm for a balance that is not normal. Its text also says if the mail could not be sent.
+func balanceAlarm(s *fsm.State, a *ledger.Account, level ledger.BalanceLevel) alarm.Alarm {
+	found := lowBalanceAlarm(a)
+	switch {
+	case level == ledger.BalanceHigh:
+		found = alarm.Alarm{
+			Subject: a.ID, Severity: alarm.Warning, Text: fmt.Sprintf("has %s %s, which is above its upper threshold", a.Left(), a.Currency),
+			Meaning: "a payment may have been booked with a wrong amount", Next: "check the payments: tandem account payment list --account " + a.ID,
+		}
+	case level == ledger.BalanceCritical && s.Ledger.SellerOf(a) == "": // a reseller must not be able to raise critical alarms
+		found.Severity = alarm.Critical
+	}
+	switch {
+	case len(a.AlarmEmail) == 0:
+	case s.Exports.LetterheadFor(a).Channel == "":
+		found.Text = fmt.Sprintf("%s; no mail was sent, because the seller's letterhead has no mail channel", found.Text)
+	case a.Mailed.Error != "":
+		found.Text = fmt.Sprintf("%s; the mail to the account failed: %s", found.Text, a.Mailed.Error)
+	}
+	return found
+}
+
+func lowBalanceAlarm(a *ledger.Account) alarm.Alarm {
 	if left, capped := a.Headroom(); capped {
 		return alarm.Alarm{
 			Subject: a.ID, Text: fmt.Sprintf("has %s %s of credit left for our calls", max(left, 0), a.Currency),
 			Meaning: "the carrier's gateways are skipped when the credit is used up", Next: "pay the carrier and book the payment: tandem account debit " + a.ID + " AMOUNT",
 		}
 	}
-	return alarm.Alarm{Subject: a.ID, Text: fmt.Sprintf("has %s %s left", a.Balance.Funds, a.Currency), Next: "ask the customer to " +
+	return alarm.Alarm{Subject: a.ID, Text: fmt.Sprintf("has %s %s left", a.Left(), a.Currency), Next: "ask the customer to " +
 		"pay, and book the payment: tandem account topup " + a.ID + " AMOUNT"}
 }
 

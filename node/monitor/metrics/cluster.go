@@ -26,7 +26,7 @@ func (s *scrape) state(from interface{ View(func(*fsm.State)) }) {
 	})
 	s.bounds(bounds)
 	from.View(s.members)
-	from.View(s.invoices)
+	from.View(s.totals)
 	s.add(StateIndex, float64(index))
 	s.add(StateTime, float64(at)/1e6)
 	for kind, count := range map[string]int{
@@ -174,7 +174,9 @@ func gatewaysOf(st *fsm.State) ([]directory.MappingGateway, []directory.RoutingG
 	return mappings, routings
 }
 
-func (s *scrape) invoices(st *fsm.State) {
+// totals adds the counts of registrations and invoices that the replicated state keeps.
+func (s *scrape) totals(st *fsm.State) {
+	s.add(RegistrationsReplacedTotal, float64(st.Directory.ReplacedBindings()))
 	issued, mails, failing := st.Invoices.Counts()
 	s.add(InvoicesTotal, float64(issued))
 	s.add(InvoicesWaiting, float64(mails), "mail")

@@ -132,6 +132,8 @@ const (
 	// PhoneEventsTotal counts the registrations, authentications and probes of phones on this node, by event. The
 	// counts include senders that only claim to be phones.
 	PhoneEventsTotal = "tandem_phone_events_total"
+	// RegistrationsReplacedTotal counts the cluster's SIP registrations that another device or IP address has replaced.
+	RegistrationsReplacedTotal = "tandem_registrations_replaced_total"
 
 	// StateRecords is the number of records in the state machine, by kind.
 	StateRecords = "tandem_state_records"
@@ -329,6 +331,7 @@ func all() []metric {
 		{RASEventsTotal, "H.323 RAS messages, registrations and admissions.", counter, []string{"event"}},
 		{GatewayChecksTotal, "OPTIONS sent to gateways.", counter, []string{"result"}},
 		{PhoneEventsTotal, "Registrations, authentications and probes of phones.", counter, []string{"event"}},
+		{RegistrationsReplacedTotal, "SIP registrations in the cluster that another device or IP address has replaced.", counter, nil},
 
 		{StateRecords, "Records in the replicated state, by kind.", gauge, []string{"kind"}},
 		{StateBoundUsage, "Used fraction of each capacity limit of the replicated state, from 0 to 1.", gauge, []string{"bound"}},

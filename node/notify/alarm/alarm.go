@@ -59,7 +59,7 @@ type Alarm struct {
 // Degrades reports whether the alarm marks the cluster as degraded. For example, a carrier failure is critical but does
 // not degrade the cluster.
 func (a Alarm) Degrades() bool {
-	return a.Severity == Critical && a.Kind != Gateway && a.Kind != Registration
+	return a.Severity == Critical && a.Kind != Gateway && a.Kind != Registration && a.Kind != Balance
 }
 
 // Size limits of a List. Alarms that exceed these limits are not shown until other alarms are cleared. The limit per

@@ -53,11 +53,14 @@ func (l language) translate(r *client.Report) {
 	}
 }
 
-// Reminder returns the mail that tells a customer, in its language, that its balance is low.
-func Reminder(a *ledger.Account, seller string) (subject, text string) {
+// BalanceMail returns the mail that says, in the account's language, that its balance has crossed a threshold.
+func BalanceMail(a *ledger.Account, level ledger.BalanceLevel, seller string) (subject, text string) {
 	l := languageOf(a.Language)
-	text = fmt.Sprintf("%s\n\n%s: %s\n%s: %s %s\n\n%s\n", l.say(pleasePay), l.say("Account"), a.ID, l.say("Balance"), a.Balance.Funds, a.Currency, seller)
-	return l.say("Low balance") + ": " + a.ID, text
+	title := l.say([...]string{ledger.BalanceHigh: "High balance", ledger.BalanceLow: "Low balance", ledger.BalanceCritical: "Critical balance"}[level])
+	if text = title; a.Type == ledger.Client && level >= ledger.BalanceLow {
+		text = l.say(pleasePay)
+	}
+	return title + ": " + a.ID, fmt.Sprintf("%s\n\n%s: %s\n%s: %s %s\n\n%s\n", text, l.say("Account"), a.ID, l.say("Balance"), a.Left(), a.Currency, seller)
 }
 
 // RateFile describes a rate deck that is attached to a rate notice.
@@ -117,6 +120,8 @@ var phrases = map[string][5]string{
 	"Changed prefixes": {"Geänderte Vorwahlen", "Prefijos modificados", "Préfixes modifiés", "Изменённые коды", "有变动的号段"},
 	"All prefixes":     {"Alle Vorwahlen", "Todos los prefijos", "Tous les préfixes", "Все коды", "全部号段"},
 	"Low balance":      {"Niedriges Guthaben", "Saldo bajo", "Solde faible", "Низкий баланс", "余额不足"},
+	"Critical balance": {"Kritisches Guthaben", "Saldo crítico", "Solde critique", "Критический баланс", "余额严重不足"},
+	"High balance":     {"Hohes Guthaben", "Saldo alto", "Solde élevé", "Высокий баланс", "余额过高"},
 	"Balance":          {"Saldo", "Saldo", "Solde", "Баланс", "余额"},
 	"Statement":        {"Kontoauszug", "Extracto de cuenta", "Relevé de compte", "Выписка по счёту", "对账单"},
 	"Period":           {"Zeitraum", "Periodo", "Période", "Период", "账期"},

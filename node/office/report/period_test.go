@@ -60,7 +60,7 @@ func TestSettingsNameWhatThereIs(t *testing.T) {
 		}
 	}
 	for _, m := range movements {
-		if phrases[m.title][0] == "" {
+		if languageOf("zh").say(m.title) == m.title {
 			t.Errorf("%q is not translated", m.title)
 		}
 	}

@@ -61,7 +61,7 @@ func ApplyAt(t T, r *replica.Replica, index uint64, at time.Duration, bodies ...
 		if err != nil {
 			t.Fatal(err)
 		}
-		entry = append(entry, cluster.Envelope{Node: "n1", Incarnation: 1, Seq: index*100 + uint64(i), Low: 1, Body: b})
+		entry = append(entry, cluster.Envelope{Node: "n1", Incarnation: 1, Seq: index*100 + uint64(i), Low: index * 100, Body: b})
 	}
 	results, err := r.Apply(cluster.Entry{Index: index, At: at.Microseconds(), Commands: entry})
 	if err != nil {

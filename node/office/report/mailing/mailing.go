@@ -1,4 +1,4 @@
-// Package mailing sends scheduled reports, invoices and payment reminders by email.
+// Package mailing sends scheduled reports, invoices, payment reminders and balance alarms by email.
 //
 // It stores nothing: the next mail to send is derived from the replicated state. The leader first commits a claim on
 // the mail, which keeps other nodes from sending it. It then sends the mail and commits that it was sent, even if the
@@ -60,6 +60,8 @@ type Sender struct {
 	InCharge func() bool
 	Alarms   *alarm.List
 	Log      *slog.Logger
+
+	afterAccount string // where SendBalanceAlarms continues
 }
 
 // SendDue sends all report emails that are due, if this node is the one responsible for sending them. It takes one
@@ -179,7 +181,7 @@ func (r *run) concerns(st *fsm.State, a *ledger.Account) bool {
 	if r.Report == exports.RateNotice {
 		return len(r.changedTables(st, a)) > 0
 	}
-	return len(a.Email) > 0 && (r.Report != exports.LowBalance || st.Ledger.LowOnMoney(a))
+	return len(a.Email) > 0 && (r.Report != exports.LowBalance || st.Ledger.LevelOf(a) >= ledger.BalanceLow)
 }
 
 var errNoRecipient = errors.New("the account has no email address")
@@ -205,7 +207,7 @@ func (s *Sender) compose(ctx context.Context, r *run, account *ledger.Account) (
 		var seller exports.Letterhead
 		s.Reports.State.View(func(st *fsm.State) { seller = st.Exports.LetterheadFor(account) })
 		m.ID = fmt.Sprintf("%s.%d.%s.%d", r.ID, r.Since, account.ID, r.day)
-		m.Subject, m.Text = report.Reminder(account, seller.Name)
+		m.Subject, m.Text = report.BalanceMail(account, ledger.BalanceLow, seller.Name)
 		return m, nil
 	}
 	made, err := s.Reports.Make(ctx, r.Report, r.query(account.ID))

@@ -94,6 +94,7 @@ func (w *world) at(when string, want ...string) {
 	w.apply(&fsm.Tick{})
 	w.SendDue(w.Context())
 	w.SendInvoices(w.Context())
+	w.SendBalanceAlarms(w.Context())
 	var got []string
 	for len(w.server.Inbox) > 0 {
 		m := <-w.server.Inbox

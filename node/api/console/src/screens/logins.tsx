@@ -29,7 +29,7 @@ export function NewLogin({ account }: { account?: string }) {
         name="id"
         title={t("User name")}
         value={account?.startsWith(prefix) ? account : prefix + (account ?? "")}
-        help={t("The user name can also be an email address.")}
+        help={ownAgent() ? undefined : t("The user name can also be an email address.")}
         required
       />
       <Input name="name" title={t("Full name")} />

@@ -101,6 +101,7 @@ function Owners({ range }: { range: string }) {
       columns={[
         [t("Number"), (o) => o.number],
         [t("Phone"), (o) => <Ref path="/phones" id={o.phone} />],
+        [t("DID"), (o) => o.did],
         [t("Account"), (o) => <Ref path="/accounts" id={o.account} />],
       ]}
     />

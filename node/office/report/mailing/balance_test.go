@@ -1,0 +1,37 @@
+package mailing
+
+import (
+	"testing"
+
+	"tandem/billing"
+	"tandem/fsm/exports"
+	"tandem/fsm/ledger"
+)
+
+func TestEachCrossedThresholdIsMailedOnce(t *testing.T) {
+	w := newWorld(t)
+	w.put(&exports.Letterhead{ID: exports.DefaultLetterhead, Name: "We", Channel: "post"})
+	w.put(&ledger.Account{
+		ID: "a", Type: ledger.Client, Currency: "USD", HighBalance: 100, LowBalance: 20, CriticalBalance: 10, AlarmEmail: []string{"a@example.com"},
+	})
+	step := func(clock string, balance billing.Amount, want ...string) {
+		t.Helper()
+		w.apply(&ledger.TopUp{Account: "a", Amount: balance - w.state.Ledger.FindAccount("a").Balance.Funds})
+		w.at("2026-12-22 "+clock, want...)
+	}
+	step("12:01", 20)
+	step("12:02", 19, "Low balance: a")
+	step("12:03", 10)
+	step("12:04", 9, "Critical balance: a")
+	step("12:10", 15)
+	step("12:20", 100)
+	step("12:21", 19) // too soon after the recovery
+	step("12:25", 19, "Low balance: a")
+
+	// Another node claims the next mail and dies.
+	w.apply(&ledger.TopUp{Account: "a", Amount: 82})
+	w.apply(&ledger.MailBalance{Account: "a", Serial: w.state.Ledger.FindAccount("a").Mailed.Serial, Level: ledger.BalanceHigh})
+	step("12:29", 101)
+	step("12:30", 101, "High balance: a")
+	step("13:00", 101)
+}
