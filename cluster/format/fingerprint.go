@@ -3,4 +3,4 @@
 package format
 
 // Fingerprint identifies the formats of this build. See [Compatible].
-const Fingerprint = "8a7abb273ce9"
+const Fingerprint = "cb7d59df998b"

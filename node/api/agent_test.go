@@ -15,6 +15,7 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/fsm/ledger"
+	"tandem/fsm/lists"
 	"tandem/fsm/schema"
 	"tandem/node/client"
 )
@@ -33,8 +34,8 @@ func TestAgentSeesOnlyItsBranch(t *testing.T) {
 	w := newWorld(t)
 	w.resale()
 	w.must(&fsm.Put{Record: &directory.Phone{Number: "1001", Account: "acme"}})
-	w.must(&fsm.Put{Record: &directory.Phone{Number: "1002", Account: "bakery", Routes: []string{"telco-out"}}})
-	w.must(&fsm.Put{Record: &directory.MappingGateway{ID: "bakery", Account: "bakery", Access: directory.Access{User: "b"}, Routes: []string{"telco-out"}, Note: "haggles"}})
+	w.must(&fsm.Put{Record: &directory.Phone{Number: "1002", Account: "bakery", RouteFilter: lists.RouteFilter{Routes: []string{"telco-out"}}}})
+	w.must(&fsm.Put{Record: &directory.MappingGateway{ID: "bakery", Account: "bakery", Access: directory.Access{User: "b"}, RouteFilter: lists.RouteFilter{Routes: []string{"telco-out"}}, Note: "haggles"}})
 	w.owned(&calls.EndCall{Call: w.place(1, "8613800138000"), Epoch: 1, How: calls.EndFact, Reason: core.EndNormal})
 	var everything client.Identity
 	_, text := w.request(http.MethodGet, "/api/v1/session", w.token(client.RoleAdmin), "")
