@@ -27,6 +27,7 @@ require (
 	github.com/jackc/pgx/v5 v5.13.0 // CDRs to PostgreSQL; only its pgconn
 	github.com/miekg/dns v1.1.73 // SRV and address records of gateways
 	github.com/nats-io/nats.go v1.55.0 // CDRs to NATS JetStream
+	github.com/nyaruka/phonenumbers v1.8.1 // generates the table of number lengths and dialling prefixes; not in the program
 	github.com/pelletier/go-toml/v2 v2.4.3 // configuration and objects files
 	github.com/pion/rtcp v1.2.16 // RTCP headers
 	github.com/pion/rtp v1.10.6 // RTP packets

@@ -45,20 +45,48 @@ func countryCode(n string) string {
 	return code
 }
 
-// accessCodes returns the digits that a caller in a country dials before a national number (the trunk prefix) and
-// before an international number.
-func accessCodes(country string) (trunk, exit string) {
-	switch country {
-	case "1":
-		return "1", "011"
-	case "7", "375", "992", "993", "998":
-		return "8", "810"
-	case "81":
-		return "0", "010"
-	case "39", "225", "229", "241", "242", "378": // a leading 0 is part of the number in these countries
-		return "", "00"
+//go:generate go run ../../cmd/numberplans
+
+// numberingPlan describes the numbers behind one country code. The zero value means that the code is not assigned.
+type numberingPlan struct {
+	lengths Lengths // of the digits after the country code
+	zero    bool    // some numbers begin with 0
+	trunk   string  // dialled before a national number
+	exits   string  // the international prefixes, separated by spaces; x stands for any digit
+}
+
+// planOf returns the numbering plan of an international number or country code, and the digits after the country code.
+func planOf(n string) (_ *numberingPlan, rest string) {
+	for i, code := 0, 0; i < min(len(n), 3) && n[0] != '0' && n[i]-'0' <= 9; i++ {
+		if code = 10*code + int(n[i]-'0'); numberingPlans[code].lengths != 0 {
+			return &numberingPlans[code], n[i+1:]
+		}
 	}
-	return "0", "00"
+	return &numberingPlans[0], n
+}
+
+// trunkPrefix returns the digits that a caller in a country dials before a national number. In a country without such
+// a prefix, equipment often accepts 0, unless a leading 0 is part of the number.
+func trunkPrefix(country string) string {
+	if p, _ := planOf(country); p.trunk != "" || p.zero {
+		return p.trunk
+	}
+	return "0"
+}
+
+// leaves reports whether digits that are dialled in a country begin with one of its international prefixes.
+func leaves(country, dialled string) bool {
+	p, _ := planOf(country)
+	for exit := range strings.FieldsSeq(p.exits) {
+		i := 0
+		for i < min(len(exit), len(dialled)) && (exit[i] == dialled[i] || exit[i] == 'x') {
+			i++
+		}
+		if i == len(exit) {
+			return true
+		}
+	}
+	return strings.HasPrefix(dialled, "00")
 }
 
 // national reports whether n is the given international number in national format. Two formats are accepted. In the
@@ -71,7 +99,7 @@ func national(n, international string) bool {
 	}
 	rest := international[len(code):]
 	prefix, found := strings.CutSuffix(n, rest)
-	trunk, _ := accessCodes(code)
+	trunk := trunkPrefix(code)
 	usual := len(rest) >= 8 && (len(rest) <= 10 || len(rest) == 11 && code == "86")
 	return found && (prefix == "0" || usual && (prefix == "" || prefix == trunk) || n == rest && trunk == "" && strings.HasPrefix(n, "0"))
 }
@@ -81,7 +109,7 @@ func national(n, international string) bool {
 func subscriber(n, international string) bool {
 	code := countryCode(international)
 	return len(n) > LongestExtension && len(n) <= 8 && n[0] != '0' && len(international) >= 11 &&
-		strings.HasSuffix(international, n) && code != "" && !escapes(code, international[len(code):])
+		strings.HasSuffix(international, n) && code != "" && !escapes(code, "", international[len(code):])
 }
 
 // techBeforeNational returns the tech prefix of n, if n consists of a tech prefix followed by the national format of
@@ -89,7 +117,7 @@ func subscriber(n, international string) bool {
 // number is 4930123456, the result is 777. A country code does not count as a tech prefix.
 func techBeforeNational(n, international string) string {
 	code := countryCode(international)
-	trunk, _ := accessCodes(code)
+	trunk := trunkPrefix(code)
 	tech, found := strings.CutSuffix(n, trunk+international[len(code):])
 	if !found || code == "" || code == "1" || trunk == "" || len(international)-len(code) <= LongestExtension ||
 		strings.HasSuffix(tech, "0") || tech+trunk == countryCode(n) || tech == countryCode(n) {
@@ -100,9 +128,17 @@ func techBeforeNational(n, international string) string {
 
 // escapes reports whether the digits after a country code would reach the wrong destination if dialled in national
 // format. This happens if they begin with a trunk prefix (such as 0) or an international prefix (such as 00). It also
-// happens if adding the trunk prefix produces an international prefix. No valid number begins with such digits.
-func escapes(country, digits string) bool {
-	trunk, exit := accessCodes(country)
+// happens if adding the trunk prefix produces an international prefix. The argument before holds the digits that are
+// sent in front. They matter because Finland's 990 and Israel's 018 also begin valid numbers in the other format.
+func escapes(country, before, digits string) bool {
+	trunk := trunkPrefix(country)
 	digits = Bare(digits)
-	return strings.HasPrefix(digits, exit) || strings.HasPrefix(trunk+digits, exit) || trunk != "" && strings.HasPrefix(digits, "0")
+	if trunk != "" && strings.HasPrefix(digits, "0") {
+		return true
+	}
+	bare, prefixed := leaves(country, digits), leaves(country, trunk+digits)
+	if trunk == "0" && Possible(country+digits) {
+		return bare && before != trunk || prefixed && before != ""
+	}
+	return bare || prefixed
 }

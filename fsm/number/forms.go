@@ -54,7 +54,7 @@ func (f *Forms) destination(n, rest string) string {
 	case kept && code != "" && added != countryCode(sent) && !strings.HasPrefix(added, code):
 		return "" // a tech prefix has taken the place of the country code
 	}
-	trunk, _ := accessCodes(code)
+	trunk := trunkPrefix(code)
 	if whole := code + strings.TrimPrefix(dialled, trunk); strings.HasPrefix(dialled, cmp.Or(trunk, "0")) && national(dialled, whole) {
 		return whole // another number of the same country, in national format
 	}
@@ -68,7 +68,7 @@ func (f *Forms) misdials(n, rest string) bool {
 	number := International(f.Number)
 	if code := countryCode(number); code != "" && len(Bare(rest)) <= len(number)-len(code) {
 		if digits := number[len(code):]; strings.HasSuffix(Bare(n), digits) {
-			return !strings.HasSuffix(Bare(n), number) && escapes(code, digits)
+			return !strings.HasSuffix(Bare(n), number) && escapes(code, strings.TrimSuffix(Bare(n), digits), digits)
 		}
 	}
 	// The customer may have dialled a steering prefix (digits that select a route) before the country code. For
@@ -76,8 +76,8 @@ func (f *Forms) misdials(n, rest string) bool {
 	removed, added := strings.TrimSuffix(f.Current, rest), strings.TrimSuffix(n, rest)
 	for i := max(len(removed)-3, 1); i < len(removed) && len(rest) > LongestExtension; i++ {
 		code := removed[i:]
-		if trunk, _ := accessCodes(code); code == countryCode(code+rest) && !strings.HasSuffix(added, code) &&
-			trunk != "" && strings.HasSuffix(added, trunk) && escapes(code, rest) {
+		if trunk := trunkPrefix(code); code == countryCode(code+rest) && !strings.HasSuffix(added, code) &&
+			trunk != "" && strings.HasSuffix(added, trunk) && escapes(code, added, rest) {
 			return true
 		}
 	}

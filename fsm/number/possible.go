@@ -8,14 +8,12 @@ func Possible(n string) bool {
 	if len(n) < 7 || len(n) > 15 || strings.Trim(n, "0123456789") != "" || Bare(n) != n || unassigned(n) {
 		return false
 	}
-	code := countryCode(n)
-	rest := n[len(code):]
-	if code == "1" { // NXX-NXX-XXXX, where N is 2 to 9, and the area code is not a service code such as 911
+	p, rest := planOf(n)
+	if n[0] == '1' { // NXX-NXX-XXXX, where N is 2 to 9, and the area code is not a service code such as 911
 		return len(rest) == 10 && rest[0] >= '2' && rest[3] >= '2' && rest[1:3] != "11"
 	}
-	shortest, longest := nationalLengths(code)
-	trunk, _ := accessCodes(code)
-	return len(rest) >= shortest && len(rest) <= longest && (rest[0] != '0' || trunk == "")
+	// In a country with a trunk prefix, only service numbers begin with 0, and they begin with 00.
+	return p.lengths.Allow(rest) && (rest[0] != '0' || p.zero && (p.trunk == "" || rest[1] == '0'))
 }
 
 // Origin returns the international number by which a carrier decides where a call comes from. It removes the
@@ -38,36 +36,8 @@ func Origin(caller string) string {
 // unassigned reports whether an international number of at least three digits begins with a spare or reserved country
 // code.
 func unassigned(n string) bool {
-	switch n[:3] {
-	case "210", "214", "215", "217", "219", "259", "292", "293", "294", "295", "296", "384", "388", "422", "424", "425",
-		"426", "427", "428", "429", "671", "684", "693", "694", "695", "696", "697", "698", "699", "801", "802", "803", "804",
-		"805", "806", "807", "809", "851", "854", "857", "858", "859", "871", "872", "873", "874", "875", "876", "877",
-		"879", "884", "885", "887", "889", "969", "978", "990", "997", "999":
-		return true
-	}
-	return n[0] == '0' || n[:2] == "28" || n[:2] == "83" || n[:2] == "89"
-}
-
-// nationalLengths returns the range of the number of digits that follow a country code. The range is narrow only for
-// countries whose numbering plans have fixed lengths.
-func nationalLengths(code string) (shortest, longest int) {
-	switch code {
-	case "45", "47", "65":
-		return 8, 11
-	case "33", "34", "351":
-		return 9, 9
-	case "7", "30", "52":
-		return 10, 11
-	case "44":
-		return 7, 10
-	case "32", "66":
-		return 8, 9
-	case "55", "91":
-		return 8, 13
-	case "86":
-		return 5, 13
-	}
-	return 4, 15
+	p, _ := planOf(n)
+	return p.lengths == 0
 }
 
 // Spells reports whether n is a way of writing the number e164: the same digits, with or without a plus or an
