@@ -116,6 +116,8 @@ func Header(name, value string) *Row {
 			name = "Call-Info(emergency)"
 		case slices.ContainsFunc([]string{"purpose=icon", "purpose=jcard", "call-reason="}, has):
 			name = "Call-Info(rcd)"
+		case has("purpose=jwscard") && strings.Count(value, "<") == 1:
+			name = "Call-Info(redress)"
 		}
 	}
 	return headerIndex.find(name)

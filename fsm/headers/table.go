@@ -48,6 +48,8 @@ var headerRows = []Row{
 	{"Call-Info(emergency)", everywhere(Trusted), Emergency | Personal,
 		"Call-Info whose purpose starts with `emergency` or `nena-`, such as additional emergency data (RFC 7852)."},
 	{"Call-Info(rcd)", everywhere(Trusted), Personal, "Call-Info with rich call data: the purpose `icon` or `jcard`, or a `call-reason`."},
+	{"Call-Info(redress)", [3]Crossing{Named, Named, Always}, 0,
+		"Call-Info with the purpose `jwscard`. In a 608, it tells the caller where to appeal against the block (RFC 8688)."},
 	{"P-Access-Network-Info Cellular-Network-Info", everywhere(Named), Emergency | Personal, "The caller's cell or access line."},
 	{"P-Charging-Vector", [3]Crossing{Trusted, Named, Named}, 0, "Correlates the CDRs of several networks (RFC 7315)."},
 	{"Reason", everywhere(Always), 0, "Why a call failed or ended. See also the section on failure responses."},

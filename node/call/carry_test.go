@@ -111,6 +111,20 @@ func TestFailureIsRepeated(t *testing.T) {
 			t.Errorf("the caller got %d %s with %v", res.Status, res.Reason, res.Headers)
 		}
 	}
+	bubble(t, "a 608 keeps its redress address", "10", func(t *testing.T, w *world) {
+		const card = "<https://redress.example/card.jws>;purpose=jwscard"
+		w.caller.call("4420")
+		settle()
+		w.one.says(608, false, func(res *sip.Response) {
+			res.Headers.Add("Call-Info", card)
+			res.Headers.Add("Call-Info", "<https://carrier.example>;purpose=info")
+		})
+		settle()
+		if got := w.caller.final().Headers.All("Call-Info"); !slices.Equal(got, []string{card}) {
+			t.Errorf("the caller got the Call-Info %q", got)
+		}
+		w.over()
+	})
 	bubble(t, "unchanged", "10", func(t *testing.T, w *world) {
 		fail(w)
 		unchanged(t, w)
