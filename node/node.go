@@ -87,6 +87,7 @@ type Node struct {
 	throttle   admission.Throttle
 	phones     *phones.Service   // nil on a witness
 	phoned     atomic.Bool       // phones or gateways may authenticate from any address
+	roaming    atomic.Bool       // see ingress.Filter.Roaming
 	logins     chan phones.Login // password checks to announce to the other nodes
 	calls      *call.Control
 	archive    *archive.Keeper

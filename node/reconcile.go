@@ -145,6 +145,7 @@ func (n *Node) refreshAdmission() {
 		}
 		view.Ingress = append(view.Ingress, in)
 	}
+	n.roaming.Store(slices.ContainsFunc(routings, func(g directory.RoutingGateway) bool { return g.RegistersBySIP() || g.Login.Anywhere }))
 	for i := range routings {
 		proven = proven || routings[i].RegistersBySIP() || routings[i].Login.Register && routings[i].Login.Ingress != ""
 	}

@@ -10,6 +10,7 @@ import (
 	"tandem/cmd/tandem/cli"
 	"tandem/cmd/tandem/render"
 	"tandem/cmd/tandem/settings"
+	"tandem/fsm/core"
 	"tandem/fsm/lists"
 	"tandem/fsm/schema"
 	"tandem/node/client"
@@ -88,7 +89,7 @@ func (a callCommands) blacklistAdd() *cobra.Command {
 	})
 	f.BoolVar(&s.Forever, "forever", false, "block until the entry is removed")
 	f.StringVar(&s.Memo, "memo", "", "reason for the block")
-	allow := cmd.Flags().Bool("allow", false, "put the number on the white list instead, which overrides all its blacklist entries")
+	allow := cmd.Flags().Bool("allow", false, "put the number, IP address or network on the white list instead, which overrides all its blacklist entries")
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		number := args[0]
 		if *allow {
@@ -110,8 +111,11 @@ func (a callCommands) blacklistAdd() *cobra.Command {
 	return cmd
 }
 
-// allow adds a number to the white list.
+// allow adds a number or network to the white list.
 func (a callCommands) allow(ctx context.Context, c *client.Client, number string) error {
+	if network, err := core.ParsePrefix(number); err == nil {
+		return a.allowNetwork(ctx, c, network, true)
+	}
 	changed, r, done, err := editList(ctx, c, lists.Whitelist, []string{number}, true)
 	if err != nil {
 		return fmt.Errorf("%s not put on the white list: %w", number, err)
@@ -129,7 +133,7 @@ func (a callCommands) blacklistRemove() *cobra.Command {
 	cmd := &cobra.Command{Use: "rm NUMBER", Short: "Unblock a number or an IP address, or remove a number from the white list", Args: cobra.ExactArgs(1)}
 	list := cmd.Flags().String("list", "", "remove only from this list: malicious, no-answer, concurrent or address")
 	scope := cmd.Flags().String("scope", "", "remove from the blacklist of this routing gateway; requires --list")
-	allow := cmd.Flags().Bool("allow", false, "remove the number from the white list")
+	allow := cmd.Flags().Bool("allow", false, "remove the number, IP address or network from the white list")
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		number := args[0]
 		if *allow {
@@ -147,8 +151,11 @@ func (a callCommands) blacklistRemove() *cobra.Command {
 	return cmd
 }
 
-// disallow takes a number off the white list.
+// disallow takes a number or network off the white list.
 func (a callCommands) disallow(ctx context.Context, c *client.Client, number string) error {
+	if network, err := core.ParsePrefix(number); err == nil {
+		return a.allowNetwork(ctx, c, network, false)
+	}
 	changed, r, done, err := editList(ctx, c, lists.Whitelist, []string{number}, false)
 	if err != nil {
 		return fmt.Errorf("%s not taken off the white list: %w", number, err)

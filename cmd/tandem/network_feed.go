@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 
 	"tandem/cmd/tandem/cli"
 	"tandem/fsm/core"
+	"tandem/fsm/lists"
 	"tandem/node/client"
 )
 
@@ -18,7 +20,8 @@ func (a *app) networkImport() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "import ID FILE", Short: "Create or replace a network list from a file of IP addresses", Args: cobra.ExactArgs(2), PreRun: a.AllowTimeForFiles,
 		Long: "Reads one address or network per line, as in the feeds of Spamhaus, FireHOL, Tor and ipdeny.\n" +
-			"Text after # or ; is a comment. The file name \"-\" reads standard input.",
+			"Text after # or ; is a comment. The file name \"-\" reads standard input.\n" +
+			"More than 16,384 networks are stored in the number table ID-networks.",
 		Example: "  curl -fsS https://feed.example/drop.txt | tandem fraud network import drop - --for 48h",
 	}
 	lasts := cmd.Flags().Duration("for", 0, "let the list expire after this time unless it is imported again")
@@ -36,7 +39,14 @@ func (a *app) networkImport() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		patch, write := client.Patch{"networks": networks, "expires": nil}, patchObject
+		patch, write := client.Patch{"networks": networks, "table": nil, "expires": nil}, patchObject
+		if len(networks) > lists.MaxNetworks {
+			table := args[0] + "-networks"
+			if err := importNetworks(ctx, c, table, networks); err != nil {
+				return fmt.Errorf("%s not imported: %w", t, err)
+			}
+			patch["networks"], patch["table"] = nil, table
+		}
 		if *lasts > 0 {
 			patch["expires"] = time.Now().Add(*lasts).Format(time.RFC3339)
 		}
@@ -70,4 +80,54 @@ func parseFeed(text string) (networks []string, _ error) {
 		return nil, errors.New("no networks found, so the list was not changed")
 	}
 	return networks, nil
+}
+
+// importNetworks replaces the rows of a number table with networks. It creates the table if necessary.
+func importNetworks(ctx context.Context, c *client.Client, table string, networks []string) error {
+	_, _, err := c.NumberTable(ctx, table)
+	missing, err := cli.NotFound(err, true)
+	if missing {
+		_, _, err = c.PutNumberTable(ctx, table, client.NumberTableSettings{}, client.IfNew)
+	}
+	if err == nil {
+		_, _, err = c.ImportNumbers(ctx, table, "replace", []byte(strings.Join(networks, "\n")))
+	}
+	return err
+}
+
+// allowNetwork adds an IP address or network to the white list, or removes it.
+func (a callCommands) allowNetwork(ctx context.Context, c *client.Client, network core.Prefix, add bool) error {
+	l, r, err := c.NetworkList(ctx, lists.Whitelist)
+	missing, err := cli.NotFound(err, true)
+	if err != nil {
+		return err
+	}
+	i := slices.IndexFunc(l.Networks, func(text string) bool {
+		p, _ := core.ParsePrefix(text)
+		return p.Bits <= network.Bits && p.Contains(core.Addr{IP: network.IP})
+	})
+	what, undo := "is now on", "rm"
+	switch {
+	case add && i >= 0:
+		return a.Unchanged("%s is on the white list", network)
+	case add:
+		l.Networks = append(l.Networks, network.String())
+	case i < 0:
+		return a.Unchanged("%s is not on the white list", network)
+	case l.Networks[i] != network.String():
+		return fmt.Errorf("%s is on the white list as part of %s: remove that network instead", network, l.Networks[i])
+	default:
+		l.Networks, what, undo = slices.Delete(l.Networks, i, i+1), "was removed from", "add"
+	}
+	unchanged := client.IfMatch(r.ETag)
+	if missing {
+		unchanged = client.IfNew
+	}
+	if l, r, err = c.PutNetworkList(ctx, lists.Whitelist, l.NetworkListSettings, unchanged); err != nil {
+		return fmt.Errorf("the white list was not changed: %w", err)
+	}
+	return a.Changed(cli.Change{
+		What: fmt.Sprintf("%s %s the white list of IP addresses", network, what), Index: r.Index, Object: l,
+		Undo: fmt.Sprintf("tandem blacklist %s %s --allow", undo, network),
+	})
 }

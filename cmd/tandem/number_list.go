@@ -121,6 +121,10 @@ func editList(ctx context.Context, c *client.Client, name string, given []string
 func normalised(given []string) ([]string, error) {
 	numbers := make([]string, len(given))
 	for i, text := range given {
+		host, _, _ := strings.Cut(text, "/")
+		if _, err := core.ParseAddr(host); err == nil { // its dots would otherwise be dropped as separators
+			return nil, fmt.Errorf("%q is not a telephone number: for an IP network, use a network list and write it like 192.0.2.0/24", text)
+		}
 		n, err := number.Normalise(text)
 		if err != nil {
 			return nil, err

@@ -1,8 +1,10 @@
 package core
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
+	"math/bits"
 	"slices"
 	"strconv"
 	"strings"
@@ -122,8 +124,8 @@ func ParseAddr(s string) (Addr, error) {
 	return a, nil
 }
 
-// ParsePrefix parses "192.0.2.0/24", "2001:db8::/32", or an IP address alone, which means a single host. The host bits
-// must be zero, so that a mistyped length is noticed. Errors wrap [ErrAddress].
+// ParsePrefix parses "192.0.2.0/24", "192.0.2.0/255.255.255.0", "2001:db8::/32", or an IP address alone, which means a
+// single host. The host bits must be zero, so that a mistyped length is noticed. Errors wrap [ErrAddress].
 func ParsePrefix(s string) (Prefix, error) {
 	host, length, hasLength := strings.Cut(s, "/")
 	ip, ok := ParseIP(strings.Trim(host, "[]"))
@@ -135,6 +137,12 @@ func ParsePrefix(s string) (Prefix, error) {
 		return p, nil
 	}
 	n, err := strconv.ParseUint(length, 10, 8)
+	if mask, dotted := ParseIP(length); dotted && Is4(mask) && Is4(ip) {
+		m := binary.BigEndian.Uint32(mask[12:])
+		if n, err = uint64(bits.OnesCount32(m)), nil; m<<n != 0 {
+			return Prefix{}, fmt.Errorf("%.*q has an invalid netmask (a valid example is 255.255.255.0): %w", MaxName, s, ErrAddress)
+		}
+	}
 	if err != nil || n > 128 || Is4(ip) && n > 32 {
 		return Prefix{}, fmt.Errorf("%.*q has an invalid prefix length %q: %w", MaxName, s, length, ErrAddress)
 	}

@@ -154,3 +154,14 @@ func FuzzParseAddr(f *testing.F) {
 		}
 	})
 }
+
+func TestDottedNetmasks(t *testing.T) {
+	for text, want := range map[string]string{
+		"192.0.2.0/255.255.255.0": "192.0.2.0/24", "192.0.2.9/255.255.255.255": "192.0.2.9", "0.0.0.0/0.0.0.0": "0.0.0.0/0",
+		"192.0.2.0/255.0.255.0": "", "192.0.2.0/0.0.0.255": "", "192.0.2.9/255.255.255.0": "", "2001:db8::/255.255.255.255": "",
+	} {
+		if p, err := core.ParsePrefix(text); (err != nil) != (want == "") || err == nil && p.String() != want {
+			t.Errorf("%s: got %v and %v, want %q", text, p, err, want)
+		}
+	}
+}

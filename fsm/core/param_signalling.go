@@ -60,7 +60,8 @@ func sipParameters() []Parameter {
 			field: func(p *Params) any { return &p.OptionsMisses },
 		},
 		onOff("SS_REPLY_UNAUTHORIZED", "0", "", "Reply to unknown sources",
-			"Respond with 403 to SIP requests from any unknown address. If this is 0, unknown addresses outside TRUSTED_NETWORKS get no response",
+			"Respond with 403 to SIP requests from any unknown address. If this is 0, unknown addresses outside TRUSTED_NETWORKS get no response. "+
+				"If phones or gateways log in with a password, INVITE and REGISTER are challenged, unless network lists exclude the address for all customers",
 			func(p *Params) any { return &p.ReplyUnknown }),
 		Parameter{
 			Name: "TRUSTED_NETWORKS", Kind: ParameterNetworks, Optional: true, Default: None,

@@ -26,6 +26,8 @@ func (s *State) putAddress(put *PutBlacklistEntry) core.Outcome {
 		return core.Invalidf("account", "does not apply to a blocked IP address")
 	case put.For < 0:
 		return core.Invalidf("for", "%s must not be negative", put.For)
+	case s.whitelisted(ip):
+		return core.Invalidf("number", "%s is on the white list: remove it from the network list \"whitelist\" first", b.Number)
 	}
 	n := BlacklistEntry{Number: string(core.AppendIP(nil, ip)), List: Addresses, Scope: b.Scope, Since: s.env.Now, Manual: b.Node == "", Memo: b.Memo}
 	k := n.key()
@@ -51,7 +53,7 @@ func (s *State) putAddress(put *PutBlacklistEntry) core.Outcome {
 // AddressBan returns the entry that bans a user at an address. If user is empty, it returns the entry that bans the
 // whole address.
 func (s *State) AddressBan(ip core.Addr, user string) (BlacklistEntry, bool) {
-	if s.ix.addresses == 0 {
+	if s.ix.addresses == 0 || s.whitelisted(ip.IP) {
 		return BlacklistEntry{}, false
 	}
 	return table.Copy(s.blacklist, Key{List: uint8(Addresses), Scope: user, Number: string(core.AppendIP(nil, ip.IP))})
@@ -63,4 +65,13 @@ func (s *State) UserBans(user string) []BlacklistEntry {
 		return nil
 	}
 	return s.blacklist.Page(nil, table.MaxPage, func(b *BlacklistEntry) bool { return b.List == Addresses && b.Scope == user })
+}
+
+// whitelisted reports whether a ban of an address would hit the white list. An IPv6 ban covers a whole /64 network.
+func (s *State) whitelisted(ip [16]byte) bool {
+	banned := core.Prefix{IP: ip, Bits: 64}
+	if core.Is4(ip) {
+		banned.Bits = 128
+	}
+	return s.lists.WhitelistedNetwork(banned.Masked())
 }

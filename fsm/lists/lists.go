@@ -60,7 +60,7 @@ func New(env *core.Env) *State {
 		Limit: maxAreas, ValidID: core.ValidName, Admit: s.admitArea, Release: s.releaseArea,
 	})
 	s.networkLists = core.AddStore(env, core.RecordNetworkList, NetworkListEntity, core.StoreRules[NetworkList]{
-		Limit: maxNetworkLists, ValidID: core.ValidName,
+		Limit: maxNetworkLists, ValidID: core.ValidName, Admit: admitNetworkList,
 	})
 	return s
 }

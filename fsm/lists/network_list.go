@@ -7,15 +7,19 @@ import (
 
 	"tandem/cluster/wire"
 	"tandem/fsm/core"
+	"tandem/fsm/numtable"
 	"tandem/fsm/schema"
 )
 
 // NetworkList is a list of IP networks from which customers may not call or register, such as a feed of known
 // attackers. If Allow is set, it is a geofence: customers may call or register only from its networks. A stolen
 // password cannot be used from a forbidden network.
+//
+// The list with the ID [Whitelist] is special: its networks are exempt from deny lists and from bans of IP addresses.
 type NetworkList struct {
 	ID       string
 	Networks []core.Prefix // sorted; no network contains another
+	Table    string        // a number table with further networks
 	Allow    bool
 	Accounts []string
 	Expires  core.Time
@@ -24,10 +28,11 @@ type NetworkList struct {
 // Limits on network lists. They are needed because every call searches all lists.
 const (
 	maxNetworkLists = 64
-	maxNetworks     = 16 << 10
+	// MaxNetworks limits NetworkList.Networks, which must fit into one command. Larger lists use a table.
+	MaxNetworks = 16 << 10
 )
 
-var networkSet = schema.List(core.IPNetwork, maxNetworks).Normalised(disjoint)
+var networkSet = schema.List(core.IPNetwork, MaxNetworks).Normalised(disjoint)
 
 // NetworkListEntity describes the network list as an entity.
 var NetworkListEntity = core.Entity{
@@ -46,7 +51,7 @@ func (l *NetworkList) Describe(d *schema.Description) {
 	d.Group("listed networks")
 	schema.Add(d, 1, "networks", &l.Networks, networkSet,
 		"Calls and registrations from these addresses or networks are rejected, unless this is an allow list").
-		Label("IP networks").Example("203.0.113.0/24").Required().Bulky()
+		Label("IP networks").Example("203.0.113.0/24").Basic().Bulky()
 	schema.Add(d, 2, "allow", &l.Allow, schema.Bool,
 		"Allow these networks instead of blocking them (a geofence). The affected customers can then call and register only from networks on an allow list").
 		Label("Use as allow list").Basic()
@@ -56,6 +61,19 @@ func (l *NetworkList) Describe(d *schema.Description) {
 	schema.Add(d, 4, "expires", &l.Expires, core.PointInTime,
 		"The list has no effect after this time").
 		Label("Expiry time").Example("2030-01-01").Default("never").Basic()
+	schema.Add(d, 5, "table", &l.Table, NumberTableRef,
+		"The list also contains the IP networks that were imported into this number table. Use it for more than 16,384 networks").
+		Label("Table of networks").Basic()
+}
+
+func admitNetworkList(_ *core.Tx, l, _ *NetworkList) core.Outcome {
+	switch {
+	case l.ID == Whitelist && (l.Allow || len(l.Accounts) > 0):
+		return core.Invalidf("id", "the white list applies to all customers, and cannot be a geofence: choose another ID")
+	case l.ID != Whitelist && len(l.Networks) == 0 && l.Table == "":
+		return core.Invalidf("networks", "is required")
+	}
+	return core.Outcome{}
 }
 
 // Fields implements [core.Encodable].
@@ -82,22 +100,37 @@ func disjoint(given []core.Prefix) (out []core.Prefix, _ error) {
 	return out, nil
 }
 
-func (l *NetworkList) has(a core.Addr) bool {
-	i, found := slices.BinarySearchFunc(l.Networks, a, func(p core.Prefix, a core.Addr) int { return bytes.Compare(p.IP[:], a.IP[:]) })
-	return found || i > 0 && l.Networks[i-1].Contains(a)
+// overlaps reports whether a list contains the first address of network p, or one of l.Networks lies within p.
+func (s *State) overlaps(l *NetworkList, p core.Prefix) bool {
+	i, _ := slices.BinarySearchFunc(l.Networks, p, func(a, b core.Prefix) int { return bytes.Compare(a.IP[:], b.IP[:]) })
+	if i < len(l.Networks) && p.Contains(core.Addr{IP: l.Networks[i].IP}) || i > 0 && l.Networks[i-1].Contains(core.Addr{IP: p.IP}) {
+		return true
+	}
+	t := s.numberTables.Get(l.Table)
+	return t != nil && numtable.HasAddress(&t.Active.Summary, func(i int) numtable.Chunk { return *s.numberChunks.Get(t.Active.chunk(t.ID, uint32(i))) }, p.IP)
+}
+
+func (l *NetworkList) expired(now core.Time) bool { return l.Expires != 0 && now >= l.Expires }
+
+// WhitelistedNetwork reports whether the white list has an address in the given network.
+func (s *State) WhitelistedNetwork(p core.Prefix) bool {
+	l := s.networkLists.Get(Whitelist)
+	return l != nil && !l.expired(s.env.Now) && s.overlaps(l, p)
 }
 
 // BlockingNetworkList returns the ID of a network list that forbids the account to use the source address, or "" if the
-// address is allowed.
+// address is allowed. If account is empty, it returns a list only if the address is forbidden for all customers.
 func (s *State) BlockingNetworkList(account string, from core.Addr) string {
 	var ban, fence string
-	inside := false
+	inside, host := false, from.Host()
 	s.networkLists.Ranked().Above(nil, func(id string) bool {
 		switch l := s.networkLists.Get(id); {
-		case l.Expires != 0 && s.env.Now >= l.Expires, len(l.Accounts) > 0 && !slices.Contains(l.Accounts, account):
+		case id == Whitelist, l.expired(s.env.Now):
+		case len(l.Accounts) > 0 && !slices.Contains(l.Accounts, account):
+			inside = inside || account == "" && l.Allow && s.overlaps(l, host)
 		case l.Allow:
-			fence, inside = id, inside || l.has(from)
-		case l.has(from):
+			fence, inside = id, inside || s.overlaps(l, host)
+		case s.overlaps(l, host) && !s.WhitelistedNetwork(host):
 			ban = id
 		}
 		return ban == ""

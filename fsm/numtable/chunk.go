@@ -135,12 +135,18 @@ func (s Summary) Add(c Chunk) (Summary, error) {
 	for i := range all.keys.count {
 		key, span := all.keys.at(i), all.spans.at(i)
 		switch {
-		case key >= classMask, span >= classNumber, all.dictionary.count > 0 && all.values.at(i) >= uint64(all.dictionary.count):
+		case key >= classNetwork+classNumber, span >= classNumber, all.dictionary.count > 0 && all.values.at(i) >= uint64(all.dictionary.count):
 			return s, errChunk
 		case key <= s.Last:
 			return s, fmt.Errorf("%s overlaps the previous row, which ends at %s", decode(key), decode(s.Last))
 		case key&classMask == classPrefix:
 			s.Prefixes |= 1 << len(decode(key))
+		case key&classMask == classNetwork:
+			length := byte(all.row(i).value) - 1
+			if length > 128 || span != 0 {
+				return s, errChunk
+			}
+			s.Networks[length/8] |= 1 << (length % 8)
 		case key&classMask == classRange:
 			s.Ranges = true
 		}

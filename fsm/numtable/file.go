@@ -28,7 +28,10 @@ const (
 // either a value made of digits, or "-" to remove the row.
 //
 // Read ignores further columns, a header line, empty lines and lines that begin with #. Errors include the line number.
-func Read(file io.Reader) (runs []Run, err error) {
+func Read(file io.Reader) ([]Run, error) { return ReadWithNetworks(file, nil) }
+
+// ReadWithNetworks is like [Read], but a line may also start with an IP address or network, which network parses.
+func ReadWithNetworks(file io.Reader, network func(string) (Network, error)) (runs []Run, err error) {
 	var rows []numbered
 	lines, n := bufio.NewScanner(file), 1
 	lines.Buffer(make([]byte, maxLine), maxLine)
@@ -40,7 +43,7 @@ func Read(file io.Reader) (runs []Run, err error) {
 		if len(line) == 0 || line[0] == '#' || n == 1 && isHeading(line) {
 			continue
 		}
-		r, err := parseRow(line)
+		r, err := parseRow(line, network)
 		if err != nil {
 			return nil, fmt.Errorf("line %d: %.64q: %w", n, line, err)
 		}
@@ -59,7 +62,7 @@ func Read(file io.Reader) (runs []Run, err error) {
 
 func isHeading(line []byte) bool {
 	name, _ := cutField(line)
-	return len(name) > 0 && name[0] >= 'A'
+	return len(name) > 0 && name[0] >= 'A' && bytes.Count(name, []byte(":")) < 2 // an IPv6 address can begin with a letter
 }
 
 func cutField(line []byte) (field, rest []byte) {
@@ -69,9 +72,16 @@ func cutField(line []byte) (field, rest []byte) {
 	return bytes.Trim(line, `"+ `), rest
 }
 
-func parseRow(line []byte) (r row, _ error) {
+func parseRow(line []byte, network func(string) (Network, error)) (r row, _ error) {
 	key, rest := cutField(line)
 	value, _ := cutField(rest)
+	if network != nil && bytes.ContainsAny(key, ".:") {
+		n, err := network(string(key))
+		if r = n.row(); string(value) == "-" {
+			r.value = removed
+		}
+		return r, err
+	}
 	var ok bool
 	if r.value, ok = encode(value); string(value) == "-" {
 		r.value = removed

@@ -1,5 +1,5 @@
 // Package numtable defines the packed format of number tables. A table holds millions of numbers, ranges and prefixes,
-// each with an optional value, in a few bytes per row.
+// each with an optional value, in a few bytes per row. It can also hold IP networks.
 //
 // [Read] parses a file, [Merge] sorts its rows into chunks, and [Lookup] searches the chunks without unpacking them. A
 // [Chunk] has the same bytes in the log, in a snapshot and in memory, so a replica builds no index and the garbage
@@ -24,12 +24,13 @@ const (
 
 // A number is stored as an integer with a 1 prepended to its digits, so "007" becomes 1007. This preserves leading
 // zeros and keeps the numbers of a range consecutive. The high bits of a key hold the class of the row, which is range,
-// single number or prefix.
+// single number, prefix or IP network.
 const (
-	classRange  = 0 << 60
-	classNumber = 1 << 60
-	classPrefix = 2 << 60
-	classMask   = 3 << 60
+	classRange   = 0 << 60
+	classNumber  = 1 << 60
+	classPrefix  = 2 << 60
+	classNetwork = 3 << 60
+	classMask    = 3 << 60
 )
 
 // removed is the special value that marks a row as the deletion of an earlier row. It cannot be mistaken for a real
@@ -61,7 +62,8 @@ type Summary struct {
 
 	Last     uint64 // the highest key that any row covers
 	Ranges   bool
-	Prefixes uint32 // bit n is set if the table has a prefix of length n
+	Prefixes uint32   // bit n is set if the table has a prefix of length n
+	Networks [17]byte // bit n is set if the table has a network whose prefix length is n
 }
 
 // Fields encodes or decodes the summary.
@@ -72,6 +74,16 @@ func (s *Summary) Fields(c *wire.Codec) {
 	c.Uint(&s.Last)
 	c.Bool(&s.Ranges)
 	c.U32(&s.Prefixes)
+	c.Fixed(s.Networks[:])
+}
+
+// floor returns the table's last row whose key is at most the given key, or the zero row.
+func (s *Summary) floor(chunk func(i int) Chunk, key uint64) row {
+	behind := sort.Search(int(s.Chunks), func(i int) bool { return chunk(i).first() > key })
+	if behind == 0 {
+		return row{}
+	}
+	return chunk(behind - 1).floor(key)
 }
 
 // Lookup returns the value of the most specific row that matches n. It tries the exact number, then a range, then the
@@ -83,11 +95,7 @@ func Lookup(s *Summary, chunk func(i int) Chunk, n string) (value string, found 
 			return false
 		}
 		key |= class
-		behind := sort.Search(int(s.Chunks), func(i int) bool { return chunk(i).first() > key })
-		if behind == 0 {
-			return false
-		}
-		if r := chunk(behind - 1).floor(key); key-r.key <= r.span {
+		if r := s.floor(chunk, key); key-r.key <= r.span {
 			value, found = decode(r.value), true
 		}
 		return found

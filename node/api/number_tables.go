@@ -36,6 +36,7 @@ func (s routingAPI) addNumberTables(api huma.API) {
 	}
 	imports := op(http.MethodPost, "/number-tables/{id}/imports", "import-numbers", "Import a file as the new version of a number table")
 	imports.Description = "Each line is NUMBER, FIRST-LAST or PREFIX*, optionally followed by a comma and a value. " +
+		"For a network list, each line is an IP address or network. " +
 		"The file may be compressed with gzip. Calls use the old version until the import is complete. " +
 		"A retry with the same Idempotency-Key does not import the file twice."
 	openapi.Register(api, imports, s.importNumbers)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"tandem/fsm/core"
 	"tandem/fsm/numtable"
 )
 
@@ -28,5 +29,8 @@ func Numbers(request huma.Context) (_ []numtable.Run, err error) {
 			return nil, err
 		}
 	}
-	return numtable.Read(http.MaxBytesReader(nil, file, maxNumberFile))
+	return numtable.ReadWithNetworks(http.MaxBytesReader(nil, file, maxNumberFile), func(text string) (numtable.Network, error) {
+		p, err := core.ParsePrefix(text)
+		return numtable.Network(p), err
+	})
 }

@@ -59,6 +59,7 @@ type Filter struct {
 	Phones      *phones.Service
 	Gateways    *gateways.Directory
 	Open        *atomic.Bool // true if any phone or gateway may call from any address
+	Roaming     *atomic.Bool // true if a carrier may register or call from any address; network lists do not apply to carriers
 	MaxCPS      int          // new calls per second; 0 means no limit
 	Serving     func() bool
 	CommitDelay func() (time.Duration, bool)
@@ -165,7 +166,11 @@ func (a *admitter) Request(req *sip.Request, tx *sip.ServerTx) {
 		return
 	}
 	if req.ToTag == "" && tx != nil && a.f.shutOut(req.Source.Addr.Addr()) {
-		a.shut(req, tx)
+		a.shut(req, tx, core.EndBlocked)
+		return
+	}
+	if req.ToTag == "" && tx != nil && a.f.excluded(req) && !a.forwarded(req) {
+		a.shut(req, tx, core.EndUnknownSource)
 		return
 	}
 	if req.Method == sip.REGISTER && tx != nil && a.f.Open.Load() {
@@ -315,11 +320,20 @@ func (f *Filter) shutOut(source netip.Addr) (out bool) {
 	return out
 }
 
-// shut drops a request from an address that an operator has banned, without a response.
-func (a *admitter) shut(req *sip.Request, tx *sip.ServerTx) {
+// excluded reports whether a request comes from an unknown address from which the network lists let no customer log in.
+// A challenge would only show the switch to a scanner (SS_REPLY_UNAUTHORIZED). Emergency calls are exempt from network lists.
+func (f *Filter) excluded(req *sip.Request) (out bool) {
+	if src := req.Source.Addr.Addr(); !f.Admission.Known(src) && !f.Admission.Trusted(src) {
+		f.State.View(func(s *fsm.State) { out = s.Lists.BlockingNetworkList("", core.Addr{IP: src.As16()}) != "" })
+	}
+	return out && !f.Roaming.Load() && !f.urgent(req)
+}
+
+// shut drops a request from an address that an operator has banned or excluded, without a response.
+func (a *admitter) shut(req *sip.Request, tx *sip.ServerTx, why core.EndReason) {
 	if req.Method == sip.INVITE {
 		a.f.Admission.Refused(time.Now(), admission.Refusal{
-			Source: req.Source.Addr, Protocol: protocolOf(req), Reason: core.EndBlocked,
+			Source: req.Source.Addr, Protocol: protocolOf(req), Reason: why,
 			Caller: admission.UserOf(req.From), Callee: admission.UserOf(req.URI),
 		})
 	}
