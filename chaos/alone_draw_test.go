@@ -143,7 +143,13 @@ func (a *alone) callStep() {
 		if how == calls.EndDecision {
 			by = core.ByServer
 		}
-		a.from(node, &calls.EndCall{Call: c.ID, Epoch: epoch, How: how, By: by, SIPStatus: 487, Attempts: attempts})
+		a.from(node, &calls.EndCall{
+			Call: c.ID, Epoch: epoch, How: how, By: by, SIPStatus: 487, Attempts: attempts,
+			Reason: oneOf(a, core.EndNormal, core.EndReaped, core.EndUnacknowledged), Idle: oneOf(a, 0, time.Second, time.Hour), Resumed: oneOf(a, 0, time.Minute),
+		})
+		if oneOf(a, true, false, false) {
+			a.from(node, &calls.EndCall{Call: c.ID, How: calls.EndLeg, Candidate: candidate, Attempts: []calls.Attempt{{CallID: "late", Status: 200}}})
+		}
 	}
 }
 

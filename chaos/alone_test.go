@@ -232,7 +232,7 @@ func (a *alone) fenced(cmd core.Command, c calls.Call, r fsm.Result) {
 	case *calls.ExtendCall:
 		epoch = b.Epoch
 	case *calls.EndCall:
-		if epoch = b.Epoch; b.How == calls.EndFact {
+		if epoch = b.Epoch; b.How == calls.EndFact || b.How == calls.EndLeg {
 			return
 		}
 	default:

@@ -44,6 +44,8 @@ var checkers = []struct {
 	{"one CDR per call", checkCDRs},
 	{"duration", checkDurations},
 	{"charges", checkCharges},
+	{"connected time", checkConnected},
+	{"waivers", checkWaivers},
 	{"bookings", checkBookings},
 	{"top-ups", checkTopUps},
 	{"agreement", checkAgreement},
@@ -220,6 +222,12 @@ func checkCDRs(h *History, bad report) {
 				// caller that sends no ACK still pays if it uses a password, TCP or TLS.
 				bad("%s: CDR %d charges %v for call %s, which was not answered", f.Node, cdrs[0].Seq, cdrs[0].Fee, call.ID)
 			}
+		}
+		for _, id := range h.Cheats {
+			if n := len(byCall[id]); n > 1 {
+				bad("%s: call %s has %d CDRs", f.Node, id, n)
+			}
+			delete(byCall, id)
 		}
 		for _, id := range slices.Sorted(maps.Keys(byCall)) {
 			bad("%s: CDR %d is about call %q, which nobody made", f.Node, byCall[id][0].Seq, id)

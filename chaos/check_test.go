@@ -10,6 +10,7 @@ import (
 	"tandem/billing"
 	"tandem/chaos"
 	"tandem/fsm/calls"
+	"tandem/fsm/cdrs"
 	"tandem/fsm/core"
 	"tandem/fsm/ledger"
 )
@@ -35,7 +36,7 @@ func healthy() chaos.History {
 				{Seq: 3, Debit: "house:cost", Credit: "vendor:fast", Amount: paid, Currency: "EUR", Kind: ledger.TransferCost, CDR: 1},
 			},
 			CDRs: []calls.CDR{
-				{Seq: 1, Account: "acme", Vendor: "fast", SIPCallIDA: "call-1", Answered: 1, Duration: time.Minute, RateTable: "sell", RateVersion: 1, Rate: rate, CostRate: cost, Fee: fee, Cost: paid, Reserved: fee},
+				{Seq: 1, Account: "acme", Vendor: "fast", SIPCallIDA: "call-1", SIPCallIDB: "leg-1", Answered: 1, Duration: time.Minute, RateTable: "sell", RateVersion: 1, Rate: rate, CostRate: cost, Fee: fee, Cost: paid, Reserved: fee},
 				{Seq: 2, SIPCallIDA: "call-2", SIPStatus: 402},
 			},
 		}
@@ -114,6 +115,12 @@ func TestCheckersFind(t *testing.T) {
 		{func(h *chaos.History) { h.Calls = h.Calls[:1] }, "one CDR per call", `call "call-2", which nobody made`},
 		{func(h *chaos.History) { h.Calls[0].Answered = 0 }, "one CDR per call", "which was not answered"},
 		{func(h *chaos.History) { both(h, func(f *chaos.Final) { f.CDRs[0].Answered = 0 }) }, "one CDR per call", "says that call call-1 was not answered"},
+		{func(h *chaos.History) { h.Windows, h.Legs[0].ID = nil, "late" }, "connected time", "no CDR books it"},
+		{func(h *chaos.History) { h.Windows, h.Legs[0].Ended = nil, 70*time.Second }, "connected time", "charges or waives only 0.06"},
+		{func(h *chaos.History) { h.Windows, h.Legs[0].Ended = nil, 50*time.Second }, "connected time", "books 0.03 for 1m0s"},
+		{func(h *chaos.History) {
+			h.Limits.WaiverBudget, h.Finals[0].CDRs[0].Waivers = 1, []cdrs.Waiver{{Amount: 2}}
+		}, "waivers", "whose budget is"},
 		{func(h *chaos.History) { h.Calls[0].Ended += 2 * time.Second }, "duration", "lasts 1m0s, want 1m1s to 1m3s"},
 		{func(h *chaos.History) { h.Calls[0].Ended -= 6 * time.Second }, "duration", "lasts 1m0s, want 53s to 55s"},
 		{func(h *chaos.History) {

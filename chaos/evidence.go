@@ -3,6 +3,8 @@ package chaos
 import (
 	"slices"
 	"time"
+
+	"tandem/billing"
 )
 
 // Leg is a call as the carrier saw it: one INVITE.
@@ -54,6 +56,8 @@ type Limits struct {
 	// Emergency is a number that can be called even without money. The charge for such a call is capped at the amount
 	// that could be reserved for it.
 	Emergency string
+	// WaiverBudget is the most that may be waived for one payer during the run. If it is 0, waivers are not checked.
+	WaiverBudget billing.Amount
 }
 
 // refusedInPeace reports whether the scenario allows calls to be rejected with the given SIP status even when no fault

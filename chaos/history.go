@@ -24,6 +24,7 @@ const (
 // of the run.
 type History struct {
 	Calls    []Call
+	Cheats   []string // Call-IDs of dishonest callers, whose calls are judged by their legs
 	Legs     []Leg
 	TopUps   []TopUp
 	Terms    []Term
@@ -103,6 +104,13 @@ func (r *Recorder) Call(c Call) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.h.Calls = append(r.h.Calls, c)
+}
+
+// Cheat records the Call-ID of a call whose caller tries to avoid the charge.
+func (r *Recorder) Cheat(id string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.h.Cheats = append(r.h.Cheats, id)
 }
 
 // TopUp records a payment, after the cluster has responded or the client has stopped waiting.

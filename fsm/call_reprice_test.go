@@ -24,8 +24,9 @@ func TestPriceAtAnswer(t *testing.T) {
 		"reseller and vendor":    {deck("trade", "49:0.40/60/60", "") + deck("buy", "491:0.12/1/1", ""), "0s", "0.60 0.40 0.12"},
 		"code closed":            {deck("retail", "44:1/1/1", ""), "0s", "0.60 0.30 0.06"},
 		"money for ten seconds":  {deck("retail", "49:60/1/1", ""), "0s", "10.00 0.05 0.01"},
-		"client cannot pay":      {deck("retail", "49:11/60/60", ""), "0s", "0.00 0.00 0.00"},
-		"reseller cannot pay":    {deck("trade", "49:11/60/60", ""), "0s", "0.00 0.00 0.00"},
+		"client cannot pay":      {deck("retail", "49:11/60/60", "") + "param BILLING_WAIVER_BUDGET 11", "0s", "0.00 0.00 0.001"},
+		"reseller cannot pay":    {deck("trade", "49:11/60/60", "") + "param BILLING_WAIVER_BUDGET 11", "0s", "0.00 0.00 0.001"},
+		"no waiver budget left":  {deck("retail", "49:11/60/60", ""), "0s", "0.00 0.005 0.001"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			p := shadowed(t, rand.New(rand.NewPCG(1, 1)))

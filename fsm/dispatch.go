@@ -88,7 +88,7 @@ func (s *State) admit(cmd *core.Command) (Result, verdict) {
 		return Result{}, unnumbered
 	}
 	end, ok := cmd.Body.(*calls.EndCall)
-	fact := ok && end.How == calls.EndFact
+	fact := ok && (end.How == calls.EndFact || end.How == calls.EndLeg)
 	m := s.Members.FindMember(o.Node)
 	if m == nil || !m.Up || m.Incarnation != o.Incarnation {
 		if fact {

@@ -297,13 +297,19 @@ func TestAnswerOfNestedTarget(t *testing.T) {
 func TestSecondAnswersAreChargedBeyondALimit(t *testing.T) {
 	p := withServices(t)
 	p.must("set phone 1002 forward_always=4930111,4930222 forward_order=all")
-	for _, want := range []string{"conflict", "conflict", "conflict", "conflict", "conflict", "ok"} {
+	p.must("param BILLING_WAIVER_BUDGET 0.70")
+	for _, want := range []string{"0.00", "0.00", "0.30"} {
 		first := p.dialFrom("1001", "1002")
 		winner, _ := p.forwardTo(first, 0)
 		loser, _ := p.forwardTo(first, 1)
 		p.order("ok", &calls.AnswerCall{Call: winner, Epoch: 1})
-		p.order(want, &calls.AnswerCall{Call: loser, Epoch: 1})
-		for _, id := range []core.CallID{loser, winner, first} {
+		p.order("conflict", &calls.AnswerCall{Call: loser, Epoch: 1})
+		p.order("ok", &calls.EndCall{Call: loser, Epoch: 1, How: calls.EndDecision, Attempts: []calls.Attempt{{Gateway: "carrier-out", Status: 200}}})
+		if r := p.cdrs[len(p.cdrs)-1]; r.Fee.String() != want || r.Cost == 0 {
+			t.Errorf("fee %s and cost %s, want the fee %s", r.Fee, r.Cost, want)
+		}
+		p.must("+1s")
+		for _, id := range []core.CallID{winner, first} {
 			p.order("ok", &calls.EndCall{Call: id, Epoch: 1, How: calls.EndFact, Reason: core.EndCanceled})
 		}
 	}
@@ -450,4 +456,18 @@ func TestVoicemailShares(t *testing.T) {
 			t.Errorf("a message has the key %q", key)
 		}
 	})
+}
+
+// A free call is bridged to a paid call, and then ends as of its start. The paid call must keep its talk time.
+func TestWaiverDoesNotShortenTheBridgedCall(t *testing.T) {
+	p := withServices(t)
+	free, paid := p.dialFrom("1002", "1001"), p.dialFrom("1001", "4930111")
+	p.order("ok", &calls.AnswerCall{Call: free, Epoch: 1})
+	p.order("ok", &calls.AnswerCall{Call: paid, Epoch: 1})
+	p.must("+100s")
+	p.order("ok", &calls.ReferCall{Call: free, Epoch: 1, By: calls.LegB, CSeq: 1, Replaces: paid, Replaced: calls.LegA})
+	p.order("ok", &calls.EndCall{Call: free, Epoch: 1, How: calls.EndDecision, Reason: core.EndReaped, By: core.ByCaller})
+	if c := p.liveCall(paid); c.Control.Deserted.Sub(c.Answered) < 100*time.Second {
+		t.Errorf("the paid call ends after %v", c.Control.Deserted.Sub(c.Answered))
+	}
 }

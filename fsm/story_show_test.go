@@ -350,7 +350,11 @@ func (p *story) cdr(r *calls.CDR) string {
 	if r.Amends != 0 {
 		fmt.Fprintf(&b, " amends %d", r.Amends)
 	}
-	fmt.Fprintf(&b, " %s: %s -> %s by %s %d", callName(r.Call), r.Caller, r.Callee, r.Reason, r.SIPStatus)
+	id := r.Call
+	if r.Reason == core.EndLateAnswer {
+		id = r.Peer
+	}
+	fmt.Fprintf(&b, " %s: %s -> %s by %s %d", callName(id), r.Caller, r.Callee, r.Reason, r.SIPStatus)
 	if r.Mode == cdrs.ModeIllegal {
 		b.WriteString(" illegal")
 	}
@@ -371,6 +375,9 @@ func (p *story) cdr(r *calls.CDR) string {
 	}
 	if d := r.Unrelayed(); d != 0 {
 		fmt.Fprintf(&b, ", %s not relayed", d)
+	}
+	for _, w := range r.Waivers {
+		fmt.Fprintf(&b, ", %s %s (%s)", w.Amount, map[bool]string{false: "waived", true: "not waived"}[w.Denied], w.Reason)
 	}
 	if r.OverGrant != 0 {
 		fmt.Fprintf(&b, ", %s beyond the grant", r.OverGrant)

@@ -185,7 +185,7 @@ func (w *paperWorld) call(b paperBill, from *paperAccount, caller, callee string
 	i := slices.IndexFunc(w.dids, func(n paperDID) bool { return len(callee) == len(n.first) && n.first <= callee && callee <= n.last })
 	if i < 0 {
 		carrier := w.carriers[callee[:1]]
-		b.add(carrier.id, +1, w.withTax(carrier, callee, w.fee(carrier.table, caller, callee, millis)))
+		b.add(carrier.id, +1, w.withTax(carrier, callee, w.fee(carrier.table, caller, callee, max(millis, 1000))))
 		return
 	}
 	n := w.dids[i]
@@ -196,7 +196,7 @@ func (w *paperWorld) call(b paperBill, from *paperAccount, caller, callee string
 		return n.sale
 	}, caller, callee, millis)
 	if from == nil || !w.applies("dialled DID") {
-		b.add(n.supplier.id, +1, w.withTax(n.supplier, callee, w.fee(n.cost, caller, callee, millis)))
+		b.add(n.supplier.id, +1, w.withTax(n.supplier, callee, w.fee(n.cost, caller, callee, max(millis, 1000))))
 	}
 	if n.forward != "" && w.applies("forwarded DID") {
 		w.call(b, n.customer, caller, n.forward, millis)

@@ -218,6 +218,7 @@ func TestTariffsAgainstModel(t *testing.T) {
 	noticed := map[string]int{}
 	for seed := range uint64(10) {
 		m := newTariffs(t, seed)
+		m.commit(&core.SetParameter{Name: "BILLING_WAIVER_BUDGET", Value: "1000000"}) // the model never charges a call of 0 s
 		for n := range 1000 {
 			about, booked, model := m.place(n)
 			if m.mistake = ""; !sameBill(booked, model()) {

@@ -162,5 +162,6 @@ func (n *Node) beat(ctx context.Context) {
 		body.Silent = slices.DeleteFunc(body.Silent, func(id core.CallID) bool { _, known := wasSilent[id]; return known })
 	}
 	body.Silent, body.Revived = body.Silent[:min(len(body.Silent), maxListed)], body.Revived[:min(len(body.Revived), maxListed)]
+	body.Resumed = body.Resumed[:min(len(body.Resumed), maxListed)]
 	n.proposer.Submit(call.Command{Priority: cluster.PriorityExtend, Body: body}, func(fsm.Result, error) {})
 }

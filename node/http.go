@@ -52,6 +52,7 @@ func (n *Node) sources() metrics.Sources {
 	s.H323 = n.listeners.H323Stats
 	s.Broken = n.replica.Broken.Load
 	s.Panics = n.panics.total.Load
+	s.DeniedWaivers = n.replica.DeniedWaivers.Load
 	s.BadBackups, s.Inconsistent = n.badBackups.Load, n.replica.Inconsistent.Load
 	s.Stats, s.Recordings = n.stats, n.recordings.Stats
 	s.APILimited, s.Throttled = n.limited.Totals, n.budgets.Rejected

@@ -28,6 +28,10 @@ const (
 	DoubleRent    Bug = "double-rent"    // the rent of a subscription is charged twice
 	OldPrices     Bug = "old-prices"     // the activation of new rates is acknowledged but has no effect
 	MapOrder      Bug = "map-order"      // a CDR depends on the order of a map, so replicas differ
+
+	FreeSilence    Bug = "free-silence"    // the time after a party's last sign of life is free without a waiver
+	EndlessWaivers Bug = "endless-waivers" // each waiver finds an unused budget
+	LostCost       Bug = "lost-cost"       // an answer that crosses our CANCEL books no cost
 )
 
 // The bugs that can be switched on deliberately, to verify that the chaos tests detect them.

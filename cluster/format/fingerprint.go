@@ -3,4 +3,4 @@
 package format
 
 // Fingerprint identifies the formats of this build. See [Compatible].
-const Fingerprint = "cb7d59df998b"
+const Fingerprint = "c1b1b68dbf33"

@@ -1,6 +1,6 @@
-// Numberplans writes the table of number lengths and dialling prefixes of package fsm/number. The data comes from
-// github.com/nyaruka/phonenumbers, which is too large to be part of the switch. Run "go generate ./fsm/number" after
-// upgrading that module. The table decides calls, so after the first release a changed table needs a feature level.
+// Command numberplans writes the number lengths and dialling prefixes of package fsm/number. The data comes from
+// github.com/nyaruka/phonenumbers, which the switch never imports because of its size. Run "go generate ./fsm/number"
+// after upgrading that module. The table decides calls, so after the first release a change needs a feature level.
 package main
 
 import (

@@ -46,6 +46,8 @@ var reportSummaries = map[string]string{
 	"causes":       "Show why calls ended or failed",
 	"distribution": "Show histograms of post-dial delay and call duration",
 	"fraud":        "Show blocked attempts, short calls and sudden increases in traffic",
+	"illegal":      "List the IP addresses from which illegal calls came",
+	"waivers":      "Show the value of connected time that was not charged, by reason",
 	"top":          "List the ten destinations, accounts or gateways with the most minutes",
 	"worst":        "List the ten destinations, accounts or gateways with the lowest NER",
 }

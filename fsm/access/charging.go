@@ -78,7 +78,7 @@ var settingEffects = map[core.SubjectKind]struct{ charging, harmless string }{
 	core.SubjectArea:         {`state locations`, `country name note prefixes type`},
 	core.SubjectNumberList:   {harmless: `groups memo numbers`},
 	core.SubjectNumberGroup:  {harmless: `note numbers prefixes ranges table`},
-	core.SubjectNetworkList:  {harmless: `accounts allow expires networks`},
+	core.SubjectNetworkList:  {harmless: `accounts allow expires networks table`},
 	core.SubjectSound:        {harmless: `audio`},
 	core.SubjectSigningKey:   {harmless: `certificate disabled note private_key url`},
 	core.SubjectTrustList:    {harmless: `certificates crls disabled note`},

@@ -215,8 +215,7 @@ func (s *State) AnswerCall(tx *core.Tx, cmd *core.Command, b *AnswerCall) Result
 	if int(b.Candidate) >= len(c.Candidates) {
 		return invalid("candidate", "route %d is invalid for a call with %d routes", b.Candidate, len(c.Candidates))
 	}
-	// If another target answered first, reject this answer. After maxWaived such answers in an hour, charge for it.
-	if !s.claimCaller(c) && (c.Flags&FlagParallel == 0 || s.waive(tx, c)) {
+	if !s.claimCaller(c) { // EndCall books the rejected answer
 		return refuse(core.Conflict, "another forwarding target has answered first, or the caller has hung up")
 	}
 	c = s.live.Edit(b.Call)

@@ -128,7 +128,9 @@ func (s *State) bridge(tx *core.Tx, id core.CallID, at core.Time) {
 // releaseCallee bills a call whose caller is being transferred away from the callee, and returns the CDR. The live call
 // is kept for the caller's leg, but its rate and gateway are cleared.
 func (s *State) releaseCallee(tx *core.Tx, c *Call, at core.Time) *CDR {
-	r := s.closeBooks(tx, c, ending{at: max(at, c.Answered), reason: core.EndTransferred, by: core.ByServer, node: c.Owner})
+	e := ending{at: max(at, c.Answered), reason: core.EndTransferred, by: core.ByServer, node: c.Owner}
+	s.cashier.waiveShort(tx, c, &e, false)
+	r := s.closeBooks(tx, c, e)
 	s.write(tx, &r)
 	charged := *c
 	c.Candidates, c.Candidate = []Candidate{{Egress: &directory.Egress{}}}, 0

@@ -120,9 +120,11 @@ type Call struct {
 	TaxRate    billing.Percent // the account reserves this tax in addition to Reserved
 	Agents     []billing.Share
 	Recording  Recording
-	Rating     Rating         // data for pricing the call again; kept only until the answer
-	Control    *Control       // nil unless third-party call control has affected the call
-	Outages    []Outage       // periods in which no node relayed the voice, in order
+	Rating     Rating   // data for pricing the call again; kept only until the answer
+	Control    *Control // nil unless third-party call control has affected the call
+	Outages    []Outage // periods in which no node relayed the voice, in order
+	Takeover   Takeover
+	LateLegs   []core.CallID  // the late answers that were booked while the call was live; see endLeg
 	Forwarders []string       // the phones that have forwarded the call, in order; the last one pays
 	Forwarded  core.CallID    // the call that was forwarded to start this call
 	Target     uint8          // the index of this call among the candidates of Forwarded
@@ -214,6 +216,8 @@ func (l *Call) optionalFields(c *wire.Codec) {
 	wire.Add(&x, 30, &l.Control, wireControl)
 	wire.AddSlice(&x, 40, &l.Outages, cdrs.MaxOutages, core.WireEach[Outage])
 	wire.Add(&x, 41, &l.Stored, core.WireEach)
+	wire.Add(&x, 43, &l.Takeover, core.WireEach[Takeover])
+	wire.AddSlice(&x, 44, &l.LateLegs, cdrs.MaxAttempts, core.WireCallID)
 	wire.Add(&x, 45, &l.Identity, stir.WireRecord)
 	wire.Add(&x, 50, &l.CallerCodec, core.WireName)
 	wire.Add(&x, 60, &l.DID, core.WireDigits)

@@ -24,6 +24,7 @@ const (
 	EndFact     EndKind = 1 // a peer's BYE, CANCEL or 481, received Command.Age ago
 	EndDecision EndKind = 2 // ended by the switch: no credit, a limit, a dead call, an operator or a failed setup
 	EndVoid     EndKind = 3 // the route plan arrived too late, so no INVITE was sent
+	EndLeg      EndKind = 4 // a fact that ends only the leg in Attempts: its callee answered after we had given it up
 )
 
 // EndCall ends a call: the reservation is settled and the CDR written.
@@ -39,10 +40,15 @@ type EndCall struct {
 	MediaA    MediaStats // RTP received from the caller
 	MediaB    MediaStats // RTP received from the callee
 	Notified  Legs       // legs that are known to have learned of the end, e.g. by a 200 to our BYE
-	Dated     bool       // for an estimated end: Command.Age gives the time since the call's last sign of activity
 	Detail    string     // explanation for the customer
 	Stored    headers.Values
 	Relayed   string // opaque; what the caller receives of the callee's failure response
+	// Idle is how long the party By had been silent when the call ended, if the party may have left at the start of
+	// that silence. The state machine decides whether this time is charged.
+	Idle      time.Duration
+	Resumed   time.Duration // see [Resumption]; 0: nothing to report
+	Accepted  bool          // the caller acknowledged the answer and hung up, and had not tried to cancel the call
+	Candidate uint8         // for EndLeg: the route of the leg
 }
 
 // Kind returns [core.KindEndCall].
@@ -52,7 +58,7 @@ func (*EndCall) Kind() core.Kind { return core.KindEndCall }
 func (b *EndCall) Fields(c *wire.Codec) {
 	core.WireCallID(c, &b.Call)
 	wire.Uint(c, &b.Epoch)
-	wire.Enum(c, &b.How, EndVoid)
+	wire.Enum(c, &b.How, EndLeg)
 	wire.Enum(c, &b.Reason, core.LastEndReason)
 	wire.Enum(c, &b.By, core.ByServer)
 	c.U16(&b.SIPStatus)
@@ -62,8 +68,11 @@ func (b *EndCall) Fields(c *wire.Codec) {
 	b.MediaB.Fields(c)
 	wire.Enum(c, &b.Notified, bothLegs)
 	x := c.Extra()
-	wire.Add(&x, 1, &b.Dated, (*wire.Codec).Bool)
+	wire.Add(&x, 1, &b.Idle, wire.Int)
 	wire.Add(&x, 2, &b.Detail, core.WireMemo)
+	wire.Add(&x, 3, &b.Resumed, wire.Int)
+	wire.Add(&x, 4, &b.Accepted, (*wire.Codec).Bool)
+	wire.Add(&x, 5, &b.Candidate, (*wire.Codec).U8)
 	wire.Add(&x, 41, &b.Stored, core.WireEach)
 	wire.Add(&x, 42, &b.Relayed, wireRelayed)
 	x.End()
@@ -73,6 +82,9 @@ func (b *EndCall) Fields(c *wire.Codec) {
 // the call may report an event such as a BYE from a peer. A decision by the switch to hang up is accepted only with the
 // current ownership epoch of the call (RULES.md, rule 1).
 func (s *State) EndCall(tx *core.Tx, cmd *core.Command, b *EndCall) Result {
+	if b.How == EndLeg {
+		return s.endLeg(tx, cmd, b)
+	}
 	c := s.live.Get(b.Call)
 	if c == nil {
 		return s.endedAlready(tx, cmd, b)
@@ -109,19 +121,13 @@ func (s *State) endTime(cmd *core.Command, c *Call) core.Time {
 func (s *State) end(tx *core.Tx, c *Call, b *EndCall, node core.NodeID, at core.Time) Result {
 	e := ending{
 		reason: b.Reason, by: b.By, status: b.SIPStatus, q850: b.Q850, attempts: b.Attempts,
-		mediaA: b.MediaA, mediaB: b.MediaB, node: node, detail: b.Detail, stored: b.Stored, at: at,
+		mediaA: b.MediaA, mediaB: b.MediaB, node: node, detail: b.Detail, stored: b.Stored, at: at, parted: at,
 	}
 	if b.How == EndVoid {
 		e.reason, e.by = core.EndVoided, core.ByServer
 	}
-	if (e.reason == core.EndReaped || e.reason == core.EndRestored) && b.How == EndDecision {
-		// The real end time is unknown, so the call is charged only up to the time when it was last known to be alive.
-		e.estimated = true
-		if !b.Dated {
-			e.at = max(s.alive(c), c.Started, c.Ringing, c.Answered)
-		}
-	}
-	c = s.noteUnsold(tx, c, b, &e)
+	c = s.live.Edit(c.ID)
+	s.stopClock(tx, c, b, &e)
 	s.blameFraud(c, &e)
 	e.last = c.legacy(b, &e, s.env.Now)
 	settled := c.Controlled().Final
@@ -136,56 +142,12 @@ func (s *State) end(tx *core.Tx, c *Call, b *EndCall, node core.NodeID, at core.
 	return Result{CDR: cdr, Fee: fee}
 }
 
-// shortestConnection is the talk time that we assume a carrier bills if we hang up immediately after it answers.
-const shortestConnection = time.Second
-
-// noteUnsold records the talk time for which we pay the carrier but do not charge the customer. If none of the time is
-// charged to the customer, the call counts as unanswered. It returns the call, possibly modified.
-func (s *State) noteUnsold(tx *core.Tx, c *Call, b *EndCall, e *ending) *Call {
-	if c.Answered == 0 { // the answer was unusable or was never committed
-		for i := len(c.Candidates) - 1; i >= int(c.Candidate) && c.DID == ""; i-- { // a DID's supplier has seen no answer
-			if a := cdrs.LastAttempt(b.Attempts, c.Candidates[i].Gateway); a != nil && a.Status/100 == 2 && c.Candidates[i].Vendor != "" {
-				c, e.unsold = s.live.Edit(c.ID), shortestConnection
-				s.tryCandidate(tx, c, uint8(i), b.Attempts)
-				break
-			}
-		}
-		return c
-	}
-	// When we decide to end a call, the carrier's leg stays connected until that decision is committed. If the caller
-	// disappeared or the cluster had no majority, the commit can come long after we stopped charging the customer.
-	connected := b.How == EndDecision && b.Notified&LegB == 0 && (!e.estimated || b.By == core.ByCaller)
-	if late := s.env.Now.Sub(e.at); connected && late > shortestConnection {
-		e.unsold = late
-	}
-	// An answered call is not charged if committing the answer took so long that we had already sent the caller a 504.
-	// The charge may also be waived if the caller never sent an ACK, because its INVITE may have been forged.
-	suspect := e.reason == core.EndUnacknowledged && c.Flags&FlagProven == 0
-	if b.How == EndDecision && (e.reason == core.EndCommitTimeout || suspect && s.waive(tx, c)) {
-		c = s.live.Edit(c.ID)
-		c.Answered, e.unsold = 0, max(e.at.Sub(c.Answered)+e.unsold, shortestConnection)
-	}
-	return c
-}
-
-// maxWaived limits how many answered calls of an account are left uncharged per hour. A call is left uncharged if the
-// caller never sent an ACK or another forwarding target answered first. The limit prevents unlimited free calls.
-const maxWaived = 5
-
-// waive reports whether a call may go uncharged. It counts the call toward the limit of maxWaived free calls per hour.
-func (s *State) waive(tx *core.Tx, c *Call) bool {
-	waived := true
-	for _, id := range c.payerIDs() { // resellers count too, because they can create customers
-		a := s.ledger.EditAccount(tx, id)
-		w := core.RateWindow{Start: a.WaivedSince, Calls: a.Waived}.After(s.env.Now, time.Hour)
-		a.WaivedSince, a.Waived, waived = w.Start, w.Calls, waived && w.Calls <= maxWaived
-	}
-	return waived
-}
-
 // ending describes how a call ended.
 type ending struct {
-	at        core.Time
+	at        core.Time     // when charging stops
+	parted    core.Time     // when a bridged call loses its partner; no budgeted waiver moves it
+	least     time.Duration // the shortest talk time that is charged
+	waivers   []cdrs.Waiver
 	reason    core.EndReason
 	by        core.Party
 	status    uint16
@@ -206,8 +168,8 @@ type ending struct {
 func (s *State) finish(tx *core.Tx, c *Call, e ending) (cdr uint64, fee billing.Amount) {
 	if k := c.Control; k != nil {
 		Attendant{s}.returnToMenu(tx, c, e.reason)
-		s.desert(tx, k.Peer, c.ID, e.at)
-		s.desert(tx, k.Pending, c.ID, e.at)
+		s.desert(tx, k.Peer, c.ID, e.parted)
+		s.desert(tx, k.Pending, c.ID, e.parted)
 		s.reportReferral(tx, c.ID, k, max(cmp.Or(e.status, 503), 400))
 		if k.Settled != 0 {
 			s.ix.remove(c)
@@ -225,7 +187,7 @@ func (s *State) finish(tx *core.Tx, c *Call, e ending) (cdr uint64, fee billing.
 		s.write(tx, &r)
 		t.CDR = r.Seq
 	}
-	if c.Answered != 0 {
+	if c.Answered != 0 || e.unsold > 0 {
 		t.Final = core.Pack(s.env.Hasher.Codec, &r)
 		if e.estimated && e.reason == core.EndReaped {
 			t.Estimate = estimate{Granted: c.Granted, Prepaid: c.prepaid()}
@@ -249,9 +211,12 @@ func (s *State) closeBooks(tx *core.Tx, c *Call, e ending) CDR {
 	covered, _ := c.Cover().Split(r.Relayed()) // zero for an unanswered call
 	r.Prepaid = s.ledger.UseSeconds(tx, r.Ref(), c.Prepaid, covered)
 	s.cashier.roundPackageTime(tx, &r)
-	if c.Answered != 0 {
+	switch {
+	case c.Answered != 0 && c.Granted == 0 && e.least > 0:
+		s.cashier.settleUnreserved(tx, *c, &r)
+	case c.Answered != 0:
 		s.cashier.settle(tx, c, &r)
-	} else if r.Unsold > 0 {
+	case r.Unsold > 0:
 		s.cashier.settleCarrier(tx, &r)
 	}
 	if plant.On(plant.MapOrder) {
@@ -313,6 +278,7 @@ func (c *Call) cdr(e ending) CDR {
 		Attempts: c.Attempts, Owners: c.Owners, Node: e.node, Ported: c.Ported, Detail: e.detail, Stored: cmp.Or(e.stored, c.Stored),
 		Identity: c.Identity.ForCDR(), DID: c.DID, Withheld: c.Withheld,
 		Skipped: c.Skipped[:min(len(c.Skipped), cdrs.MaxSkips)], Peer: cmp.Or(c.Controlled().Peer, c.Forwarded), Unsold: e.unsold,
+		Waivers: e.waivers,
 	}
 	if len(e.attempts) > 0 {
 		r.Attempts = e.attempts
@@ -320,8 +286,9 @@ func (c *Call) cdr(e ending) CDR {
 	r.Tried(k.Gateway)
 	if c.Answered != 0 {
 		r.SIPStatus, r.Recorded = 200, c.Recording.On
-		r.Duration, r.Outages = max(r.Ended.Sub(r.Answered), 0), c.Outages
+		r.Duration, r.Outages = max(r.Ended.Sub(r.Answered), e.least), c.Outages
 		r.CostRate = k.Cost.Since(c.Answered.Sub(c.Started))
+		payFirstIncrement(&r)
 	}
 	return r
 }
@@ -350,7 +317,8 @@ func (s *State) endedAlready(tx *core.Tx, cmd *core.Command, b *EndCall) Result 
 	t := s.ended.Get(b.Call)
 	if t != nil && b.How == EndFact && t.Final != nil {
 		final := t.Final.Unpack()
-		if at := s.env.EventTime(cmd, max(final.Ringing, final.Answered)); at < final.Ended || s.AwaitsBye(b.Call, b.By, at) {
+		at := s.env.EventTime(cmd, max(final.Ringing, final.Answered))
+		if final.Answered != 0 && (at < final.Ended || s.AwaitsBye(b.Call, b.By, at)) {
 			s.cashier.amend(tx, b, final, min(at, t.At)) // the switch released the legs at t.At
 		}
 	}
@@ -358,7 +326,7 @@ func (s *State) endedAlready(tx *core.Tx, cmd *core.Command, b *EndCall) Result 
 }
 
 func (s *State) notifyEnd(tx *core.Tx, r *CDR) {
-	if r.Amends != 0 || r.Mode == cdrs.ModeExternal || r.Aggregate != 0 {
+	if r.Amends != 0 || r.Mode == cdrs.ModeExternal || r.Aggregate != 0 || r.Reason == core.EndLateAnswer {
 		return
 	}
 	tx.Notify(core.Notice{

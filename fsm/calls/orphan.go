@@ -74,7 +74,7 @@ func (o *Orphan) Call() *Call {
 // the call has ended. It is nil if no party needs to be told. Orphan.keep adds the call record later.
 func (c *Call) legacy(b *EndCall, e *ending, at core.Time) *Orphan {
 	o := Orphan{Ended: at, By: e.by, Reason: e.reason, Status: e.status, Q850: e.q850, Notified: b.Notified & bothLegs, Relayed: b.Relayed}
-	if b.How == EndFact && c.Answered != 0 { // the party that sent the BYE needs no notification
+	if b.How == EndFact && c.State == CallAnswered { // the party that sent the BYE needs no notification
 		switch b.By {
 		case core.ByCaller:
 			o.Notified |= LegA

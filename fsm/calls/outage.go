@@ -4,19 +4,20 @@ import (
 	"slices"
 	"time"
 
+	"tandem/cluster/wire"
 	"tandem/fsm/cdrs"
 	"tandem/fsm/core"
 	"tandem/fsm/members"
 )
 
-// shortestOutage is the shortest audio interruption that is deducted from the talk time. An ordinary node failover
+// ShortestOutage is the shortest audio interruption that is deducted from the talk time. An ordinary node failover
 // is shorter, and heartbeats are too infrequent to measure such a short interruption.
-const shortestOutage = 3 * time.Second
+const ShortestOutage = 3 * time.Second
 
 // addOutage records that the call's voice was not relayed in the given period. It ignores a period that is too short,
 // and a call whose voice does not pass through the relay.
 func (c *Call) addOutage(from, to core.Time) {
-	if from = max(from, c.Answered); c.Answered == 0 || len(c.Media) == 0 || to.Sub(from) < shortestOutage {
+	if from = max(from, c.Answered); c.Answered == 0 || len(c.Media) == 0 || to.Sub(from) < ShortestOutage {
 		return
 	}
 	earlier := c.Outages
@@ -26,11 +27,70 @@ func (c *Call) addOutage(from, to core.Time) {
 	c.Outages = append(slices.Clip(earlier), Outage{From: from, To: to})
 }
 
-// relayedUntil estimates when a failed node stopped relaying the call's audio. The node died between its last heartbeat
-// and the time when the next heartbeat was due, so the estimate is the middle of that interval.
-func (c *Call) relayedUntil(owner *members.Member) core.Time {
-	return max(owner.LastBeat, c.Answered, c.Owners[len(c.Owners)-1].Since).Add(BeatEvery / 2)
+// Takeover records the latest node failover or planned move of a call. It is the evidence that silence around that time
+// is our fault. The zero value means that the cluster has not moved the call.
+type Takeover struct {
+	Since    core.Time // the last heartbeat before the move, or before a series of moves without a sign of life between them
+	Silenced core.Time // when the former owner may have stopped relaying; 0 if the call was silent already
+	At       core.Time // when the call got its new owner
 }
+
+// Fields implements [core.Encodable].
+func (t *Takeover) Fields(c *wire.Codec) {
+	wire.Int(c, &t.Since)
+	wire.Int(c, &t.Silenced)
+	wire.Int(c, &t.At)
+}
+
+// takeoverGrace is how long a takeover can explain silence. A new owner normally finds a dead call within 100 s.
+const takeoverGrace = 3 * time.Minute
+
+func (t Takeover) recent(at core.Time) bool {
+	return t.At != 0 && at >= t.At && at.Sub(t.At) <= takeoverGrace
+}
+
+// takeOver records that the cluster takes the call away from its owner. A dead owner has died between its last
+// heartbeat and the time when the next heartbeat was due, so the outage begins in the middle of that interval.
+func (c *Call) takeOver(owner *members.Member, dead bool, now core.Time) {
+	t := Takeover{Since: max(owner.LastBeat, c.Answered, c.Owners[len(c.Owners)-1].Since), Silenced: now, At: now}
+	if dead {
+		t.Silenced = t.Since.Add(BeatEvery / 2)
+		c.addOutage(t.Silenced, now)
+	}
+	silent := c.Flags&FlagSilent != 0
+	again := silent && c.Takeover.recent(t.Since) && c.Alive <= c.Takeover.At
+	if again {
+		t.Since = c.Takeover.Since
+	}
+	if c.Answered == 0 || silent && (!again || c.Takeover.Silenced == 0) {
+		t.Silenced = 0
+	}
+	c.Takeover = t
+}
+
+// Resumption reports when the packets of a call began to reach its new owner. That can be seconds after the takeover,
+// for example if a cloud provider has to move the service address.
+type Resumption struct {
+	Call  core.CallID
+	After time.Duration // counted from the answer
+}
+
+// Fields implements [core.Encodable].
+func (r *Resumption) Fields(c *wire.Codec) {
+	core.WireCallID(c, &r.Call)
+	wire.Int(c, &r.After)
+}
+
+// resume extends the outage of the call's takeover to the given time after the answer, but not beyond now.
+func (c *Call) resume(after time.Duration, now core.Time) {
+	if t := c.Takeover; after > 0 && t.Silenced != 0 {
+		c.addOutage(t.Silenced, min(c.Answered.Add(after), now, t.At.Add(takeoverGrace)))
+		c.Takeover.Silenced = 0 // a second report would merge this outage with later outages
+	}
+}
+
+// relayed returns the call's talk time up to the given time, without its outages.
+func (c *Call) relayed(end core.Time) time.Duration { return end.Sub(c.Answered) - c.Unrelayed(end) }
 
 // Unrelayed returns how long the call had no audio because no node was relaying it, counted up to the given time.
 func (c *Call) Unrelayed(end core.Time) time.Duration { return cdrs.Unrelayed(c.Outages, end) }

@@ -24,9 +24,9 @@ func (s *State) Move(tx *core.Tx, from core.NodeID, to *members.Member, address 
 			moving = append(moving, s.live.Edit(id))
 		}
 	}
-	if dead := s.members.FindMember(from); address == "" && dead != nil {
+	if owner := s.members.FindMember(from); owner != nil {
 		for _, c := range moving {
-			c.addOutage(c.relayedUntil(dead), s.env.Now)
+			c.takeOver(owner, address == "", s.env.Now)
 		}
 	}
 	s.handTo(tx, from, process{to.Node, to.Incarnation}, moving...)
@@ -107,6 +107,8 @@ type Beat struct {
 	// CutOff is how long the network link that the node uses for calls has been down. For calls that receive no RTP,
 	// this time counts as an [Outage].
 	CutOff time.Duration
+	// Resumed lists calls that the node has taken over, and whose packets took long to arrive.
+	Resumed []Resumption
 }
 
 // Kind returns [core.KindBeat].
@@ -119,6 +121,7 @@ func (b *Beat) Fields(c *wire.Codec) {
 	wire.AddSlice(&x, 1, &b.Unreachable, members.MaxUnreachable, core.WireName)
 	wire.Add(&x, 2, &b.CutOff, wire.Int)
 	wire.AddSlice(&x, 3, &b.Revived, maxCallIDs, core.WireCallID)
+	wire.AddSlice(&x, 4, &b.Resumed, maxCallIDs, core.WireEach[Resumption])
 	x.End()
 }
 
@@ -129,6 +132,11 @@ func (s *State) Beat(tx *core.Tx, cmd *core.Command, b *Beat) Result {
 		return refuse(core.NotFound, fmt.Sprintf("node %q is not a member", cmd.Origin.Node))
 	}
 	owns := func(c *Call) bool { return c != nil && c.Owner == m.Node && c.Incarnation == m.Incarnation }
+	for _, r := range b.Resumed {
+		if owns(s.live.Get(r.Call)) {
+			s.live.Edit(r.Call).resume(r.After, s.env.Now)
+		}
+	}
 	for _, id := range b.Revived {
 		if owns(s.live.Get(id)) {
 			s.live.Edit(id).Flags &^= FlagSilent

@@ -1,6 +1,7 @@
 package calls
 
 import (
+	"slices"
 	"time"
 
 	"tandem/billing"
@@ -52,6 +53,21 @@ func (s *cashier) settle(tx *core.Tx, c *Call, r *CDR) {
 		return fee
 	})
 	s.settleCarrier(tx, r)
+}
+
+// settleUnreserved charges the first increment of a call for which no money is reserved, after its waiver was denied. A
+// shortfall becomes arrears. Otherwise a payer could avoid the charge by reserving its whole balance for another call.
+// If c has no granted time, only the resellers pay, because the customer did not cause the price rise that ended the call.
+func (s *cashier) settleUnreserved(tx *core.Tx, c Call, r *CDR) {
+	c.Reserved, c.Agents = c.Rate.Cost(c.Granted), slices.Clone(c.Agents)
+	for i := range c.Agents {
+		c.Agents[i].Reserved = c.Agents[i].Rate.Cost(shortestConnection)
+	}
+	for payer, amount := range c.payers {
+		s.ledger.LendForCall(tx, s.ledger.EditAccount(tx, payer), amount) // on failure, the charge becomes a loss
+	}
+	r.Reserved, r.Agents = c.Reserved, c.Agents
+	s.settle(tx, &c, r)
 }
 
 // settleAgents charges each reseller of a call and then pays the commissions. The last argument is a function that
@@ -154,7 +170,11 @@ func (s *cashier) amend(tx *core.Tx, b *EndCall, was *CDR, at core.Time) {
 		r.Amends = was.Amends
 	}
 	r.Ended, r.EndedBy, r.Reason, r.Estimated = at, b.By, b.Reason, false
-	r.Duration, r.Unsold = at.Sub(r.Answered), 0
+	r.Duration, r.Unsold, r.Waivers = at.Sub(r.Answered), 0, nil
+	if r.Rate.Cost(r.Duration) < r.Rate.Cost(shortestConnection) { // an amendment never waives the first increment
+		r.Duration, r.Waivers = min(was.Duration, shortestConnection), was.Waivers
+	}
+	payFirstIncrement(&r)
 	if was.Estimated {
 		r.Detail = b.Detail
 	}
@@ -189,7 +209,7 @@ func (s *cashier) amend(tx *core.Tx, b *EndCall, was *CDR, at core.Time) {
 		return fee
 	})
 	if v := s.ledger.EditAccount(tx, r.Vendor); v != nil && v.Currency == r.CostCurrency {
-		s.oweVendor(tx, &r, v, ledger.TransferAmendment, r.CostRate.Cost(r.Duration))
+		s.oweVendor(tx, &r, v, ledger.TransferAmendment, r.CostRate.Cost(r.CarrierTime()))
 	}
 	s.calls.write(tx, &r)
 	t.Final, t.Fee = core.Pack(s.env.Hasher.Codec, &r), r.Fee

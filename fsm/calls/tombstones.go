@@ -12,7 +12,7 @@ type tombstone struct {
 	Code  core.Code // result of StartCall: OK or the rejection code
 	CDR   uint64
 	Fee   billing.Amount
-	Final core.Packed[CDR, *CDR] // latest CDR of an answered call; a late report may amend it
+	Final core.Packed[CDR, *CDR] // latest CDR of a call that a callee answered; a late report may amend it
 	Last  *Orphan                // immutable data for notifying the legs; nil if none need it
 	Left  bool                   // the owner node has since died, and Last names the failover target
 

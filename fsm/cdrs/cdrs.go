@@ -186,7 +186,8 @@ type CDR struct {
 	// Unsold is the time outside Duration during which the carrier's leg was connected. The switch's operator pays for
 	// this time. It occurs if the caller never received or acknowledged the answer, if the caller disappeared, or if
 	// our BYE was delayed because the cluster had no majority.
-	Unsold time.Duration
+	Unsold  time.Duration
+	Waivers []Waiver // see also AllWaivers
 	// ProtocolA and ProtocolB are the signalling protocols of the caller's and the callee's leg.
 	ProtocolA, ProtocolB directory.Protocol
 	Stored               headers.Values // what header rules have stored
@@ -297,6 +298,7 @@ func (r *CDR) Fields(c *wire.Codec) {
 	wire.Add(&x, 32, &r.CostArea, core.WireName)
 	wire.AddSlice(&x, 40, &r.Outages, MaxOutages, core.WireEach[Outage])
 	wire.Add(&x, 41, &r.Stored, core.WireEach)
+	wire.AddSlice(&x, 43, &r.Waivers, int(WaiverReasons), core.WireEach[Waiver])
 	wire.Add(&x, 45, &r.Identity, stir.WireRecord)
 	wire.Add(&x, 50, &r.CallerCodec, core.WireName)
 	wire.Add(&x, 60, &r.ProtocolA, directory.WireProtocol)

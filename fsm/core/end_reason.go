@@ -30,7 +30,7 @@ func (r EndReason) String() string {
 		EndOverLimit: "over-limit", EndCPS: "cps", EndCommitTimeout: "commit-timeout", EndVoided: "voided",
 		EndMalformed: "malformed", EndOverload: "overload", EndOffline: "offline", EndRestored: "restored",
 		EndUnacknowledged: "unacknowledged", EndTransferred: "transferred", EndDoNotOriginate: "do-not-originate",
-		EndInvalidCaller: "invalid-caller", EndIdentity: "identity",
+		EndInvalidCaller: "invalid-caller", EndIdentity: "identity", EndLateAnswer: "late-answer",
 	}
 	return EnumName(names[:], int(r))
 }
@@ -69,13 +69,14 @@ const (
 	EndOffline  // the called phone is not registered
 	EndRestored // the call was live in a restored backup; the end time is estimated
 	// EndUnacknowledged means that the caller never sent an ACK for the 200 OK. If the INVITE may have been forged, the
-	// call is not charged. This exemption applies only to the first few such calls in an hour.
+	// call is not charged, provided that the waiver budget covers it.
 	EndUnacknowledged
 	EndTransferred // the callee was released and the caller was transferred to another call
 	EndDoNotOriginate
 	EndInvalidCaller
-	EndIdentity // the call did not pass STIR/SHAKEN verification
+	EndIdentity   // the call did not pass STIR/SHAKEN verification
+	EndLateAnswer // a carrier answered a leg that the switch had already cancelled
 )
 
 // LastEndReason is the most recently added end reason.
-const LastEndReason = EndIdentity
+const LastEndReason = EndLateAnswer

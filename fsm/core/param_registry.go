@@ -72,6 +72,13 @@ func billingParameters() []Parameter {
 			field: func(p *Params) any { return &p.DurationThreshold },
 		},
 		Parameter{
+			Name: "BILLING_WAIVER_BUDGET", Kind: ParameterMoney, Default: "10.00", Max: 1_000_000_000,
+			Label: "Daily waiver budget", Example: "2.50",
+			About: "The most that is waived per day for one customer or reseller, in the base currency. A waiver covers time " +
+				"that you pay a carrier for, such as the time after a caller has lost its connection. Further such time is charged",
+			field: func(p *Params) any { return &p.WaiverBudget },
+		},
+		Parameter{
 			Name: "SERVER_BILLING_FREE_TIME", Kind: ParameterTime, Unit: "s", Max: 3600, Default: "0", Vendor: "0",
 			Label: "Free seconds per call",
 			About: "This many seconds of each call are not charged",

@@ -20,6 +20,7 @@ type Params struct {
 	VoterTimeout      time.Duration
 	FeePrecision      uint32
 	FeeUnit           billing.Amount // SERVER_BILLING_FEE_UNIT
+	WaiverBudget      billing.Amount // BILLING_WAIVER_BUDGET
 	FeeRounding       billing.RoundingMode
 	DurationThreshold time.Duration // SERVER_BILLING_HOLD_TIME_PRECISION
 	FreeTime          time.Duration // SERVER_BILLING_FREE_TIME

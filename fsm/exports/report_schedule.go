@@ -83,7 +83,7 @@ var ReportScheduleEntity = core.Entity{
 
 var (
 	reportName = schema.OneOf("morning", "statement", "bill", "settlement", "balance", "profit", "traffic", "causes", "distribution", "fraud", "top", "worst",
-		"carrier-prices", LowBalance, RateNotice)
+		"carrier-prices", "illegal", "waivers", LowBalance, RateNotice)
 	reportGrouping = schema.OneOf("customer", "carrier", "ingress", "gateway", "destination", "caller-country", "callee-country", "phone", "batch", "card", "day", "hour")
 	reportInterval = schema.OneOf("day", "week", "month", everyChange)
 	reportFormat   = schema.OneOf("pdf", "xlsx", "csv")

@@ -94,9 +94,9 @@ type Account struct {
 	// ExpiredGift is promotional credit (gift money) that has expired but is still reserved by live calls. It is taken
 	// back when the calls release it.
 	ExpiredGift   billing.Amount
-	WaivedSince   core.Time // start of the hour in which calls without an ACK are counted
-	Waived        uint32    // number of calls without an ACK in the hour that began at WaivedSince
-	Moved         core.Time // when the account last moved to another reseller or agent
+	WaivedDay     int32
+	Waived        billing.Amount // the part of the waiver budget that was used on the day WaivedDay
+	Moved         core.Time      // when the account last moved to another reseller or agent
 	ChangesDay    int32
 	Changes       uint32 // changes that this account made on the day ChangesDay
 	BranchChanges uint32 // changes that the branch of this account made on that day; see [Tenant]
@@ -291,8 +291,8 @@ func (a *Account) Fields(c *wire.Codec) {
 	x := c.Extra()
 	wire.Add(&x, 1, &a.InvalidCalls, (*wire.Codec).U32)
 	wire.Add(&x, 2, &a.Spilled, wire.Int)
-	wire.Add(&x, 3, &a.WaivedSince, wire.Int)
-	wire.Add(&x, 4, &a.Waived, (*wire.Codec).U32)
+	wire.Add(&x, 3, &a.WaivedDay, core.WireInt32)
+	wire.Add(&x, 4, &a.Waived, wire.Int)
 	wire.Add(&x, 5, &a.ExpiredGift, wire.Int)
 	wire.Add(&x, 10, &a.Arrears, wire.Int)
 	wire.Add(&x, 11, &a.Moved, wire.Int)

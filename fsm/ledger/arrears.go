@@ -53,6 +53,14 @@ func (s *State) Collect(tx *core.Tx, a *Account, t Transfer, to Book) bool {
 	return err == nil
 }
 
+// LendForCall lends an account the money that it lacks to pay the given amount for a call, and records it as arrears.
+// It lends nothing if a balance would be out of range.
+func (s *State) LendForCall(tx *core.Tx, a *Account, amount billing.Amount) {
+	if unpaid := amount - max(a.Balance.Available(), 0); unpaid > 0 && !a.Balance.Overdraft {
+		s.postArrears(tx, a, unpaid, "call")
+	}
+}
+
 // postArrears lends an amount to an account, or repays arrears if the amount is negative. It returns false if a balance
 // would be out of range.
 func (s *State) postArrears(tx *core.Tx, a *Account, amount billing.Amount, memo string) bool {

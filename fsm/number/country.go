@@ -56,13 +56,13 @@ type numberingPlan struct {
 }
 
 // planOf returns the numbering plan of an international number or country code, and the digits after the country code.
-func planOf(n string) (_ *numberingPlan, rest string) {
+func planOf(n string) (_ numberingPlan, rest string) {
 	for i, code := 0, 0; i < min(len(n), 3) && n[0] != '0' && n[i]-'0' <= 9; i++ {
 		if code = 10*code + int(n[i]-'0'); numberingPlans[code].lengths != 0 {
-			return &numberingPlans[code], n[i+1:]
+			return numberingPlans[code], n[i+1:]
 		}
 	}
-	return &numberingPlans[0], n
+	return numberingPlans[0], n
 }
 
 // trunkPrefix returns the digits that a caller in a country dials before a national number. In a country without such

@@ -174,6 +174,10 @@ func (h *hunt) accepted(now time.Time, t *attempt, res *sip.Response) {
 
 // endFork sends ACK and BYE for an unwanted 2xx. If offerless is set, the SDP offer is in the 2xx, not in our INVITE.
 func (h *hunt) endFork(res *sip.Response, offerless bool) {
+	// The call's own CDR pays for the attempt that has answered the call, even if its answer was unusable.
+	if !slices.ContainsFunc(h.attempts, func(t *attempt) bool { return t.cdr.CallID == res.CallID && t.cdr.Status/100 == 2 }) {
+		h.do(lateAnswer{res.CallID, res.Source.Addr})
+	}
 	if h.asks >= maxSurplus {
 		return // too many BYEs are pending; the peer will retransmit the 2xx
 	}

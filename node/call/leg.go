@@ -45,6 +45,7 @@ type leg struct {
 	lost     string       // ID of the phone's connection that was lost
 	missed   bool         // a BYE could not be delivered to the phone
 	seen     time.Time    // when the party's latest message arrived
+	heard    time.Time    // when the party's latest known media packet arrived
 	asked    int          // number of unanswered OPTIONS probes, see liveness.go
 	mark     saved.SequenceMark
 	warning  announce.Warning
@@ -177,19 +178,24 @@ func (l *leg) encrypts() bool {
 // breaksSIPS reports whether the call is to a sips URI but the signalling of this leg is not encrypted.
 func (l *leg) breaksSIPS() bool { return l.setup.sips() && !l.encrypts() }
 
-// lastHeard returns when this node last received SIP or media from the party, or the zero time if it never has.
-func (l *leg) lastHeard() time.Time {
-	seen := l.seen
-	if l.media.session != nil {
-		seen = later(seen, l.media.session.Heard(l.side))
+// noteMessage records that a SIP message has arrived from the party.
+func (l *leg) noteMessage(now time.Time) {
+	if l.seen = now; l.liveness.probe.signalled.IsZero() {
+		l.liveness.probe.signalled = now
 	}
-	for _, s := range l.media.secondary {
-		if s.session != nil {
-			seen = later(seen, s.session.Heard(l.side))
-		}
-	}
-	return seen
 }
+
+// lastHeard returns when this node last received SIP or media from the party, or the zero time if it never has. The
+// result never moves backwards, even if the stream that carried the media has been closed.
+func (l *leg) lastHeard() time.Time {
+	for s := range l.media.openStreams {
+		l.noteMedia(s)
+	}
+	return later(l.heard, l.seen)
+}
+
+// noteMedia records when the party's latest packet arrived in an open stream.
+func (l *leg) noteMedia(s *stream) { l.heard = later(l.heard, s.session.Heard(l.side)) }
 
 // unchanged reports whether body equals the party's last SDP. It compares the whole body, because some peers change
 // their SDP without raising the o= version (RFC 3264 section 8), and the relay would miss the change.

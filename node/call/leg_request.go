@@ -35,7 +35,7 @@ func (l *leg) request(now time.Time, ev request) {
 		l.requestOfReleased(ev)
 		return
 	}
-	l.seen = now
+	l.noteMessage(now)
 	if l.side == media.A {
 		l.media.proven()
 		l.teardown.resumeBye(now)
@@ -224,7 +224,7 @@ func (l *leg) reply(now time.Time, ev reply) {
 	l.asks = max(l.asks-1, 0)
 	status := ev.status()
 	if ev.res != nil && status != 481 {
-		l.seen = now
+		l.noteMessage(now)
 	}
 	if l.vacant() && ev.to != forInfo && ev.to != forBye && ev.to != forNotify {
 		return // ignore replies from a party that a transfer has released

@@ -13,7 +13,7 @@ import (
 // A party that crashes or loses its network never sends a BYE, so its call would be charged until the money runs out.
 // Each side that has sent no RTP, RTCP or SIP for a while is therefore probed with an in-dialog OPTIONS, even if the
 // other side is active. A party that is on hold or muted still responds. If a party responds to none of the probes, the
-// call ends and is charged up to that party's last packet (RULES.md, rule 12).
+// call ends, and the time since that party's last packet may be waived (RULES.md, rule 12).
 
 // liveness finds the parties that have vanished without a BYE.
 type liveness struct {
@@ -80,7 +80,7 @@ func sooner(a, b time.Time) time.Time {
 	return b
 }
 
-// vanished ends a call because one side has disappeared. The end time is when that side was last heard.
+// vanished ends a call because one side has disappeared. It reports when that side was last heard.
 func (lv *liveness) vanished(now time.Time, side media.Side) {
 	if lv.phase != talking { // the reply to a probe arrived after the call ended
 		return
@@ -94,13 +94,13 @@ func (lv *liveness) vanished(now time.Time, side media.Side) {
 	lv.count(Vanished)
 	lv.offers.abort()
 	end := &calls.EndCall{
-		How: calls.EndDecision, Reason: core.EndReaped, By: core.ByCaller + core.Party(side), Dated: !since.IsZero(),
+		How: calls.EndDecision, Reason: core.EndReaped, By: core.ByCaller + core.Party(side),
 		Detail: "the " + partyName(side) + " stopped sending RTP and SIP, and did not answer three probes",
 	}
-	if since = later(since, lv.credit.answeredAt); !end.Dated {
-		since = now
+	if !since.IsZero() {
+		end.Idle = now.Sub(since)
 	}
-	lv.teardown.finish(now, end, since)
+	lv.teardown.finish(now, end, now)
 }
 
 // partyName returns "caller" or "callee".

@@ -23,7 +23,7 @@ func (lv *liveness) probeDue(now time.Time) {
 			continue
 		}
 		p.sent[side]++
-		again = true
+		again, p.first = true, cmp.Or(p.first, now)
 		lv.sendRequest(ask{leg: media.Side(side), to: forProbe, req: l.dialog.Request(sip.OPTIONS), patience: lv.patience(media.Side(side))})
 	}
 	lively := p.alive[media.A] || p.alive[media.B]
@@ -116,14 +116,33 @@ func (c *Control) askReaper(now time.Time) time.Duration {
 	return c.reaper.Ask(now, dryRun)
 }
 
-// hungUpAt estimates when a side hung up. Normally this is the arrival time of its BYE or 481 response. It is the time
-// of a node failover if the message arrived soon after the failover and only the other side has sent RTP.
-func (lv *liveness) hungUpAt(side media.Side, at time.Time, within time.Duration) time.Time {
-	adopted := lv.probe.since
-	if at.Sub(adopted) <= within && lv.media.session != nil && lv.media.session.Missing(side) {
-		return adopted
+// missingFor returns how long before its BYE or 481 a side may have hung up. The result is 0, unless the message arrived
+// soon after this node adopted the call and only the other side has sent RTP since then.
+func (lv *liveness) missingFor(side media.Side, at time.Time, within time.Duration) time.Duration {
+	if idle := at.Sub(lv.probe.since); idle <= within && lv.media.session != nil && lv.media.session.Missing(side) {
+		return idle
 	}
-	return at
+	return 0
+}
+
+// resumedAfter returns the talk time at which the packets of an adopted call began to arrive. It returns 0 if the
+// interruption was short, or if the parties may merely have been silent.
+func (lv *liveness) resumedAfter(now time.Time) time.Duration {
+	p := &lv.probe
+	if p.since.IsZero() || lv.media.session == nil {
+		return 0
+	}
+	reached := cmp.Or(p.signalled, now)
+	cutOff := p.displaced || !p.first.IsZero() && reached.Sub(p.first) > 2*sip.DefaultT1 // muted parties would have responded
+	for side, from := range lv.media.session.Stats().From {
+		if !lv.legs[side].vacant() && !from.First.IsZero() && from.First.Before(reached) {
+			reached, cutOff = from.First, true
+		}
+	}
+	if !cutOff || p.gap+reached.Sub(p.since) < calls.ShortestOutage {
+		return 0
+	}
+	return reached.Sub(lv.credit.answeredAt)
 }
 
 // retransmitInterval returns the interval between the retransmissions of a BYE that has had no response for the given

@@ -140,6 +140,8 @@ func (mp *mediaPath) closeSecondary(drop func(*stream) bool) {
 		case !drop(s):
 			return false
 		case s.session != nil:
+			mp.legs[media.A].noteMedia(s)
+			mp.legs[media.B].noteMedia(s)
 			s.session.Close() //nolint:errcheck // nothing follows from it
 		case s.ports != [2]uint16{}:
 			mp.listener.relay.Free(s.ports)

@@ -198,6 +198,7 @@ func (s *setup) forget() {
 // lostAnswer hangs up on a callee that answered too late: the call had ended, or another callee had answered first.
 func (s *setup) lostAnswer(now time.Time, code core.Code) {
 	s.note(slog.LevelInfo, "the callee answered too late for the call to be connected", "code", code)
+	s.do(lateAnswer{s.hunt.winner.cdr.CallID, netAddr(s.hunt.winner.cdr.Address)})
 	s.count(Failed)
 	s.answerBy.stop()
 	s.legs[media.B].sendBye(nil)
@@ -223,6 +224,7 @@ func (s *setup) answerTimedOut(now time.Time) {
 // callerCanceled handles the caller's CANCEL. If the callee's 200 has already arrived, the CANCEL has no effect. The
 // caller then receives the 200 and must hang up with a BYE (RFC 3261 section 9.1).
 func (s *setup) callerCanceled(now time.Time, ev canceled) {
+	s.teardown.canceled = true
 	switch s.phase {
 	case starting:
 		s.count(Canceled)

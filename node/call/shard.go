@@ -47,6 +47,7 @@ type shard struct {
 	calls   map[core.CallID]*entry
 	parked  map[core.CallID][]item    // messages that wait for a host name, see resolve.go
 	failed  map[core.CallID]time.Time // calls that have panicked
+	late    map[string]bool           // Call-IDs of the late answers that were reported recently
 	alarms  alarms
 	local   []item // events caused by executing an action
 	retired retirees
@@ -213,7 +214,7 @@ func (s *shard) meet(it item) *entry {
 		return s.unknown(it, ev)
 	case response:
 		if ev.res != nil && ev.res.Status/100 == 2 {
-			it.listener.byeOnly(ev.res)
+			s.endUnknownLeg(it.listener, ev.res)
 		}
 	case unmatched:
 		if rec, ok := s.control.cfg.Records.Call(it.id); ok {
@@ -226,7 +227,7 @@ func (s *shard) meet(it item) *entry {
 			s.control.stats.add(Unmatched)
 			return nil
 		}
-		it.listener.byeOnly(ev.res)
+		s.endUnknownLeg(it.listener, ev.res)
 	}
 	return nil
 }
@@ -387,6 +388,8 @@ func (s *shard) execute(call *Call, a action) {
 		})
 	case store:
 		c.writer.put(a, func(err error) { s.post(item{id: id, call: call, ev: stored{err: err}, sure: true}) })
+	case lateAnswer:
+		s.reportLateAnswer(a)
 	case retire:
 		s.retired.add(id, a.session, time.Now())
 	case report:

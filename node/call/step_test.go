@@ -46,7 +46,7 @@ func TestStep(t *testing.T) {
 			"invite: submit StartCall",
 			"commit: A 100, dial gw1",
 			"200: submit AnswerCall",
-			"commit LostRace: B ACK, B BYE, A 487",
+			"commit LostRace: book late answer, B ACK, B BYE, A 487",
 		},
 		"another owner has the call: silence": {
 			"invite: submit StartCall",
@@ -84,7 +84,7 @@ func TestStep(t *testing.T) {
 			"invite: submit StartCall",
 			"commit: A 100, dial gw1",
 			"cancel: cancel gw1, submit EndCall fact canceled",
-			"200: B ACK, B BYE",
+			"200: book late answer, B ACK, B BYE",
 			"commit: A 487",
 		},
 		"CANCEL after the 200 changes nothing": {
@@ -449,6 +449,8 @@ func (b *bench) words(actions []action) string {
 			out = append(out, "submit "+bodyWords(a.cmd.Body))
 		case store:
 			out = append(out, "store")
+		case lateAnswer:
+			out = append(out, "book late answer")
 		case report:
 			out = append(out, fmt.Sprintf("report %d", a.refused.Status))
 		case count, note, retire:

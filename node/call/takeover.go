@@ -57,6 +57,10 @@ type probe struct {
 	sent  [2]int    // unanswered probes, by side
 	alive [2]bool
 	gap   time.Duration // from the call's last proof of life to the adoption
+
+	first     time.Time // when the first probe was sent
+	signalled time.Time // when the first SIP message of a party arrived
+	displaced bool      // no RTP can arrive before a party has accepted our re-INVITE
 }
 
 // errNotHere means that this node is not listening on a call's service address, because the address is moving between
@@ -284,7 +288,8 @@ func (tk *takeover) adoptAnswered(now time.Time, ev adopted) {
 	}
 	tk.rearm(now)
 	tk.media.retune()
-	tk.liveness.probe.since, tk.liveness.probe.gap = now, ev.at.Sub(rec.Alive)
+	p := &tk.liveness.probe
+	p.since, p.gap, p.displaced = now, ev.at.Sub(rec.Alive), tk.displaced != nil
 	tk.liveness.start(now)
 	tk.liveness.probeAt.set(now.Add(probeDelay + spread(tk.id)/2))
 	tk.setup.forget()

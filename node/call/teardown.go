@@ -28,6 +28,7 @@ type teardown struct {
 	endSince time.Time
 	waiting  []respond // responses that are sent once the end is committed
 	outboxed bool
+	canceled bool         // the caller has sent a CANCEL, perhaps too late
 	byeHeard bool         // a party has hung up, so our BYE may be sent even without a lease
 	deferred *deferredBye // the callee's BYE, deferred until the caller is verified
 	detail   string       // why the call ends, for the CDR
@@ -113,6 +114,7 @@ func (td *teardown) finish(now time.Time, end *calls.EndCall, since time.Time) {
 		td.explainSilence(&stats)
 	}
 	end.Detail, end.Stored = cmp.Or(end.Detail, td.detail), td.carry.Stored
+	end.Resumed = td.liveness.resumedAfter(now)
 	td.end, td.endSince = end, since
 	td.journal.dropQueued(core.KindProgress, core.KindSeizeGateway, core.KindExtendCall)
 	if end.How != calls.EndDecision || !td.legs[media.A].open {
@@ -301,7 +303,10 @@ func (td *teardown) endByBye(now time.Time, ev request, since time.Time) {
 	if !plant.On(plant.LostBye) || td.epoch == 1 {
 		td.legs[ev.leg.Other()].sendBye(cargo.Headers, cargo.Parts...)
 	}
-	td.finish(now, byeEnd(ev), td.liveness.hungUpAt(ev.leg, since, retransmitInterval(td.liveness.probe.gap)))
+	end := byeEnd(ev)
+	end.Idle = td.liveness.missingFor(ev.leg, since, retransmitInterval(td.liveness.probe.gap))
+	end.Accepted = ev.leg == media.A && td.legs[media.A].acked && !td.canceled
+	td.finish(now, end, since)
 }
 
 func byeEnd(ev request) *calls.EndCall {
@@ -321,7 +326,8 @@ func (td *teardown) gone(now time.Time, side media.Side) {
 	td.offers.abort()
 	td.legs[side.Other()].sendBye(nil)
 	end := &calls.EndCall{How: calls.EndFact, Reason: core.EndNormal, By: core.ByCaller + core.Party(side)}
-	td.finish(now, end, td.liveness.hungUpAt(side, now, probeSpread+probeWait))
+	end.Idle = td.liveness.missingFor(side, now, probeSpread+probeWait)
+	td.finish(now, end, now)
 }
 
 // endedElsewhere sends a BYE on the remaining legs of a call that another node has ended in the replicated state, for

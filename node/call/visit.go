@@ -77,15 +77,19 @@ func (c *Control) Served(ctx context.Context) ([]core.CallID, error) {
 // direct media are not silent, because no RTP is expected. A call taken over from another node is silent until we have
 // heard from both parties. A call in the set wasSilent is revived if this node serves it and it is no longer silent.
 func (c *Control) Heartbeat(ctx context.Context, quiet time.Duration, wasSilent map[core.CallID]struct{}) (*calls.Beat, error) {
-	since := time.Now().Add(-quiet)
+	now := time.Now()
+	since := now.Add(-quiet)
 	var beat calls.Beat
 	_, err := c.gather(ctx, func(call *Call) {
 		stopped := call.media.session != nil && call.media.relayed && call.media.session.Silence() >= quiet &&
-			call.legs[0].seen.Before(since) && call.legs[1].seen.Before(since) // SIP messages are proof of life too
+			call.legs[0].lastHeard().Before(since) && call.legs[1].lastHeard().Before(since) // SIP and video are proof of life too
 		if call.phase == talking && (stopped || call.liveness.lacksParty()) {
 			beat.Silent = append(beat.Silent, call.id)
 		} else if _, was := wasSilent[call.id]; was && call.phase >= starting && call.phase < ending {
 			beat.Revived = append(beat.Revived, call.id)
+			if after := call.liveness.resumedAfter(now); after > 0 {
+				beat.Resumed = append(beat.Resumed, calls.Resumption{Call: call.id, After: after})
+			}
 		}
 	})
 	if err != nil {

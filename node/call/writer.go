@@ -7,7 +7,7 @@ import (
 )
 
 // writer is the goroutine that writes to the outbox, so that no shard blocks on the disk. Its queue is bounded, because
-// each call on the node adds at most one EndCall.
+// each call on the node adds at most one EndCall for itself and one for each leg that answers late.
 type writer struct {
 	box  Outbox
 	log  *slog.Logger

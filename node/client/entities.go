@@ -658,10 +658,11 @@ func (c *Client) DeleteFraudRule(ctx context.Context, id string) (Done, error) {
 
 // NetworkListSettings is what operators decide about network lists.
 type NetworkListSettings struct {
-	Networks []string `json:"networks" nullable:"false" maxItems:"16384" doc:"Calls and registrations from these addresses or networks are rejected, unless this is an allow list; example: 203.0.113.0/24"`
+	Networks []string `json:"networks,omitzero" nullable:"false" maxItems:"16384" doc:"Calls and registrations from these addresses or networks are rejected, unless this is an allow list; example: 203.0.113.0/24"`
 	Allow    bool     `json:"allow,omitzero" doc:"Allow these networks instead of blocking them (a geofence). The affected customers can then call and register only from networks on an allow list"`
 	Accounts []string `json:"accounts,omitzero" nullable:"false" maxItems:"256" doc:"The list applies only to these customers; default: all customers"`
 	Expires  Time     `json:"expires,omitzero" doc:"The list has no effect after this time; example: 2030-01-01; default: never"`
+	Table    string   `json:"table,omitzero" maxLength:"64" doc:"The list also contains the IP networks that were imported into this number table. Use it for more than 16,384 networks"`
 }
 
 // Entity implements [Settings].
@@ -1880,7 +1881,7 @@ func (c *Client) DeleteLetterhead(ctx context.Context, id string) (Done, error) 
 
 // ReportScheduleSettings is what operators decide about report schedules.
 type ReportScheduleSettings struct {
-	Report   string   `json:"report" enum:"morning,statement,bill,settlement,balance,profit,traffic,causes,distribution,fraud,top,worst,carrier-prices,low-balance,rate-notice" doc:"The report that is attached to the mail"`
+	Report   string   `json:"report" enum:"morning,statement,bill,settlement,balance,profit,traffic,causes,distribution,fraud,top,worst,carrier-prices,illegal,waivers,low-balance,rate-notice" doc:"The report that is attached to the mail"`
 	By       string   `json:"by,omitzero" enum:"customer,carrier,ingress,gateway,destination,caller-country,callee-country,phone,batch,card,day,hour" doc:"What each row of the report stands for, such as a customer, a carrier or a day; default: the report's usual grouping"`
 	Account  string   `json:"account,omitzero" maxLength:"64" doc:"Limit the report to this customer or carrier. If empty, statements go to every customer that has an email address; default: all accounts"`
 	Format   string   `json:"format,omitzero" enum:"pdf,xlsx,csv" doc:"The format of the attached file; default: pdf, or xlsx for rate notices"`

@@ -164,10 +164,10 @@ func charged(t *testing.T, c *client.CDR) {
 		amount billing.Amount
 	}{
 		{"fee", c.Rate, talk, c.Fee},
-		{"cost", c.CostRate, exact(millis(c.Duration)), c.Cost},
+		{"cost", c.CostRate, exact(millis(c.Duration + c.Unsold)), c.Cost},
 	} {
 		want := decimal.Zero
-		if !c.Answered.IsZero() && side.rate != nil {
+		if side.talk.IsPositive() && side.rate != nil {
 			want = price(side.rate, side.talk)
 		}
 		if got := exact(side.amount.String()); !got.Equal(want) {

@@ -105,7 +105,7 @@ func (l *lab) carried(b *books, calls map[string]*phone) {
 	records := map[string]int{}
 	for i := range b.cdrs {
 		c := &b.cdrs[i]
-		if c.Amends != 0 {
+		if c.Amends != 0 || c.Reason == "late-answer" && records[c.SIPCallIDB] > 0 { // the cancelled call names the leg too
 			continue
 		}
 		records[c.SIPCallIDB]++

@@ -179,6 +179,8 @@ func SeesReport(have access.Rights, name string) bool {
 		return have[access.Payments] >= view
 	case "carrier-prices":
 		return have[access.Rates] >= view
+	case "illegal":
+		return have[access.CDRs] >= view
 	case "morning":
 		return have[access.Alarms] >= view
 	}

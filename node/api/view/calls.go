@@ -126,6 +126,13 @@ func CDR(r *calls.CDR, serials core.Serials) client.CDR {
 		note := fmt.Sprintf("no node relayed the audio for %v; this time is not charged", d.Round(100*time.Millisecond))
 		out.Detail = strings.TrimPrefix(out.Detail+"; "+note, "; ")
 	}
+	for _, w := range r.Waivers {
+		note := fmt.Sprintf("%s %s waived (%s)", w.Amount, r.Currency, w.Reason)
+		if w.Denied {
+			note = fmt.Sprintf("not waived (%s), because the daily waiver budget does not cover it", w.Reason)
+		}
+		out.Detail = strings.TrimPrefix(out.Detail+"; "+note, "; ")
+	}
 	if r.Answered != 0 && out.Rate != nil {
 		covered, rest := r.Cover().Split(r.Charged())
 		out.Rate.Unrounded = r.Rate.Since(covered).Unrounded(rest)

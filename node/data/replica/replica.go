@@ -31,6 +31,8 @@ type Replica struct {
 	Broken  atomic.Uint64                                        // snapshots whose recomputed hash differed from the incremental hash
 	// Inconsistent counts the snapshots that could be restored but break an invariant.
 	Inconsistent atomic.Uint64
+	// DeniedWaivers counts the applied CDRs whose waiver did not fit into a waiver budget.
+	DeniedWaivers atomic.Uint64
 
 	flaw    atomic.Pointer[error] // invariants broken by the latest verified snapshot
 	log     *slog.Logger
@@ -98,6 +100,13 @@ func (r *Replica) Apply(e cluster.Entry) ([][]byte, error) {
 	}
 	if err := leftBehind(entry.Commands, applied.Results); err != nil {
 		return nil, fmt.Errorf("entry %d: %w", e.Index, err)
+	}
+	for i := range applied.CDRs {
+		for _, w := range applied.CDRs[i].Waivers {
+			if w.Denied {
+				r.DeniedWaivers.Add(1)
+			}
+		}
 	}
 	if err := r.cdrs.Append(&applied); err != nil {
 		return nil, fmt.Errorf("entry %d: %w", e.Index, err)

@@ -78,6 +78,7 @@ func appendCall(facts []fact, r *calls.CDR) []fact {
 	}
 	call.countAttempts(int64(max(r.Aggregate, 1)), r.SIPStatus, r.PDD)
 	call.countAbuse(r)
+	call.countWaivers(r)
 	// For a call without a cost, use the customer's currency as the cost currency, so that the call is summed under the
 	// same key as most answered calls.
 	if call.currency, call.costCurrency = r.Currency, r.Currency; r.Answered != 0 || r.Unsold > 0 {
@@ -86,6 +87,9 @@ func appendCall(facts []fact, r *calls.CDR) []fact {
 	}
 	if r.Answered != 0 {
 		call.countAnswer(r)
+	}
+	if r.Reason == core.EndLateAnswer { // the call's own CDR has counted the attempt
+		call.Totals[Attempts], call.Totals[Declined] = call.Totals[Answered], 0
 	}
 	call.names[Destination] = call.names[PayerDestination]
 	for i := range r.Agents {
@@ -160,6 +164,16 @@ func (t *Totals) countAbuse(r *calls.CDR) {
 		t[Blocked] = t[Attempts]
 	case r.Reason == core.EndUnknownSource, r.Reason == core.EndWrongAddress, r.Reason == core.EndForbidden:
 		t[Unauthorised] = t[Attempts]
+	}
+}
+
+func (t *Totals) countWaivers(r *calls.CDR) {
+	for _, w := range r.AllWaivers() {
+		if w.Denied {
+			t[NotWaived] += int64(w.Amount)
+		} else {
+			t[Waived+Counter(w.Reason)] += int64(w.Amount)
+		}
 	}
 }
 

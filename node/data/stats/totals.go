@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"tandem/billing"
+	"tandem/fsm/cdrs"
 )
 
 // Counter is the index of one sum in [Totals].
@@ -49,12 +50,14 @@ const (
 	Jitter     // sum of each call's jitter in microseconds, weighted by its packets
 	Timed      // calls whose round-trip delay was measured
 	RoundTrips // sum of the round-trip delays of these calls, in microseconds
+	NotWaived  // value of the time that was charged because a waiver budget was used up
+	Waived     // the first of the waived amounts, which are indexed by cdrs.WaiverReason
 
 	// DelayBuckets is the index of the first counter of the post-dial delay histogram. TalkBuckets is the index of the
 	// first counter of the talk time histogram. Both histograms are empty if a query uses two dimensions.
-	DelayBuckets
-	TalkBuckets = DelayBuckets + Buckets
-	counters    = TalkBuckets + Buckets
+	DelayBuckets = Waived + Counter(cdrs.WaiverReasons)
+	TalkBuckets  = DelayBuckets + Buckets
+	counters     = TalkBuckets + Buckets
 )
 
 // Buckets is the number of buckets in a histogram.

@@ -136,6 +136,9 @@ func (s *scrape) cluster(st cluster.Status, n cluster.Counters) {
 	if s.from.BadBackups != nil {
 		s.add(VerificationFailuresTotal, float64(s.from.BadBackups()), "backup")
 	}
+	if s.from.DeniedWaivers != nil {
+		s.add(WaiversDeniedTotal, float64(s.from.DeniedWaivers()))
+	}
 	if s.from.Inconsistent != nil {
 		s.add(VerificationFailuresTotal, float64(s.from.Inconsistent()), "invariant")
 	}

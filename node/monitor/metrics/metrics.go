@@ -75,6 +75,7 @@ type Sources struct {
 	Broken          func() uint64            // snapshots whose records do not match the stored hash
 	BadBackups      func() uint64            // backups that failed verification
 	Panics          func() uint64            // panics that were contained
+	DeniedWaivers   func() uint64            // waivers that did not fit into a budget
 	Inconsistent    func() uint64            // snapshots that break an invariant
 }
 

@@ -229,6 +229,8 @@ const (
 	CDRSequence = "tandem_cdr_sequence"
 	// CDRMissing is the number of CDRs up to CDRSequence that are still missing on this node.
 	CDRMissing = "tandem_cdr_missing"
+	// WaiversDeniedTotal counts the calls that were charged in full because a waiver budget was used up.
+	WaiversDeniedTotal = "tandem_waivers_denied_total"
 	// StatsBacklog is the number of CDRs and transfers that this node's reports do not include yet.
 	StatsBacklog = "tandem_stats_backlog"
 	// StatsRefusedTotal counts report requests that were rejected because they required scanning too many individual
@@ -377,6 +379,7 @@ func all() []metric {
 
 		{CDRSequence, "Number of the cluster's last CDR.", gauge, nil},
 		{CDRMissing, "CDRs that this node still has to fetch from other nodes.", gauge, nil},
+		{WaiversDeniedTotal, "Calls in the cluster that were charged in full because a waiver budget was used up.", counter, nil},
 		{StatsBacklog, "CDRs and transfers that this node's reports do not include yet.", gauge, nil},
 		{StatsRefusedTotal, "Reports rejected because they would have had to read too many CDRs.", counter, nil},
 		{InvoicesTotal, "Invoices and credit notes that the cluster has issued.", counter, nil},

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"tandem/fsm/cdrs"
 	"tandem/node/client"
 	"tandem/node/data/stats"
 )
@@ -62,6 +63,8 @@ func kinds() []kind {
 		of("causes", "Causes", "24h", "", calls, causes().add, "Why calls ended or failed"),
 		of("distribution", "Distribution", "24h", "", calls, (*job).distribution, "How long calls took to ring, and how long they lasted"),
 		of("fraud", "Fraud", "24h", "customer", calls, fraud().add, "Blocked call attempts, short calls and sudden increases in traffic"),
+		of("illegal", "Illegal calls", "24h", "", nil, (*job).illegalCalls, "The IP addresses from which illegal calls came"),
+		of("waivers", "Waivers", "this-month", "customer", calls, waivers().add, "The value of connected time that was not charged, by reason"),
 		of("carrier-prices", "Carrier prices", "168h", "", []string{"account", "destination"}, (*job).carrierPrices, "What each carrier would charge for your real traffic, by destination"),
 		of("top", "Top", "24h", "destination", calls, top().add, "The ten entries with the most minutes"),
 		of("worst", "Worst", "24h", "destination", calls, worst().add, "The ten entries with the lowest NER, among entries with at least 20 attempts"),
@@ -135,4 +138,19 @@ func fraud() breakdown {
 		count("fraud_rules", "Fraud rules", stats.Fraud), count("blacklist", "Blacklist", stats.Blocked), count("unauthorised", "Unauthorised", stats.Unauthorised),
 		percent("short", "Short calls %", stats.Short, stats.Answered), minutes(),
 	}}
+}
+
+func waivers() breakdown {
+	b := breakdown{money: charges, sort: "-waived"}
+	for why, title := range [cdrs.WaiverReasons]string{"No ACK", "Party vanished", "Too short", "Not connected", "Outage", "Not reserved"} {
+		b.columns = append(b.columns, amount(cdrs.WaiverReason(why).String(), title, func(s *sums) int64 { return s.of[stats.Waived+stats.Counter(why)] }))
+	}
+	total := func(s *sums) (sum int64) {
+		for _, part := range s.of[stats.Waived:][:cdrs.WaiverReasons] {
+			sum += part
+		}
+		return sum
+	}
+	b.columns = append(b.columns, amount("waived", "Waived", total), amount("over_budget", "Over budget", func(s *sums) int64 { return s.of[stats.NotWaived] }))
+	return b
 }

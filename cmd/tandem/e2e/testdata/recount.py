@@ -110,6 +110,7 @@ def views(r):
         # The operator's own bill contains what a reseller pays, and not what the reseller's customer pays.
         own = {"seconds": billed(share["rate"], charged), "net": micros(share["fee"]), "tax": micros(share.get("tax"))} if resold else {}
         values |= {"own " + key: own.get(key, values["sold " + key]) for key in ("seconds", "net", "tax")}
+        values |= {"waived " + why: micros(n) for n, why in re.findall(r"([\d.]+) \w+ waived \((\w+)\)", r.get("detail", ""))}
         if r["media_a"]["packets"] and r["media_b"]["packets"]:
             values |= {"scored": 1, "mos": min(mos(r["media_a"]), mos(r["media_b"]))}
     yield "call", names, values
@@ -158,7 +159,7 @@ def in_base(amount, currency, date):
 
 def summed(kind, q, by, start, end, shift=timedelta()):
     """Returns the sums by row and currency, totals included."""
-    side = {"bill": "sold", "profit": "sold", "top": "sold", "settlement": "bought"}.get(kind)
+    side = {"bill": "sold", "profit": "sold", "top": "sold", "waivers": "sold", "settlement": "bought"}.get(kind)
     converting = kind in ("profit", "top") and "agent" not in q
     if side == "sold" and by == "customer" and not q.keys() & {"account", "agent", "destination"}:
         by = "buyer"
@@ -194,6 +195,9 @@ def add_up(side, converting, query, start, end, shift):
 
 
 def columns(kind, s, total):
+    if kind == "waivers":  # the history has no outages, and uses up no budget
+        parts = {why: money(s["waived " + why]) for why in ("unacknowledged", "vanished", "short", "unconnected", "outage", "unreserved")}
+        return parts | {"waived": sum(parts.values()), "over_budget": 0}
     side = "bought " if kind == "settlement" else "sold "
     return {key: s[key] for key in ("attempts", "fraud_rules", "blacklist", "unauthorised")} | {
         "calls": s["sold calls" if kind == "bill" else "calls"], "answered": s["calls"], "minutes": ratio(s["talk"], 60000, 2),

@@ -1,0 +1,70 @@
+package calls
+
+import (
+	"slices"
+
+	"tandem/chaos/plant"
+	"tandem/fsm/cdrs"
+	"tandem/fsm/core"
+)
+
+// endLeg books an answer that a carrier sent after the switch had given up its leg, for example a 200 that crossed our
+// CANCEL. The call may have ended, or may go on with another carrier, so the leg gets a CDR of its own.
+func (s *State) endLeg(tx *core.Tx, cmd *core.Command, b *EndCall) Result {
+	if len(b.Attempts) != 1 {
+		return invalid("attempts", "the end of a leg needs exactly one attempt, but has %d", len(b.Attempts))
+	}
+	a := b.Attempts[0]
+	id := core.CallID(s.env.HashBody(&EndCall{Call: b.Call, Attempts: []Attempt{{CallID: a.CallID}}}))
+	c, ourFault := s.callOfLateAnswer(b.Call, a.CallID)
+	if c == nil || s.ended.Get(id) != nil || slices.Contains(c.LateLegs, id) || len(c.LateLegs) == cdrs.MaxAttempts || plant.On(plant.LostCost) {
+		return s.gone(id)
+	}
+	if c.Candidate = b.Candidate; int(c.Candidate) >= len(c.Candidates) || c.candidate().Vendor == "" || c.carrierSide() != core.ByCallee {
+		return Result{} // the leg costs nothing
+	}
+	if live := s.live.Edit(b.Call); live != nil { // the call may outlast the tombstone of the leg
+		live.LateLegs = append(slices.Clip(live.LateLegs), id)
+	}
+	k := c.candidate()
+	a.Gateway, a.Caller, a.Callee = k.Gateway, k.Caller, k.Callee
+	e := ending{
+		at: s.env.EventTime(cmd, c.Started), reason: core.EndLateAnswer, by: core.ByServer, status: 487, attempts: []Attempt{a},
+		node: cmd.Origin.Node, detail: "the carrier answered after the switch had cancelled this leg of the call",
+	}
+	c.ID, c.SIPCallID, c.Ringing, c.Prepaid, c.Outages, c.Recording, c.Reserved = id, "", 0, nil, nil, Recording{}, 0
+	c.Granted = shortestConnection
+	s.cashier.waiveUnconnected(tx, c, &e, ourFault)
+	r := c.cdr(e)
+	r.Seq, r.Index, r.At, r.Peer = s.env.Head.CDRs+1, s.env.Index, s.env.Now, b.Call
+	if c.Answered != 0 {
+		s.cashier.settleUnreserved(tx, *c, &r)
+	} else {
+		s.cashier.settleCarrier(tx, &r)
+	}
+	if len(c.FraudRules) > 0 {
+		s.fraud.CountEnded(tx, c.FraudRules, c.payerIDs(), s.Exposure(&r), 0)
+	}
+	s.write(tx, &r)
+	s.addTombstone(id, tombstone{At: s.env.Now, CDR: r.Seq, Fee: r.Fee, Branch: s.ledger.TenantOf(c.Account).Branch})
+	return Result{CDR: r.Seq, Fee: r.Fee}
+}
+
+// callOfLateAnswer returns a copy of a live or recently ended call, and whether it has failed through our fault. It
+// returns nil if the call is unknown, a payer is gone, or the call's own CDR pays for the leg with the given SIP Call-ID.
+func (s *State) callOfLateAnswer(id core.CallID, leg string) (c *Call, ourFault bool) {
+	if live := s.live.Get(id); live != nil {
+		c = new(*live)
+	} else if t := s.ended.Get(id); t != nil && t.Last != nil {
+		c, ourFault = t.Last.Call(), t.Left || t.Last.Reason == core.EndCommitTimeout
+		if t.Final != nil {
+			c.Attempts = t.Final.Unpack().Attempts
+		}
+	}
+	gone := func(payer string) bool { a := s.ledger.FindAccount(payer); return a == nil || a.Currency != c.Currency }
+	booked := func(a Attempt) bool { return a.CallID == leg && a.Status/100 == 2 }
+	if c == nil || slices.ContainsFunc(c.Attempts, booked) || slices.ContainsFunc(c.payerIDs(), gone) {
+		return nil, false
+	}
+	return c, ourFault
+}

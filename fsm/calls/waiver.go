@@ -1,0 +1,192 @@
+package calls
+
+import (
+	"cmp"
+	"time"
+
+	"tandem/billing"
+	"tandem/chaos/plant"
+	"tandem/fsm/cdrs"
+	"tandem/fsm/core"
+)
+
+// A call is charged from its answer until the switch learns of its end or hangs up. This file holds all exceptions
+// (RULES.md, rule 3). Nodes report what they have seen, and never shorten a call themselves.
+
+// shortestConnection is the talk time that we assume a carrier bills if we hang up immediately after it answers.
+const shortestConnection = time.Second
+
+// waive decides whether a call that was connected for the time full is charged only for the time charged, and records
+// the decision in e. A waiver that a payer can provoke must fit into today's budget of the customer and of each
+// reseller. Resellers have a budget too, because they can create customers.
+func (s *cashier) waive(tx *core.Tx, c *Call, e *ending, why cdrs.WaiverReason, charged, full time.Duration) bool {
+	full = max(min(full, c.Granted), shortestConnection, charged)
+	value := func(r billing.Rate) billing.Amount { return min(r.Cost(full)-r.Cost(charged), maxExposure) }
+	var cost billing.Amount
+	if v := s.ledger.FindAccount(c.candidate().Vendor); v != nil {
+		cost = min(s.convert(value(c.candidate().Cost.Since(c.Answered.Sub(c.Started))), v.Currency, c.Currency), maxExposure)
+	}
+	amounts := []billing.Amount{max(value(c.Rate), cost)} // in the order of payerIDs
+	for i := range c.Agents {
+		if h := &c.Agents[i]; h.Pays() {
+			amounts = append(amounts, max(value(h.Rate), cost))
+		}
+	}
+	// A call has no granted time if a price rose while it rang. Without a reseller, only the operator sets prices.
+	if why.Budgeted() && (c.Emergency() || c.Granted == 0 && len(amounts) == 1) {
+		why = cdrs.WaivedUnreserved
+	}
+	w := cdrs.Waiver{Reason: why, Amount: amounts[len(amounts)-1]}
+	if w.Denied = why.Budgeted() && !s.spendWaiverBudget(tx, c, amounts); w.Amount > 0 || w.Denied {
+		e.waivers = append(e.waivers, w)
+	}
+	return !w.Denied
+}
+
+// spendWaiverBudget deducts one amount from the budget of each of the call's payers. If any budget is too small, it
+// deducts nothing and returns false.
+func (s *cashier) spendWaiverBudget(tx *core.Tx, c *Call, amounts []billing.Amount) bool {
+	p, payers := s.env.Params, c.payerIDs()
+	budget, today := cmp.Or(s.convert(p.WaiverBudget, p.BaseCurrency, c.Currency), p.WaiverBudget), p.Zone.Day(s.env.Now)
+	spent := func(i int) billing.Amount {
+		if a := s.ledger.FindAccount(payers[i]); a.WaivedDay == today && !plant.On(plant.EndlessWaivers) {
+			return a.Waived.Plus(amounts[i])
+		}
+		return amounts[i]
+	}
+	for i := range payers {
+		if amounts[i] > 0 && spent(i) > budget {
+			return false
+		}
+	}
+	for i, id := range payers {
+		if amounts[i] > 0 {
+			a := s.ledger.EditAccount(tx, id)
+			a.Waived, a.WaivedDay = spent(i), today
+		}
+	}
+	return true
+}
+
+// stopClock determines for how long the payers of an ending call are charged, and for how much longer the carrier is
+// paid. It may modify c. On entry, e.at is the time of the event that b reports.
+func (s *State) stopClock(tx *core.Tx, c *Call, b *EndCall, e *ending) {
+	if b.Epoch == c.Epoch {
+		c.resume(b.Resumed, e.at)
+	}
+	decided := b.How == EndDecision
+	// The BYEs of a decision wait for its commit, which takes long if the cluster has no majority.
+	if late := s.env.Now.Sub(e.at); decided && c.Answered != 0 && b.Notified&legOf(c.carrierSide()) == 0 && late > shortestConnection {
+		e.unsold = late
+	}
+	switch {
+	case c.Answered == 0 && s.findAnswer(tx, c, b.Attempts):
+		s.cashier.waiveUnconnected(tx, c, e, e.reason == core.EndCommitTimeout)
+	case decided && (e.reason == core.EndRestored || e.reason == core.EndReaped && c.Answered == 0):
+		e.at, e.estimated, e.unsold = max(s.alive(c), c.Started, c.Ringing, c.Answered), true, 0
+		e.parted = e.at
+	case c.Answered == 0:
+	case decided && e.reason == core.EndCommitTimeout: // we had already sent the caller a 504
+		s.cashier.waiveAnswer(tx, c, e, cdrs.WaivedOutage)
+	case decided && e.reason == core.EndUnacknowledged && c.Flags&FlagProven == 0:
+		s.cashier.waiveAnswer(tx, c, e, cdrs.WaivedUnacknowledged)
+	case e.at.Sub(c.Answered) < shortestConnection && e.reason != core.EndReaped:
+		s.cashier.waiveShort(tx, c, e, b.Accepted)
+	case decided && e.reason == core.EndReaped:
+		s.estimateEnd(tx, c, b, e)
+	case b.Idle > 0 && b.Epoch == c.Epoch && c.Takeover.recent(e.at): // we may have missed the first copies of the BYE
+		s.cashier.endAtTakeover(tx, c, e, max(e.at.Add(-b.Idle), c.Takeover.At, c.Answered))
+	}
+}
+
+// carrierSide returns the party whose leg we pay for. The supplier of a DID is the caller.
+func (c *Call) carrierSide() core.Party {
+	if c.DID != "" {
+		return core.ByCaller
+	}
+	return core.ByCallee
+}
+
+// findAnswer reports whether a carrier has answered a call whose answer was never committed, for example because its SDP
+// was unusable or another forwarding target was faster. It makes that carrier the call's route.
+func (s *State) findAnswer(tx *core.Tx, c *Call, attempts []Attempt) bool {
+	for i := len(c.Candidates) - 1; i >= 0 && c.carrierSide() == core.ByCallee; i-- {
+		if a := cdrs.LastAttempt(attempts, c.Candidates[i].Gateway); a != nil && a.Status/100 == 2 && c.Candidates[i].Vendor != "" {
+			s.tryCandidate(tx, c, uint8(i), attempts)
+			return true
+		}
+	}
+	return false
+}
+
+// waiveUnconnected handles a carrier's answer that the switch has hung up at once.
+func (s *cashier) waiveUnconnected(tx *core.Tx, c *Call, e *ending, ourFault bool) {
+	c.Answered = e.at
+	c.Rate, c.Agents = c.Rate.Since(e.at.Sub(c.Started)), billing.SharesSince(c.Agents, e.at.Sub(c.Started))
+	why := cdrs.WaivedUnconnected
+	if ourFault || c.Takeover.recent(e.at) {
+		why = cdrs.WaivedOutage
+	}
+	s.waiveAnswer(tx, c, e, why)
+}
+
+// waiveAnswer tries to waive the whole call, which then counts as unanswered.
+func (s *cashier) waiveAnswer(tx *core.Tx, c *Call, e *ending, why cdrs.WaiverReason) {
+	if e.least = shortestConnection; s.waive(tx, c, e, why, 0, c.relayed(e.at)) {
+		c.Answered, e.unsold = 0, max(e.at.Sub(c.Answered)+e.unsold, shortestConnection)
+	}
+}
+
+// waiveShort handles a call whose talk time may be rounded down to nothing. A caller that has accepted the answer
+// always pays for the first increment.
+func (s *cashier) waiveShort(tx *core.Tx, c *Call, e *ending, accepted bool) {
+	talk := e.at.Sub(c.Answered)
+	if c.Granted == 0 && talk < shortestConnection { // a price has risen while the call rang, so the switch hung up at once
+		e.at, talk, accepted = c.Answered, 0, false
+	}
+	free := func(r billing.Rate) bool { return r.Cost(talk) < r.Cost(shortestConnection) }
+	lost := free(c.Rate)
+	for i := range c.Agents {
+		lost = lost || free(c.Agents[i].Rate)
+	}
+	if lost && (accepted || !s.waive(tx, c, e, cdrs.WaivedShort, talk, shortestConnection)) {
+		e.least = shortestConnection
+	}
+}
+
+// estimateEnd tries to end a call without a BYE as of its last sign of life (RULES.md, rule 12).
+func (s *State) estimateEnd(tx *core.Tx, c *Call, b *EndCall, e *ending) {
+	last := s.alive(c)
+	if b.Idle > 0 {
+		last = e.at.Add(-b.Idle)
+	}
+	last = min(max(last, c.Answered), e.at)
+	if c.Takeover.recent(e.at) && last <= c.Takeover.At { // the BYE may have been sent while no node was listening
+		s.cashier.endAtTakeover(tx, c, e, min(max(last, c.Takeover.Since), e.at))
+		if e.estimated = true; last == e.at {
+			return
+		}
+	}
+	if plant.On(plant.FreeSilence) || s.cashier.waive(tx, c, e, cdrs.WaivedVanished, c.relayed(last), c.relayed(e.at)) {
+		e.at, e.unsold, e.estimated = last, e.unsold+e.at.Sub(last), true
+	} else {
+		e.least = shortestConnection
+	}
+}
+
+// endAtTakeover moves the end of a call back to the given time, because a node failover has hidden the hang-up. The
+// carrier is paid for the difference only if it is known to have stayed in the call.
+func (s *cashier) endAtTakeover(tx *core.Tx, c *Call, e *ending, at core.Time) {
+	s.waive(tx, c, e, cdrs.WaivedOutage, c.relayed(at), c.relayed(e.at))
+	if e.unsold += e.at.Sub(at); e.by == c.carrierSide() || e.by == core.ByServer {
+		e.unsold = 0
+	}
+	e.at, e.parted = at, at
+}
+
+// payFirstIncrement extends the carrier's time of an answered call if it would otherwise be rounded down to nothing.
+func payFirstIncrement(r *CDR) {
+	if r.CarrierTime() < shortestConnection && r.CostRate.Cost(r.CarrierTime()) < r.CostRate.Cost(shortestConnection) {
+		r.Unsold = shortestConnection - r.Duration
+	}
+}
