@@ -2,6 +2,7 @@ package fsm_test
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"tandem/fsm/calls"
@@ -36,7 +37,7 @@ func TestEmergencyAllowance(t *testing.T) {
 			p.must("start c1 phone=7001 callee=112\nstart c2 phone=7001 callee=112")
 			p.state = copyOf(t, p.state)
 			p.hears(p.run("start c3 phone=7001 callee=112"), want)
-			p.must("start c4 ingress=n.s.gw callee=7112\nend c1\nstart c5 phone=7001 callee=112")
+			p.must("start c4 ingress=n.s.gw callee=7112\nend c4\nend c1\nstart c5 phone=7001 callee=112")
 		})
 	}
 	t.Run("many sources", func(t *testing.T) {
@@ -64,6 +65,12 @@ func TestSignedToPassesTheRules(t *testing.T) {
 		{"set {device} deny_callee=4940", other, ""},
 		{"set account north block_callee=4940", other, ""},
 		{"set fraud-rule f action=forbid prefixes=4940", other, ""},
+		{"list emergency {callee}", other, ""},
+		{"set routing-gateway carrier-out deny_callee=4940", other, ""},
+		{"price cost 4940!:0", other, ""},
+		{"price cost 4940:5/1/1", other, ""},
+		{"set routing-gateway carrier-out callee_plan=:494", other, ""}, // the carrier would remove its tech prefix
+		{"set {device} callee_plan=4930:494930", "+" + matrixCallee, "49" + matrixCallee},
 		{"price std 4940!:0", other, ""},
 		{"price std 4940:5/1/1", other, ""},
 		{"price wholesale 4940:5/1/1", other, ""},
@@ -80,14 +87,51 @@ func TestSignedToPassesTheRules(t *testing.T) {
 
 // A steering prefix that the customer dials is known only from the routes that remove it.
 func TestDialledSteeringPrefix(t *testing.T) {
-	path := &callPath{kinds: calls.KindTrunk, has: outgoing, setUp: "price std 9949:0.60/1/1\nprice wholesale 9949:0.30/1/1", place: func(x *cell) {
+	path := &callPath{kinds: calls.KindTrunk, has: outgoing, place: func(x *cell) {
 		x.tech = "99"
 		x.invite(calls.StartCall{Ingress: "acme-in"})
 	}}
 	for _, r := range matrixRules() {
 		switch r.name {
-		case "tax", "carrier's tax", "package", "package for another country", "locked rate", "reseller's locked rate", "blacklisted callee":
+		case "longer prefix", "tax", "carrier's tax", "package", "package for another country", "locked rate", "reseller's locked rate", "blacklisted callee":
 			t.Run(r.name, func(t *testing.T) { newCell(t, path, "plain", r.answer).check(&r) })
 		}
 	}
+}
+
+// TestRulesFollowTheCall covers rules that must hold across several calls of one conversation.
+func TestRulesFollowTheCall(t *testing.T) {
+	const (
+		dids     = "set DID 4989111 account=acme forward={callee}\nset DID 4989222 account=acme forward=4989111\n"
+		listed   = "set mapping-gateway carrier-in callee_blacklist=callees\n"
+		counting = "param SS_BLACK_LIST_CALLER_MALICIOUS_CALL_LIMIT 2\n" + dids + "start a ingress=carrier-in callee=4989111\n"
+	)
+	for name, c := range map[string]struct{ before, last, want string }{
+		"own DID": {dids + "set {device} deny_callee=4930\nstart a callee=4989111\nstart b after=a", "start c after=b", "callee-forbidden"},
+		"another customer's DID": {dids + "set mapping-gateway other-in deny_callee=4930\nstart a ingress=other-in callee=4989111\nstart b after=a",
+			"start c after=b", "ok"},
+		"two DIDs": {dids + listed + "start a ingress=carrier-in callee=4989222\nstart b after=a\nstart c after=b", "start d after=c", "callee-forbidden"},
+		"DID and phone": {listed + "set phone 7001 account=acme forward_always={callee}\nset DID 4989111 account=acme phone=7001\n" +
+			"start a ingress=carrier-in callee=4989111", "start b after=a", "callee-forbidden"},
+		"supplier's lookup": {dids + lookup + " ingresses=carrier-in\nstart a ingress=carrier-in callee=4989111",
+			"start b after=a lookup=l blocked callee=" + matrixCallee, "callee-blocked"},
+		"forged caller":           {counting + "start b after=a", "start c", "ok"},
+		"malicious caller of DID": {counting, "start b ingress=carrier-in callee=4989111", "caller-blocked"},
+		"locked rate after #":     {"price std 4930!:0", "start a callee=49#" + matrixCallee, "is locked"},
+		"steered redirect": {"set {device} callee_plan=:99\nset routing-gateway carrier-out prefixes=99\ndelete egress second-out\nstart a",
+			"divert a to=" + matrixCallee, "ok"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			x := newCell(t, &callPath{setUp: c.before}, "plain", directory.LookupAnswer{})
+			if got := x.run(c.last); !strings.Contains(got, c.want) || c.want == "ok" && !strings.HasPrefix(got, "ok") {
+				t.Errorf("got %s, want %s", got, c.want)
+			}
+		})
+	}
+}
+
+// A caller number that an exemption has let in must be checked before a transfer sends it out.
+func TestTransferChecksExemptCaller(t *testing.T) {
+	x := newCell(t, &callPath{setUp: "set {device} own_callers=true\nlist emergency 4989000000\n" + oldCall + "answer old"}, "plain", directory.LookupAnswer{})
+	x.order("caller-forbidden", &calls.ReferCall{Call: call("old"), Epoch: 1, By: calls.LegA, CSeq: 2, Callee: matrixCallee})
 }

@@ -79,6 +79,7 @@ func admissionRules() []matrixRule {
 		{name: "device's time rule", rule: calls.RuleDevicePolicy, needs: anyDevice,
 			setUp: "set time-rule t hours=00:00-24:00 callee_blacklist=callees\nset {device} time_rules=t"},
 		{name: "device's white list", rule: calls.RuleDevicePolicy, needs: ownDevice, setUp: "set {device} callee_whitelist=callers"},
+		{name: "device's lengths", rule: calls.RuleDevicePolicy | calls.RuleDialPlan, needs: ownDevice, setUp: "set {device} lengths=3"},
 		{name: "device's routes", needs: ownDevice | routeChoice, setUp: "set {device} routes=second-out", effect: viaSecond},
 		{name: "black list of the payer's gateway", rule: calls.RuleDevicePolicy, needs: noDevice, setUp: "set mapping-gateway acme-in callee_blacklist=callees"},
 		{name: "locked phone", rule: calls.RuleCalleePolicy, needs: toPhone, setUp: "set phone 7001 lock_in=true"},

@@ -51,7 +51,7 @@ func TestResellerCannotLiftRestrictions(t *testing.T) {
 		{account, "access_ips=198.51.100.0/25", "access_ips= access_ips=198.51.100.0/24", "access_ips=198.51.100.9"},
 		{account, "allow_callee=44", "allow_callee= allow_callee=4 allow_callee=49,44", "allow_callee=4420"},
 		{account, "block_callee=49", "block_callee= block_callee=491 allow_callee=4915", "block_callee=4"},
-		{gateway, "disabled=true", "disabled=false", "nat=true"},
+		{gateway, "disabled=true", "disabled=false", "addrs=198.51.100.8/30,198.51.100.77"},
 		{gateway, "max_calls=5", "max_calls=6", "max_calls=4"},
 		{phone, "lock_in=true", "lock_in=false", "lock_out=true"},
 		{phone, "lock_out=true", "lock_out=false", "lock_in=true"},

@@ -239,6 +239,9 @@ func (s *State) restrictionsEvaded(agent string, old core.Record, b *core.Update
 	if layers == nil {
 		return ""
 	}
+	if before, ok := old.(*directory.MappingGateway); ok && !changes("account", "port", "tech_prefix", "username") { // it may gain addresses
+		readdressed = slices.ContainsFunc(before.Addrs, func(p core.Prefix) bool { return !slices.Contains(next.(*directory.MappingGateway).Addrs, p) })
+	}
 	if readdressed || changes("agent", "is_agent", "commission") {
 		if account := s.restrictedAbove(agent, accountOf(old)); account != "" && !s.staysBelow(account, old, next) {
 			return fmt.Sprintf("the provider has restricted account %q, so only the provider can delete or move %s", account, old.Subject())

@@ -59,9 +59,10 @@ type Call struct {
 	Account     string
 	Ingress     string
 	Phone       string // the number of the phone that Ingress names, if any
-	// Entry is the mapping gateway or phone through which the caller has entered the switch, if no device of the payer
-	// dials. Its deny rules apply to the numbers that the call goes on to dial.
+	// Entry is the mapping gateway or phone through which the caller has entered the switch, if that device does not
+	// dial this call. Its deny rules apply to the numbers that the call goes on to dial.
 	Entry       string
+	Supplier    string           // for KindDID: the account of the gateway that has delivered the call
 	Origin      directory.Origin // who has supplied the caller number
 	Source      core.Addr
 	SourceVia   string
@@ -213,6 +214,7 @@ func (l *Call) optionalFields(c *wire.Codec) {
 	wire.Add(&x, 12, &l.Rating, core.WireEach[Rating])
 	wire.Add(&x, 13, &l.Phone, core.WireDigits)
 	wire.Add(&x, 14, &l.Entry, cdrs.WireSide)
+	wire.Add(&x, 15, &l.Supplier, core.WireName)
 	wire.Add(&x, 30, &l.Control, wireControl)
 	wire.AddSlice(&x, 40, &l.Outages, cdrs.MaxOutages, core.WireEach[Outage])
 	wire.Add(&x, 41, &l.Stored, core.WireEach)
@@ -277,7 +279,7 @@ const (
 	FlagUncounted                       // the blacklist ignores the caller (anonymous, short or white-listed)
 	FlagInbound                         // arrived over a registration with a carrier; may reach only phones
 	FlagProven                          // the INVITE's source is verified, because it came over a connection or with credentials
-	FlagParallel                        // a forwarded call that rings at the same time as other forwarding targets
+
 )
 
 // Legs is a set of the legs of a call.

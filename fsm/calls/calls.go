@@ -73,7 +73,7 @@ type indexes struct {
 	orphans    core.CallQueue             // ended calls whose legs may still need to be notified
 	externals  core.Schedule[core.CallID]
 
-	emergencyFrom map[EmergencySource]int // number of live emergency calls
+	emergencyFrom map[emergencySource]int // number of live emergency calls
 	emergencyOf   map[string]int          // the same, by paying customer or reseller
 }
 
@@ -123,7 +123,7 @@ func (s *State) Reindex(tx *core.Tx) {
 		lastGrants: map[string]int{}, pooled: map[string]int{}, watched: map[fraud.WatchKey]fraud.Load{},
 		from: map[string]int{}, to: map[string]int{}, dids: map[string]int{}, endedOf: map[string]*core.CallQueue{},
 		waiting: core.CallSets[string]{}, reserved: phoneReservations{}, externals: core.NewSchedule(core.CallID.Compare),
-		emergencyFrom: map[EmergencySource]int{}, emergencyOf: map[string]int{},
+		emergencyFrom: map[emergencySource]int{}, emergencyOf: map[string]int{},
 	}
 	s.live.Each(func(_ core.CallID, c *Call) {
 		s.ix.add(c)

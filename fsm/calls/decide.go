@@ -25,6 +25,8 @@ type admission struct {
 	calls   *State
 	cashier *cashier
 
+	noProfile directory.Profile // the profile of a call that has no caller's leg; always zero
+
 	decision  decision // this field and the following fields are scratch space
 	selection route.Selection
 	routing   routing
@@ -92,6 +94,7 @@ var (
 	// callerSteps resolve the numbers and check the caller. They need no answers from lookup servers.
 	callerSteps = []step{
 		{RuleDialPlan, (*admission).applyDialPlan},
+		{0, (*admission).addSteering},
 		{RuleEmergency, (*admission).findEmergency},
 		{0, (*admission).findOnNet},
 		{RuleBlacklist, (*admission).checkWhite},
@@ -103,6 +106,7 @@ var (
 		{0, (*admission).checkForwarding},
 		{0, (*admission).readIdentity},
 		{RuleIdentity, (*admission).checkIdentity},
+		{RuleDevicePolicy, (*admission).checkTransferredCaller},
 	}
 	destinationSteps = []step{
 		{RuleLookups, (*admission).applyLookups},
@@ -117,19 +121,25 @@ var (
 		{0, (*admission).checkPolicies},
 		{RuleLockedRates, (*admission).checkLockedRates},
 	}
-	saleSteps = []step{
+	limitSteps = []step{
 		{0, (*admission).checkCapacity},
 		{RuleLimits, (*admission).checkLimits},
 		{0, (*admission).checkEmergencyLimit},
+	}
+	priceSteps = []step{
 		{0, (*admission).findPrice},
 		{0, (*admission).priceAgents},
 		{RuleFraud, (*admission).checkFraud},
+	}
+	routeSteps = []step{
 		{0, (*admission).keepDialledPrice},
 		{RuleCalleePolicy, (*admission).checkCalledPhone},
 		{0, (*admission).findRoutes},
 		{RuleFraud, (*admission).checkSentFraud},
-		{0, (*admission).checkSignedTo},
+	}
+	routedSteps = []step{
 		{0, (*admission).findSteering},
+		{0, (*admission).checkSignedTo},
 		{RulePrice, (*admission).findTaxes},
 	}
 	// reserveSteps find the first quota of a call that is about to be created.
@@ -141,7 +151,7 @@ var (
 
 // decide runs a request through the pipeline, and counts the attempt. It stops at the first reason to reject the call.
 func (s *admission) decide(d *decision) *decision {
-	s.run(d, callerSteps, identitySteps, destinationSteps, numberSteps, saleSteps)
+	s.run(d, callerSteps, identitySteps, destinationSteps, numberSteps, limitSteps, priceSteps, routeSteps, routedSteps)
 	if !d.is(KindRedirect | KindExternal) {
 		s.run(d, reserveSteps)
 	}
@@ -192,7 +202,11 @@ func (s *admission) checkBlacklistOf(d *decision, gateway string) {
 	if !s.fraud.AnyBlocked() {
 		return
 	}
-	if k, ok := s.fraud.CallerBlock(gateway, d.account.ID, &d.numbers.Caller); ok {
+	k, ok := s.fraud.CallerBlock(gateway, d.account.ID, &d.numbers.Caller)
+	if !ok && d.supplier() != "" {
+		k, ok = s.fraud.CallerBlock(gateway, d.supplier(), &d.numbers.Caller)
+	}
+	if ok {
 		d.hits = append(d.hits, k)
 		d.refuse(core.CallerBlocked, "caller %q is on the %s", k.Number, listName(k))
 	} else if k, ok := s.fraud.CalleeBlock(gateway, d.account.ID, &d.numbers.Callee); ok {
@@ -233,23 +247,26 @@ func (s *admission) findPrice(d *decision) {
 }
 
 // findSteering recognises a steering prefix that the customer has dialled itself. Such a prefix shows only when all
-// routes remove it.
+// routes remove it. The call is then priced and routed again, by its real destination.
 func (s *admission) findSteering(d *decision) {
 	n := d.routes[0].Translated
-	if n == "" || slices.ContainsFunc(d.routes, func(k Candidate) bool { return k.Translated != n }) {
+	if n == "" || d.steeringPrefix() != "" || !number.Possible(n) || slices.ContainsFunc(d.routes, func(k Candidate) bool { return k.Translated != n }) {
 		return
 	}
-	if prefix, removed := strings.CutSuffix(d.routed(), n); removed && strings.HasPrefix(d.callee, prefix) {
-		d.steering = prefix
+	if prefix, removed := strings.CutSuffix(d.routed(), n); removed && prefix != "" && strings.HasPrefix(d.callee, prefix) {
+		d.steering, d.agents, d.sent, d.skipped, d.hits = prefix, nil, nil, nil, nil
+		d.setKinds(d.kinds &^ KindSurcharged)
+		s.run(d, numberSteps, priceSteps, routeSteps)
 	}
 }
 
 // findTaxes determines the tax rates of the payer and its resellers.
 func (s *admission) findTaxes(d *decision) {
-	d.tax = s.cashier.taxRate(d.account, d.destination())
+	toPhone := d.calledPhone != nil && !d.is(incoming)
+	d.tax = taxRate(d.account, d.destination(), toPhone)
 	for i := range d.agents {
 		if h := &d.agents[i]; h.Pays() {
-			h.TaxRate = s.cashier.taxRate(s.ledger.FindAccount(h.Account), d.destination())
+			h.TaxRate = taxRate(s.ledger.FindAccount(h.Account), d.destination(), toPhone)
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package calls
 
 import (
+	"cmp"
 	"slices"
 
 	"tandem/fsm/core"
@@ -13,6 +14,22 @@ func (d *decision) attempt() fraud.Attempt {
 	return fraud.Attempt{
 		Account: d.account.ID, Caller: number.Identity(d.numbers.Caller.Received, d.caller), Callee: d.numbers.Callee.Number, Node: d.node,
 	}
+}
+
+// supplier returns the account of the gateway that has delivered a call to a DID, or "" for any other call.
+func (d *decision) supplier() string {
+	if d.is(KindDID) {
+		return d.device.Account
+	}
+	return ""
+}
+
+// callerAttempt is like attempt, for the counters of the caller. They belong to the account that has sent the caller number.
+// Otherwise anybody could block a customer's number by forging it in calls to that customer's DID.
+func (d *decision) callerAttempt() fraud.Attempt {
+	a := d.attempt()
+	a.Account = cmp.Or(d.supplier(), a.Account)
+	return a
 }
 
 // watched describes the new call in the form that the fraud rules need. The description includes all forms of the
@@ -42,7 +59,7 @@ func (s *admission) countAttempt(d *decision) {
 		return
 	}
 	if d.code == core.OK {
-		if e, tripped := s.fraud.CountConcurrent(d.tx, d.attempt()); tripped {
+		if e, tripped := s.fraud.CountConcurrent(d.tx, d.callerAttempt()); tripped {
 			d.refuse(core.CallerLimit, "caller %q has %d concurrent calls", d.attempt().Caller, e.Count)
 			return
 		}
@@ -83,7 +100,7 @@ func (s *admission) standalone(k Skip) bool {
 // tripsMalicious counts the call attempt toward the malicious caller limit, and reports whether the caller has reached
 // the limit. The scope is the ID of a routing gateway with its own blacklist, or "" for the whole cluster.
 func (s *admission) tripsMalicious(d *decision, scope string) (fraud.Evidence, bool) {
-	k, e, tripped := s.fraud.CountMalicious(d.tx, d.attempt(), scope)
+	k, e, tripped := s.fraud.CountMalicious(d.tx, d.callerAttempt(), scope)
 	if tripped {
 		d.hits = append(d.hits, k)
 	}

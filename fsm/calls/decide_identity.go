@@ -2,11 +2,13 @@ package calls
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/fsm/number"
+	"tandem/fsm/route"
 	"tandem/fsm/stir"
 )
 
@@ -70,6 +72,13 @@ func (s *admission) checkIdentity(d *decision) {
 	}
 }
 
+// checkTransferredCaller checks a caller number that has entered the switch without a check, as in an emergency call.
+func (s *admission) checkTransferredCaller(d *decision) {
+	if d.unchecked {
+		s.checkIdentity(d)
+	}
+}
+
 // checkSignedTo decides whether outgoing INVITEs keep the To number of a signed call, which differs from the callee if
 // the call has been forwarded. A carrier may route by To, so the number is kept only if the payer could call it.
 func (s *admission) checkSignedTo(d *decision) {
@@ -87,7 +96,10 @@ func (s *admission) checkSignedTo(d *decision) {
 			to, plus = n, false
 		}
 	}
-	if to == "" || to != callee.Number && to != callee.Received && !s.mayCall(d, to) {
+	if to != callee.Number && number.Spells(to, callee.Number) { // a carrier could read a national number as an international one
+		to, plus = callee.Number, false
+	}
+	if to == "" || to != callee.Number && !s.mayCall(d, to) {
 		return
 	}
 	if d.identity.To = to; plus {
@@ -95,7 +107,7 @@ func (s *admission) checkSignedTo(d *decision) {
 	}
 }
 
-// mayCall reports whether a second number in the INVITE passes the number rules of the call and of all its routes. Unless
+// mayCall reports whether a second number in the INVITE passes the rules of the call and of all its routes. Unless
 // a verified signature proves that the call was forwarded, the number must not cost more than the callee.
 func (s *admission) mayCall(d *decision, n string) bool {
 	if d.is(hops) && n == s.calls.original(d.waiting).Destination().Callee() {
@@ -104,25 +116,24 @@ func (s *admission) mayCall(d *decision, n string) bool {
 	if d.is(KindOnNet) { // no carrier gets this call, and a call that forwards it is checked again
 		return true
 	}
+	if d.is(KindEmergency) {
+		return false
+	}
 	other := *d
-	other.setKinds(d.kinds &^ KindEmergency)
 	other.setCallee(n)
 	other.port(Porting{})
-	other.flags, other.sent, other.hits = d.flags&^FlagWhite, nil, nil
-	s.run(&other, numberSteps, []step{{RuleFraud, (*admission).checkFraud}})
-	for i := range d.routes {
-		if g := s.directory.FindRoutingGateway(d.routes[i].Gateway); g != nil {
-			if s.checkBlacklistOf(&other, g.ID); s.barsCallee(g.Rules.CalleeBlack, &other) {
-				return false
-			}
-		}
+	other.flags, other.sent, other.hits, other.agents, other.steering = d.flags&^FlagWhite, nil, nil, nil, ""
+	s.run(&other, numberSteps, priceSteps)
+	if other.code != core.OK || d.identity.Result != stir.Passed && other.costsMore(d.price.Rate, d.agents) {
+		return false
 	}
-	if other.code == core.OK && d.identity.Result != stir.Passed {
-		other.agents = nil
-		s.run(&other, []step{{0, (*admission).findPrice}, {0, (*admission).priceAgents}})
-		return other.code == core.OK && !other.costsMore(d.price.Rate, d.agents)
-	}
-	return other.code == core.OK
+	w := s.routingFor(&other)
+	defer s.routingFor(d)
+	return !slices.ContainsFunc(d.routes, func(k Candidate) bool {
+		g := s.directory.FindRoutingGateway(k.Gateway)
+		tech, added := strings.CutSuffix(k.Callee, d.numbers.Callee.Number) // the carrier would remove this prefix from n too
+		return added && tech != "" && strings.HasPrefix(n, tech) || w.take(g, new(s.directory.OutletOf(g.ID)), w.quoteOne(g)) != route.Usable
+	})
 }
 
 // checkOriginator rejects a call whose caller is on the do-not-originate list.

@@ -142,21 +142,16 @@ func (s *State) countStart(tx *core.Tx, c *Call) {
 	}
 }
 
-// emergencySources is how many sources of one customer or reseller can use their whole allowance at the same time.
-const emergencySources = 5
-
-// checkEmergencyLimit ends the privileges of emergency calls beyond the allowance of their source. A further call needs
-// payers that are not locked, have money and are within their limits. The first call of a source is always privileged,
-// so that one source cannot lock out another.
+// checkEmergencyLimit ends the privileges of emergency calls beyond the allowance of their customer or reseller. A further
+// call needs payers that are not locked, have money and are within their limits. The first call of a device is always
+// privileged, so that one device cannot lock out another.
 func (s *admission) checkEmergencyLimit(d *decision) {
-	if !d.is(KindEmergency) {
+	ix, beyond := &s.calls.ix, false
+	if !d.is(KindEmergency) || ix.emergencyFrom[emergencySource{d.account.ID, d.ingress}] == 0 {
 		return
 	}
-	ix, most := &s.calls.ix, int(s.env.Params.EmergencyCalls)
-	live := ix.emergencyFrom[EmergencySource{d.account.ID, d.ingress}]
-	beyond := live >= most
 	s.eachPayer(d, func(a *ledger.Account, _ string) {
-		beyond = beyond || live > 0 && ix.emergencyOf[a.ID] >= emergencySources*most
+		beyond = beyond || ix.emergencyOf[a.ID] >= int(s.env.Params.EmergencyCalls)
 	})
 	if !beyond {
 		return
@@ -173,14 +168,14 @@ func (s *admission) checkEmergencyLimit(d *decision) {
 	}
 }
 
-// EmergencySource is a source of emergency calls. Ingress is the ID of a mapping gateway or phone, or empty.
-type EmergencySource struct{ Account, Ingress string }
+// emergencySource is a source of emergency calls. The ingress is the ID of a mapping gateway or phone, or empty.
+type emergencySource struct{ account, ingress string }
 
-// EmergencyCalls returns the number of live emergency calls from each source that has any.
-func (s *State) EmergencyCalls() map[EmergencySource]int { return maps.Clone(s.ix.emergencyFrom) }
+// EmergencyCalls returns the number of live emergency calls of each customer and reseller that has any.
+func (s *State) EmergencyCalls() map[string]int { return maps.Clone(s.ix.emergencyOf) }
 
-// emergencyBound returns the use of the allowance by the source that has the most emergency calls.
+// emergencyBound returns the use of the allowance by the account that has the most emergency calls.
 func (s *State) emergencyBound() core.Bound {
 	most := int(s.env.Params.EmergencyCalls)
-	return core.Bound{Name: "emergency_call", Used: min(slices.Max(slices.AppendSeq([]int{0}, maps.Values(s.ix.emergencyFrom))), most), Most: most}
+	return core.Bound{Name: "emergency_call", Used: min(slices.Max(slices.AppendSeq([]int{0}, maps.Values(s.ix.emergencyOf))), most), Most: most}
 }

@@ -52,7 +52,11 @@ func (s *admission) eachLookup(d *decision, f func(*directory.Lookup)) {
 	if !s.directory.HasLookups() || d.access.CallsBack {
 		return
 	}
-	(directory.Lookups{State: s.directory}).For(cmp.Or(d.ingress, d.entry), d.lookedUp(), func(l *directory.Lookup) bool {
+	device := d.entry
+	if d.device != nil {
+		device = d.ingress
+	}
+	(directory.Lookups{State: s.directory}).For(device, d.lookedUp(), func(l *directory.Lookup) bool {
 		f(l)
 		return d.code == core.OK
 	})

@@ -81,6 +81,21 @@ func (s *admission) applyDialPlan(d *decision) {
 	}
 }
 
+// addSteering gives a number that skips the device's dial plan the steering prefix that this plan would add. The call then
+// finds the same routes as a call that the device dials.
+func (s *admission) addSteering(d *decision) {
+	if d.applies(RuleDialPlan) || !d.applies(RuleCarrierPolicy) {
+		return
+	}
+	n := d.numbers
+	if s.rewrite(d, &n); n.Callee.Current == d.callee {
+		return
+	}
+	if n.Callee.Steer(s.directory.RouteIndex().Removed); n.Callee.Number == d.callee {
+		d.numbers.Callee, d.callee = n.Callee, n.Callee.Current
+	}
+}
+
 // rewrite rewrites the caller and callee numbers with the dial plans and number tables of the call's mapping gateway.
 // If one of the gateway's time-of-day rules is active, that rule's dial plans and number tables are applied next.
 func (s *admission) rewrite(d *decision, n *number.Parties) {
@@ -142,7 +157,11 @@ func (s *admission) checkDeviceRules(d *decision) {
 		return
 	}
 	caller, callee := d.numbers.Caller.Received, d.numbers.Callee.Received
-	switch reason := s.checkGatewayNumbers(&d.device.Rules, d.timed, d, callee, true); {
+	measured := callee
+	if !d.applies(RuleDialPlan) { // the allowed lengths are those of the format that the device dials
+		measured = ""
+	}
+	switch reason := s.checkGatewayNumbers(&d.device.Rules, d.timed, d, measured, true); {
 	case reason == route.CallerForbidden:
 		d.refuse(core.CallerForbidden, "caller %q is blocked by gateway %q", caller, d.ingress)
 	case reason == route.IdentityForbidden:
@@ -159,8 +178,9 @@ func (s *admission) checkDeviceRules(d *decision) {
 }
 
 // checkGatewayNumbers checks a call against the number rules of a gateway and of the gateway's time rule, if any.
-// Length limits are checked on the argument callee, the number as the gateway sees it. If the last argument is true,
-// allowed prefixes are also matched against the number as dialled (see [number.Forms.Permitted]).
+// Length limits are checked on the argument callee, the number as the gateway sees it, unless it is empty. If the last
+// argument is true, allowed prefixes are also matched against the number as dialled (see
+// [number.Forms.Permitted]).
 func (s *admission) checkGatewayNumbers(own *directory.NumberRules, timed *directory.TimeRule, d *decision, callee string, dialled bool) route.Reason {
 	if r := s.checkNumbers(own, d, callee, dialled); r != route.Usable || timed == nil {
 		return r
@@ -176,7 +196,7 @@ func (s *admission) checkNumbers(r *directory.NumberRules, d *decision, callee s
 		return route.CallerForbidden
 	case !d.numbers.CalleePermitted(r.AllowCallee, r.DenyCallee, dialled), !s.lists.Admits(r.CalleeWhite, &n.Callee), s.barsCallee(r.CalleeBlack, d):
 		return route.CalleeForbidden
-	case !number.Lengths(r.Lengths).Allow(callee):
+	case callee != "" && !number.Lengths(r.Lengths).Allow(callee):
 		return route.LengthForbidden
 	case s.beyond(&r.Rights, d) != "", r.SameArea.Refuses(func() bool { same, _ := s.lists.SameArea(&d.numbers); return same }):
 		return route.AreaForbidden

@@ -9,11 +9,11 @@ import (
 	"tandem/fsm/rates"
 )
 
-// checkEntry applies device rules to a call that no device of its payer dials. The callee must not be barred by the
-// device through which the caller has entered the switch, nor be on the black list of any mapping gateway of the payer.
+// checkEntry rejects a callee that is barred by the device through which the caller has entered the switch. If no device
+// of the payer dials, the callee must not be on the black list of any of the payer's mapping gateways either.
 // Allow lists do not apply, because the gateway of an access carrier often allows only the access number.
 func (s *admission) checkEntry(d *decision) {
-	if d.device != nil || d.is(incoming) {
+	if d.device != nil && d.entry == "" || d.is(incoming) {
 		return
 	}
 	n := &d.numbers
@@ -28,7 +28,7 @@ func (s *admission) checkEntry(d *decision) {
 		}
 	}
 	for list := range s.directory.CalleeBlacklists(d.account.ID) {
-		if s.barsCallee(list, d) {
+		if d.device == nil && s.barsCallee(list, d) {
 			d.refuse(core.CalleeForbidden, "callee %q%s is on the black list of a gateway of account %q", n.Callee.Number, d.ported, d.account.ID)
 		}
 	}
@@ -97,7 +97,7 @@ func (s *admission) checkLockedRates(d *decision) {
 		return
 	}
 	sale := s.saleOf(d)
-	if n := d.numbers.Callee.Number; n != sale.To.Callee() { // a routing gateway has rewritten the number
+	if n := d.numbers.Callee.Number; n != sale.To.Callee() && n != d.callee { // a routing gateway has rewritten the number
 		sale.To = number.Resolve(n, "", "")
 	}
 	plain := rates.Sale{To: sale.To, Caller: sale.Caller}

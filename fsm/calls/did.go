@@ -130,7 +130,7 @@ func (s *admission) routeDID(d *decision) {
 	for i := range d.routes {
 		if d.routes[i].Vendor = n.Supplier; priced {
 			d.routes[i].setCost(&cost)
-			d.routes[i].CostTax = s.cashier.taxRate(s.ledger.FindAccount(n.Supplier), d.destination())
+			d.routes[i].CostTax = taxRate(s.ledger.FindAccount(n.Supplier), d.destination(), false)
 		}
 	}
 }
@@ -182,7 +182,7 @@ func (s *admission) requestDIDHop(d *decision, c *Call, k *Candidate) {
 	d.setKinds(k.Hop)
 	d.account, d.ingress, d.rawCallee = s.ledger.FindAccount(n.Account), k.Gateway, k.DID
 	if k.Hop == KindForward {
-		d.rawCallee, d.forwarder, d.entry = k.Callee, k.DID, c.Entry
+		d.rawCallee, d.forwarder = k.Callee, k.DID
 	}
 	if d.setCallee(d.rawCallee); k.Hop != KindDelivery {
 		return

@@ -120,7 +120,7 @@ func (s *State) priceExternal(b *ChargeExternal) (*Call, Result) {
 	}
 	caller, _ := number.Normalise(b.Caller) // a caller that is not a valid number is anonymous
 	d := s.admission.begin(nil, KindExternal, &StartCall{Caller: b.Caller, Callee: b.Callee}, "")
-	d.account, d.at, d.caller = a, b.Answered, caller.Digits
+	d.account, d.at, d.caller, d.calledPhone = a, b.Answered, caller.Digits, s.directory.CalledPhone(callee.Digits)
 	d.setCallee(callee.Digits)
 	d.routes = []Candidate{{Egress: &directory.Egress{Vendor: b.Vendor}, Caller: d.caller, Callee: d.callee}}
 	if s.admission.decide(d); d.code != core.OK {
@@ -133,7 +133,7 @@ func (s *State) priceExternal(b *ChargeExternal) (*Call, Result) {
 			return nil, invalid("vendor", "%q is not a carrier, or has no rate for %q", b.Vendor, d.callee)
 		}
 		d.routes[0].setCost(&cost)
-		d.routes[0].CostTax = s.cashier.taxRate(&v, d.destination())
+		d.routes[0].CostTax = taxRate(&v, d.destination(), false)
 	}
 	c := d.prospect()
 	c.setPrice(&d.price)

@@ -1,6 +1,7 @@
 package calls
 
 import (
+	"cmp"
 	"iter"
 	"slices"
 	"strings"
@@ -138,11 +139,9 @@ func (s *admission) requestHop(tx *core.Tx, b *StartCall, node core.NodeID) *dec
 	d.identity.Verdict, d.identity.Forwardable = c.Identity.Value().Verdict, c.Identity.Value().Forwardable
 	d.inheritCaller(c)
 	d.addShownCallers()
-	if k.Together || c.Flags&FlagParallel != 0 {
-		d.flags |= FlagParallel | c.Flags&FlagUncounted
-	}
-	if k.Together && b.Target > 0 && c.Candidates[b.Target-1].Together { // the blacklist counts only one attempt
-		d.flags |= FlagUncounted
+	// The rules of another customer's device must not decide where this payer may forward its calls.
+	if first := s.calls.original(c); first.Kinds&KindDID != 0 || d.device == nil && first.Account == d.accountID() {
+		d.entry = cmp.Or(first.ownIngress(), first.Entry)
 	}
 	if d.code == core.OK && !d.is(KindVoicemail) {
 		s.checkChain(d, c)
@@ -158,7 +157,7 @@ func (s *admission) requestForwarding(d *decision, k *Candidate) {
 		return
 	}
 	s.setDevice(d, g, p)
-	if d.rawCallee, d.profile = k.Callee, noProfile; k.Callee == directory.Voicemail && len(p.VoicemailTo) > 0 {
+	if d.rawCallee, d.profile = k.Callee, &s.noProfile; k.Callee == directory.Voicemail && len(p.VoicemailTo) > 0 {
 		d.setKinds(KindVoicemail | KindOnNet)
 		d.setCallee(p.Number)
 		d.forwarders = []string{p.Number}

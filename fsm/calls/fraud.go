@@ -1,6 +1,7 @@
 package calls
 
 import (
+	"cmp"
 	"slices"
 
 	"tandem/fsm/core"
@@ -16,7 +17,7 @@ func (s *State) RecountCallers(tx *core.Tx) {
 // watchStart counts a live call towards its caller's limit of concurrent calls.
 func (s *State) watchStart(tx *core.Tx, c *Call) {
 	if c.Flags&FlagUncounted == 0 {
-		s.fraud.CountLive(tx, c.Account, c.attempt("").Caller)
+		s.fraud.CountLive(tx, cmp.Or(c.Supplier, c.Account), c.attempt("").Caller)
 	}
 }
 
@@ -25,7 +26,7 @@ func (s *State) watchStart(tx *core.Tx, c *Call) {
 // used again.
 func (s *State) watchEnd(tx *core.Tx, c *Call, e ending) {
 	if c.Flags&FlagUncounted == 0 {
-		s.fraud.UncountLive(tx, c.Account, c.attempt("").Caller)
+		s.fraud.UncountLive(tx, cmp.Or(c.Supplier, c.Account), c.attempt("").Caller)
 	}
 	if c.Ringing == 0 && c.Answered == 0 && e.reason != core.EndBusy && e.reason != core.EndRejected {
 		s.stir.Release(tx, c.Identity)

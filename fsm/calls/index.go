@@ -36,7 +36,7 @@ func (x *indexes) add(c *Call) {
 	}
 	x.watch(c, +1)
 	if c.Emergency() {
-		x.emergencyFrom[EmergencySource{c.Account, c.Ingress}]++
+		x.emergencyFrom[emergencySource{c.Account, c.Ingress}]++
 		for payer := range c.payers {
 			x.emergencyOf[payer]++
 		}
@@ -67,7 +67,7 @@ func (x *indexes) remove(c *Call) {
 	}
 	x.watch(c, -1)
 	if c.Emergency() {
-		decrement(x.emergencyFrom, EmergencySource{c.Account, c.Ingress})
+		decrement(x.emergencyFrom, emergencySource{c.Account, c.Ingress})
 		for payer := range c.payers {
 			decrement(x.emergencyOf, payer)
 		}

@@ -84,9 +84,9 @@ func (s *cashier) reservePrepaid(tx *core.Tx, c *Call, quota time.Duration, at c
 }
 
 // taxRate returns the tax that an account pays on a call to a destination.
-func (s *cashier) taxRate(a *ledger.Account, to number.Destination) billing.Percent {
+func taxRate(a *ledger.Account, to number.Destination, toPhone bool) billing.Percent {
 	if a == nil || len(a.Taxes) == 0 {
 		return 0
 	}
-	return billing.TaxRate(a.Taxes, to.International(), s.directory.CalledPhone(to.Callee()) != nil)
+	return billing.TaxRate(a.Taxes, to.International(), toPhone)
 }

@@ -130,6 +130,7 @@ func (s *admission) requestDial(tx *core.Tx, o *dialOrder) *decision {
 		d.waiting = c
 	case d.caller == c.givenCaller() || d.caller == c.Caller:
 		d.origin, d.grade = c.Origin, c.Identity.Value().Grade()
+		d.unchecked = c.Kinds&fromDevice != 0 && !c.Kinds.Applies(RuleIdentity) && d.device != nil && d.phone == nil
 	}
 	d.withheld = o.peer.Withheld
 	return d

@@ -19,7 +19,6 @@ import (
 // or an emergency call, because such calls are not priced again.
 type Rating struct {
 	Number     string // the routed number
-	Steering   string // the steering prefix that was known when the call was priced
 	Table      string // the mapping gateway's rate table; empty: the account's table
 	TechPrefix string // prepended to Number for the lookup in the customer's rate table
 	// Diverted is the number that the call was redirected to. DivertedAt is the index of that number's first route.
@@ -39,7 +38,6 @@ func (r *Rating) Fields(c *wire.Codec) {
 	x := c.Extra()
 	wire.Add(&x, 55, &r.DivertedDialled, core.WireRaw)
 	wire.Add(&x, 56, &r.Shown, core.WireEach)
-	wire.Add(&x, 57, &r.Steering, core.WireDigits)
 	x.End()
 }
 
@@ -48,7 +46,7 @@ func (s *admission) ratingOf(d *decision) Rating {
 		return Rating{}
 	}
 	return Rating{
-		Number: d.routed(), Steering: d.numbers.Callee.Steering, Table: s.ingressTable(d), TechPrefix: s.saleOf(d).TechPrefix, Shown: d.shown,
+		Number: d.routed(), Table: s.ingressTable(d), TechPrefix: s.saleOf(d).TechPrefix, Shown: d.shown,
 	}
 }
 
@@ -62,7 +60,7 @@ func (s *cashier) reprice(tx *core.Tx, c *Call) {
 		return
 	}
 	c.Rating = Rating{}
-	sale := rates.Sale{To: number.Resolve(c.Callee, rating.Number, rating.Steering), Caller: c.Caller}
+	sale := rates.Sale{To: number.Resolve(c.Callee, rating.Number, c.Steering), Caller: c.Caller}
 	var client, agents bool
 	if c.DID != "" {
 		client = s.repriceDID(c, sale)

@@ -44,19 +44,17 @@ type request struct {
 	origin     directory.Origin // who has supplied the caller number
 	identity   stir.Record
 	grade      stir.Grade // the outcome of verifying the caller number, on this call or where the number came from
+	unchecked  bool       // the caller number comes from a call that was exempt from RuleIdentity
 	withheld   bool       // see CDR.Withheld
 	flags      CallFlags
 }
-
-// noProfile is the profile of a call that has no caller's leg. It must not be modified.
-var noProfile = new(directory.Profile)
 
 // begin clears the decision for a new request. The decision is valid only until the next request. With a nil tx, deciding
 // changes no counters.
 func (s *admission) begin(tx *core.Tx, kind Kinds, b *StartCall, node core.NodeID) *decision {
 	d := &s.decision
 	*d = decision{}
-	d.tx, d.call, d.node, d.at, d.start, d.profile = tx, b.Call, node, s.env.Now, b, noProfile
+	d.tx, d.call, d.node, d.at, d.start, d.profile = tx, b.Call, node, s.env.Now, b, &s.noProfile
 	d.rawCaller, d.rawCallee, d.grade = b.Caller, b.Callee, d.identity.Grade()
 	d.setKinds(kind)
 	return d

@@ -227,7 +227,7 @@ func (w *routing) candidates(found []route.Candidate) []Candidate {
 		c.Egress, c.Prefix, c.Priority, c.Pooled = w.s.directory.Subscribers().AtContact(g, w.s.directory.Headers().PinnedEgress(out.Egress)), found[i].Prefix, found[i].Priority, w.chosen[i].pooled
 		c.setCost(cost)
 		if q := w.chosen[i].quote; q.vendor != nil && len(q.vendor.Taxes) > 0 {
-			c.CostTax = w.s.cashier.taxRate(q.vendor, w.d.bought(q))
+			c.CostTax = taxRate(q.vendor, w.d.bought(q), false)
 		}
 		c.Caller, c.Callee, c.Translated = cmp.Or(c.Pooled, w.d.caller), w.d.callee, w.chosen[i].quote.translated
 		if out.Ruled {

@@ -148,11 +148,11 @@ var Differences = []Difference{
 	},
 	{
 		fromMenu | KindRedirect, RuleDialPlan,
-		"The number comes from a menu or a carrier, in international format.",
+		"The number comes from a menu or a carrier, in international format. It gets only the steering prefix, and may have any length.",
 	},
 	{
-		KindForward | KindMenu | KindCallback, RuleCountNoAnswer | RuleCountInvalid,
-		"An outside caller can cause these calls, and must not be able to block the target or to lock the payer.",
+		KindForward | KindMenu | KindCallback, RuleCountCaller | RuleCountNoAnswer | RuleCountInvalid,
+		"An outside caller can cause these calls, and must not be able to block a number or to lock the payer.",
 	},
 	{
 		KindOnNetDID, RuleEmergency | RuleLookups | RuleCountCaller,

@@ -59,7 +59,7 @@ func (s *State) CarrierTime(carrier *ledger.Account, q rates.Query, at core.Time
 	case capped && !priced:
 		x.Code, x.Affords, x.Detail = core.NoRate, 0, "the carrier has no rate for this number"
 	case capped:
-		x.Affords = billing.Quota{}.Afford(p.Rate, r.cashier.taxRate(carrier, number.Resolve(callee, "", "")).Net(left), x.Affords)
+		x.Affords = billing.Quota{}.Afford(p.Rate, taxRate(carrier, number.Resolve(callee, "", ""), false).Net(left), x.Affords)
 	}
 	x.Refusal = x.Code.Refusal()
 	return x

@@ -147,7 +147,7 @@ func (s *State) open(tx *core.Tx, cmd *core.Command, b *StartCall, d *decision, 
 		Owners: []Owner{{Node: cmd.Origin.Node, Epoch: 1, Since: s.env.Now}}, Flags: d.flags,
 		ServiceAddr: b.ServiceAddr, Ported: d.ported, FraudRules: d.fraud.Rules, Steering: d.steeringPrefix(),
 		Forwarders: d.forwarders, Forwarded: b.Forwarded, Target: b.Target, Stored: b.Stored, Identity: d.identity.Stored(),
-		DID: d.didID(), Withheld: d.withheld,
+		DID: d.didID(), Supplier: d.supplier(), Withheld: d.withheld,
 	})
 	if in := d.device; d.is(fromDevice) {
 		c.MediaMode, c.Policy, c.NAT, c.Profile = in.Media, in.Source, in.NAT, s.directory.Headers().Pinned(in.LegProfile())

@@ -114,8 +114,8 @@ func sipParameters() []Parameter {
 			func(p *Params) any { return &p.PriceInside }),
 		Parameter{
 			Name: "EMERGENCY_CALL_ALLOWANCE", Kind: ParameterCount, Unit: "calls", Min: 1, Max: 100_000, Default: "20",
-			Label: "Emergency calls per source",
-			About: "A gateway or phone may have this many emergency calls at once, whatever its locks, limits and balance. " +
+			Label: "Emergency calls per customer",
+			About: "A customer or reseller may have this many emergency calls at once, whatever its locks, limits and balance. " +
 				"Further emergency calls need an account that is not locked, has money and is within its limits",
 			field: func(p *Params) any { return &p.EmergencyCalls },
 		},

@@ -74,6 +74,11 @@ func (s *State) Locks(table string, c Sale) bool {
 	if p, _ := s.Sell(table, c, s.env.Now); p.Locked {
 		return true
 	}
+	for part := range strings.SplitSeq(c.To.Callee(), "#") { // a carrier may dial only one part
+		if part != c.To.Callee() && len(part) > number.LongestExtension && s.Locks(table, Sale{number.Resolve(part, "", ""), c.Caller, c.Asserted, c.TechPrefix}) {
+			return true
+		}
+	}
 	for _, to := range [...]number.Destination{c.To, c.To.Unported()} {
 		for _, n := range [...]string{number.International(to.Routed()), to.Steered()} {
 			if n == c.To.Steered() { // Sell has looked this number up

@@ -9,8 +9,8 @@ import (
 	"tandem/sip"
 )
 
-// iam calls the national number 20 from the international number 4930123, whose presentation is allowed.
-const iam = "\x01\x00\x20\x01\x0a\x03\x02\x05\x03\x03\x10\x02\x0a\x06\x84\x13\x94\x03\x21\x03\x00"
+// iam calls the number 4420 from the international number 4930123, whose presentation is allowed.
+const iam = "\x01\x00\x20\x01\x0a\x03\x02\x06\x04\x02\x10\x44\x02\x0a\x06\x84\x13\x94\x03\x21\x03\x00"
 
 // withParts adds body parts to the caller's SDP. Each part is given with its headers and its body.
 func withParts(w *world, parts ...string) func(*sip.InviteSpec) {
@@ -34,6 +34,8 @@ func TestSIPI(t *testing.T) {
 		"dropped for plain SIP":     {[]string{"isup=drop"}, nil, iam, []string{"Content-Type: application/sdp", "!ISUP"}},
 		"unchanged":                 {nil, nil, iam, []string{iam, "Handling=REQUIRED"}},
 		"dial plan":                 {[]string{"callee_plan=44:0044"}, nil, iam, []string{"INVITE sip:004420@", "\x05\x02\x10\x00\x44\x02\x0a"}},
+		"another called number":     {nil, nil, strings.Replace(iam, "\x10\x44\x02", "\x10\x44\x09", 1), []string{iam}},
+		"routing number":            {nil, nil, iam[:len(iam)-1] + "\x84\x03\x11\x44\x09\x00", []string{iam}},
 		"privacy in SIP":            {[]string{"trusted=true"}, []string{"Privacy: id"}, iam, []string{restricted}},
 		"privacy in ISUP":           {[]string{"trusted=true"}, nil, restricted, []string{restricted, "Privacy: id", "Anonymous"}},
 		"privacy, untrusted":        {nil, nil, restricted, []string{"ISUP", "!\x94\x03\x21", "!4930123"}},

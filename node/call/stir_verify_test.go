@@ -64,8 +64,14 @@ func verificationCases() map[string]verificationCase {
 			s.files.Delete("/crl")
 			return s.root.Signer(time.Hour)
 		}), stir.Unreachable, 436},
+		"forged revocation list": {func(s *stirWorld) []string {
+			s.files.Store("/crl", string(passporttest.NewRoot("forger").Revoke()))
+			return []string{"Identity: " + s.identity(s.signer)}
+		}, stir.Unreachable, 436},
 		"revoked": {func(s *stirWorld) []string {
-			s.files.Store("/crl", string(passporttest.NewRoot("policy administrator").Revoke(s.signer)))
+			administrator := passporttest.NewRoot("policy administrator")
+			s.ledger.must(s.t, &fsm.Put{Record: &stir.TrustList{ID: "pa", Certificates: oneLine(administrator.PEM())}})
+			s.files.Store("/crl", string(administrator.Revoke(s.signer)))
 			return []string{"Identity: " + s.identity(s.signer)}
 		}, stir.Revoked, 437},
 	}

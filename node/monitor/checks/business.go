@@ -2,7 +2,6 @@ package checks
 
 import (
 	"fmt"
-	"path"
 	"slices"
 	"strings"
 
@@ -87,11 +86,11 @@ func paymentAlarms(s *fsm.State) (out []alarm.Alarm) {
 	return out
 }
 
-// emergencyAlarms reports each source that uses more than half of its allowance of emergency calls.
+// emergencyAlarms reports each account that uses more than half of its allowance of emergency calls.
 func emergencyAlarms(s *fsm.State) (out []alarm.Alarm) {
-	for from, n := range s.Calls.EmergencyCalls() {
+	for account, n := range s.Calls.EmergencyCalls() {
 		if 2*n > int(s.Params().EmergencyCalls) {
-			out = append(out, alarm.Alarm{Subject: path.Join(from.Account, from.Ingress), Text: fmt.Sprintf("has %d emergency calls at once", n)})
+			out = append(out, alarm.Alarm{Subject: account, Text: fmt.Sprintf("has %d emergency calls at once", n)})
 		}
 	}
 	slices.SortFunc(out, func(a, b alarm.Alarm) int { return strings.Compare(a.Subject, b.Subject) })

@@ -39,7 +39,7 @@ const (
 	Invoice      Kind = "invoice"      // an invoice cannot be issued or mailed; subject: the account
 	Voicemail    Kind = "voicemail"    // a voice message cannot be mailed; subject: the phone
 	Payment      Kind = "payment"      // an online payment could not be credited; subject: the payment provider
-	Emergency    Kind = "emergency"    // one source has unusually many emergency calls; subject: the account and the source
+	Emergency    Kind = "emergency"    // a customer or reseller has unusually many emergency calls; subject: the account
 	Loss         Kind = "loss"         // calls cost more than they earn; subject: the customer or the carrier
 )
 
