@@ -70,7 +70,7 @@ func TestSignedToPassesTheRules(t *testing.T) {
 		{"price cost 4940!:0", other, ""},
 		{"price cost 4940:5/1/1", other, ""},
 		{"set routing-gateway carrier-out callee_plan=:494", other, ""}, // the carrier would remove its tech prefix
-		{"set {device} callee_plan=4930:494930", "+" + matrixCallee, "49" + matrixCallee},
+		{"", "03012345678", matrixCallee},
 		{"price std 4940!:0", other, ""},
 		{"price std 4940:5/1/1", other, ""},
 		{"price wholesale 4940:5/1/1", other, ""},
