@@ -154,6 +154,7 @@ func TestRedeemCard(t *testing.T) {
 		redeem := &cards.Redeem{PIN: p.state.Cards.HashPIN(pin), Account: "acme"}
 		p.order("ok", redeem)
 		p.order("invalid", redeem)
+		p.hears(p.run(fmt.Sprint("reverse acme payment=", p.state.Ledger.NewestPayment())), "cannot be undone")
 	}
 	if a, _ := p.state.Ledger.Account("acme"); a.Balance.Funds != 100_002*billing.Unit {
 		t.Errorf("acme has %s", a.Balance.Funds)

@@ -118,3 +118,9 @@ func TestSettingsDeclareWhetherTheyCharge(t *testing.T) {
 		}
 	}
 }
+
+func TestAdvanceIsNeverGuessedToBeSeconds(t *testing.T) {
+	if fields := EntityOf(core.SubjectAccount).Fields(); accepts(fields.Named("advance_time"), "5") || accepts(fields.Named("advance"), "5s") {
+		t.Error("advance must be money, and advance_time must need a unit")
+	}
+}

@@ -129,7 +129,7 @@ func example(e *core.Entity, f *schema.Field) string {
 		"protocol": "", "dtmf": "inband", // H.323 excludes many of the other settings
 		"access number service": "callback", "forward_after": "20", "forward_hours": "peak",
 		"call_contact": "false", "local_port": "", "domain": "", // these need dynamic, UDP and a domain name
-		"extension": "", "internal": "false", "critical_balance": "10", "alarm_email": "e@example.com",
+		"extension": "", "internal": "false", "advance_time": "7023s", "critical_balance": "10", "alarm_email": "e@example.com",
 		"DID last": "7709", "DID supplier": filledVendor, "DID reserved_for": "", "DID gone": "false", "DID fallback_after": "20",
 		"DID gateway": "", "DID access_number": "", "DID forward": "", "fallback_gateway": "", "fallback_phone": "", "fallback_access_number": "",
 		"routing gateway dynamic": "false", // a dynamic gateway can have neither addresses nor a registration with its carrier

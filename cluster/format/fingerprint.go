@@ -3,4 +3,4 @@
 package format
 
 // Fingerprint identifies the formats of this build. See [Compatible].
-const Fingerprint = "c1b1b68dbf33"
+const Fingerprint = "1deb5f064b45"

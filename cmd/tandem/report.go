@@ -40,7 +40,7 @@ var reportSummaries = map[string]string{
 	"profit":       "Show revenue, cost and profit, the lowest profit first",
 	"statement":    "Create an account's statement in its language and time zone",
 	"bill":         "Show what customers were charged for calls and fees",
-	"settlement":   "Show what you owe carriers for calls",
+	"settlement":   "Show what you owe carriers for calls and fees",
 	"balance":      "Show each account's opening balance, payments, charges and closing balance",
 	"traffic":      "Compare ASR, NER, ACD, PDD and MOS with the previous week",
 	"causes":       "Show why calls ended or failed",

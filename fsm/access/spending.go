@@ -22,6 +22,9 @@ func (s *State) CheckSpending(by Author, do core.Body, about core.Subject, put *
 	if !by.NoSpending {
 		return core.Outcome{}
 	}
+	if do.Kind() == core.KindDelete && s.env.Record(about) != nil { // a deletion resets every setting
+		put = &core.Update{Record: s.env.Blank(about)}
+	}
 	why := ""
 	switch _, places := do.(*calls.Originate); {
 	case places:

@@ -354,6 +354,13 @@ func (s *admission) findMoney(d *decision) {
 		d.refuse(core.NoMoney, "account %q has less than its advance amount of %s available", a.ID, a.AdvanceAmount)
 		return
 	}
+	for i := range d.agents {
+		h := &d.agents[i]
+		if r := s.ledger.FindAccount(h.Account); h.Pays() && !r.Covers(max(r.AdvanceAmount, h.TaxRate.Gross(h.Rate.Cost(r.Advance)))) {
+			d.refuse(core.NoMoney, "reseller %q has insufficient funds", r.ID)
+			return
+		}
+	}
 	advance := max(a.Advance, s.env.Params.Advance)
 	if paid := max(advance-billing.SecondsOf(m.Seconds), 0); m.Limited && rate.Cost(paid) > free {
 		d.refuse(core.NoMoney, "account %q has only %s available, but the minimum talk time of %s costs %s", a.ID, free, paid, rate.Cost(paid))

@@ -268,15 +268,12 @@ func (s *State) open(tx *core.Tx, c *Card) core.Outcome {
 	if o := accounts.Put(tx, &core.Update{Record: a}); o.Code != core.OK {
 		return o
 	}
-	o := s.ledger.TopUpFromCard(tx, &ledger.TopUp{Account: a.ID, Amount: b.Value, Type: ledger.PaymentOpening, Method: method, Reference: c.ID()})
+	o := s.ledger.TopUpFromCard(tx, &ledger.TopUp{Account: a.ID, Amount: b.Value, Type: ledger.PaymentOpening, Method: ledger.CardMethod, Reference: c.ID()})
 	if o.Code != core.OK {
 		accounts.Remove(tx, a.ID)
 	}
 	return o
 }
-
-// method is the payment method that is recorded when money is paid from a calling card.
-const method = "calling card"
 
 // Usage holds a card with its status, its remaining balance and the amount that it has spent.
 type Usage struct {

@@ -204,7 +204,7 @@ func (b *Redeem) apply(tx *core.Tx, s *State) core.Outcome {
 	if _, err := to.Balance.Post(amount); err != nil {
 		return core.Invalidf("account", "%v", err)
 	}
-	pay := ledger.TopUp{Method: method, Memo: "card " + c.ID() + " to account " + to.ID, Actor: b.Actor}
+	pay := ledger.TopUp{Method: ledger.CardMethod, Memo: "card " + c.ID() + " to account " + to.ID, Actor: b.Actor}
 	topUp := s.ledger.TopUpFromCard
 	if from != nil {
 		topUp = s.ledger.TopUp

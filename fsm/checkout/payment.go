@@ -258,11 +258,9 @@ func (s *State) book(tx *core.Tx, p *Payment, v *Provider) {
 		if len(p.ID) <= core.MaxName { // the reference keeps an operator from booking the same payment by hand
 			b.Reference = p.ID
 		}
-		r = s.ledger.TopUp(tx, &b)
+		r = s.ledger.Receive(tx, &b, p.Returned())
 		p.Credit = r.Count
-		s.ledger.PinPayment(tx, p.Credit, true)
-	}
-	if r.Code == core.OK {
+	default:
 		b.Amount, b.Undoes = p.Returned(), p.Credit
 		r = s.ledger.Return(tx, &b)
 	}

@@ -2,6 +2,7 @@ package ledger
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"time"
 
@@ -111,7 +112,17 @@ var (
 	// A change carries the zone's name and its UTC offsets (see [core.ParseZone]), but the account keeps only the name.
 	zoneName    = schema.Text(2000).Formatted("time-zone")
 	changeCount = schema.Count("changes")
+	advanceTime = schema.Scalar(schema.Shape{Kind: schema.KindString, Max: core.MaxName}, wire.Int[time.Duration], time.Duration.String, parseAdvanceTime)
 )
+
+// parseAdvanceTime requires a unit, because VOS3000 counts this time in minutes and our other durations are in seconds.
+func parseAdvanceTime(text string) (time.Duration, error) {
+	d, err := time.ParseDuration(text)
+	if err != nil || d < 0 || d > 24*time.Hour {
+		return 0, errors.New("must be a duration of at most 24h with a unit, such as 90s or 3m")
+	}
+	return d, nil
+}
 
 // AccountEntity describes the account as an entity.
 var AccountEntity = core.Entity{
@@ -215,9 +226,9 @@ func (a *Account) describeBilling(d *schema.Description) {
 	schema.Add(d, 22, "rate_table", &a.RateTable, core.RateTableRef,
 		"The rate table with the prices that a customer pays us, or that we pay a carrier").
 		Label("Rate table").Basic().VOS("feeRateGroup")
-	schema.Add(d, 23, "advance_time", &a.Advance, schema.Duration,
+	schema.Add(d, 23, "advance_time", &a.Advance, advanceTime,
 		"Reject a call unless the account can pay for at least this much talk time").
-		Label("Minimum affordable talk time").For("customer")
+		Label("Minimum affordable talk time").Example("3m").For("customer")
 	schema.Add(d, 24, "max_spend", &a.MaxSpend, core.MoneyAmount,
 		"Reject calls once the account has spent this much in one day").
 		Label("Daily spending limit").Example("200.00").Default("no limit").For("customer")

@@ -5,6 +5,9 @@ import (
 	"tandem/fsm/core"
 )
 
+// CardMethod is the method of the payments that move the money of a calling card.
+const CardMethod = "calling card"
+
 // SellCards moves the value of newly activated calling cards from the cash account to [HouseCards]. It returns an error
 // if a balance would be out of range.
 func (s *State) SellCards(tx *core.Tx, value billing.Amount, currency, memo string) error {
@@ -27,4 +30,6 @@ func (s *State) postCards(tx *core.Tx, t Transfer, to string) error {
 }
 
 // TopUpFromCard is like [State.TopUp], but takes the money from [HouseCards]. The account must buy from the operator.
-func (s *State) TopUpFromCard(tx *core.Tx, b *TopUp) core.Outcome { return s.topUp(tx, b, HouseCards) }
+func (s *State) TopUpFromCard(tx *core.Tx, b *TopUp) core.Outcome {
+	return s.funded(tx, s.topUp(tx, b, HouseCards))
+}

@@ -163,7 +163,28 @@ func (b *TopUp) Fields(c *wire.Codec) {
 }
 
 // TopUp moves money between the operator's cash account and an account. Result.Count is the number of the payment.
-func (s *State) TopUp(tx *core.Tx, b *TopUp) core.Outcome { return s.topUp(tx, b, houseCash) }
+func (s *State) TopUp(tx *core.Tx, b *TopUp) core.Outcome {
+	return s.funded(tx, s.topUp(tx, b, houseCash))
+}
+
+// funded distributes the money that the payment r.Count has added to its account, if any. It returns r.
+func (s *State) funded(tx *core.Tx, r core.Outcome) core.Outcome {
+	if p := s.payments.Get(r.Count); p != nil && p.Amount > 0 {
+		s.DistributeFunds(tx, p.Account)
+	}
+	return r
+}
+
+// Receive books and pins an online payment, of which the provider has already returned the given part. Only the rest can
+// pay arrears or start subscriptions. Result.Count is the number of the payment.
+func (s *State) Receive(tx *core.Tx, b *TopUp, returned billing.Amount) core.Outcome {
+	r := s.topUp(tx, b, houseCash)
+	if r.Code == core.OK {
+		s.PinPayment(tx, r.Count, true)
+		s.Return(tx, &TopUp{Account: b.Account, Amount: returned, Undoes: r.Count, Memo: b.Memo}) // the money has just arrived, so this cannot fail
+	}
+	return s.funded(tx, r)
+}
 
 func (s *State) topUp(tx *core.Tx, b *TopUp, house string) core.Outcome {
 	a := s.accounts.Edit(b.Account)
@@ -195,14 +216,11 @@ func (p *Payment) transfer() Transfer {
 	return t
 }
 
-// recordPayment numbers and stores the payment whose transfer was posted last, and allocates its money.
+// recordPayment numbers and stores the payment whose transfer was posted last, and allocates it to invoices.
 func (s *State) recordPayment(tx *core.Tx, a *Account, p Payment, invoice string) core.Outcome {
 	p.Number, p.At, p.Account, p.Currency, p.Transfer = s.NewestPayment()+1, s.env.Now, a.ID, a.Currency, s.env.Head.Transfers
 	if a.Type == Client {
 		s.invoices.Paid(tx, a, p, invoice)
-	}
-	if p.Amount > 0 {
-		s.DistributeFunds(tx, a.ID)
 	}
 	if t := s.TenantOf(a.ID); t.Branch != a.ID {
 		p.Branch = t.Branch

@@ -64,6 +64,9 @@ func (s *State) undo(tx *core.Tx, a *Account, b *TopUp) core.Outcome {
 	}
 	next := *was
 	switch {
+	case was.Method == CardMethod:
+		return core.Reject(core.Conflict, fmt.Sprintf("payment %d cannot be undone, because its calling card cannot become unused again: "+
+			"expire the card, or book an adjustment", was.Number))
 	case named.Undoes != 0 && named.Type != PaymentReversal:
 		return core.Reject(core.Conflict, fmt.Sprintf("payment %d is a refund or dispute that the payment provider has reported, "+
 			"so it cannot be undone: book an adjustment instead", named.Number))
@@ -99,7 +102,7 @@ func (s *State) Return(tx *core.Tx, b *TopUp) core.Outcome {
 		p.Type, p.Memo = PaymentDebit, "refund or chargeback of "+b.Memo
 	}
 	next.Returned = b.Amount
-	return s.reversePayment(tx, s.accounts.Edit(b.Account), &next, p, b.Invoice)
+	return s.funded(tx, s.reversePayment(tx, s.accounts.Edit(b.Account), &next, p, b.Invoice))
 }
 
 // reversePayment replaces a stored payment with next, and books the change of its reversed part as the new payment p.

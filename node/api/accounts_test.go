@@ -22,7 +22,7 @@ func TestAccountLifecycle(t *testing.T) {
 	settings := client.AccountSettings{
 		Name: "Acme", Type: client.AccountClient, Currency: "USD", Credit: 5_000_000,
 		Expiry:    client.Time{Time: time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC)},
-		AccessIPs: []string{"192.0.2.0/24", "2001:db8::1"}, AdvanceTime: client.Seconds(90 * time.Second), MaxCalls: 7, MaxCPS: 3,
+		AccessIPs: []string{"192.0.2.0/24", "2001:db8::1"}, AdvanceTime: "1m30s", MaxCalls: 7, MaxCPS: 3,
 		MaxSpend: 12_500_000, AllowCallee: []string{"44", "86"}, BlockCallee: []string{"449"}, LowBalance: 1_000_000,
 		MaxDuration: client.Seconds(time.Hour),
 	}

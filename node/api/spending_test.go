@@ -52,6 +52,9 @@ func TestRolesByConsequence(t *testing.T) {
 		{client.RoleRouting, "PUT /number-tables/short", `{}`, false},
 		{client.RoleRouting, "PATCH /gateways/mapping/shop", `{"rules":{"callee_table":"short"}}`, true},
 		{client.RoleRouting, "PATCH /number-tables/short", `{"note":"x"}`, true},
+		{client.RoleRouting, "DELETE /gateways/mapping/shop", "", true},
+		{client.RoleOperator, "DELETE /phones/7001", "", true},
+		{client.RoleRouting, "DELETE /areas/london", "", false},
 	} {
 		method, path, _ := strings.Cut(tt.request, " ")
 		res, body := w.request(method, client.Prefix+path, w.token(tt.role), tt.body)

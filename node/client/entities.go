@@ -473,7 +473,7 @@ type AccountSettings struct {
 	Credit             billing.Amount   `json:"credit,omitzero" doc:"How far the balance may fall below zero. Leave empty for a prepaid customer; example: 500.00; default: 0"`
 	AllowDebt          bool             `json:"allow_debt,omitzero" doc:"Allow calls even after the balance and the credit are used up. The debt can then grow without limit. In VOS3000, this corresponds to disabling anti-overdraft"`
 	RateTable          string           `json:"rate_table,omitzero" maxLength:"64" doc:"The rate table with the prices that a customer pays us, or that we pay a carrier"`
-	AdvanceTime        Seconds          `json:"advance_time,omitzero" minimum:"0" maximum:"3162240000" doc:"Reject a call unless the account can pay for at least this much talk time"`
+	AdvanceTime        string           `json:"advance_time,omitzero" maxLength:"64" doc:"Reject a call unless the account can pay for at least this much talk time; example: 3m"`
 	MaxSpend           billing.Amount   `json:"max_spend,omitzero" doc:"Reject calls once the account has spent this much in one day; example: 200.00; default: no limit"`
 	LowBalance         billing.Amount   `json:"low_balance,omitzero" doc:"Raise an alarm when a customer's balance falls below this amount. For a carrier, the amount is compared with the prepayment or credit that we have left; example: 50.00"`
 	CriticalBalance    billing.Amount   `json:"critical_balance,omitzero" doc:"The low balance alarm becomes critical below this amount; example: 10.00"`

@@ -76,7 +76,7 @@ func TestParse(t *testing.T) {
 	}
 	want := []string{
 		`[{SS_RING_TIMEOUT 40}] [{acme 0.10 first   }]`,
-		`account acme {"advance_time":60,"credit":"500.00","currency":"USD","max_duration":7200,"max_spend":"0.000001","rate_table":"std","type":"client"}`,
+		`account acme {"advance_time":"1m0s","credit":"500.00","currency":"USD","max_duration":7200,"max_spend":"0.000001","rate_table":"std","type":"client"}`,
 		`mapping gateway in {"account":"acme","addrs":["127.0.0.51"],"rules":{"callee_plan":[{"from":"00"}]}}`,
 		`number list whitelist {"numbers":["13800138000"]}`,
 		`package p100 {"currency":"USD","price":"9.90","time":6000}`,
@@ -94,7 +94,7 @@ func TestBadDocuments(t *testing.T) {
 		{"unknown key", "credit =", "kredit =", "t.toml:19: account.kredit: unknown key\n"},
 		{"comma", `"0.000001"`, `"0,000001"`, `t.toml:20`},
 		{"seven decimals", `"0.000001"`, `"0.0000001"`, `t.toml:20`},
-		{"duration", `"1m"`, `"soon"`, `"soon" is not a duration`},
+		{"duration", `"1m"`, `"soon"`, `must be a duration`},
 		{"no id", `id = "in"`, ``, "t.toml:25: mapping_gateway.id: is required"},
 		{"twice", `name = "whitelist"`, "name = \"a\"\n[[number_list]]\nname = \"a\"", `number_list: "a" is listed twice`},
 		{"inner table", `from = "00"`, `form = "00"`, "t.toml:30: mapping_gateway.rules.callee_plan[0].form: unknown key"},

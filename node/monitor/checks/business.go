@@ -1,6 +1,7 @@
 package checks
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -23,17 +24,19 @@ type balanceScan struct {
 // accounts that are running out of money.
 func (c *Checker) lookAtBusiness(scan *balanceScan) {
 	var incidents, poor, unmatched, emergencies []alarm.Alarm
+	var most int
 	now := c.Node.LogTime()
 	c.Node.View(func(s *fsm.State) {
 		incidents, poor, unmatched = fraudAlarms(s.Fraud.Incidents(now)), qualityAlarms(s), paymentAlarms(s)
 		emergencies = emergencyAlarms(s)
-		most := int(s.Params().LowBalances)
+		most = int(s.Params().LowBalances)
 		scan.after = s.Ledger.BalanceLevels(scan.after, func(a *ledger.Account, level ledger.BalanceLevel) {
-			if level != ledger.BalanceNormal && len(scan.found) < most {
+			if level != ledger.BalanceNormal {
 				scan.found = append(scan.found, balanceAlarm(s, a, level))
 			}
 		})
 	})
+	scan.found = mostSevere(scan.found, most)
 	c.Alarms.Report(alarm.Fraud, incidents...)
 	c.Alarms.Report(alarm.Emergency, emergencies...)
 	c.Alarms.Report(alarm.Quality, poor...)
@@ -44,9 +47,19 @@ func (c *Checker) lookAtBusiness(scan *balanceScan) {
 	}
 }
 
+// mostSevere shortens a list of alarms to the given length by dropping the least severe alarms.
+func mostSevere(found []alarm.Alarm, most int) []alarm.Alarm {
+	if len(found) <= most {
+		return found
+	}
+	slices.SortStableFunc(found, func(a, b alarm.Alarm) int { return cmp.Compare(a.Severity, b.Severity) })
+	return found[:most]
+}
+
 // balanceAlarm returns the alarm for a balance that is not normal. Its text also says if the mail could not be sent.
 func balanceAlarm(s *fsm.State, a *ledger.Account, level ledger.BalanceLevel) alarm.Alarm {
 	found := lowBalanceAlarm(a)
+	found.Severity = alarm.Minor
 	switch {
 	case level == ledger.BalanceHigh:
 		found = alarm.Alarm{

@@ -87,6 +87,12 @@ func Permanent(err error) bool {
 	return ok && refusal.ErrorCode() >= 500
 }
 
+// RecipientRejected reports whether err is the server's rejection of a recipient, so that other mail may still succeed.
+func RecipientRejected(err error) bool {
+	refusal, ok := errors.AsType[*gomail.SendError](err)
+	return ok && refusal.Reason == gomail.ErrSMTPRcptTo && refusal.ErrorCode() != 0
+}
+
 // client returns an SMTP client whose connection is closed when ctx is done. The library itself honours a context only
 // while dialling.
 func (s Server) client(ctx context.Context) (*gomail.Client, error) {

@@ -165,6 +165,7 @@ func (j *job) balance(ctx context.Context) error {
 		}
 		slices.SortFunc(tables[side].Totals, slices.Compare)
 	}
+	dropLastColumns(&tables[carriers], 2) // a carrier has neither call credit nor arrears
 	if len(tables[resold].Rows) == 0 {
 		tables = tables[:resold]
 	}

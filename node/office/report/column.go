@@ -94,3 +94,13 @@ func alignDecimals(t *client.ReportTable) {
 		}
 	}
 }
+
+// dropLastColumns removes the last n columns of a table.
+func dropLastColumns(t *client.ReportTable, n int) {
+	t.Columns = t.Columns[:len(t.Columns)-n]
+	for _, rows := range [][][]string{t.Rows, t.Totals} {
+		for i := range rows {
+			rows[i] = rows[i][:len(t.Columns)]
+		}
+	}
+}

@@ -305,6 +305,6 @@ for start, end in (last_week("UTC"), (last - timedelta(hours=31, seconds=437), l
     balances = {row[0]: [Fraction(n) for n in row[2:]] for table in report("balance", q)["tables"] for row in table["rows"]}
     for name in accounts:
         s = turnover(name, start, end)
-        expect(("balance", name), balances.get(name), [s[key] for key in ("opening", "payments", "calls", "other", "tax", "closing", "gift", "arrears")])
+        expect(("balance", name), balances.get(name), [s[key] for key in ("opening", "payments", "calls", "other", "tax", "closing") + ("gift", "arrears") * (accounts[name]["type"] == "client")])
 print(", ".join(f"{seen[what]} {what}" for what in ("CDRs", "amendments", "reports", "values", "differences")))
 sys.exit(seen["differences"] > 0 or not seen["amendments"])

@@ -36,6 +36,9 @@ type Config struct {
 	User, Password string
 }
 
+// Busy is a recipient that the server always rejects with a temporary error.
+const Busy = "busy@example.com"
+
 // Mail is a received message, decoded.
 type Mail struct {
 	To          []string // envelope recipients
@@ -105,6 +108,9 @@ func (s *session) Mail(string, *smtp.MailOptions) error {
 }
 
 func (s *session) Rcpt(to string, _ *smtp.RcptOptions) error {
+	if to == Busy {
+		return &smtp.SMTPError{Code: 450, Message: "mailbox busy"}
+	}
 	s.to = append(s.to, to)
 	return nil
 }

@@ -41,7 +41,7 @@ func (s *Sender) SendBalanceAlarms(ctx context.Context) {
 		for i := range changes {
 			if c := &changes[i]; c.seller.Channel != "" && !down[c.seller.Channel] && ctx.Err() == nil && s.InCharge() {
 				err := s.sendBalanceAlarm(ctx, c)
-				down[c.seller.Channel] = err != nil && !hopeless(err)
+				down[c.seller.Channel] = serverDown(err)
 			}
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"tandem/billing"
 	"tandem/fsm/exports"
 	"tandem/fsm/ledger"
+	"tandem/node/notify/mail/mailtest"
 )
 
 func TestEachCrossedThresholdIsMailedOnce(t *testing.T) {
@@ -34,4 +35,16 @@ func TestEachCrossedThresholdIsMailedOnce(t *testing.T) {
 	step("12:29", 101)
 	step("12:30", 101, "High balance: a")
 	step("13:00", 101)
+}
+
+func TestBusyRecipientDelaysNoOtherAlarm(t *testing.T) {
+	w := newWorld(t)
+	w.put(&exports.Letterhead{ID: exports.DefaultLetterhead, Name: "We", Channel: "post"})
+	for id, to := range map[string]string{"a": mailtest.Busy, "b": "b@example.com"} {
+		w.put(&ledger.Account{ID: id, Type: ledger.Client, Currency: "USD", LowBalance: 20, AlarmEmail: []string{to}})
+	}
+	w.at("2026-12-22 12:01", "Low balance: b")
+	if m := w.state.Ledger.FindAccount("a").Mailed; m.Error == "" || m.Level != ledger.BalanceNormal {
+		t.Errorf("the rejected mail does not wait for a retry: %+v", m)
+	}
 }

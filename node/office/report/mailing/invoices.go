@@ -50,7 +50,7 @@ func (s *Sender) SendInvoices(ctx context.Context) {
 			if m.due && !down[m.channel] && ctx.Err() == nil && s.InCharge() {
 				// A mail server that does not answer gets one attempt per round, so that it cannot delay other sellers' mail.
 				err := s.sendInvoice(ctx, &m)
-				down[m.channel] = err != nil && !hopeless(err)
+				down[m.channel] = serverDown(err)
 			}
 			if after = m.document; m.Error != "" && problems[m.account] == "" && len(problems) < maxInvoiceAlarms {
 				problems[m.account] = fmt.Sprintf("has not received %s: %s", m.number, m.Error)

@@ -246,6 +246,9 @@ func (s *Sender) send(ctx context.Context, deadline time.Time, through string, m
 	return server.Send(ctx, m)
 }
 
+// serverDown reports whether an error is likely to affect all mail through the same channel.
+func serverDown(err error) bool { return err != nil && !hopeless(err) && !mail.RecipientRejected(err) }
+
 // hopeless reports whether an error is permanent, so that retrying will not help.
 func hopeless(err error) bool {
 	_, wrong := errors.AsType[*report.QueryError](err)

@@ -1,0 +1,15 @@
+package checks
+
+import (
+	"slices"
+	"testing"
+
+	"tandem/node/notify/alarm"
+)
+
+func TestWarningsCannotDisplaceCriticalBalances(t *testing.T) {
+	found := append(slices.Repeat([]alarm.Alarm{{Severity: alarm.Warning}}, 5), alarm.Alarm{Severity: alarm.Critical})
+	if kept := mostSevere(found, 2); len(kept) != 2 || kept[0].Severity != alarm.Critical {
+		t.Errorf("kept %+v", kept)
+	}
+}
