@@ -185,7 +185,10 @@ func (r *run) records(t *testing.T) []string {
 				return
 			}
 		}
-	}, func(a, b client.CDR) int { return cmp.Compare(a.Seq, b.Seq) })
+	}, func(a, b client.CDR) int {
+		// The CDR of a late answer has no Call-ID of the caller. It comes last, even if it was committed first.
+		return cmp.Or(cmp.Compare(min(len(b.SIPCallIDA), 1), min(len(a.SIPCallIDA), 1)), cmp.Compare(a.Seq, b.Seq))
+	})
 	var list []string
 	for i := range cdrs {
 		list = append(list, r.describe(&cdrs[i]))

@@ -111,6 +111,10 @@ def views(r):
         own = {"seconds": billed(share["rate"], charged), "net": micros(share["fee"]), "tax": micros(share.get("tax"))} if resold else {}
         values |= {"own " + key: own.get(key, values["sold " + key]) for key in ("seconds", "net", "tax")}
         values |= {"waived " + why: micros(n) for n, why in re.findall(r"([\d.]+) \w+ waived \((\w+)\)", r.get("detail", ""))}
+        if r.get("over_grant"):
+            buyer = share if resold else r
+            seconds = billed(buyer["rate"], max(r["duration"] - sum(p["time"] for p in buyer.get("packages", [])), 0))
+            values["waived unreserved"] = int(ratio(Fraction(buyer["rate"]["price"]) * 10**6 * seconds, 60, 0)) - micros(buyer["fee"])
         if r["media_a"]["packets"] and r["media_b"]["packets"]:
             values |= {"scored": 1, "mos": min(mos(r["media_a"]), mos(r["media_b"]))}
     yield "call", names, values
