@@ -118,6 +118,8 @@ func TestRulesFollowTheCall(t *testing.T) {
 		"forged caller":           {counting + "start b after=a", "start c", "ok"},
 		"malicious caller of DID": {counting, "start b ingress=carrier-in callee=4989111", "caller-blocked"},
 		"locked rate after #":     {"price std 4930!:0", "start a callee=49#" + matrixCallee, "is locked"},
+		"rewritten emergency number": {"list emergency 112\nblock {callee} both\nset routing-gateway carrier-out prefixes=112 callee_plan=112:{callee}",
+			"start a callee=112", "no-route"},
 		"steered redirect": {"set {device} callee_plan=:99\nset routing-gateway carrier-out prefixes=99\ndelete egress second-out\nstart a",
 			"divert a to=" + matrixCallee, "ok"},
 	} {

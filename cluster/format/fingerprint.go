@@ -3,4 +3,4 @@
 package format
 
 // Fingerprint identifies the formats of this build. See [Compatible].
-const Fingerprint = "1deb5f064b45"
+const Fingerprint = "7c930bb5b107"

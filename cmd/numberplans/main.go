@@ -75,6 +75,9 @@ func row(regions []*phonenumbers.PhoneMetadata) (string, error) {
 			trunk, exits = m.GetNationalPrefix(), beginnings(exit.Simplify(), longestExit)
 		}
 	}
+	if id := regions[0].GetId(); id == "TJ" || id == "UZ" { // carriers there still accept the former prefixes
+		trunk, exits = "8", []string{"810"}
+	}
 	slices.Sort(lengths)
 	for _, n := range slices.Compact(lengths) {
 		bits = append(bits, fmt.Sprint("1<<", n))

@@ -3,6 +3,7 @@ package calls
 import (
 	"slices"
 
+	"tandem/billing"
 	"tandem/chaos/plant"
 	"tandem/fsm/cdrs"
 	"tandem/fsm/core"
@@ -20,6 +21,7 @@ func (s *State) endLeg(tx *core.Tx, cmd *core.Command, b *EndCall) Result {
 	if c == nil || s.ended.Get(id) != nil || slices.Contains(c.LateLegs, id) || len(c.LateLegs) == cdrs.MaxAttempts || plant.On(plant.LostCost) {
 		return s.gone(id)
 	}
+	ourFault = ourFault || b.Candidate < c.Candidate // the switch has chosen to go on to another route
 	if c.Candidate = b.Candidate; int(c.Candidate) >= len(c.Candidates) || c.candidate().Vendor == "" || c.carrierSide() != core.ByCallee {
 		return Result{} // the leg costs nothing
 	}
@@ -67,4 +69,38 @@ func (s *State) callOfLateAnswer(id core.CallID, leg string) (c *Call, ourFault 
 		return nil, false
 	}
 	return c, ourFault
+}
+
+// noteCancelled records the first increment of an unanswered call whose carrier has sent no final response yet. The
+// call's reservation is released, although a late answer may still have to be paid.
+func (s *cashier) noteCancelled(tx *core.Tx, c *Call, attempts []Attempt) {
+	open := func(a Attempt) bool { return a.Skipped == "" && (a.Status == 0 || a.Status == 408) }
+	if c.candidate().Vendor == "" || c.carrierSide() != core.ByCallee || c.Emergency() || !slices.ContainsFunc(attempts, open) {
+		return
+	}
+	note := func(payer string, r billing.Rate) {
+		a := s.ledger.EditAccount(tx, payer)
+		a.Cancelled = a.Cancelled.At(s.env.Now, orphanLifetime)
+		a.Cancelled.Current = a.Cancelled.Current.Plus(r.Cost(shortestConnection))
+	}
+	note(c.Account, c.Rate)
+	for i := range c.Agents {
+		if h := &c.Agents[i]; h.Pays() {
+			note(h.Account, h.Rate)
+		}
+	}
+}
+
+// uncoveredPayer returns a payer of a new call whose money and waiver budget would not cover late answers to all its
+// recently cancelled calls, or "" if there is none.
+func (s *cashier) uncoveredPayer(c *Call) string {
+	for payer := range c.payers {
+		a := s.ledger.FindAccount(payer)
+		if open := a.Cancelled.At(s.env.Now, orphanLifetime).Total(); open > 0 {
+			if free, limited := s.ledger.Spendable(a); limited && open > free.Plus(s.waiverBudgetLeft(a)) {
+				return payer
+			}
+		}
+	}
+	return ""
 }

@@ -202,6 +202,8 @@ func (w *routing) take(g *directory.RoutingGateway, out *directory.Outlet, q *qu
 				return route.PoolBusy
 			}
 		}
+	} else if w.rewritesToBlocked(g) {
+		return route.CalleeBlocked
 	}
 	w.standing[len(w.chosen)], w.d.sent = g.Standalone, append(w.d.sent, sent...)
 	w.chosen = append(w.chosen, choice{g, out, q, pooled})

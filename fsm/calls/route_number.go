@@ -51,6 +51,13 @@ func (w *routing) refuseNumbers(g *directory.RoutingGateway, out *directory.Outl
 	return s.watchedForms(&sent.numbers.Callee), route.Usable
 }
 
+// rewritesToBlocked reports whether dial plans would turn an emergency number into an ordinary number that an operator has
+// blacklisted. Automatic entries do not count, because callers could use them to block the emergency service.
+func (w *routing) rewritesToBlocked(g *directory.RoutingGateway) bool {
+	sent := w.s.directory.Send(g, w.d.call, w.d.numbers).Callee.Number
+	return !w.s.lists.Emergency(sent) && w.s.fraud.BlockedByHand(sent)
+}
+
 // applyRules checks a call's numbers against the number rules of a routing gateway, and returns why the gateway cannot
 // be used, or route.Usable. If a number is on one of the gateway's black lists, it also records the call as blocked.
 func (w *routing) applyRules(g *directory.RoutingGateway, d *decision, sent bool) route.Reason {

@@ -8,6 +8,7 @@ import (
 	"tandem/chaos/plant"
 	"tandem/fsm/cdrs"
 	"tandem/fsm/core"
+	"tandem/fsm/ledger"
 )
 
 // A call is charged from its answer until the switch learns of its end or hangs up. This file holds all exceptions
@@ -46,26 +47,30 @@ func (s *cashier) waive(tx *core.Tx, c *Call, e *ending, why cdrs.WaiverReason, 
 // spendWaiverBudget deducts one amount from the budget of each of the call's payers. If any budget is too small, it
 // deducts nothing and returns false.
 func (s *cashier) spendWaiverBudget(tx *core.Tx, c *Call, amounts []billing.Amount) bool {
-	p, payers := s.env.Params, c.payerIDs()
-	budget, today := cmp.Or(s.convert(p.WaiverBudget, p.BaseCurrency, c.Currency), p.WaiverBudget), p.Zone.Day(s.env.Now)
-	spent := func(i int) billing.Amount {
-		if a := s.ledger.FindAccount(payers[i]); a.WaivedDay == today && !plant.On(plant.EndlessWaivers) {
-			return a.Waived.Plus(amounts[i])
-		}
-		return amounts[i]
-	}
-	for i := range payers {
-		if amounts[i] > 0 && spent(i) > budget {
+	payers, today := c.payerIDs(), s.env.Params.Zone.Day(s.env.Now)
+	for i, id := range payers {
+		if amounts[i] > s.waiverBudgetLeft(s.ledger.FindAccount(id)) {
 			return false
 		}
 	}
 	for i, id := range payers {
-		if amounts[i] > 0 {
-			a := s.ledger.EditAccount(tx, id)
-			a.Waived, a.WaivedDay = spent(i), today
+		a := s.ledger.EditAccount(tx, id)
+		if a.WaivedDay != today {
+			a.WaivedDay, a.Waived = today, 0
 		}
+		a.Waived += amounts[i]
 	}
 	return true
+}
+
+// waiverBudgetLeft returns how much may still be waived today for an account, in its currency.
+func (s *cashier) waiverBudgetLeft(a *ledger.Account) billing.Amount {
+	p := s.env.Params
+	budget := cmp.Or(s.convert(p.WaiverBudget, p.BaseCurrency, a.Currency), p.WaiverBudget)
+	if a.WaivedDay != p.Zone.Day(s.env.Now) || plant.On(plant.EndlessWaivers) {
+		return budget
+	}
+	return max(budget-a.Waived, 0)
 }
 
 // stopClock determines for how long the payers of an ending call are charged, and for how much longer the carrier is
@@ -86,6 +91,7 @@ func (s *State) stopClock(tx *core.Tx, c *Call, b *EndCall, e *ending) {
 		e.at, e.estimated, e.unsold = max(s.alive(c), c.Started, c.Ringing, c.Answered), true, 0
 		e.parted = e.at
 	case c.Answered == 0:
+		s.cashier.noteCancelled(tx, c, b.Attempts)
 	case decided && e.reason == core.EndCommitTimeout: // we had already sent the caller a 504
 		s.cashier.waiveAnswer(tx, c, e, cdrs.WaivedOutage)
 	case decided && e.reason == core.EndUnacknowledged && c.Flags&FlagProven == 0:

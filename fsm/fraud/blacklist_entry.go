@@ -111,6 +111,14 @@ func (s *State) CalleeBlock(scope, account string, f *number.Forms) (Key, bool) 
 	return s.block(Key{uint8(Malicious), scope, account, ""}, f, func(b *BlacklistEntry) bool { return b.Both })
 }
 
+// BlockedByHand reports whether an operator has put a callee on the cluster-wide blacklist.
+func (s *State) BlockedByHand(callee string) bool {
+	f := number.Received(callee)
+	_, unanswered := s.block(Key{List: uint8(NoAnswer)}, &f, func(b *BlacklistEntry) bool { return b.Manual })
+	_, malicious := s.block(Key{List: uint8(Malicious)}, &f, func(b *BlacklistEntry) bool { return b.Both })
+	return unanswered || malicious
+}
+
 // block looks for an unexpired blacklist entry that matches any of the given variants of a number. The first argument
 // selects the list, the scope and the account. For each variant, it tries the account's own entry and then the entry
 // for all accounts. It ignores entries that the white list overrides.

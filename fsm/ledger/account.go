@@ -97,6 +97,7 @@ type Account struct {
 	ExpiredGift   billing.Amount
 	WaivedDay     int32
 	Waived        billing.Amount // the part of the waiver budget that was used on the day WaivedDay
+	Cancelled     RecentSum      // the first increments of cancelled calls that a carrier may still answer
 	Moved         core.Time      // when the account last moved to another reseller or agent
 	ChangesDay    int32
 	Changes       uint32 // changes that this account made on the day ChangesDay
@@ -305,6 +306,7 @@ func (a *Account) Fields(c *wire.Codec) {
 	wire.Add(&x, 3, &a.WaivedDay, core.WireInt32)
 	wire.Add(&x, 4, &a.Waived, wire.Int)
 	wire.Add(&x, 5, &a.ExpiredGift, wire.Int)
+	wire.Add(&x, 9, &a.Cancelled, core.WireEach[RecentSum])
 	wire.Add(&x, 10, &a.Arrears, wire.Int)
 	wire.Add(&x, 11, &a.Moved, wire.Int)
 	wire.Add(&x, 12, &a.ChangesDay, core.WireInt32)

@@ -12,6 +12,9 @@ func Possible(n string) bool {
 	if n[0] == '1' { // NXX-NXX-XXXX, where N is 2 to 9, and the area code is not a service code such as 911
 		return len(rest) == 10 && rest[0] >= '2' && rest[3] >= '2' && rest[1:3] != "11"
 	}
+	if strings.HasPrefix(n, "521") && len(rest) == 11 { // Mexican mobile numbers are still often sent with their former 1
+		rest = rest[1:]
+	}
 	// In a country with a trunk prefix, only service numbers begin with 0, and they begin with 00.
 	return p.lengths.Allow(rest) && (rest[0] != '0' || p.zero && (p.trunk == "" || rest[1] == '0'))
 }

@@ -1,6 +1,7 @@
 package call
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -58,5 +59,22 @@ func TestLastHeardNeverMovesBack(t *testing.T) {
 		w.check(err)
 		w.caller.sendBye()
 		w.over()
+	})
+}
+
+// TestLateAnswerIsReportedOnce repeats a late answer with other names of its leg as the Call-ID.
+func TestLateAnswerIsReportedOnce(t *testing.T) {
+	bubble(t, "", "10", func(t *testing.T, w *world) {
+		s := newShard(w.node.control)
+		leg := s.kit.names.LegB([16]byte{1}, 0, 0)
+		for _, id := range []string{leg.CallID, leg.CallID, strings.ToUpper(leg.CallID), leg.FromTag} {
+			s.reportLateAnswer(lateAnswer{callID: id})
+		}
+		settle()
+		w.ledger.mu.Lock()
+		defer w.ledger.mu.Unlock()
+		if n := len(w.ledger.box); n != 1 {
+			t.Errorf("%d reports in the outbox, want 1", n)
+		}
 	})
 }

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"tandem/fsm/calls"
-	"tandem/media"
 	"tandem/sip"
 )
 
@@ -30,7 +29,8 @@ func (s *shard) endUnknownLeg(l *Listener, res *sip.Response) {
 // reportLateAnswer sends a late answer to the state machine through the outbox.
 func (s *shard) reportLateAnswer(a lateAnswer) {
 	name, ours := s.kit.names.Parse(a.callID)
-	if !ours || name.Leg() != media.B || s.late[a.callID] {
+	// Parse also accepts our tags, and ignores case. Each such spelling would be booked as another leg.
+	if !ours || a.callID != s.kit.names.LegB(name.Call, name.Candidate, name.Attempt).CallID || s.late[a.callID] {
 		return
 	}
 	if s.late == nil || len(s.late) >= maxLate {
