@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"tandem/fsm/calls"
+	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/fsm/stir"
 )
@@ -113,6 +114,9 @@ func TestRulesFollowTheCall(t *testing.T) {
 		"two DIDs": {dids + listed + "start a ingress=carrier-in callee=4989222\nstart b after=a\nstart c after=b", "start d after=c", "callee-forbidden"},
 		"DID and phone": {listed + "set phone 7001 account=acme forward_always={callee}\nset DID 4989111 account=acme phone=7001\n" +
 			"start a ingress=carrier-in callee=4989111", "start b after=a", "callee-forbidden"},
+		"own phone": {"set {device} deny_callee=4930\nset phone 4989111 account=acme forward_always={callee}\nstart a callee=4989111",
+			"start b after=a", "callee-forbidden"},
+		"steering and an extra digit": {"price std 4930:6000/60/60", "start a callee=99" + matrixCallee + "0000000", "no-money"},
 		"supplier's lookup": {dids + lookup + " ingresses=carrier-in\nstart a ingress=carrier-in callee=4989111",
 			"start b after=a lookup=l blocked callee=" + matrixCallee, "callee-blocked"},
 		"forged caller":           {counting + "start b after=a", "start c", "ok"},
@@ -136,4 +140,40 @@ func TestRulesFollowTheCall(t *testing.T) {
 func TestTransferChecksExemptCaller(t *testing.T) {
 	x := newCell(t, &callPath{setUp: "set {device} own_callers=true\nlist emergency 4989000000\n" + oldCall + "answer old"}, "plain", directory.LookupAnswer{})
 	x.order("caller-forbidden", &calls.ReferCall{Call: call("old"), Epoch: 1, By: calls.LegA, CSeq: 2, Callee: matrixCallee})
+}
+
+func TestTransferChecksCallerOfReplacement(t *testing.T) {
+	x := newCell(t, &callPath{setUp: oldCall + "answer old\nset {device} own_callers=true"}, "plain", directory.LookupAnswer{})
+	x.invite(calls.StartCall{Ingress: "acme-in", Replaces: calls.CallLeg{Call: call("old"), Leg: calls.LegA}})
+	x.must("answer new")
+	x.order("caller-forbidden", &calls.ReferCall{Call: call("new"), Epoch: 1, By: calls.LegA, CSeq: 2, Callee: matrixCallee})
+}
+
+func TestSignedToOnEveryPath(t *testing.T) {
+	for _, path := range callPaths() {
+		x := newCell(t, &path, "plain", directory.LookupAnswer{})
+		if x.signedTo = "494011111111"; !x.call(false).admitted {
+			t.Errorf("%s: %s", path.name, x.result)
+		}
+	}
+}
+
+// Cancelled calls count against a payer's money, but must not let anybody stop the calls of another customer.
+func TestCancelledCallsStopOnlyTheirCaller(t *testing.T) {
+	x := newCell(t, &callPath{setUp: `price std 4930:60/60/60
+set DID 4989111 account=acme forward={callee}
+set account shop type=client currency=USD rate_table=std agent=north credit=1000
+set mapping-gateway shop-in account=shop addrs=192.0.2.30
+price wholesale 4930:60/60/60`}, "plain", directory.LookupAnswer{})
+	cancel := func(id string) {
+		x.order("ok", &calls.EndCall{Call: call(id), Epoch: 1, How: calls.EndFact, Reason: core.EndCanceled, Attempts: []calls.Attempt{{Gateway: "carrier-out"}}})
+	}
+	for _, n := range []string{"1", "2"} {
+		x.do("start did" + n + " ingress=carrier-in callee=4989111\nstart out" + n + " after=did" + n)
+		cancel("out" + n)
+		x.do("start shop" + n + " ingress=shop-in callee={callee}")
+		cancel("shop" + n)
+	}
+	x.hears(x.run("start again ingress=shop-in"), "has cancelled more calls")
+	x.must("start own")
 }

@@ -10,6 +10,7 @@ import (
 	"tandem/fsm/directory"
 	"tandem/fsm/ivr"
 	"tandem/fsm/menu"
+	"tandem/fsm/stir"
 )
 
 // feature is something that a way of calling has, and that a rule needs in order to have any effect.
@@ -153,6 +154,9 @@ func (x *cell) send(b core.Body) {
 func (x *cell) invite(b calls.StartCall) {
 	b.Call, b.Caller, b.Callee, b.Answers = call("new"), matrixCaller, x.tech+x.callee, x.answers
 	b.Source, b.SourceVia, b.ServiceAddr = x.parse("").addr("", "192.0.2.10:5060"), cmp.Or(b.SourceVia, "udp"), "203.0.113.1"
+	if x.signedTo != "" {
+		b.Identity.To, b.Signed = x.signedTo, new(stir.Evidence)
+	}
 	x.send(&b)
 }
 

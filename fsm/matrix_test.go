@@ -64,6 +64,7 @@ type cell struct {
 	path         *callPath
 	payer        string
 	tech, callee string
+	signedTo     string // if set, INVITEs are signed and have this To number
 	answers      []directory.LookupAnswer
 	result       string // of the latest command, for error messages
 }

@@ -246,11 +246,12 @@ func (s *admission) findPrice(d *decision) {
 	}
 }
 
-// findSteering recognises a steering prefix that the customer has dialled itself. Such a prefix shows only when all
-// routes remove it. The call is then priced and routed again, by its real destination.
+// findSteering recognises a steering prefix that the customer has dialled itself. Such a prefix shows only when the first
+// route removes it. The call is then priced and routed again, by its real destination.
 func (s *admission) findSteering(d *decision) {
+	const longestLocal = 9 // a rest up to this length may be a local number, whose area code the route has removed
 	n := d.routes[0].Translated
-	if n == "" || d.steeringPrefix() != "" || !number.Possible(n) || slices.ContainsFunc(d.routes, func(k Candidate) bool { return k.Translated != n }) {
+	if n == "" || d.steeringPrefix() != "" || len(n) <= longestLocal && !number.Possible(n) {
 		return
 	}
 	if prefix, removed := strings.CutSuffix(d.routed(), n); removed && prefix != "" && strings.HasPrefix(d.callee, prefix) {

@@ -132,7 +132,7 @@ func (s *admission) mayCall(d *decision, n string) bool {
 	return !slices.ContainsFunc(d.routes, func(k Candidate) bool {
 		g := s.directory.FindRoutingGateway(k.Gateway)
 		tech, added := strings.CutSuffix(k.Callee, d.numbers.Callee.Number) // the carrier would remove this prefix from n too
-		return added && tech != "" && strings.HasPrefix(n, tech) || w.take(g, new(s.directory.OutletOf(g.ID)), w.quoteOne(g)) != route.Usable
+		return g == nil || added && tech != "" && strings.HasPrefix(n, tech) || w.take(g, new(s.directory.OutletOf(g.ID)), w.quoteOne(g)) != route.Usable
 	})
 }
 

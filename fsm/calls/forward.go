@@ -140,7 +140,7 @@ func (s *admission) requestHop(tx *core.Tx, b *StartCall, node core.NodeID) *dec
 	d.inheritCaller(c)
 	d.addShownCallers()
 	// The rules of another customer's device must not decide where this payer may forward its calls.
-	if first := s.calls.original(c); first.Kinds&KindDID != 0 || d.device == nil && first.Account == d.accountID() {
+	if first := s.calls.original(c); first.Kinds&KindDID != 0 || first.Account == d.accountID() {
 		d.entry = cmp.Or(first.ownIngress(), first.Entry)
 	}
 	if d.code == core.OK && !d.is(KindVoicemail) {

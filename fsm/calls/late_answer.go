@@ -78,6 +78,9 @@ func (s *cashier) noteCancelled(tx *core.Tx, c *Call, attempts []Attempt) {
 	if c.candidate().Vendor == "" || c.carrierSide() != core.ByCallee || c.Emergency() || !slices.ContainsFunc(attempts, open) {
 		return
 	}
+	if c.Kinds&(KindForward|KindMenu) != 0 && c.Origin.Account != c.Account { // an outside caller must not stop the payer's calls
+		return
+	}
 	note := func(payer string, r billing.Rate) {
 		a := s.ledger.EditAccount(tx, payer)
 		a.Cancelled = a.Cancelled.At(s.env.Now, orphanLifetime)
@@ -92,8 +95,12 @@ func (s *cashier) noteCancelled(tx *core.Tx, c *Call, attempts []Attempt) {
 }
 
 // uncoveredPayer returns a payer of a new call whose money and waiver budget would not cover late answers to all its
-// recently cancelled calls, or "" if there is none.
+// recently cancelled calls, or "" if there is none. A customer that has cancelled no call is not stopped by the other
+// customers of its reseller.
 func (s *cashier) uncoveredPayer(c *Call) string {
+	if s.ledger.FindAccount(c.Account).Cancelled.At(s.env.Now, orphanLifetime).Total() == 0 {
+		return ""
+	}
 	for payer := range c.payers {
 		a := s.ledger.FindAccount(payer)
 		if open := a.Cancelled.At(s.env.Now, orphanLifetime).Total(); open > 0 {

@@ -80,6 +80,8 @@ type dialOrder struct {
 	at    members.Address // the service address whose owner serves the call
 	entry string          // see Call.Entry
 	peer  *Call           // the call whose party is connected to the new call; nil: none
+	// referrer holds the kinds of the call in which a party has sent a REFER, or 0.
+	referrer Kinds
 }
 
 // dial starts the call of an order.
@@ -130,8 +132,8 @@ func (s *admission) requestDial(tx *core.Tx, o *dialOrder) *decision {
 		d.waiting = c
 	case d.caller == c.givenCaller() || d.caller == c.Caller:
 		d.origin, d.grade = c.Origin, c.Identity.Value().Grade()
-		d.unchecked = c.Kinds&fromDevice != 0 && !c.Kinds.Applies(RuleIdentity) && d.device != nil && d.phone == nil
 	}
+	d.unchecked = !o.referrer.Applies(RuleIdentity) && d.device != nil && d.phone == nil
 	d.withheld = o.peer.Withheld
 	return d
 }
