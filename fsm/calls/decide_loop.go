@@ -37,6 +37,9 @@ func (s *admission) checkLoop(d *decision) {
 	if !d.is(KindTrunk|KindPhone) || len(waiting) < maxReturns || len(waiting) > maxWaiting {
 		return
 	}
+	if s.calls.ix.from[d.ingress] < maxReturns { // each round of a loop adds a call from this device
+		return
+	}
 	caller, returns, rounds := loopKey(d.numbers.Caller.Received), 0, 1
 	var echoes []core.Time // start times of the calls that repeat this caller and callee
 	var original core.Time // when the first call of another mapping gateway started
