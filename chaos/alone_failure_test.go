@@ -17,6 +17,10 @@ import (
 func replayChanged(t *testing.T, change func(a *alone, seed uint64, e *fsm.Entry)) {
 	for seed := *from; seed < *from+cmp.Or(*seeds, 8); seed++ {
 		a := newAlone(seed, new(totals))
+		// These calls derive the most values from other calls. They come first, before random changes reject most of them.
+		for range 40 {
+			oneOf(a, a.referStep, a.referStep, a.menuStep, a.forwardStep)()
+		}
 		for range 300 {
 			a.step()
 		}
