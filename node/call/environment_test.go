@@ -16,6 +16,8 @@ import (
 
 // fake is the Host, Gateways, Policy, Observer and Recorder of a test. Each test replaces the functions that it needs.
 type fake struct {
+	noLease atomic.Bool
+
 	confirm      func(done func(ok bool))
 	standIn      func(ip netip.Addr) (netip.Addr, bool)
 	params       func() *core.Params
@@ -64,7 +66,7 @@ func withFake(cfg Config) Config {
 
 func fakeOf(cfg *Config) *fake { return cfg.Host.(*fake) }
 
-func (f *fake) Serving() bool { return true }
+func (f *fake) Serving() bool { return !f.noLease.Load() }
 
 func (f *fake) Confirm(done func(ok bool)) { f.confirm(done) }
 

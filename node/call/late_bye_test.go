@@ -82,3 +82,19 @@ func TestByeDuringTakeover(t *testing.T) {
 		w.over()
 	})
 }
+
+func TestACKWhileFrozen(t *testing.T) {
+	bubble(t, "the call goes on", "10", func(t *testing.T, w *world) {
+		w.answerUnheard()
+		w.node.control.cfg.Host.(*fake).noLease.Store(true)
+		pause(ackSoon + time.Second)
+		w.node.control.cfg.Host.(*fake).noLease.Store(false)
+		w.lose(nil)
+		pause(ackTime)
+		if w.one.byes != 0 {
+			t.Error("the call was ended for lack of an ACK")
+		}
+		w.caller.sendBye()
+		w.over()
+	})
+}
