@@ -131,6 +131,7 @@ func (a *alone) callStep() {
 		a.from(node, &calls.Progress{Call: c.ID, Epoch: epoch, Candidate: candidate, Status: 180, Attempts: attempts})
 	case n < 8:
 		a.from(node, oneOf[core.Body](a,
+			&calls.AbandonRoute{Call: c.ID, Epoch: epoch, Candidate: candidate},
 			&calls.SeizeGateway{Call: c.ID, Epoch: epoch, Candidate: candidate, Attempts: attempts},
 			&calls.DivertCall{Call: c.ID, Epoch: epoch, Candidate: candidate, Callee: workload.Callee(0, a.dice.IntN(100))},
 			&calls.UpdateLegs{Call: c.ID, Epoch: epoch, Media: []byte("hold")}))

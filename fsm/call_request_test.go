@@ -158,8 +158,8 @@ func TestSignedToOnEveryPath(t *testing.T) {
 	}
 }
 
-// Cancelled calls count against a payer's money, but must not let anybody stop the calls of another customer.
-func TestCancelledCallsStopOnlyTheirCaller(t *testing.T) {
+// A cancelled call must not stop anybody's calls once the carrier has confirmed the CANCEL.
+func TestConfirmedCancelsStopNoCalls(t *testing.T) {
 	x := newCell(t, &callPath{setUp: `price std 4930:60/60/60
 set DID 4989111 account=acme forward={callee}
 set account shop type=client currency=USD rate_table=std agent=north credit=1000
@@ -167,6 +167,7 @@ set mapping-gateway shop-in account=shop addrs=192.0.2.30
 price wholesale 4930:60/60/60`}, "plain", directory.LookupAnswer{})
 	cancel := func(id string) {
 		x.order("ok", &calls.EndCall{Call: call(id), Epoch: 1, How: calls.EndFact, Reason: core.EndCanceled, Attempts: []calls.Attempt{{Gateway: "carrier-out"}}})
+		x.must("beat closed=" + id)
 	}
 	for _, n := range []string{"1", "2"} {
 		x.do("start did" + n + " ingress=carrier-in callee=4989111\nstart out" + n + " after=did" + n)
@@ -174,6 +175,6 @@ price wholesale 4930:60/60/60`}, "plain", directory.LookupAnswer{})
 		x.do("start shop" + n + " ingress=shop-in callee={callee}")
 		cancel("shop" + n)
 	}
-	x.hears(x.run("start again ingress=shop-in"), "has cancelled more calls")
+	x.must("start again ingress=shop-in")
 	x.must("start own")
 }

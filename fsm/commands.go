@@ -136,6 +136,7 @@ var bodies = [core.LastKind + 1]func() core.Body{
 	core.KindPlay:                 empty[calls.Play],
 	core.KindReseal:               empty[Reseal],
 	core.KindChange:               empty[Change],
+	core.KindAbandonRoute:         empty[calls.AbandonRoute],
 	core.KindSeizeGateway:         empty[calls.SeizeGateway],
 	core.KindClearIncidents:       empty[fraud.ClearIncidents],
 	core.KindImportNumbers:        empty[lists.ImportNumbers],

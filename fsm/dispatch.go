@@ -201,6 +201,8 @@ func (s *State) body(cmd *core.Command) Result {
 		return s.Calls.ReferCall(s.tx, b)
 	case *calls.DivertCall:
 		return s.Calls.DivertCall(s.tx, b)
+	case *calls.AbandonRoute:
+		return s.Calls.AbandonRoute(s.tx, b)
 	case *calls.SeizeGateway:
 		return s.Calls.SeizeGateway(s.tx, b)
 	case *ivr.Continue:

@@ -248,6 +248,8 @@ func callOf(body core.Body) core.CallID {
 		return b.Call
 	case *calls.SeizeGateway:
 		return b.Call
+	case *calls.AbandonRoute:
+		return b.Call
 	case *ivr.Continue:
 		return b.Call
 	case *voicemail.Record:

@@ -228,16 +228,21 @@ func (x *cell) usual() callOutcome {
 	return o
 }
 
-// call places the cell's call, and ends it after a minute.
-func (x *cell) call(cancel bool) (o callOutcome) {
+// place starts the cell's call, and returns the calls that were admitted.
+func (x *cell) place() []calls.Call {
 	before := x.state.Calls.List(calls.CallFilter{}, core.CallID{}, 0)
 	x.cdrs = nil
 	x.path.place(x)
-	placed := slices.DeleteFunc(x.state.Calls.List(calls.CallFilter{}, core.CallID{}, 0), func(c calls.Call) bool {
+	return slices.DeleteFunc(x.state.Calls.List(calls.CallFilter{}, core.CallID{}, 0), func(c calls.Call) bool {
 		return slices.ContainsFunc(before, func(b calls.Call) bool {
 			return b.ID == c.ID && (x.path.kinds != calls.KindRedirect || c.Candidates[len(c.Candidates)-1].Callee != x.callee)
 		})
 	})
+}
+
+// call places the cell's call, and ends it after a minute.
+func (x *cell) call(cancel bool) (o callOutcome) {
+	placed := x.place()
 	for _, c := range placed {
 		var route uint8
 		if x.path.kinds == calls.KindRedirect {

@@ -302,6 +302,9 @@ var commands = map[string]func(*story, words) core.Body{
 	"seize": func(p *story, w words) core.Body {
 		return &calls.SeizeGateway{Call: call(w.at(1)), Epoch: p.epoch(w), Candidate: uint8(w.number("cand", 0)), Attempts: w.attempts()}
 	},
+	"abandon": func(p *story, w words) core.Body {
+		return &calls.AbandonRoute{Call: call(w.at(1)), Epoch: p.epoch(w), Candidate: uint8(w.number("cand", 0))}
+	},
 	"answer": func(p *story, w words) core.Body {
 		b := &calls.AnswerCall{Call: call(w.at(1)), Epoch: p.epoch(w), Candidate: uint8(w.number("cand", 0)), Codec: "PCMA", Attempts: w.attempts()}
 		if w.number("relayed", 0) != 0 {
@@ -332,6 +335,9 @@ var commands = map[string]func(*story, words) core.Body{
 		b := &calls.Beat{Unreachable: w.many("unreachable"), CutOff: w.duration("cut-off")}
 		for _, c := range w.many("silent") {
 			b.Silent = append(b.Silent, call(c))
+		}
+		for _, c := range w.many("closed") {
+			b.Closed = append(b.Closed, calls.LegID{Call: call(c)})
 		}
 		for _, c := range w.many("revived") {
 			b.Revived = append(b.Revived, call(c))

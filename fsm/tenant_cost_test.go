@@ -226,6 +226,7 @@ func (h *hostile) signal() {
 	forked := h.dial("many contacts", "70003")
 	h.do("phone", &calls.DivertCall{Call: forked, Epoch: 1, Why: directory.ForwardNoAnswer})
 	id, dialog := h.dial("nested rates", longCallee), make([]byte, calls.MaxDialog)
+	h.do("phone", &calls.AbandonRoute{Call: id, Epoch: 1})
 	h.do("phone", &calls.SeizeGateway{Call: id, Epoch: 1})
 	h.do("phone", &calls.Progress{Call: id, Epoch: 1, DialogA: dialog, DialogB: dialog})
 	h.do("nested rates", &calls.AnswerCall{Call: id, Epoch: 1, DialogA: dialog, DialogB: dialog})

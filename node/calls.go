@@ -148,7 +148,8 @@ const (
 // (RULES.md, rule 12). The heartbeat also lists the gateways that this node cannot reach.
 func (n *Node) beat(ctx context.Context) {
 	unreachable, changed := n.gateways.Unreachable()
-	if !n.Serving() || n.calls.Live() == 0 && !changed {
+	closed := n.calls.ClosedLegs()
+	if !n.Serving() || n.calls.Live() == 0 && !changed && len(closed) == 0 {
 		return
 	}
 	var wasSilent map[core.CallID]struct{}
@@ -157,7 +158,7 @@ func (n *Node) beat(ctx context.Context) {
 	if err != nil {
 		return // the node is stopping
 	}
-	body.Unreachable, body.CutOff = unreachable, n.uplinks.State().For
+	body.Unreachable, body.CutOff, body.Closed = unreachable, n.uplinks.State().For, closed
 	if body.CutOff == 0 { // while the link is down, each heartbeat extends the outage of the calls that it lists
 		body.Silent = slices.DeleteFunc(body.Silent, func(id core.CallID) bool { _, known := wasSilent[id]; return known })
 	}

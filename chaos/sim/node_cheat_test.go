@@ -31,6 +31,7 @@ const (
 	callerHangsUpAtOnce
 	hangUpWithoutAck
 	answerAfterCancel
+	answerAfterTimeout // on each of two routes
 	answerWithoutSDP
 	tricks
 )
@@ -49,9 +50,12 @@ func TestCheatSwarm(t *testing.T) {
 		defer stop()
 		caller, callee := d.cheat(ctx, "10.0.2.41"), d.cheat(ctx, "10.0.2.42")
 		d.do(&fsm.Put{Record: &directory.MappingGateway{ID: "cheat", Account: "acme", Addrs: []core.Prefix{{IP: caller.ip.As16(), Bits: 128}}}})
-		d.do(&fsm.Put{Record: &directory.RoutingGateway{
-			ID: "accomplice", Account: "telco", Prefixes: []string{"869"}, Mode: directory.PrefixTerminate, Addrs: []core.Addr{{IP: callee.ip.As16(), Port: 5060}},
-		}})
+		for _, id := range []string{"accomplice", "second-accomplice"} {
+			d.do(&fsm.Put{Record: &directory.RoutingGateway{
+				ID: id, Account: "telco", Prefixes: []string{"869"}, Mode: directory.PrefixTerminate, Addrs: []core.Addr{{IP: callee.ip.As16(), Port: 5060}},
+				Profile: directory.Profile{Progress: 2 * time.Second},
+			}})
+		}
 		d.others = []errand{func(context.Context) {
 			for _, n := range random.Perm(4 * int(tricks)) {
 				time.Sleep(time.Second)
@@ -63,7 +67,7 @@ func TestCheatSwarm(t *testing.T) {
 			d.runRandom(randomFaults(15*time.Second), honest)
 			return
 		}
-		if d.run(nil, honest); len(d.recorder.History().Legs) != honest.Calls+4*int(tricks) {
+		if d.run(nil, honest); len(d.recorder.History().Legs) < honest.Calls+4*int(tricks) {
 			t.Errorf("only %d legs were answered and hung up", len(d.recorder.History().Legs))
 		}
 	})
@@ -166,7 +170,11 @@ func (c *cheat) ring(req *sip.Request, tx *sip.ServerTx) {
 			c.legs[req.CallID] = chaos.Leg{ID: req.CallID, Began: began, Answered: time.Since(c.x.start)}
 		}
 	}
-	if _ = tx.Respond(state.Response(180)); k == answerAfterCancel {
+	progress := 180
+	if k == answerAfterTimeout {
+		progress = 100
+	}
+	if _ = tx.Respond(state.Response(progress)); k == answerAfterCancel || k == answerAfterTimeout {
 		c.ringing[req.CallID] = answer
 	} else {
 		answer()

@@ -124,6 +124,7 @@ func nodeCommands(n int) []core.Body {
 	id := core.CallID{1, byte(n), byte(n >> 8)}
 	return []core.Body{
 		&calls.StartCall{Call: id, Source: workload.Source(0), SourceVia: "udp", Caller: workload.Caller(n), Callee: workload.Callee(0, 0)},
+		&calls.AbandonRoute{Call: id, Epoch: 1},
 		&calls.SeizeGateway{Call: id, Epoch: 1}, &calls.DivertCall{Call: id, Epoch: 1}, &calls.Progress{Call: id, Epoch: 1, Status: 180},
 		&calls.AnswerCall{Call: id, Epoch: 1}, &calls.ExtendCall{Call: id, Epoch: 1, QuotaSeq: 2}, &calls.UpdateLegs{Call: id, Epoch: 1},
 		&calls.ReferCall{Call: id, Epoch: 1, By: calls.LegA}, &ivr.Continue{Call: id, Epoch: 1}, &voicemail.Record{Call: id}, &voicemail.Mail{Call: id},

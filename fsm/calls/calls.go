@@ -44,6 +44,7 @@ type State struct {
 
 	live      table.Table[core.CallID, Call]
 	ended     table.Table[core.CallID, tombstone]
+	openLegs  table.Table[LegID, openLeg]
 	externals table.Table[core.CallID, external]
 	sounds    table.Table[string, sounds.Sound]
 	cdrs      []CDR // CDRs written by the log entry that is being applied
@@ -71,6 +72,8 @@ type indexes struct {
 	endedOf    map[string]*core.CallQueue // the entries of ended, by tenant
 	mostEnded  string                     // the only tenant that may have more than half of maxEnded
 	orphans    core.CallQueue             // ended calls whose legs may still need to be notified
+	openLegs   core.Schedule[LegID]
+	openLegsOf map[string]openLegTotal // by paying customer or reseller
 	externals  core.Schedule[core.CallID]
 
 	emergencyFrom map[emergencySource]int // number of live emergency calls
@@ -103,6 +106,9 @@ func New(env *core.Env, m *members.State, l *lists.State, r *rates.State, books 
 	s.externals = table.Add(&s.env.Tables, table.Shape[core.CallID, external]{
 		Kind: core.RecordExternal, Key: (*core.CallID).Fields, Value: (*external).Fields, Order: core.CallID.Compare,
 	})
+	s.openLegs = table.Add(&s.env.Tables, table.Shape[LegID, openLeg]{
+		Kind: core.RecordOpenLeg, Key: (*LegID).Fields, Value: (*openLeg).Fields, Order: LegID.compare,
+	})
 	s.sounds = sounds.NewTable(s.env)
 	return s
 }
@@ -123,6 +129,7 @@ func (s *State) Reindex(tx *core.Tx) {
 		lastGrants: map[string]int{}, pooled: map[string]int{}, watched: map[fraud.WatchKey]fraud.Load{},
 		from: map[string]int{}, to: map[string]int{}, dids: map[string]int{}, endedOf: map[string]*core.CallQueue{},
 		waiting: core.CallSets[string]{}, reserved: phoneReservations{}, externals: core.NewSchedule(core.CallID.Compare),
+		openLegs: core.NewSchedule(LegID.compare), openLegsOf: map[string]openLegTotal{},
 		emergencyFrom: map[emergencySource]int{}, emergencyOf: map[string]int{},
 	}
 	s.live.Each(func(_ core.CallID, c *Call) {
@@ -138,12 +145,14 @@ func (s *State) Reindex(tx *core.Tx) {
 			s.ix.orphans.Push(due.At, due.Key)
 		}
 	}
+	s.openLegs.Each(s.ix.addOpenLeg)
 	s.externals.Each(s.ix.addExternal)
 }
 
 // Expire processes the records that have expired or become due at the current log time. Each invocation does a bounded
 // amount of work.
-func (s *State) Expire(_ *core.Tx) {
+func (s *State) Expire(tx *core.Tx) {
+	s.expireOpenLegs(tx)
 	s.expireOrphans()
 	s.expireEnded()
 	s.ix.externals.Expire(s.env, s.env.Now, func(due core.Due[core.CallID]) bool { return s.externals.Remove(due.Key) })
@@ -156,5 +165,9 @@ func (s *State) WantsTick() bool { return s.live.Len() > 0 || s.ended.Len() > 0 
 // Bounds returns each capacity limit of this package with its current usage. Limits on the number of configuration
 // records are not included.
 func (s *State) Bounds() []core.Bound {
-	return []core.Bound{{Name: "external_call", Used: s.externals.Len(), Most: maxExternals}, s.emergencyBound()}
+	return []core.Bound{
+		{Name: "external_call", Used: s.externals.Len(), Most: maxExternals},
+		{Name: "open_leg", Used: s.openLegs.Len(), Most: maxOpenLegs},
+		s.emergencyBound(),
+	}
 }

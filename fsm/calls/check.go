@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 
 	"tandem/billing"
 	"tandem/fsm/core"
@@ -11,7 +12,7 @@ import (
 )
 
 // Verify checks the loaded records for faults that would make Reindex or a command panic.
-// In particular, the ledger must hold exactly the reservations of the live calls.
+// In particular, the ledger must hold exactly the reservations of the live calls and the open legs.
 func (s *State) Verify() error {
 	var errs []error
 	money, seconds, live := map[string]billing.Amount{}, map[ledger.PurchaseKey]billing.Amount{}, map[string]uint32{}
@@ -26,6 +27,19 @@ func (s *State) Verify() error {
 			seconds[ledger.PurchaseKey{Account: c.Account, ID: p.Purchase}] += billing.AmountOf(p.Time)
 		}
 		live[c.Account]++
+	})
+	s.openLegs.Each(func(id LegID, l *openLeg) {
+		missing := func(payer string) bool { return s.ledger.FindAccount(payer) == nil }
+		if len(l.Payers) == 0 || len(l.Payers) != len(l.Amounts) || slices.ContainsFunc(l.Payers, missing) {
+			errs = append(errs, fmt.Errorf("the stored payers of an open leg of call %x are inconsistent", id.Call))
+			return
+		}
+		for _, payer := range l.Payers {
+			money[payer] += l.reserved(payer)
+		}
+		for _, p := range l.Prepaid {
+			seconds[ledger.PurchaseKey{Account: l.Payers[0], ID: p.Purchase}] += billing.AmountOf(p.Time)
+		}
 	})
 	s.ended.Each(func(id core.CallID, t *tombstone) {
 		if t.Left && t.Last == nil || t.Last != nil && !t.Last.fits(id) || t.Estimate.Granted != 0 && t.Final == nil {

@@ -362,10 +362,6 @@ func (s *admission) findMoney(d *decision) {
 			return
 		}
 	}
-	if payer := s.cashier.uncoveredPayer(&c); payer != "" {
-		d.refuse(core.NoMoney, "account %q has cancelled more calls than it could pay for if they were still answered: try again in a minute", payer)
-		return
-	}
 	advance := max(a.Advance, s.env.Params.Advance)
 	if paid := max(advance-billing.SecondsOf(m.Seconds), 0); m.Limited && rate.Cost(paid) > free {
 		d.refuse(core.NoMoney, "account %q has only %s available, but the minimum talk time of %s costs %s", a.ID, free, paid, rate.Cost(paid))

@@ -48,7 +48,8 @@ type EndCall struct {
 	Idle      time.Duration
 	Resumed   time.Duration // see [Resumption]; 0: nothing to report
 	Accepted  bool          // the caller acknowledged the answer and hung up, and had not tried to cancel the call
-	Candidate uint8         // for EndLeg: the route of the leg
+	Candidate uint8         // the route of the last attempt, if the call is unanswered or How is EndLeg
+	Replaced  bool          // for EndLeg: the switch has dialled another leg since
 }
 
 // Kind returns [core.KindEndCall].
@@ -73,6 +74,7 @@ func (b *EndCall) Fields(c *wire.Codec) {
 	wire.Add(&x, 3, &b.Resumed, wire.Int)
 	wire.Add(&x, 4, &b.Accepted, (*wire.Codec).Bool)
 	wire.Add(&x, 5, &b.Candidate, (*wire.Codec).U8)
+	wire.Add(&x, 6, &b.Replaced, (*wire.Codec).Bool)
 	wire.Add(&x, 41, &b.Stored, core.WireEach)
 	wire.Add(&x, 42, &b.Relayed, wireRelayed)
 	x.End()
@@ -148,6 +150,8 @@ type ending struct {
 	parted    core.Time     // when a bridged call loses its partner; no budgeted waiver moves it
 	least     time.Duration // the shortest talk time that is charged
 	waivers   []cdrs.Waiver
+	budgeted  bool    // the waiver budgets have already granted the waiver
+	open      openLeg // the cover for the last leg, if that leg is still open
 	reason    core.EndReason
 	by        core.Party
 	status    uint16
@@ -205,12 +209,12 @@ func (s *State) closeBooks(tx *core.Tx, c *Call, e ending) CDR {
 	r.Seq, r.Index, r.At = s.env.Head.CDRs+1, s.env.Index, s.env.Now
 	if len(c.Owners) < 2 || !plant.On(plant.LostReservation) {
 		for payer, reserved := range c.payers {
-			s.ledger.Release(tx, s.ledger.EditAccount(tx, payer), reserved)
+			s.ledger.Release(tx, s.ledger.EditAccount(tx, payer), reserved-e.open.reserved(payer))
 		}
 	}
-	covered, _ := c.Cover().Split(r.Relayed()) // zero for an unanswered call
-	r.Prepaid = s.ledger.UseSeconds(tx, r.Ref(), c.Prepaid, covered)
-	s.cashier.roundPackageTime(tx, &r)
+	if e.open.Prepaid == nil {
+		s.cashier.usePackages(tx, c, &r)
+	}
 	switch {
 	case c.Answered != 0 && c.Granted == 0 && e.least > 0:
 		s.cashier.settleUnreserved(tx, *c, &r)

@@ -3,14 +3,13 @@ package calls
 import (
 	"slices"
 
-	"tandem/billing"
 	"tandem/chaos/plant"
 	"tandem/fsm/cdrs"
 	"tandem/fsm/core"
 )
 
 // endLeg books an answer that a carrier sent after the switch had given up its leg, for example a 200 that crossed our
-// CANCEL. The call may have ended, or may go on with another carrier, so the leg gets a CDR of its own.
+// CANCEL. The call may have ended, or may continue with another carrier, so the leg gets a CDR of its own.
 func (s *State) endLeg(tx *core.Tx, cmd *core.Command, b *EndCall) Result {
 	if len(b.Attempts) != 1 {
 		return invalid("attempts", "the end of a leg needs exactly one attempt, but has %d", len(b.Attempts))
@@ -21,7 +20,7 @@ func (s *State) endLeg(tx *core.Tx, cmd *core.Command, b *EndCall) Result {
 	if c == nil || s.ended.Get(id) != nil || slices.Contains(c.LateLegs, id) || len(c.LateLegs) == cdrs.MaxAttempts || plant.On(plant.LostCost) {
 		return s.gone(id)
 	}
-	ourFault = ourFault || b.Candidate < c.Candidate // the switch has chosen to go on to another route
+	replaced := b.Replaced || b.Candidate < c.Candidate || c.Answered != 0
 	if c.Candidate = b.Candidate; int(c.Candidate) >= len(c.Candidates) || c.candidate().Vendor == "" || c.carrierSide() != core.ByCallee {
 		return Result{} // the leg costs nothing
 	}
@@ -34,16 +33,22 @@ func (s *State) endLeg(tx *core.Tx, cmd *core.Command, b *EndCall) Result {
 		at: s.env.EventTime(cmd, c.Started), reason: core.EndLateAnswer, by: core.ByServer, status: 487, attempts: []Attempt{a},
 		node: cmd.Origin.Node, detail: "the carrier answered after the switch had cancelled this leg of the call",
 	}
-	c.ID, c.SIPCallID, c.Ringing, c.Prepaid, c.Outages, c.Recording, c.Reserved = id, "", 0, nil, nil, Recording{}, 0
+	c.ID, c.SIPCallID, c.Ringing, c.Outages, c.Recording, c.Reserved = id, "", 0, nil, Recording{}, 0
 	c.Granted = shortestConnection
-	s.cashier.waiveUnconnected(tx, c, &e, ourFault)
-	r := c.cdr(e)
-	r.Seq, r.Index, r.At, r.Peer = s.env.Head.CDRs+1, s.env.Index, s.env.Now, b.Call
-	if c.Answered != 0 {
-		s.cashier.settleUnreserved(tx, *c, &r)
-	} else {
-		s.cashier.settleCarrier(tx, &r)
-	}
+	var r CDR
+	s.closeLeg(tx, LegID{b.Call, b.Candidate}, func(l openLeg) {
+		// The switch replaces a leg without cover only if the carrier has not responded, which no payer can provoke.
+		c.Prepaid, e.budgeted = l.Prepaid, l.Budgeted
+		s.cashier.waiveUnconnected(tx, c, &e, ourFault || replaced && l.Payers == nil)
+		r = c.cdr(e)
+		r.Seq, r.Index, r.At, r.Peer = s.env.Head.CDRs+1, s.env.Index, s.env.Now, b.Call
+		s.cashier.usePackages(tx, c, &r)
+		if c.Answered != 0 {
+			s.cashier.settleUnreserved(tx, *c, &r)
+		} else {
+			s.cashier.settleCarrier(tx, &r)
+		}
+	})
 	if len(c.FraudRules) > 0 {
 		s.fraud.CountEnded(tx, c.FraudRules, c.payerIDs(), s.Exposure(&r), 0)
 	}
@@ -69,45 +74,4 @@ func (s *State) callOfLateAnswer(id core.CallID, leg string) (c *Call, ourFault 
 		return nil, false
 	}
 	return c, ourFault
-}
-
-// noteCancelled records the first increment of an unanswered call whose carrier has sent no final response yet. The
-// call's reservation is released, although a late answer may still have to be paid.
-func (s *cashier) noteCancelled(tx *core.Tx, c *Call, attempts []Attempt) {
-	open := func(a Attempt) bool { return a.Skipped == "" && (a.Status == 0 || a.Status == 408) }
-	if c.candidate().Vendor == "" || c.carrierSide() != core.ByCallee || c.Emergency() || !slices.ContainsFunc(attempts, open) {
-		return
-	}
-	if c.Kinds&(KindForward|KindMenu) != 0 && c.Origin.Account != c.Account { // an outside caller must not stop the payer's calls
-		return
-	}
-	note := func(payer string, r billing.Rate) {
-		a := s.ledger.EditAccount(tx, payer)
-		a.Cancelled = a.Cancelled.At(s.env.Now, orphanLifetime)
-		a.Cancelled.Current = a.Cancelled.Current.Plus(r.Cost(shortestConnection))
-	}
-	note(c.Account, c.Rate)
-	for i := range c.Agents {
-		if h := &c.Agents[i]; h.Pays() {
-			note(h.Account, h.Rate)
-		}
-	}
-}
-
-// uncoveredPayer returns a payer of a new call whose money and waiver budget would not cover late answers to all its
-// recently cancelled calls, or "" if there is none. A customer that has cancelled no call is not stopped by the other
-// customers of its reseller.
-func (s *cashier) uncoveredPayer(c *Call) string {
-	if s.ledger.FindAccount(c.Account).Cancelled.At(s.env.Now, orphanLifetime).Total() == 0 {
-		return ""
-	}
-	for payer := range c.payers {
-		a := s.ledger.FindAccount(payer)
-		if open := a.Cancelled.At(s.env.Now, orphanLifetime).Total(); open > 0 {
-			if free, limited := s.ledger.Spendable(a); limited && open > free.Plus(s.waiverBudgetLeft(a)) {
-				return payer
-			}
-		}
-	}
-	return ""
 }

@@ -109,6 +109,8 @@ type Beat struct {
 	CutOff time.Duration
 	// Resumed lists calls that the node has taken over, and whose packets took long to arrive.
 	Resumed []Resumption
+	// Closed lists legs that the node had given up, and that their carriers have since rejected.
+	Closed []LegID
 }
 
 // Kind returns [core.KindBeat].
@@ -122,6 +124,7 @@ func (b *Beat) Fields(c *wire.Codec) {
 	wire.Add(&x, 2, &b.CutOff, wire.Int)
 	wire.AddSlice(&x, 3, &b.Revived, maxCallIDs, core.WireCallID)
 	wire.AddSlice(&x, 4, &b.Resumed, maxCallIDs, core.WireEach[Resumption])
+	wire.AddSlice(&x, 5, &b.Closed, maxCallIDs, core.WireEach[LegID])
 	x.End()
 }
 
@@ -132,6 +135,9 @@ func (s *State) Beat(tx *core.Tx, cmd *core.Command, b *Beat) Result {
 		return refuse(core.NotFound, fmt.Sprintf("node %q is not a member", cmd.Origin.Node))
 	}
 	owns := func(c *Call) bool { return c != nil && c.Owner == m.Node && c.Incarnation == m.Incarnation }
+	for _, id := range b.Closed {
+		s.closeLeg(tx, id, nil)
+	}
 	for _, r := range b.Resumed {
 		if owns(s.live.Get(r.Call)) {
 			s.live.Edit(r.Call).resume(r.After, s.env.Now)

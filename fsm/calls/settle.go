@@ -59,7 +59,7 @@ func (s *cashier) settle(tx *core.Tx, c *Call, r *CDR) {
 // shortfall becomes arrears. Otherwise a payer could avoid the charge by reserving its whole balance for another call.
 // If c has no granted time, only the resellers pay, because the customer did not cause the price rise that ended the call.
 func (s *cashier) settleUnreserved(tx *core.Tx, c Call, r *CDR) {
-	c.Reserved, c.Agents = c.Rate.Cost(c.Granted), slices.Clone(c.Agents)
+	c.Reserved, c.Agents = c.Cover().Cost(c.Granted), slices.Clone(c.Agents)
 	for i := range c.Agents {
 		c.Agents[i].Reserved = c.Agents[i].Rate.Cost(shortestConnection)
 	}
@@ -213,6 +213,13 @@ func (s *cashier) amend(tx *core.Tx, b *EndCall, was *CDR, at core.Time) {
 	}
 	s.calls.write(tx, &r)
 	t.Final, t.Fee = core.Pack(s.env.Hasher.Codec, &r), r.Fee
+}
+
+// usePackages releases the package time that a call has reserved, and charges the part that the call has used.
+func (s *cashier) usePackages(tx *core.Tx, c *Call, r *CDR) {
+	covered, _ := c.Cover().Split(r.Relayed()) // zero for an unanswered call
+	r.Prepaid = s.ledger.UseSeconds(tx, r.Ref(), c.Prepaid, covered)
+	s.roundPackageTime(tx, r)
 }
 
 // roundPackageTime rounds a call's package time up to the package's billing increment, if packages pay for the whole

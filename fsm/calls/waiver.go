@@ -22,37 +22,56 @@ const shortestConnection = time.Second
 // reseller. Resellers have a budget too, because they can create customers.
 func (s *cashier) waive(tx *core.Tx, c *Call, e *ending, why cdrs.WaiverReason, charged, full time.Duration) bool {
 	full = max(min(full, c.Granted), shortestConnection, charged)
-	value := func(r billing.Rate) billing.Amount { return min(r.Cost(full)-r.Cost(charged), maxExposure) }
-	var cost billing.Amount
-	if v := s.ledger.FindAccount(c.candidate().Vendor); v != nil {
-		cost = min(s.convert(value(c.candidate().Cost.Since(c.Answered.Sub(c.Started))), v.Currency, c.Currency), maxExposure)
-	}
-	amounts := []billing.Amount{max(value(c.Rate), cost)} // in the order of payerIDs
-	for i := range c.Agents {
-		if h := &c.Agents[i]; h.Pays() {
-			amounts = append(amounts, max(value(h.Rate), cost))
-		}
-	}
+	k, payers := c.candidate(), c.payerIDs()
+	amounts := s.waiverValues(c, k.Vendor, k.Cost.Since(c.Answered.Sub(c.Started)), func(r billing.Rate) billing.Amount {
+		return r.Cost(full) - r.Cost(charged)
+	})
 	// A call has no granted time if a price rose while it rang. Without a reseller, only the operator sets prices.
 	if why.Budgeted() && (c.Emergency() || c.Granted == 0 && len(amounts) == 1) {
 		why = cdrs.WaivedUnreserved
 	}
 	w := cdrs.Waiver{Reason: why, Amount: amounts[len(amounts)-1]}
-	if w.Denied = why.Budgeted() && !s.spendWaiverBudget(tx, c, amounts); w.Amount > 0 || w.Denied {
+	if why.Budgeted() {
+		if w.Denied = !e.budgeted && !s.withinWaiverBudget(payers, amounts); !w.Denied {
+			s.spendWaiverBudget(tx, payers, amounts)
+		}
+	}
+	if w.Amount > 0 || w.Denied {
 		e.waivers = append(e.waivers, w)
 	}
 	return !w.Denied
 }
 
-// spendWaiverBudget deducts one amount from the budget of each of the call's payers. If any budget is too small, it
-// deducts nothing and returns false.
-func (s *cashier) spendWaiverBudget(tx *core.Tx, c *Call, amounts []billing.Amount) bool {
-	payers, today := c.payerIDs(), s.env.Params.Zone.Day(s.env.Now)
+// waiverValues returns the value of a waiver for each payer, in the order of payerIDs. It is the payer's price, or the
+// carrier's cost if that is higher.
+func (s *cashier) waiverValues(c *Call, carrier string, costRate billing.Rate, price func(billing.Rate) billing.Amount) []billing.Amount {
+	value := func(r billing.Rate) billing.Amount { return min(price(r), maxExposure) }
+	var cost billing.Amount
+	if v := s.ledger.FindAccount(carrier); v != nil {
+		cost = min(s.convert(value(costRate), v.Currency, c.Currency), maxExposure)
+	}
+	amounts := []billing.Amount{max(value(c.Rate), cost)}
+	for i := range c.Agents {
+		if h := &c.Agents[i]; h.Pays() {
+			amounts = append(amounts, max(value(h.Rate), cost))
+		}
+	}
+	return amounts
+}
+
+// withinWaiverBudget reports whether each amount fits into the budget of its payer.
+func (s *cashier) withinWaiverBudget(payers []string, amounts []billing.Amount) bool {
 	for i, id := range payers {
 		if amounts[i] > s.waiverBudgetLeft(s.ledger.FindAccount(id)) {
 			return false
 		}
 	}
+	return true
+}
+
+// spendWaiverBudget deducts each amount from today's budget of its payer.
+func (s *cashier) spendWaiverBudget(tx *core.Tx, payers []string, amounts []billing.Amount) {
+	today := s.env.Params.Zone.Day(s.env.Now)
 	for i, id := range payers {
 		a := s.ledger.EditAccount(tx, id)
 		if a.WaivedDay != today {
@@ -60,17 +79,16 @@ func (s *cashier) spendWaiverBudget(tx *core.Tx, c *Call, amounts []billing.Amou
 		}
 		a.Waived += amounts[i]
 	}
-	return true
 }
 
 // waiverBudgetLeft returns how much may still be waived today for an account, in its currency.
 func (s *cashier) waiverBudgetLeft(a *ledger.Account) billing.Amount {
 	p := s.env.Params
 	budget := cmp.Or(s.convert(p.WaiverBudget, p.BaseCurrency, a.Currency), p.WaiverBudget)
-	if a.WaivedDay != p.Zone.Day(s.env.Now) || plant.On(plant.EndlessWaivers) {
-		return budget
+	if a.WaivedDay == p.Zone.Day(s.env.Now) && !plant.On(plant.EndlessWaivers) {
+		budget -= a.Waived
 	}
-	return max(budget-a.Waived, 0)
+	return max(budget-s.calls.ix.openLegsOf[a.ID].budget, 0)
 }
 
 // stopClock determines for how long the payers of an ending call are charged, and for how much longer the carrier is
@@ -91,7 +109,7 @@ func (s *State) stopClock(tx *core.Tx, c *Call, b *EndCall, e *ending) {
 		e.at, e.estimated, e.unsold = max(s.alive(c), c.Started, c.Ringing, c.Answered), true, 0
 		e.parted = e.at
 	case c.Answered == 0:
-		s.cashier.noteCancelled(tx, c, b.Attempts)
+		e.open = s.leaveOpen(c, b)
 	case decided && e.reason == core.EndCommitTimeout: // we had already sent the caller a 504
 		s.cashier.waiveAnswer(tx, c, e, cdrs.WaivedOutage)
 	case decided && e.reason == core.EndUnacknowledged && c.Flags&FlagProven == 0:

@@ -113,6 +113,7 @@ const (
 	KindOrderDID
 	KindImportDIDs
 	KindMailBalance
+	KindAbandonRoute
 )
 
 // commands holds the name of each kind of command, and whether operators send it.
@@ -206,6 +207,7 @@ var commands = [...]struct {
 	KindOrderDID:             {"OrderDID", true, 1},
 	KindImportDIDs:           {"ImportDIDs", true, 1},
 	KindMailBalance:          {"MailBalance", false, 1},
+	KindAbandonRoute:         {"AbandonRoute", false, 1},
 }
 
 // LastKind is the newest kind of command that this binary knows.

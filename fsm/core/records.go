@@ -94,6 +94,7 @@ const (
 	RecordOnlinePayment
 	RecordDID
 	RecordFailure
+	RecordOpenLeg
 )
 
 // VersionKey identifies a version of a rate table or number table.

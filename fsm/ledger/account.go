@@ -97,7 +97,6 @@ type Account struct {
 	ExpiredGift   billing.Amount
 	WaivedDay     int32
 	Waived        billing.Amount // the part of the waiver budget that was used on the day WaivedDay
-	Cancelled     RecentSum      // the first increments of cancelled calls that a carrier may still answer
 	Moved         core.Time      // when the account last moved to another reseller or agent
 	ChangesDay    int32
 	Changes       uint32 // changes that this account made on the day ChangesDay
@@ -306,7 +305,6 @@ func (a *Account) Fields(c *wire.Codec) {
 	wire.Add(&x, 3, &a.WaivedDay, core.WireInt32)
 	wire.Add(&x, 4, &a.Waived, wire.Int)
 	wire.Add(&x, 5, &a.ExpiredGift, wire.Int)
-	wire.Add(&x, 9, &a.Cancelled, core.WireEach[RecentSum])
 	wire.Add(&x, 10, &a.Arrears, wire.Int)
 	wire.Add(&x, 11, &a.Moved, wire.Int)
 	wire.Add(&x, 12, &a.ChangesDay, core.WireInt32)
@@ -333,7 +331,7 @@ func (s *State) admitAccount(tx *core.Tx, a, old *Account) core.Outcome {
 		a.Created, old = s.env.Now, &Account{Type: a.Type, Currency: a.Currency}
 	}
 	if old.Type != a.Type || old.Currency != a.Currency {
-		if old.holdsMoney() || old.Balance.Reserved != 0 || old.Live > 0 ||
+		if old.holdsMoney() || old.Balance.Reserved != 0 || s.paysForCalls(old) ||
 			old.Type == Vendor && a.Type != Vendor && s.calls.UsesCarrier(a.ID) {
 			return core.Reject(core.Conflict, fmt.Sprintf("cannot change the type or currency of account %q while it has a balance, arrears or live calls", a.ID))
 		}
@@ -413,8 +411,8 @@ func (s *State) releaseAccount(tx *core.Tx, a *Account) core.Outcome {
 	if a.Arrears != 0 {
 		return core.Reject(core.Conflict, fmt.Sprintf("account %q has arrears of %s: settle them with a payment or an adjustment first", a.ID, a.Arrears))
 	}
-	if a.Live > 0 || a.Type == Vendor && s.calls.UsesCarrier(a.ID) {
-		return core.Reject(core.Conflict, fmt.Sprintf("account %q is used by a live call", a.ID))
+	if s.paysForCalls(a) || a.Type == Vendor && s.calls.UsesCarrier(a.ID) {
+		return core.Reject(core.Conflict, fmt.Sprintf("account %q is used by a live call, or by a call that was cancelled seconds ago", a.ID))
 	}
 	if r := s.invoices.ReleaseAccount(tx, a); r.Code != core.OK {
 		return r

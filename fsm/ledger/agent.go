@@ -93,7 +93,7 @@ func (s *State) admitBranch(a, old *Account) core.Outcome {
 			return core.Invalidf("is_agent", "the account already has %d levels of resellers above it, which is the limit", depth)
 		}
 	}
-	if a.Agent != old.Agent && (old.Live > 0 || s.SellerOf(a) != s.SellerOf(old) && old.holdsMoney()) {
+	if a.Agent != old.Agent && (s.paysForCalls(old) || s.SellerOf(a) != s.SellerOf(old) && old.holdsMoney()) {
 		return core.Reject(core.Conflict, fmt.Sprintf("cannot move account %q to another reseller while it has live calls, a balance, call credit or arrears", a.ID))
 	}
 	if a.Agent != old.Agent && s.incompatibleReferrer(a) != "" {

@@ -9,6 +9,8 @@ type Calls interface {
 	Funded(tx *core.Tx, account string)
 	// UsesCarrier reports whether a live call may be routed through the carrier with the given account ID.
 	UsesCarrier(id string) bool
+	// HasOpenLegs reports whether a carrier may still answer a cancelled leg for which the account would pay.
+	HasOpenLegs(account string) bool
 }
 
 // Directory is the interface through which the ledger reaches gateways and phones. They belong to package directory,

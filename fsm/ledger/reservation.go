@@ -89,3 +89,6 @@ func (s *State) Release(_ *core.Tx, a *Account, reserved billing.Amount) {
 	s.ix.sums.of(a.Currency).Reserved -= reserved
 	s.countReserved(s.ix.operator, a, -reserved)
 }
+
+// paysForCalls reports whether an account has live calls, or may still be charged for a cancelled call.
+func (s *State) paysForCalls(a *Account) bool { return a.Live > 0 || s.calls.HasOpenLegs(a.ID) }

@@ -28,6 +28,10 @@ type attempt struct {
 	rang      bool         // a 18x was received
 	canceled  bool
 	done      bool             // the INVITE transaction has ended
+	answered  bool             // a 2xx was received after we had given up the attempt
+	abandoned bool             // AbandonRoute has been submitted
+	uncovered bool             // AbandonRoute was rejected, so route failover waits for the final response
+	closed    bool             // no late answer can come, and the state machine has not been told yet
 	sdp       bool             // a 18x with SDP was received
 	heard     uint64           // RTP packets received from the callee's side before this attempt
 	interval  time.Duration    // minimum Session-Expires demanded by a 422; 0: our default

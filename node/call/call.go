@@ -134,6 +134,7 @@ func (c *Call) step(now time.Time, ev event) []action {
 	case funded:
 		c.credit.funded(now, ev.account)
 	}
+	c.hunt.followOpenLegs(now)
 	return c.actions
 }
 

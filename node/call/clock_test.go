@@ -1,12 +1,15 @@
 package call
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
 
 	"tandem/fsm/calls"
+	"tandem/fsm/cdrs"
 	"tandem/media"
+	"tandem/sip"
 )
 
 // TestOutageEndsWithTheFirstPacket lets a new owner wait 4 s for the voice, as when a cloud moves the address slowly.
@@ -68,8 +71,10 @@ func TestLateAnswerIsReportedOnce(t *testing.T) {
 		s := newShard(w.node.control)
 		leg := s.kit.names.LegB([16]byte{1}, 0, 0)
 		for _, id := range []string{leg.CallID, leg.CallID, strings.ToUpper(leg.CallID), leg.FromTag} {
-			s.reportLateAnswer(lateAnswer{callID: id})
+			s.reportLateAnswer(lateAnswer{callID: id, fromTag: leg.FromTag})
 		}
+		known := s.kit.names.LegB([16]byte{2}, 0, 0).CallID // read in a CDR
+		s.reportLateAnswer(lateAnswer{callID: known, fromTag: known})
 		settle()
 		w.ledger.mu.Lock()
 		defer w.ledger.mu.Unlock()
@@ -77,4 +82,71 @@ func TestLateAnswerIsReportedOnce(t *testing.T) {
 			t.Errorf("%d reports in the outbox, want 1", n)
 		}
 	})
+}
+
+// TestRouteFailoverFromOpenLeg lets the first carrier time out and ignore the CANCEL. Without a waiver budget, the second
+// carrier must wait for the first carrier's final response.
+func TestRouteFailoverFromOpenLeg(t *testing.T) {
+	for _, tc := range []struct {
+		budget        string
+		final         int
+		before, after int // INVITEs to the second carrier, before and after the final response
+	}{
+		{"10", 487, 1, 1}, {"10", 200, 1, 1}, {"0", 487, 0, 1}, {"0", 200, 0, 0},
+	} {
+		bubble(t, fmt.Sprint(tc.budget, "/", tc.final), "10", func(t *testing.T, w *world) {
+			w.set("BILLING_WAIVER_BUDGET", tc.budget)
+			w.lose(func(_, to netAddrPort, raw []byte) bool { return to.String() == gwOneAddr && hasPrefix(raw, "CANCEL") })
+			w.caller.call("4420")
+			settle()
+			w.one.says(100, false)
+			pause(w.node.control.cfg.Gateways.Params().RingTime + time.Second)
+			before := w.two.count(sip.INVITE)
+			w.one.says(tc.final, tc.final == 200)
+			settle()
+			if after := w.two.count(sip.INVITE); before != tc.before || after != tc.after {
+				t.Fatalf("the second carrier has %d and then %d INVITEs, want %d and %d", before, after, tc.before, tc.after)
+			}
+			if closed := w.node.control.ClosedLegs(); (len(closed) == 1) != (tc.final == 487) {
+				t.Errorf("closed legs: %v", closed)
+			}
+			if tc.after > 0 {
+				w.two.says(486, false)
+			}
+			for _, late := range w.ledger.box {
+				w.ledger.must(t, late)
+				if r := w.ledger.lastCDR(t); r.Waivers[0].Reason != cdrs.WaivedUnconnected || (r.Fee > 0) != (tc.after == 0) {
+					t.Errorf("the late answer has the fee %s and the waivers %+v", r.Fee, r.Waivers)
+				}
+			}
+			w.over()
+		})
+	}
+}
+
+// TestCancelledLegIsClosed checks that a carrier's 487 releases the cover of a leg, whoever has ended the call.
+func TestCancelledLegIsClosed(t *testing.T) {
+	for name, end := range map[string]func(*world){
+		"caller":   func(w *world) { w.caller.tx.Cancel() },
+		"operator": (*world).endByOperator,
+		"timeout":  func(w *world) { pause(w.node.control.cfg.Gateways.Params().RingTime) },
+	} {
+		bubble(t, name, "10", func(t *testing.T, w *world) {
+			w.set("BILLING_WAIVER_BUDGET", "0")
+			w.caller.call("4420")
+			settle()
+			w.one.says(503, false)
+			settle()
+			w.two.says(180, false)
+			settle()
+			end(w)
+			settle()
+			before := w.ledger.account(t, "c1").Balance.Reserved
+			w.ledger.must(t, &calls.Beat{Closed: w.node.control.ClosedLegs()})
+			if after := w.ledger.account(t, "c1").Balance.Reserved; before == 0 || after != 0 {
+				t.Errorf("%s is reserved before the heartbeat, and %s after it", before, after)
+			}
+			w.over()
+		})
+	}
 }

@@ -160,6 +160,7 @@ type Control struct {
 	paths     paths // verified pairs of callers' signalling and media addresses
 
 	announcements announce.Slots
+	closedLegs    chan calls.LegID // legs that wait for the next heartbeat
 
 	mu        sync.Mutex // guards listeners
 	listeners map[netip.Addr]*Listener
@@ -181,6 +182,7 @@ func New(cfg Config) (*Control, error) {
 		return nil, err
 	}
 	c := &Control{cfg: cfg, names: made, log: cfg.Logger, listeners: map[netip.Addr]*Listener{}}
+	c.closedLegs = make(chan calls.LegID, maxClosed)
 	c.writer = newWriter(cfg.Outbox, c.log)
 	c.reaper = pace.NewReaper(c.Live, func(text string) { cfg.Observer.Alarm(alarm.Reaper, text) })
 	c.invites.Every = time.Second / movesPerSecond

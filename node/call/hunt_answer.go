@@ -50,7 +50,7 @@ func (h *hunt) unreached(now time.Time, t *attempt, err error) {
 		t.cdr.Status = 408
 	}
 	mine := h.waits(t)
-	t.done = true
+	t.done, t.closed = true, !silent && !t.answered
 	if !mine {
 		return
 	}
@@ -63,13 +63,17 @@ func (h *hunt) unreached(now time.Time, t *attempt, err error) {
 		h.teardown.abandon(now, core.EndFailed, 504, 102)
 		return
 	}
+	if t.answered {
+		h.abandonRoute(now, t)
+		return
+	}
 	h.proceed(now)
 }
 
 // failed handles a final response of 300 or above.
 func (h *hunt) failed(now time.Time, t *attempt, res *sip.Response) {
 	mine := h.waits(t)
-	t.done = true
+	t.done, t.closed = true, t.canceled
 	if !t.canceled || t.cdr.Status == 0 { // otherwise the CDR already says why we cancelled
 		t.cdr.Status = uint16(res.Status)
 		h.refusedMedia(t, res.Status)
@@ -188,8 +192,7 @@ func (h *hunt) ringTimeout(now time.Time) {
 	if rang && o.Better(h.best) {
 		h.best = o
 	}
-	h.next = h.after(t)
-	h.proceed(now)
+	h.abandonRoute(now, t)
 }
 
 // longerSession resends an INVITE after a 422, with the session interval that the gateway demands (RFC 4028 section

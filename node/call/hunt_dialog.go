@@ -153,6 +153,7 @@ func (h *hunt) noteEnded(key sip.DialogKey) {
 // after our CANCEL, its dialog is ended.
 func (h *hunt) accepted(now time.Time, t *attempt, res *sip.Response) {
 	if h.waits(t) && slices.Contains(h.dead, res.DialogKey()) {
+		t.answered = true
 		h.endFork(res, t.offerless)
 		h.unreached(now, t, errDialogEnded)
 		return
@@ -161,7 +162,7 @@ func (h *hunt) accepted(now time.Time, t *attempt, res *sip.Response) {
 		h.setup.win(now, t, res)
 		return
 	}
-	t.done = true
+	t.done, t.answered = true, t != h.winner
 	if t != h.winner || res.ToTag != h.legs[media.B].dialog.RemoteTag {
 		// RFC 3261 section 13.2.2.4: acknowledge every 2xx, and end the unwanted dialogs with a BYE.
 		h.endFork(res, t.offerless)
@@ -176,7 +177,8 @@ func (h *hunt) accepted(now time.Time, t *attempt, res *sip.Response) {
 func (h *hunt) endFork(res *sip.Response, offerless bool) {
 	// The call's own CDR pays for the attempt that has answered the call, even if its answer was unusable.
 	if !slices.ContainsFunc(h.attempts, func(t *attempt) bool { return t.cdr.CallID == res.CallID && t.cdr.Status/100 == 2 }) {
-		h.do(lateAnswer{res.CallID, res.Source.Addr})
+		last := h.lastDialled()
+		h.do(lateAnswer{res.CallID, res.FromTag, res.Source.Addr, last != nil && last.cdr.CallID != res.CallID})
 	}
 	if h.asks >= maxSurplus {
 		return // too many BYEs are pending; the peer will retransmit the 2xx

@@ -154,6 +154,8 @@ func (j *journal) committed(now time.Time, ev committed) {
 		j.steering.continued(now, ev)
 	case *calls.DivertCall:
 		j.hunt.diverted(now, body, ev)
+	case *calls.AbandonRoute:
+		j.hunt.abandonDecided(now, ev)
 	case *calls.SeizeGateway:
 		j.hunt.seizeDecided(now, body, ev)
 	case *calls.Progress:

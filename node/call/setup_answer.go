@@ -198,7 +198,7 @@ func (s *setup) forget() {
 // lostAnswer hangs up on a callee that answered too late: the call had ended, or another callee had answered first.
 func (s *setup) lostAnswer(now time.Time, code core.Code) {
 	s.note(slog.LevelInfo, "the callee answered too late for the call to be connected", "code", code)
-	s.do(lateAnswer{s.hunt.winner.cdr.CallID, netAddr(s.hunt.winner.cdr.Address)})
+	s.do(lateAnswer{callID: s.hunt.winner.cdr.CallID, fromTag: s.legs[media.B].dialog.LocalTag, from: netAddr(s.hunt.winner.cdr.Address)})
 	s.count(Failed)
 	s.answerBy.stop()
 	s.legs[media.B].sendBye(nil)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"tandem/fsm"
+	"tandem/fsm/calls"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/node/call/carry"
@@ -388,6 +389,8 @@ func (s *shard) execute(call *Call, a action) {
 		})
 	case store:
 		c.writer.put(a, func(err error) { s.post(item{id: id, call: call, ev: stored{err: err}, sure: true}) })
+	case legClosed:
+		s.control.noteClosed(calls.LegID(a))
 	case lateAnswer:
 		s.reportLateAnswer(a)
 	case retire:

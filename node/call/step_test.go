@@ -453,7 +453,7 @@ func (b *bench) words(actions []action) string {
 			out = append(out, "book late answer")
 		case report:
 			out = append(out, fmt.Sprintf("report %d", a.refused.Status))
-		case count, note, retire:
+		case count, note, retire, legClosed:
 		default:
 			b.t.Fatalf("unknown action %T", a)
 		}

@@ -108,6 +108,9 @@ func (td *teardown) finish(now time.Time, end *calls.EndCall, since time.Time) {
 	td.phase = ending
 	td.stopDeadlines(&td.credit.muteAt, &td.setup.ackBy, &td.byeAt)
 	end.Call, end.Epoch, end.Attempts = td.id, td.epoch, td.hunt.records()
+	if t := td.hunt.lastDialled(); t != nil {
+		end.Candidate = t.candidate
+	}
 	if td.media.session != nil {
 		stats := td.media.session.Stats()
 		end.MediaA, end.MediaB = flow(stats.From[media.A]), flow(stats.From[media.B])
@@ -116,7 +119,7 @@ func (td *teardown) finish(now time.Time, end *calls.EndCall, since time.Time) {
 	end.Detail, end.Stored = cmp.Or(end.Detail, td.detail), td.carry.Stored
 	end.Resumed = td.liveness.resumedAfter(now)
 	td.end, td.endSince = end, since
-	td.journal.dropQueued(core.KindProgress, core.KindSeizeGateway, core.KindExtendCall)
+	td.journal.dropQueued(core.KindProgress, core.KindSeizeGateway, core.KindAbandonRoute, core.KindExtendCall)
 	if end.How != calls.EndDecision || !td.legs[media.A].open {
 		td.media.close() // if we decide to end an answered call, media flows until the commit
 	}

@@ -62,18 +62,23 @@ func (v *Verdict) Cluster(ctx context.Context, c *local.Cluster, placed []chaos.
 	}
 }
 
-// released waits until no call is live, and then checks that no money is reserved.
+// released waits until no call is live and no money is reserved. A cancelled call can keep money reserved for 32 s.
 func released(ctx context.Context, c *local.Cluster) error {
 	if err := c.Idle(ctx, 0); err != nil {
 		return err
 	}
-	sums, err := c.Client().Cluster().LedgerSums(ctx)
-	for _, s := range sums.Items {
-		if s.Reserved != 0 {
-			return fmt.Errorf("%s %s are still reserved", s.Reserved, s.Currency)
+	for {
+		sums, err := c.Client().Cluster().LedgerSums(ctx)
+		for _, s := range sums.Items {
+			if s.Reserved != 0 {
+				err = fmt.Errorf("%s %s are still reserved", s.Reserved, s.Currency)
+			}
 		}
+		if deadline, _ := ctx.Deadline(); err == nil || ctx.Err() != nil || time.Until(deadline) < 2*time.Second {
+			return err
+		}
+		time.Sleep(time.Second)
 	}
-	return err
 }
 
 // readCDRs returns the CDRs of the first node that responds, in order, and that node. The error says which nodes do not

@@ -1,0 +1,74 @@
+package call
+
+import (
+	"slices"
+	"time"
+
+	"tandem/cluster"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
+)
+
+// A carrier can answer an INVITE that we have given up, and a dishonest callee can provoke that. The state machine
+// therefore covers the first increment of such a leg until we report its final response (RULES.md, rule 3).
+
+// abandonRoute fails over from an attempt that its carrier has not rejected. It first asks the state machine to cover a
+// late answer.
+func (h *hunt) abandonRoute(now time.Time, t *attempt) {
+	h.next = h.after(t)
+	last := h.next.candidate >= len(h.plan.Candidates) && len(h.redirects) == 0 // EndCall covers the last leg
+	if k := &h.plan.Candidates[t.candidate]; last || k.Vendor == "" || k.Forward != "" || h.plan.Emergency {
+		h.proceed(now)
+		return
+	}
+	t.abandoned, h.abandoning = true, t
+	h.journal.commit(now, cluster.PriorityExtend, &calls.AbandonRoute{Call: h.id, Epoch: h.epoch, Candidate: t.candidate})
+}
+
+// abandonDecided handles the result of AbandonRoute. If the commit has failed, a late answer is our own loss.
+func (h *hunt) abandonDecided(now time.Time, ev committed) {
+	switch {
+	case h.phase != hunting:
+	case ev.err == nil && ev.result.Code == core.StaleEpoch:
+		h.drop()
+	case ev.err == nil && ev.result.Code == core.CallEnded:
+		h.teardown.endedElsewhere(now)
+	case ev.err == nil && ev.result.Code == core.NoFunds:
+		h.abandoning.uncovered = true
+	default:
+		h.abandoning = nil
+		h.proceed(now)
+	}
+}
+
+// followOpenLegs runs after each event. It resumes a route failover that has waited for the end of an uncovered leg, and
+// reports the open legs that have closed.
+func (h *hunt) followOpenLegs(now time.Time) {
+	if t := h.abandoning; t != nil && t.uncovered && t.done && h.phase == hunting {
+		h.abandoning = nil
+		if t.answered { // the customer pays for this answer, so another answer would be a second charge
+			h.teardown.failWith(now, h.best)
+		} else {
+			h.proceed(now)
+		}
+	}
+	if !h.journal.drained() { // the report must not overtake the command that opens the leg
+		return
+	}
+	for _, t := range h.attempts {
+		if t.closed && (t.abandoned || h.phase == over && t == h.lastDialled()) {
+			t.closed = false
+			h.do(legClosed{Call: h.id, Candidate: t.candidate})
+		}
+	}
+}
+
+// lastDialled returns the latest attempt for which an INVITE was sent, or nil.
+func (h *hunt) lastDialled() *attempt {
+	for _, t := range slices.Backward(h.attempts) {
+		if t.cdr.Skipped == "" {
+			return t
+		}
+	}
+	return nil
+}
