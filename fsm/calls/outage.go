@@ -1,6 +1,7 @@
 package calls
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -33,6 +34,7 @@ type Takeover struct {
 	Since    core.Time // the last heartbeat before the move, or before a series of moves without a sign of life between them
 	Silenced core.Time // when the former owner may have stopped relaying; 0 if the call was silent already
 	At       core.Time // when the call got its new owner
+	Planned  bool      // every former owner since that heartbeat was alive and has handed the call over
 }
 
 // Fields implements [core.Encodable].
@@ -40,6 +42,7 @@ func (t *Takeover) Fields(c *wire.Codec) {
 	wire.Int(c, &t.Since)
 	wire.Int(c, &t.Silenced)
 	wire.Int(c, &t.At)
+	c.Bool(&t.Planned)
 }
 
 // takeoverGrace is how long a takeover can explain silence. A new owner normally finds a dead call within 100 s.
@@ -49,10 +52,21 @@ func (t Takeover) recent(at core.Time) bool {
 	return t.At != 0 && at >= t.At && at.Sub(t.At) <= takeoverGrace
 }
 
+// mayHaveLostBye reports whether the call's latest move may have hidden the BYE of a party that has since been silent. The
+// party is ByServer if both are silent. If the other party has confirmed a planned move without an outage, a BYE over UDP
+// would have been retransmitted to the new owner.
+func (c *Call) mayHaveLostBye(silent core.Party) bool {
+	via := c.SourceVia
+	if silent == core.ByCallee {
+		via = cmp.Or(c.candidate().Via, "udp")
+	}
+	return !c.Takeover.Planned || silent == core.ByServer || via != "udp" || len(c.Outages) > 0
+}
+
 // takeOver records that the cluster takes the call away from its owner. A dead owner has died between its last
 // heartbeat and the time when the next heartbeat was due, so the outage begins in the middle of that interval.
 func (c *Call) takeOver(owner *members.Member, dead bool, now core.Time) {
-	t := Takeover{Since: max(owner.LastBeat, c.Answered, c.Owners[len(c.Owners)-1].Since), Silenced: now, At: now}
+	t := Takeover{Since: max(owner.LastBeat, c.Answered, c.Owners[len(c.Owners)-1].Since), Silenced: now, At: now, Planned: !dead}
 	if dead {
 		t.Silenced = t.Since.Add(BeatEvery / 2)
 		c.addOutage(t.Silenced, now)
@@ -60,7 +74,7 @@ func (c *Call) takeOver(owner *members.Member, dead bool, now core.Time) {
 	silent := c.Flags&FlagSilent != 0
 	again := silent && c.Takeover.recent(t.Since) && c.Alive <= c.Takeover.At
 	if again {
-		t.Since = c.Takeover.Since
+		t.Since, t.Planned = c.Takeover.Since, t.Planned && c.Takeover.Planned
 	}
 	if c.Answered == 0 || silent && (!again || c.Takeover.Silenced == 0) {
 		t.Silenced = 0

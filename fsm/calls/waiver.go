@@ -185,7 +185,7 @@ func (s *State) estimateEnd(tx *core.Tx, c *Call, b *EndCall, e *ending) {
 		last = e.at.Add(-b.Idle)
 	}
 	last = min(max(last, c.Answered), e.at)
-	if c.Takeover.recent(e.at) && last <= c.Takeover.At { // the BYE may have been sent while no node was listening
+	if c.Takeover.recent(e.at) && last <= c.Takeover.At && c.mayHaveLostBye(e.by) {
 		s.cashier.endAtTakeover(tx, c, e, min(max(last, c.Takeover.Since), e.at))
 		if e.estimated = true; last == e.at {
 			return
