@@ -33,20 +33,20 @@ func appendCSV(b []byte, r *Record) ([]byte, error) {
 	return tabular.AppendCSV(b, cells), nil
 }
 
-// The numeric codes that VOS3000 uses for the side that ended a call and for the billing mode.
+// The numeric codes that VOS3000 uses for the side that ended a call, the billing method and the billing mode.
 var (
 	pipeDirections = map[string]string{"caller": "0", "callee": "1"}
+	pipeMethods    = map[string]string{"caller": "0", "callee": "1", "external": "2"}
 	pipeModes      = map[string]string{"phone": "0", "mapping": "1", "bound": "2", "card": "3"}
 )
 
 // appendPipe appends a line of 18 fields separated by "|". Fields 1 to 9, 16 and 17 are in the same positions as in
 // VOS3000. The last field is the ID of the call's first CDR, so an amendment appears as a later line with the same ID.
 func appendPipe(b []byte, r *Record) ([]byte, error) {
-	const callerPays = 0
 	for _, v := range []any{
 		r.Caller, r.Callee, cmp.Or(r.Answered, r.Started), r.Ended, r.Duration.Milliseconds(), r.Reason, cmp.Or(pipeDirections[r.EndedBy], "2"),
 		r.Ingress, r.Egress, r.SourceIP, r.EgressIP, r.RawCaller, r.RawCallee, r.SentCaller, r.SentCallee,
-		callerPays, cmp.Or(pipeModes[r.Mode], "-1"), r.firstID(),
+		cmp.Or(pipeMethods[r.Method], "0"), cmp.Or(pipeModes[r.Mode], "-1"), r.firstID(),
 	} {
 		b = append(append(b, strings.ReplaceAll(text(v, time.DateTime), "|", "%7C")...), '|')
 	}

@@ -105,3 +105,11 @@ func TestCallersCannotBreakALine(t *testing.T) {
 		t.Errorf("%s", line)
 	}
 }
+
+func TestPipeBillingMethod(t *testing.T) {
+	for method, want := range map[string]string{"": "0", "caller": "0", "callee": "1", "external": "2"} {
+		if line, _ := appendPipe(nil, &Record{Method: method}); strings.Split(string(line), "|")[15] != want {
+			t.Errorf("method %q: field 16 of %s is not %s", method, line, want)
+		}
+	}
+}
