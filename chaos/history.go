@@ -24,7 +24,7 @@ const (
 // of the run.
 type History struct {
 	Calls    []Call
-	Cheats   []string // Call-IDs of dishonest callers, whose calls are judged by their legs
+	Cheats   []string // Call-IDs of dishonest callers, whose calls are checked against their legs
 	Legs     []Leg
 	TopUps   []TopUp
 	Terms    []Term

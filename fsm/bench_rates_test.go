@@ -6,6 +6,7 @@ import (
 
 	"tandem/fsm"
 	"tandem/fsm/lists"
+	"tandem/fsm/number"
 	"tandem/fsm/rates"
 )
 
@@ -50,7 +51,7 @@ func BenchmarkPrice(b *testing.B) {
 				numbers[i] = fmt.Sprint(1_200_000+i*7919%prefixes, "0143")
 			}
 			for i := 0; b.Loop(); i++ {
-				if _, ok := s.Rates.Price("std", rates.Query{Number: numbers[i%len(numbers)], Caller: "12125550111"}); !ok {
+				if _, ok := s.Rates.Price("std", rates.QueryFor(number.Plain(numbers[i%len(numbers)]), "12125550111")); !ok {
 					b.Fatal("no price")
 				}
 			}

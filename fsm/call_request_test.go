@@ -48,6 +48,8 @@ func TestEmergencyAllowance(t *testing.T) {
 			p.must(fmt.Sprintf("set phone %d account=n.s.shop\nstart c%[1]d phone=%[1]d callee=112", n))
 		}
 		p.hears(p.run("start second phone=7100 callee=112"), "allowance")
+		p.must("set phone 7200 account=n.s.spare\nstart spare phone=7200 callee=112")
+		p.hears(p.run("start shared phone=7200 callee=112"), "allowance") // the reseller's allowance covers all its customers
 	})
 }
 
@@ -177,4 +179,9 @@ price wholesale 4930:60/60/60`}, "plain", directory.LookupAnswer{})
 	}
 	x.must("start again ingress=shop-in")
 	x.must("start own")
+}
+
+func TestAccountNamedLikeCardIsNoCard(t *testing.T) {
+	x := newCell(t, &callPath{has: withCard}, "plain", directory.LookupAnswer{})
+	x.do("set card-batch b block_callee=49\naccount {payer} table=std\ntopup {payer} 10\nset {device} account={payer}\nstart a")
 }

@@ -165,7 +165,7 @@ func (s *State) Permits(by access.Author, do core.Body) Result {
 func (s *State) permit(by access.Author, do core.Body, about core.Subject) core.Outcome {
 	put := updateOf(do)
 	return cmp.Or(s.Access.CheckAgent(by.Agent, do, about, put), s.Access.CheckSpending(by, do, about, put), s.Access.CheckGrant(by, do, about, put),
-		s.Access.CheckBudget(by.Tenant()))
+		s.Access.CheckRateLock(by.Agent, do), s.Access.CheckBudget(by.Tenant()))
 }
 
 // updateOf returns the settings that a [Put] changes, or nil for any other command.
@@ -247,6 +247,9 @@ func (s *State) recording(cmd *core.Command, by access.Author, about core.Subjec
 	}
 	if put, ok := cmd.Body.(*Put); ok && by.Tenant() == by.Agent { // a portal user sets no restrictions
 		s.Access.NoteRestrictions(s.tx, by.Agent, (*core.Update)(put), before)
+	}
+	if cmd.Body.Kind() == core.KindDelete && by.Agent != "" {
+		s.Access.NoteDeletion(s.tx, by.Agent, before)
 	}
 	s.Access.AuditCommand(s.tx, by, about, cmd.Body, before)
 	if a, account := before.(*ledger.Account); account {

@@ -130,7 +130,8 @@ func (x *cell) check(r *matrixRule) {
 
 // TestMatrixIsComplete fails if a kind of call or a rule has no place in the matrix.
 func TestMatrixIsComplete(t *testing.T) {
-	kinds, rules := calls.AllKinds, calls.AllRules&^(calls.RuleCountInvalid|calls.RuleEmergency) // these two have the tests below
+	// These three rules have the two tests below and TestOutsideCallersCannotBlockThePayer.
+	kinds, rules := calls.AllKinds, calls.AllRules&^(calls.RuleCountInvalid|calls.RuleEmergency|calls.RuleBlockPayer)
 	for _, p := range callPaths() {
 		kinds &^= p.kinds
 	}

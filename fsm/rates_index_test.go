@@ -14,6 +14,7 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/fsm/ledger"
+	"tandem/fsm/number"
 	"tandem/fsm/rates"
 	"tandem/fsm/route"
 )
@@ -54,13 +55,13 @@ func TestPricesWithAndWithoutIndex(t *testing.T) {
 	}
 	for _, built := range []bool{false, true} {
 		for range 5000 {
-			number := code() + code()
-			want := number
+			callee := code() + code()
+			want := callee
 			for want != "" && prices[want] == 0 {
 				want = want[:len(want)-1]
 			}
-			if got, _, _ := s.Rates.LookupRate("std", rates.Query{Number: number}, e.At); got.Prefix != want || got.Price != prices[want] || s.Rates.IndexBuilt("std", 2) != built {
-				t.Fatalf("index built %t: %s costs %+v, want the price of %q", built, number, got, want)
+			if got, _, _ := s.Rates.LookupRate("std", rates.QueryFor(number.Plain(callee), ""), e.At); got.Prefix != want || got.Price != prices[want] || s.Rates.IndexBuilt("std", 2) != built {
+				t.Fatalf("index built %t: %s costs %+v, want the price of %q", built, callee, got, want)
 			}
 		}
 		installIndex(t, s, "std", 2)
@@ -116,7 +117,7 @@ func TestQuotesAgainstLookup(t *testing.T) {
 		}
 		var want []billing.Price
 		for _, table := range tables {
-			row, _, _ := s.Rates.LookupRate(table, rates.Query{Number: "4000000"}, e.At)
+			row, _, _ := s.Rates.LookupRate(table, rates.QueryFor(number.Plain("4000000"), ""), e.At)
 			want = append(want, row.Price)
 		}
 		slices.Sort(want)
@@ -124,7 +125,7 @@ func TestQuotesAgainstLookup(t *testing.T) {
 		call, _ := s.Calls.Call(callID(i))
 		for j := range route.MaxCandidates {
 			c := call.Candidates[j]
-			if row, _, _ := s.Rates.LookupRate(tables[c.Gateway], rates.Query{Number: "4000000"}, e.At); c.Cost.Price != want[j] || c.CostPrefix != row.Prefix {
+			if row, _, _ := s.Rates.LookupRate(tables[c.Gateway], rates.QueryFor(number.Plain("4000000"), ""), e.At); c.Cost.Price != want[j] || c.CostPrefix != row.Prefix {
 				t.Fatalf("call %d, candidate %d: %s by %q, want %s by %q", i, j, c.Cost.Price, c.CostPrefix, want[j], row.Prefix)
 			}
 		}

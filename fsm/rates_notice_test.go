@@ -11,6 +11,7 @@ import (
 	"tandem/billing"
 	"tandem/fsm"
 	"tandem/fsm/core"
+	"tandem/fsm/number"
 	"tandem/fsm/rates"
 )
 
@@ -39,7 +40,7 @@ func TestNoticePeriodHolds(t *testing.T) {
 		for hour := 0; hour < 72; hour += 12 {
 			for _, callee := range []string{"40", "440", "4470"} {
 				for _, caller := range []string{"", "3312345678", "4930123456", "12125550111"} {
-					if p, ok := s.Rates.PriceAt("sell", rates.Query{Number: callee, Caller: caller}, now.Add(time.Duration(hour)*time.Hour)); ok {
+					if p, ok := s.Rates.PriceAt("sell", rates.QueryFor(number.Plain(callee), caller), now.Add(time.Duration(hour)*time.Hour)); ok {
 						all[fmt.Sprint(hour, callee, caller)] = p.Rate.Cost(10 * time.Second)
 					}
 				}

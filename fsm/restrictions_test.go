@@ -1,6 +1,8 @@
 package fsm_test
 
 import (
+	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -40,7 +42,7 @@ func TestResellerCannotLiftRestrictions(t *testing.T) {
 		gateway: {"delete ingress n.s.gw", gateway + "account=n.s.spare", gateway + "addrs=198.51.100.99", gateway + "port=1", twin + "9", twin + "0/24"},
 		phone:   {"delete phone 7001", phone + "account=n.s.spare"},
 	}
-	escapes[account] = append(escapes[gateway], escapes[phone]...)
+	escapes[account] = slices.Concat(escapes[gateway][1:], escapes[phone][1:]) // see TestDeletedDeviceStaysWithItsCustomer
 	for _, r := range []struct{ record, set, looser, stricter string }{
 		{account, "locked=true", "locked=false", "name=x"},
 		{account, "expiry=2030-01-01", "expiry=2031-01-01", "expiry=2029-01-01"},
@@ -104,4 +106,94 @@ func TestAllLayersApply(t *testing.T) {
 	p.must("account direct table=std locked\nset phone 7002 account=direct lock_out=true\nset account direct agent=n")
 	p.hears(p.as("n", "set account direct locked=false"), "only the provider can lift")
 	p.hears(p.as("n", "set phone 7002 lock_out=false"), "only the provider can lift")
+}
+
+func TestDeletedDeviceStaysWithItsCustomer(t *testing.T) {
+	for remove, create := range map[string]string{
+		"delete ingress n.s.gw": "set mapping-gateway n.s.gw addrs=198.51.100.9 account=", "delete phone 7001": "set phone 7001 account=",
+	} {
+		p := funded(t)
+		p.must(resold + "\nset account n.s.shop max_calls=5")
+		p.hears(p.as("n.s", remove), "ok")
+		p.state = copyOf(t, p.state)
+		for _, reseller := range []string{"n", "n.s"} {
+			p.hears(p.as(reseller, create+"n.s.spare"), "the provider has restricted")
+			p.hears(p.as(reseller, "delete account n.s.shop"), "the provider has restricted")
+			p.hears(p.as(reseller, create+"n.s.shop"), "ok")
+			p.hears(p.as(reseller, remove), "ok")
+		}
+		p.must("set account n.s.shop max_calls=0")
+		p.hears(p.as("n.s", create+"n.s.spare"), "ok")
+	}
+	p := funded(t)
+	p.must(resold + "\nset account n.s.shop max_calls=5")
+	for n := range 100 {
+		p.must(fmt.Sprintf("set phone 709%d account=n.s.shop", n))
+		p.hears(p.as("n.s", fmt.Sprintf("delete phone 709%d", n)), "ok")
+	}
+	p.hears(p.as("n.s", "delete phone 7001"), "only the provider can delete")
+}
+
+func TestGatewayBlackListBindsResoldCustomer(t *testing.T) {
+	for _, party := range []string{"caller", "callee"} {
+		p := funded(t)
+		p.must(resold + "\nlist bad 4915112345 7002\nset mapping-gateway n.s.gw " + party + "_blacklist=bad")
+		p.hears(p.as("n.s", "set mapping-gateway n.s.new account=n.s.shop addrs=198.51.100.99"), "ok")
+		p.hears(p.as("n.s", "set phone 7002 account=n.s.shop"), "ok")
+		p.state = copyOf(t, p.state)
+		p.hears(p.run("start a ingress=n.s.new caller=7002"), party+"-forbidden")
+		p.hears(p.run("start b phone=7002"), party+"-forbidden")
+		p.must("start c phone=7001 callee=4930123456\nend c\nset account n.s.shop agent=\nstart d phone=7002")
+	}
+}
+
+func TestResellerCannotEvadeLockedRate(t *testing.T) {
+	p := funded(t)
+	p.must(resold + "\nset rate-table n.s.own currency=USD agent=n.s\ntable strict\nprice strict 4915!:0")
+	for _, author := range []string{"", "n"} {
+		p.hears(p.as(author, "price n.s.own 4915!:0"), "could remove the lock")
+		p.hears(p.as(author, "price n.s.own 49:1/1/1"), "ok")
+	}
+	p.hears(p.as("n.s", "price n.s.own 4916!:0"), "ok")
+	for _, record := range []string{"set account n.s.shop", "set mapping-gateway n.s.gw", "set phone 7001"} {
+		p.hears(p.as("n.s", record+" rate_table=n.s.own"), "ok")
+		p.hears(p.as("n.s", record+" rate_table=std"), "ok")
+		p.must(record + " rate_table=strict")
+		p.hears(p.as("n.s", record+" rate_table=n.s.own"), "only the provider can lift")
+	}
+	p.hears(p.as("n.s", "delete phone 7001"), "the provider has restricted")
+	p.must("set account n rate_table=strict") // the locks now bind all customers, whatever their tables are
+	p.hears(p.as("n.s", "set phone 7001 rate_table=n.s.own"), "ok")
+}
+
+func TestResellerCannotMultiplyEmergencyCalls(t *testing.T) {
+	const twoCalls = "start a phone=7001 callee=112\nstart b phone=7001 callee=112\n"
+	world := func(lines string) *story {
+		p := funded(t)
+		p.must(resold + "\nparam EMERGENCY_CALL_ALLOWANCE 2\nlist emergency 112\nset routing-gateway carrier-out prefixes=112\n" + lines)
+		return p
+	}
+	for _, create := range []string{"set phone 7002 account=n.s.shop", "set mapping-gateway n.s.new account=n.s.shop addrs=198.51.100.99"} {
+		for setUp, want := range map[string]string{
+			"set account n credit=0": "has no money", "set account n.s credit=0": "has no money",
+			"set account n credit=0\ndelete phone 7001": "ok", twoCalls + "delete phone 7001": "emergency calls",
+		} {
+			p := world(setUp)
+			p.hears(p.as("n.s", create), want)
+		}
+	}
+	p := world(twoCalls + "set account n credit=0")
+	p.hears(p.as("n.s", "set phone 7001 account=n.s.spare"), "ok")
+	p.hears(p.run("start moved phone=7001 callee=112"), "allowance")
+
+	p = world("set routing-gateway carrier-out max_calls=1\n" + twoCalls)
+	p.hears(p.run("start third phone=7001 callee=112"), "lines")
+	p.must("start first ingress=n.s.gw callee=7112")
+}
+
+func TestFraudIncidentIsRestriction(t *testing.T) {
+	p := funded(t)
+	p.must(resold + "\nset fraud-rule f prefixes=49 max_attempts=1\nstart a phone=7001")
+	p.hears(p.run("start b phone=7001"), "fraud rule")
+	p.hears(p.as("n.s", "set phone 7001 account=n.s.spare"), "the provider has restricted")
 }

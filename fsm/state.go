@@ -123,7 +123,7 @@ func blank(cfg Config) *State {
 	s.Invoices = invoices.New(env, s.Rates, s.Ledger, s.Exports)
 	s.Checkout = checkout.New(env, s.Ledger, s.Invoices)
 	s.Certificates = certificates.New(env)
-	s.Access = access.New(env, s.Rates, s.Ledger, s.Directory, s.Fraud)
+	s.Access = access.New(env, s.Rates, s.Ledger, s.Directory, s.Fraud, s.Calls)
 
 	// To avoid import cycles, the packages of the state machine call each other through interfaces. Connect those
 	// interfaces here.

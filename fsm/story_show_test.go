@@ -13,6 +13,7 @@ import (
 	"tandem/fsm/cdrs"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
+	"tandem/fsm/number"
 	"tandem/fsm/rates"
 )
 
@@ -222,7 +223,7 @@ var shows = map[string]func(*story, words) string{
 		return b.String()
 	},
 	"rate": func(p *story, w words) string {
-		r, version, ok := p.state.Rates.LookupRate(w.at(1), rates.Query{Number: w.at(2), Caller: w.text("caller", "")}, p.now.Add(w.duration("at")))
+		r, version, ok := p.state.Rates.LookupRate(w.at(1), rates.QueryFor(number.Plain(w.at(2)), w.text("caller", "")), p.now.Add(w.duration("at")))
 		if !ok {
 			return "none\n"
 		}

@@ -7,7 +7,6 @@ import (
 
 	"tandem/fsm"
 	"tandem/fsm/calls"
-	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/fsm/members"
 	"tandem/node/data/replica"
@@ -61,8 +60,8 @@ func (n callEnvironment) Answers(req *sip.Request, size int) bool {
 }
 
 // Bindings returns the contacts of a phone or gateway.
-func (n callEnvironment) Bindings(gateway string, ingress bool) (known []directory.Binding) {
-	name := core.PhoneOf(gateway)
+func (n callEnvironment) Bindings(gateway, phone string, ingress bool) (known []directory.Binding) {
+	name := phone
 	if name == "" {
 		name = n.gateways.Subscriber(gateway, ingress)
 	}

@@ -30,7 +30,7 @@ func Describe(s *fsm.State) string {
 	}
 	for _, t := range s.Rates.RateTables("", table.MaxPage) {
 		say(t.ID, s.Rates.RateVersions(t.ID))
-		say(s.Rates.LookupRate(t.ID, rates.Query{Number: "4420"}, now))
+		say(s.Rates.LookupRate(t.ID, rates.QueryFor(number.Plain("4420"), ""), now))
 	}
 	for _, p := range s.Directory.Phones("", table.MaxPage) {
 		say(p.Number, s.Directory.Bindings(p.Number))

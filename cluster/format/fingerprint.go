@@ -3,4 +3,4 @@
 package format
 
 // Fingerprint identifies the formats of this build. See [Compatible].
-const Fingerprint = "7c930bb5b107"
+const Fingerprint = "55511d4aefef"

@@ -7,6 +7,7 @@ package access
 import (
 	"cmp"
 
+	"tandem/fsm/calls"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/fsm/fraud"
@@ -24,6 +25,7 @@ type State struct {
 	ledger    *ledger.State
 	directory *directory.State
 	fraud     *fraud.State
+	calls     *calls.State
 
 	tokens    table.Table[string, Token]
 	roles     table.Table[string, Role]
@@ -42,8 +44,8 @@ type indexes struct {
 }
 
 // New returns an empty state and adds its tables to env.
-func New(env *core.Env, rates *rates.State, ledger *ledger.State, directory *directory.State, fraud *fraud.State) *State {
-	s := &State{env: env, rates: rates, ledger: ledger, directory: directory, fraud: fraud}
+func New(env *core.Env, rates *rates.State, ledger *ledger.State, directory *directory.State, fraud *fraud.State, calls *calls.State) *State {
+	s := &State{env: env, rates: rates, ledger: ledger, directory: directory, fraud: fraud, calls: calls}
 	s.tokens = core.AddStore(env, core.RecordToken, TokenEntity, core.StoreRules[Token]{
 		Limit: maxTokens, ValidID: core.ValidName, Admit: s.admitToken,
 	})

@@ -29,14 +29,40 @@ func (s *State) agentLimit(agent string, about core.Subject) string {
 	if !bounded || s.env.Record(about) != nil {
 		return ""
 	}
-	n := 0
+	n, devices := 0, 0
 	for at := range s.branch(s.ledger.TenantOf(agent).Branch) {
 		if at.Kind == about.Kind {
 			n++
 		}
+		if isDevice(at) {
+			devices++
+		}
 	}
 	if n >= most {
 		return fmt.Sprintf("the reseller has reached the limit of %d %ss, which it shares with its sub-resellers", n, about.Kind)
+	}
+	if isDevice(about) {
+		return s.deviceLimit(agent, devices)
+	}
+	return ""
+}
+
+func isDevice(about core.Subject) bool {
+	return about.Kind == core.SubjectPhone || about.Kind == core.SubjectMapping
+}
+
+// deviceLimit returns why a reseller whose branch has the given number of devices may not add a device now, or "". The first
+// emergency call of a device is never rejected, so each new device is one more call that the operator may have to pay for.
+func (s *State) deviceLimit(agent string, devices int) string {
+	allowance := int(s.env.Params.EmergencyCalls)
+	for a := s.ledger.FindAccount(agent); a != nil; a = s.ledger.FindAccount(a.Agent) {
+		switch money, limited := s.ledger.Spendable(a); {
+		case !a.Resells():
+		case s.calls.EmergencyAllowanceUsed(a.ID):
+			return "the allowance of emergency calls is used up: add the device when these calls have ended"
+		case devices >= allowance && (limited && money <= 0 || a.Locked || a.Overdue || a.Expired(s.env.Now)):
+			return fmt.Sprintf("a reseller that is locked or has no money can create at most %d phones and gateways: top up the account, or ask the provider", allowance)
+		}
 	}
 	return ""
 }

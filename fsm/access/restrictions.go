@@ -79,6 +79,9 @@ func (s *State) NoteRestrictions(tx *core.Tx, by string, b *core.Update, before 
 		before = nil
 	}
 	s.noteLayer(tx, by, about, before, b)
+	if a := s.ledger.FindAccount(about.ID); about.Kind == core.SubjectAccount && len(a.FormerDevices) > 0 && !s.restrictedForAnyReseller(a) {
+		s.ledger.EditAccount(tx, a.ID).FormerDevices = nil
+	}
 }
 
 func (s *State) noteLayer(tx *core.Tx, by string, about core.Subject, before core.Record, b *core.Update) {
@@ -196,7 +199,8 @@ func anyWithin(networks, parts []core.Prefix) bool {
 // restricted reports whether a record has a restriction that a reseller cannot lift.
 func (s *State) restricted(agent string, record core.Record) bool {
 	_, layers := restrictionsOf(record)
-	return layers != nil && (restrictedByOperator(record) || slices.ContainsFunc(*layers, func(l ledger.Layer) bool { return s.outranks(l.By, agent) }))
+	return layers != nil && (restrictedByOperator(record) || s.lockedFromAbove(agent, record) ||
+		slices.ContainsFunc(*layers, func(l ledger.Layer) bool { return s.outranks(l.By, agent) }))
 }
 
 // restrictedAbove returns a restricted account, starting at the given account and going up to the reseller, or "". An open
@@ -235,6 +239,11 @@ func (s *State) restrictionsEvaded(agent string, old core.Record, b *core.Update
 			return fmt.Sprintf("the provider has restricted the calls of gateway %q, so no other gateway can use its addresses", other)
 		}
 	}
+	if old == nil || changes("addrs") {
+		if account := s.formerlyRestricted(agent, next); account != "" {
+			return fmt.Sprintf("the provider has restricted account %q, so only the provider can give its former numbers and addresses to another customer", account)
+		}
+	}
 	was, layers := restrictionsOf(old)
 	if layers == nil {
 		return ""
@@ -243,12 +252,16 @@ func (s *State) restrictionsEvaded(agent string, old core.Record, b *core.Update
 		readdressed = slices.ContainsFunc(before.Addrs, func(p core.Prefix) bool { return !slices.Contains(next.(*directory.MappingGateway).Addrs, p) })
 	}
 	if readdressed || changes("agent", "is_agent", "commission") {
-		if account := s.restrictedAbove(agent, accountOf(old)); account != "" && !s.staysBelow(account, old, next) {
+		remembered := b == nil && s.formerDevicesWith(old) != nil
+		if account := s.restrictedAbove(agent, accountOf(old)); account != "" && !remembered && !s.staysBelow(account, old, next) {
 			return fmt.Sprintf("the provider has restricted account %q, so only the provider can delete or move %s", account, old.Subject())
 		}
 		if s.restricted(agent, old) {
 			return fmt.Sprintf("the provider has restricted %s, so only the provider can delete or move it", old.Subject())
 		}
+	}
+	if changes("rate_table") && s.lockedFromAbove(agent, old) {
+		return fmt.Sprintf("the provider has locked rates in the rate table of %s, so only the provider can lift this restriction", old.Subject())
 	}
 	now, _ := restrictionsOf(next)
 	for _, l := range *layers {

@@ -60,7 +60,7 @@ type Call struct {
 	Ingress     string
 	Phone       string // the number of the phone that Ingress names, if any
 	// Entry is the mapping gateway or phone through which the caller has entered the switch, if that device does not
-	// dial this call. Its deny rules apply to the numbers that the call goes on to dial.
+	// dial this call. Its deny rules apply to every number that is dialled later in the call.
 	Entry       string
 	Supplier    string           // for KindDID: the account of the gateway that has delivered the call
 	Origin      directory.Origin // who has supplied the caller number
@@ -256,13 +256,29 @@ func (c *Call) givenCaller() string { return cmp.Or(c.GivenCaller, c.Caller) }
 func (c *Call) attempt(node core.NodeID) fraud.Attempt {
 	return fraud.Attempt{
 		Account: c.Account, Caller: number.Identity(c.givenCaller(), c.Caller), Callee: c.Destination().Callee(), Node: node,
+		Outside: c.outside(),
 	}
+}
+
+// callerAttempt is like [decision.callerAttempt].
+func (c *Call) callerAttempt() fraud.Attempt {
+	return fraud.Attempt{
+		Account: cmp.Or(c.Supplier, c.Account), Caller: number.Identity(c.givenCaller(), c.Caller), Scope: callerScope(c.Kinds, c.Destination()),
+	}
+}
+
+// outside reports whether the call is exempt from [RuleBlockPayer].
+func (c *Call) outside() bool { return c.Kinds&outsideKinds != 0 }
+
+// watch returns the fraud counters of the call.
+func (c *Call) watch() fraud.Watch {
+	return fraud.Watch{Rules: c.FraudRules, Accounts: c.payerIDs(), Outside: c.outside()}
 }
 
 // Plan returns the call's route plan, together with the call's current epoch (ownership number).
 func (c *Call) Plan() *Plan {
 	return &Plan{
-		Call: c.ID, Epoch: c.Epoch, Ingress: c.Ingress, Account: c.Account, Caller: c.Caller, Callee: c.Callee,
+		Call: c.ID, Epoch: c.Epoch, Ingress: c.Ingress, Phone: c.Phone, Account: c.Account, Caller: c.Caller, Callee: c.Callee,
 		Candidates: c.Candidates, Skipped: c.Skipped, MaxDuration: c.MaxLength,
 		Media: c.MediaMode, Source: c.Policy, NAT: c.NAT, Profile: c.Profile, Ported: c.Ported,
 		MayRecord: c.Recording.Possible, Emergency: c.Emergency(), Identity: c.Identity,
@@ -274,12 +290,12 @@ type CallFlags uint8
 
 // The flags of a call.
 const (
-	FlagWhite     CallFlags = 1 << iota // the callee is white-listed, so the blacklist does not count it
-	FlagSilent                          // the owner's last heartbeat reported that no RTP is arriving
-	FlagUncounted                       // the blacklist ignores the caller (anonymous, short or white-listed)
-	FlagInbound                         // arrived over a registration with a carrier; may reach only phones
-	FlagProven                          // the INVITE's source is verified, because it came over a connection or with credentials
-
+	FlagWhite           CallFlags = 1 << iota // the callee is white-listed, so the blacklist does not count it
+	FlagSilent                                // the owner's last heartbeat reported that no RTP is arriving
+	FlagUncounted                             // the blacklist ignores the caller (anonymous, short or white-listed)
+	FlagInbound                               // arrived over a registration with a carrier; may reach only phones
+	FlagProven                                // the INVITE's source is verified, because it came over a connection or with credentials
+	FlagBeyondAllowance                       // an emergency call that must keep to the limits of routing gateways; see checkEmergencyLimit
 )
 
 // Legs is a set of the legs of a call.

@@ -15,6 +15,9 @@ func (s *State) Chain() cdrs.Chain { return cdrs.Chain{Key: s.env.Head.HashKey} 
 func (s *State) write(tx *core.Tx, r *CDR) {
 	if r.Amends == 0 { // a correction keeps the name of the original CDR
 		r.AreaName = s.lists.AreaName(r.Destination())
+		if card := s.services.CardOf(r.Account); card != nil {
+			r.Card, r.CardBatch = card.ID(), card.Batch
+		}
 	}
 	s.env.Head.CDRs = r.Seq
 	s.env.Head.Link = cdrs.Link(&s.env.Hasher, s.env.Head.Link, r)

@@ -117,6 +117,7 @@ var (
 		{RuleBlacklist, (*admission).checkOriginator},
 		{RuleDevicePolicy, (*admission).checkDeviceRules},
 		{RuleDevicePolicy, (*admission).checkEntry},
+		{RuleDevicePolicy, (*admission).checkGatewayBlacklists},
 		{RuleBlacklist, (*admission).checkBlacklist},
 		{0, (*admission).checkPolicies},
 		{RuleLockedRates, (*admission).checkLockedRates},
@@ -205,6 +206,14 @@ func (s *admission) checkBlacklistOf(d *decision, gateway string) {
 	k, ok := s.fraud.CallerBlock(gateway, d.account.ID, &d.numbers.Caller)
 	if !ok && d.supplier() != "" {
 		k, ok = s.fraud.CallerBlock(gateway, d.supplier(), &d.numbers.Caller)
+	}
+	if !ok && d.is(KindInbound) {
+		a := d.callerAttempt()
+		if k, ok = s.fraud.CallerBlock(a.Scope, a.Account, &d.numbers.Caller); ok {
+			d.hits = append(d.hits, k)
+			d.refuse(core.CallerBlocked, "caller %q is on the %s list for calls to %s", k.Number, fraud.BlacklistKind(k.List), d.callee)
+			return
+		}
 	}
 	if ok {
 		d.hits = append(d.hits, k)
@@ -393,7 +402,7 @@ func (s *admission) findMoney(d *decision) {
 // prospect returns a partial Call with the fields that are needed to compute its reservation.
 func (d *decision) prospect() Call {
 	return Call{
-		ID: d.call, Kinds: d.kinds, Account: d.account.ID, Ingress: d.ingress, Phone: d.numbers.Caller.Phone,
+		ID: d.call, Kinds: d.kinds, Account: d.account.ID, Ingress: d.ingress, Phone: d.phoneNumber(),
 		Caller: d.caller, Callee: d.callee, Ported: d.ported, Steering: d.steeringPrefix(),
 		Rate: d.price.Rate, TaxRate: d.tax, Agents: d.agents, MaxLength: d.maxLength,
 		Currency: d.account.Currency, Candidates: d.routes, FraudRules: d.fraud.Rules, DID: d.didID(),

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"tandem/cluster/wire"
 	"tandem/fsm/core"
 	"tandem/fsm/fraud"
 	"tandem/fsm/number"
@@ -13,7 +14,22 @@ import (
 func (d *decision) attempt() fraud.Attempt {
 	return fraud.Attempt{
 		Account: d.account.ID, Caller: number.Identity(d.numbers.Caller.Received, d.caller), Callee: d.numbers.Callee.Number, Node: d.node,
+		Outside: d.outside(),
 	}
+}
+
+// outside reports whether the fraud rules count the call separately from the payer's own calls.
+func (d *decision) outside() bool {
+	return !d.applies(RuleBlockPayer) || d.before != nil && d.before.outside()
+}
+
+// callerScope returns the scope in which the dynamic blacklist counts and blocks the caller of a call. Anybody can forge
+// the caller number of an inbound call, so each called number has its own scope.
+func callerScope(k Kinds, to number.Destination) string {
+	if k&KindInbound == 0 {
+		return ""
+	}
+	return wire.Clip(core.DIDLabel(to.Callee()), core.MaxName)
 }
 
 // supplier returns the account of the gateway that has delivered a call to a DID, or "" for any other call.
@@ -28,7 +44,7 @@ func (d *decision) supplier() string {
 // Otherwise anybody could block a customer's number by forging it in calls to that customer's DID.
 func (d *decision) callerAttempt() fraud.Attempt {
 	a := d.attempt()
-	a.Account = cmp.Or(d.supplier(), a.Account)
+	a.Account, a.Scope = cmp.Or(d.supplier(), a.Account), callerScope(d.kinds, d.destination())
 	return a
 }
 

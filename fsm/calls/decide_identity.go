@@ -57,6 +57,11 @@ func (s *admission) readIdentity(d *decision) {
 		s.stir.Note(&d.identity, b.Signed, stir.Unchecked, n.Callee.Received, n.Callee.Number)
 	}
 	d.grade = d.identity.Grade()
+	// A customer must not be able to avoid our signature by making one up. A carrier's signature is always passed on
+	// (47 CFR 64.6302), and so is the signature of an emergency call, which is never verified.
+	if v := &d.identity.Verdict; b.Signed != nil && !d.profile.Trusted && !d.profile.Foreign && !d.fromCarrier() && !d.is(KindEmergency) {
+		v.Replaceable = v.Result != stir.Passed && v.Result != stir.Retargeted
+	}
 }
 
 // checkIdentity rejects a call if its caller is invalid, or if the mapping gateway does not accept the result of

@@ -146,14 +146,15 @@ func (s *State) countStart(tx *core.Tx, c *Call) {
 // call needs payers that are not locked, have money and are within their limits. The first call of a device is always
 // privileged, so that one device cannot lock out another.
 func (s *admission) checkEmergencyLimit(d *decision) {
-	ix, beyond := &s.calls.ix, false
-	if !d.is(KindEmergency) || ix.emergencyFrom[emergencySource{d.account.ID, d.ingress}] == 0 {
+	if !d.is(KindEmergency) || s.calls.ix.emergencyFrom[emergencySourceOf(d.account.ID, d.ingress)] == 0 {
 		return
 	}
 	s.eachPayer(d, func(a *ledger.Account, _ string) {
-		beyond = beyond || ix.emergencyOf[a.ID] >= int(s.env.Params.EmergencyCalls)
+		if s.calls.EmergencyAllowanceUsed(a.ID) {
+			d.flags |= FlagBeyondAllowance
+		}
 	})
-	if !beyond {
+	if d.flags&FlagBeyondAllowance == 0 {
 		return
 	}
 	s.checkLocks(d)
@@ -170,6 +171,19 @@ func (s *admission) checkEmergencyLimit(d *decision) {
 
 // emergencySource is a source of emergency calls. The ingress is the ID of a mapping gateway or phone, or empty.
 type emergencySource struct{ account, ingress string }
+
+// emergencySourceOf identifies a device by its ID alone, so that moving it to another account gains no further call.
+func emergencySourceOf(account, ingress string) emergencySource {
+	if ingress != "" {
+		return emergencySource{ingress: ingress}
+	}
+	return emergencySource{account: account}
+}
+
+// EmergencyAllowanceUsed reports whether a customer or reseller has at least EMERGENCY_CALL_ALLOWANCE live emergency calls.
+func (s *State) EmergencyAllowanceUsed(account string) bool {
+	return s.ix.emergencyOf[account] >= int(s.env.Params.EmergencyCalls)
+}
 
 // EmergencyCalls returns the number of live emergency calls of each customer and reseller that has any.
 func (s *State) EmergencyCalls() map[string]int { return maps.Clone(s.ix.emergencyOf) }

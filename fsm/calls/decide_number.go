@@ -146,7 +146,9 @@ func (s *admission) findOnNet(d *decision) {
 		kinds |= KindFree
 	}
 	if d.did != nil || d.calledPhone != nil || d.access.Found {
-		kinds |= KindOnNet
+		if kinds |= KindOnNet; d.fromCarrier() {
+			kinds |= KindInbound
+		}
 	}
 	d.setKinds(kinds)
 }
@@ -158,7 +160,7 @@ func (s *admission) checkDeviceRules(d *decision) {
 	}
 	caller, callee := d.numbers.Caller.Received, d.numbers.Callee.Received
 	measured := callee
-	if !d.applies(RuleDialPlan) { // the allowed lengths are those of the format that the device dials
+	if !d.applies(RuleDialPlan) { // the allowed lengths apply only to the number format that the device dials
 		measured = ""
 	}
 	switch reason := s.checkGatewayNumbers(&d.device.Rules, d.timed, d, measured, true); {

@@ -9,11 +9,10 @@ import (
 	"tandem/fsm/rates"
 )
 
-// checkEntry rejects a callee that is barred by the device through which the caller has entered the switch. If no device
-// of the payer dials, the callee must not be on the black list of any of the payer's mapping gateways either.
+// checkEntry rejects a callee that is barred by the device through which the caller has entered the switch.
 // Allow lists do not apply, because the gateway of an access carrier often allows only the access number.
 func (s *admission) checkEntry(d *decision) {
-	if d.device != nil && d.entry == "" || d.is(incoming) {
+	if d.entry == "" || d.is(incoming) {
 		return
 	}
 	n := &d.numbers
@@ -24,13 +23,33 @@ func (s *admission) checkEntry(d *decision) {
 	if g, _ := s.directory.Device(d.entry); g != nil {
 		if timed := s.directory.TimeRule(g.TimeRules); bars(&g.Rules) || timed != nil && bars(&timed.Rules) {
 			d.refuse(core.CalleeForbidden, "callee %q%s is blocked by the gateway through which the caller has come", n.Callee.Number, d.ported)
-			return
 		}
 	}
-	for list := range s.directory.CalleeBlacklists(d.account.ID) {
-		if d.device == nil && s.barsCallee(list, d) {
-			d.refuse(core.CalleeForbidden, "callee %q%s is on the black list of a gateway of account %q", n.Callee.Number, d.ported, d.account.ID)
-		}
+}
+
+// checkGatewayBlacklists applies the black lists of all mapping gateways of the payer, in two cases. If no device of the
+// payer dials, the callee lists apply. If the payer has a reseller, which can add devices without any lists, the callee and
+// caller lists apply to every device.
+func (s *admission) checkGatewayBlacklists(d *decision) {
+	a, n := d.account, &d.numbers
+	if d.device != nil && a.Agent == "" || d.is(incoming) {
+		return
+	}
+	var caller, callee, resold bool
+	for l := range s.directory.GatewayBlacklists(a.ID) {
+		caller, callee = caller || s.lists.Bars(l.Caller, &n.Caller), callee || s.barsCallee(l.Callee, d)
+	}
+	if !caller && !callee {
+		return
+	}
+	for above := range s.ledger.AgentsOf(a) {
+		resold = resold || above.Resells()
+	}
+	switch {
+	case callee && (resold || d.device == nil):
+		d.refuse(core.CalleeForbidden, "callee %q%s is on the black list of a gateway of account %q", n.Callee.Number, d.ported, a.ID)
+	case caller && resold && d.device != nil:
+		d.refuse(core.CallerForbidden, "caller %q is on the black list of a gateway of account %q", n.Caller.Received, a.ID)
 	}
 }
 
@@ -98,7 +117,7 @@ func (s *admission) checkLockedRates(d *decision) {
 	}
 	sale := s.saleOf(d)
 	if n := d.numbers.Callee.Number; n != sale.To.Callee() && n != d.callee { // a routing gateway has rewritten the number
-		sale.To = number.Resolve(n, "", "")
+		sale.To = number.Plain(n)
 	}
 	plain := rates.Sale{To: sale.To, Caller: sale.Caller}
 	locked := s.ledger.RateLocked(d.account, sale) || sale != plain && s.ledger.RateLocked(d.account, plain) ||

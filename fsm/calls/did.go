@@ -46,7 +46,7 @@ func (s *admission) findPayerOfDID(d *decision) {
 		if d.did = nil; !customer || d.calledPhone == nil && !d.access.Found {
 			d.refuse(core.Unallocated, "DID %s is not assigned to a customer", callee)
 		}
-	case d.is(KindTrunk) && (d.device.DeliversDIDs || d.start.Over != ""):
+	case d.fromCarrier():
 		d.setKinds(d.kinds&^KindTrunk | KindDID)
 		d.callee, d.numbers.Callee.Steering, d.account, d.entry = callee, "", s.ledger.FindAccount(n.Account), d.ingress
 		d.origin.Account, d.withheld = "", d.start.Identity.Private // we cannot vouch for an outside caller's number

@@ -79,7 +79,7 @@ func (s *State) DivertCall(tx *core.Tx, b *DivertCall) Result {
 // watchDiverted adds a redirected call to the counters of the fraud rules that apply to its new number.
 func (s *State) watchDiverted(tx *core.Tx, c *Call, d *decision) {
 	added := slices.DeleteFunc(d.fraud.Rules, func(rule string) bool { return slices.Contains(c.FraudRules, rule) })
-	s.fraud.CountStarted(tx, added, c.payerIDs(), d.numbers.Callee.Number)
+	s.fraud.CountStarted(tx, fraud.Watch{Rules: added, Accounts: c.payerIDs(), Outside: c.outside()}, d.numbers.Callee.Number)
 	s.ix.remove(c)
 	c.FraudRules = slices.Concat(c.FraudRules, added[:min(len(added), fraud.MaxRules-len(c.FraudRules))])
 	s.ix.add(c)

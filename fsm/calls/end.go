@@ -230,7 +230,7 @@ func (s *State) closeBooks(tx *core.Tx, c *Call, e ending) CDR {
 	}
 	s.measureEnd(tx, c, &r)
 	if len(c.FraudRules) > 0 {
-		s.fraud.CountEnded(tx, c.FraudRules, c.payerIDs(), s.Exposure(&r)-c.Screened, r.Duration)
+		s.fraud.CountEnded(tx, c.watch(), s.Exposure(&r)-c.Screened, r.Duration)
 	}
 	s.leave(tx, c)
 	s.ix.remove(c)
@@ -242,7 +242,7 @@ func (s *State) closeBooks(tx *core.Tx, c *Call, e ending) CDR {
 // decrements the live call counts of the account and of the calling mapping gateway or phone.
 func (s *State) removeCall(tx *core.Tx, c *Call, e ending, t tombstone) {
 	s.ledger.EditAccount(tx, c.Account).Live--
-	s.directory.LeaveIngress(tx, c.Ingress)
+	s.directory.LeaveIngress(tx, c.Ingress, c.Phone)
 	t.Branch = s.ledger.TenantOf(c.Account).Branch
 	if e.last != nil {
 		e.last.keep(s.env.Hasher.Codec, s.live.Edit(c.ID))
@@ -269,7 +269,7 @@ func (s *State) offerUnspent(tx *core.Tx, c *Call, r *CDR) {
 func (c *Call) cdr(e ending) CDR {
 	k := c.candidate()
 	r := CDR{
-		Call: c.ID, Mode: c.billingMode(), Account: c.Account, Vendor: k.Vendor, Ingress: c.Ingress, Egress: k.Gateway,
+		Call: c.ID, Mode: c.billingMode(), Account: c.Account, Vendor: k.Vendor, Ingress: c.Ingress, Phone: c.Phone, Egress: k.Gateway,
 		Source: c.Source, CallerMedia: c.CallerMedia, CalleeMedia: c.CalleeMedia, SIPCallIDA: c.SIPCallID,
 		RawCaller: c.RawCaller, RawCallee: c.RawCallee, Caller: c.Caller, Callee: c.Callee, Steering: c.Steering,
 		SentCaller: k.Caller, SentCallee: k.Callee, ProtocolA: directory.ProtocolOf(c.SourceVia), ProtocolB: directory.ProtocolOf(k.Via),

@@ -73,7 +73,7 @@ func (s *cashier) limitByFraud(c *Call, next billing.Quota) (_ billing.Quota, _ 
 	if len(c.FraudRules) == 0 || next.Granted <= c.Granted {
 		return next, fraud.Allowance{}, true
 	}
-	left := s.fraud.Allowance(c.FraudRules, c.payerIDs(), s.calls.ix.watched)
+	left := s.fraud.Allowance(c.watch(), s.calls.ix.watched)
 	if left.Rule == nil {
 		return next, left, true
 	}
@@ -130,7 +130,7 @@ func (s *State) blameFraud(c *Call, e *ending) {
 	if e.reason != core.EndCredit || len(c.FraudRules) == 0 {
 		return
 	}
-	if i := s.fraud.Enforced(c.FraudRules, c.payerIDs()); i != nil {
+	if i := s.fraud.Enforced(c.watch()); i != nil {
 		e.reason, e.detail = core.EndBlocked, fraud.Detail(i.Rule, i.Evidence)
 	}
 }

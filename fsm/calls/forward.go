@@ -49,7 +49,7 @@ func forwardings(targets iter.Seq2[string, *directory.Egress], caller string) (a
 // targets have already been rung in parallel and none answered, it adds voicemail instead.
 func (s *State) forwardLater(tx *core.Tx, c *Call, b *DivertCall) Result {
 	first, last := len(c.Candidates), c.Candidates[len(c.Candidates)-1]
-	p := s.directory.FindPhone(core.PhoneOf(last.Gateway))
+	p := s.directory.FindPhone(last.Phone)
 	if p == nil || last.Contact == "" && !last.Forwards {
 		return refuse(core.Conflict, "the call cannot be forwarded, because it is not ringing at a registered phone")
 	}

@@ -1,7 +1,6 @@
 package calls
 
 import (
-	"cmp"
 	"slices"
 
 	"tandem/fsm/core"
@@ -16,8 +15,8 @@ func (s *State) RecountCallers(tx *core.Tx) {
 
 // watchStart counts a live call towards its caller's limit of concurrent calls.
 func (s *State) watchStart(tx *core.Tx, c *Call) {
-	if c.Flags&FlagUncounted == 0 {
-		s.fraud.CountLive(tx, cmp.Or(c.Supplier, c.Account), c.attempt("").Caller)
+	if c.Flags&FlagUncounted == 0 && s.env.Params.ConcurrentLimit > 0 {
+		s.fraud.CountLive(tx, c.callerAttempt())
 	}
 }
 
@@ -25,8 +24,8 @@ func (s *State) watchStart(tx *core.Tx, c *Call) {
 // whether the callee answered or let the call ring out. The signature of a call that never reached the callee may be
 // used again.
 func (s *State) watchEnd(tx *core.Tx, c *Call, e ending) {
-	if c.Flags&FlagUncounted == 0 {
-		s.fraud.UncountLive(tx, cmp.Or(c.Supplier, c.Account), c.attempt("").Caller)
+	if c.Flags&FlagUncounted == 0 && s.env.Params.ConcurrentLimit > 0 {
+		s.fraud.UncountLive(tx, c.callerAttempt())
 	}
 	if c.Ringing == 0 && c.Answered == 0 && e.reason != core.EndBusy && e.reason != core.EndRejected {
 		s.stir.Release(tx, c.Identity)
@@ -53,10 +52,11 @@ func (s *State) recordScreening(tx *core.Tx, d *decision) {
 	switch d.code {
 	case core.OK:
 		if len(d.fraud.Rules) > 0 {
-			s.fraud.CountStarted(tx, d.fraud.Rules, payersOf(d.account.ID, d.agents), d.numbers.Callee.Number)
+			w := fraud.Watch{Rules: d.fraud.Rules, Accounts: payersOf(d.account.ID, d.agents), Outside: d.outside()}
+			s.fraud.CountStarted(tx, w, d.numbers.Callee.Number)
 		}
 	case core.FraudSuspected:
-		s.fraud.CountRejected(tx, d.fraud.Account, d.fraud.RefusedBy)
+		s.fraud.CountRejected(tx, fraud.WatchKey{Rule: d.fraud.RefusedBy, Account: d.fraud.Account, Outside: d.outside()})
 	case core.BadNumber, core.CallerForbidden, core.CalleeForbidden, core.NoRate:
 		if d.applies(RuleCountInvalid) {
 			s.fraud.CountInvalid(tx, d.attempt())
@@ -72,7 +72,8 @@ func (s *State) enforce(tx *core.Tx, b fraud.Breach, by fraud.Attempt) {
 		covered = slices.DeleteFunc(s.ix.paidBy.Sorted(b.Account), func(id core.CallID) bool {
 			c := s.live.Get(id)
 			counted := slices.Contains(c.FraudRules, r.ID)
-			return c.Emergency() || counted && b.Capped || !counted && r.Action == fraud.Block
+			return c.Emergency() || by.Outside && !c.outside() || counted && b.Capped && by.Outside == c.outside() ||
+				!counted && r.ActionFor(by) == fraud.Block
 		})
 	}
 	if !s.fraud.OpenIncident(tx, b, by, len(covered)) {
@@ -95,7 +96,7 @@ func (s *State) screenTalk(tx *core.Tx, c *Call) bool {
 	}
 	counted := c.Screened
 	s.cashier.expose(c, max(counted, s.cashier.exposure(c, c.prepaid(), min(s.env.Now.Sub(c.Answered), c.Granted))))
-	s.fraud.CountSpend(tx, c.FraudRules, c.payerIDs(), c.Screened-counted, func(b fraud.Breach) {
+	s.fraud.CountSpend(tx, c.watch(), c.Screened-counted, func(b fraud.Breach) {
 		s.enforce(tx, b, c.attempt(c.Owner))
 	})
 	return s.live.Get(c.ID) != nil

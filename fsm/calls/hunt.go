@@ -80,11 +80,11 @@ func (s *State) hunting(id core.CallID, epoch core.Epoch, candidate uint8) (*Cal
 // because another call may have taken the number that was picked during routing.
 func (s *State) roomAt(c *Call, next uint8) ([]Candidate, route.Reason) {
 	g := s.directory.FindRoutingGateway(c.Candidates[next].Gateway)
-	if g == nil || !c.Kinds.Applies(RuleCarrierPolicy) {
+	if g == nil || !c.Kinds.Applies(RuleCarrierPolicy) && c.Flags&FlagBeyondAllowance == 0 {
 		return c.Candidates, route.Usable
 	}
 	limit := s.directory.LimitReached(g, s.directory.TimeRule(g.TimeRules), s.directory.FindRoutingGateway(c.gateway()))
-	if limit != route.Usable || g.Pool.List == "" {
+	if limit != route.Usable || g.Pool.List == "" || c.Emergency() {
 		return c.Candidates, limit
 	}
 	candidates := slices.Clone(c.Candidates) // plans and snapshots share the old slice

@@ -36,7 +36,7 @@ func (x *indexes) add(c *Call) {
 	}
 	x.watch(c, +1)
 	if c.Emergency() {
-		x.emergencyFrom[emergencySource{c.Account, c.Ingress}]++
+		x.emergencyFrom[emergencySourceOf(c.Account, c.Ingress)]++
 		for payer := range c.payers {
 			x.emergencyOf[payer]++
 		}
@@ -67,7 +67,7 @@ func (x *indexes) remove(c *Call) {
 	}
 	x.watch(c, -1)
 	if c.Emergency() {
-		decrement(x.emergencyFrom, emergencySource{c.Account, c.Ingress})
+		decrement(x.emergencyFrom, emergencySourceOf(c.Account, c.Ingress))
 		for payer := range c.payers {
 			decrement(x.emergencyOf, payer)
 		}
@@ -84,7 +84,7 @@ func (x *indexes) remove(c *Call) {
 func (x *indexes) watch(c *Call, sign int) {
 	for _, rule := range c.FraudRules {
 		for payer := range c.payers {
-			k := fraud.WatchKey{Rule: rule, Account: payer}
+			k := fraud.WatchKey{Rule: rule, Account: payer, Outside: c.outside()}
 			l := x.watched[k]
 			l.Calls, l.Exposed = l.Calls+sign, l.Exposed+billing.Amount(sign)*max(c.Exposed-c.Screened, 0)
 			if x.watched[k] = l; l.Calls == 0 {

@@ -50,7 +50,7 @@ func (s *State) endLeg(tx *core.Tx, cmd *core.Command, b *EndCall) Result {
 		}
 	})
 	if len(c.FraudRules) > 0 {
-		s.fraud.CountEnded(tx, c.FraudRules, c.payerIDs(), s.Exposure(&r), 0)
+		s.fraud.CountEnded(tx, c.watch(), s.Exposure(&r), 0)
 	}
 	s.write(tx, &r)
 	s.addTombstone(id, tombstone{At: s.env.Now, CDR: r.Seq, Fee: r.Fee, Branch: s.ledger.TenantOf(c.Account).Branch})

@@ -57,7 +57,7 @@ func (w *routing) translatedQuote(g *directory.RoutingGateway) *quote {
 	call := w.callerQuery(g)
 	quoteOf := func(callee string) *quote {
 		q := &quote{vendor: w.s.ledger.FindAccount(g.Account), translated: callee}
-		w.lookUp(q, call.To(callee))
+		w.lookUp(q, call.To(number.Plain(callee)))
 		return q
 	}
 	var sent number.Parties

@@ -11,7 +11,7 @@ import (
 
 // query returns the numbers by which a carrier prices the call if it receives them unchanged.
 func (d *decision) query() rates.Query {
-	return rates.Query{Number: d.routed(), Dialled: d.callee, Caller: d.caller}
+	return rates.QueryFor(d.destination(), d.caller)
 }
 
 // resale returns the numbers by which the call is sold to a reseller.
@@ -31,7 +31,7 @@ func (d *decision) bought(q *quote) number.Destination {
 	if q.translated == "" || q.translated == d.destination().Routed() {
 		return d.destination()
 	}
-	return number.Resolve(q.translated, "", "")
+	return number.Plain(q.translated)
 }
 
 // locked reports whether the rate table of a gateway's carrier locks the destination.
@@ -71,7 +71,7 @@ func (w *routing) changesCaller(g route.Ref) bool {
 // carrierQuery returns the numbers by which the carrier of a candidate prices the call, given the numbers that were
 // routed.
 func (s *cashier) carrierQuery(k *Candidate, routed rates.Query, shown directory.Presentation) rates.Query {
-	q := routed.To(k.Translated)
+	q := routed.To(number.Plain(k.Translated))
 	if s.rates.HasClasses() {
 		q.Caller, q.Asserted = shown.Received(&k.Profile, cmp.Or(k.Pooled, routed.Caller), k.Caller)
 	}
@@ -81,5 +81,5 @@ func (s *cashier) carrierQuery(k *Candidate, routed rates.Query, shown directory
 // plainPrice reports whether a quote also holds if the carrier removes * and # from the callee.
 func (w *routing) plainPrice(g *directory.RoutingGateway, q *quote) bool {
 	n := cmp.Or(q.translated, w.d.routed())
-	return number.Bare(n) == n || w.s.rates.PlainPrice(q.vendor.RateTable, w.callerQuery(g).To(q.translated), &q.price)
+	return number.Bare(n) == n || w.s.rates.PlainPrice(q.vendor.RateTable, w.callerQuery(g).To(number.Plain(q.translated)), &q.price)
 }

@@ -65,8 +65,8 @@ func (r *Recording) add(on bool, settings core.Recording) {
 // recordingOf returns the recording settings of a candidate. For a phone, they are combined with the recording settings
 // of the phone's account.
 func (s *domains) recordingOf(to *Candidate) core.Recording {
-	if name := core.PhoneOf(to.Gateway); name != "" {
-		if p := s.directory.FindPhone(name); p != nil {
+	if to.Phone != "" {
+		if p := s.directory.FindPhone(to.Phone); p != nil {
 			if a := s.ledger.FindAccount(p.Account); a != nil {
 				return to.Profile.Recording.Or(a.Recording)
 			}

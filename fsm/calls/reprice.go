@@ -123,7 +123,7 @@ func (s *cashier) repriceVendor(c *Call, by *Rating) {
 	if v == nil || c.Candidate < by.DivertedAt {
 		return
 	}
-	routed := rates.Query{Number: cmp.Or(by.Diverted, by.Number), Dialled: cmp.Or(by.DivertedDialled, c.Callee), Caller: c.Caller}
+	routed := rates.QueryFor(number.Resolve(cmp.Or(by.DivertedDialled, c.Callee), cmp.Or(by.Diverted, by.Number), c.Steering), c.Caller)
 	p, ok := s.rates.PriceAt(v.RateTable, s.carrierQuery(k, routed, by.Shown), c.Answered)
 	p.Rate = p.Rate.Since(c.Started.Sub(c.Answered)) // a candidate's price changes count from the start of the call
 	if !ok || p.Rate.Equal(k.Cost) && p.Version == k.CostVer && p.Prefix == k.CostPrefix && p.Period == k.CostPeriod {

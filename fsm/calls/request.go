@@ -71,6 +71,19 @@ func (r *request) is(k Kinds) bool { return r.kinds&k != 0 }
 
 func (r *request) applies(rules Rules) bool { return r.skips&rules == 0 }
 
+// fromCarrier reports whether the INVITE comes from a gateway that delivers calls to our numbers.
+func (r *request) fromCarrier() bool {
+	return r.is(KindTrunk) && (r.device.DeliversDIDs || r.start.Over != "")
+}
+
+// phoneNumber returns the number of the phone that dials, or "".
+func (r *request) phoneNumber() string {
+	if r.phone == nil {
+		return ""
+	}
+	return r.phone.Number
+}
+
 // accountID returns the account that the call's CDR names, or "" if the sender is unknown.
 func (r *request) accountID() string {
 	switch {
@@ -124,6 +137,9 @@ func (s *admission) requestInvite(tx *core.Tx, b *StartCall, node core.NodeID) *
 			d.flags |= FlagInbound
 		}
 	}
+	if kind == KindTrunk && (d.flags&FlagInbound != 0 || d.account != nil && d.account.Type == ledger.Vendor) {
+		d.setKinds(kind | KindInbound) // the sender can reach only our own numbers
+	}
 	d.forwarder = b.Identity.Diversion
 	d.rawCaller, d.rawCallee = b.Identity.Numbers(d.profile, b.Caller, b.Callee)
 	s.readNumbers(d)
@@ -134,7 +150,10 @@ func (s *admission) requestInvite(tx *core.Tx, b *StartCall, node core.NodeID) *
 func (s *domains) senderOf(b *StartCall) (*directory.MappingGateway, *directory.Phone) {
 	switch {
 	case b.Phone != "":
-		return s.directory.Device(core.PhoneID(b.Phone))
+		if p := s.directory.FindPhone(b.Phone); p != nil {
+			return p.Ingress(), p
+		}
+		return nil, nil
 	case b.Ingress != "":
 		return s.directory.FindMappingGateway(b.Ingress), nil
 	}

@@ -67,6 +67,7 @@ type Plan struct {
 	Call        core.CallID
 	Epoch       core.Epoch
 	Ingress     string // mapping gateway
+	Phone       string // see Call.Phone
 	Account     string
 	Caller      string // normalised caller number
 	Callee      string
@@ -100,6 +101,7 @@ func (p *Plan) Fields(c *wire.Codec) {
 	p.Profile.Fields(c)
 	x := c.Extra()
 	wire.Add(&x, 1, &p.Ported, cdrs.WirePorting)
+	wire.Add(&x, 13, &p.Phone, core.WireDigits)
 	wire.Add(&x, 41, &p.Emergency, (*wire.Codec).Bool)
 	wire.Add(&x, 45, &p.Identity, stir.WireRecord)
 	wire.Add(&x, 170, &p.MayRecord, (*wire.Codec).Bool)
@@ -170,6 +172,7 @@ func (d *Candidate) Fields(c *wire.Codec) {
 	wire.Add(&x, 45, &d.Signing, stir.WireSigning)
 	wire.Add(&x, 60, &d.Hop, wire.U32)
 	wire.Add(&x, 61, &d.DID, core.WireDigits)
+	wire.Add(&x, 62, &d.Phone, core.WireDigits)
 	wire.Add(&x, 180, &d.Service, core.WireName)
 	wire.Add(&x, 190, (*string)(&d.Forward), core.WireName)
 	wire.Add(&x, 191, &d.Forwards, (*wire.Codec).Bool)

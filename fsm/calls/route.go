@@ -121,7 +121,7 @@ func (w *routing) unavailable(g *directory.RoutingGateway, timed *directory.Time
 			return route.NotAllowed
 		}
 	}
-	if limit := w.s.directory.LimitReached(g, timed, nil); limit != route.Usable && w.d.applies(RuleCarrierPolicy) {
+	if limit := w.s.directory.LimitReached(g, timed, nil); limit != route.Usable && (w.d.applies(RuleCarrierPolicy) || w.d.flags&FlagBeyondAllowance != 0) {
 		return limit
 	}
 	if g.Login.Dynamic && w.s.directory.Subscribers().Unregistered(g) {
@@ -297,7 +297,7 @@ func (s *admission) findPhone(d *decision, p *directory.Phone) {
 	targets, ring := p.ForwardsLater()
 	for _, b := range s.directory.Reachable(p.Number) {
 		to := directory.Egress{
-			Gateway: core.PhoneID(p.Number), Via: b.Flow.Via, Source: p.Source, NAT: p.NAT, Media: p.Media,
+			Gateway: core.PhoneID(p.Number), Phone: p.Number, Via: b.Flow.Via, Source: p.Source, NAT: p.NAT, Media: p.Media,
 			Profile: s.directory.Headers().Pinned(p.Profile), Contact: b.Contact, Path: b.Path, Flow: b.Flow, Forwards: targets > 0, Ring: ring,
 		}
 		if !b.Flow.Peer.IsZero() {

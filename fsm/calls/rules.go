@@ -30,6 +30,7 @@ const (
 	KindTest                          // the API places a call through one routing gateway
 	KindExternal                      // another switch has carried the call
 
+	KindInbound    // a carrier delivers the call to one of our numbers
 	KindEmergency  // the callee is an emergency number
 	KindOnNet      // the callee is one of our DIDs, phones or access numbers
 	KindFree       // the callee is a free access number, or a phone that another phone of its account calls
@@ -45,12 +46,15 @@ const (
 	originated = fromMenu | KindTransfer | KindCallback | KindOriginate | KindTest // the call has no caller's leg
 	hops       = KindOnNetDID | KindDelivery | KindForward | KindVoicemail         // the switch sends an INVITE to itself
 	incoming   = KindDID | KindOnNetDID                                            // the callee pays
+
+	// outsideKinds are the calls that an outside caller can cause without knowing a password or PIN.
+	outsideKinds = incoming | KindInbound | KindForward | KindMenu | KindBoundNumber | KindCallback
 )
 
 // String returns the names of the kinds, separated by commas.
 func (k Kinds) String() string {
 	return names(k, "trunk", "phone", "DID", "on-net DID", "DID delivery", "forwarding", "voicemail", "redirect", "transfer", "replacement",
-		"menu", "card", "bound number", "callback", "API call", "test call", "external CDR", "emergency", "on-net", "free", "surcharged")
+		"menu", "card", "bound number", "callback", "API call", "test call", "external CDR", "inbound", "emergency", "on-net", "free", "surcharged")
 }
 
 // Rules is a set of the rules by which calls are decided and priced.
@@ -77,6 +81,7 @@ const (
 	RulePackages                           // package time pays before money does
 	RuleFraud                              // fraud rules and their incidents
 	RuleDestinationFraud                   // fraud rules that select calls by the called number
+	RuleBlockPayer                         // a fraud incident that the call causes also blocks the calls that the payer dials
 	RuleCountCaller                        // the dynamic blacklist counts the caller's attempts and calls
 	RuleCountNoAnswer                      // the dynamic blacklist counts the callee's unanswered calls
 	RuleCountInvalid                       // invalid calls count towards locking the payer
@@ -89,7 +94,7 @@ const (
 func (r Rules) String() string {
 	return names(r, "dial plan", "emergency numbers", "locks", "source address", "caller identity", "lookups", "blacklist", "device policy",
 		"account policy", "reseller policy", "callee policy", "carrier policy", "locked rates", "limits", "price", "funds", "packages",
-		"fraud rules", "destination fraud rules", "caller count", "no-answer count", "invalid-call count")
+		"fraud rules", "destination fraud rules", "blocking the payer", "caller count", "no-answer count", "invalid-call count")
 }
 
 // each yields each member of a set of kinds or rules.
@@ -135,7 +140,7 @@ var Differences = []Difference{
 		"The price of a package does not cover a surcharge, and the customer chooses the caller number.",
 	},
 	{
-		incoming, RuleAccountPolicy | RuleResellerPolicy | RuleLockedRates | RulePackages | RuleCountInvalid,
+		incoming, RuleAccountPolicy | RuleResellerPolicy | RuleLockedRates | RulePackages,
 		"These rules are about the numbers that a customer dials. The DID's own rate tables price an incoming call.",
 	},
 	{
@@ -151,8 +156,12 @@ var Differences = []Difference{
 		"The number comes from a menu or a carrier, in international format. It gets only the steering prefix, and may have any length.",
 	},
 	{
-		KindForward | KindMenu | KindCallback, RuleCountCaller | RuleCountNoAnswer | RuleCountInvalid,
-		"An outside caller can cause these calls, and must not be able to block a number or to lock the payer.",
+		KindForward | KindMenu | KindBoundNumber | KindCallback, RuleCountCaller | RuleCountNoAnswer,
+		"An outside caller can cause these calls, and must not be able to block a number.",
+	},
+	{
+		outsideKinds, RuleBlockPayer | RuleCountInvalid,
+		"An outside caller must not be able to stop the payer's own calls. Fraud rules count and block these calls separately.",
 	},
 	{
 		KindOnNetDID, RuleEmergency | RuleLookups | RuleCountCaller,

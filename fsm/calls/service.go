@@ -24,6 +24,8 @@ type Services interface {
 	RequestCallback(tx *core.Tx, access, caller, entry string, answers []directory.LookupAnswer) string
 	// BatchOf returns the batch of the calling card that an account belongs to, or nil.
 	BatchOf(account string) *cards.Batch
+	// CardOf returns the calling card that an account belongs to, or nil.
+	CardOf(account string) *cards.Card
 }
 
 // Access describes an access number, which callers dial to reach a service such as calling cards or callback.

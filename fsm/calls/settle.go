@@ -47,7 +47,7 @@ func (s *cashier) settle(tx *core.Tx, c *Call, r *CDR) {
 	if plant.On(plant.DoubleCharge) && c.Epoch > 1 {
 		s.charge(tx, r, s.saleTo(tx, r, r.Account, r.TaxRate, r.Agents), r.Fee, c.Reserved)
 	}
-	s.directory.CountForPhone(tx, r.Ingress, r.Account, r.Fee, s.env.Now)
+	s.directory.CountForPhone(tx, r.Phone, r.Account, r.Fee, s.env.Now)
 	s.settleAgents(tx, r, func(h *billing.Share, to sale) billing.Amount {
 		fee, _ := s.charge(tx, r, to.of(h.Area, h.Rate.Billed(r.Charged())), h.Rate.Cost(r.Relayed()), h.Reserved)
 		return fee
@@ -202,7 +202,7 @@ func (s *cashier) amend(tx *core.Tx, b *EndCall, was *CDR, at core.Time) {
 	s.roundPackageTime(tx, &r)
 	before := charged{was.Fee, was.Cover().Cost(was.Relayed()), limit(was.Fee, was.Reserved), t.At}
 	r.Fee, r.ChargeSeq = s.adjust(tx, &r, s.saleTo(tx, &r, r.Account, r.TaxRate, r.Agents), before, cover.Cost(r.Relayed()))
-	s.directory.CountForPhone(tx, r.Ingress, r.Account, r.Fee-was.Fee, t.At)
+	s.directory.CountForPhone(tx, r.Phone, r.Account, r.Fee-was.Fee, t.At)
 	s.settleAgents(tx, &r, func(h *billing.Share, to sale) billing.Amount {
 		before := charged{h.Fee, h.Rate.Cost(was.Relayed()), limit(h.Fee, h.Reserved), t.At}
 		fee, _ := s.adjust(tx, &r, to, before, h.Rate.Cost(r.Relayed()))

@@ -46,11 +46,11 @@ type Explanation struct {
 // CarrierTime returns a carrier's rate for a call at the given time, and the talk time that the operator can still
 // buy from the carrier. The result code is [core.NoRate] if there is no rate, and [core.NoMoney] if the prepaid money
 // or the debt limit is used up. Live calls are not deducted, because they reserve no money in a carrier's account.
-func (s *State) CarrierTime(carrier *ledger.Account, q rates.Query, at core.Time) Explanation {
-	r, callee := s.admission.reader(at), q.Number
-	p, priced := r.rates.Price(carrier.RateTable, q)
+func (s *State) CarrierTime(carrier *ledger.Account, to number.Destination, caller string, at core.Time) Explanation {
+	r := s.admission.reader(at)
+	p, priced := r.rates.Price(carrier.RateTable, rates.QueryFor(to, caller))
 	x := Explanation{
-		Account: carrier.ID, Caller: q.Caller, Callee: callee, Affords: r.env.Params.MaxCallTime,
+		Account: carrier.ID, Caller: caller, Callee: to.Steered(), Affords: r.env.Params.MaxCallTime,
 		RateTable: p.Table, RateVer: p.Version, RatePrefix: p.Prefix, Area: p.Area, RatePeriod: p.Period, Rate: p.Rate,
 	}
 	switch left, capped := carrier.Headroom(); {
@@ -59,7 +59,7 @@ func (s *State) CarrierTime(carrier *ledger.Account, q rates.Query, at core.Time
 	case capped && !priced:
 		x.Code, x.Affords, x.Detail = core.NoRate, 0, "the carrier has no rate for this number"
 	case capped:
-		x.Affords = billing.Quota{}.Afford(p.Rate, taxRate(carrier, number.Resolve(callee, "", ""), false).Net(left), x.Affords)
+		x.Affords = billing.Quota{}.Afford(p.Rate, taxRate(carrier, to, false).Net(left), x.Affords)
 	}
 	x.Refusal = x.Code.Refusal()
 	return x

@@ -131,10 +131,10 @@ func (s *State) open(tx *core.Tx, cmd *core.Command, b *StartCall, d *decision, 
 	if d.applies(RuleCountInvalid) {
 		a.InvalidCalls = 0
 	}
-	s.directory.EnterIngress(tx, d.ingress, b.Source)
+	s.directory.EnterIngress(tx, d.ingress, d.phoneNumber(), b.Source)
 	c := s.live.Put(b.Call, Call{
 		ID: b.Call, Owner: cmd.Origin.Node, Incarnation: cmd.Origin.Incarnation, Epoch: 1, State: CallStarting,
-		Kinds: d.kinds, Account: a.ID, Ingress: d.ingress, Phone: d.numbers.Caller.Phone, Entry: d.entry, Origin: d.origin,
+		Kinds: d.kinds, Account: a.ID, Ingress: d.ingress, Phone: d.phoneNumber(), Entry: d.entry, Origin: d.origin,
 		Source: b.Source, SourceVia: b.SourceVia,
 		Caller: d.caller, Callee: d.callee, RawCaller: d.rawCaller, RawCallee: d.recordedCallee(), SIPCallID: b.SIPCallID,
 		Candidates: d.routes, Skipped: d.skipped,
@@ -286,14 +286,14 @@ func (s *State) RefusedCalls(tx *core.Tx, cmd *core.Command, b *Refused) Result 
 
 // enter increments the live call counts of the call's routing gateway or phone, and of its pooled caller ID, if any.
 func (s *State) enter(tx *core.Tx, c *Call) {
-	s.directory.EnterEgress(tx, c.gateway())
+	s.directory.EnterEgress(tx, c.candidate().Egress)
 	s.ix.enter(c)
 }
 
 // leave decrements the live call counts of the routing gateway or phone that a call was sent to. If the call uses a
 // caller number from a pool, it also decrements the count of that number.
 func (s *State) leave(tx *core.Tx, c *Call) {
-	s.directory.LeaveEgress(tx, c.gateway())
+	s.directory.LeaveEgress(tx, c.candidate().Egress)
 	decrement(s.ix.to, c.gateway())
 	if n := c.candidate().Pooled; n != "" {
 		decrement(s.ix.pooled, n)

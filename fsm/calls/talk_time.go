@@ -50,7 +50,7 @@ func (s *State) Sender(b *StartCall) Plan {
 	if g == nil {
 		return Plan{}
 	}
-	return Plan{Ingress: g.ID, Account: g.Account, Source: g.Source, NAT: g.NAT, Profile: s.directory.Headers().Pinned(g.LegProfile())}
+	return Plan{Ingress: g.ID, Phone: b.Phone, Account: g.Account, Source: g.Source, NAT: g.NAT, Profile: s.directory.Headers().Pinned(g.LegProfile())}
 }
 
 // Emergency reports whether a call would be an emergency call if it started at the given time.

@@ -80,8 +80,8 @@ func (b *Batch) Fields(c *wire.Codec) {
 
 // BatchOf returns the batch of the card that an account belongs to, or nil. The batch must not be modified.
 func (s *State) BatchOf(account string) *Batch {
-	if batch, card := OfAccount(account); card != "" && s.cards.Get(card) != nil {
-		return s.batches.Get(batch)
+	if c := s.OfAccount(account); c != nil {
+		return s.batches.Get(c.Batch)
 	}
 	return nil
 }
@@ -114,6 +114,7 @@ func (s *State) releaseBatch(_ *core.Tx, b *Batch) core.Outcome {
 	}
 	for _, u := range all {
 		delete(s.byPIN, u.PIN)
+		delete(s.byAccount, u.Account())
 		s.cards.Remove(u.ID())
 	}
 	return core.Outcome{}

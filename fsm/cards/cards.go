@@ -7,7 +7,6 @@ package cards
 
 import (
 	"fmt"
-	"strings"
 
 	"tandem/billing"
 	"tandem/cluster/wire"
@@ -34,7 +33,8 @@ type State struct {
 	cards   table.Table[string, Card]
 	bound   table.Table[string, BoundNumber]
 
-	byPIN map[core.Hash]string // card IDs; derived from the table
+	byPIN     map[core.Hash]string // card IDs; derived from the table
+	byAccount map[string]string    // IDs of the cards that have been used; derived from the table
 }
 
 // New returns an empty state and adds its tables to env.
@@ -58,10 +58,15 @@ func ValidNumber(n string) error {
 	return number.Valid(n)
 }
 
-// Reindex builds the index of PINs. It must be called after the tables have been loaded.
+// Reindex builds the indexes. It must be called after the tables have been loaded.
 func (s *State) Reindex(_ *core.Tx) {
 	s.byPIN = make(map[core.Hash]string, s.cards.Len())
-	s.cards.Each(func(id string, c *Card) { s.byPIN[c.PIN] = id })
+	s.byAccount = map[string]string{}
+	s.cards.Each(func(id string, c *Card) {
+		if s.byPIN[c.PIN] = id; c.Opened != 0 {
+			s.byAccount[c.Account()] = id
+		}
+	})
 }
 
 // Verify checks the loaded records for faults that would make a command panic. The stored cards must match the cards
@@ -171,15 +176,12 @@ const accountPrefix = "card."
 // AccountID returns the ID of the account of the card with the given ID.
 func AccountID(card string) string { return accountPrefix + card }
 
-// OfAccount returns the batch ID and card ID that correspond to the ID of a calling card's account. Both are empty if
-// the account does not belong to a card.
-func OfAccount(account string) (batch, card string) {
-	card, ok := strings.CutPrefix(account, accountPrefix)
-	end := len(card) - len("-00000")
-	if !ok || end <= 0 || card[end] != '-' || strings.Trim(card[end+1:], "0123456789") != "" {
-		return "", ""
+// OfAccount returns the stored card that has opened an account, or nil.
+func (s *State) OfAccount(account string) *Card {
+	if id, opened := s.byAccount[account]; opened && s.accountOf(s.cards.Get(id)) != nil {
+		return s.cards.Get(id)
 	}
-	return card[:end], card
+	return nil
 }
 
 // HashDigit adds one digit to the hash of a PIN. A PIN is hashed digit by digit, so that a partly entered PIN is never
@@ -230,7 +232,7 @@ func (s *State) Use(tx *core.Tx, id, caller string) core.Outcome {
 		if o := s.open(tx, c); o.Code != core.OK {
 			return o
 		}
-		s.cards.Edit(id).Opened = s.env.Now
+		s.cards.Edit(id).Opened, s.byAccount[c.Account()] = s.env.Now, id
 	}
 	if caller != "" {
 		s.cards.Edit(id).Caller = caller

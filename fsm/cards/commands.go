@@ -3,7 +3,6 @@ package cards
 import (
 	"cmp"
 	"fmt"
-	"strings"
 
 	"tandem/billing"
 	"tandem/cluster/wire"
@@ -219,8 +218,8 @@ func (b *Redeem) apply(tx *core.Tx, s *State) core.Outcome {
 	}
 	c = s.cards.Edit(c.ID())
 	c.Status, c.Redeemed = Redeemed, amount
-	if id, ok := strings.CutPrefix(b.Account, accountPrefix); ok && s.cards.Get(id) != nil {
-		s.cards.Edit(id).Added += amount
+	if to := s.OfAccount(b.Account); to != nil {
+		s.cards.Edit(to.ID()).Added += amount
 	}
 	return o
 }

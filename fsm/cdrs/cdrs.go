@@ -196,6 +196,9 @@ type CDR struct {
 	// the first number of a range. Vendor is then the DID's supplier, and is on the caller's side of the call.
 	DID      string
 	Withheld bool // the paying customer is the callee, and must not see the caller's number
+
+	Phone           string // the number of the phone that pays for an admitted call, if any
+	Card, CardBatch string // the IDs of the calling card that pays and of its batch, if any
 }
 
 // Destination returns the number by which the call is priced and reported.
@@ -305,6 +308,9 @@ func (r *CDR) Fields(c *wire.Codec) {
 	wire.Add(&x, 61, &r.ProtocolB, directory.WireProtocol)
 	wire.Add(&x, 62, &r.DID, core.WireDigits)
 	wire.Add(&x, 63, &r.Withheld, (*wire.Codec).Bool)
+	wire.Add(&x, 64, &r.Phone, core.WireDigits)
+	wire.Add(&x, 65, &r.Card, core.WireName)
+	wire.Add(&x, 66, &r.CardBatch, core.WireName)
 	wire.Add(&x, 170, &r.Recorded, (*wire.Codec).Bool)
 	wire.Add(&x, 171, &r.AreaName, core.WireName)
 	x.End()

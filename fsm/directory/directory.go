@@ -48,7 +48,7 @@ type State struct {
 // indexes are derived from the tables. They are not part of a snapshot, so they must not depend on the order in which
 // the records were written.
 type indexes struct {
-	calleeLists map[string]map[string]int // number of mapping gateways, by account and callee black list
+	blacklists map[string]map[Blacklists]int // number of mapping gateways, by account and black lists
 
 	meterShares  core.Shares
 	sources      sourceIndex
@@ -116,7 +116,7 @@ func (s *State) Reindex(tx *core.Tx) {
 		sources: sourceIndex{nets: map[core.Prefix][]source{}}, out: map[string]Outlet{}, listing: map[core.Subject]bool{},
 		plansIn: map[string]Plans{}, plansTimed: map[string]Plans{}, plansToPhone: map[string]Plans{},
 		logins: map[string]string{}, users: map[string]string{}, aliases: lists.Claims{}, bound: map[string][]string{},
-		expiring: core.NewSchedule(bindingKey.compare), meters: core.NewSchedule(meterKey.compare), calleeLists: map[string]map[string]int{},
+		expiring: core.NewSchedule(bindingKey.compare), meters: core.NewSchedule(meterKey.compare), blacklists: map[string]map[Blacklists]int{},
 		extensions: map[extension]string{}, dynamic: map[string]string{}, lapsing: core.NewSchedule(compareSubjects),
 	}
 	s.mappings.Each(func(id string, g *MappingGateway) {

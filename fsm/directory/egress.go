@@ -14,6 +14,7 @@ import (
 // shared between calls and must not be modified.
 type Egress struct {
 	Gateway  string
+	Phone    string        // the number of the phone that Gateway names, if any
 	Vendor   string        // carrier account
 	Addrs    []core.Addr   // alternative addresses, tried in order
 	Host     string        // host name to resolve when Addrs is empty

@@ -287,26 +287,29 @@ func (s *State) IngressAt(p Protocol, from core.Addr, callee string) *MappingGat
 	return s.mappings.Get(s.ix.sources.find(p, from, callee))
 }
 
-// CalleeBlacklists yields the names of the callee black lists of an account's mapping gateways, in no particular order.
-func (s *State) CalleeBlacklists(account string) iter.Seq[string] {
-	return maps.Keys(s.ix.calleeLists[account])
+// Blacklists names the caller and callee black lists of a mapping gateway. Either name may be empty.
+type Blacklists struct{ Caller, Callee string }
+
+// GatewayBlacklists yields the black lists of an account's mapping gateways, in no particular order.
+func (s *State) GatewayBlacklists(account string) iter.Seq[Blacklists] {
+	return maps.Keys(s.ix.blacklists[account])
 }
 
-// countCalleeList adds a gateway's callee black list to the index, or removes it if sign is -1.
-func (x *indexes) countCalleeList(g *MappingGateway, sign int) {
-	list, counts := g.Rules.CalleeBlack, x.calleeLists[g.Account]
-	if list == "" {
+// countBlacklists adds a gateway's black lists to the index, or removes them if sign is -1.
+func (x *indexes) countBlacklists(g *MappingGateway, sign int) {
+	list, counts := Blacklists{g.Rules.CallerBlack, g.Rules.CalleeBlack}, x.blacklists[g.Account]
+	if list == (Blacklists{}) {
 		return
 	}
 	if counts == nil {
-		counts = map[string]int{}
-		x.calleeLists[g.Account] = counts
+		counts = map[Blacklists]int{}
+		x.blacklists[g.Account] = counts
 	}
 	if counts[list] += sign; counts[list] == 0 {
 		delete(counts, list)
 	}
 	if len(counts) == 0 {
-		delete(x.calleeLists, g.Account)
+		delete(x.blacklists, g.Account)
 	}
 }
 

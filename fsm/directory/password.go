@@ -89,7 +89,7 @@ func (x *indexes) known(g *MappingGateway) {
 		x.logins[g.Access.User] = g.ID
 	}
 	x.sources.add(g)
-	x.countCalleeList(g, +1)
+	x.countBlacklists(g, +1)
 }
 
 func (x *indexes) unknown(g *MappingGateway) {
@@ -97,7 +97,7 @@ func (x *indexes) unknown(g *MappingGateway) {
 		delete(x.logins, g.Access.User)
 	}
 	x.sources.remove(g)
-	x.countCalleeList(g, -1)
+	x.countBlacklists(g, -1)
 }
 
 // GatewayOf returns the mapping gateway that authenticates with the given username.

@@ -199,12 +199,12 @@ const (
 	maxContacts     = 32 // per phone
 )
 
-// phoneNamed returns the phone with the given ID (see [core.PhoneID]) for modification, or nil.
-func (s *State) phoneNamed(id string) *Phone {
-	if n := core.PhoneOf(id); n != "" {
-		return s.phones.Edit(n)
+// editPhone returns the phone with the given number for modification, or nil. The number is empty for most calls.
+func (s *State) editPhone(n string) *Phone {
+	if n == "" {
+		return nil
 	}
-	return nil
+	return s.phones.Edit(n)
 }
 
 // Ingress returns the phone's settings in the form of a mapping gateway, so that its calls are handled like a

@@ -65,8 +65,8 @@ func (s *State) closeMonth(tx *core.Tx, p *Phone) {
 
 // CountForPhone adds a fee to the monthly spend of the calling phone. A negative fee is a refund. The argument charged
 // is the time of the original charge, and charges from before the current month are ignored.
-func (s *State) CountForPhone(_ *core.Tx, ingress, account string, fee billing.Amount, charged core.Time) {
-	if p := s.phoneNamed(ingress); p != nil && p.MonthEnd != 0 && p.Account == account && charged >= p.Month.Began {
+func (s *State) CountForPhone(_ *core.Tx, phone, account string, fee billing.Amount, charged core.Time) {
+	if p := s.editPhone(phone); p != nil && p.MonthEnd != 0 && p.Account == account && charged >= p.Month.Began {
 		p.Month.Spent = max(p.Month.Spent.Plus(fee), 0)
 	}
 }

@@ -210,7 +210,7 @@ func (p *Phone) Forwarding(call core.CallID, why ForwardReason, targets []string
 	return func(yield func(string, *Egress) bool) {
 		for i, target := range targets {
 			to := &Egress{
-				Gateway: core.PhoneID(p.Number), Via: "udp", Media: MediaMustOn, Profile: ForwardingProfile(true),
+				Gateway: core.PhoneID(p.Number), Phone: p.Number, Via: "udp", Media: MediaMustOn, Profile: ForwardingProfile(true),
 				Forward: why, Together: together, Forwards: together && voicemail,
 				Ring: cmp.Or(p.ForwardAfter, defaultForwardAfter), FirstTry: forwardResponse,
 			}
@@ -234,9 +234,9 @@ func ForwardingProfile(noTranscoding bool) Profile {
 // MayTransfer reports whether a phone or mapping gateway may transfer calls, and returns the account that pays for its
 // transfers. The argument side is the ID of a mapping gateway or phone (see [core.PhoneID]).
 func (s *State) MayTransfer(side string) (account string, ok bool) {
-	if p := s.FindPhone(core.PhoneOf(side)); p != nil {
+	if g, p := s.Device(side); p != nil {
 		return p.Account, !p.NoTransfer
-	} else if g := s.FindMappingGateway(side); g != nil {
+	} else if g != nil {
 		return g.Account, g.AllowTransfer
 	}
 	return "", false

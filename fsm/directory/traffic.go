@@ -23,8 +23,8 @@ type Calls interface {
 
 // EnterIngress counts a new call from a mapping gateway or phone. It does nothing if id is empty, which means that the
 // call comes from neither.
-func (s *State) EnterIngress(_ *core.Tx, id string, source core.Addr) {
-	if p := s.phoneNamed(id); p != nil {
+func (s *State) EnterIngress(_ *core.Tx, id, phone string, source core.Addr) {
+	if p := s.editPhone(phone); p != nil {
 		p.LiveOut++
 		p.CallsTotal++
 	} else if g := s.mappings.Edit(id); g != nil {
@@ -36,21 +36,21 @@ func (s *State) EnterIngress(_ *core.Tx, id string, source core.Addr) {
 
 // LeaveIngress decrements the number of live calls from a mapping gateway or phone. It does nothing if the gateway or
 // phone has been deleted.
-func (s *State) LeaveIngress(_ *core.Tx, id string) {
+func (s *State) LeaveIngress(_ *core.Tx, id, phone string) {
 	if g := s.mappings.Edit(id); g != nil && g.Live > 0 {
 		g.Live--
 	}
-	if p := s.phoneNamed(id); p != nil && p.LiveOut > 0 {
+	if p := s.editPhone(phone); p != nil && p.LiveOut > 0 {
 		p.LiveOut--
 	}
 }
 
 // EnterEgress counts a call that is offered to a routing gateway or phone.
-func (s *State) EnterEgress(tx *core.Tx, id string) {
-	if p := s.phoneNamed(id); p != nil {
+func (s *State) EnterEgress(tx *core.Tx, to *Egress) {
+	if p := s.editPhone(to.Phone); p != nil {
 		p.LiveIn++
 	}
-	if g := s.routings.Edit(id); g != nil {
+	if g := s.routings.Edit(to.Gateway); g != nil {
 		g.Live++
 		g.CallsTotal++
 		w := core.RateWindow{Start: g.SecondWindow, Calls: g.SecondCalls}.After(s.env.Now, g.CPSPeriod)
@@ -65,11 +65,11 @@ func (s *State) EnterEgress(tx *core.Tx, id string) {
 
 // LeaveEgress decrements the number of live calls to a routing gateway or phone. The gateway or phone may have been
 // deleted during the call.
-func (s *State) LeaveEgress(_ *core.Tx, id string) {
-	if p := s.phoneNamed(id); p != nil && p.LiveIn > 0 {
+func (s *State) LeaveEgress(_ *core.Tx, to *Egress) {
+	if p := s.editPhone(to.Phone); p != nil && p.LiveIn > 0 {
 		p.LiveIn--
 	}
-	if g := s.routings.Edit(id); g != nil && g.Live > 0 {
+	if g := s.routings.Edit(to.Gateway); g != nil && g.Live > 0 {
 		g.Live--
 		if group := s.groupOf(g); group != nil {
 			group.Live--

@@ -33,15 +33,15 @@ func (a Allowance) Breach() Breach {
 // Allowance returns how much money the given accounts may still spend under the given fraud rules. The talk time
 // already granted to live calls counts as spent, so that concurrent calls cannot exceed a limit together. Rules that
 // only raise an alarm are ignored.
-func (s *State) Allowance(rules, accounts []string, live map[WatchKey]Load) (least Allowance) {
-	s.eachWatch(rules, accounts, func(r *FraudRule, k WatchKey) {
+func (s *State) Allowance(w Watch, live map[WatchKey]Load) (least Allowance) {
+	s.eachWatch(w, func(r *FraudRule, k WatchKey) {
 		l := s.fraudLimits(r, k.Account)
 		if l.Spend == 0 || r.Action == Alarm {
 			return
 		}
 		activity, _ := table.Copy(s.activities, k)
 		left := max(l.Spend-activity.sum(&l, int64(s.env.Now)).spent-live[k].Exposed, 0)
-		if i := s.incidents.Get(k); i.Open(s.env.Now) && i.Action.Blocks() {
+		if s.incidents.Get(k).blocks(s.env.Now, true) {
 			left = 0
 		}
 		if least.Rule == nil || left < least.Money {
@@ -53,8 +53,8 @@ func (s *State) Allowance(rules, accounts []string, live map[WatchKey]Load) (lea
 
 // Enforced returns an open incident that restricts calls, or nil if there is none. It searches only the incidents of
 // the given fraud rules and accounts, and ignores incidents that only raise an alarm.
-func (s *State) Enforced(rules, accounts []string) (found *Incident) {
-	s.eachWatch(rules, accounts, func(_ *FraudRule, k WatchKey) {
+func (s *State) Enforced(w Watch) (found *Incident) {
+	s.eachWatch(w, func(_ *FraudRule, k WatchKey) {
 		if i := s.incidents.Get(k); found == nil && i.Open(s.env.Now) && i.Action != Alarm {
 			found = i
 		}

@@ -42,12 +42,16 @@ type Attempt struct {
 	Node     core.NodeID // the node that handles the call
 	Identity stir.Grade  // the outcome of STIR/SHAKEN verification
 	OnNet    bool        // the callee is one of our own numbers, so rules about destinations do not apply
+	Outside  bool        // see [WatchKey]
+	// Scope confines the counters and blacklist entries of the caller to one called number. It is empty unless a carrier
+	// has delivered the call.
+	Scope string
 }
 
 // CountConcurrent reports whether one more live call would take the caller over the limit of concurrent calls, and
 // blocks the caller if so. With a nil tx it changes nothing.
 func (s *State) CountConcurrent(tx *core.Tx, a Attempt) (Evidence, bool) {
-	k := s.counter(Concurrent, "", a.Account, a.Caller)
+	k := s.counter(Concurrent, a.Scope, a.Account, a.Caller)
 	e, tripped := s.ix.watch.live.Check(k, Rule{Limit: s.env.Params.ConcurrentLimit}, int64(s.env.Now))
 	if tripped && tx != nil {
 		s.blockNumber(k, e, s.env.Params.ConcurrentExpire, a, a.Callee)
@@ -56,17 +60,13 @@ func (s *State) CountConcurrent(tx *core.Tx, a Attempt) (Evidence, bool) {
 }
 
 // CountLive counts a live call towards its caller's limit of concurrent calls.
-func (s *State) CountLive(_ *core.Tx, account, caller string) {
-	if s.env.Params.ConcurrentLimit > 0 {
-		s.ix.watch.live.Start(s.counter(Concurrent, "", account, caller))
-	}
+func (s *State) CountLive(_ *core.Tx, a Attempt) {
+	s.ix.watch.live.Start(s.counter(Concurrent, a.Scope, a.Account, a.Caller))
 }
 
 // UncountLive undoes [State.CountLive] when the call ends.
-func (s *State) UncountLive(_ *core.Tx, account, caller string) {
-	if s.env.Params.ConcurrentLimit > 0 {
-		s.ix.watch.live.End(s.counter(Concurrent, "", account, caller))
-	}
+func (s *State) UncountLive(_ *core.Tx, a Attempt) {
+	s.ix.watch.live.End(s.counter(Concurrent, a.Scope, a.Account, a.Caller))
 }
 
 // CountAnswer records whether a call that rang was answered. It blocks the callee after too many unanswered calls in a
@@ -152,7 +152,7 @@ func (s *State) counter(list BlacklistKind, scope, account, n string) Key {
 // gateway, or empty for the whole cluster. When the limit is reached, CountMalicious blocks the caller in that scope
 // and returns the key of the blacklist entry. With a nil tx it changes nothing.
 func (s *State) CountMalicious(tx *core.Tx, a Attempt, scope string) (k Key, e Evidence, tripped bool) {
-	k = s.counter(Malicious, scope, a.Account, a.Caller)
+	k = s.counter(Malicious, cmp.Or(scope, a.Scope), a.Account, a.Caller)
 	rule := Rule{Limit: s.env.Params.MaliciousLimit, Within: s.env.Params.MaliciousWindow, Spilled: s.spilled(k)}
 	if tx == nil {
 		before, _ := table.Copy(s.windows, k)

@@ -41,7 +41,7 @@ func (l BlacklistKind) String() string {
 type BlacklistEntry struct {
 	Number   string
 	List     BlacklistKind
-	Scope    string // routing gateway, or username for an address ban; empty: all
+	Scope    string // routing gateway, [Attempt.Scope], or username for an address ban; empty: all
 	Account  string // the account whose calls caused the entry; empty: all accounts
 	Since    core.Time
 	Until    core.Time // 0: until deleted

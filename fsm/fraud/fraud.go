@@ -39,7 +39,7 @@ const (
 // Key identifies the sliding window in which the dynamic blacklist counts the calls of one phone number.
 type Key struct {
 	List    uint8  // a BlacklistKind
-	Scope   string // routing gateway; empty: the whole cluster
+	Scope   string // routing gateway or [Attempt.Scope]; empty: the whole cluster
 	Account string // the calling account; empty: all accounts together
 	Number  string
 }

@@ -16,6 +16,7 @@ import (
 type Incident struct {
 	Rule     string
 	Account  string
+	Outside  bool // see [WatchKey]
 	Action   Action
 	Since    core.Time
 	Until    core.Time // 0: until it is cleared
@@ -29,6 +30,11 @@ type Incident struct {
 // Open reports whether the incident is still in effect at the given time. It returns false for a nil incident.
 func (i *Incident) Open(at core.Time) bool { return i != nil && (i.Until == 0 || at < i.Until) }
 
+// blocks reports whether the incident rejects a new call, given whether its rule watches that call.
+func (i *Incident) blocks(at core.Time, watched bool) bool {
+	return i.Open(at) && (i.Action == BlockAccount || i.Action == Block && watched)
+}
+
 // Fields implements [core.Encodable].
 func (i *Incident) Fields(c *wire.Codec) {
 	core.WireName(c, &i.Rule)
@@ -41,32 +47,52 @@ func (i *Incident) Fields(c *wire.Codec) {
 	core.WireDigits(c, &i.Callee)
 	c.Uint(&i.Refused)
 	c.U32(&i.Ended)
+	c.Bool(&i.Outside)
 	c.Extra().End()
 }
 
 // WatchKey identifies a pair of a fraud rule and a customer.
-type WatchKey struct{ Rule, Account string }
+type WatchKey struct {
+	Rule, Account string
+	// Outside selects the calls that an outside caller can cause, such as forwarded calls. They have separate counters and
+	// incidents, so that they cannot stop the calls that the customer dials.
+	Outside bool
+}
 
 func (k WatchKey) compare(o WatchKey) int {
-	return cmp.Or(strings.Compare(k.Account, o.Account), strings.Compare(k.Rule, o.Rule))
+	order := cmp.Or(strings.Compare(k.Account, o.Account), strings.Compare(k.Rule, o.Rule))
+	switch {
+	case order != 0 || k.Outside == o.Outside:
+		return order
+	case k.Outside:
+		return 1
+	}
+	return -1
+}
+
+// Watch names the counters of one call: each of the rules counts the call for each of the accounts.
+type Watch struct {
+	Rules, Accounts []string
+	Outside         bool // see [WatchKey]
 }
 
 // Fields implements [core.Encodable].
 func (k *WatchKey) Fields(c *wire.Codec) {
 	core.WireName(c, &k.Rule)
 	core.WireName(c, &k.Account)
+	c.Bool(&k.Outside)
 }
 
 // OpenIncident records an incident for a breach of a fraud rule. The parameter "by" is the call that caused the breach,
 // and "ended" is the number of live calls that are ended because of the breach. OpenIncident returns false, and records
 // nothing, if the same incident is already open or there is no room for it.
 func (s *State) OpenIncident(_ *core.Tx, b Breach, by Attempt, ended int) bool {
-	r, k := b.Rule, WatchKey{b.Rule.ID, b.Account}
-	if old := s.incidents.Get(k); old.Open(s.env.Now) && old.Action == r.Action || s.activity(k) == nil {
+	r, k := b.Rule, WatchKey{b.Rule.ID, b.Account, by.Outside}
+	if old := s.incidents.Get(k); old.Open(s.env.Now) && old.Action == r.ActionFor(by) || s.activity(k) == nil {
 		return false
 	}
 	s.incidents.Put(k, Incident{
-		Rule: r.ID, Account: b.Account, Action: r.Action, Since: s.env.Now, Until: s.env.Now.Add(r.lasts()),
+		Rule: r.ID, Account: b.Account, Outside: by.Outside, Action: r.ActionFor(by), Since: s.env.Now, Until: s.env.Now.Add(r.lasts()),
 		Evidence: b.Evidence, Caller: by.Caller, Callee: by.Callee, Ended: uint32(ended),
 	})
 	return true
@@ -126,7 +152,7 @@ func (s *State) ForgetAccount(_ *core.Tx, account string) {
 
 func (s *State) watchKeys(account string) (keys []WatchKey) {
 	for _, rule := range append(s.fraudRules.Keys(), invalidCallsRule) {
-		keys = append(keys, WatchKey{rule, account})
+		keys = append(keys, WatchKey{rule, account, false}, WatchKey{rule, account, true})
 	}
 	return keys
 }

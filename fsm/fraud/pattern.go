@@ -1,6 +1,7 @@
 package fraud
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -128,6 +129,17 @@ func (a *Activity) Clear(callee string) {
 func (a *Activity) learn(callee string) {
 	d := destination(callee)
 	a.known[d/8] |= 1 << (d % 8)
+}
+
+// learnFrom adds the known destinations and the learning period of another activity, which may be nil.
+func (a *Activity) learnFrom(o *Activity) {
+	if o == nil || o.since == 0 {
+		return
+	}
+	a.since = min(cmp.Or(a.since, o.since), o.since)
+	for i := range a.known {
+		a.known[i] |= o.known[i]
+	}
 }
 
 func (a *Activity) knows(callee string) bool {

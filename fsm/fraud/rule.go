@@ -195,6 +195,15 @@ func (s *State) fraudLimits(r *FraudRule, account string) Limits {
 	return l
 }
 
+// ActionFor returns the rule's action if the given call exceeds a limit. An outside caller can get only the watched calls
+// blocked, and never the whole account.
+func (r *FraudRule) ActionFor(a Attempt) Action {
+	if a.Outside && r.Action == BlockAccount {
+		return Block
+	}
+	return r.Action
+}
+
 func (r *FraudRule) lasts() time.Duration { return cmp.Or(r.Lasts, 24*time.Hour) }
 
 // watchesAccount reports whether the rule applies to a customer.

@@ -41,7 +41,7 @@ type Breach struct {
 // customer and for each of the given resellers, so that a reseller cannot multiply a limit by creating customers. The
 // argument rate is the highest rate that any of these accounts pays for the call.
 func (s *State) Screen(a Attempt, resellers []string, rate *billing.Rate, live map[WatchKey]Load) (v Screening) {
-	if i := s.incidents.Get(WatchKey{invalidCallsRule, a.Account}); i != nil {
+	if i := s.incidents.Get(WatchKey{invalidCallsRule, a.Account, false}); i != nil {
 		v.Reject(i.Rule, a.Account, i.Evidence)
 		return v
 	}
@@ -62,9 +62,12 @@ func (s *State) screen(v *Screening, r *FraudRule, account string, a *Attempt, r
 	if !r.watchesAccount(account) {
 		return
 	}
-	k := WatchKey{r.ID, account}
-	watched := s.watchesCallee(r, a, *rate)
-	if i := s.incidents.Get(k); i.Open(s.env.Now) && (i.Action == BlockAccount || i.Action == Block && watched) {
+	k, own := WatchKey{r.ID, account, a.Outside}, WatchKey{r.ID, account, false}
+	watched, i := s.watchesCallee(r, a, *rate), s.incidents.Get(own)
+	if a.Outside && !i.blocks(s.env.Now, watched) {
+		i = s.incidents.Get(k)
+	}
+	if i.blocks(s.env.Now, watched) {
 		v.Reject(r.ID, account, i.Evidence)
 		return
 	}
@@ -77,6 +80,9 @@ func (s *State) screen(v *Screening, r *FraudRule, account string, a *Attempt, r
 	}
 	v.Rules = append(v.Rules, r.ID)
 	activity, _ := table.Copy(s.activities, k)
+	if a.Outside {
+		activity.learnFrom(s.activities.Get(own))
+	}
 	if evidence := activity.Breach(new(s.fraudLimits(r, k.Account)), int64(s.env.Now), a.Callee, live[k].Calls); evidence != "" {
 		v.Breaches = append(v.Breaches, Breach{Rule: r, Account: account, Evidence: evidence})
 		if r.Action != Alarm {
@@ -93,22 +99,23 @@ func (v *Screening) Reject(rule, account, evidence string) {
 }
 
 // CountStarted counts a new call under the given fraud rules.
-func (s *State) CountStarted(_ *core.Tx, rules, accounts []string, callee string) {
-	s.eachActivity(rules, accounts, func(_ *FraudRule, _ string, l Limits, a *Activity) { a.Start(&l, int64(s.env.Now), callee) })
+func (s *State) CountStarted(_ *core.Tx, w Watch, callee string) {
+	s.eachActivity(w, func(_ *FraudRule, _ string, l Limits, a *Activity) { a.Start(&l, int64(s.env.Now), callee) })
 }
 
 // CountRejected increments the number of rejected calls in the open incident of the given account and fraud rule.
-func (s *State) CountRejected(_ *core.Tx, account, rule string) {
-	if i := s.incidents.Edit(WatchKey{rule, account}); i != nil {
+func (s *State) CountRejected(_ *core.Tx, k WatchKey) {
+	k.Outside = k.Outside && s.incidents.Get(k).Open(s.env.Now)
+	if i := s.incidents.Edit(k); i != nil {
 		i.Refused++
 	}
 }
 
 // CountSpend adds a fee to the spending counter that each given fraud rule keeps for each given account. It then calls
 // the callback once for every spending limit that has been reached.
-func (s *State) CountSpend(_ *core.Tx, rules, accounts []string, fee billing.Amount, exceeded func(Breach)) {
-	s.eachActivity(rules, accounts, func(_ *FraudRule, _ string, l Limits, a *Activity) { a.Spend(&l, int64(s.env.Now), fee) })
-	s.eachActivity(rules, accounts, func(r *FraudRule, account string, l Limits, a *Activity) {
+func (s *State) CountSpend(_ *core.Tx, w Watch, fee billing.Amount, exceeded func(Breach)) {
+	s.eachActivity(w, func(_ *FraudRule, _ string, l Limits, a *Activity) { a.Spend(&l, int64(s.env.Now), fee) })
+	s.eachActivity(w, func(r *FraudRule, account string, l Limits, a *Activity) {
 		if evidence := a.Overspent(&l, int64(s.env.Now)); evidence != "" {
 			exceeded(Breach{Rule: r, Account: account, Evidence: evidence})
 		}
@@ -117,8 +124,8 @@ func (s *State) CountSpend(_ *core.Tx, rules, accounts []string, fee billing.Amo
 
 // CountEnded adds a finished call to the counters of the given fraud rules and accounts. Pass only the part of the
 // call's fee that was not already counted by [State.CountSpend].
-func (s *State) CountEnded(_ *core.Tx, rules, accounts []string, fee billing.Amount, talked time.Duration) {
-	s.eachActivity(rules, accounts, func(_ *FraudRule, _ string, l Limits, a *Activity) {
+func (s *State) CountEnded(_ *core.Tx, w Watch, fee billing.Amount, talked time.Duration) {
+	s.eachActivity(w, func(_ *FraudRule, _ string, l Limits, a *Activity) {
 		a.Spend(&l, int64(s.env.Now), fee)
 		a.End(&l, int64(s.env.Now), talked)
 	})
@@ -127,7 +134,7 @@ func (s *State) CountEnded(_ *core.Tx, rules, accounts []string, fee billing.Amo
 // CountInvalid blocks an account after too many consecutive invalid calls. That pattern is typical of an intruder who
 // is searching for a prefix that gets through.
 func (s *State) CountInvalid(tx *core.Tx, call Attempt) {
-	k := WatchKey{invalidCallsRule, call.Account}
+	k := WatchKey{invalidCallsRule, call.Account, false}
 	if s.env.Params.InvalidLimit == 0 || s.incidents.Get(k) != nil {
 		return
 	}
@@ -143,11 +150,11 @@ func (s *State) CountInvalid(tx *core.Tx, call Attempt) {
 
 // eachWatch calls f for each pair of a fraud rule and an account from the two lists, if the rule applies to the
 // account. It skips rules that have been disabled or deleted.
-func (s *State) eachWatch(rules, accounts []string, f func(*FraudRule, WatchKey)) {
-	for _, id := range rules {
-		for _, account := range accounts {
+func (s *State) eachWatch(w Watch, f func(*FraudRule, WatchKey)) {
+	for _, id := range w.Rules {
+		for _, account := range w.Accounts {
 			if r := s.fraudRules.Get(id); r != nil && !r.Disabled && r.watchesAccount(account) {
-				f(r, WatchKey{id, account})
+				f(r, WatchKey{id, account, w.Outside})
 			}
 		}
 	}
@@ -155,8 +162,8 @@ func (s *State) eachWatch(rules, accounts []string, f func(*FraudRule, WatchKey)
 
 // eachActivity calls f for each of the given fraud rules and each given account that the rule watches. It passes the
 // account's limits and its counters, which f may modify.
-func (s *State) eachActivity(rules, accounts []string, f func(r *FraudRule, account string, l Limits, a *Activity)) {
-	s.eachWatch(rules, accounts, func(r *FraudRule, k WatchKey) {
+func (s *State) eachActivity(w Watch, f func(r *FraudRule, account string, l Limits, a *Activity)) {
+	s.eachWatch(w, func(r *FraudRule, k WatchKey) {
 		if a := s.activity(k); a != nil {
 			f(r, k.Account, s.fraudLimits(r, k.Account), a)
 		}

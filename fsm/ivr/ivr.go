@@ -130,3 +130,6 @@ func (s *State) count(key string) {
 		s.dueCounters.Add(w.Start, key)
 	}
 }
+
+// CardOf implements [calls.Services].
+func (s *State) CardOf(account string) *cards.Card { return s.cards.OfAccount(account) }

@@ -102,8 +102,9 @@ type Account struct {
 	Changes       uint32 // changes that this account made on the day ChangesDay
 	BranchChanges uint32 // changes that the branch of this account made on that day; see [Tenant]
 	Layers        Layers
-	Spilled       core.Time // when the dynamic blacklist last had to count the account's calls approximately
-	Overdue       bool      // calls are rejected because an invoice is overdue; see Invoicing.LockDays
+	FormerDevices []FormerDevice // shared with snapshots, so never modified in place
+	Spilled       core.Time      // when the dynamic blacklist last had to count the account's calls approximately
+	Overdue       bool           // calls are rejected because an invoice is overdue; see Invoicing.LockDays
 }
 
 var (
@@ -310,6 +311,7 @@ func (a *Account) Fields(c *wire.Codec) {
 	wire.Add(&x, 12, &a.ChangesDay, core.WireInt32)
 	wire.Add(&x, 13, &a.Changes, (*wire.Codec).U32)
 	a.Layers.AddTo(&x, 14)
+	wire.AddSlice(&x, 15, &a.FormerDevices, MaxFormerDevices, core.WireEach[FormerDevice])
 	wire.Add(&x, 16, &a.BranchChanges, (*wire.Codec).U32)
 	wire.Add(&x, 30, &a.Balance.Gift, wire.Int)
 	wire.Add(&x, 31, &a.Mailed, core.WireEach)

@@ -39,3 +39,19 @@ func (all *Layers) AddTo(x *wire.Extra, number uint16) {
 		c.Extra().End()
 	})
 }
+
+// MaxFormerDevices is the highest number of entries in Account.FormerDevices.
+const MaxFormerDevices = 100
+
+// FormerDevice is the number of a phone, or one network of a mapping gateway, that a reseller has deleted while the
+// account was restricted. The reseller cannot give it to a customer without that restriction.
+type FormerDevice struct {
+	Phone   string
+	Network core.Prefix // used if Phone is empty
+}
+
+// Fields implements [core.Encodable].
+func (f *FormerDevice) Fields(c *wire.Codec) {
+	core.WireDigits(c, &f.Phone)
+	f.Network.Fields(c)
+}

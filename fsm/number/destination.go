@@ -12,11 +12,14 @@ type Destination struct {
 	steering       string
 }
 
-// Resolve returns the destination of a call. The routing number is that of a ported callee (RFC 4694), and may be
+// Resolve returns the destination of a call. The routing number belongs to a ported callee (RFC 4694), and may be
 // empty. Both numbers may start with the given steering prefix; see [Forms.Steer].
 func Resolve(callee, routing, steering string) Destination {
 	return Destination{callee, cmp.Or(routing, callee), steering}
 }
+
+// Plain returns the destination of a number that is known to have neither a steering prefix nor a routing number.
+func Plain(callee string) Destination { return Resolve(callee, "", "") }
 
 // Callee returns the called number without the steering prefix.
 func (d Destination) Callee() string { return strings.TrimPrefix(d.callee, d.steering) }

@@ -282,7 +282,7 @@ func (s *State) inherit(row *RateRow, given RateFields, old []RateRow, t *RateTa
 		if k.Version != 0 {
 			l.index = s.ratesOf(k)
 		}
-		s.prepare(&l, t, &Query{Number: row.Prefix}, row.From.Time())
+		s.prepare(&l, t, &Query{number: row.Prefix}, row.From.Time())
 		var price, surcharge match
 		if l.find(&price, &surcharge); price.row != nil {
 			price.row.unpack(was, price.rows.texts)

@@ -28,26 +28,31 @@ func BuiltIn(class string) bool {
 	return false
 }
 
-// Query holds the numbers by which a call is priced. Only Number is required.
+// Query holds the numbers by which a call is priced. [QueryFor] builds it from a resolved destination.
 type Query struct {
-	// Number is matched against the prefixes of the table. It is the callee or the routing number (LRN) of a ported
+	// number is matched against the prefixes of the table. It is the callee or the routing number (LRN) of a ported
 	// callee, and may start with a tech prefix.
-	Number string
-	// Dialled is the callee before the number portability lookup. Empty means Number.
-	Dialled string
+	number string
+	// dialled is the callee before the number portability lookup. Empty means number.
+	dialled string
 	// Caller is the caller's international number. Empty means that the caller is anonymous.
 	Caller string
 	// Asserted is the number that a carrier receives in P-Asserted-Identity. Empty means that it receives none.
 	Asserted string
 }
 
-// To returns the query for a carrier that charges for the given number instead of q.Number. If the number is empty, it
-// returns q.
-func (q Query) To(n string) Query {
-	if !strings.HasSuffix(q.Number, n) { // the number was replaced, and did not merely lose a prefix
-		q.Dialled = ""
+// QueryFor returns the query for a call to a destination, including any steering prefix. If a routing gateway removes that
+// prefix, use [Query.To].
+func QueryFor(to number.Destination, caller string) Query {
+	return Query{number: to.Steered(), dialled: to.Callee(), Caller: caller}
+}
+
+// To returns the query for a carrier that charges for another destination. For the zero Destination, it returns q.
+func (q Query) To(to number.Destination) Query {
+	if !strings.HasSuffix(q.number, to.Steered()) { // the number was replaced, and did not merely lose a prefix
+		q.dialled = ""
 	}
-	q.Number = cmp.Or(n, q.Number)
+	q.number = cmp.Or(to.Steered(), q.number)
 	return q
 }
 
@@ -94,7 +99,7 @@ type match struct {
 // find stores the row that prices the call, and the surcharge that is added to it. It searches for each separately,
 // from the longest prefix to the shortest.
 func (l *lookup) find(price, surcharge *match) {
-	n := l.query.Number
+	n := l.query.number
 	for length := min(len(n), billing.MaxPrefix); length >= 0; length-- {
 		var rows PackedRates
 		length = l.s.longest(&rows, l.index, l.edits, n[:length])
@@ -172,9 +177,9 @@ func (l *lookup) jurisdictionOfCall() string {
 		return l.jurisdiction
 	}
 	const nanpDigits = 11
-	callee := l.query.Number
+	callee := l.query.number
 	if l.table.Jurisdiction == ByDialledNumber {
-		callee = cmp.Or(l.query.Dialled, callee)
+		callee = cmp.Or(l.query.dialled, callee)
 	}
 	callee = callee[max(len(callee)-nanpDigits, 0):] // without a tech prefix or a steering prefix
 	switch from, to := l.s.lists.StateOf(l.callerNumber()), l.s.lists.StateOf(callee); {

@@ -122,7 +122,7 @@ func (c *comparison) check(prefix string) core.Outcome {
 				index.chunks, rows = append(index.chunks, code), append(rows, c.within(code)...)
 			}
 		}
-		lookups[i] = lookup{s: c.s, table: c.table, index: index, query: Query{Number: prefix}, parsed: true}
+		lookups[i] = lookup{s: c.s, table: c.table, index: index, query: Query{number: prefix}, parsed: true}
 	}
 	callers, jurisdictions, moments := c.samples(rows, c.clock)
 	members, known := c.members(rows)

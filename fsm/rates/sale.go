@@ -15,7 +15,7 @@ type Sale struct {
 }
 
 func (c *Sale) query(n string) Query {
-	return Query{Number: c.TechPrefix + n, Dialled: c.To.Callee(), Caller: c.Caller, Asserted: c.Asserted}
+	return Query{number: c.TechPrefix + n, dialled: c.To.Callee(), Caller: c.Caller, Asserted: c.Asserted}
 }
 
 // Sell returns the rate of a call that begins at the given time, and reports whether there is a rate. A row that names
@@ -64,18 +64,21 @@ func (s *State) surcharged(table string, q *Query, at core.Time) bool {
 // HasLocks reports whether any rate table may have a row of [KindLocked].
 func (s *State) HasLocks() bool { return s.ix.locking > 0 }
 
+// TableHasLocks reports whether the current version of a rate table may have a row of [KindLocked].
+func (s *State) TableHasLocks(table string) bool { return s.HasLocks() && s.current(table).Locks }
+
 // Locks reports whether a row of [KindLocked] bars a call now. It checks the callee and the routing number, each with
 // and without its prefixes. A locked row without a prefix bars only the calls for which the table has no price. Locks
 // fills caches as [State.Price] does.
 func (s *State) Locks(table string, c Sale) bool {
-	if !s.HasLocks() || !s.current(table).Locks {
+	if !s.TableHasLocks(table) {
 		return false
 	}
 	if p, _ := s.Sell(table, c, s.env.Now); p.Locked {
 		return true
 	}
 	for part := range strings.SplitSeq(c.To.Callee(), "#") { // a carrier may dial only one part
-		if part != c.To.Callee() && len(part) > number.LongestExtension && s.Locks(table, Sale{number.Resolve(part, "", ""), c.Caller, c.Asserted, c.TechPrefix}) {
+		if part != c.To.Callee() && len(part) > number.LongestExtension && s.Locks(table, Sale{number.Plain(part), c.Caller, c.Asserted, c.TechPrefix}) {
 			return true
 		}
 	}

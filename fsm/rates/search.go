@@ -57,7 +57,7 @@ func (s *State) PrepareSearch(q *Search, id string) bool {
 // because the tables of many carriers do not fit into the CPU cache. It may fill a cache, so outside Apply it must be
 // called on a copy from [State.Reader].
 func (s *State) SearchAll(all []*Search, call *Query, prices []*Priced) {
-	number := call.Number
+	number := call.number
 	var searches [MaxSearches]billing.Search
 	var rows [MaxSearches]packedRate
 	for i, q := range all {
@@ -94,11 +94,11 @@ func (s *State) SearchAll(all []*Search, call *Query, prices []*Priced) {
 // prefix were removed. Some carriers strip these characters, which could turn the number into a destination with a
 // different price.
 func (s *State) PlainPrice(table string, q Query, p *Priced) bool {
-	rest := q.Number[len(p.Prefix):]
+	rest := q.number[len(p.Prefix):]
 	if number.Bare(rest) == rest {
 		return true
 	}
-	q.Number = p.Prefix + number.Bare(rest)
+	q.number = p.Prefix + number.Bare(rest)
 	plain, ok := s.Price(table, q)
 	return ok && plain.Prefix == p.Prefix && (plain.Rate.Class == "" && p.Rate.Class == "" || plain.Rate.Price <= p.Rate.Price)
 }

@@ -137,8 +137,9 @@ type Verdict struct {
 	OrigID string // the signer's reference for tracebacks
 	URL    string // the address of the signer's certificate (x5u)
 	Signer string // the service provider code in the certificate (RFC 8226 section 9)
-	// Malformed is set if the Identity header is not a PASSporT of the caller. Such a header does not keep us from signing.
-	Malformed bool
+	// Replaceable is set if the Identity header does not keep us from signing. The header is either not a PASSporT of the
+	// caller, or it comes from a customer's untrusted device and has not passed verification.
+	Replaceable bool
 }
 
 // Fields implements [core.Encodable].
@@ -150,7 +151,7 @@ func (v *Verdict) Fields(c *wire.Codec) {
 	core.WireRaw(c, &v.URL)
 	core.WireName(c, &v.Signer)
 	x := c.Extra()
-	wire.Add(&x, 1, &v.Malformed, (*wire.Codec).Bool)
+	wire.Add(&x, 1, &v.Replaceable, (*wire.Codec).Bool)
 	x.End()
 }
 
@@ -165,8 +166,8 @@ func (v Verdict) Grade() Grade {
 	return GradeUnverified
 }
 
-// Signed reports whether the call arrived with a signature, valid or not.
-func (v Verdict) Signed() bool { return v.Result > Unsigned && !v.Malformed }
+// Signed reports whether the call arrived with a signature that we must not replace, valid or not.
+func (v Verdict) Signed() bool { return v.Result > Unsigned && !v.Replaceable }
 
 // String describes the verdict for people, as in "passed, attestation A, signer 1234".
 func (v Verdict) String() string {

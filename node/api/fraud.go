@@ -44,7 +44,7 @@ func (s routingAPI) incidents(ctx context.Context, _ *Reading) (out *page[client
 		for _, i := range st.Fraud.Incidents(now) {
 			items = append(items, client.Incident{
 				Account: i.Account, Rule: i.Rule, Action: i.Action.String(), Since: view.Time(i.Since), Until: view.Time(i.Until),
-				Evidence: i.Evidence, Caller: i.Caller, Callee: i.Callee, Refused: i.Refused, Ended: i.Ended,
+				Evidence: i.Evidence, Caller: i.Caller, Callee: i.Callee, Refused: i.Refused, Ended: i.Ended, Outside: i.Outside,
 			})
 		}
 		out = listed(ctx, items, "", st.Index())

@@ -93,6 +93,9 @@ func TestIncomeByCardAndPhone(t *testing.T) {
 		r.Seq, r.Account, r.Agents, r.Fee, r.CostCurrency = uint64(i+2), account, nil, billing.Unit, r.Currency
 		if i == 4 {
 			r.Ingress = "phone:1001"
+		} else {
+			r.Card = strings.TrimPrefix(account, "card.")
+			r.CardBatch = r.Card[:strings.LastIndex(r.Card, "-")]
 		}
 		rows = append(rows, r)
 	}

@@ -131,7 +131,7 @@ func (s ratesAPI) rateOf(_ context.Context, in *getRate) (*object[client.Rate], 
 	var index, version uint64
 	s.cfg.State.View(func(st *fsm.State) {
 		_, table = st.Rates.RateTable(in.ID)
-		row, version, found = st.Rates.LookupRate(in.ID, rates.Query{Number: n.Digits, Caller: caller.Digits}, cmp.Or(at, max(now(), st.At())))
+		row, version, found = st.Rates.LookupRate(in.ID, rates.QueryFor(number.Plain(n.Digits), caller.Digits), cmp.Or(at, max(now(), st.At())))
 		assumed = at != 0 && slices.ContainsFunc(st.Rates.RateVersions(in.ID), func(v rates.RateVersion) bool { return v.Version == version && at < v.At })
 		index = st.Index()
 	})

@@ -24,6 +24,37 @@ func isupPart(message string) []sip.Part {
 	return []sip.Part{{Headers: headersOf("Content-Type: application/ISUP;version=itu-t92+"), Body: []byte(message)}}
 }
 
+// The rules check the caller numbers in SIP, so an ISUP part must not carry any other calling number.
+func TestCallingNumberInISUP(t *testing.T) {
+	const own, other = "\x94\x03\x21", "\x94\x99\x99" // the first six digits of 4930123 and 4999993
+	forged := strings.Replace(iam, own, other, 1)
+	national := strings.Replace(iam, "\x06\x84\x13"+own+"\x03", "\x06\x03\x13\x03\x21\x43\x65", 1)
+	for name, tc := range map[string]struct{ from, header, iam, want string }{
+		"another number":    {"4930123", "Subject: x", forged, iam},
+		"additional number": {"4930123", "Subject: x", iam[:len(iam)-1] + "\xc0\x07\x06\x84\x13" + other + "\x03\x00", iam},
+		"anonymous":         {"anonymous", "Subject: x", forged, "!" + other},
+		"asserted":          {"anonymous", "P-Asserted-Identity: <tel:+4999993>", forged, other},
+		"national format":   {"4930123456", "Subject: x", national, national},
+		"another country":   {"4930123456", "Subject: x", strings.Replace(national, "\x03\x13", "\x04\x13", 1), own},
+	} {
+		bubble(t, name, "10", func(t *testing.T, w *world) {
+			w.configure("in", "isup=pass", "trusted=true")
+			w.configure("gw1", "isup=pass", "trusted=true")
+			from := func(spec *sip.InviteSpec) { spec.From = "<sip:" + tc.from + "@a.example>" }
+			w.caller.call("4420", from, sending(tc.header), withParts(w, required, tc.iam))
+			settle()
+			expect(t, w.one.text(sip.INVITE), "ISUP", tc.want)
+		})
+	}
+	bubble(t, "later message", "10", func(t *testing.T, w *world) {
+		w.configure("in", "isup=pass")
+		w.configure("gw1", "isup=pass")
+		w.connect()
+		w.caller.requestWith(sip.INFO, isupPart("\x04\x03\x00\x01\x0a\x06\x84\x13"+own+"\x03\x0a\x06\x84\x13"+other+"\x03\x00"), "")
+		expect(t, w.one.text(sip.INFO), own, "!"+other)
+	})
+}
+
 func TestSIPI(t *testing.T) {
 	restricted := strings.Replace(iam, "\x84\x13", "\x84\x17", 1)
 	for name, tc := range map[string]struct {

@@ -104,7 +104,7 @@ func (f *fake) Answers(req *sip.Request, size int) bool { return true }
 
 func (f *fake) Encrypted(peer sip.Peer) bool { return f.encrypted(peer) }
 
-func (f *fake) Bindings(string, bool) []directory.Binding { return nil }
+func (f *fake) Bindings(string, string, bool) []directory.Binding { return nil }
 
 func (f *fake) Sender(refused *calls.StartCall) calls.Plan { return f.sender(refused) }
 

@@ -76,7 +76,7 @@ func (h *hunt) dialNext(now time.Time) bool {
 			h.skip(candidate, "unresolved")
 			continue
 		}
-		if h.next.address == 0 && !isPhone(candidate.Gateway) && candidate.Forward == "" && !h.mayTurn() {
+		if h.next.address == 0 && candidate.Phone == "" && candidate.Forward == "" && !h.mayTurn() {
 			break
 		}
 		if h.next.address == 0 && candidate.Limited && h.next.candidate != h.seized {

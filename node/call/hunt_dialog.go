@@ -136,7 +136,7 @@ func (h *hunt) earlyFork(tag string) *fork {
 // completeDialog fills in the CSeq, NAT and routing fields of a new dialog between us and a candidate.
 func (h *hunt) completeDialog(d *sip.Dialog, candidate *calls.Candidate) {
 	d.Jump(uint32(min(h.epoch-1, maxJumps))) // a former owner may have sent a PRACK
-	d.NAT, d.Flow, d.LocalAddr = candidate.NAT, isPhone(candidate.Gateway) || candidate.Registered != "", netip.AddrPortFrom(h.listener.ip, 0)
+	d.NAT, d.Flow, d.LocalAddr = candidate.NAT, candidate.Phone != "" || candidate.Registered != "", netip.AddrPortFrom(h.listener.ip, 0)
 	d.Aim = sip.Aim(candidate.Profile.RequestTo)
 	h.kit.aim(d, candidate.Gateway, false)
 }

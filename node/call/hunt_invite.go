@@ -25,7 +25,7 @@ func (h *hunt) inviteTo(t *attempt, candidate *calls.Candidate, addr netip.AddrP
 	dest := sip.Peer{Transport: transportOf(candidate.Via), Addr: addr}
 	route, port := h.through(candidate, &dest)
 	own := h.kit.names.LegB(h.id, t.candidate, t.number)
-	from, identity := h.caller().Present(candidate, h.domain(candidate, addr), isPhone(candidate.Gateway))
+	from, identity := h.caller().Present(candidate, h.domain(candidate, addr), candidate.Phone != "")
 	callee, host, hostPort := callerid.UserPart(cmp.Or(t.cdr.Callee, candidate.Callee)), hostOf(addr.Addr()), addr.String()
 	if candidate.Host != "" && slices.Contains(h.addresses(candidate), addr) { // not for the target of a redirect
 		// A gateway that serves several domains at one address needs the host name to tell them apart.

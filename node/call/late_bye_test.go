@@ -84,7 +84,7 @@ func TestByeDuringTakeover(t *testing.T) {
 }
 
 func TestACKWhileFrozen(t *testing.T) {
-	bubble(t, "the call goes on", "10", func(t *testing.T, w *world) {
+	bubble(t, "the call continues", "10", func(t *testing.T, w *world) {
 		w.answerUnheard()
 		w.node.control.cfg.Host.(*fake).noLease.Store(true)
 		pause(ackSoon + time.Second)

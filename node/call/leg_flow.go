@@ -7,17 +7,27 @@ import (
 	"strings"
 	"time"
 
-	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/media"
 	"tandem/sip"
 )
 
-func isPhone(gateway string) bool { return core.PhoneOf(gateway) != "" }
+// phone returns the number of the leg's phone, or "" if the leg has no phone.
+func (l *leg) phone() string {
+	if l.side == media.A {
+		return l.plan.Phone
+	}
+	for i := range l.plan.Candidates {
+		if k := &l.plan.Candidates[i]; k.Gateway == l.hunt.egress() {
+			return k.Phone
+		}
+	}
+	return ""
+}
 
 // bindings returns the registered contacts of the leg's phone or gateway.
 func (l *leg) bindings() []directory.Binding {
-	return l.kit.cfg.Policy.Bindings(l.gateway(), l.side == media.A)
+	return l.kit.cfg.Policy.Bindings(l.gateway(), l.phone(), l.side == media.A)
 }
 
 // deviceAt returns the ID of the registration that this leg's phone made over the given connection, or "" if none.

@@ -64,7 +64,7 @@ func (s *setup) commitAnswer(now time.Time, t *attempt, status int, body []byte)
 	s.dialogA()
 	s.hunt.winner, s.credit.answeredAt, s.answer = t, now, carry.Repeat(s.invite.Response(status), s.carry.Answer)
 	s.answer.Headers.Add("Allow", sip.Allow)
-	if isPhone(s.plan.Ingress) {
+	if s.plan.Phone != "" {
 		s.answer.Headers = append(s.answer.Headers, refer.Capabilities()...)
 	}
 	s.addContact(s.answer)
@@ -255,7 +255,7 @@ func (s *setup) dialogA() {
 		return
 	}
 	a.device, d.Aim = a.deviceAt(s.callerFlow()), sip.Aim(s.plan.Profile.RequestTo)
-	d.NAT, d.Flow, d.LocalAddr = d.NAT || s.plan.NAT, isPhone(s.plan.Ingress) || a.device != "", netip.AddrPortFrom(s.listener.ip, 0)
+	d.NAT, d.Flow, d.LocalAddr = d.NAT || s.plan.NAT, s.plan.Phone != "" || a.device != "", netip.AddrPortFrom(s.listener.ip, 0)
 	a.aim(&d)
 	a.dialog = d
 }

@@ -27,7 +27,7 @@ func (st *steering) refer(now time.Time, ev request) {
 		st.orders = &ordersDone{}
 	}
 	switch st.orders.refers++; {
-	case ev.leg == media.B && !isPhone(st.hunt.egress()), st.orders.refers > maxRefers:
+	case ev.leg == media.B && st.legs[media.B].phone() == "", st.orders.refers > maxRefers:
 		status = 403
 	case status != 0:
 	case st.phase != talking || len(st.orders.referring) > 0:

@@ -150,7 +150,7 @@ func TestNewOwnerRepeatsTheSignature(t *testing.T) {
 func TestSignedCallsKeepTheirSignatures(t *testing.T) {
 	stirBubble(t, "tech prefixes", func(t *testing.T, s *stirWorld) {
 		s.signsTo("gw1")
-		s.change(core.SubjectMapping, "in", "callee_plan=9944:44")
+		s.change(core.SubjectMapping, "in", "callee_plan=9944:44", "trusted=true")
 		s.change(core.SubjectRouting, "gw1", "callee_plan=44:700144")
 		theirs := s.identity(s.signer)
 		s.dial("99"+signedCallee, "y: "+theirs, "Identity: a.b.c;ppt=rcd", "Identity: ..compact;ppt=rph")
@@ -176,6 +176,7 @@ func TestSignedCallsKeepTheirSignatures(t *testing.T) {
 	}
 	stirBubble(t, "redirected", func(t *testing.T, s *stirWorld) {
 		s.change(core.SubjectRouting, "gw1", "signing_key=own", "redirect=recurse")
+		s.verifies(stir.PolicyMark)
 		theirs := s.identity(s.signer)
 		s.dial(signedCallee, "Identity: "+theirs)
 		s.one.says(302, false, func(res *sip.Response) {
@@ -197,6 +198,34 @@ func TestSignedCallsKeepTheirSignatures(t *testing.T) {
 	})
 }
 
+func TestMadeUpSignatureIsReplaced(t *testing.T) {
+	for name, tc := range map[string]struct {
+		setting       string
+		genuine, kept bool
+	}{
+		"not verified":    {"verify_identity=off", false, false},
+		"failed":          {"verify_identity=mark", false, false},
+		"passed":          {"verify_identity=mark", true, true},
+		"trusted gateway": {"trusted=true", false, true},
+		"from abroad":     {"foreign=true", false, true},
+	} {
+		stirBubble(t, name, func(t *testing.T, s *stirWorld) {
+			s.signsTo("gw1")
+			s.change(core.SubjectMapping, "in", tc.setting)
+			theirs := s.identity(s.root)
+			if tc.genuine {
+				theirs = s.identity(s.signer)
+			}
+			const date = "Date: Fri, 01 Jan 1999 00:00:00 GMT"
+			s.dial(signedCallee, "Identity: "+theirs, date)
+			if chain := s.signatures(s.one); len(chain) != 1 || (chain[0].OrigID == "their-id") != tc.kept || strings.Contains(s.wire(), date) != tc.kept {
+				t.Errorf("the signatures are %+v in\n%s", chain, s.wire())
+			}
+			s.busy()
+		})
+	}
+}
+
 func TestCopiedSignatureGetsNoDivSignature(t *testing.T) {
 	for name, tc := range map[string]struct {
 		policy stir.Policy
@@ -209,6 +238,7 @@ func TestCopiedSignatureGetsNoDivSignature(t *testing.T) {
 		stirBubble(t, name, func(t *testing.T, s *stirWorld) {
 			s.signsTo("gw1")
 			s.verifies(tc.policy)
+			s.change(core.SubjectMapping, "in", "trusted=true")
 			s.ledger.must(t, &fsm.Put{Record: &directory.Phone{Number: signedCallee, Account: "c1"}})
 			s.change(core.SubjectPhone, signedCallee, "forward_always=442079462222")
 			s.dial(signedCallee, "Identity: "+s.identity(s.signer, tc.change))

@@ -24,6 +24,7 @@ type Incident struct {
 	Account  string `json:"account"`
 	Rule     string `json:"rule"`
 	Action   string `json:"action"`
+	Outside  bool   `json:"outside,omitempty" doc:"The incident affects only the calls that outside callers can cause, such as forwarded calls"`
 	Since    Time   `json:"since"`
 	Until    Time   `json:"until,omitzero" doc:"When the incident expires; absent if it lasts until it is cleared"`
 	Evidence string `json:"evidence"`

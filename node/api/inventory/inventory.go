@@ -16,6 +16,7 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/dids"
 	"tandem/fsm/directory"
+	"tandem/fsm/number"
 	"tandem/fsm/rates"
 	"tandem/fsm/schema"
 	"tandem/fsm/table"
@@ -65,7 +66,7 @@ func Status(st *fsm.State, n *dids.DID, out *client.DID) {
 	}
 	if n.RateTable == "" {
 		out.Price = new(billing.Price)
-	} else if row, _, ok := st.Rates.LookupRate(n.RateTable, rates.Query{Number: n.Number, Dialled: n.Number}, st.At()); ok {
+	} else if row, _, ok := st.Rates.LookupRate(n.RateTable, rates.QueryFor(number.Plain(n.Number), ""), st.At()); ok {
 		out.Price = new(row.Price)
 	}
 }

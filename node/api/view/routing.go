@@ -15,7 +15,6 @@ import (
 	"tandem/fsm/ledger"
 	"tandem/fsm/members"
 	"tandem/fsm/number"
-	"tandem/fsm/rates"
 	"tandem/fsm/route"
 	"tandem/node/call/codecs"
 	"tandem/node/client"
@@ -174,8 +173,8 @@ func Simulation(st *fsm.State, x *calls.Explanation, offered string) client.Simu
 			shown.Profit, shown.Trouble = m.Profit, m.Trouble
 		}
 		if carrier, _ := st.Ledger.Account(c.Vendor); carrier.Prepaid || carrier.MaxOwed > 0 {
-			q := rates.Query{Number: cmp.Or(x.Ported.Routing, x.Callee), Dialled: x.Callee, Caller: c.Caller}
-			shown.Affords = new(client.Seconds(st.Calls.CarrierTime(&carrier, q, st.At()).Affords))
+			to := number.Resolve(x.Callee, cmp.Or(c.Translated, x.Ported.Routing), "")
+			shown.Affords = new(client.Seconds(st.Calls.CarrierTime(&carrier, to, c.Caller, st.At()).Affords))
 		}
 		out.Candidates = append(out.Candidates, shown)
 	}
@@ -191,7 +190,7 @@ func CarrierSimulation(st *fsm.State, in *client.SimulateRequest, now core.Time)
 		return client.Simulation{}, false
 	}
 	caller, _ := number.Normalise(in.Caller) // an invalid caller is anonymous
-	return Simulation(st, new(st.Calls.CarrierTime(&carrier, rates.Query{Number: callee.Digits, Caller: caller.Digits}, now)), ""), true
+	return Simulation(st, new(st.Calls.CarrierTime(&carrier, number.Plain(callee.Digits), caller.Digits, now)), ""), true
 }
 
 func showSkipped(list []calls.Skip) []client.Skipped {

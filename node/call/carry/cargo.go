@@ -183,7 +183,11 @@ func (c *Call) cross(all Cargo, in headers.Message, from, to Leg) Cargo {
 	})
 	if in != headers.Invite {
 		rescuer := p.Emergency && to.Attempt != nil // an emergency service may ask for the caller's number later
-		c.adapt(&k, isup.Change{Hide: p.Withheld, Untrusted: !p.ToTrusted && !rescuer})
+		change := isup.Change{Hide: p.Withheld, Untrusted: !p.ToTrusted && !rescuer}
+		if to.Attempt != nil && len(k.Parts) > 0 {
+			change.Checked = c.checkedCallers(c.Plan.Caller, callerid.DigitsOf(to.Attempt.Caller))
+		}
+		c.adapt(&k, change)
 	}
 	return k
 }

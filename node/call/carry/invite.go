@@ -141,8 +141,8 @@ func toService(req *sip.Request, dialled string) {
 }
 
 // isupChange says how an IAM must change so that it agrees with the outgoing INVITE. The called number is always
-// replaced, because no rule has checked it. A trusted sender's calling number is replaced only
-// if the switch has changed it, because the IAM may have the same number in a national format.
+// replaced, because no rule has checked it. A trusted sender's calling number is kept if it is a form of the SIP caller or
+// of the asserted number, and the switch has not changed the caller.
 func (c *Call) isupChange(req *sip.Request, to Leg, received *sip.Request) isup.Change {
 	encode := func(internal, sent string) *isup.Number {
 		digits := callerid.DigitsOf(sent)
@@ -150,15 +150,31 @@ func (c *Call) isupChange(req *sip.Request, to Leg, received *sip.Request) isup.
 		return &isup.Number{Digits: digits, International: global}
 	}
 	caller := encode(c.Plan.Caller, to.Attempt.Caller)
+	var checked func(isup.Number) bool
 	if caller.Digits == callerid.DigitsOf(callerid.CallerOf(received)) && (c.Plan.Profile.Trusted || caller.Digits == "") {
-		caller = nil
+		asserted := ""
+		if who := callerid.ReadIdentity("", "", received.Headers); c.Plan.Profile.Trusted {
+			asserted = new(who.Choices()).AssertedNumber(&c.Plan.Profile)
+		}
+		checked = c.checkedCallers(caller.Digits, asserted)
 	}
 	return isup.Change{
 		Callee:    encode(c.Plan.Callee, to.Attempt.Callee),
 		Caller:    caller,
+		Checked:   checked,
 		Hide:      callerid.ReadIdentity("", "", req.Headers).Private,
 		Show:      to.Profile.Privacy == directory.PrivacyNone,
 		Untrusted: !to.Profile.Trusted && to.Profile.Privacy != directory.PrivacyPass && !c.Plan.Emergency,
+	}
+}
+
+// checkedCallers returns the value of [isup.Change.Checked] for the given caller numbers, which have passed the rules. An
+// emergency service gets every calling number.
+func (c *Call) checkedCallers(callers ...string) func(isup.Number) bool {
+	return func(n isup.Number) bool {
+		return c.Plan.Emergency || slices.ContainsFunc(callers, func(caller string) bool {
+			return n.Digits == caller || !n.International && number.Spells(n.Digits, caller)
+		})
 	}
 }
 

@@ -179,6 +179,20 @@ type Change struct {
 	Hide           bool    // mark the sender's numbers as restricted
 	Show           bool    // mark the sender's numbers as allowed
 	Untrusted      bool    // remove every restricted number, because the gateway might show it
+	// Checked reports whether a calling number has passed the rules. If it is set, all other calling numbers are removed,
+	// and Caller is used only in place of a removed number.
+	Checked func(Number) bool
+}
+
+// unchecked reports whether p is a calling number that must be removed because it has not passed the rules.
+func (c Change) unchecked(p parameter) bool {
+	if c.Checked == nil || p.code != callingNumber && !p.additionalCaller() {
+		return false
+	}
+	if p.additionalCaller() {
+		p.value = p.value[1:]
+	}
+	return len(p.value) > 2 && !c.Checked(decode(p.value))
 }
 
 // Apply returns the changed message, or raw itself if nothing changes. It returns nil if a message with numbers is
@@ -199,6 +213,7 @@ func (c Change) Apply(raw []byte, contentType string) []byte {
 	if raw[0] == iam && !c.address(&m) {
 		return nil
 	}
+	m.optional = slices.DeleteFunc(m.optional, c.unchecked)
 	if c.Callee != nil || raw[0] == sgm {
 		m.optional = slices.DeleteFunc(m.optional, parameter.destination)
 	}
@@ -222,7 +237,8 @@ func (c Change) address(m *message) (ok bool) {
 			return false
 		}
 	}
-	if c.Caller != nil {
+	wrong := func(p parameter) bool { return p.code == callingNumber && c.unchecked(p) }
+	if c.Caller != nil && (c.Checked == nil || slices.ContainsFunc(m.optional, wrong)) {
 		flags := byte(isdnPlan | byNetwork)
 		m.optional = slices.DeleteFunc(m.optional, func(p parameter) bool {
 			if p.code == callingNumber && p.withheld() {
@@ -292,4 +308,16 @@ func (n Number) encode(flags byte) (value []byte, ok bool) {
 		value[0] ^= odd
 	}
 	return value, n.Digits != "" && len(n.Digits) <= maxDigits
+}
+
+// decode returns the number in a parameter that has at least one address signal.
+func decode(value []byte) Number {
+	var digits []byte
+	for _, pair := range value[2:] {
+		digits = append(digits, signals[pair&0x0f], signals[pair>>4])
+	}
+	if value[0]&odd != 0 {
+		digits = digits[:len(digits)-1]
+	}
+	return Number{Digits: strings.TrimSuffix(string(digits), "F"), International: value[0]&^odd == international}
 }

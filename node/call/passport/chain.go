@@ -66,7 +66,7 @@ func Read(headers sip.Headers, arrived time.Time) *stir.Evidence {
 	}
 	first, last := &chain[0], &chain[len(chain)-1]
 	e := &stir.Evidence{Verdict: stir.Verdict{Attest: first.Attest, Orig: first.Orig, OrigID: first.OrigID, URL: first.URL}}
-	switch e.Malformed = err != nil; {
+	switch e.Replaceable = err != nil; {
 	case errors.Is(err, errInfo):
 		e.Result = stir.Unreachable
 	case err != nil:

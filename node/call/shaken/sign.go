@@ -55,8 +55,11 @@ func (s *Service) Sign(spec *sip.InviteSpec, a Attempt) *stir.Signature {
 	if s.count("sign", result); value == "" {
 		return nil
 	}
-	if p.Type == passport.Shaken { // any signature that the call has is malformed, and would make verification fail
+	if p.Type == passport.Shaken { // any signature that the call has is replaceable, and could make verification fail
 		spec.Pass = slices.DeleteFunc(spec.Pass, func(h sip.Header) bool { return h.Name == "Identity" && passport.AboutNumber(h.Value) })
+		if spec.Pass.Get("Identity") == "" { // the date belonged to the removed signature
+			spec.Pass = slices.DeleteFunc(spec.Pass, func(h sip.Header) bool { return h.Name == "Date" })
+		}
 	}
 	spec.Pass.Add("Identity", value)
 	if p.Type == passport.Shaken {

@@ -9,7 +9,6 @@ import (
 
 	"tandem/billing"
 	"tandem/fsm/calls"
-	"tandem/fsm/cards"
 	"tandem/fsm/cdrs"
 	"tandem/fsm/core"
 	"tandem/node/data/cdr"
@@ -72,10 +71,8 @@ func appendCall(facts []fact, r *calls.CDR) []fact {
 		PayerDestination: cmp.Or(r.Area, r.AreaName, r.RatePrefix), CarrierDestination: cmp.Or(r.CostArea, r.CostPrefix),
 		Cause:         strconv.Itoa(int(r.SIPStatus)) + " " + r.Reason.String(),
 		CallerCountry: callingCode(r.Caller), CalleeCountry: callingCode(r.Destination().International()),
+		CardBatch: r.CardBatch, Card: r.Card,
 	}}
-	if len(r.Agents) == 0 { // a reseller's customer is never a card, whatever its ID is
-		call.names[CardBatch], call.names[Card] = cards.OfAccount(r.Account)
-	}
 	call.countAttempts(int64(max(r.Aggregate, 1)), r.SIPStatus, r.PDD)
 	call.countAbuse(r)
 	call.countWaivers(r)

@@ -113,7 +113,11 @@ func emergencyAlarms(s *fsm.State) (out []alarm.Alarm) {
 func fraudAlarms(incidents []fraud.Incident) (out []alarm.Alarm) {
 	for _, i := range incidents {
 		text := fmt.Sprintf("%s, for example to %s (action: %s)", i.Evidence, i.Callee, i.Action)
-		out = append(out, alarm.Alarm{Subject: i.Account + "/" + i.Rule, Text: text, Next: "check the calls with the " +
+		subject := i.Account + "/" + i.Rule
+		if i.Outside {
+			subject += "/outside"
+		}
+		out = append(out, alarm.Alarm{Subject: subject, Text: text, Next: "check the calls with the " +
 			"customer, then clear the incident: tandem fraud clear " + i.Account})
 	}
 	return out

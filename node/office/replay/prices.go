@@ -69,10 +69,10 @@ func (t Traffic) each(ctx context.Context, visit func(*fsm.State, rates.Replay, 
 // queryOf returns the numbers by which a call was priced. A CDR does not record which form of the callee was looked up,
 // so it takes the first form that starts with the prefix of the call's rate.
 func queryOf(r *cdrs.CDR, prefix, caller string) rates.Query {
-	q := rates.Query{Number: r.Ported.Routed(r.Callee), Dialled: r.Callee, Caller: caller}
-	for _, n := range []string{q.Number, r.Destination().Routed(), r.Callee, number.International(r.SentCallee), r.RawCallee} {
+	q := rates.QueryFor(r.Destination(), caller)
+	for _, n := range []string{r.Destination().Steered(), r.Destination().Routed(), r.Callee, number.International(r.SentCallee), r.RawCallee} {
 		if strings.HasPrefix(n, prefix) {
-			return q.To(n)
+			return q.To(number.Plain(n))
 		}
 	}
 	return q

@@ -1,0 +1,77 @@
+package access
+
+import (
+	"slices"
+
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
+	"tandem/fsm/ledger"
+)
+
+// identitiesOf returns the number of a phone or the networks of a mapping gateway, and nil for any other record.
+func identitiesOf(record core.Record) (all []ledger.FormerDevice) {
+	switch r := record.(type) {
+	case *directory.Phone:
+		all = append(all, ledger.FormerDevice{Phone: r.Number})
+	case *directory.MappingGateway:
+		for _, p := range r.Addrs {
+			all = append(all, ledger.FormerDevice{Network: p})
+		}
+	}
+	return all
+}
+
+// formerDevicesWith returns the former devices that an account has after one of its devices is deleted. It returns nil if the
+// record is not a device, or if the account has no room to remember it.
+func (s *State) formerDevicesWith(device core.Record) []ledger.FormerDevice {
+	added := identitiesOf(device)
+	if added == nil {
+		return nil
+	}
+	all := slices.Clone(s.ledger.FindAccount(accountOf(device)).FormerDevices)
+	all = append(slices.DeleteFunc(all, func(f ledger.FormerDevice) bool { return slices.Contains(added, f) }), added...)
+	if len(all) > ledger.MaxFormerDevices {
+		return nil
+	}
+	return all
+}
+
+// NoteDeletion remembers a device of a restricted account that a reseller has deleted. Otherwise the reseller could evade
+// the restriction by creating the same device for another customer. Other records are ignored.
+func (s *State) NoteDeletion(tx *core.Tx, agent string, deleted core.Record) {
+	if all := s.formerDevicesWith(deleted); all != nil && s.restrictedAbove(agent, accountOf(deleted)) != "" {
+		s.ledger.EditAccount(tx, accountOf(deleted)).FormerDevices = all
+	}
+}
+
+// formerlyRestricted returns a restricted account whose restriction a device would evade, because the device has the number
+// or an address of a deleted device. It returns "" if there is none.
+func (s *State) formerlyRestricted(agent string, device core.Record) (found string) {
+	wanted := identitiesOf(device)
+	if wanted == nil {
+		return ""
+	}
+	overlaps := func(f ledger.FormerDevice) bool {
+		return slices.ContainsFunc(wanted, func(w ledger.FormerDevice) bool {
+			return f.Phone == w.Phone && (f.Phone != "" || f.Network.Contains(core.Addr{IP: w.Network.IP}) || w.Network.Contains(core.Addr{IP: f.Network.IP}))
+		})
+	}
+	for at := range s.branch(agent) {
+		if at.Kind == core.SubjectAccount && slices.ContainsFunc(s.ledger.FindAccount(at.ID).FormerDevices, overlaps) {
+			if above := s.restrictedAbove(agent, at.ID); above != "" && !s.ledger.InBranch(above, accountOf(device)) {
+				found = core.MinNonEmpty(found, above)
+			}
+		}
+	}
+	return found
+}
+
+// restrictedForAnyReseller reports whether any reseller above an account is bound by a restriction that covers the account.
+func (s *State) restrictedForAnyReseller(a *ledger.Account) bool {
+	for reseller := range s.ledger.AgentsOf(a) {
+		if s.restrictedAbove(reseller.ID, a.ID) != "" {
+			return true
+		}
+	}
+	return false
+}
