@@ -20,19 +20,20 @@ import (
 // hunt implements route failover: it tries the plan's candidates (gateways or phones) until one answers.
 type hunt struct {
 	*Call
-	attempts   []*attempt
-	next       place           // the next candidate and address to dial
-	seized     int             // index of the candidate at which the cluster has reserved a line
-	best       verdict.Outcome // best failure response so far
-	redirects  []redirection   // targets from 3xx responses, not dialled yet
-	followed   int             // number of redirects followed
-	contacts   []string        // Contacts of a 3xx that is passed to the caller
-	dead       []sip.DialogKey // early dialogs that were ended before the call was answered
-	winner     *attempt        // the attempt whose 200 answered the call
-	abandoning *attempt        // the attempt for which route failover is waiting; see abandonRoute
-	forwarded  bool            // the state machine has been asked to forward the call
-	barred     bool            // the caller may have been rejected: ringing callees may answer, but nobody else is dialled
-	inherited  bool            // a former owner began the setup and may have sent INVITEs
+	attempts    []*attempt
+	next        place           // the next candidate and address to dial
+	seized      int             // index of the candidate at which the cluster has reserved a line
+	best        verdict.Outcome // best failure response so far
+	redirects   []redirection   // targets from 3xx responses, not dialled yet
+	followed    int             // number of redirects followed
+	contacts    []string        // Contacts of a 3xx that is passed to the caller
+	dead        []sip.DialogKey // early dialogs that were ended before the call was answered
+	winner      *attempt        // the attempt whose 200 answered the call
+	calledPhone string          // the number of the phone that has answered; set when the candidates are freed
+	abandoning  *attempt        // the attempt for which route failover is waiting; see abandonRoute
+	forwarded   bool            // the state machine has been asked to forward the call
+	barred      bool            // the caller may have been rejected: ringing callees may answer, but nobody else is dialled
+	inherited   bool            // a former owner began the setup and may have sent INVITEs
 
 	ringBy deadline // ringing timeout of the current attempt
 	timerC deadline // timeout for the current attempt's final response (RFC 3261 section 16.6)
@@ -285,6 +286,7 @@ func (h *hunt) dialling() bool {
 
 // forget frees the data that is needed only until the call is answered.
 func (h *hunt) forget() {
+	h.calledPhone = h.legs[media.B].phone()
 	h.plan.Candidates, h.plan.Skipped = nil, nil
 	h.redirects, h.contacts, h.dead, h.best.Response = nil, nil, nil, nil
 	for _, t := range h.attempts {

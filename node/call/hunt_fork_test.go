@@ -7,6 +7,7 @@ import (
 
 	"tandem/fsm"
 	"tandem/fsm/directory"
+	"tandem/media"
 	"tandem/sip"
 )
 
@@ -184,4 +185,25 @@ func TestForksAreInherited(t *testing.T) {
 			})
 		}
 	}
+}
+
+// TestCalledPhoneOutlivesThePlan checks that a leg finds its phone's registrations after the answer and after a takeover.
+func TestCalledPhoneOutlivesThePlan(t *testing.T) {
+	bubble(t, "", "10", func(t *testing.T, w *world) {
+		all := w.registers()
+		w.caller.call("4420")
+		settle()
+		all[0].says(200, true)
+		for range 2 {
+			pause(time.Second)
+			found := 0
+			_, err := w.node.control.gather(t.Context(), func(c *Call) { found = len(c.legs[media.B].bindings()) })
+			if w.check(err); found != len(all) {
+				t.Errorf("the leg finds %d registrations, want %d", found, len(all))
+			}
+			w.restart(time.Second)
+		}
+		w.caller.sendBye()
+		w.over()
+	})
 }

@@ -22,7 +22,7 @@ func (l *leg) phone() string {
 			return k.Phone
 		}
 	}
-	return ""
+	return l.hunt.calledPhone
 }
 
 // bindings returns the registered contacts of the leg's phone or gateway.
