@@ -4,9 +4,9 @@ import (
 	"context"
 	"net"
 	"slices"
-	"sync"
 	"time"
 
+	"tandem/chaos/contain"
 	"tandem/cluster/pki"
 	"tandem/cluster/transport"
 	"tandem/node/host/datadir"
@@ -33,7 +33,7 @@ func (o *opening) followGeneration(id *datadir.Identity, creds pki.Credentials) 
 	ctx, cancel := context.WithTimeout(context.Background(), generationWait)
 	defer cancel()
 	found := make([]uint32, len(o.file.Cluster.Join))
-	var peers sync.WaitGroup
+	var peers contain.Group
 	for i, addr := range o.file.Cluster.Join {
 		peers.Go(func() { found[i], _ = dialer.Generation(ctx, addr) }) // fails if the peer is not up yet
 	}

@@ -2,9 +2,9 @@ package node
 
 import (
 	"context"
-	"sync"
 	"time"
 
+	"tandem/chaos/contain"
 	"tandem/cluster/wire"
 )
 
@@ -37,7 +37,7 @@ func (n *Node) spreadRound(ctx context.Context) error {
 	index := n.cluster.Applied()
 	c := wire.Encoder(nil)
 	c.Uint(&index)
-	var peers sync.WaitGroup
+	var peers contain.Group
 	defer peers.Wait()
 	peers.Go(func() { n.tellPeers(ctx, rpcCatchUp, c.Buffer()) })
 	return n.catchUp(ctx, index)
@@ -74,7 +74,7 @@ func (n *Node) catchUp(ctx context.Context, index uint64) error {
 func (n *Node) tellPeers(ctx context.Context, method string, body []byte) {
 	ctx, cancel := context.WithTimeout(ctx, tellWait)
 	defer cancel()
-	var all sync.WaitGroup
+	var all contain.Group
 	for _, m := range n.cluster.Status().Members {
 		if m.ID == string(n.id) || !m.Alive {
 			continue

@@ -114,6 +114,7 @@ func inspect(t *testing.T, root string, limits sizes) []finding {
 		h.checkComment(p)
 		h.checkImports(p)
 		h.checkState(p)
+		h.checkGoroutines(p)
 		if pure[path] {
 			h.checkPurity(p)
 		}

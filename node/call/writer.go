@@ -4,6 +4,8 @@ import (
 	"context"
 	"log/slog"
 	"sync"
+
+	"tandem/chaos/contain"
 )
 
 // writer is the goroutine that writes to the outbox, so that no shard blocks on the disk. Its queue is bounded, because
@@ -54,6 +56,6 @@ func (w *writer) flush() {
 	w.queue = nil
 	w.mu.Unlock()
 	for _, q := range queue {
-		q.done(w.box.Put(q.body, q.since))
+		q.done(contain.Try(w.log, "outbox", func() error { return w.box.Put(q.body, q.since) }))
 	}
 }

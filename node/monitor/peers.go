@@ -6,9 +6,9 @@ import (
 	"encoding/json"
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
+	"tandem/chaos/contain"
 	"tandem/cluster"
 	"tandem/cluster/wire"
 	"tandem/node/notify/alarm"
@@ -86,7 +86,7 @@ func (p *Peers) ask(ctx context.Context, st *cluster.Status, rpc string, each fu
 		err    error
 	}
 	replies := map[string]*reply{}
-	var calls sync.WaitGroup
+	var calls contain.Group
 	for _, m := range st.Members {
 		if m.ID != st.ID && m.Alive {
 			r := new(reply)

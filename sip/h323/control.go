@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"tandem/chaos/contain"
 	"tandem/sip/h323/pdu"
 )
 
@@ -346,14 +347,14 @@ func (c *call) openControl() {
 		to := c.controlTarget()
 		c.dials++
 		c.offered, c.connecting = netip.AddrPort{}, true
-		c.tasks.Go(func() {
+		c.tasks.Go(contain.Func(c.a.cfg.Logger, "H.323 call", func() {
 			nc, err := c.a.connect(c.ctx, to)
 			if err != nil {
 				c.a.cfg.Logger.Info("cannot open an H.245 connection", "peer", to, "err", err)
 				return
 			}
 			c.deliverControl(nc)
-		})
+		}))
 	case c.Connected && (c.Sending == 0 || c.offer != nil):
 		if at := c.listen(); at.IsValid() {
 			c.send(&pdu.Message{Type: pdu.Facility, ControlAddress: at})
@@ -385,8 +386,8 @@ func (c *call) listen() netip.AddrPort {
 	}
 	c.connecting = true
 	allowed := []netip.Addr{c.signalling.remote.Addr(), c.source}
-	c.tasks.Go(func() {
-		defer context.AfterFunc(c.ctx, func() { l.Close() })()
+	c.tasks.Go(contain.Func(c.a.cfg.Logger, "H.323 call", func() {
+		defer context.AfterFunc(c.ctx, contain.Func(c.a.cfg.Logger, "H.323 call", func() { l.Close() }))()
 		defer l.Close()
 		for range maxRate {
 			nc, err := l.Accept()
@@ -400,7 +401,7 @@ func (c *call) listen() netip.AddrPort {
 			c.a.stats.Limited.Add(1)
 			nc.Close()
 		}
-	})
+	}))
 	return netip.AddrPortFrom(c.a.cfg.Local.Addr(), addrOf(l.Addr()).Port())
 }
 

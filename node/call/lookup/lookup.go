@@ -141,7 +141,11 @@ func (c *Client) Ask(questions []directory.Question, done func([]directory.Looku
 		c.jobs <- func(ctx context.Context) {
 			var asking sync.WaitGroup
 			for _, i := range open {
-				asking.Go(func() { answers[i] = c.ask(ctx, &questions[i]) })
+				asking.Go(func() {
+					if err := contain.Do(c.log, "number lookup", func() { answers[i] = c.ask(ctx, &questions[i]) }); err != nil {
+						answers[i] = c.conclude(&questions[i], "failed", answer{}, err)
+					}
+				})
 			}
 			asking.Wait()
 			<-c.waiting

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"tandem/chaos/contain"
 	"tandem/cluster/wire"
 	"tandem/fsm"
 	"tandem/fsm/calls"
@@ -160,7 +161,9 @@ func (k *Keeper) fillFrom(ctx context.Context, peer string, w wanted) (filled in
 			return filled, failed
 		}
 		filled, writing = filled+writing, l.rows()
-		go func() { written <- k.CDRs.Fill(l.cdrs, l.transfers) }()
+		go func() {
+			written <- contain.Try(k.Logger, "copying CDRs", func() error { return k.CDRs.Fill(l.cdrs, l.transfers) })
+		}()
 	}
 	if failed := <-written; failed != nil {
 		return filled, failed

@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"sync/atomic"
 
+	"tandem/chaos/contain"
 	"tandem/cluster/format"
 	"tandem/cluster/wire"
 	"tandem/fsm"
@@ -22,9 +24,10 @@ type reader struct {
 	sink   Sink
 	m      Manifest // the counts of what has been read so far
 
-	state     *io.PipeWriter // pipe to Sink.State; nil before and after the state
-	stateDone chan error     // receives the result of Sink.State
-	cdrs      []calls.CDR    // not yet passed to the sink
+	state     *io.PipeWriter                // pipe to Sink.State; nil before and after the state
+	stateDone chan error                    // receives the result of Sink.State
+	panicked  atomic.Pointer[contain.Panic] // a panic of Sink.State, which continues in read
+	cdrs      []calls.CDR                   // not yet passed to the sink
 	transfers []ledger.Transfer
 }
 
@@ -34,6 +37,9 @@ func (r *reader) read() (m Manifest, err error) {
 		if err != nil && r.state != nil {
 			r.state.CloseWithError(err)
 			<-r.stateDone
+		}
+		if p := r.panicked.Load(); p != nil {
+			panic(p)
 		}
 	}()
 	for first := true; ; first = false {
@@ -131,7 +137,11 @@ func (r *reader) takeState(part []byte) error {
 		from, to := io.Pipe()
 		r.state, r.stateDone = to, make(chan error, 1)
 		go func() {
-			err := r.sink.State(from)
+			var err error
+			if p := contain.Catch(func() { err = r.sink.State(from) }); p != nil {
+				r.panicked.Store(p)
+				err = p
+			}
 			from.CloseWithError(errors.Join(err, errEnough))
 			r.stateDone <- err
 		}()
