@@ -52,6 +52,7 @@ type lease struct {
 	c     *Cluster
 	rpc   *rpc // separate connections, so that no ping waits behind a large message
 	until atomic.Int64
+	since atomic.Int64  // when the lease was last gained after it had expired
 	wake  chan struct{} // capacity 1; wakes the loop between two ticks
 
 	mu       sync.Mutex // guards the fields below; never held during RPCs or callbacks
@@ -197,6 +198,9 @@ func (l *lease) publish(now time.Duration, m voting.Roster) {
 	if l.fit(now) {
 		until = l.pingLog.Until(now, m)
 	}
+	if time.Duration(l.until.Load()) <= now {
+		l.since.Store(int64(now))
+	}
 	l.until.Store(int64(until))
 	holds := until > now
 	changed := holds != l.holds
@@ -321,6 +325,15 @@ func (c *Cluster) LeaseLeft() time.Duration {
 		return 0
 	}
 	return until - c.cfg.Boot()
+}
+
+// LeaseHeld returns how long the node has held its lease without interruption, or 0 if it has no lease. A lease also
+// expires while the process is frozen.
+func (c *Cluster) LeaseHeld() time.Duration {
+	if !c.Lease() {
+		return 0
+	}
+	return c.cfg.Boot() - time.Duration(c.lease.since.Load())
 }
 
 // Announced tells the cluster layer that this node has applied the NodeUp command for its current run (incarnation).

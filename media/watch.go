@@ -91,6 +91,16 @@ func (l *leg) sending() bool {
 // time at which we started to expect RTP, whichever is later.
 func (l *leg) expected() time.Duration { return max(l.awaited, l.flow.last) }
 
+// RestartTimeout counts the silence of both sides from now on, so that EventTimeout can be raised again.
+func (s *Session) RestartTimeout() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for side := range s.legs {
+		s.legs[side].awaited = s.relay.now()
+		s.legs[side].reported &^= 1 << EventTimeout
+	}
+}
+
 // limit raises an event if the caller or callee has been silent for at least the given time. It raises the event only
 // once, until that party sends again.
 func (l *leg) limit(s *Session, kind EventKind, side Side, silent, limit time.Duration) {

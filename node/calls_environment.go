@@ -23,6 +23,9 @@ type callEnvironment struct{ *Node }
 // [Node.Serving] does not check.
 func (n callEnvironment) Serving() bool { return n.failover.TakesCalls() }
 
+// ServedFor returns how long the node has held its lease without interruption.
+func (n callEnvironment) ServedFor() time.Duration { return n.cluster.LeaseHeld() }
+
 // Confirm calls done when the local replica is known to be up to date.
 func (n callEnvironment) Confirm(done func(ok bool)) { n.confirmer.Confirm(done) }
 

@@ -70,6 +70,7 @@ const (
 	forFax              // re-INVITE that changes a transcoded leg to G.711
 	forNotify           // NOTIFY with the state of a transfer
 	forLiveness         // OPTIONS that checks a leg that has been silent
+	forACK              // OPTIONS whose response replaces an ACK that this node may have missed
 )
 
 // ask sends an in-dialog request. The outcome arrives as a reply event.

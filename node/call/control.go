@@ -161,6 +161,7 @@ type Control struct {
 
 	announcements announce.Slots
 	closedLegs    chan calls.LegID // legs that wait for the next heartbeat
+	rejections    sync.Map         // the delayed responses (type respond) to calls that have panicked, by call ID
 
 	mu        sync.Mutex // guards listeners
 	listeners map[netip.Addr]*Listener

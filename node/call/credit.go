@@ -39,6 +39,10 @@ type credit struct {
 
 func (cr *credit) advance(now time.Time) {
 	switch {
+	case !cr.last && !cr.cutAt.IsZero() && now.Sub(cr.cutAt.Time) > minExtend:
+		// The process was frozen when the grant ran out. Like a new owner, it first asks for more talk time.
+		cr.cutAt.stop()
+		cr.endAt(now.Add(cr.kit.cfg.CommitWait))
 	case cr.extendAt.passed(now):
 		cr.extend(now)
 	case cr.cutAt.passed(now):

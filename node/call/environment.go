@@ -17,6 +17,8 @@ import (
 type Host interface {
 	// Serving reports whether the node may take new calls: it holds its lease and its disk works.
 	Serving() bool
+	// ServedFor returns how long the node has held its lease without interruption, or 0 if it has no lease.
+	ServedFor() time.Duration
 	// Confirm asks the cluster whether the local replica is up to date. It calls done(true) once the replica is up to
 	// date, or done(false) if that cannot be determined. The callback may run in any goroutine.
 	Confirm(done func(ok bool))

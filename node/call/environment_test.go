@@ -16,7 +16,8 @@ import (
 
 // fake is the Host, Gateways, Policy, Observer and Recorder of a test. Each test replaces the functions that it needs.
 type fake struct {
-	noLease atomic.Bool
+	noLease  atomic.Bool
+	returned atomic.Int64 // when the lease was regained, in Unix nanoseconds
 
 	confirm      func(done func(ok bool))
 	standIn      func(ip netip.Addr) (netip.Addr, bool)
@@ -67,6 +68,13 @@ func withFake(cfg Config) Config {
 func fakeOf(cfg *Config) *fake { return cfg.Host.(*fake) }
 
 func (f *fake) Serving() bool { return !f.noLease.Load() }
+
+func (f *fake) ServedFor() time.Duration {
+	if !f.Serving() {
+		return 0
+	}
+	return time.Since(time.Unix(0, f.returned.Load()))
+}
 
 func (f *fake) Confirm(done func(ok bool)) { f.confirm(done) }
 

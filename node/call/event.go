@@ -1,6 +1,8 @@
 package call
 
 import (
+	"time"
+
 	"tandem/fsm"
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
@@ -60,6 +62,7 @@ type reply struct {
 	leg  media.Side
 	to   purpose
 	req  *sip.Request
+	sent time.Time
 	peer *peer // the other leg's request that is waiting for this reply, or nil
 	res  *sip.Response
 	err  error

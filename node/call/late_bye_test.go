@@ -86,10 +86,7 @@ func TestByeDuringTakeover(t *testing.T) {
 func TestACKWhileFrozen(t *testing.T) {
 	bubble(t, "the call continues", "10", func(t *testing.T, w *world) {
 		w.answerUnheard()
-		w.node.control.cfg.Host.(*fake).noLease.Store(true)
-		pause(ackSoon + time.Second)
-		w.node.control.cfg.Host.(*fake).noLease.Store(false)
-		w.lose(nil)
+		w.absent(ackSoon + time.Second)
 		pause(ackTime)
 		if w.one.byes != 0 {
 			t.Error("the call was ended for lack of an ACK")

@@ -133,9 +133,13 @@ func (k *kit) margin(t *timing) time.Duration {
 // sessionDue refreshes the leg's session, or ends the call if the session has expired.
 func (l *leg) sessionDue(now time.Time) {
 	t := &l.timing
-	switch {
+	switch expired := !now.Before(t.since.Add(t.interval - l.kit.margin(t))); {
 	case l.phase != talking || t.interval == 0 || l.closed:
-	case !now.Before(t.since.Add(t.interval - l.kit.margin(t))):
+	case expired && !l.presentFor(now.Sub(t.since)):
+		if l.arm(now); t.ours {
+			l.sessionAt.set(now.Add(refreshLater))
+		}
+	case expired:
 		l.count(SessionTimeouts)
 		l.note(slog.LevelInfo, "session expired", "leg", l.side)
 		l.teardown.decide(now, core.EndTimeout)

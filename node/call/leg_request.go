@@ -213,6 +213,9 @@ func (l *leg) reply(now time.Time, ev reply) {
 	if ev.res != nil && ev.res.Status < 200 {
 		return
 	}
+	if errors.Is(ev.err, sip.ErrTimeout) && !l.presentFor(now.Sub(ev.sent)) {
+		ev.err = errAbsent
+	}
 	l.carry.ReceiveResponse(ev.res)
 	if l.hunt.authenticateInDialog(ev) {
 		return

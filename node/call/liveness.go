@@ -55,6 +55,9 @@ func (lv *liveness) check(now time.Time) {
 	next := now.Add(every)
 	for i := range lv.legs {
 		side, l := media.Side(i), &lv.legs[i]
+		if !lv.presentFor(time.Duration(l.asked) * probeEvery) {
+			l.asked = 0
+		}
 		due := later(lv.legs[side].lastHeard(), lv.watched).Add(every)
 		switch {
 		case l.closed || !l.acked:

@@ -16,6 +16,9 @@ func (lv *liveness) probeDue(now time.Time) {
 		return
 	}
 	p := &lv.probe
+	if !lv.presentFor(time.Duration(max(p.sent[media.A], p.sent[media.B])) * probeEvery) {
+		p.sent = [2]int{}
+	}
 	again := false
 	for side := range lv.legs {
 		l := &lv.legs[side]

@@ -2,6 +2,7 @@ package call
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"log/slog"
 	"net/netip"
@@ -234,11 +235,11 @@ func (mp *mediaPath) interrupted(now time.Time, silent media.Side) bool {
 			return true
 		}
 	}
-	limit := mp.kit.cfg.Media.End
-	if limit == 0 {
-		limit = mp.params().RTPTimeout
-	}
-	return a != directory.InterruptNone && b != directory.InterruptNone && mp.silentSince(now.Add(-limit))
+	return a != directory.InterruptNone && b != directory.InterruptNone && mp.silentSince(now.Add(-mp.rtpTimeout()))
+}
+
+func (mp *mediaPath) rtpTimeout() time.Duration {
+	return cmp.Or(mp.kit.cfg.Media.End, mp.params().RTPTimeout)
 }
 
 // sourceOf sets and returns the RTP source validation rule for the gateway of an attempt.
@@ -287,7 +288,9 @@ func (mp *mediaPath) event(now time.Time, ev media.Event) {
 	case media.EventFax:
 		mp.switchToFax()
 	case media.EventTimeout:
-		if mp.phase == talking && mp.interrupted(now, ev.Side) {
+		if mp.session != nil && !mp.presentFor(mp.rtpTimeout()) {
+			mp.session.RestartTimeout()
+		} else if mp.phase == talking && mp.interrupted(now, ev.Side) {
 			mp.count(MediaTimeouts)
 			mp.teardown.decide(now, core.EndMediaTimeout)
 		}

@@ -45,6 +45,7 @@ type setup struct {
 	settled18x bool          // the INVITE had no SDP, and the caller's SDP answer came in a PRACK
 	late       bool          // late offer: the SDP offer is in the callee's 200, the answer in the caller's ACK
 	arrived    time.Time
+	ackProbed  time.Time      // when recoverACK last sent OPTIONS
 	warning    string         // why the INVITE cannot be used (RFC 3261 section 20.43)
 	rejection  core.EndReason // why the state machine has rejected the call
 	answer     *sip.Response  // our 200
@@ -201,8 +202,10 @@ func (s *setup) trying() {
 func (s *setup) started(now time.Time, start *calls.StartCall, ev committed) {
 	s.startBy.stop()
 	late := s.phase != starting // the call was cancelled or timed out, so it is not dialled
+	// A command that is crowded out of the queue times out early, when a new owner would still dial the call.
+	timedOut := errors.Is(ev.err, cluster.ErrUnsent) || errors.Is(ev.err, cluster.ErrTimeout) && now.Sub(s.arrived) >= s.kit.cfg.CommitWait
 	switch {
-	case errors.Is(ev.err, cluster.ErrBusy), errors.Is(ev.err, cluster.ErrTimeout):
+	case errors.Is(ev.err, cluster.ErrBusy), timedOut:
 		if !late {
 			s.notStarted(ev.err)
 		}
@@ -244,7 +247,7 @@ func (s *setup) started(now time.Time, start *calls.StartCall, ev committed) {
 		}
 		s.phase = over
 	}
-	if s.phase == over || errors.Is(ev.err, cluster.ErrTimeout) {
+	if s.phase == over || timedOut {
 		s.teardown.sendWaiting() // the 487 of a cancelled call
 	}
 }

@@ -277,10 +277,11 @@ func (s *setup) ackMissing(now time.Time) {
 	}
 	s.teardown.resumeBye(now)
 	there := s.callerHeard()
-	// A node that has lost its lease may have been frozen while the ACK arrived.
-	patient := there || s.phase == talking && !s.kit.cfg.Host.Serving()
-	if latest := s.credit.answeredAt.Add(ackTime); patient && now.Before(latest) && s.liveness.probe.since.IsZero() && !a.hangup {
+	if latest := s.credit.answeredAt.Add(ackTime); there && now.Before(latest) && s.liveness.probe.since.IsZero() && !a.hangup {
 		s.ackBy.set(latest)
+		return
+	}
+	if s.recoverACK(now) {
 		return
 	}
 	a.acked = true

@@ -430,10 +430,10 @@ func (s *shard) dial(call *Call, a dial) {
 }
 
 func (s *shard) ask(call *Call, a ask) {
-	id, listener := call.id, call.listener
-	call.legs[a.leg].routeToBinding(time.Now(), a.req)
+	id, listener, now := call.id, call.listener, time.Now()
+	call.legs[a.leg].routeToBinding(now, a.req)
 	brought := func(res *sip.Response, err error) item {
-		return item{id: id, listener: listener, sure: true, ev: reply{leg: a.leg, to: a.to, req: a.req, peer: a.peer, res: res, err: err}}
+		return item{id: id, listener: listener, sure: true, ev: reply{leg: a.leg, to: a.to, req: a.req, sent: now, peer: a.peer, res: res, err: err}}
 	}
 	opts := sip.Options{FirstResponse: a.patience, Hangup: a.to == forBye && call.teardown.byeHeard}
 	ended := false // as in dial

@@ -7,6 +7,7 @@ import (
 	"tandem/chaos/contain"
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
+	"tandem/node/call/verdict"
 )
 
 // failureMemory is how long a shard refuses to resume a call that has panicked. The call is normally ended at once, so
@@ -47,7 +48,7 @@ func (c *Call) abort(execute func(*Call, action)) {
 		}
 	}()
 	if c.setup.tx != nil && !c.setup.final {
-		c.setup.refuse(500, 41, 0)
+		c.listener.control.rejectLater(c.id, respond{c.setup.tx, verdict.Response(&c.setup.invite, 500, 41, 0)})
 	}
 	c.hunt.cancelPending()
 	if c.phase != talking {
@@ -60,8 +61,23 @@ func (s *shard) endFailed(rec *calls.Call) {
 	c := s.control
 	at := c.cfg.Records.LogTime()
 	c.reap(rec, func() {
+		c.rejectNow(rec.ID)
 		rec.Epoch++ // raises our CSeq above the requests that the record does not show
 		o := calls.Orphan{ID: rec.ID, Reason: core.EndInternal, Status: 500, Q850: 41}
 		s.post(item{id: rec.ID, ev: orphaned{orphan: o, record: rec, at: at}, sure: true})
 	})
+}
+
+// rejectLater delays the rejection of a call that has panicked until no new owner can dial the call: until its end is
+// committed, or for CommitWait (RULES.md, rule 4).
+func (c *Control) rejectLater(id core.CallID, r respond) {
+	c.rejections.Store(id, r)
+	time.AfterFunc(c.cfg.CommitWait, contain.Func(c.log, "call", func() { c.rejectNow(id) }))
+}
+
+func (c *Control) rejectNow(id core.CallID) {
+	waiting, _ := c.rejections.LoadAndDelete(id)
+	if r, ok := waiting.(respond); ok {
+		_ = r.tx.Respond(r.res) // on failure, the caller's transaction times out
+	}
 }

@@ -40,6 +40,7 @@ type ordersDone struct {
 	markedBy time.Time         // deadline for committing the first RTP sequence numbers; zero until awaitsMarks runs
 
 	referring []request      // the REFER and the BYE after it, while they wait for their commits
+	doubted   time.Time      // when the commit of the waiting REFER first timed out
 	refers    int            // number of REFER requests received
 	notified  calls.Referral // the state of the transfer that was last reported
 	left      bool           // the transferring party has hung up

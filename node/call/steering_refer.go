@@ -1,6 +1,8 @@
 package call
 
 import (
+	"cmp"
+	"errors"
 	"log/slog"
 	"net/netip"
 	"time"
@@ -19,6 +21,9 @@ import (
 
 // maxRefers limits the REFER requests of one call, because each of them costs a commit.
 const maxRefers = 20
+
+// referPatience is how long a ReferCall with an unknown result is retried. The REFER itself times out after 32 s.
+const referPatience = 20 * time.Second
 
 // refer handles a party's request to transfer the call (RFC 3515). The response waits for the commit.
 func (st *steering) refer(now time.Time, ev request) {
@@ -102,9 +107,22 @@ func (st *steering) leaves(now time.Time, ev request) bool {
 
 // referred handles the result of ReferCall.
 func (st *steering) referred(now time.Time, order *calls.ReferCall, ev committed) {
+	o := st.orders
+	// A command that has timed out may still commit and dial the target, so the REFER must not be rejected (RULES.md, rule 4).
+	unknown := ev.err != nil && !order.Leave && st.phase == talking &&
+		(!o.doubted.IsZero() || errors.Is(ev.err, cluster.ErrTimeout) && !errors.Is(ev.err, cluster.ErrUnsent))
+	if o.doubted = cmp.Or(o.doubted, now); unknown && errors.Is(ev.err, cluster.ErrTimeout) && now.Sub(o.doubted) < referPatience {
+		st.journal.commit(now, cluster.PriorityExtend, order) // the state machine recognises the REFER's CSeq
+		return
+	}
+	o.doubted = time.Time{}
 	asked := st.orders.referring[0]
 	st.orders.referring = st.orders.referring[1:]
-	switch status := refer.Status(ev.result.Code, ev.err); {
+	status := refer.Status(ev.result.Code, ev.err)
+	if unknown {
+		status = 202 // a NOTIFY follows only if the command has committed
+	}
+	switch {
 	case ev.err == nil && ev.result.Code == core.StaleEpoch:
 		st.drop()
 		return

@@ -72,7 +72,9 @@ func TestStep(t *testing.T) {
 			"invite: submit StartCall",
 			"cancel:",
 			"commit: submit EndCall void canceled",
-			"fail: store",
+			"fail:",
+			"timer end: submit EndCall void canceled",
+			"timer end: store",
 			"stored: A 487",
 		},
 		"no plan after the CANCEL": {

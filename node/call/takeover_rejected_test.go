@@ -1,9 +1,14 @@
 package call
 
 import (
+	"fmt"
+	"log/slog"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"tandem/chaos/contain"
+	"tandem/cluster"
 	"tandem/cluster/wire"
 	"tandem/fsm"
 	"tandem/fsm/calls"
@@ -145,4 +150,101 @@ func TestRejectedCallIsNotForwarded(t *testing.T) {
 			w.over()
 		})
 	}
+}
+
+// endless fails each EndCall at once. If start is not nil, it handles StartCall.
+type endless struct {
+	*books
+	start *garbled
+}
+
+func (e endless) Submit(cmd Command, done func(fsm.Result, error)) {
+	switch kind := cmd.Body.Kind(); {
+	case kind == core.KindEndCall:
+		done(fsm.Result{}, cluster.ErrBusy)
+	case kind == core.KindStartCall && e.start != nil:
+		garbled{books: e.books, err: e.start.err}.Submit(cmd, done)
+	default:
+		e.books.Submit(cmd, done)
+	}
+}
+
+// Put stands for an outbox that is lost together with its node.
+func (endless) Put(core.Body, time.Time) error { return nil }
+
+// A node gives up a call, commits its heartbeats but not EndCall, and dies at any time.
+func TestFailedSubmitNeverDialsRejectedCall(t *testing.T) {
+	for name, c := range map[string]struct {
+		start *garbled
+		then  func(*world)
+	}{
+		"early timeout": {start: &garbled{err: cluster.ErrTimeout}},
+		"stopping node": {start: &garbled{err: cluster.ErrClosed}},
+		"lost result":   {start: &garbled{}},
+		"cancelled":     {then: func(w *world) { w.caller.tx.Cancel() }},
+		"busy":          {then: func(w *world) { w.one.says(486, false) }},
+		"panic":         {then: func(w *world) { _, _ = w.node.control.gather(w.t.Context(), func(*Call) { panic("planted") }) }},
+	} {
+		for seconds := range 7 {
+			bubble(t, fmt.Sprint(name, " ", seconds), "10", func(t *testing.T, w *world) {
+				w.restart(0, func(cfg *Config) {
+					cfg.Proposer, cfg.Outbox = endless{w.ledger, c.start}, endless{}
+					cfg.Logger = contain.Logger(slog.New(slog.DiscardHandler), func(*contain.Panic) {})
+				})
+				w.caller.call("4420")
+				if settle(); c.then != nil {
+					c.then(w)
+				}
+				for range seconds {
+					pause(time.Second)
+					beat, err := w.node.control.Heartbeat(t.Context(), time.Minute, nil)
+					w.check(err)
+					w.ledger.must(t, beat)
+				}
+				settle()
+				rejected := len(w.caller.gotten) > 0 && w.caller.final().Status >= 300
+				if w.restart(0); rejected && len(w.ledger.live()) > 0 {
+					t.Error("the new owner continues a rejected call")
+				}
+				if !rejected && seconds > 4 {
+					t.Error("the caller has no response")
+				}
+			})
+		}
+	}
+}
+
+// slowRefer reports a timeout for the first ReferCall, which the cluster accepts all the same.
+type slowRefer struct {
+	*books
+	tries *atomic.Int32
+}
+
+func (s slowRefer) Submit(cmd Command, done func(fsm.Result, error)) {
+	if cmd.Body.Kind() != core.KindReferCall {
+		s.books.Submit(cmd, done)
+	} else if s.tries.Add(1) == 1 {
+		time.AfterFunc(time.Until(cmd.Until), func() { done(fsm.Result{}, cluster.ErrTimeout) })
+	} else {
+		done(fsm.Result{}, nil)
+	}
+}
+
+func TestTransferThatMayCommitIsNotRejected(t *testing.T) {
+	bubble(t, "timeout", "10", func(t *testing.T, w *world) {
+		w.restart(0, func(cfg *Config) { cfg.Proposer = slowRefer{w.ledger, new(atomic.Int32)} })
+		w.connect()
+		req := w.caller.dialog.Request(sip.REFER)
+		req.Headers.Add("Refer-To", "<sip:4421@example.com>")
+		var status atomic.Int32
+		_, err := w.caller.Endpoint.Request(req, sip.Options{}, func(res *sip.Response, err error) {
+			if err == nil {
+				status.Store(int32(res.Status))
+			}
+		})
+		w.check(err)
+		if pause(10 * time.Second); status.Load() != 202 {
+			t.Errorf("the REFER got %d", status.Load())
+		}
+	})
 }

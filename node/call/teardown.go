@@ -144,7 +144,7 @@ func (td *teardown) ended(now time.Time, body *calls.EndCall, ev committed) {
 	switch {
 	case td.phase != ending || body != td.end:
 		return // a newer EndCall, such as for a BYE, has replaced this one
-	case ev.err != nil && td.end.How == calls.EndDecision:
+	case ev.err != nil && (td.end.How == calls.EndDecision || td.rejectionWaits(now)):
 		td.endBy.set(now.Add(endRetry))
 		return
 	case ev.err != nil:
@@ -166,6 +166,11 @@ func (td *teardown) endLate(now time.Time) {
 	td.endBy.stop()
 	switch {
 	case td.phase != ending || td.outboxed:
+	case td.rejectionWaits(now):
+		if td.journal.inflight == nil {
+			td.submitEnd(now)
+		}
+		td.endBy.set(td.endSince.Add(td.kit.cfg.CommitWait))
 	case td.end.How != calls.EndDecision:
 		td.outboxed = true
 		td.count(Outboxed)
@@ -178,6 +183,12 @@ func (td *teardown) endLate(now time.Time) {
 			td.submitEnd(now)
 		}
 	}
+}
+
+// rejectionWaits reports whether it is too early to reject the caller without a commit, because a new owner would still
+// dial the call; see [takeover.mayBeRejected].
+func (td *teardown) rejectionWaits(now time.Time) bool {
+	return !td.setup.final && now.Sub(td.endSince) < td.kit.cfg.CommitWait
 }
 
 // endStored handles the result of saving the call's end in the on-disk outbox. A failed write is retried.
@@ -321,7 +332,7 @@ func byeEnd(ev request) *calls.EndCall {
 // gone ends the call when one party responds with 481 (unknown dialog) or no longer responds (408). This is treated
 // like a BYE (RFC 3261 section 12.2.1.2).
 func (td *teardown) gone(now time.Time, side media.Side) {
-	// A node that has lost its cluster lease stops sending requests, so a timeout does not mean that the peer is gone.
+	// A node without a lease leaves the call to its next owner.
 	if td.phase != talking || td.legs[side].vacant() || !td.kit.cfg.Host.Serving() {
 		return
 	}

@@ -76,6 +76,8 @@ func (c *Control) Served(ctx context.Context) ([]core.CallID, error) {
 // An answered call is silent if it has had no RTP or SIP from either side for the duration quiet. Calls on hold or with
 // direct media are not silent, because no RTP is expected. A call taken over from another node is silent until we have
 // heard from both parties. A call in the set wasSilent is revived if this node serves it and it is no longer silent.
+//
+// A call that this node may reject without a commit is silent too, so that a new owner does not dial it (rule 4).
 func (c *Control) Heartbeat(ctx context.Context, quiet time.Duration, wasSilent map[core.CallID]struct{}) (*calls.Beat, error) {
 	now := time.Now()
 	since := now.Add(-quiet)
@@ -83,7 +85,8 @@ func (c *Control) Heartbeat(ctx context.Context, quiet time.Duration, wasSilent 
 	_, err := c.gather(ctx, func(call *Call) {
 		stopped := call.media.session != nil && call.media.relayed && call.media.session.Silence() >= quiet &&
 			call.legs[0].lastHeard().Before(since) && call.legs[1].lastHeard().Before(since) // SIP and video are proof of life too
-		if call.phase == talking && (stopped || call.liveness.lacksParty()) {
+		mayReject := call.phase == starting || call.phase == ending && !call.legs[media.A].open
+		if mayReject || call.phase == talking && (stopped || call.liveness.lacksParty()) {
 			beat.Silent = append(beat.Silent, call.id)
 		} else if _, was := wasSilent[call.id]; was && call.phase >= starting && call.phase < ending {
 			beat.Revived = append(beat.Revived, call.id)
@@ -94,6 +97,9 @@ func (c *Control) Heartbeat(ctx context.Context, quiet time.Duration, wasSilent 
 	})
 	if err != nil {
 		return nil, err
+	}
+	for id := range c.rejections.Range {
+		beat.Silent = append(beat.Silent, id.(core.CallID))
 	}
 	return &beat, nil
 }
