@@ -22,6 +22,7 @@ const (
 	HastyResume   Bug = "hasty-resume"   // a node serves an address again when its hand-over times out
 	SkippedNumber Bug = "skipped-number" // the numbers of the ledger's transfers have gaps
 	StaysClosed   Bug = "stays-closed"   // a node rejects all new calls after it has taken over a call
+	StaysDown     Bug = "stays-down"     // a node that was declared dead never serves again
 	MinorityWaits Bug = "minority-waits" // a node without a majority does not reject new calls
 	MoneyLeak     Bug = "money-leak"     // a carrier is credited, but no account is debited
 	Overdraft     Bug = "overdraft"      // calls reserve more money than their account has

@@ -285,7 +285,7 @@ func (c *trio) settle(t *testing.T) {
 			return
 		}
 	}
-	t.Errorf("recovery: after a minute without faults: %s", why)
+	violated(t, "recovery", "after a minute without faults: %s", why)
 }
 
 func (c *trio) differ() string {

@@ -236,7 +236,7 @@ func (d *day) settle() {
 			return
 		}
 	}
-	d.t.Errorf("recovery: %v after the last call: %s", release, why)
+	violated(d.t, "recovery", "%v after the last call: %s", release, why)
 }
 
 func (d *day) unsettled() (why string) {

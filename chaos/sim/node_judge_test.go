@@ -3,7 +3,9 @@ package sim_test
 import (
 	"crypto/hmac"
 	"crypto/sha256"
+	"fmt"
 	"io"
+	"testing"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -104,7 +106,7 @@ func (d *day) replay() {
 			d.t.Errorf("%v (on %s)", v, s.Host.Name())
 		}
 		if got := state.Hash(); state.Index() != index || got != want {
-			d.t.Errorf("replay: %s: the log leads to %x at %d, the node has %x at %d", s.Host.Name(), got, state.Index(), want, index)
+			violated(d.t, "replay", "%s: the log leads to %x at %d, the node has %x at %d", s.Host.Name(), got, state.Index(), want, index)
 		}
 	}
 }
@@ -144,4 +146,11 @@ func entries(v *sim.Volume) func(uint64) (fsm.Entry, bool, error) {
 		e, err := fsm.DecodeEntry(l.Data)
 		return e, true, err
 	}
+}
+
+// violated reports the failure of a check that is not one of the checkers of package chaos. TestSeeds in chaos/plant
+// requires a planted bug for each such check.
+func violated(t testing.TB, check, format string, args ...any) {
+	t.Helper()
+	t.Errorf("%s: %s", check, fmt.Sprintf(format, args...))
 }

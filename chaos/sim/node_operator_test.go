@@ -116,5 +116,5 @@ func (d *day) retry(failure string, step func(*node.Node) error) {
 			}
 		}
 	}
-	d.t.Errorf("recovery: %s: %v", failure, err)
+	violated(d.t, "recovery", "%s: %v", failure, err)
 }

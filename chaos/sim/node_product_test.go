@@ -204,7 +204,7 @@ func (d *day) checkReasons() {
 		c := records[o.CallID]
 		ordered := []core.EndReason{core.EndCredit, core.EndLimit, core.EndOperator, core.EndBlocked, core.EndTransferred}
 		if o.Cut && c.EndedBy != core.ByCallee && !slices.Contains(ordered, c.Reason) && c.Peer == (core.CallID{}) {
-			d.t.Errorf("reasons: call %s was cut; CDR %d says that %v ended it: %v", o.CallID, c.Seq, c.EndedBy, c.Reason)
+			violated(d.t, "reasons", "call %s was cut; CDR %d says that %v ended it: %v", o.CallID, c.Seq, c.EndedBy, c.Reason)
 		}
 		if o.Answered() {
 			answered++
@@ -212,11 +212,11 @@ func (d *day) checkReasons() {
 			// A fraud rule can end a dialled call while the callee's rejection is on its way.
 			crossed := c.StoppedAsFraud() && c.Egress != "" && o.Status != 0 && o.Status == refuseSome(c.Callee)
 			if rejected++; !crossed && !slices.Contains(rejections[c.Reason], o.Status) {
-				d.t.Errorf("reasons: call %s got %d (%s) at %v without a fault; CDR %d says: %v %s", o.CallID, o.Status, o.Reason, o.heard, c.Seq, c.Reason, c.Detail)
+				violated(d.t, "reasons", "call %s got %d (%s) at %v without a fault; CDR %d says: %v %s", o.CallID, o.Status, o.Reason, o.heard, c.Seq, c.Reason, c.Detail)
 			}
 		}
 	}
 	if 3*answered < rejected {
-		d.t.Errorf("reasons: %d calls were rejected without a fault, and only %d were answered", rejected, answered)
+		violated(d.t, "reasons", "%d calls were rejected without a fault, and only %d were answered", rejected, answered)
 	}
 }

@@ -329,7 +329,7 @@ func (x *exchange) finish() {
 	for _, s := range x.nodes {
 		n := s.running()
 		if n == nil {
-			x.t.Errorf("recovery: %s does not run", s.Host.Name())
+			violated(x.t, "recovery", "%s does not run", s.Host.Name())
 			continue
 		}
 		var f chaos.Final

@@ -96,7 +96,7 @@ func (l *till) check() {
 		l.d.t.Errorf("only %d operations at the till", len(l.ops))
 	}
 	if !porcupine.CheckOperations(tillModel, l.ops) {
-		l.d.t.Errorf("till: no order of %d operations explains what the cashiers saw", len(l.ops))
+		violated(l.d.t, "till", "no order of %d operations explains what the cashiers saw", len(l.ops))
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"tandem/chaos/plant"
 	"tandem/cluster/wire"
 	"tandem/fsm/core"
 )
@@ -58,7 +59,7 @@ func (s *State) NodeUp(tx *core.Tx, b *NodeUp) core.Outcome {
 		return core.Reject(core.Unsupported, fmt.Sprintf("feature level %d is in force, but node %s supports only level %d", s.env.Head.Level, b.Node, b.Level))
 	case m != nil && m.Incarnation == b.Incarnation && m.Up:
 		return core.Outcome{} // duplicate announcement
-	case m != nil && m.Incarnation >= b.Incarnation:
+	case m != nil && (m.Incarnation >= b.Incarnation || plant.On(plant.StaysDown) && !m.Up):
 		return core.Reject(core.StaleCommand, fmt.Sprintf("node %s has already reached incarnation %d", b.Node, m.Incarnation))
 	}
 	if r := s.checkAddresses(b); r.Code != core.OK {
