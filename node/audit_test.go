@@ -68,7 +68,10 @@ func TestAuditTrailCannotBePushedOut(t *testing.T) {
 		return err == nil && chain.First == 1
 	})
 	found, err := api.Audit(t.Context(), client.AuditQuery{ID: "evidence"})
-	if err != nil || len(found.Items) != 1 || found.Items[0].Undoable {
-		t.Errorf("the first account's changes are %+v, error %v", found.Items, err)
+	if err != nil || len(found.Items) != 1 || !found.Items[0].Undoable {
+		t.Fatalf("the first account's changes are %+v, error %v", found.Items, err)
+	}
+	if _, err := api.Undo(t.Context(), found.Items[0].Seq); err != nil {
+		t.Errorf("undoing the first change: %v", err)
 	}
 }

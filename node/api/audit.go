@@ -68,7 +68,7 @@ func (s accessAPI) audit(ctx context.Context, in *auditQuery) (*page[client.Audi
 	s.cfg.State.View(func(st *fsm.State) {
 		index = st.Index()
 		for i, a := range found {
-			if a.Seq < st.Access.OldestChange() || items[i].Action == "create" && st.Access.Revision(a.About) != a.Seq {
+			if items[i].Action == "create" && st.Access.Revision(a.About) != a.Seq {
 				items[i].Undoable = false
 			}
 		}

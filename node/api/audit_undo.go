@@ -39,7 +39,6 @@ type undoing struct {
 	Keyed
 	current  core.Record // nil if the record does not exist
 	revision uint64
-	latest   uint64 // the object's latest change of any kind
 }
 
 // undoOf returns an idempotent function that undoes a change. It returns nil if the change cannot be undone, because it
@@ -74,13 +73,16 @@ type undoChange struct {
 
 func (s accessAPI) undo(ctx context.Context, in *undoChange) (*object[client.Done], error) {
 	u := &undoing{Keyed: in.Keyed}
-	s.cfg.State.View(func(st *fsm.State) {
-		if found := st.Access.Trail(in.Seq+1, 1, nil); len(found) == 1 && found[0].Seq == in.Seq {
-			u.Audited = found[0]
-			u.current, u.revision = st.Record(u.About), st.Access.Revision(u.About)
-			u.latest = st.Access.Trail(0, 1, func(a *access.Audited) bool { return a.About == u.About })[0].Seq
+	// The change may be only on the disk, because other changes can push it out of the replicated state.
+	if err := s.eachChange(ctx, in.Seq+1, func(a *access.Audited) bool {
+		if a.Seq == in.Seq {
+			u.Audited = *a
+			s.cfg.State.View(func(st *fsm.State) { u.current, u.revision = st.Record(u.About), st.Access.Revision(u.About) })
 		}
-	})
+		return false
+	}); err != nil {
+		return nil, err
+	}
 	undo, who := s.undoOf(&u.Audited), asking(ctx)
 	if undo == nil {
 		return nil, problem.New(http.StatusConflict, client.CodeConflict, "change %d cannot be undone", in.Seq).
@@ -130,7 +132,17 @@ func (s accessAPI) undoCreation(ctx context.Context, u *undoing) error {
 	if u.current == nil {
 		return nil
 	}
-	if u.latest != u.Seq {
+	var latest uint64 // the object's latest change of any kind, or the first change after a gap in the audit trail
+	if err := s.eachChange(ctx, 0, func(a *access.Audited) bool {
+		if latest != 0 && a.Seq != latest-1 {
+			return false
+		}
+		latest = a.Seq
+		return a.About != u.About
+	}); err != nil {
+		return err
+	}
+	if latest != u.Seq {
 		return changedAgain(u.About)
 	}
 	_, err := s.commitAt(ctx, u.Key, authorOf(ctx), u.revision, &fsm.Delete{Entity: u.About.Kind, ID: u.About.ID})
