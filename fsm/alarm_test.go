@@ -108,3 +108,25 @@ func TestAlarmsInAnyOrder(t *testing.T) {
 		}
 	})
 }
+
+func TestTenantCannotFillTheAlarmQueue(t *testing.T) {
+	p := funded(t)
+	for n := range 50 {
+		p.must(fmt.Sprintf("set channel noc%d url=https://example.com alarms=major", n))
+	}
+	report := func(subject, branch string) {
+		p.index++
+		y := alarms.Symptom{SymptomKey: alarms.SymptomKey{Kind: "balance", Subject: subject}, Group: subject, Branch: branch}
+		p.state.Apply(p.index, fsm.Entry{At: p.now, Commands: []core.Command{{Body: &alarms.ReportSymptoms{Present: []alarms.Symptom{y}}}}})
+	}
+	report("first", "south")
+	for n := range 210 {
+		if report(fmt.Sprint(n), "north"); n == 150 {
+			p.state = copyOf(t, p.state)
+		}
+	}
+	report("last", "south")
+	if oldest, queued := p.state.Alarms.Deliveries(0, 1)[0].ID, p.state.Alarms.AlarmTotals().Deliveries; oldest != 1 || queued != 50+4975+50 {
+		t.Errorf("%d messages were queued, and the oldest that is left is message %d", queued, oldest)
+	}
+}

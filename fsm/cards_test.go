@@ -2,6 +2,7 @@ package fsm_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -178,5 +179,24 @@ func TestCallbacksAreLimited(t *testing.T) {
 	}
 	if live, _ := p.state.Calls.Count(); live != 3 {
 		t.Errorf("%d callbacks, want 3", live)
+	}
+}
+
+func TestTenantCannotFillTheCallbacks(t *testing.T) {
+	p := withCards(t)
+	p.must("set account other type=client currency=USD rate_table=std allow_debt=true")
+	p.order("ok", &fsm.Put{Record: &ivr.AccessNumber{Number: "801", Service: ivr.ServiceCallback}})
+	request := func(caller, account string) int {
+		p.order("ok", &fsm.Put{Record: &cards.BoundNumber{Number: caller, Account: account}})
+		p.ring(caller, "801")
+		bounds := p.state.IVR.Bounds()
+		return bounds[slices.IndexFunc(bounds, func(b core.Bound) bool { return b.Name == "waiting_callback" })].Used
+	}
+	for n := range 500 {
+		request(fmt.Sprint(4930000+n), "acme")
+	}
+	p.state = copyOf(t, p.state)
+	if same, other := request("4940111", "acme"), request("4940222", "other"); same != 500 || other != 501 {
+		t.Errorf("%d callbacks wait after one tenant's flood, and %d after another tenant's request", same, other)
 	}
 }

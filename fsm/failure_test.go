@@ -1,10 +1,12 @@
 package fsm_test
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
 	"tandem/billing"
+	"tandem/chaos/contain"
 	"tandem/fsm"
 	"tandem/fsm/access"
 	"tandem/fsm/alarms"
@@ -16,6 +18,7 @@ import (
 	"tandem/fsm/exports"
 	"tandem/fsm/invoices"
 	"tandem/fsm/ledger"
+	"tandem/fsm/members"
 	"tandem/fsm/voicemail"
 )
 
@@ -123,5 +126,41 @@ func TestWriteOffIsDeliberateAndRecorded(t *testing.T) {
 	}
 	if r := out.CDRs[0]; r.Account != "acme" || r.Duration != 5*time.Second || r.Fee != 0 || r.Reason != core.EndInternal {
 		t.Errorf("the CDR is %+v", r)
+	}
+}
+
+// Damaged calls panic whenever they move. Each panic is undone and its step is skipped, as in a cluster.
+func TestBadCallDoesNotBlockTakeover(t *testing.T) {
+	for _, body := range []core.Body{
+		&members.NodeDown{Node: "n1", Incarnation: 1, Exited: true},
+		&members.NodeUp{Node: "n1", Incarnation: 2, Level: fsm.Level},
+	} {
+		for _, damaged := range []int{1, 9} {
+			p := funded(t)
+			p.must("node n2")
+			for i := range 10 {
+				p.must(fmt.Sprintf("start c%d\nanswer c%[1]d", i))
+			}
+			before, entry := p.state, fsm.Entry{At: p.now, Commands: []core.Command{{Body: body}}}
+			for {
+				p.state = copyOf(t, before)
+				for i := range damaged {
+					p.state.Calls.Find(call(fmt.Sprint("c", i))).Owners = nil
+				}
+				if contain.Catch(func() { p.state.Apply(p.index+1, entry) }) == nil {
+					break
+				}
+				step := p.state.Step().String()
+				if entry.Skip = append(entry.Skip, step); len(entry.Skip) > 3 || !fsm.HasStep(step, 1) {
+					t.Fatalf("%s: the skipped steps are %q", body.Kind(), entry.Skip)
+				}
+			}
+			if left := p.state.Calls.CountOwnedCalls("n1", 1); left > 0 || len(entry.Skip) == 0 {
+				t.Errorf("%s: %d calls have not moved after skipping %q", body.Kind(), left, entry.Skip)
+			}
+			if damaged == 1 && p.liveCall(call("c9")).Takeover.At == 0 {
+				t.Errorf("%s: an intact call has no record of its takeover", body.Kind())
+			}
+		}
 	}
 }

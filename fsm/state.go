@@ -213,7 +213,8 @@ const hashJob = "hash"
 func (s *State) scheduledJobs() []job {
 	return []job{
 		{"calls", s.Calls.Expire},
-		{"settlement", s.Calls.SettleDeferred},
+		{calls.SettlementJob, s.Calls.SettleDeferred},
+		{calls.HangUpJob, s.Calls.ContinueHangUps},
 		{"directory", s.Directory.Expire},
 		{"keys", s.expireKeys},
 		{"ledger", s.Ledger.Expire},
@@ -257,6 +258,7 @@ func (s *State) reindex() {
 	s.Cards.Reindex(s.tx)
 	s.Calls.Reindex(s.tx)
 	s.IVR.Reindex(s.tx)
+	s.Alarms.Reindex(s.tx)
 	s.Invoices.Reindex(s.tx)
 	s.Access.Reindex(s.tx)
 	s.ix = indexes{keys: core.NewSchedule(strings.Compare), keysOf: map[string]*core.Schedule[string]{}}

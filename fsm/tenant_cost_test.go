@@ -323,6 +323,69 @@ func (h *hostile) crowd(scale int) {
 	}
 }
 
+// overrun lets an account with many live calls run short of money, replace its device and break a fraud rule. The
+// function after runs after each entry that ends calls.
+func (h *hostile) overrun(live int, after func()) {
+	register := func(step string, port uint16) {
+		h.do(step, &directory.PutBinding{
+			Number: "70006", CallID: fmt.Sprint(h.index), Contacts: []directory.Contact{{URI: fmt.Sprint("sip:h:", port), For: time.Hour}},
+			Flow: directory.Flow{ServiceAddr: "203.0.113.1", Via: "udp", Peer: core.Addr{Port: port}},
+		})
+	}
+	start := func(step string) core.CallID {
+		id := callID(int(h.index))
+		h.do(step, &calls.StartCall{Call: id, Phone: "70006", Source: core.Addr{Port: 1}, Callee: "4915112345", ServiceAddr: "203.0.113.1"})
+		return id
+	}
+	fill := func() (id core.CallID) {
+		for range live {
+			id = start("")
+			h.do("", &calls.AnswerCall{Call: id, Epoch: 1})
+		}
+		h.now = h.now.Add(5 * time.Second)
+		return id
+	}
+	drain := func() {
+		for n := 0; h.state.Calls.CountOwned("n1") > 0; n++ {
+			if after(); n > live/10 {
+				h.t.Fatalf("%d calls were not ended", h.state.Calls.CountOwned("n1"))
+			}
+			h.do("end many calls", &fsm.Tick{})
+		}
+		after()
+	}
+	h.line("", "param SS_ENDPOINT_REGISTER_REPLACE 1")
+	h.line("", "set phone 70006 max_contacts=1")
+	register("", 1)
+	id := fill()
+	a := h.state.Ledger.FindAccount("top.3")
+	h.line("", "set account top.3 allow_debt=false credit=%s", a.Balance.Reserved-a.Balance.Funds)
+	h.do("reclaim from many calls, rejected", &calls.ExtendCall{Call: id, Epoch: 1, QuotaSeq: h.liveCall(id).QuotaSeq + 1})
+	h.line("", "set account top.3 allow_debt=true")
+	register("end many calls", 2)
+	drain()
+	h.line("", "set fraud-rule crowd prefixes=49 max_parallel=%d", live)
+	fill()
+	start("end many calls, rejected")
+	drain()
+	h.do("", &fsm.Delete{Entity: core.SubjectFraudRule, ID: "crowd"})
+}
+
+// The remaining calls must also end on a replica that starts from a snapshot in between.
+func TestManyCallsEndInSteps(t *testing.T) {
+	h := newHostile(t, 500)
+	written := h.state.Counts().CDRs
+	h.overrun(300, func() {
+		if n := h.state.Counts().CDRs - written; n > 70 {
+			t.Errorf("one log entry has ended %d calls", n)
+		}
+		if err := h.state.Check(); err != nil {
+			t.Error(err)
+		}
+		written, h.state = h.state.Counts().CDRs, copyOf(t, h.state)
+	})
+}
+
 func (h *hostile) round(n, scale int) {
 	h.now = h.now.Add(2 * time.Hour)
 	h.do("import", &fsm.Tick{})
@@ -333,6 +396,7 @@ func (h *hostile) round(n, scale int) {
 	h.pay(n, scale)
 	h.itemise(n, scale)
 	h.crowd(scale)
+	h.overrun(5000/scale, func() {})
 }
 
 // BenchmarkTenantCommands fails if the median time of any step exceeds maxApplyTime. Run it with -v to see all steps.

@@ -2,6 +2,7 @@ package fsm_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -11,6 +12,7 @@ import (
 	"tandem/fsm/checkout"
 	"tandem/fsm/core"
 	"tandem/fsm/ledger"
+	"tandem/fsm/members"
 )
 
 func withReseller(t *testing.T) *story {
@@ -105,5 +107,27 @@ func TestTenantEvictsOnlyItsOwnTombstones(t *testing.T) {
 	}
 	if out := p.run("start c1"); strings.HasPrefix(out, "ok") {
 		t.Error("another tenant's ended call has started again")
+	}
+}
+
+func TestTenantEvictsOnlyItsOwnOrphans(t *testing.T) {
+	p := withReseller(t)
+	p.must("node n2\nstart c1\nanswer c1\nend c1\n+1s")
+	for n := range 16_400 {
+		id, from := core.CallID{0xff, byte(n >> 8), byte(n)}, core.Origin{Node: "n1", Incarnation: p.incs["n1"]}
+		p.index++
+		p.now++
+		p.state.Apply(p.index, fsm.Entry{At: p.now, Commands: []core.Command{
+			{Origin: from, Body: &calls.StartCall{Call: id, Phone: "1000", Callee: "4915112345"}},
+			{Origin: from, Body: &calls.EndCall{Call: id, Epoch: 1, How: calls.EndFact}},
+		}})
+		if n == 16_390 {
+			p.state = copyOf(t, p.state)
+		}
+	}
+	p.skipping("", &members.NodeDown{Node: "n1", Incarnation: p.incs["n1"], Exited: true})
+	all := p.state.Calls.Orphans("n2", p.incs["n2"])
+	if kept := slices.ContainsFunc(all, func(o calls.Orphan) bool { return o.ID == call("c1") }); !kept || len(all) != 16_384 {
+		t.Errorf("%d orphans; the other tenant's orphan is kept: %t", len(all), kept)
 	}
 }

@@ -166,3 +166,20 @@ func (n *Node) beat(ctx context.Context) {
 	body.Resumed = body.Resumed[:min(len(body.Resumed), maxListed)]
 	n.proposer.Submit(call.Command{Priority: cluster.PriorityExtend, Body: body}, func(fsm.Result, error) {})
 }
+
+// hangUpsEvery is how often a node checks whether the state machine has calls left to end.
+const hangUpsEvery = 500 * time.Millisecond
+
+// hurryHangUps commits empty log entries while calls are waiting to be ended, because each entry ends only a few of them
+// (RULES.md, rule 9).
+func (n *Node) hurryHangUps(ctx context.Context) {
+	for {
+		var waiting bool
+		if n.replica.View(func(s *fsm.State) { waiting = s.Calls.HangingUp() }); !waiting {
+			return
+		}
+		if _, err := n.Propose(ctx, cluster.PriorityExtend, "", &fsm.Tick{}); err != nil {
+			return // the next round tries again
+		}
+	}
+}

@@ -290,15 +290,13 @@ func (n *Node) Run(ctx context.Context) error {
 		edge.every(gateways.MarksEvery, func(context.Context) { n.refreshTrunks() })
 		edge.run("gatekeeper", n.gatekeeper.Run)
 		edge.run("phones", n.phones.Run)
-		edge.every(resealEvery, n.reseal)
 		edge.run("comparison", n.failover.RunAdoption)
 		edge.run("logins", n.broadcastLogins)
 		n.startMail(edge)
 		edge.run("outbox", n.outbox.Run)
 		edge.run("sinks", n.sinks.Run)
 		edge.every(recording.MaintainEvery, n.maintainRecordings)
-		edge.every(leapEvery, n.leap)
-		edge.every(calls.BeatEvery, n.beat)
+		n.startProposals(edge)
 		edge.run("moves", n.failover.RunMoves)
 		edge.run("links", n.watchLinks)
 		edge.run("kernel relay", n.leaseKernel)
@@ -311,6 +309,14 @@ func (n *Node) Run(ctx context.Context) error {
 	}
 	n.replica.Feed.Close()
 	return errors.Join(edge.stop(), core.stop(), store.stop(), closeAll(n.opened))
+}
+
+// startProposals starts the tasks that propose commands periodically.
+func (n *Node) startProposals(tasks *group) {
+	tasks.every(resealEvery, n.reseal)
+	tasks.every(leapEvery, n.leap)
+	tasks.every(calls.BeatEvery, n.beat)
+	tasks.every(hangUpsEvery, n.hurryHangUps)
 }
 
 // startMail starts one task for each kind of mail, so that a long run of invoices delays no other mail.

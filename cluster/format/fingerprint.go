@@ -3,4 +3,4 @@
 package format
 
 // Fingerprint identifies the formats of this build. See [Compatible].
-const Fingerprint = "55511d4aefef"
+const Fingerprint = "7459eee50a00"

@@ -28,6 +28,8 @@ type State struct {
 	alarmEvents table.Table[uint64, AlarmEvent]
 	deliveries  table.Table[uint64, Delivery]
 	alarmTotals table.Table[uint64, AlarmTotals] // a single record with key 0
+
+	shares core.Shares // of deliveries
 }
 
 // New returns an empty state and adds its tables to env.
@@ -49,12 +51,18 @@ func New(env *core.Env, rates *rates.State) *State {
 		Kind: core.RecordAlarmEvent, Key: core.WireSerial, Value: (*AlarmEvent).Fields, Order: cmp.Compare[uint64],
 	})
 	s.deliveries = table.Add(&env.Tables, table.Shape[uint64, Delivery]{
-		Kind: core.RecordDelivery, Key: core.WireSerial, Value: (*Delivery).Fields, Order: cmp.Compare[uint64],
+		Kind: core.RecordDelivery, Key: core.WireSerial, Value: (*Delivery).Fields, Order: cmp.Compare[uint64], Paged: true,
 	})
 	s.alarmTotals = table.Add(&env.Tables, table.Shape[uint64, AlarmTotals]{
 		Kind: core.RecordAlarmTotals, Key: core.WireSerial, Value: (*AlarmTotals).Fields, Order: cmp.Compare[uint64],
 	})
 	return s
+}
+
+// Reindex counts the undelivered messages of each tenant. It must be called after the tables have been loaded.
+func (s *State) Reindex(_ *core.Tx) {
+	s.shares = core.Shares{}
+	s.deliveries.Each(func(_ uint64, d *Delivery) { s.shares.Add(d.Event.Alarm.Cause.Branch, 1) })
 }
 
 // Command is implemented by all commands of this package.

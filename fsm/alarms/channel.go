@@ -141,7 +141,7 @@ func (s *State) admitChannel(_ *core.Tx, c, old *Channel) core.Outcome {
 func (s *State) releaseChannel(_ *core.Tx, c *Channel) core.Outcome {
 	for _, d := range table.All(s.deliveries) {
 		if d.Channel == c.ID {
-			s.deliveries.Remove(d.ID)
+			s.removeDelivery(d.ID)
 		}
 	}
 	return core.Outcome{}

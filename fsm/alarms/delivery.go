@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// maxDeliveries limits the queue of undelivered messages. A message is dropped once this many newer messages have
-	// been created.
+	// maxDeliveries limits the queue of undelivered messages. The oldest message makes room for a new message. A new
+	// message about a tenant is dropped if the tenant has used up its share of the queue.
 	maxDeliveries = 10_000
 	// defaultDelay is how long an alarm message waits before it is sent. The delay covers one round of OPTIONS checks,
 	// so that one message can report all failed gateways of a carrier.
@@ -130,19 +130,32 @@ func (s *State) enqueue(a *Alarm, change AlarmChange, c *Channel, delay time.Dur
 	if change != ChangeClosed {
 		d.Due = s.env.Now.Add(max(delay, cmp.Or(c.Delay, defaultDelay)))
 		if waiting := s.deliveries.Edit(d.After); waiting != nil && waiting.Attempts == 0 {
+			s.shares.Add(waiting.Event.Alarm.Cause.Branch, -1)
+			s.shares.Add(a.Cause.Branch, 1)
 			waiting.Due, waiting.Event.Alarm = min(waiting.Due, d.Due), d.Event.Alarm
 			return
 		}
 	}
 	totals := s.editAlarmTotals()
+	if s.shares.UsedUp(a.Cause.Branch, max(maxDeliveries-s.deliveries.Len(), maxChannels)) {
+		totals.DroppedDeliveries++
+		return
+	}
 	totals.Deliveries++
 	d.ID = totals.Deliveries
 	s.deliveries.Put(d.ID, d)
-	if d.ID > maxDeliveries && s.deliveries.Remove(d.ID-maxDeliveries) {
+	s.shares.Add(a.Cause.Branch, 1)
+	if s.deliveries.Len() > maxDeliveries {
+		s.removeDelivery(s.deliveries.Page(nil, 1, nil)[0].ID)
 		totals.DroppedDeliveries++
 	}
 	stale := func(m Sent) bool { return m.Channel == c.ID || s.channels.Get(m.Channel) == nil }
 	a.Sent = append(slices.DeleteFunc(slices.Clone(a.Sent), stale), Sent{c.ID, d.ID})
+}
+
+func (s *State) removeDelivery(id uint64) {
+	s.shares.Add(s.deliveries.Get(id).Event.Alarm.Cause.Branch, -1)
+	s.deliveries.Remove(id)
 }
 
 // withdrawMessages drops the messages about an alarm that no node has tried to send yet.
@@ -151,7 +164,7 @@ func (s *State) withdrawMessages(a *Alarm) {
 	for i, m := range a.Sent {
 		if d := s.deliveries.Get(m.Delivery); d != nil && d.Attempts == 0 {
 			a.Sent[i].Delivery = d.After
-			s.deliveries.Remove(m.Delivery)
+			s.removeDelivery(m.Delivery)
 		}
 	}
 }
@@ -193,7 +206,7 @@ func (b *Deliver) apply(_ *core.Tx, s *State) core.Outcome {
 	case !b.Done && b.Attempt == d.Attempts+1:
 		d.Attempts, d.Due = b.Attempt, s.env.Now.Add(attemptLease)
 	case b.Done && b.Error == "":
-		s.deliveries.Remove(b.ID)
+		s.removeDelivery(b.ID)
 		s.editAlarmTotals().Delivered++
 	case b.Done && b.Attempt == d.Attempts:
 		d.Error, d.Due = b.Error, s.env.Now.Add(min(firstRetry<<min(d.Attempts-1, 16), lastRetry))
@@ -233,7 +246,7 @@ func (b *Redeliver) apply(_ *core.Tx, s *State) (r core.Outcome) {
 			continue
 		}
 		if r.Count++; b.Discard {
-			s.deliveries.Remove(d.ID)
+			s.removeDelivery(d.ID)
 		} else {
 			s.deliveries.Edit(d.ID).Due = s.env.Now
 		}

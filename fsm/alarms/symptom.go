@@ -45,6 +45,7 @@ type Symptom struct {
 	Meaning   string   // the impact on calls and money
 	Next      string   // the command to run or the action to take next
 	Nodes     []string // the nodes that see the problem
+	Branch    string   // the tenant that the subject belongs to; see [core.Shares]
 
 	// The state machine maintains the remaining fields.
 	Since     core.Time
@@ -67,7 +68,9 @@ func (y *Symptom) Fields(c *wire.Codec) {
 	wire.Int(c, &y.Reported)
 	wire.Int(c, &y.Gone)
 	c.Bool(&y.Confirmed)
-	c.Extra().End()
+	x := c.Extra()
+	wire.Add(&x, 1, &y.Branch, core.WireName)
+	x.End()
 }
 
 // SymptomText sanitizes text for use in a symptom or delivery, reducing it to one line of limited length. The text may

@@ -9,7 +9,9 @@ package calls
 
 import (
 	"slices"
+	"strings"
 
+	"tandem/cluster/wire"
 	"tandem/fsm/cdrs"
 	"tandem/fsm/core"
 	"tandem/fsm/dids"
@@ -49,16 +51,22 @@ type State struct {
 	sounds    table.Table[string, sounds.Sound]
 	cdrs      []CDR // CDRs written by the log entry that is being applied
 
+	hangUps    table.Table[string, hangUp]
+	hangUpWork entryWork
+
 	ix indexes
 }
 
 // indexes are derived from the tables. They are not part of a snapshot, so they must not depend on the order in which
 // the records were written.
 type indexes struct {
+	live table.Table[core.CallID, Call] // the indexed table
+
 	owned      core.CallSets[core.NodeID]
-	served     map[process]int       // live call count by process
-	from, to   map[string]int        // live call count by source and by current destination, which may have been deleted
-	paidBy     core.CallSets[string] // live calls by paying customer or reseller
+	served     map[process]int          // live call count by process
+	from, to   map[string]int           // live call count by source and by current destination, which may have been deleted
+	paidBy     core.CallSets[string]    // live calls by paying customer or reseller
+	devices    core.CallSets[deviceLeg] // live calls from and to the devices of phones
 	reserved   phoneReservations
 	surplus    map[string]*surplusIndex
 	starved    map[string]core.CallSets[string] // calls that lack the money for another quota, by reseller and customer
@@ -68,12 +76,10 @@ type indexes struct {
 	pooled     map[string]int                // live call count by caller pool number
 	dids       map[string]int                // number of incoming calls by DID
 	watched    map[fraud.WatchKey]fraud.Load // live calls by fraud rule and account
-	ended      core.CallQueue
-	endedOf    map[string]*core.CallQueue // the entries of ended, by tenant
-	mostEnded  string                     // the only tenant that may have more than half of maxEnded
-	orphans    core.CallQueue             // ended calls whose legs may still need to be notified
 	openLegs   core.Schedule[LegID]
 	openLegsOf map[string]openLegTotal // by paying customer or reseller
+	ended      sharedQueue
+	orphans    sharedQueue // ended calls whose legs may still need to be notified
 	externals  core.Schedule[core.CallID]
 
 	emergencyFrom map[emergencySource]int // number of live emergency calls
@@ -110,6 +116,10 @@ func New(env *core.Env, m *members.State, l *lists.State, r *rates.State, books 
 		Kind: core.RecordOpenLeg, Key: (*LegID).Fields, Value: (*openLeg).Fields, Order: LegID.compare,
 	})
 	s.sounds = sounds.NewTable(s.env)
+	s.hangUps = table.Add(&s.env.Tables, table.Shape[string, hangUp]{
+		Kind: core.RecordHangUp, Value: (*hangUp).Fields, Order: strings.Compare, Paged: true,
+		Key: func(k *string, c *wire.Codec) { core.WireMemo(c, k) },
+	})
 	return s
 }
 
@@ -127,7 +137,8 @@ func (s *State) Reindex(tx *core.Tx) {
 		owned: core.CallSets[core.NodeID]{}, silent: core.CallSets[core.NodeID]{}, served: map[process]int{},
 		paidBy: core.CallSets[string]{}, surplus: map[string]*surplusIndex{}, starved: map[string]core.CallSets[string]{},
 		lastGrants: map[string]int{}, pooled: map[string]int{}, watched: map[fraud.WatchKey]fraud.Load{},
-		from: map[string]int{}, to: map[string]int{}, dids: map[string]int{}, endedOf: map[string]*core.CallQueue{},
+		from: map[string]int{}, to: map[string]int{}, dids: map[string]int{},
+		ended: newSharedQueue(maxEnded), orphans: newSharedQueue(maxOrphans), devices: core.CallSets[deviceLeg]{}, live: s.live,
 		waiting: core.CallSets[string]{}, reserved: phoneReservations{}, externals: core.NewSchedule(core.CallID.Compare),
 		openLegs: core.NewSchedule(LegID.compare), openLegsOf: map[string]openLegTotal{},
 		emergencyFrom: map[emergencySource]int{}, emergencyOf: map[string]int{},
@@ -137,12 +148,15 @@ func (s *State) Reindex(tx *core.Tx) {
 		s.ix.enter(c)
 		s.watchStart(tx, c)
 	})
-	s.ended.Each(func(id core.CallID, t *tombstone) { s.ix.ended.Push(t.queued(), id) })
-	slices.SortFunc(s.ix.ended.Waiting(), core.ByDue(core.CallID.Compare))
-	for _, due := range s.ix.ended.Waiting() {
+	var ended []core.Due[core.CallID]
+	s.ended.Each(func(id core.CallID, t *tombstone) {
+		ended = append(ended, core.Due[core.CallID]{At: t.queued(), Key: id})
+	})
+	slices.SortFunc(ended, core.ByDue(core.CallID.Compare))
+	for _, due := range ended {
 		t := s.ended.Get(due.Key)
-		if s.ix.addEndedOf(t.Branch, due.At, due.Key); t.Last != nil {
-			s.ix.orphans.Push(due.At, due.Key)
+		if s.ix.ended.add(t.Branch, due.At, due.Key); t.Last != nil {
+			s.ix.orphans.add(t.Branch, due.At, due.Key)
 		}
 	}
 	s.openLegs.Each(s.ix.addOpenLeg)

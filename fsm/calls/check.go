@@ -54,11 +54,21 @@ func (s *State) Verify() error {
 func (s *State) Check() error {
 	ingresses, egresses := map[string]uint32{}, map[string]uint32{}
 	reserved := phoneReservations{}
+	devices := core.CallSets[deviceLeg]{}
 	s.live.Each(func(_ core.CallID, c *Call) {
 		ingresses[c.Ingress]++
 		egresses[c.gateway()]++
 		reserved.add(c, c.Reserved)
+		if c.Phone != "" {
+			devices.Add(c.callingDevice(), c.ID)
+		}
+		if to := c.calledDevice(); to.device != (core.Addr{}) {
+			devices.Add(to, c.ID)
+		}
 	})
+	if !maps.EqualFunc(devices, s.ix.devices, maps.Equal) {
+		return core.InvariantError("the index of calls by device does not match the live calls")
+	}
 	if !maps.Equal(reserved, s.ix.reserved) {
 		return core.InvariantError("the index of reserved money by phone does not match the live calls")
 	}
@@ -87,7 +97,7 @@ func (s *State) checkPayers() error {
 	bad := func(format string, args ...any) { first = core.MinNonEmpty(first, fmt.Sprintf(format, args...)) }
 	s.live.Each(func(id core.CallID, c *Call) {
 		for payer := range c.payers {
-			if x := s.ix.surplus[payer]; x != nil && (x.keys[id] != c.surplusKey(payer) || len(x.keys) != len(s.ix.paidBy[payer])) {
+			if x := s.ix.surplus[payer]; x != nil && (x.keys[id] != c.surplusKey(payer, 0) || len(x.keys) != len(s.ix.paidBy[payer])) {
 				bad("call %x is in the wrong position in the list of surplus reservations of %s", id, payer)
 			}
 		}

@@ -1,26 +1,22 @@
 package calls
 
-import (
-	"slices"
+import "tandem/fsm/core"
 
-	"tandem/fsm/core"
-)
+// deviceLeg identifies the calls from (LegA) or to (LegB) one device of a phone.
+type deviceLeg struct {
+	phone  string // see [core.PhoneID]
+	device core.Addr
+	leg    Legs
+}
+
+func (c *Call) callingDevice() deviceLeg { return deviceLeg{c.Ingress, c.Source, LegA} }
+func (c *Call) calledDevice() deviceLeg  { return deviceLeg{c.gateway(), c.candidate().Flow.Peer, LegB} }
 
 // EndDeviceCalls implements [directory.Calls].
 func (s *State) EndDeviceCalls(tx *core.Tx, phone string, device core.Addr, by core.NodeID) {
-	var ids []core.CallID
-	s.live.Each(func(id core.CallID, c *Call) {
-		from := c.Ingress == phone && c.Source == device
-		to := c.State == CallAnswered && c.gateway() == phone && c.candidate().Flow.Peer == device
-		if (from || to) && !c.Emergency() {
-			ids = append(ids, id)
-		}
-	})
-	slices.SortFunc(ids, core.CallID.Compare)
-	for _, id := range ids {
-		s.EndCall(tx, &core.Command{Origin: core.Origin{Node: by}}, &EndCall{
-			Call: id, Epoch: s.live.Get(id).Epoch, How: EndDecision, By: core.ByServer, Reason: core.EndOperator,
-			Detail: "another device has replaced the phone's registration",
-		})
+	for _, leg := range []Legs{LegA, LegB} {
+		s.orderHangUp(tx, hangUp{Phone: phone, Device: device, Leg: leg, Node: by, End: EndCall{
+			Reason: core.EndOperator, Detail: "another device has replaced the phone's registration",
+		}})
 	}
 }

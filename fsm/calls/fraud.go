@@ -67,25 +67,15 @@ func (s *State) recordScreening(tx *core.Tx, d *decision) {
 // enforce opens an incident for a breach of a fraud rule. If the rule's action blocks calls, enforce also ends the live
 // calls that the rule covers, because fraudulent calls often stay up for hours.
 func (s *State) enforce(tx *core.Tx, b fraud.Breach, by fraud.Attempt) {
-	var covered []core.CallID
-	if r := b.Rule; r.Action.Blocks() {
-		covered = slices.DeleteFunc(s.ix.paidBy.Sorted(b.Account), func(id core.CallID) bool {
-			c := s.live.Get(id)
-			counted := slices.Contains(c.FraudRules, r.ID)
-			return c.Emergency() || by.Outside && !c.outside() || counted && b.Capped && by.Outside == c.outside() ||
-				!counted && r.ActionFor(by) == fraud.Block
-		})
-	}
-	if !s.fraud.OpenIncident(tx, b, by, len(covered)) {
+	if !s.fraud.OpenIncident(tx, b, by) || !b.Rule.Action.Blocks() {
 		return
 	}
 	refusal := core.FraudSuspected.Refusal()
-	for _, id := range covered {
-		s.EndCall(tx, &core.Command{Origin: core.Origin{Node: by.Node}}, &EndCall{
-			Call: id, Epoch: s.live.Get(id).Epoch, How: EndDecision, By: core.ByServer,
-			Reason: refusal.Reason, SIPStatus: refusal.Status, Q850: refusal.Q850, Detail: fraud.Detail(b.Rule.ID, b.Evidence),
-		})
-	}
+	s.orderHangUp(tx, hangUp{
+		Incident: fraud.WatchKey{Rule: b.Rule.ID, Account: b.Account, Outside: by.Outside},
+		Capped:   b.Capped, Others: b.Rule.ActionFor(by) != fraud.Block, Node: by.Node,
+		End: EndCall{Reason: refusal.Reason, SIPStatus: refusal.Status, Q850: refusal.Q850, Detail: fraud.Detail(b.Rule.ID, b.Evidence)},
+	})
 }
 
 // screenTalk adds the amount that a live call has spent since the last check to the counters of its fraud rules, and

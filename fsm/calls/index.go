@@ -21,6 +21,9 @@ func (x *indexes) add(c *Call) {
 	x.putSurplus(c)
 	x.served[process{c.Owner, c.Incarnation}]++
 	x.from[c.Ingress]++
+	if c.Phone != "" {
+		x.devices.Add(c.callingDevice(), c.ID)
+	}
 	x.reserved.add(c, c.Reserved)
 	if c.DID != "" {
 		x.dids[c.DID]++
@@ -54,6 +57,7 @@ func (x *indexes) remove(c *Call) {
 	x.waiting.Remove(loopKey(c.Callee), c.ID)
 	decrement(x.served, process{c.Owner, c.Incarnation})
 	decrement(x.from, c.Ingress)
+	x.devices.Remove(c.callingDevice(), c.ID)
 	x.reserved.add(c, -c.Reserved)
 	if c.DID != "" {
 		decrement(x.dids, c.DID)
@@ -106,8 +110,8 @@ func decrement[K comparable](counts map[K]int, k K) {
 // call is answered, and when the call's granted talk time or rates change.
 func (x *indexes) putSurplus(c *Call) {
 	for payer := range c.payers {
-		if of := x.surplus[payer]; of != nil {
-			of.put(c.surplusKey(payer))
+		if x.surplus[payer] != nil || len(x.paidBy[payer]) >= manyCalls {
+			x.surplusOf(payer).put(c, payer)
 		}
 	}
 }
@@ -125,6 +129,9 @@ func (x *indexes) removeSurplus(payer string, id core.CallID) {
 func (x *indexes) enter(c *Call) {
 	if id := c.gateway(); id != "" { // a caller that is being transferred has no destination
 		x.to[id]++
+	}
+	if to := c.calledDevice(); to.device != (core.Addr{}) {
+		x.devices.Add(to, c.ID)
 	}
 	if n := c.candidate().Pooled; n != "" {
 		x.pooled[n]++

@@ -114,6 +114,7 @@ func (c *Call) mayEndUnnoticed(b *EndCall) bool {
 func (s *State) forgetOrphan(due core.Due[core.CallID]) {
 	t := s.ended.Edit(due.Key)
 	t.Last, t.Left = nil, false
+	s.ix.orphans.remove(t.Branch, due)
 }
 
 // expireOrphans discards the Orphan records of calls that ended more than orphanLifetime ago. By then the parties have
@@ -121,7 +122,7 @@ func (s *State) forgetOrphan(due core.Due[core.CallID]) {
 func (s *State) expireOrphans() {
 	upTo := s.env.Now.Add(-orphanLifetime)
 	for n := 0; n < core.ExpiriesPerEntry && s.ix.orphans.Len() > 0 && s.ix.orphans.Top().At <= upTo; n++ {
-		s.forgetOrphan(s.ix.orphans.Pop())
+		s.forgetOrphan(s.ix.orphans.Top())
 	}
 }
 
@@ -130,14 +131,16 @@ func (s *State) expireOrphans() {
 // reassigned, or all calls if that address is empty.
 func (s *State) inheritOrphans(from core.NodeID, to *members.Member, service string) {
 	for id, t := range s.endedLately() {
-		if t.Last.owner.node != from || service != "" && t.Last.ServiceAddr != service {
-			continue
-		}
-		o := *t.Last
-		o.owner = process{to.Node, to.Incarnation}
-		o.epochs++
-		t = s.ended.Edit(id)
-		t.Last, t.Left = &o, true
+		s.env.Optional(TakeoverJob, (*callStep)(&id), func() {
+			if t.Last.owner.node != from || service != "" && t.Last.ServiceAddr != service {
+				return
+			}
+			o := *t.Last
+			o.owner = process{to.Node, to.Incarnation}
+			o.epochs++
+			t = s.ended.Edit(id)
+			t.Last, t.Left = &o, true
+		})
 	}
 }
 

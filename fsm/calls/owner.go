@@ -14,6 +14,15 @@ import (
 	"tandem/fsm/members"
 )
 
+// TakeoverJob names the steps of a takeover that interpret the record of one call. If such a step panics, the call moves
+// without a record of its outage, and no other call is affected (RULES.md, rule 25).
+const TakeoverJob = "takeover"
+
+// callStep names a call in a [core.Step].
+type callStep core.CallID
+
+func (id *callStep) String() string { return core.CallID(*id).Subject().String() }
+
 // Move implements [members.Calls]: it transfers calls to another node and increments each call's epoch (ownership
 // number). Recently ended calls move too, because their parties may not yet know that the call has ended.
 func (s *State) Move(tx *core.Tx, from core.NodeID, to *members.Member, address string) int {
@@ -24,10 +33,14 @@ func (s *State) Move(tx *core.Tx, from core.NodeID, to *members.Member, address 
 			moving = append(moving, s.live.Edit(id))
 		}
 	}
-	if owner := s.members.FindMember(from); owner != nil {
-		for _, c := range moving {
-			c.takeOver(owner, address == "", s.env.Now)
-		}
+	owner := s.members.FindMember(from)
+	for _, c := range moving {
+		s.env.Optional(TakeoverJob, (*callStep)(&c.ID), func() {
+			if owner != nil {
+				c.takeOver(owner, address == "", s.env.Now)
+			}
+			c.Alive = s.alive(c)
+		})
 	}
 	s.handTo(tx, from, process{to.Node, to.Incarnation}, moving...)
 	s.inheritOrphans(from, to, address)
@@ -48,7 +61,6 @@ func (s *State) handTo(tx *core.Tx, from core.NodeID, to process, moving ...*Cal
 		ids[i] = c.ID
 		decrement(s.ix.served, process{from, c.Incarnation})
 		s.ix.served[to]++
-		c.Alive = s.alive(c)
 		c.Flags |= FlagSilent // until the new owner confirms that the call is alive
 		c.Owner, c.Incarnation = to.node, to.incarnation
 		c.Epoch++

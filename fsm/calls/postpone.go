@@ -17,6 +17,9 @@ func (s *State) Postpone(_ *core.Tx, d time.Duration) {
 			}
 		}
 	}
+	for _, key := range s.hangUps.Keys() {
+		move(&s.hangUps.Edit(key).At)
+	}
 	for _, id := range s.live.Keys() {
 		c := s.live.Edit(id)
 		s.ix.remove(c)

@@ -47,7 +47,7 @@ func (s *cashier) surpluses(poor *Call, payer string, limit int) (all []surplus)
 			return k.until > beyond && len(all) < most
 		})
 	}
-	x := s.surplusIndexOf(payer)
+	x := s.calls.ix.surplusOf(payer)
 	collect(&x.answered, horizon)
 	collect(&x.ringing, horizon-s.env.Now)
 	return all

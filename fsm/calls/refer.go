@@ -192,6 +192,7 @@ func (s *State) join(tx *core.Tx, id core.CallID, keep core.Party, side string, 
 		address, to := first.ServiceAddr, process{first.Owner, first.Incarnation}
 		second = s.live.Edit(other)
 		second.ServiceAddr, second.Takeover = address, Takeover{} // a party has asked for this move, so it excuses nothing
+		second.Alive = s.alive(second)
 		s.handTo(tx, second.Owner, to, second)
 	}
 	connect := func(id, peer core.CallID, keep core.Party) {

@@ -295,6 +295,7 @@ func (s *State) enter(tx *core.Tx, c *Call) {
 func (s *State) leave(tx *core.Tx, c *Call) {
 	s.directory.LeaveEgress(tx, c.candidate().Egress)
 	decrement(s.ix.to, c.gateway())
+	s.ix.devices.Remove(c.calledDevice(), c.ID)
 	if n := c.candidate().Pooled; n != "" {
 		decrement(s.ix.pooled, n)
 	}

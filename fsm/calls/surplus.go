@@ -10,12 +10,16 @@ import (
 )
 
 // surplusIndex sorts an account's calls by the time up to which they are funded. It finds the calls that can give up
-// reserved money for other calls. The index is built when the account first runs short of money, and dropped when its
-// last call ends. Accounts with enough money therefore need no index.
+// reserved money for other calls. The index is built when the account first runs short of money or has manyCalls live
+// calls, and dropped when its last call ends. No result depends on when it was built.
 type surplusIndex struct {
 	ringing, answered table.Ranks[surplusKey]
 	keys              map[core.CallID]surplusKey
+	slack             time.Duration // the slack of the latest call; see [Call.surplusKey]
 }
+
+// manyCalls is the number of live calls beyond which building a surplusIndex would take too long for one command.
+const manyCalls = 256
 
 // surplusKey orders the calls that could be shortened to free some of their reserved money. The key holds the time up
 // to which the call is funded. To free any money, the call must be cut to end before that time.
@@ -29,30 +33,37 @@ func latestFirst(a, b surplusKey) int {
 	return cmp.Or(cmp.Compare(b.until, a.until), a.call.Compare(b.call))
 }
 
-func (c *Call) surplusKey(payer string) surplusKey {
+// surplusKey returns the key of a call. The slack of a call is the time by which its grant can shrink without freeing
+// money. Most calls of an account have the same slack, and passing the right value saves a search.
+func (c *Call) surplusKey(payer string, slack time.Duration) surplusKey {
 	k := surplusKey{call: c.ID, answered: c.Answered != 0}
 	if !c.Emergency() {
 		// Find the shortest talk time whose cost uses up the call's whole reservation, to the millisecond.
-		needed := sort.Search(int(c.Granted.Milliseconds()), func(ms int) bool {
+		usesAll := func(ms int) bool {
 			_, freed := c.resized(payer, time.Duration(ms)*time.Millisecond)
 			return freed <= 0
-		})
+		}
+		needed := int(max(c.Granted-slack, 0).Milliseconds())
+		if slack <= 0 || !usesAll(needed) || needed > 0 && usesAll(needed-1) {
+			needed = sort.Search(int(c.Granted.Milliseconds()), usesAll)
+		}
 		k.until = c.Answered.Add(time.Duration(needed) * time.Millisecond)
 	}
 	return k
 }
 
-func (s *cashier) surplusIndexOf(payer string) *surplusIndex {
-	x := s.calls.ix.surplus[payer]
-	if x == nil {
-		x = &surplusIndex{keys: map[core.CallID]surplusKey{}}
-		x.ringing.Order, x.answered.Order = latestFirst, latestFirst
-		for id := range s.calls.ix.paidBy[payer] {
-			x.put(s.calls.live.Get(id).surplusKey(payer))
+// surplusOf returns the index of a payer, and builds it if necessary.
+func (x *indexes) surplusOf(payer string) *surplusIndex {
+	of := x.surplus[payer]
+	if of == nil {
+		of = &surplusIndex{keys: map[core.CallID]surplusKey{}}
+		of.ringing.Order, of.answered.Order = latestFirst, latestFirst
+		for id := range x.paidBy[payer] {
+			of.put(x.live.Get(id), payer)
 		}
-		s.calls.ix.surplus[payer] = x
+		x.surplus[payer] = of
 	}
-	return x
+	return of
 }
 
 func (x *surplusIndex) ranksOf(k surplusKey) *table.Ranks[surplusKey] {
@@ -62,7 +73,9 @@ func (x *surplusIndex) ranksOf(k surplusKey) *table.Ranks[surplusKey] {
 	return &x.ringing
 }
 
-func (x *surplusIndex) put(k surplusKey) {
+func (x *surplusIndex) put(c *Call, payer string) {
+	k := c.surplusKey(payer, x.slack)
+	x.slack = c.Granted - k.until.Sub(c.Answered)
 	x.remove(k.call)
 	x.keys[k.call] = k
 	x.ranksOf(k).Add(k)

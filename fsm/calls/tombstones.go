@@ -48,43 +48,24 @@ const (
 // than half of the tombstones loses its own oldest tombstone instead.
 func (s *State) addTombstone(id core.CallID, t tombstone) {
 	s.ended.Put(id, t)
-	s.ix.ended.Push(t.queued(), id)
-	s.ix.addEndedOf(t.Branch, t.queued(), id)
+	s.ix.ended.add(t.Branch, t.queued(), id)
 	for s.ended.Len() > maxEnded {
-		from := &s.ix.ended
-		if own := s.ix.endedOf[s.ix.mostEnded]; own != nil && own.Len() > maxEnded/2 {
-			from = own
-		}
-		s.dropTombstone(from.Top())
+		s.dropTombstone(s.ix.ended.victim())
 	}
 	if t.Last != nil {
-		s.ix.orphans.Push(t.At, id)
+		s.ix.orphans.add(t.Branch, t.At, id)
 	}
 	for s.ix.orphans.Len() > maxOrphans {
-		s.forgetOrphan(s.ix.orphans.Pop())
-	}
-}
-
-func (x *indexes) addEndedOf(branch string, at core.Time, id core.CallID) {
-	own := x.endedOf[branch]
-	if own == nil {
-		own = new(core.CallQueue)
-		x.endedOf[branch] = own
-	}
-	if own.Push(at, id); own.Len() > maxEnded/2 {
-		x.mostEnded = branch
+		s.forgetOrphan(s.ix.orphans.victim())
 	}
 }
 
 // dropTombstone removes a tombstone. If the call is also in the queue of orphans (ended calls whose parties may not
 // have been notified), it is removed there too.
 func (s *State) dropTombstone(due core.Due[core.CallID]) {
-	s.ix.ended.Remove(due)
-	s.ix.orphans.Remove(due)
 	branch := s.ended.Get(due.Key).Branch
-	if s.ix.endedOf[branch].Remove(due); s.ix.endedOf[branch].Len() == 0 {
-		delete(s.ix.endedOf, branch)
-	}
+	s.ix.ended.remove(branch, due)
+	s.ix.orphans.remove(branch, due)
 	s.ended.Remove(due.Key)
 }
 

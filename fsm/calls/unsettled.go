@@ -57,6 +57,9 @@ func (s *State) UnsettledCalls() []core.CallID {
 	return s.ix.owned.Sorted(noOwner)
 }
 
+// SettlementJob is the name of the scheduled job [State.SettleDeferred].
+const SettlementJob = "settlement"
+
 // SettleDeferred tries again to settle the unsettled calls.
 func (s *State) SettleDeferred(tx *core.Tx) {
 	for _, id := range s.UnsettledCalls() {

@@ -117,3 +117,13 @@ func (s *Env) Attempt(item fmt.Stringer, handle func()) bool {
 	s.Step.Item = nil // not deferred, because a panic must leave the item in place
 	return ok
 }
+
+// Optional calls handle as a step of the named job, in the middle of a command or of another job. The surrounding work
+// therefore succeeds even if handle panics. Optional returns false if the step or the whole job is suspended.
+func (s *Env) Optional(job string, item fmt.Stringer, handle func()) bool {
+	outer := s.Step
+	s.Step = Step{Job: job}
+	ok := !(s.Suspending() && s.Suspended(job)) && s.Attempt(item, handle)
+	s.Step = outer
+	return ok
+}

@@ -95,6 +95,7 @@ const (
 	RecordDID
 	RecordFailure
 	RecordOpenLeg
+	RecordHangUp
 )
 
 // VersionKey identifies a version of a rate table or number table.

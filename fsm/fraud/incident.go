@@ -83,17 +83,23 @@ func (k *WatchKey) Fields(c *wire.Codec) {
 	c.Bool(&k.Outside)
 }
 
-// OpenIncident records an incident for a breach of a fraud rule. The parameter "by" is the call that caused the breach,
-// and "ended" is the number of live calls that are ended because of the breach. OpenIncident returns false, and records
-// nothing, if the same incident is already open or there is no room for it.
-func (s *State) OpenIncident(_ *core.Tx, b Breach, by Attempt, ended int) bool {
+// CountHangUp counts a live call that was ended because of an incident. It does nothing if there is no such incident.
+func (s *State) CountHangUp(_ *core.Tx, k WatchKey) {
+	if i := s.incidents.Edit(k); i != nil {
+		i.Ended++
+	}
+}
+
+// OpenIncident records an incident for a breach of a fraud rule. The parameter "by" is the call that caused the breach.
+// OpenIncident returns false, and records nothing, if the same incident is already open or there is no room for it.
+func (s *State) OpenIncident(_ *core.Tx, b Breach, by Attempt) bool {
 	r, k := b.Rule, WatchKey{b.Rule.ID, b.Account, by.Outside}
 	if old := s.incidents.Get(k); old.Open(s.env.Now) && old.Action == r.ActionFor(by) || s.activity(k) == nil {
 		return false
 	}
 	s.incidents.Put(k, Incident{
 		Rule: r.ID, Account: b.Account, Outside: by.Outside, Action: r.ActionFor(by), Since: s.env.Now, Until: s.env.Now.Add(r.lasts()),
-		Evidence: b.Evidence, Caller: by.Caller, Callee: by.Callee, Ended: uint32(ended),
+		Evidence: b.Evidence, Caller: by.Caller, Callee: by.Callee,
 	})
 	return true
 }

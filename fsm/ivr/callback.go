@@ -22,6 +22,8 @@ const (
 	maxCallbacksEach = 3
 	// maxCallbacks limits the callbacks that wait to be dialled.
 	maxCallbacks = 1000
+	// maxCallbacksByTenant limits the callbacks of one tenant within countPeriod, so that it cannot fill the counters.
+	maxCallbacksByTenant = maxCounters / 10
 )
 
 // callback is a pending request to call back a caller whose number is bound to a card or an account.
@@ -30,6 +32,7 @@ type callback struct {
 	Entry   string // the mapping gateway or phone through which the request has come
 	Due     core.Time
 	Answers []directory.LookupAnswer // about the caller's number
+	Branch  string                   // the tenant that the caller is bound to; see [core.Shares]
 }
 
 // Fields implements [core.Encodable].
@@ -38,7 +41,9 @@ func (b *callback) Fields(c *wire.Codec) {
 	cdrs.WireSide(c, &b.Entry)
 	wire.Int(c, &b.Due)
 	wire.Slice(c, &b.Answers, directory.MaxLookups, core.WireEach[directory.LookupAnswer])
-	c.Extra().End()
+	x := c.Extra()
+	wire.Add(&x, 1, &b.Branch, core.WireName)
+	x.End()
 }
 
 // CallbackTo implements [calls.Services].
@@ -53,7 +58,9 @@ func (s *State) CallbackTo(access, caller string) *calls.Dial {
 
 // RequestCallback implements [calls.Services].
 func (s *State) RequestCallback(_ *core.Tx, access, caller, entry string, answers []directory.LookupAnswer) string {
-	key := "callback/" + caller
+	payer, _ := s.cards.PayerOf(caller)
+	branch := s.ledger.TenantOf(payer).Branch
+	key, byTenant := "callback/"+caller, "callback/tenant/"+branch
 	switch {
 	case s.CallbackTo(access, caller) == nil:
 		return fmt.Sprintf("no callback: caller %q is not bound to an account or an active card", caller)
@@ -61,12 +68,15 @@ func (s *State) RequestCallback(_ *core.Tx, access, caller, entry string, answer
 		return "a callback has already been requested"
 	case s.counted(key) >= maxCallbacksEach:
 		return fmt.Sprintf("no callback: caller %q has had %d callbacks within %s", caller, maxCallbacksEach, countPeriod)
-	case s.callbacks.Len() >= maxCallbacks || s.counters.Len() >= maxCounters:
+	case s.callbackShares.UsedUp(branch, maxCallbacks-s.callbacks.Len()), s.counted(byTenant) >= maxCallbacksByTenant,
+		s.counters.Len() >= maxCounters:
 		return "no callback: too many callbacks have been requested"
 	}
 	s.count(key)
+	s.count(byTenant)
+	s.callbackShares.Add(branch, 1)
 	due := s.env.Now.Add(callbackDelay)
-	s.callbacks.Put(caller, callback{Access: access, Entry: entry, Due: due, Answers: answers})
+	s.callbacks.Put(caller, callback{Access: access, Entry: entry, Due: due, Answers: answers, Branch: branch})
 	s.dueCallbacks.Add(due, caller)
 	return "callback requested"
 }
@@ -75,6 +85,7 @@ func (s *State) RequestCallback(_ *core.Tx, access, caller, entry string, answer
 func (s *State) callBack(tx *core.Tx, caller string) {
 	b := *s.callbacks.Get(caller)
 	s.callbacks.Remove(caller)
+	s.callbackShares.Add(b.Branch, -1)
 	to := s.CallbackTo(b.Access, caller)
 	if to == nil {
 		return

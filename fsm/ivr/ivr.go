@@ -45,6 +45,7 @@ type State struct {
 	counters  table.Table[string, core.RateWindow]
 
 	dueCallbacks, dueCounters core.Schedule[string] // derived from the tables
+	callbackShares            core.Shares
 }
 
 // New returns an empty state and adds its tables to env.
@@ -85,7 +86,11 @@ func (s *State) checkPayer(setting, account string) core.Outcome {
 // Reindex builds the schedules from the tables. It must be called after the tables have been loaded.
 func (s *State) Reindex(_ *core.Tx) {
 	s.dueCallbacks, s.dueCounters = core.NewSchedule(strings.Compare), core.NewSchedule(strings.Compare)
-	s.callbacks.Each(func(caller string, c *callback) { s.dueCallbacks.Add(c.Due, caller) })
+	s.callbackShares = core.Shares{}
+	s.callbacks.Each(func(caller string, c *callback) {
+		s.dueCallbacks.Add(c.Due, caller)
+		s.callbackShares.Add(c.Branch, 1)
+	})
 	s.counters.Each(func(key string, w *core.RateWindow) { s.dueCounters.Add(w.Start, key) })
 }
 

@@ -9,6 +9,7 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/alarms"
 	"tandem/fsm/core"
+	"tandem/node/monitor/checks"
 	"tandem/node/notify/alarm"
 )
 
@@ -40,6 +41,9 @@ const aftermath = 30 * time.Minute
 // It takes two lists: the symptoms that are detected now, and the symptoms already recorded in the replicated state.
 func grouped(s *fsm.State, present, recorded []alarms.Symptom, now core.Time) []alarms.Symptom {
 	was := byKey(recorded)
+	for i := range present {
+		present[i].Branch = branchOf(s, &present[i])
+	}
 	present = bounded(present, was)
 	for i := range present {
 		present[i].Group = ownGroup(s, &present[i])
@@ -94,9 +98,22 @@ func ownGroup(s *fsm.State, y *alarms.Symptom) string {
 	return alarms.SymptomText(group)
 }
 
+// branchOf returns the top-level account to which the subject of a symptom belongs, or "" for the operator.
+func branchOf(s *fsm.State, y *alarms.Symptom) string {
+	rule, _ := s.Alarms.AlarmRule(y.Kind)
+	switch scope := cmp.Or(metrics[rule.Metric].scope, checkScopes[alarm.Kind(y.Kind)]); {
+	case scope == ofCustomer:
+		g, _ := s.Directory.MappingGateway(y.Subject)
+		return s.Ledger.TenantOf(g.Account).Branch
+	case scope == alone && rule.Metric != "" && s.Ledger.FindAccount(y.Subject) != nil:
+		return s.Ledger.TenantOf(y.Subject).Branch
+	}
+	return checks.BranchOf(s, alarm.Kind(y.Kind), y.Subject)
+}
+
 // bounded limits the reported problems (symptoms) to maxSubjects per alarm rule, and replaces the excess with a single
 // summary. Problems that are already recorded have priority, because dropping them would close their alarms although
-// nothing was fixed.
+// nothing was fixed. A tenant gets only its share of each rule's subjects.
 func bounded(present []alarms.Symptom, recorded map[alarms.SymptomKey]alarms.Symptom) (out []alarms.Symptom) {
 	var old, fresh []alarms.Symptom
 	for _, y := range present {
@@ -106,18 +123,24 @@ func bounded(present []alarms.Symptom, recorded map[alarms.SymptomKey]alarms.Sym
 			fresh = append(fresh, y)
 		}
 	}
-	count, rest := map[string]int{}, map[string]int{} // per kind: number of symptoms, and index of the summary in the result
-	for _, y := range append(old, fresh...) {
-		switch count[y.Kind]++; {
-		case count[y.Kind] <= maxSubjects:
+	// For each kind: the numbers of listed and of omitted symptoms, and the index of the summary in the result.
+	listed, omitted, rest := map[string]int{}, map[string]int{}, map[string]int{}
+	shares := map[string]*core.Shares{}
+	for i, y := range append(old, fresh...) {
+		if shares[y.Kind] == nil {
+			shares[y.Kind] = new(core.Shares)
+		}
+		if free := maxSubjects - listed[y.Kind]; i < len(old) && free > 0 || !shares[y.Kind].UsedUp(y.Branch, free) {
+			listed[y.Kind]++
+			shares[y.Kind].Add(y.Branch, 1)
 			out = append(out, y)
-		case count[y.Kind] == maxSubjects+1:
+		} else if omitted[y.Kind]++; omitted[y.Kind] == 1 {
 			rest[y.Kind], y.Subject, y.Text = len(out), others, "such as "+y.Subject+", which "+y.Text
 			out = append(out, y)
 		}
 	}
 	for kind, i := range rest {
-		out[i].Text = alarms.SymptomText(fmt.Sprintf("(at least %d) %s", count[kind]-maxSubjects, out[i].Text))
+		out[i].Text = alarms.SymptomText(fmt.Sprintf("(at least %d) %s", omitted[kind], out[i].Text))
 	}
 	return out
 }

@@ -1,7 +1,6 @@
 package checks
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -24,19 +23,18 @@ type balanceScan struct {
 // accounts that are running out of money.
 func (c *Checker) lookAtBusiness(scan *balanceScan) {
 	var incidents, poor, unmatched, emergencies []alarm.Alarm
-	var most int
 	now := c.Node.LogTime()
 	c.Node.View(func(s *fsm.State) {
 		incidents, poor, unmatched = fraudAlarms(s.Fraud.Incidents(now)), qualityAlarms(s), paymentAlarms(s)
-		emergencies = emergencyAlarms(s)
-		most = int(s.Params().LowBalances)
+		incidents = shortened(s, alarm.Fraud, incidents, alarm.MaxOfKind)
+		emergencies = shortened(s, alarm.Emergency, emergencyAlarms(s), alarm.MaxOfKind)
 		scan.after = s.Ledger.BalanceLevels(scan.after, func(a *ledger.Account, level ledger.BalanceLevel) {
 			if level != ledger.BalanceNormal {
 				scan.found = append(scan.found, balanceAlarm(s, a, level))
 			}
 		})
+		scan.found = shortened(s, alarm.Balance, scan.found, min(int(s.Params().LowBalances), alarm.MaxOfKind))
 	})
-	scan.found = mostSevere(scan.found, most)
 	c.Alarms.Report(alarm.Fraud, incidents...)
 	c.Alarms.Report(alarm.Emergency, emergencies...)
 	c.Alarms.Report(alarm.Quality, poor...)
@@ -45,15 +43,6 @@ func (c *Checker) lookAtBusiness(scan *balanceScan) {
 		c.Alarms.Report(alarm.Balance, scan.found...)
 		scan.found = nil
 	}
-}
-
-// mostSevere shortens a list of alarms to the given length by dropping the least severe alarms.
-func mostSevere(found []alarm.Alarm, most int) []alarm.Alarm {
-	if len(found) <= most {
-		return found
-	}
-	slices.SortStableFunc(found, func(a, b alarm.Alarm) int { return cmp.Compare(a.Severity, b.Severity) })
-	return found[:most]
 }
 
 // balanceAlarm returns the alarm for a balance that is not normal. Its text also says if the mail could not be sent.

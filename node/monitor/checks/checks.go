@@ -192,7 +192,7 @@ func phoneAlarms(s *fsm.State) (out []alarm.Alarm) {
 		out = append(out, alarm.Alarm{Subject: number, Next: "check the password in the phone: tandem phone show " + number, Text: "sent a wrong " +
 			"password too often from " + strings.Join(at[:min(len(at), 3)], ", ")})
 	}
-	return out
+	return shortened(s, alarm.Phone, out, alarm.MaxOfKind)
 }
 
 // diskAlarm returns an alarm if this node's disk is stalled, full or nearly full.

@@ -66,7 +66,7 @@ func (a Alarm) Degrades() bool {
 // kind keeps the alarms of one kind from filling the list.
 const (
 	maxAlarms = 1000
-	maxOfKind = 200 // maximum number of alarms that one call of Report raises
+	MaxOfKind = 200 // maximum number of alarms that one call of Report raises
 )
 
 type key struct {
@@ -114,8 +114,8 @@ func (l *List) Clear(kind Kind, subject string) {
 
 // Report raises the given alarms and clears all other alarms of the given kind.
 func (l *List) Report(kind Kind, present ...Alarm) {
-	if len(present) > maxOfKind { // keep a stable subset, so that the alarms do not flap
-		present = sorted(slices.Clone(present))[:maxOfKind]
+	if len(present) > MaxOfKind { // keep a stable subset, so that the alarms do not flap
+		present = sorted(slices.Clone(present))[:MaxOfKind]
 	}
 	now := time.Now()
 	l.mu.Lock()
