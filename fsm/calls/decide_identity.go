@@ -58,9 +58,10 @@ func (s *admission) readIdentity(d *decision) {
 	}
 	d.grade = d.identity.Grade()
 	// A customer must not be able to avoid our signature by making one up. A carrier's signature is always passed on
-	// (47 CFR 64.6302), and so is the signature of an emergency call, which is never verified.
+	// (47 CFR 64.6302), and so is the signature of an emergency call, which is never verified. A trunk may belong to another
+	// provider, so its signature is kept unless verification has failed.
 	if v := &d.identity.Verdict; b.Signed != nil && !d.profile.Trusted && !d.profile.Foreign && !d.fromCarrier() && !d.is(KindEmergency) {
-		v.Replaceable = v.Result != stir.Passed && v.Result != stir.Retargeted
+		v.Replaceable = v.Replaceable || v.Result >= stir.Invalid || v.Result == stir.Unchecked && d.phone != nil
 	}
 }
 

@@ -138,7 +138,7 @@ type Verdict struct {
 	URL    string // the address of the signer's certificate (x5u)
 	Signer string // the service provider code in the certificate (RFC 8226 section 9)
 	// Replaceable is set if the Identity header does not keep us from signing. The header is either not a PASSporT of the
-	// caller, or it comes from a customer's untrusted device and has not passed verification.
+	// caller, or it comes from a customer's untrusted device and has failed verification, or it is a phone's unverified header.
 	Replaceable bool
 }
 

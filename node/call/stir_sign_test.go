@@ -150,7 +150,7 @@ func TestNewOwnerRepeatsTheSignature(t *testing.T) {
 func TestSignedCallsKeepTheirSignatures(t *testing.T) {
 	stirBubble(t, "tech prefixes", func(t *testing.T, s *stirWorld) {
 		s.signsTo("gw1")
-		s.change(core.SubjectMapping, "in", "callee_plan=9944:44", "trusted=true")
+		s.change(core.SubjectMapping, "in", "callee_plan=9944:44")
 		s.change(core.SubjectRouting, "gw1", "callee_plan=44:700144")
 		theirs := s.identity(s.signer)
 		s.dial("99"+signedCallee, "y: "+theirs, "Identity: a.b.c;ppt=rcd", "Identity: ..compact;ppt=rph")
@@ -203,7 +203,7 @@ func TestMadeUpSignatureIsReplaced(t *testing.T) {
 		setting       string
 		genuine, kept bool
 	}{
-		"not verified":    {"verify_identity=off", false, false},
+		"not verified":    {"verify_identity=off", false, true},
 		"failed":          {"verify_identity=mark", false, false},
 		"passed":          {"verify_identity=mark", true, true},
 		"trusted gateway": {"trusted=true", false, true},
