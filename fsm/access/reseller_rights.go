@@ -247,9 +247,13 @@ func allotted(a *ledger.Account, p core.Prefix) bool {
 // reseller. In that case the operator has deliberately given part of that network to the reseller.
 func (s *State) addressTaken(a *ledger.Account, record core.Record) bool {
 	g, ok := record.(*directory.MappingGateway)
+	own := map[string]bool{} // the accounts that are known to be in the branch
 	return ok && slices.ContainsFunc(g.Addrs, func(p core.Prefix) bool {
 		for network, other := range s.directory.Enclosing(p) {
-			if allotted(a, network) && !s.ledger.InBranch(a.ID, other.Account) {
+			if own[other.Account] || !allotted(a, network) {
+				continue
+			}
+			if own[other.Account] = s.ledger.InBranch(a.ID, other.Account); !own[other.Account] {
 				return true
 			}
 		}

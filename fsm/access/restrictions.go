@@ -80,7 +80,7 @@ func (s *State) NoteRestrictions(tx *core.Tx, by string, b *core.Update, before 
 	}
 	s.noteLayer(tx, by, about, before, b)
 	if a := s.ledger.FindAccount(about.ID); about.Kind == core.SubjectAccount && len(a.FormerDevices) > 0 && !s.restrictedForAnyReseller(a) {
-		s.ledger.EditAccount(tx, a.ID).FormerDevices = nil
+		s.ledger.SetFormerDevices(tx, a.ID, nil)
 	}
 }
 
@@ -285,12 +285,17 @@ func (s *State) staysBelow(reseller string, old, next core.Record) bool {
 // restrictedAt returns a gateway of the reseller's customers that shares an address with g, and has a restriction that
 // calls through g would evade. It returns "" if there is none.
 func (s *State) restrictedAt(agent string, g *directory.MappingGateway) (found string) {
+	aboveOf := map[string]string{} // many gateways can belong to one account
 	for at := range s.branch(agent) {
 		if at.Kind != core.SubjectMapping || at.ID == g.ID {
 			continue
 		}
 		if other := s.directory.FindMappingGateway(at.ID); anyWithin(g.Addrs, other.Addrs) || anyWithin(other.Addrs, g.Addrs) {
-			above := s.restrictedAbove(agent, other.Account)
+			above, known := aboveOf[other.Account]
+			if !known {
+				above = s.restrictedAbove(agent, other.Account)
+				aboveOf[other.Account] = above
+			}
 			if s.restricted(agent, other) || above != "" && !s.ledger.InBranch(above, g.Account) {
 				found = core.MinNonEmpty(found, other.ID)
 			}

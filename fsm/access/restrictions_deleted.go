@@ -40,7 +40,7 @@ func (s *State) formerDevicesWith(device core.Record) []ledger.FormerDevice {
 // the restriction by creating the same device for another customer. Other records are ignored.
 func (s *State) NoteDeletion(tx *core.Tx, agent string, deleted core.Record) {
 	if all := s.formerDevicesWith(deleted); all != nil && s.restrictedAbove(agent, accountOf(deleted)) != "" {
-		s.ledger.EditAccount(tx, accountOf(deleted)).FormerDevices = all
+		s.ledger.SetFormerDevices(tx, accountOf(deleted), all)
 	}
 }
 
@@ -56,9 +56,9 @@ func (s *State) formerlyRestricted(agent string, device core.Record) (found stri
 			return f.Phone == w.Phone && (f.Phone != "" || f.Network.Contains(core.Addr{IP: w.Network.IP}) || w.Network.Contains(core.Addr{IP: f.Network.IP}))
 		})
 	}
-	for at := range s.branch(agent) {
-		if at.Kind == core.SubjectAccount && slices.ContainsFunc(s.ledger.FindAccount(at.ID).FormerDevices, overlaps) {
-			if above := s.restrictedAbove(agent, at.ID); above != "" && !s.ledger.InBranch(above, accountOf(device)) {
+	for a := range s.ledger.WithFormerDevices {
+		if s.ledger.InBranch(agent, a.ID) && slices.ContainsFunc(a.FormerDevices, overlaps) {
+			if above := s.restrictedAbove(agent, a.ID); above != "" && !s.ledger.InBranch(above, accountOf(device)) {
 				found = core.MinNonEmpty(found, above)
 			}
 		}

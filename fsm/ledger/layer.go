@@ -55,3 +55,20 @@ func (f *FormerDevice) Fields(c *wire.Codec) {
 	core.WireDigits(c, &f.Phone)
 	f.Network.Fields(c)
 }
+
+// SetFormerDevices replaces the former devices of an existing account.
+func (s *State) SetFormerDevices(tx *core.Tx, account string, all []FormerDevice) {
+	s.EditAccount(tx, account).FormerDevices = all
+	if s.ix.remembering[account] = true; len(all) == 0 {
+		delete(s.ix.remembering, account)
+	}
+}
+
+// WithFormerDevices yields the accounts that have former devices. The order is unspecified.
+func (s *State) WithFormerDevices(yield func(*Account) bool) {
+	for id := range s.ix.remembering {
+		if a := s.accounts.Get(id); a != nil && len(a.FormerDevices) > 0 && !yield(a) {
+			return
+		}
+	}
+}

@@ -52,6 +52,7 @@ type indexes struct {
 	operator      operatorSums
 	subscriptions map[string][]string         // subscription IDs by account, sorted by priority
 	bookings      core.Schedule[core.Subject] // when the next billing period of each subscription or phone begins
+	remembering   map[string]bool             // the accounts that have FormerDevices, and some deleted accounts
 }
 
 // New returns an empty state and adds its tables to env.
@@ -99,8 +100,13 @@ func (s *State) Reindex(tx *core.Tx) {
 	s.ix = indexes{
 		purchases: map[string][]uint64{}, lapses: core.NewSchedule(PurchaseKey.compare),
 		payments: paymentIndex{references: map[paymentReference]uint64{}, ofBranch: map[string][]uint64{}}, sums: s.sumUp(), operator: s.operatorSumUp(),
-		subscriptions: map[string][]string{}, bookings: core.NewSchedule(core.Subject.Compare),
+		subscriptions: map[string][]string{}, bookings: core.NewSchedule(core.Subject.Compare), remembering: map[string]bool{},
 	}
+	s.accounts.Each(func(id string, a *Account) {
+		if len(a.FormerDevices) > 0 {
+			s.ix.remembering[id] = true
+		}
+	})
 	s.purchases.Each(func(_ PurchaseKey, p *Purchase) { s.ix.addPurchase(p, s.purchases) })
 	for _, number := range slices.Sorted(slices.Values(s.payments.Keys())) {
 		if p := s.payments.Get(number); !p.Unlisted {
