@@ -29,6 +29,9 @@ type surplus struct {
 // reclaimBatch is how many calls are examined at a time for unused reserved money that another call could use.
 const reclaimBatch = 8
 
+// maxReclaims is the number of calls after which one extension stops reclaiming money, so that it cannot delay Apply.
+const maxReclaims = 256
+
 // surpluses looks for money for an answered call that is running out of credit. It returns other calls of the same payer
 // (a customer or reseller) that have reserved more than they will need soon. The result holds at most limit answered
 // calls and at most limit ringing calls.
@@ -83,6 +86,7 @@ func (c *Call) resized(payer string, talk time.Duration) (granted time.Duration,
 // reclaimFor frees money for a call that cannot pay for its next billing increment. It reduces the granted talk time of
 // other calls until enough money is free, or until nothing more can be freed.
 func (s *cashier) reclaimFor(tx *core.Tx, poor *Call) {
+	examined := 0
 	for payer := range poor.payers {
 		free, limited := s.ledger.Spendable(s.ledger.FindAccount(payer))
 		_, change := poor.resized(payer, poor.Granted+time.Second)
@@ -90,8 +94,9 @@ func (s *cashier) reclaimFor(tx *core.Tx, poor *Call) {
 		if lacks <= 0 || !limited {
 			continue
 		}
-		for range len(s.calls.ix.paidBy[payer]) {
+		for examined < maxReclaims {
 			batch := s.surpluses(poor, payer, reclaimBatch)
+			examined += len(batch)
 			if lacks = s.reclaimFrom(tx, batch, payer, lacks); lacks <= 0 || len(batch) == 0 {
 				break
 			}
